@@ -34,13 +34,15 @@ var allowed = map[string][]string{
 	"internal/socket": {},
 
 	// Ring 1 is the node.
-	"internal/node": {"internal/auth", "internal/locks", "internal/replica"},
+	"internal/node":       {"internal/auth", "internal/locks", "internal/replica", "internal/node/codec", "internal/node/feed"},
+	"internal/node/codec": {"internal/locks", "internal/replica"},
+	"internal/node/feed":  {"internal/auth", "internal/locks"},
 
 	// Ring 2 waits: the edges. They never meet; cmd/server joins them.
-	"internal/native":       {"internal/auth", "internal/node", "internal/locks", "internal/socket", "wire"},
-	"internal/web":          {"internal/auth", "internal/node", "internal/locks", "internal/web/order", "internal/web/ui", "web/static"},
+	"internal/native":       {"internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/socket", "wire"},
+	"internal/web":          {"internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/web/order", "internal/web/ui", "web/static"},
 	"internal/web/order":    {"internal/locks"},
-	"internal/web/ui":       {"internal/auth", "internal/node", "internal/locks", "internal/web/order", "web/static"},
+	"internal/web/ui":       {"internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/web/order", "web/static"},
 	"internal/replica/link": {"internal/replica", "internal/socket"},
 	"internal/mark":         {},
 	"internal/journal":      {"internal/replica"},
@@ -72,7 +74,7 @@ var allowed = map[string][]string{
 var inTests = map[string][]string{
 	"cmd/server":       {"client"},
 	"internal/web/ui":  {"internal/web", "internal/auth", "internal/web/browsertest"},
-	"internal/metrics": {"internal/replica"},
+	"internal/metrics": {"internal/replica", "internal/node/feed"},
 	"cmd/holdfast":     {"client/holdfasttest"},
 	"client":           {"client/holdfasttest"},
 	"client/fence":     {"client", "client/holdfasttest", "internal/pgtest"},

@@ -16,6 +16,7 @@ import (
 	"holdfast/internal/locks"
 	"holdfast/internal/metrics"
 	"holdfast/internal/node"
+	"holdfast/internal/node/feed"
 	"holdfast/internal/replica"
 )
 
@@ -132,7 +133,7 @@ func TestActionsChangeMetrics(t *testing.T) {
 			map[string]float64{"keys": 2, `limit_rejections_total{limit="keys"}`: 1}},
 		"a connection refused": {func(b *bench) { b.NoteLimit(node.LimitConnections, "10.0.0.9:1") },
 			map[string]float64{`limit_rejections_total{limit="connections"}`: 1}},
-		"an auth token refused": {func(b *bench) { b.Note(node.Notice{Type: node.NoticeAuth}) },
+		"an auth token refused": {func(b *bench) { b.Note(feed.Notice{Type: feed.Auth}) },
 			map[string]float64{"auth_failures_total": 1}},
 		"a client that does not read": {func(b *bench) { b.NoteLimit(node.LimitOutput, "10.0.0.9:1") },
 			map[string]float64{"slow_consumers_total": 1, `limit_rejections_total{limit="output"}`: 1, `limit_rejections_total{limit="connections"}`: 0}},
@@ -140,7 +141,7 @@ func TestActionsChangeMetrics(t *testing.T) {
 			map[string]float64{`redirects_total{transport="http"}`: 1, `redirects_total{transport="native"}`: 0}},
 		"many tokens refused": {func(b *bench) {
 			for range 1000 { // far more than the feed keeps
-				b.Note(node.Notice{Type: node.NoticeAuth})
+				b.Note(feed.Notice{Type: feed.Auth})
 			}
 		}, map[string]float64{"auth_failures_total": 1000}},
 		"a client": {func(b *bench) { b.Open(locks.Origin{Transport: "ws"}, new(box)) },

@@ -10,7 +10,7 @@ import (
 
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
-	"holdfast/internal/node"
+	"holdfast/internal/node/feed"
 	"holdfast/wire"
 )
 
@@ -51,7 +51,7 @@ func (c *conn) identify(r *wire.Request) (*auth.Caller, *wire.Reply) {
 	if refused, ok := errors.AsType[*auth.Refused](err); ok && refused.Wait > 0 {
 		code = wire.CodeLimit
 	}
-	c.srv.cfg.Node.Note(node.Notice{Type: node.NoticeAuth, From: c.remote, Text: err.Error()})
+	c.srv.cfg.Node.Note(feed.Notice{Type: feed.Auth, From: c.remote, Text: err.Error()})
 	c.srv.log.limited(slog.LevelWarn, "authentication failed", "event", "auth", "remote", c.remote, "err", err)
 	return nil, &wire.Reply{Op: wire.OpHello, Status: wire.StatusError, ID: r.ID, Code: code, Message: []byte("auth: " + err.Error())}
 }

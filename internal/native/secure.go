@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"holdfast/internal/node"
+	"holdfast/internal/node/feed"
 	"holdfast/wire"
 )
 
@@ -32,7 +32,7 @@ func (c *conn) secure() ending {
 		return insecure
 	}
 	if !wentAway(err) {
-		c.srv.cfg.Node.Note(node.Notice{Type: node.NoticeAuth, From: c.remote, Text: "no TLS connection on the native port: " + err.Error()})
+		c.srv.cfg.Node.Note(feed.Notice{Type: feed.Auth, From: c.remote, Text: "no TLS connection on the native port: " + err.Error()})
 		c.srv.log.limited(slog.LevelWarn, "TLS handshake failed", "event", "auth", "remote", c.remote, "err", err)
 	}
 	return insecure

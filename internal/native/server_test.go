@@ -16,6 +16,7 @@ import (
 
 	"holdfast/internal/auth"
 	"holdfast/internal/node"
+	"holdfast/internal/node/feed"
 	"holdfast/wire"
 )
 
@@ -204,8 +205,8 @@ func TestAuthFailureIsLogged(t *testing.T) {
 		if s := logged.String(); !strings.Contains(s, "authentication failed") || strings.Contains(s, "hunter2") {
 			t.Errorf("logged:\n%s", s)
 		}
-		told := f.srv.cfg.Node.Feed().Recent(node.Filter{}, 10)
-		if i := slices.IndexFunc(told, func(n node.Notice) bool { return n.Type == node.NoticeAuth }); i < 0 || told[i].From == "" {
+		told := f.srv.cfg.Node.Feed().Recent(feed.Filter{}, 10)
+		if i := slices.IndexFunc(told, func(n feed.Notice) bool { return n.Type == feed.Auth }); i < 0 || told[i].From == "" {
 			t.Errorf("the feed has %+v", told)
 		}
 		if n := f.srv.cfg.Node.Figures().Edges.AuthRefused; n != 1 {

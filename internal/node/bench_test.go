@@ -7,6 +7,7 @@ import (
 
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
+	"holdfast/internal/node/feed"
 	"holdfast/internal/replica"
 )
 
@@ -73,7 +74,7 @@ func BenchmarkDoWatched(b *testing.B) {
 				b.Fatal(err)
 			}
 			for range watchers {
-				sub, err := n.Feed().Subscribe(node.Filter{Traffic: true})
+				sub, err := n.Feed().Subscribe(feed.Filter{Traffic: true})
 				if err != nil {
 					b.Fatal(err)
 				}

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 
 	"holdfast/internal/locks"
+	"holdfast/internal/node/feed"
 	"holdfast/internal/replica"
 )
 
@@ -20,7 +21,7 @@ func (n *Node) recordDueLocked(now locks.Time, fx *locks.Effects) {
 
 // feedEventLocked tells of an event that this node has decided.
 func (n *Node) feedEventLocked(ev *locks.Event) {
-	watched := n.feed.watched.Load() != 0
+	watched := n.feed.Watched()
 	switch {
 	case ev.Kind == locks.EventEnd && (watched || ev.Reason != locks.ByRelease), ev.Kind == locks.EventEnded && ev.Reason == locks.BySupersede:
 		n.feedEndLocked(n.clock.now(), ev, watched)
@@ -35,37 +36,37 @@ func (n *Node) feedFollowedLocked(now locks.Time, t *locks.Table, ev *locks.Even
 	if t != n.table || n.machine.Role() != replica.Standby {
 		return
 	}
-	watched := n.feed.watched.Load() != 0
+	watched := n.feed.Watched()
 	switch {
 	case ev.Kind == locks.EventEnd:
 		n.feedEndLocked(now, ev, watched)
 	case ev.Kind == locks.EventGrant && watched:
 		n.feedGrantLocked(now, ev)
 	case ev.Kind == locks.EventDequeue && ev.Reason == locks.ByTimeout:
-		n.feed.add(n.feedAtLocked(now), Notice{Type: NoticeTimeout}, ev.Key)
+		n.feed.Add(n.clock.wall(now), feed.Notice{Type: feed.Timeout}, ev.Key)
 	case ev.Kind == locks.EventDequeue && ev.Reason == locks.ByRemoval:
-		n.feed.add(n.feedAtLocked(now), Notice{Type: NoticeRemoved}, ev.Key)
+		n.feed.Add(n.clock.wall(now), feed.Notice{Type: feed.Removed}, ev.Key)
 	}
 }
 
 func (n *Node) feedGrantLocked(now locks.Time, ev *locks.Event) {
-	one := Notice{Type: NoticeGrant, Token: ev.Token}
+	one := feed.Notice{Type: feed.Grant, Token: ev.Token}
 	if ev.Origin != nil {
 		one.Owner = ev.Origin.Owner
 	}
-	n.feed.addTraffic(n.feedAtLocked(now), one, ev.Key)
+	n.feed.AddTraffic(n.clock.wall(now), one, ev.Key)
 }
 
 // endings are the ends of a grant that are told whoever watches, and how they are
 // logged.
 var endings = map[locks.Reason]struct {
-	notice NoticeType
+	notice feed.Type
 	level  slog.Level
 	msg    string
 }{
-	locks.ByExpiry:    {NoticeExpired, slog.LevelDebug, "a lease ran out"},
-	locks.ByForce:     {NoticeForced, slog.LevelInfo, "an operator ended a grant"},
-	locks.BySupersede: {NoticeSuperseded, slog.LevelWarn, "a grant gave way when two reigns were merged"},
+	locks.ByExpiry:    {feed.Expired, slog.LevelDebug, "a lease ran out"},
+	locks.ByForce:     {feed.Forced, slog.LevelInfo, "an operator ended a grant"},
+	locks.BySupersede: {feed.Superseded, slog.LevelWarn, "a grant gave way when two reigns were merged"},
 }
 
 func (n *Node) feedEndLocked(now locks.Time, ev *locks.Event, watched bool) {
@@ -74,7 +75,7 @@ func (n *Node) feedEndLocked(now locks.Time, ev *locks.Event, watched bool) {
 	}
 	if how, ok := endings[ev.Reason]; ok {
 		n.tally.ended(ev.Reason)
-		kept := n.feed.add(n.feedAtLocked(now), Notice{Type: how.notice, Token: ev.Token, Owner: ev.Origin.Owner}, ev.Key)
+		kept := n.feed.Add(n.clock.wall(now), feed.Notice{Type: how.notice, Token: ev.Token, Owner: ev.Origin.Owner}, ev.Key)
 		if kept || how.level == slog.LevelDebug { // a storm must not be put into words under the mutex
 			n.reportGrantLocked(how.level, how.msg, how.notice.String(), ev.Key, ev.Token, ev.Origin)
 		}
@@ -83,11 +84,11 @@ func (n *Node) feedEndLocked(now locks.Time, ev *locks.Event, watched bool) {
 	if !watched {
 		return
 	}
-	one := Notice{Type: NoticeRelease, Token: ev.Token}
+	one := feed.Notice{Type: feed.Release, Token: ev.Token}
 	if ev.Reason != locks.ByRelease {
 		one.Text = ev.Reason.String()
 	}
-	n.feed.addTraffic(n.feedAtLocked(now), one, ev.Key)
+	n.feed.AddTraffic(n.clock.wall(now), one, ev.Key)
 }
 
 // noteworthy are the answers that the feed is told of.
@@ -105,36 +106,36 @@ func (n *Node) feedReplyLocked(now locks.Time, r *locks.Reply) {
 }
 
 func (n *Node) feedOutcomeLocked(now locks.Time, r *locks.Reply) {
-	one := Notice{Type: NoticeLimit, Text: r.Code.String()}
+	one := feed.Notice{Type: feed.Limit, Text: r.Code.String()}
 	switch {
 	case r.Code == locks.NotGranted && r.Held: // TRY: nobody waited
 		return
 	case r.Code == locks.NotGranted:
-		one = Notice{Type: NoticeTimeout}
+		one = feed.Notice{Type: feed.Timeout}
 	case r.Code == locks.WaiterRemoved:
-		one = Notice{Type: NoticeRemoved}
+		one = feed.Notice{Type: feed.Removed}
 	}
-	n.feed.add(n.feedAtLocked(now), one, r.Key)
+	n.feed.Add(n.clock.wall(now), one, r.Key)
 }
 
 // feedRoleLocked tells of a change of role.
 func (n *Node) feedRoleLocked(a replica.RoleChanged) {
-	n.feed.add(n.since, Notice{Type: NoticeRole, Role: roleOf(a.To), Text: a.Why.String()}, nil)
+	n.feed.Add(n.since, feed.Notice{Type: feed.Role, Role: roleOf(a.To).String(), Text: a.Why.String()}, nil)
 }
 
-// factTypes are the types of the machine's facts; the others are NoticeCluster.
-var factTypes = map[replica.Fact]NoticeType{
-	replica.FactPeerUp: NoticePeer, replica.FactPeerDown: NoticePeer, replica.FactRefused: NoticePeer,
-	replica.FactHandoff: NoticeHandoff, replica.FactHandoffEnded: NoticeHandoff, replica.FactPrepareEnded: NoticeHandoff,
-	replica.FactTakeBack: NoticeHandoff, replica.FactTwoActives: NoticeTwoActives, replica.FactOtherActive: NoticeTwoActives,
-	replica.FactOffer: NoticeMerge, replica.FactOfferTaken: NoticeMerge, replica.FactOfferEnded: NoticeMerge,
+// factTypes are the types of the machine's facts; the others are feed.Cluster.
+var factTypes = map[replica.Fact]feed.Type{
+	replica.FactPeerUp: feed.Peer, replica.FactPeerDown: feed.Peer, replica.FactRefused: feed.Peer,
+	replica.FactHandoff: feed.Handoff, replica.FactHandoffEnded: feed.Handoff, replica.FactPrepareEnded: feed.Handoff,
+	replica.FactTakeBack: feed.Handoff, replica.FactTwoActives: feed.TwoActives, replica.FactOtherActive: feed.TwoActives,
+	replica.FactOffer: feed.Merge, replica.FactOfferTaken: feed.Merge, replica.FactOfferEnded: feed.Merge,
 }
 
 // feedFactLocked tells of a fact between the nodes.
 func (n *Node) feedFactLocked(a replica.Note) {
-	one := Notice{Type: factTypes[a.Fact], Text: a.Fact.String()}
+	one := feed.Notice{Type: factTypes[a.Fact], Text: a.Fact.String()}
 	if one.Type == 0 {
-		one.Type = NoticeCluster
+		one.Type = feed.Cluster
 	}
 	if a.Peer != replica.Nobody {
 		one.Node = n.nameLocked(a.Peer)
@@ -142,5 +143,17 @@ func (n *Node) feedFactLocked(a replica.Note) {
 	if a.Text != "" {
 		one.Text += ": " + a.Text
 	}
-	n.feed.add(n.feedAtLocked(n.clock.now()), one, nil)
+	n.feed.Add(n.clock.wall(n.clock.now()), one, nil)
+}
+
+// Feed returns the node's feed.
+func (n *Node) Feed() *feed.Feed { return &n.feed }
+
+// Note adds to the feed what an edge knows: refused auth tokens, connections
+// above a limit, operators' actions. It may be called by any goroutine, under
+// Node.mu too.
+func (n *Node) Note(one feed.Notice) {
+	one.Text = feed.Clip(one.Text)
+	n.noted.add(one.Type)
+	n.feed.Add(n.clock.wall(n.clock.now()), one, nil)
 }

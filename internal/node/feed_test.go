@@ -12,16 +12,17 @@ import (
 
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
+	"holdfast/internal/node/feed"
 )
 
 // told is what a feed keeps that fits a filter, a line each, oldest first.
-func told(n *node.Node, f node.Filter) []string {
+func told(n *node.Node, f feed.Filter) []string {
 	all := n.Feed().Recent(f, 1000)
 	slices.Reverse(all)
 	return lines(all)
 }
 
-func lines(all []node.Notice) []string {
+func lines(all []feed.Notice) []string {
 	var out []string
 	for _, one := range all {
 		out = append(out, strings.TrimSpace(fmt.Sprintf("%v %s %s", one.Type, one.Key, one.Text)))
@@ -67,10 +68,10 @@ func TestFeedTellsWhatMatters(t *testing.T) {
 		for i := range 4 {
 			take(s, uint64(10+i), fmt.Sprint("many-", i), nil)
 		}
-		n.Note(node.Notice{Type: node.NoticeOperator, Text: "did something"})
-		wantLines(t, told(n, node.Filter{Traffic: true}), "role  single node started", "expired left", "timeout held", "removed held", "forced held",
+		n.Note(feed.Notice{Type: feed.Operator, Text: "did something"})
+		wantLines(t, told(n, feed.Filter{Traffic: true}), "role  single node started", "expired left", "timeout held", "removed held", "forced held",
 			"limit many-3 limit-keys", "operator  did something")
-		ended := n.Feed().Recent(node.Filter{Types: []node.NoticeType{node.NoticeExpired, node.NoticeForced}}, 2)
+		ended := n.Feed().Recent(feed.Filter{Types: []feed.Type{feed.Expired, feed.Forced}}, 2)
 		if len(ended) != 2 || ended[1].Owner != "gone" || ended[0].Owner != "ann" || ended[0].Token != token {
 			t.Errorf("whose they were: %+v", ended)
 		}
@@ -86,7 +87,7 @@ func TestFeedTellsTrafficToWatchers(t *testing.T) {
 		s := n.Open(locks.Origin{Owner: "ann"}, sink)
 		defer s.Close()
 		take(s, 1, "a/before", nil)
-		sub := subscribe(t, n, node.Filter{Prefix: "a/", Traffic: true})
+		sub := subscribe(t, n, feed.Filter{Prefix: "a/", Traffic: true})
 		take(s, 2, "a/1", nil)
 		token := sink.token(t)
 		take(s, 3, "b/1", nil)
@@ -108,13 +109,13 @@ func TestFeedTellsTrafficToWatchers(t *testing.T) {
 		sub.Close()
 		sub.Close()
 		take(s, 11, "a/after", nil)
-		if got := n.Feed().Recent(node.Filter{Traffic: true, Types: []node.NoticeType{node.NoticeGrant}}, 1); got[0].Key != "a/next second" {
+		if got := n.Feed().Recent(feed.Filter{Traffic: true, Types: []feed.Type{feed.Grant}}, 1); got[0].Key != "a/next second" {
 			t.Errorf("after the last watcher the feed keeps %q", got[0].Key)
 		}
 	})
 }
 
-func subscribe(t *testing.T, n *node.Node, f node.Filter) *node.Subscription {
+func subscribe(t *testing.T, n *node.Node, f feed.Filter) *feed.Subscription {
 	t.Helper()
 	sub, err := n.Feed().Subscribe(f)
 	if err != nil {
@@ -124,7 +125,7 @@ func subscribe(t *testing.T, n *node.Node, f node.Filter) *node.Subscription {
 	return sub
 }
 
-func next(t *testing.T, sub *node.Subscription) node.Batch {
+func next(t *testing.T, sub *feed.Subscription) feed.Batch {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
@@ -140,11 +141,11 @@ func next(t *testing.T, sub *node.Subscription) node.Batch {
 func TestFeedGap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := start(t, func(c *node.Config) { c.Clock = newClock() })
-		n.Note(node.Notice{Type: node.NoticeOperator, Text: "first"})
-		sub, operators := subscribe(t, n, node.Filter{}), subscribe(t, n, node.Filter{Types: []node.NoticeType{node.NoticeOperator}})
+		n.Note(feed.Notice{Type: feed.Operator, Text: "first"})
+		sub, operators := subscribe(t, n, feed.Filter{}), subscribe(t, n, feed.Filter{Types: []feed.Type{feed.Operator}})
 		for range 50 {
 			for i := range 101 {
-				n.Note(node.Notice{Type: node.NoticeAuth, Text: fmt.Sprint(i)})
+				n.Note(feed.Notice{Type: feed.Auth, Text: fmt.Sprint(i)})
 			}
 			time.Sleep(time.Second)
 		}
@@ -163,14 +164,14 @@ func TestFeedGap(t *testing.T) {
 			}
 			all, last = all+len(b.Notices), b.Notices[len(b.Notices)-1]
 		}
-		n.Note(node.Notice{Type: node.NoticeOperator, Text: "last"})
+		n.Note(feed.Notice{Type: feed.Operator, Text: "last"})
 		if b := next(t, operators); b.GapTo != 0 || len(b.Notices) != 1 {
 			t.Errorf("who reads of operators alone is told of a gap to %d, and %q", b.GapTo, lines(b.Notices))
 		}
 		if skipped := n.Feed().Since(last.Seq-100, 1)[0].Skipped; skipped != 1 {
 			t.Errorf("the first of a second says that %d were left out, want 1", skipped)
 		}
-		wantLines(t, told(n, node.Filter{Types: []node.NoticeType{node.NoticeRole, node.NoticeOperator}}), "role  single node started", "operator  first", "operator  last")
+		wantLines(t, told(n, feed.Filter{Types: []feed.Type{feed.Role, feed.Operator}}), "role  single node started", "operator  first", "operator  last")
 	})
 }
 
@@ -183,7 +184,7 @@ func newClock() *node.Clock {
 // Next ends with its context, and says why.
 func TestFeedNextEnds(t *testing.T) {
 	n := start(t, nil)
-	sub := subscribe(t, n, node.Filter{})
+	sub := subscribe(t, n, feed.Filter{})
 	ctx, cancel := context.WithCancelCause(t.Context())
 	why := errors.New("enough")
 	cancel(why)
@@ -196,11 +197,11 @@ func TestFeedNextEnds(t *testing.T) {
 func TestFeedBoundsPrefixes(t *testing.T) {
 	n := start(t, nil)
 	for i := range 64 {
-		subscribe(t, n, node.Filter{Prefix: fmt.Sprint(i), Traffic: true})
+		subscribe(t, n, feed.Filter{Prefix: fmt.Sprint(i), Traffic: true})
 	}
-	subscribe(t, n, node.Filter{Prefix: "7", Traffic: true})
-	subscribe(t, n, node.Filter{Prefix: "other"})
-	if _, err := n.Feed().Subscribe(node.Filter{Prefix: "other", Traffic: true}); err == nil {
+	subscribe(t, n, feed.Filter{Prefix: "7", Traffic: true})
+	subscribe(t, n, feed.Filter{Prefix: "other"})
+	if _, err := n.Feed().Subscribe(feed.Filter{Prefix: "other", Traffic: true}); err == nil {
 		t.Error("a 65th prefix is watched")
 	}
 }
@@ -208,8 +209,8 @@ func TestFeedBoundsPrefixes(t *testing.T) {
 // What strangers send is not kept at any length.
 func TestFeedBoundsTexts(t *testing.T) {
 	n := start(t, nil)
-	n.Note(node.Notice{Type: node.NoticeAuth, Text: strings.Repeat("ä", 10_000)})
-	one := n.Feed().Recent(node.Filter{}, 1)[0]
+	n.Note(feed.Notice{Type: feed.Auth, Text: strings.Repeat("ä", 10_000)})
+	one := n.Feed().Recent(feed.Filter{}, 1)[0]
 	if len(one.Text) > 600 || !strings.HasPrefix(one.Text, "ää") || !strings.HasSuffix(one.Text, "ä…") {
 		t.Errorf("%d bytes are kept: %s", len(one.Text), one.Text)
 	}
@@ -217,12 +218,12 @@ func TestFeedBoundsTexts(t *testing.T) {
 
 func TestNoticeTypesHaveNames(t *testing.T) {
 	seen := map[string]bool{"unknown": true}
-	for _, one := range node.NoticeTypes() {
+	for _, one := range feed.Types() {
 		if seen[one.String()] {
 			t.Errorf("type %d is called %q", one, one)
 		}
 		seen[one.String()] = true
-		if found, ok := node.NoticeTypeOf(one.String()); !ok || found != one {
+		if found, ok := feed.TypeOf(one.String()); !ok || found != one {
 			t.Errorf("%v is found as %v", one, found)
 		}
 	}

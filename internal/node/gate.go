@@ -19,20 +19,20 @@ type gated struct {
 // by what the clients have pending, and by time: with no standby left the machine
 // opens it, and with a journal that can't be written the reign ends.
 type gate struct {
-	acked replica.Position // what a standby has; see Node.acked
-	kept  replica.Position // what the journal has; see Node.first
+	acked replica.Position // what a standby has; see Node.waitForAck
+	kept  replica.Position // what the journal has; see Node.waitForJournal
 	queue []gated
 	head  int
 }
 
 // holdsLocked says whether a reply that is made now has to wait.
 func (n *Node) holdsLocked() bool {
-	return (n.acked || n.first) && (n.gate.head < len(n.gate.queue) || !n.safeLocked(n.machine.Position()))
+	return (n.waitForAck || n.waitForJournal) && (n.gate.head < len(n.gate.queue) || !n.safeLocked(n.machine.Position()))
 }
 
 // safeLocked says whether the events up to p are where replies wait for them to be.
 func (n *Node) safeLocked(p replica.Position) bool {
-	return !(n.acked && n.gate.acked.Less(p) || n.first && n.gate.kept.Less(p))
+	return !(n.waitForAck && n.gate.acked.Less(p) || n.waitForJournal && n.gate.kept.Less(p))
 }
 
 // openGateLocked lets go what waits for nothing any more.

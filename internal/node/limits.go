@@ -4,6 +4,7 @@ import (
 	"net/netip"
 
 	"holdfast/internal/locks"
+	"holdfast/internal/node/feed"
 )
 
 // Limit is a bound that the edges enforce, beside those of the lock table. The
@@ -37,7 +38,7 @@ func (l Limit) Setting() string { return limits[l].setting }
 // has cut, for a limit. It may be called by any goroutine, under Node.mu too.
 func (n *Node) NoteLimit(l Limit, remote string) {
 	n.noted.limits[l].Add(1)
-	n.feed.add(n.clock.wall(n.clock.now()), Notice{Type: NoticeLimit, From: remote, Text: l.String()}, nil)
+	n.feed.Add(n.clock.wall(n.clock.now()), feed.Notice{Type: feed.Limit, From: remote, Text: l.String()}, nil)
 }
 
 // Network is what counts as one address where something is bounded for each: of

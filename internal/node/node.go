@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"holdfast/internal/locks"
+	"holdfast/internal/node/codec"
+	"holdfast/internal/node/feed"
 	"holdfast/internal/replica"
 )
 
@@ -83,21 +85,21 @@ type Forewarned interface {
 // Node is one node.
 type Node struct {
 	// Static after construction.
-	cfg     Config
-	cluster *Cluster // nil: a node of its own
-	self    replica.Rank
-	acked   bool // replies wait for a standby's acknowledgement
-	first   bool // they wait for the journal
-	streams bool // somebody needs the events
-	log     *slog.Logger
-	clock   clock
-	started time.Time
-	beat    time.Duration // between the machine's ticks
-	piece   int           // claims in a piece of a snapshot
-	wake    chan struct{} // one slot: the timer should look at the deadlines again
-	failed  chan error    // why the node can't go on
-	exited  chan struct{} // closed when the machine has nothing more to do
-	leapt   chan struct{} // one slot: another reign's tokens were heard of
+	cfg            Config
+	cluster        *Cluster // nil: a node of its own
+	self           replica.Rank
+	waitForAck     bool // replies wait for a standby's acknowledgement
+	waitForJournal bool // they wait for the journal
+	streams        bool // somebody needs the events
+	log            *slog.Logger
+	clock          clock
+	started        time.Time
+	beat           time.Duration // between the machine's ticks
+	piece          int           // claims in a piece of a snapshot
+	wake           chan struct{} // one slot: the timer should look at the deadlines again
+	failed         chan error    // why the node can't go on
+	exited         chan struct{} // closed when the machine has nothing more to do
+	leapt          chan struct{} // one slot: another reign's tokens were heard of
 
 	links  Links // set before Run
 	active atomic.Pointer[ActiveNode]
@@ -121,7 +123,7 @@ type Node struct {
 	parked   []parked      // what came meanwhile
 	stranded []locks.Reply // what waited when it handed over
 	gate     gate
-	rates    *rates          // nil: no bound
+	rates    *rateLimiter    // nil: no bound
 	untold   []locks.Command // grants that came out of the gate when their session was gone
 	ended    endedMarks
 	stash    [replica.MaxNodes]*locks.Table // states that peers offer
@@ -132,10 +134,10 @@ type Node struct {
 	// Memory that is used again.
 	effects []*locks.Effects
 	actions []*replica.Actions
-	enc     encoder // what the machine is given next: nothing between two holds of the mutex
-	chunk   encoder
-	dec     decoder
-	keep    keeping
+	enc     codec.Encoder // what the machine is given next: nothing between two holds of the mutex
+	chunk   codec.Encoder
+	dec     codec.Decoder
+	journal journalState
 
 	// For people who look.
 	epoch     locks.Token
@@ -155,7 +157,7 @@ type Node struct {
 	// These have their own guards.
 	wanted  atomic.Int32 // requests that wait for mu
 	looking sync.Mutex   // held while somebody walks over all rows; before mu
-	feed    Feed
+	feed    feed.Feed
 	noted   noted
 }
 
@@ -178,27 +180,27 @@ func New(cfg Config) (*Node, error) {
 		cfg.Table.Rank, cfg.Table.KeepEnded = uint8(machine.Rank), true
 	}
 	n := &Node{
-		cfg:     cfg,
-		cluster: cfg.Cluster,
-		self:    machine.Rank,
-		acked:   cfg.Cluster != nil && machine.Ack,
-		first:   cfg.Journal != nil && cfg.JournalFirst,
-		streams: cfg.Cluster != nil || cfg.Journal != nil,
-		log:     cfg.log(),
-		clock:   clock,
-		started: clock.wall(clock.now()),
-		beat:    machine.Heartbeat / 2,
-		piece:   cfg.snapshotPiece(),
-		wake:    make(chan struct{}, 1),
-		failed:  make(chan error, 1),
-		exited:  make(chan struct{}),
-		leapt:   make(chan struct{}, 1),
-		table:   locks.New(cfg.Table),
-		timerAt: locks.Never,
-		since:   clock.wall(clock.now()),
-		reason:  "started",
-		traffic: newTraffic(),
-		rates:   newRates(cfg.Rate),
+		cfg:            cfg,
+		cluster:        cfg.Cluster,
+		self:           machine.Rank,
+		waitForAck:     cfg.Cluster != nil && machine.Ack,
+		waitForJournal: cfg.Journal != nil && cfg.JournalFirst,
+		streams:        cfg.Cluster != nil || cfg.Journal != nil,
+		log:            cfg.log(),
+		clock:          clock,
+		started:        clock.wall(clock.now()),
+		beat:           machine.Heartbeat / 2,
+		piece:          cfg.snapshotPiece(),
+		wake:           make(chan struct{}, 1),
+		failed:         make(chan error, 1),
+		exited:         make(chan struct{}),
+		leapt:          make(chan struct{}, 1),
+		table:          locks.New(cfg.Table),
+		timerAt:        locks.Never,
+		since:          clock.wall(clock.now()),
+		reason:         "started",
+		traffic:        newTraffic(),
+		rates:          newRateLimiter(cfg.Rate),
 
 		roleChanges: map[RoleChange]uint64{},
 	}

@@ -16,7 +16,7 @@ type recorder Node
 func (r *recorder) Record(ev *locks.Event) {
 	n := (*Node)(r)
 	if n.streams {
-		n.enc.add(ev)
+		n.enc.Add(ev)
 		if n.cfg.Observe != nil {
 			kept := *ev
 			kept.Key = slices.Clone(ev.Key)
@@ -28,7 +28,7 @@ func (r *recorder) Record(ev *locks.Event) {
 
 // recorderLocked is nil where nobody needs the events.
 func (n *Node) recorderLocked() locks.Recorder {
-	if !n.streams && n.feed.watched.Load() == 0 {
+	if !n.streams && !n.feed.Watched() {
 		return nil
 	}
 	return (*recorder)(n)
@@ -38,8 +38,8 @@ func (n *Node) recorderLocked() locks.Recorder {
 // event has the position first, and gives it to the journal. The run is lent
 // until the table is used again.
 func (n *Node) takeRunLocked(now locks.Time, first replica.Position) (run []byte, count int) {
-	run, count = n.enc.run, n.enc.count
-	n.enc.begin()
+	run, count = n.enc.Bytes(), n.enc.Len()
+	n.enc.Reset()
 	n.journalLocked(now, replica.Position{Epoch: first.Epoch, Seq: first.Seq + replica.Seq(count) - 1}, run)
 	if n.cfg.Observe != nil && len(n.observed) > 0 {
 		n.cfg.Observe(first, n.observed)

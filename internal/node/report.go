@@ -152,8 +152,8 @@ func (n *Node) pointerLocked() ActiveNode {
 // troubleLocked is what keeps this node from serving although nobody does, and
 // will not pass by itself.
 func (n *Node) troubleLocked() string {
-	if n.keep.trouble != "" {
-		return "it can't write its journal: " + n.keep.trouble
+	if n.journal.trouble != "" {
+		return "it can't write its journal: " + n.journal.trouble
 	}
 	return n.machine.Barred()
 }

@@ -46,7 +46,7 @@ func (s *Rows) Each(closely bool, visit func(g *locks.Glimpse)) {
 	for first := uint32(0); first < rowStride; first += locks.ScanPiece {
 		for at, more := first, true; more; at += rowStride {
 			more = n.eachOfPiece(at, closely, visit)
-			yield()
+			runtime.Gosched()
 		}
 	}
 }

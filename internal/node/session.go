@@ -181,15 +181,15 @@ func (s *Session) Finish(ctx context.Context) {
 	}
 }
 
-// farewell is the Ref of the reply, of code Own, behind all that a closing session is told.
-const farewell = 1
+// lastReply is the Ref of the reply, of code Own, behind all that a closing session is told.
+const lastReply = 1
 
 func (s *Session) beginClosingLocked() {
 	if s.closing {
 		return
 	}
 	s.closing = true
-	if s.told == nil || !s.node.lineUpLocked(locks.Reply{To: s.id, Code: Own, Ref: farewell}) {
+	if s.told == nil || !s.node.lineUpLocked(locks.Reply{To: s.id, Code: Own, Ref: lastReply}) {
 		s.hideLocked()
 	}
 }

@@ -28,7 +28,7 @@ func (n *Node) replicateLocked(now locks.Time, fx *locks.Effects) {
 		fx.Seq = 0
 		return
 	}
-	if n.enc.count == 0 {
+	if n.enc.Len() == 0 {
 		return
 	}
 	at := n.machine.Position()
@@ -88,7 +88,7 @@ func (n *Node) tellLocked(r *locks.Reply) {
 
 // pushLocked gives a reply to its session, which is flushed once the mutex is free.
 func (n *Node) pushLocked(s *Session, r *locks.Reply) {
-	if r.Code == Own && r.Ref == farewell {
+	if r.Code == Own && r.Ref == lastReply {
 		s.hideLocked()
 		return
 	}
@@ -126,7 +126,7 @@ const keptEffects = 64
 // applyLocked folds another node's events into a table.
 func (n *Node) applyLocked(now locks.Time, t *locks.Table, run []byte) {
 	misfits := 0
-	misfits += n.dec.eachEvent(run, func(ev *locks.Event) {
+	misfits += n.dec.Each(run, func(ev *locks.Event) {
 		if !t.Apply(now, ev) {
 			misfits++
 			return

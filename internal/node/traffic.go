@@ -15,6 +15,9 @@ type Traffic struct {
 }
 
 // newTraffic has a place for each transport, by its number; 0 is for what has none.
+// transports are those whose traffic is counted; index 0 is any other.
+var transports = [...]string{1: "native", 2: "http", 3: "ws"}
+
 func newTraffic() (all [len(transports)]Traffic) {
 	for i, name := range transports {
 		all[i].Transport = name

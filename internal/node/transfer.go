@@ -25,10 +25,9 @@ func (n *Node) takeSnapshotLocked(now locks.Time, a replica.TakeSnapshot) {
 	if next == 0 {
 		n.transfers.Snapshots++
 	}
-	n.chunk.begin()
-	n.chunk.addAll(fx.Events)
+	run := n.chunk.Encode(fx.Events)
 	n.giveEffects(fx)
-	n.stepLocked(now, replica.SnapshotChunk{Link: a.Link, Next: next, Run: n.chunk.run})
+	n.stepLocked(now, replica.SnapshotChunk{Link: a.Link, Next: next, Run: run})
 }
 
 // stashLocked keeps a piece of a peer's state aside, as a table on this node's clock.

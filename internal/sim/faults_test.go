@@ -97,7 +97,7 @@ func (f *rule) overlay(t *testing.T, dir string) string {
 }
 
 var rules = []rule{
-	{"a reign's tokens start below those heard of", "node/carryout.go",
+	{"a reign's tokens start below those heard of", "node/actions.go",
 		"return max(locks.Token(heard), n.table.Stats().Highest) + locks.Token(gap)", "return 0", 300},
 	{"promote without catching up", "replica/succession.go", "ahead := m.ahead(e.tried)\n", "ahead := Nobody\n_ = e\n", 500},
 	{"promote while a third node hears the active", "replica/succession.go",
@@ -112,11 +112,11 @@ var rules = []rule{
 	{"serve before asking after a pause", "replica/machine.go", "&& now.Sub(m.waking.lastTick) <= m.pauseBound()", "&& now > 0", 1000},
 	{"empty the ended set too early", "node/transfer.go", "next := n.ended.upto(at.Seq)", "next := n.ended.upto(1 << 62)\n_ = at", 500},
 	{"a snapshot leaves out what ended", "locks/snapshot.go", "for below > t.ended.first {", "for below > t.ended.first && below == 0 {", 500},
-	{"answer before a standby has acknowledged", "node/gate.go", "return (n.acked || n.first) &&", "return false &&", 500},
-	{"answer before the journal has it", "node/gate.go", "n.first && n.gate.kept.Less(p)", "n.first && p.IsZero()", 3000},
+	{"answer before a standby has acknowledged", "node/gate.go", "return (n.waitForAck || n.waitForJournal) &&", "return false &&", 500},
+	{"answer before the journal has it", "node/gate.go", "n.waitForJournal && n.gate.kept.Less(p)", "n.waitForJournal && p.IsZero()", 3000},
 	{"forget what was parked", "node/parked.go", "all := n.parked\n", "all := n.parked[:0]\n", 300},
-	{"forget who waited at a hand-off", "node/carryout.go", "all := n.stranded\n", "all := n.stranded[:0]\n", 300},
-	{"keep the sessions at a hand-off", "node/carryout.go", "n.table.StepDown(fx)\n", "\n", 300},
+	{"forget who waited at a hand-off", "node/actions.go", "all := n.stranded\n", "all := n.stranded[:0]\n", 300},
+	{"keep the sessions at a hand-off", "node/actions.go", "n.table.StepDown(fx)\n", "\n", 300},
 	{"half a snapshot counts as a state", "replica/follow.go", "f.phase, m.whole = replacing, false", "f.phase, m.whole = replacing, true", 1000},
 	{"a queue is served from its end after a promotion", "locks/apply.go", "c.prev = k.qtail\n", "c.prev = k.qtail\nif k.waiters > 0 && e.Ticket[15]%5 == 0 {\nreturn\n}\n", 300},
 	{"forget the last in line when a reign begins", "locks/apply.go", "t.Hear(e.Token)\n\tcase EventGrant:\n",

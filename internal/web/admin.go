@@ -8,11 +8,12 @@ import (
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
+	"holdfast/internal/node/feed"
 )
 
 // audit tells of what an operator did, or wanted to: in the log and in the feed.
-func (s *Server) audit(r *http.Request, did node.Notice) {
-	did.Type, did.Who, did.From = node.NoticeOperator, caller(r).Name(), s.remote(r)
+func (s *Server) audit(r *http.Request, did feed.Notice) {
+	did.Type, did.Who, did.From = feed.Operator, caller(r).Name(), s.remote(r)
 	s.node.Note(did)
 	attrs := []any{"event", "operator", "result", did.Result, "remote", did.From, "identity", did.Who}
 	for _, one := range [][2]string{{"key", did.Key}, {"to", did.Node}, {"reason", did.Why}} {
@@ -39,7 +40,7 @@ var forceSchema = schema[forceInput]{
 }
 
 func (s *Server) forceRelease(r *http.Request, in forceInput) *answer {
-	did := node.Notice{Action: "force-release", Key: in.key, Token: in.token, Why: in.reason}
+	did := feed.Notice{Action: "force-release", Key: in.key, Token: in.token, Why: in.reason}
 	return s.asOperator(r, did, locks.Command{Op: locks.OpForce, Key: []byte(in.key), Token: in.token}, "released")
 }
 
@@ -56,13 +57,13 @@ var removeSchema = schema[removeInput]{
 }
 
 func (s *Server) removeWaiter(r *http.Request, in removeInput) *answer {
-	did := node.Notice{Action: "remove-waiter", Key: in.key, Why: in.reason}
+	did := feed.Notice{Action: "remove-waiter", Key: in.key, Why: in.reason}
 	return s.asOperator(r, did, locks.Command{Op: locks.OpRemoveWaiter, Key: []byte(in.key), Ticket: in.ticket}, "removed")
 }
 
 // asOperator runs a command whose success is worded done, and tells of it
 // whatever becomes of it.
-func (s *Server) asOperator(r *http.Request, did node.Notice, c locks.Command, done string) *answer {
+func (s *Server) asOperator(r *http.Request, did feed.Notice, c locks.Command, done string) *answer {
 	a := s.operate(r, did.Key, c, func(*locks.Reply) *answer { return ok(doneBody{done, did.Key}, done) })
 	did.Result = done
 	if p, failed := a.body.(*problem); failed {
@@ -85,7 +86,7 @@ func (s *Server) handoff(r *http.Request, in handoffInput) *answer {
 		return s.notAllowed(r, c, c.Refusal(auth.Operate, ""), "")
 	}
 	result := s.handOver(in.to)
-	s.audit(r, node.Notice{Action: "handoff", Node: in.to, Result: cmp.Or(handoffResults[result], codeInternal)})
+	s.audit(r, feed.Notice{Action: "handoff", Node: in.to, Result: cmp.Or(handoffResults[result], codeInternal)})
 	switch result {
 	case node.HandoffBegun:
 		return &answer{status: http.StatusAccepted, body: statusBody{"begun"}, plain: "begun"}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"holdfast/internal/auth"
-	"holdfast/internal/node"
+	"holdfast/internal/node/feed"
 )
 
 type callerKey struct{}
@@ -109,13 +109,13 @@ func (s *Server) needs(scope auth.Scope) func(http.Handler) http.Handler {
 // notAllowed answers what goes beyond a caller's rights, and tells of it as the
 // node does for commands.
 func (s *Server) notAllowed(r *http.Request, c *auth.Caller, why, key string) *answer {
-	s.node.Note(node.Notice{Type: node.NoticeAuth, Who: c.Name(), From: s.remote(r), Text: why, Key: key})
+	s.node.Note(feed.Notice{Type: feed.Auth, Who: c.Name(), From: s.remote(r), Text: why, Key: key})
 	s.logFailure("not allowed", slog.String("identity", c.Name()), slog.String("remote", s.remote(r)), slog.String("path", r.URL.Path), slog.String("err", why))
 	return failWith(codeNotAllowed, why, facts{Key: key})
 }
 
 func (s *Server) logDenied(r *http.Request) {
-	s.node.Note(node.Notice{Type: node.NoticeAuth, From: s.remote(r), Text: "an auth token was refused at " + r.URL.Path})
+	s.node.Note(feed.Notice{Type: feed.Auth, From: s.remote(r), Text: "an auth token was refused at " + r.URL.Path})
 	s.logFailure("authentication failed", slog.String("remote", s.remote(r)), slog.String("path", r.URL.Path))
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
-	"holdfast/internal/node"
+	"holdfast/internal/node/feed"
 	"holdfast/internal/web/ui"
 	"holdfast/web/static"
 )
@@ -84,5 +84,5 @@ func (s *Server) activeURL(r *http.Request) string {
 
 // auditPage is audit for what an operator did on a page.
 func (s *Server) auditPage(r *http.Request, a ui.Action) {
-	s.audit(r, node.Notice{Action: a.Kind, Key: a.Key, Token: a.Token, Why: a.Reason, Result: a.Result})
+	s.audit(r, feed.Notice{Action: a.Kind, Key: a.Key, Token: a.Token, Why: a.Reason, Result: a.Result})
 }

@@ -7,7 +7,7 @@ import (
 	"net"
 	"net/http"
 
-	"holdfast/internal/node"
+	"holdfast/internal/node/feed"
 )
 
 // inner is the connection below TLS, or nc itself.
@@ -33,7 +33,7 @@ func (s *Server) needCertificate(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		s.node.Note(node.Notice{Type: node.NoticeAuth, From: r.RemoteAddr, Text: "no client certificate was shown at " + r.URL.Path})
+		s.node.Note(feed.Notice{Type: feed.Auth, From: r.RemoteAddr, Text: "no client certificate was shown at " + r.URL.Path})
 		setSecureHeaders(w.Header())
 		s.send(w, r, fail(codeUnauthenticated, "this node asks for a client certificate that HOLDFAST_TLS_CLIENT_CA accepts, and none was shown").
 			with("WWW-Authenticate", "TLS-Client-Certificate"))
@@ -58,7 +58,7 @@ func (l serverLog) Write(line []byte) (int, error) {
 		l.log.Debug("TLS handshake not finished", "event", "http", "remote", string(remote), "err", string(why))
 		return len(line), nil
 	}
-	l.node.Note(node.Notice{Type: node.NoticeAuth, From: string(remote), Text: "no TLS connection on the HTTP port: " + string(why)})
+	l.node.Note(feed.Notice{Type: feed.Auth, From: string(remote), Text: "no TLS connection on the HTTP port: " + string(why)})
 	l.logFailure("TLS handshake failed", slog.String("remote", string(remote)), slog.String("err", string(why)))
 	return len(line), nil
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"holdfast/internal/locks"
-	"holdfast/internal/node"
+	"holdfast/internal/node/feed"
 )
 
 const (
@@ -188,7 +188,7 @@ var wsWatchSchema = schema[wsWatch]{
 
 // watchTypes are the types of events that are watched, and whether stats are.
 type watchTypes struct {
-	notices []node.NoticeType
+	notices []feed.Type
 	stats   bool
 }
 
@@ -200,7 +200,7 @@ func parseTypes(v value) (types watchTypes, err error) {
 		return types, errors.New("names none: leave it out for all types")
 	}
 	for name := range strings.SplitSeq(v.text, "\n") {
-		t, known := node.NoticeTypeOf(name)
+		t, known := feed.TypeOf(name)
 		switch {
 		case slices.Contains(types.notices, t):
 			return types, fmt.Errorf("names %q twice", name)

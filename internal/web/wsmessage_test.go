@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/internal/node"
+	"holdfast/internal/node/feed"
 )
 
 // FuzzMessage holds the reader of messages against encoding/json: what it takes is
@@ -58,7 +58,7 @@ func TestMessageFields(t *testing.T) {
 		t.Fatal(err)
 	}
 	in, err := decodeMessage(wsWatchSchema, &m)
-	if err != nil || in.prefix != "" || !in.types.stats || !slices.Equal(in.types.notices, []node.NoticeType{node.NoticeRole}) {
+	if err != nil || in.prefix != "" || !in.types.stats || !slices.Equal(in.types.notices, []feed.Type{feed.Role}) {
 		t.Errorf("%+v, %v", in, err)
 	}
 	if _, err := readMessage([]byte(`{"op":"x"` + strings.Repeat(`,"a":1`, 3) + "}")); err == nil {

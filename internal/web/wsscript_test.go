@@ -19,6 +19,7 @@ import (
 
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
+	"holdfast/internal/node/feed"
 )
 
 // A WebSocket script is a conversation over /v1/ws in fake time, with all that
@@ -148,8 +149,8 @@ func (r *wsRun) step(lines []string) string {
 	case "stop":
 		r.port.server.sockets.end(wsStops)
 	case "note":
-		kind, _ := node.NoticeTypeOf(name)
-		r.port.server.node.Note(node.Notice{Type: kind, Text: text})
+		kind, _ := feed.TypeOf(name)
+		r.port.server.node.Note(feed.Notice{Type: kind, Text: text})
 	case "look":
 		return r.look(rest)
 	default:

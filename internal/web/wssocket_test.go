@@ -26,6 +26,7 @@ import (
 
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
+	"holdfast/internal/node/feed"
 )
 
 // dialSocket connects without reading anything afterwards.
@@ -331,7 +332,7 @@ func TestWebSocketSlowWatchers(t *testing.T) {
 	// Operators' notices are bounded by the feed alone, and more than what the kernel keeps.
 	text := strings.Repeat("x", 1<<10)
 	for range 3000 {
-		n.Note(node.Notice{Type: node.NoticeOperator, Text: text})
+		n.Note(feed.Notice{Type: feed.Operator, Text: text})
 	}
 	timePairs(t, n, pairs) // until nothing more fits between them and the node
 	t.Log("200 watch and do not read:", timePairs(t, n, pairs))
@@ -448,7 +449,7 @@ func TestWebSocketPage(t *testing.T) {
 	}
 	words := slices.Concat([]string{"hello", "stats", "1012"}, slices.Collect(maps.Keys(wsOps)), wsAcquireSchema.names(), wsWatchSchema.names(),
 		wsHelloSchema.names(), wsCancelSchema.names(), releaseSchema.names(), extendSchema.names())
-	for _, kind := range node.NoticeTypes() {
+	for _, kind := range feed.Types() {
 		words = append(words, kind.String())
 	}
 	for _, e := range wsEndings {

@@ -8,14 +8,14 @@ import (
 
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
-	"holdfast/internal/node"
+	"holdfast/internal/node/feed"
 )
 
 // watching is what a socket watches. It writes what it has to tell itself and
 // waits for the client to take it: meanwhile the feed goes on, and tells of the
 // gap. So a client that does not read costs nobody anything.
 type watching struct {
-	sub    *node.Subscription // nil: only stats
+	sub    *feed.Subscription // nil: only stats
 	prefix string
 	stats  bool
 	stop   context.CancelFunc
@@ -41,7 +41,7 @@ func (c *socket) watch(m *message) error {
 
 func (c *socket) watchFor(in *wsWatch) (err error) {
 	w := &watching{prefix: in.prefix, stats: true, done: make(chan struct{})}
-	filter := node.Filter{Prefix: in.prefix, Traffic: true, For: c.who}
+	filter := feed.Filter{Prefix: in.prefix, Traffic: true, For: c.who}
 	if in.types != nil {
 		filter.Types, w.stats = in.types.notices, in.types.stats
 	}
@@ -107,7 +107,7 @@ func (w *watching) run(ctx context.Context, c *socket) {
 }
 
 // next waits for events, but not beyond the time for stats.
-func (w *watching) next(ctx context.Context, due time.Time) (b node.Batch) {
+func (w *watching) next(ctx context.Context, due time.Time) (b feed.Batch) {
 	if w.stats {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithDeadline(ctx, due)
@@ -154,7 +154,7 @@ type wsEventPush struct {
 
 // tell tells of a batch. Each message is made as the one before is out: who does
 // not read has nothing lying here.
-func (w *watching) tell(ctx context.Context, c *socket, b *node.Batch) bool {
+func (w *watching) tell(ctx context.Context, c *socket, b *feed.Batch) bool {
 	if b.GapTo != 0 && !c.tell(wsGapPush{"gap", b.GapFrom, b.GapTo}) {
 		return false
 	}
@@ -171,15 +171,15 @@ func (w *watching) tell(ctx context.Context, c *socket, b *node.Batch) bool {
 
 // eventPush words a notice. A token is all that one needs to take a lock away,
 // so only operators see those of others.
-func eventPush(one *node.Notice, operate bool) wsEventPush {
+func eventPush(one *feed.Notice, operate bool) wsEventPush {
 	at := one.At.UTC().Truncate(time.Millisecond)
 	e := wsEventPush{
 		Push: "event", Seq: one.Seq, Type: one.Type.String(), At: &at, Key: one.Key, Token: one.Token, Owner: one.Owner,
 		Node: one.Node, Text: one.Text, Action: one.Action, Who: one.Who, From: one.From, Why: one.Why, Result: one.Result,
 		Skipped: one.Skipped,
 	}
-	if one.Type == node.NoticeRole {
-		e.Role = one.Role.String()
+	if one.Type == feed.Role {
+		e.Role = one.Role
 	}
 	if !operate {
 		e.Token = 0

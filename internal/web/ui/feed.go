@@ -1,30 +1,28 @@
 package ui
 
-import (
-	"holdfast/internal/node"
-)
+import "holdfast/internal/node/feed"
 
 // kind is a group of events that the page can be narrowed to.
 type kind struct {
 	name, title string
-	types       []node.NoticeType // nil = all but grants and releases
+	types       []feed.Type // nil = all but grants and releases
 }
 
 var kinds = []kind{
 	{name: "", title: "All"},
-	{"role", "Roles", []node.NoticeType{node.NoticeRole}},
-	{"handoff", "Hand-offs", []node.NoticeType{node.NoticeHandoff}},
-	{"peer", "Peers", []node.NoticeType{node.NoticePeer, node.NoticeTwoActives, node.NoticeCluster}},
-	{"merge", "Merges", []node.NoticeType{node.NoticeMerge, node.NoticeSuperseded}},
-	{"expired", "Ran out", []node.NoticeType{node.NoticeExpired}},
-	{"timeout", "Timeouts", []node.NoticeType{node.NoticeTimeout}},
-	{"operator", "Operators", []node.NoticeType{node.NoticeOperator, node.NoticeForced, node.NoticeRemoved}},
-	{"auth", "Auth failures", []node.NoticeType{node.NoticeAuth}},
-	{"limit", "Limits", []node.NoticeType{node.NoticeLimit}},
+	{"role", "Roles", []feed.Type{feed.Role}},
+	{"handoff", "Hand-offs", []feed.Type{feed.Handoff}},
+	{"peer", "Peers", []feed.Type{feed.Peer, feed.TwoActives, feed.Cluster}},
+	{"merge", "Merges", []feed.Type{feed.Merge, feed.Superseded}},
+	{"expired", "Ran out", []feed.Type{feed.Expired}},
+	{"timeout", "Timeouts", []feed.Type{feed.Timeout}},
+	{"operator", "Operators", []feed.Type{feed.Operator, feed.Forced, feed.Removed}},
+	{"auth", "Auth failures", []feed.Type{feed.Auth}},
+	{"limit", "Limits", []feed.Type{feed.Limit}},
 	{"grant", "Grants and releases", traffic},
 }
 
-var traffic = []node.NoticeType{node.NoticeGrant, node.NoticeRelease}
+var traffic = []feed.Type{feed.Grant, feed.Release}
 
 // kindNamed returns all events for a name that there is not.
 func kindNamed(name string) kind {
@@ -37,11 +35,11 @@ func kindNamed(name string) kind {
 }
 
 // fromFeed reads a node's feed.
-func fromFeed(feed *node.Feed) func(EventFilter, int) []Event {
+func fromFeed(from *feed.Feed) func(EventFilter, int) []Event {
 	return func(f EventFilter, most int) (all []Event) {
 		k := kindNamed(f.Kind)
-		filter := node.Filter{Types: k.types, Prefix: f.Prefix, Key: f.Key, Traffic: k.name == "grant" || f.Key != "", For: f.For}
-		for _, one := range feed.Recent(filter, most) {
+		filter := feed.Filter{Types: k.types, Prefix: f.Prefix, Key: f.Key, Traffic: k.name == "grant" || f.Key != "", For: f.For}
+		for _, one := range from.Recent(filter, most) {
 			all = append(all, eventOf(&one))
 		}
 		return all
@@ -55,36 +53,36 @@ type meaning struct {
 	text   string
 }
 
-var meanings = map[node.NoticeType]meaning{
-	node.NoticeRole:       {Warning, ""},
-	node.NoticeHandoff:    {News, ""},
-	node.NoticePeer:       {Warning, ""},
-	node.NoticeMerge:      {Warning, ""},
-	node.NoticeTwoActives: {Alarm, ""},
-	node.NoticeCluster:    {Warning, ""},
-	node.NoticeOperator:   {Warning, ""},
-	node.NoticeExpired:    {Warning, "the lease ran out"},
-	node.NoticeForced:     {Warning, "taken from its holder by an operator"},
-	node.NoticeSuperseded: {Alarm, "gave way to another grant when two states were merged"},
-	node.NoticeRemoved:    {News, "a waiter was taken out by an operator"},
-	node.NoticeTimeout:    {News, "a wait ended without a grant"},
-	node.NoticeAuth:       {Warning, "an auth token was refused"},
-	node.NoticeLimit:      {Warning, "a limit is reached"},
-	node.NoticeGrant:      {News, "granted"},
-	node.NoticeRelease:    {News, "released"},
+var meanings = map[feed.Type]meaning{
+	feed.Role:       {Warning, ""},
+	feed.Handoff:    {News, ""},
+	feed.Peer:       {Warning, ""},
+	feed.Merge:      {Warning, ""},
+	feed.TwoActives: {Alarm, ""},
+	feed.Cluster:    {Warning, ""},
+	feed.Operator:   {Warning, ""},
+	feed.Expired:    {Warning, "the lease ran out"},
+	feed.Forced:     {Warning, "taken from its holder by an operator"},
+	feed.Superseded: {Alarm, "gave way to another grant when two states were merged"},
+	feed.Removed:    {News, "a waiter was taken out by an operator"},
+	feed.Timeout:    {News, "a wait ended without a grant"},
+	feed.Auth:       {Warning, "an auth token was refused"},
+	feed.Limit:      {Warning, "a limit is reached"},
+	feed.Grant:      {News, "granted"},
+	feed.Release:    {News, "released"},
 }
 
 // eventOf puts a notice into words.
-func eventOf(one *node.Notice) Event {
+func eventOf(one *feed.Notice) Event {
 	m := meanings[one.Type]
 	e := Event{
 		Seq: one.Seq, At: one.At, Kind: one.Type.String(), Weight: m.weight, Key: one.Key, Owner: one.Owner, Token: one.Token,
 		Text: m.text, Who: one.Who, From: one.From, Why: one.Why, Result: one.Result, Gap: one.Skipped,
 	}
 	switch {
-	case one.Type == node.NoticeRole:
-		e.Text = "became " + one.Role.String() + ": " + one.Text
-	case one.Type == node.NoticeOperator:
+	case one.Type == feed.Role:
+		e.Text = "became " + one.Role + ": " + one.Text
+	case one.Type == feed.Operator:
 		e.Text = one.Action
 	case m.text != "" && one.Text != "":
 		e.Text += ": " + one.Text

@@ -13,6 +13,7 @@ import (
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
+	"holdfast/internal/node/feed"
 )
 
 func TestSpan(t *testing.T) {
@@ -111,7 +112,7 @@ func TestCharts(t *testing.T) {
 
 // Every type of notice has words of its own and a page that shows it.
 func TestEveryNoticeHasItsPlace(t *testing.T) {
-	for _, kindOf := range node.NoticeTypes() {
+	for _, kindOf := range feed.Types() {
 		if _, ok := meanings[kindOf]; !ok {
 			t.Errorf("%v: no meaning", kindOf)
 		}
@@ -129,14 +130,14 @@ func TestEveryNoticeHasItsPlace(t *testing.T) {
 
 func TestEventOf(t *testing.T) {
 	for _, c := range []struct {
-		notice node.Notice
+		notice feed.Notice
 		text   string
 	}{
-		{node.Notice{Type: node.NoticeRole, Role: node.Active, Text: "the active is silent"}, "became active: the active is silent"},
-		{node.Notice{Type: node.NoticePeer, Node: "n2", Text: "peer-down"}, "n2: peer-down"},
-		{node.Notice{Type: node.NoticeExpired}, "the lease ran out"},
-		{node.Notice{Type: node.NoticeRelease, Text: "withdrawn"}, "released: withdrawn"},
-		{node.Notice{Type: node.NoticeOperator, Action: "handoff"}, "handoff"},
+		{feed.Notice{Type: feed.Role, Role: "active", Text: "the active is silent"}, "became active: the active is silent"},
+		{feed.Notice{Type: feed.Peer, Node: "n2", Text: "peer-down"}, "n2: peer-down"},
+		{feed.Notice{Type: feed.Expired}, "the lease ran out"},
+		{feed.Notice{Type: feed.Release, Text: "withdrawn"}, "released: withdrawn"},
+		{feed.Notice{Type: feed.Operator, Action: "handoff"}, "handoff"},
 	} {
 		if got := eventOf(&c.notice).Text; got != c.text {
 			t.Errorf("%+v: %q", c.notice, got)

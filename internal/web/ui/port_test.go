@@ -13,7 +13,7 @@ import (
 
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
-	"holdfast/internal/node"
+	"holdfast/internal/node/feed"
 	"holdfast/internal/web"
 	"holdfast/internal/web/ui"
 	"holdfast/web/static"
@@ -145,7 +145,7 @@ func TestTokensAreForOperators(t *testing.T) {
 			{Name: "olga", Hash: auth.HashOf([]byte("operates")), Rights: auth.Rights{Scope: auth.Operate}},
 		})
 	})
-	watch, err := s.node.Feed().Subscribe(node.Filter{Traffic: true})
+	watch, err := s.node.Feed().Subscribe(feed.Filter{Traffic: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -169,7 +169,7 @@ func TestPrefixes(t *testing.T) {
 			{Name: "some", Hash: auth.HashOf([]byte("some")), Rights: auth.Rights{Scope: auth.Operate, Prefixes: []string{"mine/"}}},
 		})
 	})
-	watch, err := s.node.Feed().Subscribe(node.Filter{Traffic: true})
+	watch, err := s.node.Feed().Subscribe(feed.Filter{Traffic: true})
 	if err != nil {
 		t.Fatal(err)
 	}

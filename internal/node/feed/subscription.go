@@ -1,4 +1,4 @@
-package node
+package feed
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 
 // Filter says what of a feed one wants to know.
 type Filter struct {
-	Types   []NoticeType // empty = every type
+	Types   []Type       // empty = every type
 	Prefix  string       // of the key, where a notice has one
 	Key     string       // exactly this one, where it has one; "" = any
 	Traffic bool         // grants and releases of keys with that prefix too
@@ -24,10 +24,10 @@ func (f *Filter) fits(one *Notice) bool {
 	if f.Key != "" && one.Key != f.Key {
 		return false
 	}
-	return tells(f.For, one) && f.has(one.Type) && (one.Key == "" || strings.HasPrefix(one.Key, f.Prefix))
+	return visibleTo(f.For, one) && f.has(one.Type) && (one.Key == "" || strings.HasPrefix(one.Key, f.Prefix))
 }
 
-func (f *Filter) has(t NoticeType) bool {
+func (f *Filter) has(t Type) bool {
 	for _, one := range f.Types {
 		if one == t {
 			return true
@@ -82,7 +82,7 @@ const (
 // closed. It fails where too many different prefixes are watched already.
 func (f *Feed) Subscribe(filter Filter) (*Subscription, error) {
 	s := &Subscription{feed: f, filter: filter}
-	for _, t := range NoticeTypes() {
+	for _, t := range Types() {
 		from := t.shelf()
 		s.shelves[from] = s.shelves[from] || filter.has(t) && (from != ofTraffic || filter.Traffic)
 	}
@@ -197,3 +197,15 @@ var always = func() chan struct{} {
 	close(c)
 	return c
 }()
+
+// visibleTo says whether a caller may know of a notice. Whose rights are for some keys
+// only is told of those, and of the nodes.
+func visibleTo(caller *auth.Caller, one *Notice) bool {
+	switch {
+	case !caller.Limited():
+		return true
+	case one.Key != "":
+		return caller.Sees(one.Key)
+	}
+	return one.Type < Operator
+}

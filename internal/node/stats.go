@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/internal/locks"
+	"holdfast/internal/node/feed"
 )
 
 // Figures are what a node can be measured by. Counts are since its start.
@@ -85,8 +86,8 @@ type noted struct {
 	limits          [NumLimits]atomic.Uint64
 }
 
-func (c *noted) add(t NoticeType) {
-	if t == NoticeAuth {
+func (c *noted) add(t feed.Type) {
+	if t == feed.Auth {
 		c.auth.Add(1)
 	}
 }
@@ -105,18 +106,6 @@ func (n *Node) NoteRedirect() { n.noted.redirects.Add(1) }
 // SessionsByTransport counts the open sessions by locks.Origin.Transport. Those that come and go meanwhile may be missed.
 func (n *Node) SessionsByTransport() map[string]int {
 	by := map[string]int{}
-	for at := 0; ; at += clientPiece {
-		n.mu.Lock()
-		slots := n.sessions.slots
-		if at >= len(slots) {
-			n.mu.Unlock()
-			return by
-		}
-		for _, s := range slots[at:min(at+clientPiece, len(slots))] {
-			if s != nil {
-				by[s.from.Transport]++
-			}
-		}
-		n.mu.Unlock()
-	}
+	n.eachSession(func(s *Session) { by[s.from.Transport]++ })
+	return by
 }

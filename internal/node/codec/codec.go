@@ -1,4 +1,5 @@
-package node
+// Package codec encodes lock events for replication and storage.
+package codec
 
 import (
 	"time"

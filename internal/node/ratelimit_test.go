@@ -11,7 +11,7 @@ import (
 )
 
 func TestRates(t *testing.T) {
-	r := newRates(10)
+	r := newRateLimiter(10)
 	a, b := addressOf("10.0.0.1:1"), addressOf("10.0.0.2")
 	at := func(ms int) locks.Time { return locks.Time(0).Add(time.Duration(ms) * time.Millisecond) }
 	admitted := func(ms int, from netip.Addr, op locks.Op, times int) (n int) {
@@ -47,7 +47,7 @@ func TestRates(t *testing.T) {
 
 // However many addresses come, what is remembered of them is bounded.
 func TestRatesAreForgotten(t *testing.T) {
-	r := newRates(1)
+	r := newRateLimiter(1)
 	for i := range 3 * mostRates {
 		r.of(0, netip.AddrFrom4([4]byte{byte(i >> 24), byte(i >> 16), byte(i >> 8), byte(i)}))
 	}

@@ -1,4 +1,4 @@
-package node
+package codec
 
 import (
 	"encoding/binary"
@@ -9,9 +9,9 @@ import (
 	"holdfast/internal/replica"
 )
 
-// decoder reads a run. The events' keys point into the run; origins are the
-// decoder's own, one for each that differs from the last.
-type decoder struct {
+// Decoder reads a run. The events' keys point into the run; origins are the
+// Decoder's own, one for each that differs from the last.
+type Decoder struct {
 	said   said
 	origin *locks.Origin // the last one that was read
 	packed []byte        // as it was read
@@ -21,10 +21,10 @@ type decoder struct {
 var errEvent = errors.New("an event that is cut short")
 
 // begin starts a new run: what the last one said is not referred to.
-func (d *decoder) begin() { d.said = said{} }
+func (d *Decoder) begin() { d.said = said{} }
 
 // read decodes one event. ok is false for one of an unknown kind.
-func (d *decoder) read(b []byte, ev *locks.Event) (ok bool, err error) {
+func (d *Decoder) read(b []byte, ev *locks.Event) (ok bool, err error) {
 	if len(b) < 2 {
 		return false, errEvent
 	}
@@ -81,7 +81,7 @@ func (d *decoder) read(b []byte, ev *locks.Event) (ok bool, err error) {
 }
 
 // token reads a token. One that no clock has come to is no token.
-func (d *decoder) token(f *fields, ev *locks.Event, flags byte) {
+func (d *Decoder) token(f *fields, ev *locks.Event, flags byte) {
 	last, n := d.said.token(ev.Kind), f.number()
 	if n >= replica.MaxHeard {
 		f.short = true
@@ -94,7 +94,7 @@ func (d *decoder) token(f *fields, ev *locks.Event, flags byte) {
 	*last = ev.Token
 }
 
-func (d *decoder) lease(f *fields, ev *locks.Event, flags byte) {
+func (d *Decoder) lease(f *fields, ev *locks.Event, flags byte) {
 	if flags&sameLease == 0 {
 		d.said.lease = f.span()
 	}
@@ -102,14 +102,14 @@ func (d *decoder) lease(f *fields, ev *locks.Event, flags byte) {
 }
 
 // takeOrigin reads an origin, and takes the last one that was read if it is the same.
-func (d *decoder) takeOrigin(f *fields, ev *locks.Event, flags byte) {
+func (d *Decoder) takeOrigin(f *fields, ev *locks.Event, flags byte) {
 	if flags&sameOrigin == 0 {
 		d.said.origin = d.readOrigin(f)
 	}
 	ev.Origin = d.said.origin
 }
 
-func (d *decoder) readOrigin(f *fields) *locks.Origin {
+func (d *Decoder) readOrigin(f *fields) *locks.Origin {
 	start := f.b
 	var texts [3][]byte
 	for i := range texts {
@@ -214,9 +214,9 @@ func (f *fields) reason() locks.Reason {
 	return locks.Reason(b[0])
 }
 
-// eachEvent decodes a run and calls fn for each event of it. It returns how
+// Each decodes a run and calls fn for each event of it. It returns how
 // many there are that could not be read: the peer's fault, or a later version's.
-func (d *decoder) eachEvent(run []byte, fn func(*locks.Event)) (unread int) {
+func (d *Decoder) Each(run []byte, fn func(*locks.Event)) (unread int) {
 	d.begin()
 	ev := &d.ev
 	for {

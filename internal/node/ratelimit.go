@@ -7,14 +7,14 @@ import (
 	"holdfast/internal/locks"
 )
 
-// rates bound what each address may ask of the table in a second. They are here,
+// rateLimiter limits what each address may ask of the table in a second. They are here,
 // below every transport, so that one that comes over all of them has no more. A
-// nil *rates bounds nothing, and costs a comparison for each command.
+// nil *rateLimiter bounds nothing, and costs a comparison for each command.
 //
 // An address may use up a second's requests at once, and has them back a second
 // later. So what was not heard of for a second need not be remembered: there are
 // two generations, and the older one is forgotten when the younger is a second old.
-type rates struct {
+type rateLimiter struct {
 	each time.Duration // what one request takes of the second
 
 	young, old map[netip.Addr]*rate
@@ -28,15 +28,15 @@ const mostRates = 100_000
 // rate is how far an address has used up its second: until that instant.
 type rate struct{ until locks.Time }
 
-func newRates(perSecond int) *rates {
+func newRateLimiter(perSecond int) *rateLimiter {
 	if perSecond == 0 {
 		return nil
 	}
-	return &rates{each: time.Second / time.Duration(perSecond), young: map[netip.Addr]*rate{}}
+	return &rateLimiter{each: time.Second / time.Duration(perSecond), young: map[netip.Addr]*rate{}}
 }
 
 // of returns the rate of an address; nil where there is no bound.
-func (r *rates) of(now locks.Time, a netip.Addr) *rate {
+func (r *rateLimiter) of(now locks.Time, a netip.Addr) *rate {
 	if r == nil {
 		return nil
 	}
@@ -56,7 +56,7 @@ func (r *rates) of(now locks.Time, a netip.Addr) *rate {
 // admits counts a command, and says whether the table may see it. Only acquires
 // are refused: a release that is not done would keep others waiting, and costs no
 // more than its refusal.
-func (r *rates) admits(now locks.Time, one *rate, op locks.Op) bool {
+func (r *rateLimiter) admits(now locks.Time, one *rate, op locks.Op) bool {
 	if one == nil {
 		return true
 	}

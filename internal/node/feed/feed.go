@@ -1,4 +1,5 @@
-package node
+// Package feed keeps a node's recent events for the dashboard and for watchers.
+package feed
 
 import (
 	"fmt"
@@ -8,8 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"holdfast/internal/locks"
 )
 
 // Feed is what has happened at a node lately, for people who look: a bounded
@@ -26,7 +25,7 @@ type Feed struct {
 	mu       sync.Mutex // guards what follows
 	seq      uint64
 	shelves  [numShelves]ring
-	budgets  [numNoticeTypes]budget
+	budgets  [numTypes]budget
 	traffic  budget
 	prefixes []*prefix
 	changed  chan struct{} // closed at the next notice; nil: nobody waits for one
@@ -39,29 +38,20 @@ type prefix struct {
 	budget  budget
 }
 
-// Feed returns the node's feed.
-func (n *Node) Feed() *Feed { return &n.feed }
+// Watched reports whether grants and releases have a subscriber. It takes no lock.
+func (f *Feed) Watched() bool { return f.watched.Load() != 0 }
 
-// Note adds to the feed what an edge knows: refused auth tokens, connections
-// above a limit, operators' actions. It may be called by any goroutine, under
-// Node.mu too.
-func (n *Node) Note(one Notice) {
-	one.Text = clip(one.Text)
-	n.noted.add(one.Type)
-	n.feed.add(n.clock.wall(n.clock.now()), one, nil)
-}
-
-// clip bounds a text that may tell of what a stranger has sent: thousands are kept.
-func clip(text string) string {
+// Clip bounds a text that may tell of what a stranger has sent: thousands are kept.
+func Clip(text string) string {
 	if len(text) <= mostText {
 		return text
 	}
 	return strings.ToValidUTF8(strings.Clone(text[:mostText]), "") + "…"
 }
 
-// add keeps a notice, unless too many of its type came in this second. A key in
+// Add keeps a notice, unless too many of its type came in this second. A key in
 // bytes is copied only if it is kept.
-func (f *Feed) add(at time.Time, one Notice, key []byte) (kept bool) {
+func (f *Feed) Add(at time.Time, one Notice, key []byte) (kept bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if one.Type.shelf() != ofCluster {
@@ -91,8 +81,8 @@ func (f *Feed) keepLocked(at time.Time, one Notice) {
 	}
 }
 
-// addTraffic keeps a grant or a release if a prefix of its key is watched.
-func (f *Feed) addTraffic(at time.Time, one Notice, key []byte) {
+// AddTraffic keeps a grant or a release if a prefix of its key is watched.
+func (f *Feed) AddTraffic(at time.Time, one Notice, key []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var fits [mostPrefixes]*prefix
@@ -262,6 +252,3 @@ func (r *ring) after(seq uint64) int {
 	}
 	return lo
 }
-
-// feedAtLocked is the time by which notices are dated.
-func (n *Node) feedAtLocked(now locks.Time) time.Time { return n.clock.wall(now) }

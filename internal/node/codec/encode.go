@@ -1,4 +1,4 @@
-package node
+package codec
 
 import (
 	"encoding/binary"
@@ -9,8 +9,8 @@ import (
 	"holdfast/internal/replica"
 )
 
-// encoder appends events to a run.
-type encoder struct {
+// Encoder appends events to a run.
+type Encoder struct {
 	run    []byte
 	count  int           // of events in run
 	said   said          // since the last event that is joined to none
@@ -18,16 +18,22 @@ type encoder struct {
 	of     *locks.Origin // what packed is of
 }
 
-// begin starts a new run in the memory of the last one.
-func (e *encoder) begin() {
+// Bytes returns the run. It is valid until the next Add after a Reset.
+func (e *Encoder) Bytes() []byte { return e.run }
+
+// Len returns the number of events in the run.
+func (e *Encoder) Len() int { return e.count }
+
+// Reset starts a new run in the memory of the last one.
+func (e *Encoder) Reset() {
 	if cap(e.run) > 1<<20 {
 		e.run = nil // one storm is no reason to keep its memory
 	}
 	e.run, e.count = e.run[:0], 0
 }
 
-// add appends one event.
-func (e *encoder) add(ev *locks.Event) {
+// Add appends one event.
+func (e *Encoder) Add(ev *locks.Event) {
 	joined := e.count%groupEvents != 0
 	if !joined {
 		e.said = said{}
@@ -87,10 +93,13 @@ func (e *encoder) add(ev *locks.Event) {
 	e.run = b
 }
 
-func (e *encoder) addAll(events []locks.Event) {
+// Encode replaces the run with events and returns it.
+func (e *Encoder) Encode(events []locks.Event) []byte {
+	e.Reset()
 	for i := range events {
-		e.add(&events[i])
+		e.Add(&events[i])
 	}
+	return e.run
 }
 
 // appendNumber is binary.AppendUvarint, quick for small ones.
@@ -101,7 +110,7 @@ func appendNumber(b []byte, n uint64) []byte {
 	return binary.AppendUvarint(b, n)
 }
 
-func (e *encoder) appendToken(b []byte, ev *locks.Event, flags *byte) []byte {
+func (e *Encoder) appendToken(b []byte, ev *locks.Event, flags *byte) []byte {
 	const near = 1 << 21 // takes three bytes at most
 	last := e.said.token(ev.Kind)
 	n := ev.Token
@@ -113,7 +122,7 @@ func (e *encoder) appendToken(b []byte, ev *locks.Event, flags *byte) []byte {
 	return appendNumber(b, uint64(n))
 }
 
-func (e *encoder) appendLease(b []byte, d time.Duration, flags *byte) []byte {
+func (e *Encoder) appendLease(b []byte, d time.Duration, flags *byte) []byte {
 	if e.said.lease == d && d != 0 {
 		*flags |= sameLease
 		return b
@@ -151,7 +160,7 @@ func appendWait(b []byte, d time.Duration) []byte {
 
 // appendOrigin appends an origin. They come again and again, by the same
 // pointer, so the last one is kept as it is sent.
-func (e *encoder) appendOrigin(b []byte, o *locks.Origin, flags *byte) []byte {
+func (e *Encoder) appendOrigin(b []byte, o *locks.Origin, flags *byte) []byte {
 	if o != nil && e.said.origin == o {
 		*flags |= sameOrigin
 		return b

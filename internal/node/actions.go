@@ -37,7 +37,7 @@ func (n *Node) stepLocked(now locks.Time, in replica.Input) {
 	n.leaveJournalLocked()
 	for _, a := range act.List {
 		if n.links == nil || !n.links.Push(a) {
-			n.carryOutLocked(now, a)
+			n.executeLocked(now, a)
 		}
 	}
 	act.Reset()
@@ -53,13 +53,13 @@ func (n *Node) takeActions() *replica.Actions {
 	return new(replica.Actions)
 }
 
-// carryOutLocked does one thing that the machine asks of the state's owner.
-func (n *Node) carryOutLocked(now locks.Time, a replica.Action) {
+// executeLocked does one thing that the machine asks of the state's owner.
+func (n *Node) executeLocked(now locks.Time, a replica.Action) {
 	switch a := a.(type) {
 	case replica.BecomeActive:
 		n.becomeActiveLocked(now, a)
 	case replica.NewReign:
-		n.newReignLocked(now, a)
+		n.newEpochLocked(now, a)
 	case replica.BecomeStandby:
 		n.becomeStandbyLocked()
 	case replica.Moved:
@@ -124,17 +124,17 @@ func (n *Node) becomeActiveLocked(now locks.Time, a replica.BecomeActive) {
 	n.ended = endedMarks{}
 	n.rousing, n.lapsed = true, false
 	n.gate.acked = replica.Position{}
-	n.reignLocked(now, epoch)
+	n.epochStartedLocked(now, epoch)
 	n.giveEffects(fx)
 	n.sendAwayLocked(n.takeStranded()) // it is active again before it could tell them where to go: they ask again
 	n.unparkLocked(now)
 }
 
-func (n *Node) newReignLocked(now locks.Time, a replica.NewReign) {
+func (n *Node) newEpochLocked(now locks.Time, a replica.NewReign) {
 	fx := n.takeEffects()
 	epoch := n.table.Reign(now, n.floorLocked(a.Heard, a.Gap), fx)
 	n.ended = endedMarks{}
-	n.reignLocked(now, epoch)
+	n.epochStartedLocked(now, epoch)
 	n.giveEffects(fx)
 }
 
@@ -143,11 +143,11 @@ func (n *Node) floorLocked(heard, gap replica.Token) locks.Token {
 	return max(locks.Token(heard), n.table.Stats().Highest) + locks.Token(gap)
 }
 
-// reignLocked tells the machine that the epoch's token is taken.
-func (n *Node) reignLocked(now locks.Time, epoch locks.Token) {
+// epochStartedLocked tells the machine that the epoch's token is taken.
+func (n *Node) epochStartedLocked(now locks.Time, epoch locks.Token) {
 	n.epoch = epoch
 	if !n.streams { // it has no use for the rest
-		n.enc.add(&locks.Event{Kind: locks.EventEpoch, Token: epoch})
+		n.enc.Add(&locks.Event{Kind: locks.EventEpoch, Token: epoch})
 	}
 	run, _ := n.takeRunLocked(now, replica.Position{Epoch: replica.Epoch(epoch), Seq: 1})
 	n.stepLocked(now, replica.Activated{Epoch: replica.Epoch(epoch), Run: run})

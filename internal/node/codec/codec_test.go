@@ -1,4 +1,4 @@
-package node
+package codec
 
 import (
 	"bytes"
@@ -69,8 +69,8 @@ func TestEventsRoundTrip(t *testing.T) {
 		{Owner: "host/job", Remote: "10.0.0.1:4711", Transport: "native", Identity: "ops"},
 		{Owner: "", Remote: "[::1]:1", Transport: "http"}, {Transport: "pigeon"}, new(locks.Origin),
 	}
-	var e encoder
-	var d decoder
+	var e Encoder
+	var d Decoder
 	for range 400 {
 		var events []locks.Event
 		for range r.IntN(3 * groupEvents) {
@@ -85,20 +85,20 @@ func TestEventsRoundTrip(t *testing.T) {
 			}
 			events = append(events, ev)
 		}
-		e.begin()
-		e.addAll(events)
+		e.Reset()
+		e.Encode(events)
 		run := bytes.Clone(e.run)
 		compareEvents(t, d.decodeAll(t, run), events)
 		if len(events) > 0 { // the log may be cut there
 			i, rest := cutRun(run, r.IntN(len(events)))
-			compareEvents(t, new(decoder).decodeAll(t, rest), events[i:])
+			compareEvents(t, new(Decoder).decodeAll(t, rest), events[i:])
 		}
 	}
 }
 
-func (d *decoder) decodeAll(t *testing.T, run []byte) (events []locks.Event) {
+func (d *Decoder) decodeAll(t *testing.T, run []byte) (events []locks.Event) {
 	t.Helper()
-	if unread := d.eachEvent(run, func(ev *locks.Event) { events = append(events, *ev) }); unread != 0 {
+	if unread := d.Each(run, func(ev *locks.Event) { events = append(events, *ev) }); unread != 0 {
 		t.Fatalf("%d events could not be read", unread)
 	}
 	return events
@@ -130,11 +130,11 @@ func cutRun(run []byte, n int) (cut int, rest []byte) {
 // An event says only what those did not that it is joined to.
 func TestEventsLean(t *testing.T) {
 	o := &locks.Origin{Owner: "host/job", Remote: "10.0.0.1:4711"}
-	var e encoder
-	e.begin()
+	var e Encoder
+	e.Reset()
 	for i := range 2*groupEvents + 1 {
 		at := len(e.run)
-		e.add(&locks.Event{Kind: locks.EventGrant, Key: []byte{'k', byte(i)}, Token: locks.Token(1<<50 + 8*i), Slots: 1, Lease: time.Minute, Origin: o})
+		e.Add(&locks.Event{Kind: locks.EventGrant, Key: []byte{'k', byte(i)}, Token: locks.Token(1<<50 + 8*i), Slots: 1, Lease: time.Minute, Origin: o})
 		if got, want := joined(e.run[at:]), i%groupEvents != 0; got != want {
 			t.Fatalf("event %d is joined: %v, want %v", i, got, want)
 		}
@@ -145,18 +145,18 @@ func TestEventsLean(t *testing.T) {
 }
 
 func TestEventsSpans(t *testing.T) {
-	var e encoder
-	e.begin()
-	e.addAll([]locks.Event{
+	var e Encoder
+	e.Reset()
+	e.Encode([]locks.Event{
 		{Kind: locks.EventGrant, Key: []byte("k"), Lease: -time.Second},
 		{Kind: locks.EventGrant, Key: []byte("k"), Lease: 1999},
 		{Kind: locks.EventEnqueue, Key: []byte("k"), Wait: 1},
 		{Kind: locks.EventEnqueue, Key: []byte("k"), Wait: 0},
 	})
 	want := []time.Duration{0, time.Microsecond, time.Microsecond, 0} // never longer, and never "no bound" for what has one
-	var d decoder
+	var d Decoder
 	i := 0
-	d.eachEvent(e.run, func(ev *locks.Event) {
+	d.Each(e.run, func(ev *locks.Event) {
 		if got := ev.Lease + ev.Wait; got != want[i] {
 			t.Errorf("span %d is %v, want %v", i, got, want[i])
 		}
@@ -170,13 +170,13 @@ func TestEventsAllocateNothing(t *testing.T) {
 		{Kind: locks.EventGrant, Key: []byte("jobs/nightly"), Token: 1 << 50, Slots: 1, Lease: time.Minute, Origin: o},
 		{Kind: locks.EventEnd, Key: []byte("jobs/nightly"), Token: 1 << 50, Reason: locks.ByRelease},
 	}
-	var e encoder
-	var d decoder
+	var e Encoder
+	var d Decoder
 	count := func(*locks.Event) {}
 	round := func() {
-		e.begin()
-		e.addAll(events)
-		d.eachEvent(e.run, count)
+		e.Reset()
+		e.Encode(events)
+		d.Each(e.run, count)
 	}
 	round()
 	if n := testing.AllocsPerRun(100, round); n > 0 {
@@ -188,11 +188,11 @@ func TestEventsAllocateNothing(t *testing.T) {
 func FuzzEvents(f *testing.F) {
 	r := rand.New(rand.NewPCG(3, 4))
 	for range 8 {
-		var e encoder
-		e.begin()
+		var e Encoder
+		e.Reset()
 		for range 5 {
 			ev := randomEvent(r, []string{"a", "b"}, []*locks.Origin{{Owner: "o"}})
-			e.add(&ev)
+			e.Add(&ev)
 		}
 		f.Add(bytes.Clone(e.run))
 	}
@@ -200,8 +200,8 @@ func FuzzEvents(f *testing.F) {
 		cfg := locks.DefaultConfig()
 		cfg.KeepEnded = true
 		table := locks.New(cfg)
-		var d decoder
-		d.eachEvent(run, func(ev *locks.Event) { table.Apply(0, ev) })
+		var d Decoder
+		d.Each(run, func(ev *locks.Event) { table.Apply(0, ev) })
 		if err := table.Check(); err != nil {
 			t.Fatal(err)
 		}
@@ -214,17 +214,17 @@ func BenchmarkEvents(b *testing.B) {
 		{Kind: locks.EventGrant, Key: []byte("jobs/nightly"), Token: 1 << 50, Slots: 1, Lease: time.Minute, Origin: o},
 		{Kind: locks.EventEnd, Key: []byte("jobs/nightly"), Token: 1 << 50, Reason: locks.ByRelease},
 	}
-	var e encoder
+	var e Encoder
 	b.Run("encode", func(b *testing.B) {
 		for b.Loop() {
-			e.begin()
-			e.addAll(events)
+			e.Reset()
+			e.Encode(events)
 		}
 	})
-	var d decoder
+	var d Decoder
 	b.Run("decode", func(b *testing.B) {
 		for b.Loop() {
-			d.eachEvent(e.run, func(*locks.Event) {})
+			d.Each(e.run, func(*locks.Event) {})
 		}
 	})
 }

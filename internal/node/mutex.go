@@ -38,8 +38,8 @@ func (n *Node) unlock(own *Session, scratch []*Session) []*Session {
 	scratch = scratch[:0]
 	n.takeBackLocked()
 	n.journalLineageLocked()
-	if n.enc.count != 0 {
-		panic(fmt.Sprintf("node: %d events that the machine was not given", n.enc.count))
+	if n.enc.Len() != 0 {
+		panic(fmt.Sprintf("node: %d events that the machine was not given", n.enc.Len()))
 	}
 	n.wakeTimerLocked()
 	for _, s := range n.touched {

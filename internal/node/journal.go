@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"holdfast/internal/locks"
+	"holdfast/internal/node/codec"
 	"holdfast/internal/replica"
 )
 
@@ -25,8 +26,8 @@ type Journal interface {
 	Leave()
 }
 
-// keeping is what the node knows of its journal.
-type keeping struct {
+// journalState is what the node knows of its journal.
+type journalState struct {
 	cursor  uint64          // of the snapshot that the journal takes
 	lineage replica.Lineage // as the journal has it
 	left    uint64          // how often the state was replaced, see replica.Machine.Replaced
@@ -44,7 +45,7 @@ func (n *Node) restore(m *replica.Config) error {
 		if uint64(at.Epoch) >= replica.MaxHeard || uint64(at.Seq) >= replica.MaxHeard {
 			return fmt.Errorf("entry at %v: no clock has come to that", at)
 		}
-		lineage, known, run, err := readHead(entry)
+		lineage, known, run, err := codec.ReadHead(entry)
 		if err != nil {
 			return fmt.Errorf("entry at %v: %w", at, err)
 		}
@@ -53,7 +54,7 @@ func (n *Node) restore(m *replica.Config) error {
 		}
 		m.Position = at
 		// Events of keys whose piece of the snapshot comes later do not fit yet.
-		unread := n.dec.eachEvent(run, func(ev *locks.Event) { n.table.Apply(locks.Time(now), ev) })
+		unread := n.dec.Each(run, func(ev *locks.Event) { n.table.Apply(locks.Time(now), ev) })
 		if unread > 0 {
 			return fmt.Errorf("entry at %v: %d events that this version does not know", at, unread)
 		}
@@ -74,27 +75,27 @@ func (n *Node) journalLocked(now locks.Time, at replica.Position, run []byte) {
 // headLocked is what stands before the events of an entry: the lineage, where
 // the journal does not know it.
 func (n *Node) headLocked(anew bool) []byte {
-	k, lineage := &n.keep, n.machine.Lineage()
+	k, lineage := &n.journal, n.machine.Lineage()
 	if same(k.lineage, lineage) && !anew {
-		return sameLineage
+		return codec.SameLineage
 	}
 	k.lineage = lineage
-	k.head = appendHead(k.head[:0], lineage)
+	k.head = codec.AppendHead(k.head[:0], lineage)
 	return k.head
 }
 
 // journalLineageLocked sees to it that the journal learns of a lineage that
 // changed without an event, or after it.
 func (n *Node) journalLineageLocked() {
-	if n.cfg.Journal != nil && !same(n.keep.lineage, n.machine.Lineage()) {
+	if n.cfg.Journal != nil && !same(n.journal.lineage, n.machine.Lineage()) {
 		n.journalLocked(n.clock.now(), n.machine.Position(), nil)
 	}
 }
 
 // leaveJournalLocked notices that another node's state takes the place of this one.
 func (n *Node) leaveJournalLocked() {
-	if left := n.machine.Replaced(); n.cfg.Journal != nil && left != n.keep.left {
-		n.keep.left = left
+	if left := n.machine.Replaced(); n.cfg.Journal != nil && left != n.journal.left {
+		n.journal.left = left
 		n.cfg.Journal.Leave()
 	}
 }
@@ -107,23 +108,22 @@ func (n *Node) Capture(first bool) bool {
 	if !n.machine.Whole() {
 		return false
 	}
-	k := &n.keep
+	k := &n.journal
 	if first {
 		k.cursor = 0
 	}
 	fx := n.takeEffects()
 	k.cursor = n.table.Snapshot(now, k.cursor, n.piece, fx)
-	n.chunk.begin()
-	n.chunk.addAll(fx.Events)
+	run := n.chunk.Encode(fx.Events)
 	n.giveEffects(fx)
-	n.cfg.Journal.Piece(machineTime(now), n.machine.Position(), n.headLocked(first), n.chunk.run, first, k.cursor == 0)
+	n.cfg.Journal.Piece(machineTime(now), n.machine.Position(), n.headLocked(first), run, first, k.cursor == 0)
 	return true
 }
 
 // Kept lets go the answers that waited for the journal to have the events up to
 // at, and tells the active what can't be lost here any more.
 func (n *Node) Kept(at replica.Position) {
-	if !n.first {
+	if !n.waitForJournal {
 		return
 	}
 	now := n.lock()
@@ -139,13 +139,18 @@ func (n *Node) Kept(at replica.Position) {
 // A node whose answers wait for it hands over, or serves nobody.
 func (n *Node) Failing(err error) {
 	now := n.lock()
-	n.keep.trouble = ""
+	n.journal.trouble = ""
 	if err != nil {
-		n.keep.trouble = err.Error()
+		n.journal.trouble = err.Error()
 	}
-	if n.first {
+	if n.waitForJournal {
 		n.stepLocked(now, replica.Unfit{Yes: err != nil})
 	}
 	n.refreshLocked()
 	n.unlock(nil, nil)
+}
+
+// same says whether two lineages are one: they are replaced, never changed.
+func same(a, b replica.Lineage) bool {
+	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
 }

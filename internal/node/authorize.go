@@ -6,6 +6,7 @@ import (
 
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
+	"holdfast/internal/node/feed"
 )
 
 // What a client may do is judged here, below every transport, so that none can
@@ -57,21 +58,9 @@ func (n *Node) permitsLocked(now locks.Time, s *Session, c *locks.Command) bool 
 		return true
 	}
 	why := Refusal(s.caller, c.Op, c.Key)
-	n.noted.add(NoticeAuth)
-	n.feed.add(n.feedAtLocked(now), Notice{Type: NoticeAuth, Who: s.caller.Name(), From: s.from.Remote, Text: why}, c.Key)
+	n.noted.add(feed.Auth)
+	n.feed.Add(n.clock.wall(now), feed.Notice{Type: feed.Auth, Who: s.caller.Name(), From: s.from.Remote, Text: why}, c.Key)
 	n.reportLocked(slog.LevelWarn, "not allowed", "event", "auth", "identity", s.caller.Name(), "remote", s.from.Remote,
 		"op", c.Op.String(), "key", strconv.Quote(string(c.Key)), "err", why)
 	return false
-}
-
-// tells says whether a caller may know of a notice. Whose rights are for some keys
-// only is told of those, and of the nodes.
-func tells(caller *auth.Caller, one *Notice) bool {
-	switch {
-	case !caller.Limited():
-		return true
-	case one.Key != "":
-		return caller.Sees(one.Key)
-	}
-	return one.Type < NoticeOperator
 }

@@ -1,4 +1,4 @@
-package node
+package codec
 
 import (
 	"encoding/binary"
@@ -11,12 +11,14 @@ import (
 // of reigns in the lineage plus one, then epoch, end and since of each, all
 // uvarints; or 0 where the lineage is that of the entry before.
 
-var sameLineage = []byte{0}
+// SameLineage is the head of an entry that leaves the lineage unchanged.
+var SameLineage = []byte{0}
 
 // errHead is what is said of an entry that no version has written.
 var errHead = errors.New("a lineage that is cut short")
 
-func appendHead(b []byte, l replica.Lineage) []byte {
+// AppendHead appends the head of an entry that sets the lineage.
+func AppendHead(b []byte, l replica.Lineage) []byte {
 	b = binary.AppendUvarint(b, uint64(len(l))+1)
 	for _, r := range l {
 		for _, n := range [...]uint64{uint64(r.Epoch), uint64(r.End), uint64(r.Since)} {
@@ -26,8 +28,8 @@ func appendHead(b []byte, l replica.Lineage) []byte {
 	return b
 }
 
-// readHead takes the head off an entry. known is false where it names no lineage.
-func readHead(b []byte) (l replica.Lineage, known bool, run []byte, err error) {
+// ReadHead takes the head off an entry. known is false where it names no lineage.
+func ReadHead(b []byte) (l replica.Lineage, known bool, run []byte, err error) {
 	n, size := binary.Uvarint(b)
 	if size <= 0 {
 		return nil, false, nil, errHead
@@ -44,9 +46,4 @@ func readHead(b []byte) (l replica.Lineage, known bool, run []byte, err error) {
 		l = append(l, replica.Reign{Epoch: replica.Epoch(f[0]), End: replica.Seq(f[1]), Since: replica.Seq(f[2])})
 	}
 	return l, n > 0, b, nil
-}
-
-// same says whether two lineages are one: they are replaced, never changed.
-func same(a, b replica.Lineage) bool {
-	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
 }
