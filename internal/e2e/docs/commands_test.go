@@ -125,16 +125,7 @@ func TestDocs(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("a machine of its own for each page needs root")
 	}
-	programs := t.TempDir()
-	for name, pkg := range map[string]string{"holdfast": "cmd/holdfast", "holdfastd": "cmd/server"} {
-		if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", filepath.Join(programs, name), root+"/"+pkg).CombinedOutput(); err != nil {
-			t.Fatalf("build %s: %v\n%s", name, err, out)
-		}
-	}
-	world, err := filepath.Abs("testdata/world.sh")
-	if err != nil {
-		t.Fatal(err)
-	}
+	programs := buildPrograms(t)
 	for _, page := range pages(t) {
 		commands := script(t, page)
 		if commands == "" {
@@ -142,19 +133,39 @@ func TestDocs(t *testing.T) {
 		}
 		t.Run(filepath.Base(page), func(t *testing.T) {
 			t.Parallel()
-			typed := filepath.Join(t.TempDir(), "page.sh")
-			if err := os.WriteFile(typed, []byte(commands), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
-			defer cancel()
-			// With its first process, everything in the namespace ends.
-			cmd := exec.CommandContext(ctx, "unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
-				world, programs, typed)
-			out, err := cmd.CombinedOutput()
-			if err != nil || strings.Contains(string(out), `"status":4`) || strings.Contains(string(out), `"status":5`) {
-				t.Errorf("%v, after\n%s", err, out)
-			}
+			runInWorld(t, programs, commands)
 		})
+	}
+}
+
+// buildPrograms returns a directory with the server and the CLI.
+func buildPrograms(t *testing.T) string {
+	programs := t.TempDir()
+	for name, pkg := range map[string]string{"holdfast": "cmd/holdfast", "holdfastd": "cmd/server"} {
+		if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", filepath.Join(programs, name), root+"/"+pkg).CombinedOutput(); err != nil {
+			t.Fatalf("build %s: %v\n%s", name, err, out)
+		}
+	}
+	return programs
+}
+
+// runInWorld runs shell commands beside the nodes of testdata/world.sh.
+func runInWorld(t *testing.T, programs, commands string) {
+	world, err := filepath.Abs("testdata/world.sh")
+	if err != nil {
+		t.Fatal(err)
+	}
+	typed := filepath.Join(t.TempDir(), "page.sh")
+	if err := os.WriteFile(typed, []byte(commands), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	// With its first process, everything in the namespace ends.
+	cmd := exec.CommandContext(ctx, "unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
+		world, programs, typed)
+	out, err := cmd.CombinedOutput()
+	if err != nil || strings.Contains(string(out), `"status":4`) || strings.Contains(string(out), `"status":5`) {
+		t.Errorf("%v, after\n%s", err, out)
 	}
 }
