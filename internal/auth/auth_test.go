@@ -22,6 +22,7 @@ func TestRights(t *testing.T) {
 		{all, Operate, "any", ""}, {all, Lock, "any", ""}, {all, Read, "", ""},
 		{ci, Lock, "build/1", ""}, {ci, Lock, "deploy/", ""},
 		{ci, Lock, "build", `the auth token "ci" is for keys that begin with "build/" or "deploy/" only`},
+		{ci, Lock, "x/build/1", `the auth token "ci" is for keys that begin with "build/" or "deploy/" only`},
 		{ci, Lock, "", `the auth token "ci" is for keys that begin with "build/" or "deploy/", and this concerns all`},
 		{ci, Read, "build/1", `the auth token "ci" has not the scope read`},
 		{ci, Operate, "build/1", `the auth token "ci" has not the scope operate`},
@@ -167,21 +168,19 @@ func TestBadFiles(t *testing.T) {
 	hash := strings.Repeat("ab", 32)
 	good := `{"name":"ci","scopes":["lock"],"sha256":"` + hash + `"}`
 	for text, want := range map[string]string{
-		good:                                    "",
-		"":                                      "there is no token",
-		"# nothing\n":                           "there is no token",
-		good + "\n" + good:                      "line 2: the token of line 1 again",
-		"\nci lock":                             "line 2: not an object",
-		good + good:                             "line 1: more than one object",
-		strings.Replace(good, "ci", "", 1):      `name ""`,
-		strings.Replace(good, "ci", "a b", 1):   `name "a b"`,
-		strings.Replace(good, "ci", "token", 1): "is that of HOLDFAST_AUTH_TOKEN",
-		strings.Replace(good, `["lock"]`, `[]`, 1):                            "no scope",
-		strings.Replace(good, "lock", "admin", 1):                             `scope "admin"`,
-		strings.Replace(good, "scopes", "scope", 1):                           `unknown field "scope"`,
-		strings.Replace(good, hash, hash[2:], 1):                              "sha256: must be 64 hex digits",
-		strings.Replace(good, `"sha256"`, `"prefixes":[""],"sha256"`, 1):      `prefix ""`,
-		strings.Repeat("x", 10):                                               "line 1",
+		good:                                        "",
+		good + "\n" + good:                          "line 2: the token of line 1 again",
+		"\nci lock":                                 "line 2: not an object",
+		good + good:                                 "line 1: more than one object",
+		strings.Replace(good, "ci", "", 1):          `name ""`,
+		strings.Replace(good, "ci", "a b", 1):       `name "a b"`,
+		strings.Replace(good, "ci", "token", 1):     "is that of HOLDFAST_AUTH_TOKEN",
+		strings.Replace(good, `["lock"]`, `[]`, 1):  "no scope",
+		strings.Replace(good, "lock", "admin", 1):   `scope "admin"`,
+		strings.Replace(good, "scopes", "scope", 1): `unknown field "scope"`,
+		strings.Replace(good, hash, hash[2:], 1):    "sha256: must be 64 hex digits",
+		strings.Replace(good, `"sha256"`, `"prefixes":[""],"sha256"`, 1): `prefix ""`,
+		strings.Repeat("x", 10): "line 1",
 		strings.Replace(good, `"sha256"`, `"prefixes":["a","b"],"sha256"`, 1): "",
 	} {
 		_, err := Parse([]byte(text))
@@ -209,4 +208,20 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 	})
+}
+
+// Removing the last line of a tokens file revokes that token like any other.
+func TestEmptyFileDeniesEveryone(t *testing.T) {
+	for _, text := range []string{"", "# nothing\n"} {
+		g := NewGuard([]Token{token("ci", "secret", Lock)})
+		caller, _ := g.Identify([]byte("secret"), home, start)
+		tokens, err := Parse([]byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		g.Replace(tokens)
+		if _, err := g.Identify([]byte("secret"), home, start); err == nil || !caller.Revoked() {
+			t.Errorf("%q: the token still works", text)
+		}
+	}
 }

@@ -56,6 +56,7 @@ type Rights struct {
 type Caller struct {
 	name   string
 	rights atomic.Pointer[Rights] // nil: revoked
+	done   chan struct{}          // closed on revocation
 }
 
 // NewCaller returns one who is not in any list.
@@ -76,6 +77,14 @@ func (c *Caller) Name() string {
 
 // Revoked says whether the token counts no more.
 func (c *Caller) Revoked() bool { return c != nil && c.rights.Load() == nil }
+
+// Done returns a channel that is closed when the token is revoked.
+func (c *Caller) Done() <-chan struct{} {
+	if c == nil {
+		return nil
+	}
+	return c.done
+}
 
 // Has says whether the caller has a scope, for some keys at least.
 func (c *Caller) Has(s Scope) bool {

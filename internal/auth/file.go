@@ -66,7 +66,7 @@ func ReadFile(name string) ([]Token, error) {
 	return tokens, nil
 }
 
-// Parse reads the text of a tokens file.
+// Parse reads the text of a tokens file. A file without tokens is valid and denies everyone.
 func Parse(text []byte) (tokens []Token, err error) {
 	seen := map[Hash]int{}
 	number := 0
@@ -84,9 +84,6 @@ func Parse(text []byte) (tokens []Token, err error) {
 		}
 		seen[t.Hash] = number
 		tokens = append(tokens, t)
-	}
-	if len(tokens) == 0 {
-		return nil, errors.New("no line: there is no token, and nobody could come in")
 	}
 	if len(tokens) > MaxTokens {
 		return nil, fmt.Errorf("line %d: %d tokens are there; at most %d", number, len(tokens), MaxTokens)

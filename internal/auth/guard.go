@@ -62,7 +62,7 @@ func (g *Guard) Replace(tokens []Token) (changed bool, revoked int) {
 	old := *g.now.Load()
 	fresh := make([]entry, 0, len(tokens))
 	for _, t := range tokens {
-		e := entry{Token: t, id: t.Hash.id(), caller: &Caller{name: t.Name}, known: new(places)}
+		e := entry{Token: t, id: t.Hash.id(), caller: &Caller{name: t.Name, done: make(chan struct{})}, known: new(places)}
 		i := slices.IndexFunc(old, func(o entry) bool { return o.Hash == t.Hash && o.Name == t.Name })
 		if i >= 0 {
 			e.caller, e.known = old[i].caller, old[i].known
@@ -77,8 +77,8 @@ func (g *Guard) Replace(tokens []Token) (changed bool, revoked int) {
 			continue
 		}
 		changed = true
-		if !o.Lasting {
-			o.caller.rights.Store(nil)
+		if !o.Lasting && o.caller.rights.Swap(nil) != nil {
+			close(o.caller.done)
 			revoked++
 		}
 	}

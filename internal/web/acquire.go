@@ -78,6 +78,13 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request) {
 	a := s.newAttempt(r, in)
 	reply, how := a.run(r.Context())
 	switch {
+	case reply.Code != locks.NotAllowed && !a.who.May(auth.Lock, []byte(in.key)): // rights can change during the wait
+		if reply.Code == locks.Granted {
+			a.undelivered(reply.Token)
+		} else {
+			a.leave()
+		}
+		s.send(w, r, s.lostRights(r, in.key))
 	case how == answered && reply.Code == locks.Granted && a.missed(r):
 		// A client that is gone did not get it. That can only be said before the
 		// answer is written: afterwards it may have read it and closed.
@@ -217,6 +224,8 @@ func (a *attempt) await(ctx context.Context, hold time.Duration) (locks.Reply, e
 		case <-over:
 			late = true
 		case <-ctx.Done():
+			return locks.Reply{}, gone
+		case <-a.who.Done():
 			return locks.Reply{}, gone
 		case <-a.server.polls.Done():
 			return locks.Reply{}, stopped

@@ -114,6 +114,17 @@ func (s *Server) notAllowed(r *http.Request, c *auth.Caller, why, key string) *a
 	return failWith(codeNotAllowed, why, facts{Key: key})
 }
 
+// lostRights refuses an acquire whose auth token was revoked or restricted while it waited.
+func (s *Server) lostRights(r *http.Request, key string) *answer {
+	who := caller(r)
+	why := who.Refusal(auth.Lock, key)
+	if !who.Revoked() {
+		return s.notAllowed(r, who, why, key)
+	}
+	s.logDenied(r)
+	return fail(codeUnauthenticated, why).with("WWW-Authenticate", challenge)
+}
+
 func (s *Server) logDenied(r *http.Request) {
 	s.node.Note(feed.Notice{Type: feed.Auth, From: s.remote(r), Text: "an auth token was refused at " + r.URL.Path})
 	s.logFailure("authentication failed", slog.String("remote", s.remote(r)), slog.String("path", r.URL.Path))

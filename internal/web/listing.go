@@ -125,14 +125,14 @@ func itemOf(r *locks.Row, rows *node.Rows, open bool) itemBody {
 		Key: r.Key, State: stateOf(r.Mode), Mode: modeOf(r.Mode), Slots: r.Slots, Holders: r.Holders, Waiters: r.Waiters,
 	}
 	if r.Holders > 0 {
-		held, lease := seconds(max(rows.At.Sub(r.HeldSince), 0)), seconds(max(r.LeaseEnds.Sub(rows.At), 0))
+		held, lease := seconds(max(rows.At.Sub(order.Coarse(r.HeldSince)), 0)), seconds(max(order.Coarse(r.LeaseEnds).Sub(rows.At), 0))
 		b.Owner, b.HeldFor, b.Lease = &r.Owner, &held, &lease
 		if open {
 			b.Token = &r.Token
 		}
 	}
 	if r.Waiters > 0 {
-		waited := seconds(max(rows.At.Sub(r.OldestWait), 0)) // it may have begun since
+		waited := seconds(max(rows.At.Sub(order.Coarse(r.OldestWait)), 0)) // it may have begun since
 		b.OldestWait = &waited
 	}
 	return b

@@ -48,13 +48,14 @@ func (s *Server) remote(r *http.Request) string {
 	return r.RemoteAddr
 }
 
-// forwardedAddr reads an address as proxies write it: with a port or without.
+// forwardedAddr reads an address with or without a port. It drops an IPv6 zone,
+// which is free text of any length and would be stored with every lock.
 func forwardedAddr(s string) (netip.Addr, error) {
 	if at, err := netip.ParseAddrPort(s); err == nil {
-		return at.Addr().Unmap(), nil
+		return at.Addr().Unmap().WithZone(""), nil
 	}
 	a, err := netip.ParseAddr(strings.Trim(s, "[]"))
-	return a.Unmap(), err
+	return a.Unmap().WithZone(""), err
 }
 
 // scheme returns how the client reached this port.

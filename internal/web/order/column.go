@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"math"
 	"strings"
+	"time"
 
 	"holdfast/internal/locks"
 )
@@ -42,8 +43,12 @@ func numberIf(any uint32, t locks.Time) int64 {
 	if any == 0 {
 		return None
 	}
-	return int64(t)
+	return int64(Coarse(t))
 }
+
+// Coarse truncates an instant to a millisecond. A fencing token follows from the exact
+// time of its grant, so neither a cursor nor the order of rows may reveal that time.
+func Coarse(t locks.Time) locks.Time { return t - t%locks.Time(time.Millisecond) }
 
 // Named returns the column of that name, nil if there is none.
 func Named(name string) *Column {

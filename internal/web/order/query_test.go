@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"holdfast/internal/locks"
 )
@@ -20,10 +21,10 @@ func rowsOf(n int, seed uint64) []locks.Row {
 		r.Key, r.Slots = fmt.Sprintf("app/%07d/lock", i), 1
 		if rnd.IntN(10) > 0 {
 			r.Mode, r.Holders, r.Owner = locks.ModeExclusive, 1, fmt.Sprint("owner-", rnd.IntN(5))
-			r.Token, r.HeldSince, r.LeaseEnds = locks.Token(rnd.Uint32N(1000)*8), locks.Time(rnd.IntN(50)-25), locks.Time(50+rnd.IntN(50))
+			r.Token, r.HeldSince, r.LeaseEnds = locks.Token(rnd.Uint32N(1000)*8), locks.Time(rnd.IntN(50)-25)*ms, locks.Time(50+rnd.IntN(50))*ms
 		}
 		if rnd.IntN(3) == 0 || r.Holders == 0 {
-			r.Waiters, r.OldestWait = 1+rnd.Uint32N(4), locks.Time(rnd.IntN(60)-30)
+			r.Waiters, r.OldestWait = 1+rnd.Uint32N(4), locks.Time(rnd.IntN(60)-30)*ms
 		}
 	}
 	rnd.Shuffle(len(rows), func(i, j int) { rows[i], rows[j] = rows[j], rows[i] })
@@ -140,3 +141,6 @@ func TestPagesWhileKeysComeAndGo(t *testing.T) {
 		t.Errorf("got %+v", p)
 	}
 }
+
+// ms is the resolution at which instants are sorted.
+const ms = locks.Time(time.Millisecond)
