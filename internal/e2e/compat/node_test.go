@@ -1,0 +1,182 @@
+//go:build linux
+
+package compat
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"reflect"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+const timeout = 30 * time.Second
+
+// node is one server, which can be restarted as either version on the same data directory.
+type node struct {
+	t            *testing.T
+	native, http string
+	auth         string // sent with every request
+	env          []string
+	cmd          *exec.Cmd
+}
+
+var nodesMade int
+
+// newNode gives the node a loopback address that no other test process uses.
+func newNode(t *testing.T, env ...string) *node {
+	nodesMade++
+	pid := os.Getpid()
+	host := fmt.Sprintf("127.%d.%d.%d", 1+pid>>8%254, pid&0xFF, 1+nodesMade%254)
+	n := &node{t: t, native: host + ":17620", http: host + ":17621"}
+	n.env = append(env, "HOLDFAST_NATIVE_ADDR="+n.native, "HOLDFAST_HTTP_ADDR="+n.http, "HOLDFAST_DATA_DIR="+t.TempDir(),
+		"HOLDFAST_REATTACH_GRACE=10m")
+	return n
+}
+
+func (n *node) start(v version) {
+	n.t.Helper()
+	var log strings.Builder
+	cmd := exec.Command(v.daemon)
+	cmd.Env, cmd.Stderr = n.env, &log
+	if err := cmd.Start(); err != nil {
+		n.t.Fatal(err)
+	}
+	n.cmd = cmd
+	n.t.Cleanup(func() {
+		cmd.Process.Kill()
+		cmd.Wait()
+		if n.t.Failed() {
+			n.t.Logf("%s at %s:\n%s", v.daemon, n.http, &log)
+		}
+	})
+}
+
+func (n *node) stop(sig syscall.Signal) {
+	n.t.Helper()
+	n.cmd.Process.Signal(sig)
+	if err := n.cmd.Wait(); err != nil && sig != syscall.SIGKILL {
+		n.t.Fatalf("stop %s: %v", n.http, err)
+	}
+}
+
+// request returns the status of the response, or 0 if there is none, and decodes its body into result.
+func (n *node) request(method, path string, result any) int {
+	req, _ := http.NewRequest(method, "http://"+n.http+path, nil)
+	req.Close = true
+	if n.auth != "" {
+		req.Header.Set("X-Holdfast-Auth", n.auth)
+	}
+	resp, err := (&http.Client{Timeout: timeout}).Do(req)
+	if err != nil {
+		return 0
+	}
+	defer resp.Body.Close()
+	if result != nil && json.NewDecoder(resp.Body).Decode(result) != nil {
+		return 0
+	}
+	return resp.StatusCode
+}
+
+// await polls path until the response is 200.
+func (n *node) await(path string) {
+	n.t.Helper()
+	for end := time.Now().Add(timeout); n.request("GET", path, nil) != http.StatusOK; time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			n.t.Fatalf("%s%s never returned 200", n.http, path)
+		}
+	}
+}
+
+// post expects a status and returns the fencing token in the response, if any.
+func (n *node) post(want int, format string, args ...any) uint64 {
+	n.t.Helper()
+	var result struct {
+		Token  uint64
+		Detail string
+	}
+	path := fmt.Sprintf(format, args...)
+	if got := n.request("POST", path, &result); got != want {
+		n.t.Fatalf("POST %s: %d %s, want %d", path, got, result.Detail, want)
+	}
+	return result.Token
+}
+
+// keyState is what must survive an upgrade.
+type keyState struct {
+	Mode    string
+	Slots   int
+	Holders []struct {
+		Owner string
+		Token uint64
+	}
+	Waiters []struct {
+		Position      int
+		Owner, Ticket string
+	}
+}
+
+// table maps keys to their expected state.
+type table map[string]keyState
+
+var ticketsMade int
+
+// populate adds an exclusive lock, a shared lock and a semaphore, each with three waiters, and a released key.
+func (n *node) populate(want table, prefix string) {
+	n.t.Helper()
+	for _, kind := range []struct {
+		key, holder, waiter string
+		holders             int
+	}{{"exclusive", "", "", 1}, {"shared", "&shared=1", "", 2}, {"semaphore", "&slots=2", "&slots=2", 2}} {
+		key := prefix + kind.key
+		for i := range kind.holders {
+			n.post(http.StatusOK, "/v1/acquire?key=%s&lease=3600&owner=holder%d%s", key, i, kind.holder)
+		}
+		for i := range 3 {
+			ticketsMade++
+			n.post(http.StatusAccepted, "/v1/acquire?key=%s&poll=0.001&owner=waiter%d&ticket=%032x%s", key, i, ticketsMade, kind.waiter)
+		}
+		if want[key] = n.state(key); len(want[key].Holders) != kind.holders || len(want[key].Waiters) != 3 {
+			n.t.Fatalf("%s was not set up: %+v", key, want[key])
+		}
+	}
+	key := prefix + "released"
+	n.post(http.StatusOK, "/v1/release?key=%s&token=%d", key, n.post(http.StatusOK, "/v1/acquire?key=%s", key))
+	want[key] = n.state(key)
+}
+
+func (n *node) state(key string) (s keyState) {
+	n.t.Helper()
+	if status := n.request("GET", "/v1/lock?key="+key, &s); status != http.StatusOK {
+		n.t.Fatalf("inspect %s: status %d", key, status)
+	}
+	return s
+}
+
+func (n *node) expect(want table) {
+	n.t.Helper()
+	for key, state := range want {
+		if got := n.state(key); !reflect.DeepEqual(got, state) {
+			n.t.Fatalf("%s:\n got %+v\nwant %+v", key, got, state)
+		}
+	}
+}
+
+// drain releases an exclusive key and expects its waiters to be granted in order, with rising tokens.
+func (n *node) drain(want table, key string) {
+	n.t.Helper()
+	token := want[key].Holders[0].Token
+	for _, w := range want[key].Waiters {
+		n.post(http.StatusOK, "/v1/release?key=%s&token=%d", key, token)
+		next := n.post(http.StatusOK, "/v1/acquire?key=%s&ticket=%s", key, w.Ticket)
+		if next <= token {
+			n.t.Fatalf("token %d follows %d", next, token)
+		}
+		token = next
+	}
+}
