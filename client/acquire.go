@@ -184,7 +184,6 @@ func (a *acquisition) try(n *conn) (res result, err error) {
 	if a.wait != 0 && !a.fromCtx {
 		limit = a.wait.add(answerTime).sub(now)
 	}
-	n.readFor(cl)
 	if !cl.wait(a.trip.ctx.Done(), limit) {
 		return a.stop(n, cl)
 	}

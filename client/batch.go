@@ -89,7 +89,6 @@ func (t *tries) run() error {
 	}
 	t.send(n)
 	var stopped error
-	n.readFor(t.group)
 	if !t.group.wait(ctx.Done()) {
 		t.group.leave(func(i int, cl *call) bool { return t.attempt(i).abandon(n, cl) })
 		stopped = t.stopped()

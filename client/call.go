@@ -19,14 +19,14 @@ type call struct {
 	group *group  // whose caller waits for several; nil = it waits on done
 	named bool    // of a release: the ticket of the lock is its user's; see releaseLog
 
-	// Set by send, read by whoever reads; owner changes under conn.mu only.
+	// Set by send, read by the reader; owner changes under conn.mu only.
 	op    wire.Op
 	id    uint32
 	token uint64
 	sent  instant
 	owner owner // nil: a caller waits on done
 
-	// Set by whoever reads (or ends the connection) before done or the owner is told.
+	// Set by the reader before done or the owner is told.
 	res result
 
 	// Set under conn.mu by whoever sends to done although there is no answer:
@@ -38,7 +38,7 @@ type call struct {
 	timer *time.Timer   // of a caller that waits with a limit; made on first use
 }
 
-// owner takes the result of a call. It is called by whoever reads the connection
+// owner takes the result of a call. It is called by the connection's reader
 // and must not block.
 type owner interface {
 	finish(cl *call)
@@ -127,9 +127,6 @@ func (cl *call) waitUntil(stop <-chan struct{}, limit time.Duration) (answered b
 		return false
 	}
 }
-
-// told is waiting's.
-func (cl *call) told() bool { return len(cl.done) > 0 }
 
 // rouse wakes the caller without an answer, once. The caller holds conn.mu.
 func (cl *call) rouse() {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"holdfast/internal/socket"
@@ -27,26 +26,17 @@ type conn struct {
 	wake    chan struct{} // one slot: the writer is given the writing
 	rearm   chan struct{} // one slot: pings are wanted more often
 	gone    chan struct{} // closed when the reader ends
-	back    chan struct{} // one slot: the reader is to read again; see reading.go
-	reads   atomic.Uint32 // readBy; changes under mu only, and seldom where there are many callers
 
 	// Guarded by Client.mu.
 	standby bool    // known to be one, or not in step
 	asked   instant // sending of what a search has asked and is not answered; 0 = nothing
 
-	// Owned by whoever reads.
+	// Owned by the reader.
 	in       []byte // a read buffer; in[:end] is filled
 	end      int
 	finished []*call
 	pushes   []push
 	released releaseLog
-	drained  bool  // the last read left no request unanswered
-	failed   error // why a caller could not read on
-
-	// Owned by the reader.
-	aloneFor   int // how often that was so
-	aloneSince instant
-	look       *time.Ticker // made on first use; see standAside
 
 	// Owned by whoever writes.
 	spare []byte
@@ -66,8 +56,6 @@ type conn struct {
 	succeeded instant // the ping after whose silence another node was found to serve
 	pingEvery time.Duration
 	sweepAt   instant // when to look for calls that are past their limit; 0 = there are none
-	taken     uint64  // how often a caller has begun to read
-	recalled  bool    // the one that reads is to give it back
 }
 
 // welcome is what the node said of itself.
@@ -179,11 +167,6 @@ func (n *conn) read() error {
 		if err := n.consume(); err != nil {
 			return err
 		}
-		if n.alone() {
-			if err := n.standAside(); err != nil {
-				return err
-			}
-		}
 		if err := n.fill(); err != nil {
 			return err
 		}
@@ -230,7 +213,6 @@ func (n *conn) match(b []byte, now instant) (used int, more bool, err error) {
 			return used, false, fmt.Errorf("decode a reply: %w", err)
 		}
 		if k == 0 {
-			n.drained = n.table.pending() == 0
 			return used, false, nil
 		}
 		used += k
@@ -281,9 +263,7 @@ func (n *conn) answerLocked(r *wire.Reply) error {
 func (n *conn) deliver() {
 	for i, cl := range n.finished {
 		n.finished[i] = nil
-		if cl != nil { // else this has ended there before, see errObserver
-			n.c.finish(cl)
-		}
+		n.c.finish(cl)
 	}
 	n.finished = n.finished[:0]
 	for i := range n.pushes {

@@ -84,9 +84,6 @@ func (g *group) wait(stop <-chan struct{}) (answered bool) {
 	return !g.roused.Load()
 }
 
-// told is waiting's.
-func (g *group) told() bool { return g.left.Load() == 0 || g.roused.Load() }
-
 // leave ends the waiting: giveUp gives a call to another owner, or says that it
 // was answered after all. Its place in calls is nil then.
 func (g *group) leave(giveUp func(i int, cl *call) bool) {

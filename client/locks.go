@@ -143,7 +143,6 @@ func (r *releases) send(n *conn) {
 		req.Token = r.locks[i].token
 		cl.limit, cl.named = now.add(tryTime), r.locks[i].named
 	})
-	n.readFor(r.group)
 	if !r.group.wait(nil) {
 		r.group.leave(func(_ int, cl *call) bool { return n.withdraw(cl, ignore{}, now) })
 		n.doubt()

@@ -154,7 +154,7 @@ func (m *member) setUp(ctx context.Context, nc net.Conn) (*conn, error) {
 	quick, _ := nc.(*socket.Conn)
 	n := &conn{
 		c: m.c, m: m, nc: nc, quick: quick,
-		wake: make(chan struct{}, 1), rearm: make(chan struct{}, 1), gone: make(chan struct{}), back: make(chan struct{}, 1),
+		wake: make(chan struct{}, 1), rearm: make(chan struct{}, 1), gone: make(chan struct{}),
 		in: make([]byte, readBufferBytes),
 	}
 	if err := n.hello(); err != nil {

@@ -105,8 +105,7 @@ func WithAuthToken(token string) Option { return func(c *config) { c.auth = toke
 func WithTLS(cfg *tls.Config) Option { return func(c *config) { c.tls = cfg } }
 
 // WithDialer replaces how connections are opened (before TLS). A dialer must
-// honour its context, and its connections must go on after a read that a deadline
-// has ended, as package net asks for.
+// honour its context.
 func WithDialer(dial Dialer) Option { return func(c *config) { c.dial = dial } }
 
 // WithReconnect sets how long a lost connection waits between two attempts,

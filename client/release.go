@@ -172,7 +172,6 @@ func (c *Client) ask(n *conn, cl *call, r *wire.Request, stop <-chan struct{}, n
 		c.calls.put(cl)
 		return c.unsent(n, err)
 	}
-	n.readFor(cl)
 	if !cl.wait(stop, 0) && n.withdraw(cl, ignore{}, now) {
 		if c.closing.Load() {
 			return result{}, ErrClosed

@@ -195,7 +195,6 @@ func (n *conn) repeat(rs []release) bool {
 		r.Token = rs[i].token
 		cl.limit = now.add(tryTime)
 	})
-	n.readFor(g)
 	if !g.wait(nil) {
 		g.leave(func(_ int, cl *call) bool { return n.withdraw(cl, ignore{}, now) })
 		n.doubt()
