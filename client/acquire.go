@@ -46,7 +46,7 @@ func (c *Client) await(ctx context.Context, key string, sp *spec, until instant)
 		return nil, failed("acquire", key, "", append([]error{ErrNotAcquired}, contextCauses(ctx)...)...)
 	}
 	c.count.acquires.Add(1)
-	a := acquisition{c: c, key: key, spec: *sp, trip: c.newTrip(ctx), wait: until}
+	a := acquisition{c: c, key: key, spec: *sp, retry: c.newRetry(ctx), wait: until}
 	a.begin()
 	l, err := a.run()
 	if err != nil {
@@ -57,10 +57,10 @@ func (c *Client) await(ctx context.Context, key string, sp *spec, until instant)
 
 // acquisition is one acquire on its way.
 type acquisition struct {
-	c    *Client
-	key  string
-	spec spec
-	trip trip
+	c     *Client
+	key   string
+	spec  spec
+	retry retry
 
 	wait    instant // when the wait is over; 0 = never, or it has not begun
 	fromCtx bool    // it is ctx that says so
@@ -76,18 +76,18 @@ func (a *acquisition) begin() {
 		a.spec.ticket = a.c.tickets.next()
 	}
 	if a.spec.flags&wire.FlagTry != 0 || a.spec.wait != 0 {
-		a.trip.search = min(max(a.spec.wait, failoverTime), noActiveTime)
+		a.retry.discovery = min(max(a.spec.wait, failoverTime), noActiveTime)
 	}
 	if a.spec.flags&wire.FlagTry != 0 {
 		return
 	}
-	if deadline, ok := a.trip.ctx.Deadline(); ok {
+	if deadline, ok := a.retry.ctx.Deadline(); ok {
 		if t := a.c.clock.of(deadline); a.wait == 0 || t < a.wait {
 			a.wait, a.fromCtx = t, true
 		}
 	}
-	a.trip.until = a.wait
-	a.trip.patient = a.spec.patient && a.wait == 0 && a.spec.wait == 0
+	a.retry.until = a.wait
+	a.retry.patient = a.spec.patient && a.wait == 0 && a.spec.wait == 0
 }
 
 // beginWait starts the time of WithWait once a node is there to be asked: it is for
@@ -98,14 +98,14 @@ func (a *acquisition) beginWait(now instant) {
 	}
 	if t := now.add(a.spec.wait); a.wait == 0 || t < a.wait {
 		a.wait, a.fromCtx = t, false
-		a.trip.until = t
+		a.retry.until = t
 	}
 }
 
 // run tries until there is an outcome.
 func (a *acquisition) run() (*Lock, error) {
 	for {
-		n, err := a.c.route(&a.trip)
+		n, err := a.c.route(&a.retry)
 		if err != nil {
 			return nil, a.giveUp(err)
 		}
@@ -159,7 +159,7 @@ func (a *acquisition) try(n *conn) (res result, err error) {
 	now := c.clock.now()
 	a.beginWait(now)
 	waitMS, over := a.waitMS(now)
-	if over && a.asked && a.trip.since != 0 { // the wait ended while a node that serves was looked for
+	if over && a.asked && a.retry.since != 0 { // the wait ended while a node that serves was looked for
 		return res, c.noActive()
 	}
 	if over {
@@ -184,13 +184,13 @@ func (a *acquisition) try(n *conn) (res result, err error) {
 	if a.wait != 0 && !a.fromCtx {
 		limit = a.wait.add(answerTime).sub(now)
 	}
-	if !cl.wait(a.trip.ctx.Done(), limit) {
+	if !cl.wait(a.retry.ctx.Done(), limit) {
 		return a.stop(n, cl)
 	}
 	res = cl.res
 	c.calls.put(cl)
 	if res.status != wire.StatusGranted {
-		c.steady(&a.trip, &res, now)
+		c.steady(&a.retry, &res, now)
 	}
 	return res, nil
 }
@@ -247,7 +247,7 @@ func (a *acquisition) conclude(res *result) (*Lock, error) {
 // goOn prepares the next try after one that was not served. It fails if there
 // is to be none.
 func (a *acquisition) goOn(res *result) error {
-	c, t := a.c, &a.trip
+	c, t := a.c, &a.retry
 	if res.err == nil {
 		if a.spec.flags&wire.FlagTry != 0 {
 			a.open = a.lost // this one has no place that another node could know of

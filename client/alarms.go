@@ -2,12 +2,12 @@ package client
 
 import "time"
 
-// The alarms of a watch: a 4-ary heap with the earliest first. Four children
+// The alarms of a scheduler: a 4-ary heap with the earliest first. Four children
 // instead of two: most alarms are set for later than all others, so they rise
 // by no step.
 
 // due takes the earliest alarm out if it is due.
-func (w *watch) due(now instant) *alarm {
+func (w *scheduler) due(now instant) *alarm {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.armed = 0 // awake: nobody need wake it
@@ -24,7 +24,7 @@ func (w *watch) due(now instant) *alarm {
 }
 
 // arm says until when the goroutine may sleep.
-func (w *watch) arm() instant {
+func (w *scheduler) arm() instant {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.armed = w.clock.now().add(time.Hour)
@@ -35,7 +35,7 @@ func (w *watch) arm() instant {
 }
 
 // set makes a ring at t, or earlier if it is set for earlier already.
-func (w *watch) set(a *alarm, t instant) {
+func (w *scheduler) set(a *alarm, t instant) {
 	w.mu.Lock()
 	wake := w.setLocked(a, t)
 	w.mu.Unlock()
@@ -45,7 +45,7 @@ func (w *watch) set(a *alarm, t instant) {
 }
 
 // rouse wakes the goroutine.
-func (w *watch) rouse() {
+func (w *scheduler) rouse() {
 	select {
 	case w.wake <- struct{}{}:
 	default:
@@ -54,7 +54,7 @@ func (w *watch) rouse() {
 
 // setLocked is set for callers that hold the mutex; wake says that they must
 // call rouse after giving it up.
-func (w *watch) setLocked(a *alarm, t instant) (wake bool) {
+func (w *scheduler) setLocked(a *alarm, t instant) (wake bool) {
 	switch {
 	case a.pos == 0:
 		a.at = t
@@ -76,7 +76,7 @@ func (w *watch) setLocked(a *alarm, t instant) (wake bool) {
 // removeLocked unsets a. Most locks are released long before their alarm, so
 // it is only marked, and all that are marked leave the heap together: taking
 // each out of the middle was an eighth of the cost of a grant and its release.
-func (w *watch) removeLocked(a *alarm) {
+func (w *scheduler) removeLocked(a *alarm) {
 	if a.pos == 0 || a.dead {
 		return
 	}
@@ -87,7 +87,7 @@ func (w *watch) removeLocked(a *alarm) {
 }
 
 // sweepLocked takes the dead out and makes a heap of the others.
-func (w *watch) sweepLocked() {
+func (w *scheduler) sweepLocked() {
 	kept := w.heap[:0]
 	for _, a := range w.heap {
 		if a.dead {
@@ -105,7 +105,7 @@ func (w *watch) sweepLocked() {
 }
 
 // popLocked takes the earliest alarm, dead or not, out of the heap.
-func (w *watch) popLocked() {
+func (w *scheduler) popLocked() {
 	last := len(w.heap) - 1
 	a, moved := w.heap[0], w.heap[last]
 	w.heap[last] = nil
@@ -118,7 +118,7 @@ func (w *watch) popLocked() {
 }
 
 // up and down move heap[i] to where it belongs.
-func (w *watch) up(i int) {
+func (w *scheduler) up(i int) {
 	a := w.heap[i]
 	for i > 0 {
 		parent := (i - 1) / 4
@@ -133,7 +133,7 @@ func (w *watch) up(i int) {
 	a.pos = int32(i + 1)
 }
 
-func (w *watch) down(i int) {
+func (w *scheduler) down(i int) {
 	a := w.heap[i]
 	for {
 		least := a

@@ -327,7 +327,7 @@ func TestTryAcquireEachUnsent(t *testing.T) {
 		n := b.c.pick()
 		n.close(errDropped)
 		keys := keysNamed(5)
-		a := acquisition{c: b.c, spec: spec{flags: wire.FlagTry}, trip: b.c.newTrip(b.Context())}
+		a := acquisition{c: b.c, spec: spec{flags: wire.FlagTry}, retry: b.c.newRetry(b.Context())}
 		try := tries{acquisition: a, keys: keys, locks: make(Locks, len(keys))}
 		try.send(n)
 		tickets := map[wire.Ticket]bool{{}: true}

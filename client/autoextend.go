@@ -14,7 +14,7 @@ type extension struct {
 
 // extendByItself switches the automatic extension on or off.
 func (l *Lock) extendByItself(on bool) {
-	w := &l.c.watch
+	w := &l.c.scheduler
 	w.mu.Lock()
 	wake := false
 	switch {
@@ -31,7 +31,7 @@ func (l *Lock) extendByItself(on bool) {
 	}
 }
 
-// autoExtend sends an extension that nobody waits for. The watch comes again,
+// autoExtend sends an extension that nobody waits for. The scheduler comes again,
 // in case it is not answered.
 func (l *Lock) autoExtend(now instant) (again instant) {
 	plan := l.planExtension(now)
@@ -67,7 +67,7 @@ type extensionPlan struct {
 }
 
 func (l *Lock) planExtension(now instant) (p extensionPlan) {
-	w := &l.c.watch
+	w := &l.c.scheduler
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	p.retry = min(max(l.lease()/6, minRetry), tryTime)
@@ -88,7 +88,7 @@ func (l *Lock) planExtension(now instant) (p extensionPlan) {
 const minRetry = 10 * time.Millisecond
 
 func (l *Lock) endAutoTurn() {
-	w := &l.c.watch
+	w := &l.c.scheduler
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if l.extending != nil && l.byItself {
@@ -113,5 +113,5 @@ func (x *extension) finish(cl *call) {
 	if res.err != errDropped {
 		again = again.add(minRetry)
 	}
-	c.watch.set(&l.alarm, again)
+	c.scheduler.set(&l.alarm, again)
 }

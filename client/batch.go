@@ -42,14 +42,14 @@ func (s *spec) setAll(keys []string, opts []AcquireOption) error {
 
 // tryEach looks for a node that serves until then at most; 0 = no bound.
 func (c *Client) tryEach(ctx context.Context, keys []string, sp *spec, until instant) (Locks, error) {
-	trip := c.newTrip(ctx)
+	retry := c.newRetry(ctx)
 	_, bounded := ctx.Deadline()
-	trip.until, trip.patient = until, sp.patient && sp.wait == 0 && !bounded
+	retry.until, retry.patient = until, sp.patient && sp.wait == 0 && !bounded
 	locks := make(Locks, len(keys))
 	for from := 0; from < len(keys); from += maxTogether {
 		to := min(from+maxTogether, len(keys))
 		t := tries{
-			acquisition: acquisition{c: c, key: keys[from], spec: *sp, trip: trip},
+			acquisition: acquisition{c: c, key: keys[from], spec: *sp, retry: retry},
 			keys:        keys[from:to], locks: locks[from:to],
 		}
 		if err := t.run(); err != nil {
@@ -77,12 +77,12 @@ func (t *tries) attempt(i int) *acquisition {
 }
 
 func (t *tries) run() error {
-	c, ctx := t.c, t.trip.ctx
+	c, ctx := t.c, t.retry.ctx
 	if ctx.Err() != nil {
 		return t.giveUp(errStopped)
 	}
 	c.count.acquires.Add(uint64(len(t.keys)))
-	n, err := c.route(&t.trip)
+	n, err := c.route(&t.retry)
 	if err != nil {
 		c.count.refused.Add(uint64(len(t.keys)))
 		return t.giveUp(err)
@@ -191,7 +191,7 @@ func (t *tries) blame(errs []error) error {
 		var failure *opError
 		var refusal *ServerError
 		switch {
-		case !errors.As(err, &failure) || t.trip.ctx.Err() == nil && errors.Is(err, ErrNotAcquired):
+		case !errors.As(err, &failure) || t.retry.ctx.Err() == nil && errors.Is(err, ErrNotAcquired):
 			continue // granted, or taken
 		case errors.As(err, &refusal) && !errors.Is(err, ErrNoActive):
 			return err

@@ -176,7 +176,7 @@ func TestBehaviour7ErrLooksAtTheClock(t *testing.T) {
 		}
 		time.Sleep(2500 * time.Millisecond)
 		if l.Context().Err() != nil {
-			b.Error("the watch was not stopped: the test is worthless")
+			b.Error("the scheduler was not stopped: the test is worthless")
 		}
 		b.lostAs(l, LostExpired)
 		close(stuck)

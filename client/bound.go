@@ -17,8 +17,8 @@ import (
 // little less than the server's default grace of 5 s.
 const boundGrace = 4 * time.Second
 
-// untilMoored is tie.adriftTo of a lock that does without a connection.
-const untilMoored = instant(math.MaxInt64)
+// untilReattached is tie.detachedUntil of a lock that does without a connection.
+const untilReattached = instant(math.MaxInt64)
 
 // tie is what a lock needs that is tied to a connection.
 type tie struct {
@@ -26,23 +26,23 @@ type tie struct {
 	ticket    wire.Ticket
 	contended func(l *Lock, waiters int) // nil without WithContended
 
-	// Guarded by Client.watch.mu.
-	conn     *conn   // that the lock is on
-	adriftTo instant // 0 = it is on one that leads to the active; else when a bound lock is lost for want of one
-	waiters  int     // of whom contended is to be told; 0 = it has been
-	telling  bool    // contended runs, or is about to
+	// Guarded by Client.scheduler.mu.
+	conn          *conn   // that the lock is on
+	detachedUntil instant // 0 = it is on one that leads to the active; else when a bound lock is lost for want of one
+	waiters       int     // of whom contended is to be told; 0 = it has been
+	telling       bool    // contended runs, or is about to
 }
 
-// adriftTo is tie.adriftTo, for any lock. The caller holds watch.mu.
-func (l *Lock) adriftTo() instant {
+// detachedUntil is tie.detachedUntil, for any lock. The caller holds scheduler.mu.
+func (l *Lock) detachedUntil() instant {
 	if l.tie == nil {
 		return 0
 	}
-	return l.tie.adriftTo
+	return l.tie.detachedUntil
 }
 
-// mooring is the owner of an acquire that moves a lock.
-type mooring struct{ l *Lock }
+// reattachment is the owner of an acquire that moves a lock.
+type reattachment struct{ l *Lock }
 
 // isBound says whether the lock lives with its connection.
 func (l *Lock) isBound() bool { return l.flags&wire.FlagBound != 0 }
@@ -50,23 +50,23 @@ func (l *Lock) isBound() bool { return l.flags&wire.FlagBound != 0 }
 // isTied says whether it matters on which connection the lock is.
 func (l *Lock) isTied() bool { return l.flags&(wire.FlagBound|wire.FlagContended) != 0 }
 
-// adrift finds the locks that are tied to n, which has ended or does not lead
+// detachLocks finds the locks that are tied to n, which has ended or does not lead
 // to the active any more.
-func (c *Client) adrift(n *conn) {
-	for _, l := range c.watch.tiedTo(n) {
-		l.setAdrift(n)
+func (c *Client) detachLocks(n *conn) {
+	for _, l := range c.scheduler.tiedTo(n) {
+		l.detach(n)
 	}
 }
 
-// setAdrift makes the watch move l away from n.
-func (l *Lock) setAdrift(n *conn) {
-	w := &l.c.watch
+// detach makes the scheduler move l away from n.
+func (l *Lock) detach(n *conn) {
+	w := &l.c.scheduler
 	now := l.c.clock.now()
 	w.mu.Lock()
 	wake := false
-	if l.tie.conn == n && l.tie.adriftTo == 0 && l.ended.Load() == nil {
-		if l.tie.adriftTo = untilMoored; l.isBound() {
-			l.tie.adriftTo = now.add(boundGrace)
+	if l.tie.conn == n && l.tie.detachedUntil == 0 && l.ended.Load() == nil {
+		if l.tie.detachedUntil = untilReattached; l.isBound() {
+			l.tie.detachedUntil = now.add(boundGrace)
 		}
 		wake = w.setLocked(&l.alarm, now)
 	}
@@ -76,8 +76,8 @@ func (l *Lock) setAdrift(n *conn) {
 	}
 }
 
-// moor asks for the lock on another connection.
-func (l *Lock) moor(now instant) (again instant) {
+// reattach asks for the lock on another connection.
+func (l *Lock) reattach(now instant) (again instant) {
 	c := l.c
 	n := c.pick()
 	if n == nil {
@@ -85,7 +85,7 @@ func (l *Lock) moor(now instant) (again instant) {
 		return now.add(c.cfg.releaseEvery)
 	}
 	cl := c.calls.get(l.key)
-	cl.owner = mooring{l}
+	cl.owner = reattachment{l}
 	r := wire.Request{
 		Op: wire.OpAcquire, Flags: l.flags | wire.FlagRetry | wire.FlagTry, LeaseMS: l.askedMS(), Slots: l.slots, Ticket: l.tie.ticket,
 	}
@@ -98,13 +98,13 @@ func (l *Lock) moor(now instant) (again instant) {
 
 // askedMS is the lease that was asked for last.
 func (l *Lock) askedMS() uint32 {
-	l.c.watch.mu.Lock()
-	defer l.c.watch.mu.Unlock()
+	l.c.scheduler.mu.Lock()
+	defer l.c.scheduler.mu.Unlock()
 	return l.leaseMS
 }
 
 // finish takes the answer.
-func (m mooring) finish(cl *call) {
+func (m reattachment) finish(cl *call) {
 	l, res := m.l, &cl.res
 	c := l.c
 	now := c.clock.now()
@@ -114,28 +114,28 @@ func (m mooring) finish(cl *call) {
 	}
 	switch {
 	case res.err != nil:
-		c.watch.set(&l.alarm, again)
+		c.scheduler.set(&l.alarm, again)
 	case res.status == wire.StatusMoved:
 		c.moved(res.conn, res.addr, res.node)
-		c.watch.set(&l.alarm, again)
+		c.scheduler.set(&l.alarm, again)
 	case res.status == wire.StatusGranted && res.token == l.token:
-		l.moored(res.conn)
+		l.reattached(res.conn)
 	case res.status == wire.StatusGranted: // the old grant had ended, and this is a new one
-		l.debt(res.token).due(now)
+		l.cleanup(res.token).due(now)
 		l.lose(LostDenied)
 	default:
 		l.lose(LostDenied)
 	}
 }
 
-// moored notes that the lock is on n now.
-func (l *Lock) moored(n *conn) {
-	w := &l.c.watch
+// reattached notes that the lock is on n now.
+func (l *Lock) reattached(n *conn) {
+	w := &l.c.scheduler
 	w.mu.Lock()
-	l.tie.conn, l.tie.adriftTo = n, 0
+	l.tie.conn, l.tie.detachedUntil = n, 0
 	w.mu.Unlock()
 	if !n.alive() {
-		l.setAdrift(n)
+		l.detach(n)
 	}
 }
 

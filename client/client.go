@@ -25,7 +25,7 @@ type Client struct {
 	calls     callPool
 	groups    sync.Pool // of *group
 	tickets   ticketSource
-	watch     watch
+	scheduler scheduler
 	count     counters
 	usable    atomic.Pointer[[]*conn]
 	turn      atomic.Uint64
@@ -36,13 +36,13 @@ type Client struct {
 	dismissed sync.WaitGroup // callers that Close has woken and that still have a request under way
 	done      chan struct{}  // closed by Close when it is through
 
-	// Lock order: mu before conn.mu; watch.mu is held alone.
-	mu          sync.Mutex // guards what follows
-	members     []*member  // configured ones first
-	active      string     // conn.name of the active; empty = none known
-	hearsay     int        // redirects followed since a node has served; 0 = active is sure
-	served      instant    // when the last active was lost; 0 = none was yet
-	search      search
+	// Lock order: mu before conn.mu; scheduler.mu is held alone.
+	mu          sync.Mutex  // guards what follows
+	endpoints   []*endpoint // configured ones first
+	active      string      // conn.name of the active; empty = none known
+	hearsay     int         // redirects followed since a node has served; 0 = active is sure
+	served      instant     // when the last active was lost; 0 = none was yet
+	discovery   discovery
 	changed     chan struct{}
 	unreachable map[string]instant // addresses named by nodes that are not to be dialled until then
 	down        bool               // Close ends the connections: no new ones
@@ -68,8 +68,8 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 	}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	c.usable.Store(&[]*conn{})
-	c.watch.init(c.clock)
-	c.search.c, c.search.who = c, &c.search
+	c.scheduler.init(c.clock)
+	c.discovery.c, c.discovery.who = c, &c.discovery
 	c.start()
 	return c, nil
 }
@@ -78,7 +78,7 @@ func (c *Client) start() {
 	c.wg.Add(1)
 	go func() {
 		defer c.wg.Done()
-		c.watch.run(c.ctx.Done())
+		c.scheduler.run(c.ctx.Done())
 	}()
 	addrs := c.cfg.addrs
 	if len(addrs) == 1 {
@@ -88,7 +88,7 @@ func (c *Client) start() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, addr := range addrs {
-		c.startLocked(&member{c: c, addr: addr, kick: make(chan struct{}, 1)})
+		c.startLocked(&endpoint{c: c, addr: addr, kick: make(chan struct{}, 1)})
 	}
 }
 
@@ -112,7 +112,7 @@ func (c *Client) Close() error {
 
 	c.mu.Lock()
 	c.down = true
-	for _, m := range c.members {
+	for _, m := range c.endpoints {
 		switch {
 		case m.conn != nil:
 			m.conn.close(ErrClosed)
@@ -123,7 +123,7 @@ func (c *Client) Close() error {
 	c.mu.Unlock()
 	c.cancel(ErrClosed)
 	c.wg.Wait()
-	for _, l := range c.watch.everything() {
+	for _, l := range c.scheduler.everything() {
 		l.lose(LostClosed)
 	}
 	c.telling.Wait() // last: a callback may wait for the end of its lock
@@ -136,7 +136,7 @@ func (c *Client) Close() error {
 func (c *Client) dismiss() {
 	c.mu.Lock()
 	var conns []*conn
-	for _, m := range c.members {
+	for _, m := range c.endpoints {
 		if m.conn != nil {
 			conns = append(conns, m.conn)
 		}

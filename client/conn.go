@@ -12,14 +12,14 @@ import (
 	"holdfast/wire"
 )
 
-// conn is one connection after its hello. Its reader (the member's goroutine)
+// conn is one connection after its hello. Its reader (the endpoint's goroutine)
 // is its life: it matches answers to calls, and when it ends, every call that
 // is left is told. Requests are encoded into out by whoever makes them; one of
 // them at a time, the one that found writing unset, hands out to the socket.
 type conn struct {
 	// Static.
 	c       *Client
-	m       *member
+	m       *endpoint
 	nc      net.Conn
 	quick   *socket.Conn // nc, or nil where the socket can't be written without blocking
 	welcome welcome
@@ -29,7 +29,7 @@ type conn struct {
 
 	// Guarded by Client.mu.
 	standby bool    // known to be one, or not in step
-	asked   instant // sending of what a search has asked and is not answered; 0 = nothing
+	asked   instant // sending of what a discovery has asked and is not answered; 0 = nothing
 
 	// Owned by the reader.
 	in       []byte // a read buffer; in[:end] is filled

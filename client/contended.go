@@ -3,7 +3,7 @@ package client
 // Telling holders that others wait.
 
 // hearLocked notes that so many wait. It returns true if the callback is not at
-// work: then the caller must call tell once it has given watch.mu up.
+// work: then the caller must call tell once it has given scheduler.mu up.
 func (l *Lock) hearLocked(waiters int) (idle bool) {
 	if l.tie == nil || l.tie.contended == nil || waiters == 0 {
 		return false // another handle of the same grant, which did not ask
@@ -34,8 +34,8 @@ func (l *Lock) tellAll() {
 
 // news is how many wait, if that was not told yet and still matters.
 func (l *Lock) news() (waiters int) {
-	l.c.watch.mu.Lock()
-	defer l.c.watch.mu.Unlock()
+	l.c.scheduler.mu.Lock()
+	defer l.c.scheduler.mu.Unlock()
 	if l.ended.Load() == nil {
 		waiters = l.tie.waiters
 	}

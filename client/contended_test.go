@@ -178,7 +178,7 @@ func TestContendedAndClose(t *testing.T) {
 
 // Pushes that come for locks which have ended are not kept for ever.
 func TestContendedTooLate(t *testing.T) {
-	var w watch
+	var w scheduler
 	w.init(newClock())
 	for token := range uint64(10 * maxEarly) {
 		w.contended(token, 1)

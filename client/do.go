@@ -42,7 +42,7 @@ func (l *Lock) do(fn func(ctx context.Context, l *Lock) error) (err error) {
 // error. It also ends when an argument is wrong, when the client is closed or
 // refused, and when WithWait has passed.
 func (c *Client) Lead(ctx context.Context, key string, fn func(ctx context.Context, l *Lock) error, opts ...AcquireOption) error {
-	t := c.newTrip(ctx)
+	t := c.newRetry(ctx)
 	for {
 		again, err := c.leadOnce(&t, key, fn, opts)
 		switch {
@@ -57,7 +57,7 @@ func (c *Client) Lead(ctx context.Context, key string, fn func(ctx context.Conte
 }
 
 // leadOnce is one election and, if it is won, one reign. The pauses of t begin anew with it.
-func (c *Client) leadOnce(t *trip, key string, fn func(ctx context.Context, l *Lock) error, opts []AcquireOption) (again bool, err error) {
+func (c *Client) leadOnce(t *retry, key string, fn func(ctx context.Context, l *Lock) error, opts []AcquireOption) (again bool, err error) {
 	l, err := c.acquire(t.ctx, key, spec{patient: true, auto: true, endless: true, parent: t.ctx}, opts)
 	if err != nil {
 		return passing(err) && !bounded(opts), err

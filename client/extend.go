@@ -52,7 +52,7 @@ func (l *Lock) takeTurn(ctx context.Context) error {
 // tryTurn begins an extension, or returns what is closed when the one under
 // way ends.
 func (l *Lock) tryTurn() (other chan struct{}) {
-	w := &l.c.watch
+	w := &l.c.scheduler
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if l.extending == nil {
@@ -63,7 +63,7 @@ func (l *Lock) tryTurn() (other chan struct{}) {
 }
 
 func (l *Lock) endTurn() {
-	w := &l.c.watch
+	w := &l.c.scheduler
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	close(l.extending)
@@ -73,7 +73,7 @@ func (l *Lock) endTurn() {
 // extend tries until there is an answer.
 func (l *Lock) extend(ctx context.Context, leaseMS uint32) error {
 	c := l.c
-	t := c.newTrip(ctx)
+	t := c.newRetry(ctx)
 	t.patient = true
 	for {
 		t.until = instant(l.until.Load())
@@ -111,7 +111,7 @@ func (l *Lock) extend(ctx context.Context, leaseMS uint32) error {
 // about to be asked for on n comes to stand.
 func (l *Lock) lower(n *conn, now instant, leaseMS uint32) {
 	until := now.add(milli(n.leaseMS(leaseMS)))
-	w := &l.c.watch
+	w := &l.c.scheduler
 	w.mu.Lock()
 	wake := false
 	if l.ended.Load() == nil && int64(until) < l.until.Load() {
@@ -150,7 +150,7 @@ func (l *Lock) extended(res *result, sent instant, leaseMS uint32) (done bool, e
 func (l *Lock) prolong(res *result, sent instant, leaseMS uint32) bool {
 	lease := milli(res.leaseMS)
 	until := sent.add(lease)
-	w := &l.c.watch
+	w := &l.c.scheduler
 	w.mu.Lock()
 	if l.ended.Load() != nil {
 		w.mu.Unlock()
@@ -173,7 +173,7 @@ func (l *Lock) prolong(res *result, sent instant, leaseMS uint32) bool {
 		w.rouse()
 	}
 	if l.isTied() {
-		l.moored(res.conn)
+		l.reattached(res.conn)
 	}
 	return true
 }

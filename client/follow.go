@@ -12,7 +12,7 @@ import (
 const maxFollowed = 8
 
 // maxHops is how many redirects are followed in a row. Nodes that send a client
-// in a circle are left to the search.
+// in a circle are left to the discovery.
 const maxHops = 3
 
 // leadToLocked makes the node at addr, called node, the active if it is
@@ -25,9 +25,9 @@ func (c *Client) leadToLocked(addr, node string) {
 		c.followLocked(addr)
 	case m.conn != nil && c.hearsay < maxHops:
 		c.hearsay++
-		c.search.lost = false
+		c.discovery.lost = false
 		c.setActiveLocked(m.conn.name())
-	case m.conn != nil: // perhaps a circle: the search finds out
+	case m.conn != nil: // perhaps a circle: the discovery finds out
 	default:
 		select {
 		case m.kick <- struct{}{}:
@@ -41,10 +41,10 @@ func (c *Client) leadToLocked(addr, node string) {
 // node that has just restarted and was made the active at once.
 const minKick = 250 * time.Millisecond
 
-// findLocked returns the member that leads to a node: by name where it is
+// findLocked returns the endpoint that leads to a node: by name where it is
 // known, configured before followed, connected before not; else by address.
-func (c *Client) findLocked(addr, node string) (best *member) {
-	rank := func(m *member) (r int) {
+func (c *Client) findLocked(addr, node string) (best *endpoint) {
+	rank := func(m *endpoint) (r int) {
 		switch {
 		case node != "" && m.node == node:
 			r = 4
@@ -62,7 +62,7 @@ func (c *Client) findLocked(addr, node string) (best *member) {
 		return r
 	}
 	high := 0
-	for _, m := range c.members {
+	for _, m := range c.endpoints {
 		if r := rank(m); r > high {
 			best, high = m, r
 		}
@@ -72,7 +72,7 @@ func (c *Client) findLocked(addr, node string) (best *member) {
 
 // followLocked opens a connection to an address that a node has named.
 func (c *Client) followLocked(addr string) {
-	if c.down || c.cfg.follow == FollowConfigured || len(c.members)-c.configured >= maxFollowed {
+	if c.down || c.cfg.follow == FollowConfigured || len(c.endpoints)-c.configured >= maxFollowed {
 		return
 	}
 	if _, _, err := net.SplitHostPort(addr); err != nil || len(addr) > maxAddrBytes {
@@ -81,20 +81,20 @@ func (c *Client) followLocked(addr string) {
 	if until, known := c.unreachable[addr]; known && c.clock.now() < until {
 		return
 	}
-	c.startLocked(&member{c: c, addr: addr, followed: true, kick: make(chan struct{}, 1)})
+	c.startLocked(&endpoint{c: c, addr: addr, followed: true, kick: make(chan struct{}, 1)})
 }
 
 // maxAddrBytes is the longest host name with a port.
 const maxAddrBytes = 253 + 6
 
-// removeFollowed takes a followed member out once it has ended. An address
+// removeFollowed takes a followed endpoint out once it has ended. An address
 // that was dialled in vain is not dialled again at once, whoever names it.
-func (c *Client) removeFollowed(m *member, served bool) {
+func (c *Client) removeFollowed(m *endpoint, served bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for i, other := range c.members {
+	for i, other := range c.endpoints {
 		if other == m {
-			c.members = append(c.members[:i], c.members[i+1:]...)
+			c.endpoints = append(c.endpoints[:i], c.endpoints[i+1:]...)
 			break
 		}
 	}

@@ -20,7 +20,7 @@ func (a *acquisition) stop(n *conn, cl *call) (result, error) {
 // abandon has a request on n seen to in the background; false means that it was
 // answered after all.
 func (a *acquisition) abandon(n *conn, cl *call) bool {
-	d, now := a.debt(), a.c.clock.now()
+	d, now := a.cleanup(), a.c.clock.now()
 	d.note(n, cl.id)
 	if !n.withdraw(cl, d, now) {
 		d.settle()
@@ -34,7 +34,7 @@ func (a *acquisition) abandon(n *conn, cl *call) bool {
 // stopped is why the request was given up.
 func (a *acquisition) stopped() error {
 	switch {
-	case a.trip.ctx.Err() != nil:
+	case a.retry.ctx.Err() != nil:
 		return errStopped
 	case a.c.closing.Load():
 		return ErrClosed
@@ -46,7 +46,7 @@ func (a *acquisition) stopped() error {
 // it that what was sent does not end in a grant.
 func (a *acquisition) giveUp(err error) *opError {
 	if a.open {
-		a.debt().due(a.c.clock.now())
+		a.cleanup().due(a.c.clock.now())
 	}
 	var causes []error
 	detail := ""
@@ -56,14 +56,14 @@ func (a *acquisition) giveUp(err error) *opError {
 		if a.spec.wait != 0 && !a.fromCtx && err == errWaitOver {
 			detail = "not granted within " + a.spec.wait.String()
 		}
-	case a.asked && errors.Is(err, ErrNoActive) && (a.over() || a.trip.ctx.Err() != nil):
+	case a.asked && errors.Is(err, ErrNoActive) && (a.over() || a.retry.ctx.Err() != nil):
 		causes = append(causes, ErrNotAcquired, err)
 	default:
 		causes = append(causes, err)
 	}
 	switch {
-	case a.trip.ctx.Err() != nil:
-		causes = append(causes, contextCauses(a.trip.ctx)...)
+	case a.retry.ctx.Err() != nil:
+		causes = append(causes, contextCauses(a.retry.ctx)...)
 	case a.fromCtx && (err == errWaitOver || a.over()):
 		causes = append(causes, context.DeadlineExceeded)
 	}

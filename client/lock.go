@@ -21,7 +21,7 @@ type Lock struct {
 	until atomic.Int64          // an instant
 	ended atomic.Pointer[error] // nil while held
 
-	// Guarded by Client.watch.mu, as is the alarm. What most locks do without is
+	// Guarded by Client.scheduler.mu, as is the alarm. What most locks do without is
 	// behind pointers: a busy program makes hundreds of thousands a second.
 	auto      bool   // it is extended by itself
 	byItself  bool   // the extension under way is such a one
@@ -54,7 +54,7 @@ func (c *Client) granted(a *acquisition, res *result, l *Lock) error {
 	sp := &a.spec
 	until := res.base.add(milli(res.leaseMS))
 	if res.heard >= until {
-		d := a.debt()
+		d := a.cleanup()
 		d.owes(res.token, res.heard)
 		lost := &LostError{Key: a.key, Token: res.token, Reason: LostExpired}
 		return failed("acquire", a.key, "before the grant arrived", ErrNotAcquired, lost)
@@ -77,19 +77,19 @@ func (c *Client) granted(a *acquisition, res *result, l *Lock) error {
 		l.extendAt = res.base.add(l.lease() / 3)
 	}
 	c.emit(Event{Kind: EventGranted, Key: l.key, Token: l.token})
-	if reason := c.watch.hold(l, l.nextAlarm(until)); reason != 0 {
+	if reason := c.scheduler.hold(l, l.nextAlarm(until)); reason != 0 {
 		l.lose(reason)
 	}
 	if sp.flags&wire.FlagTry == 0 && !sp.named {
 		res.conn.turns.add(l.key, l.token, turn{ticket: sp.ticket, slots: sp.slots, flags: sp.flags & wire.FlagShared}, res.heard)
 	}
 	if l.isTied() && !res.conn.alive() {
-		l.setAdrift(res.conn) // it ended before the lock was registered
+		l.detach(res.conn) // it ended before the lock was registered
 	}
 	return nil
 }
 
-// lease is the one granted last. The caller holds watch.mu, or is the only one
+// lease is the one granted last. The caller holds scheduler.mu, or is the only one
 // who knows the lock.
 func (l *Lock) lease() time.Duration { return milli(l.grantedMS) }
 
@@ -125,8 +125,8 @@ func (l *Lock) errAt(now instant) error {
 // Context returns a context that ends when the lock is released or lost.
 // context.Cause tells which: ErrReleased or a *LostError.
 func (l *Lock) Context() context.Context {
-	l.c.watch.mu.Lock()
-	defer l.c.watch.mu.Unlock()
+	l.c.scheduler.mu.Lock()
+	defer l.c.scheduler.mu.Unlock()
 	if l.scope == nil {
 		l.scope = newScope(context.Background())
 		if ended := l.ended.Load(); ended != nil {
@@ -140,7 +140,7 @@ func (l *Lock) Context() context.Context {
 func (l *Lock) expire() {
 	if l.maxTill != 0 && l.until.Load() >= int64(l.maxTill) {
 		if l.lose(LostMaxHold) { // the server's lease may run on
-			l.debt(l.token).due(l.c.clock.now())
+			l.cleanup(l.token).due(l.c.clock.now())
 		}
 		return
 	}
@@ -164,13 +164,13 @@ func (l *Lock) end(err *error) bool {
 	if !l.ended.CompareAndSwap(nil, err) {
 		return false
 	}
-	if scope := l.c.watch.drop(l); scope != nil {
+	if scope := l.c.scheduler.drop(l); scope != nil {
 		scope.cancel(*err)
 	}
 	return true
 }
 
-// nextAlarm is when to look at the lock again. The caller holds watch.mu, or
+// nextAlarm is when to look at the lock again. The caller holds scheduler.mu, or
 // is the only one who knows the lock.
 func (l *Lock) nextAlarm(until instant) instant {
 	if l.extendAt != 0 && l.extendAt < until {
@@ -179,7 +179,7 @@ func (l *Lock) nextAlarm(until instant) instant {
 	return until
 }
 
-// ring looks after the lock: it is over, or to be extended, or adrift.
+// ring looks after the lock: it is over, or to be extended, or detached.
 func (l *Lock) ring(now instant) (again instant) {
 	if l.ended.Load() != nil {
 		return 0
@@ -188,30 +188,30 @@ func (l *Lock) ring(now instant) (again instant) {
 		l.expire()
 		return 0
 	}
-	w := &l.c.watch
+	w := &l.c.scheduler
 	w.mu.Lock()
-	adriftTo, extend := l.adriftTo(), l.extendAt != 0 && now >= l.extendAt
+	detachedUntil, extend := l.detachedUntil(), l.extendAt != 0 && now >= l.extendAt
 	w.mu.Unlock()
 	switch {
-	case adriftTo != 0 && now >= adriftTo:
+	case detachedUntil != 0 && now >= detachedUntil:
 		l.lose(LostConnection)
 		return 0
 	case extend: // which moves the lock as well
 		again = l.autoExtend(now)
-	case adriftTo != 0:
-		again = min(l.moor(now), l.later())
+	case detachedUntil != 0:
+		again = min(l.reattach(now), l.later())
 	default:
 		return l.later()
 	}
-	if adriftTo != 0 {
-		again = min(again, adriftTo)
+	if detachedUntil != 0 {
+		again = min(again, detachedUntil)
 	}
 	return again
 }
 
 // later is nextAlarm for callers without the mutex.
 func (l *Lock) later() instant {
-	l.c.watch.mu.Lock()
-	defer l.c.watch.mu.Unlock()
+	l.c.scheduler.mu.Lock()
+	defer l.c.scheduler.mu.Unlock()
 	return l.nextAlarm(instant(l.until.Load()))
 }

@@ -63,7 +63,7 @@ func (ls Locks) giveBack() {
 	for _, l := range ls {
 		if l != nil && l.end(&released) {
 			l.emitReleased()
-			l.debt(l.token).due(l.c.clock.now())
+			l.cleanup(l.token).due(l.c.clock.now())
 		}
 	}
 }

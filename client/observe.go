@@ -101,11 +101,11 @@ type Status struct {
 
 // Status returns what the client is connected to and what it has done.
 func (c *Client) Status() Status {
-	s := Status{Held: c.watch.count(), Counters: c.count.snapshot()}
+	s := Status{Held: c.scheduler.count(), Counters: c.count.snapshot()}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.Active = c.active
-	for _, m := range c.members {
+	for _, m := range c.endpoints {
 		cs := ConnStatus{Addr: m.addr, Node: m.node, Followed: m.followed, Since: m.since, Err: m.err}
 		if n := m.conn; n != nil {
 			cs.Connected, cs.Standby, cs.Err = true, n.standby, nil

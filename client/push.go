@@ -17,7 +17,7 @@ func (c *Client) pushed(n *conn, p *push) {
 	switch p.op {
 	case wire.OpLost:
 		reason := lostReason(p.reason)
-		switch l := c.watch.lost(p.token, reason); {
+		switch l := c.scheduler.lost(p.token, reason); {
 		case l == nil:
 		case reason == LostExpired:
 			l.expire()
@@ -25,7 +25,7 @@ func (c *Client) pushed(n *conn, p *push) {
 			l.lose(reason)
 		}
 	case wire.OpContended:
-		if l := c.watch.contended(p.token, int(p.waiters)); l != nil {
+		if l := c.scheduler.contended(p.token, int(p.waiters)); l != nil {
 			l.tell()
 		}
 	case wire.OpMoved:

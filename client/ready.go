@@ -10,7 +10,7 @@ import (
 // ErrNoActive that lists the nodes; at once ErrUnauthorized if every node refuses
 // the client, and ErrNoActive if all addresses are those of HTTP ports; or ErrClosed.
 func (c *Client) Ready(ctx context.Context) error {
-	t := c.newTrip(ctx)
+	t := c.newRetry(ctx)
 	t.patient = true
 	if _, err := c.findActive(&t); err != nil {
 		return withContext(ctx, err)
@@ -20,7 +20,7 @@ func (c *Client) Ready(ctx context.Context) error {
 
 // findActive returns a connection that leads to the active, waiting for one
 // where there is none.
-func (c *Client) findActive(t *trip) (*conn, error) {
+func (c *Client) findActive(t *retry) (*conn, error) {
 	for {
 		n, err := c.route(t)
 		if err != nil || c.isActive(n) {
@@ -44,7 +44,7 @@ const probeKey = "holdfast-ready"
 
 // probe finds out whether n leads to the active, which a node tells only in the
 // hello and to those who want something: it releases what is not held.
-func (c *Client) probe(t *trip, n *conn) error {
+func (c *Client) probe(t *retry, n *conn) error {
 	began := c.clock.now()
 	res, err := c.ask(n, c.calls.get(probeKey), &wire.Request{Op: wire.OpRelease}, t.ctx.Done(), began, began.add(tryTime))
 	switch {

@@ -59,7 +59,7 @@ func TestPromotedBetweenTwoAnswers(t *testing.T) {
 		b.nodes[0].SetRole(wire.RoleStandby, "", "")
 		b.nodes[1].SetRole(wire.RoleStandby, "", "")
 		b.dial()
-		n := b.c.members[0].conn
+		n := b.c.endpoints[0].conn
 		b.c.moved(n, "", "")
 		b.c.serves(n)
 		if b.c.pick() != n {

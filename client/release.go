@@ -64,15 +64,15 @@ func (l *Lock) emitReleased() {
 
 // takeOwed says whether a release was tried in vain, and forgets it.
 func (l *Lock) takeOwed() (unsure, owed bool) {
-	l.c.watch.mu.Lock()
-	defer l.c.watch.mu.Unlock()
+	l.c.scheduler.mu.Lock()
+	defer l.c.scheduler.mu.Unlock()
 	owed, l.owed = l.owed, false
 	return l.unsure, owed
 }
 
 func (l *Lock) setOwed(unsure bool) {
-	l.c.watch.mu.Lock()
-	defer l.c.watch.mu.Unlock()
+	l.c.scheduler.mu.Lock()
+	defer l.c.scheduler.mu.Unlock()
 	l.owed, l.unsure = true, unsure
 }
 
@@ -83,13 +83,13 @@ func (l *Lock) returnLost(err error) {
 	if !ok || lost.Reason != LostExpired || l.c.closing.Load() {
 		return
 	}
-	w := &l.c.watch
+	w := &l.c.scheduler
 	w.mu.Lock()
 	first := !l.unsure
 	l.unsure = true
 	w.mu.Unlock()
 	if first {
-		l.debt(l.token).due(l.c.clock.now())
+		l.cleanup(l.token).due(l.c.clock.now())
 	}
 }
 
@@ -97,7 +97,7 @@ func (l *Lock) returnLost(err error) {
 // have been done of which nobody has heard: then N means that it was.
 func (l *Lock) giveUp(unsure bool, now instant) (bool, error) {
 	c := l.c
-	t := c.newTrip(context.Background())
+	t := c.newRetry(context.Background())
 	t.patient = true
 	t.until = now.add(c.cfg.releaseFor)
 	for {
@@ -140,7 +140,7 @@ func denied(res *result, key string, token uint64, unsure bool) error {
 }
 
 // retryLater waits until the next try is due, or says why there is none.
-func (c *Client) retryLater(t *trip, res *result, began instant) error {
+func (c *Client) retryLater(t *retry, res *result, began instant) error {
 	if se, ok := res.err.(*ServerError); ok && !se.passes() {
 		return se
 	}

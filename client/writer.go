@@ -161,16 +161,16 @@ func (n *conn) writeAll(b []byte) error {
 
 // write is the writer goroutine. It ends when the reader has.
 func (n *conn) write() {
-	timer := time.NewTimer(n.tend())
+	timer := time.NewTimer(n.keepalive())
 	defer timer.Stop()
 	for {
 		select {
 		case <-n.wake:
 			n.writeQueued()
 		case <-timer.C:
-			timer.Reset(n.tend())
+			timer.Reset(n.keepalive())
 		case <-n.rearm:
-			timer.Reset(n.tend())
+			timer.Reset(n.keepalive())
 		case <-n.gone:
 			return
 		}

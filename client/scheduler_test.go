@@ -9,7 +9,7 @@ import (
 func TestWatchOrder(t *testing.T) {
 	seed := rand.Uint64()
 	rnd := rand.New(rand.NewPCG(seed, 0))
-	var w watch
+	var w scheduler
 	w.init(newClock())
 	alarms := make([]alarm, 200)
 	set := map[*alarm]instant{}

@@ -10,7 +10,7 @@ import (
 	"holdfast/wire"
 )
 
-// Who is connected and who serves. The roster is the Client's fields under mu;
+// Who is connected and who serves. The pool is the Client's fields under mu;
 // callers read only the list of usable connections, which is replaced as a
 // whole whenever something changes.
 
@@ -27,7 +27,7 @@ func (c *Client) pick() *conn {
 // none is known to be it, all that are not known to be standbys.
 func (c *Client) relistLocked() {
 	var actives, candidates []*conn
-	for _, m := range c.members {
+	for _, m := range c.endpoints {
 		switch {
 		case m.conn == nil || m.conn.standby:
 		case m.conn.name() == c.active:
@@ -55,7 +55,7 @@ func (c *Client) changedLocked() {
 // setActiveLocked makes the node called name the active.
 func (c *Client) setActiveLocked(name string) {
 	c.active = name
-	for _, m := range c.members {
+	for _, m := range c.endpoints {
 		if m.conn != nil && m.conn.name() == name {
 			m.conn.standby = false
 		}
@@ -64,19 +64,19 @@ func (c *Client) setActiveLocked(name string) {
 
 // loseActiveLocked notes that the active is none any more.
 func (c *Client) loseActiveLocked() {
-	c.search.lost = c.hearsay == 0
+	c.discovery.lost = c.hearsay == 0
 	c.active, c.served = "", c.clock.now()
 }
 
 // attempt notes that m is about to be dialled.
-func (c *Client) attempt(m *member) {
+func (c *Client) attempt(m *endpoint) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	m.unkick()
 }
 
 // unkick forgets that m was asked to dial: it does, or has.
-func (m *member) unkick() {
+func (m *endpoint) unkick() {
 	select {
 	case <-m.kick:
 	default:
@@ -84,7 +84,7 @@ func (m *member) unkick() {
 }
 
 // adopt keeps nc where Close finds it; false means that Close has been.
-func (c *Client) adopt(m *member, nc net.Conn) bool {
+func (c *Client) adopt(m *endpoint, nc net.Conn) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.down {
@@ -95,7 +95,7 @@ func (c *Client) adopt(m *member, nc net.Conn) bool {
 }
 
 // attemptFailed notes that m could not be connected.
-func (c *Client) attemptFailed(m *member, err error) {
+func (c *Client) attemptFailed(m *endpoint, err error) {
 	c.mu.Lock()
 	first := m.err == nil || m.err.Error() != err.Error()
 	m.nc, m.err = nil, err
@@ -145,7 +145,7 @@ func (c *Client) rivalsLocked(n *conn) (rivals []*conn) {
 	if n.standby || c.hearsay > 0 || c.active == n.name() {
 		return nil
 	}
-	for _, m := range c.members {
+	for _, m := range c.endpoints {
 		if m.conn != nil && m.conn.name() == c.active {
 			rivals = append(rivals, m.conn)
 		}
@@ -163,7 +163,7 @@ func (c *Client) left(n *conn) {
 	n.m.conn, n.m.nc, n.m.err, n.m.since = nil, nil, n.why, time.Now()
 	if n.name() == c.active && !c.connectedLocked(c.active) {
 		c.loseActiveLocked()
-		c.search.forgetLocked()
+		c.discovery.forgetLocked()
 	}
 	c.relistLocked()
 	c.changedLocked()
@@ -175,7 +175,7 @@ func (c *Client) left(n *conn) {
 }
 
 func (c *Client) connectedLocked(name string) bool {
-	for _, m := range c.members {
+	for _, m := range c.endpoints {
 		if m.conn != nil && m.conn.name() == name {
 			return true
 		}
@@ -199,7 +199,7 @@ func (c *Client) moved(n *conn, addr, node string) {
 	if after != before && after != "" {
 		c.activeChanged(addr, after)
 	}
-	c.adrift(n)
+	c.detachLocks(n)
 }
 
 // standDownLocked notes that the node called name is not the active, whichever
@@ -208,7 +208,7 @@ func (c *Client) standDownLocked(name string) {
 	if c.active == name {
 		c.loseActiveLocked()
 	}
-	for _, m := range c.members {
+	for _, m := range c.endpoints {
 		if m.conn != nil && m.conn.name() == name {
 			m.conn.standby = true
 		}
@@ -216,8 +216,8 @@ func (c *Client) standDownLocked(name string) {
 }
 
 // startLocked adds m and lets it run.
-func (c *Client) startLocked(m *member) {
-	c.members = append(c.members, m)
+func (c *Client) startLocked(m *endpoint) {
+	c.endpoints = append(c.endpoints, m)
 	c.wg.Add(1)
 	go m.run(c.ctx)
 }
@@ -226,7 +226,7 @@ func (c *Client) startLocked(m *member) {
 func (c *Client) triedLocked() string {
 	var b strings.Builder
 	seen := make(map[string]bool)
-	for _, m := range c.members {
+	for _, m := range c.endpoints {
 		if m.followed || seen[m.addr] {
 			continue
 		}
@@ -240,7 +240,7 @@ func (c *Client) triedLocked() string {
 }
 
 // stateLocked says in a few words what became of the last attempt.
-func (m *member) stateLocked() string {
+func (m *endpoint) stateLocked() string {
 	switch {
 	case m.conn != nil && m.conn.standby:
 		return "a standby"
@@ -256,12 +256,12 @@ func (m *member) stateLocked() string {
 // still under way: failures of another one, dialled again and again, do not count
 // for it.
 func (c *Client) untriedLocked() bool {
-	return slices.ContainsFunc(c.members, func(m *member) bool { return !m.followed && m.conn == nil && m.err == nil })
+	return slices.ContainsFunc(c.endpoints, func(m *endpoint) bool { return !m.followed && m.conn == nil && m.err == nil })
 }
 
 // refusalLocked returns the refusal if every configured address refuses us.
 func (c *Client) refusalLocked() (refusal error) {
-	for _, m := range c.members {
+	for _, m := range c.endpoints {
 		if m.followed {
 			continue
 		}

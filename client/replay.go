@@ -35,9 +35,9 @@ const (
 	// rememberBytes bounds each half of a releaseLog: some 2,000 releases, which are
 	// several milliseconds of the most that a connection can do.
 	rememberBytes = 96 << 10
-	// repeatFor is how long an active is looked for: the default lease, after which
+	// replayFor is how long an active is looked for: the default lease, after which
 	// most of what was released has ended anyway.
-	repeatFor = 30 * time.Second
+	replayFor = 30 * time.Second
 	// withdrawFor is the same for turns: the server's default reattach grace.
 	withdrawFor = 5 * time.Second
 	// heldTime is after how long it is looked first whether a lock has been let go.
@@ -81,7 +81,7 @@ type release struct {
 	turn  // of a grant
 }
 
-// turnLog is the releaseLog of the grants on a connection. Callers add to it, and only once the watch has their
+// turnLog is the releaseLog of the grants on a connection. Callers add to it, and only once the scheduler has their
 // lock: what it does not have is withdrawn. (A grant that is this late for the end of its connection is left out.)
 type turnLog struct {
 	mu  sync.Mutex
@@ -139,9 +139,9 @@ func (n *conn) forgetLast() {
 	n.turns.clear()
 }
 
-// repeatReleases has the last releases on n, which has ended, sent once more in the
+// replayReleases has the last releases on n, which has ended, sent once more in the
 // background, and the last turns withdrawn.
-func (c *Client) repeatReleases(n *conn) {
+func (c *Client) replayReleases(n *conn) {
 	n.mu.Lock()
 	closed, heard := errors.Is(n.why, ErrClosed), n.heard
 	n.mu.Unlock()
@@ -149,22 +149,22 @@ func (c *Client) repeatReleases(n *conn) {
 		return
 	}
 	if rs := n.released.unknown(heard); len(rs) > 0 {
-		c.wg.Go(func() { c.repeat(rs, repeatFor, (*conn).repeat) })
+		c.wg.Go(func() { c.replay(rs, replayFor, (*conn).replay) })
 	}
 	if rs := n.turns.unknown(heard); len(rs) > 0 {
-		c.wg.Go(func() { c.repeat(rs, withdrawFor, (*conn).withdrawTurns) })
+		c.wg.Go(func() { c.replay(rs, withdrawFor, (*conn).withdrawTurns) })
 	}
 }
 
-// repeat has send take rs to the active until one has answered them all, or gives up.
+// replay has send take rs to the active until one has answered them all, or gives up.
 // Those of keys that this client has taken anew wait until it has let them go: if
 // the active does not know of the new grant either, the old one is all that keeps
 // others out.
-func (c *Client) repeat(rs []release, span time.Duration, send func(n *conn, rs []release) bool) {
-	t := c.newTrip(c.ctx)
+func (c *Client) replay(rs []release, span time.Duration, send func(n *conn, rs []release) bool) {
+	t := c.newRetry(c.ctx)
 	t.until, t.patient = c.clock.now().add(span), true
 	for rest := heldTime; len(rs) > 0; {
-		if c.watch.freeFirst(rs) == 0 { // nobody need be looked for yet
+		if c.scheduler.freeFirst(rs) == 0 { // nobody need be looked for yet
 			if !c.sleep(&t, nil, rest) {
 				return
 			}
@@ -175,7 +175,7 @@ func (c *Client) repeat(rs []release, span time.Duration, send func(n *conn, rs 
 		if err != nil {
 			return
 		}
-		some := rs[:min(c.watch.freeFirst(rs), maxTogether)]
+		some := rs[:min(c.scheduler.freeFirst(rs), maxTogether)]
 		switch {
 		case len(some) == 0: // taken anew meanwhile
 		case send(n, some):
@@ -186,8 +186,8 @@ func (c *Client) repeat(rs []release, span time.Duration, send func(n *conn, rs 
 	}
 }
 
-// repeat sends rs on n, and says whether an active has had its last word on all.
-func (n *conn) repeat(rs []release) bool {
+// replay sends rs on n, and says whether an active has had its last word on all.
+func (n *conn) replay(rs []release) bool {
 	now := n.c.clock.now()
 	g := n.c.newGroup(len(rs), func(i int) string { return rs[i].key })
 	r := wire.Request{Op: wire.OpRelease}
@@ -215,7 +215,7 @@ func (n *conn) withdrawTurns(rs []release) bool {
 	now := n.c.clock.now()
 	for _, r := range rs {
 		flags := r.flags | wire.FlagTry | wire.FlagRetry
-		n.c.owe(&debt{c: n.c, key: r.key, ticket: r.ticket, slots: r.slots, flags: flags, had: r.token}).due(now)
+		n.c.owe(&cleanup{c: n.c, key: r.key, ticket: r.ticket, slots: r.slots, flags: flags, had: r.token}).due(now)
 	}
 	return true
 }

@@ -11,7 +11,7 @@ import (
 // alive with pings, and wakes callers whose time is up.
 
 // waitingPing is the longest silence while an acquire is under way. A node that
-// is cut off, rather than dead, is replaced after a second: see succession.go.
+// is cut off, rather than dead, is replaced after a second: see failover.go.
 const waitingPing = time.Second
 
 // silence is how long nothing may be heard while an acquire is under way.
@@ -41,8 +41,8 @@ func (n *conn) pingAtLeastLocked(every time.Duration) {
 	}
 }
 
-// tend does what is due, and says when to come again.
-func (n *conn) tend() time.Duration {
+// keepalive does what is due, and says when to come again.
+func (n *conn) keepalive() time.Duration {
 	return min(n.checkPing(), n.sweep())
 }
 

@@ -13,9 +13,9 @@ import (
 	"holdfast/wire"
 )
 
-// member keeps one connection to one address: its goroutine dials, says hello,
+// endpoint keeps one connection to one address: its goroutine dials, says hello,
 // reads until the connection ends, waits and dials again.
-type member struct {
+type endpoint struct {
 	// Static.
 	c        *Client
 	addr     string
@@ -37,7 +37,7 @@ const connectTimeout = 5 * time.Second
 const software = "holdfast-go/0.1"
 
 // run keeps the connection until ctx ends.
-func (m *member) run(ctx context.Context) {
+func (m *endpoint) run(ctx context.Context) {
 	defer m.c.wg.Done()
 	first := true
 	for {
@@ -60,7 +60,7 @@ func (m *member) run(ctx context.Context) {
 
 // pause is how long to wait before the next attempt: not in step with others
 // who lost the same node at the same moment.
-func (m *member) pause(first bool) time.Duration {
+func (m *endpoint) pause(first bool) time.Duration {
 	every := float64(m.c.cfg.reconnect)
 	if first {
 		return time.Duration(rand.Float64() * every / 2)
@@ -70,7 +70,7 @@ func (m *member) pause(first bool) time.Duration {
 
 // rest waits for d, or for a kick and until minKick has passed since the last
 // attempt began; false means that ctx has ended.
-func (m *member) rest(ctx context.Context, d time.Duration, began instant) bool {
+func (m *endpoint) rest(ctx context.Context, d time.Duration, began instant) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	till := m.c.clock.now().add(d)
@@ -90,7 +90,7 @@ func (m *member) rest(ctx context.Context, d time.Duration, began instant) bool 
 }
 
 // session is one attempt and, where it succeeds, the life of the connection.
-func (m *member) session(ctx context.Context) (served bool) {
+func (m *endpoint) session(ctx context.Context) (served bool) {
 	n, err := m.connect(ctx)
 	if err != nil {
 		m.c.attemptFailed(m, err)
@@ -105,16 +105,16 @@ func (m *member) session(ctx context.Context) (served bool) {
 	err = n.read()
 	n.close(err)
 	m.c.left(n)
-	m.c.repeatReleases(n)
+	m.c.replayReleases(n)
 	close(n.gone)
 	<-written
 	n.abort()
-	m.c.adrift(n)
+	m.c.detachLocks(n)
 	return true
 }
 
 // connect dials and says hello.
-func (m *member) connect(ctx context.Context) (*conn, error) {
+func (m *endpoint) connect(ctx context.Context) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	m.c.attempt(m)
@@ -135,7 +135,7 @@ func (m *member) connect(ctx context.Context) (*conn, error) {
 }
 
 // setUp makes a connection of a fresh socket.
-func (m *member) setUp(ctx context.Context, nc net.Conn) (*conn, error) {
+func (m *endpoint) setUp(ctx context.Context, nc net.Conn) (*conn, error) {
 	if tcp, ok := nc.(*net.TCPConn); ok {
 		setUserTimeout(tcp, m.c.cfg.pingEvery+m.c.cfg.pingTimeout)
 	}

@@ -7,20 +7,20 @@ import (
 	"holdfast/wire"
 )
 
-// The search for the active. While no node is known to serve, all callers of a
-// client wait for one search, which asks every node by a request that only an
+// Discovery of the active node. While no node is known to serve, all callers of a
+// client wait for one discovery, which asks every node by a request that only an
 // active serves. Whoever answers it is the active, and all go on at once. Were
 // each caller to ask for itself, a thousand of them would keep the standbys busy
 // at the very moment when one of them is to take over.
 
-// steadySearch is how long ago the last search must have ended for the next to
+// steadyDiscovery is how long ago the last discovery must have ended for the next to
 // begin anew. Otherwise it goes on with the pauses of the last one, or a node that
 // serves some requests and turns others away would be asked without end.
-const steadySearch = time.Second
+const steadyDiscovery = time.Second
 
-// search is the one of a client. Its alarm is the watch's, the rest is guarded
+// discovery is the one of a client. Its alarm is the scheduler's, the rest is guarded
 // by Client.mu.
-type search struct {
+type discovery struct {
 	alarm
 	c       *Client
 	callers int  // that wait for it
@@ -35,27 +35,27 @@ type search struct {
 func (c *Client) seek() {
 	now := c.clock.now()
 	c.mu.Lock()
-	c.search.wanted = true
-	first := c.search.beginLocked(now)
+	c.discovery.wanted = true
+	first := c.discovery.beginLocked(now)
 	c.mu.Unlock()
-	c.search.set(first)
+	c.discovery.set(first)
 }
 
 // set has the first round be at first, unless that is 0.
-func (s *search) set(first instant) {
+func (s *discovery) set(first instant) {
 	if first != 0 {
-		s.c.watch.set(&s.alarm, first)
+		s.c.scheduler.set(&s.alarm, first)
 	}
 }
 
-// beginLocked begins a search and returns when its first round is due; 0 = one
+// beginLocked begins a discovery and returns when its first round is due; 0 = one
 // is under way.
-func (s *search) beginLocked(now instant) (first instant) {
+func (s *discovery) beginLocked(now instant) (first instant) {
 	if s.running {
 		return 0
 	}
 	s.running = true
-	if s.ended != 0 && now.sub(s.ended) < steadySearch {
+	if s.ended != 0 && now.sub(s.ended) < steadyDiscovery {
 		return now.add(s.pauses.next())
 	}
 	if s.lost {
@@ -66,17 +66,17 @@ func (s *search) beginLocked(now instant) (first instant) {
 	return now.add(s.pauses.next())
 }
 
-// forgetLocked has the next search begin anew, however lately there was one, or
+// forgetLocked has the next discovery begin anew, however lately there was one, or
 // still is. That is for an active whose connections have ended: it has to be
 // dialled before it can turn anybody away again.
-func (s *search) forgetLocked() {
+func (s *discovery) forgetLocked() {
 	if s.lost {
 		s.running, s.ended = false, 0
 	}
 }
 
 // ring makes one round.
-func (s *search) ring(now instant) (again instant) {
+func (s *discovery) ring(now instant) (again instant) {
 	c := s.c
 	c.mu.Lock()
 	if len(*c.usable.Load()) > 0 || s.callers == 0 && !s.wanted {
@@ -103,7 +103,7 @@ func (s *search) ring(now instant) (again instant) {
 // yet: they are pinged. A node that answers the ping alone keeps what it is asked
 // until it knows who serves, and may have the callers' requests as well.
 func (c *Client) toAskLocked(now instant) (ask, doubt []*conn) {
-	for _, m := range c.members {
+	for _, m := range c.endpoints {
 		switch n := m.conn; {
 		case n == nil:
 		case n.asked == 0:
@@ -138,7 +138,7 @@ func (n *conn) ask(o owner, now instant) {
 	}
 }
 
-// question is the owner of what a search asks.
+// question is the owner of what a discovery asks.
 type question struct{}
 
 func (question) finish(cl *call) {

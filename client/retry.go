@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// trip is the way of one operation from node to node until one serves it.
-type trip struct {
-	ctx     context.Context // ends it
-	until   instant         // so does this; 0 = none
-	patient bool            // failures do not end it
-	search  time.Duration   // how long nodes may answer without serving before it is given up
+// retry is the way of one operation from node to node until one serves it.
+type retry struct {
+	ctx       context.Context // ends it
+	until     instant         // so does this; 0 = none
+	patient   bool            // failures do not end it
+	discovery time.Duration   // how long nodes may answer without serving before it is given up
 
 	pauses backoff
 	since  instant // since when no node has served; 0 = none has been looked for in vain
@@ -44,13 +44,13 @@ const (
 	stoodStill = 250 * time.Millisecond
 )
 
-func (c *Client) newTrip(ctx context.Context) trip {
-	return trip{ctx: ctx, search: noActiveTime, pauses: calm, seen: c.failures.Load()}
+func (c *Client) newRetry(ctx context.Context) retry {
+	return retry{ctx: ctx, discovery: noActiveTime, pauses: calm, seen: c.failures.Load()}
 }
 
 // tryTime is how long the next request waits for its answer. It doubles, or a
 // network slower than the first would never be heard.
-func (t *trip) tryTime() time.Duration { return tryTime << min(t.late, 8) }
+func (t *retry) tryTime() time.Duration { return tryTime << min(t.late, 8) }
 
 // noActiveError lists the nodes that were tried. It is an ErrNoActive, and
 // ErrUnauthorized where every node refused the client.
@@ -67,7 +67,7 @@ func (e *noActiveError) Unwrap() error { return e.refusal }
 
 // route returns a usable connection, waiting for one where there is none. Its
 // error is ErrClosed or a *noActiveError.
-func (c *Client) route(t *trip) (*conn, error) {
+func (c *Client) route(t *retry) (*conn, error) {
 	for {
 		if n := c.pick(); n != nil {
 			return n, nil
@@ -78,9 +78,9 @@ func (c *Client) route(t *trip) (*conn, error) {
 	}
 }
 
-// look waits for the roster to change while the client searches the active. It
-// fails when the trip is to be given up.
-func (c *Client) look(t *trip) error {
+// look waits for the pool to change while the client searches the active. It
+// fails when the retry is to be given up.
+func (c *Client) look(t *retry) error {
 	now := c.clock.now()
 	if t.since == 0 {
 		t.since = now
@@ -95,15 +95,15 @@ func (c *Client) look(t *trip) error {
 	}
 	limit := c.failoverLocked(t, now) // 0: until somebody has been reached, or could not be
 	if answering {
-		limit = max(t.since.add(t.search).sub(now), 0) // 0: of the patient
+		limit = max(t.since.add(t.discovery).sub(now), 0) // 0: of the patient
 	}
-	c.search.callers++
-	first := c.search.beginLocked(now)
+	c.discovery.callers++
+	first := c.discovery.beginLocked(now)
 	c.mu.Unlock()
-	c.search.set(first)
+	c.discovery.set(first)
 	goesOn := c.sleep(t, changed, limit)
 	c.mu.Lock()
-	c.search.callers--
+	c.discovery.callers--
 	c.mu.Unlock()
 	if woke := c.clock.now(); t.anew == 0 && limit > 0 && woke.sub(now.add(limit)) >= stoodStill {
 		t.since, t.anew = 0, woke
@@ -116,7 +116,7 @@ func (c *Client) look(t *trip) error {
 
 // verdictLocked says why t is to be given up, if it is: every registered
 // connection has been tried, or those that stand have not served for long.
-func (c *Client) verdictLocked(t *trip, now instant, answering bool) error {
+func (c *Client) verdictLocked(t *retry, now instant, answering bool) error {
 	if c.closing.Load() {
 		return ErrClosed
 	}
@@ -125,7 +125,7 @@ func (c *Client) verdictLocked(t *trip, now instant, answering bool) error {
 	case refusal != nil:
 	case t.patient:
 		return nil
-	case answering && now.sub(t.since) < t.search:
+	case answering && now.sub(t.since) < t.discovery:
 		return nil
 	case !answering && (c.failures.Load()-t.seen < uint64(c.configured) || c.untriedLocked()):
 		return nil
@@ -136,7 +136,7 @@ func (c *Client) verdictLocked(t *trip, now instant, answering bool) error {
 }
 
 // failoverLocked is how much longer a failover may be under way for t.
-func (c *Client) failoverLocked(t *trip, now instant) time.Duration {
+func (c *Client) failoverLocked(t *retry, now instant) time.Duration {
 	began := max(c.served, t.anew)
 	if began == 0 {
 		return 0
@@ -146,7 +146,7 @@ func (c *Client) failoverLocked(t *trip, now instant) time.Duration {
 
 // answeringLocked says whether any node is connected.
 func (c *Client) answeringLocked() bool {
-	for _, m := range c.members {
+	for _, m := range c.endpoints {
 		if m.conn != nil {
 			return true
 		}
@@ -171,7 +171,7 @@ func (c *Client) redirect(res *result) {
 }
 
 // pause lets a moment pass before a node is asked again that serves nobody for now.
-func (c *Client) pause(t *trip) error {
+func (c *Client) pause(t *retry) error {
 	now := c.clock.now()
 	if t.since == 0 {
 		t.since = now
@@ -192,7 +192,7 @@ func (c *Client) pause(t *trip) error {
 // once as many have been as are registered. Connections to one node often end
 // together: the next try comes a moment later, so that it is not wasted on one
 // whose end is just about to be noticed.
-func (c *Client) dropped(t *trip) error {
+func (c *Client) dropped(t *retry) error {
 	t.drops++
 	if !t.patient && t.drops >= c.configured || c.pick() != nil && !c.sleep(t, nil, dropPause) {
 		return c.noActive()
@@ -202,21 +202,21 @@ func (c *Client) dropped(t *trip) error {
 
 // steady forgets past troubles if the request, sent at sent, was under way for
 // long before it came to res.
-func (c *Client) steady(t *trip, res *result, sent instant) {
+func (c *Client) steady(t *retry, res *result, sent instant) {
 	long := steadyMoved
 	if res.err == errDropped {
 		long = steadyDropped
 	}
 	if c.clock.now().sub(sent) >= long {
-		fresh := c.newTrip(t.ctx)
-		fresh.until, fresh.patient, fresh.search = t.until, t.patient, t.search
+		fresh := c.newRetry(t.ctx)
+		fresh.until, fresh.patient, fresh.discovery = t.until, t.patient, t.discovery
 		*t = fresh
 	}
 }
 
 // sleep waits for changed to be closed, or for d (0 = without bound); false means
-// that the trip, or the client, has ended.
-func (c *Client) sleep(t *trip, changed <-chan struct{}, d time.Duration) (goesOn bool) {
+// that the retry, or the client, has ended.
+func (c *Client) sleep(t *retry, changed <-chan struct{}, d time.Duration) (goesOn bool) {
 	last := false
 	if t.until != 0 {
 		left := t.until.sub(c.clock.now())

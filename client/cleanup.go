@@ -7,11 +7,11 @@ import (
 	"holdfast/wire"
 )
 
-// debt is a lock that must not stay behind: a grant to give back, or an
+// cleanup is a lock that must not stay behind: a grant to give back, or an
 // attempt given up that may still be granted. It is settled in the background,
 // retried like a release and for as long; after that only the lease is left to
-// end it. The watch rings it for each try; answers ring it sooner.
-type debt struct {
+// end it. The scheduler rings it for each try; answers ring it sooner.
+type cleanup struct {
 	alarm
 
 	// Static.
@@ -35,10 +35,10 @@ type debt struct {
 	again bool   // that one has been cancelled a second time
 }
 
-// maxDebts bounds what is owed at once; more is left to the leases.
-const maxDebts = 1 << 17
+// maxCleanups bounds what is owed at once; more is left to the leases.
+const maxCleanups = 1 << 17
 
-// tryTime is how long a release, or a try to settle a debt, waits for its
+// tryTime is how long a release, or a try to settle a cleanup, waits for its
 // answer before another connection is tried beside it.
 const tryTime = time.Second
 
@@ -47,37 +47,37 @@ const tryTime = time.Second
 // pending" of one that it has only just queued.
 const recancelTime = 200 * time.Millisecond
 
-// debt takes on what a may leave behind. Nothing happens until it is due, or
+// cleanup takes on what a may leave behind. Nothing happens until it is due, or
 // owns a call that is answered.
-func (a *acquisition) debt() *debt {
+func (a *acquisition) cleanup() *cleanup {
 	c := a.c
-	d := &debt{
+	d := &cleanup{
 		c: c, key: a.key, leaseMS: a.spec.leaseMS, slots: a.spec.slots, ticket: a.spec.ticket, named: a.spec.named,
 		flags: a.spec.flags&(wire.FlagShared|wire.FlagBound) | wire.FlagTry | wire.FlagRetry,
 	}
 	return c.owe(d)
 }
 
-// debt takes on the release of token, a grant that the ticket of l was given.
-func (l *Lock) debt(token uint64) *debt {
-	return l.c.owe(&debt{c: l.c, key: l.key, token: token, named: l.named})
+// cleanup takes on the release of token, a grant that the ticket of l was given.
+func (l *Lock) cleanup(token uint64) *cleanup {
+	return l.c.owe(&cleanup{c: l.c, key: l.key, token: token, named: l.named})
 }
 
-func (c *Client) owe(d *debt) *debt {
+func (c *Client) owe(d *cleanup) *cleanup {
 	d.who = d
-	c.watch.mu.Lock()
-	defer c.watch.mu.Unlock()
-	if c.watch.owed >= maxDebts {
+	c.scheduler.mu.Lock()
+	defer c.scheduler.mu.Unlock()
+	if c.scheduler.owed >= maxCleanups {
 		d.over = true
 		c.count.abandoned.Add(1)
 		return d
 	}
-	c.watch.owed++
+	c.scheduler.owed++
 	return d
 }
 
-// settle ends a debt, whatever became of it.
-func (d *debt) settle() {
+// settle ends a cleanup, whatever became of it.
+func (d *cleanup) settle() {
 	d.mu.Lock()
 	over := d.over
 	d.over = true
@@ -85,7 +85,7 @@ func (d *debt) settle() {
 	if over {
 		return
 	}
-	w := &d.c.watch
+	w := &d.c.scheduler
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.removeLocked(&d.alarm)
@@ -97,7 +97,7 @@ func (d *debt) settle() {
 
 // settleAll waits until nothing is owed, for at most d.
 func (c *Client) settleAll(d time.Duration) {
-	w := &c.watch
+	w := &c.scheduler
 	w.mu.Lock()
 	if w.owed == 0 {
 		w.mu.Unlock()
@@ -114,11 +114,11 @@ func (c *Client) settleAll(d time.Duration) {
 	}
 }
 
-// due has the watch try to settle d at t.
-func (d *debt) due(t instant) { d.c.watch.set(&d.alarm, t) }
+// due has the scheduler try to settle d at t.
+func (d *cleanup) due(t instant) { d.c.scheduler.set(&d.alarm, t) }
 
 // ring makes one try.
-func (d *debt) ring(now instant) (again instant) {
+func (d *cleanup) ring(now instant) (again instant) {
 	c := d.c
 	d.mu.Lock()
 	if d.until == 0 {
@@ -152,7 +152,7 @@ func (d *debt) ring(now instant) (again instant) {
 }
 
 // note notes that an acquire of the attempt is on its way.
-func (d *debt) note(n *conn, id uint32) {
+func (d *cleanup) note(n *conn, id uint32) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.asked++
@@ -160,7 +160,7 @@ func (d *debt) note(n *conn, id uint32) {
 }
 
 // cancelAgain cancels the last acquire once more, if it is not answered yet.
-func (d *debt) cancelAgain(now instant) bool {
+func (d *cleanup) cancelAgain(now instant) bool {
 	d.mu.Lock()
 	n, id, again := d.conn, d.id, d.again
 	d.again = true
@@ -179,7 +179,7 @@ func (d *debt) cancelAgain(now instant) bool {
 }
 
 // release asks for the release of token.
-func (n *conn) release(d *debt, token uint64, now instant) {
+func (n *conn) release(d *cleanup, token uint64, now instant) {
 	cl := n.c.calls.get(d.key)
 	cl.owner, cl.named = d, d.named
 	if n.send(cl, &wire.Request{Op: wire.OpRelease, Token: token}, now) != nil {
@@ -192,7 +192,7 @@ func (n *conn) release(d *debt, token uint64, now instant) {
 // grant is answered again, a place in the queue is moved here and withdrawn,
 // and if there is neither, at worst a lock is taken that was free, and given
 // back.
-func (n *conn) reclaim(d *debt, now instant) {
+func (n *conn) reclaim(d *cleanup, now instant) {
 	cl := n.c.calls.get(d.key)
 	cl.owner = d
 	r := wire.Request{Op: wire.OpAcquire, Flags: d.flags, LeaseMS: d.leaseMS, Slots: d.slots, Ticket: d.ticket}
@@ -210,7 +210,7 @@ func (n *conn) reclaim(d *debt, now instant) {
 }
 
 // finish takes the answer to a try, or to the acquire that was given up.
-func (d *debt) finish(cl *call) {
+func (d *cleanup) finish(cl *call) {
 	now := d.c.clock.now()
 	res := &cl.res
 	more := cl.op == wire.OpAcquire && d.answered()
@@ -228,7 +228,7 @@ func (d *debt) finish(cl *call) {
 }
 
 // answered counts an answer to an acquire, and says whether others are to come.
-func (d *debt) answered() (more bool) {
+func (d *cleanup) answered() (more bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.asked--
@@ -236,7 +236,7 @@ func (d *debt) answered() (more bool) {
 }
 
 // owes notes that it is token that must be released.
-func (d *debt) owes(token uint64, now instant) {
+func (d *cleanup) owes(token uint64, now instant) {
 	d.mu.Lock()
 	another := d.over || d.token != 0 && d.token != token
 	if !another {
@@ -245,12 +245,12 @@ func (d *debt) owes(token uint64, now instant) {
 	d.mu.Unlock()
 	if another {
 		// A try that was thought lost was read late and took the lock anew.
-		d = d.c.owe(&debt{c: d.c, key: d.key, token: token, named: d.named})
+		d = d.c.owe(&cleanup{c: d.c, key: d.key, token: token, named: d.named})
 	}
 	d.due(now)
 }
 
-func (d *debt) failed(err error, now instant) {
+func (d *cleanup) failed(err error, now instant) {
 	se, ok := err.(*ServerError)
 	switch {
 	case !ok:
@@ -265,7 +265,7 @@ func (d *debt) failed(err error, now instant) {
 	}
 }
 
-func (d *debt) moved(res *result, now instant) {
+func (d *cleanup) moved(res *result, now instant) {
 	d.c.moved(res.conn, res.addr, res.node)
 	d.mu.Lock()
 	d.hops++

@@ -27,7 +27,7 @@ func (n *conn) seekSuccessor() {
 	}
 	now := c.clock.now()
 	for _, other := range others {
-		other.ask(succession{n}, now)
+		other.ask(failover{n}, now)
 	}
 }
 
@@ -42,7 +42,7 @@ func (c *Client) successors(n *conn) (others []*conn, found bool) {
 	if c.active != n.name() {
 		return nil, true
 	}
-	for _, m := range c.members {
+	for _, m := range c.endpoints {
 		if m.conn != nil && m.conn.name() != c.active {
 			others = append(others, m.conn)
 		}
@@ -50,11 +50,11 @@ func (c *Client) successors(n *conn) (others []*conn, found bool) {
 	return others, false
 }
 
-// succession is the owner of the question whether another node has taken over
+// failover is the owner of the question whether another node has taken over
 // from the one that silent leads to.
-type succession struct{ silent *conn }
+type failover struct{ silent *conn }
 
-func (s succession) finish(cl *call) {
+func (s failover) finish(cl *call) {
 	if !cl.served() && !refused(cl.res.err) {
 		return
 	}

@@ -78,7 +78,7 @@ func TestASearchAfterALossIsQuick(t *testing.T) {
 	}
 }
 
-// So it is if the last one was found only just before: its search may not have ended yet, or not be long over.
+// So it is if the last one was found only just before: its discovery may not have ended yet, or not be long over.
 func TestASearchAfterALossIsQuickEachTime(t *testing.T) {
 	for _, lived := range []time.Duration{0, 10 * time.Millisecond, 150 * time.Millisecond, 900 * time.Millisecond} {
 		inBubble(t, 2, func(b *bed) {

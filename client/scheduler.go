@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// watch is the client's one list of what falls due: leases that end, leases to
+// scheduler is the client's one list of what falls due: leases that end, leases to
 // extend, releases owed. One goroutine serves it, however many locks there are.
 //
 // A map of locks by token stands beside it for the pushes of the server.
-type watch struct {
+type scheduler struct {
 	clock clock
 	wake  chan struct{} // one slot: an alarm before armed was set
 
@@ -21,7 +21,7 @@ type watch struct {
 	tied  int               // how many of held have a connection of their own
 	early map[uint64]Reason // losses, and
 	crowd map[uint64]int    // waiters, of locks that are not in held yet
-	owed  int               // debts that are not settled
+	owed  int               // cleanups that are not settled
 	clear chan struct{}     // closed when owed falls to 0, if somebody waits for that
 }
 
@@ -33,7 +33,7 @@ type alarm struct {
 	dead bool  // there, but not set
 }
 
-// ringer is rung without watch.mu once its alarm is due, by the watch's
+// ringer is rung without scheduler.mu once its alarm is due, by the scheduler's
 // goroutine only. It returns when to ring again, 0 = not on its account.
 type ringer interface {
 	ring(now instant) (again instant)
@@ -43,7 +43,7 @@ type ringer interface {
 // not taken them up yet; at the bound all are forgotten (L and W are advice).
 const maxEarly = 1024
 
-func (w *watch) init(k clock) {
+func (w *scheduler) init(k clock) {
 	w.clock = k
 	w.wake = make(chan struct{}, 1)
 	w.held = make(map[uint64]*Lock)
@@ -52,7 +52,7 @@ func (w *watch) init(k clock) {
 }
 
 // run rings alarms until done is closed.
-func (w *watch) run(done <-chan struct{}) {
+func (w *scheduler) run(done <-chan struct{}) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
@@ -75,7 +75,7 @@ func (w *watch) run(done <-chan struct{}) {
 
 // hold registers a lock that was granted and sets its first alarm. It returns
 // the reason if the server has told meanwhile that it is lost.
-func (w *watch) hold(l *Lock, first instant) (lost Reason) {
+func (w *scheduler) hold(l *Lock, first instant) (lost Reason) {
 	w.mu.Lock()
 	if len(w.early) > 0 {
 		lost = w.early[l.token]
@@ -102,7 +102,7 @@ func (w *watch) hold(l *Lock, first instant) (lost Reason) {
 }
 
 // drop is the reverse of hold. It returns the context of l, if there is one.
-func (w *watch) drop(l *Lock) *scope {
+func (w *scheduler) drop(l *Lock) *scope {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.held[l.token] == l { // else a later handle of the same grant is there
@@ -118,7 +118,7 @@ func (w *watch) drop(l *Lock) *scope {
 // lost finds the lock that a push is about. One that nobody holds yet is
 // remembered: its grant came just before, and its caller has not run since.
 // An expiry need not be, as the lock's own clock tells it first.
-func (w *watch) lost(token uint64, reason Reason) *Lock {
+func (w *scheduler) lost(token uint64, reason Reason) *Lock {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	l := w.held[token]
@@ -134,7 +134,7 @@ func (w *watch) lost(token uint64, reason Reason) *Lock {
 // contended notes that so many wait for what token holds. It returns the lock if
 // its holder is to be told. Where nobody holds it yet the grant came just
 // before, as with lost.
-func (w *watch) contended(token uint64, waiters int) (tell *Lock) {
+func (w *scheduler) contended(token uint64, waiters int) (tell *Lock) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if l := w.held[token]; l != nil {
@@ -151,14 +151,14 @@ func (w *watch) contended(token uint64, waiters int) (tell *Lock) {
 }
 
 // count returns how many locks are held.
-func (w *watch) count() int {
+func (w *scheduler) count() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.held)
 }
 
 // tiedTo returns the locks that are tied to n.
-func (w *watch) tiedTo(n *conn) (locks []*Lock) {
+func (w *scheduler) tiedTo(n *conn) (locks []*Lock) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.tied == 0 {
@@ -174,7 +174,7 @@ func (w *watch) tiedTo(n *conn) (locks []*Lock) {
 
 // freeFirst moves the releases of keys on which no lock is held to the front, and
 // returns how many they are.
-func (w *watch) freeFirst(rs []release) (free int) {
+func (w *scheduler) freeFirst(rs []release) (free int) {
 	held := make(map[string]bool, len(rs))
 	for _, r := range rs {
 		held[r.key] = false
@@ -196,7 +196,7 @@ func (w *watch) freeFirst(rs []release) (free int) {
 }
 
 // everything returns all locks held.
-func (w *watch) everything() (locks []*Lock) {
+func (w *scheduler) everything() (locks []*Lock) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, l := range w.held {
