@@ -11,7 +11,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"holdfast/client/internal/fakeserver"
+	"holdfast/internal/fakeserver"
 	"holdfast/wire"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/client/internal/fakeserver"
+	"holdfast/internal/fakeserver"
 	"holdfast/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/client/internal/fakeserver"
+	"holdfast/internal/fakeserver"
 	"holdfast/wire"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"holdfast/client"
-	"holdfast/client/internal/fakeserver"
+	"holdfast/internal/fakeserver"
 )
 
 // example runs f with the address of a server and a client that is connected to it.

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/client/internal/fakeserver"
+	"holdfast/internal/fakeserver"
 	"holdfast/wire"
 )
 

@@ -93,42 +93,46 @@ func (l *Lock) returnLost(err error) {
 	}
 }
 
-// giveUp has the server release the lock. unsure says, before and after, whether a release may
-// have been done of which nobody has heard: then N means that it was.
+// giveUp asks the server to release the lock. unsure reports, before and after,
+// whether an unanswered release may have succeeded: "not held" then means it did.
 func (l *Lock) giveUp(unsure bool, now instant) (bool, error) {
-	c := l.c
-	t := c.newRetry(context.Background())
+	res, unanswered, err := l.c.exchange(context.Background(), l.key, l.named, &wire.Request{Op: wire.OpRelease, Token: l.token}, now)
+	if unsure = unsure || unanswered; err != nil {
+		return unsure, err
+	}
+	return unsure, denied(&res, l.key, l.token, unsure)
+}
+
+// exchange repeats r until the active node answers, ctx ends or the time of
+// WithReleaseRetry is over. unanswered reports that an earlier try may have been
+// carried out. For named, see call.
+func (c *Client) exchange(ctx context.Context, key string, named bool, r *wire.Request, now instant) (res result, unanswered bool, err error) {
+	t := c.newRetry(ctx)
 	t.patient = true
 	t.until = now.add(c.cfg.releaseFor)
-	for {
+	for ; err == nil && ctx.Err() == nil; now = c.clock.now() {
 		n := c.pick()
 		if n == nil {
-			var err error
 			if n, err = c.route(&t); err != nil {
-				return unsure, err
+				break
 			}
-			now = c.clock.now() // the wait for a node is no part of the try
+			now = c.clock.now() // waiting for a node is not part of the try
 		}
-		limit := min(now.add(t.tryTime()), t.until)
-		cl := c.calls.get(l.key)
-		cl.named = l.named
-		res, err := c.ask(n, cl, &wire.Request{Op: wire.OpRelease, Token: l.token}, nil, now, limit)
+		cl := c.calls.get(key)
+		cl.named = named
+		res, err = c.ask(n, cl, r, ctx.Done(), now, min(now.add(t.tryTime()), t.until))
 		switch {
 		case err != nil:
-			return unsure, err
 		case res.err != nil:
-			unsure = unsure || res.err == errDropped || res.err == errLate
+			unanswered = unanswered || res.err == errDropped || res.err == errLate
 			err = c.retryLater(&t, &res, now)
 		case res.status == wire.StatusMoved:
 			c.redirect(&res)
 		default:
-			return unsure, denied(&res, l.key, l.token, unsure)
+			return res, unanswered, nil
 		}
-		if err != nil {
-			return unsure, err
-		}
-		now = c.clock.now()
 	}
+	return res, unanswered, withContext(ctx, err)
 }
 
 // denied is the error of a release that the active has answered, if it is one.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,8 +15,8 @@ import (
 	"time"
 
 	"holdfast/client"
-	"holdfast/cmd/holdfast/internal/fakeserver"
 	"holdfast/cmd/holdfast/internal/session"
+	"holdfast/internal/fakeserver"
 	"holdfast/wire"
 )
 
@@ -148,8 +149,8 @@ func TestAcquireOwner(t *testing.T) {
 		"^.+/.+:[0-9]+$":    {"extend", "job", "1"},
 	} {
 		owners := make(chan string, 16)
-		server := fakeserver.NewServer()
-		server.Intercept = func(_ *fakeserver.Conn, r *wire.Request) bool {
+		server := fakeserver.New("fake")
+		server.Hook = func(_ *fakeserver.Conn, r *wire.Request) bool {
 			if r.Op == wire.OpHello {
 				owners <- string(r.Owner)
 			}
@@ -281,4 +282,22 @@ func TestGrantThatCameTooLate(t *testing.T) {
 			t.Errorf("wait %v: %v", wait, err)
 		}
 	}
+}
+
+// frozenAddr accepts connections and never responds, like a stopped process.
+func frozenAddr(t *testing.T) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	return l.Addr().String()
+}
+
+func TestReleaseAndExtendSkipAFrozenNode(t *testing.T) {
+	s := startServer(t)
+	addrs, token := frozenAddr(t)+","+s.addr, s.must("acquire", "job")
+	s.must("extend", "job", token, "--addr", addrs)
+	s.must("release", "job", token, "--addr", addrs)
+	s.wantFree("job")
 }

@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"holdfast/cmd/holdfast/internal/bench"
-	"holdfast/cmd/holdfast/internal/fakeserver"
+	"holdfast/internal/fakeserver"
 	"holdfast/wire"
 )
 
@@ -54,8 +54,8 @@ func TestBenchJSON(t *testing.T) {
 // Load goes to the one server that the command line names, and nowhere else.
 func TestBenchTargets(t *testing.T) {
 	s := startServer(t) // in HOLDFAST_ADDRS
-	standby := fakeserver.NewServer()
-	standby.Hello.Role, standby.Hello.Node, standby.Hello.Addr = wire.RoleStandby, []byte("n2"), []byte(s.addr)
+	standby := fakeserver.New("fake")
+	standby.Role, standby.Node, standby.Active = wire.RoleStandby, "n2", s.addr
 	for _, c := range []struct {
 		args   []string
 		stderr string
@@ -76,8 +76,8 @@ func TestBenchTargets(t *testing.T) {
 }
 
 func TestBenchReportsFailures(t *testing.T) {
-	full := fakeserver.NewServer()
-	full.Intercept = func(c *fakeserver.Conn, r *wire.Request) bool {
+	full := fakeserver.New("fake")
+	full.Hook = func(c *fakeserver.Conn, r *wire.Request) bool {
 		if r.Op == wire.OpAcquire {
 			c.Reply(r, wire.Reply{Status: wire.StatusError, Code: wire.CodeLimit, Message: []byte("full")})
 		}

@@ -22,7 +22,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"holdfast/cmd/holdfast/internal/fakeserver"
+	"holdfast/internal/fakeserver"
 )
 
 // commands lists the paths of all of them, such as "holdfast run".
@@ -244,7 +244,7 @@ func startTLS(t *testing.T, cert tls.Certificate) (addr string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := fakeserver.NewServer()
+	server := fakeserver.New("fake")
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for {
@@ -252,13 +252,14 @@ func startTLS(t *testing.T, cert tls.Certificate) (addr string) {
 			if err != nil {
 				return
 			}
-			wg.Go(func() { server.Serve(nc) })
+			server.Serve(nc)
 		}
 	})
 	t.Cleanup(func() {
 		l.Close()
-		server.CloseConns()
+		server.CutAll()
 		wg.Wait()
+		server.Wait()
 	})
 	return l.Addr().String()
 }

@@ -160,14 +160,14 @@ func (a *app) whyNoActive(ctx context.Context, err error) error {
 		return failure
 	}
 	t.session.Timeout = reachStep
-	missed := new(session.NoAnswerError)
+	var missed []error
 	for _, r := range pingAll(ctx, t, 0, 0) {
 		if r.err == nil {
 			return err
 		}
-		missed.Tries = append(missed.Tries, fmt.Errorf("%s: %w", r.Addr, r.err))
+		missed = append(missed, fmt.Errorf("%s: %w", r.Addr, r.err))
 	}
-	return withAdvice(missed)
+	return withAdvice(errors.Join(missed...))
 }
 
 // failure gives err its exit code and says what to do.
@@ -203,8 +203,8 @@ func (f *lockFlags) failure(ctx context.Context, key string, err error) error {
 	return err
 }
 
-// connect makes the client that acquire and run use.
-func (a *app) connect(owner string) (*client.Client, error) {
+// connect makes the client of the lock commands.
+func (a *app) connect(owner string, extra ...client.Option) (*client.Client, error) {
 	t, err := a.target(owner)
 	if err != nil {
 		return nil, err
@@ -219,5 +219,5 @@ func (a *app) connect(owner string) (*client.Client, error) {
 	if t.session.TLS != nil {
 		options = append(options, client.WithTLS(t.session.TLS))
 	}
-	return client.New(t.addrs, options...)
+	return client.New(t.addrs, append(options, extra...)...)
 }

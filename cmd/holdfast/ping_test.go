@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/cmd/holdfast/internal/fakeserver"
+	"holdfast/internal/fakeserver"
 	"holdfast/wire"
 )
 
@@ -24,8 +24,8 @@ $`)
 // One address that is dead, or no active, does not hide the others.
 func TestPingSeveral(t *testing.T) {
 	s := startServer(t)
-	standby := fakeserver.NewServer()
-	standby.Hello.Role, standby.Hello.Node, standby.Hello.Addr = wire.RoleStandby, []byte("n2"), []byte("10.0.0.1:7620")
+	standby := fakeserver.New("fake")
+	standby.Role, standby.Node, standby.Active = wire.RoleStandby, "n2", "10.0.0.1:7620"
 	addr := standby.Start(t)
 	dead := startServer(t)
 	dead.kill()
@@ -40,7 +40,7 @@ func TestPingSeveral(t *testing.T) {
 	if r := got[0]; r.Addr != dead.addr || r.Error != "connect: connection refused" || r.Answered != 0 {
 		t.Errorf("dead: %+v", r)
 	}
-	if r := got[1]; r.Role != "standby" || r.Node != "n2" || r.Active != "10.0.0.1:7620" || r.Software != "fake/1" || r.Answered != 1 {
+	if r := got[1]; r.Role != "standby" || r.Node != "n2" || r.Active != "10.0.0.1:7620" || r.Software != "fake" || r.Answered != 1 {
 		t.Errorf("standby: %+v", r)
 	}
 	if r := got[2]; r.Role != "active" || r.Answered != 1 || r.Min <= 0 || r.Min > r.Avg || r.Avg > r.Max {
@@ -50,8 +50,8 @@ func TestPingSeveral(t *testing.T) {
 
 func TestPingWithoutPong(t *testing.T) {
 	t.Parallel() // it waits for the pong
-	deaf := fakeserver.NewServer()
-	deaf.Intercept = func(_ *fakeserver.Conn, r *wire.Request) bool { return r.Op == wire.OpPing }
+	deaf := fakeserver.New("fake")
+	deaf.Hook = func(_ *fakeserver.Conn, r *wire.Request) bool { return r.Op == wire.OpPing }
 	o := command(t.Context(), nil, "ping", "--addr", deaf.Start(t))
 	if o.code != exitBadNews || !strings.Contains(o.stderr, "ping 1: read: i/o timeout") || !strings.Contains(o.stdout, " 0/1 ") {
 		t.Errorf("%+v", o)

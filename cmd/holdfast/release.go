@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,11 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"holdfast/client"
 	"holdfast/cmd/holdfast/internal/session"
 	"holdfast/wire"
 )
 
-// askPatience is how long release and extend look for an active.
+// askPatience is how long HTTP commands look for an active node.
 const askPatience = 5 * time.Second
 
 func newRelease(a *app) *cobra.Command {
@@ -33,12 +35,11 @@ released before, or it never did); 125 no server, or refused.`,
 		Example: `  T=$(holdfast acquire deploy) && ./deploy.sh; holdfast release deploy "$T"`,
 		Args:    exactArgs("KEY", "TOKEN"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			answer, err := a.ask(cmd.Context(), wire.OpRelease, args, 0)
+			err := a.withGrant(cmd.Context(), args, 0, func(c *client.Client, token uint64) error {
+				return c.Release(cmd.Context(), args[0], token)
+			})
 			if err != nil {
 				return err
-			}
-			if answer.Status != wire.StatusReleased && !answer.Unsure {
-				return notHeld(args)
 			}
 			return writeReleased(a.stdout, format, args[0])
 		},
@@ -76,14 +77,15 @@ Exit codes: 0 extended; 76 TOKEN does not hold KEY; 125 no server, or refused
 			if err := checkLease(cmd, lease); err != nil {
 				return err
 			}
-			answer, err := a.ask(cmd.Context(), wire.OpExtend, args, lease)
+			var granted time.Duration
+			err := a.withGrant(cmd.Context(), args, lease, func(c *client.Client, token uint64) (err error) {
+				granted, err = c.Extend(cmd.Context(), args[0], token, lease)
+				return err
+			})
 			if err != nil {
 				return err
 			}
-			if answer.Status != wire.StatusExtended {
-				return notHeld(args)
-			}
-			return writeExtended(a.stdout, format, args, answer.Lease)
+			return writeExtended(a.stdout, format, args, granted)
 		},
 	}
 	cmd.Flags().DurationVar(&lease, "lease", 0, "new lease, from now (default the server's, 30s as it comes)")
@@ -103,35 +105,24 @@ func writeExtended(w io.Writer, format scriptFormat, args []string, lease time.D
 	return err
 }
 
-func notHeld(args []string) error {
-	return exitWith(exitLost, fmt.Errorf("token %s does not hold %q: its lease ran out, it was released, or it never did", args[1], args[0]))
-}
-
-// ask sends a release or an extend of args, which are key and token.
-func (a *app) ask(ctx context.Context, op wire.Op, args []string, lease time.Duration) (session.Answer, error) {
+// withGrant connects and calls do for the grant that args name: a key and a token.
+func (a *app) withGrant(ctx context.Context, args []string, lease time.Duration, do func(c *client.Client, token uint64) error) error {
 	token, err := parseToken(args[1])
+	if err = cmp.Or(err, wire.CheckKey([]byte(args[0]))); err != nil {
+		return err
+	}
+	c, err := a.connect("", client.WithReconnect(retryPause))
 	if err != nil {
-		return session.Answer{}, err
+		return err
 	}
-	if err := wire.CheckKey([]byte(args[0])); err != nil {
-		return session.Answer{}, err
+	defer c.Close()
+	if err = a.reach(ctx, c); err == nil {
+		err = do(c, token)
 	}
-	t, err := a.target("")
-	if err != nil {
-		return session.Answer{}, err
+	if errors.Is(err, client.ErrNotHeld) {
+		return exitWith(exitLost, fmt.Errorf("token %d does not hold %q: the lease expired, the lock was released, or the token is wrong", token, args[0]))
 	}
-	ctx, cancel := context.WithTimeout(ctx, askPatience)
-	defer cancel()
-	answer, err := session.Ask(ctx, t.addrs, t.session, &wire.Request{
-		Op: op, ID: 1, Key: []byte(args[0]), Token: token, LeaseMS: uint32(lease.Milliseconds()),
-	})
-	var refused *session.Refusal
-	if errors.As(err, &refused) {
-		if about := refusedLease(refused.Message, lease); about != nil {
-			return answer, about
-		}
-	}
-	return answer, withAdvice(err)
+	return (&lockFlags{lease: lease}).failure(ctx, args[0], err)
 }
 
 // withAdvice adds to an error from package session what to do about it.
@@ -142,8 +133,6 @@ func withAdvice(err error) error {
 		return fmt.Errorf("%w\n%s", err, adviceAuth)
 	case errors.As(err, &refused) && refused.Code == wire.CodeNotAllowed:
 		return fmt.Errorf("%w\n%s", err, adviceRights)
-	case errors.Is(err, session.ErrNoActive):
-		return fmt.Errorf("%w\n%s", err, adviceNoActive)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return fmt.Errorf("%w\n%s", err, adviceNoServer)
 	}

@@ -63,6 +63,7 @@ var allowed = map[string][]string{
 
 	// For tests only.
 	"internal/arch":            {},
+	"internal/fakeserver":      {"wire"},
 	"internal/pgtest":          {},
 	"internal/web/browsertest": {},
 	"internal/sim":             {"internal/node", "internal/locks", "internal/replica"},
@@ -75,8 +76,8 @@ var inTests = map[string][]string{
 	"cmd/server":       {"client"},
 	"internal/web/ui":  {"internal/web", "internal/auth", "internal/web/browsertest"},
 	"internal/metrics": {"internal/replica", "internal/node/feed"},
-	"cmd/holdfast":     {"client/holdfasttest"},
-	"client":           {"client/holdfasttest"},
+	"cmd/holdfast":     {"client/holdfasttest", "internal/fakeserver"},
+	"client":           {"client/holdfasttest", "internal/fakeserver"},
 	"client/fence":     {"client", "client/holdfasttest", "internal/pgtest"},
 	"examples":         {"internal/pgtest", "internal/web/browsertest"},
 	"internal/e2e":     {"internal/replica", "internal/replica/link", "internal/web/browsertest"},

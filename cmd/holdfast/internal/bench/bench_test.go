@@ -12,8 +12,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"holdfast/cmd/holdfast/internal/fakeserver"
 	"holdfast/cmd/holdfast/internal/session"
+	"holdfast/internal/fakeserver"
 	"holdfast/wire"
 )
 
@@ -46,7 +46,7 @@ func mustRun(t *testing.T, ctx context.Context, c Config) *Result {
 func TestWorkloads(t *testing.T) {
 	for _, w := range Workloads {
 		t.Run(string(w), func(t *testing.T) {
-			server := fakeserver.NewServer()
+			server := fakeserver.New("fake")
 			c := small(w, server.Start(t))
 			c.Tickets = true
 			r := mustRun(t, t.Context(), c)
@@ -56,7 +56,7 @@ func TestWorkloads(t *testing.T) {
 			if l := r.Latency; l.Samples == 0 || l.P50 <= 0 || l.P50 > l.P99 || l.P99 > l.Max {
 				t.Errorf("latency %+v", l)
 			}
-			if n := server.Held(); n != 0 {
+			if n := len(server.Table.Busy()); n != 0 {
 				t.Errorf("%d keys left behind", n)
 			}
 		})
@@ -65,14 +65,14 @@ func TestWorkloads(t *testing.T) {
 
 // Every outstanding request has keys of its own, and uses all of them in turn.
 func TestLoopUsesAllKeys(t *testing.T) {
-	server := fakeserver.NewServer()
+	server := fakeserver.New("fake")
 	c := small(Pipelined, "")
 	c.Duration = 30 * time.Second
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var mu sync.Mutex
 	keys := map[string]bool{}
-	server.Intercept = func(_ *fakeserver.Conn, r *wire.Request) bool {
+	server.Hook = func(_ *fakeserver.Conn, r *wire.Request) bool {
 		mu.Lock()
 		defer mu.Unlock()
 		if r.Op == wire.OpAcquire {
@@ -91,18 +91,18 @@ func TestLoopUsesAllKeys(t *testing.T) {
 }
 
 func TestHeldTakesEveryKeyAndCanLeaveThem(t *testing.T) {
-	server := fakeserver.NewServer()
+	server := fakeserver.New("fake")
 	c := small(Held, server.Start(t))
 	c.Keys = 1001 // no multiple of the connections
 	c.Leave = true
 	r := mustRun(t, t.Context(), c)
-	if r.Operations != 1001 || server.Held() != 1001 {
-		t.Errorf("%d acquired, %d held; want 1001 of both", r.Operations, server.Held())
+	if r.Operations != 1001 || len(server.Table.Busy()) != 1001 {
+		t.Errorf("%d acquired, %d held; want 1001 of both", r.Operations, len(server.Table.Busy()))
 	}
 }
 
 func TestHandoffOrder(t *testing.T) {
-	server := fakeserver.NewServer()
+	server := fakeserver.New("fake")
 	r := mustRun(t, t.Context(), small(Handoff, server.Start(t)))
 	o := r.Order
 	if o == nil || o.Rounds < minRounds || o.Pairs != 3*o.Rounds || o.Broken() {
@@ -116,10 +116,10 @@ func TestHandoffOrder(t *testing.T) {
 // faultyLine is a server whose queue is broken: it does not answer acquires without TRY, but
 // hands the waiters to onRelease.
 func faultyLine(onRelease func(waiting []func(token uint64)) (rest []func(token uint64))) *fakeserver.Server {
-	server := fakeserver.NewServer()
+	server := fakeserver.New("fake")
 	queue := make(chan []func(token uint64), 1)
 	queue <- nil
-	server.Intercept = func(c *fakeserver.Conn, r *wire.Request) bool {
+	server.Hook = func(c *fakeserver.Conn, r *wire.Request) bool {
 		request := *r
 		request.Key = []byte(string(r.Key))
 		switch {
@@ -191,11 +191,11 @@ func TestOrderCountsInvertedPairs(t *testing.T) {
 func TestInterrupted(t *testing.T) {
 	for _, w := range Workloads {
 		t.Run(string(w), func(t *testing.T) {
-			server := fakeserver.NewServer()
+			server := fakeserver.New("fake")
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			var requests atomic.Int32
-			server.Intercept = func(*fakeserver.Conn, *wire.Request) bool {
+			server.Hook = func(*fakeserver.Conn, *wire.Request) bool {
 				if requests.Add(1) == 100 {
 					cancel()
 				}
@@ -210,7 +210,7 @@ func TestInterrupted(t *testing.T) {
 			if !r.Partial || r.Errors != nil {
 				t.Errorf("result %+v; want a partial one without errors", r)
 			}
-			if n := server.Held(); n != 0 {
+			if n := len(server.Table.Busy()); n != 0 {
 				t.Errorf("%d keys left behind", n)
 			}
 		})
@@ -229,8 +229,8 @@ func TestErrorsAreCountedByKind(t *testing.T) {
 		{Pipelined, wire.Reply{Status: wire.StatusMoved}, "moved"},
 	} {
 		t.Run(c.kind, func(t *testing.T) {
-			server := fakeserver.NewServer()
-			server.Intercept = func(conn *fakeserver.Conn, r *wire.Request) bool {
+			server := fakeserver.New("fake")
+			server.Hook = func(conn *fakeserver.Conn, r *wire.Request) bool {
 				if r.Op == wire.OpAcquire {
 					conn.Reply(r, c.answer)
 				}
@@ -251,10 +251,10 @@ func TestErrorsAreCountedByKind(t *testing.T) {
 func TestLostConnectionsEndTheRunEarly(t *testing.T) {
 	for _, w := range Workloads {
 		t.Run(string(w), func(t *testing.T) {
-			server := fakeserver.NewServer()
-			server.Intercept = func(c *fakeserver.Conn, r *wire.Request) bool {
+			server := fakeserver.New("fake")
+			server.Hook = func(c *fakeserver.Conn, r *wire.Request) bool {
 				if r.Op == wire.OpAcquire {
-					c.Close()
+					c.Cut()
 				}
 				return r.Op == wire.OpAcquire
 			}
@@ -272,12 +272,12 @@ func TestSilentServer(t *testing.T) {
 	for _, w := range Workloads {
 		t.Run(string(w), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				server := fakeserver.NewServer()
-				server.Intercept = func(_ *fakeserver.Conn, r *wire.Request) bool { return r.Op != wire.OpHello }
+				server := fakeserver.New("fake")
+				server.Hook = func(_ *fakeserver.Conn, r *wire.Request) bool { return r.Op != wire.OpHello }
 				c := small(w, "fake:1")
 				c.Session.Dial = func(context.Context, string, string) (net.Conn, error) {
 					ours, theirs := net.Pipe()
-					go server.Serve(theirs)
+					server.Serve(theirs)
 					return ours, nil
 				}
 				c.Warmup, c.Duration = time.Second, 10*time.Second
@@ -307,9 +307,9 @@ func TestSilentServer(t *testing.T) {
 }
 
 func TestRefusesWhatIsNotActive(t *testing.T) {
-	server := fakeserver.NewServer()
-	server.Hello.Role = wire.RoleStandby
-	server.Hello.Node, server.Hello.Addr = []byte("n2"), []byte("10.0.0.1:7620")
+	server := fakeserver.New("fake")
+	server.Role = wire.RoleStandby
+	server.Node, server.Active = "n2", "10.0.0.1:7620"
 	_, err := Run(t.Context(), small(Closed, server.Start(t)))
 	if want := "node n2 is standby: name the active, 10.0.0.1:7620"; err == nil || err.Error() != want {
 		t.Errorf("error %v; want %s", err, want)

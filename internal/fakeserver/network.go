@@ -1,6 +1,6 @@
-// Package fakeserver is a scripted lock server for the client's tests: it
-// speaks the wire protocol over connections in memory, keeps locks well enough
-// to be a partner, and misbehaves on request. It runs in a synctest bubble.
+// Package fakeserver is a scripted lock server for client and CLI tests. It
+// speaks the wire protocol in memory or over loopback, keeps locks well enough
+// to be a partner, and misbehaves on request. It can run in a synctest bubble.
 package fakeserver
 
 import (
@@ -8,6 +8,7 @@ import (
 	"net"
 	"sync"
 	"syscall"
+	"testing"
 	"time"
 )
 
@@ -102,3 +103,13 @@ func (s *Server) Listen() (addr string, stop func()) {
 		s.Wait()
 	}
 }
+
+// Start serves on a free loopback port until the test ends.
+func (s *Server) Start(t testing.TB) (addr string) {
+	addr, stop := s.Listen()
+	t.Cleanup(stop)
+	return addr
+}
+
+// Serve serves nc in the background.
+func (s *Server) Serve(nc net.Conn) { s.accept(nc, false) }

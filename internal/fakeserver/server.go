@@ -235,7 +235,7 @@ func (c *Conn) Answer(r *wire.Request) {
 	role, active, activeNode := s.Role, s.Active, s.ActiveNode
 	s.mu.Unlock()
 	switch {
-	case r.Op == wire.OpHello && s.Auth != string(r.Auth):
+	case r.Op == wire.OpHello && s.Auth != "" && s.Auth != string(r.Auth):
 		c.Reply(r, wire.Reply{Status: wire.StatusError, Code: wire.CodeUnauthenticated, Message: []byte("wrong auth token")})
 	case r.Op == wire.OpHello:
 		c.Reply(r, wire.Reply{

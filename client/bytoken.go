@@ -1,0 +1,66 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"holdfast/wire"
+)
+
+// Release releases the grant of key that has the given fencing token, whichever
+// process acquired it. Like [Lock.Release], it retries for 5 s and ignores the
+// end of its context. The error is [ErrNotHeld] if the token does not hold key.
+func (c *Client) Release(ctx context.Context, key string, token uint64) error {
+	if l := c.ownLock(key, token); l != nil {
+		return l.Release(ctx)
+	}
+	if err := wire.CheckKey([]byte(key)); err != nil {
+		return failed("release", key, "", err)
+	}
+	// The grant may have a ticket that its user will send again: see replay.go.
+	const named = true
+	res, unsure, err := c.exchange(context.Background(), key, named, &wire.Request{Op: wire.OpRelease, Token: token}, c.clock.now())
+	if err != nil {
+		return failed("release", key, "", err)
+	}
+	return denied(&res, key, token, unsure)
+}
+
+// Extend sets the lease of the grant of key that has the given fencing token,
+// whichever process acquired it, and returns the new lease, counted from the call.
+// A zero lease means the server's default. It retries until ctx ends, for at most
+// 5 s. The error is [ErrNotHeld] if the token does not hold key.
+//
+// A holder that uses another Client is not notified, so do not shorten its lease.
+func (c *Client) Extend(ctx context.Context, key string, token uint64, lease time.Duration) (time.Duration, error) {
+	if l := c.ownLock(key, token); l != nil {
+		began := time.Now()
+		ctx, cancel := context.WithTimeout(ctx, c.cfg.releaseFor)
+		defer cancel()
+		if err := l.Extend(ctx, lease); err != nil {
+			return 0, err
+		}
+		return l.Until().Sub(began), nil
+	}
+	leaseMS, err := milliseconds("lease", lease)
+	if err = cmp.Or(wire.CheckKey([]byte(key)), err); err != nil {
+		return 0, failed("extend", key, "", err)
+	}
+	res, _, err := c.exchange(ctx, key, false, &wire.Request{Op: wire.OpExtend, Token: token, LeaseMS: leaseMS}, c.clock.now())
+	if err != nil {
+		return 0, failed("extend", key, "", err)
+	}
+	return milli(res.leaseMS), denied(&res, key, token, false)
+}
+
+// ownLock returns this client's Lock for a grant, or nil. Changes to such a grant
+// go through the Lock, so that its Until and Context stay correct.
+func (c *Client) ownLock(key string, token uint64) *Lock {
+	c.scheduler.mu.Lock()
+	defer c.scheduler.mu.Unlock()
+	if l := c.scheduler.held[token]; l != nil && l.key == key {
+		return l
+	}
+	return nil
+}
