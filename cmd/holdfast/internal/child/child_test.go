@@ -224,20 +224,6 @@ func TestFindAndStartErrors(t *testing.T) {
 	}
 }
 
-func TestParentOf(t *testing.T) {
-	for stat, want := range map[string]int{
-		"12 (sh) S 34 12 12 0":      34,
-		"12 (a b) c) (x) R 56 12 1": 56,
-		"12 (sh)":                   0,
-		"":                          0,
-		"12 (sh) S none 1":          0,
-	} {
-		if got := parentOf([]byte(stat)); got != want {
-			t.Errorf("%q: %d; want %d", stat, got, want)
-		}
-	}
-}
-
 func TestCaught(t *testing.T) {
 	for status, want := range map[string]bool{
 		"Name:\tsh\nSigIgn:\t0000000000000200\nSigCgt:\t0000000000000002\nCapInh:\t0\n": false,
