@@ -45,7 +45,7 @@ func (t *Table) Apply(now Time, e *Event) bool {
 	case EventEpoch:
 		// It concerns no key.
 	case EventClear, EventEnded, EventTrim:
-		if t.cfg.KeepEnded && !t.ended.takes(e) {
+		if t.cfg.KeepEnded && !t.tombstones.takes(e) {
 			return false
 		}
 	case EventGrant:

@@ -18,7 +18,7 @@ func BenchmarkAcquireRelease(b *testing.B) {
 }
 
 // benchmarkPairs takes and releases n keys in a random order. If they are
-// held, it releases first. With the ended set kept, it is full soon.
+// held, it releases first. With the tombstone set kept, it is full soon.
 func benchmarkPairs(b *testing.B, cfg Config, n, held int) {
 	c := newCrowd(b, cfg, 2)
 	keys, tokens := c.fill(n, time.Hour)
@@ -87,7 +87,7 @@ func BenchmarkExpiryStorm(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/n, "ns/expiry")
 }
 
-// BenchmarkStepDown ends a reign in which 100,000 wait for one key.
+// BenchmarkStepDown ends an epoch in which 100,000 wait for one key.
 func BenchmarkStepDown(b *testing.B) {
 	const waiters = 100_000
 	for b.Loop() {

@@ -63,7 +63,7 @@ type entry struct {
 	keyLen       uint16
 	slots        uint16 // 1, or the slots of a semaphore
 	holders      uint16
-	reign        uint16          // to which it was brought, see reign.go
+	epoch        uint16          // to which it was brought, see epoch.go
 	inline       [inlineKey]byte // the key, or the beginning of a longer one, zeros after it
 }
 

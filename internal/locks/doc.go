@@ -54,14 +54,14 @@
 //
 // # One node of several
 //
-// Activate begins a reign. Nobody is connected to what was replicated, so for
+// Activate begins an epoch. Nobody is connected to what was replicated, so for
 // two seconds nothing expires: whoever could not extend while there was no
 // active does so now. Rouse then walks over the keys, a piece at a time, starts
 // the graces and serves the queues; a request that names a key before the walk
 // is there does it for that key. StepDown is the way back: those who wait are
 // told Moved, and what is left is what a follower knows.
 //
-// The ended set, kept where there are peers, records the tokens that ended
+// The tombstone set, kept where there are peers, records the tokens that ended
 // other than by running out, each at a numbered place. It tells a grant that
 // this node never heard of from one that is over, and is trimmed as far as
 // every peer has it. Snapshot carries it, before the keys; both come in pieces

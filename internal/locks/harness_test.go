@@ -106,7 +106,7 @@ func (h *harness) promote() error {
 	return nil
 }
 
-// trim forgets all but the last few of the ended set.
+// trim forgets all but the last few of the tombstone set.
 func (h *harness) trim(keep uint64) error {
 	h.steps++
 	if n := uint64(len(h.model.ended)); n > keep {
@@ -120,16 +120,16 @@ func (h *harness) trim(keep uint64) error {
 	return h.compare()
 }
 
-// compareEnded compares the bounds of the ended set.
+// compareEnded compares the bounds of the tombstone set.
 func (h *harness) compareEnded() error {
 	first, next := h.table.Ended()
 	if want := h.model.trimmed + 1; first != want || next != want+uint64(len(h.model.ended)) {
-		return fmt.Errorf("ended set from %d to %d, model %d and %d more", first, next, want, len(h.model.ended))
+		return fmt.Errorf("tombstone set from %d to %d, model %d and %d more", first, next, want, len(h.model.ended))
 	}
 	return nil
 }
 
-// stepDown ends the table's reign. It must know then what its follower knows.
+// stepDown ends the table's epoch. It must know then what its follower knows.
 func (h *harness) stepDown() error {
 	h.steps++
 	h.table.StepDown(&h.fx)
@@ -145,11 +145,11 @@ func (h *harness) stepDown() error {
 	return h.compareAll()
 }
 
-// activate begins another reign of the same table.
+// activate begins another epoch of the same table.
 func (h *harness) activate() error {
 	h.steps++
 	h.table.Activate(h.now, 0, &h.fx)
-	h.model.reign(h.now)
+	h.model.epoch(h.now)
 	h.walked = 0
 	if err := h.compare(); err != nil {
 		return fmt.Errorf("activation at %d: %w", h.now, err)

@@ -90,7 +90,7 @@ func (t *Table) find(key []byte, hash uint32) uint32 {
 func (t *Table) newEntry(key []byte, hash uint32, slots uint16) uint32 {
 	id := t.entries.alloc()
 	e := t.entries.at(id)
-	e.keyLen, e.slots, e.reign = uint16(len(key)), slots, t.reign.number
+	e.keyLen, e.slots, e.epoch = uint16(len(key)), slots, t.epoch.number
 	copy(e.inline[:], key)
 	if len(key) > inlineKey {
 		e.longKey = t.long.alloc(len(key))

@@ -64,7 +64,7 @@ var mergePhases = [...]func(m *Merger, limit int) (more bool){
 		return m.eachEnded(m.t, limit, func(token Token) { m.ended[token] |= endedHere })
 	},
 	func(m *Merger, limit int) bool {
-		some := m.other.ended.size() > 0 || len(m.other.toldThere.hashes) > 0 // else nothing of ours has to go
+		some := m.other.tombstones.size() > 0 || len(m.other.toldThere.hashes) > 0 // else nothing of ours has to go
 		return some && m.eachKey(m.t, limit, m.endEnded)
 	},
 	func(m *Merger, limit int) bool { return m.eachEnded(m.other, limit, m.noteEnded) },
@@ -96,9 +96,9 @@ func (m *Merger) eachKey(t *Table, limit int, fn func(id uint32, k *entry)) (mor
 // endedPerKey is how many ended tokens take as long as a key.
 const endedPerKey = 16
 
-// eachEnded calls fn for the next tokens of a table's ended set.
+// eachEnded calls fn for the next tokens of a table's tombstone set.
 func (m *Merger) eachEnded(t *Table, limit int, fn func(Token)) (more bool) {
-	s := &t.ended
+	s := &t.tombstones
 	m.cursor = max(m.cursor, s.first)
 	end := s.next
 	if limit > 0 {
@@ -183,7 +183,7 @@ func (m *Merger) overThere(k *entry, hash uint32, c *claim) bool {
 
 func highestFirst(a, b claimant) int { return cmp.Compare(b.c.id, a.c.id) }
 
-// note adds a token of the other node to the ended set.
+// note adds a token of the other node to the tombstone set.
 func (m *Merger) note(e Event) {
 	if e.Token == 0 || !m.t.cfg.KeepEnded {
 		return

@@ -12,12 +12,12 @@ import (
 // the contract, not from Table, and is the second opinion on every answer.
 type model struct {
 	cfg      Config
-	began    Time                     // the reign
+	began    Time                     // the epoch
 	calm     Time                     // nothing expires before
 	walk     func(limit int) []string // what Rouse comes to next; limit 0 = all the rest
 	ended    []Token                  // other than by running out
 	trimmed  uint64                   // how many of those were forgotten
-	past     []bygone                 // what clients were told for good in this reign
+	past     []bygone                 // what clients were told for good in this epoch
 	walking  bool                     // it is not done
 	last     uint64                   // n of the last token
 	asks     uint64                   // numbers what sessions ask for

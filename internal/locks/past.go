@@ -2,7 +2,7 @@ package locks
 
 import "encoding/binary"
 
-// past is what this reign has told clients for good, and another node may not
+// past is what this epoch has told clients for good, and another node may not
 // know: whose attempts are over, and which tokens hold nothing. A node that stood
 // still comes back with them in its state. Taken over, such a waiter would stop
 // its key until its grace ends, and such a grant until its lease does, for nobody
@@ -20,7 +20,7 @@ type past struct {
 
 type bygone struct {
 	hash  uint64
-	place uint64 // the ended set's next one at that time
+	place uint64 // the tombstone set's next one at that time
 	here  bool   // counts on this node only
 }
 
@@ -47,7 +47,7 @@ func (p *past) add(b bygone) {
 // at is an entry, the oldest first.
 func (p *past) at(i int) *bygone { return &p.ring[(p.head+i)&(len(p.ring)-1)] }
 
-// trim forgets what came before a place of the ended set.
+// trim forgets what came before a place of the tombstone set.
 func (p *past) trim(place uint64) {
 	for p.n > 0 && p.ring[p.head].place < place {
 		p.head, p.n = (p.head+1)&(len(p.ring)-1), p.n-1
@@ -147,7 +147,7 @@ func (t *Table) takePast(e *Event) bool {
 // not want it any more.
 func (t *Table) attemptOver(key uint32, ticket Ticket) {
 	if t.cfg.KeepEnded && !ticket.IsZero() {
-		t.past.add(bygone{hashAttempt(t.cfg.Seed, key, ticket), t.ended.next, false})
+		t.past.add(bygone{hashAttempt(t.cfg.Seed, key, ticket), t.tombstones.next, false})
 	}
 }
 
@@ -156,7 +156,7 @@ func (t *Table) attemptOver(key uint32, ticket Ticket) {
 // nodes do not hear of that.
 func (t *Table) tokenDenied(key uint32, token Token, released bool) {
 	if t.cfg.KeepEnded && token != 0 {
-		t.past.add(bygone{hashDenied(t.cfg.Seed, key, token), t.ended.next, !released})
+		t.past.add(bygone{hashDenied(t.cfg.Seed, key, token), t.tombstones.next, !released})
 	}
 }
 

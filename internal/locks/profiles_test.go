@@ -115,7 +115,7 @@ var profiles = []profile{
 		p.steps = []time.Duration{0, 0, 0, 0, 0, 0, 0, 0, 40 * ms}
 		p.leases = []time.Duration{ms, 5 * ms}
 	}),
-	with("many reigns", func(p *profile) {
+	with("many epochs", func(p *profile) {
 		p.restart, p.detach, p.sweep = 60, 10, 5
 	}),
 	with("many merges", func(p *profile) {

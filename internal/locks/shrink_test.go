@@ -75,7 +75,7 @@ func FuzzTable(f *testing.F) {
 }
 
 // FuzzApply feeds a follower what no table would send. It may refuse, and must
-// stand. Then it begins a reign and serves.
+// stand. Then it begins an epoch and serves.
 func FuzzApply(f *testing.F) {
 	f.Add([]byte("\x02\x00k0123456789012345678901"))
 	f.Add([]byte("\x05\x00k0123456789012345678901\x02\x00k0123456789012345678901"))

@@ -8,14 +8,14 @@ package locks
 // stream and pieces in order ends up with the same state. Waiters without a
 // ticket are left out. fx.Seq does not count these events.
 //
-// First comes the ended set. Once a follower has the beginning it knows the
+// First comes the tombstone set. Once a follower has the beginning it knows the
 // set's bounds, so that an end in the stream gets the same place there as here;
 // the pieces fill the places before.
 func (t *Table) Snapshot(now Time, cursor uint64, atLeast int, fx *Effects) (next uint64) {
 	if cursor == 0 {
-		fx.Events = append(fx.Events, Event{Kind: EventClear, Index: t.ended.next},
-			Event{Kind: EventEpoch, Token: t.token(t.counter)}, Event{Kind: EventTrim, Index: t.ended.first})
-		cursor = endedCursor | t.ended.next
+		fx.Events = append(fx.Events, Event{Kind: EventClear, Index: t.tombstones.next},
+			Event{Kind: EventEpoch, Token: t.token(t.counter)}, Event{Kind: EventTrim, Index: t.tombstones.first})
+		cursor = endedCursor | t.tombstones.next
 	}
 	taken := 0
 	if cursor&endedCursor != 0 {
@@ -29,20 +29,20 @@ func (t *Table) Snapshot(now Time, cursor uint64, atLeast int, fx *Effects) (nex
 	}))
 }
 
-// endedCursor marks a cursor as a place in the ended set; others are a key's.
+// endedCursor marks a cursor as a place in the tombstone set; others are a key's.
 const endedCursor = 1 << 63
 
-// captureEnded appends the places of the ended set before below, the last
+// captureEnded appends the places of the tombstone set before below, the last
 // first: the set may grow as fast as it is told, and lose its oldest, and the
 // walk still ends. It returns the place to go on before, 0 at the end. What is
 // appended meanwhile travels in the stream.
 func (t *Table) captureEnded(below uint64, atLeast int, fx *Effects) (next uint64, taken int) {
-	for below > t.ended.first {
+	for below > t.tombstones.first {
 		if taken >= atLeast {
 			return below, taken
 		}
 		below--
-		if token := *t.ended.at(below); token != 0 { // a hole here is one there
+		if token := *t.tombstones.at(below); token != 0 { // a hole here is one there
 			fx.Events = append(fx.Events, Event{Kind: EventEnded, Token: token, Index: below})
 			taken++
 		}

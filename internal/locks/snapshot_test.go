@@ -131,7 +131,7 @@ func replicated(t *Table, now Time) string {
 	first, next := t.Ended()
 	out := fmt.Sprintf("ended %d to %d:", first, next)
 	for i := first; i < next; i++ {
-		out += fmt.Sprintf(" %d", *t.ended.at(i))
+		out += fmt.Sprintf(" %d", *t.tombstones.at(i))
 	}
 	out += "\n"
 	for _, key := range slices.Sorted(maps.Keys(rows)) {

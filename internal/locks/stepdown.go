@@ -2,12 +2,12 @@ package locks
 
 import "slices"
 
-// StepDown ends a reign: the node follows another from now on, and nobody is
+// StepDown ends an epoch: the node follows another from now on, and nobody is
 // answered here any more. Waiters of sessions that are here are told Moved;
 // those without a ticket were known to nobody else, and leave. What is left is
 // what a follower knows: no claim is in a session's list, no grace runs.
 func (t *Table) StepDown(fx *Effects) {
-	t.reign.calm, t.reign.cursor = 0, 0
+	t.epoch.calm, t.epoch.cursor = 0, 0
 	t.past = past{}
 	fx.Replies = slices.Grow(fx.Replies, int(t.byRef.n))
 	for i := range t.sessions {

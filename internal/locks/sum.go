@@ -7,15 +7,15 @@ import "encoding/binary"
 // over what stands, so that neither order nor history matter.
 //
 // It covers which grants stand, which tickets wait, on which keys and in which
-// mode, and how far the ended set reaches. It does not cover the order of a
-// queue, leases and waits, origins, or the tokens in the ended set. Times can't
+// mode, and how far the tombstone set reaches. It does not cover the order of a
+// queue, leases and waits, origins, or the tokens in the tombstone set. Times can't
 // be compared, since every node counts them on a clock of its own. The others
 // are written by the event that adds the grant, waiter or place and never
 // changed after: to differ in them, a node would have had to miss or repeat an
 // event, and that changes the sum as well. Of a key it takes the first bytes and
 // the length: a token or ticket already names one grant or attempt.
 func (t *Table) Sum() uint64 {
-	return t.sum + mix(t.ended.first^mixA, t.ended.next^mixB)
+	return t.sum + mix(t.tombstones.first^mixA, t.tombstones.next^mixB)
 }
 
 // trait is what the sum takes of a key and a claim's mode.

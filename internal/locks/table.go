@@ -20,17 +20,17 @@ type Table struct {
 	sessions  []session // by the slot in their number
 	deadlines deadlines
 
-	counter   uint64 // n of the highest token taken or heard
-	clockEnd  uint64 // see FollowClock
-	keyBytes  int64
-	waiters   int
-	sum       uint64 // of grants and ticketed waiters, see Sum
-	ended     endedSet
-	past      past
-	toldThere told // of a state that is offered: the past of the node that it is from
-	holds     Spans
+	counter    uint64 // n of the highest token taken or heard
+	clockEnd   uint64 // see FollowClock
+	keyBytes   int64
+	waiters    int
+	sum        uint64 // of grants and ticketed waiters, see Sum
+	tombstones tombstones
+	past       past
+	toldThere  told // of a state that is offered: the past of the node that it is from
+	holds      Spans
 
-	reign  reign
+	epoch  epoch
 	graces int // claims whose grace runs
 
 	scratch    []uint32 // see holdersOf
@@ -42,17 +42,17 @@ type Table struct {
 // New makes an empty table.
 func New(cfg Config) *Table {
 	return &Table{
-		cfg:      cfg,
-		clockEnd: math.MaxUint64,
-		entries:  newSlab[entry](),
-		claims:   newSlab[claim](),
-		long:     newLongKeys(),
-		origins:  newOrigins(),
-		byKey:    newIndex(),
-		byTicket: newIndex(),
-		byToken:  newIndex(),
-		byRef:    newIndex(),
-		ended:    newEndedSet(),
+		cfg:        cfg,
+		clockEnd:   math.MaxUint64,
+		entries:    newSlab[entry](),
+		claims:     newSlab[claim](),
+		long:       newLongKeys(),
+		origins:    newOrigins(),
+		byKey:      newIndex(),
+		byTicket:   newIndex(),
+		byToken:    newIndex(),
+		byRef:      newIndex(),
+		tombstones: newTombstones(),
 	}
 }
 

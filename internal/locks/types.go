@@ -188,16 +188,16 @@ type Reply struct {
 type EventKind uint8
 
 const (
-	EventEpoch   EventKind = iota + 1 // Token is the first of a new reign
+	EventEpoch   EventKind = iota + 1 // Token is the first of a new epoch
 	EventGrant                        // Key, Token, Lease, Slots, Flags, Ticket, Origin; a waiter of that ticket leaves the queue
 	EventExtend                       // Key, Token, Lease, Flags; whoever extends it knows of it: it is Away only if this says so
 	EventEnd                          // Key, Token, Reason; Origin of the grant, unless it was released. Other nodes find it themselves
 	EventEnqueue                      // Key, Ticket, Lease, Wait, Slots, Flags, Origin; of a waiter that was Untold, that it is not any more
 	EventDequeue                      // Key, Ticket, Reason
-	EventClear                        // a snapshot begins: forget everything. Index is the next place of the ended set
+	EventClear                        // a snapshot begins: forget everything. Index is the next place of the tombstone set
 	EventReset                        // a snapshot's next key: forget what stands on Key; its grants and waiters follow
-	EventEnded                        // Token ended, as another node knows; Index is its place in the ended set, 0 = behind the last. Of a grant there that gives way: Reason, Key, Origin, which other nodes are not told
-	EventTrim                         // the ended set begins at the place Index
+	EventEnded                        // Token ended, as another node knows; Index is its place in the tombstone set, 0 = behind the last. Of a grant there that gives way: Reason, Key, Origin, which other nodes are not told
+	EventTrim                         // the tombstone set begins at the place Index
 	EventPast                         // what clients were told by the node whose state is offered: Key is a list of hashes, Index their seed
 )
 
@@ -216,7 +216,7 @@ type Event struct {
 	Wait   time.Duration // 0 = no bound
 	Ticket Ticket
 	Origin *Origin // shared: never changed
-	Index  uint64  // a place in the ended set
+	Index  uint64  // a place in the tombstone set
 }
 
 // Recorder takes down the events of a table.

@@ -79,7 +79,7 @@ func (c *checker) epoch(n *node, e Token) {
 // step looks at a node after each of its inputs.
 func (c *checker) step(n *node) {
 	m := n.m
-	if m.reigning != 0 {
+	if m.activating != 0 {
 		c.fail("n%d: an activation was left unanswered", n.rank)
 	}
 	// The dear comparison comes when the position has changed, and now and then.

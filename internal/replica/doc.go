@@ -63,9 +63,9 @@
 //	Acknowledgements, the gate, emptying the ended set     gate.go
 //	Hand-off: the active, and what it owes its clients     handoff.go
 //	Hand-off: the successor                                successor.go
-//	Take-back, its damping, the operator's hand-off        takeback.go
-//	Waking up                                              waking.go
-//	Two actives: who gives way, a later epoch at a peer    rivals.go
+//	Take-back, its damping, the operator's hand-off        failback.go
+//	Waking up                                              resume.go
+//	Two actives: who gives way, a later epoch at a peer    splitbrain.go
 //	Offering a state                                       offer.go
 //	Taking an offer: merge, adopt                          merge.go
 //	Comparing the state's hash                             hash.go

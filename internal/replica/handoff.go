@@ -33,7 +33,7 @@ func (m *Machine) stop() {
 // handoffRequested is an operator's wish, or that of a node that clients can't
 // reach. Afterwards nobody takes back: see putAside.
 func (m *Machine) handoffRequested(to Rank, why Why) {
-	if m.role != Active || m.handoff.on || m.frozen != 0 || m.reigning != 0 ||
+	if m.role != Active || m.handoff.on || m.frozen != 0 || m.activating != 0 ||
 		to != Nobody && (to < 0 || int(to) >= len(m.cfg.Names) || to == m.self) {
 		m.note(FactHandoffEnded, to, "not active, busy, or no such node")
 		return
@@ -209,7 +209,7 @@ func (m *Machine) becomeStandby(why Why) {
 	})
 	m.follow = following{rank: Nobody}
 	m.beyond = Nobody
-	m.waking.yields = false
+	m.resume.yields = false
 	m.damping.off = false
 	m.act.do(BecomeStandby{})
 	m.changeRole(Standby, why)

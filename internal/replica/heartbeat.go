@@ -45,8 +45,8 @@ type saying struct {
 
 func (m *Machine) saying() saying {
 	s := saying{
-		role: m.role, stopping: m.stopping, whole: m.whole, synced: m.follow.synced(), yields: m.waking.yields,
-		frozen: m.frozen != 0, barred: m.barred() || m.journal.unfit, waking: m.waking.on, noBacks: m.damping.off,
+		role: m.role, stopping: m.stopping, whole: m.whole, synced: m.follow.synced(), yields: m.resume.yields,
+		frozen: m.frozen != 0, barred: m.barred() || m.journal.unfit, waking: m.resume.on, noBacks: m.damping.off,
 		active: m.held(), takeBacks: len(m.damping.times),
 	}
 	switch {

@@ -188,7 +188,7 @@ func (m *Machine) heed(r Rank, msg Message) bool {
 	case *Activate:
 		m.activate(r, msg)
 	case *TakeBack:
-		m.takeBackAsked(r)
+		m.failbackAsked(r)
 	case *Fetch:
 		m.fetched(r, msg)
 	case *Offer:

@@ -20,16 +20,16 @@ type Machine struct {
 	steps uint64
 
 	// What this node is.
-	role     Role
-	why      Why // of the role
-	stopping bool
-	stopAt   Time // since when it is
-	leaving  bool // Exit was said: nothing is decided any more
-	frozen   freezeCause
-	frozenAt Time
-	owner    bool // the state's owner was told to freeze, and not yet to unfreeze
-	reigning Why  // an activation is under way, for this reason; 0 = none
-	highest  Token
+	role       Role
+	why        Why // of the role
+	stopping   bool
+	stopAt     Time // since when it is
+	leaving    bool // Exit was said: nothing is decided any more
+	frozen     freezeCause
+	frozenAt   Time
+	owner      bool // the state's owner was told to freeze, and not yet to unfreeze
+	activating Why  // an activation is under way, for this reason; 0 = none
+	highest    Token
 
 	// The state's place in history, and its last events.
 	pos     Position
@@ -48,7 +48,7 @@ type Machine struct {
 	// One struct for each thing under way, in the file named after it.
 	follow   following
 	election election
-	waking   waking
+	resume   resume
 	handoff  handoff
 	prepared prepared
 	parked   parked
@@ -85,7 +85,7 @@ func New(cfg Config, now Time) (*Machine, error) {
 	}
 	m.follow.rank, m.offer.to, m.handoff.to = Nobody, Nobody, Nobody
 	m.log.reset(m.pos, m.lineage)
-	m.waking.lastTick = now
+	m.resume.lastTick = now
 	m.hash.next = now.Add(hashPeriod)
 	return m, nil
 }
@@ -99,7 +99,7 @@ func (m *Machine) Step(now Time, in Input, act *Actions) {
 	switch followed := m.take(in); {
 	case m.leaving && m.stopping && m.role != Active:
 		m.beat() // its process goes on for a while, and nobody should wait for its answer
-	case followed && m.reigning == 0 && !m.leaving:
+	case followed && m.activating == 0 && !m.leaving:
 		m.settle()
 	}
 	m.tellUnfrozen()
@@ -111,7 +111,7 @@ func (m *Machine) Step(now Time, in Input, act *Actions) {
 func (m *Machine) take(in Input) bool {
 	switch in := in.(type) {
 	case Tick:
-		m.waking.lastTick = m.now
+		m.resume.lastTick = m.now
 	case LinkUp:
 		m.linkUp(in)
 	case LinkDown:
@@ -154,7 +154,7 @@ func (m *Machine) take(in Input) bool {
 // looks at the state alone, so no order of inputs can make it miss its moment.
 func (m *Machine) settle() {
 	for _, watch := range watches {
-		if watch(m); m.reigning != 0 || m.leaving {
+		if watch(m); m.activating != 0 || m.leaving {
 			return // the next input goes on from here
 		}
 	}
@@ -163,16 +163,16 @@ func (m *Machine) settle() {
 var watches = [...]func(*Machine){
 	(*Machine).watchLinks,
 	(*Machine).watchPeers,
-	(*Machine).watchWaking,
+	(*Machine).watchResume,
 	(*Machine).watchOffers,
-	(*Machine).watchRivals,
+	(*Machine).watchSplitBrain,
 	(*Machine).watchApart,
 	(*Machine).watchHandoff,
 	(*Machine).watchPrepared,
 	(*Machine).watchFollow,
 	(*Machine).watchElection,
 	(*Machine).watchParked,
-	(*Machine).watchTakeBack,
+	(*Machine).watchFailback,
 	(*Machine).watchGate,
 	(*Machine).watchHash,
 	(*Machine).beat,
@@ -182,11 +182,11 @@ var watches = [...]func(*Machine){
 // frozen, and its last tick is not so long ago that it may have been paused. A
 // process that was stopped with requests in its buffers asks before it grants.
 func (m *Machine) MayServe(now Time) bool {
-	return m.role == Active && m.frozen == 0 && m.reigning == 0 && now.Sub(m.waking.lastTick) <= m.pauseBound()
+	return m.role == Active && m.frozen == 0 && m.activating == 0 && now.Sub(m.resume.lastTick) <= m.pauseBound()
 }
 
 // MayMerge says whether the owner may go on with a merge that it has begun.
-func (m *Machine) MayMerge() bool { return m.role == Active && m.reigning == 0 && !m.waking.on }
+func (m *Machine) MayMerge() bool { return m.role == Active && m.activating == 0 && !m.resume.on }
 
 // Role is what the node is.
 func (m *Machine) Role() Role { return m.role }
@@ -298,7 +298,7 @@ func (m *Machine) hear(t Token) {
 		return
 	}
 	m.highest = t
-	if m.role == Active && m.reigning == 0 {
+	if m.role == Active && m.activating == 0 {
 		m.act.do(HearToken{Token: t})
 	}
 }
@@ -326,7 +326,7 @@ type freezeCause uint8
 
 const (
 	freezeHandoff freezeCause = 1 << iota
-	freezeWaking
+	freezeResume
 	freezeOffering // this node's state is on its way to another active
 	freezeMerging  // another active's is on its way here
 	freezeCatchUp  // activated beside a state that is ahead and not on its lineage
@@ -345,7 +345,7 @@ func (m *Machine) freeze(c freezeCause) {
 func (m *Machine) unfreeze(c freezeCause) { m.frozen &^= c }
 
 func (m *Machine) tellUnfrozen() {
-	if m.owner && m.frozen == 0 && m.reigning == 0 {
+	if m.owner && m.frozen == 0 && m.activating == 0 {
 		m.owner = false
 		m.act.do(Unfreeze{})
 	}

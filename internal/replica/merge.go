@@ -21,7 +21,7 @@ func (m *Machine) offered(r Rank, msg *Offer) {
 	if msg.Active {
 		m.peers[r].said.Yields = true // it gives way by its own word, whatever its last heartbeat said
 	}
-	if m.role != Active || m.reigning != 0 || m.waking.on || m.hasBetter() || m.offer.to != Nobody || m.taking.has(r) && m.takings[r].begun {
+	if m.role != Active || m.activating != 0 || m.resume.on || m.hasBetter() || m.offer.to != Nobody || m.taking.has(r) && m.takings[r].begun {
 		m.tell(r, &OfferRefused{ID: msg.ID})
 		return
 	}
@@ -68,7 +68,7 @@ func (m *Machine) mergeReady() {
 	ready := false
 	m.each(func(r Rank, _ *peer) { ready = ready || m.taking.has(r) && m.takings[r].ready })
 	if ready && !m.merges() && m.MayMerge() {
-		m.newReign(WhyMerge, 0)
+		m.newEpoch(WhyMerge, 0)
 	}
 }
 

@@ -100,7 +100,7 @@ func (n *node) start() {
 	if n.w.disk {
 		cfg.Highest = n.mark
 	}
-	if n.w.journal && last != nil && last.whole && last.reigning == 0 {
+	if n.w.journal && last != nil && last.whole && last.activating == 0 {
 		cfg.Position, cfg.Lineage, n.state = last.pos, last.lineage, state
 	}
 	m, err := New(cfg, n.time())

@@ -70,7 +70,7 @@ func (m *Machine) breakOffer(text string) {
 	active := m.offer.active
 	m.endOffer(text)
 	if active && m.role == Active {
-		m.newReign(WhyOfferBroken, lossGap)
+		m.newEpoch(WhyOfferBroken, lossGap)
 	}
 }
 
@@ -99,13 +99,13 @@ func (m *Machine) merged(r Rank, msg *Merged) {
 }
 
 // offerRefused: the other did not take it, so nothing was merged. A node that
-// woke up beside another active stays frozen until it is taken: see watchRivals.
+// woke up beside another active stays frozen until it is taken: see watchSplitBrain.
 func (m *Machine) offerRefused(r Rank, msg *OfferRefused) {
 	if m.offer.to != r || m.offer.id != msg.ID {
 		return
 	}
 	m.endOffer("not taken now")
-	if !m.waking.yields {
+	if !m.resume.yields {
 		m.unfreeze(freezeOffering)
 	}
 }

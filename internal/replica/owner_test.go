@@ -159,7 +159,7 @@ func (n *node) request(r request) {
 	if n.w.check != nil {
 		n.w.check.request(n, r)
 	}
-	if n.w.broken != ignoreWaking && n.time().Sub(n.m.waking.lastTick) > n.m.pauseBound() {
+	if n.w.broken != ignoreWaking && n.time().Sub(n.m.resume.lastTick) > n.m.pauseBound() {
 		n.feed(Tick{})
 	}
 	switch {
@@ -251,7 +251,7 @@ func (n *node) serveParked() {
 		n.parked = nil
 		return
 	}
-	for len(n.parked) > 0 && !n.frozen && n.m.role == Active && n.m.reigning == 0 {
+	for len(n.parked) > 0 && !n.frozen && n.m.role == Active && n.m.activating == 0 {
 		r := n.parked[0]
 		n.parked = n.parked[1:]
 		n.serve(r)

@@ -46,7 +46,7 @@ type outbound struct {
 func (m *Machine) followed(r Rank, msg *Follow) {
 	p := &m.peers[r]
 	p.out = outbound{woken: p.out.woken}
-	if m.role != Active || m.reigning != 0 {
+	if m.role != Active || m.activating != 0 {
 		m.tell(r, &Lost{ID: msg.ID})
 		return
 	}
@@ -68,7 +68,7 @@ func (m *Machine) followed(r Rank, msg *Follow) {
 // one has: the events from there on, else the whole state.
 func (m *Machine) fetched(r Rank, msg *Fetch) {
 	p := &m.peers[r]
-	if m.role == Active || m.reigning != 0 || !m.whole {
+	if m.role == Active || m.activating != 0 || !m.whole {
 		m.tell(r, &Lost{ID: msg.ID})
 		return
 	}

@@ -40,7 +40,7 @@ func (m *Machine) watchElection() {
 		m.watchCatchUp()
 		return
 	}
-	if m.waking.on || m.prepared.on || m.offer.to != Nobody || m.journal.unfit {
+	if m.resume.on || m.prepared.on || m.offer.to != Nobody || m.journal.unfit {
 		return
 	}
 	if m.activeHeard() != Nobody {
@@ -172,23 +172,23 @@ func (m *Machine) becomeActive(why Why, gap Token) {
 	if !m.election.apart.empty() {
 		m.freeze(freezeCatchUp)
 	}
-	m.reigning = why
+	m.activating = why
 	m.act.do(BecomeActive{Heard: m.highest, Gap: gap})
 }
 
-// newReign begins another reign of the node that is active already.
-func (m *Machine) newReign(why Why, gap Token) {
-	m.reigning = why
+// newEpoch begins another reign of the node that is active already.
+func (m *Machine) newEpoch(why Why, gap Token) {
+	m.activating = why
 	m.act.do(NewReign{Heard: m.highest, Gap: gap})
 }
 
 // activated: the token is taken, the reign has begun.
 func (m *Machine) activated(in Activated) {
-	if m.reigning == 0 || in.Epoch <= m.pos.Epoch {
+	if m.activating == 0 || in.Epoch <= m.pos.Epoch {
 		panic("replica: an epoch that was not asked for, or that goes back")
 	}
-	why, again := m.reigning, m.role == Active
-	m.reigning = 0
+	why, again := m.activating, m.role == Active
+	m.activating = 0
 	m.succeedOwn(in.Epoch)
 	n, ok := countEvents(in.Run)
 	if !ok || n == 0 {
@@ -201,7 +201,7 @@ func (m *Machine) activated(in Activated) {
 		m.gate = gate{}
 		m.each(func(_ Rank, p *peer) { p.out = outbound{woken: p.out.woken} })
 		m.parked = parked{}
-		m.waking.yields = false
+		m.resume.yields = false
 		m.hash.next = m.now.Add(hashPeriod)
 	}
 	m.changeRole(Active, why)
@@ -210,7 +210,7 @@ func (m *Machine) activated(in Activated) {
 			m.wake(r)
 		}
 	})
-	m.reignBegan(why)
+	m.epochBegan(why)
 }
 
 // succeedOwn begins a reign's history. Half a snapshot descends from nothing:
@@ -227,13 +227,13 @@ func (m *Machine) succeedOwn(e Epoch) {
 	m.log.open(e, m.lineage)
 }
 
-// reignBegan does what the new reign was wanted for.
-func (m *Machine) reignBegan(why Why) {
+// epochBegan does what the new reign was wanted for.
+func (m *Machine) epochBegan(why Why) {
 	switch why {
 	case WhyMerge:
 		m.mergeNext()
 	case WhyOfferBroken:
-		if !m.waking.yields { // it offers again: see watchRivals
+		if !m.resume.yields { // it offers again: see watchSplitBrain
 			m.unfreeze(freezeOffering)
 		}
 	}

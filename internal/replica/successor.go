@@ -15,7 +15,7 @@ type prepared struct {
 func (m *Machine) prepare(r Rank, msg *Prepare) {
 	m.hear(msg.Highest)
 	f := &m.follow
-	if m.waking.on || m.stopping || m.journal.unfit || m.role == Active || f.rank != r || !f.synced() || f.link != m.peers[r].link {
+	if m.resume.on || m.stopping || m.journal.unfit || m.role == Active || f.rank != r || !f.synced() || f.link != m.peers[r].link {
 		m.tell(r, &Prepared{ID: msg.ID})
 		return
 	}
@@ -63,7 +63,7 @@ func (m *Machine) activate(r Rank, msg *Activate) {
 	m.hear(msg.Highest)
 	p := &m.prepared
 	if !p.on || !p.replied || p.from != r || p.ask.ID != msg.ID || p.link != m.peers[r].link || msg.Position != m.pos ||
-		m.waking.on || m.role == Active || m.now.Sub(p.at) >= m.cfg.Suspicion {
+		m.resume.on || m.role == Active || m.now.Sub(p.at) >= m.cfg.Suspicion {
 		m.note(FactPrepareEnded, r, "told to activate too late")
 		return
 	}

@@ -2,10 +2,10 @@ package locks
 
 import "time"
 
-// reign is what a table knows of its time as the active. The number is stamped
+// epoch is what a table knows of its time as the active. The number is stamped
 // on every key that belongs to it already: those made in it, and those that
 // were roused.
-type reign struct {
+type epoch struct {
 	number uint16
 	began  Time
 	calm   Time   // nothing expires before; 0 = not in force
@@ -16,17 +16,17 @@ type reign struct {
 // extend while there was no active must not lose a key for it.
 const calmTime = 2 * time.Second
 
-// Activate begins a reign: the counter rises to the token clock and above
-// floor, and the first token, the epoch, is taken for the reign itself. What was
+// Activate begins an epoch: the counter rises to the token clock and above
+// floor, and the first token is taken to name the epoch. What was
 // replicated has no client yet: it counts as disconnected from now on, which
 // Rouse sees to.
-func (t *Table) Activate(now Time, floor Token, fx *Effects) (epoch Token) {
-	epoch = t.Reign(now, floor, fx)
-	t.reign = reign{number: t.reign.number + 1, began: now}
+func (t *Table) Activate(now Time, floor Token, fx *Effects) (first Token) {
+	first = t.Reign(now, floor, fx)
+	t.epoch = epoch{number: t.epoch.number + 1, began: now}
 	if t.entries.n > 0 { // an empty table has nobody to protect
-		t.reign.calm, t.reign.cursor = now.Add(calmTime), 1
+		t.epoch.calm, t.epoch.cursor = now.Add(calmTime), 1
 	}
-	return epoch
+	return first
 }
 
 // Rouse goes on with what Activate began, for limit keys (0 = all): graces
@@ -41,39 +41,39 @@ func (t *Table) Activate(now Time, floor Token, fx *Effects) (epoch Token) {
 // at which a waiter that was kept out is granted: graces count from the
 // activation's, and a key on which nobody acts shows nothing in between.
 func (t *Table) Rouse(now Time, limit int, fx *Effects) (more bool) {
-	if t.reign.cursor == 0 {
+	if t.epoch.cursor == 0 {
 		return false
 	}
 	n := 0
-	t.reign.cursor = t.walk(t.reign.cursor, func(id uint32, _ *entry) bool {
+	t.epoch.cursor = t.walk(t.epoch.cursor, func(id uint32, _ *entry) bool {
 		if t.asleep(id) {
 			t.rouse(now, id, fx)
 		}
 		n++
 		return n != limit
 	})
-	return t.reign.cursor != 0
+	return t.epoch.cursor != 0
 }
 
-// asleep says whether a key does not belong to this reign yet.
-func (t *Table) asleep(eid uint32) bool { return t.entries.at(eid).reign != t.reign.number }
+// asleep says whether a key does not belong to this epoch yet.
+func (t *Table) asleep(eid uint32) bool { return t.entries.at(eid).epoch != t.epoch.number }
 
-// rouse brings a key into this reign, and reports whether anything still
+// rouse brings a key into this epoch, and reports whether anything still
 // stands on it. A waiter without a ticket may have kept out those behind it,
-// and was never heard of here: there is room since the reign began.
+// and was never heard of here: there is room since the epoch began.
 func (t *Table) rouse(now Time, eid uint32, fx *Effects) bool {
 	t.wake(eid)
-	return t.serve(now, eid, min(t.due(now), t.reign.began)+1, fx)
+	return t.serve(now, eid, min(t.due(now), t.epoch.began)+1, fx)
 }
 
 // wake starts the graces of a key and stamps it; serving the queue is left to
 // the caller.
 func (t *Table) wake(eid uint32) {
 	k := t.entries.at(eid)
-	if k.reign == t.reign.number {
+	if k.epoch == t.epoch.number {
 		return
 	}
-	k.reign = t.reign.number
+	k.epoch = t.epoch.number
 	for _, id := range t.holdersOf(k) {
 		t.startGrace(id)
 	}
@@ -97,11 +97,11 @@ func (t *Table) holdersOf(k *entry) []uint32 {
 }
 
 // startGrace gives a claim that belongs to no session the grace that it has in
-// this reign. What was noted in an earlier one is void: since then the client
+// this epoch. What was noted in an earlier one is void: since then the client
 // may have come back, elsewhere.
 func (t *Table) startGrace(id uint32) {
-	c, until := t.claims.at(id), t.reign.began.Add(t.cfg.ReattachGrace)
-	if c.linked || c.grace != Never && c.grace >= until { // it began in this reign
+	c, until := t.claims.at(id), t.epoch.began.Add(t.cfg.ReattachGrace)
+	if c.linked || c.grace != Never && c.grace >= until { // it began in this epoch
 		return
 	}
 	if !c.needsClient() {
@@ -112,9 +112,9 @@ func (t *Table) startGrace(id uint32) {
 }
 
 // due is the instant up to which claims that end are over at now: now itself,
-// or long ago while the reign is too young for anything to expire.
+// or long ago while the epoch is too young for anything to expire.
 func (t *Table) due(now Time) Time {
-	if now < t.reign.calm {
+	if now < t.epoch.calm {
 		return longAgo
 	}
 	return now
@@ -127,20 +127,20 @@ const longAgo = -Never
 func (t *Table) Next() Time {
 	next := t.deadlines.next()
 	switch {
-	case t.reign.cursor != 0: // some ends are not known yet
-		return t.reign.calm
+	case t.epoch.cursor != 0: // some ends are not known yet
+		return t.epoch.calm
 	case next == Never:
 		return Never
 	}
-	return max(next, t.reign.calm)
+	return max(next, t.epoch.calm)
 }
 
-// Reign begins another reign of a table that is active already: only the epoch
+// Reign begins another epoch of a table that is active already: only its token
 // changes, and its tokens are above floor. Whoever is connected stays so.
-func (t *Table) Reign(now Time, floor Token, fx *Effects) (epoch Token) {
+func (t *Table) Reign(now Time, floor Token, fx *Effects) (first Token) {
 	t.Hear(floor)
 	t.ev = Event{Kind: EventEpoch, Token: t.nextToken(now)}
-	epoch = t.ev.Token
+	first = t.ev.Token
 	t.commit(now, place{}, fx)
-	return epoch
+	return first
 }

@@ -2,9 +2,9 @@ package replica
 
 import "time"
 
-// waking is what a process does that was paused: its view is old, and others
+// resume is what a process does that was paused: its view is old, and others
 // may have gone on without it.
-type waking struct {
+type resume struct {
 	lastTick Time
 	on       bool
 	since    Time
@@ -18,29 +18,29 @@ func (m *Machine) pauseBound() time.Duration { return (m.cfg.Suspicion + m.cfg.H
 
 // noticePause looks at every input: after a pause a message may come first.
 func (m *Machine) noticePause() {
-	gap := m.now.Sub(m.waking.lastTick)
+	gap := m.now.Sub(m.resume.lastTick)
 	if gap <= m.pauseBound() || len(m.cfg.Names) == 1 || m.leaving {
 		return
 	}
-	m.waking.lastTick = m.now
+	m.resume.lastTick = m.now
 	m.note(FactWaking, Nobody, gap.String())
-	if !m.waking.on { // else it was paused again before all had answered: it asks them anew
-		m.waking.asked = 0
+	if !m.resume.on { // else it was paused again before all had answered: it asks them anew
+		m.resume.asked = 0
 	}
-	m.waking.on, m.waking.since, m.waking.until = true, m.now, 0
+	m.resume.on, m.resume.since, m.resume.until = true, m.now, 0
 	m.frozenAt = min(m.frozenAt.Add(gap), m.now) // the bound is on the time in which it runs
 	m.each(func(r Rank, p *peer) {
 		p.refusedAt = min(p.refusedAt.Add(gap), m.now) // who refused this node then does so still
 		if p.link != 0 {
-			m.waking.asked.add(r)
+			m.resume.asked.add(r)
 			p.since = m.now // it was this node that was silent
 		} else if !p.dead && (m.role != Active || p.wasAlive) {
-			m.waking.asked.add(r) // the pause came before a link did, or was back: an active may be there
+			m.resume.asked.add(r) // the pause came before a link did, or was back: an active may be there
 		}
 	})
 	m.prepared, m.election = prepared{}, m.election.restarted()
 	if m.role == Active {
-		m.freeze(freezeWaking)
+		m.freeze(freezeResume)
 		if m.handoff.to != Nobody {
 			m.failCandidate("the process was paused")
 		}
@@ -52,9 +52,9 @@ func (m *Machine) noticePause() {
 // restarted forgets what was found out before a pause.
 func (e election) restarted() election { return election{apart: e.apart, until: e.until} }
 
-// watchWaking ends it.
-func (m *Machine) watchWaking() {
-	w := &m.waking
+// watchResume ends it.
+func (m *Machine) watchResume() {
+	w := &m.resume
 	if !w.on {
 		return
 	}
@@ -88,10 +88,10 @@ func (m *Machine) watchWaking() {
 	w.on = false
 	m.note(FactAwake, Nobody, "")
 	if w.yields {
-		m.freeze(freezeOffering) // what it has is merged before anything is granted: see watchRivals
+		m.freeze(freezeOffering) // what it has is merged before anything is granted: see watchSplitBrain
 		if m.merges() {          // which hands keys on; the other has its own state still
 			m.dropTakings("another became active during a pause")
 		}
 	}
-	m.unfreeze(freezeWaking)
+	m.unfreeze(freezeResume)
 }

@@ -2,10 +2,10 @@ package replica
 
 import "time"
 
-// watchRivals looks for another active. The one of lower priority gives way,
+// watchSplitBrain looks for another active. The one of lower priority gives way,
 // and one that woke up and found another active gives way to it whatever its rank.
-func (m *Machine) watchRivals() {
-	if m.role != Active || m.reigning != 0 || m.waking.on {
+func (m *Machine) watchSplitBrain() {
+	if m.role != Active || m.activating != 0 || m.resume.on {
 		return
 	}
 	actives, rivals, better := ranks(0), ranks(0), Nobody
@@ -26,17 +26,17 @@ func (m *Machine) watchRivals() {
 		follows := p.said.Active == m.self || p.said.Active == Nobody
 		later = later || p.said.Role != Active && follows && p.said.Position.Epoch > m.pos.Epoch
 	})
-	m.noteRivals(rivals)
+	m.noteSplitBrain(rivals)
 	if actives.empty() {
-		m.waking.yields = false
+		m.resume.yields = false
 	}
-	if m.offer.to == Nobody && (better == Nobody && !m.waking.yields || m.now.Sub(m.frozenAt) >= freezeBound) {
+	if m.offer.to == Nobody && (better == Nobody && !m.resume.yields || m.now.Sub(m.frozenAt) >= freezeBound) {
 		m.unfreeze(freezeOffering)
 	}
 	switch {
 	case rivals.empty():
 		if later && m.frozen == 0 && !m.handoff.on {
-			m.newReign(WhyLaterEpoch, 0)
+			m.newEpoch(WhyLaterEpoch, 0)
 		}
 	case m.handoff.on && m.stopping && !m.awaitsMerge():
 		// It has waited long enough.
@@ -56,8 +56,8 @@ func (m *Machine) awaitsMerge() bool {
 // yieldsTo says whether this active gives way to another. Both sides come to
 // the same answer, for each says in its heartbeats whether it yields.
 func (m *Machine) yieldsTo(r Rank) bool {
-	if theirs := m.peers[r].said.Yields; theirs != m.waking.yields {
-		return m.waking.yields
+	if theirs := m.peers[r].said.Yields; theirs != m.resume.yields {
+		return m.resume.yields
 	}
 	return r < m.self
 }
@@ -71,9 +71,9 @@ func (m *Machine) hasBetter() bool {
 	return better
 }
 
-// noteRivals says once what there is to say about other actives. One that only
+// noteSplitBrain says once what there is to say about other actives. One that only
 // a third node hears is no reason to stop: the state could not be handed over.
-func (m *Machine) noteRivals(rivals ranks) {
+func (m *Machine) noteSplitBrain(rivals ranks) {
 	m.each(func(r Rank, p *peer) {
 		if rivals.has(r) && !m.offer.rivals.has(r) {
 			m.note(FactTwoActives, r, "")

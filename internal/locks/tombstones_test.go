@@ -13,7 +13,7 @@ func keeping() Config {
 	return cfg
 }
 
-// The ended set is bounded: the oldest go, many at once, and a follower that
+// The tombstone set is bounded: the oldest go, many at once, and a follower that
 // folds the events has the same bounds.
 func TestEndedBound(t *testing.T) {
 	c := newCrowd(t, keeping(), 2)
@@ -66,7 +66,7 @@ func TestEndedNotKept(t *testing.T) {
 	}
 }
 
-// C-64: what does not fit the ended set is refused, and makes no room for more
+// C-64: what does not fit the tombstone set is refused, and makes no room for more
 // than it may hold.
 func TestEndedRefuses(t *testing.T) {
 	table := New(keeping())

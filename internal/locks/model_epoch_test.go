@@ -22,7 +22,7 @@ func (m *model) promote(now Time, rank uint8, skew time.Duration) {
 			c.limit = c.limit.Add(skew)
 		}
 	}
-	m.reign(now)
+	m.epoch(now)
 }
 
 // stepDown leaves what a follower knows, and tells those who wait.
@@ -55,9 +55,9 @@ func (m *model) forgetClients() {
 	}
 }
 
-// reign begins one: graces count from now, and whoever a client that is gone
+// epoch begins one: graces count from now, and whoever a client that is gone
 // kept out is let in when his key is roused.
-func (m *model) reign(now Time) {
+func (m *model) epoch(now Time) {
 	m.activate(now, 0)
 	m.began, m.calm, m.walking = now, 0, false
 	for _, k := range m.keys {
@@ -68,7 +68,7 @@ func (m *model) reign(now Time) {
 	}
 }
 
-// regrace gives a claim the grace that it has in the reign that begins now.
+// regrace gives a claim the grace that it has in the epoch that begins now.
 func (m *model) regrace(now Time, c *claim) {
 	before, until := c.endSet(), now.Add(m.cfg.ReattachGrace)
 	linked := m.connected(c.session) != 0 && (c.token == 0 || c.flags&Bound != 0)

@@ -1,42 +1,42 @@
 package locks
 
-// MaxEnded bounds the ended set: a peer that stays away for longer than that
+// MaxEnded bounds the tombstone set: a peer that stays away for longer than that
 // many ends may bring back what it missed.
 const MaxEnded = 1_000_000
 
-// endedStep is how many of the oldest go at once where the set is full, so
+// tombstoneStep is how many of the oldest go at once where the set is full, so
 // that a full set does not cost an event per release.
-const endedStep = MaxEnded / 64
+const tombstoneStep = MaxEnded / 64
 
-// endedSet records the tokens whose grants ended other than by running out, in
+// tombstones records the tokens whose grants ended other than by running out, in
 // the order in which that was decided. Places are numbered from 1 on and never
 // anew, so that peers can acknowledge how far they have them: first <= place <
 // next are kept, in pages that go as soon as all their places are trimmed.
-type endedSet struct {
-	pages       []*endedPage // pages[0] is page number base; nil entries do not occur
-	base        uint64       // place >> chunkBits of pages[0]
+type tombstones struct {
+	pages       []*tombstonePage // pages[0] is page number base; nil entries do not occur
+	base        uint64           // place >> chunkBits of pages[0]
 	first, next uint64
-	spare       *endedPage // the last page that went: appending and trimming in step must not allocate
+	spare       *tombstonePage // the last page that went: appending and trimming in step must not allocate
 }
 
-type endedPage [chunkSize]Token
+type tombstonePage [chunkSize]Token
 
-func newEndedSet() endedSet { return endedSet{first: 1, next: 1} }
+func newTombstones() tombstones { return tombstones{first: 1, next: 1} }
 
 // size is how many places there are, holes among them.
-func (s *endedSet) size() int { return int(s.next - s.first) }
+func (s *tombstones) size() int { return int(s.next - s.first) }
 
 // at is a place; first <= i < next.
-func (s *endedSet) at(i uint64) *Token { return &s.pages[i>>chunkBits-s.base][i&chunkMask] }
+func (s *tombstones) at(i uint64) *Token { return &s.pages[i>>chunkBits-s.base][i&chunkMask] }
 
-func (s *endedSet) append(token Token) {
+func (s *tombstones) append(token Token) {
 	if len(s.pages) == 0 {
 		s.base = s.next >> chunkBits
 	}
 	if s.next>>chunkBits-s.base == uint64(len(s.pages)) {
 		page := s.spare
 		if s.spare = nil; page == nil {
-			page = new(endedPage)
+			page = new(tombstonePage)
 		}
 		s.pages = append(s.pages, page)
 	}
@@ -46,11 +46,11 @@ func (s *endedSet) append(token Token) {
 
 // begin moves first: up to forget, or, where the set is empty, down to make
 // room for what a snapshot will fill in. Holes are token 0.
-func (s *endedSet) begin(first uint64) {
+func (s *tombstones) begin(first uint64) {
 	if first < s.first {
 		s.base, s.pages = first>>chunkBits, nil
 		for p := s.base; p <= (s.next-1)>>chunkBits; p++ {
-			s.pages = append(s.pages, new(endedPage))
+			s.pages = append(s.pages, new(tombstonePage))
 		}
 	}
 	s.first = first
@@ -62,19 +62,19 @@ func (s *endedSet) begin(first uint64) {
 }
 
 // takes says whether e, an event of another node, fits the set.
-func (s *endedSet) takes(e *Event) bool {
+func (s *tombstones) takes(e *Event) bool {
 	switch e.Kind {
 	case EventEnded:
 		return e.Token != 0 && e.Index < s.next
 	case EventTrim: // down only where nothing is recorded yet
-		return e.Index > 0 && e.Index <= s.next && s.next-e.Index <= MaxEnded+endedStep &&
+		return e.Index > 0 && e.Index <= s.next && s.next-e.Index <= MaxEnded+tombstoneStep &&
 			(e.Index >= s.first || s.first == s.next)
 	}
 	return e.Index < 1<<62 // EventClear: the places after it must have numbers too
 }
 
-// fold is the ended set's part of folding an event.
-func (s *endedSet) fold(e *Event) {
+// fold is the tombstone set's part of folding an event.
+func (s *tombstones) fold(e *Event) {
 	switch {
 	case e.Kind == EventEnd && e.Reason != ByExpiry, e.Kind == EventEnded && e.Index == 0:
 		s.append(e.Token)
@@ -83,32 +83,32 @@ func (s *endedSet) fold(e *Event) {
 	case e.Kind == EventTrim:
 		s.begin(e.Index)
 	case e.Kind == EventClear:
-		*s = endedSet{first: max(e.Index, 1), next: max(e.Index, 1)}
+		*s = tombstones{first: max(e.Index, 1), next: max(e.Index, 1)}
 	}
 }
 
 func (t *Table) foldEnded(e *Event) {
 	if t.cfg.KeepEnded {
-		t.ended.fold(e)
+		t.tombstones.fold(e)
 	}
 }
 
-// Ended says which places of the ended set are kept: first <= place < next.
-func (t *Table) Ended() (first, next uint64) { return t.ended.first, t.ended.next }
+// Ended says which places of the tombstone set are kept: first <= place < next.
+func (t *Table) Ended() (first, next uint64) { return t.tombstones.first, t.tombstones.next }
 
 // TrimEnded forgets the ended tokens before the place upto: every peer has
 // acknowledged them.
 func (t *Table) TrimEnded(upto uint64, fx *Effects) {
-	if upto = min(upto, t.ended.next); upto > t.ended.first {
+	if upto = min(upto, t.tombstones.next); upto > t.tombstones.first {
 		t.past.trim(upto)
 		t.ev = Event{Kind: EventTrim, Index: upto}
 		t.commit(0, place{}, fx)
 	}
 }
 
-// boundEnded lets the oldest go where the ended set is full.
+// boundEnded lets the oldest go where the tombstone set is full.
 func (t *Table) boundEnded(fx *Effects) {
-	if t.ended.size() > MaxEnded {
-		t.TrimEnded(t.ended.first+endedStep, fx)
+	if t.tombstones.size() > MaxEnded {
+		t.TrimEnded(t.tombstones.first+tombstoneStep, fx)
 	}
 }

@@ -82,10 +82,10 @@ func (d *damping) delay(now Time, base time.Duration) time.Duration {
 	return delay
 }
 
-// watchTakeBack asks the active, of lower priority, to hand over.
-func (m *Machine) watchTakeBack() {
+// watchFailback asks the active, of lower priority, to hand over.
+func (m *Machine) watchFailback() {
 	f, d := &m.follow, &m.damping
-	if !m.cfg.Preempt || m.stopping || m.journal.unfit || m.role != Standby || !f.synced() || f.rank < m.self || m.waking.on || m.prepared.on {
+	if !m.cfg.Preempt || m.stopping || m.journal.unfit || m.role != Standby || !f.synced() || f.rank < m.self || m.resume.on || m.prepared.on {
 		return
 	}
 	if m.peers[f.rank].link != f.link || m.peers[f.rank].said.TakeBacksOff || m.now.Sub(f.since) < d.delay(m.now, m.cfg.TakeBackDelay) {
@@ -99,10 +99,10 @@ func (m *Machine) watchTakeBack() {
 	m.tell(f.rank, &TakeBack{})
 }
 
-// takeBackAsked: only nodes up to the asker are tried, so that the service
+// failbackAsked: only nodes up to the asker are tried, so that the service
 // moves up or stays.
-func (m *Machine) takeBackAsked(r Rank) {
-	if m.role == Active && r < m.self && !m.handoff.on && m.frozen == 0 && m.reigning == 0 && !m.damping.off && m.peers[r].out.synced {
+func (m *Machine) failbackAsked(r Rank) {
+	if m.role == Active && r < m.self && !m.handoff.on && m.frozen == 0 && m.activating == 0 && !m.damping.off && m.peers[r].out.synced {
 		m.startHandoff(WhyTakeBack, r, Nobody)
 	}
 }
