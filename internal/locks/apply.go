@@ -166,7 +166,7 @@ func (t *Table) fold(now Time, e *Event, at place) place {
 		c := t.claims.at(at.claim)
 		c.flags = c.flags&^Away | e.Flags&Away
 		before := c.end()
-		c.deadline = now.Add(e.Lease)
+		c.deadline = e.leaseEnd(now)
 		t.moveDeadline(at.claim, before)
 		t.moveHolder(t.entries.at(at.entry), at.claim)
 	case EventEnd:
@@ -231,7 +231,7 @@ func (t *Table) hold(now Time, e *Event, at place) {
 	c, k := t.claims.at(at.claim), t.entries.at(at.entry)
 	c.state, c.id, c.since = holding, uint64(e.Token), now
 	c.flags |= e.Flags & Away
-	c.deadline = now.Add(e.Lease)
+	c.deadline = e.leaseEnd(now)
 	t.setDeadline(at.claim)
 	t.addHolder(k, at.claim)
 	t.sum += k.ofGrant(c)

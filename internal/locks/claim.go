@@ -47,6 +47,12 @@ func (c *claim) returns() bool { return !c.ticket.IsZero() && c.flags&Untold == 
 // last as long as their lease.
 func (c *claim) needsClient() bool { return c.state == waiting || c.flags&(Bound|Away) != 0 }
 
+// delivered reports whether a claim is a grant that its client may know of.
+func (c *claim) delivered() bool { return c.state == holding && c.flags&Away == 0 }
+
+// overdue returns how long ago a holder's lease ended; 0 if it has not.
+func (c *claim) overdue(now Time) time.Duration { return max(now.Sub(c.deadline), 0) }
+
 func (c *claim) leaseTime() time.Duration { return time.Duration(c.lease) * time.Millisecond }
 
 // millis rounds a lease up to whole milliseconds, the unit of claim.lease.

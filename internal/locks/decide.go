@@ -31,10 +31,10 @@ func (t *Table) Do(now Time, c *Command, fx *Effects) {
 // falls due in the whole table before Rouse is done, which Advance sees to as
 // well: until then some ends are not known.
 func (t *Table) Advance(now Time, limit int, fx *Effects) {
-	due := t.due(now)
-	if due == now && t.Rouse(now, limit, fx) {
+	if t.Next() > now || t.Rouse(now, limit, fx) {
 		return
 	}
+	due := t.due(now)
 	for n := 0; (limit == 0 || n < limit) && t.deadlines.next() <= due; n++ {
 		t.expire(now, t.deadlines.slot(0).id, fx)
 	}
@@ -110,7 +110,8 @@ func (t *Table) sayAway(now Time, id uint32, away Flags, fx *Effects) {
 	if c.flags&Away == away {
 		return
 	}
-	t.ev = Event{Kind: EventExtend, Flags: away, Key: t.keyOf(t.entries.at(c.entry)), Token: Token(c.id), Lease: max(c.deadline.Sub(now), 0)}
+	t.ev = Event{Kind: EventExtend, Flags: away, Key: t.keyOf(t.entries.at(c.entry)), Token: Token(c.id),
+		Lease: max(c.deadline.Sub(now), 0), Overdue: c.overdue(now)}
 	t.commit(now, place{entry: c.entry, claim: id}, fx)
 }
 

@@ -55,8 +55,9 @@
 // # One node of several
 //
 // Activate begins an epoch. Nobody is connected to what was replicated, so for
-// two seconds nothing expires: whoever could not extend while there was no
-// active does so now. Rouse then walks over the keys, a piece at a time, starts
+// two seconds deadlines take effect up to two seconds late: a client that could
+// not extend while there was no active does so now.
+// Rouse then walks over the keys, a piece at a time, starts
 // the graces and serves the queues; a request that names a key before the walk
 // is there does it for that key. StepDown is the way back: those who wait are
 // told Moved, and what is left is what a follower knows.

@@ -93,6 +93,19 @@ func (d *drawer) chance(percent int) bool { return percent > 0 && d.pick(100) < 
 
 func one[T any](d *drawer, list []T) T { return list[d.pick(len(list))] }
 
+// waitIsOverdue reports whether a follower may differ from the model: a snapshot
+// does not say how long ago a wait ended.
+func (d *drawer) waitIsOverdue() bool {
+	for _, k := range d.model.keys {
+		for _, w := range k.queue {
+			if w.limit <= d.now {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // step draws a step and takes it.
 func (d *drawer) step() error {
 	d.now = d.now.Add(one(d, d.p.steps))
@@ -106,8 +119,7 @@ func (d *drawer) step() error {
 	case 1:
 		d.follower.restart(d.model.cfg, time.Duration(d.pick(1000))*ms)
 	case 2:
-		// A snapshot tells of what is overdue only that it is.
-		if first := d.model.first(); !d.follower.behind && (first == nil || first.end() > d.now) {
+		if !d.follower.behind && !d.waitIsOverdue() {
 			clear(d.attached)
 			return d.promote()
 		}

@@ -8,12 +8,14 @@ import "time"
 type epoch struct {
 	number uint16
 	began  Time
-	calm   Time   // nothing expires before; 0 = not in force
+	calm   Time   // end of the post-promotion grace; 0 = none
 	cursor uint32 // where Rouse goes on; 0 = it is done
 }
 
-// calmTime is how long after a promotion nothing expires: whoever could not
-// extend while there was no active must not lose a key for it.
+// calmTime is the post-promotion grace: a client that could not extend while no
+// node was active must not lose its key for that. It bounds both how long the
+// grace lasts and how far it postpones any one deadline, so a series of
+// promotions cannot keep a dead holder.
 const calmTime = 2 * time.Second
 
 // Activate begins an epoch: the counter rises to the token clock and above
@@ -104,35 +106,29 @@ func (t *Table) startGrace(id uint32) {
 	if c.linked || c.grace != Never && c.grace >= until { // it began in this epoch
 		return
 	}
-	if !c.needsClient() {
+	if !c.needsClient() || t.cfg.KeepInheritedBound && c.delivered() {
 		until = Never
 	}
 	c.undelivered = c.flags&Away != 0
 	t.setGrace(id, until)
 }
 
-// due is the instant up to which claims that end are over at now: now itself,
-// or long ago while the epoch is too young for anything to expire.
+// due returns the instant up to which deadlines count as passed at now. It lags
+// during the post-promotion grace.
 func (t *Table) due(now Time) Time {
 	if now < t.epoch.calm {
-		return longAgo
+		return now.Add(-calmTime)
 	}
 	return now
 }
 
-// longAgo is before every end.
-const longAgo = -Never
-
 // Next says when Advance is needed; Never when nothing is due at all.
 func (t *Table) Next() Time {
 	next := t.deadlines.next()
-	switch {
-	case t.epoch.cursor != 0: // some ends are not known yet
-		return t.epoch.calm
-	case next == Never:
-		return Never
+	if next < t.epoch.calm || t.epoch.cursor != 0 { // the walk may yet set deadlines within the grace
+		return min(next.Add(calmTime), t.epoch.calm)
 	}
-	return max(next, t.epoch.calm)
+	return next
 }
 
 // Reign begins another epoch of a table that is active already: only its token

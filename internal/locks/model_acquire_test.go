@@ -37,8 +37,7 @@ func (m *model) grantAgain(now Time, h *claim, c *Command) {
 	}
 	if h.flags&Away != 0 {
 		h.flags &^= Away
-		m.change(h, func() { h.limit = max(h.limit, now) })
-		m.event(Event{Kind: EventExtend, Key: h.key.name, Token: h.token, Lease: h.limit.Sub(now)})
+		m.event(Event{Kind: EventExtend, Key: h.key.name, Token: h.token, Lease: max(h.limit.Sub(now), 0), Overdue: max(now.Sub(h.limit), 0)})
 	}
 	moved := m.moveGrant(h, c.Session)
 	m.answerWith(c, Reply{Code: Granted, Token: h.token, Lease: max(h.limit.Sub(now), 0)})

@@ -159,8 +159,7 @@ func (m *model) undelivered(now Time, k *mkey, c *Command) {
 	default:
 		if h.flags&Away == 0 {
 			h.flags |= Away
-			m.change(h, func() { h.limit = max(h.limit, now) })
-			m.event(Event{Kind: EventExtend, Flags: Away, Key: k.name, Token: h.token, Lease: h.limit.Sub(now)})
+			m.event(Event{Kind: EventExtend, Flags: Away, Key: k.name, Token: h.token, Lease: max(h.limit.Sub(now), 0), Overdue: max(now.Sub(h.limit), 0)})
 		}
 		m.change(h, func() { h.session, h.grace, h.bound = 0, now.Add(m.cfg.ReattachGrace), Never })
 	}

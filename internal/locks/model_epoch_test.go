@@ -78,7 +78,7 @@ func (m *model) regrace(now Time, c *claim) {
 	c.grace, c.bound = Never, Never
 	if c.token == 0 || c.flags&Away != 0 {
 		c.grace = until
-	} else if c.flags&Bound != 0 {
+	} else if c.flags&Bound != 0 && !m.cfg.KeepInheritedBound {
 		c.bound = until
 	}
 	c.later, c.until = c.end() != before, before

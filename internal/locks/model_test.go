@@ -13,7 +13,7 @@ import (
 type model struct {
 	cfg      Config
 	began    Time                     // the epoch
-	calm     Time                     // nothing expires before
+	calm     Time                     // end of the post-promotion grace
 	walk     func(limit int) []string // what Rouse comes to next; limit 0 = all the rest
 	ended    []Token                  // other than by running out
 	trimmed  uint64                   // how many of those were forgotten

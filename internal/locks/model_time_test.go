@@ -3,6 +3,7 @@ package locks_test
 import (
 	"bytes"
 	"slices"
+	"time"
 
 	. "holdfast/internal/locks"
 )
@@ -27,7 +28,7 @@ func (m *model) sooner(a, b *claim) bool {
 func (m *model) hinted(c *claim) int {
 	for i := range m.hint {
 		e := &m.hint[i]
-		if c.token != 0 && e.Kind == EventEnd && e.Token == c.token ||
+		if c.token != 0 && e.Kind == EventEnd && e.Token == c.token && bytes.Equal(e.Key, c.key.name) ||
 			c.token == 0 && e.Kind == EventDequeue && e.Ticket == c.ticket && bytes.Equal(e.Key, c.key.name) {
 			return i
 		}
@@ -53,14 +54,21 @@ func (m *model) first() (first *claim) {
 }
 
 func (m *model) next() Time {
+	next := Never
 	if m.walking {
-		return m.calm
+		next = m.calm
 	}
-	if c := m.first(); c != nil {
-		return max(c.end(), m.calm)
+	for _, k := range m.keys {
+		for _, c := range slices.Concat(k.holds, k.queue) {
+			next = min(next, m.postponed(c.endSet()))
+		}
 	}
-	return Never
+	return next
 }
+
+// postponed returns when a deadline takes effect: at the end of the post-promotion
+// grace, but at most two seconds late.
+func (m *model) postponed(end Time) Time { return max(end, min(m.calm, end.Add(2*time.Second))) }
 
 // due finds what has to happen on a key before a command is decided: of its
 // holders and the head of its queue, what ended first. A waiter further back
@@ -73,9 +81,8 @@ func (m *model) due(now Time, k *mkey) *claim {
 	return c
 }
 
-// over says whether c has ended: in the first two seconds after a promotion
-// nothing does.
-func (m *model) over(now Time, c *claim) bool { return now >= m.calm && c.end() <= now }
+// over says whether c has ended.
+func (m *model) over(now Time, c *claim) bool { return m.postponed(c.end()) <= now }
 
 // rouse does what a promotion left to do on a key: who may have waited only
 // for clients that are gone is let in, as of the promotion.
@@ -119,7 +126,7 @@ func (m *model) settle(now Time, k *mkey) {
 // advance does what fell due by now on the whole table, at most most of it
 // (0 = all).
 func (m *model) advance(now Time, most int) {
-	if now >= m.calm && m.walking {
+	if m.walking && m.next() <= now {
 		if m.rouseNext(now, most); m.walking {
 			return
 		}
@@ -203,10 +210,10 @@ func (m *model) drop(now Time, c *claim, why Reason) {
 }
 
 // atRequest is the instant from which a request makes room: all that is due by
-// now came before it, but in the first two seconds nothing is due.
+// now came before it, but in the first two seconds deadlines are postponed.
 func (m *model) atRequest(now Time) Time {
 	if now < m.calm {
-		return -Never
+		return now.Add(-2*time.Second) + 1
 	}
 	return now + 1
 }

@@ -118,6 +118,13 @@ var profiles = []profile{
 	with("many epochs", func(p *profile) {
 		p.restart, p.detach, p.sweep = 60, 10, 5
 	}),
+	with("inherited bound grants are kept", func(p *profile) {
+		p.cfg.KeepInheritedBound, p.restart, p.bound = true, 60, 60
+	}),
+	with("promotions within the grace", func(p *profile) {
+		p.restart, p.waits = 20, []time.Duration{0}
+		p.steps = []time.Duration{0, 0, ms, 50 * ms, 400 * ms}
+	}),
 	with("many merges", func(p *profile) {
 		p.restart, p.keys = 30, 5
 	}),

@@ -22,6 +22,7 @@ func (s *scene) print(fx *Effects) {
 		}
 		l.pair("ticket", ticketName(e.Ticket))
 		l.length("lease", e.Lease)
+		l.length("overdue", e.Overdue)
 		l.length("wait", e.Wait)
 		if e.Slots > 1 {
 			l.pair("slots", fmt.Sprint(e.Slots))

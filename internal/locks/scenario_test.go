@@ -159,6 +159,7 @@ func (s *scene) begin(a args) error {
 	if d, ok := a.length["grace"]; ok {
 		s.cfg.ReattachGrace = d
 	}
+	s.cfg.KeepInheritedBound = a.flag["keep-inherited-bound"]
 	s.rawToken = a.flag["raw-tokens"]
 	s.harness = newHarness(s.cfg, &coverage{})
 	if s.rawToken {

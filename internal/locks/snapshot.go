@@ -57,7 +57,7 @@ func (t *Table) capture(now Time, k *entry, fx *Effects) int {
 	fx.Events = append(fx.Events, Event{Kind: EventReset, Key: key})
 	t.eachHolder(k, func(_ uint32, c *claim) bool {
 		fx.Events = append(fx.Events, Event{
-			Kind: EventGrant, Key: key, Token: Token(c.id), Lease: max(c.deadline.Sub(now), 0),
+			Kind: EventGrant, Key: key, Token: Token(c.id), Lease: max(c.deadline.Sub(now), 0), Overdue: c.overdue(now),
 			Slots: k.slots, Flags: c.flags, Ticket: c.ticket, Origin: t.origins.at(c.origin),
 		})
 		return true

@@ -217,6 +217,15 @@ type Event struct {
 	Ticket Ticket
 	Origin *Origin // shared: never changed
 	Index  uint64  // a place in the tombstone set
+
+	// Overdue is how long ago the lease of a grant or an extension ended; Lease is
+	// 0 then. Without it, each copy of the table would restart the post-promotion grace.
+	Overdue time.Duration
+}
+
+// leaseEnd returns the deadline of a grant or an extension that is applied at now.
+func (e *Event) leaseEnd(now Time) Time {
+	return now.Add(e.Lease - min(e.Overdue, time.Duration(farthest)))
 }
 
 // Recorder takes down the events of a table.
@@ -253,6 +262,11 @@ type Config struct {
 	MaxWaitersPerKey int
 	MaxPending       int  // waiters of one session
 	KeepEnded        bool // a node with peers: record which tokens ended
+
+	// KeepInheritedBound exempts Bound grants of an earlier epoch from the reattach
+	// grace: their clients may still be connected to the previous active. Such a
+	// grant lasts until its lease ends, or is bound again when its client returns.
+	KeepInheritedBound bool
 }
 
 // DefaultConfig returns the bounds of a server that was configured with nothing.

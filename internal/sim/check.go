@@ -24,6 +24,7 @@ type checker struct {
 	texts    map[replica.Position]string       // verbose: the states
 	lines    map[lineKey][]line                // who waits for a key, event by event
 	queued   map[locks.Ticket]replica.Position // the event that put a ticket in line
+	waitEnds map[locks.Ticket]time.Duration    // the earliest deadline of its wait
 	places   []place                           // noLoss: those in line that clients were told of
 	lost     map[lineKey]locks.Token           // the highest token of a key that gave way in a merge
 	over     map[locks.Ticket]bool             // attempts whose holder has let the key go
@@ -45,7 +46,14 @@ type grant struct {
 	released bool          // and its holder was told
 	letGo    bool          // by its holder, or a node that does not know of it has told him so
 	until    time.Duration // when its lease is over at the latest
+	leases   []lease
 	ends     []ending
+}
+
+// lease is an event that set the deadline of a grant.
+type lease struct {
+	at    replica.Position
+	until time.Duration
 }
 
 // ending is an event that ended a grant.
@@ -63,7 +71,7 @@ func newChecker(w *world) *checker {
 	c := &checker{
 		w: w, tokens: map[locks.Token]*grant{}, highest: map[int]locks.Token{}, sums: map[replica.Position]uint64{}, texts: map[replica.Position]string{},
 		lines: map[lineKey][]line{}, queued: map[locks.Ticket]replica.Position{}, lost: map[lineKey]locks.Token{}, over: map[locks.Ticket]bool{}, answers: map[uint64]int{},
-		asked: map[uint64]asker{}, holders: map[int][]*client{}, resource: map[int]write{},
+		asked: map[uint64]asker{}, holders: map[int][]*client{}, resource: map[int]write{}, waitEnds: map[locks.Ticket]time.Duration{},
 	}
 	w.check = c
 	return c
@@ -88,6 +96,7 @@ func (c *checker) observe(p *process, first replica.Position, events []locks.Eve
 		case locks.EventExtend:
 			if g := c.tokens[e.Token]; g != nil {
 				g.until = max(g.until, c.w.now+e.Lease)
+				g.leases = append(g.leases, lease{at, c.w.now + e.Lease - e.Overdue})
 			}
 		case locks.EventEnd, locks.EventEnded:
 			c.calm(p, at, e)
@@ -130,7 +139,7 @@ func (c *checker) granted(p *process, at replica.Position, e *locks.Event) {
 		c.comesBack(p, e) // its own, back by a merge
 		return
 	}
-	c.tokens[e.Token] = &grant{by: p.rank, key: string(e.Key), ticket: e.Ticket, at: at, until: c.w.now + e.Lease}
+	c.tokens[e.Token] = &grant{by: p.rank, key: string(e.Key), ticket: e.Ticket, at: at, until: c.w.now + e.Lease, leases: []lease{{at, c.w.now + e.Lease}}}
 	if e.Token <= c.highest[p.rank] && !c.forgotten() {
 		c.fail("n%d took token %d after %d", p.rank, e.Token, c.highest[p.rank])
 	}

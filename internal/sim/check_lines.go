@@ -48,6 +48,9 @@ func (c *checker) setLine(at replica.Position, key string, tickets []locks.Ticke
 
 func (c *checker) enqueued(at replica.Position, e *locks.Event) {
 	c.queued[e.Ticket] = at
+	if _, repeated := c.waitEnds[e.Ticket]; !repeated {
+		c.waitEnds[e.Ticket] = c.w.now + e.Wait
+	}
 	c.setLine(at, string(e.Key), append(slices.Clone(c.line(at, string(e.Key))), e.Ticket))
 }
 
@@ -57,19 +60,39 @@ func (c *checker) leftLine(at replica.Position, e *locks.Event) {
 	}
 }
 
-// calm: nothing that a promoted node has taken over expires at once, so that
-// clients have the time to find it.
+// promotionGrace is how long after a promotion, and at most past its deadline, a lease is protected.
+const promotionGrace = 2 * time.Second
+
+// calm: what a promoted node has inherited does not expire at once, so that
+// clients have the time to find the node.
 func (c *checker) calm(p *process, at replica.Position, e *locks.Event) {
-	if at.Epoch != p.promoted || c.w.now-p.reignAt >= 2*time.Second {
+	if at.Epoch != p.promoted || c.w.now-p.reignAt >= promotionGrace {
 		return
 	}
 	g := c.tokens[e.Token]
-	held := e.Kind == locks.EventEnd && e.Reason == locks.ByExpiry && g != nil && g.at.Epoch != at.Epoch
-	waited := e.Kind == locks.EventDequeue && e.Reason != locks.BySupersede &&
+	held := e.Kind == locks.EventEnd && e.Reason == locks.ByExpiry && g != nil && g.at.Epoch != at.Epoch &&
+		c.protected(c.leaseEnd(p, g))
+	overdue := e.Reason == locks.ByTimeout && !c.protected(c.waitEnds[e.Ticket])
+	waited := e.Kind == locks.EventDequeue && e.Reason != locks.BySupersede && !overdue &&
 		slices.Contains(c.line(replica.Position{Epoch: at.Epoch, Seq: 1}, string(e.Key)), e.Ticket)
 	if held || waited {
 		c.fail("n%d ends what token %d or ticket %q has of %s, %v after its promotion", p.rank, e.Token, nameOf(e.Ticket), e.Key, c.w.now-p.reignAt)
 	}
+}
+
+// protected reports whether the grace still covers a deadline. Replication rounds durations down.
+func (c *checker) protected(deadline time.Duration) bool {
+	return c.w.now < deadline+promotionGrace-time.Millisecond
+}
+
+// leaseEnd returns the latest deadline of a grant that a node's state descends from.
+func (c *checker) leaseEnd(p *process, g *grant) time.Duration {
+	for _, l := range slices.Backward(g.leases) {
+		if c.covers(p, l.at) {
+			return l.until
+		}
+	}
+	return g.leases[0].until
 }
 
 // told notes a place that a client knows of.

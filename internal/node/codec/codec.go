@@ -47,6 +47,8 @@ const (
 )
 
 // marked ends a grant or an extension that is locks.Away, and a waiter that is locks.Untold.
+// An event with a lease of 0 may continue with locks.Event.Overdue; the byte is then
+// always present, and 0 where nothing is marked.
 const marked = 1
 
 // groupEvents bounds the events that are joined, and with them the shortest piece

@@ -62,6 +62,24 @@ func randomEvent(r *rand.Rand, keys []string, origins []*locks.Origin) locks.Eve
 	return ev
 }
 
+func TestOverdueRoundTrip(t *testing.T) {
+	for _, flags := range []locks.Flags{0, locks.Away} {
+		for _, want := range []locks.Event{
+			{Kind: locks.EventGrant, Slots: 1, Origin: new(locks.Origin)},
+			{Kind: locks.EventExtend},
+		} {
+			want.Key, want.Token, want.Flags, want.Overdue = []byte("k"), 8, flags, time.Second
+			var e Encoder
+			e.Encode([]locks.Event{want})
+			b, _, _ := replica.NextEvent(e.run)
+			var got locks.Event
+			if _, err := new(Decoder).read(b, &got); err != nil || !reflect.DeepEqual(got, want) {
+				t.Errorf("decoded %+v (%v), want %+v", got, err, want)
+			}
+		}
+	}
+}
+
 func TestEventsRoundTrip(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	keys := []string{"a", "jobs/nightly", strings.Repeat("k", locks.MaxKeyLength)}

@@ -153,8 +153,11 @@ func (f *fields) ticket(t *locks.Ticket, flags byte) {
 }
 
 func (f *fields) mark(ev *locks.Event, mark locks.Flags) {
-	if len(f.b) > 0 && f.b[0] == marked {
+	if len(f.b) > 0 && f.bytes(1)[0] == marked {
 		ev.Flags |= mark
+	}
+	if len(f.b) > 0 && ev.Lease == 0 {
+		ev.Overdue = f.span()
 	}
 }
 

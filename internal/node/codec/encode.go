@@ -139,11 +139,18 @@ func appendTicket(b []byte, ev *locks.Event, flags *byte) []byte {
 	return append(b, ev.Ticket[:]...)
 }
 
+// appendMark appends the optional fields at the end of an event.
 func appendMark(b []byte, ev *locks.Event, mark locks.Flags) []byte {
-	if ev.Flags&mark == 0 {
-		return b
+	switch {
+	case ev.Flags&mark != 0:
+		b = append(b, marked)
+	case ev.Overdue > 0:
+		b = append(b, 0)
 	}
-	return append(b, marked)
+	if ev.Overdue > 0 {
+		b = appendSpan(b, ev.Overdue)
+	}
+	return b
 }
 
 func appendSpan(b []byte, d time.Duration) []byte {
