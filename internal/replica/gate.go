@@ -1,11 +1,14 @@
 package replica
 
+import "time"
+
 // gate lets replies go once a standby has acknowledged their events.
 type gate struct {
-	open    Position // everything up to it was let go
-	alone   bool
-	trimmed Position
-	trimAt  Time
+	open     Position // everything up to it was let go
+	alone    bool     // replies do not wait: there is no standby
+	waitFrom Time     // start of the wait for a standby to attach
+	trimmed  Position
+	trimAt   Time
 }
 
 // acked takes in how far a follower has come.
@@ -34,7 +37,8 @@ func (m *Machine) hasAll(out *outbound) bool {
 }
 
 // watchGate opens the gate as far as one synced standby has acknowledged. With
-// none it goes on alone: a cluster that lost its last standby still serves.
+// none it waits for one to attach, and then goes on alone: a cluster that lost its
+// last standby still serves.
 func (m *Machine) watchGate() {
 	if m.role != Active {
 		return
@@ -43,15 +47,25 @@ func (m *Machine) watchGate() {
 	if !m.cfg.Ack {
 		return
 	}
-	best, standbys := Position{}, 0
+	best, standbys, attaching := Position{}, 0, false
 	m.each(func(r Rank, p *peer) {
-		if !p.out.synced || !m.alive(r) || p.said.Barred { // one that can't take over saves nothing
+		if !m.canSucceed(r) {
+			return
+		}
+		if !p.out.synced {
+			attaching = true
 			return
 		}
 		if standbys++; best.Less(p.out.acked) {
 			best = p.out.acked
 		}
 	})
+	if standbys > 0 || m.frozen != 0 {
+		m.gate.waitFrom = m.now
+	}
+	if standbys == 0 && attaching && !m.gate.alone && m.now.Sub(m.gate.waitFrom) < m.attachTimeout() {
+		return
+	}
 	if standbys == 0 && m.frozen != 0 {
 		return // it wakes up, or another is active too: that nobody is heard says nothing yet
 	}
@@ -68,6 +82,24 @@ func (m *Machine) watchGate() {
 		best = m.pos
 	}
 	m.openGate(best)
+}
+
+// canSucceed reports whether a peer could take over. A copy on any other saves nothing.
+func (m *Machine) canSucceed(r Rank) bool {
+	said := &m.peers[r].said
+	return m.alive(r) && !said.Barred && !said.Stopping
+}
+
+// attachTimeout bounds how long replies wait for a live standby to attach. That
+// takes two round trips, and a live peer answers within the suspicion time.
+func (m *Machine) attachTimeout() time.Duration { return 2 * m.cfg.Suspicion }
+
+// expectAck makes replies wait again once a peer has been sent the message that
+// makes it report being in sync.
+func (m *Machine) expectAck(r Rank) {
+	if m.gate.alone && m.canSucceed(r) {
+		m.gate.alone, m.gate.waitFrom = false, m.now
+	}
 }
 
 func (m *Machine) openGate(to Position) {

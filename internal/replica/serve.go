@@ -53,6 +53,7 @@ func (m *Machine) followed(r Rank, msg *Follow) {
 	if next, ok := m.canReplay(msg.Position, msg.Whole); ok && !msg.Anew {
 		p.out.kind, p.out.id, p.out.next = outStream, msg.ID, next
 		m.tell(r, &Resume{ID: msg.ID})
+		m.expectAck(r)
 		m.wake(r)
 		return
 	}
@@ -221,6 +222,7 @@ func (m *Machine) chunkTaken(in SnapshotChunk) {
 		m.act.do(Send{Link: l.id, Lane: Bulk, Msg: msg, Rest: !last})
 		if out.first = false; last {
 			out.snap = snapNone
+			m.expectAck(l.peer)
 		}
 	}
 	out.at = in.Next

@@ -198,7 +198,7 @@ func (m *Machine) activated(in Activated) {
 	m.pos.Seq, m.whole = Seq(n), true
 	m.highest = max(m.highest, Token(in.Epoch))
 	if !again {
-		m.gate = gate{}
+		m.gate = gate{waitFrom: m.now}
 		m.each(func(_ Rank, p *peer) { p.out = outbound{woken: p.out.woken} })
 		m.parked = parked{}
 		m.resume.yields = false

@@ -33,6 +33,7 @@ type checker struct {
 	holders  map[int][]*client // of a key, as the clients see it
 	resource map[int]write     // what a key protects, by the key
 	lossAt   time.Duration     // of the last promotion after a loss
+	exposed  replica.Position  // the latest that a single node may rightly be the only one to have
 	steps    int
 }
 
@@ -214,7 +215,17 @@ func (c *checker) step(p *process) {
 		p.seen = at
 		c.state(p, at)
 	}
+	if c.noLoss && !slices.ContainsFunc(c.w.nodes, func(o *process) bool { return o != p && o.up && o.m.Whole() }) {
+		c.expose(p)
+	}
 	c.bound(p)
+}
+
+// expose notes that p may have the only copy of its state.
+func (c *checker) expose(p *process) {
+	if at := p.m.Position(); c.exposed.Less(at) {
+		c.exposed = at
+	}
 }
 
 // began is invariant 1 for the token of a reign.

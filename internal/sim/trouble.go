@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,9 +13,9 @@ import (
 // faults are what may happen in each kind of history.
 var faults = map[string]string{
 	"any":          "crash active-crash quickrestart pause active-pause cut oneway pair slow snap stop handoff jump drop drop",
-	"graceful":     "stop handoff handoff slow drop jump",
+	"graceful":     "stop active-stop handoff handoff slow drop jump",
 	"partitions":   "cut cut oneway pair snap slow isolate wander drop",
-	"ackcrash":     "wait active-crash slow slow drop jump",
+	"ackcrash":     "crash active-crash active-crash handoff-kill handoff-kill active-twice active-snap-kill slow slow drop jump",
 	"handoffcrash": "handoff-crash handoff-crash handoff handoff-snap stop handoff-pause",
 	"pauses":       "pause active-pause active-pause handoff cut drop",
 	"restartall":   "restartall crash active-crash jump",
@@ -58,13 +59,22 @@ func (h *history) do(kind string) {
 		h.later(50*time.Millisecond, fmt.Sprintf("start n%d", p.rank), p.startIfDown)
 	case "pause", "active-pause":
 		h.pause(p, 5*time.Second)
-	case "stop":
+	case "stop", "active-stop":
 		h.stop(p)
 	case "handoff":
 		p.n.Handoff("")
 		p.looked()
 	case "handoff-crash", "handoff-snap", "handoff-pause":
 		h.handoffAnd(p, strings.TrimPrefix(kind, "handoff-"))
+	case "handoff-kill":
+		h.do("handoff")
+		h.crashActiveSoon()
+	case "active-twice":
+		h.crash(p)
+		h.crashActiveSoon()
+	case "active-snap-kill":
+		h.network("snap", p)
+		h.crashActiveSoon()
 	case "restartall":
 		h.restartAll(3 * time.Second)
 	case "wander":
@@ -112,34 +122,58 @@ func (p *process) startIfDown() {
 	}
 }
 
-// crash: in histories where nothing may be lost, only one node is down at a
-// time, and only while synced standbys stand.
+// crash kills a process, unless nothing may be lost and docs/guarantees.md does not promise that.
 func (h *history) crash(p *process) {
-	if h.c.noLoss && !h.allSynced() {
+	if h.c.noLoss && !h.survivable(p) {
 		return
 	}
 	p.crash()
+	for _, o := range h.w.others(p) {
+		h.c.expose(o)
+	}
 	h.later(4*time.Second, fmt.Sprintf("start n%d", p.rank), p.startIfDown)
 }
 
-// allSynced says whether the last fault is over: the standbys are in step, and
-// all hear each other, so that whoever is next knows what another one has.
-func (h *history) allSynced() bool {
-	a := h.active()
-	if !a.up || a.m.Role() != replica.Active || a.m.Frozen() {
-		return false
-	}
-	for _, p := range h.w.nodes {
-		if !p.up {
+// crashActiveSoon adds a second fault before the cluster has recovered from the first.
+func (h *history) crashActiveSoon() {
+	h.later(10*h.w.latency(), "crash of the active", func() {
+		if p := h.active(); p.up {
+			h.crash(p)
+		}
+	})
+}
+
+// survivable reports whether ack replication must survive a crash of p: the other nodes
+// hear each other, and one has what an earlier crash left on a single node. It
+// does not ask whether standbys are in sync, which is the active's job to wait for.
+func (h *history) survivable(p *process) bool {
+	others := h.w.others(p)
+	for _, a := range others {
+		if slices.ContainsFunc(others, func(b *process) bool { return a != b && !a.hears(b) }) {
 			return false
 		}
-		for _, s := range p.m.Status().Peers {
-			if !s.Alive || p == a && !s.Synced {
-				return false
-			}
-		}
 	}
-	return true
+	return slices.ContainsFunc(others, func(o *process) bool { return o.m.Whole() && o.m.Covers(h.c.exposed) })
+}
+
+// hasSuccessor reports whether p may stop without loss: nodes stop one at a time,
+// and p hears another one, in sync or not.
+func (h *history) hasSuccessor(p *process) bool {
+	others := h.w.others(p)
+	return slices.ContainsFunc(others, p.hears) &&
+		!slices.ContainsFunc(others, func(o *process) bool { return o.m.Status().Stopping })
+}
+
+// others returns the running processes except p.
+func (w *world) others(p *process) []*process {
+	return slices.DeleteFunc(slices.Clone(w.nodes), func(o *process) bool { return o == p || !o.up })
+}
+
+// hears reports whether p is connected to o and considers it alive.
+func (p *process) hears(o *process) bool {
+	l := p.pipeTo(o)
+	return l != nil && !l.closed &&
+		slices.ContainsFunc(p.m.Status().Peers, func(s replica.PeerStatus) bool { return int(s.Rank) == o.rank && s.Alive })
 }
 
 func (h *history) pause(p *process, most time.Duration) {
@@ -152,7 +186,7 @@ func (h *history) pause(p *process, most time.Duration) {
 }
 
 func (h *history) stop(p *process) {
-	if h.c.noLoss && !h.allSynced() {
+	if h.c.noLoss && !h.hasSuccessor(p) {
 		return
 	}
 	p.stop()
