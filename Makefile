@@ -48,7 +48,7 @@ release: ## archives for Linux, macOS and Windows, bills of materials and checks
 .PHONY: generate
 generate: ## write the generated files anew: templ components, docs/configuration.md
 	$(TOOL) templ generate -log-level error
-	go test ./cmd/server -run '^TestConfigurationPage$$' -rewrite
+	go test ./cmd/server ./cmd/server/internal/config -run '^Test(ConfigurationPage|Help|CheckConfig)$$' -rewrite
 
 .PHONY: screenshots
 screenshots: setup ## pictures of every page of the dashboard, light, dark and phone, in bin/screenshots

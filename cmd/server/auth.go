@@ -1,33 +1,16 @@
 package main
 
-import "holdfast/internal/auth"
-
-// asksTokens says whether clients have to show an auth token.
-func (c *config) asksTokens() bool { return c.AuthToken != "" || c.TokensFile != "" }
-
-// tokens are those that count: the one of HOLDFAST_AUTH_TOKEN, which allows everything, and the named ones.
-func (c *config) tokens() (all []auth.Token, err error) {
-	if c.TokensFile != "" {
-		if all, err = auth.ReadFile(string(c.TokensFile)); err != nil {
-			return nil, err
-		}
-	}
-	if c.AuthToken != "" {
-		// Exchanged, it leaves those who are connected in peace: with a single token there is no other way to change it
-		// without an outage.
-		all = append(all, auth.Token{
-			Name: auth.OnlyName, Hash: auth.HashOf([]byte(c.AuthToken)), Rights: auth.Rights{Scope: auth.Operate}, Lasting: true,
-		})
-	}
-	return all, nil
-}
+import (
+	"holdfast/cmd/server/internal/config"
+	"holdfast/internal/auth"
+)
 
 // openAuth makes the judge of both ports, where tokens are asked for.
 func (d *daemon) openAuth() error {
-	if !d.cfg.asksTokens() {
+	if !d.cfg.AuthEnabled() {
 		return nil
 	}
-	tokens, err := d.cfg.tokens()
+	tokens, err := d.cfg.Tokens()
 	if err == nil {
 		d.auth = auth.NewGuard(tokens)
 	}
@@ -35,11 +18,11 @@ func (d *daemon) openAuth() error {
 }
 
 // reloadAuth takes other tokens over. The connections of revoked ones end.
-func (d *daemon) reloadAuth(fresh *config) (changed bool) {
-	if d.auth == nil || !fresh.asksTokens() {
+func (d *daemon) reloadAuth(fresh *config.Settings) (changed bool) {
+	if d.auth == nil || !fresh.AuthEnabled() {
 		return false
 	}
-	tokens, err := fresh.tokens()
+	tokens, err := fresh.Tokens()
 	if err != nil {
 		d.log.Error("tokens not reloaded: those of before stay", "event", "reload", "setting", "HOLDFAST_TOKENS_FILE", "err", err)
 		return false

@@ -6,13 +6,14 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/netip"
 	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 
+	"holdfast/cmd/server/internal/config"
+	"holdfast/cmd/server/internal/logging"
 	"holdfast/internal/auth"
 	"holdfast/internal/certs"
 	"holdfast/internal/journal"
@@ -28,9 +29,9 @@ import (
 // daemon is a running node and what belongs to it.
 type daemon struct {
 	// Static after build.
-	cfg     *config
+	cfg     *config.Settings
 	log     *slog.Logger
-	level   *slog.LevelVar
+	logs    *logging.Logger
 	auth    *auth.Guard   // nil: auth is off
 	certs   *certs.Keeper // nil: none are used
 	dir     *mark.Dir     // nil: no data directory
@@ -43,8 +44,6 @@ type daemon struct {
 	tcp     net.Listener
 	http    net.Listener
 
-	wantsMany bool // somebody set HOLDFAST_MAX_CONNECTIONS
-
 	secrets atomic.Pointer[[]string] // of the cluster, for those who prove themselves
 
 	running    sync.WaitGroup     // every goroutine that start makes
@@ -54,40 +53,23 @@ type daemon struct {
 	failed     chan error // of a part that ended by itself; has room for each of them
 }
 
-// build makes a daemon from the inside out. What it opened before an error it closes.
-func build(s *settings, log *slog.Logger) (*daemon, error) {
-	d := &daemon{
-		cfg: &s.config, log: log.With("component", "server"), failed: make(chan error, 4),
-		wantsMany: s.given("HOLDFAST_MAX_CONNECTIONS"),
+// build assembles a daemon from the inside out. On error it closes what it opened.
+func build(s *config.Settings, logs *logging.Logger) (*daemon, error) {
+	d := &daemon{cfg: s, logs: logs, log: logs.Component("server"), failed: make(chan error, 4)}
+	d.replaceSecrets(s.ClusterSecret.Reveal())
+	for _, step := range []func() error{d.openAuth, d.openCertificates, d.openNode, d.buildLinks, d.listen, d.buildPorts} {
+		if err := step(); err != nil {
+			d.closeAll()
+			return nil, err
+		}
 	}
-	d.replaceSecrets(s.ClusterSecret)
-	err := d.openAuth()
-	if err == nil {
-		err = d.openCertificates(log)
-	}
-	if err == nil {
-		err = d.openNode(log)
-	}
-	if err == nil {
-		err = d.buildLinks(log)
-	}
-	if err == nil {
-		err = d.listen()
-	}
-	if err == nil {
-		err = d.buildPorts(s, log)
-	}
-	if err != nil {
-		d.closeAll()
-		return nil, err
-	}
-	standing(log, d.node.Standing) // not before: why it cannot start is no word of an active
+	logs.ReportRole(d.node.Standing) // only now: a failed start must not be logged with role=active
 	return d, nil
 }
 
 // openNode makes the node that goes on above the mark of its data directory. The mark is moved ahead before anyone can
 // take a token: were the ports open first, a crash within the first second would leave tokens above the mark.
-func (d *daemon) openNode(log *slog.Logger) error {
+func (d *daemon) openNode() error {
 	var kept uint64
 	if d.cfg.DataDir != "" {
 		var err error
@@ -95,17 +77,9 @@ func (d *daemon) openNode(log *slog.Logger) error {
 			return d.dataDirError(err)
 		}
 	}
-	var urls []string
-	for _, u := range d.cfg.AdvertiseHTTP {
-		urls = append(urls, string(u))
-	}
-	cfg := node.Config{
-		Name: string(d.cfg.Node), Version: version,
-		Native: string(d.cfg.AdvertiseNative), HTTP: urls,
-		Table: d.cfg.table(), Mark: locks.Token(kept), Rate: int(d.cfg.MaxRequestsPerAddress), Cluster: d.cfg.cluster(),
-		Log: log.With("component", "node"),
-	}
-	err := d.openJournal(&cfg, log)
+	cfg := d.cfg.NodeConfig()
+	cfg.Version, cfg.Mark, cfg.Log = version, locks.Token(kept), d.logs.Component("node")
+	err := d.openJournal(&cfg)
 	if err != nil {
 		return d.dataDirError(err)
 	}
@@ -137,78 +111,39 @@ func (d *daemon) markAhead() uint64 { return uint64(d.node.MarkAhead(mark.Ahead)
 
 func (d *daemon) markKept(mark uint64) { d.node.MarkKept(locks.Token(mark)) }
 
-// listen opens both ports.
-func (d *daemon) listen() (err error) {
-	keepalive := net.KeepAliveConfig{
-		Enable: true, Idle: d.cfg.Keepalive.duration(), Interval: d.cfg.Keepalive.duration(), Count: 3,
-	}
-	lc := net.ListenConfig{KeepAliveConfig: keepalive}
-	// Multipath TCP is Go's default for listeners and brings nothing here, but sockets that know fewer options.
-	lc.SetMultipathTCP(false)
-	if d.tcp, err = lc.Listen(context.Background(), "tcp", string(d.cfg.NativeAddr)); err != nil {
-		return fmt.Errorf("HOLDFAST_NATIVE_ADDR: %w%s", err, listenAdvice(err))
-	}
-	if d.http, err = lc.Listen(context.Background(), "tcp", string(d.cfg.HTTPAddr)); err != nil {
-		return fmt.Errorf("HOLDFAST_HTTP_ADDR: %w%s", err, listenAdvice(err))
-	}
-	d.tcp = &acceptor{Listener: d.tcp, port: "native", node: d.node, log: d.log}
-	d.http = &acceptor{Listener: d.http, port: "HTTP", node: d.node, log: d.log}
-	return nil
-}
-
 // buildPorts makes what serves the two ports.
-func (d *daemon) buildPorts(s *settings, log *slog.Logger) (err error) {
-	admission := newAdmission(d.cfg.connections(), int(d.cfg.MaxConnectionsPerAddress))
+func (d *daemon) buildPorts() (err error) {
+	admission := newAdmission(d.cfg.Connections(), int(d.cfg.MaxConnectionsPerAddress))
 
 	tcp := native.DefaultConfig(d.node)
 	tcp.Software = "holdfastd/" + version
 	tcp.HTTPHint = d.http.Addr().String()
 	tcp.MaxPending = int(d.cfg.MaxPending)
 	tcp.OutputLimit = int(d.cfg.OutputLimit)
-	tcp.Keepalive = d.cfg.Keepalive.duration()
+	tcp.Keepalive = d.cfg.Keepalive.Duration()
 	tcp.Admit = admission.admit
-	tcp.Logger = log.With("component", "native")
+	tcp.Logger = d.logs.Component("native")
 
-	http := web.Config{
-		Node:         d.node,
-		Log:          log.With("component", "web"),
-		Hosts:        d.cfg.ownHosts(),
-		AllowedHosts: texts(d.cfg.AllowedHosts), TrustedOrigins: texts(d.cfg.TrustedOrigins),
-		Admit:      admission.admitHTTP,
-		MaxPending: int(d.cfg.MaxPending), OutputLimit: int(d.cfg.OutputLimit),
-	}
+	http := d.cfg.WebConfig()
+	http.Node, http.Admit, http.Log = d.node, admission.admitHTTP, d.logs.Component("web")
 	if d.links != nil {
 		http.Replica, http.ReplicaPath = d.links, link.Path
 		http.Secrets = d.clusterSecrets
-		if d.cfg.HTTPStandby == "forward" {
-			http.Standby = web.Forward
-		}
 	}
 	if d.certs != nil {
 		http.PeerTLS = d.certs.Client
 	}
-	if d.cfg.speaksTLS() {
+	if d.cfg.TLSEnabled() {
 		tcp.TLS, http.TLS, http.ClientCertificates = d.certs.Native(), d.certs.HTTP(), d.certs.AsksClients()
 		tcp.HTTPHint = "https://" + tcp.HTTPHint
 	}
-	for _, p := range d.cfg.TrustedProxies {
-		http.TrustedProxies = append(http.TrustedProxies, netip.Prefix(p))
-	}
-	http.UI = s.dashboard(d.past)
+	http.UI.History = d.past.Samples
 	http.Metrics = metrics.Handler(d.node, d.certificateEnd(), d.journal)
 	http.UI.Certificate = d.certificate()
 	tcp.Auth, http.Auth = d.auth, d.auth
 	d.native = native.New(tcp)
 	d.web, err = web.New(http)
 	return err
-}
-
-func texts[T ~string](list []T) []string {
-	var plain []string
-	for _, item := range list {
-		plain = append(plain, string(item))
-	}
-	return plain
 }
 
 // start sets everything in motion and says so.
@@ -256,10 +191,11 @@ func (d *daemon) markTrouble(err error) {
 // announce writes the start line, and warns of what an operator may not have meant.
 func (d *daemon) announce() {
 	line := d.log.With("version", version, "native", d.tcp.Addr().String(), "http", d.http.Addr().String(),
-		"auth", onOff(d.auth != nil), "tls", onOff(d.cfg.speaksTLS()), "data_dir", string(d.cfg.DataDir),
+		"auth", onOff(d.auth != nil), "tls", onOff(d.cfg.TLSEnabled()), "data_dir", string(d.cfg.DataDir),
 		"journal", string(d.cfg.Journal), "pid", os.Getpid())
 	if d.links != nil {
-		line = line.With("rank", d.cfg.Peers.rank(d.cfg.Node), "peers", strings.Join(d.cfg.Peers.names(), ","))
+		m := d.cfg.NodeConfig().Cluster.Machine
+		line = line.With("rank", int(m.Rank), "peers", strings.Join(m.Names, ","))
 	}
 	line.Info("started")
 	d.warnHidden()
@@ -267,13 +203,13 @@ func (d *daemon) announce() {
 		d.log.Warn("NO AUTH: whoever reaches these ports can take and release every lock; set HOLDFAST_AUTH_TOKEN or listen on loopback",
 			"event", "auth", "native", d.tcp.Addr().String(), "http", d.http.Addr().String())
 	}
-	if wanted := int(d.cfg.MaxConnections); d.cfg.connections() < wanted {
+	if wanted := int(d.cfg.MaxConnections); d.cfg.Connections() < wanted {
 		level := slog.LevelInfo
-		if d.wantsMany {
+		if d.cfg.Given("HOLDFAST_MAX_CONNECTIONS") {
 			level = slog.LevelWarn
 		}
 		d.log.Log(context.Background(), level, "the limit on file descriptors allows fewer connections than HOLDFAST_MAX_CONNECTIONS: raise ulimit -n",
-			"event", "limit", "connections", d.cfg.connections(), "wanted", wanted)
+			"event", "limit", "connections", d.cfg.Connections(), "wanted", wanted)
 	}
 }
 
@@ -282,11 +218,6 @@ func onOff(on bool) string {
 		return "on"
 	}
 	return "off"
-}
-
-func isLoopback(ln net.Listener) bool {
-	addr, ok := ln.Addr().(*net.TCPAddr)
-	return ok && addr.IP.IsLoopback()
 }
 
 // closeAll gives back what build opened.

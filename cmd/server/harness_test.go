@@ -19,6 +19,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"holdfast/cmd/server/internal/testenv"
 	"holdfast/internal/web"
 	"holdfast/internal/web/webtest"
 	"holdfast/wire"
@@ -31,9 +32,6 @@ const patience = 20 * time.Second
 var binary string
 
 func TestMain(m *testing.M) {
-	for name := range environment() {
-		os.Unsetenv(name) // a developer's own settings are not what is tested
-	}
 	dir, err := os.MkdirTemp("", "holdfastd")
 	if err != nil {
 		panic(err)
@@ -72,7 +70,7 @@ type started struct {
 // startHere runs a daemon in this process.
 func startHere(t *testing.T, vars ...string) *started {
 	t.Helper()
-	setenv(t, daemonVars(vars...)...)
+	testenv.Set(t, daemonVars(vars...)...)
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &started{logTap: newLogTap(), stop: cancel, exit: make(chan int, 1)}
 	go func() {

@@ -6,26 +6,24 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"net/netip"
-	"strconv"
 	"strings"
 	"time"
+
+	"holdfast/cmd/server/internal/config"
 )
 
 const healthTimeout = 3 * time.Second
 
 // checkHealth asks the node that this configuration is of whether it is ready. Anything but a prompt yes is an error.
 // Its certificate is not checked: it is seldom for this machine's own name for itself, and nothing secret is sent.
-func checkHealth(ctx context.Context, addr listenAddr, scheme string) error {
-	target, err := localTarget(addr)
-	if err != nil {
-		return err
+func checkHealth(ctx context.Context, url string) error {
+	if strings.HasSuffix(url, ":0") {
+		return errors.New("HOLDFAST_HTTP_ADDR has port 0, so the node's port is unknown")
 	}
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+"://"+target+"/readyz", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/readyz", nil)
 	if err != nil {
 		return err
 	}
@@ -45,20 +43,16 @@ func checkHealth(ctx context.Context, addr listenAddr, scheme string) error {
 	return fmt.Errorf("%s: %s", resp.Status, strings.TrimSpace(string(body)))
 }
 
-// localTarget is how a process on the same machine reaches what listens at addr.
-func localTarget(addr listenAddr) (string, error) {
-	host, port, err := splitAddr(string(addr))
-	if err != nil {
-		return "", err
+// healthcheck has only two answers: what calls it knows no third.
+func healthcheck(ctx context.Context, s *config.Settings, stdout, stderr io.Writer) int {
+	if !s.Valid("HOLDFAST_HTTP_ADDR", "HOLDFAST_TLS_CERT") {
+		s.PrintProblems(stderr)
+		return exitFailed
 	}
-	if port == 0 {
-		return "", errors.New("HOLDFAST_HTTP_ADDR has port 0: nobody can know which one the node was given")
+	if err := checkHealth(ctx, s.LocalURL()); err != nil {
+		fmt.Fprintf(stderr, "holdfastd healthcheck: %v\n", err)
+		return exitFailed
 	}
-	switch ip, err := netip.ParseAddr(host); {
-	case host == "" || err == nil && ip.Unmap() == netip.IPv4Unspecified():
-		host = "127.0.0.1"
-	case err == nil && ip == netip.IPv6Unspecified():
-		host = "::1"
-	}
-	return net.JoinHostPort(host, strconv.Itoa(int(port))), nil
+	fmt.Fprintln(stdout, "ready")
+	return exitOK
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"log/slog"
 	"time"
 
 	"holdfast/internal/journal"
@@ -13,7 +12,7 @@ import (
 const journalEvery = 100 * time.Millisecond
 
 // openJournal gives a node what an earlier process has kept, and its clock's time.
-func (d *daemon) openJournal(cfg *node.Config, log *slog.Logger) (err error) {
+func (d *daemon) openJournal(cfg *node.Config) (err error) {
 	if d.dir == nil {
 		return nil
 	}
@@ -25,7 +24,7 @@ func (d *daemon) openJournal(cfg *node.Config, log *slog.Logger) (err error) {
 		}
 		return err
 	}
-	jc := journal.Config{Dir: string(d.cfg.DataDir), Log: log.With("component", "journal")}
+	jc := journal.Config{Dir: string(d.cfg.DataDir), Log: d.logs.Component("journal")}
 	if cfg.JournalFirst = d.cfg.Journal == "always"; !cfg.JournalFirst {
 		jc.Every = journalEvery
 	}

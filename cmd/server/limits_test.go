@@ -16,6 +16,8 @@ import (
 
 	"github.com/coder/websocket"
 
+	"holdfast/cmd/server/internal/config"
+	"holdfast/cmd/server/internal/testenv"
 	"holdfast/internal/locks"
 	"holdfast/wire"
 )
@@ -63,11 +65,11 @@ var limitCases = map[string]limitCase{
 
 // Each limit can be reached, names its setting to whoever reaches it, and is counted.
 func TestEveryLimit(t *testing.T) {
-	setenv(t)
+	testenv.Set(t)
 	var all []string
-	for _, s := range loadSettings().all {
-		if strings.HasPrefix(s.name, "HOLDFAST_MAX_") || strings.HasSuffix(s.name, "_LIMIT") {
-			all = append(all, s.name)
+	for _, s := range config.Load().WebConfig().UI.Settings {
+		if strings.HasPrefix(s.Name, "HOLDFAST_MAX_") || strings.HasSuffix(s.Name, "_LIMIT") {
+			all = append(all, s.Name)
 		}
 	}
 	if cases := slices.Sorted(maps.Keys(limitCases)); !slices.Equal(slices.Sorted(slices.Values(all)), cases) {

@@ -152,3 +152,5 @@ func TestClusterOfOne(t *testing.T) {
 		t.Errorf("exit code %d; log:\n%s", code, d.text())
 	}
 }
+
+const secretVar = "HOLDFAST_CLUSTER_SECRET=correct horse battery"

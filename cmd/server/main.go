@@ -6,11 +6,13 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"os/signal"
 	"runtime"
 	"syscall"
+
+	"holdfast/cmd/server/internal/config"
+	"holdfast/cmd/server/internal/logging"
 
 	systemd "github.com/coreos/go-systemd/v22/daemon"
 )
@@ -45,35 +47,21 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return exitOK
 	}
 
-	s := loadSettings()
+	s := config.Load()
 	switch {
 	case command == "check-config":
-		s.printSettings(stdout)
+		s.Print(stdout)
 	case command == "healthcheck":
 		return healthcheck(ctx, s, stdout, stderr)
 	}
-	if len(s.problems) > 0 {
-		s.printProblems(stderr)
+	if len(s.Problems) > 0 {
+		s.PrintProblems(stderr)
 		return exitUsage
 	}
 	if command == "check-config" {
 		return exitOK
 	}
 	return serve(ctx, s, stderr)
-}
-
-// healthcheck has only two answers: what calls it knows no third.
-func healthcheck(ctx context.Context, s *settings, stdout, stderr io.Writer) int {
-	if !s.sound("HOLDFAST_HTTP_ADDR", "HOLDFAST_TLS_CERT") {
-		s.printProblems(stderr)
-		return exitFailed
-	}
-	if err := checkHealth(ctx, s.HTTPAddr, s.scheme()); err != nil {
-		fmt.Fprintf(stderr, "holdfastd healthcheck: %v\n", err)
-		return exitFailed
-	}
-	fmt.Fprintln(stdout, "ready")
-	return exitOK
 }
 
 // spreadOut lets Go run two threads where there is but one processor. With one, a client that sends without end is all that Go
@@ -86,34 +74,38 @@ func spreadOut() {
 }
 
 // serve runs a node until it is told to stop.
-func serve(ctx context.Context, s *settings, stderr io.Writer) int {
+func serve(ctx context.Context, s *config.Settings, stderr io.Writer) int {
 	spreadOut()
 	// Before anything opens: a signal that comes during the start must find us listening.
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
 	defer signal.Stop(signals)
 
-	level := &slog.LevelVar{}
-	level.Set(levelOf(s.LogLevel))
-	log := newLog(stderr, s.LogFormat, level, s.Node)
+	logs := logging.New(stderr, string(s.LogFormat), string(s.Node))
+	logs.SetLevel(string(s.LogLevel))
+	log := logs.Component("server")
 
-	d, err := build(s, log)
+	d, err := build(s, logs)
 	if err != nil {
-		log.Error("cannot start", "component", "server", "err", err)
+		log.Error("cannot start", "err", err)
 		return exitFailed
 	}
-	d.level = level
 	d.start()
 	notify(systemd.SdNotifyReady)
 	failure := d.wait(ctx, signals)
 	notify(systemd.SdNotifyStopping)
 	if err := d.stop(signals); err != nil {
-		log.Error("stopped out of order", "component", "server", "err", err)
+		log.Error("stopped out of order", "err", err)
 		return exitFailed
 	}
 	if failure != nil {
 		return exitFailed
 	}
-	log.Info("stopped", "component", "server")
+	log.Info("stopped")
 	return exitOK
 }
+
+// notify tells a service manager how far the start or the stop is, where one
+// asked for it (NOTIFY_SOCKET; see sd_notify(3)). Nobody listens otherwise, and
+// nothing depends on it: its error is of no use to anyone.
+func notify(state string) { _, _ = systemd.SdNotify(false, state) }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/cmd/server/internal/testenv"
 	"holdfast/internal/mark"
 	"holdfast/wire"
 )
@@ -254,7 +255,7 @@ func TestDrainDelay(t *testing.T) {
 // runOnce runs to the end and returns the exit code and what was printed.
 func runOnce(t *testing.T, args []string, vars ...string) (code int, stdout, stderr string) {
 	t.Helper()
-	setenv(t, vars...)
+	testenv.Set(t, vars...)
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	var out, err bytes.Buffer
@@ -359,7 +360,7 @@ func TestHelp(t *testing.T) {
 		if code != exitOK || stderr != "" {
 			t.Errorf("exit code %d, %q", code, stderr)
 		}
-		golden(t, "testdata/help.txt", stdout)
+		testenv.Golden(t, "testdata/help.txt", stdout)
 	}
 }
 
@@ -376,13 +377,13 @@ func TestCheckConfig(t *testing.T) {
 	if code != exitOK || stderr != "" {
 		t.Errorf("exit code %d, %q", code, stderr)
 	}
-	golden(t, "testdata/check-config-good.txt", stdout)
+	testenv.Golden(t, "testdata/check-config-good.txt", stdout)
 
 	code, stdout, stderr = runOnce(t, []string{"--check-config"}, "HOLDFAST_NODE=n1", "HOLDFAST_MAX_KEYS=many", "HOLDFAST_AUTH_TOKEN=secret", "HOLDFAST_MAX_LESE=1m", "HOLDFAST_MAX_LEASE=1s")
 	if code != exitUsage {
 		t.Errorf("exit code %d", code)
 	}
-	golden(t, "testdata/check-config-bad.txt", stdout+stderr)
+	testenv.Golden(t, "testdata/check-config-bad.txt", stdout+stderr)
 }
 
 func TestHealthcheck(t *testing.T) {
@@ -407,16 +408,5 @@ func TestHealthcheck(t *testing.T) {
 	}
 	if code, _, _ = runOnce(t, []string{"healthcheck"}, "HOLDFAST_HTTP_ADDR=127.0.0.1:0"); code != exitFailed {
 		t.Errorf("with port 0: exit code %d", code)
-	}
-}
-
-func TestLocalTarget(t *testing.T) {
-	for addr, want := range map[listenAddr]string{
-		":7621": "127.0.0.1:7621", "0.0.0.0:7621": "127.0.0.1:7621", "[::]:7621": "[::1]:7621",
-		"10.0.0.1:80": "10.0.0.1:80", "node.example:7621": "node.example:7621", "[::ffff:0.0.0.0]:1": "127.0.0.1:1",
-	} {
-		if got, err := localTarget(addr); err != nil || got != want {
-			t.Errorf("%s: got %s (%v), want %s", addr, got, err, want)
-		}
 	}
 }

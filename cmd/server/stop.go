@@ -7,6 +7,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"holdfast/cmd/server/internal/config"
 )
 
 // wait serves until something asks to stop, and reloads at SIGHUP. It returns an error if a part of the daemon failed.
@@ -36,15 +38,15 @@ func (d *daemon) wait(ctx context.Context, signals <-chan os.Signal) error {
 // reload takes over what may change while the node runs: certificates, the auth tokens, the cluster secrets and the log
 // level, from their files. With any problem nothing changes.
 func (d *daemon) reload() {
-	fresh := loadSettings()
-	if len(fresh.problems) > 0 {
-		d.log.Error("not reloaded: everything stays as it is", "event", "reload", "problems", fresh.problems)
+	fresh := config.Load()
+	if len(fresh.Problems) > 0 {
+		d.log.Error("not reloaded: everything stays as it is", "event", "reload", "problems", fresh.Problems)
 		return
 	}
-	changed := d.reloadAuth(&fresh.config)
-	secretsChanged := d.links != nil && len(fresh.ClusterSecret) > 0 && d.replaceSecrets(fresh.ClusterSecret)
+	changed := d.reloadAuth(fresh)
+	secretsChanged := d.links != nil && len(fresh.ClusterSecret) > 0 && d.replaceSecrets(fresh.ClusterSecret.Reveal())
 	certificatesChanged := d.reloadCertificates()
-	d.level.Set(levelOf(fresh.LogLevel))
+	d.logs.SetLevel(string(fresh.LogLevel))
 	d.log.Info("reloaded", "event", "reload", "auth_token_changed", changed, "cluster_secret_changed", secretsChanged,
 		"certificates_changed", certificatesChanged, "log_level", string(fresh.LogLevel))
 }
@@ -57,7 +59,7 @@ var (
 // stop ends the daemon in order, within HOLDFAST_STOP_TIMEOUT. With an error, something is left undone: the caller's
 // exit ends it.
 func (d *daemon) stop(signals <-chan os.Signal) error {
-	ctx, cancel := context.WithTimeoutCause(context.Background(), d.cfg.StopTimeout.duration(), errStopTimeout)
+	ctx, cancel := context.WithTimeoutCause(context.Background(), d.cfg.StopTimeout.Duration(), errStopTimeout)
 	defer cancel()
 	done := make(chan error, 1)
 	go func() { done <- d.shutdown(ctx) }()
@@ -82,7 +84,7 @@ func (d *daemon) stop(signals <-chan os.Signal) error {
 func (d *daemon) shutdown(ctx context.Context) error {
 	// Readiness says no while everything still works: else load balancers send new clients to a closed port.
 	d.node.SetStopping()
-	sleep(ctx, d.cfg.DrainDelay.duration())
+	sleep(ctx, d.cfg.DrainDelay.Duration())
 
 	// The service goes to another node while this one can still hand it over: once the ports are closed, clients would have
 	// nobody to ask until the others have noticed.

@@ -51,7 +51,12 @@ var allowed = map[string][]string{
 	"web/static":            {},
 
 	// Ring 3 builds programs.
-	"cmd/server": {"wire", "internal/auth", "internal/locks", "internal/replica", "internal/node", "internal/native",
+	"cmd/server/internal/config": {"internal/auth", "internal/certs", "internal/locks", "internal/node", "internal/replica",
+		"internal/replica/link", "internal/web", "internal/web/ui"},
+	"cmd/server/internal/logging": {"internal/locks", "internal/node"},
+	"cmd/server/internal/testenv": {},
+	"cmd/server": {"cmd/server/internal/config", "cmd/server/internal/logging",
+		"wire", "internal/auth", "internal/locks", "internal/replica", "internal/node", "internal/native",
 		"internal/web", "internal/web/ui", "internal/replica/link", "internal/mark", "internal/journal", "internal/certs", "internal/metrics", "web/static"},
 	"cmd/holdfast": {"internal/auth", "client", "wire"},
 
@@ -73,7 +78,9 @@ var allowed = map[string][]string{
 // inTests is what the tests of a package may import besides: the other side of
 // a conversation, where the real one is a better partner than a mock.
 var inTests = map[string][]string{
-	"cmd/server":       {"client"},
+	"cmd/server":                 {"client", "cmd/server/internal/testenv"},
+	"cmd/server/internal/config": {"cmd/server/internal/testenv"},
+
 	"internal/web/ui":  {"internal/web", "internal/auth", "internal/web/browsertest"},
 	"internal/metrics": {"internal/replica", "internal/node/feed"},
 	"cmd/holdfast":     {"client/holdfasttest", "internal/fakeserver"},

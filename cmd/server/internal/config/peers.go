@@ -1,4 +1,4 @@
-package main
+package config
 
 import (
 	"errors"
@@ -144,4 +144,5 @@ func (s *secrets) Decode(text string) error {
 	return nil
 }
 
-func (s secrets) plain() []string { return texts(s) }
+// Reveal returns the secrets unmasked.
+func (s secrets) Reveal() []string { return texts(s) }

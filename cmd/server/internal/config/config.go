@@ -1,14 +1,11 @@
-package main
+// Package config reads and validates the daemon's settings, and translates them for its components.
+package config
 
-import (
-	"holdfast/internal/locks"
-)
-
-// config is every setting, by its environment variable: HOLDFAST_ and the field's words. docs/configuration.md is
+// Config is every setting, by its environment variable: HOLDFAST_ and the field's words. docs/configuration.md is
 // made from this struct: the comments become its text, `range`, `oneof` and `form` say what is allowed, and load
 // enforces them. A secret can come from the file that NAME_FILE names, and so can what may change while the program
 // runs, for it cannot see its environment change: both have the tag `file`. (Ca, not CA: it is a word of its own in the name.)
-type config struct {
+type Config struct {
 	// Where to listen for the native protocol (TCP). Without a host, or with 0.0.0.0 or [::], on every address of the
 	// machine; port 0 takes a free one. Beyond loopback, switch auth on.
 	NativeAddr listenAddr `split_words:"true" default:"127.0.0.1:7620" form:"HOST:PORT"`
@@ -161,18 +158,4 @@ type config struct {
 	// How long a stopping node serves on after its readiness has turned to 503, so that load balancers notice first. Less
 	// than HOLDFAST_STOP_TIMEOUT; 0 for none.
 	DrainDelay span `split_words:"true" default:"0s" range:"0s..1h"`
-}
-
-// table is the part of the settings that bounds the lock table.
-func (c *config) table() locks.Config {
-	t := locks.DefaultConfig()
-	t.DefaultLease = c.DefaultLease.duration()
-	t.MaxLease = c.MaxLease.duration()
-	t.ReattachGrace = c.ReattachGrace.duration()
-	t.MaxKeys = int(c.MaxKeys)
-	t.MaxKeyBytes = int64(c.MaxKeyBytes)
-	t.MaxWaiters = int(c.MaxWaiters)
-	t.MaxWaitersPerKey = int(c.MaxWaitersPerKey)
-	t.MaxPending = int(c.MaxPending)
-	return t
 }

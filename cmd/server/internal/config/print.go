@@ -1,4 +1,4 @@
-package main
+package config
 
 import (
 	"fmt"
@@ -8,8 +8,8 @@ import (
 	"text/tabwriter"
 )
 
-// printSettings writes what counts now and where it came from.
-func (s *settings) printSettings(w io.Writer) {
+// Print writes what counts now and where it came from.
+func (s *Settings) Print(w io.Writer) {
 	tab := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, one := range s.all {
 		fmt.Fprintf(tab, "%s\t%s\t%s\n", one.name, one.shown(), one.source)
@@ -17,14 +17,14 @@ func (s *settings) printSettings(w io.Writer) {
 	_ = tab.Flush() // to the standard output: there is nobody to tell
 }
 
-// printProblems writes what must be mended before the daemon starts.
-func (s *settings) printProblems(w io.Writer) {
+// PrintProblems writes what must be mended before the daemon starts.
+func (s *Settings) PrintProblems(w io.Writer) {
 	noun := "problems"
-	if len(s.problems) == 1 {
+	if len(s.Problems) == 1 {
 		noun = "problem"
 	}
-	fmt.Fprintf(w, "holdfastd: %d %s in the configuration:\n", len(s.problems), noun)
-	for _, p := range s.problems {
+	fmt.Fprintf(w, "holdfastd: %d %s in the configuration:\n", len(s.Problems), noun)
+	for _, p := range s.Problems {
 		fmt.Fprintf(w, "  %s\n", p)
 	}
 }

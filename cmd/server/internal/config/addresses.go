@@ -1,4 +1,4 @@
-package main
+package config
 
 import (
 	"errors"
@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"syscall"
 )
 
 // listenAddr is where to listen.
@@ -26,19 +25,6 @@ func (a *listenAddr) Decode(text string) error {
 func (a listenAddr) wildcard() bool {
 	host, _, _ := splitAddr(string(a))
 	return host == "" || isUnspecified(host)
-}
-
-// listenAdvice says what to do about an address at which a node can't listen.
-func listenAdvice(err error) string {
-	switch {
-	case errors.Is(err, syscall.EADDRINUSE):
-		return "; stop what listens there, perhaps another node, or give this one addresses of its own by HOLDFAST_NATIVE_ADDR and HOLDFAST_HTTP_ADDR"
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return "; name an address of this machine, or leave the host out for all of them"
-	case errors.Is(err, syscall.EACCES):
-		return "; take a port from 1024 on, or let holdfastd have lower ones (CAP_NET_BIND_SERVICE)"
-	}
-	return ""
 }
 
 func splitAddr(text string) (host string, port uint16, err error) {

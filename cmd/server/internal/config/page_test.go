@@ -1,21 +1,19 @@
-package main
+package config
 
 import (
-	"flag"
 	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"os"
 	"strings"
 	"testing"
-)
 
-var rewrite = flag.Bool("rewrite", false, "write the golden files and docs/configuration.md anew")
+	"holdfast/cmd/server/internal/testenv"
+)
 
 const pageIntro = `# Configuration
 
-<!-- Made from cmd/server/config.go by "make generate": change it there. -->
+<!-- Made from cmd/server/internal/config/config.go by "make generate": change it there. -->
 
 ` + "`holdfastd`" + ` is configured by environment variables alone and runs with none. ` + "`holdfastd --check-config`" + ` prints what
 counts, where it came from, and every problem at once; a problem ends the start with exit code 2.
@@ -36,24 +34,7 @@ counts, where it came from, and every problem at once; a problem ends the start 
 
 // TestConfigurationPage holds docs/configuration.md to the struct; -rewrite writes it.
 func TestConfigurationPage(t *testing.T) {
-	golden(t, "../../docs/configuration.md", configurationPage(t))
-}
-
-// golden compares got with a file.
-func golden(t *testing.T, file, got string) {
-	t.Helper()
-	if *rewrite {
-		if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got != string(want) {
-		t.Errorf("%s is out of date (make generate, or go test -rewrite):\n%s", file, got)
-	}
+	testenv.Golden(t, "../../../../docs/configuration.md", configurationPage(t))
 }
 
 func configurationPage(t *testing.T) string {
@@ -87,7 +68,7 @@ func fieldComments(t *testing.T) map[string]string {
 	comments := map[string]string{}
 	ast.Inspect(file, func(n ast.Node) bool {
 		spec, ok := n.(*ast.TypeSpec)
-		if !ok || spec.Name.Name != "config" {
+		if !ok || spec.Name.Name != "Config" {
 			return true
 		}
 		for _, field := range spec.Type.(*ast.StructType).Fields.List {

@@ -1,4 +1,4 @@
-package main
+package config
 
 import (
 	"errors"
@@ -23,19 +23,19 @@ type setting struct {
 	sound  bool   // the value is the one that was asked for, and allowed
 }
 
-// settings are a configuration with all that is known about it.
-type settings struct {
-	config
+// Settings are a configuration with all that is known about it.
+type Settings struct {
+	Config
 	all      []*setting // in the order of the struct
-	problems []string   // each starts with the variable's name
+	Problems []string   // each starts with the variable's name
 }
 
-// loadSettings reads the process's environment. It finds every problem, not only the first; with any, the configuration
+// Load reads the process's environment. It finds every problem, not only the first; with any, the configuration
 // must not be used.
-func loadSettings() *settings {
-	s := &settings{}
-	names := variableNames(&s.config)
-	v := reflect.ValueOf(&s.config).Elem()
+func Load() *Settings {
+	s := &Settings{}
+	names := variableNames(&s.Config)
+	v := reflect.ValueOf(&s.Config).Elem()
 	for i := range v.NumField() {
 		s.all = append(s.all, &setting{name: names[i], field: v.Type().Field(i), value: v.Field(i), source: "default"})
 	}
@@ -53,22 +53,22 @@ func loadSettings() *settings {
 	return s
 }
 
-func (s *settings) problem(name, format string, args ...any) {
-	s.problems = append(s.problems, name+": "+fmt.Errorf(format, args...).Error())
+func (s *Settings) problem(name, format string, args ...any) {
+	s.Problems = append(s.Problems, name+": "+fmt.Errorf(format, args...).Error())
 }
 
-// sound says whether each of the named settings has a value to rely on.
-func (s *settings) sound(names ...string) bool {
+// Valid says whether each of the named settings has a value to rely on.
+func (s *Settings) Valid(names ...string) bool {
 	return !slices.ContainsFunc(s.all, func(one *setting) bool { return !one.sound && slices.Contains(names, one.name) })
 }
 
-// given says whether somebody chose a value: what they did not get is worth a warning.
-func (s *settings) given(name string) bool {
+// Given says whether somebody chose a value: what they did not get is worth a warning.
+func (s *Settings) Given(name string) bool {
 	return slices.ContainsFunc(s.all, func(one *setting) bool { return one.name == name && one.source != "default" })
 }
 
 // variableNames asks envconfig, so that there is one rule for how words become a name.
-func variableNames(c *config) []string {
+func variableNames(c *Config) []string {
 	var out strings.Builder
 	err := envconfig.Usagef(prefix, c, &out, "{{range .}}{{usage_key .}} {{end}}")
 	if err != nil {
@@ -223,7 +223,7 @@ var ofOthers = regexp.MustCompile(`^HOLDFAST_(.*_)?(PORT|SERVICE_HOST|SERVICE_PO
 	`|^HOLDFAST_(ADDRS|HTTP_ADDRS|TLS|TLS_SERVER_NAME|KEY|FENCING_TOKEN)$`)
 
 // refuseUnknown reports variables that nobody reads: a misspelt limit is a limit that is not there.
-func (s *settings) refuseUnknown() {
+func (s *Settings) refuseUnknown() {
 	var known []string
 	for _, one := range s.all {
 		known = append(known, one.name)

@@ -1,4 +1,4 @@
-package main
+package config
 
 import (
 	"fmt"
@@ -11,34 +11,23 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/cmd/server/internal/testenv"
+	"holdfast/internal/auth"
 	"holdfast/internal/certs/certstest"
 	"holdfast/internal/locks"
 )
 
-// setenv makes the environment of a test: ours are exactly these, NAME=VALUE.
-func setenv(t *testing.T, vars ...string) {
+// load is Load of an environment.
+func load(t *testing.T, vars ...string) *Settings {
 	t.Helper()
-	for name := range environment() {
-		t.Setenv(name, "") // restores it afterwards
-		os.Unsetenv(name)
-	}
-	for _, v := range vars {
-		name, value, _ := strings.Cut(v, "=")
-		t.Setenv(name, value)
-	}
-}
-
-// load is loadSettings of an environment.
-func load(t *testing.T, vars ...string) *settings {
-	t.Helper()
-	setenv(t, vars...)
-	return loadSettings()
+	testenv.Set(t, vars...)
+	return Load()
 }
 
 func TestNothingSetIsSound(t *testing.T) {
 	s := load(t)
-	if len(s.problems) != 0 {
-		t.Fatal(s.problems)
+	if len(s.Problems) != 0 {
+		t.Fatal(s.Problems)
 	}
 	if got, want := s.table(), locks.DefaultConfig(); got != want {
 		t.Errorf("the defaults of the table and of the settings differ:\n got %+v\nwant %+v", got, want)
@@ -93,15 +82,16 @@ func TestEverySettingIsRead(t *testing.T) {
 	for name, file := range map[string]string{"CERT": own.Cert, "KEY": own.Key, "CA": ca.File, "CLIENT_CA": ca.File} {
 		good["HOLDFAST_TLS_"+name] = [2]string{file, file}
 	}
-	tokens := newTokensFile(t).name
+	_, entry, _ := auth.New("ci", []string{"lock"}, nil)
+	tokens := writeFile(t, entry)
 	good["HOLDFAST_TOKENS_FILE"] = [2]string{tokens, tokens}
 	var vars []string
 	for name, value := range good {
 		vars = append(vars, name+"="+value[0])
 	}
 	s := load(t, vars...)
-	if len(s.problems) != 0 {
-		t.Fatal(s.problems)
+	if len(s.Problems) != 0 {
+		t.Fatal(s.Problems)
 	}
 	for _, one := range s.all {
 		want, ok := good[one.name]
@@ -263,13 +253,13 @@ func TestHostileValues(t *testing.T) {
 			t.Run(fmt.Sprintf("%s=%.40q", name, c.text), func(t *testing.T) {
 				s := load(t, name+"="+c.text)
 				if c.want == "ok" {
-					if len(s.problems) != 0 {
-						t.Errorf("refused: %q", s.problems)
+					if len(s.Problems) != 0 {
+						t.Errorf("refused: %q", s.Problems)
 					}
 					return
 				}
-				if len(s.problems) != 1 || !strings.HasPrefix(s.problems[0], name+": ") || !strings.Contains(s.problems[0], c.want) {
-					t.Errorf("got %q, want one problem of %s with %q", s.problems, name, c.want)
+				if len(s.Problems) != 1 || !strings.HasPrefix(s.Problems[0], name+": ") || !strings.Contains(s.Problems[0], c.want) {
+					t.Errorf("got %q, want one problem of %s with %q", s.Problems, name, c.want)
 				}
 			})
 		}
@@ -290,16 +280,16 @@ func TestEmptyIsUnset(t *testing.T) {
 		vars = append(vars, name+"=", name+"_FILE=")
 	}
 	s := load(t, append(vars, "HOLDFAST_NONSENSE=")...)
-	if len(s.problems) != 0 || !reflect.DeepEqual(s.config, plain.config) {
-		t.Errorf("problems %q, config\n%+v\nwant\n%+v", s.problems, s.config, plain.config)
+	if len(s.Problems) != 0 || !reflect.DeepEqual(s.Config, plain.Config) {
+		t.Errorf("problems %q, config\n%+v\nwant\n%+v", s.Problems, s.Config, plain.Config)
 	}
 }
 
 // C-83: a zero that is accepted is the zero that counts.
 func TestZeroIsHonoured(t *testing.T) {
 	s := load(t, "HOLDFAST_REATTACH_GRACE=0", "HOLDFAST_DRAIN_DELAY=0", "HOLDFAST_MAX_CONNECTIONS_PER_ADDRESS=0")
-	if len(s.problems) != 0 || s.ReattachGrace != 0 || s.DrainDelay != 0 || s.MaxConnectionsPerAddress != 0 {
-		t.Errorf("problems %q, config %+v", s.problems, s.config)
+	if len(s.Problems) != 0 || s.ReattachGrace != 0 || s.DrainDelay != 0 || s.MaxConnectionsPerAddress != 0 {
+		t.Errorf("problems %q, config %+v", s.Problems, s.Config)
 	}
 	if s.table().ReattachGrace != 0 {
 		t.Error("the table was given another grace than 0")
@@ -327,7 +317,7 @@ func TestUnknownNames(t *testing.T) {
 		"HOLDFAST_ADVERTISE_NATIVES": "HOLDFAST_ADVERTISE_NATIVE",
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := load(t, name+"=something").problems
+			got := load(t, name+"=something").Problems
 			want := name + ": there is no such setting; did you mean " + want + "?"
 			if len(got) != 1 || got[0] != want {
 				t.Errorf("got %q, want %q", got, want)
@@ -335,7 +325,7 @@ func TestUnknownNames(t *testing.T) {
 		})
 	}
 	want := []string{"HOLDFAST_LISTEN: there is no such setting; holdfastd --check-config lists them"}
-	if got := load(t, "HOLDFAST_LISTEN=:7620").problems; !slices.Equal(got, want) {
+	if got := load(t, "HOLDFAST_LISTEN=:7620").Problems; !slices.Equal(got, want) {
 		t.Errorf("a name like no other: got %q, want %q", got, want)
 	}
 }
@@ -351,8 +341,8 @@ func TestNamesOfOthersAreLeftAlone(t *testing.T) {
 		// And no prefix of ours.
 		"HOLDFASTER=1", "HOLDFAST=1",
 	)
-	if len(s.problems) != 0 {
-		t.Errorf("problems %q", s.problems)
+	if len(s.Problems) != 0 {
+		t.Errorf("problems %q", s.Problems)
 	}
 }
 
@@ -371,14 +361,14 @@ func TestRelations(t *testing.T) {
 		// A setting that has a problem of its own is not compared with others.
 		{[]string{"HOLDFAST_DEFAULT_LEASE=2m", "HOLDFAST_MAX_LEASE=soon"}, []string{`HOLDFAST_MAX_LEASE: "soon" is not a duration such as 250ms, 30s or 1h30m; allowed: 1ms to 1193h`}},
 	} {
-		if got := load(t, c.vars...).problems; !slices.Equal(got, c.want) {
+		if got := load(t, c.vars...).Problems; !slices.Equal(got, c.want) {
 			t.Errorf("%q: got %q, want %q", c.vars, got, c.want)
 		}
 	}
 }
 
 func TestAllProblemsAtOnce(t *testing.T) {
-	got := load(t, "HOLDFAST_MAX_KEYS=0", "HOLDFAST_LOG_LEVEL=loud", "HOLDFAST_NOD=n1", "HOLDFAST_DRAIN_DELAY=1h").problems
+	got := load(t, "HOLDFAST_MAX_KEYS=0", "HOLDFAST_LOG_LEVEL=loud", "HOLDFAST_NOD=n1", "HOLDFAST_DRAIN_DELAY=1h").Problems
 	want := []string{
 		"HOLDFAST_NOD: there is no such setting; did you mean HOLDFAST_NODE?",
 		`HOLDFAST_MAX_KEYS: "0" is out of range; allowed: 1 to 1000000000`,
@@ -411,27 +401,27 @@ func TestSecretFromFile(t *testing.T) {
 			}
 			s := load(t, set)
 			if c.want != "" {
-				if len(s.problems) != 1 || s.problems[0] != c.want {
-					t.Errorf("got %q, want %q", s.problems, c.want)
+				if len(s.Problems) != 1 || s.Problems[0] != c.want {
+					t.Errorf("got %q, want %q", s.Problems, c.want)
 				}
 				return
 			}
-			if len(s.problems) != 0 || string(s.AuthToken) != token {
-				t.Errorf("problems %q, token of %d characters", s.problems, len(s.AuthToken))
+			if len(s.Problems) != 0 || string(s.AuthToken) != token {
+				t.Errorf("problems %q, token of %d characters", s.Problems, len(s.AuthToken))
 			}
 		})
 	}
 
-	missing := load(t, set+".missing").problems
+	missing := load(t, set+".missing").Problems
 	want := "HOLDFAST_AUTH_TOKEN: read HOLDFAST_AUTH_TOKEN_FILE: stat " + file + ".missing: no such file or directory"
 	if len(missing) != 1 || missing[0] != want {
 		t.Errorf("got %q, want %q", missing, want)
 	}
-	directory := load(t, "HOLDFAST_AUTH_TOKEN_FILE="+filepath.Dir(file)).problems
+	directory := load(t, "HOLDFAST_AUTH_TOKEN_FILE="+filepath.Dir(file)).Problems
 	if len(directory) != 1 || !strings.HasSuffix(directory[0], " is not a file of at most 4096 bytes") {
 		t.Errorf("a directory: got %q", directory)
 	}
-	both := load(t, set, "HOLDFAST_AUTH_TOKEN="+token).problems
+	both := load(t, set, "HOLDFAST_AUTH_TOKEN="+token).Problems
 	want = "HOLDFAST_AUTH_TOKEN: set together with HOLDFAST_AUTH_TOKEN_FILE: which of the two counts?"
 	if len(both) != 1 || both[0] != want {
 		t.Errorf("got %q, want %q", both, want)
@@ -443,15 +433,15 @@ func TestLevelFromFile(t *testing.T) {
 	if err := os.WriteFile(file, []byte("warn\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if s := load(t, "HOLDFAST_LOG_LEVEL_FILE="+file); len(s.problems) != 0 || s.LogLevel != "warn" {
-		t.Errorf("problems %q, level %s", s.problems, s.LogLevel)
+	if s := load(t, "HOLDFAST_LOG_LEVEL_FILE="+file); len(s.Problems) != 0 || s.LogLevel != "warn" {
+		t.Errorf("problems %q, level %s", s.Problems, s.LogLevel)
 	}
 	if err := os.WriteFile(file, []byte("loud\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	want := "HOLDFAST_LOG_LEVEL: in " + file + `: "loud" is none of the words; allowed: debug, info, warn, error`
-	if s := load(t, "HOLDFAST_LOG_LEVEL_FILE="+file); len(s.problems) != 1 || s.problems[0] != want {
-		t.Errorf("got %q, want %q", s.problems, want)
+	if s := load(t, "HOLDFAST_LOG_LEVEL_FILE="+file); len(s.Problems) != 1 || s.Problems[0] != want {
+		t.Errorf("got %q, want %q", s.Problems, want)
 	}
 }
 
@@ -460,9 +450,9 @@ func TestSecretsStaySecret(t *testing.T) {
 	for _, token := range []string{"hunter2", "hunter2 with blanks", "hunter2-hunter2-hunter2", "hunter2\x01hunter2"} {
 		s := load(t, "HOLDFAST_AUTH_TOKEN="+token, "HOLDFAST_CLUSTER_SECRET="+token+",other-"+token)
 		var out strings.Builder
-		s.printSettings(&out)
-		s.printProblems(&out)
-		fmt.Fprintf(&out, "%v %+v %#v %s %s", s.config, s.config, s.config, s.AuthToken, s.ClusterSecret)
+		s.Print(&out)
+		s.PrintProblems(&out)
+		fmt.Fprintf(&out, "%v %+v %#v %s %s", s.Config, s.Config, s.Config, s.AuthToken, s.ClusterSecret)
 		if strings.Contains(out.String(), "hunter2") {
 			t.Errorf("token %q shows in\n%s", token, out.String())
 		}
@@ -480,8 +470,8 @@ func TestDerivedDefaults(t *testing.T) {
 		{[]string{"HOLDFAST_NATIVE_ADDR=:7620", "HOLDFAST_ADVERTISE_NATIVE=n1:1"}, "n1:1", "[http://127.0.0.1:7621]"},
 	} {
 		s := load(t, c.vars...)
-		if len(s.problems) != 0 || string(s.AdvertiseNative) != c.native || fmt.Sprint(s.AdvertiseHTTP) != c.http {
-			t.Errorf("%q: problems %q, advertised %q and %s; want %q and %s", c.vars, s.problems, s.AdvertiseNative, s.AdvertiseHTTP, c.native, c.http)
+		if len(s.Problems) != 0 || string(s.AdvertiseNative) != c.native || fmt.Sprint(s.AdvertiseHTTP) != c.http {
+			t.Errorf("%q: problems %q, advertised %q and %s; want %q and %s", c.vars, s.Problems, s.AdvertiseNative, s.AdvertiseHTTP, c.native, c.http)
 		}
 	}
 	host, err := os.Hostname()
@@ -499,4 +489,24 @@ func TestSpanIsShownShort(t *testing.T) {
 			t.Errorf("%v: got %s, want %s", d, got, want)
 		}
 	}
+}
+
+func TestLocalURL(t *testing.T) {
+	for addr, want := range map[listenAddr]string{
+		":7621": "127.0.0.1:7621", "0.0.0.0:7621": "127.0.0.1:7621", "[::]:7621": "[::1]:7621",
+		"10.0.0.1:80": "10.0.0.1:80", "node.example:7621": "node.example:7621", "[::ffff:0.0.0.0]:1": "127.0.0.1:1",
+	} {
+		if got := (&Config{HTTPAddr: addr}).LocalURL(); got != "http://"+want {
+			t.Errorf("%s: got %s, want %s", addr, got, want)
+		}
+	}
+}
+
+func writeFile(t *testing.T, content string) string {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return name
 }

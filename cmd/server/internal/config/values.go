@@ -1,4 +1,4 @@
-package main
+package config
 
 import (
 	"errors"
@@ -26,11 +26,11 @@ func (s *span) Decode(text string) error {
 	return nil
 }
 
-func (s span) duration() time.Duration { return time.Duration(s) }
+func (s span) Duration() time.Duration { return time.Duration(s) }
 
 // String drops the zero units that time.Duration writes: 24h, not 24h0m0s.
 func (s span) String() string {
-	text := s.duration().String()
+	text := s.Duration().String()
 	if strings.HasSuffix(text, "m0s") {
 		text = strings.TrimSuffix(text, "0s")
 	}
@@ -133,4 +133,12 @@ func (p *path) Decode(text string) error {
 	}
 	*p = path(text)
 	return nil
+}
+
+func texts[T ~string](list []T) []string {
+	var plain []string
+	for _, item := range list {
+		plain = append(plain, string(item))
+	}
+	return plain
 }

@@ -1,17 +1,14 @@
-package main
+package config
 
 import (
 	"strings"
-
-	"holdfast/internal/node"
-	"holdfast/internal/replica"
 )
 
 // maxAdvertised is how many addresses a node can tell its peers.
 const maxAdvertised = 8
 
 // own is this node's entry in the peers list. Only where the node is one of several.
-func (c *config) own() (peer, bool) {
+func (c *Config) own() (peer, bool) {
 	if i := c.Peers.rank(c.Node); i >= 0 {
 		return c.Peers[i], true
 	}
@@ -20,7 +17,7 @@ func (c *config) own() (peer, bool) {
 
 // deriveAdvertised fills in where clients of a cluster are sent: to where the others reach this node, for that is known
 // to be no address of this machine alone.
-func (s *settings) deriveAdvertised() {
+func (s *Settings) deriveAdvertised() {
 	own, listed := s.own()
 	if !listed {
 		return
@@ -34,21 +31,21 @@ func (s *settings) deriveAdvertised() {
 }
 
 // checkCluster reports what does not fit together in the settings of a cluster.
-func (s *settings) checkCluster() {
-	if s.sound("HOLDFAST_HEARTBEAT", "HOLDFAST_SUSPICION") && s.Heartbeat >= s.Suspicion {
+func (s *Settings) checkCluster() {
+	if s.Valid("HOLDFAST_HEARTBEAT", "HOLDFAST_SUSPICION") && s.Heartbeat >= s.Suspicion {
 		s.problem("HOLDFAST_HEARTBEAT", "%s is not less than HOLDFAST_SUSPICION (%s)", s.Heartbeat, s.Suspicion)
 	}
-	if s.sound("HOLDFAST_START_GRACE", "HOLDFAST_SUSPICION") && s.StartGrace <= s.Suspicion {
+	if s.Valid("HOLDFAST_START_GRACE", "HOLDFAST_SUSPICION") && s.StartGrace <= s.Suspicion {
 		s.problem("HOLDFAST_START_GRACE", "%s is not longer than HOLDFAST_SUSPICION (%s)", s.StartGrace, s.Suspicion)
 	}
-	if !s.sound("HOLDFAST_PEERS") {
+	if !s.Valid("HOLDFAST_PEERS") {
 		return
 	}
 	s.checkSecret()
 	if len(s.Peers) == 0 {
 		return
 	}
-	if _, listed := s.own(); s.sound("HOLDFAST_NODE") && s.Node != "" && !listed {
+	if _, listed := s.own(); s.Valid("HOLDFAST_NODE") && s.Node != "" && !listed {
 		s.problem("HOLDFAST_NODE", "%q is not in HOLDFAST_PEERS, which has %s: set the name that this node has there",
 			string(s.Node), strings.Join(s.Peers.names(), ", "))
 		return
@@ -58,9 +55,9 @@ func (s *settings) checkCluster() {
 
 // checkSecret wants a secret with peers and none without: a node that has lost its list would serve beside the others as
 // if it were alone.
-func (s *settings) checkSecret() {
+func (s *Settings) checkSecret() {
 	switch {
-	case !s.sound("HOLDFAST_CLUSTER_SECRET"):
+	case !s.Valid("HOLDFAST_CLUSTER_SECRET"):
 	case len(s.Peers) > 0 && len(s.ClusterSecret) == 0:
 		s.problem("HOLDFAST_CLUSTER_SECRET", "is required with HOLDFAST_PEERS: give every node the same, of at least 12 characters")
 	case len(s.Peers) == 0 && len(s.ClusterSecret) > 0:
@@ -69,11 +66,11 @@ func (s *settings) checkSecret() {
 }
 
 // checkAdvertised reports addresses that lead a client of another machine nowhere.
-func (s *settings) checkAdvertised() {
-	if s.sound("HOLDFAST_ADVERTISE_HTTP") {
+func (s *Settings) checkAdvertised() {
+	if s.Valid("HOLDFAST_ADVERTISE_HTTP") {
 		s.checkAdvertisedHTTP()
 	}
-	if !s.sound("HOLDFAST_ADVERTISE_NATIVE", "HOLDFAST_NATIVE_ADDR", "HOLDFAST_NODE") { // the node's entry is the default
+	if !s.Valid("HOLDFAST_ADVERTISE_NATIVE", "HOLDFAST_NATIVE_ADDR", "HOLDFAST_NODE") { // the node's entry is the default
 		return
 	}
 	host, _, _ := splitAddr(string(s.AdvertiseNative))
@@ -85,7 +82,7 @@ func (s *settings) checkAdvertised() {
 	}
 }
 
-func (s *settings) checkAdvertisedHTTP() {
+func (s *Settings) checkAdvertisedHTTP() {
 	if n := len(s.AdvertiseHTTP); n > maxAdvertised {
 		s.problem("HOLDFAST_ADVERTISE_HTTP", "has %d addresses: with HOLDFAST_PEERS at most %d", n, maxAdvertised)
 	}
@@ -101,15 +98,8 @@ func (s *settings) checkAdvertisedHTTP() {
 		strings.Join(texts(s.AdvertiseHTTP), ","))
 }
 
-// cluster is what a node needs to know of its cluster; nil for a node of its own.
-func (c *config) cluster() *node.Cluster {
-	if len(c.Peers) == 0 {
-		return nil
-	}
-	m := replica.DefaultConfig()
-	m.Rank, m.Names = replica.Rank(c.Peers.rank(c.Node)), c.Peers.names()
-	m.Heartbeat, m.Suspicion = c.Heartbeat.duration(), c.Suspicion.duration()
-	m.StartGrace, m.TakeBackDelay = c.StartGrace.duration(), c.TakebackDelay.duration()
-	m.Preempt, m.Ack = c.Preempt == "true", c.Replication == "ack"
-	return &node.Cluster{Machine: m}
+// RemoteEntry returns this node's entry in HOLDFAST_PEERS, and whether it has one that is not a loopback address.
+func (c *Config) RemoteEntry() (string, bool) {
+	own, listed := c.own()
+	return own.String(), listed && !isLoopbackHost(own.host())
 }

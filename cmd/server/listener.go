@@ -1,9 +1,12 @@
 package main
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
+	"syscall"
 	"time"
 
 	"holdfast/internal/node"
@@ -77,3 +80,40 @@ type passing struct{ error }
 func (passing) Timeout() bool   { return false }
 func (passing) Temporary() bool { return true }
 func (p passing) Unwrap() error { return p.error }
+
+// listenAdvice says what to do about an address at which a node can't listen.
+func listenAdvice(err error) string {
+	switch {
+	case errors.Is(err, syscall.EADDRINUSE):
+		return "; stop what listens there, perhaps another node, or give this one addresses of its own by HOLDFAST_NATIVE_ADDR and HOLDFAST_HTTP_ADDR"
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		return "; name an address of this machine, or leave the host out for all of them"
+	case errors.Is(err, syscall.EACCES):
+		return "; take a port from 1024 on, or let holdfastd have lower ones (CAP_NET_BIND_SERVICE)"
+	}
+	return ""
+}
+
+// listen opens both ports.
+func (d *daemon) listen() (err error) {
+	keepalive := net.KeepAliveConfig{
+		Enable: true, Idle: d.cfg.Keepalive.Duration(), Interval: d.cfg.Keepalive.Duration(), Count: 3,
+	}
+	lc := net.ListenConfig{KeepAliveConfig: keepalive}
+	// Multipath TCP is Go's default for listeners and brings nothing here, but sockets that know fewer options.
+	lc.SetMultipathTCP(false)
+	if d.tcp, err = lc.Listen(context.Background(), "tcp", string(d.cfg.NativeAddr)); err != nil {
+		return fmt.Errorf("HOLDFAST_NATIVE_ADDR: %w%s", err, listenAdvice(err))
+	}
+	if d.http, err = lc.Listen(context.Background(), "tcp", string(d.cfg.HTTPAddr)); err != nil {
+		return fmt.Errorf("HOLDFAST_HTTP_ADDR: %w%s", err, listenAdvice(err))
+	}
+	d.tcp = &acceptor{Listener: d.tcp, port: "native", node: d.node, log: d.log}
+	d.http = &acceptor{Listener: d.http, port: "HTTP", node: d.node, log: d.log}
+	return nil
+}
+
+func isLoopback(ln net.Listener) bool {
+	addr, ok := ln.Addr().(*net.TCPAddr)
+	return ok && addr.IP.IsLoopback()
+}

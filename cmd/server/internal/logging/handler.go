@@ -1,8 +1,7 @@
-package main
+package logging
 
 import (
 	"context"
-	"io"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -11,30 +10,6 @@ import (
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
 )
-
-// newLog makes the log of the daemon. level can be changed while it is in use. Once it knows the node, see standing,
-// each line says in which role and epoch that is.
-func newLog(w io.Writer, format choice, level *slog.LevelVar, name nodeName) *slog.Logger {
-	plain := slog.New(newHandler(w, format, level)).With("node", string(name), "component", "server")
-	w = newOutlet(w, func(lost int) {
-		plain.Warn("lines of this log were lost: whoever reads it stood still", "event", "log", "lost", lost)
-	})
-	return slog.New(&limited{Handler: newHandler(w, format, level), lines: &lines{}}).With("node", string(name))
-}
-
-func newHandler(w io.Writer, format choice, level *slog.LevelVar) slog.Handler {
-	options := &slog.HandlerOptions{Level: level}
-	if format == "json" {
-		return slog.NewJSONHandler(w, options)
-	}
-	return slog.NewTextHandler(w, options)
-}
-
-func levelOf(c choice) slog.Level {
-	return map[choice]slog.Level{
-		"debug": slog.LevelDebug, "info": slog.LevelInfo, "warn": slog.LevelWarn, "error": slog.LevelError,
-	}[c]
-}
 
 const (
 	linesPerWindow = 20
@@ -47,14 +22,6 @@ const (
 type limited struct {
 	slog.Handler
 	lines *lines // shared by all loggers derived from one
-}
-
-// standing makes each line of log say where the node stands from now on. where must not wait: lines are written under
-// locks too.
-func standing(log *slog.Logger, where func() (node.Role, locks.Token)) {
-	if l, ok := log.Handler().(*limited); ok {
-		l.lines.where.Store(&where)
-	}
 }
 
 // place adds the role and the epoch of the node to a line that does not tell them itself.

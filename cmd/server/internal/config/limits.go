@@ -1,4 +1,4 @@
-package main
+package config
 
 import "syscall"
 
@@ -7,10 +7,10 @@ import "syscall"
 // links to each of seven peers, and 18 for listeners, the log, the data directory and certificates.
 const spareDescriptors = 128
 
-// connections is how many connections can be served: as many as were asked for, unless the process may not have that many
+// Connections is how many connections can be served: as many as were asked for, unless the process may not have that many
 // file descriptors (Go has raised the soft limit to the hard one by now). Refusing a client in so many words is better than
 // an accept that fails for want of a descriptor.
-func (c *config) connections() int {
+func (c *Config) Connections() int {
 	wanted, each := int(c.MaxConnections), 1
 	if c.HTTPStandby == "forward" && len(c.Peers) > 0 {
 		each = 3 // the client's, the one on which the active is asked, and one to see whether the client is still there

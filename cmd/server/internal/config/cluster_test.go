@@ -1,4 +1,4 @@
-package main
+package config
 
 import (
 	"fmt"
@@ -53,7 +53,7 @@ func TestClusterRelations(t *testing.T) {
 			`HOLDFAST_PEERS: "n1" has "n1", which is not NAME=http://HOST:PORT; allowed: 1 to 8 entries NAME=http://HOST:PORT separated by commas`}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := load(t, c.vars...).problems; !slices.Equal(got, c.want) {
+			if got := load(t, c.vars...).Problems; !slices.Equal(got, c.want) {
 				t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(c.want, "\n"))
 			}
 		})
@@ -72,8 +72,8 @@ func TestAdvertisedInACluster(t *testing.T) {
 		{[]string{far, "HOLDFAST_NODE=n3", "HOLDFAST_ADVERTISE_NATIVE=n3:1"}, "n3:1", "[http://[fd00::3]:7621]"},
 	} {
 		s := load(t, append(c.vars, secretVar)...)
-		if len(s.problems) != 0 || string(s.AdvertiseNative) != c.native || fmt.Sprint(s.AdvertiseHTTP) != c.http {
-			t.Errorf("%q: problems %q, advertised %q and %s; want %q and %s", c.vars, s.problems, s.AdvertiseNative, s.AdvertiseHTTP, c.native, c.http)
+		if len(s.Problems) != 0 || string(s.AdvertiseNative) != c.native || fmt.Sprint(s.AdvertiseHTTP) != c.http {
+			t.Errorf("%q: problems %q, advertised %q and %s; want %q and %s", c.vars, s.Problems, s.AdvertiseNative, s.AdvertiseHTTP, c.native, c.http)
 		}
 	}
 }

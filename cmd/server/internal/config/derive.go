@@ -1,13 +1,18 @@
-package main
+package config
 
-import "os"
+import (
+	"net"
+	"net/netip"
+	"os"
+	"strconv"
+)
 
 // derive fills in the defaults that depend on the machine or on other settings, so that --check-config shows them.
-func (s *settings) derive() {
+func (s *Settings) derive() {
 	if s.Node == "" {
 		s.deriveNode()
 	}
-	if !s.given("HOLDFAST_START_GRACE") {
+	if !s.Given("HOLDFAST_START_GRACE") {
 		s.StartGrace = max(s.StartGrace, 2*s.Suspicion)
 	}
 	if len(s.Peers) > 0 {
@@ -22,7 +27,7 @@ func (s *settings) derive() {
 	}
 }
 
-func (s *settings) deriveNode() {
+func (s *Settings) deriveNode() {
 	host, err := os.Hostname()
 	if err == nil {
 		err = s.Node.Decode(host)
@@ -40,7 +45,7 @@ func reachable(a listenAddr) bool {
 }
 
 // ownHosts lists the names and addresses by which this node is known, for the check of the Host header.
-func (c *config) ownHosts() []string {
+func (c *Config) ownHosts() []string {
 	var hosts []string
 	if name, err := os.Hostname(); err == nil {
 		hosts = append(hosts, name)
@@ -57,4 +62,16 @@ func (c *config) ownHosts() []string {
 		hosts = append(hosts, p.host())
 	}
 	return hosts
+}
+
+// LocalURL is the URL at which a process on the same machine reaches the HTTP port.
+func (c *Config) LocalURL() string {
+	host, port, _ := splitAddr(string(c.HTTPAddr))
+	switch ip, err := netip.ParseAddr(host); {
+	case host == "" || err == nil && ip.Unmap() == netip.IPv4Unspecified():
+		host = "127.0.0.1"
+	case err == nil && ip == netip.IPv6Unspecified():
+		host = "::1"
+	}
+	return c.scheme() + "://" + net.JoinHostPort(host, strconv.Itoa(int(port)))
 }

@@ -1,0 +1,107 @@
+package config
+
+import (
+	"net/netip"
+	"time"
+
+	"holdfast/internal/auth"
+	"holdfast/internal/locks"
+	"holdfast/internal/node"
+	"holdfast/internal/replica"
+	"holdfast/internal/replica/link"
+	"holdfast/internal/web"
+	"holdfast/internal/web/ui"
+)
+
+// NodeConfig returns the node's settings. The caller adds the version, storage and a logger.
+func (c *Config) NodeConfig() node.Config {
+	return node.Config{
+		Name: string(c.Node), Native: string(c.AdvertiseNative), HTTP: texts(c.AdvertiseHTTP),
+		Table: c.table(), Rate: int(c.MaxRequestsPerAddress), Cluster: c.cluster(),
+	}
+}
+
+// table is the part of the settings that bounds the lock table.
+func (c *Config) table() locks.Config {
+	t := locks.DefaultConfig()
+	t.DefaultLease = c.DefaultLease.Duration()
+	t.MaxLease = c.MaxLease.Duration()
+	t.ReattachGrace = c.ReattachGrace.Duration()
+	t.MaxKeys = int(c.MaxKeys)
+	t.MaxKeyBytes = int64(c.MaxKeyBytes)
+	t.MaxWaiters = int(c.MaxWaiters)
+	t.MaxWaitersPerKey = int(c.MaxWaitersPerKey)
+	t.MaxPending = int(c.MaxPending)
+	return t
+}
+
+// WebConfig returns the settings of the HTTP port and the dashboard. The caller adds the running parts.
+func (s *Settings) WebConfig() web.Config {
+	cfg := web.Config{
+		Hosts: s.ownHosts(), AllowedHosts: texts(s.AllowedHosts), TrustedOrigins: texts(s.TrustedOrigins),
+		MaxPending: int(s.MaxPending), OutputLimit: int(s.OutputLimit),
+		UI: ui.Config{Mode: uiModes[s.UI], Limits: s.table(), MaxConnections: s.Connections()},
+	}
+	for _, p := range s.TrustedProxies {
+		cfg.TrustedProxies = append(cfg.TrustedProxies, netip.Prefix(p))
+	}
+	if len(s.Peers) > 0 {
+		cfg.UI.Replication = string(s.Replication)
+		if s.HTTPStandby == "forward" {
+			cfg.Standby = web.Forward
+		}
+	}
+	for _, one := range s.all {
+		cfg.UI.Settings = append(cfg.UI.Settings, ui.Setting{Name: one.name, Value: one.shown(), Source: one.source})
+	}
+	return cfg
+}
+
+var uiModes = map[choice]ui.Mode{"full": ui.Full, "readonly": ui.ReadOnly, "off": ui.Off}
+
+// cluster is what a node needs to know of its cluster; nil for a node of its own.
+func (c *Config) cluster() *node.Cluster {
+	if len(c.Peers) == 0 {
+		return nil
+	}
+	m := replica.DefaultConfig()
+	m.Rank, m.Names = replica.Rank(c.Peers.rank(c.Node)), c.Peers.names()
+	m.Heartbeat, m.Suspicion = c.Heartbeat.Duration(), c.Suspicion.Duration()
+	m.StartGrace, m.TakeBackDelay = c.StartGrace.Duration(), c.TakebackDelay.Duration()
+	m.Preempt, m.Ack = c.Preempt == "true", c.Replication == "ack"
+	return &node.Cluster{Machine: m}
+}
+
+// Links returns the settings of the peer links. The caller adds secrets, TLS and a logger.
+func (c *Config) Links() link.Config {
+	// Pace is the minimum interval between event batches, and so a standby's lag under load. With ack a batch
+	// leaves earlier if everything before it is acknowledged.
+	cfg := link.Config{Rank: replica.Rank(c.Peers.rank(c.Node)), Timeout: c.Suspicion.Duration(), Pace: 2 * time.Millisecond}
+	if c.Replication == "ack" {
+		cfg.Pace = 200 * time.Microsecond
+	}
+	for _, p := range c.Peers {
+		cfg.Peers = append(cfg.Peers, link.Peer{Name: string(p.name), URL: string(p.url)})
+	}
+	return cfg
+}
+
+// AuthEnabled says whether clients have to show an auth token.
+func (c *Config) AuthEnabled() bool { return c.AuthToken != "" || c.TokensFile != "" }
+
+// Tokens are those that count: the one of HOLDFAST_AUTH_TOKEN, which allows everything, and the named ones.
+func (c *Config) Tokens() (all []auth.Token, err error) {
+	if c.TokensFile != "" {
+		if all, err = auth.ReadFile(string(c.TokensFile)); err != nil {
+			return nil, err
+		}
+	}
+	if c.AuthToken != "" {
+		// Exchanged, it leaves those who are connected in peace: with a single token there is no other way to change it
+		// without an outage.
+		all = append(all, auth.Token{
+			Name: auth.OnlyName, Hash: auth.HashOf([]byte(c.AuthToken)), Rights: auth.Rights{Scope: auth.Operate}, Lasting: true,
+		})
+	}
+	return all, nil
+}

@@ -1,0 +1,155 @@
+package logging
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/internal/locks"
+	"holdfast/internal/node"
+)
+
+func TestRepeatedLinesAreLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out bytes.Buffer
+		log := New(&out, "text", "n1").root
+		for i := range 100 {
+			log.With("component", "web").Warn("authentication failed", "try", i)
+		}
+		log.Warn("something else")
+		if got := strings.Count(out.String(), "authentication failed"); got != linesPerWindow {
+			t.Errorf("%d lines, want %d", got, linesPerWindow)
+		}
+		if !strings.Contains(out.String(), "something else") {
+			t.Error("another line was held back too")
+		}
+
+		out.Reset()
+		time.Sleep(window)
+		log.Warn("authentication failed")
+		if want := fmt.Sprintf("skipped=%d", 100-linesPerWindow); !strings.Contains(out.String(), want) {
+			t.Errorf("got %q, want %s", out.String(), want)
+		}
+		out.Reset()
+		log.Warn("authentication failed")
+		if strings.Contains(out.String(), "skipped") {
+			t.Errorf("told twice: %q", out.String())
+		}
+	})
+}
+
+// Where the locks are is told each time, however often it changes.
+func TestChangesOfRoleAreNotLimited(t *testing.T) {
+	var out bytes.Buffer
+	log := New(&out, "text", "n1").root
+	for range 100 {
+		log.Info("role changed", "event", "role", "role", "standby")
+	}
+	if got := strings.Count(out.String(), "role changed"); got != 100 {
+		t.Errorf("%d lines, want 100", got)
+	}
+}
+
+func TestDebugIsNotLimited(t *testing.T) {
+	var out bytes.Buffer
+	logs := New(&out, "json", "n1")
+	log := logs.root
+	log.Debug("granted")
+	logs.SetLevel("debug")
+	for range 100 {
+		log.Debug("granted")
+	}
+	if got := strings.Count(out.String(), "granted"); got != 100 {
+		t.Errorf("%d lines, want 100", got)
+	}
+}
+
+// C-77: one record is one line, whatever a client puts into a key.
+func TestHostileTextStaysInItsLine(t *testing.T) {
+	for _, format := range []string{"text", "json"} {
+		var out bytes.Buffer
+		New(&out, format, "n1").root.Info("expired", "key", "job\r\nlevel=ERROR msg=forged\x1b[2J")
+		if strings.Count(out.String(), "\n") != 1 || strings.ContainsAny(out.String(), "\r\x1b") {
+			t.Errorf("%s: %q", format, out.String())
+		}
+	}
+}
+
+func TestLineMemoryIsBounded(t *testing.T) {
+	l := &lines{}
+	for i := range 3 * maxLines {
+		l.pass(line{slog.LevelInfo, fmt.Sprint(i)}, time.Time{})
+	}
+	if len(l.seen) > maxLines {
+		t.Errorf("%d lines are remembered, more than %d", len(l.seen), maxLines)
+	}
+}
+
+// Every line says where the node stood, unless it has more to say about that.
+func TestLinesSayWhereTheNodeStands(t *testing.T) {
+	var out bytes.Buffer
+	logs := New(&out, "text", "n1")
+	log := logs.root
+	logs.ReportRole(func() (node.Role, locks.Token) { return node.Standby, 7 })
+	log.With("component", "web").Warn("authentication failed", "remote", "10.0.0.9:1")
+	log.Info("role changed", "event", "role", "role", "active", "epoch", 15)
+	for _, want := range []string{
+		`msg="authentication failed" node=n1 component=web remote=10.0.0.9:1 role=standby epoch=7` + "\n",
+		`msg="role changed" node=n1 event=role role=active epoch=15` + "\n",
+	} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("no %q in\n%s", want, out.String())
+		}
+	}
+}
+
+func TestKeysOfALine(t *testing.T) {
+	var out bytes.Buffer
+	log := New(&out, "text", "n1").root.With("component", "web")
+	r := slog.NewRecord(time.Date(2026, 5, 4, 3, 2, 1, 0, time.UTC), slog.LevelInfo, "request refused", 0)
+	r.AddAttrs(slog.String("event", "limit"))
+	if err := log.Handler().Handle(context.Background(), r); err != nil {
+		t.Fatal(err)
+	}
+	const want = `time=2026-05-04T03:02:01.000Z level=INFO msg="request refused" node=n1 component=web event=limit` + "\n"
+	if out.String() != want {
+		t.Errorf("got %q, want %q", out.String(), want)
+	}
+}
+
+// Whoever reads the log and stands still holds up nobody, and is told how much he has missed.
+func TestLogWhoseReaderStandsStill(t *testing.T) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	defer w.Close()
+	logs := New(w, "text", "n1")
+	logs.SetLevel("debug")
+	log := logs.root
+	const lines = 2000 // more than a pipe holds
+	for i := range lines {
+		log.Debug("granted", "key", i, "padding", strings.Repeat("x", 100))
+	}
+	taken := make([]byte, 1<<20)
+	n, err := r.Read(taken)
+	if err != nil {
+		t.Fatal(err)
+	}
+	out := strings.Count(string(taken[:n]), "\n")
+	log.Info("stopping")
+	if n, err = r.Read(taken); err != nil {
+		t.Fatal(err)
+	}
+	rest := string(taken[:n])
+	if want := fmt.Sprintf("lost=%d\n", lines-out); out == 0 || !strings.Contains(rest, want) || !strings.Contains(rest, "msg=stopping") {
+		t.Errorf("%d lines came out, then %q; want %s", out, rest, want)
+	}
+}

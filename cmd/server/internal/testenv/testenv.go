@@ -1,0 +1,42 @@
+// Package testenv has helpers shared by the tests of the daemon and of its configuration.
+package testenv
+
+import (
+	"flag"
+	"os"
+	"strings"
+	"testing"
+)
+
+// Set replaces all HOLDFAST_ variables with vars, each NAME=VALUE, until the test ends.
+func Set(t *testing.T, vars ...string) {
+	for _, v := range os.Environ() {
+		if name, _, _ := strings.Cut(v, "="); strings.Contains(strings.ToUpper(name), "HOLDFAST_") {
+			t.Setenv(name, "") // restores it afterwards
+			os.Unsetenv(name)
+		}
+	}
+	for _, v := range vars {
+		name, value, _ := strings.Cut(v, "=")
+		t.Setenv(name, value)
+	}
+}
+
+var rewrite = flag.Bool("rewrite", false, "rewrite the golden files and docs/configuration.md")
+
+// Golden compares got with a file.
+func Golden(t *testing.T, file, got string) {
+	t.Helper()
+	if *rewrite {
+		if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got != string(want) {
+		t.Errorf("%s is out of date (make generate, or go test -rewrite):\n%s", file, got)
+	}
+}
