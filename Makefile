@@ -56,7 +56,7 @@ screenshots: setup ## pictures of every page of the dashboard, light, dark and p
 	go test ./internal/web/ui -run '^TestPages$$' -count=1 -screenshots=$(CURDIR)/bin/screenshots
 
 .PHONY: check
-check: format vet generated tidy todo vulnerabilities ## formatting, vet, staticcheck, generated files, go.mod
+check: format vet lint generated tidy todo vulnerabilities ## formatting, vet, staticcheck, linters, generated files, go.mod
 
 .PHONY: test
 test: setup check ## check, every test (with -race where there are goroutines), twenty thousand simulated histories, every broken rule, the conformance suite, what is in deploy/, a few seconds of eight fuzz targets
@@ -93,7 +93,7 @@ clean: ## remove what was built
 
 # The steps of check, each on its own.
 
-.PHONY: setup format vet generated tidy todo vulnerabilities
+.PHONY: setup format vet lint generated tidy todo vulnerabilities
 setup:
 	@tools/setup.sh
 
@@ -105,6 +105,9 @@ vet:
 	go vet ./...
 	$(TOOL) staticcheck ./...
 	go -C deploy/check vet ./...
+
+lint: setup
+	tools/lint.sh
 
 # Compares before and after instead of asking git, so that it works on a tree with changes in it.
 generated:

@@ -16,6 +16,9 @@ needed=( # command:package
     mypy:mypy # and its types
     node:nodejs # the JavaScript client
     tsc:node-typescript # and its types
+    flake8:flake8 # tools/lint.sh
+    eslint:eslint
+    shellcheck:shellcheck
     docker:docker.io # the image, and a cluster of containers
     docker-compose:docker-compose
     busybox:busybox-static # goes into the image that builds the image, where none can be pulled
