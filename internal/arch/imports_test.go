@@ -30,8 +30,10 @@ var allowed = map[string][]string{
 	"internal/locks":   {},
 	"internal/replica": {},
 
-	"internal/auth":   {},
+	"internal/auth":   {"internal/parse"},
 	"internal/socket": {},
+
+	"internal/parse": {},
 
 	// Ring 1 is the node.
 	"internal/node":       {"internal/auth", "internal/locks", "internal/replica", "internal/node/codec", "internal/node/feed"},
@@ -52,13 +54,13 @@ var allowed = map[string][]string{
 
 	// Ring 3 builds programs.
 	"cmd/server/internal/config": {"internal/auth", "internal/certs", "internal/locks", "internal/node", "internal/replica",
-		"internal/replica/link", "internal/web", "internal/web/ui"},
+		"internal/parse", "internal/replica/link", "internal/web", "internal/web/ui"},
 	"cmd/server/internal/logging": {"internal/locks", "internal/node"},
 	"cmd/server/internal/testenv": {},
 	"cmd/server": {"cmd/server/internal/config", "cmd/server/internal/logging",
 		"wire", "internal/auth", "internal/locks", "internal/replica", "internal/node", "internal/native",
 		"internal/web", "internal/web/ui", "internal/replica/link", "internal/mark", "internal/journal", "internal/certs", "internal/metrics", "web/static"},
-	"cmd/holdfast": {"internal/auth", "client", "wire"},
+	"cmd/holdfast": {"internal/auth", "internal/parse", "client", "wire"},
 
 	// For users.
 	"client":              {"wire", "internal/socket"},
