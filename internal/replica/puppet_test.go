@@ -982,7 +982,27 @@ func TestAcknowledgements(t *testing.T) {
 	p.take()
 	p.feed(LinkDown{Link: id})
 	p.feed(LinkDown{Link: high})
+	p.wants("!ReleaseGate") // they may reconnect
+	p.run(time.Second)
 	p.wants("Fact:acknowledging alone", fmt.Sprintf("ReleaseGate{Position:%d/%d Kept:false}", at.Epoch, at.Seq+3))
+}
+
+// A live standby that does not acknowledge delays replies once, for a bounded time.
+// They wait again when it is about to report being in sync.
+func TestWaitForAStandbyIsBounded(t *testing.T) {
+	p, id := activePuppet(t, func(c *Config) { c.Ack = true })
+	event := Events{Run: encodeRun([]string{"a"}), Count: 1}
+	p.say(id, &Follow{ID: 2, Anew: true})
+	p.feed(event)
+	p.run(1900 * time.Millisecond)
+	p.wants("!ReleaseGate")
+	p.run(100 * time.Millisecond)
+	p.wants("ReleaseGate", "Fact:acknowledging alone")
+	p.feed(event)
+	p.wants("ReleaseGate")
+	p.feed(Pull{Link: id, Max: 1000})
+	p.feed(event)
+	p.wants("Last:true", "!ReleaseGate")
 }
 
 // The next events need not wait once the peer has acknowledged all that was sent, and not before.

@@ -133,7 +133,7 @@ func (h *history) fault() {
 		"any":          "crash active-crash quickrestart pause active-pause cut oneway pair slow snap stop handoff jump",
 		"graceful":     "stop handoff handoff slow",
 		"partitions":   "cut cut oneway pair snap slow isolate",
-		"ackcrash":     "wait active-crash slow slow",
+		"ackcrash":     "active-crash active-slow slow",
 		"handoffcrash": "handoff-crash handoff-crash handoff handoff-snap stop handoff-pause",
 		"pauses":       "pause active-pause active-pause handoff cut",
 		"journal":      "restartall crash crash active-crash quickrestart pause cut isolate handoff-crash",
@@ -293,7 +293,7 @@ func (h *history) network(kind string, n *node) {
 	case "pair":
 		h.cut(n.rank, o.rank)
 		h.cut(o.rank, n.rank)
-	case "slow":
+	case "slow", "active-slow":
 		most := 300
 		if h.profile == "graceful" { // a successor must be able to be in step in time
 			most = 80
