@@ -2,6 +2,7 @@ package wire
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"unicode/utf8"
 )
@@ -73,4 +74,12 @@ func cut(s []byte, limit int) []byte {
 		}
 	}
 	return s[:limit]
+}
+
+// CheckText returns an error unless b may be sent as text: valid UTF-8 without control characters.
+func CheckText(b []byte) error {
+	if isText(b) {
+		return nil
+	}
+	return errors.New(textFault(b))
 }

@@ -30,8 +30,9 @@ var allowed = map[string][]string{
 	"internal/locks":   {},
 	"internal/replica": {},
 
-	"internal/auth":   {"internal/parse"},
-	"internal/socket": {},
+	"internal/auth":     {"internal/parse"},
+	"internal/socket":   {},
+	"internal/throttle": {},
 
 	"internal/parse": {},
 
@@ -41,8 +42,13 @@ var allowed = map[string][]string{
 	"internal/node/feed":  {"internal/auth", "internal/locks"},
 
 	// Ring 2 waits: the edges. They never meet; cmd/server joins them.
-	"internal/native":       {"internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/socket", "wire"},
-	"internal/web":          {"internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/web/order", "internal/web/ui", "web/static"},
+	"internal/native":     {"internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/socket", "wire"},
+	"internal/web/fatal":  {},
+	"internal/web/reply":  {"internal/auth", "internal/node", "internal/locks"},
+	"internal/web/params": {"internal/locks", "internal/web/reply", "wire"},
+	"internal/web/ws":     {"internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/web/fatal", "internal/web/params", "internal/web/reply"},
+	"internal/web": {"internal/throttle", "internal/web/fatal", "internal/web/params", "internal/web/reply", "internal/web/ws",
+		"internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/web/order", "internal/web/ui", "web/static"},
 	"internal/web/order":    {"internal/locks"},
 	"internal/web/ui":       {"internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/web/order", "web/static"},
 	"internal/replica/link": {"internal/replica", "internal/socket"},
@@ -73,6 +79,7 @@ var allowed = map[string][]string{
 	"internal/fakeserver":      {"wire"},
 	"internal/pgtest":          {},
 	"internal/web/browsertest": {},
+	"internal/web/webtest":     {},
 	"internal/sim":             {"internal/node", "internal/locks", "internal/replica"},
 	"internal/e2e":             {"internal/node", "internal/locks", "internal/native", "internal/web", "client", "wire"},
 }
@@ -80,7 +87,9 @@ var allowed = map[string][]string{
 // inTests is what the tests of a package may import besides: the other side of
 // a conversation, where the real one is a better partner than a mock.
 var inTests = map[string][]string{
-	"cmd/server":                 {"client", "cmd/server/internal/testenv"},
+	"internal/web":               {"internal/web/webtest"},
+	"internal/web/ws":            {"internal/web/webtest"},
+	"cmd/server":                 {"internal/web/webtest", "client", "cmd/server/internal/testenv"},
 	"cmd/server/internal/config": {"cmd/server/internal/testenv"},
 
 	"internal/web/ui":  {"internal/web", "internal/auth", "internal/web/browsertest"},
@@ -89,7 +98,7 @@ var inTests = map[string][]string{
 	"client":           {"client/holdfasttest", "internal/fakeserver"},
 	"client/fence":     {"client", "client/holdfasttest", "internal/pgtest"},
 	"examples":         {"internal/pgtest", "internal/web/browsertest"},
-	"internal/e2e":     {"internal/replica", "internal/replica/link", "internal/web/browsertest"},
+	"internal/e2e":     {"internal/web/webtest", "internal/replica", "internal/replica/link", "internal/web/browsertest"},
 }
 
 func TestImports(t *testing.T) {

@@ -9,6 +9,8 @@ import (
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
 	"holdfast/internal/node/feed"
+	"holdfast/internal/web/params"
+	"holdfast/internal/web/reply"
 )
 
 // audit tells of what an operator did, or wanted to: in the log and in the feed.
@@ -27,85 +29,58 @@ func (s *Server) audit(r *http.Request, did feed.Notice) {
 	s.log.Info("operator: "+did.Action, attrs...)
 }
 
-type forceInput struct {
-	key    string
-	token  locks.Token
-	reason string
+func (s *Server) forceRelease(r *http.Request, in params.Lock) *reply.Response {
+	return s.asOperator(r, in, locks.OpForce, "force-release", "released")
 }
 
-var forceSchema = schema[forceInput]{
-	need("key", func(in *forceInput) *string { return &in.key }, parseKey),
-	need("token", func(in *forceInput) *locks.Token { return &in.token }, parseToken),
-	need("reason", func(in *forceInput) *string { return &in.reason }, parseReason),
+func (s *Server) removeWaiter(r *http.Request, in params.Lock) *reply.Response {
+	return s.asOperator(r, in, locks.OpRemoveWaiter, "remove-waiter", "removed")
 }
 
-func (s *Server) forceRelease(r *http.Request, in forceInput) *answer {
-	did := feed.Notice{Action: "force-release", Key: in.key, Token: in.token, Why: in.reason}
-	return s.asOperator(r, did, locks.Command{Op: locks.OpForce, Key: []byte(in.key), Token: in.token}, "released")
-}
-
-type removeInput struct {
-	key    string
-	ticket locks.Ticket
-	reason string
-}
-
-var removeSchema = schema[removeInput]{
-	need("key", func(in *removeInput) *string { return &in.key }, parseKey),
-	need("ticket", func(in *removeInput) *locks.Ticket { return &in.ticket }, parseTicket),
-	need("reason", func(in *removeInput) *string { return &in.reason }, parseReason),
-}
-
-func (s *Server) removeWaiter(r *http.Request, in removeInput) *answer {
-	did := feed.Notice{Action: "remove-waiter", Key: in.key, Why: in.reason}
-	return s.asOperator(r, did, locks.Command{Op: locks.OpRemoveWaiter, Key: []byte(in.key), Ticket: in.ticket}, "removed")
-}
-
-// asOperator runs a command whose success is worded done, and tells of it
-// whatever becomes of it.
-func (s *Server) asOperator(r *http.Request, did feed.Notice, c locks.Command, done string) *answer {
-	a := s.operate(r, did.Key, c, func(*locks.Reply) *answer { return ok(doneBody{done, did.Key}, done) })
-	did.Result = done
-	if p, failed := a.body.(*problem); failed {
-		did.Result = p.Code
-	} else if a.status == http.StatusTemporaryRedirect {
-		did.Result = "moved"
+// asOperator runs a command and audits it, whatever its result. done is the status of a success.
+func (s *Server) asOperator(r *http.Request, in params.Lock, op locks.Op, action, done string) *reply.Response {
+	_, res := s.execute(r, in.Key, in.Command(op))
+	result := "moved"
+	if res == nil {
+		res, result = reply.OK(doneBody{Status: done, Key: in.Key}, done), done
+	} else if p := res.Problem(); p != nil {
+		result = p.Code
 	}
-	s.audit(r, did)
-	return a
+	s.audit(r, feed.Notice{Action: action, Key: in.Key, Token: in.Token, Why: in.Reason, Result: result})
+	return res
 }
 
 type handoffInput struct{ to string }
 
-var handoffSchema = schema[handoffInput]{
-	take("to", func(in *handoffInput) *string { return &in.to }, parseLabel),
+var handoffSchema = params.Schema[handoffInput]{
+	params.Optional("to", func(in *handoffInput) *string { return &in.to }, params.Label),
 }
 
-func (s *Server) handoff(r *http.Request, in handoffInput) *answer {
+func (s *Server) handoff(r *http.Request, in handoffInput) *reply.Response {
 	if c := caller(r); !c.HasAll(auth.Operate) {
 		return s.notAllowed(r, c, c.Refusal(auth.Operate, ""), "")
 	}
 	result := s.handOver(in.to)
-	s.audit(r, feed.Notice{Action: "handoff", Node: in.to, Result: cmp.Or(handoffResults[result], codeInternal)})
+	s.audit(r, feed.Notice{Action: "handoff", Node: in.to, Result: cmp.Or(handoffResults[result], reply.Internal)})
 	switch result {
 	case node.HandoffBegun:
-		return &answer{status: http.StatusAccepted, body: statusBody{"begun"}, plain: "begun"}
+		return &reply.Response{Status: http.StatusAccepted, Body: doneBody{Status: "begun"}, Plain: "begun"}
 	case node.HandoffNotActive:
-		return s.moved(r)
+		return s.refusal(r, "", &locks.Reply{Code: locks.Moved})
 	case node.HandoffNotSynced:
-		return fail(codeNotSynced, notInStep(in.to))
+		return reply.Fail(reply.NotSynced, notInStep(in.to))
 	case node.HandoffInProgress:
-		return fail(codeInProgress, "the service is being moved, or is frozen for another reason, already: look at /v1/cluster and repeat the request")
+		return reply.Fail(reply.InProgress, "the service is being moved, or is frozen for another reason, already: look at /v1/cluster and repeat the request")
 	case node.HandoffNoSuchNode:
-		return badInput(&inputError{"to", fmt.Sprintf("%q is no other node of this cluster: /v1/cluster lists them", in.to)})
+		return reply.Invalid("to", fmt.Sprintf("%q is no other node of this cluster: /v1/cluster lists them", in.to))
 	}
-	return fail(codeInternal, fmt.Sprintf("the node answered %d to a hand-off", result))
+	return reply.Fail(reply.Internal, fmt.Sprintf("the node answered %d to a hand-off", result))
 }
 
 // handoffResults are the words for the feed.
 var handoffResults = map[node.HandoffResult]string{
-	node.HandoffBegun: "begun", node.HandoffNotActive: "moved", node.HandoffNotSynced: codeNotSynced,
-	node.HandoffInProgress: codeInProgress, node.HandoffNoSuchNode: codeBadRequest,
+	node.HandoffBegun: "begun", node.HandoffNotActive: "moved", node.HandoffNotSynced: reply.NotSynced,
+	node.HandoffInProgress: reply.InProgress, node.HandoffNoSuchNode: reply.BadRequest,
 }
 
 func notInStep(to string) string {

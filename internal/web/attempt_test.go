@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"holdfast/internal/locks"
+	"holdfast/internal/web/params"
 )
 
 // The turn of an attempt comes after its session was closed, when its client could
@@ -25,19 +26,19 @@ func TestTurnComesWhileLeaving(t *testing.T) {
 	holder.Do([]locks.Command{{Op: locks.OpAcquire, Key: key}})
 	held := replies.expect(t, locks.Granted)
 
-	a := s.newAttempt(httptest.NewRequest("POST", "http://localhost/v1/acquire", nil), acquireInput{key: "k"})
+	a := s.newAttempt(httptest.NewRequest("POST", "http://localhost/v1/acquire", nil), params.Lock{Key: "k"})
 	a.sess = s.node.Open(a.from, a.box)
 	c, _ := a.command()
 	a.sess.Do([]locks.Command{c})
-	if r, _ := a.tell(t.Context()); a.place != 1 {
-		t.Fatalf("in place %d, answered %v", a.place, r.Code)
+	if a.publishTicket(t.Context()); a.position != 1 {
+		t.Fatalf("in place %d, answered %v", a.position, a.result.Code)
 	}
 	a.sess.Close()
 	holder.Do([]locks.Command{{Op: locks.OpRelease, Key: key, Token: held.Token}})
 	if v, _, _ := s.node.View(key, 1, 1); v.HoldersTotal != 1 {
 		t.Fatal("the turn did not come")
 	}
-	a.leave()
+	a.withdraw()
 	if v, _, _ := s.node.View(key, 1, 1); v.HoldersTotal != 0 {
 		t.Errorf("still held: %+v", v.Holders)
 	}
@@ -50,8 +51,8 @@ func TestPollWaitsForItsPlace(t *testing.T) {
 		const acknowledged = 3 * time.Second
 		time.AfterFunc(acknowledged, func() { a.box.Push(&locks.Reply{Op: locks.OpAcquire, Code: locks.Queued, Position: 7}) })
 		begin := time.Now()
-		if _, how := a.await(t.Context(), time.Second); how != held || a.place != 7 || time.Since(begin) != acknowledged {
-			t.Errorf("ended as %d in place %d after %v", how, a.place, time.Since(begin))
+		if how := a.await(t.Context(), time.Second); how != pollOver || a.position != 7 || time.Since(begin) != acknowledged {
+			t.Errorf("ended as %d in place %d after %v", how, a.position, time.Since(begin))
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
+	"holdfast/internal/web/reply"
 )
 
 type clusterBody struct {
@@ -18,23 +19,23 @@ type clusterBody struct {
 
 // memberBody is a node as this one sees it.
 type memberBody struct {
-	Rank      int         `json:"rank"`
-	Name      string      `json:"name"`
-	Self      bool        `json:"self"`
-	Alive     bool        `json:"alive"`
-	Role      *string     `json:"role"` // null where it was never heard
-	Addresses addresses   `json:"addresses"`
-	Epoch     locks.Token `json:"epoch"`
-	Seq       uint64      `json:"seq"`
-	Synced    bool        `json:"synced"`
-	Behind    uint64      `json:"behind"`
-	Lag       seconds     `json:"lag"`
-	Since     *time.Time  `json:"since"` // null where it is not known
-	Reason    string      `json:"reason"`
-	Refused   *string     `json:"refused"` // null where it and this node accept each other
+	Rank      int           `json:"rank"`
+	Name      string        `json:"name"`
+	Self      bool          `json:"self"`
+	Alive     bool          `json:"alive"`
+	Role      *string       `json:"role"` // null where it was never heard
+	Addresses addresses     `json:"addresses"`
+	Epoch     locks.Token   `json:"epoch"`
+	Seq       uint64        `json:"seq"`
+	Synced    bool          `json:"synced"`
+	Behind    uint64        `json:"behind"`
+	Lag       reply.Seconds `json:"lag"`
+	Since     *time.Time    `json:"since"` // null where it is not known
+	Reason    string        `json:"reason"`
+	Refused   *string       `json:"refused"` // null where it and this node accept each other
 }
 
-func (s *Server) clusterView(*http.Request, struct{}) *answer {
+func (s *Server) clusterView(*http.Request, struct{}) *reply.Response {
 	at := s.active()
 	body := clusterBody{Active: activeOf(at), TakeBackOff: at.TakeBackOff, Nodes: []memberBody{}}
 	if at.Trouble != "" {
@@ -49,13 +50,13 @@ func (s *Server) clusterView(*http.Request, struct{}) *answer {
 		}
 		line = append(line, m.Name+" "+state)
 	}
-	return ok(body, strings.Join(line, ", "))
+	return reply.OK(body, strings.Join(line, ", "))
 }
 
 func memberOf(m *node.Member) memberBody {
 	b := memberBody{
 		Rank: m.Rank, Name: m.Name, Self: m.Self, Alive: m.Alive, Addresses: addressesOf(m.Native, m.HTTP),
-		Epoch: m.Epoch, Seq: m.Seq, Synced: m.Synced, Behind: m.Behind, Lag: seconds(m.Lag), Reason: m.Reason,
+		Epoch: m.Epoch, Seq: m.Seq, Synced: m.Synced, Behind: m.Behind, Lag: reply.Seconds(m.Lag), Reason: m.Reason,
 	}
 	if m.Role != 0 && m.Alive { // what a node was when it was last heard is not what it is
 		role := m.Role.String()

@@ -14,57 +14,9 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"holdfast/internal/auth"
-	"holdfast/internal/locks"
+	"holdfast/internal/web/params"
+	"holdfast/internal/web/reply"
 )
-
-// pushes are the codes that only connections which stay get.
-var pushes = []locks.Code{locks.Lost, locks.ContendedPush}
-
-// Every code of the table is either a push or has its answer over HTTP: a
-// success with a status, or a problem of that code.
-func TestEveryCodeHasAnOutcome(t *testing.T) {
-	s := newServer(t, Config{}, nil)
-	for _, code := range locks.Codes() {
-		o, found := outcomes[code]
-		if found == slices.Contains(pushes, code) {
-			t.Errorf("%v: found is %v", code, found)
-			continue
-		}
-		if !found {
-			continue
-		}
-		if (o.status == 0) == (o.code == "") || o.status >= 300 {
-			t.Errorf("%v: outcome %+v is neither a success nor a problem", code, o)
-		}
-		if o.code == "" {
-			continue
-		}
-		a := s.refuse(httptest.NewRequest("POST", "http://localhost/v1/acquire", nil), nil, "a key", &locks.Reply{Code: code, Token: 8, Slots: 3})
-		p := a.body.(*problem)
-		if p.Code != o.code || p.Field != o.field || p.Limit != o.limit || p.Detail == "" || a.status != problems[o.code].status {
-			t.Errorf("%v: answer %+v does not fit %+v", code, p, o)
-		}
-	}
-	if len(outcomes)+len(pushes) != len(locks.Codes()) {
-		t.Error("there are outcomes of codes that do not exist")
-	}
-}
-
-// A code that nobody thought of is an internal error, not a success.
-func TestUnknownCode(t *testing.T) {
-	s := newServer(t, Config{}, nil)
-	if a := s.refuse(nil, nil, "k", &locks.Reply{Code: 255}); a.status != http.StatusInternalServerError {
-		t.Errorf("status %d", a.status)
-	}
-}
-
-func TestLimitsHaveTexts(t *testing.T) {
-	for _, o := range outcomes {
-		if o.limit != "" && limits[o.limit].what == "" {
-			t.Errorf("limit %q has no text", o.limit)
-		}
-	}
-}
 
 // The document and the table of problems have the same codes, and each has its page.
 func TestEveryProblemHasAPage(t *testing.T) {
@@ -72,19 +24,19 @@ func TestEveryProblemHasAPage(t *testing.T) {
 	for _, code := range contract.Document().Components.Schemas["Problem"].Value.Properties["code"].Value.Enum {
 		documented = append(documented, code.(string))
 	}
-	codes := slices.Sorted(maps.Keys(problems))
+	codes := slices.Sorted(maps.Keys(reply.Kinds))
 	if !slices.Equal(slices.Sorted(slices.Values(documented)), codes) {
 		t.Errorf("the document has %v, the table %v", documented, codes)
 	}
 	h := contract.Handler(t, newServer(t, Config{}, nil).Handler())
 	for _, code := range codes {
-		kind := problems[code]
-		if kind.status == 0 || kind.title == "" || kind.meaning == "" || kind.advice == "" {
+		kind := reply.Kinds[code]
+		if kind.Status == 0 || kind.Title == "" || kind.Meaning == "" || kind.Advice == "" {
 			t.Errorf("%s: something is missing", code)
 		}
 		rec := httptest.NewRecorder()
 		h.ServeHTTP(rec, httptest.NewRequest("GET", "http://localhost/problems/"+code, nil))
-		if rec.Code != http.StatusOK || !strings.Contains(rec.Body.String(), kind.title) {
+		if rec.Code != http.StatusOK || !strings.Contains(rec.Body.String(), kind.Title) {
 			t.Errorf("%s: page answers %d", code, rec.Code)
 		}
 	}
@@ -117,11 +69,11 @@ func TestRoutesAreDocumented(t *testing.T) {
 // input is what a schema says of one endpoint.
 type input struct{ all, required []string }
 
-func inputOf[T any](s schema[T]) input {
-	in := input{all: s.names()}
+func inputOf[T any](s params.Schema[T]) input {
+	in := input{all: s.Names()}
 	for _, f := range s {
-		if f.required {
-			in.required = append(in.required, f.name)
+		if f.Required {
+			in.required = append(in.required, f.Name)
 		}
 	}
 	return in
@@ -130,12 +82,12 @@ func inputOf[T any](s schema[T]) input {
 // What the code takes is what the document says, in query and body.
 func TestInputsAreDocumented(t *testing.T) {
 	inputs := map[string]input{
-		"acquire": inputOf(acquireSchema), "release": inputOf(releaseSchema), "extend": inputOf(extendSchema),
-		"cancel": inputOf(cancelSchema), "lock": inputOf(lockSchema), "locks": inputOf(listSchema),
+		"acquire": inputOf(acquireSchema), "release": inputOf(params.Release), "extend": inputOf(params.Extend),
+		"cancel": inputOf(params.Cancel), "lock": inputOf(lockSchema), "locks": inputOf(listSchema),
 		"livez": inputOf(healthSchema), "readyz": inputOf(healthSchema), "healthz": inputOf(healthSchema),
 		"active": inputOf(healthSchema), "standby": inputOf(healthSchema),
 		"handoff": inputOf(handoffSchema), "cluster": {}, "webSocket": {},
-		"forceRelease": inputOf(forceSchema), "removeWaiter": inputOf(removeSchema),
+		"forceRelease": inputOf(params.ForceRelease), "removeWaiter": inputOf(params.RemoveWaiter),
 		"node": {}, "metrics": {}, "version": {}, "openapi": {}, "problem": {},
 	}
 	for _, item := range contract.Document().Paths.Map() {
@@ -208,8 +160,8 @@ func TestPageForUsers(t *testing.T) {
 		t.Fatal(err)
 	}
 	page := string(text)
-	words := slices.Concat(acquireSchema.names(), releaseSchema.names(), extendSchema.names(), cancelSchema.names(),
-		lockSchema.names(), listSchema.names(), handoffSchema.names(), forceSchema.names(), removeSchema.names(), healthSchema.names(), columnNames(), slices.Collect(maps.Keys(problems)))
+	words := slices.Concat(acquireSchema.Names(), params.Release.Names(), params.Extend.Names(), params.Cancel.Names(),
+		lockSchema.Names(), listSchema.Names(), handoffSchema.Names(), params.ForceRelease.Names(), params.RemoveWaiter.Names(), healthSchema.Names(), columnNames(), slices.Collect(maps.Keys(reply.Kinds)))
 	for _, word := range words {
 		if !strings.Contains(page, "`"+word+"`") {
 			t.Errorf("%q is missing", word)

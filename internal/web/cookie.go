@@ -25,7 +25,7 @@ import (
 // The key is the cluster secret, so that the cookie is good at every node, or
 // one of this process. The token can't be had from the cookie, nor the cookie
 // made from the tokens file; and it is good only while the token is, with the
-// rights that this has then, and until the browser signs out (farewell.go).
+// rights that this has then, and until the browser signs out (logout.go).
 const (
 	cookieVersion = 2
 	cookieLabel   = "holdfast cookie 2\n"
@@ -99,7 +99,7 @@ func (s *Server) readCookie(text string, now time.Time) *visit {
 		fits |= subtle.ConstantTimeCompare(b[cookieFixed:], cookieMAC(key, b[:cookieFixed]))
 	}
 	v := &visit{id: visitID(b[9:25]), made: int64(binary.BigEndian.Uint64(b[1:9]))}
-	if fits != 1 || now.Unix() >= v.made+int64(cookieLife/time.Second) || s.farewells.ended(v) {
+	if fits != 1 || now.Unix() >= v.made+int64(cookieLife/time.Second) || s.revocations.ended(v) {
 		return nil
 	}
 	if v.who = s.cfg.Auth.Recall(auth.ID(b[25:cookieFixed])); v.who == nil {

@@ -7,6 +7,7 @@ import (
 
 	"holdfast/internal/locks"
 	"holdfast/internal/web/order"
+	"holdfast/internal/web/params"
 )
 
 // cursor says where a page ended: not how many rows came before it, so that keys
@@ -38,8 +39,8 @@ func appendText(b []byte, s string) []byte {
 }
 
 // parseCursor takes what String wrote.
-func parseCursor(v value) (cursor, error) {
-	s, err := parseString(v)
+func parseCursor(v params.Value) (cursor, error) {
+	s, err := params.String(v)
 	if err != nil {
 		return cursor{}, err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"holdfast/internal/locks"
 	"holdfast/internal/web/order"
+	"holdfast/internal/web/params"
 )
 
 // Following the cursors through their text leads over every key once, in order.
@@ -54,7 +55,7 @@ func TestPagesByCursor(t *testing.T) {
 
 func TestCursorOfAnotherSort(t *testing.T) {
 	for _, c := range []cursor{{column: "owner"}, {column: "key", desc: true}} {
-		if _, refusal := queryOf(&listInput{cursor: &c}, true); refusal == nil || refusal.status != 400 {
+		if _, refusal := queryOf(&listInput{cursor: &c}, true); refusal == nil || refusal.Status != 400 {
 			t.Errorf("%+v is taken", c)
 		}
 	}
@@ -67,7 +68,7 @@ func FuzzCursor(f *testing.F) {
 	f.Add("")
 	f.Add("A2tleQAIAAADYS8x=")
 	f.Fuzz(func(t *testing.T, text string) {
-		c, err := parseCursor(value{kindText, text})
+		c, err := parseCursor(params.Text(text))
 		if err != nil {
 			return
 		}
@@ -95,11 +96,11 @@ func TestForeignCursors(t *testing.T) {
 		"padding":         good.String() + "=",
 		"other alphabet":  strings.Repeat("+", len(good.String())),
 	} {
-		if c, err := parseCursor(value{kindText, text}); err == nil {
+		if c, err := parseCursor(params.Text(text)); err == nil {
 			t.Errorf("%s: taken as %+v", name, c)
 		}
 	}
-	if c, err := parseCursor(value{kindText, good.String()}); err != nil || c != good {
+	if c, err := parseCursor(params.Text(good.String())); err != nil || c != good {
 		t.Errorf("%+v, %v", c, err)
 	}
 }

@@ -2,14 +2,13 @@ package web
 
 import (
 	"net/http"
-	"net/url"
-	"slices"
 
 	"github.com/go-chi/chi/v5"
 
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
 	"holdfast/internal/node/feed"
+	"holdfast/internal/web/params"
 	"holdfast/internal/web/ui"
 	"holdfast/web/static"
 )
@@ -29,7 +28,10 @@ func (s *Server) dashboard(r chi.Router) {
 	cfg.Ask = func(r *http.Request, c locks.Command) (locks.Reply, bool) {
 		return s.ask(caller(r), s.source(r, ""), c)
 	}
-	cfg.CheckReason = checkReason
+	cfg.CheckReason = func(text string) error {
+		_, err := params.Reason(params.Text(text))
+		return err
+	}
 	if cfg.Audit == nil {
 		cfg.Audit = s.auditPage
 	}
@@ -57,7 +59,7 @@ func (s *Server) authenticatePages(pages *ui.UI) func(http.Handler) http.Handler
 			who, refusal := s.identify(r)
 			switch {
 			case refusal != nil:
-				pages.Login(w, r, refusal.status, r.URL.RequestURI(), sentence(refusal.plain))
+				pages.Login(w, r, refusal.Status, r.URL.RequestURI(), sentence(refusal.Plain))
 			case who == nil:
 				pages.Unauthenticated(w, r)
 			case !who.Has(auth.Read):
@@ -71,16 +73,7 @@ func (s *Server) authenticatePages(pages *ui.UI) func(http.Handler) http.Handler
 	}
 }
 
-// activeURL is where a browser that reached this node by r reaches the active:
-// of several addresses the one by which it reaches this machine, or this network.
-func (s *Server) activeURL(r *http.Request) string {
-	targets := s.targets(r, s.active())
-	if len(targets) == 0 {
-		return ""
-	}
-	at := max(0, slices.IndexFunc(targets, func(u *url.URL) bool { return sameHost(u.Hostname(), hostName(r.Host)) }))
-	return targets[at].Scheme + "://" + targets[at].Host
-}
+func (s *Server) activeURL(r *http.Request) string { return s.reachable(r, s.active()) }
 
 // auditPage is audit for what an operator did on a page.
 func (s *Server) auditPage(r *http.Request, a ui.Action) {

@@ -1,28 +1,14 @@
-// Package web is the HTTP port of a node: the JSON API, the WebSocket, health, and
-// the document that describes them.
+// Package web is the HTTP port of a node: the JSON API, health checks, the OpenAPI
+// document, and the entry to the WebSocket API (package ws) and the dashboard (package ui).
 //
-// A request passes, in this order:
+// Peer links branch off first (replica.go). Any other request passes, in order (routes.go):
 //
-//  1. observe: the debug log, and what becomes of a handler that panics;
-//  2. timeBody, secureHeaders: time for the body, headers of every answer;
-//  3. checkMark, checkHost, checkOrigin, authenticate: who asks, before what is asked;
-//  4. onlyActive: where this node is not the active, on to that (standby.go);
-//  5. readInput: body, form or query, by the schema of the endpoint;
-//  6. the handler, which makes an answer without choosing its format;
-//  7. send: the one place that writes answers, good or bad, as JSON or text.
+//  1. logging, panic recovery, the body deadline and security headers;
+//  2. checks of the forwarding signature, Host, Origin and auth token;
+//  3. on a standby, a redirect or forward to the active node (standby.go);
+//  4. parsing, by the schema of the endpoint (package params);
+//  5. the handler, which calls the node on a session of its own;
+//  6. reply.Send, which writes the result as JSON or text.
 //
-// Each request that uses the lock table opens a node.Session of its own, whose
-// inbox has two slots. An acquire that waits is an attempt (acquire.go): its
-// session is closed before anything is decided about it, so that what the table
-// does afterwards can't pass unseen. What the client then can't receive is given
-// back: at once where nobody knows the attempt's ticket, else after the grace.
-//
-// A WebSocket (ws*.go) has one session for as long as it locks. Its reader takes
-// messages, its writer writes answers from a bounded output, its watch writes
-// events as the client takes them. See socket.
-//
-// Peers come in before all of this (replica.go).
-//
-// Server.EndPolls lets all long polls end, so that Shutdown takes no longer than
-// the answers do.
+// acquire.go shows the last three steps for a request that may wait.
 package web

@@ -2,8 +2,15 @@ package web
 
 import (
 	"context"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/subtle"
 	"crypto/tls"
+	"encoding/base64"
+	"encoding/binary"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httputil"
@@ -12,6 +19,8 @@ import (
 	"time"
 
 	"holdfast/internal/node"
+	"holdfast/internal/web/params"
+	"holdfast/internal/web/reply"
 )
 
 const (
@@ -39,7 +48,7 @@ func newForwarding(secure func() *tls.Config) *http.Transport {
 		MaxIdleConnsPerHost: forwardIdleConns,
 		IdleConnTimeout:     idleTimeout / 2, // before the other side's, which would lose a request
 		// Of a request that is not safe to repeat none is: one that breaks is answered 503.
-		ResponseHeaderTimeout: bodyTimeout + maxPoll + writeSlack,
+		ResponseHeaderTimeout: params.BodyTimeout + maxPoll + writeSlack,
 	}
 }
 
@@ -100,7 +109,7 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, name string, ta
 			if context.Cause(ctx) == errHungUp {
 				err = errHungUp
 			}
-			s.send(w, r, s.unforwarded(name, err))
+			reply.Send(w, r, s.unforwarded(name, err))
 		},
 	}
 	clear(w.Header()) // the answer's are the active's
@@ -144,15 +153,104 @@ func (s *Server) onLoss(name string, lost func()) (stop func()) {
 }
 
 // unforwarded answers for a request that the active did not.
-func (s *Server) unforwarded(name string, err error) *answer {
+func (s *Server) unforwarded(name string, err error) *reply.Response {
 	op, isOp := errors.AsType[*net.OpError](err)
 	switch {
 	case s.polls.Err() != nil:
-		return stopping()
+		return reply.Stopping()
 	case err == errHungUp:
 		return hungUp()
 	case isOp && op.Op == "dial":
-		return noActive("the active, " + name + ", can't be reached from here: repeat the request")
+		return reply.Fail(reply.NoActive, "the active, "+name+", can't be reached from here: repeat the request")
 	}
-	return fail(codeUnavailable, "the active, "+name+", did not answer: whether it was done is not known").with("Retry-After", "1")
+	return reply.Fail(reply.Unavailable, "the active, "+name+", did not answer: whether it was done is not known")
+}
+
+// A mark is what a node puts on a request that it forwards, in the header
+// Holdfast-Forwarded: base64 (for URLs, unpadded) of
+//
+//	version u8 = 1 | time i64, milliseconds since 1970 | nonce, 16 bytes |
+//	the client's address, to the end but for | mac, 32 bytes
+//	mac = HMAC-SHA256(secret, "holdfast forward 1\n" | method "\n" | path and query "\n" | what stands before the mac)
+//
+// It says that a node of the cluster has checked Host and Origin, from where the
+// request came, and that it has made its one hop. It gives no right: who asks is
+// judged by the client's own auth token. So one that is seen and sent again
+// gains nothing but a false address, for that path and query, within markBound.
+const (
+	markHeader  = "Holdfast-Forwarded"
+	markVersion = 1
+	markLabel   = "holdfast forward 1\n"
+
+	markNonce  = 16
+	markFixed  = 1 + 8 + markNonce
+	maxAddress = 128 // bytes of an address
+
+	// markBound is how old or how far ahead a mark may be: clocks of peers may
+	// differ by an hour, and it has to get here.
+	markBound = time.Hour + 5*time.Minute
+)
+
+var markEncoding = base64.RawURLEncoding.Strict()
+
+func newMark(secret string, now time.Time, r *http.Request, remote string) string {
+	b := binary.BigEndian.AppendUint64([]byte{markVersion}, uint64(now.UnixMilli()))
+	var nonce [markNonce]byte
+	rand.Read(nonce[:]) // never fails
+	b = append(append(b, nonce[:]...), remote[:min(len(remote), maxAddress)]...)
+	return markEncoding.EncodeToString(append(b, markMAC(secret, r, b)...))
+}
+
+func markMAC(secret string, r *http.Request, b []byte) []byte {
+	h := hmac.New(sha256.New, []byte(secret))
+	io.WriteString(h, markLabel+r.Method+"\n"+r.URL.RequestURI()+"\n")
+	h.Write(b)
+	return h.Sum(nil)
+}
+
+// readMark returns the client's address from a mark, and whether a node made it
+// for r with one of the secrets, lately.
+func readMark(secrets []string, now time.Time, r *http.Request, text string) (remote string, ok bool) {
+	const longest = markFixed + maxAddress + sha256.Size
+	if len(text) > markEncoding.EncodedLen(longest) {
+		return "", false
+	}
+	b, err := markEncoding.DecodeString(text)
+	if err != nil || len(b) < markFixed+sha256.Size || b[0] != markVersion {
+		return "", false
+	}
+	b, mac := b[:len(b)-sha256.Size], b[len(b)-sha256.Size:]
+	fits := 0
+	for _, secret := range secrets {
+		fits |= subtle.ConstantTimeCompare(mac, markMAC(secret, r, b))
+	}
+	made := time.UnixMilli(int64(binary.BigEndian.Uint64(b[1:9])))
+	return string(b[markFixed:]), fits == 1 && now.Sub(made).Abs() <= markBound
+}
+
+type forwardedKey struct{}
+
+// forwardedFrom returns the client's address of a request that another node forwarded.
+func forwardedFrom(r *http.Request) (remote string, forwarded bool) {
+	remote, forwarded = r.Context().Value(forwardedKey{}).(string)
+	return remote, forwarded
+}
+
+// checkMark believes the mark of a forwarded request, or refuses it.
+func (s *Server) checkMark(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		marks := r.Header.Values(markHeader)
+		if len(marks) == 0 {
+			next.ServeHTTP(w, r)
+			return
+		}
+		remote, ok := readMark(s.secrets(), time.Now(), r, marks[0])
+		if !ok || len(marks) > 1 {
+			s.logDenied(r)
+			reply.Send(w, r, reply.Fail(reply.Unauthenticated, "the header "+markHeader+" does not prove this node's cluster secret for this request, or the clocks are too far apart: only nodes of the cluster send it").
+				With("WWW-Authenticate", markHeader))
+			return
+		}
+		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), forwardedKey{}, remote)))
+	})
 }

@@ -19,6 +19,7 @@ import (
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
+	"holdfast/internal/web/reply"
 )
 
 // pair is a standby that forwards to an active, in one bubble.
@@ -331,19 +332,19 @@ func TestRedirectBeforeTheBody(t *testing.T) {
 func TestMoved(t *testing.T) {
 	r := httptest.NewRequest("POST", "http://localhost/v1/acquire?key=k", nil)
 	at := func() node.ActiveNode { return node.ActiveNode{Name: "n2", HTTP: []string{"http://n2:7621"}} }
-	reply := &locks.Reply{Code: locks.Moved}
+	moved := &locks.Reply{Code: locks.Moved}
 
 	redirects := newServer(t, Config{}, nil)
-	if a := redirects.refuse(r, nil, "k", reply); a.status != http.StatusServiceUnavailable || a.header["Retry-After"] != "1" {
+	if a := redirects.refusal(r, "k", moved); a.Status != http.StatusServiceUnavailable || headerOf(a).Get("Retry-After") != "1" {
 		t.Errorf("while this node is the active still: %+v", a)
 	}
 	redirects.active = at
-	if a := redirects.refuse(r, nil, "k", reply); a.status != http.StatusTemporaryRedirect || a.header["Location"] != "http://n2:7621/v1/acquire?key=k" {
+	if a := redirects.refusal(r, "k", moved); a.Status != http.StatusTemporaryRedirect || headerOf(a).Get("Location") != "http://n2:7621/v1/acquire?key=k" {
 		t.Errorf("%+v", a)
 	}
 	forwards := newServer(t, Config{Standby: Forward, Secrets: twoSecrets}, nil)
 	forwards.active = at
-	if a := forwards.refuse(r, nil, "k", reply); a.status != http.StatusServiceUnavailable || a.body.(*problem).Code != codeNoActive {
+	if a := forwards.refusal(r, "k", moved); a.Status != http.StatusServiceUnavailable || a.Problem().Code != reply.NoActive {
 		t.Errorf("%+v", a)
 	}
 }
@@ -418,4 +419,10 @@ func TestForwardNeedsASecret(t *testing.T) {
 	if s.forwards() {
 		t.Error("forwards without a secret")
 	}
+}
+
+func headerOf(res *reply.Response) http.Header {
+	rec := httptest.NewRecorder()
+	reply.Send(rec, httptest.NewRequest("GET", "/", nil), res)
+	return rec.Header()
 }

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+
+	"holdfast/internal/web/reply"
 )
 
 // hostCheck refuses requests under a name that is not this node's. A page at
@@ -59,8 +61,8 @@ func (s *Server) checkHost(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		s.send(w, r, failWith(codeUnknownHost,
+		reply.Send(w, r, reply.FailWith(reply.UnknownHost,
 			fmt.Sprintf("%q is no name of this node that it knows: use an IP address or localhost, or list the name in HOLDFAST_ALLOWED_HOSTS", r.Host),
-			facts{Setting: "HOLDFAST_ALLOWED_HOSTS"}))
+			reply.Facts{Setting: "HOLDFAST_ALLOWED_HOSTS"}))
 	})
 }

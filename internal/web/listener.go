@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/internal/node"
+	"holdfast/internal/web/reply"
 )
 
 // listener asks Config.Admit about each connection.
@@ -20,21 +21,18 @@ type listener struct {
 }
 
 // full is the answer to a connection too many, whatever it asks.
-func full(reached node.Limit) *answer {
+func full(reached node.Limit) *reply.Response {
 	of := ""
 	if reached == node.LimitAddressConnections {
 		of = " from one address"
 	}
-	return failWith(codeUnavailable, "the limit on connections"+of+" is reached: "+reached.Setting()+" raises it",
-		facts{Setting: reached.Setting()}).with("Retry-After", "1")
+	return reply.FailWith(reply.Unavailable, "the limit on connections"+of+" is reached: "+reached.Setting()+" raises it",
+		reply.Facts{Setting: reached.Setting()})
 }
 
 // refusal is full for a connection of which nothing is read.
 func refusal(reached node.Limit) []byte {
-	text, err := marshal(full(reached).body)
-	if err != nil {
-		panic(err) // it is our own type
-	}
+	text := append(reply.JSON(full(reached).Body), '\n')
 	h := http.Header{
 		"Retry-After": {"1"}, "Connection": {"close"}, "Content-Type": {"application/problem+json"}, "Content-Length": {strconv.Itoa(len(text))},
 	}
@@ -55,7 +53,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		}
 		gone, reached := l.server.cfg.Admit(nc.RemoteAddr())
 		if reached == 0 {
-			return &admitted{Conn: nc, gone: gone, pipelined: &l.server.pipelined, foreign: l.server.foreigners, secure: l.server.cfg.TLS != nil}, nil
+			return &admitted{Conn: nc, gone: gone, pipelined: &l.server.pipelined, wrongPort: l.server.wrongPort, secure: l.server.cfg.TLS != nil}, nil
 		}
 		if l.server.cfg.Replica != nil {
 			return l.server.reserve.admit(nc, reached), nil
@@ -76,7 +74,7 @@ func (l *listener) Accept() (net.Conn, error) {
 
 func (s *Server) logFull(remote string, reached node.Limit) {
 	s.node.NoteLimit(reached, remote)
-	if skipped, ok := s.admitLog.allow(time.Now()); ok {
+	if skipped, ok := s.lines.Allow("limit", time.Now()); ok {
 		s.log.Warn("connection refused", "event", "limit", "remote", remote, "setting", reached.Setting(), "skipped", skipped)
 	}
 }
@@ -89,7 +87,7 @@ type admitted struct {
 	pipelined *line        // of the server, see pipelined.go; nil in the reserve, where one request is answered
 	answers   atomic.Int32 // since the last read
 	crowded   atomic.Bool  // there was no place in that line
-	foreign   []byte       // of the server, until the first byte is read
+	wrongPort []byte       // of the server, until the first byte is read
 	secure    bool         // TLS is spoken on it
 
 	once sync.Once

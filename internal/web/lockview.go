@@ -6,6 +6,8 @@ import (
 
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
+	"holdfast/internal/web/params"
+	"holdfast/internal/web/reply"
 )
 
 const (
@@ -20,10 +22,10 @@ type lockInput struct {
 	local   bool // ask this node, whether or not it is the active
 }
 
-var lockSchema = schema[lockInput]{
-	need("key", func(in *lockInput) *string { return &in.key }, parseKey),
-	take("waiters", func(in *lockInput) **int { return &in.waiters }, optional(parseInt(0, mostListed))),
-	take("local", func(in *lockInput) *bool { return &in.local }, parseBool),
+var lockSchema = params.Schema[lockInput]{
+	params.Required("key", func(in *lockInput) *string { return &in.key }, params.Key),
+	params.Optional("waiters", func(in *lockInput) **int { return &in.waiters }, params.Pointer(params.Int(0, mostListed))),
+	params.Optional("local", func(in *lockInput) *bool { return &in.local }, params.Bool),
 }
 
 type lockBody struct {
@@ -38,25 +40,25 @@ type lockBody struct {
 }
 
 type holderBody struct {
-	Owner   string       `json:"owner"`
-	Remote  string       `json:"remote"`
-	Token   *locks.Token `json:"token"` // null for those who may not see it
-	Lease   seconds      `json:"lease"`
-	HeldFor seconds      `json:"held_for"`
-	Shared  bool         `json:"shared"`
+	Owner   string        `json:"owner"`
+	Remote  string        `json:"remote"`
+	Token   *locks.Token  `json:"token"` // null for those who may not see it
+	Lease   reply.Seconds `json:"lease"`
+	HeldFor reply.Seconds `json:"held_for"`
+	Shared  bool          `json:"shared"`
 }
 
 type waiterBody struct {
-	Position   int         `json:"position"`
-	Owner      string      `json:"owner"`
-	Remote     string      `json:"remote"`
-	WaitingFor seconds     `json:"waiting_for"`
-	Wait       *seconds    `json:"wait"`   // null = no bound
-	Ticket     *ticketText `json:"ticket"` // null = it has none, or may not be seen
-	Connected  bool        `json:"connected"`
+	Position   int            `json:"position"`
+	Owner      string         `json:"owner"`
+	Remote     string         `json:"remote"`
+	WaitingFor reply.Seconds  `json:"waiting_for"`
+	Wait       *reply.Seconds `json:"wait"`   // null = no bound
+	Ticket     *reply.Ticket  `json:"ticket"` // null = it has none, or may not be seen
+	Connected  bool           `json:"connected"`
 }
 
-func (s *Server) lockView(r *http.Request, in lockInput) *answer {
+func (s *Server) lockView(r *http.Request, in lockInput) *reply.Response {
 	if c := caller(r); !c.Sees(in.key) {
 		return s.notAllowed(r, c, c.Refusal(auth.Read, in.key), in.key)
 	}
@@ -78,7 +80,7 @@ func (s *Server) lockView(r *http.Request, in lockInput) *answer {
 	for i := range v.Waiters {
 		body.Waiters[i] = waiterOf(&v.Waiters[i], now, open)
 	}
-	return ok(body, fmt.Sprintf("%s: %d hold it, %d wait for it", body.State, v.HoldersTotal, v.WaitersTotal))
+	return reply.OK(body, fmt.Sprintf("%s: %d hold it, %d wait for it", body.State, v.HoldersTotal, v.WaitersTotal))
 }
 
 func stateOf(m locks.Mode) string {
@@ -100,8 +102,8 @@ func modeOf(m locks.Mode) *string {
 // it is shown in full or not at all; so are tickets.
 func holderOf(h *locks.HolderView, now locks.Time, open bool) holderBody {
 	b := holderBody{
-		Owner: h.Origin.Owner, Remote: h.Origin.Remote, Lease: seconds(h.Lease),
-		HeldFor: seconds(now.Sub(h.Since)), Shared: h.Shared,
+		Owner: h.Origin.Owner, Remote: h.Origin.Remote, Lease: reply.Seconds(h.Lease),
+		HeldFor: reply.Seconds(now.Sub(h.Since)), Shared: h.Shared,
 	}
 	if open {
 		b.Token = &h.Token
@@ -112,14 +114,14 @@ func holderOf(h *locks.HolderView, now locks.Time, open bool) holderBody {
 func waiterOf(w *locks.WaiterView, now locks.Time, open bool) waiterBody {
 	b := waiterBody{
 		Position: w.Position, Owner: w.Origin.Owner, Remote: w.Origin.Remote,
-		WaitingFor: seconds(now.Sub(w.Since)), Connected: w.Connected,
+		WaitingFor: reply.Seconds(now.Sub(w.Since)), Connected: w.Connected,
 	}
 	if w.Wait != 0 {
-		left := seconds(w.Wait)
+		left := reply.Seconds(w.Wait)
 		b.Wait = &left
 	}
 	if open && !w.Ticket.IsZero() {
-		t := ticketText(w.Ticket)
+		t := reply.Ticket(w.Ticket)
 		b.Ticket = &t
 	}
 	return b

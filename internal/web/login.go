@@ -8,6 +8,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"holdfast/internal/auth"
+	"holdfast/internal/web/params"
 	"holdfast/internal/web/ui"
 )
 
@@ -23,7 +24,7 @@ func (s *Server) signing(r chi.Router, pages *ui.UI) {
 }
 
 func (s *Server) signIn(w http.ResponseWriter, r *http.Request, pages *ui.UI) {
-	r.Body = http.MaxBytesReader(w, r.Body, maxMessageBytes)
+	r.Body = http.MaxBytesReader(w, r.Body, params.MaxBytes)
 	if err := r.ParseForm(); err != nil {
 		pages.Login(w, r, http.StatusBadRequest, "", "The form could not be read.")
 		return
@@ -32,7 +33,7 @@ func (s *Server) signIn(w http.ResponseWriter, r *http.Request, pages *ui.UI) {
 	who, refusal := s.judge(r, given)
 	switch {
 	case refusal != nil:
-		pages.Login(w, r, refusal.status, back, sentence(refusal.plain))
+		pages.Login(w, r, refusal.Status, back, sentence(refusal.Plain))
 		return
 	case !who.Has(auth.Read):
 		why := who.Refusal(auth.Read, "")

@@ -6,10 +6,8 @@ import (
 	"time"
 
 	"holdfast/internal/locks"
+	"holdfast/internal/web/reply"
 )
-
-// nothing is the schema of an endpoint without input.
-var nothing = schema[struct{}]{}
 
 type nodeBody struct {
 	Name         string            `json:"name"`
@@ -27,9 +25,9 @@ type nodeBody struct {
 	Keys         int               `json:"keys"`
 	KeyBytes     int64             `json:"key_bytes"`
 	Sessions     int               `json:"sessions"`
-	DefaultLease seconds           `json:"default_lease"`
-	MaxLease     seconds           `json:"max_lease"`
-	RepeatWithin seconds           `json:"repeat_within"`
+	DefaultLease reply.Seconds     `json:"default_lease"`
+	MaxLease     reply.Seconds     `json:"max_lease"`
+	RepeatWithin reply.Seconds     `json:"repeat_within"`
 	Replies      map[string]uint64 `json:"replies"` // since the start, by outcome
 }
 
@@ -43,18 +41,18 @@ type activeNode struct {
 	Addresses addresses `json:"addresses"`
 }
 
-func (s *Server) nodeView(*http.Request, struct{}) *answer {
+func (s *Server) nodeView(*http.Request, struct{}) *reply.Response {
 	st := s.node.Status()
 	body := nodeBody{
 		Name: st.Name, Version: st.Version,
 		Role: st.Role.String(), Since: st.Since.UTC(), Reason: st.Reason, Started: st.Started.UTC(),
 		Epoch: st.Epoch, Seq: st.Seq, Addresses: addressesOf(st.Native, st.HTTP),
 		Held: st.Stats.Held, Waiters: st.Stats.Waiters, Keys: st.Stats.Keys, KeyBytes: st.Stats.KeyBytes,
-		Sessions: st.Sessions, DefaultLease: seconds(st.DefaultLease), MaxLease: seconds(st.MaxLease),
-		RepeatWithin: seconds(st.ReattachGrace), Replies: st.Counts,
+		Sessions: st.Sessions, DefaultLease: reply.Seconds(st.DefaultLease), MaxLease: reply.Seconds(st.MaxLease),
+		RepeatWithin: reply.Seconds(st.ReattachGrace), Replies: st.Counts,
 		Active: activeOf(s.active()),
 	}
-	return ok(body, body.Role)
+	return reply.OK(body, body.Role)
 }
 
 func addressesOf(native string, http []string) addresses {
@@ -71,7 +69,7 @@ type versionBody struct {
 	Go      string `json:"go"`
 }
 
-func (s *Server) version(*http.Request, struct{}) *answer {
+func (s *Server) version(*http.Request, struct{}) *reply.Response {
 	v := s.node.Status().Version
-	return ok(versionBody{"holdfast", v, "v1", runtime.Version()}, v)
+	return reply.OK(versionBody{"holdfast", v, "v1", runtime.Version()}, v)
 }

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"runtime/debug"
 	"time"
+
+	"holdfast/internal/web/reply"
 )
 
 // statusWriter remembers what was answered. ResponseController finds the
@@ -51,7 +53,7 @@ func (s *Server) observe(next http.Handler) http.Handler {
 
 // panicked answers for a handler that broke, and keeps the process: a fault in
 // showing something is no reason to drop every lock. For a fault in the table
-// see crash.
+// see package fatal.
 func (s *Server) panicked(w *statusWriter, r *http.Request, failure any) {
 	if failure == http.ErrAbortHandler {
 		panic(failure)
@@ -60,5 +62,5 @@ func (s *Server) panicked(w *statusWriter, r *http.Request, failure any) {
 	if w.status != 0 {
 		panic(http.ErrAbortHandler) // half an answer is out: cut it off visibly
 	}
-	s.send(w, r, fail(codeInternal, "the handler of this request broke; the node's log says how"))
+	reply.Send(w, r, reply.Fail(reply.Internal, "the handler of this request broke; the node's log says how"))
 }

@@ -3,6 +3,9 @@ package web
 import (
 	"fmt"
 	"net/http"
+	"strconv"
+
+	"holdfast/internal/web/reply"
 )
 
 // originCheck refuses what a page of another origin sends to change something.
@@ -46,13 +49,17 @@ func (s *Server) checkOrigin(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		from := "another site"
-		if origin := r.Header.Get("Origin"); origin != "" {
-			from = fmt.Sprintf("the origin %q", origin)
-		}
-		s.send(w, r, failWith(codeForeignOrigin, "a page of "+from+" may not change anything here: HOLDFAST_TRUSTED_ORIGINS can list its origin",
-			facts{Setting: "HOLDFAST_TRUSTED_ORIGINS"}))
+		reply.Send(w, r, foreignOrigin(r))
 	})
+}
+
+func foreignOrigin(r *http.Request) *reply.Response {
+	from := "another site"
+	if origin := r.Header.Get("Origin"); origin != "" {
+		from = strconv.Quote(origin)
+	}
+	return reply.FailWith(reply.ForeignOrigin, "cross-origin request from "+from+" refused: add the origin to HOLDFAST_TRUSTED_ORIGINS to allow it",
+		reply.Facts{Setting: "HOLDFAST_TRUSTED_ORIGINS"})
 }
 
 // secureHeaders sets what every answer carries.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/internal/node"
+	"holdfast/internal/web/reply"
 )
 
 // HTTP lets a client send its next requests before it has the answers to the last. Hardly
@@ -53,13 +54,13 @@ func (s *Server) refuseCrowd(next http.Handler) http.Handler {
 		s.node.NoteLimit(node.LimitPipelined, r.RemoteAddr)
 		setSecureHeaders(w.Header())
 		w.Header().Set("Connection", "close")
-		s.send(w, r, fail(codeUnavailable, "too many connections send requests before the last are answered: wait for each answer").with("Retry-After", "1"))
+		reply.Send(w, r, reply.Fail(reply.Unavailable, "too many connections send requests before the last are answered: wait for each answer"))
 	})
 }
 
 // follow is http.Server.ConnState.
 func (s *Server) follow(nc net.Conn, state http.ConnState) {
-	s.fresh.follow(nc, state)
+	s.newConns.follow(nc, state)
 	if c, ok := inner(nc).(*admitted); ok && state == http.StateIdle {
 		c.answers.Add(1)
 	}
@@ -74,8 +75,8 @@ func (c *admitted) Read(p []byte) (int, error) {
 		p = p[:min(len(p), pipelinedBytes)]
 	}
 	n, err := c.Conn.Read(p)
-	if n > 0 && c.foreign != nil {
-		if end := c.refuseForeign(p[0]); end != nil {
+	if n > 0 && c.wrongPort != nil {
+		if end := c.refuseWrongPort(p[0]); end != nil {
 			return 0, end
 		}
 	}

@@ -18,6 +18,7 @@ import (
 
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
+	"holdfast/internal/web/params"
 )
 
 // pipes is a listener whose connections are net.Pipes, so that a whole HTTP
@@ -178,7 +179,7 @@ func TestBodyTimes(t *testing.T) {
 		begin := time.Now()
 		slow := p.dial(head + `{"key":"k"`)
 		p.wantAnswer(slow, "400 ")
-		if took := time.Since(begin); took != bodyTimeout {
+		if took := time.Since(begin); took != params.BodyTimeout {
 			t.Errorf("refused after %v", took)
 		}
 		if got := slow.answer(); !strings.Contains(got, "EOF") {
@@ -189,16 +190,16 @@ func TestBodyTimes(t *testing.T) {
 			begin = time.Now()
 			unread := p.dial(strings.Replace(head, "/v1/acquire", target, 1))
 			p.wantAnswer(unread, "40")
-			if got := unread.answer(); !strings.Contains(got, "EOF") || time.Since(begin) > bodyTimeout {
+			if got := unread.answer(); !strings.Contains(got, "EOF") || time.Since(begin) > params.BodyTimeout {
 				t.Errorf("%s: the connection goes on after %v with %q", target, time.Since(begin), got)
 			}
 		}
 		begin = time.Now()
 		poll := p.dial(head + `{"key":"k"`)
-		time.Sleep(bodyTimeout - time.Nanosecond)
+		time.Sleep(params.BodyTimeout - time.Nanosecond)
 		io.WriteString(poll, `,"poll":9}`)
 		p.wantAnswer(poll, `202 {"status":"queued"`)
-		if took := time.Since(begin); took != bodyTimeout-1+9*time.Second {
+		if took := time.Since(begin); took != params.BodyTimeout-1+9*time.Second {
 			t.Errorf("the poll took %v", took)
 		}
 		poll.Close()
@@ -499,4 +500,15 @@ func TestNewRefuses(t *testing.T) {
 			t.Errorf("%q: %v", origin, err)
 		}
 	}
+}
+
+func (p *port) pipe() (net.Conn, error) {
+	near, far := net.Pipe()
+	p.ln.conns <- far
+	return near, nil
+}
+
+func (p *port) holders(key string) int {
+	v, _, _ := p.server.node.View([]byte(key), 10, 10)
+	return v.HoldersTotal
 }

@@ -5,6 +5,9 @@ import (
 	"context"
 	"net"
 	"net/http"
+
+	"holdfast/internal/web/fatal"
+	"holdfast/internal/web/reply"
 )
 
 // The connections of peers are no clients': their number is bounded by the
@@ -24,12 +27,12 @@ func (s *Server) front(next http.Handler) http.Handler {
 		c, _ := r.Context().Value(connKey{}).(*admitted)
 		switch {
 		case r.URL.Path == s.cfg.ReplicaPath:
-			defer crash() // it runs into the node, under the node's mutex
+			defer fatal.OnPanic() // it runs into the node, under the node's mutex
 			s.cfg.Replica.ServeHTTP(&takeover{w, c}, r)
 		case c != nil && c.reached != 0:
 			s.logFull(r.RemoteAddr, c.reached)
 			w.Header().Set("Connection", "close")
-			s.send(w, r, full(c.reached))
+			reply.Send(w, r, full(c.reached))
 		default:
 			next.ServeHTTP(w, r)
 		}

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -15,7 +14,10 @@ import (
 
 	"holdfast/internal/auth"
 	"holdfast/internal/node"
+	"holdfast/internal/throttle"
+	"holdfast/internal/web/params"
 	"holdfast/internal/web/ui"
+	"holdfast/internal/web/ws"
 )
 
 // Config is what the HTTP port needs to know.
@@ -122,20 +124,18 @@ type Server struct {
 	maxLease time.Duration
 	grace    time.Duration
 
-	authLog  throttle
-	admitLog throttle
+	lines    throttle.Limiter
 	reserve  reserve
-	fresh    fresh
-	sockets  sockets
-	stats    sampler
+	newConns newConns
+	sockets  *ws.Server
 
 	deadlines deadlines
 
-	pipelined  line
-	foreigners []byte // what is answered to who speaks no HTTP
+	pipelined line
+	wrongPort []byte // what is answered to who speaks no HTTP
 
-	cookieKey string // signs what browsers are signed in with, where there is no cluster secret
-	farewells farewells
+	cookieKey   string // signs what browsers are signed in with, where there is no cluster secret
+	revocations revocations
 
 	polls    context.Context // ends when long polls are to
 	endPolls context.CancelFunc
@@ -147,18 +147,18 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.MaxPending, cfg.OutputLimit = cmp.Or(cfg.MaxPending, wsMaxPending), cmp.Or(cfg.OutputLimit, wsOutputLimit)
 	status := cfg.Node.Status()
 	s := &Server{
 		cfg: cfg, log: cfg.Log, node: cfg.Node, origins: origins,
 		active: cfg.Node.Active, members: cfg.Node.Members, handOver: cfg.Node.Handoff,
 		own: map[string]bool{}, forwarding: newForwarding(cfg.PeerTLS),
 		maxLease: status.MaxLease, grace: status.ReattachGrace,
+		lines:     throttle.Limiter{Limit: 1, Window: time.Second},
 		pipelined: line{turn: make(chan struct{}, 1)},
 	}
-	s.foreigners = s.foreign()
+	s.wrongPort = s.wrongPortResponse()
 	s.cookieKey = rand.Text()
-	s.farewells.since = time.Now().Unix()
+	s.revocations.since = time.Now().Unix()
 	s.polls, s.endPolls = context.WithCancel(context.Background())
 	for _, text := range status.HTTP {
 		if u, err := url.Parse(text); err == nil {
@@ -168,6 +168,7 @@ func New(cfg Config) (*Server, error) {
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
 	}
+	s.sockets = ws.New(ws.Config{Node: s.node, Log: s.log, MaxPending: cfg.MaxPending, OutputLimit: cfg.OutputLimit, MessageRate: 10_000})
 	s.handler = s.needCertificate(s.refuseCrowd(s.front(s.routes())))
 	s.http = s.newHTTP()
 	return s, nil
@@ -194,13 +195,13 @@ func (s *Server) newHTTP() *http.Server {
 		DisableGeneralOptionsHandler: true,
 		ReadHeaderTimeout:            headerTimeout,
 		IdleTimeout:                  idleTimeout,
-		WriteTimeout:                 bodyTimeout + maxPoll + writeSlack,
+		WriteTimeout:                 params.BodyTimeout + maxPoll + writeSlack,
 		MaxHeaderBytes:               maxHeaderBytes,
 		ConnContext:                  withConn,
 		ConnState:                    s.follow,
 		ErrorLog:                     log.New(serverLog{s}, "", 0),
 	}
-	srv.RegisterOnShutdown(s.fresh.close)
+	srv.RegisterOnShutdown(s.newConns.close)
 	return srv
 }
 
@@ -226,7 +227,7 @@ func (s *Server) EndPolls() { s.endPolls() }
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.EndPolls()
 	err := s.http.Shutdown(ctx)
-	s.sockets.shutdown(ctx)
+	s.sockets.Shutdown(ctx)
 	if err != nil {
 		s.http.Close()
 	}

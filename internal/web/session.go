@@ -3,12 +3,12 @@ package web
 import (
 	"fmt"
 	"net/http"
-	"runtime/debug"
 	"time"
 
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
+	"holdfast/internal/web/fatal"
 )
 
 // inbox takes the replies to one session's commands. A session of this package
@@ -75,23 +75,12 @@ func (s *Server) ask(who *auth.Caller, from locks.Origin, c locks.Command) (r lo
 
 // do runs one command.
 func do(sess *node.Session, c locks.Command) {
-	defer crash()
+	defer fatal.OnPanic()
 	sess.Do([]locks.Command{c})
 }
 
 // end closes a session.
 func end(sess *node.Session) {
-	defer crash()
+	defer fatal.OnPanic()
 	sess.Close()
-}
-
-// crash, deferred, ends the process when what it is deferred around panics.
-// net/http would recover a panic of the table and leave the node's mutex locked:
-// a node that starts anew is better than one that never answers anybody again.
-func crash() {
-	if failure := recover(); failure != nil {
-		stack := debug.Stack()
-		go panic(fmt.Sprintf("web: %v\n\n%s", failure, stack)) // where nobody recovers it
-		select {}
-	}
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"holdfast/internal/node"
+	"holdfast/internal/web/params"
+	"holdfast/internal/web/reply"
 )
 
 // onlyActive lets through what only the active answers where this node is that,
@@ -36,16 +38,13 @@ func (s *Server) orLocal(next http.Handler) http.Handler {
 	})
 }
 
-// wantsLocal says whether the query has local=1. A query that can't be read says
-// nothing: the active refuses it.
-func wantsLocal(r *http.Request) (local bool) {
-	err := eachPair(r.URL.RawQuery, func(name string, v value) (err error) {
-		if name == "local" {
-			local, err = parseBool(v)
-		}
-		return err
+// wantsLocal reports whether the query has local=1. An invalid query is left to the active node to refuse.
+func wantsLocal(r *http.Request) bool {
+	fields, _ := params.AppendQuery(nil, r.URL.RawQuery)
+	return slices.ContainsFunc(fields, func(f params.Field) bool {
+		local, _ := params.Bool(f.Value)
+		return f.Name == "local" && local
 	})
-	return err == nil && local
 }
 
 // elsewhere answers for a node that is not the active.
@@ -60,17 +59,7 @@ func (s *Server) elsewhere(w http.ResponseWriter, r *http.Request, at node.Activ
 		// Else net/http would read the body before it lets the answer go.
 		w.Header().Set("Connection", "close")
 	}
-	s.send(w, r, s.redirect(r, at))
-}
-
-// moved answers for a command whose key is served elsewhere by now. Its body was
-// read, so it can't be forwarded any more; a client that can't follow a redirect
-// repeats it.
-func (s *Server) moved(r *http.Request) *answer {
-	if s.forwards() {
-		return noActive("the active has just changed: repeat the request")
-	}
-	return s.redirect(r, s.active())
+	reply.Send(w, r, s.redirect(r, at))
 }
 
 type movedBody struct {
@@ -81,37 +70,33 @@ type movedBody struct {
 
 // redirect sends r to the active. One that was forwarded has made its hop: the
 // node that did so knows less than its client could.
-func (s *Server) redirect(r *http.Request, at node.ActiveNode) *answer {
+func (s *Server) redirect(r *http.Request, at node.ActiveNode) *reply.Response {
 	if _, forwarded := forwardedFrom(r); forwarded {
-		return noActive("this node is not the active, though another took it for that: repeat the request")
+		return reply.Fail(reply.NoActive, "this node is not the active, though another took it for that: repeat the request")
 	}
 	target := s.reachable(r, at)
-	if target == nil {
-		return noActive(unknownActive(at))
+	if target == "" {
+		return reply.Fail(reply.NoActive, unknownActive(at))
 	}
 	s.node.NoteRedirect()
-	location := target.Scheme + "://" + target.Host + r.URL.RequestURI()
-	return (&answer{
-		status: http.StatusTemporaryRedirect,
-		body:   movedBody{"moved", at.Name, location},
-		plain:  fmt.Sprintf("the active is %s: follow the Location header (curl does with -L)", at.Name),
-	}).with("Location", location)
+	location := target + r.URL.RequestURI()
+	return (&reply.Response{
+		Status: http.StatusTemporaryRedirect,
+		Body:   movedBody{"moved", at.Name, location},
+		Plain:  fmt.Sprintf("the active is %s: follow the Location header (curl does with -L)", at.Name),
+	}).With("Location", location)
 }
 
-// reachable is where r's client should go: of several addresses, the one by which
-// it reaches this machine, or this network. Nil: none is known.
-func (s *Server) reachable(r *http.Request, at node.ActiveNode) *url.URL {
+// reachable returns the base URL of the active node for r's client, or "". Of several it
+// prefers the one with the host by which the client reached this node.
+func (s *Server) reachable(r *http.Request, at node.ActiveNode) string {
 	targets := s.targets(r, at)
 	if len(targets) == 0 {
-		return nil
+		return ""
 	}
-	if i := slices.IndexFunc(targets, func(u *url.URL) bool { return sameHost(u.Hostname(), hostName(r.Host)) }); i >= 0 {
-		return targets[i]
-	}
-	return targets[0]
+	u := targets[max(0, slices.IndexFunc(targets, func(u *url.URL) bool { return sameHost(u.Hostname(), hostName(r.Host)) }))]
+	return u.Scheme + "://" + u.Host
 }
-
-func noActive(detail string) *answer { return fail(codeNoActive, detail).with("Retry-After", "1") }
 
 func unknownActive(at node.ActiveNode) string {
 	if at.Trouble != "" {

@@ -14,6 +14,7 @@ import (
 
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
+	"holdfast/internal/web/params"
 )
 
 // The tests in this file use real sockets, for what a pipe can't do: resets, and
@@ -196,7 +197,7 @@ func TestHugeBody(t *testing.T) {
 	for _, framing := range []string{"Content-Length: 104857600\r\n", "Transfer-Encoding: chunked\r\n"} {
 		nc := p.dial("POST /v1/acquire HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n" + framing + "\r\n")
 		if strings.HasPrefix(framing, "T") {
-			io.WriteString(nc, "6400000\r\n"+strings.Repeat(" ", maxBodyBytes+1))
+			io.WriteString(nc, "6400000\r\n"+strings.Repeat(" ", params.MaxBytes+1))
 		}
 		if status, body := p.answer(nc); status != http.StatusRequestEntityTooLarge {
 			t.Errorf("%d %s", status, body)
@@ -211,7 +212,7 @@ func TestAnswerBeforeTheEnd(t *testing.T) {
 	p := newTCP(t)
 	p.wantWhole("POST /v1/acquire?key="+strings.Repeat("k", 4*maxHeaderBytes)+" HTTP/1.1\r\nHost: localhost\r\n\r\n", "431")
 	p.wantWhole("POST /v1/acquire HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 999999\r\n\r\n"+
-		strings.Repeat(" ", 2*maxBodyBytes), "413")
+		strings.Repeat(" ", 2*params.MaxBytes), "413")
 	newTCPFull(t, node.LimitConnections).wantWhole(post("/v1/acquire?key=k"), "503")
 }
 

@@ -280,7 +280,7 @@ func TestForms(t *testing.T) {
 		{url.Values{"key": {"k"}, "token": {token}, "typed": {"K"}, "reason": {"r"}}, 400, "not the key"},
 		{url.Values{"key": {"k"}, "token": {token}, "typed": {"k"}, "reason": {"  "}}, 400, "The reason is empty"},
 		{url.Values{"key": {"k"}, "token": {token}, "typed": {"k"}, "reason": {strings.Repeat("r", 256)}}, 400, "The reason is 256 bytes long, at most 255 are allowed"},
-		{url.Values{"key": {"k"}, "token": {token}, "typed": {"k"}, "reason": {"two\nlines"}}, 400, "The reason holds the control character U+000A"},
+		{url.Values{"key": {"k"}, "token": {token}, "typed": {"k"}, "reason": {"two\nlines"}}, 400, "The reason contains control character U+000A"},
 		{url.Values{"key": {"k"}, "token": {"8"}, "typed": {"k"}, "reason": {"r"}}, 409, "The holder changed"},
 		{url.Values{"key": {"none"}, "token": {"8"}, "typed": {"none"}, "reason": {"r"}}, 409, "Nobody holds"},
 		{url.Values{"key": {strings.Repeat("k", 20_000)}}, 400, "could not be read"},

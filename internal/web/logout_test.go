@@ -1,0 +1,152 @@
+package web
+
+import (
+	"log/slog"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/coder/websocket"
+
+	"holdfast/internal/auth"
+	"holdfast/internal/node"
+	"holdfast/internal/web/webtest"
+)
+
+var readers = map[string]auth.Token{"s3cret-a": {Name: "alice", Rights: auth.Rights{Scope: auth.Read}}}
+
+// withCookie makes a request of a browser that has signed in.
+func withCookie(method, path, cookie string) string {
+	return method + " " + path + " HTTP/1.1\r\nHost: localhost\r\nCookie: " + cookiePrefix + "7621=" + cookie + "\r\n\r\n"
+}
+
+func (p *port) wantOnce(request, part string) {
+	p.t.Helper()
+	c := p.dial(request)
+	defer c.Close()
+	p.wantAnswer(c, part)
+}
+
+// Who signs out at one node is out at all, copies of the cookie and open
+// WebSockets included; another browser with the same token is not.
+func TestSigningOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		toTokenTime()
+		var log strings.Builder
+		p := newPair(t, Config{Auth: knowing(readers), Log: slog.New(slog.NewTextHandler(&log, nil))}, Config{Auth: knowing(readers)})
+		defer p.shutdown()
+		for _, at := range []*port{p.port, p.active} {
+			at.server.http.Handler = at.server.Handler() // the OpenAPI document has no pages
+		}
+		n2 := node.Member{Name: "n2", HTTP: []string{"http://n2:7621"}}
+		p.server.members = func() []node.Member { return []node.Member{{Name: "n1", Self: true}, n2} }
+		token := auth.IDOf([]byte("s3cret-a"))
+		cookie, other := p.server.newCookie(token, time.Now()), p.server.newCookie(token, time.Now())
+		ws, _ := webtest.DialSocket(t, p.active.pipe, func(o *websocket.DialOptions) {
+			o.HTTPHeader = http.Header{"Cookie": {cookiePrefix + "7621=" + cookie}}
+		})
+		defer ws.CloseNow()
+		for _, at := range []*port{p.port, p.active} {
+			at.wantOnce(withCookie("GET", "/v1/node", cookie), "200 ")
+		}
+
+		p.wantOnce(withCookie("POST", logoutPath, cookie), "303 ")
+		for _, at := range []*port{p.port, p.active} {
+			at.wantOnce(withCookie("GET", "/v1/node", cookie), "401 ")
+			at.wantOnce(withCookie("GET", "/v1/node", other), "200 ")
+		}
+		if _, err := webtest.ReadUntil(ws, "nothing"); websocket.CloseStatus(err) != 4401 || !strings.Contains(err.Error(), "signed out") {
+			t.Errorf("the WebSocket ended with %v", err)
+		}
+
+		n2.HTTP = []string{"http://n3:7621"} // where nobody answers
+		p.wantOnce(withCookie("POST", logoutPath, other), "303 ")
+		if text := log.String(); strings.Count(text, "was not told") != 1 || !strings.Contains(text, "node=n2") || strings.Contains(text, other) {
+			t.Errorf("logged %s", text)
+		}
+	})
+}
+
+// What a process remembers of those who have signed out is bounded, and gone when it
+// starts anew: older cookies are good for nothing then.
+func TestFarewellsAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		toTokenTime()
+		s := newServer(t, Config{Auth: knowing(readers)}, nil)
+		now := time.Now()
+		begin := func(after time.Duration) *visit {
+			return s.readCookie(s.newCookie(auth.IDOf([]byte("s3cret-a")), now.Add(after)), now.Add(after))
+		}
+		if begin(-time.Second) != nil {
+			t.Error("a cookie from before the start is good")
+		}
+		for range maxRevocations {
+			s.revocations.add(begin(0), now)
+		}
+		later := now.Add(cookieLife)
+		s.revocations.add(begin(time.Hour), later)
+		if n := len(s.revocations.made); n != 1 || begin(time.Hour) == nil {
+			t.Errorf("%d are remembered, those whose cookies have ended by themselves among them", n)
+		}
+		stays := begin(time.Hour)
+		for range maxRevocations {
+			s.revocations.add(begin(time.Hour), now.Add(time.Hour))
+		}
+		if n := len(s.revocations.made); n > maxRevocations || !s.revocations.ended(stays) || begin(time.Hour+time.Second) == nil {
+			t.Errorf("%d are remembered; an older cookie has ended: %v", n, s.revocations.ended(stays))
+		}
+	})
+}
+
+// A cookie's end is also that of the WebSocket that it opened.
+func TestWebSocketEndsWithCookie(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPort(t, Config{Auth: knowing(readers)})
+		defer p.shutdown()
+		cookie := p.server.newCookie(auth.IDOf([]byte("s3cret-a")), time.Now())
+		ws, _ := webtest.DialSocket(t, p.pipe, func(o *websocket.DialOptions) {
+			o.HTTPHeader = http.Header{"Cookie": {cookiePrefix + "7621=" + cookie}}
+		})
+		defer ws.CloseNow()
+		begin := time.Now()
+		defer time.AfterFunc(cookieLife+time.Minute, func() { ws.CloseNow() }).Stop()
+		if _, err := webtest.ReadUntil(ws, "nothing"); websocket.CloseStatus(err) != 4401 {
+			t.Errorf("ended with %v", err)
+		}
+		if took := time.Since(begin); took < cookieLife || took > cookieLife+20*time.Second {
+			t.Errorf("ended after %v", took)
+		}
+	})
+}
+
+// Who watches and may not read any more is told so; who locks as well goes on.
+func TestWebSocketMayNotWatchAnyMore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		both := auth.Token{Name: "alice", Hash: auth.HashOf([]byte("s3cret-a")), Rights: auth.Rights{Scope: auth.Read | auth.Lock}}
+		guard := auth.NewGuard([]auth.Token{both})
+		p := newPort(t, Config{Auth: guard})
+		defer p.shutdown()
+		open := func(op string) *websocket.Conn {
+			ws, _ := webtest.DialSocket(t, p.pipe, func(o *websocket.DialOptions) { o.HTTPHeader = http.Header{"X-Holdfast-Auth": {"s3cret-a"}} })
+			webtest.Send(t, ws, "%s", op)
+			return ws
+		}
+		watcher, locker := open(`{"op":"watch","types":["role"]}`), open(`{"op":"acquire","id":1,"key":"k"}`)
+		defer watcher.CloseNow()
+		defer locker.CloseNow()
+		synctest.Wait()
+		both.Scope = auth.Lock
+		guard.Replace([]auth.Token{both})
+		p.server.RevokeCallers()
+		defer time.AfterFunc(time.Minute, func() { watcher.CloseNow() }).Stop()
+		if _, err := webtest.ReadUntil(watcher, "nothing"); websocket.CloseStatus(err) != 4403 {
+			t.Errorf("the watcher's ended with %v", err)
+		}
+		webtest.Send(t, locker, `{"op":"ping","id":2}`)
+		if heard, err := webtest.ReadUntil(locker, `"pong"`); err != nil {
+			t.Errorf("the other heard %q, then %v", heard, err)
+		}
+	})
+}

@@ -1,0 +1,61 @@
+package web
+
+import (
+	_ "embed"
+	"html/template"
+	"net/http"
+	"strings"
+
+	"holdfast/internal/web/reply"
+
+	"github.com/go-chi/chi/v5"
+)
+
+// OpenAPI is the document that describes this port, as /v1/openapi.json serves
+// it: OpenAPI 3.1 in JSON. Do not change it.
+//
+//go:embed openapi.json
+var OpenAPI []byte
+
+func (s *Server) openAPI(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Cache-Control", "no-cache")
+	reply.Write(w, http.StatusOK, "application/json", OpenAPI)
+}
+
+var problemTemplate = template.Must(template.New("problem").Parse(`<!doctype html>
+<html lang="en">
+<head><meta charset="utf-8"><meta name="viewport" content="width=device-width"><title>{{.Code}} · Holdfast</title></head>
+<body>
+<h1>{{.Title}}</h1>
+<p><code>{{.Code}}</code>, HTTP status {{.Status}}</p>
+<h2>What it means</h2>
+<p>{{.Meaning}}</p>
+<h2>What to do</h2>
+<p>{{.Advice}}</p>
+</body>
+</html>
+`))
+
+// problemPage serves what the type of a problem points to.
+func (s *Server) problemPage(w http.ResponseWriter, r *http.Request) {
+	code := chi.URLParam(r, "code")
+	kind, ok := reply.Kinds[code]
+	if !ok {
+		reply.Send(w, r, reply.Fail(reply.NotFound, "there is no problem of this code"))
+		return
+	}
+	var page strings.Builder
+	contentType := "text/plain; charset=utf-8"
+	if reply.WantsPlain(r) {
+		page.WriteString(kind.Title + ": " + kind.Meaning + " " + kind.Advice + "\n")
+	} else {
+		contentType = "text/html; charset=utf-8"
+		// A Builder takes everything, and the template has no other way to fail.
+		problemTemplate.Execute(&page, struct {
+			Code string
+			reply.Kind
+		}{code, kind})
+	}
+	w.Header().Set("Cache-Control", "no-cache")
+	reply.Write(w, http.StatusOK, contentType, []byte(page.String()))
+}

@@ -1,0 +1,102 @@
+package params
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"holdfast/internal/web/reply"
+)
+
+// forever is what a duration too long for time.Duration becomes. It is above
+// every bound, so that the answer can name the bound instead of an overflow.
+const forever = math.MaxInt64 / time.Millisecond * time.Millisecond
+
+var errSeconds = errors.New(`must be seconds as a number, or a duration such as "1m30s"`)
+
+// Duration takes seconds as a number or a Go duration string, rounded up to
+// a millisecond.
+func Duration(v Value) (time.Duration, error) {
+	switch v.kind {
+	case kindNumber:
+		return decimalSeconds(v.text)
+	case kindText, kindString:
+		return durationText(v)
+	}
+	return 0, errSeconds
+}
+
+func durationText(v Value) (time.Duration, error) {
+	if strings.HasPrefix(v.text, "-") {
+		return 0, errors.New("must not be negative")
+	}
+	if isNumber(v.text) {
+		if v.kind == kindString && v.text != "0" {
+			return 0, fmt.Errorf("needs a unit when it is a string: %q, or %s as a number", v.text+"s", v.text)
+		}
+		return decimalSeconds(v.text)
+	}
+	d, err := time.ParseDuration(v.text)
+	if err != nil {
+		return 0, errSeconds
+	}
+	if rest := d % time.Millisecond; rest != 0 && d < forever {
+		d += time.Millisecond - rest
+	}
+	return min(d, forever), nil
+}
+
+// DurationUpTo is Duration with a bound.
+func DurationUpTo(limit time.Duration) func(Value) (time.Duration, error) {
+	return func(v Value) (time.Duration, error) {
+		d, err := Duration(v)
+		if err == nil && d > limit {
+			err = fmt.Errorf("must be at most %s seconds", reply.Seconds(limit))
+		}
+		return d, err
+	}
+}
+
+// decimalSeconds turns a JSON number into a duration by moving its decimal
+// point: in floating point 0.1 s is not 100 ms, and rounding up would make it 101.
+func decimalSeconds(text string) (time.Duration, error) {
+	if strings.HasPrefix(text, "-") {
+		return 0, errors.New("must not be negative")
+	}
+	mantissa, exponent, _ := strings.Cut(strings.ToLower(text), "e")
+	whole, frac, _ := strings.Cut(mantissa, ".")
+	digits := strings.TrimLeft(whole+frac, "0")
+	if digits == "" {
+		return 0, nil
+	}
+	exp, _ := strconv.ParseInt(exponent, 10, 32) // out of range: the nearest bound, far beyond any digits
+	point := len(digits) - len(frac) + 3 + int(exp)
+	switch {
+	case point <= 0:
+		return time.Millisecond, nil
+	case point > len(digits):
+		if point > 18 {
+			return forever, nil
+		}
+		digits += strings.Repeat("0", point-len(digits))
+	}
+	ms, err := strconv.ParseInt(digits[:point], 10, 64)
+	if err != nil || ms >= int64(forever/time.Millisecond) {
+		return forever, nil
+	}
+	if strings.Trim(digits[point:], "0") != "" {
+		ms++
+	}
+	return time.Duration(ms) * time.Millisecond, nil
+}
+
+// isNumber says whether all of text is a JSON number.
+func isNumber(text string) bool {
+	v := jsontext.Value(text)
+	return v.Kind() == '0' && v.IsValid() && strings.TrimSpace(text) == text
+}

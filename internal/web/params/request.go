@@ -1,0 +1,127 @@
+package params
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"holdfast/internal/web/reply"
+)
+
+const (
+	// MaxBytes bounds a request body or a WebSocket message.
+	MaxBytes = 64 << 10
+	// BodyTimeout is how long the server lets a client take to send a body.
+	BodyTimeout = 10 * time.Second
+)
+
+// Read parses the input of an HTTP request.
+func (s Schema[T]) Read(w http.ResponseWriter, r *http.Request) (in T, refusal *reply.Response) {
+	body, refusal := readBody(w, r)
+	if refusal != nil {
+		return in, refusal
+	}
+	fields, refusal := appendRequest(make([]Field, 0, 8), r, body)
+	if refusal != nil {
+		return in, refusal
+	}
+	return s.Decode(fields)
+}
+
+func appendRequest(fields []Field, r *http.Request, body []byte) ([]Field, *reply.Response) {
+	switch {
+	case len(body) == 0:
+		return AppendQuery(fields, r.URL.RawQuery)
+	case r.Method == http.MethodGet || r.Method == http.MethodHead:
+		return nil, reply.Fail(reply.BadRequest, "a "+r.Method+" takes query parameters and no body")
+	case r.URL.RawQuery != "":
+		return nil, reply.Fail(reply.BadRequest, "there is a query beside the body: give all fields in one of them")
+	}
+	switch mediaType(r) {
+	case "application/json":
+		return AppendJSON(fields, body)
+	case "application/x-www-form-urlencoded":
+		if body[0] == '{' {
+			return nil, reply.Fail(reply.BadRequest, "the body looks like JSON but came as a form: add the header Content-Type: application/json")
+		}
+		return AppendQuery(fields, string(body))
+	}
+	return nil, reply.Fail(reply.UnsupportedType, fmt.Sprintf(
+		"unsupported Content-Type %q: send application/json or application/x-www-form-urlencoded in UTF-8", r.Header.Get("Content-Type")))
+}
+
+// mediaType returns the type of r's body, or "" if its character set is not UTF-8.
+func mediaType(r *http.Request) string {
+	t, options, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	if charset := options["charset"]; err != nil || charset != "" && !strings.EqualFold(charset, "utf-8") {
+		return ""
+	}
+	return t
+}
+
+func readBody(w http.ResponseWriter, r *http.Request) ([]byte, *reply.Response) {
+	if enc := r.Header.Get("Content-Encoding"); enc != "" {
+		return nil, reply.Fail(reply.UnsupportedType, fmt.Sprintf("unsupported Content-Encoding %q: send the body uncompressed", enc))
+	}
+	if r.ContentLength == 0 {
+		return nil, nil
+	}
+	var body []byte
+	err := error(&http.MaxBytesError{Limit: MaxBytes})
+	if r.ContentLength <= MaxBytes {
+		body, err = io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBytes))
+	}
+	if err == nil {
+		return body, nil
+	}
+	w.Header().Set("Connection", "close") // the rest of the body stays unread
+	if errors.As(err, new(*http.MaxBytesError)) {
+		return nil, reply.Fail(reply.TooLarge, fmt.Sprintf("the body is larger than %d bytes", MaxBytes))
+	}
+	return nil, reply.Fail(reply.BadRequest, "the body is incomplete, or took longer than "+BodyTimeout.String())
+}
+
+// AppendQuery appends the name=value pairs of a query or form.
+func AppendQuery(fields []Field, query string) (_ []Field, refusal *reply.Response) {
+	for pair := range strings.SplitSeq(query, "&") {
+		if pair == "" {
+			continue
+		}
+		name, text, found := strings.Cut(pair, "=")
+		name, err := unescape(name)
+		if err != nil {
+			return nil, reply.Fail(reply.BadRequest, "a field name "+err.Error())
+		}
+		v := Value{kind: kindText}
+		if !found {
+			v.kind = kindBare
+		}
+		if v.text, err = unescape(text); err != nil {
+			return nil, reply.Invalid(name, err.Error())
+		}
+		if fields, refusal = add(fields, Field{name, v}); refusal != nil {
+			return nil, refusal
+		}
+	}
+	return fields, nil
+}
+
+func unescape(s string) (string, error) {
+	if strings.Contains(s, ";") {
+		return "", errors.New(`contains ";", which some programs treat as "&": write %3B`)
+	}
+	s, err := url.QueryUnescape(s)
+	if err != nil {
+		return "", errors.New("contains an invalid escape: % must be followed by two hex digits")
+	}
+	if !utf8.ValidString(s) {
+		return "", errors.New("is not valid UTF-8")
+	}
+	return s, nil
+}

@@ -1,0 +1,176 @@
+package params
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"holdfast/internal/locks"
+	"holdfast/wire"
+)
+
+// Value is an unparsed field: text from a query or form, or a JSON value. The functions
+// below parse one by the same rules whatever its source.
+type Value struct {
+	kind kind
+	text string // a string is unquoted; other JSON values are literal
+}
+
+// Text returns s as if it came from a form.
+func Text(s string) Value { return Value{kindText, s} }
+
+type kind uint8
+
+const (
+	kindText   kind = iota // from a query or form
+	kindBare               // a query parameter without "="
+	kindString             // JSON, like the rest
+	kindNumber
+	kindBool
+	kindNull
+	kindArray
+	kindObject
+)
+
+var kindNames = [...]string{
+	kindText: "text", kindBare: "nothing", kindString: "a string", kindNumber: "a number",
+	kindBool: "a boolean", kindNull: "null", kindArray: "an array", kindObject: "an object",
+}
+
+// String accepts any text.
+func String(v Value) (string, error) {
+	if v.kind > kindString {
+		return "", fmt.Errorf("must be a string, not %s", kindNames[v.kind])
+	}
+	return v.text, nil
+}
+
+// Strings accepts a JSON array of strings.
+func Strings(v Value) (list []string, err error) {
+	if v.kind != kindArray || json.Unmarshal([]byte(v.text), &list) != nil {
+		return nil, errors.New("must be a list of strings")
+	}
+	return list, nil
+}
+
+// line accepts at most limit bytes of what the native protocol allows as text.
+func line(v Value, limit int) (string, error) {
+	s, err := String(v)
+	if err != nil {
+		return "", err
+	}
+	if len(s) > limit {
+		return "", fmt.Errorf("is %d bytes long, at most %d are allowed", len(s), limit)
+	}
+	if err := wire.CheckText([]byte(s)); err != nil {
+		return "", fmt.Errorf("contains %w", err)
+	}
+	return s, nil
+}
+
+// Key accepts the key of a lock.
+func Key(v Value) (string, error) {
+	s, err := Filter(v)
+	if err == nil && s == "" {
+		err = errors.New("is empty")
+	}
+	return s, err
+}
+
+// Filter accepts a part of a key.
+func Filter(v Value) (string, error) { return line(v, locks.MaxKeyLength) }
+
+// Label accepts a short line such as an owner. It returns a copy, so that storing the label
+// does not keep the whole request in memory.
+func Label(v Value) (string, error) {
+	s, err := line(v, wire.MaxOwnerBytes)
+	return strings.Clone(s), err
+}
+
+// Reason accepts an operator's explanation.
+func Reason(v Value) (string, error) {
+	s, err := Label(v)
+	if err == nil && strings.TrimSpace(s) == "" {
+		err = errors.New("is empty")
+	}
+	return s, err
+}
+
+// Bool accepts true, false, 1 and 0.
+func Bool(v Value) (bool, error) {
+	if v.kind != kindString && slices.Contains([]string{"true", "false", "1", "0"}, v.text) {
+		return strconv.ParseBool(v.text)
+	}
+	return false, errors.New("must be true, false, 1 or 0")
+}
+
+// Switch is Bool for a parameter that may have no value, as in "/readyz?verbose".
+func Switch(v Value) (bool, error) {
+	if v.kind == kindBare {
+		return true, nil
+	}
+	return Bool(v)
+}
+
+// Int accepts a whole number from least to most, neither of them negative.
+func Int[N int | uint16 | uint64](least, most N) func(Value) (N, error) {
+	return func(v Value) (N, error) {
+		n, err := strconv.ParseUint(v.text, 10, 64)
+		if err != nil || v.kind == kindString || n < uint64(least) || n > uint64(most) {
+			return 0, fmt.Errorf("must be a whole number from %d to %d", least, most)
+		}
+		return N(n), nil
+	}
+}
+
+// Token accepts a fencing token as a number or a string of digits. It avoids floating
+// point, in which 9007199254740993 becomes its neighbour.
+func Token(v Value) (locks.Token, error) {
+	n, err := strconv.ParseUint(v.text, 10, 64)
+	if err != nil || v.kind > kindNumber {
+		return 0, errors.New("must be a whole number below 2^64, or a string of its decimal digits")
+	}
+	return locks.Token(n), nil
+}
+
+// Ticket accepts a UUID or 32 hex digits.
+func Ticket(v Value) (t locks.Ticket, err error) {
+	s, err := String(v)
+	if err != nil {
+		return t, err
+	}
+	if len(s) == 36 && s[8] == '-' && s[13] == '-' && s[18] == '-' && s[23] == '-' {
+		s = s[:8] + s[9:13] + s[14:18] + s[19:23] + s[24:]
+	}
+	b, err := hex.DecodeString(s)
+	if err != nil || len(b) != len(t) {
+		return t, errors.New("must be a UUID or 32 hex digits")
+	}
+	if t = locks.Ticket(b); t.IsZero() {
+		return t, errors.New("must not be all zero: use random bytes")
+	}
+	return t, nil
+}
+
+// Choice accepts one of the given words.
+func Choice(words ...string) func(Value) (string, error) {
+	return func(v Value) (string, error) {
+		s, err := String(v)
+		if err == nil && !slices.Contains(words, s) {
+			err = fmt.Errorf("must be one of %s", strings.Join(words, ", "))
+		}
+		return s, err
+	}
+}
+
+// Pointer wraps a parser so that an absent field (nil) differs from a zero value.
+func Pointer[V any](parse func(Value) (V, error)) func(Value) (*V, error) {
+	return func(v Value) (*V, error) {
+		got, err := parse(v)
+		return &got, err
+	}
+}

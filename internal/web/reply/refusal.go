@@ -1,0 +1,84 @@
+package reply
+
+import (
+	"fmt"
+	"time"
+
+	"holdfast/internal/auth"
+	"holdfast/internal/locks"
+	"holdfast/internal/node"
+)
+
+// Refusal translates a reply of the lock table to a command on key. It returns nil for a success.
+func Refusal(r *locks.Reply, key string, who *auth.Caller, maxLease time.Duration) *Response {
+	about := func(code, format string, f Facts) *Response {
+		f.Key = key
+		return FailWith(code, fmt.Sprintf(format, key), f)
+	}
+	switch r.Code {
+	case locks.Granted, locks.Queued, locks.Released, locks.Extended, locks.CancelDone, locks.WaiterRemoved, locks.ForceDone:
+		return nil
+	case locks.NotGranted:
+		if r.Held {
+			return about(NotGranted, "%q is held", Facts{Reason: "held"})
+		}
+		return about(NotGranted, "%q was not granted in time", Facts{Reason: "timeout"})
+	case locks.Cancelled:
+		return about(NotGranted, "the acquire of %q was cancelled, or replaced by a later request with the same ticket", Facts{Reason: "cancelled"})
+	case locks.Mismatch:
+		return FailWith(ModeMismatch, fmt.Sprintf("%q is in use with slots=%d: request the same number", key, r.Slots), Facts{Key: key, Slots: r.Slots})
+	case locks.AlreadyGranted:
+		return FailWith(AlreadyGranted, fmt.Sprintf("this ticket holds %q with token %d: release it", key, r.Token), Facts{Key: key, Token: r.Token})
+	case locks.NotHolder:
+		return about(NotHolder, "this token does not hold %q", Facts{})
+	case locks.HolderChanged:
+		return about(HolderChanged, "this token no longer holds %q", Facts{})
+	case locks.NoSuchTicket, locks.NothingPending:
+		return about(NoSuchTicket, "this ticket neither waits for %q nor holds it", Facts{})
+	case locks.NotAllowed:
+		if why := node.Refusal(who, r.Op, []byte(key)); why != "" {
+			return FailWith(NotAllowed, why, Facts{Key: key})
+		}
+		return about(NotAllowed, "this ticket or lock for %q belongs to another identity", Facts{})
+	case locks.BadKey:
+		return Invalid("key", fmt.Sprintf("must be 1 to %d bytes", locks.MaxKeyLength))
+	case locks.BadLease:
+		return Invalid("lease", fmt.Sprintf("must be at most %s seconds (HOLDFAST_MAX_LEASE)", Seconds(maxLease)))
+	case locks.BadWait:
+		return Invalid("wait", "must not be negative")
+	case locks.BadSlots:
+		return Invalid("slots", "must not be above 1 for a shared lock")
+	case locks.BadRetry:
+		return Invalid("ticket", "must not be all zero")
+	case locks.Moved:
+		return Fail(NoActive, "the active node has just changed: retry")
+	}
+	if _, isLimit := limits[r.Code]; isLimit {
+		return OverLimit(r.Code, key)
+	}
+	return Fail(Internal, fmt.Sprintf("unexpected result from the lock table: %v", r.Code))
+}
+
+var limits = map[locks.Code]struct{ name, what, setting string }{
+	locks.LimitKeys:       {"keys", "too many keys", "HOLDFAST_MAX_KEYS"},
+	locks.LimitKeyBytes:   {"key-bytes", "the keys take too many bytes in total", "HOLDFAST_MAX_KEY_BYTES"},
+	locks.LimitWaiters:    {"waiters", "too many waiters", "HOLDFAST_MAX_WAITERS"},
+	locks.LimitKeyWaiters: {"key-waiters", "too many waiters for this key", "HOLDFAST_MAX_WAITERS_PER_KEY"},
+	locks.LimitPending:    {"pending", "too many pending requests from this client", "HOLDFAST_MAX_PENDING"},
+	locks.LimitRequests:   {"requests", "too many requests per second from this address", "HOLDFAST_MAX_REQUESTS_PER_ADDRESS"},
+	locks.LimitHolders:    {"holders", fmt.Sprintf("a key can have at most %d holders", locks.MaxHolders), ""},
+}
+
+// OverLimit is the response for one of the table's Limit codes.
+func OverLimit(code locks.Code, key string) *Response {
+	l := limits[code]
+	detail := l.what
+	if l.setting != "" {
+		detail += ": " + l.setting + " sets the limit"
+	}
+	res := FailWith(Limit, detail, Facts{Key: key, Limit: l.name, Setting: l.setting})
+	if code == locks.LimitRequests { // the only limit that is known to pass
+		res.With("Retry-After", "1")
+	}
+	return res
+}

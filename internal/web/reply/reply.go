@@ -1,0 +1,68 @@
+// Package reply builds and writes the responses of the HTTP and WebSocket APIs.
+//
+// A handler returns a Response from OK, Fail or Refusal. Send writes it as JSON or as one
+// line of text, whichever the request accepts.
+package reply
+
+import (
+	"errors"
+	"net/http"
+	"strconv"
+)
+
+// Response is the result of a request, before a format is chosen.
+type Response struct {
+	Status int
+	Body   any    // the JSON form
+	Plain  string // the text form
+	header [][2]string
+}
+
+// OK returns a 200 response.
+func OK(body any, plain string) *Response {
+	return &Response{Status: http.StatusOK, Body: body, Plain: plain}
+}
+
+// With adds a header.
+func (res *Response) With(name, value string) *Response {
+	res.header = append(res.header, [2]string{name, value})
+	return res
+}
+
+// Problem returns the body of an error response, and nil for any other.
+func (res *Response) Problem() *Problem {
+	p, _ := res.Body.(*Problem)
+	return p
+}
+
+// Send writes and flushes res. An error means that it did not fully reach the operating system.
+func Send(w http.ResponseWriter, r *http.Request, res *Response) error {
+	h := w.Header()
+	for _, field := range res.header {
+		h.Set(field[0], field[1])
+	}
+	h.Set("Cache-Control", "no-store")
+	switch {
+	case WantsPlain(r):
+		return Write(w, res.Status, textPlain, []byte(res.Plain+"\n"))
+	case res.Problem() != nil:
+		return Write(w, res.Status, "application/problem+json", append(JSON(res.Body), '\n'))
+	}
+	return Write(w, res.Status, "application/json", append(JSON(res.Body), '\n'))
+}
+
+const textPlain = "text/plain; charset=utf-8"
+
+// Write sends a whole body with its length and flushes it.
+func Write(w http.ResponseWriter, status int, contentType string, body []byte) error {
+	w.Header().Set("Content-Type", contentType)
+	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+	w.WriteHeader(status)
+	if _, err := w.Write(body); err != nil {
+		return err
+	}
+	if err := http.NewResponseController(w).Flush(); !errors.Is(err, http.ErrNotSupported) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,38 @@
+package web
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+)
+
+// FuzzRequest throws whole requests at the port: every answer is one that the
+// document describes, and none is a fault of ours.
+func FuzzRequest(f *testing.F) {
+	f.Add("POST", "/v1/acquire", "", "application/json", `{"key":"k","wait":0.001,"lease":1}`, "")
+	f.Add("POST", "/v1/acquire", "key=k&try=1", "", "", "text/plain")
+	f.Add("POST", "/v1/release", "", "application/x-www-form-urlencoded", "key=k&token=1", "")
+	f.Add("POST", "/v1/extend", "key=k&token=9&lease=1h", "", "", "*/*")
+	f.Add("POST", "/v1/cancel", "key=k&ticket=00112233445566778899aabbccddeeff", "", "", "text/*;q=0.3")
+	f.Add("GET", "/v1/lock", "key=k&waiters=3", "", "", "")
+	f.Add("GET", "/v1/locks", "sort=lease&order=desc&limit=2&cursor=BWxlYXNlAQiAqbiClQEAA2EvMg", "", "", "")
+	f.Add("HEAD", "/problems/limit", "", "", "", "")
+	f.Add("PUT", "/readyz", "verbose", "", "", "")
+	s := newServer(f, Config{}, nil)
+	s.EndPolls() // who would have to wait is answered at once
+	f.Fuzz(func(t *testing.T, method, path, query, kind, body, accept string) {
+		r := &http.Request{
+			Method: method, URL: &url.URL{Path: path, RawQuery: query}, Host: "localhost", RemoteAddr: "192.0.2.1:1",
+			Header: http.Header{"Content-Type": {kind}, "Accept": {accept}},
+			Body:   io.NopCloser(strings.NewReader(body)), ContentLength: int64(len(body)),
+		}
+		rec := httptest.NewRecorder()
+		contract.Handler(t, s.Handler()).ServeHTTP(rec, r)
+		if rec.Code == http.StatusInternalServerError {
+			t.Fatal(rec.Body.String())
+		}
+	})
+}

@@ -1,0 +1,61 @@
+package ws
+
+import (
+	"bufio"
+	"crypto/tls"
+	"encoding/base64"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+
+	"holdfast/internal/web/reply"
+)
+
+// CheckHandshake makes the checks of websocket.Accept, with errors in the format of the API.
+func CheckHandshake(r *http.Request) *reply.Response {
+	offered := tokens(r.Header, "Sec-WebSocket-Protocol")
+	key, err := base64.StdEncoding.DecodeString(strings.TrimSpace(r.Header.Get("Sec-WebSocket-Key")))
+	switch {
+	case r.Method != http.MethodGet || !r.ProtoAtLeast(1, 1) || !slices.Contains(tokens(r.Header, "Connection"), "upgrade") ||
+		!slices.Contains(tokens(r.Header, "Upgrade"), "websocket"):
+		return upgradeRequired("this path is a WebSocket: connect with a WebSocket client")
+	case r.Header.Get("Sec-WebSocket-Version") != "13":
+		return upgradeRequired("the WebSocket version is not 13").With("Sec-WebSocket-Version", "13")
+	case len(r.Header.Values("Sec-WebSocket-Key")) != 1 || err != nil || len(key) != 16:
+		return reply.Fail(reply.BadRequest, "the header Sec-WebSocket-Key is not 16 bytes in base64")
+	case len(offered) > 0 && !slices.Contains(offered, Protocol):
+		return reply.Fail(reply.BadRequest, "none of the subprotocols offered is "+Protocol)
+	}
+	return nil
+}
+
+func upgradeRequired(detail string) *reply.Response {
+	return reply.Fail(reply.UpgradeRequired, detail).With("Upgrade", "websocket").With("Connection", "Upgrade")
+}
+
+// tokens returns the elements of a header that is a list, in lower case.
+func tokens(h http.Header, name string) (all []string) {
+	for element := range strings.SplitSeq(strings.Join(h.Values(name), ","), ",") {
+		if element = strings.ToLower(strings.TrimSpace(element)); element != "" {
+			all = append(all, element)
+		}
+	}
+	return all
+}
+
+// hijacker keeps the connection that websocket.Accept takes from the HTTP server.
+type hijacker struct {
+	http.ResponseWriter
+	raw net.Conn // below TLS, so that closing it never waits for a write
+}
+
+// Hijack implements http.Hijacker.
+func (h *hijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	nc, rw, err := http.NewResponseController(h.ResponseWriter).Hijack()
+	h.raw = nc
+	if secured, ok := nc.(*tls.Conn); ok {
+		h.raw = secured.NetConn()
+	}
+	return nc, rw, err
+}

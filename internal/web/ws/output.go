@@ -1,0 +1,142 @@
+package ws
+
+import (
+	"bytes"
+	"context"
+	"time"
+
+	"github.com/coder/websocket"
+
+	"holdfast/internal/locks"
+	"holdfast/internal/node"
+	"holdfast/internal/web/reply"
+)
+
+// item is an unsent message. A result is encoded only when it is written: the remaining
+// lease must be true then, and encoding must not hold the node's mutex.
+type item struct {
+	text   []byte // nil: encode result
+	result locks.Reply
+	at     locks.Time // when the node made the result
+	late   bool       // the result of a queued acquire: it counts towards MaxPending, not OutputLimit
+}
+
+// itemOverhead approximates the memory of an item besides its text and key.
+const itemOverhead = 256
+
+// output is the queue of unsent messages, guarded by socket.mu.
+type output struct {
+	queued  []item
+	writing []item // taken by the writer
+	bytes   int    // of both lists, without late items
+	late    int    // late items in both lists
+}
+
+// count adds an item to the totals (sign 1) or removes it (sign -1).
+func (o *output) count(i *item, sign int) {
+	if i.late {
+		o.late += sign
+	} else {
+		o.bytes += sign * (len(i.text) + len(i.result.Key) + itemOverhead)
+	}
+}
+
+// Push implements node.Sink. It runs under the node's mutex.
+func (c *socket) Push(r *locks.Reply) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case r.Code == locks.Moved:
+		if c.closing.Load() == nil {
+			c.closeLocked(moved)
+			c.enqueueLocked(item{result: locks.Reply{Code: locks.Moved}})
+		}
+	case r.Code == locks.Queued:
+		c.pending[r.Ref] = waiter{queued: true}
+		c.reportPositionLocked(r.Ref, r.Position)
+	case r.Op == locks.OpCancel: // the reply names the acquire, not the cancel
+		c.enqueueLocked(item{text: reply.JSON(cancelResponse(c.cancels[0], r))})
+		c.cancels = c.cancels[1:]
+	case r.Op != 0 || !c.laggingLocked():
+		i := item{result: *r, at: c.node.Now()}
+		i.result.Key = bytes.Clone(r.Key)
+		if r.Op == locks.OpAcquire {
+			i.late = c.pending[r.Ref].queued
+			delete(c.pending, r.Ref)
+		}
+		c.enqueueLocked(i)
+	}
+}
+
+// Flush implements node.Sink by waking the writer.
+func (c *socket) Flush() {
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Report describes the client for the dashboard.
+func (c *socket) Report() node.ClientReport {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return node.ClientReport{Software: c.client.Software, Pending: len(c.pending), Buffered: c.out.bytes}
+}
+
+// send queues a message that does not come from the node.
+func (c *socket) send(body any) {
+	text := reply.JSON(body)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.enqueueLocked(item{text: text})
+	c.Flush()
+}
+
+func (c *socket) enqueueLocked(i item) {
+	c.out.queued = append(c.out.queued, i)
+	if c.out.count(&i, 1); c.out.bytes > c.srv.cfg.OutputLimit {
+		c.closeLocked(tooSlow)
+	}
+}
+
+// laggingLocked reports whether to drop advisory pushes, which must not get a slow client disconnected.
+func (c *socket) laggingLocked() bool { return c.out.bytes > c.srv.cfg.OutputLimit/2 }
+
+// write is the writer.
+func (c *socket) write() {
+	defer c.sendClose()
+	beats := time.Tick(heartbeat)
+	positions := positionTimer{interval: minPositionInterval}
+	for {
+		why := c.closing.Load()
+		if why != nil && !why.flush || !c.writeQueued() || why != nil {
+			return
+		}
+		select {
+		case <-c.wake:
+		case <-beats:
+			c.send(heartbeatPush{"hb"})
+		case <-positions.next(c):
+			positions.report(c)
+		}
+	}
+}
+
+// writeQueued empties the queue and reports whether the connection is still up.
+func (c *socket) writeQueued() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for o := &c.out; len(o.queued) > 0; o.writing = nil {
+		for o.writing, o.queued = o.queued, nil; len(o.writing) > 0; o.writing = o.writing[1:] {
+			c.mu.Unlock()
+			err := c.ws.Write(context.Background(), websocket.MessageText, c.encode(&o.writing[0]))
+			c.mu.Lock()
+			if err != nil {
+				c.closeLocked(disconnected)
+				return false
+			}
+			o.count(&o.writing[0], -1)
+		}
+	}
+	return true
+}

@@ -1,0 +1,140 @@
+// Package ws serves the WebSocket API of docs/websocket.md.
+//
+// Each connection (socket.go) has a reader, which parses messages and calls the node
+// (requests.go), and a writer, which sends what the node pushes into a bounded queue
+// (output.go). A watch sends events at the pace of its client (watch.go).
+package ws
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/coder/websocket"
+
+	"holdfast/internal/auth"
+	"holdfast/internal/node"
+	"holdfast/internal/web/reply"
+)
+
+// Protocol is the WebSocket subprotocol.
+const Protocol = "holdfast.v1"
+
+// Config configures a Server. Node and Log are required.
+type Config struct {
+	Node        *node.Node
+	Log         *slog.Logger
+	MaxPending  int // acquires of a connection that are queued or whose result is unread; 0 = 65,536
+	OutputLimit int // bytes of unread responses before a client is disconnected; 0 = 1 MiB
+	MessageRate int // messages per second from one connection; more are delayed. 0 = no limit
+}
+
+// Client is what the HTTP server knows about the other end of a connection.
+type Client struct {
+	Remote, Software string
+	Caller           *auth.Caller // nil: auth is off, or the hello must authenticate
+
+	// Authenticate checks the auth token of a hello. nil: auth is off.
+	Authenticate func(token string) (*auth.Caller, *reply.Response)
+	// SignedOut reports whether the cookie behind Caller has ended. nil: there is no cookie.
+	SignedOut func() bool
+	// Deny records a request beyond the caller's rights and returns its response.
+	Deny func(who *auth.Caller, why string) *reply.Response
+	// Active returns where this client reaches the active node; nil if no other is known.
+	Active func() *Address
+}
+
+// Address locates a node.
+type Address struct {
+	Native string `json:"native"`
+	HTTP   string `json:"http"` // "": every known address would lead back here
+}
+
+// Server owns the open WebSockets, which net/http no longer tracks.
+type Server struct {
+	cfg      Config
+	maxLease time.Duration
+	stats    sampler
+	serving  sync.WaitGroup
+
+	mu      sync.Mutex // guards what follows
+	sockets map[*socket]struct{}
+	stopped bool
+}
+
+// New returns a server without connections.
+func New(cfg Config) *Server {
+	cfg.MaxPending, cfg.OutputLimit = cmp.Or(cfg.MaxPending, defaultMaxPending), cmp.Or(cfg.OutputLimit, defaultOutputLimit)
+	return &Server{cfg: cfg, maxLease: cfg.Node.Status().MaxLease, sockets: map[*socket]struct{}{}}
+}
+
+// Serve upgrades r and returns when the connection has ended. The caller has checked the
+// handshake (CheckHandshake) and its origin.
+func (s *Server) Serve(w http.ResponseWriter, r *http.Request, client Client) {
+	if s.isStopped() {
+		reply.Send(w, r, reply.Stopping())
+		return
+	}
+	h := &hijacker{ResponseWriter: w}
+	conn, err := websocket.Accept(h, r, &websocket.AcceptOptions{Subprotocols: []string{Protocol}, InsecureSkipVerify: true})
+	if err != nil {
+		return // the handshake is valid, so the client has gone
+	}
+	defer conn.CloseNow() // otherwise its finalizer keeps it in memory for ever
+	defer h.raw.Close()
+	if c := newSocket(s, conn, h.raw, client); s.add(c) {
+		defer s.remove(c)
+		c.serve()
+	}
+}
+
+func (s *Server) isStopped() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.stopped
+}
+
+func (s *Server) add(c *socket) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.stopped {
+		s.sockets[c] = struct{}{}
+		s.serving.Add(1)
+	}
+	return !s.stopped
+}
+
+func (s *Server) remove(c *socket) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.sockets, c)
+	s.serving.Done()
+}
+
+// Reauthorize closes the connections whose token, cookie or rights have ended.
+func (s *Server) Reauthorize() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.sockets {
+		c.reauthorize()
+	}
+}
+
+// Shutdown closes every connection and waits for them: gracefully until ctx ends.
+func (s *Server) Shutdown(ctx context.Context) {
+	s.stop(func(c *socket) { c.close(shuttingDown) })
+	defer context.AfterFunc(ctx, func() { s.stop((*socket).abort) })()
+	s.serving.Wait()
+}
+
+func (s *Server) stop(end func(*socket)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stopped = true
+	for c := range s.sockets {
+		end(c)
+	}
+}
