@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -41,6 +42,9 @@ revoke one, take its line out of the file and send the node SIGHUP.`,
 			if err := appendLine(file, line); err != nil {
 				return fmt.Errorf("write the tokens file: %w", err)
 			}
+			for _, warning := range auth.PrefixWarnings(prefixes) {
+				fmt.Fprintln(a.stderr, "holdfast: warning:", warning)
+			}
 			_, err = fmt.Fprintln(a.stdout, token)
 			return err
 		},
@@ -57,6 +61,9 @@ func appendLine(name, line string) error {
 	text, err := os.ReadFile(name)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
+	}
+	if bytes.IndexByte(text, 0) >= 0 {
+		return fmt.Errorf("%s is UTF-16 or binary; save it as UTF-8 first", name)
 	}
 	if len(text) > 0 && text[len(text)-1] != '\n' {
 		line = "\n" + line

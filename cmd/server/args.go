@@ -1,43 +1,108 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"runtime"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"holdfast/cmd/server/internal/config"
+	"holdfast/internal/parse"
 )
 
 const usage = `holdfastd runs one Holdfast node.
 
-  holdfastd                  start the node; SIGTERM or SIGINT stops it in order, a second one at once;
-                             SIGHUP reads the secrets and the log level anew from their files
-  holdfastd --check-config   print the settings that count, where each came from, and every problem
-  holdfastd healthcheck      ask the node on this machine whether it is ready: exit code 0 or 1
-  holdfastd --version        print the version
-  holdfastd --help           print this
+Usage:
+  holdfastd [flags]                  Start the node
+  holdfastd [flags] --check-config   Print the effective configuration and every problem in it
+  holdfastd [flags] healthcheck      Exit with 0 if the local node is ready, otherwise with 1
+  holdfastd --version                Print the version
+  holdfastd --help                   Print this help
 
-Settings are environment variables named HOLDFAST_…; none is required. docs/configuration.md lists them.
+Every setting is also an environment variable: --data-dir is HOLDFAST_DATA_DIR. Flags override the
+environment, which overrides --config. None is required. See docs/configuration.md.
 
-Exit codes: 0 stopped in order, 1 could not start or stop in order, 2 a mistake in the configuration or on the command line.
+Flags:
+%s
+Signals:
+  SIGTERM, SIGINT   Shut down gracefully; a second signal exits at once
+  SIGHUP            Reload auth tokens, cluster secrets, certificates and the log level
+
+Exit codes:
+  0   Graceful shutdown
+  1   Startup or shutdown failed
+  2   Invalid configuration or command line
 `
 
 func versionLine() string {
 	return fmt.Sprintf("holdfastd %s (%s, %s/%s)", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
-// parseArgs names what is to be done: "serve", "check-config", "healthcheck", "version" or "help".
-func parseArgs(args []string) (command string, err error) {
-	if len(args) == 0 {
-		return "serve", nil
+func settingFlags(sources *config.Sources) *pflag.FlagSet {
+	fs := pflag.NewFlagSet("holdfastd", pflag.ContinueOnError)
+	fs.SetOutput(io.Discard)
+	fs.SortFlags = false
+	sources.AddFlags(fs)
+	return fs
+}
+
+func help() string {
+	var flags strings.Builder
+	settingFlags(&config.Sources{}).VisitAll(func(f *pflag.Flag) {
+		value := " " + f.Value.Type()
+		if f.NoOptDefVal != "" {
+			value = "[=false]"
+		}
+		fmt.Fprintf(&flags, "  --%s%s\n        %s", f.Name, value, f.Usage)
+		if f.DefValue != "" {
+			fmt.Fprintf(&flags, " (default %s)", f.DefValue)
+		}
+		flags.WriteByte('\n')
+	})
+	return fmt.Sprintf(usage, &flags)
+}
+
+// parseArgs returns the command: "serve", "check-config", "healthcheck", "version" or "help".
+func parseArgs(args []string) (command string, sources config.Sources, err error) {
+	fs := settingFlags(&sources)
+	check, showVersion, showHelp := fs.Bool("check-config", false, ""), fs.Bool("version", false, ""), fs.BoolP("help", "h", false, "")
+	if err := fs.Parse(joinBooleans(fs, args)); err != nil {
+		if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && fs.Lookup(unknown.GetSpecifiedName()+"-file") != nil {
+			err = fmt.Errorf("%w; use --%s-file, because other users can read a command line", err, unknown.GetSpecifiedName())
+		}
+		return "", sources, err
 	}
-	commands := map[string]string{
-		"--check-config": "check-config", "healthcheck": "healthcheck",
-		"--version": "version", "--help": "help", "-h": "help",
+	command, rest := "serve", fs.Args()
+	switch {
+	case *showHelp:
+		return "help", sources, nil
+	case *showVersion:
+		command = "version"
+	case *check:
+		command = "check-config"
+	case slices.Contains([]string{"healthcheck", "version", "help"}, fs.Arg(0)):
+		command, rest = rest[0], rest[1:]
 	}
-	command, known := commands[args[0]]
-	if !known {
-		return "", fmt.Errorf("unknown argument %q: settings are environment variables", args[0])
+	if len(rest) > 0 {
+		err = fmt.Errorf("unexpected argument %q", rest[0])
 	}
-	if len(args) > 1 {
-		return "", fmt.Errorf("%s takes no argument, but there is %q", args[0], args[1])
+	return command, sources, err
+}
+
+// joinBooleans turns "--preempt no" into "--preempt=no", the only form in which pflag accepts an optional value.
+func joinBooleans(fs *pflag.FlagSet, args []string) (joined []string) {
+	for i, arg := range args {
+		if _, err := parse.Bool(arg); err == nil && i > 0 {
+			if name, isFlag := strings.CutPrefix(args[i-1], "--"); isFlag && fs.Lookup(name) != nil {
+				joined[len(joined)-1] += "=" + arg
+				continue
+			}
+		}
+		joined = append(joined, arg)
 	}
-	return command, nil
+	return joined
 }

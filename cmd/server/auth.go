@@ -24,7 +24,7 @@ func (d *daemon) reloadAuth(fresh *config.Settings) (changed bool) {
 	}
 	tokens, err := fresh.Tokens()
 	if err != nil {
-		d.log.Error("tokens not reloaded: those of before stay", "event", "reload", "setting", "HOLDFAST_TOKENS_FILE", "err", err)
+		d.log.Error("tokens not reloaded: keeping the previous ones", "event", "reload", "setting", "HOLDFAST_TOKENS_FILE", "err", err)
 		return false
 	}
 	changed, revoked := d.auth.Replace(tokens)

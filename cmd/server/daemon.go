@@ -102,7 +102,7 @@ func (d *daemon) openNode() error {
 func (d *daemon) dataDirError(err error) error {
 	advice := ""
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		advice = fmt.Sprintf("; make room on the disk of %s and start again", d.cfg.DataDir)
+		advice = fmt.Sprintf("; free space on the disk of %s and start again", d.cfg.DataDir)
 	}
 	return fmt.Errorf("HOLDFAST_DATA_DIR: %w%s", err, advice)
 }
@@ -184,7 +184,7 @@ func (d *daemon) markTrouble(err error) {
 		d.log.Info("the token mark can be stored again", "event", "mark")
 		return
 	}
-	d.log.Error("the token mark cannot be stored: grants go on, but a restart with the clock set back could repeat tokens",
+	d.log.Error("the token mark cannot be stored: grants continue, but a restart with the clock set back could repeat tokens",
 		"event", "mark", "err", err)
 }
 
@@ -200,7 +200,7 @@ func (d *daemon) announce() {
 	line.Info("started")
 	d.warnHidden()
 	if d.auth == nil && d.cfg.TLSClientCa == "" && !(isLoopback(d.tcp) && isLoopback(d.http)) {
-		d.log.Warn("NO AUTH: whoever reaches these ports can take and release every lock; set HOLDFAST_AUTH_TOKEN or listen on loopback",
+		d.log.Warn("NO AUTH: anyone who can reach these ports can take and release every lock; set HOLDFAST_AUTH_TOKEN or listen on loopback",
 			"event", "auth", "native", d.tcp.Addr().String(), "http", d.http.Addr().String())
 	}
 	if wanted := int(d.cfg.MaxConnections); d.cfg.Connections() < wanted {

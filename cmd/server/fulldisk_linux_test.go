@@ -63,7 +63,7 @@ func TestFullDisk(t *testing.T) {
 	if err := os.Rename(broken, spare); err != nil {
 		t.Fatal(err)
 	}
-	line := d.await(t, "the token mark cannot be stored: grants go on, but a restart with the clock set back could repeat tokens")
+	line := d.await(t, "the token mark cannot be stored: grants continue, but a restart with the clock set back could repeat tokens")
 	if !strings.Contains(line["err"].(string), "no space left on device") {
 		t.Errorf("logged %v", line)
 	}
@@ -76,7 +76,7 @@ func TestFullDisk(t *testing.T) {
 	before = kept()
 	refused := launch(t, vars...)
 	if code := refused.exitCode(t); code != exitFailed || !strings.Contains(refused.text(), "HOLDFAST_DATA_DIR: store token mark") ||
-		!strings.Contains(refused.text(), "no space left on device; make room on the disk of "+dir+" and start again") {
+		!strings.Contains(refused.text(), "no space left on device; free space on the disk of "+dir+" and start again") {
 		t.Errorf("a start that can't store the mark: exit code %d, log:\n%s", code, refused.text())
 	}
 	if now := kept(); !bytes.Equal(now, before) {
@@ -139,7 +139,7 @@ func TestFullDiskUnderAlways(t *testing.T) {
 		}
 		granted[key] = r.Token
 	}
-	d.await(t, "the journal cannot be written: this node hands over, or serves nobody until it can")
+	d.await(t, "the journal cannot be written: switching over, or refusing requests until it can")
 	if status, body := ask(t, "POST", "http://"+d.http+"/v1/acquire?key=other"); status != http.StatusServiceUnavailable || !strings.Contains(body, "no space left on device") {
 		t.Errorf("HTTP answered %d %s", status, body)
 	}
@@ -167,7 +167,7 @@ func TestFullDiskUnderInterval(t *testing.T) {
 		key := fmt.Sprintf("%d-%s", i, strings.Repeat("x", 500))
 		granted[key] = c.acquire(key)
 	}
-	d.await(t, "the journal cannot be written: locks are served on, but a restart now brings back what was held before this")
+	d.await(t, "the journal cannot be written: still serving, but a restart would restore the state from before this error")
 	granted["during"] = c.acquire("during")
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)

@@ -19,7 +19,7 @@ func (d *daemon) openJournal(cfg *node.Config) (err error) {
 	if d.cfg.Journal == "off" {
 		found, err := journal.SetAside(string(d.cfg.DataDir))
 		if found {
-			d.log.Warn("HOLDFAST_JOURNAL is off: the locks that an earlier run kept are not taken up; journal.old has them",
+			d.log.Warn("HOLDFAST_JOURNAL is off: the locks of the previous run are not restored; its journal was renamed to journal.old",
 				"event", "journal", "data_dir", string(d.cfg.DataDir))
 		}
 		return err

@@ -256,7 +256,7 @@ func TestJournalOverAStop(t *testing.T) {
 		stopped(d)
 	}
 	off := startProcess(t, "HOLDFAST_DATA_DIR="+dir)
-	if !strings.Contains(off.text(), "HOLDFAST_JOURNAL is off: the locks that an earlier run kept are not taken up; journal.old has them") {
+	if !strings.Contains(off.text(), "HOLDFAST_JOURNAL is off: the locks of the previous run are not restored; its journal was renamed to journal.old") {
 		t.Errorf("no warning in the log:\n%s", off.text())
 	}
 	dial(t, off.native, "").acquire("always")

@@ -67,7 +67,7 @@ var limitCases = map[string]limitCase{
 func TestEveryLimit(t *testing.T) {
 	testenv.Set(t)
 	var all []string
-	for _, s := range config.Load().WebConfig().UI.Settings {
+	for _, s := range config.Load(config.Sources{}).WebConfig().UI.Settings {
 		if strings.HasPrefix(s.Name, "HOLDFAST_MAX_") || strings.HasSuffix(s.Name, "_LIMIT") {
 			all = append(all, s.Name)
 		}

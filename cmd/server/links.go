@@ -66,7 +66,7 @@ func (d *daemon) warnHidden() {
 		ln      net.Listener
 	}{{"HOLDFAST_NATIVE_ADDR", d.tcp}, {"HOLDFAST_HTTP_ADDR", d.http}} {
 		if isLoopback(port.ln) {
-			d.log.Warn("only this machine reaches an address, but HOLDFAST_PEERS names another for the others to come to",
+			d.log.Warn("listening on loopback only, but HOLDFAST_PEERS lists this node at another address",
 				"event", "hidden", "setting", port.setting, "address", port.ln.Addr().String(), "peers_entry", entry)
 		}
 	}

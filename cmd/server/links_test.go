@@ -138,7 +138,7 @@ func TestClusterStartLines(t *testing.T) {
 	if !strings.Contains(d.text(), `"rank":1,"peers":"n0,n1"`) {
 		t.Errorf("log:\n%s", d.text())
 	}
-	d.await(t, "only this machine reaches an address, but HOLDFAST_PEERS names another for the others to come to")
+	d.await(t, "listening on loopback only, but HOLDFAST_PEERS lists this node at another address")
 }
 
 // A list of one node is a cluster of one: it starts, answers and stops.

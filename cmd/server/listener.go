@@ -85,11 +85,11 @@ func (p passing) Unwrap() error { return p.error }
 func listenAdvice(err error) string {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return "; stop what listens there, perhaps another node, or give this one addresses of its own by HOLDFAST_NATIVE_ADDR and HOLDFAST_HTTP_ADDR"
+		return "; stop the process that uses the port, or choose other ports with --native-addr and --http-addr"
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return "; name an address of this machine, or leave the host out for all of them"
+		return "; use an address of this machine, or :PORT for every interface"
 	case errors.Is(err, syscall.EACCES):
-		return "; take a port from 1024 on, or let holdfastd have lower ones (CAP_NET_BIND_SERVICE)"
+		return "; use a port above 1023, or grant holdfastd CAP_NET_BIND_SERVICE"
 	}
 	return ""
 }

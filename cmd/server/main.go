@@ -1,5 +1,5 @@
-// Command holdfastd is the Holdfast daemon: one node, configured by environment
-// variables (docs/configuration.md) and stopped by a signal.
+// Command holdfastd is the Holdfast daemon: one node, configured by flags, environment
+// variables or a file (docs/configuration.md) and stopped by a signal.
 package main
 
 import (
@@ -33,33 +33,30 @@ func main() {
 
 // run is the whole program: it returns the exit code. The end of ctx stops it like a first signal.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	command, err := parseArgs(args)
+	command, sources, err := parseArgs(args)
 	if err != nil {
 		fmt.Fprintf(stderr, "holdfastd: %v; see holdfastd --help\n", err)
 		return exitUsage
 	}
 	switch command {
 	case "help":
-		fmt.Fprint(stdout, usage)
+		fmt.Fprint(stdout, help())
 		return exitOK
 	case "version":
 		fmt.Fprintln(stdout, versionLine())
 		return exitOK
 	}
 
-	s := config.Load()
-	switch {
-	case command == "check-config":
-		s.Print(stdout)
-	case command == "healthcheck":
+	s := config.Load(sources)
+	switch command {
+	case "check-config":
+		return checkConfig(s, stdout, stderr)
+	case "healthcheck":
 		return healthcheck(ctx, s, stdout, stderr)
 	}
 	if len(s.Problems) > 0 {
 		s.PrintProblems(stderr)
 		return exitUsage
-	}
-	if command == "check-config" {
-		return exitOK
 	}
 	return serve(ctx, s, stderr)
 }
@@ -85,6 +82,7 @@ func serve(ctx context.Context, s *config.Settings, stderr io.Writer) int {
 	logs.SetLevel(string(s.LogLevel))
 	log := logs.Component("server")
 
+	logWarnings(log, s)
 	d, err := build(s, logs)
 	if err != nil {
 		log.Error("cannot start", "err", err)
@@ -95,7 +93,7 @@ func serve(ctx context.Context, s *config.Settings, stderr io.Writer) int {
 	failure := d.wait(ctx, signals)
 	notify(systemd.SdNotifyStopping)
 	if err := d.stop(signals); err != nil {
-		log.Error("stopped out of order", "err", err)
+		log.Error("graceful shutdown failed", "err", err)
 		return exitFailed
 	}
 	if failure != nil {

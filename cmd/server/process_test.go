@@ -45,7 +45,7 @@ func TestSecondProcessOnOneDataDir(t *testing.T) {
 	dir := "HOLDFAST_DATA_DIR=" + t.TempDir()
 	first := startProcess(t, dir)
 	second := launch(t, dir)
-	if code := second.exitCode(t); code != exitFailed || !strings.Contains(second.text(), "in use by another process, number ") {
+	if code := second.exitCode(t); code != exitFailed || !strings.Contains(second.text(), "in use by another process, PID ") {
 		t.Errorf("exit code %d, log:\n%s", code, second.text())
 	}
 	dial(t, first.native, "").acquire("job")
@@ -128,7 +128,7 @@ func TestReload(t *testing.T) {
 	write(token, "short")
 	write(level, "info")
 	d.signal(t, syscall.SIGHUP)
-	line := d.await(t, "not reloaded: everything stays as it is")
+	line := d.await(t, "reload failed: keeping the previous configuration")
 	if problems, _ := line["problems"].([]any); len(problems) != 1 || !strings.Contains(problems[0].(string), "HOLDFAST_AUTH_TOKEN: in "+token+": its value has 5 characters") {
 		t.Errorf("problems %v", line["problems"])
 	}

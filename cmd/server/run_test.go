@@ -73,7 +73,7 @@ func TestStartLine(t *testing.T) {
 }
 
 func TestWarningWithoutAuth(t *testing.T) {
-	const warning = "NO AUTH: whoever reaches these ports can take and release every lock"
+	const warning = "NO AUTH: anyone who can reach these ports can take and release every lock"
 	for _, c := range []struct {
 		vars []string
 		want bool
@@ -289,12 +289,12 @@ func TestStartFailures(t *testing.T) {
 	}{
 		"configuration": {[]string{"HOLDFAST_MAX_KEYS=0", "HOLDFAST_TLS_CA=/none"}, exitUsage, "holdfastd: 2 problems in the configuration:\n" +
 			"  HOLDFAST_MAX_KEYS: \"0\" is out of range; allowed: 1 to 1000000000\n  HOLDFAST_TLS_CA: stat /none: no such file or directory\n"},
-		"native port": {[]string{"HOLDFAST_NATIVE_ADDR=" + addr}, exitFailed, "HOLDFAST_NATIVE_ADDR: listen tcp " + addr + ": bind: address already in use; stop what listens there"},
-		"HTTP port":   {[]string{"HOLDFAST_HTTP_ADDR=" + addr}, exitFailed, "HOLDFAST_HTTP_ADDR: listen tcp " + addr + ": bind: address already in use; stop what listens there"},
-		"foreign":     {[]string{"HOLDFAST_HTTP_ADDR=192.0.2.1:7621"}, exitFailed, "HOLDFAST_HTTP_ADDR: listen tcp 192.0.2.1:7621: bind: cannot assign requested address; name an address of this machine"},
-		"damage":      {[]string{"HOLDFAST_DATA_DIR=" + damaged}, exitFailed, "HOLDFAST_DATA_DIR: token mark " + damaged + "/token-mark: is damaged or cut short (8 bytes)"},
-		"in use":      {[]string{"HOLDFAST_DATA_DIR=" + inUse}, exitFailed, "HOLDFAST_DATA_DIR: data directory " + inUse + ": in use by another process, number "},
-		"no parent":   {[]string{"HOLDFAST_DATA_DIR=" + inUse + "/a/b"}, exitFailed, "HOLDFAST_DATA_DIR: make data directory: mkdir " + inUse + "/a/b: no such file or directory"},
+		"native port": {[]string{"HOLDFAST_NATIVE_ADDR=" + addr}, exitFailed, "HOLDFAST_NATIVE_ADDR: listen tcp " + addr + ": bind: address already in use; stop the process that uses the port"},
+		"HTTP port":   {[]string{"HOLDFAST_HTTP_ADDR=" + addr}, exitFailed, "HOLDFAST_HTTP_ADDR: listen tcp " + addr + ": bind: address already in use; stop the process that uses the port"},
+		"foreign":     {[]string{"HOLDFAST_HTTP_ADDR=192.0.2.1:7621"}, exitFailed, "HOLDFAST_HTTP_ADDR: listen tcp 192.0.2.1:7621: bind: cannot assign requested address; use an address of this machine"},
+		"damage":      {[]string{"HOLDFAST_DATA_DIR=" + damaged}, exitFailed, "HOLDFAST_DATA_DIR: token mark " + damaged + "/token-mark: is damaged or truncated (8 bytes)"},
+		"in use":      {[]string{"HOLDFAST_DATA_DIR=" + inUse}, exitFailed, "HOLDFAST_DATA_DIR: data directory " + inUse + ": in use by another process, PID "},
+		"no parent":   {[]string{"HOLDFAST_DATA_DIR=" + inUse + "/a/b"}, exitFailed, "HOLDFAST_DATA_DIR: create data directory: mkdir " + inUse + "/a/b: no such file or directory"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			vars := append([]string{"HOLDFAST_NATIVE_ADDR=127.0.0.1:0", "HOLDFAST_HTTP_ADDR=127.0.0.1:0"}, c.vars...)
@@ -341,11 +341,11 @@ func TestCommandLine(t *testing.T) {
 		stdout, stderr string
 	}{
 		{[]string{"--version"}, exitOK, "holdfastd " + version + " (" + goVersion + ")\n", ""},
-		{[]string{"--foo"}, exitUsage, "", "holdfastd: unknown argument \"--foo\": settings are environment variables; see holdfastd --help\n"},
-		{[]string{""}, exitUsage, "", "holdfastd: unknown argument \"\": settings are environment variables; see holdfastd --help\n"},
-		{[]string{"serve"}, exitUsage, "", "holdfastd: unknown argument \"serve\": settings are environment variables; see holdfastd --help\n"},
-		{[]string{"--version", "-v"}, exitUsage, "", "holdfastd: --version takes no argument, but there is \"-v\"; see holdfastd --help\n"},
-		{[]string{"healthcheck", "n1"}, exitUsage, "", "holdfastd: healthcheck takes no argument, but there is \"n1\"; see holdfastd --help\n"},
+		{[]string{"--foo"}, exitUsage, "", "holdfastd: unknown flag: --foo; see holdfastd --help\n"},
+		{[]string{""}, exitUsage, "", "holdfastd: unexpected argument \"\"; see holdfastd --help\n"},
+		{[]string{"serve"}, exitUsage, "", "holdfastd: unexpected argument \"serve\"; see holdfastd --help\n"},
+		{[]string{"--version", "v"}, exitUsage, "", "holdfastd: unexpected argument \"v\"; see holdfastd --help\n"},
+		{[]string{"healthcheck", "n1"}, exitUsage, "", "holdfastd: unexpected argument \"n1\"; see holdfastd --help\n"},
 	} {
 		code, stdout, stderr := runOnce(t, c.args)
 		if code != c.code || stdout != c.stdout || stderr != c.stderr {
@@ -403,7 +403,7 @@ func TestHealthcheck(t *testing.T) {
 		t.Errorf("with nobody there: exit code %d, %q", code, stderr)
 	}
 	// It has only two answers.
-	if code, _, _ = runOnce(t, []string{"healthcheck"}, "HOLDFAST_HTTP_ADDR=nonsense"); code != exitFailed {
+	if code, _, _ = runOnce(t, []string{"healthcheck"}, "HOLDFAST_HTTP_ADDR=non sense"); code != exitFailed {
 		t.Errorf("with a bad address: exit code %d", code)
 	}
 	if code, _, _ = runOnce(t, []string{"healthcheck"}, "HOLDFAST_HTTP_ADDR=127.0.0.1:0"); code != exitFailed {

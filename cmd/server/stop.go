@@ -7,8 +7,6 @@ import (
 	"os"
 	"syscall"
 	"time"
-
-	"holdfast/cmd/server/internal/config"
 )
 
 // wait serves until something asks to stop, and reloads at SIGHUP. It returns an error if a part of the daemon failed.
@@ -19,10 +17,10 @@ func (d *daemon) wait(ctx context.Context, signals <-chan os.Signal) error {
 			d.log.Info("stopping", "reason", context.Cause(ctx).Error())
 			return nil
 		case err := <-d.failed:
-			d.log.Error("stopping: a part has failed", "err", err)
+			d.log.Error("stopping: a component failed", "err", err)
 			return err
 		case err := <-d.node.Failed():
-			d.log.Error("stopping: this node can't go on", "err", err)
+			d.log.Error("stopping: the node cannot continue", "err", err)
 			return err
 		case sig := <-signals:
 			if sig == syscall.SIGHUP {
@@ -38,10 +36,14 @@ func (d *daemon) wait(ctx context.Context, signals <-chan os.Signal) error {
 // reload takes over what may change while the node runs: certificates, the auth tokens, the cluster secrets and the log
 // level, from their files. With any problem nothing changes.
 func (d *daemon) reload() {
-	fresh := config.Load()
+	fresh, needRestart := d.cfg.Reload()
 	if len(fresh.Problems) > 0 {
-		d.log.Error("not reloaded: everything stays as it is", "event", "reload", "problems", fresh.Problems)
+		d.log.Error("reload failed: keeping the previous configuration", "event", "reload", "problems", fresh.Problems)
 		return
+	}
+	logWarnings(d.log, fresh)
+	if len(needRestart) > 0 {
+		d.log.Warn("changed settings need a restart", "event", "reload", "settings", needRestart)
 	}
 	changed := d.reloadAuth(fresh)
 	secretsChanged := d.links != nil && len(fresh.ClusterSecret) > 0 && d.replaceSecrets(fresh.ClusterSecret.Reveal())
@@ -52,8 +54,8 @@ func (d *daemon) reload() {
 }
 
 var (
-	errStopTimeout  = errors.New("HOLDFAST_STOP_TIMEOUT is over")
-	errSecondSignal = errors.New("a second signal: exit at once")
+	errStopTimeout  = errors.New("HOLDFAST_STOP_TIMEOUT expired")
+	errSecondSignal = errors.New("second signal: exiting immediately")
 )
 
 // stop ends the daemon in order, within HOLDFAST_STOP_TIMEOUT. With an error, something is left undone: the caller's

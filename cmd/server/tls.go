@@ -26,7 +26,7 @@ func (d *daemon) reloadCertificates() (changed bool) {
 	}
 	changed, err := d.certs.Reload()
 	if err != nil {
-		d.log.Error("certificates not reloaded: those of before stay", "event", "certificate", "setting", config.TLSSetting(err), "err", err)
+		d.log.Error("certificates not reloaded: keeping the previous ones", "event", "certificate", "setting", config.TLSSetting(err), "err", err)
 	}
 	return changed
 }

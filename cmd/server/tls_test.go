@@ -314,7 +314,7 @@ func TestRenewal(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.signal(t, syscall.SIGHUP)
-	d.await(t, "not reloaded: everything stays as it is")
+	d.await(t, "reload failed: keeping the previous configuration")
 	if refusal := tryHTTP(t, d, accepting(t, ca), ""); refusal != "" {
 		t.Errorf("after a broken file: %s", refusal)
 	}

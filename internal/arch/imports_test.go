@@ -63,7 +63,7 @@ var allowed = map[string][]string{
 		"internal/parse", "internal/replica/link", "internal/web", "internal/web/ui"},
 	"cmd/server/internal/logging": {"internal/locks", "internal/node"},
 	"cmd/server/internal/testenv": {},
-	"cmd/server": {"cmd/server/internal/config", "cmd/server/internal/logging",
+	"cmd/server": {"internal/parse", "cmd/server/internal/config", "cmd/server/internal/logging",
 		"wire", "internal/auth", "internal/locks", "internal/replica", "internal/node", "internal/native",
 		"internal/web", "internal/web/ui", "internal/replica/link", "internal/mark", "internal/journal", "internal/certs", "internal/metrics", "web/static"},
 	"cmd/holdfast": {"internal/auth", "internal/parse", "client", "wire"},

@@ -174,7 +174,7 @@ func TestBadFiles(t *testing.T) {
 		good + good:                                 "line 1: more than one object",
 		strings.Replace(good, "ci", "", 1):          `name ""`,
 		strings.Replace(good, "ci", "a b", 1):       `name "a b"`,
-		strings.Replace(good, "ci", "token", 1):     "is that of HOLDFAST_AUTH_TOKEN",
+		strings.Replace(good, "ci", "token", 1):     "reserved for HOLDFAST_AUTH_TOKEN",
 		strings.Replace(good, `["lock"]`, `[]`, 1):  "no scope",
 		strings.Replace(good, "lock", "admin", 1):   `scope "admin"`,
 		strings.Replace(good, "scopes", "scope", 1): `unknown field "scope"`,

@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"bytes"
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/hex"
@@ -9,9 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
+	"regexp"
 	"strings"
 	"unicode/utf8"
+
+	"holdfast/internal/parse"
 )
 
 // A tokens file has a JSON object on each line; empty ones and those that begin
@@ -48,14 +49,7 @@ const maxFileBytes = 4 << 20
 
 // ReadFile reads a tokens file. An error names the line, and no hash.
 func ReadFile(name string) ([]Token, error) {
-	info, err := os.Stat(name)
-	if err != nil {
-		return nil, err
-	}
-	if !info.Mode().IsRegular() || info.Size() > maxFileBytes {
-		return nil, fmt.Errorf("%s is not a file of at most %d bytes", name, maxFileBytes)
-	}
-	text, err := os.ReadFile(name)
+	text, err := parse.ReadFile(name, maxFileBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -70,9 +64,9 @@ func ReadFile(name string) ([]Token, error) {
 func Parse(text []byte) (tokens []Token, err error) {
 	seen := map[Hash]int{}
 	number := 0
-	for one := range bytes.Lines(text) {
+	for one := range strings.Lines(parse.Text(text)) {
 		number++
-		if one = bytes.TrimSpace(one); len(one) == 0 || one[0] == '#' {
+		if one = parse.Trim(one); one == "" || one[0] == '#' {
 			continue
 		}
 		t, err := parseLine(one)
@@ -91,9 +85,9 @@ func Parse(text []byte) (tokens []Token, err error) {
 	return tokens, nil
 }
 
-func parseLine(text []byte) (Token, error) {
+func parseLine(text string) (Token, error) {
 	var l line
-	d := json.NewDecoder(bytes.NewReader(text))
+	d := json.NewDecoder(strings.NewReader(text))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&l); err != nil {
 		return Token{}, fmt.Errorf("not an object as 'holdfast token' writes it: %w", err)
@@ -120,7 +114,7 @@ func (l *line) token() (t Token, err error) {
 		return t, err
 	}
 	for _, name := range l.Scopes {
-		s, known := ScopeNamed(name)
+		s, known := ScopeNamed(strings.ToLower(parse.Trim(name)))
 		if !known {
 			return t, fmt.Errorf("scope %q: lock, read or operate", name)
 		}
@@ -145,13 +139,36 @@ func (l *line) token() (t Token, err error) {
 	return t, nil
 }
 
+var namePattern = regexp.MustCompile(`^[\pL\pM\p{Nd}._@/-]+$`)
+
 func checkName(name string) error {
-	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_@/"
 	switch {
-	case name == "" || len(name) > maxNameBytes || strings.Trim(name, letters) != "":
-		return fmt.Errorf("name %q: 1 to %d letters, digits or any of .-_@/", name, maxNameBytes)
+	case len(name) > maxNameBytes || !namePattern.MatchString(name):
+		return fmt.Errorf("name %q: 1 to %d bytes of letters, digits or any of .-_@/", name, maxNameBytes)
 	case name == OnlyName:
-		return fmt.Errorf("name %q: is that of HOLDFAST_AUTH_TOKEN", name)
+		return fmt.Errorf("name %q: reserved for HOLDFAST_AUTH_TOKEN", name)
 	}
 	return nil
+}
+
+// PrefixWarnings describes the prefixes that look like a pattern or a list. They are valid, because a key may contain any
+// character, but they are matched literally.
+func PrefixWarnings(prefixes []string) (warnings []string) {
+	for _, p := range prefixes {
+		var hint string
+		switch {
+		case strings.Contains(p, "*"):
+			hint = "* is not a wildcard; a prefix already covers every key that starts with it"
+		case strings.Contains(p, ","):
+			hint = "a comma does not separate prefixes; give --prefix once for each"
+		case p != parse.Trim(p):
+			hint = "the white space is part of it"
+		case strings.ContainsRune(p, utf8.RuneError):
+			hint = "it has a replacement character; save the file as UTF-8"
+		default:
+			continue
+		}
+		warnings = append(warnings, fmt.Sprintf("prefix %q is matched literally: %s", p, hint))
+	}
+	return warnings
 }

@@ -26,7 +26,7 @@ const (
 	keptPending = 4 << 20
 )
 
-var errSlow = errors.New("the disk is too slow: 64 MiB wait to be written")
+var errSlow = errors.New("the disk is too slow: 64 MiB of writes are pending")
 
 func (b *batch) add(now replica.Time, at replica.Position, head, body []byte) {
 	if !b.on {
@@ -89,4 +89,4 @@ func eachEntry(b []byte, fn func(now replica.Time, at replica.Position, entry []
 	return nil
 }
 
-var errEntry = errors.New("an entry that is cut short")
+var errEntry = errors.New("an entry is truncated")

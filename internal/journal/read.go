@@ -32,7 +32,7 @@ type record struct {
 }
 
 var (
-	errRecord  = errors.New("a record's head is cut short")
+	errRecord  = errors.New("a record header is truncated")
 	errMissing = errors.New("records are missing that were on disk")
 	errPartial = errors.New("it ends before its snapshot does")
 )
@@ -48,8 +48,8 @@ func (l *Log) inspect() error {
 	}
 	l.past, err = judge(f)
 	if err = errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("journal %s is damaged: %w; restore the file, or move it away to start without the locks that it has "+
-			"(with peers, this node gets theirs)", filepath.Join(l.cfg.Dir, placedName), err)
+		return fmt.Errorf("journal %s is damaged: %w; restore the file, or move it away to start without its locks "+
+			"(a cluster node copies them from its peers)", filepath.Join(l.cfg.Dir, placedName), err)
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func eachRecord(f io.Reader, fn func(*record) (more bool, err error)) error {
 
 func (r *record) decode(b []byte) error {
 	if len(b) > 0 && b[0] != version {
-		return fmt.Errorf("it is of version %d, and this program knows version %d", b[0], version)
+		return fmt.Errorf("it is of version %d, but this program supports version %d", b[0], version)
 	}
 	if len(b) < headBytes {
 		return errRecord

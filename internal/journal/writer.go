@@ -87,9 +87,9 @@ func (w *writer) tell(err error) {
 		return
 	}
 	w.told = time.Now()
-	text := "the journal cannot be written: locks are served on, but a restart now brings back what was held before this"
+	text := "the journal cannot be written: still serving, but a restart would restore the state from before this error"
 	if w.cfg.Every == 0 {
-		text = "the journal cannot be written: this node hands over, or serves nobody until it can"
+		text = "the journal cannot be written: switching over, or refusing requests until it can"
 	}
 	w.cfg.Log.Error(text, "event", "journal", "err", err)
 }
@@ -161,7 +161,7 @@ func (w *writer) abandon(err error) {
 	default:
 		w.count(func(c *Counts) { c.Failures++ })
 		w.retry = time.Now().Add(time.Minute)
-		w.cfg.Log.Warn("the journal grows on: a new file could not be written", "event", "journal", "err", err)
+		w.cfg.Log.Warn("journal compaction failed, so the file keeps growing", "event", "journal", "err", err)
 	}
 }
 
@@ -212,7 +212,7 @@ func (w *writer) watch() (end func()) {
 	told := make(chan struct{})
 	timer := time.AfterFunc(w.cfg.slow, func() {
 		defer close(told)
-		err := fmt.Errorf("a write has been under way for %v", w.cfg.slow)
+		err := fmt.Errorf("a write has been blocked for %v", w.cfg.slow)
 		w.tell(err)
 		w.owner.Failing(err)
 	})

@@ -26,11 +26,11 @@ func decode(text []byte) (uint64, error) {
 	n, err := fmt.Sscanf(string(text), header+"version %d\nmark %d\ncrc32 %x\n", &v, &mark, &sum)
 	switch {
 	case n >= 1 && v != version:
-		return 0, fmt.Errorf("is of version %d, and this program knows version %d", v, version)
+		return 0, fmt.Errorf("is of version %d, but this program supports version %d", v, version)
 	case err != nil:
-		return 0, fmt.Errorf("is damaged or cut short (%d bytes)", len(text))
+		return 0, fmt.Errorf("is damaged or truncated (%d bytes)", len(text))
 	case string(encode(mark)) != string(text):
-		return 0, errors.New("is damaged: its checksum does not fit")
+		return 0, errors.New("is damaged: checksum mismatch")
 	}
 	return mark, nil
 }

@@ -39,5 +39,5 @@ func owner(name string) string {
 	if err != nil || len(strings.TrimSpace(string(pid))) == 0 {
 		return ""
 	}
-	return ", number " + strings.TrimSpace(string(pid))
+	return ", PID " + strings.TrimSpace(string(pid))
 }

@@ -40,7 +40,7 @@ type Dir struct {
 // missing, its parents are not. An error says what is wrong with which file: ErrInUse where another process has it.
 func Open(path string) (*Dir, uint64, error) {
 	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
-		return nil, 0, fmt.Errorf("make data directory: %w", err)
+		return nil, 0, fmt.Errorf("create data directory: %w", err)
 	}
 	lock, err := lockDir(path)
 	if err != nil {

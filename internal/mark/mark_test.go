@@ -119,11 +119,11 @@ func TestDamage(t *testing.T) {
 
 func TestDamageIsToldPrecisely(t *testing.T) {
 	for name, c := range map[string]struct{ text, want string }{
-		"empty":    {"", "is damaged or cut short (0 bytes)"},
-		"cut":      {string(encode(77))[:110], "is damaged or cut short (110 bytes)"},
-		"edited":   {strings.Replace(string(encode(77)), "mark 77", "mark 78", 1), "is damaged: its checksum does not fit"},
-		"newer":    {header + "version 2\nsomething else\n", "is of version 2, and this program knows version 1"},
-		"stranger": {"hello\n", "is damaged or cut short (6 bytes)"},
+		"empty":    {"", "is damaged or truncated (0 bytes)"},
+		"cut":      {string(encode(77))[:110], "is damaged or truncated (110 bytes)"},
+		"edited":   {strings.Replace(string(encode(77)), "mark 77", "mark 78", 1), "is damaged: checksum mismatch"},
+		"newer":    {header + "version 2\nsomething else\n", "is of version 2, but this program supports version 1"},
+		"stranger": {"hello\n", "is damaged or truncated (6 bytes)"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -196,7 +196,7 @@ func TestSecondProcess(t *testing.T) {
 		}
 		return string(out)
 	}
-	if got := second(); !strings.Contains(got, "data directory "+d.path+": "+ErrInUse.Error()+", number ") {
+	if got := second(); !strings.Contains(got, "data directory "+d.path+": "+ErrInUse.Error()+", PID ") {
 		t.Errorf("a second process got %q, want that the directory is in use, and by whom", got)
 	}
 	d.Close()

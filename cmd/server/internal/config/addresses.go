@@ -1,144 +1,134 @@
 package config
 
 import (
+	"cmp"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
+
+	"holdfast/internal/parse"
 )
 
-// listenAddr is where to listen.
-type listenAddr string
+// nativeAddr and httpAddr are listen addresses. They differ in the default port.
+type (
+	nativeAddr string
+	httpAddr   string
+)
 
-func (a *listenAddr) Decode(text string) error {
-	if _, _, err := splitAddr(text); err != nil {
-		return err
-	}
-	*a = listenAddr(text)
-	return nil
+func (a *nativeAddr) Decode(text string) error {
+	addr, err := parse.ListenAddr(text, parse.NativePort)
+	*a = nativeAddr(addr)
+	return err
 }
 
-// wildcard says whether the address stands for every address of the machine.
-func (a listenAddr) wildcard() bool {
-	host, _, _ := splitAddr(string(a))
-	return host == "" || isUnspecified(host)
+func (a *httpAddr) Decode(text string) error {
+	addr, err := parse.ListenAddr(text, parse.HTTPPort)
+	*a = httpAddr(addr)
+	return err
 }
 
-func splitAddr(text string) (host string, port uint16, err error) {
-	host, p, err := net.SplitHostPort(text)
-	if err != nil {
-		return "", 0, errors.New("is not HOST:PORT (an IPv6 address needs brackets)")
-	}
-	n, err := strconv.ParseUint(p, 10, 16)
-	if err != nil {
-		return "", 0, errors.New("has no port from 0 to 65535")
-	}
-	if host != "" && !validHost(host) {
-		return "", 0, errors.New("has a host that is neither an IP address nor a name")
-	}
-	return host, uint16(n), nil
+// splitAddr splits a decoded HOST:PORT. An unset one has no host and port 0.
+func splitAddr[T ~string](addr T) (host string, port int) {
+	host, digits, _ := net.SplitHostPort(string(addr))
+	port, _ = strconv.Atoi(digits)
+	return host, port
 }
 
-func isUnspecified(host string) bool {
+// isWildcard reports whether host stands for every interface.
+func isWildcard(host string) bool {
 	ip, err := netip.ParseAddr(host)
-	return err == nil && ip.Unmap().IsUnspecified()
+	return host == "" || err == nil && ip.Unmap().IsUnspecified()
 }
 
-func validHost(host string) bool {
-	if _, err := netip.ParseAddr(host); err == nil {
-		return true
-	}
-	return host != "" && len(host) <= 253 && onlyHas(host, ".-_")
+func isLoopbackHost(host string) bool {
+	host = strings.ToLower(strings.TrimSuffix(host, "."))
+	ip, err := netip.ParseAddr(host)
+	return host == "localhost" || strings.HasSuffix(host, ".localhost") || err == nil && ip.Unmap().IsLoopback()
 }
 
-// onlyHas says whether text consists of ASCII letters, digits and those others.
-func onlyHas(text, others string) bool {
-	for _, r := range text {
-		isLetter := 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z'
-		isDigit := '0' <= r && r <= '9'
-		if !isLetter && !isDigit && !strings.ContainsRune(others, r) {
-			return false
-		}
-	}
-	return true
+// reachable reports whether clients can be sent to addr.
+func reachable[T ~string](addr T) bool {
+	host, port := splitAddr(addr)
+	return port != 0 && !isWildcard(host)
 }
 
-// reachAddr is an address that clients can be sent to.
+var errUnreachable = errors.New("is not an address that others can connect to")
+
+// reachAddr is a native address that clients can be sent to.
 type reachAddr string
 
 func (a *reachAddr) Decode(text string) error {
-	host, port, err := splitAddr(text)
-	if err != nil {
-		return err
+	addr, err := parse.ListenAddr(text, parse.NativePort)
+	if err == nil && !reachable(addr) {
+		return errUnreachable
 	}
-	if host == "" || isUnspecified(host) || port == 0 {
-		return errors.New("is no address that a client can go to")
-	}
-	*a = reachAddr(text)
-	return nil
+	*a = reachAddr(addr)
+	return err
 }
 
-// reachURL is an HTTP address that clients can be sent to.
+// reachURL is an HTTP address that clients or peers can be sent to. One given without a scheme is //HOST:PORT until
+// setDefaultScheme, because the scheme depends on the TLS settings.
 type reachURL string
 
 func (u *reachURL) Decode(text string) error {
-	text = strings.TrimSpace(text)
-	host, err := bareURL(text)
+	full, err := parse.URL(text, "http")
 	if err != nil {
 		return err
 	}
-	if isUnspecified(host) {
-		return fmt.Errorf("names %q, to which no client can go", text)
+	if !strings.Contains(text, "://") {
+		full = strings.TrimPrefix(full, "http:")
 	}
-	*u = reachURL(strings.TrimSuffix(text, "/"))
+	if *u = reachURL(full); isWildcard(u.parsed().Hostname()) || u.parsed().Port() == "0" {
+		return errUnreachable
+	}
 	return nil
+}
+
+func (u *reachURL) setDefaultScheme(scheme string) {
+	if strings.HasPrefix(string(*u), "//") {
+		*u = reachURL(scheme) + ":" + *u
+	}
+}
+
+func (u reachURL) parsed() *url.URL {
+	parsed, _ := url.Parse(string(u))
+	return cmp.Or(parsed, &url.URL{})
 }
 
 // origin is a scheme and a host, as browsers send them in the Origin header.
 type origin string
 
 func (o *origin) Decode(text string) error {
-	text = strings.TrimSpace(text)
-	if _, err := bareURL(text); err != nil {
-		return err
+	if !strings.Contains(text, "://") {
+		return errors.New("needs http:// or https://, because browsers treat them as different origins")
 	}
-	*o = origin(strings.ToLower(strings.TrimSuffix(text, "/")))
-	return nil
+	full, err := parse.URL(text, "")
+	*o = origin(strings.ToLower(full))
+	return err
 }
 
-// bareURL returns the host of a URL that has nothing but a scheme, a host and perhaps a port.
-func bareURL(text string) (host string, err error) {
-	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || !validHost(u.Hostname()) {
-		return "", fmt.Errorf("has %q, which is not http://HOST or https://HOST with perhaps a port", text)
-	}
-	if u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "" {
-		return "", fmt.Errorf("has %q, with more than scheme, host and port", text)
-	}
-	return u.Hostname(), nil
-}
-
-// nodeName names this node.
 type nodeName string
 
+var nodeNamePattern = regexp.MustCompile(`^[\w.-]{1,63}$`)
+
 func (n *nodeName) Decode(text string) error {
-	if len(text) > 63 || !onlyHas(text, ".-_") {
-		return errors.New("is no name for a node")
+	if !nodeNamePattern.MatchString(text) {
+		return errors.New("is not a valid node name")
 	}
 	*n = nodeName(text)
 	return nil
 }
 
-// hostName is a host name, without a port, or * for any.
+// hostName is a host name without a port, or * for any.
 type hostName string
 
 func (h *hostName) Decode(text string) error {
-	text = strings.TrimSpace(text)
-	if text != "*" && !validHost(text) {
-		return fmt.Errorf("has %q, which is no host name", text)
+	if text != "*" && !parse.IsHost(text) {
+		return errors.New("is not a host name")
 	}
 	*h = hostName(text)
 	return nil
@@ -148,14 +138,13 @@ func (h *hostName) Decode(text string) error {
 type network netip.Prefix
 
 func (n *network) Decode(text string) error {
-	text = strings.TrimSpace(text)
 	if ip, err := netip.ParseAddr(text); err == nil && ip.Zone() == "" {
 		*n = network(netip.PrefixFrom(ip, ip.BitLen()))
 		return nil
 	}
 	prefix, err := netip.ParsePrefix(text)
 	if err != nil {
-		return fmt.Errorf("has %q, which is neither an IP address nor a CIDR range", text)
+		return errors.New("is neither an IP address nor a CIDR range")
 	}
 	*n = network(prefix.Masked())
 	return nil

@@ -25,7 +25,7 @@ func (s *Settings) deriveAdvertised() {
 	if len(s.AdvertiseHTTP) == 0 {
 		s.AdvertiseHTTP = []reachURL{own.url}
 	}
-	if _, port, err := splitAddr(string(s.NativeAddr)); s.AdvertiseNative == "" && err == nil && port != 0 {
+	if _, port := splitAddr(s.NativeAddr); s.AdvertiseNative == "" && port != 0 {
 		s.AdvertiseNative = own.onPort(port)
 	}
 }
@@ -46,7 +46,7 @@ func (s *Settings) checkCluster() {
 		return
 	}
 	if _, listed := s.own(); s.Valid("HOLDFAST_NODE") && s.Node != "" && !listed {
-		s.problem("HOLDFAST_NODE", "%q is not in HOLDFAST_PEERS, which has %s: set the name that this node has there",
+		s.problem("HOLDFAST_NODE", "%q is not in HOLDFAST_PEERS, which has %s: set it to this node's name in that list",
 			string(s.Node), strings.Join(s.Peers.names(), ", "))
 		return
 	}
@@ -59,9 +59,9 @@ func (s *Settings) checkSecret() {
 	switch {
 	case !s.Valid("HOLDFAST_CLUSTER_SECRET"):
 	case len(s.Peers) > 0 && len(s.ClusterSecret) == 0:
-		s.problem("HOLDFAST_CLUSTER_SECRET", "is required with HOLDFAST_PEERS: give every node the same, of at least 12 characters")
+		s.problem("HOLDFAST_CLUSTER_SECRET", "is required with HOLDFAST_PEERS: give every node the same secret of at least 12 characters")
 	case len(s.Peers) == 0 && len(s.ClusterSecret) > 0:
-		s.problem("HOLDFAST_CLUSTER_SECRET", "is set, but HOLDFAST_PEERS is not: list the nodes there, or unset it for a node of its own")
+		s.problem("HOLDFAST_CLUSTER_SECRET", "is set, but HOLDFAST_PEERS is not: list the nodes there, or unset the secret for a standalone node")
 	}
 }
 
@@ -73,28 +73,28 @@ func (s *Settings) checkAdvertised() {
 	if !s.Valid("HOLDFAST_ADVERTISE_NATIVE", "HOLDFAST_NATIVE_ADDR", "HOLDFAST_NODE") { // the node's entry is the default
 		return
 	}
-	host, _, _ := splitAddr(string(s.AdvertiseNative))
+	host, _ := splitAddr(s.AdvertiseNative)
 	switch {
 	case s.AdvertiseNative == "":
-		s.problem("HOLDFAST_ADVERTISE_NATIVE", "is required where HOLDFAST_NATIVE_ADDR (%s) takes any port and HOLDFAST_PEERS is set", s.NativeAddr)
+		s.problem("HOLDFAST_ADVERTISE_NATIVE", "is required when HOLDFAST_NATIVE_ADDR (%s) has port 0 and HOLDFAST_PEERS is set", s.NativeAddr)
 	case isLoopbackHost(host) && !s.Peers.onLoopback():
-		s.problem("HOLDFAST_ADVERTISE_NATIVE", "%s leads every client to its own machine: name an address of this node that all clients reach", s.AdvertiseNative)
+		s.problem("HOLDFAST_ADVERTISE_NATIVE", "%s is reachable only from this machine: use an address that all clients can reach", s.AdvertiseNative)
 	}
 }
 
 func (s *Settings) checkAdvertisedHTTP() {
 	if n := len(s.AdvertiseHTTP); n > maxAdvertised {
-		s.problem("HOLDFAST_ADVERTISE_HTTP", "has %d addresses: with HOLDFAST_PEERS at most %d", n, maxAdvertised)
+		s.problem("HOLDFAST_ADVERTISE_HTTP", "has %d addresses; a cluster node can advertise at most %d", n, maxAdvertised)
 	}
 	if s.Peers.onLoopback() {
 		return
 	}
 	for _, u := range s.AdvertiseHTTP {
-		if !isLoopbackHost(hostOf(u)) {
+		if !isLoopbackHost(u.parsed().Hostname()) {
 			return
 		}
 	}
-	s.problem("HOLDFAST_ADVERTISE_HTTP", "%s leads every client to its own machine: name an address of this node that all clients reach beside it",
+	s.problem("HOLDFAST_ADVERTISE_HTTP", "%s is reachable only from this machine: add an address that all clients can reach",
 		strings.Join(texts(s.AdvertiseHTTP), ","))
 }
 

@@ -25,11 +25,11 @@ func TestClusterRelations(t *testing.T) {
 		"one machine":      {[]string{near, secretVar, "HOLDFAST_NODE=n3"}, nil},
 		"a cluster of one": {[]string{"HOLDFAST_PEERS=n1=http://10.0.0.1:7621", secretVar, "HOLDFAST_NODE=n1"}, nil},
 		"no secret": {[]string{far, "HOLDFAST_NODE=n1"},
-			[]string{"HOLDFAST_CLUSTER_SECRET: is required with HOLDFAST_PEERS: give every node the same, of at least 12 characters"}},
+			[]string{"HOLDFAST_CLUSTER_SECRET: is required with HOLDFAST_PEERS: give every node the same secret of at least 12 characters"}},
 		"a secret alone": {[]string{secretVar},
-			[]string{"HOLDFAST_CLUSTER_SECRET: is set, but HOLDFAST_PEERS is not: list the nodes there, or unset it for a node of its own"}},
+			[]string{"HOLDFAST_CLUSTER_SECRET: is set, but HOLDFAST_PEERS is not: list the nodes there, or unset the secret for a standalone node"}},
 		"not in the list": {[]string{far, secretVar, "HOLDFAST_NODE=n4"},
-			[]string{`HOLDFAST_NODE: "n4" is not in HOLDFAST_PEERS, which has n1, n2, n3: set the name that this node has there`}},
+			[]string{`HOLDFAST_NODE: "n4" is not in HOLDFAST_PEERS, which has n1, n2, n3: set it to this node's name in that list`}},
 		"heartbeat":         {[]string{"HOLDFAST_HEARTBEAT=1s"}, []string{"HOLDFAST_HEARTBEAT: 1s is not less than HOLDFAST_SUSPICION (1s)"}},
 		"a short suspicion": {[]string{"HOLDFAST_SUSPICION=101ms"}, nil},
 		"a long suspicion":  {[]string{"HOLDFAST_SUSPICION=1m"}, nil},
@@ -37,20 +37,20 @@ func TestClusterRelations(t *testing.T) {
 			"HOLDFAST_START_GRACE: 2s is not longer than HOLDFAST_SUSPICION (2s)"}},
 		// C-55
 		"loopback, native": {[]string{far, secretVar, "HOLDFAST_NODE=n1", "HOLDFAST_ADVERTISE_NATIVE=localhost:7620"}, []string{
-			"HOLDFAST_ADVERTISE_NATIVE: localhost:7620 leads every client to its own machine: name an address of this node that all clients reach"}},
+			"HOLDFAST_ADVERTISE_NATIVE: localhost:7620 is reachable only from this machine: use an address that all clients can reach"}},
 		"loopback, HTTP": {[]string{far, secretVar, "HOLDFAST_NODE=n1", "HOLDFAST_ADVERTISE_HTTP=http://127.0.0.9:7621,http://[::1]:1"}, []string{
-			"HOLDFAST_ADVERTISE_HTTP: http://127.0.0.9:7621,http://[::1]:1 leads every client to its own machine: name an address of this node that all clients reach beside it"}},
+			"HOLDFAST_ADVERTISE_HTTP: http://127.0.0.9:7621,http://[::1]:1 is reachable only from this machine: add an address that all clients can reach"}},
 		"loopback beside another": {[]string{far, secretVar, "HOLDFAST_NODE=n1", "HOLDFAST_ADVERTISE_HTTP=http://localhost:7621,http://n1:7621"}, nil},
 		"loopback, as in the list": {[]string{"HOLDFAST_PEERS=n1=http://localhost:7621,n2=http://b:1", secretVar, "HOLDFAST_NODE=n1"}, []string{
-			"HOLDFAST_ADVERTISE_HTTP: http://localhost:7621 leads every client to its own machine: name an address of this node that all clients reach beside it",
-			"HOLDFAST_ADVERTISE_NATIVE: localhost:7620 leads every client to its own machine: name an address of this node that all clients reach"}},
+			"HOLDFAST_ADVERTISE_HTTP: http://localhost:7621 is reachable only from this machine: add an address that all clients can reach",
+			"HOLDFAST_ADVERTISE_NATIVE: localhost:7620 is reachable only from this machine: use an address that all clients can reach"}},
 		"any native port": {[]string{far, secretVar, "HOLDFAST_NODE=n1", "HOLDFAST_NATIVE_ADDR=10.0.0.1:0"}, []string{
-			"HOLDFAST_ADVERTISE_NATIVE: is required where HOLDFAST_NATIVE_ADDR (10.0.0.1:0) takes any port and HOLDFAST_PEERS is set"}},
+			"HOLDFAST_ADVERTISE_NATIVE: is required when HOLDFAST_NATIVE_ADDR (10.0.0.1:0) has port 0 and HOLDFAST_PEERS is set"}},
 		"too many addresses": {[]string{far, secretVar, "HOLDFAST_NODE=n1", "HOLDFAST_ADVERTISE_HTTP=" + strings.Repeat("http://n1:1,", 8) + "http://n1:1"}, []string{
-			"HOLDFAST_ADVERTISE_HTTP: has 9 addresses: with HOLDFAST_PEERS at most 8"}},
+			"HOLDFAST_ADVERTISE_HTTP: has 9 addresses; a cluster node can advertise at most 8"}},
 		// What has a problem of its own is not compared with others.
 		"a bad list": {[]string{"HOLDFAST_PEERS=n1", secretVar, "HOLDFAST_NODE=n9"}, []string{
-			`HOLDFAST_PEERS: "n1" has "n1", which is not NAME=http://HOST:PORT; allowed: 1 to 8 entries NAME=http://HOST:PORT separated by commas`}},
+			`HOLDFAST_PEERS: "n1" has "n1", which is not NAME=ADDRESS; allowed: 1 to 8 entries NAME=http://HOST:PORT`}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := load(t, c.vars...).Problems; !slices.Equal(got, c.want) {

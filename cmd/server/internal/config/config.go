@@ -1,161 +1,133 @@
 // Package config reads and validates the daemon's settings, and translates them for its components.
 package config
 
-// Config is every setting, by its environment variable: HOLDFAST_ and the field's words. docs/configuration.md is
-// made from this struct: the comments become its text, `range`, `oneof` and `form` say what is allowed, and load
-// enforces them. A secret can come from the file that NAME_FILE names, and so can what may change while the program
-// runs, for it cannot see its environment change: both have the tag `file`. (Ca, not CA: it is a word of its own in the name.)
+// Config has one field per setting. The variable (HOLDFAST_DATA_DIR), the flag (--data-dir), --help and
+// docs/configuration.md are all derived from it; run "make generate" after a change. The tags are:
+//
+//	desc                one line for --help; the field's comment continues it in the manual
+//	range, oneof, form  the allowed values; the field's type enforces a form
+//	file                the value may also come from the file that NAME_FILE names
+//
+// TLSCa is spelled so that envconfig splits it into two words.
 type Config struct {
-	// Where to listen for the native protocol (TCP). Without a host, or with 0.0.0.0 or [::], on every address of the
-	// machine; port 0 takes a free one. Beyond loopback, switch auth on.
-	NativeAddr listenAddr `split_words:"true" default:"127.0.0.1:7620" form:"HOST:PORT"`
+	// ":PORT", 0.0.0.0 and [::] listen on every interface; port 0 picks a free port. Enable authentication before listening
+	// beyond loopback.
+	NativeAddr nativeAddr `split_words:"true" default:"127.0.0.1:7620" form:"HOST:PORT" desc:"Listen address for the native protocol"`
 
-	// Where to listen for HTTP: the API and health. As for HOLDFAST_NATIVE_ADDR.
-	HTTPAddr listenAddr `split_words:"true" default:"127.0.0.1:7621" form:"HOST:PORT"`
+	HTTPAddr httpAddr `split_words:"true" default:"127.0.0.1:7621" form:"HOST:PORT" desc:"Listen address for the HTTP API, dashboard, metrics and peers"`
 
-	// The native address that clients are told to come to. By default the one listened on, unless that is every address; in a
-	// cluster, the host of this node's entry in HOLDFAST_PEERS with the native port.
-	AdvertiseNative reachAddr `split_words:"true" form:"HOST:PORT, not 0.0.0.0 or [::]"`
+	// Default: the listen address, unless it is a wildcard; in a cluster, this node's host in HOLDFAST_PEERS with the native
+	// port.
+	AdvertiseNative reachAddr `split_words:"true" form:"HOST:PORT, not 0.0.0.0 or [::]" desc:"Native address that clients are redirected to"`
 
-	// The HTTP addresses that clients are told to come to; of several, the one whose host is the request's. By default the
-	// one listened on, unless that is every address; in a cluster, this node's entry in HOLDFAST_PEERS.
-	AdvertiseHTTP []reachURL `split_words:"true" form:"http://HOST:PORT, several separated by commas"`
+	// The one with the request's host is preferred. Default: the listen address, unless it is a wildcard; in a cluster, this
+	// node's entry in HOLDFAST_PEERS.
+	AdvertiseHTTP list[reachURL] `split_words:"true" form:"list of http://HOST:PORT" desc:"HTTP addresses that clients are redirected to"`
 
-	// This node's name, in answers, logs and HOLDFAST_PEERS. By default the machine's host name.
-	Node nodeName `split_words:"true" form:"1 to 63 letters, digits, dots, hyphens, underscores"`
+	// Default: the host name.
+	Node nodeName `split_words:"true" form:"1 to 63 letters, digits, dots, hyphens, underscores" desc:"Name of this node"`
 
-	// Every node of the cluster, this one included, in order of priority, with the address at which the others reach its HTTP
-	// port. The same on every node. Empty for a node of its own.
-	Peers peerList `split_words:"true" form:"1 to 8 entries NAME=http://HOST:PORT separated by commas"`
+	// Includes this node, and must be identical on every node. Unset for a standalone node.
+	Peers peerList `split_words:"true" form:"1 to 8 entries NAME=http://HOST:PORT" desc:"All nodes of the cluster as NAME=HTTP-ADDRESS, in priority order"`
 
-	// What the nodes of a cluster prove themselves to each other with; it never travels. The same on every node. To change it,
-	// give every node the new one as a second, then as the first of the two, then alone. Read anew at SIGHUP where it comes from a file.
-	ClusterSecret secrets `split_words:"true" file:"true" form:"12 to 1024 printable ASCII characters, none of its ends a blank; a second one after a comma is accepted too"`
+	// It is never transmitted. To rotate it, give every node "old,new", then "new,old", then "new".
+	ClusterSecret secrets `split_words:"true" file:"true" form:"12 to 1024 printable ASCII characters; two may be separated by a comma" desc:"Shared secret that authenticates peers"`
 
-	// The time between two heartbeats to a peer. Less than HOLDFAST_SUSPICION; with more than a
-	// quarter of it, one that comes late is enough for a peer to be taken for dead.
-	Heartbeat span `split_words:"true" default:"100ms" range:"10ms..10s"`
+	// Must be below HOLDFAST_SUSPICION; above a quarter of it, one late heartbeat can cause a failover.
+	Heartbeat duration `split_words:"true" default:"100ms" range:"10ms..10s" desc:"Interval between heartbeats to a peer"`
 
-	// How long a peer must be silent before it is taken for dead. The same on every node, or nearly.
-	Suspicion span `split_words:"true" default:"1s" range:"40ms..1m"`
+	// Use the same value on every node.
+	Suspicion duration `split_words:"true" default:"1s" range:"40ms..1m" desc:"Failure-detection timeout for a silent peer"`
 
-	// How long a node that starts waits to hear from all its peers before it becomes active without them. Longer than
-	// HOLDFAST_SUSPICION; by default twice that, and at least two seconds.
-	StartGrace span `split_words:"true" default:"2s" range:"50ms..10m"`
+	// Must exceed HOLDFAST_SUSPICION. Default: twice that, and at least 2s.
+	StartGrace duration `split_words:"true" default:"2s" range:"50ms..10m" desc:"How long a starting node waits for its peers before serving without them"`
 
-	// How long a node of higher priority that has come back is in step with the active before it takes over, so that one that
-	// comes and goes does not move the service each time.
-	TakebackDelay span `split_words:"true" default:"5s" range:"0s..1h"`
+	// Keeps a flapping node from moving the service.
+	TakebackDelay duration `split_words:"true" default:"5s" range:"0s..1h" desc:"How long a returning higher-priority node must be in sync before failback"`
 
-	// Whether a node of higher priority that has come back takes over at all. With false it waits until the active goes.
-	Preempt choice `split_words:"true" default:"true" oneof:"true, false"`
+	Preempt choice `split_words:"true" default:"true" oneof:"true, false" desc:"Fail back to a higher-priority node when it returns"`
 
-	// Whether an answer to a client waits until one standby has what it says (ack), or not (async). With ack nothing that was
-	// answered is lost when the active dies; with no standby in step the active goes on alone.
-	Replication choice `split_words:"true" default:"async" oneof:"async, ack"`
+	// With no standby in sync, the active node continues alone.
+	Replication choice `split_words:"true" default:"async" oneof:"async, ack" desc:"Whether a response waits for a standby (ack) or not (async)"`
 
-	// How long an acquire with a ticket keeps its place, and a grant made meanwhile is kept for it, after its connection
-	// broke. 0 gives both up at once.
-	ReattachGrace span `split_words:"true" default:"5s" range:"0s..1h"`
+	// A grant made meanwhile is kept as well. 0 drops both at once.
+	ReattachGrace duration `split_words:"true" default:"5s" range:"0s..1h" desc:"How long a disconnected waiter with a ticket keeps its queue position"`
 
-	// A directory, made if its parent exists, where the node keeps the mark that makes fencing tokens rise across
-	// restarts even if the clock is set back. One process at a time can use it. Without one, tokens start at the clock.
-	DataDir path `split_words:"true" form:"a path"`
+	// Keeps fencing tokens rising even if the clock is set back; without it they start from the clock. Created if its parent
+	// exists. One process at a time can use it.
+	DataDir path `split_words:"true" form:"a path" desc:"Directory for the token high-water mark and the journal"`
 
-	// Whether the node keeps its locks and places in line in that directory too, and gets them back when it starts again.
-	// With interval what happened is on disk within a tenth of a second; with always, before the answer that says so.
-	Journal choice `split_words:"true" default:"off" oneof:"off, interval, always"`
+	// "interval" calls fsync every 100 ms, "always" before each response.
+	Journal choice `split_words:"true" default:"off" oneof:"off, interval, always" desc:"Persist locks and queues in the data directory"`
 
-	// The lease of a lock whose client asks for none. At most HOLDFAST_MAX_LEASE.
-	DefaultLease span `split_words:"true" default:"30s" range:"1ms..1193h"`
+	// At most HOLDFAST_MAX_LEASE.
+	DefaultLease duration `split_words:"true" default:"30s" range:"1ms..1193h" desc:"Lease of a request that names none"`
 
-	// The longest lease that a client may ask for: how long a client that vanished can block others. Longer ones are refused.
-	MaxLease span `split_words:"true" default:"24h" range:"1ms..1193h"`
+	// Bounds how long a dead client can block others.
+	MaxLease duration `split_words:"true" default:"24h" range:"1ms..1193h" desc:"Longest lease that a client may request"`
 
-	// How many keys may be held or waited for at once; more are refused. A held key takes about 200 bytes of memory.
-	MaxKeys count `split_words:"true" default:"10000000" range:"1..1000000000"`
+	MaxKeys count `split_words:"true" default:"10000000" range:"1..1000000000" desc:"Maximum number of keys held or waited for"`
 
-	// How many bytes all those keys may have together; more are refused.
-	MaxKeyBytes size `split_words:"true" default:"1GiB" range:"1KiB..1TiB"`
+	MaxKeyBytes size `split_words:"true" default:"1GiB" range:"1KiB..1TiB" desc:"Maximum total size of all keys"`
 
-	// How many acquires may wait at once; more are refused.
-	MaxWaiters count `split_words:"true" default:"1000000" range:"1..1000000000"`
+	MaxWaiters count `split_words:"true" default:"1000000" range:"1..1000000000" desc:"Maximum number of waiters"`
 
-	// How many acquires may wait for one key; more are refused.
-	MaxWaitersPerKey count `split_words:"true" default:"200000" range:"1..1000000000"`
+	MaxWaitersPerKey count `split_words:"true" default:"200000" range:"1..1000000000" desc:"Maximum number of waiters for one key"`
 
-	// How many connections may be open at once, of both ports together; more are refused. Each needs a file
-	// descriptor (ulimit -n): where there are fewer, that is the bound, and a warning says so.
-	MaxConnections count `split_words:"true" default:"50000" range:"1..1000000"`
+	// Lowered to fit the file descriptor limit (ulimit -n).
+	MaxConnections count `split_words:"true" default:"50000" range:"1..1000000" desc:"Maximum number of connections on both ports together"`
 
-	// How many of them may come from one address. 0 sets no bound: many clients can share one, behind a proxy for instance.
-	MaxConnectionsPerAddress count `split_words:"true" default:"0" range:"0..1000000"`
+	// An IPv6 /64 counts as one address, as do all clients behind a proxy.
+	MaxConnectionsPerAddress count `split_words:"true" default:"0" range:"0..1000000" desc:"Maximum number of connections from one IP address; 0 is unlimited"`
 
-	// How many requests a second (acquire, release, extend, cancel) may come from one address, over all its connections; acquires
-	// beyond that are refused. 0 sets no bound. For this and the setting before, the IPv6 addresses of one /64 are one.
-	MaxRequestsPerAddress count `split_words:"true" default:"0" range:"0..1000000"`
+	// Acquire, release, extend and cancel count; only acquires are refused. An IPv6 /64 counts as one address.
+	MaxRequestsPerAddress count `split_words:"true" default:"0" range:"0..1000000" desc:"Maximum lock requests per second from one IP address; 0 is unlimited"`
 
-	// How many requests, queued or with an answer held back, may be pending on one connection; more are refused.
-	MaxPending count `split_words:"true" default:"65536" range:"1..1000000"`
+	MaxPending count `split_words:"true" default:"65536" range:"1..1000000" desc:"Maximum number of pending requests on one connection"`
 
-	// How many bytes of answers a connection that does not read may pile up before it is cut.
-	OutputLimit size `split_words:"true" default:"1MiB" range:"64KiB..1GiB"`
+	OutputLimit size `split_words:"true" default:"1MiB" range:"64KiB..1GiB" desc:"Unread response data after which a client is disconnected"`
 
-	// How long a TCP connection must be silent before it is probed, and the time between probes. Three unanswered ones end
-	// it, and with it the waiting of a client that vanished.
-	Keepalive span `split_words:"true" default:"15s" range:"1s..1h"`
+	// Three unanswered probes close the connection and end its waits.
+	Keepalive duration `split_words:"true" default:"15s" range:"1s..1h" desc:"TCP keepalive idle time and probe interval"`
 
-	// A token that every client must show, on both ports, and that allows everything. Without one, and without
-	// HOLDFAST_TOKENS_FILE, anyone who reaches a port can take and release locks.
-	AuthToken secret `split_words:"true" file:"true" form:"12 to 1024 printable ASCII characters, no blanks"`
+	// Without it or HOLDFAST_TOKENS_FILE, anyone who can connect can take and release locks.
+	AuthToken secret `split_words:"true" file:"true" form:"12 to 1024 printable ASCII characters, no spaces" desc:"Auth token that grants full access on both ports"`
 
-	// Named tokens with scopes and key prefixes, as "holdfast token" writes them (docs/security.md). HOLDFAST_AUTH_TOKEN counts beside
-	// them. Read anew at SIGHUP.
-	TokensFile path `split_words:"true" form:"a path"`
+	// Written by "holdfast token". Can be combined with HOLDFAST_AUTH_TOKEN.
+	TokensFile path `split_words:"true" form:"a path" desc:"File of named auth tokens with scopes and key prefixes"`
 
-	// The node's certificate, in PEM, with the intermediate ones behind it. With it both ports speak TLS and nothing else; write
-	// https:// in HOLDFAST_PEERS. Read anew when the file changes.
-	TLSCert path `split_words:"true" form:"a path"`
+	// Reloaded when the file changes.
+	TLSCert path `split_words:"true" form:"a path" desc:"PEM certificate chain; makes both ports TLS-only"`
 
-	// The private key of that certificate, in PEM without a password.
-	TLSKey path `split_words:"true" form:"a path"`
+	TLSKey path `split_words:"true" form:"a path" desc:"Unencrypted PEM private key of the certificate"`
 
-	// The certificates of the authorities that peers' certificates are checked with. By default the system's.
-	TLSCa path `split_words:"true" form:"a path"`
+	// Default: the system's.
+	TLSCa path `split_words:"true" form:"a path" desc:"CA certificates that verify peers"`
 
-	// The certificates of the authorities whose clients are let in: with it every client, and every peer, has to show a
-	// certificate, except at /livez and /readyz.
-	TLSClientCa path `split_words:"true" form:"a path"`
+	// Every client and peer then needs a certificate, except for /livez and /readyz.
+	TLSClientCa path `split_words:"true" form:"a path" desc:"CA certificates for mutual TLS"`
 
-	// Names by which browsers may reach the HTTP port while auth is off, besides localhost, IP addresses, the host name, the
-	// advertised ones and the peers'; * allows any. It keeps a page of the web from reaching the node through a name of its own.
-	AllowedHosts []hostName `split_words:"true" form:"host names separated by commas, or *"`
+	// Protects against DNS rebinding. localhost, IP addresses, the host name, and advertised and peer names are always
+	// accepted.
+	AllowedHosts list[hostName] `split_words:"true" form:"list of host names, or *" desc:"Extra Host names accepted while authentication is off"`
 
-	// Other origins whose pages may change something through the HTTP port.
-	TrustedOrigins []origin `split_words:"true" form:"SCHEME://HOST[:PORT], several separated by commas"`
+	TrustedOrigins list[origin] `split_words:"true" form:"list of SCHEME://HOST[:PORT]" desc:"Other browser origins that pass the CSRF check"`
 
-	// Proxies whose X-Forwarded-* headers are believed.
-	TrustedProxies []network `split_words:"true" form:"IP addresses or CIDR ranges separated by commas"`
+	TrustedProxies list[network] `split_words:"true" form:"list of IP addresses or CIDR ranges" desc:"Proxies whose X-Forwarded-* headers are trusted"`
 
-	// What a standby answers to an HTTP request that only the active can serve: where the active is (redirect), or what the
-	// active says, which it asks itself (forward), for clients that can't follow a redirect.
-	HTTPStandby choice `split_words:"true" default:"redirect" oneof:"redirect, forward"`
+	HTTPStandby choice `split_words:"true" default:"redirect" oneof:"redirect, forward" desc:"Whether a standby redirects or forwards HTTP requests to the active node"`
 
-	// How much of the dashboard the HTTP port serves: all of it (full), without what changes something (readonly), or none
-	// (off). The API is the same with all three.
-	UI choice `split_words:"true" default:"full" oneof:"full, readonly, off"`
+	// Does not affect the API.
+	UI choice `split_words:"true" default:"full" oneof:"full, readonly, off" desc:"Dashboard mode"`
 
-	// The least level that is logged; debug logs every HTTP request. Read anew at SIGHUP where it comes from a file.
-	LogLevel choice `split_words:"true" default:"info" file:"true" oneof:"debug, info, warn, error"`
+	// "debug" logs every HTTP request.
+	LogLevel choice `split_words:"true" default:"info" file:"true" oneof:"debug, info, warn, error" desc:"Minimum log level"`
 
-	// The form of the log, which goes to standard error.
-	LogFormat choice `split_words:"true" default:"text" oneof:"text, json"`
+	LogFormat choice `split_words:"true" default:"text" oneof:"text, json" desc:"Format of the log on standard error"`
 
-	// How long a graceful stop may take in all, from the first signal to the end; after it the process exits with
-	// what is left undone. Set the supervisor's own time-out above it.
-	StopTimeout span `split_words:"true" default:"15s" range:"100ms..1h"`
+	// Set the supervisor's timeout higher.
+	StopTimeout duration `split_words:"true" default:"15s" range:"100ms..1h" desc:"Time limit for a graceful shutdown"`
 
-	// How long a stopping node serves on after its readiness has turned to 503, so that load balancers notice first. Less
-	// than HOLDFAST_STOP_TIMEOUT; 0 for none.
-	DrainDelay span `split_words:"true" default:"0s" range:"0s..1h"`
+	// Lets load balancers notice first. Must be below HOLDFAST_STOP_TIMEOUT.
+	DrainDelay duration `split_words:"true" default:"0s" range:"0s..1h" desc:"How long a stopping node keeps serving after /readyz turns 503"`
 }

@@ -21,7 +21,7 @@ import (
 func load(t *testing.T, vars ...string) *Settings {
 	t.Helper()
 	testenv.Set(t, vars...)
-	return Load()
+	return Load(Sources{})
 }
 
 func TestNothingSetIsSound(t *testing.T) {
@@ -112,15 +112,11 @@ var hostile = []struct {
 	text  string
 	want  string
 }{
-	{spans, "garbage", `"garbage" is not a duration such as 250ms, 30s or 1h30m; allowed: `},
-	{spans, "5", `"5" is not a duration such as 250ms, 30s or 1h30m; allowed: `},
+	{spans, "garbage", `"garbage" is not a duration such as 30 (seconds), 250ms, 5min or 1h30m; allowed: `},
 	{spans, "-5s", `"-5s" is out of range; allowed: `},
 	{spans, "9999h", `"9999h" is out of range; allowed: `},
-	{spans, "99999999999h", `"99999999999h" is not a duration`},
-	{spans, " 5s", `has blanks around its value`},
-	{spans, "5 s", `"5 s" is not a duration`},
+	{spans, "99999999999h", `"99999999999h" is out of range`},
 	{spans, "NaNs", `"NaNs" is not a duration`},
-	{spans, "   ", `has blanks around its value`},
 	{positiveSpans, "0", `"0" is out of range; allowed: `},
 	{positiveSpans, "0s", `"0s" is out of range; allowed: `},
 	{[]string{"REATTACH_GRACE", "DRAIN_DELAY", "TAKEBACK_DELAY"}, "0", "ok"},
@@ -135,100 +131,84 @@ var hostile = []struct {
 	{counts, "1000000001", `"1000000001" is out of range; allowed: `},
 	{counts, "99999999999999999999", `"99999999999999999999" is out of range; allowed: `},
 	{counts, "-99999999999999999999", `"-99999999999999999999" is out of range; allowed: `},
-	{counts, "10 ", `has blanks around its value`},
 	{positiveCounts, "0", `"0" is out of range; allowed: 1 to `},
 	{[]string{"MAX_CONNECTIONS_PER_ADDRESS", "MAX_REQUESTS_PER_ADDRESS"}, "0", "ok"},
 
-	{sizes, "big", `"big" is not a number of bytes such as 65536, 512KiB or 1GiB; allowed: `},
-	{sizes, "1GB", `"1GB" is not a number of bytes`},
-	{sizes, "1.5GiB", `"1.5GiB" is not a number of bytes`},
-	{sizes, "GiB", `"GiB" is not a number of bytes`},
-	{sizes, "1 GiB", `"1 GiB" is not a number of bytes`},
+	{sizes, "big", `"big" is not a size such as 65536, 512KiB or 1.5GB; allowed: `},
+	{sizes, "GiB", `"GiB" is not a size`},
 	{sizes, "-1GiB", `"-1GiB" is out of range; allowed: `},
 	{sizes, "0", `"0" is out of range; allowed: `},
 	{sizes, "9223372036854775807TiB", `"9223372036854775807TiB" is out of range; allowed: `},
-	{sizes, "1GiB\t", `has blanks around its value`},
 
-	{listens, "7620", `"7620" is not HOST:PORT (an IPv6 address needs brackets); allowed: HOST:PORT`},
-	{listens, "::1:7620", `"::1:7620" is not HOST:PORT`},
+	{listens, "::1:7620", `"::1:7620" is ambiguous`},
 	{listens, "localhost:", `"localhost:" has no port from 0 to 65535`},
 	{listens, "localhost:http", `"localhost:http" has no port from 0 to 65535`},
 	{listens, "localhost:65536", `"localhost:65536" has no port from 0 to 65535`},
 	{listens, "localhost:-1", `"localhost:-1" has no port from 0 to 65535`},
 	{listens, "a b:7620", `"a b:7620" has a host that is neither an IP address nor a name`},
-	{listens, "http://localhost:7620", `is not HOST:PORT`},
-	{listens, "localhost:7620 ", `has blanks around its value`},
+	{listens, "http://localhost:7620", `is a URL`},
 	{listens, "localhost:0", "ok"},
 	{listens, "[fe80::1%eth0]:7630", "ok"},
 
-	{[]string{"ADVERTISE_NATIVE"}, "0.0.0.0:7620", `"0.0.0.0:7620" is no address that a client can go to; allowed: HOST:PORT, not 0.0.0.0 or [::]`},
-	{[]string{"ADVERTISE_NATIVE"}, ":7620", `":7620" is no address that a client can go to`},
-	{[]string{"ADVERTISE_NATIVE"}, "n1:0", `"n1:0" is no address that a client can go to`},
-	{[]string{"ADVERTISE_NATIVE"}, "n1", `"n1" is not HOST:PORT`},
-	{[]string{"ADVERTISE_HTTP"}, "http://0.0.0.0:7621", `names "http://0.0.0.0:7621", to which no client can go`},
-	{[]string{"ADVERTISE_HTTP"}, "http://n1:7621,http://[::]:7621", `names "http://[::]:7621", to which no client can go`},
-	{urls, "n1:7621", `has "n1:7621", which is not http://HOST or https://HOST`},
-	{urls, "ftp://n1", `has "ftp://n1", which is not http://HOST or https://HOST`},
-	{urls, "http://", `has "http://", which is not http://HOST or https://HOST`},
-	{urls, "http://n1/path", `has "http://n1/path", with more than scheme, host and port`},
-	{urls, "http://me@n1", `has "http://me@n1", with more than scheme, host and port`},
-	{urls, "http://n1,,http://n2", `has "", which is not http://HOST or https://HOST`},
-	{urls, ",", `has "", which is not http://HOST`},
+	{[]string{"ADVERTISE_NATIVE"}, "0.0.0.0:7620", `"0.0.0.0:7620" is not an address that others can connect to; allowed: HOST:PORT, not 0.0.0.0 or [::]`},
+	{[]string{"ADVERTISE_NATIVE"}, ":7620", `":7620" is not an address that others can connect to`},
+	{[]string{"ADVERTISE_NATIVE"}, "n1:0", `"n1:0" is not an address that others can connect to`},
+	{[]string{"ADVERTISE_HTTP"}, "http://0.0.0.0:7621", `http://0.0.0.0:7621", which is not an address that others can connect to`},
+	{[]string{"ADVERTISE_HTTP"}, "http://n1:7621,http://[::]:7621", `http://[::]:7621", which is not an address that others can connect to`},
+	{[]string{"TRUSTED_ORIGINS"}, "n1:7621", "needs http:// or https://"},
+	{[]string{"AUTH_TOKEN"}, "  ", "is only white space"},
+	{sizes, "1G", "is ambiguous"},
+	{urls, "ftp://n1", `has "ftp://n1", which is not http://HOST[:PORT] or https://HOST[:PORT]`},
+	{urls, "http://", `has "http://", which is not http://HOST[:PORT] or https://HOST[:PORT]`},
+	{urls, "http://n1/path", `has "http://n1/path", which has more than a scheme, a host and a port`},
+	{urls, "http://me@n1", `has "http://me@n1", which has more than a scheme, a host and a port`},
+	{urls, ",", "has no entries"},
 
-	{[]string{"NODE"}, "a b", `"a b" is no name for a node; allowed: 1 to 63 letters, digits, dots, hyphens, underscores`},
-	{[]string{"NODE"}, "n=1", `"n=1" is no name for a node`},
-	{[]string{"NODE"}, "naïve", `"naïve" is no name for a node`},
-	{[]string{"NODE"}, strings.Repeat("n", 64), `is no name for a node`},
+	{[]string{"NODE"}, "a b", `"a b" is not a valid node name; allowed: 1 to 63 letters, digits, dots, hyphens, underscores`},
+	{[]string{"NODE"}, "n=1", `"n=1" is not a valid node name`},
+	{[]string{"NODE"}, "naïve", `"naïve" is not a valid node name`},
+	{[]string{"NODE"}, strings.Repeat("n", 64), `is not a valid node name`},
 	{[]string{"NODE"}, strings.Repeat("n", 63), "ok"},
 
-	{[]string{"PEERS"}, "n1", `"n1" has "n1", which is not NAME=http://HOST:PORT; allowed: 1 to 8 entries NAME=http://HOST:PORT separated by commas`},
-	{[]string{"PEERS"}, "n1=http://a:1,", `has "", which is not NAME=http://HOST:PORT`},
-	{[]string{"PEERS"}, "=http://a:1", `has "=http://a:1", whose name is none for a node`},
-	{[]string{"PEERS"}, "n 1=http://a:1", `has "n 1=http://a:1", whose name is none for a node`},
-	{[]string{"PEERS"}, "n1=a:1", `has "a:1", which is not http://HOST or https://HOST`},
-	{[]string{"PEERS"}, "n1=http://a:1/path", `has "http://a:1/path", with more than scheme, host and port`},
-	{[]string{"PEERS"}, "n1=http://a", `has "n1=http://a", without a port from 1 to 65535`},
-	{[]string{"PEERS"}, "n1=http://a:0", `has "n1=http://a:0", without a port from 1 to 65535`},
-	{[]string{"PEERS"}, "n1=http://0.0.0.0:1", `names "http://0.0.0.0:1", to which no client can go`},
-	{[]string{"PEERS"}, "n1=http://[::]:1", `names "http://[::]:1", to which no client can go`},
+	{[]string{"PEERS"}, "n1", `"n1" has "n1", which is not NAME=ADDRESS; allowed: 1 to 8 entries NAME=http://HOST:PORT`},
+	{[]string{"PEERS"}, "=http://a:1", `has "=http://a:1", which has an invalid node name`},
+	{[]string{"PEERS"}, "n1=http://a:1/path", `has "n1=http://a:1/path", which has more than a scheme, a host and a port`},
+	{[]string{"PEERS"}, "n1=http://a:0", `has "n1=http://a:0", which is not an address that others can connect to`},
+	{[]string{"PEERS"}, "n1=http://0.0.0.0:1", `http://0.0.0.0:1", which is not an address that others can connect to`},
+	{[]string{"PEERS"}, "n1=http://[::]:1", `http://[::]:1", which is not an address that others can connect to`},
 	{[]string{"PEERS"}, "n1=http://a:1,n1=http://b:1", `names n1 twice`},
 	{[]string{"PEERS"}, "n1=http://a:1,n2=http://A:1/", `gives n1 and n2 the same address`},
 	{[]string{"PEERS"}, nine, `has 9 entries`},
 
-	{[]string{"CLUSTER_SECRET"}, "short-token", `its value has 11 characters; allowed: 12 to 1024 printable ASCII characters, none of its ends a blank`},
-	{[]string{"CLUSTER_SECRET"}, "correct h\u00f6rse battery", `its value has a blank or another character that is not allowed, at position 10`},
-	{[]string{"CLUSTER_SECRET"}, "correct-horse-battery,tiny", `its value has a mistake in secret 2 of 2: it has 4 characters; allowed: `},
-	{[]string{"CLUSTER_SECRET"}, "correct-horse-battery, other-horse-battery", `its value has a mistake in secret 2 of 2: it has a blank or another character that is not allowed, at position 1`},
-	{[]string{"CLUSTER_SECRET"}, "correct-horse-battery,", `its value has a mistake in secret 2 of 2: it has 0 characters`},
+	{[]string{"CLUSTER_SECRET"}, "short-token", `its value has 11 characters; allowed: 12 to 1024 printable ASCII characters`},
+	{[]string{"CLUSTER_SECRET"}, "correct h\u00f6rse battery", `its value has a space or another invalid character at position 10`},
+	{[]string{"CLUSTER_SECRET"}, "correct-horse-battery,tiny", `its value is invalid: secret 2 of 2 has 4 characters; allowed: `},
 	{[]string{"CLUSTER_SECRET"}, "aaaaaaaaaaaa,bbbbbbbbbbbb,cccccccccccc", `its value holds 3 secrets`},
 	{[]string{"CLUSTER_SECRET"}, "aaaaaaaaaaaa,aaaaaaaaaaaa", `its value holds the same secret twice`},
 
-	{[]string{"PREEMPT"}, "no", `"no" is none of the words; allowed: true, false`},
-	{[]string{"REPLICATION"}, "sync", `"sync" is none of the words; allowed: async, ack`},
-	{[]string{"HTTP_STANDBY"}, "proxy", `"proxy" is none of the words; allowed: redirect, forward`},
-	{[]string{"UI"}, "on", `"on" is none of the words; allowed: full, readonly, off`},
+	{[]string{"PREEMPT"}, "maybe", `"maybe" is not one of true, false`},
+	{[]string{"REPLICATION"}, "sync", `"sync" is not one of async, ack`},
+	{[]string{"HTTP_STANDBY"}, "proxy", `"proxy" is not one of redirect, forward`},
+	{[]string{"UI"}, "on", `"on" is not one of full, readonly, off`},
 
-	{[]string{"AUTH_TOKEN"}, "short-token", `its value has 11 characters; allowed: 12 to 1024 printable ASCII characters, no blanks`},
+	{[]string{"AUTH_TOKEN"}, "short-token", `its value has 11 characters; allowed: 12 to 1024 printable ASCII characters, no spaces`},
 	{[]string{"AUTH_TOKEN"}, strings.Repeat("x", 1025), `its value has 1025 characters`},
-	{[]string{"AUTH_TOKEN"}, "correct horse battery", `its value has a blank or another character that is not allowed, at position 8`},
-	{[]string{"AUTH_TOKEN"}, "correct-hörse-battery", `its value has a blank or another character that is not allowed, at position 10`},
-	{[]string{"AUTH_TOKEN"}, " correct-horse-battery", `has blanks around its value`},
+	{[]string{"AUTH_TOKEN"}, "correct horse battery", `its value has a space or another invalid character at position 8`},
+	{[]string{"AUTH_TOKEN"}, "correct-hörse-battery", `its value has a space or another invalid character at position 10`},
 
-	{[]string{"ALLOWED_HOSTS"}, "a,b:7621", `has "b:7621", which is no host name`},
-	{[]string{"ALLOWED_HOSTS"}, "*.example", `has "*.example", which is no host name`},
-	{[]string{"ALLOWED_HOSTS"}, "a,", `has "", which is no host name`},
+	{[]string{"ALLOWED_HOSTS"}, "a,b:7621", `has "b:7621", which is not a host name`},
+	{[]string{"ALLOWED_HOSTS"}, "*.example", `has "*.example", which is not a host name`},
 	{[]string{"TRUSTED_PROXIES"}, "proxy", `has "proxy", which is neither an IP address nor a CIDR range`},
 	{[]string{"TRUSTED_PROXIES"}, "10.0.0.0/33", `has "10.0.0.0/33", which is neither an IP address nor a CIDR range`},
 
 	{[]string{"TLS_CA", "TOKENS_FILE"}, "/none", "no such file"},
 	{[]string{"TLS_CA", "TOKENS_FILE"}, "/dev/null", "/dev/null is not a file"},
 
-	{[]string{"LOG_LEVEL"}, "verbose", `"verbose" is none of the words; allowed: debug, info, warn, error`},
-	{[]string{"JOURNAL"}, "sometimes", `"sometimes" is none of the words`},
-	{[]string{"LOG_LEVEL"}, "INFO", `"INFO" is none of the words`},
-	{[]string{"LOG_LEVEL"}, "0", `"0" is none of the words`},
-	{[]string{"LOG_FORMAT"}, "xml", `"xml" is none of the words; allowed: text, json`},
-	{[]string{"LOG_FORMAT"}, "text, json", `"text, json" is none of the words`},
+	{[]string{"LOG_LEVEL"}, "verbose", `"verbose" is not one of debug, info, warn, error`},
+	{[]string{"JOURNAL"}, "sometimes", `"sometimes" is not one of`},
+	{[]string{"LOG_LEVEL"}, "0", `"0" is not one of`},
+	{[]string{"LOG_FORMAT"}, "xml", `"xml" is not one of text, json`},
+	{[]string{"LOG_FORMAT"}, "text, json", `"text, json" is not one of`},
 }
 
 // nine is a list of one node too many.
@@ -300,6 +280,10 @@ func TestZeroIsHonoured(t *testing.T) {
 func TestUnknownNames(t *testing.T) {
 	for name, want := range map[string]string{
 		"HOLDFAST_MAX_KEY":           "HOLDFAST_MAX_KEYS",
+		"HOLDFAST_PERES":             "HOLDFAST_PEERS",
+		"HOLDFAST_PASSWORD":          "HOLDFAST_AUTH_TOKEN",
+		"HOLDFAST_API_TOKEN":         "HOLDFAST_AUTH_TOKEN",
+		"HOLDFAST_DATA_DIRECTORY":    "HOLDFAST_DATA_DIR",
 		"HOLDFAST_NATIV_ADDR":        "HOLDFAST_NATIVE_ADDR",
 		"HOLDFAST_LOGLEVEL":          "HOLDFAST_LOG_LEVEL",
 		"HOLDFAST_TOKEN":             "HOLDFAST_AUTH_TOKEN",
@@ -318,15 +302,11 @@ func TestUnknownNames(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := load(t, name+"=something").Problems
-			want := name + ": there is no such setting; did you mean " + want + "?"
+			want := name + ": unknown setting; did you mean " + want + "?"
 			if len(got) != 1 || got[0] != want {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		})
-	}
-	want := []string{"HOLDFAST_LISTEN: there is no such setting; holdfastd --check-config lists them"}
-	if got := load(t, "HOLDFAST_LISTEN=:7620").Problems; !slices.Equal(got, want) {
-		t.Errorf("a name like no other: got %q, want %q", got, want)
 	}
 }
 
@@ -341,8 +321,8 @@ func TestNamesOfOthersAreLeftAlone(t *testing.T) {
 		// And no prefix of ours.
 		"HOLDFASTER=1", "HOLDFAST=1",
 	)
-	if len(s.Problems) != 0 {
-		t.Errorf("problems %q", s.Problems)
+	if len(s.Problems)+len(s.Warnings) != 0 {
+		t.Errorf("problems %q, warnings %q", s.Problems, s.Warnings)
 	}
 }
 
@@ -354,12 +334,12 @@ func TestRelations(t *testing.T) {
 		{[]string{"HOLDFAST_DEFAULT_LEASE=2m", "HOLDFAST_MAX_LEASE=1m"}, []string{"HOLDFAST_DEFAULT_LEASE: 2m is longer than HOLDFAST_MAX_LEASE (1m)"}},
 		{[]string{"HOLDFAST_MAX_LEASE=10s"}, []string{"HOLDFAST_DEFAULT_LEASE: 30s is longer than HOLDFAST_MAX_LEASE (10s)"}},
 		{[]string{"HOLDFAST_DEFAULT_LEASE=1m", "HOLDFAST_MAX_LEASE=1m"}, nil},
-		{[]string{"HOLDFAST_DRAIN_DELAY=15s"}, []string{"HOLDFAST_DRAIN_DELAY: 15s leaves nothing of HOLDFAST_STOP_TIMEOUT (15s) to stop in"}},
-		{[]string{"HOLDFAST_NATIVE_ADDR=:7700", "HOLDFAST_HTTP_ADDR=127.0.0.1:7700"}, []string{"HOLDFAST_HTTP_ADDR: 127.0.0.1:7700 is taken by HOLDFAST_NATIVE_ADDR (:7700)"}},
+		{[]string{"HOLDFAST_DRAIN_DELAY=15s"}, []string{"HOLDFAST_DRAIN_DELAY: 15s is not shorter than HOLDFAST_STOP_TIMEOUT (15s)"}},
+		{[]string{"HOLDFAST_NATIVE_ADDR=:7700", "HOLDFAST_HTTP_ADDR=127.0.0.1:7700"}, []string{"HOLDFAST_HTTP_ADDR: 127.0.0.1:7700 conflicts with HOLDFAST_NATIVE_ADDR (:7700)"}},
 		{[]string{"HOLDFAST_NATIVE_ADDR=127.0.0.2:7700", "HOLDFAST_HTTP_ADDR=127.0.0.1:7700"}, nil},
 		{[]string{"HOLDFAST_NATIVE_ADDR=127.0.0.1:0", "HOLDFAST_HTTP_ADDR=127.0.0.1:0"}, nil},
 		// A setting that has a problem of its own is not compared with others.
-		{[]string{"HOLDFAST_DEFAULT_LEASE=2m", "HOLDFAST_MAX_LEASE=soon"}, []string{`HOLDFAST_MAX_LEASE: "soon" is not a duration such as 250ms, 30s or 1h30m; allowed: 1ms to 1193h`}},
+		{[]string{"HOLDFAST_DEFAULT_LEASE=2m", "HOLDFAST_MAX_LEASE=soon"}, []string{`HOLDFAST_MAX_LEASE: "soon" is not a duration such as 30 (seconds), 250ms, 5min or 1h30m; allowed: 1ms to 1193h`}},
 	} {
 		if got := load(t, c.vars...).Problems; !slices.Equal(got, c.want) {
 			t.Errorf("%q: got %q, want %q", c.vars, got, c.want)
@@ -370,10 +350,10 @@ func TestRelations(t *testing.T) {
 func TestAllProblemsAtOnce(t *testing.T) {
 	got := load(t, "HOLDFAST_MAX_KEYS=0", "HOLDFAST_LOG_LEVEL=loud", "HOLDFAST_NOD=n1", "HOLDFAST_DRAIN_DELAY=1h").Problems
 	want := []string{
-		"HOLDFAST_NOD: there is no such setting; did you mean HOLDFAST_NODE?",
+		"HOLDFAST_NOD: unknown setting; did you mean HOLDFAST_NODE?",
 		`HOLDFAST_MAX_KEYS: "0" is out of range; allowed: 1 to 1000000000`,
-		`HOLDFAST_LOG_LEVEL: "loud" is none of the words; allowed: debug, info, warn, error`,
-		"HOLDFAST_DRAIN_DELAY: 1h leaves nothing of HOLDFAST_STOP_TIMEOUT (15s) to stop in",
+		`HOLDFAST_LOG_LEVEL: "loud" is not one of debug, info, warn, error`,
+		"HOLDFAST_DRAIN_DELAY: 1h is not shorter than HOLDFAST_STOP_TIMEOUT (15s)",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
@@ -387,10 +367,11 @@ func TestSecretFromFile(t *testing.T) {
 	for name, c := range map[string]struct{ content, want string }{
 		"plain":          {token, ""},
 		"newline":        {token + "\n", ""},
+		"BOM":            {"\ufeff" + token + "\r\n", ""},
 		"Windows":        {token + "\r\n", ""},
-		"two newlines":   {token + "\n\n", "HOLDFAST_AUTH_TOKEN: in " + file + ": its value has a blank or another character that is not allowed, at position 22; allowed: 12 to 1024 printable ASCII characters, no blanks"},
-		"leading blank":  {" " + token, "HOLDFAST_AUTH_TOKEN: in " + file + ": its value has a blank or another character that is not allowed, at position 1; allowed: 12 to 1024 printable ASCII characters, no blanks"},
-		"short":          {"tiny\n", "HOLDFAST_AUTH_TOKEN: in " + file + ": its value has 4 characters; allowed: 12 to 1024 printable ASCII characters, no blanks"},
+		"two newlines":   {token + "\n\n", ""},
+		"leading blank":  {" " + token, ""},
+		"short":          {"tiny\n", "HOLDFAST_AUTH_TOKEN: in " + file + ": its value has 4 characters; allowed: 12 to 1024 printable ASCII characters, no spaces"},
 		"empty":          {"", "HOLDFAST_AUTH_TOKEN: read HOLDFAST_AUTH_TOKEN_FILE: " + file + " is empty"},
 		"only a newline": {"\n", "HOLDFAST_AUTH_TOKEN: read HOLDFAST_AUTH_TOKEN_FILE: " + file + " is empty"},
 		"huge":           {strings.Repeat("x", 5000), "HOLDFAST_AUTH_TOKEN: read HOLDFAST_AUTH_TOKEN_FILE: " + file + " is not a file of at most 4096 bytes"},
@@ -422,7 +403,7 @@ func TestSecretFromFile(t *testing.T) {
 		t.Errorf("a directory: got %q", directory)
 	}
 	both := load(t, set, "HOLDFAST_AUTH_TOKEN="+token).Problems
-	want = "HOLDFAST_AUTH_TOKEN: set together with HOLDFAST_AUTH_TOKEN_FILE: which of the two counts?"
+	want = "HOLDFAST_AUTH_TOKEN: is set together with HOLDFAST_AUTH_TOKEN_FILE; set only one of them"
 	if len(both) != 1 || both[0] != want {
 		t.Errorf("got %q, want %q", both, want)
 	}
@@ -439,7 +420,7 @@ func TestLevelFromFile(t *testing.T) {
 	if err := os.WriteFile(file, []byte("loud\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	want := "HOLDFAST_LOG_LEVEL: in " + file + `: "loud" is none of the words; allowed: debug, info, warn, error`
+	want := "HOLDFAST_LOG_LEVEL: in " + file + `: "loud" is not one of debug, info, warn, error`
 	if s := load(t, "HOLDFAST_LOG_LEVEL_FILE="+file); len(s.Problems) != 1 || s.Problems[0] != want {
 		t.Errorf("got %q, want %q", s.Problems, want)
 	}
@@ -485,14 +466,14 @@ func TestSpanIsShownShort(t *testing.T) {
 		0: "0s", time.Second: "1s", 90 * time.Second: "1m30s", time.Minute: "1m", time.Hour: "1h", 25 * time.Hour: "25h",
 		time.Hour + time.Minute: "1h1m", time.Hour + time.Second: "1h0m1s", 20 * time.Minute: "20m", 250 * time.Millisecond: "250ms", 10 * time.Hour: "10h",
 	} {
-		if got := span(d).String(); got != want {
+		if got := duration(d).String(); got != want {
 			t.Errorf("%v: got %s, want %s", d, got, want)
 		}
 	}
 }
 
 func TestLocalURL(t *testing.T) {
-	for addr, want := range map[listenAddr]string{
+	for addr, want := range map[httpAddr]string{
 		":7621": "127.0.0.1:7621", "0.0.0.0:7621": "127.0.0.1:7621", "[::]:7621": "[::1]:7621",
 		"10.0.0.1:80": "10.0.0.1:80", "node.example:7621": "node.example:7621", "[::ffff:0.0.0.0]:1": "127.0.0.1:1",
 	} {

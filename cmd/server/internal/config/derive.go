@@ -15,6 +15,12 @@ func (s *Settings) derive() {
 	if !s.Given("HOLDFAST_START_GRACE") {
 		s.StartGrace = max(s.StartGrace, 2*s.Suspicion)
 	}
+	for i := range s.Peers {
+		s.Peers[i].url.setDefaultScheme(s.scheme())
+	}
+	for i := range s.AdvertiseHTTP {
+		s.AdvertiseHTTP[i].setDefaultScheme(s.scheme())
+	}
 	if len(s.Peers) > 0 {
 		s.deriveAdvertised()
 		return
@@ -33,15 +39,8 @@ func (s *Settings) deriveNode() {
 		err = s.Node.Decode(host)
 	}
 	if err != nil {
-		s.problem("HOLDFAST_NODE", "the machine's host name %q can't be used: set a name here", host)
+		s.problem("HOLDFAST_NODE", "the machine's host name %q is not a valid node name; set one", host)
 	}
-}
-
-// reachable says whether clients can be sent to where a listener listens: not to every address at once, and not to a
-// port that the system has yet to choose.
-func reachable(a listenAddr) bool {
-	_, port, err := splitAddr(string(a))
-	return err == nil && port != 0 && !a.wildcard()
 }
 
 // ownHosts lists the names and addresses by which this node is known, for the check of the Host header.
@@ -51,12 +50,12 @@ func (c *Config) ownHosts() []string {
 		hosts = append(hosts, name)
 	}
 	for _, addr := range []string{string(c.NativeAddr), string(c.HTTPAddr), string(c.AdvertiseNative)} {
-		if host, _, err := splitAddr(addr); err == nil && host != "" {
+		if host, _ := splitAddr(addr); host != "" {
 			hosts = append(hosts, host)
 		}
 	}
 	for _, advertised := range c.AdvertiseHTTP {
-		hosts = append(hosts, hostOf(advertised))
+		hosts = append(hosts, advertised.parsed().Hostname())
 	}
 	for _, p := range c.Peers {
 		hosts = append(hosts, p.host())
@@ -66,12 +65,12 @@ func (c *Config) ownHosts() []string {
 
 // LocalURL is the URL at which a process on the same machine reaches the HTTP port.
 func (c *Config) LocalURL() string {
-	host, port, _ := splitAddr(string(c.HTTPAddr))
+	host, port := splitAddr(c.HTTPAddr)
 	switch ip, err := netip.ParseAddr(host); {
 	case host == "" || err == nil && ip.Unmap() == netip.IPv4Unspecified():
 		host = "127.0.0.1"
 	case err == nil && ip == netip.IPv6Unspecified():
 		host = "::1"
 	}
-	return c.scheme() + "://" + net.JoinHostPort(host, strconv.Itoa(int(port)))
+	return c.scheme() + "://" + net.JoinHostPort(host, strconv.Itoa(port))
 }

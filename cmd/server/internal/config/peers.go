@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
-	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
+	"holdfast/internal/parse"
 	"holdfast/internal/replica"
 )
 
@@ -21,50 +21,45 @@ type peer struct {
 func (p peer) String() string { return string(p.name) + "=" + string(p.url) }
 
 // host is the host of the peer's address, without the brackets of an IPv6 address.
-func (p peer) host() string { return hostOf(p.url) }
+func (p peer) host() string { return p.url.parsed().Hostname() }
 
 // peerList is every node of the cluster by priority.
 type peerList []peer
 
+var spacedEquals = regexp.MustCompile(`[ \t]*=[ \t]*`)
+
 func (l *peerList) Decode(text string) error {
-	var list peerList
-	for entry := range strings.SplitSeq(text, ",") {
-		p, err := parsePeer(strings.TrimSpace(entry))
-		if err != nil {
+	var peers list[peer]
+	if err := peers.Decode(spacedEquals.ReplaceAllString(text, "=")); err != nil {
+		return err
+	}
+	if len(peers) > replica.MaxNodes {
+		return fmt.Errorf("has %d entries", len(peers))
+	}
+	for i, p := range peers {
+		if err := peerList(peers[:i]).clash(p); err != nil {
 			return err
 		}
-		if err := list.clash(p); err != nil {
-			return err
-		}
-		list = append(list, p)
 	}
-	if len(list) > replica.MaxNodes {
-		return fmt.Errorf("has %d entries", len(list))
-	}
-	*l = list
+	*l = peerList(peers)
 	return nil
 }
 
-func parsePeer(entry string) (p peer, err error) {
-	name, address, found := strings.Cut(entry, "=")
+func (p *peer) Decode(text string) error {
+	name, address, found := strings.Cut(text, "=")
 	if !found {
-		return p, fmt.Errorf("has %q, which is not NAME=http://HOST:PORT", entry)
+		return errors.New("is not NAME=ADDRESS")
 	}
-	if name == "" || p.name.Decode(name) != nil {
-		return p, fmt.Errorf("has %q, whose name is none for a node", entry)
+	if p.name.Decode(name) != nil {
+		return errors.New("has an invalid node name")
 	}
 	if err := p.url.Decode(address); err != nil {
-		return p, err
+		return err
 	}
-	// A port left out is far more often forgotten than meant to be 80.
-	u, err := url.Parse(string(p.url))
-	if err != nil {
-		return p, err
+	if p.url.parsed().Port() == "" { // far more often left out than meant to be 80
+		p.url = reachURL(fmt.Sprintf("%s:%d", strings.TrimSuffix(string(p.url), ":"), parse.HTTPPort))
 	}
-	if _, port, err := splitAddr(u.Host); err != nil || port == 0 {
-		return p, fmt.Errorf("has %q, without a port from 1 to 65535", entry)
-	}
-	return p, nil
+	return nil
 }
 
 // clash says whether p has the name or the address of another.
@@ -73,7 +68,7 @@ func (l peerList) clash(p peer) error {
 		switch {
 		case other.name == p.name:
 			return fmt.Errorf("names %s twice", p.name)
-		case strings.EqualFold(string(other.url), string(p.url)):
+		case strings.EqualFold(other.url.parsed().Host, p.url.parsed().Host):
 			return fmt.Errorf("gives %s and %s the same address", other.name, p.name)
 		}
 	}
@@ -98,51 +93,7 @@ func (l peerList) onLoopback() bool {
 	return !slices.ContainsFunc(l, func(p peer) bool { return !isLoopbackHost(p.host()) })
 }
 
-func hostOf(u reachURL) string {
-	parsed, err := url.Parse(string(u))
-	if err != nil {
-		return ""
-	}
-	return parsed.Hostname()
-}
-
-func isLoopbackHost(host string) bool {
-	host = strings.ToLower(strings.TrimSuffix(host, "."))
-	ip, err := netip.ParseAddr(host)
-	return host == "localhost" || strings.HasSuffix(host, ".localhost") || err == nil && ip.Unmap().IsLoopback()
-}
-
 // onPort is the host of a peer's address with another port.
-func (p peer) onPort(port uint16) reachAddr {
+func (p peer) onPort(port int) reachAddr {
 	return reachAddr(net.JoinHostPort(p.host(), fmt.Sprint(port)))
 }
-
-// secrets are one secret or two, while one is being changed for the other.
-type secrets []secret
-
-func (s *secrets) Decode(text string) error {
-	parts := strings.Split(text, ",")
-	if len(parts) > 2 {
-		return fmt.Errorf("holds %d secrets", len(parts))
-	}
-	var list secrets
-	for i, part := range parts {
-		var one secret
-		err := one.decode(part, ' ') // a passphrase will do: it travels in no header
-		switch {
-		case err != nil && len(parts) == 1:
-			return err
-		case err != nil:
-			return fmt.Errorf("has a mistake in secret %d of 2: it %w", i+1, err)
-		}
-		list = append(list, one)
-	}
-	if len(list) == 2 && list[0] == list[1] {
-		return errors.New("holds the same secret twice")
-	}
-	*s = list
-	return nil
-}
-
-// Reveal returns the secrets unmasked.
-func (s secrets) Reveal() []string { return texts(s) }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"reflect"
@@ -8,17 +9,23 @@ import (
 	"text/tabwriter"
 )
 
-// Print writes what counts now and where it came from.
+// Print writes the effective configuration and the source of each value.
 func (s *Settings) Print(w io.Writer) {
 	tab := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, one := range s.all {
 		fmt.Fprintf(tab, "%s\t%s\t%s\n", one.name, one.shown(), one.source)
 	}
-	_ = tab.Flush() // to the standard output: there is nobody to tell
+	_ = tab.Flush()
 }
 
-// PrintProblems writes what must be mended before the daemon starts.
+// PrintProblems writes the warnings, and the problems that prevent a start.
 func (s *Settings) PrintProblems(w io.Writer) {
+	for _, warning := range s.Warnings {
+		fmt.Fprintf(w, "holdfastd: warning: %s\n", warning)
+	}
+	if len(s.Problems) == 0 {
+		return
+	}
 	noun := "problems"
 	if len(s.Problems) == 1 {
 		noun = "problem"
@@ -31,21 +38,14 @@ func (s *Settings) PrintProblems(w io.Writer) {
 
 func (s *setting) shown() string {
 	switch {
-	case !s.sound:
+	case !s.valid:
 		return "(problem)"
 	case s.value.Kind() != reflect.Slice:
-		return orDash(fmt.Sprint(s.value))
+		return cmp.Or(fmt.Sprint(s.value), "-")
 	}
 	var items []string
 	for i := range s.value.Len() {
 		items = append(items, fmt.Sprint(s.value.Index(i)))
 	}
-	return orDash(strings.Join(items, ","))
-}
-
-func orDash(text string) string {
-	if text == "" {
-		return "-"
-	}
-	return text
+	return cmp.Or(strings.Join(items, ","), "-")
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/url"
 	"strings"
 
 	"holdfast/internal/certs"
@@ -45,7 +44,7 @@ func (s *Settings) checkTLS() {
 		s.problem("HOLDFAST_TLS_CERT", "is required with HOLDFAST_TLS_KEY")
 		return
 	case s.TLSClientCa != "" && s.TLSCert == "":
-		s.problem("HOLDFAST_TLS_CERT", "is required with HOLDFAST_TLS_CLIENT_CA: clients show certificates over TLS only")
+		s.problem("HOLDFAST_TLS_CERT", "is required with HOLDFAST_TLS_CLIENT_CA: client certificates need TLS")
 		return
 	}
 	if _, err := certs.Open(s.CertificateFiles(), slog.New(slog.DiscardHandler)); err != nil {
@@ -68,16 +67,15 @@ func TLSSetting(err error) string {
 // advertised addresses only those with the node's own port are judged.
 func (s *Settings) checkSchemes() {
 	if own, listed := s.own(); s.Valid("HOLDFAST_PEERS", "HOLDFAST_NODE") && listed && !strings.HasPrefix(string(own.url), s.scheme()+"://") {
-		s.problem("HOLDFAST_PEERS", "has %s for this node, which speaks %s: %s", own, s.scheme(), s.schemeAdvice())
+		s.problem("HOLDFAST_PEERS", "has %s for this node, which serves %s: %s", own, s.scheme(), s.schemeAdvice())
 	}
 	if !s.Valid("HOLDFAST_ADVERTISE_HTTP", "HOLDFAST_HTTP_ADDR") {
 		return
 	}
-	_, port, _ := splitAddr(string(s.HTTPAddr))
+	_, port := splitAddr(s.HTTPAddr)
 	for _, advertised := range s.AdvertiseHTTP {
-		u, err := url.Parse(string(advertised))
-		if err == nil && u.Port() == fmt.Sprint(port) && !strings.EqualFold(u.Scheme, s.scheme()) {
-			s.problem("HOLDFAST_ADVERTISE_HTTP", "has %s, whose port speaks %s: %s", advertised, s.scheme(), s.schemeAdvice())
+		if u := advertised.parsed(); u.Port() == fmt.Sprint(port) && !strings.EqualFold(u.Scheme, s.scheme()) {
+			s.problem("HOLDFAST_ADVERTISE_HTTP", "has %s, whose port serves %s: %s", advertised, s.scheme(), s.schemeAdvice())
 			return // where it comes from HOLDFAST_PEERS, that is told too
 		}
 	}

@@ -20,11 +20,11 @@ func TestTLSRelations(t *testing.T) {
 		"clients alone":  {[]string{"HOLDFAST_TLS_CLIENT_CA=" + ca.File}, "HOLDFAST_TLS_CERT: is required with HOLDFAST_TLS_CLIENT_CA"},
 		"swapped":        {tlsVars(certstest.Pair{Cert: n1.Cert, Key: n2.Key}), "HOLDFAST_TLS_KEY: " + n2.Key + " is not the key of the certificate in " + n1.Cert},
 		"http in the list": {append(tlsVars(n1), far, secretVar, "HOLDFAST_NODE=n1"),
-			"HOLDFAST_PEERS: has n1=http://10.0.0.1:7621 for this node, which speaks https: write https:// there"},
+			"HOLDFAST_PEERS: has n1=http://10.0.0.1:7621 for this node, which serves https: write https:// there"},
 		"https in the list": {[]string{"HOLDFAST_PEERS=n1=https://10.0.0.1:7621", secretVar, "HOLDFAST_NODE=n1"},
-			"HOLDFAST_PEERS: has n1=https://10.0.0.1:7621 for this node, which speaks http: write http:// there, or set HOLDFAST_TLS_CERT"},
+			"HOLDFAST_PEERS: has n1=https://10.0.0.1:7621 for this node, which serves http: write http:// there, or set HOLDFAST_TLS_CERT"},
 		"advertised": {append(tlsVars(n1), "HOLDFAST_ADVERTISE_HTTP=https://locks.example,http://n1:7621"),
-			"HOLDFAST_ADVERTISE_HTTP: has http://n1:7621, whose port speaks https: write https:// there"},
+			"HOLDFAST_ADVERTISE_HTTP: has http://n1:7621, whose port serves https: write https:// there"},
 		"behind a proxy": {[]string{"HOLDFAST_ADVERTISE_HTTP=https://locks.example"}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

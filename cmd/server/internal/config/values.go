@@ -4,32 +4,27 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"strconv"
 	"strings"
 	"time"
+
+	"holdfast/internal/parse"
 )
 
-// The kinds of value that a setting can have. Decode is how envconfig fills them: it says what is wrong with a text,
-// and the setting's tags say what is allowed. What a person wrote is not guessed at: no octal, no blanks, no
-// rounding.
+// The value types of Config. Each is an envconfig.Decoder whose error continues a sentence that starts with the value.
 
-// span is a length of time.
-type span time.Duration
+type duration time.Duration
 
-func (s *span) Decode(text string) error {
-	d, err := time.ParseDuration(text)
-	if err != nil {
-		return errors.New("is not a duration such as 250ms, 30s or 1h30m")
-	}
-	*s = span(d)
-	return nil
+func (s *duration) Decode(text string) error {
+	d, err := parse.Duration(text)
+	*s = duration(d)
+	return err
 }
 
-func (s span) Duration() time.Duration { return time.Duration(s) }
+func (s duration) Duration() time.Duration { return time.Duration(s) }
 
 // String drops the zero units that time.Duration writes: 24h, not 24h0m0s.
-func (s span) String() string {
+func (s duration) String() string {
 	text := s.Duration().String()
 	if strings.HasSuffix(text, "m0s") {
 		text = strings.TrimSuffix(text, "0s")
@@ -60,25 +55,12 @@ type size int64
 var sizeUnits = []struct {
 	name  string
 	bytes int64
-}{{"TiB", 1 << 40}, {"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}, {"B", 1}, {"", 1}}
+}{{"TiB", 1 << 40}, {"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}, {"B", 1}}
 
 func (s *size) Decode(text string) error {
-	for _, unit := range sizeUnits {
-		digits, ok := strings.CutSuffix(text, unit.name)
-		if !ok {
-			continue
-		}
-		var n count
-		if n.Decode(digits) != nil {
-			break
-		}
-		if int64(n) > math.MaxInt64/unit.bytes {
-			n = count(math.MaxInt64 / unit.bytes)
-		}
-		*s = size(int64(n) * unit.bytes)
-		return nil
-	}
-	return errors.New("is not a number of bytes such as 65536, 512KiB or 1GiB")
+	n, err := parse.Size(text)
+	*s = size(n)
+	return err
 }
 
 func (s size) String() string {
@@ -90,8 +72,30 @@ func (s size) String() string {
 	return strconv.FormatInt(int64(s), 10)
 }
 
-// choice is one of a few words: the setting's tag says which.
+// choice is one of the words in the setting's oneof tag. A boolean is a choice of "true" and "false".
 type choice string
+
+func (c *choice) Decode(text string) error {
+	*c = choice(text)
+	return nil
+}
+
+// list is a list of another value type.
+type list[T any] []T
+
+func (l *list[T]) Decode(text string) error {
+	items := parse.List(text)
+	if len(items) == 0 {
+		return errors.New("has no entries")
+	}
+	*l = make(list[T], len(items))
+	for i, item := range items {
+		if err := decode(&(*l)[i], item); err != nil {
+			return fmt.Errorf("has %q, which %w", item, err)
+		}
+	}
+	return nil
+}
 
 // secret is never shown: not by fmt, not by slog, not in an error.
 type secret string
@@ -100,14 +104,14 @@ const masked = "********"
 
 func (s *secret) Decode(text string) error { return s.decode(text, '!') }
 
-// decode takes printable characters from least on. A blank at either end is a slip, whatever is allowed.
+// decode accepts the printable ASCII characters from least on.
 func (s *secret) decode(text string, least byte) error {
 	if len(text) < 12 || len(text) > 1024 {
 		return fmt.Errorf("has %d characters", len(text))
 	}
 	for i := range len(text) {
-		if text[i] < least || text[i] > '~' || text[i] == ' ' && (i == 0 || i == len(text)-1) {
-			return fmt.Errorf("has a blank or another character that is not allowed, at position %d", i+1)
+		if text[i] < least || text[i] > '~' {
+			return fmt.Errorf("has a space or another invalid character at position %d", i+1)
 		}
 	}
 	*s = secret(text)
@@ -123,6 +127,34 @@ func (s secret) String() string {
 
 func (s secret) GoString() string     { return s.String() }
 func (s secret) LogValue() slog.Value { return slog.StringValue(s.String()) }
+
+// secrets is one secret, or two during a rotation.
+type secrets []secret
+
+func (s *secrets) Decode(text string) error {
+	parts := strings.Split(strings.TrimSuffix(text, ","), ",")
+	if len(parts) > 2 {
+		return fmt.Errorf("holds %d secrets", len(parts))
+	}
+	all := make(secrets, len(parts))
+	for i, part := range parts {
+		err := all[i].decode(parse.Trim(part), ' ') // spaces are allowed, because it is never sent in a header
+		switch {
+		case err != nil && len(parts) == 1:
+			return err
+		case err != nil:
+			return fmt.Errorf("is invalid: secret %d of 2 %w", i+1, err)
+		}
+	}
+	if len(all) == 2 && all[0] == all[1] {
+		return errors.New("holds the same secret twice")
+	}
+	*s = all
+	return nil
+}
+
+// Reveal returns the secrets unmasked.
+func (s secrets) Reveal() []string { return texts(s) }
 
 // path is the name of a file or a directory.
 type path string

@@ -1,0 +1,69 @@
+package main
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestFlags(t *testing.T) {
+	for args, want := range map[string]struct {
+		code   int
+		output string
+	}{
+		"--default-lease 45 --preempt no": {exitOK, `(?s)PREEMPT +false +flag.*DEFAULT_LEASE +45s +flag`},
+		"--preempt --max-keys 1":          {exitOK, `(?s)PREEMPT +true +flag.*MAX_KEYS +1 +flag`},
+		"--auth-token=hunter2-hunter2":    {exitUsage, `^holdfastd: unknown flag: --auth-token; use --auth-token-file`},
+		"--tokens-file=":                  {exitUsage, `the value is missing`},
+		"--data-dir --journal=always":     {exitUsage, `the value is missing`},
+		"--config /none":                  {exitUsage, `--config: stat /none`},
+	} {
+		code, stdout, stderr := runOnce(t, strings.Fields("--check-config "+args))
+		if code != want.code || !regexp.MustCompile(want.output).MatchString(stdout+stderr) {
+			t.Errorf("%s: exit code %d\n%s%s", args, code, stdout, stderr)
+		}
+	}
+}
+
+func TestByteOrderMarkDoesNotDisableAuth(t *testing.T) {
+	d := startProcess(t, "\ufeffHOLDFAST_AUTH_TOKEN=correct-horse-battery\r", "HOLDFAST_PORT=8000")
+	if status, _ := ask(t, "POST", "http://"+d.http+"/v1/acquire?key=job"); status != http.StatusUnauthorized {
+		t.Errorf("status %d without a token", status)
+	}
+	dial(t, d.native, "correct-horse-battery").acquire("job")
+	if !strings.Contains(d.text(), "HOLDFAST_PORT: ignored") {
+		t.Errorf("no warning in:\n%s", d.text())
+	}
+}
+
+// --check-config refuses the data directories on which a start fails, and leaves the others untouched.
+func TestCheckConfigInspectsTheDataDirectory(t *testing.T) {
+	with := func(name string) string {
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, name), []byte("nonsense"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return dir
+	}
+	for _, dir := range []string{with("token-mark"), with("journal"), with("file") + "/file", t.TempDir() + "/a/b", "/proc/holdfast"} {
+		args := []string{"--journal=always", "--data-dir", dir}
+		checked, _, stderr := runOnce(t, append(args, "--check-config"))
+		started, _, _ := runOnce(t, args, daemonVars()...)
+		if checked != exitUsage || started != exitFailed || !strings.Contains(stderr, "HOLDFAST_DATA_DIR: ") {
+			t.Errorf("%s: the check exits with %d (%q), the start with %d", dir, checked, stderr, started)
+		}
+	}
+	parent, inUse := t.TempDir(), t.TempDir()
+	startProcess(t, "HOLDFAST_JOURNAL=always", "HOLDFAST_DATA_DIR="+inUse)
+	for _, dir := range []string{parent, parent + "/new/", inUse} {
+		if code, _, stderr := runOnce(t, []string{"--check-config", "--journal=always", "--data-dir", dir}); code != exitOK {
+			t.Errorf("%s: %s", dir, stderr)
+		}
+	}
+	if left, _ := os.ReadDir(parent); len(left) > 0 {
+		t.Errorf("the check left %v", left)
+	}
+}

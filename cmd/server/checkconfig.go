@@ -1,0 +1,41 @@
+package main
+
+import (
+	"io"
+	"log/slog"
+
+	"holdfast/cmd/server/internal/config"
+	"holdfast/internal/journal"
+	"holdfast/internal/mark"
+)
+
+// checkConfig prints the effective configuration and whatever would make a start fail.
+func checkConfig(s *config.Settings, stdout, stderr io.Writer) int {
+	s.Print(stdout)
+	if err := checkDataDir(s); err != nil {
+		s.Problems = append(s.Problems, "HOLDFAST_DATA_DIR: "+err.Error())
+	}
+	s.PrintProblems(stderr)
+	if len(s.Problems) > 0 {
+		return exitUsage
+	}
+	return exitOK
+}
+
+// checkDataDir changes nothing and takes no lock, so it can run beside the node that uses the directory.
+func checkDataDir(s *config.Settings) error {
+	if s.DataDir == "" {
+		return nil
+	}
+	if err := mark.Check(string(s.DataDir)); err != nil || s.Journal == "off" {
+		return err
+	}
+	_, err := journal.Open(journal.Config{Dir: string(s.DataDir), Log: slog.New(slog.DiscardHandler)})
+	return err
+}
+
+func logWarnings(log *slog.Logger, s *config.Settings) {
+	for _, warning := range s.Warnings {
+		log.Warn("check the configuration", "event", "config", "detail", warning)
+	}
+}

@@ -1,0 +1,126 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"holdfast/internal/parse"
+)
+
+const maxFileBytes = 1 << 20
+
+// Shells, systemd, Docker and dotenv libraries disagree about expansion, escapes and comments in env files. This reader
+// expands nothing, and refuses a value that they would read differently. Its errors quote no value: it could be a secret.
+var (
+	anyName       = regexp.MustCompile(`^\w+$`)
+	secondSetting = regexp.MustCompile(`\bHOLDFAST_\w+=`)
+	upperCaseName = regexp.MustCompile(`^[A-Z_][A-Z0-9_]*$`)
+	inlineComment = regexp.MustCompile(`[ \t]#.*`)
+	expansion     = regexp.MustCompile("\\$[\\w{($]|[\\\\`]")
+)
+
+// assignment is one NAME=value of an env file.
+type assignment struct {
+	line        int
+	name, value string
+}
+
+// readFile returns the settings in the file of --config, if there is one.
+func (s *Settings) readFile(name string) layer {
+	l := layer{"config " + name, map[string]string{}}
+	if name == "" {
+		return l
+	}
+	data, err := parse.ReadFile(name, maxFileBytes)
+	if err != nil {
+		s.problem("--config", "%w", err)
+	}
+	all, err := parseEnvFile(parse.Text(data))
+	if err != nil {
+		s.problem(name, "%w", err)
+	}
+	for i, a := range all {
+		meant := nearest(prefix+"_"+a.name, s.variables())
+		switch {
+		case hasPrefix(a.name):
+			if earlier := l.values[a.name]; earlier != "" && earlier != a.value {
+				s.warn(name, "line %d: %s overrides an earlier line", a.line, a.name)
+			}
+			l.values[a.name] = a.value
+		case i > 0 && all[i-1].name == "HOLDFAST_PEERS" && all[i-1].line == a.line-1: // a shortened list would split the cluster
+			s.problem(name, "line %d: not a setting; to continue HOLDFAST_PEERS over several lines, put its value in quotes", a.line)
+		case meant != "":
+			s.problem(name, "line %d: unknown setting; did you mean %s?", a.line, meant)
+		case upperCaseName.MatchString(a.name):
+			s.warn(name, "line %d: ignored, because its name does not start with HOLDFAST_", a.line)
+		default:
+			s.problem(name, "line %d: %w", a.line, errAssignment)
+		}
+	}
+	return l
+}
+
+var errAssignment = errors.New("expected HOLDFAST_NAME=value")
+
+func parseEnvFile(text string) (all []assignment, err error) {
+	lines := strings.Split(text, "\n")
+	for i := 0; i < len(lines); i++ {
+		line := parse.Trim(lines[i])
+		if line == "" || line[0] == '#' || line[0] == ';' {
+			continue
+		}
+		name, value, found := strings.Cut(line, "=")
+		a := assignment{line: i + 1, name: variableName(name)}
+		if !found || !anyName.MatchString(a.name) {
+			return nil, fmt.Errorf("line %d: %w", a.line, errAssignment)
+		}
+		if !utf8.ValidString(line) {
+			return nil, fmt.Errorf("line %d: not UTF-8", a.line)
+		}
+		if quote := openingQuote(value); quote != "" && strings.Count(value, quote) == 1 {
+			more := 1 + slices.IndexFunc(lines[i+1:], func(l string) bool { return strings.Contains(l, quote) })
+			value += "\n" + strings.Join(lines[i+1:i+1+more], "\n")
+			i += more
+		}
+		if a.value, err = unquote(a.name, value); err != nil {
+			return nil, fmt.Errorf("line %d: %w", a.line, err)
+		}
+		all = append(all, a)
+	}
+	return all, nil
+}
+
+func openingQuote(text string) string {
+	if text = parse.Trim(text); text != "" && (text[0] == '"' || text[0] == '\'') {
+		return text[:1]
+	}
+	return ""
+}
+
+// unquote returns the value on the right side of an assignment.
+func unquote(name, text string) (string, error) {
+	value, quote := inlineComment.ReplaceAllString(text, ""), openingQuote(text)
+	switch {
+	case quote != "":
+		inside, rest, closed := strings.Cut(parse.Trim(text)[1:], quote)
+		if !closed || parse.Trim(inlineComment.ReplaceAllString(rest, "")) != "" {
+			return "", errors.New("unbalanced quotes")
+		}
+		value = inside
+	case strings.IndexAny(parse.Trim(value), "“”„‘’") == 0:
+		return "", errors.New("typographic quotes; use plain ones")
+	case value != text && (name == "HOLDFAST_CLUSTER_SECRET" || name == "HOLDFAST_AUTH_TOKEN" && parse.Trim(value) == ""):
+		return "", errors.New("# could start a comment or be part of the secret; put the secret in quotes")
+	}
+	if secondSetting.MatchString(value) {
+		return "", errors.New("two settings run together; put each on its own line")
+	}
+	if quote != "'" && hasPrefix(name) && expansion.MatchString(value) {
+		return "", errors.New("variables and backslashes are not expanded; write the value itself, or put it in single quotes")
+	}
+	return parse.Trim(value), nil
+}

@@ -1,0 +1,131 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+
+	"github.com/kelseyhightower/envconfig"
+
+	"holdfast/internal/parse"
+)
+
+// maxValueBytes limits a NAME_FILE. The longest value is two secrets of 1,024 characters.
+const maxValueBytes = 4096
+
+// setting is one field of Config.
+type setting struct {
+	name   string // HOLDFAST_…
+	field  reflect.StructField
+	value  reflect.Value
+	text   string // as given; empty for a default
+	source string // such as "default", "flag" or "file PATH"
+	valid  bool
+}
+
+// settingsOf lists the fields of c under the names that envconfig gives them.
+func settingsOf(c *Config) (all []*setting) {
+	var names strings.Builder
+	if err := envconfig.Usagef(prefix, c, &names, "{{range .}}{{usage_key .}} {{end}}"); err != nil {
+		panic(err) // the struct or the template is wrong, whatever the input
+	}
+	v := reflect.ValueOf(c).Elem()
+	for i, name := range strings.Fields(names.String()) {
+		all = append(all, &setting{name: name, field: v.Type().Field(i), value: v.Field(i), source: "default"})
+	}
+	return all
+}
+
+func (s *setting) allowsFile() bool { return s.field.Tag.Get("file") != "" }
+
+func (s *setting) isSecret() bool {
+	return s.field.Type == reflect.TypeFor[secret]() || s.field.Type == reflect.TypeFor[secrets]()
+}
+
+// load takes the value from the first layer that has NAME or NAME_FILE, or else from the default.
+func (s *setting) load(layers []layer) error {
+	for _, l := range layers {
+		text, file := l.values[s.name], ""
+		if s.allowsFile() {
+			file = l.values[s.name+"_FILE"]
+		}
+		switch {
+		case text != "" && file != "":
+			return fmt.Errorf("is set together with %s_FILE; set only one of them", s.name)
+		case file != "":
+			return s.loadFile(file)
+		case text == "":
+			continue
+		}
+		s.text, s.source = text, l.source
+		if l.source != environment {
+			return s.validate(decode(s.value.Addr().Interface(), text))
+		}
+		break
+	}
+	// envconfig stops at the first error in a struct, so each field gets a struct of its own.
+	one := reflect.New(reflect.StructOf([]reflect.StructField{s.field}))
+	err := envconfig.Process(prefix, one.Interface())
+	if wrapped, ok := errors.AsType[*envconfig.ParseError](err); ok {
+		err = wrapped.Err // the wrapper quotes the value, which may be a secret
+	}
+	s.value.Set(one.Elem().Field(0))
+	return s.validate(err)
+}
+
+func (s *setting) loadFile(file string) error {
+	s.source = "file " + file
+	data, err := parse.ReadFile(file, maxValueBytes)
+	if err != nil {
+		return fmt.Errorf("read %s_FILE: %w", s.name, err)
+	}
+	if s.text = parse.Secret(data); s.text == "" {
+		return fmt.Errorf("read %s_FILE: %s is empty", s.name, file)
+	}
+	if err := s.validate(decode(s.value.Addr().Interface(), s.text)); err != nil {
+		return fmt.Errorf("in %s: %w", file, err)
+	}
+	return nil
+}
+
+// decode fills a pointer to one of the value types of this package.
+func decode(target any, text string) error { return target.(envconfig.Decoder).Decode(text) }
+
+// validate applies the field's tags to the result of decoding. Its error says what is allowed, and never shows a secret.
+func (s *setting) validate(err error) error {
+	if choices := s.field.Tag.Get("oneof"); choices != "" {
+		word, err := parse.Choice(s.value.String(), parse.List(choices)...)
+		if err != nil {
+			return fmt.Errorf("%q %w", s.text, err)
+		}
+		s.value.SetString(word)
+	}
+	if low, high, ok := strings.Cut(s.field.Tag.Get("range"), ".."); ok && err == nil {
+		if n := s.value.Int(); n < s.rangeEnd(low) || n > s.rangeEnd(high) {
+			err = parse.ErrRange
+		}
+	}
+	switch {
+	case err == nil:
+		return nil
+	case s.isSecret():
+		return fmt.Errorf("its value %w; allowed: %s", err, s.allowed())
+	}
+	return fmt.Errorf("%q %w; allowed: %s", s.text, err, s.allowed())
+}
+
+// rangeEnd reads an end of the range tag in the field's own notation.
+func (s *setting) rangeEnd(text string) int64 {
+	v := reflect.New(s.field.Type)
+	if err := decode(v.Interface(), text); err != nil {
+		panic(fmt.Sprintf("range of %s: %v", s.name, err))
+	}
+	return v.Elem().Int()
+}
+
+// allowed describes the allowed values. A field has exactly one of the three tags.
+func (s *setting) allowed() string {
+	tag := s.field.Tag
+	return strings.Replace(tag.Get("range"), "..", " to ", 1) + tag.Get("oneof") + tag.Get("form")
+}
