@@ -42,8 +42,11 @@ func (d folder) Rename(from, to string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return errors.Join(fsyncDir(dir), dir.Close())
 }
+
+// fsyncDir is replaced in tests: only a power failure shows that it was left out.
+var fsyncDir = (*os.File).Sync
 
 // SetAside takes the journal of an earlier process out of the way, for a node that
 // keeps none: were one switched on again later, it would bring back locks that

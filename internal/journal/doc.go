@@ -29,9 +29,9 @@
 //	on disk   uvarint, the last record that was known to be on disk
 //	entries   each now, epoch, seq and length as uvarints, then its bytes
 //
-// What a crash left of the last write is cut off. Where a record is missing that
-// a later one calls on disk, or the snapshot is not whole, the file is damaged,
-// and only a person can decide to go on without it.
+// An unreadable last record is taken for a torn write: it is logged and discarded.
+// A graceful shutdown ends the file with an empty record. If any other record is
+// unreadable, or the snapshot is incomplete, Open refuses the file.
 //
 // # The library
 //

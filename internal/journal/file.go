@@ -29,6 +29,7 @@ type file struct {
 	synced int64 // of those, known to be on disk
 	first  int64 // of those, the snapshot
 	head   []byte
+	stamp  stamp // of the last record
 }
 
 func newFile(f writable) *file {
@@ -47,6 +48,7 @@ func (f *file) Write(p []byte) (int, error) {
 // write writes a batch as one record. It is on disk after sync.
 func (f *file) write(b *batch, s stamp) error {
 	f.number++
+	f.stamp = s
 	f.whole = f.whole || b.last
 	f.head = appendHead(f.head[:0], f, s)
 	rec, err := f.w.Next()
@@ -83,6 +85,15 @@ func (f *file) sync() error {
 	}
 	f.onDisk, f.synced = f.number, f.bytes
 	return nil
+}
+
+// seal appends an empty record, so that damage to the last real one cannot pass for a torn write. It repeats that record's
+// stamp, which belongs to the time of the last entry.
+func (f *file) seal() error {
+	if err := f.write(&batch{}, f.stamp); err != nil {
+		return err
+	}
+	return f.sync()
 }
 
 // writable is a file as far as it is written.

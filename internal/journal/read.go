@@ -15,16 +15,18 @@ import (
 	"holdfast/internal/replica"
 )
 
-// past is what an earlier process left.
+// past describes the intact records at the start of the file that an earlier process left.
 type past struct {
-	records uint64 // those that count: what follows is the rest of a write that a crash broke off
-	whole   bool   // the snapshot is
+	records uint64
+	end     int64 // offset after the last of them
+	whole   bool  // they include the complete snapshot
 	now     replica.Time
-	stamp   stamp // of the last record
+	stamp   stamp // of the last of them
 }
 
 // record is one as it was read. Its entries are lent until the next is.
 type record struct {
+	size           int
 	flags          byte
 	stamp          stamp
 	number, onDisk uint64
@@ -33,47 +35,63 @@ type record struct {
 
 var (
 	errRecord  = errors.New("a record header is truncated")
-	errMissing = errors.New("records are missing that were on disk")
+	errMissing = errors.New("intact records follow an unreadable one")
 	errPartial = errors.New("it ends before its snapshot does")
 )
 
-// inspect reads the file and finds out how much of it counts.
+// inspect finds the intact records, and decides whether what follows them is a torn write or damage.
 func (l *Log) inspect() error {
-	f, err := l.cfg.disk.Open(placedName)
+	err := l.read(l.past.scan)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if err != nil {
-		return fmt.Errorf("read journal: %w", err)
+	var torn int64
+	if err == nil {
+		err = l.read(func(f io.Reader) (err error) {
+			torn, err = l.past.checkTail(f)
+			return err
+		})
 	}
-	l.past, err = judge(f)
-	if err = errors.Join(err, f.Close()); err != nil {
+	if err == nil && !l.past.whole {
+		err = errPartial
+	}
+	_, unreadable := errors.AsType[*fs.PathError](err)
+	switch {
+	case unreadable:
+		return fmt.Errorf("read journal: %w", err)
+	case err != nil:
 		return fmt.Errorf("journal %s is damaged: %w; restore the file, or move it away to start without its locks "+
-			"(a cluster node copies them from its peers)", filepath.Join(l.cfg.Dir, placedName), err)
+			"(a cluster node copies them from its peers)", l.path(), err)
+	case torn > 0:
+		l.cfg.Log.Warn("discarding the journal's last record, which is incomplete or damaged; this is normal after a crash",
+			"event", "journal", "file", l.path(), "offset", l.past.end, "bytes", torn)
 	}
 	return nil
 }
 
-// judge reads a file to its end.
-func judge(f io.Reader) (past, error) {
-	var p past
-	err := eachRecord(f, func(r *record) (bool, error) {
+func (l *Log) path() string { return filepath.Join(l.cfg.Dir, placedName) }
+
+func (l *Log) read(fn func(io.Reader) error) error {
+	f, err := l.cfg.disk.Open(placedName)
+	if err != nil {
+		return err
+	}
+	return errors.Join(fn(f), f.Close())
+}
+
+// scan reads records up to the first gap in their numbers.
+func (p *past) scan(f io.Reader) error {
+	return eachRecord(f, func(r *record) (bool, error) {
 		if r.number != p.records+1 {
-			if r.onDisk > p.records {
-				return false, errMissing
-			}
-			return true, nil // written after the one that is missing, and nobody was told of either
+			return false, nil
 		}
 		p.records, p.stamp, p.whole = r.number, r.stamp, r.flags&flagWhole != 0
+		p.end = recordEnd(p.end, int64(r.size))
 		return true, eachEntry(r.entries, func(now replica.Time, _ replica.Position, _ []byte) error {
 			p.now = max(p.now, now)
 			return nil
 		})
 	})
-	if err == nil && !p.whole {
-		err = errPartial
-	}
-	return p, err
 }
 
 // Replay calls each for the entries that an earlier process kept, in order.
@@ -82,15 +100,13 @@ func (l *Log) Replay(each func(now replica.Time, at replica.Position, entry []by
 	if l.past.records == 0 {
 		return nil
 	}
-	f, err := l.cfg.disk.Open(placedName)
-	if err != nil {
-		return fmt.Errorf("read journal: %w", err)
-	}
-	err = eachRecord(f, func(r *record) (bool, error) {
-		return r.number < l.past.records, eachEntry(r.entries, each)
+	err := l.read(func(f io.Reader) error {
+		return eachRecord(f, func(r *record) (bool, error) {
+			return r.number < l.past.records, eachEntry(r.entries, each)
+		})
 	})
-	if err = errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("journal %s: %w", filepath.Join(l.cfg.Dir, placedName), err)
+	if err != nil {
+		return fmt.Errorf("journal %s: %w", l.path(), err)
 	}
 	return nil
 }
@@ -131,7 +147,7 @@ func (r *record) decode(b []byte) error {
 	if len(b) < headBytes {
 		return errRecord
 	}
-	r.flags = b[1]
+	r.size, r.flags = len(b), b[1]
 	r.stamp = stamp{
 		boot: [16]byte(b[2:]), since: time.Duration(binary.BigEndian.Uint64(b[18:])),
 		wall: time.Unix(0, int64(binary.BigEndian.Uint64(b[26:]))), sure: b[1]&flagSure != 0,

@@ -233,6 +233,7 @@ func (w *writer) count(fn func(*Counts)) {
 // close gives back the files. All that anyone relies on is on disk.
 func (w *writer) close() {
 	if w.placed != nil {
+		_ = w.placed.seal() // without it the file is as complete as after a crash
 		w.placed.f.Close()
 	}
 	if w.made != nil {

@@ -39,7 +39,11 @@ type Dir struct {
 // Open locks the directory and reads its mark: 0 where none was kept yet. The directory itself is made if it is
 // missing, its parents are not. An error says what is wrong with which file: ErrInUse where another process has it.
 func Open(path string) (*Dir, uint64, error) {
-	if err := os.Mkdir(path, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
+	err := os.Mkdir(path, 0o700)
+	if err == nil {
+		err = syncDir(filepath.Dir(filepath.Clean(path))) // or a power failure could lose the whole directory
+	}
+	if err != nil && !errors.Is(err, os.ErrExist) {
 		return nil, 0, fmt.Errorf("create data directory: %w", err)
 	}
 	lock, err := lockDir(path)
@@ -110,10 +114,13 @@ func create(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
 }
 
+// fsyncDir is replaced in tests: only a power failure shows that it was left out.
+var fsyncDir = (*os.File).Sync
+
 func syncDir(path string) error {
 	dir, err := os.Open(path)
 	if err != nil {
 		return err
 	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return errors.Join(fsyncDir(dir), dir.Close())
 }

@@ -2,6 +2,7 @@ package mark
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -209,5 +210,28 @@ func TestOpenTwiceInOneProcess(t *testing.T) {
 	d, _ := open(t, t.TempDir())
 	if _, _, err := Open(d.path); !errors.Is(err, ErrInUse) {
 		t.Errorf("got %v, want %v", err, ErrInUse)
+	}
+}
+
+func TestDirectoriesAreFsynced(t *testing.T) {
+	defer func(real func(*os.File) error) { fsyncDir = real }(fsyncDir)
+	parent := t.TempDir()
+	path := filepath.Join(parent, "data")
+	synced := map[string]uint64{} // the mark at the time of each directory's fsync
+	fsyncDir = func(f *os.File) (err error) {
+		synced[f.Name()], err = readMark(filepath.Join(path, markName))
+		return err
+	}
+	d, _, err := Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	if err := d.Store(8); err != nil || !maps.Equal(synced, map[string]uint64{parent: 0, path: 8}) {
+		t.Errorf("fsynced %v, error %v", synced, err)
+	}
+	fsyncDir = func(*os.File) error { return syscall.EIO }
+	if err := d.Store(16); !errors.Is(err, syscall.EIO) {
+		t.Errorf("with a failing fsync: %v", err)
 	}
 }
