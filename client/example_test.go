@@ -162,10 +162,8 @@ func ExampleLock_Context() {
 	// not covered: true
 }
 
-// The resource refuses whoever comes with a smaller token than it has seen. In
-// SQL:
-//
-//	UPDATE report SET body = $1, fence = $2 WHERE id = $3 AND fence <= $2
+// The resource refuses a token below the highest that it has seen. Package fence
+// does this for SQL databases and object stores.
 func ExampleLock_Token() {
 	example(func(ctx context.Context, _ string, c *client.Client) error {
 		var fence uint64 // kept by the resource

@@ -36,7 +36,7 @@ func Example() {
 	defer first.Close()
 	defer second.Close()
 	paused := hold(first, "account/7")
-	server.Expire("account/7") // the first client stands still, and its lease runs out
+	server.Expire("account/7") // the first client is paused, and its lease expires
 
 	withdraw("second", hold(second, "account/7"), 30)
 	withdraw("first", paused, 50) // it has not looked at its lock again
@@ -53,7 +53,7 @@ func hold(c *client.Client, key string) *client.Lock {
 	return lock
 }
 
-func ExampleUpdate() {
+func ExampleUpdateEnvelope() {
 	server := httptest.NewServer(new(bucket))
 	defer server.Close()
 	ctx, store := context.Background(), webStore{server.URL, server.Client()} // store_test.go has it: 50 lines
@@ -61,9 +61,9 @@ func ExampleUpdate() {
 	add := func(line string) func([]byte) ([]byte, error) {
 		return func(old []byte) ([]byte, error) { return append(old, line...), nil }
 	}
-	fmt.Println(fence.Update(ctx, store, "state", 8, add("a")))
-	fmt.Println(fence.Update(ctx, store, "state", 16, add("b")))
-	fmt.Println(fence.Update(ctx, store, "state", 8, add("c"))) // the first holder again
+	fmt.Println(fence.UpdateEnvelope(ctx, store, "state", 8, add("a")))
+	fmt.Println(fence.UpdateEnvelope(ctx, store, "state", 16, add("b")))
+	fmt.Println(fence.UpdateEnvelope(ctx, store, "state", 8, add("c"))) // the first holder again
 	// Output:
 	// <nil>
 	// <nil>

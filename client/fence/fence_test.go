@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"math/rand/v2"
-	"net/http/httptest"
 	"slices"
 	"sync"
 	"testing"
@@ -30,10 +29,11 @@ type resource struct {
 // resources makes one of each kind.
 func resources(t *testing.T, db *sql.DB) map[string]resource {
 	return map[string]resource{
-		"Guard":    guarded(t),
-		"Transact": inTransactions(t, db),
-		"Updated":  inOneStatement(t, db),
-		"Update":   inObjectStore(t),
+		"Guard":          guarded(t),
+		"Transact":       inTransactions(t, db),
+		"Updated":        inOneStatement(t, db),
+		"Update":         inObjectStore(t, fence.Update),
+		"UpdateEnvelope": inObjectStore(t, fence.UpdateEnvelope),
 	}
 }
 
@@ -86,21 +86,15 @@ func inOneStatement(t *testing.T, db *sql.DB) resource {
 	}
 }
 
-func inObjectStore(t *testing.T) resource {
-	server := httptest.NewServer(new(bucket))
-	t.Cleanup(server.Close)
-	store := webStore{server.URL, server.Client()}
+type updateFunc func(context.Context, fence.Store, string, uint64, func([]byte) ([]byte, error)) error
+
+func inObjectStore(t *testing.T, update updateFunc) resource {
+	store := newS3(t)
 	return resource{
 		write: func(token uint64) error {
-			return fence.Update(t.Context(), store, "log", token, func(old []byte) ([]byte, error) { return withToken(old, token) })
+			return update(t.Context(), store, "o", token, func(old []byte) ([]byte, error) { return withToken(old, token) })
 		},
-		history: func() []uint64 {
-			o, err := store.Get(t.Context(), "log")
-			if err != nil {
-				t.Fatal(err)
-			}
-			return tokensIn(t, o.Body)
-		},
+		history: func() []uint64 { return tokensIn(t, []byte(payload(t, store))) },
 	}
 }
 
@@ -155,6 +149,7 @@ func TestFences(t *testing.T) {
 			manyHolders(t, r)
 		})
 	}
+	t.Run("documented recipe", func(t *testing.T) { documentedRecipe(t, db) })
 	t.Run("rollback", func(t *testing.T) { rollback(t, db) })
 }
 

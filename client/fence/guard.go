@@ -7,18 +7,13 @@ import (
 	"sync"
 )
 
-// Guard keeps late holders away from resources that are reached through this
-// process alone. The zero Guard is ready for use, by any number of goroutines.
+// Guard fences resources that are reached only through this process. The zero value is ready for concurrent use.
 //
-// It knows nothing of what was before the process started. Where the resource
-// lives on without it, keep the fence with the resource: in its database, or in
-// the object itself.
+// Its state is lost on restart. If the resource outlives the process, store the fence with the resource.
 type Guard struct {
-	// Resources is how many resources are remembered, 0 = 65,536; each takes about
-	// 200 bytes and its name. Set it before the first use. Beyond it those with the
-	// lowest tokens are forgotten. A resource that is not remembered takes no token
-	// below any that was forgotten: so a late holder is never let in, but one that
-	// has held its lock for longer than all who are remembered may be refused.
+	// Resources is how many resources are remembered (0 means 65,536), at about 200 bytes plus the name each. Set it
+	// before the first use. Beyond it, those with the lowest tokens are evicted, and an unknown resource refuses tokens
+	// below any evicted one. A stale holder is therefore never accepted, but a very old valid one may be refused.
 	Resources int
 
 	mu    sync.Mutex // guards what follows
@@ -40,10 +35,8 @@ type mark struct {
 	place int    // in Guard.idle, while users is 0
 }
 
-// Do calls write unless a higher token has come for the resource. Writes to one
-// resource come one after the other, so that none is still under way when a
-// later holder begins; ctx bounds the wait for the one before. Read what write
-// depends on inside it.
+// Do calls write unless the resource has seen a higher token. Writes to one resource run one at a time; ctx limits the
+// wait for the previous one. Do the reads that write depends on inside it.
 func (g *Guard) Do(ctx context.Context, resource string, token uint64, write func() error) error {
 	m, err := g.enter(resource, token)
 	if err != nil {

@@ -1,64 +1,90 @@
 package fence
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
+	"sync"
 )
 
-// Object is an object in a store, with its fencing token beside it.
+// Object is an object in a store, with its fencing token.
 type Object struct {
 	Body    []byte
-	Token   uint64 // kept in the object's metadata; 0: there is none
-	Version string // the store's name for this state of it: an ETag, a generation. "": there is no such object
+	Token   uint64 // stored in the object's metadata; 0 if there is none
+	Version string // the store's ETag or generation; "" if the object does not exist
 }
 
-// Store is an object store that writes on condition. Two short methods around
-// the library that you use make one of S3 and its likes (If-Match with the
-// ETag, If-None-Match: * for a new object), Azure (the same) or Google Cloud
-// Storage (ifGenerationMatch).
+// Store is an object store with conditional writes. Implement it around your library for S3 or Azure (If-Match with the
+// ETag, If-None-Match: * for a new object) or Google Cloud Storage (ifGenerationMatch).
 type Store interface {
-	// Get returns an object, and the zero Object if there is none.
+	// Get returns an object, or the zero Object if there is none.
 	Get(ctx context.Context, name string) (Object, error)
 
-	// Put replaces the object if it is still at o.Version, and else returns
-	// ErrChanged: the store answers 412, some also 409. The store itself has to
-	// judge that, in one step with the writing.
+	// Put replaces the object if it is still at o.Version, and otherwise returns ErrChanged (HTTP 412 or 409). The store
+	// itself must check and write atomically.
 	Put(ctx context.Context, name string, o Object) error
 }
 
-// ErrChanged is what a Store's Put returns for an object that has another
-// version by now.
+// ErrChanged is what a Store's Put returns if the object has another version by now.
 var ErrChanged = errors.New("the object has changed")
 
-// maxChanges bounds how often Update begins again. Each time somebody else has
-// written, which only late holders do: not that often.
-const maxChanges = 100
+// ErrUncertain means that an update may have been written: a library that repeats a Put after a lost response gets
+// ErrChanged because of its own first attempt. Read the object before trying again.
+var ErrUncertain = errors.New("the update may already have been written")
 
-// Update replaces an object by what change makes of it, unless a later holder
-// has written it: then the error is a *StaleError. If somebody writes meanwhile,
-// it begins again, and change is called with what is there then. change gets nil
-// for an object that does not exist; its error ends the update.
+// maxAttempts limits retries. Each one means that someone else wrote, which is rare under a lock.
+const maxAttempts = 100
+
+// Update replaces an object with the result of change, or returns a *StaleError if a later holder has written it. After a
+// concurrent write it calls change again with the new body. change gets nil for a missing object; its error ends the update.
 //
-// An object too large for this goes under a name that is never used again, and a
-// small one, updated here, says which name counts.
+// The token is stored only in the metadata, so the store's Version must change with every write, as in Google Cloud Storage
+// and Azure. Update is NOT safe on S3, whose ETag covers only the body: after a new holder writes a body that a stale
+// holder has read, the stale holder's write succeeds. Use [UpdateEnvelope] there.
+//
+// If Put reports ErrChanged but the object is exactly what was sent, Update returns [ErrUncertain] rather than apply change
+// twice. To rule out another goroutine as the writer, calls with the same store, name and token run one at a time.
+//
+// Store a large object under a name that is never reused, and update a small one that points to it.
 func Update(ctx context.Context, s Store, name string, token uint64, change func(old []byte) ([]byte, error)) error {
+	done, err := serialize(ctx, s, name, token)
+	if err != nil {
+		return err
+	}
+	defer done()
+	var sent Object
+	return compareAndSwap(ctx, s, name, token, func(o Object) (body []byte, err error) {
+		switch {
+		case token < o.Token:
+			return nil, &StaleError{name, token, o.Token}
+		case bytes.HasPrefix(o.Body, []byte(envelopeMagic)):
+			return nil, fmt.Errorf("object %q has an envelope: use UpdateEnvelope", name)
+		case sent.Token == token && o.Token == token && o.Version != sent.Version && bytes.Equal(o.Body, sent.Body):
+			return nil, fmt.Errorf("put object %q: %w", name, ErrUncertain)
+		}
+		body, err = change(o.Body)
+		sent = Object{body, token, o.Version}
+		return body, err
+	})
+}
+
+// compareAndSwap writes the body that next derives from the current object, and starts again after a conflict.
+func compareAndSwap(ctx context.Context, s Store, name string, token uint64, next func(Object) ([]byte, error)) error {
 	if token == 0 {
 		return &StaleError{Resource: name}
 	}
-	for range maxChanges {
+	for range maxAttempts {
 		o, err := s.Get(ctx, name)
 		if err != nil {
 			return fmt.Errorf("get object %q: %w", name, err)
 		}
-		if token < o.Token {
-			return &StaleError{name, token, o.Token}
-		}
-		o.Token = token
-		if o.Body, err = change(o.Body); err != nil {
+		body, err := next(o)
+		if err != nil {
 			return err
 		}
-		err = s.Put(ctx, name, o)
+		err = s.Put(ctx, name, Object{body, token, o.Version})
 		if err == nil {
 			return nil
 		}
@@ -66,5 +92,29 @@ func Update(ctx context.Context, s Store, name string, token uint64, change func
 			return fmt.Errorf("put object %q: %w", name, err)
 		}
 	}
-	return fmt.Errorf("put object %q: %w %d times in a row: does somebody write it without the lock?", name, ErrChanged, maxChanges)
+	return fmt.Errorf("put object %q: %w %d times in a row: does somebody write it without the lock?", name, ErrChanged, maxAttempts)
+}
+
+// updating maps the store, name and token of each running Update to a channel that is closed when it returns.
+var updating sync.Map
+
+func serialize(ctx context.Context, s Store, name string, token uint64) (done func(), err error) {
+	key, ended := [3]any{s, name, token}, make(chan struct{})
+	if !reflect.ValueOf(s).Comparable() {
+		key[0] = reflect.TypeOf(s)
+	}
+	for {
+		other, running := updating.LoadOrStore(key, ended)
+		if !running {
+			return func() {
+				updating.Delete(key)
+				close(ended)
+			}, nil
+		}
+		select {
+		case <-other.(chan struct{}):
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
 }

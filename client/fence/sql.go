@@ -6,26 +6,22 @@ import (
 	"fmt"
 )
 
-// CreateTable makes the table that Claim and Transact use: one row for each
-// resource that was ever claimed. Put it among your migrations. A row may be
-// deleted once no lock from before can still be in anybody's hands.
+// CreateTable creates the table that Claim and Transact use, with one row per resource. Add it to your migrations. A row
+// may be deleted once no earlier holder can still be running.
 const CreateTable = `CREATE TABLE IF NOT EXISTS holdfast_fence (resource text PRIMARY KEY, token bigint NOT NULL)`
 
-// The row stays locked until the transaction ends. Who waits for it then looks
-// at the token anew, so of two holders who come at once the later one wins.
+// The row stays locked until the transaction ends. A waiting transaction then compares its token again.
 const raiseFence = `INSERT INTO holdfast_fence AS fence (resource, token) VALUES ($1, $2)
 ON CONFLICT (resource) DO UPDATE SET token = excluded.token WHERE fence.token <= excluded.token`
 
 const readFence = `SELECT token FROM holdfast_fence WHERE resource = $1`
 
-// Transact calls write in a transaction that no later holder has come before,
-// and that none can overtake: their transactions wait until this one has ended.
-// It commits if write returns nil, else it rolls back and returns write's error.
-// The error is a *StaleError if a later holder was there already.
+// Transact calls write in a PostgreSQL transaction, or returns a *StaleError if a later holder has claimed the resource.
+// Later holders wait until the transaction ends. It commits if write returns nil; otherwise it rolls back and returns
+// write's error.
 //
-// A program that is paused inside write keeps later holders waiting for as long
-// as its connection lives: set idle_in_transaction_session_timeout in the
-// database, to about the length of a lease.
+// A program that is paused inside write blocks later holders for as long as its connection lives, so set
+// idle_in_transaction_session_timeout to about one lease.
 func Transact(ctx context.Context, db *sql.DB, resource string, token uint64, write func(tx *sql.Tx) error) error {
 	tx, err := db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted})
 	if err != nil {
@@ -44,10 +40,8 @@ func Transact(ctx context.Context, db *sql.DB, resource string, token uint64, wr
 	return nil
 }
 
-// Claim is the first statement of Transact, for a transaction of your own: it
-// has to come before you read what you are about to change. At an isolation
-// above read committed it can also fail with a serialization failure (SQLSTATE
-// 40001): begin again, as with any statement there.
+// Claim raises the fence in a transaction of your own. Call it before reading what you will change. At an isolation level
+// above read committed it can fail with SQLSTATE 40001; retry the transaction then.
 func Claim(ctx context.Context, tx *sql.Tx, resource string, token uint64) error {
 	if token == 0 {
 		return &StaleError{Resource: resource}
@@ -68,15 +62,16 @@ func Claim(ctx context.Context, tx *sql.Tx, resource string, token uint64) error
 	return stale
 }
 
-// Updated is for tables that have a column for the token, so that one statement
-// does it all:
+// Updated turns an UPDATE of zero rows into ErrStale, for a table with a column "fence bigint NOT NULL DEFAULT 0":
 //
 //	err := fence.Updated(db.ExecContext(ctx,
 //		`UPDATE account SET balance = balance + $1, fence = $2 WHERE id = $3 AND fence <= $2`, sum, lock.Token(), id))
 //
-// It returns ErrStale if no row was changed. A row that does not exist looks the
-// same. What the new value depends on has to be read in the same statement, as
-// here, or else after a first one that raises the fence.
+// Compute the new value in the same statement, as here, or raise the fence in a first statement before you read. A missing
+// row and a NULL fence also give ErrStale.
+//
+// MySQL counts changed rows by default, so a valid holder that writes the same values again would get ErrStale. Connect
+// with CLIENT_FOUND_ROWS (clientFoundRows=true for go-sql-driver/mysql) to count matched rows.
 func Updated(result sql.Result, err error) error {
 	if err != nil {
 		return err

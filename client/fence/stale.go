@@ -5,9 +5,8 @@ import (
 	"fmt"
 )
 
-// ErrStale says that a write came from a holder whose lock has gone on to
-// somebody else. Nothing was written. Stop the work, and do not try again under
-// the same lock.
+// ErrStale means that a write was refused because the lock has passed to another holder. Stop the work, and do not retry
+// under the same lock.
 var ErrStale = errors.New("stale fencing token")
 
 // StaleError is the ErrStale of one write.

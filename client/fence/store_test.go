@@ -3,6 +3,7 @@ package fence_test
 import (
 	"bytes"
 	"context"
+	"crypto/md5"
 	"errors"
 	"fmt"
 	"io"
@@ -72,7 +73,7 @@ func (s webStore) do(ctx context.Context, method, name string, header http.Heade
 	return s.client.Do(req)
 }
 
-// bucket is the other side: one object, written on condition.
+// bucket is one object in S3. As documented there, the ETag is the MD5 of the body and ignores the metadata.
 type bucket struct {
 	mu      sync.Mutex // guards what follows
 	body    []byte
@@ -83,9 +84,9 @@ type bucket struct {
 func (b *bucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	etag := fmt.Sprintf(`"v%d"`, b.version)
+	etag := fmt.Sprintf(`"%x"`, md5.Sum(b.body))
 	switch {
-	case r.Method == http.MethodGet && b.version == 0:
+	case b.version == 0 && (r.Method == http.MethodGet || r.Header.Get("If-Match") != ""):
 		w.WriteHeader(http.StatusNotFound)
 	case r.Method == http.MethodGet:
 		w.Header().Set("ETag", etag)
