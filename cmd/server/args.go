@@ -20,6 +20,7 @@ Usage:
   holdfastd [flags]                  Start the node
   holdfastd [flags] --check-config   Print the effective configuration and every problem in it
   holdfastd [flags] healthcheck      Exit with 0 if the local node is ready, otherwise with 1
+  holdfastd init --config FILE       Create FILE with a random cluster secret, unless it exists
   holdfastd --version                Print the version
   holdfastd --help                   Print this help
 
@@ -66,7 +67,7 @@ func help() string {
 	return fmt.Sprintf(usage, &flags)
 }
 
-// parseArgs returns the command: "serve", "check-config", "healthcheck", "version" or "help".
+// parseArgs returns the command: "serve", "check-config", "healthcheck", "init", "version" or "help".
 func parseArgs(args []string) (command string, sources config.Sources, err error) {
 	fs := settingFlags(&sources)
 	check, showVersion, showHelp := fs.Bool("check-config", false, ""), fs.Bool("version", false, ""), fs.BoolP("help", "h", false, "")
@@ -84,7 +85,7 @@ func parseArgs(args []string) (command string, sources config.Sources, err error
 		command = "version"
 	case *check:
 		command = "check-config"
-	case slices.Contains([]string{"healthcheck", "version", "help"}, fs.Arg(0)):
+	case slices.Contains([]string{"healthcheck", "init", "version", "help"}, fs.Arg(0)):
 		command, rest = rest[0], rest[1:]
 	}
 	if len(rest) > 0 {

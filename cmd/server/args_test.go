@@ -67,3 +67,23 @@ func TestCheckConfigInspectsTheDataDirectory(t *testing.T) {
 		t.Errorf("the check left %v", left)
 	}
 }
+
+func TestInit(t *testing.T) {
+	dir := t.TempDir()
+	initialize := func(name string) string {
+		file := filepath.Join(dir, name)
+		for _, command := range []string{"init", "--check-config"} {
+			if code, _, stderr := runOnce(t, []string{command, "--config", file, "--node=a", "--peers=a=localhost"}); code != exitOK {
+				t.Fatalf("%s: %s", command, stderr)
+			}
+		}
+		if info, _ := os.Stat(file); info.Mode() != 0o600 {
+			t.Errorf("mode %v", info.Mode())
+		}
+		text, _ := os.ReadFile(file)
+		return string(text)
+	}
+	if first := initialize("a"); first != initialize("a") || first == initialize("b") {
+		t.Error("want a secret that is random, and kept once it exists")
+	}
+}

@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"runtime"
 	"syscall"
 
 	"holdfast/cmd/server/internal/config"
@@ -28,6 +27,7 @@ const (
 )
 
 func main() {
+	abortOnCrash()
 	os.Exit(run(context.Background(), os.Args[1:], os.Stdout, os.Stderr))
 }
 
@@ -42,6 +42,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case "help":
 		fmt.Fprint(stdout, help())
 		return exitOK
+	case "init":
+		return initConfig(sources.File(), stdout, stderr)
 	case "version":
 		fmt.Fprintln(stdout, versionLine())
 		return exitOK
@@ -61,18 +63,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return serve(ctx, s, stderr)
 }
 
-// spreadOut lets Go run two threads where there is but one processor. With one, a client that sends without end is all that Go
-// sees for 10 ms at a time; of two the system lets the one go first that has done less (four such clients, p50 of a lock taken
-// and released: 20 ms, and 0.25 with two). Who has set the variable of Go's runtime is obeyed.
-func spreadOut() {
-	if runtime.GOMAXPROCS(0) == 1 && os.Getenv("GOMAXPROCS") == "" {
-		runtime.GOMAXPROCS(2)
-	}
-}
-
 // serve runs a node until it is told to stop.
 func serve(ctx context.Context, s *config.Settings, stderr io.Writer) int {
-	spreadOut()
+	useTwoThreads()
 	// Before anything opens: a signal that comes during the start must find us listening.
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)

@@ -18,6 +18,9 @@ type Sources struct {
 	flags map[string]string // by variable name
 }
 
+// File returns the value of --config, if any.
+func (src *Sources) File() string { return src.file }
+
 // layer is the values that one source sets, by variable name. An empty value is the same as none.
 type layer struct {
 	source string

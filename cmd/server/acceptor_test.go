@@ -28,6 +28,8 @@ func (l *noRoom) Accept() (net.Conn, error) {
 	return near, nil
 }
 
+func (l *noRoom) SetDeadline(time.Time) error { return nil }
+
 type asked struct{ times int }
 
 func (a *asked) HandoffUnreachable() node.HandoffResult {
@@ -46,7 +48,7 @@ func TestAcceptor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		ln, of := &noRoom{err: syscall.EMFILE}, &asked{}
-		a := &acceptor{Listener: ln, port: "native", node: of, log: slog.New(slog.NewTextHandler(&log, nil))}
+		a := &acceptor{deadlineListener: ln, spare: &spareDescriptor{}, port: "native", node: of, log: slog.New(slog.NewTextHandler(&log, nil))}
 		try := func(d time.Duration) {
 			t.Helper()
 			for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
@@ -62,18 +64,24 @@ func TestAcceptor(t *testing.T) {
 		}
 		try(5 * time.Second)
 		ln.err = nil
-		try(time.Second)
+		try(recoverAfter)
 		if of.times != 0 || log.Len() > 0 {
 			t.Errorf("asked %d times after a short while; log:\n%s", of.times, log.String())
 		}
 		ln.err = syscall.ENOBUFS // of which net/http thinks that it is for good
-		try(11 * time.Second)
+		try(3 * time.Second)
+		ln.err = nil
+		if nc, err := a.Accept(); err == nil { // a single success does not end the shortage
+			nc.Close()
+		}
+		ln.err = syscall.ENOBUFS
+		try(8 * time.Second)
 		if of.times != 2 {
 			t.Errorf("asked %d times in 11 s", of.times)
 		}
 		ln.err = nil
-		try(time.Second)
-		if !strings.Contains(log.String(), "no other node is in step") || !strings.Contains(log.String(), "can be accepted again") {
+		try(recoverAfter)
+		if !strings.Contains(log.String(), "no other node is in sync") || !strings.Contains(log.String(), "can be accepted again") {
 			t.Errorf("log:\n%s", log.String())
 		}
 	})

@@ -1,0 +1,53 @@
+package main
+
+import (
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// When the descriptor limit is lowered under a running node, new clients are refused instead of left waiting.
+func TestClientsAreRefusedWithoutDescriptors(t *testing.T) {
+	t.Parallel()
+	d := startProcess(t)
+	pid, connected := d.cmd.Process.Pid, dial(t, d.native, "")
+	var old unix.Rlimit
+	if err := unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &old); err != nil {
+		t.Fatal(err)
+	}
+	setLimit := func(limit uint64) {
+		if err := unix.Prlimit(pid, unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: limit, Max: old.Max}, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for range 40 {
+		dial(t, d.native, "")
+	}
+	setLimit(32)
+	for range 10 {
+		for _, addr := range []string{d.native, d.http} {
+			c := connect(t, addr)
+			c.conn.SetDeadline(time.Now().Add(5 * time.Second)) // before any idle timeout
+			if !c.closed() {
+				t.Fatalf("a client of %s hangs", addr)
+			}
+		}
+	}
+	connected.acquire("during")
+	setLimit(old.Cur)
+	dial(t, d.native, "").acquire("after")
+}
+
+// A supervisor does not restart after exit code 2, which is also Go's default for a crash.
+func TestCrashIsNotAUsageError(t *testing.T) {
+	t.Parallel()
+	d := startProcess(t)
+	d.signal(t, syscall.SIGSEGV)
+	d.exitCode(t)
+	if status := d.cmd.ProcessState.Sys().(syscall.WaitStatus); status.Signal() != syscall.SIGABRT || !strings.Contains(d.text(), "goroutine ") {
+		t.Errorf("%v, want SIGABRT and a stack trace", d.cmd.ProcessState)
+	}
+}

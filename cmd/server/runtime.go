@@ -1,0 +1,26 @@
+package main
+
+import (
+	"os"
+	"runtime"
+	"runtime/debug"
+	"syscall"
+)
+
+// abortOnCrash makes a panic or a fatal runtime error end in SIGABRT. Go's default is exit code 2, which tells a supervisor
+// that the configuration is invalid and a restart is useless. A core dump would hold secrets and delay the failover, so it
+// is off unless the operator sets GOTRACEBACK.
+func abortOnCrash() {
+	debug.SetTraceback("crash")
+	if os.Getenv("GOTRACEBACK") == "" {
+		_ = syscall.Setrlimit(syscall.RLIMIT_CORE, &syscall.Rlimit{}) // a sandbox may forbid it
+	}
+}
+
+// useTwoThreads raises GOMAXPROCS to 2 on a single CPU, unless the operator set it. With one thread a flooding client
+// occupies Go's scheduler for 10 ms at a time; of two, the kernel prefers the one that has run less.
+func useTwoThreads() {
+	if runtime.GOMAXPROCS(0) == 1 && os.Getenv("GOMAXPROCS") == "" {
+		runtime.GOMAXPROCS(2)
+	}
+}
