@@ -132,6 +132,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} refuses requests or connections: the limit "{{ $labels.limit }}" is reached.'
 
+      - alert: HoldfastJournalFailing
+        expr: increase(holdfast_journal_failures_total[5m]) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} cannot write its journal.'
+
       - alert: HoldfastSlowRequests
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(holdfast_request_duration_seconds_bucket[5m]))) > 0.1
         for: 10m

@@ -120,7 +120,17 @@ tests:
         values: 0x28 5x32
       - series: holdfast_limit_rejections_total{job="holdfast", instance="n1", limit="keys"}
         values: 0x60
+      - series: holdfast_journal_failures_total{job="holdfast", instance="n1"}
+        values: 0x28 1x32
     alert_rule_test:
+      - alertname: HoldfastJournalFailing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: holdfast, instance: n1}
+            exp_annotations:
+              summary: n1 cannot write its journal.
+      - alertname: HoldfastJournalFailing
+        eval_time: 40m
       - alertname: HoldfastQueueGrows
         eval_time: 22m
         exp_alerts:

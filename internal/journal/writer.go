@@ -213,6 +213,7 @@ func (w *writer) watch() (end func()) {
 	timer := time.AfterFunc(w.cfg.slow, func() {
 		defer close(told)
 		err := fmt.Errorf("a write has been blocked for %v", w.cfg.slow)
+		w.count(func(c *Counts) { c.Failures++ })
 		w.tell(err)
 		w.owner.Failing(err)
 	})
