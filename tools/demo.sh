@@ -21,15 +21,14 @@ project=${DEMO_PROJECT:-holdfast-demo}
 compose+=(-p "$project" -f deploy/docker-compose.yml)
 network=${project}_holdfast
 canary=${project}-canary
-HOLDFAST_CLUSTER_SECRET=$(head -c 24 /dev/urandom | base64)
 VERSION=${VERSION:-$(git describe --tags --match 'v[0-9]*' 2>/dev/null || echo v0.1.0-dev)}
-export HOLDFAST_CLUSTER_SECRET VERSION
+export VERSION
 
 stop() {
     trap - EXIT INT TERM
     say "Stopping"
     docker rm -f "$canary" >/dev/null 2>&1 || true
-    "${compose[@]}" down 2>&1 | tail -n 1
+    "${compose[@]}" down -v 2>&1 | tail -n 1
 }
 trap stop EXIT INT TERM
 

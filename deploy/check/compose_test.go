@@ -1,6 +1,11 @@
 package check
 
 import (
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/compose-spec/compose-go/v2/cli"
@@ -10,7 +15,7 @@ import (
 // reads it with the library of docker compose v2, which is stricter.
 func TestComposeFile(t *testing.T) {
 	options, err := cli.NewProjectOptions([]string{root + "/deploy/docker-compose.yml"},
-		cli.WithName("holdfast"), cli.WithEnv([]string{"HOLDFAST_CLUSTER_SECRET=between-the-nodes-1"}))
+		cli.WithName("holdfast"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,5 +37,31 @@ func TestComposeFile(t *testing.T) {
 				t.Errorf("%s: port %s is open to other machines", name, port.Published)
 			}
 		}
+	}
+}
+
+// With nothing exported, the cluster starts and serves, and its generated secret survives down and up.
+func TestComposeNeedsNoEnvironment(t *testing.T) {
+	text, err := os.ReadFile(root + "/deploy/docker-compose.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir, project := t.TempDir(), fmt.Sprintf("holdfast-check-%d", os.Getpid())
+	freePorts := regexp.MustCompile(`"127\.0\.0\.1:\d+:`).ReplaceAllString(string(text), `"127.0.0.1::`)
+	writeFile(t, dir+"/docker-compose.yml", freePorts)
+	command := "docker compose"
+	if exec.Command("docker", "compose", "version").Run() != nil {
+		command = "docker-compose"
+	}
+	compose := func(args string) string { return shell(t, dir, command+" -p "+project+" "+args) }
+	t.Cleanup(func() { compose("down -v") })
+	for _, want := range []string{"created", "keeping"} {
+		compose("up -d")
+		docker(t, "exec", compose("ps -q n3"), "/bin/holdfast", "run", "--addr", "n1,n2,n3", "job", "--", "/bin/holdfast", "version")
+		await(t, "a standby", func() bool { return strings.Contains(compose("logs n3"), "role=standby") })
+		if log := compose("logs"); !strings.Contains(log, want) || strings.Count(log, "data_dir=/data") < 3 {
+			t.Errorf("want %q and three data directories in:\n%s", want, log)
+		}
+		compose("down -t 1")
 	}
 }

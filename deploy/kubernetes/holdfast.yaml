@@ -10,7 +10,10 @@
 #   native   holdfast-0.holdfast-nodes:7620,holdfast-1.holdfast-nodes:7620,holdfast-2.holdfast-nodes:7620
 #   HTTP     http://holdfast:7621
 #
-# with the auth token of the secret above. docs/operations.md says more.
+# with the auth token of the secret above. See docs/operations.md.
+#
+# A new pod has a new IP address, which its peers may not see until their DNS cache expires (30 s in CoreDNS by default).
+# Nodes that cannot reach each other all become active, so keep the four values marked "DNS" above that time.
 
 apiVersion: v1
 kind: Service
@@ -44,7 +47,7 @@ metadata:
   name: holdfast
   labels: {app.kubernetes.io/name: holdfast}
 spec:
-  # Nodes are drained one at a time: each hands over first, and the next waits until it is back in step.
+  # Nodes are drained one at a time: each switches over first, and the next waits until it is back in sync.
   maxUnavailable: 1
   selector:
     matchLabels: {app.kubernetes.io/name: holdfast}
@@ -56,6 +59,7 @@ metadata:
   labels: {app.kubernetes.io/name: holdfast}
 spec:
   replicas: 3 # and as many entries in HOLDFAST_PEERS
+  minReadySeconds: 45 # DNS
   serviceName: holdfast-nodes
   podManagementPolicy: Parallel # no node waits for another to be ready before it starts
   selector:
@@ -74,7 +78,7 @@ spec:
         fsGroup: 65532
         seccompProfile: {type: RuntimeDefault}
       affinity:
-        podAntiAffinity: # one machine's end should not be two nodes'
+        podAntiAffinity: # spread the nodes over machines
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100
               podAffinityTerm:
@@ -97,6 +101,8 @@ spec:
             - {name: HOLDFAST_AUTH_TOKEN_FILE, value: /etc/holdfast/auth-token}
             - {name: HOLDFAST_DATA_DIR, value: /data/holdfast}
             - {name: HOLDFAST_JOURNAL, value: interval} # locks outlive a restart of all nodes
+            - {name: HOLDFAST_START_GRACE, value: 45s} # DNS
+            - {name: HOLDFAST_TAKEBACK_DELAY, value: 45s} # DNS
             # A service in front knows nothing of roles, and not every HTTP client follows a redirect.
             - {name: HOLDFAST_HTTP_STANDBY, value: forward}
             # Gives the services time to notice that a node is going.
@@ -110,13 +116,14 @@ spec:
             httpGet: {path: /livez, port: http}
             periodSeconds: 10
             timeoutSeconds: 5
-          readinessProbe: # the active, and a standby in step
+          readinessProbe: # the active, and a standby in sync
             httpGet: {path: /readyz, port: http}
+            initialDelaySeconds: 45 # DNS; unlike minReadySeconds, it also paces evictions
             periodSeconds: 2
             timeoutSeconds: 2
           resources:
             requests: {cpu: 250m, memory: 256Mi}
-            limits: {memory: 1Gi} # about three million held keys; no limit on the processor, which would pause it
+            limits: {memory: 1Gi} # default limits follow it; no CPU limit, which would pause the process
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -1,0 +1,209 @@
+package check
+
+import (
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/net/dns/dnsmessage"
+)
+
+const (
+	speedup   = 10 // the cache time and the manifest's delays are divided by it
+	cacheTime = 30 * time.Second / speedup
+)
+
+// With a new address for every pod and a resolver that lags by its whole cache time, a cold start and a rolling upgrade
+// never have two active nodes. Only readiness paces the upgrade, as it does for evictions.
+func TestManifestsWithCachingDNS(t *testing.T) {
+	m := readManifests(t)
+	if time.Duration(m.set.Spec.MinReadySeconds)*time.Second <= cacheTime*speedup {
+		t.Error("minReadySeconds is not above the cache time")
+	}
+	c := newPodCluster(t, m)
+	readinessDelay := time.Duration(m.set.Spec.Template.Spec.Containers[0].ReadinessProbe.InitialDelaySeconds) * time.Second / speedup
+	awaitAlone := func(n int, path string, delay time.Duration) {
+		notBefore := time.Now().Add(delay)
+		await(t, podName(m, n)+path, func() bool {
+			if c.splitBrain() {
+				t.Fatalf("two active nodes while waiting for %s%s", podName(m, n), path)
+			}
+			return time.Now().After(notBefore) && c.answers(n, path)
+		})
+	}
+	for n := range c.pods {
+		c.replace(n)
+	}
+	awaitAlone(0, "/active", readinessDelay)
+	if status := c.request(0, "POST", "/v1/acquire?key=k&lease=600"); status != http.StatusOK {
+		t.Fatalf("acquire: %d", status)
+	}
+	for n := range slices.Backward(c.pods) {
+		c.replace(n)
+		awaitAlone(n, "/readyz", readinessDelay)
+	}
+	awaitAlone(0, "/active", 0)
+	if status := c.request(0, "POST", "/v1/acquire?key=k&try=1"); status != http.StatusConflict {
+		t.Errorf("acquire of the held key after the upgrade: %d", status)
+	}
+}
+
+// The emulation can show the fault: the default start grace is shorter than the cache time.
+func TestCachingDNSSplitsAClusterWithDefaults(t *testing.T) {
+	c := newPodCluster(t, readManifests(t))
+	c.dns.lag = cacheTime * speedup
+	for n := range c.pods {
+		c.replace(n, "HOLDFAST_START_GRACE=")
+	}
+	await(t, "a split brain", c.splitBrain)
+}
+
+// podCluster runs the manifest's pods as processes, each on a loopback address that is used only once.
+type podCluster struct {
+	t            *testing.T
+	m            manifests
+	dir, secrets string
+	dns          *laggingResolver
+	pods         []pod
+}
+
+type pod struct {
+	ip  netip.Addr
+	cmd *exec.Cmd
+}
+
+var lastIP = netip.AddrFrom4([4]byte{127, byte(1 + os.Getpid()>>8%254), byte(os.Getpid()), 0})
+
+func nextIP() netip.Addr {
+	lastIP = lastIP.Next()
+	return lastIP
+}
+
+func newPodCluster(t *testing.T, m manifests) *podCluster {
+	if os.Geteuid() != 0 {
+		t.Skip("giving the nodes a resolver of their own needs root")
+	}
+	ip := nextIP()
+	c := &podCluster{t, m, t.TempDir(), secretFiles(t), startResolver(t, ip), make([]pod, *m.set.Spec.Replicas)}
+	writeFile(t, c.dir+"/resolv.conf", "nameserver "+ip.String()+"\n")
+	id := docker(t, "create", image)
+	defer docker(t, "rm", id)
+	docker(t, "cp", id+":/bin/holdfastd", c.dir)
+	return c
+}
+
+// replace stops the nth pod if it runs, and starts it at a new address.
+func (c *podCluster) replace(n int, overrides ...string) {
+	if old := c.pods[n].cmd; old != nil {
+		old.Process.Signal(syscall.SIGTERM)
+		old.Wait()
+	}
+	ip, name := nextIP(), podName(c.m, n)
+	c.dns.publish(name+"."+c.m.set.Spec.ServiceName+".", ip)
+	var log strings.Builder
+	cmd := exec.Command("unshare", "--mount", "sh", "-c", "mount --bind resolv.conf /etc/resolv.conf && exec ./holdfastd")
+	cmd.Dir, cmd.Stderr = c.dir, &log
+	for variable, value := range environment(c.t, c.m, n) {
+		if d, err := time.ParseDuration(value); err == nil {
+			value = (d / speedup).String()
+		}
+		cmd.Env = append(cmd.Env, variable+"="+strings.Replace(value, "/etc/holdfast", c.secrets, 1))
+	}
+	cmd.Env = append(cmd.Env, "HOLDFAST_DATA_DIR="+name, "HOLDFAST_NATIVE_ADDR="+ip.String(), "HOLDFAST_HTTP_ADDR="+ip.String())
+	cmd.Env = append(cmd.Env, overrides...)
+	if err := cmd.Start(); err != nil {
+		c.t.Fatal(err)
+	}
+	c.pods[n] = pod{ip, cmd}
+	c.t.Cleanup(func() {
+		cmd.Process.Kill()
+		cmd.Wait()
+		if c.t.Failed() {
+			c.t.Logf("%s at %s:\n%s", name, ip, &log)
+		}
+	})
+}
+
+// request returns the status of the response, or 0 if there is none.
+func (c *podCluster) request(n int, method, path string) int {
+	req, _ := http.NewRequest(method, "http://"+c.pods[n].ip.String()+":7621"+path, nil)
+	req.Header.Set("X-Holdfast-Auth", "what-clients-show-1")
+	resp, err := (&http.Client{Timeout: tooLong}).Do(req)
+	if err != nil {
+		return 0
+	}
+	resp.Body.Close()
+	return resp.StatusCode
+}
+
+func (c *podCluster) answers(n int, path string) bool {
+	return c.request(n, "GET", path) == http.StatusOK
+}
+
+// splitBrain asks the first active node a second time, so that a switchover between two questions does not count.
+func (c *podCluster) splitBrain() bool {
+	var active []int
+	for n := range c.pods {
+		if c.answers(n, "/active") {
+			active = append(active, n)
+		}
+	}
+	return len(active) > 1 && c.answers(active[0], "/active")
+}
+
+// laggingResolver is a DNS cache at its worst: every change, including a new name, shows only after the cache time.
+type laggingResolver struct {
+	lag     time.Duration
+	visible sync.Map // name to netip.Addr
+}
+
+func (r *laggingResolver) publish(name string, ip netip.Addr) {
+	time.AfterFunc(r.lag, func() { r.visible.Store(name, ip) })
+}
+
+func startResolver(t *testing.T, ip netip.Addr) *laggingResolver {
+	conn, err := net.ListenPacket("udp", ip.String()+":53")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	r := &laggingResolver{lag: cacheTime}
+	go func() {
+		buf := make([]byte, 1500)
+		for {
+			n, from, err := conn.ReadFrom(buf)
+			if err != nil {
+				return
+			}
+			conn.WriteTo(r.answer(buf[:n]), from)
+		}
+	}()
+	return r
+}
+
+func (r *laggingResolver) answer(query []byte) []byte {
+	var m dnsmessage.Message
+	if m.Unpack(query) != nil || len(m.Questions) != 1 {
+		return nil
+	}
+	q := m.Questions[0]
+	m.Response, m.RecursionAvailable = true, true
+	if ip, known := r.visible.Load(q.Name.String()); !known {
+		m.RCode = dnsmessage.RCodeNameError
+	} else if q.Type == dnsmessage.TypeA {
+		m.Answers = []dnsmessage.Resource{{
+			Header: dnsmessage.ResourceHeader{Name: q.Name, Class: q.Class},
+			Body:   &dnsmessage.AResource{A: ip.(netip.Addr).As4()},
+		}}
+	}
+	packed, _ := m.Pack()
+	return packed
+}
