@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -43,6 +42,7 @@ type Client struct {
 	hearsay     int         // redirects followed since a node has served; 0 = active is sure
 	served      instant     // when the last active was lost; 0 = none was yet
 	discovery   discovery
+	scouting    scouting
 	changed     chan struct{}
 	unreachable map[string]instant // addresses named by nodes that are not to be dialled until then
 	down        bool               // Close ends the connections: no new ones
@@ -54,7 +54,9 @@ type Client struct {
 // nothing. The error lists everything that is wrong with the arguments.
 func New(addrs []string, opts ...Option) (*Client, error) {
 	cfg := defaults()
-	cfg.addrs = slices.Clone(addrs)
+	for _, addr := range addrs {
+		cfg.addrs = append(cfg.addrs, withDefaultPort(addr))
+	}
 	for _, opt := range opts {
 		opt(&cfg)
 	}
@@ -64,7 +66,7 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 	c := &Client{
 		cfg: cfg, clock: newClock(),
 		closed: make(chan struct{}), done: make(chan struct{}), changed: make(chan struct{}),
-		unreachable: make(map[string]instant),
+		unreachable: make(map[string]instant), scouting: scouting{resolving: make(map[string]bool)},
 	}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	c.usable.Store(&[]*conn{})
@@ -90,6 +92,7 @@ func (c *Client) start() {
 	for _, addr := range addrs {
 		c.startLocked(&endpoint{c: c, addr: addr, kick: make(chan struct{}, 1)})
 	}
+	c.scoutNamesLocked(c.clock.now())
 }
 
 // closeTime bounds what Close spends on withdrawing what callers left behind.

@@ -87,6 +87,8 @@ func (s *discovery) ring(now instant) (again instant) {
 		return 0
 	}
 	s.wanted = false
+	c.scoutNamesLocked(now)
+	c.scoutBalancersLocked(now)
 	ask, doubt := c.toAskLocked(now)
 	again = now.add(s.pauses.next())
 	c.mu.Unlock()

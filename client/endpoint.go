@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -19,15 +20,18 @@ type endpoint struct {
 	// Static.
 	c        *Client
 	addr     string
+	target   string        // the IP address and port to dial; empty = addr
+	scout    bool          // see scout.go; implies followed
 	followed bool          // named by a node, not configured: not dialled again once it ends
 	kick     chan struct{} // one slot: dial now rather than later
 
 	// Guarded by Client.mu.
-	nc    net.Conn // being set up or in use, for Close
-	conn  *conn    // in use; nil while there is none
-	node  string   // who answered there last; empty until somebody has
-	err   error    // why there is no connection; nil before the first attempt has ended
-	since time.Time
+	nc      net.Conn // being set up or in use, for Close
+	conn    *conn    // in use; nil while there is none
+	node    string   // who answered there last; empty until somebody has
+	err     error    // why there is no connection; nil before the first attempt has ended
+	since   time.Time
+	dialled instant // when addr was last dialled, by m or a scout
 }
 
 // connectTimeout bounds dialling, the TLS handshake and the hello together.
@@ -96,21 +100,25 @@ func (m *endpoint) session(ctx context.Context) (served bool) {
 		m.c.attemptFailed(m, err)
 		return false
 	}
+	m.c.joined(n)
+	m.serve(n)
+	return true
+}
+
+// serve runs a connection until it ends.
+func (m *endpoint) serve(n *conn) {
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
 		n.write()
 	}()
-	m.c.joined(n)
-	err = n.read()
-	n.close(err)
+	n.close(n.read())
 	m.c.left(n)
 	m.c.replayReleases(n)
 	close(n.gone)
 	<-written
 	n.abort()
 	m.c.detachLocks(n)
-	return true
 }
 
 // connect dials and says hello.
@@ -118,7 +126,7 @@ func (m *endpoint) connect(ctx context.Context) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	m.c.attempt(m)
-	nc, err := m.c.cfg.dial(ctx, "tcp", m.addr)
+	nc, err := m.c.cfg.dial(ctx, "tcp", cmp.Or(m.target, m.addr))
 	if err != nil {
 		return nil, err // package net says that it dialled, and where
 	}

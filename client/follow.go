@@ -72,7 +72,7 @@ func (c *Client) findLocked(addr, node string) (best *endpoint) {
 
 // followLocked opens a connection to an address that a node has named.
 func (c *Client) followLocked(addr string) {
-	if c.down || c.cfg.follow == FollowConfigured || len(c.endpoints)-c.configured >= maxFollowed {
+	if c.down || c.cfg.follow == FollowConfigured || len(c.endpoints)-c.configured-c.scoutsLocked() >= maxFollowed {
 		return
 	}
 	if _, _, err := net.SplitHostPort(addr); err != nil || len(addr) > maxAddrBytes {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -106,7 +107,7 @@ func (c *Client) Status() Status {
 	defer c.mu.Unlock()
 	s.Active = c.active
 	for _, m := range c.endpoints {
-		cs := ConnStatus{Addr: m.addr, Node: m.node, Followed: m.followed, Since: m.since, Err: m.err}
+		cs := ConnStatus{Addr: cmp.Or(m.target, m.addr), Node: m.node, Followed: m.followed, Since: m.since, Err: m.err}
 		if n := m.conn; n != nil {
 			cs.Connected, cs.Standby, cs.Err = true, n.standby, nil
 			cs.Pending = n.pending()

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -45,6 +46,7 @@ type config struct {
 	auth   string // ≤ maxAuthBytes; never logged
 	tls    *tls.Config
 	dial   Dialer
+	lookup func(ctx context.Context, network, host string) ([]netip.Addr, error) // nil: dial resolves names
 	follow Follow
 
 	reconnect    time.Duration // between two attempts of one connection
@@ -62,6 +64,7 @@ func defaults() config {
 	return config{
 		owner:        defaultOwner(),
 		dial:         (&net.Dialer{}).DialContext,
+		lookup:       net.DefaultResolver.LookupNetIP,
 		reconnect:    3 * time.Second,
 		releaseFor:   5 * time.Second,
 		releaseEvery: 200 * time.Millisecond,
@@ -106,7 +109,7 @@ func WithTLS(cfg *tls.Config) Option { return func(c *config) { c.tls = cfg } }
 
 // WithDialer replaces how connections are opened (before TLS). A dialer must
 // honour its context.
-func WithDialer(dial Dialer) Option { return func(c *config) { c.dial = dial } }
+func WithDialer(dial Dialer) Option { return func(c *config) { c.dial, c.lookup = dial, nil } }
 
 // WithReconnect sets how long a lost connection waits between two attempts,
 // ±20 %; the first comes after a random 0 to half of it. Default: 3 s.
@@ -199,6 +202,16 @@ func (c *config) addressProblems() (problems []error) {
 		seen[addr] = true
 	}
 	return problems
+}
+
+// withDefaultPort adds port 7620 to a host that has none. An IPv6 address needs
+// its brackets: "::1:7620" would be ambiguous.
+func withDefaultPort(addr string) string {
+	isName := !strings.ContainsAny(addr, ":[]/,") && strings.Trim(addr, "0123456789") != ""
+	if isName || strings.HasSuffix(addr, "]") {
+		return addr + ":7620"
+	}
+	return addr
 }
 
 // isPort says whether port is the number of one, or may be its name.

@@ -22,7 +22,7 @@ func TestNewRefuses(t *testing.T) {
 		{nil, nil, "addresses: 0; 1 to 64"},
 		{make([]string, 65), nil, "addresses: 65; 1 to 64"},
 		{[]string{"a:1", "a:1"}, nil, `address "a:1" is there twice`},
-		{[]string{"a"}, nil, `address "a": write it as host:port, such as 127.0.0.1:7620`},
+		{[]string{"a:"}, nil, `address "a:": write it as host:port, such as 127.0.0.1:7620`},
 		{[]string{"a:0"}, nil, `address "a:0": write it`},
 		{[]string{"a:65536"}, nil, `address "a:65536": write it`},
 		{[]string{":1"}, nil, `address ":1": write it`},
@@ -57,8 +57,8 @@ func TestNewRefuses(t *testing.T) {
 }
 
 func TestNewReportsEveryProblem(t *testing.T) {
-	_, err := New([]string{"a", "b:1"}, WithReconnect(0), WithAuthToken(strings.Repeat("s", 5000)))
-	for _, want := range []string{`"a"`, "WithReconnect", "WithAuthToken"} {
+	_, err := New([]string{"a:", "b:1"}, WithReconnect(0), WithAuthToken(strings.Repeat("s", 5000)))
+	for _, want := range []string{`"a:"`, "WithReconnect", "WithAuthToken"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("error %v does not name %s", err, want)
 		}

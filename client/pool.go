@@ -73,6 +73,7 @@ func (c *Client) attempt(m *endpoint) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	m.unkick()
+	m.dialled = c.clock.now()
 }
 
 // unkick forgets that m was asked to dial: it does, or has.
@@ -187,6 +188,7 @@ func (c *Client) connectedLocked(name string) bool {
 func (c *Client) moved(n *conn, addr, node string) {
 	c.mu.Lock()
 	before := c.active
+	c.scouting.unlisted = node != "" && !slices.ContainsFunc(c.endpoints[:c.configured], func(m *endpoint) bool { return m.node == node })
 	if n.m.conn == n { // else it speaks of the past
 		c.standDownLocked(n.name())
 	}
@@ -256,7 +258,7 @@ func (m *endpoint) stateLocked() string {
 // still under way: failures of another one, dialled again and again, do not count
 // for it.
 func (c *Client) untriedLocked() bool {
-	return slices.ContainsFunc(c.endpoints, func(m *endpoint) bool { return !m.followed && m.conn == nil && m.err == nil })
+	return c.scouting.untried > 0 || slices.ContainsFunc(c.endpoints, func(m *endpoint) bool { return !m.followed && m.conn == nil && m.err == nil })
 }
 
 // refusalLocked returns the refusal if every configured address refuses us.

@@ -73,7 +73,7 @@ var moveFaults = map[string]fault{
 		},
 	},
 	"gives up at an address that can't be dialled": {
-		breaks: []string{"4 an M that names an address", "4 an M that names no good"},
+		breaks: []string{"4 an M that names an address", "4 an M that names no good", "4 an M that names a node behind"},
 		reply: func(p *proxy, r *wire.Reply) bool {
 			if r.Status != wire.StatusMoved || len(r.Addr) == 0 {
 				return true
@@ -101,6 +101,17 @@ var moveFaults = map[string]fault{
 			return nil
 		},
 	},
+	"never dials an address that it is connected to": {
+		breaks: []string{"4 an M that names a node behind"},
+		dial: func(s *saboteur, _ context.Context, addr string) error {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if len(s.addrs) == 1 && addr == s.addrs[0] && len(s.proxies) >= 2 {
+				return errSabotaged
+			}
+			return nil
+		},
+	},
 	"gives up at an M without address": {
 		breaks: []string{"4 an M without address"},
 		reply: func(p *proxy, r *wire.Reply) bool {
@@ -111,7 +122,7 @@ var moveFaults = map[string]fault{
 		},
 	},
 	"does not know nodes by name": {
-		breaks: []string{"4 of two addresses"},
+		breaks: []string{"4 of two addresses"}, also: []string{"4 an M that names a node behind"},
 		reply: func(p *proxy, r *wire.Reply) bool {
 			if r.Status == wire.StatusMoved {
 				r.Node = nil

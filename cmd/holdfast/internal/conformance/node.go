@@ -43,6 +43,7 @@ type node struct {
 	active     string // address and name of the active, as the welcome says it
 	activeNode string
 	greeting   greeting
+	backend    *node        // takes new connections, as behind a load balancer; nil = this one
 	listener   net.Listener // nil: dials are refused
 	conns      []*conn      // all that were ever accepted
 	standing   func(r *request) *wire.Reply
@@ -95,6 +96,9 @@ func (n *node) accepted(nc *net.TCPConn) {
 	w := n.net
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if n.backend != nil {
+		n = n.backend
+	}
 	c := &conn{node: n, number: len(n.conns) + 1, nc: nc, dialled: time.Now()}
 	n.conns = append(n.conns, c)
 	w.record.add("%v connected", c)
@@ -117,6 +121,14 @@ func (n *node) become(role wire.Role, active *node) {
 	if active != nil {
 		n.active, n.activeNode = active.addr, active.name
 	}
+}
+
+// balanceTo sends new connections to n's address to another node.
+func (n *node) balanceTo(backend *node) {
+	n.net.mu.Lock()
+	defer n.net.mu.Unlock()
+	n.net.record.add("the address of %s now leads to %s", n.name, backend.name)
+	n.backend = backend
 }
 
 // greet changes what becomes of new connections.

@@ -126,6 +126,19 @@ var redirectRules = []Rule{
 		b.check(r.conn.node == n[1], "the acquire at n2", "%v", r)
 		b.granted(id, b.grant(r, longLease))
 	}},
+	{4, "an M that names a node behind a load balancer: the configured address is dialled again", func(b *bench) {
+		n := b.nodes(3)
+		b.connected(plain, n[0])
+		n[1].serve()
+		n[2].refuse() // the address that n2 advertises
+		n[0].balanceTo(n[1])
+		n[0].answerAll(func(*request) *wire.Reply {
+			return &wire.Reply{Status: wire.StatusMoved, Addr: []byte(n[2].addr), Node: []byte(n[1].name)}
+		})
+		id := b.acquire("jobs")
+		r := b.arrives("the acquire at n2", 2*soon, of(wire.OpAcquire, "jobs"))
+		b.granted(id, b.grant(r, longLease))
+	}},
 	{4, "an M without address: asked again, after pauses", func(b *bench) {
 		n := b.nodes(1)
 		b.connected(plain, n...)

@@ -1,0 +1,123 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"holdfast/internal/fakeserver"
+	"holdfast/wire"
+)
+
+func TestSwitchoverBehindBalancer(t *testing.T) {
+	for name, named := range map[string][2]string{
+		"unreachable address": {"private:7620", "n2"},
+		"the balancer itself": {"balancer:7620", "n2"},
+		"no active known":     {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 2, func(b *bed) {
+				b.net.Add("balancer:7620", b.nodes[0])
+				b.net.Set("private:7620", fakeserver.Dropping)
+				b.c = b.client([]string{"balancer"})
+				l := b.acquire("jobs", WithLease(9*time.Second), WithAutoExtend(), BoundToConnection())
+				b.nodes[1].SetRole(wire.RoleActive, "", "")
+				b.nodes[0].Demote(named[0], named[1])
+				time.Sleep(2 * time.Second) // until the balancer's health check
+				b.net.Add("balancer:7620", b.nodes[1])
+				time.Sleep(time.Minute)
+				b.release(l)
+				if conns := b.c.Status().Conns; len(conns) > 4 {
+					b.Errorf("connections pile up: %+v", conns)
+				}
+			})
+		})
+	}
+}
+
+func TestRoundRobinBalancer(t *testing.T) {
+	inBubble(t, 3, func(b *bed) {
+		var turn atomic.Int32
+		b.c = b.client([]string{"balancer"}, WithFollow(FollowConfigured), WithDialer(func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return b.net.Dial(ctx, network, b.addrs()[turn.Add(1)%3])
+		}))
+		began := time.Now()
+		b.acquire("jobs")
+		b.took(began, 0, time.Second)
+	})
+}
+
+// dialName connects to one name that has an address per node. Like package net,
+// the dialer takes the first address when it is given the name.
+func (b *bed) dialName() {
+	var ips []netip.Addr
+	for i, s := range b.nodes {
+		ips = append(ips, netip.MustParseAddr(fmt.Sprint("192.0.2.", i+1)))
+		b.net.Add(ips[i].String()+":7620", s)
+	}
+	b.c = b.client([]string{"locks"}, WithFollow(FollowConfigured), func(c *config) {
+		c.lookup = func(context.Context, string, string) ([]netip.Addr, error) { return ips, nil }
+		c.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if addr == "locks:7620" {
+				addr = "192.0.2.1:7620"
+			}
+			return b.net.Dial(ctx, network, addr)
+		}
+	})
+}
+
+func TestNameWhoseFirstAddressDoesNotServe(t *testing.T) {
+	for _, mode := range []fakeserver.Mode{fakeserver.Serving, fakeserver.Refusing, fakeserver.Dropping, fakeserver.Deaf} {
+		inBubble(t, 3, func(b *bed) {
+			b.nodes[0].SetRole(wire.RoleStandby, "", "")
+			b.nodes[2].SetRole(wire.RoleActive, "", "")
+			b.net.Set("192.0.2.1:7620", mode)
+			began := time.Now()
+			b.dialName()
+			b.acquire("jobs")
+			b.took(began, 0, 0)
+		})
+	}
+}
+
+func TestNameWhoseActiveFallsSilent(t *testing.T) {
+	inBubble(t, 2, func(b *bed) {
+		b.dialName()
+		time.Sleep(time.Minute)
+		b.nodes[1].CutAll() // restarted
+		b.acquire("first")
+		b.nodes[0].Vanish()
+		b.net.Set("192.0.2.1:7620", fakeserver.Dropping)
+		b.nodes[1].SetRole(wire.RoleActive, "", "")
+		began := time.Now()
+		b.acquire("jobs")
+		b.took(began, 0, 2*time.Second)
+	})
+}
+
+func TestNameWithoutAnyNode(t *testing.T) {
+	inBubble(t, 2, func(b *bed) {
+		b.net.Set("192.0.2.1:7620", fakeserver.Refusing)
+		b.net.Set("192.0.2.2:7620", fakeserver.Dropping)
+		began := time.Now()
+		b.dialName()
+		_, err := b.c.Acquire(b.Context(), "jobs")
+		b.is(err, ErrNoActive)
+		b.took(began, connectTimeout, 0)
+	})
+}
+
+func TestDefaultPort(t *testing.T) {
+	for addr, want := range map[string]string{
+		"n1": "n1:7620", "10.0.0.1": "10.0.0.1:7620", "::1": "::1", "[::1]": "[::1]:7620",
+		"n1:1": "n1:1", "[::1]:1": "[::1]:1", "": "", "7620": "7620", "n1,n2": "n1,n2",
+	} {
+		if got := withDefaultPort(addr); got != want {
+			t.Errorf("%q: %q, want %q", addr, got, want)
+		}
+	}
+}
