@@ -28,6 +28,12 @@ export class Client {
   tryAcquire(key: string, options?: Omit<AcquireOptions, "waitMs">): Promise<Lock | null>;
 
   /**
+   * Acquires all of `keys` or none. They are acquired in sorted order, so callers cannot deadlock, and `waitMs` covers all of
+   * them. After a wait, up to a third of a lease may have passed.
+   */
+  acquireAll(keys: readonly string[], options?: Omit<AcquireOptions, "ticket" | "onContended">): Promise<Locks>;
+
+  /**
    * Runs `work` while it holds the lock on `key`, and releases it afterwards, also if `work` throws. Resolves with what
    * `work` returns; rejects with LOST if the lock ended before `work` did. Whatever may only run under the lock should end
    * with `lock.signal`, which also aborts with the signal of the options.
@@ -90,6 +96,13 @@ export class Lock {
    * Gives the lock back; the next in line gets it at once. Retried for `releaseRetryMs`. Rejects with LOST if the lock had
    * ended before: what was done under it may not have been covered.
    */
+  release(): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+/** The locks of `acquireAll`, in the order of its keys. */
+export interface Locks extends ReadonlyArray<Lock> {
+  /** Releases all of them. Rejects with LOST if any had ended before. */
   release(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }

@@ -147,7 +147,7 @@ class Acquisition {
    */
   #handOver(hold) {
     if (!this.#order.signal?.aborted) return hold;
-    hold.release().catch(() => {}); // the lease will end it
+    hold.abandon();
     throw this.#order.signal.reason;
   }
 

@@ -1,5 +1,6 @@
 import { EventEmitter } from "node:events";
 import { acquire } from "./acquire.js";
+import { acquireAll } from "./all.js";
 import { Core } from "./core.js";
 import { HTTP_PORT } from "./dial.js";
 import { Lock } from "./lock.js";
@@ -57,6 +58,16 @@ export class Client extends EventEmitter {
       if (/** @type {any} */ (error)?.code === "NOT_ACQUIRED") return null;
       throw error;
     }
+  }
+
+  /**
+   * Acquires all of `keys` or none, without risk of deadlock.
+   *
+   * @param {readonly string[]} keys
+   * @param {object} [options]
+   */
+  acquireAll(keys, options) {
+    return acquireAll(this.#core, keys, options);
   }
 
   /**

@@ -63,6 +63,7 @@ export class Core {
     this.tell = tell;
     this.roster = new Roster(settings, {
       tell,
+      isIdle: () => this.#busy === 0 && this.#trips.size === 0,
       pushed: (_, push) => this.#pushed(push),
       adrift: (connection) => {
         for (const hold of [...this.holds.values()]) hold.adrift(connection);

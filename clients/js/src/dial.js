@@ -6,7 +6,10 @@ import { serverError } from "./errors.js";
 import { encodeRequest, HELLO_ID, ReplyReader, VERSION } from "./wire.js";
 
 /** Bounds dialling, the TLS handshake and the hello together. */
-const CONNECT_TIMEOUT_MS = 5000;
+export const CONNECT_TIMEOUT_MS = 5000;
+
+/** Node does not exit while a TCP handshake is pending, even on an unreferenced socket. An idle client gives one this long. */
+const IDLE_DIAL_MS = 1500;
 
 /** The code of the error where HTTP is spoken. */
 export const HTTP_PORT = "HTTP_PORT";
@@ -19,9 +22,10 @@ const SOFTWARE = "holdfast-js/0.1";
  * @param {import("./options.js").Address} address
  * @param {import("./options.js").Settings} settings
  * @param {(abort: (reason: Error) => void) => void} onSocket is given what ends the attempt
+ * @param {() => boolean} isIdle
  * @returns {Promise<Connection>}
  */
-export function dial(address, settings, onSocket) {
+export function dial(address, settings, onSocket, isIdle) {
   return new Promise((resolve, reject) => {
     const socket = open(address, settings);
     const reader = new ReplyReader();
@@ -36,8 +40,15 @@ export function dial(address, settings, onSocket) {
       fail(new Error(`${sent === 0 ? "no connection" : "no welcome"} within ${CONNECT_TIMEOUT_MS} ms`));
     });
     onSocket(fail);
+    const giveUpIfIdle = () => {
+      if (!socket.connecting) return;
+      if (isIdle()) fail(new Error(`no connection within ${IDLE_DIAL_MS} ms`));
+      else after(IDLE_DIAL_MS / 10, giveUpIfIdle);
+    };
+    after(IDLE_DIAL_MS, giveUpIfIdle);
 
     socket.unref(); // what keeps the process alive is a call under way: see core.js
+    socket.once("connect", () => socket.unref()); // for each further address of a name Node makes a new, referenced handle
     socket.setNoDelay(true);
     socket.setKeepAlive(true, settings.pingIntervalMs);
     socket.once(settings.tls ? "secureConnect" : "connect", () => {
@@ -70,9 +81,9 @@ export function dial(address, settings, onSocket) {
  * @param {import("./options.js").Settings} settings
  * @returns {import("node:net").Socket}
  */
-function open({ host, port }, settings) {
+function open({ host, port, ip }, settings) {
   // Node 18 would only try the first address of a name: "localhost" may be ::1 there, and the node on 127.0.0.1.
-  const options = { host, port, autoSelectFamily: true, autoSelectFamilyAttemptTimeout: 1000 };
+  const options = { host: ip ?? host, port, autoSelectFamily: true, autoSelectFamilyAttemptTimeout: 1000 };
   if (!settings.tls) return net.connect(options);
   return tls.connect({ ...(net.isIP(host) ? {} : { servername: host }), ...settings.tls, ...options });
 }

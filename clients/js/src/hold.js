@@ -168,6 +168,13 @@ export class Hold {
     return this.#release;
   }
 
+  /** Releases the lock in the background, also while the client closes. */
+  abandon() {
+    if (this.#over) return;
+    this.#end(null);
+    this.#core.giveBack(this.#request, this.#token);
+  }
+
   async #giveUp() {
     const { key, token } = this;
     if (!this.held && this.ended?.code === "LOST") {
@@ -188,6 +195,17 @@ export class Hold {
 
   // Its lease.
 
+  /**
+   * Replaces the options that do not reach the server: automatic extension and onLost.
+   *
+   * @param {import("./options.js").Order} order
+   */
+  adopt(order) {
+    this.#order = order;
+    if (!order.autoExtend) this.#extendAt = Infinity;
+    this.#arm();
+  }
+
   #arm() {
     if (!this.#over) this.#alarm.set(Math.min(this.until, this.#extendAt));
   }
@@ -206,7 +224,7 @@ export class Hold {
       await this.#extendInTurn(trip, this.#request.leaseMs ?? 0, tryMs);
     } catch {
       // The lease goes on to its end, unless a later try succeeds.
-      this.#extendAt = now() + tryMs;
+      if (this.#order.autoExtend) this.#extendAt = now() + tryMs;
       this.#arm();
     } finally {
       trip.end();

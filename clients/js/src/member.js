@@ -20,6 +20,8 @@ export class Member {
    * @type {Error | null}
    */
   error = null;
+  /** When the address was last dialled, by this member or a scout. */
+  dialledAt = 0;
 
   #roster;
   #settings;
@@ -36,11 +38,13 @@ export class Member {
    * @param {import("./roster.js").Roster} roster
    * @param {import("./options.js").Address} address
    * @param {import("./options.js").Settings} settings
-   * @param {{ followed?: boolean }} how followed: named by a node, not configured, and not dialled again once it ends
+   * @param {{ followed?: boolean, scout?: boolean }} how followed: named by a node, not configured, and not dialled again once
+   * it ends; scout: see scouts.js
    */
-  constructor(roster, address, settings, { followed = false } = {}) {
+  constructor(roster, address, settings, { followed = false, scout = false } = {}) {
     this.address = address;
     this.followed = followed;
+    this.scout = scout;
     this.#roster = roster;
     this.#settings = settings;
   }
@@ -58,8 +62,14 @@ export class Member {
   /** One attempt and, where it succeeds, the life of the connection. */
   async #session() {
     this.#wanted = false;
+    this.dialledAt = now();
     try {
-      const connection = await dial(this.address, this.#settings, (abort) => (this.#abort = abort));
+      const connection = await dial(this.address, this.#settings, (abort) => (this.#abort = abort), this.#roster.isIdle);
+      if (this.scout && !this.address.ip && this.#roster.connections().some(({ name }) => name === connection.name)) {
+        const duplicate = new Error("this node is connected already");
+        connection.end(duplicate);
+        throw duplicate;
+      }
       await new Promise((resolve) => {
         this.#abort = (reason) => connection.end(reason);
         this.#roster.joined(this, connection);

@@ -10,7 +10,7 @@ const MAX_AUTH_BYTES = 4096; // a hello with the longest owner stays well within
 const DAY_MS = 86_400_000;
 const U32 = 2 ** 32 - 1;
 
-/** @typedef {{ host: string, port: number, name: string }} Address */
+/** @typedef {{ host: string, port: number, name: string, ip?: string }} Address ip: the one of the host's to dial */
 
 /**
  * @typedef {object} Settings
@@ -32,7 +32,7 @@ const U32 = 2 ** 32 - 1;
  * @param {string} problem
  * @param {new (message: string) => Error} [Kind]
  */
-function invalid(what, problem, Kind = RangeError) {
+export function invalid(what, problem, Kind = RangeError) {
   return Object.assign(new Kind(`${what}: ${problem}`), { code: "INVALID_ARGUMENT" });
 }
 

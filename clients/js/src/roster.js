@@ -2,6 +2,7 @@ import { now } from "./clock.js";
 import { HTTP_PORT } from "./dial.js";
 import { Member, MIN_REDIAL_MS } from "./member.js";
 import { parseAddress } from "./options.js";
+import { Scouts } from "./scouts.js";
 import { Search } from "./search.js";
 
 /** @typedef {import("./connection.js").Connection} Connection */
@@ -54,25 +55,40 @@ export class Roster {
    * @param {(connection: Connection, push: import("./wire.js").Reply) => void} events.pushed
    * @param {(connection: Connection) => void} events.adrift a connection ended, or does not lead to the active any more
    * @param {(name: string, detail: object) => void} events.tell
+   * @param {() => boolean} events.isIdle whether nothing needs a connection
    */
   constructor(settings, events) {
     this.#settings = settings;
     this.#events = events;
+    this.isIdle = events.isIdle;
+    this.scouts = new Scouts(this, settings);
   }
 
   start() {
     const { addresses } = this.#settings;
     // A single address gets two connections, so that a brief drop of one interrupts nothing.
     for (const address of addresses.length === 1 ? [...addresses, ...addresses] : addresses) {
-      this.#add(new Member(this, address, this.#settings));
+      this.add(new Member(this, address, this.#settings));
     }
     this.configured = this.#members.length;
+    this.scouts.dialNames();
+  }
+
+  /** Looks for more ways to the active node. */
+  explore() {
+    this.scouts.dialNames();
+    this.scouts.dialBalancers(this.#lostActiveAt);
+  }
+
+  /** @returns {readonly Member[]} */
+  get members() {
+    return this.#members;
   }
 
   configured = 0;
 
   /** @param {Member} member */
-  #add(member) {
+  add(member) {
     this.#members.push(member);
     const life = member.run().finally(() => this.#running.delete(life));
     this.#running.add(life);
@@ -113,7 +129,7 @@ export class Roster {
    * again, do not count for it.
    */
   get untried() {
-    return this.#configured().some(({ connection, error }) => !connection && !error);
+    return this.scouts.untried || this.#configured().some(({ connection, error }) => !connection && !error);
   }
 
   /**
@@ -176,7 +192,7 @@ export class Roster {
       this.#leadTo(welcome.active, welcome.activeNode ?? "");
     }
     this.#relist();
-    this.#tellChange();
+    this.tellChange();
   }
 
   /**
@@ -205,7 +221,7 @@ export class Roster {
     }
     if (member.followed) this.#remove(member);
     this.#relist();
-    this.#tellChange();
+    this.tellChange();
     this.#events.tell("disconnect", { address: member.address.name, node: member.node, error: reason });
     this.#events.adrift(connection);
   }
@@ -216,12 +232,12 @@ export class Roster {
    */
   unreachable(member, error) {
     member.error = error;
-    this.failures++;
+    if (!member.scout) this.failures++;
     if (member.followed) {
       this.#remove(member);
-      this.#shunned.set(member.address.name, now() + MIN_REDIAL_MS);
+      if (!member.scout) this.#shunned.set(member.address.name, now() + MIN_REDIAL_MS);
     }
-    this.#tellChange();
+    this.tellChange();
   }
 
   /**
@@ -243,6 +259,7 @@ export class Roster {
    * @param {string} [node]
    */
   moved(connection, address = "", node = "") {
+    this.scouts.unlisted = node !== "" && this.#configured().every((member) => member.node !== node);
     if (!connection.ended) { // else it speaks of the past
       if (connection.name === this.active) this.#forgetActive();
       for (const other of this.connections()) if (other.name === connection.name) other.standby = true;
@@ -326,10 +343,10 @@ export class Roster {
   /** @param {string} name */
   #follow(name) {
     const address = parseAddress(name);
-    const full = this.#members.length - this.configured >= MAX_FOLLOWED;
+    const full = this.#members.filter(({ followed, scout }) => followed && !scout).length >= MAX_FOLLOWED;
     if (!address || full || this.closed || this.#settings.follow === "configured") return;
     if ((this.#shunned.get(address.name) ?? 0) > now()) return;
-    this.#add(new Member(this, address, this.#settings, { followed: true }));
+    this.add(new Member(this, address, this.#settings, { followed: true }));
   }
 
   /** @param {Member} member */
@@ -344,11 +361,11 @@ export class Roster {
     const actives = candidates.filter(({ name }) => name === this.active);
     const before = this.#usable;
     this.#usable = actives.length > 0 ? actives : candidates;
-    if (this.#usable.length !== before.length || this.#usable.some((connection, i) => connection !== before[i])) this.#tellChange();
+    if (this.#usable.length !== before.length || this.#usable.some((connection, i) => connection !== before[i])) this.tellChange();
   }
 
   /** Another connection may be usable, or fewer can become so. */
-  #tellChange() {
+  tellChange() {
     const watchers = [...this.#watchers];
     this.#watchers.clear();
     for (const watcher of watchers) watcher();

@@ -85,6 +85,7 @@ export class Search {
       this.#endedAt = now();
       return;
     }
+    roster.explore();
     const asked = new Set();
     for (const connection of roster.connections()) {
       const question = this.#questions.get(connection);

@@ -13,6 +13,7 @@ export const PROBE_KEY = "holdfast-ready";
 export function seekSuccessor(roster, silent) {
   if (silent.standby || roster.active === "") return;
   if (silent.name !== roster.active) return silent.succeed();
+  roster.scouts.dialNames();
   for (const other of roster.connections()) {
     if (other.name === silent.name) continue;
     other.send({ op: "R", key: PROBE_KEY }, () => {

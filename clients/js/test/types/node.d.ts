@@ -3,6 +3,7 @@
 declare module "node:net" {
   import { EventEmitter } from "node:events";
   export class Socket extends EventEmitter {
+    readonly connecting: boolean;
     readonly destroyed: boolean;
     readonly writableLength: number;
     write(bytes: Uint8Array): boolean;
@@ -15,6 +16,12 @@ declare module "node:net" {
   export function isIP(host: string): number;
   const net: { connect: typeof connect; isIP: typeof isIP };
   export default net;
+}
+
+declare module "node:dns" {
+  type Found = { address: string; family: number }[];
+  const dns: { lookup(host: string, options: { all: true }, done: (error: Error | null, found: Found) => void): void };
+  export default dns;
 }
 
 declare module "node:tls" {
@@ -62,6 +69,7 @@ declare const Buffer: {
   alloc(size: number): Buffer;
   allocUnsafe(size: number): Buffer;
   from(source: string | Uint8Array): Buffer;
+  compare(a: Uint8Array, b: Uint8Array): number;
   concat(buffers: Uint8Array[]): Buffer;
   byteLength(text: string): number;
 };

@@ -1,0 +1,90 @@
+// Locks on several keys, acquired and released as one.
+
+import { acquire } from "./acquire.js";
+import { now } from "./clock.js";
+import { HoldfastError } from "./errors.js";
+import { Lock } from "./lock.js";
+import { invalid, readAcquireOptions } from "./options.js";
+
+/** @typedef {import("./core.js").Core} Core */
+/** @typedef {import("./hold.js").Hold} Hold */
+/** @typedef {import("./options.js").Order} Order */
+
+/**
+ * Acquires all of the keys or none. While it waits for one it holds only earlier ones, so no cycle can form.
+ *
+ * @param {Core} core
+ * @param {readonly string[]} keys
+ * @param {unknown} options
+ */
+export async function acquireAll(core, keys, options) {
+  const orders = readOrders(keys, options);
+  // By UTF-8 bytes, as in the other clients. JavaScript's own order differs above U+FFFF.
+  const sorted = [...orders].sort((a, b) => Buffer.compare(Buffer.from(a.key), Buffer.from(b.key)));
+  const deadline = now() + (orders[0]?.waitMs ?? 0);
+  do {
+    const holds = await gather(core, sorted, deadline);
+    if (holds) return bundle(orders.map((order) => new Lock(/** @type {Hold} */ (holds.get(order)))));
+  } while (now() < deadline);
+  throw new HoldfastError("NOT_ACQUIRED", "keys not acquired: one was lost before the last was granted");
+}
+
+/**
+ * @param {readonly string[]} keys
+ * @param {unknown} options
+ * @returns {Order[]}
+ */
+function readOrders(keys, options) {
+  if (!Array.isArray(keys)) throw invalid("keys", `a ${typeof keys}; an array of strings`, TypeError);
+  const orders = keys.map((key) => readAcquireOptions(key, options));
+  if (new Set(keys).size < keys.length) throw invalid("keys", "a key is listed twice");
+  for (const name of /** @type {const} */ (["ticket", "onContended"])) {
+    if (orders[0]?.[name]) throw invalid(name, "only for a single key", TypeError);
+  }
+  return orders;
+}
+
+/**
+ * Acquires the keys in turn and extends them meanwhile.
+ *
+ * @param {Core} core
+ * @param {Order[]} orders
+ * @param {number} deadline
+ * @returns {Promise<Map<Order, Hold> | null>} null if one was lost on the way; then nothing is held
+ */
+async function gather(core, orders, deadline) {
+  /** @type {Map<Order, Hold>} */
+  const holds = new Map();
+  const abandon = () => {
+    for (const hold of holds.values()) hold.abandon();
+  };
+  try {
+    for (const order of orders) {
+      const waitMs = Math.max(Math.ceil(deadline - now()), 0);
+      holds.set(order, await acquire(core, { ...order, waitMs, autoExtend: true, onLost: undefined }));
+    }
+  } catch (error) {
+    abandon();
+    throw error;
+  }
+  if ([...holds.values()].some((hold) => !hold.held)) {
+    abandon();
+    return null;
+  }
+  for (const [order, hold] of holds) hold.adopt(order);
+  return holds;
+}
+
+/**
+ * @param {Lock[]} locks
+ * @returns {import("../index.js").Locks}
+ */
+function bundle(locks) {
+  const release = async () => {
+    const results = await Promise.allSettled(locks.map((lock) => lock.release()));
+    const errors = results.flatMap((result) => (result.status === "rejected" ? [result.reason] : []));
+    if (errors.length > 0) throw errors.find(({ code }) => code === "LOST") ?? errors[0];
+  };
+  const disposable = Symbol.asyncDispose ? { [Symbol.asyncDispose]: release } : {};
+  return /** @type {any} */ (Object.assign([...locks], { release }, disposable));
+}
