@@ -11,6 +11,7 @@ needed=( # command:package
     openssl:openssl # docs/security.md makes certificates with it
     ip:iproute2 # the networks that clusters are tested in
     nft:nftables # and how they are cut
+    haproxy:haproxy # clients are tested behind it
     curl:curl # an example
     python3:python3 # the Python client
     mypy:mypy # and its types
@@ -44,6 +45,7 @@ for pair in "${needed[@]}"; do
 done
 # PostgreSQL's server programs are not in the PATH.
 if ! command -v initdb >/dev/null && ! compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null; then missing+=(postgresql); fi
+/usr/bin/python3 -c "import gevent" 2>/dev/null || missing+=(python3-gevent) # the Python client is tested under it
 if ((${#missing[@]} == 0)); then exit 0; fi
 
 if ((EUID != 0)) || ! command -v apt-get >/dev/null; then
@@ -62,3 +64,8 @@ if [[ " ${missing[*]} " == *" postgresql "* ]]; then
 fi
 apt-get -o DPkg::Lock::Timeout=300 update -q </dev/null
 apt-get -o DPkg::Lock::Timeout=300 install -qy --no-install-recommends "${missing[@]}" libc6-dev </dev/null
+# The tests start their own haproxy.
+if [[ " ${missing[*]} " == *" haproxy "* ]]; then
+    update-rc.d haproxy disable
+    invoke-rc.d haproxy stop || true
+fi

@@ -3,24 +3,29 @@
 from __future__ import annotations
 
 import asyncio
+import functools
+import inspect
 import logging
 import math
 import ssl
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
 from dataclasses import replace
 from types import TracebackType
-from typing import TypeVar
+from typing import Any, ParamSpec, TypeVar
 
 from . import _errors
-from ._config import DEFAULT_MAX_HOLD, Config, Wish, make_config, make_wish, milliseconds
+from ._claims import Claim
+from ._config import DEFAULT_MAX_HOLD, Config, Duration, Wish, in_seconds, make_config, make_wish, milliseconds
 from ._core import Core
 from ._election import Candidacy
+from ._group import ordered
 from ._lock import BaseLock
 from ._observe import Observer, Status
 
 log = logging.getLogger("holdfast")
 
 T = TypeVar("T")
+P = ParamSpec("P")
 
 DEFAULT_ADDRESS = "127.0.0.1:7620"
 
@@ -45,17 +50,17 @@ class AsyncClient:
         owner: str | None = None,
         auth_token: str = "",
         tls: ssl.SSLContext | bool = False,
-        reconnect: float = 3.0,
-        release_retry: float = 5.0,
-        ping_interval: float = 5.0,
-        ping_timeout: float = 3.0,
+        reconnect: Duration = 3.0,
+        release_retry: Duration = 5.0,
+        ping_interval: Duration = 5.0,
+        ping_timeout: Duration = 3.0,
         patient: bool = False,
         follow: bool = True,
         observer: Observer | None = None,
     ) -> None:
-        """All times are in seconds. A ValueError says which argument is wrong.
+        """All times are seconds or timedeltas. A ValueError says which argument is wrong.
 
-        addresses: the native addresses of all nodes, as a list or separated by commas: host:port.
+        addresses: the native addresses of all nodes, as a list or separated by commas: host:port, or a host (port 7620).
         owner: the label under which people see this client's locks. Default: host/program:pid.
         auth_token: the secret that the nodes ask for.
         tls: True, or the context for TLS on every connection.
@@ -91,19 +96,19 @@ class AsyncClient:
         self,
         key: str,
         *,
-        lease: float | None = None,
-        wait: float | None = None,
+        lease: Duration | None = None,
+        wait: Duration | None = None,
         shared: bool = False,
         slots: int = 1,
         auto_extend: bool = False,
-        max_hold: float = DEFAULT_MAX_HOLD,
+        max_hold: Duration = DEFAULT_MAX_HOLD,
         bound: bool = False,
         ticket: bytes | None = None,
         cancel_on_loss: bool = True,
         on_lost: Callback | None = None,
         on_contended: Callback | None = None,
     ) -> AsyncLock:
-        """Returns a lock on key that is not acquired yet: use it in `async with`, or call its `acquire`.
+        """Returns a lock on key that is not acquired yet: use it in `async with`, as a decorator, or call its `acquire`.
 
         lease: after how many seconds the server takes the lock back by itself. Default: the server's.
         wait: for how many seconds to wait in line at most; 0 = do not wait. Default: as long as it takes.
@@ -117,17 +122,36 @@ class AsyncClient:
         on_contended: called with the lock when somebody starts to wait for its key, so that a long holder can give way.
         """
         wish = make_wish(key, lease, shared, slots, auto_extend, max_hold, bound, on_contended is not None, ticket)
-        return AsyncLock(self, wish, wait, cancel_on_loss, on_lost, on_contended)
+        return AsyncLock(self, [wish], wait, cancel_on_loss, on_lost, on_contended)
+
+    def lock_all(
+        self,
+        keys: Iterable[str],
+        *,
+        lease: Duration | None = None,
+        wait: Duration | None = None,
+        shared: bool = False,
+        slots: int = 1,
+        auto_extend: bool = False,
+        max_hold: Duration = DEFAULT_MAX_HOLD,
+        bound: bool = False,
+        cancel_on_loss: bool = True,
+        on_lost: Callback | None = None,
+    ) -> AsyncLock:
+        """Like `lock`, for all of the keys or none. They are acquired in sorted order, so callers cannot deadlock, and
+        `wait` covers all of them. The lock is lost when any key is. `lock.tokens` has the fencing tokens."""
+        wishes = [make_wish(key, lease, shared, slots, auto_extend, max_hold, bound, False, None) for key in ordered(keys)]
+        return AsyncLock(self, wishes, wait, cancel_on_loss, on_lost, None)
 
     async def lead(
         self,
         key: str,
         work: Callable[[AsyncLock], Awaitable[T]],
         *,
-        lease: float | None = None,
-        wait: float | None = None,
+        lease: Duration | None = None,
+        wait: Duration | None = None,
         slots: int = 1,
-        max_hold: float = math.inf,
+        max_hold: Duration = math.inf,
         bound: bool = False,
         on_contended: Callback | None = None,
     ) -> T:
@@ -140,7 +164,7 @@ class AsyncClient:
         lease, wait, slots, bound, on_contended: as for `lock`. max_hold: the longest reign in seconds. Default: no bound.
         """
         wish = make_wish(key, lease, False, slots, True, max_hold, bound, on_contended is not None, None)
-        lock = AsyncLock(self, replace(wish, patient=True), wait, True, None, on_contended)
+        lock = AsyncLock(self, [replace(wish, patient=True)], wait, True, None, on_contended)
         candidacy = Candidacy(lock)
         while True:
             try:
@@ -156,10 +180,10 @@ class AsyncClient:
         """Returns what the client is connected to, and how many locks it holds."""
         return self._start().status()
 
-    async def ready(self, timeout: float | None = None) -> None:
+    async def ready(self, timeout: Duration | None = None) -> None:
         """Waits until the active node is connected, for so many seconds at most. Raises UnauthorizedError if every node
         refuses this client, and NoActiveError, which lists the nodes, when the time is over."""
-        await self._start().ready(timeout)
+        await self._start().ready(None if timeout is None else in_seconds(timeout))
 
     async def close(self) -> None:
         """Ends all connections. Calls that are waiting get a ClosedError. Locks that are still held stay with the server
@@ -182,30 +206,46 @@ class AsyncLock(BaseLock):
     def __init__(
         self,
         client: AsyncClient,
-        wish: Wish,
-        wait: float | None,
+        wishes: Sequence[Wish],
+        wait: Duration | None,
         cancel_on_loss: bool,
         on_lost: Callback | None,
         on_contended: Callback | None,
     ) -> None:
-        super().__init__(wish, wait)
+        super().__init__(wishes, wait)
         self._client = client
         self._cancel_on_loss = cancel_on_loss
         self._on_lost = on_lost
         self._on_contended = on_contended
-        self._body: asyncio.Task[object] | None = None  # runs the body of `async with`
-        self._cancelling = 0  # how often that task had been asked to end before
-        self._interrupted = False  # it was cancelled because the lock is lost
 
-    async def acquire(self, wait: float | None = None) -> bool:
+    def __call__(self, function: Callable[P, Awaitable[T]]) -> Callable[P, Coroutine[Any, Any, T]]:
+        """Decorates a coroutine function: each call runs under a grant of its own, as in `async with`."""
+        self._check_decorated(function)
+        if not inspect.iscoroutinefunction(inspect.unwrap(function, stop=inspect.iscoroutinefunction)):
+            raise TypeError("AsyncClient's locks decorate `async def` functions: use holdfast.Client for others")
+
+        @functools.wraps(function)
+        async def locked(*args: P.args, **kwargs: P.kwargs) -> T:
+            async with self._for_one_call():
+                return await function(*args, **kwargs)
+
+        return locked
+
+    def _caller(self) -> object:
+        try:
+            return asyncio.current_task() or super()._caller()
+        except RuntimeError:  # no event loop runs in this thread
+            return super()._caller()
+
+    async def acquire(self, wait: Duration | None = None) -> bool:
         """Takes the lock, waiting in line for `wait` seconds at most if that is given, else as `lock` was told.
 
         Returns False if it was not granted within the wait. Without a bound it returns True or raises. A call that is
         cancelled, or raises, leaves nothing behind: a grant that was on its way is given back.
         """
-        wait = self._wait if wait is None else wait
+        wait = self._wait_for(wait)
         try:
-            await self._take(self._client._start(), wait)
+            await self._take(self._client._start(), wait, self._claim_to_acquire(block=False))
         except _errors.NotAcquiredError:
             if wait is None:
                 raise
@@ -217,9 +257,10 @@ class AsyncLock(BaseLock):
 
         Raises LockLostError if the lease had run out or the lock was taken away: the work was not covered.
         """
-        await self._granted.release()
+        with self._releasing(self._claim) as grant:
+            await grant.release()
 
-    async def extend(self, lease: float | None = None) -> None:
+    async def extend(self, lease: Duration | None = None) -> None:
         """Sets the lease to so many seconds from now, longer or shorter; None = the server's default.
 
         Raises LockLostError if the lock is lost: it is never taken anew.
@@ -227,43 +268,48 @@ class AsyncLock(BaseLock):
         await self._granted.extend(0 if lease is None else milliseconds("lease", lease))
 
     async def __aenter__(self) -> AsyncLock:
-        await self._take(self._client._start(), self._wait)
-        self._body = asyncio.current_task()
-        self._cancelling = self._body.cancelling() if self._body else 0
-        self._interrupted = False
+        claim = self._claim_to_acquire(block=True)
+        await self._take(self._client._start(), self._wait, claim)
+        claim.body = asyncio.current_task()
+        claim.cancelling = claim.body.cancelling() if claim.body else 0
+        claim.in_block, claim.interrupted = True, False
         return self
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        body, self._body = self._body, None
+        claim = self._claim
+        body, claim.body = claim.body, None
         try:
             await self.release()
         except _errors.HoldfastError as failure:
-            if self._interrupted and body is not None:
-                if body.uncancel() <= self._cancelling and kind is asyncio.CancelledError:
+            if claim.interrupted and body is not None:
+                if body.uncancel() <= claim.cancelling and kind is asyncio.CancelledError:
                     raise failure from None
             if error is None and not self._is_released(failure):
                 raise
             if error is not None and isinstance(failure, _errors.LockLostError):
                 error.add_note(str(failure))
+        finally:
+            claim.in_block = False
 
-    def _lost(self, error: _errors.LockLostError) -> None:
-        if self._body is not None and self._cancel_on_loss:
-            self._interrupted = True
-            self._body.cancel(str(error))
+    def _lost(self, claim: Claim, error: _errors.LockLostError) -> None:
+        if claim.body is not None and self._cancel_on_loss:
+            claim.interrupted = True
+            claim.body.cancel(str(error))
         if self._on_lost is not None:
-            self._core.spawn(self._call(self._on_lost))
+            self._core.spawn(self._call(self._on_lost, claim))
 
     def _tell_news(self) -> None:
         self._core.spawn(self._tell_all())
 
     async def _tell_all(self) -> None:
-        while self._news.take(self.held):
+        while self._news.take(self._latest.granted.held):
             if self._on_contended is not None:
-                await self._call(self._on_contended)
+                await self._call(self._on_contended, self._latest)
 
-    async def _call(self, callback: Callback) -> None:
+    async def _call(self, callback: Callback, claim: Claim) -> None:
+        self._claims.bind(self._caller(), claim)
         try:
             result = callback(self)
             if isinstance(result, Awaitable):
@@ -273,4 +319,4 @@ class AsyncLock(BaseLock):
 
     @property
     def _core(self) -> Core:
-        return self._granted.core
+        return self._latest.granted.core

@@ -112,7 +112,7 @@ class Attempt:
         call = self._call
         assert call is not None
         call.connection.cancel(call)
-        self._core.spawn(_settle(self._core, self._wish, self._ticket, self._core.last_trip(), call))
+        self._core.ensure(partial(_settle, self._core, self._wish, self._ticket, self._core.last_trip(), call))
 
 
 async def _settle(core: Core, wish: Wish, ticket: bytes, trip: Trip, call: Call | None = None) -> None:

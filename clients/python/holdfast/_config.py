@@ -8,6 +8,7 @@ import ssl
 import sys
 from collections.abc import Iterable
 from dataclasses import dataclass
+from datetime import timedelta
 
 from . import _wire
 from ._observe import Observer
@@ -18,6 +19,13 @@ MAX_ADDRESSES = 64  # far above the 8 nodes of a cluster: a node may have severa
 MAX_AUTH = 4096  # keeps a hello with the longest owner well within one frame
 MAX_SETTING = 86_400.0
 DEFAULT_MAX_HOLD = 86_400.0
+DEFAULT_PORT = 7620
+
+Duration = float | timedelta  # a number means seconds
+
+
+def in_seconds(duration: Duration) -> float:
+    return duration.total_seconds() if isinstance(duration, timedelta) else duration
 
 
 @dataclass(frozen=True)
@@ -42,16 +50,19 @@ def make_config(
     owner: str | None,
     auth_token: str,
     tls: ssl.SSLContext | bool,
-    reconnect: float,
-    release_retry: float,
-    ping_interval: float,
-    ping_timeout: float,
+    reconnect: Duration,
+    release_retry: Duration,
+    ping_interval: Duration,
+    ping_timeout: Duration,
     patient: bool,
     follow: bool,
     observer: Observer | None,
 ) -> Config:
     """Checks the arguments of a client. The ValueError says which is wrong."""
     listed = tuple(address.strip() for address in addresses.split(",")) if isinstance(addresses, str) else tuple(addresses)
+    listed = tuple(map(_with_default_port, listed))
+    reconnect, release_retry = in_seconds(reconnect), in_seconds(release_retry)
+    ping_interval, ping_timeout = in_seconds(ping_interval), in_seconds(ping_timeout)
     if not 1 <= len(listed) <= MAX_ADDRESSES:
         raise ValueError(f"addresses: {len(listed)}; 1 to {MAX_ADDRESSES}")
     for address in listed:
@@ -88,6 +99,13 @@ def make_config(
         follow,
         observer,
     )
+
+
+def _with_default_port(address: str) -> str:
+    if address.startswith("[") and address.endswith("]"):
+        return f"{address}:{DEFAULT_PORT}"
+    is_host = address and not address.isdigit() and not any(c in ":[]/, " for c in address)
+    return f"{address}:{DEFAULT_PORT}" if is_host else address
 
 
 def split_address(address: str) -> tuple[str, int]:
@@ -132,11 +150,11 @@ class Wish:
 
 def make_wish(
     key: str,
-    lease: float | None,
+    lease: Duration | None,
     shared: bool,
     slots: int,
     auto_extend: bool,
-    max_hold: float,
+    max_hold: Duration,
     bound: bool,
     contended: bool,
     ticket: bytes | None,
@@ -149,6 +167,7 @@ def make_wish(
         raise ValueError(f"slots: {slots}; 1 to 65535")
     if shared and slots > 1:
         raise ValueError(f"slots: {slots} together with shared: a semaphore has no shared mode")
+    max_hold = in_seconds(max_hold)
     if not max_hold > 0:
         raise ValueError(f"max_hold: {max_hold}; more than 0 seconds")
     if max_hold != DEFAULT_MAX_HOLD and not auto_extend:
@@ -160,9 +179,9 @@ def make_wish(
     return Wish(key, raw_key, lease_ms, flags, slots, ticket or b"", auto_extend, max_hold)
 
 
-def milliseconds(name: str, seconds: float) -> int:
+def milliseconds(name: str, duration: Duration) -> int:
     """Rounds up: nothing positive may become 0, which has another meaning."""
-    most = _wire.U32 // 1000
+    seconds, most = in_seconds(duration), _wire.U32 // 1000
     if not 0 < seconds <= most:
         raise ValueError(f"{name}: {seconds}; more than 0 and at most {most} seconds")
     return max(1, -int(-seconds * 1000 // 1))

@@ -6,7 +6,7 @@ import asyncio
 import logging
 import os
 import weakref
-from collections.abc import Coroutine, Iterator
+from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -64,6 +64,21 @@ class Core:
         self.forked = False  # it belongs to the process that forked this one
         _cores.add(self)
         self.roster.start()
+        self._shutdown_hook = self._stop_with_loop()
+        with suppress(StopIteration):
+            self._shutdown_hook.asend(None).__await__().send(None)  # runs it to its yield, which registers it with the loop
+
+    async def _stop_with_loop(self) -> AsyncGenerator[None, None]:
+        """asyncio.run closes asynchronous generators after the program's tasks have ended. That is the last chance to
+        finish the releases and withdrawals that their cancellation began."""
+        try:
+            yield
+        finally:
+            if not self.gone:
+                await asyncio.sleep(0)  # the program's own generators may release locks too
+                await self.drain()
+                self.roster.closing = True
+                await self._stop()
 
     @property
     def gone(self) -> bool:
@@ -83,11 +98,21 @@ class Core:
             self._callers -= 1
             self._rest()
 
-    def spawn(self, work: Coroutine[Any, Any, None]) -> None:
+    def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         """Has work done in the background. Its errors are logged: nobody waits for it."""
         task = self.loop.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._finished)
+        return task
+
+    def ensure(self, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        """Like spawn, but starts the work again if the program cancels all tasks."""
+
+        def restart(task: asyncio.Task[None]) -> None:
+            if task.cancelled() and not self.gone:
+                self.ensure(work)
+
+        self.spawn(work()).add_done_callback(restart)
 
     def _finished(self, task: asyncio.Task[None]) -> None:
         self._tasks.discard(task)
@@ -142,17 +167,26 @@ class Core:
         self.roster.changed.ring()
         for connection in self.roster.connections():
             connection.rouse()
-        until = now() + CLOSE_TIME
-        while (self._callers or self._tasks) and await self._idle.wait(until):
-            pass
-        for task in self._tasks:
-            task.cancel()
-        await self.roster.stop()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self.drain()
+        await self._stop()
+        with suppress(RuntimeError):  # the loop is closing it right now
+            await self._shutdown_hook.aclose()
         for hold in list(self.holds.values()):
             hold.lose(_errors.CLIENT_CLOSED)
         if self._tasks:  # callbacks of the locks that were lost by that
             await asyncio.wait(self._tasks, timeout=CLOSE_TIME)
+
+    async def drain(self) -> None:
+        """Waits until no call or background work is left, for CLOSE_TIME at most."""
+        until = now() + CLOSE_TIME
+        while (self._callers or self._tasks) and await self._idle.wait(until):
+            pass
+
+    async def _stop(self) -> None:
+        for task in self._tasks:
+            task.cancel()
+        await self.roster.stop()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
 
     # What connections tell.
 
@@ -191,6 +225,7 @@ class Core:
         if connection.name != self.roster.active:
             connection.succeeded()
             return
+        self.roster.scouts.dial_names()
         for other in self.roster.others(connection):
             other.release(PROBE_KEY, 0).on_answer = partial(self._succeed, connection)
 
@@ -277,7 +312,7 @@ class Core:
 
     def give_back(self, wish: Wish, token: int) -> None:
         """Releases a grant of `wish` in the background. If that fails, only its lease is left to end it."""
-        self.spawn(self._give_back(wish, token))
+        self.ensure(partial(self._give_back, wish, token))
 
     def refuse(self, wish: Wish, call: Call) -> None:
         """Gives back what an acquire got that was given up long ago."""

@@ -45,6 +45,7 @@ class Hold:
         self._turn = asyncio.Lock()  # of two extensions that overlap nobody could tell which lease stands
         self._lease_ms = wish.lease_ms  # as asked for last; 0 = the server's default
         self._lease = reply.lease_ms / 1000  # as granted last
+        self._auto_extend = wish.auto_extend
         self._extension: Call | None = None  # the latest
         self._extended_at = 0.0  # sending of the latest that was answered
         self._extend_at = call.base + self._lease / 3 if wish.auto_extend else 0.0  # 0 = not by itself
@@ -69,6 +70,10 @@ class Hold:
     def held(self) -> bool:
         """Looks at the clock itself: a process that was stopped beyond `until` hears of it from the first call."""
         return self.ended is None and now() < self.until
+
+    @property
+    def tokens(self) -> dict[str, int]:
+        return {self.key: self.token}
 
     def check(self) -> None:
         """Raises if the lock is not held."""
@@ -139,7 +144,20 @@ class Hold:
         finally:
             self.core.releasing.discard(self.token)
 
+    def abandon(self) -> None:
+        """Releases the lock in the background, if it is still held."""
+        if self.ended is None:
+            self._end(_errors.NotHeldError(f"lock {self.key!r} was released before"))
+            self._report("released")
+            self.core.give_back(self._wish, self.token)
+
     # Its lease.
+
+    def set_auto_extend(self, on: bool) -> None:
+        if on != self._auto_extend:
+            self._auto_extend = on
+            self._extend_at = self.until - self._lease * 2 / 3 if on else 0.0
+            self._arm()
 
     def _bound_hold(self) -> None:
         """Ends the lock with its longest hold."""
@@ -159,21 +177,21 @@ class Hold:
             return
         if self._extend_at and now() >= self._extend_at:
             self._extend_at = 0.0
-            self.core.spawn(self._keep())
+            self.core.ensure(self._keep)
         self._arm()
 
     async def _keep(self) -> None:
         """Extends the lock by itself."""
         lease_ms = self._lease_ms
         left = self._max_until - now()
-        if left < self._lease:
+        if self._max_until and left < self._lease:
             lease_ms = max(1, int(left * 1000) + 1)
         try:
             await self.extend(lease_ms, self._retry_time)
         except _errors.NotHeldError:
             pass  # whoever holds it has been told
         except _errors.HoldfastError:
-            self._extend_at = now() + self._retry_time
+            self._extend_at = now() + self._retry_time if self._auto_extend else 0.0
             self._arm()
 
     @property
@@ -230,7 +248,7 @@ class Hold:
         self._extended_at, self._lease_ms, self._lease = call.sent, lease_ms, lease
         self.until = call.sent + lease
         self._report("extended")
-        if self._wish.auto_extend:
+        if self._auto_extend:
             self._extend_at = call.sent + lease / 3
         self._bound_hold()
         self._arm()

@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 import asyncio
+import copy
+import inspect
 import threading
-from typing import Any
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from typing import Any, Self
 
 from . import _errors, _wire
 from ._attempt import Attempt
-from ._config import Wish
+from ._claims import Claim, Claims, Grant
+from ._config import Duration, Wish, in_seconds
 from ._core import Core
-from ._hold import Hold
+from ._group import Group
 from ._waiting import now
 
 
@@ -20,22 +25,44 @@ MAX_WAIT = _wire.U32 // 1000
 class BaseLock:
     """A key that can be acquired, and what is known about it."""
 
-    def __init__(self, wish: Wish, wait: float | None) -> None:
-        _check_wait(wait)
-        self._wish = wish
-        self._wait = wait
-        self._hold: Hold | None = None
+    def __init__(self, wishes: Sequence[Wish], wait: Duration | None) -> None:
+        self._wishes = wishes
+        self._wait = _checked_wait(wait)
+        self._claims = Claims()
+        self._reset()
+
+    def _reset(self) -> None:
+        self._latest = Claim(self)  # of the latest grant
         self._acquiring: asyncio.Task[Any] | None = None  # who is
         self._waiters = 0
         self._news = News()  # of those who wait
 
+    def _for_one_call(self) -> Self:
+        """Returns a copy for one call of a decorated function. It shares the claims, so that the function can read its
+        token from the original."""
+        lock = copy.copy(self)
+        lock._reset()
+        return lock
+
+    def _check_decorated(self, function: object) -> None:
+        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+            raise TypeError("a lock cannot decorate a generator, which runs after the call: use `with` inside it")
+        if self._wishes[0].is_named:
+            raise ValueError("ticket: not for a decorator; concurrent calls would share one grant")
+
     def __repr__(self) -> str:
-        state = f"token {self._hold.token}, {self.remaining:.1f} s left" if self._hold and self.held else "not held"
+        state = f"token {self.tokens[self.key]}, {self.remaining:.1f} s left" if self.held else "not held"
         return f"<{type(self).__name__} {self.key!r}: {state}>"
 
     @property
     def key(self) -> str:
-        return self._wish.key
+        """The key; of several, the first in sorted order."""
+        return self._wishes[0].key
+
+    @property
+    def tokens(self) -> dict[str, int]:
+        """The fencing token of each key, for a lock made by `lock_all`."""
+        return self._granted.tokens
 
     @property
     def token(self) -> int:
@@ -66,10 +93,43 @@ class BaseLock:
         return self._waiters
 
     @property
-    def _granted(self) -> Hold:
-        if self._hold is None:
-            raise _errors.NotHeldError(f"lock {self.key!r} was never acquired")
-        return self._hold
+    def _claim(self) -> Claim:
+        return self._claims.find(self._caller()) or self._latest
+
+    @property
+    def _hold(self) -> Grant | None:
+        return self._claim.grant
+
+    @property
+    def _granted(self) -> Grant:
+        return self._claim.granted
+
+    def _caller(self) -> object:
+        return threading.current_thread()
+
+    def _claim_to_acquire(self, block: bool) -> Claim:
+        caller = self._caller()
+        claim = self._claims.own(caller)
+        if claim is None and not block:
+            # A task that its parent's block uses to reacquire, as asyncio.wait_for makes one.
+            inherited = self._claims.find(caller)
+            claim = inherited if inherited is not None and inherited.grant is inherited.released else None
+        claim = claim or Claim(self)
+        self._claims.bind(caller, claim)
+        return claim
+
+    @contextmanager
+    def _releasing(self, claim: Claim) -> Iterator[Grant]:
+        """A lost grant stays with its acquirer, unless the program hands grants from one caller to another."""
+        grant, caller = claim.granted, self._caller()
+        if self._claims.find(caller) is not claim:
+            claim.released = grant
+            self._claims.bind(caller, claim)  # it may reacquire on behalf of a block that is still running
+        yield grant
+        claim.released = grant
+
+    def _wait_for(self, wait: Duration | None) -> float | None:
+        return self._wait if wait is None else _checked_wait(wait)
 
     @property
     def _is_lost(self) -> bool:
@@ -81,20 +141,29 @@ class BaseLock:
         """Says whether a release failed only because the body of the `with` had released the lock."""
         return isinstance(failure, _errors.NotHeldError) and not isinstance(failure, _errors.LockLostError)
 
-    async def _take(self, core: Core, wait: float | None) -> None:
-        _check_wait(wait)
-        if self._acquiring or self.held:
+    async def _take(self, core: Core, wait: float | None, claim: Claim) -> Grant:
+        if self._acquiring is not None and self._acquiring.cancelling():
+            await asyncio.sleep(0)  # an interrupted acquire ends in its next step
+        if self._acquiring or any(c.grant is not None and c.grant.held for c in (self._latest, claim)):
             state = "being acquired" if self._acquiring else "held"
             raise RuntimeError(f"this lock on {self.key!r} is {state} already: make another with client.lock()")
         self._acquiring = asyncio.current_task()
         try:
             with core.calling():
                 self._waiters = 0
-                self._hold = await Attempt(core, self._wish, wait, self).run()
+                grant: Grant
+                if len(self._wishes) == 1:
+                    grant = await Attempt(core, self._wishes[0], wait, claim).run()
+                else:
+                    if claim.grant is not None and not claim.grant.core.gone:
+                        claim.grant.abandon()  # the other keys of a group that lost one
+                    grant = await Group(core).acquire(self._wishes, wait, claim)
+                claim.lock, claim.grant, self._latest = self, grant, claim
+                return grant
         finally:
             self._acquiring = None
 
-    def _lost(self, error: _errors.LockLostError) -> None:
+    def _lost(self, claim: Claim, error: _errors.LockLostError) -> None:
         raise NotImplementedError
 
     def _contended(self, waiters: int) -> None:
@@ -130,6 +199,8 @@ class News:
             return self._telling
 
 
-def _check_wait(wait: float | None) -> None:
+def _checked_wait(duration: Duration | None) -> float | None:
+    wait = None if duration is None else in_seconds(duration)
     if wait is not None and not 0 <= wait <= MAX_WAIT:
         raise ValueError(f"wait: {wait}; 0 (do not wait) to {MAX_WAIT} seconds, or None for no bound")
+    return wait

@@ -11,11 +11,13 @@ from typing import Protocol
 
 from ._config import Config, split_address
 from ._connection import Connection, Listener
-from ._errors import ClosedError, HoldfastError
+from ._errors import ClosedError
 from ._observe import ConnectionStatus
+from ._resolve import resolve
 from ._waiting import Bell, now
 
 CONNECT_TIMEOUT = 5.0  # of dialling, the TLS handshake and the hello together
+ADDRESS_TIMEOUT = 2.0  # of dialling one address of a name that has more
 
 USER_TIMEOUT: int = getattr(socket, "TCP_USER_TIMEOUT", 0)  # 0 = this system has none
 
@@ -43,6 +45,9 @@ class Member:
     def __init__(self, host: Host, listener: Listener, address: str, followed: bool = False) -> None:
         self.address = address
         self.followed = followed  # named by a node, not configured: not dialled again once it ends
+        self.scout = False  # see _scouts.py; implies followed
+        self.target = ""  # the IP address to dial; empty = any of the host's
+        self.dialled = 0.0  # when the address was last dialled, by this member or a scout
         self.connection: Connection | None = None
         self.node = ""  # who answered there last
         self.error: Exception | None = None  # why there is no connection
@@ -95,33 +100,40 @@ class Member:
 
     async def _session(self) -> bool:
         """Makes one attempt. Returns True after the life of a connection, False if there was none."""
+        connection = self.connection or await self._dial()
+        if connection is None:
+            return False
+        # The connection outlives this task: when asyncio.run cancels all tasks, the others still have locks to release.
+        await asyncio.shield(connection.closed)
+        return True
+
+    async def _dial(self) -> Connection | None:
         connection = Connection(self.address, self._config, self._listener)
-        self._kicked = False
+        self._kicked, self.dialled = False, now()
         try:
-            try:
-                async with asyncio.timeout(CONNECT_TIMEOUT):
-                    await self._connect(connection)
-            except (OSError, ValueError, HoldfastError) as error:
-                connection.close(error)
-                self._host.failed(self, _explained(error))
-                return False
-            self._kicked = False
-            self._host.joined(self, connection)
-            await connection.closed
-            return True
-        finally:
+            async with asyncio.timeout(CONNECT_TIMEOUT):
+                await self._connect(connection)
+        except asyncio.CancelledError:
             connection.close(ClosedError("the client was closed"))
-            self.socket = None
+            raise
+        except Exception as error:  # of any kind: callers wait for the outcome of this attempt
+            connection.close(error)
+            self._host.failed(self, _explained(error))
+            return None
+        self._kicked = False
+        self._host.joined(self, connection)
+        return connection
 
     async def _connect(self, connection: Connection) -> None:
         host, port = split_address(self.address)
         loop = asyncio.get_running_loop()
-        found = await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+        found = await resolve(self.target or host, port)
         for last, (family, kind, protocol, _, address) in enumerate(found, 1 - len(found)):
             self.socket = socket.socket(family, kind, protocol)
             try:
                 self._set_up(self.socket)
-                await loop.sock_connect(self.socket, address)
+                async with asyncio.timeout(ADDRESS_TIMEOUT if last else None):
+                    await loop.sock_connect(self.socket, address)
                 break
             except BaseException as error:
                 self.socket.close()

@@ -11,6 +11,7 @@ from ._config import Config, split_address
 from ._connection import Connection, Listener, PortError
 from ._member import MIN_KICK, Member
 from ._observe import report
+from ._scouts import Scouts
 from ._search import Search
 from ._waiting import Bell, now
 
@@ -38,6 +39,7 @@ class Roster:
         self.failures = 0  # attempts to connect that failed
         self.changed = Bell()  # rings when another connection may be usable, or fewer can become so
         self.search = Search(self)
+        self.scouts = Scouts(self, listener)
         self.closed = Bell()  # rings when closing becomes true
         self.closing = False
 
@@ -56,8 +58,20 @@ class Roster:
         self._unreachable: dict[str, float] = {}  # addresses named by nodes that are not to be dialled until then
 
     def start(self) -> None:
+        """Runs the members that do not run: at first, and after the program has cancelled all tasks."""
         for member in self.members:
-            self._run(member)
+            if member not in self._tasks or self._tasks[member].done():
+                self._run(member)
+        self.scouts.dial_names()
+
+    def explore(self) -> None:
+        """Looks for more ways to the active node."""
+        self.start()
+        self.scouts.dial_balancers(self._active_lost)
+
+    def add(self, member: Member) -> None:
+        self.members.append(member)
+        self._run(member)
 
     def _run(self, member: Member) -> None:
         self._tasks[member] = asyncio.create_task(member.run(), name=f"holdfast {member.address}")
@@ -65,9 +79,12 @@ class Roster:
     async def stop(self) -> None:
         """Ends all connections."""
         closed = [connection.closed for connection in self.connections()]
-        for task in self._tasks.values():
+        tasks = [*self._tasks.values(), *self.scouts.lookups.values()]
+        for task in tasks:
             task.cancel()
-        await asyncio.gather(*self._tasks.values(), return_exceptions=True)
+        for connection in list(self.connections()):
+            connection.close(_errors.ClosedError("the client was closed"))
+        await asyncio.gather(*tasks, return_exceptions=True)
         if closed:
             await asyncio.wait(closed, timeout=1)
 
@@ -103,6 +120,8 @@ class Roster:
     def untried(self) -> bool:
         """Whether the first attempt to reach a configured address is still under way: failures of another one, dialled
         again and again, do not count for it."""
+        if self.scouts.untried:
+            return True
         return any(not member.followed and member.connection is None and member.error is None for member in self.members)
 
     def failover_left(self, anew: float) -> float:
@@ -129,6 +148,8 @@ class Roster:
     # What members tell.
 
     def joined(self, member: Member, connection: Connection) -> None:
+        if member.scout and not member.target and any(other.name == connection.name for other in self.connections()):
+            connection.close(_errors.ClosedError("this node is connected already"))
         if connection.error is not None:  # it did not outlive its welcome
             self.failed(member, connection.error)
             return
@@ -158,10 +179,11 @@ class Roster:
         return [other for other in self.connections() if other.name == self.active]
 
     def failed(self, member: Member, error: Exception) -> None:
-        if str(error) != str(member.error) and not self.closing:
+        if str(error) != str(member.error) and not self.closing and not member.scout:
             log.warning("cannot connect to %s: %s", member.address, error)
         member.error = error
-        self.failures += 1
+        if not member.scout:
+            self.failures += 1
         self.changed.ring()
 
     def removed(self, member: Member, served: bool) -> None:
@@ -170,7 +192,7 @@ class Roster:
         del self._tasks[member]
         time = now()
         self._unreachable = {address: until for address, until in self._unreachable.items() if until > time}
-        if not served and len(self._unreachable) < MAX_FOLLOWED:
+        if not served and not member.scout and len(self._unreachable) < MAX_FOLLOWED:
             self._unreachable[member.address] = time + MIN_KICK
 
     def left(self, connection: Connection) -> None:
@@ -199,6 +221,7 @@ class Roster:
 
     def moved(self, connection: Connection, address: str, node: str) -> None:
         """Acts on the word of a node that it is not the active, and who is."""
+        self.scouts.unlisted = bool(node) and all(member.followed or member.node != node for member in self.members)
         if connection.alive:  # else it speaks of the past
             if self.active == connection.name:
                 self._lose_active()
@@ -258,11 +281,10 @@ class Roster:
             split_address(address)
         except ValueError:
             return
-        barred = self.closing or not self.config.follow or len(self.members) - self.configured >= MAX_FOLLOWED
+        followed = sum(member.followed and not member.scout for member in self.members)
+        barred = self.closing or not self.config.follow or followed >= MAX_FOLLOWED
         if not barred and self._unreachable.get(address, 0) <= now():
-            member = Member(self, self._listener, address, followed=True)
-            self.members.append(member)
-            self._run(member)
+            self.add(Member(self, self._listener, address, followed=True))
 
 
 def _state(member: Member) -> str:

@@ -34,6 +34,8 @@ class Nodes(Protocol):
 
     def connections(self) -> Iterable[Connection]: ...
 
+    def explore(self) -> None: ...
+
     def trust(self, connection: Connection) -> None: ...
 
 
@@ -81,6 +83,7 @@ class Search:
         if not self._callers or self._nodes.closing or self._nodes.pick() is not None:
             self._timer, self._ended = None, now()
             return
+        self._nodes.explore()
         asked = set()
         for connection in self._nodes.connections():
             question = connection.question

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-import asyncio
+import functools
+import inspect
 import logging
 import math
 import os
@@ -10,24 +11,28 @@ import ssl
 import threading
 import time
 import weakref
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Callable, Coroutine, Iterable, Sequence
 from concurrent.futures import CancelledError, Future
 from dataclasses import replace
 from types import TracebackType
-from typing import Any, TypeVar
+from typing import Any, ParamSpec, TypeVar
 
 from . import _errors
 from ._aio import DEFAULT_ADDRESS
-from ._config import DEFAULT_MAX_HOLD, Wish, make_config, make_wish, milliseconds
+from ._claims import Claim, Grant
+from ._config import DEFAULT_MAX_HOLD, Duration, Wish, in_seconds, make_config, make_wish, milliseconds
 from ._core import Core
 from ._election import Candidacy
+from ._exit import watch_exit, watched
+from ._group import ordered
 from ._lock import BaseLock
 from ._observe import Observer, Status
-from ._thread import CoreThread
+from ._thread import CoreThread, Job
 
 log = logging.getLogger("holdfast")
 
 T = TypeVar("T")
+P = ParamSpec("P")
 
 Callback = Callable[["Lock"], object]
 
@@ -61,17 +66,17 @@ class Client:
         owner: str | None = None,
         auth_token: str = "",
         tls: ssl.SSLContext | bool = False,
-        reconnect: float = 3.0,
-        release_retry: float = 5.0,
-        ping_interval: float = 5.0,
-        ping_timeout: float = 3.0,
+        reconnect: Duration = 3.0,
+        release_retry: Duration = 5.0,
+        ping_interval: Duration = 5.0,
+        ping_timeout: Duration = 3.0,
         patient: bool = False,
         follow: bool = True,
         observer: Observer | None = None,
     ) -> None:
-        """All times are in seconds. A ValueError says which argument is wrong.
+        """All times are seconds or timedeltas. A ValueError says which argument is wrong.
 
-        addresses: the native addresses of all nodes, as a list or separated by commas: host:port.
+        addresses: the native addresses of all nodes, as a list or separated by commas: host:port, or a host (port 7620).
         owner: the label under which people see this client's locks. Default: host/program:pid.
         auth_token: the secret that the nodes ask for.
         tls: True, or the context for TLS on every connection.
@@ -107,18 +112,18 @@ class Client:
         self,
         key: str,
         *,
-        lease: float | None = None,
-        wait: float | None = None,
+        lease: Duration | None = None,
+        wait: Duration | None = None,
         shared: bool = False,
         slots: int = 1,
         auto_extend: bool = False,
-        max_hold: float = DEFAULT_MAX_HOLD,
+        max_hold: Duration = DEFAULT_MAX_HOLD,
         bound: bool = False,
         ticket: bytes | None = None,
         on_lost: Callback | None = None,
         on_contended: Callback | None = None,
     ) -> Lock:
-        """Returns a lock on key that is not acquired yet: use it in `with`, or call its `acquire`.
+        """Returns a lock on key that is not acquired yet: use it in `with`, as a decorator, or call its `acquire`.
 
         lease: after how many seconds the server takes the lock back by itself. Default: the server's.
         wait: for how many seconds to wait in line at most; 0 = do not wait. Default: as long as it takes.
@@ -131,17 +136,35 @@ class Client:
         on_contended: called in the same way when somebody starts to wait for its key, so that a long holder can give way.
         """
         wish = make_wish(key, lease, shared, slots, auto_extend, max_hold, bound, on_contended is not None, ticket)
-        return Lock(self, wish, wait, on_lost, on_contended)
+        return Lock(self, [wish], wait, on_lost, on_contended)
+
+    def lock_all(
+        self,
+        keys: Iterable[str],
+        *,
+        lease: Duration | None = None,
+        wait: Duration | None = None,
+        shared: bool = False,
+        slots: int = 1,
+        auto_extend: bool = False,
+        max_hold: Duration = DEFAULT_MAX_HOLD,
+        bound: bool = False,
+        on_lost: Callback | None = None,
+    ) -> Lock:
+        """Like `lock`, for all of the keys or none. They are acquired in sorted order, so callers cannot deadlock, and
+        `wait` covers all of them. The lock is lost when any key is. `lock.tokens` has the fencing tokens."""
+        wishes = [make_wish(key, lease, shared, slots, auto_extend, max_hold, bound, False, None) for key in ordered(keys)]
+        return Lock(self, wishes, wait, on_lost, None)
 
     def lead(
         self,
         key: str,
         work: Callable[[Lock], T],
         *,
-        lease: float | None = None,
-        wait: float | None = None,
+        lease: Duration | None = None,
+        wait: Duration | None = None,
         slots: int = 1,
-        max_hold: float = math.inf,
+        max_hold: Duration = math.inf,
         bound: bool = False,
         on_contended: Callback | None = None,
     ) -> T:
@@ -155,7 +178,7 @@ class Client:
         lease, wait, slots, bound, on_contended: as for `lock`. max_hold: the longest reign in seconds. Default: no bound.
         """
         wish = make_wish(key, lease, False, slots, True, max_hold, bound, on_contended is not None, None)
-        lock = Lock(self, replace(wish, patient=True), wait, None, on_contended)
+        lock = Lock(self, [replace(wish, patient=True)], wait, None, on_contended)
         candidacy = Candidacy(lock)
         while True:
             try:
@@ -174,13 +197,13 @@ class Client:
         async def status() -> Status:
             return thread.core.status()
 
-        return thread.call(status())
+        return thread.run(Job(status))
 
-    def ready(self, timeout: float | None = None) -> None:
+    def ready(self, timeout: Duration | None = None) -> None:
         """Waits until the active node is connected, for so many seconds at most. Raises UnauthorizedError if every node
         refuses this client, and NoActiveError, which lists the nodes, when the time is over."""
         thread = self._start()
-        thread.call(thread.core.ready(timeout))
+        thread.run(Job(lambda: thread.core.ready(None if timeout is None else in_seconds(timeout))))
 
     def close(self) -> None:
         """Ends all connections and the client's thread. Calls that are waiting in other threads get a ClosedError. Locks
@@ -204,27 +227,40 @@ class Lock(BaseLock):
     def __init__(
         self,
         client: Client,
-        wish: Wish,
-        wait: float | None,
+        wishes: Sequence[Wish],
+        wait: Duration | None,
         on_lost: Callback | None,
         on_contended: Callback | None,
     ) -> None:
-        super().__init__(wish, wait)
+        super().__init__(wishes, wait)
         self._client = client
         self._on_lost = on_lost
         self._on_contended = on_contended
         self._thread: CoreThread | None = None  # that it was acquired with
-        self._outcome: Future[None] = Future()  # of the latest acquire
+        self._cancel: Future[None] = Future()  # cancelled to end the latest acquire
 
-    def acquire(self, wait: float | None = None) -> bool:
+    def __call__(self, function: Callable[P, T]) -> Callable[P, T]:
+        """Decorates a function: each call runs under a grant of its own, as in `with`."""
+        self._check_decorated(function)
+        if inspect.iscoroutinefunction(function):
+            raise TypeError("Client's locks would block the event loop: use holdfast.AsyncClient for `async def` functions")
+
+        @functools.wraps(function)
+        def locked(*args: P.args, **kwargs: P.kwargs) -> T:
+            with self._for_one_call():
+                return function(*args, **kwargs)
+
+        return locked
+
+    def acquire(self, wait: Duration | None = None) -> bool:
         """Takes the lock, waiting in line for `wait` seconds at most if that is given, else as `lock` was told.
 
         Returns False if it was not granted within the wait. Without a bound it returns True or raises. A call that is
         interrupted, or raises, leaves nothing behind: a grant that was on its way is given back.
         """
-        wait = self._wait if wait is None else wait
+        wait = self._wait_for(wait)
         try:
-            self._enter(wait)
+            self._enter(wait, block=False)
         except _errors.NotAcquiredError:
             if wait is None:
                 raise
@@ -234,29 +270,43 @@ class Lock(BaseLock):
     def cancel(self) -> None:
         """Ends an `acquire`, or the beginning of a `with`, that another thread waits in: for the lock this counts as not
         granted. Nothing happens if nobody waits."""
-        self._outcome.cancel()
+        self._cancel.cancel()
 
     def release(self) -> None:
         """Gives the lock back; the next in line gets it at once. An interruption does not cut the release short.
 
         Raises LockLostError if the lease had run out or the lock was taken away: the work was not covered.
         """
-        self._call(self._granted.release())
+        claim = None
+        try:
+            claim = self._claim
+            with self._releasing(claim) as grant:
+                self._call(claim, grant.release)
+        except (_errors.HoldfastError, RuntimeError):
+            raise
+        except BaseException:  # an interrupt, perhaps before the request was made
+            claim = claim or self._claim
+            if claim.grant is not None:
+                self._thread_of(claim).soon(claim.grant.abandon)
+            raise
 
-    def extend(self, lease: float | None = None) -> None:
+    def extend(self, lease: Duration | None = None) -> None:
         """Sets the lease to so many seconds from now, longer or shorter; None = the server's default.
 
         Raises LockLostError if the lock is lost: it is never taken anew.
         """
-        self._call(self._granted.extend(0 if lease is None else milliseconds("lease", lease)))
+        claim = self._claim
+        self._call(claim, functools.partial(claim.granted.extend, 0 if lease is None else milliseconds("lease", lease)))
 
     def __enter__(self) -> Lock:
-        self._enter(self._wait)
+        self._enter(self._wait, block=True)
         return self
 
+    @watched
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
+        claim = self._claim
         try:
             self.release()
         except _errors.HoldfastError as failure:
@@ -264,48 +314,58 @@ class Lock(BaseLock):
                 raise
             if error is not None and isinstance(failure, _errors.LockLostError):
                 error.add_note(str(failure))
+        finally:
+            if claim.grant is not None and claim.grant.ended is not None:
+                claim.in_block, claim.exit_watch = False, None
 
-    def _enter(self, wait: float | None) -> None:
-        self._thread = self._client._start()
-        given_up, self._outcome = self._outcome.cancelled(), Future()
+    def _enter(self, wait: float | None, block: bool) -> None:
+        thread = self._thread = self._client._start()
+        claim = self._claim_to_acquire(block)
+        cancel = self._cancel = Future()
+        job: Job[Grant] = Job(lambda: self._take(thread.core, wait, claim), lambda grant: grant.abandon(), cancel)
         try:
-            self._thread.call(self._take_anew(self._thread.core, wait, given_up), self._give_up, self._outcome)
+            thread.run(job)
+            if block:
+                claim.exit_watch = watch_exit(self, lambda: self._abandon_block(claim))
+                claim.in_block = True
         except CancelledError:
             raise _errors.NotAcquiredError(f"{self.key!r} not acquired: cancelled") from None
+        except BaseException:
+            thread.soon(job.abandon)
+            raise
 
-    async def _take_anew(self, core: Core, wait: float | None, given_up: bool) -> None:
-        """An acquire that was called off, or interrupted, may still be on its way out when its caller tries again."""
-        if given_up and self._acquiring is not None:
-            await asyncio.wait([self._acquiring])
-        await self._take(core, wait)
+    def _abandon_block(self, claim: Claim) -> None:
+        claim.in_block = False
+        self._thread_of(claim).soon(claim.granted.abandon)
 
-    def _give_up(self, _: None) -> None:
-        """Releases a lock whose caller was interrupted just as it was granted."""
-        if self._hold is not None and self._hold.ended is None:
-            self._hold.core.spawn(self._hold.release())
+    def _thread_of(self, claim: Claim) -> CoreThread:
+        assert isinstance(claim.lock, Lock) and claim.lock._thread is not None  # it made the grant
+        return claim.lock._thread
 
-    def _call(self, work: Coroutine[Any, Any, None]) -> None:
-        assert self._thread is not None  # it made the lock
-        hold = self._granted
-        if hold.ended is not None and hold.core.gone:
-            work.close()
-            hold.check()
-        self._thread.call(work)
+    def _call(self, claim: Claim, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        grant = claim.granted
+        if grant.ended is not None and grant.core.gone:
+            grant.check()
+        self._thread_of(claim).run(Job(work))
 
     # Callbacks have threads of their own: the client's must not wait, least of all for itself.
 
-    def _lost(self, error: _errors.LockLostError) -> None:
+    def _lost(self, claim: Claim, error: _errors.LockLostError) -> None:
         if self._on_lost is not None:
-            self._in_thread(self._on_lost, self)
+            self._in_thread(self._call_back, self._on_lost, claim)
+
+    def _call_back(self, callback: Callback, claim: Claim) -> None:
+        self._claims.bind(self._caller(), claim)
+        callback(self)
 
     def _tell_news(self) -> None:
         self._in_thread(self._tell_all)
 
     def _tell_all(self) -> None:
-        while self._news.take(self.held):
+        while self._news.take(self._latest.granted.held):
             if self._on_contended is not None:
                 try:
-                    self._on_contended(self)
+                    self._call_back(self._on_contended, self._latest)
                 except Exception:
                     log.exception("a callback of %r failed", self)
 

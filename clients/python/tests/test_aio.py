@@ -383,7 +383,7 @@ class Mistakes(AsyncTest):
             arguments.setdefault("key", "k")
             with self.subTest(arguments), self.assertRaisesRegex(ValueError, f"^{wrong}"):
                 self.client.lock(**arguments)
-        for addresses in ("", "localhost", "::1:7620", "a:70000", ["a:1", "a:1"], []):
+        for addresses in ("", "localhost:", "::1:7620", "a:70000", ["a:1", "a:1"], []):
             with self.subTest(addresses), self.assertRaisesRegex(ValueError, "^address"):
                 holdfast.AsyncClient(addresses)
         with self.assertRaisesRegex(ValueError, "^wait"):

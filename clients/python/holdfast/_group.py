@@ -1,0 +1,113 @@
+"""Locks on several keys, acquired and released as one."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Iterable, Sequence
+
+from . import _errors
+from ._attempt import Attempt
+from ._config import Wish
+from ._core import Core
+from ._hold import Hold, Owner
+from ._waiting import now
+
+
+def ordered(keys: Iterable[str]) -> list[str]:
+    """Returns the keys in the order in which all Holdfast clients acquire them: by code point, which is by UTF-8 bytes."""
+    if isinstance(keys, str):
+        raise TypeError("keys: a string; a list of keys, or use lock() for one")
+    result = sorted(keys)
+    if not result:
+        raise ValueError("keys: none; at least one")
+    for key, following in zip(result, result[1:]):
+        if key == following:
+            raise ValueError(f"keys: {key!r} is listed twice")
+    return result
+
+
+class Group:
+    """Offers what a Hold does, for several. It is held only while all of them are."""
+
+    def __init__(self, core: Core) -> None:
+        self.core = core
+        self._holds: list[Hold] = []
+        self._owner: Owner | None = None  # from the last grant to the first loss
+
+    async def acquire(self, wishes: Sequence[Wish], wait: float | None, owner: Owner) -> Group:
+        """Acquires all keys or none. While it waits for one it holds only earlier ones, so no cycle can form."""
+        deadline = None if wait is None else now() + wait
+        try:
+            while len(self._holds) < len(wishes):
+                left = None if deadline is None else round(max(deadline - now(), 0), 3)
+                hold = await Attempt(self.core, wishes[len(self._holds)], left, self).run()
+                self._holds.append(hold)
+                hold.set_auto_extend(True)
+                if len(self._holds) == len(wishes) and not self.held:
+                    if left == 0:
+                        raise _errors.NotAcquiredError("keys not acquired: one was lost before the last was granted")
+                    self.abandon()
+                    self._holds = []
+        except BaseException:
+            self.abandon()
+            raise
+        for hold, wish in zip(self._holds, wishes):
+            hold.set_auto_extend(wish.auto_extend)
+        self._owner = owner
+        return self
+
+    @property
+    def token(self) -> int:
+        raise AttributeError("a lock on several keys has a token for each: use lock.tokens[key]")
+
+    @property
+    def tokens(self) -> dict[str, int]:
+        return {hold.key: hold.token for hold in self._holds}
+
+    @property
+    def held(self) -> bool:
+        return all(hold.held for hold in self._holds)
+
+    @property
+    def until(self) -> float:
+        return min(hold.until for hold in self._holds)
+
+    @property
+    def ended(self) -> _errors.NotHeldError | None:
+        return next((hold.ended for hold in self._holds if hold.ended is not None), None)
+
+    def check(self) -> None:
+        for hold in self._holds:
+            hold.check()
+
+    async def extend(self, lease_ms: int) -> None:
+        await _complete(hold.extend(lease_ms) for hold in self._holds)
+
+    async def release(self) -> None:
+        try:
+            await _complete(hold.release() for hold in self._holds)
+        finally:
+            self.abandon()  # those whose release was cancelled before it began
+
+    def abandon(self) -> None:
+        for hold in self._holds:
+            hold.abandon()
+
+    def _lost(self, error: _errors.LockLostError) -> None:
+        owner, self._owner = self._owner, None
+        if owner is not None:
+            owner._lost(error)
+
+    def _contended(self, waiters: int) -> None:
+        """A group does not ask for contention notices."""
+
+
+async def _complete(calls: Iterable[Awaitable[None]]) -> None:
+    """Runs all calls to their end and raises the most important error: a loss, if there was one."""
+    results = await asyncio.gather(*calls, return_exceptions=True)
+    errors = [result for result in results if isinstance(result, BaseException)]
+    failures = [error for error in errors if type(error) is not _errors.NotHeldError]
+    if failures:
+        raise max(failures, key=lambda error: isinstance(error, _errors.LockLostError))
+    if len(errors) == len(results):  # otherwise this was the retry of a release that had partly succeeded
+        raise errors[0]

@@ -1,0 +1,44 @@
+"""Name resolution that works, and delays nothing, while the program is ending.
+
+asyncio resolves names in a thread pool. Python shuts those pools down as soon as the main thread returns, and waits for
+their threads before it exits.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import ipaddress
+import socket
+import threading
+from concurrent.futures import Future
+from typing import Any
+
+Resolved = list[tuple[Any, ...]]  # as from socket.getaddrinfo
+
+
+def is_ip(host: str) -> bool:
+    try:
+        ipaddress.ip_address(host)
+    except ValueError:
+        return False
+    return True
+
+
+async def resolve(host: str, port: int) -> Resolved:
+    found: Future[Resolved] = Future()
+    found.set_running_or_notify_cancel()
+
+    def look_up() -> None:
+        try:
+            found.set_result(list(socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)))
+        except Exception as error:
+            found.set_exception(error)
+
+    if is_ip(host):
+        look_up()
+    else:
+        try:
+            threading.Thread(target=look_up, name="holdfast resolver", daemon=True).start()
+        except RuntimeError:  # Python 3.12 starts no thread during shutdown
+            look_up()
+    return await asyncio.wrap_future(found)

@@ -1,0 +1,117 @@
+"""Whole programs: how they start, are interrupted and end."""
+
+from __future__ import annotations
+
+import socket
+import subprocess
+import sys
+import textwrap
+
+from nodes import NodeTest
+
+
+class Programs(NodeTest):
+    def check(self, script: str, output: str, python: str = sys.executable) -> None:
+        """The program prints that, warns of nothing, ends by itself and leaves no lock behind."""
+        script = "import sys\naddress, key = sys.argv[1:]\n" + textwrap.dedent(script)
+        ended = subprocess.run([python, "-c", script, self.node.address, self.key], capture_output=True, text=True, timeout=60)
+        self.assertEqual((ended.returncode, ended.stdout.strip(), ended.stderr), (0, output, ""), ended.stderr)
+        self.assertEqual(self.node.ask("/v1/locks")["items"], [])
+
+    def test_first_use_after_the_main_thread(self) -> None:
+        self.check("""
+            import holdfast, threading
+            def work():
+                threading.main_thread().join()
+                with holdfast.Client(address.replace("127.0.0.1", "localhost")).lock(key, wait=20):
+                    print("granted")
+            threading.Thread(target=work).start()""", "granted")
+
+    def test_exit_handlers(self) -> None:
+        self.check("""
+            import atexit
+            def again():
+                lock.release()
+                print(lock.acquire(), end=" ")
+            atexit.register(lambda: lock.release())
+            atexit.register(again)
+            import holdfast
+            atexit.register(again)
+            lock = holdfast.Client(address).lock(key)
+            lock.acquire()""", "True True")
+
+    def test_the_end_of_asyncio_run(self) -> None:
+        self.check("""
+            import asyncio, holdfast
+            client, tasks = holdfast.AsyncClient(address), []
+            async def work(key):
+                async with client.lock(key, lease=600):
+                    await asyncio.sleep(600)
+            async def main(steps):
+                await client.ready()
+                tasks.extend(asyncio.create_task(work(f"{key}{i % 3}")) for i in range(9))
+                for _ in range(steps):
+                    await asyncio.sleep(0 if steps < 9 else 0.01)
+                tasks[-9].cancel()
+            for steps in range(10):
+                asyncio.run(main(steps))""", "")
+
+    def test_an_interrupt_on_entry_to_any_function(self) -> None:
+        self.check("""
+            import holdfast, itertools
+            sys.unraisablehook = lambda _: None  # Python drops an interrupt that hits a finalizer
+            client = holdfast.Client(address)
+            client.ready()
+            def interrupt(frame, event, _):
+                if next(calls) == target:
+                    raise KeyboardInterrupt
+            for target in itertools.count():
+                calls, lock = itertools.count(), client.lock(key, lease=600)
+                try:
+                    sys.settrace(interrupt)
+                    with lock:
+                        pass
+                except KeyboardInterrupt as error:
+                    kept = error
+                sys.settrace(None)
+                with client.lock(key, wait=10):
+                    if next(calls) <= target:
+                        break
+            print(target > 20)""", "True")
+
+    def test_gevent(self) -> None:
+        self.check("""
+            from gevent import monkey
+            monkey.patch_all()
+            import gevent, holdfast
+            clients = [holdfast.Client(address) for _ in range(3)]
+            def work(client):
+                with client.lock(key, wait=20) as lock:
+                    gevent.sleep(0.01)
+                    return lock.token
+            tokens = {job.get() for job in [gevent.spawn(work, client) for client in clients * 2]}
+            clients[0].close()
+            clients[1].close()
+            print(len(tokens | {work(clients[2])}))""", "7", python="/usr/bin/python3")
+
+    def test_a_stuck_resolver_keeps_no_program_alive(self) -> None:
+        self.check("""
+            import asyncio, holdfast, socket, time
+            socket.getaddrinfo = lambda *a, **k: time.sleep(600)
+            client = holdfast.Client("locks.test")
+            client.status()
+            async def main():
+                holdfast.AsyncClient("locks.test")
+                await asyncio.sleep(0.05)
+            asyncio.run(main())""", "")
+
+    def test_a_name_whose_first_address_never_responds(self) -> None:
+        self.enterContext(socket.create_server(("127.0.0.2", int(self.node.address.split(":")[1]))))
+        self.check("""
+            import holdfast, socket
+            real = socket.getaddrinfo
+            def resolve(host, *a, **k):
+                return [e for ip in (["127.0.0.2", "127.0.0.1"] if host == "locks.test" else [host]) for e in real(ip, *a, **k)]
+            socket.getaddrinfo = resolve
+            with holdfast.Client(address.replace("127.0.0.1", "locks.test")).lock(key, wait=0):
+                print("granted")""", "granted")

@@ -1,0 +1,180 @@
+"""Lock objects that several callers use, decorators, and locks on several keys."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+import unittest
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
+
+import holdfast
+from nodes import NodeTest, await_that
+
+
+class SharingTest(NodeTest):
+    def revoke(self, key: str, token: int) -> None:
+        self.node.ask("/v1/admin/force-release", key=key, token=str(token), reason="a test")
+
+
+class Threads(SharingTest):
+    def setUp(self) -> None:
+        super().setUp()
+        self.client = self.enterContext(holdfast.Client(self.node.address))
+        self.other = self.enterContext(ThreadPoolExecutor(1))
+
+    def test_a_stale_holder_keeps_its_own_grant(self) -> None:
+        lock = self.client.lock(self.key)
+        for block in (False, True):
+            leave = (lambda: lock.__exit__(None, None, None)) if block else lock.release
+            self.assertTrue(lock.__enter__() if block else lock.acquire())
+            token = lock.token
+            self.revoke(self.key, token)
+            await_that("the loss", lambda: not lock.held)
+            self.other.submit(lock.acquire).result()
+            self.assertRaises(holdfast.LockLostError, lock.extend)
+            self.assertRaises(holdfast.LockLostError, leave)
+            self.assertEqual((lock.held, lock.token, lock.remaining), (False, token, 0))
+            self.other.submit(lock.release).result()
+
+    def test_a_block_that_released_early_leaves_the_next_grant_alone(self) -> None:
+        with self.client.lock(self.key) as lock:
+            lock.release()
+            self.other.submit(lock.acquire).result()
+        self.other.submit(lock.release).result()
+
+    def test_one_thread_acquires_and_another_releases(self) -> None:
+        lock = self.client.lock(self.key, wait=0)
+        for _ in range(2):
+            self.assertTrue(lock.acquire())
+            self.other.submit(lock.release).result()
+            self.assertTrue(self.other.submit(lock.acquire).result())
+            lock.release()
+
+    def test_a_helper_may_yield_the_lock_of_a_block(self) -> None:
+        with self.client.lock(self.key, lease=600) as lock:
+            self.other.submit(lock.release).result()
+            self.other.submit(lock.acquire).result()
+            self.assertTrue(lock.held)
+        self.node.await_lock(self.key, state="free")
+
+    def test_decorator(self) -> None:
+        guard = self.client.lock(self.key, lease=timedelta(minutes=2), wait=timedelta(minutes=1))
+        tokens: list[int] = []
+
+        @guard
+        def double(n: int) -> int:
+            self.assertGreater(guard.remaining, 60)
+            guard.extend(timedelta(hours=1))
+            tokens.append(guard.token)
+            return 2 * n
+
+        def generator() -> Iterator[int]:
+            yield 1
+
+        with ThreadPoolExecutor(4) as pool:
+            self.assertEqual(list(pool.map(double, range(20))), list(range(0, 40, 2)))
+        self.assertEqual(tokens, sorted(set(tokens)))
+        self.assertRaises(TypeError, guard, generator)
+        self.assertRaisesRegex(TypeError, "AsyncClient", guard, asyncio.sleep)
+
+    def test_opposite_orders_do_not_deadlock(self) -> None:
+        def work(keys: str) -> None:
+            for _ in range(20):
+                with self.client.lock_all(list(keys), wait=20) as lock:
+                    self.assertEqual(set(lock.tokens), set(keys))
+
+        with ThreadPoolExecutor(3) as pool:
+            list(pool.map(work, ["abc", "cba", "ba"]))
+
+    def test_all_keys_or_none(self) -> None:
+        with self.client.lock("e"):
+            self.assertFalse(self.client.lock_all(["e", "d"], lease=600).acquire(wait=0.05))
+            self.node.await_lock("d", state="free")
+        self.assertRaises(TypeError, self.client.lock_all, "de")
+        self.assertRaises(ValueError, self.client.lock_all, ["d", "d"])
+
+    def test_keys_are_extended_only_during_the_wait(self) -> None:
+        lock = self.client.lock_all(["f", "g"], lease=1)
+        with self.client.lock("g"):
+            acquired = self.other.submit(lambda: lock.acquire() and lock.held)
+            time.sleep(1.2)
+        self.assertTrue(acquired.result())
+        self.node.await_lock("f", state="free")
+        self.assertRaises(holdfast.LockLostError, lock.release)
+
+    def test_a_key_that_is_lost_during_the_wait_is_acquired_again(self) -> None:
+        lock = self.client.lock_all(["h", "i"])
+        with self.client.lock("i"):
+            acquired = self.other.submit(lock.acquire)
+            self.node.await_lock("i", waiters_total=1)
+            token = self.node.ask("/v1/lock?key=h")["holders"][0]["token"]
+            self.revoke("h", token)
+            await_that("the loss", lambda: self.client.status().held == 1)
+        self.assertTrue(acquired.result())
+        self.assertGreater(lock.tokens["h"], token)
+        lock.release()
+
+    def test_default_port_and_durations(self) -> None:
+        config = holdfast.Client("n1,[::1],n2:1", reconnect=timedelta(seconds=2))._config
+        self.assertEqual((config.addresses, config.reconnect), (("n1:7620", "[::1]:7620", "n2:1"), 2))
+
+
+class Tasks(SharingTest, unittest.IsolatedAsyncioTestCase):
+    async def asyncSetUp(self) -> None:
+        self.client = await self.enterAsyncContext(holdfast.AsyncClient(self.node.address))
+
+    async def test_a_stale_holder_keeps_its_own_grant(self) -> None:
+        lost, entered, left = asyncio.Event(), asyncio.Event(), asyncio.Event()
+        lock = self.client.lock(self.key, cancel_on_loss=False, on_lost=lambda _: lost.set())
+
+        async def second() -> bool:
+            async with lock:
+                entered.set()
+                await left.wait()
+                return lock.held
+
+        with self.assertRaises(holdfast.LockLostError):
+            async with lock:
+                token = lock.token
+                self.revoke(self.key, token)
+                await lost.wait()
+                task = asyncio.create_task(second())
+                await entered.wait()
+                self.assertEqual((lock.held, lock.token), (False, token))
+                self.assertEqual(await asyncio.to_thread(lambda: lock.token), token)
+        left.set()
+        self.assertTrue(await task)
+
+    async def test_decorator(self) -> None:
+        guard = self.client.lock(self.key)
+
+        @guard
+        async def token() -> int:
+            await asyncio.sleep(0)
+            return guard.token
+
+        self.assertEqual(len(set(await asyncio.gather(*(token() for _ in range(10))))), 10)
+
+    async def test_the_loss_of_one_key_ends_the_block(self) -> None:
+        with self.assertRaises(holdfast.LockLostError):
+            async with self.client.lock_all(["a", "b"], lease=600) as lock:
+                self.revoke("b", lock.tokens["b"])
+                await asyncio.sleep(30)
+        self.node.await_lock("a", state="free")
+
+    async def test_cancellation_at_every_step(self) -> None:
+        async def work() -> None:
+            while True:
+                async with self.client.lock_all(["c", "d"], lease=600):
+                    pass
+
+        for steps in range(60):
+            task = asyncio.create_task(work())
+            for _ in range(steps):
+                await asyncio.sleep(0)
+            task.cancel()
+            await asyncio.wait([task])
+            async with self.client.lock_all(["c", "d"], wait=20) as lock:
+                self.assertTrue(lock.held)
