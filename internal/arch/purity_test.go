@@ -7,7 +7,9 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
+	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,7 +19,12 @@ import (
 // corePackages compute and never wait: from state, time and input to outputs.
 // A run of them is a list of inputs that can be replayed, which holds only as
 // long as nothing in them asks the world for anything.
-var corePackages = []string{"wire", "internal/locks", "internal/replica"}
+var corePackages = []string{"wire", "internal/locks", "internal/replica", "internal/quorum"}
+
+// libraries are what the core may import beyond the standard library. The Raft
+// library is a state machine too, as long as RawNode is used and only leaders are
+// ticked; the Raft simulation checks that a seed replays alike.
+var libraries = []string{"go.etcd.io/raft/v3", "go.etcd.io/raft/v3/raftpb", "go.etcd.io/raft/v3/tracker", "google.golang.org/protobuf/proto"}
 
 // impure names the packages, with those below them, that a core package must not import.
 var impure = []string{
@@ -109,7 +116,7 @@ func checkPurity(t *testing.T, dir string) []string {
 		}
 		files = append(files, file)
 	}
-	conf := types.Config{Importer: importer.Default()}
+	conf := types.Config{Importer: importer.ForCompiler(s.fset, "gc", exportData)}
 	if _, err := conf.Check(dir, s.fset, files, s.info); err != nil {
 		t.Fatal(err)
 	}
@@ -117,6 +124,15 @@ func checkPurity(t *testing.T, dir string) []string {
 		ast.Inspect(file, s.visit)
 	}
 	return s.findings
+}
+
+// exportData opens the compiled form of a package, in whichever module it is.
+func exportData(path string) (io.ReadCloser, error) {
+	file, err := exec.Command("go", "list", "-export", "-f", "{{.Export}}", path).Output()
+	if err != nil {
+		return nil, err
+	}
+	return os.Open(strings.TrimSpace(string(file)))
 }
 
 func (s *scan) report(n ast.Node, format string, args ...any) {
@@ -149,7 +165,7 @@ func (s *scan) visit(n ast.Node) bool {
 func (s *scan) visitImport(n *ast.ImportSpec) {
 	imported := strings.Trim(n.Path.Value, `"`)
 	first, _, _ := strings.Cut(imported, "/")
-	if strings.Contains(first, ".") {
+	if strings.Contains(first, ".") && !slices.Contains(libraries, imported) {
 		s.report(n, "imports %s: the core needs only the standard library", imported)
 	}
 	for _, p := range impure {

@@ -33,7 +33,7 @@ func (n *Node) Step(in replica.Input) {
 // feed it again, so each level has actions of its own.
 func (n *Node) stepLocked(now locks.Time, in replica.Input) {
 	act := n.takeActions()
-	n.machine.Step(machineTime(now), in, act)
+	n.engine.Step(machineTime(now), in, act)
 	n.leaveJournalLocked()
 	for _, a := range act.List {
 		if n.links == nil || !n.links.Push(a) {
@@ -74,7 +74,7 @@ func (n *Node) executeLocked(now locks.Time, a replica.Action) {
 	case replica.Apply:
 		letAcknowledge()
 		n.applyLocked(now, n.table, a.Run)
-		n.journalLocked(now, n.machine.Position(), a.Run)
+		n.journalLocked(now, n.engine.Position(), a.Run)
 	case replica.TakeSnapshot:
 		n.takeSnapshotLocked(now, a)
 	case replica.StashOffer:
@@ -103,6 +103,10 @@ func (n *Node) executeLocked(now locks.Time, a replica.Action) {
 		n.noteLocked(a)
 	case replica.PeerKnown:
 		n.peerKnownLocked(a)
+	case replica.LogSynced:
+		n.syncs.Add(a.Took, 1)
+	case replica.Committed:
+		n.commits.Add(a.Took, 1)
 	case replica.Exit:
 		n.exitLocked(a)
 	}

@@ -52,7 +52,7 @@ type Member struct {
 func (n *Node) Members() []Member {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	st := n.machine.Status()
+	st := n.engine.Status()
 	epoch, seq := n.positionLocked()
 	self := Member{
 		Rank: int(n.self), Name: n.cfg.Name, Self: true, Alive: true, Role: n.roleLocked(), Version: n.cfg.Version,
@@ -114,7 +114,7 @@ func (n *Node) handoff(to string, why replica.Why) HandoffResult {
 			return HandoffNoSuchNode
 		}
 	}
-	st := n.machine.Status()
+	st := n.engine.Status()
 	switch {
 	case st.Role != replica.Active || n.left:
 		return HandoffNotActive

@@ -2,6 +2,7 @@ package node
 
 import (
 	"log/slog"
+	"slices"
 
 	"holdfast/internal/locks"
 	"holdfast/internal/node/feed"
@@ -19,21 +20,37 @@ func (n *Node) recordDueLocked(now locks.Time, fx *locks.Effects) {
 	}
 }
 
-// feedEventLocked tells of an event that this node has decided.
+// feedEventLocked reports an event that this node has decided, once it has committed.
 func (n *Node) feedEventLocked(ev *locks.Event) {
-	watched := n.feed.Watched()
+	routine := ev.Kind == locks.EventGrant || ev.Kind == locks.EventEnd && ev.Reason == locks.ByRelease
+	ends := ev.Kind == locks.EventEnd || ev.Kind == locks.EventEnded && ev.Reason == locks.BySupersede
 	switch {
-	case ev.Kind == locks.EventEnd && (watched || ev.Reason != locks.ByRelease), ev.Kind == locks.EventEnded && ev.Reason == locks.BySupersede:
-		n.feedEndLocked(n.clock.now(), ev, watched)
-	case ev.Kind == locks.EventGrant && watched:
+	case routine && !n.feed.Watched(), !routine && !ends:
+	case !n.linearizable:
+		n.feedDecidedLocked(ev)
+	default:
+		kept := *ev
+		kept.Key = slices.Clone(ev.Key)
+		n.afterCommitLocked(func(committed bool) {
+			if committed {
+				n.feedDecidedLocked(&kept)
+			}
+		})
+	}
+}
+
+func (n *Node) feedDecidedLocked(ev *locks.Event) {
+	if ev.Kind == locks.EventGrant {
 		n.feedGrantLocked(n.clock.now(), ev)
+	} else {
+		n.feedEndLocked(n.clock.now(), ev, n.feed.Watched())
 	}
 }
 
 // feedFollowedLocked tells of an event that another node has decided. While a
 // snapshot replaces the state, events say what stands and not what happens.
 func (n *Node) feedFollowedLocked(now locks.Time, t *locks.Table, ev *locks.Event) {
-	if t != n.table || n.machine.Role() != replica.Standby {
+	if t != n.table || n.engine.Role() != replica.Standby {
 		return
 	}
 	watched := n.feed.Watched()
@@ -99,17 +116,15 @@ var noteworthy = [256]bool{
 }
 
 // feedReplyLocked tells of an answer.
-func (n *Node) feedReplyLocked(now locks.Time, r *locks.Reply) {
-	if noteworthy[r.Code] {
-		n.feedOutcomeLocked(now, r)
+func (n *Node) feedReplyLocked(r *locks.Reply) {
+	if noteworthy[r.Code] && !r.Held { // Held: a try, for which nobody waited
+		n.feedOutcomeLocked(n.clock.now(), r)
 	}
 }
 
 func (n *Node) feedOutcomeLocked(now locks.Time, r *locks.Reply) {
 	one := feed.Notice{Type: feed.Limit, Text: r.Code.String()}
 	switch {
-	case r.Code == locks.NotGranted && r.Held: // TRY: nobody waited
-		return
 	case r.Code == locks.NotGranted:
 		one = feed.Notice{Type: feed.Timeout}
 	case r.Code == locks.WaiterRemoved:

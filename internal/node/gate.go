@@ -27,7 +27,7 @@ type gate struct {
 
 // holdsLocked says whether a reply that is made now has to wait.
 func (n *Node) holdsLocked() bool {
-	return (n.waitForAck || n.waitForJournal) && (n.gate.head < len(n.gate.queue) || !n.safeLocked(n.machine.Position()))
+	return (n.waitForAck || n.waitForJournal) && (n.gate.head < len(n.gate.queue) || !n.safeLocked(n.engine.Barrier()))
 }
 
 // safeLocked says whether the events up to p are where replies wait for them to be.
@@ -45,6 +45,7 @@ func (n *Node) openGateLocked(now locks.Time) {
 		n.releaseLocked(now, one)
 	}
 	g.shrink()
+	n.confirmLocked(true)
 }
 
 // shrink gives the memory of what has gone to what comes.
@@ -106,6 +107,7 @@ func (n *Node) lineUpLocked(own locks.Reply) bool {
 // emptyGateLocked turns what waits into "moved": its events may be known to no
 // other node, nor to the journal. Whoever asks again learns what became of it.
 func (n *Node) emptyGateLocked() {
+	n.confirmLocked(false)
 	g := &n.gate
 	for _, one := range g.queue[g.head:] {
 		for i := range one.fx.Replies {

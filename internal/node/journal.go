@@ -12,8 +12,7 @@ import (
 // But for Replay its methods are called under the node's mutex: they must not
 // block and not call back, and copy what they keep.
 type Journal interface {
-	// Replay calls each for what an earlier process has left, in order.
-	Replay(each func(now replica.Time, at replica.Position, entry []byte) error) error
+	Replayer
 
 	// Append adds an entry: head and run, one after the other.
 	Append(now replica.Time, at replica.Position, head, run []byte)
@@ -24,6 +23,12 @@ type Journal interface {
 	// Leave says that the state does not follow from what was appended: another
 	// took its place. The next snapshot begins anew.
 	Leave()
+}
+
+// Replayer reads a journal.
+type Replayer interface {
+	// Replay calls each for what an earlier process has left, in order.
+	Replay(each func(now replica.Time, at replica.Position, entry []byte) error) error
 }
 
 // journalState is what the node knows of its journal.
@@ -37,11 +42,11 @@ type journalState struct {
 
 // restore makes the state of what the journal has. It is that of a follower
 // then: nobody is connected, and whoever becomes active begins a reign.
-func (n *Node) restore(m *replica.Config) error {
-	if n.cfg.Journal == nil {
+func (n *Node) restore(from Replayer, m *replica.Config) error {
+	if from == nil {
 		return nil
 	}
-	err := n.cfg.Journal.Replay(func(now replica.Time, at replica.Position, entry []byte) error {
+	err := from.Replay(func(now replica.Time, at replica.Position, entry []byte) error {
 		if uint64(at.Epoch) >= replica.MaxHeard || uint64(at.Seq) >= replica.MaxHeard {
 			return fmt.Errorf("entry at %v: no clock has come to that", at)
 		}
@@ -88,14 +93,14 @@ func (n *Node) headLocked(anew bool) []byte {
 // changed without an event, or after it.
 func (n *Node) journalLineageLocked() {
 	if n.cfg.Journal != nil && !same(n.journal.lineage, n.machine.Lineage()) {
-		n.journalLocked(n.clock.now(), n.machine.Position(), nil)
+		n.journalLocked(n.clock.now(), n.engine.Position(), nil)
 	}
 }
 
 // leaveJournalLocked notices that another node's state takes the place of this one.
 func (n *Node) leaveJournalLocked() {
-	if left := n.machine.Replaced(); n.cfg.Journal != nil && left != n.journal.left {
-		n.journal.left = left
+	if n.cfg.Journal != nil && n.machine.Replaced() != n.journal.left {
+		n.journal.left = n.machine.Replaced()
 		n.cfg.Journal.Leave()
 	}
 }
@@ -112,11 +117,9 @@ func (n *Node) Capture(first bool) bool {
 	if first {
 		k.cursor = 0
 	}
-	fx := n.takeEffects()
-	k.cursor = n.table.Snapshot(now, k.cursor, n.piece, fx)
-	run := n.chunk.Encode(fx.Events)
-	n.giveEffects(fx)
-	n.cfg.Journal.Piece(machineTime(now), n.machine.Position(), n.headLocked(first), run, first, k.cursor == 0)
+	var run []byte
+	run, k.cursor = n.chunkLocked(now, k.cursor)
+	n.cfg.Journal.Piece(machineTime(now), n.engine.Position(), n.headLocked(first), run, first, k.cursor == 0)
 	return true
 }
 

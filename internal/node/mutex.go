@@ -36,7 +36,10 @@ func (n *Node) lockAsked() (asked, now locks.Time) {
 // for the next time, with no session kept alive by it.
 func (n *Node) unlock(own *Session, scratch []*Session) []*Session {
 	scratch = scratch[:0]
-	n.takeBackLocked()
+	for n.takeBackLocked(); n.engine.Pending(); n.takeBackLocked() {
+		n.stepLocked(n.clock.now(), tick)
+		n.refreshLocked()
+	}
 	n.journalLineageLocked()
 	if n.enc.Len() != 0 {
 		panic(fmt.Sprintf("node: %d events that the machine was not given", n.enc.Len()))

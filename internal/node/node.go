@@ -59,6 +59,8 @@ type Cluster struct {
 	// by New. Start from replica.DefaultConfig.
 	Machine replica.Config
 
+	Raft *Raft // nil: priority mode
+
 	// SnapshotPiece is how many claims a piece of a snapshot has at least. 0 = 1,000:
 	// about 0.2 ms under the mutex.
 	SnapshotPiece int
@@ -90,6 +92,7 @@ type Node struct {
 	self           replica.Rank
 	waitForAck     bool // replies wait for a standby's acknowledgement
 	waitForJournal bool // they wait for the journal
+	linearizable   bool // reads and notices wait for the gate too
 	streams        bool // somebody needs the events
 	log            *slog.Logger
 	clock          clock
@@ -107,7 +110,8 @@ type Node struct {
 
 	mu       sync.Mutex // guards what follows
 	table    *locks.Table
-	machine  *replica.Machine
+	engine   Engine
+	machine  *replica.Machine // the engine of priority mode, for the journal and for merges
 	sessions registry
 	reports  []slog.Record // to be logged when the mutex is free
 	batch    uint64        // numbers the holds of the mutex
@@ -131,6 +135,8 @@ type Node struct {
 	peers    [replica.MaxNodes]peerInfo
 	exitOnce sync.Once
 
+	confirmations []confirmation // in the order of their barriers
+
 	// Memory that is used again.
 	effects []*locks.Effects
 	actions []*replica.Actions
@@ -150,6 +156,8 @@ type Node struct {
 	tally     tally  // what traffic does not tell
 	misfits   uint64 // another node's events that did not fit
 	transfers Transfers
+	commits   locks.Spans   // Raft: from proposal to commit
+	syncs     locks.Spans   // Raft: writes to the log
 	observed  []locks.Event // for Config.Observe: what enc holds
 
 	roleChanges map[RoleChange]uint64
@@ -177,13 +185,12 @@ func New(cfg Config) (*Node, error) {
 	cfg.Table.ClockAtZero = clock.tokensAtZero
 	machine := cfg.machine(clock)
 	if cfg.Cluster != nil {
-		cfg.Table.Rank, cfg.Table.KeepEnded = uint8(machine.Rank), true
+		cfg.Table.Rank = uint8(machine.Rank)
 	}
 	n := &Node{
 		cfg:            cfg,
 		cluster:        cfg.Cluster,
 		self:           machine.Rank,
-		waitForAck:     cfg.Cluster != nil && machine.Ack,
 		waitForJournal: cfg.Journal != nil && cfg.JournalFirst,
 		streams:        cfg.Cluster != nil || cfg.Journal != nil,
 		log:            cfg.log(),
@@ -195,7 +202,6 @@ func New(cfg Config) (*Node, error) {
 		failed:         make(chan error, 1),
 		exited:         make(chan struct{}),
 		leapt:          make(chan struct{}, 1),
-		table:          locks.New(cfg.Table),
 		timerAt:        locks.Never,
 		since:          clock.wall(clock.now()),
 		reason:         "started",
@@ -204,10 +210,7 @@ func New(cfg Config) (*Node, error) {
 
 		roleChanges: map[RoleChange]uint64{},
 	}
-	if err := n.restore(&machine); err != nil {
-		return nil, err
-	}
-	if n.machine, err = replica.New(machine, machineTime(clock.now())); err != nil {
+	if err := n.startEngine(machine); err != nil {
 		return nil, err
 	}
 	n.active.Store(new(ActiveNode))
@@ -229,7 +232,7 @@ func systemRandom() uint64 {
 // before anything happens on them.
 func (n *Node) Connect(l Links) { n.links = l }
 
-func (n *Node) isActiveLocked() bool { return n.machine.Role() == replica.Active }
+func (n *Node) isActiveLocked() bool { return n.engine.Role() == replica.Active }
 
 // Now is the node's monotonic clock.
 func (n *Node) Now() locks.Time { return n.clock.now() }

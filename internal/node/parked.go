@@ -28,11 +28,11 @@ func (n *Node) standingLocked(now locks.Time) standing {
 	switch {
 	case n.left:
 		return moves
-	case n.machine.MayServe(machineTime(now)):
+	case n.engine.MayServe(machineTime(now)):
 		return serves
 	case n.isActiveLocked() && !n.frozen:
 		n.stepLocked(now, tick)
-		if n.machine.MayServe(machineTime(now)) {
+		if n.engine.MayServe(machineTime(now)) {
 			return serves
 		}
 	}

@@ -74,6 +74,7 @@ var levels = map[replica.Fact]slog.Level{
 	replica.FactWaking: slog.LevelWarn, replica.FactBehind: slog.LevelWarn, replica.FactGap: slog.LevelWarn,
 	replica.FactHashDiffers: slog.LevelError, replica.FactTwoActives: slog.LevelWarn,
 	replica.FactOtherActive: slog.LevelWarn, replica.FactBarred: slog.LevelError, replica.FactApart: slog.LevelError, replica.FactGateAlone: slog.LevelWarn,
+	replica.FactNotReplicated: slog.LevelError,
 }
 
 // noteLocked logs a fact.
@@ -124,7 +125,7 @@ func (n *Node) refreshLocked() {
 	next := n.pointerLocked()
 	if was := n.active.Load(); was.Name != next.Name || was.Here != next.Here || was.Native != next.Native || was.Trouble != next.Trouble ||
 		was.TakeBackOff != next.TakeBackOff || !slices.Equal(was.HTTP, next.HTTP) {
-		n.active.Store(&next)
+		n.active.Store(new(next))
 	}
 }
 
@@ -132,13 +133,13 @@ func (n *Node) refreshLocked() {
 // be out of this node's reach, but not of a client's: it has a name, and the
 // native address that it gave when it was last heard.
 func (n *Node) pointerLocked() ActiveNode {
-	r, linked := n.machine.Pointer()
-	off := n.machine.TakeBacksOff()
+	r, linked := n.engine.Pointer()
+	off := n.engine.TakeBacksOff()
 	switch {
 	case n.left && r == n.self:
 		return ActiveNode{}
 	case r == n.self:
-		return ActiveNode{Name: n.cfg.Name, Native: n.cfg.Native, HTTP: n.cfg.HTTP, Here: true, TakeBackOff: off, Trouble: n.machine.Apart()}
+		return ActiveNode{Name: n.cfg.Name, Native: n.cfg.Native, HTTP: n.cfg.HTTP, Here: true, TakeBackOff: off, Trouble: n.engine.Apart()}
 	case r == replica.Nobody:
 		return ActiveNode{Trouble: n.troubleLocked()}
 	}
@@ -155,7 +156,7 @@ func (n *Node) troubleLocked() string {
 	if n.journal.trouble != "" {
 		return "it can't write its journal: " + n.journal.trouble
 	}
-	return n.machine.Barred()
+	return n.engine.Barred()
 }
 
 // seqLocked is the position in the event stream.
@@ -163,6 +164,6 @@ func (n *Node) positionLocked() (epoch locks.Token, seq uint64) {
 	if !n.streams {
 		return n.epoch, n.alone
 	}
-	p := n.machine.Position()
+	p := n.engine.Position()
 	return locks.Token(p.Epoch), uint64(p.Seq)
 }

@@ -51,7 +51,7 @@ func (n *Node) roleLocked() Role {
 	if n.stopping {
 		return Stopping
 	}
-	return roleOf(n.machine.Role())
+	return roleOf(n.engine.Role())
 }
 
 // place is where a node stands in its cluster.

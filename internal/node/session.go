@@ -131,7 +131,7 @@ func (n *Node) catchUpLocked(decided locks.Time, fx *locks.Effects) (now locks.T
 			r.Lease = max(r.Lease-late, 0)
 		}
 	}
-	if n.machine.MayServe(machineTime(now)) { // else nothing may end now: it does once the machine has looked around
+	if n.engine.MayServe(machineTime(now)) { // else nothing may end now: it does once the machine has looked around
 		n.recordDueLocked(now, fx)
 		n.table.Advance(now, 0, fx)
 		n.replicateLocked(now, fx)

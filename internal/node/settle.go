@@ -31,7 +31,7 @@ func (n *Node) replicateLocked(now locks.Time, fx *locks.Effects) {
 	if n.enc.Len() == 0 {
 		return
 	}
-	at := n.machine.Position()
+	at := n.engine.Position()
 	at.Seq++
 	run, count := n.takeRunLocked(now, at)
 	n.stepLocked(now, replica.Events{Run: run, Count: count, Highest: n.highestLocked()})
@@ -45,13 +45,12 @@ func (n *Node) highestLocked() replica.Token { return replica.Token(n.table.Stat
 func (n *Node) deliverLocked(now locks.Time, fx *locks.Effects) (told bool) {
 	for i := range fx.Replies {
 		r := &fx.Replies[i]
-		n.feedReplyLocked(now, r)
 		if r.Code == locks.Queued {
 			n.forewarnLocked(r)
 		}
 	}
 	if len(fx.Replies) > 0 && n.holdsLocked() {
-		n.gate.queue = append(n.gate.queue, gated{at: n.machine.Position(), decided: now, fx: fx})
+		n.gate.queue = append(n.gate.queue, gated{at: n.engine.Barrier(), decided: now, fx: fx})
 		return false
 	}
 	n.tellAllLocked(fx)
@@ -70,6 +69,7 @@ func (n *Node) tellAllLocked(fx *locks.Effects) {
 		n.reportRepliesLocked(fx.Replies)
 	}
 	for i := range fx.Replies {
+		n.feedReplyLocked(&fx.Replies[i])
 		n.tellLocked(&fx.Replies[i])
 	}
 	n.giveEffects(fx)
@@ -125,13 +125,17 @@ const keptEffects = 64
 
 // applyLocked folds another node's events into a table.
 func (n *Node) applyLocked(now locks.Time, t *locks.Table, run []byte) {
-	misfits := 0
-	misfits += n.dec.Each(run, func(ev *locks.Event) {
+	misfits, unknown := n.applyEventsLocked(now, t, run)
+	n.misfits += uint64(misfits + unknown)
+}
+
+func (n *Node) applyEventsLocked(now locks.Time, t *locks.Table, run []byte) (misfits, unknown int) {
+	unknown = n.dec.Each(run, func(ev *locks.Event) {
 		if !t.Apply(now, ev) {
 			misfits++
 			return
 		}
 		n.feedFollowedLocked(now, t, ev)
 	})
-	n.misfits += uint64(misfits)
+	return misfits, unknown
 }

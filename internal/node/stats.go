@@ -27,6 +27,11 @@ type Figures struct {
 	Transfers   Transfers
 	Edges       EdgeCounts
 	RoleChanges map[RoleChange]uint64
+
+	// Raft mode only.
+	Quorum  *Quorum
+	Commits locks.Spans // from proposal to commit, on the active node
+	Syncs   locks.Spans // writes to the log, fsync included
 }
 
 // Transfers counts what nodes have handed each other.
@@ -52,6 +57,7 @@ func (n *Node) Figures() *Figures {
 		Traffic: slices.Clone(n.traffic[1:]), Granted: n.tally.granted, TimedOut: n.tally.timedOut, Held: *n.table.Holds(),
 		Expired: n.tally.expiries, Superseded: n.tally.superseded, Misfits: n.misfits, Transfers: n.transfers,
 		Edges: n.noted.counts(), RoleChanges: maps.Clone(n.roleChanges),
+		Quorum: n.engine.Quorum(), Commits: n.commits, Syncs: n.syncs,
 	}
 }
 

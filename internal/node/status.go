@@ -25,7 +25,8 @@ type Status struct {
 	ReattachGrace time.Duration
 	Counts        map[string]uint64 // replies by code, since the start
 
-	Trouble string // as in ActiveNode
+	Trouble string  // as in ActiveNode
+	Quorum  *Quorum // nil unless in Raft mode
 
 	// The active, as far as known; empty where none is.
 	ActiveName, ActiveNative string
@@ -40,10 +41,11 @@ func (n *Node) Status() Status {
 	epoch, seq := n.positionLocked()
 	st := Status{
 		Name: n.cfg.Name, Version: n.cfg.Version, Native: n.cfg.Native, HTTP: n.cfg.HTTP,
-		Role: n.roleLocked(), Synced: n.machine.Synced(), Since: n.since, Reason: n.reason, Started: n.started,
+		Role: n.roleLocked(), Synced: n.engine.Synced(), Since: n.since, Reason: n.reason, Started: n.started,
 		Epoch: epoch, Seq: seq, Stats: n.table.Stats(), Sessions: n.sessions.n,
 		DefaultLease: n.cfg.Table.DefaultLease, MaxLease: n.cfg.Table.MaxLease, ReattachGrace: n.cfg.Table.ReattachGrace,
 		Counts:  make(map[string]uint64, locks.NumCodes),
+		Quorum:  n.engine.Quorum(),
 		Trouble: active.Trouble, ActiveName: active.Name, ActiveNative: active.Native, ActiveHTTP: active.HTTP,
 	}
 	for _, c := range locks.Codes() {

@@ -50,7 +50,7 @@ func (n *Node) Turn() time.Duration {
 func (n *Node) turn(touched *[]*Session) time.Duration {
 	for {
 		now := n.lock()
-		if n.cluster != nil && now >= n.tickAt {
+		if n.cluster != nil && now >= n.nextTickLocked() {
 			n.tickAt = now.Add(n.beat)
 			n.stepLocked(now, tick)
 			n.noteEndedLocked()
@@ -90,6 +90,7 @@ func (n *Node) workLocked(now locks.Time) bool {
 func (n *Node) end() {
 	now := n.lock()
 	n.left = true
+	n.confirmLocked(false)
 	n.turnAwayLocked(now)
 	n.refreshLocked()
 	n.unlock(nil, nil)
@@ -105,16 +106,18 @@ func (n *Node) nextLocked() locks.Time {
 		next = n.table.Next()
 	}
 	if n.cluster != nil {
-		next = min(next, n.tickAt)
+		next = min(next, n.nextTickLocked())
 	}
 	return next
 }
+
+func (n *Node) nextTickLocked() locks.Time { return min(n.tickAt, locks.Time(n.engine.Next())) }
 
 // wakeTimerLocked tells the timer of a deadline before the one it waits for.
 func (n *Node) wakeTimerLocked() {
 	next := n.nextLocked()
 	// While the node is frozen nothing is roused: the timer would wake itself over and over.
-	rouses := n.rousing && n.machine.MayServe(machineTime(n.clock.now()))
+	rouses := n.rousing && n.engine.MayServe(machineTime(n.clock.now()))
 	if next >= n.timerAt && !rouses {
 		return
 	}

@@ -15,7 +15,7 @@ func (n *Node) MarkAhead(d time.Duration) locks.Token {
 	defer n.mu.Unlock()
 	ticks := uint64(d / tokenTick)
 	byClock := n.cfg.Table.ClockAtZero + uint64(n.clock.now())/uint64(tokenTick) + ticks
-	byCount := uint64(max(n.table.Stats().Highest, locks.Token(n.machine.Highest())))>>3 + ticks
+	byCount := uint64(max(n.table.Stats().Highest, locks.Token(n.engine.Highest())))>>3 + ticks
 	return locks.Token(max(byClock, byCount)+1) << 3
 }
 
@@ -42,7 +42,7 @@ func (n *Node) Leapt() <-chan struct{} { return n.leapt }
 // watchLeapLocked looks for it; by the clock alone tokens rise by 16 million a second.
 func (n *Node) watchLeapLocked() {
 	const leap = locks.Token(time.Second/tokenTick) << 3
-	now := max(n.table.Stats().Highest, locks.Token(n.machine.Highest()))
+	now := max(n.table.Stats().Highest, locks.Token(n.engine.Highest()))
 	if now > n.heard+leap {
 		select {
 		case n.leapt <- struct{}{}:

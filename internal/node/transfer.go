@@ -14,6 +14,14 @@ func (c *Config) snapshotPiece() int {
 	return 1000
 }
 
+// chunkLocked encodes a chunk of a snapshot. It is valid until the next.
+func (n *Node) chunkLocked(now locks.Time, cursor uint64) (run []byte, next uint64) {
+	fx := n.takeEffects()
+	defer n.giveEffects(fx)
+	next = n.table.Snapshot(now, cursor, n.piece, fx)
+	return n.chunk.Encode(fx.Events), next
+}
+
 // takeSnapshotLocked takes a piece of the state for a peer.
 func (n *Node) takeSnapshotLocked(now locks.Time, a replica.TakeSnapshot) {
 	fx := n.takeEffects()
@@ -160,6 +168,6 @@ func (n *Node) trimLocked(now locks.Time, at replica.Position) {
 func (n *Node) noteEndedLocked() {
 	if n.cluster != nil && n.isActiveLocked() {
 		first, next := n.table.Ended()
-		n.ended.note(n.machine.Position().Seq, first, next)
+		n.ended.note(n.engine.Position().Seq, first, next)
 	}
 }

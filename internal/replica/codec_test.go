@@ -103,7 +103,14 @@ func TestMessagesRoundTrip(t *testing.T) {
 				t.Fatalf("kind %d with unknown fields at its end: %v, %+v", k, err, more)
 			}
 			for cut := range len(b) {
-				if m, err := DecodeMessage(b[:cut]); err == nil {
+				m, err := DecodeMessage(b[:cut])
+				if hello, ok := want.(*Hello); ok && cut == len(b)-9 { // as sent by releases without Raft mode
+					old := *hello
+					old.Raft, old.Cluster = false, 0
+					if !reflect.DeepEqual(m, &old) {
+						t.Fatalf("hello without the Raft fields: %v, %+v", err, m)
+					}
+				} else if err == nil {
 					t.Fatalf("kind %d cut to %d of %d bytes was read as %+v", k, cut, len(b), m)
 				}
 			}

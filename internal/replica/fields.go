@@ -20,6 +20,10 @@ func (m *Hello) fields(c *coder) {
 	c.blob(&m.Limits, maxLimitBytes)
 	c.position(&m.Position)
 	c.lineage(&m.Lineage)
+	if !c.reading || len(c.buf) > 0 {
+		c.flags(&m.Raft)
+		c.u64(&m.Cluster)
+	}
 }
 
 func (m *Refuse) fields(c *coder) {

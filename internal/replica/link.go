@@ -68,7 +68,7 @@ func (m *Machine) linkUp(in LinkUp) {
 	m.send(in.Link, Control, &Hello{
 		Name: c.Names[m.self], Rank: m.self, Incarnation: c.Incarnation, Major: c.Major, Minor: c.Minor, Names: c.Names,
 		Wall: m.wall(), Uptime: m.now.Sub(m.started), Software: c.Software, Native: c.Native, HTTP: c.HTTP,
-		Limits: c.Limits, Position: m.pos, Lineage: m.lineage,
+		Limits: c.Limits, Position: m.pos, Lineage: m.lineage, Raft: m.raft, Cluster: m.cluster,
 	})
 }
 

@@ -14,6 +14,10 @@ type Machine struct {
 	self    Rank
 	started Time
 
+	// Set by a Mesh, for the hello.
+	raft    bool
+	cluster uint64
+
 	// The step at hand.
 	now   Time
 	act   *Actions

@@ -29,6 +29,7 @@ const (
 	KindOfferChunk
 	KindMerged
 	KindOfferRefused
+	KindEnvelope
 	numKinds
 )
 
@@ -64,6 +65,8 @@ type Hello struct {
 	Limits      []byte
 	Position    Position
 	Lineage     Lineage
+	Raft        bool   // the sender runs in Raft mode
+	Cluster     uint64 // its Raft cluster ID; 0 = none yet
 }
 
 // Refuse says why the link is closed.
@@ -260,6 +263,7 @@ func newMessage(k Kind) Message {
 		KindOfferChunk:   func() Message { return new(OfferChunk) },
 		KindMerged:       func() Message { return new(Merged) },
 		KindOfferRefused: func() Message { return new(OfferRefused) },
+		KindEnvelope:     func() Message { return new(Envelope) },
 	}[k]()
 }
 

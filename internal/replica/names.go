@@ -18,6 +18,10 @@ const (
 	WhySnapshot                   // a snapshot began to replace the state
 	WhyUnfit                      // the active can't write its journal
 	WhyUnreachable                // the active can't accept connections
+	WhyNewTerm                    // Raft: a later term has begun
+	WhyNoQuorum                   // Raft: the leader does not reach a majority
+	WhyDiskStalled                // Raft: a write to the log is overdue
+	WhyFailed                     // Raft: the node stops with an error
 	numWhys
 )
 
@@ -27,6 +31,7 @@ var whyNames = [numWhys]string{
 	WhyMerge: "merge", WhyLaterEpoch: "later epoch at a peer", WhyOfferBroken: "offer broken off",
 	WhySynced: "in step", WhySnapshot: "snapshot began",
 	WhyUnfit: "journal can't be written", WhyUnreachable: "hand-off, can't accept connections",
+	WhyNewTerm: "new Raft term", WhyNoQuorum: "quorum lost", WhyDiskStalled: "disk stalled", WhyFailed: "fatal error",
 }
 
 func (w Why) String() string {
@@ -58,13 +63,15 @@ const (
 	RefusedVersion                      // the versions can't work together
 	RefusedGarbage                      // not this protocol
 	RefusedEntry                        // the handshake: cluster secret, clock or address
+	RefusedMode                         // one runs in priority mode, the other in Raft mode
+	RefusedCluster                      // another Raft cluster
 	numRefusals
 )
 
 var refusalNames = [numRefusals]string{
 	RefusedSelf: "self", RefusedDuplicate: "duplicate name", RefusedUnlisted: "not in the peers list",
 	RefusedRank: "other order of the peers list", RefusedClock: "clocks differ", RefusedVersion: "versions differ",
-	RefusedGarbage: "garbage", RefusedEntry: "handshake",
+	RefusedGarbage: "garbage", RefusedEntry: "handshake", RefusedMode: "cluster modes differ", RefusedCluster: "another Raft cluster",
 }
 
 func (r Refusal) String() string {
@@ -78,27 +85,29 @@ func (r Refusal) String() string {
 type Fact uint8
 
 const (
-	FactPeerUp       Fact = iota + 1 // a peer is alive
-	FactPeerDown                     // a peer is not alive any more
-	FactRefused                      // a link was refused, here or there: Text
-	FactWaking                       // the process was paused; Text says for how long
-	FactAwake                        // and may act again
-	FactBehind                       // became active with a state that is known to be behind Peer's
-	FactGap                          // a stream had a gap, a repeat or a foreign epoch; it is synced anew
-	FactStreamLost                   // a follower fell out of the log
-	FactHashDiffers                  // the state's hash differs from the active's; it is mended by a snapshot
-	FactHandoff                      // a hand-off to Peer begins
-	FactHandoffEnded                 // it did not come about: Text
-	FactPrepareEnded                 // asked to prepare, never told to activate, or too late
-	FactTwoActives                   // Peer is active too
-	FactOtherActive                  // Peer is said to be active too, by a third node
-	FactOffer                        // offers its state to Peer
-	FactOfferTaken                   // merged the state that Peer offered
-	FactOfferEnded                   // an offer did not come about: Text
-	FactBarred                       // too many peers refuse this node: it does not become active
-	FactApart                        // active, and nodes that refuse it may be too: Text
-	FactGateAlone                    // ack: no synced standby; replies go on alone
-	FactTakeBack                     // asks the active to hand over
+	FactPeerUp        Fact = iota + 1 // a peer is alive
+	FactPeerDown                      // a peer is not alive any more
+	FactRefused                       // a link was refused, here or there: Text
+	FactWaking                        // the process was paused; Text says for how long
+	FactAwake                         // and may act again
+	FactBehind                        // became active with a state that is known to be behind Peer's
+	FactGap                           // a stream had a gap, a repeat or a foreign epoch; it is synced anew
+	FactStreamLost                    // a follower fell out of the log
+	FactHashDiffers                   // the state's hash differs from the active's; it is mended by a snapshot
+	FactHandoff                       // a hand-off to Peer begins
+	FactHandoffEnded                  // it did not come about: Text
+	FactPrepareEnded                  // asked to prepare, never told to activate, or too late
+	FactTwoActives                    // Peer is active too
+	FactOtherActive                   // Peer is said to be active too, by a third node
+	FactOffer                         // offers its state to Peer
+	FactOfferTaken                    // merged the state that Peer offered
+	FactOfferEnded                    // an offer did not come about: Text
+	FactBarred                        // too many peers refuse this node: it does not become active
+	FactApart                         // active, and nodes that refuse it may be too: Text
+	FactGateAlone                     // ack: no synced standby; replies go on alone
+	FactTakeBack                      // asks the active to hand over
+	FactMembership                    // Raft: a member was added, promoted or removed: Text
+	FactNotReplicated                 // Raft: Peer leads and sends this node nothing
 	numFacts
 )
 
@@ -108,7 +117,7 @@ var factNames = [numFacts]string{
 	FactHandoff: "hand-off begins", FactHandoffEnded: "hand-off ended", FactPrepareEnded: "prepare ended",
 	FactTwoActives: "two actives", FactOtherActive: "another active beyond reach", FactOffer: "offer begins",
 	FactOfferTaken: "offer taken", FactOfferEnded: "offer ended", FactBarred: "barred", FactApart: "another cluster", FactGateAlone: "acknowledging alone",
-	FactTakeBack: "asks to take over",
+	FactTakeBack: "asks to take over", FactMembership: "membership", FactNotReplicated: "not replicated",
 }
 
 func (f Fact) String() string {

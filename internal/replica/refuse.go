@@ -17,6 +17,13 @@ func (m *Machine) judge(h *Hello) (Refusal, string) {
 		return RefusedVersion, fmt.Sprintf("node %q speaks peer version %d.%d and node %q %d.%d: one minor version apart is the most",
 			h.Name, h.Major, h.Minor, c.Names[m.self], c.Major, c.Minor)
 	}
+	if h.Raft != m.raft {
+		return RefusedMode, fmt.Sprintf("nodes %q and %q run in different cluster modes: set HOLDFAST_CLUSTER_MODE alike on all nodes", h.Name, c.Names[m.self])
+	}
+	if h.Cluster != 0 && m.cluster != 0 && h.Cluster != m.cluster {
+		return RefusedCluster, fmt.Sprintf("nodes %q and %q belong to different Raft clusters: check the peer lists, "+
+			"or move raft/ out of the data directory of the node that should join the other", h.Name, c.Names[m.self])
+	}
 	if h.Rank < 0 || int(h.Rank) >= len(h.Names) || h.Names[h.Rank] != h.Name {
 		return RefusedUnlisted, fmt.Sprintf("node %q does not stand in its own peers list at its rank %d", h.Name, h.Rank)
 	}

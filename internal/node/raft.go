@@ -1,0 +1,79 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"holdfast/internal/locks"
+	"holdfast/internal/replica"
+)
+
+// Raft puts a cluster in Raft mode. Config.Journal must be nil. See package raftnode.
+type Raft struct {
+	Start func(replica.Config, replica.State, replica.Time) (Engine, error)
+
+	// Import is the priority-mode journal that a new cluster starts from, with
+	// times on this node's clock; nil = none.
+	Import Replayer
+}
+
+// Quorum describes a Raft cluster as one node sees it.
+type Quorum = replica.Quorum
+
+// Errors of RemoveMember and Confirm.
+var (
+	ErrNotRaft   = errors.New("members exist only in Raft mode: in priority mode, shorten HOLDFAST_PEERS")
+	ErrNoMember  = replica.ErrNoMember
+	ErrNotActive = errors.New("this node is not the active node")
+)
+
+// RemoveMember removes a stopped node from a Raft cluster and waits until that has
+// committed. After ErrNotActive or the end of ctx the outcome is unknown.
+func (n *Node) RemoveMember(ctx context.Context, name string) error {
+	if err := n.BeginRemoveMember(name); err != nil {
+		return err
+	}
+	_, epoch := n.Standing()
+	if err := n.Confirm(ctx, epoch); err != nil {
+		return err
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if err := n.engine.CheckRemoval(name); !errors.Is(err, ErrNoMember) {
+		return cmp.Or(err, errors.New("the cluster changed meanwhile: try again"))
+	}
+	return nil
+}
+
+// BeginRemoveMember is RemoveMember for callers that must not wait.
+func (n *Node) BeginRemoveMember(name string) error {
+	now := n.lock()
+	defer n.unlock(nil, nil)
+	if !n.isActiveLocked() {
+		return ErrNotActive
+	}
+	err := n.engine.CheckRemoval(name)
+	if err == nil {
+		n.stepLocked(now, replica.RemoveMember{Name: name})
+	}
+	return err
+}
+
+// raftState is the node's table as a replica.State. Its methods run under the mutex.
+type raftState Node
+
+func (s *raftState) Apply(at replica.Time, events []byte) (misfits, unknown int) {
+	return (*Node)(s).applyEventsLocked(locks.Time(at), s.table, events)
+}
+
+func (s *raftState) Chunk(now replica.Time, cursor uint64) ([]byte, uint64) {
+	return (*Node)(s).chunkLocked(locks.Time(now), cursor)
+}
+
+func (s *raftState) Sum() uint64 { return s.table.Sum() }
+
+func (s *raftState) Import() error {
+	s.table.Apply(s.clock.now(), &locks.Event{Kind: locks.EventClear})
+	return (*Node)(s).restore(s.cluster.Raft.Import, new(replica.Config))
+}

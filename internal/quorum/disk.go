@@ -1,0 +1,134 @@
+package quorum
+
+import (
+	"slices"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"holdfast/internal/replica"
+)
+
+// Persist asks for a write and an fsync, in the order of its
+// fields. It is answered with Persisted; there is no other Persist until then.
+type Persist struct {
+	Now replica.Time // the engine's clock, which a restart has to continue
+
+	Identity Identity             // if set, create the log
+	Snapshot *pb.SnapshotMetadata // if set, it replaces the log
+	Entries  []*pb.Entry          // each replaces the entry at its index and all later ones
+	State    *pb.HardState
+
+	// Checkpoint, if set, precedes a complete checkpoint. Entries up to it may go.
+	Checkpoint *pb.SnapshotMetadata
+}
+
+// Persisted is the input that answers Persist.
+type Persisted struct {
+	replica.EngineInput
+	Err error
+}
+
+// Stored is the content of a disk.
+type Stored struct {
+	Identity Identity
+	Snapshot *pb.SnapshotMetadata
+	Entries  []*pb.Entry // those after Snapshot
+	State    *pb.HardState
+}
+
+// Add performs a write in memory, for test servers and the simulation.
+func (s *Stored) Add(p *Persist) {
+	if p.Identity != (Identity{}) {
+		s.Identity = p.Identity
+	}
+	if p.Snapshot != nil {
+		s.Snapshot, s.Entries = p.Snapshot, nil
+	}
+	base := s.Snapshot.GetIndex()
+	for _, entry := range p.Entries {
+		s.Entries = append(s.Entries[:entry.GetIndex()-base-1], entry)
+	}
+	s.State = p.State
+	if cut := p.Checkpoint.GetIndex(); cut > base {
+		s.Snapshot, s.Entries = p.Checkpoint, slices.Clone(s.Entries[cut-base:])
+	}
+}
+
+// commit returns the highest index known to be committed. A torn write can keep
+// entries and lose the commit index behind them, but Raft needs the membership to
+// be at most one change behind the log. A change is proposed only after all
+// entries before it have committed.
+func (s *Stored) commit() uint64 {
+	commit := max(s.State.GetCommit(), s.Snapshot.GetIndex())
+	for _, entry := range s.Entries {
+		if entry.GetType() == pb.EntryConfChange {
+			commit = max(commit, entry.GetIndex()-1)
+		}
+	}
+	return commit
+}
+
+// disk batches writes: one is in flight, and what comes meanwhile forms the next.
+type disk struct {
+	next      Persist
+	dirty     bool          // next needs an fsync; a new commit index alone rides on a later write
+	afterNext []*pb.Message // responses that wait for next
+
+	writing    bool
+	since      replica.Time
+	afterWrite []*pb.Message // responses that wait for the write in flight
+
+	term, vote uint64 // as last queued
+}
+
+// store queues the library's request to write.
+func (e *Engine) store(m *pb.Message) {
+	d := &e.disk
+	if snap := m.GetSnapshot().GetMetadata(); snap != nil {
+		e.restore(snap)
+		d.next, d.dirty = Persist{Snapshot: snap}, true
+	}
+	must(e.log.Append(m.Entries))
+	d.next.Entries = append(d.next.Entries, m.Entries...)
+	d.dirty = d.dirty || len(m.Entries) > 0 || e.hard.GetTerm() != d.term || e.hard.GetVote() != d.vote
+	d.term, d.vote = e.hard.GetTerm(), e.hard.GetVote()
+	d.afterNext = append(d.afterNext, m.Responses...)
+}
+
+// flushDisk starts the next write, or delivers responses that need none.
+func (e *Engine) flushDisk() {
+	d := &e.disk
+	if d.writing {
+		return
+	}
+	responses := d.afterNext
+	d.afterNext = nil
+	if !d.dirty {
+		e.deliver(responses)
+		return
+	}
+	write := d.next
+	write.Now, write.State = e.now, e.hard
+	d.next, d.dirty = Persist{}, false
+	d.writing, d.since, d.afterWrite = true, e.now, responses
+	e.cfg.Save(&write)
+}
+
+func (e *Engine) persisted(err error) {
+	if err != nil {
+		e.fail("cannot write the Raft log: %v; free or repair the disk and start the node again", err)
+		return
+	}
+	e.do(replica.LogSynced{Took: e.now.Sub(e.disk.since)})
+	if e.raft == nil { // the first write stores the identity
+		e.load(Stored{})
+	}
+	e.deliver(e.disk.afterWrite)
+	e.disk.writing, e.disk.afterWrite = false, nil
+}
+
+// diskStalled reports whether a write is overdue. The node then ignores Raft, which
+// limits what queues up behind the write and lets the others replace a leader.
+func (e *Engine) diskStalled() bool {
+	return e.disk.writing && e.now.Sub(e.disk.since) >= e.node.Suspicion
+}

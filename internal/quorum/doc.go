@@ -1,0 +1,45 @@
+// Package quorum is the engine of Raft mode. Like replica.Machine it is a pure
+// state machine that knows nothing of locks: inputs and the time go in, actions
+// come out. Consensus is go.etcd.io/raft; links and liveness are replica.Mesh.
+//
+// # The leader decides, Raft replicates the events
+//
+// The leader's table runs ahead of the log. One entry is in flight, and the events
+// decided meanwhile form the next. Replies wait at the node's gate until that entry
+// commits. Replicating commands instead would put sessions, timers and limits
+// into the log, and every version would have to decide alike.
+//
+// # Snapshots are checkpoints in the log
+//
+// When the log has grown enough, the leader adds chunks of its table to its
+// entries. A node with a whole table skips them. Once the last chunk commits, the
+// log before the first is dropped, so the log always begins with a checkpoint and
+// Raft's snapshot holds only index, term and membership. A restarted, lagging or
+// deposed node rebuilds its table in one way: it replays the log.
+//
+// # Safety rules
+//
+// The simulation in internal/sim catches a seeded fault for each.
+//
+//  1. Every reply, refusals included, waits for an entry proposed after its
+//     decision to commit in the same epoch (Barrier).
+//  2. So do reads and lock notices (the node's gate).
+//  3. Votes and acknowledgements leave only after fsync. A disk error ends the
+//     process (disk.go).
+//  4. A leader activates only after applying its whole log (leader.go).
+//  5. An epoch ends with its term, and unproposed events end with it (leader.go).
+//  6. A deposed leader with uncommitted events rebuilds its table (leader.go).
+//  7. Only a complete, committed checkpoint truncates the log (checkpoint.go).
+//  8. An unknown event, or a whole table that diverges, stops the node (replay.go).
+//  9. An entry applies at its timestamp, which each receiver shifts to its own
+//     clock, so that delay can only lengthen a lease (peers.go).
+//  10. The grace after a failover extends a lease by at most 2 s (package locks).
+//  11. An inherited bound grant lasts until its lease ends (package locks).
+//  12. An epoch's tokens start above the log's, the clock and the high-water marks
+//     (leader.go).
+//  13. A member ID is created with the log and lost with it (bootstrap.go). A node
+//     that is told of a commit beyond its log exits (peers.go).
+//
+// Entries and peer messages begin with a format version. A release that adds an
+// event kind must not propose it before every member announces that version.
+package quorum

@@ -1,0 +1,87 @@
+package quorum
+
+import (
+	"time"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"holdfast/internal/replica"
+)
+
+const (
+	// stagger is the head start that a voter has over the next one in the peer list.
+	stagger = 15 * time.Millisecond
+
+	// firstRetry is the pause after a first campaign. It doubles up to the failure-detection timeout.
+	firstRetry = 30 * time.Millisecond
+)
+
+type election struct {
+	heard   replica.Time // the leader's last Raft message; link heartbeats do not count
+	at      replica.Time // no campaign before
+	backoff time.Duration
+	ignored int // campaigns in a row while a peer was active
+}
+
+// observe notes what a message of the current or a later term says about leadership.
+func (e *Engine) observe(m *pb.Message, commit uint64) {
+	switch m.GetType() {
+	case pb.MsgApp, pb.MsgHeartbeat, pb.MsgSnap:
+		e.election.heard = e.now
+		e.table.aimAt(commit, e.now)
+	case pb.MsgPreVote:
+		if m.GetFrom() == e.soft.Lead { // it has restarted or stepped down
+			e.forgetLeader()
+		}
+	case pb.MsgVote, pb.MsgTimeoutNow: // let this election finish
+		e.election.at = max(e.election.at, e.now.Add(2*e.node.Heartbeat))
+	}
+}
+
+// elect detects the loss of the leader and campaigns.
+func (e *Engine) elect() {
+	el := &e.election
+	if e.soft.Lead != raft.None {
+		el.backoff, el.ignored = 0, 0
+		r := e.rankOf(e.soft.Lead)
+		if !e.leading() && (e.now.Sub(el.heard) >= e.node.Suspicion || r != replica.Nobody && e.mesh.Dead(r)) {
+			e.forgetLeader()
+		}
+	}
+	if !e.majorityAlive() { // once peers are back, an existing leader gets the time to show itself
+		el.at, el.backoff = e.now.Add(2*e.node.Heartbeat+time.Duration(e.node.Rank)*e.node.Heartbeat), 0
+	}
+	if e.mayCampaign() && e.now >= el.at {
+		el.backoff = min(max(2*el.backoff, firstRetry), e.node.Suspicion)
+		el.at = e.now.Add(el.backoff + time.Duration(e.rand.Int64N(int64(el.backoff))))
+		must(e.raft.Campaign())
+		e.noteIfRemoved()
+	}
+}
+
+// noteIfRemoved explains why a removed member stays out: its own log never tells it.
+func (e *Engine) noteIfRemoved() {
+	if active, linked := e.Pointer(); linked {
+		if e.election.ignored++; e.election.ignored == 8 {
+			e.mesh.Note(replica.FactNotReplicated, active, "this node seems to have been removed from the cluster; "+RejoinAdvice)
+		}
+	}
+}
+
+func (e *Engine) forgetLeader() {
+	e.election.at = e.now
+	for _, m := range e.members {
+		if m.voter && m.id != e.soft.Lead && e.alive(m.id) && e.rankOf(m.id) < e.node.Rank {
+			e.election.at = e.election.at.Add(stagger)
+		}
+	}
+	must(e.raft.ForgetLeader())
+	e.drainRaft()
+}
+
+// mayCampaign excludes a node that is still replaying: another can serve sooner.
+func (e *Engine) mayCampaign() bool {
+	return e.soft.Lead == raft.None && e.members.isVoter(e.id.Member) && e.table.applied == e.commit &&
+		!e.disk.writing && e.stopBy == 0
+}

@@ -1,0 +1,188 @@
+package quorum
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"holdfast/internal/replica"
+)
+
+// MinVoters is the size of the smallest cluster.
+const MinVoters = 3
+
+// ClockStart is where the clock of a node without a log begins. Entries older
+// than the node then have a positive timestamp for as long as any lease can last.
+const ClockStart = replica.Time(1200 * time.Hour)
+
+// Config is what an engine needs beyond replica.Config.
+type Config struct {
+	Stored Stored // what the disk holds
+
+	// Save starts a write. It must neither block nor call the engine.
+	Save func(*Persist)
+
+	// Journal is the position of the priority-mode journal that State.Import
+	// reads; zero if there is none.
+	Journal replica.Position
+
+	// CheckpointBytes is the least growth of the log between two checkpoints. 0 = 64 MiB.
+	CheckpointBytes int
+
+	// BatchBytes is the size of unproposed events at which requests wait. 0 = 4 MiB.
+	BatchBytes int
+}
+
+// Engine runs one member of a Raft cluster. It is not safe for concurrent use.
+type Engine struct {
+	// Static after construction.
+	cfg   Config
+	node  replica.Config
+	state replica.State
+	mesh  *replica.Mesh
+	rand  *rand.Rand
+
+	// The current step.
+	now replica.Time
+	act *replica.Actions
+
+	id     Identity      // zero until one is chosen
+	raft   *raft.RawNode // nil until id is durable
+	soft   raft.SoftState
+	log    *raft.MemoryStorage // includes what is still on its way to the disk
+	hard   *pb.HardState
+	commit uint64 // the last entry that is both committed and on this node's disk
+	tickAt replica.Time
+
+	stopBy replica.Time // deadline of a graceful shutdown; 0 = none was requested
+	exited bool
+
+	// Each of these has a file of its own.
+	peers      peers
+	disk       disk
+	table      table
+	epoch      epoch
+	election   election
+	checkpoint checkpoint
+	members    members
+	transfer   transfer
+}
+
+// New returns an engine at time now, which must continue the clock of the stored entries.
+func New(node replica.Config, cfg Config, state replica.State, now replica.Time) (*Engine, error) {
+	if len(node.Names) < MinVoters {
+		return nil, fmt.Errorf("peer list: Raft mode needs at least %d nodes, got %d", MinVoters, len(node.Names))
+	}
+	mesh, err := replica.NewMesh(node, now)
+	if err != nil {
+		return nil, err
+	}
+	stored := cfg.Stored
+	cfg.Stored = Stored{} // compaction must be able to free the entries
+	cfg.CheckpointBytes = cmp.Or(cfg.CheckpointBytes, 64<<20)
+	cfg.BatchBytes = cmp.Or(cfg.BatchBytes, 4<<20)
+	e := &Engine{
+		cfg: cfg, node: node, state: state, mesh: mesh, now: now,
+		rand:  rand.New(rand.NewPCG(uint64(node.Incarnation), 0)),
+		log:   raft.NewMemoryStorage(),
+		peers: peers{byRank: make([]peer, len(node.Names))},
+	}
+	if stored.Identity != (Identity{}) {
+		e.setIdentity(stored.Identity)
+		e.load(stored)
+	}
+	return e, nil
+}
+
+// Step handles one input and appends to act what the node has to do.
+func (e *Engine) Step(now replica.Time, in replica.Input, act *replica.Actions) {
+	if e.exited {
+		return
+	}
+	e.now, e.act = max(e.now, now), act
+	e.mesh.Begin(e.now, act)
+	switch in := in.(type) {
+	case replica.Events:
+		e.record(in.Run, in.Count, in.Highest)
+		return
+	case replica.Pull:
+		e.pull(in)
+		return
+	case replica.Tick:
+	case replica.Activated:
+		e.beginEpoch(in)
+	case replica.StopRequested:
+		e.stopBy = cmp.Or(e.stopBy, e.now.Add(3*e.node.Suspicion))
+	case replica.HandoffRequested:
+		e.startTransfer(in.To, cmp.Or(in.Why, replica.WhyOperator))
+	case Persisted:
+		e.persisted(in.Err)
+	case replica.RemoveMember:
+		e.epoch.removing = in.Name
+	default:
+		from, body := e.mesh.Take(in)
+		e.trackLinks()
+		if from != replica.Nobody {
+			e.receive(from, body)
+		}
+	}
+	for _, rule := range rules {
+		if !e.exited {
+			rule(e)
+		}
+	}
+}
+
+// rules run after every input. Each looks at the whole state, so none depends on
+// the order of inputs. resumeService is last because the node answers its actions
+// with further steps.
+var rules = [...]func(*Engine){
+	(*Engine).bootstrap,
+	(*Engine).tick,
+	(*Engine).drainRaft,
+	(*Engine).elect,
+	(*Engine).advanceTable,
+	(*Engine).importState,
+	(*Engine).propose,
+	(*Engine).driveTransfer,
+	(*Engine).drainRaft,
+	(*Engine).announce,
+	(*Engine).redirectClients,
+	(*Engine).resumeService,
+}
+
+// Next returns when the engine needs a Tick at the latest.
+func (e *Engine) Next() replica.Time {
+	switch {
+	case e.exited:
+		return 1<<63 - 1
+	case e.table.applied < e.commit:
+		return e.now
+	case e.mayCampaign():
+		return min(e.tickAt, e.election.at)
+	}
+	return e.tickAt
+}
+
+func (e *Engine) do(a replica.Action) { e.act.List = append(e.act.List, a) }
+
+// fail stops the node because it cannot go on safely.
+func (e *Engine) fail(format string, args ...any) {
+	e.exit(replica.Exit{Fault: true, Why: fmt.Sprintf(format, args...)})
+}
+
+func (e *Engine) exit(how replica.Exit) {
+	if e.epoch.active {
+		e.endEpoch(replica.WhyFailed)
+	}
+	e.stopBy = e.now
+	e.announce()
+	e.exited = true
+	to, _ := e.Pointer()
+	e.do(replica.Moved{To: to})
+	e.do(how)
+}

@@ -1,0 +1,163 @@
+package quorum
+
+import (
+	"fmt"
+	"slices"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"holdfast/internal/replica"
+)
+
+// member is a node's log. A node that loses its disk comes back as another
+// member of the same name.
+type member struct {
+	id    uint64
+	voter bool   // otherwise a learner
+	name  string // empty between a snapshot and the first chunk that follows it
+}
+
+// members is the membership according to the log. The peer list only says where they are.
+type members []member
+
+func membersOf(conf *pb.ConfState) (all members) {
+	for i, id := range slices.Concat(conf.GetVoters(), conf.GetLearners()) {
+		all = append(all, member{id: id, voter: i < len(conf.GetVoters())})
+	}
+	return all
+}
+
+func (all members) confState() *pb.ConfState {
+	conf := pb.EnsureConfState(nil)
+	for _, m := range all {
+		if m.voter {
+			conf.Voters = append(conf.Voters, m.id)
+		} else {
+			conf.Learners = append(conf.Learners, m.id)
+		}
+	}
+	return conf
+}
+
+// find returns the first member that matches, or the zero member.
+func (all members) find(match func(member) bool) member {
+	if i := slices.IndexFunc(all, match); i >= 0 {
+		return all[i]
+	}
+	return member{}
+}
+
+func (all members) count(match func(member) bool) (n int) {
+	for _, m := range all {
+		if match(m) {
+			n++
+		}
+	}
+	return n
+}
+
+func (all members) byID(id uint64) member {
+	return all.find(func(m member) bool { return m.id == id })
+}
+
+func (all members) named(name string) member {
+	return all.find(func(m member) bool { return m.name == name })
+}
+
+func (all members) isVoter(id uint64) bool { return all.byID(id).voter }
+
+func (all members) voters() int { return all.count(func(m member) bool { return m.voter }) }
+
+func (e *Engine) liveVoters() int {
+	return e.members.count(func(m member) bool { return m.voter && e.alive(m.id) })
+}
+
+func (e *Engine) majorityAlive() bool { return 2*e.liveVoters() > e.members.voters() }
+
+// applyMembership applies what a committed entry says about members.
+func (e *Engine) applyMembership(entry *pb.Entry) {
+	if holdsBatch(entry) {
+		if b, err := decodeBatch(entry.Data); err == nil && b.flags&firstChunk != 0 { // apply reports the error
+			e.members = b.members
+		}
+	}
+	if entry.GetType() != pb.EntryConfChange {
+		return
+	}
+	change := new(pb.ConfChange)
+	must(proto.Unmarshal(entry.Data, change))
+	e.raft.ApplyConfChange(change)
+	m := member{id: change.GetNodeId(), voter: change.GetType() == pb.ConfChangeAddNode, name: string(change.Context)}
+	e.members = slices.DeleteFunc(e.members, func(old member) bool { return old.id == m.id })
+	if change.GetType() != pb.ConfChangeRemoveNode {
+		e.members = append(e.members, m)
+	}
+	if e.leading() {
+		e.mesh.Note(replica.FactMembership, replica.Nobody, fmt.Sprintf("%s (%016x) %s", m.name, m.id, changeNames[change.GetType()]))
+	}
+}
+
+var changeNames = map[pb.ConfChangeType]string{
+	pb.ConfChangeAddLearnerNode: "added as a learner", pb.ConfChangeAddNode: "promoted to voter", pb.ConfChangeRemoveNode: "removed",
+}
+
+func (m member) change(kind pb.ConfChangeType) *pb.ConfChange {
+	return &pb.ConfChange{Type: &kind, NodeId: &m.id, Context: []byte(m.name)}
+}
+
+// nextMembershipChange returns the change that the leader should propose, or nil.
+func (e *Engine) nextMembershipChange() *pb.ConfChange {
+	if name := e.epoch.removing; name != "" {
+		if e.CheckRemoval(name) == nil {
+			return e.members.named(name).change(pb.ConfChangeRemoveNode)
+		}
+		e.epoch.removing = ""
+	}
+	if e.checkpoint.size == 0 || e.transfer.running() {
+		return nil
+	}
+	for r, p := range e.peers.byRank {
+		if p.known && p.Member != 0 && !e.members.isVoter(p.Member) && e.mesh.Alive(replica.Rank(r)) {
+			if change := e.admit(member{id: p.Member, name: e.node.Names[r]}, p.info); change != nil {
+				return change
+			}
+		}
+	}
+	return nil
+}
+
+// admit returns the next step that makes a listed node a voter: it becomes a
+// learner, catches up, replaces its predecessor and is promoted.
+func (e *Engine) admit(m member, said info) *pb.ConfChange {
+	if e.members.byID(m.id).id == 0 {
+		if said.hasLog { // it was removed
+			return nil
+		}
+		return m.change(pb.ConfChangeAddLearnerNode)
+	}
+	if !said.caughtUp {
+		return nil
+	}
+	old := e.members.find(func(old member) bool { return old.name == m.name && old.id != m.id })
+	if old.id != 0 {
+		return old.change(pb.ConfChangeRemoveNode)
+	}
+	return m.change(pb.ConfChangeAddNode)
+}
+
+// CheckRemoval returns why the named node cannot be removed now, or nil. Only a
+// stopped node can be, so the live majority of a serving leader remains one.
+func (e *Engine) CheckRemoval(name string) error {
+	r := replica.Rank(slices.Index(e.node.Names, name))
+	remaining := e.members.count(func(m member) bool { return m.voter && m.name != name })
+	switch {
+	case e.members.named(name).id == 0:
+		return fmt.Errorf("%w: %q", replica.ErrNoMember, name)
+	case remaining < MinVoters:
+		return fmt.Errorf("removing %q would leave %d voters, and at least %d are required: add a node first", name, remaining, MinVoters)
+	case r == e.node.Rank || r != replica.Nobody && e.mesh.Alive(r):
+		return fmt.Errorf("%q is running: stop it first", name)
+	}
+	return nil
+}

@@ -1,0 +1,161 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"slices"
+
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"holdfast/internal/journal"
+	"holdfast/internal/quorum"
+)
+
+// errForeign marks a log that is intact but not for this process.
+var errForeign = errors.New("it was written by")
+
+// Open reads the log of the named node. Without one it returns an empty store,
+// which the first Save creates. A log that Open refuses is left as it is.
+func Open(dataDir, node string, log *slog.Logger) (*Store, quorum.Stored, error) {
+	s := &Store{dir: Dir(dataDir), meta: metadata{Version: formatVersion, Node: node}, clock: journal.NewClock()}
+	if !Exists(dataDir) {
+		return s, quorum.Stored{}, nil
+	}
+	stored, err := s.read(log)
+	if err == nil {
+		return s, stored, nil
+	}
+	_ = s.Close() // err says more
+	if _, system := errors.AsType[*fs.PathError](err); system || errors.Is(err, errForeign) {
+		return nil, stored, fmt.Errorf("cannot open the Raft log in %s: %w", s.dir, err)
+	}
+	return nil, stored, fmt.Errorf("the Raft log in %s is damaged: %w; %s", s.dir, err, quorum.RejoinAdvice)
+}
+
+func (s *Store) read(log *slog.Logger) (stored quorum.Stored, err error) {
+	defer func() {
+		// The checksum does not cover a record's type, and the library panics on data of another type.
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("unreadable record: %v", cause)
+		}
+	}()
+	if err := s.verify(log); err != nil {
+		return stored, err
+	}
+	snaps, err := wal.ValidSnapshotEntries(quiet, s.dir)
+	if err != nil || len(snaps) == 0 {
+		return stored, cmp.Or(err, errors.New("its first segment is missing"))
+	}
+	snap := slices.MaxFunc(snaps, func(a, b *walpb.Snapshot) int { return cmp.Compare(a.GetIndex(), b.GetIndex()) })
+	if s.wal, err = wal.Open(quiet, s.dir, snap); err != nil {
+		return stored, err
+	}
+	if _, stored.State, stored.Entries, err = s.wal.ReadAll(); err != nil {
+		return stored, err
+	}
+	if last := snap.GetIndex() + uint64(len(stored.Entries)); stored.State.GetCommit() > last {
+		return stored, fmt.Errorf("it ends at entry %d, but entry %d is committed", last, stored.State.GetCommit())
+	}
+	stored.Identity = quorum.Identity{Cluster: s.meta.Cluster, Member: s.meta.Member}
+	if snap.GetIndex() > 0 {
+		stored.Snapshot = &pb.SnapshotMetadata{Index: snap.Index, Term: snap.Term, ConfState: snap.ConfState}
+	}
+	for _, e := range stored.Entries {
+		e.Data = e.Data[:len(e.Data)-trailerBytes]
+	}
+	// A killed process may have left writes in the page cache. From now on they count as durable.
+	return stored, s.wal.Sync()
+}
+
+// verify reads every record and cuts off a torn tail. The library alone would also
+// take a damaged length field for one, and drop all that follows.
+func (s *Store) verify(log *slog.Logger) error {
+	segments, err := s.segments()
+	if err != nil || len(segments) == 0 {
+		return cmp.Or(err, errors.New("it has no segments"))
+	}
+	for i, path := range segments {
+		end, rest, err := s.scan(path)
+		switch {
+		case err != nil:
+			return err
+		case s.meta.Member == 0:
+			return fmt.Errorf("%s has no header", path)
+		case len(bytes.TrimRight(rest, "\x00")) == 0: // preallocated space
+		case i < len(segments)-1 || s.holdsLaterWrite(rest):
+			return fmt.Errorf("%s is unreadable at byte %d, and intact records follow", path, end)
+		default:
+			log.Warn("dropped an incomplete write at the end of the Raft log", "event", "raft-log", "file", path, "offset", end)
+			return os.Truncate(path, end)
+		}
+	}
+	return nil
+}
+
+// scan reads a segment, and returns where its intact records end and what follows.
+func (s *Store) scan(path string) (end int64, rest []byte, err error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer f.Close()
+	decoder := wal.NewDecoder(fileutil.NewFileReader(f))
+	for rec := new(walpb.Record); err == nil; {
+		if err = decoder.Decode(rec); err == nil {
+			err = s.inspect(decoder, rec)
+		}
+	}
+	if !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+		return 0, nil, err
+	}
+	end = decoder.LastOffset()
+	rest, err = io.ReadAll(io.NewSectionReader(f, end, 1<<62))
+	return end, rest, err
+}
+
+func (s *Store) inspect(decoder wal.Decoder, rec *walpb.Record) error {
+	switch rec.GetType() {
+	case wal.CrcType:
+		decoder.UpdateCRC(rec.GetCrc())
+	case wal.MetadataType:
+		node := s.meta.Node
+		switch err := json.Unmarshal(rec.Data, &s.meta); {
+		case err != nil:
+			return err
+		case s.meta.Version != formatVersion:
+			return fmt.Errorf("%w a later release (format %d): upgrade this node", errForeign, s.meta.Version)
+		case s.meta.Node != node:
+			return fmt.Errorf("%w node %q, and this is %q: give each node a data directory of its own, never a copy", errForeign, s.meta.Node, node)
+		}
+	case wal.EntryType:
+		data := wal.MustUnmarshalEntry(rec.Data).Data
+		trailer := data[max(len(data)-trailerBytes, 0):]
+		if len(trailer) < trailerBytes || !bytes.HasPrefix(trailer, s.meta.marker()) {
+			return errors.New("an entry has no trailer")
+		}
+		s.writes, s.stamp = binary.BigEndian.Uint64(trailer[8:]), slices.Clone(trailer[16:])
+	}
+	return nil
+}
+
+// holdsLaterWrite reports whether the bytes after the last intact record include a
+// write that began only after the unreadable one had been synced.
+func (s *Store) holdsLaterWrite(rest []byte) bool {
+	for found := true; found; {
+		if _, rest, found = bytes.Cut(rest, s.meta.marker()); len(rest) >= 8 && binary.BigEndian.Uint64(rest) > s.writes+1 {
+			return true
+		}
+	}
+	return false
+}
