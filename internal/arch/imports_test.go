@@ -90,6 +90,7 @@ var allowed = map[string][]string{
 // inTests is what the tests of a package may import besides: the other side of
 // a conversation, where the real one is a better partner than a mock.
 var inTests = map[string][]string{
+	"internal/sim":               {"internal/node/codec", "internal/node/feed"},
 	"internal/web":               {"internal/web/webtest"},
 	"internal/web/ws":            {"internal/web/webtest"},
 	"cmd/server":                 {"internal/web/webtest", "client", "cmd/server/internal/testenv"},

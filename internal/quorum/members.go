@@ -88,6 +88,7 @@ func (e *Engine) applyMembership(entry *pb.Entry) {
 	change := new(pb.ConfChange)
 	must(proto.Unmarshal(entry.Data, change))
 	e.raft.ApplyConfChange(change)
+	e.disk.dirty = true // store the commit index: a restart must not turn a voter back into a learner
 	m := member{id: change.GetNodeId(), voter: change.GetType() == pb.ConfChangeAddNode, name: string(change.Context)}
 	e.members = slices.DeleteFunc(e.members, func(old member) bool { return old.id == m.id })
 	if change.GetType() != pb.ConfChangeRemoveNode {

@@ -59,6 +59,7 @@ func newHistory(seed uint64) *history {
 	longest := []int{2, 5, 30}[r.IntN(3)]
 	h.w.latency = func() time.Duration { return time.Duration(100+r.IntN(longest*1000)) * time.Microsecond }
 	h.c = newChecker(h.w)
+	h.w.mode = h.c
 	h.c.noLoss = h.profile == "graceful" || h.profile == "ackcrash" || h.profile == "power"
 	for i := range h.w.clocks {
 		if h.w.loose && r.IntN(4) == 0 {

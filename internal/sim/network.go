@@ -29,6 +29,7 @@ type world struct {
 
 	log     func(format string, args ...any)
 	check   *checker
+	mode    mode
 	disk    bool // nodes keep the token mark over a restart
 	loose   bool // clocks may be far off, and be set back
 	journal bool // and their state, on disk before they answer

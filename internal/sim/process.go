@@ -63,28 +63,15 @@ func (p *process) start() {
 	cluster := &node.Cluster{Machine: p.w.cfg, SnapshotPiece: p.w.piece}
 	cluster.Machine.Rank = replica.Rank(p.rank)
 	table := locks.DefaultConfig()
-	if p.w.journal {
-		p.clock = p.file.resume(p.w.now)
-	}
 	cfg := node.Config{
 		Name: p.w.cfg.Names[p.rank], Version: "v0.1.0", Native: p.w.cfg.Names[p.rank] + ":7620",
 		Table: table, Cluster: cluster, Random: p.w.rand.Uint64, Log: slog.New(lines{p}),
-		Clock: &node.Clock{
-			Zero: dawn.Add(p.w.now + p.skew - time.Duration(p.clock)),
-			Now:  p.time,
-		},
 	}
 	boot := p.boot
-	cfg.Observe = func(first replica.Position, events []locks.Event) {
-		if p.boot == boot {
-			p.w.check.observe(p, first, events)
-		}
-	}
+	p.w.mode.configure(p, &cfg)
+	cfg.Clock = &node.Clock{Zero: dawn.Add(p.w.now + p.skew - time.Duration(p.clock)), Now: p.time}
 	if p.w.disk {
 		cfg.Mark = p.mark
-	}
-	if p.w.journal {
-		cfg.Journal, cfg.JournalFirst = &journal{p: p}, true
 	}
 	var err error
 	if p.n, err = node.New(cfg); err != nil {
@@ -98,10 +85,29 @@ func (p *process) start() {
 		p.journal = j
 		j.run(boot)
 	}
-	for _, other := range p.w.nodes {
+	for _, other := range p.w.nodes[:len(cluster.Machine.Names)] {
 		if other != p {
 			p.dialLoop(boot, other)
 		}
+	}
+}
+
+// mode is what differs between priority mode (checker) and Raft mode (raftCluster).
+type mode interface {
+	configure(p *process, cfg *node.Config) // before each start
+	step(p *process)                        // after everything that p does
+}
+
+func (c *checker) configure(p *process, cfg *node.Config) {
+	boot := p.boot
+	cfg.Observe = func(first replica.Position, events []locks.Event) {
+		if p.boot == boot {
+			c.observe(p, first, events)
+		}
+	}
+	if p.w.journal {
+		p.clock = p.file.resume(p.w.now)
+		cfg.Journal, cfg.JournalFirst = &journal{p: p}, true
 	}
 }
 
@@ -148,7 +154,7 @@ func (p *process) turn(boot uint64) {
 // one that wants to end.
 func (p *process) looked() {
 	if p.up {
-		p.w.check.step(p)
+		p.w.mode.step(p)
 	}
 	select {
 	case err := <-p.n.Failed():

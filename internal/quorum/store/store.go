@@ -22,6 +22,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
+	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
@@ -55,9 +56,10 @@ type Store struct {
 	dir    string
 	meta   metadata
 	clock  journal.Clock
-	wal    *wal.WAL // nil until the identity is saved
-	writes uint64   // number of the last write with entries
-	stamp  []byte   // of that write when the log was opened
+	wal    *wal.WAL      // nil until the identity is saved
+	state  *pb.HardState // as last saved
+	writes uint64        // number of the last write with entries
+	stamp  []byte        // of that write when the log was opened
 }
 
 // Dir returns the directory of the log.
@@ -89,9 +91,16 @@ func (s *Store) Save(p *quorum.Persist) error {
 			return err
 		}
 	}
-	// The library syncs if there are entries, a new term or a vote.
-	if err := s.wal.Save(p.State, s.withTrailers(p)); err != nil || p.Checkpoint == nil {
+	synced := raft.MustSync(p.State, s.state, len(p.Entries)) // the library does not sync for a commit index alone
+	s.state = p.State
+	if err := s.wal.Save(p.State, s.withTrailers(p)); err != nil {
 		return err
+	}
+	if p.Checkpoint == nil {
+		if synced {
+			return nil
+		}
+		return s.wal.Sync()
 	}
 	if err := s.wal.SaveSnapshot(record(p.Checkpoint)); err != nil { // syncs the commit index too
 		return err
@@ -114,7 +123,8 @@ func (s *Store) saveSnapshot(snap *pb.SnapshotMetadata, state *pb.HardState) err
 	if err := s.wal.SaveSnapshot(record(snap)); err != nil {
 		return err
 	}
-	if err := s.wal.Save(&pb.HardState{Term: state.Term, Vote: state.Vote, Commit: snap.Index}, nil); err != nil {
+	s.state = &pb.HardState{Term: state.Term, Vote: state.Vote, Commit: snap.Index}
+	if err := s.wal.Save(s.state, nil); err != nil {
 		return err
 	}
 	if err := s.wal.Sync(); err != nil {
