@@ -138,6 +138,8 @@ func (s *Store) inspect(decoder wal.Decoder, rec *walpb.Record) error {
 		case s.meta.Node != node:
 			return fmt.Errorf("%w node %q, and this is %q: give each node a data directory of its own, never a copy", errForeign, s.meta.Node, node)
 		}
+	case wal.StateType: // it ends a write
+		s.complete = s.writes
 	case wal.EntryType:
 		data := wal.MustUnmarshalEntry(rec.Data).Data
 		trailer := data[max(len(data)-trailerBytes, 0):]
@@ -153,7 +155,7 @@ func (s *Store) inspect(decoder wal.Decoder, rec *walpb.Record) error {
 // write that began only after the unreadable one had been synced.
 func (s *Store) holdsLaterWrite(rest []byte) bool {
 	for found := true; found; {
-		if _, rest, found = bytes.Cut(rest, s.meta.marker()); len(rest) >= 8 && binary.BigEndian.Uint64(rest) > s.writes+1 {
+		if _, rest, found = bytes.Cut(rest, s.meta.marker()); len(rest) >= 8 && binary.BigEndian.Uint64(rest) > s.complete+1 {
 			return true
 		}
 	}

@@ -59,7 +59,10 @@ type Store struct {
 	wal    *wal.WAL      // nil until the identity is saved
 	state  *pb.HardState // as last saved
 	writes uint64        // number of the last write with entries
-	stamp  []byte        // of that write when the log was opened
+
+	// Found by Open.
+	stamp    []byte // of the last entry
+	complete uint64 // the last write that was read to its end
 }
 
 // Dir returns the directory of the log.

@@ -1,0 +1,209 @@
+package store
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	pb "go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/goleak"
+
+	"holdfast/internal/quorum"
+)
+
+func TestMain(m *testing.M) {
+	wal.SegmentSizeBytes = 8 << 10
+	goleak.VerifyTestMain(m)
+}
+
+// fixture is a store beside the in-memory disk of the simulation.
+type fixture struct {
+	*testing.T
+	dir    string
+	store  *Store
+	model  quorum.Stored
+	logged bytes.Buffer
+}
+
+func newFixture(t *testing.T) *fixture {
+	f := &fixture{T: t, dir: t.TempDir()}
+	f.reopen()
+	f.save(quorum.Persist{Identity: quorum.Identity{Cluster: 0x1122334455667788, Member: 9}})
+	t.Cleanup(f.close)
+	return f
+}
+
+func (f *fixture) must(err error) {
+	if f.Helper(); err != nil {
+		f.Fatal(err)
+	}
+}
+
+func (f *fixture) close() {
+	if f.store != nil {
+		f.must(f.store.Close())
+		f.store = nil
+	}
+}
+
+func (f *fixture) open() (stored quorum.Stored, err error) {
+	f.close()
+	f.store, stored, err = Open(f.dir, "n1", slog.New(slog.NewTextHandler(&f.logged, nil)))
+	return stored, err
+}
+
+func (f *fixture) reopen() {
+	f.Helper()
+	stored, err := f.open()
+	if f.must(err); describe(stored) != describe(f.model) {
+		f.Fatalf("got  %s\nwant %s", describe(stored), describe(f.model))
+	}
+}
+
+func describe(s quorum.Stored) string {
+	text := fmt.Sprint(s.Identity, s.Snapshot.GetIndex(), s.Snapshot.GetConfState().GetVoters(), s.State.GetTerm(), s.State.GetVote(), s.State.GetCommit())
+	for _, e := range s.Entries {
+		text += fmt.Sprintf(" %d/%d:%d", e.GetIndex(), e.GetTerm(), len(e.Data))
+	}
+	return text
+}
+
+func (f *fixture) save(p quorum.Persist) {
+	f.must(f.store.Save(&p))
+	f.model.Add(&p)
+}
+
+func (f *fixture) last() uint64 { return f.model.Snapshot.GetIndex() + uint64(len(f.model.Entries)) }
+
+func (f *fixture) append(size int) {
+	f.save(quorum.Persist{Now: 5e15, Entries: entry(f.last()+1, 1, size), State: state(1, f.last())})
+}
+
+func entry(index, term uint64, size int) []*pb.Entry {
+	return []*pb.Entry{{Index: &index, Term: &term, Data: bytes.Repeat([]byte("x"), size)}}
+}
+
+func state(term, commit uint64) *pb.HardState {
+	return &pb.HardState{Term: &term, Vote: new(uint64(9)), Commit: &commit}
+}
+
+func snapshot(index uint64) *pb.SnapshotMetadata {
+	return &pb.SnapshotMetadata{Index: &index, Term: new(uint64(1)), ConfState: &pb.ConfState{Voters: []uint64{index}}}
+}
+
+// segment closes the store and returns its last file and the length in use.
+func (f *fixture) segment() (path string, data []byte, used int) {
+	all, err := f.store.segments()
+	f.must(err)
+	f.close()
+	path = all[len(all)-1]
+	data, err = os.ReadFile(path)
+	f.must(err)
+	return path, data, len(bytes.TrimRight(data, "\x00"))
+}
+
+func TestStoreAgreesWithTheSimulatedDisk(t *testing.T) {
+	f, r, term := newFixture(t), rand.New(rand.NewPCG(1, 2)), uint64(1)
+	for range 600 {
+		switch commit := f.model.State.GetCommit(); r.IntN(12) {
+		case 0:
+			f.reopen()
+		case 1: // a new leader replaces the uncommitted tail
+			term++
+			f.save(quorum.Persist{Entries: entry(commit+1, term, 0), State: state(term, commit)})
+		case 2:
+			at := f.last() + 5
+			f.save(quorum.Persist{Snapshot: snapshot(at), Entries: entry(at+1, term, 9)[:r.IntN(2)], State: state(term, at)})
+		case 3:
+			if commit > 0 {
+				f.save(quorum.Persist{Checkpoint: snapshot(commit), State: state(term, f.last())})
+			}
+		default:
+			f.save(quorum.Persist{Entries: entry(f.last()+1, term, r.IntN(3000)), State: state(term, commit+r.Uint64N(2))})
+		}
+	}
+	f.save(quorum.Persist{Checkpoint: snapshot(f.last()), State: state(term, f.last())})
+	f.reopen()
+	if files, _ := f.store.segments(); len(files) > 3 {
+		t.Errorf("%d segments are left", len(files))
+	}
+}
+
+func TestClockContinues(t *testing.T) {
+	f := newFixture(t)
+	if now := f.store.Now(); now != quorum.ClockStart {
+		t.Errorf("an empty log starts at %v", now)
+	}
+	start := time.Now()
+	f.append(1)
+	f.reopen()
+	if passed := f.store.Now().Sub(5e15); passed < 0 || passed > time.Since(start) {
+		t.Errorf("the clock went on by %v in %v", passed, time.Since(start))
+	}
+}
+
+func TestTornTailIsRepairedAndLogged(t *testing.T) {
+	f := newFixture(t)
+	f.append(10)
+	before := f.model
+	f.append(3000)
+	path, data, _ := f.segment()
+	for sector := 512; sector < 3000; sector += 512 {
+		for _, lost := range []int{512, len(data) - sector} {
+			torn := slices.Clone(data)
+			clear(torn[sector : sector+lost])
+			f.must(os.WriteFile(path, torn, 0o600))
+			f.logged.Reset()
+			f.model = before
+			f.reopen()
+			if !strings.Contains(f.logged.String(), "incomplete write") {
+				t.Error("the repair was not logged")
+			}
+			f.append(7)
+			f.reopen()
+			f.close()
+		}
+	}
+}
+
+// Damage before the last write either changes nothing that is read, or is refused
+// with the file left alone.
+func TestDamageAtEveryByte(t *testing.T) {
+	f := newFixture(t)
+	f.append(10)
+	f.append(10)
+	_, _, synced := f.segment()
+	f.reopen()
+	f.append(10)
+	path, data, _ := f.segment()
+	for at := range synced {
+		for _, value := range []byte{data[at] ^ 1, data[at] ^ 0x40, 0} {
+			damaged := slices.Clone(data)
+			damaged[at] = value
+			f.must(os.WriteFile(path, damaged, 0o600))
+			stored, err := f.open()
+			f.close()
+			if after, _ := os.ReadFile(path); err != nil && !bytes.Equal(after, damaged) {
+				t.Errorf("byte %d = %#x: a refused log was changed: %v", at, value, err)
+			}
+			if err == nil && describe(stored) != describe(f.model) || err != nil && !strings.Contains(err.Error(), quorum.RejoinAdvice) {
+				t.Errorf("byte %d = %#x: read %s, error %v", at, value, describe(stored), err)
+			}
+		}
+	}
+}
+
+func TestCopyOfAnotherNodeIsRefused(t *testing.T) {
+	f := newFixture(t)
+	f.close()
+	if _, _, err := Open(f.dir, "n2", slog.Default()); err == nil || !strings.Contains(err.Error(), `written by node "n1"`) {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,0 +1,25 @@
+//go:build faults
+
+package sim
+
+// raftRules break the safety rules of package quorum, whose numbers they carry.
+var raftRules = []rule{
+	{"1: a refusal does not wait for a commit", "node/settle.go", "if len(fx.Replies) > 0 && ", "if len(fx.Replies) > 0 && !fx.Replies[0].Held && ", 5000},
+	{"1: a reply waits only for the entry in flight", "quorum/leader.go", "Seq: e.epoch.batches + 1}", "Seq: e.epoch.batches}", 500},
+	{"2: a read does not wait", "node/confirm.go", "\tn.afterCommitLocked(done)\n", "\tdone(true)\n", 1000},
+	{"2: a notice does not wait", "node/feed_hooks.go", "case !n.linearizable:", "case true:", 100},
+	{"3: acknowledge before fsync", "quorum/disk.go", "d.afterNext = append(d.afterNext, m.Responses...)", "e.deliver(m.Responses)", 1000},
+	{"3: ignore a disk error", "quorum/disk.go", "if err != nil {", "if false {", 100},
+	{"4: activate before the log is applied", "quorum/leader.go", "return e.idle() && e.table.whole && formed", "return e.leading() && e.table.whole && formed", 500},
+	{"5: an epoch outlives its term", "quorum/leader.go", "case !e.epoch.active:", "case !e.epoch.active || e.hard.GetTerm() != e.epoch.term:", 500},
+	{"6: keep uncommitted events", "quorum/leader.go", "if speculative {", "if speculative && false {", 500},
+	{"7: truncate at an incomplete checkpoint", "quorum/checkpoint.go", "if b.flags&lastChunk == 0 {", "if b.flags == 0 {", 500},
+	{"8: go on with a diverged table", "quorum/replay.go", "case misfits > 0 || t.whole && e.state.Sum() != b.sum:", "case misfits < 0:", 100},
+	{"9: keep the sender's timestamps", "quorum/peers.go", "shiftTime(entry, e.now-sentAt)", "shiftTime(entry, 0)", 500},
+	{"9: apply at the time of the replay", "quorum/replay.go", "e.state.Apply(b.at, b.events)", "e.state.Apply(e.now, b.events)", 100},
+	{"10: every failover restarts the grace", "locks/epoch.go", "return now.Add(-calmTime)", "return now.Add(-time.Hour)", 100},
+	{"11: an inherited bound grant ends with the reattach grace", "locks/epoch.go", "t.cfg.KeepInheritedBound &&", "false &&", 500},
+	{"12: tokens ignore the high-water marks", "quorum/leader.go", "BecomeActive{Heard: e.Highest()}", "BecomeActive{}", 100},
+	{"13: a wiped node keeps its member ID", "quorum/bootstrap.go", "Member: e.randomID()", "Member: uint64(e.node.Rank) + 1", 100},
+	{"13: ignore a commit beyond the log", "quorum/peers.go", "\tcurrent := ", "\tm.Commit = new(min(m.GetCommit(), e.lastIndex()))\n\tcurrent := ", 100},
+}
