@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"io"
 	"log/slog"
 
 	"holdfast/cmd/server/internal/config"
 	"holdfast/internal/journal"
 	"holdfast/internal/mark"
+	"holdfast/internal/quorum/store"
 )
 
 // checkConfig prints the effective configuration and whatever would make a start fail.
@@ -27,7 +29,11 @@ func checkDataDir(s *config.Settings) error {
 	if s.DataDir == "" {
 		return nil
 	}
-	if err := mark.Check(string(s.DataDir)); err != nil || s.Journal == "off" {
+	raftErr := refuseRaftLog(string(s.DataDir))
+	if s.Raft() {
+		raftErr = store.Check(string(s.DataDir), string(s.Node))
+	}
+	if err := cmp.Or(mark.Check(string(s.DataDir)), raftErr); err != nil || s.Journal == "off" && !s.Raft() {
 		return err
 	}
 	_, err := journal.Open(journal.Config{Dir: string(s.DataDir), Log: slog.New(slog.DiscardHandler)})

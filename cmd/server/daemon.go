@@ -22,6 +22,8 @@ import (
 	"holdfast/internal/metrics"
 	"holdfast/internal/native"
 	"holdfast/internal/node"
+	"holdfast/internal/node/raftnode"
+	"holdfast/internal/quorum/store"
 	"holdfast/internal/replica/link"
 	"holdfast/internal/web"
 )
@@ -43,6 +45,9 @@ type daemon struct {
 	web     *web.Server
 	tcp     net.Listener
 	http    net.Listener
+
+	raftLog    *store.Store // nil: not in Raft mode
+	raftWrites raftnode.Writes
 
 	secrets atomic.Pointer[[]string] // of the cluster, for those who prove themselves
 
@@ -79,7 +84,7 @@ func (d *daemon) openNode() error {
 	}
 	cfg := d.cfg.NodeConfig()
 	cfg.Version, cfg.Mark, cfg.Log = version, locks.Token(kept), d.logs.Component("node")
-	err := d.openJournal(&cfg)
+	err := d.openState(&cfg)
 	if err != nil {
 		return d.dataDirError(err)
 	}
@@ -159,6 +164,9 @@ func (d *daemon) start() {
 	if d.dir != nil {
 		d.running.Go(func() { d.dir.Keep(timers, d.node.Leapt(), d.markAhead, d.markKept, d.markTrouble) })
 	}
+	if d.raftLog != nil {
+		d.running.Go(func() { d.raftWrites.Run(timers, d.node, d.saveRaft) })
+	}
 	if d.journal != nil {
 		d.running.Go(func() { d.journal.Run(timers, d.node) })
 	}
@@ -195,7 +203,7 @@ func (d *daemon) announce() {
 		"journal", string(d.cfg.Journal), "pid", os.Getpid())
 	if d.links != nil {
 		m := d.cfg.NodeConfig().Cluster.Machine
-		line = line.With("rank", int(m.Rank), "peers", strings.Join(m.Names, ","))
+		line = line.With("mode", string(d.cfg.ClusterMode), "rank", int(m.Rank), "peers", strings.Join(m.Names, ","))
 	}
 	line.Info("started")
 	d.warnHidden()
@@ -227,7 +235,15 @@ func (d *daemon) closeAll() {
 			_ = ln.Close()
 		}
 	}
-	if d.dir != nil {
-		_ = d.dir.Close()
+	_ = d.closeDataDir()
+}
+
+func (d *daemon) closeDataDir() (err error) {
+	if d.raftLog != nil {
+		err = d.raftLog.Close()
 	}
+	if d.dir != nil {
+		err = errors.Join(err, d.dir.Close())
+	}
+	return err
 }

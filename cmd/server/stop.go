@@ -110,11 +110,7 @@ func (d *daemon) shutdown(ctx context.Context) error {
 	d.running.Wait()
 
 	// The data directory is unlocked last: from now on another process may read the mark and start above it.
-	var dirErr error
-	if d.dir != nil {
-		dirErr = d.dir.Close()
-	}
-	return errors.Join(leaveErr, nativeErr, webErr, dirErr)
+	return errors.Join(leaveErr, nativeErr, webErr, d.closeDataDir())
 }
 
 // sleep waits for d or until ctx ends.

@@ -62,11 +62,12 @@ var allowed = map[string][]string{
 	"web/static":            {},
 
 	// Ring 3 builds programs.
-	"cmd/server/internal/config": {"internal/auth", "internal/certs", "internal/locks", "internal/node", "internal/replica",
+	"cmd/server/internal/config": {"internal/quorum", "internal/auth", "internal/certs", "internal/locks", "internal/node", "internal/replica",
 		"internal/parse", "internal/replica/link", "internal/web", "internal/web/ui"},
 	"cmd/server/internal/logging": {"internal/locks", "internal/node"},
 	"cmd/server/internal/testenv": {},
 	"cmd/server": {"internal/parse", "cmd/server/internal/config", "cmd/server/internal/logging",
+		"internal/quorum", "internal/quorum/store", "internal/node/raftnode",
 		"wire", "internal/auth", "internal/locks", "internal/replica", "internal/node", "internal/native",
 		"internal/web", "internal/web/ui", "internal/replica/link", "internal/mark", "internal/journal", "internal/certs", "internal/metrics", "web/static"},
 	"cmd/holdfast": {"internal/auth", "internal/parse", "client", "wire"},

@@ -17,6 +17,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	pb "go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"holdfast/internal/journal"
 	"holdfast/internal/quorum"
@@ -37,10 +38,35 @@ func Open(dataDir, node string, log *slog.Logger) (*Store, quorum.Stored, error)
 		return s, stored, nil
 	}
 	_ = s.Close() // err says more
-	if _, system := errors.AsType[*fs.PathError](err); system || errors.Is(err, errForeign) {
-		return nil, stored, fmt.Errorf("cannot open the Raft log in %s: %w", s.dir, err)
+	return nil, stored, s.explain(err)
+}
+
+// Check looks for damage as Open does, but changes nothing. A log in use passes.
+func Check(dataDir, node string) error {
+	if !Exists(dataDir) {
+		return nil
 	}
-	return nil, stored, fmt.Errorf("the Raft log in %s is damaged: %w; %s", s.dir, err, quorum.RejoinAdvice)
+	s := &Store{dir: Dir(dataDir), meta: metadata{Node: node}}
+	if all, _ := s.segments(); len(all) > 0 { // verify reports the errors
+		f, err := fileutil.TryLockFile(all[len(all)-1], os.O_WRONLY, fileutil.PrivateFileMode)
+		if errors.Is(err, fileutil.ErrLocked) {
+			return nil
+		}
+		if err == nil {
+			_ = f.Close()
+		}
+	}
+	return s.explain(s.verify(func(string, int64) error { return nil }))
+}
+
+func (s *Store) explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	if _, system := errors.AsType[*fs.PathError](err); system || errors.Is(err, errForeign) {
+		return fmt.Errorf("cannot open the Raft log in %s: %w", s.dir, err)
+	}
+	return fmt.Errorf("the Raft log in %s is damaged: %w; %s", s.dir, err, quorum.RejoinAdvice)
 }
 
 func (s *Store) read(log *slog.Logger) (stored quorum.Stored, err error) {
@@ -50,7 +76,11 @@ func (s *Store) read(log *slog.Logger) (stored quorum.Stored, err error) {
 			err = fmt.Errorf("unreadable record: %v", cause)
 		}
 	}()
-	if err := s.verify(log); err != nil {
+	err = s.verify(func(path string, end int64) error {
+		log.Warn("dropped an incomplete write at the end of the Raft log", "event", "raft-log", "file", path, "offset", end)
+		return os.Truncate(path, end)
+	})
+	if err != nil {
 		return stored, err
 	}
 	snaps, err := wal.ValidSnapshotEntries(quiet, s.dir)
@@ -64,6 +94,8 @@ func (s *Store) read(log *slog.Logger) (stored quorum.Stored, err error) {
 	if _, stored.State, stored.Entries, err = s.wal.ReadAll(); err != nil {
 		return stored, err
 	}
+	// The library misses a truncation that began at or before the snapshot.
+	stored.Entries = slices.DeleteFunc(stored.Entries, func(e *pb.Entry) bool { return e.GetIndex() > s.last })
 	if last := snap.GetIndex() + uint64(len(stored.Entries)); stored.State.GetCommit() > last {
 		return stored, fmt.Errorf("it ends at entry %d, but entry %d is committed", last, stored.State.GetCommit())
 	}
@@ -78,9 +110,9 @@ func (s *Store) read(log *slog.Logger) (stored quorum.Stored, err error) {
 	return stored, s.wal.Sync()
 }
 
-// verify reads every record and cuts off a torn tail. The library alone would also
+// verify reads every record and reports a torn tail. The library alone would also
 // take a damaged length field for one, and drop all that follows.
-func (s *Store) verify(log *slog.Logger) error {
+func (s *Store) verify(torn func(path string, end int64) error) error {
 	segments, err := s.segments()
 	if err != nil || len(segments) == 0 {
 		return cmp.Or(err, errors.New("it has no segments"))
@@ -96,8 +128,7 @@ func (s *Store) verify(log *slog.Logger) error {
 		case i < len(segments)-1 || s.holdsLaterWrite(rest):
 			return fmt.Errorf("%s is unreadable at byte %d, and intact records follow", path, end)
 		default:
-			log.Warn("dropped an incomplete write at the end of the Raft log", "event", "raft-log", "file", path, "offset", end)
-			return os.Truncate(path, end)
+			return torn(path, end)
 		}
 	}
 	return nil
@@ -141,7 +172,12 @@ func (s *Store) inspect(decoder wal.Decoder, rec *walpb.Record) error {
 	case wal.StateType: // it ends a write
 		s.complete = s.writes
 	case wal.EntryType:
-		data := wal.MustUnmarshalEntry(rec.Data).Data
+		entry := new(pb.Entry)
+		if err := proto.Unmarshal(rec.Data, entry); err != nil {
+			return err
+		}
+		data := entry.Data
+		s.last = entry.GetIndex()
 		trailer := data[max(len(data)-trailerBytes, 0):]
 		if len(trailer) < trailerBytes || !bytes.HasPrefix(trailer, s.meta.marker()) {
 			return errors.New("an entry has no trailer")

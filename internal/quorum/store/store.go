@@ -61,6 +61,7 @@ type Store struct {
 	writes uint64        // number of the last write with entries
 
 	// Found by Open.
+	last     uint64 // index of the entry written last
 	stamp    []byte // of the last entry
 	complete uint64 // the last write that was read to its end
 }

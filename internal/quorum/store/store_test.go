@@ -202,7 +202,12 @@ func TestDamageAtEveryByte(t *testing.T) {
 
 func TestCopyOfAnotherNodeIsRefused(t *testing.T) {
 	f := newFixture(t)
+	f.must(Check(f.dir, "n1"))
 	f.close()
+	f.must(Check(f.dir, "n1"))
+	if Check(f.dir, "n2") == nil {
+		t.Error("Check accepts it")
+	}
 	if _, _, err := Open(f.dir, "n2", slog.Default()); err == nil || !strings.Contains(err.Error(), `written by node "n1"`) {
 		t.Errorf("got %v", err)
 	}

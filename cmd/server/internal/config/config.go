@@ -30,6 +30,10 @@ type Config struct {
 	// Includes this node, and must be identical on every node. Unset for a standalone node.
 	Peers peerList `split_words:"true" form:"1 to 8 entries NAME=http://HOST:PORT" desc:"All nodes of the cluster as NAME=HTTP-ADDRESS, in priority order"`
 
+	// With priority, service continues while one node lives, and a partition can give a key two holders. With raft, only a
+	// majority serves; it needs three peers and HOLDFAST_DATA_DIR.
+	ClusterMode choice `split_words:"true" default:"priority" oneof:"priority, raft" desc:"How a cluster chooses its active node"`
+
 	// It is never transmitted. To rotate it, give every node "old,new", then "new,old", then "new".
 	ClusterSecret secrets `split_words:"true" file:"true" form:"12 to 1024 printable ASCII characters; two may be separated by a comma" desc:"Shared secret that authenticates peers"`
 

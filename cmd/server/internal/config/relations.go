@@ -28,6 +28,7 @@ func (s *Settings) checkRelations() {
 	s.checkDefaultPort("HOLDFAST_PEERS", string(s.HTTPAddr), parse.HTTPPort)
 	s.checkTLS()
 	s.checkCluster()
+	s.checkRaft()
 }
 
 // overlap reports whether the two listeners would conflict.

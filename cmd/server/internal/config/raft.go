@@ -1,0 +1,24 @@
+package config
+
+import "holdfast/internal/quorum"
+
+// Raft reports whether the cluster runs in Raft mode.
+func (c *Config) Raft() bool { return c.ClusterMode == "raft" }
+
+// checkRaft reports what Raft mode lacks, and settings that it would ignore.
+func (s *Settings) checkRaft() {
+	if !s.Raft() {
+		return
+	}
+	if s.Valid("HOLDFAST_PEERS") && len(s.Peers) < quorum.MinVoters {
+		s.problem("HOLDFAST_PEERS", "lists %d nodes; HOLDFAST_CLUSTER_MODE=raft needs at least %d", len(s.Peers), quorum.MinVoters)
+	}
+	if s.Valid("HOLDFAST_DATA_DIR") && s.DataDir == "" {
+		s.problem("HOLDFAST_DATA_DIR", "is required with HOLDFAST_CLUSTER_MODE=raft: give each node a persistent directory of its own")
+	}
+	for _, name := range []string{"HOLDFAST_REPLICATION", "HOLDFAST_JOURNAL"} {
+		if s.Given(name) {
+			s.problem(name, "applies to priority mode only: unset it, because in Raft mode every response waits for fsync on a majority")
+		}
+	}
+}

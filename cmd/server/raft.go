@@ -1,0 +1,78 @@
+package main
+
+import (
+	"fmt"
+
+	"holdfast/internal/journal"
+	"holdfast/internal/locks"
+	"holdfast/internal/node"
+	"holdfast/internal/node/raftnode"
+	"holdfast/internal/quorum"
+	"holdfast/internal/quorum/store"
+	"holdfast/internal/replica"
+)
+
+// openState gives the node what the data directory holds for its cluster mode.
+func (d *daemon) openState(cfg *node.Config) error {
+	if d.cfg.Raft() {
+		return d.openRaft(cfg)
+	}
+	if err := refuseRaftLog(string(d.cfg.DataDir)); err != nil {
+		return err
+	}
+	return d.openJournal(cfg)
+}
+
+// refuseRaftLog keeps a Raft member that has lost its mode setting from serving alone.
+func refuseRaftLog(dataDir string) error {
+	if dataDir == "" || !store.Exists(dataDir) {
+		return nil
+	}
+	return fmt.Errorf("%s holds a Raft log: set HOLDFAST_CLUSTER_MODE=raft; to leave Raft mode, stop every node, "+
+		"wait until the longest lease has expired, and delete that directory", store.Dir(dataDir))
+}
+
+func (d *daemon) openRaft(cfg *node.Config) (err error) {
+	dir := string(d.cfg.DataDir)
+	var raft quorum.Config
+	if d.raftLog, raft.Stored, err = store.Open(dir, cfg.Name, d.logs.Component("raft")); err != nil {
+		return err
+	}
+	old, err := journal.Open(journal.Config{Dir: dir, Log: d.logs.Component("journal")})
+	if err != nil {
+		return err
+	}
+	err = old.Replay(func(_ replica.Time, at replica.Position, _ []byte) error {
+		raft.Journal = at
+		return nil
+	})
+	journalNow, now := old.Now(), d.raftLog.Now()
+	cfg.Clock = node.SystemClock(locks.Time(now))
+	cfg.Cluster.Raft, d.raftWrites = raftnode.New(raft)
+	cfg.Cluster.Raft.Import = shiftedJournal{old, now - journalNow}
+	return err
+}
+
+// saveRaft writes to the Raft log. A complete checkpoint supersedes the journal of priority mode.
+func (d *daemon) saveRaft(write *quorum.Persist) error {
+	if err := d.raftLog.Save(write); err != nil || write.Checkpoint == nil {
+		return err
+	}
+	found, err := journal.SetAside(string(d.cfg.DataDir))
+	if found {
+		d.log.Info("migrated to Raft mode: the journal was renamed to journal.old", "event", "journal")
+	}
+	return err
+}
+
+// shiftedJournal replays a journal on the Raft log's clock.
+type shiftedJournal struct {
+	log    *journal.Log
+	offset replica.Time
+}
+
+func (j shiftedJournal) Replay(each func(replica.Time, replica.Position, []byte) error) error {
+	return j.log.Replay(func(now replica.Time, at replica.Position, entry []byte) error {
+		return each(max(now+j.offset, 1), at, entry)
+	})
+}
