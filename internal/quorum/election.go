@@ -22,17 +22,23 @@ type election struct {
 	at      replica.Time // no campaign before
 	backoff time.Duration
 	ignored int // campaigns in a row while a peer was active
+
+	// A candidate that noticed the leader's loss first is ignored. Its request is
+	// answered when this node notices too, so that it keeps its head start.
+	preVote *pb.Message
 }
 
 // observe notes what a message of the current or a later term says about leadership.
 func (e *Engine) observe(m *pb.Message, commit uint64) {
 	switch m.GetType() {
 	case pb.MsgApp, pb.MsgHeartbeat, pb.MsgSnap:
-		e.election.heard = e.now
+		e.election.heard, e.election.preVote = e.now, nil
 		e.table.aimAt(commit, e.now)
 	case pb.MsgPreVote:
 		if m.GetFrom() == e.soft.Lead { // it has restarted or stepped down
 			e.forgetLeader()
+		} else if e.soft.Lead != raft.None {
+			e.election.preVote = m
 		}
 	case pb.MsgVote, pb.MsgTimeoutNow: // let this election finish
 		e.election.at = max(e.election.at, e.now.Add(2*e.node.Heartbeat))
@@ -77,6 +83,10 @@ func (e *Engine) forgetLeader() {
 		}
 	}
 	must(e.raft.ForgetLeader())
+	if m := e.election.preVote; m != nil {
+		e.election.preVote = nil
+		must(e.raft.Step(m))
+	}
 	e.drainRaft()
 }
 

@@ -88,7 +88,7 @@ func (e *Engine) redirectClients() {
 	t := &e.transfer
 	if t.redirectBy != 0 {
 		to, linked := e.Pointer()
-		if !linked && e.now < t.redirectBy {
+		if !linked && e.now < t.redirectBy && e.majorityAlive() {
 			return
 		}
 		t.redirectBy = 0
