@@ -35,6 +35,11 @@ func TestClusterRelations(t *testing.T) {
 		"a long suspicion":  {[]string{"HOLDFAST_SUSPICION=1m"}, nil},
 		"start grace": {[]string{"HOLDFAST_START_GRACE=2s", "HOLDFAST_SUSPICION=2s"}, []string{
 			"HOLDFAST_START_GRACE: 2s is not longer than HOLDFAST_SUSPICION (2s)"}},
+		"raft": {[]string{far, secretVar, "HOLDFAST_NODE=n1", "HOLDFAST_CLUSTER_MODE=raft", "HOLDFAST_DATA_DIR=/data"}, nil},
+		"raft alone": {[]string{"HOLDFAST_CLUSTER_MODE=raft", "HOLDFAST_REPLICATION=ack"}, []string{
+			"HOLDFAST_PEERS: lists 0 nodes; HOLDFAST_CLUSTER_MODE=raft needs at least 3",
+			"HOLDFAST_DATA_DIR: is required with HOLDFAST_CLUSTER_MODE=raft: give each node a persistent directory of its own",
+			"HOLDFAST_REPLICATION: applies to priority mode only: unset it, because in Raft mode every response waits for fsync on a majority"}},
 		// C-55
 		"loopback, native": {[]string{far, secretVar, "HOLDFAST_NODE=n1", "HOLDFAST_ADVERTISE_NATIVE=localhost:7620"}, []string{
 			"HOLDFAST_ADVERTISE_NATIVE: localhost:7620 is reachable only from this machine: use an address that all clients can reach"}},
