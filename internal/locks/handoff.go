@@ -186,6 +186,7 @@ func (t *Table) grantWaiter(now Time, id uint32, fx *Effects) {
 	if session == 0 {
 		t.ev.Flags |= Away // for whoever takes over before the grace ends
 	}
+	fx.HandedOn = true
 	token, lease := t.ev.Token, t.ev.Lease
 	t.commit(now, place{entry: c.entry, claim: id}, fx)
 	if session == 0 {

@@ -123,7 +123,7 @@ func (fx *Effects) Reset() {
 	fx.Replies = fx.Replies[:0]
 	clear(fx.Events) // they point to origins
 	fx.Events = fx.Events[:0]
-	fx.More = false
+	fx.More, fx.HandedOn = false, false
 	fx.keys = fx.keys[:0]
 }
 

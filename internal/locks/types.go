@@ -243,6 +243,7 @@ type Effects struct {
 	Replies  []Reply
 	Events   []Event // of a snapshot; of Record
 	Seq      uint64  // number of events so far; Reset keeps it
+	HandedOn bool    // a waiter was granted a key
 	More     bool    // OpDetach: call again with the same command, there is more to take out
 
 	keys []byte // what the Key fields point into

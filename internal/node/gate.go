@@ -21,18 +21,22 @@ type gated struct {
 type gate struct {
 	acked replica.Position // what a standby has; see Node.waitForAck
 	kept  replica.Position // what the journal has; see Node.waitForJournal
+	flush replica.Position // async: replies wait for acked only up to here, see replica.Events.Flush
 	queue []gated
 	head  int
 }
 
 // holdsLocked says whether a reply that is made now has to wait.
 func (n *Node) holdsLocked() bool {
-	return (n.waitForAck || n.waitForJournal) && (n.gate.head < len(n.gate.queue) || !n.safeLocked(n.engine.Barrier()))
+	return (n.awaitsStandbyLocked() || n.waitForJournal) && (n.gate.head < len(n.gate.queue) || !n.safeLocked(n.engine.Barrier()))
 }
+
+// awaitsStandbyLocked reports whether replies wait for replication.
+func (n *Node) awaitsStandbyLocked() bool { return n.waitForAck || n.gate.acked.Less(n.gate.flush) }
 
 // safeLocked says whether the events up to p are where replies wait for them to be.
 func (n *Node) safeLocked(p replica.Position) bool {
-	return !(n.waitForAck && n.gate.acked.Less(p) || n.waitForJournal && n.gate.kept.Less(p))
+	return !(n.awaitsStandbyLocked() && n.gate.acked.Less(p) || n.waitForJournal && n.gate.kept.Less(p))
 }
 
 // openGateLocked lets go what waits for nothing any more.

@@ -336,6 +336,7 @@ func TestHandoffMovesThoseWhoWait(t *testing.T) {
 		sz.Do([]locks.Command{again})
 		want(t, &z, "4 queued k")
 		sz.Do([]locks.Command{{Op: locks.OpRelease, Ref: 5, Key: []byte("k"), Token: token}})
+		synctest.Wait()
 		want(t, &z, "5 released k", "4 granted k")
 	})
 }

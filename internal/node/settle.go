@@ -34,7 +34,12 @@ func (n *Node) replicateLocked(now locks.Time, fx *locks.Effects) {
 	at := n.engine.Position()
 	at.Seq++
 	run, count := n.takeRunLocked(now, at)
-	n.stepLocked(now, replica.Events{Run: run, Count: count, Highest: n.highestLocked()})
+	// A standby that missed a handoff would keep the key for a client that is done with it.
+	flush := fx.HandedOn && n.cluster != nil && !n.waitForAck
+	if flush {
+		n.gate.flush = replica.Position{Epoch: at.Epoch, Seq: at.Seq + replica.Seq(count) - 1}
+	}
+	n.stepLocked(now, replica.Events{Run: run, Count: count, Highest: n.highestLocked(), Flush: flush})
 }
 
 // highestLocked is the highest token that the state has taken or heard.

@@ -32,7 +32,7 @@ type (
 	Wake struct{ Link LinkID }
 
 	// Acked says, with Config.Ack, that the peer has acknowledged all that was sent to it
-	// in bulk: the next message need not wait until it is worth one.
+	// in bulk: the next message need not wait until it is worth one. Events.Flush ends that pause too.
 	Acked struct{ Link LinkID }
 
 	// CloseLink ends a connection once what was sent on it is out. No LinkDown need follow.
@@ -120,7 +120,7 @@ type (
 	// HashState asks for the state's hash. Answer with StateHash.
 	HashState struct{ For HashUse }
 
-	// ReleaseGate lets the replies of events up to Position go. It is said only with Config.Ack, or Config.Journal.
+	// ReleaseGate lets the replies of events up to Position go. It is said only with Config.Ack, Config.Journal or Events.Flush.
 	ReleaseGate struct {
 		Position Position
 		Kept     bool // the journal of a successor has them, so this node's need not

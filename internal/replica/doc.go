@@ -61,6 +61,7 @@
 //	Following, snapshot, gap, a less advanced state        follow.go
 //	Streams, snapshots and states for others               serve.go
 //	Acknowledgements, the gate, emptying the ended set     gate.go
+//	Async replies that wait for the link                   flush.go
 //	Hand-off: the active, and what it owes its clients     handoff.go
 //	Hand-off: the successor                                successor.go
 //	Take-back, its damping, the operator's hand-off        failback.go

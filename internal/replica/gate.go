@@ -7,6 +7,7 @@ type gate struct {
 	open     Position // everything up to it was let go
 	alone    bool     // replies do not wait: there is no standby
 	waitFrom Time     // start of the wait for a standby to attach
+	flush    Position // async: the last event that replies wait for, see flush.go
 	trimmed  Position
 	trimAt   Time
 }
@@ -45,6 +46,7 @@ func (m *Machine) watchGate() {
 	}
 	m.trimEnded()
 	if !m.cfg.Ack {
+		m.watchFlush()
 		return
 	}
 	best, standbys, attaching := Position{}, 0, false
@@ -103,7 +105,7 @@ func (m *Machine) expectAck(r Rank) {
 }
 
 func (m *Machine) openGate(to Position) {
-	if m.cfg.Ack && m.gate.open.Less(to) {
+	if (m.cfg.Ack || m.flushing()) && m.gate.open.Less(to) {
 		m.gate.open = to
 		m.act.do(ReleaseGate{Position: to})
 	}

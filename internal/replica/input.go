@@ -45,6 +45,7 @@ type (
 		Run     []byte
 		Count   int   // of events in Run: who encoded them knows, and to count again is a walk for each batch
 		Highest Token // the highest token taken or heard
+		Flush   bool  // without Config.Ack: replies wait for a ReleaseGate, which comes once the events are written to a link
 	}
 
 	// Activated answers BecomeActive and NewReign: the first token taken, and

@@ -36,6 +36,11 @@ type outbound struct {
 	markAt Time     // when that event came
 	hash   hashMark
 
+	// outStream: the last time that nothing was left to pull.
+	drainedAt Time
+	drained   Position
+	written   Position // drained, once the next pull has shown that it left
+
 	// outStream while a snapshot is under way, outState
 	at    uint64 // the owner's cursor
 	first bool
@@ -123,8 +128,14 @@ func (m *Machine) appended(in Events) {
 		if p.out.mark == (Position{}) {
 			p.out.mark, p.out.markAt = m.pos, m.now
 		}
+		if !p.out.woken {
+			p.out.drainedAt = m.now
+		}
 		m.wake(r)
 	})
+	if in.Flush {
+		m.startFlush()
+	}
 	if in.Count > 0 && m.handoff.to != Nobody {
 		m.failCandidate("the state changed")
 	}
@@ -143,7 +154,12 @@ func (m *Machine) pull(in Pull) {
 	case outNone:
 		out.woken = false
 	case outStream:
+		out.written = out.drained
 		m.pullStream(r, out, max)
+		if out.next == m.log.head {
+			out.drained, out.drainedAt = m.pos, m.now
+		}
+		m.watchFlush()
 	case outState:
 		m.pullState(r, out)
 	}
@@ -175,7 +191,8 @@ func (m *Machine) pullStream(r Rank, out *outbound, max int) {
 		events := m.act.buf[start:len(m.act.buf):len(m.act.buf)]
 		msg := &Stream{ID: out.id, Epoch: piece.epoch, First: piece.first, Prev: piece.prev,
 			Lineage: piece.lineage, Highest: m.highest, Events: events}
-		m.act.do(Send{Link: m.peers[r].link, Lane: Bulk, Msg: msg, Drained: next == m.log.head && out.snap == snapNone})
+		awaited := m.flushing() && m.flushTarget() == r // the next pull opens the gate
+		m.act.do(Send{Link: m.peers[r].link, Lane: Bulk, Msg: msg, Drained: next == m.log.head && out.snap == snapNone && !awaited})
 		if out.next = next; next != m.log.head || out.snap != snapUnderWay {
 			return
 		}

@@ -45,10 +45,13 @@ func (c *conn) send() {
 		case w.bulk != nil || len(bulk) > 1:
 			if w.bulk != nil {
 				bulk = w.bulk
-				if w.rest {
+				switch {
+				case w.rest:
 					pace.sent(snapshotPace)
-				} else if w.drained {
+				case w.drained:
 					pace.sent(c.t.cfg.Pace)
+				default:
+					pace.next = time.Time{}
 				}
 			}
 			bulk, err = c.writePiece(bulkPiece, bulk, w.by)

@@ -1,0 +1,89 @@
+//go:build linux
+
+package cluster
+
+import (
+	"context"
+	"encoding/binary"
+	"sync"
+	"testing"
+	"time"
+
+	"holdfast/wire"
+)
+
+// With async replication a contended key keeps moving after a crash, also for
+// clients that do not clean up after a failover.
+func TestContendedKeyAfterAKill(t *testing.T) {
+	stalls := 0
+	for range *rounds {
+		t.Run("", func(t *testing.T) {
+			if stallsAfterAKill(t) {
+				stalls++
+			}
+		})
+	}
+	t.Logf("the key stalled in %d of %d rounds", stalls, *rounds)
+	if 2*stalls > *rounds || *strict && 20*stalls > *rounds {
+		t.Error("want at most 1 round in 20")
+	}
+}
+
+// stallsAfterAKill reports whether a key that four clients pass around waits for
+// the reattach grace or a lease once the active is killed.
+func stallsAfterAKill(t *testing.T) bool {
+	s := startSet(t, 3)
+	ctx, cancel := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer cancel()
+	grants := make(chan struct{}, 1)
+	for id := range byte(4) {
+		c := contender{s.nodes[0].must(), s.nodes[1].must()}
+		clients.Go(func() { c.run(ctx, id, grants) })
+	}
+	moves := func(limit time.Duration) bool {
+		for range 200 {
+			select {
+			case <-grants:
+			case <-time.After(limit):
+				return false
+			}
+		}
+		return true
+	}
+	if !moves(patience) {
+		t.Fatal("no grants before the kill")
+	}
+	s.nodes[0].kill()
+	s.nodes[1].awaitRole("active")
+	return !moves(3 * time.Second)
+}
+
+// contender is a minimal client: after a failover it repeats only its unanswered request.
+type contender struct{ current, next *conn }
+
+func (c *contender) run(ctx context.Context, id byte, grants chan<- struct{}) {
+	for round := uint64(1); ctx.Err() == nil; round++ {
+		r := acquire("contended", time.Minute)
+		r.Ticket[0] = id
+		binary.BigEndian.PutUint64(r.Ticket[8:], round)
+		token := c.ask(ctx, r).Token
+		select {
+		case grants <- struct{}{}:
+		default:
+		}
+		c.ask(ctx, release("contended", token))
+	}
+}
+
+func (c *contender) ask(ctx context.Context, r wire.Request) wire.Reply {
+	for ctx.Err() == nil {
+		if got, err := c.current.ask(ctx, r); err == nil && got.Status != wire.StatusMoved {
+			return got
+		}
+		c.current = c.next
+		time.Sleep(time.Millisecond)
+	}
+	return wire.Reply{}
+}
