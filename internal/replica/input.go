@@ -24,7 +24,7 @@ type (
 	DialFailed struct {
 		Peer     Rank
 		Refused  bool   // nobody listens there: the process is gone, unlike with a silent address
-		Rejected string // the peer is there and lets this node not in, for this reason: the secret, a clock or an address; "" = it did not say so
+		Rejected string // why the handshake with whatever listens there was refused: secret, clock, certificate, port or scheme; "" = it was not
 	}
 
 	// Received is one message of a peer.

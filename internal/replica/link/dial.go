@@ -143,9 +143,12 @@ func upgradeError(resp *http.Response, err error) error {
 	const most = 512
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, most))
 	text := fmt.Sprintf("answered %d: %q", resp.StatusCode, strings.TrimSpace(string(body)))
-	switch resp.StatusCode {
-	case http.StatusUnauthorized, http.StatusForbidden:
+	switch code := resp.StatusCode; {
+	case code == http.StatusUnauthorized || code == http.StatusForbidden:
 		return &refusal{byPeer: true, text: text}
+	case code >= 500 || code == http.StatusRequestTimeout || code == http.StatusTooManyRequests:
+		return fmt.Errorf("upgrade: %s", text) // temporary, or a proxy in front of a node that is down
 	}
-	return fmt.Errorf("upgrade: %s", text)
+	return &refusal{byPeer: true, text: "not the HTTP port of a cluster node; check the port and scheme in the peers list, " +
+		"and that the peer has the list too: " + text}
 }

@@ -108,7 +108,7 @@ func (d *dialer) once(ctx context.Context) error {
 		d.t.report(lineDial, d.rank, d.name, d.addr.dial, err)
 		d.miss(err)
 		in := replica.DialFailed{Peer: d.rank, Refused: errors.Is(err, syscall.ECONNREFUSED)}
-		if no, ok := errors.AsType[*refusal](err); ok && no.byPeer {
+		if no, ok := errors.AsType[*refusal](err); ok { // by either side: the peer may be running
 			in.Rejected = no.text
 		}
 		d.t.step(in)

@@ -1,7 +1,6 @@
 package link
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -22,7 +21,6 @@ func TestSecrets(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		a, b []string // of the dialler, of the acceptor
-		told string   // the dialler, where there is none; "dial 1 failed" if empty
 		logA []string // empty: there is a link
 		logB []string
 	}{
@@ -33,17 +31,17 @@ func TestSecrets(t *testing.T) {
 		{name: "rotation, acceptor proves with the new one", a: []string{old, secret}, b: []string{secret, old}},
 		{name: "rotation, dialler has dropped the old one", a: []string{secret}, b: []string{secret, old}},
 		{name: "rotation, acceptor has dropped the old one", a: []string{secret, old}, b: []string{secret}},
-		{name: "wrong", a: []string{wrong}, b: []string{secret}, told: "dial 1 rejected",
+		{name: "wrong", a: []string{wrong}, b: []string{secret},
 			logA: []string{"level=WARN", "refused by the peer", "peer=n1", "401", "does not fit this node's cluster secret"},
 			logB: []string{"level=WARN", "peer refused", "peer=n0", "does not fit this node's cluster secret"}},
-		{name: "old after the rotation", a: []string{old}, b: []string{secret}, told: "dial 1 rejected",
+		{name: "old after the rotation", a: []string{old}, b: []string{secret},
 			logA: []string{"refused by the peer", "peer=n1", "401"}, logB: []string{"peer refused", "peer=n0"}},
 		{name: "a step of the rotation left out", a: []string{old}, b: []string{secret, old},
 			logA: []string{"peer refused", "peer=n1", "second proof does not fit this node's cluster secret"},
 			logB: []string{"refused by the peer", "peer=n0", "second proof does not fit"}},
 		{name: "none at the dialler", b: []string{secret},
 			logA: []string{"peer refused", "no cluster secret is set"}},
-		{name: "none at the acceptor", a: []string{secret}, told: "dial 1 rejected",
+		{name: "none at the acceptor", a: []string{secret},
 			logA: []string{"refused by the peer", "401"}, logB: []string{"peer refused", "does not fit"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -58,7 +56,7 @@ func TestSecrets(t *testing.T) {
 				} else {
 					time.Sleep(time.Second)
 					for _, told := range a.owner.take() {
-						if want := cmp.Or(tt.told, "dial 1 failed"); told != want {
+						if told != "dial 1 rejected" {
 							t.Errorf("the dialler was told %q", told)
 						}
 					}
@@ -400,11 +398,13 @@ func TestFalseAcceptor(t *testing.T) {
 		}), []string{"level=DEBUG", "no link", "not now"}},
 		{"redirects", func(w http.ResponseWriter, r *http.Request) {
 			http.Redirect(w, r, "http://"+addr(2)+Path, http.StatusTemporaryRedirect)
-		}, []string{"level=DEBUG", "no link", "answered 307"}},
-		{"not found", http.NotFound, []string{"level=DEBUG", "no link", "answered 404"}},
+		}, []string{"level=WARN", "not the HTTP port of a cluster node", "answered 307"}},
+		{"not found", http.NotFound, []string{"level=WARN", "not the HTTP port of a cluster node", "answered 404"}},
+		{"a proxy whose node is down", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) },
+			[]string{"level=DEBUG", "no link", "answered 502"}},
 		{"an endless answer", func(w http.ResponseWriter, r *http.Request) {
 			io.Copy(w, strings.NewReader(strings.Repeat("x", 1<<20)))
-		}, []string{"level=DEBUG", "no link", "answered 200"}},
+		}, []string{"level=WARN", "not the HTTP port of a cluster node", "answered 200"}},
 		{"never answers", func(w http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
 			[]string{"level=DEBUG", "no link", "timeout"}},
 	} {
@@ -420,7 +420,7 @@ func TestFalseAcceptor(t *testing.T) {
 				time.Sleep(1250 * time.Millisecond)
 				a.logs(append(tt.log, "peer=n1")...)
 				for _, told := range a.owner.take() {
-					if want := map[bool]string{true: "dial 1 rejected", false: "dial 1 failed"}[tt.name == "wants no link"]; told != want {
+					if want := map[bool]string{true: "dial 1 rejected", false: "dial 1 failed"}[tt.log[0] == "level=WARN"]; told != want {
 						t.Errorf("told %q, want %q", told, want)
 					}
 				}

@@ -163,11 +163,11 @@ func TestTLS(t *testing.T) {
 	})
 	t.Run("unknown authority", func(t *testing.T) {
 		p := newPair(t, &tls.Config{Certificates: []tls.Certificate{cert}}, &tls.Config{RootCAs: x509.NewCertPool()})
-		p.toldA.next(t, "dial 1 failed")
+		p.toldA.next(t, "dial 1 rejected")
 	})
 	t.Run("other name", func(t *testing.T) {
 		p := newPair(t, &tls.Config{Certificates: []tls.Certificate{cert}}, &tls.Config{RootCAs: pool, ServerName: "n9"})
-		p.toldA.next(t, "dial 1 failed")
+		p.toldA.next(t, "dial 1 rejected")
 	})
 }
 
