@@ -19,14 +19,6 @@ func (l *load) lossy(at instant) {
 	l.declare(fault{crash, at - before, at + after})
 }
 
-// kill kills an active whose answers wait for an acknowledgement: only a place in line, which is no answer, may be lost.
-func (l *load) kill(n *node) {
-	const before = instant(100 * time.Millisecond)
-	at := l.now()
-	n.kill()
-	l.declare(fault{place, at - before, l.now()})
-}
-
 // The active is killed. Without acknowledgements the last instants may be lost, but nothing older.
 func TestKillTheActive(t *testing.T) {
 	s := startSet(t, 3)
@@ -42,7 +34,7 @@ func TestKillTheActive(t *testing.T) {
 func TestKillTheActiveWithAck(t *testing.T) {
 	s := startSet(t, 3, "HOLDFAST_REPLICATION=ack")
 	l := startLoad(t, s, time.Minute)
-	l.kill(s.nodes[0])
+	s.nodes[0].kill()
 	s.settled(s.nodes[1])
 	l.finish()
 }
@@ -53,7 +45,7 @@ func TestKillAndRestartTheActive(t *testing.T) {
 	s := startSet(t, 3, quick, "HOLDFAST_REPLICATION=ack")
 	l := startLoad(t, s, time.Minute)
 	for range 2 {
-		l.kill(s.nodes[0])
+		s.nodes[0].kill()
 		s.nodes[0].start()
 		s.settled(s.nodes[0])
 		l.more(t, 100)
@@ -65,10 +57,10 @@ func TestKillAndRestartTheActive(t *testing.T) {
 func TestKillOneAfterTheOther(t *testing.T) {
 	s := startSet(t, 3, "HOLDFAST_REPLICATION=ack")
 	l := startLoad(t, s, time.Minute)
-	l.kill(s.nodes[0])
+	s.nodes[0].kill()
 	s.settled(s.nodes[1])
 	l.more(t, 100)
-	l.kill(s.nodes[1])
+	s.nodes[1].kill()
 	s.settled(s.nodes[2])
 	l.finish()
 }

@@ -64,9 +64,6 @@ const (
 	crash faultKind = "crash"
 	// split: as crash, and two nodes may serve, unknown to each other: tokens need not rise between them either.
 	split faultKind = "split"
-	// place: an active was killed. Nobody was told of a place in line that was taken in its last instants (on TCP that is
-	// no answer, so nothing waits for an acknowledgement), and the next active may not know of it.
-	place faultKind = "place"
 )
 
 func newHistory() *history { return &history{began: time.Now(), changed: make(chan struct{})} }

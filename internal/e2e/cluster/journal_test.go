@@ -28,7 +28,6 @@ func TestRestartOfEveryNodeWithJournals(t *testing.T) {
 	s.start()
 	l := startLoad(t, s, time.Minute)
 	for _, order := range [][]int{{0, 1, 2}, {2, 1, 0}} {
-		at := l.now()
 		for _, i := range order {
 			s.nodes[i].life.cmd.Process.Kill()
 		}
@@ -39,7 +38,6 @@ func TestRestartOfEveryNodeWithJournals(t *testing.T) {
 			s.nodes[i].start()
 		}
 		s.settled(s.nodes[0])
-		l.declare(fault{place, at - instant(100*time.Millisecond), l.now()})
 		l.more(t, 100)
 	}
 	l.finish()
@@ -52,7 +50,7 @@ func TestOldJournalIsNotServed(t *testing.T) {
 	journaled(t, s)
 	s.start()
 	l := startLoad(t, s, time.Minute)
-	l.kill(s.nodes[0])
+	s.nodes[0].kill()
 	old := filepath.Join(t.TempDir(), "journal")
 	place := filepath.Join(s.nodes[0].dataDir(), "journal")
 	if err := os.Link(place, old); err != nil {
@@ -64,7 +62,7 @@ func TestOldJournalIsNotServed(t *testing.T) {
 		s.nodes[0].start()
 		s.settled(s.nodes[0])
 		l.more(t, 100)
-		l.kill(s.nodes[0])
+		s.nodes[0].kill()
 		if err := os.Rename(old, place); err != nil { // the second time an older one still
 			t.Fatal(err)
 		}
