@@ -66,8 +66,12 @@ func (t *Table) withHolder(now Time, c *Command, fx *Effects) {
 	case id == 0 && c.Op == OpForce:
 		c.answer(HolderChanged, fx)
 	case id == 0:
-		t.tokenDenied(c.hash, c.Token, c.Op == OpRelease)
+		if !t.mustOwn(c) { // a merge would end the grant without knowing who asked
+			t.tokenDenied(c.hash, c.Token, c.Op == OpRelease)
+		}
 		c.answer(NotHolder, fx).Token = c.Token
+	case t.mustOwn(c) && !t.mayClaim(id, c):
+		c.answer(NotAllowed, fx).Token = c.Token
 	case c.Op == OpExtend:
 		t.extend(now, c, id, fx)
 	case c.Op == OpForce:
@@ -79,6 +83,9 @@ func (t *Table) withHolder(now Time, c *Command, fx *Effects) {
 		t.endGrant(now, id, ByRelease, t.due(now)+1, fx)
 	}
 }
+
+// mustOwn reports whether a command may only affect grants of its own identity.
+func (t *Table) mustOwn(c *Command) bool { return t.cfg.OwnerOnly && !c.Operator && c.Op != OpForce }
 
 func (t *Table) extend(now Time, c *Command, id uint32, fx *Effects) {
 	lease := t.leaseOf(c)

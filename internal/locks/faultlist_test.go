@@ -52,6 +52,7 @@ var faults = []fault{
 	{"a repeat begins the wait anew", "acquire.go", "cl.id = c.Ref\n", "cl.id = c.Ref\nif c.Wait > 0 {\ncl.deadline = now.Add(c.Wait)\nt.setDeadline(id)\n}\n"},
 	{"a repeat is told the whole lease", "acquire.go", "max(cl.deadline.Sub(now), 0)", "cl.leaseTime()"},
 	{"the request left waiting is not answered", "acquire.go", "t.withdrawRequest(cl, fx)\n", ""},
+	{"OwnerOnly lets anybody extend", "decide.go", "!c.Operator && c.Op != OpForce", "!c.Operator && c.Op == OpRelease"},
 	{"anybody may use a ticket", "decide.go", "if c.Op == OpRemoveWaiter {\n\t\treturn true", "if c.Op != OpAttach {\n\t\treturn true"},
 	{"a grant that moved is told its old session", "sessions.go", "t.unlinkSession(id)\n\tc.session = to\n", "t.unlinkSession(id)\n\tif c.state == waiting || c.session == 0 || to == 0 {\nc.session = to\n}\n"},
 	{"STAY moves, and the others stay", "decide.go", "c.Flags&Stay == 0 &&", "c.Flags&Stay != 0 &&"},

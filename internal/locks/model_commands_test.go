@@ -13,14 +13,29 @@ func (m *model) release(now Time, k *mkey, c *Command) {
 		m.deny(k, c)
 		return
 	}
+	if m.refuseStranger(h, c) {
+		return
+	}
 	m.attemptOver(k, h.ticket)
 	m.answerWith(c, Reply{Code: Released, Token: c.Token})
 	m.endGrant(now, h, ByRelease, m.atRequest(now))
 }
 
+// refuseStranger answers a command that OwnerOnly forbids, and reports whether it did.
+func (m *model) refuseStranger(h *claim, c *Command) bool {
+	if !m.cfg.OwnerOnly || c.Operator || m.originOf(c).Identity == h.origin.Identity {
+		return false
+	}
+	m.answerWith(c, Reply{Code: NotAllowed, Token: c.Token})
+	return true
+}
+
 // deny tells a client that its token holds nothing: so it is from then on.
 func (m *model) deny(k *mkey, c *Command) {
 	m.answerWith(c, Reply{Code: NotHolder, Token: c.Token})
+	if m.cfg.OwnerOnly && !c.Operator {
+		return
+	}
 	m.past = append(m.past, bygone{string(k.name), c.Token, Ticket{}, m.trimmed + uint64(len(m.ended))})
 }
 
@@ -33,6 +48,9 @@ func (m *model) extend(now Time, k *mkey, c *Command) {
 	h := k.holder(c.Token)
 	if h == nil {
 		m.deny(k, c)
+		return
+	}
+	if m.refuseStranger(h, c) {
 		return
 	}
 	lease := cmp.Or(c.Lease, m.cfg.DefaultLease)

@@ -125,6 +125,7 @@ var profiles = []profile{
 		p.restart, p.waits = 20, []time.Duration{0}
 		p.steps = []time.Duration{0, 0, ms, 50 * ms, 400 * ms}
 	}),
+	with("owner only", func(p *profile) { p.cfg.OwnerOnly, p.restart = true, 60 }),
 	with("many merges", func(p *profile) {
 		p.restart, p.keys = 30, 5
 	}),

@@ -86,17 +86,18 @@ const (
 
 // Command is one request. Key is borrowed until Do returns.
 type Command struct {
-	Op      Op
-	Flags   Flags
-	Slots   uint16 // acquire: 0 or 1 = one holder
-	Session Session
-	Ref     uint64 // chosen by the front end, echoed in the replies to this command
-	Key     []byte
-	Token   Token
-	Lease   time.Duration // 0 = the default; above the maximum or negative = BadLease
-	Wait    time.Duration // time in the queue; 0 = no bound; negative = BadWait
-	Ticket  Ticket
-	Origin  *Origin // attach: required; acquire: instead of the session's, may be nil
+	Op       Op
+	Flags    Flags
+	Operator bool   // release, extend: exempt from Config.OwnerOnly
+	Slots    uint16 // acquire: 0 or 1 = one holder
+	Session  Session
+	Ref      uint64 // chosen by the front end, echoed in the replies to this command
+	Key      []byte
+	Token    Token
+	Lease    time.Duration // 0 = the default; above the maximum or negative = BadLease
+	Wait     time.Duration // time in the queue; 0 = no bound; negative = BadWait
+	Ticket   Ticket
+	Origin   *Origin // attach: required; acquire: instead of the session's, may be nil
 
 	hash   uint32 // of Key, where Prefetch has seen it
 	hashed bool
@@ -135,7 +136,7 @@ const (
 	BadSlots             // SHARED with slots > 1
 	BadRetry             // RETRY with a zero ticket
 	Mismatch             // other slots stand on the key; Slots says how many
-	NotAllowed           // the ticket belongs to another identity
+	NotAllowed           // the ticket, or with Config.OwnerOnly the grant, belongs to another identity
 	LimitKeys            // the key limit is reached
 	LimitKeyBytes        // the limit on the bytes of all keys is reached
 	LimitWaiters         // the limit on all waiters is reached
@@ -268,6 +269,9 @@ type Config struct {
 	// grace: their clients may still be connected to the previous active. Such a
 	// grant lasts until its lease ends, or is bound again when its client returns.
 	KeepInheritedBound bool
+
+	// OwnerOnly lets only the acquiring identity or an operator release or extend a grant.
+	OwnerOnly bool
 }
 
 // DefaultConfig returns the bounds of a server that was configured with nothing.
