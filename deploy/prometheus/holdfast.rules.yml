@@ -61,6 +61,14 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} does not hear {{ $labels.peer }}.'
 
+      - alert: HoldfastClockSkew
+        expr: abs(holdfast_peer_clock_skew_seconds) > 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The clocks of {{ $labels.instance }} and {{ $labels.peer }} differ by {{ $value | humanizeDuration }}.'
+
       - alert: HoldfastReplicationLag
         expr: |
           holdfast_replication_lag_seconds > 1

@@ -103,6 +103,21 @@ tests:
             exp_annotations:
               summary: 'n2 is 5s behind the active: what it lacks is lost if the active fails now.'
 
+  - name: clock skew
+    interval: 1m
+    input_series:
+      - series: holdfast_peer_clock_skew_seconds{job="holdfast", instance="n1", peer="n2"}
+        values: -5x5
+      - series: holdfast_peer_clock_skew_seconds{job="holdfast", instance="n1", peer="n3"}
+        values: 0.2x5
+    alert_rule_test:
+      - alertname: HoldfastClockSkew
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: holdfast, instance: n1, peer: n2}
+            exp_annotations:
+              summary: 'The clocks of n1 and n2 differ by 5s.'
+
   - name: a queue that only grows, locks that run out, a limit
     interval: 1m
     input_series:

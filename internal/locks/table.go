@@ -69,6 +69,9 @@ func (t *Table) hashTicket(eid uint32, ticket Ticket) uint32 {
 // clock is the token clock at now, in half-microseconds, as far as tokens may follow it.
 func (t *Table) clock(now Time) uint64 { return min(t.cfg.ClockAtZero+uint64(now)/500, t.clockEnd) }
 
+// SetClock replaces Config.ClockAtZero. Tokens keep rising if it moves back.
+func (t *Table) SetClock(atZero uint64) { t.cfg.ClockAtZero = atZero }
+
 // FollowClock lets tokens follow the clock up to a token, and from there go on by one at a time. A new
 // table's follow it without end.
 func (t *Table) FollowClock(upTo Token) { t.clockEnd = uint64(upTo) >> 3 }

@@ -21,6 +21,7 @@ var (
 	epoch       = desc("epoch", "The reign that the node serves or follows. It rises with each new active.")
 	seq         = desc("seq", "Events of this epoch that the node has decided or applied.")
 	peerUp      = desc("peer_up", "1 where the peer was heard within the suspicion time, else 0.", "peer")
+	clockSkew   = desc("peer_clock_skew_seconds", "How far the peer's clock was ahead of this node's when last heard.", "peer")
 	lagSeconds  = desc("replication_lag_seconds", "Since when the peer has not had all that this node has; 0 where it has.", "peer")
 	lagEvents   = desc("replication_lag_events", "Events that the peer is behind this node, within one epoch.", "peer")
 	misfits     = desc("replication_misfits_total", "Events of another node that did not fit this node's state; a snapshot mends it.")
@@ -76,7 +77,7 @@ type collector struct {
 // Describe implements prometheus.Collector.
 func (c *collector) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
-		buildInfo, role, epoch, seq, peerUp, lagSeconds, lagEvents, misfits, roleChanges, keys, held, waiters, connections,
+		buildInfo, role, epoch, seq, peerUp, clockSkew, lagSeconds, lagEvents, misfits, roleChanges, keys, held, waiters, connections,
 		requests, took, waited, holds, redirects, snapshots, handoffs, slow, expired, forced, superseded, authFailed, limited, certificate, tokenAhead,
 		journalSize, syncs, syncSeconds, syncsFailed,
 	} {
@@ -161,6 +162,7 @@ func (o output) peers(members []node.Member) {
 	for i := range members {
 		if m := &members[i]; !m.Self {
 			o.gauge(peerUp, oneIf(m.Alive), m.Name)
+			o.gauge(clockSkew, m.Skew.Seconds(), m.Name)
 			o.gauge(lagSeconds, m.Lag.Seconds(), m.Name)
 			o.gauge(lagEvents, float64(m.Behind), m.Name)
 		}

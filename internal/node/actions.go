@@ -101,6 +101,8 @@ func (n *Node) executeLocked(now locks.Time, a replica.Action) {
 		n.roleChangedLocked(a)
 	case replica.Note:
 		n.noteLocked(a)
+	case replica.PeerClock:
+		n.peerClockLocked(now, a)
 	case replica.PeerKnown:
 		n.peerKnownLocked(a)
 	case replica.LogSynced:

@@ -11,16 +11,21 @@ import (
 // lock begins a hold of the mutex, at the instant that it returns.
 func (n *Node) lock() locks.Time {
 	n.mu.Lock()
+	return n.beginLocked()
+}
+
+func (n *Node) beginLocked() locks.Time {
 	n.batch++
-	return n.clock.now()
+	now := n.clock.now()
+	n.watchClocksLocked(now)
+	return now
 }
 
 // lockAsked is lock for a request, behind those that wait already. asked is when it came:
 // before the wait for the mutex, where there is one.
 func (n *Node) lockAsked() (asked, now locks.Time) {
 	if n.wanted.Load() == 0 && n.mu.TryLock() { // as mostly: then one look at the clock is enough
-		n.batch++
-		now = n.clock.now()
+		now = n.beginLocked()
 		return now, now
 	}
 	asked = n.clock.now()

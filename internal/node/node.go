@@ -133,6 +133,7 @@ type Node struct {
 	stash    [replica.MaxNodes]*locks.Table // states that peers offer
 	merging  merging
 	peers    [replica.MaxNodes]peerInfo
+	clocks   clockWatch
 	exitOnce sync.Once
 
 	confirmations []confirmation // in the order of their barriers
@@ -202,6 +203,7 @@ func New(cfg Config) (*Node, error) {
 		failed:         make(chan error, 1),
 		exited:         make(chan struct{}),
 		leapt:          make(chan struct{}, 1),
+		clocks:         clockWatch{suspended: clock.Suspended()},
 		timerAt:        locks.Never,
 		since:          clock.wall(clock.now()),
 		reason:         "started",

@@ -110,6 +110,12 @@ func TestMessagesRoundTrip(t *testing.T) {
 					if !reflect.DeepEqual(m, &old) {
 						t.Fatalf("hello without the Raft fields: %v, %+v", err, m)
 					}
+				} else if beat, ok := want.(*Heartbeat); ok && cut == len(b)-8 { // as sent by releases without skew reports
+					old := *beat
+					old.Wall = 0
+					if !reflect.DeepEqual(m, &old) {
+						t.Fatalf("heartbeat without the clock: %v, %+v", err, m)
+					}
 				} else if err == nil {
 					t.Fatalf("kind %d cut to %d of %d bytes was read as %+v", k, cut, len(b), m)
 				}

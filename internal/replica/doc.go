@@ -67,6 +67,7 @@
 //	Take-back, its damping, the operator's hand-off        failback.go
 //	Waking up                                              resume.go
 //	Two actives: who gives way, a later epoch at a peer    splitbrain.go
+//	Measuring the peers' clocks                            skew.go
 //	Offering a state                                       offer.go
 //	Taking an offer: merge, adopt                          merge.go
 //	Comparing the state's hash                             hash.go

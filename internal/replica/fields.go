@@ -48,6 +48,9 @@ func (m *Heartbeat) fields(c *coder) {
 	c.byte((*byte)(&m.Hears))
 	c.flags(&m.TakeBacksOff)
 	c.spans(&m.TakeBacks)
+	if !c.reading || len(c.buf) > 0 {
+		number(c, &m.Wall)
+	}
 }
 
 // spans is a list of at most maxTakeBacks durations.

@@ -16,6 +16,7 @@ func (m *Machine) heartbeat(r Rank, h *Heartbeat) {
 		return
 	}
 	p.theirs = h.Nonce
+	m.sampleClock(r, h.Wall)
 	if h.Echo > p.echoed && h.Echo <= p.nonce {
 		p.echoed, p.heard, p.everHeard, p.dead, p.refused = h.Echo, m.now, true, false, 0
 	}
@@ -93,6 +94,7 @@ func (m *Machine) beatTo(r Rank, ask bool) {
 		Nonce: p.nonce, Echo: p.theirs, Ask: ask, Role: s.role, Stopping: s.stopping, Complete: s.whole, Synced: s.synced,
 		Yields: s.yields, Frozen: s.frozen, Barred: s.barred, Waking: s.waking, Position: m.pos, Highest: m.highest,
 		Active: s.active, ActiveEpoch: s.epoch, Hears: s.hears, TakeBacksOff: s.noBacks, TakeBacks: m.damping.ages(m.now),
+		Wall: m.wall(),
 	}
 	if s.active >= 0 && s.active != m.self {
 		h.ActiveAge = m.now.Sub(m.peers[s.active].saidAt)

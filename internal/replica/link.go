@@ -41,6 +41,7 @@ type peer struct {
 	refused   Refusal
 	refusal   string // in words, as noted
 
+	skew  skewWindow
 	rival rival
 	out   outbound
 }
@@ -205,6 +206,7 @@ func (m *Machine) heed(r Rank, msg Message) bool {
 
 // greeted judges the first message of a link.
 func (m *Machine) greeted(l *link, h *Hello) {
+	m.reportClock(m.listed(h), h.Wall)
 	if code, text := m.judge(h); code != 0 {
 		l.peer = m.listed(h)
 		m.refuse(l, code, text)

@@ -99,7 +99,7 @@ func New(cfg Config, now Time) (*Machine, error) {
 func (m *Machine) Step(now Time, in Input, act *Actions) {
 	m.now, m.act = max(m.now, now), act
 	m.steps++
-	m.noticePause()
+	m.noticePause(0)
 	switch followed := m.take(in); {
 	case m.leaving && m.stopping && m.role != Active:
 		m.beat() // its process goes on for a while, and nobody should wait for its answer
@@ -116,6 +116,11 @@ func (m *Machine) take(in Input) bool {
 	switch in := in.(type) {
 	case Tick:
 		m.resume.lastTick = m.now
+	case Suspended:
+		m.noticePause(in.For)
+	case ClockAdjusted:
+		m.cfg.WallAtZero += in.By.Milliseconds()
+		return false
 	case LinkUp:
 		m.linkUp(in)
 	case LinkDown:

@@ -97,6 +97,7 @@ type Heartbeat struct {
 	Hears        ranks
 	TakeBacksOff bool            // of the active: an operator handed over
 	TakeBacks    []time.Duration // of the active: ages of the take-backs that count, oldest first
+	Wall         int64           // as in Hello; 0 from versions that do not send it
 }
 
 // Follow asks the active for its stream from Position on.

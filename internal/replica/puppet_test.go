@@ -113,6 +113,9 @@ func (p *puppet) run(d time.Duration) {
 func (p *puppet) take() string {
 	var b strings.Builder
 	for _, a := range p.out {
+		if _, ok := a.(PeerClock); ok {
+			continue
+		}
 		if s, ok := a.(Send); ok {
 			if s.Msg.Kind() == KindHeartbeat || s.Msg.Kind() == KindHello {
 				continue

@@ -13,17 +13,23 @@ type resume struct {
 	yields   bool  // another became active meanwhile: this one wins over nobody
 }
 
+// Suspended says that other clocks have advanced further than the monotonic one.
+type Suspended struct{ For time.Duration }
+
+func (Suspended) input() {}
+
 // pauseBound is how late a tick may come.
 func (m *Machine) pauseBound() time.Duration { return (m.cfg.Suspicion + m.cfg.Heartbeat) / 2 }
 
 // noticePause looks at every input: after a pause a message may come first.
-func (m *Machine) noticePause() {
+// hidden is time that the monotonic clock did not count.
+func (m *Machine) noticePause(hidden time.Duration) {
 	gap := m.now.Sub(m.resume.lastTick)
-	if gap <= m.pauseBound() || len(m.cfg.Names) == 1 || m.leaving {
+	if gap+hidden <= m.pauseBound() || len(m.cfg.Names) == 1 || m.leaving {
 		return
 	}
 	m.resume.lastTick = m.now
-	m.note(FactWaking, Nobody, gap.String())
+	m.note(FactWaking, Nobody, (gap + hidden).String())
 	if !m.resume.on { // else it was paused again before all had answered: it asks them anew
 		m.resume.asked = 0
 	}

@@ -110,6 +110,7 @@ var rules = []rule{
 	{"serve after activate", "node/parked.go", "if n.isActiveLocked() || n.lapsed {\n\t\treturn parks", "if n.lapsed {\nreturn serves\n}\nif n.isActiveLocked() {\n\t\treturn parks", 300},
 	{"serve while frozen", "replica/machine.go", "m.role == Active && m.frozen == 0 &&", "m.role == Active &&", 300},
 	{"serve before asking after a pause", "replica/machine.go", "&& now.Sub(m.resume.lastTick) <= m.pauseBound()", "&& now > 0", 1000},
+	{"serve before asking after a suspend", "replica/machine.go", "m.noticePause(in.For)", "m.noticePause(0)", 1000},
 	{"empty the ended set too early", "node/transfer.go", "next := n.ended.upto(at.Seq)", "next := n.ended.upto(1 << 62)\n_ = at", 500},
 	{"a snapshot leaves out what ended", "locks/snapshot.go", "for below > t.tombstones.first {", "for below > t.tombstones.first && below == 0 {", 500},
 	{"answer before a standby has acknowledged", "node/gate.go", "return (n.awaitsStandbyLocked() || n.waitForJournal) &&", "return false &&", 500},

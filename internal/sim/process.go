@@ -33,6 +33,9 @@ type process struct {
 	file    file        // the same
 	clock   locks.Time  // the node's, at bootAt
 
+	suspended bool          // the pause stops the monotonic clock
+	slept     time.Duration // what that clock has missed
+
 	// While it is paused, what lies in its socket buffers.
 	inbox    []replica.Input
 	requests []func()
@@ -69,7 +72,7 @@ func (p *process) start() {
 	}
 	boot := p.boot
 	p.w.mode.configure(p, &cfg)
-	cfg.Clock = &node.Clock{Zero: dawn.Add(p.w.now + p.skew - time.Duration(p.clock)), Now: p.time}
+	cfg.Clock = &node.Clock{Zero: dawn.Add(p.w.now + p.skew - time.Duration(p.clock)), Now: p.time, Stepped: func() time.Duration { return p.slept }}
 	if p.w.disk {
 		cfg.Mark = p.mark
 	}
@@ -112,7 +115,7 @@ func (c *checker) configure(p *process, cfg *node.Config) {
 }
 
 // time is the node's clock.
-func (p *process) time() locks.Time { return p.clock + locks.Time(p.w.now-p.bootAt) }
+func (p *process) time() locks.Time { return p.clock + locks.Time(p.w.now-p.bootAt-p.slept) }
 
 func (p *process) running(boot uint64) bool { return p.up && p.boot == boot }
 
@@ -300,7 +303,10 @@ func (p *process) pause() {
 }
 
 func (p *process) resume() {
-	p.paused, p.resumed = false, p.w.now
+	if p.suspended {
+		p.slept += p.w.now - p.pausedAt
+	}
+	p.paused, p.suspended, p.resumed = false, false, p.w.now
 	inbox, requests := p.inbox, p.requests
 	p.inbox, p.requests = nil, nil
 	for _, do := range requests { // they lay in its socket buffers

@@ -17,7 +17,7 @@ var faults = map[string]string{
 	"partitions":   "cut cut oneway pair snap slow isolate wander drop",
 	"ackcrash":     "crash active-crash active-crash handoff-kill handoff-kill active-twice active-snap-kill slow slow drop jump",
 	"handoffcrash": "handoff-crash handoff-crash handoff handoff-snap stop handoff-pause",
-	"pauses":       "pause active-pause active-pause handoff cut drop",
+	"pauses":       "pause active-pause active-pause suspend active-suspend handoff cut drop",
 	"restartall":   "restartall crash active-crash jump",
 	"journal":      "restartall crash crash active-crash quickrestart pause cut isolate handoff-crash full active-full jump",
 	"power":        "power power handoff drop jump",
@@ -59,6 +59,9 @@ func (h *history) do(kind string) {
 		h.later(50*time.Millisecond, fmt.Sprintf("start n%d", p.rank), p.startIfDown)
 	case "pause", "active-pause":
 		h.pause(p, 5*time.Second)
+	case "suspend", "active-suspend":
+		h.pause(p, 5*time.Second)
+		p.suspended = true
 	case "stop", "active-stop":
 		h.stop(p)
 	case "handoff":

@@ -1,0 +1,134 @@
+package node_test
+
+import (
+	"bytes"
+	"log/slog"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/internal/locks"
+	"holdfast/internal/node"
+	"holdfast/internal/replica"
+)
+
+// host is a machine whose clocks the test sets, and which keeps the node's log.
+type host struct {
+	wrongBy            time.Duration // the wall clock at the start
+	stepped, suspended atomic.Int64
+
+	mu  sync.Mutex
+	log bytes.Buffer
+}
+
+func (h *host) configure(c *node.Config) {
+	c.Clock.Zero = c.Clock.Zero.Add(h.wrongBy)
+	c.Clock.Stepped = func() time.Duration { return time.Duration(h.stepped.Load()) }
+	c.Clock.Suspended = func() time.Duration { return time.Duration(h.suspended.Load()) }
+	c.Log = slog.New(slog.NewTextHandler(h, nil))
+}
+
+func (h *host) Write(b []byte) (int, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.log.Write(b)
+}
+
+func (h *host) wantLogged(t *testing.T, event string, times int) {
+	t.Helper()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if got := strings.Count(h.log.String(), "event="+event); got != times {
+		t.Errorf("%s was logged %d times, want %d:\n%s", event, got, times, &h.log)
+	}
+}
+
+func pairOn(t *testing.T, hosts *[2]host) (nodes [2]*node.Node, cables [2]*cable) {
+	for i := range nodes {
+		nodes[i], cables[i] = member(t, replica.Rank(i), func(m *replica.Config) { m.TakeBackDelay = 0 }, hosts[i].configure)
+	}
+	return nodes, cables
+}
+
+// After a freeze that the monotonic clock missed, the active asks its peer first.
+func TestSuspendedActiveGrantsNothing(t *testing.T) {
+	for name, freeze := range map[string]func(*host){
+		"wall clock": func(h *host) { h.stepped.Add(int64(time.Minute)) },
+		"boot clock": func(h *host) {
+			h.suspended.Add(int64(time.Minute))
+			time.Sleep(50 * time.Millisecond) // one tick
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				var hosts [2]host
+				nodes, cables := pairOn(t, &hosts)
+				connect(t, nodes, cables)
+				var x box
+				s := nodes[0].Open(locks.Origin{}, &x)
+				defer s.Close()
+				cables[1].hold(true)
+				freeze(&hosts[0])
+				s.Submit([]locks.Command{acquire("k", 1, time.Hour)}, nil)
+				synctest.Wait()
+				want(t, &x)
+				cables[1].hold(false)
+				synctest.Wait()
+				want(t, &x, "1 granted k")
+			})
+		})
+	}
+}
+
+func TestClockSkewIsReportedUntilCorrected(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		hosts := [2]host{1: {wrongBy: 50 * time.Minute}}
+		nodes, cables := pairOn(t, &hosts)
+		connect(t, nodes, cables)
+		wantSkew := func(want time.Duration) {
+			t.Helper()
+			time.Sleep(5 * time.Second)
+			if a, b := nodes[0].Members()[1].Skew, nodes[1].Members()[0].Skew; a != want || b != -want {
+				t.Errorf("the nodes report a skew of %v and %v, want ±%v", a, b, want)
+			}
+		}
+		wantSkew(50 * time.Minute)
+		hosts[1].stepped.Store(int64(24 * time.Hour)) // no peer confirms this
+		wantSkew(50 * time.Minute)
+		hosts[1].stepped.Store(int64(-50 * time.Minute))
+		wantSkew(0)
+		hosts[0].wantLogged(t, "clock-skew", 1)
+		hosts[1].wantLogged(t, "clock-step", 2)
+		hosts[1].wantLogged(t, "clock-adopted", 1)
+	})
+}
+
+// A node that was refused for its clock joins after the correction, and its tokens follow the right time.
+func TestCorrectedClockEndsRefusal(t *testing.T) {
+	for _, wrongBy := range []time.Duration{90 * time.Minute, -90 * time.Minute} {
+		inBubble(t, func(t *testing.T) {
+			time.Sleep(2 * time.Hour)
+			hosts := [2]host{{wrongBy: wrongBy}}
+			nodes, cables := pairOn(t, &hosts)
+			hosts[0].stepped.Store(int64(-wrongBy))
+			for i, n := range nodes {
+				n.Step(replica.LinkUp{Link: 1, Dialled: i == 1})
+			}
+			time.Sleep(time.Millisecond)
+			for range 2 {
+				cables[0].bring(nodes[1])
+				cables[1].bring(nodes[0])
+			}
+			hosts[1].wantLogged(t, "refused", 1)
+
+			connect(t, nodes, cables)
+			const second = 16_000_000 // tokens
+			if d := int64(nodes[0].Status().Epoch) - int64(time.Since(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)).Seconds()*second); max(d, -d) > 2*second {
+				t.Errorf("clock corrected by %v: tokens are off by %d s", -wrongBy, d/second)
+			}
+		})
+	}
+}
