@@ -48,8 +48,9 @@ func (n *Node) refusalLocked(now locks.Time, s *Session, c *locks.Command, r *ra
 }
 
 // permitsLocked says whether the session's client may do that, and tells of it if
-// not.
+// not. It marks an operator's command for the table, which knows who owns a grant.
 func (n *Node) permitsLocked(now locks.Time, s *Session, c *locks.Command) bool {
+	c.Operator = n.cfg.Table.OwnerOnly && s.caller.May(auth.Operate, c.Key)
 	if s.caller == nil {
 		return true
 	}

@@ -98,8 +98,12 @@ func peerVersion(version string) (major, minor uint16) {
 // limitsOf says what nodes of a cluster should have in common, in words: a
 // failover must not change what is refused.
 func limitsOf(t *locks.Config) []byte {
-	return fmt.Appendf(nil, "default_lease=%v max_lease=%v reattach_grace=%v max_keys=%d max_key_bytes=%d max_waiters=%d max_waiters_per_key=%d",
+	text := fmt.Appendf(nil, "default_lease=%v max_lease=%v reattach_grace=%v max_keys=%d max_key_bytes=%d max_waiters=%d max_waiters_per_key=%d",
 		t.DefaultLease, t.MaxLease, t.ReattachGrace, t.MaxKeys, t.MaxKeyBytes, t.MaxWaiters, t.MaxWaitersPerKey)
+	if t.OwnerOnly { // left out otherwise, to match releases without the setting
+		text = append(text, " owner_only=true"...)
+	}
+	return text
 }
 
 func (c *Config) log() *slog.Logger {
