@@ -145,7 +145,7 @@ func (m *endpoint) connect(ctx context.Context) (*conn, error) {
 // setUp makes a connection of a fresh socket.
 func (m *endpoint) setUp(ctx context.Context, nc net.Conn) (*conn, error) {
 	if tcp, ok := nc.(*net.TCPConn); ok {
-		setUserTimeout(tcp, m.c.cfg.pingEvery+m.c.cfg.pingTimeout)
+		_ = socket.SetUserTimeout(tcp, m.c.cfg.pingEvery+m.c.cfg.pingTimeout) // pings detect a dead connection without it
 	}
 	deadline, _ := ctx.Deadline()
 	if err := nc.SetDeadline(deadline); err != nil {

@@ -82,7 +82,7 @@ func defaultOwner() string {
 	}
 	owner := host + "/" + filepath.Base(os.Args[0])
 	clean := func(r rune) rune {
-		if r < 0x20 || r == 0x7F {
+		if wire.CheckText([]byte(string(r))) != nil {
 			return '_'
 		}
 		return r

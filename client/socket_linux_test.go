@@ -5,6 +5,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 func TestBehaviour8TCPUserTimeout(t *testing.T) {
@@ -14,7 +16,9 @@ func TestBehaviour8TCPUserTimeout(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := 0
-	raw.Control(func(fd uintptr) { got, err = syscall.GetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpUserTimeout) })
+	raw.Control(func(fd uintptr) {
+		got, err = syscall.GetsockoptInt(int(fd), syscall.IPPROTO_TCP, unix.TCP_USER_TIMEOUT)
+	})
 	if err != nil || got != 6000 {
 		t.Errorf("%d ms, error %v", got, err)
 	}

@@ -44,7 +44,7 @@ var allowed = map[string][]string{
 	"internal/node/feed":     {"internal/auth", "internal/locks"},
 
 	// Ring 2 waits: the edges. They never meet; cmd/server joins them.
-	"internal/native":     {"internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/socket", "wire"},
+	"internal/native":     {"internal/throttle", "internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/socket", "wire"},
 	"internal/web/fatal":  {},
 	"internal/web/reply":  {"internal/auth", "internal/node", "internal/locks"},
 	"internal/web/params": {"internal/locks", "internal/web/reply", "wire"},
@@ -64,7 +64,7 @@ var allowed = map[string][]string{
 	// Ring 3 builds programs.
 	"cmd/server/internal/config": {"internal/quorum", "internal/auth", "internal/certs", "internal/locks", "internal/node", "internal/replica",
 		"internal/parse", "internal/replica/link", "internal/web", "internal/web/ui"},
-	"cmd/server/internal/logging": {"internal/locks", "internal/node"},
+	"cmd/server/internal/logging": {"internal/throttle", "internal/locks", "internal/node"},
 	"cmd/server/internal/testenv": {},
 	"cmd/server": {"internal/parse", "cmd/server/internal/config", "cmd/server/internal/logging",
 		"internal/quorum", "internal/quorum/store", "internal/node/raftnode",

@@ -34,7 +34,7 @@ type conn struct {
 
 	// Owned by the reader.
 	in       input
-	pace     pace
+	meter    meter
 	lags     bool                  // the client leaves many answers unread
 	sess     *node.Session         // nil until the hello is accepted
 	software unique.Handle[string] // as the hello named it; set before the session is opened
@@ -78,7 +78,7 @@ func (c *conn) kill() {
 }
 
 // serve is the reader. It waits on a small stack of its own and works on a
-// borrowed one: see workers.
+// borrowed one: see stackPool.
 func (c *conn) serve() {
 	why := c.secure()
 	for why == goesOn {
@@ -103,10 +103,10 @@ func (c *conn) turn() ending {
 		time.Sleep(time.Millisecond)
 		c.outputEnding()
 	}
-	if c.pace.busy(c.in.buf.n) {
-		return c.srv.mill.run(c)
+	if c.meter.busy(c.in.buf.n) {
+		return c.srv.busy.run(c)
 	}
-	return c.srv.workers.run(c)
+	return c.srv.stacks.run(c)
 }
 
 // work handles what was read.

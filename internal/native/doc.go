@@ -8,7 +8,7 @@
 // decodes the frames in place, runs them as one batch through its session, and
 // writes out what the batch brought about. It is also the only one to close the
 // connection: everybody else who finds that it must end says why (interrupt)
-// and wakes the reader. While there is always more to read, the mill does the
+// and wakes the reader. While there is always more to read, the busy pool does the
 // reader's work, in turn with others of the kind.
 //
 // Replies arrive through Push, under the node's mutex, from whichever goroutine

@@ -52,7 +52,7 @@ func (c *conn) identify(r *wire.Request) (*auth.Caller, *wire.Reply) {
 		code = wire.CodeLimit
 	}
 	c.srv.cfg.Node.Note(feed.Notice{Type: feed.Auth, From: c.remote, Text: err.Error()})
-	c.srv.log.limited(slog.LevelWarn, "authentication failed", "event", "auth", "remote", c.remote, "err", err)
+	c.srv.logLimited(slog.LevelWarn, "authentication failed", "event", "auth", "remote", c.remote, "err", err)
 	return nil, &wire.Reply{Op: wire.OpHello, Status: wire.StatusError, ID: r.ID, Code: code, Message: []byte("auth: " + err.Error())}
 }
 

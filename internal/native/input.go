@@ -64,7 +64,7 @@ func (in *input) tryRead(fd uintptr) bool {
 	b := in.unpark()
 	var again bool
 	if b.n, again, b.err = socket.Read(fd, b.b[b.end:]); again {
-		in.c.pace.pause()
+		in.c.meter.pause()
 		in.beforeWait()
 		in.park()
 	}

@@ -33,7 +33,7 @@ func (c *conn) secure() ending {
 	}
 	if !wentAway(err) {
 		c.srv.cfg.Node.Note(feed.Notice{Type: feed.Auth, From: c.remote, Text: "no TLS connection on the native port: " + err.Error()})
-		c.srv.log.limited(slog.LevelWarn, "TLS handshake failed", "event", "auth", "remote", c.remote, "err", err)
+		c.srv.logLimited(slog.LevelWarn, "TLS handshake failed", "event", "auth", "remote", c.remote, "err", err)
 	}
 	return insecure
 }

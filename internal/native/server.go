@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"holdfast/internal/node"
+	"holdfast/internal/throttle"
 	"holdfast/wire"
 )
 
@@ -20,16 +21,16 @@ type Server struct {
 	// Static after construction.
 	cfg      Config
 	messages *messages
-	log      *limiter
+	lines    throttle.Limiter
 	refusals chan struct{} // places for connections that are being refused
 	stop     chan struct{} // closed when no more are accepted
 	active   func() node.ActiveNode
 	life     context.Context // ends when nothing is waited for any more
 	cut      context.CancelFunc
 
-	wg      sync.WaitGroup // connections
-	workers workers
-	mill    *mill
+	wg     sync.WaitGroup // connections
+	stacks stackPool
+	busy   *busyPool
 
 	mu       sync.Mutex // guards what follows
 	listener net.Listener
@@ -47,9 +48,9 @@ func New(cfg Config) *Server {
 	return &Server{
 		cfg:      cfg,
 		messages: newMessages(cfg.Node.Status().MaxLease, cfg.MaxPending),
-		log:      newLimiter(cfg.Logger),
+		lines:    throttle.Limiter{Limit: linesPerSecond, Window: time.Second},
 		refusals: make(chan struct{}, refusalsAtOnce),
-		mill:     newMill(),
+		busy:     newBusyPool(),
 		stop:     make(chan struct{}),
 		active:   cfg.Node.Active,
 		life:     life,
@@ -78,8 +79,8 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 		s.kill()
 	}
 	s.wg.Wait()
-	s.workers.stop()
-	s.mill.stop()
+	s.stacks.stop()
+	s.busy.stop()
 	return err
 }
 
@@ -159,7 +160,7 @@ func (s *Server) accept(ln net.Listener) error {
 			return fmt.Errorf("accept: %w", err)
 		default:
 			wait = min(max(2*wait, 5*time.Millisecond), time.Second)
-			s.log.limited(slog.LevelWarn, "accept failed, trying again", "err", err)
+			s.logLimited(slog.LevelWarn, "accept failed, trying again", "err", err)
 			select {
 			case <-time.After(wait):
 			case <-s.stop:
@@ -172,7 +173,7 @@ func (s *Server) accept(ln net.Listener) error {
 func (s *Server) welcome(nc net.Conn) {
 	if tc, ok := nc.(*net.TCPConn); ok {
 		if err := setKeepalive(tc, s.cfg.Keepalive); err != nil {
-			s.log.limited(slog.LevelWarn, "connection without keepalive", "remote", nc.RemoteAddr().String(), "err", err)
+			s.logLimited(slog.LevelWarn, "connection without keepalive", "remote", nc.RemoteAddr().String(), "err", err)
 		}
 	}
 	release, reached := s.admit(nc)
@@ -221,7 +222,7 @@ func addrOf(nc net.Conn) netip.Addr {
 // refuse tells a connection that there are too many.
 func (s *Server) refuse(nc net.Conn, reached node.Limit) {
 	s.cfg.Node.NoteLimit(reached, nc.RemoteAddr().String())
-	s.log.limited(slog.LevelWarn, "connection refused", "event", "limit", "remote", nc.RemoteAddr().String(), "reason", notAdmitted.String(),
+	s.logLimited(slog.LevelWarn, "connection refused", "event", "limit", "remote", nc.RemoteAddr().String(), "reason", notAdmitted.String(),
 		"setting", reached.Setting())
 	select {
 	case s.refusals <- struct{}{}:
@@ -255,8 +256,25 @@ func (s *Server) gone(c *conn, why ending) {
 	s.mu.Unlock()
 	if why == outputFull {
 		s.cfg.Node.NoteLimit(node.LimitOutput, c.remote)
-		s.log.limited(slog.LevelWarn, "connection cut", "event", "limit", "remote", c.remote, "reason", why.String(), "setting", node.LimitOutput.Setting())
+		s.logLimited(slog.LevelWarn, "connection cut", "event", "limit", "remote", c.remote, "reason", why.String(), "setting", node.LimitOutput.Setting())
 		return
 	}
-	s.log.limited(slog.LevelDebug, "connection ended", "remote", c.remote, "reason", why.String())
+	s.logLimited(slog.LevelDebug, "connection ended", "remote", c.remote, "reason", why.String())
+}
+
+// linesPerSecond bounds the log lines with the same message.
+const linesPerSecond = 10
+
+// logLimited writes a line that any client can provoke.
+func (s *Server) logLimited(level slog.Level, msg string, args ...any) {
+	if !s.cfg.Logger.Enabled(context.Background(), level) {
+		return
+	}
+	omitted, ok := s.lines.Allow(msg, time.Now())
+	if omitted > 0 {
+		args = append(args, "omitted_before", omitted)
+	}
+	if ok {
+		s.cfg.Logger.Log(context.Background(), level, msg, args...)
+	}
 }

@@ -17,6 +17,7 @@ import (
 	"holdfast/internal/auth"
 	"holdfast/internal/node"
 	"holdfast/internal/node/feed"
+	"holdfast/internal/throttle"
 	"holdfast/wire"
 )
 
@@ -173,14 +174,14 @@ func TestManyRefusals(t *testing.T) {
 func TestLogLimiter(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		logged := newRecords()
-		l := newLimiter(slog.New(logged))
+		l := &Server{cfg: Config{Logger: slog.New(logged)}, lines: throttle.Limiter{Limit: linesPerSecond, Window: time.Second}}
 		for range 3 * linesPerSecond {
-			l.limited(slog.LevelWarn, "again", "n", 1)
-			l.limited(slog.LevelDebug-1, "too low")
+			l.logLimited(slog.LevelWarn, "again", "n", 1)
+			l.logLimited(slog.LevelDebug-1, "too low")
 		}
-		l.limited(slog.LevelWarn, "another")
+		l.logLimited(slog.LevelWarn, "another")
 		time.Sleep(time.Second)
-		l.limited(slog.LevelWarn, "again")
+		l.logLimited(slog.LevelWarn, "again")
 		if n := strings.Count(logged.String(), "msg=again"); n != linesPerSecond+1 {
 			t.Errorf("%d lines", n)
 		}

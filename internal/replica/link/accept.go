@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"time"
 
+	"holdfast/internal/socket"
+
 	"github.com/coder/websocket"
 )
 
@@ -82,7 +84,7 @@ func (t *Transport) welcome(w http.ResponseWriter, r *http.Request, q request) {
 		return
 	}
 	raw, _ := innermost(h.wire)
-	tune(raw)
+	socket.SetNotSent(raw, notSentBytes) // best effort: it only makes heartbeats more prompt
 	c := t.newConn(ws, h.wire, raw, q.from, t.rankOf(q.from), false)
 	if !t.receive(c, q, a) {
 		return

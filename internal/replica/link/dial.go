@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/internal/socket"
+
 	"github.com/coder/websocket"
 )
 
@@ -50,7 +52,7 @@ func (d *dialer) connect(ctx context.Context) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	tune(nc)
+	socket.SetNotSent(nc, notSentBytes) // best effort: it only makes heartbeats more prompt
 	nc = quick(nc)
 	if !d.addr.secure {
 		return nc, nil

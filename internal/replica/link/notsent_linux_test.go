@@ -4,6 +4,8 @@ import (
 	"net"
 	"syscall"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 // Both ends of a link hold little that could not be sent yet.
@@ -17,7 +19,7 @@ func TestNotSent(t *testing.T) {
 			t.Fatal(err)
 		}
 		rc.Control(func(fd uintptr) {
-			if n, err := syscall.GetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpNotSentLowat); n != notSentBytes {
+			if n, err := syscall.GetsockoptInt(int(fd), syscall.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT); n != notSentBytes {
 				t.Errorf("%s: %d bytes, %v; want %d", name, n, err, notSentBytes)
 			}
 		})

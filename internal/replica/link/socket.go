@@ -3,7 +3,6 @@ package link
 import (
 	"crypto/tls"
 	"net"
-	"syscall"
 
 	"holdfast/internal/socket"
 )
@@ -35,17 +34,3 @@ func innermost(nc net.Conn) (tcp net.Conn, secure bool) {
 // heartbeat waits behind that as well. What is in flight does not count, so the
 // throughput is not touched.
 const notSentBytes = 2 * pieceBytes
-
-// tune sets the options of a socket. Where it has none, as in tests, nothing is
-// lost but the promptness of heartbeats on a slow path.
-func tune(nc net.Conn) {
-	sc, ok := nc.(syscall.Conn)
-	if !ok {
-		return
-	}
-	rc, err := sc.SyscallConn()
-	if err != nil {
-		return
-	}
-	rc.Control(func(fd uintptr) { setNotSent(fd, notSentBytes) })
-}

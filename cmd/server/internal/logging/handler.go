@@ -3,12 +3,12 @@ package logging
 import (
 	"context"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
+	"holdfast/internal/throttle"
 )
 
 const (
@@ -48,7 +48,7 @@ func (l *limited) place(r slog.Record) slog.Record {
 
 func (l *limited) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level >= slog.LevelInfo && !isRoleChange(r) {
-		skipped, pass := l.lines.pass(line{r.Level, r.Message}, r.Time)
+		skipped, pass := l.lines.limiter.Allow(r.Level.String()+r.Message, r.Time)
 		if !pass {
 			return nil
 		}
@@ -78,47 +78,7 @@ func (l *limited) WithGroup(name string) slog.Handler {
 	return &limited{l.Handler.WithGroup(name), l.lines}
 }
 
-// line is what makes two log lines the same. Messages are constants of the program, so there are few.
-type line struct {
-	level slog.Level
-	msg   string
-}
-
 type lines struct {
-	where atomic.Pointer[func() (node.Role, locks.Token)] // nil: there is no node yet
-
-	mu   sync.Mutex // guards what follows
-	seen map[line]*tally
-}
-
-type tally struct {
-	since   time.Time // start of the window
-	passed  int
-	skipped int
-}
-
-// maxLines bounds what is remembered, should a message ever be made of what clients send.
-const maxLines = 1000
-
-func (l *lines) pass(key line, now time.Time) (skipped int, pass bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	t := l.seen[key]
-	if t == nil {
-		if l.seen == nil || len(l.seen) >= maxLines {
-			l.seen = map[line]*tally{}
-		}
-		t = &tally{since: now}
-		l.seen[key] = t
-	}
-	if now.Sub(t.since) >= window {
-		skipped = t.skipped
-		*t = tally{since: now}
-	}
-	if t.passed >= linesPerWindow {
-		t.skipped++
-		return 0, false
-	}
-	t.passed++
-	return skipped, true
+	where   atomic.Pointer[func() (node.Role, locks.Token)] // nil: there is no node yet
+	limiter throttle.Limiter
 }

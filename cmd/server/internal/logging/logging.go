@@ -9,6 +9,7 @@ import (
 
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
+	"holdfast/internal/throttle"
 )
 
 // Logger is the root of the daemon's loggers.
@@ -30,6 +31,7 @@ func New(w io.Writer, format, nodeName string) *Logger {
 	if f, ok := w.(*os.File); ok {
 		w = &nonblocking{Writer: w, fd: f.Fd(), direct: slog.New(handler(w)).With("node", nodeName, "component", "server")}
 	}
+	l.lines.limiter = throttle.Limiter{Limit: linesPerWindow, Window: window}
 	l.root = slog.New(&limited{handler(w), &l.lines}).With("node", nodeName)
 	return l
 }

@@ -81,16 +81,6 @@ func TestHostileTextStaysInItsLine(t *testing.T) {
 	}
 }
 
-func TestLineMemoryIsBounded(t *testing.T) {
-	l := &lines{}
-	for i := range 3 * maxLines {
-		l.pass(line{slog.LevelInfo, fmt.Sprint(i)}, time.Time{})
-	}
-	if len(l.seen) > maxLines {
-		t.Errorf("%d lines are remembered, more than %d", len(l.seen), maxLines)
-	}
-}
-
 // Every line says where the node stood, unless it has more to say about that.
 func TestLinesSayWhereTheNodeStands(t *testing.T) {
 	var out bytes.Buffer

@@ -17,7 +17,7 @@ import (
 func TestBusy(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		const paused, waited = 0, -1
-		p := pace{from: time.Now()}
+		p := meter{from: time.Now()}
 		for i, step := range []struct {
 			bytes int
 			busy  bool
@@ -41,7 +41,7 @@ func TestBusy(t *testing.T) {
 	})
 }
 
-// While the mill has no miller left, a busy connection waits for one, and who is not busy is served.
+// While the busy pool has no worker left, a busy connection waits for one, and who is not busy is served.
 func TestBusyConnectionsLeaveOthersAProcessor(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		f := start(t, inMemory)
@@ -49,19 +49,19 @@ func TestBusyConnectionsLeaveOthersAProcessor(t *testing.T) {
 		busy, other := f.greet("busy"), f.greet("other")
 		defer other.close()
 		defer busy.close()
-		f.srv.mill.allow(0)
+		f.srv.busy.allow(0)
 		const many = 20_000
 		go busy.sendBytes(pings(many))
 		synctest.Wait()
 		early := len(busy.take())
 		if early == 0 || early > many/2 {
-			t.Errorf("%d of %d requests were answered without a miller", early, many)
+			t.Errorf("%d of %d requests were answered without a worker", early, many)
 		}
 		other.send(wire.Request{Op: wire.OpPing, ID: 1})
 		if r := other.next(); r.Op != wire.OpPing {
 			t.Errorf("the other client was answered %v", r)
 		}
-		f.srv.mill.ended.Go(f.srv.mill.work)
+		f.srv.busy.running.Go(f.srv.busy.work)
 		time.Sleep(time.Second) // who leaves many answers unread is slowed
 		if late := len(busy.take()); early+late != many {
 			t.Errorf("%d and %d of %d requests were answered", early, late, many)
@@ -74,7 +74,7 @@ func TestBusyConnectionsTakeTurns(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		f := start(t, inMemory)
 		defer f.stop()
-		f.srv.mill.allow(0)
+		f.srv.busy.allow(0)
 		const clients, many = 3, 4000 // 180 KB of each, 64 KB of that before it is busy
 		var all [clients]*client
 		for i := range all {
@@ -86,7 +86,7 @@ func TestBusyConnectionsTakeTurns(t *testing.T) {
 		for _, c := range all {
 			c.take()
 		}
-		f.srv.mill.ended.Go(f.srv.mill.work)
+		f.srv.busy.running.Go(f.srv.busy.work)
 		time.Sleep(time.Second)   // who leaves many answers unread is slowed
 		whose := map[uint64]int{} // by token: they tell in which order the requests were done
 		for i, c := range all {
@@ -104,10 +104,10 @@ func TestBusyConnectionsTakeTurns(t *testing.T) {
 	})
 }
 
-// A busy connection keeps one miller at work, however many there may be.
+// A busy connection keeps one worker at work, however many there may be.
 func TestBusyConnectionTakesOneMiller(t *testing.T) {
 	f := start(t, loopback)
-	f.srv.mill.allow(4)
+	f.srv.busy.allow(4)
 	const many = 20_000
 	busy := f.quiet()
 	var sent sync.WaitGroup
@@ -116,10 +116,10 @@ func TestBusyConnectionTakesOneMiller(t *testing.T) {
 		busy.read(t)
 	}
 	sent.Wait()
-	f.srv.mill.mu.Lock()
-	defer f.srv.mill.mu.Unlock()
-	if got := f.srv.mill.begun; got > 1 {
-		t.Errorf("%d millers have worked on one connection", got)
+	f.srv.busy.mu.Lock()
+	defer f.srv.busy.mu.Unlock()
+	if got := f.srv.busy.started; got > 1 {
+		t.Errorf("%d workers have worked on one connection", got)
 	}
 }
 
@@ -156,9 +156,9 @@ func tries(prefix string, n int) []byte {
 	return b
 }
 
-// allow sets how many millers there may be.
-func (m *mill) allow(millers int) {
+// allow sets how many workers there may be.
+func (m *busyPool) allow(workers int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.millers = millers
+	m.limit = workers
 }

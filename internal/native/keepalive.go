@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"holdfast/internal/socket"
 )
 
 // keepaliveMisses is how many questions of TCP keepalive may go unanswered.
@@ -20,14 +22,7 @@ func setKeepalive(tc *net.TCPConn, every time.Duration) error {
 	if err != nil {
 		return fmt.Errorf("set keepalive: %w", err)
 	}
-	raw, err := tc.SyscallConn()
-	if err != nil {
-		return fmt.Errorf("set user timeout: %w", err)
-	}
-	if ctl := raw.Control(func(fd uintptr) { err = setUserTimeout(fd, (1+keepaliveMisses)*every) }); ctl != nil {
-		err = ctl
-	}
-	if err != nil {
+	if err := socket.SetUserTimeout(tc, (1+keepaliveMisses)*every); err != nil {
 		return fmt.Errorf("set user timeout: %w", err)
 	}
 	return nil

@@ -1,0 +1,35 @@
+package socket
+
+import (
+	"errors"
+	"net"
+	"syscall"
+	"time"
+)
+
+// From linux/tcp.h; package syscall lacks them.
+const (
+	tcpUserTimeout  = 18
+	tcpNotSentLowat = 25
+)
+
+// SetUserTimeout makes the kernel drop a connection whose data stays unacknowledged for d.
+func SetUserTimeout(nc net.Conn, d time.Duration) error {
+	return setTCP(nc, tcpUserTimeout, int(d.Milliseconds()))
+}
+
+// SetNotSent limits the unsent bytes that the kernel buffers for a connection.
+func SetNotSent(nc net.Conn, bytes int) error { return setTCP(nc, tcpNotSentLowat, bytes) }
+
+func setTCP(nc net.Conn, option, value int) (err error) {
+	sc, ok := nc.(syscall.Conn)
+	if !ok {
+		return errors.ErrUnsupported
+	}
+	raw, err := sc.SyscallConn()
+	if err != nil {
+		return err
+	}
+	closed := raw.Control(func(fd uintptr) { err = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, option, value) })
+	return errors.Join(closed, err)
+}
