@@ -1,8 +1,10 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
+	"fmt"
 	"net/http"
 	"strconv"
 	"time"
@@ -15,20 +17,21 @@ import (
 )
 
 const (
-	acquirePath = "/v1/acquire"
-	maxPoll     = 50 * time.Second // many proxies drop a request that is silent for a minute
-	defaultPoll = 25 * time.Second // of a request with a ticket
+	acquirePath    = "/v1/acquire"
+	defaultMaxWait = 50 * time.Second // many proxies drop a request that is silent for a minute
+	maxWaitSetting = "HOLDFAST_HTTP_MAX_WAIT"
+	defaultPoll    = 25 * time.Second // of a request with a ticket
 )
 
 var acquireSchema = params.Acquire(
-	params.Optional("poll", func(in *params.Lock) **time.Duration { return &in.Poll }, params.Pointer(params.DurationUpTo(maxPoll))),
+	params.Optional("poll", func(in *params.Lock) **time.Duration { return &in.Poll }, params.Pointer(params.Duration)),
 )
 
 // acquire parses a request, waits for the lock and responds. If the client cannot learn of
 // its grant or queue position, that is withdrawn.
 func (s *Server) acquire(w http.ResponseWriter, r *http.Request) {
 	in, refusal := acquireSchema.Read(w, r)
-	if refusal != nil {
+	if refusal = cmp.Or(refusal, s.checkPoll(in.Poll)); refusal != nil {
 		reply.Send(w, r, refusal)
 		return
 	}
@@ -42,6 +45,15 @@ func (s *Server) acquire(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// checkPoll refuses a poll above the limit. If the limit was lowered, a poll within the
+// default is shortened instead, so that existing clients keep working.
+func (s *Server) checkPoll(poll *time.Duration) *reply.Response {
+	if most := max(s.cfg.MaxWait, defaultMaxWait); poll != nil && *poll > most {
+		return reply.Invalid("poll", fmt.Sprintf("must be at most %s seconds (%s)", reply.Seconds(most), maxWaitSetting))
+	}
+	return nil
+}
+
 // attempt is one acquire request on its way through the queue.
 type attempt struct {
 	server   *Server
@@ -51,7 +63,8 @@ type attempt struct {
 	software string
 	ticket   locks.Ticket // the client's, or a generated one
 	plain    bool         // the client reads a line of text, and would take a 202 for a grant
-	deadline time.Time    // of the wait that the first request asked for; zero: none
+	began    time.Time
+	deadline time.Time // of the wait that the first request asked for; zero: none
 
 	sess     *node.Session
 	box      inbox
@@ -72,10 +85,10 @@ const (
 func (s *Server) newAttempt(r *http.Request, in params.Lock) *attempt {
 	a := &attempt{
 		server: s, in: in, who: caller(r), from: s.source(r, in.Owner), software: r.UserAgent(),
-		ticket: in.Ticket, plain: reply.WantsPlain(r), box: newInbox(),
+		ticket: in.Ticket, plain: reply.WantsPlain(r), box: newInbox(), began: time.Now(),
 	}
 	if in.Wait > 0 {
-		a.deadline = time.Now().Add(in.Wait)
+		a.deadline = a.began.Add(in.Wait)
 	}
 	if !a.resumable() {
 		rand.Read(a.ticket[:]) // never fails
@@ -97,16 +110,17 @@ func (a *attempt) command() (c locks.Command, poll time.Duration) {
 	if c.Ticket = a.ticket; !a.resumable() {
 		c.Flags |= locks.Untold
 	}
+	limit := a.server.cfg.MaxWait
 	switch {
 	case a.in.Poll != nil:
-		return c, *a.in.Poll
+		return c, min(*a.in.Poll, limit)
 	case a.resumable() && a.plain:
-		return c, maxPoll
+		return c, limit
 	case a.resumable():
-		return c, defaultPoll
+		return c, min(defaultPoll, limit)
 	}
-	if c.Wait == 0 || c.Wait > maxPoll {
-		c.Wait = maxPoll
+	if c.Wait == 0 || c.Wait > limit {
+		c.Wait = limit
 	}
 	return c, noPoll
 }
@@ -199,6 +213,8 @@ type queuedBody struct {
 func (a *attempt) response(r *http.Request, how outcome) *reply.Response {
 	s, key, result := a.server, a.in.Key, &a.result
 	switch {
+	case result.Code == locks.NotGranted && !result.Held, how == pollOver && a.plain:
+		return a.timedOut(r)
 	case how == decided && result.Code != locks.Granted:
 		return s.refusal(r, key, result)
 	case !a.who.May(auth.Lock, []byte(key)): // rights can change during the wait
@@ -210,13 +226,22 @@ func (a *attempt) response(r *http.Request, how outcome) *reply.Response {
 			strconv.FormatUint(uint64(result.Token), 10))
 	case how == stopped:
 		return reply.Stopping()
-	case a.plain:
-		return s.refusal(r, key, &locks.Reply{Code: locks.NotGranted})
 	}
 	if !a.deadline.IsZero() {
 		s.deadlines.keep(place{key, a.ticket}, a.deadline, s.grace)
 	}
 	return &reply.Response{Status: http.StatusAccepted, Body: queuedBody{"queued", key, reply.Ticket(a.ticket), a.position, reply.Seconds(s.grace)}}
+}
+
+// timedOut says so if the server's limit ended the wait before the client's own.
+func (a *attempt) timedOut(r *http.Request) *reply.Response {
+	limit := a.server.cfg.MaxWait
+	if time.Since(a.began) < limit || a.in.Wait != 0 && a.in.Wait <= limit {
+		return a.server.refusal(r, a.in.Key, &locks.Reply{Code: locks.NotGranted})
+	}
+	return reply.FailWith(reply.NotGranted, fmt.Sprintf("%q was not granted within %s seconds, the limit for one request: "+
+		"to wait longer, send a ticket and repeat the request with it, or raise %s", a.in.Key, reply.Seconds(limit), maxWaitSetting),
+		reply.Facts{Key: a.in.Key, Reason: "timeout", Setting: maxWaitSetting})
 }
 
 // disconnected reports whether the client left before its grant; after the write it may have

@@ -37,13 +37,13 @@ type memberBody struct {
 
 func (s *Server) clusterView(*http.Request, struct{}) *reply.Response {
 	at := s.active()
-	body := clusterBody{Active: activeOf(at), TakeBackOff: at.TakeBackOff, Nodes: []memberBody{}}
+	body := clusterBody{Active: s.activeOf(at), TakeBackOff: at.TakeBackOff, Nodes: []memberBody{}}
 	if at.Trouble != "" {
 		body.Trouble = &at.Trouble
 	}
 	var line []string
 	for _, m := range s.members() {
-		body.Nodes = append(body.Nodes, memberOf(&m))
+		body.Nodes = append(body.Nodes, s.memberOf(&m))
 		state := m.Role.String()
 		if !m.Alive {
 			state = "not heard"
@@ -53,9 +53,9 @@ func (s *Server) clusterView(*http.Request, struct{}) *reply.Response {
 	return reply.OK(body, strings.Join(line, ", "))
 }
 
-func memberOf(m *node.Member) memberBody {
+func (s *Server) memberOf(m *node.Member) memberBody {
 	b := memberBody{
-		Rank: m.Rank, Name: m.Name, Self: m.Self, Alive: m.Alive, Addresses: addressesOf(m.Native, m.HTTP),
+		Rank: m.Rank, Name: m.Name, Self: m.Self, Alive: m.Alive, Addresses: s.addressesOf(m.Native, m.HTTP),
 		Epoch: m.Epoch, Seq: m.Seq, Synced: m.Synced, Behind: m.Behind, Lag: reply.Seconds(m.Lag), Reason: m.Reason,
 	}
 	if m.Role != 0 && m.Alive { // what a node was when it was last heard is not what it is
@@ -72,9 +72,9 @@ func memberOf(m *node.Member) memberBody {
 	return b
 }
 
-func activeOf(at node.ActiveNode) *activeNode {
+func (s *Server) activeOf(at node.ActiveNode) *activeNode {
 	if at.Name == "" {
 		return nil
 	}
-	return &activeNode{at.Name, addressesOf(at.Native, at.HTTP)}
+	return &activeNode{at.Name, s.addressesOf(at.Native, at.HTTP)}
 }

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
@@ -56,9 +57,17 @@ func (s *Server) cookieName(r *http.Request) string {
 
 func (s *Server) cookieStart(r *http.Request) string {
 	if s.scheme(r) == "https" {
-		return cookieSecure + cookiePrefix
+		return s.securePrefix() + cookiePrefix
 	}
 	return cookiePrefix
+}
+
+// securePrefix starts the name of a cookie under TLS. Browsers allow "__Host-" only with Path=/.
+func (s *Server) securePrefix() string {
+	if s.cfg.BasePath != "" {
+		return "__Secure-"
+	}
+	return cookieSecure
 }
 
 func (s *Server) cookieKeys() []string {
@@ -127,7 +136,7 @@ func (s *Server) signedIn(r *http.Request) *auth.Caller {
 
 func (s *Server) cookie(r *http.Request, name, value string, maxAge int) *http.Cookie {
 	return &http.Cookie{
-		Name: name, Value: value, Path: "/", MaxAge: maxAge,
+		Name: name, Value: value, Path: cmp.Or(s.cfg.BasePath, "/"), MaxAge: maxAge,
 		HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: s.scheme(r) == "https",
 	}
 }

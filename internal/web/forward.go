@@ -28,7 +28,7 @@ const (
 	forwardIdleConns   = 64 // kept for the next requests
 )
 
-func newForwarding(secure func() *tls.Config) *http.Transport {
+func newForwarding(secure func() *tls.Config, maxWait time.Duration) *http.Transport {
 	dialer := &net.Dialer{Timeout: forwardDialTimeout}
 	return &http.Transport{
 		Proxy:       nil, // what the environment says about those is for the way out
@@ -48,13 +48,15 @@ func newForwarding(secure func() *tls.Config) *http.Transport {
 		MaxIdleConnsPerHost: forwardIdleConns,
 		IdleConnTimeout:     idleTimeout / 2, // before the other side's, which would lose a request
 		// Of a request that is not safe to repeat none is: one that breaks is answered 503.
-		ResponseHeaderTimeout: params.BodyTimeout + maxPoll + writeSlack,
+		ResponseHeaderTimeout: params.BodyTimeout + maxWait + writeSlack,
 	}
 }
 
-// forwards says whether this node asks the active itself, for clients that can't
-// follow a redirect.
-func (s *Server) forwards() bool { return s.cfg.Standby == Forward && len(s.secrets()) > 0 }
+// forwards reports whether a standby proxies r instead of redirecting it. It always does for a
+// page of a trusted origin, whose browser would follow a redirect with "Origin: null".
+func (s *Server) forwards(r *http.Request) bool {
+	return (s.cfg.Standby == Forward || s.allowsCORS(r)) && len(s.secrets()) > 0
+}
 
 func (s *Server) secrets() []string {
 	if s.cfg.Secrets == nil {
@@ -113,6 +115,7 @@ func (s *Server) forward(w http.ResponseWriter, r *http.Request, name string, ta
 		},
 	}
 	clear(w.Header()) // the answer's are the active's
+	s.setCORSHeaders(w.Header(), r)
 	proxy.ServeHTTP(w, r.WithContext(ctx))
 }
 

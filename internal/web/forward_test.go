@@ -158,7 +158,7 @@ func TestForwardedPoll(t *testing.T) {
 		defer poll.Close()
 		begin := time.Now()
 		p.wantAnswer(poll, "202 ")
-		if took := time.Since(begin); took != maxPoll {
+		if took := time.Since(begin); took != defaultMaxWait {
 			t.Errorf("held for %v", took)
 		}
 
@@ -416,7 +416,7 @@ func FuzzMark(f *testing.F) {
 // Without a secret there is nobody to forward to, and no mark to believe.
 func TestForwardNeedsASecret(t *testing.T) {
 	s := newServer(t, Config{Standby: Forward}, nil)
-	if s.forwards() {
+	if s.forwards(httptest.NewRequest("GET", "/", nil)) {
 		t.Error("forwards without a secret")
 	}
 }

@@ -43,7 +43,7 @@ func (s *Server) signIn(w http.ResponseWriter, r *http.Request, pages *ui.UI) {
 	}
 	http.SetCookie(w, s.cookie(r, s.cookieName(r), s.newCookie(auth.IDOf([]byte(given)), time.Now()), int(cookieLife/time.Second)))
 	s.log.Info("signed in", "event", "auth", "identity", who.Name(), "remote", s.remote(r))
-	http.Redirect(w, r, ui.Local(back), http.StatusSeeOther)
+	http.Redirect(w, r, s.cfg.BasePath+ui.Local(back), http.StatusSeeOther)
 }
 
 // sentence makes one of a detail.

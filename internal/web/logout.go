@@ -61,7 +61,7 @@ const logoutPath = "/ui/logout"
 func (s *Server) signOut(w http.ResponseWriter, r *http.Request) {
 	var ended []string
 	for _, c := range r.Cookies() {
-		if !strings.HasPrefix(strings.TrimPrefix(c.Name, cookieSecure), cookiePrefix) || len(ended) == mostCookies {
+		if !strings.HasPrefix(strings.TrimPrefix(c.Name, s.securePrefix()), cookiePrefix) || len(ended) == mostCookies {
 			continue
 		}
 		if v := s.readCookie(c.Value, time.Now()); v != nil {
@@ -77,7 +77,7 @@ func (s *Server) signOut(w http.ResponseWriter, r *http.Request) {
 			s.tellOthers(r, ended)
 		}
 	}
-	http.Redirect(w, r, "/ui/login", http.StatusSeeOther)
+	http.Redirect(w, r, s.cfg.BasePath+"/ui/login", http.StatusSeeOther)
 }
 
 // logoutTimeout bounds how long a browser waits for nodes that don't answer.

@@ -46,20 +46,21 @@ func (s *Server) nodeView(*http.Request, struct{}) *reply.Response {
 	body := nodeBody{
 		Name: st.Name, Version: st.Version,
 		Role: st.Role.String(), Since: st.Since.UTC(), Reason: st.Reason, Started: st.Started.UTC(),
-		Epoch: st.Epoch, Seq: st.Seq, Addresses: addressesOf(st.Native, st.HTTP),
+		Epoch: st.Epoch, Seq: st.Seq, Addresses: s.addressesOf(st.Native, st.HTTP),
 		Held: st.Stats.Held, Waiters: st.Stats.Waiters, Keys: st.Stats.Keys, KeyBytes: st.Stats.KeyBytes,
 		Sessions: st.Sessions, DefaultLease: reply.Seconds(st.DefaultLease), MaxLease: reply.Seconds(st.MaxLease),
 		RepeatWithin: reply.Seconds(st.ReattachGrace), Replies: st.Counts,
-		Active: activeOf(s.active()),
+		Active: s.activeOf(s.active()),
 	}
 	return reply.OK(body, body.Role)
 }
 
-func addressesOf(native string, http []string) addresses {
-	if http == nil {
-		http = []string{} // null is no list
+func (s *Server) addressesOf(native string, urls []string) addresses {
+	a := addresses{native, make([]string, len(urls))}
+	for i, u := range urls {
+		a.HTTP[i] = u + s.cfg.BasePath
 	}
-	return addresses{native, http}
+	return a
 }
 
 type versionBody struct {

@@ -1,6 +1,8 @@
 package web
 
 import (
+	"bytes"
+	"cmp"
 	_ "embed"
 	"html/template"
 	"net/http"
@@ -19,7 +21,8 @@ var OpenAPI []byte
 
 func (s *Server) openAPI(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-cache")
-	reply.Write(w, http.StatusOK, "application/json", OpenAPI)
+	server := `{"url": "` + cmp.Or(s.cfg.BasePath, "/") + `"}`
+	reply.Write(w, http.StatusOK, "application/json", bytes.Replace(OpenAPI, []byte(`{"url": "/"}`), []byte(server), 1))
 }
 
 var problemTemplate = template.Must(template.New("problem").Parse(`<!doctype html>

@@ -46,7 +46,7 @@ func (s *Server) execute(r *http.Request, key string, c locks.Command) (locks.Re
 // refusal is reply.Refusal, with a redirect if another node has become active. The body
 // has been read by now, so a node that forwards can only ask for a retry.
 func (s *Server) refusal(r *http.Request, key string, result *locks.Reply) *reply.Response {
-	if result.Code == locks.Moved && !s.forwards() {
+	if result.Code == locks.Moved && !s.forwards(r) {
 		return s.redirect(r, s.active())
 	}
 	return reply.Refusal(result, key, caller(r), s.maxLease)

@@ -18,7 +18,7 @@ import (
 // he may not know.
 func (s *Server) routes() http.Handler {
 	r := chi.NewRouter()
-	r.Use(s.observe, timeBody, secureHeaders, s.checkMark, s.checkHost, s.checkOrigin)
+	r.Use(s.observe, timeBody, secureHeaders, s.checkMark, s.checkHost, s.cors, s.checkOrigin)
 	r.NotFound(s.notFound)
 	r.MethodNotAllowed(s.methodNotAllowed(r))
 

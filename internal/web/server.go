@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -83,6 +84,13 @@ type Config struct {
 	// does not read them; above it the connection is cut. 0 = 1 MiB.
 	OutputLimit int
 
+	// MessageRate limits the messages per second from one WebSocket. 0 = no limit.
+	MessageRate int
+	// MaxWait is the longest time that an HTTP acquire stays open. 0 = 50 s.
+	MaxWait time.Duration
+	// BasePath is where the port is mounted, such as "/locks". "" = the root.
+	BasePath string
+
 	// Secrets returns the cluster secrets: forwarded requests are proved with the
 	// first, and all are believed. It must not block. nil = none.
 	Secrets func() []string
@@ -147,11 +155,12 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	cfg.MaxWait = cmp.Or(cfg.MaxWait, defaultMaxWait)
 	status := cfg.Node.Status()
 	s := &Server{
 		cfg: cfg, log: cfg.Log, node: cfg.Node, origins: origins,
 		active: cfg.Node.Active, members: cfg.Node.Members, handOver: cfg.Node.Handoff,
-		own: map[string]bool{}, forwarding: newForwarding(cfg.PeerTLS),
+		own: map[string]bool{}, forwarding: newForwarding(cfg.PeerTLS, cfg.MaxWait),
 		maxLease: status.MaxLease, grace: status.ReattachGrace,
 		lines:     throttle.Limiter{Limit: 1, Window: time.Second},
 		pipelined: line{turn: make(chan struct{}, 1)},
@@ -168,8 +177,8 @@ func New(cfg Config) (*Server, error) {
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
 	}
-	s.sockets = ws.New(ws.Config{Node: s.node, Log: s.log, MaxPending: cfg.MaxPending, OutputLimit: cfg.OutputLimit, MessageRate: 10_000})
-	s.handler = s.needCertificate(s.refuseCrowd(s.front(s.routes())))
+	s.sockets = ws.New(ws.Config{Node: s.node, Log: s.log, MaxPending: cfg.MaxPending, OutputLimit: cfg.OutputLimit, MessageRate: cfg.MessageRate})
+	s.handler = s.needCertificate(s.refuseCrowd(s.front(s.normalizePath(s.routes()))))
 	s.http = s.newHTTP()
 	return s, nil
 }
@@ -195,7 +204,7 @@ func (s *Server) newHTTP() *http.Server {
 		DisableGeneralOptionsHandler: true,
 		ReadHeaderTimeout:            headerTimeout,
 		IdleTimeout:                  idleTimeout,
-		WriteTimeout:                 params.BodyTimeout + maxPoll + writeSlack,
+		WriteTimeout:                 params.BodyTimeout + s.cfg.MaxWait + writeSlack,
 		MaxHeaderBytes:               maxHeaderBytes,
 		ConnContext:                  withConn,
 		ConnState:                    s.follow,

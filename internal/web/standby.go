@@ -49,7 +49,7 @@ func wantsLocal(r *http.Request) bool {
 
 // elsewhere answers for a node that is not the active.
 func (s *Server) elsewhere(w http.ResponseWriter, r *http.Request, at node.ActiveNode) {
-	if _, forwarded := forwardedFrom(r); !forwarded && s.forwards() {
+	if _, forwarded := forwardedFrom(r); !forwarded && s.forwards(r) {
 		if target := s.nearest(r, at); target != nil {
 			s.forward(w, r, at.Name, target)
 			return
@@ -79,7 +79,7 @@ func (s *Server) redirect(r *http.Request, at node.ActiveNode) *reply.Response {
 		return reply.Fail(reply.NoActive, unknownActive(at))
 	}
 	s.node.NoteRedirect()
-	location := target + r.URL.RequestURI()
+	location := target + s.cfg.BasePath + r.URL.RequestURI()
 	return (&reply.Response{
 		Status: http.StatusTemporaryRedirect,
 		Body:   movedBody{"moved", at.Name, location},
@@ -87,7 +87,7 @@ func (s *Server) redirect(r *http.Request, at node.ActiveNode) *reply.Response {
 	}).With("Location", location)
 }
 
-// reachable returns the base URL of the active node for r's client, or "". Of several it
+// reachable returns the scheme and host of the active node for r's client, or "". Of several it
 // prefers the one with the host by which the client reached this node.
 func (s *Server) reachable(r *http.Request, at node.ActiveNode) string {
 	targets := s.targets(r, at)

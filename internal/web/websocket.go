@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"holdfast/internal/auth"
+	"holdfast/internal/web/basepath"
 	"holdfast/internal/web/reply"
 	"holdfast/internal/web/ws"
 )
@@ -37,7 +38,7 @@ func (s *Server) socketClient(r *http.Request, who *auth.Caller) ws.Client {
 			if at.Name == "" || at.Here {
 				return nil
 			}
-			return &ws.Address{Native: at.Native, HTTP: s.reachable(r, at)}
+			return &ws.Address{Native: at.Native, HTTP: basepath.Add(r.Context(), s.reachable(r, at))}
 		},
 	}
 	if s.cfg.Auth != nil {

@@ -9,7 +9,7 @@ export function feed(tell, state) {
 	let watchdog = 0;
 
 	function connect() {
-		const url = new URL("/v1/ws", location.href);
+		const url = new URL("../v1/ws", import.meta.url);
 		url.protocol = url.protocol.replace("http", "ws");
 		const socket = new WebSocket(url, "holdfast.v1");
 		const alive = () => {

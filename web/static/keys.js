@@ -11,7 +11,7 @@ const actions = {
 	k: () => step(-1),
 	p: togglePause,
 	t: nextTheme,
-	"?": () => location.assign("/ui/help"),
+	"?": () => location.assign(new URL("../ui/help", import.meta.url)),
 };
 
 export function listen() {

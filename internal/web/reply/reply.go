@@ -8,6 +8,8 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
+
+	"holdfast/internal/web/basepath"
 )
 
 // Response is the result of a request, before a format is chosen.
@@ -46,7 +48,9 @@ func Send(w http.ResponseWriter, r *http.Request, res *Response) error {
 	case WantsPlain(r):
 		return Write(w, res.Status, textPlain, []byte(res.Plain+"\n"))
 	case res.Problem() != nil:
-		return Write(w, res.Status, "application/problem+json", append(JSON(res.Body), '\n'))
+		p := *res.Problem()
+		p.Type = basepath.Add(r.Context(), p.Type)
+		return Write(w, res.Status, "application/problem+json", append(JSON(p), '\n'))
 	}
 	return Write(w, res.Status, "application/json", append(JSON(res.Body), '\n'))
 }

@@ -133,7 +133,7 @@ func (u *UI) forceNow(w http.ResponseWriter, r *http.Request, key string, token 
 	case !ok:
 		refuse(http.StatusServiceUnavailable, "The node did not answer in time: whether it was done is not known. Look at the key again.")
 	case reply.Code == locks.ForceDone:
-		http.Redirect(w, r, keyURL(key)+"&done=forced", http.StatusSeeOther)
+		redirect(w, r, keyURL(key)+"&done=forced")
 	case reply.Code == locks.HolderChanged:
 		refuse(http.StatusConflict, "The holder changed since you opened this page. Nothing was changed.")
 	default:

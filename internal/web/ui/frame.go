@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/internal/node"
+	"holdfast/internal/web/basepath"
 )
 
 // frame is what every page has around it.
@@ -143,7 +144,7 @@ func (u *UI) theme(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	http.SetCookie(w, &http.Cookie{
-		Name: themeCookie, Value: in.Get("theme"), Path: "/", MaxAge: 365 * 24 * 3600, SameSite: http.SameSiteStrictMode,
+		Name: themeCookie, Value: in.Get("theme"), Path: basepath.Add(r.Context(), "/"), MaxAge: 365 * 24 * 3600, SameSite: http.SameSiteStrictMode,
 	})
-	http.Redirect(w, r, Local(in.Get("back")), http.StatusSeeOther)
+	redirect(w, r, Local(in.Get("back")))
 }

@@ -86,7 +86,7 @@ func (u *UI) removeNow(w http.ResponseWriter, r *http.Request, key string, ticke
 	case !ok:
 		refuse(http.StatusServiceUnavailable, "The node did not answer in time: whether it was done is not known. Look at the key again.")
 	case reply.Code == locks.WaiterRemoved:
-		http.Redirect(w, r, keyURL(key)+"&done=removed", http.StatusSeeOther)
+		redirect(w, r, keyURL(key)+"&done=removed")
 	default:
 		refuse(http.StatusConflict, "This attempt does not wait any more. Nothing was changed.")
 	}

@@ -154,7 +154,7 @@ func New(cfg Config) *UI {
 func (u *UI) Routes(r chi.Router) {
 	get := func(path string, h http.HandlerFunc) { r.Get(path, h); r.Head(path, h) }
 	get("/", u.overview)
-	get("/ui", func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/", http.StatusSeeOther) })
+	get("/ui", func(w http.ResponseWriter, r *http.Request) { redirect(w, r, "/") })
 	get("/ui/locks", u.keys)
 	get("/ui/lock", u.key)
 	get("/ui/events", u.events)

@@ -40,6 +40,7 @@ func (s *Settings) WebConfig() web.Config {
 	cfg := web.Config{
 		Hosts: s.ownHosts(), AllowedHosts: texts(s.AllowedHosts), TrustedOrigins: texts(s.TrustedOrigins),
 		MaxPending: int(s.MaxPending), OutputLimit: int(s.OutputLimit),
+		BasePath: string(s.BasePath), MaxWait: s.HTTPMaxWait.Duration(), MessageRate: int(s.WSMessageRate),
 		UI: ui.Config{Mode: uiModes[s.UI], Limits: s.table(), MaxConnections: s.Connections()},
 	}
 	for _, p := range s.TrustedProxies {

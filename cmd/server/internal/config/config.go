@@ -115,11 +115,20 @@ type Config struct {
 	// accepted.
 	AllowedHosts list[hostName] `split_words:"true" form:"list of host names, or *" desc:"Extra Host names accepted while authentication is off"`
 
-	TrustedOrigins list[origin] `split_words:"true" form:"list of SCHEME://HOST[:PORT]" desc:"Other browser origins that pass the CSRF check"`
+	TrustedOrigins list[origin] `split_words:"true" form:"list of SCHEME://HOST[:PORT]" desc:"Other browser origins that may use the API (CORS and CSRF check)"`
 
 	TrustedProxies list[network] `split_words:"true" form:"list of IP addresses or CIDR ranges" desc:"Proxies whose X-Forwarded-* headers are trusted"`
 
 	HTTPStandby choice `split_words:"true" default:"redirect" oneof:"redirect, forward" desc:"Whether a standby redirects or forwards HTTP requests to the active node"`
+
+	// Health checks, /metrics and peer links also stay at the root. Use the same value on every node.
+	BasePath basePath `split_words:"true" form:"a URL path such as /locks" desc:"Path prefix of the HTTP API, WebSocket and dashboard"`
+
+	// Keep it below the read timeout of any proxy, and the same on every node. Clients wait longer by polling with a ticket.
+	HTTPMaxWait duration `split_words:"true" default:"50s" range:"1s..24h" desc:"Longest time that one HTTP acquire stays open"`
+
+	// Further messages are delayed, not refused.
+	WSMessageRate count `split_words:"true" default:"0" range:"0..1000000" desc:"Maximum messages per second from one WebSocket; 0 is unlimited"`
 
 	// Does not affect the API.
 	UI choice `split_words:"true" default:"full" oneof:"full, readonly, off" desc:"Dashboard mode"`

@@ -65,6 +65,9 @@ var good = map[string][2]string{
 	"HOLDFAST_MAX_CONNECTIONS_PER_ADDRESS": {"5", "5"},
 	"HOLDFAST_MAX_REQUESTS_PER_ADDRESS":    {"500", "500"},
 	"HOLDFAST_MAX_PENDING":                 {"100", "100"},
+	"HOLDFAST_BASE_PATH":                   {"locks/", "/locks"},
+	"HOLDFAST_HTTP_MAX_WAIT":               {"300", "5m"},
+	"HOLDFAST_WS_MESSAGE_RATE":             {"10000", "10000"},
 	"HOLDFAST_OUTPUT_LIMIT":                {"2MiB", "2MiB"},
 	"HOLDFAST_KEEPALIVE":                   {"1s", "1s"},
 	"HOLDFAST_AUTH_TOKEN":                  {"correct-horse-battery", masked},
@@ -200,6 +203,9 @@ var hostile = []struct {
 
 	{[]string{"ALLOWED_HOSTS"}, "a,b:7621", `has "b:7621", which is not a host name`},
 	{[]string{"ALLOWED_HOSTS"}, "*.example", `has "*.example", which is not a host name`},
+	{[]string{"BASE_PATH"}, "https://example.com/locks", "is not a URL path"},
+	{[]string{"BASE_PATH"}, "/a/../b", "is not a URL path"},
+	{[]string{"BASE_PATH"}, "/a;b", "is not a URL path"},
 	{[]string{"TRUSTED_PROXIES"}, "proxy", `has "proxy", which is neither an IP address nor a CIDR range`},
 	{[]string{"TRUSTED_PROXIES"}, "10.0.0.0/33", `has "10.0.0.0/33", which is neither an IP address nor a CIDR range`},
 
@@ -217,10 +223,10 @@ var hostile = []struct {
 var nine = "a=http://a:1,b=http://b:1,c=http://c:1,d=http://d:1,e=http://e:1,f=http://f:1,g=http://g:1,h=http://h:1,i=http://i:1"
 
 var (
-	positiveSpans  = []string{"DEFAULT_LEASE", "MAX_LEASE", "KEEPALIVE", "STOP_TIMEOUT", "HEARTBEAT", "SUSPICION", "START_GRACE"}
+	positiveSpans  = []string{"DEFAULT_LEASE", "MAX_LEASE", "KEEPALIVE", "HTTP_MAX_WAIT", "STOP_TIMEOUT", "HEARTBEAT", "SUSPICION", "START_GRACE"}
 	spans          = append(slices.Clone(positiveSpans), "REATTACH_GRACE", "DRAIN_DELAY", "TAKEBACK_DELAY")
 	positiveCounts = []string{"MAX_KEYS", "MAX_WAITERS", "MAX_WAITERS_PER_KEY", "MAX_CONNECTIONS", "MAX_PENDING"}
-	counts         = append(slices.Clone(positiveCounts), "MAX_CONNECTIONS_PER_ADDRESS", "MAX_REQUESTS_PER_ADDRESS")
+	counts         = append(slices.Clone(positiveCounts), "MAX_CONNECTIONS_PER_ADDRESS", "MAX_REQUESTS_PER_ADDRESS", "WS_MESSAGE_RATE")
 	sizes          = []string{"MAX_KEY_BYTES", "OUTPUT_LIMIT"}
 	listens        = []string{"NATIVE_ADDR", "HTTP_ADDR"}
 	urls           = []string{"ADVERTISE_HTTP", "TRUSTED_ORIGINS"}

@@ -1,0 +1,36 @@
+// Package basepath carries HOLDFAST_BASE_PATH in a request's context. Handlers see paths
+// without it, and add it to every address that they send to a client.
+package basepath
+
+import (
+	"context"
+	"net/url"
+	"strings"
+)
+
+type key struct{}
+
+// With returns a context in which the port is mounted at base, such as "/locks".
+func With(ctx context.Context, base string) context.Context {
+	return context.WithValue(ctx, key{}, base)
+}
+
+// Of returns the base path, or "" at the root.
+func Of(ctx context.Context) string {
+	base, _ := ctx.Value(key{}).(string)
+	return base
+}
+
+// Add inserts the base path into an absolute path of this node or a URL of another node.
+// It leaves a relative address unchanged.
+func Add(ctx context.Context, address string) string {
+	if strings.HasPrefix(address, "/") {
+		return Of(ctx) + address
+	}
+	u, err := url.Parse(address)
+	if err != nil || u.Host == "" {
+		return address
+	}
+	u.Path = Of(ctx) + u.Path
+	return u.String()
+}

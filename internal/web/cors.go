@@ -1,0 +1,46 @@
+package web
+
+import (
+	"net/http"
+	"strings"
+
+	"holdfast/internal/web/reply"
+)
+
+// cors lets pages of trusted origins call the API and read its responses. It never allows
+// credentials: such a page sends an auth token in a header, not the dashboard's cookie.
+func (s *Server) cors(next http.Handler) http.Handler {
+	if len(s.cfg.TrustedOrigins) == 0 {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h := w.Header()
+		s.setCORSHeaders(h, r)
+		switch {
+		case r.Method != http.MethodOptions || r.Header.Get("Access-Control-Request-Method") == "":
+			next.ServeHTTP(w, r)
+		case s.allowsCORS(r): // a preflight has no auth token and must not be redirected
+			h.Set("Access-Control-Allow-Methods", "GET, HEAD, POST")
+			h.Set("Access-Control-Allow-Headers", "Authorization, Content-Type, X-Holdfast-Auth")
+			h.Set("Access-Control-Max-Age", "600")
+			w.WriteHeader(http.StatusNoContent)
+		default:
+			reply.Send(w, r, foreignOrigin(r))
+		}
+	})
+}
+
+func (s *Server) allowsCORS(r *http.Request) bool {
+	return s.origins.trusted[r.Header.Get("Origin")] && (strings.HasPrefix(r.URL.Path, "/v1/") || atRoot[r.URL.Path])
+}
+
+func (s *Server) setCORSHeaders(h http.Header, r *http.Request) {
+	if _, forwarded := forwardedFrom(r); forwarded || len(s.cfg.TrustedOrigins) == 0 {
+		return // the node that the browser contacted sets them
+	}
+	h.Set("Vary", "Origin")
+	if s.allowsCORS(r) {
+		h.Set("Access-Control-Allow-Origin", r.Header.Get("Origin"))
+		h.Set("Access-Control-Expose-Headers", "Retry-After")
+	}
+}
