@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/internal/parse"
+
 	"github.com/go-json-experiment/json/jsontext"
 
 	"holdfast/internal/web/reply"
@@ -17,38 +19,19 @@ import (
 // every bound, so that the answer can name the bound instead of an overflow.
 const forever = math.MaxInt64 / time.Millisecond * time.Millisecond
 
-var errSeconds = errors.New(`must be seconds as a number, or a duration such as "1m30s"`)
-
-// Duration takes seconds as a number or a Go duration string, rounded up to
-// a millisecond.
+// Duration accepts seconds, or text with units such as "1m30s", rounded up to a millisecond.
 func Duration(v Value) (time.Duration, error) {
-	switch v.kind {
-	case kindNumber:
+	if v.kind == kindNumber || isNumber(v.text) {
 		return decimalSeconds(v.text)
-	case kindText, kindString:
-		return durationText(v)
 	}
-	return 0, errSeconds
-}
-
-func durationText(v Value) (time.Duration, error) {
-	if strings.HasPrefix(v.text, "-") {
+	d, err := parse.Duration(v.text)
+	switch {
+	case err != nil:
+		return 0, err
+	case d < 0:
 		return 0, errors.New("must not be negative")
 	}
-	if isNumber(v.text) {
-		if v.kind == kindString && v.text != "0" {
-			return 0, fmt.Errorf("needs a unit when it is a string: %q, or %s as a number", v.text+"s", v.text)
-		}
-		return decimalSeconds(v.text)
-	}
-	d, err := time.ParseDuration(v.text)
-	if err != nil {
-		return 0, errSeconds
-	}
-	if rest := d % time.Millisecond; rest != 0 && d < forever {
-		d += time.Millisecond - rest
-	}
-	return min(d, forever), nil
+	return (min(d, forever-time.Millisecond+1) + time.Millisecond - 1).Truncate(time.Millisecond), nil
 }
 
 // DurationUpTo is Duration with a bound.

@@ -1,6 +1,8 @@
 package params
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -19,6 +21,9 @@ const (
 	MaxBytes = 64 << 10
 	// BodyTimeout is how long the server lets a client take to send a body.
 	BodyTimeout = 10 * time.Second
+
+	jsonType = "application/json"
+	formType = "application/x-www-form-urlencoded"
 )
 
 // Read parses the input of an HTTP request.
@@ -34,31 +39,34 @@ func (s Schema[T]) Read(w http.ResponseWriter, r *http.Request) (in T, refusal *
 	return s.Decode(fields)
 }
 
+// appendRequest appends the fields of the query and of the body.
 func appendRequest(fields []Field, r *http.Request, body []byte) ([]Field, *reply.Response) {
-	switch {
-	case len(body) == 0:
-		return AppendQuery(fields, r.URL.RawQuery)
+	fields, refusal := AppendQuery(fields, r.URL.RawQuery)
+	body = bytes.TrimPrefix(body, []byte("\ufeff"))
+	content := bytes.TrimSpace(body)
+	if refusal != nil || len(content) == 0 {
+		return fields, refusal
+	}
+	// A JSON object is recognized under the default types of curl -d and fetch too. CSRF
+	// protection relies on the origin of a request, not on its content type.
+	switch t := mediaType(r); {
 	case r.Method == http.MethodGet || r.Method == http.MethodHead:
 		return nil, reply.Fail(reply.BadRequest, "a "+r.Method+" takes query parameters and no body")
-	case r.URL.RawQuery != "":
-		return nil, reply.Fail(reply.BadRequest, "there is a query beside the body: give all fields in one of them")
-	}
-	switch mediaType(r) {
-	case "application/json":
+	case t == jsonType, content[0] == '{' && (t == formType || t == "text/plain"):
 		return AppendJSON(fields, body)
-	case "application/x-www-form-urlencoded":
-		if body[0] == '{' {
-			return nil, reply.Fail(reply.BadRequest, "the body looks like JSON but came as a form: add the header Content-Type: application/json")
-		}
+	case t == formType:
 		return AppendQuery(fields, string(body))
 	}
-	return nil, reply.Fail(reply.UnsupportedType, fmt.Sprintf(
-		"unsupported Content-Type %q: send application/json or application/x-www-form-urlencoded in UTF-8", r.Header.Get("Content-Type")))
+	return nil, reply.Fail(reply.UnsupportedType, fmt.Sprintf("unsupported Content-Type %q: send %s or %s in UTF-8", r.Header.Get("Content-Type"), jsonType, formType))
 }
 
 // mediaType returns the type of r's body, or "" if its character set is not UTF-8.
 func mediaType(r *http.Request) string {
-	t, options, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	header := cmp.Or(r.Header.Get("Content-Type"), formType)
+	if header == jsonType || header == formType {
+		return header
+	}
+	t, options, err := mime.ParseMediaType(header)
 	if charset := options["charset"]; err != nil || charset != "" && !strings.EqualFold(charset, "utf-8") {
 		return ""
 	}

@@ -41,8 +41,11 @@ type Param[T any] struct {
 
 // Optional describes a field that parse reads into *at(in).
 func Optional[T, V any](name string, at func(*T) *V, parse func(Value) (V, error)) Param[T] {
-	return Param[T]{Name: name, set: func(in *T, v Value) (err error) {
-		*at(in), err = parse(v)
+	return Param[T]{Name: name, set: func(in *T, v Value) error {
+		got, err := parse(v)
+		if err == nil {
+			*at(in) = got
+		}
 		return err
 	}}
 }
@@ -68,7 +71,8 @@ func (s Schema[T]) Names() (names []string) {
 	return names
 }
 
-// Decode parses fields into a T.
+// Decode parses fields into a T. An optional field that is null or empty counts as absent,
+// unless empty is one of its values.
 func (s Schema[T]) Decode(fields []Field) (in T, refusal *reply.Response) {
 	var seen uint64 // a bit for each Param
 	for _, f := range fields {
@@ -77,7 +81,7 @@ func (s Schema[T]) Decode(fields []Field) (in T, refusal *reply.Response) {
 			return in, s.unknown(f.Name)
 		}
 		seen |= 1 << i
-		if err := s[i].set(&in, f.Value); err != nil {
+		if err := s[i].set(&in, f.Value); err != nil && (s[i].Required || !f.empty()) {
 			return in, reply.Invalid(f.Name, err.Error())
 		}
 	}
@@ -93,10 +97,16 @@ func (s Schema[T]) index(name string) int {
 	return slices.IndexFunc(s, func(p Param[T]) bool { return p.Name == name })
 }
 
+// synonyms are names from other lock services. They stay errors, because their units vary.
+var synonyms = map[string]string{"ttl": "lease", "timeout": "wait"}
+
 func (s Schema[T]) unknown(name string) *reply.Response {
 	takes := cmp.Or(strings.Join(s.Names(), ", "), "no fields")
 	if name == "" {
 		return reply.Fail(reply.BadRequest, "a field has no name; this request takes "+takes)
+	}
+	if ours := synonyms[strings.ToLower(name)]; s.index(ours) >= 0 {
+		return reply.Invalid(name, fmt.Sprintf("unknown field; use %q", ours))
 	}
 	return reply.Invalid(name, "unknown field; this request takes "+takes)
 }

@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
 	"holdfast/internal/locks"
+	"holdfast/internal/parse"
 	"holdfast/wire"
 )
 
@@ -40,6 +40,9 @@ var kindNames = [...]string{
 	kindText: "text", kindBare: "nothing", kindString: "a string", kindNumber: "a number",
 	kindBool: "a boolean", kindNull: "null", kindArray: "an array", kindObject: "an object",
 }
+
+// empty excludes a bare parameter: "?try" must not silently mean false.
+func (v Value) empty() bool { return v.kind != kindBare && strings.TrimSpace(v.text) == "" }
 
 // String accepts any text.
 func String(v Value) (string, error) {
@@ -100,13 +103,8 @@ func Reason(v Value) (string, error) {
 	return s, err
 }
 
-// Bool accepts true, false, 1 and 0.
-func Bool(v Value) (bool, error) {
-	if v.kind != kindString && slices.Contains([]string{"true", "false", "1", "0"}, v.text) {
-		return strconv.ParseBool(v.text)
-	}
-	return false, errors.New("must be true, false, 1 or 0")
-}
+// Bool accepts true and false, and spellings such as 1, yes and off.
+func Bool(v Value) (bool, error) { return parse.Bool(v.text) }
 
 // Switch is Bool for a parameter that may have no value, as in "/readyz?verbose".
 func Switch(v Value) (bool, error) {
@@ -119,8 +117,8 @@ func Switch(v Value) (bool, error) {
 // Int accepts a whole number from least to most, neither of them negative.
 func Int[N int | uint16 | uint64](least, most N) func(Value) (N, error) {
 	return func(v Value) (N, error) {
-		n, err := strconv.ParseUint(v.text, 10, 64)
-		if err != nil || v.kind == kindString || n < uint64(least) || n > uint64(most) {
+		n, err := strconv.ParseUint(strings.TrimSpace(v.text), 10, 64)
+		if err != nil || n < uint64(least) || n > uint64(most) {
 			return 0, fmt.Errorf("must be a whole number from %d to %d", least, most)
 		}
 		return N(n), nil
@@ -130,7 +128,7 @@ func Int[N int | uint16 | uint64](least, most N) func(Value) (N, error) {
 // Token accepts a fencing token as a number or a string of digits. It avoids floating
 // point, in which 9007199254740993 becomes its neighbour.
 func Token(v Value) (locks.Token, error) {
-	n, err := strconv.ParseUint(v.text, 10, 64)
+	n, err := strconv.ParseUint(strings.TrimSpace(v.text), 10, 64)
 	if err != nil || v.kind > kindNumber {
 		return 0, errors.New("must be a whole number below 2^64, or a string of its decimal digits")
 	}
@@ -143,7 +141,7 @@ func Ticket(v Value) (t locks.Ticket, err error) {
 	if err != nil {
 		return t, err
 	}
-	if len(s) == 36 && s[8] == '-' && s[13] == '-' && s[18] == '-' && s[23] == '-' {
+	if s = strings.TrimSpace(s); len(s) == 36 && s[8] == '-' && s[13] == '-' && s[18] == '-' && s[23] == '-' {
 		s = s[:8] + s[9:13] + s[14:18] + s[19:23] + s[24:]
 	}
 	b, err := hex.DecodeString(s)
@@ -156,14 +154,14 @@ func Ticket(v Value) (t locks.Ticket, err error) {
 	return t, nil
 }
 
-// Choice accepts one of the given words.
+// Choice accepts one of the given words in any letter case.
 func Choice(words ...string) func(Value) (string, error) {
 	return func(v Value) (string, error) {
-		s, err := String(v)
-		if err == nil && !slices.Contains(words, s) {
+		word, err := parse.Choice(v.text, words...)
+		if err != nil {
 			err = fmt.Errorf("must be one of %s", strings.Join(words, ", "))
 		}
-		return s, err
+		return word, err
 	}
 }
 

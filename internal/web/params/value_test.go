@@ -26,9 +26,9 @@ func TestSeconds(t *testing.T) {
 		{"10000000000e-10", time.Second}, {"0.00000000001e11", time.Second},
 		{"1e308", forever}, {"9223372036.853", 9223372036853 * ms}, {"9223372036.854775", forever}, {"9223372036854775807", forever}, {"1e99999999999", forever},
 		{strings.Repeat("9", 10000), forever}, {"0." + strings.Repeat("0", 10000) + "1", ms},
-		{"-1", -1}, {"-0", -1}, {"", -1}, {".5", -1}, {"5.", -1}, {"1e", -1}, {"1_0", -1}, {"0x1", -1}, {" 1", -1}, {"1 ", -1}, {"NaN", -1}, {"Inf", -1}, {"٣", -1},
+		{"-1", -1}, {"-0", -1}, {"", -1}, {".5", 500 * ms}, {"5.", 5 * time.Second}, {"1e", -1}, {"1_0", -1}, {"0x1", -1}, {" 1", time.Second}, {"1 ", time.Second}, {"NaN", -1}, {"Inf", -1}, {"٣", -1},
 		{"1m30s", 90 * time.Second}, {"1ms", ms}, {"1ns", ms}, {"1001us", 2 * ms}, {"1.5h", 90 * time.Minute}, {".5s", 500 * ms}, {"2562047h47m16.854s", 9223372036854 * ms},
-		{"-5s", -1}, {"5m5", -1}, {"9999999h", -1}, {"5 s", -1}, {"s", -1},
+		{"-5s", -1}, {"5m5", -1}, {"9999999h", -1}, {"5 s", 5 * time.Second}, {"1d", 24 * time.Hour}, {"s", -1},
 	}
 	for _, test := range tests {
 		got, err := Duration(Value{kindText, test.text})
@@ -77,17 +77,17 @@ func FuzzSeconds(f *testing.F) {
 	})
 }
 
-// FuzzDuration: whatever text is taken is what time.ParseDuration says, rounded up.
+// FuzzDuration: every Go duration keeps its meaning, rounded up.
 func FuzzDuration(f *testing.F) {
 	for _, s := range []string{"1m30s", "1ns", "-1s", "2562047h47m16.854775807s", "1.1µs"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		got, err := Duration(Value{kindString, text})
-		if err != nil {
+		want, err := time.ParseDuration(text)
+		if err != nil || text[0] == '-' {
 			return
 		}
-		want, err := time.ParseDuration(text)
+		got, err := Duration(Value{kindString, text})
 		if err != nil || got < want && got != forever || got-want >= time.Millisecond || got%time.Millisecond != 0 {
 			t.Fatalf("%q: %v, ParseDuration has %v, %v", text, got, want, err)
 		}
@@ -100,7 +100,7 @@ func FuzzToken(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		want, bad := strconv.ParseUint(text, 10, 64)
+		want, bad := strconv.ParseUint(strings.TrimSpace(text), 10, 64)
 		for _, k := range []kind{kindText, kindString, kindNumber} {
 			got, err := Token(Value{k, text})
 			if (err == nil) != (bad == nil) || err == nil && got != locks.Token(want) {
@@ -120,6 +120,7 @@ func FuzzTicket(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		got, err := Ticket(Value{kindString, text})
+		text = strings.TrimSpace(text)
 		digits := text
 		if len(text) == 36 {
 			digits = strings.Join(strings.SplitN(text, "-", 5), "")

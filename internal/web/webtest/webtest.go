@@ -94,7 +94,7 @@ func (c *Contract) find(x *Exchange) (*openapi3.Operation, *openapi3.Response) {
 	if method == http.MethodHead {
 		method = http.MethodGet
 	}
-	if item := c.pathItem(x.Path); item != nil {
+	if item := c.pathItem(strings.TrimSuffix(x.Path, "/")); item != nil {
 		if op := item.GetOperation(method); op != nil {
 			if r := op.Responses.Status(x.Status); r != nil {
 				return op, r.Value
@@ -157,13 +157,42 @@ func checkRequest(x *Exchange, op *openapi3.Operation) error {
 		}
 	}
 	kind, _, _ := strings.Cut(x.RequestType, ";")
-	if len(x.RequestBody) == 0 || kind != "application/json" {
+	body := bytes.TrimSpace(bytes.TrimPrefix(x.RequestBody, []byte("\ufeff")))
+	if len(body) == 0 || kind != "application/json" {
 		return nil
 	}
 	if op.RequestBody == nil {
 		return errors.New("a body was accepted")
 	}
-	return visit(op.RequestBody.Value.Content.Get(kind).Schema, x.RequestBody)
+	return checkFields(op.RequestBody.Value.Content.Get(kind).Schema.Value, query, body)
+}
+
+// checkFields checks a JSON body that the query may complete. As the document's introduction
+// says, any field may also be written as text or, if optional, as null.
+func checkFields(schema *openapi3.Schema, query url.Values, body []byte) error {
+	var fields map[string]any
+	if err := json.Unmarshal(body, &fields); err != nil {
+		return err
+	}
+	for _, name := range schema.Required {
+		if fields[name] == nil && !query.Has(name) {
+			return fmt.Errorf("%q is missing, and the request was accepted", name)
+		}
+	}
+	for name, v := range fields {
+		property := schema.Properties[name]
+		if property == nil {
+			return fmt.Errorf("field %q was accepted", name)
+		}
+		_, isText := v.(string)
+		if isText && !property.Value.Type.Is("string") || (v == nil || v == "") && !slices.Contains(schema.Required, name) {
+			continue
+		}
+		if err := property.Value.VisitJSON(v, openapi3.EnableJSONSchema2020()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func checkBody(x *Exchange, response *openapi3.Response) error {
