@@ -53,7 +53,7 @@ func (s *Server) KillActive() {
 		s.fail("KillActive: %d nodes are active", len(all))
 	}
 	all[0].crash()
-	if len(s.alive()) > 0 && !s.await(s.steady) {
+	if s.canServe(len(s.alive())) && !s.await(s.steady) {
 		s.fail("KillActive: no other node took over")
 	}
 }
@@ -119,7 +119,11 @@ func (s *Server) Partition() {
 	}
 	s.doors[all[0].rank].setShut(true)
 	s.network.cut(all[0].rank)
-	if !s.await(func() bool { return len(s.serving()) == 2 }) {
+	settled := func() bool {
+		others := slices.ContainsFunc(s.serving(), func(p *process) bool { return p != all[0] })
+		return all[0].active() == s.canServe(1) && others == s.canServe(len(s.alive())-1)
+	}
+	if !s.await(settled) {
 		s.fail("Partition: no other node took over")
 	}
 }
@@ -163,4 +167,9 @@ func (s *Server) steady() bool {
 		}
 	}
 	return true
+}
+
+// canServe reports whether so many nodes that reach each other elect an active one.
+func (s *Server) canServe(nodes int) bool {
+	return nodes > 0 && (s.raft == nil || 2*nodes > len(s.doors))
 }

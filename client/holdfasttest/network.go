@@ -93,6 +93,16 @@ func (w *network) settle() {
 	}
 }
 
+func (w *network) put(to *process, in replica.Input) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.nodes[to.rank] != to {
+		to.early = append(to.early, in)
+		return
+	}
+	w.putLocked(to, in)
+}
+
 func (w *network) putLocked(to *process, in replica.Input) {
 	w.queue = append(w.queue, delivery{to, in})
 	select {
@@ -182,6 +192,9 @@ func (w *network) join(p *process) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.nodes[p.rank] = p
+	for _, in := range p.early {
+		w.putLocked(p, in)
+	}
 	w.dialAllLocked()
 }
 

@@ -21,6 +21,8 @@ type process struct {
 	node *node.Node
 
 	stopNode, stopPort func() // each waits for its goroutine
+
+	early []replica.Input // put before it joined the network, whose mutex guards it
 }
 
 // Nodes notice a crash by its broken connections, so nothing has to be found
@@ -44,14 +46,17 @@ func (s *Server) startNode(rank int) error {
 	m.Preempt = false // whoever took over stays, until the test wants something else
 	m.Ack = true      // what was answered survives every crash: a test must not depend on the instant
 	m.LogBytes = 1 << 20
-	var err error
-	p.node, err = node.New(node.Config{
+	cfg := node.Config{
 		Name: nameOf(rank), Version: "v0.1.0", Native: s.doors[rank].addr,
 		Table: locks.DefaultConfig(), Clock: s.clock.forNode(),
 		Cluster: &node.Cluster{Machine: m}, Log: slog.New(roleChanges{&s.changes}),
 		Observe: func(replica.Position, []locks.Event) { s.changes.changed() },
-	})
-	if err != nil {
+	}
+	if s.raft != nil {
+		s.raft(&cfg, func(in replica.Input) { s.network.put(p, in) })
+	}
+	var err error
+	if p.node, err = node.New(cfg); err != nil {
 		return err
 	}
 	p.node.Connect(p)

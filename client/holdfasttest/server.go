@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/client"
+	"holdfast/client/holdfasttest/internal/mode"
 	"holdfast/internal/replica"
 )
 
@@ -19,6 +20,7 @@ import (
 type Server struct {
 	// Static after construction.
 	t       testing.TB // nil: of Start
+	raft    mode.Raft  // nil: priority mode
 	clock   clock
 	doors   []*door // of each node
 	network *network
@@ -41,7 +43,7 @@ func New(t testing.TB) *Server {
 // active at first, the others follow it. It ends with the test.
 func NewCluster(t testing.TB, nodes int) *Server {
 	t.Helper()
-	s, err := start(t, nodes)
+	s, err := start(t, nodes, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,13 +53,17 @@ func NewCluster(t testing.TB, nodes int) *Server {
 
 // Start is NewCluster without a test, for TestMain and for demonstrations: the
 // caller has to call Close, and what fails later panics.
-func Start(nodes int) (*Server, error) { return start(nil, nodes) }
+func Start(nodes int) (*Server, error) { return start(nil, nodes, nil) }
 
-func start(t testing.TB, nodes int) (*Server, error) {
+func init() {
+	mode.Start = func(t testing.TB, nodes int, raft mode.Raft) (any, error) { return start(t, nodes, raft) }
+}
+
+func start(t testing.TB, nodes int, raft mode.Raft) (*Server, error) {
 	if nodes < 1 || nodes > replica.MaxNodes {
 		return nil, fmt.Errorf("holdfasttest: a cluster of %d nodes; 1 to %d", nodes, replica.MaxNodes)
 	}
-	s := &Server{t: t, clock: clock{began: time.Now()}, nodes: make([]*process, nodes)}
+	s := &Server{t: t, raft: raft, clock: clock{began: time.Now()}, nodes: make([]*process, nodes)}
 	s.network = newNetwork(nodes, s.changes.changed)
 	s.endWire = background(s.network.run)
 	s.end = sync.OnceFunc(s.close)

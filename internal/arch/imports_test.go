@@ -74,10 +74,11 @@ var allowed = map[string][]string{
 	"cmd/holdfast": {"internal/auth", "internal/parse", "client", "wire"},
 
 	// For users.
-	"client":              {"wire", "internal/socket"},
-	"client/fence":        {},
-	"client/holdfasttest": {"client", "internal/node", "internal/native", "internal/locks", "internal/replica", "internal/replica/link"},
-	"examples":            {"client", "client/fence"},
+	"client":                       {"wire", "internal/socket"},
+	"client/holdfasttest/rafttest": {"client/holdfasttest", "internal/locks", "internal/node", "internal/quorum", "internal/replica"},
+	"client/fence":                 {},
+	"client/holdfasttest":          {"client", "internal/node", "internal/native", "internal/locks", "internal/replica", "internal/replica/link"},
+	"examples":                     {"client", "client/fence"},
 
 	// For tests only.
 	"internal/arch":            {},
@@ -92,11 +93,12 @@ var allowed = map[string][]string{
 // inTests is what the tests of a package may import besides: the other side of
 // a conversation, where the real one is a better partner than a mock.
 var inTests = map[string][]string{
-	"internal/sim":               {"internal/node/codec", "internal/node/feed"},
-	"internal/web":               {"internal/web/webtest"},
-	"internal/web/ws":            {"internal/web/webtest"},
-	"cmd/server":                 {"internal/web/webtest", "client", "cmd/server/internal/testenv"},
-	"cmd/server/internal/config": {"cmd/server/internal/testenv"},
+	"client/holdfasttest/rafttest": {"client"},
+	"internal/sim":                 {"internal/node/codec", "internal/node/feed"},
+	"internal/web":                 {"internal/web/webtest"},
+	"internal/web/ws":              {"internal/web/webtest"},
+	"cmd/server":                   {"internal/web/webtest", "client", "cmd/server/internal/testenv"},
+	"cmd/server/internal/config":   {"cmd/server/internal/testenv"},
 
 	"internal/web/ui":  {"internal/web", "internal/auth", "internal/web/browsertest"},
 	"internal/metrics": {"internal/replica", "internal/node/feed"},

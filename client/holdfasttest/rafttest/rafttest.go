@@ -1,0 +1,68 @@
+// Package rafttest starts a [holdfasttest.Server] in Raft mode. It is a separate
+// package so that holdfasttest itself needs only the standard library.
+//
+// The faults differ as the modes do. After Partition only the majority serves, so a
+// key never has two holders. Once KillActive leaves no majority, no node serves
+// until Restart. Each node keeps its log, in memory, across restarts.
+package rafttest
+
+import (
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"holdfast/client/holdfasttest"
+	"holdfast/client/holdfasttest/internal/mode"
+	"holdfast/internal/locks"
+	"holdfast/internal/node"
+	"holdfast/internal/quorum"
+	"holdfast/internal/replica"
+)
+
+// NewCluster starts a Raft cluster of 3 to 8 nodes, called n1, n2 and so on. n1 is
+// active at first. The cluster stops when the test ends.
+func NewCluster(t testing.TB, nodes int) *holdfasttest.Server {
+	t.Helper()
+	started, err := mode.Start(t, nodes, new(disks).configure)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := started.(*holdfasttest.Server)
+	t.Cleanup(s.Close)
+	return s
+}
+
+// disks are what outlives the nodes of a cluster.
+type disks struct {
+	mu     sync.Mutex // after a node's
+	clock  *node.Clock
+	stored [replica.MaxNodes]*quorum.Stored
+}
+
+func (d *disks) configure(cfg *node.Config, deliver func(replica.Input)) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if first, offset := cfg.Clock, time.Duration(quorum.ClockStart); d.clock == nil {
+		d.clock = &node.Clock{Zero: first.Zero.Add(-offset), Now: func() locks.Time { return first.Now().Add(offset) }}
+	}
+	cfg.Clock = d.clock
+	cfg.Cluster.Machine.Heartbeat = 20 * time.Millisecond // elections and catch-up wait for heartbeats
+
+	// Each life writes to a copy, which a late step of the crashed one cannot change.
+	rank, stored := cfg.Cluster.Machine.Rank, new(quorum.Stored)
+	if old := d.stored[rank]; old != nil {
+		*stored = *old
+		stored.Entries = slices.Clone(old.Entries)
+	}
+	d.stored[rank] = stored
+	raft := quorum.Config{Stored: *stored, CheckpointBytes: 1 << 20, Save: func(write *quorum.Persist) {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		stored.Add(write)
+		deliver(quorum.Persisted{})
+	}}
+	cfg.Cluster.Raft = &node.Raft{Start: func(own replica.Config, state replica.State, now replica.Time) (node.Engine, error) {
+		return quorum.New(own, raft, state, now)
+	}}
+}
