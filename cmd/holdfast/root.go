@@ -45,7 +45,7 @@ n. Commands with others say so in their help.`,
 	flags.BoolVarP(&a.verbose, "verbose", "v", false, "log what happens to the connections")
 	addGroup(root, "Locks:", newAcquire(a), newRelease(a), newExtend(a), newRun(a))
 	addGroup(root, "Look:", newStatus(a), newLs(a), newShow(a), newWatch(a), newTop(a), newPing(a))
-	addGroup(root, "Operate:", newForceRelease(a), newRemoveWaiter(a), newHandoff(a), newToken(a))
+	addGroup(root, "Operate:", newForceRelease(a), newRemoveWaiter(a), newHandoff(a), newMember(a), newToken(a))
 	addGroup(root, "Test:", newBench(a), newCanary(a), newConformance(a))
 	root.AddCommand(newVersion(a))
 	return root

@@ -60,11 +60,12 @@ as the active; 125 no node answers, or refused.`,
 
 // clusterStatus is what status prints.
 type clusterStatus struct {
-	Active      string       `json:"active"`        // "": none
-	TakeBackOff bool         `json:"take_back_off"` // an operator moved the service there: nobody takes it back by itself
-	Problems    []string     `json:"problems"`
-	*load                    // nil: the active does not answer
-	Nodes       []nodeStatus `json:"nodes"`
+	Active      string        `json:"active"`        // "": none
+	TakeBackOff bool          `json:"take_back_off"` // an operator moved the service there: nobody takes it back by itself
+	Problems    []string      `json:"problems"`
+	*load                     // nil: the active does not answer
+	Nodes       []nodeStatus  `json:"nodes"`
+	Raft        *httpapi.Raft `json:"raft,omitempty"`
 }
 
 // load is what the active has to do.
@@ -81,7 +82,7 @@ type nodeStatus struct {
 }
 
 func newClusterStatus(ctx context.Context, c *httpapi.Client, survey *httpapi.Survey) *clusterStatus {
-	s := &clusterStatus{TakeBackOff: survey.Best.View.TakeBackOff, Problems: []string{}}
+	s := &clusterStatus{TakeBackOff: survey.Best.View.TakeBackOff, Raft: survey.Best.View.Raft, Problems: []string{}}
 	for _, member := range survey.Best.View.Nodes {
 		node := nodeStatus{Member: member}
 		node.Self = false
@@ -158,6 +159,9 @@ func (s *clusterStatus) judge(survey *httpapi.Survey) {
 			found("%s is not in step yet: it could not take over without loss", name)
 		}
 	}
+	for _, name := range s.unlistedMembers() {
+		found("%s is a Raft member but not in HOLDFAST_PEERS: run 'holdfast member remove %[1]s'", shown(name))
+	}
 	for _, err := range survey.Failures {
 		found("%v", err)
 	}
@@ -172,6 +176,9 @@ func (a *app) writeStatus(s *clusterStatus) error {
 	}
 	if s.load != nil {
 		fmt.Fprintf(a.stdout, "%s is active: %s held, %s, %s\n\n", shown(s.Active), count(s.Held, "lock"), count(s.Waiters, "waiter"), count(s.Sessions, "connection"))
+	}
+	if s.Raft != nil {
+		fmt.Fprintf(a.stdout, "%s\n\n", describeRaft(s.Raft))
 	}
 	if s.TakeBackOff {
 		fmt.Fprintf(a.stdout, "take-back is off since an operator handed over: %s serves until it is lost, the node\n"+

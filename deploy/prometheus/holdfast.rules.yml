@@ -20,6 +20,30 @@ groups:
         annotations:
           summary: '{{ $value }} nodes of {{ $labels.job }} are active at a time: a lock may be held twice.'
 
+      - alert: HoldfastRaftNoQuorum
+        expr: max by (job) (holdfast_raft_voters_reachable / (holdfast_raft_voters > 0)) <= 0.5
+        for: 15s
+        labels:
+          severity: critical
+        annotations:
+          summary: No node of {{ $labels.job }} reaches a majority of the Raft voters.
+
+      - alert: HoldfastRaftVoterMissing
+        expr: min by (job) (holdfast_raft_voters - holdfast_raft_voters_reachable) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A Raft voter of {{ $labels.job }} is unreachable.
+
+      - alert: HoldfastRaftSlowDisk
+        expr: histogram_quantile(0.99, rate(holdfast_raft_fsync_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The p99 fsync time of {{ $labels.instance }} is above 100 ms.
+
       - alert: HoldfastNodeDown
         expr: up{job=~"holdfast.*"} == 0
         for: 1m

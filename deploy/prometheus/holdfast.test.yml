@@ -5,6 +5,44 @@ rule_files:
 evaluation_interval: 15s
 
 tests:
+  - name: a Raft cluster loses one voter, then its quorum
+    interval: 1m
+    input_series:
+      - series: holdfast_raft_voters{job="holdfast", instance="n1"}
+        values: 3x30
+      - series: holdfast_raft_voters_reachable{job="holdfast", instance="n1"}
+        values: 3 2x9 1x19
+      - series: holdfast_raft_voters{job="holdfast-priority", instance="n1"}
+        values: 0x30
+      - series: holdfast_raft_voters_reachable{job="holdfast-priority", instance="n1"}
+        values: 0x30
+      - series: holdfast_raft_fsync_seconds_bucket{job="holdfast", instance="n1", le="0.1"}
+        values: 0+50x30
+      - series: holdfast_raft_fsync_seconds_bucket{job="holdfast", instance="n1", le="1"}
+        values: 0+60x30
+      - series: holdfast_raft_fsync_seconds_bucket{job="holdfast", instance="n1", le="+Inf"}
+        values: 0+60x30
+    alert_rule_test:
+      - {alertname: HoldfastRaftNoQuorum, eval_time: 9m}
+      - alertname: HoldfastRaftNoQuorum
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: holdfast}
+            exp_annotations:
+              summary: No node of holdfast reaches a majority of the Raft voters.
+      - alertname: HoldfastRaftVoterMissing
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: holdfast}
+            exp_annotations:
+              summary: A Raft voter of holdfast is unreachable.
+      - alertname: HoldfastRaftSlowDisk
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: holdfast, instance: n1}
+            exp_annotations:
+              summary: The p99 fsync time of n1 is above 100 ms.
+
   - name: the active fails, and nobody takes over for a while
     interval: 15s
     input_series:

@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -76,11 +77,11 @@ type collector struct {
 
 // Describe implements prometheus.Collector.
 func (c *collector) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{
+	for _, d := range slices.Concat(raftDescs, []*prometheus.Desc{
 		buildInfo, role, epoch, seq, peerUp, clockSkew, lagSeconds, lagEvents, misfits, roleChanges, keys, held, waiters, connections,
 		requests, took, waited, holds, redirects, snapshots, handoffs, slow, expired, forced, superseded, authFailed, limited, certificate, tokenAhead,
 		journalSize, syncs, syncSeconds, syncsFailed,
-	} {
+	}) {
 		to <- d
 	}
 }
@@ -96,6 +97,7 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 		out.traffic(&f.Traffic[i], f.Edges.Redirected)
 	}
 	out.waits(f)
+	out.raft(f)
 	out.peers(c.node.Members())
 	out.journaled(c.journal)
 	if c.certificate != nil {

@@ -20,6 +20,9 @@ type confirmation struct {
 // Confirm waits until what was read from the table in the given epoch is known to
 // have been committed and current. In priority mode it returns at once.
 func (n *Node) Confirm(ctx context.Context, epoch locks.Token) error {
+	if !n.linearizable {
+		return nil
+	}
 	result := make(chan bool, 1)
 	n.BeginConfirm(epoch, func(committed bool) { result <- committed })
 	select {

@@ -15,6 +15,7 @@ type clusterBody struct {
 	TakeBackOff bool         `json:"take_back_off"` // an operator moved the service: nobody takes it back by itself
 	Trouble     *string      `json:"trouble"`       // completes "it does not serve while", where nobody does, or "it is active, but"; null: nothing, or it passes by itself
 	Nodes       []memberBody `json:"nodes"`
+	Raft        *raftBody    `json:"raft,omitempty"`
 }
 
 // memberBody is a node as this one sees it.
@@ -37,7 +38,7 @@ type memberBody struct {
 
 func (s *Server) clusterView(*http.Request, struct{}) *reply.Response {
 	at := s.active()
-	body := clusterBody{Active: s.activeOf(at), TakeBackOff: at.TakeBackOff, Nodes: []memberBody{}}
+	body := clusterBody{Active: s.activeOf(at), TakeBackOff: at.TakeBackOff, Nodes: []memberBody{}, Raft: raftOf(s.node.Status().Quorum)}
 	if at.Trouble != "" {
 		body.Trouble = &at.Trouble
 	}

@@ -86,7 +86,7 @@ func TestInputsAreDocumented(t *testing.T) {
 		"cancel": inputOf(params.Cancel), "lock": inputOf(lockSchema), "locks": inputOf(listSchema),
 		"livez": inputOf(healthSchema), "readyz": inputOf(healthSchema), "healthz": inputOf(healthSchema),
 		"active": inputOf(healthSchema), "standby": inputOf(healthSchema),
-		"handoff": inputOf(handoffSchema), "cluster": {}, "webSocket": {},
+		"removeMember": inputOf(memberSchema), "handoff": inputOf(handoffSchema), "cluster": {}, "webSocket": {},
 		"forceRelease": inputOf(params.ForceRelease), "removeWaiter": inputOf(params.RemoveWaiter),
 		"node": {}, "metrics": {}, "version": {}, "openapi": {}, "problem": {},
 	}

@@ -92,7 +92,7 @@ func (s *Server) listing(r *http.Request, in listInput) *reply.Response {
 		next := cursorAfter(q, &page.Rows[len(page.Rows)-1], rows.Epoch).String()
 		body.NextCursor = &next
 	}
-	return reply.OK(body, fmt.Sprintf("%d keys", page.Total))
+	return s.confirmed(r, in.local, rows.Epoch, reply.OK(body, fmt.Sprintf("%d keys", page.Total)))
 }
 
 // queryOf reads sort, order, limit and cursor. Who may not see tokens can't have

@@ -66,7 +66,7 @@ func (s *Server) lockView(r *http.Request, in lockInput) *reply.Response {
 	if in.waiters != nil {
 		listed = *in.waiters
 	}
-	v, _, _ := s.node.View([]byte(in.key), mostHolders, listed)
+	v, epoch, _ := s.node.View([]byte(in.key), mostHolders, listed)
 	now := s.node.Now()
 	open := caller(r).Has(auth.Operate)
 	body := lockBody{
@@ -80,7 +80,7 @@ func (s *Server) lockView(r *http.Request, in lockInput) *reply.Response {
 	for i := range v.Waiters {
 		body.Waiters[i] = waiterOf(&v.Waiters[i], now, open)
 	}
-	return reply.OK(body, fmt.Sprintf("%s: %d hold it, %d wait for it", body.State, v.HoldersTotal, v.WaitersTotal))
+	return s.confirmed(r, in.local, epoch, reply.OK(body, fmt.Sprintf("%s: %d hold it, %d wait for it", body.State, v.HoldersTotal, v.WaitersTotal)))
 }
 
 func stateOf(m locks.Mode) string {

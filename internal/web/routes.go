@@ -35,6 +35,7 @@ func (s *Server) routes() http.Handler {
 		r.Group(func(r chi.Router) {
 			r.Use(s.needs(auth.Operate), s.onlyActive)
 			r.Post("/v1/admin/handoff", handle(handoffSchema, s.handoff))
+			r.Post("/v1/admin/remove-member", handle(memberSchema, s.removeMember))
 			r.Post("/v1/admin/force-release", handle(params.ForceRelease, s.forceRelease))
 			r.Post("/v1/admin/remove-waiter", handle(params.RemoveWaiter, s.removeWaiter))
 		})

@@ -19,6 +19,7 @@ const (
 	NoActive         = "no-active"
 	NotSynced        = "not-synced"
 	InProgress       = "in-progress"
+	NotRemovable     = "not-removable"
 	Internal         = "internal"
 	NotGranted       = "not-granted"
 	ModeMismatch     = "mode-mismatch"
@@ -78,6 +79,9 @@ var Kinds = map[string]Kind{
 	NotSynced: {http.StatusConflict, "Not in sync",
 		"A switchover needs a standby that is in sync with the active node.",
 		"Check /v1/cluster and retry when the standby is in sync."},
+	NotRemovable: {http.StatusConflict, "Member cannot be removed",
+		"The node is still running, fewer than three voters would remain, or the cluster is not in Raft mode.",
+		"Stop the node first, and add another if only three voters are left."},
 	InProgress: {http.StatusConflict, "In progress",
 		"A switchover is already in progress, or the node has briefly paused for another reason.",
 		"Check /v1/cluster before you retry."},

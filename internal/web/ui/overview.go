@@ -71,7 +71,7 @@ func (u *UI) overview(w http.ResponseWriter, r *http.Request) {
 	}
 	p := overviewPage{frame: u.frame(r, "overview", "Overview"), Charts: charts(samples)}
 	p.Tiles = append(standingTiles(sight.count(), top), flowTiles(&st, n.Clients(), samples, p.Only != "")...)
-	p.Tiles = append(p.Tiles, tile{Label: "Replication", Value: orElse(u.cfg.Replication, "single"), Note: replicationNote(u.cfg.Replication)})
+	p.Tiles = append(p.Tiles, modeTile(st.Quorum, u.cfg.Replication))
 	p.Nodes = nodeRows(u.cfg.Members(), p.now, n.Frozen())
 	at := u.cfg.Active()
 	if at.TakeBackOff {
@@ -93,16 +93,6 @@ func orElse(text, other string) string {
 		return other
 	}
 	return text
-}
-
-func replicationNote(mode string) string {
-	switch mode {
-	case "ack":
-		return "answers wait for a standby"
-	case "async":
-		return "answers do not wait"
-	}
-	return "a node of its own"
 }
 
 // standingTiles tell of the keys that the viewer sees.

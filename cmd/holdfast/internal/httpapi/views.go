@@ -11,6 +11,23 @@ type Cluster struct {
 	TakeBackOff bool     `json:"take_back_off"` // an operator moved the service there: nobody takes it back by itself
 	Trouble     string   `json:"trouble"`       // completes "it does not serve while", where nobody does, or "it is active, but"
 	Nodes       []Member `json:"nodes"`         // by rank
+	Raft        *Raft    `json:"raft"`          // nil in priority mode
+}
+
+// Raft is the state of a Raft cluster.
+type Raft struct {
+	Term      uint64       `json:"term"`
+	Voters    int          `json:"voters"`
+	Reachable int          `json:"reachable"`
+	Missing   int          `json:"missing"` // for a majority
+	Members   []RaftMember `json:"members"`
+}
+
+// RaftMember is a voter or a learner.
+type RaftMember struct {
+	Name  string `json:"name"`
+	Voter bool   `json:"voter"`
+	Alive bool   `json:"alive"`
 }
 
 // Active is the node that serves.

@@ -1,0 +1,72 @@
+package web
+
+import (
+	"errors"
+	"net/http"
+
+	"holdfast/internal/auth"
+	"holdfast/internal/locks"
+	"holdfast/internal/node"
+	"holdfast/internal/node/feed"
+	"holdfast/internal/web/params"
+	"holdfast/internal/web/reply"
+)
+
+// raftBody is the part of /v1/cluster that exists only in Raft mode.
+type raftBody struct {
+	Term      uint64       `json:"term"`
+	Voters    int          `json:"voters"`
+	Reachable int          `json:"reachable"`
+	Missing   int          `json:"missing"`
+	Members   []raftMember `json:"members"`
+}
+
+type raftMember struct {
+	Name  string `json:"name"`
+	Voter bool   `json:"voter"`
+	Alive bool   `json:"alive"`
+}
+
+func raftOf(q *node.Quorum) *raftBody {
+	if q == nil {
+		return nil
+	}
+	body := &raftBody{Term: q.Term, Voters: q.Voters, Reachable: q.Live, Missing: q.Missing(), Members: []raftMember{}}
+	for _, m := range q.Members {
+		body.Members = append(body.Members, raftMember(m))
+	}
+	return body
+}
+
+// confirmed returns res once the read behind it is known to be committed and
+// current, and a redirect if it is not. A local read is advisory and does not wait.
+func (s *Server) confirmed(r *http.Request, local bool, epoch locks.Token, res *reply.Response) *reply.Response {
+	if local || s.node.Confirm(r.Context(), epoch) == nil {
+		return res
+	}
+	return s.redirect(r, s.active())
+}
+
+type memberInput struct{ name string }
+
+var memberSchema = params.Schema[memberInput]{
+	params.Required("name", func(in *memberInput) *string { return &in.name }, params.Label),
+}
+
+func (s *Server) removeMember(r *http.Request, in memberInput) *reply.Response {
+	if c := caller(r); !c.HasAll(auth.Operate) {
+		return s.notAllowed(r, c, c.Refusal(auth.Operate, ""), "")
+	}
+	res, result := reply.OK(doneBody{Status: "removed"}, "removed"), "removed"
+	switch err := s.node.RemoveMember(r.Context(), in.name); {
+	case err == nil:
+	case errors.Is(err, node.ErrNotActive) || r.Context().Err() != nil:
+		res, result = s.redirect(r, s.active()), "moved"
+	case errors.Is(err, node.ErrNoMember):
+		res, result = reply.Invalid("name", err.Error()), reply.BadRequest
+	default:
+		res, result = reply.Fail(reply.NotRemovable, err.Error()), reply.NotRemovable
+	}
+	s.audit(r, feed.Notice{Action: "remove-member", Node: in.name, Result: result})
+	return res
+}
