@@ -13,7 +13,7 @@ FUZZTIME ?= 5
 SEEDS ?= 20000
 
 # The tests that break a rule on purpose, to see that it is noticed.
-FAULTY := ^(TestFaults|TestFaultyClients|TestEveryRuleIsBrokenByAFault|TestGoClient|TestOtherLanguages)$$
+FAULTY := ^(TestFaults|TestRaftFaults|TestFaultyClients|TestEveryRuleIsBrokenByAFault|TestGoClient|TestOtherLanguages)$$
 
 .PHONY: help
 help: ## list the targets
@@ -61,7 +61,7 @@ check: format vet lint generated tidy todo vulnerabilities ## formatting, vet, s
 .PHONY: test
 test: setup check ## check, every test (with -race where there are goroutines), twenty thousand simulated histories, every broken rule, the conformance suite, what is in deploy/, a few seconds of eight fuzz targets
 	TESTFLAGS='$(TESTFLAGS)' tools/test.sh
-	go test ./internal/sim -run '^TestSimulation$$' -seeds $(SEEDS) -count=1 -v -timeout 20m
+	go test ./internal/sim -run '^Test(Raft)?Simulation$$' -seeds $(SEEDS) -raft-seeds 3000 -count=1 -v -timeout 20m
 	go test ./internal/sim ./cmd/holdfast/internal/conformance -tags faults -run '$(FAULTY)' -count=1 -v -timeout 20m
 	go -C deploy/check test -count=1 -v -timeout 20m ./...
 	FUZZTIME=$(FUZZTIME) FUZZTARGETS=8 tools/fuzz.sh
@@ -78,7 +78,7 @@ bench: ## run the Go benchmarks
 soak: ## long runs, hours: ten million model steps, every seeded fault, 300,000 simulated histories, a thousand kills with a journal, gaps in service, partitions that heal, attacks, a release, the demo with Compose v2, a minute of each fuzz target
 	MODEL_STEPS=10000000 go test ./internal/locks -run '^TestModel$$' -count=1 -v -timeout 2h
 	go test ./internal/locks -tags faults -run 'TestFaults|TestHarmless' -count=1 -v -timeout 2h
-	go test ./internal/sim -run '^TestSimulation$$' -from 1000000 -seeds 300000 -count=1 -v -timeout 3h
+	go test ./internal/sim -run '^Test(Raft)?Simulation$$' -from 1000000 -seeds 300000 -raft-seeds 100000 -count=1 -v -timeout 3h
 	go test ./cmd/server -run '^TestKilledAgainAndAgain$$' -lives 1000 -lives-for 1h -count=1 -v -timeout 2h
 	go test ./internal/e2e/cluster -run '^TestGap' -rounds 50 -strict -count=1 -v -timeout 1h
 	go test ./internal/e2e/cluster -run '^TestPartition(OneWay)?$$' -strict -count=50 -v -timeout 1h

@@ -22,10 +22,13 @@ import (
 //	go test -tags faults -run TestFaults -timeout 30m ./internal/sim
 //
 // A fault whose place is gone fails: write it anew for the code as it is.
-func TestFaults(t *testing.T) {
+func TestFaults(t *testing.T) { huntAll(t, rules, "^TestSimulation$", "-seeds") }
+
+// huntAll runs tests with each fault. count is their flag for the number of histories.
+func huntAll(t *testing.T, rules []rule, tests, count string) {
 	for _, f := range rules {
 		t.Run(f.name, func(t *testing.T) {
-			if seed, how := f.hunt(t); seed == 0 {
+			if seed, how := f.hunt(t, tests, count); seed == 0 {
 				t.Fatalf("not noticed within %d histories", f.within)
 			} else {
 				t.Logf("noticed by history %d: %s", seed, how)
@@ -45,16 +48,16 @@ var found = regexp.MustCompile(`(?m)seed (\d+) \(.*`)
 
 // hunt builds the simulation with the fault and plays histories until one is
 // bad, or dies. It returns 0 where none is.
-func (f *rule) hunt(t *testing.T) (seed int, how string) {
+func (f *rule) hunt(t *testing.T, tests, count string) (seed int, how string) {
 	dir := t.TempDir()
 	binary := filepath.Join(dir, "faulty.test")
-	build := exec.Command("go", "test", "-c", "-overlay", f.overlay(t, dir), "-o", binary, ".")
+	build := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", f.overlay(t, dir), "-o", binary, ".")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
 	ctx, stop := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer stop()
-	out, err := exec.CommandContext(ctx, binary, "-test.run", "^TestSimulation$", "-first", "-seeds", strconv.Itoa(f.within)).CombinedOutput()
+	out, err := exec.CommandContext(ctx, binary, "-test.run", tests, "-test.failfast", "-first", count, strconv.Itoa(f.within)).CombinedOutput()
 	switch at := found.FindSubmatch(out); {
 	case err == nil:
 		return 0, ""

@@ -2,6 +2,13 @@
 
 package sim
 
+import "testing"
+
+// TestRaftFaults is TestFaults for Raft mode.
+func TestRaftFaults(t *testing.T) {
+	huntAll(t, raftRules, "^TestRaft(Scenarios|Simulation)$", "-raft-seeds")
+}
+
 // raftRules break the safety rules of package quorum, whose numbers they carry.
 var raftRules = []rule{
 	{"1: a refusal does not wait for a commit", "node/settle.go", "if len(fx.Replies) > 0 && ", "if len(fx.Replies) > 0 && !fx.Replies[0].Held && ", 5000},
