@@ -42,7 +42,7 @@ demo: ## three nodes in containers: kill the active, bring it back, cut it off, 
 	@VERSION='$(VERSION)' tools/demo.sh
 
 .PHONY: release
-release: ## archives for Linux, macOS and Windows, bills of materials and checksums, in bin/release
+release: ## archives, .deb, .rpm and client packages in bin/release; REPOSITORY=HOST/OWNER/NAME also tags the Go modules
 	@VERSION='$(VERSION)' tools/release.sh
 
 .PHONY: generate
@@ -118,6 +118,7 @@ generated:
 tidy:
 	go mod tidy -diff
 	go -C tools mod tidy -diff
+	go -C tools/nfpm mod tidy -diff
 	go -C deploy/check mod tidy -diff
 
 # The pattern is split so as not to find itself.

@@ -1,47 +1,69 @@
 #!/usr/bin/env bash
-# Makes what a release consists of, in bin/release: an archive for each system with static programs, a bill of materials
-# of each program (CycloneDX), and the checksums of all. The same commit gives the same archives.
+# Builds a release: an archive of static programs for each system, a .deb and an .rpm for Linux, the Python and JavaScript
+# packages, a CycloneDX bill of materials for each program, and checksums. The same commit gives the same archives.
 #
-# SYSTEMS="linux/amd64 …" makes those alone.
+#   REPOSITORY=HOST/OWNER/NAME   also tag the Go modules (tools/gomodules.sh)
+#   SYSTEMS="linux/amd64 …"      build only these
+#   SBOM=0                       leave out the bills of materials, whose tool takes minutes to compile
+#   PYTHON=PATH                  a Python with pip, setuptools and wheel, instead of the system's
 set -euo pipefail
 cd "$(dirname "$0")/.."
+umask 022
 
-version=${VERSION:?run it by make release}
-# The daemon needs a Unix; the command line runs everywhere.
+version=${VERSION:?run it with make release}
+# The daemon needs a Unix; the CLI runs everywhere.
 systems=${SYSTEMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64}
 
-out=bin/release
+out=$PWD/bin/release
 rm -rf "$out"
 mkdir -p "$out"
 stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
-when="@$(git log -1 --format=%ct 2>/dev/null || echo 0)" # every file's time, so that archives can be compared
+SOURCE_DATE_EPOCH=$(git log -1 --format=%ct 2>/dev/null || echo 315532800)
+export SOURCE_DATE_EPOCH
 
-# program FILE PACKAGE: builds one for $GOOS and $GOARCH.
-program() { CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags "-s -w -X main.version=$version" -o "$1" "$2"; }
+# programs DIR builds for $GOOS and $GOARCH.
+programs() {
+    local build=(env CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags "-s -w -X main.version=$version")
+    "${build[@]}" -o "$1/" ./cmd/holdfast
+    if [[ ${GOOS:-} != windows ]]; then "${build[@]}" -o "$1/holdfastd" ./cmd/server; fi
+}
+
+# packages DIR ARCH turns the content of a Linux archive into a .deb and an .rpm.
+packages() {
+    local nfpm format
+    nfpm=$(go -C tools/nfpm tool -n nfpm)
+    cp deploy/package/* "$1/"
+    sed -i 's|/usr/local/bin/|/usr/bin/|' "$1/systemd/holdfastd.service"
+    for format in deb rpm; do (cd "$1" && ARCH=$2 "$nfpm" package --packager "$format" --target "$out"); done
+}
+
+programs "$stage/host"
+tools/manpages.sh "$stage/host" "$stage/common"
+cp -r README.md CHANGELOG.md SECURITY.md LICENSE docs "$stage/common/"
 
 for system in $systems; do
-    export GOOS=${system%/*} GOARCH=${system#*/}
-    name=holdfast_${version}_${GOOS}_${GOARCH}
+    os=${system%/*} arch=${system#*/}
+    name=holdfast_${version}_${os}_$arch
     echo "$name"
-    mkdir "$stage/$name"
-    cp README.md CHANGELOG.md LICENSE "$stage/$name/"
-    if [[ $GOOS == windows ]]; then
-        program "$stage/$name/holdfast.exe" ./cmd/holdfast
-    else
-        program "$stage/$name/holdfast" ./cmd/holdfast
-        program "$stage/$name/holdfastd" ./cmd/server
-    fi
-    if [[ $GOOS == linux ]]; then cp -r deploy/systemd "$stage/$name/"; fi
-    tar -C "$stage" --sort=name --mtime="$when" --owner=0 --group=0 --numeric-owner --mode=u+rw,go-w -c "$name" | gzip -n9 >"$out/$name.tar.gz"
+    cp -r "$stage/common" "$stage/$name"
+    GOOS=$os GOARCH=$arch programs "$stage/$name"
+    if [[ $os == linux ]]; then cp -r deploy/systemd "$stage/$name/"; fi
+    tar -C "$stage" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=u+rw,go-w -c "$name" |
+        gzip -n9 >"$out/$name.tar.gz"
+    if [[ $os == linux ]]; then packages "$stage/$name" "$arch"; fi
 done
-unset GOOS GOARCH
 
-# Read from the programs themselves, of the first system: the libraries are the same in all.
-first=${systems%% *}
-for program in "$stage/holdfast_${version}_${first/\//_}"/holdfast{,d}; do
-    go tool -modfile=tools/go.mod cyclonedx-gomod bin -json -noserial -version "$version" \
-        -output "$out/$(basename "$program")_$version.sbom.json" "$program"
-done
+cp -r clients/python "$stage/python" # setuptools builds in place
+"${PYTHON:-/usr/bin/python3}" -m pip wheel --quiet --no-index --no-build-isolation --wheel-dir "$out" "$stage/python"
+npm pack --silent --offline --pack-destination "$out" ./clients/js
+
+if [[ ${SBOM:-1} != 0 ]]; then
+    for program in holdfast holdfastd; do
+        go tool -modfile=tools/go.mod cyclonedx-gomod bin -json -noserial -version "$version" \
+            -output "$out/${program}_$version.sbom.json" "$stage/host/$program"
+    done
+fi
 (cd "$out" && sha256sum -- * >SHA256SUMS)
 ls -l "$out"
+if [[ -n ${REPOSITORY:-} ]]; then tools/gomodules.sh "$REPOSITORY" "$version"; fi

@@ -16,6 +16,7 @@ needed=( # command:package
     python3:python3 # the Python client
     mypy:mypy # and its types
     node:nodejs # the JavaScript client
+    npm:npm # its package
     tsc:node-typescript # and its types
     flake8:flake8 # tools/lint.sh
     eslint:eslint
@@ -46,6 +47,9 @@ done
 # PostgreSQL's server programs are not in the PATH.
 if ! command -v initdb >/dev/null && ! compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null; then missing+=(postgresql); fi
 /usr/bin/python3 -c "import gevent" 2>/dev/null || missing+=(python3-gevent) # the Python client is tested under it
+for module in pip setuptools wheel; do # the Python package
+    /usr/bin/python3 -c "import $module" 2>/dev/null || missing+=("python3-$module")
+done
 if ((${#missing[@]} == 0)); then exit 0; fi
 
 if ((EUID != 0)) || ! command -v apt-get >/dev/null; then

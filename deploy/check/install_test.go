@@ -1,0 +1,36 @@
+package check
+
+import (
+	"os"
+	"runtime"
+	"testing"
+)
+
+// TestInstall releases a copy of the work tree, then installs it without a network in each way that docs/install.md shows.
+func TestInstall(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("the namespaces need root")
+	}
+	repo := t.TempDir()
+	t.Setenv("REPO", repo)
+	t.Setenv("REPOSITORY", "git.invalid/holdfast.git")
+	t.Setenv("VERSION", "v0.9.9")
+	shell(t, root, `git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$REPO"`)
+	shell(t, repo, `
+		git init -q
+		git config user.name test
+		git config user.email test@git.invalid
+		git add .
+		git commit -qm source
+		go mod download
+		SBOM=0 SYSTEMS=linux/`+runtime.GOARCH+` make release
+		test -s bin/release/*.rpm`)
+	if state := shell(t, repo, `git status --porcelain; git log --format=%s`); state != "source" {
+		t.Errorf("the release changed the work tree or the branch:\n%s", state)
+	}
+	for _, name := range []string{"archive", "deb", "go", "python", "javascript"} {
+		t.Run(name, func(t *testing.T) {
+			shell(t, t.TempDir(), `unshare --net --mount --pid --fork --kill-child --mount-proc "$REPO/deploy/check/testdata/install/run.sh" `+name)
+		})
+	}
+}

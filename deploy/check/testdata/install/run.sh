@@ -1,0 +1,100 @@
+#!/usr/bin/env bash
+# run.sh CASE: installs Holdfast in one way into the current directory, and takes a lock. It runs in its own network, mount
+# and PID namespaces. REPO is a git repository in which release VERSION was built for the address REPOSITORY.
+set -euxo pipefail
+here=$(dirname "$0") release=${REPO:?}/bin/release
+: "${VERSION:?}" "${REPOSITORY:?}"
+ip link set lo up
+
+serve() {
+    "$@" &
+    for _ in {1..300}; do if "$@" healthcheck; then return; else sleep 0.1; fi; done
+    return 1
+}
+
+# use_programs DIR
+use_programs() {
+    [[ $("$1/holdfastd" --version) == "holdfastd $VERSION "* && $("$1/holdfast" version) == "holdfast $VERSION "* ]]
+    "$1/holdfast" run job -- true
+}
+
+serve_archive() {
+    mkdir archive
+    tar -xzf "$release"/*_linux_*.tar.gz -C archive --strip-components=1
+    serve archive/holdfastd
+}
+
+install_archive() {
+    serve_archive
+    use_programs archive
+    cd archive
+    zcat man/* | sed 's/\\-/-/g' | grep -oE 'docs/[a-z-]+\.md' | xargs ls # the pages that any --help cites
+}
+
+install_go() {
+    GOPROXY=file://$(go env GOMODCACHE)/cache/download
+    export GOPROXY GOMODCACHE=$PWD/_modules GOBIN=$PWD/bin GOPRIVATE=$REPOSITORY GONOPROXY=$REPOSITORY GOSUMDB=off
+    export CGO_ENABLED=0 GOFLAGS='-trimpath -modcacherw -ldflags=-s'
+    export GIT_CONFIG_COUNT=2 GIT_CONFIG_KEY_0=url.file://$REPO.insteadOf GIT_CONFIG_VALUE_0=https://${REPOSITORY%.git}
+    export GIT_CONFIG_KEY_1=$GIT_CONFIG_KEY_0 GIT_CONFIG_VALUE_1=https://$REPOSITORY
+    go install "$REPOSITORY/server/cmd/...@latest"
+    serve bin/holdfastd
+    use_programs bin
+
+    go mod init consumer
+    go get "$REPOSITORY/client@latest"
+    sed "s|\"holdfast/|\"$REPOSITORY/|" "$here/lock.go" >main.go
+    go run .
+    [[ $(go list -m all | wc -l) == 2 ]]
+    go -C "_modules/$REPOSITORY/server@$VERSION" build ./holdfasttest # which also verifies the generated go.sum
+}
+
+install_python() {
+    serve_archive
+    for source in "$release"/*.whl "git+file://$REPO#subdirectory=clients/python"; do
+        rm -rf site
+        /usr/bin/python3 -m pip install --no-index --no-build-isolation --no-cache-dir --target site "$source"
+        cmp "$REPO/LICENSE" "$(find site -name LICENSE)"
+        PYTHONPATH=site python3 -c $'import holdfast\nwith holdfast.Client(["localhost"]).lock("job") as lock: assert lock.token'
+    done
+}
+
+install_javascript() {
+    serve_archive
+    for source in "$release"/*.tgz "git+file://$REPO"; do
+        rm -rf node_modules package-lock.json
+        echo '{}' >package.json
+        npm install --offline --no-audit --cache cache "$source"
+        cmp "$REPO/LICENSE" node_modules/holdfast/LICENSE
+        test -f "node_modules/holdfast/$(node -p 'require("holdfast/package.json").types')"
+        node -p 'const p = require("holdfast/package.json"); [p.version, p.engines.node, Object.keys(p.exports)].join()' >>metadata
+        node --input-type=module -e 'import { Client } from "holdfast";
+            const client = new Client(["localhost"]);
+            await client.withLock("job", {}, async () => {});
+            await client.close();'
+    done
+    [[ $(uniq metadata | wc -l) == 1 ]] # the two package.json files agree
+}
+
+install_deb() {
+    mount -t tmpfs tmpfs /run
+    for dir in etc usr var; do # the machine itself stays unchanged
+        mkdir -p "/run/$dir"/{upper,work}
+        mount -t overlay overlay -o "lowerdir=/$dir,upperdir=/run/$dir/upper,workdir=/run/$dir/work" "/$dir"
+    done
+    dpkg --path-include='*' --no-triggers --install "$release"/*.deb
+    systemd-analyze verify --man=no /usr/lib/systemd/system/holdfastd.service
+    [[ $(stat -c %U:%G:%a /etc/holdfast/env) == root:holdfast:640 ]]
+    ls /usr/share/man/man1/holdfast{,d,-run}.1.gz /usr/share/doc/holdfast/docs/configuration.md
+    for program in holdfast holdfastd; do bash -c ". /usr/share/bash-completion/completions/$program && complete -p $program"; done
+    serve setpriv --reuid holdfast --regid holdfast --clear-groups /usr/bin/holdfastd --config /etc/holdfast/env
+    use_programs /usr/bin
+
+    echo HOLDFAST_UI=off >>/etc/holdfast/env
+    dpkg --no-triggers --install "$release"/*.deb
+    grep -x HOLDFAST_UI=off /etc/holdfast/env
+    dpkg --no-triggers --purge holdfast
+    [[ ! -e /usr/bin/holdfastd && ! -e /etc/holdfast/env ]]
+}
+
+"install_$1"
