@@ -11,6 +11,7 @@ TOOL := go tool -modfile=tools/go.mod
 TESTFLAGS ?=
 FUZZTIME ?= 5
 SEEDS ?= 20000
+MODE ?= priority
 
 # The tests that break a rule on purpose, to see that it is noticed.
 FAULTY := ^(TestFaults|TestRaftFaults|TestFaultyClients|TestEveryRuleIsBrokenByAFault|TestGoClient|TestOtherLanguages)$$
@@ -30,16 +31,16 @@ run: build ## start a single node on 127.0.0.1:7620 (TCP) and :7621 (HTTP)
 	@exec bin/holdfastd
 
 .PHONY: cluster
-cluster: build ## start three nodes on 127.0.0.1, native ports 7620, 7630 and 7640
-	@exec tools/cluster.sh
+cluster: build ## start three nodes on 127.0.0.1, native ports 7620, 7630 and 7640; MODE=raft for Raft mode
+	@MODE='$(MODE)' exec tools/cluster.sh
 
 .PHONY: image
 image: ## build the container image holdfast
 	@VERSION='$(VERSION)' tools/image.sh
 
 .PHONY: demo
-demo: ## three nodes in containers: kill the active, bring it back, cut it off, and see what a program feels
-	@VERSION='$(VERSION)' tools/demo.sh
+demo: ## three nodes in containers: kill the active, restart it, partition it, and see what a client experiences; also MODE=raft
+	@VERSION='$(VERSION)' MODE='$(MODE)' tools/demo.sh
 
 .PHONY: release
 release: ## archives, .deb, .rpm and client packages in bin/release; REPOSITORY=HOST/OWNER/NAME also tags the Go modules

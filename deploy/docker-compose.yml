@@ -31,10 +31,11 @@ x-settings: &settings
   HOLDFAST_PEERS: n1=http://n1:7621,n2=http://n2:7621,n3=http://n3:7621
   HOLDFAST_CLUSTER_SECRET: ${HOLDFAST_CLUSTER_SECRET:-} # if set, it overrides the generated one
   HOLDFAST_DATA_DIR: /data # keeps fencing tokens rising across restarts
-  HOLDFAST_JOURNAL: ${HOLDFAST_JOURNAL:-off}
+  HOLDFAST_JOURNAL: ${HOLDFAST_JOURNAL:-}
   # Without a token, anyone who can connect can take and release locks. The ports below are published on loopback only.
   HOLDFAST_AUTH_TOKEN: ${HOLDFAST_AUTH_TOKEN:-}
-  HOLDFAST_REPLICATION: ${HOLDFAST_REPLICATION:-async}
+  HOLDFAST_REPLICATION: ${HOLDFAST_REPLICATION:-}
+  HOLDFAST_CLUSTER_MODE: ${HOLDFAST_CLUSTER_MODE:-} # priority or raft
 
 services:
   # Generates the cluster secret on the first start. Mounted at /data, the new volume belongs to the image's user.

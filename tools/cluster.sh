@@ -4,6 +4,9 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
+mode=${MODE:-priority}
+[[ $mode == priority || $mode == raft ]] || { echo "MODE is priority or raft, not $mode" >&2; exit 2; }
+
 secret=$(head -c 24 /dev/urandom | base64 | tr -d '+/=')
 umask 077
 mkdir -p bin/cluster
@@ -11,11 +14,13 @@ for i in 1 2 3; do
     port=$((7610 + 10 * i))
     cat >"bin/cluster/n$i.env" <<EOF
 HOLDFAST_NODE=n$i
+HOLDFAST_CLUSTER_MODE=$mode
 HOLDFAST_PEERS=n1=http://127.0.0.1:7621,n2=http://127.0.0.1:7631,n3=http://127.0.0.1:7641
 HOLDFAST_CLUSTER_SECRET=$secret
 HOLDFAST_NATIVE_ADDR=127.0.0.1:$port
 HOLDFAST_HTTP_ADDR=127.0.0.1:$((port + 1))
 EOF
+    if [[ $mode == raft ]]; then echo "HOLDFAST_DATA_DIR=bin/cluster/n$i.raft" >>"bin/cluster/n$i.env"; fi
 done
 
 set -m # a process group for each: Ctrl-C reaches this script alone, and a node gets one signal, not two, which would cut its stop short
@@ -46,5 +51,5 @@ for i in 1 2 3; do
     port=$((7610 + 10 * i))
     echo "n$i: TCP 127.0.0.1:$port, http://127.0.0.1:$((port + 1))/, kill it with: kill -9 ${pids[i - 1]}"
 done
-echo "bring one back, in another terminal, with: (set -a; . bin/cluster/n1.env; bin/holdfastd)"
+echo "bring one back, in another terminal, with: bin/holdfastd --config bin/cluster/n1.env"
 wait || true

@@ -9,6 +9,10 @@ cd "$(dirname "$0")/.."
 say() { printf '\n\033[1m%s\033[0m\n' "$*"; }
 fail() { echo "demo: $*" >&2; exit 1; }
 
+export HOLDFAST_CLUSTER_MODE=${MODE:-priority}
+[[ $HOLDFAST_CLUSTER_MODE =~ ^(priority|raft)$ ]] || fail "MODE is priority or raft, not $MODE"
+raft() { [[ $HOLDFAST_CLUSTER_MODE == raft ]]; }
+
 docker info >/dev/null 2>&1 || fail "no Docker engine answers here: start one, or look at 'make cluster', which needs none"
 if docker compose version >/dev/null 2>&1; then compose=(docker compose); else compose=(docker-compose); fi
 command -v "${compose[0]}" >/dev/null || fail "install Docker Compose"
@@ -50,6 +54,9 @@ until_true() {
 
 role_is() { [[ $(ask "$1" ping -c 1 -o json) == *"\"role\": \"$2\""* ]]; }
 
+# In Raft mode either standby may win the election.
+failed_over() { role_is n2 active || { raft && role_is n3 active; }; }
+
 # felt: what the canary has told since it was asked last.
 lines=0
 felt() {
@@ -81,9 +88,9 @@ docker run -d --name "$canary" --network "$network" --entrypoint /bin/holdfast h
 sleep 3
 picture 1-before
 
-say "n1 is killed (kill -9): n2 takes over"
+say "n1 is killed (kill -9): a standby takes over"
 docker kill -s KILL "$(container n1)" >/dev/null
-until_true 10 "n2 takes over" role_is n2 active
+until_true 10 "failover" failed_over
 sleep 1
 felt
 picture 2-killed
@@ -95,22 +102,34 @@ sleep 1
 felt
 picture 3-back
 
-say "n1 loses the network: n2 takes over after a second of silence, while n1 goes on alone"
+say "n1 loses the network: a standby takes over after a second of silence"
 docker network disconnect "$network" "$(container n1)"
-until_true 10 "n2 takes over" role_is n2 active
+until_true 10 "failover" failed_over
 sleep 5 # the canary's host is silent to it, not gone: that takes longer to be sure of
 felt
 picture 4-cut-off
+if raft; then
+    say "Without a majority, n1 refuses to grant a lock"
+    status=0
+    refusal=$(ask n1 acquire isolated --try 2>&1) || status=$?
+    ((status == 69)) || fail "expected exit code 69 (no active node) from the isolated n1, got $status: $refusal"
+    echo "    $refusal"
+    healing="n1 catches up and takes over again"
+else
+    echo "    n1 keeps serving on its side of the partition; with MODE=raft it would refuse"
+    healing="of two actives the lower one steps down, and their locks are merged"
+fi
 
-say "The network is back: of two actives the lower one steps down, and their locks are merged"
+say "The network is back: $healing"
 docker network connect --alias n1 "$network" "$(container n1)"
+until_true 30 "n1 is active" role_is n1 active
 until_true 10 "n2 steps down" role_is n2 standby
 sleep 1
 felt
 
 say "n1 is stopped, as for an upgrade: it hands over first"
 docker stop "$(container n1)" >/dev/null
-until_true 10 "n2 takes over" role_is n2 active
+until_true 10 "failover" failed_over
 sleep 1
 felt
 

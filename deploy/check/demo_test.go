@@ -11,6 +11,9 @@ import (
 // while a hundred locks are held and one is taken all the time.
 func TestDemo(t *testing.T) { runDemo(t) }
 
+// In Raft mode the demo also fails unless the isolated node refuses.
+func TestDemoInRaftMode(t *testing.T) { runDemo(t, "MODE=raft") }
+
 func runDemo(t *testing.T, env ...string) {
 	t.Helper()
 	cmd := exec.Command("tools/demo.sh")

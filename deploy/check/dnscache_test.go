@@ -23,8 +23,9 @@ const (
 
 // With a new address for every pod and a resolver that lags by its whole cache time, a cold start and a rolling upgrade
 // never have two active nodes. Only readiness paces the upgrade, as it does for evictions.
-func TestManifestsWithCachingDNS(t *testing.T) {
-	m := readManifests(t)
+func TestManifestsWithCachingDNS(t *testing.T) { inBothModes(t, manifestsWithCachingDNS) }
+
+func manifestsWithCachingDNS(t *testing.T, m manifests) {
 	if time.Duration(m.set.Spec.MinReadySeconds)*time.Second <= cacheTime*speedup {
 		t.Error("minReadySeconds is not above the cache time")
 	}
@@ -58,7 +59,7 @@ func TestManifestsWithCachingDNS(t *testing.T) {
 
 // The emulation can show the fault: the default start grace is shorter than the cache time.
 func TestCachingDNSSplitsAClusterWithDefaults(t *testing.T) {
-	c := newPodCluster(t, readManifests(t))
+	c := newPodCluster(t, readManifests(t, "holdfast.yaml"))
 	c.dns.lag = cacheTime * speedup
 	for n := range c.pods {
 		c.replace(n, "HOLDFAST_START_GRACE=")
@@ -94,9 +95,7 @@ func newPodCluster(t *testing.T, m manifests) *podCluster {
 	ip := nextIP()
 	c := &podCluster{t, m, t.TempDir(), secretFiles(t), startResolver(t, ip), make([]pod, *m.set.Spec.Replicas)}
 	writeFile(t, c.dir+"/resolv.conf", "nameserver "+ip.String()+"\n")
-	id := docker(t, "create", image)
-	defer docker(t, "rm", id)
-	docker(t, "cp", id+":/bin/holdfastd", c.dir)
+	copyPrograms(t, c.dir)
 	return c
 }
 
@@ -109,7 +108,7 @@ func (c *podCluster) replace(n int, overrides ...string) {
 	ip, name := nextIP(), podName(c.m, n)
 	c.dns.publish(name+"."+c.m.set.Spec.ServiceName+".", ip)
 	var log strings.Builder
-	cmd := exec.Command("unshare", "--mount", "sh", "-c", "mount --bind resolv.conf /etc/resolv.conf && exec ./holdfastd")
+	cmd := exec.Command("unshare", "--mount", "sh", "-c", "mount --bind resolv.conf /etc/resolv.conf && exec bin/holdfastd")
 	cmd.Dir, cmd.Stderr = c.dir, &log
 	for variable, value := range environment(c.t, c.m, n) {
 		if d, err := time.ParseDuration(value); err == nil {

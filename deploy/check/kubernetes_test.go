@@ -13,8 +13,9 @@ import (
 
 // What refers to each other has to fit: a selector that selects nothing is
 // valid YAML.
-func TestManifestsFitTogether(t *testing.T) {
-	m := readManifests(t)
+func TestManifestsFitTogether(t *testing.T) { inBothModes(t, manifestsFitTogether) }
+
+func manifestsFitTogether(t *testing.T, m manifests) {
 	pod := m.set.Spec.Template
 	for name, service := range m.services {
 		if !selects(service.Spec.Selector, pod.Labels) {
@@ -77,8 +78,9 @@ func podName(m manifests, n int) string { return fmt.Sprintf("%s-%d", m.set.Name
 
 // Three containers with the manifests' environment, mounts, names and rights
 // become a cluster that answers as the manifests' comments say.
-func TestManifestsRun(t *testing.T) {
-	m := readManifests(t)
+func TestManifestsRun(t *testing.T) { inBothModes(t, manifestsRun) }
+
+func manifestsRun(t *testing.T, m manifests) {
 	network := docker(t, "network", "create", fmt.Sprintf("holdfast-check-%d", os.Getpid()))
 	t.Cleanup(func() { docker(t, "network", "rm", network) })
 	secrets := secretFiles(t)
@@ -101,7 +103,9 @@ func TestManifestsRun(t *testing.T) {
 	inside := []string{"run", "--rm", "--network", network, "-v", secrets + ":/etc/holdfast:ro", "--entrypoint", "/bin/holdfast",
 		image, "--auth-token-file", "/etc/holdfast/auth-token", "--addr", strings.Join(addrs, ",")}
 	roles := docker(t, append(inside, "ping", "-c", "1")...)
-	if strings.Count(roles, "standby") != len(pods)-1 || !strings.Contains(strings.Split(roles, "\n")[1], "active") {
+	preferred := strings.Contains(strings.Split(roles, "\n")[1], "active")
+	elected := environment(t, m, 0)["HOLDFAST_CLUSTER_MODE"] == "raft" // any node may lead until the failback
+	if strings.Count(roles, "standby") != len(pods)-1 || !preferred && !elected {
 		t.Errorf("the first should be active, the others not:\n%s", roles)
 	}
 	docker(t, append(inside, "run", "job", "--", "/bin/holdfast", "version")...)

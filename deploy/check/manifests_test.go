@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// manifests are the objects of deploy/kubernetes/holdfast.yaml.
+// manifests are the objects of one file in deploy/kubernetes.
 type manifests struct {
 	services map[string]*corev1.Service
 	budget   *policyv1.PodDisruptionBudget
@@ -21,9 +21,9 @@ type manifests struct {
 
 // readManifests decodes strictly: a field that Kubernetes does not know, or one
 // that stands twice, is an error.
-func readManifests(t *testing.T) manifests {
+func readManifests(t *testing.T, file string) manifests {
 	t.Helper()
-	text, err := os.ReadFile(root + "/deploy/kubernetes/holdfast.yaml")
+	text, err := os.ReadFile(root + "/deploy/kubernetes/" + file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,4 +53,10 @@ func readManifests(t *testing.T) manifests {
 		}
 	}
 	return m
+}
+
+func inBothModes(t *testing.T, test func(*testing.T, manifests)) {
+	for _, file := range []string{"holdfast.yaml", "holdfast-raft.yaml"} {
+		t.Run(file, func(t *testing.T) { test(t, readManifests(t, file)) })
+	}
 }

@@ -1,4 +1,4 @@
-# Three Holdfast nodes in Kubernetes, the first preferred.
+# Three Holdfast nodes in priority mode. For a new installation, prefer holdfast-raft.yaml.
 #
 #   kubectl create secret generic holdfast \
 #     --from-literal=cluster-secret="$(head -c 24 /dev/urandom | base64)" \
