@@ -30,8 +30,8 @@ var elsewhere = map[string]string{
 	"make demo":  "deploy/check, TestDemo",
 	"make image": "deploy/check, TestImageWithoutConfiguration",
 	"make build": "deploy/check, TestSystemdUnit",
-	"export HOLDFAST_CLUSTER_SECRET=$(head -c 24 /dev/urandom | base64)": "deploy/check, TestDemo",
-	"kubectl create secret generic holdfast \\":                          "deploy/check, TestManifestsRun",
+	"docker compose -f deploy/docker-compose.yml up -d --build": "deploy/check, TestComposeNeedsNoEnvironment",
+	"kubectl create secret generic holdfast \\":                 "deploy/check, TestManifestsRun",
 }
 
 // block is one code block of a page.
