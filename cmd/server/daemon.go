@@ -206,6 +206,9 @@ func (d *daemon) announce() {
 		line = line.With("mode", string(d.cfg.ClusterMode), "rank", int(m.Rank), "peers", strings.Join(m.Names, ","))
 	}
 	line.Info("started")
+	if len(d.cfg.Lowered) > 0 {
+		d.log.Info("default limits lowered to fit the memory limit", "event", "limit", "memory", memoryLimit, "settings", d.cfg.Lowered)
+	}
 	d.warnHidden()
 	if d.auth == nil && d.cfg.TLSClientCa == "" && !(isLoopback(d.tcp) && isLoopback(d.http)) {
 		d.log.Warn("NO AUTH: anyone who can reach these ports can take and release every lock; set HOLDFAST_AUTH_TOKEN or listen on loopback",

@@ -28,6 +28,7 @@ const (
 
 func main() {
 	abortOnCrash()
+	adoptMemoryLimit()
 	os.Exit(run(context.Background(), os.Args[1:], os.Stdout, os.Stderr))
 }
 
@@ -49,6 +50,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return exitOK
 	}
 
+	sources.Memory = memoryLimit
 	s := config.Load(sources)
 	switch command {
 	case "check-config":

@@ -1,10 +1,13 @@
 package main
 
 import (
+	"math"
 	"os"
 	"runtime"
 	"runtime/debug"
 	"syscall"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
 // abortOnCrash makes a panic or a fatal runtime error end in SIGABRT. Go's default is exit code 2, which tells a supervisor
@@ -22,5 +25,20 @@ func abortOnCrash() {
 func useTwoThreads() {
 	if runtime.GOMAXPROCS(0) == 1 && os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(2)
+	}
+}
+
+// memoryLimit is the cgroup's limit in bytes, or 0. Only main sets it, so tests of run do not depend on their machine.
+var memoryLimit int64
+
+// adoptMemoryLimit makes the garbage collector keep the heap below the cgroup's limit, unless the operator set GOMEMLIMIT.
+func adoptMemoryLimit() {
+	limit, err := memlimit.FromCgroup()
+	if err != nil {
+		return // no limit, or no cgroups
+	}
+	memoryLimit = int64(min(limit, math.MaxInt64))
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(memoryLimit / 100 * 85) // the rest is for the executable and socket buffers
 	}
 }

@@ -49,11 +49,12 @@ func (n *Node) stashLocked(now locks.Time, a replica.StashOffer) {
 	n.applyLocked(now, n.stash[a.Peer], a.Run)
 }
 
-// overfull says whether a table has far more in it than limits allow: a peer
-// that offers without end must not fill the memory. Twice, as a merge may have
-// made more of it than the limits on new requests.
+// overfull limits what a peer can offer for a merge. An earlier merge may have doubled its state, and it may have more
+// memory than this node, so limits below the defaults do not apply.
 func overfull(st locks.Stats, limits *locks.Config) bool {
-	return st.Keys > 2*limits.MaxKeys || st.KeyBytes > 2*limits.MaxKeyBytes || st.Waiters > 2*limits.MaxWaiters
+	usual := locks.DefaultConfig()
+	return st.Keys > 2*max(limits.MaxKeys, usual.MaxKeys) || st.KeyBytes > 2*max(limits.MaxKeyBytes, usual.MaxKeyBytes) ||
+		st.Waiters > 2*max(limits.MaxWaiters, usual.MaxWaiters)
 }
 
 // takeStash returns what a peer has offered.

@@ -1,6 +1,10 @@
 package config
 
-import "testing"
+import (
+	"testing"
+
+	"holdfast/cmd/server/internal/testenv"
+)
 
 func TestConnectionLimit(t *testing.T) {
 	for _, c := range []struct {
@@ -15,5 +19,19 @@ func TestConnectionLimit(t *testing.T) {
 		if got := bounded(c.wanted, c.each, c.descriptors); got != c.want {
 			t.Errorf("%d wanted, %d descriptors: got %d, want %d", c.wanted, c.descriptors, got, c.want)
 		}
+	}
+}
+
+func TestDefaultsFitTheMemoryLimit(t *testing.T) {
+	testenv.Set(t, "HOLDFAST_MAX_WAITERS=1000000")
+	if s := Load(Sources{Memory: 1 << 30}); s.MaxKeys/100_000 != 16 || s.MaxWaiters != 1_000_000 || len(s.Lowered) != 3 {
+		t.Errorf("1 GiB: %d waiters, lowered %q", s.MaxWaiters, s.Lowered)
+	}
+	if s := Load(Sources{Memory: 1 << 40}); len(s.Lowered) > 0 || s.MaxKeys != 10_000_000 {
+		t.Errorf("1 TiB: %d keys, lowered %q", s.MaxKeys, s.Lowered)
+	}
+	testenv.Set(t, "HOLDFAST_CLUSTER_MODE=raft")
+	if s := Load(Sources{Memory: 1 << 30}); s.MaxKeys/100_000 != 7 {
+		t.Errorf("1 GiB in Raft mode: %d keys", s.MaxKeys)
 	}
 }

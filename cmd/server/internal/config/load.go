@@ -12,6 +12,7 @@ type Settings struct {
 	Config
 	Problems []string // if there is any, the configuration must not be used
 	Warnings []string
+	Lowered  []string // NAME=VALUE of each default that was lowered to fit the memory limit
 
 	sources Sources
 	all     []*setting // in the order of Config's fields

@@ -12,8 +12,10 @@ import (
 	"holdfast/internal/parse"
 )
 
-// Sources is what the command line adds to the environment. The zero value adds nothing.
+// Sources is what the command line and the system add to the environment. The zero value adds nothing.
 type Sources struct {
+	Memory int64 // the process's memory limit in bytes; 0 if there is none
+
 	file  string
 	flags map[string]string // by variable name
 }
