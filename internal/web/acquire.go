@@ -145,6 +145,9 @@ func (a *attempt) run(ctx context.Context) outcome {
 // await waits for the table's decision. A poll ends only once the node has confirmed the
 // queue position, which may need a standby's acknowledgement.
 func (a *attempt) await(ctx context.Context, poll time.Duration) outcome {
+	if a.drain() { // the usual case needs no timer
+		return decided
+	}
 	var over <-chan time.Time
 	if poll != noPoll {
 		over = time.After(poll)
@@ -193,15 +196,6 @@ func (a *attempt) publishTicket(ctx context.Context) outcome {
 	return a.await(ctx, 0)
 }
 
-type grantedBody struct {
-	Status string        `json:"status"`
-	Key    string        `json:"key"`
-	Token  locks.Token   `json:"token"`
-	Lease  reply.Seconds `json:"lease"`
-	Ticket reply.Ticket  `json:"ticket"`
-	Waited reply.Seconds `json:"waited"`
-}
-
 type queuedBody struct {
 	Status       string        `json:"status"`
 	Key          string        `json:"key"`
@@ -222,7 +216,7 @@ func (a *attempt) response(r *http.Request, how outcome) *reply.Response {
 	case how == gone, how == decided && a.disconnected(r):
 		return hungUp()
 	case how == decided:
-		return reply.OK(grantedBody{"granted", key, result.Token, reply.Seconds(result.Lease), reply.Ticket(a.ticket), reply.Seconds(result.Waited)},
+		return reply.OK(&reply.Result{Status: "granted", Key: key, Token: result.Token, Lease: result.Lease, Ticket: a.ticket, Waited: result.Waited},
 			strconv.FormatUint(uint64(result.Token), 10))
 	case how == stopped:
 		return reply.Stopping()

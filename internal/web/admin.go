@@ -42,7 +42,7 @@ func (s *Server) asOperator(r *http.Request, in params.Lock, op locks.Op, action
 	_, res := s.execute(r, in.Key, in.Command(op))
 	result := "moved"
 	if res == nil {
-		res, result = reply.OK(doneBody{Status: done, Key: in.Key}, done), done
+		res, result = reply.OK(&reply.Result{Status: done, Key: in.Key}, done), done
 	} else if p := res.Problem(); p != nil {
 		result = p.Code
 	}
@@ -64,7 +64,7 @@ func (s *Server) handoff(r *http.Request, in handoffInput) *reply.Response {
 	s.audit(r, feed.Notice{Action: "handoff", Node: in.to, Result: cmp.Or(handoffResults[result], reply.Internal)})
 	switch result {
 	case node.HandoffBegun:
-		return &reply.Response{Status: http.StatusAccepted, Body: doneBody{Status: "begun"}, Plain: "begun"}
+		return &reply.Response{Status: http.StatusAccepted, Body: &reply.Result{Status: "begun"}, Plain: "begun"}
 	case node.HandoffNotActive:
 		return s.refusal(r, "", &locks.Reply{Code: locks.Moved})
 	case node.HandoffNotSynced:

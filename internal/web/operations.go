@@ -9,16 +9,9 @@ import (
 	"holdfast/internal/web/reply"
 )
 
-// doneBody is the response to an operation that never queues.
-type doneBody struct {
-	Status string         `json:"status"`
-	Key    string         `json:"key,omitempty"`
-	Lease  *reply.Seconds `json:"lease,omitempty"`
-}
-
 func (s *Server) release(r *http.Request, in params.Lock) *reply.Response {
 	_, refusal := s.execute(r, in.Key, in.Command(locks.OpRelease))
-	return cmp.Or(refusal, reply.OK(doneBody{Status: "released", Key: in.Key}, "released"))
+	return cmp.Or(refusal, reply.OK(&reply.Result{Status: "released", Key: in.Key}, "released"))
 }
 
 func (s *Server) extend(r *http.Request, in params.Lock) *reply.Response {
@@ -26,12 +19,12 @@ func (s *Server) extend(r *http.Request, in params.Lock) *reply.Response {
 	c.Flags = locks.Stay // this request's session must not take the grant over
 	result, refusal := s.execute(r, in.Key, c)
 	left := reply.Seconds(result.Lease)
-	return cmp.Or(refusal, reply.OK(doneBody{"extended", in.Key, &left}, "extended to "+left.String()+" seconds"))
+	return cmp.Or(refusal, reply.OK(&reply.Result{Status: "extended", Key: in.Key, Lease: result.Lease}, "extended to "+left.String()+" seconds"))
 }
 
 func (s *Server) cancel(r *http.Request, in params.Lock) *reply.Response {
 	_, refusal := s.execute(r, in.Key, in.Command(locks.OpCancelTicket))
-	return cmp.Or(refusal, reply.OK(doneBody{Status: "cancelled"}, "cancelled"))
+	return cmp.Or(refusal, reply.OK(&reply.Result{Status: "cancelled"}, "cancelled"))
 }
 
 // execute runs a command that never queues.

@@ -57,7 +57,7 @@ func (s *Server) removeMember(r *http.Request, in memberInput) *reply.Response {
 	if c := caller(r); !c.HasAll(auth.Operate) {
 		return s.notAllowed(r, c, c.Refusal(auth.Operate, ""), "")
 	}
-	res, result := reply.OK(doneBody{Status: "removed"}, "removed"), "removed"
+	res, result := reply.OK(&reply.Result{Status: "removed"}, "removed"), "removed"
 	switch err := s.node.RemoveMember(r.Context(), in.name); {
 	case err == nil:
 	case errors.Is(err, node.ErrNotActive) || r.Context().Err() != nil:

@@ -32,7 +32,7 @@ func (s *Server) remote(r *http.Request) string {
 	if from, forwarded := forwardedFrom(r); forwarded {
 		return from
 	}
-	if !s.isProxy(peer(r)) {
+	if len(s.cfg.TrustedProxies) == 0 || !s.isProxy(peer(r)) {
 		return r.RemoteAddr
 	}
 	hops := strings.Split(strings.Join(r.Header.Values("X-Forwarded-For"), ","), ",")

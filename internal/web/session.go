@@ -59,16 +59,17 @@ const answerTimeout = 5 * time.Second
 // whether the command was done is not known then. The answer is waited for even if
 // the client has closed its side of the connection: it may still read.
 func (s *Server) ask(who *auth.Caller, from locks.Origin, c locks.Command) (r locks.Reply, ok bool) {
-	late := time.NewTimer(answerTimeout)
-	defer late.Stop()
 	box := newInbox()
 	sess := s.node.OpenFor(who, from, box)
 	defer end(sess)
 	do(sess, c)
+	if len(box) > 0 { // the usual case needs no timer
+		return <-box, true
+	}
 	select {
 	case r = <-box:
 		return r, true
-	case <-late.C:
+	case <-time.After(answerTimeout):
 		return r, false
 	}
 }

@@ -16,6 +16,9 @@ import (
 // JSON encodes one of our own types. It leaves <, > and & readable, since no response is
 // taken for HTML, and escapes U+0080 to U+009F, which some terminals interpret.
 func JSON(body any) []byte {
+	if r, ok := body.(*Result); ok {
+		return r.Append(make([]byte, 0, 192))
+	}
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)

@@ -60,7 +60,7 @@ func (c *socket) closeLocked(why *closure) {
 // abort drops the connection without a close frame.
 func (c *socket) abort() {
 	c.cancel()
-	c.raw.Close()
+	c.net.raw().Close()
 }
 
 // violation closes the connection for a protocol error, after the responses to earlier requests.

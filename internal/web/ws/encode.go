@@ -8,16 +8,13 @@ import (
 	"holdfast/internal/web/reply"
 )
 
-// response is the response to one request.
+// response is any response other than a reply.Result.
 type response struct {
 	ID     uint64 `json:"id,omitempty"`
 	Status string `json:"status"`
 	Code   string `json:"code,omitempty"` // of a problem
 	Detail string `json:"detail,omitempty"`
 	reply.Facts
-	Lease  *reply.Seconds `json:"lease,omitempty"`
-	Ticket reply.Ticket   `json:"ticket,omitzero"`
-	Waited *reply.Seconds `json:"waited,omitempty"`
 }
 
 type (
@@ -47,33 +44,30 @@ type (
 	}
 )
 
-// encode returns the JSON of an item as of now.
-func (c *socket) encode(i *item) []byte {
+// encode appends the JSON of an item as of now.
+func (c *socket) encode(b []byte, i *item, now locks.Time) []byte {
 	if i.text != nil {
-		return i.text
+		return append(b, i.text...)
 	}
-	r := &i.result
-	// Whole milliseconds, so that a new lease of 30 s is not reported as 29.999.
-	lease := reply.Seconds(r.Lease - c.node.Now().Sub(i.at).Truncate(time.Millisecond))
-	res := response{ID: r.Ref, Status: r.Code.String(), Facts: reply.Facts{Key: string(r.Key)}}
-	switch r.Code {
-	case locks.Moved:
-		return reply.JSON(movedPush{"moved", c.client.Active()})
-	case locks.Lost:
-		return reply.JSON(lostPush{"lost", res.Key, r.Token, r.Reason.String()})
-	case locks.ContendedPush:
-		return reply.JSON(contendedPush{"contended", res.Key, r.Token, r.Waiters})
-	case locks.Granted:
-		res.Token, res.Lease, res.Ticket, res.Waited = r.Token, &lease, reply.Ticket(r.Ticket), new(reply.Seconds(r.Waited))
-	case locks.Extended:
-		res.Lease = &lease
-	case locks.Released, locks.NotHolder:
+	var body any
+	switch r := &i.result; r.Code {
+	case locks.Granted, locks.Extended, locks.Released, locks.NotHolder:
+		// Whole milliseconds, so that a new lease of 30 s is not reported as 29.999.
+		lease := r.Lease - now.Sub(i.at).Truncate(time.Millisecond)
+		result := reply.Result{ID: r.Ref, Status: r.Code.String(), Key: string(r.Key), Token: r.Token, Lease: lease, Ticket: r.Ticket, Waited: r.Waited}
+		return result.Append(b)
 	case locks.NotGranted, locks.Cancelled:
-		res.Status, res.Facts = reply.NotGranted, c.refusal(r).Problem().Facts
+		body = response{ID: r.Ref, Status: reply.NotGranted, Facts: c.refusal(r).Problem().Facts}
+	case locks.Moved:
+		body = movedPush{"moved", c.client.Active()}
+	case locks.Lost:
+		body = lostPush{"lost", string(r.Key), r.Token, r.Reason.String()}
+	case locks.ContendedPush:
+		body = contendedPush{"contended", string(r.Key), r.Token, r.Waiters}
 	default:
-		res = errorResponse(r.Ref, c.refusal(r))
+		body = errorResponse(r.Ref, c.refusal(r))
 	}
-	return reply.JSON(res)
+	return append(b, reply.JSON(body)...)
 }
 
 func (c *socket) refusal(r *locks.Reply) *reply.Response {

@@ -1,10 +1,7 @@
 package ws
 
 import (
-	"bufio"
-	"crypto/tls"
 	"encoding/base64"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -42,20 +39,4 @@ func tokens(h http.Header, name string) (all []string) {
 		}
 	}
 	return all
-}
-
-// hijacker keeps the connection that websocket.Accept takes from the HTTP server.
-type hijacker struct {
-	http.ResponseWriter
-	raw net.Conn // below TLS, so that closing it never waits for a write
-}
-
-// Hijack implements http.Hijacker.
-func (h *hijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
-	nc, rw, err := http.NewResponseController(h.ResponseWriter).Hijack()
-	h.raw = nc
-	if secured, ok := nc.(*tls.Conn); ok {
-		h.raw = secured.NetConn()
-	}
-	return nc, rw, err
 }

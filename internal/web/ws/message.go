@@ -21,8 +21,8 @@ type message struct {
 var parseID = params.Int[uint64](1, 1<<53-1)
 
 // parseMessage splits a message. A refusal is a protocol error: there is no id to respond to.
-func parseMessage(text []byte) (m message, refusal *reply.Response) {
-	all, refusal := params.AppendJSON(nil, text)
+func parseMessage(scratch []params.Field, text []byte) (m message, refusal *reply.Response) {
+	all, refusal := params.AppendJSON(scratch[:0], text)
 	if refusal != nil {
 		return m, refusal
 	}

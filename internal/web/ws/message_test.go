@@ -23,7 +23,7 @@ func FuzzMessage(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
-		m, err := parseMessage(text)
+		m, err := parseMessage(nil, text)
 		if err != nil {
 			return
 		}
@@ -55,7 +55,7 @@ func FuzzMessage(f *testing.F) {
 }
 
 func TestMessageFields(t *testing.T) {
-	m, err := parseMessage([]byte(` { "types" : [ "role" , "stats" ] , "op" : "watch", "prefix":"" } `))
+	m, err := parseMessage(nil, []byte(` { "types" : [ "role" , "stats" ] , "op" : "watch", "prefix":"" } `))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,14 +63,14 @@ func TestMessageFields(t *testing.T) {
 	if err != nil || in.prefix != "" || !in.types.stats || !slices.Equal(in.types.notices, []feed.Type{feed.Role}) {
 		t.Errorf("%+v, %v", in, err)
 	}
-	if _, err := parseMessage([]byte(`{"op":"x"` + strings.Repeat(`,"a":1`, 3) + "}")); err == nil {
+	if _, err := parseMessage(nil, []byte(`{"op":"x"`+strings.Repeat(`,"a":1`, 3)+"}")); err == nil {
 		t.Error("a field twice is taken")
 	}
 	many := `{"op":"x"`
 	for i := range 32 {
 		many += `,"` + strings.Repeat("f", i+1) + `":1`
 	}
-	if _, err := parseMessage([]byte(many + "}")); err == nil {
+	if _, err := parseMessage(nil, []byte(many+"}")); err == nil {
 		t.Error("too many fields are taken")
 	}
 }

@@ -3,6 +3,7 @@ package ws
 import (
 	"bytes"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/coder/websocket"
@@ -19,6 +20,10 @@ type item struct {
 	result locks.Reply
 	at     locks.Time // when the node made the result
 	late   bool       // the result of a queued acquire: it counts towards MaxPending, not OutputLimit
+
+	// end is the offset in the stream at which the message ends; 0 before its write. It may be
+	// too low but never too high: a grant that may have arrived must not be withdrawn.
+	end int64
 }
 
 // itemOverhead approximates the memory of an item besides its text and key.
@@ -28,6 +33,7 @@ const itemOverhead = 256
 type output struct {
 	queued  []item
 	writing []item // taken by the writer
+	spare   []item // empty, to be reused
 	bytes   int    // of both lists, without late items
 	late    int    // late items in both lists
 }
@@ -69,9 +75,11 @@ func (c *socket) Push(r *locks.Reply) {
 }
 
 // Flush implements node.Sink by waking the writer.
-func (c *socket) Flush() {
+func (c *socket) Flush() { signal(c.wake) }
+
+func signal(slot chan struct{}) {
 	select {
-	case c.wake <- struct{}{}:
+	case slot <- struct{}{}:
 	default:
 	}
 }
@@ -126,17 +134,41 @@ func (c *socket) write() {
 func (c *socket) writeQueued() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for o := &c.out; len(o.queued) > 0; o.writing = nil {
-		for o.writing, o.queued = o.queued, nil; len(o.writing) > 0; o.writing = o.writing[1:] {
+	for o := &c.out; len(o.queued) > 0; {
+		taken := o.queued
+		o.writing, o.queued, o.spare = taken, o.spare, nil
+		for items := range slices.Chunk(taken, maxBatch) {
 			c.mu.Unlock()
-			err := c.ws.Write(context.Background(), websocket.MessageText, c.encode(&o.writing[0]))
+			err := c.writeItems(items)
 			c.mu.Lock()
 			if err != nil {
 				c.closeLocked(disconnected)
 				return false
 			}
-			o.count(&o.writing[0], -1)
+			for i := range items {
+				o.count(&items[i], -1)
+			}
+			o.writing = o.writing[len(items):]
+			signal(c.written)
+		}
+		if o.writing = nil; len(taken) <= maxBatch {
+			o.spare = slices.Delete(taken, 0, len(taken))
 		}
 	}
 	return true
+}
+
+// writeItems sends items in one write to the network.
+func (c *socket) writeItems(items []item) error {
+	const minHeaderBytes = 2
+	text, now := make([]byte, 0, 256), c.node.Now()
+	for i := range items {
+		text = c.encode(text[:0], &items[i], now)
+		items[i].end = c.net.accepted.Load() + minHeaderBytes + int64(len(text))
+		c.net.more.Store(i < len(items)-1)
+		if err := c.ws.Write(context.Background(), websocket.MessageText, text); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -11,8 +11,7 @@ import (
 	"github.com/coder/websocket"
 )
 
-// A socket takes a hundred messages in ten milliseconds. What comes above that waits and is
-// answered all the same.
+// TestWebSocketPace checks that messages above MessageRate are delayed and still served.
 func TestWebSocketPace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPort(t, Config{MessageRate: 10_000})

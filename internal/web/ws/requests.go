@@ -6,7 +6,6 @@ import (
 
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
-	"holdfast/internal/web/fatal"
 	"holdfast/internal/web/params"
 	"holdfast/internal/web/reply"
 )
@@ -27,7 +26,8 @@ var ops = map[string]struct {
 
 // handle serves one message.
 func (c *socket) handle(text []byte) {
-	m, refusal := parseMessage(text)
+	m, refusal := parseMessage(c.fields, text)
+	c.fields = m.fields
 	switch op, known := ops[m.op]; {
 	case refusal != nil:
 		c.violation(refusal.Plain)
@@ -41,7 +41,7 @@ func (c *socket) handle(text []byte) {
 		c.violation("id: is required for " + m.op)
 	default:
 		if refusal := op.run(c, m); refusal != nil {
-			c.send(errorResponse(m.id, refusal))
+			c.respond(errorResponse(m.id, refusal))
 		}
 	}
 	c.greeted = true
@@ -79,7 +79,14 @@ func (c *socket) acquire(m message) *reply.Response {
 	if refusal != nil {
 		return refusal
 	}
-	if refusal := c.expect(m.id, in.Key); refusal != nil {
+	if refusal = c.expect(m.id, in.Key); refusal != nil {
+		c.runBatch() // its results may free the id or a slot
+		refusal = c.expect(m.id, in.Key)
+	}
+	if refusal != nil {
+		if refusal.Problem().Code == reply.Limit {
+			c.node.NoteLimit(node.LimitPending, c.client.Remote)
+		}
 		return refusal
 	}
 	cmd := in.Command(locks.OpAcquire)
@@ -98,7 +105,6 @@ func (c *socket) expect(id uint64, key string) *reply.Response {
 		return reply.Invalid("id", "is in use by a pending acquire")
 	}
 	if len(c.pending)+c.out.late >= c.srv.cfg.MaxPending {
-		c.node.NoteLimit(node.LimitPending, c.client.Remote)
 		return reply.OverLimit(locks.LimitPending, key)
 	}
 	c.pending[id] = waiter{}
@@ -128,20 +134,15 @@ func (c *socket) cancelAcquire(m message) *reply.Response {
 func (c *socket) ping(m message) *reply.Response {
 	_, refusal := params.None.Decode(m.fields)
 	if refusal == nil {
-		c.send(response{ID: m.id, Status: "pong"})
+		c.respond(response{ID: m.id, Status: "pong"})
 	}
 	return refusal
 }
 
-// submit runs a command on the connection's session, which the first one opens.
-func (c *socket) submit(ref uint64, cmd locks.Command) {
-	defer fatal.OnPanic()
-	if c.sess == nil {
-		c.sess = c.node.OpenFor(c.who.Load(), c.origin(c.owner), c)
-	}
-	cmd.Ref = ref
-	c.sess.Do([]locks.Command{cmd})
-	c.Flush()
+// respond sends a response that does not come from the node, once earlier requests have run.
+func (c *socket) respond(res response) {
+	c.runBatch()
+	c.send(res)
 }
 
 func (c *socket) origin(owner string) locks.Origin {

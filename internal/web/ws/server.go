@@ -1,8 +1,9 @@
 // Package ws serves the WebSocket API of docs/websocket.md.
 //
-// Each connection (socket.go) has a reader, which parses messages and calls the node
-// (requests.go), and a writer, which sends what the node pushes into a bounded queue
-// (output.go). A watch sends events at the pace of its client (watch.go).
+// Each connection (socket.go) has a reader, which parses the messages that have arrived
+// (requests.go) and calls the node once for all of them (batch.go). A writer sends what the
+// node pushes into a bounded queue (output.go), many messages per write (transport.go).
+// A watch sends events at the pace of its client (watch.go).
 package ws
 
 import (
@@ -78,14 +79,14 @@ func (s *Server) Serve(w http.ResponseWriter, r *http.Request, client Client) {
 		reply.Send(w, r, reply.Stopping())
 		return
 	}
-	h := &hijacker{ResponseWriter: w}
-	conn, err := websocket.Accept(h, r, &websocket.AcceptOptions{Subprotocols: []string{Protocol}, InsecureSkipVerify: true})
+	c := newSocket(s, client)
+	conn, err := websocket.Accept(hijacker{w, &c.net}, r, &websocket.AcceptOptions{Subprotocols: []string{Protocol}, InsecureSkipVerify: true})
 	if err != nil {
 		return // the handshake is valid, so the client has gone
 	}
 	defer conn.CloseNow() // otherwise its finalizer keeps it in memory for ever
-	defer h.raw.Close()
-	if c := newSocket(s, conn, h.raw, client); s.add(c) {
+	defer c.abort()
+	if c.ws = conn; s.add(c) {
 		defer s.remove(c)
 		c.serve()
 	}

@@ -1,17 +1,15 @@
 package ws
 
 import (
-	"cmp"
+	"bytes"
 	"context"
 	"errors"
-	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/coder/websocket"
-	"golang.org/x/time/rate"
 
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
@@ -24,6 +22,7 @@ const (
 	helloTimeout   = 10 * time.Second // for a hello that must authenticate
 	heartbeat      = 20 * time.Second // between "hb" pushes, and between pings
 	maxMissedPings = 2
+	keptReadBytes  = 4 << 10 // a larger message buffer is not reused
 
 	defaultOutputLimit = 1 << 20
 	defaultMaxPending  = 65_536
@@ -33,23 +32,26 @@ const (
 // pinger and watch. Any goroutine may call close; the writer then sends the close frame,
 // which ends the reader.
 //
-// Lock order: node.mu, then socket.mu. Neither is held during I/O.
+// Lock order: batch.mu, node.mu, socket.mu. None is held during I/O.
 type socket struct {
 	// Static after construction.
-	srv    *Server
-	node   *node.Node
-	client Client
-	ws     *websocket.Conn
-	raw    net.Conn
-	ctx    context.Context
-	cancel context.CancelFunc
-	wake   chan struct{} // one slot: the writer has work
+	srv     *Server
+	node    *node.Node
+	client  Client
+	ws      *websocket.Conn
+	net     transport
+	ctx     context.Context
+	cancel  context.CancelFunc
+	wake    chan struct{} // one slot: the writer has work
+	written chan struct{} // one slot: the writer has made progress
 
 	// Owned by the reader.
 	owner        string
 	greeted      bool          // a message has arrived, so it is too late for a hello
 	sess         *node.Session // nil until the first lock operation
 	sessionEnded bool
+	fields       []params.Field // reused for each message
+	batch        batch
 
 	// Read by any goroutine.
 	who      atomic.Pointer[auth.Caller]
@@ -68,9 +70,11 @@ type waiter struct {
 	position uint32 // as last sent
 }
 
-func newSocket(s *Server, ws *websocket.Conn, raw net.Conn, client Client) *socket {
-	c := &socket{srv: s, node: s.cfg.Node, client: client, ws: ws, raw: raw, wake: make(chan struct{}, 1), pending: map[uint64]waiter{}}
+func newSocket(s *Server, client Client) *socket {
+	c := &socket{srv: s, node: s.cfg.Node, client: client, pending: map[uint64]waiter{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.wake, c.written = make(chan struct{}, 1), make(chan struct{}, 1)
+	c.net.beforeRead = c.runBatch
 	c.who.Store(client.Caller)
 	return c
 }
@@ -86,9 +90,10 @@ func (c *socket) serve() {
 	}
 	c.reauthorize() // a revocation may have preceded this socket's registration
 	c.ws.SetReadLimit(params.MaxBytes)
-	limiter := rate.NewLimiter(cmp.Or(rate.Limit(c.srv.cfg.MessageRate), rate.Inf), 100)
+	pace := newPacer(&c.srv.cfg)
+	var text bytes.Buffer
 	for c.closing.Load() == nil {
-		kind, text, err := c.ws.Read(context.Background())
+		kind, err := c.read(&text)
 		switch {
 		case errors.Is(err, websocket.ErrMessageTooBig):
 			c.close(tooBig)
@@ -96,10 +101,23 @@ func (c *socket) serve() {
 			c.close(disconnected)
 		case kind != websocket.MessageText:
 			c.violation("messages are text, not binary")
-		case limiter.Wait(c.ctx) == nil:
-			c.handle(text)
+		case pace.admit(c):
+			c.handle(text.Bytes())
+			pace.yield(c)
 		}
 	}
+}
+
+// read replaces text with the next message.
+func (c *socket) read(text *bytes.Buffer) (websocket.MessageType, error) {
+	if text.Reset(); text.Cap() > keptReadBytes {
+		*text = bytes.Buffer{}
+	}
+	kind, r, err := c.ws.Reader(context.Background())
+	if err == nil {
+		_, err = text.ReadFrom(r)
+	}
+	return kind, err
 }
 
 func (c *socket) authenticated() bool { return c.client.Authenticate == nil || c.who.Load() != nil }
@@ -135,7 +153,7 @@ func (c *socket) finish(children *sync.WaitGroup) {
 	unsent := slices.Concat(c.out.writing, c.out.queued)
 	c.mu.Unlock()
 	for _, i := range unsent {
-		if i.result.Code == locks.Granted {
+		if i.result.Code == locks.Granted && (i.end == 0 || i.end > c.net.sent.Load()) {
 			c.sess.Undelivered(i.result.Key, i.result.Token)
 		}
 	}
@@ -152,6 +170,7 @@ func (c *socket) endSession() {
 	if c.sess == nil || c.sessionEnded {
 		return
 	}
+	c.runBatch()
 	c.sessionEnded = true
 	ctx, cancel := context.WithTimeout(c.ctx, closeTimeout)
 	defer cancel()

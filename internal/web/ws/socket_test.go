@@ -182,8 +182,8 @@ func TestWebSocketLeaseIsWhole(t *testing.T) {
 		defer p.shutdown()
 		item := item{result: locks.Reply{Op: locks.OpExtend, Code: locks.Extended, Lease: 30 * time.Second}, at: p.node.Now()}
 		time.Sleep(time.Millisecond - 1)
-		c := newSocket(p.server, nil, nil, Client{})
-		if text := string(c.encode(&item)); !strings.Contains(text, `"lease":30}`) {
+		c := newSocket(p.server, Client{})
+		if text := string(c.encode(nil, &item, p.node.Now())); !strings.Contains(text, `"lease":30}`) {
 			t.Error(text)
 		}
 	})
@@ -327,7 +327,7 @@ func TestWebSocketShutdownInNoTime(t *testing.T) {
 }
 
 func TestEveryCodeHasAResponse(t *testing.T) {
-	c := newSocket(newPort(t, Config{}).server, nil, nil, Client{})
+	c := newSocket(newPort(t, Config{}).server, Client{})
 	for _, code := range locks.Codes() {
 		switch code {
 		case locks.Lost, locks.ContendedPush, locks.Moved, locks.Queued, locks.CancelDone: // pushes, and what Push encodes
@@ -339,7 +339,7 @@ func TestEveryCodeHasAResponse(t *testing.T) {
 			ID                   int
 			Status, Code, Detail string
 		}
-		text := c.encode(&item{result: locks.Reply{Ref: 7, Code: code, Key: []byte("k"), Token: 8, Slots: 3}})
+		text := c.encode(nil, &item{result: locks.Reply{Ref: 7, Code: code, Key: []byte("k"), Token: 8, Slots: 3}}, 0)
 		err := json.Unmarshal(text, &got)
 		known := strings.Contains(" granted not-granted released extended not-holder error ", " "+got.Status+" ")
 		if err != nil || got.ID != 7 || !known || got.Status == "error" && (got.Code == "" || got.Code == reply.Internal || got.Detail == "") {
@@ -439,7 +439,7 @@ func TestWebSocketManyLateAnswers(t *testing.T) {
 
 // What is not answered is bounded; late answers that are not read count.
 func TestWebSocketPendingBound(t *testing.T) {
-	c := newSocket(newPort(t, Config{MaxPending: 10}).server, nil, nil, Client{})
+	c := newSocket(newPort(t, Config{MaxPending: 10}).server, Client{})
 	c.out.late = 9
 	if err := c.expect(1, "k"); err != nil {
 		t.Error(err)

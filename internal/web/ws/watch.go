@@ -51,7 +51,7 @@ func (c *socket) watch(m message) *reply.Response {
 	if w.stats {
 		c.srv.stats.prime(c.node)
 	}
-	if tcp, ok := c.raw.(interface{ SetWriteBuffer(bytes int) error }); ok {
+	if tcp, ok := c.net.raw().(interface{ SetWriteBuffer(bytes int) error }); ok {
 		tcp.SetWriteBuffer(watchBuffer) // on failure the larger default stays
 	}
 	var ctx context.Context
@@ -71,6 +71,7 @@ func (c *socket) unwatch(m message) *reply.Response {
 
 // stopWatch ends the watch and waits for it.
 func (c *socket) stopWatch() {
+	c.runBatch()
 	w := c.watching.Swap(nil)
 	if w == nil {
 		return
