@@ -1,6 +1,7 @@
 package config
 
 import (
+	"strconv"
 	"strings"
 )
 
@@ -50,7 +51,21 @@ func (s *Settings) checkCluster() {
 			string(s.Node), strings.Join(s.Peers.names(), ", "))
 		return
 	}
+	s.checkOwnPort()
 	s.checkAdvertised()
+}
+
+// checkOwnPort refuses the native port in this node's entry. Any other port may be mapped to the HTTP port.
+func (s *Settings) checkOwnPort() {
+	own, listed := s.own()
+	if !listed || !s.Valid("HOLDFAST_NATIVE_ADDR", "HOLDFAST_HTTP_ADDR") {
+		return
+	}
+	_, native := splitAddr(s.NativeAddr)
+	_, http := splitAddr(s.HTTPAddr)
+	if native != http && own.url.parsed().Port() == strconv.Itoa(native) {
+		s.problem("HOLDFAST_PEERS", "has %s, which is this node's native port: list the HTTP ports (here %d)", own, http)
+	}
 }
 
 // checkSecret wants a secret with peers and none without: a node that has lost its list would serve beside the others as
