@@ -94,7 +94,7 @@ func newMessages(maxLease time.Duration, maxPending int) *messages {
 		locks.BadWait:         "wait_ms: 0 to 4294967295",
 		locks.BadSlots:        "slots: 0 or 1 with SHARED",
 		locks.BadRetry:        "ticket: zero with RETRY; the ticket of the attempt that is repeated",
-		locks.NotAllowed:      "ticket: it was made by another identity",
+		locks.NotAllowed:      "auth: this ticket or lock belongs to another identity",
 		locks.LimitKeys:       "keys: the node stands at its limit (HOLDFAST_MAX_KEYS)",
 		locks.LimitKeyBytes:   "key bytes: the node stands at its limit (HOLDFAST_MAX_KEY_BYTES)",
 		locks.LimitWaiters:    "waiters: the node stands at its limit (HOLDFAST_MAX_WAITERS)",

@@ -27,6 +27,7 @@ func (c *Config) table() locks.Config {
 	t.DefaultLease = c.DefaultLease.Duration()
 	t.MaxLease = c.MaxLease.Duration()
 	t.ReattachGrace = c.ReattachGrace.Duration()
+	t.OwnerOnly = c.OwnerOnly == "true"
 	t.MaxKeys = int(c.MaxKeys)
 	t.MaxKeyBytes = int64(c.MaxKeyBytes)
 	t.MaxWaiters = int(c.MaxWaiters)

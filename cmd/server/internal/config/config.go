@@ -100,6 +100,9 @@ type Config struct {
 	// Written by "holdfast token". Can be combined with HOLDFAST_AUTH_TOKEN.
 	TokensFile path `split_words:"true" form:"a path" desc:"File of named auth tokens with scopes and key prefixes"`
 
+	// Requires HOLDFAST_TOKENS_FILE. Set it on all nodes of a cluster.
+	OwnerOnly choice `split_words:"true" default:"false" oneof:"true, false" desc:"Let only the acquiring identity or an operator release or extend a lock"`
+
 	// Reloaded when the file changes.
 	TLSCert path `split_words:"true" form:"a path" desc:"PEM certificate chain; makes both ports TLS-only"`
 

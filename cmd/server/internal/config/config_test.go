@@ -47,6 +47,7 @@ var good = map[string][2]string{
 	"HOLDFAST_SUSPICION":                   {"2s", "2s"},
 	"HOLDFAST_START_GRACE":                 {"3s", "3s"},
 	"HOLDFAST_TAKEBACK_DELAY":              {"1m", "1m"},
+	"HOLDFAST_OWNER_ONLY":                  {"true", "true"},
 	"HOLDFAST_PREEMPT":                     {"false", "false"},
 	"HOLDFAST_CLUSTER_MODE":                {"Priority", "priority"}, // raft excludes others; see TestClusterRelations
 	"HOLDFAST_REPLICATION":                 {"ack", "ack"},
@@ -190,7 +191,7 @@ var hostile = []struct {
 	{[]string{"CLUSTER_SECRET"}, "aaaaaaaaaaaa,bbbbbbbbbbbb,cccccccccccc", `its value holds 3 secrets`},
 	{[]string{"CLUSTER_SECRET"}, "aaaaaaaaaaaa,aaaaaaaaaaaa", `its value holds the same secret twice`},
 
-	{[]string{"PREEMPT"}, "maybe", `"maybe" is not one of true, false`},
+	{[]string{"PREEMPT", "OWNER_ONLY"}, "maybe", `"maybe" is not one of true, false`},
 	{[]string{"CLUSTER_MODE"}, "paxos", `"paxos" is not one of priority, raft`},
 	{[]string{"REPLICATION"}, "sync", `"sync" is not one of async, ack`},
 	{[]string{"HTTP_STANDBY"}, "proxy", `"proxy" is not one of redirect, forward`},

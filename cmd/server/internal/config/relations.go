@@ -20,6 +20,9 @@ func (s *Settings) checkRelations() {
 		s.problem("HOLDFAST_HTTP_ADDR", "%s conflicts with HOLDFAST_NATIVE_ADDR (%s)", s.HTTPAddr, s.NativeAddr)
 	}
 	s.checkTokens()
+	if s.Valid("HOLDFAST_OWNER_ONLY", "HOLDFAST_TOKENS_FILE") && s.OwnerOnly == "true" && s.TokensFile == "" {
+		s.problem("HOLDFAST_OWNER_ONLY", "requires HOLDFAST_TOKENS_FILE, which gives clients their identities")
+	}
 	if s.Valid("HOLDFAST_JOURNAL", "HOLDFAST_DATA_DIR") && s.Journal != "off" && s.DataDir == "" {
 		s.problem("HOLDFAST_JOURNAL", "%s requires HOLDFAST_DATA_DIR", string(s.Journal))
 	}
