@@ -1,5 +1,7 @@
 package locks
 
+import "time"
+
 // place is what the decider knows of where an event belongs, so that folding
 // it need not look it up again. Zero fields are unknown, or do not exist yet.
 type place struct {
@@ -156,21 +158,27 @@ func (t *Table) fold(now Time, e *Event, at place) place {
 		if at.entry == 0 {
 			at.entry = t.newEntry(e.Key, at.hash, e.Slots)
 		}
+		waited := e.Waited
 		if at.claim == 0 {
 			at.claim = t.newClaim(e, at)
 		} else {
+			waited = max(now.Sub(t.claims.at(at.claim).since), 0)
 			t.unqueue(at.claim)
 		}
-		t.hold(now, e, at)
+		t.hold(now, e, at, waited)
 	case EventExtend:
 		c := t.claims.at(at.claim)
 		c.flags = c.flags&^Away | e.Flags&Away
 		before := c.end()
+		if e.Flags&Away == 0 { // the client asked for it
+			c.lease = millis(e.Lease)
+		}
 		c.deadline = e.leaseEnd(now)
 		t.moveDeadline(at.claim, before)
 		t.moveHolder(t.entries.at(at.entry), at.claim)
 	case EventEnd:
 		if at.claim != 0 {
+			t.reportEnd(now, t, at.claim, e.Reason)
 			t.unhold(at)
 		}
 		t.foldEnded(e)
@@ -185,6 +193,7 @@ func (t *Table) fold(now Time, e *Event, at place) place {
 		at.claim = t.newClaim(e, at)
 		t.queue(now, e, at)
 	case EventDequeue:
+		t.reportEnd(now, t, at.claim, e.Reason)
 		t.unqueue(at.claim)
 		t.freeClaim(at.claim)
 	case EventClear:
@@ -222,14 +231,16 @@ func (t *Table) freeClaim(id uint32) {
 	if c.grace != Never {
 		t.graces--
 	}
+	c.state = unused // scans skip it
 	t.origins.drop(c.origin)
 	t.claims.release(id)
 }
 
 // hold makes a claim a holder.
-func (t *Table) hold(now Time, e *Event, at place) {
+func (t *Table) hold(now Time, e *Event, at place, waited time.Duration) {
 	c, k := t.claims.at(at.claim), t.entries.at(at.entry)
-	c.state, c.id, c.since = holding, uint64(e.Token), now
+	c.lease, c.waited = 0, millis(min(waited, maxWaited))
+	c.state, c.id, c.since = holding, uint64(e.Token), e.began(now)
 	c.flags |= e.Flags & Away
 	c.deadline = e.leaseEnd(now)
 	t.setDeadline(at.claim)
@@ -262,7 +273,7 @@ func (t *Table) unhold(at place) {
 // queue puts a claim at the end of its key's queue.
 func (t *Table) queue(now Time, e *Event, at place) {
 	c, k := t.claims.at(at.claim), t.entries.at(at.entry)
-	c.state, c.since, c.deadline = waiting, now, Never
+	c.state, c.since, c.deadline = waiting, e.began(now), Never
 	if e.Wait > 0 {
 		c.deadline = now.Add(e.Wait)
 	}

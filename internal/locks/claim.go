@@ -29,7 +29,8 @@ type claim struct {
 	sooner, later uint32 // its neighbours in a chain of deadlines; the first one is in the heap
 	set           uint32 // number of its deadline, in the order in which they were set
 	origin        uint32
-	lease         uint32 // asked for, milliseconds
+	lease         uint32 // milliseconds; waiter: as requested; holder: of its last extension, 0 = none
+	waited        uint32 // holder: milliseconds in the queue
 
 	flags       Flags // Shared, Bound, Contended; holder: Away; waiter: Untold
 	state       state
@@ -54,6 +55,11 @@ func (c *claim) delivered() bool { return c.state == holding && c.flags&Away == 
 func (c *claim) overdue(now Time) time.Duration { return max(now.Sub(c.deadline), 0) }
 
 func (c *claim) leaseTime() time.Duration { return time.Duration(c.lease) * time.Millisecond }
+
+func (c *claim) waitedTime() time.Duration { return time.Duration(c.waited) * time.Millisecond }
+
+// maxWaited is the longest wait that fits claim.waited: 49 days.
+const maxWaited = (1<<32 - 1) * time.Millisecond
 
 // millis rounds a lease up to whole milliseconds, the unit of claim.lease.
 func millis(d time.Duration) uint32 {

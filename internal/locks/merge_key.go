@@ -54,6 +54,7 @@ func (m *Merger) makeRoom(theirs *entry, eid uint32, kept int) uint32 {
 			m.ended[Token(g.c.id)] |= endedHere
 			m.t.end(m.now, g.id, BySupersede, m.fx)
 		} else {
+			m.t.reportEnd(m.now, m.other, g.id, BySupersede)
 			m.note(Event{Token: Token(g.c.id), Reason: BySupersede, Key: m.other.keyOf(theirs), Origin: m.other.origins.at(g.c.origin)})
 		}
 	}

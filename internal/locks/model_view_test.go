@@ -63,8 +63,7 @@ func (m *model) row(k *mkey) Row {
 	return r
 }
 
-// takeSince takes over since when what stands on a key stands there: of what a
-// follower learnt from a snapshot, it knows no more than that.
+// takeSince takes over the start times of a key's claims, which are on the follower's clock.
 func (m *model) takeSince(v KeyView) {
 	k := m.keys[v.Key]
 	for _, h := range v.Holders {

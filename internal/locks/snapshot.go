@@ -58,7 +58,7 @@ func (t *Table) capture(now Time, k *entry, fx *Effects) int {
 	t.eachHolder(k, func(_ uint32, c *claim) bool {
 		fx.Events = append(fx.Events, Event{
 			Kind: EventGrant, Key: key, Token: Token(c.id), Lease: max(c.deadline.Sub(now), 0), Overdue: c.overdue(now),
-			Slots: k.slots, Flags: c.flags, Ticket: c.ticket, Origin: t.origins.at(c.origin),
+			Slots: k.slots, Flags: c.flags, Ticket: c.ticket, Origin: t.origins.at(c.origin), Age: now.Sub(c.since), Waited: c.waitedTime(),
 		})
 		return true
 	})
@@ -69,7 +69,7 @@ func (t *Table) capture(now Time, k *entry, fx *Effects) int {
 		}
 		e := Event{
 			Kind: EventEnqueue, Key: key, Lease: c.leaseTime(),
-			Slots: k.slots, Flags: c.flags, Ticket: c.ticket, Origin: t.origins.at(c.origin),
+			Slots: k.slots, Flags: c.flags, Ticket: c.ticket, Origin: t.origins.at(c.origin), Age: now.Sub(c.since),
 		}
 		if c.deadline != Never {
 			e.Wait = max(c.deadline.Sub(now), 1) // due but not swept is not "no bound"

@@ -36,6 +36,9 @@ type Table struct {
 	scratch    []uint32 // see holdersOf
 	prefetched uint32   // see Prefetch
 
+	onEnd  func(*Ending) // see OnEnd
+	ending Ending        // scratch, like ev
+
 	ev Event // scratch of the decider: an Event on the stack would escape
 }
 

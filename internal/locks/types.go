@@ -222,7 +222,14 @@ type Event struct {
 	// Overdue is how long ago the lease of a grant or an extension ended; Lease is
 	// 0 then. Without it, each copy of the table would restart the post-promotion grace.
 	Overdue time.Duration
+
+	// In a snapshot, Age is how long a grant or a waiter has existed, and Waited how long the
+	// grant was queued. No decision depends on them.
+	Age, Waited time.Duration
 }
+
+// began returns when a grant or a wait that is applied at now began.
+func (e *Event) began(now Time) Time { return now.Add(-min(e.Age, time.Duration(farthest))) }
 
 // leaseEnd returns the deadline of a grant or an extension that is applied at now.
 func (e *Event) leaseEnd(now Time) Time {
@@ -333,6 +340,7 @@ type HolderView struct {
 	Shared  bool
 	Since   Time          // when the grant was made
 	Lease   time.Duration // left
+	Liveness
 }
 
 // WaiterView is one waiter.

@@ -47,8 +47,8 @@ const (
 )
 
 // marked ends a grant or an extension that is locks.Away, and a waiter that is locks.Untold.
-// An event with a lease of 0 may continue with locks.Event.Overdue; the byte is then
-// always present, and 0 where nothing is marked.
+// The event may continue with Overdue (only if its lease is 0), and then with Age and Waited.
+// Whatever precedes a field that is present is present too, as 0.
 const marked = 1
 
 // groupEvents bounds the events that are joined, and with them the shortest piece

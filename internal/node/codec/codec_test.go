@@ -80,6 +80,22 @@ func TestOverdueRoundTrip(t *testing.T) {
 	}
 }
 
+func TestAgeRoundTrip(t *testing.T) {
+	for _, want := range []locks.Event{
+		{Lease: time.Second, Age: time.Hour},
+		{Lease: time.Second, Waited: time.Minute, Flags: locks.Away},
+		{Age: time.Hour, Waited: time.Minute},
+		{Overdue: time.Second, Age: time.Hour},
+	} {
+		want.Kind, want.Key, want.Token, want.Slots, want.Origin = locks.EventGrant, []byte("k"), 8, 1, new(locks.Origin)
+		b, _, _ := replica.NextEvent(new(Encoder).Encode([]locks.Event{want}))
+		var got locks.Event
+		if _, err := new(Decoder).read(b, &got); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("decoded %+v (%v), want %+v", got, err, want)
+		}
+	}
+}
+
 func TestEventsRoundTrip(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	keys := []string{"a", "jobs/nightly", strings.Repeat("k", locks.MaxKeyLength)}

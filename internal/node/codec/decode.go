@@ -159,6 +159,9 @@ func (f *fields) mark(ev *locks.Event, mark locks.Flags) {
 	if len(f.b) > 0 && ev.Lease == 0 {
 		ev.Overdue = f.span()
 	}
+	if len(f.b) > 0 {
+		ev.Age, ev.Waited = f.span(), f.span()
+	}
 }
 
 func (f *fields) transport() string {

@@ -141,14 +141,18 @@ func appendTicket(b []byte, ev *locks.Event, flags *byte) []byte {
 
 // appendMark appends the optional fields at the end of an event.
 func appendMark(b []byte, ev *locks.Event, mark locks.Flags) []byte {
+	aged := ev.Age > 0 || ev.Waited > 0
 	switch {
 	case ev.Flags&mark != 0:
 		b = append(b, marked)
-	case ev.Overdue > 0:
+	case ev.Overdue > 0 || aged:
 		b = append(b, 0)
 	}
-	if ev.Overdue > 0 {
+	if ev.Overdue > 0 || aged && ev.Lease < time.Microsecond {
 		b = appendSpan(b, ev.Overdue)
+	}
+	if aged {
+		b = appendSpan(appendSpan(b, ev.Age), ev.Waited)
 	}
 	return b
 }

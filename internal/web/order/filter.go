@@ -11,7 +11,7 @@ type Filter struct {
 	Prefix     string
 	Contains   string
 	State      string  // "held", "free", or "" = either
-	Owner      *string // of the holder that a row shows; nil = any, or none
+	Owner      *string // of any holder; nil = any, or none
 	MinWaiters int
 }
 
@@ -31,6 +31,6 @@ func (f *Filter) matcher() func(g *locks.Glimpse) bool {
 			(either || held == (g.Holders > 0)) &&
 			bytes.HasPrefix(g.Key, prefix) &&
 			(len(part) == 0 || bytes.Contains(g.Key, part)) &&
-			(owner == nil || g.Holders > 0 && *owner == g.Row().Owner)
+			(owner == nil || g.HeldBy(*owner))
 	}
 }

@@ -1,0 +1,78 @@
+package locks_test
+
+import (
+	"testing"
+	"time"
+
+	. "holdfast/internal/locks"
+)
+
+func TestLiveness(t *testing.T) {
+	c, key := newCrowd(t, DefaultConfig(), 2), []byte("k")
+	expect := func(want Liveness) {
+		t.Helper()
+		if got := c.View(c.now, key, 1, 0).Holders[0].Liveness; got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	}
+	token := c.want(Granted, Command{Op: OpAcquire, Session: client(0), Key: key}).Token
+	expect(Liveness{Never, Connected})
+	c.do(Command{Op: OpDetach, Session: client(0)})
+	expect(Liveness{Never, Disconnected})
+	c.now = c.now.Add(3 * time.Second)
+	c.want(Extended, Command{Op: OpExtend, Session: client(1), Key: key, Token: token, Lease: time.Hour})
+	expect(Liveness{c.now, Connected})
+
+	key = []byte("by-http")
+	c.want(Granted, Command{Op: OpAcquire, Session: client(1), Key: key, Origin: &Origin{Transport: "http"}})
+	expect(Liveness{Never, NoConnection})
+}
+
+func TestSnapshotKeepsWaitAndHoldTimes(t *testing.T) {
+	c, key := newCrowd(t, DefaultConfig(), 1), []byte("k")
+	first := c.want(Granted, Command{Op: OpAcquire, Session: client(0), Key: key}).Token
+	c.want(Queued, Command{Op: OpAcquire, Session: client(0), Key: key})
+	c.now = c.now.Add(2 * time.Second)
+	second := c.do(Command{Op: OpRelease, Session: client(0), Key: key, Token: first})[1].Token
+	c.Snapshot(c.now.Add(7*time.Second), 0, 100, &c.fx)
+
+	var got Ending
+	follower := New(DefaultConfig())
+	follower.OnEnd(func(e *Ending) { got = *e })
+	for i := range c.fx.Events {
+		follower.Apply(0, &c.fx.Events[i])
+	}
+	follower.Apply(Time(time.Second), &Event{Kind: EventEnd, Key: key, Token: second, Reason: ByRelease})
+	if got.Token != second || got.Waited != 2*time.Second || got.Held != 8*time.Second {
+		t.Errorf("got %+v, want a wait of 2 s and a hold of 8 s", got)
+	}
+}
+
+func TestScansSkipReleasedLocks(t *testing.T) {
+	c, key := newCrowd(t, DefaultConfig(), 1), []byte("k")
+	token := c.want(Granted, Command{Op: OpAcquire, Session: client(0), Key: key}).Token
+	c.want(Released, Command{Op: OpRelease, Session: client(0), Key: key, Token: token})
+	c.ScanGrants(0, func(Session) { t.Error("ScanGrants reports it") })
+	c.ScanClaims(0, "crowd", func([]byte, Claim) { t.Error("ScanClaims reports it") })
+}
+
+func TestMergeReportsTheSupersededHoldOfEitherSide(t *testing.T) {
+	for merger := range 2 {
+		var sides [2]*crowd
+		var tokens [2]Token
+		for i := range sides {
+			cfg := DefaultConfig()
+			cfg.Rank, cfg.KeepEnded = uint8(i), true
+			sides[i] = newCrowd(t, cfg, 1)
+			tokens[i] = sides[i].want(Granted, Command{Op: OpAcquire, Session: client(0), Key: []byte("k")}).Token
+		}
+		var got []Ending
+		c := sides[merger]
+		c.OnEnd(func(e *Ending) { got = append(got, *e) })
+		for m := c.BeginMerge(c.now, sides[1-merger].Table, &c.fx); m.Next(c.now, 100, &c.fx); {
+		}
+		if len(got) != 1 || got[0].Token != tokens[0] || got[0].Reason != BySupersede {
+			t.Errorf("side %d reports %+v, want token %d superseded", merger, got, tokens[0])
+		}
+	}
+}
