@@ -37,8 +37,11 @@ var allowed = map[string][]string{
 
 	"internal/parse": {},
 
+	"internal/history":   {"internal/locks"},
+	"internal/waitgraph": {"internal/locks"},
+
 	// Ring 1 is the node.
-	"internal/node":          {"internal/auth", "internal/locks", "internal/replica", "internal/node/codec", "internal/node/feed"},
+	"internal/node":          {"internal/history", "internal/waitgraph", "internal/auth", "internal/locks", "internal/replica", "internal/node/codec", "internal/node/feed"},
 	"internal/node/codec":    {"internal/locks", "internal/replica"},
 	"internal/node/raftnode": {"internal/node", "internal/quorum", "internal/replica"},
 	"internal/node/feed":     {"internal/auth", "internal/locks"},
@@ -50,24 +53,25 @@ var allowed = map[string][]string{
 	"internal/web/reply":    {"internal/web/basepath", "internal/auth", "internal/node", "internal/locks"},
 	"internal/web/params":   {"internal/parse", "internal/locks", "internal/web/reply", "wire"},
 	"internal/web/ws":       {"internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/web/fatal", "internal/web/params", "internal/web/reply"},
-	"internal/web": {"internal/web/basepath", "internal/throttle", "internal/web/fatal", "internal/web/params", "internal/web/reply", "internal/web/ws",
+	"internal/web": {"internal/history", "internal/waitgraph", "internal/web/basepath", "internal/throttle", "internal/web/fatal", "internal/web/params", "internal/web/reply", "internal/web/ws",
 		"internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/web/order", "internal/web/ui", "web/static"},
-	"internal/web/order":    {"internal/locks"},
-	"internal/web/ui":       {"internal/web/basepath", "internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/web/order", "web/static"},
-	"internal/replica/link": {"internal/replica", "internal/socket"},
-	"internal/quorum/store": {"internal/quorum", "internal/journal", "internal/replica"},
-	"internal/mark":         {},
-	"internal/journal":      {"internal/replica"},
-	"internal/certs":        {},
-	"internal/metrics":      {"internal/node", "internal/locks", "internal/journal"},
-	"web/static":            {},
+	"internal/web/order":        {"internal/locks"},
+	"internal/web/ui":           {"internal/history", "internal/waitgraph", "internal/web/basepath", "internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/web/order", "web/static"},
+	"internal/replica/link":     {"internal/replica", "internal/socket"},
+	"internal/quorum/store":     {"internal/quorum", "internal/journal", "internal/replica"},
+	"internal/history/backfill": {"internal/history", "internal/node"},
+	"internal/mark":             {},
+	"internal/journal":          {"internal/replica"},
+	"internal/certs":            {},
+	"internal/metrics":          {"internal/node", "internal/locks", "internal/journal"},
+	"web/static":                {},
 
 	// Ring 3 builds programs.
-	"cmd/server/internal/config": {"internal/quorum", "internal/auth", "internal/certs", "internal/locks", "internal/node", "internal/replica",
+	"cmd/server/internal/config": {"internal/history", "internal/quorum", "internal/auth", "internal/certs", "internal/locks", "internal/node", "internal/replica",
 		"internal/parse", "internal/replica/link", "internal/web", "internal/web/ui"},
 	"cmd/server/internal/logging": {"internal/throttle", "internal/locks", "internal/node"},
 	"cmd/server/internal/testenv": {},
-	"cmd/server": {"internal/parse", "cmd/server/internal/config", "cmd/server/internal/logging",
+	"cmd/server": {"internal/history/backfill", "internal/parse", "cmd/server/internal/config", "cmd/server/internal/logging",
 		"internal/quorum", "internal/quorum/store", "internal/node/raftnode",
 		"wire", "internal/auth", "internal/locks", "internal/replica", "internal/node", "internal/native",
 		"internal/web", "internal/web/ui", "internal/replica/link", "internal/mark", "internal/journal", "internal/certs", "internal/metrics", "web/static"},
@@ -93,8 +97,9 @@ var allowed = map[string][]string{
 // inTests is what the tests of a package may import besides: the other side of
 // a conversation, where the real one is a better partner than a mock.
 var inTests = map[string][]string{
+	"internal/history/backfill":    {"internal/locks"},
 	"client/holdfasttest/rafttest": {"client"},
-	"internal/sim":                 {"internal/node/codec", "internal/node/feed"},
+	"internal/sim":                 {"internal/history", "internal/node/codec", "internal/node/feed"},
 	"internal/web":                 {"internal/web/webtest"},
 	"internal/web/ws":              {"internal/web/webtest"},
 	"cmd/server":                   {"internal/web/webtest", "client", "cmd/server/internal/testenv"},

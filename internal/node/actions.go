@@ -171,6 +171,7 @@ func (n *Node) becomeStandbyLocked() {
 func (n *Node) stepDownLocked() {
 	fx := n.takeEffects()
 	n.table.StepDown(fx)
+	n.history.take() // these waits have not ended: their clients ask the next active node
 	for i := range fx.Replies {
 		r := fx.Replies[i]
 		r.Key = append([]byte(nil), r.Key...)

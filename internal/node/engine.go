@@ -54,12 +54,12 @@ func (priority) Quorum() *Quorum             { return nil }
 func (n *Node) startEngine(cfg replica.Config) (err error) {
 	if n.cluster != nil && n.cluster.Raft != nil {
 		n.waitForAck, n.linearizable, n.cfg.Table.KeepInheritedBound = true, true, true
-		n.table = locks.New(n.cfg.Table)
+		n.startTable()
 		n.engine, err = n.cluster.Raft.Start(cfg, (*raftState)(n), machineTime(n.clock.now()))
 		return err
 	}
 	n.waitForAck, n.cfg.Table.KeepEnded = n.cluster != nil && cfg.Ack, n.cluster != nil
-	n.table = locks.New(n.cfg.Table)
+	n.startTable()
 	if err := n.restore(n.cfg.Journal, &cfg); err != nil {
 		return err
 	}

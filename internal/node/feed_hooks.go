@@ -59,10 +59,6 @@ func (n *Node) feedFollowedLocked(now locks.Time, t *locks.Table, ev *locks.Even
 		n.feedEndLocked(now, ev, watched)
 	case ev.Kind == locks.EventGrant && watched:
 		n.feedGrantLocked(now, ev)
-	case ev.Kind == locks.EventDequeue && ev.Reason == locks.ByTimeout:
-		n.feed.Add(n.clock.wall(now), feed.Notice{Type: feed.Timeout}, ev.Key)
-	case ev.Kind == locks.EventDequeue && ev.Reason == locks.ByRemoval:
-		n.feed.Add(n.clock.wall(now), feed.Notice{Type: feed.Removed}, ev.Key)
 	}
 }
 
@@ -108,29 +104,30 @@ func (n *Node) feedEndLocked(now locks.Time, ev *locks.Event, watched bool) {
 	n.feed.AddTraffic(n.clock.wall(now), one, ev.Key)
 }
 
-// noteworthy are the answers that the feed is told of.
-var noteworthy = [256]bool{
-	locks.NotGranted: true, locks.WaiterRemoved: true, locks.LimitKeys: true, locks.LimitKeyBytes: true, locks.LimitWaiters: true,
-	locks.LimitKeyWaiters: true, locks.LimitHolders: true, locks.LimitPending: true,
-	locks.LimitRequests: true,
+// feedWaitLocked reports a wait that timed out or was removed.
+func (n *Node) feedWaitLocked(key, owner []byte, outcome locks.Reason) {
+	switch outcome {
+	case locks.ByTimeout:
+		n.feed.Add(n.clock.wall(n.clock.now()), feed.Notice{Type: feed.Timeout, Owner: string(owner)}, key)
+	case locks.ByRemoval:
+		n.feed.Add(n.clock.wall(n.clock.now()), feed.Notice{Type: feed.Removed, Owner: string(owner)}, key)
+	}
 }
 
-// feedReplyLocked tells of an answer.
+var overLimit = [256]bool{
+	locks.LimitKeys: true, locks.LimitKeyBytes: true, locks.LimitWaiters: true, locks.LimitKeyWaiters: true,
+	locks.LimitHolders: true, locks.LimitPending: true, locks.LimitRequests: true,
+}
+
+// feedReplyLocked reports a request that was refused for a limit.
 func (n *Node) feedReplyLocked(r *locks.Reply) {
-	if noteworthy[r.Code] && !r.Held { // Held: a try, for which nobody waited
-		n.feedOutcomeLocked(n.clock.now(), r)
+	if overLimit[r.Code] {
+		n.feedLimitLocked(r)
 	}
 }
 
-func (n *Node) feedOutcomeLocked(now locks.Time, r *locks.Reply) {
-	one := feed.Notice{Type: feed.Limit, Text: r.Code.String()}
-	switch {
-	case r.Code == locks.NotGranted:
-		one = feed.Notice{Type: feed.Timeout}
-	case r.Code == locks.WaiterRemoved:
-		one = feed.Notice{Type: feed.Removed}
-	}
-	n.feed.Add(n.clock.wall(now), one, r.Key)
+func (n *Node) feedLimitLocked(r *locks.Reply) {
+	n.feed.Add(n.clock.wall(n.clock.now()), feed.Notice{Type: feed.Limit, Text: r.Code.String()}, r.Key)
 }
 
 // feedRoleLocked tells of a change of role.

@@ -60,6 +60,7 @@ func (n *Node) restore(from Replayer, m *replica.Config) error {
 		m.Position = at
 		// Events of keys whose piece of the snapshot comes later do not fit yet.
 		unread := n.dec.Each(run, func(ev *locks.Event) { n.table.Apply(locks.Time(now), ev) })
+		n.recordRestoredLocked()
 		if unread > 0 {
 			return fmt.Errorf("entry at %v: %d events that this version does not know", at, unread)
 		}

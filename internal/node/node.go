@@ -23,6 +23,7 @@ import (
 	"holdfast/internal/node/codec"
 	"holdfast/internal/node/feed"
 	"holdfast/internal/replica"
+	"holdfast/internal/waitgraph"
 )
 
 // Config is what a node needs to know.
@@ -38,6 +39,9 @@ type Config struct {
 	Log     *slog.Logger  // gets changes of role, hand-offs, peers that come and go; at debug each grant and its end. nil = none
 	Clock   *Clock        // nil: the system's
 	Random  func() uint64 // for what nobody may guess; nil: the system's
+
+	HistoryBytes  int64    // memory limit of History; 0 = keep none
+	AuditPrefixes []string // of the keys in the audit log
 
 	// Journal keeps the state over the end of the process; nil: it is lost with it.
 	// Clock has to go on where the journal ends.
@@ -168,6 +172,9 @@ type Node struct {
 	looking sync.Mutex   // held while somebody walks over all rows; before mu
 	feed    feed.Feed
 	noted   noted
+	history historyState
+
+	deadlocks atomic.Pointer[[]waitgraph.Deadlock]
 }
 
 // New makes a node. One of its own is active at once; one of a cluster begins

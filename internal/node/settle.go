@@ -23,6 +23,7 @@ func (n *Node) settleLocked(now locks.Time, fx *locks.Effects, asked *load) {
 
 // replicateLocked gives the events so far to the machine.
 func (n *Node) replicateLocked(now locks.Time, fx *locks.Effects) {
+	n.recordDecidedLocked()
 	if !n.streams {
 		n.alone += fx.Seq
 		fx.Seq = 0
@@ -140,7 +141,11 @@ func (n *Node) applyEventsLocked(now locks.Time, t *locks.Table, run []byte) (mi
 			misfits++
 			return
 		}
+		if ev.Kind == locks.EventClear {
+			n.history.rebuilds++
+		}
 		n.feedFollowedLocked(now, t, ev)
 	})
+	n.recordAppliedLocked()
 	return misfits, unknown
 }

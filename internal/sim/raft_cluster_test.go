@@ -27,6 +27,8 @@ type raftCluster struct {
 	clients []*raftClient
 	quiet   bool // faults have ended, and clients start nothing new
 	lines   []string
+
+	processes []*node.Node // all that have run
 }
 
 // raftDisk loses what was not synced when its process dies.
@@ -104,6 +106,7 @@ func (c *raftCluster) configure(p *process, cfg *node.Config) {
 	cfg.Cluster.Raft.Import = d.journal
 	cfg.Cluster.Machine.Names = c.cfg.Names[:c.size]
 	cfg.Table.ReattachGrace = time.Second
+	cfg.HistoryBytes, cfg.AuditPrefixes = 8<<20, []string{""}
 }
 
 // tear keeps nothing, all, or a prefix of the write that a crash interrupted.
@@ -127,6 +130,9 @@ var errDiskFull = errors.New("no space left on device")
 
 func (c *raftCluster) step(p *process) {
 	d, boot := c.disks[p.rank], p.boot
+	if !slices.Contains(c.processes, p.n) {
+		c.processes = append(c.processes, p.n)
+	}
 	if role, _ := p.n.Standing(); role == node.Active || role == node.Standby {
 		d.joined = true
 	}

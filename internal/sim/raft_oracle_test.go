@@ -10,11 +10,12 @@ import (
 // oracle judges Raft mode by what clients are told. It knows nothing of the faults,
 // so it can excuse none.
 type oracle struct {
-	c       *raftCluster
-	holds   []*hold
-	tickets map[locks.Token]locks.Ticket
-	highest locks.Token // given to any client
-	epoch   locks.Token // the latest that has responded
+	c        *raftCluster
+	holds    []*hold
+	released []locks.Token
+	tickets  map[locks.Token]locks.Ticket
+	highest  locks.Token // given to any client
+	epoch    locks.Token // the latest that has responded
 }
 
 // hold is a lock that a client may rely on.
@@ -41,6 +42,9 @@ func (o *oracle) replied(x *raftConn, r *locks.Reply) {
 	}
 	if r.Code != locks.Queued {
 		delete(x.pending, r.Ref)
+	}
+	if r.Code == locks.Released {
+		o.released = append(o.released, r.Token)
 	}
 	if r.Code == locks.Moved {
 		return

@@ -77,6 +77,7 @@ func playRaft(seed uint64, verbose bool) (c *raftCluster) {
 	c.log("faults end")
 	c.quiet = true
 	c.recover()
+	c.checkHistories()
 	return c
 }
 

@@ -20,8 +20,9 @@ const (
 	Expired                    // a grant ended with its lease: Key, Token, Owner
 	Forced                     // a grant was ended by an operator: Key, Token, Owner
 	Superseded                 // a grant gave way in a merge: Key, Token, Owner
-	Removed                    // a waiter was taken out by an operator: Key
-	Timeout                    // a wait ended without a grant: Key
+	Removed                    // a waiter was taken out by an operator: Key, Owner
+	Timeout                    // a wait ended without a grant: Key, Owner
+	Deadlock                   // a new suspected deadlock: Key and Owner of one of its waits, Text
 	Auth                       // an auth token was refused: From, Text
 	Limit                      // something was refused for a limit: Key or From, Text
 	Grant                      // Key, Token, Owner; only while somebody watches that key
@@ -33,7 +34,7 @@ var noticeNames = [numTypes]string{
 	Role: "role", Handoff: "handoff", Peer: "peer", Merge: "merge", TwoActives: "two-actives",
 	Cluster: "cluster", Operator: "operator", Expired: "expired", Forced: "forced",
 	Superseded: "superseded", Removed: "removed", Timeout: "timeout", Auth: "auth",
-	Limit: "limit", Grant: "grant", Release: "release",
+	Deadlock: "deadlock", Limit: "limit", Grant: "grant", Release: "release",
 }
 
 func (t Type) String() string {

@@ -1,0 +1,52 @@
+package sim
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"log/slog"
+
+	lockhistory "holdfast/internal/history"
+	"holdfast/internal/locks"
+	"holdfast/internal/node"
+)
+
+// checkHistories judges the history and the audit log of every process that has run. A hold
+// commits one end, so records that repeat or disagree come from a replay or from speculation.
+func (c *raftCluster) checkHistories() {
+	outcomes, audited := map[locks.Token]locks.Reason{}, map[locks.Token]bool{}
+	for _, n := range c.processes {
+		records, _ := n.History().Find(lockhistory.Query{Limit: 1 << 20})
+		seen := map[locks.Token]bool{}
+		for _, r := range records {
+			if r.Token == 0 {
+				continue
+			}
+			other, known := outcomes[r.Token]
+			c.expect(!seen[r.Token], "token %d is twice in one history", r.Token)
+			c.expect(!known || other == r.Outcome, "token %d is recorded as %v and as %v", r.Token, other, r.Outcome)
+			seen[r.Token], outcomes[r.Token] = true, r.Outcome
+		}
+		for _, token := range auditedTokens(n) {
+			c.expect(seen[token] && !audited[token], "token %d is audited twice, or is not in the history", token)
+			audited[token] = true
+		}
+	}
+	for _, token := range c.oracle.released {
+		c.expect(outcomes[token] == locks.ByRelease && audited[token], "the acknowledged release of %d is not recorded", token)
+	}
+}
+
+func auditedTokens(n *node.Node) (tokens []locks.Token) {
+	var log bytes.Buffer
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	n.Audit().Run(ended, slog.NewJSONHandler(&log, nil))
+	for text := range bytes.Lines(log.Bytes()) {
+		var line struct{ Token locks.Token }
+		if json.Unmarshal(text, &line) == nil && line.Token != 0 {
+			tokens = append(tokens, line.Token)
+		}
+	}
+	return tokens
+}

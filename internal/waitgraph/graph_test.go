@@ -1,0 +1,118 @@
+package waitgraph
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/internal/locks"
+)
+
+// request is an acquire. Keys that begin with "s" are semaphores with two slots.
+type request struct {
+	owner, key string
+	shared     bool
+}
+
+// tableOf makes one request a second, and returns the time of the last.
+func tableOf(requests []request) (t *locks.Table, now locks.Time) {
+	var fx locks.Effects
+	t = locks.New(locks.DefaultConfig())
+	t.Activate(0, 0, &fx)
+	t.Do(0, &locks.Command{Op: locks.OpAttach, Session: 1, Origin: new(locks.Origin)}, &fx)
+	for _, r := range requests {
+		c := locks.Command{Op: locks.OpAcquire, Session: 1, Key: []byte(r.key), Lease: 24 * time.Hour, Origin: &locks.Origin{Owner: r.owner}}
+		if r.key[0] == 's' {
+			c.Slots = 2
+		} else if r.shared {
+			c.Flags = locks.Shared
+		}
+		now = now.Add(time.Second)
+		t.Do(now, &c, &fx)
+	}
+	return t, now
+}
+
+func scan(t *locks.Table, now locks.Time, owner string) *Graph {
+	g := New(now)
+	for cursor := t.ScanClaims(0, owner, g.Add); cursor != 0; {
+		cursor = t.ScanClaims(cursor, owner, g.Add)
+	}
+	return g
+}
+
+// script parses requests written as OWNER:KEY, with a * for a shared one.
+func script(text string) (requests []request) {
+	for word := range strings.FieldsSeq(text) {
+		word, shared := strings.CutSuffix(word, "*")
+		owner, key, _ := strings.Cut(word, ":")
+		requests = append(requests, request{owner, key, shared})
+	}
+	return requests
+}
+
+func TestDeadlocks(t *testing.T) {
+	for _, c := range []struct{ name, script, want string }{
+		{"opposite order", "A:x B:y A:y B:x", "[A B] [x y] [{A y} {B x}]"},
+		{"a bystander in the queue", "A:x B:y C:y A:y B:x", "[A B] [x y] [{A y} {B x}]"},
+		{"a chain", "A:x B:y B:x C:y", ""},
+		{"no label", ":x B:y :y B:x", ""},
+		{"only for itself", "A:x A:x", ""},
+		{"two pools on one key", "A:x B:x A:x B:x", ""},
+		{"two readers upgrade", "A:x* B:x* A:x B:x", "[A B] [x] [{A x} {B x}]"},
+		{"one of two readers is stuck", "A:x* C:x* B:y B:x A:y", "[A B] [x y] [{A y} {B x}]"},
+		{"a reader behind a writer", "A:x* W:x B:y B:x* A:y", "[A B W] [x y] [{A y} {B x} {W x}]"},
+		{"a semaphore with a running holder", "A:s C:s B:y B:s A:y", ""},
+		{"a semaphore whose holder waits for a running owner", "D:z A:s C:s C:z B:y B:s A:y", ""},
+		{"a semaphore whose holders are stuck", "A:s C:s B:y B:s A:y C:y", "[A B C] [s y] [{A y} {B s}]"},
+		{"each wants a second slot", "A:s B:s A:s B:s", "[A B] [s] [{A s} {B s}]"},
+	} {
+		table, last := tableOf(script(c.script))
+		got := ""
+		for _, d := range scan(table, last.Add(MinAge), "").Deadlocks() {
+			got += fmt.Sprint(d.Owners, d.Keys, d.Cycle)
+		}
+		if got != c.want {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+		if early := scan(table, last.Add(MinAge-1), "").Deadlocks(); early != nil {
+			t.Errorf("%s: reported too early: %v", c.name, early)
+		}
+	}
+}
+
+func TestChain(t *testing.T) {
+	for text, want := range map[string][]string{
+		"A:x":                 nil,
+		"C:y B:x B:y D:x A:x": {"0 A x#2 B waiting", "1 B y#1 C root"},
+		"A:x B:y A:y B:x":     {"0 A y#1 B waiting", "1 B x#1 A cycle"},
+		"B:s :s A:s A:s":      {"0 A s#1 B root", "0 A s#1  root"},
+		"R:x* W:x A:x*":       {"0 A x#2 W waiting", "1 W x#1 R root"},
+		"A:x A:x":             {"0 A x#1 A self"},
+	} {
+		table, now := tableOf(script(text))
+		var got []string
+		for _, l := range scan(table, now, "A").Owner("A").Chain {
+			got = append(got, fmt.Sprintf("%d %s %s#%d %s %s", l.Depth, l.Owner, l.Key, l.Position, l.Blocker.Origin.Owner, l.State))
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestOwnerBoundsItsLists(t *testing.T) {
+	const n = MaxListed + 1
+	var requests []request
+	for i := range n {
+		requests = append(requests, script(fmt.Sprintf("A:own%d B:k%[1]d A:k%[1]d", i))...)
+	}
+	table, now := tableOf(requests)
+	o := scan(table, now, "A").Owner("A")
+	got := fmt.Sprint(len(o.Holds), o.HoldsTotal, len(o.Waits), o.WaitsTotal, len(o.Chain), o.ChainTruncated)
+	if want := fmt.Sprint(MaxListed, n, MaxListed, n, maxChain, true); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
