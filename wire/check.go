@@ -1,11 +1,9 @@
 package wire
 
-// Check finds what is answered with error 4 and leaves the connection open; its
-// error is an *ArgumentError that names the argument and its bound. A server
-// calls it after Decode, a client before AppendRequest: hence it also refuses
-// what Decode would have refused, such as a hello too long for a frame. It does
-// not look at the characters of the key (Decode did; a client calls CheckKey),
-// nor at bounds that are the server's to choose.
+// Check validates the arguments of r. Its error is an *ArgumentError, which a server
+// reports as error 4. Servers call it after Decode and clients before AppendRequest,
+// so it also refuses a hello that is too long for a frame. It checks neither the key's
+// characters (see CheckKey) nor limits that the server configures.
 func (r *Request) Check() error {
 	if unknown := r.Flags &^ r.Op.flags(); unknown != 0 {
 		return argumentErrorf("flags: unknown bits 0x%02x; %v knows 0x%02x", byte(unknown), r.Op, byte(r.Op.flags()))
@@ -78,10 +76,9 @@ func (r *Request) checkHello() error {
 	return nil
 }
 
-// CheckKey says what keeps key from being the key of a lock: 1 to MaxKeyBytes
-// bytes of valid UTF-8 without control characters. Its error is an
-// *ArgumentError. It keeps no reference to key, so that CheckKey([]byte(s))
-// does not copy the string s.
+// CheckKey returns an *ArgumentError unless key is 1 to MaxKeyBytes bytes of valid
+// UTF-8 without control characters. It does not retain key, so CheckKey([]byte(s))
+// does not copy s.
 func CheckKey(key []byte) error {
 	if len(key) == 0 || len(key) > MaxKeyBytes {
 		return argumentErrorf("key: %d bytes; 1 to %d", len(key), MaxKeyBytes)

@@ -234,3 +234,17 @@ func TestUnknownOpsHaveNoFields(t *testing.T) {
 		t.Errorf("reply %q, want %q", got, want)
 	}
 }
+
+// The HTTP addresses follow the fields that older clients know, and are sent whole or not at all.
+func TestWelcomeWithHTTP(t *testing.T) {
+	welcome := Reply{Op: OpHello, Status: StatusWelcome, Node: []byte("n1")}
+	older := AppendReply(nil, &welcome)
+	for sent, want := range map[string]string{"": "", "[::]:1 http://n1:1": "[::]:1 http://n1:1", strings.Repeat("x", MaxFrameBytes): ""} {
+		welcome.HTTP = []byte(sent)
+		frame := AppendReply(nil, &welcome)
+		var got Reply
+		if _, err := got.Decode(frame); err != nil || string(got.HTTP) != want || !bytes.HasPrefix(frame[4:], older[4:]) {
+			t.Errorf("%.20q: %q, %v", sent, got.HTTP, err)
+		}
+	}
+}

@@ -21,7 +21,7 @@
 //	12      k     key             valid UTF-8 without U+0000 to U+001F and U+007F
 //	12+k    …     fields          by op and status; bytes after the known ones are ignored
 //
-// Ignored bytes are the room to grow in: version 1 may gain fields at the end of
+// Ignored bytes allow extension: version 1 may gain fields at the end of
 // a frame.
 //
 // # Requests
@@ -41,11 +41,11 @@
 // server (host and process), software the client's name and version; both are
 // text under the rule for keys.
 //
-// Lease_ms is the time after which the server takes the lock back, counted from
+// Lease_ms is the time after which the server expires the lock, counted from
 // the grant; 0 is the server's default, more than its maximum an error. Wait_ms
-// bounds the time in the queue; 0 is no bound. Slots 0 or 1 asks for an
-// exclusive lock, n > 1 for one of n slots of a semaphore; all who use a key at
-// one time must name the same number. The flags of an acquire:
+// bounds the time in the queue; 0 is no limit. Slots 0 or 1 asks for an
+// exclusive lock, n > 1 for one of n slots of a semaphore; concurrent users
+// of a key must give the same number. The flags of an acquire:
 //
 //	1   TRY        do not queue: grant now, or answer T at once
 //	2   RETRY      this acquire may have been sent before: look its ticket up
@@ -65,12 +65,12 @@
 //	op     status  meaning                                     fields
 //	H      A       welcome                                     version u16, role u8 (A active, S standby, J joining), node str,
 //	                                                           active str, max_key u16, default_lease_ms u32, max_lease_ms u32,
-//	                                                           software str, active node str
+//	                                                           software str, active node str, optionally http str
 //	A      A       granted                                     token u64, lease_ms u32: what is left of it, rounded down
 //	A      T       not granted within wait, or TRY and taken   –
 //	A      C       withdrawn by a cancel, or its ticket was    –
 //	               asked for again elsewhere
-//	R      R       released; the next in line has the key      –
+//	R      R       released; the next waiter has the key      –
 //	E      E       extended                                    lease_ms u32
 //	R E    N       this token does not hold this key           –
 //	C      C       withdrawn                                   –
@@ -87,19 +87,19 @@
 //	1     malformed frame or protocol misuse; the connection is closed
 //	2     not authenticated; the connection is closed
 //	3     not allowed for this key
-//	4     bad argument; the message says which, and its bound
+//	4     bad argument; the message says which, and its limit
 //	5     a limit is reached: keys, waiters, pending requests, connections
 //	6     unavailable for now
-//	7     slots or mode differ from what stands on the key
+//	7     slots or mode differ from the key's current ones
 //	8     internal
 //
 // # Pushes
 //
-// Pushes have status 0 and id 0. L and W are advice, dropped rather than cutting
-// off a client that reads slowly. A client ignores pushes that it does not know.
+// Pushes have status 0 and id 0. L and W are hints, dropped rather than
+// disconnecting a client that reads slowly. A client ignores pushes that it does not know.
 //
 //	op  key  meaning                                             fields
-//	L   yes  lost: a grant made on this connection ended         token u64, reason u8: X lease ran out,
+//	L   yes  lost: a grant made on this connection ended         token u64, reason u8: X lease expired,
 //	         without a release                                   F released by an operator, S superseded after a merge
 //	M   no   moved: this node stops being the active; every      address str, node str
 //	         pending acquire is answered M
@@ -114,21 +114,21 @@
 // With id 0, ordered mode, the server answers requests of one connection with
 // the same op and key strictly in the order sent, and holds an answer back that
 // would come too early; replies to different ops or keys still overtake each
-// other. So the least client needs no numbers at all. In both modes, grants of
+// other. So a minimal client needs no ids at all. In both modes, grants of
 // one key to one connection come in the order of its acquires.
 //
 // # Tickets
 //
 // An acquire may outlive its connection: the reply gets lost, the node fails
-// over. A ticket of 16 random bytes names the attempt, and repeating the acquire
+// over. A ticket of 16 random bytes is its idempotency key, and repeating the acquire
 // with RETRY on any connection then never queues twice and never takes a second
 // grant. If the ticket holds the key, the same grant is answered again. If it
-// stands in the queue, it keeps its place and deadline. Otherwise the acquire is
-// a fresh one. Lease, wait, flags and slots of the first request stand. The
+// is queued, it keeps its position and deadline. Otherwise the acquire is
+// a fresh one. Lease, wait, flags and slots of the first request apply. The
 // attempt moves to the connection that asked last; what waits on another one is
 // answered A C. RETRY with a zero ticket is error 4.
 //
-// A waiter with a ticket keeps its place for the reattach grace (5 s by default)
+// A waiter with a ticket keeps its position for the reattach grace (5 s by default)
 // when its connection is lost; one without leaves the queue at once.
 //
 // # The life of a connection
@@ -142,7 +142,7 @@
 //     is good) key; where the header could not be read it has op X and id 0.
 //   - A bad argument is answered X with code 4, and the connection stays: see
 //     Request.Check.
-//   - A client that does not read its replies is cut off, once 1 MiB of them
+//   - A client that does not read its replies is disconnected, once 1 MiB of them
 //     (by default) has piled up.
 //   - The end of input means that the client is gone, a half-close too; answers
 //     already made still go out.
@@ -152,7 +152,7 @@
 // Client (C) and server (S), each frame with its bytes: length, op, flags or
 // status, key length, id, key, fields. An acquire that waits (4) is withdrawn by
 // a cancel (5), whose two replies may come in either order; a lock is released
-// twice (7, 8); and a lease runs out (9).
+// twice (7, 8); and a lease expires (9).
 //
 //	C: hello #1 version=1 auth=0 bytes owner="web-1/4711" software="example/1.0"
 //	   00000025 48 00 0000 00000001 00010000000a7765622d312f34373131000b6578616d706c652f312e30
@@ -202,11 +202,11 @@
 // [AppendRequest] and [AppendReply] append to the caller's buffer.
 // [Request.Decode] and [Reply.Decode] read from the start of a buffer and return
 // the size of the frame, or 0 while it is incomplete; decoded slices point into
-// that buffer and are good for as long as its bytes are. None of them allocates
-// except to grow the buffer or to describe a fault. Every limit is judged before
+// that buffer and are valid for as long as its bytes are. None of them allocates
+// except to grow the buffer or to describe a fault. Every limit is checked before
 // anything is waited for or stored, so a buffer of 4 + [MaxFrameBytes] bytes is
-// enough for any peer. And a verdict never depends on how the stream was cut
-// into packets: each fault is told with the first bytes that show it, and no
+// enough for any peer. The result never depends on how the stream was cut
+// into packets: each error is reported at the first bytes that show it, and no
 // later byte changes it.
 //
 // There is no Reader or Writer: a server that decodes a whole buffer of

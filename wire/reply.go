@@ -2,12 +2,10 @@ package wire
 
 import "encoding/binary"
 
-// AppendReply appends the frame of r to dst and returns the longer slice. It
-// allocates only if dst has to grow, and never fails: a text that does not fit
-// into its frame (in practice only a Message) is cut at a rune boundary. The
-// one thing it cannot mend is a key over MaxKeyBytes, since another key would
-// be another lock: that is a bug in the caller, and it panics. An op and status
-// that the protocol does not have are given no fields.
+// AppendReply appends the frame of r to dst. It allocates only if dst has to grow.
+// Text that does not fit, in practice only a Message, is truncated at a rune boundary.
+// A key over MaxKeyBytes causes a panic, because a truncated key would be another
+// lock. An unknown op and status get no fields.
 func AppendReply(dst []byte, r *Reply) []byte {
 	switch kindOf(r.Op, r.Status) {
 	case kindGranted:
@@ -70,6 +68,10 @@ func appendWelcome(dst []byte, r *Reply) []byte {
 		room -= len(strs[i])
 		size += len(strs[i])
 	}
+	withHTTP := len(r.HTTP) > 0 && 2+len(r.HTTP) <= room // a truncated address would be a wrong one
+	if withHTTP {
+		size += 2 + len(r.HTTP)
+	}
 	all, f := appendReply(dst, r, size)
 	binary.BigEndian.PutUint16(f, r.Version)
 	f[2] = byte(r.Role)
@@ -77,7 +79,10 @@ func appendWelcome(dst []byte, r *Reply) []byte {
 	binary.BigEndian.PutUint16(f, r.MaxKey)
 	binary.BigEndian.PutUint32(f[2:], r.DefaultLeaseMS)
 	binary.BigEndian.PutUint32(f[6:], r.MaxLeaseMS)
-	putStr(putStr(f[10:], strs[2]), strs[3])
+	f = putStr(putStr(f[10:], strs[2]), strs[3])
+	if withHTTP {
+		putStr(f, r.HTTP)
+	}
 	return all
 }
 
@@ -154,6 +159,9 @@ func (r *Reply) decodeWelcome(f []byte) (ok bool) {
 	if r.Software, f, ok = takeStr(f[10:]); !ok {
 		return false
 	}
-	r.ActiveNode, _, ok = takeStr(f)
+	r.ActiveNode, f, ok = takeStr(f)
+	if http, _, _ := takeStr(f); len(http) > 0 {
+		r.HTTP = http
+	}
 	return ok
 }

@@ -5,12 +5,12 @@ import "bytes"
 // Version is the protocol version that this package speaks.
 const Version = 1
 
-// HelloID is a good id for a hello. Its bytes are two line ends, for which an HTTP
-// server waits: a client that was given the wrong port gets an answer at once.
+// HelloID is the recommended id for a hello. Its bytes are CRLF CRLF, which makes an
+// HTTP server respond at once if the client has the wrong port.
 const HelloID = 0x0D0A0D0A
 
-// IsHTTP says whether what came in answer to a hello is an HTTP server's. Some send no
-// header to whom they do not understand, but a page.
+// IsHTTP reports whether the response to a hello came from an HTTP server. Some send
+// an error page without a header.
 func IsHTTP(answer []byte) bool {
 	return bytes.HasPrefix(answer, []byte("HTTP")) || bytes.HasPrefix(answer, []byte("<"))
 }
@@ -74,7 +74,7 @@ const (
 	flagsKnown    Flags = 31
 )
 
-// Role is what a node says of itself in the hello's reply.
+// Role is a node's role, as reported in the welcome.
 type Role byte
 
 const (
@@ -90,10 +90,10 @@ const (
 	CodeMalformed       Code = 1 // malformed frame or protocol misuse; the connection is closed after it
 	CodeUnauthenticated Code = 2 // the connection is closed after it
 	CodeNotAllowed      Code = 3 // not allowed for this key
-	CodeBadArgument     Code = 4 // the message says which and its bound
+	CodeBadArgument     Code = 4 // the message says which and its limit
 	CodeLimit           Code = 5 // keys, waiters, pending requests or connections
 	CodeUnavailable     Code = 6 // unavailable for now
-	CodeMismatch        Code = 7 // slots or mode differ from what stands on the key
+	CodeMismatch        Code = 7 // slots or mode differ from the key's current ones
 	CodeInternal        Code = 8
 )
 
@@ -101,19 +101,18 @@ const (
 type Reason byte
 
 const (
-	ReasonExpired    Reason = 'X' // the lease ran out
+	ReasonExpired    Reason = 'X' // the lease expired
 	ReasonForced     Reason = 'F' // released by an operator
-	ReasonSuperseded Reason = 'S' // gave way after a cluster merge
+	ReasonSuperseded Reason = 'S' // lost to another grant after a split brain
 )
 
-// Ticket names one attempt to acquire, so that repeating it is safe. The zero
-// ticket means none.
+// Ticket is the idempotency key of an acquire. The zero value means none.
 type Ticket [TicketBytes]byte
 
-// IsZero says whether t names nothing.
+// IsZero reports whether t is the zero value.
 func (t Ticket) IsZero() bool { return t == Ticket{} }
 
-// Request is one frame from client to server. Which fields count depends on Op.
+// Request is one frame from client to server. Which fields apply depends on Op.
 type Request struct {
 	Op    Op
 	Flags Flags
@@ -128,7 +127,7 @@ type Request struct {
 
 	// Acquire.
 	LeaseMS uint32 // acquire and extend; milliseconds, 0 = the server's default
-	WaitMS  uint32 // milliseconds, 0 = no bound
+	WaitMS  uint32 // milliseconds, 0 = no limit
 	Slots   uint16 // 0 or 1 = exclusive
 	Ticket  Ticket
 
@@ -136,7 +135,7 @@ type Request struct {
 	Target uint32 // cancel: the id of the acquire to withdraw
 }
 
-// Reply is one frame from server to client. Which fields count depends on Op
+// Reply is one frame from server to client. Which fields apply depends on Op
 // and Status; pushes have Status 0 and ID 0.
 type Reply struct {
 	Op     Op
@@ -163,4 +162,7 @@ type Reply struct {
 	MaxLeaseMS     uint32
 	Software       []byte
 	ActiveNode     []byte
+	// HTTP is the node's HTTP listener (host:port, with any base path) and then its
+	// advertised URLs, separated by spaces. Older nodes do not send it.
+	HTTP []byte
 }

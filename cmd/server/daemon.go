@@ -123,6 +123,7 @@ func (d *daemon) buildPorts() (err error) {
 	tcp := native.DefaultConfig(d.node)
 	tcp.Software = "holdfastd/" + version
 	tcp.HTTPHint = d.http.Addr().String()
+	tcp.HTTP = strings.Join(append([]string{d.http.Addr().String() + string(d.cfg.BasePath)}, d.node.Status().HTTP...), " ")
 	tcp.MaxPending = int(d.cfg.MaxPending)
 	tcp.OutputLimit = int(d.cfg.OutputLimit)
 	tcp.Keepalive = d.cfg.Keepalive.Duration()
@@ -130,6 +131,7 @@ func (d *daemon) buildPorts() (err error) {
 	tcp.Logger = d.logs.Component("native")
 
 	http := d.cfg.WebConfig()
+	http.NativePort, http.HTTPPort = d.tcp.Addr().(*net.TCPAddr).Port, d.http.Addr().(*net.TCPAddr).Port
 	http.Node, http.Admit, http.Log = d.node, admission.admitHTTP, d.logs.Component("web")
 	if d.links != nil {
 		http.Replica, http.ReplicaPath = d.links, link.Path

@@ -16,6 +16,7 @@ type Config struct {
 	Node     *node.Node
 	Software string // name and version of the program, told in the welcome
 	HTTPHint string // address that speaks HTTP, for those who speak it here; empty = none is named
+	HTTP     string // the HTTP addresses that the welcome reports: see wire.Reply
 
 	// MaxPending bounds the requests that one connection has pending: queued
 	// acquires and answers held back by ordered mode. The table has the same

@@ -72,7 +72,9 @@ func (s *Server) RevokeCallers() {
 // comes after it. What it had to say in between is made up for.
 func (c *conn) open(r *wire.Request, caller *auth.Caller) {
 	st, active := c.srv.cfg.Node.Status(), c.srv.active()
-	c.answer(welcome(&st, active, c.srv.cfg.Software, r.ID))
+	hello := welcome(&st, active, c.srv.cfg.Software, r.ID)
+	hello.HTTP = []byte(c.srv.cfg.HTTP)
+	c.answer(hello)
 	c.room = c.srv.cfg.MaxPending
 	c.software = unique.Make(string(r.Software))
 	c.sess = c.srv.cfg.Node.OpenFor(caller, locks.Origin{

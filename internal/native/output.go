@@ -70,7 +70,7 @@ const frameMost = 4 + wire.MaxFrameBytes
 // frameBound is at least the size of r's frame.
 func frameBound(r *wire.Reply) int {
 	const fixed = wire.HeaderBytes + 64 // and all fields of fixed size
-	texts := len(r.Key) + len(r.Message) + len(r.Addr) + len(r.Node) + len(r.Software) + len(r.ActiveNode)
+	texts := len(r.Key) + len(r.Message) + len(r.Addr) + len(r.Node) + len(r.Software) + len(r.ActiveNode) + len(r.HTTP)
 	return min(fixed+texts, frameMost)
 }
 

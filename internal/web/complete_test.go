@@ -88,7 +88,7 @@ func TestInputsAreDocumented(t *testing.T) {
 		"active": inputOf(healthSchema), "standby": inputOf(healthSchema),
 		"removeMember": inputOf(memberSchema), "handoff": inputOf(handoffSchema), "cluster": {}, "webSocket": {},
 		"forceRelease": inputOf(params.ForceRelease), "removeWaiter": inputOf(params.RemoveWaiter),
-		"node": {}, "metrics": {}, "version": {}, "openapi": {}, "problem": {},
+		"node": {}, "discovery": {}, "metrics": {}, "version": {}, "openapi": {}, "problem": {},
 	}
 	for _, item := range contract.Document().Paths.Map() {
 		for _, op := range item.Operations() {

@@ -26,6 +26,7 @@ func (s *Server) routes() http.Handler {
 	s.dashboard(r)
 	r.Group(func(r chi.Router) {
 		r.Use(s.authenticate)
+		get(r, "/v1/discovery", handle(params.None, s.discovery))
 		r.Group(func(r chi.Router) {
 			r.Use(s.needs(auth.Read))
 			get(r, "/v1/node", handle(params.None, s.nodeView))

@@ -26,6 +26,9 @@ type Config struct {
 	// Node is the node that this port serves. Required.
 	Node *node.Node
 
+	// NativePort and HTTPPort are the ports that the node listens on, for /v1/discovery.
+	NativePort, HTTPPort int
+
 	// Log gets requests at debug, authentication failures at warn, faults at
 	// error. nil = none.
 	Log *slog.Logger
