@@ -9,15 +9,13 @@ import (
 	"holdfast/wire"
 )
 
-// Acquire takes the lock on key, waiting in the server's queue until it is
-// granted, ctx ends or WithWait has passed. A connection that drops meanwhile
-// costs nothing: the attempt keeps its place and goes on elsewhere. After an
-// error nothing is held, and nothing will be: a grant that came too late is
-// given back.
+// Acquire waits in the server's queue until key is granted, ctx ends or WithWait has
+// passed. It keeps its queue position if a connection drops. After an error nothing is
+// held: a late grant is released in the background.
 //
-// The errors are ErrNotAcquired (and the context's, if that ended the wait),
-// ErrNoActive, ErrClosed, ErrUnauthorized, ErrMismatch, a *ServerError, or one
-// that says which argument is wrong.
+// The error is ErrNotAcquired (together with the context's, if that ended the wait),
+// ErrNoActive, ErrClosed, ErrUnauthorized, ErrMismatch, a *ServerError, or one that
+// names an invalid argument.
 func (c *Client) Acquire(ctx context.Context, key string, opts ...AcquireOption) (*Lock, error) {
 	return c.acquire(ctx, key, spec{patient: c.cfg.patient}, opts)
 }

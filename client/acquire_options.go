@@ -10,8 +10,8 @@ import (
 	"holdfast/wire"
 )
 
-// AcquireOption sets something of one acquire. It is a value rather than a
-// function so that passing options allocates nothing.
+// AcquireOption configures one acquire. It is a value rather than a function so that
+// passing options allocates nothing.
 type AcquireOption struct {
 	kind      optionKind
 	n         int64
@@ -41,25 +41,22 @@ const longest = math.MaxUint32 * time.Millisecond
 // forgot it must not live as long as its process.
 const defaultMaxHold = 24 * time.Hour
 
-// WithLease sets after how long the server takes the lock back, rounded up to
-// milliseconds; 0 = the server's default. Longer than the server's maximum is
-// refused by the server.
+// WithLease sets the time after which the lock expires, rounded up to milliseconds.
+// Zero means the server's default. The server refuses a lease above its maximum.
 func WithLease(lease time.Duration) AcquireOption {
 	return AcquireOption{kind: optionLease, n: int64(lease)}
 }
 
-// WithWait bounds the time spent in the queue, beside the context's deadline;
-// it must be positive. It begins when a node is first asked: while none serves,
-// an acquire may take 5.5 s however short its wait is, and only the context
-// bounds that. Without WithWait, and without a deadline, an acquire waits until
-// it is granted. TryAcquire never waits and takes no WithWait.
+// WithWait limits the time in the queue, in addition to the context's deadline. It
+// must be positive and is not allowed with TryAcquire. It starts when the request is
+// first sent: without an active node, an acquire may take 5.5 s however short the
+// wait, unless its context ends. Default: no limit.
 func WithWait(wait time.Duration) AcquireOption {
 	return AcquireOption{kind: optionWait, n: int64(wait)}
 }
 
-// WithAutoExtend extends the lock in the background whenever a third of its
-// lease has passed, retrying until Until, and for 24 h at most (WithMaxHold
-// changes that). Without it the lease is the safety net that the caller chose.
+// WithAutoExtend extends the lock in the background after each third of its lease,
+// retrying until the lease expires. It stops after 24 h; see WithMaxHold.
 func WithAutoExtend() AcquireOption { return AcquireOption{kind: optionAutoExtend} }
 
 // WithMaxHold sets how long a lock with WithAutoExtend is held at most: it is
@@ -77,29 +74,26 @@ func Shared() AcquireOption { return AcquireOption{kind: optionShared} }
 // else ErrMismatch.
 func WithSlots(n int) AcquireOption { return AcquireOption{kind: optionSlots, n: int64(n)} }
 
-// BoundToConnection makes the server release the key soon (by default 5 s)
-// after the connection is lost, so that a crash frees it before its lease
-// ends. The client moves the lock to another connection when one drops.
+// BoundToConnection makes the server release the key soon (by default 5 s) after the
+// connection is lost, so that a crash frees it before the lease expires. When a
+// connection drops, the client reattaches the lock to another.
 func BoundToConnection() AcquireOption { return AcquireOption{kind: optionBound} }
 
-// WithContended has f told when others wait for the key, so that a long holder
-// can give way: finish its step, release the lock and acquire it again, which
-// puts it at the end of the line. f learns how many wait each time that
-// somebody begins to, and at the grant if somebody does already, which may be
-// before Acquire has returned. It is advice: a word may be lost, and who waited
-// may have given up since.
+// WithContended calls f with the number of waiters whenever a client starts to wait
+// for the key, so that a long-running holder can yield. If there are waiters at the
+// grant, f may run before Acquire returns. It is only a hint: a notice may be dropped,
+// and the waiters may have left.
 //
-// f runs in a goroutine of its own, for one lock never twice at a time, and only
-// while the lock is held. It may use the lock and the Client, but not call
-// Close, which waits for it.
+// f runs in its own goroutine, never concurrently for one lock, and only while the
+// lock is held. It may use the lock and the Client, except for Close, which waits for
+// it.
 func WithContended(f func(l *Lock, waiters int)) AcquireOption {
 	return AcquireOption{kind: optionContended, contended: f}
 }
 
-// WithTicket names the attempt: whoever repeats an acquire of the same key
-// with the same ticket gets the same grant, or keeps the same place in the
-// queue, in another process too. It must be 16 bytes from a cryptographic
-// random source. Default: a fresh ticket for each call.
+// WithTicket sets the idempotency key. Repeating an acquire with the same key and
+// ticket, even from another process, gets the same grant or queue position. The ticket
+// must come from a cryptographic random source. Default: a new one per call.
 func WithTicket(ticket [16]byte) AcquireOption {
 	return AcquireOption{kind: optionTicket, ticket: ticket}
 }

@@ -40,10 +40,10 @@ func TestAcquireWaits(t *testing.T) {
 
 // It is not the wait that is over, so the error is not the context's either.
 func TestAcquireRemovedByAnOperator(t *testing.T) {
-	const removed = `acquire "jobs": not acquired: an operator took it out of the line`
+	const removed = `acquire "jobs": not acquired: an operator removed it from the queue`
 	for want, opts := range map[string][]AcquireOption{
-		removed: {WithWait(20 * time.Second)},
-		removed + ", or its ticket was used anew": {WithTicket([16]byte{1})},
+		removed:                                {WithWait(20 * time.Second)},
+		removed + ", or its ticket was reused": {WithTicket([16]byte{1})},
 	} {
 		inBubble(t, 1, func(b *bed) {
 			b.dial()

@@ -9,17 +9,14 @@ import (
 	"holdfast/wire"
 )
 
-// AcquireAll takes the locks on all of keys, or none. Where all are free it
-// costs little more than one call. Where some are taken it waits for them one
-// after the other in the order of the keys, each time at the end of the line;
-// meanwhile it keeps, and extends, only those that come before. So callers of
-// AcquireAll never wait for each other in a circle, nor with those who take one
-// key after the other in ascending order.
+// AcquireAll acquires all of keys or none. If all are free, it costs little more than
+// one call. Otherwise it waits for them in ascending order, holding and extending only
+// earlier keys meanwhile, so it cannot deadlock with other callers that use that
+// order.
 //
-// The lock on keys[i] is in place i of the result; no key may be there twice.
-// After a wait up to a third of their leases may have passed. The options are
-// those of Acquire but for WithTicket, and so are the errors, after which
-// nothing is held.
+// Element i of the result is the lock on keys[i]. The keys must be distinct. After a
+// wait, up to a third of a lease may have passed. Options and errors are those of
+// Acquire, except that WithTicket is not allowed.
 func (c *Client) AcquireAll(ctx context.Context, keys []string, opts ...AcquireOption) (Locks, error) {
 	s := series{c: c, ctx: ctx, keys: keys, spec: spec{patient: c.cfg.patient}}
 	if err := s.spec.setAll(keys, opts); err != nil {

@@ -9,11 +9,9 @@ import (
 	"holdfast/wire"
 )
 
-// TryAcquireEach takes the locks on those of keys that are free now. The lock
-// on keys[i] is in place i of the result, nil where the key is taken. The
-// requests go out together and their caller is woken once, so for many keys it
-// is several times cheaper than calls of TryAcquire. After an error nothing is
-// held.
+// TryAcquireEach acquires those of keys that are free. Element i of the result is the
+// lock on keys[i], or nil if that key is taken. The requests are batched, which is
+// several times cheaper than separate calls. After an error nothing is held.
 func (c *Client) TryAcquireEach(ctx context.Context, keys []string, opts ...AcquireOption) (Locks, error) {
 	sp := spec{flags: wire.FlagTry}
 	if err := sp.setAll(keys, opts); err != nil {

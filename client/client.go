@@ -48,10 +48,10 @@ type Client struct {
 	down        bool               // Close ends the connections: no new ones
 }
 
-// New makes a Client for the nodes at addrs, each host:port, and connects in
-// the background: it returns before any connection stands (see Ready). One
-// address gets two connections, so that a brief drop of one interrupts
-// nothing. The error lists everything that is wrong with the arguments.
+// New returns a Client for the nodes at addrs. Each is host:port, or a host, which
+// means port 7620. It connects in the background; see Ready. A single address gets two
+// connections, so that losing one interrupts nothing. The error lists all invalid
+// arguments.
 func New(addrs []string, opts ...Option) (*Client, error) {
 	cfg := defaults()
 	for _, addr := range addrs {
@@ -98,12 +98,10 @@ func (c *Client) start() {
 // closeTime bounds what Close spends on withdrawing what callers left behind.
 const closeTime = time.Second
 
-// Close ends the client. Calls that are waiting get ErrClosed; acquires among
-// them are withdrawn, for at most a second. Locks that are still held stay
-// with the server until their leases end (those bound to a connection go soon
-// after), but count as lost here, since nobody watches them any more: release
-// first, then close. Close waits for every goroutine of the client. Its error
-// is nil the first time, then ErrClosed.
+// Close shuts the client down and waits for its goroutines. Waiting calls get
+// ErrClosed, and Close spends up to a second cancelling their requests. Locks that are
+// still held count as lost but remain on the server until they expire, so release them
+// first. A second call returns ErrClosed.
 func (c *Client) Close() error {
 	if c.closing.Swap(true) {
 		<-c.done

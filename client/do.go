@@ -6,11 +6,10 @@ import (
 	"slices"
 )
 
-// Do runs fn while it holds the lock on key, and releases it afterwards, also
-// if fn panics. The context of fn ends when ctx does or when the lock is lost:
-// context.Cause tells which. The error is fn's, joined with that of the
-// release: an ErrNotHeld says that fn was not covered to its end. fn may
-// release the lock itself.
+// Do runs fn while holding the lock on key and then releases it, even if fn panics.
+// The context of fn ends when ctx does or the lock is lost; context.Cause tells which.
+// The error joins those of fn and the release: ErrNotHeld means that fn was not
+// protected to its end. fn may release the lock itself.
 func (c *Client) Do(ctx context.Context, key string, fn func(ctx context.Context, l *Lock) error, opts ...AcquireOption) error {
 	l, err := c.acquire(ctx, key, spec{patient: c.cfg.patient, parent: ctx}, opts)
 	if err != nil {
@@ -30,17 +29,15 @@ func (l *Lock) do(fn func(ctx context.Context, l *Lock) error) (err error) {
 	return fn(ctx, l)
 }
 
-// Lead runs fn while it holds the lock on key: of all who call Lead for it,
-// one leads. It waits for as long as it takes, also while no node can be
-// reached. The lock is extended automatically, without a longest hold unless
-// WithMaxHold is given.
+// Lead is leader election: it runs fn whenever this client holds key. It waits without
+// limit, even while no node is reachable, and extends the lock automatically, without
+// limit unless WithMaxHold is given.
 //
-// The context of fn ends when ctx does or when the lock is lost; fn must then
-// return soon, for somebody else may lead by now. If the lock was lost, Lead
-// stands for election again, whatever fn has returned. Otherwise it releases
-// the lock and returns what fn returned, or, if ctx has ended, at least its
-// error. It also ends when an argument is wrong, when the client is closed or
-// refused, and when WithWait has passed.
+// The context of fn ends when ctx does or the lock is lost. fn must then return
+// promptly, because there may be a new leader. After a loss Lead campaigns again,
+// whatever fn returned. Otherwise it releases the lock and returns fn's error, or
+// ctx's if fn had none. It also returns if an argument is invalid, the client is
+// closed or refused, or WithWait has passed.
 func (c *Client) Lead(ctx context.Context, key string, fn func(ctx context.Context, l *Lock) error, opts ...AcquireOption) error {
 	t := c.newRetry(ctx)
 	for {

@@ -9,85 +9,61 @@
 //	defer lock.Release(ctx)
 //	return writeReport(lock.Context(), lock.Token())
 //
-// # What a lock is
+// # Locks
 //
-// A lock is a grant of a key for a time, the lease: after it the server takes
-// the key back by itself, so that a holder that crashed keeps nobody waiting
-// for long. Who asks for a key that is taken stands in a queue, strictly first
-// come, first served. A Lock that is held has:
+// A lock is a grant of a key for a limited time, the lease. When the lease expires
+// the server frees the key, so a crashed holder blocks nobody for long. Waiters are
+// served in FIFO order. A [Lock] has:
 //
-//   - Until, the time up to which it is surely held. It is counted on this
-//     machine's monotonic clock from before the server's lease began, so it
-//     never lies later than the server's own idea.
-//   - Context, which ends when the lock is released or lost. Give it to
-//     everything that may only run under the lock.
-//   - Token, the fencing token: a number that is larger for each later grant
-//     of the key.
+//   - Until, the time up to which the lease is known to run. It is measured on the
+//     local monotonic clock from before the server's lease began.
+//   - Context, which ends when the lock is released or lost. Pass it to all work
+//     that needs the lock.
+//   - Token, the fencing token, which increases with each grant of the key.
 //
-// # What it guarantees, and what not
+// # Stale holders
 //
-// Two holders never have the same token, and of two grants of a key the later
-// one has the larger token. As long as a holder stops its work when its
-// Context ends, nobody else works under the key at the same time, whatever the
-// network does.
+// A process can be paused between checking its Context and acting, for longer than
+// its lease. No lock service can prevent that. The protected resource can, by
+// refusing tokens below the highest it has seen; package fence does this for
+// databases, object stores and services. What holds during failovers and network
+// partitions depends on the cluster mode: see docs/guarantees.md.
 //
-// But a program can be stopped between looking at the Context and acting: by
-// the scheduler, a garbage collection, a suspended virtual machine. When it goes
-// on, its lease may be over and the key somebody else's. No lock service can
-// prevent that; the resource can, if it remembers the largest token it has
-// seen and refuses smaller ones. That is what Token is for; package fence does it
-// for databases, object stores and services.
-//
-// Err and Until go by the clock behind time.Since. It runs on while a process
-// is stopped, so Err tells the truth from the first call after that. It stands
-// still while the machine is suspended (on Linux it is CLOCK_MONOTONIC): a laptop
-// that wakes up learns of a lost lock from the server, or from its token being
-// refused, rather than from Until.
+// The monotonic clock runs while a process is stopped, so [Lock.Err] is correct as
+// soon as the process resumes. On Linux and macOS it does not run while the machine
+// is suspended. After a suspend, Err may report an expired lock as held until the
+// server says otherwise or the rest of the lease has passed.
 //
 // # Leases
 //
-// The lease should be a little longer than the work takes, and the work should
-// end with the Context. Work of unknown length takes WithAutoExtend, which
-// extends the lease in the background for as long as the process lives, or
-// until WithMaxHold; a process that hangs then keeps the lock, which is why it
-// is not the default. Extend does the same by hand. A long holder that could let
-// others go first hears of them with WithContended.
+// Choose a lease a little longer than the work. For work of unknown length, call
+// [Lock.Extend] or use [WithAutoExtend], which is not the default because a hung
+// process would keep its lock. [WithContended] tells a holder that others wait.
 //
-// # Many keys
+// # Several keys
 //
-// AcquireAll takes the locks on several keys or on none of them, without the
-// circles in which callers who take them one by one can end up waiting for each
-// other. TryAcquireEach takes those that are free. Both send all their requests in
-// one go, and so does the Release of what they return: for many keys that is much
-// cheaper than a goroutine for each.
+// [Client.AcquireAll] takes all of several keys or none, without deadlock.
+// [Client.TryAcquireEach] takes those that are free. Both batch their requests,
+// which is much cheaper than a goroutine per key.
 //
 // # Connections
 //
-// A Client holds one connection to each address, two if there is only one, and
-// sends each request over the next one that leads to the active node. All its
-// calls may be made by any number of goroutines at once; requests are
-// pipelined, and none waits for another. When a node fails or hands over, the
-// Client finds the next active by itself; holders keep their locks and waiters
-// their places, and the callers do not notice. That takes milliseconds, or about
-// 1.3 s where the node was cut off without a word.
+// A Client keeps a connection to each address and pipelines requests to the active
+// node. An address may also be a TCP load balancer, or a DNS name with an address
+// per node. After a failover the Client finds the new active node by itself.
 //
-// An acquire that is under way when its connection drops goes on elsewhere. Its
-// ticket, 16 random bytes, names the attempt: the server answers a repeat with
-// the same grant, or leaves it its place in the queue. While nodes answer, but
-// none is the active, they are asked again every 50 to 200 ms. ErrNoActive is
-// reported only if that has gone on for ten seconds; or, where no node can be
-// reached at all, after as many tries as there are registered connections, and
-// not within 5.5 s of the loss of an active, since a failover may be under way.
-// WithPatience turns that off for acquires that wait without bound.
+// Every acquire carries a ticket, an idempotency key. If its connection drops, it is
+// repeated on another and gets the same grant or queue position. [ErrNoActive] is
+// returned after 10 s in which nodes respond but none is active, or once every
+// address has failed, though not within 5.5 s of losing the active node.
+// [WithPatience] disables these limits.
 //
-// A context that ends withdraws an acquire. If the grant was on its way
-// already it is given back as soon as it arrives, so that no call that has
-// returned an error leaves a lock behind.
+// The end of a context cancels an acquire. A grant that was already in flight is
+// released, so a call that returns an error leaves no lock behind.
 //
 // # Errors
 //
-// All errors work with errors.Is and errors.As. ErrNotAcquired is the ordinary
-// outcome of a wait that was too short, and of TryAcquire for a key that is
-// taken. ErrNotHeld, and the *LostError that says why, means that work was not
-// covered to its end.
+// All errors work with errors.Is and errors.As. [ErrNotAcquired] is the normal result
+// when a key is taken. [ErrNotHeld], with a [*LostError] for the reason, means that
+// the work was not protected to its end.
 package client

@@ -18,16 +18,16 @@ var (
 	// (context.DeadlineExceeded or context.Canceled).
 	ErrNotAcquired = errors.New("not acquired")
 
-	// ErrNotHeld: the token does not hold the key (any more): its lease had run
-	// out, or it was taken away. What was done under it may not have been
-	// covered. Every *LostError is one.
+	// ErrNotHeld means that the token does not hold the key: the lease expired or the lock
+	// was revoked, so work under it may not have been protected. Every *LostError matches
+	// it.
 	ErrNotHeld = errors.New("not held")
 
 	// ErrReleased: this Lock was released before.
 	ErrReleased = errors.New("already released")
 
-	// ErrNoActive: no node that serves could be reached. The text lists the
-	// nodes that were tried.
+	// ErrNoActive means that no active node could be reached. The message lists the
+	// addresses that were tried.
 	ErrNoActive = errors.New("no active node")
 
 	// ErrClosed: the Client was closed.
@@ -37,27 +37,27 @@ var (
 	// this key (wire.CodeUnauthenticated and wire.CodeNotAllowed).
 	ErrUnauthorized = errors.New("not authorized")
 
-	// ErrMismatch: the request names other slots, or another mode, than what
-	// stands on the key (wire.CodeMismatch).
+	// ErrMismatch means that the key is in use with other slots or in another mode
+	// (wire.CodeMismatch).
 	ErrMismatch = errors.New("slots or mode differ")
 )
 
-// ServerError is an error that a node answered with.
+// ServerError is an error response from a node.
 type ServerError struct {
 	Code    wire.Code
-	Message string // which argument or limit, and its bound
+	Message string // which argument or limit, and the allowed range
 }
 
 func (e *ServerError) Error() string {
 	return fmt.Sprintf("server error %d (%v): %s", uint16(e.Code), e.Code, e.Message)
 }
 
-// passes says whether the same request may be served in a moment.
+// passes reports whether the same request may be served in a moment.
 func (e *ServerError) passes() bool {
 	return e.Code == wire.CodeLimit || e.Code == wire.CodeUnavailable
 }
 
-// Is says whether e is ErrUnauthorized or ErrMismatch.
+// Is reports whether e is ErrUnauthorized or ErrMismatch.
 func (e *ServerError) Is(target error) bool {
 	switch e.Code {
 	case wire.CodeUnauthenticated, wire.CodeNotAllowed:
@@ -73,17 +73,17 @@ type Reason uint8
 
 // The reasons of a LostError.
 const (
-	LostExpired    Reason = iota + 1 // the lease ran out by this machine's clock
+	LostExpired    Reason = iota + 1 // the lease expired by this machine's clock
 	LostForced                       // an operator released it
-	LostSuperseded                   // it gave way after two actives met
+	LostSuperseded                   // it lost to another grant after a split brain
 	LostDenied                       // a node answered that the token does not hold the key
 	LostConnection                   // bound to a connection that was lost and not replaced in time
-	LostMaxHold                      // the longest hold of an automatically extended lock is over
+	LostMaxHold                      // WithMaxHold has passed
 	LostClosed                       // the Client was closed, so nobody watches the lease any more
 )
 
 var reasonTexts = [...]string{
-	LostExpired:    "its lease ran out",
+	LostExpired:    "its lease expired",
 	LostForced:     "released by an operator",
 	LostSuperseded: "superseded after a cluster merge",
 	LostDenied:     "the server says that it is not held",
@@ -111,7 +111,7 @@ func (e *LostError) Error() string {
 	return fmt.Sprintf("lock %q (token %d) lost: %v", e.Key, e.Token, e.Reason)
 }
 
-// Is says whether target is ErrNotHeld, or ErrClosed where that is the reason.
+// Is reports whether target is ErrNotHeld, or ErrClosed where that is the reason.
 func (e *LostError) Is(target error) bool {
 	return target == ErrNotHeld || e.Reason == LostClosed && target == ErrClosed
 }

@@ -81,8 +81,8 @@ func ExampleClient_TryAcquire() {
 	// Output: somebody else is at it: true
 }
 
-// Both accounts or none; whoever wants them the other way round does not block
-// this one for good.
+// Both accounts or none; a caller that lists them in the other order cannot
+// cause a deadlock.
 func ExampleClient_AcquireAll() {
 	example(func(ctx context.Context, _ string, c *client.Client) error {
 		locks, err := c.AcquireAll(ctx, []string{"account/17", "account/4"}, client.WithLease(10*time.Second))
@@ -99,7 +99,7 @@ func ExampleClient_AcquireAll() {
 	// Output: in time to move money: true
 }
 
-// A worker takes what nobody else is at.
+// A worker takes the jobs that are free.
 func ExampleClient_TryAcquireEach() {
 	example(func(ctx context.Context, _ string, c *client.Client) error {
 		other, err := c.Acquire(ctx, "job/2")
@@ -158,7 +158,7 @@ func ExampleLock_Context() {
 		return nil
 	})
 	// Output:
-	// lock "jobs" (token 1) lost: its lease ran out
+	// lock "jobs" (token 1) lost: its lease expired
 	// not covered: true
 }
 
@@ -289,8 +289,8 @@ func ExampleShared() {
 	// Output: a writer has to wait: true
 }
 
-// A job that is restarted on another machine takes up the lock of its first
-// life, instead of waiting for its lease to end.
+// A job that is restarted on another machine recovers the lock of its first
+// run, instead of waiting for its lease to end.
 func ExampleWithTicket() {
 	example(func(ctx context.Context, addr string, c *client.Client) error {
 		var ticket [16]byte // kept with the job
@@ -328,7 +328,7 @@ func ExampleBoundToConnection() {
 	// Output: held: true
 }
 
-// A service that refuses to start while no node serves.
+// A service that refuses to start while no node is active.
 func ExampleClient_Ready() {
 	example(func(ctx context.Context, _ string, c *client.Client) error {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
@@ -342,7 +342,7 @@ func ExampleClient_Ready() {
 	// Output: connected to n1
 }
 
-// Nodes with certificates of a company's own authority.
+// Nodes with certificates from a private CA.
 func ExampleWithTLS() {
 	authority, err := os.ReadFile("/etc/ssl/company.pem")
 	if err != nil {

@@ -7,11 +7,11 @@ import (
 	"holdfast/wire"
 )
 
-// Extend sets the lease to lease from now, longer or shorter; 0 = the server's
-// default. It moves Until. It is tried until it is answered, ctx ends or the
-// lock is lost; after an error of ctx, or an ErrNoActive, the lock may or may
-// not have been extended, and Until says what is sure. A lock that has ended is
-// never taken anew: then the error is ErrReleased or a *LostError.
+// Extend sets the lease to the given time from now, longer or shorter; zero means the
+// server's default. It retries until it gets a response, ctx ends or the lock is lost.
+// After a context error or ErrNoActive the outcome is unknown, and Until reports the
+// safe value. It never reacquires a lock that has ended: the error is then ErrReleased
+// or a *LostError.
 func (l *Lock) Extend(ctx context.Context, lease time.Duration) error {
 	leaseMS, err := milliseconds("lease", lease)
 	if err != nil {

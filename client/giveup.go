@@ -73,9 +73,9 @@ func (a *acquisition) giveUp(err error) *opError {
 // withdrawn is why a node may withdraw an acquire that nobody has cancelled.
 func (a *acquisition) withdrawn() string {
 	if a.spec.named {
-		return "an operator took it out of the line, or its ticket was used anew"
+		return "an operator removed it from the queue, or its ticket was reused"
 	}
-	return "an operator took it out of the line"
+	return "an operator removed it from the queue"
 }
 
 // over says whether the wait has passed.

@@ -101,14 +101,12 @@ func (l *Lock) Key() string { return l.key }
 // token than it has seen.
 func (l *Lock) Token() uint64 { return l.token }
 
-// Until returns until when the lock is surely held, if it is neither released
-// nor taken away: by this machine's monotonic clock, never later than the
-// server's own idea of the lease. An extension moves it.
+// Until returns the time up to which the lease is known to run, by the local monotonic
+// clock. The lock ends sooner if it is released or revoked.
 func (l *Lock) Until() time.Time { return l.c.clock.time(instant(l.until.Load())) }
 
-// Err returns nil while the lock is held, then ErrReleased or a *LostError.
-// It looks at the clock itself: a process that was stopped beyond Until hears
-// of it from the first call.
+// Err returns nil while the lock is held, then ErrReleased or a *LostError. It reads
+// the clock, so it is correct immediately after the process was paused.
 func (l *Lock) Err() error { return l.errAt(l.c.clock.now()) }
 
 func (l *Lock) errAt(now instant) error {

@@ -9,12 +9,10 @@ import (
 	"holdfast/wire"
 )
 
-// Locks are several locks, as AcquireAll and TryAcquireEach return them; places
-// may be nil. Release is for many at once, everything else for each by itself.
+// Locks is the result of AcquireAll and TryAcquireEach. Elements may be nil.
 type Locks []*Lock
 
-// Until returns until when all of them are surely held: the earliest Until. It
-// is the zero Time if there is none.
+// Until returns the earliest Until of the locks, or the zero Time if there are none.
 func (ls Locks) Until() (until time.Time) {
 	for _, l := range ls {
 		if l == nil {
@@ -27,9 +25,8 @@ func (ls Locks) Until() (until time.Time) {
 	return until
 }
 
-// Release gives all of them back, each as Lock.Release does, but in one go; what
-// was released before is left out. The error joins those of the locks that had
-// one.
+// Release releases the locks in one batch, skipping those already released, and joins
+// their errors. See Lock.Release.
 func (ls Locks) Release(_ context.Context) error {
 	var errs []error
 	for len(ls) > 0 {

@@ -26,7 +26,7 @@ const (
 	EventConnected    EventKind = iota + 1 // a node has welcomed the client
 	EventDisconnected                      // a connection has ended
 	EventActive                            // another node is known to be the active
-	EventMoved                             // a node has sent a request elsewhere
+	EventMoved                             // a node redirected a request
 	EventGranted
 	EventExtended
 	EventReleased
@@ -67,28 +67,28 @@ type counters struct {
 
 // Counters count what a client has done since it was made.
 type Counters struct {
-	Acquires     uint64 // attempts at a key: a call of Acquire or TryAcquire, also by Do and Lead, or one for many keys at one of them
+	Acquires     uint64 // acquire attempts, counted per key
 	Grants       uint64 // of those, granted
 	NotGranted   uint64 // of those, ended otherwise
 	Extensions   uint64
 	Releases     uint64 // that the server confirmed
 	Lost         uint64 // locks that ended otherwise
-	Retries      uint64 // requests repeated because an answer did not come
-	Redirects    uint64 // answers that named another node
+	Retries      uint64 // requests repeated for lack of a response
+	Redirects    uint64 // responses that named another node
 	Connects     uint64 // connections made
 	Pings        uint64
-	LeftToLeases uint64 // locks that could not be given back, so that only the lease ends them
+	LeftToLeases uint64 // locks that could not be released and were left to expire
 }
 
 // ConnStatus is the state of one connection.
 type ConnStatus struct {
 	Addr      string
-	Node      string // who answered there last; empty if nobody has yet
-	Followed  bool   // not configured, but named by a node
+	Node      string // the node last seen at this address, if any
+	Followed  bool   // an extra connection: from a redirect, a DNS name or a load balancer
 	Connected bool
 	Standby   bool      // connected, and known not to be the active
 	Since     time.Time // when that began; zero if nothing has happened yet
-	Pending   int       // requests that are not answered yet
+	Pending   int       // requests in flight
 	Err       error     // why it is not connected, if it is not
 }
 

@@ -18,13 +18,13 @@ import (
 	"holdfast/wire"
 )
 
-// Option sets something of a Client.
+// Option configures a Client.
 type Option func(*config)
 
 // Dialer opens a connection, as net.Dialer.DialContext does; network is "tcp".
 type Dialer func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// Follow says which addresses a client goes to when a node names the active.
+// Follow selects the redirects that a client follows.
 type Follow uint8
 
 const (
@@ -95,20 +95,21 @@ func defaultOwner() string {
 	return owner + pid
 }
 
-// WithOwner sets the label under which people see this client's locks: at most
-// 255 bytes of UTF-8 without control characters. Default: host/process:pid.
+// WithOwner sets the label shown with this client's locks: at most 255 bytes of UTF-8
+// without control characters. Default: host/process:pid.
 func WithOwner(owner string) Option { return func(c *config) { c.owner = owner } }
 
 // WithAuthToken sets the secret that the nodes ask for, at most 4,096 bytes.
 // Default: none.
 func WithAuthToken(token string) Option { return func(c *config) { c.auth = token } }
 
-// WithTLS speaks TLS on every connection. A ServerName that is empty is taken
-// from the address. Default: plain TCP.
+// WithTLS enables TLS. An empty ServerName is taken from the address. Default: plain
+// TCP.
 func WithTLS(cfg *tls.Config) Option { return func(c *config) { c.tls = cfg } }
 
-// WithDialer replaces how connections are opened (before TLS). A dialer must
-// honour its context.
+// WithDialer replaces how connections are opened, before TLS. The dialer must honour
+// its context. It also resolves names, so the client no longer connects to each
+// address of a name.
 func WithDialer(dial Dialer) Option { return func(c *config) { c.dial, c.lookup = dial, nil } }
 
 // WithReconnect sets how long a lost connection waits between two attempts,
@@ -121,11 +122,10 @@ func WithReleaseRetry(total, every time.Duration) Option {
 	return func(c *config) { c.releaseFor, c.releaseEvery = total, every }
 }
 
-// WithPing sets after how much silence a connection is probed, and how much
-// more silence ends it. While an acquire is under way it is probed at least
-// once a second, so that with the default timeout a waiter whose node is cut off
-// still finds its place at the next active. On Linux their sum is the TCP user timeout as well.
-// Default: 5 s and 3 s.
+// WithPing sets how long a connection may be idle before it is pinged, and how long
+// the response may take. During an acquire it is pinged at least once a second, so
+// that a waiter reaches the next active node in time to keep its queue position. On
+// Linux the sum is also the TCP user timeout. Default: 5 s and 3 s.
 func WithPing(every, timeout time.Duration) Option {
 	return func(c *config) { c.pingEvery, c.pingTimeout = every, timeout }
 }
@@ -139,12 +139,11 @@ func WithLogger(log *slog.Logger) Option { return func(c *config) { c.log = log 
 // once: it must return soon, and must neither panic nor call the Client.
 func WithObserver(observe func(Event)) Option { return func(c *config) { c.observe = observe } }
 
-// WithFollow says which addresses named by a node the client goes to.
-// Default: FollowAny.
+// WithFollow selects the redirects that the client follows. Default: FollowAny.
 func WithFollow(f Follow) Option { return func(c *config) { c.follow = f } }
 
-// WithPatience keeps an acquire that waits without bound trying until its
-// context ends, instead of reporting ErrNoActive when no node can be reached.
+// WithPatience makes an acquire that has neither a deadline nor WithWait keep trying
+// while no node is reachable, instead of returning ErrNoActive.
 func WithPatience() Option { return func(c *config) { c.patient = true } }
 
 // validate returns every problem of the configuration.

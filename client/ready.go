@@ -6,9 +6,10 @@ import (
 	"holdfast/wire"
 )
 
-// Ready waits until the active is connected. Its error is ctx's, with an
-// ErrNoActive that lists the nodes; at once ErrUnauthorized if every node refuses
-// the client, and ErrNoActive if all addresses are those of HTTP ports; or ErrClosed.
+// Ready waits until the active node is connected. If ctx ends first, the error is
+// ctx's together with ErrNoActive. It fails at once with ErrUnauthorized if every node
+// refuses the client, with ErrNoActive if all addresses are HTTP ports, and with
+// ErrClosed.
 func (c *Client) Ready(ctx context.Context) error {
 	t := c.newRetry(ctx)
 	t.patient = true

@@ -9,16 +9,13 @@ import (
 // released is what Err returns after Release.
 var released = error(ErrReleased)
 
-// Release gives the lock back; the next in line gets it at once. It is retried
-// for 5 s (WithReleaseRetry) while its outcome is unknown. A context that has
-// ended, or ends meanwhile, does not cut it short: a lock is released above all
-// when things go wrong.
+// Release releases the lock. It retries for 5 s (see WithReleaseRetry) and ignores the
+// end of its context, so it is safe to defer.
 //
-// The lock counts as released from the call on, whatever comes of it. A
-// *LostError, which is an ErrNotHeld, means that the lease had run out or the
-// lock was taken away: the work was not covered. After an error that leaves the
-// outcome unknown (ErrNoActive) Release may be called again; otherwise a second
-// call is ErrReleased.
+// The lock counts as released from the start of the call. A *LostError, which matches
+// ErrNotHeld, means that it had already expired or been revoked. After ErrNoActive the
+// outcome is unknown and Release may be called again; otherwise a second call returns
+// ErrReleased.
 func (l *Lock) Release(_ context.Context) error {
 	now := l.c.clock.now()
 	unsure, err := l.letGo(now)
