@@ -25,22 +25,21 @@ func newAcquire(a *app) *cobra.Command {
 	var format scriptFormat
 	cmd := &cobra.Command{
 		Use:   "acquire KEY",
-		Short: "Take a lock and leave it to a script",
-		Long: `Wait in line for the lock on KEY, and print its fencing token once it is granted.
+		Short: "Acquire a lock and print its fencing token",
+		Long: `Wait for the lock on KEY and print its fencing token.
 
-The lock outlives this command: it is held until 'holdfast release', or until
-its lease runs out. Nobody extends it meanwhile: choose a lease that is longer
-than the work takes, or 'holdfast extend' it in time. To have a lock extended
-and released by itself, use 'holdfast run'.
+The lock is held until 'holdfast release' or until its lease expires. Nothing
+extends it, so choose a lease longer than the work, call 'holdfast extend' in
+time, or use 'holdfast run'.
 
---ticket makes the command safe to repeat: with the same ticket it returns the
-same grant, or keeps the same place in line for as long as the server waits for
-the ticket's owner (5 seconds as it comes). Take a new ticket for each lock.
+--ticket makes the command safe to repeat: the same ticket gets the same grant,
+or keeps its queue position during the server's reattach grace (5 seconds by
+default). Use a new ticket for each lock.
 
 --format env prints lines for eval; json prints key, token and lease in seconds.
 
-Exit codes: 0 granted; 75 not granted in time, or taken; 125 no server, or
-refused; 128+n ended by signal n while waiting (the request is withdrawn).`,
+Exit codes: 0 granted; 75 not acquired; 125 no server, or refused; 128+n the
+wait was cancelled by signal n.`,
 		Example: `  T=$(holdfast acquire deploy --lease 10m --wait 1m) || exit
   ./deploy.sh --fencing-token "$T"
   holdfast release deploy "$T"
@@ -63,13 +62,15 @@ refused; 128+n ended by signal n while waiting (the request is withdrawn).`,
 			return a.acquire(cmd.Context(), &f, args[0], format, extra)
 		},
 	}
-	f.register(cmd, "the server takes the lock back after that long (default the server's, 30s as it comes)")
-	cmd.Flags().StringVar(&ticket, "ticket", "", "name of this attempt: a random UUID or 32 hexadecimal digits")
+	f.register(cmd, "time until the lock expires (default the server's, normally 30s)")
+	cmd.Flags().StringVar(&ticket, "ticket", "", "idempotency key: a random UUID or 32 hexadecimal digits")
 	format.register(cmd)
+	a.conn.http.register(cmd)
 	return cmd
 }
 
 func (a *app) acquire(ctx context.Context, f *lockFlags, key string, format scriptFormat, extra []client.AcquireOption) error {
+	surviveClosedPipes()
 	c, err := a.connect(f.owner)
 	if err != nil {
 		return err

@@ -77,9 +77,9 @@ func TestAcquireRefused(t *testing.T) {
 		stderr string
 	}{
 		{[]string{"job", "--lease", "2h"}, "holdfast: --lease: 2h; at most 1h, the server's maximum (HOLDFAST_MAX_LEASE)\n"},
-		{[]string{"job", "--lease", "30"}, "--lease: \"30\"; a number with its unit, such as 30s, 10m or 1h30m\n"},
+		{[]string{"job", "--lease", "soon"}, `--lease: "soon"; it is not a duration`},
 		{[]string{"job", "--slots", "many"}, "--slots: \"many\"; a whole number\n"},
-		{[]string{"exclusive", "--slots", "2"}, "All who use a key at one time must agree on --slots and --shared."},
+		{[]string{"exclusive", "--slots", "2"}, "Concurrent users of a key must agree on --slots and --shared."},
 		{[]string{""}, "key: 0 bytes; 1 to 1024"},
 		{[]string{"a\nb"}, "control character"},
 		{[]string{strings.Repeat("x", 1025)}, "key: 1025 bytes; 1 to 1024"},
@@ -278,7 +278,7 @@ func TestGrantThatCameTooLate(t *testing.T) {
 	for _, wait := range []time.Duration{-1, 0, time.Minute} {
 		err := (&lockFlags{wait: wait}).failure(t.Context(), "job", late)
 		var exit *exitError
-		if !errors.As(err, &exit) || exit.code != exitNotAcquired || !strings.Contains(err.Error(), "its lease ran out") {
+		if !errors.As(err, &exit) || exit.code != exitNotAcquired || !strings.Contains(err.Error(), "its lease expired") {
 			t.Errorf("wait %v: %v", wait, err)
 		}
 	}

@@ -6,6 +6,10 @@ import (
 	"io"
 	"log/slog"
 	"strings"
+	"sync"
+
+	"holdfast/cmd/holdfast/internal/session"
+	"holdfast/internal/parse"
 )
 
 // app is what the commands share: the surroundings of one invocation and the
@@ -18,11 +22,16 @@ type app struct {
 	quiet   bool
 	verbose bool
 	level   slog.LevelVar // of logger
+
+	credentials       func() (session.Config, error)
+	warnedOfAddresses sync.Once
+	connected         *target // of the client that connect made
 }
 
 func newApp(environ []string, stdout, stderr io.Writer) *app {
 	a := &app{environ: environ, stdout: stdout, stderr: stderr}
-	a.conn.getenv = a.getenv
+	a.conn.getenv = a.setting
+	a.credentials = sync.OnceValues(a.readCredentials)
 	a.level.Set(slog.LevelDebug)
 	return a
 }
@@ -31,12 +40,15 @@ func newApp(environ []string, stdout, stderr io.Writer) *app {
 // in Holdfast.
 func (a *app) getenv(name string) string {
 	for _, entry := range a.environ {
-		if key, value, _ := strings.Cut(entry, "="); key == name {
+		if key, value, _ := strings.Cut(entry, "="); parse.Trim(key) == name {
 			return value
 		}
 	}
 	return ""
 }
+
+// setting is getenv without the blanks and line endings that env files add.
+func (a *app) setting(name string) string { return parse.Trim(a.getenv(name)) }
 
 // warn tells the user something that does not end the command.
 func (a *app) warn(format string, args ...any) {

@@ -23,17 +23,15 @@ func newCanary(a *app) *cobra.Command {
 	var output outputFormat
 	cmd := &cobra.Command{
 		Use:   "canary",
-		Short: "Use a cluster all the time, and tell what a program would feel",
-		Long: `Take a lock and give it back every few milliseconds, hold others meanwhile, and
-tell what a program that depends on them would feel: gaps in service when
-another node becomes the active, outages, and what must never happen: a lock
-that is lost, a fencing token that goes back.
+		Short: "Probe a cluster continuously and report outages and lost locks",
+		Long: `Acquire and release a lock every few milliseconds while holding others. Report
+failover gaps, outages, lost locks and fencing tokens that decrease.
 
-Name all the nodes, as a program would. It runs until Ctrl-C, or for --duration,
-and then prints what it saw. The keys are random ones below "canary/".
+List all nodes, as an application would. The command runs until Ctrl-C or for
+--duration, then prints a summary. It uses random keys under "canary/".
 
-Exit codes: 0 no harm was done, whatever the gaps; 1 a lock was lost or a token
-went back; 125 no server, or refused.`,
+Exit codes: 0 no safety violation, whatever the gaps; 1 a lock was lost or a
+token decreased; 125 no server, or refused.`,
 		Example: `  holdfast canary --addr 10.0.0.1,10.0.0.2,10.0.0.3
   holdfast canary --hold 100 --duration 1m -o json`,
 		Args: exactArgs(),
@@ -50,10 +48,11 @@ went back; 125 no server, or refused.`,
 	}
 	flags := cmd.Flags()
 	flags.DurationVar(&cfg.Every, "every", 10*time.Millisecond, "time between two grants")
-	flags.IntVar(&cfg.Hold, "hold", 20, "locks that are held, and extended, from the start to the end")
+	flags.IntVar(&cfg.Hold, "hold", 20, "locks to hold and extend throughout")
 	flags.DurationVar(&cfg.Lease, "lease", 10*time.Second, "lease of every lock")
-	flags.DurationVarP(&duration, "duration", "t", 0, "end after that long (default at Ctrl-C)")
+	flags.DurationVarP(&duration, "duration", "t", 0, "how long to run (default until Ctrl-C)")
 	output.register(cmd)
+	a.conn.http.register(cmd)
 	return cmd
 }
 
@@ -88,7 +87,7 @@ func (a *app) canary(ctx context.Context, cfg canary.Config, duration time.Durat
 		_, err = fmt.Fprint(a.stdout, canaryTable(result))
 	}
 	if err == nil && result.Harmed() {
-		return exitWith(exitBadNews, errors.New("a program would have come to harm: locks were lost, or tokens went back"))
+		return exitWith(exitBadNews, errors.New("safety violation: locks were lost, or tokens decreased"))
 	}
 	return err
 }

@@ -86,7 +86,7 @@ func TestCommandErrors(t *testing.T) {
 		{[]string{"frobnicate"}, `unknown command "frobnicate"`},
 		{[]string{"--nonsense"}, "unknown flag: --nonsense\nSee 'holdfast --help'"},
 		{[]string{"version", "now"}, `unexpected argument "now"`},
-		{[]string{"status", "--addr", "n1"}, "this command uses the HTTP port: name that with --http"},
+		{[]string{"status", "--addr", "http://n1"}, "is a URL: pass it with --http"},
 		{[]string{"status", "--http", "http://n1", "--tls"}, "the --tls flags ask for https"},
 		{[]string{"ls", "a", "b"}, `unexpected argument "b"`},
 		{[]string{"ls", "--limit", "-1"}, "holdfast: --limit: -1; at least 0\n"},
@@ -99,7 +99,7 @@ func TestCommandErrors(t *testing.T) {
 		{[]string{"force-release", "job"}, "--reason is missing"},
 		{[]string{"remove-waiter", "job", "--reason", "x", "--ticket", "1"}, "a random UUID"},
 		{[]string{"handoff", "a", "b"}, `unexpected argument "b"`},
-		{[]string{"ping", "--addr", "a:b"}, `address "a:b" in "a:b": port "b": 1 to 65535`},
+		{[]string{"ping", "--addr", "a:b"}, `address "a:b" has no port`},
 		{[]string{"ping", "--tls-cert", "x"}, "--tls-cert and --tls-key: give both or neither"},
 		{[]string{"ping", "--tls-ca", "/nonexistent"}, "--tls-ca: open /nonexistent"},
 	} {
@@ -113,6 +113,9 @@ func TestCommandErrors(t *testing.T) {
 }
 
 func TestVersion(t *testing.T) {
+	if flag, cmd := command(t.Context(), nil, "--version"), command(t.Context(), nil, "version"); flag != cmd {
+		t.Errorf("--version: %+v; want %+v", flag, cmd)
+	}
 	if o := command(t.Context(), nil, "version"); o.code != 0 || !strings.HasPrefix(o.stdout, "holdfast devel") || !strings.Contains(o.stdout, "protocol 1") {
 		t.Errorf("%+v", o)
 	}
@@ -135,6 +138,7 @@ func TestCompletion(t *testing.T) {
 
 func TestParseAddrs(t *testing.T) {
 	for list, want := range map[string]string{
+		"7630\n:7640 n1,":         "127.0.0.1:7630 127.0.0.1:7640 n1:7620",
 		"127.0.0.1:1":             "127.0.0.1:1",
 		"n1, n2:7630 ,n1:7620":    "n1:7620 n2:7630",
 		"[::1]:7630,::1,[fe80::]": "[::1]:7630 [::1]:7620 [fe80::]:7620",
@@ -143,7 +147,7 @@ func TestParseAddrs(t *testing.T) {
 			t.Errorf("%q: %q, %v; want %q", list, got, err, want)
 		}
 	}
-	for _, list := range []string{",", "n1,", ":7620", "n1:0", "n1:65536", "n1:http", "http://n1:7621", "a:b:c"} {
+	for _, list := range []string{",", "n1:0", "n1:65536", "n1:http", "http://n1:7621", "a:b:c"} {
 		if got, err := parseAddrs(list); err == nil {
 			t.Errorf("%q: %q; want an error", list, got)
 		}

@@ -56,13 +56,13 @@ func (a *app) complete(f *httpFlags, names func(context.Context, *httpapi.Client
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		c, err := a.api(f, 0)
+		ctx, cancel := context.WithTimeout(cmd.Context(), completeTime)
+		defer cancel()
+		c, err := a.apiWithin(ctx, f, 0)
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		defer c.Close()
-		ctx, cancel := context.WithTimeout(cmd.Context(), completeTime)
-		defer cancel()
 		return names(ctx, c, typed), cobra.ShellCompDirectiveNoFileComp
 	}
 }

@@ -19,7 +19,7 @@ type operateFlags struct {
 
 func (f *operateFlags) register(cmd *cobra.Command) {
 	f.http.register(cmd)
-	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do it without asking")
+	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask for confirmation")
 	f.output.register(cmd)
 }
 
@@ -29,7 +29,7 @@ func (a *app) confirm(f *operateFlags, question string) error {
 		return nil
 	}
 	if !isTerminal(os.Stdin) {
-		return errors.New("nothing was changed: there is no terminal to ask at. If you want it, repeat the command with --yes")
+		return errors.New("nothing was changed: confirmation needs a terminal. To skip it, repeat the command with --yes")
 	}
 	fmt.Fprintf(a.stderr, "%s [y/N] ", question)
 	line, err := bufio.NewReader(os.Stdin).ReadString('\n')
@@ -46,7 +46,7 @@ func (a *app) confirm(f *operateFlags, question string) error {
 // checkReason judges the reason that an operator has to give.
 func checkReason(cmd *cobra.Command, reason string) error {
 	if strings.TrimSpace(reason) == "" {
-		return usageError(cmd, errors.New("--reason is missing: say why; the node keeps it in its log and shows it to those who watch"))
+		return usageError(cmd, errors.New("--reason is missing: it is required for the node's log and event stream"))
 	}
 	return nil
 }

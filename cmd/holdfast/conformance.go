@@ -25,18 +25,18 @@ func newConformance(a *app) *cobra.Command {
 	var f conformanceFlags
 	cmd := &cobra.Command{
 		Use:   "conformance [flags] -- DRIVER [ARGS...]",
-		Short: "Test a client library, in any language, against the rules of clients",
-		Long: `Play misbehaving servers to a client library and report which rules it keeps.
+		Short: "Test a client library in any language for conformance",
+		Long: `Run a client library against misbehaving servers and report which rules it
+passes.
 
-DRIVER is a small program around the client that reads commands from its
-standard input and answers on its standard output; docs/conformance.md says how
-to write one. It is started anew for each rule. The suite brings its own
-servers, on loopback: --addr and the other flags for servers do not matter.
+DRIVER is a small program that wraps the client, reads commands from stdin and
+responds on stdout; see docs/conformance.md. It is restarted for each rule. The
+suite runs its own servers on loopback and ignores the connection flags.
 
-For a rule that fails the report says what was expected and what was seen, with
-every frame and every line of the driver. A whole run takes less than a minute.
+A failure is reported with the expected and actual behaviour and a full trace. A
+run takes less than a minute.
 
-Exit codes: 0 all rules hold; 1 one fails; 125 usage.`,
+Exit codes: 0 all rules pass; 1 a rule fails; 125 usage.`,
 		Example: `  holdfast conformance -- python3 driver.py
   holdfast conformance --only 6 --only mid-acquire -o json -- ./driver
   holdfast conformance --list`,

@@ -6,21 +6,19 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
 
 	"holdfast/cmd/holdfast/internal/session"
+	"holdfast/internal/parse"
 )
 
 const (
 	defaultAddr = "127.0.0.1:7620"
-	defaultPort = "7620"
 	dialTimeout = 5 * time.Second
 
 	envAddrs         = "HOLDFAST_ADDRS"
@@ -41,6 +39,7 @@ type connFlags struct {
 	getenv func(name string) string
 
 	addrs         string
+	http          httpFlags // of commands that use the native port
 	authTokenFile string
 	tls           bool
 	tlsCA         string
@@ -53,91 +52,83 @@ func (c *connFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.addrs, "addr", "", "native `addresses` of the nodes, separated by commas\n(default $HOLDFAST_ADDRS, then "+defaultAddr+")")
 	flags.StringVar(&c.authTokenFile, "auth-token-file", "", "`file` with the auth token\n(default $HOLDFAST_AUTH_TOKEN or the file $HOLDFAST_AUTH_TOKEN_FILE)")
 	flags.BoolVar(&c.tls, "tls", false, "use TLS; implied by the --tls-... flags\n(default $HOLDFAST_TLS, or whether one of their variables is set)")
-	flags.StringVar(&c.tlsCA, "tls-ca", "", "`file` with the certificates that the server's is checked with\n(default $HOLDFAST_TLS_CA, then the system's)")
-	flags.StringVar(&c.tlsCert, "tls-cert", "", "`file` with the own certificate (default $HOLDFAST_TLS_CERT)")
-	flags.StringVar(&c.tlsKey, "tls-key", "", "`file` with the key of the own certificate (default $HOLDFAST_TLS_KEY)")
+	flags.StringVar(&c.tlsCA, "tls-ca", "", "`file` with the CA certificates for verifying the server\n(default $HOLDFAST_TLS_CA, then the system's)")
+	flags.StringVar(&c.tlsCert, "tls-cert", "", "`file` with the client certificate, for mutual TLS (default $HOLDFAST_TLS_CERT)")
+	flags.StringVar(&c.tlsKey, "tls-key", "", "`file` with the key of the client certificate (default $HOLDFAST_TLS_KEY)")
 	flags.StringVar(&c.tlsServerName, "tls-server-name", "", "`name` in the server's certificate\n(default $HOLDFAST_TLS_SERVER_NAME, then the host in its address)")
 }
 
 // target is where requests go, all flags and variables considered.
 type target struct {
-	addrs   []string
-	session session.Config
+	addrs        []string
+	session      session.Config
+	undiscovered []*pingResult // HTTP addresses whose native port was not found
 }
 
 // target resolves the flags. owner is the label that the server shows, "" for
 // the default one.
 func (a *app) target(owner string) (*target, error) {
-	list := a.conn.addrs
-	if list == "" {
-		list = a.getenv(envAddrs)
-	}
-	if list == "" {
-		list = defaultAddr
-	}
-	addrs, err := parseAddrs(list)
+	cfg, err := a.sessionConfig(owner)
 	if err != nil {
 		return nil, err
 	}
-	token, err := a.authToken()
-	if err != nil {
-		return nil, err
+	t := &target{session: cfg}
+	if native, http := a.addressLists(&a.conn.http); native != "" {
+		t.addrs, err = parseAddrs(native)
+	} else {
+		err = t.discoverNative(http)
 	}
-	tlsConfig, err := a.conn.tlsConfig()
-	if err != nil {
-		return nil, err
-	}
-	if owner == "" {
-		owner = defaultOwner()
-	}
-	return &target{addrs: addrs, session: session.Config{
-		TLS: tlsConfig, AuthToken: token, Owner: owner, Software: software(), Timeout: dialTimeout,
-	}}, nil
+	return t, err
 }
 
-// parseAddrs splits a list of addresses. A missing port is the native one.
+// sessionConfig reads the credentials once: their files may be pipes.
+func (a *app) sessionConfig(owner string) (session.Config, error) {
+	cfg, err := a.credentials()
+	cfg.Owner = cmp.Or(owner, defaultOwner())
+	return cfg, err
+}
+
+func (a *app) readCredentials() (cfg session.Config, err error) {
+	cfg = session.Config{Software: software(), Timeout: dialTimeout}
+	if cfg.AuthToken, err = a.authToken(); err == nil {
+		cfg.TLS, err = a.conn.tlsConfig()
+	}
+	return cfg, err
+}
+
+var errPortZero = errors.New("has port 0, which is only for listeners")
+
+// parseAddrs reads a list of native addresses.
 func parseAddrs(list string) ([]string, error) {
 	var addrs []string
-	for entry := range strings.SplitSeq(list, ",") {
-		addr, err := parseAddr(strings.TrimSpace(entry), defaultPort)
+	for _, entry := range parse.List(list) {
+		if strings.HasPrefix(entry, "http://") || strings.HasPrefix(entry, "https://") {
+			return nil, fmt.Errorf("address %q is a URL: pass it with --http or %s", entry, envHTTPAddrs)
+		}
+		addr, err := parse.Addr(entry, parse.NativePort)
+		if strings.HasSuffix(addr, ":0") {
+			err = errPortZero
+		}
 		if err != nil {
-			return nil, fmt.Errorf("address %q in %q: %w", entry, list, err)
+			return nil, fmt.Errorf("address %q %w", entry, err)
 		}
 		if !slices.Contains(addrs, addr) {
 			addrs = append(addrs, addr)
 		}
 	}
+	if len(addrs) == 0 {
+		return nil, fmt.Errorf("the address list %q is empty", list)
+	}
 	return addrs, nil
-}
-
-// parseAddr reads host:port, or a host that listens at a default port.
-func parseAddr(s, defaultPort string) (string, error) {
-	if strings.Contains(s, "/") {
-		return "", errors.New("give host:port, not a URL")
-	}
-	host, port, err := net.SplitHostPort(s)
-	if err != nil {
-		host, port = strings.TrimSuffix(strings.TrimPrefix(s, "["), "]"), defaultPort
-		if strings.Contains(host, ":") && net.ParseIP(host) == nil {
-			return "", errors.New("give host:port, an IPv6 host in brackets")
-		}
-	}
-	if host == "" {
-		return "", errors.New("the host is missing")
-	}
-	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return "", fmt.Errorf("port %q: 1 to 65535", port)
-	}
-	return net.JoinHostPort(host, port), nil
 }
 
 // authToken returns "" if none is configured.
 func (a *app) authToken() (string, error) {
-	file, literal := a.conn.authTokenFile, a.getenv(envAuthToken)
+	file, literal := a.conn.authTokenFile, a.setting(envAuthToken)
 	if file != "" {
 		return readToken(file)
 	}
-	file = a.getenv(envAuthTokenFile)
+	file = a.setting(envAuthTokenFile)
 	if file == "" {
 		return literal, nil
 	}
@@ -152,7 +143,7 @@ func readToken(file string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read auth token: %w", err)
 	}
-	token := strings.TrimSpace(string(content))
+	token := parse.Secret(content)
 	if token == "" {
 		return "", fmt.Errorf("read auth token: %s is empty", file)
 	}
@@ -162,12 +153,12 @@ func readToken(file string) (string, error) {
 // withVariables returns the TLS flags, and for those that are not given their
 // variables. A certificate and its key come from the same place.
 func (c connFlags) withVariables() (connFlags, error) {
-	switch value := c.getenv(envTLS); value {
-	case "true":
-		c.tls = true
-	case "", "false":
-	default:
-		return c, fmt.Errorf("%s: %q is neither true nor false", envTLS, value)
+	if value := c.getenv(envTLS); value != "" {
+		on, err := parse.Bool(value)
+		if err != nil {
+			return c, fmt.Errorf("%s: %q %w", envTLS, value, err)
+		}
+		c.tls = c.tls || on
 	}
 	c.tlsCA = cmp.Or(c.tlsCA, c.getenv(envTLSCA))
 	c.tlsServerName = cmp.Or(c.tlsServerName, c.getenv(envTLSServerName))
@@ -197,7 +188,7 @@ func (c *connFlags) makeTLSConfig() (*tls.Config, error) {
 			return nil, fmt.Errorf("--tls-ca: %w", err)
 		}
 		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(pem) {
+		if !config.RootCAs.AppendCertsFromPEM([]byte(parse.Text(pem))) {
 			return nil, fmt.Errorf("--tls-ca: %s holds no PEM certificate", c.tlsCA)
 		}
 	}
@@ -205,13 +196,22 @@ func (c *connFlags) makeTLSConfig() (*tls.Config, error) {
 		return nil, errors.New("--tls-cert and --tls-key: give both or neither")
 	}
 	if c.tlsCert != "" {
-		certificate, err := tls.LoadX509KeyPair(c.tlsCert, c.tlsKey)
+		certificate, err := loadKeyPair(c.tlsCert, c.tlsKey)
 		if err != nil {
 			return nil, fmt.Errorf("--tls-cert and --tls-key: %w", err)
 		}
 		config.Certificates = []tls.Certificate{certificate}
 	}
 	return config, nil
+}
+
+func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, certErr := os.ReadFile(certFile)
+	key, keyErr := os.ReadFile(keyFile)
+	if err := cmp.Or(certErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair([]byte(parse.Text(cert)), []byte(parse.Text(key)))
 }
 
 // defaultOwner is like the one of package client.

@@ -15,16 +15,15 @@ func newForceRelease(a *app) *cobra.Command {
 	var reason, token string
 	cmd := &cobra.Command{
 		Use:   "force-release KEY --reason WHY",
-		Short: "Take a lock away from its holder",
-		Long: `Take the lock on KEY away from its holder, and give it to the next in line.
+		Short: "Revoke a lock from its holder",
+		Long: `Revoke the lock on KEY and grant it to the next waiter. The command shows both
+and asks for confirmation.
 
-The holder may still be at work: its client is told that the lock is lost, but
-nothing stops a process that does not listen. Only the fencing token protects what
-it writes to. The command shows the holder and who is next, and asks first.
+The holder's client is notified, but the holder may keep working. Only the
+fencing token protects what it writes to.
 
-Exit codes: 0 released; 76 nobody holds KEY, or the holder changed meanwhile; 69 no
-node is active; 125 not confirmed, no server, or refused (with auth on the auth
-token needs the scope operate).`,
+Exit codes: 0 released; 76 KEY is not held, or the holder changed; 69 no active
+node; 125 not confirmed, no server, or refused (needs the operate scope).`,
 		Example: `  holdfast force-release nightly-report --reason "batch-7 hangs, see ticket 4711"
   holdfast force-release gpu --token 484183098613328 --reason "stuck" --yes`,
 		Args:              exactArgs("KEY"),
@@ -45,7 +44,7 @@ token needs the scope operate).`,
 	}
 	f.register(cmd)
 	cmd.Flags().StringVar(&reason, "reason", "", "`why`; it is kept in the node's log (required)")
-	cmd.Flags().StringVar(&token, "token", "", "the holder's fencing `token`, where several hold KEY")
+	cmd.Flags().StringVar(&token, "token", "", "the holder's fencing `token`, if KEY has several holders")
 	return cmd
 }
 
@@ -68,7 +67,7 @@ func (a *app) forceRelease(cmd *cobra.Command, f *operateFlags, key string, toke
 			named(holder.Owner), shown(holder.Remote), span(holder.HeldFor), holder.Token, span(holder.Lease))
 	}
 	fmt.Fprintln(a.stderr, inheritor(&lock))
-	if err := a.confirm(f, "Take it away?"); err != nil {
+	if err := a.confirm(f, "Force its release?"); err != nil {
 		return err
 	}
 	err = c.Post(cmd.Context(), "/v1/admin/force-release", map[string]any{"key": key, "token": holder.Token, "reason": reason}, nil)
@@ -91,7 +90,7 @@ func inheritor(l *httpapi.Lock) string {
 	if len(l.Waiters) == 0 {
 		return "Nobody waits for it."
 	}
-	return fmt.Sprintf("Next in line is %s, of %d who wait.", named(l.Waiters[0].Owner), l.WaitersTotal)
+	return fmt.Sprintf("Next in the queue is %s (%d waiting).", named(l.Waiters[0].Owner), l.WaitersTotal)
 }
 
 // pickHolder returns the holder with that token; for 0, the only one.
@@ -105,7 +104,7 @@ func pickHolder(l *httpapi.Lock, token uint64) (*httpapi.Holder, error) {
 	for i := range l.Holders {
 		h := &l.Holders[i]
 		if h.Token == 0 {
-			return nil, errors.New("this auth token may not see or take away locks of others: use one with the scope operate")
+			return nil, errors.New("this auth token may not see or revoke other clients' locks: use one with the scope operate")
 		}
 		if token == 0 || h.Token == token {
 			return h, nil

@@ -4,13 +4,13 @@ import (
 	"encoding/hex"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"holdfast/internal/parse"
 	"holdfast/wire"
 )
 
@@ -30,7 +30,8 @@ func (f oneOf) String() string {
 func (f oneOf) Type() string { return strings.Join(f.allowed, "|") }
 
 func (f oneOf) Set(s string) error {
-	if !slices.Contains(f.allowed, s) {
+	s, err := parse.Choice(s, f.allowed...)
+	if err != nil {
 		return fmt.Errorf("one of %s", strings.Join(f.allowed, ", "))
 	}
 	*f.value = s
@@ -56,7 +57,7 @@ const (
 
 func (o *outputFormat) register(cmd *cobra.Command) {
 	*o = outputTable
-	oneOf{(*string)(o), []string{string(outputTable), string(outputJSON)}}.register(cmd, "output", "o", "how to print")
+	oneOf{(*string)(o), []string{string(outputTable), string(outputJSON)}}.register(cmd, "output", "o", "output format")
 }
 
 // scriptFormat is how acquire, release and extend print.
@@ -71,7 +72,7 @@ const (
 func (f *scriptFormat) register(cmd *cobra.Command) {
 	*f = formatText
 	allowed := []string{string(formatText), string(formatJSON), string(formatEnv)}
-	oneOf{(*string)(f), allowed}.register(cmd, "format", "", "how to print")
+	oneOf{(*string)(f), allowed}.register(cmd, "format", "", "output format")
 }
 
 // longest is the longest lease or wait that can be asked for: they travel as
@@ -111,7 +112,7 @@ func refusedLease(message string, lease time.Duration) error {
 
 // parseToken reads a fencing token.
 func parseToken(s string) (uint64, error) {
-	token, err := strconv.ParseUint(s, 10, 64)
+	token, err := strconv.ParseUint(parse.Trim(s), 10, 64)
 	if err != nil || token == 0 {
 		return 0, fmt.Errorf("token %q: a number from 1 on, as acquire printed it", s)
 	}
@@ -121,7 +122,7 @@ func parseToken(s string) (uint64, error) {
 // parseTicket reads 32 hexadecimal digits, with or without a UUID's dashes.
 func parseTicket(s string) (wire.Ticket, error) {
 	var t wire.Ticket
-	digits := strings.ReplaceAll(s, "-", "")
+	digits := strings.ReplaceAll(parse.Trim(s), "-", "")
 	n, err := hex.Decode(t[:], []byte(digits[:min(len(digits), 2*len(t))]))
 	if err != nil || n != len(t) || len(digits) != 2*len(t) || t.IsZero() {
 		return t, fmt.Errorf("--ticket %q: a random UUID or 32 hexadecimal digits, not all zero", s)

@@ -23,17 +23,16 @@ func newHandoff(a *app) *cobra.Command {
 	var noWait bool
 	cmd := &cobra.Command{
 		Use:   "handoff [NODE]",
-		Short: "Make another node the active one",
-		Long: `Hand the service over from the active node to NODE; without it, to the first
-standby by rank that is in step. Locks, tokens and places in line stay, and clients
-follow by themselves. Nobody takes the service back until the new active is lost,
-the old one restarts, or it is handed back.
+		Short: "Switch over to another active node",
+		Long: `Make NODE the active node; by default, the first standby that is in sync. Locks,
+tokens and queues are kept, and clients follow automatically. Failback stays off
+until the new active node fails, the old one restarts, or you switch back.
 
-The command says what will happen and asks first. Then it waits until the other node
-is active, and says how long that took.
+The command asks for confirmation and waits until NODE is active.
 
-Exit codes: 0 done (with --no-wait: begun); 1 it came to nothing, the old node still
-serves; 69 no node is active; 125 not confirmed, no server, or refused.`,
+Exit codes: 0 done (with --no-wait: started); 1 the switchover failed and the
+old node is still active; 69 no active node; 125 not confirmed, no server, or
+refused.`,
 		Example: `  holdfast handoff
   holdfast handoff n2 --yes && ssh n1 sudo reboot`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -74,8 +73,8 @@ func (a *app) handoff(ctx context.Context, c *httpapi.Client, f *operateFlags, t
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(a.stderr, "%s is the active. %s will take over, and clients will follow by themselves.\n", shown(from.Name), shown(target.Name))
-	if err := a.confirm(f, "Hand over?"); err != nil {
+	fmt.Fprintf(a.stderr, "%s is the active node. %s will take over, and clients will follow automatically.\n", shown(from.Name), shown(target.Name))
+	if err := a.confirm(f, "Switch over?"); err != nil {
 		return err
 	}
 	begun := time.Now()
@@ -107,7 +106,7 @@ func successor(view *httpapi.Cluster, name string) (*httpapi.Member, error) {
 		switch {
 		case name != "" && node.Name != name:
 		case node.Name == view.Active.Name && name != "":
-			return nil, fmt.Errorf("%s is the active already", shown(name))
+			return nil, fmt.Errorf("%s is already the active node", shown(name))
 		case node.Name == view.Active.Name:
 		case node.Alive && node.Synced:
 			return node, nil
@@ -116,16 +115,16 @@ func successor(view *httpapi.Cluster, name string) (*httpapi.Member, error) {
 		}
 	}
 	if name != "" {
-		return nil, fmt.Errorf("%s is no node of this cluster: 'holdfast status' lists them", shown(name))
+		return nil, fmt.Errorf("%s is not a node of this cluster: 'holdfast status' lists them", shown(name))
 	}
-	return nil, errors.New("there is no other node that is in step: 'holdfast status' shows them")
+	return nil, errors.New("there is no other node that is in sync: 'holdfast status' shows them")
 }
 
 func stateOfMember(m *httpapi.Member) string {
 	if !m.Alive {
-		return "it is not heard"
+		return "it is unreachable"
 	}
-	return "it is not in step"
+	return "it is not in sync"
 }
 
 // awaitActive returns once that node serves.
@@ -143,9 +142,9 @@ func awaitActive(ctx context.Context, c *httpapi.Client, name string) error {
 		case <-time.After(handoffLook):
 		case <-ctx.Done():
 			if last == "" {
-				return exitWith(exitNoActive, fmt.Errorf("no node is known as the active %v after the hand-off began: look with 'holdfast status'", handoffTime))
+				return exitWith(exitNoActive, fmt.Errorf("no active node is known %v after the switchover began: see 'holdfast status'", handoffTime))
 			}
-			return exitWith(exitBadNews, fmt.Errorf("the hand-off came to nothing: after %v the active is %s. Its log says why", handoffTime, shown(last)))
+			return exitWith(exitBadNews, fmt.Errorf("the switchover failed: after %v the active node is %s. Its log says why", handoffTime, shown(last)))
 		}
 	}
 }

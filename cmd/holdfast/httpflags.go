@@ -1,24 +1,24 @@
 package main
 
 import (
+	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"holdfast/cmd/holdfast/internal/httpapi"
+	"holdfast/internal/parse"
 )
 
 const (
 	defaultHTTPAddr = "127.0.0.1:7621"
-	defaultHTTPPort = "7621"
 
 	envHTTPAddrs = "HOLDFAST_HTTP_ADDRS"
 )
@@ -27,75 +27,73 @@ const (
 type httpFlags struct{ addrs string }
 
 func (f *httpFlags) register(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.addrs, "http", "", "HTTP `addresses` of the nodes, separated by commas\n(default $"+envHTTPAddrs+", then http://"+defaultHTTPAddr+")")
+	cmd.Flags().StringVar(&f.addrs, "http", "", "HTTP `addresses` of the nodes, separated by commas\n(default $"+envHTTPAddrs+", or discovered from the native addresses)")
 }
 
 // api returns a client for the HTTP port. patience is how long it looks for an
 // active while nodes answer.
 func (a *app) api(f *httpFlags, patience time.Duration) (*httpapi.Client, error) {
-	if a.conn.addrs != "" {
-		return nil, errors.New("--addr names native addresses, and this command uses the HTTP port: name that with --http")
-	}
-	tlsConfig, err := a.conn.tlsConfig()
+	return a.apiWithin(context.Background(), f, patience)
+}
+
+// apiWithin is api for callers that limit how long port discovery may take.
+func (a *app) apiWithin(ctx context.Context, f *httpFlags, patience time.Duration) (*httpapi.Client, error) {
+	cfg, err := a.sessionConfig("")
 	if err != nil {
 		return nil, err
 	}
-	list := f.addrs
-	if list == "" {
-		list = a.getenv(envHTTPAddrs)
+	var bases []*url.URL
+	if native, list := a.addressLists(f); list != "" {
+		bases, err = parseHTTPAddrs(list, cfg.TLS != nil)
+	} else {
+		bases, err = discoverHTTP(ctx, native, cfg)
 	}
-	if list == "" {
-		list = defaultHTTPAddr
-	}
-	bases, err := parseHTTPAddrs(list, tlsConfig != nil)
 	if err != nil {
 		return nil, err
 	}
-	token, err := a.authToken()
-	if err != nil {
-		return nil, err
-	}
-	return httpapi.New(httpapi.Config{Bases: bases, TLS: tlsConfig, AuthToken: token, Software: software(), Patience: patience}), nil
+	return httpapi.New(httpapi.Config{Bases: bases, TLS: cfg.TLS, AuthToken: cfg.AuthToken, Software: cfg.Software, Patience: patience}), nil
 }
 
 // parseHTTPAddrs splits a list of URLs or addresses. An address without a scheme
 // is https if secure is set; one without a port is then at the node's own.
 func parseHTTPAddrs(list string, secure bool) ([]*url.URL, error) {
 	var bases []*url.URL
-	for entry := range strings.SplitSeq(list, ",") {
-		base, err := parseHTTPAddr(strings.TrimSpace(entry), secure)
+	for _, entry := range parse.List(list) {
+		base, err := parseHTTPAddr(entry, secure)
 		if err != nil {
-			return nil, fmt.Errorf("HTTP address %q in %q: %w", entry, list, err)
+			return nil, fmt.Errorf("HTTP address %q %w", entry, err)
 		}
 		if !slices.ContainsFunc(bases, func(other *url.URL) bool { return *other == *base }) {
 			bases = append(bases, base)
 		}
 	}
+	if len(bases) == 0 {
+		return nil, fmt.Errorf("the HTTP address list %q is empty", list)
+	}
 	return bases, nil
 }
 
 func parseHTTPAddr(s string, secure bool) (*url.URL, error) {
-	scheme, rest, found := strings.Cut(s, "://")
-	port := map[string]string{"http": "80", "https": "443"}[scheme]
-	switch {
-	case !found && secure:
-		scheme, rest, port = "https", s, defaultHTTPPort
-	case !found:
-		scheme, rest, port = "http", s, defaultHTTPPort
-	case port == "":
-		return nil, errors.New("the scheme must be http or https")
-	case secure && scheme == "http":
-		return nil, errors.New("the --tls flags ask for https")
+	scheme := "http"
+	if secure {
+		scheme = "https"
 	}
-	rest = strings.TrimSuffix(rest, "/")
-	if strings.ContainsAny(rest, "/?#@ ") {
-		return nil, errors.New("give scheme, host and port only")
-	}
-	host, err := parseAddr(rest, port)
+	text, err := parse.URL(s, scheme)
 	if err != nil {
 		return nil, err
 	}
-	return &url.URL{Scheme: scheme, Host: host}, nil
+	base, err := url.Parse(text)
+	switch {
+	case err != nil:
+		return nil, err
+	case secure && base.Scheme == "http":
+		return nil, errors.New("is plain HTTP, but the --tls flags ask for https")
+	case base.Port() == "0":
+		return nil, errPortZero
+	case base.Port() == "":
+		base.Host += map[string]string{"http": ":80", "https": ":443"}[base.Scheme]
+	}
+	return base, nil
 }
 
 // httpFailure adds to an error of the HTTP port what to do about it, and the exit
@@ -119,7 +117,7 @@ func httpFailure(err error) error {
 }
 
 const (
-	adviceNoHTTP    = "No server listens there: start one with 'holdfastd', or name another with --http or " + envHTTPAddrs + "."
-	adviceNoTLS     = "That port speaks no TLS: leave the --tls flags out, and write http:// before its address."
-	adviceAuthority = "Name the file with its authority's certificate with --tls-ca or " + envTLSCA + "."
+	adviceNoHTTP    = "Check the address. In a cluster another node may be active: list all nodes in --http or " + envHTTPAddrs + "."
+	adviceNoTLS     = "That port does not use TLS: omit the --tls flags and use http://."
+	adviceAuthority = "Pass the CA certificate with --tls-ca or " + envTLSCA + "."
 )

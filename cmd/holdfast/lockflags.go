@@ -31,11 +31,11 @@ type lockFlags struct {
 func (f *lockFlags) register(cmd *cobra.Command, leaseUsage string) {
 	flags := cmd.Flags()
 	flags.DurationVar(&f.lease, "lease", 0, leaseUsage)
-	flags.DurationVar(&f.wait, "wait", -1, "wait in line at most that long; 0 = do not wait (default without bound)")
+	flags.DurationVar(&f.wait, "wait", -1, "longest wait in the queue; 0 = do not wait (default unlimited)")
 	flags.BoolVar(&f.try, "try", false, "do not wait: the same as --wait 0")
-	flags.IntVar(&f.slots, "slots", 0, "let so many hold the key at once; all must name the same number (default 1)")
-	flags.BoolVar(&f.shared, "shared", false, "share the key with others that also say --shared")
-	flags.StringVar(&f.owner, "owner", "", "label that people see beside the lock (default host/process:pid)")
+	flags.IntVar(&f.slots, "slots", 0, "semaphore size; all users of the key must give the same number (default 1)")
+	flags.BoolVar(&f.shared, "shared", false, "take a shared (read) lock")
+	flags.StringVar(&f.owner, "owner", "", "label shown with the lock (default host/process:pid)")
 	flags.Lookup("wait").DefValue = "0s" // pflag's "zero": it prints no default of its own
 }
 
@@ -155,13 +155,10 @@ func (a *app) reach(ctx context.Context, c *client.Client) error {
 // whyNoActive asks each address what is wrong there. Where one answers after all,
 // it returns err: then none serves.
 func (a *app) whyNoActive(ctx context.Context, err error) error {
-	t, failure := a.target("")
-	if failure != nil {
-		return failure
-	}
+	t := *a.connected
 	t.session.Timeout = reachStep
 	var missed []error
-	for _, r := range pingAll(ctx, t, 0, 0) {
+	for _, r := range pingAll(ctx, &t, 0, 0) {
 		if r.err == nil {
 			return err
 		}
@@ -209,6 +206,7 @@ func (a *app) connect(owner string, extra ...client.Option) (*client.Client, err
 	if err != nil {
 		return nil, err
 	}
+	a.connected = t
 	options := []client.Option{
 		client.WithLogger(a.logger()), client.WithPatience(),
 		client.WithAuthToken(t.session.AuthToken),

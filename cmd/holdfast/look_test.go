@@ -182,10 +182,10 @@ func TestTLSOnOneSide(t *testing.T) {
 		stderr string
 	}{
 		{[]string{"ls", "--http", "https://" + plain.http}, adviceNoTLS},
-		{[]string{"ls", "--http", "http://" + secure.http}, "this port wants TLS: write https://"},
+		{[]string{"ls", "--http", "http://" + secure.http}, "this port requires TLS: write https://"},
 		{[]string{"ls", "--http", "https://" + secure.http}, adviceAuthority},
-		{[]string{"acquire", "job", "--addr", plain.addr, "--tls"}, "this port speaks no TLS; leave the --tls flags out"},
-		{[]string{"acquire", "job", "--addr", secure.addr}, "this port wants TLS; add --tls"},
+		{[]string{"acquire", "job", "--addr", plain.addr, "--tls"}, "this port does not use TLS; leave the --tls flags out"},
+		{[]string{"acquire", "job", "--addr", secure.addr}, "this port requires TLS; add --tls"},
 	} {
 		if o := command(t.Context(), nil, c.args...); o.code != exitFailure || !strings.Contains(o.stderr, c.stderr) {
 			t.Errorf("%q: %+v; want %q", c.args, o, c.stderr)

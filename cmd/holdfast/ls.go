@@ -46,16 +46,16 @@ func newLs(a *app) *cobra.Command {
 	var f lsFlags
 	cmd := &cobra.Command{
 		Use:   "ls [PREFIX]",
-		Short: "List keys: who holds them, and how many wait",
-		Long: `List the keys that are held or waited for; with PREFIX, those that begin so.
+		Short: "List keys with their holders and queue lengths",
+		Long: `List the keys that are held or waited for, optionally only those with PREFIX.
 
-Where several hold a key, OWNER, HELD FOR, LEASE and TOKEN are those of the one
-with the lowest token. When more keys match than --limit, the last line, on
-standard error, says how many there are. They are fetched page by page: --limit 0
-lists a million keys without needing memory for them. In a listing of several
-pages each page is as of its own moment.
+For a key with several holders, OWNER, HELD FOR, LEASE and TOKEN describe the
+one with the lowest token. If more than --limit keys match, stderr gives the
+total. Keys are fetched page by page, so --limit 0 needs little memory, but a
+long listing is not a snapshot.
 
-Exit codes: 0 listed, be it none; 69 no node is active; 125 no server, or refused.`,
+Exit codes: 0 listed, even if empty; 69 no active node; 125 no server, or
+refused.`,
 		Example: `  holdfast ls billing/
   holdfast ls --min-waiters 1 --sort oldest-wait
   holdfast ls --limit 0 -o json | jq -r '.items[].key'`,
@@ -96,11 +96,11 @@ func (f *lsFlags) register(cmd *cobra.Command) {
 	flags.StringVar(&f.contains, "contains", "", "only keys with this `text` in them")
 	oneOf{&f.state, []string{"held", "free"}}.register(cmd, "state", "", "only keys in this state; free ones are listed while somebody waits")
 	flags.StringVar(&f.owner, "owner", "", "only keys held by this `name`")
-	flags.IntVar(&f.minWaiters, "min-waiters", 0, "only keys that so many wait for")
+	flags.IntVar(&f.minWaiters, "min-waiters", 0, "only keys with at least this many waiters")
 	f.sort = "key"
 	oneOf{&f.sort, keyColumnNames}.register(cmd, "sort", "", "column to sort by")
 	oneOf{&f.order, []string{"asc", "desc"}}.register(cmd, "order", "", "smallest or largest first\n(default desc for held-for, waiters, oldest-wait and token, else asc)")
-	flags.IntVar(&f.limit, "limit", 100, "list so many keys at most; 0 for all")
+	flags.IntVar(&f.limit, "limit", 100, "maximum number of keys; 0 for all")
 	registerLocal(cmd, &f.local)
 	f.output.register(cmd)
 }

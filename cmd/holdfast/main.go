@@ -6,12 +6,15 @@ import (
 	"context"
 	"io"
 	"os"
+
+	"holdfast/cmd/holdfast/internal/child"
 )
 
 // version is set by the linker (see the Makefile).
 var version string
 
 func main() {
+	child.RunGuardian()
 	os.Exit(run(context.Background(), os.Args[1:], os.Environ(), os.Stdout, os.Stderr))
 }
 

@@ -65,7 +65,7 @@ func TestOperateCluster(t *testing.T) {
 		t.Errorf("completion: %+v", o)
 	}
 	for args, want := range map[string]string{
-		"n1": "n1 is the active already", "n9": "n9 is no node of this cluster", "n2": "there is no terminal to ask at",
+		"n1": "n1 is already the active node", "n9": "n9 is not a node of this cluster", "n2": "needs a terminal",
 	} {
 		if o := from.command("handoff", args); o.code != exitFailure || !strings.Contains(o.stderr, want) {
 			t.Errorf("handoff %s: %+v", args, o)
@@ -75,7 +75,7 @@ func TestOperateCluster(t *testing.T) {
 		t.Errorf("handoff: %s", out)
 	}
 	watch.wantEvent("  watching  ", "n3")
-	if out := from.must("status"); !strings.Contains(out, "take-back is off") || !strings.Contains(out, "'holdfast handoff n1'") {
+	if out := from.must("status"); !strings.Contains(out, "failback is off") || !strings.Contains(out, "'holdfast handoff n1'") {
 		t.Errorf("status after the hand-off: %s", out)
 	}
 	if out := from.must("show", "job"); !strings.Contains(out, token) {
@@ -86,7 +86,7 @@ func TestOperateCluster(t *testing.T) {
 	from.awaitStatus(func(s *statusDocument) bool { return s.Active == "n1" && s.Held != nil && *s.Held == 1 })
 	watch.wantEvent("  interrupted  ")
 	watch.wantEvent("  watching  ", "n1")
-	if o := from.command("status"); o.code != 0 || !strings.Contains(o.stdout, "WRONG  n3 is down, or cut off") {
+	if o := from.command("status"); o.code != 0 || !strings.Contains(o.stdout, "WRONG  n3 is down or partitioned") {
 		t.Errorf("status without n3: %+v", o)
 	}
 	watch.signal(syscall.SIGINT)
@@ -104,7 +104,7 @@ func TestForceRelease(t *testing.T) {
 		code   int
 		stderr string
 	}{
-		{[]string{"job"}, exitFailure, "there is no terminal to ask at. If you want it, repeat the command with --yes"},
+		{[]string{"job"}, exitFailure, "confirmation needs a terminal. To skip it, repeat the command with --yes"},
 		{[]string{"free", "--yes"}, exitLost, "nobody holds free"},
 		{[]string{"job", "--yes", "--token", "8"}, exitLost, "token 8 does not hold job"},
 		{[]string{"job", "--yes", "--token", token}, 0, "job is held by owner-of-job"},
@@ -147,7 +147,7 @@ func TestRemoveWaiter(t *testing.T) {
 	if o := remove("--yes", "--position", "2"); o.stdout != "second does not wait for job any more\n" {
 		t.Errorf("%+v", o)
 	}
-	if o := waiters[1].wantExit(exitNotAcquired); !strings.Contains(o.stderr, "an operator took it out of the line") {
+	if o := waiters[1].wantExit(exitNotAcquired); !strings.Contains(o.stderr, "an operator removed it from the queue") {
 		t.Errorf("the one who was removed: %+v", o)
 	}
 	h.release()

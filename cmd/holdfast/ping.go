@@ -41,11 +41,11 @@ func newPing(a *app) *cobra.Command {
 	var output outputFormat
 	cmd := &cobra.Command{
 		Use:   "ping",
-		Short: "Ask every node who it is and how fast it answers",
-		Long: `Connect to each address, and print the node's name, its role, its software and
-the round trips of COUNT pings (after the connection is open).
+		Short: "Show each node's role and round-trip time",
+		Long: `Connect to each address and print the node's name, role and version, and the
+round-trip times of --count pings.
 
-Exit codes: 0 all answered; 1 one can't be reached or did not answer; 125 usage.`,
+Exit codes: 0 all responded; 1 a node is unreachable; 125 usage.`,
 		Example: `  holdfast ping
   holdfast ping --addr 10.0.0.1,10.0.0.2,10.0.0.3 -c 10 -o json`,
 		Args: exactArgs(),
@@ -57,7 +57,7 @@ Exit codes: 0 all answered; 1 one can't be reached or did not answer; 125 usage.
 			if err != nil {
 				return err
 			}
-			results := pingAll(cmd.Context(), t, count, interval)
+			results := append(pingAll(cmd.Context(), t, count, interval), t.undiscovered...)
 			if output == outputJSON {
 				err = writeJSON(a.stdout, results)
 			} else {
@@ -73,6 +73,7 @@ Exit codes: 0 all answered; 1 one can't be reached or did not answer; 125 usage.
 	flags.IntVarP(&count, "count", "c", 3, "pings for each address")
 	flags.DurationVarP(&interval, "interval", "i", 200*time.Millisecond, "time between pings")
 	output.register(cmd)
+	a.conn.http.register(cmd)
 	return cmd
 }
 

@@ -23,15 +23,12 @@ func newRelease(a *app) *cobra.Command {
 	var format scriptFormat
 	cmd := &cobra.Command{
 		Use:   "release KEY TOKEN",
-		Short: "Give a lock back",
-		Long: `Give back the lock on KEY that was granted with TOKEN. It goes to whoever
-waits first.
+		Short: "Release a lock",
+		Long: `Release the lock on KEY that was granted with TOKEN. This works from any process
+on any machine. If no server responds, it is retried for 5 seconds.
 
-The token is all that is needed: any process on any machine may release. While
-no server answers, the release is tried again for 5 seconds.
-
-Exit codes: 0 released; 76 TOKEN does not hold KEY (its lease ran out, it was
-released before, or it never did); 125 no server, or refused.`,
+Exit codes: 0 released; 76 TOKEN does not hold KEY (expired, already released,
+or wrong); 125 no server, or refused.`,
 		Example: `  T=$(holdfast acquire deploy) && ./deploy.sh; holdfast release deploy "$T"`,
 		Args:    exactArgs("KEY", "TOKEN"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -45,6 +42,7 @@ released before, or it never did); 125 no server, or refused.`,
 		},
 	}
 	format.register(cmd)
+	a.conn.http.register(cmd)
 	return cmd
 }
 
@@ -65,12 +63,12 @@ func newExtend(a *app) *cobra.Command {
 	var lease time.Duration
 	cmd := &cobra.Command{
 		Use:   "extend KEY TOKEN",
-		Short: "Let a lease run longer, or shorter",
-		Long: `Set the lease of the lock on KEY that was granted with TOKEN: it runs out that
-long from now, be it later or earlier than before. Prints the new lease.
+		Short: "Lengthen or shorten a lease",
+		Long: `Set the lease of the lock on KEY that was granted with TOKEN, counted from now,
+and print it.
 
 Exit codes: 0 extended; 76 TOKEN does not hold KEY; 125 no server, or refused
-(a lease above the server's maximum).`,
+(such as a lease above the server's maximum).`,
 		Example: `  holdfast extend deploy "$T" --lease 10m`,
 		Args:    exactArgs("KEY", "TOKEN"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -88,8 +86,9 @@ Exit codes: 0 extended; 76 TOKEN does not hold KEY; 125 no server, or refused
 			return writeExtended(a.stdout, format, args, granted)
 		},
 	}
-	cmd.Flags().DurationVar(&lease, "lease", 0, "new lease, from now (default the server's, 30s as it comes)")
+	cmd.Flags().DurationVar(&lease, "lease", 0, "new lease, from now (default the server's, normally 30s)")
 	format.register(cmd)
+	a.conn.http.register(cmd)
 	return cmd
 }
 
@@ -141,8 +140,8 @@ func withAdvice(err error) error {
 
 const (
 	adviceAuth     = "Name the auth token's file with --auth-token-file or " + envAuthTokenFile + ", or set " + envAuthToken + "."
-	adviceRights   = "It takes an auth token with that scope and for that key: 'holdfast token' makes one."
-	adviceMismatch = "All who use a key at one time must agree on --slots and --shared."
-	adviceNoActive = "No node serves: 'holdfast status' shows why."
-	adviceNoServer = "Start a server there with 'holdfastd', or name another by its native port (7620, not 7621) with --addr or " + envAddrs + "."
+	adviceRights   = "This needs an auth token with that scope and key prefix: 'holdfast token' creates one."
+	adviceMismatch = "Concurrent users of a key must agree on --slots and --shared."
+	adviceNoActive = "No node is active: 'holdfast status' shows why."
+	adviceNoServer = "Check the address (the native port is 7620 by default). In a cluster another node may be active: list all nodes in --addr or " + envAddrs + "."
 )

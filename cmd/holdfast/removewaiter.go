@@ -18,15 +18,15 @@ func newRemoveWaiter(a *app) *cobra.Command {
 	var position int
 	cmd := &cobra.Command{
 		Use:   "remove-waiter KEY --reason WHY",
-		Short: "Take somebody out of the line for a lock",
-		Long: `Take a waiter out of the line for KEY: its request ends as not granted.
+		Short: "Remove a waiter from a lock's queue",
+		Long: `Remove a waiter from the queue for KEY. Its request ends as not granted.
 
-Name the waiter by its --position or by its --ticket, as 'holdfast show' lists them; where a
-single one waits, neither is needed. The command shows who it is, and asks first.
-The one who was shown is removed, also if the line has moved meanwhile.
+If there are several, select one by --position or --ticket, as listed by
+'holdfast show'. The command asks for confirmation and removes the waiter that
+it showed, even if the queue has moved.
 
-Exit codes: 0 removed; 76 it does not wait any more; 69 no node is active; 125 not
-confirmed, no server, or refused (with auth on the auth token needs the scope operate).`,
+Exit codes: 0 removed; 76 no longer waiting; 69 no active node; 125 not
+confirmed, no server, or refused (needs the operate scope).`,
 		Example: `  holdfast remove-waiter nightly-report --position 2 --reason "started twice"`,
 		Args:    exactArgs("KEY"), ValidArgsFunction: a.completeKeys(&f.http),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -48,7 +48,7 @@ confirmed, no server, or refused (with auth on the auth token needs the scope op
 	}
 	f.register(cmd)
 	cmd.Flags().StringVar(&reason, "reason", "", "`why`; it is kept in the node's log (required)")
-	cmd.Flags().IntVar(&position, "position", 0, "the waiter's `place` in line, 1 = next")
+	cmd.Flags().IntVar(&position, "position", 0, "the waiter's `position` in the queue, 1 = next")
 	cmd.Flags().StringVar(&ticket, "ticket", "", "the waiter's ticket")
 	return cmd
 }
@@ -68,7 +68,7 @@ func (a *app) removeWaiter(cmd *cobra.Command, f *operateFlags, key, reason stri
 		return err
 	}
 	if waiter.Position > 0 {
-		fmt.Fprintf(a.stderr, "%s at %s has waited for %s for %s; it is number %d of %d in line.\n",
+		fmt.Fprintf(a.stderr, "%s at %s has waited for %s for %s; it is number %d of %d in the queue.\n",
 			named(waiter.Owner), shown(waiter.Remote), shown(key), span(waiter.WaitingFor), waiter.Position, lock.WaitersTotal)
 	}
 	if err := a.confirm(f, "Remove it?"); err != nil {

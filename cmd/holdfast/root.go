@@ -12,19 +12,20 @@ import (
 func newRoot(a *app) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "holdfast",
-		Short: "Take locks from a Holdfast server, and look after it",
-		Long: `Take locks from a Holdfast server, run commands under them, see who holds what, and
-operate and measure a server.
+		Short: "Take locks from a Holdfast server, and operate it",
+		Long: `Take locks from a Holdfast server, run commands under them, and inspect, operate
+and benchmark a cluster.
 
-A lock has a key, a lease (after which the server takes it back by itself) and
-a fencing token: a number that rises with every grant, so that a resource can
-refuse whoever comes with an older one.
+A lock has a key, a lease after which it expires, and a fencing token: a number
+that increases with each grant, so that a resource can refuse a stale holder.
 
-Results go to standard output, everything else to standard error.
+Either --addr (HOLDFAST_ADDRS) or --http (HOLDFAST_HTTP_ADDRS) is enough to find
+a cluster. Durations may be written as 30 (seconds), 500ms, 5min or 1d. Results
+go to stdout, everything else to stderr.
 
-Exit codes: 0 done; 69 no node is active; 75 not acquired in time; 76 not held, or
-lost; 125 holdfast itself failed (usage, no server, refused); 128+n ended by signal
-n. Commands with others say so in their help.`,
+Exit codes: 0 success; 69 no active node; 75 not acquired; 76 not held, or lost;
+125 holdfast itself failed (usage, no server, refused); 128+n ended by signal n.
+Each command's help lists its own.`,
 		Example: `  holdfast run nightly-report --try -- ./report.sh     only one at a time, on any machine
   T=$(holdfast acquire deploy --lease 10m --wait 1m)   for scripts
   holdfast release deploy "$T"
@@ -41,13 +42,16 @@ n. Commands with others say so in their help.`,
 	root.SetFlagErrorFunc(flagError)
 	flags := root.PersistentFlags()
 	a.conn.register(flags)
-	flags.BoolVarP(&a.quiet, "quiet", "q", false, "errors only: no warnings, and no word when a lock is taken")
-	flags.BoolVarP(&a.verbose, "verbose", "v", false, "log what happens to the connections")
+	flags.BoolVarP(&a.quiet, "quiet", "q", false, "suppress warnings, and the message that a lock is taken")
+	flags.BoolVarP(&a.verbose, "verbose", "v", false, "log connection events")
 	addGroup(root, "Locks:", newAcquire(a), newRelease(a), newExtend(a), newRun(a))
-	addGroup(root, "Look:", newStatus(a), newLs(a), newShow(a), newWatch(a), newTop(a), newPing(a))
+	addGroup(root, "Inspect:", newStatus(a), newLs(a), newShow(a), newWatch(a), newTop(a), newPing(a))
 	addGroup(root, "Operate:", newForceRelease(a), newRemoveWaiter(a), newHandoff(a), newMember(a), newToken(a))
 	addGroup(root, "Test:", newBench(a), newCanary(a), newConformance(a))
 	root.AddCommand(newVersion(a))
+	root.Version = versionLine()
+	root.SetVersionTemplate("{{.Version}}\n")
+	acceptSpellings(root)
 	return root
 }
 
@@ -65,20 +69,13 @@ func usageError(cmd *cobra.Command, err error) error {
 	return fmt.Errorf("%w\nSee '%s --help'", err, cmd.CommandPath())
 }
 
-// flagWants are the kinds of flags whose parser answers in Go's words.
-var flagWants = map[string]string{
-	"bool":     "true or false",
-	"duration": "a number with its unit, such as 30s, 10m or 1h30m",
-	"int":      "a whole number",
-}
-
 // flagError words what is wrong with a flag as the commands themselves do.
 func flagError(cmd *cobra.Command, err error) error {
 	var invalid *pflag.InvalidValueError
 	if errors.As(err, &invalid) {
-		want := flagWants[invalid.GetFlag().Value.Type()]
-		if want == "" {
-			want = errors.Unwrap(invalid).Error()
+		want := errors.Unwrap(invalid).Error()
+		if invalid.GetFlag().Value.Type() == "int" {
+			want = "a whole number"
 		}
 		err = fmt.Errorf("--%s: %q; %s", invalid.GetFlag().Name, invalid.GetValue(), want)
 	}

@@ -259,7 +259,7 @@ func TestRunLostLock(t *testing.T) {
 		"term":            {nil, onTerm + forever, []string{"term"}, exitLost, "ending the command (SIGTERM, SIGKILL after 5s)"},
 		"term is ignored": {[]string{"--kill-after", "10ms"}, `trap '' TERM; ` + forever, nil, exitLost, "ending the command"},
 		"kill":            {[]string{"--on-lost", "kill"}, onTerm + forever, nil, exitLost, "killing the command"},
-		"ignore":          {[]string{"--on-lost", "ignore"}, "echo ready; sleep 3; echo done; exit 3", []string{"done"}, 3, "the command goes on without it"},
+		"ignore":          {[]string{"--on-lost", "ignore"}, "echo ready; sleep 3; echo done; exit 3", []string{"done"}, 3, "the command continues without it"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -271,7 +271,7 @@ func TestRunLostLock(t *testing.T) {
 				p.wantLine(line)
 			}
 			o := p.wantExit(c.code)
-			if !strings.Contains(o.stderr, c.stderr) || !strings.Contains(o.stderr, "its lease ran out") || o.stdout != "" {
+			if !strings.Contains(o.stderr, c.stderr) || !strings.Contains(o.stderr, "its lease expired") || o.stdout != "" {
 				t.Errorf("printed %q and %q; want %q in it", o.stdout, o.stderr, c.stderr)
 			}
 		})
@@ -338,7 +338,7 @@ func TestRunReleaseFindsTheLockLost(t *testing.T) {
 	s.must("release", "job", token) // behind its back
 	p.signal(unix.SIGTERM)
 	o := p.wantExit(exitLost)
-	if !strings.Contains(o.stderr, "the command was not covered until its end") {
+	if !strings.Contains(o.stderr, "the command was not protected to its end") {
 		t.Errorf("standard error %q", o.stderr)
 	}
 }

@@ -40,6 +40,7 @@ type runFlags struct {
 	lock        lockFlags
 	onLost      lostPolicy
 	killAfter   time.Duration
+	holdAtLeast time.Duration
 	onContended string // a key of hints; empty = the command is not told
 }
 
@@ -48,31 +49,33 @@ func newRun(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run KEY [flags] -- CMD [ARG...]",
 		Short: "Run a command while holding a lock",
-		Long: `Wait in line for the lock on KEY, run CMD, and give the lock back when CMD and
-everything that it started has ended. The lease is extended all the while.
+		Long: `Wait for the lock on KEY, run CMD, and release the lock when CMD and its
+descendants have ended. The lease is extended automatically.
 
-CMD gets HOLDFAST_KEY and HOLDFAST_FENCING_TOKEN; variables with Holdfast's
-secrets are removed from its environment.
+CMD gets HOLDFAST_KEY and HOLDFAST_FENCING_TOKEN. Holdfast's secrets are removed
+from its environment.
 
-Signals (HUP, INT, QUIT, TERM, USR1, USR2, ALRM, WINCH) are passed on to CMD.
-While waiting for the lock they withdraw the request and end holdfast instead.
-CMD stays in holdfast's process group, so Ctrl-C, Ctrl-Z and pipelines work as
-if it had been started directly; what the terminal sent is not sent again.
+Signals (HUP, INT, QUIT, TERM, USR1, USR2, ALRM, WINCH) are forwarded to CMD;
+during the wait they cancel the request. CMD stays in holdfast's process group,
+so Ctrl-C, Ctrl-Z and pipelines work as usual.
 
-If the lock is lost while CMD runs (no server for a whole lease, released by an
-operator, holdfast stopped for too long), --on-lost says what happens: term
-(SIGTERM, and SIGKILL after --kill-after), kill, or ignore. The same happens,
-without the second step, when holdfast itself is killed (Linux).
+If the lock is lost (no server for a whole lease, a forced release, holdfast
+stopped for too long), --on-lost applies: term (SIGTERM, then SIGKILL after
+--kill-after), kill, or ignore. On Linux it applies to all of CMD's descendants,
+and also when holdfast itself is killed.
 
-With --on-contended, CMD gets that signal once others wait for the lock, so that
-it can finish its step and leave. On Linux usr1 and usr2 are sent only when CMD
-has a handler for them.
+--hold-at-least makes a cron job run once per period although hosts start it
+seconds apart: run returns when CMD ends, and the key stays held for the rest.
 
-Exit codes: CMD's own; 75 not granted in time, or taken; 76 lost while CMD ran;
-125 holdfast itself failed; 126 CMD is not executable; 127 CMD was not found;
-128+n CMD, or the wait, was ended by signal n.`,
+--on-contended signals CMD when others wait for the lock, so that it can finish
+its step and exit. On Linux, usr1 and usr2 are delayed until CMD has a handler.
+
+Exit codes: CMD's own; 75 not acquired; 76 lost while CMD ran; 125 holdfast
+itself failed; 126 CMD is not executable; 127 CMD was not found; 128+n CMD or
+the wait was ended by signal n.`,
 		Example: `  holdfast run nightly-report --try -- ./report.sh
   holdfast run deploy --wait 10m --lease 15s -- make deploy
+  holdfast run sync-orders --hold-at-least 4m -q -- ./sync.sh
   holdfast run gpu --slots 4 -- python train.py
   holdfast run backfill --on-contended usr1 -- ./backfill.sh
   holdfast run db-schema --on-lost kill -- sh -c './migrate --fence "$HOLDFAST_FENCING_TOKEN"'`,
@@ -85,15 +88,17 @@ Exit codes: CMD's own; 75 not granted in time, or taken; 76 lost while CMD ran;
 		},
 	}
 	f.register(cmd)
+	a.conn.http.register(cmd)
 	return cmd
 }
 
 func (f *runFlags) register(cmd *cobra.Command) {
-	f.lock.register(cmd, "lose the lock after that long without a server; extended at a third of it\n(default the server's, 30s as it comes)")
+	f.lock.register(cmd, "how long the lock survives without a server; extended after each third\n(default the server's, normally 30s)")
 	f.onLost = lostTerm
 	allowed := []string{string(lostTerm), string(lostKill), string(lostIgnore)}
 	oneOf{(*string)(&f.onLost), allowed}.register(cmd, "on-lost", "", "what CMD gets when its lock is lost")
 	cmd.Flags().DurationVar(&f.killAfter, "kill-after", 5*time.Second, "with --on-lost term: SIGKILL that long after SIGTERM")
+	cmd.Flags().DurationVar(&f.holdAtLeast, "hold-at-least", 0, "keep the key held this long after the grant, even if CMD ends sooner;\nimplies --try unless --wait is given")
 	if len(hints) > 0 {
 		oneOf{&f.onContended, slices.Sorted(maps.Keys(hints))}.register(cmd, "on-contended", "", "signal that CMD gets when others wait for its lock (default none)")
 	}
@@ -102,6 +107,12 @@ func (f *runFlags) register(cmd *cobra.Command) {
 func (f *runFlags) check(cmd *cobra.Command, key string) error {
 	if err := atLeast("kill-after", f.killAfter, 0); err != nil {
 		return usageError(cmd, err)
+	}
+	if f.holdAtLeast < 0 || f.holdAtLeast > longest {
+		return usageError(cmd, fmt.Errorf("--hold-at-least: %s; 0 to %s", brief(f.holdAtLeast), brief(longest)))
+	}
+	if f.holdAtLeast > 0 && !cmd.Flags().Changed("wait") {
+		f.lock.try = true // a host that waited would run the job a second time
 	}
 	return f.lock.check(cmd, key)
 }
@@ -120,6 +131,7 @@ func runArgs(cmd *cobra.Command, args []string) error {
 }
 
 func (a *app) run(ctx context.Context, f *runFlags, key string, argv []string) error {
+	surviveClosedPipes()
 	path, err := child.Find(argv[0]) // before the wait, which would be in vain
 	if err != nil {
 		return startFailure(err)
@@ -142,7 +154,11 @@ func (a *app) run(ctx context.Context, f *runFlags, key string, argv []string) e
 			}
 		}))
 	}
+	notes := a.startNotes()
+	defer notes.close()
+	notes.explainWait(waiting, c, key)
 	lock, err := f.lock.acquire(waiting, a, c, key, options...)
+	granted := time.Now()
 	done()
 	if err != nil {
 		return err
@@ -151,14 +167,19 @@ func (a *app) run(ctx context.Context, f *runFlags, key string, argv []string) e
 		a.release(ctx, lock)
 		return f.lock.failure(waiting, key, context.Cause(waiting))
 	}
+	if err := f.checkHold(ctx, lock); err != nil {
+		a.release(ctx, lock)
+		return err
+	}
 	process, err := child.Start(&child.Command{
 		Path: path, Args: argv, Env: commandEnv(a.environ, lock), DeathSignal: f.onLost.deathSignal(),
+		KillAfter: min(f.killAfter, time.Until(lock.Until())/2), // while the lease still runs
 	})
 	if err != nil {
 		a.release(ctx, lock)
 		return startFailure(err)
 	}
-	r := runner{app: a, flags: f, lock: lock, caught: caught, contended: contended, process: process}
+	r := runner{app: a, notes: notes, holdUntil: granted.Add(f.holdAtLeast), flags: f, lock: lock, caught: caught, contended: contended, process: process}
 	status := r.supervise()
 	return r.finish(ctx, status)
 }

@@ -33,7 +33,9 @@ type runner struct {
 	lock      *client.Lock
 	caught    <-chan os.Signal
 	contended <-chan struct{} // others wait for the lock
-	process   *child.Process
+	process   child.Process
+	notes     *notes
+	holdUntil time.Time // the end of --hold-at-least
 
 	ended  bool           // CMD has; what it started may still run
 	passed syscall.Signal // the last one passed on that asks to stop
@@ -82,7 +84,7 @@ func (r *runner) passOn(sig syscall.Signal) {
 	case child.FromTerminal(sig):
 	case !r.ended:
 		if err := r.process.Signal(sig); err != nil {
-			r.app.warn("pass %s on: %v", signalName(sig), err)
+			r.notes.warn("pass %s on: %v", signalName(sig), err)
 		}
 		if ends(sig) {
 			r.passed = sig
@@ -104,7 +106,7 @@ func (r *runner) onContended() (again <-chan time.Time) {
 		return time.After(hintPause)
 	}
 	r.passOn(sig)
-	r.app.warn("others wait for %q: the command was sent %s", r.lock.Key(), signalName(sig))
+	r.notes.warn("others wait for %q: the command was sent %s", r.lock.Key(), signalName(sig))
 	return nil
 }
 
@@ -122,14 +124,14 @@ func (r *runner) onLost() (kill <-chan time.Time) {
 	r.lost = context.Cause(r.lock.Context())
 	switch r.flags.onLost {
 	case lostTerm:
-		r.app.warn("%v: ending the command (SIGTERM, SIGKILL after %v)", r.lost, r.flags.killAfter)
+		r.notes.warn("%v: ending the command (SIGTERM, SIGKILL after %v)", r.lost, r.flags.killAfter)
 		r.process.End(syscall.SIGTERM)
 		return time.After(r.flags.killAfter)
 	case lostKill:
-		r.app.warn("%v: killing the command", r.lost)
+		r.notes.warn("%v: killing the command", r.lost)
 		return time.After(0)
 	}
-	r.app.warn("%v: the command goes on without it", r.lost)
+	r.notes.warn("%v: the command continues without it", r.lost)
 	return nil
 }
 
@@ -138,7 +140,7 @@ func (r *runner) mentionLeft(consequence string) {
 	if len(pids) == 0 {
 		return
 	}
-	r.app.warn("processes that the command left behind still run (pid %s): %s",
+	r.notes.warn("processes that the command left behind still run (pid %s): %s",
 		strings.Trim(fmt.Sprint(pids), "[]"), consequence)
 }
 
@@ -146,10 +148,10 @@ func (r *runner) mentionLeft(consequence string) {
 // the error with the exit code.
 func (r *runner) finish(ctx context.Context, status child.Status) error {
 	if r.lost == nil {
-		r.lost = r.app.release(ctx, r.lock)
+		r.lost = r.leave(ctx)
 	}
 	if r.lost != nil && r.flags.onLost != lostIgnore {
-		return exitWith(exitLost, fmt.Errorf("%w: the command was not covered until its end", r.lost))
+		return exitWith(exitLost, fmt.Errorf("%w: the command was not protected to its end", r.lost))
 	}
 	switch {
 	case status.Signal != 0:

@@ -21,13 +21,13 @@ func newShow(a *app) *cobra.Command {
 	var local bool
 	cmd := &cobra.Command{
 		Use:   "show KEY",
-		Short: "Show who holds a key, who waits for it, and what happens next",
-		Long: `Show who holds KEY, who waits for it in which order, and what happens next.
+		Short: "Show a key's holders and waiters",
+		Long: `Show the holders of KEY, its queue, and what happens next.
 
-Tokens and tickets are what one needs to release a lock or to claim a place: with
-auth on only an auth token with the scope operate sees them.
+With auth on, only the operate scope sees fencing tokens and tickets, because
+they are enough to release a lock or claim a queue position.
 
-Exit codes: 0 shown, held or free; 69 no node is active; 125 no server, or refused.`,
+Exit codes: 0 shown, held or free; 69 no active node; 125 no server, or refused.`,
 		Example: `  holdfast show nightly-report
   holdfast show nightly-report -o json | jq -r '.holders[0].owner'`,
 		Args:              exactArgs("KEY"),
@@ -63,14 +63,14 @@ Exit codes: 0 shown, held or free; 69 no node is active; 125 no server, or refus
 		},
 	}
 	f.register(cmd)
-	cmd.Flags().IntVar(&waiters, "waiters", 20, "list so many of those who wait, at most 1000")
+	cmd.Flags().IntVar(&waiters, "waiters", 20, "number of waiters to list, at most 1000")
 	registerLocal(cmd, &local)
 	output.register(cmd)
 	return cmd
 }
 
 func registerLocal(cmd *cobra.Command, local *bool) {
-	cmd.Flags().BoolVar(local, "local", false, "ask the node named by --http for its own view, also if it is a standby")
+	cmd.Flags().BoolVar(local, "local", false, "use the given node's own state, even on a standby")
 }
 
 func (a *app) writeLock(l *httpapi.Lock) error {
@@ -151,13 +151,13 @@ func nextOf(l *httpapi.Lock) string {
 	first, last := leaseEnds(l.Holders)
 	shared := l.Holders[0].Shared
 	if l.WaitersTotal == 0 && (shared || l.HoldersTotal < l.Slots) {
-		return "Next: nobody waits; who asks in the same way gets it at once."
+		return "Next: nobody waits; a matching request gets it at once."
 	}
 	next := "nobody waits; it is free"
 	if len(l.Waiters) > 0 {
 		next = named(l.Waiters[0].Owner) + " gets it"
 	} else if l.WaitersTotal > 0 {
-		next = "the first in line gets it"
+		next = "the first waiter gets it"
 	}
 	if shared && l.HoldersTotal > 1 {
 		return fmt.Sprintf("Next: %s when all %d holders have released it, or in %s unless a lease is extended.", next, l.HoldersTotal, span(last.Lease))

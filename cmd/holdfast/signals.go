@@ -67,3 +67,8 @@ func isSignal(ctx context.Context) bool {
 	var caught *signalError
 	return errors.As(context.Cause(ctx), &caught)
 }
+
+// surviveClosedPipes makes writes to a closed stdout or stderr fail instead of killing
+// a process that is responsible for a lock. Unlike an ignored signal, a caught one is
+// not inherited by the command.
+func surviveClosedPipes() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }

@@ -18,15 +18,14 @@ func newStatus(a *app) *cobra.Command {
 	var output outputFormat
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show the cluster at a glance: what is wrong, and every node",
-		Long: `Show what is wrong with the cluster, if anything is, and then every node: its role,
-since when and why it has it, its position in the log, and how far it is behind.
+		Short: "Show the cluster's problems and nodes",
+		Long: `Show the cluster's problems, if any, and each node's role, the time and reason
+of its last role change, its log position and its replication lag.
 
-Any node will do, also while others are down: all that can be reached are asked, and
-each is believed about itself.
+One reachable node is enough. The nodes that it reports are queried too.
 
-Exit codes: 0 the active answers, though others may be down; 69 nodes answer, but not
-as the active; 125 no node answers, or refused.`,
+Exit codes: 0 the active node responds, though others may be down; 69 only other
+nodes respond; 125 no node responds, or refused.`,
 		Example: `  holdfast status --http 10.0.0.1,10.0.0.2
   until holdfast status >/dev/null 2>&1; do sleep 1; done
   holdfast status -o json | jq -r '.problems[]'`,
@@ -48,7 +47,7 @@ as the active; 125 no node answers, or refused.`,
 				err = a.writeStatus(s)
 			}
 			if err == nil && s.load == nil {
-				return exitWith(exitNoActive, errors.New("no node answers as the active"))
+				return exitWith(exitNoActive, errors.New("no node responds as the active node"))
 			}
 			return err
 		},
@@ -133,12 +132,12 @@ func (s *clusterStatus) judge(survey *httpapi.Survey) {
 	case s.Active == "":
 		found("no node is active: no lock can be taken now")
 	case s.load == nil:
-		found("%s is the active, says %s, but does not answer here: it is just lost, or can't be reached from this machine", shown(s.Active), shown(survey.Best.Name))
+		found("%s is active according to %s, but does not respond: it has just failed, or is unreachable from this machine", shown(s.Active), shown(survey.Best.Name))
 	}
 	if len(actives) > 1 {
-		why := "the network between them is split"
+		why := "split brain caused by a network partition"
 		if slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.Role == "active" && n.Refused != "" }) {
-			why = "they refuse each other, and two clients can hold one lock"
+			why = "they refuse each other, and two clients can hold one lock (split brain)"
 		}
 		found("%s are all active: %s", strings.Join(actives, " and "), why)
 	}
@@ -154,9 +153,9 @@ func (s *clusterStatus) judge(survey *httpapi.Survey) {
 		case n.Refused != "":
 			found("%s and %s refuse each other: %s", shown(survey.Best.Name), name, shown(n.Refused))
 		case !n.Alive:
-			found("%s is down, or cut off: %s does not hear it", name, shown(survey.Best.Name))
+			found("%s is down or partitioned: unreachable from %s", name, shown(survey.Best.Name))
 		case n.Role != "active" && !n.Synced:
-			found("%s is not in step yet: it could not take over without loss", name)
+			found("%s is not in sync yet: it could not take over without loss", name)
 		}
 	}
 	for _, name := range s.unlistedMembers() {
@@ -181,8 +180,8 @@ func (a *app) writeStatus(s *clusterStatus) error {
 		fmt.Fprintf(a.stdout, "%s\n\n", describeRaft(s.Raft))
 	}
 	if s.TakeBackOff {
-		fmt.Fprintf(a.stdout, "take-back is off since an operator handed over: %s serves until it is lost, the node\n"+
-			"that handed over restarts, or you hand back with 'holdfast handoff %s'\n\n", shown(s.Active), shown(s.Nodes[0].Name))
+		fmt.Fprintf(a.stdout, "failback is off after a manual switchover: %s stays active until it fails, the previous\n"+
+			"active node restarts, or you switch back with 'holdfast handoff %s'\n\n", shown(s.Active), shown(s.Nodes[0].Name))
 	}
 	rows := [][]string{{"#", "NODE", "ROLE", "FOR", "LAG", "REASON", "HTTP", "NATIVE", "EPOCH", "SEQ"}}
 	for _, n := range s.Nodes {

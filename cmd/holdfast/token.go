@@ -19,15 +19,15 @@ func newToken(a *app) *cobra.Command {
 	var scopes, prefixes []string
 	cmd := &cobra.Command{
 		Use:   "token NAME",
-		Short: "Make an auth token with a name, scopes and key prefixes",
-		Long: `Make an auth token. It is printed once, and kept nowhere: the node's tokens file
-gets a line with its hash. The node reads the file at its start and at SIGHUP.
+		Short: "Create an auth token with a name, scopes and key prefixes",
+		Long: `Create an auth token and print it once. Only its hash is stored, in the tokens
+file, which the node reads at startup and on SIGHUP.
 
-Scopes: lock (acquire, release, extend, cancel), read (look at locks, events,
-the cluster, metrics), operate (force release, hand-off; includes the others).
+Scopes: lock (acquire, release, extend, cancel), read (locks, events, cluster,
+metrics), operate (forced release, switchover; includes the others).
 
-Two tokens may have one name: that is how one is exchanged for another. To
-revoke one, take its line out of the file and send the node SIGHUP.`,
+To rotate a token, create another with the same name. To revoke one, delete its
+line and send the node SIGHUP.`,
 		Example: `  holdfast token ci --scope lock --prefix build/ --file tokens > ci.token
   holdfast token grafana --scope read --file tokens`,
 		Args: exactArgs("NAME"),
@@ -50,7 +50,7 @@ revoke one, take its line out of the file and send the node SIGHUP.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&file, "file", "", "tokens `file` of the node, made if it is not there\n(default $"+envTokensFile+")")
+	flags.StringVar(&file, "file", "", "tokens `file` of the node, created if missing\n(default $"+envTokensFile+")")
 	flags.StringSliceVar(&scopes, "scope", nil, "`scopes`: lock, read or operate, several separated by commas")
 	flags.StringArrayVar(&prefixes, "prefix", nil, "only keys that begin with this `text`; can be given several times\n(default all keys)")
 	return cmd

@@ -29,16 +29,16 @@ func newTop(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "top [PREFIX]",
 		Short: "Watch the cluster live: rates, longest waits, busiest keys",
-		Long: `Fill the terminal with what happens now: the nodes and their roles, grants a second,
-and the keys that are waited for longest or by most; with PREFIX, those that begin so.
+		Long: `Show the nodes, request rates and the most contended keys, optionally only those
+with PREFIX.
 
-Keys: w longest wait, b busiest (most waiters), h held longest, l lease ends soonest,
-k by key; p or space pause, r refresh now, q or Ctrl-C quit.
+Keys: w longest wait, b busiest (most waiters), h held longest, l next to
+expire, k by key; p or space pause, r refresh, q or Ctrl-C quit.
 
-Colours follow the terminal's; NO_COLOR turns them off. Without a terminal, or with
---once, one frame is printed as plain text.
+NO_COLOR disables colours. Without a terminal, or with --once, one frame is
+printed as plain text.
 
-Exit codes: 0 ended; at the start 69 no node is active, 125 no node answers, or
+Exit codes: 0 quit; at the start, 69 no active node and 125 no server, or
 refused.`,
 		Example: `  holdfast top
   holdfast top billing/ --sort waiters --interval 5s`,

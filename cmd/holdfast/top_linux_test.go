@@ -94,7 +94,7 @@ func TestConfirm(t *testing.T) {
 	for _, answer := range []string{"\n", "n\n", "\x04", "yes\n"} {
 		x, cmd := startAtTerminal(t, s.env(), holdfastPath, "force-release", "job", "--reason", "a test")
 		screen := x.screen()
-		screen.await("job is held by owner-of-job", "Nobody waits for it.", "Take it away? [y/N]")
+		screen.await("job is held by owner-of-job", "Nobody waits for it.", "Force its release? [y/N]")
 		screen.press(answer)
 		if answer == "yes\n" {
 			screen.await("job was taken away from owner-of-job")

@@ -43,11 +43,14 @@ func newVersion(a *app) *cobra.Command {
 					"platform": runtime.GOOS + "/" + runtime.GOARCH, "protocol": wire.Version,
 				})
 			}
-			_, err := fmt.Fprintf(a.stdout, "holdfast %s (%s, %s/%s, protocol %d)\n",
-				versionText(), runtime.Version(), runtime.GOOS, runtime.GOARCH, wire.Version)
+			_, err := fmt.Fprintln(a.stdout, versionLine())
 			return err
 		},
 	}
 	output.register(cmd)
 	return cmd
+}
+
+func versionLine() string {
+	return fmt.Sprintf("holdfast %s (%s, %s/%s, protocol %d)", versionText(), runtime.Version(), runtime.GOOS, runtime.GOARCH, wire.Version)
 }

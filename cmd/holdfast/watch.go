@@ -23,19 +23,19 @@ func newWatch(a *app) *cobra.Command {
 	var output outputFormat
 	cmd := &cobra.Command{
 		Use:   "watch",
-		Short: "Tell what happens, as it happens",
-		Long: `Print a line for whatever happens at the active node: changes of role, leases that
-run out, forced releases, waits that end without a lock, refused auth tokens.
+		Short: "Stream events",
+		Long: `Print the active node's events: role changes, expired leases, forced releases,
+wait timeouts and refused auth tokens.
 
-Grants and releases are told only with --prefix ('' is every key) or where --type
-names them, at most 200 a second; a line says how many were left out. When the active
-changes or a connection breaks, the command goes on with the new active and says so:
-what happened in between may be missing. So does a line "gap" where this reader was
-too slow.
+Grants and releases are included only with --prefix ('' for all keys) or --type,
+at most 200 per second; a line counts those omitted. After a failover or a
+broken connection the command reconnects and says so, and events may be missing.
+A "gap" line means that this reader was too slow.
 
--o json prints an object a line, with the fields of docs/websocket.md.
+-o json prints one object per line, with the fields of docs/websocket.md.
 
-Exit codes: 0 ended by Ctrl-C or SIGTERM; 125 no node answers at the start, or refused.`,
+Exit codes: 0 ended by Ctrl-C or SIGTERM; 125 no server at the start, or
+refused.`,
 		Example: `  holdfast watch
   holdfast watch --prefix billing/ --type grant,release,expired
   holdfast watch --type operator -o json | jq -r '.who + ": " + .action + " " + .key'`,
@@ -64,9 +64,9 @@ Exit codes: 0 ended by Ctrl-C or SIGTERM; 125 no node answers at the start, or r
 		},
 	}
 	f.register(cmd)
-	cmd.Flags().StringVar(&what.Prefix, "prefix", "", "events of keys that begin so, grants and releases included")
+	cmd.Flags().StringVar(&what.Prefix, "prefix", "", "events of keys with this prefix, grants and releases included")
 	cmd.Flags().StringSliceVar(&what.Types, "type", nil, "only these `types`, separated by commas (completion lists them)")
-	cmd.Flags().BoolVar(&local, "local", false, "watch the node named by --http itself, also if it is a standby")
+	cmd.Flags().BoolVar(&local, "local", false, "watch the given node, even if it is a standby")
 	output.register(cmd)
 	if err := cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions(eventTypes, cobra.ShellCompDirectiveNoFileComp)); err != nil {
 		panic(err) // the flag was registered above

@@ -18,14 +18,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	RunGuardian()
+	goleak.VerifyTestMain(m)
+}
 
 // tooLong is when a test gives up; nothing here should take a second.
 const tooLong = 20 * time.Second
 
 // script is a shell script that runs and reports through a FIFO.
 type script struct {
-	*Process
+	Process
 	t    *testing.T
 	fifo *bufio.Scanner
 }
@@ -237,7 +240,7 @@ func TestCaught(t *testing.T) {
 }
 
 func TestProcessesWithParent(t *testing.T) {
-	s := start(t, `echo $$ >&9; sleep 1000 & wait`)
+	s := start(t, `echo $PPID >&9; sleep 1000 & wait`)
 	if pid := s.pid(); !slices.Contains(processesWithParent(os.Getpid()), pid) {
 		t.Errorf("the child %d is not among the children of %d", pid, os.Getpid())
 	}

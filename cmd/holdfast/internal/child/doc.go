@@ -6,7 +6,7 @@
 // been started directly. What the terminal sends (Ctrl-C, Ctrl-\) reaches both
 // at once, so it must not be passed on a second time: see FromTerminal.
 //
-// On Linux this process becomes the subreaper of the command's descendants:
-// those that outlive their parent become children of this process, so that it
-// can wait for them and signal them without any process group.
+// On Linux a guardian process sits between the two. It is the subreaper of the
+// command's descendants, so it can wait for them and signal them without a process
+// group, even after this process has been killed.
 package child

@@ -8,9 +8,12 @@ import (
 	"syscall"
 )
 
-// Process is the command. What it leaves behind is neither seen nor waited for
+// RunGuardian does nothing: only Linux has a guardian process.
+func RunGuardian() {}
+
+// single is the command. What it leaves behind is neither seen nor waited for
 // on this system, which has no subreapers.
-type Process struct {
+type single struct {
 	process *os.Process
 	exited  chan Status
 	gone    chan struct{}
@@ -18,19 +21,19 @@ type Process struct {
 
 // Start starts the command with this process's standard input, output and
 // error. Its error is a *StartError.
-func Start(c *Command) (*Process, error) {
+func Start(c *Command) (Process, error) {
 	process, err := os.StartProcess(c.Path, c.Args, &os.ProcAttr{
 		Env: c.Env, Files: []*os.File{os.Stdin, os.Stdout, os.Stderr},
 	})
 	if err != nil {
 		return nil, startError(c.Path, err)
 	}
-	p := &Process{process: process, exited: make(chan Status, 1), gone: make(chan struct{})}
+	p := &single{process: process, exited: make(chan Status, 1), gone: make(chan struct{})}
 	go p.wait()
 	return p, nil
 }
 
-func (p *Process) wait() {
+func (p *single) wait() {
 	defer close(p.gone)
 	state, err := p.process.Wait()
 	if err != nil {
@@ -41,13 +44,13 @@ func (p *Process) wait() {
 }
 
 // Exited yields the command's status once it has ended.
-func (p *Process) Exited() <-chan Status { return p.exited }
+func (p *single) Exited() <-chan Status { return p.exited }
 
 // Gone is closed when the command has ended.
-func (p *Process) Gone() <-chan struct{} { return p.gone }
+func (p *single) Gone() <-chan struct{} { return p.gone }
 
 // Signal sends sig to the command, if it has not ended.
-func (p *Process) Signal(sig syscall.Signal) error {
+func (p *single) Signal(sig syscall.Signal) error {
 	err := p.process.Signal(sig)
 	if errors.Is(err, os.ErrProcessDone) {
 		return nil
@@ -56,18 +59,18 @@ func (p *Process) Signal(sig syscall.Signal) error {
 }
 
 // Catches says that the command has a handler for sig: this system does not tell.
-func (p *Process) Catches(syscall.Signal) bool { return true }
+func (p *single) Catches(syscall.Signal) bool { return true }
 
 // End sends sig to the command, or kills it where the system has no such signal. It does
 // not wait.
-func (p *Process) End(sig syscall.Signal) {
+func (p *single) End(sig syscall.Signal) {
 	if p.Signal(sig) != nil {
 		p.process.Kill()
 	}
 }
 
 // Children lists the processes that are waited for.
-func (p *Process) Children() []int {
+func (p *single) Children() []int {
 	select {
 	case <-p.gone:
 		return nil

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"syscall"
+	"time"
 )
 
 // Command is what to run.
@@ -15,9 +16,26 @@ type Command struct {
 	Path string   // as Find returns it
 	Args []string // with the name as the first
 	Env  []string
-	// DeathSignal is sent to the command when this process dies, also by
-	// SIGKILL; 0 = none. Linux only.
+	// When this process dies, even by SIGKILL, the command and its descendants get
+	// DeathSignal (0 = none), and SIGKILL after KillAfter. Linux only.
 	DeathSignal syscall.Signal
+	KillAfter   time.Duration
+}
+
+// Process is a running command and, on Linux, its descendants.
+type Process interface {
+	// Exited yields the command's status once it has ended.
+	Exited() <-chan Status
+	// Gone is closed when all the processes have ended.
+	Gone() <-chan struct{}
+	// Signal sends sig to the command alone, if it still runs.
+	Signal(sig syscall.Signal) error
+	// End sends sig to all the processes. It does not wait.
+	End(sig syscall.Signal)
+	// Catches reports whether the command has a handler for sig; true if that is unknown.
+	Catches(sig syscall.Signal) bool
+	// Children lists the command and the orphans that are waited for.
+	Children() []int
 }
 
 // Status is how a process ended.

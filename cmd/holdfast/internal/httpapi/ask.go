@@ -191,7 +191,7 @@ func judge(base url.URL, resp *http.Response, body []byte) (*answer, error) {
 		problem.Detail = fmt.Sprintf("answers %s, but not as Holdfast does: is this the HTTP port of a node?", resp.Status)
 	}
 	if bytes.HasPrefix(body, wantsTLS) {
-		problem.Detail = "this port wants TLS: write https:// before its address"
+		problem.Detail = "this port requires TLS: write https:// before its address"
 	}
 	return nil, problem
 }

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"context"
 	"crypto/tls"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -46,7 +45,7 @@ func New(cfg Config) *Client {
 	c := &Client{cfg: cfg, http: &http.Client{
 		Transport: &http.Transport{
 			// No proxy: that would be a host that neither the user nor the cluster named for this.
-			DialContext:           (&net.Dialer{Timeout: dialTimeout}).DialContext,
+			DialContext:           cfg.dial,
 			TLSClientConfig:       cfg.TLS,
 			TLSHandshakeTimeout:   dialTimeout,
 			ResponseHeaderTimeout: answerTimeout,

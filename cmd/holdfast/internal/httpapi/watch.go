@@ -80,7 +80,7 @@ func (s *Stream) subscribe(ctx context.Context, what Watch) error {
 
 // Next waits for the next message; the first comes at once, be it without a "push". A *Problem is the node's refusal to be watched so.
 func (s *Stream) Next(ctx context.Context) (json.RawMessage, error) {
-	reading, cancel := context.WithTimeoutCause(ctx, silence, fmt.Errorf("nothing was heard for %v", silence))
+	reading, cancel := context.WithTimeoutCause(ctx, silence, fmt.Errorf("no message for %v", silence))
 	defer cancel()
 	_, text, err := s.ws.Read(reading)
 	if err != nil {
@@ -107,7 +107,7 @@ func (s *Stream) ended(err error) error {
 	case errors.As(err, &closed):
 		return fmt.Errorf("%s closed the connection: %v", s.at, closed.Code)
 	case errors.Is(err, io.EOF):
-		err = errors.New("it was cut")
+		err = errors.New("unexpected EOF")
 	}
 	return fmt.Errorf("the connection to %s broke: %w", s.at, err)
 }

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"time"
 
+	"holdfast/cmd/holdfast/internal/fanout"
 	"holdfast/wire"
 )
 
@@ -37,6 +39,7 @@ type Welcome struct {
 	Active       string // native address of the active; empty if unknown
 	ActiveNode   string // name of the active
 	Software     string
+	HTTP         []string // the HTTP listener, then the advertised URLs; none from older nodes
 	MaxKeyBytes  int
 	DefaultLease time.Duration
 	MaxLease     time.Duration
@@ -63,12 +66,22 @@ func Dial(ctx context.Context, addr string, cfg Config) (*Conn, error) {
 	defer cancel()
 	dial := cfg.Dial
 	if dial == nil {
-		dial = new(net.Dialer).DialContext
+		dial = func(ctx context.Context, _, addr string) (net.Conn, error) {
+			return fanout.Dial(ctx, addr, func(nc net.Conn) error {
+				_, err := open(ctx, nc, addr, cfg)
+				return err
+			})
+		}
 	}
 	nc, err := dial(ctx, "tcp", addr)
 	if err != nil {
 		return nil, bare(err)
 	}
+	return open(ctx, nc, addr, cfg)
+}
+
+// open does the TLS handshake and the hello. It closes nc if either fails.
+func open(ctx context.Context, nc net.Conn, addr string, cfg Config) (_ *Conn, err error) {
 	if cfg.TLS != nil {
 		if nc, err = handshake(ctx, nc, addr, cfg.TLS); err != nil {
 			return nil, err
@@ -126,7 +139,7 @@ func (c *Conn) hello(cfg Config) error {
 	}
 	c.Welcome = Welcome{
 		Role: r.Role, Node: string(r.Node), Active: string(r.Addr), ActiveNode: string(r.ActiveNode),
-		Software: string(r.Software), MaxKeyBytes: int(r.MaxKey),
+		Software: string(r.Software), MaxKeyBytes: int(r.MaxKey), HTTP: strings.Fields(string(r.HTTP)),
 		DefaultLease: milliseconds(r.DefaultLeaseMS), MaxLease: milliseconds(r.MaxLeaseMS),
 	}
 	return nil

@@ -20,7 +20,7 @@ var ErrClosedByServer = errors.New("the server closed the connection")
 // spoken at an address; the error around it says what, and what to do.
 var ErrNotHoldfast = errors.New("not Holdfast's native protocol")
 
-var errWantsTLS = fmt.Errorf("%w: this port wants TLS; add --tls", ErrNotHoldfast)
+var errWantsTLS = fmt.Errorf("%w: this port requires TLS; add --tls", ErrNotHoldfast)
 
 // Refusal is a request that the server answered with an error.
 type Refusal struct {
@@ -61,9 +61,9 @@ func hintRefusal(r *wire.Reply, tls bool) error {
 func hintSilence(err error, tls bool) error {
 	switch {
 	case errors.Is(err, ErrClosedByServer) && !tls:
-		return fmt.Errorf("%w; if that port wants TLS, add --tls", err)
+		return fmt.Errorf("%w; if that port requires TLS, add --tls", err)
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("%w: connected, but nobody answers; if that is an HTTP port, give the native one (7620 by default)", err)
+		return fmt.Errorf("%w: connected, but there is no response; if that is an HTTP port, give the native one (7620 by default)", err)
 	}
 	return err
 }
@@ -76,9 +76,9 @@ func hintTLS(err error) error {
 	var otherName x509.HostnameError
 	switch {
 	case errors.As(err, &header):
-		return fmt.Errorf("%w: this port speaks no TLS; leave the --tls flags out", ErrNotHoldfast)
+		return fmt.Errorf("%w: this port does not use TLS; leave the --tls flags out", ErrNotHoldfast)
 	case errors.As(err, &stranger):
-		return fmt.Errorf("%w; name the file with its authority's certificate with --tls-ca", err)
+		return fmt.Errorf("%w; name the file with the CA certificate in --tls-ca", err)
 	case errors.As(err, &otherName):
 		return fmt.Errorf("%w; if that is the right server, name it as its certificate does with --tls-server-name", err)
 	}

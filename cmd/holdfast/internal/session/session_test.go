@@ -2,6 +2,7 @@ package session
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -32,9 +33,9 @@ func TestHello(t *testing.T) {
 	defer c.Close()
 	want := Welcome{
 		Role: wire.RoleStandby, Node: "fake", Active: "10.0.0.9:7620", ActiveNode: "n9", Software: "fake",
-		MaxKeyBytes: 1024, DefaultLease: 30 * time.Second, MaxLease: 24 * time.Hour,
+		HTTP: []string{}, MaxKeyBytes: 1024, DefaultLease: 30 * time.Second, MaxLease: 24 * time.Hour,
 	}
-	if c.Welcome != want {
+	if !reflect.DeepEqual(c.Welcome, want) {
 		t.Errorf("welcome %+v; want %+v", c.Welcome, want)
 	}
 	if want := `hello #218762506 version=1 auth=6 bytes owner="owner" software="test/1" secret`; got != want {
@@ -57,10 +58,10 @@ func TestDialErrors(t *testing.T) {
 		want   string
 	}{
 		"HTTP":    {speaking("HTTP/1.1 400 Bad Request\r\n\r\n"), "not Holdfast's native protocol: this is an HTTP port; give the native one (7620 by default)"},
-		"TLS":     {speaking("\x15\x03\x01\x00\x02\x02\x46"), "not Holdfast's native protocol: this port wants TLS; add --tls"},
-		"no TLS":  {speaking(string(wire.AppendReply(nil, &wire.Reply{Op: wire.OpError, Status: wire.StatusError, Code: wire.CodeMalformed}))), "not Holdfast's native protocol: this port wants TLS; add --tls"},
+		"TLS":     {speaking("\x15\x03\x01\x00\x02\x02\x46"), "not Holdfast's native protocol: this port requires TLS; add --tls"},
+		"no TLS":  {speaking(string(wire.AppendReply(nil, &wire.Reply{Op: wire.OpError, Status: wire.StatusError, Code: wire.CodeMalformed}))), "not Holdfast's native protocol: this port requires TLS; add --tls"},
 		"version": {speaking(string(wire.AppendReply(nil, &wire.Reply{Op: wire.OpHello, Status: wire.StatusError, Code: wire.CodeMalformed, Message: []byte("version: 1; this node speaks 2")}))), "version: 1; this node speaks 2 (error 1)"},
-		"closed":  {speaking(""), "the server closed the connection; if that port wants TLS, add --tls"},
+		"closed":  {speaking(""), "the server closed the connection; if that port requires TLS, add --tls"},
 		"refused": {fakeserver.New("fake"), "wrong token (error 2)"},
 		"unknown": {speaking(string(wire.AppendReply(nil, &wire.Reply{Op: wire.OpPing, Status: wire.StatusPong}))), `hello was answered by "pong"`},
 	} {

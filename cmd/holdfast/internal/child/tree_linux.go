@@ -3,7 +3,6 @@ package child
 import (
 	"errors"
 	"fmt"
-	"os"
 	"runtime"
 	"sync"
 	"syscall"
@@ -11,10 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Process is the command and, once it has ended, what it left behind. A
+// tree is a child process and all its descendants. A
 // program can have one at a time: it reaps every child of the program.
-type Process struct {
-	// Static after Start.
+type tree struct {
+	// Static after startTree.
 	pid    int
 	exited chan Status
 	gone   chan struct{}
@@ -25,18 +24,18 @@ type Process struct {
 	told  map[int]bool   // children that have got last
 }
 
-// Start starts the command with this process's standard input, output and
-// error. Its error is a *StartError.
-func Start(c *Command) (*Process, error) {
+// startTree starts the command with this process's standard input, output and
+// error.
+func startTree(c *Command) (*tree, error) {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
-		return nil, startError(c.Path, fmt.Errorf("become subreaper: %w", err))
+		return nil, fmt.Errorf("become subreaper: %w", err)
 	}
-	p := &Process{exited: make(chan Status, 1), gone: make(chan struct{}), alive: true, told: map[int]bool{}}
+	p := &tree{exited: make(chan Status, 1), gone: make(chan struct{}), alive: true, told: map[int]bool{}}
 	started := make(chan error)
 	go p.live(c, started)
 	if err := <-started; err != nil {
 		<-p.gone
-		return nil, startError(c.Path, err)
+		return nil, err
 	}
 	return p, nil
 }
@@ -44,7 +43,7 @@ func Start(c *Command) (*Process, error) {
 // live starts the command and reaps until no child is left. The death signal
 // is tied to the thread that forks, not to the process: hence one goroutine
 // that keeps its thread for as long as there are children.
-func (p *Process) live(c *Command, started chan<- error) {
+func (p *tree) live(c *Command, started chan<- error) {
 	runtime.LockOSThread()
 	defer close(p.gone)
 	pid, err := syscall.ForkExec(c.Path, c.Args, &syscall.ProcAttr{
@@ -77,7 +76,7 @@ func waitForExit() bool {
 	}
 }
 
-func (p *Process) reap() {
+func (p *tree) reap() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for {
@@ -96,19 +95,19 @@ func (p *Process) reap() {
 		}
 	}
 	if p.last != 0 {
-		p.tellLocked() // children of those just reaped are ours now
+		p.tellLocked(p.childrenLocked()) // children of those just reaped are ours now
 	}
 }
 
 // Exited yields the command's status once it has ended.
-func (p *Process) Exited() <-chan Status { return p.exited }
+func (p *tree) Exited() <-chan Status { return p.exited }
 
 // Gone is closed when the command and all that it started have ended and have
 // been reaped.
-func (p *Process) Gone() <-chan struct{} { return p.gone }
+func (p *tree) Gone() <-chan struct{} { return p.gone }
 
 // Signal sends sig to the command, if it has not ended.
-func (p *Process) Signal(sig syscall.Signal) error {
+func (p *tree) Signal(sig syscall.Signal) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.alive {
@@ -117,26 +116,23 @@ func (p *Process) Signal(sig syscall.Signal) error {
 	return ignoreGone(unix.Kill(p.pid, sig))
 }
 
-// Catches says whether the command has a handler for sig. Where that can't be known it is assumed.
-func (p *Process) Catches(sig syscall.Signal) bool {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.pid))
-	return err != nil || caught(status, sig)
-}
+// Catches reports whether the command has a handler for sig.
+func (p *tree) Catches(sig syscall.Signal) bool { return catches(p.pid, sig) }
 
-// End sends sig to the command and, as soon as their parents have ended, to
-// all that it started. It does not wait.
-func (p *Process) End(sig syscall.Signal) {
+// End sends sig to the command and all its descendants, parents first. Those that
+// are started later, such as by a cleanup handler, get it if they are orphaned.
+func (p *tree) End(sig syscall.Signal) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.last != sig {
 		p.last = sig
 		clear(p.told)
 	}
-	p.tellLocked()
+	p.tellLocked(withDescendants(p.childrenLocked()))
 }
 
-func (p *Process) tellLocked() {
-	for _, pid := range p.childrenLocked() {
+func (p *tree) tellLocked(pids []int) {
+	for _, pid := range pids {
 		if !p.told[pid] {
 			p.told[pid] = true
 			unix.Kill(pid, p.last)       // fails for a child that has changed its user: it is waited for
@@ -146,30 +142,18 @@ func (p *Process) tellLocked() {
 }
 
 // Children lists the processes that are waited for.
-func (p *Process) Children() []int {
+func (p *tree) Children() []int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.childrenLocked()
 }
 
-func (p *Process) childrenLocked() []int {
-	pids := processesWithParent(unix.Getpid())
-	var mine []int
-	for _, pid := range pids {
-		if isChild(pid) {
-			mine = append(mine, pid)
-		}
-	}
+func (p *tree) childrenLocked() []int {
+	mine := processesWithParent(unix.Getpid())
 	if len(mine) == 0 && p.alive { // no usable /proc
 		mine = append(mine, p.pid)
 	}
 	return mine
-}
-
-// isChild asks the kernel, since /proc may belong to another PID namespace.
-func isChild(pid int) bool {
-	err := unix.Waitid(unix.P_PID, pid, nil, unix.WEXITED|unix.WNOWAIT|unix.WNOHANG, nil)
-	return err == nil
 }
 
 func ignoreGone(err error) error {

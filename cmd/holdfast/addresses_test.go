@@ -1,0 +1,97 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"holdfast/internal/fakeserver"
+	"holdfast/wire"
+)
+
+func TestEitherPortIsEnough(t *testing.T) {
+	t.Parallel()
+	s, other, frozen := startServer(t), startServer(t), frozenAddr(t)
+	for name, c := range map[string]struct{ env, args []string }{
+		"native variable":  {env: []string{envAddrs + "=" + s.addr}},
+		"HTTP variable":    {env: []string{envHTTPAddrs + "=" + s.http + "\r"}},
+		"singular":         {env: []string{envAddr + "=" + s.addr}},
+		"native flag":      {other.env(), []string{"--addr", s.addr}},
+		"HTTP flag":        {other.env(), []string{"--http", s.http}},
+		"native, 1 frozen": {args: []string{"--addr", frozen + " " + s.addr + ","}},
+	} {
+		must := func(args ...string) string {
+			o := command(t.Context(), c.env, append(args, c.args...)...)
+			if o.code != 0 || (o.stderr != "") != (name == "singular") {
+				t.Fatalf("%s: %v: %+v", name, args, o)
+			}
+			return strings.TrimSpace(o.stdout)
+		}
+		token := must("acquire", "job", "--lease", "600", "--wait", "5")
+		s.wantHeld("job")
+		if got := must("show", "job", "-o", "TABLE"); !strings.HasPrefix(got, "job: held") {
+			t.Errorf("%s: %s", name, got)
+		}
+		must("status")
+		if got := must("extend", "job", token+"\r", "--lease", "5min"); got != "5m0s" {
+			t.Errorf("%s: extended by %s", name, got)
+		}
+		must("release", "job", token)
+	}
+	s.must("acquire", "job", "--try=yes", "--http", frozen+","+s.http)
+	if o := s.command("ping", "-c", "1", "--http", frozen+","+s.http); o.code != exitBadNews || !strings.Contains(o.stdout, s.addr) {
+		t.Errorf("ping: %+v", o)
+	}
+}
+
+func TestDiscoveryWithTLSAndALockOnlyToken(t *testing.T) {
+	_, cert, key := certificate(t)
+	tokens, secret := filepath.Join(t.TempDir(), "tokens"), filepath.Join(t.TempDir(), "secret")
+	token := strings.TrimSpace(command(t.Context(), nil, "token", "ci", "--scope", "lock", "--file", tokens).stdout)
+	if err := os.WriteFile(secret, []byte("\ufeff"+token+" \r\n\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s := startServer(t, "HOLDFAST_TOKENS_FILE="+tokens, "HOLDFAST_TLS_CERT="+cert, "HOLDFAST_TLS_KEY="+key)
+	s.must("acquire", "job", "--http", s.http, "--tls-ca", cert, "--auth-token-file", secret)
+	if o := s.command("show", "job", "--addr", s.addr, "--tls-ca", cert, "--auth-token-file", secret); !strings.Contains(o.stderr, "scope") {
+		t.Errorf("show: %+v", o)
+	}
+}
+
+// Through a tunnel, the port that a node reports may be that of an unrelated local server.
+func TestDiscoveryRefusesAnotherCluster(t *testing.T) {
+	local, remote := startServer(t), fakeserver.New("remote")
+	remote.Hook = func(c *fakeserver.Conn, r *wire.Request) bool {
+		c.Reply(r, wire.Reply{Status: wire.StatusWelcome, Version: wire.Version, Node: []byte("remote"), HTTP: []byte(local.http)})
+		return true
+	}
+	o := command(t.Context(), nil, "show", "job", "--addr", remote.Start(t))
+	if o.code != exitFailure || o.stdout != "" || !strings.Contains(o.stderr, "another cluster") || !strings.Contains(o.stderr, "--http") {
+		t.Errorf("%+v", o)
+	}
+}
+
+// A second, empty server would grant keys that the cluster's other nodes count as held.
+func TestNoAdviceToStartAServer(t *testing.T) {
+	s := startServer(t)
+	s.kill()
+	for _, args := range [][]string{{"status"}, {"status", "--addr", s.addr}} {
+		if o := s.command(args...); o.code != exitFailure || strings.Contains(o.stderr, "holdfastd") || !strings.Contains(o.stderr, "list all nodes") {
+			t.Errorf("%v: %+v", args, o)
+		}
+	}
+}
+
+func TestLookalikeVariables(t *testing.T) {
+	for env, warns := range map[string]bool{
+		"HOLDFAST_PORT=8000": true, "HOLDFAST_HTTP_ADDR=n1:7621": true, "HOLDFAST_ADDR=n1 HOLDFAST_ADDRS=n2": true,
+		"HOLDFAST_HTTP_ADDR=0.0.0.0:7621": false, "HOLDFAST_PORT=8000 HOLDFAST_ADDRS=n2": false,
+	} {
+		var stderr strings.Builder
+		newApp(strings.Fields(env), nil, &stderr).addressLists(&httpFlags{})
+		if strings.Contains(stderr.String(), "is ignored") != warns {
+			t.Errorf("%s: %q", env, &stderr)
+		}
+	}
+}

@@ -1,0 +1,122 @@
+// Package discover finds a node's HTTP port from its native port, and the reverse.
+//
+// A node knows only what it listens on and what it advertises. Behind a port
+// mapping or a tunnel either may be unreachable, or lead to an unrelated server.
+// So each is only a candidate, and is used if a node of the same cluster responds.
+package discover
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+
+	"holdfast/cmd/holdfast/internal/httpapi"
+	"holdfast/cmd/holdfast/internal/session"
+	"holdfast/internal/parse"
+)
+
+// Path is the HTTP route that returns a Node.
+const Path = "/v1/discovery"
+
+// Node is what a node's HTTP port reports about it.
+type Node struct {
+	Name       string   `json:"node"`
+	Cluster    []string `json:"nodes"`
+	Native     string   `json:"native"` // advertised; may be empty
+	NativePort int      `json:"native_port"`
+	HTTPPort   int      `json:"http_port"`
+	TLS        bool     `json:"tls"`
+	MayRead    bool     `json:"may_read"`
+}
+
+// ErrOtherPort means that a node responded, but its other port was not found.
+var ErrOtherPort = errors.New("cannot reach the node's other port")
+
+var errOtherCluster = errors.New("belongs to another cluster")
+
+// Native is how to reach a native port.
+type Native struct {
+	Addr string
+	TLS  *tls.Config
+}
+
+// HTTP returns the HTTP port of the node at a native address.
+func HTTP(ctx context.Context, addr string, cfg session.Config) (*url.URL, error) {
+	welcome, err := greet(ctx, addr, cfg)
+	if err != nil {
+		return nil, err
+	}
+	host, port, _ := net.SplitHostPort(addr)
+	scheme := "http"
+	if cfg.TLS != nil {
+		scheme = "https"
+	}
+	if len(welcome.HTTP) == 0 && port == strconv.Itoa(parse.NativePort) { // an older node
+		return &url.URL{Scheme: scheme, Host: withPort(host, parse.HTTPPort)}, nil
+	}
+	failures := []error{fmt.Errorf("%s: %w", addr, ErrOtherPort)}
+	for _, base := range httpCandidates(scheme, host, welcome.HTTP) {
+		node, err := describe(ctx, base, cfg)
+		if err == nil && !slices.Contains(node.Cluster, welcome.Node) {
+			err = fmt.Errorf("%s %w", base, errOtherCluster)
+		}
+		if err == nil {
+			return base, nil
+		}
+		failures = append(failures, err)
+	}
+	return nil, errors.Join(failures...)
+}
+
+// NativePort returns the native port of the node at an HTTP address.
+func NativePort(ctx context.Context, base *url.URL, cfg session.Config) (Native, error) {
+	node, err := describe(ctx, base, cfg)
+	problem, _ := errors.AsType[*httpapi.Problem](err)
+	older := problem != nil && problem.Status == http.StatusNotFound
+	if err != nil && !older {
+		return Native{}, err
+	}
+	// A token that was given for HTTPS is never sent in plaintext.
+	if cfg.TLS == nil && (node.TLS || base.Scheme == "https" && (older || cfg.AuthToken != "")) {
+		cfg.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
+	}
+	if older && base.Port() == strconv.Itoa(parse.HTTPPort) {
+		return Native{withPort(base.Hostname(), parse.NativePort), cfg.TLS}, nil
+	}
+	failures := []error{fmt.Errorf("%s: %w", base, ErrOtherPort)}
+	for _, addr := range nativeCandidates(base, &node) {
+		welcome, err := greet(ctx, addr, cfg)
+		if err == nil && !slices.Contains(node.Cluster, welcome.Node) {
+			err = fmt.Errorf("%s %w", addr, errOtherCluster)
+		}
+		if err == nil {
+			return Native{addr, cfg.TLS}, nil
+		}
+		failures = append(failures, err)
+	}
+	return Native{}, errors.Join(failures...)
+}
+
+func greet(ctx context.Context, addr string, cfg session.Config) (*session.Welcome, error) {
+	c, err := session.Dial(ctx, addr, cfg)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", addr, err)
+	}
+	defer c.Close()
+	return &c.Welcome, nil
+}
+
+func describe(ctx context.Context, base *url.URL, cfg session.Config) (node Node, err error) {
+	ctx, cancel := context.WithTimeout(ctx, cfg.Timeout)
+	defer cancel()
+	c := httpapi.New(httpapi.Config{Bases: []*url.URL{base}, TLS: cfg.TLS, AuthToken: cfg.AuthToken, Software: cfg.Software})
+	defer c.Close()
+	err = c.GetAt(ctx, *base, Path, &node)
+	return node, err
+}

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"holdfast/cmd/holdfast/internal/httpapi"
+)
+
+func TestClosedPipes(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Close()
+	defer w.Close()
+	for want, args := range map[int][]string{
+		exitFailure: {"acquire", "job"},
+		7:           {"run", "job", "-v", "--", "sh", "-c", "sleep 1.2 & exit 7"},
+		141:         {"run", "job", "--", "yes"}, // the command still gets SIGPIPE
+	} {
+		cmd := exec.Command(holdfastPath, args...)
+		cmd.Env, cmd.Stdout, cmd.Stderr = s.env(), w, w
+		if err := cmd.Run(); cmd.ProcessState.ExitCode() != want {
+			t.Errorf("%v: %v; want %d", args, err, want)
+		}
+		s.wantFree("job")
+	}
+}
+
+// A shell runs its trap only when its foreground child has ended.
+func TestLossSignalsEveryProcess(t *testing.T) {
+	s := startServer(t)
+	p := s.run("job", append([]string{"--kill-after", "1h"}, sh(`trap 'echo term' TERM; sh -c 'echo ready; exec sleep 1000'; true`)...)...)
+	p.wantLine("ready")
+	s.must("force-release", "job", "--reason", "test", "--yes")
+	p.wantLine("term")
+	p.wantExit(exitLost)
+}
+
+func TestLossWhileStderrIsFull(t *testing.T) {
+	s := startServer(t)
+	fifo := t.TempDir() + "/fifo"
+	p := s.start(fmt.Sprintf(`mkfifo %s; exec "$@" 2<>%[1]s`, fifo),
+		append([]string{"run", "job"}, sh(`trap 'echo term; exit' TERM; timeout 0.3 yes >&2; `+forever)...)...)
+	p.wantLine("ready")
+	s.must("force-release", "job", "--reason", "test", "--yes")
+	p.wantLine("term")
+}
+
+func TestSIGKILLEndsGrandchildren(t *testing.T) {
+	s := startServer(t)
+	for _, victim := range []string{"run", "guardian"} {
+		p := s.run(victim, append([]string{"--kill-after", "50ms"},
+			sh(`echo $PPID; (env -i setsid sh -c 'trap "" TERM; echo ready; exec sleep 100' &); sleep 100`)...)...)
+		pid, err := strconv.Atoi(p.line())
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.wantLine("ready")
+		if victim == "run" {
+			pid = p.cmd.Process.Pid
+		}
+		unix.Kill(pid, unix.SIGKILL)
+		if p.stdout.Scan() || p.stdout.Err() != nil { // the pipe ends with the last process
+			t.Errorf("%s was killed, and the job goes on: %v", victim, p.stdout.Err())
+		}
+	}
+}
+
+func TestGuardianIsTransparent(t *testing.T) {
+	s := startServer(t)
+	p := s.start(`exec "$@" 3>&1`, append([]string{"run", "job"}, sh(`echo inherited >&3; kill $PPID; exec sleep 100`)...)...)
+	p.wantLine("inherited")
+	p.wantExit(143)
+}
+
+func TestHoldAtLeast(t *testing.T) {
+	s := startServer(t, "HOLDFAST_MAX_LEASE=1h")
+	s.run("job", "--hold-at-least", "4m", "--", "false").wantExit(1)
+	var lock httpapi.Lock
+	if err := json.Unmarshal([]byte(s.must("show", "job", "-o", "json")), &lock); err != nil || len(lock.Holders) != 1 {
+		t.Fatal(lock, err)
+	}
+	if h := lock.Holders[0]; h.HeldFor+h.Lease < 239.9 || h.Lease > 240 {
+		t.Errorf("%+v", h)
+	}
+	s.run("job", "--hold-at-least", "4m", "--", "true").wantExit(exitNotAcquired)
+
+	s.run("long", "--hold-at-least", "10ms", "--", "sleep", "0.1").wantExit(0)
+	s.wantFree("long")
+	o := s.run("long", "--hold-at-least", "1d", "--", "echo", "ran").wantExit(exitFailure)
+	if o.stdout != "" || !strings.Contains(o.stderr, "--hold-at-least: 24h; at most 1h") {
+		t.Errorf("%+v", o)
+	}
+	s.wantFree("long")
+}
+
+func TestRunExplainsItsWait(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	h := s.hold("job")
+	quiet := s.start(`HOLDFAST_KEY=job exec "$@"`, "run", "job", "-q", "--", "true")
+	h.awaitWaiter()
+	p := s.run("job", "--addr", s.addr, "--", "true")
+	p.wantProgress()
+	h.release()
+	if o := p.wantExit(0); !strings.HasPrefix(o.stderr, `holdfast: waiting for "job", held by holder for `) {
+		t.Errorf("%+v", o)
+	}
+	if o := quiet.wantExit(0); o.stderr != "" {
+		t.Errorf("-q: %+v", o)
+	}
+	o := s.run("job", "--", holdfastPath, "run", "job", "--wait", "10ms", "--", "true").wantExit(exitNotAcquired)
+	if !strings.Contains(o.stderr, "nested run") {
+		t.Errorf("%+v", o)
+	}
+}
