@@ -125,6 +125,9 @@ func (m *Machine) caughtUp() bool {
 		m.note(FactBehind, ahead, "has "+m.peers[ahead].said.Position.String())
 		return true
 	}
+	if m.peers[ahead].link == 0 { // it is alive, so it may reconnect in time
+		return false
+	}
 	if m.follow.rank == ahead && m.follow.fetch && m.follow.link == m.peers[ahead].link {
 		return false
 	}
@@ -140,7 +143,7 @@ func (m *Machine) ahead(but ranks) Rank {
 	best, whole, pos := Nobody, m.whole, m.pos
 	m.each(func(r Rank, p *peer) {
 		s := &p.said
-		if m.alive(r) && p.link != 0 && !but.has(r) && s.Complete && (!whole || pos.Less(s.Position)) {
+		if m.alive(r) && !but.has(r) && s.Complete && (!whole || pos.Less(s.Position)) {
 			best, whole, pos = r, true, s.Position
 		}
 	})
