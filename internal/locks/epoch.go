@@ -23,7 +23,7 @@ const calmTime = 2 * time.Second
 // replicated has no client yet: it counts as disconnected from now on, which
 // Rouse sees to.
 func (t *Table) Activate(now Time, floor Token, fx *Effects) (first Token) {
-	first = t.Reign(now, floor, fx)
+	first = t.NewEpoch(now, floor, fx)
 	t.epoch = epoch{number: t.epoch.number + 1, began: now}
 	if t.entries.n > 0 { // an empty table has nobody to protect
 		t.epoch.calm, t.epoch.cursor = now.Add(calmTime), 1
@@ -131,9 +131,9 @@ func (t *Table) Next() Time {
 	return next
 }
 
-// Reign begins another epoch of a table that is active already: only its token
+// NewEpoch begins another epoch of a table that is active already: only its token
 // changes, and its tokens are above floor. Whoever is connected stays so.
-func (t *Table) Reign(now Time, floor Token, fx *Effects) (first Token) {
+func (t *Table) NewEpoch(now Time, floor Token, fx *Effects) (first Token) {
 	t.Hear(floor)
 	t.ev = Event{Kind: EventEpoch, Token: t.nextToken(now)}
 	first = t.ev.Token

@@ -58,7 +58,7 @@ func (n *Node) executeLocked(now locks.Time, a replica.Action) {
 	switch a := a.(type) {
 	case replica.BecomeActive:
 		n.becomeActiveLocked(now, a)
-	case replica.NewReign:
+	case replica.NewEpoch:
 		n.newEpochLocked(now, a)
 	case replica.BecomeStandby:
 		n.becomeStandbyLocked()
@@ -136,9 +136,9 @@ func (n *Node) becomeActiveLocked(now locks.Time, a replica.BecomeActive) {
 	n.unparkLocked(now)
 }
 
-func (n *Node) newEpochLocked(now locks.Time, a replica.NewReign) {
+func (n *Node) newEpochLocked(now locks.Time, a replica.NewEpoch) {
 	fx := n.takeEffects()
-	epoch := n.table.Reign(now, n.floorLocked(a.Heard, a.Gap), fx)
+	epoch := n.table.NewEpoch(now, n.floorLocked(a.Heard, a.Gap), fx)
 	n.ended = endedMarks{}
 	n.epochStartedLocked(now, epoch)
 	n.giveEffects(fx)

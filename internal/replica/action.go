@@ -52,8 +52,8 @@ type (
 		Gap   Token
 	}
 
-	// NewReign is BecomeActive for a node that is active already.
-	NewReign struct {
+	// NewEpoch is BecomeActive for a node that is active already.
+	NewEpoch struct {
 		Heard Token
 		Gap   Token
 	}
@@ -163,7 +163,7 @@ func (Acked) action()         {}
 func (CloseLink) action()     {}
 func (Redial) action()        {}
 func (BecomeActive) action()  {}
-func (NewReign) action()      {}
+func (NewEpoch) action()      {}
 func (BecomeStandby) action() {}
 func (Moved) action()         {}
 func (Freeze) action()        {}

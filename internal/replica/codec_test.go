@@ -82,7 +82,7 @@ func sample(k Kind, seed uint64) Message {
 		*l = l.succeed(Position{}) // in order
 		sorted := Lineage{}
 		for i := range 3 {
-			sorted = sorted.with(Reign{Epoch(r.Uint64N(MaxHeard)), Seq(i), Seq(i)})
+			sorted = sorted.with(EpochSpan{Epoch(r.Uint64N(MaxHeard)), Seq(i), Seq(i)})
 		}
 		*l = sorted
 	}

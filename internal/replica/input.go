@@ -48,7 +48,7 @@ type (
 		Flush   bool  // without Config.Ack: replies wait for a ReleaseGate, which comes once the events are written to a link
 	}
 
-	// Activated answers BecomeActive and NewReign: the first token taken, and
+	// Activated answers BecomeActive and NewEpoch: the first token taken, and
 	// the event that says so.
 	Activated struct {
 		Epoch Epoch

@@ -2,8 +2,8 @@ package replica
 
 import "slices"
 
-// Reign is one entry of a lineage: a state descends from the reign's events up to End.
-type Reign struct {
+// EpochSpan is one entry of a lineage: a state descends from the reign's events up to End.
+type EpochSpan struct {
 	Epoch Epoch
 	End   Seq
 	// Since is the seq of the current reign from which on the entry counts. A
@@ -19,7 +19,7 @@ const maxLineage = 64
 
 // Lineage names the reigns that a state descends from, its own not included,
 // in the order of their epochs.
-type Lineage []Reign
+type Lineage []EpochSpan
 
 // covers says whether a state at position at with this lineage contains all
 // that a state at p knew.
@@ -34,12 +34,12 @@ func (l Lineage) covers(at, p Position) bool {
 // coversOrigin says whether an offered state has only begun a reign since it was one that
 // a state at position at with this lineage contains.
 func (l Lineage) coversOrigin(at Position, o *Offer) bool {
-	lacks := func(r Reign) bool { return !l.covers(at, Position{r.Epoch, r.End}) }
+	lacks := func(r EpochSpan) bool { return !l.covers(at, Position{r.Epoch, r.End}) }
 	return o.Whole && o.Position.Seq == 1 && len(o.Lineage) > 0 && !slices.ContainsFunc(o.Lineage, lacks)
 }
 
 func (l Lineage) find(e Epoch) (int, bool) {
-	return slices.BinarySearchFunc(l, e, func(r Reign, e Epoch) int {
+	return slices.BinarySearchFunc(l, e, func(r EpochSpan, e Epoch) int {
 		switch {
 		case r.Epoch < e:
 			return -1
@@ -55,13 +55,13 @@ func (l Lineage) succeed(p Position) Lineage {
 	next := make(Lineage, 0, len(l)+1)
 	for _, r := range l {
 		if r.Since <= p.Seq {
-			next = append(next, Reign{Epoch: r.Epoch, End: r.End})
+			next = append(next, EpochSpan{Epoch: r.Epoch, End: r.End})
 		}
 	}
 	if p.IsZero() {
 		return next
 	}
-	return next.with(Reign{Epoch: p.Epoch, End: p.Seq})
+	return next.with(EpochSpan{Epoch: p.Epoch, End: p.Seq})
 }
 
 // merged returns l with the reigns of a state at p with lineage other, which
@@ -76,7 +76,7 @@ func (l Lineage) merged(p Position, other Lineage, since Seq) Lineage {
 }
 
 // with returns l and r: of one epoch, the later end. It may change l.
-func (l Lineage) with(r Reign) Lineage {
+func (l Lineage) with(r EpochSpan) Lineage {
 	if i, ok := l.find(r.Epoch); !ok {
 		l = slices.Insert(l, i, r)
 	} else if r.End > l[i].End {

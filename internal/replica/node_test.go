@@ -266,7 +266,7 @@ func (n *node) carryOut(a Action) {
 		}
 		n.lapsed = false
 		n.serveParked()
-	case NewReign:
+	case NewEpoch:
 		n.reignAt = n.w.now
 		n.begin(a.Heard, a.Gap)
 		if n.w.check != nil && a.Gap > 0 {

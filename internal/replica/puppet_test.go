@@ -43,7 +43,7 @@ func (p *puppet) feed(in Input) {
 	p.out = append(p.out, act.List...)
 	for _, a := range act.List {
 		switch a := a.(type) {
-		case BecomeActive, NewReign:
+		case BecomeActive, NewEpoch:
 			p.epoch += 1000
 			p.feed(Activated{Epoch: p.epoch, Run: encodeRun([]string{"epoch 1"})})
 		case HashState:
@@ -476,7 +476,7 @@ func TestStateThatIsAheadAndApart(t *testing.T) {
 		p.wants("Diverged{ID:1}")
 		p.say(other, &Offer{ID: 2, Whole: true, Position: Position{600, 3}, Highest: 77777})
 		p.say(other, &OfferChunk{ID: 2, Last: true, Events: encodeRun([]string{"clear"})})
-		p.wants("NewReign{Heard:77777 Gap:0}", "MergeOffer", "Merged{ID:2}", "Unfreeze")
+		p.wants("NewEpoch{Heard:77777 Gap:0}", "MergeOffer", "Merged{ID:2}", "Unfreeze")
 		p.say(other, &Follow{ID: 3, Position: Position{600, 3}, Whole: true})
 		p.wants("!Diverged")
 	}
@@ -496,9 +496,9 @@ func TestOfferOfAnAncestor(t *testing.T) {
 		p.wants("Freeze{}")
 		p.say(paused, &OfferChunk{ID: 4, Last: true, Events: encodeRun([]string{"clear"})})
 		if merges {
-			p.wants("NewReign", "MergeOffer{Peer:0 ID:4}", "Merged{ID:4}", "Unfreeze")
+			p.wants("NewEpoch", "MergeOffer{Peer:0 ID:4}", "Merged{ID:4}", "Unfreeze")
 		} else {
-			p.wants("NewReign", "DropOffer{Peer:0 ID:4}", "Merged{ID:4}", "Unfreeze", "!MergeOffer")
+			p.wants("NewEpoch", "DropOffer{Peer:0 ID:4}", "Merged{ID:4}", "Unfreeze", "!MergeOffer")
 		}
 	}
 }
@@ -540,9 +540,9 @@ func TestOfferOfALoneReign(t *testing.T) {
 		p.say(alone, &Offer{ID: 4, Active: true, Whole: true, Position: Position{600, c.at}, Lineage: c.lineage, Highest: 5000})
 		p.say(alone, &OfferChunk{ID: 4, Last: true, Events: encodeRun([]string{"clear"})})
 		if c.known {
-			p.wants("NewReign", "KeepTold{Peer:2 ID:4}", "MergeOffer{Peer:2 ID:4}", "Merged{ID:4}")
+			p.wants("NewEpoch", "KeepTold{Peer:2 ID:4}", "MergeOffer{Peer:2 ID:4}", "Merged{ID:4}")
 		} else {
-			p.wants("NewReign", "MergeOffer{Peer:2 ID:4}", "Merged{ID:4}", "!KeepTold")
+			p.wants("NewEpoch", "MergeOffer{Peer:2 ID:4}", "Merged{ID:4}", "!KeepTold")
 		}
 	}
 }
@@ -556,7 +556,7 @@ func TestLaterEpochAtAPeer(t *testing.T) {
 		p.run(1200 * time.Millisecond)
 		p.wants("To:active")
 		p.says(id, Heartbeat{Role: Standby, Active: active, Position: Position{900_000, 1}})
-		if got := strings.Contains(p.take(), "NewReign"); got != want {
+		if got := strings.Contains(p.take(), "NewEpoch"); got != want {
 			t.Errorf("a peer that follows %d has a later epoch: new reign %v, want %v", active, got, want)
 		}
 	}
@@ -623,7 +623,7 @@ func TestTakingAnActivesState(t *testing.T) {
 		p.say(id, &OfferChunk{ID: 3, Last: true})
 		p.wants("!StashOffer") // of another offer
 		p.say(id, &OfferChunk{ID: 4, Last: true})
-		p.wants("NewReign{Heard:5000 Gap:0}", "Why:merge", "MergeOffer{Peer:2 ID:4}", "Merged{ID:4}", "Unfreeze")
+		p.wants("NewEpoch{Heard:5000 Gap:0}", "Why:merge", "MergeOffer{Peer:2 ID:4}", "Merged{ID:4}", "Unfreeze")
 		if !p.m.lineage.covers(p.m.pos, Position{700, 3}) {
 			t.Error("the loser's state is not on the lineage")
 		}
@@ -634,7 +634,7 @@ func TestTakingAnActivesState(t *testing.T) {
 	t.Run("the link breaks", func(t *testing.T) {
 		p, id := begin(t)
 		p.feed(LinkDown{Link: id})
-		p.wants("DropOffer{Peer:2 ID:4}", "Unfreeze", "!NewReign")
+		p.wants("DropOffer{Peer:2 ID:4}", "Unfreeze", "!NewEpoch")
 	})
 	t.Run("broken", func(t *testing.T) {
 		p, id := begin(t)
@@ -751,26 +751,26 @@ func TestOfferingTheState(t *testing.T) {
 	t.Run("refused", func(t *testing.T) {
 		p, id := begin(t)
 		p.say(id, &OfferRefused{ID: 1})
-		p.wants("Unfreeze", "!NewReign", "!Offer{")
+		p.wants("Unfreeze", "!NewEpoch", "!Offer{")
 		p.run(300 * time.Millisecond)
 		p.wants("Freeze{}", "Offer{ID:2")
 	})
 	t.Run("the link breaks", func(t *testing.T) {
 		p, id := begin(t)
 		p.feed(LinkDown{Link: id})
-		p.wants("NewReign{Heard:6000 Gap:8388608}", "Why:offer broken off", "Unfreeze")
+		p.wants("NewEpoch{Heard:6000 Gap:8388608}", "Why:offer broken off", "Unfreeze")
 	})
 	t.Run("no answer", func(t *testing.T) {
 		p, _ := begin(t)
 		p.run(2400 * time.Millisecond)
 		p.wants("!Unfreeze")
 		p.run(200 * time.Millisecond)
-		p.wants("NewReign", "Unfreeze")
+		p.wants("NewEpoch", "Unfreeze")
 	})
 	t.Run("the other gives up", func(t *testing.T) {
 		p, id := begin(t)
 		p.says(id, Heartbeat{Role: Standby, Active: Nobody, Complete: true, Position: Position{900, 1}})
-		p.wants("NewReign", "Unfreeze", "!BecomeStandby")
+		p.wants("NewEpoch", "Unfreeze", "!BecomeStandby")
 	})
 }
 

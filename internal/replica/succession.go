@@ -182,7 +182,7 @@ func (m *Machine) becomeActive(why Why, gap Token) {
 // newEpoch begins another reign of the node that is active already.
 func (m *Machine) newEpoch(why Why, gap Token) {
 	m.activating = why
-	m.act.do(NewReign{Heard: m.highest, Gap: gap})
+	m.act.do(NewEpoch{Heard: m.highest, Gap: gap})
 }
 
 // activated: the token is taken, the reign has begun.

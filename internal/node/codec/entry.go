@@ -43,7 +43,7 @@ func ReadHead(b []byte) (l replica.Lineage, known bool, run []byte, err error) {
 			}
 			b = b[size:]
 		}
-		l = append(l, replica.Reign{Epoch: replica.Epoch(f[0]), End: replica.Seq(f[1]), Since: replica.Seq(f[2])})
+		l = append(l, replica.EpochSpan{Epoch: replica.Epoch(f[0]), End: replica.Seq(f[1]), Since: replica.Seq(f[2])})
 	}
 	return l, n > 0, b, nil
 }

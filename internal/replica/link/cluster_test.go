@@ -181,7 +181,7 @@ func (x *member) carryOut(a replica.Action) {
 	switch a := a.(type) {
 	case replica.BecomeActive:
 		x.begin(a.Heard, a.Gap)
-	case replica.NewReign:
+	case replica.NewEpoch:
 		x.begin(a.Heard, a.Gap)
 	case replica.Apply:
 		x.state.fold(a.Run)
