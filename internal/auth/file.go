@@ -109,8 +109,8 @@ const (
 
 // token judges a line.
 func (l *line) token() (t Token, err error) {
-	t.Name, t.Prefixes = l.Name, l.Prefixes
-	if err := checkName(l.Name); err != nil {
+	t.Name, t.Prefixes = parse.Trim(l.Name), l.Prefixes
+	if err := checkName(t.Name); err != nil {
 		return t, err
 	}
 	for _, name := range l.Scopes {

@@ -38,6 +38,10 @@ func (s *Settings) readFile(name string) layer {
 	data, err := parse.ReadFile(name, maxFileBytes)
 	if err != nil {
 		s.problem("--config", "%w", err)
+		return l
+	}
+	if parse.Secret(data) == "" {
+		s.warn(name, "the file is empty")
 	}
 	all, err := parseEnvFile(parse.Text(data))
 	if err != nil {

@@ -113,7 +113,7 @@ func FuzzEnvFile(f *testing.F) {
 }
 
 func TestWarnings(t *testing.T) {
-	_, entry, _ := auth.New("josé", []string{"lock"}, []string{"build/*"})
+	_, entry, _ := auth.New(" josé ", []string{"lock"}, []string{"build/*"})
 	for variable, want := range map[string]string{
 		"HOLDFAST_VERSION=1": "ignored", "HOLDFAST_HOME=/opt": "ignored", "HOLDFAST_URL=x": "ignored", "HOLDFAST_UID=1": "ignored",
 		"HOLDFAST_PORT=8000": "HOLDFAST_NATIVE_ADDR", "HOLDFAST_HTTP_PORT=8000": "HOLDFAST_HTTP_ADDR", "HOLDFAST_ADDR=a": "listens on",
@@ -146,5 +146,11 @@ func TestReloadNamesWhatNeedsARestart(t *testing.T) {
 	fresh, restart := s.Reload()
 	if fresh.LogLevel != "debug" || !slices.Equal(restart, []string{"HOLDFAST_MAX_LEASE", "HOLDFAST_AUTH_TOKEN"}) {
 		t.Errorf("level %s, restart for %q", fresh.LogLevel, restart)
+	}
+}
+
+func TestEmptyFileWarns(t *testing.T) {
+	if s := loadArgs(t, []string{"--config", writeFile(t, "\n")}); len(s.Problems) > 0 || len(s.Warnings) != 1 {
+		t.Errorf("problems %q, warnings %q", s.Problems, s.Warnings)
 	}
 }
