@@ -16,6 +16,9 @@ MODE ?= priority
 # The tests that break a rule on purpose, to see that it is noticed.
 FAULTY := ^(TestFaults|TestRaftFaults|TestFaultyClients|TestEveryRuleIsBrokenByAFault|TestGoClient|TestOtherLanguages)$$
 
+# The packages that make quick leaves out: real processes and long simulations.
+SLOW := /(e2e|examples|sim|conformance)(/|$$)|/cmd/(server|holdfast)$$
+
 .PHONY: help
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -58,6 +61,10 @@ screenshots: setup ## pictures of every page of the dashboard, light, dark and p
 
 .PHONY: check
 check: format vet lint generated tidy todo vulnerabilities ## formatting, vet, staticcheck, linters, generated files, go.mod
+
+.PHONY: quick
+quick: ## unit tests for everyday work; needs only Go
+	go test -short $$(go list ./... | grep -Ev '$(SLOW)')
 
 .PHONY: test
 test: setup check ## check, every test (with -race where there are goroutines), twenty thousand simulated histories, every broken rule, the conformance suite, what is in deploy/, a few seconds of eight fuzz targets

@@ -24,6 +24,9 @@ const patience = time.Minute
 // PostgreSQL the test is skipped.
 func Start(t testing.TB) (dsn string) {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("-short starts no database")
+	}
 	bin := programs(t)
 	dir, err := os.MkdirTemp("", "holdfast-pg-") // t.TempDir is closed to other users
 	if err != nil {

@@ -29,6 +29,9 @@ type Tab struct {
 // Chromium the test is skipped.
 func Open(t *testing.T, url string, steps ...Step) *Tab {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("-short starts no browser")
+	}
 	browser, err := start()
 	if err != nil {
 		t.Skip(err)
