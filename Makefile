@@ -72,6 +72,8 @@ test: setup check ## check, every test (with -race where there are goroutines), 
 	go test ./internal/sim -run '^Test(Raft)?Simulation$$' -seeds $(SEEDS) -raft-seeds 3000 -count=1 -v -timeout 20m
 	go test ./internal/sim ./cmd/holdfast/internal/conformance -tags faults -run '$(FAULTY)' -count=1 -v -timeout 20m
 	go -C deploy/check test -count=1 -v -timeout 20m ./...
+	go -C internal/web/codegen test -count=1 ./...
+	go -C bench test -count=1 ./...
 	FUZZTIME=$(FUZZTIME) FUZZTARGETS=8 tools/fuzz.sh
 
 .PHONY: fuzz
@@ -81,6 +83,10 @@ fuzz: ## fuzz each target for FUZZTIME seconds (5)
 .PHONY: bench
 bench: ## run the Go benchmarks
 	go test -run '^$$' -bench . -benchmem ./...
+
+.PHONY: compare
+compare: build ## measure against Redis and servers without locks (3 minutes): the table and chart of docs/performance.md
+	go -C bench run ./compare -holdfastd ../bin/holdfastd -svg ../docs/images/throughput.svg $(COMPAREFLAGS)
 
 .PHONY: soak
 soak: ## long runs, hours: ten million model steps, every seeded fault, 300,000 simulated histories, a thousand kills with a journal, gaps in service, partitions that heal, attacks, a release, the demo with Compose v2, a minute of each fuzz target
@@ -113,6 +119,7 @@ vet:
 	go vet ./...
 	$(TOOL) staticcheck ./...
 	go -C deploy/check vet ./...
+	go -C bench vet ./...
 
 lint: setup
 	tools/lint.sh
@@ -128,6 +135,8 @@ tidy:
 	go -C tools mod tidy -diff
 	go -C tools/nfpm mod tidy -diff
 	go -C deploy/check mod tidy -diff
+	go -C internal/web/codegen mod tidy -diff
+	go -C bench mod tidy -diff
 
 # The pattern is split so as not to find itself.
 todo:

@@ -12,6 +12,8 @@ needed=( # command:package
     ip:iproute2 # the networks that clusters are tested in
     nft:nftables # and how they are cut
     haproxy:haproxy # clients are tested behind it
+    nginx:nginx # examples/proxy
+    redis-server:redis-server # make compare
     curl:curl # an example
     python3:python3 # the Python client
     mypy:mypy # and its types
@@ -68,8 +70,10 @@ if [[ " ${missing[*]} " == *" postgresql "* ]]; then
 fi
 apt-get -o DPkg::Lock::Timeout=300 update -q </dev/null
 apt-get -o DPkg::Lock::Timeout=300 install -qy --no-install-recommends "${missing[@]}" libc6-dev </dev/null
-# The tests start their own haproxy.
-if [[ " ${missing[*]} " == *" haproxy "* ]]; then
-    update-rc.d haproxy disable
-    invoke-rc.d haproxy stop || true
-fi
+# The tests start their own servers.
+for service in haproxy nginx redis-server; do
+    if [[ " ${missing[*]} " == *" $service "* ]]; then
+        update-rc.d "$service" disable
+        invoke-rc.d "$service" stop || true
+    fi
+done

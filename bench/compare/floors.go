@@ -1,0 +1,61 @@
+//go:build linux
+
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"log"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+)
+
+// floorVariable, set to "KIND ADDRESS", makes this program a floor server.
+const floorVariable = "COMPARE_FLOOR"
+
+func serveFloorIfAsked() {
+	kind, addr, asked := strings.Cut(os.Getenv(floorVariable), " ")
+	if !asked {
+		return
+	}
+	ln, err := net.Listen("tcp", addr)
+	if err != nil {
+		log.Fatal(err)
+	}
+	if kind == "http" {
+		log.Fatal(http.Serve(ln, http.HandlerFunc(grantAnything)))
+	}
+	for {
+		nc, err := ln.Accept()
+		if err != nil {
+			log.Fatal(err)
+		}
+		go echoAll(nc)
+	}
+}
+
+// echoAll writes back whatever each read returns.
+func echoAll(nc net.Conn) {
+	defer nc.Close()
+	b := make([]byte, 16<<10)
+	for {
+		n, err := nc.Read(b)
+		if err != nil {
+			return
+		}
+		nc.Write(b[:n]) // after an error the next read fails
+	}
+}
+
+// grantAnything is net/http and encoding/json with no lock behind them.
+func grantAnything(w http.ResponseWriter, r *http.Request) {
+	var in struct{ Key string }
+	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	fmt.Fprintf(w, `{"status":"granted","key":%q,"token":462417394624512,"lease":600}`, in.Key)
+}

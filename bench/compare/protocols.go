@@ -1,0 +1,229 @@
+//go:build linux
+
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"time"
+
+	"holdfast/wire"
+)
+
+// request is an acquire with a lease of ten minutes that does not wait, or its release.
+type request struct {
+	id      uint32 // 0: not in flight
+	release bool
+	key     []byte
+	token   uint64
+	sent    time.Time
+}
+
+// protocol is the client side of one connection. These clients are minimal, because they
+// share the processors with the server that they measure.
+type protocol interface {
+	hello(w io.Writer, in *bufio.Reader) error
+	encode(b []byte, r *request) []byte
+	decode(in *bufio.Reader, r *request) error // sets the token; a refusal is an error
+}
+
+type noHello struct{}
+
+func (noHello) hello(io.Writer, *bufio.Reader) error { return nil }
+
+type native struct {
+	request wire.Request
+	reply   wire.Reply
+}
+
+func newNative() protocol { return new(native) }
+
+func (p *native) hello(w io.Writer, in *bufio.Reader) error {
+	if _, err := w.Write(wire.AppendRequest(nil, &wire.Request{Op: wire.OpHello, ID: wire.HelloID, Version: wire.Version})); err != nil {
+		return err
+	}
+	return p.decode(in, &request{id: wire.HelloID})
+}
+
+func (p *native) encode(b []byte, r *request) []byte {
+	q := &p.request
+	q.Op, q.Flags, q.ID, q.Key, q.LeaseMS = wire.OpAcquire, wire.FlagTry, r.id, r.key, 600_000
+	if r.release {
+		q.Op, q.Flags, q.Token = wire.OpRelease, 0, r.token
+	}
+	return wire.AppendRequest(b, q)
+}
+
+func (p *native) decode(in *bufio.Reader, r *request) error {
+	frame, err := nextFrame(in)
+	if err != nil {
+		return err
+	}
+	_, err = p.reply.Decode(frame)
+	if s := p.reply.Status; err == nil && (p.reply.ID != r.id || s != wire.StatusGranted && s != wire.StatusReleased && s != wire.StatusWelcome) {
+		err = fmt.Errorf("unexpected response: %v", p.reply)
+	}
+	r.token = p.reply.Token
+	return err
+}
+
+func nextFrame(in *bufio.Reader) ([]byte, error) {
+	length, err := in.Peek(4)
+	if err != nil {
+		return nil, err
+	}
+	return take(in, 4+int(binary.BigEndian.Uint32(length)))
+}
+
+// take returns n bytes that are valid until the next read.
+func take(in *bufio.Reader, n int) ([]byte, error) {
+	b, err := in.Peek(n)
+	in.Discard(len(b))
+	return b, err
+}
+
+// echo sends native frames to a server that sends them back.
+type echo struct{ native }
+
+func newEcho() protocol { return new(echo) }
+
+func (*echo) hello(io.Writer, *bufio.Reader) error { return nil }
+
+func (p *echo) decode(in *bufio.Reader, _ *request) error {
+	frame, err := nextFrame(in)
+	if err == nil {
+		_, err = p.request.Decode(frame)
+	}
+	return err
+}
+
+// redisLock is the usual single-instance lock: SET NX PX with a random value, and a script
+// that deletes the key only if it still has that value.
+type redisLock struct{ sha string }
+
+func newRedis() protocol { return new(redisLock) }
+
+func (p *redisLock) hello(w io.Writer, in *bufio.Reader) error {
+	const script = `if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end`
+	if _, err := fmt.Fprintf(w, "SCRIPT LOAD %q\r\n", script); err != nil {
+		return err
+	}
+	sha, err := take(in, len("$40\r\n")+40+2)
+	p.sha = string(sha)
+	return err
+}
+
+func (p *redisLock) encode(b []byte, r *request) []byte {
+	end := "\r\n"
+	if r.release {
+		b = append(append(append(b, "*5\r\n$7\r\nEVALSHA\r\n"...), p.sha...), "$1\r\n1\r\n"...)
+	} else {
+		b, end = append(b, "*6\r\n$3\r\nSET\r\n"...), "\r\n$2\r\nNX\r\n$2\r\nPX\r\n$6\r\n600000\r\n"
+		r.token = rand.Uint64() | 1<<63 // 16 hex digits
+	}
+	b = append(append(append(b, "$16\r\n"...), r.key...), "\r\n$16\r\n"...)
+	return append(strconv.AppendUint(b, r.token, 16), end...)
+}
+
+func (*redisLock) decode(in *bufio.Reader, _ *request) error {
+	line, err := in.ReadSlice('\n')
+	if err == nil && string(line) != "+OK\r\n" && string(line) != ":1\r\n" {
+		err = fmt.Errorf("unexpected response: %q", line)
+	}
+	return err
+}
+
+type httpJSON struct {
+	noHello
+	body []byte
+}
+
+func newHTTP() protocol { return new(httpJSON) }
+
+func (p *httpJSON) encode(b []byte, r *request) []byte {
+	p.body = r.appendFields(append(p.body[:0], '{'))
+	return fmt.Appendf(b, "POST /v1/%s HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", r.op(), len(p.body), p.body)
+}
+
+func (*httpJSON) decode(in *bufio.Reader, r *request) error {
+	res, err := http.ReadResponse(in, nil)
+	if err != nil {
+		return err
+	}
+	body, err := io.ReadAll(res.Body)
+	return cmp.Or(err, r.readResult(body))
+}
+
+type webSocket struct{ body []byte }
+
+func newWebSocket() protocol { return new(webSocket) }
+
+func (*webSocket) hello(w io.Writer, in *bufio.Reader) error {
+	if _, err := io.WriteString(w, "GET /v1/ws HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"+
+		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n"); err != nil {
+		return err
+	}
+	res, err := http.ReadResponse(in, nil)
+	if err == nil && res.StatusCode != http.StatusSwitchingProtocols {
+		err = errors.New(res.Status)
+	}
+	return err
+}
+
+const textFrame = 0x81
+
+// encode writes a frame of less than 126 bytes with a zero mask.
+func (p *webSocket) encode(b []byte, r *request) []byte {
+	p.body = r.appendFields(fmt.Appendf(p.body[:0], `{"op":"%s","id":%d,`, r.op(), r.id))
+	return append(append(b, textFrame, 0x80|byte(len(p.body)), 0, 0, 0, 0), p.body...)
+}
+
+// decode skips pings and pushes. Only an error has more than 125 bytes, and its start is enough.
+func (*webSocket) decode(in *bufio.Reader, r *request) error {
+	for {
+		header, err := take(in, 2)
+		if err != nil {
+			return err
+		}
+		isText := header[0] == textFrame
+		body, err := take(in, int(header[1]))
+		if err != nil || isText && !bytes.HasPrefix(body, []byte(`{"push"`)) {
+			return cmp.Or(err, r.readResult(body))
+		}
+	}
+}
+
+func (r *request) op() string {
+	if r.release {
+		return "release"
+	}
+	return "acquire"
+}
+
+func (r *request) appendFields(b []byte) []byte {
+	b = append(append(b, `"key":"`...), r.key...)
+	if r.release {
+		return append(strconv.AppendUint(append(b, `","token":`...), r.token, 10), '}')
+	}
+	return append(b, `","lease":600,"try":true}`...)
+}
+
+func (r *request) readResult(body []byte) (err error) {
+	if r.release && bytes.Contains(body, []byte(`"status":"released"`)) {
+		return nil
+	}
+	_, rest, _ := bytes.Cut(body, []byte(`"token":`))
+	digits, _, _ := bytes.Cut(rest, []byte(","))
+	if r.token, err = strconv.ParseUint(string(digits), 10, 64); err != nil {
+		return fmt.Errorf("unexpected response: %q", body)
+	}
+	return nil
+}
