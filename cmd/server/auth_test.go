@@ -138,11 +138,11 @@ func TestScopesOnEveryTransport(t *testing.T) {
 	for _, c := range []struct {
 		who, key, acquire, read string
 	}{
-		{"nobody", "build/1", "the auth token is not one of this node's", "the auth token is not one of this node's"},
+		{"nobody", "build/1", "unknown auth token", "unknown auth token"},
 		{"ann", "any", "", ""},
-		{"ci", "build/1", "", `the auth token "ci" has not the scope read`},
-		{"ci", "deploy/1", `the auth token "ci" is for keys that begin with "build/" only`, `the auth token "ci" has not the scope read`},
-		{"reader", "build/1", `the auth token "reader" has not the scope lock`, ""},
+		{"ci", "build/1", "", `auth token "ci" lacks the "read" scope`},
+		{"ci", "deploy/1", `auth token "ci" is limited to keys starting with "build/"`, `auth token "ci" lacks the "read" scope`},
+		{"reader", "build/1", `auth token "reader" lacks the "lock" scope`, ""},
 	} {
 		for _, kind := range []struct {
 			name  string
@@ -162,7 +162,7 @@ func TestScopesOnEveryTransport(t *testing.T) {
 		}
 	}
 	page, _ := get(t, d, "/ui/events?kind=auth", nil, f.secrets["ann"])
-	for _, want := range []string{"ci", "deploy/1", "has not the scope lock", "127.0.0.1"} {
+	for _, want := range []string{"ci", "deploy/1", "lacks the &#34;lock&#34; scope", "127.0.0.1"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("no event of a refusal has %q", want)
 		}
@@ -186,7 +186,7 @@ func TestPrefixesLimitViews(t *testing.T) {
 	if page, _ := get(t, d, "/v1/locks", nil, f.secrets["some"]); !strings.Contains(page, "build/1") || strings.Contains(page, "secret/1") || !strings.Contains(page, `"total":1`) {
 		t.Errorf("the list is %s", page)
 	}
-	if got := reads["HTTP"](t, d, f.secrets["some"], "secret/1"); !strings.Contains(got, `begin with "build/" only`) {
+	if got := reads["HTTP"](t, d, f.secrets["some"], "secret/1"); !strings.Contains(got, `starting with "build/"`) {
 		t.Errorf("another key: %q", got)
 	}
 	if page, _ := get(t, d, "/ui/locks", nil, f.secrets["some"]); !strings.Contains(page, "build/1") || strings.Contains(page, "secret/1") {
@@ -302,7 +302,7 @@ func TestRevocation(t *testing.T) {
 		t.Errorf("the browser: %d", got)
 	}
 	for transport, acquire := range acquires {
-		if got := acquire(t, d, f.secrets["old"], "k"); !strings.Contains(got, "not one of this node's") {
+		if got := acquire(t, d, f.secrets["old"], "k"); !strings.Contains(got, "unknown auth token") {
 			t.Errorf("%s: %q", transport, got)
 		}
 	}

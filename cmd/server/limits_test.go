@@ -59,7 +59,7 @@ var limitCases = map[string]limitCase{
 	"HOLDFAST_MAX_CONNECTIONS_PER_ADDRESS": {"1", "connections_per_address", secondConnection},
 	"HOLDFAST_OUTPUT_LIMIT": {"64KiB", "output", func(t *testing.T, d *started) []string {
 		neverRead(t, dial(t, d.native, ""))
-		return []string{fmt.Sprint(d.await(t, "connection cut"))} // who does not read can't be told
+		return []string{fmt.Sprint(d.await(t, "slow client disconnected"))} // who does not read can't be told
 	}},
 }
 

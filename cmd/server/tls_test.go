@@ -324,7 +324,7 @@ func TestRenewal(t *testing.T) {
 func TestPlainOnATLSPort(t *testing.T) {
 	ca := certstest.New(t, "ca")
 	d := startHere(t, tlsVars(ca.Issue(t, certstest.Valid, "127.0.0.1"))...)
-	if got := tryNative(t, d, nil, ""); got != "this port speaks TLS, and this is none" {
+	if got := tryNative(t, d, nil, ""); got != "this port speaks TLS only: connect with TLS" {
 		t.Errorf("native: %q", got)
 	}
 	c := connect(t, d.native)

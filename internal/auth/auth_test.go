@@ -21,12 +21,12 @@ func TestRights(t *testing.T) {
 		{nil, Operate, "any", ""}, {nil, Operate, "", ""},
 		{all, Operate, "any", ""}, {all, Lock, "any", ""}, {all, Read, "", ""},
 		{ci, Lock, "build/1", ""}, {ci, Lock, "deploy/", ""},
-		{ci, Lock, "build", `the auth token "ci" is for keys that begin with "build/" or "deploy/" only`},
-		{ci, Lock, "x/build/1", `the auth token "ci" is for keys that begin with "build/" or "deploy/" only`},
-		{ci, Lock, "", `the auth token "ci" is for keys that begin with "build/" or "deploy/", and this concerns all`},
-		{ci, Read, "build/1", `the auth token "ci" has not the scope read`},
-		{ci, Operate, "build/1", `the auth token "ci" has not the scope operate`},
-		{revoked, Lock, "any", `the auth token "old" is revoked`},
+		{ci, Lock, "build", `auth token "ci" is limited to keys starting with "build/" or "deploy/"`},
+		{ci, Lock, "x/build/1", `auth token "ci" is limited to keys starting with "build/" or "deploy/"`},
+		{ci, Lock, "", `auth token "ci" is limited to keys starting with "build/" or "deploy/", and this request covers all keys`},
+		{ci, Read, "build/1", `auth token "ci" lacks the "read" scope`},
+		{ci, Operate, "build/1", `auth token "ci" lacks the "operate" scope`},
+		{revoked, Lock, "any", `auth token "old" is revoked`},
 	} {
 		if got := c.who.Refusal(c.scope, c.key); got != c.refusal {
 			t.Errorf("%s, %v, %q: %q, want %q", c.who.Name(), c.scope, c.key, got, c.refusal)
@@ -94,7 +94,7 @@ func TestAttempts(t *testing.T) {
 	if wait("a", home, 0) != -1 {
 		t.Fatal("ann is refused")
 	}
-	if _, err := g.Identify(nil, home, start); err == nil || !strings.Contains(err.Error(), "none was shown") {
+	if _, err := g.Identify(nil, home, start); err == nil || !strings.Contains(err.Error(), "none was sent") {
 		t.Errorf("without a token: %v", err)
 	}
 	for i := range 100 { // an old token, again and again
@@ -169,7 +169,7 @@ func TestBadFiles(t *testing.T) {
 	good := `{"name":"ci","scopes":["lock"],"sha256":"` + hash + `"}`
 	for text, want := range map[string]string{
 		good:                                        "",
-		good + "\n" + good:                          "line 2: the token of line 1 again",
+		good + "\n" + good:                          "line 2: duplicate of the token on line 1",
 		"\nci lock":                                 "line 2: not an object",
 		good + good:                                 "line 1: more than one object",
 		strings.Replace(good, "ci", "", 1):          `name ""`,

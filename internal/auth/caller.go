@@ -134,13 +134,13 @@ func may[K string | []byte](c *Caller, s Scope, key K) bool {
 func (c *Caller) Refusal(s Scope, key string) string {
 	switch {
 	case c.Revoked():
-		return fmt.Sprintf("the auth token %q is revoked", c.name)
+		return fmt.Sprintf("auth token %q is revoked", c.name)
 	case !c.Has(s):
-		return fmt.Sprintf("the auth token %q has not the scope %s", c.name, s)
+		return fmt.Sprintf("auth token %q lacks the %q scope", c.name, s)
 	case key == "" && c.Limited():
-		return fmt.Sprintf("the auth token %q is for keys that begin with %s, and this concerns all", c.name, c.Keys())
+		return fmt.Sprintf("auth token %q is limited to keys starting with %s, and this request covers all keys", c.name, c.Keys())
 	case key != "" && !may(c, s, key):
-		return fmt.Sprintf("the auth token %q is for keys that begin with %s only", c.name, c.Keys())
+		return fmt.Sprintf("auth token %q is limited to keys starting with %s", c.name, c.Keys())
 	}
 	return ""
 }

@@ -74,13 +74,13 @@ func Parse(text []byte) (tokens []Token, err error) {
 			return nil, fmt.Errorf("line %d: %w", number, err)
 		}
 		if first := seen[t.Hash]; first != 0 {
-			return nil, fmt.Errorf("line %d: the token of line %d again", number, first)
+			return nil, fmt.Errorf("line %d: duplicate of the token on line %d", number, first)
 		}
 		seen[t.Hash] = number
 		tokens = append(tokens, t)
 	}
 	if len(tokens) > MaxTokens {
-		return nil, fmt.Errorf("line %d: %d tokens are there; at most %d", number, len(tokens), MaxTokens)
+		return nil, fmt.Errorf("line %d: %d tokens; at most %d", number, len(tokens), MaxTokens)
 	}
 	return tokens, nil
 }
@@ -90,7 +90,7 @@ func parseLine(text string) (Token, error) {
 	d := json.NewDecoder(strings.NewReader(text))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&l); err != nil {
-		return Token{}, fmt.Errorf("not an object as 'holdfast token' writes it: %w", err)
+		return Token{}, fmt.Errorf("not an object in the format of 'holdfast token': %w", err)
 	}
 	if _, err := d.Token(); err != io.EOF {
 		return Token{}, errors.New("more than one object")

@@ -98,11 +98,11 @@ type Refused struct {
 func (r *Refused) Error() string {
 	switch {
 	case r.Missing:
-		return "this node asks for an auth token, and none was shown"
+		return "this node requires an auth token, and none was sent"
 	case r.Wait > 0:
-		return fmt.Sprintf("too many different wrong auth tokens came from this address: try again in %d s", int(r.Wait/time.Second)+1)
+		return fmt.Sprintf("too many different wrong auth tokens from this address: retry in %d s", int(r.Wait/time.Second)+1)
 	}
-	return "the auth token is not one of this node's"
+	return "unknown auth token"
 }
 
 // Identify tells whose a token is that came from that address, or returns a

@@ -41,10 +41,10 @@ var endings = [numEndings]struct {
 	revoked:         {"auth token revoked", true, true},
 	wrongProtocol:   {"another protocol", true, true},
 	insecure:        {"TLS handshake failed", false, false},
-	outputFull:      {"answers not read", false, false},
+	outputFull:      {"responses not read", false, false},
 	notAdmitted:     {"too many connections", true, true},
-	nodeStops:       {"node stops", true, true},
-	killed:          {"server ends", false, false},
+	nodeStops:       {"node is stopping", true, true},
+	killed:          {"server aborted", false, false},
 }
 
 func (e ending) String() string { return endings[e].name }

@@ -121,7 +121,7 @@ func TestUnreadTimeoutsCountAsPending(t *testing.T) {
 			f.eachConn(func(c *conn) { largest = max(largest, c.out.size) })
 		}
 		synctest.Wait()
-		if !strings.Contains(logged.String(), "answers not read") {
+		if !strings.Contains(logged.String(), "responses not read") {
 			t.Error("the client was not cut")
 		}
 		if largest > 500*20+3*2000 {

@@ -32,7 +32,7 @@ func (c *conn) secure() ending {
 		return insecure
 	}
 	if !wentAway(err) {
-		c.srv.cfg.Node.Note(feed.Notice{Type: feed.Auth, From: c.remote, Text: "no TLS connection on the native port: " + err.Error()})
+		c.srv.cfg.Node.Note(feed.Notice{Type: feed.Auth, From: c.remote, Text: "TLS handshake failed on the native port: " + err.Error()})
 		c.srv.logLimited(slog.LevelWarn, "TLS handshake failed", "event", "auth", "remote", c.remote, "err", err)
 	}
 	return insecure
@@ -49,7 +49,7 @@ func (c *conn) inTheClear(nc net.Conn, begins []byte) {
 	answer := []byte("HTTP/1.1 400 Bad Request\r\n\r\n" + c.srv.strangerLine())
 	if !slices.Contains(httpMethods, string(begins)) {
 		answer = wire.AppendReply(nil, &wire.Reply{
-			Op: wire.OpError, Status: wire.StatusError, Code: wire.CodeMalformed, Message: []byte("this port speaks TLS, and this is none"),
+			Op: wire.OpError, Status: wire.StatusError, Code: wire.CodeMalformed, Message: []byte("this port speaks TLS only: connect with TLS"),
 		})
 	}
 	nc.SetWriteDeadline(time.Now().Add(c.srv.cfg.FlushTimeout))

@@ -102,7 +102,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	case <-ctx.Done():
 		s.kill()
 		<-gone
-		return fmt.Errorf("connections cut before their answers were written: %w", context.Cause(ctx))
+		return fmt.Errorf("connections closed before their responses were written: %w", context.Cause(ctx))
 	}
 }
 
@@ -241,11 +241,11 @@ func (s *Server) refuse(nc net.Conn, reached node.Limit) {
 }
 
 func tooMany(reached node.Limit) string {
-	whose := "the node has"
+	whose := "this node"
 	if reached == node.LimitAddressConnections {
-		whose = "your address has"
+		whose = "your address"
 	}
-	return "connections: " + whose + " as many as there may be (" + reached.Setting() + ")"
+	return "connections: " + whose + " has reached its limit (" + reached.Setting() + ")"
 }
 
 // gone notes that a connection has ended.
@@ -256,7 +256,7 @@ func (s *Server) gone(c *conn, why ending) {
 	s.mu.Unlock()
 	if why == outputFull {
 		s.cfg.Node.NoteLimit(node.LimitOutput, c.remote)
-		s.logLimited(slog.LevelWarn, "connection cut", "event", "limit", "remote", c.remote, "reason", why.String(), "setting", node.LimitOutput.Setting())
+		s.logLimited(slog.LevelWarn, "slow client disconnected", "event", "limit", "remote", c.remote, "reason", why.String(), "setting", node.LimitOutput.Setting())
 		return
 	}
 	s.logLimited(slog.LevelDebug, "connection ended", "remote", c.remote, "reason", why.String())

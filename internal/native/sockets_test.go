@@ -124,7 +124,7 @@ func TestNeverReadingIsCut(t *testing.T) {
 		}
 	}()
 	largest := 0
-	for i := uint32(1); !strings.Contains(logged.String(), "answers not read"); i++ {
+	for i := uint32(1); !strings.Contains(logged.String(), "responses not read"); i++ {
 		other.send(t, tryOf(i, "k"))
 		r := other.read(t)
 		other.send(t, releaseOf(i, "k", r.Token))

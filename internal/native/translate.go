@@ -93,15 +93,15 @@ func newMessages(maxLease time.Duration, maxPending int) *messages {
 		locks.BadLease:        fmt.Sprintf("lease: at most %s, the server's maximum (HOLDFAST_MAX_LEASE)", briefly.Replace(maxLease.String())),
 		locks.BadWait:         "wait_ms: 0 to 4294967295",
 		locks.BadSlots:        "slots: 0 or 1 with SHARED",
-		locks.BadRetry:        "ticket: zero with RETRY; the ticket of the attempt that is repeated",
+		locks.BadRetry:        "ticket: must not be zero with RETRY; send the ticket of the original request",
 		locks.NotAllowed:      "auth: this ticket or lock belongs to another identity",
-		locks.LimitKeys:       "keys: the node stands at its limit (HOLDFAST_MAX_KEYS)",
-		locks.LimitKeyBytes:   "key bytes: the node stands at its limit (HOLDFAST_MAX_KEY_BYTES)",
-		locks.LimitWaiters:    "waiters: the node stands at its limit (HOLDFAST_MAX_WAITERS)",
-		locks.LimitKeyWaiters: "waiters: this key stands at its limit (HOLDFAST_MAX_WAITERS_PER_KEY)",
-		locks.LimitHolders:    fmt.Sprintf("holders: this key has %d, the most there can be", locks.MaxHolders),
-		locks.LimitPending:    fmt.Sprintf("pending: %d requests of this connection are, the most it may have (HOLDFAST_MAX_PENDING)", maxPending),
-		locks.LimitRequests:   "requests: your address makes more in a second than it may (HOLDFAST_MAX_REQUESTS_PER_ADDRESS); wait a moment",
+		locks.LimitKeys:       "keys: the node has reached its limit (HOLDFAST_MAX_KEYS)",
+		locks.LimitKeyBytes:   "key bytes: the node has reached its limit (HOLDFAST_MAX_KEY_BYTES)",
+		locks.LimitWaiters:    "waiters: the node has reached its limit (HOLDFAST_MAX_WAITERS)",
+		locks.LimitKeyWaiters: "waiters: this key has reached its limit (HOLDFAST_MAX_WAITERS_PER_KEY)",
+		locks.LimitHolders:    fmt.Sprintf("holders: this key has %d, the maximum", locks.MaxHolders),
+		locks.LimitPending:    fmt.Sprintf("pending: this connection has reached its limit of %d requests (HOLDFAST_MAX_PENDING)", maxPending),
+		locks.LimitRequests:   "requests: too many per second from your address (HOLDFAST_MAX_REQUESTS_PER_ADDRESS); wait a moment",
 	} {
 		m[code] = []byte(text)
 	}
@@ -128,7 +128,7 @@ func (m *messages) frame(r *locks.Reply, to *wire.Reply) bool {
 	case refusal:
 		to.Code, to.Message = s.code, m[r.Code]
 		if r.Code == locks.Mismatch {
-			to.Message = fmt.Appendf(nil, "slots: %d stand on this key, and every request has to name as many", r.Slots)
+			to.Message = fmt.Appendf(nil, "slots: this key is in use with %d; request the same number", r.Slots)
 		}
 	default: // unexpected
 		to.Status, to.Code = wire.StatusError, wire.CodeInternal

@@ -68,13 +68,13 @@ func (s *Server) handoff(r *http.Request, in handoffInput) *reply.Response {
 	case node.HandoffNotActive:
 		return s.refusal(r, "", &locks.Reply{Code: locks.Moved})
 	case node.HandoffNotSynced:
-		return reply.Fail(reply.NotSynced, notInStep(in.to))
+		return reply.Fail(reply.NotSynced, notInSync(in.to))
 	case node.HandoffInProgress:
-		return reply.Fail(reply.InProgress, "the service is being moved, or is frozen for another reason, already: look at /v1/cluster and repeat the request")
+		return reply.Fail(reply.InProgress, "a switchover or another brief pause is in progress: check /v1/cluster and retry")
 	case node.HandoffNoSuchNode:
-		return reply.Invalid("to", fmt.Sprintf("%q is no other node of this cluster: /v1/cluster lists them", in.to))
+		return reply.Invalid("to", fmt.Sprintf("%q is not another node of this cluster: /v1/cluster lists them", in.to))
 	}
-	return reply.Fail(reply.Internal, fmt.Sprintf("the node answered %d to a hand-off", result))
+	return reply.Fail(reply.Internal, fmt.Sprintf("unexpected switchover result %d", result))
 }
 
 // handoffResults are the words for the feed.
@@ -83,9 +83,9 @@ var handoffResults = map[node.HandoffResult]string{
 	node.HandoffInProgress: reply.InProgress, node.HandoffNoSuchNode: reply.BadRequest,
 }
 
-func notInStep(to string) string {
+func notInSync(to string) string {
 	if to == "" {
-		return "no other node is in step with this one"
+		return "no standby is in sync with this node"
 	}
-	return fmt.Sprintf("%s is not in step with this node", to)
+	return fmt.Sprintf("%s is not in sync with this node", to)
 }

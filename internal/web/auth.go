@@ -88,8 +88,8 @@ const challenge = `Bearer realm="holdfast"`
 // unidentified answers a request without an auth token.
 func unidentified() *reply.Response {
 	// Nothing tells a request that a redirect has led here, so this says what may have become of its token on the way.
-	return reply.Fail(reply.Unauthenticated, "this node asks for an auth token: send it in the header X-Holdfast-Auth, which survives a redirect, "+
-		"or as Authorization: Bearer, which many clients drop when one changes the port").With("WWW-Authenticate", challenge)
+	return reply.Fail(reply.Unauthenticated, "this node requires an auth token: send it in the header X-Holdfast-Auth, which survives a redirect, "+
+		"or as Authorization: Bearer, which many clients drop on a redirect").With("WWW-Authenticate", challenge)
 }
 
 // needs lets through who has a scope, for some keys at least: which ones is

@@ -49,7 +49,7 @@ func parseCursor(v params.Value) (cursor, error) {
 	c := cursor{column: r.text(), desc: r.byte() == 1, epoch: locks.Token(r.uvarint())}
 	c.Place = order.Place{Number: r.varint(), Text: r.text(), Key: r.text()}
 	if r.bad || c.String() != s {
-		return cursor{}, errors.New("is none that this node gave out")
+		return cursor{}, errors.New("is not a valid cursor")
 	}
 	return c, nil
 }

@@ -164,9 +164,9 @@ func (s *Server) unforwarded(name string, err error) *reply.Response {
 	case err == errHungUp:
 		return hungUp()
 	case isOp && op.Op == "dial":
-		return reply.Fail(reply.NoActive, "the active, "+name+", can't be reached from here: repeat the request")
+		return reply.Fail(reply.NoActive, "the active node, "+name+", is unreachable from here: retry")
 	}
-	return reply.Fail(reply.Unavailable, "the active, "+name+", did not answer: whether it was done is not known")
+	return reply.Fail(reply.Unavailable, "the active node, "+name+", did not respond: the outcome is unknown")
 }
 
 // A mark is what a node puts on a request that it forwards, in the header
@@ -250,7 +250,7 @@ func (s *Server) checkMark(next http.Handler) http.Handler {
 		remote, ok := readMark(s.secrets(), time.Now(), r, marks[0])
 		if !ok || len(marks) > 1 {
 			s.logDenied(r)
-			reply.Send(w, r, reply.Fail(reply.Unauthenticated, "the header "+markHeader+" does not prove this node's cluster secret for this request, or the clocks are too far apart: only nodes of the cluster send it").
+			reply.Send(w, r, reply.Fail(reply.Unauthenticated, "the header "+markHeader+" has no valid signature: the cluster secrets differ, or the clocks are too far apart").
 				With("WWW-Authenticate", markHeader))
 			return
 		}

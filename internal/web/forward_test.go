@@ -219,7 +219,7 @@ func TestForwardedAuth(t *testing.T) {
 		}
 		p := newPair(t, Config{Auth: know("s3cret-a")}, Config{Auth: know("s3cret-b")})
 		defer p.shutdown()
-		for token, want := range map[string]string{"s3cret-a": "the auth token is not one of this node's", "": "this node asks for an auth token"} {
+		for token, want := range map[string]string{"s3cret-a": "unknown auth token", "": "this node requires an auth token"} {
 			c := p.dial("GET /v1/lock?key=k HTTP/1.1\r\nHost: localhost\r\nX-Holdfast-Auth: " + token + "\r\n\r\n")
 			p.wantAnswer(c, want)
 			c.Close()
@@ -262,7 +262,7 @@ func TestForwardFails(t *testing.T) {
 				near, far := net.Pipe()
 				go func() { http.ReadRequest(bufio.NewReader(far)); far.Close() }()
 				return near, nil
-			}, `503 {"type":"/problems/unavailable","title":"Unavailable","status":503,"detail":"the active, n2, did not answer: whether it was done is not known"`},
+			}, `503 {"type":"/problems/unavailable","title":"Unavailable","status":503,"detail":"the active node, n2, did not respond: the outcome is unknown"`},
 		} {
 			p.server.forwarding.DialContext = c.dial
 			conn := p.dial(post("/v1/acquire?key=k"))
@@ -291,7 +291,7 @@ func TestForwardedToTheVanished(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		lost.Store(true)
 		begin := time.Now()
-		p.wantAnswer(c, `503 {"type":"/problems/unavailable","title":"Unavailable","status":503,"detail":"the active, n2, did not answer`)
+		p.wantAnswer(c, `503 {"type":"/problems/unavailable","title":"Unavailable","status":503,"detail":"the active node, n2, did not respond`)
 		if took := time.Since(begin); took > 3*time.Second {
 			t.Errorf("answered after %v", took)
 		}

@@ -48,10 +48,10 @@ func alive(st *node.Status) reply.Check {
 // alone, a rolling update would wait for ever.
 func ready(st *node.Status) reply.Check {
 	if st.Trouble != "" { // what it is is not for everybody
-		return reply.Check{Name: "ready", OK: false, Detail: isRole(st) + ", no node serves, and /v1/cluster says what keeps this one from it"}
+		return reply.Check{Name: "ready", OK: false, Detail: isRole(st) + " and no node is active: /v1/cluster says why"}
 	}
 	if st.Role == node.Standby && !st.Synced {
-		return reply.Check{Name: "ready", OK: false, Detail: "this node is standby, and not in step with an active"}
+		return reply.Check{Name: "ready", OK: false, Detail: "this node is a standby that is not in sync with an active node"}
 	}
 	return reply.Check{Name: "ready", OK: st.Role == node.Active || st.Role == node.Standby, Detail: isRole(st)}
 }

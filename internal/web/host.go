@@ -62,7 +62,7 @@ func (s *Server) checkHost(next http.Handler) http.Handler {
 			return
 		}
 		reply.Send(w, r, reply.FailWith(reply.UnknownHost,
-			fmt.Sprintf("%q is no name of this node that it knows: use an IP address or localhost, or list the name in HOLDFAST_ALLOWED_HOSTS", r.Host),
+			fmt.Sprintf("unknown host %q: use an IP address or localhost, or add the name to HOLDFAST_ALLOWED_HOSTS", r.Host),
 			reply.Facts{Setting: "HOLDFAST_ALLOWED_HOSTS"}))
 	})
 }

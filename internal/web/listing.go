@@ -81,7 +81,7 @@ func (s *Server) listing(r *http.Request, in listInput) *reply.Response {
 	q.Sees = func(key []byte) bool { return who.May(auth.Read, key) }
 	rows := s.node.Rows()
 	if in.cursor != nil && q.Column.Timed && in.cursor.epoch != rows.Epoch {
-		return reply.Invalid("cursor", "is from another reign, whose clock was another: begin at the first page")
+		return reply.Invalid("cursor", "is from an earlier epoch: start again at the first page")
 	}
 	page := q.Run(rows.Each)
 	body := listBody{Items: make([]itemBody, len(page.Rows)), Total: page.Total, AsOf: position{rows.Epoch, rows.Seq}}
@@ -103,7 +103,7 @@ func queryOf(in *listInput, open bool) (*order.Query, *reply.Response) {
 		q.Column = c
 	}
 	if q.Column.Name == "token" && !open {
-		return nil, reply.Fail(reply.NotAllowed, "sort: tokens are shown only to an identity with the scope operate")
+		return nil, reply.Fail(reply.NotAllowed, "sort: sorting by token requires the operate scope")
 	}
 	if in.limit != nil {
 		q.Size = *in.limit

@@ -38,7 +38,7 @@ func (s *Server) signIn(w http.ResponseWriter, r *http.Request, pages *ui.UI) {
 	case !who.Has(auth.Read):
 		why := who.Refusal(auth.Read, "")
 		s.notAllowed(r, who, why, "")
-		pages.Login(w, r, http.StatusForbidden, back, sentence(why)+" Sign in with one that has the scope read or operate.")
+		pages.Login(w, r, http.StatusForbidden, back, sentence(why)+" Sign in with a token that has the read or operate scope.")
 		return
 	}
 	http.SetCookie(w, s.cookie(r, s.cookieName(r), s.newCookie(auth.IDOf([]byte(given)), time.Now()), int(cookieLife/time.Second)))

@@ -97,7 +97,7 @@ func (s *Server) tellOthers(r *http.Request, cookies []string) {
 		}
 		told.Go(func() {
 			if err := s.tellOther(ctx, r, &m, cookies); err != nil {
-				s.log.Warn("a node was not told that a browser has signed out: unless it starts anew, it takes copies of the cookie until they end",
+				s.log.Warn("sign-out did not reach a node: it accepts copies of the cookie until they expire or it restarts",
 					"event", "auth", "node", m.Name, "err", err)
 			}
 		})
@@ -110,7 +110,7 @@ func (s *Server) tellOthers(r *http.Request, cookies []string) {
 func (s *Server) tellOther(ctx context.Context, r *http.Request, m *node.Member, cookies []string) error {
 	at := s.nearest(r, node.ActiveNode{Name: m.Name, HTTP: m.HTTP})
 	if at == nil {
-		return errors.New("no HTTP address of it is known")
+		return errors.New("its HTTP address is unknown")
 	}
 	out, err := http.NewRequestWithContext(ctx, http.MethodPost, at.Scheme+"://"+at.Host+logoutPath, nil)
 	if err != nil {
@@ -126,7 +126,7 @@ func (s *Server) tellOther(ctx context.Context, r *http.Request, m *node.Member,
 	}
 	answer.Body.Close()
 	if answer.StatusCode != http.StatusSeeOther {
-		return fmt.Errorf("it answered %s", answer.Status)
+		return fmt.Errorf("it responded with %s", answer.Status)
 	}
 	return nil
 }

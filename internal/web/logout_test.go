@@ -63,7 +63,7 @@ func TestSigningOut(t *testing.T) {
 
 		n2.HTTP = []string{"http://n3:7621"} // where nobody answers
 		p.wantOnce(withCookie("POST", logoutPath, other), "303 ")
-		if text := log.String(); strings.Count(text, "was not told") != 1 || !strings.Contains(text, "node=n2") || strings.Contains(text, other) {
+		if text := log.String(); strings.Count(text, "did not reach") != 1 || !strings.Contains(text, "node=n2") || strings.Contains(text, other) {
 			t.Errorf("logged %s", text)
 		}
 	})

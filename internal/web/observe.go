@@ -62,5 +62,5 @@ func (s *Server) panicked(w *statusWriter, r *http.Request, failure any) {
 	if w.status != 0 {
 		panic(http.ErrAbortHandler) // half an answer is out: cut it off visibly
 	}
-	reply.Send(w, r, reply.Fail(reply.Internal, "the handler of this request broke; the node's log says how"))
+	reply.Send(w, r, reply.Fail(reply.Internal, "internal error: see the node's log"))
 }

@@ -44,7 +44,7 @@ func (s *Server) problemPage(w http.ResponseWriter, r *http.Request) {
 	code := chi.URLParam(r, "code")
 	kind, ok := reply.Kinds[code]
 	if !ok {
-		reply.Send(w, r, reply.Fail(reply.NotFound, "there is no problem of this code"))
+		reply.Send(w, r, reply.Fail(reply.NotFound, "unknown problem code"))
 		return
 	}
 	var page strings.Builder

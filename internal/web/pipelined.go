@@ -54,7 +54,7 @@ func (s *Server) refuseCrowd(next http.Handler) http.Handler {
 		s.node.NoteLimit(node.LimitPipelined, r.RemoteAddr)
 		setSecureHeaders(w.Header())
 		w.Header().Set("Connection", "close")
-		reply.Send(w, r, reply.Fail(reply.Unavailable, "too many connections send requests before the last are answered: wait for each answer"))
+		reply.Send(w, r, reply.Fail(reply.Unavailable, "too many connections use HTTP pipelining: wait for each response"))
 	})
 }
 

@@ -83,7 +83,7 @@ func (s *Server) notFound(w http.ResponseWriter, r *http.Request) {
 		s.missing.ServeHTTP(w, r)
 		return
 	}
-	reply.Send(w, r, reply.Fail(reply.NotFound, "nothing is served under this path: /v1/openapi.json lists what is"))
+	reply.Send(w, r, reply.Fail(reply.NotFound, "no such path: /v1/openapi.json lists the paths"))
 }
 
 // methodNotAllowed answers for known paths; chi also calls it for methods that it

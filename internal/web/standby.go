@@ -72,7 +72,7 @@ type movedBody struct {
 // node that did so knows less than its client could.
 func (s *Server) redirect(r *http.Request, at node.ActiveNode) *reply.Response {
 	if _, forwarded := forwardedFrom(r); forwarded {
-		return reply.Fail(reply.NoActive, "this node is not the active, though another took it for that: repeat the request")
+		return reply.Fail(reply.NoActive, "the request was forwarded to a node that is not active: retry")
 	}
 	target := s.reachable(r, at)
 	if target == "" {
@@ -83,7 +83,7 @@ func (s *Server) redirect(r *http.Request, at node.ActiveNode) *reply.Response {
 	return (&reply.Response{
 		Status: http.StatusTemporaryRedirect,
 		Body:   movedBody{"moved", at.Name, location},
-		Plain:  fmt.Sprintf("the active is %s: follow the Location header (curl does with -L)", at.Name),
+		Plain:  fmt.Sprintf("the active node is %s: follow the Location header (curl -L)", at.Name),
 	}).With("Location", location)
 }
 
@@ -104,11 +104,11 @@ func unknownActive(at node.ActiveNode) string {
 	}
 	switch {
 	case at.Name == "" || at.Here:
-		return "no active node is known now: repeat the request"
+		return "no active node is known: retry"
 	case len(at.HTTP) == 0:
-		return "the active, " + at.Name + ", can't be reached from here: repeat the request"
+		return "the active node, " + at.Name + ", is unreachable from here: retry"
 	}
-	return fmt.Sprintf("the active is %s, but no HTTP address of it is known here that would not lead back", at.Name)
+	return fmt.Sprintf("the active node is %s, but it advertises no HTTP address other than this node's: check HOLDFAST_ADVERTISE_HTTP", at.Name)
 }
 
 // targets are the active's addresses that a request can be sent to: not to this

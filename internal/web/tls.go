@@ -34,9 +34,9 @@ func (s *Server) needCertificate(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		s.node.Note(feed.Notice{Type: feed.Auth, From: r.RemoteAddr, Text: "no client certificate was shown at " + r.URL.Path})
+		s.node.Note(feed.Notice{Type: feed.Auth, From: r.RemoteAddr, Text: "no client certificate was presented at " + r.URL.Path})
 		setSecureHeaders(w.Header())
-		reply.Send(w, r, reply.Fail(reply.Unauthenticated, "this node asks for a client certificate that HOLDFAST_TLS_CLIENT_CA accepts, and none was shown").
+		reply.Send(w, r, reply.Fail(reply.Unauthenticated, "this node requires a client certificate (mutual TLS, HOLDFAST_TLS_CLIENT_CA), and none was presented").
 			With("WWW-Authenticate", "TLS-Client-Certificate"))
 	})
 }
@@ -59,7 +59,7 @@ func (l serverLog) Write(line []byte) (int, error) {
 		l.log.Debug("TLS handshake not finished", "event", "http", "remote", string(remote), "err", string(why))
 		return len(line), nil
 	}
-	l.node.Note(feed.Notice{Type: feed.Auth, From: string(remote), Text: "no TLS connection on the HTTP port: " + string(why)})
+	l.node.Note(feed.Notice{Type: feed.Auth, From: string(remote), Text: "TLS handshake failed on the HTTP port: " + string(why)})
 	l.logFailure("TLS handshake failed", slog.String("remote", string(remote)), slog.String("err", string(why)))
 	return len(line), nil
 }

@@ -91,7 +91,7 @@ func TestMistypedAddress(t *testing.T) {
 			t.Errorf("%s in a browser: %d %s", path, answer.StatusCode, body)
 		}
 	}
-	const want = `{"type":"/problems/not-found","title":"Not found","status":404,"detail":"nothing is served under this path: /v1/openapi.json lists what is","code":"not-found"}` + "\n"
+	const want = `{"type":"/problems/not-found","title":"Not found","status":404,"detail":"no such path: /v1/openapi.json lists the paths","code":"not-found"}` + "\n"
 	for _, one := range []struct{ method, path, accept string }{
 		{"GET", "/locks", "*/*"},
 		{"GET", "/locks", "application/json, text/html;q=0.9"},
@@ -203,8 +203,8 @@ func TestPrefixes(t *testing.T) {
 		{"GET", "/ui/events?kind=grant&prefix=mine/", 200, "mine/2"},
 		{"GET", "/ui/events?kind=grant&prefix=secret/", 200, "Nothing yet"},
 		{"GET", "/ui/events?kind=auth", 200, "Nothing that fits"},
-		{"GET", "/ui/clients", 403, "this concerns all"},
-		{"GET", "/ui/node", 403, "this concerns all"},
+		{"GET", "/ui/clients", 403, "this request covers all keys"},
+		{"GET", "/ui/node", 403, "this request covers all keys"},
 		{"GET", "/ui/force?" + act.Encode(), 403, ""},
 		{"GET", "/ui/remove?" + act.Encode(), 403, ""},
 		{"POST", "/ui/force", 403, ""},
