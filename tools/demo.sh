@@ -110,10 +110,8 @@ felt
 picture 4-cut-off
 if raft; then
     say "Without a majority, n1 refuses to grant a lock"
-    status=0
-    refusal=$(ask n1 acquire isolated --try 2>&1) || status=$?
-    ((status == 69)) || fail "expected exit code 69 (no active node) from the isolated n1, got $status: $refusal"
-    echo "    $refusal"
+    if refusal=$(ask n1 acquire isolated --try 2>&1); then fail "the isolated n1 granted a lock"; fi
+    grep -m1 'no active node' <<<"    $refusal" || fail "the isolated n1 failed for another reason: $refusal"
     healing="n1 catches up and takes over again"
 else
     echo "    n1 keeps serving on its side of the partition; with MODE=raft it would refuse"
