@@ -131,7 +131,7 @@ var faults = []fault{
 	{"a merge withdraws what its client has claimed on one side", "merge_key.go", "if claimed {", "if claimed && away != 0 {"},
 	{"a merge grants a ticket twice", "merge_key.go", "kept == room || again ||", "kept == room || again && kept == 0 ||"},
 	{"a merge mixes shared and exclusive", "merge_key.go", "|| g.c.flags&Shared != shared {", "|| kept > 2 && g.c.flags&Shared != shared {"},
-	{"a superseded grant of the loser is not noted", "merge_key.go", "} else {\n\t\t\tm.note(", "} else if g.slots > 1 {\n\t\t\tm.note("},
+	{"a superseded grant of the loser is not noted", "merge_key.go", "} else {\n\t\t\tm.t.reportEnd(", "} else if g.slots > 1 {\n\t\t\tm.t.reportEnd("},
 	{"a merge leaves waiters for other slots", "merge_key.go", "for k.slots != slots && k.qhead != 0 {", "for k.slots > slots && k.qhead != 0 {"},
 	{"a merge enqueues a ticket that stands", "merge_key.go", "t.findTicket(at.entry, c.ticket); id != 0 {\n\t\t\tt.sayTold", "t.findTicket(at.entry, c.ticket); id > 1<<30 {\n\t\t\tt.sayTold"},
 	{"a merge forgets that a ticket was told there", "merge_key.go", "t.sayTold(m.now, id, m.fx)\n", ""},

@@ -2,7 +2,7 @@ package replica
 
 import "slices"
 
-// EpochSpan is one entry of a lineage: a state descends from the reign's events up to End.
+// EpochSpan is one entry of a lineage: a state descends from the epoch's events up to End.
 type EpochSpan struct {
 	Epoch Epoch
 	End   Seq

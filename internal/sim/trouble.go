@@ -15,7 +15,7 @@ var faults = map[string]string{
 	"any":          "crash active-crash quickrestart pause active-pause cut oneway pair slow snap stop handoff jump drop drop",
 	"graceful":     "stop active-stop handoff handoff slow drop jump",
 	"partitions":   "cut cut oneway pair snap slow isolate wander drop",
-	"ackcrash":     "crash active-crash active-crash handoff-kill handoff-kill active-twice active-snap-kill slow slow drop jump",
+	"ackcrash":     "crash active-crash active-lag-kill handoff-kill handoff-kill active-twice active-snap-kill slow slow drop jump",
 	"handoffcrash": "handoff-crash handoff-crash handoff handoff-snap stop handoff-pause",
 	"pauses":       "pause active-pause active-pause suspend active-suspend handoff cut drop",
 	"restartall":   "restartall crash active-crash jump",
@@ -75,6 +75,11 @@ func (h *history) do(kind string) {
 	case "active-twice":
 		h.crash(p)
 		h.crashActiveSoon()
+	case "active-lag-kill": // its successor is behind the other standbys
+		if others := h.w.others(p); len(others) > 0 {
+			h.w.slow[[2]int{p.rank, others[0].rank}] = 200 * time.Millisecond
+		}
+		h.later(time.Second, "the successor lags", h.crashActiveSoon)
 	case "active-snap-kill":
 		h.network("snap", p)
 		h.crashActiveSoon()
