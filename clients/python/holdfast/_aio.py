@@ -8,6 +8,7 @@ import inspect
 import logging
 import math
 import ssl
+import sys
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
 from dataclasses import replace
 from types import TracebackType
@@ -30,6 +31,15 @@ P = ParamSpec("P")
 DEFAULT_ADDRESS = "127.0.0.1:7620"
 
 Callback = Callable[["AsyncLock"], Awaitable[object] | object]
+
+
+def _coroutine_function(function: T) -> T:
+    """Makes unittest.mock and asyncio treat a function that returns a coroutine like an `async def`."""
+    if sys.version_info >= (3, 12):
+        inspect.markcoroutinefunction(function)
+    else:
+        vars(function)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
+    return function
 
 
 class AsyncClient:
@@ -237,15 +247,20 @@ class AsyncLock(BaseLock):
         except RuntimeError:  # no event loop runs in this thread
             return super()._caller()
 
-    async def acquire(self, wait: Duration | None = None) -> bool:
+    @_coroutine_function
+    def acquire(self, wait: Duration | None = None) -> Coroutine[Any, Any, bool]:
         """Takes the lock, waiting in line for `wait` seconds at most if that is given, else as `lock` was told.
 
         Returns False if it was not granted within the wait. Without a bound it returns True or raises. A call that is
         cancelled, or raises, leaves nothing behind: a grant that was on its way is given back.
         """
+        # The grant belongs to the caller, even if asyncio.wait_for or shield runs the rest in another task.
+        return self._acquire(wait, self._claim_to_acquire(block=False))
+
+    async def _acquire(self, wait: Duration | None, claim: Claim) -> bool:
         wait = self._wait_for(wait)
         try:
-            await self._take(self._client._start(), wait, self._claim_to_acquire(block=False))
+            await self._take(self._client._start(), wait, claim)
         except _errors.NotAcquiredError:
             if wait is None:
                 raise

@@ -111,7 +111,7 @@ class BaseLock:
         caller = self._caller()
         claim = self._claims.own(caller)
         if claim is None and not block:
-            # A task that its parent's block uses to reacquire, as asyncio.wait_for makes one.
+            # A helper task may reacquire what its parent's block has released.
             inherited = self._claims.find(caller)
             claim = inherited if inherited is not None and inherited.grant is inherited.released else None
         claim = claim or Claim(self)

@@ -147,6 +147,22 @@ class Tasks(SharingTest, unittest.IsolatedAsyncioTestCase):
         left.set()
         self.assertTrue(await task)
 
+    async def test_wait_for_does_not_change_the_owner(self) -> None:
+        lost = asyncio.Event()
+        lock = self.client.lock(self.key, on_lost=lambda _: lost.set())
+        self.assertTrue(asyncio.iscoroutinefunction(lock.acquire))
+
+        async def acquire() -> None:
+            await asyncio.wait_for(lock.acquire(), 30)
+
+        await acquire()
+        self.revoke(self.key, lock.token)
+        await lost.wait()
+        await asyncio.create_task(acquire())
+        with self.assertRaises(holdfast.LockLostError):
+            await asyncio.wait_for(lock.release(), 30)
+        self.assertEqual(self.client.status().held, 1)
+
     async def test_decorator(self) -> None:
         guard = self.client.lock(self.key)
 
