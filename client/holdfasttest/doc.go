@@ -7,35 +7,32 @@
 //		…
 //	}
 //
-// Client returns a client that is connected to it. A program that makes its own
-// client is given Addrs, which are real addresses of this machine: any program
-// in any language can come there.
+// Client returns a connected client. Addrs returns loopback addresses for programs,
+// in any language, that create their own.
 //
-// # What can go wrong, on request
+// # Fault injection
 //
-//   - Expire ends a holder's lease: its lock is lost and the next in line has it.
-//   - Advance lets time pass for the server, so that nobody sleeps through a lease.
-//   - KillActive is a crash. NewCluster has another node take over; of a single
-//     server nothing is left until Restart.
-//   - Partition splits a cluster. Both sides serve, so one key can have two
-//     holders: what the resource then does with their fencing tokens is worth a test.
-//   - SetDelay makes answers late, or lets none through.
+//   - Expire ends a holder's lease, and the next waiter gets the key.
+//   - Advance moves the server's clock, so that no test sleeps through a lease.
+//   - KillActive crashes the active node. A cluster fails over; a single server is
+//     down until Restart.
+//   - Partition causes a split brain, in which a key can have two holders. Use it to
+//     test that the resource checks fencing tokens.
+//   - SetDelay delays or blocks responses.
 //
-// A holder learns of its loss at once: wait for its lock's Context to end.
-// WaitQueued waits until somebody stands in line, which is what a test that has
-// just started a goroutine wants to know.
+// To observe a loss, wait for the lock's Context to end. To know that a goroutine's
+// acquire has reached the queue, call WaitQueued.
 //
 // # Time
 //
-// The server's clock runs by itself and can be moved forward with Advance. In a
-// bubble of testing/synctest it is the bubble's, and so is the client's: there
-// time.Sleep is all that a test needs, and waits cost nothing. In a bubble no
-// socket can be used: programs that make their own client need
+// The server's clock runs normally, plus any Advance. In a testing/synctest bubble,
+// server and client use the bubble's clock, so time.Sleep costs nothing. Sockets do
+// not work there; programs that create their own client need
 //
 //	client.New(s.Addrs(), client.WithDialer(s.Dial))
 //
-// A bubble is told by its clock, which begins with the year 2000: start the
-// server before you sleep for decades.
+// A bubble is recognized by its clock, which starts in 2000, so start the server
+// before sleeping for decades.
 //
-// Servers share nothing: tests may run in parallel, each with its own.
+// Servers share nothing, so tests may run in parallel.
 package holdfasttest

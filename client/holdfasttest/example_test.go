@@ -28,7 +28,7 @@ func hold(c *client.Client, key string) *client.Lock {
 	return lock
 }
 
-// The lease of a holder runs out in the middle of its work.
+// The lease of a holder expires in the middle of its work.
 func ExampleServer_Expire() {
 	s := start(1)
 	defer s.Close()

@@ -9,10 +9,9 @@ import (
 	"holdfast/internal/node"
 )
 
-// Advance lets time pass for the server, and with it every lease and every wait.
-// Clients keep their own time: one that has lost a lock is told by the server.
-// A cluster lives through the time half a second at a time: an hour takes it
-// about 100 ms.
+// Advance moves the server's clock forward, with all leases and waits. Clients keep
+// their own clocks and learn of lost locks from the server. A cluster advances in
+// steps of half a second, so long durations take some real time.
 func (s *Server) Advance(d time.Duration) {
 	if d < 0 {
 		s.fail("Advance(%v): time does not go back", d)
@@ -34,19 +33,17 @@ func (s *Server) Advance(d time.Duration) {
 	}
 }
 
-// SetDelay makes every answer late by d from now on, for connections that stand
-// as well. An hour is as good as a server that hangs; 0 lets everything through
-// at once.
+// SetDelay delays every response by d, on existing connections too. A long delay
+// simulates a hung server; zero delivers everything at once.
 func (s *Server) SetDelay(d time.Duration) {
 	for _, door := range s.doors {
 		door.setDelay(d)
 	}
 }
 
-// KillActive crashes the active node, and returns once another one serves.
-// Clients go there by themselves; every lock and every place in line is kept,
-// and no lease ends for two seconds. If it was the last node, everything is lost
-// and nobody answers until Restart.
+// KillActive crashes the active node and returns once another is active. Locks and
+// queues are kept, and no lease expires for two seconds. If it was the last node, all
+// state is lost and the server is down until Restart.
 func (s *Server) KillActive() {
 	all := s.serving()
 	if len(all) != 1 {
@@ -58,8 +55,7 @@ func (s *Server) KillActive() {
 	}
 }
 
-// HandOver has the active node give its place to the next one, as an upgrade
-// does. Nothing is lost by it.
+// HandOver switches over to the next node without losing state, as in an upgrade.
 func (s *Server) HandOver() {
 	all := s.serving()
 	if len(all) != 1 || len(s.alive()) < 2 {
@@ -71,9 +67,8 @@ func (s *Server) HandOver() {
 	}
 }
 
-// Restart starts every node that is down, and returns once the cluster is whole.
-// A server that was down altogether comes back without locks; its tokens go on
-// above all that it gave before.
+// Restart starts all nodes that are down and returns once they have joined. If all
+// were down, the locks are gone, but tokens continue above all earlier ones.
 func (s *Server) Restart() {
 	if err := s.startAll(); err != nil {
 		s.fail("Restart: %v", err)
@@ -101,11 +96,10 @@ func (s *Server) running(rank int) bool {
 	return s.nodes[rank] != nil
 }
 
-// Partition splits the cluster: the active node on one side, all others on the
-// other, where one of them becomes active too. Clients that are connected stay
-// with the old one; those that connect from now on reach the others only. It
-// returns once both sides serve, each with the locks that there were. From then
-// on a key can be given to two holders, one on each side.
+// Partition isolates the active node from the others, one of which becomes active too.
+// Connected clients stay with the old node; new connections reach only the others. It
+// returns once both sides serve. Each starts with the existing locks and can grant a
+// key that the other has granted.
 func (s *Server) Partition() {
 	all := s.serving()
 	if len(all) != 1 || len(s.alive()) < 2 {
@@ -140,9 +134,8 @@ func (s *Server) met() bool {
 	return true
 }
 
-// Heal ends a partition, and returns once one node is active and the others
-// follow it. Of two holders of a key the one with the higher token stays, and
-// the other one is told that its lock is lost.
+// Heal ends a partition and returns once one node is active and the others follow it.
+// Of two holders of a key, the one with the lower token loses its lock.
 func (s *Server) Heal() {
 	for _, d := range s.doors {
 		d.setShut(false)

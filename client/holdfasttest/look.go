@@ -6,14 +6,14 @@ import (
 	"holdfast/internal/locks"
 )
 
-// Holder is one who holds a key.
+// Holder describes a holder of a key.
 type Holder struct {
 	Owner string // what client.WithOwner says
 	Token uint64 // the fencing token
 }
 
-// Holders returns who holds key, in the order of their tokens; none: it is free.
-// During a partition both sides are asked.
+// Holders returns the holders of key in token order. During a partition it includes
+// both sides.
 func (s *Server) Holders(key string) (all []Holder) {
 	seen := map[locks.Token]bool{}
 	for _, p := range s.serving() {
@@ -32,7 +32,7 @@ func (p *process) holders(key string) []locks.HolderView {
 	return v.Holders
 }
 
-// WaitQueued returns once at least n clients wait in line for key.
+// WaitQueued returns once at least n clients are queued for key.
 func (s *Server) WaitQueued(key string, n int) {
 	queued := 0
 	if !s.await(func() bool { queued = s.queued(key); return queued >= n }) {
@@ -48,9 +48,8 @@ func (s *Server) queued(key string) (n int) {
 	return n
 }
 
-// Expire ends the lease of everybody who holds key: their locks are lost, and
-// the next in line get it. Right after KillActive it waits for the two seconds
-// in which no lease ends.
+// Expire ends the leases of all holders of key, and grants it to the next waiters.
+// Right after KillActive it first waits out the two seconds in which no lease expires.
 func (s *Server) Expire(key string) {
 	ended := map[locks.Token]bool{}
 	for _, p := range s.serving() {

@@ -51,8 +51,8 @@ func NewCluster(t testing.TB, nodes int) *Server {
 	return s
 }
 
-// Start is NewCluster without a test, for TestMain and for demonstrations: the
-// caller has to call Close, and what fails later panics.
+// Start is NewCluster without a test, for TestMain and examples. The caller must call
+// Close. Later failures cause a panic.
 func Start(nodes int) (*Server, error) { return start(nil, nodes, nil) }
 
 func init() {
