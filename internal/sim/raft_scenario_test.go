@@ -139,6 +139,12 @@ var raftScenarios = map[string]func(*raftCluster){
 		seen := leader.n.Feed().Recent(grants, 10)
 		c.expect(len(seen) == 1 && seen[0].Key == "committed", "watchers saw %+v", seen)
 	},
+	"an isolated leader refuses nothing on its own": func(c *raftCluster) {
+		leader := c.healthy()
+		c.call(leader, acquire("k", 0, 0), locks.Granted)
+		c.isolate(leader)
+		c.call(leader, acquire("k", 0, locks.Try), locks.Moved)
+	},
 	"a disk error ends the process": func(c *raftCluster) {
 		leader := c.healthy()
 		c.disks[leader.rank].full = true
