@@ -201,6 +201,9 @@ func (t *Table) repeat(now Time, c *Command, id uint32, fx *Effects) {
 	case !t.mayClaim(id, c):
 		c.answer(NotAllowed, fx)
 	case cl.state == holding:
+		if cl.delivery = sentOnce; cl.flags&Away == 0 { // this may be a delayed duplicate of an answered request
+			cl.delivery = maybeKnown
+		}
 		t.sayAway(now, id, 0, fx)
 		moved := t.reclaim(id, c.Session)
 		r := c.answer(Granted, fx)

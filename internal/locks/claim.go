@@ -11,6 +11,15 @@ const (
 	holding
 )
 
+// delivery says whether a holder's client has its token.
+type delivery uint8
+
+const (
+	sentOnce    delivery = iota // it has, unless the latest response is lost
+	undelivered                 // it has not
+	maybeKnown                  // it may have, even if the latest response is lost
+)
+
 // claim is one attempt to acquire: a waiter first, where it has to queue, then
 // a holder under the same record number.
 type claim struct {
@@ -32,10 +41,18 @@ type claim struct {
 	lease         uint32 // milliseconds; waiter: as requested; holder: of its last extension, 0 = none
 	waited        uint32 // holder: milliseconds in the queue
 
-	flags       Flags // Shared, Bound, Contended; holder: Away; waiter: Untold
-	state       state
-	undelivered bool // a holder that its client does not know to be one
-	linked      bool // stands in its session's list
+	flags    Flags // Shared, Bound, Contended; holder: Away; waiter: Untold
+	state    state
+	delivery delivery // of a holder
+	linked   bool     // stands in its session's list
+}
+
+func (c *claim) setUndelivered(yes bool) {
+	if yes {
+		c.delivery = undelivered
+	} else if c.delivery == undelivered {
+		c.delivery = sentOnce
+	}
 }
 
 // end is when the claim ends unless something happens first.

@@ -60,7 +60,7 @@ func (t *Table) withHolder(now Time, c *Command, fx *Effects) {
 	}
 	switch {
 	case c.Op == OpUndelivered:
-		if id != 0 && t.claims.at(id).session == c.Session {
+		if id != 0 && t.claims.at(id).session == c.Session && t.claims.at(id).delivery != maybeKnown {
 			t.undelivered(now, id, fx)
 		}
 	case id == 0 && c.Op == OpForce:
@@ -91,6 +91,9 @@ func (t *Table) extend(now Time, c *Command, id uint32, fx *Effects) {
 	lease := t.leaseOf(c)
 	t.ev = Event{Kind: EventExtend, Key: c.Key, Token: c.Token, Lease: lease}
 	t.commit(now, place{entry: t.claims.at(id).entry, claim: id}, fx)
+	if c.Flags&Stay == 0 {
+		t.claims.at(id).delivery = maybeKnown
+	}
 	moved := c.Flags&Stay == 0 && t.reclaim(id, c.Session)
 	r := c.answer(Extended, fx)
 	r.Token, r.Lease = c.Token, lease
@@ -105,7 +108,7 @@ func (t *Table) extend(now Time, c *Command, id uint32, fx *Effects) {
 func (t *Table) reclaim(id uint32, to Session) (moved bool) {
 	moved = t.claims.at(id).session != to
 	t.moveTo(id, to)
-	t.claims.at(id).undelivered = false
+	t.claims.at(id).setUndelivered(false)
 	t.setGrace(id, Never)
 	return moved
 }
@@ -143,7 +146,7 @@ func (t *Table) undelivered(now Time, id uint32, fx *Effects) {
 		return
 	}
 	t.sayAway(now, id, Away, fx)
-	c.undelivered = true
+	c.setUndelivered(true)
 	t.moveTo(id, 0)
 	t.setGrace(id, now.Add(t.cfg.ReattachGrace))
 }

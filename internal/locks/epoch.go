@@ -109,7 +109,7 @@ func (t *Table) startGrace(id uint32) {
 	if !c.needsClient() || t.cfg.KeepInheritedBound && c.delivered() {
 		until = Never
 	}
-	c.undelivered = c.flags&Away != 0
+	c.setUndelivered(c.flags&Away != 0)
 	t.setGrace(id, until)
 }
 

@@ -64,7 +64,7 @@ func (t *Table) expire(now Time, id uint32, fx *Effects) bool {
 	c := t.claims.at(id)
 	at := c.end()
 	switch {
-	case c.state == holding && c.undelivered && c.grace <= c.deadline:
+	case c.state == holding && c.delivery == undelivered && c.grace <= c.deadline:
 		return t.endGrant(now, id, ByWithdrawal, at, fx)
 	case c.state == holding:
 		return t.endGrant(now, id, ByExpiry, at, fx)
@@ -190,7 +190,7 @@ func (t *Table) grantWaiter(now Time, id uint32, fx *Effects) {
 	token, lease := t.ev.Token, t.ev.Lease
 	t.commit(now, place{entry: c.entry, claim: id}, fx)
 	if session == 0 {
-		c.undelivered = true
+		c.setUndelivered(true)
 		return
 	}
 	t.moveTo(id, session)

@@ -229,7 +229,7 @@ func (m *Merger) waiterOf(eid uint32, theirs *entry, c *claim) uint32 {
 // disconnected gives a claim that came from the other node its grace.
 func (m *Merger) disconnected(id uint32) {
 	c, grace := m.t.claims.at(id), Never
-	c.undelivered = c.flags&Away != 0
+	c.setUndelivered(c.flags&Away != 0)
 	if c.needsClient() {
 		grace = m.now.Add(m.t.cfg.ReattachGrace)
 	}

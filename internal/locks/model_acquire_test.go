@@ -35,7 +35,7 @@ func (m *model) grantAgain(now Time, h *claim, c *Command) {
 		m.answer(c, NotAllowed)
 		return
 	}
-	if h.flags&Away != 0 {
+	if h.known = h.flags&Away == 0; !h.known {
 		h.flags &^= Away
 		m.event(Event{Kind: EventExtend, Key: h.key.name, Token: h.token, Lease: max(h.limit.Sub(now), 0), Overdue: max(now.Sub(h.limit), 0)})
 	}

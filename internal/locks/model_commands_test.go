@@ -59,7 +59,7 @@ func (m *model) extend(now Time, k *mkey, c *Command) {
 		h.limit = now.Add(lease)
 		h.flags &^= Away
 		if c.Flags&Stay == 0 {
-			moved = m.moveGrant(h, c.Session)
+			moved, h.known = m.moveGrant(h, c.Session), true
 		}
 	})
 	m.event(Event{Kind: EventExtend, Key: k.name, Token: h.token, Lease: lease})
@@ -171,7 +171,7 @@ func (m *model) force(now Time, k *mkey, c *Command) {
 func (m *model) undelivered(now Time, k *mkey, c *Command) {
 	h := k.holder(c.Token)
 	switch {
-	case h == nil || h.session != c.Session:
+	case h == nil || h.session != c.Session || h.known:
 	case h.ticket.IsZero():
 		m.endGrant(now, h, ByWithdrawal, m.atRequest(now))
 	default:

@@ -58,6 +58,7 @@ type claim struct {
 	bound   Time   // Bound holder without a session: when it ends
 	asked   uint64 // when its session asked for it, or got it
 	set     uint64 // when its end was set; 0 = on a follower, who knows when
+	known   bool   // holder: an earlier response may have reached its client
 	later   bool   // a promotion gives it another end, which is set when its key is roused;
 	until   Time   // then the end that is set until then
 }

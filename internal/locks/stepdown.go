@@ -44,7 +44,8 @@ func (t *Table) letGo(id uint32, fx *Effects) {
 func (t *Table) stopGraces(k *entry) {
 	for _, id := range t.holdersOf(k) {
 		if c := t.claims.at(id); c.grace != Never {
-			c.session, c.undelivered = 0, false
+			c.session = 0
+			c.setUndelivered(false)
 			t.setGrace(id, Never)
 		}
 	}
