@@ -94,7 +94,7 @@ func (s *Store) read(log *slog.Logger) (stored quorum.Stored, err error) {
 	if _, stored.State, stored.Entries, err = s.wal.ReadAll(); err != nil {
 		return stored, err
 	}
-	// The library misses a truncation that began at or before the snapshot.
+	// The library keeps entries that a snapshot, or a truncation at or before it, has replaced.
 	stored.Entries = slices.DeleteFunc(stored.Entries, func(e *pb.Entry) bool { return e.GetIndex() > s.last })
 	if last := snap.GetIndex() + uint64(len(stored.Entries)); stored.State.GetCommit() > last {
 		return stored, fmt.Errorf("it ends at entry %d, but entry %d is committed", last, stored.State.GetCommit())
@@ -169,15 +169,30 @@ func (s *Store) inspect(decoder wal.Decoder, rec *walpb.Record) error {
 		case s.meta.Node != node:
 			return fmt.Errorf("%w node %q, and this is %q: give each node a data directory of its own, never a copy", errForeign, s.meta.Node, node)
 		}
+	case wal.SnapshotType:
+		snap := new(walpb.Snapshot)
+		if err := proto.Unmarshal(rec.Data, snap); err != nil {
+			return err
+		}
+		if snap.GetIndex() > s.commit { // otherwise it marks a checkpoint, and the log goes on
+			s.snapshot = snap.GetIndex()
+		}
 	case wal.StateType: // it ends a write
-		s.complete = s.writes
+		state := new(pb.HardState)
+		if err := proto.Unmarshal(rec.Data, state); err != nil {
+			return err
+		}
+		if s.commit = state.GetCommit(); s.snapshot != 0 && s.commit == s.snapshot {
+			s.last = s.snapshot
+		}
+		s.complete, s.snapshot = s.writes, 0
 	case wal.EntryType:
 		entry := new(pb.Entry)
 		if err := proto.Unmarshal(rec.Data, entry); err != nil {
 			return err
 		}
 		data := entry.Data
-		s.last = entry.GetIndex()
+		s.last, s.snapshot = entry.GetIndex(), 0
 		trailer := data[max(len(data)-trailerBytes, 0):]
 		if len(trailer) < trailerBytes || !bytes.HasPrefix(trailer, s.meta.marker()) {
 			return errors.New("an entry has no trailer")

@@ -15,9 +15,11 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"go.etcd.io/etcd/server/v3/storage/wal"
@@ -61,7 +63,9 @@ type Store struct {
 	writes uint64        // number of the last write with entries
 
 	// Found by Open.
-	last     uint64 // index of the entry written last
+	last     uint64 // index at which the log ends
+	commit   uint64 // as last read
+	snapshot uint64 // index of a leader's snapshot in the write being read; 0 = none
 	stamp    []byte // of the last entry
 	complete uint64 // the last write that was read to its end
 }
@@ -113,6 +117,10 @@ func (s *Store) Save(p *quorum.Persist) error {
 }
 
 func (s *Store) create(id quorum.Identity) error {
+	// The library would delete whatever has that name.
+	if err := syscall.Rmdir(s.dir); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("%s must be absent or an empty directory, not a link or a mount point: %w", s.dir, err)
+	}
 	s.meta.Cluster, s.meta.Member = id.Cluster, id.Member
 	meta, err := json.Marshal(s.meta)
 	if err == nil {

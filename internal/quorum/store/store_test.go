@@ -212,3 +212,36 @@ func TestCopyOfAnotherNodeIsRefused(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// The tail of a deposed leader can reach beyond the snapshot that replaces it. If it came
+// back, the log would end in an old term, and the node would vote for a stale candidate.
+func TestSnapshotReplacesALongerLog(t *testing.T) {
+	f := newFixture(t)
+	for index := range uint64(4) {
+		f.save(quorum.Persist{Entries: entry(index+1, 1, 10), State: state(1, 0)})
+	}
+	snap := snapshot(2)
+	snap.Term = new(uint64(2))
+	f.save(quorum.Persist{Snapshot: snap, State: state(2, 2)})
+	f.reopen()
+	f.save(quorum.Persist{Entries: entry(3, 2, 10), State: state(2, 2)})
+	f.save(quorum.Persist{Checkpoint: snap, State: state(2, 3)})
+	f.save(quorum.Persist{State: state(3, 3)})
+	f.reopen()
+}
+
+func TestCreateDeletesNothing(t *testing.T) {
+	for name, place := range map[string]func(path string) error{
+		"a file":                            func(path string) error { return os.WriteFile(path, []byte("x"), 0o600) },
+		"a link to a disk that is missing":  func(path string) error { return os.Symlink("missing", path) },
+		"a directory that appeared by then": func(path string) error { return os.MkdirAll(path+"/data", 0o700) },
+	} {
+		f := &fixture{T: t, dir: t.TempDir()}
+		f.reopen()
+		f.must(place(Dir(f.dir)))
+		if err := f.store.Save(&quorum.Persist{Identity: quorum.Identity{Cluster: 1, Member: 2}}); err == nil {
+			t.Errorf("%s was replaced", name)
+		}
+		f.close()
+	}
+}
