@@ -10,8 +10,9 @@ import (
 	"holdfast/internal/replica"
 )
 
-// replayBytes limits the entries applied in one step, so that heartbeats go on during a replay.
-const replayBytes = 256 << 10
+// replayBytes limits the entries applied in one step. Every message is a step, and a
+// heartbeat may wait behind a window of appends, so this has to take well under a millisecond.
+const replayBytes = 16 << 10
 
 // RejoinAdvice says how a node recovers from a log that it cannot use.
 const RejoinAdvice = "if a majority of the other nodes is running, move raft/ out of this node's data directory and start it again: it rejoins as a new member"
