@@ -40,9 +40,31 @@ func (e *Engine) observe(m *pb.Message, commit uint64) {
 		} else if e.soft.Lead != raft.None {
 			e.election.preVote = m
 		}
-	case pb.MsgVote, pb.MsgTimeoutNow: // let this election finish
-		e.election.at = max(e.election.at, e.now.Add(2*e.node.Heartbeat))
+	case pb.MsgVote, pb.MsgTimeoutNow:
+		e.awaitVotes()
 	}
+}
+
+// awaitVotes lets an election finish. Unlike a pre-vote, a vote takes an fsync.
+func (e *Engine) awaitVotes() {
+	e.election.at = max(e.election.at, e.now.Add(2*e.node.Heartbeat+e.jitter(e.node.Heartbeat)))
+}
+
+func (e *Engine) jitter(limit time.Duration) time.Duration {
+	return time.Duration(e.rand.Int64N(int64(limit)))
+}
+
+// outranks reports whether m is the pre-vote of a rival with an equal log and a lower priority.
+// Two that granted each other's would split the vote. This node may be unable to win, so it
+// insists only during its first campaigns.
+func (e *Engine) outranks(m *pb.Message) bool {
+	if m.GetType() != pb.MsgPreVote || e.soft.RaftState != raft.StatePreCandidate {
+		return false
+	}
+	term, err := e.log.Term(e.lastIndex())
+	must(err)
+	early := 0 < e.election.backoff && e.election.backoff < e.node.Suspicion/2
+	return early && e.node.Rank < e.rankOf(m.GetFrom()) && m.GetIndex() == e.lastIndex() && m.GetLogTerm() == term
 }
 
 // elect detects the loss of the leader and campaigns.
@@ -60,7 +82,7 @@ func (e *Engine) elect() {
 	}
 	if e.mayCampaign() && e.now >= el.at {
 		el.backoff = min(max(2*el.backoff, firstRetry), e.node.Suspicion)
-		el.at = e.now.Add(el.backoff + time.Duration(e.rand.Int64N(int64(el.backoff))))
+		el.at = e.now.Add(el.backoff + e.jitter(el.backoff))
 		must(e.raft.Campaign())
 		e.noteIfRemoved()
 	}

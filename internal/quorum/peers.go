@@ -175,7 +175,7 @@ func (e *Engine) receive(from replica.Rank, body []byte) {
 }
 
 func (e *Engine) receiveRaft(m *pb.Message, sentAt replica.Time, commit uint64) {
-	if e.raft == nil || m.GetTo() != e.id.Member || e.diskStalled() {
+	if e.raft == nil || m.GetTo() != e.id.Member || e.diskStalled() || e.outranks(m) {
 		return
 	}
 	current := m.GetTerm() >= e.hard.GetTerm()

@@ -61,7 +61,9 @@ func (e *Engine) drainRaft() {
 	for e.flushDisk(); e.raft != nil && e.raft.HasReady(); e.flushDisk() {
 		ready := e.raft.Ready()
 		if ready.SoftState != nil {
-			e.soft = *ready.SoftState
+			if e.soft = *ready.SoftState; e.soft.RaftState == raft.StateCandidate {
+				e.awaitVotes()
+			}
 		}
 		if ready.HardState != nil {
 			e.hard = ready.HardState
