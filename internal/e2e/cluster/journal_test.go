@@ -5,6 +5,7 @@ package cluster
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -75,7 +76,7 @@ func TestOldJournalIsNotServed(t *testing.T) {
 }
 
 func (n *node) dataDir() string {
-	for _, e := range n.env {
+	for _, e := range slices.Backward(n.env) {
 		if dir, ok := strings.CutPrefix(e, "HOLDFAST_DATA_DIR="); ok {
 			return dir
 		}

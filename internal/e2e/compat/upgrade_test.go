@@ -44,7 +44,8 @@ func TestRollingUpgrade(t *testing.T) {
 	for _, replication := range []string{"async", "ack"} {
 		for name, order := range map[string][]int{"active first": {0, 1, 2}, "active last": {2, 1, 0}} {
 			t.Run(replication+"/"+name, func(t *testing.T) {
-				nodes := startCluster(t, replication)
+				// The nodes keep no journal, so state survives only through the peer protocol.
+				nodes := startCluster(t, released, "HOLDFAST_REPLICATION="+replication)
 				want := table{}
 				nodes[0].populate(want, "before/")
 				for _, i := range order {
@@ -67,17 +68,17 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 }
 
-// startCluster starts three nodes of the release. They keep no journal, so state survives only through the peer protocol.
-func startCluster(t *testing.T, replication string) (nodes []*node) {
+// startCluster starts three nodes and waits until the first is active.
+func startCluster(t *testing.T, v version, setting string) (nodes []*node) {
 	var peers []string
 	for _, name := range []string{"n1", "n2", "n3"} {
-		n := newNode(t, "HOLDFAST_NODE="+name, "HOLDFAST_REPLICATION="+replication, "HOLDFAST_CLUSTER_SECRET=a-secret-for-tests",
+		n := newNode(t, "HOLDFAST_NODE="+name, setting, "HOLDFAST_CLUSTER_SECRET=a-secret-for-tests",
 			"HOLDFAST_TAKEBACK_DELAY=100ms", "HOLDFAST_SUSPICION=5s")
 		nodes, peers = append(nodes, n), append(peers, name+"=http://"+n.http)
 	}
 	for _, n := range nodes {
 		n.env = append(n.env, "HOLDFAST_PEERS="+strings.Join(peers, ","))
-		n.start(released)
+		n.start(v)
 	}
 	awaitSync(nodes)
 	return nodes

@@ -1,0 +1,224 @@
+//go:build linux
+
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+)
+
+// recordedLoad has clients on every transport compete for a few keys, and records what they observe.
+type recordedLoad struct {
+	t       *testing.T
+	set     *set
+	began   time.Time
+	stop    func()
+	clients []*recordingClient
+
+	// generation is part of every key. Fresh keys keep the unanswered requests of one fault
+	// from explaining a wrong refusal during the next.
+	generation atomic.Int64
+
+	mu        sync.Mutex
+	histories map[string][]porcupine.Operation // by key
+	grantsBy  map[*node]int
+}
+
+// recordingClient uses whichever node claims to be active.
+type recordingClient struct {
+	load   *recordedLoad
+	id     int
+	dial   dialTransport
+	grants atomic.Int64
+
+	node  *node // nil = not connected
+	locks lockTransport
+	reads httpTransport
+}
+
+// requestTimeout is below the failure-detection timeout, so that a leader that is cut off keeps getting requests.
+const requestTimeout = 400 * time.Millisecond
+
+func startRecordedLoad(t *testing.T, s *set) *recordedLoad {
+	l := &recordedLoad{t: t, set: s, began: time.Now(), histories: map[string][]porcupine.Operation{}, grantsBy: map[*node]int{}}
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	l.stop = func() {
+		cancel()
+		running.Wait()
+	}
+	t.Cleanup(l.stop)
+	for _, dial := range transports {
+		for range 3 {
+			c := &recordingClient{load: l, id: len(l.clients), dial: dial}
+			l.clients = append(l.clients, c)
+			running.Go(func() { c.run(ctx) })
+		}
+	}
+	l.awaitGrants()
+	return l
+}
+
+func (l *recordedLoad) now() int64 { return int64(time.Since(l.began)) }
+
+// awaitGrants returns once every client has had further grants.
+func (l *recordedLoad) awaitGrants() {
+	l.t.Helper()
+	var before []int64
+	for _, c := range l.clients {
+		before = append(before, c.grants.Load())
+	}
+	for i, c := range l.clients {
+		pollUntil(l.t, "grants to every client", func() bool { return c.grants.Load() >= before[i]+3 })
+	}
+}
+
+func (l *recordedLoad) grantsOf(n *node) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.grantsBy[n]
+}
+
+// violations stops the clients and returns the histories that are not linearizable, by key.
+func (l *recordedLoad) violations() map[string]porcupine.LinearizationInfo {
+	l.stop()
+	found, counts := map[string]porcupine.LinearizationInfo{}, map[observationKind]int{}
+	for key, history := range l.histories {
+		switch result, info := checkLinearizable(history); result {
+		case porcupine.Illegal:
+			found[key] = info
+		case porcupine.Unknown:
+			l.t.Errorf("the check of %s timed out", key)
+		}
+		for _, op := range history {
+			counts[op.Input.(observation).kind]++
+		}
+	}
+	l.t.Logf("%d of %d keys are not linearizable; observed %v", len(found), len(l.histories), counts)
+	return found
+}
+
+func (c *recordingClient) run(ctx context.Context) {
+	defer c.disconnect()
+	for ; ctx.Err() == nil; pause(ctx, rand.N(10*time.Millisecond)) {
+		key := fmt.Sprintf("k%d-%d", c.load.generation.Load(), rand.N(4))
+		switch n := rand.N(20); {
+		case n == 0:
+			c.disconnect()
+		case n < 3: // this also frees the keys whose grant reached nobody
+			if token := c.send(ctx, lockRequest{Op: "read", Key: key}).token; token != 0 {
+				c.send(ctx, lockRequest{Op: "release", Key: key, Token: token})
+			}
+		case n < 8:
+			c.send(ctx, lockRequest{Op: "read", Key: key})
+		case n < 14:
+			c.hold(ctx, lockRequest{Key: key, Try: true})
+		default:
+			c.hold(ctx, lockRequest{Key: key, Wait: 0.05})
+		}
+	}
+}
+
+func (c *recordingClient) hold(ctx context.Context, r lockRequest) {
+	r.Op, r.Ticket, r.Lease = "acquire", randomTicket(), longHold.Seconds()
+	if got := c.send(ctx, r); got.kind == sawGrant {
+		c.grants.Add(1)
+		pause(ctx, rand.N(10*time.Millisecond))
+		c.send(ctx, lockRequest{Op: "extend", Key: r.Key, Token: got.token, Lease: r.Lease})
+		c.send(ctx, lockRequest{Op: "release", Key: r.Key, Token: got.token})
+	}
+}
+
+var (
+	kindOfStatus = map[string]observationKind{
+		"granted": sawGrant, "not-granted": sawRefusal, "released": sawRelease, "extended": sawHolder,
+		"not-holder": sawNotHolder, "held": sawHolder, "free": sawFree,
+	}
+	kindOfUnanswered = map[string]observationKind{"acquire": unansweredAcquire, "release": unansweredRelease}
+)
+
+// send repeats a request until it gets a response, and records every attempt.
+func (c *recordingClient) send(ctx context.Context, r lockRequest) observation {
+	for first := c.load.now(); ctx.Err() == nil; pause(ctx, 4*redialPause) {
+		if c.node == nil && c.connect(ctx) != nil {
+			continue
+		}
+		sent := c.load.now()
+		got, err := c.attempt(ctx, r)
+		if err != nil || got.status == "cancelled" { // by an earlier attempt that arrived later
+			if kind, changes := kindOfUnanswered[r.Op]; changes {
+				c.record(r.Key, observation{kind, r.Token}, sent, sent)
+			}
+			c.disconnect()
+			continue
+		}
+		seen := observation{kindOfStatus[got.status], max(got.token, r.Token)}
+		switch seen.kind {
+		case "":
+			c.load.t.Errorf("%+v: %s", r, got.status)
+		case sawGrant: // the ticket may have found the grant of an earlier attempt
+			sent = first
+		}
+		c.record(r.Key, seen, sent, c.load.now())
+		return seen
+	}
+	return observation{}
+}
+
+func (c *recordingClient) attempt(ctx context.Context, r lockRequest) (lockResult, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if r.Op != "read" {
+		return c.locks.do(ctx, r)
+	}
+	switch view, err := c.reads.call(ctx, "/v1/lock?key="+r.Key, nil); {
+	case view.Code != "" || len(view.Holders) > 1:
+		return lockResult{status: fmt.Sprintf("%+v", view)}, err
+	case len(view.Holders) == 1:
+		return lockResult{"held", view.Holders[0].Token}, err
+	default:
+		return lockResult{status: "free"}, err
+	}
+}
+
+func (c *recordingClient) record(key string, o observation, sent, answered int64) {
+	l := c.load
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.histories[key] = append(l.histories[key], porcupine.Operation{ClientId: c.id, Input: o, Call: sent, Return: answered})
+	if o.kind == sawGrant {
+		l.grantsBy[c.node]++
+	}
+}
+
+func (c *recordingClient) connect(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	n := c.load.set.randomNode()
+	c.reads = newHTTPTransport(n)
+	_, err := c.reads.call(ctx, "/active", nil)
+	if err == nil {
+		c.locks, err = c.dial(ctx, n)
+	}
+	if err != nil {
+		c.reads.close()
+		return err
+	}
+	c.node = n
+	return nil
+}
+
+func (c *recordingClient) disconnect() {
+	if c.node != nil {
+		c.locks.close()
+		c.reads.close()
+		c.node = nil
+	}
+}

@@ -1,0 +1,234 @@
+//go:build linux
+
+package cluster
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+
+	"holdfast/wire"
+)
+
+var (
+	faultRounds = flag.Int("fault-rounds", 1, "how often TestRaftIsLinearizable injects each fault")
+	faultNodes  = flag.Int("fault-nodes", 3, "the size of its cluster")
+)
+
+// faultyCluster is a Raft cluster under load. The first node has a small disk.
+type faultyCluster struct {
+	*network
+	load *recordedLoad
+}
+
+// raftFaults each begin with a healthy cluster. The test heals the network and restarts nodes afterwards.
+var raftFaults = map[string]func(c faultyCluster, leader *node){
+	"kill the leader": func(c faultyCluster, leader *node) {
+		leader.kill()
+		c.servesWithout(leader)
+	},
+	"stop the leader": func(c faultyCluster, leader *node) {
+		if code := leader.stop(); code != 0 {
+			c.t.Errorf("%s exited with code %d", leader.name, code)
+		}
+		c.servesWithout(leader)
+	},
+	"pause the leader": func(c faultyCluster, leader *node) {
+		leader.pause()
+		c.servesWithout(leader)
+		leader.resume()
+	},
+	"isolate the leader": func(c faultyCluster, leader *node) {
+		c.dropTo(leader)
+		c.dropFrom(leader)
+		c.servesWithout(leader)
+	},
+	"the leader cannot receive": func(c faultyCluster, leader *node) {
+		c.dropTo(leader)
+		c.servesWithout(leader)
+	},
+	"the leader cannot send": func(c faultyCluster, leader *node) {
+		c.dropFrom(leader)
+		c.servesWithout(leader)
+	},
+	"kill the leader while a follower lags": func(c faultyCluster, leader *node) {
+		follower := c.others(leader)[0]
+		c.deafen(slices.Index(c.nodes, follower), slices.Index(c.nodes, leader))
+		c.load.awaitGrants()
+		leader.kill()
+		c.servesWithout(leader)
+	},
+	"kill all, and restart all but the leader": func(c faultyCluster, leader *node) {
+		c.killAll()
+		for _, n := range c.others(leader) {
+			n.start()
+		}
+		c.servesWithout(leader)
+	},
+	"kill all, and again while they recover": func(c faultyCluster, _ *node) {
+		c.killAll()
+		for _, n := range c.nodes {
+			n.start()
+		}
+		time.Sleep(rand.N(500 * time.Millisecond))
+		c.killAll()
+	},
+	"wipe the leader": func(c faultyCluster, leader *node) {
+		leader.kill()
+		if err := os.RemoveAll(leader.dataDir()); err != nil {
+			c.t.Fatal(err)
+		}
+	},
+	"fill the leader's disk": func(c faultyCluster, _ *node) {
+		full := c.nodes[0]
+		c.switchOver(full)
+		filler := filepath.Join(full.dataDir(), "../filler")
+		for written := 0; full.running(); written++ { // the log has preallocated space, and a checkpoint frees more
+			fillDisk(c.t, filler)
+			if c.writeMegabyte(); written == 200 {
+				c.t.Fatalf("%s keeps running on a full disk", full.name)
+			}
+		}
+		full.expectFailure("no space left on device", "free or repair the disk")
+		c.servesWithout(full)
+		os.Remove(filler)
+	},
+}
+
+func TestRaftIsLinearizable(t *testing.T) {
+	t.Parallel()
+	w := newNetwork(t, *faultNodes, raftMode, noFailback)
+	w.giveDataDirs()
+	w.nodes[0].setting("HOLDFAST_DATA_DIR", filepath.Join(mountSmallDisk(t), "data"))
+	leader := w.startStopped()
+	c := faultyCluster{w, startRecordedLoad(t, w.set)}
+	for range *faultRounds {
+		for name, inject := range raftFaults { // in random order
+			t.Logf("%v, keys k%d-*, leader %s: %s", time.Duration(c.load.now()), c.load.generation.Add(1), leader.name, name)
+			c.load.awaitGrants()
+			inject(c, leader)
+			w.heal()
+			w.startStopped()
+			c.load.awaitGrants()
+			leader = w.leaderOf(w.nodes...)
+		}
+	}
+	for key, info := range c.load.violations() {
+		page := filepath.Join(os.TempDir(), fmt.Sprintf("holdfast-history-%d-%s.html", os.Getpid(), key))
+		t.Errorf("the history of %s is not linearizable: see %s", key, page)
+		if err := porcupine.VisualizePath(lockModel, info, page); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// Priority mode serves on both sides of a partition. The check has to notice that, and nothing else.
+func TestPriorityModeIsNotLinearizable(t *testing.T) {
+	t.Parallel()
+	w := newNetwork(t, 3, "HOLDFAST_REPLICATION=ack")
+	w.start()
+	load := startRecordedLoad(t, w.set)
+	load.generation.Add(1)
+	load.awaitGrants()
+	w.dropTo(w.nodes[0])
+	w.dropFrom(w.nodes[0])
+	for _, n := range []*node{w.nodes[1], w.nodes[0]} {
+		before := load.grantsOf(n)
+		pollUntil(t, "grants by "+n.name, func() bool { return load.grantsOf(n) > before+50 })
+	}
+	violations := load.violations()
+	if len(violations) == 0 {
+		t.Error("the check accepts a split brain")
+	}
+	if _, found := violations["k0-0"]; found {
+		t.Error("the check rejects the history before the partition")
+	}
+}
+
+func (c faultyCluster) servesWithout(n *node) {
+	c.t.Helper()
+	c.leaderOf(c.others(n)...)
+	c.load.awaitGrants()
+}
+
+// dropTo drops the packets that its peers send to a node.
+func (w *network) dropTo(n *node) {
+	for _, peer := range w.others(n) {
+		w.deafen(slices.Index(w.nodes, n), slices.Index(w.nodes, peer))
+	}
+}
+
+// dropFrom drops the packets that a node sends to its peers.
+func (w *network) dropFrom(n *node) {
+	for _, peer := range w.others(n) {
+		w.deafen(slices.Index(w.nodes, peer), slices.Index(w.nodes, n))
+	}
+}
+
+func (s *set) killAll() {
+	for _, n := range s.nodes {
+		n.life.signal(s.t, syscall.SIGKILL)
+	}
+	for _, n := range s.nodes {
+		n.life.exit(s.t)
+	}
+}
+
+// switchOver makes a node the leader.
+func (s *set) switchOver(to *node) {
+	s.t.Helper()
+	pollUntil(s.t, "a switchover to "+to.name, func() bool {
+		if resp, err := s.http.Post(to.url()+"/v1/admin/handoff?to="+to.name, "", nil); err == nil {
+			resp.Body.Close()
+		}
+		return to.affirms("/active")
+	})
+}
+
+// writeMegabyte grows the log with locks that expire at once. The leader may fail meanwhile.
+func (s *set) writeMegabyte() {
+	var c *conn
+	pollUntil(s.t, "a leader", func() bool {
+		if i := slices.IndexFunc(s.nodes, func(n *node) bool { return n.affirms("/active") }); i >= 0 {
+			c, _ = s.open(s.nodes[i].native(), patience, nil)
+		}
+		return c != nil
+	})
+	defer c.close()
+	for i := range 500 { // each key is logged twice
+		c.begin(try(fmt.Sprintf("%01000d", i), time.Millisecond))
+	}
+	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	defer cancel()
+	c.ask(ctx, wire.Request{Op: wire.OpPing})
+}
+
+func mountSmallDisk(t *testing.T) string {
+	disk := t.TempDir()
+	if err := syscall.Mount("none", disk, "tmpfs", 0, "size=160m"); err != nil {
+		t.Fatalf("mount a small file system: %v", err)
+	}
+	t.Cleanup(func() { syscall.Unmount(disk, syscall.MNT_DETACH) })
+	return disk
+}
+
+// fillDisk grows a file until no space is left.
+func fillDisk(t *testing.T, path string) {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	for block := make([]byte, 1<<20); err == nil; {
+		_, err = f.Write(block)
+	}
+	if f.Close(); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatalf("fill the disk: %v", err)
+	}
+}

@@ -1,0 +1,188 @@
+//go:build linux
+
+package cluster
+
+import (
+	"strings"
+	"testing"
+)
+
+func (n *node) connect(t *testing.T, dial dialTransport) lockTransport {
+	t.Helper()
+	c, err := dial(withPatience(t), n)
+	if err != nil {
+		t.Fatalf("connect to %s: %v", n.name, err)
+	}
+	t.Cleanup(c.close)
+	return c
+}
+
+// featureTest uses one key over one transport.
+type featureTest struct {
+	*testing.T
+	leader *node
+	dial   dialTransport
+	conn   lockTransport // of the latest request
+}
+
+// begin sends a request, by default an acquire, on a new connection. The result waits for a status and returns the token.
+func (f *featureTest) begin(r lockRequest) (expect func(status string) uint64) {
+	if r.Key = f.Name(); r.Op == "" {
+		r.Op = "acquire"
+	}
+	c, ctx, result := f.leader.connect(f.T, f.dial), withPatience(f.T), make(chan lockResult, 1)
+	f.conn = c
+	go func() {
+		got, err := c.do(ctx, r)
+		if err != nil {
+			got.status = "failed: " + err.Error()
+		}
+		result <- got
+	}()
+	return func(status string) uint64 {
+		f.Helper()
+		got := <-result
+		if !strings.HasPrefix(got.status, status) {
+			f.Fatalf("%+v: %s, want %s", r, got.status, status)
+		}
+		return got.token
+	}
+}
+
+func (f *featureTest) expect(status string, r lockRequest) uint64 {
+	f.Helper()
+	return f.begin(r)(status)
+}
+
+func (f *featureTest) release(token uint64) {
+	f.Helper()
+	f.expect("released", lockRequest{Op: "release", Token: token})
+}
+
+// enqueue is begin for an acquire that has to reach a queue position.
+func (f *featureTest) enqueue(position int, r lockRequest) func(status string) uint64 {
+	expect := f.begin(r)
+	pollUntil(f.T, "a waiter", func() bool {
+		waiters, _ := f.leader.call("/v1/lock?key="+f.Name(), nil).Waiters.([]any)
+		return len(waiters) == position
+	})
+	return expect
+}
+
+func (f *featureTest) expectPush(c lockTransport, want string) {
+	f.Helper()
+	if got, err := c.(pusher).nextPush(withPatience(f.T)); got != want {
+		f.Fatalf("push %q (%v), want %q", got, err, want)
+	}
+}
+
+// failOver kills the leader. It restarts and replays all that the features have logged so far.
+func (f *featureTest) failOver() {
+	f.leader.kill()
+	f.leader = f.leader.set.startStopped()
+}
+
+var lockFeatures = map[string]func(*featureTest){
+	"exclusive": func(f *featureTest) {
+		first := lockRequest{Ticket: randomTicket()}
+		token := f.expect("granted", first)
+		f.failOver()
+		if again := f.expect("granted", first); again != token {
+			f.Errorf("the ticket got token %d, then %d", token, again)
+		}
+		f.expect("not-granted", lockRequest{Try: true})
+		f.expect("not-granted", lockRequest{Wait: 0.02})
+		f.expect("extended", lockRequest{Op: "extend", Token: token, Lease: 0.02})
+		f.expect("granted", lockRequest{})
+		f.expect("not-holder", lockRequest{Op: "release", Token: token})
+	},
+	"shared": func(f *featureTest) {
+		a, b := f.expect("granted", lockRequest{Shared: true}), f.expect("granted", lockRequest{Shared: true})
+		f.failOver()
+		f.release(a)
+		writer := f.enqueue(1, lockRequest{})
+		f.expect("not-granted", lockRequest{Shared: true, Try: true})
+		f.release(b)
+		writer("granted")
+	},
+	"semaphore": func(f *featureTest) {
+		slot := lockRequest{Slots: 2, Try: true}
+		token := f.expect("granted", slot)
+		f.failOver()
+		f.expect("mode-mismatch", lockRequest{Slots: 3})
+		f.expect("granted", slot)
+		f.expect("not-granted", slot)
+		f.release(token)
+		f.expect("granted", slot)
+	},
+	"queue": func(f *featureTest) {
+		token := f.expect("granted", lockRequest{})
+		a, b := lockRequest{Ticket: randomTicket()}, lockRequest{Ticket: randomTicket()}
+		first, second := f.enqueue(1, a), f.enqueue(2, b)
+		f.failOver()
+		first("failed")
+		second("failed")
+		second = f.enqueue(2, b)
+		f.release(token)
+		f.release(f.expect("granted", a))
+		second("granted")
+	},
+	"cancel": func(f *featureTest) {
+		token, cancel := f.expect("granted", lockRequest{}), make(chan struct{})
+		waiter := f.enqueue(1, lockRequest{Ticket: randomTicket(), cancel: cancel})
+		close(cancel)
+		waiter("cancelled")
+		f.release(token)
+		f.expect("granted", lockRequest{Try: true})
+	},
+	"operator": func(f *featureTest) {
+		token, ticket := f.expect("granted", lockRequest{}), randomTicket()
+		first, second := f.enqueue(1, lockRequest{Ticket: ticket}), f.enqueue(2, lockRequest{})
+		f.leader.call("/v1/admin/remove-waiter", map[string]any{"key": f.Name(), "ticket": ticket, "reason": "test"})
+		first("cancelled")
+		f.leader.call("/v1/admin/force-release", map[string]any{"key": f.Name(), "token": token, "reason": "test"})
+		second("granted")
+	},
+}
+
+// connectionFeatures do not exist over HTTP.
+var connectionFeatures = map[string]func(*featureTest){
+	"pushes": func(f *featureTest) {
+		token := f.expect("granted", lockRequest{Contended: true})
+		holder := f.conn
+		waiter := f.enqueue(1, lockRequest{Lease: 0.02})
+		next := f.conn
+		f.expectPush(holder, "contended")
+		f.release(token)
+		waiter("granted")
+		f.expectPush(next, "lost")
+	},
+	"bound": func(f *featureTest) {
+		f.expect("granted", lockRequest{Bound: true, Lease: longHold.Seconds()})
+		f.conn.close()
+		f.expect("granted", lockRequest{})
+	},
+}
+
+func TestRaftLockFeatures(t *testing.T) {
+	t.Parallel()
+	testFeatures(t, lockFeatures, "HOLDFAST_REATTACH_GRACE=1m", "native", "http", "websocket")
+}
+
+func TestRaftConnectionFeatures(t *testing.T) {
+	t.Parallel()
+	testFeatures(t, connectionFeatures, "HOLDFAST_REATTACH_GRACE=100ms", "native", "websocket")
+}
+
+func testFeatures(t *testing.T, features map[string]func(*featureTest), setting string, over ...string) {
+	s, _ := startRaft(t, 3, setting)
+	for _, via := range over {
+		for name, test := range features {
+			t.Run(via+"/"+name, func(t *testing.T) {
+				test(&featureTest{T: t, leader: s.leaderOf(s.nodes...), dial: transports[via]})
+			})
+		}
+	}
+	s.killAll()
+	s.startStopped() // a node whose replay ends in another table exits
+}

@@ -1,0 +1,146 @@
+//go:build linux
+
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+const (
+	raftMode   = "HOLDFAST_CLUSTER_MODE=raft"
+	noFailback = "HOLDFAST_PREEMPT=false"
+
+	// steadyLeader keeps a stall of the test machine from causing an election.
+	steadyLeader = "HOLDFAST_SUSPICION=5s"
+)
+
+// startRaft starts a cluster in Raft mode and returns it with its leader.
+func startRaft(t *testing.T, n int, env ...string) (*set, *node) {
+	t.Helper()
+	s := newSet(t, n, append([]string{raftMode, noFailback, steadyLeader}, env...)...)
+	s.giveDataDirs()
+	return s, s.startStopped()
+}
+
+func (s *set) giveDataDirs() {
+	for _, n := range s.nodes {
+		n.setting("HOLDFAST_DATA_DIR", s.t.TempDir())
+	}
+}
+
+func (s *set) randomNode() *node { return s.nodes[rand.N(len(s.nodes))] }
+
+// startStopped starts the nodes that are not running, and returns the leader once all are in sync.
+func (s *set) startStopped() *node {
+	s.t.Helper()
+	for _, n := range s.nodes {
+		if !n.running() {
+			n.start()
+		}
+	}
+	return s.leaderOf(s.nodes...)
+}
+
+// leaderOf waits until one of the nodes is active and the others are in sync.
+func (s *set) leaderOf(nodes ...*node) (leader *node) {
+	s.t.Helper()
+	pollUntil(s.t, "a leader with followers in sync", func() bool {
+		rest := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n.affirms("/standby") && n.affirms("/readyz") })
+		if len(rest) != 1 {
+			return false
+		}
+		leader = rest[0]
+		return leader.affirms("/active")
+	})
+	return leader
+}
+
+func (n *node) affirms(path string) bool {
+	code, _, _ := n.get(path)
+	return code == http.StatusOK
+}
+
+func pollUntil(t *testing.T, what string, done func() bool) {
+	t.Helper()
+	for end := time.Now().Add(patience); !done(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("timed out waiting for %s", what)
+		}
+	}
+}
+
+func (n *node) awaitVoters(want int) {
+	n.t.Helper()
+	pollUntil(n.t, fmt.Sprintf("%d voters, all reachable", want), func() bool {
+		var view struct {
+			Raft struct {
+				Voters, Reachable int
+				Members           []any
+			}
+		}
+		_, body, _ := n.get("/v1/cluster")
+		return json.Unmarshal([]byte(body), &view) == nil && view.Raft.Voters == want && view.Raft.Reachable == want && len(view.Raft.Members) == want
+	})
+}
+
+func (n *node) awaitLog(text string) {
+	n.t.Helper()
+	n.life.awaitLine(n.t, text, 0, func(l line) bool { return strings.Contains(l.text, text) })
+}
+
+// expectFailure waits until the node has exited with an error that includes all texts.
+func (n *node) expectFailure(texts ...string) {
+	n.t.Helper()
+	if code := n.life.exit(n.t); code <= 0 {
+		n.t.Errorf("%s exited with code %d", n.name, code)
+	}
+	for _, text := range texts {
+		n.awaitLog(text)
+	}
+}
+
+func withPatience(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// call uses the node's HTTP API and expects success.
+func (n *node) call(path string, body any) jsonReply {
+	n.t.Helper()
+	c := newHTTPTransport(n)
+	defer c.close()
+	reply, err := c.call(withPatience(n.t), path, body)
+	if err != nil || reply.Code != "" {
+		n.t.Fatalf("%s%s: %s, %v", n.name, path, reply.Code, err)
+	}
+	return reply
+}
+
+var buildCLI = sync.OnceValues(func() ([]byte, error) {
+	return exec.Command("go", "build", "-buildvcs=false", "-o", filepath.Dir(program), "../../../cmd/holdfast").CombinedOutput()
+})
+
+// runCLI runs holdfast against the node, and expects success or failure and a text in the output.
+func (n *node) runCLI(succeeds bool, text string, args ...string) {
+	n.t.Helper()
+	if out, err := buildCLI(); err != nil {
+		n.t.Fatalf("build holdfast: %v\n%s", err, out)
+	}
+	cmd := exec.CommandContext(withPatience(n.t), filepath.Join(filepath.Dir(program), "holdfast"), append(args, "--http", n.url())...)
+	cmd.Env = []string{}
+	if out, err := cmd.CombinedOutput(); (err == nil) != succeeds || !strings.Contains(string(out), text) {
+		n.t.Fatalf("holdfast %v: %v, want success %v and %q in:\n%s", args, err, succeeds, text, out)
+	}
+}
