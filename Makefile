@@ -21,7 +21,7 @@ SLOW := /(e2e|examples|sim|conformance)(/|$$)|/cmd/(server|holdfast)$$
 
 .PHONY: help
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: build
 build: ## build bin/holdfastd and bin/holdfast
@@ -88,6 +88,10 @@ bench: ## run the Go benchmarks
 compare: build ## measure against Redis and servers without locks (3 minutes): the table and chart of docs/performance.md
 	go -C bench run ./compare -holdfastd ../bin/holdfastd -svg ../docs/images/throughput.svg $(COMPAREFLAGS)
 
+.PHONY: bench-raft
+bench-raft: setup build ## Raft mode beside etcd, about four minutes; RAFTFLAGS=-parts=endurance for ten minutes with a follower down
+	go -C bench run ./raft $(RAFTFLAGS)
+
 .PHONY: soak
 soak: ## long runs, hours: ten million model steps, every seeded fault, 300,000 simulated histories, a thousand kills with a journal, gaps in service, partitions that heal, attacks, a release, the demo with Compose v2, a minute of each fuzz target
 	MODEL_STEPS=10000000 go test ./internal/locks -run '^TestModel$$' -count=1 -v -timeout 2h
@@ -96,6 +100,7 @@ soak: ## long runs, hours: ten million model steps, every seeded fault, 300,000 
 	go test ./cmd/server -run '^TestKilledAgainAndAgain$$' -lives 1000 -lives-for 1h -count=1 -v -timeout 2h
 	go test ./internal/e2e/cluster -run '^TestGap' -rounds 50 -strict -count=1 -v -timeout 1h
 	go test ./internal/e2e/cluster -run '^TestPartition(OneWay)?$$' -strict -count=50 -v -timeout 1h
+	for nodes in 3 5; do go test ./internal/e2e/cluster -run '^TestRaftIsLinearizable$$' -fault-nodes $$nodes -fault-rounds 40 -count=1 -v -timeout 1h; done
 	go test ./internal/e2e -run '^TestAttacks$$' -attack 30s -count=1 -v -timeout 1h
 	go test -race ./internal/e2e -run '^TestSixtyFourClientsOnEightKeys$$' -stress 1m -count=1 -v
 	go -C deploy/check test -tags release -run '^(TestRelease|TestDemoWithComposeV2)$$' -count=1 -v

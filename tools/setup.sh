@@ -28,19 +28,20 @@ needed=( # command:package
     busybox:busybox-static # goes into the image that builds the image, where none can be pulled
 )
 
-# Of Prometheus the tests need its checker alone: the package would start a server as well.
-promtool() (
+# Takes one program out of a package whose installation would start a server.
+extract() (
+    program=$1 package=$2
+    if type -P "$program" >/dev/null || ((EUID != 0)) || ! command -v apt-get >/dev/null; then return; fi
+    echo "setup: installing $program"
     cd "$(mktemp -d)"
     apt-get -o DPkg::Lock::Timeout=300 update -q </dev/null
-    apt-get -o APT::Sandbox::User=root download -q prometheus </dev/null
-    dpkg-deb --fsys-tarfile prometheus_*.deb | tar -xO ./usr/bin/promtool >promtool
-    install promtool /usr/local/bin/promtool
+    apt-get -o APT::Sandbox::User=root download -q "$package" </dev/null
+    dpkg-deb --fsys-tarfile "$package"_*.deb | tar -xO "./usr/bin/$program" >"$program"
+    install "$program" "/usr/local/bin/$program"
     rm -r "$PWD"
 )
-if ! type -P promtool >/dev/null && ((EUID == 0)) && command -v apt-get >/dev/null; then
-    echo "setup: installing promtool"
-    promtool
-fi
+extract promtool prometheus
+extract etcd etcd-server # make bench-raft
 
 missing=()
 for pair in "${needed[@]}"; do

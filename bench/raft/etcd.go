@@ -1,0 +1,61 @@
+//go:build linux
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"os/exec"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+	"go.uber.org/zap"
+)
+
+// etcd runs with its defaults, and with pre-vote, which is a default since 3.5.
+type etcd struct{}
+
+func (etcd) command(m *member, peers string) *exec.Cmd {
+	client, peer := "http://"+m.clientAddr, "http://"+m.peerAddr
+	cmd := exec.Command(*etcdPath, "--name", m.name, "--data-dir", m.dir, "--initial-cluster", peers, "--pre-vote",
+		"--listen-client-urls", client, "--advertise-client-urls", client, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+		"--logger", "zap", "--log-level", "error") // otherwise it logs every slow request
+	cmd.Env = []string{}
+	return cmd
+}
+
+func (etcd) ready(m *member) bool {
+	_, ok := get(m.clientAddr, "/health")
+	return ok
+}
+
+func (etcd) leads(m *member) bool {
+	metrics, _ := get(m.clientAddr, "/metrics")
+	return bytes.Contains(metrics, []byte("\netcd_server_is_leader 1"))
+}
+
+// connect creates one session, so that a lock costs no lease of its own.
+func (etcd) connect(ctx context.Context, addrs []string) (locker, error) {
+	c, err := clientv3.New(clientv3.Config{Context: ctx, Endpoints: addrs, DialTimeout: timeout, Logger: zap.NewNop()})
+	if err != nil {
+		return nil, err
+	}
+	session, err := concurrency.NewSession(c)
+	if err != nil {
+		c.Close()
+	}
+	return etcdLocker{c, session}, err
+}
+
+type etcdLocker struct {
+	*clientv3.Client
+	session *concurrency.Session
+}
+
+func (c etcdLocker) cycle(ctx context.Context, key string) error {
+	mutex := concurrency.NewMutex(c.session, key)
+	if err := mutex.Lock(ctx); err != nil {
+		return err
+	}
+	return mutex.Unlock(ctx)
+}

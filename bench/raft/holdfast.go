@@ -1,0 +1,50 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"os/exec"
+
+	"holdfast/client"
+)
+
+// holdfast runs with its defaults, except that it does not fail back: neither does etcd.
+type holdfast struct{}
+
+var clusterSecret = rand.Text()
+
+func (holdfast) command(m *member, peers string) *exec.Cmd {
+	cmd := exec.Command(*holdfastPath)
+	cmd.Env = []string{
+		"HOLDFAST_CLUSTER_MODE=raft", "HOLDFAST_PREEMPT=false", "HOLDFAST_PEERS=" + peers, "HOLDFAST_CLUSTER_SECRET=" + clusterSecret,
+		"HOLDFAST_NODE=" + m.name, "HOLDFAST_DATA_DIR=" + m.dir, "HOLDFAST_NATIVE_ADDR=" + m.clientAddr, "HOLDFAST_HTTP_ADDR=" + m.peerAddr,
+	}
+	return cmd
+}
+
+func (holdfast) ready(m *member) bool {
+	_, ok := get(m.peerAddr, "/readyz")
+	return ok
+}
+
+func (holdfast) leads(m *member) bool {
+	_, ok := get(m.peerAddr, "/active")
+	return ok
+}
+
+func (holdfast) connect(_ context.Context, addrs []string) (locker, error) {
+	c, err := client.New(addrs)
+	return holdfastLocker{c}, err
+}
+
+type holdfastLocker struct{ *client.Client }
+
+func (c holdfastLocker) cycle(ctx context.Context, key string) error {
+	lock, err := c.Acquire(ctx, key)
+	if err != nil {
+		return err
+	}
+	return lock.Release(ctx)
+}

@@ -1,0 +1,123 @@
+//go:build linux
+
+// Command raft measures a three-node cluster in Raft mode beside three members of etcd, and prints
+// Markdown tables. docs/performance.md describes the method. Run it with `make bench-raft`.
+package main
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"os/exec"
+	"os/signal"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+var (
+	holdfastPath = flag.String("holdfastd", "../bin/holdfastd", "the Holdfast server")
+	etcdPath     = flag.String("etcd", "etcd", "the etcd server")
+	dataRoot     = flag.String("dir", "../bin", "where both keep their data: a directory on a real disk")
+	partNames    = flag.String("parts", "throughput,gaps,recovery", "any of throughput, gaps, recovery and endurance")
+	rounds       = flag.Int("rounds", 5, "measurements per median")
+	roundTime    = flag.Duration("round", 2*time.Second, "length of one throughput measurement")
+	heldKeys     = flag.Int("keys", 1_000_000, "keys held during recovery and endurance")
+	enduranceFor = flag.Duration("endurance", 10*time.Minute, "length of the load with one follower down")
+)
+
+var parts = map[string]func(context.Context) error{"throughput": throughput, "gaps": gaps, "recovery": recovery, "endurance": endurance}
+
+func main() {
+	log.SetFlags(0)
+	flag.Parse()
+	if err := run(); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run() error {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	names := strings.Split(*partNames, ",")
+	for _, name := range names {
+		if parts[name] == nil {
+			return fmt.Errorf("-parts: unknown part %q", name)
+		}
+	}
+	if *rounds < 1 || *roundTime <= 0 || *enduranceFor <= 0 {
+		return fmt.Errorf("-rounds, -round and -endurance must be positive")
+	}
+	if err := describeMachine(); err != nil {
+		return err
+	}
+	for _, name := range names {
+		if err := parts[name](ctx); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+func describeMachine() error {
+	version, err := exec.Command(*etcdPath, "--version").Output()
+	if err != nil {
+		return fmt.Errorf("%w: install etcd-server, or set -etcd", err)
+	}
+	sync, err := syncTime()
+	if err != nil {
+		return fmt.Errorf("-dir: %w", err)
+	}
+	load, err := os.ReadFile("/proc/loadavg")
+	fmt.Printf("%d CPUs, load average %s at the start, median fdatasync %.2f ms, %s, %s\n", runtime.NumCPU(),
+		strings.Split(string(load), " ")[0], milliseconds(sync), runtime.Version(), strings.Split(string(version), "\n")[0])
+	return err
+}
+
+// syncTime returns the median time to make a small append durable.
+func syncTime() (time.Duration, error) {
+	var disk unix.Statfs_t
+	if err := unix.Statfs(*dataRoot, &disk); err != nil || disk.Type == unix.TMPFS_MAGIC {
+		return 0, cmp.Or(err, fmt.Errorf("%s is in memory, where fsync costs nothing", *dataRoot))
+	}
+	f, err := os.CreateTemp(*dataRoot, "bench-sync-")
+	if err != nil {
+		return 0, err
+	}
+	defer os.Remove(f.Name())
+	defer f.Close()
+	var times []time.Duration
+	for range 200 {
+		began := time.Now()
+		_, err := f.Write(make([]byte, 256))
+		if err = cmp.Or(err, unix.Fdatasync(int(f.Fd()))); err != nil {
+			return 0, err
+		}
+		times = append(times, time.Since(began))
+	}
+	return median(times), nil
+}
+
+func printHeader(columns ...string) {
+	fmt.Printf("\n| %s |\n|%s\n", strings.Join(columns, " | "), strings.Repeat("---|", len(columns)))
+}
+
+func median[T cmp.Ordered](values []T) T { return slices.Sorted(slices.Values(values))[len(values)/2] }
+
+func milliseconds(d time.Duration) float64 { return d.Seconds() * 1000 }
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

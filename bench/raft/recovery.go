@@ -1,0 +1,132 @@
+//go:build linux
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"holdfast/client"
+)
+
+// recovery measures how long nodes with many held keys take from their start until all are in sync.
+func recovery(ctx context.Context) error {
+	return withCluster(ctx, holdfast{}, func(c *cluster, leader *member) error {
+		if err := c.hold(ctx); err != nil {
+			return err
+		}
+		printHeader(fmt.Sprint(*heldKeys, " held keys"), "until in sync (goal 5 s)", "peak RSS of a node (goal 700 MB)", "data directory")
+		for _, step := range []struct {
+			name string
+			stop func() error
+		}{
+			{"a follower restarts", func() error {
+				c.followers(leader)[0].kill()
+				return nil
+			}},
+			{"a follower starts empty", func() error {
+				m := c.followers(leader)[0]
+				m.kill()
+				return os.RemoveAll(m.dir)
+			}},
+			{"all nodes restart", func() error {
+				for _, m := range c.members {
+					m.kill()
+				}
+				return nil
+			}},
+		} {
+			_, err := c.rate(ctx, pipelined, 5**roundTime) // a busy node's log holds traffic besides its checkpoint
+			busy, errBusy := c.memory("VmHWM")
+			if err := cmp.Or(err, errBusy, step.stop()); err != nil {
+				return err
+			}
+			began := time.Now()
+			leader, err = c.start(ctx)
+			took := time.Since(began)
+			peak, errPeak := c.memory("VmHWM")
+			if err := cmp.Or(err, errPeak, c.checkHeld()); err != nil {
+				return err
+			}
+			fmt.Printf("| %s | %.1f s | %d MB | %d MB |\n", step.name, took.Seconds(), max(busy, peak), c.disk())
+		}
+		return nil
+	})
+}
+
+// endurance shows disk and memory under load while a follower is down.
+func endurance(ctx context.Context) error {
+	return withCluster(ctx, holdfast{}, func(c *cluster, leader *member) error {
+		if err := c.hold(ctx); err != nil {
+			return err
+		}
+		c.followers(leader)[0].kill()
+		printHeader(fmt.Sprint(*heldKeys, " held keys, a follower down"), "locks so far", "peak RSS of a node", "largest data directory")
+		if err := c.underLoad(ctx, pipelined, c.clientAddrs(), c.printUsage); err != nil {
+			return err
+		}
+		began := time.Now()
+		_, err := c.start(ctx)
+		if err = cmp.Or(err, c.checkHeld()); err == nil {
+			fmt.Printf("\nThe follower was in sync %.1f s after its start.\n", time.Since(began).Seconds())
+		}
+		return err
+	})
+}
+
+// printUsage prints the peaks of each fifth of the run.
+func (c *cluster) printUsage(ctx context.Context, cycles *atomic.Int64) error {
+	began, period := time.Now(), *enduranceFor/5
+	for end := period; end <= *enduranceFor; end += period {
+		var memory, disk int64
+		for time.Since(began) < end {
+			rss, err := c.memory("VmRSS")
+			if err = cmp.Or(err, sleep(ctx, 200*time.Millisecond)); err != nil {
+				return err
+			}
+			memory, disk = max(memory, rss), max(disk, c.disk())
+		}
+		fmt.Printf("| %v–%v | %d | %d MB | %d MB |\n", end-period, end, cycles.Load(), memory, disk)
+	}
+	return nil
+}
+
+// hold acquires the held keys. They outlast the client.
+func (c *cluster) hold(ctx context.Context) error {
+	locks, err := client.New(c.clientAddrs())
+	if err != nil {
+		return err
+	}
+	defer locks.Close()
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	const workers = 1024
+	var running sync.WaitGroup
+	for first := range workers {
+		running.Go(func() {
+			for i := first; i < *heldKeys && ctx.Err() == nil; i += workers {
+				if _, err := locks.Acquire(ctx, fmt.Sprintf("held/%011d", i), client.WithLease(24*time.Hour), client.WithWait(timeout)); err != nil {
+					fail(err)
+				}
+			}
+		})
+	}
+	running.Wait()
+	return context.Cause(ctx)
+}
+
+func (c *cluster) checkHeld() error {
+	for _, m := range c.members {
+		var node struct{ Held int }
+		if body, _ := get(m.peerAddr, "/v1/node"); json.Unmarshal(body, &node) != nil || node.Held < *heldKeys {
+			return fmt.Errorf("%s holds %d of %d keys", m.name, node.Held, *heldKeys)
+		}
+	}
+	return nil
+}

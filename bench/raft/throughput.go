@@ -1,0 +1,100 @@
+//go:build linux
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// shape is a closed-loop load: each connection has depth workers, each with a key of its own.
+type shape struct{ connections, depth int }
+
+var pipelined = shape{8, 128}
+
+const warmUp = 500 * time.Millisecond
+
+// throughput alternates between the systems, so that a change in the machine's speed affects both.
+func throughput(ctx context.Context) error {
+	return withCluster(ctx, holdfast{}, func(ours *cluster, _ *member) error {
+		return withCluster(ctx, etcd{}, func(theirs *cluster, _ *member) error {
+			printHeader("connections × depth", "Holdfast, locks/s", "etcd, locks/s", "ratio (range)", "goal")
+			for _, row := range []struct {
+				shape
+				goal float64
+			}{{shape{1, 1}, 1.5}, {shape{50, 1}, 5}, {pipelined, 40}} {
+				var ourRates, theirRates, ratios []float64
+				for range *rounds {
+					a, errA := ours.rate(ctx, row.shape, *roundTime)
+					b, errB := theirs.rate(ctx, row.shape, *roundTime)
+					if err := cmp.Or(errA, errB); err != nil {
+						return err
+					}
+					ourRates, theirRates, ratios = append(ourRates, a), append(theirRates, b), append(ratios, a/b)
+				}
+				fmt.Printf("| %d × %d | %.0f | %.0f | %.1f (%.1f–%.1f) | %g |\n", row.connections, row.depth,
+					median(ourRates), median(theirRates), median(ratios), slices.Min(ratios), slices.Max(ratios), row.goal)
+			}
+			return nil
+		})
+	})
+}
+
+// rate returns the locks acquired and released per second at the leader.
+func (c *cluster) rate(ctx context.Context, s shape, d time.Duration) (perSecond float64, err error) {
+	leader, err := c.start(ctx)
+	if err != nil {
+		return 0, err
+	}
+	err = c.underLoad(ctx, s, []string{leader.clientAddr}, func(ctx context.Context, cycles *atomic.Int64) error {
+		sleep(ctx, warmUp)
+		began, before := time.Now(), cycles.Load()
+		err := sleep(ctx, d)
+		perSecond = float64(cycles.Load()-before) / time.Since(began).Seconds()
+		return err
+	})
+	return perSecond, err
+}
+
+// underLoad runs a load for the duration of observe. A failed request ends it with an error.
+func (c *cluster) underLoad(ctx context.Context, s shape, addrs []string, observe func(context.Context, *atomic.Int64) error) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	var clients []locker
+	for range s.connections {
+		client, err := c.connect(ctx, addrs)
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		clients = append(clients, client)
+	}
+	var (
+		cycles  atomic.Int64
+		done    atomic.Bool
+		workers sync.WaitGroup
+	)
+	for _, client := range slices.Repeat(clients, s.depth) {
+		workers.Go(func() {
+			ctx, cancel := context.WithCancel(ctx) // the workers would contend for a shared Done channel
+			defer cancel()
+			for key := rand.Text()[:16]; !done.Load(); cycles.Add(1) {
+				if err := client.cycle(ctx, key); err != nil {
+					fail(err)
+					return
+				}
+			}
+		})
+	}
+	err := observe(ctx, &cycles)
+	done.Store(true)
+	defer time.AfterFunc(timeout, func() { fail(context.DeadlineExceeded) }).Stop()
+	workers.Wait()
+	return cmp.Or(err, context.Cause(ctx))
+}
