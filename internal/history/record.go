@@ -112,10 +112,11 @@ func (b *Batch) Add(end *locks.Ending) {
 	*b = append(*b, make([]byte, size)...)
 
 	e := entry((*b)[start:])
-	e.setEnded(end.At)
+	ended := coarse(end.At)
+	e.setEnded(ended)
 	le.PutUint64(e[atID:], idOf(end))
-	le.PutUint64(e[atWaited:], uint64(end.Waited))
-	le.PutUint64(e[atHeld:], uint64(end.Held))
+	le.PutUint64(e[atWaited:], uint64(end.Waited.Truncate(time.Millisecond)))
+	le.PutUint64(e[atHeld:], uint64(ended-coarse(end.At-locks.Time(end.Held))))
 	e[atOutcome], e[atClass] = byte(end.Reason), byte(classOf(end))
 	le.PutUint64(e[atTextEnds:], uint64(ownerAt)|uint64(remoteAt)<<16|uint64(identityAt)<<32|uint64(size)<<48)
 	copy(e[headerBytes:], end.Key)
@@ -123,6 +124,10 @@ func (b *Batch) Add(end *locks.Ending) {
 	copy(e[remoteAt:], remote)
 	copy(e[identityAt:], identity)
 }
+
+// coarse rounds to a millisecond. Tokens follow the clock, and a hold ends when the next begins,
+// so an exact time would reveal the current holder's token to readers who may not see it.
+func coarse(t locks.Time) locks.Time { return t - t%locks.Time(time.Millisecond) }
 
 func clip(text string) string { return text[:min(len(text), locks.MaxKeyLength)] }
 

@@ -51,7 +51,7 @@ func New(limit int64, wall WallClock, now locks.Time) *Store {
 // Enabled reports whether the store keeps anything.
 func (s *Store) Enabled() bool { return s.enabled }
 
-// Add copies the records of b. Those of one instant are first moved a nanosecond apart,
+// Add copies the records of b. Those of one millisecond are first moved a nanosecond apart,
 // which lets a time serve as a cursor, even on another node after a failover.
 func (s *Store) Add(b Batch) {
 	if !s.enabled {

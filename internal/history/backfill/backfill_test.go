@@ -1,0 +1,56 @@
+package backfill
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/internal/history"
+	"holdfast/internal/locks"
+	"holdfast/internal/node"
+)
+
+func service(t *testing.T, records locks.Token, secrets ...string) *Service {
+	n, err := node.New(node.Config{Name: "n", Table: locks.DefaultConfig(), HistoryBytes: 8 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var b history.Batch
+	for token := range records {
+		b.Add(&locks.Ending{Key: []byte("payroll"), Origin: new(locks.Origin), Token: token + 1, Reason: locks.ByRelease, At: -locks.Time(time.Hour)})
+	}
+	n.History().Add(b)
+	return &Service{Node: n, Secrets: func() []string { return secrets }}
+}
+
+func TestFetch(t *testing.T) {
+	const records = 2000 // several frames
+	peer := service(t, records, "new secret", "old secret")
+	for name, c := range map[string]struct {
+		secret string
+		change func(body []byte) []byte
+		want   int
+	}{
+		"second secret": {"old secret", func(b []byte) []byte { return b }, records},
+		"wrong secret":  {"other", func(b []byte) []byte { return b }, 0},
+		"truncated":     {"new secret", func(b []byte) []byte { return b[:len(b)-1] }, 0},
+		"damaged":       {"new secret", func(b []byte) []byte { b[len(b)/2]++; return b }, 0},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			sent := httptest.NewRecorder()
+			if peer.ServeHTTP(sent, r); strings.Contains(sent.Body.String(), "payroll") {
+				t.Error("keys are sent in plaintext")
+			}
+			w.WriteHeader(sent.Code)
+			w.Write(c.change(sent.Body.Bytes()))
+		}))
+		s := service(t, 0, c.secret)
+		err := s.fetch(t.Context(), server.URL)
+		server.Close()
+		if got, _ := s.Node.History().Find(history.Query{Limit: 2 * records}); len(got) != c.want || (err == nil) != (c.want > 0) {
+			t.Errorf("%s: %d records, error %v", name, len(got), err)
+		}
+	}
+}
