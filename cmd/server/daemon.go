@@ -16,6 +16,7 @@ import (
 	"holdfast/cmd/server/internal/logging"
 	"holdfast/internal/auth"
 	"holdfast/internal/certs"
+	"holdfast/internal/history/backfill"
 	"holdfast/internal/journal"
 	"holdfast/internal/locks"
 	"holdfast/internal/mark"
@@ -39,7 +40,7 @@ type daemon struct {
 	dir     *mark.Dir     // nil: no data directory
 	journal *journal.Log  // nil: none is kept
 	node    *node.Node
-	past    *node.History
+	sampler *node.Sampler
 	links   *link.Transport // nil: a node of its own
 	native  *native.Server
 	web     *web.Server
@@ -91,7 +92,7 @@ func (d *daemon) openNode() error {
 	if d.node, err = node.New(cfg); err != nil {
 		return err
 	}
-	d.past = node.NewHistory(d.node)
+	d.sampler = node.NewSampler(d.node)
 	if d.dir == nil {
 		return nil
 	}
@@ -135,6 +136,7 @@ func (d *daemon) buildPorts() (err error) {
 	http.Node, http.Admit, http.Log = d.node, admission.admitHTTP, d.logs.Component("web")
 	if d.links != nil {
 		http.Replica, http.ReplicaPath = d.links, link.Path
+		http.PeerHistory, http.PeerHistoryPath = d.backfill(), backfill.Path
 		http.Secrets = d.clusterSecrets
 	}
 	if d.certs != nil {
@@ -144,7 +146,7 @@ func (d *daemon) buildPorts() (err error) {
 		tcp.TLS, http.TLS, http.ClientCertificates = d.certs.Native(), d.certs.HTTP(), d.certs.AsksClients()
 		tcp.HTTPHint = "https://" + tcp.HTTPHint
 	}
-	http.UI.History = d.past.Samples
+	http.UI.Samples = d.sampler.Samples
 	http.Metrics = metrics.Handler(d.node, d.certificateEnd(), d.journal)
 	http.UI.Certificate = d.certificate()
 	tcp.Auth, http.Auth = d.auth, d.auth
@@ -158,7 +160,7 @@ func (d *daemon) start() {
 	timers, cancel := context.WithCancel(context.Background())
 	d.stopTimers = cancel
 	d.running.Go(func() { _ = d.node.Run(timers) }) // ends with timers and for no other reason
-	d.running.Go(func() { d.past.Run(timers) })
+	d.startObservers(timers)
 	d.running.Go(func() { giveMemoryBack(timers, d.node) })
 	if d.certs != nil {
 		d.running.Go(func() { d.certs.Run(timers) })

@@ -171,6 +171,21 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot write its journal.'
 
+      - alert: HoldfastDeadlockSuspected
+        expr: max by (job) (holdfast_suspected_deadlocks) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Lock owners in {{ $labels.job }} are waiting for each other.'
+
+      - alert: HoldfastAuditLinesDropped
+        expr: increase(holdfast_audit_dropped_total[5m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has dropped audit lines.'
+
       - alert: HoldfastSlowRequests
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(holdfast_request_duration_seconds_bucket[5m]))) > 0.1
         for: 10m

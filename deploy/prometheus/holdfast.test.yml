@@ -202,3 +202,26 @@ tests:
           - exp_labels: {severity: warning, job: holdfast, instance: n1, limit: waiters}
             exp_annotations:
               summary: 'n1 refuses requests or connections: the limit "waiters" is reached.'
+
+  - name: a deadlock and a slow audit log
+    interval: 1m
+    input_series:
+      - series: holdfast_suspected_deadlocks{job="holdfast", instance="n1"}
+        values: 0x4 1x5
+      - series: holdfast_audit_dropped_total{job="holdfast", instance="n1"}
+        values: 0x4 9x5
+    alert_rule_test:
+      - alertname: HoldfastDeadlockSuspected
+        eval_time: 5m
+      - alertname: HoldfastDeadlockSuspected
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: holdfast}
+            exp_annotations:
+              summary: Lock owners in holdfast are waiting for each other.
+      - alertname: HoldfastAuditLinesDropped
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: holdfast, instance: n1}
+            exp_annotations:
+              summary: n1 has dropped audit lines.

@@ -56,7 +56,7 @@ var allowed = map[string][]string{
 	"internal/web": {"internal/history", "internal/waitgraph", "internal/web/basepath", "internal/throttle", "internal/web/fatal", "internal/web/params", "internal/web/reply", "internal/web/ws",
 		"internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/web/order", "internal/web/ui", "web/static"},
 	"internal/web/order":        {"internal/locks"},
-	"internal/web/ui":           {"internal/history", "internal/waitgraph", "internal/web/basepath", "internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/web/order", "web/static"},
+	"internal/web/ui":           {"internal/parse", "internal/history", "internal/waitgraph", "internal/web/basepath", "internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/web/order", "web/static"},
 	"internal/replica/link":     {"internal/replica", "internal/socket"},
 	"internal/quorum/store":     {"internal/quorum", "internal/journal", "internal/replica"},
 	"internal/history/backfill": {"internal/history", "internal/node"},

@@ -79,6 +79,11 @@ type Claim struct {
 	Liveness
 }
 
+// Holder returns the view of a claim that holds, without its session and ticket.
+func (c *Claim) Holder(now Time) HolderView {
+	return HolderView{Origin: *c.Origin, Token: c.Token, Shared: c.Shared, Since: c.Since, Lease: max(c.LeaseEnds.Sub(now), 0), Liveness: c.Liveness}
+}
+
 // ScanClaims looks at the next ScanPiece records and returns the next cursor, 0 at the
 // end. Start with 0. It calls fn for the claims on keys that have a queue, and for all
 // claims of owner unless that is empty. The key is valid only during the call.

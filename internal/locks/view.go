@@ -19,7 +19,7 @@ func (t *Table) View(now Time, key []byte, maxHolders, maxWaiters int) KeyView {
 	holders := make([]*claim, 0, k.holders)
 	t.eachHolder(k, func(_ uint32, c *claim) bool {
 		holders = append(holders, c)
-		return true
+		return maxHolders > 0
 	})
 	slices.SortFunc(holders, func(a, b *claim) int { return cmp.Compare(a.id, b.id) })
 	for _, c := range holders[:min(len(holders), maxHolders)] {

@@ -42,6 +42,9 @@ var (
 	expired     = desc("expired_total", "Grants whose lease expired.")
 	forced      = desc("forced_total", "Grants that an operator ended at this node.")
 	superseded  = desc("superseded_total", "Grants dropped in the merge after a split brain.")
+	deadlocks   = desc("suspected_deadlocks", "Groups of owners that have waited for each other for at least 5 s.")
+	historySize = desc("history_bytes", "Memory used by the history of holds and waits.")
+	auditDrops  = desc("audit_dropped_total", "Audit lines dropped because the log was too slow.")
 	authFailed  = desc("auth_failures_total", "Auth tokens and client certificates that were refused, on any port.")
 	limited     = desc("limit_rejections_total", "Requests and connections refused because of a limit.", "limit")
 	journalSize = desc("journal_bytes", "Size of the journal file; 0 without a journal.")
@@ -80,7 +83,7 @@ func (c *collector) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range slices.Concat(raftDescs, []*prometheus.Desc{
 		buildInfo, role, epoch, seq, peerUp, clockSkew, lagSeconds, lagEvents, misfits, roleChanges, keys, held, waiters, connections,
 		requests, took, waited, holds, redirects, snapshots, handoffs, slow, expired, forced, superseded, authFailed, limited, certificate, tokenAhead,
-		journalSize, syncs, syncSeconds, syncsFailed,
+		journalSize, syncs, syncSeconds, syncsFailed, deadlocks, historySize, auditDrops,
 	}) {
 		to <- d
 	}
@@ -97,6 +100,9 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 		out.traffic(&f.Traffic[i], f.Edges.Redirected)
 	}
 	out.waits(f)
+	out.gauge(deadlocks, float64(len(c.node.Deadlocks())))
+	out.gauge(historySize, float64(c.node.History().Bytes()))
+	out.counter(auditDrops, c.node.Audit().Dropped())
 	out.raft(f)
 	out.peers(c.node.Members())
 	out.journaled(c.journal)

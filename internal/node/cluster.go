@@ -44,7 +44,7 @@ type Member struct {
 	Behind  uint64        // events that it is behind this node's position; only where both are of one epoch
 	Lag     time.Duration // since when it has not had all that this node has; 0 = it has
 	Skew    time.Duration // how far its clock was ahead of this node's when last heard
-	Since   time.Time     // of the role; of another node, when this one heard of it; zero = not known
+	Since   time.Time     // of the role; of another node, when this one heard of it; if not Alive, of the last contact; zero = not known
 	Reason  string        // of the last change of role
 	Refused string        // why it and this node refuse each other; "" = they do not
 }

@@ -28,8 +28,8 @@ const (
 	samplesKept = 600
 )
 
-// History keeps the samples of the last ten minutes.
-type History struct {
+// Sampler keeps the samples of the last ten minutes.
+type Sampler struct {
 	// Static after construction.
 	node *Node
 
@@ -42,18 +42,18 @@ type History struct {
 	n    int // samples taken in all
 }
 
-// NewHistory makes the history of n. It is empty until its Run does.
-func NewHistory(n *Node) *History { return &History{node: n} }
+// NewSampler returns a sampler for n. It is empty until Run is called.
+func NewSampler(n *Node) *Sampler { return &Sampler{node: n} }
 
 // Run takes a sample every second until ctx ends.
-func (h *History) Run(ctx context.Context) {
-	h.last, _ = h.node.totals()
+func (p *Sampler) Run(ctx context.Context) {
+	p.last, _ = p.node.totals()
 	every := time.NewTicker(sampleEvery)
 	defer every.Stop()
 	for {
 		select {
 		case <-every.C:
-			h.take()
+			p.take()
 		case <-ctx.Done():
 			return
 		}
@@ -61,48 +61,48 @@ func (h *History) Run(ctx context.Context) {
 }
 
 // Samples returns what is kept, oldest first.
-func (h *History) Samples() []Sample {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	kept := min(h.n, samplesKept)
+func (p *Sampler) Samples() []Sample {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	kept := min(p.n, samplesKept)
 	out := make([]Sample, 0, kept)
-	for i := h.n - kept; i < h.n; i++ {
-		out = append(out, h.ring[i%samplesKept])
+	for i := p.n - kept; i < p.n; i++ {
+		out = append(out, p.ring[i%samplesKept])
 	}
 	return out
 }
 
 // take adds the second that has passed; or several, where the process was paused or
 // had no time: what happened in them is spread evenly, so that no second stands out.
-func (h *History) take() {
-	now, s := h.node.totals()
-	for _, m := range h.node.Members() {
+func (p *Sampler) take() {
+	now, s := p.node.totals()
+	for _, m := range p.node.Members() {
 		if m.Alive && s.Role == Active {
 			s.Lag = max(s.Lag, m.Lag)
 		}
 	}
-	if h.at.IsZero() {
-		h.at = s.At.Add(-sampleEvery)
+	if p.at.IsZero() {
+		p.at = s.At.Add(-sampleEvery)
 	}
-	passed := s.At.Sub(h.at) + sampleEvery/10 // a tick may come a little early
+	passed := s.At.Sub(p.at) + sampleEvery/10 // a tick may come a little early
 	seconds := min(int(passed/sampleEvery), samplesKept)
 	if seconds == 0 { // a late tick has had this second already
 		return
 	}
-	if h.at = h.at.Add(time.Duration(seconds) * sampleEvery); seconds == samplesKept {
-		h.at = s.At // what is older is not kept
+	if p.at = p.at.Add(time.Duration(seconds) * sampleEvery); seconds == samplesKept {
+		p.at = s.At // what is older is not kept
 	}
-	last := h.last
-	h.last = now
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	last := p.last
+	p.last = now
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	for left := seconds; left > 0; left-- {
 		one := s
 		one.At = s.At.Add(-time.Duration(left-1) * sampleEvery)
 		one.Grants, one.Releases = part(now.grants-last.grants, left, seconds), part(now.releases-last.releases, left, seconds)
 		one.Timeouts, one.Expiries = part(now.timeouts-last.timeouts, left, seconds), part(now.expiries-last.expiries, left, seconds)
-		h.ring[h.n%samplesKept] = one
-		h.n++
+		p.ring[p.n%samplesKept] = one
+		p.n++
 	}
 }
 

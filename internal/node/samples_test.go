@@ -14,11 +14,11 @@ func toTokenTime() { time.Sleep(time.Until(time.Date(2026, 1, 1, 0, 0, 0, 0, tim
 
 // Each number of a sample is moved by what it is named after, and by that
 // second's only.
-func TestHistory(t *testing.T) {
+func TestSampler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		toTokenTime()
 		n := start(t, nil)
-		h := node.NewHistory(n)
+		h := node.NewSampler(n)
 		ctx := t.Context()
 		go h.Run(ctx)
 		synctest.Wait()
@@ -62,10 +62,10 @@ func TestHistory(t *testing.T) {
 }
 
 // The ring holds ten minutes, oldest first.
-func TestHistoryIsBounded(t *testing.T) {
+func TestSamplerIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		toTokenTime()
-		h := node.NewHistory(start(t, nil))
+		h := node.NewSampler(start(t, nil))
 		go h.Run(t.Context())
 		time.Sleep(15*time.Minute + 100*time.Millisecond)
 		got := h.Samples()

@@ -11,14 +11,14 @@ import (
 
 // A process that was paused for some seconds has a point for each, and no peak at
 // their end.
-func TestHistoryOfAPause(t *testing.T) {
+func TestSamplerOfAPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)))
 		n, err := New(Config{Name: "n1", Table: locks.DefaultConfig()})
 		if err != nil {
 			t.Fatal(err)
 		}
-		h := NewHistory(n)
+		h := NewSampler(n)
 		for _, second := range []struct {
 			pause  time.Duration
 			leases uint64 // that ran out in it

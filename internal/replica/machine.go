@@ -251,7 +251,7 @@ type PeerStatus struct {
 	Rank     Rank
 	Alive    bool
 	Role     Role
-	Since    Time // since when it is known to have that role
+	Since    Time // since when it is known to have that role; if it is not alive, when it was last heard
 	Position Position
 	Synced   bool          // follows the active without a gap
 	Lag      time.Duration // this node is active: since when the peer has not had all that it has; 0 = it has
@@ -271,6 +271,9 @@ func (m *Machine) Status() Status {
 
 func (m *Machine) peerStatus(r Rank, p *peer) PeerStatus {
 	s := PeerStatus{Rank: r, Alive: m.alive(r), Role: p.said.Role, Since: p.roleAt, Position: p.said.Position, Synced: p.said.Synced || p.said.Role == Active}
+	if !s.Alive {
+		s.Since = p.heard
+	}
 	if m.role == Active {
 		s.Synced = p.out.synced
 		if p.out.synced {

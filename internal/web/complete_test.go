@@ -84,6 +84,7 @@ func TestInputsAreDocumented(t *testing.T) {
 	inputs := map[string]input{
 		"acquire": inputOf(acquireSchema), "release": inputOf(params.Release), "extend": inputOf(params.Extend),
 		"cancel": inputOf(params.Cancel), "lock": inputOf(lockSchema), "locks": inputOf(listSchema),
+		"history": inputOf(historySchema), "hotKeys": inputOf(hotKeysSchema), "owner": inputOf(ownerSchema), "deadlocks": inputOf(deadlocksSchema),
 		"livez": inputOf(healthSchema), "readyz": inputOf(healthSchema), "healthz": inputOf(healthSchema),
 		"active": inputOf(healthSchema), "standby": inputOf(healthSchema),
 		"removeMember": inputOf(memberSchema), "handoff": inputOf(handoffSchema), "cluster": {}, "webSocket": {},
@@ -161,6 +162,7 @@ func TestPageForUsers(t *testing.T) {
 	}
 	page := string(text)
 	words := slices.Concat(acquireSchema.Names(), params.Release.Names(), params.Extend.Names(), params.Cancel.Names(),
+		historySchema.Names(), ownerSchema.Names(),
 		lockSchema.Names(), listSchema.Names(), handoffSchema.Names(), params.ForceRelease.Names(), params.RemoveWaiter.Names(), healthSchema.Names(), columnNames(), slices.Collect(maps.Keys(reply.Kinds)))
 	for _, word := range words {
 		if !strings.Contains(page, "`"+word+"`") {

@@ -7,6 +7,7 @@ import (
 
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
+	"holdfast/internal/node"
 	"holdfast/internal/node/feed"
 	"holdfast/internal/web/params"
 	"holdfast/internal/web/ui"
@@ -24,6 +25,9 @@ func (s *Server) dashboard(r chi.Router) {
 	cfg.Refused = func(r *http.Request, why, key string) { s.notAllowed(r, caller(r), why, key) }
 	if cfg.ActiveURL == nil {
 		cfg.ActiveURL = s.activeURL
+	}
+	cfg.NodeURL = func(r *http.Request, m *node.Member) string {
+		return s.reachable(r, node.ActiveNode{Name: m.Name, HTTP: m.HTTP})
 	}
 	cfg.Ask = func(r *http.Request, c locks.Command) (locks.Reply, bool) {
 		return s.ask(caller(r), s.source(r, ""), c)

@@ -46,6 +46,9 @@ type holderBody struct {
 	Lease   reply.Seconds `json:"lease"`
 	HeldFor reply.Seconds `json:"held_for"`
 	Shared  bool          `json:"shared"`
+
+	ExtendedAgo *reply.Seconds `json:"extended_ago"` // null: no extension seen
+	Connected   *bool          `json:"connected"`    // null: acquired over HTTP or at another node
 }
 
 type waiterBody struct {
@@ -104,6 +107,12 @@ func holderOf(h *locks.HolderView, now locks.Time, open bool) holderBody {
 	b := holderBody{
 		Owner: h.Origin.Owner, Remote: h.Origin.Remote, Lease: reply.Seconds(h.Lease),
 		HeldFor: reply.Seconds(now.Sub(h.Since)), Shared: h.Shared,
+	}
+	if h.Extended != locks.Never {
+		b.ExtendedAgo = new(reply.Seconds(now.Sub(h.Extended)))
+	}
+	if h.Connection != locks.NoConnection {
+		b.Connected = new(h.Connection == locks.Connected)
 	}
 	if open {
 		b.Token = &h.Token

@@ -47,7 +47,7 @@ func newServer(t testing.TB, cfg Config, table func(*locks.Config)) *Server {
 		table(&tc)
 	}
 	n, err := node.New(node.Config{
-		Name: "n1", Version: "v0.0.0-test", Native: "127.0.0.1:7620", HTTP: []string{"http://127.0.0.1:7621"}, Table: tc,
+		Name: "n1", Version: "v0.0.0-test", Native: "127.0.0.1:7620", HTTP: []string{"http://127.0.0.1:7621"}, Table: tc, HistoryBytes: 1 << 20,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -85,6 +85,7 @@ func configFor(t testing.TB, words []string, log *slog.Logger) (Config, func(*lo
 			cfg.Auth = knowing(map[string]auth.Token{
 				"s3cret-a": {Name: "alice", Rights: auth.Rights{Scope: auth.Lock | auth.Read}},
 				"s3cret-b": {Name: "bob", Rights: auth.Rights{Scope: auth.Lock | auth.Read}},
+				"s3cret-t": {Name: "tenant", Rights: auth.Rights{Scope: auth.Read, Prefixes: []string{"t/"}}},
 				"s3cret-o": {Name: "olga", Rights: auth.Rights{Scope: auth.Operate}},
 			})
 		case "hosts":

@@ -33,6 +33,8 @@ func (s *Server) front(next http.Handler) http.Handler {
 			s.logFull(r.RemoteAddr, c.reached)
 			w.Header().Set("Connection", "close")
 			reply.Send(w, r, full(c.reached))
+		case s.cfg.PeerHistory != nil && r.URL.Path == s.cfg.PeerHistoryPath:
+			s.cfg.PeerHistory.ServeHTTP(w, r)
 		default:
 			next.ServeHTTP(w, r)
 		}

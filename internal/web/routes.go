@@ -51,6 +51,10 @@ func (s *Server) routes() http.Handler {
 			r.Use(s.needs(auth.Read), s.orLocal)
 			get(r, "/v1/lock", handle(lockSchema, s.lockView))
 			get(r, "/v1/locks", handle(listSchema, s.listing))
+			get(r, "/v1/history", handle(historySchema, s.historyView))
+			get(r, "/v1/hot-keys", handle(hotKeysSchema, s.hotKeysView))
+			get(r, "/v1/owner", handle(ownerSchema, s.ownerView))
+			get(r, "/v1/deadlocks", handle(deadlocksSchema, s.deadlocksView))
 		})
 	})
 	return r

@@ -76,6 +76,10 @@ type Config struct {
 	Replica     http.Handler
 	ReplicaPath string
 
+	// PeerHistory serves the history to peers, and authenticates them itself. Only with Replica.
+	PeerHistory     http.Handler
+	PeerHistoryPath string
+
 	// Standby says what a node that is not the active answers where only that can.
 	Standby Standby
 

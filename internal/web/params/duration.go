@@ -83,3 +83,12 @@ func isNumber(text string) bool {
 	v := jsontext.Value(text)
 	return v.Kind() == '0' && v.IsValid() && strings.TrimSpace(text) == text
 }
+
+// Instant accepts an age or a time, in UTC unless it names a zone. Empty text gives the zero time.
+func Instant(v Value) (time.Time, error) {
+	text, err := String(v)
+	if err != nil || text == "" {
+		return time.Time{}, err
+	}
+	return parse.Instant(text, time.Now().UTC())
+}

@@ -26,8 +26,7 @@ type clientsPage struct {
 
 type clientRow struct {
 	ID        string
-	Owner     []run
-	URL       string // the keys that this owner holds
+	Owner     string
 	Identity  string
 	Software  []run
 	Remote    string
@@ -117,13 +116,9 @@ func clientHeaders(by string, desc bool, filter string) []header {
 
 func clientRowOf(c *node.ClientDetail, now time.Time) clientRow {
 	o := &c.Origin
-	row := clientRow{
-		ID: strconv.FormatUint(uint64(c.Session), 10), Owner: ownerRuns(o.Owner), Identity: o.Identity, Software: runs(orElse(c.Software, "–")),
+	return clientRow{
+		ID: strconv.FormatUint(uint64(c.Session), 10), Owner: o.Owner, Identity: o.Identity, Software: runs(orElse(c.Software, "–")),
 		Remote: orElse(o.Remote, "–"), Transport: orElse(o.Transport, "–"), Since: since(now, c.Since), SinceAt: momentOf(c.Since),
 		Holds: number(c.Holds), Waiting: number(c.Waiting), Pending: number(c.Pending), Buffered: size(int64(c.Buffered)),
 	}
-	if o.Owner != "" {
-		row.URL = "/ui/locks?" + url.Values{"owner": {o.Owner}}.Encode()
-	}
-	return row
 }

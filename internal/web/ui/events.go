@@ -23,7 +23,7 @@ type eventRow struct {
 	Weight string // news, warning or alarm
 	Key    []run
 	URL    string
-	Owner  []run
+	Owner  string
 	Token  string
 	Text   []run
 	Who    []run // of an operator's action
@@ -82,16 +82,13 @@ func eventRows(events []Event, now time.Time) []eventRow {
 func eventRowOf(e *Event, now time.Time) eventRow {
 	row := eventRow{
 		At: momentOf(e.At), Ago: span(now.Sub(e.At)), Kind: e.Kind, Weight: [...]string{"news", "warning", "alarm"}[e.Weight],
-		Text: runs(e.Text), Who: runs(e.Who), From: e.From, Result: e.Result,
+		Owner: e.Owner, Text: runs(e.Text), Who: runs(e.Who), From: e.From, Result: e.Result,
 	}
 	if e.Why != "" {
 		row.Why = runs("“" + e.Why + "”")
 	}
 	if e.Key != "" {
 		row.Key, row.URL = runs(e.Key), keyURL(e.Key)
-	}
-	if e.Owner != "" {
-		row.Owner = runs(e.Owner)
 	}
 	if e.Token != 0 {
 		row.Token = tokenText(e.Token)

@@ -16,12 +16,12 @@ type forcePage struct {
 	Raw     string
 	KeyURL  string
 	Token   string
-	Owner   []run
+	Owner   string
 	Remote  string
 	HeldFor string
 	Lease   string
-	Next    []run // the first in line; empty = nobody waits
-	Waiting string
+	Next    string
+	Waiting int
 	Reason  string // as it was typed
 	Typed   string
 	Problem string // why nothing was done; "" = nothing was tried
@@ -72,10 +72,10 @@ func (u *UI) forceForm(w http.ResponseWriter, r *http.Request) {
 func (u *UI) forcePage(r *http.Request, key, token string) forcePage {
 	v, _, _ := u.cfg.Node.View([]byte(key), searched, 1)
 	now := u.cfg.Node.Now()
-	p := forcePage{frame: u.frame(r, "locks", "Force release"), Key: runs(key), Raw: key, KeyURL: keyURL(key), Waiting: number(v.WaitersTotal)}
+	p := forcePage{frame: u.frame(r, "locks", "Force release"), Key: runs(key), Raw: key, KeyURL: keyURL(key), Waiting: v.WaitersTotal}
 	p.Live = false
 	if len(v.Waiters) > 0 {
-		p.Next = ownerRuns(v.Waiters[0].Origin.Owner)
+		p.Next = v.Waiters[0].Origin.Owner
 	}
 	if len(v.Holders) == 0 {
 		p.Gone = true
@@ -88,7 +88,7 @@ func (u *UI) forcePage(r *http.Request, key, token string) forcePage {
 			h, p.Changed = &v.Holders[i], false
 		}
 	}
-	p.Token, p.Owner, p.Remote = tokenText(h.Token), ownerRuns(h.Origin.Owner), orElse(h.Origin.Remote, "–")
+	p.Token, p.Owner, p.Remote = tokenText(h.Token), h.Origin.Owner, orElse(h.Origin.Remote, "–")
 	p.HeldFor, p.Lease = whole(now.Sub(h.Since)), whole(h.Lease)
 	return p
 }

@@ -92,6 +92,12 @@ func momentOf(t time.Time) moment {
 	return moment{t.Format(time.TimeOnly), t.Format("2006-01-02 15:04:05") + " UTC", t.Format(time.RFC3339)}
 }
 
+// Date returns the day as 2026-12-01.
+func (m moment) Date() string {
+	date, _, _ := strings.Cut(m.Full, " ")
+	return date
+}
+
 // since writes how long ago something was, and "–" where it is not known.
 func since(now, t time.Time) string {
 	if t.IsZero() {
@@ -130,14 +136,6 @@ func runs(text string) []run {
 // hidden are characters that count as graphic and still show nothing.
 func hidden(r rune) bool {
 	return r != ' ' && (unicode.Is(unicode.Z, r) || unicode.Is(unicode.Other_Default_Ignorable_Code_Point, r) || unicode.Is(unicode.Variation_Selector, r))
-}
-
-// ownerRuns shows an owner's label, and something where it is empty.
-func ownerRuns(owner string) []run {
-	if owner == "" {
-		return []run{{Text: "(no label)"}}
-	}
-	return runs(owner)
 }
 
 func tokenText(t locks.Token) string { return strconv.FormatUint(uint64(t), 10) }

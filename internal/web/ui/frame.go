@@ -3,6 +3,7 @@ package ui
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"holdfast/internal/node"
@@ -28,6 +29,8 @@ type frame struct {
 	Replica *replicaNote
 	Others  []choice // the same page on other nodes, for when this one is gone
 	Flash   *flash
+
+	Deadlocks int // suspected, among the keys that the viewer sees
 
 	now time.Time
 }
@@ -69,15 +72,29 @@ func (u *UI) frame(r *http.Request, page, title string) frame {
 		Title: title, Page: page, Node: st.Name, Role: roleBadge(st.Role, u.cfg.Node.Frozen()),
 		Epoch: tokenText(st.Epoch), Theme: themeOf(r), Back: r.URL.RequestURI(), Now: momentOf(now), Version: st.Version,
 		Who: who.Name(), Only: who.Keys(), Limited: u.cfg.Mode != Full, Live: true, now: now,
+		Deadlocks: len(u.sight(r).deadlocks()),
 	}
 	if r.Method == http.MethodPost {
 		f.Back = "/"
 	}
-	f.Others = elsewhere(u.cfg.Members(), f.Back)
+	f.Others = elsewhere(u.members(r), f.Back)
 	if !u.cfg.Active().Here {
 		f.Replica = u.replicaNote(r)
 	}
 	return f
+}
+
+// members lists the nodes, each with the HTTP address that r's browser can reach first.
+func (u *UI) members(r *http.Request) []node.Member {
+	all := slices.Clone(u.cfg.Members())
+	for i := range all {
+		m := &all[i]
+		if len(m.HTTP) > 1 {
+			best := max(slices.Index(m.HTTP, u.cfg.NodeURL(r, m)), 0)
+			m.HTTP = slices.Concat(m.HTTP[best:], m.HTTP[:best])
+		}
+	}
+	return all
 }
 
 // elsewhere is where the other nodes have a page.
@@ -93,7 +110,7 @@ func elsewhere(members []node.Member, page string) []choice {
 
 // replicaNote says how old this node's state may be, and where the active is.
 func (u *UI) replicaNote(r *http.Request) *replicaNote {
-	note := &replicaNote{Behind: "not in step with it", Active: u.cfg.Active().Name}
+	note := &replicaNote{Active: u.cfg.Active().Name}
 	if note.Active != "" {
 		if url := u.cfg.ActiveURL(r); url != "" {
 			note.URL = url + r.URL.RequestURI()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/a-h/templ"
 
+	"holdfast/internal/history"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
 )
@@ -43,7 +44,10 @@ func keyModel() keyPage {
 		},
 	}
 	p := keyPageOf(&v, locks.Time(9*time.Second), true, true)
-	p.frame, p.NoEvents = frameAt("locks", "Key"), "Nothing is remembered of this key."
+	p.frame = frameAt("locks", "Key")
+	past := history.Record{Owner: trick, Token: 4000, Ended: noon.Add(-9 * time.Second), Waited: time.Second, Held: 10 * time.Second, Outcome: locks.ByExpiry}
+	p.History = historyList{Rows: []recordRow{recordRowOf(&past, true)}, WithOwner: true, Complete: momentOf(noon.Add(-time.Hour))}
+	p.Timeline = timelineOf(append(currentRecords(&v, locks.Time(9*time.Second), noon), past))
 	p.Flash = &flash{"good", "The lock was taken from its holder:", runs(trick)}
 	return p
 }
@@ -74,15 +78,15 @@ func TestGolden(t *testing.T) {
 			{Rank: 1, Name: "n2", Refused: "another secret", HTTP: []string{"http://10.0.0.2:7621"}},
 		}, noon, false)),
 		"take-back": takeBackOff("n2", "n1"),
-		"standout":  standoutView(standout{"Held longest", "", []standoutRow{{runs(trick), keyURL(trick), runs(trick), "3 s"}}, "/ui/locks"}),
+		"standout":  standoutView(standout{"Held longest", "", []standoutRow{{trick, trick, "3 s"}}, "/ui/locks"}),
 		"key-row": keyRowView(keyRowOf(&locks.Row{
 			Key: trick, Owner: trick, Token: 4104, Holders: 3, Slots: 4, Mode: locks.ModeSemaphore, LeaseEnds: locks.Time(12 * time.Second), Waiters: 2,
 		}, locks.Time(9*time.Second), true)),
 		"heads":   heads(headers(parseKeysQuery(map[string][]string{"sort": {"lease"}, "q": {"a&b"}}, false), false)),
 		"key":     keyView(key),
 		"events":  eventTable([]eventRow{event}, "Events", true),
-		"force":   forceView(forcePage{frame: frameAt("locks", "Force release"), Key: runs(trick), Raw: trick, KeyURL: keyURL(trick), Token: "4104", Owner: runs(trick), Problem: "No.", Reason: trick, Typed: trick, Changed: true}),
-		"remove":  removeView(removePage{frame: frameAt("locks", "Remove waiter"), Key: runs(trick), Raw: trick, KeyURL: keyURL(trick), Ticket: "01", Owner: runs(trick)}),
+		"force":   forceView(forcePage{frame: frameAt("locks", "Force release"), Key: runs(trick), Raw: trick, KeyURL: keyURL(trick), Token: "4104", Owner: trick, Problem: "No.", Reason: trick, Typed: trick, Changed: true}),
+		"remove":  removeView(removePage{frame: frameAt("locks", "Remove waiter"), Key: runs(trick), Raw: trick, KeyURL: keyURL(trick), Ticket: "01", Owner: trick}),
 		"limits":  nodeView(nodePage{frame: frameAt("node", "This node"), Limits: limitRows(&node.Status{Stats: locks.Stats{Keys: 9}}, &locks.Config{MaxKeys: 10}, 5), Settings: []Setting{{"HOLDFAST_X", "<x>", "environment"}}}),
 		"login":   loginView("system", "/ui/locks?q=a", "The auth token is not one of this node's."),
 		"help":    helpKeys(),

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"time"
 
+	"holdfast/internal/history"
 	"holdfast/internal/locks"
 )
 
@@ -23,28 +24,31 @@ type keyPage struct {
 	WaitedBy  string
 	Forecast  string // what happens next
 	Events    []eventRow
-	NoEvents  string
+	Timeline  timeline
+	History   historyList
 	Operable  bool // the viewer may force and remove
 	Following string
 }
 
 type holderRow struct {
-	Owner     []run
-	Remote    string
-	Transport string
-	Identity  string
-	Token     string
-	HeldFor   string
-	Lease     string
-	Bar       int
-	Low       bool
-	Shared    bool
-	Force     string // the form that ends it; "" = none
+	Owner      string
+	Remote     string
+	Transport  string
+	Identity   string
+	Token      string
+	HeldFor    string
+	Lease      string
+	Bar        int
+	Low        bool
+	Shared     bool
+	Extended   string
+	Connection locks.Connection
+	Force      string // the form that ends it; "" = none
 }
 
 type waiterRow struct {
 	Position  string
-	Owner     []run
+	Owner     string
 	Remote    string
 	Waited    string
 	Left      string
@@ -72,7 +76,8 @@ func (u *UI) key(w http.ResponseWriter, r *http.Request) {
 	p.frame = u.frame(r, "locks", "Key")
 	p.Flash = flashOf(r.URL.Query(), key)
 	p.Following = r.URL.RequestURI()
-	p.NoEvents = "Nothing is remembered of this key."
+	p.History = sight.history(history.Query{Key: key, Limit: recentRecords}, url.Values{"key": {key}})
+	p.Timeline = timelineOf(append(currentRecords(&v, now, u.cfg.Node.WallTime(now)), p.History.records...))
 	p.Events = eventRows(sight.events(EventFilter{Key: key}, eventsOfKey), p.now)
 	write(w, r, http.StatusOK, keyView(p))
 }
@@ -97,9 +102,13 @@ func keyPageOf(v *locks.KeyView, now locks.Time, operate, acts bool) keyPage {
 func holderRowOf(key string, h *locks.HolderView, now locks.Time, operate, acts bool) holderRow {
 	held := now.Sub(h.Since)
 	row := holderRow{
-		Owner: ownerRuns(h.Origin.Owner), Remote: orElse(h.Origin.Remote, "–"), Transport: orElse(h.Origin.Transport, "–"),
+		Owner: h.Origin.Owner, Remote: orElse(h.Origin.Remote, "–"), Transport: orElse(h.Origin.Transport, "–"),
 		Identity: h.Origin.Identity, Token: "hidden", HeldFor: span(held), Lease: span(h.Lease),
 		Bar: share(h.Lease, held+h.Lease), Low: h.Lease < lowLease, Shared: h.Shared,
+		Extended: "no extension seen", Connection: h.Connection,
+	}
+	if h.Extended != locks.Never {
+		row.Extended = "extended " + span(now.Sub(h.Extended)) + " ago"
 	}
 	if operate {
 		row.Token = tokenText(h.Token)
@@ -112,7 +121,7 @@ func holderRowOf(key string, h *locks.HolderView, now locks.Time, operate, acts 
 
 func waiterRowOf(key string, w *locks.WaiterView, now locks.Time, acts bool) waiterRow {
 	row := waiterRow{
-		Position: number(w.Position), Owner: ownerRuns(w.Origin.Owner), Remote: orElse(w.Origin.Remote, "–"),
+		Position: number(w.Position), Owner: w.Origin.Owner, Remote: orElse(w.Origin.Remote, "–"),
 		Waited: span(now.Sub(w.Since)), Left: "no bound", Shared: w.Shared, Connected: w.Connected,
 	}
 	if w.Wait > 0 {

@@ -54,7 +54,7 @@ type keyRow struct {
 	Key     []run
 	URL     string
 	Mode    string
-	Owner   []run // empty where nobody holds it
+	Owner   string
 	More    string
 	Token   string
 	HeldFor string
@@ -234,7 +234,7 @@ func keyURL(key string) string { return "/ui/lock?key=" + url.QueryEscape(key) }
 func keyRowOf(r *locks.Row, at locks.Time, operate bool) keyRow {
 	row := keyRow{Key: runs(r.Key), URL: keyURL(r.Key), Mode: modeText(r.Mode, r.Slots), Waiters: number(r.Waiters)}
 	if r.Holders > 0 {
-		row.Owner, row.Token = ownerRuns(r.Owner), "hidden"
+		row.Owner, row.Token = r.Owner, "hidden"
 		if operate {
 			row.Token = tokenText(r.Token)
 		}

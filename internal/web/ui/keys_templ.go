@@ -267,8 +267,8 @@ func keyRowView(r keyRow) templ.Component {
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}
-		if r.Owner != nil {
-			templ_7745c5c3_Err = text(r.Owner).Render(ctx, templ_7745c5c3_Buffer)
+		if r.HeldFor != "" {
+			templ_7745c5c3_Err = ownerLink(r.Owner).Render(ctx, templ_7745c5c3_Buffer)
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}

@@ -195,14 +195,14 @@ func TestClientsPage(t *testing.T) {
 		}})
 	}
 	p := clientsPageOf(url.Values{}, slices.Clone(clients), now)
-	if p.Total != "700" || p.Shown != "500" || len(p.Rows) != 500 || p.Rows[0].Owner[0].Text != "w-699" {
+	if p.Total != "700" || p.Shown != "500" || len(p.Rows) != 500 || p.Rows[0].Owner != "w-699" {
 		t.Errorf("%s, %s, first %+v", p.Total, p.Shown, p.Rows[0])
 	}
 	if p = clientsPageOf(url.Values{"sort": {"waiting"}}, slices.Clone(clients), now); p.Rows[0].Waiting != "6" || p.Columns[6].Sort != "descending" {
 		t.Errorf("first %+v, %+v", p.Rows[0], p.Columns)
 	}
 	p = clientsPageOf(url.Values{"q": {"10.0.0.7:"}, "sort": {"owner"}}, clients, now)
-	if p.Total != "3" || p.Rows[0].Owner[0].Text != "w-007" || p.Columns[0].Sort != "ascending" || p.Columns[4].Sort != "none" {
+	if p.Total != "3" || p.Rows[0].Owner != "w-007" || p.Columns[0].Sort != "ascending" || p.Columns[4].Sort != "none" {
 		t.Errorf("%s, first %+v, %+v", p.Total, p.Rows[0], p.Columns)
 	}
 }

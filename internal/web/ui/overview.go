@@ -18,6 +18,7 @@ type overviewPage struct {
 	Trouble   string // what is wrong and won't pass by itself; "" = nothing is known to be
 	Charts    []chart
 	Standouts []standout
+	Hot       hotKeys
 }
 
 // tile is one number.
@@ -56,9 +57,8 @@ type standout struct {
 }
 
 type standoutRow struct {
-	Key    []run
-	URL    string
-	Owner  []run
+	Key    string
+	Owner  string
 	Figure string
 }
 
@@ -66,13 +66,13 @@ func (u *UI) overview(w http.ResponseWriter, r *http.Request) {
 	n, sight := u.cfg.Node, u.sight(r)
 	st, top := n.Status(), sight.standouts()
 	var samples []node.Sample
-	if u.cfg.History != nil {
-		samples = u.cfg.History()
+	if u.cfg.Samples != nil {
+		samples = u.cfg.Samples()
 	}
 	p := overviewPage{frame: u.frame(r, "overview", "Overview"), Charts: charts(samples)}
 	p.Tiles = append(standingTiles(sight.count(), top), flowTiles(&st, n.Clients(), samples, p.Only != "")...)
 	p.Tiles = append(p.Tiles, modeTile(st.Quorum, u.cfg.Replication))
-	p.Nodes = nodeRows(u.cfg.Members(), p.now, n.Frozen())
+	p.Nodes = nodeRows(u.members(r), p.now, n.Frozen())
 	at := u.cfg.Active()
 	if at.TakeBackOff {
 		p.Stays = at.Name
@@ -84,7 +84,7 @@ func (u *UI) overview(w http.ResponseWriter, r *http.Request) {
 	default:
 		p.Trouble = "This node does not serve while " + at.Trouble
 	}
-	p.Standouts = append(standoutsOf(top), sight.expired(p.now))
+	p.Standouts, p.Hot = append(sight.standoutLists(top), sight.expired(p.now)), top.hot
 	write(w, r, http.StatusOK, overviewView(p))
 }
 

@@ -16,7 +16,7 @@ type removePage struct {
 	KeyURL   string
 	Ticket   string
 	Position string
-	Owner    []run
+	Owner    string
 	Remote   string
 	Waited   string
 	Reason   string
@@ -47,7 +47,7 @@ func (u *UI) removePage(r *http.Request, key, ticket string) removePage {
 	for i := range v.Waiters {
 		if w := &v.Waiters[i]; !w.Ticket.IsZero() && hex.EncodeToString(w.Ticket[:]) == ticket {
 			p.Gone, p.Position = false, number(w.Position)
-			p.Owner, p.Remote, p.Waited = ownerRuns(w.Origin.Owner), orElse(w.Origin.Remote, "–"), whole(now.Sub(w.Since))
+			p.Owner, p.Remote, p.Waited = w.Origin.Owner, orElse(w.Origin.Remote, "–"), whole(now.Sub(w.Since))
 		}
 	}
 	return p

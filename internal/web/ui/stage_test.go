@@ -100,7 +100,7 @@ func newStage(t testing.TB, change func(*web.Config)) *stage {
 	t.Helper()
 	tc := locks.DefaultConfig()
 	n, err := node.New(node.Config{
-		Name: "n1", Version: "v0.2.0", Native: "10.0.0.1:7620", HTTP: []string{"http://10.0.0.1:7621"}, Table: tc,
+		Name: "n1", Version: "v0.2.0", Native: "10.0.0.1:7620", HTTP: []string{"http://10.0.0.1:7621"}, Table: tc, HistoryBytes: 1 << 20,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -233,7 +233,7 @@ func events(f ui.EventFilter, most int) []ui.Event {
 
 // busy is a dashboard with all that it can show.
 func busy(c *web.Config) {
-	c.UI.History, c.UI.Members, c.UI.Events, c.UI.Replication = samples, members, events, "async"
+	c.UI.Samples, c.UI.Members, c.UI.Events, c.UI.Replication = samples, members, events, "async"
 }
 
 func tokenOf(s *stage, key string) string { return strconv.FormatUint(uint64(s.tokens[key]), 10) }

@@ -13,6 +13,7 @@ import (
 type standouts struct {
 	at                    locks.Time // as of when
 	held, crowded, waited []locks.Row
+	hot                   hotKeys
 }
 
 const standoutRows = 5
@@ -48,7 +49,7 @@ func (s sight) lookForStandouts() *standouts {
 			waited.offer(g, -int64(g.OldestWait()))
 		}
 	})
-	return &standouts{rows.At, held.rows(), crowded.rows(), waited.rows()}
+	return &standouts{rows.At, held.rows(), crowded.rows(), waited.rows(), s.hotKeys(s.u.cfg.Node.WallTime(rows.At))}
 }
 
 // ranking is the rows of the highest numbers, the highest first. Package order finds
@@ -85,16 +86,22 @@ func (r ranking) rows() []locks.Row {
 	return rows
 }
 
-func standoutsOf(top *standouts) []standout {
+func (s sight) standoutLists(top *standouts) []standout {
+	waiting := standout{Title: "Waiting longest", Empty: "No waiters.", URL: "/ui/locks?min_waiters=1&sort=oldest_wait"}
+	for _, r := range top.waited {
+		if v, _, _ := s.u.cfg.Node.View([]byte(r.Key), 0, 1); len(v.Waiters) > 0 {
+			waiting.Rows = append(waiting.Rows, standoutRow{r.Key, v.Waiters[0].Origin.Owner, span(top.at.Sub(v.Waiters[0].Since))})
+		}
+	}
 	held := standout{Title: "Held longest", Empty: "Nothing is held.", URL: "/ui/locks?sort=held_for"}
 	for _, r := range top.held {
-		held.Rows = append(held.Rows, standoutRow{runs(r.Key), keyURL(r.Key), ownerRuns(r.Owner), span(top.at.Sub(r.HeldSince))})
+		held.Rows = append(held.Rows, standoutRow{r.Key, r.Owner, span(top.at.Sub(r.HeldSince))})
 	}
 	crowded := standout{Title: "Most waiters", Empty: "Nobody waits.", URL: "/ui/locks?sort=waiters"}
 	for _, r := range top.crowded {
-		crowded.Rows = append(crowded.Rows, standoutRow{runs(r.Key), keyURL(r.Key), ownerRuns(r.Owner), number(r.Waiters)})
+		crowded.Rows = append(crowded.Rows, standoutRow{r.Key, r.Owner, number(r.Waiters)})
 	}
-	return []standout{held, crowded}
+	return []standout{waiting, held, crowded}
 }
 
 // expired lists the leases that ran out within the last hour.
@@ -102,7 +109,7 @@ func (s sight) expired(now time.Time) standout {
 	list := standout{Title: "Ran out in the last hour", Empty: "No lease ran out.", URL: "/ui/events?kind=expired"}
 	for _, e := range s.events(EventFilter{Kind: "expired"}, standoutRows) {
 		if age := now.Sub(e.At); age < time.Hour {
-			list.Rows = append(list.Rows, standoutRow{runs(e.Key), keyURL(e.Key), runs(e.Owner), span(age) + " ago"})
+			list.Rows = append(list.Rows, standoutRow{e.Key, e.Owner, span(age) + " ago"})
 		}
 	}
 	return list

@@ -33,8 +33,8 @@ type Config struct {
 	Active  func() node.ActiveNode
 	Members func() []node.Member
 
-	// History returns samples for the charts, oldest first. nil = none.
-	History func() []node.Sample
+	// Samples returns samples for the charts, oldest first. nil = none.
+	Samples func() []node.Sample
 
 	// Events returns what has happened last, newest first: at most max events that
 	// fit the filter. nil = those of Node's feed.
@@ -62,6 +62,9 @@ type Config struct {
 
 	// ActiveURL returns where a browser reaches the active's HTTP port, "" if nobody knows.
 	ActiveURL func(r *http.Request) string
+
+	// NodeURL returns the one of another node's HTTP addresses that r's browser can reach, or "".
+	NodeURL func(r *http.Request, m *node.Member) string
 
 	// Ask runs one command on behalf of r. ok is false where no answer came.
 	Ask func(r *http.Request, c locks.Command) (reply locks.Reply, ok bool)
@@ -157,6 +160,9 @@ func (u *UI) Routes(r chi.Router) {
 	get("/ui", func(w http.ResponseWriter, r *http.Request) { redirect(w, r, "/") })
 	get("/ui/locks", u.keys)
 	get("/ui/lock", u.key)
+	get("/ui/owner", u.owner)
+	get("/ui/history", u.history)
+	get("/ui/deadlocks", u.deadlocks)
 	get("/ui/events", u.events)
 	get("/ui/clients", u.forAll(u.clients))
 	get("/ui/node", u.forAll(u.node))

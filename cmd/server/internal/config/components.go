@@ -18,6 +18,7 @@ func (c *Config) NodeConfig() node.Config {
 	return node.Config{
 		Name: string(c.Node), Native: string(c.AdvertiseNative), HTTP: texts(c.AdvertiseHTTP),
 		Table: c.table(), Rate: int(c.MaxRequestsPerAddress), Cluster: c.cluster(),
+		HistoryBytes: int64(c.HistoryBytes), AuditPrefixes: c.auditPrefixes(),
 	}
 }
 

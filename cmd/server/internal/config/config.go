@@ -133,6 +133,12 @@ type Config struct {
 	// Further messages are delayed, not refused.
 	WSMessageRate count `split_words:"true" default:"0" range:"0..1000000" desc:"Maximum messages per second from one WebSocket; 0 is unlimited"`
 
+	// Allocated as needed. At least 256KiB unless it is 0.
+	HistoryBytes size `split_words:"true" default:"32MiB" range:"0..1GiB" desc:"Memory limit for the history of holds and waits; 0 disables it"`
+
+	// The active node logs each hold or wait when it ends, with event=audit, at any log level.
+	AuditPrefixes list[keyPrefix] `split_words:"true" form:"list of key prefixes, or *" desc:"Key prefixes to write to the audit log"`
+
 	// Does not affect the API.
 	UI choice `split_words:"true" default:"full" oneof:"full, readonly, off" desc:"Dashboard mode"`
 

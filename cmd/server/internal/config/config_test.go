@@ -76,6 +76,8 @@ var good = map[string][2]string{
 	"HOLDFAST_TRUSTED_ORIGINS":             {"https://Ops.example:8443", "https://ops.example:8443"},
 	"HOLDFAST_TRUSTED_PROXIES":             {"10.1.2.3/8,::1", "10.0.0.0/8,::1/128"},
 	"HOLDFAST_LOG_LEVEL":                   {"debug", "debug"},
+	"HOLDFAST_HISTORY_BYTES":               {"1MiB", "1MiB"},
+	"HOLDFAST_AUDIT_PREFIXES":              {"billing/, deploy/*", "billing/,deploy/*"},
 	"HOLDFAST_LOG_FORMAT":                  {"json", "json"},
 	"HOLDFAST_STOP_TIMEOUT":                {"1h", "1h"},
 	"HOLDFAST_DRAIN_DELAY":                 {"250ms", "250ms"},
@@ -117,6 +119,10 @@ var hostile = []struct {
 	text  string
 	want  string
 }{
+	{[]string{"HISTORY_BYTES"}, "0", "ok"},
+	{[]string{"HISTORY_BYTES"}, "32", "32B is too small"},
+	{[]string{"AUDIT_PREFIXES"}, "*", "ok"},
+	{[]string{"AUDIT_PREFIXES"}, "*/billing", "has a * before its end"},
 	{spans, "garbage", `"garbage" is not a duration such as 30 (seconds), 250ms, 5min or 1h30m; allowed: `},
 	{spans, "-5s", `"-5s" is out of range; allowed: `},
 	{spans, "9999h", `"9999h" is out of range; allowed: `},

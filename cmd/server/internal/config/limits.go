@@ -46,6 +46,7 @@ func (s *Settings) fitMemory(memory int64) {
 	for name, limit := range map[string]int64{
 		"HOLDFAST_MAX_KEYS":        budget / 640,
 		"HOLDFAST_MAX_KEY_BYTES":   budget / 10 &^ (1<<10 - 1),
+		"HOLDFAST_HISTORY_BYTES":   memory / 32 &^ (1<<20 - 1),
 		"HOLDFAST_MAX_WAITERS":     budget / (4 << 10),
 		"HOLDFAST_MAX_CONNECTIONS": memory / (96 << 10),
 	} {

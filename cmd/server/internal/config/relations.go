@@ -29,6 +29,7 @@ func (s *Settings) checkRelations() {
 	s.checkDefaultPort("HOLDFAST_ADVERTISE_NATIVE", string(s.NativeAddr), parse.NativePort)
 	s.checkDefaultPort("HOLDFAST_ADVERTISE_HTTP", string(s.HTTPAddr), parse.HTTPPort)
 	s.checkDefaultPort("HOLDFAST_PEERS", string(s.HTTPAddr), parse.HTTPPort)
+	s.checkHistory()
 	s.checkTLS()
 	s.checkCluster()
 	s.checkRaft()

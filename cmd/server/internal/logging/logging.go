@@ -39,6 +39,11 @@ func New(w io.Writer, format, nodeName string) *Logger {
 // Component returns the logger for one part of the daemon.
 func (l *Logger) Component(name string) *slog.Logger { return l.root.With("component", name) }
 
+// Unthrottled returns a component's handler for lines that must all be written. Its Handle returns an error for a dropped line.
+func (l *Logger) Unthrottled(name string) slog.Handler {
+	return l.Component(name).Handler().(*limited).Handler
+}
+
 // SetLevel sets the level of all components to debug, info, warn or error. Any other name changes nothing.
 func (l *Logger) SetLevel(name string) { _ = l.level.UnmarshalText([]byte(name)) }
 

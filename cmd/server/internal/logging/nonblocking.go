@@ -1,6 +1,7 @@
 package logging
 
 import (
+	"errors"
 	"io"
 	"log/slog"
 	"time"
@@ -8,6 +9,8 @@ import (
 
 // writeTimeout is how long a line waits for the log's reader.
 const writeTimeout = 100 * time.Millisecond
+
+var errStalled = errors.New("the log's reader is stalled")
 
 // nonblocking drops and counts lines while the reader is stalled, such as a collector with a full disk. Otherwise a full
 // pipe would block every writer, including the node's timer and the shutdown. A line above 4 KiB may still block, because
@@ -26,7 +29,7 @@ func (w *nonblocking) Write(line []byte) (int, error) {
 	}
 	if !writable(w.fd, timeout) {
 		w.lost++
-		return len(line), nil
+		return 0, errStalled
 	}
 	if w.lost > 0 {
 		w.direct.Warn("log lines were dropped because the reader stalled", "event", "log", "lost", w.lost)
