@@ -12,7 +12,10 @@ import (
 func TestDemo(t *testing.T) { runDemo(t) }
 
 // In Raft mode the demo also fails unless the isolated node refuses.
-func TestDemoInRaftMode(t *testing.T) { runDemo(t, "MODE=raft") }
+func TestDemoInRaftMode(t *testing.T) {
+	t.Parallel() // it mostly waits
+	runDemo(t, "MODE=raft")
+}
 
 func runDemo(t *testing.T, env ...string) {
 	t.Helper()

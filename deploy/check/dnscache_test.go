@@ -23,7 +23,10 @@ const (
 
 // With a new address for every pod and a resolver that lags by its whole cache time, a cold start and a rolling upgrade
 // never have two active nodes. Only readiness paces the upgrade, as it does for evictions.
-func TestManifestsWithCachingDNS(t *testing.T) { inBothModes(t, manifestsWithCachingDNS) }
+func TestManifestsWithCachingDNS(t *testing.T) {
+	t.Parallel() // it mostly waits
+	inBothModes(t, manifestsWithCachingDNS)
+}
 
 func manifestsWithCachingDNS(t *testing.T, m manifests) {
 	if time.Duration(m.set.Spec.MinReadySeconds)*time.Second <= cacheTime*speedup {
