@@ -58,7 +58,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} does not come into step with the active.'
+          summary: '{{ $labels.instance }} is not in sync with the active node.'
 
       - alert: HoldfastActiveChangesOften
         expr: sum by (job) (changes(holdfast_role{role="active"}[30m])) > 6
@@ -73,7 +73,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The certificate of {{ $labels.instance }} runs out in {{ $value | humanizeDuration }}.
+          summary: The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
 
   - name: holdfast-replication
     rules:
@@ -83,7 +83,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} does not hear {{ $labels.peer }}.'
+          summary: '{{ $labels.instance }} cannot reach {{ $labels.peer }}.'
 
       - alert: HoldfastClockSkew
         expr: abs(holdfast_peer_clock_skew_seconds) > 1
@@ -155,7 +155,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: More than a tenth of the locks of {{ $labels.job }} are not released but run out.
+          summary: More than a tenth of the locks of {{ $labels.job }} expire without a release.
 
       - alert: HoldfastLimitReached
         expr: increase(holdfast_limit_rejections_total[5m]) > 0
@@ -192,14 +192,14 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} needs {{ $value | humanizeDuration }} for one request in a hundred.'
+          summary: '{{ $labels.instance }} needs {{ $value | humanizeDuration }} per request at p99.'
 
       - alert: HoldfastSlowClients
         expr: increase(holdfast_slow_consumers_total[15m]) > 5
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} has cut clients that do not read their answers.'
+          summary: '{{ $labels.instance }} has disconnected clients that do not read their responses.'
 
       - alert: HoldfastAuthFailures
         expr: rate(holdfast_auth_failures_total[5m]) > 0.2

@@ -76,7 +76,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: holdfast, instance: n2, peer: n1}
             exp_annotations:
-              summary: n2 does not hear n1.
+              summary: n2 cannot reach n1.
 
   - name: every node is down
     interval: 15s
@@ -195,7 +195,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: holdfast}
             exp_annotations:
-              summary: More than a tenth of the locks of holdfast are not released but run out.
+              summary: More than a tenth of the locks of holdfast expire without a release.
       - alertname: HoldfastLimitReached
         eval_time: 30m
         exp_alerts:

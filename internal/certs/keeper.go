@@ -174,7 +174,7 @@ func (k *Keeper) look() {
 		k.refused, k.told = &read, false
 	case !k.told:
 		k.told = true
-		k.log.Error("the certificate files can't be used: the certificates of before stay", "event", "certificate", "err", err)
+		k.log.Error("the certificate files can't be used: keeping the previous certificates", "event", "certificate", "err", err)
 	}
 }
 

@@ -77,9 +77,9 @@ var endings = map[locks.Reason]struct {
 	level  slog.Level
 	msg    string
 }{
-	locks.ByExpiry:    {feed.Expired, slog.LevelDebug, "a lease ran out"},
+	locks.ByExpiry:    {feed.Expired, slog.LevelDebug, "lease expired"},
 	locks.ByForce:     {feed.Forced, slog.LevelInfo, "an operator ended a grant"},
-	locks.BySupersede: {feed.Superseded, slog.LevelWarn, "a grant gave way when two reigns were merged"},
+	locks.BySupersede: {feed.Superseded, slog.LevelWarn, "grant superseded in the merge after a split brain"},
 }
 
 func (n *Node) feedEndLocked(now locks.Time, ev *locks.Event, watched bool) {
@@ -145,7 +145,7 @@ var factTypes = map[replica.Fact]feed.Type{
 
 // feedFactLocked tells of a fact between the nodes.
 func (n *Node) feedFactLocked(a replica.Note) {
-	one := feed.Notice{Type: factTypes[a.Fact], Text: a.Fact.String()}
+	one := feed.Notice{Type: factTypes[a.Fact], Text: describe(a.Fact)}
 	if one.Type == 0 {
 		one.Type = feed.Cluster
 	}

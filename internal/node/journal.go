@@ -48,7 +48,7 @@ func (n *Node) restore(from Replayer, m *replica.Config) error {
 	}
 	err := from.Replay(func(now replica.Time, at replica.Position, entry []byte) error {
 		if uint64(at.Epoch) >= replica.MaxHeard || uint64(at.Seq) >= replica.MaxHeard {
-			return fmt.Errorf("entry at %v: no clock has come to that", at)
+			return fmt.Errorf("entry at %v: position out of range", at)
 		}
 		lineage, known, run, err := codec.ReadHead(entry)
 		if err != nil {

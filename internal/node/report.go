@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -77,6 +78,29 @@ var levels = map[replica.Fact]slog.Level{
 	replica.FactNotReplicated: slog.LevelError,
 }
 
+// descriptions put facts in standard terms. Their own names are published as the log's "event".
+var descriptions = map[replica.Fact]string{
+	replica.FactWaking:       "process was paused, checking peers",
+	replica.FactAwake:        "resumed after a pause",
+	replica.FactBehind:       "promoted without the newest state",
+	replica.FactGap:          "gap in replication, resynchronizing",
+	replica.FactHashDiffers:  "state diverged, resynchronizing",
+	replica.FactHandoff:      "switchover started",
+	replica.FactHandoffEnded: "switchover attempt failed",
+	replica.FactPrepareEnded: "switchover abandoned",
+	replica.FactTwoActives:   "split brain detected",
+	replica.FactOtherActive:  "split brain with an unreachable node",
+	replica.FactOffer:        "sending state for a merge",
+	replica.FactOfferTaken:   "state merged",
+	replica.FactOfferEnded:   "merge abandoned",
+	replica.FactBarred:       "ineligible for promotion",
+	replica.FactApart:        "possible split brain",
+	replica.FactGateAlone:    "no standby in sync, responding without acknowledgement",
+	replica.FactTakeBack:     "requesting failback",
+}
+
+func describe(f replica.Fact) string { return cmp.Or(descriptions[f], f.String()) }
+
 // noteLocked logs a fact.
 func (n *Node) noteLocked(a replica.Note) {
 	if a.Fact == replica.FactHandoffEnded && a.Peer == replica.Nobody { // of one node that could not take over it names the node
@@ -90,7 +114,7 @@ func (n *Node) noteLocked(a replica.Note) {
 	if a.Text != "" {
 		attrs = append(attrs, "detail", a.Text)
 	}
-	n.reportLocked(levels[a.Fact], "cluster: "+a.Fact.String(), attrs...)
+	n.reportLocked(levels[a.Fact], "cluster: "+describe(a.Fact), attrs...)
 }
 
 func (n *Node) nameLocked(r replica.Rank) string {

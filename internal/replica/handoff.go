@@ -75,7 +75,7 @@ func (m *Machine) watchHandoff() {
 	case m.peers[h.to].link != h.link || !m.alive(h.to):
 		m.failCandidate("the link broke")
 	case m.now.Sub(h.since) >= prepareTime:
-		m.failCandidate("not in step in time")
+		m.failCandidate("not in sync in time")
 	}
 }
 
@@ -174,7 +174,7 @@ func (m *Machine) successorPrepared(r Rank, msg *Prepared) {
 		return
 	}
 	if m.now.Sub(h.since) >= prepareTime {
-		m.failCandidate("not in step in time")
+		m.failCandidate("not in sync in time")
 		return
 	}
 	a := &Activate{ID: h.id, Position: m.pos, Highest: m.highest, Why: h.why, TakeBacks: m.damping.ages(m.now)}

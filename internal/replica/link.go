@@ -292,12 +292,12 @@ func (m *Machine) replace(l *link, h *Hello) {
 func (m *Machine) watchLinks() {
 	for i := len(m.links) - 1; i >= 0; i-- {
 		if l := m.links[i]; l.peer == Nobody && m.now.Sub(l.since) >= m.cfg.Suspicion {
-			m.closeLink(l.id, "no hello within the suspicion time")
+			m.closeLink(l.id, "no hello within the failure-detection timeout")
 		}
 	}
 	m.each(func(r Rank, p *peer) {
 		if p.link != 0 && m.now.Sub(max(p.heard, p.since)) >= m.cfg.Suspicion {
-			m.closeLink(p.link, "silent for the suspicion time")
+			m.closeLink(p.link, "silent for the failure-detection timeout")
 		}
 		if p.rival.link == 0 {
 			return

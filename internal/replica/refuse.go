@@ -14,7 +14,7 @@ func (m *Machine) judge(h *Hello) (Refusal, string) {
 		return RefusedSelf, fmt.Sprintf("an address of the peers list leads back to node %q itself", c.Names[m.self])
 	}
 	if h.Major != c.Major || max(h.Minor, c.Minor)-min(h.Minor, c.Minor) > 1 {
-		return RefusedVersion, fmt.Sprintf("node %q speaks peer version %d.%d and node %q %d.%d: one minor version apart is the most",
+		return RefusedVersion, fmt.Sprintf("node %q speaks peer version %d.%d and node %q %d.%d: at most one minor version may separate them",
 			h.Name, h.Major, h.Minor, c.Names[m.self], c.Major, c.Minor)
 	}
 	if h.Raft != m.raft {
@@ -25,7 +25,7 @@ func (m *Machine) judge(h *Hello) (Refusal, string) {
 			"or move raft/ out of the data directory of the node that should join the other", h.Name, c.Names[m.self])
 	}
 	if h.Rank < 0 || int(h.Rank) >= len(h.Names) || h.Names[h.Rank] != h.Name {
-		return RefusedUnlisted, fmt.Sprintf("node %q does not stand in its own peers list at its rank %d", h.Name, h.Rank)
+		return RefusedUnlisted, fmt.Sprintf("node %q is not in its own peers list at its rank %d", h.Name, h.Rank)
 	}
 	if !slices.Contains(c.Names, h.Name) {
 		return RefusedUnlisted, fmt.Sprintf("node %q is not in the peers list of node %q: add it there at the end", h.Name, c.Names[m.self])
@@ -38,7 +38,7 @@ func (m *Machine) judge(h *Hello) (Refusal, string) {
 	}
 	apart := time.Duration(m.wall()-h.Wall) * time.Millisecond // saturation does not matter: see the bound
 	if d := m.wall() - h.Wall; d > clockBound.Milliseconds() || d < -clockBound.Milliseconds() {
-		return RefusedClock, fmt.Sprintf("the clocks of node %q and node %q are %v apart: an hour is the most; set them right",
+		return RefusedClock, fmt.Sprintf("the clocks of node %q and node %q are %v apart: the limit is one hour; synchronize them",
 			c.Names[m.self], h.Name, apart.Abs().Round(time.Second))
 	}
 	return 0, ""

@@ -55,7 +55,7 @@ func (t *Transport) judge(r *http.Request) (request, *refusal) {
 	}
 	apart := t.cfg.Wall().Sub(time.UnixMilli(q.at)).Abs()
 	if apart > clockBound {
-		return q, &refusal{status: http.StatusForbidden, text: fmt.Sprintf("the clocks of node %q and node %q are %v apart: an hour is the most; set them right",
+		return q, &refusal{status: http.StatusForbidden, text: fmt.Sprintf("the clocks of node %q and node %q are %v apart: the limit is one hour; synchronize them",
 			q.from, t.name, apart.Round(time.Second))}
 	}
 	if q.to != t.name && q.from != t.name {
