@@ -13,11 +13,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"holdfast/cmd/holdfast/internal/bench"
+	"holdfast/internal/parse"
 )
 
 // benchFlags hold what the user gave; a size that was not given is the
 // workload's own default.
 type benchFlags struct {
+	transport   string
 	workloads   string
 	connections int
 	depth       int
@@ -37,8 +39,8 @@ func newBench(a *app) *cobra.Command {
 		Short: "Load a server and measure how it answers",
 		Long: `Load one server with lock requests, and print throughput and latency.
 
-The address must be given with --addr: neither HOLDFAST_ADDRS nor the default
-nor a redirect is followed, so that load never goes where it was not meant to.
+Name the server with --addr or --http. Variables, defaults and redirects are
+ignored, so that the load never goes to another server.
 Keys are random ones that nobody else uses; they are released at the end, also
 after Ctrl-C, which prints what was measured until then.
 
@@ -60,17 +62,20 @@ Exit codes: 0 done; 1 requests failed, or grants came out of order; 125 the run
 could not take place; 130 interrupted.`,
 		Example: `  holdfast bench --addr 127.0.0.1:7620
   holdfast bench --addr 127.0.0.1:7620 -w pipelined -c 8 -d 128 -t 30s -o json
-  holdfast bench --addr 127.0.0.1:7620 -w held --keys 100000 --leave`,
+  holdfast bench --addr 127.0.0.1:7620 -w held --keys 100000 --leave
+  holdfast bench --http 127.0.0.1:7621 --transport ws -w pipelined -c 1`,
 		Args: exactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.bench(cmd, &f) },
 	}
 	f.register(cmd)
+	cmd.Flags().StringVar(&a.conn.http.addrs, "http", "", "HTTP `address` of the server, instead of --addr")
 	return cmd
 }
 
 func (f *benchFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVarP(&f.workloads, "workload", "w", "closed,pipelined,handoff", "`workloads` to run, separated by commas")
+	flags.StringVar(&f.transport, "transport", "native", "`interface` to load: native, ws, or http (workloads closed and held)")
 	flags.IntVarP(&f.connections, "connections", "c", 0, "connections; in handoff the waiters (default by workload)")
 	flags.IntVarP(&f.depth, "depth", "d", 0, "requests outstanding on each connection of pipelined and held (default 128)")
 	flags.IntVar(&f.keys, "keys", 0, "distinct keys of closed, pipelined and held (default 65536; held 1000000)")
@@ -83,7 +88,7 @@ func (f *benchFlags) register(cmd *cobra.Command) {
 }
 
 // configs makes one run for each workload asked for.
-func (f *benchFlags) configs(t *target) ([]bench.Config, error) {
+func (f *benchFlags) configs(server bench.Config) ([]bench.Config, error) {
 	var configs []bench.Config
 	for name := range strings.SplitSeq(f.workloads, ",") {
 		w := bench.Workload(strings.TrimSpace(name))
@@ -91,7 +96,10 @@ func (f *benchFlags) configs(t *target) ([]bench.Config, error) {
 			return nil, fmt.Errorf("--workload %q: one or more of %v", name, bench.Workloads)
 		}
 		c := bench.Defaults(w)
-		c.Addr, c.Session = t.addrs[0], t.session
+		c.Transport, c.Addr, c.URL, c.Session = server.Transport, server.Addr, server.URL, server.Session
+		if c.Transport == bench.HTTP && w == bench.Held {
+			c.Depth = 1
+		}
 		c.Duration, c.Tickets, c.Leave = f.duration, f.tickets, f.leave
 		override(&c.Connections, f.connections)
 		if w == bench.Closed || w == bench.Pipelined {
@@ -117,18 +125,47 @@ func override(size *int, given int) {
 	}
 }
 
-func (a *app) bench(cmd *cobra.Command, f *benchFlags) error {
-	if a.conn.addrs == "" {
-		return usageError(cmd, errors.New("name the server to load with --addr"))
+// benchServer returns the transport, address and credentials of the one server that the flags name.
+func (a *app) benchServer(cmd *cobra.Command, f *benchFlags) (c bench.Config, err error) {
+	transport, err := parse.Choice(f.transport, "native", "http", "ws")
+	if err != nil {
+		return c, usageError(cmd, fmt.Errorf("--transport %q %w", f.transport, err))
 	}
-	t, err := a.target("")
+	native, web := a.conn.addrs, a.conn.http.addrs
+	if native+web == "" {
+		return c, usageError(cmd, errors.New("name the server to load with --addr or --http"))
+	}
+	for flag, list := range map[string]string{"--addr": native, "--http": web} {
+		if n := len(slices.Compact(parse.List(list))); n > 1 {
+			return c, usageError(cmd, fmt.Errorf("%s: %d addresses; a benchmark loads one", flag, n))
+		}
+	}
+	if c.Transport = bench.Transport(transport); c.Transport == bench.Native {
+		t, err := a.target("")
+		if err == nil {
+			c.Addr, c.Session = t.addrs[0], t.session
+		}
+		return c, err
+	}
+	if c.Session, err = a.sessionConfig(""); err != nil {
+		return c, err
+	}
+	bases, err := a.httpBases(cmd.Context(), &a.conn.http, c.Session)
+	if err == nil {
+		c.URL, c.Addr = bases[0], bases[0].String()
+	}
+	return c, err
+}
+
+func (a *app) bench(cmd *cobra.Command, f *benchFlags) error {
+	server, err := a.benchServer(cmd, f)
 	if err != nil {
 		return err
 	}
-	if len(t.addrs) != 1 {
-		return usageError(cmd, fmt.Errorf("--addr: %d addresses; a benchmark loads one", len(t.addrs)))
+	if server.Transport == bench.HTTP && !cmd.Flags().Changed("workload") {
+		f.workloads = string(bench.Closed)
 	}
-	configs, err := f.configs(t)
+	configs, err := f.configs(server)
 	if err != nil {
 		return usageError(cmd, err)
 	}

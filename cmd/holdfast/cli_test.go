@@ -158,6 +158,7 @@ func TestParseHTTPAddrs(t *testing.T) {
 	for list, want := range map[string]string{
 		"n1":                             "http://n1:7621",
 		"n1, https://N2/ ,n1:7621,n3:80": "http://n1:7621 https://N2:443 http://n3:80",
+		"n1/locks,https://n2/a/b/":       "http://n1:7621/locks https://n2:443/a/b",
 		"http://[::1],::1":               "http://[::1]:80 http://[::1]:7621",
 	} {
 		if got, err := parseHTTPAddrs(list, false); err != nil || strings.Trim(fmt.Sprint(got), "[]") != strings.Trim(want, "[]") {
@@ -167,7 +168,7 @@ func TestParseHTTPAddrs(t *testing.T) {
 	if got, err := parseHTTPAddrs("n1", true); err != nil || got[0].String() != "https://n1:7621" {
 		t.Errorf("with TLS: %v, %v", got, err)
 	}
-	for _, list := range []string{"", ",", "ftp://n1", "http://", "http://u:p@n1", "http://n1/ui", "http://n1?x", "n1:0", "http://n1:http"} {
+	for _, list := range []string{"", ",", "ftp://n1", "http://", "http://u:p@n1", "http://n1/locks?x", "http:/n1", "http://n1?x", "n1:0", "http://n1:http"} {
 		if got, err := parseHTTPAddrs(list, false); err == nil {
 			t.Errorf("%q: %v; want an error", list, got)
 		}

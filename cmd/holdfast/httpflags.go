@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"syscall"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"holdfast/cmd/holdfast/internal/httpapi"
+	"holdfast/cmd/holdfast/internal/session"
 	"holdfast/internal/parse"
 )
 
@@ -42,16 +44,20 @@ func (a *app) apiWithin(ctx context.Context, f *httpFlags, patience time.Duratio
 	if err != nil {
 		return nil, err
 	}
-	var bases []*url.URL
-	if native, list := a.addressLists(f); list != "" {
-		bases, err = parseHTTPAddrs(list, cfg.TLS != nil)
-	} else {
-		bases, err = discoverHTTP(ctx, native, cfg)
-	}
+	bases, err := a.httpBases(ctx, f, cfg)
 	if err != nil {
 		return nil, err
 	}
 	return httpapi.New(httpapi.Config{Bases: bases, TLS: cfg.TLS, AuthToken: cfg.AuthToken, Software: cfg.Software, Patience: patience}), nil
+}
+
+// httpBases returns the given HTTP addresses, or discovers them from the native ones.
+func (a *app) httpBases(ctx context.Context, f *httpFlags, cfg session.Config) ([]*url.URL, error) {
+	native, list := a.addressLists(f)
+	if list != "" {
+		return parseHTTPAddrs(list, cfg.TLS != nil)
+	}
+	return discoverHTTP(ctx, native, cfg)
 }
 
 // parseHTTPAddrs splits a list of URLs or addresses. An address without a scheme
@@ -73,16 +79,23 @@ func parseHTTPAddrs(list string, secure bool) ([]*url.URL, error) {
 	return bases, nil
 }
 
+// withBasePath splits an address from the HOLDFAST_BASE_PATH that follows it.
+var withBasePath = regexp.MustCompile(`^((?:\w+://)?[^/]*[^/:])((?:/[\w.~-]+)+)/?$`)
+
 func parseHTTPAddr(s string, secure bool) (*url.URL, error) {
 	scheme := "http"
 	if secure {
 		scheme = "https"
 	}
+	var path string
+	if m := withBasePath.FindStringSubmatch(s); m != nil {
+		s, path = m[1], m[2]
+	}
 	text, err := parse.URL(s, scheme)
 	if err != nil {
 		return nil, err
 	}
-	base, err := url.Parse(text)
+	base, err := url.Parse(text + path)
 	switch {
 	case err != nil:
 		return nil, err

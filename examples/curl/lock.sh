@@ -18,6 +18,7 @@ while :; do
         200) break ;;                 # granted
         202) ;;                       # still in line: ask again at once
         000 | 429 | 5??) sleep 1 ;;   # no answer, or not now
+        307) sleep 1 ;;               # redirected to a node that has just failed
         *) echo "$answer" >&2; exit 1 ;;
     esac
 done

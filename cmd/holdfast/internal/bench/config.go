@@ -2,6 +2,7 @@ package bench
 
 import (
 	"fmt"
+	"net/url"
 	"strings"
 	"time"
 
@@ -23,14 +24,17 @@ var Workloads = []Workload{Closed, Pipelined, Handoff, Held}
 
 // Bounds that protect the machine that runs the benchmark.
 const (
-	MaxConnections = 10_000
-	MaxDepth       = 65_536 // the server's default bound on pending requests of one connection
-	MaxKeys        = 10_000_000
+	MaxConnections    = 10_000
+	MaxDepth          = 65_536 // the server's default bound on pending requests of one connection
+	maxWebSocketDepth = 2048   // more unread responses approach the default output limit
+	MaxKeys           = 10_000_000
 )
 
 // Config is one run of one workload.
 type Config struct {
-	Addr        string // native address
+	Transport   Transport // "" = Native
+	URL         *url.URL  // of the HTTP port, for the other transports
+	Addr        string    // native address
 	Session     session.Config
 	Workload    Workload
 	Connections int           // 1 to MaxConnections; in handoff the waiters, one more holds
@@ -86,6 +90,8 @@ func (c *Config) Validate() error {
 	}
 	check(c.Duration > 0 && c.Duration <= time.Hour, "duration: %v; more than 0, at most 1h", c.Duration)
 	check(c.Warmup >= 0 && c.Warmup <= time.Hour, "warmup: %v; 0 to 1h", c.Warmup)
+	check(c.Transport != HTTP || c.Depth == 1 && c.Workload != Handoff, "HTTP supports the workloads closed and held, at depth 1")
+	check(c.Transport != WebSocket || c.Depth <= maxWebSocketDepth, "depth: %d; at most %d over a WebSocket", c.Depth, maxWebSocketDepth)
 	if problems != nil {
 		return fmt.Errorf("%s: %s", c.Workload, strings.Join(problems, "; "))
 	}

@@ -7,7 +7,8 @@
 // next grant being read.
 //
 // The engine is one goroutine per connection. It answers all replies that one
-// read brought and then writes all new requests at once; it allocates nothing
-// per operation. Client and server usually share the processors, so what the
+// read brought and then writes all new requests at once; the native transport
+// allocates nothing per operation.
+// Client and server usually share the processors, so what the
 // engine costs is part of every figure.
 package bench

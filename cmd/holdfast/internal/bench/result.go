@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -9,6 +10,7 @@ import (
 // Result is what one run measured.
 type Result struct {
 	Workload    Workload          `json:"workload"`
+	Transport   Transport         `json:"transport"`
 	Connections int               `json:"connections"`
 	Depth       int               `json:"depth"`
 	Keys        int               `json:"keys"`
@@ -67,7 +69,7 @@ var operations = map[Workload]string{
 func (r *run) result(elapsed time.Duration) *Result {
 	c := &r.cfg
 	res := &Result{
-		Workload: c.Workload, Connections: c.Connections, Depth: c.Depth, Keys: c.Keys,
+		Workload: c.Workload, Transport: cmp.Or(c.Transport, Native), Connections: c.Connections, Depth: c.Depth, Keys: c.Keys,
 		Operation: operations[c.Workload], Seconds: elapsed.Seconds(), Errors: r.faults().byName(),
 	}
 	hist := newHistogram()

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holdfast/cmd/holdfast/internal/session"
 	"holdfast/wire"
 )
 
@@ -100,7 +100,7 @@ func (c *Config) limit() time.Duration {
 
 // open opens the connections, the first one alone to see whom it meets.
 func (r *run) open(ctx context.Context) error {
-	first, err := session.Dial(ctx, r.cfg.Addr, r.cfg.Session)
+	first, err := r.cfg.dial(ctx)
 	if err != nil {
 		return err
 	}
@@ -109,32 +109,29 @@ func (r *run) open(ctx context.Context) error {
 		n++
 	}
 	r.workers = append(r.workers, r.newWorker(0, first))
-	hello := &first.Welcome
-	if hello.Role != wire.RoleActive {
-		return &NotActiveError{Node: hello.Node, Role: hello.Role, Active: hello.Active}
+	maxLease, err := r.cfg.maxLease(ctx, first)
+	if err != nil {
+		return err
 	}
-	r.leaseMS = uint32(lease.Milliseconds())
-	if hello.MaxLease > 0 {
-		r.leaseMS = uint32(min(lease, hello.MaxLease).Milliseconds())
-	}
+	r.leaseMS = uint32(min(lease, cmp.Or(maxLease, lease)).Milliseconds())
 	return r.openOthers(ctx, n-1)
 }
 
 func (r *run) openOthers(ctx context.Context, n int) error {
-	conns := make([]*session.Conn, n)
+	conns := make([]conn, n)
 	errs := make([]error, n)
 	var wg sync.WaitGroup
 	places := make(chan struct{}, openAtOnce)
 	for i := range n {
 		places <- struct{}{}
 		wg.Go(func() {
-			conns[i], errs[i] = session.Dial(ctx, r.cfg.Addr, r.cfg.Session)
+			conns[i], errs[i] = r.cfg.dial(ctx)
 			<-places
 		})
 	}
 	wg.Wait()
 	for i, c := range conns {
-		if c != nil {
+		if errs[i] == nil {
 			r.workers = append(r.workers, r.newWorker(i+1, c))
 		}
 	}
@@ -153,7 +150,7 @@ func firstOf(errs []error) error {
 	return nil
 }
 
-func (r *run) newWorker(number int, c *session.Conn) *worker {
+func (r *run) newWorker(number int, c conn) *worker {
 	return &worker{run: r, conn: c, slots: newSlots(number, r.cfg.Depth), hist: newHistogram()}
 }
 

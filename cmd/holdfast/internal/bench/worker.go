@@ -9,7 +9,6 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
-	"holdfast/cmd/holdfast/internal/session"
 	"holdfast/wire"
 )
 
@@ -33,7 +32,7 @@ type slot struct {
 type worker struct {
 	// Static after opening.
 	run  *run
-	conn *session.Conn
+	conn conn
 
 	// Owned by the goroutine that pumps.
 	slots    []slot

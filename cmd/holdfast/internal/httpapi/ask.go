@@ -10,6 +10,7 @@ import (
 	"mime"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 )
 
@@ -90,7 +91,8 @@ func (c *Client) follow(ctx context.Context, base url.URL, r request, out any) e
 			c.prefer(base)
 			return answer.into(out)
 		}
-		to := origin(answer.location)
+		to := baseURL(answer.location)
+		to.Path = to.Path[:max(0, strings.LastIndex(to.Path, "/v1/"))]
 		if hop == maxHops {
 			return &Problem{Code: "no-active", From: base.String(), Detail: fmt.Sprintf("redirects once more, to %s", to.String())}
 		}

@@ -56,7 +56,7 @@ func New(cfg Config) *Client {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 	for _, base := range cfg.Bases {
-		c.bases = append(c.bases, origin(base))
+		c.bases = append(c.bases, baseURL(base))
 	}
 	return c
 }
@@ -117,8 +117,10 @@ func (c *Client) inTheClear(base url.URL) bool {
 		!slices.ContainsFunc(c.cfg.Bases, func(named *url.URL) bool { return named.Scheme == "http" })
 }
 
-// origin is u without path and query, to compare it with others.
-func origin(u *url.URL) url.URL { return url.URL{Scheme: u.Scheme, Host: strings.ToLower(u.Host)} }
+// baseURL reduces u to its scheme, host and base path, so that it can be compared.
+func baseURL(u *url.URL) url.URL {
+	return url.URL{Scheme: u.Scheme, Host: strings.ToLower(u.Host), Path: strings.TrimSuffix(u.Path, "/")}
+}
 
 func (c *Client) header() http.Header {
 	h := http.Header{"User-Agent": {c.cfg.Software}}

@@ -45,7 +45,7 @@ type Addresses struct {
 func (a *Addresses) bases() (all []url.URL) {
 	for _, text := range a.HTTP {
 		if u, err := url.Parse(text); err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" {
-			all = append(all, origin(u))
+			all = append(all, baseURL(u))
 		}
 	}
 	return all

@@ -1,0 +1,59 @@
+package bench
+
+import (
+	"cmp"
+	"fmt"
+
+	"holdfast/wire"
+)
+
+var opNames = map[wire.Op]string{wire.OpAcquire: "acquire", wire.OpRelease: "release", wire.OpPing: "ping"}
+
+// appendFields appends the JSON members of an acquire or a release. A run's keys need no escaping.
+func appendFields(b []byte, r *wire.Request) []byte {
+	if r.Op == wire.OpRelease {
+		return fmt.Appendf(b, `"key":"%s","token":%d`, r.Key, r.Token)
+	}
+	b = fmt.Appendf(b, `"key":"%s","lease":%g`, r.Key, float64(r.LeaseMS)/1000)
+	if r.Ticket != (wire.Ticket{}) {
+		b = fmt.Appendf(b, `,"ticket":"%x"`, r.Ticket[:])
+	}
+	if r.Flags&wire.FlagTry != 0 {
+		return append(b, `,"try":true`...)
+	}
+	return fmt.Appendf(b, `,"wait":%g`, float64(r.WaitMS)/1000)
+}
+
+// result is what a run reads from any JSON response or push.
+type result struct {
+	ID       uint32  `json:"id"`
+	Status   any     `json:"status"` // a word, or the status code of an HTTP problem
+	Push     string  `json:"push"`
+	Code     string  `json:"code"`
+	Detail   string  `json:"detail"`
+	Token    uint64  `json:"token"`
+	MaxLease float64 `json:"max_lease"`
+}
+
+var (
+	statuses = map[string]wire.Status{
+		"granted": wire.StatusGranted, "released": wire.StatusReleased, "pong": wire.StatusPong,
+		"not-granted": wire.StatusNotGranted, "not-holder": wire.StatusNone, "moved": wire.StatusMoved, "no-active": wire.StatusMoved,
+	}
+	errorCodes = map[string]wire.Code{
+		"bad-request": wire.CodeBadArgument, "unauthenticated": wire.CodeUnauthenticated, "not-allowed": wire.CodeNotAllowed,
+		"limit": wire.CodeLimit, "internal": wire.CodeInternal,
+	}
+)
+
+func (res *result) reply() wire.Reply {
+	if res.Push != "" {
+		return wire.Reply{Status: wire.StatusPush}
+	}
+	word, _ := res.Status.(string)
+	r := wire.Reply{ID: res.ID, Token: res.Token, Code: errorCodes[res.Code], Message: []byte(res.Detail)}
+	if r.Status = cmp.Or(statuses[cmp.Or(res.Code, word)], wire.StatusError); r.Status == wire.StatusPong {
+		r.Op = wire.OpPing
+	}
+	return r
+}

@@ -1,0 +1,208 @@
+package examples
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"holdfast/internal/web/browsertest"
+)
+
+const gatewayToken = "a-token-for-this-test"
+
+func freeAddresses(t *testing.T, n int) (addrs []string) {
+	for range n {
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer ln.Close()
+		addrs = append(addrs, ln.Addr().String())
+	}
+	return addrs
+}
+
+// serveCluster starts n1, n2 and n3 with auth on, and returns their HTTP and native addresses. n1 is active.
+func serveCluster(t *testing.T, env ...string) (addrs, native []string) {
+	all := freeAddresses(t, 6)
+	addrs, native = all[:3], all[3:]
+	env = append(env, "HOLDFAST_AUTH_TOKEN="+gatewayToken, "HOLDFAST_CLUSTER_SECRET=between-the-nodes",
+		"HOLDFAST_SUSPICION=10s", "HOLDFAST_START_GRACE=30s", // no failover on a busy machine
+		fmt.Sprintf("HOLDFAST_PEERS=n1=http://%s,n2=http://%s,n3=http://%s", addrs[0], addrs[1], addrs[2]))
+	for i, addr := range addrs {
+		run(t, append(env, fmt.Sprint("HOLDFAST_NODE=n", i+1), "HOLDFAST_HTTP_ADDR="+addr, "HOLDFAST_NATIVE_ADDR="+native[i]), "server").await("msg=started")
+	}
+	awaitBody(t, "http://"+addrs[0]+"/active", `"ok"`)
+	for _, addr := range addrs {
+		awaitBody(t, "http://"+addr+"/readyz", `"ok"`)
+	}
+	return addrs, native
+}
+
+func curl(t *testing.T, args ...string) *program {
+	return run(t, nil, append([]string{"curl", "-sS", "-H", "X-Holdfast-Auth: " + gatewayToken}, args...)...)
+}
+
+func awaitBody(t *testing.T, url, want string) {
+	t.Helper()
+	for begin := time.Now(); ; time.Sleep(50 * time.Millisecond) {
+		if _, body := curl(t, url).exit(); strings.Contains(body, want) {
+			return
+		} else if time.Since(begin) > patience {
+			t.Fatalf("%s: no %s in %s", url, want, body)
+		}
+	}
+}
+
+// evalAsync runs the body of an async function on the page, and returns its result or the name of its error.
+func evalAsync(tab *browsertest.Tab, body string) string {
+	browsertest.Eval[bool](tab, "window.result = ''; (async () => {"+body+"})().catch((e) => e.name).then((r) => window.result = r); true")
+	tab.Until("window.result !== ''")
+	return browsertest.Eval[string](tab, "window.result")
+}
+
+func TestCORS(t *testing.T) {
+	t.Cleanup(browsertest.Stop)
+	blank := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<!DOCTYPE html>") })
+	trusted, other := httptest.NewServer(blank), httptest.NewServer(blank)
+	t.Cleanup(trusted.Close)
+	t.Cleanup(other.Close)
+	nodes, _ := serveCluster(t, "HOLDFAST_TRUSTED_ORIGINS="+trusted.URL)
+	for page, want := range map[string]string{trusted.URL: "granted,not-granted,released", other.URL: "TypeError"} {
+		tab := browsertest.Open(t, page, chromedp.Navigate(page))
+		t.Cleanup(func() { tab.Forgive("/v1/acquire") }) // the console reports the refusals
+		for role, addr := range map[string]string{"active": nodes[0], "standby": nodes[1]} {
+			got := evalAsync(tab, fmt.Sprintf(`
+				const headers = {"Content-Type": "application/json", Authorization: "Bearer %s"};
+				const post = async (op, body) => (await fetch("http://%s/v1/" + op, {method: "POST", headers, body: JSON.stringify(body)})).json();
+				const first = await post("acquire", {key: "k", lease: 600, try: true}), second = await post("acquire", {key: "k", try: true});
+				return [first.status, second.code, (await post("release", {key: "k", token: first.token})).status].join();`, gatewayToken, addr))
+			if got != want {
+				t.Errorf("at the %s: %s, want %s", role, got, want)
+			}
+		}
+		awaitBody(t, "http://"+nodes[0]+"/v1/lock?key=k", `"free"`)
+	}
+}
+
+// startProxy runs an example with the test's addresses in place of its own, on the nodes' settings that it lists.
+func startProxy(t *testing.T, file string) (base string, nodes []string) {
+	text, err := os.ReadFile("proxy/" + file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodes, _ = serveCluster(t, regexp.MustCompile(`HOLDFAST_\w+=\S+`).FindAllString(string(text), -1)...)
+	front, dir := freeAddresses(t, 1)[0], t.TempDir()
+	config := strings.NewReplacer("10.0.0.1:7621", nodes[0], "10.0.0.2:7621", nodes[1], "10.0.0.3:7621", nodes[2], "127.0.0.1:8080", front).Replace(string(text))
+	path := filepath.Join(dir, file)
+	command := []string{"haproxy", "-db", "-n", "200", "-f", path}
+	if file == "nginx.conf" {
+		command = []string{"nginx", "-p", dir, "-e", "stderr", "-c", path}
+		for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
+			config += kind + "_temp_path tmp;\n"
+		}
+		config = "daemon off; master_process off; pid pid; events {}\nhttp { access_log off;\n" + config + "}\n"
+	}
+	if _, err := exec.LookPath(command[0]); err != nil {
+		t.Skip(err)
+	}
+	if err := os.WriteFile(path, []byte(config), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if proxy := run(t, nil, command...); file == "haproxy.cfg" { // it has checked both standbys
+		proxy.await("is DOWN")
+		proxy.await("is DOWN")
+	}
+	base = "http://" + front + "/locks"
+	awaitBody(t, base+"/active", `"ok"`)
+	return base, nodes
+}
+
+func TestProxies(t *testing.T) {
+	t.Cleanup(browsertest.Stop)
+	for _, file := range []string{"nginx.conf", "haproxy.cfg"} {
+		t.Run(file, func(t *testing.T) {
+			base, nodes := startProxy(t, file)
+			token := curl(t, "--interface", "127.0.0.9", "-d", "key=report&lease=600", base+"/v1/acquire").await(`"token":(\d+)`)[1]
+			awaitBody(t, base+"/v1/lock?key=report", `"remote":"127.0.0.9"`)
+
+			waiter := curl(t, "-d", "key=report", base+"/v1/acquire")
+			awaitBody(t, base+"/v1/lock?key=report", `"waiters_total":1`)
+			waiter.cmd.Process.Kill()
+			awaitBody(t, base+"/v1/lock?key=report", `"waiters_total":0`)
+
+			useDashboard(t, base)
+
+			env := []string{"HOLDFAST_AUTH_TOKEN=" + gatewayToken}
+			run(t, env, "holdfast", "ls", "--http", base+"/").await("report")
+			if code, said := run(t, env, "holdfast", "handoff", "n2", "--yes", "--http", base).exit(); code != 0 {
+				t.Fatal(said)
+			}
+			awaitBody(t, "http://"+nodes[1]+"/active", `"ok"`)
+			awaitBody(t, base+"/v1/lock?key=report", token)
+			curl(t, "--retry", "5", "-d", "key=report&token="+token, base+"/v1/release").await(`"released"`)
+		})
+	}
+}
+
+// useDashboard signs in, takes a lock over a WebSocket with the cookie, and opens the pages that run scripts.
+func useDashboard(t *testing.T, base string) {
+	tab := browsertest.Open(t, base)
+	tab.Visit("/ui/login?back=/ui/locks")
+	tab.Leave("/locks/ui/locks", browsertest.Fill("[name=token]", gatewayToken), browsertest.Click("form button"))
+	tab.MustShow("report")
+	tab.Visit("/ui/events")
+	if got := evalAsync(tab, `
+		const socket = new WebSocket("ws://" + location.host + "/locks/v1/ws");
+		socket.onopen = () => socket.send('{"op":"acquire","id":1,"key":"short-lived","lease":0.1}');
+		return new Promise((done) => socket.onmessage = (m) => done(JSON.parse(m.data).status));`); got != "granted" {
+		t.Errorf("over a WebSocket: %s", got)
+	}
+	tab.Until("document.querySelector('main').innerText.includes('short-lived')") // its expiry
+	tab.Leave("/locks/ui/help", browsertest.Press("?"))
+}
+
+func TestCLIFollowsARedirectUnderABasePath(t *testing.T) {
+	nodes, native := serveCluster(t, "HOLDFAST_BASE_PATH=/locks")
+	standby := "http://" + nodes[2] + "/locks"
+	curl(t, "-L", "-d", "key=report&owner=ann", standby+"/v1/acquire").await(`"granted"`)
+	env := []string{"HOLDFAST_AUTH_TOKEN=" + gatewayToken}
+	run(t, env, "holdfast", "show", "report", "--http", standby).await(`\bann\b`)
+	run(t, env, "holdfast", "show", "report", "--addr", native[2]).await(`\bann\b`)
+	run(t, env, "holdfast", "acquire", "other", "--http", standby).await(`^\d+$`)
+}
+
+func TestBenchTransports(t *testing.T) {
+	nodes, native := serveCluster(t, "HOLDFAST_BASE_PATH=/locks", "HOLDFAST_MAX_LEASE=2m", "HOLDFAST_MAX_KEYS=1000")
+	active := " --http " + nodes[0] + "/locks"
+	for _, c := range []struct {
+		args string
+		code int
+		want string
+	}{
+		{"http" + active, 0, `closed +2 +1 +[1-9]`},
+		{"http -w held --keys 50 --tickets --addr " + native[0], 0, "50 of 50 keys held"},
+		{"ws" + active, 0, `(?s)closed +2 +1 +[1-9].*pipelined +2 +128 +[1-9].* 0 of [1-9]\d* pairs`},
+		{"ws -w held --keys 1010" + active, 1, "failed requests: 10 error 5"},
+		{"http -w pipelined" + active, 125, "closed and held"},
+		{"ws --http " + nodes[1] + "/locks", 125, "standby"},
+		{"udp" + active, 125, "native, http, ws"},
+	} {
+		code, said := run(t, []string{"HOLDFAST_AUTH_TOKEN=" + gatewayToken}, strings.Fields("holdfast bench -c 2 -t 500ms --warmup 0 --transport "+c.args)...).exit()
+		if code != c.code || !regexp.MustCompile(c.want).MatchString(said) {
+			t.Errorf("%s: exit code %d\n%s", c.args, code, said)
+		}
+	}
+	awaitBody(t, "http://"+nodes[0]+"/locks/v1/node", `"held":0,`)
+}
