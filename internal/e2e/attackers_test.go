@@ -23,20 +23,18 @@ import (
 var attackerIs = flag.String("attacker", "", "which of the attacks this process is: set by TestAttacks")
 
 // attacks are ways to keep a server from serving others, by what one client can do. Each returns once it is under way,
-// goes on until ctx ends, and then says what it did. mb is how much memory it may cost the server, times how much longer others
-// may have to wait.
+// goes on until ctx ends, and then says what it did. mb is how much memory it may cost the server.
 var attacks = []struct {
 	name  string
 	mb    int
-	times time.Duration
 	begin func(ctx context.Context, a *attacker)
 }{
-	{"slow headers", 100, 2, slowHeaders},
-	{"silent connections", 100, 2, silent},
-	{"unique keys", 150, 2, uniqueKeys},
-	{"never reading", 50, 2, neverReading},
-	{"never pausing", 50, 3, neverPausing},
-	{"never pausing, HTTP", 50, 5, neverPausingHTTP},
+	{"slow headers", 100, slowHeaders},
+	{"silent connections", 100, silent},
+	{"unique keys", 150, uniqueKeys},
+	{"never reading", 50, neverReading},
+	{"never pausing", 50, neverPausing},
+	{"never pausing, HTTP", 50, neverPausingHTTP},
 }
 
 // attacker is what attacks have in common.

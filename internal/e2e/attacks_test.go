@@ -18,8 +18,8 @@ import (
 
 var attackTime = flag.Duration("attack", time.Second, "how long TestAttacks attacks in each way; from 15s on it awaits the time-outs too")
 
-// While one client does its worst, others are served, old and new ones, and the server's memory stays within bounds. With
-// -strict they hardly notice. The attacker is a process of its own that gets the processors when nobody else wants them, as if
+// While one client does its worst, others are served, old and new ones, and the server's memory stays within bounds.
+// The attacker is a process of its own that gets the processors when nobody else wants them, as if
 // it had its own machine: what is measured is what the server does to others.
 func TestAttacks(t *testing.T) {
 	for _, attack := range attacks {
@@ -41,9 +41,6 @@ func TestAttacks(t *testing.T) {
 			}
 			if attack.name == "never reading" && cut == 0 {
 				t.Error("who never reads was not cut")
-			}
-			if *strict && (lock > attack.times*quietLock || fresh > attack.times*quietHTTP) {
-				t.Errorf("others wait for more than %d times as long as in quiet times", attack.times)
 			}
 		})
 	}

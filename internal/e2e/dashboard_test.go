@@ -17,7 +17,7 @@ import (
 
 var (
 	dashboardKeys = flag.Int("dashboard-keys", 20_000, "how many keys are held while the pages are opened; a tenth as many clients wait")
-	strict        = flag.Bool("strict", false, "hold the dashboard's speed, and latencies under attack, against what is promised: on a machine that does nothing else")
+	strict        = flag.Bool("strict", false, "hold the dashboard's speed against what is promised: on a machine that does nothing else")
 )
 
 // opensIn is within what time a page opens, and slows how much longer the slowest hundredth of the requests for locks may

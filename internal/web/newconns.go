@@ -16,6 +16,9 @@ type newConns struct {
 
 // follow is told of each change of a connection.
 func (f *newConns) follow(nc net.Conn, state http.ConnState) {
+	if state == http.StateIdle { // StateActive has removed it
+		return
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if state != http.StateNew {

@@ -51,6 +51,9 @@ func decimalSeconds(text string) (time.Duration, error) {
 	if strings.HasPrefix(text, "-") {
 		return 0, errors.New("must not be negative")
 	}
+	if n, err := strconv.ParseUint(text, 10, 32); err == nil {
+		return time.Duration(n) * time.Second, nil
+	}
 	mantissa, exponent, _ := strings.Cut(strings.ToLower(text), "e")
 	whole, frac, _ := strings.Cut(mantissa, ".")
 	digits := strings.TrimLeft(whole+frac, "0")

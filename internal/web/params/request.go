@@ -5,11 +5,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"mime"
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -26,13 +26,17 @@ const (
 	formType = "application/x-www-form-urlencoded"
 )
 
+var bodies = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
 // Read parses the input of an HTTP request.
 func (s Schema[T]) Read(w http.ResponseWriter, r *http.Request) (in T, refusal *reply.Response) {
-	body, refusal := readBody(w, r)
-	if refusal != nil {
+	body := bodies.Get().(*bytes.Buffer)
+	defer bodies.Put(body)
+	body.Reset()
+	if refusal = readBody(body, w, r); refusal != nil {
 		return in, refusal
 	}
-	fields, refusal := appendRequest(make([]Field, 0, 8), r, body)
+	fields, refusal := appendRequest(make([]Field, 0, 8), r, body.Bytes())
 	if refusal != nil {
 		return in, refusal
 	}
@@ -73,26 +77,25 @@ func mediaType(r *http.Request) string {
 	return t
 }
 
-func readBody(w http.ResponseWriter, r *http.Request) ([]byte, *reply.Response) {
+func readBody(body *bytes.Buffer, w http.ResponseWriter, r *http.Request) *reply.Response {
 	if enc := r.Header.Get("Content-Encoding"); enc != "" {
-		return nil, reply.Fail(reply.UnsupportedType, fmt.Sprintf("unsupported Content-Encoding %q: send the body uncompressed", enc))
+		return reply.Fail(reply.UnsupportedType, fmt.Sprintf("unsupported Content-Encoding %q: send the body uncompressed", enc))
 	}
-	if r.ContentLength == 0 {
-		return nil, nil
-	}
-	var body []byte
-	err := error(&http.MaxBytesError{Limit: MaxBytes})
-	if r.ContentLength <= MaxBytes {
-		body, err = io.ReadAll(http.MaxBytesReader(w, r.Body, MaxBytes))
+	var err error
+	switch {
+	case r.ContentLength > MaxBytes:
+		err = &http.MaxBytesError{Limit: MaxBytes}
+	case r.ContentLength != 0:
+		_, err = body.ReadFrom(http.MaxBytesReader(w, r.Body, MaxBytes))
 	}
 	if err == nil {
-		return body, nil
+		return nil
 	}
 	w.Header().Set("Connection", "close") // the rest of the body stays unread
 	if errors.As(err, new(*http.MaxBytesError)) {
-		return nil, reply.Fail(reply.TooLarge, fmt.Sprintf("the body is larger than %d bytes", MaxBytes))
+		return reply.Fail(reply.TooLarge, fmt.Sprintf("the body is larger than %d bytes", MaxBytes))
 	}
-	return nil, reply.Fail(reply.BadRequest, "the body is incomplete, or took longer than "+BodyTimeout.String())
+	return reply.Fail(reply.BadRequest, "the body is incomplete, or took longer than "+BodyTimeout.String())
 }
 
 // AppendQuery appends the name=value pairs of a query or form.

@@ -43,7 +43,7 @@ func Send(w http.ResponseWriter, r *http.Request, res *Response) error {
 	for _, field := range res.header {
 		h.Set(field[0], field[1])
 	}
-	h.Set("Cache-Control", "no-store")
+	h["Cache-Control"] = noStore
 	switch {
 	case WantsPlain(r):
 		return Write(w, res.Status, textPlain, []byte(res.Plain+"\n"))
@@ -55,12 +55,14 @@ func Send(w http.ResponseWriter, r *http.Request, res *Response) error {
 	return Write(w, res.Status, "application/json", append(JSON(res.Body), '\n'))
 }
 
+var noStore = []string{"no-store"}
+
 const textPlain = "text/plain; charset=utf-8"
 
 // Write sends a whole body with its length and flushes it.
 func Write(w http.ResponseWriter, status int, contentType string, body []byte) error {
-	w.Header().Set("Content-Type", contentType)
-	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+	h := w.Header()
+	h["Content-Type"], h["Content-Length"] = []string{contentType}, []string{strconv.Itoa(len(body))}
 	w.WriteHeader(status)
 	if _, err := w.Write(body); err != nil {
 		return err
