@@ -403,6 +403,7 @@ func TestGrantToAClosingSessionGoesOn(t *testing.T) {
 		synctest.Wait()
 		want(t, &x)
 		wg.Wait() // the freeze is over: Prepare did not get through
+		synctest.Wait()
 		want(t, &x, "4 released k")
 		want(t, &z, "3 granted k")
 		cables[0].hold(false)
@@ -535,6 +536,7 @@ func TestLeaveTellsEverybody(t *testing.T) {
 		want(t, &x, "0 moved ")
 		sx.Do([]locks.Command{acquire("k", 1, 0)})
 		want(t, &x, "1 moved k")
+		synctest.Wait() // n2 publishes its role after it has sent it
 		if !nodes[1].Active().Here || !nodes[0].Exited() {
 			t.Error("n2 is not active, or n1 has not left")
 		}
