@@ -13,6 +13,8 @@ import (
 )
 
 const (
+	warmUp = 500 * time.Millisecond
+
 	// A probe starts at every interval, whether or not earlier ones have returned,
 	// so that no request timeout is part of the gap.
 	probeInterval = 5 * time.Millisecond

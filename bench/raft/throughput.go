@@ -18,8 +18,6 @@ type shape struct{ connections, depth int }
 
 var pipelined = shape{8, 128}
 
-const warmUp = 500 * time.Millisecond
-
 // throughput alternates between the systems, so that a change in the machine's speed affects both.
 func throughput(ctx context.Context) error {
 	return withCluster(ctx, holdfast{}, func(ours *cluster, _ *member) error {
@@ -46,20 +44,23 @@ func throughput(ctx context.Context) error {
 	})
 }
 
-// rate returns the locks acquired and released per second at the leader.
-func (c *cluster) rate(ctx context.Context, s shape, d time.Duration) (perSecond float64, err error) {
+// rate returns the locks acquired and released per second at the leader. It counts until the last
+// worker is done: etcd completes deep pipelines in waves, which a fixed window would miscount.
+func (c *cluster) rate(ctx context.Context, s shape, d time.Duration) (float64, error) {
 	leader, err := c.start(ctx)
 	if err != nil {
 		return 0, err
 	}
+	var began time.Time
+	var completed *atomic.Int64
 	err = c.underLoad(ctx, s, []string{leader.clientAddr}, func(ctx context.Context, cycles *atomic.Int64) error {
-		sleep(ctx, warmUp)
-		began, before := time.Now(), cycles.Load()
-		err := sleep(ctx, d)
-		perSecond = float64(cycles.Load()-before) / time.Since(began).Seconds()
-		return err
+		began, completed = time.Now(), cycles
+		return sleep(ctx, d)
 	})
-	return perSecond, err
+	if err != nil {
+		return 0, err
+	}
+	return float64(completed.Load()) / time.Since(began).Seconds(), nil
 }
 
 // underLoad runs a load for the duration of observe. A failed request ends it with an error.
@@ -80,10 +81,12 @@ func (c *cluster) underLoad(ctx context.Context, s shape, addrs []string, observ
 		done    atomic.Bool
 		workers sync.WaitGroup
 	)
+	start := make(chan struct{})
 	for _, client := range slices.Repeat(clients, s.depth) {
 		workers.Go(func() {
 			ctx, cancel := context.WithCancel(ctx) // the workers would contend for a shared Done channel
 			defer cancel()
+			<-start
 			for key := rand.Text()[:16]; !done.Load(); cycles.Add(1) {
 				if err := client.cycle(ctx, key); err != nil {
 					fail(err)
@@ -92,6 +95,7 @@ func (c *cluster) underLoad(ctx context.Context, s shape, addrs []string, observ
 			}
 		})
 	}
+	close(start)
 	err := observe(ctx, &cycles)
 	done.Store(true)
 	defer time.AfterFunc(timeout, func() { fail(context.DeadlineExceeded) }).Stop()
