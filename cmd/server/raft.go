@@ -33,6 +33,7 @@ func refuseRaftLog(dataDir string) error {
 }
 
 func (d *daemon) openRaft(cfg *node.Config) (err error) {
+	collectSooner()
 	dir := string(d.cfg.DataDir)
 	var raft quorum.Config
 	if d.raftLog, raft.Stored, err = store.Open(dir, cfg.Name, d.logs.Component("raft")); err != nil {

@@ -44,8 +44,8 @@ func (e *Engine) checkpointDue() bool {
 		slices.ContainsFunc(e.members, omitted)
 }
 
-// addChunks continues a checkpoint that is due. It takes more bytes than the batch
-// has events, which limits the traffic within a checkpoint to the checkpoint's size.
+// addChunks continues a checkpoint that is due. It takes four bytes for each byte of
+// events, so the traffic within a checkpoint adds at most a quarter to its size.
 func (e *Engine) addChunks(b *batch) {
 	if !e.checkpointDue() {
 		return
@@ -55,7 +55,7 @@ func (e *Engine) addChunks(b *batch) {
 		c.cursor, c.term = 0, e.hard.GetTerm()
 		b.flags, b.members = firstChunk, e.members
 	}
-	for len(b.chunk) <= len(b.events) {
+	for len(b.chunk) <= 4*len(b.events) {
 		var chunk []byte
 		chunk, c.cursor = e.state.Chunk(e.now, c.cursor)
 		b.chunk = append(b.chunk, chunk...)

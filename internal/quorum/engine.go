@@ -33,7 +33,7 @@ type Config struct {
 	// CheckpointBytes is the least growth of the log between two checkpoints. 0 = 64 MiB.
 	CheckpointBytes int
 
-	// BatchBytes is the size of unproposed events at which requests wait. 0 = 4 MiB.
+	// BatchBytes is the size of unproposed events at which requests wait. 0 = 1 MiB.
 	BatchBytes int
 }
 
@@ -84,7 +84,7 @@ func New(node replica.Config, cfg Config, state replica.State, now replica.Time)
 	stored := cfg.Stored
 	cfg.Stored = Stored{} // compaction must be able to free the entries
 	cfg.CheckpointBytes = cmp.Or(cfg.CheckpointBytes, 64<<20)
-	cfg.BatchBytes = cmp.Or(cfg.BatchBytes, 4<<20)
+	cfg.BatchBytes = cmp.Or(cfg.BatchBytes, 1<<20)
 	e := &Engine{
 		cfg: cfg, node: node, state: state, mesh: mesh, now: now,
 		rand:  rand.New(rand.NewPCG(uint64(node.Incarnation), 0)),
