@@ -45,7 +45,7 @@ Each command's help lists its own.`,
 	flags.BoolVarP(&a.quiet, "quiet", "q", false, "suppress warnings, and the message that a lock is taken")
 	flags.BoolVarP(&a.verbose, "verbose", "v", false, "log connection events")
 	addGroup(root, "Locks:", newAcquire(a), newRelease(a), newExtend(a), newRun(a))
-	addGroup(root, "Inspect:", newStatus(a), newLs(a), newShow(a), newWatch(a), newTop(a), newPing(a))
+	addGroup(root, "Inspect:", newStatus(a), newLs(a), newShow(a), newWhy(a), newHistory(a), newDeadlocks(a), newHotKeys(a), newWatch(a), newTop(a), newPing(a))
 	addGroup(root, "Operate:", newForceRelease(a), newRemoveWaiter(a), newHandoff(a), newMember(a), newToken(a))
 	addGroup(root, "Test:", newBench(a), newCanary(a), newConformance(a))
 	root.AddCommand(newVersion(a))

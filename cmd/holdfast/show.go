@@ -2,9 +2,7 @@ package main
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
-	"net/url"
 	"slices"
 	"strconv"
 
@@ -15,10 +13,8 @@ import (
 )
 
 func newShow(a *app) *cobra.Command {
-	var f httpFlags
-	var output outputFormat
+	var f viewFlags
 	var waiters int
-	var local bool
 	cmd := &cobra.Command{
 		Use:   "show KEY",
 		Short: "Show a key's holders and waiters",
@@ -31,7 +27,7 @@ Exit codes: 0 shown, held or free; 69 no active node; 125 no server, or refused.
 		Example: `  holdfast show nightly-report
   holdfast show nightly-report -o json | jq -r '.holders[0].owner'`,
 		Args:              exactArgs("KEY"),
-		ValidArgsFunction: a.completeKeys(&f),
+		ValidArgsFunction: a.completeKeys(&f.http),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if waiters < 0 || waiters > 1000 {
 				return usageError(cmd, fmt.Errorf("--waiters: %d; 0 to 1000", waiters))
@@ -39,33 +35,11 @@ Exit codes: 0 shown, held or free; 69 no active node; 125 no server, or refused.
 			if err := wire.CheckKey([]byte(args[0])); err != nil {
 				return err
 			}
-			c, err := a.api(&f, askPatience)
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			query := url.Values{"key": {args[0]}, "waiters": {strconv.Itoa(waiters)}}
-			if local {
-				query.Set("local", "1")
-			}
-			var raw json.RawMessage
-			if err := c.Get(cmd.Context(), "/v1/lock", query, &raw); err != nil {
-				return httpFailure(err)
-			}
-			if output == outputJSON {
-				return writeJSON(a.stdout, raw)
-			}
-			var lock httpapi.Lock
-			if err := json.Unmarshal(raw, &lock); err != nil {
-				return err
-			}
-			return a.writeLock(&lock)
+			return printView(cmd.Context(), a, &f, "/v1/lock", map[string]string{"key": args[0], "waiters": strconv.Itoa(waiters)}, a.writeLock)
 		},
 	}
 	f.register(cmd)
 	cmd.Flags().IntVar(&waiters, "waiters", 20, "number of waiters to list, at most 1000")
-	registerLocal(cmd, &local)
-	output.register(cmd)
 	return cmd
 }
 
@@ -95,7 +69,13 @@ func (a *app) writeLock(l *httpapi.Lock) error {
 		t.write(rows...)
 		a.more(l.WaitersTotal-len(l.Waiters), "wait: --waiters lists up to 1000")
 	}
-	_, err := fmt.Fprintf(a.stdout, "\n%s\n", nextOf(l))
+	fmt.Fprintln(a.stdout)
+	for _, h := range l.Holders {
+		if h.Connected != nil || h.ExtendedAgo != nil {
+			fmt.Fprintf(a.stdout, "%s: %s\n", named(h.Owner), liveness(&h))
+		}
+	}
+	_, err := fmt.Fprintln(a.stdout, nextOf(l))
 	return err
 }
 

@@ -11,7 +11,7 @@ import (
 
 // notableTypes are the types of events that are told where none are named: a busy node's grants would bury them.
 var notableTypes = []string{"role", "handoff", "peer", "merge", "two-actives", "cluster", "operator", "expired", "forced",
-	"superseded", "removed", "timeout", "auth", "limit"}
+	"superseded", "removed", "timeout", "deadlock", "auth", "limit"}
 
 // eventTypes are those of docs/websocket.md, for completion: a node may know more.
 var eventTypes = slices.Concat(notableTypes, []string{"grant", "release", "stats"})

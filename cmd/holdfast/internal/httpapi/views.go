@@ -100,6 +100,9 @@ type Holder struct {
 	Lease   float64 `json:"lease"`
 	HeldFor float64 `json:"held_for"`
 	Shared  bool    `json:"shared"`
+
+	ExtendedAgo *float64 `json:"extended_ago"` // nil: no extension seen
+	Connected   *bool    `json:"connected"`    // nil: unknown
 }
 
 // Waiter is one who waits for a key.

@@ -1,0 +1,44 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"holdfast/cmd/holdfast/internal/httpapi"
+)
+
+func newDeadlocks(a *app) *cobra.Command {
+	var f viewFlags
+	cmd := &cobra.Command{
+		Use:   "deadlocks",
+		Short: "List owners that wait for each other",
+		Long: `List the wait-for cycles that have been unchanged for 5 seconds. They are only
+suspected deadlocks, because one owner label can cover many threads.
+
+Exit codes: 0 listed, even if none; 69 no active node; 125 no server, or refused.`,
+		Example: `  holdfast deadlocks -o json | jq -e '.total == 0'`,
+		Args:    exactArgs(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return printView(cmd.Context(), a, &f, "/v1/deadlocks", nil, a.writeDeadlocks)
+		},
+	}
+	f.register(cmd)
+	return cmd
+}
+
+func (a *app) writeDeadlocks(all *httpapi.Deadlocks) error {
+	var b strings.Builder
+	fmt.Fprintln(&b, count(all.Total, "suspected deadlock"))
+	for _, d := range all.Items {
+		fmt.Fprintf(&b, "\n%s, since %s:\n", count(len(d.Owners), "owner"), localTime(d.Since))
+		for i, step := range d.Cycle {
+			fmt.Fprintf(&b, "  %s waits for %s, blocked by %s\n", shown(step.Owner), shown(step.Key), shown(d.Cycle[(i+1)%len(d.Cycle)].Owner))
+		}
+	}
+	_, err := io.WriteString(a.stdout, b.String())
+	a.more(all.Total-len(all.Items), "are not listed")
+	return err
+}

@@ -1,0 +1,131 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"holdfast/cmd/holdfast/internal/httpapi"
+	"holdfast/internal/parse"
+	"holdfast/wire"
+)
+
+var errHistoryOff = errors.New("history is disabled on this node: set HOLDFAST_HISTORY_BYTES")
+
+// instantFlag is an age or a local time, kept as RFC 3339.
+type instantFlag string
+
+func (f *instantFlag) String() string { return string(*f) }
+func (f *instantFlag) Type() string   { return "time" }
+
+func (f *instantFlag) Set(text string) error {
+	t, err := parse.Instant(text, time.Now())
+	*f = instantFlag(t.UTC().Format(time.RFC3339Nano))
+	return err
+}
+
+func localTime(t time.Time) string { return t.Local().Format(time.DateTime) }
+
+type historyFlags struct {
+	viewFlags
+	key, prefix, owner, outcome string
+	since, until                instantFlag
+	limit                       int
+}
+
+func newHistory(a *app) *cobra.Command {
+	var f historyFlags
+	cmd := &cobra.Command{
+		Use:   "history [KEY]",
+		Short: "List who held a key, and how each hold ended",
+		Long: `List the holds and waits that have ended, newest first: those of KEY, or of all
+keys. Times are local. 'holdfast show KEY' has the current holders.
+
+Exit codes: 0 listed, even if none; 69 no active node; 125 no server, or refused.`,
+		Example: `  holdfast history nightly-report
+  holdfast history --prefix billing/ --outcome expired --since 12h`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return nil
+			}
+			f.key = args[0]
+			return errors.Join(exactArgs("KEY")(cmd, args), wire.CheckKey([]byte(f.key)))
+		},
+		ValidArgsFunction: a.completeKeys(&f.http),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := atLeast("limit", f.limit, 0); err != nil {
+				return usageError(cmd, err)
+			}
+			if f.output == outputJSON {
+				return printHistory(cmd.Context(), a, &f, func(h *httpapi.History[json.RawMessage]) error { return writeJSON(a.stdout, h) })
+			}
+			return printHistory(cmd.Context(), a, &f, a.writeHistory)
+		},
+	}
+	f.register(cmd)
+	flags := cmd.Flags()
+	flags.StringVar(&f.prefix, "prefix", "", "only keys that begin with this `text`")
+	flags.StringVar(&f.owner, "owner", "", "only records of this `name`")
+	flags.StringVar(&f.outcome, "outcome", "", "only this `outcome`, such as released, expired, forced or timeout")
+	flags.Var(&f.since, "since", "start of the period, such as 12h or '2027-01-31 03:00'")
+	flags.Var(&f.until, "until", "end of the period")
+	flags.IntVar(&f.limit, "limit", 100, "maximum number of records; 0 for all")
+	return cmd
+}
+
+// printHistory joins pages up to the limit and writes them as one.
+func printHistory[T any](ctx context.Context, a *app, f *historyFlags, write func(*httpapi.History[T]) error) error {
+	c, err := a.api(&f.http, askPatience)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	query := f.query(map[string]string{
+		"key": f.key, "prefix": f.prefix, "owner": f.owner, "outcome": f.outcome, "since": string(f.since), "until": string(f.until),
+	})
+	for items := []T{}; ; {
+		size := mostPerPage
+		if f.limit > 0 {
+			size = min(size, f.limit-len(items))
+		}
+		query.Set("limit", strconv.Itoa(size))
+		var page httpapi.History[T]
+		if err := c.Get(ctx, "/v1/history", query, &page); err != nil {
+			return httpFailure(err)
+		}
+		if items = append(items, page.Items...); page.NextCursor == nil || len(items) == f.limit {
+			page.Items = items
+			return write(&page)
+		}
+		query.Set("cursor", *page.NextCursor)
+	}
+}
+
+func (a *app) writeHistory(h *httpapi.History[httpapi.Record]) error {
+	if len(h.KeptSince) == 0 {
+		return errHistoryOff
+	}
+	rows := [][]string{{"ENDED", "KEY", "OWNER", "OUTCOME", "WAITED", "HELD FOR", "FROM", "TOKEN"}}
+	for _, r := range h.Items {
+		rows = append(rows, []string{
+			localTime(r.EndedAt), shown(r.Key), shownOr(r.Owner), shown(r.Outcome), span(r.Waited), spanOr(r.HeldFor), shownOr(r.Remote), tokenText(r.Token),
+		})
+	}
+	err := (&table{out: a.stdout}).write(rows...)
+	all, long := localTime(slices.MaxFunc(slices.Collect(maps.Values(h.KeptSince)), time.Time.Compare)), localTime(h.KeptSince["long"])
+	switch {
+	case h.NextCursor != nil:
+		a.warn("there are older records: raise --limit (0 = all)")
+	case all != long:
+		a.warn("history reaches back to %s, and to %s for long holds", all, long)
+	default:
+		a.warn("history reaches back to %s", all)
+	}
+	return err
+}

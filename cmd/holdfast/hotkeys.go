@@ -1,0 +1,56 @@
+package main
+
+import (
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"holdfast/cmd/holdfast/internal/httpapi"
+)
+
+func newHotKeys(a *app) *cobra.Command {
+	var f viewFlags
+	var prefix string
+	var since instantFlag
+	var limit int
+	cmd := &cobra.Command{
+		Use:   "hot-keys",
+		Short: "Rank keys by time waited, expiries and timeouts",
+		Long: `Rank keys by total time waited, by expired leases and by timeouts, according to
+the history.
+
+Exit codes: 0 listed; 69 no active node; 125 no server, or refused.`,
+		Example: `  holdfast hot-keys --since 12h`,
+		Args:    exactArgs(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			values := map[string]string{"prefix": prefix, "since": string(since), "limit": strconv.Itoa(limit)}
+			return printView(cmd.Context(), a, &f, "/v1/hot-keys", values, a.writeHotKeys)
+		},
+	}
+	f.register(cmd)
+	cmd.Flags().StringVar(&prefix, "prefix", "", "only keys that begin with this `text`")
+	cmd.Flags().Var(&since, "since", "start of the period, as an age or a time (default 1h)")
+	cmd.Flags().IntVar(&limit, "limit", 10, "keys in each ranking, at most 1000")
+	return cmd
+}
+
+func (a *app) writeHotKeys(hot *httpapi.HotKeys) error {
+	if hot.CompleteSince == nil {
+		return errHistoryOff
+	}
+	rows := [][]string{{"MOST TIME WAITED", "TOTAL"}}
+	for _, k := range hot.Waited {
+		rows = append(rows, []string{shown(k.Key), span(k.Waited)})
+	}
+	rows = append(rows, nil, []string{"MOST EXPIRIES", "COUNT"})
+	for _, k := range hot.Expiries {
+		rows = append(rows, []string{shown(k.Key), grouped(k.Expiries)})
+	}
+	rows = append(rows, nil, []string{"MOST TIMEOUTS", "COUNT"})
+	for _, k := range hot.Timeouts {
+		rows = append(rows, []string{shown(k.Key), grouped(k.Timeouts)})
+	}
+	err := (&table{out: a.stdout}).write(rows...)
+	a.warn("the totals are complete since %s", localTime(*hot.CompleteSince))
+	return err
+}

@@ -1,0 +1,85 @@
+package main
+
+import (
+	"encoding/json"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/client"
+	"holdfast/cmd/holdfast/internal/httpapi"
+)
+
+// awaitOutput repeats a command until its output matches.
+func (s *server) awaitOutput(pattern string, args ...string) {
+	s.t.Helper()
+	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(100 * time.Millisecond) {
+		out := s.must(args...)
+		if regexp.MustCompile(pattern).MatchString(out) {
+			return
+		}
+		if time.Now().After(deadline) {
+			s.t.Fatalf("%v does not match %q:\n%s", args, pattern, out)
+		}
+	}
+}
+
+func TestHistoryAndHotKeys(t *testing.T) {
+	s := startServer(t)
+	token := s.fill("job")[0]
+	s.command("acquire", "job", "--owner", "late", "--wait", "300ms")
+	s.must("release", "job", token)
+	s.must("acquire", "other", "--lease", "500ms")
+	s.awaitOutput(`job +owner-of-job +released .* `+token+`\n.*job +late +timeout .*-$`, "history", "job")
+	s.awaitOutput(`TOKEN\n.*other.*expired.*$`, "history", "--outcome", "expired", "--since", "1h")
+	s.awaitOutput(`TOKEN$`, "history", "--until", "1h")
+	s.awaitOutput(`(?s)WAITED.*job.*EXPIRIES.*other +1.*TIMEOUTS.*job +1`, "hot-keys")
+	if o := s.command("history", "--since", "yesterday"); o.code != exitFailure || !strings.Contains(o.stderr, "12h") {
+		t.Errorf("a bad time: %+v", o)
+	}
+	if o := startServer(t, "HOLDFAST_HISTORY_BYTES=0").command("history"); o.code != exitFailure || !strings.Contains(o.stderr, "disabled") {
+		t.Errorf("without history: %+v", o)
+	}
+}
+
+func TestHistoryJoinsPages(t *testing.T) {
+	s := startServer(t)
+	c, err := client.New([]string{s.addr})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for range mostPerPage + 2 {
+		lock, err := c.Acquire(t.Context(), "k")
+		if err != nil || lock.Release(t.Context()) != nil {
+			t.Fatal("cannot acquire and release:", err)
+		}
+	}
+	for limit, want := range map[string]int{"0": 1002, "1001": 1001} {
+		var h httpapi.History[httpapi.Record]
+		if err := json.Unmarshal([]byte(s.must("history", "--limit", limit, "-o", "json")), &h); err != nil || len(h.Items) != want {
+			t.Errorf("--limit %s: %d records, %v", limit, len(h.Items), err)
+		}
+	}
+}
+
+func TestWhyAndDeadlocks(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.fill("a", "b")
+	s.start("", "acquire", "a", "--owner", "job")
+	s.start("", "acquire", "b", "--owner", "owner-of-a")
+	s.awaitOutput(`^job has waited .* for a \(queue position 1\)
+  held by owner-of-a .*: disconnected, no extension seen, .*
+  owner-of-a has waited .* for b .*
+    held by owner-of-b .*
+    root: owner-of-b is not waiting`, "why", "job")
+	s.awaitOutput(`(?s)not waiting.*HOLDS.*\nb .* 1 +disconnected`, "why", "owner-of-b")
+	s.awaitOutput(`owner-of-a: disconnected`, "show", "a")
+	s.awaitOutput(`^0 suspected`, "deadlocks")
+
+	s.start("", "acquire", "a", "--owner", "owner-of-b")
+	s.awaitOutput(`cycle: `, "why", "job")
+	s.awaitOutput(`owner-of-a waits for b, blocked by owner-of-b\n  owner-of-b waits for a, blocked by owner-of-a`, "deadlocks")
+}

@@ -1,0 +1,57 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"net/url"
+
+	"github.com/spf13/cobra"
+)
+
+// viewFlags are the flags of a command that prints a response of the HTTP API.
+type viewFlags struct {
+	http   httpFlags
+	output outputFormat
+	local  bool
+}
+
+func (f *viewFlags) register(cmd *cobra.Command) {
+	f.http.register(cmd)
+	registerLocal(cmd, &f.local)
+	f.output.register(cmd)
+}
+
+// query builds a query from the values that are not empty, and --local.
+func (f *viewFlags) query(values map[string]string) url.Values {
+	q := url.Values{}
+	for name, value := range values {
+		if value != "" {
+			q.Set(name, value)
+		}
+	}
+	if f.local {
+		q.Set("local", "1")
+	}
+	return q
+}
+
+// printView fetches a path, and prints the response as JSON or with write.
+func printView[T any](ctx context.Context, a *app, f *viewFlags, path string, values map[string]string, write func(*T) error) error {
+	c, err := a.api(&f.http, askPatience)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	var raw json.RawMessage
+	if err := c.Get(ctx, path, f.query(values), &raw); err != nil {
+		return httpFailure(err)
+	}
+	view := new(T)
+	if err := json.Unmarshal(raw, view); err != nil {
+		return err
+	}
+	if f.output == outputJSON {
+		return writeJSON(a.stdout, raw)
+	}
+	return write(view)
+}

@@ -1,0 +1,94 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"holdfast/cmd/holdfast/internal/httpapi"
+)
+
+func newWhy(a *app) *cobra.Command {
+	var f viewFlags
+	cmd := &cobra.Command{
+		Use:   "why OWNER",
+		Short: "Explain what an owner is waiting for",
+		Long: `Follow OWNER's waits down to the holders that are not waiting themselves, and list
+the locks that OWNER holds. The label must match exactly; 'holdfast show KEY' lists
+the labels in a queue.
+
+Exit codes: 0 shown, waiting or not; 69 no active node; 125 no server, or refused.`,
+		Example:           `  holdfast why report-job`,
+		Args:              exactArgs("OWNER"),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if args[0] == "" {
+				return usageError(cmd, errors.New("OWNER is empty"))
+			}
+			return printView(cmd.Context(), a, &f, "/v1/owner", map[string]string{"name": args[0]}, a.writeOwner)
+		},
+	}
+	f.register(cmd)
+	return cmd
+}
+
+func (a *app) writeOwner(o *httpapi.Owner) error {
+	if len(o.Chain) == 0 {
+		fmt.Fprintf(a.stdout, "%s is not waiting for a lock.\n", shown(o.Name))
+	}
+	for _, l := range o.Chain {
+		indent := strings.Repeat("  ", min(l.Depth, 10))
+		fmt.Fprintln(a.stdout, indent+strings.Join(linkLines(&l), "\n  "+indent))
+	}
+	if o.ChainTruncated {
+		fmt.Fprintln(a.stdout, "… the chain is longer: run 'holdfast why' for a blocking owner")
+	}
+	if len(o.Holds) == 0 {
+		_, err := fmt.Fprintf(a.stdout, "\n%s holds no locks.\n", shown(o.Name))
+		return err
+	}
+	rows := [][]string{{}, {"HOLDS", "HELD FOR", "LEASE LEFT", "WAITERS", "CLIENT"}}
+	for _, h := range o.Holds {
+		rows = append(rows, []string{shown(h.Key), span(h.HeldFor), span(h.Lease), strconv.Itoa(h.Waiters), liveness(&h.Holder)})
+	}
+	err := (&table{out: a.stdout}).write(rows...)
+	a.more(o.HoldsTotal-len(o.Holds), "locks: 'holdfast ls --owner' lists all")
+	return err
+}
+
+func linkLines(l *httpapi.Link) []string {
+	blocker := "behind an exclusive request by " + named(l.Blocker)
+	if h := l.Holder; h != nil {
+		blocker = fmt.Sprintf("held by %s (%s) for %s: %s, lease expires in %s", named(l.Blocker), shownOr(h.Remote), span(h.HeldFor), liveness(h), span(h.Lease))
+	}
+	lines := []string{fmt.Sprintf("%s has waited %s for %s (queue position %d)", shown(l.Owner), span(l.WaitingFor), shown(l.Key), l.Position), blocker}
+	switch {
+	case l.State == "cycle":
+		return append(lines, "cycle: these owners wait for each other, a possible deadlock")
+	case l.State == "self":
+		return append(lines, "the holder has the same owner label; locks are not reentrant")
+	case l.State == "root" && l.Blocker == "":
+		return append(lines, "root: this holder has no label to follow")
+	case l.State == "root":
+		return append(lines, "root: "+shown(l.Blocker)+" is not waiting for a lock")
+	}
+	return lines
+}
+
+// liveness gives the evidence that a holder is still running.
+func liveness(h *httpapi.Holder) string {
+	extended := "no extension seen"
+	if h.ExtendedAgo != nil {
+		extended = "extended " + span(*h.ExtendedAgo) + " ago"
+	}
+	switch {
+	case h.Connected == nil:
+		return extended
+	case *h.Connected:
+		return "connected, " + extended
+	}
+	return "disconnected, " + extended
+}
