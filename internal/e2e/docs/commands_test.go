@@ -24,7 +24,6 @@ var elsewhere = map[string]string{
 	"make run        # a node to try things with":                                                  "the nodes of this test",
 	"make cluster    # three nodes on this machine, after make run was stopped; Ctrl-C stops them": "internal/e2e/cluster",
 	"holdfast conformance -- python3 driver.py":                                                    "the clients' own tests",
-	"$ holdfast conformance -- python3 driver.py":                                                  "the clients' own tests",
 	"holdfast --tls-ca ca.crt --tls-cert ann.crt --tls-key ann.key --addr localhost:7620 ping":     "cmd/server, with the certificates of that page",
 	"HOLDFAST_NATIVE_ADDR=127.0.0.1:0 HOLDFAST_HTTP_ADDR=127.0.0.1:0 holdfastd":                    "every test of cmd/server",
 	"make demo":  "deploy/check, TestDemo",
