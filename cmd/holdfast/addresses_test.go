@@ -95,3 +95,11 @@ func TestLookalikeVariables(t *testing.T) {
 		}
 	}
 }
+
+func TestDiscoveryUnderABasePath(t *testing.T) {
+	s := startServer(t, "HOLDFAST_BASE_PATH=/locks")
+	s.must("acquire", "job", "--http", "http://"+s.http+"/locks")
+	if got := s.must("show", "job", "--addr", s.addr); !strings.HasPrefix(got, "job: held") {
+		t.Error(got)
+	}
+}

@@ -46,20 +46,20 @@ after Ctrl-C, which prints what was measured until then.
 
 Workloads (an operation; default connections and depth):
   closed     each connection acquires and releases keys of its own, with one
-             request outstanding (acquire and release; 50, 1)
-  pipelined  the same with DEPTH requests outstanding (the same; 8, 128)
-  handoff    CONNECTIONS clients wait in line for one key; each releases as soon
-             as it is granted (a hand-off; 100, 1). The order of the grants is
+             request in flight (acquire and release; 50, 1)
+  pipelined  the same with DEPTH requests in flight (the same; 8, 128)
+  handoff    CONNECTIONS clients queue for one key; each releases as soon
+             as it is granted (a handoff; 100, 1). The order of the grants is
              checked.
   held       acquires KEYS keys and releases none while it measures (an acquire;
              8, 128; 1000000 keys)
 
 Latency is that of one request: half an operation of closed and pipelined; in
 handoff from the release being sent to the next grant being read. Client and
-server on one machine share its processors.
+server on one machine compete for CPU.
 
 Exit codes: 0 done; 1 requests failed, or grants came out of order; 125 the run
-could not take place; 130 interrupted.`,
+could not start; 130 interrupted.`,
 		Example: `  holdfast bench --addr 127.0.0.1:7620
   holdfast bench --addr 127.0.0.1:7620 -w pipelined -c 8 -d 128 -t 30s -o json
   holdfast bench --addr 127.0.0.1:7620 -w held --keys 100000 --leave
@@ -77,7 +77,7 @@ func (f *benchFlags) register(cmd *cobra.Command) {
 	flags.StringVarP(&f.workloads, "workload", "w", "closed,pipelined,handoff", "`workloads` to run, separated by commas")
 	flags.StringVar(&f.transport, "transport", "native", "`interface` to load: native, ws, or http (workloads closed and held)")
 	flags.IntVarP(&f.connections, "connections", "c", 0, "connections; in handoff the waiters (default by workload)")
-	flags.IntVarP(&f.depth, "depth", "d", 0, "requests outstanding on each connection of pipelined and held (default 128)")
+	flags.IntVarP(&f.depth, "depth", "d", 0, "requests in flight on each connection of pipelined and held (default 128)")
 	flags.IntVar(&f.keys, "keys", 0, "distinct keys of closed, pipelined and held (default 65536; held 1000000)")
 	flags.DurationVarP(&f.duration, "duration", "t", 10*time.Second, "measured time of each workload; held ends with its last key")
 	flags.DurationVar(&f.warmup, "warmup", time.Second, "load before the measured time of closed and pipelined")
