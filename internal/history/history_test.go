@@ -105,7 +105,7 @@ func TestHot(t *testing.T) {
 		}
 	}
 	hot := s.Hot(Query{Since: wall(second), Limit: 2})
-	const want = "[{a 2m0s 0 2} {b 1m0s 1 1}] [{b 1m0s 1 1}] [{a 2m0s 0 2} {b 1m0s 1 1}]"
+	const want = "[{a {2m0s 0 2}} {b {1m0s 1 1}}] [{b {1m0s 1 1}}] [{a {2m0s 0 2}} {b {1m0s 1 1}}]"
 	if got := fmt.Sprint(hot.Waited, hot.Expiries, hot.Timeouts); got != want || !hot.Complete.Equal(wall(second)) {
 		t.Errorf("got %s since %v, want %s", got, hot.Complete, want)
 	}

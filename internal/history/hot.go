@@ -1,8 +1,9 @@
 package history
 
 import (
-	"cmp"
+	"hash/maphash"
 	"slices"
+	"sort"
 	"time"
 
 	"holdfast/internal/locks"
@@ -13,9 +14,14 @@ const HotWindow = time.Hour
 
 // KeyTotals sums the records of one key.
 type KeyTotals struct {
-	Key                string
+	Key string
+	Totals
+}
+
+// Totals are sums over records.
+type Totals struct {
 	Waited             time.Duration
-	Expiries, Timeouts int64
+	Expiries, Timeouts uint32
 }
 
 // HotKeys are three rankings, each highest first.
@@ -27,34 +33,40 @@ type HotKeys struct {
 	Complete time.Time
 }
 
-// Hot ranks the keys by the records that match q's Since, Prefix and Visible.
+// Hot ranks the keys by the records that match q's Since, Prefix and Visible. Every record may
+// have another key, so it sums by hash first, and looks up the names of the leaders afterwards.
 func (s *Store) Hot(q Query) HotKeys {
-	hot, retention := HotKeys{Complete: q.Since}, s.Retention()
-	var totals []KeyTotals
-	index := map[string]int{}
-	for c := range Short { // Short records add to no total
-		if retention[c].After(hot.Complete) {
-			hot.Complete = retention[c]
-		}
-		for e := range s.scan(c, s.instant(q.Since, beforeAll), locks.Never) {
-			if e.waited() == 0 && e.outcome() == locks.ByRelease || !q.matches(e) {
-				continue
-			}
-			i, known := index[string(e.key())]
-			if !known {
-				i, totals = len(totals), append(totals, KeyTotals{Key: string(e.key())})
-				index[totals[i].Key] = i
-			}
-			totals[i].add(e)
-		}
-	}
-	hot.Waited = top(totals, q.Limit, func(t KeyTotals) int64 { return int64(t.Waited) })
-	hot.Expiries = top(totals, q.Limit, func(t KeyTotals) int64 { return t.Expiries })
-	hot.Timeouts = top(totals, q.Limit, func(t KeyTotals) int64 { return t.Timeouts })
+	seed, sums := maphash.MakeSeed(), map[uint64]Totals{}
+	s.eachCounted(&q, func(e entry) {
+		hash := maphash.Bytes(seed, e.key())
+		sums[hash] = sums[hash].plus(e)
+	})
+	var hot HotKeys
+	s.eachCounted(&q, func(e entry) {
+		hash := maphash.Bytes(seed, e.key())
+		t := sums[hash]
+		delete(sums, hash) // a key is ranked once
+		hot.Waited = rank(hot.Waited, q.Limit, e.key(), t, func(t Totals) int64 { return int64(t.Waited) })
+		hot.Expiries = rank(hot.Expiries, q.Limit, e.key(), t, func(t Totals) int64 { return int64(t.Expiries) })
+		hot.Timeouts = rank(hot.Timeouts, q.Limit, e.key(), t, func(t Totals) int64 { return int64(t.Timeouts) })
+	})
+	retention := s.Retention()
+	hot.Complete = slices.MaxFunc(append(retention[:Short], q.Since), time.Time.Compare)
 	return hot
 }
 
-func (t *KeyTotals) add(e entry) {
+// eachCounted calls fn for the records that add to a total. Those of class Short never do.
+func (s *Store) eachCounted(q *Query, fn func(entry)) {
+	for c := range Short {
+		for e := range s.scan(c, s.instant(q.Since, beforeAll), locks.Never) {
+			if (e.waited() > 0 || e.outcome() != locks.ByRelease) && q.matches(e) {
+				fn(e)
+			}
+		}
+	}
+}
+
+func (t Totals) plus(e entry) Totals {
 	t.Waited += e.waited()
 	switch e.outcome() {
 	case locks.ByExpiry:
@@ -62,17 +74,15 @@ func (t *KeyTotals) add(e entry) {
 	case locks.ByTimeout:
 		t.Timeouts++
 	}
+	return t
 }
 
-// top returns the n keys with the highest positive values. Ties keep their order.
-func top(totals []KeyTotals, n int, value func(KeyTotals) int64) (best []KeyTotals) {
-	for _, t := range totals {
-		if value(t) == 0 || len(best) == n && value(t) <= value(best[n-1]) {
-			continue
-		}
-		at, _ := slices.BinarySearchFunc(best, t, func(a, b KeyTotals) int { return cmp.Or(cmp.Compare(value(b), value(a)), -1) })
-		best = slices.Insert(best, at, t)
-		best = best[:min(len(best), n)]
+// rank adds a key to best if its value is positive and among the n highest. Ties keep their order.
+func rank(best []KeyTotals, n int, key []byte, t Totals, value func(Totals) int64) []KeyTotals {
+	if value(t) == 0 || len(best) == n && value(t) <= value(best[n-1].Totals) {
+		return best
 	}
-	return best
+	at := sort.Search(len(best), func(i int) bool { return value(best[i].Totals) < value(t) })
+	best = slices.Insert(best, at, KeyTotals{string(key), t})
+	return best[:min(len(best), n)]
 }

@@ -111,7 +111,7 @@ func (m *merge) read(r io.Reader, c Class) error {
 		}
 		e.setEnded(e.ended() + m.shift)
 		own, known := m.known[e.id()]
-		late := known && own < m.cutoff && own.Sub(e.ended()) > ImportMargin
+		late := known && own < m.cutoff && own.Sub(e.ended()) > ImportMargin && c != Ungranted // a ticket may be reused
 		if known && !late || e.ended() >= m.cutoff || len(m.imported[c]) > m.limits[c]*segmentBytes {
 			continue
 		}

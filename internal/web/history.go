@@ -123,8 +123,8 @@ type hotKeysBody struct {
 type hotKeyBody struct {
 	Key      string        `json:"key"`
 	Waited   reply.Seconds `json:"waited"`
-	Expiries int64         `json:"expiries"`
-	Timeouts int64         `json:"timeouts"`
+	Expiries uint32        `json:"expiries"`
+	Timeouts uint32        `json:"timeouts"`
 }
 
 func (s *Server) hotKeysView(r *http.Request, in historyInput) *reply.Response {
