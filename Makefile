@@ -58,6 +58,8 @@ generate: ## write the generated files anew: templ components, docs/configuratio
 screenshots: setup ## pictures of every page of the dashboard, light, dark and phone, in bin/screenshots
 	@mkdir -p bin/screenshots
 	go test ./internal/web/ui -run '^TestPages$$' -count=1 -screenshots=$(CURDIR)/bin/screenshots
+	go test ./internal/e2e/cluster -run '^TestOnCallQuestions$$/raft' -count=1 -screenshots=$(CURDIR)/bin/screenshots
+	@echo 'docs/images has copies of raft-overview-light.png and raft-key-dark.png'
 
 .PHONY: check
 check: format vet lint generated tidy todo vulnerabilities ## formatting, vet, staticcheck, linters, generated files, go.mod

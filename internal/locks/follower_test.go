@@ -138,7 +138,7 @@ func replicated(v KeyView) KeyView {
 		return KeyView{Key: v.Key}
 	}
 	for i := range v.Holders {
-		v.Holders[i].Session, v.Holders[i].Since, v.Holders[i].Liveness = 0, 0, Liveness{}
+		v.Holders[i].Session, v.Holders[i].Since, v.Holders[i].Waited, v.Holders[i].Liveness = 0, 0, 0, Liveness{}
 	}
 	for i := range v.Waiters {
 		w := &v.Waiters[i]

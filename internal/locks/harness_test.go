@@ -259,7 +259,7 @@ func (h *harness) compareViews() error {
 	for _, k := range h.model.keys {
 		got := h.table.View(h.now, k.name, 1<<20, 1<<20)
 		for i := range got.Holders {
-			got.Holders[i].Liveness = Liveness{} // not modelled: see TestLiveness
+			got.Holders[i].Waited, got.Holders[i].Liveness = 0, Liveness{} // not modelled: see inspect_test.go
 			got.Holders[i].Session = h.model.connected(got.Holders[i].Session)
 		}
 		if err := sameView(got, h.model.view(h.now, k)); err != nil {

@@ -79,7 +79,7 @@ type Claim struct {
 	Liveness
 }
 
-// Holder returns the view of a claim that holds, without its session and ticket.
+// Holder returns the view of a claim that holds, without its session, ticket and wait.
 func (c *Claim) Holder(now Time) HolderView {
 	return HolderView{Origin: *c.Origin, Token: c.Token, Shared: c.Shared, Since: c.Since, Lease: max(c.LeaseEnds.Sub(now), 0), Liveness: c.Liveness}
 }

@@ -34,6 +34,9 @@ func TestSnapshotKeepsWaitAndHoldTimes(t *testing.T) {
 	c.want(Queued, Command{Op: OpAcquire, Session: client(0), Key: key})
 	c.now = c.now.Add(2 * time.Second)
 	second := c.do(Command{Op: OpRelease, Session: client(0), Key: key, Token: first})[1].Token
+	if waited := c.View(c.now, key, 1, 0).Holders[0].Waited; waited != 2*time.Second {
+		t.Errorf("the holder waited %v, want 2 s", waited)
+	}
 	c.Snapshot(c.now.Add(7*time.Second), 0, 100, &c.fx)
 
 	var got Ending

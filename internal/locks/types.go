@@ -340,6 +340,7 @@ type HolderView struct {
 	Shared  bool
 	Since   Time          // when the grant was made
 	Lease   time.Duration // left
+	Waited  time.Duration // in the queue, rounded up to a millisecond
 	Liveness
 }
 

@@ -25,7 +25,7 @@ func (t *Table) View(now Time, key []byte, maxHolders, maxWaiters int) KeyView {
 	for _, c := range holders[:min(len(holders), maxHolders)] {
 		v.Holders = append(v.Holders, HolderView{
 			Origin: *t.origins.at(c.origin), Session: c.session, Token: Token(c.id), Ticket: c.ticket,
-			Shared: c.flags&Shared != 0, Since: c.since, Lease: max(c.deadline.Sub(now), 0), Liveness: t.liveness(c),
+			Shared: c.flags&Shared != 0, Since: c.since, Lease: max(c.deadline.Sub(now), 0), Waited: c.waitedTime(), Liveness: t.liveness(c),
 		})
 	}
 	for id := k.qhead; id != 0 && len(v.Waiters) < maxWaiters; id = t.claims.at(id).next {

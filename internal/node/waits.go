@@ -73,8 +73,9 @@ func (n *Node) Deadlocks() []waitgraph.Deadlock {
 }
 
 const (
-	deadlockInterval = time.Second
-	deadlockRest     = 50 // times the duration of a search: on a large table it takes 2 % of a core
+	deadlockInterval    = time.Second
+	maxDeadlockInterval = 15 * time.Second
+	deadlockRest        = 50 // times the duration of a search: on a large table it takes 2 % of a core
 )
 
 // WatchDeadlocks searches for deadlocks until ctx ends, and reports each new one to the feed and the log.
@@ -89,7 +90,7 @@ func (n *Node) WatchDeadlocks(ctx context.Context) {
 		}
 		began := time.Now()
 		found := n.FindDeadlocks(nil)
-		timer.Reset(max(deadlockInterval, deadlockRest*time.Since(began)))
+		timer.Reset(min(max(deadlockInterval, deadlockRest*time.Since(began)), maxDeadlockInterval))
 		known := map[string][]string{} // owners by the first; an owner is in one deadlock at most
 		for _, d := range n.Deadlocks() {
 			known[d.Owners[0]] = d.Owners

@@ -37,7 +37,7 @@ export function follow() {
 export function togglePause() {
 	if (!pill) return;
 	paused = !paused;
-	pauseButton.textContent = paused ? "Go on" : "Pause";
+	pauseButton.textContent = paused ? "Resume" : "Pause";
 	pauseButton.setAttribute("aria-pressed", String(paused));
 	show();
 	if (!paused) refreshSoon();

@@ -31,7 +31,7 @@ export function offer(table, apply) {
 		button.type = "button";
 		button.className = "button plain";
 		button.textContent = "Show";
-		note.append("Rows have come, gone or changed places. ", button);
+		note.append("Rows were added, removed or reordered. ", button);
 		table.closest(".scroll").before(note);
 	}
 	note.querySelector("button").onclick = () => {

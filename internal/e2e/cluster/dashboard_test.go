@@ -38,7 +38,7 @@ func TestDashboardThroughAFailover(t *testing.T) {
 	one.kill()
 	first.Until(pageState + " === 'lost' && !document.getElementById('elsewhere').hidden")
 	first.MustShow("held")
-	if text := browsertest.Eval[string](first, "document.getElementById('elsewhere').innerText"); text != "n1 does not answer. The same page on n2, n3" {
+	if text := browsertest.Eval[string](first, "document.getElementById('elsewhere').innerText"); text != "n1 is unreachable. Open this page on n2, n3" {
 		t.Errorf("the page of a node that is gone says %q", text)
 	}
 	second.Until("document.getElementById('self').innerText.includes('active') && document.getElementById('replica').innerText === ''")

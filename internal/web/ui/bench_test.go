@@ -5,12 +5,17 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"slices"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
+	"holdfast/internal/history"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
+	"holdfast/internal/waitgraph"
 	"holdfast/internal/web"
 	"holdfast/internal/web/ui"
 )
@@ -26,11 +31,11 @@ func (s tokens) Push(r *locks.Reply) {
 	}
 }
 
-// BenchmarkPages opens pages of a node with a million keys. Each was passed on once, in no order: who holds which lies
-// anywhere in memory, as after a long day.
+// BenchmarkPages opens pages of a node with a million keys, 100,000 waiters and a full history. Each key was
+// handed on once, in random order, which scatters the holders in memory.
 func BenchmarkPages(b *testing.B) {
-	const keys, owners = 1_000_000, 20
-	n, err := node.New(node.Config{Name: "n1", Table: locks.DefaultConfig()})
+	const keys, waiters, owners = 1_000_000, 100_000, 20
+	n, err := node.New(node.Config{Name: "n1", Table: locks.DefaultConfig(), HistoryBytes: 32 << 20})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -52,13 +57,21 @@ func BenchmarkPages(b *testing.B) {
 		take(i, i+1)
 		sessions[i%owners].Do([]locks.Command{{Op: locks.OpRelease, Ref: uint64(i), Key: key(i), Token: got[i]}})
 	}
+	for i := range waiters { // each for another key, under its own label
+		c := locks.Command{Op: locks.OpAcquire, Ref: uint64(i), Key: key(i), Origin: &locks.Origin{Owner: fmt.Sprint("job-", i)}}
+		sessions[i%owners].Do([]locks.Command{c})
+	}
+	fillHistory(n.History(), n.Now(), key)
+	time.Sleep(waitgraph.MinAge) // the deadlock search skips younger waits
 	server, err := web.New(web.Config{Node: n, UI: ui.Config{Mode: ui.Full}})
 	if err != nil {
 		b.Fatal(err)
 	}
-	for _, page := range []string{"/", "/ui/locks", "/ui/locks?sort=held_for", "/ui/locks?sort=owner", "/ui/locks?q=*77*"} {
+	for _, page := range []string{"/", "/ui/locks", "/ui/locks?sort=held_for", "/ui/locks?sort=owner", "/ui/locks?q=*77*",
+		"/ui/lock?key=none", "/ui/owner?name=job-7", "/v1/owner?name=host-1/bench", "/v1/deadlocks", "/v1/history?owner=none", "/v1/hot-keys"} {
 		b.Run(page, func(b *testing.B) {
 			b.ReportAllocs()
+			defer probeLocks(b, n)()
 			var began, ended syscall.Rusage
 			syscall.Getrusage(0, &began)
 			defer func() {
@@ -73,5 +86,45 @@ func BenchmarkPages(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+// fillHistory fills every class with records of distinct keys.
+func fillHistory(store *history.Store, now locks.Time, key func(int) []byte) {
+	kinds := []locks.Ending{
+		{Token: 1, Reason: locks.ByRelease}, {Token: 1, Reason: locks.ByRelease, Waited: time.Millisecond},
+		{Token: 1, Reason: locks.ByRelease, Waited: time.Second}, {Token: 1, Reason: locks.ByRelease, Waited: time.Minute},
+		{Token: 1, Reason: locks.ByExpiry}, {Reason: locks.ByTimeout, Waited: time.Second},
+	}
+	for i := range 600_000 {
+		var batch history.Batch
+		end := kinds[i%len(kinds)]
+		end.Key, end.At, end.Origin = key(i), now, &locks.Origin{Owner: "host-1/bench", Remote: "10.0.3.17:50122"}
+		batch.Add(&end)
+		store.Add(batch)
+	}
+}
+
+// probeLocks times an acquire and its release every millisecond, until stop reports the p99.
+func probeLocks(b *testing.B, n *node.Node) (stop func()) {
+	var took []time.Duration
+	var done atomic.Bool
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		got, key := make(tokens, 1), []byte("probe")
+		s := n.Open(locks.Origin{}, got)
+		defer s.Close()
+		for ; len(took) == 0 || !done.Load(); time.Sleep(time.Millisecond) {
+			began := time.Now()
+			s.Do([]locks.Command{{Op: locks.OpAcquire, Key: key}})
+			s.Do([]locks.Command{{Op: locks.OpRelease, Key: key, Token: got[0]}})
+			took = append(took, time.Since(began))
+		}
+	})
+	return func() {
+		done.Store(true)
+		wg.Wait()
+		slices.Sort(took)
+		b.ReportMetric(took[len(took)*99/100].Seconds()*1000, "lock-p99-ms")
 	}
 }

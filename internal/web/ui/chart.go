@@ -51,7 +51,7 @@ type series struct {
 func chartOf(id, title string, samples []node.Sample, write func(float64) string, all ...series) chart {
 	c := chart{ID: id, Title: title, Empty: len(samples) == 0, Marks: marksOf(samples)}
 	if c.Empty {
-		c.Summary = title + ": nothing measured yet."
+		c.Summary = title + ": no data yet."
 		return c
 	}
 	highest := make([]float64, len(all))
@@ -132,10 +132,10 @@ func charts(samples []node.Sample) []chart {
 		chartOf("standing", "Held and waiting", samples, countText,
 			count("held", func(s *node.Sample) float64 { return float64(s.Held) }),
 			count("waiting", func(s *node.Sample) float64 { return float64(s.Waiting) })),
-		chartOf("waits", "Wait for a grant", samples, secondsText,
+		chartOf("waits", "Wait time", samples, secondsText,
 			seconds("p50", func(s *node.Sample) time.Duration { return s.WaitP50 }),
 			seconds("p99", func(s *node.Sample) time.Duration { return s.WaitP99 })),
 		chartOf("lag", "Replication lag", samples, secondsText,
-			seconds("furthest peer", func(s *node.Sample) time.Duration { return s.Lag })),
+			seconds("slowest peer", func(s *node.Sample) time.Duration { return s.Lag })),
 	}
 }

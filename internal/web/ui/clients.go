@@ -53,7 +53,7 @@ var clientColumns = []struct {
 	{column{name: "since", title: "Open for", right: true, desc: true}, func(a, b *node.ClientDetail) int { return b.Since.Compare(a.Since) }},
 	{column{name: "holds", title: "Holds", right: true, desc: true}, func(a, b *node.ClientDetail) int { return cmp.Compare(a.Holds, b.Holds) }},
 	{column{name: "waiting", title: "Waiting", right: true, desc: true}, func(a, b *node.ClientDetail) int { return cmp.Compare(a.Waiting, b.Waiting) }},
-	{column{name: "pending", title: "Unanswered", right: true, desc: true, extra: true}, func(a, b *node.ClientDetail) int { return cmp.Compare(a.Pending, b.Pending) }},
+	{column{name: "pending", title: "Pending", right: true, desc: true, extra: true}, func(a, b *node.ClientDetail) int { return cmp.Compare(a.Pending, b.Pending) }},
 	{column{name: "buffered", title: "Buffered", right: true, desc: true, extra: true}, func(a, b *node.ClientDetail) int { return cmp.Compare(a.Buffered, b.Buffered) }},
 }
 

@@ -37,22 +37,22 @@ const eventsShown = 200
 
 func (u *UI) events(w http.ResponseWriter, r *http.Request) {
 	v := r.URL.Query()
-	p := eventsPage{Kind: kindNamed(v.Get("kind")).name, Prefix: v.Get("prefix"), Empty: "Nothing has happened."}
+	p := eventsPage{Kind: kindNamed(v.Get("kind")).name, Prefix: v.Get("prefix"), Empty: "No events yet."}
 	for _, k := range kinds {
 		p.Kinds = append(p.Kinds, choice{k.title, eventsURL(k.name, p.Prefix), k.name == p.Kind})
 	}
 	p.frame = u.frame(r, "events", "Events")
 	switch {
 	case p.Kind == "grant" && p.Prefix == "":
-		p.Empty = "Grants and releases are told for a prefix of keys only: name one above."
+		p.Empty = "Enter a key prefix to see grants and releases."
 	case p.Kind == "grant":
-		p.Watch, p.Empty = p.Prefix, "Nothing yet. Grants and releases are kept from when somebody watches them: this page does, where JavaScript is on."
+		p.Watch, p.Empty = p.Prefix, "Nothing yet. Grants and releases are recorded only while they are watched, which this page does if JavaScript is enabled."
 		fallthrough
 	default:
 		p.Events = eventRows(u.sight(r).events(EventFilter{Kind: p.Kind, Prefix: p.Prefix}, eventsShown), p.now)
 	}
 	if p.Kind != "grant" && p.Kind+p.Prefix != "" {
-		p.Empty = "Nothing that fits the filter is remembered."
+		p.Empty = "No recent events match the filter."
 	}
 	write(w, r, http.StatusOK, eventsView(p))
 }

@@ -11,10 +11,10 @@ type kind struct {
 var kinds = []kind{
 	{name: "", title: "All"},
 	{"role", "Roles", []feed.Type{feed.Role}},
-	{"handoff", "Hand-offs", []feed.Type{feed.Handoff}},
+	{"handoff", "Switchovers", []feed.Type{feed.Handoff}},
 	{"peer", "Peers", []feed.Type{feed.Peer, feed.TwoActives, feed.Cluster}},
 	{"merge", "Merges", []feed.Type{feed.Merge, feed.Superseded}},
-	{"expired", "Ran out", []feed.Type{feed.Expired}},
+	{"expired", "Expiries", []feed.Type{feed.Expired}},
 	{"timeout", "Timeouts", []feed.Type{feed.Timeout}},
 	{"deadlock", "Deadlocks", []feed.Type{feed.Deadlock}},
 	{"operator", "Operators", []feed.Type{feed.Operator, feed.Forced, feed.Removed}},
@@ -62,14 +62,14 @@ var meanings = map[feed.Type]meaning{
 	feed.TwoActives: {Alarm, ""},
 	feed.Cluster:    {Warning, ""},
 	feed.Operator:   {Warning, ""},
-	feed.Expired:    {Warning, "the lease ran out"},
-	feed.Forced:     {Warning, "taken from its holder by an operator"},
-	feed.Superseded: {Alarm, "gave way to another grant when two states were merged"},
-	feed.Removed:    {News, "a waiter was taken out by an operator"},
-	feed.Timeout:    {News, "a wait ended without a grant"},
+	feed.Expired:    {Warning, "lease expired"},
+	feed.Forced:     {Warning, "force-released by an operator"},
+	feed.Superseded: {Alarm, "superseded by another grant after a split brain"},
+	feed.Removed:    {News, "waiter removed by an operator"},
+	feed.Timeout:    {News, "wait timed out"},
 	feed.Deadlock:   {Alarm, "suspected deadlock"},
-	feed.Auth:       {Warning, "an auth token was refused"},
-	feed.Limit:      {Warning, "a limit is reached"},
+	feed.Auth:       {Warning, "authentication failed"},
+	feed.Limit:      {Warning, "limit reached"},
 	feed.Grant:      {News, "granted"},
 	feed.Release:    {News, "released"},
 }
@@ -83,13 +83,13 @@ func eventOf(one *feed.Notice) Event {
 	}
 	switch {
 	case one.Type == feed.Role:
-		e.Text = "became " + one.Role + ": " + one.Text
+		e.Text = "became " + one.Role + ": " + phrase(one.Text)
 	case one.Type == feed.Operator:
 		e.Text = one.Action
 	case m.text != "" && one.Text != "":
 		e.Text += ": " + one.Text
 	case one.Text != "":
-		e.Text = one.Text
+		e.Text = phrase(one.Text)
 	}
 	if one.Node != "" {
 		e.Text = one.Node + ": " + e.Text

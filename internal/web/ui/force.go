@@ -45,10 +45,10 @@ func (u *UI) mayAct(w http.ResponseWriter, r *http.Request, title, key string) b
 	}
 	n := notice{
 		frame: u.frame(r, "locks", title), Link: "/ui/locks", Go: "Keys",
-		Text: "This node is not the active: it can't take a lock from anybody. Nothing was changed.",
+		Text: "Only the active node can do this. Nothing was changed.",
 	}
 	if n.Replica != nil && n.Replica.URL != "" {
-		n.Text += " Open the page on the active, and decide by what it shows there."
+		n.Text += " Open the page there and check the current state first."
 		n.Link, n.Go = n.Replica.URL, "Open "+n.Replica.Active
 	}
 	u.say(w, r, http.StatusConflict, n)
@@ -63,7 +63,7 @@ func (u *UI) forceForm(w http.ResponseWriter, r *http.Request) {
 	}
 	p := u.forcePage(r, key, v.Get("token"))
 	if p.Gone || p.Changed {
-		p.Problem = "The holder is another one than on the page that you came from."
+		p.Problem = "The holder has changed since the previous page."
 	}
 	write(w, r, http.StatusOK, forceView(p))
 }
@@ -117,7 +117,7 @@ func (u *UI) force(w http.ResponseWriter, r *http.Request) {
 	case err != nil:
 		refuse(http.StatusBadRequest, "The form has no token. Nothing was changed.")
 	case typed != key:
-		refuse(http.StatusBadRequest, "What you typed is not the key. Nothing was changed.")
+		refuse(http.StatusBadRequest, "The confirmation does not match the key. Nothing was changed.")
 	case unfit != nil:
 		refuse(http.StatusBadRequest, reasonProblem(unfit))
 	default:
@@ -131,18 +131,18 @@ func (u *UI) forceNow(w http.ResponseWriter, r *http.Request, key string, token 
 		locks.Command{Op: locks.OpForce, Key: []byte(key), Token: token})
 	switch {
 	case !ok:
-		refuse(http.StatusServiceUnavailable, "The node did not answer in time: whether it was done is not known. Look at the key again.")
+		refuse(http.StatusServiceUnavailable, "The node did not respond in time, so the outcome is unknown. Check the key again.")
 	case reply.Code == locks.ForceDone:
 		redirect(w, r, keyURL(key)+"&done=forced")
 	case reply.Code == locks.HolderChanged:
 		refuse(http.StatusConflict, "The holder changed since you opened this page. Nothing was changed.")
 	default:
-		refuse(http.StatusConflict, "It could not be done ("+reply.Code.String()+"). Nothing was changed.")
+		refuse(http.StatusConflict, "The request failed ("+reply.Code.String()+"). Nothing was changed.")
 	}
 }
 
 func reasonProblem(unfit error) string {
-	return "The reason " + unfit.Error() + "; it is for the events and the log. Nothing was changed."
+	return "The reason " + unfit.Error() + ". Nothing was changed."
 }
 
 // act runs the command of an operator, and tells of it whatever becomes of it: one

@@ -60,7 +60,7 @@ func roleBadge(r node.Role, frozen bool) badge {
 	case frozen && r != node.Stopping:
 		return badge{"frozen", "frozen"}
 	case r == 0:
-		return badge{"never heard", "gone"}
+		return badge{"unknown", "gone"}
 	}
 	return badge{r.String(), r.String()}
 }
@@ -136,9 +136,9 @@ func behind(members []node.Member, active string) string {
 	}
 	switch {
 	case self == nil || other == nil || !self.Synced || self.Epoch != other.Epoch:
-		return "not in step"
+		return "out of sync"
 	case other.Seq <= self.Seq:
-		return "in step"
+		return "in sync"
 	case other.Seq == self.Seq+1:
 		return "1 event behind"
 	}

@@ -48,7 +48,7 @@ func keyModel() keyPage {
 	past := history.Record{Owner: trick, Token: 4000, Ended: noon.Add(-9 * time.Second), Waited: time.Second, Held: 10 * time.Second, Outcome: locks.ByExpiry}
 	p.History = historyList{Rows: []recordRow{recordRowOf(&past, true)}, WithOwner: true, Complete: momentOf(noon.Add(-time.Hour))}
 	p.Timeline = timelineOf(append(currentRecords(&v, locks.Time(9*time.Second), noon), past))
-	p.Flash = &flash{"good", "The lock was taken from its holder:", runs(trick)}
+	p.Flash = &flash{"good", "Force-released", runs(trick)}
 	return p
 }
 
@@ -74,11 +74,11 @@ func TestGolden(t *testing.T) {
 		"chart":       chartView(charts([]node.Sample{{At: noon, Role: node.Standby}, {At: noon.Add(time.Second), Role: node.Active, Grants: 3}})[0]),
 		"empty-chart": chartView(charts(nil)[0]),
 		"nodes": nodesTable(nodeRows([]node.Member{
-			{Rank: 0, Name: "n1", Self: true, Alive: true, Role: node.Active, Synced: true, Epoch: 8, Seq: 1200, Since: noon.Add(-time.Hour), Reason: "started"},
+			{Rank: 0, Name: "n1", Self: true, Alive: true, Role: node.Active, Synced: true, Epoch: 8, Seq: 1200, Since: noon.Add(-time.Hour), Reason: "hand-off, take-back"},
 			{Rank: 1, Name: "n2", Refused: "another secret", HTTP: []string{"http://10.0.0.2:7621"}},
 		}, noon, false)),
 		"take-back": takeBackOff("n2", "n1"),
-		"standout":  standoutView(standout{"Held longest", "", []standoutRow{{trick, trick, "3 s"}}, "/ui/locks"}),
+		"standout":  standoutView(standout{"Held longest", "", []standoutRow{{trick, trick, "3 s"}}, "/ui/locks", "held by"}),
 		"key-row": keyRowView(keyRowOf(&locks.Row{
 			Key: trick, Owner: trick, Token: 4104, Holders: 3, Slots: 4, Mode: locks.ModeSemaphore, LeaseEnds: locks.Time(12 * time.Second), Waiters: 2,
 		}, locks.Time(9*time.Second), true)),

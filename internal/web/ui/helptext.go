@@ -6,7 +6,7 @@ var shortcuts = []struct{ key, does string }{
 	{"j", "Next row"},
 	{"k", "Previous row"},
 	{"Enter", "Open the row"},
-	{"p", "Pause, or go on"},
+	{"p", "Pause or resume"},
 	{"t", "Next theme"},
 	{"?", "This help"},
 }
@@ -16,9 +16,9 @@ var helpRoles = []struct {
 	meaning string
 }{
 	{badge{"active", "active"}, "grants the locks"},
-	{badge{"standby", "standby"}, "has all that the active has, and takes over when it goes"},
-	{badge{"joining", "joining"}, "is being brought into step"},
-	{badge{"frozen", "frozen"}, "grants nothing for a moment, while the service is handed over"},
-	{badge{"stopping", "stopping"}, "serves until it has handed over"},
-	{badge{"not heard", "gone"}, "is silent for longer than the suspicion time"},
+	{badge{"standby", "standby"}, "replicates the active node and takes over if it fails"},
+	{badge{"joining", "joining"}, "is catching up"},
+	{badge{"frozen", "frozen"}, "pauses grants briefly during a switchover"},
+	{badge{"stopping", "stopping"}, "serves until its switchover is complete"},
+	{badge{"unreachable", "gone"}, "has not responded within the failure-detection timeout"},
 }

@@ -720,7 +720,7 @@ func timelineView(t timeline) templ.Component {
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
-			for _, l := range []fact{{"hold", "held"}, {"lost", "not released"}, {"wait", "waiting"}, {"failed", "not granted"}} {
+			for _, l := range []fact{{"hold", "held"}, {"lost", "held, then lost"}, {"wait", "waiting"}, {"failed", "not granted"}} {
 				templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 60, "<span class=\"legend\"><svg aria-hidden=\"true\">")
 				if templ_7745c5c3_Err != nil {
 					return templ_7745c5c3_Err

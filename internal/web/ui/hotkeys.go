@@ -10,12 +10,18 @@ import (
 type hotKeys struct {
 	Period string
 	Lists  []standout // none while history is disabled
+
+	freshUntil time.Time
 }
 
-func (s sight) hotKeys(now time.Time) hotKeys {
+// hotKeysReuse times the duration of a ranking is how long it is reused: seconds with a full history.
+const hotKeysReuse = 50
+
+func (s sight) hotKeys(previous hotKeys) hotKeys {
+	began, now := time.Now(), s.u.cfg.Node.WallTime(s.u.cfg.Node.Now())
 	store, since := s.u.cfg.Node.History(), now.Add(-history.HotWindow)
-	if !store.Enabled() {
-		return hotKeys{}
+	if !store.Enabled() || began.Before(previous.freshUntil) {
+		return previous
 	}
 	hot := store.Hot(history.Query{Since: since, Visible: s.sees, Limit: standoutRows})
 	list := func(title, empty, outcome string, keys []history.KeyTotals, figure func(history.KeyTotals) string) standout {
@@ -25,7 +31,7 @@ func (s sight) hotKeys(now time.Time) hotKeys {
 		}
 		return l
 	}
-	h := hotKeys{"in the last hour", []standout{
+	h := hotKeys{Period: "in the last hour", freshUntil: began.Add(hotKeysReuse * time.Since(began)), Lists: []standout{
 		list("Most time waited", "No waits.", "", hot.Waited, func(k history.KeyTotals) string { return span(k.Waited) }),
 		list("Most expiries", "No expiries.", "expired", hot.Expiries, func(k history.KeyTotals) string { return number(k.Expiries) }),
 		list("Most timeouts", "No timeouts.", "timeout", hot.Timeouts, func(k history.KeyTotals) string { return number(k.Timeouts) }),

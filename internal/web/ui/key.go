@@ -122,7 +122,7 @@ func holderRowOf(key string, h *locks.HolderView, now locks.Time, operate, acts 
 func waiterRowOf(key string, w *locks.WaiterView, now locks.Time, acts bool) waiterRow {
 	row := waiterRow{
 		Position: number(w.Position), Owner: w.Origin.Owner, Remote: orElse(w.Origin.Remote, "–"),
-		Waited: span(now.Sub(w.Since)), Left: "no bound", Shared: w.Shared, Connected: w.Connected,
+		Waited: span(now.Sub(w.Since)), Left: "no limit", Shared: w.Shared, Connected: w.Connected,
 	}
 	if w.Wait > 0 {
 		row.Left = span(w.Wait)
@@ -137,28 +137,24 @@ func waiterRowOf(key string, w *locks.WaiterView, now locks.Time, acts bool) wai
 func forecast(v *locks.KeyView) string {
 	switch {
 	case v.HoldersTotal == 0 && v.WaitersTotal == 0:
-		return "Whoever asks for this key gets it at once."
+		return "The next request for this key is granted immediately."
 	case v.HoldersTotal == 0:
-		return "It is about to be given to the first in line."
+		return "It is about to be granted to the first waiter."
 	}
 	soonest := v.Holders[0].Lease
 	for i := range v.Holders {
 		soonest = min(soonest, v.Holders[i].Lease)
 	}
-	ends := "If its holder does nothing, the lease runs out in " + span(soonest)
+	ends := "If its holder does nothing, the lease expires in " + span(soonest)
 	if v.HoldersTotal > 1 {
-		ends = "If its holders do nothing, the first lease runs out in " + span(soonest)
+		ends = "If its holders do nothing, the first lease expires in " + span(soonest)
 	}
 	if v.WaitersTotal == 0 {
-		return ends + ", and the key is free then."
+		return ends + "."
 	}
-	next := v.Waiters[0].Origin.Owner
-	text := ends + "; then the first in line gets it"
-	if plain := runs(next); len(plain) == 1 && !plain[0].Code {
-		text += ": “" + next + "”"
-	}
+	text := ends + ". The first waiter is next"
 	if w := v.Waiters[0].Wait; w > 0 && w < soonest {
-		text += ", unless it stops waiting before, in " + span(w)
+		text += ", but it times out sooner, in " + span(w)
 	}
 	return text + "."
 }
@@ -166,8 +162,8 @@ func forecast(v *locks.KeyView) string {
 // flashOf says what a form has done, from the address that it led to.
 func flashOf(v url.Values, key string) *flash {
 	texts := map[string]string{
-		"forced":  "The lock was taken from its holder:",
-		"removed": "The waiter was taken out of the queue of",
+		"forced":  "Force-released",
+		"removed": "Removed a waiter from the queue of",
 	}
 	if text := texts[v.Get("done")]; text != "" {
 		return &flash{"good", text, runs(key)}

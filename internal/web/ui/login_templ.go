@@ -46,7 +46,7 @@ func loginView(theme, back, problem string) templ.Component {
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
-			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 2, "<h1>This node asks who you are</h1>")
+			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 2, "<h1>Sign in to Holdfast</h1>")
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
@@ -80,7 +80,7 @@ func loginView(theme, back, problem string) templ.Component {
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
-			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 5, "\"> <label><span>Auth token</span> <input type=\"password\" name=\"token\" required autofocus autocomplete=\"current-password\"></label><p class=\"buttons\"><button class=\"button\">Sign in</button></p></form><p>It stays for twelve hours, or until you sign out. Programs send their token as <code>Authorization: Bearer …</code> or <code>X-Holdfast-Auth: …</code>; never put it into an address.</p></main>")
+			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 5, "\"> <label><span>Auth token</span> <input type=\"password\" name=\"token\" required autofocus autocomplete=\"current-password\"></label><p class=\"buttons\"><button class=\"button\">Sign in</button></p></form><p>The session lasts twelve hours, or until you sign out. Programs send their token as <code>Authorization: Bearer …</code> or <code>X-Holdfast-Auth: …</code>; never put it in a URL.</p></main>")
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}

@@ -70,18 +70,18 @@ func TestForecast(t *testing.T) {
 		view locks.KeyView
 		want string
 	}{
-		{locks.KeyView{}, "Whoever asks for this key gets it at once."},
-		{locks.KeyView{WaitersTotal: 1, Waiters: []locks.WaiterView{waiter("w", 0)}}, "It is about to be given to the first in line."},
+		{locks.KeyView{}, "The next request for this key is granted immediately."},
+		{locks.KeyView{WaitersTotal: 1, Waiters: []locks.WaiterView{waiter("w", 0)}}, "It is about to be granted to the first waiter."},
 		{locks.KeyView{HoldersTotal: 1, Holders: []locks.HolderView{holder(time.Minute)}},
-			"If its holder does nothing, the lease runs out in 1 min, and the key is free then."},
+			"If its holder does nothing, the lease expires in 1 min."},
 		{locks.KeyView{HoldersTotal: 2, Holders: []locks.HolderView{holder(time.Hour), holder(time.Minute)}},
-			"If its holders do nothing, the first lease runs out in 1 min, and the key is free then."},
+			"If its holders do nothing, the first lease expires in 1 min."},
 		{locks.KeyView{HoldersTotal: 1, Holders: []locks.HolderView{holder(time.Minute)}, WaitersTotal: 1, Waiters: []locks.WaiterView{waiter("w", 0)}},
-			"If its holder does nothing, the lease runs out in 1 min; then the first in line gets it: “w”."},
+			"If its holder does nothing, the lease expires in 1 min. The first waiter is next."},
 		{locks.KeyView{HoldersTotal: 1, Holders: []locks.HolderView{holder(time.Minute)}, WaitersTotal: 1, Waiters: []locks.WaiterView{waiter("", 0)}},
-			"If its holder does nothing, the lease runs out in 1 min; then the first in line gets it."},
+			"If its holder does nothing, the lease expires in 1 min. The first waiter is next."},
 		{locks.KeyView{HoldersTotal: 1, Holders: []locks.HolderView{holder(time.Minute)}, WaitersTotal: 1, Waiters: []locks.WaiterView{waiter("w\u202e", time.Second)}},
-			"If its holder does nothing, the lease runs out in 1 min; then the first in line gets it, unless it stops waiting before, in 1 s."},
+			"If its holder does nothing, the lease expires in 1 min. The first waiter is next, but it times out sooner, in 1 s."},
 	} {
 		if got := forecast(&c.view); got != c.want {
 			t.Errorf("got  %s\nwant %s", got, c.want)
@@ -90,7 +90,7 @@ func TestForecast(t *testing.T) {
 }
 
 func TestCharts(t *testing.T) {
-	if c := charts(nil)[0]; !c.Empty || c.Summary != "Grants and releases: nothing measured yet." {
+	if c := charts(nil)[0]; !c.Empty || c.Summary != "Grants and releases: no data yet." {
 		t.Errorf("of nothing: %+v", c)
 	}
 	at := time.Date(2026, 12, 1, 16, 0, 0, 0, time.UTC)
@@ -135,7 +135,7 @@ func TestEventOf(t *testing.T) {
 	}{
 		{feed.Notice{Type: feed.Role, Role: "active", Text: "the active is silent"}, "became active: the active is silent"},
 		{feed.Notice{Type: feed.Peer, Node: "n2", Text: "peer-down"}, "n2: peer-down"},
-		{feed.Notice{Type: feed.Expired}, "the lease ran out"},
+		{feed.Notice{Type: feed.Expired}, "lease expired"},
 		{feed.Notice{Type: feed.Release, Text: "withdrawn"}, "released: withdrawn"},
 		{feed.Notice{Type: feed.Operator, Action: "handoff"}, "handoff"},
 	} {
@@ -160,11 +160,11 @@ func TestBehind(t *testing.T) {
 		change func(*node.Member)
 		want   string
 	}{
-		{node.Member{Name: "n1", Epoch: 8, Seq: 10}, nil, "in step"},
+		{node.Member{Name: "n1", Epoch: 8, Seq: 10}, nil, "in sync"},
 		{node.Member{Name: "n1", Epoch: 8, Seq: 11}, nil, "1 event behind"},
 		{node.Member{Name: "n1", Epoch: 8, Seq: 1210}, nil, "1,200 events behind"},
-		{node.Member{Name: "n1", Epoch: 16, Seq: 10}, nil, "not in step"},
-		{node.Member{Name: "n1", Epoch: 8, Seq: 10}, func(m *node.Member) { m.Synced = false }, "not in step"},
+		{node.Member{Name: "n1", Epoch: 16, Seq: 10}, nil, "out of sync"},
+		{node.Member{Name: "n1", Epoch: 8, Seq: 10}, func(m *node.Member) { m.Synced = false }, "out of sync"},
 	} {
 		own := self
 		if c.change != nil {

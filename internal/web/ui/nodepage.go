@@ -47,11 +47,11 @@ func factsOf(st *node.Status, f *frame) []fact {
 		{"Version", orElse(st.Version, "–")},
 		{"Go", runtime.Version() + " " + runtime.GOOS + "/" + runtime.GOARCH},
 		{"Started", momentOf(st.Started).Full + ", " + since(f.now, st.Started) + " ago"},
-		{"Role", st.Role.String() + " for " + since(f.now, st.Since) + ": " + st.Reason},
+		{"Role", st.Role.String() + " for " + since(f.now, st.Since) + ": " + phrase(st.Reason)},
 		{"Epoch", tokenText(st.Epoch)},
 		{"Events in this epoch", number(st.Seq)},
 		{"Default lease", span(st.DefaultLease)},
-		{"Longest lease", span(st.MaxLease)},
+		{"Maximum lease", span(st.MaxLease)},
 		{"Reattach grace", span(st.ReattachGrace)},
 	}
 }
@@ -64,7 +64,7 @@ func certificateFacts(now func() Certificate, at time.Time) []fact {
 	c := now()
 	end := "until " + momentOf(c.Ends).Full
 	if days := int(c.Ends.Sub(at).Hours() / 24); c.Ends.Before(at) {
-		end = "expired since " + momentOf(c.Ends).Full
+		end = "expired on " + momentOf(c.Ends).Full
 	} else {
 		end += ", for another " + counted(days, "day")
 	}
@@ -90,7 +90,7 @@ func limitRows(st *node.Status, c *locks.Config, connections int) []limitRow {
 	count := func(n int64) string { return number(n) }
 	return []limitRow{
 		row("Keys", "HOLDFAST_MAX_KEYS", int64(st.Stats.Keys), int64(c.MaxKeys), count),
-		row("Bytes of keys", "HOLDFAST_MAX_KEY_BYTES", st.Stats.KeyBytes, c.MaxKeyBytes, size),
+		row("Key bytes", "HOLDFAST_MAX_KEY_BYTES", st.Stats.KeyBytes, c.MaxKeyBytes, size),
 		row("Waiters", "HOLDFAST_MAX_WAITERS", int64(st.Stats.Waiters), int64(c.MaxWaiters), count),
 		row("Connections", "HOLDFAST_MAX_CONNECTIONS", int64(st.Sessions), int64(connections), count),
 	}

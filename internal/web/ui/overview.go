@@ -54,6 +54,8 @@ type standout struct {
 	Empty string // what to say where there is nothing
 	Rows  []standoutRow
 	URL   string // the whole list
+
+	Relation string // of a row's owner to its key
 }
 
 type standoutRow struct {
@@ -82,7 +84,7 @@ func (u *UI) overview(w http.ResponseWriter, r *http.Request) {
 	case at.Here:
 		p.Trouble = "This node is active, but " + at.Trouble
 	default:
-		p.Trouble = "This node does not serve while " + at.Trouble
+		p.Trouble = "This node cannot serve while " + at.Trouble
 	}
 	p.Standouts, p.Hot = append(sight.standoutLists(top), sight.expired(p.now)), top.hot
 	write(w, r, http.StatusOK, overviewView(p))
@@ -122,11 +124,11 @@ func flowTiles(st *node.Status, clients []node.Client, samples []node.Sample, li
 	all := []tile{
 		{"Grants", number(last.Grants) + "/s", "", ""},
 		{"Timeouts", number(last.Timeouts) + "/s", "", "/ui/events?kind=timeout"},
-		{"Leases run out", number(expired), "in 10 min", "/ui/events?kind=expired"},
+		{"Expired leases", number(expired), "in 10 min", "/ui/events?kind=expired"},
 		{"Connections", number(st.Sessions), transportsOf(clients), "/ui/clients"},
 	}
 	if limited {
-		all[0].Note, all[1].Note, all[2].Note = "of all keys", "of all keys", "in 10 min, of all keys"
+		all[0].Note, all[1].Note, all[2].Note = "across all keys", "across all keys", "in 10 min, across all keys"
 		all[3].URL = ""
 	}
 	return all
@@ -158,10 +160,10 @@ func nodeRowOf(m *node.Member, now time.Time, frozen bool) nodeRow {
 	row := nodeRow{
 		Rank: number(m.Rank + 1), Name: m.Name, Self: m.Self, Role: roleBadge(m.Role, frozen), Version: orElse(m.Version, "–"),
 		Since: since(now, m.Since), SinceAt: momentOf(m.Since), Epoch: "–", Seq: "–", Lag: "–",
-		Synced: m.Synced, Reason: orElse(m.Reason, "–"), Refused: m.Refused,
+		Synced: m.Synced, Reason: orElse(phrase(m.Reason), "–"), Refused: m.Refused,
 	}
 	if !m.Alive {
-		row.Role = badge{"not heard", "gone"}
+		row.Role = badge{"unreachable", "gone"}
 	}
 	if m.Native != "" {
 		row.Addresses = append(row.Addresses, m.Native)
@@ -177,9 +179,9 @@ func nodeRowOf(m *node.Member, now time.Time, frozen bool) nodeRow {
 	case m.Alive && m.Behind > 0:
 		row.Lag = counted(int(m.Behind), "event") + ", " + span(m.Lag)
 	case m.Alive && m.Synced:
-		row.Lag = "in step"
+		row.Lag = "in sync"
 	case m.Alive:
-		row.Lag = "not in step"
+		row.Lag = "out of sync"
 	}
 	return row
 }

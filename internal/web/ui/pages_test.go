@@ -32,6 +32,10 @@ func views(s *stage) []struct{ name, path string } {
 		{"clients", "/ui/clients"},
 		{"node", "/ui/node"},
 		{"help", "/ui/help"},
+		{"owner", "/ui/owner?name=worker-1"},
+		{"owner-cycle", "/ui/owner?name=" + url.QueryEscape(hostile[0])},
+		{"history", "/ui/history"},
+		{"deadlocks", "/ui/deadlocks"},
 		{"missing", "/ui/nothing"},
 	}
 }
@@ -79,10 +83,15 @@ const besides = `Math.round(Math.max(0, (document.querySelector(".top nav li:las
 func TestPages(t *testing.T) {
 	s := newStage(t, busy)
 	s.furnish()
+	s.deadlock(hostile[0], hostile[4], "secret/")
+	s.past("nightly/report", "deploy/service-03", hostile[1])
 	b := open(t, s)
 	for _, v := range views(s) {
 		b.Visit(v.path)
 		b.Until(settled)
+		if v.name == "deadlocks" {
+			b.Until(`document.querySelector(".cycle") !== null`)
+		}
 		b.checkAccess(v.name)
 		for _, look := range []struct {
 			name, theme string
@@ -95,7 +104,7 @@ func TestPages(t *testing.T) {
 			if wide := eval[int](b, "document.documentElement.scrollWidth"); wide > int(look.width) {
 				t.Errorf("%s, %s: %d pixels wide", v.name, look.name, wide)
 			}
-			if hidden := eval[int](b, besides); slices.Contains([]string{"overview", "keys", "clients"}, v.name) && hidden > 0 {
+			if hidden := eval[int](b, besides); slices.Contains([]string{"overview", "keys", "clients", "history", "owner-cycle"}, v.name) && hidden > 0 {
 				t.Errorf("%s, %s: %d pixels are out of sight", v.name, look.name, hidden)
 			}
 			if look.width > 1000 && eval[bool](b, needless) {

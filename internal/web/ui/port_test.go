@@ -87,7 +87,7 @@ func TestMistypedAddress(t *testing.T) {
 	s := newStage(t, busy)
 	for _, path := range []string{"/locks", "/dashboard", "/static/nothing", "/ui/nothing"} {
 		answer, body := ask(t, s, "GET", path, nil, "Accept", browserAccept)
-		if answer.StatusCode != 404 || !strings.Contains(body, "There is no page at this address") || !strings.Contains(body, `href="/"`) {
+		if answer.StatusCode != 404 || !strings.Contains(body, "This page does not exist") || !strings.Contains(body, `href="/"`) {
 			t.Errorf("%s in a browser: %d %s", path, answer.StatusCode, body)
 		}
 	}
@@ -112,7 +112,7 @@ func TestUnauthenticated(t *testing.T) {
 	s.hold("k", time.Hour)
 	for _, path := range []string{"/", "/ui/locks", "/ui/force?key=k&token=1", "/ui/nothing", "/nothing"} {
 		answer, body := ask(t, s, "GET", path, nil, "Accept", browserAccept)
-		if answer.StatusCode != 401 || answer.Header.Get("WWW-Authenticate") == "" || !strings.Contains(body, "asks who you are") {
+		if answer.StatusCode != 401 || answer.Header.Get("WWW-Authenticate") == "" || !strings.Contains(body, "Sign in to Holdfast") {
 			t.Errorf("%s: %d %s", path, answer.StatusCode, body)
 		}
 	}
@@ -190,7 +190,7 @@ func TestPrefixes(t *testing.T) {
 		status       int
 		says         string
 	}{
-		{"GET", "/", 200, "of all keys"},
+		{"GET", "/", 200, "across all keys"},
 		{"GET", "/ui/locks", 200, `<strong class="figure">2</strong>`},
 		{"GET", "/ui/locks?q=secret", 200, "of 2"},
 		{"GET", "/ui/locks?q=*e*&sort=waiters", 200, "mine/1"},
@@ -202,7 +202,7 @@ func TestPrefixes(t *testing.T) {
 		{"GET", "/ui/events?kind=grant&prefix=", 200, ""},
 		{"GET", "/ui/events?kind=grant&prefix=mine/", 200, "mine/2"},
 		{"GET", "/ui/events?kind=grant&prefix=secret/", 200, "Nothing yet"},
-		{"GET", "/ui/events?kind=auth", 200, "Nothing that fits"},
+		{"GET", "/ui/events?kind=auth", 200, "No recent events match"},
 		{"GET", "/ui/clients", 403, "this request covers all keys"},
 		{"GET", "/ui/node", 403, "this request covers all keys"},
 		{"GET", "/ui/force?" + act.Encode(), 403, ""},
@@ -245,7 +245,7 @@ func TestModes(t *testing.T) {
 			t.Errorf("readonly, POST %s: %d", path, answer.StatusCode)
 		}
 	}
-	if _, body := ask(t, limited, "GET", "/ui/lock?key=k", nil); strings.Contains(body, "/ui/force") || !strings.Contains(body, "read only") {
+	if _, body := ask(t, limited, "GET", "/ui/lock?key=k", nil); strings.Contains(body, "/ui/force") || !strings.Contains(body, "read-only") {
 		t.Errorf("readonly shows %s", body)
 	}
 	if v, _, _ := limited.node.View([]byte("k"), 1, 1); v.HoldersTotal != 1 {
@@ -275,9 +275,9 @@ func TestForms(t *testing.T) {
 		status int
 		says   string
 	}{
-		{url.Values{}, 400, "A key has 1 to 1024 bytes"},
+		{url.Values{}, 400, "A key must be 1 to 1024 bytes"},
 		{url.Values{"key": {"k"}, "token": {"x"}, "typed": {"k"}, "reason": {"r"}}, 400, "no token"},
-		{url.Values{"key": {"k"}, "token": {token}, "typed": {"K"}, "reason": {"r"}}, 400, "not the key"},
+		{url.Values{"key": {"k"}, "token": {token}, "typed": {"K"}, "reason": {"r"}}, 400, "does not match the key"},
 		{url.Values{"key": {"k"}, "token": {token}, "typed": {"k"}, "reason": {"  "}}, 400, "The reason is empty"},
 		{url.Values{"key": {"k"}, "token": {token}, "typed": {"k"}, "reason": {strings.Repeat("r", 256)}}, 400, "The reason is 256 bytes long, at most 255 are allowed"},
 		{url.Values{"key": {"k"}, "token": {token}, "typed": {"k"}, "reason": {"two\nlines"}}, 400, "The reason contains control character U+000A"},

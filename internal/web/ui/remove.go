@@ -32,7 +32,7 @@ func (u *UI) removeForm(w http.ResponseWriter, r *http.Request) {
 	}
 	p := u.removePage(r, key, v.Get("ticket"))
 	if p.Gone {
-		p.Problem = "This attempt does not wait any more."
+		p.Problem = "This request is no longer waiting."
 	}
 	write(w, r, http.StatusOK, removeView(p))
 }
@@ -84,10 +84,10 @@ func (u *UI) removeNow(w http.ResponseWriter, r *http.Request, key string, ticke
 		locks.Command{Op: locks.OpRemoveWaiter, Key: []byte(key), Ticket: ticket})
 	switch {
 	case !ok:
-		refuse(http.StatusServiceUnavailable, "The node did not answer in time: whether it was done is not known. Look at the key again.")
+		refuse(http.StatusServiceUnavailable, "The node did not respond in time, so the outcome is unknown. Check the key again.")
 	case reply.Code == locks.WaiterRemoved:
 		redirect(w, r, keyURL(key)+"&done=removed")
 	default:
-		refuse(http.StatusConflict, "This attempt does not wait any more. Nothing was changed.")
+		refuse(http.StatusConflict, "This request is no longer waiting. Nothing was changed.")
 	}
 }

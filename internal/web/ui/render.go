@@ -42,7 +42,7 @@ func (u *UI) say(w http.ResponseWriter, r *http.Request, status int, n notice) {
 // Missing says that there is no page at the address that was asked for.
 func (u *UI) Missing(w http.ResponseWriter, r *http.Request) {
 	u.say(w, r, http.StatusNotFound, notice{
-		frame: u.frame(r, "", "Not found"), Text: "There is no page at this address.", Link: "/", Go: "Overview",
+		frame: u.frame(r, "", "Not found"), Text: "This page does not exist.", Link: "/", Go: "Overview",
 	})
 }
 
@@ -60,7 +60,7 @@ func (u *UI) form(w http.ResponseWriter, r *http.Request) (url.Values, bool) {
 	r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
 	if err := r.ParseForm(); err != nil {
 		u.say(w, r, http.StatusBadRequest, notice{
-			frame: u.frame(r, "", "Not understood"), Text: "The form could not be read: " + err.Error() + ".", Link: "/", Go: "Overview",
+			frame: u.frame(r, "", "Bad request"), Text: "The form could not be read: " + err.Error() + ".", Link: "/", Go: "Overview",
 		})
 		return nil, false
 	}

@@ -73,8 +73,8 @@ func (u *UI) mayLook(w http.ResponseWriter, r *http.Request, key string) bool {
 		return u.allows(w, r, auth.Read, key)
 	}
 	u.say(w, r, http.StatusBadRequest, notice{
-		frame: u.frame(r, "locks", "No such key"),
-		Text:  fmt.Sprintf("A key has 1 to %d bytes of UTF-8; this address has none like that.", locks.MaxKeyLength),
+		frame: u.frame(r, "locks", "Invalid key"),
+		Text:  fmt.Sprintf("A key must be 1 to %d bytes of UTF-8.", locks.MaxKeyLength),
 		Link:  "/ui/locks", Go: "Keys",
 	})
 	return false
@@ -91,7 +91,7 @@ func (u *UI) allows(w http.ResponseWriter, r *http.Request, scope auth.Scope, ke
 		u.cfg.Refused(r, why, key)
 	}
 	u.say(w, r, http.StatusForbidden, notice{
-		frame: u.frame(r, "", "Not allowed"), Text: "This is not for you to see or to do: " + why + ".", Link: "/ui/locks", Go: "Keys",
+		frame: u.frame(r, "", "Not allowed"), Text: "Access denied: " + why + ".", Link: "/ui/locks", Go: "Keys",
 	})
 	return false
 }

@@ -203,7 +203,7 @@ func members() []node.Member {
 	now := time.Now()
 	return []node.Member{
 		{Rank: 0, Name: "n1", Self: true, Alive: true, Role: node.Active, Version: "v0.2.0", Native: "10.0.0.1:7620", HTTP: []string{"http://10.0.0.1:7621"},
-			Epoch: 231472837469184, Seq: 48122, Synced: true, Since: now.Add(-7*time.Minute - 30*time.Second), Reason: "took the service back"},
+			Epoch: 231472837469184, Seq: 48122, Synced: true, Since: now.Add(-7*time.Minute - 30*time.Second), Reason: "failback"},
 		{Rank: 1, Name: "n2", Alive: true, Role: node.Standby, Version: "v0.2.0", Native: "10.0.0.2:7620", HTTP: []string{"http://10.0.0.2:7621"},
 			Epoch: 231472837469184, Seq: 48120, Synced: true, Behind: 2, Lag: 1300 * time.Microsecond},
 		{Rank: 2, Name: "n3", Role: node.Standby, Version: "v0.1.9", Native: "10.0.0.3:7620", HTTP: []string{"http://10.0.0.3:7621"},
@@ -215,12 +215,12 @@ func members() []node.Member {
 func events(f ui.EventFilter, most int) []ui.Event {
 	now := time.Now()
 	all := []ui.Event{
-		{Seq: 91, At: now.Add(-8 * time.Second), Kind: "expired", Weight: ui.Warning, Key: "deploy/service-31", Owner: "build-7.example/412", Token: 3703565396, Text: "the lease ran out"},
+		{Seq: 91, At: now.Add(-8 * time.Second), Kind: "expired", Weight: ui.Warning, Key: "deploy/service-31", Owner: "build-7.example/412", Token: 3703565396, Text: "lease expired"},
 		{Seq: 90, At: now.Add(-40 * time.Second), Kind: "operator", Weight: ui.Warning, Key: hostile[0], Owner: "cron@db-2", Token: 3703565388, Text: "forced release",
 			Who: "olga", From: "10.0.9.4:61022", Why: "holder crashed, see incident 4711", Result: "done"},
 		{Seq: 88, At: now.Add(-3 * time.Minute), Kind: "timeout", Key: "nightly/report", Owner: "worker-5", Text: "stopped waiting after 5 min", Gap: 1},
-		{Seq: 87, At: now.Add(-7 * time.Minute), Kind: "role", Weight: ui.Warning, Text: "standby became active: took the service back"},
-		{Seq: 80, At: now.Add(-12 * time.Minute), Kind: "peer", Weight: ui.Alarm, Text: "n3 is not heard any more"},
+		{Seq: 87, At: now.Add(-7 * time.Minute), Kind: "role", Weight: ui.Warning, Text: "standby became active: failback"},
+		{Seq: 80, At: now.Add(-12 * time.Minute), Kind: "peer", Weight: ui.Alarm, Text: "n3 is unreachable"},
 	}
 	var fit []ui.Event
 	for _, e := range all {

@@ -22,18 +22,19 @@ const standoutRows = 5
 // for waits, and shares the next with all who do: many who look cost few walks.
 func (s sight) standouts() *standouts {
 	if s.who.Limited() {
-		return s.lookForStandouts()
+		return s.lookForStandouts(hotKeys{})
 	}
 	asked := s.u.cfg.Node.Now()
 	s.u.mu.Lock()
 	defer s.u.mu.Unlock()
-	if s.u.top == nil || s.u.top.at <= asked {
-		s.u.top = s.lookForStandouts()
+	if s.u.top.at <= asked {
+		s.u.top = s.lookForStandouts(s.u.top.hot)
 	}
 	return s.u.top
 }
 
-func (s sight) lookForStandouts() *standouts {
+// lookForStandouts keeps the previous hot keys if they are still fresh.
+func (s sight) lookForStandouts(hot hotKeys) *standouts {
 	rows := s.u.cfg.Node.Rows()
 	limited := s.who.Limited()
 	var held, crowded, waited ranking
@@ -49,7 +50,7 @@ func (s sight) lookForStandouts() *standouts {
 			waited.offer(g, -int64(g.OldestWait()))
 		}
 	})
-	return &standouts{rows.At, held.rows(), crowded.rows(), waited.rows(), s.hotKeys(s.u.cfg.Node.WallTime(rows.At))}
+	return &standouts{rows.At, held.rows(), crowded.rows(), waited.rows(), s.hotKeys(hot)}
 }
 
 // ranking is the rows of the highest numbers, the highest first. Package order finds
@@ -87,17 +88,17 @@ func (r ranking) rows() []locks.Row {
 }
 
 func (s sight) standoutLists(top *standouts) []standout {
-	waiting := standout{Title: "Waiting longest", Empty: "No waiters.", URL: "/ui/locks?min_waiters=1&sort=oldest_wait"}
+	waiting := standout{Title: "Waiting longest", Relation: "wanted by", Empty: "No waiters.", URL: "/ui/locks?min_waiters=1&sort=oldest_wait"}
 	for _, r := range top.waited {
 		if v, _, _ := s.u.cfg.Node.View([]byte(r.Key), 0, 1); len(v.Waiters) > 0 {
 			waiting.Rows = append(waiting.Rows, standoutRow{r.Key, v.Waiters[0].Origin.Owner, span(top.at.Sub(v.Waiters[0].Since))})
 		}
 	}
-	held := standout{Title: "Held longest", Empty: "Nothing is held.", URL: "/ui/locks?sort=held_for"}
+	held := standout{Title: "Held longest", Relation: "held by", Empty: "No locks are held.", URL: "/ui/locks?sort=held_for"}
 	for _, r := range top.held {
 		held.Rows = append(held.Rows, standoutRow{r.Key, r.Owner, span(top.at.Sub(r.HeldSince))})
 	}
-	crowded := standout{Title: "Most waiters", Empty: "Nobody waits.", URL: "/ui/locks?sort=waiters"}
+	crowded := standout{Title: "Most waiters", Relation: "held by", Empty: "No waiters.", URL: "/ui/locks?sort=waiters"}
 	for _, r := range top.crowded {
 		crowded.Rows = append(crowded.Rows, standoutRow{r.Key, r.Owner, number(r.Waiters)})
 	}
@@ -106,7 +107,7 @@ func (s sight) standoutLists(top *standouts) []standout {
 
 // expired lists the leases that ran out within the last hour.
 func (s sight) expired(now time.Time) standout {
-	list := standout{Title: "Ran out in the last hour", Empty: "No lease ran out.", URL: "/ui/events?kind=expired"}
+	list := standout{Title: "Expired in the last hour", Relation: "lost by", Empty: "No expiries.", URL: "/ui/events?kind=expired"}
 	for _, e := range s.events(EventFilter{Kind: "expired"}, standoutRows) {
 		if age := now.Sub(e.At); age < time.Hour {
 			list.Rows = append(list.Rows, standoutRow{e.Key, e.Owner, span(age) + " ago"})

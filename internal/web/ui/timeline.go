@@ -35,7 +35,7 @@ type timelineBar struct {
 // currentRecords describes a key's first holders and waiters as records without an outcome.
 func currentRecords(v *locks.KeyView, now locks.Time, wall time.Time) (records []history.Record) {
 	for _, h := range v.Holders[:min(len(v.Holders), currentInTimeline)] {
-		records = append(records, history.Record{Owner: h.Origin.Owner, Token: h.Token, Ended: wall, Held: now.Sub(h.Since)})
+		records = append(records, history.Record{Owner: h.Origin.Owner, Token: h.Token, Ended: wall, Waited: h.Waited, Held: now.Sub(h.Since)})
 	}
 	for _, w := range v.Waiters[:min(len(v.Waiters), currentInTimeline)] {
 		records = append(records, history.Record{Owner: w.Origin.Owner, Ended: wall, Waited: now.Sub(w.Since)})

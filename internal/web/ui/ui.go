@@ -149,7 +149,7 @@ func New(cfg Config) *UI {
 	if cfg.Events == nil {
 		cfg.Events = fromFeed(cfg.Node.Feed())
 	}
-	return &UI{cfg: cfg}
+	return &UI{cfg: cfg, top: new(standouts)}
 }
 
 // Routes adds the pages to r, all of which show only to those whom the caller

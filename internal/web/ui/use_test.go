@@ -60,7 +60,7 @@ func TestWithoutJavaScript(t *testing.T) {
 	s.furnish()
 	b := open(t, s, browsertest.WithoutScripts())
 	b.Visit("/")
-	b.MustShow("Held", "n3", "not heard", "Grants and releases", "deploy/service-00")
+	b.MustShow("Held", "n3", "unreachable", "Grants and releases", "deploy/service-00")
 	b.Visit("/ui/locks")
 	b.Load(browsertest.Fill("input[name=q]", "*report*"), browsertest.Click(".filter button"))
 	b.MustShow("1 of 81", "nightly/report")
@@ -70,7 +70,7 @@ func TestWithoutJavaScript(t *testing.T) {
 	}
 	b.MustShow("1 of 81", "nightly/report")
 	b.Load(browsertest.Click("th.key a"))
-	b.MustShow("worker-12", "In line: 12")
+	b.MustShow("worker-12", "Waiters: 12")
 }
 
 // What happens on the node shows on an open page, and rows that somebody reads
@@ -95,18 +95,18 @@ func TestLiveUpdates(t *testing.T) {
 	b.Until(settled)
 	third := s.node.Open(locks.Origin{Owner: "third"}, sink{})
 	b.Until("document.querySelector('main').innerText.includes('3 open sessions')")
-	b.MustShow("build-7.example/412", "cron@db-2", "Rows have come, gone or changed places")
+	b.MustShow("build-7.example/412", "cron@db-2", "Rows were added, removed or reordered")
 	third.Close()
 
 	b.Visit("/ui/lock?key=c")
 	b.Until(settled)
 	s.first.Do([]locks.Command{{Op: locks.OpRelease, Key: []byte("c"), Token: s.tokens["c"]}})
-	b.Until("document.querySelector('main').innerText.includes('Nobody holds this key')")
+	b.Until("document.querySelector('main').innerText.includes('No holders')")
 
 	b.Run(browsertest.Click("#pause"))
 	s.hold("c", time.Minute)
 	b.Until("document.getElementById('pill-text').innerText.startsWith('paused')")
-	b.MustShow("Nobody holds this key")
+	b.MustShow("No holders")
 	b.Run(browsertest.Click("#pause"))
 	b.Until("document.querySelector('main').innerText.includes('build-7.example/412')")
 }
@@ -125,11 +125,11 @@ func TestForceRelease(t *testing.T) {
 	b.MustShow("build-7.example/412", first, "worker-1")
 
 	b.Load(browsertest.Fill("input[name=typed]", "nightly"), browsertest.Fill("input[name=reason]", "incident 4711"), browsertest.Click("button.danger"))
-	b.MustShow("What you typed is not the key", "build-7.example/412")
+	b.MustShow("does not match the key", "build-7.example/412")
 
 	s.first.Do([]locks.Command{{Op: locks.OpRelease, Key: []byte(key), Token: s.tokens[key]}})
 	b.Load(chromedp.SetValue(chromedp.CSS("input[name=typed]"), key), browsertest.Click("button.danger"))
-	b.MustShow("The holder changed", "Holder now", "worker-1", "Nothing was changed")
+	b.MustShow("The holder changed", "Current holder", "worker-1", "Nothing was changed")
 	if v, _, _ := s.node.View([]byte(key), 1, 9); v.Holders[0].Origin.Owner != "worker-1" || v.WaitersTotal != 1 {
 		t.Fatalf("something was changed: %+v", v)
 	}
@@ -138,7 +138,7 @@ func TestForceRelease(t *testing.T) {
 	}
 
 	b.Leave("/ui/lock?key=nightly%2Freport&done=forced", browsertest.Fill("input[name=typed]", key), browsertest.Click("button.danger"))
-	b.MustShow("The lock was taken from its holder", "worker-2")
+	b.MustShow("Force-released", "worker-2")
 	if v, _, _ := s.node.View([]byte(key), 1, 9); v.Holders[0].Origin.Owner != "worker-2" {
 		t.Errorf("held by %+v", v.Holders)
 	}
@@ -159,9 +159,9 @@ func TestRemoveWaiter(t *testing.T) {
 	b.Load(browsertest.Click("tbody tr:nth-child(2) a.danger"))
 	b.MustShow("worker-2")
 	b.Leave("/ui/lock?key=k&done=removed", browsertest.Fill("input[name=reason]", "stuck"), browsertest.Click("button.danger"))
-	b.MustShow("taken out of the queue", "In line: 1")
+	b.MustShow("Removed a waiter", "Waiters: 1")
 	b.Visit("/ui/remove?key=k&ticket=30303030303030303030303030303032")
-	b.MustShow("does not wait any more")
+	b.MustShow("is no longer waiting")
 }
 
 // Whatever a key is called, it is shown as text and leads to its own page.
@@ -187,7 +187,7 @@ func TestHostileKeys(t *testing.T) {
 	b.Visit("/ui/force?" + url.Values{"key": {hostile[0]}, "token": {tokenOf(s, hostile[0])}}.Encode())
 	b.Leave("/ui/lock?key="+url.QueryEscape(hostile[0])+"&done=forced",
 		browsertest.Fill("input[name=typed]", hostile[0]), browsertest.Fill("input[name=reason]", hostile[1]), browsertest.Click("button.danger"))
-	b.MustShow("taken from its holder", hostile[0])
+	b.MustShow("Force-released", hostile[0])
 }
 
 // A standby says that it is one, leads to the active, and changes nothing.
@@ -214,7 +214,7 @@ func TestStandby(t *testing.T) {
 		t.Error("a standby offers to force a release")
 	}
 	b.Visit("/ui/force?key=k&token=" + tokenOf(s, "k"))
-	b.MustShow("This node is not the active", "Open n2")
+	b.MustShow("Only the active node", "Open n2")
 	form := url.Values{"key": {"k"}, "typed": {"k"}, "token": {tokenOf(s, "k")}, "reason": {"r"}}
 	answer, body := ask(t, s, "POST", "/ui/force", form)
 	if answer.StatusCode != 409 || !strings.Contains(body, `href="http://10.0.0.2:7621/"`) {
@@ -257,7 +257,7 @@ func TestSignedOutMeanwhile(t *testing.T) {
 		s.hold("k", time.Hour)
 		return none, nil
 	})
-	b.MustShow("This node asks who you are")
+	b.MustShow("Sign in to Holdfast")
 	b.Forgive("401")
 	b.Forgive("WebSocket")
 }

@@ -1,0 +1,95 @@
+package ui_test
+
+import (
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"holdfast/internal/auth"
+	"holdfast/internal/history"
+	"holdfast/internal/locks"
+	"holdfast/internal/node"
+	"holdfast/internal/node/feed"
+	"holdfast/internal/web"
+)
+
+// deadlock makes two owners wait for each other, on "mine/a" and on a key with the prefix.
+func (s *stage) deadlock(one, other, prefix string) {
+	for _, r := range [][2]string{{one, "mine/a"}, {other, prefix + "b"}, {one, prefix + "b"}, {other, "mine/a"}} {
+		s.second.Do([]locks.Command{{Op: locks.OpAcquire, Key: []byte(r[1]), Lease: time.Hour, Origin: &locks.Origin{Owner: r[0]}}})
+	}
+}
+
+// past records an expired hold and a timeout for each key.
+func (s *stage) past(keys ...string) {
+	var b history.Batch
+	for _, key := range keys {
+		end := locks.Ending{Key: []byte(key), Origin: &locks.Origin{Owner: "worker-1"}, At: s.node.Now(), Waited: time.Minute, Reason: locks.ByTimeout}
+		b.Add(&end)
+		end.Token, end.Held, end.Reason = 123456789, time.Minute, locks.ByExpiry
+		b.Add(&end)
+	}
+	s.node.History().Add(b)
+}
+
+func TestOnCallPagesRespectPrefixes(t *testing.T) {
+	t.Parallel()
+	s := newStage(t, func(c *web.Config) {
+		c.Auth = auth.NewGuard([]auth.Token{
+			{Name: "some", Hash: auth.HashOf([]byte("some")), Rights: auth.Rights{Scope: auth.Read, Prefixes: []string{"mine/"}}},
+			{Name: "all", Hash: auth.HashOf([]byte("all")), Rights: auth.Rights{Scope: auth.Operate}},
+		})
+	})
+	s.deadlock("worker-1", "worker-2", "secret/")
+	s.past("mine/a", "secret/c")
+	events, err := s.node.Feed().Subscribe(feed.Filter{Types: []feed.Type{feed.Deadlock}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer events.Close()
+	var watcher sync.WaitGroup
+	watcher.Go(func() { s.node.WatchDeadlocks(t.Context()) })
+	t.Cleanup(watcher.Wait)
+	if _, err := events.Next(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for path, hidden := range map[string][]string{
+		"/":                       {"secret/c", "suspected deadlock"},
+		"/ui/history":             {"secret/c", "123456789"},
+		"/ui/owner?name=worker-1": {"secret/b", "secret/c"},
+		"/ui/owner?name=worker-2": {"secret/b"},
+		"/ui/deadlocks":           {"secret/b"},
+		"/ui/events":              {"secret/b"},
+	} {
+		for _, who := range []string{"all", "some"} {
+			res, body := ask(t, s, "GET", path, nil, "X-Holdfast-Auth", who)
+			for _, text := range hidden {
+				if shown := strings.Contains(body, text); res.StatusCode != 200 || shown != (who == "all") {
+					t.Errorf("%s as %s: status %d, %q shown: %v", path, who, res.StatusCode, text, shown)
+				}
+			}
+		}
+	}
+}
+
+func TestLinks(t *testing.T) {
+	s := newStage(t, func(c *web.Config) {
+		c.UI.Members = func() []node.Member { // as in deploy/docker-compose.yml
+			return []node.Member{{Name: "n2", Alive: true, HTTP: []string{"http://n2:7621", "http://localhost:7631"}}}
+		}
+	})
+	for range 11 {
+		s.past("k")
+	}
+	for path, want := range map[string]string{
+		"/":                           `href="http://localhost:7631/"`,
+		"/ui/clients":                 `href="/ui/owner?name=cron%40db-2"`,
+		"/ui/lock?key=k":              `href="/ui/history?cursor=`,
+		"/ui/history?since=yesterday": "is not an age",
+	} {
+		if _, body := ask(t, s, "GET", path, nil); !strings.Contains(body, want) || strings.Contains(body, `href="http://n2`) {
+			t.Errorf("%s lacks %s, or links to a container's name", path, want)
+		}
+	}
+}
