@@ -50,7 +50,7 @@ release: ## archives, .deb, .rpm and client packages in bin/release; REPOSITORY=
 	@VERSION='$(VERSION)' tools/release.sh
 
 .PHONY: generate
-generate: ## write the generated files anew: templ components, docs/configuration.md
+generate: ## regenerate: templ components, docs/configuration.md
 	$(TOOL) templ generate -log-level error
 	go test ./cmd/server ./cmd/server/internal/config -run '^Test(ConfigurationPage|Help|CheckConfig)$$' -rewrite
 
