@@ -136,7 +136,7 @@ func screenshot(tab *browsertest.Tab, name string) {
 		name, theme string
 		width       int64
 	}{{"phone", "light", 390}, {"dark", "dark", 1280}, {"light", "light", 1280}} {
-		tab.Run(browsertest.Scheme(look.theme), chromedp.EmulateViewport(look.width, 1030))
+		tab.Run(browsertest.Scheme(look.theme), chromedp.EmulateViewport(look.width, 1024))
 		png, err := chromedp.Run(tab.Ctx, chromedp.CaptureScreenshot())
 		if err == nil {
 			err = os.WriteFile(filepath.Join(*screenshots, filepath.Base(tab.T.Name())+"-"+name+"-"+look.name+".png"), png, 0o644)
