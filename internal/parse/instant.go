@@ -9,6 +9,9 @@ import (
 // firstTimestamp separates ages from Unix timestamps: 32 years, or September 2001.
 const firstTimestamp = 1e9 * time.Second
 
+// lastYear is the last that RFC 3339 can express. A zone offset can move a time beyond it.
+const lastYear = 9999
+
 var instantLayouts = []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly}
 
 // Instant accepts an age such as "12h", a Unix timestamp in seconds, or an RFC 3339 time. The
@@ -26,7 +29,7 @@ func Instant(text string, now time.Time) (time.Time, error) {
 	}
 	text = strings.Replace(text, " ", "+", 1) // a plus sign that was not escaped in a URL
 	for _, layout := range instantLayouts {
-		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
+		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil && t.UTC().Year() <= lastYear {
 			return t, nil
 		}
 	}

@@ -16,7 +16,7 @@ func TestInstant(t *testing.T) {
 			t.Errorf("%q: %v, %v", text, got, err)
 		}
 	}
-	for _, text := range []string{"", "yesterday", "2027-02-31", "1801353600000"} {
+	for _, text := range []string{"", "yesterday", "2027-02-31", "1801353600000", "9999-12-31T23:59:59-05:00"} {
 		if got, err := Instant(text, now); err == nil {
 			t.Errorf("%q is accepted as %v", text, got)
 		}
