@@ -53,7 +53,7 @@ func (s *Settings) variables() (names []string) {
 var safetyWords = map[string]string{
 	"AUTH": "HOLDFAST_AUTH_TOKEN", "TOKEN": "HOLDFAST_AUTH_TOKEN", "PASSWORD": "HOLDFAST_AUTH_TOKEN", "TOKENS": "HOLDFAST_TOKENS_FILE",
 	"TLS": "HOLDFAST_TLS_CERT", "SSL": "HOLDFAST_TLS_CERT", "CERT": "HOLDFAST_TLS_CERT",
-	"PEER": "HOLDFAST_PEERS", "SECRET": "HOLDFAST_CLUSTER_SECRET", "DATA": "HOLDFAST_DATA_DIR",
+	"PEER": "HOLDFAST_PEERS", "SECRET": "HOLDFAST_CLUSTER_SECRET", "DATA": "HOLDFAST_DATA_DIR", "RAFT": "HOLDFAST_CLUSTER_MODE",
 }
 
 // nearest returns the known variable that name was probably meant to be, or "". A name resembles another if about a
