@@ -17,7 +17,7 @@ import (
 	"holdfast/internal/pgtest"
 )
 
-// Two machines come to the same minute: one runs the job, the other leaves it out.
+// One machine runs the job. The others skip it, even if they start after it has ended.
 func TestCron(t *testing.T) {
 	addr, _ := serve(t)
 	script(t, "sync-orders", "echo syncing; read -r _; echo done")
@@ -38,6 +38,11 @@ func TestCron(t *testing.T) {
 	first.stdin.Close()
 	if code, said := first.exit(); code != 0 || said != "done\n" {
 		t.Errorf("the first machine ended with %d and said %q", code, said)
+	}
+	late := run(t, env, "sh", "-c", line)
+	late.stdin.Close()
+	if code, said := late.exit(); code != 0 || said != "" {
+		t.Errorf("a machine that started after the job ended with %d and said %q", code, said)
 	}
 }
 
