@@ -72,9 +72,6 @@ func newConfigs(m *material) *configs {
 	return c
 }
 
-// Serves says whether there is a certificate to serve with.
-func (k *Keeper) Serves() bool { return k.files.Cert != "" }
-
 // AsksClients says whether clients need a certificate.
 func (k *Keeper) AsksClients() bool { return k.files.ClientCA != "" }
 
