@@ -26,7 +26,7 @@ LABEL org.opencontainers.image.title="Holdfast" \
       org.opencontainers.image.description="Distributed lock server: first come, first served, with fencing tokens" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.version="${VERSION}"
-# Certificates of the public authorities, for TLS to peers and proxies that have one of theirs.
+# Public CA certificates, for TLS to peers and proxies.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build /out/bin/ /bin/
 # A volume mounted here belongs to the user below: HOLDFAST_DATA_DIR=/data.

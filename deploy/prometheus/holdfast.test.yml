@@ -1,4 +1,4 @@
-# Histories, and the alerts that they must bring about: promtool test rules holdfast.test.yml
+# Time series and the alerts that they must raise: promtool test rules holdfast.test.yml
 rule_files:
   - holdfast.rules.yml
 
@@ -156,7 +156,7 @@ tests:
             exp_annotations:
               summary: 'The clocks of n1 and n2 differ by 5s.'
 
-  - name: a queue that only grows, locks that run out, a limit
+  - name: a queue that only grows, locks that expire, a limit
     interval: 1m
     input_series:
       - series: holdfast_role{job="holdfast", instance="n1", role="active"}
