@@ -106,6 +106,9 @@ func (t *Table) startGrace(id uint32) {
 	if c.linked || c.grace != Never && c.grace >= until { // it began in this epoch
 		return
 	}
+	if c.flags&Bound != 0 && t.cfg.KeepInheritedBound {
+		c.session = 0 // StepDown forgets the session only while a grace runs
+	}
 	if !c.needsClient() || t.cfg.KeepInheritedBound && c.delivered() {
 		until = Never
 	}

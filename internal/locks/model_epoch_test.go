@@ -18,7 +18,7 @@ func (m *model) promote(now Time, rank uint8, skew time.Duration) {
 	m.forgetClients()
 	for _, k := range m.keys {
 		for _, c := range slices.Concat(k.holds, k.queue) {
-			c.session, c.set = 0, 0
+			c.session, c.set, c.known = 0, 0, false // none of them is replicated
 			c.limit = c.limit.Add(skew)
 		}
 	}
@@ -76,6 +76,9 @@ func (m *model) regrace(now Time, c *claim) {
 		return
 	}
 	c.grace, c.bound = Never, Never
+	if c.flags&Bound != 0 && m.cfg.KeepInheritedBound {
+		c.session = 0
+	}
 	if c.token == 0 || c.flags&Away != 0 {
 		c.grace = until
 	} else if c.flags&Bound != 0 && !m.cfg.KeepInheritedBound {
