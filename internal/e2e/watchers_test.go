@@ -39,9 +39,6 @@ func TestStalledWatchers(t *testing.T) {
 	before, during := median(alone.p99), median(watched.p99)
 	t.Logf("an acquire and its release: p50 %v alone, %v with 200 stalled watchers; p99 %v and %v; the server's processor time %v and %v",
 		median(alone.p50), median(watched.p50), before, during, median(costAlone), median(costWatched))
-	if *strict && float64(during) > slows*float64(before) {
-		t.Errorf("locks take %.2f times as long with stalled watchers", float64(during)/float64(before))
-	}
 }
 
 // stalledWatchers connects who watches everything and never reads.

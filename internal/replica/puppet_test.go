@@ -223,18 +223,18 @@ func TestRefusals(t *testing.T) {
 		want   string
 	}{
 		"oneself":     {func(h *Hello) { h.Incarnation = 100 }, "leads back to node"},
-		"major":       {func(h *Hello) { h.Major = 2 }, "one minor version apart"},
-		"minor":       {func(h *Hello) { h.Minor = 7 }, "one minor version apart"},
+		"major":       {func(h *Hello) { h.Major = 2 }, "at most one minor version"},
+		"minor":       {func(h *Hello) { h.Minor = 7 }, "at most one minor version"},
 		"older minor": {func(h *Hello) { h.Minor = 4 }, ""},
 		"unlisted":    {func(h *Hello) { h.Name, h.Names = "x", []string{"n0", "n1", "x"}; h.Rank = 2 }, "add it there at the end"},
 		"rank":        {func(h *Hello) { h.Names = []string{"n2", "n1", "n0"}; h.Rank = 0 }, "make the lists alike"},
 		"liar":        {func(h *Hello) { h.Rank = 1 }, "is not in its own"},
 		"no list":     {func(h *Hello) { h.Names = nil }, "is not in its own"},
 		"longer list": {func(h *Hello) { h.Names = append(h.Names, "n3") }, ""},
-		"clock ahead": {func(h *Hello) { h.Wall = 3_601_000 }, "an hour is the most"},
-		"clock back":  {func(h *Hello) { h.Wall = -3_601_000 }, "an hour is the most"},
+		"clock ahead": {func(h *Hello) { h.Wall = 3_601_000 }, "the limit is one hour"},
+		"clock back":  {func(h *Hello) { h.Wall = -3_601_000 }, "the limit is one hour"},
 		"clock edge":  {func(h *Hello) { h.Wall = 3_600_000 }, ""},
-		"clock far":   {func(h *Hello) { h.Wall = -1 << 62 }, "an hour is the most"},
+		"clock far":   {func(h *Hello) { h.Wall = -1 << 62 }, "the limit is one hour"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newPuppet(t, 1, nil)
