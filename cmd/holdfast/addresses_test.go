@@ -59,11 +59,11 @@ func TestDiscoveryWithTLSAndALockOnlyToken(t *testing.T) {
 	}
 }
 
-// Through a tunnel, the port that a node reports may be that of an unrelated local server.
+// Through a tunnel, the port that a node reports may be that of an unrelated local server of the same name.
 func TestDiscoveryRefusesAnotherCluster(t *testing.T) {
-	local, remote := startServer(t), fakeserver.New("remote")
+	local, remote := startServer(t, "HOLDFAST_NODE=n1"), fakeserver.New("n1")
 	remote.Hook = func(c *fakeserver.Conn, r *wire.Request) bool {
-		c.Reply(r, wire.Reply{Status: wire.StatusWelcome, Version: wire.Version, Node: []byte("remote"), HTTP: []byte(local.http)})
+		c.Reply(r, wire.Reply{Status: wire.StatusWelcome, Version: wire.Version, Node: []byte("n1"), HTTP: []byte(local.http + " #0123456789abcdef")})
 		return true
 	}
 	o := command(t.Context(), nil, "show", "job", "--addr", remote.Start(t))

@@ -124,7 +124,8 @@ func (d *daemon) buildPorts() (err error) {
 	tcp := native.DefaultConfig(d.node)
 	tcp.Software = "holdfastd/" + version
 	tcp.HTTPHint = d.http.Addr().String()
-	tcp.HTTP = strings.Join(append([]string{d.http.Addr().String() + string(d.cfg.BasePath)}, d.node.Status().HTTP...), " ")
+	tcp.HTTP = strings.Join(append([]string{d.http.Addr().String() + string(d.cfg.BasePath)}, d.node.Status().HTTP...), " ") +
+		" #" + d.node.Instances()[0]
 	tcp.MaxPending = int(d.cfg.MaxPending)
 	tcp.OutputLimit = int(d.cfg.OutputLimit)
 	tcp.Keepalive = d.cfg.Keepalive.Duration()

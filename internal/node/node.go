@@ -94,6 +94,7 @@ type Node struct {
 	cfg            Config
 	cluster        *Cluster // nil: a node of its own
 	self           replica.Rank
+	instance       string
 	waitForAck     bool // replies wait for a standby's acknowledgement
 	waitForJournal bool // they wait for the journal
 	linearizable   bool // reads and notices wait for the gate too
@@ -199,6 +200,7 @@ func New(cfg Config) (*Node, error) {
 		cfg:            cfg,
 		cluster:        cfg.Cluster,
 		self:           machine.Rank,
+		instance:       instanceOf(machine.Incarnation),
 		waitForJournal: cfg.Journal != nil && cfg.JournalFirst,
 		streams:        cfg.Cluster != nil || cfg.Journal != nil,
 		log:            cfg.log(),

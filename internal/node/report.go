@@ -126,6 +126,7 @@ func (n *Node) nameLocked(r replica.Rank) string {
 
 // peerInfo is what a peer has said of itself when its link came up.
 type peerInfo struct {
+	instance string
 	software string
 	native   string
 	http     []string
@@ -133,7 +134,7 @@ type peerInfo struct {
 
 func (n *Node) peerKnownLocked(a replica.PeerKnown) {
 	h := a.Hello
-	n.peers[a.Peer] = peerInfo{h.Software, h.Native, append([]string(nil), h.HTTP...)}
+	n.peers[a.Peer] = peerInfo{instanceOf(h.Incarnation), h.Software, h.Native, append([]string(nil), h.HTTP...)}
 	if own := limitsOf(&n.cfg.Table); string(own) != string(h.Limits) {
 		n.reportLocked(slog.LevelWarn, "limits differ: a failover to that node changes what is refused", "event", "limits", "peer", h.Name,
 			"theirs", string(h.Limits), "ours", string(own))

@@ -11,7 +11,7 @@ import (
 // and check that both belong to the same cluster.
 type discoveryBody struct {
 	Node       string   `json:"node"`
-	Nodes      []string `json:"nodes"`
+	Instances  []string `json:"instances"`
 	Native     string   `json:"native"`
 	NativePort int      `json:"native_port"`
 	HTTPPort   int      `json:"http_port"`
@@ -23,11 +23,8 @@ type discoveryBody struct {
 func (s *Server) discovery(r *http.Request, _ struct{}) *reply.Response {
 	st := s.node.Status()
 	body := discoveryBody{
-		Node: st.Name, Nodes: []string{}, Native: st.Native, NativePort: s.cfg.NativePort, HTTPPort: s.cfg.HTTPPort,
+		Node: st.Name, Instances: s.node.Instances(), Native: st.Native, NativePort: s.cfg.NativePort, HTTPPort: s.cfg.HTTPPort,
 		TLS: s.cfg.TLS != nil, MayRead: caller(r).Has(auth.Read),
-	}
-	for _, m := range s.members() {
-		body.Nodes = append(body.Nodes, m.Name)
 	}
 	return reply.OK(body, st.Name)
 }

@@ -27,12 +27,17 @@ const Path = "/v1/discovery"
 // Node is what a node's HTTP port reports about it.
 type Node struct {
 	Name       string   `json:"node"`
-	Cluster    []string `json:"nodes"`
+	Instances  []string `json:"instances"`
 	Native     string   `json:"native"` // advertised; may be empty
 	NativePort int      `json:"native_port"`
 	HTTPPort   int      `json:"http_port"`
 	TLS        bool     `json:"tls"`
 	MayRead    bool     `json:"may_read"`
+}
+
+// sameCluster compares instance IDs, because two clusters may use the same node names.
+func (n *Node) sameCluster(welcome *session.Welcome) bool {
+	return slices.ContainsFunc(n.Instances, func(id string) bool { return slices.Contains(welcome.HTTP, "#"+id) })
 }
 
 // ErrOtherPort means that a node responded, but its other port was not found.
@@ -63,7 +68,7 @@ func HTTP(ctx context.Context, addr string, cfg session.Config) (*url.URL, error
 	failures := []error{fmt.Errorf("%s: %w", addr, ErrOtherPort)}
 	for _, base := range httpCandidates(scheme, host, welcome.HTTP) {
 		node, err := describe(ctx, base, cfg)
-		if err == nil && !slices.Contains(node.Cluster, welcome.Node) {
+		if err == nil && !node.sameCluster(welcome) {
 			err = fmt.Errorf("%s %w", base, errOtherCluster)
 		}
 		if err == nil {
@@ -92,7 +97,7 @@ func NativePort(ctx context.Context, base *url.URL, cfg session.Config) (Native,
 	failures := []error{fmt.Errorf("%s: %w", base, ErrOtherPort)}
 	for _, addr := range nativeCandidates(base, &node) {
 		welcome, err := greet(ctx, addr, cfg)
-		if err == nil && !slices.Contains(node.Cluster, welcome.Node) {
+		if err == nil && !node.sameCluster(welcome) {
 			err = fmt.Errorf("%s %w", addr, errOtherCluster)
 		}
 		if err == nil {
