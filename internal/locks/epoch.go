@@ -13,10 +13,12 @@ type epoch struct {
 }
 
 // calmTime is the post-promotion grace: a client that could not extend while no
-// node was active must not lose its key for that. It bounds both how long the
-// grace lasts and how far it postpones any one deadline, so a series of
-// promotions cannot keep a dead holder.
+// node was active must not lose its key for that.
 const calmTime = 2 * time.Second
+
+// maxPostponement bounds how far the grace postpones any one deadline, so a
+// series of promotions cannot keep a dead holder.
+const maxPostponement = calmTime
 
 // Activate begins an epoch: the counter rises to the token clock and above
 // floor, and the first token is taken to name the epoch. What was
@@ -120,7 +122,7 @@ func (t *Table) startGrace(id uint32) {
 // during the post-promotion grace.
 func (t *Table) due(now Time) Time {
 	if now < t.epoch.calm {
-		return now.Add(-calmTime)
+		return now.Add(-maxPostponement)
 	}
 	return now
 }
@@ -129,7 +131,7 @@ func (t *Table) due(now Time) Time {
 func (t *Table) Next() Time {
 	next := t.deadlines.next()
 	if next < t.epoch.calm || t.epoch.cursor != 0 { // the walk may yet set deadlines within the grace
-		return min(next.Add(calmTime), t.epoch.calm)
+		return min(next.Add(maxPostponement), t.epoch.calm)
 	}
 	return next
 }

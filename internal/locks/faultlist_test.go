@@ -95,7 +95,7 @@ var faults = []fault{
 	{"a promotion starts no grace", "epoch.go", "c.setUndelivered(c.flags&Away != 0)\n\tt.setGrace(id, until)", "c.setUndelivered(c.flags&Away != 0)"},
 	{"a promotion takes a grant that nobody asked for as known", "epoch.go", "if !c.needsClient() ||", "if c.state == holding && c.flags&Bound == 0 ||"},
 	{"KeepInheritedBound is ignored", "epoch.go", " || t.cfg.KeepInheritedBound && c.delivered()", ""},
-	{"each promotion restarts the grace of a lease", "epoch.go", "return now.Add(-calmTime)", "return -Never"},
+	{"each promotion restarts the grace of a lease", "epoch.go", "return now.Add(-maxPostponement)", "return -Never"},
 	{"a snapshot restarts the grace of a lease", "snapshot.go", " Overdue: c.overdue(now),", ""},
 	{"followers are not told that a client came back", "acquire.go", "t.sayAway(now, id, 0, fx)\n", ""},
 	{"followers are not told that a client knows its ticket", "decide.go", "t.sayTold(now, id, fx)\n", ""},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -19,7 +20,8 @@ import (
 
 // TestRaftScenarios plays what random faults cannot judge, each under several seeds.
 func TestRaftScenarios(t *testing.T) {
-	for name, play := range raftScenarios {
+	for _, name := range slices.Sorted(maps.Keys(raftScenarios)) {
+		play := raftScenarios[name]
 		t.Run(name, func(t *testing.T) {
 			for seed := uint64(1); seed <= 8; seed++ {
 				c := newRaftCluster(seed, 3)
