@@ -157,6 +157,7 @@ func TestHistorySurvivesTheLossOfEveryNode(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		j.Close() // after a crash it would withdraw its last tickets, which can add a real hold
 		active.done(active.must(), try("last", time.Second), wire.StatusGranted)
 		expectRecords := func(n *node) {
 			if body := n.awaitBody("/v1/history?local=1", `"expired"`); strings.Count(body, `"outcome"`) != holds+1 {
