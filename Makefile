@@ -94,6 +94,17 @@ compare: build ## measure against Redis and servers without locks (3 minutes): t
 bench-raft: setup build ## Raft mode beside etcd, about four minutes; RAFTFLAGS=-parts=endurance for ten minutes with a follower down
 	go -C bench run ./raft $(RAFTFLAGS)
 
+.PHONY: figures
+figures: compare bench-raft ## every measurement in docs/performance.md; needs an idle machine
+	go -C bench run ./raft -parts=endurance
+	go test ./internal/e2e -run '^TestAttacks$$' -count=1 -v
+	tools/replication.sh
+	WORKLOAD=handoff tools/replication.sh
+	tools/sync.sh
+	go test ./internal/native -run '^$$' -bench HistoryCost -benchtime 500x -count 5
+	go test ./internal/web/ui -run '^$$' -bench Pages -benchtime 4x
+	tools/client.sh
+
 .PHONY: soak
 soak: ## long runs, hours: ten million model steps, every seeded fault, 300,000 simulated histories, a thousand kills with a journal, gaps in service, partitions that heal, attacks, a release, the demo with Compose v2, a minute of each fuzz target
 	MODEL_STEPS=10000000 go test ./internal/locks -run '^TestModel$$' -count=1 -v -timeout 2h

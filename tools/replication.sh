@@ -10,7 +10,7 @@
 # With ack an answer waits for the way to the standby and back: how much that costs depends on how many requests are under way.
 # DEPTH (512) is how many on each of eight connections: only there do all three reach their highest throughput.
 #
-# ROUNDS (9), SECONDS_EACH (2), PLACES ("apart together") and PORT (19800, the first of ten) change the run.
+# WORKLOAD (pipelined), ROUNDS (9), SECONDS_EACH (2), PLACES ("apart together") and PORT (19800, the first of ten) change the run.
 . "$(dirname "$0")/measuring.sh"
 rounds=${ROUNDS:-9} each=${SECONDS_EACH:-2} port=${PORT:-19800} depth=${DEPTH:-512}
 
@@ -27,7 +27,7 @@ ticks() { if [[ -n $1 ]]; then sed 's/.*) //' "/proc/$1/stat" | awk '{ print $12
 measure() {
     local active standby
     active=$(ticks "$3") standby=$(ticks "${4:-}")
-    (on 0 bin/holdfast bench --addr "127.0.0.1:$2" -w pipelined -d "$depth" --warmup 1ms -t "${each}s" -o json) >"$work/run"
+    (on 0 bin/holdfast bench --addr "127.0.0.1:$2" -w "${WORKLOAD:-pipelined}" -d "$depth" --warmup 1ms -t "${each}s" -o json) >"$work/run"
     active=$(($(ticks "$3") - active)) standby=$(($(ticks "${4:-}") - standby))
     awk -v active="$active" -v standby="$standby" -v hz="$(getconf CLK_TCK)" '
         /"operations":/ { ops = $2 + 0 } /"operations_per_second":/ { rate = $2 + 0 }
