@@ -225,8 +225,8 @@ func (m *Machine) greeted(l *link, h *Hello) {
 		m.adopt(l, &own)
 	case p.link == 0:
 		m.replace(l, &own)
-	case p.rival.link != 0:
-		m.refuse(l, RefusedDuplicate, m.duplicateText(h))
+	case p.rival.link != 0: // a refusal would end the newcomer, and its predecessor may be dead
+		m.closeLink(l.id, "waiting for a response from the previous process of that name")
 	default:
 		p.asked = p.nonce + 1
 		p.rival = rival{l.id, own, m.now.Add(m.cfg.Suspicion), p.nonce + 1}
@@ -272,6 +272,7 @@ func (m *Machine) attach(r Rank, id LinkID, dialled bool, h *Hello) {
 		p.asked = p.nonce + 1
 	}
 	p.echoed, p.theirs = p.nonce, 0 // only what is sent on this link may be echoed on it
+	p.rival.nonce = p.nonce + 1     // and only such an echo counts against a rival
 	m.act.do(PeerKnown{Peer: r, Hello: h})
 	m.beatTo(r, true)
 }

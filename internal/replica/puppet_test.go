@@ -273,6 +273,20 @@ func TestNamesakes(t *testing.T) {
 			t.Error("the first was not replaced")
 		}
 	})
+	// Only a response proves that the first process lives; further hellos do not.
+	for name, third := range map[string]Incarnation{"the newcomer has two links": 9, "another restart": 10, "a delayed hello of the first": 3} {
+		t.Run(name, func(t *testing.T) {
+			p := newPuppet(t, 1, nil)
+			p.hold[p.peer(2, Heartbeat{Role: Joining, Active: Nobody})] = true
+			p.greet(hello(2, 9))
+			p.greet(hello(2, third))
+			p.run(1100 * time.Millisecond)
+			p.wants("!Refuse")
+			if p.m.peers[2].hello.Incarnation == 3 {
+				t.Error("the first was not replaced")
+			}
+		})
+	}
 	t.Run("the first's link is broken", func(t *testing.T) {
 		p := newPuppet(t, 1, nil)
 		first := p.peer(2, Heartbeat{Role: Active, Active: 2, Complete: true, Position: Position{500, 1}})
