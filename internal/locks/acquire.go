@@ -204,7 +204,9 @@ func (t *Table) repeat(now Time, c *Command, id uint32, fx *Effects) {
 		if cl.delivery = sentOnce; cl.flags&Away == 0 { // this may be a delayed duplicate of an answered request
 			cl.delivery = maybeKnown
 		}
-		t.sayAway(now, id, 0, fx)
+		// Each node's copy of a lease is longer by its replication delay. The response
+		// promises this node's, so the others have to adopt it.
+		t.restate(now, id, 0, fx)
 		moved := t.reclaim(id, c.Session)
 		r := c.answer(Granted, fx)
 		r.Token, r.Lease = Token(cl.id), max(cl.deadline.Sub(now), 0)

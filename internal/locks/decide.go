@@ -113,13 +113,10 @@ func (t *Table) reclaim(id uint32, to Session) (moved bool) {
 	return moved
 }
 
-// sayAway tells followers whether a grant's client knows of it (0) or not (Away):
-// its lease goes on as it is, but whoever takes over ends one that is Away with the grace.
-func (t *Table) sayAway(now Time, id uint32, away Flags, fx *Effects) {
+// restate replicates a grant's remaining lease, and whether its client knows of it (0)
+// or not (Away). After a failover, a grant that is Away ends with the reattach grace.
+func (t *Table) restate(now Time, id uint32, away Flags, fx *Effects) {
 	c := t.claims.at(id)
-	if c.flags&Away == away {
-		return
-	}
 	t.ev = Event{Kind: EventExtend, Flags: away, Key: t.keyOf(t.entries.at(c.entry)), Token: Token(c.id),
 		Lease: max(c.deadline.Sub(now), 0), Overdue: c.overdue(now)}
 	t.commit(now, place{entry: c.entry, claim: id}, fx)
@@ -145,7 +142,9 @@ func (t *Table) undelivered(now Time, id uint32, fx *Effects) {
 		t.endGrant(now, id, ByWithdrawal, t.due(now)+1, fx)
 		return
 	}
-	t.sayAway(now, id, Away, fx)
+	if c.flags&Away == 0 {
+		t.restate(now, id, Away, fx)
+	}
 	c.setUndelivered(true)
 	t.moveTo(id, 0)
 	t.setGrace(id, now.Add(t.cfg.ReattachGrace))

@@ -35,10 +35,9 @@ func (m *model) grantAgain(now Time, h *claim, c *Command) {
 		m.answer(c, NotAllowed)
 		return
 	}
-	if h.known = h.flags&Away == 0; !h.known {
-		h.flags &^= Away
-		m.event(Event{Kind: EventExtend, Key: h.key.name, Token: h.token, Lease: max(h.limit.Sub(now), 0), Overdue: max(now.Sub(h.limit), 0)})
-	}
+	h.known = h.flags&Away == 0
+	h.flags &^= Away
+	m.event(Event{Kind: EventExtend, Key: h.key.name, Token: h.token, Lease: max(h.limit.Sub(now), 0), Overdue: max(now.Sub(h.limit), 0)})
 	moved := m.moveGrant(h, c.Session)
 	m.answerWith(c, Reply{Code: Granted, Token: h.token, Lease: max(h.limit.Sub(now), 0)})
 	m.movedTo(h, moved)

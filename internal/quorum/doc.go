@@ -32,7 +32,8 @@
 //  7. Only a complete, committed checkpoint truncates the log (checkpoint.go).
 //  8. An unknown event, or a whole table that diverges, stops the node (replay.go).
 //  9. An entry applies at its timestamp, which each receiver shifts to its own
-//     clock, so that delay can only lengthen a lease (peers.go).
+//     clock, so that delay can only lengthen a lease (peers.go). Every lease in a
+//     reply is also in the log, even that of a repeated acquire (package locks).
 //  10. The grace after a failover extends a lease by at most 2 s (package locks).
 //  11. An inherited bound grant lasts until its lease ends (package locks).
 //  12. An epoch's tokens start above the log's, the clock and the high-water marks

@@ -54,7 +54,8 @@ func (x *raftConn) Push(r *locks.Reply) {
 	c.oracle.replied(x, r)
 	if reply, at := *r, c.now; r.Op != 0 && r.Code != locks.Queued {
 		c.after(time.Millisecond, func() {
-			if !x.gone && reply.Ref == cl.ref {
+			lost := c.rand.IntN(8) == 0 // the client repeats a request that has taken effect
+			if !x.gone && !lost && reply.Ref == cl.ref {
 				cl.heard(&reply, at)
 			}
 		})

@@ -83,16 +83,19 @@ func (o *oracle) held(cl *raftClient, r *locks.Reply, sentAt time.Duration) {
 	o.holds = append(o.holds, own)
 }
 
-// read looks a key up at a node. If the node confirms it, it must show every lock held then.
+// read looks a key up at a node. If the node confirms it, it must show every lock held
+// then, with at least the lease that its holder counts on.
 func (o *oracle) read(p *process, key int) {
 	view, epoch, _ := p.n.View([]byte(keyName(key)), 100, 0)
 	missing := slices.ContainsFunc(o.holds, func(h *hold) bool {
-		return h.key == key && h.valid(o.c.now) && !slices.ContainsFunc(view.Holders, func(v locks.HolderView) bool { return v.Token == h.token })
+		return h.key == key && h.valid(o.c.now) && !slices.ContainsFunc(view.Holders, func(v locks.HolderView) bool {
+			return v.Token == h.token && o.c.now+v.Lease >= h.until
+		})
 	})
 	stale := epoch < o.epoch
 	p.n.BeginConfirm(epoch, func(committed bool) {
 		if committed && (missing || stale) {
-			o.c.fail("n%d confirmed a read of %s that is stale (%v) or lacks an acknowledged grant (%v)", p.rank, view.Key, stale, missing)
+			o.c.fail("n%d confirmed a read of %s that is stale (%v) or lacks an acknowledged grant or part of its lease (%v)", p.rank, view.Key, stale, missing)
 		}
 	})
 }

@@ -204,6 +204,22 @@ var raftScenarios = map[string]func(*raftCluster){
 		c.wipe(c.nodes[2])
 		check()
 	},
+	"the lease of a repeated acquire survives a failover": func(c *raftCluster) {
+		first, delayed := c.healthy(), c.nodes[1]
+		cmd := locks.Command{Op: locks.OpAcquire, Key: []byte("k"), Lease: 20 * time.Second, Ticket: locks.Ticket{1}}
+		c.slow[[2]int{first.rank, delayed.rank}] = 500 * time.Millisecond // its copy of the lease ends that much later
+		c.call(first, cmd, locks.Granted)
+		c.run(time.Second)
+		c.recover()
+		first.ask(func() { first.n.Handoff("n1") })
+		c.successorOf(first, 2*time.Second)
+		sent := c.now
+		until := sent + c.call(delayed, cmd, locks.Granted).last.Lease
+		delayed.crash()
+		next := c.successorOf(delayed, 2*time.Second)
+		c.run(until - c.now - time.Millisecond)
+		c.call(next, acquire("k", 0, locks.Try), locks.NotGranted)
+	},
 	"frequent failovers do not keep a dead holder": func(c *raftCluster) {
 		leader := c.healthy()
 		c.call(leader, acquire("k", time.Second, 0), locks.Granted)
