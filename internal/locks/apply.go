@@ -1,6 +1,9 @@
 package locks
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // place is what the decider knows of where an event belongs, so that folding
 // it need not look it up again. Zero fields are unknown, or do not exist yet.
@@ -277,15 +280,15 @@ func (t *Table) queue(now Time, e *Event, at place) {
 	if e.Wait > 0 {
 		c.deadline = now.Add(e.Wait)
 	}
-	c.prev = k.qtail
-	if k.qtail == 0 {
+	if k.qhead == 0 {
 		k.qhead = at.claim
 	} else {
-		tail := t.claims.at(k.qtail)
+		c.prev = t.claims.at(k.qhead).prev
+		tail := t.claims.at(c.prev)
 		tail.next = at.claim
 		c.child = tail.child + 1
 	}
-	k.qtail = at.claim
+	t.claims.at(k.qhead).prev = at.claim
 	k.waiters++
 	t.waiters++
 	t.setDeadline(at.claim)
@@ -305,15 +308,11 @@ func (t *Table) unqueue(id uint32) {
 	if !c.ticket.IsZero() {
 		t.byTicket.remove(id)
 	}
-	if c.prev == 0 {
+	t.claims.at(cmp.Or(c.next, k.qhead)).prev = c.prev
+	if id == k.qhead {
 		k.qhead = c.next
 	} else {
 		t.claims.at(c.prev).next = c.next
-	}
-	if c.next == 0 {
-		k.qtail = c.prev
-	} else {
-		t.claims.at(c.next).prev = c.prev
 	}
 	c.next, c.prev, c.child = 0, 0, 0
 	c.state, c.flags = unused, c.flags&^Untold

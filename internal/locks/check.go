@@ -92,7 +92,7 @@ func (s *census) queue(id uint32, k *entry) {
 	for cid := k.qhead; cid != 0; cid = t.claims.at(cid).next {
 		c := t.claims.at(cid)
 		s.claim(cid, c, id, waiting)
-		if n++; n > int(k.waiters) || c.prev != prev {
+		if n++; n > int(k.waiters) || prev != 0 && c.prev != prev {
 			s.fault("queue of key %q is broken at place %d of %d", t.keyOf(k), n, k.waiters)
 			return
 		}
@@ -101,7 +101,7 @@ func (s *census) queue(id uint32, k *entry) {
 		}
 		prev = cid
 	}
-	if n != int(k.waiters) || prev != k.qtail {
+	if n != int(k.waiters) || n > 0 && prev != t.claims.at(k.qhead).prev {
 		s.fault("queue of key %q has %d waiters, counted %d", t.keyOf(k), n, k.waiters)
 	}
 	s.waiters += n

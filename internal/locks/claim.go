@@ -1,6 +1,9 @@
 package locks
 
-import "time"
+import (
+	"encoding/binary"
+	"time"
+)
 
 // state is what a claim is.
 type state uint8
@@ -31,7 +34,7 @@ type claim struct {
 	ticket   Ticket
 
 	entry         uint32 // the key
-	next, prev    uint32 // waiter: its neighbours in the queue; holder: siblings in the heap of holders (the first sibling's prev is the parent)
+	next, prev    uint32 // waiter: its neighbours in the queue (the first one's prev is the last); holder: siblings in the heap of holders (the first sibling's prev is the parent)
 	child         uint32 // waiter: arrival number on its key; holder: first child in that heap
 	snext, sprev  uint32 // its session's list, see sessions.go
 	heap          uint32 // place in the heap of deadlines + 1; 0 = none there
@@ -85,18 +88,22 @@ func millis(d time.Duration) uint32 {
 
 // entry is one key on which something stands.
 type entry struct {
-	root         uint32 // the holder that ends first: root of the heap of holders; 0 = nobody holds
-	qhead, qtail uint32 // the queue; both 0 or neither
-	waiters      uint32
-	longKey      uint32 // where the key is, if it is longer than inline
-	keyLen       uint16
-	slots        uint16 // 1, or the slots of a semaphore
-	holders      uint16
-	epoch        uint16          // to which it was brought, see epoch.go
-	inline       [inlineKey]byte // the key, or the beginning of a longer one, zeros after it
+	root    uint32 // the holder that ends first: root of the heap of holders; 0 = nobody holds
+	qhead   uint32 // the first waiter; 0 = nobody waits
+	waiters uint32
+	keyLen  uint16
+	slots   uint16 // 1, or the slots of a semaphore
+	holders uint16
+	epoch   uint16          // to which it was brought, see epoch.go
+	inline  [inlineKey]byte // the key, zero-padded; or the beginning of a longer one, and then longKey
 }
 
 const inlineKey = 20
+
+// longKey returns the number in longKeys of a key that does not fit inline.
+func (e *entry) longKey() uint32 { return binary.LittleEndian.Uint32(e.inline[inlineKey-4:]) }
+
+func (e *entry) setLongKey(id uint32) { binary.LittleEndian.PutUint32(e.inline[inlineKey-4:], id) }
 
 // many says whether several may hold the key at once, so that its holders are
 // found by index.

@@ -4,7 +4,7 @@ package locks_test
 
 var faults = []fault{
 	// Order and exclusion.
-	{"the last in line is served first", "handoff.go", "id := k.qhead\n", "id := k.qtail\n"},
+	{"the last in line is served first", "handoff.go", "id := k.qhead\n", "id := t.claims.at(k.qhead).prev\n"},
 	{"the second in line is served first", "handoff.go", "id := k.qhead\n", "id := k.qhead\n" +
 		"if n := t.claims.at(id).next; n != 0 {\nid = n\n}\n"},
 	{"a shared acquire passes an exclusive one that waits", "acquire.go",

@@ -74,7 +74,7 @@ func (t *Table) keyOf(e *entry) []byte {
 	if e.keyLen <= inlineKey {
 		return e.inline[:e.keyLen]
 	}
-	return t.long.at(e.longKey, int(e.keyLen))
+	return t.long.at(e.longKey(), int(e.keyLen))
 }
 
 // find returns the entry of key, 0 if nothing stands on it.
@@ -93,8 +93,8 @@ func (t *Table) newEntry(key []byte, hash uint32, slots uint16) uint32 {
 	e.keyLen, e.slots, e.epoch = uint16(len(key)), slots, t.epoch.number
 	copy(e.inline[:], key)
 	if len(key) > inlineKey {
-		e.longKey = t.long.alloc(len(key))
-		copy(t.long.at(e.longKey, len(key)), key)
+		e.setLongKey(t.long.alloc(len(key)))
+		copy(t.long.at(e.longKey(), len(key)), key)
 	}
 	t.byKey.insert(id, hash)
 	t.keyBytes += int64(len(key))
@@ -110,7 +110,7 @@ func (t *Table) dropIfEmpty(id uint32) {
 	t.byKey.remove(id)
 	t.keyBytes -= int64(e.keyLen)
 	if e.keyLen > inlineKey {
-		t.long.release(e.longKey, int(e.keyLen))
+		t.long.release(e.longKey(), int(e.keyLen))
 	}
 	e.keyLen = 0 // walks pass it over
 	t.entries.release(id)

@@ -9,7 +9,6 @@ const (
 	chunkBits = 10
 	chunkSize = 1 << chunkBits
 	chunkMask = chunkSize - 1
-	noSlot    = 0xffff
 )
 
 // chunk says what is free in one array of records. Chunks with room form a
@@ -17,9 +16,8 @@ const (
 // while it is warm.
 type chunk struct {
 	used       int
-	free       uint16 // first free slot, noSlot if none
-	prev, next int32  // neighbours in the list of chunks with room, -1 at its ends
-	link       [chunkSize]uint16
+	free       []uint16 // released slots, the latest last; if there is none, the slots from used on are free
+	prev, next int32    // neighbours in the list of chunks with room, -1 at its ends
 }
 
 type slab[T any] struct {
@@ -43,11 +41,13 @@ func (s *slab[T]) alloc() uint32 {
 	}
 	ci := s.room
 	c := s.chunks[ci]
-	slot := c.free
-	c.free = c.link[slot]
+	slot := uint16(c.used)
+	if last := len(c.free) - 1; last >= 0 {
+		slot, c.free = c.free[last], c.free[:last]
+	}
 	c.used++
 	s.n++
-	if c.free == noSlot {
+	if c.used == chunkSize {
 		s.unlist(ci)
 	}
 	var zero T
@@ -60,10 +60,8 @@ func (s *slab[T]) alloc() uint32 {
 func (s *slab[T]) release(id uint32) {
 	ci := int32(id >> chunkBits)
 	c := s.chunks[ci]
-	full := c.free == noSlot
-	slot := uint16(id & chunkMask)
-	c.link[slot] = c.free
-	c.free = slot
+	full := c.used == chunkSize
+	c.free = append(c.free, uint16(id&chunkMask))
 	c.used--
 	s.n--
 	if full {
@@ -78,10 +76,6 @@ func (s *slab[T]) release(id uint32) {
 
 func (s *slab[T]) addChunk() {
 	c := &chunk{}
-	for i := range c.link {
-		c.link[i] = uint16(i + 1)
-	}
-	c.link[chunkSize-1] = noSlot
 	var ci int32
 	if n := len(s.holes); n > 0 {
 		ci = s.holes[n-1]
@@ -92,7 +86,7 @@ func (s *slab[T]) addChunk() {
 		s.recs = append(s.recs, nil)
 	}
 	if ci == 0 {
-		c.used, c.free = 1, 1 // number 0 is never handed out
+		c.used = 1 // number 0 is never handed out
 	}
 	s.chunks[ci], s.recs[ci] = c, new([chunkSize]T)
 	s.list(ci)
