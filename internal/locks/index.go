@@ -1,7 +1,9 @@
 package locks
 
-// index finds records by hash: a table of chains that grows and shrinks by one
-// chain at a time (linear hashing: W. Litwin, "Linear Hashing: a new tool for
+import "slices"
+
+// index finds records by hash: a table of chains that grows and shrinks by a few
+// chains at a time (linear hashing: W. Litwin, "Linear Hashing: a new tool for
 // file and table addressing", 1980), so that no insert ever pays for a whole
 // rehash. It holds record numbers only; the caller compares the records.
 //
@@ -21,7 +23,10 @@ type index struct {
 // node chains records. The head's prev is the tail; the tail's next is 0.
 type node struct{ hash, next, prev uint32 }
 
-const minChains = 64
+const (
+	minChains = chunkSize // one page of heads, which a smaller index would need too
+	growBy    = 64        // chains that are split together
+)
 
 func newIndex() index {
 	x := index{size: minChains, low: minChains}
@@ -132,8 +137,30 @@ func (x *index) unlink(id, chain uint32) {
 	}
 }
 
-// grow splits one chain in two.
+// prefetch loads the chains that begin at ids into the CPU cache, and overwrites ids.
+// It walks them side by side, so that their cache misses overlap.
+func (x *index) prefetch(ids []uint32) {
+	for len(ids) > 0 {
+		ids = slices.DeleteFunc(ids, func(id uint32) bool { return id == 0 })
+		for i, id := range ids {
+			ids[i] = x.node(id).next
+		}
+	}
+}
+
 func (x *index) grow() {
+	var heads [growBy]uint32
+	for i := range heads {
+		heads[i] = *x.head(x.size - x.low + uint32(i))
+	}
+	x.prefetch(heads[:])
+	for range growBy {
+		x.split()
+	}
+}
+
+// split divides the next chain in two.
+func (x *index) split() {
 	from, to := x.size-x.low, x.size
 	if int(to>>chunkBits) == len(x.heads) {
 		x.heads = append(x.heads, make([]uint32, chunkSize))

@@ -1,36 +1,32 @@
 package locks
 
-// Prefetch looks at the keys of a batch before it is done, one step of the
-// search for all of them at a time. On a large table each step misses the
-// cache; side by side the misses overlap, where Do would take them one after
-// the other (560 to 670 instead of 730 to 900 ns a pair in batches of 128 at a
-// million keys; a small table stays in the cache and only pays 30 ns). It
-// changes nothing, and Do does without it.
+import "slices"
+
+// Prefetch loads what Do will need for a batch into the CPU cache. On a large table
+// each step of a lookup is a cache miss. Taking one step for all keys at a time lets
+// the misses overlap. It changes nothing and is optional.
 func (t *Table) Prefetch(batch []Command) {
 	if t.byKey.size < prefetchFrom {
 		return
 	}
-	var sum uint32 // of what was read, kept so that the reads are not optimised away
-	for i := range batch {
-		c := &batch[i]
-		if len(c.Key) == 0 {
-			continue
+	var buffer [128]uint32
+	for part := range slices.Chunk(batch, len(buffer)) {
+		ids := buffer[:len(part)]
+		for i := range part {
+			part[i].hash, part[i].hashed = t.hashKey(part[i].Key), true
+			ids[i] = t.byKey.chain(part[i].hash)
 		}
-		c.hash = t.hashKey(c.Key)
-		c.hashed = true
-		sum += *t.byKey.head(t.byKey.chain(c.hash))
-	}
-	for i := range batch {
-		if id := t.warm(&batch[i]); id != 0 {
-			sum += t.byKey.node(id).next
+		for i, chain := range ids {
+			ids[i] = *t.byKey.head(chain)
 		}
-	}
-	for i := range batch {
-		if id := t.warm(&batch[i]); id != 0 {
-			sum += t.entries.at(id).root
+		t.byKey.prefetch(ids)
+		for i := range part {
+			ids[i] = t.byKey.first(part[i].hash)
+		}
+		for _, id := range ids {
+			t.prefetched += t.entries.at(id).root // stored so that the read is not optimised away
 		}
 	}
-	t.prefetched = sum
 }
 
 // PrefetchRows does for Scan what Prefetch does for Do: it looks at who holds the
@@ -58,11 +54,3 @@ func (t *Table) PrefetchRows(cursor uint32, limit int) {
 
 // prefetchFrom is the number of chains from which on Prefetch pays.
 const prefetchFrom = 1 << 15
-
-// warm returns the first record of the chain in which c's key would stand.
-func (t *Table) warm(c *Command) uint32 {
-	if !c.hashed {
-		return 0
-	}
-	return *t.byKey.head(t.byKey.chain(c.hash))
-}
