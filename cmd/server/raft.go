@@ -33,7 +33,7 @@ func refuseRaftLog(dataDir string) error {
 }
 
 func (d *daemon) openRaft(cfg *node.Config) (err error) {
-	collectSooner()
+	defer collectSooner() // not before: reading the log makes much garbage on a small heap
 	dir := string(d.cfg.DataDir)
 	var raft quorum.Config
 	if d.raftLog, raft.Stored, err = store.Open(dir, cfg.Name, d.logs.Component("raft")); err != nil {

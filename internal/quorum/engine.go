@@ -30,7 +30,7 @@ type Config struct {
 	// reads; zero if there is none.
 	Journal replica.Position
 
-	// CheckpointBytes is the least growth of the log between two checkpoints. 0 = 64 MiB.
+	// CheckpointBytes is the least growth of the log between two checkpoints. 0 = 16 MiB.
 	CheckpointBytes int
 
 	// BatchBytes is the size of unproposed events at which requests wait. 0 = 1 MiB.
@@ -83,7 +83,7 @@ func New(node replica.Config, cfg Config, state replica.State, now replica.Time)
 	}
 	stored := cfg.Stored
 	cfg.Stored = Stored{} // compaction must be able to free the entries
-	cfg.CheckpointBytes = cmp.Or(cfg.CheckpointBytes, 64<<20)
+	cfg.CheckpointBytes = cmp.Or(cfg.CheckpointBytes, 16<<20)
 	cfg.BatchBytes = cmp.Or(cfg.BatchBytes, 1<<20)
 	e := &Engine{
 		cfg: cfg, node: node, state: state, mesh: mesh, now: now,

@@ -83,9 +83,9 @@ func (s *Store) read(log *slog.Logger) (stored quorum.Stored, err error) {
 	if err != nil {
 		return stored, err
 	}
-	snaps, err := wal.ValidSnapshotEntries(quiet, s.dir)
-	if err != nil || len(snaps) == 0 {
-		return stored, cmp.Or(err, errors.New("its first segment is missing"))
+	snaps := slices.DeleteFunc(s.snapshots, func(snap *walpb.Snapshot) bool { return snap.GetIndex() > s.commit })
+	if len(snaps) == 0 {
+		return stored, errors.New("its first segment is missing")
 	}
 	snap := slices.MaxFunc(snaps, func(a, b *walpb.Snapshot) int { return cmp.Compare(a.GetIndex(), b.GetIndex()) })
 	if s.wal, err = wal.Open(quiet, s.dir, snap); err != nil {
@@ -150,14 +150,17 @@ func (s *Store) scan(path string) (end int64, rest []byte, err error) {
 	if !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return 0, nil, err
 	}
-	end = decoder.LastOffset()
+	end, s.crc = decoder.LastOffset(), decoder.LastCRC()
 	rest, err = io.ReadAll(io.NewSectionReader(f, end, 1<<62))
 	return end, rest, err
 }
 
 func (s *Store) inspect(decoder wal.Decoder, rec *walpb.Record) error {
 	switch rec.GetType() {
-	case wal.CrcType:
+	case wal.CrcType: // a segment begins with the checksum of those before it
+		if s.crc != 0 && rec.GetCrc() != s.crc {
+			return errors.New("a segment does not continue the previous one")
+		}
 		decoder.UpdateCRC(rec.GetCrc())
 	case wal.MetadataType:
 		node := s.meta.Node
@@ -174,6 +177,7 @@ func (s *Store) inspect(decoder wal.Decoder, rec *walpb.Record) error {
 		if err := proto.Unmarshal(rec.Data, snap); err != nil {
 			return err
 		}
+		s.snapshots = append(s.snapshots, snap)
 		if snap.GetIndex() > s.commit { // otherwise it marks a checkpoint, and the log goes on
 			s.snapshot = snap.GetIndex()
 		}

@@ -68,6 +68,9 @@ type Store struct {
 	snapshot uint64 // index of a leader's snapshot in the write being read; 0 = none
 	stamp    []byte // of the last entry
 	complete uint64 // the last write that was read to its end
+	crc      uint32 // at the end of the previous segment
+
+	snapshots []*walpb.Snapshot // all that were read; one counts once the commit index covers it
 }
 
 // Dir returns the directory of the log.

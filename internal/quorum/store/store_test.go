@@ -200,6 +200,24 @@ func TestDamageAtEveryByte(t *testing.T) {
 	}
 }
 
+func TestMissingSegmentIsRefused(t *testing.T) {
+	f := newFixture(t)
+	for range 8 {
+		f.append(int(wal.SegmentSizeBytes))
+	}
+	segments, err := f.store.segments()
+	f.must(err)
+	f.close()
+	f.must(Check(f.dir, "n1"))
+	f.must(os.Remove(segments[len(segments)-2]))
+	_, opening := f.open()
+	for _, err := range []error{opening, Check(f.dir, "n1")} {
+		if err == nil || !strings.Contains(err.Error(), quorum.RejoinAdvice) {
+			t.Errorf("got %v", err)
+		}
+	}
+}
+
 func TestCopyOfAnotherNodeIsRefused(t *testing.T) {
 	f := newFixture(t)
 	f.must(Check(f.dir, "n1"))
