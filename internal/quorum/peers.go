@@ -22,6 +22,7 @@ const maxQueued = 256
 type peers struct {
 	byRank    []peer // this node's own entry stays zero
 	announced *info  // what all linked peers were told; nil = tell them again
+	pulled    []byte // the messages of the latest pull, which the link has copied
 }
 
 // peer is what is known of a node through its current link.
@@ -104,7 +105,7 @@ func (e *Engine) send(m *pb.Message) {
 	}
 	p := &e.peers.byRank[r]
 	if m.GetType() != pb.MsgApp {
-		e.do(replica.Send{Link: p.link, Lane: replica.Control, Msg: e.envelope(m)})
+		e.do(replica.Send{Link: p.link, Lane: replica.Control, Msg: &replica.Envelope{Body: e.appendMessage(make([]byte, 0, 96), m)}})
 		return
 	}
 	// An empty append only carries the commit index. It waits for the next tick, and
@@ -132,20 +133,20 @@ func (e *Engine) pull(in replica.Pull) {
 		return
 	}
 	p := &e.peers.byRank[r]
-	n := 0
-	for size := 0; n < len(p.queue) && size < in.Max; n++ {
-		msg := e.envelope(p.queue[n])
-		size += len(msg.Body)
-		e.do(replica.Send{Link: in.Link, Lane: replica.Bulk, Msg: msg})
+	n, buf := 0, e.peers.pulled[:0]
+	for ; n < len(p.queue) && len(buf) < in.Max; n++ {
+		start := len(buf)
+		buf = e.appendMessage(buf, p.queue[n])
+		e.do(replica.Send{Link: in.Link, Lane: replica.Bulk, Msg: &replica.Envelope{Body: buf[start:]}})
 	}
-	p.queue = slices.Delete(p.queue, 0, n)
+	p.queue, e.peers.pulled = slices.Delete(p.queue, 0, n), buf
 }
 
-func (e *Engine) envelope(m *pb.Message) *replica.Envelope {
-	head := appendUints(append(make([]byte, 0, 96), formatVersion, kindRaft), e.id.Cluster, uint64(e.now), e.commit)
-	body, err := proto.MarshalOptions{}.MarshalAppend(head, m)
+func (e *Engine) appendMessage(b []byte, m *pb.Message) []byte {
+	b = appendUints(append(b, formatVersion, kindRaft), e.id.Cluster, uint64(e.now), e.commit)
+	b, err := proto.MarshalOptions{}.MarshalAppend(b, m)
 	must(err)
-	return &replica.Envelope{Body: body}
+	return b
 }
 
 func (e *Engine) receive(from replica.Rank, body []byte) {

@@ -18,7 +18,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"syscall"
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
@@ -61,6 +60,7 @@ type Store struct {
 	wal    *wal.WAL      // nil until the identity is saved
 	state  *pb.HardState // as last saved
 	writes uint64        // number of the last write with entries
+	data   []byte        // of that write; reused
 
 	// Found by Open.
 	last     uint64 // index at which the log ends
@@ -159,8 +159,11 @@ func (s *Store) withTrailers(p *quorum.Persist) []*pb.Entry {
 	s.writes++
 	trailer := s.clock.AppendStamp(binary.BigEndian.AppendUint64(s.meta.marker(), s.writes), p.Now)
 	entries := make([]*pb.Entry, len(p.Entries))
+	s.data = s.data[:0]
 	for i, e := range p.Entries {
-		entries[i] = &pb.Entry{Term: e.Term, Index: e.Index, Type: e.Type, Data: slices.Concat(e.Data, trailer)}
+		start := len(s.data)
+		s.data = append(append(s.data, e.Data...), trailer...)
+		entries[i] = &pb.Entry{Term: e.Term, Index: e.Index, Type: e.Type, Data: s.data[start:]}
 	}
 	return entries
 }
