@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,7 +22,7 @@ func recovery(ctx context.Context) error {
 		if err := c.hold(ctx); err != nil {
 			return err
 		}
-		printHeader(fmt.Sprint(*heldKeys, " held keys"), "until in sync (goal 5 s)", "peak RSS of a node (goal 700 MB)", "data directory")
+		printHeader(fmt.Sprint(*heldKeys, " held keys"), "until in sync, median (longest; goal 5 s)", "peak RSS of a node (goal 700 MB)", "largest data directory")
 		for _, step := range []struct {
 			name string
 			stop func() error
@@ -42,19 +43,24 @@ func recovery(ctx context.Context) error {
 				return nil
 			}},
 		} {
-			_, err := c.rate(ctx, pipelined, 5**roundTime) // a busy node's log holds traffic besides its checkpoint
-			busy, errBusy := c.memory("VmHWM")
-			if err := cmp.Or(err, errBusy, step.stop()); err != nil {
-				return err
+			var times []float64
+			var memory, disk int64
+			for range *rounds { // the time depends on how much traffic the log holds besides its checkpoint
+				_, err := c.rate(ctx, pipelined, 5**roundTime)
+				busy, errBusy := c.memory("VmHWM")
+				if err := cmp.Or(err, errBusy, step.stop()); err != nil {
+					return err
+				}
+				began := time.Now()
+				leader, err = c.start(ctx)
+				times = append(times, time.Since(began).Seconds())
+				peak, errPeak := c.memory("VmHWM")
+				if err := cmp.Or(err, errPeak, c.checkHeld()); err != nil {
+					return err
+				}
+				memory, disk = max(memory, busy, peak), max(disk, c.disk())
 			}
-			began := time.Now()
-			leader, err = c.start(ctx)
-			took := time.Since(began)
-			peak, errPeak := c.memory("VmHWM")
-			if err := cmp.Or(err, errPeak, c.checkHeld()); err != nil {
-				return err
-			}
-			fmt.Printf("| %s | %.1f s | %d MB | %d MB |\n", step.name, took.Seconds(), max(busy, peak), c.disk())
+			fmt.Printf("| %s | %.1f s (%.1f) | %d MB | %d MB |\n", step.name, median(times), slices.Max(times), memory, disk)
 		}
 		return nil
 	})
