@@ -56,7 +56,11 @@ func Check(dataDir, node string) error {
 			_ = f.Close()
 		}
 	}
-	return s.explain(s.verify(func(string, int64) error { return nil }))
+	err := s.verify(func(string, int64) error { return nil })
+	if err == nil {
+		_, err = s.latestSnapshot()
+	}
+	return s.explain(err)
 }
 
 func (s *Store) explain(err error) error {
@@ -83,11 +87,10 @@ func (s *Store) read(log *slog.Logger) (stored quorum.Stored, err error) {
 	if err != nil {
 		return stored, err
 	}
-	snaps := slices.DeleteFunc(s.snapshots, func(snap *walpb.Snapshot) bool { return snap.GetIndex() > s.commit })
-	if len(snaps) == 0 {
-		return stored, errors.New("its first segment is missing")
+	snap, err := s.latestSnapshot()
+	if err != nil {
+		return stored, err
 	}
-	snap := slices.MaxFunc(snaps, func(a, b *walpb.Snapshot) int { return cmp.Compare(a.GetIndex(), b.GetIndex()) })
 	if s.wal, err = wal.Open(quiet, s.dir, snap); err != nil {
 		return stored, err
 	}
@@ -106,8 +109,22 @@ func (s *Store) read(log *slog.Logger) (stored quorum.Stored, err error) {
 	for _, e := range stored.Entries {
 		e.Data = e.Data[:len(e.Data)-trailerBytes]
 	}
+	if s.complete != s.writes { // end what is left of a torn write, or the next torn one would look like damage
+		if err := s.wal.Save(stored.State, nil); err != nil {
+			return stored, err
+		}
+	}
 	// A killed process may have left writes in the page cache. From now on they count as durable.
 	return stored, s.wal.Sync()
+}
+
+// latestSnapshot returns the record from which the verified log is read.
+func (s *Store) latestSnapshot() (*walpb.Snapshot, error) {
+	s.snapshots = slices.DeleteFunc(s.snapshots, func(snap *walpb.Snapshot) bool { return snap.GetIndex() > s.commit })
+	if len(s.snapshots) == 0 {
+		return nil, errors.New("its first segment is missing")
+	}
+	return slices.MaxFunc(s.snapshots, func(a, b *walpb.Snapshot) int { return cmp.Compare(a.GetIndex(), b.GetIndex()) }), nil
 }
 
 // verify reads every record and reports a torn tail. The library alone would also

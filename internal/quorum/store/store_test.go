@@ -201,19 +201,36 @@ func TestDamageAtEveryByte(t *testing.T) {
 }
 
 func TestMissingSegmentIsRefused(t *testing.T) {
-	f := newFixture(t)
-	for range 8 {
-		f.append(int(wal.SegmentSizeBytes))
+	for missing := range 4 { // of five; without the last, the log only looks older
+		f := newFixture(t)
+		for range 8 {
+			f.append(int(wal.SegmentSizeBytes))
+		}
+		segments, err := f.store.segments()
+		f.must(err)
+		f.close()
+		f.must(Check(f.dir, "n1"))
+		f.must(os.Remove(segments[missing]))
+		_, opening := f.open()
+		for _, err := range []error{opening, Check(f.dir, "n1")} {
+			if err == nil || !strings.Contains(err.Error(), quorum.RejoinAdvice) {
+				t.Errorf("without segment %d: got %v", missing, err)
+			}
+		}
 	}
-	segments, err := f.store.segments()
-	f.must(err)
-	f.close()
-	f.must(Check(f.dir, "n1"))
-	f.must(os.Remove(segments[len(segments)-2]))
-	_, opening := f.open()
-	for _, err := range []error{opening, Check(f.dir, "n1")} {
-		if err == nil || !strings.Contains(err.Error(), quorum.RejoinAdvice) {
-			t.Errorf("got %v", err)
+}
+
+func TestConsecutiveTornWritesAreRepaired(t *testing.T) {
+	f := newFixture(t)
+	f.append(10)
+	for intact := uint64(2); intact <= 4; intact++ { // each write keeps its first entry
+		f.must(f.store.Save(&quorum.Persist{Entries: append(entry(intact, 1, 10), entry(intact+1, 1, 2000)...), State: state(1, 1)}))
+		path, data, _ := f.segment()
+		sector := (bytes.Index(data, bytes.Repeat([]byte("x"), 2000))/512 + 1) * 512
+		clear(data[sector : sector+512])
+		f.must(os.WriteFile(path, data, 0o600))
+		if stored, err := f.open(); err != nil || len(stored.Entries) != int(intact) {
+			t.Fatalf("read %d of %d entries: %v", len(stored.Entries), intact, err)
 		}
 	}
 }
