@@ -36,7 +36,7 @@ func (t *Table) reportEnd(now Time, from *Table, id uint32, why Reason) {
 
 // Liveness is the evidence that a holder is still running.
 type Liveness struct {
-	Extended   Time // the last extension that this node saw, to the millisecond; Never = none
+	Extended   Time // the last extension or repeated acquire that this node saw, to the millisecond; Never = none
 	Connection Connection
 }
 
