@@ -90,9 +90,11 @@ func (t *Table) mustOwn(c *Command) bool { return t.cfg.OwnerOnly && !c.Operator
 func (t *Table) extend(now Time, c *Command, id uint32, fx *Effects) {
 	lease := t.leaseOf(c)
 	t.ev = Event{Kind: EventExtend, Key: c.Key, Token: c.Token, Lease: lease}
-	t.commit(now, place{entry: t.claims.at(id).entry, claim: id}, fx)
-	if c.Flags&Stay == 0 {
-		t.claims.at(id).delivery = maybeKnown
+	holder := t.claims.at(id)
+	t.commit(now, place{entry: holder.entry, claim: id}, fx)
+	holder.delivery = maybeKnown
+	if !holder.needsClient() {
+		t.setGrace(id, Never)
 	}
 	moved := c.Flags&Stay == 0 && t.reclaim(id, c.Session)
 	r := c.answer(Extended, fx)

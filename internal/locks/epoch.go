@@ -111,6 +111,9 @@ func (t *Table) startGrace(id uint32) {
 	if c.flags&Bound != 0 && t.cfg.KeepInheritedBound {
 		c.session = 0 // StepDown forgets the session only while a grace runs
 	}
+	if c.delivered() { // by another node, even if this one's response turns out to be unsent
+		c.delivery = maybeKnown
+	}
 	if !c.needsClient() || t.cfg.KeepInheritedBound && c.delivered() {
 		until = Never
 	}

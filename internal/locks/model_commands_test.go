@@ -58,8 +58,12 @@ func (m *model) extend(now Time, k *mkey, c *Command) {
 	m.change(h, func() {
 		h.limit = now.Add(lease)
 		h.flags &^= Away
+		if h.flags&Bound != 0 { // it still needs a connection
+			h.bound = min(h.bound, h.grace)
+		}
+		h.known, h.grace = true, Never
 		if c.Flags&Stay == 0 {
-			moved, h.known = m.moveGrant(h, c.Session), true
+			moved = m.moveGrant(h, c.Session)
 		}
 	})
 	m.event(Event{Kind: EventExtend, Key: k.name, Token: h.token, Lease: lease})

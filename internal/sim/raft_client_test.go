@@ -45,6 +45,7 @@ type raftConn struct {
 	session *node.Session
 	gone    bool
 	pending map[uint64]locks.Token // by request: the latest epoch that had responded when it arrived
+	unsent  []locks.Command        // reports of the grants that did not reach the client
 }
 
 func (x *raftConn) Flush() {}
@@ -53,8 +54,11 @@ func (x *raftConn) Push(r *locks.Reply) {
 	cl, c := x.client, x.client.c
 	c.oracle.replied(x, r)
 	if reply, at := *r, c.now; r.Op != 0 && r.Code != locks.Queued {
+		lost := c.rand.IntN(8) == 0 // the client repeats a request that has taken effect
+		if lost && r.Code == locks.Granted {
+			x.unsent = append(x.unsent, locks.Command{Op: locks.OpUndelivered, Key: slices.Clone(r.Key), Token: r.Token})
+		}
 		c.after(time.Millisecond, func() {
-			lost := c.rand.IntN(8) == 0 // the client repeats a request that has taken effect
 			if !x.gone && !lost && reply.Ref == cl.ref {
 				cl.heard(&reply, at)
 			}
@@ -152,5 +156,8 @@ func (cl *raftClient) disconnect(p *process) {
 			h.unbound = h.unbound || h.client == cl && raftKeys[h.key].flags&locks.Bound != 0
 		}
 		p.ask(x.session.Abandon)
+		if len(x.unsent) > 0 {
+			p.ask(func() { x.session.Submit(x.unsent, func() {}) })
+		}
 	}
 }
