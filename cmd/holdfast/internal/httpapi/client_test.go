@@ -184,3 +184,12 @@ func TestRefusals(t *testing.T) {
 		}
 	}
 }
+
+func TestPostSkipsAStoppedNode(t *testing.T) {
+	active := newNode(t, "127.0.0.1", func(w http.ResponseWriter, _ *http.Request) { answerJSON(w, `{}`) })
+	stopped := newNode(t, "127.0.0.1", nil)
+	stopped.Close()
+	if err := clientOf(t, 0, stopped.URL, active.URL).Post(t.Context(), "/v1/admin/remove-member", nil, nil); err != nil {
+		t.Error(err)
+	}
+}

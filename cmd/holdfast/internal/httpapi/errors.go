@@ -54,11 +54,13 @@ func (e *UnsureError) Error() string {
 
 func (e *UnsureError) Unwrap() error { return e.Err }
 
+// dialError is a failure to connect.
+type dialError struct{ error }
+
+func (e dialError) Unwrap() error { return e.error }
+
 // unsent says that a request did not reach a node.
-func unsent(err error) bool {
-	var op *net.OpError
-	return errors.As(err, &op) && op.Op == "dial"
-}
+func unsent(err error) bool { return errors.As(err, new(dialError)) }
 
 // at names the address that an error is of, once.
 func at(base url.URL, err error) error {
@@ -75,6 +77,7 @@ func at(base url.URL, err error) error {
 		if err = op.Err; !errors.As(err, &call) {
 			err = fmt.Errorf("connect: %w", err)
 		}
+		err = dialError{err}
 	}
 	return fmt.Errorf("%s: %w", base.String(), err)
 }
