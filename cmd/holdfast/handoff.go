@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -127,14 +128,28 @@ func stateOfMember(m *httpapi.Member) string {
 	return "it is not in sync"
 }
 
+// activeSeenBy returns the name of the active node, or "". It accepts a standby's
+// view, because a proxy may lead to no other node.
+func activeSeenBy(at *httpapi.Location) string {
+	if at.Role == "active" {
+		return at.Name
+	}
+	for _, node := range at.View.Nodes {
+		if node.Alive && node.Role == "active" {
+			return node.Name
+		}
+	}
+	return ""
+}
+
 // awaitActive returns once that node serves.
 func awaitActive(ctx context.Context, c *httpapi.Client, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, handoffTime)
 	defer cancel()
 	last := ""
 	for {
-		if at, err := c.Locate(ctx); err == nil && at.Role == "active" {
-			if last = at.Name; last == name {
+		if at, err := c.Locate(ctx); err == nil {
+			if last = cmp.Or(activeSeenBy(at), last); last == name {
 				return nil
 			}
 		}
