@@ -103,3 +103,10 @@ func TestDiscoveryUnderABasePath(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestDiscoveryNamesAMissingBasePath(t *testing.T) {
+	s := startServer(t, "HOLDFAST_BASE_PATH=/locks")
+	if got := s.command("acquire", "job", "--http", s.http); !strings.Contains(got.stderr, "serves under /locks/") {
+		t.Error(got.stderr)
+	}
+}

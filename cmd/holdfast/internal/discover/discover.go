@@ -83,7 +83,7 @@ func HTTP(ctx context.Context, addr string, cfg session.Config) (*url.URL, error
 func NativePort(ctx context.Context, base *url.URL, cfg session.Config) (Native, error) {
 	node, err := describe(ctx, base, cfg)
 	problem, _ := errors.AsType[*httpapi.Problem](err)
-	older := problem != nil && problem.Status == http.StatusNotFound
+	older := problem != nil && problem.Status == http.StatusNotFound && problem.Setting == ""
 	if err != nil && !older {
 		return Native{}, err
 	}

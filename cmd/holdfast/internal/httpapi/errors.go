@@ -12,10 +12,11 @@ import (
 
 // Problem is a node's refusal, RFC 9457.
 type Problem struct {
-	Status int    `json:"status"`
-	Code   string `json:"code"` // docs/http-api.md lists them
-	Detail string `json:"detail"`
-	From   string `json:"-"` // address of the node
+	Status  int    `json:"status"`
+	Code    string `json:"code"` // docs/http-api.md lists them
+	Detail  string `json:"detail"`
+	Setting string `json:"setting"` // that caused the refusal, if any
+	From    string `json:"-"`       // address of the node
 }
 
 func (p *Problem) Error() string { return fmt.Sprintf("%s: %s", p.From, p.Detail) }
