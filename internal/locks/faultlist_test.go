@@ -154,7 +154,7 @@ var faults = []fault{
 	{"a merge keeps a place whose attempt is over there", "merge.go", "if m.overThere(k, hash, m.t.claims.at(id)) {", "if m.overThere(k, hash, m.t.claims.at(id)) && id == 0 {"},
 	{"a merge takes the place of a client who is connected here", "merge.go", "if m.t.here(c.session) || !c.needsClient()", "if !c.needsClient()"},
 	{"a merge ends a lasting grant whose attempt is over there", "merge.go", "if m.t.here(c.session) || !c.needsClient()", "if m.t.here(c.session)"},
-	{"a merge ends an attempt that goes on there", "merge.go", "id == 0 || m.other.findTicket(id, c.ticket) == 0", "id == 0 || true"},
+	{"a merge ends an attempt that goes on there", "merge.go", "id == 0 || !m.existsThere(m.other.findTicket(id, c.ticket))", "id == 0 || true"},
 }
 
 var harmless = []fault{

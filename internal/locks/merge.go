@@ -178,7 +178,16 @@ func (m *Merger) overThere(k *entry, hash uint32, c *claim) bool {
 		return false
 	}
 	id := m.there(k)
-	return id == 0 || m.other.findTicket(id, c.ticket) == 0
+	return id == 0 || !m.existsThere(m.other.findTicket(id, c.ticket))
+}
+
+// existsThere reports whether id is a claim of the other node that has no tombstone there.
+func (m *Merger) existsThere(id uint32) bool {
+	if id == 0 {
+		return false
+	}
+	c := m.other.claims.at(id)
+	return c.state == waiting || m.ended[Token(c.id)]&endedThere == 0
 }
 
 func highestFirst(a, b claimant) int { return cmp.Compare(b.c.id, a.c.id) }

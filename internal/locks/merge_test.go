@@ -202,3 +202,19 @@ func TestMergeOfTheLastKeyOfItsChunk(t *testing.T) {
 		t.Errorf("%+v, %v", table.Stats(), err)
 	}
 }
+
+func TestMergeIgnoresTheTicketOfAnEndedGrant(t *testing.T) {
+	cfg := DefaultConfig()
+	cfg.KeepEnded = true
+	table, other, offer := New(cfg), New(cfg), New(cfg)
+	key, ticket := []byte("jobs"), Ticket{1}
+	table.Apply(1, &Event{Kind: EventEnqueue, Key: key, Ticket: ticket, Slots: 1, Lease: time.Hour})
+	other.Apply(1, &Event{Kind: EventGrant, Key: key, Ticket: ticket, Token: 8, Slots: 1, Lease: time.Hour})
+	other.Apply(1, &Event{Kind: EventEnded, Token: 8})
+	other.attemptOver(other.hashKey(key), ticket)
+	fillBy(offer, other.Offer, 1)
+	table.Merge(2, offer, new(Effects))
+	if got := table.Stats(); got.Keys != 0 {
+		t.Errorf("the finished attempt keeps its key: %+v", got)
+	}
+}
