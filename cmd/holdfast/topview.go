@@ -110,7 +110,7 @@ func (v *topView) title() line {
 		l = append(l, piece{shown(n.Name) + " " + role, t}, piece{"   ", plain})
 	}
 	if v.sample.node.Role != "active" {
-		l = append(l, piece{"NO ACTIVE NODE", bad})
+		l = append(l, piece{"NO ACTIVE NODE REACHED", bad})
 	}
 	return v.withRight(l, v.sample.at.Format("15:04:05"))
 }

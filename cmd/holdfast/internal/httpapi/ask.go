@@ -191,6 +191,9 @@ func judge(base url.URL, resp *http.Response, body []byte) (*answer, error) {
 	problem := &Problem{Status: resp.StatusCode, From: base.String()}
 	if kind != "application/problem+json" || json.Unmarshal(body, problem) != nil || problem.Detail == "" {
 		problem.Detail = fmt.Sprintf("answers %s, but not as Holdfast does: is this the HTTP port of a node?", resp.Status)
+		if http.StatusBadGateway <= resp.StatusCode && resp.StatusCode <= http.StatusGatewayTimeout {
+			problem.Detail = resp.Status + ": if this is a proxy, it reaches no active node; ask the nodes directly"
+		}
 	}
 	if bytes.HasPrefix(body, wantsTLS) {
 		problem.Detail = "this port requires TLS: write https:// before its address"

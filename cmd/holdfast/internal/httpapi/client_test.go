@@ -185,6 +185,13 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
+func TestProxyWithoutANode(t *testing.T) {
+	proxy := newNode(t, "127.0.0.1", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
+	if _, err := clientOf(t, 0, proxy.URL).Survey(t.Context()); err == nil || !strings.Contains(err.Error(), "reaches no active node") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestPostSkipsAStoppedNode(t *testing.T) {
 	active := newNode(t, "127.0.0.1", func(w http.ResponseWriter, _ *http.Request) { answerJSON(w, `{}`) })
 	stopped := newNode(t, "127.0.0.1", nil)
