@@ -248,3 +248,20 @@ func TestWelcomeWithHTTP(t *testing.T) {
 		}
 	}
 }
+
+// The mark follows the fields that older clients know, and survives truncation.
+func TestMovedInDoubt(t *testing.T) {
+	moved := Reply{Op: OpRelease, Status: StatusMoved, Key: []byte("k"), Node: []byte("n2")}
+	older := AppendReply(nil, &moved)
+	moved.InDoubt = true
+	if got, want := AppendReply(nil, &moved)[4:], append(older[4:], 1); !bytes.Equal(got, want) {
+		t.Errorf("encoded %x, want %x", got, want)
+	}
+	moved.Addr = bytes.Repeat([]byte("x"), MaxFrameBytes)
+	for _, moved.InDoubt = range []bool{false, true} {
+		var got Reply
+		if _, err := got.Decode(AppendReply(nil, &moved)); err != nil || got.InDoubt != moved.InDoubt {
+			t.Errorf("InDoubt = %v, want %v; %v", got.InDoubt, moved.InDoubt, err)
+		}
+	}
+}

@@ -76,7 +76,8 @@
 //	C      C       withdrawn                                   –
 //	C      N       nothing pending under that id               –
 //	P      P       pong                                        –
-//	A R E  M       moved: this node is not the active          address str (empty = none known), node str
+//	A R E  M       moved: this node is not the active          address str (empty = none known), node str,
+//	                                                           in_doubt u8 (optional, see Reply.InDoubt)
 //	any    X       error                                       code u16, message str
 //
 // The token of a grant is its fencing token: unique, and rising from grant to

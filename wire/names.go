@@ -153,6 +153,9 @@ func (r Reply) String() string {
 		b = fmt.Appendf(b, " token=%d waiters=%d", r.Token, r.Waiters)
 	case kindMoved, kindMovedPush:
 		b = fmt.Appendf(b, " addr=%q node=%q", r.Addr, r.Node)
+		if r.InDoubt {
+			b = append(b, " in_doubt"...)
+		}
 	case kindError:
 		b = fmt.Appendf(b, " code=%d (%v) message=%q", r.Code, r.Code, r.Message)
 	}

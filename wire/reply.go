@@ -51,11 +51,18 @@ func appendError(dst []byte, r *Reply) []byte {
 }
 
 func appendMoved(dst []byte, r *Reply) []byte {
-	room := maxBodyBytes - len(r.Key) - 4
+	fixed := 4
+	if r.InDoubt {
+		fixed++
+	}
+	room := maxBodyBytes - len(r.Key) - fixed
 	addr := cut(r.Addr, room)
 	node := cut(r.Node, room-len(addr))
-	all, f := appendReply(dst, r, 4+len(addr)+len(node))
-	putStr(putStr(f, addr), node)
+	all, f := appendReply(dst, r, fixed+len(addr)+len(node))
+	f = putStr(putStr(f, addr), node)
+	if r.InDoubt {
+		f[0] = 1
+	}
 	return all
 }
 
@@ -135,7 +142,8 @@ func (r *Reply) decodeFields(k kind, f []byte) (ok bool) {
 		return ok
 	case kindMoved, kindMovedPush:
 		if r.Addr, f, ok = takeStr(f); ok {
-			r.Node, _, ok = takeStr(f)
+			r.Node, f, ok = takeStr(f)
+			r.InDoubt = len(f) > 0 && f[0] == 1
 		}
 		return ok
 	case kindWelcome:

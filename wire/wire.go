@@ -153,6 +153,9 @@ type Reply struct {
 
 	Addr []byte // moved: native address of the active, empty = none known; welcome: the same, of "active str"
 	Node []byte // moved: its name; welcome: the name of the answering node
+	// InDoubt marks a moved reply to a request that the node executed but could not
+	// commit: it may still take effect. Older nodes do not send it.
+	InDoubt bool
 
 	// Welcome.
 	Version        uint16

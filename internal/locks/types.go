@@ -174,6 +174,7 @@ type Reply struct {
 	Op       Op // of the command that is answered; 0 for a push
 	Code     Code
 	Held     bool // NotGranted: TRY and taken, rather than timed out
+	InDoubt  bool // Moved: the command succeeded here and may still commit
 	Reason   Reason
 	Slots    uint16 // Mismatch: what stands on the key
 	Waiters  uint32 // ContendedPush

@@ -143,7 +143,7 @@ func TestMovedInOrderedMode(t *testing.T) {
 			t.Fatalf("%d are queued", len(refs))
 		}
 		s.become(n2)
-		c.Push(&locks.Reply{Op: locks.OpAcquire, Code: locks.Moved, Ref: uint64(refs[1]), Key: []byte("k")})
+		c.Push(&locks.Reply{Op: locks.OpAcquire, Code: locks.Moved, InDoubt: true, Ref: uint64(refs[1]), Key: []byte("k")})
 		c.Flush()
 		synctest.Wait()
 		if got := a.take(); len(got) != 0 {
@@ -156,6 +156,9 @@ func TestMovedInOrderedMode(t *testing.T) {
 		replies := a.take()
 		if got, want := outcomes(replies), "acquire moved, acquire moved, acquire not granted"; got != want {
 			t.Fatalf("read %q, want %q", got, want)
+		}
+		if replies[0].InDoubt || !replies[1].InDoubt {
+			t.Errorf("want only the second in doubt: %v", replies)
 		}
 		for _, r := range replies[:2] {
 			if string(r.Addr) != n3.Native || string(r.Node) != n3.Name {

@@ -27,6 +27,7 @@ type line struct {
 // answer is a reply that is held back, without its key.
 type answer struct {
 	status  wire.Status
+	inDoubt bool
 	code    wire.Code
 	token   uint64
 	ends    time.Time // granted: when the lease does
@@ -166,7 +167,7 @@ func (o *ordered) grants(f func(key []byte, token uint64)) {
 }
 
 func answerOf(r *wire.Reply) answer {
-	a := answer{status: r.Status, code: r.Code, token: r.Token, message: r.Message}
+	a := answer{status: r.Status, inDoubt: r.InDoubt, code: r.Code, token: r.Token, message: r.Message}
 	if r.Status == wire.StatusGranted {
 		a.ends = time.Now().Add(time.Duration(r.LeaseMS) * time.Millisecond)
 	}
@@ -175,7 +176,7 @@ func answerOf(r *wire.Reply) answer {
 
 // reply is the frame of an answer that goes out now.
 func (a *answer) reply(key []byte) *wire.Reply {
-	r := &wire.Reply{Op: wire.OpAcquire, Status: a.status, Key: key, Token: a.token, Code: a.code, Message: a.message}
+	r := &wire.Reply{Op: wire.OpAcquire, Status: a.status, InDoubt: a.inDoubt, Key: key, Token: a.token, Code: a.code, Message: a.message}
 	if a.status == wire.StatusGranted {
 		r.LeaseMS = millis(time.Until(a.ends))
 	}

@@ -159,7 +159,7 @@ func movedFrame(r *locks.Reply, to *wire.Reply) bool {
 	case locks.OpCancel:
 		to.Op, to.Status = wire.OpCancel, wire.StatusNone
 	case locks.OpAcquire, locks.OpRelease, locks.OpExtend:
-		to.Op = wireOps[r.Op]
+		to.Op, to.InDoubt = wireOps[r.Op], r.InDoubt
 	default: // no client asked
 		return false
 	}

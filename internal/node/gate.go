@@ -110,6 +110,7 @@ func (n *Node) lineUpLocked(own locks.Reply) bool {
 
 // emptyGateLocked turns what waits into "moved": its events may be known to no
 // other node, nor to the journal. Whoever asks again learns what became of it.
+// Refusals are not marked InDoubt: the mark on a refused release would hide a lost lock.
 func (n *Node) emptyGateLocked() {
 	n.confirmLocked(false)
 	g := &n.gate
@@ -121,6 +122,7 @@ func (n *Node) emptyGateLocked() {
 			case r.Op == 0 || r.Code == locks.Queued: // advice; and who waits is answered as such
 				continue
 			default:
+				r.InDoubt = r.Code == locks.Granted || r.Code == locks.Released || r.Code == locks.Extended
 				r.Code, r.Lease, r.Waited = locks.Moved, 0, 0
 			}
 			r.Key = append([]byte(nil), r.Key...)

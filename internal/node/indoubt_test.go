@@ -1,0 +1,40 @@
+package node_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"holdfast/internal/locks"
+	"holdfast/internal/node"
+)
+
+// A refused release must not be marked, or its client would miss that the lock was lost.
+func TestOnlyUncommittedSuccessesAreInDoubt(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		j := new(notes)
+		n := start(t, func(c *node.Config) { c.Journal, c.JournalFirst = j, true })
+		var x box
+		s := n.Open(locks.Origin{}, &x)
+		defer s.Close()
+		s.Do([]locks.Command{acquire("a", 1, time.Minute)})
+		n.Kept(j.last())
+		key, token := []byte("a"), x.token(t)
+		x.take()
+		s.Do([]locks.Command{
+			acquire("b", 2, time.Minute),
+			{Op: locks.OpExtend, Ref: 3, Key: key, Token: token},
+			{Op: locks.OpRelease, Ref: 4, Key: key, Token: token},
+			{Op: locks.OpRelease, Ref: 5, Key: key, Token: token},
+		})
+		n.Failing(errors.New("no space"))
+		s.Do([]locks.Command{acquire("c", 6, time.Minute)})
+		for _, r := range x.replies {
+			if r.InDoubt != slices.Contains([]uint64{2, 3, 4}, r.Ref) {
+				t.Errorf("reply %d: InDoubt = %v", r.Ref, r.InDoubt)
+			}
+		}
+		want(t, &x, "2 moved b", "3 moved a", "4 moved a", "5 moved a", "0 moved ", "6 moved c")
+	})
+}
