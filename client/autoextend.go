@@ -10,6 +10,7 @@ import (
 type extension struct {
 	l       *Lock
 	leaseMS uint32
+	move    move
 }
 
 // extendByItself switches the automatic extension on or off.
@@ -50,7 +51,7 @@ func (l *Lock) autoExtend(now instant) (again instant) {
 		n.doubt()
 	}
 	cl := c.calls.get(l.key)
-	cl.owner = &extension{l: l, leaseMS: plan.leaseMS}
+	cl.owner = &extension{l: l, leaseMS: plan.leaseMS, move: l.beginMove(n)}
 	if n.send(cl, &wire.Request{Op: wire.OpExtend, Token: l.token, LeaseMS: plan.leaseMS}, now) != nil {
 		c.calls.put(cl)
 		l.endAutoTurn()
@@ -100,7 +101,7 @@ func (l *Lock) endAutoTurn() {
 // finish takes the answer.
 func (x *extension) finish(cl *call) {
 	l, res := x.l, &cl.res
-	done, _ := l.extended(res, cl.sent, x.leaseMS)
+	done, _ := l.extended(res, cl.sent, x.leaseMS, x.move)
 	l.endAutoTurn()
 	if done {
 		return

@@ -2,6 +2,7 @@ package client
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"holdfast/wire"
@@ -12,6 +13,11 @@ import (
 // being the active, the client moves them to another one by asking again with
 // the ticket. A bound lock has little time for that: the server keeps the grant
 // for its reattach grace only.
+//
+// Every extension and reattachment is a move: the server ties the lock to the
+// connection of the one it executes last, whether or not the client sees a response.
+// So the client tracks every connection that may carry the lock, and reattaches when
+// any of them ends.
 
 // boundGrace is how long a bound lock counts as held without a connection: a
 // little less than the server's default grace of 5 s.
@@ -20,6 +26,9 @@ const boundGrace = 4 * time.Second
 // untilReattached is tie.detachedUntil of a lock that does without a connection.
 const untilReattached = instant(math.MaxInt64)
 
+// move numbers the extensions and reattachments of a lock, from 1.
+type move uint64
+
 // tie is what a lock needs that is tied to a connection.
 type tie struct {
 	// Static.
@@ -27,7 +36,10 @@ type tie struct {
 	contended func(l *Lock, waiters int) // nil without WithContended
 
 	// Guarded by Client.scheduler.mu.
-	conn          *conn   // that the lock is on
+	carriers      []*conn // the connections that the lock may be on
+	sent          move    // the latest move
+	ordered       move    // up to here, each move was confirmed before the next was sent
+	stale         move    // moves up to here were sent before a carrier ended
 	detachedUntil instant // 0 = it is on one that leads to the active; else when a bound lock is lost for want of one
 	waiters       int     // of whom contended is to be told; 0 = it has been
 	telling       bool    // contended runs, or is about to
@@ -42,7 +54,10 @@ func (l *Lock) detachedUntil() instant {
 }
 
 // reattachment is the owner of an acquire that moves a lock.
-type reattachment struct{ l *Lock }
+type reattachment struct {
+	l    *Lock
+	move move
+}
 
 // isBound says whether the lock lives with its connection.
 func (l *Lock) isBound() bool { return l.flags&wire.FlagBound != 0 }
@@ -64,7 +79,11 @@ func (l *Lock) detach(n *conn) {
 	now := l.c.clock.now()
 	w.mu.Lock()
 	wake := false
-	if l.tie.conn == n && l.tie.detachedUntil == 0 && l.ended.Load() == nil {
+	i := slices.Index(l.tie.carriers, n)
+	if i >= 0 {
+		l.tie.carriers, l.tie.stale = slices.Delete(l.tie.carriers, i, i+1), l.tie.sent
+	}
+	if i >= 0 && l.tie.detachedUntil == 0 && l.ended.Load() == nil {
 		if l.tie.detachedUntil = untilReattached; l.isBound() {
 			l.tie.detachedUntil = now.add(boundGrace)
 		}
@@ -85,7 +104,7 @@ func (l *Lock) reattach(now instant) (again instant) {
 		return now.add(c.cfg.releaseEvery)
 	}
 	cl := c.calls.get(l.key)
-	cl.owner = reattachment{l}
+	cl.owner = reattachment{l, l.beginMove(n)}
 	r := wire.Request{
 		Op: wire.OpAcquire, Flags: l.flags | wire.FlagRetry | wire.FlagTry, LeaseMS: l.askedMS(), Slots: l.slots, Ticket: l.tie.ticket,
 	}
@@ -119,7 +138,7 @@ func (m reattachment) finish(cl *call) {
 		c.moved(res.conn, res.addr, res.node)
 		c.scheduler.set(&l.alarm, again)
 	case res.status == wire.StatusGranted && res.token == l.token:
-		l.reattached(res.conn)
+		l.confirmMove(res.conn, m.move)
 	case res.status == wire.StatusGranted: // the old grant had ended, and this is a new one
 		l.cleanup(res.token).due(now)
 		l.lose(LostDenied)
@@ -128,15 +147,39 @@ func (m reattachment) finish(cl *call) {
 	}
 }
 
-// reattached notes that the lock is on n now.
-func (l *Lock) reattached(n *conn) {
+// beginMove must be called before an extension or reattachment is sent on n.
+func (l *Lock) beginMove(n *conn) move {
+	if !l.isTied() {
+		return 0
+	}
 	w := &l.c.scheduler
 	w.mu.Lock()
-	l.tie.conn, l.tie.detachedUntil = n, 0
+	if !slices.Contains(l.tie.carriers, n) {
+		l.tie.carriers = append(l.tie.carriers, n)
+	}
+	l.tie.sent++
+	m := l.tie.sent
 	w.mu.Unlock()
 	if !n.alive() {
 		l.detach(n)
 	}
+	return m
+}
+
+// confirmMove records that the server has executed m, which was sent on n.
+func (l *Lock) confirmMove(n *conn, m move) {
+	w, t := &l.c.scheduler, l.tie
+	w.mu.Lock()
+	if m <= t.stale { // the lock may have moved on to the carrier that ended
+		w.mu.Unlock()
+		w.set(&l.alarm, l.c.clock.now())
+		return
+	}
+	t.detachedUntil = 0
+	if m == t.sent && m == t.ordered+1 { // no other move can be executed after it
+		t.carriers, t.ordered = append(t.carriers[:0], n), m
+	}
+	w.mu.Unlock()
 }
 
 // alive says whether n can be written to.

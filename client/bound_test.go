@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -120,5 +121,58 @@ func TestBoundLockWhoseConnectionEndsWithTheGrant(t *testing.T) {
 			b.Error(l.Err())
 		}
 		b.release(l)
+	})
+}
+
+// The server executes an extension after the client has stopped waiting for it, which
+// moves the lock. Then that connection ends.
+func TestBoundLockSurvivesAnUnansweredExtension(t *testing.T) {
+	for name, extend := range map[string]func(*bed, *Lock){
+		"abandoned": func(b *bed, l *Lock) {
+			ctx, cancel := context.WithTimeout(b.Context(), 100*time.Millisecond)
+			defer cancel()
+			b.is(l.Extend(ctx, time.Hour), context.DeadlineExceeded)
+		},
+		"overtaken by its retry": func(b *bed, l *Lock) { b.is(l.Extend(b.Context(), time.Hour)) },
+		"automatic": func(_ *bed, l *Lock) {
+			l.extendByItself(true)
+			time.Sleep(21 * time.Minute)
+		},
+	} {
+		inBubble(t, 1, func(b *bed) {
+			b.dial()
+			l := b.acquire("jobs", BoundToConnection(), WithLease(time.Hour))
+			b.nodes[0].SetHook(once(wire.OpExtend, func(*fakeserver.Conn, *wire.Request) {}))
+			extend(b, l)
+			r := b.nodes[0].Requests(wire.OpExtend)[0]
+			c := b.nodes[0].Conns()[r.Conn]
+			c.Mute()
+			c.Answer(&r.Request)
+			c.Cut()
+			time.Sleep(10 * time.Second)
+			if holder := b.table().Holder("jobs"); l.Err() != nil || holder != l.Token() {
+				b.Errorf("%s: the server's holder is %d, the client's error %v", name, holder, l.Err())
+			}
+		})
+	}
+}
+
+// A response does not show where the lock is if a carrier ended after the request was sent.
+func TestBoundLockIgnoresAStaleConfirmation(t *testing.T) {
+	inBubble(t, 1, func(b *bed) {
+		b.dial()
+		s := b.nodes[0]
+		l := b.acquire("jobs", BoundToConnection(), WithLease(time.Hour))
+		s.SetHook(func(_ *fakeserver.Conn, r *wire.Request) bool {
+			return r.Op == wire.OpExtend || r.Op == wire.OpAcquire
+		})
+		go l.Extend(b.Context(), time.Hour)
+		time.Sleep(tryTime * 3 / 2)
+		sent := s.Requests(wire.OpExtend)
+		s.Conns()[sent[0].Conn].Cut()
+		synctest.Wait()
+		s.Conns()[sent[1].Conn].Answer(&sent[1].Request)
+		time.Sleep(boundGrace + time.Millisecond)
+		b.lostAs(l, LostConnection)
 	})
 }

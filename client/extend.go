@@ -83,12 +83,13 @@ func (l *Lock) extend(ctx context.Context, leaseMS uint32) error {
 		}
 		began := c.clock.now()
 		l.lower(n, began, leaseMS)
+		m := l.beginMove(n)
 		r := wire.Request{Op: wire.OpExtend, Token: l.token, LeaseMS: leaseMS}
 		res, err := c.ask(n, c.calls.get(l.key), &r, ctx.Done(), began, min(began.add(t.tryTime()), t.until))
 		if err != nil {
 			return err
 		}
-		done, err := l.extended(&res, began, leaseMS)
+		done, err := l.extended(&res, began, leaseMS, m)
 		switch {
 		case done:
 			return err
@@ -126,7 +127,7 @@ func (l *Lock) lower(n *conn, now instant, leaseMS uint32) {
 
 // extended acts on the answer to an extension sent at sent; done says that
 // there need be no other try.
-func (l *Lock) extended(res *result, sent instant, leaseMS uint32) (done bool, err error) {
+func (l *Lock) extended(res *result, sent instant, leaseMS uint32, m move) (done bool, err error) {
 	switch {
 	case res.err != nil:
 		return false, nil
@@ -140,6 +141,9 @@ func (l *Lock) extended(res *result, sent instant, leaseMS uint32) (done bool, e
 		// It was lost here before the server heard of the extension.
 		l.returnLost(l.Err())
 		return true, l.Err()
+	}
+	if l.isTied() {
+		l.confirmMove(res.conn, m)
 	}
 	l.c.count.extensions.Add(1)
 	l.c.emit(Event{Kind: EventExtended, Key: l.key, Token: l.token})
@@ -171,9 +175,6 @@ func (l *Lock) prolong(res *result, sent instant, leaseMS uint32) bool {
 	w.mu.Unlock()
 	if wake {
 		w.rouse()
-	}
-	if l.isTied() {
-		l.reattached(res.conn)
 	}
 	return true
 }

@@ -68,7 +68,7 @@ func (c *Client) granted(a *acquisition, res *result, l *Lock) error {
 	}
 	l.until.Store(int64(until))
 	if l.isTied() {
-		l.tie = &tie{ticket: sp.ticket, contended: sp.contended, conn: res.conn}
+		l.tie = &tie{ticket: sp.ticket, contended: sp.contended, carriers: []*conn{res.conn}}
 	}
 	if sp.parent != nil {
 		l.scope = newScope(sp.parent)

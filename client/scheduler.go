@@ -1,6 +1,7 @@
 package client
 
 import (
+	"slices"
 	"sync"
 	"time"
 )
@@ -157,7 +158,7 @@ func (w *scheduler) count() int {
 	return len(w.held)
 }
 
-// tiedTo returns the locks that are tied to n.
+// tiedTo returns the locks that may be tied to n.
 func (w *scheduler) tiedTo(n *conn) (locks []*Lock) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -165,7 +166,7 @@ func (w *scheduler) tiedTo(n *conn) (locks []*Lock) {
 		return nil
 	}
 	for _, l := range w.held {
-		if l.isTied() && l.tie.conn == n {
+		if l.isTied() && slices.Contains(l.tie.carriers, n) {
 			locks = append(locks, l)
 		}
 	}

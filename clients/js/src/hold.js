@@ -38,11 +38,14 @@ export class Hold {
    */
   #extending = null;
   /**
-   * Where a tied lock lives.
+   * The connections that a tied lock may be on: the server moves it with every acquire or extend, whether or not the
+   * response arrives.
    *
-   * @type {Connection | null}
+   * @type {Set<Connection> | null}
    */
-  #connection;
+  #carriers;
+  #drops = 0; // how many of them have ended
+  #detached = false;
   /** @type {Promise<void> | null} */
   #release = null;
   #unsure = false;
@@ -69,7 +72,7 @@ export class Hold {
     this.#token = token;
     this.#leaseMs = leaseMs;
     this.#maxUntil = heard + order.maxHoldMs;
-    this.#connection = this.#tied ? connection : null;
+    this.#carriers = this.#tied ? new Set([connection]) : null;
     this.until = Math.min(since + leaseMs, this.#maxUntil);
     const { onContended } = order;
     if (onContended) this.#hints = new Hints((waiters) => this.ended ?? onContended(new Lock(this), waiters));
@@ -281,13 +284,15 @@ export class Hold {
     const left = Math.max(Math.ceil(this.#maxUntil - now()), 1);
     const wanted = left < (leaseMs || this.#leaseMs) ? left : leaseMs;
     const request = { op: /** @type {"E"} */ ("E"), key: this.key, token: this.#token, leaseMs: wanted };
-    const { reply, connection, sent } = await trip.ask(request, {
+    let drops = 0;
+    const { reply, sent } = await trip.ask(request, {
       tryMs,
       // If the new lease is the shorter one, nobody knows from now on which of the two stands.
       sent: (on, call) => {
         this.until = Math.min(this.until, call.sent + (wanted || on.welcome.defaultLeaseMs || 0));
         trip.until = this.until;
         this.#arm();
+        drops = this.#addCarrier(on);
       },
     });
     if (reply.status === "N") this.lose("denied");
@@ -300,7 +305,7 @@ export class Hold {
     this.until = Math.min(sent + this.#leaseMs, this.#maxUntil);
     if (this.#order.autoExtend) this.#extendAt = this.until < this.#maxUntil ? sent + this.#leaseMs / 3 : Infinity;
     this.#arm();
-    if (this.#tied) this.#moored(connection);
+    this.#moored(drops);
   }
 
   // Its connection.
@@ -322,29 +327,44 @@ export class Hold {
    * @param {Connection} connection
    */
   async adrift(connection) {
-    if (this.#connection !== connection || this.#over) return;
-    this.#connection = null;
+    if (!this.#carriers?.delete(connection) || this.#over) return;
+    this.#drops++;
+    if (this.#detached) return;
+    this.#detached = true;
     const until = this.#order.bound ? Math.min(now() + this.#core.settings.boundGraceMs, this.until) : this.until;
     const trip = new Trip(this.#core, { until, patient: true, background: true });
     try {
       const flags = (this.#request.flags ?? 0) | TRY | RETRY;
-      const answer = await trip.ask({ ...this.#request, flags, waitMs: 0 });
-      if (answer.reply.status === "A" && answer.reply.token === this.#token) {
-        this.#moored(answer.connection);
-        return;
+      while (this.#detached && !this.#over) {
+        let drops = 0;
+        const answer = await trip.ask({ ...this.#request, flags, waitMs: 0 }, { sent: (on) => (drops = this.#addCarrier(on)) });
+        if (answer.reply.status === "A" && answer.reply.token === this.#token) {
+          this.#moored(drops);
+          continue;
+        }
+        if (answer.reply.status === "A") this.#core.giveBack(this.#request, answer.reply.token ?? 0n);
+        this.lose("denied");
       }
-      if (answer.reply.status === "A") this.#core.giveBack(this.#request, answer.reply.token ?? 0n);
-      this.lose("denied");
     } catch {
-      if (!this.#connection && this.#order.bound) this.lose("disconnected");
+      if (this.#detached && this.#order.bound) this.lose("disconnected");
     } finally {
       trip.end();
     }
   }
 
-  /** @param {Connection} connection */
-  #moored(connection) {
-    this.#connection = connection;
+  /**
+   * @param {Connection} connection on which an acquire or extend was just sent
+   * @returns {number} the argument for #moored
+   */
+  #addCarrier(connection) {
+    const drops = this.#drops;
+    this.#carriers?.add(connection);
     if (connection.ended) this.adrift(connection);
+    return drops;
+  }
+
+  /** @param {number} drops #drops when the confirmed request was sent: the lock may be on a carrier that has ended since */
+  #moored(drops) {
+    if (drops === this.#drops) this.#detached = false;
   }
 }

@@ -51,7 +51,8 @@ class Hold:
         self._extend_at = call.base + self._lease / 3 if wish.auto_extend else 0.0  # 0 = not by itself
         self._max_until = now() + wish.max_hold if wish.auto_extend else 0.0  # 0 = no bound
         self._timer: asyncio.TimerHandle | None = None
-        self._connection = call.connection  # that a tied lock is on
+        self._carriers: set[Connection] = set()  # the connections that a tied lock may be on
+        self._drops = 0  # how many of them have ended
         self._adrift = False  # a tied lock that looks for another connection
         self._owed = False  # released in vain: the next release tries again
         self._unsure = False  # a release was sent whose outcome nobody knows
@@ -60,8 +61,7 @@ class Hold:
         self._bound_hold()
         core.register(self)
         self._arm()
-        if not call.connection.alive:
-            self.cast_off(call.connection)
+        self._add_carrier(call.connection)
 
     def _report(self, kind: EventKind, error: Exception | None = None) -> None:
         report(self.core.config.observer, kind, key=self.key, token=self.token, error=error)
@@ -225,6 +225,7 @@ class Hold:
         if until < self.until:  # right whether or not the shorter lease comes to stand
             self.until = until
             self._arm()
+        self._add_carrier(connection)
         call = self._extension = connection.extend(self._wish.raw_key, self.token, lease_ms)
         call.on_answer = partial(self._extended, lease_ms)
         return call
@@ -252,9 +253,6 @@ class Hold:
             self._extend_at = call.sent + lease / 3
         self._bound_hold()
         self._arm()
-        self._connection = call.connection
-        if not call.connection.alive:
-            self.cast_off(call.connection)
 
     # Its connection, if it is tied to one: bound to it, or told over it that others wait.
 
@@ -262,9 +260,20 @@ class Hold:
     def is_tied(self) -> bool:
         return bool(self._wish.flags & (_wire.BOUND | _wire.CONTENDED))
 
+    def _add_carrier(self, connection: Connection) -> None:
+        """The server moves a tied lock with every acquire or extend, whether or not its response arrives."""
+        if self.is_tied:
+            self._carriers.add(connection)
+            if not connection.alive:
+                self.cast_off(connection)
+
     def cast_off(self, connection: Connection) -> None:
         """Moves a tied lock away from a connection that has ended, or does not lead to the active any more."""
-        if self.is_tied and self._connection is connection and not self._adrift and self.ended is None:
+        if connection not in self._carriers:
+            return
+        self._carriers.remove(connection)
+        self._drops += 1
+        if not self._adrift and self.ended is None:
             self._adrift = True
             self.core.spawn(self._moor())
 
@@ -277,6 +286,8 @@ class Hold:
         try:
             while self.ended is None:
                 connection = await trip.route()
+                drops = self._drops
+                self._add_carrier(connection)
                 call = connection.acquire(wish.raw_key, flags, self._lease_ms, 0, wish.slots, self._ticket)
                 await trip.answer(call)
                 reply = call.reply
@@ -285,8 +296,7 @@ class Hold:
                     await trip.retry(call)
                     continue
                 if reply.kind == _wire.GRANTED and reply.token == self.token:
-                    self._connection = connection
-                    if connection.alive:
+                    if drops == self._drops:  # else the lock may have moved on to the carrier that ended
                         return
                     continue
                 if reply.kind == _wire.GRANTED:  # the old grant had ended, and this is a new one
