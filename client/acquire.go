@@ -64,7 +64,7 @@ type acquisition struct {
 	fromCtx bool    // it is ctx that says so
 	repeat  bool    // the request may have been sent before
 	asked   bool    // a node has had the request
-	lost    bool    // a sending was lost with its connection
+	unsure  bool    // a dropped or redirected request may have left a grant or a waiter
 	open    bool    // an earlier sending may still be granted, or hold its place
 }
 
@@ -247,9 +247,9 @@ func (a *acquisition) conclude(res *result) (*Lock, error) {
 func (a *acquisition) goOn(res *result) error {
 	c, t := a.c, &a.retry
 	if res.err == nil {
-		if a.spec.flags&wire.FlagTry != 0 {
-			a.open = a.lost // this one has no place that another node could know of
-		}
+		// A waiter keeps its queue position through a redirect; a try has none.
+		a.unsure = a.unsure || res.inDoubt || a.spec.flags&wire.FlagTry == 0
+		a.open = a.unsure
 		c.redirect(res)
 		return nil
 	}
@@ -257,7 +257,7 @@ func (a *acquisition) goOn(res *result) error {
 		return nil
 	}
 	if res.err == errDropped {
-		a.lost = true
+		a.unsure = true
 		c.count.retries.Add(1)
 		return c.dropped(t)
 	}
@@ -269,7 +269,7 @@ func (a *acquisition) goOn(res *result) error {
 		return nil
 	}
 	if res.err != errBusy { // which nobody has seen
-		a.open = false
+		a.open = a.unsure && ok && se.Code == wire.CodeLimit // a limit can apply before the ticket is looked up
 	}
 	return res.err
 }

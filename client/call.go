@@ -53,6 +53,7 @@ func (ignore) finish(*call) {}
 type result struct {
 	conn    *conn // that answered, or did not
 	status  wire.Status
+	inDoubt bool // moved: see wire.Reply.InDoubt
 	token   uint64
 	leaseMS uint32
 	base    instant // the server made the answer no earlier than this
@@ -61,6 +62,9 @@ type result struct {
 	node    string
 	err     error // *ServerError, errDropped or ErrClosed; then nothing else counts
 }
+
+// outcomeUnknown reports whether the request may have taken effect without a confirmation.
+func (r *result) outcomeUnknown() bool { return r.inDoubt || r.err == errDropped || r.err == errLate }
 
 // served says whether the answer is one that only the active gives.
 func (cl *call) served() bool {

@@ -245,7 +245,7 @@ func (n *conn) answerLocked(r *wire.Reply) error {
 			remember(&n.released, cl.key, cl.token, turn{}, n.heard)
 		}
 	case wire.StatusMoved:
-		res.addr, res.node = string(r.Addr), string(r.Node)
+		res.addr, res.node, res.inDoubt = string(r.Addr), string(r.Node), r.InDoubt
 		n.forgetLast()
 	case wire.StatusError:
 		res.err = &ServerError{Code: r.Code, Message: string(r.Message)}

@@ -177,7 +177,7 @@ func (r *releases) outcome(i int) (known bool, err error) {
 	res := &cl.res
 	if res.err != nil || res.status == wire.StatusMoved {
 		r.group.broken = true
-		r.unsure[i] = r.unsure[i] || res.err == errDropped
+		r.unsure[i] = r.unsure[i] || res.outcomeUnknown()
 		return false, nil
 	}
 	return true, denied(res, r.locks[i].key, r.locks[i].token, r.unsure[i])

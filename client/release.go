@@ -118,10 +118,10 @@ func (c *Client) exchange(ctx context.Context, key string, named bool, r *wire.R
 		cl := c.calls.get(key)
 		cl.named = named
 		res, err = c.ask(n, cl, r, ctx.Done(), now, min(now.add(t.tryTime()), t.until))
+		unanswered = unanswered || res.outcomeUnknown()
 		switch {
 		case err != nil:
 		case res.err != nil:
-			unanswered = unanswered || res.err == errDropped || res.err == errLate
 			err = c.retryLater(&t, &res, now)
 		case res.status == wire.StatusMoved:
 			c.redirect(&res)

@@ -49,7 +49,7 @@ class Acquisition {
    */
   #open = null;
   #asked = 0; // how often the request was sent
-  #lost = false; // a sending was lost with its connection
+  #lost = false; // a sending was lost with its connection, or redirected in doubt
 
   /**
    * @param {import("./core.js").Core} core
@@ -164,6 +164,7 @@ class Acquisition {
     }
     switch (reply.status) {
       case "M":
+        if (reply.inDoubt) this.#lost = true;
         // A try has no place in line that another node could know of.
         if (this.#order.waitMs === 0 && !this.#lost) this.#open = null;
         return void this.#trip.redirect(answer);

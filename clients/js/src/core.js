@@ -1,7 +1,7 @@
 import { after, now } from "./clock.js";
 import { closedError } from "./errors.js";
 import { Roster } from "./roster.js";
-import { TRY_MS, Trip } from "./trip.js";
+import { PASSING, TRY_MS, Trip } from "./trip.js";
 import { CONTENDED, RETRY, TRY } from "./wire.js";
 
 /** @typedef {import("./hold.js").Hold} Hold */
@@ -207,7 +207,7 @@ export class Core {
         });
         if (typeof answer === "symbol") {
           this.disown(call); // its connection may be dead, and nobody has noticed
-        } else if (answer.reply && answer.reply.status !== "M") {
+        } else if (answer.reply && answer.reply.status !== "M" && !PASSING.includes(answer.reply.code ?? 0)) {
           this.#refuse(request, answer.reply);
           return;
         }

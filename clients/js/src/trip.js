@@ -35,7 +35,7 @@ const STEADY_MOVED_MS = 1000;
 const DROP_PAUSE_MS = 20;
 
 /** Server errors that may pass: a limit is reached, unavailable for now. */
-const PASSING = [5, 6];
+export const PASSING = [5, 6];
 
 /**
  * The way of one operation from node to node until one serves it. It waits for one thing at a time, and what ends it
@@ -287,6 +287,7 @@ export class Trip {
       }
       const { reply } = answer;
       if (reply?.status === "M") {
+        if (reply.inDoubt) this.unsure = true;
         this.redirect(answer);
       } else if (reply && reply.status !== "X") {
         return { ...answer, reply };

@@ -56,6 +56,7 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * @property {string} [message]
  * @property {string} [address]
  * @property {string} [node]
+ * @property {boolean} [inDoubt] of a redirect: the request may still take effect
  * @property {number} [version]
  * @property {string} [role]
  * @property {string} [active]
@@ -263,6 +264,7 @@ const decodeError = (reply, fields) => {
 const decodeMoved = (reply, fields) => {
   reply.address = fields.text();
   reply.node = fields.text();
+  if (fields.frame[fields.at] === 1) reply.inDoubt = true;
 };
 
 const decodeNothing = () => {};

@@ -26,6 +26,10 @@ export class ScriptedNode {
   raves = false;
   /** The next release takes a moment. */
   lingers = false;
+  /** Status and fields that replace the next replies for "jobs"; null withholds one. */
+  replies = [];
+  /** Requests whose reply was withheld: the socket, and a function that replies. */
+  unanswered = [];
   #name;
   #sockets = new Set();
   #server = createServer((socket) => this.#serve(socket));
@@ -71,11 +75,22 @@ export class ScriptedNode {
         if (this.lingers && tokenOf(request) > 0n) {
           this.lingers = false;
           setTimeout(() => socket.write(this.#answer(request)), 200);
+        } else if (this.replies.length > 0 && request.includes("jobs", 12)) {
+          this.#replaceReply(socket, request);
         } else {
           socket.write(this.#answer(request));
         }
       }
     });
+  }
+
+  #replaceReply(socket, request) {
+    this.#answer(request);
+    const op = String.fromCharCode(request[4]);
+    const send = ([status, fields]) => socket.write(frame(op, status, request.readUInt32BE(8), Buffer.from("jobs"), fields));
+    const reply = this.replies.shift();
+    if (reply) send(reply);
+    else this.unanswered.push({ socket, send });
   }
 
   #answer(request) {

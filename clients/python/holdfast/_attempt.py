@@ -34,7 +34,7 @@ class Attempt:
         self._ticket = wish.ticket or secrets.token_bytes(16)
         self._repeat = wish.is_named  # the request may have been sent before
         self._call: Call | None = None  # the latest request
-        self._lost = False  # a sending was lost with its connection
+        self._lost = False  # a dropped or redirected request may have left a grant or a waiter
         self._open = False  # an earlier sending may still be granted, or hold its place
 
     async def run(self) -> Hold:
@@ -82,8 +82,10 @@ class Attempt:
         if reply is None:
             self._lost = True
         elif reply.is_moved:
-            if self._wait == 0:
-                self._open = self._lost  # this one has no place that another node could know of
+            # A waiter keeps its queue position through a redirect; a try has none.
+            self._open = self._lost = self._lost or reply.in_doubt or self._wait != 0
+        elif reply.code == _wire.LIMIT:  # it can apply before the ticket is looked up
+            self._open = self._lost
         elif reply.code != _wire.UNAVAILABLE:
             self._open = False
         if reply is None or reply.is_moved or reply.is_error:

@@ -283,7 +283,7 @@ class Core:
                 if unsure:
                     return
                 raise _errors.LockLostError(key.decode(), token, _errors.DENIED)
-            unsure = unsure or reply is None
+            unsure = unsure or reply is None or reply.in_doubt
             await trip.retry(call)
 
     async def _repeat(self, latest: list[tuple[bytes, Again]]) -> None:

@@ -112,6 +112,7 @@ class Reply:
     message: str = ""
     address: str = ""  # of the active
     node: str = ""
+    in_doubt: bool = False  # of a redirect: the request may still take effect
 
     # Of a welcome.
     version: int = 0
@@ -179,7 +180,8 @@ def _read_fields(reply: Reply, raw: bytes) -> None:
         (reply.lease_ms,) = _U32.unpack_from(raw)
     elif kind in _MOVED:
         reply.address, at = _text(raw, 0)
-        reply.node, _ = _text(raw, at)
+        reply.node, at = _text(raw, at)
+        reply.in_doubt = raw[at : at + 1] == b"\1"
     elif reply.is_error:
         (reply.code,) = _U16.unpack_from(raw)
         reply.message, _ = _text(raw, 2)

@@ -24,6 +24,8 @@ class ScriptedNode:
         self.granted: list[tuple[bytes, bytes]] = []  # key and ticket
         self.withdrawn: list[tuple[bytes, bytes]] = []  # of those who came again and would not wait
         self.released: list[tuple[bytes, int]] = []
+        self.replies: list[tuple[str, bytes] | None] = []  # status and fields that replace the next replies for "jobs"
+        self.unanswered: list[asyncio.StreamWriter] = []  # connections whose reply was replaced by None
         self._name = name
         self._writers: list[asyncio.StreamWriter] = []
 
@@ -57,6 +59,12 @@ class ScriptedNode:
                 if self.lingers and op == b"R" and any(request[-1]):
                     self.lingers = False
                     asyncio.get_running_loop().call_later(0.2, lambda late: writer.write(self._answer(*late)), request)
+                elif self.replies and request[3] == b"jobs":
+                    self._answer(*request)
+                    if reply := self.replies.pop(0):
+                        writer.write(self._frame(op.decode(), reply[0], id, b"jobs", reply[1]))
+                    else:
+                        self.unanswered.append(writer)
                 else:
                     writer.write(self._answer(*request))
         except (asyncio.IncompleteReadError, ConnectionError):

@@ -1,0 +1,72 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"holdfast/internal/fakeserver"
+	"holdfast/wire"
+)
+
+func TestReleaseAfterRedirect(t *testing.T) {
+	for name, release := range map[string]func(*Lock, context.Context) error{
+		"single": (*Lock).Release,
+		"batch":  func(l *Lock, ctx context.Context) error { return Locks{l}.Release(ctx) },
+	} {
+		for inDoubt, want := range map[bool]error{true: nil, false: ErrNotHeld} {
+			inBubble(t, 1, func(b *bed) {
+				b.dial()
+				l := b.acquire("jobs")
+				b.nodes[0].SetHook(once(wire.OpRelease, func(c *fakeserver.Conn, r *wire.Request) {
+					b.table().End(r.Token, "released")
+					c.Reply(r, wire.Reply{Status: wire.StatusMoved, InDoubt: inDoubt})
+				}))
+				if err := release(l, b.Context()); !errors.Is(err, want) {
+					b.Errorf("%s, in doubt %v: got %v, want %v", name, inDoubt, err, want)
+				}
+			})
+		}
+	}
+}
+
+// An acquire that fails is cancelled by its ticket if an earlier request may have taken effect.
+func TestCleanupAfterRedirect(t *testing.T) {
+	moved := wire.Reply{Status: wire.StatusMoved}
+	inDoubt := wire.Reply{Status: wire.StatusMoved, InDoubt: true}
+	limit := wire.Reply{Status: wire.StatusError, Code: wire.CodeLimit}
+	for name, tc := range map[string]struct {
+		acquire      func(*Client, context.Context, string, ...AcquireOption) (*Lock, error)
+		first, later wire.Reply
+		cleanup      bool
+	}{
+		"try in doubt, no active node": {(*Client).TryAcquire, inDoubt, moved, true},
+		"try in doubt, limit":          {(*Client).TryAcquire, inDoubt, limit, true},
+		"try redirected, limit":        {(*Client).TryAcquire, moved, limit, false},
+		"waiter redirected, limit":     {(*Client).Acquire, moved, limit, true},
+	} {
+		inBubble(t, 1, func(b *bed) {
+			b.dial()
+			reply := tc.first
+			b.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
+				probe := r.Op == wire.OpRelease && reply.Status == wire.StatusMoved
+				if r.Op != wire.OpAcquire && !probe {
+					return false
+				}
+				c.Reply(r, reply)
+				reply = tc.later
+				return true
+			})
+			if _, err := tc.acquire(b.c, b.Context(), "jobs"); err == nil {
+				b.Fatalf("%s: acquired", name)
+			}
+			b.nodes[0].SetHook(nil)
+			time.Sleep(3 * time.Second)
+			if got := len(b.nodes[0].Requests(wire.OpCancel)) > 0; got != tc.cleanup {
+				b.Errorf("%s: cleanup = %v", name, got)
+			}
+			b.free("jobs")
+		})
+	}
+}
