@@ -216,3 +216,20 @@ func TestKillWhileAnswersWait(t *testing.T) {
 		}
 	})
 }
+
+// Clients count a lease from their latest answered request. If a pong overtook a grant that a
+// stalled node has already decided, they would overestimate the lease by the length of the stall.
+func TestPongWaitsForTheDecisionInProgress(t *testing.T) {
+	f := start(t, inMemory) // not in a bubble: synctest cannot wait for a mutex
+	c := f.greet("a")
+	f.node.BeginConfirm(0, func(bool) { // runs under the mutex of the node
+		c.send(wire.Request{Op: wire.OpPing, ID: 1})
+		time.Sleep(50 * time.Millisecond)
+		if early := c.take(); len(early) > 0 {
+			t.Fatalf("got %v during the stall", early)
+		}
+	})
+	if r := c.next(); r.Status != wire.StatusPong {
+		t.Errorf("got %v", r)
+	}
+}

@@ -80,6 +80,7 @@ func (c *conn) handle(r *wire.Request, b *batch) ending {
 		c.cancel(r, b)
 	case wire.OpPing:
 		c.run(b)
+		c.sess.Sync()
 		c.answer(&wire.Reply{Op: wire.OpPing, Status: wire.StatusPong, ID: r.ID})
 	default:
 		c.add(r, b)

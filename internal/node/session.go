@@ -112,6 +112,13 @@ func (s *Session) Say() {
 	s.others = n.unlock(s, s.others)
 }
 
+// Sync returns once the node has pushed every reply whose remaining lease it has already
+// computed. Call it before a pong: clients count a lease from their latest answered request.
+func (s *Session) Sync() {
+	s.node.lockAsked()
+	s.node.unlock(nil, nil)
+}
+
 // latest is how long a batch may take before its replies have to be judged
 // again: a process that was stopped in the middle must not tell a client that
 // it holds a lease that has run out meanwhile.
