@@ -17,7 +17,6 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	pb "go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"holdfast/internal/journal"
 	"holdfast/internal/quorum"
@@ -109,6 +108,7 @@ func (s *Store) read(log *slog.Logger) (stored quorum.Stored, err error) {
 	for _, e := range stored.Entries {
 		e.Data = e.Data[:len(e.Data)-trailerBytes]
 	}
+	s.state = stored.State
 	if s.complete != s.writes { // end what is left of a torn write, or the next torn one would look like damage
 		if err := s.wal.Save(stored.State, nil); err != nil {
 			return stored, err
@@ -159,16 +159,24 @@ func (s *Store) scan(path string) (end int64, rest []byte, err error) {
 	}
 	defer f.Close()
 	decoder := wal.NewDecoder(fileutil.NewFileReader(f))
-	for rec := new(walpb.Record); err == nil; {
-		if err = decoder.Decode(rec); err == nil {
-			err = s.inspect(decoder, rec)
+	for rec := new(walpb.Record); ; {
+		if err = decoder.Decode(rec); err != nil {
+			break
 		}
+		if decoder.LastOffset()%frameAlign != 0 {
+			return 0, nil, fmt.Errorf("the record at byte %d of %s has the wrong padding", end, path)
+		}
+		if err := s.inspect(decoder, rec); err != nil {
+			return 0, nil, err
+		}
+		end, s.crc = decoder.LastOffset(), decoder.LastCRC()
 	}
 	if !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return 0, nil, err
 	}
-	end, s.crc = decoder.LastOffset(), decoder.LastCRC()
-	rest, err = io.ReadAll(io.NewSectionReader(f, end, 1<<62))
+	if rest, err = io.ReadAll(io.NewSectionReader(f, end, 1<<62)); err == nil && hasWrongLength(rest, end, s.crc) {
+		err = fmt.Errorf("the record at byte %d of %s has the wrong length", end, path)
+	}
 	return end, rest, err
 }
 
@@ -191,7 +199,7 @@ func (s *Store) inspect(decoder wal.Decoder, rec *walpb.Record) error {
 		}
 	case wal.SnapshotType:
 		snap := new(walpb.Snapshot)
-		if err := proto.Unmarshal(rec.Data, snap); err != nil {
+		if err := unmarshal(rec, snap); err != nil {
 			return err
 		}
 		s.snapshots = append(s.snapshots, snap)
@@ -200,7 +208,7 @@ func (s *Store) inspect(decoder wal.Decoder, rec *walpb.Record) error {
 		}
 	case wal.StateType: // it ends a write
 		state := new(pb.HardState)
-		if err := proto.Unmarshal(rec.Data, state); err != nil {
+		if err := unmarshal(rec, state); err != nil {
 			return err
 		}
 		if s.commit = state.GetCommit(); s.snapshot != 0 && s.commit == s.snapshot {
@@ -209,7 +217,7 @@ func (s *Store) inspect(decoder wal.Decoder, rec *walpb.Record) error {
 		s.complete, s.snapshot = s.writes, 0
 	case wal.EntryType:
 		entry := new(pb.Entry)
-		if err := proto.Unmarshal(rec.Data, entry); err != nil {
+		if err := unmarshal(rec, entry); err != nil {
 			return err
 		}
 		data := entry.Data
@@ -219,6 +227,8 @@ func (s *Store) inspect(decoder wal.Decoder, rec *walpb.Record) error {
 			return errors.New("an entry has no trailer")
 		}
 		s.writes, s.stamp = binary.BigEndian.Uint64(trailer[8:]), slices.Clone(trailer[16:])
+	default:
+		return fmt.Errorf("a record has the unknown type %d", rec.GetType())
 	}
 	return nil
 }

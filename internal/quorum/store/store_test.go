@@ -173,8 +173,23 @@ func TestTornTailIsRepairedAndLogged(t *testing.T) {
 	}
 }
 
-// Damage before the last write either changes nothing that is read, or is refused
-// with the file left alone.
+// damage sets one byte of a segment. That must either change nothing that is read, or
+// be refused with the file left alone.
+func (f *fixture) damage(path string, data []byte, at int, value byte) {
+	f.Helper()
+	damaged := slices.Clone(data)
+	damaged[at] = value
+	f.must(os.WriteFile(path, damaged, 0o600))
+	stored, err := f.open()
+	f.close()
+	if after, _ := os.ReadFile(path); err != nil && !bytes.Equal(after, damaged) {
+		f.Errorf("byte %d = %#x: a refused log was changed: %v", at, value, err)
+	}
+	if err == nil && describe(stored) != describe(f.model) || err != nil && !strings.Contains(err.Error(), quorum.RejoinAdvice) {
+		f.Errorf("byte %d = %#x: read %s, error %v", at, value, describe(stored), err)
+	}
+}
+
 func TestDamageAtEveryByte(t *testing.T) {
 	f := newFixture(t)
 	f.append(10)
@@ -185,18 +200,75 @@ func TestDamageAtEveryByte(t *testing.T) {
 	path, data, _ := f.segment()
 	for at := range synced {
 		for _, value := range []byte{data[at] ^ 1, data[at] ^ 0x40, 0} {
-			damaged := slices.Clone(data)
-			damaged[at] = value
-			f.must(os.WriteFile(path, damaged, 0o600))
-			stored, err := f.open()
-			f.close()
-			if after, _ := os.ReadFile(path); err != nil && !bytes.Equal(after, damaged) {
-				t.Errorf("byte %d = %#x: a refused log was changed: %v", at, value, err)
-			}
-			if err == nil && describe(stored) != describe(f.model) || err != nil && !strings.Contains(err.Error(), quorum.RejoinAdvice) {
-				t.Errorf("byte %d = %#x: read %s, error %v", at, value, describe(stored), err)
-			}
+			f.damage(path, data, at, value)
 		}
+	}
+}
+
+// The checksum of a record covers neither its length, nor its padding, nor its type.
+func TestDamageOutsideTheChecksum(t *testing.T) {
+	for name, lastWrite := range map[string]func(*fixture){
+		"entry": func(f *fixture) { f.append(10) },
+		"vote":  func(f *fixture) { f.save(quorum.Persist{State: state(2, 1)}) }, // has no trailer
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			f.append(10)
+			f.append(10)
+			lastWrite(f)
+			path, data, used := f.segment()
+			for at := 0; at < used; at += frameBytes(data[at:]) {
+				for n := range byte(8) {
+					f.damage(path, data, at, n*32)     // length
+					f.damage(path, data, at+1, 1<<n)   // length, into the preallocated space and beyond
+					f.damage(path, data, at+7, 0x80|n) // padding
+					f.damage(path, data, at+9, n)      // type
+				}
+			}
+		})
+	}
+}
+
+// A write can lose the sector that ends with a record's length, and keep the record.
+func TestTornLengthIsRepaired(t *testing.T) {
+	f := newFixture(t)
+	for term := uint64(1); term < 1000; term++ { // records without a clock stamp are the same in every run
+		f.save(quorum.Persist{State: state(term, 0)})
+		path, data, _ := f.segment()
+		end := 0
+		for end < len(data) && data[end] != 0 {
+			end += frameBytes(data[end:])
+		}
+		if f.reopen(); end%512 != 504 {
+			continue
+		}
+		f.must(f.store.Save(&quorum.Persist{Entries: entry(1, term, 10), State: state(term, 0)}))
+		_, data, _ = f.segment()
+		clear(data[end : end+8])
+		f.must(os.WriteFile(path, data, 0o600))
+		f.reopen()
+		return
+	}
+	t.Fatal("no write began 8 bytes before the end of a sector")
+}
+
+// frameBytes returns the size of a record shorter than 256 bytes, with its length field and padding.
+func frameBytes(frame []byte) int { return 8 + (int(frame[0])+7)&^7 }
+
+func TestCommitIndexIsSavedAfterRepair(t *testing.T) {
+	f := newFixture(t)
+	f.append(100)
+	f.append(100)
+	path, data, used := f.segment()
+	f.must(os.WriteFile(path, data[:used-6], 0o600)) // tears the state record that ends the write
+	_, err := f.open()
+	f.must(err)
+	for _, commit := range []uint64{1, 2} {
+		f.save(quorum.Persist{State: state(1, commit)})
+		crashed := &fixture{T: t, dir: t.TempDir(), model: f.model} // a copy, because Close would flush
+		f.must(os.CopyFS(crashed.dir, os.DirFS(f.dir)))
+		crashed.reopen()
+		crashed.close()
 	}
 }
 
