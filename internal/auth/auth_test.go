@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"holdfast/internal/parse"
 )
 
 func TestRights(t *testing.T) {
@@ -197,10 +199,18 @@ func FuzzParse(f *testing.F) {
 	_, line, _ := New("ci", []string{"lock"}, []string{"build/"})
 	f.Add([]byte(line))
 	f.Add([]byte("#\n{}"))
+	f.Add([]byte(""))
+	f.Add([]byte(" # nothing\n\n"))
 	f.Fuzz(func(t *testing.T, text []byte) {
+		entries := 0
+		for line := range strings.Lines(parse.Text(text)) {
+			if line = parse.Trim(line); line != "" && line[0] != '#' {
+				entries++
+			}
+		}
 		tokens, err := Parse(text)
-		if (err == nil) == (len(tokens) == 0) {
-			t.Errorf("%d tokens, %v", len(tokens), err)
+		if err == nil && len(tokens) != entries || err != nil && (len(tokens) > 0 || entries == 0) {
+			t.Errorf("%d tokens from %d entries, error %v", len(tokens), entries, err)
 		}
 		for _, one := range tokens {
 			if one.Scope == 0 || one.Name == "" {
