@@ -60,10 +60,12 @@ func (c *conn) run() {
 
 func (c *conn) remote() string { return c.raw.RemoteAddr().String() }
 
-// end tells the owner, unless it knows, that the link is down.
+// end tells the owner, unless it knows, that the link is down. Removing the link frees the
+// dialer, so that comes second: the owner ignores a refused dial while it counts on a link.
 func (c *conn) end() {
-	if c.t.remove(c) {
+	if !c.gone.Swap(true) {
 		c.owner.Step(replica.LinkDown{Link: c.id})
+		c.t.remove(c)
 	}
 }
 

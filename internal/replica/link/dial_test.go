@@ -167,6 +167,27 @@ func TestRedialAfterTwoLinks(t *testing.T) {
 	})
 }
 
+// The machine ignores a refused dial while it counts on a link to that peer. If the refusal
+// came before the end of the link, a dead peer would be noticed one backoff later.
+func TestNoDialBeforeLinkDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net := newNetwork()
+		b := net.start(t, 1, 2, deaf)
+		a := net.start(t, 0, 2)
+		time.Sleep(time.Minute)
+		a.owner.want(t, "up 1 dialled")
+		a.owner.then(func(in replica.Input) {
+			if _, down := in.(replica.LinkDown); down && !a.tr.linked(1) {
+				t.Error("the dialer is free to dial before the owner has handled the end of the link")
+			}
+		})
+		a.tr.Push(replica.Redial{Peer: 1})
+		b.kill()
+		synctest.Wait()
+		a.owner.want(t, "down 1", "dial 1 refused")
+	})
+}
+
 // One that ends soon after it began is followed by longer and longer pauses; a
 // steady one lets the next dials come quickly again.
 func TestBackoffAfterLinks(t *testing.T) {

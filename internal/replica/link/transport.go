@@ -217,12 +217,12 @@ func (t *Transport) add(c *conn) error {
 	return nil
 }
 
-// remove takes c out of Push's reach. False: somebody did before.
-func (t *Transport) remove(c *conn) bool {
+// remove takes c out of Push's reach, if it is still there.
+func (t *Transport) remove(c *conn) {
 	t.mu.Lock()
 	if t.links[c.id] != c {
 		t.mu.Unlock()
-		return false
+		return
 	}
 	delete(t.links, c.id)
 	t.mu.Unlock()
@@ -230,7 +230,6 @@ func (t *Transport) remove(c *conn) bool {
 	if d := t.peer(c.rank); d != nil {
 		d.lost(time.Since(c.since))
 	}
-	return true
 }
 
 // step tells the owner of what belongs to no link, while there is one.
