@@ -14,27 +14,22 @@ type stamp struct {
 // milliseconds), so after it nothing stands any more.
 const longestAway = 1200 * time.Hour
 
-// away is how long nobody was there between two stamps, for leases and waits to
-// count on. It is never more than the truth, whatever the wall clock did: a lease
-// must not end early. So it can be less, and then a lease lasts longer: by no
-// more than was left of it.
+// wallClockSkew is how far two synchronised wall clocks may differ.
+const wallClockSkew = time.Second
+
+// away returns how much time has certainly passed between two stamps. Leases and
+// waits are shortened by it, so it must never be too long. If it is too short, a
+// lease is prolonged by at most its remainder.
 //
-//   - While the system was not restarted its own clock tells, which nobody sets.
-//   - Over a restart of the system the wall clock does, if it was synchronised at both
-//     ends.
-//   - Else only the time since the system's start is certain to have passed, and
-//     not even that where it is not known to have been restarted.
+// Within one boot the boot clock decides, because nobody can set it. With another
+// boot ID the data may have moved to another machine, whose uptime says nothing.
+// Then only wall clocks count, and only if both were synchronised.
 func away(then, now stamp) (d time.Duration) {
-	unknown := [16]byte{}
-	known := then.boot != unknown && now.boot != unknown
-	if known {
-		d = now.since
-	}
 	switch {
-	case known && then.boot == now.boot:
+	case then.boot == now.boot && then.boot != [16]byte{}:
 		d = now.since - then.since
 	case then.sure && now.sure:
-		d = max(d, now.wall.Sub(then.wall))
+		d = now.wall.Add(-wallClockSkew).Sub(then.wall)
 	}
 	return min(max(d, 0), longestAway)
 }
