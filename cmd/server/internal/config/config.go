@@ -54,7 +54,8 @@ type Config struct {
 	// With no standby in sync, the active node continues alone.
 	Replication choice `split_words:"true" default:"async" oneof:"async, ack" desc:"Whether a response waits for a standby (ack) or not (async)"`
 
-	// A grant made meanwhile is kept as well. 0 drops both at once.
+	// A grant made meanwhile is kept as well. 0 drops both at once. Below 1s, locks that are bound to a connection need fencing,
+	// because clients count on at least 1s.
 	ReattachGrace duration `split_words:"true" default:"5s" range:"0s..1h" desc:"How long a disconnected waiter with a ticket keeps its queue position"`
 
 	// Keeps fencing tokens rising even if the clock is set back; without it they start from the clock. Created if its parent

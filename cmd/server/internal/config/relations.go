@@ -3,6 +3,7 @@ package config
 import (
 	"regexp"
 	"strings"
+	"time"
 
 	"holdfast/internal/auth"
 	"holdfast/internal/parse"
@@ -18,6 +19,10 @@ func (s *Settings) checkRelations() {
 	}
 	if s.Valid("HOLDFAST_NATIVE_ADDR", "HOLDFAST_HTTP_ADDR") && overlap(s.NativeAddr, s.HTTPAddr) {
 		s.problem("HOLDFAST_HTTP_ADDR", "%s conflicts with HOLDFAST_NATIVE_ADDR (%s)", s.HTTPAddr, s.NativeAddr)
+	}
+	if s.Valid("HOLDFAST_REATTACH_GRACE") && s.ReattachGrace.Duration() < time.Second {
+		s.warn("HOLDFAST_REATTACH_GRACE", "clients count %s as 1s, so a lock that is bound to a connection can pass on "+
+			"before its holder notices the loss: set at least 1s, or use fencing tokens", s.ReattachGrace)
 	}
 	s.checkTokens()
 	if s.Valid("HOLDFAST_OWNER_ONLY", "HOLDFAST_TOKENS_FILE") && s.OwnerOnly == "true" && s.TokensFile == "" {

@@ -118,7 +118,8 @@ func TestWarnings(t *testing.T) {
 		"HOLDFAST_VERSION=1": "ignored", "HOLDFAST_HOME=/opt": "ignored", "HOLDFAST_URL=x": "ignored", "HOLDFAST_UID=1": "ignored",
 		"HOLDFAST_PORT=8000": "HOLDFAST_NATIVE_ADDR", "HOLDFAST_HTTP_PORT=8000": "HOLDFAST_HTTP_ADDR", "HOLDFAST_ADDR=a": "listens on",
 		"HOLDFAST_TOKENS_FILE=" + writeFile(t, "\ufeff"+entry+" \r\n\r\n"): `token "josé": prefix "build/*" is matched literally`,
-		"HOLDFAST_TOKENS_FILE=" + writeFile(t, ""):                         "every client is denied",
+		"HOLDFAST_REATTACH_GRACE=999ms":                                    "fencing", "HOLDFAST_REATTACH_GRACE=0s": "fencing",
+		"HOLDFAST_TOKENS_FILE=" + writeFile(t, ""): "every client is denied",
 	} {
 		if s := load(t, variable); len(s.Problems) > 0 || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], want) {
 			t.Errorf("%s: problems %q, warnings %q; want a warning with %q", variable, s.Problems, s.Warnings, want)
