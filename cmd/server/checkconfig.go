@@ -31,7 +31,7 @@ func checkDataDir(s *config.Settings) error {
 	}
 	raftErr := refuseRaftLog(string(s.DataDir))
 	if s.Raft() {
-		raftErr = store.Check(string(s.DataDir), string(s.Node))
+		raftErr = cmp.Or(refuseIncompleteLog(string(s.DataDir)), store.Check(string(s.DataDir), string(s.Node)))
 	}
 	if err := cmp.Or(mark.Check(string(s.DataDir)), raftErr); err != nil || s.Journal == "off" && !s.Raft() {
 		return err

@@ -49,6 +49,7 @@ type daemon struct {
 
 	raftLog    *store.Store // nil: not in Raft mode
 	raftWrites raftnode.Writes
+	raftMember bool // memberFile is durable; after build, owned by the goroutine that writes the log
 
 	secrets atomic.Pointer[[]string] // of the cluster, for those who prove themselves
 

@@ -29,14 +29,20 @@ func refuseRaftLog(dataDir string) error {
 		return nil
 	}
 	return fmt.Errorf("%s holds a Raft log: set HOLDFAST_CLUSTER_MODE=raft; to leave Raft mode, stop every node, "+
-		"wait until the longest lease has expired, and delete that directory", store.Dir(dataDir))
+		"wait until the longest lease has expired, and delete that directory and %s beside it", store.Dir(dataDir), memberFile)
 }
 
 func (d *daemon) openRaft(cfg *node.Config) (err error) {
 	defer collectSooner() // not before: reading the log makes much garbage on a small heap
 	dir := string(d.cfg.DataDir)
+	if err := refuseIncompleteLog(dir); err != nil {
+		return err
+	}
 	var raft quorum.Config
 	if d.raftLog, raft.Stored, err = store.Open(dir, cfg.Name, d.logs.Component("raft")); err != nil {
+		return err
+	}
+	if raft.WasMember, err = d.openMemberFile(&raft.Stored); err != nil {
 		return err
 	}
 	old, err := journal.Open(journal.Config{Dir: dir, Log: d.logs.Component("journal")})
@@ -56,7 +62,10 @@ func (d *daemon) openRaft(cfg *node.Config) (err error) {
 
 // saveRaft writes to the Raft log. A complete checkpoint supersedes the journal of priority mode.
 func (d *daemon) saveRaft(write *quorum.Persist) error {
-	if err := d.raftLog.Save(write); err != nil || write.Checkpoint == nil {
+	if err := d.raftLog.Save(write); err != nil {
+		return err
+	}
+	if err := d.markMember(write.Snapshot != nil || len(write.Entries) > 0); err != nil || write.Checkpoint == nil {
 		return err
 	}
 	found, err := journal.SetAside(string(d.cfg.DataDir))

@@ -20,7 +20,7 @@ func (d *daemon) wait(ctx context.Context, signals <-chan os.Signal) error {
 			d.log.Error("stopping: a component failed", "err", err)
 			return err
 		case err := <-d.node.Failed():
-			d.log.Error("stopping: the node cannot continue", "err", err)
+			d.nodeFailed(err)
 			return err
 		case sig := <-signals:
 			if sig == syscall.SIGHUP {
@@ -30,6 +30,15 @@ func (d *daemon) wait(ctx context.Context, signals <-chan os.Signal) error {
 			d.log.Info("stopping", "reason", sig.String())
 			return nil
 		}
+	}
+}
+
+// nodeFailed logs why the node stopped, and records what the next start has to know.
+func (d *daemon) nodeFailed(cause error) {
+	err := markIncompleteLog(string(d.cfg.DataDir), cause)
+	d.log.Error("stopping: the node cannot continue", "err", cause)
+	if err != nil {
+		d.log.Error("cannot record that the Raft log is incomplete: do not start this node with it again", "event", "raft-log", "err", err)
 	}
 }
 
@@ -91,6 +100,11 @@ func (d *daemon) shutdown(ctx context.Context) error {
 	// The service goes to another node while this one can still hand it over: once the ports are closed, clients would have
 	// nobody to ask until the others have noticed.
 	leaveErr := d.node.Leave(ctx)
+	select {
+	case err := <-d.node.Failed(): // since the shutdown began
+		d.nodeFailed(err)
+	default:
+	}
 
 	// Long polls are answered: else each of them would hold the HTTP port open for up to its whole poll.
 	d.web.EndPolls()

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"runtime"
 
@@ -220,7 +221,7 @@ func (n *Node) exitLocked(a replica.Exit) {
 	n.refreshLocked()
 	if a.Fault {
 		select {
-		case n.failed <- errors.New(a.Why):
+		case n.failed <- cmp.Or(a.Err, errors.New(a.Why)):
 		default: // it has failed before
 		}
 	}

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"fmt"
+	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
@@ -15,7 +16,7 @@ type Identity struct{ Cluster, Member uint64 }
 // bootstrap gives an empty node an identity, and lets the first node in the peer
 // list found a cluster once all others are empty and have stored its cluster ID.
 func (e *Engine) bootstrap() {
-	if e.lastIndex() > 0 {
+	if e.lastIndex() > 0 || e.refusesNewCluster() {
 		return
 	}
 	mayFound := e.node.Rank == 0 && e.foundingObstacle() == ""
@@ -39,8 +40,20 @@ func (e *Engine) bootstrap() {
 	}
 }
 
+// LostLogAdvice says what a former member without its log waits for.
+const LostLogAdvice = "it joins only a cluster that has a log, because earlier leases may still run; if every log is lost, " +
+	"stop all nodes, wait until the longest lease has expired, and delete raft-member and raft/ in each data directory"
+
+// refusesNewCluster reports whether this node has lost its log and knows no peer that has one.
+func (e *Engine) refusesNewCluster() bool {
+	return e.cfg.WasMember && e.lastIndex() == 0 && !slices.ContainsFunc(e.peers.byRank, func(p peer) bool { return p.hasLog })
+}
+
 // foundingObstacle returns what keeps a new cluster from forming, or "".
 func (e *Engine) foundingObstacle() string {
+	if e.refusesNewCluster() {
+		return "it has lost its Raft log: " + LostLogAdvice
+	}
 	for r, p := range e.peers.byRank {
 		switch name := e.node.Names[r]; {
 		case replica.Rank(r) == e.node.Rank:

@@ -40,6 +40,7 @@
 //     (leader.go).
 //  13. A member ID is created with the log and lost with it (bootstrap.go). A node
 //     that is told of a commit beyond its log exits (peers.go).
+//  14. A node that has lost its log takes no part in founding a cluster (bootstrap.go).
 //
 // Entries and peer messages begin with a format version. A release that adds an
 // event kind must not propose it before every member announces that version.

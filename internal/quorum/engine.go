@@ -30,6 +30,10 @@ type Config struct {
 	// reads; zero if there is none.
 	Journal replica.Position
 
+	// WasMember says that this node has had a log. If that is gone, leases from it
+	// may still run, so the node joins only a cluster that has a log.
+	WasMember bool
+
 	// CheckpointBytes is the least growth of the log between two checkpoints. 0 = 16 MiB.
 	CheckpointBytes int
 
@@ -172,7 +176,8 @@ func (e *Engine) do(a replica.Action) { e.act.List = append(e.act.List, a) }
 
 // fail stops the node because it cannot go on safely.
 func (e *Engine) fail(format string, args ...any) {
-	e.exit(replica.Exit{Fault: true, Why: fmt.Sprintf(format, args...)})
+	err := fmt.Errorf(format, args...)
+	e.exit(replica.Exit{Fault: true, Why: err.Error(), Err: err})
 }
 
 func (e *Engine) exit(how replica.Exit) {

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"errors"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -18,6 +19,10 @@ const (
 
 // maxQueued limits the appends that wait for one link. Raft resends what is dropped.
 const maxQueued = 256
+
+// ErrIncompleteLog stops a node whose log lacks entries that it has acknowledged.
+// Only a leader can reveal that, so the caller must remember it across restarts.
+var ErrIncompleteLog = errors.New("its data directory was restored or lost writes; " + RejoinAdvice)
 
 type peers struct {
 	byRank    []peer // this node's own entry stays zero
@@ -77,7 +82,7 @@ func (e *Engine) announce() {
 	})
 	e.trackLinks()
 	own := info{Identity: e.id, journal: e.cfg.Journal, hasLog: e.lastIndex() > 0, caughtUp: e.caughtUp(), wantsFailback: e.wantsFailback()}
-	if e.raft == nil {
+	if e.raft == nil || e.refusesNewCluster() { // a founder waits for every node's member ID
 		own.Member = 0
 	}
 	if last := e.peers.announced; last != nil && *last == own {
@@ -181,8 +186,8 @@ func (e *Engine) receiveRaft(m *pb.Message, sentAt replica.Time, commit uint64) 
 	}
 	current := m.GetTerm() >= e.hard.GetTerm()
 	if current && m.GetType() == pb.MsgHeartbeat && m.GetCommit() > e.lastIndex() {
-		e.fail("the Raft log ends at entry %d, but this node has acknowledged entry %d: its data directory was restored or lost writes; %s",
-			e.lastIndex(), m.GetCommit(), RejoinAdvice)
+		e.fail("the Raft log ends at entry %d, but this node has acknowledged entry %d: %w",
+			e.lastIndex(), m.GetCommit(), ErrIncompleteLog)
 		return
 	}
 	for _, entry := range m.Entries {

@@ -154,6 +154,7 @@ type (
 	Exit struct {
 		Fault bool // the exit code is not 0
 		Why   string
+		Err   error // if set, Why as an error that callers can match
 	}
 )
 

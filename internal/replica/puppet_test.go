@@ -318,7 +318,7 @@ func TestNamesakes(t *testing.T) {
 		p := newPuppet(t, 1, nil)
 		id := p.greet(hello(2, 3))
 		p.say(id, &Refuse{From: 2, Code: RefusedDuplicate, Text: "taken"})
-		p.wants("Exit{Fault:true Why:taken}")
+		p.wants("Exit{Fault:true Why:taken Err:<nil>}")
 	})
 }
 
@@ -863,7 +863,7 @@ func TestStopWaitsForAStandby(t *testing.T) {
 				}
 				p.run(tick)
 			}
-			p.wants("Exit{Fault:false Why:stopped without a successor}")
+			p.wants("Exit{Fault:false Why:stopped without a successor Err:<nil>}")
 		})
 	}
 }
@@ -885,7 +885,7 @@ func TestStopTriesAgain(t *testing.T) {
 	p, _ = activePuppet(t, nil)
 	p.feed(StopRequested{})
 	p.run(joinPatience + prepareTime)
-	p.wants("Exit{Fault:false Why:stopped without a successor}")
+	p.wants("Exit{Fault:false Why:stopped without a successor Err:<nil>}")
 }
 
 // Nor does a stop end because the one that it waits for knows something that this node does not.
@@ -948,7 +948,7 @@ func TestStopBesideAnotherActive(t *testing.T) {
 		p.wants("Offer{ID:2 ", "!Exit")
 		p.feed(Pull{Link: id, Max: 1000})
 		p.say(id, &Merged{ID: 2})
-		p.wants("BecomeStandby", "Moved{To:0}", "Exit{Fault:false Why:stopped}")
+		p.wants("BecomeStandby", "Moved{To:0}", "Exit{Fault:false Why:stopped Err:<nil>}")
 	})
 }
 

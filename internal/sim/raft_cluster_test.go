@@ -44,6 +44,8 @@ type raftDisk struct {
 	mayFail  string // part of the error with which its node is expected to exit
 	failed   bool   // it did
 
+	wasMember bool // it records a log that is gone
+
 	journal   node.Replayer
 	journalAt replica.Position
 }
@@ -101,7 +103,7 @@ func (c *raftCluster) configure(p *process, cfg *node.Config) {
 	}
 	p.clock = d.offset.Add(c.now)
 	raft := c.config
-	raft.Stored, raft.Journal = d.stored, d.journalAt
+	raft.Stored, raft.Journal, raft.WasMember = d.stored, d.journalAt, d.wasMember
 	cfg.Cluster.Raft, d.writes = raftnode.New(raft)
 	cfg.Cluster.Raft.Import = d.journal
 	cfg.Cluster.Machine.Names = c.cfg.Names[:c.size]

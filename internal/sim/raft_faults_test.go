@@ -32,4 +32,5 @@ var raftRules = []rule{
 	{"12: tokens ignore the high-water marks", "quorum/leader.go", "BecomeActive{Heard: e.Highest()}", "BecomeActive{}", 100},
 	{"13: a wiped node keeps its member ID", "quorum/bootstrap.go", "Member: e.randomID()", "Member: uint64(e.node.Rank) + 1", 100},
 	{"13: ignore a commit beyond the log", "quorum/peers.go", "\tcurrent := ", "\tm.Commit = new(min(m.GetCommit(), e.lastIndex()))\n\tcurrent := ", 100},
+	{"14: a former member helps to found a cluster", "quorum/peers.go", "e.raft == nil || e.refusesNewCluster()", "e.raft == nil", 100},
 }

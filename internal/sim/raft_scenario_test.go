@@ -188,6 +188,26 @@ var raftScenarios = map[string]func(*raftCluster){
 		c.expect(c.leader() == nil, "two nodes serve that both lack a grant")
 		c.call(c.healthy(), acquire("k", 0, locks.Try), locks.NotGranted)
 	},
+	"one node that has lost its log prevents a new cluster": func(c *raftCluster) {
+		c.healthy()
+		former := pick(c.rand, c.listed()...)
+		identity := pick(c.rand, quorum.Identity{}, c.disks[former.rank].stored.Identity) // it may have begun to rejoin
+		for _, p := range c.listed() {
+			c.wipe(p)
+		}
+		c.disks[former.rank].wasMember, c.disks[former.rank].stored.Identity = true, identity
+		c.startAll()
+		c.run(5 * time.Second)
+		c.expect(c.leader() == nil, "a new cluster serves")
+		c.expectTrouble(former, "lost its Raft log")
+	},
+	"a node that has lost its log rejoins": func(c *raftCluster) {
+		c.call(c.healthy(), acquire("k", time.Hour, 0), locks.Granted)
+		former := pick(c.rand, c.listed()...)
+		c.wipe(former)
+		c.disks[former.rank].wasMember = true
+		c.call(c.healthy(), acquire("k", 0, locks.Try), locks.NotGranted)
+	},
 	"a replay neither restarts nor shortens a lease": func(c *raftCluster) {
 		c.call(c.healthy(), acquire("k", time.Minute, 0), locks.Granted)
 		end := c.now + time.Minute

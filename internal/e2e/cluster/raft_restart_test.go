@@ -1,0 +1,85 @@
+//go:build linux
+
+package cluster
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func (n *node) removeData(names ...string) {
+	n.t.Helper()
+	for _, name := range names {
+		if err := os.RemoveAll(filepath.Join(n.dataDir(), name)); err != nil {
+			n.t.Fatal(err)
+		}
+	}
+}
+
+func TestRaftFormsNoNewClusterOverLiveLeases(t *testing.T) {
+	t.Parallel()
+	s, leader := startRaft(t, 3)
+	lock, last := leader.takeTimed("k"), s.nodes[2]
+
+	t.Log("a log without the member file, as an earlier release leaves it, gets one at the start")
+	s.killAll()
+	last.removeData("raft-member")
+	last.start()
+	last.awaitLog(`"started"`)
+	last.kill()
+
+	t.Log("all logs are lost")
+	for _, n := range s.nodes {
+		n.removeData("raft")
+		n.start()
+	}
+	for _, n := range s.nodes {
+		n.awaitLog("delete raft-member")
+		n.awaitLog(`"started"`)
+		n.runCLI(false, n.name+" does not serve while it has lost its Raft log", "status")
+	}
+
+	t.Log("the operator starts a new cluster")
+	s.killAll()
+	for _, n := range s.nodes {
+		n.removeData("raft", "raft-member")
+	}
+	if next := s.startStopped().takeTimed(lock.key); next.token <= lock.token {
+		t.Errorf("token %d follows %d", next.token, lock.token)
+	}
+}
+
+func TestRaftRemembersAnIncompleteLog(t *testing.T) {
+	t.Parallel()
+	s, leader := startRaft(t, 3)
+	n := s.others(leader)[0]
+	dir, backup := filepath.Join(n.dataDir(), "raft"), filepath.Join(t.TempDir(), "raft")
+	n.kill()
+	if err := os.CopyFS(backup, os.DirFS(dir)); err != nil {
+		t.Fatal(err)
+	}
+	s.startStopped()
+
+	// With the third node down, the grant needs this node's acknowledgement.
+	s.others(leader, n)[0].kill()
+	lock := leader.takeTimed("k")
+	s.startStopped()
+	n.kill()
+	n.removeData("raft")
+	if err := os.Rename(backup, dir); err != nil {
+		t.Fatal(err)
+	}
+	n.start()
+	n.expectFailure("was restored or lost writes")
+
+	t.Log("it refuses to start even if no leader tells it again")
+	for _, other := range s.others(n) {
+		other.kill()
+	}
+	n.start()
+	n.expectFailure("cannot start", "was restored or lost writes", "move raft/ out")
+
+	n.removeData("raft")
+	s.startStopped().expectIntact(lock)
+}
