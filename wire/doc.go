@@ -32,8 +32,8 @@
 //	op  name     key  flags  fields
 //	H   hello    no   –      version u16 = 1, auth str, owner str (at most 255 bytes), software str
 //	A   acquire  yes  below  lease_ms u32, wait_ms u32, slots u16, ticket 16 bytes
-//	R   release  yes  –      token u64
-//	E   extend   yes  –      token u64, lease_ms u32
+//	R   release  yes  –      token u64, optionally options u8
+//	E   extend   yes  –      token u64, lease_ms u32, optionally options u8
 //	C   cancel   no   –      target u32: the id of a pending acquire of this connection, not 0
 //	P   ping     no   –      –
 //
@@ -55,7 +55,7 @@
 //
 // Release and extend work from any connection, for the token is enough. Extend
 // sets the lease to lease_ms from now, longer or shorter, and moves the grant to
-// the connection that asked.
+// the connection that asked. See [Options] for the optional byte.
 //
 // # Replies
 //
@@ -65,7 +65,8 @@
 //	op     status  meaning                                     fields
 //	H      A       welcome                                     version u16, role u8 (A active, S standby, J joining), node str,
 //	                                                           active str, max_key u16, default_lease_ms u32, max_lease_ms u32,
-//	                                                           software str, active node str, optionally http str
+//	                                                           software str, active node str, optionally http str,
+//	                                                           then features u32 (see Features) and grace_ms u32
 //	A      A       granted                                     token u64, lease_ms u32: what is left of it, rounded down
 //	A      T       not granted within wait, or TRY and taken   –
 //	A      C       withdrawn by a cancel, or its ticket was    –

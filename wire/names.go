@@ -129,6 +129,9 @@ func (r Request) String() string {
 	if r.Flags != 0 {
 		b = fmt.Appendf(b, " flags=%v", r.Flags)
 	}
+	if r.Options != 0 {
+		b = fmt.Appendf(b, " options=%d", r.Options)
+	}
 	return string(b)
 }
 

@@ -66,19 +66,30 @@ func appendMoved(dst []byte, r *Reply) []byte {
 	return all
 }
 
+// featureBytes is the size of the features and the grace at the end of a welcome.
+const featureBytes = 4 + 4
+
 func appendWelcome(dst []byte, r *Reply) []byte {
-	room := maxBodyBytes - len(r.Key) - welcomeBytes
-	strs := [...][]byte{r.Node, r.Addr, r.Software, r.ActiveNode}
 	size := welcomeBytes
+	withFeatures := r.Features != 0 || r.GraceMS != 0
+	if withFeatures {
+		size += 2 + featureBytes // they follow http, which must then be present
+	}
+	room := maxBodyBytes - len(r.Key) - size
+	strs := [...][]byte{r.Node, r.Addr, r.Software, r.ActiveNode}
 	for i, s := range strs {
 		strs[i] = cut(s, room)
 		room -= len(strs[i])
 		size += len(strs[i])
 	}
-	withHTTP := len(r.HTTP) > 0 && 2+len(r.HTTP) <= room // a truncated address would be a wrong one
-	if withHTTP {
-		size += 2 + len(r.HTTP)
+	http, httpBytes := r.HTTP, len(r.HTTP)
+	if !withFeatures && len(http) > 0 {
+		httpBytes += 2
 	}
+	if httpBytes > room { // a truncated address would be a wrong one
+		http, httpBytes = nil, 0
+	}
+	size += httpBytes
 	all, f := appendReply(dst, r, size)
 	binary.BigEndian.PutUint16(f, r.Version)
 	f[2] = byte(r.Role)
@@ -87,8 +98,12 @@ func appendWelcome(dst []byte, r *Reply) []byte {
 	binary.BigEndian.PutUint32(f[2:], r.DefaultLeaseMS)
 	binary.BigEndian.PutUint32(f[6:], r.MaxLeaseMS)
 	f = putStr(putStr(f[10:], strs[2]), strs[3])
-	if withHTTP {
-		putStr(f, r.HTTP)
+	if withFeatures || len(http) > 0 {
+		f = putStr(f, http)
+	}
+	if withFeatures {
+		binary.BigEndian.PutUint32(f, uint32(r.Features))
+		binary.BigEndian.PutUint32(f[4:], r.GraceMS)
 	}
 	return all
 }
@@ -168,8 +183,12 @@ func (r *Reply) decodeWelcome(f []byte) (ok bool) {
 		return false
 	}
 	r.ActiveNode, f, ok = takeStr(f)
-	if http, _, _ := takeStr(f); len(http) > 0 {
+	http, f, more := takeStr(f)
+	if len(http) > 0 {
 		r.HTTP = http
+	}
+	if more && len(f) >= featureBytes {
+		r.Features, r.GraceMS = Features(binary.BigEndian.Uint32(f)), binary.BigEndian.Uint32(f[4:])
 	}
 	return ok
 }

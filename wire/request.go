@@ -36,7 +36,15 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	if r.Op == OpHello {
 		return appendHello(dst, r)
 	}
-	all, f := appendFrame(dst, r.Op, byte(r.Flags), r.ID, r.Key, max(0, minRequestBytes(r.Op)))
+	size := max(0, minRequestBytes(r.Op))
+	withOptions := r.Options != 0 && (r.Op == OpRelease || r.Op == OpExtend)
+	if withOptions {
+		size++
+	}
+	all, f := appendFrame(dst, r.Op, byte(r.Flags), r.ID, r.Key, size)
+	if withOptions {
+		f[size-1] = byte(r.Options)
+	}
 	switch r.Op {
 	case OpAcquire:
 		_ = f[25] // one bounds check instead of four
@@ -97,9 +105,11 @@ func (r *Request) Decode(b []byte) (n int, err error) {
 		r.Ticket = Ticket(f[10:])
 	case OpRelease:
 		r.Token = binary.BigEndian.Uint64(f)
+		r.Options = optionsIn(f[8:])
 	case OpExtend:
 		r.Token = binary.BigEndian.Uint64(f)
 		r.LeaseMS = binary.BigEndian.Uint32(f[8:])
+		r.Options = optionsIn(f[12:])
 	case OpCancel:
 		r.Target = binary.BigEndian.Uint32(f)
 	case OpHello:
@@ -108,6 +118,14 @@ func (r *Request) Decode(b []byte) (n int, err error) {
 		}
 	}
 	return end, nil
+}
+
+// optionsIn reads the optional byte from what follows the fixed fields.
+func optionsIn(rest []byte) Options {
+	if len(rest) == 0 {
+		return 0
+	}
+	return Options(rest[0])
 }
 
 // checkRequestShape judges what can be judged before the fields are there.

@@ -31,6 +31,7 @@ type fields struct {
 	WaitMS         *uint32   `json:"wait_ms,omitempty"`
 	Slots          *uint16   `json:"slots,omitempty"`
 	Ticket         *hexBytes `json:"ticket,omitempty"`
+	Options        *Options  `json:"options,omitempty"`
 	Target         *uint32   `json:"target,omitempty"`
 	Waiters        *uint32   `json:"waiters,omitempty"`
 	Reason         *string   `json:"reason,omitempty"`
@@ -42,6 +43,9 @@ type fields struct {
 	MaxLeaseMS     *uint32   `json:"max_lease_ms,omitempty"`
 	Software       *string   `json:"software,omitempty"`
 	ActiveNode     *string   `json:"active_node,omitempty"`
+	HTTP           *string   `json:"http,omitempty"`
+	Features       *Features `json:"features,omitempty"`
+	GraceMS        *uint32   `json:"grace_ms,omitempty"`
 }
 
 type hexBytes []byte
@@ -94,6 +98,9 @@ func requestFields(r *Request) *fields {
 	case OpCancel:
 		f.Target = &r.Target
 	}
+	if r.Options != 0 {
+		f.Options = &r.Options
+	}
 	return f
 }
 
@@ -102,6 +109,7 @@ func (f *fields) request() *Request {
 		Op: Op([]rune(f.Op)[0]), Flags: val(f.Flags), ID: f.ID, Key: []byte(f.Key),
 		Version: val(f.Version), Auth: val(f.Auth), Owner: bytesOf(f.Owner), Software: bytesOf(f.Software),
 		LeaseMS: val(f.LeaseMS), WaitMS: val(f.WaitMS), Slots: val(f.Slots), Token: val(f.Token), Target: val(f.Target),
+		Options: val(f.Options),
 	}
 	if f.Ticket != nil {
 		r.Ticket = Ticket(*f.Ticket)
@@ -116,6 +124,9 @@ func replyFields(r *Reply) *fields {
 		f.Version, f.Role, f.Node, f.Active = &r.Version, letter(r.Role), str(r.Node), str(r.Addr)
 		f.MaxKey, f.DefaultLeaseMS, f.MaxLeaseMS = &r.MaxKey, &r.DefaultLeaseMS, &r.MaxLeaseMS
 		f.Software, f.ActiveNode = str(r.Software), str(r.ActiveNode)
+		if r.Features != 0 {
+			f.HTTP, f.Features, f.GraceMS = str(r.HTTP), &r.Features, &r.GraceMS
+		}
 	case kindGranted:
 		f.Token, f.LeaseMS = &r.Token, &r.LeaseMS
 	case kindExtended:
@@ -137,6 +148,10 @@ func (f *fields) reply() *Reply {
 	if addr == nil {
 		addr = f.Address
 	}
+	var http []byte
+	if val(f.HTTP) != "" {
+		http = bytesOf(f.HTTP)
+	}
 	return &Reply{
 		Op: Op([]rune(f.Op)[0]), Status: Status(byteOf(f.Status)), ID: f.ID, Key: []byte(f.Key),
 		Token: val(f.Token), LeaseMS: val(f.LeaseMS), Waiters: val(f.Waiters), Reason: Reason(byteOf(f.Reason)),
@@ -144,5 +159,6 @@ func (f *fields) reply() *Reply {
 		Version: val(f.Version), Role: Role(byteOf(f.Role)), MaxKey: val(f.MaxKey),
 		DefaultLeaseMS: val(f.DefaultLeaseMS), MaxLeaseMS: val(f.MaxLeaseMS),
 		Software: bytesOf(f.Software), ActiveNode: bytesOf(f.ActiveNode),
+		HTTP: http, Features: val(f.Features), GraceMS: val(f.GraceMS),
 	}
 }

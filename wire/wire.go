@@ -74,6 +74,28 @@ const (
 	flagsKnown    Flags = 31
 )
 
+// Options are the bits of the optional byte after the fields of an extend or a release.
+// A node without FeatureOptions ignores them, and every node ignores unknown bits.
+type Options byte
+
+const (
+	OptionAtLeast     Options = 1 // extend: never shorten the lease
+	OptionConditional Options = 2 // release: only if no other request was told of the grant
+)
+
+// Features are the bits of a welcome. They describe one node, so a client relies on
+// them only for requests on that connection.
+type Features uint32
+
+const (
+	// FeatureOptions means that the node honours Options, states its reattach grace, and
+	// keeps a bound grant for as long as any connection that has carried it is open.
+	FeatureOptions Features = 1
+	// FeatureLossless means that no failover or restart undoes an answered release,
+	// so a client has nothing to replay when the connection ends.
+	FeatureLossless Features = 2
+)
+
 // Role is a node's role, as reported in the welcome.
 type Role byte
 
@@ -114,10 +136,11 @@ func (t Ticket) IsZero() bool { return t == Ticket{} }
 
 // Request is one frame from client to server. Which fields apply depends on Op.
 type Request struct {
-	Op    Op
-	Flags Flags
-	ID    uint32 // 0 = ordered mode
-	Key   []byte // after Decode it points into the decoded buffer
+	Op      Op
+	Flags   Flags
+	Options Options // release and extend
+	ID      uint32  // 0 = ordered mode
+	Key     []byte  // after Decode it points into the decoded buffer
 
 	// Hello. After Decode they point into the decoded buffer.
 	Version  uint16
@@ -168,4 +191,7 @@ type Reply struct {
 	// HTTP is the node's HTTP listener (host:port, with any base path) and then its
 	// advertised URLs, separated by spaces. Older nodes do not send it.
 	HTTP []byte
+	// Features and GraceMS, the reattach grace in milliseconds, are 0 from older nodes.
+	Features Features
+	GraceMS  uint32
 }
