@@ -234,6 +234,9 @@ func (t *Table) freeClaim(id uint32) {
 	if c.grace != Never {
 		t.graces--
 	}
+	if c.flags&Bound != 0 {
+		delete(t.fallbacks, id)
+	}
 	c.state = unused // scans skip it
 	t.origins.drop(c.origin)
 	t.claims.release(id)

@@ -71,6 +71,9 @@ func (c *claim) needsClient() bool { return c.state == waiting || c.flags&(Bound
 // delivered reports whether a claim is a grant that its client may know of.
 func (c *claim) delivered() bool { return c.state == holding && c.flags&Away == 0 }
 
+// sentOnlyTo reports whether a grant was sent in one response, to s, and in no other.
+func (c *claim) sentOnlyTo(s Session) bool { return c.session == s && c.delivery != maybeKnown }
+
 // overdue returns how long ago a holder's lease ended; 0 if it has not.
 func (c *claim) overdue(now Time) time.Duration { return max(now.Sub(c.deadline), 0) }
 

@@ -60,11 +60,13 @@ func (t *Table) withHolder(now Time, c *Command, fx *Effects) {
 	}
 	switch {
 	case c.Op == OpUndelivered:
-		if id != 0 && t.claims.at(id).session == c.Session && t.claims.at(id).delivery != maybeKnown {
+		if id != 0 && t.claims.at(id).sentOnlyTo(c.Session) {
 			t.undelivered(now, id, fx)
 		}
 	case id == 0 && c.Op == OpForce:
 		c.answer(HolderChanged, fx)
+	case c.Conditional && (id == 0 || !t.claims.at(id).sentOnlyTo(c.Session)):
+		c.answer(NotHolder, fx).Token = c.Token
 	case id == 0:
 		if !t.mustOwn(c) { // a merge would end the grant without knowing who asked
 			t.tokenDenied(c.hash, c.Token, c.Op == OpRelease)
@@ -91,6 +93,9 @@ func (t *Table) extend(now Time, c *Command, id uint32, fx *Effects) {
 	lease := t.leaseOf(c)
 	t.ev = Event{Kind: EventExtend, Key: c.Key, Token: c.Token, Lease: lease}
 	holder := t.claims.at(id)
+	if c.AtLeast { // even if the deadline stays, followers have to adopt it: see repeat
+		t.ev.Lease = max(lease, holder.deadline.Sub(now))
+	}
 	t.commit(now, place{entry: holder.entry, claim: id}, fx)
 	holder.delivery = maybeKnown
 	if !holder.needsClient() {
@@ -108,7 +113,9 @@ func (t *Table) extend(now Time, c *Command, id uint32, fx *Effects) {
 // says whether another one had it: what that one was told since is unknown to
 // the new one.
 func (t *Table) reclaim(id uint32, to Session) (moved bool) {
-	moved = t.claims.at(id).session != to
+	if moved = t.claims.at(id).session != to; moved {
+		t.addFallback(id, to)
+	}
 	t.moveTo(id, to)
 	t.claims.at(id).setUndelivered(false)
 	t.setGrace(id, Never)

@@ -173,10 +173,10 @@ func (d *drawer) command(s Session) Command {
 	case n < 50:
 		d.acquire(&c)
 	case n < 75:
-		c.Op = OpRelease
+		c.Op, c.Conditional = OpRelease, d.chance(10)
 		d.nameGrant(&c)
 	case n < 83:
-		c.Op = OpExtend
+		c.Op, c.AtLeast = OpExtend, d.chance(40)
 		d.nameGrant(&c)
 		c.Lease = d.lease()
 		if d.chance(30) {

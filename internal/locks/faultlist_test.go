@@ -18,6 +18,12 @@ var faults = []fault{
 	{"who leaves a line lets nobody in", "handoff.go", "t.dequeue(now, id, why, fx)\n\treturn t.serve(now, eid, at, fx)",
 		"t.dequeue(now, id, why, fx)\n\treturn t.entries.at(eid).root != 0 || t.serve(now, eid, at, fx)"},
 
+	// Delayed and repeated requests.
+	{"an at-least extension shortens", "decide.go", "if c.AtLeast {", "if false {"},
+	{"a conditional release is unconditional", "decide.go", "case c.Conditional &&", "case false &&"},
+	{"a bound grant forgets its earlier connections", "sessions.go", "if t.fallBack(id, fx) {", "if false {"},
+	{"an inherited grace is not delayed", "bound.go", "if c.since <= t.epoch.began {", "if false {"},
+
 	// Tokens.
 	{"a hand-over keeps the token", "handoff.go", "Token: t.nextToken(now), Lease: c.leaseTime()", "Token: t.token(t.counter), Lease: c.leaseTime()"},
 	{"tokens do not follow the clock", "table.go", "max(t.counter+1, t.clock(now))", "t.counter+1"},

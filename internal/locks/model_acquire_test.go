@@ -47,6 +47,9 @@ func (m *model) grantAgain(now Time, h *claim, c *Command) {
 // whether it was another's.
 func (m *model) moveGrant(h *claim, to Session) (moved bool) {
 	moved = h.session != to
+	if h.flags&Bound != 0 {
+		h.carriers = slices.DeleteFunc(append(h.carriers, h.session), func(s Session) bool { return s == to })
+	}
 	m.ask(h)
 	m.change(h, func() { h.session, h.grace, h.bound = to, Never, Never })
 	return moved

@@ -9,6 +9,10 @@ import (
 
 func (m *model) release(now Time, k *mkey, c *Command) {
 	h := k.holder(c.Token)
+	if c.Conditional && (h == nil || h.session != c.Session || h.known) {
+		m.answerWith(c, Reply{Code: NotHolder, Token: c.Token})
+		return
+	}
 	if h == nil {
 		m.deny(k, c)
 		return
@@ -54,9 +58,12 @@ func (m *model) extend(now Time, k *mkey, c *Command) {
 		return
 	}
 	lease := cmp.Or(c.Lease, m.cfg.DefaultLease)
-	moved := false
+	moved, limit := false, now.Add(lease)
+	if c.AtLeast {
+		limit = max(limit, h.limit)
+	}
 	m.change(h, func() {
-		h.limit = now.Add(lease)
+		h.limit = limit
 		h.flags &^= Away
 		if h.flags&Bound != 0 { // it still needs a connection
 			h.bound = min(h.bound, h.grace)
@@ -66,7 +73,7 @@ func (m *model) extend(now Time, k *mkey, c *Command) {
 			moved = m.moveGrant(h, c.Session)
 		}
 	})
-	m.event(Event{Kind: EventExtend, Key: k.name, Token: h.token, Lease: lease})
+	m.event(Event{Kind: EventExtend, Key: k.name, Token: h.token, Lease: limit.Sub(now)})
 	m.answerWith(c, Reply{Code: Extended, Token: h.token, Lease: lease})
 	m.movedTo(h, moved)
 }
@@ -216,6 +223,15 @@ func (m *model) detach(now Time, s Session) {
 // where it has started.
 func (m *model) disconnect(now Time, c *claim) {
 	until := now.Add(m.cfg.ReattachGrace)
+	if c.token != 0 {
+		if c.carriers = m.stillOpen(c.carriers); len(c.carriers) > 0 {
+			m.movedTo(c, m.moveGrant(c, c.carriers[len(c.carriers)-1]))
+			return
+		}
+		if c.since <= m.began {
+			until = max(until, m.began.Add(m.cfg.InheritedGraceDelay+m.cfg.ReattachGrace))
+		}
+	}
 	m.change(c, func() {
 		if c.token != 0 {
 			c.bound = min(c.bound, until)
@@ -223,6 +239,11 @@ func (m *model) disconnect(now Time, c *claim) {
 			c.grace = min(c.grace, until)
 		}
 	})
+}
+
+// stillOpen leaves out the sessions that have ended.
+func (m *model) stillOpen(sessions []Session) []Session {
+	return slices.DeleteFunc(sessions, func(s Session) bool { return m.connected(s) == 0 })
 }
 
 // stats counts.

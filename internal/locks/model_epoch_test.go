@@ -49,7 +49,7 @@ func (m *model) forgetClients() {
 			if c.endSet() != c.limit {
 				c.set = m.sets // one number for all: the table knows the order
 			}
-			c.grace, c.bound, c.later = Never, Never, false
+			c.grace, c.bound, c.later, c.carriers = Never, Never, false, nil
 		}
 		m.forget(k)
 	}

@@ -44,23 +44,24 @@ type mkey struct {
 
 // claim is one waiter or one holder.
 type claim struct {
-	key     *mkey
-	session Session
-	ref     uint64
-	origin  Origin
-	ticket  Ticket
-	flags   Flags
-	lease   time.Duration
-	token   Token // 0 while it waits
-	since   Time
-	limit   Time   // end of the wait or the lease
-	grace   Time   // waiter: when it leaves for want of a session; holder: when it is given up as undelivered
-	bound   Time   // Bound holder without a session: when it ends
-	asked   uint64 // when its session asked for it, or got it
-	set     uint64 // when its end was set; 0 = on a follower, who knows when
-	known   bool   // holder: an earlier response may have reached its client
-	later   bool   // a promotion gives it another end, which is set when its key is roused;
-	until   Time   // then the end that is set until then
+	key      *mkey
+	session  Session
+	carriers []Session // Bound holder: the other sessions that have had it, the latest last
+	ref      uint64
+	origin   Origin
+	ticket   Ticket
+	flags    Flags
+	lease    time.Duration
+	token    Token // 0 while it waits
+	since    Time
+	limit    Time   // end of the wait or the lease
+	grace    Time   // waiter: when it leaves for want of a session; holder: when it is given up as undelivered
+	bound    Time   // Bound holder without a session: when it ends
+	asked    uint64 // when its session asked for it, or got it
+	set      uint64 // when its end was set; 0 = on a follower, who knows when
+	known    bool   // holder: an earlier response may have reached its client
+	later    bool   // a promotion gives it another end, which is set when its key is roused;
+	until    Time   // then the end that is set until then
 }
 
 func newModel(cfg Config) *model {

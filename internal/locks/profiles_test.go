@@ -120,6 +120,7 @@ var profiles = []profile{
 	}),
 	with("inherited bound grants are kept", func(p *profile) {
 		p.cfg.KeepInheritedBound, p.restart, p.bound = true, 60, 60
+		p.cfg.InheritedGraceDelay = 2 * time.Second
 	}),
 	with("promotions within the grace", func(p *profile) {
 		p.restart, p.waits = 20, []time.Duration{0}

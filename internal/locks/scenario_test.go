@@ -160,6 +160,7 @@ func (s *scene) begin(a args) error {
 		s.cfg.ReattachGrace = d
 	}
 	s.cfg.KeepInheritedBound = a.flag["keep-inherited-bound"]
+	s.cfg.InheritedGraceDelay = a.length["inherited-grace-delay"]
 	s.cfg.OwnerOnly = a.flag["owner-only"]
 	s.rawToken = a.flag["raw-tokens"]
 	s.harness = newHarness(s.cfg, &coverage{})
@@ -193,7 +194,7 @@ func (s *scene) command(who, op string, a args) error {
 	}
 	c := Command{Session: s.sessions[who], Ref: a.number["ref"], Key: a.keyAt(2), Slots: uint16(a.number["slots"]),
 		Token: s.token(a.word["token"]), Lease: a.length["lease"], Wait: a.length["wait"], Ticket: ticketOf(a.word["ticket"])}
-	c.Operator = a.flag["operator"]
+	c.Operator, c.AtLeast, c.Conditional = a.flag["operator"], a.flag["at-least"], a.flag["conditional"]
 	if as, ok := a.word["as"]; ok {
 		c.Origin = &Origin{Owner: who, Identity: as}
 	}

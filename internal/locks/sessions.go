@@ -75,6 +75,12 @@ func (t *Table) disconnect(now Time, id uint32, fx *Effects) {
 		return
 	}
 	grace := t.session(c.session).goneAt.Add(t.cfg.ReattachGrace)
+	if c.state == holding {
+		if t.fallBack(id, fx) {
+			return
+		}
+		grace = t.boundGrace(now, id)
+	}
 	t.unlinkSession(id)
 	if c.state == waiting {
 		c.session = 0

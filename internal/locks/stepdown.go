@@ -9,6 +9,7 @@ import "slices"
 func (t *Table) StepDown(fx *Effects) {
 	t.epoch.calm, t.epoch.cursor = 0, 0
 	t.past = past{}
+	clear(t.fallbacks)
 	fx.Replies = slices.Grow(fx.Replies, int(t.byRef.n))
 	for i := range t.sessions {
 		for t.sessions[i].list != 0 {

@@ -17,7 +17,8 @@ type Table struct {
 	byToken  index // holders of keys that several may hold
 	byRef    index // waiters whose session is here
 
-	sessions  []session // by the slot in their number
+	sessions  []session            // by the slot in their number
+	fallbacks map[uint32][]Session // by claim: see bound.go
 	deadlines deadlines
 
 	counter    uint64 // n of the highest token taken or heard
@@ -55,6 +56,7 @@ func New(cfg Config) *Table {
 		byTicket:   newIndex(),
 		byToken:    newIndex(),
 		byRef:      newIndex(),
+		fallbacks:  map[uint32][]Session{},
 		tombstones: newTombstones(),
 	}
 }

@@ -86,18 +86,20 @@ const (
 
 // Command is one request. Key is borrowed until Do returns.
 type Command struct {
-	Op       Op
-	Flags    Flags
-	Operator bool   // release, extend: exempt from Config.OwnerOnly
-	Slots    uint16 // acquire: 0 or 1 = one holder
-	Session  Session
-	Ref      uint64 // chosen by the front end, echoed in the replies to this command
-	Key      []byte
-	Token    Token
-	Lease    time.Duration // 0 = the default; above the maximum or negative = BadLease
-	Wait     time.Duration // time in the queue; 0 = no bound; negative = BadWait
-	Ticket   Ticket
-	Origin   *Origin // attach: required; acquire: instead of the session's, may be nil
+	Op          Op
+	Flags       Flags
+	Operator    bool   // release, extend: exempt from Config.OwnerOnly
+	AtLeast     bool   // extend: never move the deadline earlier
+	Conditional bool   // release: only if the grant was sent to this session and to no other request
+	Slots       uint16 // acquire: 0 or 1 = one holder
+	Session     Session
+	Ref         uint64 // chosen by the front end, echoed in the replies to this command
+	Key         []byte
+	Token       Token
+	Lease       time.Duration // 0 = the default; above the maximum or negative = BadLease
+	Wait        time.Duration // time in the queue; 0 = no bound; negative = BadWait
+	Ticket      Ticket
+	Origin      *Origin // attach: required; acquire: instead of the session's, may be nil
 
 	hash   uint32 // of Key, where Prefetch has seen it
 	hashed bool
@@ -277,6 +279,10 @@ type Config struct {
 	// grace: their clients may still be connected to the previous active. Such a
 	// grant lasts until its lease ends, or is bound again when its client returns.
 	KeepInheritedBound bool
+
+	// InheritedGraceDelay is how long after a promotion the previous active may still
+	// answer pings. The grace of an inherited Bound grant starts no earlier.
+	InheritedGraceDelay time.Duration
 
 	// OwnerOnly lets only the acquiring identity or an operator release or extend a grant.
 	OwnerOnly bool

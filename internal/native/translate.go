@@ -192,10 +192,10 @@ func command(r *wire.Request, cmd *locks.Command) {
 		cmd.Wait = time.Duration(r.WaitMS) * time.Millisecond
 		cmd.Ticket = locks.Ticket(r.Ticket)
 	case wire.OpRelease:
-		cmd.Op = locks.OpRelease
+		cmd.Op, cmd.Conditional = locks.OpRelease, r.Options&wire.OptionConditional != 0
 		cmd.Token = locks.Token(r.Token)
 	case wire.OpExtend:
-		cmd.Op = locks.OpExtend
+		cmd.Op, cmd.AtLeast = locks.OpExtend, r.Options&wire.OptionAtLeast != 0
 		cmd.Token = locks.Token(r.Token)
 	}
 }
@@ -211,10 +211,14 @@ func welcome(st *node.Status, active node.ActiveNode, software string, id uint32
 	case st.Role == node.Joining:
 		role = wire.RoleJoining
 	}
+	features := wire.FeatureOptions
+	if st.Lossless {
+		features |= wire.FeatureLossless
+	}
 	return &wire.Reply{
 		Op: wire.OpHello, Status: wire.StatusWelcome, ID: id, Version: wire.Version, Role: role,
 		Node: []byte(st.Name), Addr: []byte(active.Native), ActiveNode: []byte(active.Name),
 		MaxKey: wire.MaxKeyBytes, DefaultLeaseMS: millis(st.DefaultLease), MaxLeaseMS: millis(st.MaxLease),
-		Software: []byte(software),
+		Software: []byte(software), Features: features, GraceMS: millis(st.ReattachGrace),
 	}
 }

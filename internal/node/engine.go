@@ -54,6 +54,7 @@ func (priority) Quorum() *Quorum             { return nil }
 func (n *Node) startEngine(cfg replica.Config) (err error) {
 	if n.cluster != nil && n.cluster.Raft != nil {
 		n.waitForAck, n.linearizable, n.cfg.Table.KeepInheritedBound = true, true, true
+		n.cfg.Table.InheritedGraceDelay = 2 * cfg.Suspicion // a leader without a quorum has stepped down by then
 		n.startTable()
 		n.engine, err = n.cluster.Raft.Start(cfg, (*raftState)(n), machineTime(n.clock.now()))
 		return err

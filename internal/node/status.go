@@ -23,6 +23,7 @@ type Status struct {
 	DefaultLease  time.Duration
 	MaxLease      time.Duration
 	ReattachGrace time.Duration
+	Lossless      bool              // no failover or restart can bring back a lock whose release was answered
 	Counts        map[string]uint64 // replies by code, since the start
 
 	Trouble string  // as in ActiveNode
@@ -44,9 +45,10 @@ func (n *Node) Status() Status {
 		Role: n.roleLocked(), Synced: n.engine.Synced(), Since: n.since, Reason: n.reason, Started: n.started,
 		Epoch: epoch, Seq: seq, Stats: n.table.Stats(), Sessions: n.sessions.n,
 		DefaultLease: n.cfg.Table.DefaultLease, MaxLease: n.cfg.Table.MaxLease, ReattachGrace: n.cfg.Table.ReattachGrace,
-		Counts:  make(map[string]uint64, locks.NumCodes),
-		Quorum:  n.engine.Quorum(),
-		Trouble: active.Trouble, ActiveName: active.Name, ActiveNative: active.Native, ActiveHTTP: active.HTTP,
+		Lossless: n.linearizable || n.cluster == nil && (n.cfg.Journal == nil || n.waitForJournal),
+		Counts:   make(map[string]uint64, locks.NumCodes),
+		Quorum:   n.engine.Quorum(),
+		Trouble:  active.Trouble, ActiveName: active.Name, ActiveNative: active.Native, ActiveHTTP: active.HTTP,
 	}
 	for _, c := range locks.Codes() {
 		st.Counts[c.String()] = n.answersLocked(c)

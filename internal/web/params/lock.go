@@ -14,6 +14,7 @@ type Lock struct {
 	Ticket      locks.Ticket // zero: none was given
 	Lease, Wait time.Duration
 	Try, Shared bool
+	AtLeast     bool
 	Slots       uint16
 	Owner       string
 
@@ -36,7 +37,7 @@ var (
 // The schemas of the operations on one key.
 var (
 	Release      = Schema[Lock]{key, token}
-	Extend       = Schema[Lock]{key, token, lease}
+	Extend       = Schema[Lock]{key, token, lease, Optional("at_least", func(in *Lock) *bool { return &in.AtLeast }, Bool)}
 	Cancel       = Schema[Lock]{key, ticket}
 	ForceRelease = Schema[Lock]{key, token, reason}
 	RemoveWaiter = Schema[Lock]{key, ticket, reason}
@@ -58,7 +59,7 @@ func Acquire(more ...Param[Lock]) Schema[Lock] {
 // Command translates the input for the lock table. An acquire with a ticket may be a retry.
 func (in *Lock) Command(op locks.Op) locks.Command {
 	return locks.Command{
-		Op: op, Key: []byte(in.Key), Token: in.Token, Ticket: in.Ticket, Lease: in.Lease, Wait: in.Wait, Slots: in.Slots,
+		Op: op, Key: []byte(in.Key), Token: in.Token, Ticket: in.Ticket, Lease: in.Lease, Wait: in.Wait, Slots: in.Slots, AtLeast: in.AtLeast,
 		Flags: flagIf(in.Try, locks.Try) | flagIf(in.Shared, locks.Shared) | flagIf(in.Bound, locks.Bound) |
 			flagIf(in.Contended, locks.Contended) | flagIf(op == locks.OpAcquire && !in.Ticket.IsZero(), locks.Retry),
 	}

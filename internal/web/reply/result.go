@@ -16,10 +16,11 @@ type Result struct {
 	Status string
 	Key    string // "": omitted
 
-	Token  locks.Token   // of a grant
-	Lease  time.Duration // of a grant or an extension
-	Ticket locks.Ticket  // of a grant; zero: omitted
-	Waited time.Duration // of a grant
+	Token  locks.Token    // of a grant
+	Lease  time.Duration  // of a grant or an extension
+	Ticket locks.Ticket   // of a grant; zero: omitted
+	Waited time.Duration  // of a grant
+	Grace  *time.Duration // of a WebSocket grant: the reattach grace; nil: omitted
 }
 
 // Append appends r as a JSON object.
@@ -42,6 +43,9 @@ func (r *Result) Append(b []byte) []byte {
 			b = append(hex.AppendEncode(append(b, `,"ticket":"`...), r.Ticket[:]), '"')
 		}
 		b = Seconds(r.Waited).append(append(b, `,"waited":`...))
+		if r.Grace != nil {
+			b = Seconds(*r.Grace).append(append(b, `,"grace":`...))
+		}
 	}
 	return append(b, '}')
 }

@@ -54,7 +54,7 @@ func (c *socket) encode(b []byte, i *item, now locks.Time) []byte {
 	case locks.Granted, locks.Extended, locks.Released, locks.NotHolder:
 		// Whole milliseconds, so that a new lease of 30 s is not reported as 29.999.
 		lease := r.Lease - now.Sub(i.at).Truncate(time.Millisecond)
-		result := reply.Result{ID: r.Ref, Status: r.Code.String(), Key: string(r.Key), Token: r.Token, Lease: lease, Ticket: r.Ticket, Waited: r.Waited}
+		result := reply.Result{ID: r.Ref, Status: r.Code.String(), Key: string(r.Key), Token: r.Token, Lease: lease, Ticket: r.Ticket, Waited: r.Waited, Grace: &c.srv.grace}
 		return result.Append(b)
 	case locks.NotGranted, locks.Cancelled:
 		body = response{ID: r.Ref, Status: reply.NotGranted, Facts: c.refusal(r).Problem().Facts}

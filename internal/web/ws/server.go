@@ -58,6 +58,7 @@ type Address struct {
 type Server struct {
 	cfg      Config
 	maxLease time.Duration
+	grace    time.Duration
 	stats    sampler
 	serving  sync.WaitGroup
 
@@ -69,7 +70,8 @@ type Server struct {
 // New returns a server without connections.
 func New(cfg Config) *Server {
 	cfg.MaxPending, cfg.OutputLimit = cmp.Or(cfg.MaxPending, defaultMaxPending), cmp.Or(cfg.OutputLimit, defaultOutputLimit)
-	return &Server{cfg: cfg, maxLease: cfg.Node.Status().MaxLease, sockets: map[*socket]struct{}{}}
+	st := cfg.Node.Status()
+	return &Server{cfg: cfg, maxLease: st.MaxLease, grace: st.ReattachGrace, sockets: map[*socket]struct{}{}}
 }
 
 // Serve upgrades r and returns when the connection has ended. The caller has checked the
