@@ -11,7 +11,7 @@ import (
 
 // Acquire waits in the server's queue until key is granted, ctx ends or WithWait has
 // passed. It keeps its queue position if a connection drops. After an error nothing is
-// held: a late grant is released in the background.
+// held: a late grant is released in the background (but see WithTicket).
 //
 // The error is ErrNotAcquired (together with the context's, if that ended the wait),
 // ErrNoActive, ErrClosed, ErrUnauthorized, ErrMismatch, a *ServerError, or one that
@@ -60,16 +60,18 @@ type acquisition struct {
 	spec  spec
 	retry retry
 
-	wait    instant // when the wait is over; 0 = never, or it has not begun
-	fromCtx bool    // it is ctx that says so
-	repeat  bool    // the request may have been sent before
-	asked   bool    // a node has had the request
-	unsure  bool    // a dropped or redirected request may have left a grant or a waiter
-	open    bool    // an earlier sending may still be granted, or hold its place
+	wait       instant // when the wait is over; 0 = never, or it has not begun
+	fromCtx    bool    // it is ctx that says so
+	repeat     bool    // the request may have been sent before
+	asked      bool    // a node has had the request
+	unsure     bool    // a dropped or redirected request may have left a grant or a waiter
+	open       bool    // an earlier sending may still be granted, or hold its place
+	confirming bool    // it has been repeated because its grant was late
 }
 
 // begin draws the ticket and takes the deadline from the context, once for all tries.
 func (a *acquisition) begin() {
+	a.retry.acquiring = true
 	if a.repeat = a.spec.named; !a.repeat {
 		a.spec.ticket = a.c.tickets.next()
 	}
@@ -85,7 +87,10 @@ func (a *acquisition) begin() {
 		}
 	}
 	a.retry.until = a.wait
-	a.retry.patient = a.spec.patient && a.wait == 0 && a.spec.wait == 0
+	a.retry.patient = a.spec.isPatient(a.wait != 0)
+	if a.spec.throughOutages {
+		a.beginWait(a.c.clock.now())
+	}
 }
 
 // beginWait starts the time of WithWait once a node is there to be asked: it is for
@@ -102,37 +107,20 @@ func (a *acquisition) beginWait(now instant) {
 
 // run tries until there is an outcome.
 func (a *acquisition) run() (*Lock, error) {
-	for {
-		n, err := a.c.route(&a.retry)
-		if err != nil {
-			return nil, a.giveUp(err)
-		}
-		res, err := a.try(n)
-		if err != nil {
-			return nil, a.giveUp(err)
-		}
-		if l, more, err := a.take(&res); !more {
-			return l, err
-		}
+	res, err := a.c.repeat(&a.retry, a.c.clock.now(), a.try)
+	if err != nil {
+		return nil, a.giveUp(err)
 	}
+	return a.conclude(&res)
 }
 
-// take acts on what came of a try; more says that there must be another.
-func (a *acquisition) take(res *result) (l *Lock, more bool, err error) {
-	if res.err == nil && res.status != wire.StatusMoved {
-		l, err = a.conclude(res)
-		return l, false, err
-	}
-	if err := a.goOn(res); err != nil {
-		return nil, false, a.giveUp(err)
-	}
-	return nil, true, nil
-}
-
-// resume goes on after a try that was made elsewhere.
-func (a *acquisition) resume(res *result) (*Lock, error) {
-	l, more, err := a.take(res)
-	if more {
+// resume goes on after a try of a batch whose result is not final.
+func (a *acquisition) resume(res *result) (l *Lock, err error) {
+	a.retry.acquiring = true
+	a.record(res)
+	if err = a.c.prepareRetry(&a.retry, res, 0); err != nil {
+		err = a.giveUp(err)
+	} else {
 		l, err = a.run()
 	}
 	if err != nil {
@@ -152,9 +140,8 @@ var (
 const answerTime = time.Second
 
 // try sends the request on n and waits for its answer.
-func (a *acquisition) try(n *conn) (res result, err error) {
+func (a *acquisition) try(n *conn, now instant) (res result, err error) {
 	c := a.c
-	now := c.clock.now()
 	a.beginWait(now)
 	waitMS, over := a.waitMS(now)
 	if over && a.asked && a.retry.since != 0 { // the wait ended while a node that serves was looked for
@@ -164,7 +151,7 @@ func (a *acquisition) try(n *conn) (res result, err error) {
 		return res, errWaitOver
 	}
 	cl := c.calls.get(a.key)
-	cl.leaseMS = n.leaseMS(a.spec.leaseMS)
+	cl.pingEvery = n.pingInterval(&a.spec)
 	flags := a.spec.flags
 	if a.repeat {
 		flags |= wire.FlagRetry
@@ -182,28 +169,41 @@ func (a *acquisition) try(n *conn) (res result, err error) {
 	if a.wait != 0 && !a.fromCtx {
 		limit = a.wait.add(answerTime).sub(now)
 	}
-	if !cl.wait(a.retry.ctx.Done(), limit) {
-		return a.stop(n, cl)
+	if !cl.wait(a.retry.ctx.Done(), limit) && a.abandon(n, cl) {
+		return res, a.stopped()
 	}
 	res = cl.res
 	c.calls.put(cl)
 	if res.status != wire.StatusGranted {
 		c.steady(&a.retry, &res, now)
 	}
+	a.record(&res)
 	return res, nil
 }
 
-// unsent turns the error of a send into a result: where it was the
-// connection's, the next one is tried.
-func (c *Client) unsent(n *conn, err error) (result, error) {
-	switch err {
-	case ErrClosed:
-		return result{}, ErrClosed
-	case errBusy:
-		return result{conn: n, err: errBusy}, nil
+// record notes what a try may have left on the server. It turns a grant that needs
+// confirmation into errUnconfirmed, once.
+func (a *acquisition) record(res *result) {
+	se, refused := res.err.(*ServerError)
+	switch {
+	case res.status == wire.StatusMoved:
+		// A waiter keeps its queue position through a redirect; a try has none.
+		a.unsure = a.unsure || res.inDoubt || a.spec.flags&wire.FlagTry == 0
+		a.open = a.unsure
+	case res.err == errDropped:
+		a.unsure = true
+	case res.err == errBusy || refused && se.Code == wire.CodeUnavailable:
+	case refused:
+		a.open = a.unsure && se.Code == wire.CodeLimit // a limit can apply before the ticket is looked up
+	case !a.confirming && a.unconfirmed(res):
+		a.confirming, a.unsure, res.err = true, true, errUnconfirmed
 	}
-	c.left(n)
-	return result{conn: n, err: errUnsent}, nil
+}
+
+// unconfirmed reports whether res is a bound grant that took so long to arrive that the
+// server may have seen its connection end, and the grace expire.
+func (a *acquisition) unconfirmed(res *result) bool {
+	return a.spec.flags&wire.FlagBound != 0 && res.status == wire.StatusGranted && res.heard >= res.base.add(res.conn.welcome.window)
 }
 
 // waitMS is what is left of the wait, rounded up: 0 would mean forever.
@@ -240,36 +240,4 @@ func (a *acquisition) conclude(res *result) (*Lock, error) {
 		return nil, failed("acquire", a.key, "taken", ErrNotAcquired)
 	}
 	return nil, a.giveUp(errWaitOver)
-}
-
-// goOn prepares the next try after one that was not served. It fails if there
-// is to be none.
-func (a *acquisition) goOn(res *result) error {
-	c, t := a.c, &a.retry
-	if res.err == nil {
-		// A waiter keeps its queue position through a redirect; a try has none.
-		a.unsure = a.unsure || res.inDoubt || a.spec.flags&wire.FlagTry == 0
-		a.open = a.unsure
-		c.redirect(res)
-		return nil
-	}
-	if res.err == errUnsent {
-		return nil
-	}
-	if res.err == errDropped {
-		a.unsure = true
-		c.count.retries.Add(1)
-		return c.dropped(t)
-	}
-	se, ok := res.err.(*ServerError)
-	if ok && se.Code == wire.CodeUnavailable {
-		if err := c.pause(t); err != nil {
-			return se
-		}
-		return nil
-	}
-	if res.err != errBusy { // which nobody has seen
-		a.open = a.unsure && ok && se.Code == wire.CodeLimit // a limit can apply before the ticket is looked up
-	}
-	return res.err
 }

@@ -32,6 +32,7 @@ const (
 	optionBound
 	optionContended
 	optionTicket
+	optionThroughOutages
 )
 
 // longest is the longest lease or wait that the protocol can say.
@@ -55,6 +56,11 @@ func WithWait(wait time.Duration) AcquireOption {
 	return AcquireOption{kind: optionWait, n: int64(wait)}
 }
 
+// WaitThroughOutages makes an acquire look for an active node until its wait or its
+// context ends, instead of failing early with ErrNoActive. WithWait then counts from
+// the call. It is not allowed with TryAcquire.
+func WaitThroughOutages() AcquireOption { return AcquireOption{kind: optionThroughOutages} }
+
 // WithAutoExtend extends the lock in the background after each third of its lease,
 // retrying until the lease expires. It stops after 24 h; see WithMaxHold.
 func WithAutoExtend() AcquireOption { return AcquireOption{kind: optionAutoExtend} }
@@ -76,7 +82,8 @@ func WithSlots(n int) AcquireOption { return AcquireOption{kind: optionSlots, n:
 
 // BoundToConnection makes the server release the key soon (by default 5 s) after the
 // connection is lost, so that a crash frees it before the lease expires. When a
-// connection drops, the client reattaches the lock to another.
+// connection drops or falls silent, the client reattaches the lock to another. If that
+// fails, the lock is lost before the server can release it.
 func BoundToConnection() AcquireOption { return AcquireOption{kind: optionBound} }
 
 // WithContended calls f with the number of waiters whenever a client starts to wait
@@ -94,26 +101,35 @@ func WithContended(f func(l *Lock, waiters int)) AcquireOption {
 // WithTicket sets the idempotency key. Repeating an acquire with the same key and
 // ticket, even from another process, gets the same grant or queue position. The ticket
 // must come from a cryptographic random source. Default: a new one per call.
+//
+// A later call may hold the grant of such a ticket, so the client never releases it in
+// the background. After a failed acquire or a loss, the key can stay held for its lease.
 func WithTicket(ticket [16]byte) AcquireOption {
 	return AcquireOption{kind: optionTicket, ticket: ticket}
 }
 
 // spec is one acquire as its options want it.
 type spec struct {
-	flags   wire.Flags
-	leaseMS uint32
-	slots   uint16
-	ticket  wire.Ticket
-	named   bool          // the ticket is the user's
-	wait    time.Duration // 0 = no bound
-	auto    bool
-	maxHold time.Duration // 0 = no bound
-	endless bool          // no bound unless the caller names one
-	patient bool
-	parent  context.Context // of the Lock's context; nil = none
-	keys    int             // how many the call is for; 0 = one
+	flags          wire.Flags
+	leaseMS        uint32
+	slots          uint16
+	ticket         wire.Ticket
+	named          bool          // the ticket is the user's
+	wait           time.Duration // 0 = no bound
+	auto           bool
+	maxHold        time.Duration // 0 = no bound
+	endless        bool          // no bound unless the caller names one
+	patient        bool          // WithPatience
+	throughOutages bool
+	parent         context.Context // of the Lock's context; nil = none
+	keys           int             // how many the call is for; 0 = one
 
 	contended func(l *Lock, waiters int)
+}
+
+// isPatient reports whether the acquire goes on while no node is active.
+func (s *spec) isPatient(hasDeadline bool) bool {
+	return s.throughOutages || s.patient && s.wait == 0 && !hasDeadline
 }
 
 // set applies opts and says what is wrong with them.
@@ -128,6 +144,8 @@ func (s *spec) set(opts []AcquireOption) error {
 		return fmt.Errorf("WithSlots: %d together with Shared: a semaphore has no shared mode", s.slots)
 	case s.flags&wire.FlagTry != 0 && s.wait != 0:
 		return errors.New("WithWait: TryAcquire does not wait; use Acquire")
+	case s.flags&wire.FlagTry != 0 && s.throughOutages:
+		return errors.New("WaitThroughOutages: TryAcquire does not wait; use Acquire")
 	case s.maxHold != 0 && !s.auto:
 		return errors.New("WithMaxHold: needs WithAutoExtend; without it the lease ends the lock")
 	case s.auto && s.maxHold == 0 && !s.endless:
@@ -146,6 +164,8 @@ func (s *spec) apply(o *AcquireOption) (err error) {
 		}
 		_, err = milliseconds("WithWait", time.Duration(o.n))
 		s.wait = time.Duration(o.n)
+	case optionThroughOutages:
+		s.throughOutages = true
 	case optionAutoExtend:
 		s.auto = true
 	case optionMaxHold:

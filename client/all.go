@@ -22,6 +22,9 @@ func (c *Client) AcquireAll(ctx context.Context, keys []string, opts ...AcquireO
 	if err := s.spec.setAll(keys, opts); err != nil {
 		return nil, err
 	}
+	if s.spec.throughOutages && s.spec.wait != 0 {
+		s.until = c.clock.now().add(s.spec.wait)
+	}
 	if err := checkDistinct(keys); err != nil {
 		return nil, err
 	}
@@ -140,6 +143,6 @@ func (ls Locks) allHeld() bool {
 
 func (ls Locks) extendByThemselves(on bool) {
 	for _, l := range ls {
-		l.extendByItself(on)
+		l.setAutoExtend(on)
 	}
 }

@@ -42,7 +42,7 @@ func (s *spec) setAll(keys []string, opts []AcquireOption) error {
 func (c *Client) tryEach(ctx context.Context, keys []string, sp *spec, until instant) (Locks, error) {
 	retry := c.newRetry(ctx)
 	_, bounded := ctx.Deadline()
-	retry.until, retry.patient = until, sp.patient && sp.wait == 0 && !bounded
+	retry.until, retry.patient = until, sp.isPatient(bounded)
 	locks := make(Locks, len(keys))
 	for from := 0; from < len(keys); from += maxTogether {
 		to := min(from+maxTogether, len(keys))
@@ -111,10 +111,10 @@ func (t *tries) giveUp(err error) error {
 func (t *tries) send(n *conn) {
 	c, sp := t.c, &t.spec
 	t.group = c.newGroup(len(t.keys), func(i int) string { return t.keys[i] })
-	leaseMS := n.leaseMS(sp.leaseMS)
+	pingEvery := n.pingInterval(sp)
 	tickets := c.tickets.borrow()
 	for _, cl := range t.group.calls { // also of those that can't be sent here: they go on with it
-		cl.ticket, cl.leaseMS = tickets.next(), leaseMS
+		cl.ticket, cl.pingEvery = tickets.next(), pingEvery
 	}
 	c.tickets.batches.Put(tickets)
 	r := wire.Request{Op: wire.OpAcquire, Flags: sp.flags, LeaseMS: sp.leaseMS, Slots: sp.slots}
@@ -132,7 +132,7 @@ func (t *tries) conclude() error {
 			continue
 		}
 		switch res := &cl.res; {
-		case res.err != nil || res.status == wire.StatusMoved:
+		case !res.final() || t.unconfirmed(res):
 			alone = append(alone, i)
 			t.group.broken = true
 			continue

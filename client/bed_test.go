@@ -57,6 +57,13 @@ func (b *bed) end() {
 	}
 }
 
+// upgrade makes the nodes state their features, as nodes of this release do.
+func (b *bed) upgrade() {
+	for _, s := range b.nodes {
+		s.Features, s.GraceMS = wire.FeatureOptions, 5000
+	}
+}
+
 // addrs are the addresses of all nodes.
 func (b *bed) addrs() (addrs []string) {
 	for _, s := range b.nodes {

@@ -56,7 +56,7 @@ func TestBoundLockIsLostWithItsConnection(t *testing.T) {
 		ctx, began := l.Context(), time.Now()
 		b.outage(time.Minute)
 		<-ctx.Done()
-		b.took(began, boundGrace, 0)
+		b.took(began, defaultWindow, 0)
 		if b.table().Holder("jobs") == 0 {
 			b.Error("the server was faster")
 		}
@@ -135,7 +135,7 @@ func TestBoundLockSurvivesAnUnansweredExtension(t *testing.T) {
 		},
 		"overtaken by its retry": func(b *bed, l *Lock) { b.is(l.Extend(b.Context(), time.Hour)) },
 		"automatic": func(_ *bed, l *Lock) {
-			l.extendByItself(true)
+			l.setAutoExtend(true)
 			time.Sleep(21 * time.Minute)
 		},
 	} {
@@ -172,7 +172,7 @@ func TestBoundLockIgnoresAStaleConfirmation(t *testing.T) {
 		s.Conns()[sent[0].Conn].Cut()
 		synctest.Wait()
 		s.Conns()[sent[1].Conn].Answer(&sent[1].Request)
-		time.Sleep(boundGrace + time.Millisecond)
+		time.Sleep(defaultWindow + time.Millisecond)
 		b.lostAs(l, LostConnection)
 	})
 }

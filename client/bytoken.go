@@ -32,13 +32,25 @@ func (c *Client) Release(ctx context.Context, key string, token uint64) error {
 // A zero lease means the server's default. It retries until ctx ends, for at most
 // 5 s. The error is [ErrNotHeld] if the token does not hold key.
 //
-// A holder that uses another Client is not notified, so do not shorten its lease.
+// A holder that uses another Client is not notified, and would not know that its lease
+// has become shorter. ExtendAtLeast avoids that.
 func (c *Client) Extend(ctx context.Context, key string, token uint64, lease time.Duration) (time.Duration, error) {
+	return c.extend(ctx, key, token, lease, 0)
+}
+
+// ExtendAtLeast is like Extend but never shortens the lease, so it is safe for a lock
+// that another process holds. The error matches [errors.ErrUnsupported] if the active
+// node is too old for it.
+func (c *Client) ExtendAtLeast(ctx context.Context, key string, token uint64, lease time.Duration) (time.Duration, error) {
+	return c.extend(ctx, key, token, lease, wire.OptionAtLeast)
+}
+
+func (c *Client) extend(ctx context.Context, key string, token uint64, lease time.Duration, required wire.Options) (time.Duration, error) {
 	if l := c.ownLock(key, token); l != nil {
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(ctx, c.cfg.releaseFor)
 		defer cancel()
-		if err := l.Extend(ctx, lease); err != nil {
+		if err := l.extend(ctx, lease, required); err != nil {
 			return 0, err
 		}
 		return l.Until().Sub(began), nil
@@ -47,7 +59,7 @@ func (c *Client) Extend(ctx context.Context, key string, token uint64, lease tim
 	if err = cmp.Or(wire.CheckKey([]byte(key)), err); err != nil {
 		return 0, failed("extend", key, "", err)
 	}
-	res, _, err := c.exchange(ctx, key, false, &wire.Request{Op: wire.OpExtend, Token: token, LeaseMS: leaseMS}, c.clock.now())
+	res, _, err := c.exchange(ctx, key, false, &wire.Request{Op: wire.OpExtend, Token: token, LeaseMS: leaseMS, Options: required}, c.clock.now())
 	if err != nil {
 		return 0, failed("extend", key, "", err)
 	}

@@ -11,13 +11,15 @@ import (
 // waits on done, or an owner takes the result without anybody waiting.
 type call struct {
 	// Set by who makes the request, before it is sent.
-	key     []byte
-	ticket  wire.Ticket // of an acquire in a group
-	leaseMS uint32      // of an acquire: it may wait, and its connection must be proved alive meanwhile
+	key       []byte
+	ticket    wire.Ticket   // of an acquire in a group
+	pingEvery time.Duration // of an acquire: it may wait, and its connection must be proved alive meanwhile
 
-	limit instant // of a release or extension: wake its caller then; 0 = never
-	group *group  // whose caller waits for several; nil = it waits on done
-	named bool    // of a release: the ticket of the lock is its user's; see releaseLog
+	limit      instant // of a release or extension: wake its caller then; 0 = never
+	group      *group  // whose caller waits for several; nil = it waits on done
+	named      bool    // of a release: the ticket of the lock is its user's; see releaseLog
+	background bool    // Close does not wake its caller
+	cancelled  bool    // of an acquire: a cancel follows it at once
 
 	// Set by send, read by the reader; owner changes under conn.mu only.
 	op    wire.Op
@@ -51,7 +53,8 @@ func (ignore) finish(*call) {}
 
 // result is what became of a call.
 type result struct {
-	conn    *conn // that answered, or did not
+	conn    *conn    // that answered, or did not
+	binding *binding // granted, extended: the one that the response confirms
 	status  wire.Status
 	inDoubt bool // moved: see wire.Reply.InDoubt
 	token   uint64
@@ -66,9 +69,12 @@ type result struct {
 // outcomeUnknown reports whether the request may have taken effect without a confirmation.
 func (r *result) outcomeUnknown() bool { return r.inDoubt || r.err == errDropped || r.err == errLate }
 
+// final reports whether the active node has decided the request.
+func (r *result) final() bool { return r.err == nil && r.status != wire.StatusMoved }
+
 // served says whether the answer is one that only the active gives.
 func (cl *call) served() bool {
-	if cl.res.err != nil || cl.res.status == wire.StatusMoved {
+	if !cl.res.final() {
 		return false
 	}
 	return cl.op == wire.OpAcquire || cl.op == wire.OpRelease || cl.op == wire.OpExtend
@@ -93,7 +99,8 @@ func (p *callPool) put(cl *call) {
 	if cl.roused || cl.group != nil {
 		return
 	}
-	cl.owner, cl.leaseMS, cl.limit, cl.named, cl.res = nil, 0, 0, false, result{}
+	cl.owner, cl.pingEvery, cl.limit, cl.res = nil, 0, 0, result{}
+	cl.named, cl.background, cl.cancelled = false, false, false
 	p.pool.Put(cl)
 }
 

@@ -17,7 +17,7 @@ type Client struct {
 	configured int // connections to configured addresses
 	ctx        context.Context
 	cancel     context.CancelCauseFunc
-	wg         sync.WaitGroup // every goroutine of the client, but for
+	wg         sync.WaitGroup // every goroutine of the client, but for the workers and
 	telling    sync.WaitGroup // those that run callbacks of WithContended
 
 	// Safe for use by several goroutines.
@@ -25,6 +25,8 @@ type Client struct {
 	groups    sync.Pool // of *group
 	tickets   ticketSource
 	scheduler scheduler
+	renewals  workerPool // extends and reattaches locks
+	cleanups  workerPool
 	count     counters
 	usable    atomic.Pointer[[]*conn]
 	turn      atomic.Uint64
@@ -124,6 +126,8 @@ func (c *Client) Close() error {
 	c.mu.Unlock()
 	c.cancel(ErrClosed)
 	c.wg.Wait()
+	c.renewals.close()
+	c.cleanups.close()
 	for _, l := range c.scheduler.everything() {
 		l.lose(LostClosed)
 	}
@@ -156,7 +160,7 @@ func (n *conn) dismiss() {
 	defer n.mu.Unlock()
 	n.closing = true
 	for _, cl := range n.table.calls {
-		if cl != nil && cl.owner == nil {
+		if cl != nil && cl.owner == nil && !cl.background {
 			n.c.dismissed.Add(1)
 			cl.dismissed = true
 			cl.rouse()

@@ -37,6 +37,8 @@ type conn struct {
 	finished []*call
 	pushes   []push
 	released releaseLog
+	binding  *binding // of the grants since the last redirect; nil = there were none
+	unbound  bool     // a binding has been closed, and its locks are yet to be detached
 
 	// Owned by whoever writes.
 	spare []byte
@@ -65,7 +67,13 @@ type welcome struct {
 	active         string // native address of the active, as that node knows it
 	activeNode     string
 	defaultLeaseMS uint32
+	maxLeaseMS     uint32
+	features       wire.Features
+	window         time.Duration // see binding
 }
+
+// has reports whether the node has a feature.
+func (n *conn) has(f wire.Features) bool { return n.welcome.features&f != 0 }
 
 // leaseMS is the lease that the node gives to whoever asks for this one.
 func (n *conn) leaseMS(asked uint32) uint32 {
@@ -97,6 +105,9 @@ func (n *conn) send(cl *call, r *wire.Request, now instant) error {
 		n.mu.Unlock()
 		return err
 	}
+	if cl.cancelled {
+		n.cancelLocked(cl.id, now)
+	}
 	n.unlockAndWrite()
 	return nil
 }
@@ -105,7 +116,7 @@ func (n *conn) enqueueLocked(cl *call, r *wire.Request, now instant) error {
 	switch {
 	case n.why != nil:
 		return n.why
-	case n.closing && cl.owner == nil:
+	case n.closing && cl.owner == nil && !cl.background:
 		return ErrClosed
 	}
 	id, ok := n.table.put(cl)
@@ -118,8 +129,8 @@ func (n *conn) enqueueLocked(cl *call, r *wire.Request, now instant) error {
 	cl.op, cl.id, cl.token, cl.sent = r.Op, id, r.Token, now
 	r.ID, r.Key = id, cl.key
 	n.out = wire.AppendRequest(n.out, r)
-	if cl.leaseMS != 0 {
-		n.pingAtLeastLocked(cl.silence())
+	if cl.pingEvery != 0 {
+		n.pingAtLeastLocked(cl.pingEvery)
 	}
 	if cl.limit != 0 {
 		n.sweepAtLocked(cl.limit)
@@ -205,6 +216,7 @@ func (n *conn) consume() error {
 func (n *conn) match(b []byte, now instant) (used int, more bool, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	defer n.proveBinding()
 	n.heard = now
 	var r wire.Reply
 	for range answersPerLock {
@@ -216,6 +228,9 @@ func (n *conn) match(b []byte, now instant) (used int, more bool, err error) {
 			return used, false, nil
 		}
 		used += k
+		if r.Status == wire.StatusMoved || r.Op == wire.OpMoved {
+			n.closeBinding()
+		}
 		if r.Status == wire.StatusPush {
 			n.pushes = append(n.pushes, push{op: r.Op, token: r.Token, reason: r.Reason, waiters: r.Waiters, addr: string(r.Addr), node: string(r.Node)})
 		} else if err := n.answerLocked(&r); err != nil {
@@ -240,8 +255,10 @@ func (n *conn) answerLocked(r *wire.Reply) error {
 	res.conn, res.status, res.token, res.leaseMS = n, r.Status, r.Token, r.LeaseMS
 	res.base, res.heard = n.answered, n.heard
 	switch r.Status {
+	case wire.StatusGranted, wire.StatusExtended:
+		res.binding = n.openBinding()
 	case wire.StatusReleased:
-		if !cl.named {
+		if !cl.named && !n.has(wire.FeatureLossless) {
 			remember(&n.released, cl.key, cl.token, turn{}, n.heard)
 		}
 	case wire.StatusMoved:
@@ -271,6 +288,10 @@ func (n *conn) deliver() {
 	}
 	clear(n.pushes)
 	n.pushes = n.pushes[:0]
+	if n.unbound {
+		n.unbound = false
+		n.c.detachLocks(n)
+	}
 }
 
 // finish tells the owner of cl, or the caller that waits for it. After that
@@ -313,6 +334,8 @@ func (n *conn) abort() {
 		}
 	}
 	n.table = callTable{}
+	n.closeBinding()
+	n.unbound = true // even without a binding, an unanswered request may have moved a lock here
 	n.mu.Unlock()
 	n.deliver()
 }

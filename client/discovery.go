@@ -24,21 +24,10 @@ type discovery struct {
 	alarm
 	c       *Client
 	callers int  // that wait for it
-	wanted  bool // one more round is to be made though no caller may wait: see seek
 	running bool // its alarm is set
 	lost    bool // an active that had served is gone, and no other was named
 	pauses  backoff
 	ended   instant // when the last one did; 0 = there was none
-}
-
-// seek has the active looked for, for whoever comes again when it may be found.
-func (c *Client) seek() {
-	now := c.clock.now()
-	c.mu.Lock()
-	c.discovery.wanted = true
-	first := c.discovery.beginLocked(now)
-	c.mu.Unlock()
-	c.discovery.set(first)
 }
 
 // set has the first round be at first, unless that is 0.
@@ -79,14 +68,13 @@ func (s *discovery) forgetLocked() {
 func (s *discovery) ring(now instant) (again instant) {
 	c := s.c
 	c.mu.Lock()
-	if len(*c.usable.Load()) > 0 || s.callers == 0 && !s.wanted {
+	if len(*c.usable.Load()) > 0 || s.callers == 0 {
 		if s.running {
 			s.running, s.ended = false, now
 		}
 		c.mu.Unlock()
 		return 0
 	}
-	s.wanted = false
 	c.scoutNamesLocked(now)
 	c.scoutBalancersLocked(now)
 	ask, doubt := c.toAskLocked(now)

@@ -59,7 +59,8 @@
 // [WithPatience] disables these limits.
 //
 // The end of a context cancels an acquire. A grant that was already in flight is
-// released, so a call that returns an error leaves no lock behind.
+// released, so a call that returns an error leaves no lock behind; [WithTicket] is the
+// exception.
 //
 // # Errors
 //

@@ -118,7 +118,6 @@ func (m *endpoint) serve(n *conn) {
 	close(n.gone)
 	<-written
 	n.abort()
-	m.c.detachLocks(n)
 }
 
 // connect dials and says hello.
@@ -226,7 +225,7 @@ func (n *conn) welcomed(r *wire.Reply) error {
 	}
 	n.welcome = welcome{
 		node: string(r.Node), role: r.Role, active: string(r.Addr), activeNode: string(r.ActiveNode),
-		defaultLeaseMS: r.DefaultLeaseMS,
+		defaultLeaseMS: r.DefaultLeaseMS, maxLeaseMS: r.MaxLeaseMS, features: r.Features, window: windowOf(r),
 	}
 	return nil
 }

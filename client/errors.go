@@ -163,7 +163,7 @@ func withContext(ctx context.Context, err error) error {
 	switch {
 	case ctx.Err() == nil:
 		return err
-	case err == nil:
+	case err == nil || err == errStopped:
 		return chain(contextCauses(ctx))
 	}
 	return append(chain{err}, contextCauses(ctx)...)
@@ -185,6 +185,10 @@ var errDropped = errors.New("connection lost before the answer")
 
 // errLate is the result of a request that was not answered in time.
 var errLate = errors.New("no answer in time")
+
+// errUnconfirmed is the result of an acquire whose bound grant took so long to arrive
+// that it may have ended.
+var errUnconfirmed = errors.New("the grant must be confirmed")
 
 // errUnsent is the result of a request for which the connection ended before it
 // was sent.

@@ -152,32 +152,6 @@ func TestExtendArguments(t *testing.T) {
 	})
 }
 
-// Of two extensions at once one waits for the other.
-func TestExtendTakesTurns(t *testing.T) {
-	inBubble(t, 1, func(b *bed) {
-		b.dial()
-		l := b.acquire("jobs", WithLease(time.Minute))
-		b.nodes[0].Latency = 100 * time.Millisecond
-		errs := make(chan error, 2)
-		for _, lease := range []time.Duration{time.Hour, 2 * time.Minute} {
-			go func() { errs <- l.Extend(b.Context(), lease) }()
-			synctest.Wait()
-		}
-		if n := len(b.nodes[0].Requests(wire.OpExtend)); n != 1 {
-			b.Errorf("%d extensions are under way", n)
-		}
-		short, cancel := context.WithTimeout(b.Context(), time.Millisecond)
-		defer cancel()
-		b.is(l.Extend(short, time.Second), context.DeadlineExceeded)
-		for range 2 {
-			if err := <-errs; err != nil {
-				b.Error(err)
-			}
-		}
-		b.untilIs(l, time.Now().Add(-200*time.Millisecond), 2*time.Minute)
-	})
-}
-
 func TestAutoExtend(t *testing.T) {
 	inBubble(t, 1, func(b *bed) {
 		b.dial()

@@ -68,8 +68,5 @@ func (n *conn) succeed() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.succeeded = n.pinged
-	select {
-	case n.rearm <- struct{}{}:
-	default:
-	}
+	n.rearmWriter()
 }

@@ -7,27 +7,17 @@ import (
 
 // How an acquire ends without a lock.
 
-// stop gives the request up. It returns the answer if that won the race.
-func (a *acquisition) stop(n *conn, cl *call) (result, error) {
-	if a.abandon(n, cl) {
-		return result{}, a.stopped()
-	}
-	res := cl.res
-	a.c.calls.put(cl)
-	return res, nil
-}
-
-// abandon has a request on n seen to in the background; false means that it was
-// answered after all.
+// abandon cancels a request on n and leaves its response to a cleanup. It returns false
+// if the response has arrived after all.
 func (a *acquisition) abandon(n *conn, cl *call) bool {
 	d, now := a.cleanup(), a.c.clock.now()
-	d.note(n, cl.id)
+	d.conn, d.id = n, cl.id
 	if !n.withdraw(cl, d, now) {
 		d.settle()
 		return false
 	}
 	a.open = false
-	d.due(now.add(recancelTime)) // in case the connection is dead and nobody has noticed
+	a.c.scheduler.set(&d.alarm, now.add(recancelTime))
 	return true
 }
 
@@ -46,7 +36,7 @@ func (a *acquisition) stopped() error {
 // it that what was sent does not end in a grant.
 func (a *acquisition) giveUp(err error) *opError {
 	if a.open {
-		a.cleanup().due(a.c.clock.now())
+		a.cleanup().start()
 	}
 	var causes []error
 	detail := ""

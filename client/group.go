@@ -37,7 +37,7 @@ func (c *Client) newGroup(n int, key func(i int) string) *group {
 			g.calls[i] = cl
 		}
 		cl.key = append(cl.key[:0], key(i)...)
-		cl.leaseMS, cl.limit, cl.named = 0, 0, false
+		cl.pingEvery, cl.limit, cl.named = 0, 0, false
 	}
 	g.left.Store(int32(n))
 	return g
@@ -120,10 +120,7 @@ func (n *conn) sendAll(g *group, now instant, r *wire.Request, fill func(i int, 
 
 // unsentFrom answers the calls of g from number i on.
 func (n *conn) unsentFrom(g *group, i int, why error) {
-	res, err := n.c.unsent(n, why)
-	if err != nil {
-		res = result{conn: n, err: err}
-	}
+	res, _ := n.c.unsent(n, why) // the result has the error too
 	for _, cl := range g.calls[i:] {
 		cl.id, cl.res = 0, res
 		g.tell()

@@ -14,8 +14,35 @@ import (
 // is cut off, rather than dead, is replaced after a second: see failover.go.
 const waitingPing = time.Second
 
-// silence is how long nothing may be heard while an acquire is under way.
-func (cl *call) silence() time.Duration { return min(milli(cl.leaseMS)/3, waitingPing) }
+// pingInterval is how often n is pinged during an acquire. The lease, and the window of
+// a bound lock, count from the last request that was answered before the grant.
+func (n *conn) pingInterval(sp *spec) time.Duration {
+	every := min(milli(n.leaseMS(sp.leaseMS))/3, waitingPing)
+	if sp.flags&wire.FlagBound != 0 {
+		every = min(every, n.welcome.window/4)
+	}
+	return max(every, minPing)
+}
+
+// ping sends a ping now. The timeout of an earlier one keeps running.
+func (n *conn) ping(now instant) {
+	n.mu.Lock()
+	earlier := n.pinged
+	n.pingLocked(now)
+	if n.heard < earlier {
+		n.pinged = earlier
+	}
+	n.rearmWriter()
+	n.unlockAndWrite()
+}
+
+// rearmWriter makes the writer goroutine call keepalive.
+func (n *conn) rearmWriter() {
+	select {
+	case n.rearm <- struct{}{}:
+	default:
+	}
+}
 
 // doubt has a ping sent now: something was not answered in time.
 func (n *conn) doubt() {
@@ -30,15 +57,11 @@ const minPing = time.Millisecond
 // pingAtLeastLocked makes sure that nothing goes unanswered for longer than
 // every while somebody waits: that is what a grant's Until is counted from.
 func (n *conn) pingAtLeastLocked(every time.Duration) {
-	every = max(every, minPing)
 	if every >= n.pingEvery {
 		return
 	}
 	n.pingEvery = every
-	select {
-	case n.rearm <- struct{}{}:
-	default:
-	}
+	n.rearmWriter()
 }
 
 // keepalive does what is due, and says when to come again.
@@ -52,10 +75,7 @@ func (n *conn) sweepAtLocked(limit instant) {
 		return
 	}
 	n.sweepAt = limit
-	select {
-	case n.rearm <- struct{}{}:
-	default:
-	}
+	n.rearmWriter()
 }
 
 // minSweep bounds how often all calls are looked through.
@@ -137,8 +157,8 @@ func (n *conn) checkSilence(silent time.Duration, succeeded bool) time.Duration 
 func (n *conn) pingLocked(now instant) {
 	n.pingEvery = n.c.cfg.pingEvery
 	for _, cl := range n.table.calls {
-		if cl != nil && cl.leaseMS != 0 {
-			n.pingEvery = max(minPing, min(n.pingEvery, cl.silence()))
+		if cl != nil && cl.pingEvery != 0 {
+			n.pingEvery = min(n.pingEvery, cl.pingEvery)
 		}
 	}
 	ping := n.c.calls.get("")

@@ -23,19 +23,17 @@ type Lock struct {
 
 	// Guarded by Client.scheduler.mu, as is the alarm. What most locks do without is
 	// behind pointers: a busy program makes hundreds of thousands a second.
-	auto      bool   // it is extended by itself
-	byItself  bool   // the extension under way is such a one
+	auto      bool   // it is extended automatically
+	renewing  bool   // a worker has renew queued or running
 	owed      bool   // released in vain: the next Release tries again
 	unsure    bool   // a release has been sent whose outcome nobody knows
 	leaseMS   uint32 // as asked for last; 0 = the server's default
-	grantedMS uint32 // as granted last
+	grantedMS uint32 // the lease that Until was last computed from
 	alarm
-	extendAt   instant       // when to extend it next; 0 = not by itself
-	extendedAt instant       // sending of the last extension that was answered
-	extending  chan struct{} // closed when the extension under way ends; nil = none is
-	maxTill    instant       // the longest hold ends then; 0 = none; static
-	tie        *tie          // nil unless isTied; static
-	scope      *scope        // nil until somebody asks for the context
+	unanswered *extensions // nil until the first extension
+	maxTill    instant     // the longest hold ends then; 0 = none; static
+	tie        *tie        // nil unless isTied; static
+	scope      *scope      // nil until somebody asks for the context
 }
 
 // scope is the context of a lock.
@@ -52,46 +50,40 @@ func newScope(parent context.Context) *scope {
 // granted makes l the Lock of a grant. After an error nothing is held.
 func (c *Client) granted(a *acquisition, res *result, l *Lock) error {
 	sp := &a.spec
-	until := res.base.add(milli(res.leaseMS))
-	if res.heard >= until {
-		d := a.cleanup()
-		d.owes(res.token, res.heard)
-		lost := &LostError{Key: a.key, Token: res.token, Reason: LostExpired}
+	lease := milli(res.leaseMS)
+	if expired := res.heard >= res.base.add(lease); expired || a.unconfirmed(res) {
+		c.decline(a.key, res, sp.named)
+		lost := &LostError{Key: a.key, Token: res.token, Reason: LostConnection}
+		if expired {
+			lost.Reason = LostExpired
+		}
 		return failed("acquire", a.key, "before the grant arrived", ErrNotAcquired, lost)
 	}
 	l.c, l.key, l.token, l.flags, l.slots, l.named = c, a.key, res.token, sp.flags, sp.slots, sp.named
-	l.auto, l.leaseMS, l.grantedMS = sp.auto, sp.leaseMS, res.leaseMS
+	l.auto, l.leaseMS = sp.auto, sp.leaseMS
 	l.who = l
 	if sp.maxHold != 0 {
 		l.maxTill = res.heard.add(sp.maxHold)
-		until = min(until, l.maxTill)
 	}
-	l.until.Store(int64(until))
+	l.setUntil(res.base.add(lease), lease)
 	if l.isTied() {
 		l.tie = &tie{ticket: sp.ticket, contended: sp.contended, carriers: []*conn{res.conn}}
 	}
 	if sp.parent != nil {
 		l.scope = newScope(sp.parent)
 	}
-	if sp.auto {
-		l.extendAt = res.base.add(l.lease() / 3)
-	}
 	c.emit(Event{Kind: EventGranted, Key: l.key, Token: l.token})
-	if reason := c.scheduler.hold(l, l.nextAlarm(until)); reason != 0 {
+	if reason := c.scheduler.hold(l, res.binding); reason != 0 {
 		l.lose(reason)
 	}
-	if sp.flags&wire.FlagTry == 0 && !sp.named {
+	if sp.flags&wire.FlagTry == 0 && !sp.named && !res.conn.has(wire.FeatureLossless) {
 		res.conn.turns.add(l.key, l.token, turn{ticket: sp.ticket, slots: sp.slots, flags: sp.flags & wire.FlagShared}, res.heard)
 	}
-	if l.isTied() && !res.conn.alive() {
-		l.detach(res.conn) // it ended before the lock was registered
+	if l.isTied() && res.binding.closed.Load() {
+		l.detach(res.conn) // it closed before the lock was registered
 	}
 	return nil
 }
-
-// lease is the one granted last. The caller holds scheduler.mu, or is the only one
-// who knows the lock.
-func (l *Lock) lease() time.Duration { return milli(l.grantedMS) }
 
 // Key returns the key of the lock.
 func (l *Lock) Key() string { return l.key }
@@ -138,7 +130,7 @@ func (l *Lock) Context() context.Context {
 func (l *Lock) expire() {
 	if l.maxTill != 0 && l.until.Load() >= int64(l.maxTill) {
 		if l.lose(LostMaxHold) { // the server's lease may run on
-			l.cleanup(l.token).due(l.c.clock.now())
+			l.releaseLater()
 		}
 		return
 	}
@@ -166,50 +158,4 @@ func (l *Lock) end(err *error) bool {
 		scope.cancel(*err)
 	}
 	return true
-}
-
-// nextAlarm is when to look at the lock again. The caller holds scheduler.mu, or
-// is the only one who knows the lock.
-func (l *Lock) nextAlarm(until instant) instant {
-	if l.extendAt != 0 && l.extendAt < until {
-		return l.extendAt
-	}
-	return until
-}
-
-// ring looks after the lock: it is over, or to be extended, or detached.
-func (l *Lock) ring(now instant) (again instant) {
-	if l.ended.Load() != nil {
-		return 0
-	}
-	if until := instant(l.until.Load()); now >= until {
-		l.expire()
-		return 0
-	}
-	w := &l.c.scheduler
-	w.mu.Lock()
-	detachedUntil, extend := l.detachedUntil(), l.extendAt != 0 && now >= l.extendAt
-	w.mu.Unlock()
-	switch {
-	case detachedUntil != 0 && now >= detachedUntil:
-		l.lose(LostConnection)
-		return 0
-	case extend: // which moves the lock as well
-		again = l.autoExtend(now)
-	case detachedUntil != 0:
-		again = min(l.reattach(now), l.later())
-	default:
-		return l.later()
-	}
-	if detachedUntil != 0 {
-		again = min(again, detachedUntil)
-	}
-	return again
-}
-
-// later is nextAlarm for callers without the mutex.
-func (l *Lock) later() instant {
-	l.c.scheduler.mu.Lock()
-	defer l.c.scheduler.mu.Unlock()
-	return l.nextAlarm(instant(l.until.Load()))
 }

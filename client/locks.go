@@ -60,7 +60,7 @@ func (ls Locks) giveBack() {
 	for _, l := range ls {
 		if l != nil && l.end(&released) {
 			l.emitReleased()
-			l.cleanup(l.token).due(l.c.clock.now())
+			l.releaseLater()
 		}
 	}
 }
@@ -175,7 +175,7 @@ func (r *releases) outcome(i int) (known bool, err error) {
 		return false, nil
 	}
 	res := &cl.res
-	if res.err != nil || res.status == wire.StatusMoved {
+	if !res.final() {
 		r.group.broken = true
 		r.unsure[i] = r.unsure[i] || res.outcomeUnknown()
 		return false, nil

@@ -98,6 +98,10 @@ type Status struct {
 	Held     int    // locks held
 	Conns    []ConnStatus
 	Counters Counters
+
+	// The lease settings of the active node or, if that is not connected, of another.
+	// They are zero while no node is connected.
+	DefaultLease, MaxLease time.Duration
 }
 
 // Status returns what the client is connected to and what it has done.
@@ -111,6 +115,9 @@ func (c *Client) Status() Status {
 		if n := m.conn; n != nil {
 			cs.Connected, cs.Standby, cs.Err = true, n.standby, nil
 			cs.Pending = n.pending()
+			if s.MaxLease == 0 || n.name() == c.active {
+				s.DefaultLease, s.MaxLease = milli(n.welcome.defaultLeaseMS), milli(n.welcome.maxLeaseMS)
+			}
 		}
 		s.Conns = append(s.Conns, cs)
 	}

@@ -201,7 +201,6 @@ func (c *Client) moved(n *conn, addr, node string) {
 	if after != before && after != "" {
 		c.activeChanged(addr, after)
 	}
-	c.detachLocks(n)
 }
 
 // standDownLocked notes that the node called name is not the active, whichever

@@ -11,8 +11,7 @@ import (
 // refuses the client, with ErrNoActive if all addresses are HTTP ports, and with
 // ErrClosed.
 func (c *Client) Ready(ctx context.Context) error {
-	t := c.newRetry(ctx)
-	t.patient = true
+	t := c.newPatientRetry(ctx, 0)
 	if _, err := c.findActive(&t); err != nil {
 		return withContext(ctx, err)
 	}
@@ -46,8 +45,7 @@ const probeKey = "holdfast-ready"
 // probe finds out whether n leads to the active, which a node tells only in the
 // hello and to those who want something: it releases what is not held.
 func (c *Client) probe(t *retry, n *conn) error {
-	began := c.clock.now()
-	res, err := c.ask(n, c.calls.get(probeKey), &wire.Request{Op: wire.OpRelease}, t.ctx.Done(), began, began.add(tryTime))
+	res, err := c.ask(t, n, c.calls.get(probeKey), &wire.Request{Op: wire.OpRelease}, ignore{}, c.clock.now())
 	switch {
 	case err != nil:
 		return err

@@ -86,9 +86,12 @@ func (l *Lock) returnLost(err error) {
 	l.unsure = true
 	w.mu.Unlock()
 	if first {
-		l.cleanup(l.token).due(l.c.clock.now())
+		l.releaseLater()
 	}
 }
+
+// releaseLater releases the grant of a lock that has ended here, in the background.
+func (l *Lock) releaseLater() { l.c.releaseLater(l.key, l.token, l.named) }
 
 // giveUp asks the server to release the lock. unsure reports, before and after,
 // whether an unanswered release may have succeeded: "not held" then means it did.
@@ -104,32 +107,24 @@ func (l *Lock) giveUp(unsure bool, now instant) (bool, error) {
 // WithReleaseRetry is over. unanswered reports that an earlier try may have been
 // carried out. For named, see call.
 func (c *Client) exchange(ctx context.Context, key string, named bool, r *wire.Request, now instant) (res result, unanswered bool, err error) {
-	t := c.newRetry(ctx)
-	t.patient = true
-	t.until = now.add(c.cfg.releaseFor)
-	for ; err == nil && ctx.Err() == nil; now = c.clock.now() {
-		n := c.pick()
-		if n == nil {
-			if n, err = c.route(&t); err != nil {
-				break
-			}
-			now = c.clock.now() // waiting for a node is not part of the try
+	if ctx.Err() != nil {
+		return res, false, withContext(ctx, nil)
+	}
+	t := c.newPatientRetry(ctx, now.add(c.cfg.releaseFor))
+	res, err = c.repeat(&t, now, func(n *conn, now instant) (result, error) {
+		if r.Options != 0 && !n.has(wire.FeatureOptions) {
+			return result{}, n.unsupported()
 		}
 		cl := c.calls.get(key)
 		cl.named = named
-		res, err = c.ask(n, cl, r, ctx.Done(), now, min(now.add(t.tryTime()), t.until))
+		res, err := c.ask(&t, n, cl, r, ignore{}, now)
 		unanswered = unanswered || res.outcomeUnknown()
-		switch {
-		case err != nil:
-		case res.err != nil:
-			err = c.retryLater(&t, &res, now)
-		case res.status == wire.StatusMoved:
-			c.redirect(&res)
-		default:
-			return res, unanswered, nil
-		}
+		return res, err
+	})
+	if err != nil {
+		err = withContext(ctx, err)
 	}
-	return res, unanswered, withContext(ctx, err)
+	return res, unanswered, err
 }
 
 // denied is the error of a release that the active has answered, if it is one.
@@ -138,49 +133,4 @@ func denied(res *result, key string, token uint64, unsure bool) error {
 		return nil
 	}
 	return &LostError{Key: key, Token: token, Reason: LostDenied}
-}
-
-// retryLater waits until the next try is due, or says why there is none.
-func (c *Client) retryLater(t *retry, res *result, began instant) error {
-	if se, ok := res.err.(*ServerError); ok && !se.passes() {
-		return se
-	}
-	if res.err == ErrClosed {
-		return ErrClosed
-	}
-	if res.err == errUnsent { // and its connection is not picked any more
-		return nil
-	}
-	if res.err == errLate {
-		t.late++
-	}
-	c.count.retries.Add(1)
-	if res.err == errDropped { // there may be a next active in a moment
-		return c.dropped(t)
-	}
-	rest := began.add(c.cfg.releaseEvery).sub(c.clock.now())
-	if rest > 0 && !c.sleep(t, nil, rest) {
-		return c.noActive()
-	}
-	return nil
-}
-
-// ask sends r as cl on n and waits for the answer: until stop is closed or limit
-// has come, which is errLate. Its error is ErrClosed.
-func (c *Client) ask(n *conn, cl *call, r *wire.Request, stop <-chan struct{}, now, limit instant) (result, error) {
-	cl.limit = limit
-	if err := n.send(cl, r, now); err != nil {
-		c.calls.put(cl)
-		return c.unsent(n, err)
-	}
-	if !cl.wait(stop, 0) && n.withdraw(cl, ignore{}, now) {
-		if c.closing.Load() {
-			return result{}, ErrClosed
-		}
-		n.doubt()
-		return result{conn: n, err: errLate}, nil
-	}
-	res := cl.res
-	c.calls.put(cl)
-	return res, nil
 }

@@ -26,6 +26,8 @@ import (
 // acquires by that ticket again, in another process too, gets from a node that
 // does not know of the release the very grant that should be gone, and the repeat
 // would take it away.
+//
+// Nothing is remembered for a node with wire.FeatureLossless.
 
 const (
 	// A release stays unknown for as long as its message to a standby takes: less
@@ -161,8 +163,7 @@ func (c *Client) replayReleases(n *conn) {
 // the active does not know of the new grant either, the old one is all that keeps
 // others out.
 func (c *Client) replay(rs []release, span time.Duration, send func(n *conn, rs []release) bool) {
-	t := c.newRetry(c.ctx)
-	t.until, t.patient = c.clock.now().add(span), true
+	t := c.newPatientRetry(c.ctx, c.clock.now().add(span))
 	for rest := heldTime; len(rs) > 0; {
 		if c.scheduler.freeFirst(rs) == 0 { // nobody need be looked for yet
 			if !c.sleep(&t, nil, rest) {
@@ -208,14 +209,12 @@ func (n *conn) replay(rs []release) bool {
 	return true
 }
 
-// withdrawTurns asks for the attempts of rs and gives up what comes of it: see reclaim. The
+// withdrawTurns asks for the attempts of rs and gives up what comes of it: see lookupRequest. The
 // grants themselves are left to their releases: one that is still under way would be told
 // that the lock was not held.
 func (n *conn) withdrawTurns(rs []release) bool {
-	now := n.c.clock.now()
 	for _, r := range rs {
-		flags := r.flags | wire.FlagTry | wire.FlagRetry
-		n.c.owe(&cleanup{c: n.c, key: r.key, ticket: r.ticket, slots: r.slots, flags: flags, had: r.token}).due(now)
+		n.c.register(&cleanup{key: r.key, request: lookupRequest(r.ticket, r.flags, r.slots, 0), had: r.token}).start()
 	}
 	return true
 }

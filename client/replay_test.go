@@ -202,6 +202,14 @@ func TestReleasesAreNotRepeated(t *testing.T) {
 			b.crash(0)
 			b.promote(1)
 		},
+		"a node that loses nothing": func(b *bed) {
+			b.nodes[0].Features |= wire.FeatureLossless
+			b.nodes[0].CutAll()
+			time.Sleep(5 * time.Second)
+			b.release(b.acquire("jobs"))
+			b.crash(0)
+			b.promote(1)
+		},
 		"long ago": func(b *bed) {
 			b.release(b.acquire("jobs"))
 			time.Sleep(20 * time.Second) // with pings
@@ -238,6 +246,7 @@ func TestReleasesAreNotRepeated(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, 2, func(b *bed) {
+				b.upgrade()
 				b.lag()
 				b.dial()
 				do(b)

@@ -1,16 +1,22 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"time"
+
+	"holdfast/wire"
 )
 
-// retry is the way of one operation from node to node until one serves it.
+// retry holds one operation's deadline, backoff and failure counts.
 type retry struct {
-	ctx       context.Context // ends it
-	until     instant         // so does this; 0 = none
-	patient   bool            // failures do not end it
-	discovery time.Duration   // how long nodes may answer without serving before it is given up
+	ctx        context.Context // ends it
+	until      instant         // so does this; 0 = none
+	patient    bool            // failures do not end it
+	discovery  time.Duration   // how long nodes may answer without serving before it is given up
+	acquiring  bool            // an unavailable node is asked again with backoff, not at a fixed interval
+	background bool            // no caller waits for it, and it goes on while Close cleans up
+	timeout    time.Duration   // of each try; 0 = tryTime, doubling
 
 	pauses backoff
 	since  instant // since when no node has served; 0 = none has been looked for in vain
@@ -21,6 +27,9 @@ type retry struct {
 }
 
 const (
+	// tryTime is how long a request that does not queue waits for its response before it
+	// is repeated on another connection.
+	tryTime = time.Second
 	// noActiveTime is how long nodes may answer without serving before an
 	// operation gives up: several times what a failover takes. An acquire that was to
 	// wait for less gives up sooner, but not before failoverTime.
@@ -48,119 +57,110 @@ func (c *Client) newRetry(ctx context.Context) retry {
 	return retry{ctx: ctx, discovery: noActiveTime, pauses: calm, seen: c.failures.Load()}
 }
 
-// tryTime is how long the next request waits for its answer. It doubles, or a
+// newPatientRetry returns a retry that only ctx and until end.
+func (c *Client) newPatientRetry(ctx context.Context, until instant) retry {
+	t := c.newRetry(ctx)
+	t.patient, t.until = true, until
+	return t
+}
+
+// tryTime is how long the next request waits for its response. It doubles, or a
 // network slower than the first would never be heard.
-func (t *retry) tryTime() time.Duration { return tryTime << min(t.late, 8) }
+func (t *retry) tryTime() time.Duration { return cmp.Or(t.timeout, tryTime<<min(t.late, 8)) }
 
-// noActiveError lists the nodes that were tried. It is an ErrNoActive, and
-// ErrUnauthorized where every node refused the client.
-type noActiveError struct {
-	tried   string
-	refusal error // or nil
-}
-
-func (e *noActiveError) Error() string { return ErrNoActive.Error() + ": " + e.tried }
-
-func (e *noActiveError) Is(target error) bool { return target == ErrNoActive }
-
-func (e *noActiveError) Unwrap() error { return e.refusal }
-
-// route returns a usable connection, waiting for one where there is none. Its
-// error is ErrClosed or a *noActiveError.
-func (c *Client) route(t *retry) (*conn, error) {
-	for {
-		if n := c.pick(); n != nil {
-			return n, nil
+// repeat is the client's retry loop. It calls try with a connection to the active node
+// until that yields a final result or an error, or t ends.
+func (c *Client) repeat(t *retry, now instant, try func(n *conn, now instant) (result, error)) (result, error) {
+	for ; ; now = c.clock.now() {
+		n := c.pick()
+		if n == nil {
+			var err error
+			if n, err = c.route(t); err != nil {
+				return result{}, err
+			}
+			now = c.clock.now() // waiting for a node is not part of the try
 		}
-		if err := c.look(t); err != nil {
-			return nil, err
+		res, err := try(n, now)
+		if err == nil && !res.final() {
+			if err = c.prepareRetry(t, &res, now); err == nil {
+				continue
+			}
 		}
+		return res, err
 	}
 }
 
-// look waits for the pool to change while the client searches the active. It
-// fails when the retry is to be given up.
-func (c *Client) look(t *retry) error {
+// prepareRetry waits until the try after res, which was sent at sent, is due. It fails
+// if there is to be none.
+func (c *Client) prepareRetry(t *retry, res *result, sent instant) error {
+	se, refused := res.err.(*ServerError)
+	switch {
+	case !t.acquiring && t.ctx.Err() != nil:
+		return errStopped
+	case res.err == nil:
+		c.redirect(res)
+		return nil
+	case res.err == errUnsent, res.err == errUnconfirmed:
+		return nil
+	case res.err == ErrClosed, refused && !se.passes():
+		return res.err
+	case refused && t.acquiring:
+		if se.Code != wire.CodeUnavailable || c.pause(t) != nil {
+			return se
+		}
+		return nil
+	}
+	c.count.retries.Add(1)
+	next := sent.add(c.cfg.releaseEvery)
+	switch res.err {
+	case errDropped:
+		return c.dropped(t)
+	case errLate:
+		next = min(next, sent.add(t.tryTime()))
+		t.late++
+	}
 	now := c.clock.now()
-	if t.since == 0 {
-		t.since = now
-	}
-	c.mu.Lock()
-	changed := c.changed
-	answering := c.answeringLocked()
-	err := c.verdictLocked(t, now, answering)
-	if err != nil || len(*c.usable.Load()) > 0 {
-		c.mu.Unlock()
-		return err
-	}
-	limit := c.failoverLocked(t, now) // 0: until somebody has been reached, or could not be
-	if answering {
-		limit = max(t.since.add(t.discovery).sub(now), 0) // 0: of the patient
-	}
-	c.discovery.callers++
-	first := c.discovery.beginLocked(now)
-	c.mu.Unlock()
-	c.discovery.set(first)
-	goesOn := c.sleep(t, changed, limit)
-	c.mu.Lock()
-	c.discovery.callers--
-	c.mu.Unlock()
-	if woke := c.clock.now(); t.anew == 0 && limit > 0 && woke.sub(now.add(limit)) >= stoodStill {
-		t.since, t.anew = 0, woke
-	}
-	if !goesOn {
+	if t.until != 0 && now >= t.until || next > now && !c.sleep(t, nil, next.sub(now)) {
 		return c.noActive()
 	}
 	return nil
 }
 
-// verdictLocked says why t is to be given up, if it is: every registered
-// connection has been tried, or those that stand have not served for long.
-func (c *Client) verdictLocked(t *retry, now instant, answering bool) error {
-	if c.closing.Load() {
-		return ErrClosed
+// ask is one try of a request that does not queue. It sends r as cl on n and waits for
+// the response; if none comes in time the result is errLate. Either way o gets the
+// outcome, possibly after ask has returned.
+func (c *Client) ask(t *retry, n *conn, cl *call, r *wire.Request, o owner, now instant) (result, error) {
+	cl.limit, cl.background = now.add(t.tryTime()), t.background
+	if t.until != 0 {
+		cl.limit = min(cl.limit, t.until)
 	}
-	refusal := c.refusalLocked()
-	switch {
-	case refusal != nil:
-	case t.patient:
-		return nil
-	case answering && now.sub(t.since) < t.discovery:
-		return nil
-	case !answering && (c.failures.Load()-t.seen < uint64(c.configured) || c.untriedLocked()):
-		return nil
-	case !answering && c.failoverLocked(t, now) > 0:
-		return nil
-	}
-	return &noActiveError{tried: c.triedLocked(), refusal: refusal}
-}
-
-// failoverLocked is how much longer a failover may be under way for t.
-func (c *Client) failoverLocked(t *retry, now instant) time.Duration {
-	began := max(c.served, t.anew)
-	if began == 0 {
-		return 0
-	}
-	return max(began.add(failoverTime).sub(now), 0)
-}
-
-// answeringLocked says whether any node is connected.
-func (c *Client) answeringLocked() bool {
-	for _, m := range c.endpoints {
-		if m.conn != nil {
-			return true
+	err := n.send(cl, r, now)
+	if err != nil {
+		cl.res, err = c.unsent(n, err)
+	} else if !cl.wait(t.ctx.Done(), 0) && n.withdraw(cl, o, now) {
+		if c.closing.Load() && !t.background {
+			return result{}, ErrClosed
 		}
+		n.doubt()
+		return result{conn: n, err: errLate}, nil
 	}
-	return false
+	res := cl.res
+	o.finish(cl)
+	c.calls.put(cl)
+	return res, err
 }
 
-func (c *Client) noActive() error {
-	if c.closing.Load() {
-		return ErrClosed
+// unsent turns the error of a send into a result. If the connection has ended, the next
+// one is tried.
+func (c *Client) unsent(n *conn, err error) (result, error) {
+	switch err {
+	case ErrClosed:
+		return result{conn: n, err: ErrClosed}, ErrClosed
+	case errBusy:
+		return result{conn: n, err: errBusy}, nil
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return &noActiveError{tried: c.triedLocked(), refusal: c.refusalLocked()}
+	c.left(n)
+	return result{conn: n, err: errUnsent}, nil
 }
 
 // redirect acts on an answer that sends a request elsewhere.
@@ -209,7 +209,7 @@ func (c *Client) steady(t *retry, res *result, sent instant) {
 	}
 	if c.clock.now().sub(sent) >= long {
 		fresh := c.newRetry(t.ctx)
-		fresh.until, fresh.patient, fresh.discovery = t.until, t.patient, t.discovery
+		fresh.until, fresh.patient, fresh.discovery, fresh.acquiring = t.until, t.patient, t.discovery, t.acquiring
 		*t = fresh
 	}
 }
@@ -233,6 +233,10 @@ func (c *Client) sleep(t *retry, changed <-chan struct{}, d time.Duration) (goes
 		defer timer.Stop()
 		alarm = timer.C
 	}
+	closed := c.closed
+	if t.background && changed == nil { // Close allows a moment for it, but not for finding a node
+		closed = nil
+	}
 	select {
 	case <-changed:
 		return true
@@ -240,7 +244,7 @@ func (c *Client) sleep(t *retry, changed <-chan struct{}, d time.Duration) (goes
 		return !last
 	case <-t.ctx.Done():
 		return false
-	case <-c.closed:
+	case <-closed:
 		return false
 	}
 }

@@ -74,9 +74,9 @@ func (w *scheduler) run(done <-chan struct{}) {
 	}
 }
 
-// hold registers a lock that was granted and sets its first alarm. It returns
+// hold registers a lock that was granted within b and sets its first alarm. It returns
 // the reason if the server has told meanwhile that it is lost.
-func (w *scheduler) hold(l *Lock, first instant) (lost Reason) {
+func (w *scheduler) hold(l *Lock, b *binding) (lost Reason) {
 	w.mu.Lock()
 	if len(w.early) > 0 {
 		lost = w.early[l.token]
@@ -85,13 +85,14 @@ func (w *scheduler) hold(l *Lock, first instant) (lost Reason) {
 	w.held[l.token] = l
 	if l.isTied() {
 		w.tied++
+		l.bindLocked(b)
 	}
 	told := false
 	if waiters := w.crowd[l.token]; waiters > 0 {
 		delete(w.crowd, l.token)
 		told = l.hearLocked(waiters)
 	}
-	wake := w.setLocked(&l.alarm, first)
+	wake := w.setLocked(&l.alarm, l.nextAlarm())
 	w.mu.Unlock()
 	if wake {
 		w.rouse()
@@ -111,6 +112,7 @@ func (w *scheduler) drop(l *Lock) *scope {
 	}
 	if l.isTied() {
 		w.tied--
+		l.bindLocked(nil)
 	}
 	w.removeLocked(&l.alarm)
 	return l.scope

@@ -19,6 +19,8 @@ type Server struct {
 	Active     string // native address of the active, for the welcome and for M
 	ActiveNode string
 	Auth       string        // required in the hello, if not empty
+	Features   wire.Features // of the welcome; without them it is an older node
+	GraceMS    uint32
 	Latency    time.Duration // of each direction
 
 	// Hook sees each request first; true means that it has dealt with it. It is
@@ -241,7 +243,7 @@ func (c *Conn) Answer(r *wire.Request) {
 		c.Reply(r, wire.Reply{
 			Status: wire.StatusWelcome, Version: wire.Version, Role: role, Node: []byte(s.Node), Addr: []byte(active),
 			ActiveNode: []byte(activeNode), MaxKey: wire.MaxKeyBytes, DefaultLeaseMS: 30_000, MaxLeaseMS: 86_400_000,
-			Software: []byte("fake"),
+			Software: []byte("fake"), Features: s.Features, GraceMS: s.GraceMS,
 		})
 	case r.Op == wire.OpPing:
 		c.Reply(r, wire.Reply{Status: wire.StatusPong})

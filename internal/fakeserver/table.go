@@ -317,8 +317,13 @@ func (t *Table) extend(c *Conn, r *wire.Request) {
 	}
 	stop(a.grace)
 	a.grace, a.c, a.delivered = nil, c, true
+	left := uint32(time.Until(a.until).Milliseconds())
 	t.lease(a, r.LeaseMS)
-	c.Reply(r, wire.Reply{Status: wire.StatusExtended, LeaseMS: uint32(time.Until(a.until).Milliseconds())})
+	leaseMS := uint32(time.Until(a.until).Milliseconds())
+	if r.Options&wire.OptionAtLeast != 0 && left > leaseMS {
+		t.lease(a, left)
+	}
+	c.Reply(r, wire.Reply{Status: wire.StatusExtended, LeaseMS: leaseMS})
 }
 
 func (t *Table) cancel(c *Conn, r *wire.Request) {
