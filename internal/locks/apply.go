@@ -93,6 +93,7 @@ func (t *Table) Apply(now Time, e *Event) bool {
 	default:
 		return false
 	}
+	t.followPast(e, at)
 	switch e.Kind {
 	case EventGrant, EventEnqueue:
 		fresh := at.claim == 0

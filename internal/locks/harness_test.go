@@ -95,6 +95,7 @@ func (h *harness) promote() error {
 	for name := range h.model.keys {
 		h.model.takeSince(h.table.View(h.now, []byte(name), 1<<20, 1<<20))
 	}
+	h.table.StepDown(&h.fx) // forgets the follower's past: that depends on when its snapshot came, which the model does not know
 	h.table.Activate(h.now, 0, &h.fx)
 	h.model.promote(h.now, (h.model.cfg.Rank+1)%8, skew)
 	h.walked = 0

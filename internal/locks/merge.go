@@ -126,6 +126,9 @@ func (m *Merger) endEnded(eid uint32, k *entry) {
 	m.t.wake(eid)
 	slices.SortFunc(m.grants, highestFirst)
 	for _, g := range m.grants {
+		m.finishThere(k, g.c)
+	}
+	for _, g := range m.grants {
 		m.ended[Token(g.c.id)] |= endedHere
 		m.t.end(m.now, g.id, BySupersede, m.fx)
 	}
@@ -137,6 +140,20 @@ func (m *Merger) endEnded(eid uint32, k *entry) {
 		return
 	}
 	m.t.serve(m.now, eid, m.t.due(m.now)+1, m.fx)
+}
+
+// finishThere handles a grant that its client released on the other node, which was too far behind to
+// know it. If the attempt still waits there, or was granted again in the client's absence, it is over.
+func (m *Merger) finishThere(k *entry, c *claim) {
+	key, eid := m.t.keyOf(k), m.there(k)
+	if eid == 0 || !m.deniedThere(k, m.other.toldThere.hashKey(key), Token(c.id)) {
+		return
+	}
+	if id := m.other.findTicket(eid, c.ticket); m.existsThere(id) && !m.other.claims.at(id).delivered() {
+		hash := m.t.hashKey(key)
+		m.t.attemptOver(hash, c.ticket)
+		m.told.hashes[hashAttempt(m.told.seed, hash, c.ticket)] = struct{}{}
+	}
 }
 
 // there finds a key of this node on the other; 0 = it is free.

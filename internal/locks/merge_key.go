@@ -40,6 +40,24 @@ func (m *Merger) dropPast(theirs *entry, at place) {
 	slices.SortFunc(m.grants, highestFirst)
 	for _, g := range m.grants {
 		m.note(Event{Token: Token(g.c.id)})
+		if at.entry != 0 && m.told.denied(at.hash, Token(g.c.id)) {
+			m.finishHere(m.t.findTicket(at.entry, g.c.ticket))
+		}
+	}
+}
+
+// finishHere is finishThere for the case that this node was behind. id is the attempt's claim here; 0 = none.
+func (m *Merger) finishHere(id uint32) {
+	if id == 0 {
+		return
+	}
+	switch c := m.t.claims.at(id); {
+	case c.delivered() || m.t.here(c.session):
+	case c.state == waiting:
+		m.t.dequeue(m.now, id, BySupersede, m.fx)
+	default:
+		m.ended[Token(c.id)] |= endedHere
+		m.t.end(m.now, id, BySupersede, m.fx)
 	}
 }
 

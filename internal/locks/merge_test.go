@@ -218,3 +218,75 @@ func TestMergeIgnoresTheTicketOfAnEndedGrant(t *testing.T) {
 		t.Errorf("the finished attempt keeps its key: %+v", got)
 	}
 }
+
+// twoStandbys returns the standbys of a crashed node. One has token 8 as the holder and ticket 2
+// as a waiter. The other also has the release, and the grant of token 16 to that waiter.
+func twoStandbys(t *testing.T) (ahead, behind *Table, key []byte) {
+	cfg := DefaultConfig()
+	cfg.KeepEnded = true
+	ahead, behind, key = New(cfg), New(cfg), []byte("jobs")
+	for i, e := range []Event{
+		{Kind: EventGrant, Ticket: Ticket{1}, Token: 8},
+		{Kind: EventEnqueue, Ticket: Ticket{2}},
+		{Kind: EventEnd, Token: 8, Reason: ByRelease},
+		{Kind: EventGrant, Ticket: Ticket{2}, Token: 16},
+	} {
+		e.Key, e.Slots, e.Lease = key, 1, time.Hour
+		if !ahead.Apply(1, &e) || i < 2 && !behind.Apply(1, &e) {
+			t.Fatalf("event %d does not apply", i)
+		}
+	}
+	return ahead, behind, key
+}
+
+// Two standbys become active after a crash. A waiter that finished just before it, or repeats
+// its release at only one of them, must not get the key in the merge: nobody would release it.
+func TestMergeDropsWaitersThatFinishedUnderTheLastActive(t *testing.T) {
+	for name, tc := range map[string]struct {
+		seen     bool    // the release of token 16 reached the standby that is ahead
+		repeated []Token // releases that clients repeat at the other one
+	}{
+		"waiting, release seen":     {true, nil},
+		"granted, release seen":     {true, []Token{8}},
+		"waiting, release repeated": {false, []Token{16}},
+		"granted, release repeated": {false, []Token{8, 16}},
+	} {
+		for _, winnerIsAhead := range []bool{true, false} {
+			t.Run(fmt.Sprintf("%s, winner is ahead: %v", name, winnerIsAhead), func(t *testing.T) {
+				ahead, behind, key := twoStandbys(t)
+				if tc.seen {
+					ahead.Apply(1, &Event{Kind: EventEnd, Key: key, Token: 16, Reason: ByRelease})
+				}
+				fx := new(Effects)
+				ahead.Activate(2, 100, fx)
+				behind.Activate(2, 200, fx)
+				behind.Do(2, &Command{Op: OpAttach, Session: 1, Origin: &Origin{}}, fx)
+				for _, token := range tc.repeated {
+					behind.Do(2, &Command{Op: OpRelease, Session: 1, Key: key, Token: token}, fx)
+				}
+				winner, loser := behind, ahead
+				if winnerIsAhead {
+					winner, loser = ahead, behind
+				}
+				offer := New(loser.cfg)
+				fillBy(offer, loser.Offer, 3)
+				for range 2 {
+					winner.Merge(3, offer, fx)
+					if err := winner.Check(); err != nil || winner.Stats().Keys != 0 {
+						t.Fatalf("the key is not free: %+v, %v", winner.Stats(), err)
+					}
+				}
+			})
+		}
+	}
+}
+
+// Once every peer has a release, no merge can bring its waiter back, and a standby forgets it.
+func TestStandbyForgetsFinishedAttempts(t *testing.T) {
+	for _, e := range []Event{{Kind: EventTrim, Index: 2}, {Kind: EventClear}} {
+		standby, _, _ := twoStandbys(t)
+		if before := standby.past.n; !standby.Apply(1, &e) || before != 1 || standby.past.n != 0 {
+			t.Errorf("%v: %d attempts before, %d after", e.Kind, before, standby.past.n)
+		}
+	}
+}

@@ -20,6 +20,9 @@ func (m *model) merge(now Time, theirs []Event, order []string) {
 	goneThere := func(c *claim) bool { return endedThere(c) || m.overThere(c, there) }
 	for _, name := range order {
 		k, other := m.keys[name], there.keys[name]
+		if k != nil && other != nil {
+			m.finishThere(k, other, there)
+		}
 		switch {
 		case k == nil || !m.endThose(now, k, goneThere):
 		case other != nil:
@@ -75,12 +78,41 @@ func (m *model) overThere(c *claim, there *model) bool {
 }
 
 // endPast ends the grants there of which that is so.
-func (m *model) endPast(k, theirs *mkey) {
+func (m *model) endPast(now Time, k, theirs *mkey) {
 	for _, h := range theirs.holds { // the highest first
-		if m.isPast(h) && k.holder(h.token) == nil {
-			m.noteEnded(Event{Token: h.token})
+		if !m.isPast(h) || k.holder(h.token) != nil || slices.Contains(m.ended, h.token) {
+			continue
+		}
+		m.noteEnded(Event{Token: h.token})
+		switch c := k.undelivered(h.ticket); {
+		case c == nil || m.connected(c.session) != 0 || !m.denied(h):
+		case c.token == 0:
+			m.drop(now, c, BySupersede)
+		default:
+			m.takeGrant(now, c, BySupersede)
 		}
 	}
+}
+
+// finishThere ends the attempts that are undelivered there, although their grants here were released there.
+func (m *model) finishThere(k, theirs *mkey, there *model) {
+	for _, h := range k.holds {
+		if there.denied(h) && theirs.holder(h.token) == nil && theirs.undelivered(h.ticket) != nil {
+			m.attemptOver(k, h.ticket)
+		}
+	}
+}
+
+func (m *model) denied(c *claim) bool {
+	return slices.ContainsFunc(m.past, func(b bygone) bool { return b.denies(c) })
+}
+
+// undelivered returns the claim with that ticket if it is a waiter, or a grant that its client has not received.
+func (k *mkey) undelivered(ticket Ticket) *claim {
+	if c := withTicket(slices.Concat(k.holds, k.queue), ticket); c != nil && (c.token == 0 || c.flags&Away != 0) {
+		return c
+	}
+	return nil
 }
 
 // foldPlainly makes a model of a snapshot's events.
@@ -152,7 +184,7 @@ func (m *model) mergeKey(now Time, k, theirs *mkey) {
 	m.wake(k)
 	fresh := len(k.holds)+len(k.queue) == 0
 	slices.SortFunc(theirs.holds, func(a, b *claim) int { return cmp.Compare(b.token, a.token) })
-	m.endPast(k, theirs)
+	m.endPast(now, k, theirs)
 	both := map[Token]*claim{}
 	for _, h := range slices.Concat(k.holds, theirs.holds) {
 		ours := both[h.token]

@@ -2,11 +2,11 @@ package locks
 
 import "encoding/binary"
 
-// past is what this epoch has told clients for good, and another node may not
-// know: whose attempts are over, and which tokens hold nothing. A node that stood
-// still comes back with them in its state. Taken over, such a waiter would stop
-// its key until its grace ends, and such a grant until its lease does, for nobody
-// is left who would give it back.
+// past is what this node, or the active node that it followed, has told clients for
+// good, and another node may not know: whose attempts are over, and which tokens hold
+// nothing. A node that was paused or behind still has them in its state. Taken over,
+// such a waiter would stop its key until its grace ends, and such a grant until its
+// lease does, for nobody is left who would release it.
 //
 // It is a ring, and no part of a snapshot: without it a merge only brings back more
 // than it should. But it goes along with a state that is offered for a merge: the
@@ -141,6 +141,19 @@ func (t *Table) takePast(e *Event) bool {
 		p.hashes[binary.BigEndian.Uint64(b)] = struct{}{}
 	}
 	return true
+}
+
+// followPast keeps the past on a standby, from an event that is about to be applied. After a crash
+// another standby may be behind this one, and become active too with waiters that have finished.
+func (t *Table) followPast(e *Event, at place) {
+	switch {
+	case e.Kind == EventEnd && e.Reason == ByRelease, e.Kind == EventDequeue && (e.Reason == ByCancel || e.Reason == ByRemoval):
+		t.attemptOver(at.hash, t.claims.at(at.claim).ticket)
+	case e.Kind == EventTrim:
+		t.past.trim(e.Index)
+	case e.Kind == EventClear:
+		t.past = past{}
+	}
 }
 
 // attemptOver notes that the client of a ticket has had what it asked for, or does
