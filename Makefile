@@ -13,6 +13,14 @@ FUZZTIME ?= 5
 SEEDS ?= 20000
 MODE ?= priority
 
+# Random tests draw from this seed: see internal/testseed. make soak picks a fresh one.
+TEST_SEED ?= 1
+export TEST_SEED
+export RAPID_SEED = $(TEST_SEED)
+
+# What make test fuzzes: input from clients, peers and disks. The other targets only replay their corpus.
+FUZZED := FuzzRequestDecode FuzzConnection FuzzRequest FuzzMessage FuzzMachine FuzzBatch FuzzRead FuzzTable
+
 # The tests that break a rule on purpose, to see that it is noticed.
 FAULTY := ^(TestFaults|TestRaftFaults|TestFaultyClients|TestEveryRuleIsBrokenByAFault|TestGoClient|TestOtherLanguages)$$
 
@@ -76,7 +84,7 @@ test: setup check ## check, every test (with -race where there are goroutines), 
 	go -C deploy/check test -count=1 -v -timeout 20m ./...
 	go -C internal/web/codegen test -count=1 ./...
 	go -C bench test -count=1 ./...
-	FUZZTIME=$(FUZZTIME) FUZZTARGETS=8 tools/fuzz.sh
+	FUZZTIME=$(FUZZTIME) FUZZTARGETS='$(FUZZED)' tools/fuzz.sh
 
 .PHONY: fuzz
 fuzz: ## fuzz each target for FUZZTIME seconds (5)
@@ -106,10 +114,13 @@ figures: compare bench-raft ## every measurement in docs/performance.md; needs a
 	tools/client.sh
 
 .PHONY: soak
-soak: ## long runs, hours: ten million model steps, every seeded fault, 300,000 simulated histories, a thousand kills with a journal, gaps in service, partitions that heal, attacks, a release, the demo with Compose v2, a minute of each fuzz target
+soak: TEST_SEED := $(shell echo $$((RANDOM << 15 | RANDOM | 1 << 30)))
+soak: setup ## long runs with a fresh seed, hours: every test, ten million model steps, every seeded fault, 300,000 simulated histories, a thousand kills with a journal, gaps in service, partitions that heal, attacks, a release, the demo with Compose v2, a minute of each fuzz target
+	@echo 'to repeat this run: make soak TEST_SEED=$(TEST_SEED)'
+	TESTFLAGS=-count=1 tools/test.sh
 	MODEL_STEPS=10000000 go test ./internal/locks -run '^TestModel$$' -count=1 -v -timeout 2h
 	go test ./internal/locks -tags faults -run 'TestFaults|TestHarmless' -count=1 -v -timeout 2h
-	go test ./internal/sim -run '^Test(Raft)?Simulation$$' -from 1000000 -seeds 300000 -raft-seeds 100000 -count=1 -v -timeout 3h
+	go test ./internal/sim -run '^Test(Raft)?Simulation$$' -from $(TEST_SEED) -seeds 300000 -raft-seeds 100000 -count=1 -v -timeout 3h
 	go test ./cmd/server -run '^TestKilledAgainAndAgain$$' -lives 1000 -lives-for 1h -count=1 -v -timeout 2h
 	go test ./internal/e2e/cluster -run '^TestGap' -rounds 50 -strict -count=1 -v -timeout 1h
 	go test ./internal/e2e/cluster -run '^TestPartition(OneWay)?$$' -strict -count=50 -v -timeout 1h

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"holdfast/internal/fakeserver"
+	"holdfast/internal/testseed"
 	"holdfast/wire"
 )
 
@@ -247,8 +248,7 @@ func TestReleaseAllWithoutAnswer(t *testing.T) {
 // Many who want overlapping sets in any order: all get them, and no key has two
 // holders.
 func TestAcquireAllInCircles(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.Value(t)
 	inBubble(t, 1, func(b *bed) {
 		b.nodes[0].Latency = time.Millisecond
 		b.dial()

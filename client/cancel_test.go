@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/internal/fakeserver"
+	"holdfast/internal/testseed"
 	"holdfast/wire"
 )
 
@@ -103,8 +104,7 @@ func TestCancelWithoutAnyAnswer(t *testing.T) {
 func TestCancelRaces(t *testing.T) {
 	for _, cuts := range []bool{false, true} {
 		t.Run(fmt.Sprintf("cuts=%v", cuts), func(t *testing.T) {
-			seed := rand.Uint64()
-			t.Logf("seed %d", seed)
+			seed := testseed.Value(t)
 			inBubble(t, 1, func(b *bed) {
 				b.nodes[0].Latency = 5 * time.Millisecond
 				b.dial(WithReconnect(20 * time.Millisecond))

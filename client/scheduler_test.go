@@ -3,11 +3,13 @@ package client
 import (
 	"math/rand/v2"
 	"testing"
+
+	"holdfast/internal/testseed"
 )
 
 // The list of alarms against a plain one.
 func TestWatchOrder(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testseed.Value(t)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	var w scheduler
 	w.init(newClock())

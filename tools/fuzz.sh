@@ -1,13 +1,17 @@
 #!/usr/bin/env bash
-# Fuzzes every target of the repository for FUZZTIME seconds each (10 by default), one after the other; with FUZZTARGETS=N
-# only N of them, others each time.
+# Fuzzes every target of the repository for FUZZTIME seconds each (10 by default), one after the other; FUZZTARGETS
+# names the only ones to run.
 # A finding fails the run; go test writes the input that caused it into the package's testdata/fuzz.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 seconds=${FUZZTIME:-10}
 
 targets=$(grep -roE '^func Fuzz[A-Za-z0-9_]+' --include='*_test.go' --exclude-dir=testdata . | sort) || true
-if [[ -n ${FUZZTARGETS:-} ]]; then targets=$(shuf -n "$FUZZTARGETS" <<<"$targets"); fi
+if [[ -n ${FUZZTARGETS:-} ]]; then
+    targets=$(for name in $FUZZTARGETS; do
+        grep ":func $name\$" <<<"$targets" || { echo "fuzz: there is no target $name" >&2; exit 1; }
+    done)
+fi
 count=$(grep -c . <<<"$targets") || true
 echo "fuzz: $count targets, $seconds s each"
 

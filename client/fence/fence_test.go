@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"encoding/json"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"testing"
@@ -15,6 +14,7 @@ import (
 
 	"holdfast/client/fence"
 	"holdfast/internal/pgtest"
+	"holdfast/internal/testseed"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -176,7 +176,7 @@ func manyHolders(t *testing.T, r resource) {
 	var mu sync.Mutex
 	var let []uint64
 	var writers sync.WaitGroup
-	for _, i := range rand.Perm(40) {
+	for _, i := range testseed.Rand(t).Perm(40) {
 		token := uint64(10 + i/2) // two writers for each
 		writers.Go(func() {
 			err := r.write(token)

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/testseed"
 	"holdfast/wire"
 )
 
@@ -46,6 +47,7 @@ func TestKilledAgainAndAgain(t *testing.T) {
 	}
 	seen := map[uint64]bool{} // tokens
 	var highest uint64
+	rnd := testseed.Rand(t)
 	life, torn, answers, start := 0, 0, 0, time.Now()
 	for ; life < *lives && time.Since(start) < *livesFor; life++ {
 		d := launch(t, vars...)
@@ -56,7 +58,7 @@ func TestKilledAgainAndAgain(t *testing.T) {
 			parties[i] = party{addr: d.native, r: rand.New(rand.NewPCG(uint64(life), uint64(i))), first: highest}
 			working.Go(func() { parties[i].work(all[i][:]) })
 		}
-		time.Sleep(time.Duration(rand.Int64N(int64(40 * time.Millisecond))))
+		time.Sleep(time.Duration(rnd.Int64N(int64(40 * time.Millisecond))))
 		d.signal(t, syscall.SIGKILL)
 		working.Wait()
 		d.exitCode(t)
@@ -73,7 +75,7 @@ func TestKilledAgainAndAgain(t *testing.T) {
 			answers += p.answers
 		}
 		if life%10 == 9 {
-			tear(t, filepath.Join(dir, "journal"))
+			tear(t, rnd, filepath.Join(dir, "journal"))
 			torn++
 		}
 	}
@@ -84,15 +86,15 @@ func TestKilledAgainAndAgain(t *testing.T) {
 }
 
 // tear leaves of the journal what a crash in the middle of a write would.
-func tear(t *testing.T, file string) {
+func tear(t *testing.T, rnd *rand.Rand, file string) {
 	t.Helper()
 	b, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	half := b[len(b)-rand.IntN(min(len(b), 200)):]
-	if rand.IntN(2) == 0 {
-		half = make([]byte, rand.IntN(5000)) // a file system may make room before it writes
+	half := b[len(b)-rnd.IntN(min(len(b), 200)):]
+	if rnd.IntN(2) == 0 {
+		half = make([]byte, rnd.IntN(5000)) // a file system may make room before it writes
 	}
 	if err := os.WriteFile(file, append(b, half...), 0o600); err != nil {
 		t.Fatal(err)

@@ -88,6 +88,7 @@ var allowed = map[string][]string{
 	"internal/arch":            {},
 	"internal/fakeserver":      {"wire"},
 	"internal/pgtest":          {},
+	"internal/testseed":        {},
 	"internal/web/browsertest": {},
 	"internal/web/webtest":     {},
 	"internal/sim":             {"internal/quorum", "internal/node/raftnode", "internal/node", "internal/locks", "internal/replica"},
@@ -197,7 +198,7 @@ func checkImports(dir string, files []string) []string {
 func checkFile(dir, file, rule string) []string {
 	permitted, suffix := allowed[rule], ""
 	if strings.HasSuffix(file, "_test.go") {
-		permitted, suffix = slices.Concat(permitted, inTests[rule]), " in its tests"
+		permitted, suffix = slices.Concat(permitted, inTests[rule], []string{"internal/testseed"}), " in its tests"
 	}
 	fset := token.NewFileSet()
 	parsed, err := parser.ParseFile(fset, filepath.Join(dir, file), nil, parser.ImportsOnly)

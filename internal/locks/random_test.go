@@ -7,6 +7,8 @@ import (
 	"os"
 	"strconv"
 	"testing"
+
+	"holdfast/internal/testseed"
 )
 
 // How to use the random test:
@@ -15,7 +17,7 @@ import (
 //	MODEL_STEPS=10000000 go test ./internal/locks -run …    as many as that (so does -steps)
 //	go test ./internal/locks -run TestModel$ -seed 7 -profile shared replay
 var (
-	seedFlag    = flag.Uint64("seed", 0, "first seed of the random test; 0 = a new one each time")
+	seedFlag    = flag.Uint64("seed", 0, "first seed of the random test; 0 = TEST_SEED")
 	profileFlag = flag.String("profile", "", "the only profile of the random test")
 	stepsFlag   = flag.Int("steps", stepsWanted(), "steps of the random test")
 )
@@ -36,7 +38,7 @@ const runLength = 4_000
 func TestModel(t *testing.T) {
 	seed := *seedFlag
 	if seed == 0 {
-		seed = rand.Uint64() >> 1
+		seed = testseed.Value(t)
 	}
 	seen, total := &coverage{}, 0
 	for ; total < *stepsFlag; seed++ {

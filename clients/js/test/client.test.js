@@ -14,6 +14,7 @@ import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises"
 import { promisify } from "node:util";
 import { Client, HoldfastError } from "../src/index.js";
 import { Node, until } from "./nodes.js";
+import { random } from "./random.js";
 
 const node = new Node();
 /** @type {Client} */
@@ -226,7 +227,7 @@ test("aborts at any moment leave nothing behind", async () => {
       const controller = new AbortController();
       const work = client.withLock(five[i % 5], { leaseMs: 600_000, signal: controller.signal }, () => turn());
       all.push(work.catch((error) => assert.equal(error.name, "AbortError", error.stack)));
-      if (Math.random() < 0.5) await sleep(Math.random());
+      if (random() < 0.5) await sleep(random());
       controller.abort();
     }
     await Promise.all(all);

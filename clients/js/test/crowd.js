@@ -3,6 +3,8 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 
+import { random } from "./random.js";
+
 export const WAITERS = 20;
 
 /** Holders of each kind, and a line of waiters. */
@@ -73,14 +75,14 @@ export class Load {
 
   async #work() {
     while (!this.#stopping) {
-      const i = Math.floor(Math.random() * this.#tokens.length);
+      const i = Math.floor(random() * this.#tokens.length);
       await this.#client.withLock(`turn ${i}`, { leaseMs: 60_000 }, async (lock) => {
         assert.ok(!this.#held.has(i), `two hold ${lock.key}`);
         assert.ok(lock.token > this.#tokens[i], `${lock.key}: token ${lock.token} after ${this.#tokens[i]}`);
         this.#held.add(i);
         this.#tokens[i] = lock.token;
-        await sleep(200 * Math.random());
-        if (Math.random() < 0.3) await lock.extend(60_000);
+        await sleep(200 * random());
+        if (random() < 0.3) await lock.extend(60_000);
         this.#held.delete(i);
       });
       this.turns++;

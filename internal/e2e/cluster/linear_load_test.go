@@ -5,7 +5,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -107,9 +106,9 @@ func (l *recordedLoad) violations() map[string]porcupine.LinearizationInfo {
 
 func (c *recordingClient) run(ctx context.Context) {
 	defer c.disconnect()
-	for ; ctx.Err() == nil; pause(ctx, rand.N(10*time.Millisecond)) {
-		key := fmt.Sprintf("k%d-%d", c.load.generation.Load(), rand.N(4))
-		switch n := rand.N(20); {
+	for ; ctx.Err() == nil; pause(ctx, upTo(c.load.set.rand, 10*time.Millisecond)) {
+		key := fmt.Sprintf("k%d-%d", c.load.generation.Load(), c.load.set.rand.IntN(4))
+		switch n := c.load.set.rand.IntN(20); {
 		case n == 0:
 			c.disconnect()
 		case n < 3: // this also frees the keys whose grant reached nobody
@@ -130,7 +129,7 @@ func (c *recordingClient) hold(ctx context.Context, r lockRequest) {
 	r.Op, r.Ticket, r.Lease = "acquire", randomTicket(), longHold.Seconds()
 	if got := c.send(ctx, r); got.kind == sawGrant {
 		c.grants.Add(1)
-		pause(ctx, rand.N(10*time.Millisecond))
+		pause(ctx, upTo(c.load.set.rand, 10*time.Millisecond))
 		c.send(ctx, lockRequest{Op: "extend", Key: r.Key, Token: got.token, Lease: r.Lease})
 		c.send(ctx, lockRequest{Op: "release", Key: r.Key, Token: got.token})
 	}

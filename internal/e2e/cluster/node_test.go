@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -16,6 +17,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"holdfast/internal/testseed"
 )
 
 const (
@@ -27,6 +30,7 @@ const (
 // set is the nodes of a cluster, by rank.
 type set struct {
 	t     *testing.T
+	rand  *rand.Rand
 	nodes []*node
 	dial  func(ctx context.Context, network, addr string) (net.Conn, error) // reaches them from the test
 	http  *http.Client                                                      // asks nodes about themselves
@@ -66,7 +70,7 @@ func newSet(t *testing.T, n int, env ...string) *set {
 
 // newSetAt is newSet with the nodes at these addresses.
 func newSetAt(t *testing.T, hosts []string, env ...string) *set {
-	s := &set{t: t, dial: (&net.Dialer{}).DialContext}
+	s := &set{t: t, rand: testseed.Rand(t), dial: (&net.Dialer{}).DialContext}
 	transport := &http.Transport{
 		DialContext:       func(ctx context.Context, network, addr string) (net.Conn, error) { return s.dial(ctx, network, addr) },
 		DisableKeepAlives: true,

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"holdfast/internal/testseed"
 )
 
 // proxy is the way by which one node dials another. It can hold up, delay and cut what it carries.
@@ -44,13 +46,20 @@ func (c *carried) close() {
 
 // way is one direction of a proxy.
 type way struct {
+	rand *rand.Rand
+
 	mu      sync.Mutex // guards what follows
 	held    bool       // what comes stays
 	jitter  time.Duration
 	changed chan struct{}
 }
 
-func newWay() *way { return &way{changed: make(chan struct{})} }
+func newWay(rnd *rand.Rand) *way { return &way{rand: rnd, changed: make(chan struct{})} }
+
+// upTo returns a random duration below limit.
+func upTo(rnd *rand.Rand, limit time.Duration) time.Duration {
+	return time.Duration(rnd.Int64N(int64(limit)))
+}
 
 func (w *way) set(held bool, jitter time.Duration) {
 	w.mu.Lock()
@@ -75,7 +84,7 @@ func (w *way) pass(end <-chan struct{}) {
 			}
 		}
 		if jitter > 0 {
-			timer := time.NewTimer(rand.N(jitter))
+			timer := time.NewTimer(upTo(w.rand, jitter))
 			defer timer.Stop()
 			select {
 			case <-timer.C:
@@ -92,7 +101,8 @@ func newProxy(t *testing.T, addr, target string) *proxy {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &proxy{addr: addr, target: target, ln: ln, ways: [2]*way{newWay(), newWay()}, conns: map[*carried]bool{}}
+	rnd := testseed.Rand(t)
+	p := &proxy{addr: addr, target: target, ln: ln, ways: [2]*way{newWay(rnd), newWay(rnd)}, conns: map[*carried]bool{}}
 	p.run.Go(p.accept)
 	t.Cleanup(func() {
 		ln.Close()
@@ -137,7 +147,7 @@ func (p *proxy) serve(c net.Conn) {
 func (w *way) carry(c *carried, from int) {
 	buf := make([]byte, 16<<10)
 	for {
-		n, err := c.ends[from].Read(buf[:1+rand.N(len(buf))])
+		n, err := c.ends[from].Read(buf[:1+w.rand.IntN(len(buf))])
 		if n > 0 {
 			w.pass(c.over)
 			if _, failed := c.ends[1-from].Write(buf[:n]); err == nil && !c.half.Load() {

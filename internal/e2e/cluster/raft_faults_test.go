@@ -7,7 +7,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -80,7 +79,7 @@ var raftFaults = map[string]func(c faultyCluster, leader *node){
 		for _, n := range c.nodes {
 			n.start()
 		}
-		time.Sleep(rand.N(500 * time.Millisecond))
+		time.Sleep(upTo(c.rand, 500*time.Millisecond))
 		c.killAll()
 	},
 	"wipe the leader": func(c faultyCluster, leader *node) {

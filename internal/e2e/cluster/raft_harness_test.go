@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"os/exec"
 	"path/filepath"
@@ -39,7 +38,7 @@ func (s *set) giveDataDirs() {
 	}
 }
 
-func (s *set) randomNode() *node { return s.nodes[rand.N(len(s.nodes))] }
+func (s *set) randomNode() *node { return s.nodes[s.rand.IntN(len(s.nodes))] }
 
 // startStopped starts the nodes that are not running, and returns the leader once all are in sync.
 func (s *set) startStopped() *node {

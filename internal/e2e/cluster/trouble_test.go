@@ -3,9 +3,10 @@
 package cluster
 
 import (
-	"math/rand/v2"
 	"testing"
 	"time"
+
+	"holdfast/internal/testseed"
 )
 
 // troubles are what a cluster of three meets, of the kind that is over after a while. Each begins at node i and
@@ -61,9 +62,7 @@ const (
 // One trouble comes after the other, before the last take-back and merge are long over. The key is never kept for
 // somebody who has had his turn, or gave his lock back where nobody knew of it.
 func TestGapInTroubleAfterTrouble(t *testing.T) {
-	seed := rand.Uint64()
-	rnd := rand.New(rand.NewPCG(seed, 0))
-	t.Logf("seed %d", seed)
+	rnd := testseed.Rand(t)
 	w := newNetwork(t, 3)
 	w.start()
 	a := startAskers(t, w.set)

@@ -53,7 +53,7 @@ func BenchmarkPages(b *testing.B) {
 	for i := range keys {
 		take(i, i)
 	}
-	for _, i := range rand.Perm(keys) {
+	for _, i := range rand.New(rand.NewPCG(1, 0)).Perm(keys) {
 		take(i, i+1)
 		sessions[i%owners].Do([]locks.Command{{Op: locks.OpRelease, Ref: uint64(i), Key: key(i), Token: got[i]}})
 	}
