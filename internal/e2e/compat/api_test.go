@@ -8,7 +8,9 @@ import (
 	"testing"
 )
 
-func TestGoAPI(t *testing.T) {
+func TestGoAPI(t *testing.T) { eachRelease(t, testGoAPI) }
+
+func testGoAPI(t *testing.T, released version) {
 	apidiff := run(t, current.source, "go", "tool", "-modfile=tools/go.mod", "-n", "apidiff")
 	export := filepath.Join(t.TempDir(), "export")
 	importable := run(t, released.source, "go", "list", "-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`, "./...")

@@ -1,3 +1,7 @@
-// Package compat tests this tree against the last release, whose commit is named in tools/released: the public Go API,
-// stored data, and a rolling upgrade. The release is built from the git history, so the tests need a full clone.
+// Package compat tests this tree against every release whose commit is listed in tools/released, oldest first: the
+// public Go API, stored data, rolling upgrades, and the clients of each version with the servers of the other. The
+// releases are built from the git history, so the tests need a full clone.
+//
+// testdata has a directory for each release, with one program per client that uses what the release added to its
+// API. These programs stand for users' code: add to them for a new release, and never adapt them to a change.
 package compat

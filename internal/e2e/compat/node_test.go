@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"reflect"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -26,13 +27,12 @@ type node struct {
 	cmd          *exec.Cmd
 }
 
-var nodesMade int
+var nodesMade atomic.Int32
 
 // newNode gives the node a loopback address that no other test process uses.
 func newNode(t *testing.T, env ...string) *node {
-	nodesMade++
 	pid := os.Getpid()
-	host := fmt.Sprintf("127.%d.%d.%d", 1+pid>>8%254, pid&0xFF, 1+nodesMade%254)
+	host := fmt.Sprintf("127.%d.%d.%d", 1+pid>>8%254, pid&0xFF, 1+nodesMade.Add(1)%254)
 	n := &node{t: t, native: host + ":17620", http: host + ":17621"}
 	n.env = append(env, "HOLDFAST_NATIVE_ADDR="+n.native, "HOLDFAST_HTTP_ADDR="+n.http, "HOLDFAST_DATA_DIR="+t.TempDir(),
 		"HOLDFAST_REATTACH_GRACE=10m")
@@ -42,7 +42,7 @@ func newNode(t *testing.T, env ...string) *node {
 func (n *node) start(v version) {
 	n.t.Helper()
 	var log strings.Builder
-	cmd := exec.Command(v.daemon)
+	cmd := exec.Command(v.daemon())
 	cmd.Env, cmd.Stderr = n.env, &log
 	if err := cmd.Start(); err != nil {
 		n.t.Fatal(err)
@@ -52,7 +52,7 @@ func (n *node) start(v version) {
 		cmd.Process.Kill()
 		cmd.Wait()
 		if n.t.Failed() {
-			n.t.Logf("%s at %s:\n%s", v.daemon, n.http, &log)
+			n.t.Logf("%s at %s:\n%s", v.name, n.http, &log)
 		}
 	})
 }
@@ -124,7 +124,7 @@ type keyState struct {
 // table maps keys to their expected state.
 type table map[string]keyState
 
-var ticketsMade int
+var ticketsMade atomic.Int32
 
 // populate adds an exclusive lock, a shared lock and a semaphore, each with three waiters, and a released key.
 func (n *node) populate(want table, prefix string) {
@@ -138,8 +138,7 @@ func (n *node) populate(want table, prefix string) {
 			n.post(http.StatusOK, "/v1/acquire?key=%s&lease=3600&owner=holder%d%s", key, i, kind.holder)
 		}
 		for i := range 3 {
-			ticketsMade++
-			n.post(http.StatusAccepted, "/v1/acquire?key=%s&poll=0.001&owner=waiter%d&ticket=%032x%s", key, i, ticketsMade, kind.waiter)
+			n.post(http.StatusAccepted, "/v1/acquire?key=%s&poll=0.001&owner=waiter%d&ticket=%032x%s", key, i, ticketsMade.Add(1), kind.waiter)
 		}
 		if want[key] = n.state(key); len(want[key].Holders) != kind.holders || len(want[key].Waiters) != 3 {
 			n.t.Fatalf("%s was not set up: %+v", key, want[key])

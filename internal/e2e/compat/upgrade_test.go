@@ -6,19 +6,22 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 )
 
 // The journal (snapshot and later events), the token mark and the tokens file of the release open whole.
-func TestStoredData(t *testing.T) {
+func TestStoredData(t *testing.T) { eachRelease(t, testStoredData) }
+
+func testStoredData(t *testing.T, released version) {
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		t.Run(sig.String(), func(t *testing.T) {
 			tokens := filepath.Join(t.TempDir(), "tokens")
 			n := newNode(t, "HOLDFAST_JOURNAL=always", "HOLDFAST_TOKENS_FILE="+tokens)
-			n.auth = run(t, ".", released.cli, "token", "ops", "--scope", "operate", "--file", tokens)
-			limited := run(t, ".", released.cli, "token", "ci", "--scope", "lock", "--prefix", "build/", "--file", tokens)
+			n.auth = run(t, ".", released.cli(), "token", "ops", "--scope", "operate", "--file", tokens)
+			limited := run(t, ".", released.cli(), "token", "ci", "--scope", "lock", "--prefix", "build/", "--file", tokens)
 			want := table{}
 			for _, prefix := range []string{"snapshot/", "events/"} {
 				n.start(released)
@@ -39,13 +42,50 @@ func TestStoredData(t *testing.T) {
 	}
 }
 
+// The Raft logs of a release open whole, and again after this version has added to them.
+func TestStoredRaftLog(t *testing.T) {
+	t.Parallel()
+	for _, released := range releases {
+		if released.hasRaft() {
+			parallel(t, released.name, func(t *testing.T) { testStoredRaftLog(t, released) })
+		}
+	}
+}
+
+func testStoredRaftLog(t *testing.T, released version) {
+	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
+		parallel(t, sig.String(), func(t *testing.T) {
+			nodes, want := startCluster(t, released, raftMode), table{}
+			for i, next := range []version{released, current, current} {
+				nodes[0].populate(want, fmt.Sprintf("run%d/", i))
+				for _, n := range slices.Backward(nodes) { // the leader last, so that it has nobody to hand over to
+					n.stop(sig)
+				}
+				for _, n := range nodes {
+					n.start(next)
+				}
+				awaitSync(nodes)
+				nodes[0].expect(want)
+			}
+			nodes[0].drain(want, "run0/exclusive")
+			nodes[0].drain(want, "run1/exclusive")
+		})
+	}
+}
+
 // Upgrading the active first makes old standbys follow a new active; upgrading it last does the reverse.
-func TestRollingUpgrade(t *testing.T) {
-	for _, replication := range []string{"async", "ack"} {
+func TestRollingUpgrade(t *testing.T) { eachRelease(t, testRollingUpgrade) }
+
+func testRollingUpgrade(t *testing.T, released version) {
+	modes := map[string]string{"async": "HOLDFAST_REPLICATION=async", "ack": ackMode}
+	if released.hasRaft() {
+		modes["raft"] = raftMode
+	}
+	for mode, setting := range modes {
 		for name, order := range map[string][]int{"active first": {0, 1, 2}, "active last": {2, 1, 0}} {
-			t.Run(replication+"/"+name, func(t *testing.T) {
-				// The nodes keep no journal, so state survives only through the peer protocol.
-				nodes := startCluster(t, released, "HOLDFAST_REPLICATION="+replication)
+			parallel(t, mode+"/"+name, func(t *testing.T) {
+				// In priority mode the nodes keep no journal, so state survives only through the peer protocol.
+				nodes := startCluster(t, released, setting)
 				want := table{}
 				nodes[0].populate(want, "before/")
 				for _, i := range order {
@@ -62,11 +102,16 @@ func TestRollingUpgrade(t *testing.T) {
 					nodes[0].populate(want, fmt.Sprintf("up%d/", i))
 				}
 				nodes[0].drain(want, "before/exclusive")
-				run(t, ".", released.cli, "run", "--addr", nodes[2].native, "old-client", "--", "true")
+				run(t, ".", released.cli(), "run", "--addr", nodes[2].native, "old-client", "--", "true")
 			})
 		}
 	}
 }
+
+const (
+	ackMode  = "HOLDFAST_REPLICATION=ack"
+	raftMode = "HOLDFAST_CLUSTER_MODE=raft"
+)
 
 // startCluster starts three nodes and waits until the first is active.
 func startCluster(t *testing.T, v version, setting string) (nodes []*node) {
