@@ -34,7 +34,9 @@ time, or use 'holdfast run'.
 
 --ticket makes the command safe to repeat: the same ticket gets the same grant,
 or keeps its queue position during the server's reattach grace (5 seconds by
-default). Use a new ticket for each lock.
+default). Use a new ticket for each lock. A command that fails or is cancelled
+does not release a grant for its ticket, because a repeat may be using it: the
+key can stay held until its lease expires, or until you repeat and release.
 
 --format env prints lines for eval; json prints key, token and lease in seconds.
 
@@ -51,15 +53,14 @@ wait was cancelled by signal n.`,
 			if err := f.check(cmd, args[0]); err != nil {
 				return err
 			}
-			var extra []client.AcquireOption
 			if ticket != "" {
 				t, err := parseTicket(ticket)
 				if err != nil {
 					return usageError(cmd, err)
 				}
-				extra = append(extra, client.WithTicket(t))
+				f.ticket = &t
 			}
-			return a.acquire(cmd.Context(), &f, args[0], format, extra)
+			return a.acquire(cmd.Context(), &f, args[0], format)
 		},
 	}
 	f.register(cmd, "time until the lock expires (default the server's, normally 30s)")
@@ -69,7 +70,7 @@ wait was cancelled by signal n.`,
 	return cmd
 }
 
-func (a *app) acquire(ctx context.Context, f *lockFlags, key string, format scriptFormat, extra []client.AcquireOption) error {
+func (a *app) acquire(ctx context.Context, f *lockFlags, key string, format scriptFormat) error {
 	surviveClosedPipes()
 	c, err := a.connect(f.owner)
 	if err != nil {
@@ -80,21 +81,25 @@ func (a *app) acquire(ctx context.Context, f *lockFlags, key string, format scri
 	defer stop()
 	waiting, done := untilSignal(ctx, caught)
 	defer done()
-	lock, err := f.acquire(waiting, a, c, key, extra...)
+	lock, err := f.acquire(waiting, a, c, key)
 	if err != nil {
 		return err
 	}
 	if isSignal(waiting) { // it came with the grant
-		a.release(ctx, lock)
-		return f.failure(waiting, key, context.Cause(waiting))
+		err = f.failure(waiting, key, context.Cause(waiting))
+	} else if err = writeGranted(a.stdout, format, lock); err != nil {
+		outcome := "the lock was released"
+		if f.ticket != nil {
+			outcome = "the lock stays held; repeat the command"
+		}
+		err = fmt.Errorf("print the token (%s): %w", outcome, err)
 	}
-	if err := writeGranted(a.stdout, format, lock); err != nil {
-		// Whoever was to get the token did not: nobody could release the lock.
+	// Without the token nobody could release the lock. With a ticket, a repeat may have the token.
+	if err != nil && f.ticket == nil {
 		a.release(ctx, lock)
-		return fmt.Errorf("print the token (the lock was released): %w", err)
 	}
 	a.level.Set(math.MaxInt) // closing the client, it would say that the lock is lost: nobody watches it any more
-	return nil
+	return err
 }
 
 func writeGranted(w io.Writer, format scriptFormat, lock *client.Lock) (err error) {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"holdfast/client"
+	"holdfast/cmd/holdfast/internal/httpapi"
 	"holdfast/cmd/holdfast/internal/session"
 	"holdfast/internal/fakeserver"
 	"holdfast/wire"
@@ -127,6 +129,41 @@ func TestAcquireReleasesWhatItCannotPrint(t *testing.T) {
 		t.Errorf("exit code %d, %q", code, &stderr)
 	}
 	s.wantFree("job")
+}
+
+// Another command with the same ticket may be using the grant.
+func TestAcquireKeepsAGrantForTheCallersTicket(t *testing.T) {
+	s := startServer(t)
+	args := []string{"acquire", "job", "--ticket", "6f1e2d3c-4b5a-6978-8796-a5b4c3d2e1f0"}
+	token := s.must(args...)
+	if code := run(t.Context(), args, s.env(), failingWriter{}, io.Discard); code != exitFailure {
+		t.Errorf("exit code %d", code)
+	}
+	s.must("release", "job", token)
+}
+
+func TestExtendAtLeast(t *testing.T) {
+	s := startServer(t)
+	token := s.must("acquire", "job", "--lease", "1m")
+	for _, c := range []struct {
+		lease string
+		left  float64 // at least, in seconds
+	}{{"1s", 30}, {"1h", 3000}} {
+		s.must("extend", "job", token, "--at-least", "--lease", c.lease)
+		var lock httpapi.Lock
+		if err := json.Unmarshal([]byte(s.must("show", "job", "-o", "json")), &lock); err != nil || len(lock.Holders) != 1 || lock.Holders[0].Lease < c.left {
+			t.Errorf("after --at-least --lease %s: %+v, %v", c.lease, lock, err)
+		}
+	}
+}
+
+// An old server would ignore the option and shorten the lease.
+func TestExtendAtLeastRefusesAnOldServer(t *testing.T) {
+	old := fakeserver.New("old")
+	o := command(t.Context(), nil, "extend", "job", "1", "--at-least", "--addr", old.Start(t))
+	if o.code != exitFailure || !strings.Contains(o.stderr, adviceAtLeast) || len(old.Requests(wire.OpExtend)) > 0 {
+		t.Errorf("%+v, after %d extensions", o, len(old.Requests(wire.OpExtend)))
+	}
 }
 
 func TestAcquireSignalWhileWaiting(t *testing.T) {

@@ -74,7 +74,7 @@ func (a *app) canary(ctx context.Context, cfg canary.Config, duration time.Durat
 		}
 	}
 	wish := lockFlags{lease: cfg.Lease, wait: -1}
-	if err := a.reach(ctx, c); err != nil {
+	if err := a.reach(ctx, c, false); err != nil {
 		return wish.failure(ctx, "", err)
 	}
 	result, err := canary.Run(ctx, c, cfg)

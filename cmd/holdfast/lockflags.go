@@ -2,11 +2,9 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,6 +22,7 @@ type lockFlags struct {
 	slots  int
 	shared bool
 	owner  string
+	ticket *wire.Ticket // nil = the client generates one
 
 	until time.Time // when a bounded wait that has begun is over
 }
@@ -78,50 +77,31 @@ func (f *lockFlags) options() []client.AcquireOption {
 	if f.shared {
 		options = append(options, client.Shared())
 	}
+	if f.ticket != nil {
+		options = append(options, client.WithTicket(*f.ticket))
+	}
 	return options
 }
 
 // acquire waits for the lock as the flags say. Its error carries an exit code.
 func (f *lockFlags) acquire(ctx context.Context, a *app, c *client.Client, key string, extra ...client.AcquireOption) (*client.Lock, error) {
-	if err := a.reach(ctx, c); err != nil {
+	// A shorter wait is over by the time that reach gives up.
+	if err := a.reach(ctx, c, f.wait < 0 || f.wait > reachPatience); err != nil {
 		return nil, f.failure(ctx, key, err)
 	}
-	options := f.options()
-	var lock *client.Lock
-	var err error
+	acquire, options := c.Acquire, append(f.options(), extra...)
 	switch {
 	case f.wait == 0:
-		lock, err = c.TryAcquire(ctx, key, append(options, extra...)...)
+		acquire = c.TryAcquire
 	case f.wait > 0:
-		lock, err = f.acquireWithin(ctx, c, key, options, extra)
-	default:
-		lock, err = c.Acquire(ctx, key, append(options, extra...)...)
+		f.until = time.Now().Add(f.wait)
+		options = append(options, client.WithWait(f.wait), client.WaitThroughOutages())
 	}
+	lock, err := acquire(ctx, key, options...)
 	if err != nil {
 		return nil, f.failure(ctx, key, err)
 	}
 	return lock, nil
-}
-
-// acquireWithin goes on through restarts of the server until the wait is over,
-// as the client by itself does only for a wait without bound. The ticket keeps
-// the place in line; one in extra takes precedence.
-func (f *lockFlags) acquireWithin(ctx context.Context, c *client.Client, key string, options, extra []client.AcquireOption) (*client.Lock, error) {
-	var ticket [16]byte
-	rand.Read(ticket[:]) // never fails
-	options = slices.Concat(options, []client.AcquireOption{client.WithTicket(ticket)}, extra)
-	f.until = time.Now().Add(f.wait)
-	for left := f.wait; ; left = time.Until(f.until) {
-		lock, err := c.Acquire(ctx, key, slices.Concat(options, []client.AcquireOption{client.WithWait(left)})...)
-		if !errors.Is(err, client.ErrNoActive) || time.Until(f.until) <= retryPause {
-			return lock, err
-		}
-		select {
-		case <-ctx.Done():
-			return nil, err
-		case <-time.After(retryPause):
-		}
-	}
 }
 
 // retryPause is how long a server that went away is left alone.
@@ -135,9 +115,9 @@ const (
 	reachStep = time.Second
 )
 
-// reach fails if no active can be reached, at once if the port speaks something
-// else. A wait that has begun is not ended by that any more.
-func (a *app) reach(ctx context.Context, c *client.Client) error {
+// reach fails if no active node is reachable within reachPatience, and at once if the
+// port speaks another protocol. With anyNode, a node that is not active is enough.
+func (a *app) reach(ctx context.Context, c *client.Client, anyNode bool) error {
 	for last := time.Now().Add(reachPatience); ; {
 		step, cancel := context.WithTimeout(ctx, reachStep)
 		err := c.Ready(step)
@@ -145,22 +125,25 @@ func (a *app) reach(ctx context.Context, c *client.Client) error {
 		if !errors.Is(err, client.ErrNoActive) || errors.Is(err, client.ErrUnauthorized) || ctx.Err() != nil {
 			return err
 		}
-		err = a.whyNoActive(ctx, err)
+		if silent := a.whyNoNode(ctx); silent != nil {
+			err = silent
+		} else if anyNode {
+			return nil
+		}
 		if errors.Is(err, session.ErrNotHoldfast) || time.Now().After(last) {
 			return err
 		}
 	}
 }
 
-// whyNoActive asks each address what is wrong there. Where one answers after all,
-// it returns err: then none serves.
-func (a *app) whyNoActive(ctx context.Context, err error) error {
+// whyNoNode returns what is wrong at each address, or nil if a node responds at one.
+func (a *app) whyNoNode(ctx context.Context) error {
 	t := *a.connected
 	t.session.Timeout = reachStep
 	var missed []error
 	for _, r := range pingAll(ctx, &t, 0, 0) {
 		if r.err == nil {
-			return err
+			return nil
 		}
 		missed = append(missed, fmt.Errorf("%s: %w", r.Addr, r.err))
 	}

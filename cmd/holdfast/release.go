@@ -61,15 +61,20 @@ func writeReleased(w io.Writer, format scriptFormat, key string) error {
 func newExtend(a *app) *cobra.Command {
 	var format scriptFormat
 	var lease time.Duration
+	var keepLonger bool
 	cmd := &cobra.Command{
 		Use:   "extend KEY TOKEN",
 		Short: "Lengthen or shorten a lease",
 		Long: `Set the lease of the lock on KEY that was granted with TOKEN, counted from now,
 and print it.
 
+With --at-least, a lease that already lasts longer is kept. Use it whenever you
+do not mean to shorten: without it, a request that the network delays can cut
+short a later extension. It fails on a server that is too old to support it.
+
 Exit codes: 0 extended; 76 TOKEN does not hold KEY; 125 no server, or refused
 (such as a lease above the server's maximum).`,
-		Example: `  holdfast extend deploy "$T" --lease 10m`,
+		Example: `  holdfast extend deploy "$T" --lease 10m --at-least`,
 		Args:    exactArgs("KEY", "TOKEN"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkLease(cmd, lease); err != nil {
@@ -77,9 +82,16 @@ Exit codes: 0 extended; 76 TOKEN does not hold KEY; 125 no server, or refused
 			}
 			var granted time.Duration
 			err := a.withGrant(cmd.Context(), args, lease, func(c *client.Client, token uint64) (err error) {
-				granted, err = c.Extend(cmd.Context(), args[0], token, lease)
+				extend := c.Extend
+				if keepLonger {
+					extend = c.ExtendAtLeast
+				}
+				granted, err = extend(cmd.Context(), args[0], token, lease)
 				return err
 			})
+			if errors.Is(err, errors.ErrUnsupported) {
+				return fmt.Errorf("%w\n%s", err, adviceAtLeast)
+			}
 			if err != nil {
 				return err
 			}
@@ -87,6 +99,7 @@ Exit codes: 0 extended; 76 TOKEN does not hold KEY; 125 no server, or refused
 		},
 	}
 	cmd.Flags().DurationVar(&lease, "lease", 0, "new lease, from now (default the server's, normally 30s)")
+	cmd.Flags().BoolVar(&keepLonger, "at-least", false, "never shorten the lease")
 	format.register(cmd)
 	a.conn.http.register(cmd)
 	return cmd
@@ -115,7 +128,7 @@ func (a *app) withGrant(ctx context.Context, args []string, lease time.Duration,
 		return err
 	}
 	defer c.Close()
-	if err = a.reach(ctx, c); err == nil {
+	if err = a.reach(ctx, c, false); err == nil {
 		err = do(c, token)
 	}
 	if errors.Is(err, client.ErrNotHeld) {
@@ -142,6 +155,7 @@ const (
 	adviceAuth     = "Name the auth token's file with --auth-token-file or " + envAuthTokenFile + ", or set " + envAuthToken + "."
 	adviceRights   = "This needs an auth token with that scope and key prefix: 'holdfast token' creates one."
 	adviceMismatch = "Concurrent users of a key must agree on --slots and --shared."
+	adviceAtLeast  = "Upgrade the server, or omit --at-least and give the same --lease each time."
 	adviceNoActive = "No node is active: 'holdfast status' shows why."
 	adviceNoServer = "Check the address (the native port is 7620 by default). In a cluster another node may be active: list all nodes in --addr or " + envAddrs + "."
 )
