@@ -3,31 +3,11 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
-	"strings"
 	"time"
 
 	"holdfast/client"
 )
-
-// checkHold finds out, before the command starts, whether the server allows a
-// lease as long as --hold-at-least.
-func (f *runFlags) checkHold(ctx context.Context, lock *client.Lock) error {
-	if f.holdAtLeast <= time.Until(lock.Until()) {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, reachPatience)
-	defer cancel()
-	err := lock.Extend(ctx, f.holdAtLeast)
-	if refused, ok := errors.AsType[*client.ServerError](err); ok {
-		return fmt.Errorf("--hold-at-least: %s; %s", brief(f.holdAtLeast), strings.TrimPrefix(refused.Message, "lease: "))
-	}
-	if err != nil {
-		return err
-	}
-	return lock.Extend(ctx, f.lock.lease)
-}
 
 // shortestHold is the shortest remainder that is left to a lease. The client counts
 // a lease that ends before the response arrives as a lost lock.
@@ -39,8 +19,10 @@ func (r *runner) leave(ctx context.Context) (notHeld error) {
 	rest := time.Until(r.holdUntil)
 	if rest < shortestHold {
 		time.Sleep(rest)
+		r.extender.stop()
 		return r.app.release(ctx, r.lock)
 	}
+	r.extender.stop()
 	ctx, cancel := context.WithTimeout(ctx, reachPatience)
 	defer cancel()
 	err := r.lock.Extend(ctx, rest)

@@ -77,6 +77,31 @@ func TestSIGKILLEndsGrandchildren(t *testing.T) {
 	}
 }
 
+func TestGuardianEndsTheJobOfAStoppedRun(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	p := s.run("job", append([]string{"--lease", "2s"}, sh(`trap '' TERM; echo $$; exec sleep 1000`)...)...)
+	pid, err := strconv.Atoi(p.line())
+	if err != nil {
+		t.Fatal(err)
+	}
+	job, err := unix.PidfdOpen(pid, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(job)
+	p.signal(unix.SIGSTOP)
+	ended, err := 0, error(unix.EINTR)
+	for err == unix.EINTR {
+		ended, err = unix.Poll([]unix.PollFd{{Fd: int32(job), Events: unix.POLLIN}}, int(tooLong.Milliseconds()))
+	}
+	if ended != 1 {
+		t.Errorf("the job outlives its lease: %v", err)
+	}
+	p.signal(unix.SIGCONT)
+	p.wantExit(exitLost)
+}
+
 func TestGuardianIsTransparent(t *testing.T) {
 	s := startServer(t)
 	p := s.start(`exec "$@" 3>&1`, append([]string{"run", "job"}, sh(`echo inherited >&3; kill $PPID; exec sleep 100`)...)...)

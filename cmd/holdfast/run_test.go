@@ -136,10 +136,10 @@ func TestRunPassesStandardStreams(t *testing.T) {
 func TestRunExtendsTheLease(t *testing.T) {
 	t.Parallel() // it waits for leases to pass
 	s := startServer(t)
-	p := s.run("job", append([]string{"--lease", "1s"}, sh(forever)...)...)
+	p := s.run("job", append([]string{"--lease", "1500ms"}, sh(forever)...)...)
 	p.wantLine("ready")
 	s.must("acquire", "other", "--lease", "3s")
-	s.must("acquire", "other", "--wait", "20s") // three leases later
+	s.must("acquire", "other", "--wait", "20s") // two leases later
 	s.wantHeld("job")
 	p.signal(unix.SIGTERM)
 	p.wantExit(143)
@@ -256,7 +256,7 @@ func TestRunLostLock(t *testing.T) {
 		code   int
 		stderr string
 	}{
-		"term":            {nil, onTerm + forever, []string{"term"}, exitLost, "ending the command (SIGTERM, SIGKILL after 5s)"},
+		"term":            {[]string{"--kill-after", "5s"}, onTerm + forever, []string{"term"}, exitLost, "ending the command (SIGTERM, SIGKILL after 5s)"},
 		"term is ignored": {[]string{"--kill-after", "10ms"}, `trap '' TERM; ` + forever, nil, exitLost, "ending the command"},
 		"kill":            {[]string{"--on-lost", "kill"}, onTerm + forever, nil, exitLost, "killing the command"},
 		"ignore":          {[]string{"--on-lost", "ignore"}, "echo ready; sleep 3; echo done; exit 3", []string{"done"}, 3, "the command continues without it"},
@@ -276,6 +276,23 @@ func TestRunLostLock(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRunEndsItsJobBeforeTheLease(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	p := s.run("job", append([]string{"--lease", "3s", "--kill-after", "1m"}, sh(`trap 'echo term; kill -KILL $PID; exit 0' TERM; `+forever)...)...)
+	p.wantLine("ready")
+	s.cmd.Process.Signal(unix.SIGSTOP)
+	p.wantLine("term")
+	s.cmd.Process.Signal(unix.SIGCONT)
+	o := p.wantExit(exitLost)
+	for _, want := range []string{"--kill-after 1m does not fit", `the lease of "job" was not extended in time: ending the command`} {
+		if !strings.Contains(o.stderr, want) {
+			t.Errorf("standard error %q; want %q in it", o.stderr, want)
+		}
+	}
+	s.must("acquire", "job", "--wait", "10s")
 }
 
 func TestRunTellsThatOthersWait(t *testing.T) {
@@ -315,12 +332,11 @@ func TestRunTellsNobodyWhoCannotHear(t *testing.T) {
 	next.wantExit(0)
 }
 
-// While holdfast is stopped, nobody extends: once it goes on, it finds that
-// another has the lock.
+// While holdfast is stopped nobody extends the lease, and the next holder gets the lock.
 func TestRunStoppedBeyondTheLease(t *testing.T) {
 	t.Parallel() // it waits for the lease to pass
 	s := startServer(t)
-	p := s.run("job", append([]string{"--lease", "1s"}, sh(`trap 'echo term; kill -KILL $PID; exit 0' TERM; `+forever)...)...)
+	p := s.run("job", append([]string{"--lease", "1s", "--kill-after", "1m"}, sh(`trap 'echo term; kill -KILL $PID; exit 0' TERM; `+forever)...)...)
 	p.wantLine("ready")
 	p.signal(unix.SIGSTOP)
 	h := s.hold("job") // granted when the lease has run out

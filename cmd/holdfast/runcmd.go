@@ -6,25 +6,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"holdfast/client"
 	"holdfast/cmd/holdfast/internal/child"
 )
-
-// secrets are removed from the command's environment: the command has no part
-// in this program's, or the server's, authority.
-var secrets = []string{
-	envAuthToken, envAuthTokenFile, "HOLDFAST_TOKENS_FILE", "HOLDFAST_CLUSTER_SECRET", "HOLDFAST_CLUSTER_SECRET_FILE",
-}
-
-// maxHold is beyond any command's life: run holds a lock for as long as its
-// command runs.
-const maxHold = 100 * 365 * 24 * time.Hour
 
 // lostPolicy is what happens to a command that has lost its lock.
 type lostPolicy string
@@ -37,11 +24,12 @@ const (
 
 // runFlags are those of run.
 type runFlags struct {
-	lock        lockFlags
-	onLost      lostPolicy
-	killAfter   time.Duration
-	holdAtLeast time.Duration
-	onContended string // a key of hints; empty = the command is not told
+	lock           lockFlags
+	onLost         lostPolicy
+	killAfter      time.Duration
+	killAfterGiven bool
+	holdAtLeast    time.Duration
+	onContended    string // a key of hints; empty = the command is not told
 }
 
 func newRun(a *app) *cobra.Command {
@@ -59,10 +47,11 @@ Signals (HUP, INT, QUIT, TERM, USR1, USR2, ALRM, WINCH) are forwarded to CMD;
 during the wait they cancel the request. CMD stays in holdfast's process group,
 so Ctrl-C, Ctrl-Z and pipelines work as usual.
 
-If the lock is lost (no server for a whole lease, a forced release, holdfast
-stopped for too long), --on-lost applies: term (SIGTERM, then SIGKILL after
---kill-after), kill, or ignore. On Linux it applies to all of CMD's descendants,
-and also when holdfast itself is killed.
+If the lease cannot be extended, CMD is ended before it expires, as --on-lost
+says: term (SIGTERM, then SIGKILL), kill, or ignore. With the defaults, SIGTERM
+comes 24s and SIGKILL 29s after the last extension. A forced release has the
+same effect at once. On Linux this covers all of CMD's descendants, and holds
+when holdfast itself is stopped or killed.
 
 --hold-at-least makes a cron job run once per period although hosts start it
 seconds apart: run returns when CMD ends, and the key stays held for the rest.
@@ -70,9 +59,9 @@ seconds apart: run returns when CMD ends, and the key stays held for the rest.
 --on-contended signals CMD when others wait for the lock, so that it can finish
 its step and exit. On Linux, usr1 and usr2 are delayed until CMD has a handler.
 
-Exit codes: CMD's own; 75 not acquired; 76 lost while CMD ran; 125 holdfast
-itself failed; 126 CMD is not executable; 127 CMD was not found; 128+n CMD or
-the wait was ended by signal n.`,
+Exit codes: CMD's own; 75 not acquired; 76 lost, or not extended in time, while
+CMD ran; 125 holdfast itself failed; 126 CMD is not executable; 127 CMD was not
+found; 128+n CMD or the wait was ended by signal n.`,
 		Example: `  holdfast run nightly-report --try -- ./report.sh
   holdfast run deploy --wait 10m --lease 15s -- make deploy
   holdfast run sync-orders --hold-at-least 4m -q -- ./sync.sh
@@ -93,11 +82,11 @@ the wait was ended by signal n.`,
 }
 
 func (f *runFlags) register(cmd *cobra.Command) {
-	f.lock.register(cmd, "how long the lock survives without a server; extended after each third\n(default the server's, normally 30s)")
+	f.lock.register(cmd, "how long the lock survives without a server; extended after each sixth\n(default the server's, normally 30s)")
 	f.onLost = lostTerm
 	allowed := []string{string(lostTerm), string(lostKill), string(lostIgnore)}
 	oneOf{(*string)(&f.onLost), allowed}.register(cmd, "on-lost", "", "what CMD gets when its lock is lost")
-	cmd.Flags().DurationVar(&f.killAfter, "kill-after", 5*time.Second, "with --on-lost term: SIGKILL that long after SIGTERM")
+	cmd.Flags().DurationVar(&f.killAfter, "kill-after", 5*time.Second, "with --on-lost term: SIGKILL that long after SIGTERM; the default is\nshortened to fit into a third of the lease")
 	cmd.Flags().DurationVar(&f.holdAtLeast, "hold-at-least", 0, "keep the key held this long after the grant, even if CMD ends sooner;\nimplies --try unless --wait is given")
 	if len(hints) > 0 {
 		oneOf{&f.onContended, slices.Sorted(maps.Keys(hints))}.register(cmd, "on-contended", "", "signal that CMD gets when others wait for its lock (default none)")
@@ -108,6 +97,7 @@ func (f *runFlags) check(cmd *cobra.Command, key string) error {
 	if err := atLeast("kill-after", f.killAfter, 0); err != nil {
 		return usageError(cmd, err)
 	}
+	f.killAfterGiven = cmd.Flags().Changed("kill-after")
 	if f.holdAtLeast < 0 || f.holdAtLeast > longest {
 		return usageError(cmd, fmt.Errorf("--hold-at-least: %s; 0 to %s", brief(f.holdAtLeast), brief(longest)))
 	}
@@ -143,75 +133,17 @@ func (a *app) run(ctx context.Context, f *runFlags, key string, argv []string) e
 	defer c.Close()
 	caught, stop := catch(passedOn...)
 	defer stop()
-	waiting, done := untilSignal(ctx, caught)
-	contended := make(chan struct{}, 1)
-	options := []client.AcquireOption{client.WithAutoExtend(), client.WithMaxHold(maxHold)}
-	if f.onContended != "" {
-		options = append(options, client.WithContended(func(*client.Lock, int) {
-			select {
-			case contended <- struct{}{}:
-			default:
-			}
-		}))
-	}
 	notes := a.startNotes()
 	defer notes.close()
-	notes.explainWait(waiting, c, key)
-	lock, err := f.lock.acquire(waiting, a, c, key, options...)
-	granted := time.Now()
-	done()
-	if err != nil {
+	r := runner{app: a, notes: notes, flags: f, caught: caught, contended: make(chan struct{}, 1)}
+	if err := r.acquire(ctx, c, key); err != nil {
 		return err
 	}
-	if isSignal(waiting) { // it came with the grant
-		a.release(ctx, lock)
-		return f.lock.failure(waiting, key, context.Cause(waiting))
-	}
-	if err := f.checkHold(ctx, lock); err != nil {
-		a.release(ctx, lock)
-		return err
-	}
-	process, err := child.Start(&child.Command{
-		Path: path, Args: argv, Env: commandEnv(a.environ, lock), DeathSignal: f.onLost.deathSignal(),
-		KillAfter: min(f.killAfter, time.Until(lock.Until())/2), // while the lease still runs
-	})
-	if err != nil {
-		a.release(ctx, lock)
+	if err := r.start(path, argv); err != nil {
+		a.release(ctx, r.lock)
 		return startFailure(err)
 	}
-	r := runner{app: a, notes: notes, holdUntil: granted.Add(f.holdAtLeast), flags: f, lock: lock, caught: caught, contended: contended, process: process}
-	status := r.supervise()
-	return r.finish(ctx, status)
-}
-
-// deathSignal is what CMD gets when holdfast dies, and with it whoever extends
-// the lock.
-func (p lostPolicy) deathSignal() syscall.Signal {
-	switch p {
-	case lostTerm:
-		return syscall.SIGTERM
-	case lostKill:
-		return syscall.SIGKILL
-	}
-	return 0
-}
-
-func startFailure(err error) error {
-	switch {
-	case errors.Is(err, child.ErrNotFound):
-		return exitWith(exitNotFound, err)
-	case errors.Is(err, child.ErrNotExecutable):
-		return exitWith(exitNotExecutable, err)
-	}
-	return err
-}
-
-// commandEnv is environ without secrets and with the lock. An entry of an
-// enclosing run is replaced.
-func commandEnv(environ []string, lock *client.Lock) []string {
-	env := slices.DeleteFunc(slices.Clone(environ), func(entry string) bool {
-		name, _, _ := strings.Cut(entry, "=")
-		return name == envKey || name == envToken || slices.Contains(secrets, name)
-	})
-	return append(env, envKey+"="+lock.Key(), fmt.Sprintf("%s=%d", envToken, lock.Token()))
+	r.extender = startExtender(r.lock, r.schedule)
+	defer r.extender.stop()
+	return r.finish(ctx, r.supervise())
 }

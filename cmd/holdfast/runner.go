@@ -32,21 +32,24 @@ type runner struct {
 	flags     *runFlags
 	lock      *client.Lock
 	caught    <-chan os.Signal
-	contended <-chan struct{} // others wait for the lock
+	contended chan struct{} // others wait for the lock
+	schedule  schedule
+	extender  *extender
 	process   child.Process
 	notes     *notes
 	holdUntil time.Time // the end of --hold-at-least
 
-	ended  bool           // CMD has; what it started may still run
-	passed syscall.Signal // the last one passed on that asks to stop
-	lost   error          // why the lock was lost, nil while it is held
+	ended   bool           // CMD has; what it started may still run
+	passed  syscall.Signal // the last one passed on that asks to stop
+	lost    error          // why the lock was lost, nil while it is held
+	aborted error          // why CMD is being ended, nil if it is not
 }
 
 // supervise returns when CMD and all that it started has ended.
 func (r *runner) supervise() (status child.Status) {
 	lost, exited := r.lock.Context().Done(), r.process.Exited()
 	contended := r.contended
-	var hint, kill, mention, giveUp <-chan time.Time
+	var hint, mention, giveUp <-chan time.Time
 	for {
 		select {
 		case sig := <-r.caught:
@@ -55,11 +58,18 @@ func (r *runner) supervise() (status child.Status) {
 			contended, hint = nil, time.After(hintPause)
 		case <-hint:
 			hint = r.onContended()
+		case <-r.extender.extended:
+			if r.lost == nil {
+				r.process.SetDeadline(r.schedule.deadline(r.lock.Until()))
+			}
 		case <-lost:
-			lost, kill = nil, r.onLost()
-		case <-kill:
-			r.process.End(syscall.SIGKILL)
-			kill, giveUp = nil, time.After(lastWait)
+			lost = nil
+			r.onLost()
+		case sig := <-r.process.Overdue():
+			r.onOverdue()
+			if sig == syscall.SIGKILL {
+				giveUp = time.After(lastWait)
+			}
 		case status = <-exited:
 			exited, mention = nil, time.After(mentionAfter)
 			r.onExit(status)
@@ -72,6 +82,9 @@ func (r *runner) supervise() (status child.Status) {
 		case <-r.process.Gone():
 			if exited != nil {
 				status = <-exited // sent before Gone was closed
+			}
+			if len(r.process.Overdue()) > 0 {
+				r.onOverdue()
 			}
 			return status
 		}
@@ -119,20 +132,43 @@ func (r *runner) onExit(status child.Status) {
 	}
 }
 
-// onLost does what --on-lost says and returns when SIGKILL is due.
-func (r *runner) onLost() (kill <-chan time.Time) {
+// onLost does what --on-lost says, unless the deadline is already doing it.
+func (r *runner) onLost() {
 	r.lost = context.Cause(r.lock.Context())
-	switch r.flags.onLost {
-	case lostTerm:
-		r.notes.warn("%v: ending the command (SIGTERM, SIGKILL after %v)", r.lost, r.flags.killAfter)
-		r.process.End(syscall.SIGTERM)
-		return time.After(r.flags.killAfter)
-	case lostKill:
-		r.notes.warn("%v: killing the command", r.lost)
-		return time.After(0)
+	now := time.Now()
+	switch {
+	case r.flags.onLost == lostIgnore:
+		r.notes.warn("%v: the command continues without it", r.lost)
+	case r.aborted != nil || r.schedule.deadline(r.lock.Until()).Passed(now):
+	case r.flags.onLost == lostTerm:
+		r.abort(r.lost, r.flags.killAfter)
+		r.process.SetDeadline(child.Deadline{Term: now})
+	default:
+		r.abort(r.lost, 0)
+		r.process.SetDeadline(child.Deadline{Kill: now})
 	}
-	r.notes.warn("%v: the command continues without it", r.lost)
-	return nil
+}
+
+// onOverdue notes that the deadline has begun to end CMD.
+func (r *runner) onOverdue() {
+	if r.aborted != nil {
+		return
+	}
+	grace := r.schedule.grace()
+	if r.mayOutlastLease() {
+		grace = r.flags.killAfter
+	}
+	r.abort(fmt.Errorf("the lease of %q was not extended in time", r.lock.Key()), grace)
+}
+
+// abort records and says why CMD is being ended.
+func (r *runner) abort(why error, grace time.Duration) {
+	r.aborted = why
+	if r.flags.onLost == lostKill {
+		r.notes.warn("%v: killing the command", why)
+	} else {
+		r.notes.warn("%v: ending the command (SIGTERM, SIGKILL after %v)", why, grace.Truncate(time.Millisecond))
+	}
 }
 
 func (r *runner) mentionLeft(consequence string) {
@@ -144,14 +180,20 @@ func (r *runner) mentionLeft(consequence string) {
 		strings.Trim(fmt.Sprint(pids), "[]"), consequence)
 }
 
-// finish gives the lock back, which comes after everything else, and returns
+// finish releases the lock, which comes after everything else, and returns
 // the error with the exit code.
 func (r *runner) finish(ctx context.Context, status child.Status) error {
+	if r.aborted != nil {
+		r.awaitContact()
+	}
 	if r.lost == nil {
 		r.lost = r.leave(ctx)
 	}
 	if r.lost != nil && r.flags.onLost != lostIgnore {
 		return exitWith(exitLost, fmt.Errorf("%w: the command was not protected to its end", r.lost))
+	}
+	if r.aborted != nil {
+		return exitWith(exitLost, fmt.Errorf("%w: the command was ended", r.aborted))
 	}
 	switch {
 	case status.Signal != 0:
@@ -160,6 +202,18 @@ func (r *runner) finish(ctx context.Context, status child.Status) error {
 		return exitWith(status.Code, nil)
 	}
 	return nil
+}
+
+// awaitContact waits for an extension, or for the end of a lease that has only
+// seconds left. A release would go on looking for a server beyond that end.
+func (r *runner) awaitContact() {
+	for r.lost == nil && time.Until(r.lock.Until()) <= min(r.schedule.lease/2, reachPatience) {
+		select {
+		case <-r.extender.extended:
+		case <-r.lock.Context().Done():
+			r.lost = context.Cause(r.lock.Context())
+		}
+	}
 }
 
 // release gives the lock back and returns an error if it was not held any
@@ -171,7 +225,7 @@ func (a *app) release(ctx context.Context, lock *client.Lock) (notHeld error) {
 	case errors.Is(err, client.ErrNotHeld):
 		return err
 	case err != nil:
-		a.warn("%v: the lock ends with its lease, %v from now", err, time.Until(lock.Until()).Round(time.Second))
+		a.warn("%v: the lock ends with its lease, %v from now", err, max(time.Until(lock.Until()), 0).Round(time.Second))
 	}
 	return nil
 }

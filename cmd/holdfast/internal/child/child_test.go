@@ -51,7 +51,7 @@ func start(t *testing.T, text string) *script {
 	}
 	p, err := Start(&Command{
 		Path: "/bin/sh", Args: []string{"sh", "-c", "exec 9>" + name + "\n" + text}, Env: os.Environ(),
-	})
+	}, Deadline{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -195,6 +195,20 @@ func TestKillAfterTerm(t *testing.T) {
 	s.wantGone()
 }
 
+func TestDeadlineReachesTheGuardian(t *testing.T) {
+	s := start(t, `trap '' TERM; sleep 1000 & echo $! >&9; wait`)
+	s.line()
+	term := time.Now().Add(50 * time.Millisecond)
+	s.SetDeadline(Deadline{Term: term})
+	s.wantGone()
+	if early := time.Until(term); early > 0 {
+		t.Errorf("the command was ended %v early", early)
+	}
+	if len(s.Overdue()) != 2 || <-s.Overdue() != unix.SIGTERM || <-s.Overdue() != unix.SIGKILL {
+		t.Error("SIGTERM and SIGKILL were not reported")
+	}
+}
+
 func TestFindAndStartErrors(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string, mode os.FileMode) string {
@@ -218,7 +232,7 @@ func TestFindAndStartErrors(t *testing.T) {
 	} {
 		path, err := Find(c.path)
 		if err == nil {
-			_, err = Start(&Command{Path: path, Args: []string{path}})
+			_, err = Start(&Command{Path: path, Args: []string{path}}, Deadline{})
 		}
 		var start *StartError
 		if !errors.As(err, &start) || !errors.Is(err, c.want) || !strings.HasPrefix(err.Error(), c.path+": "+c.want.Error()) {

@@ -8,5 +8,6 @@
 //
 // On Linux a guardian process sits between the two. It is the subreaper of the
 // command's descendants, so it can wait for them and signal them without a process
-// group, even after this process has been killed.
+// group, even after this process has been killed. It also enforces the command's
+// Deadline, which therefore holds while this process is stopped.
 package child

@@ -16,17 +16,18 @@ type guarded struct {
 	guardian *tree
 	pid      int // of the command
 	orders   *gob.Encoder
+	overdue  chan syscall.Signal // has room for both signals
 	exited   chan Status
 	gone     chan struct{}
 }
 
 // Start starts the command with this process's standard input, output and error.
 // Its error is a *StartError.
-func Start(c *Command) (p Process, err error) {
+func Start(c *Command, d Deadline) (p Process, err error) {
 	if procUsable() {
-		p, err = startGuarded(c)
+		p, err = startGuarded(c, d)
 	} else { // a guardian could not find the descendants
-		p, err = startTree(c)
+		p, err = startWatched(c, d)
 	}
 	if err != nil {
 		return nil, startError(c.Path, err)
@@ -34,15 +35,26 @@ func Start(c *Command) (p Process, err error) {
 	return p, nil
 }
 
-func startGuarded(c *Command) (*guarded, error) {
+func startWatched(c *Command, d Deadline) (Process, error) {
+	t, err := startTree(c)
+	if err != nil {
+		return nil, err
+	}
+	return watch(t, c, d), nil
+}
+
+func startGuarded(c *Command, d Deadline) (*guarded, error) {
 	guardian, socket, err := startGuardian()
 	if err != nil {
 		return nil, fmt.Errorf("start the guardian process: %v", err) // not %w: it says nothing about the command
 	}
-	g := &guarded{guardian: guardian, orders: gob.NewEncoder(socket), exited: make(chan Status, 1), gone: make(chan struct{})}
+	g := &guarded{
+		guardian: guardian, orders: gob.NewEncoder(socket),
+		overdue: make(chan syscall.Signal, 2), exited: make(chan Status, 1), gone: make(chan struct{}),
+	}
 	in := gob.NewDecoder(socket)
 	var report startReport
-	if g.orders.Encode(c) == nil {
+	if g.orders.Encode(startOrder{Command: *c, Deadline: share(d)}) == nil {
 		in.Decode(&report) // if the guardian has died, wait reports how
 	}
 	g.pid = report.PID
@@ -73,12 +85,20 @@ func startGuardian() (*tree, *os.File, error) {
 func (g *guarded) wait(in *gob.Decoder, socket *os.File) {
 	defer close(g.gone)
 	defer socket.Close()
-	var status Status
-	reported := in.Decode(&status) == nil
-	if reported {
-		g.exited <- status
+	reported := false
+	for {
+		var e event
+		if in.Decode(&e) != nil {
+			break
+		}
+		if e.Overdue != 0 {
+			g.overdue <- e.Overdue
+		} else {
+			reported = true
+			g.exited <- e.Exited
+		}
 	}
-	status = <-g.guardian.Exited()
+	status := <-g.guardian.Exited()
 	if status != (Status{}) { // its orphans are now children of this process
 		g.guardian.End(unix.SIGKILL)
 	}
@@ -89,11 +109,14 @@ func (g *guarded) wait(in *gob.Decoder, socket *os.File) {
 }
 
 func (g *guarded) Exited() <-chan Status           { return g.exited }
+func (g *guarded) Overdue() <-chan syscall.Signal  { return g.overdue }
 func (g *guarded) Gone() <-chan struct{}           { return g.gone }
 func (g *guarded) Catches(sig syscall.Signal) bool { return catches(g.pid, sig) }
 func (g *guarded) Children() []int                 { return processesWithParent(g.guardian.pid) }
 
 // An order fails only when the guardian has ended, and then so has the command.
+
+func (g *guarded) SetDeadline(d Deadline) { g.orders.Encode(order{Deadline: share(d)}) }
 
 func (g *guarded) End(sig syscall.Signal) { g.orders.Encode(order{Signal: sig, All: true}) }
 

@@ -7,26 +7,38 @@ import (
 	"os/signal"
 	"strconv"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
 
 // The guardian is a second copy of this program that runs between it and the
-// command. Over a socket it receives a Command and then orders, and sends back a
-// startReport and then a Status. The end of the socket means that its parent died.
+// command. Over a socket it receives a startOrder and then orders, and sends back a
+// startReport and then events. The end of the socket means that its parent died.
 
 // guardianName is the guardian's argv[0]; argv[1] is the socket's descriptor.
 const guardianName = "holdfast-guardian"
+
+type startOrder struct {
+	Command  Command
+	Deadline sharedDeadline
+}
 
 type startReport struct {
 	PID   int
 	Errno syscall.Errno
 }
 
+// order is a signal or, without one, a new deadline.
 type order struct {
-	Signal syscall.Signal
-	All    bool // End instead of Signal
+	Signal   syscall.Signal
+	All      bool // End instead of Signal
+	Deadline sharedDeadline
+}
+
+// event is a signal that the deadline has caused or, without one, the command's end.
+type event struct {
+	Overdue syscall.Signal
+	Exited  Status
 }
 
 // RunGuardian never returns if this process was started as a guardian. A program
@@ -47,11 +59,11 @@ func RunGuardian() {
 func guard(socket *os.File) {
 	relaySignals()
 	in, out := gob.NewDecoder(socket), gob.NewEncoder(socket)
-	var c Command
-	if in.Decode(&c) != nil {
+	var start startOrder
+	if in.Decode(&start) != nil {
 		return
 	}
-	job, err := startTree(&c)
+	t, err := startTree(&start.Command)
 	if err != nil {
 		report := startReport{Errno: unix.EINVAL}
 		errors.As(err, &report.Errno)
@@ -61,29 +73,40 @@ func guard(socket *os.File) {
 	// The command stays in the parent's process group. The guardian leaves it, to
 	// survive a SIGKILL to that group and to get nothing from the terminal.
 	unix.Setsid()
-	out.Encode(startReport{PID: job.pid})
-	go obey(in, job, &c)
-	out.Encode(<-job.Exited())
-	<-job.Gone()
+	w := watch(t, &start.Command, start.Deadline.local())
+	out.Encode(startReport{PID: t.pid})
+	go obey(in, w, start.Command.DeathSignal)
+	sendEvents(out, w)
+}
+
+// sendEvents returns when the job is gone and the parent has been told everything.
+func sendEvents(out *gob.Encoder, w *watchdog) {
+	for !isClosed(w.Gone()) || len(w.Overdue())+len(w.Exited()) > 0 {
+		select {
+		case sig := <-w.Overdue():
+			out.Encode(event{Overdue: sig})
+		case status := <-w.Exited():
+			out.Encode(event{Exited: status})
+		case <-w.Gone():
+		}
+	}
 }
 
 // obey carries out the parent's orders, and ends the job when the parent dies.
-func obey(in *gob.Decoder, job *tree, c *Command) {
+func obey(in *gob.Decoder, w *watchdog, deathSignal syscall.Signal) {
 	for {
 		var o order
-		if in.Decode(&o) != nil {
-			break
+		switch err := in.Decode(&o); {
+		case err != nil:
+			w.abandon(deathSignal)
+			return
+		case o.Signal == 0:
+			w.SetDeadline(o.Deadline.local())
+		case o.All:
+			w.End(o.Signal)
+		default:
+			w.Signal(o.Signal)
 		}
-		if o.All {
-			job.End(o.Signal)
-		} else {
-			job.Signal(o.Signal)
-		}
-	}
-	if c.DeathSignal != 0 {
-		job.End(c.DeathSignal)
-		time.Sleep(c.KillAfter)
-		job.End(unix.SIGKILL)
 	}
 }
 

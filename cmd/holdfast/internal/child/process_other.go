@@ -21,7 +21,7 @@ type single struct {
 
 // Start starts the command with this process's standard input, output and
 // error. Its error is a *StartError.
-func Start(c *Command) (Process, error) {
+func Start(c *Command, d Deadline) (Process, error) {
 	process, err := os.StartProcess(c.Path, c.Args, &os.ProcAttr{
 		Env: c.Env, Files: []*os.File{os.Stdin, os.Stdout, os.Stderr},
 	})
@@ -30,7 +30,7 @@ func Start(c *Command) (Process, error) {
 	}
 	p := &single{process: process, exited: make(chan Status, 1), gone: make(chan struct{})}
 	go p.wait()
-	return p, nil
+	return watch(p, c, d), nil
 }
 
 func (p *single) wait() {
@@ -71,10 +71,8 @@ func (p *single) End(sig syscall.Signal) {
 
 // Children lists the processes that are waited for.
 func (p *single) Children() []int {
-	select {
-	case <-p.gone:
+	if isClosed(p.gone) {
 		return nil
-	default:
-		return []int{p.process.Pid}
 	}
+	return []int{p.process.Pid}
 }

@@ -16,14 +16,29 @@ type Command struct {
 	Path string   // as Find returns it
 	Args []string // with the name as the first
 	Env  []string
+
+	// KillAfter is the time from the deadline's SIGTERM to SIGKILL. Deadline.Kill cuts
+	// it short, unless FullKillAfter is set and this process lives.
+	KillAfter     time.Duration
+	FullKillAfter bool
+
 	// When this process dies, even by SIGKILL, the command and its descendants get
-	// DeathSignal (0 = none), and SIGKILL after KillAfter. Linux only.
+	// DeathSignal (0 = none) at once, as if the deadline had come. Linux only.
 	DeathSignal syscall.Signal
-	KillAfter   time.Duration
 }
 
 // Process is a running command and, on Linux, its descendants.
 type Process interface {
+	job
+	// SetDeadline replaces the deadline. On Linux it holds even if this process is
+	// stopped or killed. A SIGTERM that was sent is always followed by SIGKILL.
+	SetDeadline(Deadline)
+	// Overdue yields each signal that the deadline causes, before Gone is closed.
+	Overdue() <-chan syscall.Signal
+}
+
+// job is a Process without a deadline.
+type job interface {
 	// Exited yields the command's status once it has ended.
 	Exited() <-chan Status
 	// Gone is closed when all the processes have ended.
