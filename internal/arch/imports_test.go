@@ -86,6 +86,8 @@ var allowed = map[string][]string{
 
 	// For tests only.
 	"internal/arch":            {},
+	"internal/belief":          {},
+	"internal/faulty":          {},
 	"internal/fakeserver":      {"wire"},
 	"internal/pgtest":          {},
 	"internal/testseed":        {},
@@ -100,7 +102,8 @@ var allowed = map[string][]string{
 var inTests = map[string][]string{
 	"internal/history/backfill":    {"internal/locks"},
 	"client/holdfasttest/rafttest": {"client"},
-	"internal/sim":                 {"internal/history", "internal/node/codec", "internal/node/feed"},
+	"internal/belief":              {"client", "wire", "internal/faulty", "internal/locks", "internal/native", "internal/node", "internal/node/raftnode", "internal/quorum", "internal/replica", "internal/web"},
+	"internal/sim":                 {"internal/faulty", "internal/history", "internal/node/codec", "internal/node/feed"},
 	"internal/web":                 {"internal/web/webtest"},
 	"internal/web/ws":              {"internal/web/webtest"},
 	"cmd/server":                   {"internal/web/webtest", "client", "cmd/server/internal/testenv"},
@@ -112,7 +115,7 @@ var inTests = map[string][]string{
 	"client":           {"client/holdfasttest", "internal/fakeserver"},
 	"client/fence":     {"client", "client/holdfasttest", "internal/pgtest"},
 	"examples":         {"internal/pgtest", "internal/web/browsertest"},
-	"internal/e2e":     {"internal/web/webtest", "internal/replica", "internal/replica/link", "internal/web/browsertest"},
+	"internal/e2e":     {"internal/belief", "internal/faulty", "internal/web/webtest", "internal/replica", "internal/replica/link", "internal/web/browsertest"},
 }
 
 func TestImports(t *testing.T) {

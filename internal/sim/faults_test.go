@@ -4,8 +4,6 @@ package sim
 
 import (
 	"context"
-	"encoding/json"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -13,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"holdfast/internal/faulty"
 )
 
 // TestFaults breaks one rule after the other in the source, with go's -overlay,
@@ -49,12 +49,7 @@ var found = regexp.MustCompile(`(?m)seed (\d+) \(.*`)
 // hunt builds the simulation with the fault and plays histories until one is
 // bad, or dies. It returns 0 where none is.
 func (f *rule) hunt(t *testing.T, tests, count string) (seed int, how string) {
-	dir := t.TempDir()
-	binary := filepath.Join(dir, "faulty.test")
-	build := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", f.overlay(t, dir), "-o", binary, ".")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
+	binary := faulty.BuildTest(t, filepath.Join("..", f.file), f.old, f.changed)
 	ctx, stop := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer stop()
 	out, err := exec.CommandContext(ctx, binary, "-test.run", tests, "-test.failfast", "-first", count, strconv.Itoa(f.within)).CombinedOutput()
@@ -69,34 +64,6 @@ func (f *rule) hunt(t *testing.T, tests, count string) (seed int, how string) {
 	}
 	text, _, _ := strings.Cut(string(out), "\n")
 	return -1, text // a panic says what is wrong
-}
-
-// overlay writes the changed source and the file that tells go about it.
-func (f *rule) overlay(t *testing.T, dir string) string {
-	source, err := filepath.Abs(filepath.Join("..", f.file))
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err := os.ReadFile(source)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if n := strings.Count(string(text), f.old); n != 1 {
-		t.Fatalf("%s has this %d times, not once:\n%s", f.file, n, f.old)
-	}
-	changed := filepath.Join(dir, "changed.go")
-	if err := os.WriteFile(changed, []byte(strings.Replace(string(text), f.old, f.changed, 1)), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	overlay, err := json.Marshal(map[string]map[string]string{"Replace": {source: changed}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	file := filepath.Join(dir, "overlay.json")
-	if err := os.WriteFile(file, overlay, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	return file
 }
 
 var rules = []rule{

@@ -1,0 +1,288 @@
+package belief
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"time"
+
+	"holdfast/internal/locks"
+	"holdfast/internal/native"
+	"holdfast/internal/node"
+	"holdfast/internal/node/raftnode"
+	"holdfast/internal/quorum"
+	"holdfast/internal/replica"
+	"holdfast/internal/web"
+)
+
+var names = []string{"n0", "n1", "n2"}
+
+// disk is what survives a crash.
+type disk struct {
+	raft    quorum.Stored
+	journal []entry
+}
+
+// process is one run of a node.
+type process struct {
+	w            *world
+	rank         int
+	node         *node.Node
+	ctx          context.Context
+	stop         func()
+	stopTimers   func()
+	native, http listener
+	self         lane
+
+	unsynced []entry       // of the journal; guarded by world.mu
+	appended chan struct{} // one slot
+}
+
+func (w *world) start(rank int) {
+	p := &process{w: w, rank: rank, self: lane{w: w, from: rank, to: rank}, appended: make(chan struct{}, 1)}
+	p.ctx, p.stop = context.WithCancel(w.ctx)
+	offset := time.Duration(quorum.ClockStart) + time.Duration(rank)*time.Hour
+	cfg := node.Config{
+		Name: names[rank], Version: "v0.1.0", Native: names[rank] + ":1", HTTP: []string{"http://" + names[rank] + ":80"},
+		Table: locks.DefaultConfig(),
+		Clock: &node.Clock{
+			Zero: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC).Add(-offset),
+			Now:  func() locks.Time { return locks.Time(offset + w.now()) },
+		},
+	}
+	cfg.Table.ReattachGrace, cfg.Table.DefaultLease = w.grace, longestLease
+	if w.nodes == 1 {
+		p.startAlone(cfg)
+	} else {
+		p.startRaft(cfg)
+	}
+	p.native, p.http = listener{p.ctx, make(chan net.Conn, 256)}, listener{p.ctx, make(chan net.Conn, 256)}
+	var timers context.Context
+	timers, p.stopTimers = context.WithCancel(context.Background())
+	w.wg.Go(func() { _ = p.node.Run(timers) })
+	w.wg.Go(func() { _ = native.New(native.DefaultConfig(p.node)).Serve(p.ctx, p.native) })
+	if w.web {
+		s := must(web.New(web.Config{Node: p.node, AllowedHosts: []string{"*"}}))
+		w.wg.Go(func() {
+			_ = s.Serve(p.http)
+			_ = s.Shutdown(p.ctx)
+		})
+	}
+	w.wg.Go(func() {
+		select {
+		case err := <-p.node.Failed():
+			if p.ctx.Err() == nil {
+				w.locked(func() { w.failLocked("%s exits: %v", names[rank], err) })
+			}
+		case <-p.ctx.Done():
+		}
+	})
+	w.locked(func() { w.procs[rank] = p })
+}
+
+// fsync takes the time of a write, and reports whether the process is still running.
+func (p *process) fsync() bool {
+	d := p.w.net.upTo(10 * ms)
+	if p.w.loss > 0 && p.w.net.chance(1) {
+		d += p.w.untilCalm(p.w.net.upTo(1500 * ms))
+	}
+	return sleep(p.ctx, d)
+}
+
+func (w *world) crash(rank int, down time.Duration) {
+	var p *process
+	var conns []*conn
+	w.locked(func() {
+		p, w.procs[rank], conns = w.procs[rank], nil, slices.Clone(w.conns)
+		for id, l := range w.links {
+			if slices.Contains(l.ends[:], p) {
+				p.tellLocked(id, replica.LinkDown{Link: id})
+				delete(w.links, id)
+			}
+		}
+	})
+	if p == nil {
+		return
+	}
+	for _, c := range conns {
+		if c.out.to == rank {
+			c.peer.Close()
+		}
+	}
+	p.stop()
+	if err := errors.New("crash"); w.nodes == 1 { // ends the requests that wait for the disk
+		p.node.Failing(err)
+	} else {
+		p.node.Step(quorum.Persisted{Err: err})
+	}
+	p.stopTimers()
+	w.wg.Go(func() {
+		if sleep(w.ctx, w.untilCalm(down)) {
+			w.start(rank)
+		}
+	})
+}
+
+// active returns a process that considers itself active, or nil.
+func (w *world) active() (found *process) {
+	w.locked(func() {
+		for _, p := range w.procs {
+			if p != nil && p.node.Active().Here {
+				found = p
+			}
+		}
+	})
+	return found
+}
+
+// A single node's journal.
+
+type entry struct {
+	now  replica.Time
+	at   replica.Position
+	data []byte
+}
+
+func (p *process) startAlone(cfg node.Config) {
+	w := p.w
+	cfg.Journal, cfg.JournalFirst = p, true
+	p.node = must(node.New(cfg))
+	w.wg.Go(func() {
+		for {
+			select {
+			case <-p.appended:
+			case <-p.ctx.Done():
+			}
+			var batch []entry
+			w.locked(func() { batch, p.unsynced = p.unsynced, nil })
+			if !p.fsync() {
+				return
+			}
+			if len(batch) > 0 {
+				w.locked(func() { w.disks[p.rank].journal = append(w.disks[p.rank].journal, batch...) })
+				p.node.Kept(batch[len(batch)-1].at)
+			}
+		}
+	})
+}
+
+func (p *process) Replay(each func(replica.Time, replica.Position, []byte) error) (err error) {
+	var entries []entry
+	p.w.locked(func() { entries = p.w.disks[p.rank].journal })
+	for _, e := range entries {
+		err = errors.Join(err, each(e.now, e.at, e.data))
+	}
+	return err
+}
+
+func (p *process) Append(now replica.Time, at replica.Position, head, run []byte) {
+	p.w.locked(func() { p.unsynced = append(p.unsynced, entry{now, at, slices.Concat(head, run)}) })
+	select {
+	case p.appended <- struct{}{}:
+	default:
+	}
+}
+
+func (p *process) Piece(replica.Time, replica.Position, []byte, []byte, bool, bool) {
+	panic("this journal takes no snapshots")
+}
+
+func (p *process) Leave() { panic("a single node's state is never replaced") }
+
+// A Raft node's log and links.
+
+type link struct {
+	ends  [2]*process
+	lanes [2]lane // towards that end
+}
+
+func (p *process) startRaft(cfg node.Config) {
+	w := p.w
+	m := replica.DefaultConfig()
+	m.Rank, m.Names = replica.Rank(p.rank), names
+	var stored quorum.Stored
+	w.locked(func() {
+		stored = w.disks[p.rank].raft
+		stored.Entries = slices.Clone(stored.Entries)
+	})
+	log := quorum.Config{Stored: stored}
+	cfg.Cluster = &node.Cluster{Machine: m}
+	if w.loss > 0 { // frequent checkpoints, in many chunks
+		log.CheckpointBytes, cfg.Cluster.SnapshotPiece = 8<<10, 1
+	}
+	var writes raftnode.Writes
+	cfg.Cluster.Raft, writes = raftnode.New(log)
+	p.node = must(node.New(cfg))
+	p.node.Connect(p)
+	w.wg.Go(func() {
+		writes.Run(p.ctx, p.node, func(write *quorum.Persist) error {
+			if p.fsync() {
+				w.locked(func() { w.disks[p.rank].raft.Add(write) })
+			}
+			return p.ctx.Err()
+		})
+	})
+	w.wg.Go(func() {
+		for sleep(p.ctx, 50*ms+w.net.upTo(250*ms)) {
+			for to := range w.nodes {
+				w.locked(func() { p.dialLocked(to) })
+			}
+		}
+	})
+}
+
+func (p *process) Push(a replica.Action) bool {
+	p.w.mu.Lock()
+	defer p.w.mu.Unlock()
+	switch a := a.(type) {
+	case replica.Send:
+		p.tellLocked(a.Link, replica.Received{Link: a.Link, Data: replica.AppendMessage(nil, a.Msg)})
+	case replica.Wake:
+		p.feedLocked(&p.self, replica.Pull{Link: a.Link, Max: 1 << 30})
+	case replica.CloseLink:
+		p.tellLocked(a.Link, replica.LinkDown{Link: a.Link})
+		delete(p.w.links, a.Link)
+	case replica.Redial:
+		p.dialLocked(int(a.Peer))
+	default:
+		return false
+	}
+	return true
+}
+
+func (p *process) feedLocked(l *lane, in replica.Input) {
+	l.sendLocked(func() {
+		if p.ctx.Err() == nil {
+			p.node.Step(in)
+		}
+	})
+}
+
+// tellLocked sends an input to the other end of a link.
+func (p *process) tellLocked(id replica.LinkID, in replica.Input) {
+	if l := p.w.links[id]; l != nil {
+		i := 1 - slices.Index(l.ends[:], p)
+		l.ends[i].feedLocked(&l.lanes[i], in)
+	}
+}
+
+func (p *process) dialLocked(to int) {
+	w, peer := p.w, p.w.procs[to]
+	if to == p.rank || w.procs[p.rank] != p || time.Until(w.cut[p.rank][to]) > 0 || time.Until(w.cut[to][p.rank]) > 0 {
+		return
+	}
+	if peer == nil {
+		p.feedLocked(&p.self, replica.DialFailed{Peer: replica.Rank(to), Refused: true})
+		return
+	}
+	for _, l := range w.links {
+		if slices.Contains(l.ends[:], p) && slices.Contains(l.ends[:], peer) {
+			return
+		}
+	}
+	w.lastID++
+	w.links[w.lastID] = &link{[2]*process{p, peer}, [2]lane{{w: w, from: to, to: p.rank}, {w: w, from: p.rank, to: to}}}
+	p.tellLocked(w.lastID, replica.LinkUp{Link: w.lastID})
+	peer.tellLocked(w.lastID, replica.LinkUp{Link: w.lastID, Dialled: true})
+}

@@ -1,0 +1,29 @@
+package belief
+
+import (
+	"testing"
+	"time"
+)
+
+func TestOverlap(t *testing.T) {
+	hold := func(key string, token uint64, from, to int64) Hold {
+		return Hold{Key: key, Token: token, Shared: key == "rw" && token < 9, Slots: slotsOf(key), From: time.Unix(from, 0), To: time.Unix(to, 0)}
+	}
+	for name, tc := range map[string]struct {
+		holds []Hold
+		bad   bool
+	}{
+		"one after the other":      {[]Hold{hold("a", 2, 5, 9), hold("a", 1, 0, 5)}, false},
+		"overlapping":              {[]Hold{hold("a", 2, 4, 9), hold("a", 1, 0, 5)}, true},
+		"two keys":                 {[]Hold{hold("a", 1, 0, 5), hold("b", 2, 0, 5)}, false},
+		"one grant twice":          {[]Hold{hold("a", 1, 0, 5), hold("a", 1, 1, 6)}, false},
+		"readers":                  {[]Hold{hold("rw", 1, 0, 5), hold("rw", 2, 1, 6)}, false},
+		"a writer beside a reader": {[]Hold{hold("rw", 1, 0, 5), hold("rw", 9, 1, 6)}, true},
+		"a full semaphore":         {[]Hold{hold("sem", 1, 0, 5), hold("sem", 2, 1, 6), hold("sem", 3, 5, 6)}, false},
+		"a slot too many":          {[]Hold{hold("sem", 1, 0, 5), hold("sem", 2, 1, 6), hold("sem", 3, 4, 6)}, true},
+	} {
+		if err := Overlap(tc.holds); (err != nil) != tc.bad {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

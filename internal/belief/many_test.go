@@ -1,0 +1,43 @@
+package belief
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/client"
+)
+
+// One client keeps 100,000 locks alive through a crash of the leader, for several leases.
+func TestManyLocksSurviveAFailover(t *testing.T) {
+	const lease, mostGoroutines = 9 * sec, 5000
+	keys := make([]string, 100_000)
+	for i := range keys {
+		keys[i] = fmt.Sprint("key-", i)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		w, stop := newWorld(setup{nodes: 3, grace: 5 * sec}, newDice(1))
+		defer stop()
+		c := must(client.New([]string{"n0:1", "n1:1", "n2:1"}, client.WithDialer(w.dialer(maxNodes))))
+		defer c.Close()
+		held, err := c.AcquireAll(context.Background(), keys, client.WithLease(lease), client.WithAutoExtend())
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(lease / 4)
+		w.crash(w.active().rank, 3*sec)
+		peak := 0
+		for began := time.Now(); time.Since(began) < lease+sec; time.Sleep(10 * ms) {
+			peak = max(peak, runtime.NumGoroutine())
+		}
+		if lost := c.Status().Counters.Lost; lost != 0 || w.active().node.Status().Stats.Held != len(held) {
+			t.Errorf("%d locks lost; the server has %d", lost, w.active().node.Status().Stats.Held)
+		}
+		if t.Logf("at most %d goroutines", peak); peak > mostGoroutines {
+			t.Errorf("want at most %d", mostGoroutines)
+		}
+	})
+}
