@@ -150,6 +150,8 @@ var faults = []fault{
 	{"a merge brings back the grant of an attempt that is over", "merge_key.go", "(m.told.denied(at.hash, token) || m.told.over(at.hash, c.ticket))", "m.told.denied(at.hash, token)"},
 	{"a merge brings back a grant that was denied", "merge_key.go", "(m.told.denied(at.hash, token) || m.told.over(at.hash, c.ticket))", "m.told.over(at.hash, c.ticket)"},
 	{"a merge ends what stands here because its ticket was used before", "merge_key.go", "stands := at.entry != 0 &&", "stands := at.entry == 0 &&"},
+	{"a merge takes in a waiter whose grant was released there", "merge.go", "m.finishThere(k, g.c)", "_ = g"},
+	{"a merge keeps a waiter whose grant was released here", "merge_key.go", "m.finishHere(m.t.findTicket(at.entry, g.c.ticket))", ""},
 	{"a merge looks at what every peer has heard", "tombstones.go", "t.past.trim(upto)\n", ""},
 	{"an epoch remembers the one before the last", "stepdown.go", "t.past = past{}\n", ""},
 	{"a merge lets nobody in", "merge_key.go", "if at.entry != 0 {\n\t\tm.t.serve(", "if at.entry == 1 {\n\t\tm.t.serve("},
