@@ -252,7 +252,7 @@ class AsyncLock(BaseLock):
         """Takes the lock, waiting in line for `wait` seconds at most if that is given, else as `lock` was told.
 
         Returns False if it was not granted within the wait. Without a bound it returns True or raises. A call that is
-        cancelled, or raises, leaves nothing behind: a grant that was on its way is given back.
+        cancelled, or raises, releases a late grant. With a `ticket` the key may stay held until its lease ends.
         """
         # The grant belongs to the caller, even if asyncio.wait_for or shield runs the rest in another task.
         return self._acquire(wait, self._claim_to_acquire(block=False))
@@ -268,7 +268,7 @@ class AsyncLock(BaseLock):
         return True
 
     async def release(self) -> None:
-        """Gives the lock back; the next in line gets it at once. Cancelling this does not cut the release short.
+        """Releases the lock. If this is cancelled, the release is retried in the background, unless the lock has a `ticket`.
 
         Raises LockLostError if the lease had run out or the lock was taken away: the work was not covered.
         """

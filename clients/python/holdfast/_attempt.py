@@ -7,16 +7,20 @@ from functools import partial
 
 from . import _wire
 from ._config import Wish, milliseconds
-from ._connection import Call
+from ._connection import Call, Connection
 from ._core import Core
 from ._errors import ClosedError, NoActiveError, NotAcquiredError, ServerError
 from ._hold import Hold, Owner
-from ._trip import Trip
+from ._trip import TRY_TIME, Trip
 from ._waiting import now
 
 # How much later than the end of the wait the node's word of it may come before
 # the client stops waiting by itself.
 ANSWER_TIME = 1.0
+
+# When an unanswered acquire is cancelled once more: a node whose responses wait for
+# a standby may say "nothing pending" of one that it has only just queued.
+RECANCEL_TIME = 0.2
 
 
 class Attempt:
@@ -30,20 +34,19 @@ class Attempt:
         self._owner = owner
         self._wait = wait
         self._until: float | None = None  # when the wait is over; None = never, or it has not begun
-        self._trip = Trip(core.roster, wait=wait, patient=(core.config.patient or wish.patient) and wait is None)
+        patient = (core.config.patient or wish.patient) and wait is None
+        self._trip = Trip(core.roster, wait=wait, patient=patient, acquiring=True)
         self._ticket = wish.ticket or secrets.token_bytes(16)
         self._repeat = wish.is_named  # the request may have been sent before
         self._call: Call | None = None  # the latest request
         self._lost = False  # a dropped or redirected request may have left a grant or a waiter
         self._open = False  # an earlier sending may still be granted, or hold its place
+        self._confirming = False  # it has been repeated because its grant was late
 
     async def run(self) -> Hold:
-        """Returns the lock. After any error, a cancellation included, nothing is held, and nothing will be."""
+        """Returns the lock. After any error, a cancellation included, the request is withdrawn."""
         try:
-            while True:
-                hold = await self._try()
-                if hold is not None:
-                    return hold
+            return await self._trip.repeat(self._try)
         except NoActiveError as error:
             if self._call is not None and self._until is not None and now() >= self._until:
                 raise self._late() from error
@@ -52,8 +55,7 @@ class Attempt:
             if self._open:
                 self._leave()
 
-    async def _try(self) -> Hold | None:
-        connection = await self._trip.route()
+    async def _try(self, connection: Connection) -> Call | Hold:
         wait_ms, time = 0, now()
         if self._wait and self._call is None:
             self._until = self._trip.until = time + self._wait
@@ -74,10 +76,10 @@ class Attempt:
             if self._core.roster.closing:
                 raise ClosedError("the client was closed")
             raise self._late()
-        return await self._conclude(call)
+        return self._conclude(call)
 
-    async def _conclude(self, call: Call) -> Hold | None:
-        """Turns an answer into the caller's, or prepares the next try."""
+    def _conclude(self, call: Call) -> Call | Hold:
+        """Returns the lock, or the request if it has to be repeated."""
         wish, reply = self._wish, call.reply
         if reply is None:
             self._lost = True
@@ -89,8 +91,7 @@ class Attempt:
         elif reply.code != _wire.UNAVAILABLE:
             self._open = False
         if reply is None or reply.is_moved or reply.is_error:
-            await self._trip.go_on(call)
-            return None
+            return call
         if reply.kind == _wire.GRANTED:
             return self._granted(call, reply)
         if reply.kind == _wire.WITHDRAWN:
@@ -98,11 +99,18 @@ class Attempt:
             raise NotAcquiredError(f"{wish.key!r} not acquired: {reason}")
         raise self._late()
 
-    def _granted(self, call: Call, reply: _wire.Reply) -> Hold:
-        if now() >= call.base + reply.lease_ms / 1000:
-            self._core.give_back(self._wish, reply.token)
-            raise NotAcquiredError(f"{self._wish.key!r} not acquired: its lease ran out before the grant arrived")
-        return Hold(self._core, self._wish, self._ticket, call, reply, self._owner)
+    def _granted(self, call: Call, reply: _wire.Reply) -> Call | Hold:
+        wish, age = self._wish, now() - call.base
+        # The server may have seen the connection end, and the grace expire, since it made a grant that is this old.
+        unconfirmed = wish.flags & _wire.BOUND and age >= call.connection.window
+        if unconfirmed and not self._confirming:
+            self._confirming = self._open = self._lost = True
+            return call
+        if unconfirmed or age >= reply.lease_ms / 1000:
+            self._core.decline(wish, reply.token, call.connection)
+            what = "its connection was silent for too long" if unconfirmed else "its lease ran out"
+            raise NotAcquiredError(f"{wish.key!r} not acquired: {what} before the grant arrived")
+        return Hold(self._core, wish, self._ticket, call, reply, self._owner)
 
     def _late(self) -> NotAcquiredError:
         reason = f"not granted within {self._wait} s" if self._wait else "taken"
@@ -114,29 +122,43 @@ class Attempt:
         call = self._call
         assert call is not None
         call.connection.cancel(call)
-        self._core.ensure(partial(_settle, self._core, self._wish, self._ticket, self._core.last_trip(), call))
+        if not self._wish.is_named:
+            self._core.ensure(partial(_settle, self._core, self._wish, self._ticket, self._core.last_trip(), call))
+        elif call.done:
+            self._core.refuse(self._wish, call)
+        else:  # a lookup of the caller's ticket could take the grant or the queue position of a later call
+            call.on_answer = partial(self._core.refuse, self._wish)
+            self._core.ensure(partial(_await_cancel, call))
+
+
+async def _await_cancel(call: Call) -> None:
+    """Waits for the response to a cancelled acquire, for a limited time."""
+    await call.linger(RECANCEL_TIME)
+    call.connection.cancel(call)
+    await call.linger(TRY_TIME - RECANCEL_TIME)
 
 
 async def _settle(core: Core, wish: Wish, ticket: bytes, trip: Trip, call: Call | None = None) -> None:
-    """Sees to it that nothing is left of an attempt. Where the answer to `call` does not come it asks by ticket, and cancels
-    in the same breath: a grant is answered again, a place in the queue is moved and withdrawn, and if there is neither, at
-    worst a lock is taken that was free, and given back."""
+    """Clears a generated ticket from the server. Unless `call` is decided, it repeats the acquire and cancels it at once: a
+    grant is answered again, and a waiter is moved and withdrawn. If there is neither, at worst a free key is taken and
+    released."""
     flags = wish.flags & (_wire.SHARED | _wire.BOUND) | _wire.TRY | _wire.RETRY
-    while True:
-        if call is None:
-            connection = await trip.route()
-            call = connection.acquire(wish.raw_key, flags, wish.lease_ms, 0, wish.slots, ticket)
-            connection.cancel(call)
+
+    async def outcome(call: Call) -> Call | _wire.Reply:
         await trip.answer(call)
-        reply = call.reply
         if not call.done:
             call.on_answer = partial(core.refuse, wish)
-        elif reply is not None and reply.kind == _wire.GRANTED:
-            if reply.token not in core.releasing:  # else its holder, who is giving it back, would be told that he had not held it
-                await core.release(call.key, reply.token, trip, unsure=True, named=wish.is_named)
-            return
-        elif reply is not None and not reply.is_moved and not reply.is_error:
-            return
-        if reply is not None or not call.done:
-            await trip.retry(call)
-        call = None
+        return call.decision or call
+
+    async def look_up(connection: Connection) -> Call | _wire.Reply:
+        call = connection.acquire(wish.raw_key, flags, wish.lease_ms, 0, wish.slots, ticket)
+        connection.cancel(call)
+        return await outcome(call)
+
+    found = None if call is None else await outcome(call)
+    if isinstance(found, Call):
+        await trip.prepare_retry(found)
+    reply = found if isinstance(found, _wire.Reply) else await trip.repeat(look_up)
+    # A holder that is releasing this grant must not be told that it was not held.
+    if reply.kind == _wire.GRANTED and reply.token not in core.releasing:
+        await core.release(wish.raw_key, reply.token, trip, unsure=True)

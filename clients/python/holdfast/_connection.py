@@ -13,6 +13,7 @@ from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Protocol
 
 from . import _errors, _wire
+from ._binding import DEFAULT_WINDOW, Binding, window_of
 from ._config import SOFTWARE, Config, default_owner
 from ._waiting import now, wait_until, wake
 
@@ -61,8 +62,11 @@ class Call:
     """A request that was sent."""
 
     __slots__ = (
-        "again", "base", "connection", "done", "heard", "id", "key", "kind", "on_answer", "reply", "sent", "silence", "_waiter"
+        "again", "base", "binding", "connection", "done", "heard", "id", "key", "kind", "on_answer", "reply", "sent",
+        "silence", "_waiter",
     )
+
+    binding: Binding  # that was open when the response arrived
 
     def __init__(self, connection: Connection, kind: str, id: int, key: bytes, sent: float, silence: float) -> None:
         self.connection = connection
@@ -80,6 +84,17 @@ class Call:
         self.heard = 0.0  # when it was read
         self._waiter: asyncio.Future[bool] | None = None
 
+    @property
+    def decision(self) -> _wire.Reply | None:
+        """The response, unless there is none or it is a redirect or an error."""
+        reply = self.reply
+        return None if reply is None or reply.kind[1] in "MX" else reply
+
+    @property
+    def outcome_unknown(self) -> bool:
+        """Whether the request may take effect, or have done so, without a confirmation."""
+        return self.reply is None or self.reply.in_doubt
+
     async def wait(self, until: float | None = None) -> bool:
         """Waits until it is done, and returns whether it is: until may come first, or the client be closed."""
         if not self.done:
@@ -89,6 +104,12 @@ class Call:
             finally:
                 self._waiter = None
         return self.done
+
+    async def linger(self, seconds: float) -> None:
+        """Waits until it is done, for a limited time, even while the client closes."""
+        until = now() + seconds
+        while not await self.wait(until) and now() < until:
+            pass
 
     def rouse(self) -> None:
         if self._waiter is not None:
@@ -117,6 +138,8 @@ class Connection(asyncio.Protocol):
     def __init__(self, address: str, config: Config, listener: Listener) -> None:
         self.address = address
         self.welcome = _wire.Reply(_wire.WELCOME, 0, b"")
+        self.window = DEFAULT_WINDOW  # for how long a response proves that a bound lock is held
+        self.answered = 0.0  # sending of the latest request that was answered
         self.standby = False  # known to be one, or not in step
         self.question: Call | None = None  # of the latest search for the active
         self.error: Exception | None = None  # why it has ended
@@ -132,11 +155,13 @@ class Connection(asyncio.Protocol):
         self._last_id = 0
         self._latest: deque[tuple[float, bytes, Again]] = deque(maxlen=MAX_REMEMBERED)  # releases and turns: when, and the key
 
-        self._answered = 0.0  # sending of the latest request that was answered
+        self._binding = Binding(self)
         self._heard = 0.0
         self._pinged = 0.0  # sending of the ping that is not answered; 0 = none
         self._ping_every = config.ping_interval
         self._timer: asyncio.TimerHandle | None = None
+        self._due = 0.0  # of the timer
+        self._resumed = 0.0  # when a blocked event loop last restarted the ping timeout
 
     @property
     def name(self) -> str:
@@ -146,6 +171,10 @@ class Connection(asyncio.Protocol):
     @property
     def alive(self) -> bool:
         return self.error is None and self._transport is not None and not self._transport.is_closing()
+
+    @property
+    def has_options(self) -> bool:
+        return bool(self.welcome.features & _wire.FEATURE_OPTIONS)
 
     # Requests.
 
@@ -162,29 +191,31 @@ class Connection(asyncio.Protocol):
             raise _errors.server_error(reply)
         if reply.version != _wire.VERSION:
             raise ConnectionError(f"the node speaks protocol version {reply.version}, this client {_wire.VERSION}")
-        self.welcome = reply
+        self.welcome, self.window = reply, window_of(reply)
         self._tend()
 
     def acquire(self, key: bytes, flags: int, lease_ms: int, wait_ms: int, slots: int, ticket: bytes) -> Call:
         id = self._next_id()
         silence = min((lease_ms or self.welcome.default_lease_ms) / 3000, WAITING_PING)
+        if flags & _wire.BOUND:
+            silence = min(silence, self.window / 4)
         frame = _wire.acquire(id, key, flags, lease_ms, wait_ms, slots, ticket)
         call = self._send("A", id, key, frame, max(silence, MIN_PING))
         self._ping_at_least(call.silence)
         return call
 
-    def release(self, key: bytes, token: int) -> Call:
+    def release(self, key: bytes, token: int, options: int = 0) -> Call:
         id = self._next_id()
-        return self._send("R", id, key, _wire.release(id, key, token))
+        return self._send("R", id, key, _wire.release(id, key, token, options))
 
     def latest(self) -> list[tuple[bytes, Again]]:
         """Returns the releases and turns that may be unknown to the next active, with their keys: the last one, which most
         probably is, first."""
         return [(key, again) for when, key, again in reversed(self._latest) if when >= self._heard - REMEMBER_FOR]
 
-    def extend(self, key: bytes, token: int, lease_ms: int) -> Call:
+    def extend(self, key: bytes, token: int, lease_ms: int, options: int) -> Call:
         id = self._next_id()
-        return self._send("E", id, key, _wire.extend(id, key, token, lease_ms))
+        return self._send("E", id, key, _wire.extend(id, key, token, lease_ms, options))
 
     def cancel(self, call: Call) -> None:
         if not call.done and self.alive:
@@ -193,7 +224,7 @@ class Connection(asyncio.Protocol):
 
     def answered_since(self, call: Call) -> bool:
         """Whether anything was answered that was sent after call."""
-        return self._answered > call.sent
+        return self.answered > call.sent
 
     def doubt(self) -> None:
         """Has a ping sent now: something was not answered in time."""
@@ -255,6 +286,8 @@ class Connection(asyncio.Protocol):
     def _take(self, reply: _wire.Reply) -> None:
         if reply.is_moved or reply.kind == _wire.NODE_MOVED:  # whoever hands over has told everything
             self._latest.clear()
+            self._binding.close()
+            self._binding = Binding(self)
         if reply.is_push:
             self._listener.pushed(self, reply)
             return
@@ -264,14 +297,17 @@ class Connection(asyncio.Protocol):
         if call is None or call.kind != reply.kind[0] or call.key != reply.key:
             raise _wire.FrameError(f"{reply.kind!r}, id {reply.id}: an answer to nothing that was asked")
         del self._calls[reply.id]
-        self._answered = max(self._answered, call.sent)
+        self.answered = max(self.answered, call.sent)
         if reply.kind == _wire.PONG:
             self._pinged = 0.0
+        elif self.welcome.features & _wire.FEATURE_LOSSLESS:
+            pass  # there will be nothing to replay
         elif reply.kind in (_wire.RELEASED, _wire.GRANTED) and call.again is not None:
             while self._latest and self._latest[0][0] < self._heard - REMEMBER_FOR:
                 self._latest.popleft()
             self._latest.append((self._heard, call.key, call.again))
-        call.finish(reply, self._answered, self._heard)
+        call.binding = self._binding
+        call.finish(reply, self.answered, self._heard)
         self._listener.answered(call)
 
     def eof_received(self) -> None:
@@ -287,6 +323,7 @@ class Connection(asyncio.Protocol):
             return
         self._flush()
         self.error = error
+        self._binding.close()
         if self._timer is not None:
             self._timer.cancel()
         if self._transport is not None:
@@ -302,6 +339,16 @@ class Connection(asyncio.Protocol):
     # Pings: nothing may go unanswered for long, least of all while somebody
     # waits, because that is what a grant's end is counted from.
 
+    def ping_now(self) -> None:
+        """Writes a ping before the program can block the event loop. The timeout of an earlier ping keeps running."""
+        earlier = self._pinged if self._is_silent else None
+        self._ping(now())
+        self._flush()
+        if earlier is None:
+            self._tend()
+        else:
+            self._pinged = earlier
+
     def _ping_at_least(self, every: float) -> None:
         if every < self._ping_every:
             self._ping_every = every
@@ -315,14 +362,18 @@ class Connection(asyncio.Protocol):
             return
         time = now()
         if self._is_silent:
+            if time - self._due > PATIENT_SILENCE and self._resumed <= self._heard:
+                # The event loop was blocked, so the ping may be unsent or its response unread. Its timeout restarts once.
+                self._pinged = self._resumed = time
             left = self._endure(time - self._pinged)
             if not self.alive:
                 return
         else:
-            left = max(self._answered, self._pinged) + self._ping_every - time
+            left = max(self.answered, self._pinged) + self._ping_every - time
             if left <= 0:
                 self._ping(time)
                 left = min(self._ping_every, self._config.ping_timeout, PATIENT_SILENCE)
+        self._due = time + left
         self._timer = self._loop.call_later(left, self._tend)
 
     @property

@@ -17,7 +17,7 @@ from ._connection import Again, Call, Connection
 from ._observe import Status, report
 from ._roster import Roster
 from ._search import PROBE_KEY
-from ._trip import Trip
+from ._trip import TRY_TIME, Trip
 from ._waiting import Bell, now
 
 if TYPE_CHECKING:
@@ -143,16 +143,19 @@ class Core:
         """Waits until the active is connected. A node tells whether it is that only in its hello, and to those who want
         something: so it is asked to release what nobody holds."""
         trip = Trip(self.roster, None if timeout is None else now() + timeout, patient=True)
+
+        async def probe(connection: Connection) -> Call | None:
+            if connection.name == self.roster.active:
+                return None
+            call = connection.release(PROBE_KEY, 0)
+            await trip.answer(call)
+            if not _is_served(call):
+                return call
+            self.roster.serves(connection)
+            return None
+
         with self.calling():
-            while (connection := await trip.route()).name != self.roster.active:
-                call = connection.release(PROBE_KEY, 0)
-                await trip.answer(call)
-                if _is_served(call):
-                    self.roster.serves(connection)
-                elif call.reply is None or call.reply.is_moved:
-                    await trip.go_on(call)
-                else:
-                    await trip.pause()
+            await trip.repeat(probe)
 
     async def close(self) -> None:
         """Ends everything. Whoever waits gets a ClosedError; what is under way is withdrawn, for a second at most."""
@@ -271,20 +274,20 @@ class Core:
         `named` says that the lock has a ticket of its user's. Whoever acquires by that again gets the very grant from a
         node that does not know of its release, so it must not be released once more."""
         again = None if named else partial(self.release, key, token, unsure=True)
-        while True:
-            connection = await trip.route()
+
+        async def attempt(connection: Connection) -> Call | None:
+            nonlocal unsure
             call = connection.release(key, token)
             call.again = again
             await trip.answer(call)
-            reply = call.reply
-            if reply is not None and reply.kind == _wire.RELEASED:
-                return
-            if reply is not None and reply.kind == _wire.RELEASE_NOT_HELD:
-                if unsure:
-                    return
+            if (reply := call.decision) is None:
+                unsure = unsure or call.outcome_unknown
+                return call
+            if reply.kind == _wire.RELEASE_NOT_HELD and not unsure:
                 raise _errors.LockLostError(key.decode(), token, _errors.DENIED)
-            unsure = unsure or reply is None or reply.in_doubt
-            await trip.retry(call)
+            return None
+
+        await trip.repeat(attempt)
 
     async def _repeat(self, latest: list[tuple[bytes, Again]]) -> None:
         """Repeats releases, and withdraws turns, that were answered by an active which was then lost without a word: some
@@ -311,17 +314,24 @@ class Core:
                 pause = min(2 * pause, 1)
 
     def give_back(self, wish: Wish, token: int) -> None:
-        """Releases a grant of `wish` in the background. If that fails, only its lease is left to end it."""
-        self.ensure(partial(self._give_back, wish, token))
+        """Releases a grant in the background, unless its ticket is the caller's: a later call, in any process, may hold
+        that grant. If it is not released, its lease ends it."""
+        if not wish.is_named:
+            self.ensure(lambda: self.release(wish.raw_key, token, self.last_trip(), unsure=True))
+
+    def decline(self, wish: Wish, token: int, connection: Connection) -> None:
+        """Releases a grant that arrived on `connection` and that no caller will use. For a caller's ticket this is one
+        conditional release, which the node ignores if it has told another request of the grant."""
+        if not wish.is_named:
+            self.give_back(wish, token)
+        elif connection.alive and connection.has_options:
+            self.spawn(connection.release(wish.raw_key, token, _wire.CONDITIONAL).linger(TRY_TIME))
 
     def refuse(self, wish: Wish, call: Call) -> None:
-        """Gives back what an acquire got that was given up long ago."""
+        """Declines the grant, if any, of an acquire that nobody waits for."""
         reply = call.reply
         if reply is not None and reply.kind == _wire.GRANTED and reply.token not in self.holds and reply.token not in self.releasing:
-            self.give_back(wish, reply.token)
-
-    async def _give_back(self, wish: Wish, token: int) -> None:
-        await self.release(wish.raw_key, token, self.last_trip(), unsure=True, named=wish.is_named)
+            self.decline(wish, reply.token, call.connection)
 
     def last_trip(self) -> Trip:
         """Returns a trip for what must not stay behind."""

@@ -3,20 +3,22 @@
 from __future__ import annotations
 
 import asyncio
+import math
+from contextlib import suppress
 from functools import partial
 from typing import Protocol
 
 from . import _errors, _wire
+from ._binding import Binding
 from ._config import Wish
 from ._connection import Call, Connection
 from ._core import Core
+from ._lease import Extension, Lease
 from ._observe import EventKind, report
-from ._trip import TRY_TIME, Trip
+from ._trip import NO_ACTIVE_TIME, RETRY_EVERY, TRY_TIME, Trip
 from ._waiting import now
 
-# How long a bound lock counts as held without a connection: a little less than
-# the server's default grace of 5 s.
-BOUND_GRACE = 4.0
+MIN_TRY_TIME = 0.01  # keeps tiny leases from turning extensions into load
 
 
 class Owner(Protocol):
@@ -36,40 +38,45 @@ class Hold:
         self.key = wish.key
         self.token = reply.token
         self.ended: _errors.NotHeldError | None = None
-        self.until = call.base + reply.lease_ms / 1000  # surely held until then
 
         self.core = core
         self._wish = wish
         self._ticket = ticket
         self._owner = owner
-        self._turn = asyncio.Lock()  # of two extensions that overlap nobody could tell which lease stands
+        self._granted_on = call.connection
+        self._lease = Lease(call.base, reply.lease_ms / 1000, now() + wish.max_hold if wish.auto_extend else math.inf)
         self._lease_ms = wish.lease_ms  # as asked for last; 0 = the server's default
-        self._lease = reply.lease_ms / 1000  # as granted last
         self._auto_extend = wish.auto_extend
-        self._extension: Call | None = None  # the latest
-        self._extended_at = 0.0  # sending of the latest that was answered
-        self._extend_at = call.base + self._lease / 3 if wish.auto_extend else 0.0  # 0 = not by itself
-        self._max_until = now() + wish.max_hold if wish.auto_extend else 0.0  # 0 = no bound
+        self._renewing = False
+        self._next_renewal = 0.0  # the earliest start of a renewal after one has failed
         self._timer: asyncio.TimerHandle | None = None
+        self._binding: Binding | None = None  # of a bound lock
         self._carriers: set[Connection] = set()  # the connections that a tied lock may be on
         self._drops = 0  # how many of them have ended
-        self._adrift = False  # a tied lock that looks for another connection
+        self._detached = False  # a tied lock that has to be reattached
         self._owed = False  # released in vain: the next release tries again
         self._unsure = False  # a release was sent whose outcome nobody knows
 
         self._report("granted")
-        self._bound_hold()
         core.register(self)
         self._arm()
-        self._add_carrier(call.connection)
+        if self.is_tied:
+            self._carriers.add(call.connection)
+            self._bind(call.binding)
+            if call.binding.closed:  # since the grant was read
+                self.cast_off(call.connection)
 
     def _report(self, kind: EventKind, error: Exception | None = None) -> None:
         report(self.core.config.observer, kind, key=self.key, token=self.token, error=error)
 
     @property
+    def until(self) -> float:
+        return self._lease.until
+
+    @property
     def held(self) -> bool:
         """Looks at the clock itself: a process that was stopped beyond `until` hears of it from the first call."""
-        return self.ended is None and now() < self.until
+        return self.ended is None and now() < self._lease.until
 
     @property
     def tokens(self) -> dict[str, int]:
@@ -77,7 +84,7 @@ class Hold:
 
     def check(self) -> None:
         """Raises if the lock is not held."""
-        if self.ended is None and now() >= self.until:
+        if self.ended is None and now() >= self._lease.until:
             self._expire()
         if self.ended is not None:
             raise self.ended.with_traceback(None)
@@ -91,16 +98,22 @@ class Hold:
             self._report("lost", error)
             self._owner._lost(error)
 
+    def lose_and_release(self, reason: str) -> None:
+        """Ends a lock that the server may still hold."""
+        self.core.give_back(self._wish, self.token)
+        self.lose(reason)
+
     def _end(self, error: _errors.NotHeldError) -> None:
         self.ended = error
         self.core.forget(self)
         if self._timer is not None:
             self._timer.cancel()
+        if self._binding is not None:
+            self._binding.remove(self)
 
     def _expire(self) -> None:
-        if self._max_until and self.until >= self._max_until:
-            self.core.give_back(self._wish, self.token)  # the server's lease may run on
-            self.lose(_errors.HELD_TOO_LONG)
+        if self._lease.is_final:
+            self.lose_and_release(_errors.HELD_TOO_LONG)
         else:
             self.lose(_errors.EXPIRED)
 
@@ -115,8 +128,8 @@ class Hold:
             self.lose(_errors.LOST_REASONS.get(push.reason, _errors.DENIED))
 
     async def release(self) -> None:
-        """Gives the lock back. It counts as released from the call on. A cancellation does not cut the release short:
-        it goes on in the background."""
+        """Releases the lock. It counts as released from the start of the call. After a cancellation the release is retried
+        in the background, or by the next call if the ticket is the caller's."""
         if not self._owed:
             try:
                 self.check()
@@ -134,6 +147,7 @@ class Hold:
                 await self.core.release(self._wish.raw_key, self.token, trip, self._unsure, named=self._wish.is_named)
             self._report("released")
         except asyncio.CancelledError:
+            self._owed, self._unsure = self._wish.is_named, True
             self.core.give_back(self._wish, self.token)
             raise
         except _errors.NotHeldError:
@@ -149,110 +163,118 @@ class Hold:
         if self.ended is None:
             self._end(_errors.NotHeldError(f"lock {self.key!r} was released before"))
             self._report("released")
-            self.core.give_back(self._wish, self.token)
+            self.core.decline(self._wish, self.token, self._granted_on)
 
-    # Its lease.
+    # Renewal: automatic extension and reattachment.
 
     def set_auto_extend(self, on: bool) -> None:
         if on != self._auto_extend:
             self._auto_extend = on
-            self._extend_at = self.until - self._lease * 2 / 3 if on else 0.0
             self._arm()
 
-    def _bound_hold(self) -> None:
-        """Ends the lock with its longest hold."""
-        if self._max_until and self.until >= self._max_until:
-            self.until, self._extend_at = self._max_until, 0.0
+    @property
+    def _extend_at(self) -> float:
+        return self._lease.renew_at if self._auto_extend else math.inf
+
+    @property
+    def _renew_at(self) -> float:
+        return math.inf if self._renewing else max(0.0 if self._detached else self._extend_at, self._next_renewal)
 
     def _arm(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
         if self.ended is None:
-            due = min(self._extend_at or self.until, self.until)
+            due = self._lease.until
+            if self._auto_extend or self._detached:
+                due = min(due, self._renew_at)
             self._timer = self.core.loop.call_later(max(due - now(), 0), self._ring)
 
     def _ring(self) -> None:
-        if now() >= self.until:
+        time = now()
+        if time >= self.until:
             self._expire()
             return
-        if self._extend_at and now() >= self._extend_at:
-            self._extend_at = 0.0
-            self.core.ensure(self._keep)
+        if time >= self._renew_at:
+            self._renewing, self._next_renewal = True, time + RETRY_EVERY
+            if not self.core.gone:
+                self.core.spawn(self._renew()).add_done_callback(self._renewed)
         self._arm()
 
-    async def _keep(self) -> None:
-        """Extends the lock by itself."""
-        lease_ms = self._lease_ms
-        left = self._max_until - now()
-        if self._max_until and left < self._lease:
-            lease_ms = max(1, int(left * 1000) + 1)
-        try:
-            await self.extend(lease_ms, self._retry_time)
-        except _errors.NotHeldError:
-            pass  # whoever holds it has been told
-        except _errors.HoldfastError:
-            self._extend_at = now() + self._retry_time if self._auto_extend else 0.0
-            self._arm()
+    async def _renew(self) -> None:
+        """Tries for a limited time, so that a lock that ends during an outage does not keep its task."""
+        trip = Trip(self.core.roster, min(self.until, now() + NO_ACTIVE_TIME), patient=True)
+        trip.timeout = min(max(self._lease.length / 6, MIN_TRY_TIME), TRY_TIME)  # it need not double: late responses count
+        with suppress(_errors.HoldfastError):
+            await trip.repeat(partial(self._try_renewal, trip))
+            self._next_renewal = 0.0
 
-    @property
-    def _retry_time(self) -> float:
-        """How long an extension by itself waits for its answer: there must be time for another."""
-        return min(max(self._lease / 6, 0.01), TRY_TIME)
+    def _renewed(self, _: object) -> None:
+        """Also runs if the program cancels all tasks."""
+        self._renewing = False
+        self._arm()
 
-    async def extend(self, lease_ms: int, patience: float = TRY_TIME) -> None:
-        """Sets the lease from now on, trying until the lock is lost. It is never taken anew. After `patience` seconds
-        without an answer another connection is asked as well."""
-        async with self._turn:
-            began = now()
-            trip = Trip(self.core.roster, patient=True)
-            with self.core.calling():
-                while True:
-                    self.check()
-                    trip.until = self.until
-                    try:
-                        call = self._ask(await trip.route(), lease_ms)
-                        await call.wait(min(call.sent + patience, self.until))
-                        if self._extended_at >= began:
-                            return
-                        self.check()
-                        await trip.retry(call)
-                    except _errors.NoActiveError:
-                        self.check()
-                        raise
+    async def _try_renewal(self, trip: Trip, connection: Connection) -> Call | None:
+        """Sends what is due, if anything still is."""
+        self.check()
+        if now() >= self._extend_at:  # an extension reattaches the lock as well
+            lease_ms, left_ms = self._lease_ms, (self._lease.max_until - now()) * 1000
+            if left_ms < (lease_ms or connection.welcome.default_lease_ms):
+                lease_ms = max(1, int(left_ms) + 1)
+            call = self._send_extension(connection, lease_ms, shorten=False)
+        elif self._detached:
+            call = self._send_reattachment(connection)
+        else:
+            return None
+        await trip.answer(call)
+        return None if call.decision else call
 
-    def _ask(self, connection: Connection, lease_ms: int) -> Call:
-        until = now() + (lease_ms or connection.welcome.default_lease_ms) / 1000
-        if until < self.until:  # right whether or not the shorter lease comes to stand
-            self.until = until
-            self._arm()
-        self._add_carrier(connection)
-        call = self._extension = connection.extend(self._wish.raw_key, self.token, lease_ms)
-        call.on_answer = partial(self._extended, lease_ms)
+    # Extensions.
+
+    async def extend(self, lease_ms: int) -> None:
+        """Sets the lease from now on, trying until the lock is lost. It never reacquires the lock."""
+        trip = Trip(self.core.roster, self.until, patient=True)
+        shorten: bool | None = None  # decided once, because the first try caps `until`
+
+        async def attempt(connection: Connection) -> Call | None:
+            nonlocal shorten
+            self.check()
+            if shorten is None:
+                shorten = now() + (lease_ms or connection.welcome.default_lease_ms) / 1000 < self.until
+            call = self._send_extension(connection, lease_ms, shorten)
+            trip.until = self.until
+            await trip.answer(call)
+            self.check()
+            return None if call.decision else call
+
+        with self.core.calling():
+            self.check()
+            try:
+                await trip.repeat(attempt)
+            except _errors.NoActiveError:
+                self.check()
+                raise
+        self._lease_ms = lease_ms
+
+    def _send_extension(self, connection: Connection, lease_ms: int, shorten: bool) -> Call:
+        plain = shorten or not connection.has_options
+        call = connection.extend(self._wish.raw_key, self.token, lease_ms, 0 if plain else _wire.AT_LEAST)
+        extension = self._lease.sent(call, (lease_ms or connection.welcome.default_lease_ms) / 1000, plain)
+        call.on_answer = partial(self._extended, extension, self._begin_move(connection))
+        self._arm()
         return call
 
-    def _extended(self, lease_ms: int, call: Call) -> None:
-        """Acts on an answer, also on one that came late."""
-        reply = call.reply
-        if reply is None or reply.kind not in (_wire.EXTENDED, _wire.EXTEND_NOT_HELD):
+    def _extended(self, extension: Extension, drops: int, call: Call) -> None:
+        """Handles the response to an extension, however late it is."""
+        if (reply := call.decision) is None:
             return
         if reply.kind == _wire.EXTEND_NOT_HELD:
             self.lose(_errors.DENIED)
-        elif self.ended is not None:
-            if isinstance(self.ended, _errors.LockLostError):  # here, before the server heard of the extension
-                self.core.give_back(self._wish, self.token)
-        elif call.sent >= self._extended_at:  # else the lease of a later one stands
-            self._prolong(call, lease_ms, reply.lease_ms / 1000)
-        if self._extension is not None:
-            self._extension.rouse()
-
-    def _prolong(self, call: Call, lease_ms: int, lease: float) -> None:
-        self._extended_at, self._lease_ms, self._lease = call.sent, lease_ms, lease
-        self.until = call.sent + lease
-        self._report("extended")
-        if self._auto_extend:
-            self._extend_at = call.sent + lease / 3
-        self._bound_hold()
-        self._arm()
+        elif self.ended is None:
+            self._lease.extended(extension, reply.lease_ms / 1000)
+            self._confirm_move(call, drops)
+            self._report("extended")
+        elif isinstance(self.ended, _errors.LockLostError):  # it was lost here before the server heard of the extension
+            self.core.give_back(self._wish, self.token)
 
     # Its connection, if it is tied to one: bound to it, or told over it that others wait.
 
@@ -260,50 +282,52 @@ class Hold:
     def is_tied(self) -> bool:
         return bool(self._wish.flags & (_wire.BOUND | _wire.CONTENDED))
 
-    def _add_carrier(self, connection: Connection) -> None:
-        """The server moves a tied lock with every acquire or extend, whether or not its response arrives."""
+    def _begin_move(self, connection: Connection) -> int:
+        """The server moves a tied lock with every acquire or extension, whether or not its response arrives. Returns the
+        argument for `_confirm_move`."""
         if self.is_tied:
             self._carriers.add(connection)
-            if not connection.alive:
-                self.cast_off(connection)
+        return self._drops
+
+    def _confirm_move(self, call: Call, drops: int) -> None:
+        if drops == self._drops:  # otherwise the lock may have moved on to the carrier that ended
+            self._detached = False
+            if self._binding is not None and call.binding.replaces(self._binding):
+                self._bind(call.binding)
+        self._arm()
+
+    def _bind(self, binding: Binding) -> None:
+        if self._wish.flags & _wire.BOUND:
+            if self._binding is not None:
+                self._binding.remove(self)
+            self._binding = binding
+            binding.add(self)
 
     def cast_off(self, connection: Connection) -> None:
-        """Moves a tied lock away from a connection that has ended, or does not lead to the active any more."""
-        if connection not in self._carriers:
+        """Has the lock reattached if it may be on a connection that has ended or no longer leads to the active node."""
+        if connection not in self._carriers or self.ended is not None:
             return
         self._carriers.remove(connection)
         self._drops += 1
-        if not self._adrift and self.ended is None:
-            self._adrift = True
-            self.core.spawn(self._moor())
+        self._detached = True
+        binding = self._binding
+        if binding is not None and not binding.closed and not binding.connection.has_options:
+            self._bind(Binding(binding.connection, closed_proof=now()))  # an older node does not fall back to that connection
+        self._arm()
 
-    async def _moor(self) -> None:
-        """Asks for the lock by its ticket on another connection: one that is bound before the server gives it up."""
-        is_bound = bool(self._wish.flags & _wire.BOUND)
-        trip = Trip(self.core.roster, now() + BOUND_GRACE if is_bound else self.until, patient=True)
+    def _send_reattachment(self, connection: Connection) -> Call:
         wish = self._wish
         flags = wish.flags | _wire.TRY | _wire.RETRY
-        try:
-            while self.ended is None:
-                connection = await trip.route()
-                drops = self._drops
-                self._add_carrier(connection)
-                call = connection.acquire(wish.raw_key, flags, self._lease_ms, 0, wish.slots, self._ticket)
-                await trip.answer(call)
-                reply = call.reply
-                if reply is None or reply.is_moved or reply.is_error:
-                    call.on_answer = partial(self.core.refuse, wish)
-                    await trip.retry(call)
-                    continue
-                if reply.kind == _wire.GRANTED and reply.token == self.token:
-                    if drops == self._drops:  # else the lock may have moved on to the carrier that ended
-                        return
-                    continue
-                if reply.kind == _wire.GRANTED:  # the old grant had ended, and this is a new one
-                    self.core.give_back(wish, reply.token)
-                self.lose(_errors.DENIED)
-        except _errors.HoldfastError:
-            if is_bound and not self.core.roster.closing:
-                self.lose(_errors.CONNECTION_LOST)
-        finally:
-            self._adrift = False
+        call = connection.acquire(wish.raw_key, flags, self._lease_ms, 0, wish.slots, self._ticket)
+        call.on_answer = partial(self._reattached, self._begin_move(connection))
+        return call
+
+    def _reattached(self, drops: int, call: Call) -> None:
+        """Handles the response to a reattachment, however late it is."""
+        if (reply := call.decision) is None:
+            return
+        if reply.kind != _wire.GRANTED or reply.token != self.token:
+            self.core.refuse(self._wish, call)  # the old grant had ended, so this one is new
+            self.lose(_errors.DENIED)
+        elif self.ended is None:
+            self._confirm_move(call, drops)

@@ -256,7 +256,7 @@ class Lock(BaseLock):
         """Takes the lock, waiting in line for `wait` seconds at most if that is given, else as `lock` was told.
 
         Returns False if it was not granted within the wait. Without a bound it returns True or raises. A call that is
-        interrupted, or raises, leaves nothing behind: a grant that was on its way is given back.
+        interrupted, or raises, releases a late grant. With a `ticket` the key may stay held until its lease ends.
         """
         wait = self._wait_for(wait)
         try:
@@ -273,7 +273,7 @@ class Lock(BaseLock):
         self._cancel.cancel()
 
     def release(self) -> None:
-        """Gives the lock back; the next in line gets it at once. An interruption does not cut the release short.
+        """Releases the lock. If this is interrupted, the release is retried in the background, unless the lock has a `ticket`.
 
         Raises LockLostError if the lease had run out or the lock was taken away: the work was not covered.
         """

@@ -1,14 +1,18 @@
-"""The way of one request from node to node until one serves it."""
+"""The retry loop: it repeats a request until the active node has decided it."""
 
 from __future__ import annotations
 
 import math
+from collections.abc import Awaitable, Callable
+from typing import TypeVar
 
 from . import _wire
 from ._connection import Call, Connection
 from ._errors import ClosedError, HoldfastError, NoActiveError, UnauthorizedError, server_error
 from ._roster import FAILOVER_TIME, Roster
 from ._waiting import Bell, Pauses, now
+
+T = TypeVar("T")
 
 # For how long nodes may answer without serving before a request is given up:
 # several times what a failover takes. An acquire that was to wait for less gives
@@ -42,9 +46,12 @@ class Trip:
         patient: bool = False,
         last: bool = False,
         excused: bool = False,
+        acquiring: bool = False,
     ) -> None:
         self.until = until  # ends the trip; None = nothing does
+        self.timeout = 0.0  # of each try; 0 = TRY_TIME, doubling
         self._roster = roster
+        self._acquiring = acquiring  # a limit ends it, and an unavailable node is asked again with backoff
         self._search = NO_ACTIVE_TIME if wait is None else min(max(wait, FAILOVER_TIME), NO_ACTIVE_TIME)
         self._patient = patient  # failures do not end it
         self._last = last  # the closing of the client does not, as long as a node is connected
@@ -59,10 +66,43 @@ class Trip:
         self._anew = 0.0  # when its patience began anew because this process stood still; 0 = it has not, and may once
         self._seen = self._roster.failures
 
+    async def repeat(self, attempt: Callable[[Connection], Awaitable[Call | T]]) -> T:
+        """Calls `attempt` with a connection to the active node until it has a result. To be called again, `attempt`
+        returns its request instead."""
+        while True:
+            outcome = await attempt(await self._route())
+            if not isinstance(outcome, Call):
+                return outcome
+            await self.prepare_retry(outcome)
+
+    async def prepare_retry(self, call: Call) -> None:
+        """Waits until the try after `call` is due. Raises if there is to be none."""
+        reply, pause = call.reply, RETRY_EVERY
+        if self._acquiring and now() - call.sent >= (STEADY_DROPPED if reply is None else STEADY_MOVED):
+            self._restart()
+        if not call.done:
+            pause = min(pause, self._try_time)
+            self._late += 1
+            call.connection.doubt()
+        elif reply is None:
+            return await self._dropped()
+        elif not reply.is_error:
+            return  # after a redirect the roster knows where to go
+        elif self._acquiring and reply.code == _wire.UNAVAILABLE:
+            return await self._back_off(reply)
+        elif self._acquiring or reply.code not in (_wire.LIMIT, _wire.UNAVAILABLE):
+            raise server_error(reply)
+        await self._sleep(self._roster.closed, max(call.sent + pause - now(), 0))
+
+    @property
+    def _try_time(self) -> float:
+        """How long a request waits for its response. It doubles, or a network slower than the first try would never be
+        heard."""
+        return self.timeout or TRY_TIME * (1 << min(self._late, 8))
+
     async def answer(self, call: Call) -> None:
-        """Waits until call is answered, or it is time to try elsewhere. That takes twice as long each time, or a network
-        slower than the first would never be heard."""
-        late = call.sent + TRY_TIME * (1 << min(self._late, 8))
+        """Waits until call is answered, or it is time to try elsewhere."""
+        late = call.sent + self._try_time
         until = late if self.until is None else min(late, self.until)
         if not await call.wait(until):
             self._excuse(until)
@@ -75,7 +115,7 @@ class Trip:
         self.until = max(self.until, now() + TRY_TIME)
         return True
 
-    async def route(self) -> Connection:
+    async def _route(self) -> Connection:
         """Returns a usable connection, waiting for one where there is none."""
         while True:
             connection = self._roster.pick()
@@ -131,28 +171,13 @@ class Trip:
             return False
         return await bell.wait(until)
 
-    async def pause(self) -> None:
-        """Lets a moment pass before a node is asked again that serves nobody for now."""
-        self._judge(True)
-        await self._sleep(self._roster.closed, self._pauses.next())
-
-    async def go_on(self, call: Call) -> None:
-        """Prepares the next try after one that was not served. Raises if there is to be none."""
-        reply = call.reply
-        steady = STEADY_DROPPED if reply is None else STEADY_MOVED
-        if now() - call.sent >= steady:
-            self._restart()
-        if reply is None:
-            await self._dropped()
-        elif reply.is_moved:
-            pass  # the roster knows where to go
-        elif reply.code == _wire.UNAVAILABLE:
-            try:
-                await self.pause()
-            except NoActiveError:
-                raise server_error(reply) from None
-        else:
-            raise server_error(reply)
+    async def _back_off(self, refusal: _wire.Reply) -> None:
+        """Waits before an unavailable node is asked again. Raises its refusal if it has been unavailable for too long."""
+        try:
+            self._judge(True)
+            await self._sleep(self._roster.closed, self._pauses.next())
+        except NoActiveError:
+            raise server_error(refusal) from None
 
     async def _dropped(self) -> None:
         """Counts a connection that was lost with the request, and fails once as many have been as are registered.
@@ -163,20 +188,3 @@ class Trip:
             raise self.in_vain()
         if self._roster.pick() is not None:
             await self._sleep(self._roster.closed, DROP_PAUSE)
-
-    async def retry(self, call: Call) -> None:
-        """Prepares the next try of a release or an extension: those are retried at an even pace as long as their node
-        lives. Raises the node's error if repeating would not change it."""
-        reply = call.reply
-        if not call.done:
-            self._late += 1
-            call.connection.doubt()
-        elif reply is not None and reply.is_moved:
-            await self.go_on(call)
-            return
-        elif reply is None:  # there may be a next active in a moment
-            await self._dropped()
-            return
-        elif reply.code not in (_wire.LIMIT, _wire.UNAVAILABLE):
-            raise server_error(reply)
-        await self._sleep(self._roster.closed, max(call.sent + RETRY_EVERY - now(), 0))

@@ -7,6 +7,7 @@ here waits or keeps state. docs/protocol.md has the tables that this follows.
 from __future__ import annotations
 
 import struct
+from contextlib import suppress
 from dataclasses import dataclass
 
 VERSION = 1
@@ -18,6 +19,14 @@ U32 = 0xFFFF_FFFF
 
 # Flags of an acquire.
 TRY, RETRY, SHARED, BOUND, CONTENDED = 1, 2, 4, 8, 16
+
+# Options of an extension and a release. A node without FEATURE_OPTIONS ignores them.
+AT_LEAST = 1  # never shorten the lease
+CONDITIONAL = 2  # release only if no other request was told of the grant
+
+# Features in a welcome. They describe one node, so they count only for requests on that connection.
+FEATURE_OPTIONS = 1  # it honours options, states its grace, and keeps a bound grant while any of its connections is open
+FEATURE_LOSSLESS = 2  # no failover or restart undoes an answered release
 
 # What a reply is: its op and its status. A push has no status.
 WELCOME = "HA"
@@ -39,6 +48,7 @@ _U32 = struct.Struct(">I")
 _U64 = struct.Struct(">Q")
 _LOST = struct.Struct(">Qc")
 _LIMITS = struct.Struct(">HII")
+_FEATURES = struct.Struct(">II")
 
 
 class FrameError(ValueError):
@@ -80,12 +90,12 @@ def acquire(id: int, key: bytes, flags: int, lease_ms: int, wait_ms: int, slots:
     return _frame(b"A", flags, id, key, _ACQUIRE.pack(lease_ms, wait_ms, slots, ticket))
 
 
-def release(id: int, key: bytes, token: int) -> bytes:
-    return _frame(b"R", 0, id, key, _U64.pack(token))
+def release(id: int, key: bytes, token: int, options: int = 0) -> bytes:
+    return _frame(b"R", 0, id, key, _U64.pack(token) + (bytes([options]) if options else b""))
 
 
-def extend(id: int, key: bytes, token: int, lease_ms: int) -> bytes:
-    return _frame(b"E", 0, id, key, _GRANT.pack(token, lease_ms))
+def extend(id: int, key: bytes, token: int, lease_ms: int, options: int = 0) -> bytes:
+    return _frame(b"E", 0, id, key, _GRANT.pack(token, lease_ms) + (bytes([options]) if options else b""))
 
 
 def cancel(id: int, target: int) -> bytes:
@@ -123,6 +133,9 @@ class Reply:
     default_lease_ms: int = 0
     max_lease_ms: int = 0
     software: str = ""
+    http: str = ""
+    features: int = 0
+    grace_ms: int = 0
 
     @property
     def is_error(self) -> bool:
@@ -203,7 +216,10 @@ def _read_welcome(reply: Reply, raw: bytes) -> None:
     reply.active, at = _text(raw, at)
     reply.max_key, reply.default_lease_ms, reply.max_lease_ms = _LIMITS.unpack_from(raw, at)
     reply.software, at = _text(raw, at + _LIMITS.size)
-    reply.active_node, _ = _text(raw, at)
+    reply.active_node, at = _text(raw, at)
+    with suppress(struct.error, FrameError):  # an older node's welcome ends before or after `http`
+        reply.http, at = _text(raw, at)
+        reply.features, reply.grace_ms = _FEATURES.unpack_from(raw, at)
 
 
 def _text(raw: bytes, at: int) -> tuple[str, int]:

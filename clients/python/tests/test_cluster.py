@@ -11,12 +11,9 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any, TypeVar
 
 import holdfast
-from holdfast import _hold
 from nodes import PATIENCE, Cluster
 
 WAITERS = 20
-
-_hold.BOUND_GRACE = 20  # as the nodes' grace is longer than the default, too
 
 T = TypeVar("T")
 

@@ -20,8 +20,8 @@ ENCODERS: dict[str, Callable[[Any], bytes]] = {
     "A": lambda f: _wire.acquire(
         f["id"], f["key"].encode(), f["flags"], f["lease_ms"], f["wait_ms"], f["slots"], bytes.fromhex(f["ticket"])
     ),
-    "R": lambda f: _wire.release(f["id"], f["key"].encode(), int(f["token"])),
-    "E": lambda f: _wire.extend(f["id"], f["key"].encode(), int(f["token"]), f["lease_ms"]),
+    "R": lambda f: _wire.release(f["id"], f["key"].encode(), int(f["token"]), f.get("options", 0)),
+    "E": lambda f: _wire.extend(f["id"], f["key"].encode(), int(f["token"]), f["lease_ms"], f.get("options", 0)),
     "C": lambda f: _wire.cancel(f["id"], f["target"]),
     "P": lambda f: _wire.ping(f["id"]),
 }

@@ -1,0 +1,69 @@
+"""Computes until when a lock is known to be held.
+
+An at-least extension never shortens the lease, so it does no harm whenever it arrives. A plain one (a deliberate
+shortening, or any extension sent to an older node) replaces the lease, and one that is unanswered may arrive after any
+later request. Therefore:
+
+- Sending a plain extension caps `until` at its length from now.
+- A response raises `until` to the sending of its request plus its limit: the shortest of its own length and those of
+  all plain extensions that were unanswered at any time since.
+- A request whose connection dropped, or that is in doubt, stays unanswered for ever.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+
+from ._connection import Call
+
+
+@dataclass(slots=True)
+class Extension:
+    """One sending of an extension. Times are in seconds."""
+
+    call: Call
+    cap: float  # to which it can shorten the lease; infinite for an at-least extension
+    limit: float  # the most that its response can prove
+
+
+class Lease:
+    """The client's conservative view of one grant's lease."""
+
+    __slots__ = ("_dropped", "_in_flight", "length", "max_until", "until")
+
+    def __init__(self, start: float, length: float, max_until: float) -> None:
+        self.until = min(start + length, max_until)
+        self.length = length  # that `until` was last computed from
+        self.max_until = max_until  # the end of the longest hold
+        self._in_flight: list[Extension] = []
+        self._dropped = math.inf  # the shortest plain extension that will never be answered
+
+    @property
+    def is_final(self) -> bool:
+        """Whether it has reached the end of the longest hold."""
+        return self.until >= self.max_until
+
+    @property
+    def renew_at(self) -> float:
+        """When an automatic extension is due."""
+        return math.inf if self.is_final else self.until - self.length * 2 / 3
+
+    def sent(self, call: Call, length: float, plain: bool) -> Extension:
+        """Records an extension. It must be called before the request is written."""
+        unknown = (other.cap for other in self._in_flight if other.call.done and other.call.outcome_unknown)
+        self._dropped = min([self._dropped, *unknown])
+        self._in_flight = [other for other in self._in_flight if not other.call.done]
+        extension = Extension(call, length if plain else math.inf, min(length, self._dropped))
+        for other in self._in_flight:
+            extension.limit = min(extension.limit, other.cap)
+            other.limit = min(other.limit, extension.cap)
+        self._in_flight.append(extension)
+        if call.sent + extension.cap < self.until:
+            self.until, self.length = call.sent + length, length
+        return extension
+
+    def extended(self, extension: Extension, granted: float) -> None:
+        """Records that the server has executed an extension."""
+        self.length = min(extension.limit, granted)
+        self.until = min(max(self.until, extension.call.sent + self.length), self.max_until)

@@ -1,0 +1,115 @@
+"""What the client releases without being asked, and what it must leave alone."""
+
+from __future__ import annotations
+
+import asyncio
+
+import holdfast
+from simulated import SimulatedNode, SimulatedTest
+
+TICKET = b"0123456789abcdef"
+CONDITIONAL = 2
+
+
+class CallersTicket(SimulatedTest):
+    """A later call with the same ticket may hold the grant, whatever became of this one."""
+
+    async def assert_left_alone(self, node: SimulatedNode) -> None:
+        acquires = node.requests("A")
+        node.hook = lambda _: False
+        await asyncio.sleep(20)
+        self.assertEqual(node.requests("AR"), acquires)
+
+    async def test_failed_acquire(self) -> None:
+        client, node = await self.connect()
+        node.intercept("A", lambda request: request.link.cut(), times=2)
+        with self.assertRaises(holdfast.NoActiveError):
+            await client.lock("jobs", ticket=TICKET).acquire(wait=0)
+        await self.assert_left_alone(node)
+
+    async def test_longest_hold(self) -> None:
+        client, node = await self.connect()
+        lock = client.lock("jobs", ticket=TICKET, auto_extend=True, max_hold=1)
+        await lock.acquire()
+        self.assert_about(await self.held_for(lock), 1)
+        await self.assert_left_alone(node)
+
+    async def test_expiry_and_a_late_extension(self) -> None:
+        client, node = await self.connect()
+        lock = client.lock("jobs", ticket=TICKET, lease=1)
+        await lock.acquire()
+        node.intercept("E", times=-1)
+        for call in lock.extend(), lock.release():
+            with self.assertRaises(holdfast.LockLostError):
+                await call
+        node.answer(node.requests("E")[0])
+        await self.assert_left_alone(node)
+
+    async def test_silence(self) -> None:
+        client, node = await self.connect()
+        lock = client.lock("jobs", ticket=TICKET, bound=True)
+        await lock.acquire()
+        node.hook = lambda request: request.op in "AP"
+        self.assert_about(await self.held_for(lock), 4)
+        await self.assert_left_alone(node)
+
+    async def test_cancelled_release_is_left_to_the_caller(self) -> None:
+        client, node = await self.connect()
+        lock = client.lock("jobs", ticket=TICKET)
+        await lock.acquire()
+        node.intercept("R")
+        with self.assertRaises(TimeoutError):
+            await asyncio.wait_for(lock.release(), 0.1)
+        await asyncio.sleep(10)
+        self.assertEqual(len(node.requests("R")), 1)
+        await lock.release()
+        self.assertEqual(len(node.requests("R")), 2)
+
+    async def test_late_grant_gets_one_conditional_release(self) -> None:
+        for features in 0, 3:
+            with self.subTest(features=features):
+                client, node = await self.connect(features)
+                node.intercept("A")
+                with self.assertRaises(TimeoutError):
+                    await asyncio.wait_for(client.lock("jobs", ticket=TICKET).acquire(), 0.1)
+                await asyncio.sleep(2)
+                (acquire,) = node.requests("A")
+                self.assertEqual([cancel.link for cancel in node.requests("C")], [acquire.link] * 2)
+                node.intercept("R")
+                node.answer(acquire)
+                await asyncio.sleep(10)
+                releases = [(release.link, release.options) for release in node.requests("R")]
+                self.assertEqual(releases, [(acquire.link, CONDITIONAL)] if features else [])
+
+    async def test_new_grant_of_a_reattachment(self) -> None:
+        client, node = await self.connect()
+        lock = client.lock("jobs", ticket=TICKET, bound=True)
+        await lock.acquire()
+        node.token = 2
+        node.requests("A")[0].link.cut()
+        await asyncio.sleep(10)
+        self.assertFalse(lock.held)
+        releases = [(release.link, release.fields) for release in node.requests("R")]
+        self.assertEqual(releases, [(node.requests("A")[1].link, (2).to_bytes(8) + bytes([CONDITIONAL]))])
+
+    async def test_interrupted_caller(self) -> None:
+        """The client for threads abandons a grant in this way after a KeyboardInterrupt."""
+        client, node = await self.connect()
+        lock = client.lock("jobs", ticket=TICKET)
+        await lock.acquire()
+        lock._granted.abandon()
+        await client.close()
+        releases = [(release.link, release.options) for release in node.requests("R")]
+        self.assertEqual(releases, [(node.requests("A")[0].link, CONDITIONAL)])
+
+
+class Replay(SimulatedTest):
+    async def test_only_after_a_node_that_can_lose_data(self) -> None:
+        for features, replayed in (0, True), (1, True), (3, False):
+            with self.subTest(features=features):
+                client, node = await self.connect(features)
+                async with client.lock("jobs"):
+                    pass
+                node.cut_all()
+                await asyncio.sleep(10)
+                self.assertEqual((len(node.requests("A")) > 1, len(node.requests("R")) > 1), (replayed, replayed))

@@ -1,0 +1,104 @@
+"""A bound lock counts as held only while its connection is known to be open."""
+
+from __future__ import annotations
+
+import asyncio
+
+import holdfast
+from simulated import NOWHERE, Request, SimulatedTest
+
+
+class Bound(SimulatedTest):
+    async def acquire(self, client: holdfast.AsyncClient) -> holdfast.AsyncLock:
+        lock = client.lock("jobs", lease=3600, bound=True)
+        await lock.acquire()
+        return lock
+
+    async def test_lost_to_silence_within_the_grace(self) -> None:
+        for features, grace_ms, window in (3, 0, 0.8), (3, 2000, 1.6), (3, 20_000, 16), (0, 0, 4):
+            with self.subTest(features=features, grace_ms=grace_ms):
+                client, node = await self.connect(features, grace_ms)
+                lock = await self.acquire(client)
+                node.hook = lambda _: True
+                self.assert_about(await self.held_for(lock), window)
+                with self.assertRaisesRegex(holdfast.LockLostError, "its connection was lost"):
+                    await lock.release()
+
+    async def test_leaves_a_silent_connection(self) -> None:
+        """The other connection's pongs prove nothing, because it has not confirmed the grant."""
+        client, node = await self.connect()
+        lock = await self.acquire(client)
+        node.requests("A")[0].link.muted = True
+        await asyncio.sleep(30)
+        first, second = node.requests("A")
+        self.assert_about(second.at - first.at, 2)
+        self.assertTrue(lock.held)
+
+    async def test_pongs_after_a_redirect_prove_nothing(self) -> None:
+        client, node = await self.connect()
+        lock = await self.acquire(client)
+        node.intercept("A", lambda request: request.reply("M", NOWHERE), times=-1)
+        node.requests("A")[0].link.write("M\0", 0, b"", NOWHERE)
+        self.assert_about(await self.held_for(lock), 4)
+        await asyncio.sleep(2)
+        self.assertEqual(len(node.requests("R")), 1)
+
+    async def test_only_an_older_node_does_not_fall_back(self) -> None:
+        """An unanswered extension moves the lock to a connection that ends, and no reattachment is answered."""
+        for features, wanted in (0, 4), (3, 10):
+            with self.subTest(features=features):
+                client, node = await self.connect(features)
+                lock = await self.acquire(client)
+                node.hook = lambda request: request.op in "AE"
+                extension = asyncio.create_task(lock.extend(3600))
+                await asyncio.sleep(0.01)
+                extension.cancel()
+                self.assertIsNot(node.requests("E")[0].link, node.requests("A")[0].link)
+                node.requests("E")[0].link.cut()
+                self.assert_about(await self.held_for(lock, limit=10), wanted)
+
+    async def test_waiting_acquire_pings_within_the_window(self) -> None:
+        client, node = await self.connect(grace_ms=1000)
+        node.intercept("A", lambda request: asyncio.get_running_loop().call_later(2.95, node.answer, request))
+        lock = await self.acquire(client)
+        self.assertEqual((lock.held, len(node.requests("A")), len(node.requests("P"))), (True, 1, 14))
+
+    async def test_late_grant_is_confirmed_once(self) -> None:
+        for late, acquired in (1, True), (2, False):
+            with self.subTest(late=late):
+                client, node = await self.connect(grace_ms=1000)
+
+                def delay(request: Request) -> bool:
+                    if request.op == "A":
+                        node.token += 1
+                        seconds = 0.9 if len(node.requests("A")) <= late else 0
+                        asyncio.get_running_loop().call_later(seconds, node.answer, request)
+                    return request.op in "AP"
+
+                node.hook = delay
+                lock = client.lock("jobs", bound=True)
+                self.assertEqual(await lock.acquire(wait=0), acquired)
+                await asyncio.sleep(0.01)
+                self.assertEqual((len(node.requests("A")), len(node.requests("R"))), (2, int(not acquired)))
+                if acquired:
+                    self.assertEqual(lock.token, 3)
+
+    async def test_survives_a_blocked_event_loop(self) -> None:
+        for ping_in_flight in False, True:
+            with self.subTest(ping_in_flight=ping_in_flight):
+                client, node = await self.connect()
+                lock = await self.acquire(client)
+                node.intercept("P", lambda request: asyncio.get_running_loop().call_later(0.1, node.answer, request), times=-1)
+                await asyncio.sleep(1.05 if ping_in_flight else 0.5)
+                self.now += 10
+                await asyncio.sleep(10)
+                self.assertEqual((lock.held, len(node.links)), (True, 2))
+
+    async def test_blocked_event_loop_is_excused_once(self) -> None:
+        client, node = await self.connect()
+        lock = await self.acquire(client)
+        node.hook = lambda _: True
+        for held in True, False:
+            self.now += 10
+            await asyncio.sleep(0.01)
+            self.assertEqual(lock.held, held)

@@ -1,0 +1,86 @@
+"""`until` stays safe whenever an extension arrives."""
+
+from __future__ import annotations
+
+import asyncio
+
+from simulated import NOWHERE, SimulatedTest
+
+
+class Until(SimulatedTest):
+    async def test_delayed_extension(self) -> None:
+        for name, features, first, options, wanted in (
+            ("at least", 3, 20, 1, 60),
+            ("a shortening", 3, 4, 0, 4),
+            ("an older node", 0, 20, 0, 20),
+        ):
+            with self.subTest(name):
+                client, node = await self.connect(features)
+                lock = client.lock("jobs", lease=10)
+                await lock.acquire()
+                node.intercept("E")
+                await lock.extend(first)
+                await lock.extend(60)
+                self.assert_about(lock.remaining, wanted)
+                self.assertEqual([request.options for request in node.requests("E")], [options, options, features & 1])
+
+    async def test_only_an_answered_shortening_stops_limiting(self) -> None:
+        for outcome, wanted in ("answered", 60), ("redirected", 60), ("dropped", 4), ("in doubt", 4):
+            with self.subTest(outcome):
+                client, node = await self.connect()
+                lock = client.lock("jobs")
+                await lock.acquire()
+                node.intercept("E")
+                await lock.extend(4)
+                delayed = node.requests("E")[0]
+                if outcome == "answered":
+                    node.answer(delayed)
+                elif outcome == "dropped":
+                    delayed.link.cut()
+                else:
+                    delayed.reply("M", NOWHERE + bytes([outcome == "in doubt"]))
+                await asyncio.sleep(0.01)
+                for _ in range(2):
+                    await lock.extend(60)
+                    self.assert_about(lock.remaining, wanted)
+
+    async def test_shortening_limits_an_earlier_extension(self) -> None:
+        client, node = await self.connect()
+        lock = client.lock("jobs")
+        await lock.acquire()
+        node.intercept("E")
+        long = asyncio.create_task(lock.extend(3600))
+        await asyncio.sleep(0.01)
+        await lock.extend(4)
+        node.answer(node.requests("E")[0])
+        await long
+        self.assert_about(lock.remaining, 4)
+
+    async def test_late_responses_count(self) -> None:
+        client, node = await self.connect()
+        lock = client.lock("jobs", lease=3, auto_extend=True)
+        await lock.acquire()
+        node.intercept("E", lambda request: asyncio.get_running_loop().call_later(0.7, node.answer, request), times=-1)
+        await asyncio.sleep(20)
+        self.assertTrue(lock.held)
+        self.assertEqual({request.options for request in node.requests("E")}, {1})
+
+    async def test_auto_extend_follows_until(self) -> None:
+        client, node = await self.connect()
+        lock = client.lock("jobs", auto_extend=True)
+        await lock.acquire()
+        node.intercept("E", lambda request: request.link.cut())
+        await lock.extend(3)
+        await lock.extend(60)
+        await asyncio.sleep(100)
+        self.assertTrue(0 < lock.remaining <= 3, lock)
+
+    async def test_auto_extend_retries_errors_every_200_ms(self) -> None:
+        for code in 3, 6:
+            with self.subTest(code):
+                client, node = await self.connect()
+                lock = client.lock("jobs", lease=3, auto_extend=True)
+                await lock.acquire()
+                node.intercept("E", lambda request: request.refuse(code), times=-1)
+                self.assert_about(await self.held_for(lock), 3)
+                self.assertEqual(len(node.requests("E")), 10)
