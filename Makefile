@@ -8,7 +8,8 @@ SHELL := /bin/bash
 VERSION ?= $(shell git describe --tags --match 'v[0-9]*' --dirty 2>/dev/null || \
 	echo "v0.1.0-dev$$(git rev-parse --short HEAD 2>/dev/null | sed 's/^/+/')")
 TOOL := go tool -modfile=tools/go.mod
-TESTFLAGS ?=
+# Go's test cache does not see the servers and clients that tests build or start.
+TESTFLAGS ?= -count=1
 FUZZTIME ?= 5
 SEEDS ?= 20000
 MODE ?= priority
