@@ -50,7 +50,10 @@ class Binding:
         return self.connection.answered if self._closed_proof is None else self._closed_proof
 
     def close(self) -> None:
+        """Stops the window from moving, and has the locks reattached."""
         self._closed_proof = self.proof
+        for hold in self._holds:
+            hold.cast_off(self.connection)
 
     def replaces(self, old: Binding) -> bool:
         """Whether a lock that this binding has confirmed should leave `old`. A response that was long delayed must not

@@ -164,6 +164,7 @@ class Hold:
             self._end(_errors.NotHeldError(f"lock {self.key!r} was released before"))
             self._report("released")
             self.core.decline(self._wish, self.token, self._granted_on)
+            self._owed = self._unsure = self._wish.is_named  # the node may keep that grant, so the caller can still release it
 
     # Renewal: automatic extension and reattachment.
 

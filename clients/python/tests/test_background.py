@@ -98,9 +98,11 @@ class CallersTicket(SimulatedTest):
         lock = client.lock("jobs", ticket=TICKET)
         await lock.acquire()
         lock._granted.abandon()
-        await client.close()
+        await asyncio.sleep(10)
         releases = [(release.link, release.options) for release in node.requests("R")]
         self.assertEqual(releases, [(node.requests("A")[0].link, CONDITIONAL)])
+        await lock.release()
+        self.assertEqual([release.options for release in node.requests("R")], [CONDITIONAL, 0])
 
 
 class Replay(SimulatedTest):

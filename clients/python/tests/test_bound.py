@@ -34,6 +34,15 @@ class Bound(SimulatedTest):
         self.assert_about(second.at - first.at, 2)
         self.assertTrue(lock.held)
 
+    async def test_every_handle_of_a_grant_is_reattached(self) -> None:
+        client, node = await self.connect()
+        locks = [client.lock("jobs", bound=True, ticket=b"0123456789abcdef") for _ in range(2)]
+        for lock in locks:
+            await lock.acquire()
+        node.cut_all()
+        await asyncio.sleep(10)
+        self.assertEqual([lock.held for lock in locks], [True, True])
+
     async def test_pongs_after_a_redirect_prove_nothing(self) -> None:
         client, node = await self.connect()
         lock = await self.acquire(client)
