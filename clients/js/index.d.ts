@@ -1,7 +1,7 @@
 /**
  * The client of Holdfast, the distributed lock server. README.md shows how to use it.
  *
- * All times are in milliseconds. After an error from an acquire nothing is held, and nothing will be.
+ * All times are in milliseconds. After an error from an acquire nothing is held, unless it had a `ticket`.
  */
 
 declare global {
@@ -86,7 +86,8 @@ export class Lock {
   get signal(): AbortSignal;
 
   /**
-   * Sets the lease to `leaseMs` from now, longer or shorter.
+   * Sets the lease to `leaseMs` from now, longer or shorter. `remainingMs` may then be less than that, if an earlier, shorter
+   * extension went unanswered and may yet shorten the lease.
    *
    * @param leaseMs default: the server's
    */
@@ -114,13 +115,16 @@ export interface AcquireOptions {
   waitMs?: number;
   /** Extends the lock in the background at each third of its lease. Default: false; `lead`: true. */
   autoExtend?: boolean;
-  /** The longest hold with `autoExtend`; then the lock is lost, and given back. Default: 24 hours; `lead`: no bound. */
+  /** The longest hold with `autoExtend`; then the lock is lost and released. Default: 24 hours; `lead`: no bound. */
   maxHoldMs?: number;
   /** A read lock: any number of shared holders, never beside an exclusive one. Default: false. */
   shared?: boolean;
   /** A semaphore: up to so many holders. All who use the key at one time must name the same number. Default: 1. */
   slots?: number;
-  /** The server frees the key soon after the connection is lost, instead of at the end of the lease. Default: false. */
+  /**
+   * The server frees the key when its reattach grace has passed after the connection ends, instead of at the end of the
+   * lease. The lock is lost when its node has not responded for 4/5 of that grace. Default: false.
+   */
   bound?: boolean;
   /** Ends the wait; the promise is rejected with its reason. */
   signal?: AbortSignal;
@@ -134,6 +138,9 @@ export interface AcquireOptions {
   /**
    * 16 random bytes that name the attempt: whoever repeats an acquire of the key with the same ticket gets the same grant, or
    * keeps the same place in line, in another process too. Default: fresh ones for each call.
+   *
+   * Such a grant is never released in the background, because a later call may hold it. After a failed acquire, a loss or
+   * `maxHoldMs`, the key can stay held until its lease ends.
    */
   ticket?: Uint8Array;
 }
@@ -153,7 +160,10 @@ export interface ClientOptions {
   pingIntervalMs?: number;
   /** Further silence after which a connection is given up. Default: 3,000. */
   pingTimeoutMs?: number;
-  /** How long a bound lock counts as held without a connection: less than the nodes' HOLDFAST_REATTACH_GRACE. Default: 4,000. */
+  /**
+   * For older servers, which do not state their grace: how long a bound lock counts as held without a response. Keep it
+   * below their HOLDFAST_REATTACH_GRACE. Default: 4,000.
+   */
   boundGraceMs?: number;
   /** "configured": never connect to other addresses that nodes name, so that the auth token goes nowhere else. Default: "any". */
   follow?: "any" | "configured";

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { now } from "./clock.js";
 import { closedError, HoldfastError, lostError, serverError } from "./errors.js";
 import { Hold } from "./hold.js";
-import { Trip } from "./trip.js";
+import { Retry, Trip, UNAVAILABLE } from "./trip.js";
 import { BOUND, CONTENDED, RETRY, SHARED, TICKET_BYTES, TRY } from "./wire.js";
 
 /** @typedef {import("./connection.js").Answer} Answer */
@@ -12,11 +12,10 @@ import { BOUND, CONTENDED, RETRY, SHARED, TICKET_BYTES, TRY } from "./wire.js";
 /** How much later than the end of the wait the server's word of it may come. */
 const ANSWER_MS = 1000;
 
-const UNAVAILABLE = 6;
 const LIMIT = 5;
 
 /**
- * Takes a lock. After an error nothing is held, and nothing will be.
+ * Takes a lock. After an error the request is withdrawn.
  *
  * @param {import("./core.js").Core} core
  * @param {import("./options.js").Order} order
@@ -50,6 +49,7 @@ class Acquisition {
   #open = null;
   #asked = 0; // how often the request was sent
   #lost = false; // a sending was lost with its connection, or redirected in doubt
+  #confirming = false; // it has been repeated because its grant was late
 
   /**
    * @param {import("./core.js").Core} core
@@ -60,7 +60,7 @@ class Acquisition {
     const { key, leaseMs, waitMs, slots, shared, bound, ticket, onContended, signal } = order;
     this.#core = core;
     this.#order = order;
-    this.#trip = new Trip(core, { signal, waitMs, patient: patient && waitMs === Infinity });
+    this.#trip = new Trip(core, { signal, waitMs, patient: patient && waitMs === Infinity, acquiring: true });
     this.#request = {
       op: "A", key, leaseMs, slots: slots === 1 ? 0 : slots,
       flags:
@@ -77,19 +77,18 @@ class Acquisition {
 
   async run() {
     try {
-      for (;;) {
-        const hold = await this.#try();
-        if (hold) return hold;
-      }
+      return await this.#trip.repeat((connection) => this.#try(connection));
     } catch (error) {
       if (this.#open) this.#core.abandon(this.#open, null, this.#request);
       throw this.#explain(/** @type {HoldfastError} */ (error));
     }
   }
 
-  /** Sends the request to the next node. Resolves with null if there is to be another try. */
-  async #try() {
-    const connection = await this.#trip.route();
+  /**
+   * @param {Answer["connection"]} connection
+   * @returns {Promise<Hold | Retry>}
+   */
+  async #try(connection) {
     const began = now();
     // It is for the queue: however short it is, a client that has just been made may connect.
     if (!this.#asked && this.#order.waitMs > 0) this.#until = this.#trip.until = began + this.#order.waitMs;
@@ -115,29 +114,35 @@ class Acquisition {
     }
     if (outcome instanceof Hold) return this.#handOver(outcome);
     if (outcome instanceof Error) throw outcome;
-    await this.#goOn(outcome);
-    return null;
+    return outcome instanceof Retry ? outcome : this.#conclude(outcome);
   }
 
   /**
    * @param {Answer} answer
-   * @returns {Hold | HoldfastError}
+   * @returns {Hold | Retry | HoldfastError}
    */
   #granted(answer) {
-    const { since, heard } = answer;
+    const { connection, since, heard } = answer;
     const reply = /** @type {import("./wire.js").Reply} */ (answer.reply);
     const { token = 0n, leaseMs = 0 } = reply;
     const { key } = this.#order;
+    // The server may have seen the connection end, and the grace expire, since it made a grant that is this old.
+    const unconfirmed = this.#order.bound && heard >= since + connection.windowMs;
+    if (unconfirmed && !this.#confirming) {
+      this.#confirming = this.#lost = true;
+      return new Retry(answer);
+    }
     this.#open = null;
-    if (token <= Number.MAX_SAFE_INTEGER && heard < since + leaseMs) {
+    if (token <= Number.MAX_SAFE_INTEGER && !unconfirmed && heard < since + leaseMs) {
       return new Hold(this.#core, this.#order, this.#request, { ...answer, reply });
     }
-    this.#core.giveBack(this.#request, token);
+    this.#core.decline(this.#request, token, connection);
     if (token > Number.MAX_SAFE_INTEGER) {
       return new HoldfastError("SERVER", `"${key}": token ${token} is larger than a number can hold exactly`, { key });
     }
-    const cause = lostError(key, Number(token), "expired");
-    return new HoldfastError("NOT_ACQUIRED", `"${key}" not acquired: the lease was over before the grant arrived`, { cause, key });
+    const cause = lostError(key, Number(token), unconfirmed ? "disconnected" : "expired");
+    const what = unconfirmed ? "the connection was silent for too long" : "the lease was over";
+    return new HoldfastError("NOT_ACQUIRED", `"${key}" not acquired: ${what} before the grant arrived`, { cause, key });
   }
 
   /**
@@ -152,31 +157,25 @@ class Acquisition {
   }
 
   /**
-   * Prepares the next try after one that was not served, or says why there is none.
+   * Notes what a try without a grant may have left on the server. Throws if the node has decided it.
    *
    * @param {Answer} answer
+   * @returns {Retry}
    */
-  async #goOn(answer) {
+  #conclude(answer) {
     const { reply } = answer;
-    if (!reply) {
+    if (!reply || reply.inDoubt) {
       this.#lost = true;
-      return this.#trip.dropped(answer);
+    } else if (reply.status === "M") {
+      // A waiter keeps its queue position through a redirect; a try has none.
+      if (this.#order.waitMs === 0 && !this.#lost) this.#open = null;
+    } else if (reply.status !== "X") {
+      this.#open = null;
+      throw this.#notGranted(reply.status === "C" ? this.#withdrawn() : undefined);
+    } else if (reply.code !== UNAVAILABLE && (reply.code !== LIMIT || this.#asked === 1)) {
+      this.#open = null; // a limit can apply before the ticket of an earlier sending is looked up
     }
-    switch (reply.status) {
-      case "M":
-        if (reply.inDoubt) this.#lost = true;
-        // A try has no place in line that another node could know of.
-        if (this.#order.waitMs === 0 && !this.#lost) this.#open = null;
-        return void this.#trip.redirect(answer);
-      case "X":
-        if (reply.code === UNAVAILABLE) return this.#trip.pause();
-        // A limit may be met before anybody looks for what an earlier sending has left.
-        if (reply.code !== LIMIT || this.#asked === 1) this.#open = null;
-        throw serverError(reply, this.#order.key);
-      default:
-        this.#open = null;
-        throw this.#notGranted(reply.status === "C" ? this.#withdrawn() : undefined);
-    }
+    return new Retry(answer);
   }
 
   /** Why a node may withdraw an acquire that nobody has aborted. */

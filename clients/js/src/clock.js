@@ -69,7 +69,7 @@ export class Alarm {
   #at = Infinity;
   #cancel = () => {};
 
-  /** @param {() => void} ring */
+  /** @param {(due: number) => void} ring */
   constructor(ring) {
     this.#ring = ring;
   }
@@ -81,7 +81,7 @@ export class Alarm {
     this.#at = at;
     this.#cancel = after(at - now(), () => {
       this.#at = Infinity;
-      this.#ring();
+      this.#ring(at);
     });
   }
 

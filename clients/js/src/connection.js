@@ -1,6 +1,7 @@
+import { Binding, windowOf } from "./binding.js";
 import { Alarm, now } from "./clock.js";
 import { Latest } from "./latest.js";
-import { encodeRequest, TRY } from "./wire.js";
+import { BOUND, encodeRequest, FEATURE_LOSSLESS, FEATURE_OPTIONS, TRY } from "./wire.js";
 
 /** @typedef {import("./wire.js").Request} Request */
 /** @typedef {import("./wire.js").Reply} Reply */
@@ -60,6 +61,10 @@ export class Connection {
   /** Known not to be the active. The roster's. */
   standby = false;
   ended = false;
+  /** The sending of the latest request that was answered. */
+  answered;
+  /** For the bound locks that it confirms from now on. */
+  binding = new Binding(this);
 
   #socket;
   #reader;
@@ -69,15 +74,15 @@ export class Connection {
   #lastId = 0;
   /** @type {Buffer[]} */
   #unsent = [];
-  #latest = new Latest();
+  #latest; // null if the node cannot lose a release
   /** @type {Events} */
   #events = { pushed() {}, served() {}, silent() {}, ended() {} };
 
-  #answered; // the sending of the latest request that was answered: the node lived then
   #heard; // when anything came last
   #pinged = 0; // the sending of the latest ping
+  #resumed = 0; // when a blocked event loop last restarted the ping timeout
   #silenceMs; // after which a ping is due
-  #alarm = new Alarm(() => this.#tend());
+  #alarm = new Alarm((due) => this.#tend(due));
 
   /**
    * @param {object} made
@@ -96,7 +101,12 @@ export class Connection {
     this.address = address;
     /** What tells nodes apart: a node may have several addresses. */
     this.name = welcome.node || address;
-    this.#answered = sent;
+    const { features = 0, graceMs = 0 } = welcome;
+    this.hasOptions = (features & FEATURE_OPTIONS) !== 0;
+    /** For how long a response proves that a bound lock is held. */
+    this.windowMs = this.hasOptions ? windowOf(graceMs) : settings.boundGraceMs;
+    this.#latest = features & FEATURE_LOSSLESS ? null : new Latest();
+    this.answered = sent;
     this.#heard = now();
     this.#silenceMs = settings.pingIntervalMs;
   }
@@ -114,7 +124,7 @@ export class Connection {
     });
     this.#socket.on("error", (error) => this.end(error));
     this.#socket.on("close", () => this.end(new Error("the node closed the connection")));
-    this.#alarm.set(this.#answered + this.#silenceMs);
+    this.#alarm.set(this.answered + this.#silenceMs);
     this.#read(); // what came right behind the welcome
     if (this.#socket.destroyed) this.end(new Error("the node closed the connection"));
   }
@@ -130,7 +140,11 @@ export class Connection {
 
   /** @param {Reply} reply */
   #take(reply) {
-    if (reply.status === "M" || reply.op === "M") this.#latest.clear(); // whoever hands over has told everything
+    if (reply.status === "M" || reply.op === "M") {
+      this.#latest?.clear(); // a node that steps down has replicated everything
+      this.binding.close();
+      this.binding = new Binding(this);
+    }
     if (reply.status === "") {
       this.#events.pushed(reply);
       return;
@@ -141,10 +155,10 @@ export class Connection {
       throw new Error(`an answer (${reply.op}${reply.status}) to nothing that was asked`);
     }
     this.#calls.delete(reply.id);
-    this.#answered = Math.max(this.#answered, call.sent);
+    this.answered = Math.max(this.answered, call.sent);
     if (isService(reply)) this.#events.served();
-    if (isRepeatable(call.request, reply)) this.#latest.add({ key: call.key, request: call.request, at: this.#heard });
-    call.settle({ connection: this, reply, sent: call.sent, since: this.#answered, heard: this.#heard });
+    if (isRepeatable(call.request, reply)) this.#latest?.add({ key: call.key, request: call.request, at: this.#heard });
+    call.settle({ connection: this, reply, sent: call.sent, since: this.answered, heard: this.#heard });
   }
 
   /**
@@ -201,7 +215,7 @@ export class Connection {
    * @param {Call} call
    */
   answeredSince(call) {
-    return this.#answered > call.sent;
+    return this.answered > call.sent;
   }
 
   /** Has a ping sent soon: something was not answered in time. */
@@ -214,9 +228,16 @@ export class Connection {
    *
    * @param {Request} request
    */
-  #silenceOf({ op, leaseMs }) {
+  #silenceOf({ op, leaseMs, flags = 0 }) {
     if (op !== "A") return Infinity;
-    return Math.max(1, Math.min((leaseMs || this.welcome.defaultLeaseMs || 0) / 3, WAITING_SILENCE_MS));
+    const boundMs = flags & BOUND ? this.windowMs / 4 : Infinity;
+    return Math.max(1, Math.min((leaseMs || this.welcome.defaultLeaseMs || 0) / 3, boundMs, WAITING_SILENCE_MS));
+  }
+
+  /** Sends a ping. The timeout of an earlier one keeps running. */
+  pingNow() {
+    if (this.#silent) this.send({ op: "P" }, () => {});
+    else this.#ping();
   }
 
   /** @param {number} ms */
@@ -226,7 +247,7 @@ export class Connection {
   }
 
   #pingDue() {
-    return Math.max(this.#answered, this.#pinged) + this.#silenceMs;
+    return Math.max(this.answered, this.#pinged) + this.#silenceMs;
   }
 
   /** Whether nothing has been heard since the latest ping. */
@@ -234,9 +255,13 @@ export class Connection {
     return this.#pinged > this.#heard;
   }
 
-  /** Does what is due. */
-  #tend() {
+  /** @param {number} due when the alarm was to ring */
+  #tend(due) {
     if (this.ended) return;
+    if (this.#silent && now() - due > PATIENT_SILENCE_MS && this.#resumed <= this.#heard) {
+      // The event loop was blocked, so the node may have had no chance to respond. The timeout restarts once.
+      this.#pinged = this.#resumed = now();
+    }
     if (this.#silent) this.#bearSilence(now() - this.#pinged);
     else if (now() >= this.#pingDue()) this.#ping();
     else this.#alarm.set(this.#pingDue());
@@ -246,11 +271,7 @@ export class Connection {
   #bearSilence(silentMs) {
     const left = this.#settings.pingTimeoutMs - silentMs;
     if (left <= 0) {
-      // After a turn that took seconds the answer may lie in the socket: timers come before sockets are read.
-      setImmediate(() => {
-        if (this.#silent) this.end(new Error(`nothing heard for ${this.#settings.pingTimeoutMs} ms after a ping`));
-        else this.#tend();
-      });
+      this.end(new Error(`nothing heard for ${this.#settings.pingTimeoutMs} ms after a ping`));
       return;
     }
     const early = PATIENT_SILENCE_MS - silentMs;
@@ -283,17 +304,18 @@ export class Connection {
     this.ended = true;
     this.#alarm.set(Infinity);
     this.#socket.destroy();
+    this.binding.close();
     this.#events.ended(reason);
     const calls = [...this.#calls.values()];
     this.#calls.clear();
     for (const call of calls) {
-      call.settle({ connection: this, reply: null, sent: call.sent, since: this.#answered, heard: this.#heard });
+      call.settle({ connection: this, reply: null, sent: call.sent, since: this.answered, heard: this.#heard });
     }
   }
 
   /** The releases and turns that may be unknown to the next active. */
   get unknown() {
-    return this.#latest.unknown(this.#heard);
+    return this.#latest?.unknown(this.#heard) ?? [];
   }
 
   get pending() {

@@ -2,7 +2,7 @@ import { after, now } from "./clock.js";
 import { closedError } from "./errors.js";
 import { Roster } from "./roster.js";
 import { PASSING, TRY_MS, Trip } from "./trip.js";
-import { CONTENDED, RETRY, TRY } from "./wire.js";
+import { CONDITIONAL, CONTENDED, RETRY, TRY } from "./wire.js";
 
 /** @typedef {import("./hold.js").Hold} Hold */
 /** @typedef {import("./connection.js").Connection} Connection */
@@ -20,6 +20,12 @@ const REPEATED_TOGETHER = 64;
 
 /** After how long it is looked first whether a lock has been let go. */
 const HELD_PAUSE_MS = 10;
+
+/**
+ * When an unanswered acquire is cancelled once more: a node whose responses wait for a standby may say "nothing pending" of
+ * one that it has only just queued.
+ */
+const RECANCEL_MS = 200;
 
 /** What the parts of one client share: its nodes, its locks, and what is under way. */
 export class Core {
@@ -161,7 +167,7 @@ export class Core {
     const trip = new Trip(this, { until, patient: true, background, excused: true });
     trip.unsure = unsure;
     try {
-      const { reply } = await trip.ask({ op: "R", key, token, named });
+      const reply = await trip.ask({ op: "R", key, token, named });
       return { held: reply.status === "R" || trip.unsure };
     } finally {
       trip.end();
@@ -171,28 +177,58 @@ export class Core {
   // What must not stay behind: a lock that nobody asked for any more.
 
   /**
-   * Gives a grant back in the background. What can't be given back ends with its lease.
+   * Releases a grant in the background, unless its ticket is the caller's: a later call, in any process, may hold that
+   * grant. If it is not released, its lease ends it.
    *
    * @param {Asked} asked
    * @param {bigint} token
    */
   giveBack(asked, token) {
-    this.#leave(this.release(asked, token, { background: true }).then(() => {}));
+    if (!asked.named) this.#leave(this.release(asked, token, { background: true }));
   }
 
   /**
-   * Sees to it that an attempt that was given up does not end in a lock: it is cancelled, and if its connection can't tell
-   * what became of it, the others are asked by its ticket.
+   * Releases a grant that arrived on `connection` and that no caller will use. For a caller's ticket this is one
+   * conditional release, which the node ignores if it has told another request of the grant.
+   *
+   * @param {Asked} asked
+   * @param {bigint} token
+   * @param {Connection} connection
+   */
+  decline(asked, token, connection) {
+    if (!asked.named) return this.giveBack(asked, token);
+    if (connection.ended || !connection.hasOptions) return;
+    this.#leave(linger(connection.send({ op: "R", key: asked.key, token, named: true, options: CONDITIONAL }, () => {}), TRY_MS));
+  }
+
+  /**
+   * Declines the grant, if any, of an acquire that nobody waits for. A grant that this client holds or is releasing is left
+   * to its holder.
+   *
+   * @param {Asked} asked
+   * @param {import("./connection.js").Answer} answer
+   */
+  refuse(asked, { connection, reply }) {
+    if (reply?.status !== "A") return;
+    const { token = 0n } = reply;
+    if (!this.holds.has(token) && !this.releasing.has(token)) this.decline(asked, token, connection);
+  }
+
+  /**
+   * Keeps an acquire that was given up from ending in a lock.
    *
    * @param {Connection} connection
    * @param {Call | null} call null: it is answered, or lost with its connection
    * @param {import("./wire.js").Request} request
    */
   abandon(connection, call, request) {
-    this.#leave(this.#withdraw(connection, call, request));
+    if (call || !request.named) this.#leave(this.#withdraw(connection, call, request));
   }
 
   /**
+   * Cancels the acquire. If its connection cannot tell the outcome, a generated ticket is looked up. A lookup of the
+   * caller's ticket could take the grant or the queue position of a later call.
+   *
    * @param {Connection} connection
    * @param {Call | null} call
    * @param {import("./wire.js").Request} request
@@ -201,56 +237,33 @@ export class Core {
     const trip = new Trip(this, { until: now() + this.settings.releaseRetryMs, patient: true, background: true, excused: true });
     try {
       if (call) {
+        call.settle = (answer) => this.refuse(request, answer);
         connection.cancel(call);
-        const answer = await trip.wait(TRY_MS, (done) => {
-          call.settle = done;
-        });
-        if (typeof answer === "symbol") {
-          this.disown(call); // its connection may be dead, and nobody has noticed
-        } else if (answer.reply && answer.reply.status !== "M" && !PASSING.includes(answer.reply.code ?? 0)) {
-          this.#refuse(request, answer.reply);
-          return;
-        }
+        const stopTimer = after(RECANCEL_MS, () => connection.cancel(call));
+        const reply = await linger(call, TRY_MS);
+        stopTimer();
+        if (reply && reply.status !== "M" && !PASSING.includes(reply.code ?? 0)) return;
       }
-      await this.#reclaim(trip, request);
+      if (!request.named) await this.#reclaim(trip, request);
     } finally {
       trip.end();
     }
   }
 
   /**
-   * Asks for an attempt by its ticket, and cancels in the same breath: a grant is answered again, a place in line is moved
-   * here and withdrawn, and if there is neither, at worst a lock is taken that was free, and given back.
+   * Clears a generated ticket by repeating its acquire and cancelling that at once: a grant is answered again, and a waiter
+   * is moved and withdrawn. If there is neither, at worst a free key is taken and released.
    *
    * @param {Trip} trip
    * @param {import("./wire.js").Request} request
    */
   async #reclaim(trip, request) {
     const again = { ...request, flags: ((request.flags ?? 0) & ~CONTENDED) | TRY | RETRY, waitMs: 0 };
-    const { reply } = await trip.ask(again, { sent: (on, repeat) => on.cancel(repeat) });
-    this.#refuse(request, reply);
-  }
-
-  /**
-   * Nobody waits for the answer to `call` any more.
-   *
-   * @param {Call} call
-   */
-  disown(call) {
-    call.settle = ({ reply }) => {
-      if (call.op === "A" && reply) this.#refuse(call.request, reply);
-    };
-  }
-
-  /**
-   * Gives back what an acquire that nobody waits for has been granted, unless it is a lock that somebody has, or is giving back:
-   * he would be told that he had not held it.
-   *
-   * @param {Asked} asked
-   * @param {import("./wire.js").Reply} reply
-   */
-  #refuse(asked, { status, token = 0n }) {
-    if (status === "A" && !this.holds.has(token) && !this.releasing.has(token)) this.giveBack(asked, token);
+    await trip.repeat((connection) => {
+      const call = connection.send(again, (answer) => this.refuse(request, answer));
+      connection.cancel(call);
+      return trip.response(connection, call);
+    });
   }
 
   /**
@@ -300,4 +313,23 @@ export class Core {
       });
     });
   }
+}
+
+/**
+ * Waits for the response to `call` for at most `ms`. Its `settle` gets the outcome, however late that is.
+ *
+ * @param {Call} call
+ * @param {number} ms
+ * @returns {Promise<import("./wire.js").Reply | null>}
+ */
+function linger(call, ms) {
+  return new Promise((resolve) => {
+    const { settle } = call;
+    const stopTimer = after(ms, () => resolve(null));
+    call.settle = (answer) => {
+      stopTimer();
+      settle(answer);
+      resolve(answer.reply);
+    };
+  });
 }

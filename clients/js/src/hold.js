@@ -1,10 +1,14 @@
+import { Binding } from "./binding.js";
 import { Alarm, now } from "./clock.js";
 import { HoldfastError, lostError } from "./errors.js";
 import { Hints } from "./hints.js";
+import { Lease } from "./lease.js";
 import { Lock } from "./lock.js";
-import { TRY_MS, Trip } from "./trip.js";
-import { RETRY, TRY } from "./wire.js";
+import { decision, NO_ACTIVE_MS, RETRY_MS, TRY_MS, Trip } from "./trip.js";
+import { AT_LEAST, RETRY, TRY } from "./wire.js";
 
+/** @typedef {import("./connection.js").Answer} Answer */
+/** @typedef {import("./connection.js").Call} Call */
 /** @typedef {import("./connection.js").Connection} Connection */
 /** @typedef {import("./errors.js").LostReason} LostReason */
 
@@ -20,23 +24,17 @@ const PUSHED_REASONS = { X: "expired", F: "forced", S: "superseded" };
 
 /** A lock that was granted: until when it is surely held, and what is done to keep it. */
 export class Hold {
-  /** Surely held until then, if it is neither released nor taken away. */
-  until;
-
   #core;
   #order;
   #request;
   #token;
-  #leaseMs; // as granted last
-  #maxUntil;
-  #extendAt = Infinity;
+  #lease;
+  #grantedOn;
+  #renewing = false;
+  #nextRenewal = 0; // the earliest start of a renewal after one has failed
   #alarm = new Alarm(() => this.#tend());
-  /**
-   * The extension under way; resolves when it is over.
-   *
-   * @type {Promise<void> | null}
-   */
-  #extending = null;
+  /** @type {Binding | null} */
+  #binding = null; // of a bound lock
   /**
    * The connections that a tied lock may be on: the server moves it with every acquire or extend, whether or not the
    * response arrives.
@@ -70,15 +68,19 @@ export class Hold {
     this.#order = order;
     this.#request = request;
     this.#token = token;
-    this.#leaseMs = leaseMs;
-    this.#maxUntil = heard + order.maxHoldMs;
+    this.#lease = new Lease(since, leaseMs, heard + order.maxHoldMs);
+    this.#grantedOn = connection;
     this.#carriers = this.#tied ? new Set([connection]) : null;
-    this.until = Math.min(since + leaseMs, this.#maxUntil);
+    if (order.bound) this.#bind(connection.binding);
     const { onContended } = order;
     if (onContended) this.#hints = new Hints((waiters) => this.ended ?? onContended(new Lock(this), waiters));
     core.holds.set(token, this);
-    if (order.autoExtend) this.#extendAt = since + leaseMs / 3;
     this.#arm();
+  }
+
+  /** Surely held until then, if it is neither released nor taken away. */
+  get until() {
+    return this.#lease.until;
   }
 
   get key() {
@@ -131,9 +133,18 @@ export class Hold {
   // Its end.
 
   #expire() {
-    if (this.until < this.#maxUntil) return this.lose("expired");
-    this.lose("max-hold");
-    this.#core.giveBack(this.#request, this.#token); // the server's lease may run on
+    if (this.#lease.final) this.loseAndRelease("max-hold");
+    else this.lose("expired");
+  }
+
+  /**
+   * Ends a lock that the server may still hold.
+   *
+   * @param {LostReason} reason
+   */
+  loseAndRelease(reason) {
+    this.lose(reason);
+    this.#core.giveBack(this.#request, this.#token);
   }
 
   /**
@@ -161,6 +172,7 @@ export class Hold {
     this.#error = error;
     if (this.#core.holds.get(this.#token) === this) this.#core.holds.delete(this.#token); // else a later handle is there
     this.#alarm.set(Infinity);
+    this.#binding?.remove(this);
     this.#unfollow();
     this.#controller?.abort(this.ended);
   }
@@ -175,7 +187,7 @@ export class Hold {
   abandon() {
     if (this.#over) return;
     this.#end(null);
-    this.#core.giveBack(this.#request, this.#token);
+    this.#core.decline(this.#request, this.#token, this.#grantedOn);
   }
 
   async #giveUp() {
@@ -196,7 +208,7 @@ export class Hold {
     if (!held) throw lostError(key, token, "denied");
   }
 
-  // Its lease.
+  // Renewal: automatic extension and reattachment.
 
   /**
    * Replaces the options that do not reach the server: automatic extension and onLost.
@@ -205,107 +217,121 @@ export class Hold {
    */
   adopt(order) {
     this.#order = order;
-    if (!order.autoExtend) this.#extendAt = Infinity;
     this.#arm();
   }
 
+  get #extendAt() {
+    return this.#order.autoExtend ? this.#lease.renewAt : Infinity;
+  }
+
+  get #renewAt() {
+    return this.#renewing ? Infinity : Math.max(this.#detached ? 0 : this.#extendAt, this.#nextRenewal);
+  }
+
   #arm() {
-    if (!this.#over) this.#alarm.set(Math.min(this.until, this.#extendAt));
+    if (!this.#over) this.#alarm.set(Math.min(this.until, this.#renewAt));
   }
 
   #tend() {
     if (!this.held) return;
-    if (now() >= this.#extendAt) this.#extendItself();
+    if (now() >= this.#renewAt) this.#renew();
     this.#arm();
   }
 
-  async #extendItself() {
-    this.#extendAt = Infinity; // an extension that succeeds sets the next
-    const tryMs = Math.min(Math.max(this.#leaseMs / 6, LEAST_TRY_MS), TRY_MS);
-    const trip = new Trip(this.#core, { until: this.until, patient: true, background: true });
+  /** Tries for a limited time, so that nothing is left of a lock that ends during an outage. */
+  async #renew() {
+    const began = now();
+    const trip = new Trip(this.#core, { until: Math.min(this.until, began + NO_ACTIVE_MS), patient: true, background: true });
+    trip.tryMs = Math.min(Math.max(this.#lease.lengthMs / 6, LEAST_TRY_MS), TRY_MS); // it need not double: late responses count
+    this.#renewing = true;
     try {
-      await this.#extendInTurn(trip, this.#request.leaseMs ?? 0, tryMs);
+      await trip.repeat((connection) => {
+        const call = this.#sendRenewal(connection);
+        return call && trip.response(connection, call);
+      });
     } catch {
-      // The lease goes on to its end, unless a later try succeeds.
-      if (this.#order.autoExtend) this.#extendAt = now() + tryMs;
-      this.#arm();
+      this.#nextRenewal = began + RETRY_MS;
     } finally {
       trip.end();
+      this.#renewing = false;
+      this.#arm();
     }
   }
+
+  /**
+   * Sends what is due, if anything still is. An extension reattaches the lock as well.
+   *
+   * @param {Connection} connection
+   * @returns {Call | null}
+   */
+  #sendRenewal(connection) {
+    if (!this.held) return null;
+    if (now() >= this.#extendAt) return this.#sendExtension(connection, this.#request.leaseMs ?? 0, false);
+    return this.#detached ? this.#sendReattachment(connection) : null;
+  }
+
+  // Extensions.
 
   /**
    * @param {number} leaseMs
    * @param {AbortSignal | undefined} signal
    */
   async extend(leaseMs, signal) {
+    if (!this.held) throw this.ended;
     const trip = new Trip(this.#core, { signal, until: this.until, patient: true });
+    /** @type {boolean | undefined} */
+    let shorten; // decided once, because the first try caps `until`
     try {
-      await this.#extendInTurn(trip, leaseMs, TRY_MS);
+      await trip.repeat((connection) => {
+        if (!this.held) throw this.ended;
+        shorten ??= now() + (leaseMs || connection.welcome.defaultLeaseMs || 0) < this.until;
+        const call = this.#sendExtension(connection, leaseMs, shorten);
+        trip.until = this.until;
+        return trip.response(connection, call);
+      });
     } catch (error) {
-      throw this.held ? error : this.ended;
+      if (this.held) throw error;
     } finally {
       trip.end();
     }
-  }
-
-  /**
-   * Of two extensions that overlap nobody could tell which lease is the one that stands.
-   *
-   * @param {Trip} trip
-   * @param {number} leaseMs
-   * @param {number} tryMs
-   */
-  async #extendInTurn(trip, leaseMs, tryMs) {
-    while (this.#extending) {
-      const other = this.#extending;
-      await trip.wait(Infinity, (done) => void other.then(() => done(undefined)));
-      trip.check();
-    }
-    trip.check();
     if (!this.held) throw this.ended;
-    const work = this.#extend(trip, leaseMs, tryMs);
-    const over = work.then(() => {}, () => {});
-    this.#extending = over;
-    try {
-      await work;
-    } finally {
-      this.#extending = null;
-    }
+    this.#request = { ...this.#request, leaseMs };
   }
 
   /**
-   * @param {Trip} trip
-   * @param {number} leaseMs
-   * @param {number} tryMs
+   * @param {Connection} connection
+   * @param {number} leaseMs 0 = the server's default
+   * @param {boolean} shorten
+   * @returns {Call}
    */
-  async #extend(trip, leaseMs, tryMs) {
-    trip.until = this.until;
-    const left = Math.max(Math.ceil(this.#maxUntil - now()), 1);
-    const wanted = left < (leaseMs || this.#leaseMs) ? left : leaseMs;
-    const request = { op: /** @type {"E"} */ ("E"), key: this.key, token: this.#token, leaseMs: wanted };
-    let drops = 0;
-    const { reply, sent } = await trip.ask(request, {
-      tryMs,
-      // If the new lease is the shorter one, nobody knows from now on which of the two stands.
-      sent: (on, call) => {
-        this.until = Math.min(this.until, call.sent + (wanted || on.welcome.defaultLeaseMs || 0));
-        trip.until = this.until;
-        this.#arm();
-        drops = this.#addCarrier(on);
-      },
-    });
-    if (reply.status === "N") this.lose("denied");
-    if (!this.held) {
-      if (reply.status === "E" && this.ended?.code === "LOST") this.#core.giveBack(this.#request, this.#token);
-      throw this.ended;
-    }
-    this.#leaseMs = reply.leaseMs ?? 0;
-    this.#request = { ...this.#request, leaseMs };
-    this.until = Math.min(sent + this.#leaseMs, this.#maxUntil);
-    if (this.#order.autoExtend) this.#extendAt = this.until < this.#maxUntil ? sent + this.#leaseMs / 3 : Infinity;
+  #sendExtension(connection, leaseMs, shorten) {
+    const time = now();
+    const wantedMs = leaseMs || connection.welcome.defaultLeaseMs || 0;
+    const leftMs = Math.max(Math.ceil(this.#lease.maxUntil - time), 1);
+    const plain = shorten || !connection.hasOptions;
+    const extension = this.#lease.begin(time, Math.min(wantedMs, leftMs), plain);
+    const drops = this.#beginMove(connection);
     this.#arm();
-    this.#moored(drops);
+    return connection.send(
+      { op: "E", key: this.key, token: this.#token, leaseMs: leftMs < wantedMs ? leftMs : leaseMs, options: plain ? 0 : AT_LEAST },
+      (answer) => {
+        this.#lease.finish(extension, answer);
+        this.#extended(answer, drops);
+      },
+    );
+  }
+
+  /**
+   * Handles the response to an extension, however late it is.
+   *
+   * @param {Answer} answer
+   * @param {number} drops
+   */
+  #extended({ connection, reply }, drops) {
+    if (reply?.status === "N") this.lose("denied");
+    if (reply?.status !== "E") return;
+    if (!this.#over) this.#confirmMove(connection, drops);
+    else if (this.ended?.code === "LOST") this.#core.giveBack(this.#request, this.#token); // the server has extended it
   }
 
   // Its connection.
@@ -321,50 +347,64 @@ export class Hold {
   }
 
   /**
-   * A connection has ended, or does not lead to the active any more. A lock that is tied to it is moved to another one, by
-   * asking again with its ticket. For one that is bound there is little time: the server keeps it for its reattach grace.
+   * Has the lock reattached if it may be on a connection that has ended or no longer leads to the active node.
    *
    * @param {Connection} connection
    */
-  async adrift(connection) {
+  adrift(connection) {
     if (!this.#carriers?.delete(connection) || this.#over) return;
     this.#drops++;
-    if (this.#detached) return;
     this.#detached = true;
-    const until = this.#order.bound ? Math.min(now() + this.#core.settings.boundGraceMs, this.until) : this.until;
-    const trip = new Trip(this.#core, { until, patient: true, background: true });
-    try {
-      const flags = (this.#request.flags ?? 0) | TRY | RETRY;
-      while (this.#detached && !this.#over) {
-        let drops = 0;
-        const answer = await trip.ask({ ...this.#request, flags, waitMs: 0 }, { sent: (on) => (drops = this.#addCarrier(on)) });
-        if (answer.reply.status === "A" && answer.reply.token === this.#token) {
-          this.#moored(drops);
-          continue;
-        }
-        if (answer.reply.status === "A") this.#core.giveBack(this.#request, answer.reply.token ?? 0n);
-        this.lose("denied");
-      }
-    } catch {
-      if (this.#detached && this.#order.bound) this.lose("disconnected");
-    } finally {
-      trip.end();
-    }
+    const binding = this.#binding;
+    // An older node does not fall back to the binding's connection.
+    if (binding && !binding.closed && !binding.connection.hasOptions) this.#bind(new Binding(binding.connection, now()));
+    this.#arm();
   }
 
   /**
-   * @param {Connection} connection on which an acquire or extend was just sent
-   * @returns {number} the argument for #moored
+   * @param {Connection} connection
+   * @returns {Call}
    */
-  #addCarrier(connection) {
+  #sendReattachment(connection) {
+    const drops = this.#beginMove(connection);
+    return connection.send({ ...this.#request, flags: (this.#request.flags ?? 0) | TRY | RETRY, waitMs: 0 }, (answer) => {
+      const reply = decision(answer);
+      if (reply && reply.token !== this.#token) {
+        this.#core.refuse(this.#request, answer); // the old grant had ended, so any other is new
+        this.lose("denied");
+      } else if (reply && !this.#over) {
+        this.#confirmMove(connection, drops);
+      }
+    });
+  }
+
+  /**
+   * @param {Connection} connection on which an acquire or extension is about to be sent
+   * @returns {number} the argument for #confirmMove
+   */
+  #beginMove(connection) {
     const drops = this.#drops;
     this.#carriers?.add(connection);
     if (connection.ended) this.adrift(connection);
     return drops;
   }
 
-  /** @param {number} drops #drops when the confirmed request was sent: the lock may be on a carrier that has ended since */
-  #moored(drops) {
-    if (drops === this.#drops) this.#detached = false;
+  /**
+   * @param {Connection} connection on which the response has just arrived
+   * @param {number} drops #drops when the request was sent: the lock may be on a carrier that has ended since
+   */
+  #confirmMove({ binding }, drops) {
+    if (drops === this.#drops) {
+      this.#detached = false;
+      if (this.#binding && binding.replaces(this.#binding)) this.#bind(binding);
+    }
+    this.#arm();
+  }
+
+  /** @param {Binding} binding */
+  #bind(binding) {
+    this.#binding?.remove(this);
+    this.#binding = binding;
+    binding.add(this);
   }
 }

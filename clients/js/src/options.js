@@ -22,7 +22,7 @@ const U32 = 2 ** 32 - 1;
  * @property {number} releaseRetryMs
  * @property {number} pingIntervalMs
  * @property {number} pingTimeoutMs
- * @property {number} boundGraceMs how long a bound lock counts as held without a connection
+ * @property {number} boundGraceMs how long a bound lock counts as held without a response from an older node
  * @property {"any" | "configured"} follow
  * @property {boolean} patience
  */

@@ -13,7 +13,7 @@ export const STOPPED = Symbol("stopped");
 /** How long an answer is waited for before another connection is tried. */
 export const TRY_MS = 1000;
 
-const RETRY_MS = 200;
+export const RETRY_MS = 200;
 
 /** A process that comes to itself so much later than it wanted to has given no node the chance to answer. */
 const STOOD_STILL_MS = 250;
@@ -23,7 +23,7 @@ const MAX_EXCUSES = 5;
  * How long nodes may answer without serving before an operation gives up: several times what a failover takes. An acquire
  * that was to wait for less gives up sooner, but not before FAILOVER_MS.
  */
-const NO_ACTIVE_MS = 10_000;
+export const NO_ACTIVE_MS = 10_000;
 
 /**
  * A request that was under way for so long before it failed starts a new story: it was not what ended the connection, and
@@ -37,6 +37,29 @@ const DROP_PAUSE_MS = 20;
 /** Server errors that may pass: a limit is reached, unavailable for now. */
 export const PASSING = [5, 6];
 
+export const UNAVAILABLE = 6;
+
+/** The outcome of a try that has to be repeated. */
+export class Retry {
+  /**
+   * @param {Pick<Answer, "connection" | "reply" | "sent">} answer
+   * @param {boolean} [late] the response has not arrived in time
+   */
+  constructor({ connection, reply, sent }, late = false) {
+    this.connection = connection;
+    this.reply = reply;
+    this.sent = sent;
+    this.late = late;
+  }
+}
+
+/**
+ * The response, unless there is none or it is a redirect or an error.
+ *
+ * @param {Answer} answer
+ */
+export const decision = ({ reply }) => (reply && reply.status !== "M" && reply.status !== "X" ? reply : null);
+
 /**
  * The way of one operation from node to node until one serves it. It waits for one thing at a time, and what ends it
  * (its caller's signal, the end of the client) ends that wait.
@@ -48,10 +71,13 @@ export class Trip {
   patient;
   /** A request was sent whose outcome nobody knows. */
   unsure = false;
+  /** How long each try waits for its response; 0 = TRY_MS, doubling. */
+  tryMs = 0;
 
   #core;
   #signal;
   #background;
+  #acquiring;
   #wake = () => {};
   #searchMs;
   #excuses; // how often the end is put off because this process stood still
@@ -60,6 +86,7 @@ export class Trip {
   #since = Infinity; // since when no node has served
   #anew = -Infinity; // when its patience began anew because this process stood still, as it may once
   #drops = 0; // connections that were lost with the request
+  #late = 0; // requests that were not answered in time
   #failuresBefore; // Roster.failures when they began to count
 
   /**
@@ -71,8 +98,12 @@ export class Trip {
    * @param {boolean} [how.patient]
    * @param {boolean} [how.background] it does not keep the process alive, and goes on while the client closes
    * @param {boolean} [how.excused] `until` is put off if this process stood still
+   * @param {boolean} [how.acquiring] a limit ends it, and an unavailable node is asked again with backoff
    */
-  constructor(core, { signal, until = Infinity, waitMs = Infinity, patient = false, background = false, excused = false } = {}) {
+  constructor(core, {
+    signal, until = Infinity, waitMs = Infinity, patient = false, background = false, excused = false, acquiring = false,
+  } = {}) {
+    this.#acquiring = acquiring;
     this.#core = core;
     this.#signal = signal;
     this.#background = background;
@@ -218,22 +249,12 @@ export class Trip {
   }
 
   /**
-   * Acts on an answer that sends the operation elsewhere.
-   *
-   * @param {Answer} answer
-   */
-  redirect({ connection, reply, sent }) {
-    this.#forgive(sent, STEADY_MOVED_MS);
-    this.#core.roster.moved(connection, reply?.address, reply?.node);
-  }
-
-  /**
    * Counts a connection that was lost with the request; it is over once as many were as are registered. Connections to one
    * node often end together: the next try comes a moment later, so as not to be wasted on one that is about to end.
    *
-   * @param {Answer} answer
+   * @param {number} sent
    */
-  async dropped({ sent }) {
+  async #dropped(sent) {
     this.#forgive(sent, STEADY_DROPPED_MS);
     this.#drops++;
     if (!this.patient && this.#drops >= this.#core.roster.configured) throw this.noActive();
@@ -256,48 +277,78 @@ export class Trip {
   }
 
   /**
-   * Asks until a node that serves has answered, again every 200 ms or, where an answer does not come, on the next
-   * connection after `tryMs`. For requests that may be repeated.
+   * The client's retry loop. It calls `attempt` with a connection to the active node until the result is not a Retry.
+   *
+   * @template T
+   * @param {(connection: Connection) => Promise<T | Retry> | T} attempt
+   * @returns {Promise<T>}
+   */
+  async repeat(attempt) {
+    for (;;) {
+      const outcome = await attempt(await this.route());
+      if (!(outcome instanceof Retry)) return outcome;
+      await this.#prepareRetry(outcome);
+    }
+  }
+
+  /**
+   * Waits until the next try is due. Throws if there is to be none.
+   *
+   * @param {Retry} retry
+   */
+  async #prepareRetry({ connection, reply, sent, late }) {
+    if (late) {
+      if (now() >= this.until) throw this.noActive();
+      this.#late++;
+      connection.doubt();
+    } else if (!reply) {
+      await this.#dropped(sent);
+    } else if (reply.status === "M") {
+      this.#forgive(sent, STEADY_MOVED_MS);
+      this.#core.roster.moved(connection, reply.address, reply.node);
+    } else if (reply.status === "X") {
+      if (this.#acquiring && reply.code === UNAVAILABLE) return this.pause();
+      if (this.#acquiring || !PASSING.includes(reply.code ?? 0)) throw serverError(reply, reply.key);
+      await this.#sleep(sent + RETRY_MS - now());
+    }
+  }
+
+  /**
+   * One try of a request that does not queue. Its timeout doubles, or a network slower than the first try would never be
+   * heard.
+   *
+   * @param {Connection} connection
+   * @param {Call} call just sent; its `settle` gets the outcome, however late that is
+   * @returns {Promise<import("./wire.js").Reply | Retry>}
+   */
+  async response(connection, call) {
+    const { settle, sent } = call;
+    const ms = Math.min(this.tryMs || TRY_MS * 2 ** Math.min(this.#late, 8), Math.max(this.until - sent, 0));
+    /** @type {Answer | symbol} */
+    const answer = await this.wait(ms, (done) => {
+      call.settle = (answer) => {
+        done(answer);
+        settle(answer);
+      };
+      return () => void (call.settle = settle);
+    });
+    if (typeof answer === "symbol") {
+      this.unsure = true;
+      this.check();
+      this.#excuse(sent + ms);
+      return new Retry({ connection, reply: null, sent }, true);
+    }
+    if (!answer.reply || answer.reply.inDoubt) this.unsure = true;
+    return decision(answer) ?? new Retry(answer);
+  }
+
+  /**
+   * Repeats a request until the active node has decided it.
    *
    * @param {import("./wire.js").Request} request
-   * @param {object} how
-   * @param {number} [how.tryMs]
-   * @param {(connection: Connection, call: Call) => void} [how.sent] is called after each sending
-   * @returns {Promise<Answer & { reply: import("./wire.js").Reply }>}
+   * @returns {Promise<import("./wire.js").Reply>}
    */
-  async ask(request, { tryMs = TRY_MS, sent } = {}) {
-    for (;;) {
-      const connection = await this.route();
-      const began = now();
-      /** @type {Call | undefined} */
-      let call;
-      const patienceMs = Math.min(tryMs, Math.max(this.until - began, 0));
-      const answer = await this.wait(patienceMs, (done) => {
-        call = connection.send(request, done);
-        sent?.(connection, call);
-      });
-      if (typeof answer === "symbol") {
-        this.unsure = true;
-        if (call) this.#core.disown(call);
-        this.check();
-        this.#excuse(began + patienceMs);
-        if (now() >= this.until) throw this.noActive();
-        connection.doubt();
-        continue;
-      }
-      const { reply } = answer;
-      if (reply?.status === "M") {
-        if (reply.inDoubt) this.unsure = true;
-        this.redirect(answer);
-      } else if (reply && reply.status !== "X") {
-        return { ...answer, reply };
-      } else if (!reply) {
-        this.unsure = true;
-        await this.dropped(answer); // there may be a next active in a moment
-      } else {
-        if (!PASSING.includes(reply.code ?? 0)) throw serverError(reply, request.key);
-        await this.#sleep(began + RETRY_MS - now());
-      }
-    }
+  ask(request) {
+    return this.repeat((connection) => this.response(connection, connection.send(request, () => {})));
   }
 }

@@ -7,6 +7,14 @@ export const SHARED = 4;
 export const BOUND = 8;
 export const CONTENDED = 16;
 
+/** Options of an extension and a release. A node without FEATURE_OPTIONS ignores them. */
+export const AT_LEAST = 1; // never shorten the lease
+export const CONDITIONAL = 2; // release only if no other request was told of the grant
+
+/** Features in a welcome. They describe one node, so they count only for requests on that connection. */
+export const FEATURE_OPTIONS = 1; // it honours options, states its grace, and keeps a bound grant while any of its connections is open
+export const FEATURE_LOSSLESS = 2; // no failover or restart undoes an answered release
+
 export const VERSION = 1;
 
 /** The id of a hello: two line ends, for which an HTTP server waits. Who has the wrong port gets an answer at once. */
@@ -32,6 +40,7 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * @property {number} [slots]
  * @property {Uint8Array} [ticket]
  * @property {bigint} [token]
+ * @property {number} [options]
  * @property {boolean} [named] never sent: the ticket of the lock is its user's
  * @property {number} [target]
  * @property {number} [version]
@@ -65,6 +74,9 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * @property {number} [maxLeaseMs]
  * @property {string} [software]
  * @property {string} [activeNode]
+ * @property {string} [http]
+ * @property {number} [features]
+ * @property {number} [graceMs]
  */
 
 /**
@@ -84,15 +96,13 @@ export function encodeRequest(request) {
       frame.set(request.ticket ?? NO_TICKET, at + 10);
       return frame;
     }
-    case "R": {
-      const frame = newFrame(request, 8);
-      frame.writeBigUInt64BE(request.token ?? 0n, frame.length - 8);
-      return frame;
-    }
+    case "R":
     case "E": {
-      const frame = newFrame(request, 12);
-      frame.writeBigUInt64BE(request.token ?? 0n, frame.length - 12);
-      frame.writeUInt32BE(request.leaseMs ?? 0, frame.length - 4);
+      const size = (request.op === "E" ? 12 : 8) + (request.options ? 1 : 0);
+      const frame = newFrame(request, size);
+      let at = frame.writeBigUInt64BE(request.token ?? 0n, frame.length - size);
+      if (request.op === "E") at = frame.writeUInt32BE(request.leaseMs ?? 0, at);
+      if (request.options) frame[at] = request.options;
       return frame;
     }
     case "C": {
@@ -231,6 +241,15 @@ class Fields {
     return at;
   }
 
+  /** @param {number} bytes */
+  has(bytes) {
+    return this.at + bytes <= this.frame.length;
+  }
+
+  hasText() {
+    return this.has(2) && this.has(2 + this.frame.readUInt16BE(this.at));
+  }
+
   letter() {
     return String.fromCharCode(this.frame[this.#take(1)]);
   }
@@ -285,6 +304,11 @@ const DECODERS = {
     reply.maxLeaseMs = fields.u32();
     reply.software = fields.text();
     reply.activeNode = fields.text();
+    if (!fields.hasText()) return; // an older node's welcome ends before or after `http`
+    reply.http = fields.text();
+    if (!fields.has(8)) return;
+    reply.features = fields.u32();
+    reply.graceMs = fields.u32();
   },
   AA(reply, fields) {
     reply.token = fields.u64();

@@ -14,7 +14,7 @@ async function withCluster(work, options) {
   const cluster = new Cluster();
   try {
     await cluster.start();
-    const client = new Client(cluster.addresses, { boundGraceMs: 20_000, ...options }); // the nodes' is longer, too
+    const client = new Client(cluster.addresses, options);
     try {
       await client.ready();
       await work(cluster, client);

@@ -97,15 +97,9 @@ test("nothing else is repeated or withdrawn", () => withTwo(async (client, first
   first.handOver();
   first.active = true;
   await client.withLock("named", { ticket: randomBytes(16) }, () => {});
-  const abort = new AbortController();
-  const abandoned = client.acquire("given back", { ticket: randomBytes(16), signal: abort.signal });
-  await new Promise(process.nextTick); // it has been asked for, and no answer can have come
-  abort.abort();
-  await assert.rejects(abandoned);
-  await until("its release", () => first.released.length === 3);
   await client.withLock("last", { waitMs: 0 }, () => {});
   await client.withLock("last", () => {});
-  assert.deepEqual(keysOf(first.released), ["handed over", "named", "given back", "last", "last"]);
+  assert.deepEqual(keysOf(first.released), ["handed over", "named", "last", "last"]);
   await takeOver(first, second);
   await until("the repeats", () => second.released.length > 1 && second.withdrawn.length > 0);
   await client.withLock("fresh", () => {});

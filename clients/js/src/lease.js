@@ -1,0 +1,85 @@
+// Computes until when a lock is known to be held.
+//
+// An at-least extension never shortens the lease, so it does no harm whenever it arrives. A plain one (a deliberate
+// shortening, or any extension sent to an older node) replaces the lease, and one that is unanswered may arrive after any
+// later request. Therefore:
+//
+// - Sending a plain extension caps `until` at its length from now.
+// - A response raises `until` to the sending of its request plus its limit: the shortest of its own length and those of
+//   all plain extensions that were unanswered at any time since.
+// - A request whose connection dropped, or that is in doubt, stays unanswered for ever.
+
+/**
+ * One sending of an extension.
+ *
+ * @typedef {object} Extension
+ * @property {number} capMs to which it can shorten the lease; Infinity for an at-least extension
+ * @property {number} limitMs the most that its response can prove
+ */
+
+/** The client's conservative view of one grant's lease. */
+export class Lease {
+  /** @type {Extension[]} */
+  #inFlight = [];
+  #droppedMs = Infinity; // the shortest plain extension that will never be answered
+
+  /**
+   * @param {number} start
+   * @param {number} lengthMs
+   * @param {number} maxUntil the end of the longest hold
+   */
+  constructor(start, lengthMs, maxUntil) {
+    this.until = Math.min(start + lengthMs, maxUntil);
+    /** The length that `until` was last computed from. */
+    this.lengthMs = lengthMs;
+    this.maxUntil = maxUntil;
+  }
+
+  /** Whether it has reached the end of the longest hold. */
+  get final() {
+    return this.until >= this.maxUntil;
+  }
+
+  /** When an automatic extension is due. */
+  get renewAt() {
+    return this.final ? Infinity : this.until - (this.lengthMs * 2) / 3;
+  }
+
+  /**
+   * Records an extension that is about to be sent.
+   *
+   * @param {number} time
+   * @param {number} lengthMs
+   * @param {boolean} plain
+   * @returns {Extension}
+   */
+  begin(time, lengthMs, plain) {
+    const extension = { capMs: plain ? lengthMs : Infinity, limitMs: Math.min(lengthMs, this.#droppedMs) };
+    for (const other of this.#inFlight) {
+      extension.limitMs = Math.min(extension.limitMs, other.capMs);
+      other.limitMs = Math.min(other.limitMs, extension.capMs);
+    }
+    this.#inFlight.push(extension);
+    if (time + extension.capMs < this.until) {
+      this.until = time + lengthMs;
+      this.lengthMs = lengthMs;
+    }
+    return extension;
+  }
+
+  /**
+   * Records the outcome of an extension.
+   *
+   * @param {Extension} extension
+   * @param {import("./connection.js").Answer} answer
+   */
+  finish(extension, { reply, sent }) {
+    this.#inFlight.splice(this.#inFlight.indexOf(extension), 1);
+    if (!reply || reply.inDoubt) {
+      this.#droppedMs = Math.min(this.#droppedMs, extension.capMs);
+    } else if (reply.status === "E") {
+      this.lengthMs = Math.min(extension.limitMs, reply.leaseMs ?? 0);
+      this.until = Math.min(Math.max(this.until, sent + this.lengthMs), this.maxUntil);
+    }
+  }
+}

@@ -1,0 +1,277 @@
+// Delayed, repeated and reordered requests never leave the client counting on a lock that the server may have ended.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { NOWHERE, simulate, sleep } from "./simulated.js";
+
+const BOUND = { leaseMs: 3_600_000, bound: true };
+const ticket = Buffer.from("0123456789abcdef");
+const CONDITIONAL = 2;
+
+const simulated = (name, how, work) => test(name, () => simulate(how, work));
+
+function assertAbout(ms, wantedMs) {
+  assert.ok(Math.abs(ms - wantedMs) < 25, `${ms} ms, want ${wantedMs}`);
+}
+
+async function heldFor(lock, limitMs = 100_000) {
+  const began = performance.now();
+  while (lock.held && performance.now() - began < limitMs) await sleep(10);
+  return performance.now() - began;
+}
+
+/** Aborts an operation after 100 ms. */
+async function abort(operation) {
+  const controller = new AbortController();
+  setTimeout(() => controller.abort(), 100);
+  await assert.rejects(operation(controller.signal), { name: "AbortError" });
+}
+
+// Extensions.
+
+for (const [name, features, firstMs, options, wantedMs] of [
+  ["at-least extension", 3, 20_000, 1, 60_000],
+  ["shortening", 3, 4000, 0, 4000],
+  ["extension at an older node", 0, 20_000, 0, 20_000],
+]) {
+  simulated(`a delayed ${name} leaves ${wantedMs} ms`, { features }, async (client, node) => {
+    const lock = await client.acquire("jobs", { leaseMs: 10_000 });
+    node.intercept("E");
+    await lock.extend(firstMs);
+    await lock.extend(60_000);
+    assertAbout(lock.remainingMs, wantedMs);
+    assert.deepEqual(node.requests("E").map((request) => request.options), [options, options, features & 1]);
+  });
+}
+
+for (const [outcome, wantedMs, finish] of [
+  ["answered", 60_000, (request, node) => node.answer(request)],
+  ["redirected", 60_000, (request) => request.reply("M", NOWHERE)],
+  ["dropped", 4000, (request) => request.link.destroy()],
+  ["in doubt", 4000, (request) => request.reply("M", Buffer.from([...NOWHERE, 1]))],
+]) {
+  simulated(`a shortening that is ${outcome} leaves ${wantedMs} ms`, {}, async (client, node) => {
+    const lock = await client.acquire("jobs");
+    node.intercept("E");
+    await lock.extend(4000);
+    finish(node.requests("E")[0], node);
+    await sleep(10);
+    await lock.extend(60_000);
+    assertAbout(lock.remainingMs, wantedMs);
+  });
+}
+
+simulated("a shortening limits an earlier extension", {}, async (client, node) => {
+  const lock = await client.acquire("jobs");
+  node.intercept("E");
+  const long = lock.extend(3_600_000);
+  await sleep(10);
+  await lock.extend(4000);
+  node.answer(node.requests("E")[0]);
+  await long;
+  assertAbout(lock.remainingMs, 4000);
+});
+
+simulated("late responses to automatic extensions count", {}, async (client, node) => {
+  const lock = await client.acquire("jobs", { leaseMs: 3000, autoExtend: true });
+  node.intercept("E", (request) => setTimeout(() => node.answer(request), 700), Infinity);
+  await sleep(20_000);
+  assert.ok(lock.held);
+  assert.ok(node.requests("E").every(({ options }) => options === 1));
+});
+
+simulated("automatic extension follows the time that is known to remain", {}, async (client, node) => {
+  const lock = await client.acquire("jobs", { autoExtend: true });
+  node.intercept("E", (request) => request.link.destroy());
+  await lock.extend(3000);
+  await lock.extend(60_000);
+  await sleep(100_000);
+  assert.ok(lock.remainingMs > 0 && lock.remainingMs <= 3000, `${lock.remainingMs} ms`);
+});
+
+for (const code of [3, 6]) {
+  simulated(`automatic extension retries error ${code} every 200 ms`, {}, async (client, node) => {
+    const lock = await client.acquire("jobs", { leaseMs: 3000, autoExtend: true });
+    node.intercept("E", (request) => request.refuse(code), Infinity);
+    assertAbout(await heldFor(lock), 3000);
+    assert.equal(node.requests("E").length, 10);
+  });
+}
+
+// Bound locks.
+
+for (const [how, windowMs] of [
+  [{ graceMs: 0 }, 800],
+  [{ graceMs: 2000, boundGraceMs: 3000 }, 1600],
+  [{ graceMs: 20_000 }, 16_000],
+  [{ features: 0 }, 4000],
+  [{ features: 0, boundGraceMs: 3000 }, 3000],
+]) {
+  simulated(`a bound lock is lost after ${windowMs} ms of silence`, how, async (client, node) => {
+    const lock = await client.acquire("jobs", BOUND);
+    node.hook = () => true;
+    assertAbout(await heldFor(lock), windowMs);
+    assert.equal(lock.signal.reason.reason, "disconnected");
+  });
+}
+
+// The other connection's pongs prove nothing, because it has not confirmed the grant.
+simulated("a bound lock leaves a silent connection", {}, async (client, node) => {
+  const lock = await client.acquire("jobs", BOUND);
+  node.requests("A")[0].link.muted = true;
+  await sleep(30_000);
+  const [first, second, ...more] = node.requests("A");
+  assertAbout(second.at - first.at, 2000);
+  assert.deepEqual([lock.held, more], [true, []]);
+});
+
+simulated("pongs after a redirect prove nothing", {}, async (client, node) => {
+  const lock = await client.acquire("jobs", BOUND);
+  node.intercept("A", (request) => request.reply("M", NOWHERE), Infinity);
+  node.requests("A")[0].link.respond("M\0", 0, "", NOWHERE);
+  assertAbout(await heldFor(lock), 4000);
+  await sleep(2000);
+  assert.equal(node.requests("R").length, 1);
+});
+
+simulated("a redirect that nobody waits for has a bound lock reattached", {}, async (client, node) => {
+  const lock = await client.acquire("jobs", BOUND);
+  node.intercept("E", () => {}, 2);
+  for (let i = 0; i < 2; i++) await abort((signal) => lock.extend(3_600_000, { signal }));
+  for (const request of node.requests("E")) request.reply("M", NOWHERE);
+  await sleep(10_000);
+  assert.deepEqual([lock.held, node.requests("A").length], [true, 2]);
+});
+
+for (const [features, wantedMs] of [[0, 4000], [3, 10_000]]) {
+  simulated(`a bound lock that moved to a dead connection, features ${features}`, { features }, async (client, node) => {
+    const lock = await client.acquire("jobs", BOUND);
+    node.hook = ({ op }) => "AE".includes(op);
+    await abort((signal) => lock.extend(3_600_000, { signal }));
+    assert.notEqual(node.requests("E")[0].link, node.requests("A")[0].link);
+    node.requests("E")[0].link.destroy();
+    assertAbout(await heldFor(lock, 10_000), wantedMs);
+  });
+}
+
+simulated("a waiting bound acquire pings within the window", { graceMs: 1000 }, async (client, node) => {
+  node.intercept("A", (request) => setTimeout(() => node.answer(request), 2950));
+  const lock = await client.acquire("jobs", BOUND);
+  assert.deepEqual([lock.held, node.requests("A").length, node.requests("P").length], [true, 1, 14]);
+});
+
+for (const [late, token, releases] of [[1, 3, 0], [2, undefined, 1]]) {
+  simulated(`a late bound grant is confirmed by one repeat; ${late} late`, { graceMs: 1000 }, async (client, node) => {
+    node.hook = (request) => {
+      if (request.op !== "A") return request.op === "P";
+      node.token++;
+      setTimeout(() => node.answer(request), node.requests("A").length <= late ? 900 : 0);
+      return true;
+    };
+    const lock = await client.tryAcquire("jobs", BOUND);
+    await sleep(10);
+    assert.deepEqual([lock?.token, node.requests("A").length, node.requests("R").length], [token, 2, releases]);
+  });
+}
+
+for (const [name, beforeMs] of [["no ping", 500], ["a ping", 1050]]) {
+  simulated(`a bound lock survives a blocked event loop with ${name} in flight`, {}, async (client, node, block) => {
+    const lock = await client.acquire("jobs", BOUND);
+    node.intercept("P", (request) => setTimeout(() => node.answer(request), 100), Infinity);
+    await sleep(beforeMs);
+    block(10_000);
+    await sleep(10_000);
+    assert.deepEqual([lock.held, node.links.length], [true, 2]);
+  });
+}
+
+simulated("a blocked event loop is excused once", {}, async (client, node, block) => {
+  const lock = await client.acquire("jobs", BOUND);
+  node.hook = () => true;
+  for (const held of [true, false]) {
+    block(10_000);
+    await sleep(10);
+    assert.equal(lock.held, held);
+  }
+});
+
+// A caller's ticket: a later call may hold its grant, whatever became of this one.
+
+for (const [name, scenario] of Object.entries({
+  async "a failed acquire"(client, node) {
+    node.intercept("A", (request) => request.link.destroy(), 2);
+    await assert.rejects(client.tryAcquire("jobs", { ticket }), { code: "NO_ACTIVE" });
+  },
+  async "the longest hold"(client) {
+    assertAbout(await heldFor(await client.acquire("jobs", { ticket, autoExtend: true, maxHoldMs: 1000 })), 1000);
+  },
+  async "expiry and a late extension"(client, node) {
+    const lock = await client.acquire("jobs", { ticket, leaseMs: 1000 });
+    node.intercept("E", () => {}, Infinity);
+    await assert.rejects(lock.extend(), { code: "LOST" });
+    await assert.rejects(lock.release(), { code: "LOST" });
+    node.answer(node.requests("E")[0]);
+  },
+  async silence(client, node) {
+    const lock = await client.acquire("jobs", { ticket, ...BOUND });
+    node.hook = ({ op }) => "AP".includes(op);
+    assertAbout(await heldFor(lock), 4000);
+  },
+})) {
+  simulated(`a caller's ticket is not released after ${name}`, {}, async (client, node) => {
+    await scenario(client, node);
+    const acquires = node.requests("A").length;
+    node.hook = () => false;
+    await sleep(20_000);
+    assert.equal(node.requests("AR").length, acquires);
+  });
+}
+
+/** Of each release: whether it was sent on the connection of `acquire`, its token and its options. */
+const releasesOf = (node, acquire) =>
+  node.requests("R").map(({ link, fields, options }) => [link === acquire.link, fields.readBigUInt64BE(), options]);
+
+for (const [features, wanted] of [[0, []], [3, [[true, 1n, CONDITIONAL]]]]) {
+  simulated(`a late grant of a caller's ticket, features ${features}`, { features }, async (client, node) => {
+    node.intercept("A");
+    await abort((signal) => client.acquire("jobs", { ticket, signal }));
+    await sleep(2000);
+    const [acquire] = node.requests("A");
+    assert.deepEqual(node.requests("AC").map(({ op, link }) => link === acquire.link && op), ["A", "C", "C"]);
+    node.intercept("R");
+    node.answer(acquire);
+    await sleep(10_000);
+    assert.deepEqual(releasesOf(node, acquire), wanted);
+  });
+}
+
+simulated("an abort right behind the grant of a caller's ticket releases it conditionally", {}, async (client, node) => {
+  const controller = new AbortController();
+  node.intercept("A", (request) => {
+    node.answer(request);
+    process.nextTick(() => controller.abort());
+  });
+  await assert.rejects(client.acquire("jobs", { ticket, signal: controller.signal }), { name: "AbortError" });
+  await client.close();
+  assert.deepEqual(releasesOf(node, node.requests("A")[0]), [[true, 1n, CONDITIONAL]]);
+});
+
+simulated("a new grant from a reattachment of a caller's ticket is released conditionally", {}, async (client, node) => {
+  const lock = await client.acquire("jobs", { ticket, ...BOUND });
+  node.token = 2;
+  node.requests("A")[0].link.destroy();
+  await sleep(10_000);
+  assert.equal(lock.signal.reason.reason, "denied");
+  assert.deepEqual(releasesOf(node, node.requests("A")[1]), [[true, 2n, CONDITIONAL]]);
+});
+
+// Replay.
+
+for (const [features, replayed] of [[0, true], [1, true], [3, false]]) {
+  simulated(`releases are replayed only after a node that can lose them, features ${features}`, { features }, async (client, node) => {
+    await client.withLock("jobs", () => {});
+    for (const link of node.links) link.destroy();
+    await sleep(10_000);
+    assert.deepEqual([node.requests("A").length > 1, node.requests("R").length > 1], [replayed, replayed]);
+  });
+}
