@@ -147,8 +147,11 @@ func (a *acquisition) try(n *conn, now instant) (res result, err error) {
 	if over && a.asked && a.retry.since != 0 { // the wait ended while a node that serves was looked for
 		return res, c.noActive()
 	}
-	if over {
+	if over && (a.asked || a.fromCtx || !a.spec.throughOutages) {
 		return res, errWaitOver
+	}
+	if over { // the wait has run since the call, and must not keep a free key from it
+		waitMS, a.wait = 1, now.add(time.Millisecond)
 	}
 	cl := c.calls.get(a.key)
 	cl.pingEvery = n.pingInterval(&a.spec)

@@ -37,7 +37,7 @@ type Client struct {
 	dismissed sync.WaitGroup // callers that Close has woken and that still have a request under way
 	done      chan struct{}  // closed by Close when it is through
 
-	// Lock order: mu before conn.mu; scheduler.mu is held alone.
+	// Lock order: mu before conn.mu; scheduler.mu before a workerPool's, and otherwise alone.
 	mu          sync.Mutex  // guards what follows
 	endpoints   []*endpoint // configured ones first
 	active      string      // conn.name of the active; empty = none known
