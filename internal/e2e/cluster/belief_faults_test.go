@@ -1,0 +1,32 @@
+//go:build linux && faults
+
+package cluster
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"holdfast/internal/faulty"
+)
+
+// TestRelayFaults shows that TestOneHolderThroughRelays notices faults that only real processes can have.
+func TestRelayFaults(t *testing.T) {
+	found := regexp.MustCompile(`two holders: .*`)
+	for _, f := range []struct{ name, file, old, changed, length string }{
+		{"run ends its job after the lease", "cmd/holdfast/runschedule.go", "d.Kill = until.Add(-s.kill)", "d.Kill = until.Add(s.lease)", "3m"},
+		{"nodes without their logs form a new cluster", "internal/quorum/bootstrap.go", "return e.cfg.WasMember &&", "return false &&", "1s"},
+	} {
+		t.Run(f.name, func(t *testing.T) {
+			test := exec.Command("go", "test", "-run", "^TestOneHolderThroughRelays$", "-count=10", "-failfast", "-timeout=1h", ".", "-relay-for", f.length)
+			test.Env = append(os.Environ(), "GOFLAGS=-overlay="+faulty.Overlay(t, filepath.Join("../../..", f.file), f.old, f.changed))
+			out, _ := test.CombinedOutput()
+			if !found.Match(out) {
+				t.Fatalf("not noticed:\n%s", out)
+			}
+			t.Logf("%s", found.Find(out))
+		})
+	}
+}
