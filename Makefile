@@ -26,7 +26,7 @@ FUZZED := FuzzRequestDecode FuzzConnection FuzzRequest FuzzMessage FuzzMachine F
 FAULTY := ^(TestFaults|TestRaftFaults|TestFaultyClients|TestEveryRuleIsBrokenByAFault|TestGoClient|TestOtherLanguages)$$
 
 # The packages that make quick leaves out: real processes and long simulations.
-SLOW := /(e2e|examples|sim|conformance)(/|$$)|/cmd/(server|holdfast)$$
+SLOW := /(e2e|examples|sim|belief|conformance)(/|$$)|/cmd/(server|holdfast)$$
 
 .PHONY: help
 help: ## list the targets
@@ -116,12 +116,15 @@ figures: compare bench-raft ## every measurement in docs/performance.md; needs a
 
 .PHONY: soak
 soak: TEST_SEED := $(shell echo $$((RANDOM << 15 | RANDOM | 1 << 30)))
-soak: setup ## long runs with a fresh seed, hours: every test, ten million model steps, every seeded fault, 300,000 simulated histories, a thousand kills with a journal, gaps in service, partitions that heal, attacks, a release, the demo with Compose v2, a minute of each fuzz target
+soak: setup ## long runs with a fresh seed, hours: every test, ten million model steps, every seeded fault, 300,000 simulated histories, 20,000 with real clients, a thousand kills with a journal, gaps in service, partitions that heal, attacks, a release, the demo with Compose v2, a minute of each fuzz target
 	@echo 'to repeat this run: make soak TEST_SEED=$(TEST_SEED)'
 	TESTFLAGS=-count=1 tools/test.sh
 	MODEL_STEPS=10000000 go test ./internal/locks -run '^TestModel$$' -count=1 -v -timeout 2h
 	go test ./internal/locks -tags faults -run 'TestFaults|TestHarmless' -count=1 -v -timeout 2h
 	go test ./internal/sim -run '^Test(Raft)?Simulation$$' -from $(TEST_SEED) -seeds 300000 -raft-seeds 100000 -count=1 -v -timeout 3h
+	go test ./internal/belief -run '^TestBeliefs$$' -from $(TEST_SEED) -histories 20000 -keep-going -count=1 -v -timeout 2h
+	go test ./internal/e2e/cluster -run '^TestOneHolderThroughRelays$$' -relay-for 10m -count=1 -v -timeout 1h
+	go test ./internal/belief ./internal/e2e/cluster -tags faults -run '^Test(Relay)?Faults$$' -count=1 -v -timeout 2h
 	go test ./cmd/server -run '^TestKilledAgainAndAgain$$' -lives 1000 -lives-for 1h -count=1 -v -timeout 2h
 	go test ./internal/e2e/cluster -run '^TestGap' -rounds 50 -strict -count=1 -v -timeout 1h
 	go test ./internal/e2e/cluster -run '^TestPartition(OneWay)?$$' -strict -count=50 -v -timeout 1h

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Runs every test, with the race detector where there are goroutines: the core has none (internal/arch sees to it), a
-# simulated history runs in one, and their long random tests would only take far longer. Shows go test's own lines less
-# the passing tests, keeps all of them in bin/test.log, and lists at the end what was skipped; with NO_SKIP=1 a skipped
-# test is a failure.
+# simulated history runs in one, and their long random tests would only take far longer. Of internal/belief only a
+# sample runs under it. Shows go test's own lines less the passing tests, keeps all of them in bin/test.log, and lists at
+# the end what was skipped; with NO_SKIP=1 a skipped test is a failure.
 #
 # TESTFLAGS: more flags for go test, such as -count=1 or -run=Lease.
 set -euo pipefail
@@ -10,13 +10,14 @@ cd "$(dirname "$0")/.."
 mkdir -p bin
 log=bin/test.log
 
-core='^holdfast/(wire|internal/(locks|replica|sim))$'
+core='^holdfast/(wire|internal/(locks|replica|sim|belief))$'
 
 # shellcheck disable=SC2046,SC2086 # lists
 run() {
     local failed=0
     go test -v -timeout 20m ${TESTFLAGS:-} $(go list ./... | grep -E "$core") || failed=1
     go test -race -v -timeout 20m ${TESTFLAGS:-} $(go list ./... | grep -Ev "$core") || failed=1
+    go test -race -v -timeout 20m -run '^TestBeliefs$' ${TESTFLAGS:-} ./internal/belief -histories 10 || failed=1
     # What the race detector changes: pools drop things, sockets are read and written otherwise, and large numbers take too long.
     go test -v -timeout 20m -run '^Test(Allocations|Behaviour2NoHerd|Cancel|Conn|PlainUnderLoad)' ${TESTFLAGS:-} ./client ./internal/socket || failed=1
     go test -v -timeout 20m -run '^TestCancelsLeaveNothing$' ${TESTFLAGS:-} ./internal/e2e/cluster -cancels 100000 || failed=1

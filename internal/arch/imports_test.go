@@ -102,8 +102,8 @@ var allowed = map[string][]string{
 var inTests = map[string][]string{
 	"internal/history/backfill":    {"internal/locks"},
 	"client/holdfasttest/rafttest": {"client"},
-	"internal/belief":              {"client", "wire", "internal/faulty", "internal/locks", "internal/native", "internal/node", "internal/node/raftnode", "internal/quorum", "internal/replica", "internal/web"},
-	"internal/sim":                 {"internal/faulty", "internal/history", "internal/node/codec", "internal/node/feed"},
+	"internal/belief":              {"client", "wire", "internal/locks", "internal/native", "internal/node", "internal/node/raftnode", "internal/quorum", "internal/replica", "internal/web"},
+	"internal/sim":                 {"internal/history", "internal/node/codec", "internal/node/feed"},
 	"internal/web":                 {"internal/web/webtest"},
 	"internal/web/ws":              {"internal/web/webtest"},
 	"cmd/server":                   {"internal/web/webtest", "client", "cmd/server/internal/testenv"},
@@ -115,7 +115,7 @@ var inTests = map[string][]string{
 	"client":           {"client/holdfasttest", "internal/fakeserver"},
 	"client/fence":     {"client", "client/holdfasttest", "internal/pgtest"},
 	"examples":         {"internal/pgtest", "internal/web/browsertest"},
-	"internal/e2e":     {"internal/belief", "internal/faulty", "internal/web/webtest", "internal/replica", "internal/replica/link", "internal/web/browsertest"},
+	"internal/e2e":     {"internal/belief", "internal/web/webtest", "internal/replica", "internal/replica/link", "internal/web/browsertest"},
 }
 
 func TestImports(t *testing.T) {
@@ -201,7 +201,7 @@ func checkImports(dir string, files []string) []string {
 func checkFile(dir, file, rule string) []string {
 	permitted, suffix := allowed[rule], ""
 	if strings.HasSuffix(file, "_test.go") {
-		permitted, suffix = slices.Concat(permitted, inTests[rule], []string{"internal/testseed"}), " in its tests"
+		permitted, suffix = slices.Concat(permitted, inTests[rule], []string{"internal/testseed", "internal/faulty"}), " in its tests"
 	}
 	fset := token.NewFileSet()
 	parsed, err := parser.ParseFile(fset, filepath.Join(dir, file), nil, parser.ImportsOnly)

@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	histories = flag.Int("histories", 40, "number of histories")
+	histories = flag.Int("histories", 200, "number of histories")
 	firstSeed = flag.Uint64("from", 1, "seed of the first history")
 	keepGoing = flag.Bool("keep-going", false, "go on after a history that fails")
 	trace     = flag.Bool("trace", false, "print what happened in a history that fails")

@@ -68,13 +68,13 @@ var faults = []fault{
 	{"the grace never ends", "claim.go", "return min(c.deadline, c.grace)", "return c.deadline"},
 	{"Bound is ignored", "sessions.go", "if to != 0 && (c.state == waiting || c.flags&Bound != 0) {", "if to != 0 && c.state == waiting {"},
 	{"a grace goes on after the ticket was asked for", "decide.go", "t.claims.at(id).setUndelivered(false)\n\tt.setGrace(id, Never)", "t.claims.at(id).setUndelivered(false)"},
-	{"a lost response to a repeat withdraws a known grant", "decide.go", " && t.claims.at(id).delivery != maybeKnown", ""},
+	{"a lost response to a repeat withdraws a known grant", "claim.go", " && c.delivery != maybeKnown", ""},
 	{"an unsent response of an earlier epoch withdraws a grant", "epoch.go", "c.delivery = maybeKnown", ""},
 	{"an extension with STAY leaves the grace running", "decide.go", "if !holder.needsClient() {", "if false {"},
 	{"an undelivered grant is never withdrawn", "decide.go", "t.moveTo(id, 0)\n\tt.setGrace(id, now.Add(t.cfg.ReattachGrace))", "t.moveTo(id, 0)"},
 	{"an undelivered grant without a ticket is kept", "decide.go", "if c.ticket.IsZero() {\n\t\tt.endGrant(now, id, ByWithdrawal", "if c.ticket.IsZero() && c.flags&Bound != 0 {\n\t\tt.endGrant(now, id, ByWithdrawal"},
 	{"a grant to one who is away counts as delivered", "handoff.go", "if session == 0 {\n\t\tc.setUndelivered(true)", "if session == 0 {\n\t\tc.setUndelivered(false)"},
-	{"anybody's word withdraws a grant", "decide.go", " && t.claims.at(id).session == c.Session", ""},
+	{"anybody's word withdraws a grant", "claim.go", "c.session == s && ", ""},
 
 	// What is told.
 	{"a lease that ran out is not told", "handoff.go", "(why == ByExpiry || why == ByForce", "(why == ByForce"},

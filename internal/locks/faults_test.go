@@ -4,15 +4,13 @@ package locks_test
 
 import (
 	"context"
-	"encoding/json"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
+
+	"holdfast/internal/faulty"
 )
 
 // caughtWithin is how many random steps may pass before a fault is noticed.
@@ -58,12 +56,7 @@ var noticed = regexp.MustCompile(`after (\d+) steps: (.*)`)
 // hunt builds the package's tests with the fault and runs the random test. It
 // returns how many steps it took, -1 if nothing was noticed.
 func (f *fault) hunt(t *testing.T) (steps int, how string) {
-	dir := t.TempDir()
-	binary := filepath.Join(dir, "faulty.test")
-	build := exec.Command("go", "test", "-c", "-overlay", f.overlay(t, dir), "-o", binary, ".")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
+	binary := faulty.BuildTest(t, f.file, f.old, f.changed)
 	ctx, stop := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer stop()
 	out, err := exec.CommandContext(ctx, binary, "-test.run", "^TestModel$", "-seed", "1",
@@ -80,32 +73,4 @@ func (f *fault) hunt(t *testing.T) (steps int, how string) {
 	}
 	steps, _ = strconv.Atoi(string(found[1]))
 	return steps, string(found[2])
-}
-
-// overlay writes the changed source and the file that tells go about it.
-func (f *fault) overlay(t *testing.T, dir string) string {
-	source, err := filepath.Abs(f.file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err := os.ReadFile(source)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if n := strings.Count(string(text), f.old); n != 1 {
-		t.Fatalf("%s has this %d times, not once:\n%s", f.file, n, f.old)
-	}
-	changed := filepath.Join(dir, f.file)
-	if err := os.WriteFile(changed, []byte(strings.Replace(string(text), f.old, f.changed, 1)), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	overlay, err := json.Marshal(map[string]map[string]string{"Replace": {source: changed}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	file := filepath.Join(dir, "overlay.json")
-	if err := os.WriteFile(file, overlay, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	return file
 }

@@ -120,7 +120,11 @@ var profiles = []profile{
 	}),
 	with("inherited bound grants are kept", func(p *profile) {
 		p.cfg.KeepInheritedBound, p.restart, p.bound = true, 60, 60
-		p.cfg.InheritedGraceDelay = 2 * time.Second
+	}),
+	with("the grace of inherited bound grants starts late", func(p *profile) {
+		p.cfg.KeepInheritedBound, p.cfg.InheritedGraceDelay, p.cfg.MaxLease = true, 2*time.Second, time.Minute
+		p.restart, p.bound, p.detach, p.keys = 60, 80, 15, 3
+		p.steps, p.leases = []time.Duration{0, 0, ms, 50 * ms, 400 * ms}, []time.Duration{5 * time.Second}
 	}),
 	with("promotions within the grace", func(p *profile) {
 		p.restart, p.waits = 20, []time.Duration{0}
