@@ -128,6 +128,8 @@ class SimulatedTest(unittest.IsolatedAsyncioTestCase):
         self.now = time.monotonic()
         self._client: holdfast.AsyncClient | None = None
         select = loop._selector.select
+        deadline = loop.call_later(3600, lambda: [task.cancel() for task in asyncio.all_tasks()])  # in virtual time
+        self.addCleanup(deadline.cancel)
 
         def skip_wait(timeout: float | None) -> Any:
             events = select(0)
