@@ -24,10 +24,11 @@ var leaseFaults = map[string]fault{
 		breaks: []string{"7 an extension counts"},
 		reply: func(p *proxy, r *wire.Reply) bool {
 			if r.Op == wire.OpExtend && r.Status == wire.StatusExtended {
-				r.LeaseMS += p.since(r)
+				p.s.count = int(p.since(r))
 			}
 			return true
 		},
+		answer: func(s *saboteur, a *lines.Answer) bool { a.UntilMS += int64(s.count); return true },
 	},
 	"does not watch its leases": {
 		breaks: []string{"7 a lease that runs out", "7 a lost lock"},
