@@ -86,6 +86,8 @@ func (a *app) ruleProgress() func(r *conformance.Result) {
 		word := "holds"
 		if !r.Holds {
 			word = "fails"
+		} else if r.Untested != "" {
+			word = "n/a"
 		}
 		fmt.Fprintf(a.stderr, "%s: %d %s\n", word, r.Behaviour, r.Rule)
 	}

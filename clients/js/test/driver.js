@@ -34,10 +34,11 @@ const commands = {
     client = new Client(addrs, Object.fromEntries(given.map(([name, value]) => [OPTIONS[name], value])));
   },
 
-  async acquire({ id, key, lease_ms: leaseMs, wait_ms: waitMs, mode, slots, auto_extend: autoExtend, bound }) {
+  async acquire({ id, key, lease_ms: leaseMs, wait_ms: waitMs, mode, slots, auto_extend: autoExtend, bound, ticket }) {
     const controller = new AbortController();
     const lock = client.acquire(key, {
       leaseMs, waitMs, slots: slots || undefined, autoExtend, bound, shared: mode === "shared", signal: controller.signal,
+      ticket: ticket ? Buffer.from(ticket, "hex") : undefined,
       onLost: ({ reason }) => say({ event: "lost", lock: id, reason }),
     });
     acquires.set(id, { controller, lock });

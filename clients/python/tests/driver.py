@@ -72,6 +72,8 @@ def lock_options(command: Command) -> dict[str, Any]:
         found["lease"] = command["lease_ms"] / 1000
     if command.get("wait_ms") is not None:
         found["wait"] = command["wait_ms"] / 1000
+    if command.get("ticket"):
+        found["ticket"] = bytes.fromhex(command["ticket"])
     return found | {name: command[name] for name in ("slots", "auto_extend", "bound") if command.get(name)}
 
 

@@ -25,6 +25,8 @@ type bench struct {
 	driver *process // nil until the client is made
 	lastID int
 	token  uint64 // of the last grant
+
+	untested string // why the script did not apply
 }
 
 // Time limits. soon is for what a client does at once, on a machine that is
@@ -117,6 +119,14 @@ func (b *bench) connected(o lines.Options, nodes ...*node) {
 		b.happens(2*settleTime, func() bool { return len(nodes[0].welcomed()) > 1 })
 	}
 	b.rest(settleTime) // until the client has read the welcomes
+}
+
+// upgraded makes a single node that honours request options and states grace, and connects the client.
+func (b *bench) upgraded(o lines.Options, grace time.Duration) *node {
+	n := b.nodes(1)[0]
+	n.offer(wire.FeatureOptions, grace)
+	b.connected(o, n)
+	return n
 }
 
 const settleTime = 150 * time.Millisecond

@@ -40,6 +40,8 @@ func wait(d time.Duration) func(c *lines.Command) {
 
 func autoExtend(c *lines.Command) { c.AutoExtend = true }
 
+func bound(c *lines.Command) { c.Bound = true }
+
 func (b *bench) release(lock int) int { return b.tell(&lines.Command{Op: lines.OpRelease, Lock: lock}) }
 
 func (b *bench) extend(lock int, d time.Duration) int {
@@ -123,6 +125,14 @@ func (b *bench) lost(lock int, within time.Duration) *reply {
 func (b *bench) kept(lock int, d time.Duration) {
 	if b.happens(d, func() bool { return b.lostEvent(lock) != nil }) {
 		b.fail(fmt.Sprintf("lock %d is not lost", lock), "%s", b.lostEvent(lock).describe())
+	}
+}
+
+// lostBy checks that lock is not held after deadline, and that its holder is told.
+func (b *bench) lostBy(lock int, deadline time.Time, when string) {
+	if !b.happens(time.Until(deadline), func() bool { return b.lostEvent(lock) != nil }) {
+		b.check(!b.held(lock), fmt.Sprintf("lock %d is lost %s", lock, when), "held is true")
+		b.lost(lock, soon)
 	}
 }
 

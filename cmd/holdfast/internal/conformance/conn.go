@@ -123,6 +123,7 @@ func (c *conn) welcomeLocked(r *request) {
 		Status: wire.StatusWelcome, Version: wire.Version, Role: n.role, Node: []byte(n.name),
 		Addr: []byte(n.active), ActiveNode: []byte(n.activeNode), MaxKey: wire.MaxKeyBytes,
 		DefaultLeaseMS: defaultLeaseMS, MaxLeaseMS: maxLeaseMS, Software: []byte("holdfast-conformance"),
+		Features: n.features, GraceMS: uint32(n.grace.Milliseconds()),
 	})
 }
 

@@ -87,6 +87,25 @@ func refusal(code wire.Code, message string) wire.Reply {
 	return wire.Reply{Status: wire.StatusError, Code: code, Message: []byte(message)}
 }
 
+// denyExcept returns a standing order that leaves the requests for key to the script and
+// denies the rest, such as a client's probes for the active node.
+func denyExcept(key string) func(r *request) *wire.Reply {
+	return func(r *request) *wire.Reply {
+		if string(r.Key) == key {
+			return nil
+		}
+		return denial(r)
+	}
+}
+
+// denial is the response of an active node at which another client holds r's key.
+func denial(r *request) *wire.Reply {
+	if r.Op == wire.OpAcquire {
+		return &wire.Reply{Status: wire.StatusNotGranted}
+	}
+	return &wire.Reply{Status: wire.StatusNone}
+}
+
 // other returns the connection to n that is not c.
 func (b *bench) other(c *conn) *conn {
 	for _, o := range c.node.welcomed() {

@@ -16,7 +16,7 @@ func TestOtherLanguages(t *testing.T) {
 		only   []string
 	}{
 		"Python, asyncio": {driver: []string{"python3", "-S", python}}, // -S: it starts sooner
-		"Python, threads": {driver: []string{"python3", "-S", python, "--sync"}, only: []string{"6"}},
+		"Python, threads": {driver: []string{"python3", "-S", python, "--sync"}, only: []string{"6", "11"}},
 		"JavaScript":      {driver: []string{"node", javascript}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -28,6 +28,7 @@ func TestOtherLanguages(t *testing.T) {
 				if !r.Holds {
 					keepsAlone(t, client.driver, &r)
 				}
+				applies(t, &r)
 			}
 		})
 	}

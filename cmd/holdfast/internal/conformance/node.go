@@ -42,6 +42,8 @@ type node struct {
 	role       wire.Role
 	active     string // address and name of the active, as the welcome says it
 	activeNode string
+	features   wire.Features
+	grace      time.Duration
 	greeting   greeting
 	backend    *node        // takes new connections, as behind a load balancer; nil = this one
 	listener   net.Listener // nil: dials are refused
@@ -121,6 +123,14 @@ func (n *node) become(role wire.Role, active *node) {
 	if active != nil {
 		n.active, n.activeNode = active.addr, active.name
 	}
+}
+
+// offer sets the features and the reattach grace of n's later welcomes. By default
+// it has neither, like an older node.
+func (n *node) offer(features wire.Features, grace time.Duration) {
+	n.net.mu.Lock()
+	defer n.net.mu.Unlock()
+	n.features, n.grace = features, grace
 }
 
 // balanceTo sends new connections to n's address to another node.

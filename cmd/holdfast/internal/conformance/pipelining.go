@@ -77,7 +77,7 @@ var matchingRules = []Rule{
 			{func(c *lines.Command) { c.Mode = lines.ModeShared }, "SHARED", func(r *request) bool {
 				return r.Flags == wire.FlagShared && r.Slots <= 1
 			}},
-			{func(c *lines.Command) { c.Bound = true }, "BOUND", func(r *request) bool { return r.Flags == wire.FlagBound }},
+			{bound, "BOUND", func(r *request) bool { return r.Flags == wire.FlagBound }},
 		} {
 			key := fmt.Sprint("jobs-", i)
 			id := b.acquire(key, c.with)

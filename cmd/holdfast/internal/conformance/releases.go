@@ -80,12 +80,7 @@ var releaseRules = []Rule{
 		done := b.release(id)
 		b.releaseOf("jobs", token).released()
 		b.ok(done)
-		n[1].answerAll(func(r *request) *wire.Reply {
-			if string(r.Key) == "jobs" {
-				return nil
-			}
-			return &wire.Reply{Status: wire.StatusNone} // a client may find out in its own way who serves
-		})
+		n[1].answerAll(denyExcept("jobs"))
 		n[1].serve()
 		n[0].refuse()
 		b.releaseOf("jobs", token).reply(wire.Reply{Status: wire.StatusNone})

@@ -14,7 +14,11 @@ func WriteTable(w io.Writer, results []Result) error {
 	fmt.Fprintln(table, "RESULT\tTIME\tRULE")
 	for i := range results {
 		r := &results[i]
-		fmt.Fprintf(table, "%s\t%.1fs\t%d %s\n", r.word(), r.Seconds, r.Behaviour, r.Rule)
+		name := r.Rule
+		if r.Untested != "" {
+			name += " (" + r.Untested + ")"
+		}
+		fmt.Fprintf(table, "%s\t%.1fs\t%d %s\n", r.word(), r.Seconds, r.Behaviour, name)
 	}
 	if err := table.Flush(); err != nil {
 		return err
@@ -31,10 +35,13 @@ func WriteTable(w io.Writer, results []Result) error {
 }
 
 func (r *Result) word() string {
-	if r.Holds {
-		return "holds"
+	switch {
+	case !r.Holds:
+		return "FAILS"
+	case r.Untested != "":
+		return "n/a"
 	}
-	return "FAILS"
+	return "holds"
 }
 
 // explain prints what was expected and all that was seen.
@@ -63,9 +70,17 @@ func Failing(results []Result) (n int) {
 
 // Summary says in a line how many rules hold.
 func Summary(results []Result) string {
-	failing := Failing(results)
-	if failing == 0 {
-		return fmt.Sprintf("all %d rules hold", len(results))
+	if failing := Failing(results); failing > 0 {
+		return fmt.Sprintf("%d of %d rules fail", failing, len(results))
 	}
-	return fmt.Sprintf("%d of %d rules fail", failing, len(results))
+	untested := 0
+	for i := range results {
+		if results[i].Untested != "" {
+			untested++
+		}
+	}
+	if untested > 0 {
+		return fmt.Sprintf("%d of %d rules hold; the others do not apply", len(results)-untested, len(results))
+	}
+	return fmt.Sprintf("all %d rules hold", len(results))
 }

@@ -36,6 +36,26 @@ FAILS   3.0s  6 that
 	}
 }
 
+func TestWriteTableWithAnUntestedRule(t *testing.T) {
+	results := []Result{
+		{Behaviour: 1, Rule: "this", Holds: true},
+		{Behaviour: 11, Rule: "that", Holds: true, Untested: "the driver ignores ticket"},
+	}
+	var b strings.Builder
+	if err := WriteTable(&b, results); err != nil {
+		t.Fatal(err)
+	}
+	const want = `RESULT  TIME  RULE
+holds   0.0s  1 this
+n/a     0.0s  11 that (the driver ignores ticket)
+
+1 of 2 rules hold; the others do not apply
+`
+	if got := b.String(); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
 func TestSelect(t *testing.T) {
 	rules := []Rule{{Behaviour: 5, Name: "mid-acquire drop"}, {Behaviour: 6, Name: "N at the first"}, {Behaviour: 6, Name: "5 s"}}
 	for _, c := range []struct {

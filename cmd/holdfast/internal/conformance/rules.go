@@ -6,6 +6,7 @@ import "slices"
 func Rules() []Rule {
 	return slices.Concat(
 		driverRules, connectionRules, choiceRules, matchingRules, redirectRules, dropRules, releaseRules, cancelRules, leaseRules, extendRules, pingRules,
+		orderingRules, boundRules, ticketRules, replayRules,
 	)
 }
 

@@ -24,6 +24,8 @@ type fault struct {
 	breaks []string // parts of the titles of the rules that find it; each names one rule
 	also   []string // of rules that may find it or not
 
+	untested []string // like breaks, of the rules that do not apply to it
+
 	options  []client.Option
 	exitCode int
 	endless  bool // the end of what a node sends goes unnoticed
@@ -202,6 +204,9 @@ func (p *proxy) take(r *wire.Request) {
 
 // forward sends r to the node.
 func (p *proxy) forward(r *wire.Request) { p.up.Write(wire.AppendRequest(nil, r)) }
+
+// inject gives the client a reply that the node has not sent.
+func (p *proxy) inject(r *wire.Reply) { go p.down.Write(wire.AppendReply(nil, r)) }
 
 // replies hands the node's replies on.
 func (p *proxy) replies() {

@@ -10,7 +10,7 @@ import (
 
 // Rule is one thing that a client must do.
 type Rule struct {
-	Behaviour int    // 1 to 8; 0: of the driver itself
+	Behaviour int    // 1 to 11; 0: of the driver itself
 	Name      string // what must hold, in a line
 	script    func(b *bench)
 }
@@ -23,6 +23,7 @@ type Result struct {
 	Behaviour int      `json:"behaviour"`
 	Rule      string   `json:"rule"`
 	Holds     bool     `json:"holds"`
+	Untested  string   `json:"untested,omitempty"` // why the rule does not apply; Holds is then true
 	Seconds   float64  `json:"seconds"`
 	Expected  string   `json:"expected,omitempty"` // of one that fails: what should have come
 	Seen      string   `json:"seen,omitempty"`     // and what came instead
@@ -70,6 +71,9 @@ func Run(ctx context.Context, cfg Config, rules []Rule, done func(*Result)) []Re
 // finding is why a rule does not hold. Scripts panic with it.
 type finding struct{ expected, seen string }
 
+// inapplicable is why a rule can't be tested with this driver. Scripts panic with it.
+type inapplicable string
+
 // test runs one rule. It keeps a place in starts until its driver stands.
 func (r *Rule) test(ctx context.Context, cfg Config, starts chan struct{}) Result {
 	starts <- struct{}{}
@@ -90,6 +94,8 @@ func (r *Rule) test(ctx context.Context, cfg Config, starts chan struct{}) Resul
 		if b.driver != nil {
 			result.Stderr = b.driver.errors.String()
 		}
+	} else {
+		result.Untested = b.untested
 	}
 	return result
 }
@@ -101,6 +107,8 @@ func (b *bench) try(script func(b *bench)) (f *finding) {
 		case nil:
 		case *finding:
 			f = v
+		case inapplicable:
+			b.untested = string(v)
 		default:
 			panic(v)
 		}

@@ -3,7 +3,9 @@
 package conformance
 
 import (
+	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -18,6 +20,15 @@ func TestGoClient(t *testing.T) {
 		if !r.Holds {
 			t.Error(explained(t, &r))
 		}
+		applies(t, &r)
+	}
+}
+
+// applies fails if a rule was not tested: the official clients have every option.
+func applies(t *testing.T, r *Result) {
+	t.Helper()
+	if r.Untested != "" {
+		t.Errorf("%q was not tested: %s", r.title(), r.Untested)
 	}
 }
 
@@ -76,6 +87,8 @@ func (r *Result) title() string { return (&Rule{Behaviour: r.Behaviour, Name: r.
 func (f *fault) wrong(r *Result) string {
 	meant := begins(r.title(), f.breaks)
 	switch {
+	case (r.Untested != "") != begins(r.title(), f.untested):
+		return fmt.Sprintf("untested is %q for", r.Untested)
 	case r.Holds && meant:
 		return "not found by"
 	case !r.Holds && !meant && !begins(r.title(), f.also):
@@ -101,7 +114,7 @@ func TestEveryRuleIsBrokenByAFault(t *testing.T) {
 func (f *fault) neighbours(t *testing.T) (rules []Rule) {
 	t.Helper()
 	behaviours := map[int]bool{}
-	for _, title := range f.breaks {
+	for _, title := range slices.Concat(f.breaks, f.untested) {
 		found := 0
 		for _, r := range Rules() {
 			if strings.HasPrefix(r.Title(), title) {

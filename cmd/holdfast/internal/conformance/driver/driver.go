@@ -106,6 +106,11 @@ func (s *session) make(cmd *lines.Command) {
 }
 
 func (s *session) acquire(cmd *lines.Command) {
+	opts, err := acquireOptions(cmd)
+	if err != nil {
+		s.refuse(cmd.ID, lines.ErrUnsupported, err.Error())
+		return
+	}
 	c := &call{id: cmd.ID, done: make(chan struct{})}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	s.calls[cmd.ID] = c
@@ -114,7 +119,7 @@ func (s *session) acquire(cmd *lines.Command) {
 		if cmd.WaitMS != nil && *cmd.WaitMS == 0 {
 			take = s.client.TryAcquire
 		}
-		lock, err := take(c.ctx, cmd.Key, acquireOptions(cmd)...)
+		lock, err := take(c.ctx, cmd.Key, opts...)
 		c.lock = lock
 		close(c.done)
 		if err != nil {

@@ -1,6 +1,8 @@
 package driver
 
 import (
+	"encoding/hex"
+	"fmt"
 	"time"
 
 	"holdfast/client"
@@ -50,7 +52,7 @@ func orElse(ms int64, otherwise time.Duration) time.Duration {
 	return milli(ms)
 }
 
-func acquireOptions(cmd *lines.Command) (opts []client.AcquireOption) {
+func acquireOptions(cmd *lines.Command) (opts []client.AcquireOption, err error) {
 	if cmd.LeaseMS != 0 {
 		opts = append(opts, client.WithLease(milli(cmd.LeaseMS)))
 	}
@@ -69,5 +71,12 @@ func acquireOptions(cmd *lines.Command) (opts []client.AcquireOption) {
 	if cmd.Bound {
 		opts = append(opts, client.BoundToConnection())
 	}
-	return opts
+	if cmd.Ticket != "" {
+		ticket, err := hex.DecodeString(cmd.Ticket)
+		if err != nil || len(ticket) != 16 {
+			return nil, fmt.Errorf("ticket %q: want 32 hex digits", cmd.Ticket)
+		}
+		opts = append(opts, client.WithTicket([16]byte(ticket)))
+	}
+	return opts, nil
 }

@@ -22,6 +22,7 @@ type Command struct {
 	Slots      int    `json:"slots,omitempty"`
 	AutoExtend bool   `json:"auto_extend,omitempty"`
 	Bound      bool   `json:"bound,omitempty"`
+	Ticket     string `json:"ticket,omitempty"` // 32 hex digits; empty: the client generates one
 
 	Lock   int `json:"lock,omitempty"`   // release, extend, held: the id of the acquire
 	Target int `json:"target,omitempty"` // cancel: the id of the acquire
