@@ -191,7 +191,7 @@ func (m *Merger) deniedThere(k *entry, hash uint32, token Token) bool {
 // overThere says whether the attempt of a claim came to its end there. Whoever is connected here, or was told of his
 // grant, knows that better than the other node.
 func (m *Merger) overThere(k *entry, hash uint32, c *claim) bool {
-	if m.t.here(c.session) || !c.needsClient() || !m.other.toldThere.over(hash, c.ticket) {
+	if m.t.here(c.session) || !c.needsClient() || !m.other.toldThere.over(hash, c) {
 		return false
 	}
 	id := m.there(k)

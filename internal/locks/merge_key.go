@@ -32,7 +32,7 @@ func (m *Merger) dropPast(theirs *entry, at place) {
 	m.other.eachHolder(theirs, func(id uint32, c *claim) bool {
 		token := Token(c.id)
 		stands := at.entry != 0 && m.t.findHolder(at.entry, token) != 0
-		if (m.told.denied(at.hash, token) || m.told.over(at.hash, c.ticket)) && !stands && m.ended[token] == 0 {
+		if (m.told.denied(at.hash, token) || m.told.over(at.hash, c)) && !stands && m.ended[token] == 0 {
 			m.grants = append(m.grants, claimant{c: c, id: id})
 		}
 		return true
@@ -259,7 +259,7 @@ func (m *Merger) disconnected(id uint32) {
 // there knows it here too.
 func (m *Merger) enqueue(at *place, theirs *entry, c *claim) bool {
 	t := m.t
-	if !c.returns() || c.deadline <= m.now || m.told.over(at.hash, c.ticket) || at.entry != 0 && t.entries.at(at.entry).slots != theirs.slots {
+	if !c.returns() || c.deadline <= m.now || m.told.over(at.hash, c) || at.entry != 0 && t.entries.at(at.entry).slots != theirs.slots {
 		return false
 	}
 	if at.entry != 0 {

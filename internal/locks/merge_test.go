@@ -290,3 +290,35 @@ func TestStandbyForgetsFinishedAttempts(t *testing.T) {
 		}
 	}
 }
+
+// A program that keeps one ticket: acquire, release, network partition, acquire again on the old active.
+func TestMergeKeepsALiveGrantOfAReusedTicket(t *testing.T) {
+	cfg := DefaultConfig()
+	cfg.KeepEnded = true
+	a := New(cfg)
+	cfg.Seed++
+	b := New(cfg)
+	key, now := []byte("jobs"), Time(time.Second)
+	var fx Effects
+	fx.Recorder = &fx
+	a.Activate(now, 0, &fx)
+	a.Do(now, &Command{Op: OpAttach, Session: 1, Origin: &Origin{}}, &fx)
+	acquire := func() Token {
+		a.Do(now, &Command{Op: OpAcquire, Session: 1, Key: key, Flags: Retry, Ticket: Ticket{1}, Lease: time.Minute}, &fx)
+		return fx.Replies[len(fx.Replies)-1].Token
+	}
+	a.Do(now, &Command{Op: OpRelease, Session: 1, Key: key, Token: acquire()}, &fx)
+	for i := range fx.Events {
+		if !b.Apply(now, &fx.Events[i]) {
+			t.Fatalf("refused %+v", fx.Events[i])
+		}
+	}
+	live := acquire() // b does not hear of it
+	now = now.Add(2 * time.Second)
+	b.Activate(now, 0, &fx)
+	other := copied(a, now, cfg)
+	b.Merge(now, other, &fx)
+	if b.Stats().Held != 1 {
+		t.Fatalf("the merge ended the live, delivered grant %d, which conflicts with nothing", live)
+	}
+}

@@ -88,13 +88,16 @@ func (p *told) denied(key uint32, token Token) bool {
 	return denied
 }
 
-// over says whether the attempt of a ticket came to its end.
-func (p *told) over(key uint32, ticket Ticket) bool {
-	if len(p.hashes) == 0 || ticket.IsZero() {
+// over reports whether the attempt of a claim has ended. What a standby saw is older than any
+// split brain, in which the ticket may have been used again, so it ends no delivered grant.
+func (p *told) over(key uint32, c *claim) bool {
+	if len(p.hashes) == 0 || c.ticket.IsZero() {
 		return false
 	}
-	_, over := p.hashes[hashAttempt(p.seed, key, ticket)]
-	return over
+	hash := hashAttempt(p.seed, key, c.ticket)
+	_, told := p.hashes[hash]
+	_, seen := p.hashes[^hash]
+	return told || seen && !c.delivered()
 }
 
 // Offer is Snapshot for a node that will merge the state into its own: behind the
@@ -148,7 +151,9 @@ func (t *Table) takePast(e *Event) bool {
 func (t *Table) followPast(e *Event, at place) {
 	switch {
 	case e.Kind == EventEnd && e.Reason == ByRelease, e.Kind == EventDequeue && (e.Reason == ByCancel || e.Reason == ByRemoval):
-		t.attemptOver(at.hash, t.claims.at(at.claim).ticket)
+		if ticket := t.claims.at(at.claim).ticket; t.cfg.KeepEnded && !ticket.IsZero() {
+			t.past.add(bygone{^hashAttempt(t.cfg.Seed, at.hash, ticket), t.tombstones.next, false}) // inverted: see over
+		}
 	case e.Kind == EventTrim:
 		t.past.trim(e.Index)
 	case e.Kind == EventClear:
