@@ -30,6 +30,10 @@ func (b *bed) lostAs(l *Lock, want Reason) {
 		b.Errorf("the context's cause is %v", context.Cause(l.Context()))
 	}
 	err := l.Release(b.Context())
+	if want == LostClosed {
+		b.is(err, ErrNotHeld, ErrClosed)
+		return
+	}
 	b.is(err, ErrNotHeld)
 }
 

@@ -21,7 +21,7 @@ import (
 //
 // A redirect closes the binding: a node that has stepped down still answers pings.
 type binding struct {
-	alarm // set while it has locks
+	alarm // of the watchdog, set while it has locks
 
 	n      *conn
 	proof  atomic.Int64 // an instant: the sending of the last answered request
@@ -29,7 +29,7 @@ type binding struct {
 
 	locks map[*Lock]struct{} // guarded by scheduler.mu
 
-	// Owned by the scheduler's goroutine.
+	// Owned by the watchdog's goroutine.
 	pinged  instant
 	resumed instant // when the alarm last rang late
 }
@@ -88,30 +88,37 @@ func (b *binding) replaces(old *binding) bool {
 
 // bindLocked moves a bound lock to b, or out of its binding if b is nil.
 func (l *Lock) bindLocked(b *binding) {
-	w, old := &l.c.scheduler, l.tie.binding
+	old := l.tie.binding.Load()
 	if !l.isBound() || b == old {
 		return
 	}
 	if old != nil {
 		delete(old.locks, l)
 	}
-	if l.tie.binding = b; b == nil {
+	if l.tie.binding.Store(b); b == nil {
 		return
 	}
 	if b.locks == nil {
 		b.locks = make(map[*Lock]struct{})
 	}
 	b.locks[l] = struct{}{}
-	if w.setLocked(&b.alarm, max(w.clock.now(), instant(b.proof.Load()).add(b.n.welcome.window/4))) {
-		w.rouse()
+	l.c.watchdog.set(&b.alarm, max(l.c.clock.now(), instant(b.proof.Load()).add(b.n.welcome.window/4)))
+}
+
+// unbound reports whether l is a bound lock whose closed binding has expired.
+func (l *Lock) unbound(now instant) bool {
+	if !l.isBound() {
+		return false
 	}
+	b := l.tie.binding.Load()
+	return b != nil && b.closed.Load() && now >= instant(b.proof.Load()).add(b.n.welcome.window)
 }
 
 func (b *binding) ring(now instant) (again instant) {
-	w, window := &b.n.c.scheduler, b.n.welcome.window
-	w.mu.Lock()
-	idle, late := len(b.locks) == 0, now.sub(b.at) > window/8
-	w.mu.Unlock()
+	c, window := b.n.c, b.n.welcome.window
+	c.scheduler.mu.Lock()
+	idle, late := len(b.locks) == 0, now.sub(b.at) > window/8 // bindLocked changes b.at under this mutex
+	c.scheduler.mu.Unlock()
 	if idle {
 		return 0
 	}
@@ -132,7 +139,8 @@ func (b *binding) ring(now instant) (again instant) {
 	case open:
 		return min(b.probe(now, proof), end)
 	}
-	return end
+	c.redial() // the usual pause between attempts would use up the window
+	return min(now.add(window/8), end)
 }
 
 // probe pings a quiet connection and closes a silent one. It returns when to look again.
@@ -149,18 +157,30 @@ func (b *binding) probe(now, proof instant) (again instant) {
 		return due
 	}
 	b.n.close(fmt.Errorf("nothing heard for %v while it carries a bound lock", now.sub(proof).Round(time.Millisecond)))
-	return proof.add(window)
+	return now.add(window / 8)
 }
 
-// loseAll ends the locks and releases them, in case the server still has them.
+// loseAll ends the locks, and leaves the rest to the scheduler.
 func (b *binding) loseAll() {
 	w := &b.n.c.scheduler
 	w.mu.Lock()
 	locks := slices.Collect(maps.Keys(b.locks))
 	w.mu.Unlock()
-	for _, l := range locks {
-		if l.lose(LostConnection) {
-			l.releaseLater()
-		}
+	lost := &lostLocks{locks: slices.DeleteFunc(locks, func(l *Lock) bool { return !l.loseQuietly(LostConnection) })}
+	lost.who = lost
+	w.set(&lost.alarm, w.clock.now())
+}
+
+// lostLocks reports the loss of bound locks and releases them, in case the server still has them.
+type lostLocks struct {
+	alarm
+	locks []*Lock
+}
+
+func (lost *lostLocks) ring(instant) (again instant) {
+	for _, l := range lost.locks {
+		l.reportLoss(LostConnection)
+		l.releaseLater()
 	}
+	return 0
 }

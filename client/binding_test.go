@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -88,20 +89,114 @@ func TestLateBoundGrantIsConfirmed(t *testing.T) {
 	}
 }
 
-// The observer blocks the scheduler, as a pause of the process would.
+// stall is an alarm that blocks its scheduler, as a pause of the process would.
+type stall struct{ alarm }
+
+func (*stall) ring(instant) instant {
+	time.Sleep(10 * time.Second)
+	return 0
+}
+
+func (b *bed) stall(w *scheduler) {
+	s := new(stall)
+	s.who = s
+	w.set(&s.alarm, w.clock.now())
+}
+
 func TestBoundLockSurvivesALateTimer(t *testing.T) {
 	inBubble(t, 1, func(b *bed) {
 		b.upgrade()
 		b.nodes[0].Latency = 10 * time.Millisecond
-		b.dial(WithPing(time.Minute, time.Minute), WithObserver(func(e Event) {
-			if e.Kind == EventLost && e.Key == "short" {
-				time.Sleep(10 * time.Second)
-			}
-		}))
-		b.acquire("short", WithLease(500*time.Millisecond))
+		b.dial(WithPing(time.Minute, time.Minute))
 		l := b.acquire("jobs", BoundToConnection(), WithLease(time.Hour))
+		b.stall(&b.c.watchdog)
 		time.Sleep(time.Minute)
 		b.is(l.Err())
+	})
+}
+
+func TestErrOfABoundLockReadsTheClock(t *testing.T) {
+	inBubble(t, 1, func(b *bed) {
+		b.dial()
+		l := b.acquire("jobs", BoundToConnection(), WithLease(time.Hour))
+		b.stall(&b.c.watchdog)
+		b.outage(time.Minute)
+		time.Sleep(defaultWindow)
+		b.lostAs(l, LostConnection)
+	})
+}
+
+func TestSlowObserverDelaysNoLossOfABoundLock(t *testing.T) {
+	inBubble(t, 1, func(b *bed) {
+		reported := 0
+		b.dial(WithObserver(func(e Event) {
+			if e.Kind == EventLost {
+				time.Sleep(time.Second)
+				reported++
+			}
+		}))
+		var ls Locks
+		for _, key := range []string{"a", "b", "c", "d"} { // on both connections
+			ls = append(ls, b.acquire(key, BoundToConnection(), WithLease(time.Hour)))
+		}
+		began := time.Now()
+		b.cutOff(0)
+		for _, l := range ls {
+			<-l.Context().Done()
+		}
+		b.took(began, defaultWindow, 0)
+		time.Sleep(time.Minute)
+		if b.c.Close(); reported != len(ls) {
+			b.Errorf("%d losses were reported", reported)
+		}
+	})
+}
+
+func TestBoundLockDoesNotWaitForTheNextReconnect(t *testing.T) {
+	inBubble(t, 1, func(b *bed) {
+		b.dial(WithReconnect(time.Hour))
+		l := b.acquire("jobs", BoundToConnection(), WithLease(time.Hour))
+		b.restart(0, 3*time.Second)
+		time.Sleep(time.Minute)
+		b.is(l.Err())
+	})
+}
+
+func TestEveryHandleOfAGrantIsLookedAfter(t *testing.T) {
+	for reason, end := range map[Reason]func(b *bed, token uint64){
+		LostClosed: func(b *bed, _ uint64) { b.c.Close() },
+		LostForced: func(b *bed, token uint64) {
+			b.nodes[0].Conns()[len(b.nodes[0].Conns())-1].Send(wire.Reply{Op: wire.OpLost, Key: []byte("jobs"), Token: token, Reason: wire.ReasonForced})
+		},
+	} {
+		inBubble(t, 1, func(b *bed) {
+			b.upgrade()
+			b.dial()
+			opts := []AcquireOption{BoundToConnection(), WithLease(time.Hour), WithTicket([16]byte{1})}
+			handles := Locks{b.acquire("jobs", opts...), b.acquire("jobs", opts...)}
+			b.nodes[0].CutAll()
+			time.Sleep(time.Minute)
+			end(b, handles[0].Token())
+			synctest.Wait()
+			for _, l := range handles {
+				b.lostAs(l, reason)
+			}
+		})
+	}
+}
+
+func TestCloseEndsLocksBeforeItWaits(t *testing.T) {
+	inBubble(t, 1, func(b *bed) {
+		b.c = b.client([]string{"n1:7620", "down:7620"}, WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if addr == "down:7620" {
+				time.Sleep(30 * time.Second) // it ignores its context
+			}
+			return b.net.Dial(ctx, network, addr)
+		}))
+		l := b.acquire("jobs", BoundToConnection())
+		go b.c.Close()
+		synctest.Wait()
+		b.lostAs(l, LostClosed)
 	})
 }
 

@@ -15,11 +15,10 @@ type call struct {
 	ticket    wire.Ticket   // of an acquire in a group
 	pingEvery time.Duration // of an acquire: it may wait, and its connection must be proved alive meanwhile
 
-	limit      instant // of a release or extension: wake its caller then; 0 = never
-	group      *group  // whose caller waits for several; nil = it waits on done
-	named      bool    // of a release: the ticket of the lock is its user's; see releaseLog
-	background bool    // Close does not wake its caller
-	cancelled  bool    // of an acquire: a cancel follows it at once
+	limit     instant // of a release or extension: wake its caller then; 0 = never
+	group     *group  // whose caller waits for several; nil = it waits on done
+	named     bool    // of a release: the ticket of the lock is its user's; see releaseLog
+	cancelled bool    // of an acquire: a cancel follows it at once
 
 	// Set by send, read by the reader; owner changes under conn.mu only.
 	op    wire.Op
@@ -100,7 +99,7 @@ func (p *callPool) put(cl *call) {
 		return
 	}
 	cl.owner, cl.pingEvery, cl.limit, cl.res = nil, 0, 0, result{}
-	cl.named, cl.background, cl.cancelled = false, false, false
+	cl.named, cl.cancelled = false, false
 	p.pool.Put(cl)
 }
 

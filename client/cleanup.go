@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"errors"
 	"sync/atomic"
 	"time"
@@ -16,7 +17,7 @@ import (
 // grant, so neither the ticket nor the token is released. The cleanup only cancels on the
 // request's own connection, and sends a conditional release there.
 type cleanup struct {
-	alarm // while a request that was sent before the start is unanswered
+	alarm
 
 	// Static.
 	c       *Client
@@ -24,10 +25,14 @@ type cleanup struct {
 	request wire.Request // a release, or an acquire that looks the ticket up
 	named   bool         // the ticket is the caller's
 	had     uint64       // a grant of the ticket that is not to be released; 0 = none
-	conn    *conn        // of the abandoned acquire; nil = none is pending, or it has been cancelled again
-	id      uint32       // and its id there
 
-	started, settled atomic.Bool
+	// Owned by the scheduler's goroutine.
+	conn  *conn   // of the abandoned acquire; nil = there is none, or it has been cancelled again
+	id    uint32  // and its id there
+	until instant // no try after that; 0 = there has been none
+
+	sent            atomic.Int64 // an instant: of the latest try
+	queued, settled atomic.Bool
 }
 
 // maxCleanups limits the cleanups in progress; more are left to their leases.
@@ -64,13 +69,11 @@ func (c *Client) decline(key string, res *result, named bool) {
 	}
 	d, now := c.register(&cleanup{key: key, named: true}), c.clock.now()
 	cl := c.calls.get(key)
-	cl.owner, cl.named = d, true
-	if res.conn.send(cl, &wire.Request{Op: wire.OpRelease, Token: res.token, Options: wire.OptionConditional}, now) != nil {
-		c.calls.put(cl)
-		d.settle()
-		return
-	}
+	cl.named = true
 	c.scheduler.set(&d.alarm, now.add(tryTime))
+	if sent, _ := res.conn.post(cl, &wire.Request{Op: wire.OpRelease, Token: res.token, Options: wire.OptionConditional}, d, now); !sent.final() {
+		d.settle()
+	}
 }
 
 // register counts d, so that Close waits for it.
@@ -121,72 +124,91 @@ func (c *Client) settleAll(d time.Duration) {
 	}
 }
 
-// finish takes the response to the abandoned acquire or the conditional release.
-func (d *cleanup) finish(cl *call) {
-	switch res := &cl.res; {
-	case res.status == wire.StatusGranted:
-		d.c.decline(d.key, res, d.named)
+// start has d tried now.
+func (d *cleanup) start() { d.c.scheduler.set(&d.alarm, d.c.clock.now()) }
+
+// ring makes the next try, because the last has failed or its response is late.
+func (d *cleanup) ring(now instant) (again instant) {
+	switch {
+	case d.settled.Load():
+	case d.cancelAgain(now):
+		return now.add(tryTime - recancelTime)
+	case d.named:
 		d.settle()
-	case !res.final():
-		d.start()
-	case !d.started.Load(): // otherwise the lookup may have taken the waiter over
-		d.settle()
+	case d.until != 0 && now >= d.until:
+		d.giveUp(errLate)
+	case !d.queued.Swap(true):
+		d.until = cmp.Or(d.until, now.add(d.c.cfg.releaseFor))
+		until := d.until
+		d.c.cleanups.submit(func() { d.send(until) })
 	}
+	return 0
 }
 
-// ring acts when that response is late: it cancels again, and then starts the retries.
-func (d *cleanup) ring(now instant) (again instant) {
+// cancelAgain cancels the abandoned acquire once more, and reports whether it was still pending.
+func (d *cleanup) cancelAgain(now instant) (pending bool) {
 	n := d.conn
 	if n == nil {
-		d.start()
-		return 0
+		return false
 	}
 	d.conn = nil
 	n.mu.Lock()
-	if cl := n.table.at(d.id); cl != nil && cl.owner == owner(d) {
-		n.cancelLocked(d.id, now)
+	if cl := n.table.at(d.id); cl == nil || cl.owner != owner(d) {
+		n.mu.Unlock()
+		return false
 	}
+	n.cancelLocked(d.id, now)
 	n.unlockAndWrite()
-	return now.add(tryTime - recancelTime)
+	return true
 }
 
-// start hands d to a worker, once.
-func (d *cleanup) start() {
-	if d.named {
-		d.settle()
-	}
-	if d.settled.Load() || d.started.Swap(true) {
-		return
-	}
-	until := d.c.clock.now().add(d.c.cfg.releaseFor)
-	d.c.cleanups.submit(func() { d.run(until) })
-}
-
-func (d *cleanup) run(until instant) {
-	defer d.settle()
+// send sends one try as soon as there is a connection.
+func (d *cleanup) send(until instant) {
 	c := d.c
 	t := c.newPatientRetry(c.ctx, until)
-	t.background = true
 	_, err := c.repeat(&t, c.clock.now(), func(n *conn, now instant) (result, error) {
 		if d.settled.Load() {
 			return result{}, nil
 		}
+		d.sent.Store(int64(now))
+		d.queued.Store(false)
+		c.scheduler.set(&d.alarm, now.add(tryTime))
 		cl, r := c.calls.get(d.key), d.request
 		cl.cancelled = r.Op == wire.OpAcquire
-		return c.ask(&t, n, cl, &r, cleanupTry{d}, now)
+		return n.post(cl, &r, d, now)
 	})
-	// Tickets are looked up before slots, so after a mismatch this one holds nothing.
-	if err != nil && !errors.Is(err, ErrMismatch) && !d.settled.Load() {
-		c.count.abandoned.Add(1)
-		c.cfg.log.Warn("gave up releasing; the lease will end it", "key", d.key, "token", d.request.Token, "err", err)
+	if err != nil {
+		d.giveUp(err)
 	}
 }
 
-// cleanupTry is the owner of the requests that a cleanup repeats.
-type cleanupTry struct{ d *cleanup }
-
-func (t cleanupTry) finish(cl *call) {
-	if res := &cl.res; res.status == wire.StatusGranted && res.token != t.d.had {
-		t.d.c.releaseLater(t.d.key, res.token, false)
+// finish takes the response to a try, to the abandoned acquire or to the conditional release.
+func (d *cleanup) finish(cl *call) {
+	res := &cl.res
+	if res.status == wire.StatusGranted && res.token != d.had {
+		d.c.decline(d.key, res, d.named)
 	}
+	if res.final() {
+		if res.status != wire.StatusCancelled || int64(cl.sent) >= d.sent.Load() { // else a later try has taken the waiter over
+			d.settle()
+		}
+		return
+	}
+	next, err := d.c.nextTry(res, cl.sent)
+	if err == nil {
+		d.c.scheduler.set(&d.alarm, next)
+		return
+	}
+	if !errors.Is(err, ErrMismatch) { // tickets are looked up before slots, so this one holds nothing
+		d.c.cfg.log.Warn("cannot release", "key", d.key, "err", err)
+	}
+	d.settle()
+}
+
+func (d *cleanup) giveUp(err error) {
+	if !d.settled.Load() {
+		d.c.count.abandoned.Add(1)
+		d.c.cfg.log.Warn("gave up releasing; the lease will end it", "key", d.key, "token", d.request.Token, "err", err)
+	}
+	d.settle()
 }

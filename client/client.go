@@ -17,7 +17,7 @@ type Client struct {
 	configured int // connections to configured addresses
 	ctx        context.Context
 	cancel     context.CancelCauseFunc
-	wg         sync.WaitGroup // every goroutine of the client, but for the workers and
+	wg         sync.WaitGroup // every goroutine of the client, but for the send queues and
 	telling    sync.WaitGroup // those that run callbacks of WithContended
 
 	// Safe for use by several goroutines.
@@ -25,8 +25,9 @@ type Client struct {
 	groups    sync.Pool // of *group
 	tickets   ticketSource
 	scheduler scheduler
-	renewals  workerPool // extends and reattaches locks
-	cleanups  workerPool
+	watchdog  scheduler // only for bindings, so that no logger or observer can delay them
+	renewals  sendQueue // extends and reattaches locks
+	cleanups  sendQueue
 	count     counters
 	usable    atomic.Pointer[[]*conn]
 	turn      atomic.Uint64
@@ -37,7 +38,7 @@ type Client struct {
 	dismissed sync.WaitGroup // callers that Close has woken and that still have a request under way
 	done      chan struct{}  // closed by Close when it is through
 
-	// Lock order: mu before conn.mu; scheduler.mu before a workerPool's, and otherwise alone.
+	// Lock order: mu before conn.mu; scheduler.mu before watchdog.mu and a sendQueue's.
 	mu          sync.Mutex  // guards what follows
 	endpoints   []*endpoint // configured ones first
 	active      string      // conn.name of the active; empty = none known
@@ -73,17 +74,15 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	c.usable.Store(&[]*conn{})
 	c.scheduler.init(c.clock)
+	c.watchdog.init(c.clock)
 	c.discovery.c, c.discovery.who = c, &c.discovery
 	c.start()
 	return c, nil
 }
 
 func (c *Client) start() {
-	c.wg.Add(1)
-	go func() {
-		defer c.wg.Done()
-		c.scheduler.run(c.ctx.Done())
-	}()
+	c.wg.Go(func() { c.scheduler.run(c.ctx.Done()) })
+	c.wg.Go(func() { c.watchdog.run(c.ctx.Done()) })
 	addrs := c.cfg.addrs
 	if len(addrs) == 1 {
 		addrs = []string{addrs[0], addrs[0]}
@@ -112,6 +111,7 @@ func (c *Client) Close() error {
 	close(c.closed)
 	c.dismiss()
 	c.settleAll(closeTime)
+	c.loseAll() // before the connections close, which starts the grace of bound locks
 
 	c.mu.Lock()
 	c.down = true
@@ -128,12 +128,16 @@ func (c *Client) Close() error {
 	c.wg.Wait()
 	c.renewals.close()
 	c.cleanups.close()
-	for _, l := range c.scheduler.everything() {
-		l.lose(LostClosed)
-	}
+	c.loseAll()      // those granted meanwhile
 	c.telling.Wait() // last: a callback may wait for the end of its lock
 	close(c.done)
 	return nil
+}
+
+func (c *Client) loseAll() {
+	for _, l := range c.scheduler.everything() {
+		l.lose(LostClosed)
+	}
 }
 
 // dismiss wakes every caller that waits for an answer, and waits until each
@@ -160,7 +164,7 @@ func (n *conn) dismiss() {
 	defer n.mu.Unlock()
 	n.closing = true
 	for _, cl := range n.table.calls {
-		if cl != nil && cl.owner == nil && !cl.background {
+		if cl != nil && cl.owner == nil {
 			n.c.dismissed.Add(1)
 			cl.dismissed = true
 			cl.rouse()

@@ -116,7 +116,7 @@ func (n *conn) enqueueLocked(cl *call, r *wire.Request, now instant) error {
 	switch {
 	case n.why != nil:
 		return n.why
-	case n.closing && cl.owner == nil && !cl.background:
+	case n.closing && cl.owner == nil:
 		return ErrClosed
 	}
 	id, ok := n.table.put(cl)

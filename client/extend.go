@@ -39,7 +39,12 @@ func (l *Lock) extend(ctx context.Context, lease time.Duration, required wire.Op
 		case first:
 			first, shorten = false, required == 0 && int64(now.add(milli(n.leaseMS(leaseMS)))) < l.until.Load()
 		}
-		return l.tryExtension(&t, n, now, leaseMS, shorten)
+		if err := l.errAt(now); err != nil {
+			return result{}, err
+		}
+		x, r := l.newExtension(n, now, leaseMS, shorten)
+		t.until = instant(l.until.Load())
+		return c.ask(&t, n, c.calls.get(l.key), &r, x, now)
 	})
 	if lost := l.Err(); lost != nil {
 		return lost
@@ -62,28 +67,23 @@ func (n *conn) unsupported() error {
 
 // extension is one sending of an extension, and the owner of its response.
 type extension struct {
-	l     *Lock
-	move  move
-	lease time.Duration
-	plain bool          // it can shorten the lease
-	limit time.Duration // see until.go; guarded by scheduler.mu
+	l       *Lock
+	move    move
+	leaseMS uint32 // as in the request
+	lease   time.Duration
+	plain   bool          // it can shorten the lease
+	limit   time.Duration // see until.go; guarded by scheduler.mu
 }
 
-// tryExtension sends one extension on n and waits for its response.
-func (l *Lock) tryExtension(t *retry, n *conn, now instant, leaseMS uint32, shorten bool) (result, error) {
-	if err := l.errAt(now); err != nil {
-		return result{}, err
-	}
-	x := &extension{l: l, move: l.beginMove(n), lease: milli(n.leaseMS(leaseMS)), plain: shorten || !n.has(wire.FeatureOptions)}
+// newExtension prepares an extension that is about to be sent on n.
+func (l *Lock) newExtension(n *conn, now instant, leaseMS uint32, shorten bool) (*extension, wire.Request) {
+	x := &extension{l: l, move: l.beginMove(n), leaseMS: leaseMS, lease: milli(n.leaseMS(leaseMS)), plain: shorten || !n.has(wire.FeatureOptions)}
 	r := wire.Request{Op: wire.OpExtend, Token: l.token, LeaseMS: leaseMS}
 	if !x.plain {
 		r.Options = wire.OptionAtLeast
 	}
 	l.extensionSent(x, now)
-	if !t.background {
-		t.until = instant(l.until.Load())
-	}
-	return l.c.ask(t, n, l.c.calls.get(l.key), &r, x, now)
+	return x, r
 }
 
 func (x *extension) finish(cl *call) {

@@ -29,10 +29,7 @@ func (c *Client) leadToLocked(addr, node string) {
 		c.setActiveLocked(m.conn.name())
 	case m.conn != nil: // perhaps a circle: the discovery finds out
 	default:
-		select {
-		case m.kick <- struct{}{}:
-		default:
-		}
+		m.dialNow()
 	}
 }
 

@@ -24,13 +24,13 @@ type Lock struct {
 	// Guarded by Client.scheduler.mu, as is the alarm. What most locks do without is
 	// behind pointers: a busy program makes hundreds of thousands a second.
 	auto      bool   // it is extended automatically
-	renewing  bool   // a worker has renew queued or running
 	owed      bool   // released in vain: the next Release tries again
 	unsure    bool   // a release has been sent whose outcome nobody knows
 	leaseMS   uint32 // as asked for last; 0 = the server's default
 	grantedMS uint32 // the lease that Until was last computed from
 	alarm
 	unanswered *extensions // nil until the first extension
+	renewal    *renewal    // nil until the first background request
 	maxTill    instant     // the longest hold ends then; 0 = none; static
 	tie        *tie        // nil unless isTied; static
 	scope      *scope      // nil until somebody asks for the context
@@ -98,17 +98,22 @@ func (l *Lock) Token() uint64 { return l.token }
 func (l *Lock) Until() time.Time { return l.c.clock.time(instant(l.until.Load())) }
 
 // Err returns nil while the lock is held, then ErrReleased or a *LostError. It reads
-// the clock, so it is correct immediately after the process was paused.
+// the clock, so it is correct immediately after the process was paused, except that a
+// bound lock whose connection still seems open gets one more ping.
 func (l *Lock) Err() error { return l.errAt(l.c.clock.now()) }
 
 func (l *Lock) errAt(now instant) error {
 	if ended := l.ended.Load(); ended != nil {
 		return *ended
 	}
-	if int64(now) < l.until.Load() {
+	switch {
+	case int64(now) >= l.until.Load():
+		l.expire()
+	case !l.unbound(now):
 		return nil
+	case l.lose(LostConnection):
+		l.releaseLater()
 	}
-	l.expire()
 	return *l.ended.Load()
 }
 
@@ -139,14 +144,26 @@ func (l *Lock) expire() {
 
 // lose ends the lock. It returns false if the lock has ended before.
 func (l *Lock) lose(reason Reason) bool {
+	if !l.loseQuietly(reason) {
+		return false
+	}
+	l.reportLoss(reason)
+	return true
+}
+
+// loseQuietly is lose without reportLoss, which calls the user's logger and observer.
+func (l *Lock) loseQuietly(reason Reason) bool {
 	err := error(&LostError{Key: l.key, Token: l.token, Reason: reason})
 	if !l.end(&err) {
 		return false
 	}
 	l.c.count.lost.Add(1)
-	l.c.cfg.log.Warn("lock lost", "key", l.key, "token", l.token, "reason", reason)
-	l.c.emit(Event{Kind: EventLost, Key: l.key, Token: l.token, Err: err})
 	return true
+}
+
+func (l *Lock) reportLoss(reason Reason) {
+	l.c.cfg.log.Warn("lock lost", "key", l.key, "token", l.token, "reason", reason)
+	l.c.emit(Event{Kind: EventLost, Key: l.key, Token: l.token, Err: *l.ended.Load()})
 }
 
 // end makes err the lock's, if it had none, and tells its context.

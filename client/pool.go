@@ -84,6 +84,25 @@ func (m *endpoint) unkick() {
 	}
 }
 
+// redial has the configured addresses without a connection dialled now.
+func (c *Client) redial() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, m := range c.endpoints[:c.configured] {
+		if m.conn == nil {
+			m.dialNow()
+		}
+	}
+}
+
+// dialNow ends the pause before m's next attempt, as far as minKick allows.
+func (m *endpoint) dialNow() {
+	select {
+	case m.kick <- struct{}{}:
+	default:
+	}
+}
+
 // adopt keeps nc where Close finds it; false means that Close has been.
 func (c *Client) adopt(m *endpoint, nc net.Conn) bool {
 	c.mu.Lock()

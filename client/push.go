@@ -17,12 +17,12 @@ func (c *Client) pushed(n *conn, p *push) {
 	switch p.op {
 	case wire.OpLost:
 		reason := lostReason(p.reason)
-		switch l := c.scheduler.lost(p.token, reason); {
-		case l == nil:
-		case reason == LostExpired:
-			l.expire()
-		default:
-			l.lose(reason)
+		for _, l := range c.scheduler.lost(p.token, reason) {
+			if reason == LostExpired {
+				l.expire()
+			} else {
+				l.lose(reason)
+			}
 		}
 	case wire.OpContended:
 		if l := c.scheduler.contended(p.token, int(p.waiters)); l != nil {

@@ -2,6 +2,7 @@ package client
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"holdfast/wire"
 )
@@ -25,15 +26,16 @@ type tie struct {
 	ticket    wire.Ticket
 	contended func(l *Lock, waiters int) // nil without WithContended
 
+	binding atomic.Pointer[binding] // of a bound lock; changes under Client.scheduler.mu
+
 	// Guarded by Client.scheduler.mu.
-	carriers []*conn  // the connections that the lock may be on
-	sent     move     // the latest move
-	ordered  move     // up to here, each move was confirmed before the next was sent
-	stale    move     // moves up to here were sent before a carrier ended
-	detached bool     // it has to be reattached
-	binding  *binding // of a bound lock
-	waiters  int      // of whom contended is to be told; 0 = it has been
-	telling  bool     // contended runs, or is about to
+	carriers []*conn // the connections that the lock may be on
+	sent     move    // the latest move
+	ordered  move    // up to here, each move was confirmed before the next was sent
+	stale    move    // moves up to here were sent before a carrier ended
+	detached bool    // it has to be reattached
+	waiters  int     // of whom contended is to be told; 0 = it has been
+	telling  bool    // contended runs, or is about to
 }
 
 // detachedLocked reports whether the lock has to be reattached.
@@ -70,7 +72,7 @@ func (l *Lock) detach(n *conn) {
 	}
 	t.carriers, t.stale, t.detached = slices.Delete(t.carriers, i, i+1), t.sent, true
 	now := w.clock.now()
-	if b := t.binding; b != nil && !b.closed.Load() && !b.n.has(wire.FeatureOptions) {
+	if b := t.binding.Load(); b != nil && !b.closed.Load() && !b.n.has(wire.FeatureOptions) {
 		l.bindLocked(closedBinding(b.n, now)) // an older node does not fall back to b's connection
 	}
 	if w.setLocked(&l.alarm, now) {
@@ -78,10 +80,10 @@ func (l *Lock) detach(n *conn) {
 	}
 }
 
-// tryReattachment repeats the lock's acquire on n and waits for the response.
-func (l *Lock) tryReattachment(t *retry, n *conn, now instant, leaseMS uint32) (result, error) {
-	r := wire.Request{Op: wire.OpAcquire, Flags: l.flags | wire.FlagRetry | wire.FlagTry, LeaseMS: leaseMS, Slots: l.slots, Ticket: l.tie.ticket}
-	return l.c.ask(t, n, l.c.calls.get(l.key), &r, reattachment{l, l.beginMove(n)}, now)
+// newReattachment prepares a repeat of the lock's acquire that is about to be sent on n.
+func (l *Lock) newReattachment(n *conn, leaseMS uint32) (reattachment, wire.Request) {
+	flags := l.flags | wire.FlagRetry | wire.FlagTry
+	return reattachment{l, l.beginMove(n)}, wire.Request{Op: wire.OpAcquire, Flags: flags, LeaseMS: leaseMS, Slots: l.slots, Ticket: l.tie.ticket}
 }
 
 func (m reattachment) finish(cl *call) {
@@ -128,7 +130,7 @@ func (l *Lock) confirmMove(res *result, m move) {
 		return
 	}
 	t.detached = false
-	if t.binding != nil && !res.binding.replaces(t.binding) {
+	if old := t.binding.Load(); old != nil && !res.binding.replaces(old) {
 		return
 	}
 	l.bindLocked(res.binding)

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -10,13 +9,11 @@ import (
 
 // retry holds one operation's deadline, backoff and failure counts.
 type retry struct {
-	ctx        context.Context // ends it
-	until      instant         // so does this; 0 = none
-	patient    bool            // failures do not end it
-	discovery  time.Duration   // how long nodes may answer without serving before it is given up
-	acquiring  bool            // an unavailable node is asked again with backoff, not at a fixed interval
-	background bool            // no caller waits for it, and it goes on while Close cleans up
-	timeout    time.Duration   // of each try; 0 = tryTime, doubling
+	ctx       context.Context // ends it
+	until     instant         // so does this; 0 = none
+	patient   bool            // failures do not end it
+	discovery time.Duration   // how long nodes may answer without serving before it is given up
+	acquiring bool            // an unavailable node is asked again with backoff, not at a fixed interval
 
 	pauses backoff
 	since  instant // since when no node has served; 0 = none has been looked for in vain
@@ -66,7 +63,7 @@ func (c *Client) newPatientRetry(ctx context.Context, until instant) retry {
 
 // tryTime is how long the next request waits for its response. It doubles, or a
 // network slower than the first would never be heard.
-func (t *retry) tryTime() time.Duration { return cmp.Or(t.timeout, tryTime<<min(t.late, 8)) }
+func (t *retry) tryTime() time.Duration { return tryTime << min(t.late, 8) }
 
 // repeat is the client's retry loop. It calls try with a connection to the active node
 // until that yields a final result or an error, or t ends.
@@ -93,44 +90,55 @@ func (c *Client) repeat(t *retry, now instant, try func(n *conn, now instant) (r
 // prepareRetry waits until the try after res, which was sent at sent, is due. It fails
 // if there is to be none.
 func (c *Client) prepareRetry(t *retry, res *result, sent instant) error {
-	se, refused := res.err.(*ServerError)
-	switch {
-	case !t.acquiring && t.ctx.Err() != nil:
+	if !t.acquiring && t.ctx.Err() != nil {
 		return errStopped
-	case res.err == nil:
-		c.redirect(res)
-		return nil
-	case res.err == errUnsent, res.err == errUnconfirmed:
-		return nil
-	case res.err == ErrClosed, refused && !se.passes():
-		return res.err
-	case refused && t.acquiring:
+	}
+	if se, refused := res.err.(*ServerError); refused && t.acquiring {
 		if se.Code != wire.CodeUnavailable || c.pause(t) != nil {
 			return se
 		}
 		return nil
 	}
-	c.count.retries.Add(1)
-	next := sent.add(c.cfg.releaseEvery)
-	switch res.err {
-	case errDropped:
+	next, err := c.nextTry(res, sent)
+	switch {
+	case err != nil || next == 0:
+		return err
+	case res.err == errDropped:
 		return c.dropped(t)
-	case errLate:
-		next = min(next, sent.add(t.tryTime()))
+	case res.err == errLate:
 		t.late++
 	}
-	now := c.clock.now()
-	if t.until != 0 && now >= t.until || next > now && !c.sleep(t, nil, next.sub(now)) {
+	if now := c.clock.now(); t.until != 0 && now >= t.until || next > now && !c.sleep(t, nil, next.sub(now)) {
 		return c.noActive()
 	}
 	return nil
+}
+
+// nextTry returns when to repeat a request that was sent at sent and got no final result;
+// 0 = at once. It fails if repeating would not help.
+func (c *Client) nextTry(res *result, sent instant) (instant, error) {
+	se, refused := res.err.(*ServerError)
+	switch {
+	case res.err == nil:
+		c.redirect(res)
+		return 0, nil
+	case res.err == errUnsent, res.err == errUnconfirmed:
+		return 0, nil
+	case res.err == ErrClosed, refused && !se.passes():
+		return 0, res.err
+	}
+	c.count.retries.Add(1)
+	if res.err == errDropped {
+		return c.clock.now().add(dropPause), nil
+	}
+	return sent.add(c.cfg.releaseEvery), nil
 }
 
 // ask is one try of a request that does not queue. It sends r as cl on n and waits for
 // the response; if none comes in time the result is errLate. Either way o gets the
 // outcome, possibly after ask has returned.
 func (c *Client) ask(t *retry, n *conn, cl *call, r *wire.Request, o owner, now instant) (result, error) {
-	cl.limit, cl.background = now.add(t.tryTime()), t.background
+	cl.limit = now.add(t.tryTime())
 	if t.until != 0 {
 		cl.limit = min(cl.limit, t.until)
 	}
@@ -138,7 +146,7 @@ func (c *Client) ask(t *retry, n *conn, cl *call, r *wire.Request, o owner, now 
 	if err != nil {
 		cl.res, err = c.unsent(n, err)
 	} else if !cl.wait(t.ctx.Done(), 0) && n.withdraw(cl, o, now) {
-		if c.closing.Load() && !t.background {
+		if c.closing.Load() {
 			return result{}, ErrClosed
 		}
 		n.doubt()
@@ -233,10 +241,6 @@ func (c *Client) sleep(t *retry, changed <-chan struct{}, d time.Duration) (goes
 		defer timer.Stop()
 		alarm = timer.C
 	}
-	closed := c.closed
-	if t.background && changed == nil { // Close allows a moment for it, but not for finding a node
-		closed = nil
-	}
 	select {
 	case <-changed:
 		return true
@@ -244,7 +248,7 @@ func (c *Client) sleep(t *retry, changed <-chan struct{}, d time.Duration) (goes
 		return !last
 	case <-t.ctx.Done():
 		return false
-	case <-closed:
+	case <-c.closed:
 		return false
 	}
 }

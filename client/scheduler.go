@@ -1,6 +1,7 @@
 package client
 
 import (
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -19,11 +20,12 @@ type scheduler struct {
 	dead  int        // alarms in heap that were removed and wait for the next sweep
 	armed instant    // when the goroutine will look by itself
 	held  map[uint64]*Lock
-	tied  int               // how many of held have a connection of their own
-	early map[uint64]Reason // losses, and
-	crowd map[uint64]int    // waiters, of locks that are not in held yet
-	owed  int               // cleanups that are not settled
-	clear chan struct{}     // closed when owed falls to 0, if somebody waits for that
+	older map[*Lock]struct{} // handles of a grant in held that a later acquire with its ticket has replaced there
+	tied  int                // how many of held have a connection of their own
+	early map[uint64]Reason  // losses, and
+	crowd map[uint64]int     // waiters, of locks that are not in held yet
+	owed  int                // cleanups that are not settled
+	clear chan struct{}      // closed when owed falls to 0, if somebody waits for that
 }
 
 // alarm is a place in the list, embedded in what it rings.
@@ -48,6 +50,7 @@ func (w *scheduler) init(k clock) {
 	w.clock = k
 	w.wake = make(chan struct{}, 1)
 	w.held = make(map[uint64]*Lock)
+	w.older = make(map[*Lock]struct{})
 	w.early = make(map[uint64]Reason)
 	w.crowd = make(map[uint64]int)
 }
@@ -82,6 +85,9 @@ func (w *scheduler) hold(l *Lock, b *binding) (lost Reason) {
 		lost = w.early[l.token]
 		delete(w.early, l.token)
 	}
+	if l.named && w.held[l.token] != nil {
+		w.older[w.held[l.token]] = struct{}{}
+	}
 	w.held[l.token] = l
 	if l.isTied() {
 		w.tied++
@@ -107,8 +113,10 @@ func (w *scheduler) hold(l *Lock, b *binding) (lost Reason) {
 func (w *scheduler) drop(l *Lock) *scope {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.held[l.token] == l { // else a later handle of the same grant is there
+	if w.held[l.token] == l {
 		delete(w.held, l.token)
+	} else {
+		delete(w.older, l)
 	}
 	if l.isTied() {
 		w.tied--
@@ -118,20 +126,37 @@ func (w *scheduler) drop(l *Lock) *scope {
 	return l.scope
 }
 
-// lost finds the lock that a push is about. One that nobody holds yet is
+// allLocked yields every lock that is held.
+func (w *scheduler) allLocked(yield func(*Lock) bool) {
+	for _, l := range w.held {
+		if !yield(l) {
+			return
+		}
+	}
+	maps.Keys(w.older)(yield)
+}
+
+// lost finds the handles of the grant that a push is about. One that nobody holds yet is
 // remembered: its grant came just before, and its caller has not run since.
 // An expiry need not be, as the lock's own clock tells it first.
-func (w *scheduler) lost(token uint64, reason Reason) *Lock {
+func (w *scheduler) lost(token uint64, reason Reason) (handles []*Lock) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	l := w.held[token]
-	if l == nil && reason != LostExpired {
+	for l := range w.older {
+		if l.token == token {
+			handles = append(handles, l)
+		}
+	}
+	if l := w.held[token]; l != nil {
+		return append(handles, l)
+	}
+	if reason != LostExpired {
 		if len(w.early) >= maxEarly {
 			clear(w.early)
 		}
 		w.early[token] = reason
 	}
-	return l
+	return handles
 }
 
 // contended notes that so many wait for what token holds. It returns the lock if
@@ -167,7 +192,7 @@ func (w *scheduler) tiedTo(n *conn) (locks []*Lock) {
 	if w.tied == 0 {
 		return nil
 	}
-	for _, l := range w.held {
+	for l := range w.allLocked {
 		if l.isTied() && slices.Contains(l.tie.carriers, n) {
 			locks = append(locks, l)
 		}
@@ -183,7 +208,7 @@ func (w *scheduler) freeFirst(rs []release) (free int) {
 		held[r.key] = false
 	}
 	w.mu.Lock()
-	for _, l := range w.held {
+	for l := range w.allLocked {
 		if _, ok := held[l.key]; ok {
 			held[l.key] = true
 		}
@@ -199,11 +224,8 @@ func (w *scheduler) freeFirst(rs []release) (free int) {
 }
 
 // everything returns all locks held.
-func (w *scheduler) everything() (locks []*Lock) {
+func (w *scheduler) everything() []*Lock {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, l := range w.held {
-		locks = append(locks, l)
-	}
-	return locks
+	return slices.Collect(w.allLocked)
 }

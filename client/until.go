@@ -58,8 +58,12 @@ func (l *Lock) extensionEnded(x *extension, res *result, sent instant) {
 	u.inFlight = slices.DeleteFunc(u.inFlight, func(other *extension) bool { return other == x })
 	switch {
 	case res.status == wire.StatusExtended:
+		// A response that adds nothing sets the pace of automatic extension only if the
+		// next one would be like it.
 		lease := min(x.limit, milli(res.leaseMS))
-		l.setUntilLocked(max(sent.add(lease), instant(l.until.Load())), lease)
+		if until := instant(l.until.Load()); sent.add(lease) > until || x.leaseMS == l.leaseMS {
+			l.setUntilLocked(max(sent.add(lease), until), lease)
+		}
 	case x.plain && res.outcomeUnknown():
 		u.dropped = min(u.dropped, x.lease)
 	}

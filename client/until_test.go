@@ -180,3 +180,36 @@ func TestWaitThroughOutagesAsksAtLeastOnce(t *testing.T) {
 		}
 	})
 }
+
+// The response to a short automatic extension is overtaken by that to a long manual one.
+func TestLateResponseKeepsTheRenewalMargin(t *testing.T) {
+	inBubble(t, 1, func(b *bed) {
+		b.upgrade()
+		b.dial()
+		l := b.acquire("jobs", WithLease(3*time.Second), WithAutoExtend())
+		arrive := b.delayNext(wire.OpExtend)
+		time.Sleep(1010 * time.Millisecond)
+		b.is(l.Extend(b.Context(), time.Hour))
+		arrive()
+		time.Sleep(time.Hour - 5*time.Second)
+		b.outage(10 * time.Second)
+		time.Sleep(time.Minute)
+		b.is(l.Err())
+	})
+}
+
+// An at-least extension moves Until far beyond what the automatic ones ask for.
+func TestAutoExtendRestsUnderALongerLease(t *testing.T) {
+	inBubble(t, 1, func(b *bed) {
+		b.upgrade()
+		b.nodes[0].Latency = time.Millisecond
+		b.dial()
+		l := b.acquire("jobs", WithLease(3*time.Second), WithAutoExtend())
+		_, err := b.c.ExtendAtLeast(b.Context(), "jobs", l.Token(), time.Minute)
+		b.is(err)
+		time.Sleep(61 * time.Second)
+		if n := len(b.nodes[0].Requests(wire.OpExtend)); n > 8 || l.Err() != nil {
+			b.Errorf("%d extensions; %v", n, l.Err())
+		}
+	})
+}

@@ -13,7 +13,7 @@ import (
 
 // One client keeps 100,000 locks alive through a crash of the leader, for several leases.
 func TestManyLocksSurviveAFailover(t *testing.T) {
-	const lease, mostGoroutines = 9 * sec, 5000
+	const lease, mostGoroutines = 9 * sec, 100
 	keys := make([]string, 100_000)
 	for i := range keys {
 		keys[i] = fmt.Sprint("key-", i)

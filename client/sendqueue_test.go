@@ -1,0 +1,55 @@
+package client
+
+import (
+	"fmt"
+	"strconv"
+	"testing"
+	"time"
+
+	"holdfast/internal/fakeserver"
+	"holdfast/wire"
+)
+
+// A round trip does not limit how many background requests are in flight.
+func TestManyBackgroundRequestsOnASlowNetwork(t *testing.T) {
+	const locks, roundTrip = 5000, 900 * time.Millisecond
+	keys := make([]string, locks)
+	for i := range keys {
+		keys[i] = fmt.Sprint(i + 1)
+	}
+	for name, tc := range map[string]struct {
+		opts []AcquireOption
+		then func(b *bed, ls Locks)
+		op   wire.Op
+		in   time.Duration
+	}{
+		"extensions":    {[]AcquireOption{WithAutoExtend(), WithLease(6 * time.Second)}, func(*bed, Locks) {}, wire.OpExtend, 2 * time.Second},
+		"reattachments": {[]AcquireOption{BoundToConnection()}, func(b *bed, _ Locks) { b.nodes[0].CutAll() }, wire.OpAcquire, 1500 * time.Millisecond},
+		"releases":      {nil, func(_ *bed, ls Locks) { ls.giveBack() }, wire.OpRelease, 0},
+	} {
+		inBubble(t, 1, func(b *bed) {
+			s := b.nodes[0]
+			respondAfter := func(d time.Duration) { // without the fake table, which is slow with many keys
+				s.SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
+					token, err := strconv.ParseUint(string(r.Key), 10, 64)
+					if err == nil {
+						time.AfterFunc(d, func() { c.Reply(r, wire.Reply{Status: wire.Status(r.Op), Token: token, LeaseMS: 6000}) })
+					}
+					return err == nil
+				})
+			}
+			respondAfter(0)
+			b.dial()
+			ls, err := b.c.AcquireAll(b.Context(), keys, tc.opts...)
+			b.is(err)
+			before := len(s.Requests(tc.op))
+			respondAfter(roundTrip)
+			tc.then(b, ls)
+			time.Sleep(tc.in + 100*time.Millisecond)
+			if sent := len(s.Requests(tc.op)) - before; sent < locks {
+				b.Errorf("%d of %d %s were sent", sent, locks, name)
+			}
+			time.Sleep(roundTrip)
+		})
+	}
+}
