@@ -92,6 +92,8 @@ func (p lostPolicy) deathSignal() syscall.Signal {
 
 func startFailure(err error) error {
 	switch {
+	case errors.Is(err, child.ErrOverdue):
+		return exitWith(exitNotAcquired, errors.New("the lock was granted, but too little of its lease was left to start the command"))
 	case errors.Is(err, child.ErrNotFound):
 		return exitWith(exitNotFound, err)
 	case errors.Is(err, child.ErrNotExecutable):

@@ -261,3 +261,18 @@ func TestProcessesWithParent(t *testing.T) {
 	s.End(unix.SIGTERM)
 	s.wantGone()
 }
+
+func TestOverdueCommandIsNotStarted(t *testing.T) {
+	past := time.Now().Add(-time.Millisecond)
+	for name, start := range map[string]func(*Command, Deadline) (Process, error){"guardian": Start, "no guardian": startWatched} {
+		for _, d := range []Deadline{{Term: past}, {Kill: past}} {
+			p, err := start(&Command{Path: "/bin/sh", Args: []string{"sh", "-c", ":"}}, d)
+			if err == nil {
+				<-p.Gone()
+			}
+			if !errors.Is(err, ErrOverdue) {
+				t.Errorf("%s, %+v: error %v; want %v", name, d, err, ErrOverdue)
+			}
+		}
+	}
+}

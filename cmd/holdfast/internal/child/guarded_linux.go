@@ -36,7 +36,7 @@ func Start(c *Command, d Deadline) (p Process, err error) {
 }
 
 func startWatched(c *Command, d Deadline) (Process, error) {
-	t, err := startTree(c)
+	t, err := startTree(c, d)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,11 @@ func startGuarded(c *Command, d Deadline) (*guarded, error) {
 	}
 	g.pid = report.PID
 	go g.wait(in, socket)
-	if report.Errno != 0 {
+	switch {
+	case report.Overdue:
+		<-g.gone
+		return nil, ErrOverdue
+	case report.Errno != 0:
 		<-g.gone
 		return nil, report.Errno
 	}
@@ -74,7 +78,7 @@ func startGuardian() (*tree, *os.File, error) {
 	}
 	defer unix.Close(fds[1])
 	unix.CloseOnExec(fds[0])
-	guardian, err := startTree(&Command{Path: "/proc/self/exe", Args: []string{guardianName, strconv.Itoa(fds[1])}})
+	guardian, err := startTree(&Command{Path: "/proc/self/exe", Args: []string{guardianName, strconv.Itoa(fds[1])}}, Deadline{})
 	if err != nil {
 		unix.Close(fds[0])
 		return nil, nil, err

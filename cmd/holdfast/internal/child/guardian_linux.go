@@ -24,8 +24,9 @@ type startOrder struct {
 }
 
 type startReport struct {
-	PID   int
-	Errno syscall.Errno
+	PID     int
+	Errno   syscall.Errno
+	Overdue bool
 }
 
 // order is a signal or, without one, a new deadline.
@@ -63,9 +64,9 @@ func guard(socket *os.File) {
 	if in.Decode(&start) != nil {
 		return
 	}
-	t, err := startTree(&start.Command)
+	t, err := startTree(&start.Command, start.Deadline.local())
 	if err != nil {
-		report := startReport{Errno: unix.EINVAL}
+		report := startReport{Errno: unix.EINVAL, Overdue: errors.Is(err, ErrOverdue)}
 		errors.As(err, &report.Errno)
 		out.Encode(report)
 		return

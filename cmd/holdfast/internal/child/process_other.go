@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"syscall"
+	"time"
 )
 
 // RunGuardian does nothing: only Linux has a guardian process.
@@ -22,6 +23,9 @@ type single struct {
 // Start starts the command with this process's standard input, output and
 // error. Its error is a *StartError.
 func Start(c *Command, d Deadline) (Process, error) {
+	if d.Passed(time.Now()) {
+		return nil, startError(c.Path, ErrOverdue)
+	}
 	process, err := os.StartProcess(c.Path, c.Args, &os.ProcAttr{
 		Env: c.Env, Files: []*os.File{os.Stdin, os.Stdout, os.Stderr},
 	})

@@ -72,6 +72,9 @@ var (
 	ErrNotExecutable = errors.New("not executable")
 )
 
+// ErrOverdue means that a command was not started because its deadline had passed.
+var ErrOverdue = errors.New("the deadline has passed")
+
 // Find looks name up as a shell does. A relative path found through PATH is as
 // good as any other, since that is what the user's shell would run.
 func Find(name string) (path string, err error) {

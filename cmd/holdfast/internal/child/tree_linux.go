@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"sync"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -25,14 +26,14 @@ type tree struct {
 }
 
 // startTree starts the command with this process's standard input, output and
-// error.
-func startTree(c *Command) (*tree, error) {
+// error, unless d has passed.
+func startTree(c *Command, d Deadline) (*tree, error) {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return nil, fmt.Errorf("become subreaper: %w", err)
 	}
 	p := &tree{exited: make(chan Status, 1), gone: make(chan struct{}), alive: true, told: map[int]bool{}}
 	started := make(chan error)
-	go p.live(c, started)
+	go p.live(c, d, started)
 	if err := <-started; err != nil {
 		<-p.gone
 		return nil, err
@@ -43,9 +44,13 @@ func startTree(c *Command) (*tree, error) {
 // live starts the command and reaps until no child is left. The death signal
 // is tied to the thread that forks, not to the process: hence one goroutine
 // that keeps its thread for as long as there are children.
-func (p *tree) live(c *Command, started chan<- error) {
+func (p *tree) live(c *Command, d Deadline, started chan<- error) {
 	runtime.LockOSThread()
 	defer close(p.gone)
+	if d.Passed(time.Now()) {
+		started <- ErrOverdue
+		return
+	}
 	pid, err := syscall.ForkExec(c.Path, c.Args, &syscall.ProcAttr{
 		Env:   c.Env,
 		Files: []uintptr{0, 1, 2},
