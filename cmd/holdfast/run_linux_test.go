@@ -79,27 +79,41 @@ func TestSIGKILLEndsGrandchildren(t *testing.T) {
 
 func TestGuardianEndsTheJobOfAStoppedRun(t *testing.T) {
 	t.Parallel()
-	s := startServer(t)
-	p := s.run("job", append([]string{"--lease", "2s"}, sh(`trap '' TERM; echo $$; exec sleep 1000`)...)...)
-	pid, err := strconv.Atoi(p.line())
-	if err != nil {
-		t.Fatal(err)
+	// SIGTERM is due 1 s before the lease ends, but SIGKILL only 150 ms before, which a
+	// loaded machine can miss. Without the lease's deadline it would be 4 s late.
+	for name, c := range map[string]struct {
+		trap    string
+		slackMS int
+	}{
+		"SIGTERM": {},
+		"SIGKILL": {`trap '' TERM; `, 850},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := startServer(t)
+			p := s.run("job", append([]string{"--lease", "3s"}, sh(c.trap+`echo $$; exec sleep 1000`)...)...)
+			pid, err := strconv.Atoi(p.line())
+			if err != nil {
+				t.Fatal(err)
+			}
+			job, err := unix.PidfdOpen(pid, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer unix.Close(job)
+			p.signal(unix.SIGSTOP)
+			s.hold("job")
+			ended, err := 0, error(unix.EINTR)
+			for err == unix.EINTR {
+				ended, err = unix.Poll([]unix.PollFd{{Fd: int32(job), Events: unix.POLLIN}}, c.slackMS)
+			}
+			if ended != 1 {
+				t.Errorf("the job still runs although the key has a new holder: %v", err)
+			}
+			p.signal(unix.SIGCONT)
+			p.wantExit(exitLost)
+		})
 	}
-	job, err := unix.PidfdOpen(pid, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer unix.Close(job)
-	p.signal(unix.SIGSTOP)
-	ended, err := 0, error(unix.EINTR)
-	for err == unix.EINTR {
-		ended, err = unix.Poll([]unix.PollFd{{Fd: int32(job), Events: unix.POLLIN}}, int(tooLong.Milliseconds()))
-	}
-	if ended != 1 {
-		t.Errorf("the job outlives its lease: %v", err)
-	}
-	p.signal(unix.SIGCONT)
-	p.wantExit(exitLost)
 }
 
 func TestGuardianIsTransparent(t *testing.T) {

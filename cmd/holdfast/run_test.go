@@ -136,10 +136,10 @@ func TestRunPassesStandardStreams(t *testing.T) {
 func TestRunExtendsTheLease(t *testing.T) {
 	t.Parallel() // it waits for leases to pass
 	s := startServer(t)
-	p := s.run("job", append([]string{"--lease", "1500ms"}, sh(forever)...)...)
+	p := s.run("job", append([]string{"--lease", "1s"}, sh(forever)...)...)
 	p.wantLine("ready")
 	s.must("acquire", "other", "--lease", "3s")
-	s.must("acquire", "other", "--wait", "20s") // two leases later
+	s.must("acquire", "other", "--wait", "20s") // three leases later
 	s.wantHeld("job")
 	p.signal(unix.SIGTERM)
 	p.wantExit(143)
@@ -428,5 +428,12 @@ func TestRunServerGoneWhileWaiting(t *testing.T) {
 	// Whether the wait or the patience with the server ends first is open.
 	if o := p.wait(); o.stdout != "" || o.code != exitFailure && o.code != exitNotAcquired {
 		t.Errorf("%+v", o)
+	}
+}
+
+func TestQuietRunDoesNotWarnOfKillAfter(t *testing.T) {
+	s := startServer(t)
+	if o := s.run("job", "-q", "--kill-after", "1m", "--", "true").wantExit(0); o.stderr != "" {
+		t.Errorf("standard error %q", o.stderr)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"holdfast/client"
 	"holdfast/cmd/holdfast/internal/child"
 )
 
@@ -52,6 +53,9 @@ says: term (SIGTERM, then SIGKILL), kill, or ignore. With the defaults, SIGTERM
 comes 24s and SIGKILL 29s after the last extension. A forced release has the
 same effect at once. On Linux this covers all of CMD's descendants, and holds
 when holdfast itself is stopped or killed.
+
+A --kill-after that does not fit into a third of the lease lets CMD outlast its
+lock. run warns of that, but not with -q: try the command once without -q.
 
 --hold-at-least makes a cron job run once per period although hosts start it
 seconds apart: run returns when CMD ends, and the key stays held for the rest.
@@ -126,7 +130,8 @@ func (a *app) run(ctx context.Context, f *runFlags, key string, argv []string) e
 	if err != nil {
 		return startFailure(err)
 	}
-	c, err := a.connect(f.lock.owner)
+	r := runner{app: a, flags: f, contended: make(chan struct{}, 1), extended: make(chan struct{}, 1)}
+	c, err := a.connect(f.lock.owner, client.WithObserver(r.observe))
 	if err != nil {
 		return err
 	}
@@ -135,7 +140,7 @@ func (a *app) run(ctx context.Context, f *runFlags, key string, argv []string) e
 	defer stop()
 	notes := a.startNotes()
 	defer notes.close()
-	r := runner{app: a, notes: notes, flags: f, caught: caught, contended: make(chan struct{}, 1)}
+	r.notes, r.caught = notes, caught
 	if err := r.acquire(ctx, c, key); err != nil {
 		return err
 	}

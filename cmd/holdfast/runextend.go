@@ -35,37 +35,46 @@ func extendBeforeStart(ctx context.Context, lock *client.Lock, s schedule) error
 	return err
 }
 
+// observe notes every successful extension, also one whose call has timed out.
+func (r *runner) observe(e client.Event) {
+	if e.Kind == client.EventExtended {
+		select {
+		case r.extended <- struct{}{}:
+		default:
+		}
+	}
+}
+
 // extender extends a lock on schedule until it is stopped or the lock ends.
 type extender struct {
-	extended chan struct{} // has an element if Until has moved
-	cancel   context.CancelFunc
-	done     chan struct{}
+	cancel context.CancelFunc
+	done   chan struct{}
 }
 
 func startExtender(lock *client.Lock, s schedule) *extender {
 	ctx, cancel := context.WithCancel(lock.Context())
-	e := &extender{extended: make(chan struct{}, 1), cancel: cancel, done: make(chan struct{})}
+	e := &extender{cancel: cancel, done: make(chan struct{})}
 	go e.run(ctx, lock, s)
 	return e
 }
 
 func (e *extender) run(ctx context.Context, lock *client.Lock, s schedule) {
 	defer close(e.done)
+	// A short timeout moves on from a silent connection in time. It is a multiple of
+	// retryPause, so that errors are retried at that pace within and across calls.
+	timeout := max(min(s.lease/6, time.Second).Truncate(retryPause), retryPause)
 	for pause := time.Duration(0); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(max(time.Until(lock.Until())-s.extend, pause)):
 		}
-		if lock.Extend(ctx, s.lease) != nil { // it retries by itself, unless the server refuses
-			pause = retryPause
-			continue
-		}
+		try, cancel := context.WithTimeout(ctx, timeout)
 		pause = 0
-		select {
-		case e.extended <- struct{}{}:
-		default:
+		if lock.Extend(try, s.lease) != nil && try.Err() == nil { // the server has refused
+			pause = retryPause
 		}
+		cancel()
 	}
 }
 

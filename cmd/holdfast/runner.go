@@ -17,8 +17,8 @@ const (
 	// mentionAfter is how long processes that outlive CMD may take to end
 	// before the user is told that the lock is kept for them.
 	mentionAfter = time.Second
-	// lastWait bounds the wait for processes that SIGKILL does not end: those
-	// of another user, and those that hang in the kernel.
+	// lastWait bounds the wait, once the lock is lost, for processes that SIGKILL
+	// does not end: those of another user, and those that hang in the kernel.
 	lastWait = 5 * time.Second
 	// hintPause is how long the signal of --on-contended waits for a handler before
 	// it looks, each time. The first pause is for systems where it can't look, and
@@ -33,6 +33,7 @@ type runner struct {
 	lock      *client.Lock
 	caught    <-chan os.Signal
 	contended chan struct{} // others wait for the lock
+	extended  chan struct{} // Until may have moved
 	schedule  schedule
 	extender  *extender
 	process   child.Process
@@ -45,12 +46,16 @@ type runner struct {
 	aborted error          // why CMD is being ended, nil if it is not
 }
 
-// supervise returns when CMD and all that it started has ended.
+// supervise returns when CMD and all that it started has ended. It gives up on
+// processes that survive SIGKILL only if the lock is lost.
 func (r *runner) supervise() (status child.Status) {
 	lost, exited := r.lock.Context().Done(), r.process.Exited()
 	contended := r.contended
 	var hint, mention, giveUp <-chan time.Time
-	for {
+	for killed := false; ; {
+		if killed && r.lost != nil && giveUp == nil {
+			giveUp = time.After(lastWait)
+		}
 		select {
 		case sig := <-r.caught:
 			r.passOn(sig.(syscall.Signal))
@@ -58,7 +63,7 @@ func (r *runner) supervise() (status child.Status) {
 			contended, hint = nil, time.After(hintPause)
 		case <-hint:
 			hint = r.onContended()
-		case <-r.extender.extended:
+		case <-r.extended:
 			if r.lost == nil {
 				r.process.SetDeadline(r.schedule.deadline(r.lock.Until()))
 			}
@@ -68,14 +73,16 @@ func (r *runner) supervise() (status child.Status) {
 		case sig := <-r.process.Overdue():
 			r.onOverdue()
 			if sig == syscall.SIGKILL {
-				giveUp = time.After(lastWait)
+				killed, mention = true, time.After(mentionAfter)
 			}
 		case status = <-exited:
 			exited, mention = nil, time.After(mentionAfter)
 			r.onExit(status)
 		case <-mention:
 			mention = nil
-			r.mentionLeft("the lock is kept until they end")
+			if r.lost == nil {
+				r.mentionLeft("the lock is kept until they end")
+			}
 		case <-giveUp:
 			r.mentionLeft("they could not be ended")
 			return status
@@ -209,7 +216,7 @@ func (r *runner) finish(ctx context.Context, status child.Status) error {
 func (r *runner) awaitContact() {
 	for r.lost == nil && time.Until(r.lock.Until()) <= min(r.schedule.lease/2, reachPatience) {
 		select {
-		case <-r.extender.extended:
+		case <-r.extended:
 		case <-r.lock.Context().Done():
 			r.lost = context.Cause(r.lock.Context())
 		}

@@ -15,8 +15,8 @@ type schedule struct {
 }
 
 // newSchedule ends the command before its lease can end. At most a third of the
-// lease is spent on that and a sixth passes between extensions, so an outage of
-// half the lease does no harm.
+// lease is spent on that and a sixth passes between extensions, which leaves
+// half the lease for an outage and the reconnection after it.
 func newSchedule(lease time.Duration, policy lostPolicy, killAfter time.Duration) schedule {
 	s := schedule{lease: lease, extend: lease - lease/6}
 	margin := min(time.Second, lease/20) // for SIGKILL to take effect

@@ -59,11 +59,11 @@ func TestExtenderExtendsAfterEachSixth(t *testing.T) {
 	withLock(t, func(t *testing.T, _ *holdfasttest.Server, lock *client.Lock, plan schedule) {
 		e := startExtender(lock, plan)
 		defer e.stop()
-		for range 10 {
-			last := time.Now()
-			<-e.extended
-			if after, left := time.Since(last), time.Until(lock.Until()); after != 5*time.Second || left != plan.lease {
-				t.Fatalf("extended after %v, to %v", after, left)
+		for second := 1; second <= 50; second++ {
+			time.Sleep(time.Second)
+			synctest.Wait()
+			if left := time.Until(lock.Until()); left != plan.lease-time.Duration(second%5)*time.Second {
+				t.Fatalf("%v left after %d s", left, second)
 			}
 		}
 	})
