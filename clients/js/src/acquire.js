@@ -100,15 +100,18 @@ class Acquisition {
 
     /** @type {Call | undefined} */
     let call;
+    /** @type {Hold | Retry | HoldfastError | undefined} */
+    let granted;
     const outcome = await this.#trip.wait(this.#until + ANSWER_MS - began, (done) => {
       // A grant becomes a lock at once: the next thing that the node says may be that it is lost.
-      call = connection.send(request, (answer) => done(answer.reply?.status === "A" ? this.#granted(answer) : answer));
+      call = connection.send(request, (answer) => done(answer.reply?.status === "A" ? (granted = this.#granted(answer)) : answer));
       this.#open = connection;
       this.#asked++;
     });
     if (typeof outcome === "symbol") {
       this.#open = null;
-      if (call) this.#core.abandon(connection, call, this.#request);
+      if (granted instanceof Hold) granted.abandon(); // it arrived after the wait had ended, in the same turn
+      else if (call) this.#core.abandon(connection, call, this.#request);
       this.#trip.check();
       throw this.#notGranted();
     }

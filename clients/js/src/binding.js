@@ -28,6 +28,7 @@ export class Binding {
   #alarm = new Alarm((due) => this.#check(due));
   #pinged = -Infinity;
   #resumed = -Infinity; // when the alarm last rang late
+  #losing = false; // its locks are being told of their loss
 
   /**
    * @param {import("./connection.js").Connection} connection
@@ -45,6 +46,11 @@ export class Binding {
   /** The start of the window: the sending of the last request that was answered while the binding was open. */
   get proof() {
     return this.#closedProof ?? this.connection.answered;
+  }
+
+  /** Whether its locks are lost, even if they have not all been told yet. */
+  get lapsed() {
+    return this.#losing || (this.closed && now() >= this.proof + this.connection.windowMs);
   }
 
   /** Stops the window from moving, and has the locks reattached. */
@@ -89,7 +95,13 @@ export class Binding {
       end = Math.max(end, this.#resumed + windowMs / 4);
     }
     if (time < end) this.#alarm.set(this.closed ? end : Math.min(this.#probe(time), end));
-    else for (const hold of this.#holds) hold.loseAndRelease("disconnected");
+    else this.#loseAll();
+  }
+
+  #loseAll() {
+    this.#losing = true;
+    for (const hold of this.#holds) hold.loseAndRelease("disconnected");
+    this.#losing = false;
   }
 
   /**

@@ -32,9 +32,9 @@ export class Core {
   closing = false;
 
   /**
-   * Locks that are held, by token.
+   * Locks that are held, by token. Acquires with the same ticket yield several handles of one grant.
    *
-   * @type {Map<bigint, Hold>}
+   * @type {Map<bigint, Hold[]>}
    */
   holds = new Map();
 
@@ -72,7 +72,7 @@ export class Core {
       isIdle: () => this.#busy === 0 && this.#trips.size === 0,
       pushed: (_, push) => this.#pushed(push),
       adrift: (connection) => {
-        for (const hold of [...this.holds.values()]) hold.adrift(connection);
+        for (const hold of this.#allHolds()) hold.adrift(connection);
         if (connection.ended && !this.closing) this.#repeat(connection.unknown);
       },
     });
@@ -107,9 +107,23 @@ export class Core {
 
   /** @param {import("./wire.js").Reply} push */
   #pushed({ op, token = 0n, reason = "", waiters = 0 }) {
-    const hold = this.holds.get(token);
-    if (op === "L") hold?.taken(reason);
-    if (op === "W") hold?.contended(waiters);
+    for (const hold of this.handles(token)) {
+      if (op === "L") hold.taken(reason);
+      if (op === "W") hold.contended(waiters);
+    }
+  }
+
+  /**
+   * The handles of one grant. The array is never modified.
+   *
+   * @param {bigint} token
+   */
+  handles(token) {
+    return this.holds.get(token) ?? [];
+  }
+
+  #allHolds() {
+    return [...this.holds.values()].flat();
   }
 
   /**
@@ -127,7 +141,7 @@ export class Core {
     /** @param {import("./latest.js").Done} done */
     const again = ({ request }) => this.#undo(request, until).catch(() => {});
     while (latest.length > 0 && now() < until && !this.closing) {
-      const held = new Set([...this.holds.values()].map(({ key }) => key));
+      const held = new Set(this.#allHolds().map(({ key }) => key));
       const free = latest.filter(({ key }) => !held.has(key));
       while (free.length > 0) await Promise.all(free.splice(0, REPEATED_TOGETHER).map(again));
       latest = latest.filter(({ key }) => held.has(key));
@@ -293,10 +307,10 @@ export class Core {
     this.enter();
     this.closing = true;
     for (const trip of [...this.#trips]) trip.stop();
+    for (const hold of this.#allHolds()) hold.lose("closed");
     await this.#settled();
     await this.roster.close(closedError());
     for (const trip of [...this.#trips]) trip.stop();
-    for (const hold of [...this.holds.values()]) hold.lose("closed");
     this.leave();
     clearInterval(this.#keepAlive);
   }

@@ -74,7 +74,7 @@ export class Hold {
     if (order.bound) this.#bind(connection.binding);
     const { onContended } = order;
     if (onContended) this.#hints = new Hints((waiters) => this.ended ?? onContended(new Lock(this), waiters));
-    core.holds.set(token, this);
+    core.holds.set(token, [...core.handles(token), this]);
     this.#arm();
   }
 
@@ -113,7 +113,10 @@ export class Hold {
 
   /** Looks at the clock itself, which tells the truth also after a turn of the event loop that took too long. */
   get held() {
-    if (!this.#over && now() >= this.until) this.#expire();
+    if (this.#over) return false;
+    if (now() >= this.until) this.#expire();
+    else if (this.#core.closing) this.lose("closed");
+    else if (this.#binding?.lapsed) this.loseAndRelease("disconnected");
     return !this.#over;
   }
 
@@ -156,6 +159,11 @@ export class Hold {
     this.lose(PUSHED_REASONS[letter] ?? "denied");
   }
 
+  /** The server does not know the grant, so all its handles are lost. */
+  #denied() {
+    for (const hold of this.#core.handles(this.#token)) hold.lose("denied");
+  }
+
   /** @param {LostReason} reason */
   lose(reason) {
     if (this.#over) return;
@@ -170,7 +178,9 @@ export class Hold {
   #end(error) {
     this.#over = true;
     this.#error = error;
-    if (this.#core.holds.get(this.#token) === this) this.#core.holds.delete(this.#token); // else a later handle is there
+    const others = this.#core.handles(this.#token).filter((hold) => hold !== this);
+    if (others.length > 0) this.#core.holds.set(this.#token, others);
+    else this.#core.holds.delete(this.#token);
     this.#alarm.set(Infinity);
     this.#binding?.remove(this);
     this.#unfollow();
@@ -185,8 +195,8 @@ export class Hold {
 
   /** Releases the lock in the background, also while the client closes. */
   abandon() {
-    if (this.#over) return;
-    this.#end(null);
+    if (!this.#over) this.#end(null);
+    else if (this.#error?.reason !== "closed") return;
     this.#core.decline(this.#request, this.#token, this.#grantedOn);
   }
 
@@ -328,7 +338,7 @@ export class Hold {
    * @param {number} drops
    */
   #extended({ connection, reply }, drops) {
-    if (reply?.status === "N") this.lose("denied");
+    if (reply?.status === "N") this.#denied();
     if (reply?.status !== "E") return;
     if (!this.#over) this.#confirmMove(connection, drops);
     else if (this.ended?.code === "LOST") this.#core.giveBack(this.#request, this.#token); // the server has extended it
@@ -371,7 +381,7 @@ export class Hold {
       const reply = decision(answer);
       if (reply && reply.token !== this.#token) {
         this.#core.refuse(this.#request, answer); // the old grant had ended, so any other is new
-        this.lose("denied");
+        this.#denied();
       } else if (reply && !this.#over) {
         this.#confirmMove(connection, drops);
       }

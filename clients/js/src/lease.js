@@ -30,7 +30,7 @@ export class Lease {
    */
   constructor(start, lengthMs, maxUntil) {
     this.until = Math.min(start + lengthMs, maxUntil);
-    /** The length that `until` was last computed from. */
+    /** The length that sets the renewal margin. */
     this.lengthMs = lengthMs;
     this.maxUntil = maxUntil;
   }
@@ -78,8 +78,10 @@ export class Lease {
     if (!reply || reply.inDoubt) {
       this.#droppedMs = Math.min(this.#droppedMs, extension.capMs);
     } else if (reply.status === "E") {
-      this.lengthMs = Math.min(extension.limitMs, reply.leaseMs ?? 0);
-      this.until = Math.min(Math.max(this.until, sent + this.lengthMs), this.maxUntil);
+      const lengthMs = Math.min(extension.limitMs, reply.leaseMs ?? 0);
+      // A response that gains nothing keeps the renewal margin, unless renewal was due: it would be repeated at once.
+      if (sent + lengthMs >= this.until || sent >= this.renewAt) this.lengthMs = lengthMs;
+      this.until = Math.min(Math.max(this.until, sent + lengthMs), this.maxUntil);
     }
   }
 }

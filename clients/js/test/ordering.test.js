@@ -275,3 +275,124 @@ for (const [features, replayed] of [[0, true], [1, true], [3, false]]) {
     assert.deepEqual([node.requests("A").length > 1, node.requests("R").length > 1], [replayed, replayed]);
   });
 }
+
+// The end of a lock.
+
+/** Tells the client, in one read, that the lock with token 1 was released by force, and then whatever `more` sends. */
+function forceRelease(link, more = () => {}) {
+  const chunks = [];
+  link.emit = (_, chunk) => chunks.push(chunk);
+  link.respond("L\0", 0, "jobs", Buffer.from("\0\0\0\0\0\0\0\x01F"));
+  more();
+  process.nextTick(() => {
+    delete link.emit;
+    link.emit("data", Buffer.concat(chunks));
+  });
+}
+
+simulated("a grant right behind an abort is released", {}, async (client, node) => {
+  const { signal } = await client.acquire("jobs");
+  node.token = 2;
+  node.intercept("A", (request) => forceRelease(request.link, () => node.answer(request)));
+  await assert.rejects(client.acquire("next", { signal, autoExtend: true, leaseMs: 1000 }), { code: "LOST" });
+  await sleep(5000);
+  assert.deepEqual([client.status().held, node.requests("ER").map(({ op }) => op)], [0, ["R"]]);
+});
+
+for (const [name, event, wanted] of [
+  ["reattached", (_, node) => node.links.forEach((link) => link.destroy()), undefined],
+  ["told of a loss", (_, node) => forceRelease(node.links[0]), "forced"],
+  ["told of a denial", (_, node, [lock]) => {
+    node.intercept("E", (request) => request.reply("N"));
+    return assert.rejects(lock.extend(), { code: "LOST" });
+  }, "denied"],
+  ["ended by close", (client) => client.close(), "closed"],
+]) {
+  simulated(`every handle of a grant is ${name}`, {}, async (client, node) => {
+    const locks = [await client.acquire("jobs", { ticket, ...BOUND }), await client.acquire("jobs", { ticket, ...BOUND })];
+    await event(client, node, locks);
+    await sleep(10_000);
+    assert.deepEqual(locks.map(({ signal }) => signal.reason?.reason), [wanted, wanted]);
+  });
+}
+
+/** Acquires locks with tokens of their own. */
+async function acquireMany(client, node, count, options) {
+  const locks = [];
+  for (node.token = 1; node.token <= count; node.token++) locks.push(await client.acquire(`job${node.token}`, options));
+  return locks;
+}
+
+simulated("close ends all locks before it waits", {}, async (client, node) => {
+  const locks = await acquireMany(client, node, 2, BOUND);
+  let seen;
+  locks[0].signal.addEventListener("abort", () => (seen = locks[1].held));
+  const closed = client.close();
+  assert.deepEqual([locks[0].held, seen], [false, false]);
+  await closed;
+});
+
+simulated("close releases the keys of an unfinished acquireAll", {}, async (client, node) => {
+  node.hook = ({ op, key }) => op === "A" && key === "b";
+  const all = assert.rejects(client.acquireAll(["a", "b"]), { code: "CLOSED" });
+  await sleep(10);
+  await Promise.all([client.close(), all]);
+  assert.deepEqual(node.requests("R").map(({ key }) => key), ["a"]);
+});
+
+simulated("the bound locks of a connection end before any listener runs", {}, async (client, node) => {
+  const locks = await acquireMany(client, node, 4, BOUND);
+  const together = locks.filter((_, i) => node.requests("A")[i].link === node.requests("A")[0].link);
+  let seen;
+  together[0].signal.addEventListener("abort", () => (seen = together.map(({ held }) => held)));
+  node.hook = () => true;
+  await sleep(5000);
+  assert.deepEqual(seen, [false, false]);
+});
+
+simulated("a bound lock of a closed connection ends without its timer", {}, async (client, node, block) => {
+  const lock = await client.acquire("jobs", BOUND);
+  node.hook = () => true;
+  node.requests("A")[0].link.destroy();
+  await sleep(10);
+  block(4000);
+  assert.equal(lock.held, false);
+});
+
+// Renewal.
+
+simulated("a late response to a short extension keeps the margin of a longer lease", {}, async (client, node) => {
+  const lock = await client.acquire("jobs", { leaseMs: 3000, autoExtend: true });
+  node.intercept("E");
+  await sleep(1100);
+  await lock.extend(60_000);
+  node.answer(node.requests("E")[0]);
+  await sleep(21_000);
+  assertAbout(lock.remainingMs, 59_000);
+});
+
+simulated("an extension that gains nothing is not repeated at once", {}, async (client, node) => {
+  const lock = await client.acquire("jobs", { leaseMs: 3000, autoExtend: true });
+  node.intercept("E");
+  await abort((signal) => lock.extend(60_000, { signal }));
+  node.answer(node.requests("E")[0]);
+  node.intercept("E", (request) => setTimeout(() => node.answer(request), 10), Infinity);
+  await sleep(30_000);
+  assert.deepEqual([lock.held, node.requests("E").length], [true, 2]);
+});
+
+for (const options of [{ leaseMs: 900, autoExtend: true }, BOUND]) {
+  simulated(`500 locks survive a round trip of 100 ms: ${Object.keys(options)}`, { graceMs: 1000 }, async (client, node) => {
+    const locks = await acquireMany(client, node, 500, options);
+    node.hook = (request) => {
+      setTimeout(() => {
+        node.token = Number(request.key.slice(3));
+        node.answer(request);
+      }, 100);
+      return true;
+    };
+    node.links[0].destroy();
+    await sleep(1200);
+    assert.equal(locks.filter(({ held }) => held).length, 500);
+  });
+}
