@@ -101,6 +101,9 @@ class Attempt:
 
     def _granted(self, call: Call, reply: _wire.Reply) -> Call | Hold:
         wish, age = self._wish, now() - call.base
+        if self._core.closed:
+            self._core.decline(wish, reply.token, call.connection)
+            raise ClosedError("the client was closed")
         # The server may have seen the connection end, and the grace expire, since it made a grant that is this old.
         unconfirmed = wish.flags & _wire.BOUND and age >= call.connection.window
         if unconfirmed and not self._confirming:

@@ -39,6 +39,7 @@ class Binding:
         self._due: float | None = None  # of the timer, if it is set
         self._pinged = 0.0
         self._resumed = 0.0  # when the timer last fired late
+        self._losing = False  # its locks are being told of their loss
 
     @property
     def closed(self) -> bool:
@@ -48,6 +49,11 @@ class Binding:
     def proof(self) -> float:
         """The start of the window: the sending of the last request that was answered while the binding was open."""
         return self.connection.answered if self._closed_proof is None else self._closed_proof
+
+    @property
+    def lapsed(self) -> bool:
+        """Whether its locks are lost, even if they have not all been told yet."""
+        return self._losing or self.closed and now() >= self.proof + self.connection.window
 
     def close(self) -> None:
         """Stops the window from moving, and has the locks reattached."""
@@ -87,8 +93,10 @@ class Binding:
         if time < end:
             self._schedule(end if self.closed else min(self._probe(time), end))
             return
+        self._losing = True
         for hold in list(self._holds):
             hold.lose_and_release(_errors.CONNECTION_LOST)
+        self._losing = False
 
     def _probe(self, time: float) -> float:
         """Pings a quiet connection and closes a silent one. Returns when to check again."""

@@ -52,8 +52,8 @@ class Core:
         self.config = config
         self.loop = asyncio.get_running_loop()
         self.roster = Roster(config, self)
-        self.holds: dict[int, Hold] = {}  # by token
-        self.tied: dict[int, Hold] = {}  # those of them that have a connection of their own
+        self.holds: dict[int, tuple[Hold, ...]] = {}  # by token; acquires with the same ticket yield several handles
+        self.tied: dict[Hold, None] = {}  # those of them that have a connection of their own
         self.releasing: set[int] = set()  # tokens of locks that their holders are giving back
 
         self._early: dict[int, list[_wire.Reply]] = {}
@@ -61,6 +61,8 @@ class Core:
         self._callers = 0  # that are in a call
         self._idle = Bell()  # rings when there are neither callers nor tasks
         self._closing: asyncio.Task[None] | None = None
+        self.closed = False  # close has ended the locks
+        self.draining = False  # close still lets releases finish
         self.forked = False  # it belongs to the process that forked this one
         _cores.add(self)
         self.roster.start()
@@ -132,7 +134,7 @@ class Core:
         for member in self.roster.members:
             if member.socket is not None and member.socket.fileno() >= 0:
                 os.close(member.socket.detach())
-        for hold in self.holds.values():
+        for hold in self._all_holds():
             hold.ended = _errors.LockLostError(hold.key, hold.token, _errors.FORKED)
         _parents.append(self)  # else its transports would complain that nobody has closed them
 
@@ -170,14 +172,28 @@ class Core:
         self.roster.changed.ring()
         for connection in self.roster.connections():
             connection.rouse()
+        callbacks = self._end_locks()
+        self.draining = True
         await self.drain()
+        self.draining = False
         await self._stop()
         with suppress(RuntimeError):  # the loop is closing it right now
             await self._shutdown_hook.aclose()
-        for hold in list(self.holds.values()):
-            hold.lose(_errors.CLIENT_CLOSED)
+        self._tasks |= {task for task in callbacks if not task.done()}
         if self._tasks:  # callbacks of the locks that were lost by that
             await asyncio.wait(self._tasks, timeout=CLOSE_TIME)
+
+    def _end_locks(self) -> set[asyncio.Task[None]]:
+        """Returns the tasks of the locks' callbacks, which are taken out of the background work that close cancels."""
+        self.closed = True
+        work, self._tasks = self._tasks, set()
+        for hold in self._all_holds():
+            hold.lose(_errors.CLIENT_CLOSED)
+        callbacks, self._tasks = self._tasks, work
+        return callbacks
+
+    def _all_holds(self) -> list[Hold]:
+        return [hold for handles in self.holds.values() for hold in handles]
 
     async def drain(self) -> None:
         """Waits until no call or background work is left, for CLOSE_TIME at most."""
@@ -208,10 +224,10 @@ class Core:
         if push.kind == _wire.NODE_MOVED:
             self._moved(connection, push)
         elif push.kind in (_wire.LOST, _wire.IS_CONTENDED):
-            hold = self.holds.get(push.token)
-            if hold is not None:
+            handles = self.holds.get(push.token, ())
+            for hold in handles:
                 hold.told(push)
-            elif push.reason != "X":  # an end of the lease that comes so late was noticed here
+            if not handles and push.reason != "X":  # an end of the lease that comes so late was noticed here
                 self._keep(push)
 
     def _keep(self, push: _wire.Reply) -> None:
@@ -250,20 +266,20 @@ class Core:
 
     def _cast_off(self, connection: Connection) -> None:
         """Finds the locks that are bound to a connection which has ended or does not lead to the active any more."""
-        for hold in self.tied.values():
+        for hold in self.tied:
             hold.cast_off(connection)
 
     def register(self, hold: Hold) -> None:
-        self.holds[hold.token] = hold
+        self.holds[hold.token] = (*self.holds.get(hold.token, ()), hold)
         if hold.is_tied:
-            self.tied[hold.token] = hold
+            self.tied[hold] = None
         for push in self._early.pop(hold.token, ()):
             self.loop.call_soon(hold.told, push)  # once its owner has it
 
     def forget(self, hold: Hold) -> None:
-        if self.holds.get(hold.token) is hold:  # else a later handle of the same grant is there
-            del self.holds[hold.token]
-            self.tied.pop(hold.token, None)
+        self.tied.pop(hold, None)
+        if others := tuple(other for other in self.holds.pop(hold.token, ()) if other is not hold):
+            self.holds[hold.token] = others
 
     # Releases.
 
@@ -304,7 +320,7 @@ class Core:
                 await again(trip=Trip(self.roster, until, patient=True))
 
         while latest and now() < until and not self.roster.closing:
-            held = {hold.key.encode() for hold in self.holds.values()}
+            held = {hold.key.encode() for hold in self._all_holds()}
             free = [again for key, again in latest if key not in held]
             for at in range(0, len(free), REPEATED_TOGETHER):
                 await asyncio.gather(*map(repeat, free[at : at + REPEATED_TOGETHER]))

@@ -76,7 +76,12 @@ class Hold:
     @property
     def held(self) -> bool:
         """Looks at the clock itself: a process that was stopped beyond `until` hears of it from the first call."""
-        return self.ended is None and now() < self._lease.until
+        # `ended` comes last, because another thread may read this while the binding ends its locks.
+        return now() < self._lease.until and not self._lapsed and not self.core.closed and self.ended is None
+
+    @property
+    def _lapsed(self) -> bool:
+        return self._binding is not None and self._binding.lapsed
 
     @property
     def tokens(self) -> dict[str, int]:
@@ -86,6 +91,8 @@ class Hold:
         """Raises if the lock is not held."""
         if self.ended is None and now() >= self._lease.until:
             self._expire()
+        if self.ended is None and self._lapsed:
+            self.lose_and_release(_errors.CONNECTION_LOST)
         if self.ended is not None:
             raise self.ended.with_traceback(None)
 
@@ -102,6 +109,11 @@ class Hold:
         """Ends a lock that the server may still hold."""
         self.core.give_back(self._wish, self.token)
         self.lose(reason)
+
+    def _denied(self) -> None:
+        """The server does not know the grant, so all its handles are lost."""
+        for hold in self.core.holds.get(self.token, ()):
+            hold.lose(_errors.DENIED)
 
     def _end(self, error: _errors.NotHeldError) -> None:
         self.ended = error
@@ -159,12 +171,14 @@ class Hold:
             self.core.releasing.discard(self.token)
 
     def abandon(self) -> None:
-        """Releases the lock in the background, if it is still held."""
+        """Releases the lock in the background, if it is still held or the client is just closing."""
         if self.ended is None:
             self._end(_errors.NotHeldError(f"lock {self.key!r} was released before"))
             self._report("released")
             self.core.decline(self._wish, self.token, self._granted_on)
             self._owed = self._unsure = self._wish.is_named  # the node may keep that grant, so the caller can still release it
+        elif self.core.draining and isinstance(self.ended, _errors.LockLostError) and self.ended.reason == _errors.CLIENT_CLOSED:
+            self.core.decline(self._wish, self.token, self._granted_on)
 
     # Renewal: automatic extension and reattachment.
 
@@ -269,7 +283,7 @@ class Hold:
         if (reply := call.decision) is None:
             return
         if reply.kind == _wire.EXTEND_NOT_HELD:
-            self.lose(_errors.DENIED)
+            self._denied()
         elif self.ended is None:
             self._lease.extended(extension, reply.lease_ms / 1000)
             self._confirm_move(call, drops)
@@ -291,7 +305,9 @@ class Hold:
         return self._drops
 
     def _confirm_move(self, call: Call, drops: int) -> None:
-        if drops == self._drops:  # otherwise the lock may have moved on to the carrier that ended
+        if self._lapsed:  # `held` has been false, and must stay so
+            self.lose_and_release(_errors.CONNECTION_LOST)
+        elif drops == self._drops:  # otherwise the lock may have moved on to the carrier that ended
             self._detached = False
             if self._binding is not None and call.binding.replaces(self._binding):
                 self._bind(call.binding)
@@ -329,6 +345,6 @@ class Hold:
             return
         if reply.kind != _wire.GRANTED or reply.token != self.token:
             self.core.refuse(self._wish, call)  # the old grant had ended, so this one is new
-            self.lose(_errors.DENIED)
+            self._denied()
         elif self.ended is None:
             self._confirm_move(call, drops)

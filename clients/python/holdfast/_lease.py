@@ -34,7 +34,7 @@ class Lease:
 
     def __init__(self, start: float, length: float, max_until: float) -> None:
         self.until = min(start + length, max_until)
-        self.length = length  # that `until` was last computed from
+        self.length = length  # sets the renewal margin
         self.max_until = max_until  # the end of the longest hold
         self._in_flight: list[Extension] = []
         self._dropped = math.inf  # the shortest plain extension that will never be answered
@@ -65,5 +65,8 @@ class Lease:
 
     def extended(self, extension: Extension, granted: float) -> None:
         """Records that the server has executed an extension."""
-        self.length = min(extension.limit, granted)
-        self.until = min(max(self.until, extension.call.sent + self.length), self.max_until)
+        sent, length = extension.call.sent, min(extension.limit, granted)
+        # A response that gains nothing keeps the renewal margin, unless renewal was due: it would be repeated at once.
+        if sent + length >= self.until or sent >= self.renew_at:
+            self.length = length
+        self.until = min(max(self.until, sent + length), self.max_until)
