@@ -31,7 +31,8 @@ type cleanup struct {
 	id    uint32  // and its id there
 	until instant // no try after that; 0 = there has been none
 
-	sent            atomic.Int64 // an instant: of the latest try
+	sent            atomic.Int64         // an instant: of the latest try
+	pending         atomic.Pointer[conn] // and its connection, until a response comes there
 	queued, settled atomic.Bool
 }
 
@@ -170,6 +171,9 @@ func (d *cleanup) send(until instant) {
 		if d.settled.Load() {
 			return result{}, nil
 		}
+		if silent := d.pending.Swap(n); silent != nil {
+			silent.doubt()
+		}
 		d.sent.Store(int64(now))
 		d.queued.Store(false)
 		c.scheduler.set(&d.alarm, now.add(tryTime))
@@ -185,11 +189,12 @@ func (d *cleanup) send(until instant) {
 // finish takes the response to a try, to the abandoned acquire or to the conditional release.
 func (d *cleanup) finish(cl *call) {
 	res := &cl.res
+	d.pending.CompareAndSwap(res.conn, nil)
 	if res.status == wire.StatusGranted && res.token != d.had {
 		d.c.decline(d.key, res, d.named)
 	}
 	if res.final() {
-		if res.status != wire.StatusCancelled || int64(cl.sent) >= d.sent.Load() { // else a later try has taken the waiter over
+		if cl.op == wire.OpRelease || int64(cl.sent) >= d.sent.Load() { // else a later lookup may yet be granted
 			d.settle()
 		}
 		return

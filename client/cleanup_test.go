@@ -1,0 +1,50 @@
+package client
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/internal/fakeserver"
+	"holdfast/wire"
+)
+
+// The response to the first lookup is late and says "taken". The second lookup is still
+// unanswered when its connection drops, so it may have got the key.
+func TestCleanupWaitsForItsLatestLookup(t *testing.T) {
+	inBubble(t, 1, func(b *bed) {
+		b.dial()
+		s := b.nodes[0]
+		b.table().Take("jobs", time.Hour)
+		s.SetHook(func(_ *fakeserver.Conn, r *wire.Request) bool { return r.Op == wire.OpAcquire })
+		ctx, cancel := context.WithCancel(b.Context())
+		waiting := b.start(ctx, "jobs")
+		cancel()
+		<-waiting
+		time.Sleep(2*tryTime + tryTime/2)
+		lookups := s.Requests(wire.OpAcquire)[1:]
+		s.Conns()[lookups[0].Conn].Answer(&lookups[0].Request)
+		synctest.Wait()
+		s.SetHook(nil)
+		s.Conns()[lookups[1].Conn].Cut()
+		time.Sleep(time.Minute)
+		if n := len(s.Requests(wire.OpAcquire)[1:]); n != 3 {
+			b.Errorf("%d lookups, want a third after the drop", n)
+		}
+	})
+}
+
+// The active node goes silent right after a ping, long before the next is due.
+func TestCleanupLeavesASilentActive(t *testing.T) {
+	inBubble(t, 2, func(b *bed) {
+		b.dial()
+		l := b.acquire("jobs", WithLease(time.Hour))
+		time.Sleep(10100 * time.Millisecond)
+		b.cutOff(0)
+		Locks{l}.giveBack()
+		b.presumeDead(0, 1)
+		time.Sleep(time.Minute)
+		b.free("jobs")
+	})
+}
