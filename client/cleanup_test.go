@@ -40,7 +40,7 @@ func TestCleanupLeavesASilentActive(t *testing.T) {
 	inBubble(t, 2, func(b *bed) {
 		b.dial()
 		l := b.acquire("jobs", WithLease(time.Hour))
-		time.Sleep(10100 * time.Millisecond)
+		time.Sleep(11100 * time.Millisecond)
 		b.cutOff(0)
 		Locks{l}.giveBack()
 		b.presumeDead(0, 1)
