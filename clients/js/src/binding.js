@@ -94,7 +94,7 @@ export class Binding {
       }
       end = Math.max(end, this.#resumed + windowMs / 4);
     }
-    if (time < end) this.#alarm.set(this.closed ? end : Math.min(this.#probe(time), end));
+    if (time < end) this.#alarm.set(Math.min(this.closed ? this.#redial(time) : this.#probe(time), end));
     else this.#loseAll();
   }
 
@@ -120,7 +120,19 @@ export class Binding {
     const due = Math.max(this.#pinged + windowMs / 4, proof + windowMs / 2);
     if (time < due) return due;
     connection.end(new Error(`nothing heard for ${Math.round(time - proof)} ms while it carries a bound lock`));
-    return proof + windowMs;
+    return time + windowMs / 8;
+  }
+
+  /**
+   * Dials now, because the usual pause between attempts would use up the window.
+   *
+   * @param {number} time
+   * @returns {number} when to check again
+   */
+  #redial(time) {
+    const [hold] = this.#holds;
+    for (const member of hold.roster.members) member.want();
+    return time + this.connection.windowMs / 8;
   }
 
   /** @param {number} time */

@@ -140,6 +140,10 @@ export class Hold {
     else this.lose("expired");
   }
 
+  get roster() {
+    return this.#core.roster;
+  }
+
   /**
    * Ends a lock that the server may still hold.
    *

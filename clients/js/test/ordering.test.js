@@ -396,3 +396,10 @@ for (const options of [{ leaseMs: 900, autoExtend: true }, BOUND]) {
     assert.equal(locks.filter(({ held }) => held).length, 500);
   });
 }
+
+simulated("a bound lock does not wait for the next reconnect", { reconnectMs: 3_600_000 }, async (client, node) => {
+  const lock = await client.acquire("jobs", BOUND);
+  for (const link of node.links) link.destroy();
+  await sleep(10_000);
+  assert.ok(lock.held);
+});

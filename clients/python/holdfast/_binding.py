@@ -91,7 +91,7 @@ class Binding:
                 self._ping(time)
             end = max(end, self._resumed + window / 4)
         if time < end:
-            self._schedule(end if self.closed else min(self._probe(time), end))
+            self._schedule(min(self._redial(time) if self.closed else self._probe(time), end))
             return
         self._losing = True
         for hold in list(self._holds):
@@ -109,7 +109,14 @@ class Binding:
         if time < due:
             return due
         self.connection.close(TimeoutError(f"nothing heard for {time - proof:.1f} s while it carries a bound lock"))
-        return proof + window
+        return time + window / 8
+
+    def _redial(self, time: float) -> float:
+        """Dials now, because the usual pause between attempts would use up the window. Returns when to check again."""
+        for member in next(iter(self._holds)).core.roster.members:
+            if member.connection is None:
+                member.kick()
+        return time + self.connection.window / 8
 
     def _ping(self, time: float) -> None:
         self._pinged = time

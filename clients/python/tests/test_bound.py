@@ -34,6 +34,17 @@ class Bound(SimulatedTest):
         self.assert_about(second.at - first.at, 2)
         self.assertTrue(lock.held)
 
+    async def test_does_not_wait_for_the_next_reconnect(self) -> None:
+        for _ in range(8):  # the pauses between attempts are random
+            client, node = await self.connect()
+            lock = await self.acquire(client)
+            node.intercept("H", lambda request: request.link.cut(), times=-1)
+            node.cut_all()
+            await asyncio.sleep(3.2)
+            node.hook = lambda _: False
+            await asyncio.sleep(5)
+            self.assertTrue(lock.held)
+
     async def test_every_handle_of_a_grant_is_reattached(self) -> None:
         client, node = await self.connect()
         locks = [client.lock("jobs", bound=True, ticket=b"0123456789abcdef") for _ in range(2)]
