@@ -343,3 +343,30 @@ func TestTryAcquireEachUnsent(t *testing.T) {
 		b.releaseAll(try.locks)
 	})
 }
+
+// The first key's lease expires while the response for the second is on its way.
+func TestBatchReturnsNoExpiredLock(t *testing.T) {
+	for name, acquire := range map[string]func(c *Client, ctx context.Context, keys []string, opts ...AcquireOption) (Locks, error){
+		"AcquireAll": (*Client).AcquireAll, "TryAcquireEach": (*Client).TryAcquireEach,
+	} {
+		inBubble(t, 1, func(b *bed) {
+			b.dial()
+			delayed := false
+			b.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
+				if string(r.Key) != "b" || delayed {
+					return false
+				}
+				delayed = true
+				time.AfterFunc(500*time.Millisecond, c.Cut) // the retry gets a fresh lease
+				return true
+			})
+			ls, err := acquire(b.c, b.Context(), []string{"a", "b"}, WithLease(400*time.Millisecond))
+			b.is(err)
+			for i, l := range ls {
+				if l != nil && l.Err() != nil || l == nil && (i == 1 || name == "AcquireAll") {
+					b.Errorf("%s: lock %d is missing or has ended", name, i)
+				}
+			}
+		})
+	}
+}

@@ -10,8 +10,9 @@ import (
 )
 
 // TryAcquireEach acquires those of keys that are free. Element i of the result is the
-// lock on keys[i], or nil if that key is taken. The requests are batched, which is
-// several times cheaper than separate calls. After an error nothing is held.
+// lock on keys[i], or nil if that key is taken or was lost before the call ended. The
+// requests are batched, which is several times cheaper than separate calls. After an
+// error nothing is held.
 func (c *Client) TryAcquireEach(ctx context.Context, keys []string, opts ...AcquireOption) (Locks, error) {
 	sp := spec{flags: wire.FlagTry}
 	if err := sp.setAll(keys, opts); err != nil {
@@ -55,7 +56,21 @@ func (c *Client) tryEach(ctx context.Context, keys []string, sp *spec, until ins
 			return nil, err
 		}
 	}
+	locks.dropLost(c.clock.now())
 	return locks, nil
+}
+
+// dropLost removes the locks that have ended while the responses for others were awaited.
+func (ls Locks) dropLost(now instant) {
+	for i, l := range ls {
+		if l == nil {
+			continue
+		}
+		if err := l.errAt(now); err != nil {
+			l.returnLost(err)
+			ls[i] = nil
+		}
+	}
 }
 
 // tries are the attempts at several keys that go out together.
