@@ -40,7 +40,9 @@ func TestBeliefs(t *testing.T) {
 	holds := 0
 	for i := range uint64(*histories) {
 		var w *world
+		spin := time.AfterFunc(2*time.Minute, func() { panic(fmt.Sprintf("seed %d (a busy loop keeps virtual time from passing)", *firstSeed+i)) })
 		synctest.Test(t, func(*testing.T) { w = play(*firstSeed + i) })
+		spin.Stop()
 		if err := Overlap(w.holds); err != nil {
 			w.failure = "two holders: " + err.Error()
 		}
