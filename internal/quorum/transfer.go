@@ -88,7 +88,10 @@ func (e *Engine) redirectClients() {
 	t := &e.transfer
 	if t.redirectBy != 0 {
 		to, linked := e.Pointer()
-		if !linked && e.now < t.redirectBy && e.majorityAlive() {
+		// A node that is active when it gets Moved takes it for a shutdown. Its activation
+		// tells the clients instead.
+		resumes := e.stopBy == 0 && e.mayActivate()
+		if resumes || !linked && e.now < t.redirectBy && e.majorityAlive() {
 			return
 		}
 		t.redirectBy = 0

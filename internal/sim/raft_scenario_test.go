@@ -289,6 +289,25 @@ var raftScenarios = map[string]func(*raftCluster){
 		c.run(90 * time.Second)
 		c.expect(c.leader() == c.nodes[2] && first.n.Active().TakeBackOff, "failback undid an operator's switchover")
 	},
+	"a leader that returns just when its clients are to be redirected serves them": func(c *raftCluster) {
+		old := c.healthy()
+		d, successor := c.disks[old.rank], c.nodes[(old.rank+1)%3]
+		term := d.stored.State.GetTerm()
+		until := func(done func() bool) {
+			for end := c.now + time.Second; !done() && c.now < end; {
+				c.run(10 * time.Microsecond)
+			}
+		}
+		old.feed(replica.HandoffRequested{To: replica.Rank(successor.rank)})
+		until(func() bool { return c.leader() != old })
+		redirectAt := c.now + c.cfg.Suspicion
+		successor.crash()
+		until(func() bool { return d.stored.State.GetTerm() > term+1 })
+		d.stalled = redirectAt // the first entry of its next term commits then
+		c.run(3 * time.Second)
+		c.expect(c.leader() != nil, "no node serves")
+		c.call(cmp.Or(c.leader(), old), acquire("k", 0, 0), locks.Granted)
+	},
 	"a node is removed only when stopped, and stays out": func(c *raftCluster) {
 		c.size = 4
 		leader := c.healthy()
