@@ -126,11 +126,14 @@ export class Cluster {
    */
   async settled({ active = 0, nodes = 3, load = false } = {}) {
     const name = `n${active + 1}`;
+    let views;
     await until(`${name} to be active, with ${nodes} nodes in step`, async () => {
       const asked = [this.nodes[active], this.nodes[2]].map((node) => node.ask("/v1/cluster").catch(() => null));
-      const [seen, other] = await Promise.all(asked);
+      const [seen, other] = (views = await Promise.all(asked));
       const inStep = seen?.nodes.filter(({ alive, synced, behind }) => alive && synced && (load || !behind));
       return seen?.active?.name === name && other?.active?.name === name && inStep.length === nodes;
+    }).catch((error) => {
+      throw new Error(`${error.message}; the nodes last reported ${JSON.stringify(views)}`);
     });
   }
 
