@@ -5,7 +5,9 @@
 // From that sending the locks count as held for a window of 4/5 of the grace. The binding pings after a quarter of the
 // window and closes the connection after half, which leaves the other half to reattach.
 
-import { Alarm, now } from "./clock.js";
+"use strict";
+
+const { Alarm, now } = require("./clock.js");
 
 /** @typedef {import("./hold.js").Hold} Hold */
 
@@ -18,10 +20,10 @@ const MIN_GRACE_MS = 1000;
  * @param {number} graceMs
  * @returns {number}
  */
-export const windowOf = (graceMs) => (Math.max(graceMs, MIN_GRACE_MS) * 4) / 5;
+const windowOf = (graceMs) => (Math.max(graceMs, MIN_GRACE_MS) * 4) / 5;
 
 /** It closes with its connection, and at a redirect: a node that has stepped down still answers pings. */
-export class Binding {
+class Binding {
   #closedProof;
   /** @type {Set<Hold>} */
   #holds = new Set();
@@ -141,3 +143,5 @@ export class Binding {
     this.connection.pingNow();
   }
 }
+
+module.exports = { windowOf, Binding };

@@ -1,12 +1,14 @@
-import { EventEmitter } from "node:events";
-import { acquire } from "./acquire.js";
-import { acquireAll } from "./all.js";
-import { Core } from "./core.js";
-import { HTTP_PORT } from "./dial.js";
-import { Lock } from "./lock.js";
-import { readAcquireOptions, readClientOptions, readOptions, readSignal } from "./options.js";
-import { PROBE_KEY } from "./succession.js";
-import { Trip } from "./trip.js";
+"use strict";
+
+const { EventEmitter } = require("#node");
+const { acquire } = require("./acquire.js");
+const { acquireAll } = require("./all.js");
+const { Core } = require("./core.js");
+const { HTTP_PORT } = require("./dial.js");
+const { Lock } = require("./lock.js");
+const { readAcquireOptions, readClientOptions, readOptions, readSignal } = require("./options.js");
+const { PROBE_KEY } = require("./succession.js");
+const { Trip } = require("./trip.js");
 
 const NOT_ALLOWED = 3;
 
@@ -19,7 +21,7 @@ const mayPass = (error) =>
   (["NO_ACTIVE", "NOT_ACQUIRED"].includes(error?.code) && error.cause?.code !== HTTP_PORT) || [5, 6].includes(error?.serverCode);
 
 /** Takes locks from one Holdfast server or cluster, over connections that it keeps in the background. */
-export class Client extends EventEmitter {
+class Client extends EventEmitter {
   #core;
 
   /**
@@ -205,3 +207,5 @@ function splitWork(rest) {
   if (typeof work === "function") return [options, work];
   throw Object.assign(new TypeError(`work: ${String(work)}; a function that is given the lock`), { code: "INVALID_ARGUMENT" });
 }
+
+module.exports = { Client };

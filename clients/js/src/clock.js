@@ -1,7 +1,9 @@
 // Time as the client sees it: milliseconds on the monotonic clock, which no change of the date moves. Like Go's, it may
 // stand still while a machine is suspended, never while a process is stopped.
 
-export const now = () => performance.now();
+"use strict";
+
+const now = () => performance.now();
 
 const LONGEST_TIMEOUT = 2 ** 31 - 1; // beyond it setTimeout fires at once
 
@@ -21,7 +23,7 @@ const LATE_MS = 50;
  * @param {() => void} ring
  * @returns {() => void}
  */
-export function after(ms, ring) {
+function after(ms, ring) {
   if (ms === Infinity) return () => {};
   const due = now() + ms;
   /** @type {ReturnType<typeof setTimeout>} */
@@ -46,7 +48,7 @@ export function after(ms, ring) {
 }
 
 /** How long to wait before each next try: longer each time, and no two clients' are the same. */
-export class Pauses {
+class Pauses {
   #ms;
 
   /** @param {number} [firstMs] */
@@ -64,7 +66,7 @@ export class Pauses {
 /**
  * One moment at which something is due, which can be moved.
  */
-export class Alarm {
+class Alarm {
   #ring;
   #at = Infinity;
   #cancel = () => {};
@@ -90,3 +92,5 @@ export class Alarm {
     if (at < this.#at) this.set(at);
   }
 }
+
+module.exports = { now, after, Pauses, Alarm };

@@ -1,7 +1,9 @@
-import { Binding, windowOf } from "./binding.js";
-import { Alarm, now } from "./clock.js";
-import { Latest } from "./latest.js";
-import { BOUND, encodeRequest, FEATURE_LOSSLESS, FEATURE_OPTIONS, TRY } from "./wire.js";
+"use strict";
+
+const { Binding, windowOf } = require("./binding.js");
+const { Alarm, now } = require("./clock.js");
+const { Latest } = require("./latest.js");
+const { BOUND, encodeRequest, FEATURE_LOSSLESS, FEATURE_OPTIONS, TRY } = require("./wire.js");
 
 /** @typedef {import("./wire.js").Request} Request */
 /** @typedef {import("./wire.js").Reply} Reply */
@@ -57,7 +59,7 @@ const MAX_UNSENT_BYTES = 8 * 2 ** 20; // what may wait for a socket that takes n
 const MAX_ID = 2 ** 32 - 1;
 
 /** One connection to a node, from its welcome to its end. */
-export class Connection {
+class Connection {
   /** Known not to be the active. The roster's. */
   standby = false;
   ended = false;
@@ -339,3 +341,5 @@ function isRepeatable({ token, flags = 0, named }, { status }) {
 function isService({ op, status, code }) {
   return "ARE".includes(op) && (status === "X" ? code === NOT_ALLOWED : status !== "M");
 }
+
+module.exports = { Connection };

@@ -1,8 +1,10 @@
-import { after, now } from "./clock.js";
-import { closedError } from "./errors.js";
-import { Roster } from "./roster.js";
-import { PASSING, TRY_MS, Trip } from "./trip.js";
-import { CONDITIONAL, CONTENDED, RETRY, TRY } from "./wire.js";
+"use strict";
+
+const { after, now } = require("./clock.js");
+const { closedError } = require("./errors.js");
+const { Roster } = require("./roster.js");
+const { PASSING, TRY_MS, Trip } = require("./trip.js");
+const { CONDITIONAL, CONTENDED, RETRY, TRY } = require("./wire.js");
 
 /** @typedef {import("./hold.js").Hold} Hold */
 /** @typedef {import("./connection.js").Connection} Connection */
@@ -28,7 +30,7 @@ const HELD_PAUSE_MS = 10;
 const RECANCEL_MS = 200;
 
 /** What the parts of one client share: its nodes, its locks, and what is under way. */
-export class Core {
+class Core {
   closing = false;
 
   /**
@@ -347,3 +349,5 @@ function linger(call, ms) {
     };
   });
 }
+
+module.exports = { Core };

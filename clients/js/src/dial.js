@@ -1,18 +1,19 @@
-import net from "node:net";
-import tls from "node:tls";
-import { after, now } from "./clock.js";
-import { Connection } from "./connection.js";
-import { serverError } from "./errors.js";
-import { encodeRequest, HELLO_ID, ReplyReader, VERSION } from "./wire.js";
+"use strict";
+
+const { net, tls } = require("#node");
+const { after, now } = require("./clock.js");
+const { Connection } = require("./connection.js");
+const { serverError } = require("./errors.js");
+const { encodeRequest, HELLO_ID, ReplyReader, VERSION } = require("./wire.js");
 
 /** Bounds dialling, the TLS handshake and the hello together. */
-export const CONNECT_TIMEOUT_MS = 5000;
+const CONNECT_TIMEOUT_MS = 5000;
 
 /** Node does not exit while a TCP handshake is pending, even on an unreferenced socket. An idle client gives one this long. */
 const IDLE_DIAL_MS = 1500;
 
 /** The code of the error where HTTP is spoken. */
-export const HTTP_PORT = "HTTP_PORT";
+const HTTP_PORT = "HTTP_PORT";
 
 const SOFTWARE = "holdfast-js/0.1";
 
@@ -25,7 +26,7 @@ const SOFTWARE = "holdfast-js/0.1";
  * @param {() => boolean} isIdle
  * @returns {Promise<Connection>}
  */
-export function dial(address, settings, onSocket, isIdle) {
+function dial(address, settings, onSocket, isIdle) {
   return new Promise((resolve, reject) => {
     const socket = open(address, settings);
     const reader = new ReplyReader();
@@ -114,3 +115,5 @@ function checkWelcome(reply) {
     throw new Error(`the node speaks protocol version ${reply.version}, this client ${VERSION}`);
   }
 }
+
+module.exports = { CONNECT_TIMEOUT_MS, HTTP_PORT, dial };

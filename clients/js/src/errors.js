@@ -1,3 +1,5 @@
+"use strict";
+
 /**
  * Every error that the client reports by itself. `code` says what it is:
  *
@@ -10,7 +12,7 @@
  * - `SERVER`: another refusal by a node, with its `serverCode`
  * - `CLOSED`: the client was closed
  */
-export class HoldfastError extends Error {
+class HoldfastError extends Error {
   /**
    * @param {string} code
    * @param {string} message
@@ -47,11 +49,11 @@ const REASONS = {
  * @param {number} token
  * @param {LostReason} reason
  */
-export const lostError = (key, token, reason) =>
+const lostError = (key, token, reason) =>
   new HoldfastError("LOST", `lock "${key}" (token ${token}) lost: ${REASONS[reason]}`, { key, token, reason });
 
 /** @param {string} [what] */
-export const closedError = (what) => new HoldfastError("CLOSED", `${what ? `${what}: ` : ""}the client is closed`);
+const closedError = (what) => new HoldfastError("CLOSED", `${what ? `${what}: ` : ""}the client is closed`);
 
 /** The error codes of the protocol that mean more to a program than "refused". */
 const SERVER_CODES = new Map([
@@ -66,8 +68,10 @@ const SERVER_CODES = new Map([
  * @param {{ code?: number, message?: string }} reply
  * @param {string} [key]
  */
-export function serverError({ code = 0, message = "" }, key) {
+function serverError({ code = 0, message = "" }, key) {
   const about = key === undefined ? "" : `"${key}": `;
   const details = key === undefined ? { serverCode: code } : { serverCode: code, key };
   return new HoldfastError(SERVER_CODES.get(code) ?? "SERVER", `${about}${message} (server error ${code})`, details);
 }
+
+module.exports = { HoldfastError, lostError, closedError, serverError };

@@ -1,5 +1,7 @@
+"use strict";
+
 /** Tells a holder how many others wait for its key. */
-export class Hints {
+class Hints {
   #tell;
   #latest = 0; // not told yet
   #telling = false;
@@ -29,3 +31,5 @@ export class Hints {
     }
   }
 }
+
+module.exports = { Hints };

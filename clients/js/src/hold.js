@@ -1,11 +1,13 @@
-import { Binding } from "./binding.js";
-import { Alarm, now } from "./clock.js";
-import { HoldfastError, lostError } from "./errors.js";
-import { Hints } from "./hints.js";
-import { Lease } from "./lease.js";
-import { Lock } from "./lock.js";
-import { decision, NO_ACTIVE_MS, RETRY_MS, TRY_MS, Trip } from "./trip.js";
-import { AT_LEAST, RETRY, TRY } from "./wire.js";
+"use strict";
+
+const { Binding } = require("./binding.js");
+const { Alarm, now } = require("./clock.js");
+const { HoldfastError, lostError } = require("./errors.js");
+const { Hints } = require("./hints.js");
+const { Lease } = require("./lease.js");
+const { Lock } = require("./lock.js");
+const { decision, NO_ACTIVE_MS, RETRY_MS, TRY_MS, Trip } = require("./trip.js");
+const { AT_LEAST, RETRY, TRY } = require("./wire.js");
 
 /** @typedef {import("./connection.js").Answer} Answer */
 /** @typedef {import("./connection.js").Call} Call */
@@ -23,7 +25,7 @@ const LEAST_TRY_MS = 10;
 const PUSHED_REASONS = { X: "expired", F: "forced", S: "superseded" };
 
 /** A lock that was granted: until when it is surely held, and what is done to keep it. */
-export class Hold {
+class Hold {
   #core;
   #order;
   #request;
@@ -422,3 +424,5 @@ export class Hold {
     binding.add(this);
   }
 }
+
+module.exports = { Hold };

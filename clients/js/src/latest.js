@@ -1,3 +1,5 @@
+"use strict";
+
 /**
  * A release or a turn stays unknown to the next active for as long as its message to a standby takes: less than a
  * millisecond as a rule, and never longer than a standby may be silent before it is given up, by default a second.
@@ -15,7 +17,7 @@ const MAX_HALF = 4096;
  * more. And whoever stood in line and was granted the lock still stands there: it keeps the key for him until the reattach
  * grace is over, unless he is withdrawn.
  */
-export class Latest {
+class Latest {
   // The older half goes once the newer one is full, or a second old.
   /** @type {Done[]} */
   #newer = [];
@@ -47,3 +49,5 @@ export class Latest {
     return [...this.#older, ...this.#newer].filter(({ at }) => at >= heard - REMEMBER_MS).reverse();
   }
 }
+
+module.exports = { Latest };

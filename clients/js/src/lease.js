@@ -9,6 +9,8 @@
 //   all plain extensions that were unanswered at any time since.
 // - A request whose connection dropped, or that is in doubt, stays unanswered for ever.
 
+"use strict";
+
 /**
  * One sending of an extension.
  *
@@ -18,7 +20,7 @@
  */
 
 /** The client's conservative view of one grant's lease. */
-export class Lease {
+class Lease {
   /** @type {Extension[]} */
   #inFlight = [];
   #droppedMs = Infinity; // the shortest plain extension that will never be answered
@@ -85,3 +87,5 @@ export class Lease {
     }
   }
 }
+
+module.exports = { Lease };

@@ -1,8 +1,10 @@
-import { now } from "./clock.js";
-import { readMs, readOptions, readSignal } from "./options.js";
+"use strict";
+
+const { now } = require("./clock.js");
+const { readMs, readOptions, readSignal } = require("./options.js");
 
 /** A lock that was granted. */
-export class Lock {
+class Lock {
   #hold;
 
   /** @param {import("./hold.js").Hold} hold */
@@ -55,3 +57,5 @@ if (Symbol.asyncDispose) {
     writable: true,
   });
 }
+
+module.exports = { Lock };

@@ -1,8 +1,9 @@
 // What users pass in: checked in one place, so that nothing wrong is passed over in silence or travels any further.
 
-import { hostname } from "node:os";
-import { basename } from "node:path";
-import { CONTROLS, MAX_KEY_BYTES, MAX_OWNER_BYTES, TICKET_BYTES } from "./wire.js";
+"use strict";
+
+const { hostname, basename } = require("#node");
+const { CONTROLS, MAX_KEY_BYTES, MAX_OWNER_BYTES, TICKET_BYTES } = require("./wire.js");
 
 const DEFAULT_PORT = 7620;
 const MAX_ADDRESSES = 64;
@@ -32,7 +33,7 @@ const U32 = 2 ** 32 - 1;
  * @param {string} problem
  * @param {new (message: string) => Error} [Kind]
  */
-export function invalid(what, problem, Kind = RangeError) {
+function invalid(what, problem, Kind = RangeError) {
   return Object.assign(new Kind(`${what}: ${problem}`), { code: "INVALID_ARGUMENT" });
 }
 
@@ -80,7 +81,7 @@ function readNumber(options, name, least, most, otherwise) {
  * @param {string} name
  * @param {number} otherwise
  */
-export const readMs = (options, name, otherwise) => Math.ceil(readNumber(options, name, 0, U32, otherwise));
+const readMs = (options, name, otherwise) => Math.ceil(readNumber(options, name, 0, U32, otherwise));
 
 /**
  * @template T
@@ -101,7 +102,7 @@ function readTyped(options, name, type, otherwise) {
  * @param {Record<string, any>} options
  * @returns {AbortSignal | undefined}
  */
-export function readSignal({ signal }) {
+function readSignal({ signal }) {
   if (signal === undefined || signal instanceof AbortSignal) return signal;
   throw invalid("signal", `${show(signal)}; an AbortSignal`, TypeError);
 }
@@ -123,7 +124,7 @@ function readTicket({ ticket }) {
  * @param {unknown} [given]
  * @returns {Settings}
  */
-export function readClientOptions(addresses, given) {
+function readClientOptions(addresses, given) {
   const options = checkNames(given, [
     "owner", "authToken", "tls", "reconnectMs", "releaseRetryMs", "pingIntervalMs", "pingTimeoutMs", "boundGraceMs",
     "follow", "patience",
@@ -172,7 +173,7 @@ function readAddresses(given) {
  * @param {number} [defaultPort] for a host alone
  * @returns {Address | null}
  */
-export function parseAddress(name, defaultPort = 0) {
+function parseAddress(name, defaultPort = 0) {
   const match = /^(?:\[([0-9A-Fa-f:.%\w]+)\]|([^\s:[\]/@]{1,253}))(?::(\d{1,5}))?$/.exec(name);
   if (!match) return null;
   const host = match[1] ?? match[2];
@@ -229,7 +230,7 @@ function checkText(what, text, least, most) {
  * @param {{ leading?: boolean }} how leading: extended by itself, without a longest hold unless one is given
  * @returns {Order}
  */
-export function readAcquireOptions(key, given, { leading = false } = {}) {
+function readAcquireOptions(key, given, { leading = false } = {}) {
   if (typeof key !== "string") throw invalid("key", `${show(key)}; a string`, TypeError);
   checkText("key", key, 1, MAX_KEY_BYTES);
   const options = checkNames(given, [
@@ -260,4 +261,6 @@ export function readAcquireOptions(key, given, { leading = false } = {}) {
  * @param {unknown} options
  * @param {string[]} known
  */
-export const readOptions = (options, known) => checkNames(options, known);
+const readOptions = (options, known) => checkNames(options, known);
+
+module.exports = { invalid, readMs, readSignal, readClientOptions, parseAddress, readAcquireOptions, readOptions };

@@ -1,8 +1,9 @@
-import dns from "node:dns";
-import net from "node:net";
-import { after, now } from "./clock.js";
-import { CONNECT_TIMEOUT_MS } from "./dial.js";
-import { Member, MIN_REDIAL_MS } from "./member.js";
+"use strict";
+
+const { dns, net } = require("#node");
+const { after, now } = require("./clock.js");
+const { CONNECT_TIMEOUT_MS } = require("./dial.js");
+const { Member, MIN_REDIAL_MS } = require("./member.js");
 
 /** @typedef {import("./options.js").Address} Address */
 
@@ -15,7 +16,7 @@ const LOOKUP_EVERY_MS = 1000;
  * load balancer. Scouts disturb no existing connection, their failures are not reported, and they are not redialled: the
  * search for the active node starts new ones as needed.
  */
-export class Scouts {
+class Scouts {
   /** The node last named as active has not been seen at a configured address. */
   unlisted = false;
 
@@ -104,3 +105,5 @@ export class Scouts {
     if (initial) this.#initialScouts.push(scout);
   }
 }
+
+module.exports = { Scouts };

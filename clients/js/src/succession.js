@@ -1,5 +1,7 @@
+"use strict";
+
 /** A key that nobody holds with token 0, which is never given: asking for its release shows who serves. */
-export const PROBE_KEY = "holdfast-ready";
+const PROBE_KEY = "holdfast-ready";
 
 /**
  * Acts on a connection that leaves a ping unanswered. An active that dies or hands over ends its connections, but one that
@@ -10,7 +12,7 @@ export const PROBE_KEY = "holdfast-ready";
  * @param {import("./roster.js").Roster} roster
  * @param {import("./connection.js").Connection} silent
  */
-export function seekSuccessor(roster, silent) {
+function seekSuccessor(roster, silent) {
   if (silent.standby || roster.active === "") return;
   if (silent.name !== roster.active) return silent.succeed();
   roster.scouts.dialNames();
@@ -21,3 +23,5 @@ export function seekSuccessor(roster, silent) {
     });
   }
 }
+
+module.exports = { PROBE_KEY, seekSuccessor };

@@ -14,20 +14,16 @@ declare module "node:net" {
   }
   export function connect(options: { host: string; port: number; autoSelectFamily?: boolean }): Socket;
   export function isIP(host: string): number;
-  const net: { connect: typeof connect; isIP: typeof isIP };
-  export default net;
 }
 
 declare module "node:dns" {
   type Found = { address: string; family: number }[];
-  const dns: { lookup(host: string, options: { all: true }, done: (error: Error | null, found: Found) => void): void };
-  export default dns;
+  export function lookup(host: string, options: { all: true }, done: (error: Error | null, found: Found) => void): void;
 }
 
 declare module "node:tls" {
   import { Socket } from "node:net";
-  const tls: { connect(options: object): Socket };
-  export default tls;
+  export function connect(options: object): Socket;
 }
 
 declare module "node:events" {
@@ -42,6 +38,10 @@ declare module "node:events" {
 
 declare module "node:crypto" {
   export function randomBytes(size: number): Buffer;
+}
+
+declare module "node:fs" {
+  export function readFileSync(path: string, encoding: "utf8"): string;
 }
 
 declare module "node:os" {
