@@ -1,5 +1,6 @@
 """One machine at a time writes the report: python3 report.py [ADDRESS…]
 
+It reads HOLDFAST_ADDRS, unless addresses are given, and the CLI's variables for the auth token and TLS.
 The client comes with this repository: pip install ./clients/python, or PYTHONPATH=clients/python.
 """
 
@@ -12,7 +13,8 @@ def write_report(token: int) -> None:
     print(f"writing the report, with fencing token {token}")
 
 
-with holdfast.Client(sys.argv[1:] or "127.0.0.1:7620") as client:
+options = {"addresses": sys.argv[1:]} if sys.argv[1:] else {}
+with holdfast.Client.from_env(**options) as client:
     try:
         with client.lock("reports/daily", lease=30, wait=10, auto_extend=True) as lock:
             write_report(lock.token)

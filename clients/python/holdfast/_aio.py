@@ -12,13 +12,14 @@ import sys
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
 from dataclasses import replace
 from types import TracebackType
-from typing import Any, ParamSpec, TypeVar
+from typing import Any, ParamSpec, Self, TypeVar
 
 from . import _errors
 from ._claims import Claim
-from ._config import DEFAULT_MAX_HOLD, Config, Duration, Wish, in_seconds, make_config, make_wish, milliseconds
+from ._config import DEFAULT_ADDRESS, DEFAULT_MAX_HOLD, Config, Duration, Wish, in_seconds, make_config, make_wish, milliseconds
 from ._core import Core
 from ._election import Candidacy
+from ._environment import with_environment
 from ._group import ordered
 from ._lock import BaseLock
 from ._observe import Observer, Status
@@ -27,8 +28,6 @@ log = logging.getLogger("holdfast")
 
 T = TypeVar("T")
 P = ParamSpec("P")
-
-DEFAULT_ADDRESS = "127.0.0.1:7620"
 
 Callback = Callable[["AsyncLock"], Awaitable[object] | object]
 
@@ -60,6 +59,7 @@ class AsyncClient:
         owner: str | None = None,
         auth_token: str = "",
         tls: ssl.SSLContext | bool = False,
+        tls_server_name: str = "",
         reconnect: Duration = 3.0,
         release_retry: Duration = 5.0,
         ping_interval: Duration = 5.0,
@@ -74,6 +74,7 @@ class AsyncClient:
         owner: the label under which people see this client's locks. Default: host/program:pid.
         auth_token: the secret that the nodes ask for.
         tls: True, or the context for TLS on every connection.
+        tls_server_name: the name in the nodes' certificates. Default: the host of each address.
         reconnect: how long a lost connection waits between two attempts, give or take 20 %; the first comes sooner.
         release_retry: for how long a release is retried while its outcome is unknown.
         ping_interval, ping_timeout: after how much silence a connection is probed, and how much more ends it.
@@ -82,7 +83,8 @@ class AsyncClient:
         observer: called by the event loop with an Event for each connection and lock that comes or goes: must return soon.
         """
         self._config: Config = make_config(
-            addresses, owner, auth_token, tls, reconnect, release_retry, ping_interval, ping_timeout, patient, follow, observer
+            addresses, owner, auth_token, tls, tls_server_name,
+            reconnect, release_retry, ping_interval, ping_timeout, patient, follow, observer,
         )
         self._core: Core | None = None
         self._closed = False
@@ -91,6 +93,12 @@ class AsyncClient:
         except RuntimeError:
             return  # it connects on first use
         self._start()
+
+    @classmethod
+    def from_env(cls, **options: Any) -> Self:
+        """Returns a client configured like the CLI, by HOLDFAST_ADDRS, HOLDFAST_AUTH_TOKEN, HOLDFAST_AUTH_TOKEN_FILE and
+        the HOLDFAST_TLS variables. The constructor's options override them. A ValueError names the variable that is wrong."""
+        return cls(**with_environment(options))
 
     def _start(self) -> Core:
         if self._closed:

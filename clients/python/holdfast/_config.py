@@ -7,7 +7,7 @@ import socket
 import ssl
 import sys
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import timedelta
 
 from . import _wire
@@ -20,6 +20,7 @@ MAX_AUTH = 4096  # keeps a hello with the longest owner well within one frame
 MAX_SETTING = 86_400.0
 DEFAULT_MAX_HOLD = 86_400.0
 DEFAULT_PORT = 7620
+DEFAULT_ADDRESS = "127.0.0.1:7620"
 
 Duration = float | timedelta  # a number means seconds
 
@@ -34,8 +35,9 @@ class Config:
 
     addresses: tuple[str, ...]
     owner: str | None  # None = default_owner()
-    auth_token: str
+    auth_token: str = field(repr=False)
     tls: ssl.SSLContext | None
+    tls_server_name: str  # empty = the host of each address
     reconnect: float  # between two attempts of one connection
     release_retry: float  # for how long a release is retried
     ping_interval: float  # longest silence before a ping
@@ -50,6 +52,7 @@ def make_config(
     owner: str | None,
     auth_token: str,
     tls: ssl.SSLContext | bool,
+    tls_server_name: str,
     reconnect: Duration,
     release_retry: Duration,
     ping_interval: Duration,
@@ -75,6 +78,8 @@ def make_config(
         raise TypeError(f"auth_token: {type(auth_token).__name__}; a string, empty for none")
     if not isinstance(tls, (bool, ssl.SSLContext)):
         raise TypeError(f"tls: {type(tls).__name__}; True, or an ssl.SSLContext")
+    if tls_server_name and not tls:
+        raise ValueError("tls_server_name: needs tls")
     if len(auth_token.encode()) > MAX_AUTH:
         raise ValueError(f"auth_token: more than {MAX_AUTH} bytes")
     for name, value in (
@@ -91,6 +96,7 @@ def make_config(
         owner,
         auth_token,
         context,
+        tls_server_name,
         reconnect,
         release_retry,
         ping_interval,

@@ -10,7 +10,7 @@ import asyncio
 import re
 from collections import deque
 from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Protocol, cast
 
 from . import _errors, _wire
 from ._binding import DEFAULT_WINDOW, Binding, window_of
@@ -265,8 +265,7 @@ class Connection(asyncio.Protocol):
     # What the socket says.
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        assert isinstance(transport, asyncio.Transport)
-        self._transport = transport
+        self._transport = cast(asyncio.Transport, transport)  # other event loops have its methods, but not its class
 
     def data_received(self, data: bytes) -> None:
         self._heard = now()

@@ -143,7 +143,7 @@ class Member:
             lambda: connection,
             sock=self.socket,
             ssl=self._config.tls,
-            server_hostname=host if self._config.tls else None,
+            server_hostname=(self._config.tls_server_name or host) if self._config.tls else None,
         )
         await connection.hello()
 

@@ -15,14 +15,14 @@ from collections.abc import Callable, Coroutine, Iterable, Sequence
 from concurrent.futures import CancelledError, Future
 from dataclasses import replace
 from types import TracebackType
-from typing import Any, ParamSpec, TypeVar
+from typing import Any, ParamSpec, Self, TypeVar
 
 from . import _errors
-from ._aio import DEFAULT_ADDRESS
 from ._claims import Claim, Grant
-from ._config import DEFAULT_MAX_HOLD, Duration, Wish, in_seconds, make_config, make_wish, milliseconds
+from ._config import DEFAULT_ADDRESS, DEFAULT_MAX_HOLD, Duration, Wish, in_seconds, make_config, make_wish, milliseconds
 from ._core import Core
 from ._election import Candidacy
+from ._environment import with_environment
 from ._exit import watch_exit, watched
 from ._group import ordered
 from ._lock import BaseLock
@@ -66,6 +66,7 @@ class Client:
         owner: str | None = None,
         auth_token: str = "",
         tls: ssl.SSLContext | bool = False,
+        tls_server_name: str = "",
         reconnect: Duration = 3.0,
         release_retry: Duration = 5.0,
         ping_interval: Duration = 5.0,
@@ -80,6 +81,7 @@ class Client:
         owner: the label under which people see this client's locks. Default: host/program:pid.
         auth_token: the secret that the nodes ask for.
         tls: True, or the context for TLS on every connection.
+        tls_server_name: the name in the nodes' certificates. Default: the host of each address.
         reconnect: how long a lost connection waits between two attempts, give or take 20 %; the first comes sooner.
         release_retry: for how long a release is retried while its outcome is unknown.
         ping_interval, ping_timeout: after how much silence a connection is probed, and how much more ends it.
@@ -89,12 +91,19 @@ class Client:
             return soon and not call the client.
         """
         self._config = make_config(
-            addresses, owner, auth_token, tls, reconnect, release_retry, ping_interval, ping_timeout, patient, follow, observer
+            addresses, owner, auth_token, tls, tls_server_name,
+            reconnect, release_retry, ping_interval, ping_timeout, patient, follow, observer,
         )
         self._thread: CoreThread | None = None
         self._closed = False
         self._starting = threading.Lock()  # guards the change of _thread
         _clients.add(self)
+
+    @classmethod
+    def from_env(cls, **options: Any) -> Self:
+        """Returns a client configured like the CLI, by HOLDFAST_ADDRS, HOLDFAST_AUTH_TOKEN, HOLDFAST_AUTH_TOKEN_FILE and
+        the HOLDFAST_TLS variables. The constructor's options override them. A ValueError names the variable that is wrong."""
+        return cls(**with_environment(options))
 
     def _start(self) -> CoreThread:
         thread = self._thread

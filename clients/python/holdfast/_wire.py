@@ -6,6 +6,7 @@ here waits or keeps state. docs/protocol.md has the tables that this follows.
 
 from __future__ import annotations
 
+import re
 import struct
 from contextlib import suppress
 from dataclasses import dataclass
@@ -40,6 +41,8 @@ LOST, NODE_MOVED, IS_CONTENDED = "L\0", "M\0", "W\0"
 # Error codes that a client acts on.
 UNAUTHENTICATED, NOT_ALLOWED, LIMIT, UNAVAILABLE, MISMATCH = 2, 3, 5, 6, 7
 
+_CONTROL = re.compile(rb"[\x00-\x1f\x7f]")
+
 _HEADER = struct.Struct(">IBBHI")
 _ACQUIRE = struct.Struct(">IIH16s")
 _GRANT = struct.Struct(">QI")
@@ -65,13 +68,9 @@ def check_text(name: str, text: str, most: int, least: int = 0) -> bytes:
         raise ValueError(f"{name}: no valid text: {error.reason} at character {error.start}") from None
     if not least <= len(raw) <= most:
         raise ValueError(f"{name}: {len(raw)} bytes; {least} to {most}")
-    if _has_control(raw):
+    if _CONTROL.search(raw):
         raise ValueError(f"{name}: {text!r} has a control character")
     return raw
-
-
-def _has_control(raw: bytes) -> bool:
-    return min(raw, default=32) < 32 or 127 in raw
 
 
 def _frame(op: bytes, flags: int, id: int, key: bytes, fields: bytes) -> bytes:
@@ -169,7 +168,7 @@ def decode(buffer: bytes | bytearray, at: int = 0) -> tuple[Reply, int] | None:
     reply = Reply(chr(op) + chr(status), id, key)
     try:
         key.decode()
-        if _has_control(key):
+        if _CONTROL.search(key):
             raise FrameError("a control character in the key")
         _read_fields(reply, bytes(buffer[fields:end]))
     except (struct.error, UnicodeDecodeError) as error:

@@ -1,0 +1,129 @@
+"""Client options from the environment variables that the CLI reads, in the spellings that it accepts."""
+
+from __future__ import annotations
+
+import codecs
+import ipaddress
+import os
+import re
+import ssl
+from typing import Any
+
+from ._config import DEFAULT_ADDRESS, DEFAULT_PORT, MAX_ADDRESSES, MAX_AUTH, split_address
+
+_BLANK = r"\s\ufeff\u200b"  # white space, byte order marks and zero-width spaces
+_TRUE = ("true", "yes", "on", "1", "t", "y")
+_FALSE = ("false", "no", "off", "0", "f", "n", "")
+
+
+def with_environment(explicit: dict[str, Any]) -> dict[str, Any]:
+    """Adds the options that are not explicit. A variable that an option overrides is not read, so it cannot fail."""
+    options = dict(explicit)
+    if "addresses" not in options:
+        options["addresses"] = _addresses()
+    if "auth_token" not in options:
+        options["auth_token"] = _auth_token()
+    tls = options.get("tls")
+    if tls is not False:
+        options.setdefault("tls_server_name", _variable("HOLDFAST_TLS_SERVER_NAME"))
+    if tls is None or tls is True:
+        options["tls"] = _tls(required=bool(tls or options["tls_server_name"]))
+    return options
+
+
+def _addresses() -> list[str]:
+    entries = re.findall(f"[^,{_BLANK}]+", _variable("HOLDFAST_ADDRS") or DEFAULT_ADDRESS)
+    try:
+        addresses = list(dict.fromkeys(map(_address, entries)))
+    except ValueError as error:
+        raise ValueError(f"HOLDFAST_ADDRS: {error}") from None
+    if not 1 <= len(addresses) <= MAX_ADDRESSES:
+        raise ValueError(f"HOLDFAST_ADDRS: {len(addresses)} addresses; 1 to {MAX_ADDRESSES}")
+    return addresses
+
+
+def _address(entry: str) -> str:
+    """Returns host:port. A host alone gets the default port, and a port alone means this machine."""
+    address = entry.removeprefix("tcp://")
+    if "://" in address or "@" in address:  # not quoted, because it may contain a secret
+        raise ValueError("an address is a URL; write it as host:port")
+    if _is_ipv6(address):
+        head, _, tail = address.rpartition(":")
+        if _is_ipv6(head) and tail.isdigit():
+            raise ValueError(f"address {entry!r} is ambiguous: put the IPv6 address in brackets, as in [::1]:7620")
+        address = f"[{address}]"
+    if re.fullmatch(r":?\d+", address):
+        address = "127.0.0.1:" + address.removeprefix(":")
+    elif ":" not in address or address.endswith("]"):
+        address = f"{address}:{DEFAULT_PORT}"
+    host, _ = split_address(address)
+    if not _is_ipv6(host) and not re.fullmatch(r"[\w.-]+", host, re.ASCII):
+        raise ValueError(f"address {entry!r} has a host that is neither an IP address nor a name")
+    return address
+
+
+def _is_ipv6(text: str) -> bool:
+    try:
+        ipaddress.IPv6Address(text)
+    except ValueError:
+        return False
+    return True
+
+
+def _auth_token() -> str:
+    name = "HOLDFAST_AUTH_TOKEN"
+    token = _variable(name)
+    if _variable("HOLDFAST_AUTH_TOKEN_FILE"):
+        if token:
+            raise ValueError("HOLDFAST_AUTH_TOKEN and HOLDFAST_AUTH_TOKEN_FILE are both set: unset one")
+        name = "HOLDFAST_AUTH_TOKEN_FILE"
+        token = _read_file(name)
+    if re.search(r"[\ud800-\udfff]", token) or len(token.encode()) > MAX_AUTH:
+        raise ValueError(f"{name}: the token must be UTF-8 text of at most {MAX_AUTH} bytes")
+    return token
+
+
+def _tls(required: bool) -> ssl.SSLContext | bool:
+    """Any TLS variable turns TLS on, even if HOLDFAST_TLS is false."""
+    switch = _variable("HOLDFAST_TLS").lower()
+    if switch not in _TRUE + _FALSE:
+        raise ValueError(f"HOLDFAST_TLS: {switch!r} is not a boolean (true/false, yes/no, on/off or 1/0)")
+    ca, cert, key = _variable("HOLDFAST_TLS_CA"), _variable("HOLDFAST_TLS_CERT"), _variable("HOLDFAST_TLS_KEY")
+    if not (required or switch in _TRUE or ca or cert or key):
+        return False
+    if bool(cert) != bool(key):
+        raise ValueError("HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY: set both or neither")
+    try:
+        # Comments between the certificates may have characters that the ssl module refuses.
+        pem = _read_file("HOLDFAST_TLS_CA").encode("ascii", "replace").decode() if ca else None
+        context = ssl.create_default_context(cadata=pem)
+    except ssl.SSLError:
+        raise ValueError("HOLDFAST_TLS_CA: the file holds no PEM certificate") from None
+    if cert:
+        try:
+            context.load_cert_chain(cert, key, password="")  # without a password, OpenSSL would prompt for one
+        except OSError as error:
+            raise ValueError(f"HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY: cannot load the key pair: {error.strerror}") from None
+    return context
+
+
+def _variable(name: str) -> str:
+    return _trim(os.environ.get(name, ""))
+
+
+def _read_file(name: str) -> str:
+    """Returns the text of the file that a variable names. Errors omit the path, which may be a misplaced secret."""
+    try:
+        with open(_variable(name), "rb") as file:
+            data = file.read()
+    except OSError as error:
+        raise ValueError(f"{name}: cannot read the file: {error.strerror}") from None
+    is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))  # as Windows PowerShell writes it
+    text = _trim(data.decode("utf-16", "replace") if is_utf16 else data.decode("utf-8", "surrogateescape"))
+    if not text:
+        raise ValueError(f"{name}: the file is empty")
+    return text
+
+
+def _trim(text: str) -> str:
+    return re.sub(rf"\A[{_BLANK}]+|[{_BLANK}]+\Z", "", text)

@@ -1,0 +1,113 @@
+"""from_env reads the variables of the CLI."""
+
+import asyncio
+import os
+import ssl
+import subprocess
+import sys
+import tempfile
+import traceback
+import unittest
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+import holdfast
+from nodes import REPOSITORY, Node
+
+SECRET = "open-sesame-open"
+
+
+def environment(**variables: object) -> Any:
+    return mock.patch.dict(os.environ, {"HOLDFAST_" + name: str(value) for name, value in variables.items()}, clear=True)
+
+
+def config(options: dict[str, Any] = {}, **variables: object) -> Any:
+    with environment(**variables):
+        return holdfast.Client.from_env(**options)._config
+
+
+class Environment(unittest.TestCase):
+    def setUp(self) -> None:
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def file(self, name: str, content: bytes) -> Path:
+        (self.folder / name).write_bytes(content)
+        return self.folder / name
+
+    def test_the_constructor_ignores_it(self) -> None:
+        with environment(ADDRS="n1", AUTH_TOKEN=SECRET, TLS="true"):
+            for found in holdfast.Client()._config, holdfast.AsyncClient()._config:
+                self.assertEqual((found.addresses, found.auth_token, found.tls), (("127.0.0.1:7620",), "", None))
+
+    def test_addresses(self) -> None:
+        for text, addresses in {
+            " ": "127.0.0.1:7620",
+            "\ufeffn1:1, n2\tn3,,\r\n": "n1:1 n2:7620 n3:7620",
+            "7000 :7001 tcp://n1 n1:7620": "127.0.0.1:7000 127.0.0.1:7001 n1:7620",
+            "::1,[::2],[::3]:1": "[::1]:7620 [::2]:7620 [::3]:1",
+        }.items():
+            self.assertEqual(config(ADDRS=text).addresses, tuple(addresses.split()))
+
+    def test_token(self) -> None:
+        self.assertEqual(config(AUTH_TOKEN=f" {SECRET}\n", AUTH_TOKEN_FILE=" ").auth_token, SECRET)
+        for encoding in "utf-8", "utf-8-sig", "utf-16":
+            self.assertEqual(config(AUTH_TOKEN_FILE=self.file("token", f"{SECRET}\r\n".encode(encoding))).auth_token, SECRET)
+
+    def test_what_turns_tls_on(self) -> None:
+        self.assertIsNone(config(TLS="Off").tls)
+        for found in config(TLS=" Yes"), config(TLS="0", TLS_SERVER_NAME="n"), config({"tls": True}, TLS="0"):
+            self.assertEqual((found.tls.verify_mode, found.tls.check_hostname), (ssl.CERT_REQUIRED, True))
+
+    def test_options_override(self) -> None:
+        options = {"addresses": "n1", "auth_token": "", "tls": False, "owner": "me"}
+        found = config(options, ADDRS=",", AUTH_TOKEN=SECRET, AUTH_TOKEN_FILE="none", TLS="?", TLS_SERVER_NAME="n")
+        self.assertEqual((found.addresses, found.auth_token, found.tls, found.owner), (("n1:7620",), "", None, "me"))
+
+    def test_errors_name_the_variable_and_hide_the_token(self) -> None:
+        token = self.file("token", SECRET.encode())
+        lists = (",", "n1:0", "n1:", "70000", "::1:7620", "a/b", "[]", f"https://{SECRET}@n1")
+        cases: list[dict[str, Any]] = [{"ADDRS": text} for text in lists]
+        cases += [
+            {"AUTH_TOKEN": SECRET, "AUTH_TOKEN_FILE": token},
+            {"AUTH_TOKEN": SECRET * 300},
+            {"AUTH_TOKEN_FILE": self.folder / SECRET},
+            {"AUTH_TOKEN_FILE": self.file("empty", b"\n")},
+            {"AUTH_TOKEN_FILE": self.file("binary", SECRET.encode() + b"\xff")},
+            {"TLS": "maybe"},
+            {"TLS_CA": token},
+            {"TLS_CA": self.folder / "empty"},
+            {"TLS_KEY": token},
+            {"TLS_CERT": token, "TLS_KEY": token},
+        ]
+        for variables in cases:
+            with self.subTest(variables):
+                with self.assertRaises(ValueError) as caught:
+                    config(**variables)
+                for name in variables:
+                    self.assertIn("HOLDFAST_" + name, str(caught.exception))
+                self.assertNotIn(SECRET, "".join(traceback.format_exception(caught.exception)))
+
+    def test_mutual_tls_with_a_real_node(self) -> None:
+        cert, key = self.folder / "cert.pem", self.folder / "key.pem"
+        subprocess.run(
+            "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj /CN=test"
+            f" -addext subjectAltName=DNS:locks.test -keyout {key} -out {cert}".split(),
+            check=True,
+            capture_output=True,
+        )
+        node = Node(
+            HOLDFAST_TLS_CERT=str(cert), HOLDFAST_TLS_KEY=str(key), HOLDFAST_TLS_CLIENT_CA=str(cert), HOLDFAST_AUTH_TOKEN=SECRET
+        )
+        self.addCleanup(node.kill)
+
+        async def use() -> bool:
+            async with holdfast.AsyncClient.from_env() as client, client.lock("k") as lock:
+                return lock.held
+
+        tls = {"TLS_CA": cert, "TLS_CERT": cert, "TLS_KEY": key, "TLS_SERVER_NAME": "locks.test"}
+        with environment(ADDRS=node.address, AUTH_TOKEN=SECRET, **tls):
+            self.assertTrue(asyncio.run(use()))
+            os.environ["PYTHONPATH"] = str(REPOSITORY / "clients/python")
+            said = subprocess.check_output([sys.executable, REPOSITORY / "examples/python/report.py"], text=True, timeout=60)
+        self.assertIn("writing the report", said)
