@@ -15,13 +15,13 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-ARG VERSION=v0.1.0-dev
+ARG VERSION=v0.2.0-dev
 RUN mkdir -p /out/bin /out/data && \
     CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/bin/holdfastd ./cmd/server && \
     CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/bin/holdfast ./cmd/holdfast
 
 FROM scratch
-ARG VERSION=v0.1.0-dev
+ARG VERSION=v0.2.0-dev
 LABEL org.opencontainers.image.title="Holdfast" \
       org.opencontainers.image.description="Distributed lock server: first come, first served, with fencing tokens" \
       org.opencontainers.image.licenses="Apache-2.0" \

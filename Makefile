@@ -6,7 +6,7 @@ SHELL := /bin/bash
 
 # A tag names a release; between releases, and without git, the version says so.
 VERSION ?= $(shell git describe --tags --match 'v[0-9]*' --dirty 2>/dev/null || \
-	echo "v0.1.0-dev$$(git rev-parse --short HEAD 2>/dev/null | sed 's/^/+/')")
+	echo "v$$(cat VERSION)-dev$$(git rev-parse --short HEAD 2>/dev/null | sed 's/^/+/')")
 TOOL := go tool -modfile=tools/go.mod
 # Go's test cache does not see the servers and clients that tests build or start.
 TESTFLAGS ?= -count=1

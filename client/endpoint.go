@@ -38,7 +38,7 @@ type endpoint struct {
 const connectTimeout = 5 * time.Second
 
 // software is what the client calls itself in the hello.
-const software = "holdfast-go/0.1"
+const software = "holdfast-go/" + version
 
 // run keeps the connection until ctx ends.
 func (m *endpoint) run(ctx context.Context) {

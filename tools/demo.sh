@@ -25,7 +25,7 @@ project=${DEMO_PROJECT:-holdfast-demo}
 compose+=(-p "$project" -f deploy/docker-compose.yml)
 network=${project}_holdfast
 canary=${project}-canary
-VERSION=${VERSION:-$(git describe --tags --match 'v[0-9]*' 2>/dev/null || echo v0.1.0-dev)}
+VERSION=${VERSION:-$(git describe --tags --match 'v[0-9]*' 2>/dev/null || echo "v$(<VERSION)-dev")}
 export VERSION
 
 stop() {

@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-version=${VERSION:-$(git describe --tags --match 'v[0-9]*' --dirty 2>/dev/null || echo v0.1.0-dev)}
+version=${VERSION:-$(git describe --tags --match 'v[0-9]*' --dirty 2>/dev/null || echo "v$(<VERSION)-dev")}
 
 builder=$(sed -n 's/^ARG BUILDER=//p' Dockerfile)
 docker image inspect "$builder" >/dev/null 2>&1 || docker pull "$builder" || tools/builder.sh

@@ -11,6 +11,12 @@ cd "$(dirname "$0")/.."
 umask 022
 
 version=${VERSION:?run it with make release}
+# The client packages take their version from the source. Only a build between releases may be named otherwise.
+tools/version.sh --check
+if [[ $version != "v$(<VERSION)" && (-n ${REPOSITORY:-} || $version =~ ^v?[0-9.]+(-rc\.[0-9]+)?$) ]]; then
+    echo "release: the source is v$(<VERSION), not $version: set it with tools/version.sh and commit" >&2
+    exit 2
+fi
 # The daemon needs a Unix; the CLI runs everywhere.
 systems=${SYSTEMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64}
 

@@ -17,7 +17,7 @@ import (
 )
 
 // version is set by the linker (see the Makefile).
-var version = "v0.1.0-dev"
+var version = "v0.2.0-dev"
 
 // Exit codes. A supervisor need not restart after exitUsage: nothing would change.
 const (

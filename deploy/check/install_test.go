@@ -17,6 +17,7 @@ func TestInstall(t *testing.T) {
 	t.Setenv("VERSION", "v0.9.9")
 	shell(t, root, `git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$REPO"`)
 	shell(t, repo, `
+		tools/version.sh "${VERSION#v}"
 		git init -q
 		git config user.name test
 		git config user.email test@git.invalid

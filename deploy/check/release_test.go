@@ -15,7 +15,7 @@ import (
 // same lines. It is part of make soak: the tool that makes bills of materials
 // takes minutes to compile.
 func TestRelease(t *testing.T) {
-	const version = "v9.9.9"
+	const version = "v9.9.9-test"
 	run := func(dir, name string, args ...string) string {
 		t.Helper()
 		cmd := exec.Command(name, args...)

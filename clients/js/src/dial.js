@@ -15,7 +15,7 @@ const IDLE_DIAL_MS = 1500;
 /** The code of the error where HTTP is spoken. */
 const HTTP_PORT = "HTTP_PORT";
 
-const SOFTWARE = "holdfast-js/0.1";
+const SOFTWARE = `holdfast-js/${require("../package.json").version}`;
 
 /**
  * Opens a socket and says hello.

@@ -28,8 +28,7 @@ from ._errors import (
 )
 from ._observe import ConnectionStatus, Event, Status
 from ._sync import Client, Lock
-
-__version__ = "0.1.0"
+from ._version import __version__ as __version__
 
 __all__ = [
     "AsyncClient",

@@ -12,8 +12,9 @@ from datetime import timedelta
 
 from . import _wire
 from ._observe import Observer
+from ._version import __version__
 
-SOFTWARE = "holdfast-python/0.1"
+SOFTWARE = f"holdfast-python/{__version__}"
 
 MAX_ADDRESSES = 64  # far above the 8 nodes of a cluster: a node may have several
 MAX_AUTH = 4096  # keeps a hello with the longest owner well within one frame

@@ -55,6 +55,7 @@ install_python() {
         rm -rf site
         /usr/bin/python3 -m pip install --no-index --no-build-isolation --no-cache-dir --target site "$source"
         cmp "$REPO/LICENSE" "$(find site -name LICENSE)"
+        test -d "site/holdfast-${VERSION#v}.dist-info"
         PYTHONPATH=site python3 -c $'import holdfast\nwith holdfast.Client(["localhost"]).lock("job") as lock: assert lock.token'
     done
 }
@@ -66,6 +67,7 @@ install_javascript() {
         echo '{}' >package.json
         npm install --offline --no-audit --cache cache "$source"
         cmp "$REPO/LICENSE" node_modules/holdfast/LICENSE
+        [[ v$(node -p 'require("holdfast/package.json").version') == "$VERSION" ]]
         test -f "node_modules/holdfast/$(node -p 'require("holdfast/package.json").types')"
         node -p 'const p = require("holdfast/package.json"); [p.version, p.engines.node, Object.keys(p.exports)].join()' >>metadata
         node --input-type=module -e 'import { Client } from "holdfast";
