@@ -50,8 +50,12 @@ for pair in "${needed[@]}"; do
 done
 # PostgreSQL's server programs are not in the PATH.
 if ! command -v initdb >/dev/null && ! compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null; then missing+=(postgresql); fi
-/usr/bin/python3 -c "import gevent" 2>/dev/null || missing+=(python3-gevent) # the Python client is tested under it
-for module in pip setuptools wheel; do # the Python package
+modules=(
+    pip setuptools wheel # the Python package
+    gevent eventlet uvloop uvicorn celery # the Python client is tested with them
+    redis # Celery's broker, and make compare
+)
+for module in "${modules[@]}"; do
     /usr/bin/python3 -c "import $module" 2>/dev/null || missing+=("python3-$module")
 done
 if ((${#missing[@]} == 0)); then exit 0; fi

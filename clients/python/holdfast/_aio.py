@@ -10,14 +10,14 @@ import math
 import ssl
 import sys
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
-from dataclasses import replace
 from types import TracebackType
 from typing import Any, ParamSpec, Self, TypeVar
 
-from . import _errors
+from . import _by_token, _errors
 from ._claims import Claim
 from ._config import DEFAULT_ADDRESS, DEFAULT_MAX_HOLD, Config, Duration, Wish, in_seconds, make_config, make_wish, milliseconds
 from ._core import Core
+from ._deferred import finished, refuse_generator
 from ._election import Candidacy
 from ._environment import with_environment
 from ._group import ordered
@@ -181,18 +181,33 @@ class AsyncClient:
 
         lease, wait, slots, bound, on_contended: as for `lock`. max_hold: the longest reign in seconds. Default: no bound.
         """
+        refuse_generator(work)
         wish = make_wish(key, lease, False, slots, True, max_hold, bound, on_contended is not None, None)
-        lock = AsyncLock(self, [replace(wish, patient=True)], wait, True, None, on_contended)
+        lock = AsyncLock(self, [wish._replace(patient=True)], wait, True, None, on_contended)
         candidacy = Candidacy(lock)
         while True:
             try:
                 async with lock:
                     candidacy.won()
-                    return await work(lock)
+                    return finished(work, await work(lock), awaited=True)
             except Exception as error:
                 if not candidacy.goes_on(error):
                     raise
             await asyncio.sleep(candidacy.pauses.next())
+
+    async def release(self, key: str, token: int) -> None:
+        """Releases the grant of key that has this fencing token, whichever process acquired it. It is retried for
+        `release_retry`. Raises NotHeldError if the token does not hold the key."""
+        await _by_token.release(self._start(), key, token)
+
+    async def extend(self, key: str, token: int, lease: Duration | None = None, *, at_least: bool = False) -> float:
+        """Sets the lease of the grant of key that has this fencing token, whichever process acquired it, and returns the
+        new lease in seconds, counted from the call. It is retried and raises like `release`.
+
+        lease: None = the server's default.
+        at_least: never shorten the lease. A holder that uses another client would not know that it has become shorter.
+        """
+        return await _by_token.extend(self._start(), key, token, lease, at_least)
 
     def status(self) -> Status:
         """Returns what the client is connected to, and how many locks it holds."""
@@ -240,12 +255,12 @@ class AsyncLock(BaseLock):
         """Decorates a coroutine function: each call runs under a grant of its own, as in `async with`."""
         self._check_decorated(function)
         if not inspect.iscoroutinefunction(inspect.unwrap(function, stop=inspect.iscoroutinefunction)):
-            raise TypeError("AsyncClient's locks decorate `async def` functions: use holdfast.Client for others")
+            raise TypeError("AsyncClient's locks decorate `async def` functions: use `async with`, or holdfast.Client")
 
         @functools.wraps(function)
         async def locked(*args: P.args, **kwargs: P.kwargs) -> T:
             async with self._for_one_call():
-                return await function(*args, **kwargs)
+                return finished(function, await function(*args, **kwargs), awaited=True)
 
         return locked
 
@@ -280,7 +295,7 @@ class AsyncLock(BaseLock):
 
         Raises LockLostError if the lease had run out or the lock was taken away: the work was not covered.
         """
-        with self._releasing(self._claim) as grant:
+        with self._claims.releasing(self._caller(), self._claim) as grant:
             await grant.release()
 
     async def extend(self, lease: Duration | None = None) -> None:
@@ -295,7 +310,8 @@ class AsyncLock(BaseLock):
         await self._take(self._client._start(), self._wait, claim)
         claim.body = asyncio.current_task()
         claim.cancelling = claim.body.cancelling() if claim.body else 0
-        claim.in_block, claim.interrupted = True, False
+        claim.interrupted = False
+        claim.blocks += 1
         return self
 
     async def __aexit__(
@@ -314,7 +330,7 @@ class AsyncLock(BaseLock):
             if error is not None and isinstance(failure, _errors.LockLostError):
                 error.add_note(str(failure))
         finally:
-            claim.in_block = False
+            claim.leave_block()
 
     def _lost(self, claim: Claim, error: _errors.LockLostError) -> None:
         if claim.body is not None and self._cancel_on_loss:
@@ -332,11 +348,11 @@ class AsyncLock(BaseLock):
                 await self._call(self._on_contended, self._latest)
 
     async def _call(self, callback: Callback, claim: Claim) -> None:
-        self._claims.bind(self._caller(), claim)
         try:
-            result = callback(self)
-            if isinstance(result, Awaitable):
-                await result
+            with self._claims.calling_back(self._caller(), claim):
+                result = callback(self)
+                if isinstance(result, Awaitable):
+                    await result
         except Exception:
             log.exception("a callback of %r failed", self)
 

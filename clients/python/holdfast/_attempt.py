@@ -8,7 +8,7 @@ from functools import partial
 from . import _wire
 from ._config import Wish, milliseconds
 from ._connection import Call, Connection
-from ._core import Core
+from ._core import Cleanup, Core
 from ._errors import ClosedError, NoActiveError, NotAcquiredError, ServerError
 from ._hold import Hold, Owner
 from ._trip import TRY_TIME, Trip
@@ -29,6 +29,8 @@ class Attempt:
     def __init__(self, core: Core, wish: Wish, wait: float | None, owner: Owner) -> None:
         """wait is in seconds; None = without bound, 0 = a try. It is for the queue, and begins when a node is asked: however
         short it is, a client that has just been made may connect."""
+        self.cleanup: Cleanup = None  # of a failed attempt whose ticket was generated
+
         self._core = core
         self._wish = wish
         self._owner = owner
@@ -102,7 +104,7 @@ class Attempt:
     def _granted(self, call: Call, reply: _wire.Reply) -> Call | Hold:
         wish, age = self._wish, now() - call.base
         if self._core.closed:
-            self._core.decline(wish, reply.token, call.connection)
+            self.cleanup = self._core.decline(wish, reply.token, call.connection)
             raise ClosedError("the client was closed")
         # The server may have seen the connection end, and the grace expire, since it made a grant that is this old.
         unconfirmed = wish.flags & _wire.BOUND and age >= call.connection.window
@@ -110,7 +112,7 @@ class Attempt:
             self._confirming = self._open = self._lost = True
             return call
         if unconfirmed or age >= reply.lease_ms / 1000:
-            self._core.decline(wish, reply.token, call.connection)
+            self.cleanup = self._core.decline(wish, reply.token, call.connection)
             what = "its connection was silent for too long" if unconfirmed else "its lease ran out"
             raise NotAcquiredError(f"{wish.key!r} not acquired: {what} before the grant arrived")
         return Hold(self._core, wish, self._ticket, call, reply, self._owner)
@@ -126,7 +128,7 @@ class Attempt:
         assert call is not None
         call.connection.cancel(call)
         if not self._wish.is_named:
-            self._core.ensure(partial(_settle, self._core, self._wish, self._ticket, self._core.last_trip(), call))
+            self.cleanup = self._core.ensure(partial(_settle, self._core, self._wish, self._ticket, self._core.last_trip(), call))
         elif call.done:
             self._core.refuse(self._wish, call)
         else:  # a lookup of the caller's ticket could take the grant or the queue position of a later call

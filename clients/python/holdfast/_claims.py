@@ -1,14 +1,11 @@
-"""Which grant a thread or task means when it uses a lock object.
-
-Once a lease has expired, another caller can acquire the same object. The first must not see the new token or release the
-new grant, so each keeps a claim on its own. A caller without one uses that of the task that created it, or else the latest:
-one thread may acquire a lock and another release it.
-"""
+"""Which grant a thread or task means when it uses a lock object. README.md states the three rules under "Ownership"."""
 
 from __future__ import annotations
 
 import asyncio
 import weakref
+from collections.abc import Iterator
+from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import TYPE_CHECKING
 
@@ -28,14 +25,14 @@ _ancestors: ContextVar[tuple[weakref.ref[object], ...]] = ContextVar("holdfast c
 
 
 class Claim:
-    """One caller's use of a lock object."""
+    """The owners' view of a lock object: their grant, and any that they acquire in its place."""
 
     def __init__(self, lock: BaseLock) -> None:
         self.lock = lock
         self.grant: Grant | None = None
-        self.released: Grant | None = None  # the last grant that the program is done with
-        self.in_block = False  # of `with` or `async with`
-        self.exit_watch: object = None  # threads only: see _exit.py
+        self.blocks = 0  # `with` or `async with` blocks that have not ended
+        self.callbacks: set[object] = set()  # the threads or tasks that run a callback for it
+        self.reported_at: int | None = None  # Claims.grants when a release reported that the grant had ended
 
         # asyncio only.
         self.body: asyncio.Task[object] | None = None  # runs the block
@@ -43,14 +40,21 @@ class Claim:
         self.interrupted = False  # it was cancelled because the lock is lost
 
     @property
-    def is_open(self) -> bool:
-        return self.in_block or self.grant is not self.released
-
-    @property
     def granted(self) -> Grant:
         if self.grant is None:
             raise NotHeldError(f"lock {self.lock.key!r} was never acquired")
         return self.grant
+
+    @property
+    def held(self) -> bool:
+        return self.grant is not None and self.grant.held
+
+    @property
+    def released(self) -> bool:
+        return self.grant is None or self.grant.released
+
+    def leave_block(self) -> None:
+        self.blocks = max(self.blocks - 1, 0)  # ExitStack.push calls __exit__ without __enter__
 
     def _lost(self, error: LockLostError) -> None:
         self.lock._lost(self, error)
@@ -63,18 +67,64 @@ class Claims:
     """The claims on one lock object, by thread or task."""
 
     def __init__(self) -> None:
+        self.grants = 0  # how often the object has been acquired
         self._by_caller: weakref.WeakKeyDictionary[object, Claim] = weakref.WeakKeyDictionary()
 
-    def bind(self, caller: object, claim: Claim) -> None:
+    def find(self, caller: object) -> Claim | None:
+        """Returns the caller's own claim, or that of the task that created it."""
+        return self._own(caller) or self._inherited()
+
+    def to_acquire(self, caller: object, lock: BaseLock, block: bool) -> Claim:
+        """Returns the claim that gets the caller's next grant."""
+        claim = self._own(caller)
+        if claim is None and not block:
+            parent = self._inherited()
+            claim = parent if parent is not None and parent.blocks and parent.released else None
+        claim = claim or Claim(lock)
+        self._bind(caller, claim)
+        return claim
+
+    def assign(self, claim: Claim, lock: BaseLock, grant: Grant) -> None:
+        self.grants += 1
+        claim.lock, claim.grant, claim.reported_at = lock, grant, None
+
+    @contextmanager
+    def releasing(self, caller: object, claim: Claim) -> Iterator[Grant]:
+        """Surrounds the caller's release of the claim's grant."""
+        grant, grants = claim.granted, self.grants
+        if claim.blocks and self.find(caller) is not claim:
+            self._bind(caller, claim)  # it may acquire the block a new grant
+        try:
+            yield grant
+        except NotHeldError:
+            if claim.grant is grant and caller not in claim.callbacks:  # a callback's release tells the acquirer nothing
+                claim.reported_at = grants
+            raise
+
+    @contextmanager
+    def calling_back(self, caller: object, claim: Claim) -> Iterator[None]:
+        self._bind(caller, claim)
+        claim.callbacks.add(caller)
+        try:
+            yield
+        finally:
+            claim.callbacks.discard(caller)
+
+    def _bind(self, caller: object, claim: Claim) -> None:
         self._by_caller[caller] = claim
         reference, ancestors = weakref.ref(caller), _ancestors.get()
         if reference not in ancestors:
             _ancestors.set((reference, *ancestors[:MAX_ANCESTORS]))
 
-    def own(self, caller: object) -> Claim | None:
+    def _own(self, caller: object) -> Claim | None:
         claim = None if caller is None else self._by_caller.get(caller)
-        return claim if claim is not None and claim.is_open else None
+        if claim is None or claim.blocks or caller in claim.callbacks:
+            return claim
+        return claim if not claim.released and claim.reported_at in (None, self.grants) else None
 
-    def find(self, caller: object) -> Claim | None:
-        """Returns the caller's own claim, or the one that it inherited."""
-        return self.own(caller) or next(filter(None, (self.own(ancestor()) for ancestor in _ancestors.get())), None)
+    def _inherited(self) -> Claim | None:
+        if self.grants:
+            for ancestor in _ancestors.get():
+                if claim := self._own(ancestor()):
+                    return claim
+        return None

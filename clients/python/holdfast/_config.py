@@ -9,6 +9,7 @@ import sys
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from datetime import timedelta
+from typing import NamedTuple
 
 from . import _wire
 from ._observe import Observer
@@ -135,8 +136,7 @@ def default_owner() -> str:
     return name.encode(errors="replace")[: _wire.MAX_OWNER - len(tail)].decode(errors="ignore") + tail
 
 
-@dataclass(frozen=True)
-class Wish:
+class Wish(NamedTuple):
     """One acquire as its caller wants it. Times are in seconds."""
 
     key: str

@@ -15,12 +15,13 @@ from typing import TYPE_CHECKING, Protocol, cast
 from . import _errors, _wire
 from ._binding import DEFAULT_WINDOW, Binding, window_of
 from ._config import SOFTWARE, Config, default_owner
-from ._waiting import now, wait_until, wake
+from ._waiting import Timers, now, wait_until, wake
 
 if TYPE_CHECKING:
     from ._trip import Trip
 
 MAX_UNSENT = 8 << 20  # bytes that wait for a socket that takes nothing; requests beyond it are refused
+READ_SIZE = 64 << 10
 MIN_PING = 0.001  # keeps tiny leases from turning pings into load
 
 WAITING_PING = 1.0  # longest silence while an acquire is under way
@@ -98,9 +99,9 @@ class Call:
     async def wait(self, until: float | None = None) -> bool:
         """Waits until it is done, and returns whether it is: until may come first, or the client be closed."""
         if not self.done:
-            self._waiter = asyncio.get_running_loop().create_future()
+            self._waiter = self.connection.loop.create_future()
             try:
-                await wait_until(self._waiter, until)
+                await wait_until(self._waiter, until, self.connection.timers.call_at)
             finally:
                 self._waiter = None
         return self.done
@@ -123,6 +124,8 @@ class Call:
 class Listener(Protocol):
     """Who is told what happens on a connection. Its methods must not block."""
 
+    timers: Timers
+
     def answered(self, call: Call) -> None: ...
 
     def pushed(self, connection: Connection, push: _wire.Reply) -> None: ...
@@ -132,7 +135,7 @@ class Listener(Protocol):
     def ended(self, connection: Connection) -> None: ...
 
 
-class Connection(asyncio.Protocol):
+class Connection(asyncio.BufferedProtocol):
     """A connection from its socket on; `hello` comes first."""
 
     def __init__(self, address: str, config: Config, listener: Listener) -> None:
@@ -143,12 +146,15 @@ class Connection(asyncio.Protocol):
         self.standby = False  # known to be one, or not in step
         self.question: Call | None = None  # of the latest search for the active
         self.error: Exception | None = None  # why it has ended
-        self.closed: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
+        self.fileno = -1  # of its socket, while it is alive
+        self.loop = asyncio.get_running_loop()
+        self.timers = listener.timers
+        self.closed: asyncio.Future[bool] = self.loop.create_future()
 
         self._config = config
         self._listener = listener
-        self._loop = asyncio.get_running_loop()
         self._transport: asyncio.Transport | None = None
+        self._read_buffer = memoryview(bytearray(READ_SIZE))  # a plain Protocol gets a new, large one for every read
         self._received = bytearray()
         self._unsent: list[bytes] = []
         self._calls: dict[int, Call] = {}
@@ -175,6 +181,10 @@ class Connection(asyncio.Protocol):
     @property
     def has_options(self) -> bool:
         return bool(self.welcome.features & _wire.FEATURE_OPTIONS)
+
+    def require_at_least(self) -> None:
+        if not self.has_options:
+            raise _errors.HoldfastError(f"node {self.name} is too old for an at-least extension")
 
     # Requests.
 
@@ -252,9 +262,12 @@ class Connection(asyncio.Protocol):
     def _send(self, kind: str, id: int, key: bytes, frame: bytes, silence: float = 0.0) -> Call:
         call = Call(self, kind, id, key, now(), silence)
         self._calls[id] = call
-        if not self._unsent:  # what others send in this turn of the loop goes out in the same packet
-            self._loop.call_soon(self._flush)
         self._unsent.append(frame)
+        # A lone request has nothing to share a packet with. An extension still waits, for Lease.sent to come first.
+        if len(self._calls) == 1 and kind != "E":
+            self._flush()
+        elif len(self._unsent) == 1:  # what others send in this turn of the loop goes out in the same packet
+            self.loop.call_soon(self._flush)
         return call
 
     def _flush(self) -> None:
@@ -266,10 +279,14 @@ class Connection(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)  # other event loops have its methods, but not its class
+        self.fileno = transport.get_extra_info("socket").fileno()
 
-    def data_received(self, data: bytes) -> None:
+    def get_buffer(self, sizehint: int) -> memoryview:
+        return self._read_buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
         self._heard = now()
-        self._received += data
+        self._received += self._read_buffer[:nbytes]
         at = 0
         try:
             while (found := _wire.decode(self._received, at)) is not None:
@@ -373,7 +390,7 @@ class Connection(asyncio.Protocol):
                 self._ping(time)
                 left = min(self._ping_every, self._config.ping_timeout, PATIENT_SILENCE)
         self._due = time + left
-        self._timer = self._loop.call_later(left, self._tend)
+        self._timer = self.loop.call_later(left, self._tend)
 
     @property
     def _is_silent(self) -> bool:

@@ -18,7 +18,7 @@ from ._observe import Status, report
 from ._roster import Roster
 from ._search import PROBE_KEY
 from ._trip import TRY_TIME, Trip
-from ._waiting import Bell, now
+from ._waiting import Bell, Timers, now
 
 if TYPE_CHECKING:
     from ._hold import Hold
@@ -30,6 +30,8 @@ REPEAT_TIME = 30.0  # for how long releases are repeated: after the default leas
 REPEATED_TOGETHER = 64
 HELD_PAUSE = 0.01  # after which it is looked first whether a lock has been let go
 MAX_EARLY = 1024  # pushes remembered for locks that nobody holds yet
+
+Cleanup = asyncio.Task[None] | None  # the background release of a grant, if there is one
 
 _cores: weakref.WeakSet[Core] = weakref.WeakSet()
 _parents: list[Core] = []
@@ -51,6 +53,7 @@ class Core:
     def __init__(self, config: Config) -> None:
         self.config = config
         self.loop = asyncio.get_running_loop()
+        self.timers = Timers(self.loop)
         self.roster = Roster(config, self)
         self.holds: dict[int, tuple[Hold, ...]] = {}  # by token; acquires with the same ticket yield several handles
         self.tied: dict[Hold, None] = {}  # those of them that have a connection of their own
@@ -107,14 +110,16 @@ class Core:
         task.add_done_callback(self._finished)
         return task
 
-    def ensure(self, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
+    def ensure(self, work: Callable[[], Coroutine[Any, Any, None]]) -> asyncio.Task[None]:
         """Like spawn, but starts the work again if the program cancels all tasks."""
 
         def restart(task: asyncio.Task[None]) -> None:
             if task.cancelled() and not self.gone:
                 self.ensure(work)
 
-        self.spawn(work()).add_done_callback(restart)
+        task = self.spawn(work())
+        task.add_done_callback(restart)
+        return task
 
     def _finished(self, task: asyncio.Task[None]) -> None:
         self._tasks.discard(task)
@@ -131,12 +136,14 @@ class Core:
     def leave_to_parent(self) -> None:
         """Makes a process that was forked let go of the connections, without a word to anybody: they are its parent's."""
         self.forked = True
-        for member in self.roster.members:
-            if member.socket is not None and member.socket.fileno() >= 0:
-                os.close(member.socket.detach())
         for hold in self._all_holds():
             hold.ended = _errors.LockLostError(hold.key, hold.token, _errors.FORKED)
         _parents.append(self)  # else its transports would complain that nobody has closed them
+        descriptors = {member.socket.fileno() for member in self.roster.members if member.socket is not None}
+        descriptors |= {connection.fileno for connection in self.roster.connections() if connection.alive}
+        with open(os.devnull) as null:
+            for descriptor in descriptors - {-1}:
+                os.dup2(null.fileno(), descriptor, inheritable=False)  # not closed: its transport still owns the number
 
     def status(self) -> Status:
         return Status(self.roster.active, len(self.holds), tuple(member.status() for member in self.roster.members))
@@ -329,19 +336,19 @@ class Core:
                 await self.roster.closed.wait(now() + pause)
                 pause = min(2 * pause, 1)
 
-    def give_back(self, wish: Wish, token: int) -> None:
+    def give_back(self, wish: Wish, token: int) -> Cleanup:
         """Releases a grant in the background, unless its ticket is the caller's: a later call, in any process, may hold
         that grant. If it is not released, its lease ends it."""
-        if not wish.is_named:
-            self.ensure(lambda: self.release(wish.raw_key, token, self.last_trip(), unsure=True))
+        if wish.is_named:
+            return None
+        return self.ensure(lambda: self.release(wish.raw_key, token, self.last_trip(), unsure=True))
 
-    def decline(self, wish: Wish, token: int, connection: Connection) -> None:
+    def decline(self, wish: Wish, token: int, connection: Connection) -> Cleanup:
         """Releases a grant that arrived on `connection` and that no caller will use. For a caller's ticket this is one
         conditional release, which the node ignores if it has told another request of the grant."""
-        if not wish.is_named:
-            self.give_back(wish, token)
-        elif connection.alive and connection.has_options:
-            self.spawn(connection.release(wish.raw_key, token, _wire.CONDITIONAL).linger(TRY_TIME))
+        if wish.is_named and connection.alive and connection.has_options:
+            return self.spawn(connection.release(wish.raw_key, token, _wire.CONDITIONAL).linger(TRY_TIME))
+        return self.give_back(wish, token)
 
     def refuse(self, wish: Wish, call: Call) -> None:
         """Declines the grant, if any, of an acquire that nobody waits for."""

@@ -8,9 +8,11 @@ from collections.abc import Awaitable, Iterable, Sequence
 from . import _errors
 from ._attempt import Attempt
 from ._config import Wish
-from ._core import Core
+from ._core import Cleanup, Core
 from ._hold import Hold, Owner
 from ._waiting import now
+
+CANCELLED_CLEANUP_TIME = 1.0  # how long a cancelled acquire waits for its releases
 
 
 def ordered(keys: Iterable[str]) -> list[str]:
@@ -33,28 +35,45 @@ class Group:
         self.core = core
         self._holds: list[Hold] = []
         self._owner: Owner | None = None  # from the last grant to the first loss
+        self._cleanups: list[Cleanup] = []
 
     async def acquire(self, wishes: Sequence[Wish], wait: float | None, owner: Owner) -> Group:
         """Acquires all keys or none. While it waits for one it holds only earlier ones, so no cycle can form."""
-        deadline = None if wait is None else now() + wait
         try:
-            while len(self._holds) < len(wishes):
-                left = None if deadline is None else round(max(deadline - now(), 0), 3)
-                hold = await Attempt(self.core, wishes[len(self._holds)], left, self).run()
-                self._holds.append(hold)
-                hold.set_auto_extend(True)
-                if len(self._holds) == len(wishes) and not self.held:
-                    if left == 0:
-                        raise _errors.NotAcquiredError("keys not acquired: one was lost before the last was granted")
-                    self.abandon()
-                    self._holds = []
-        except BaseException:
+            await self._acquire_each(wishes, None if wait is None else now() + wait)
+        except BaseException as error:
             self.abandon()
+            if isinstance(error, Exception):
+                await self._await_cleanup(self.core.config.release_retry)
+            elif isinstance(error, asyncio.CancelledError):
+                await self._await_cleanup(CANCELLED_CLEANUP_TIME)
             raise
         for hold, wish in zip(self._holds, wishes):
             hold.set_auto_extend(wish.auto_extend)
         self._owner = owner
         return self
+
+    async def _acquire_each(self, wishes: Sequence[Wish], deadline: float | None) -> None:
+        while len(self._holds) < len(wishes):
+            left = None if deadline is None else round(max(deadline - now(), 0), 3)
+            attempt = Attempt(self.core, wishes[len(self._holds)], left, self)
+            try:
+                hold = await attempt.run()
+            finally:
+                self._cleanups.append(attempt.cleanup)
+            self._holds.append(hold)
+            hold.set_auto_extend(True)
+            if len(self._holds) == len(wishes) and not self.held:
+                if left == 0:
+                    raise _errors.NotAcquiredError("keys not acquired: one was lost before the last was granted")
+                self.abandon()
+                self._holds = []
+
+    async def _await_cleanup(self, timeout: float) -> None:
+        """Waits for the background releases, unless no node is connected. They go on after the timeout."""
+        pending = [task for task in self._cleanups if task is not None]
+        if pending and self.core.roster.answering:
+            await asyncio.wait(pending, timeout=timeout)
 
     @property
     def token(self) -> int:
@@ -76,6 +95,10 @@ class Group:
     def ended(self) -> _errors.NotHeldError | None:
         return next((hold.ended for hold in self._holds if hold.ended is not None), None)
 
+    @property
+    def released(self) -> bool:
+        return all(hold.released for hold in self._holds)
+
     def check(self) -> None:
         for hold in self._holds:
             hold.check()
@@ -90,8 +113,7 @@ class Group:
             self.abandon()  # those whose release was cancelled before it began
 
     def abandon(self) -> None:
-        for hold in self._holds:
-            hold.abandon()
+        self._cleanups += [hold.abandon() for hold in self._holds]
 
     def _lost(self, error: _errors.LockLostError) -> None:
         owner, self._owner = self._owner, None

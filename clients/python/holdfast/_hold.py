@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import copy
 import math
 from contextlib import suppress
 from functools import partial
@@ -12,11 +13,11 @@ from . import _errors, _wire
 from ._binding import Binding
 from ._config import Wish
 from ._connection import Call, Connection
-from ._core import Core
+from ._core import Cleanup, Core
 from ._lease import Extension, Lease
 from ._observe import EventKind, report
 from ._trip import NO_ACTIVE_TIME, RETRY_EVERY, TRY_TIME, Trip
-from ._waiting import now
+from ._waiting import Timer, now
 
 MIN_TRY_TIME = 0.01  # keeps tiny leases from turning extensions into load
 
@@ -38,6 +39,7 @@ class Hold:
         self.key = wish.key
         self.token = reply.token
         self.ended: _errors.NotHeldError | None = None
+        self.released = False  # the server has confirmed the release
 
         self.core = core
         self._wish = wish
@@ -49,7 +51,7 @@ class Hold:
         self._auto_extend = wish.auto_extend
         self._renewing = False
         self._next_renewal = 0.0  # the earliest start of a renewal after one has failed
-        self._timer: asyncio.TimerHandle | None = None
+        self._timer: Timer | None = None
         self._binding: Binding | None = None  # of a bound lock
         self._carriers: set[Connection] = set()  # the connections that a tied lock may be on
         self._drops = 0  # how many of them have ended
@@ -94,7 +96,7 @@ class Hold:
         if self.ended is None and self._lapsed:
             self.lose_and_release(_errors.CONNECTION_LOST)
         if self.ended is not None:
-            raise self.ended.with_traceback(None)
+            raise copy.copy(self.ended)  # a stored traceback would keep the caller's variables alive
 
     # The end.
 
@@ -120,6 +122,7 @@ class Hold:
         self.core.forget(self)
         if self._timer is not None:
             self._timer.cancel()
+            self._timer = None
         if self._binding is not None:
             self._binding.remove(self)
 
@@ -157,6 +160,7 @@ class Hold:
         try:
             with self.core.calling():
                 await self.core.release(self._wish.raw_key, self.token, trip, self._unsure, named=self._wish.is_named)
+            self.released = True
             self._report("released")
         except asyncio.CancelledError:
             self._owed, self._unsure = self._wish.is_named, True
@@ -170,15 +174,16 @@ class Hold:
         finally:
             self.core.releasing.discard(self.token)
 
-    def abandon(self) -> None:
+    def abandon(self) -> Cleanup:
         """Releases the lock in the background, if it is still held or the client is just closing."""
         if self.ended is None:
             self._end(_errors.NotHeldError(f"lock {self.key!r} was released before"))
             self._report("released")
-            self.core.decline(self._wish, self.token, self._granted_on)
             self._owed = self._unsure = self._wish.is_named  # the node may keep that grant, so the caller can still release it
-        elif self.core.draining and isinstance(self.ended, _errors.LockLostError) and self.ended.reason == _errors.CLIENT_CLOSED:
-            self.core.decline(self._wish, self.token, self._granted_on)
+            return self.core.decline(self._wish, self.token, self._granted_on)
+        if self.core.draining and isinstance(self.ended, _errors.LockLostError) and self.ended.reason == _errors.CLIENT_CLOSED:
+            return self.core.decline(self._wish, self.token, self._granted_on)
+        return None
 
     # Renewal: automatic extension and reattachment.
 
@@ -202,7 +207,7 @@ class Hold:
             due = self._lease.until
             if self._auto_extend or self._detached:
                 due = min(due, self._renew_at)
-            self._timer = self.core.loop.call_later(max(due - now(), 0), self._ring)
+            self._timer = self.core.timers.call_at(due, self._ring)
 
     def _ring(self) -> None:
         time = now()
@@ -245,7 +250,7 @@ class Hold:
 
     # Extensions.
 
-    async def extend(self, lease_ms: int) -> None:
+    async def extend(self, lease_ms: int, at_least: bool = False) -> None:
         """Sets the lease from now on, trying until the lock is lost. It never reacquires the lock."""
         trip = Trip(self.core.roster, self.until, patient=True)
         shorten: bool | None = None  # decided once, because the first try caps `until`
@@ -253,7 +258,10 @@ class Hold:
         async def attempt(connection: Connection) -> Call | None:
             nonlocal shorten
             self.check()
-            if shorten is None:
+            if at_least:
+                connection.require_at_least()
+                shorten = False
+            elif shorten is None:
                 shorten = now() + (lease_ms or connection.welcome.default_lease_ms) / 1000 < self.until
             call = self._send_extension(connection, lease_ms, shorten)
             trip.until = self.until

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import copy
-import inspect
 import threading
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Sequence
 from typing import Any, Self
 
 from . import _errors, _wire
@@ -15,8 +13,9 @@ from ._attempt import Attempt
 from ._claims import Claim, Claims, Grant
 from ._config import Duration, Wish, in_seconds
 from ._core import Core
-from ._group import Group
-from ._waiting import now
+from ._deferred import refuse_generator
+from ._group import CANCELLED_CLEANUP_TIME, Group
+from ._waiting import Bell, now
 
 
 MAX_WAIT = _wire.U32 // 1000
@@ -34,6 +33,7 @@ class BaseLock:
     def _reset(self) -> None:
         self._latest = Claim(self)  # of the latest grant
         self._acquiring: asyncio.Task[Any] | None = None  # who is
+        self._acquire_ended = Bell()
         self._waiters = 0
         self._news = News()  # of those who wait
 
@@ -45,8 +45,7 @@ class BaseLock:
         return lock
 
     def _check_decorated(self, function: object) -> None:
-        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
-            raise TypeError("a lock cannot decorate a generator, which runs after the call: use `with` inside it")
+        refuse_generator(function)
         if self._wishes[0].is_named:
             raise ValueError("ticket: not for a decorator; concurrent calls would share one grant")
 
@@ -73,7 +72,7 @@ class BaseLock:
     @property
     def held(self) -> bool:
         """Whether the lock is surely held: acquired, not released, not lost, and its lease not over."""
-        return self._hold is not None and self._hold.held
+        return self._claim.held
 
     @property
     def until(self) -> float:
@@ -84,7 +83,8 @@ class BaseLock:
     @property
     def remaining(self) -> float:
         """For how many more seconds the lock is surely held; 0.0 if it is not."""
-        return max(self._hold.until - now(), 0.0) if self._hold is not None and self._hold.ended is None else 0.0
+        grant = self._claim.grant
+        return max(grant.until - now(), 0.0) if grant is not None and grant.ended is None else 0.0
 
     @property
     def waiters(self) -> int:
@@ -97,10 +97,6 @@ class BaseLock:
         return self._claims.find(self._caller()) or self._latest
 
     @property
-    def _hold(self) -> Grant | None:
-        return self._claim.grant
-
-    @property
     def _granted(self) -> Grant:
         return self._claim.granted
 
@@ -108,25 +104,7 @@ class BaseLock:
         return threading.current_thread()
 
     def _claim_to_acquire(self, block: bool) -> Claim:
-        caller = self._caller()
-        claim = self._claims.own(caller)
-        if claim is None and not block:
-            # A helper task may reacquire what its parent's block has released.
-            inherited = self._claims.find(caller)
-            claim = inherited if inherited is not None and inherited.grant is inherited.released else None
-        claim = claim or Claim(self)
-        self._claims.bind(caller, claim)
-        return claim
-
-    @contextmanager
-    def _releasing(self, claim: Claim) -> Iterator[Grant]:
-        """A lost grant stays with its acquirer, unless the program hands grants from one caller to another."""
-        grant, caller = claim.granted, self._caller()
-        if self._claims.find(caller) is not claim:
-            claim.released = grant
-            self._claims.bind(caller, claim)  # it may reacquire on behalf of a block that is still running
-        yield grant
-        claim.released = grant
+        return self._claims.to_acquire(self._caller(), self, block)
 
     def _wait_for(self, wait: Duration | None) -> float | None:
         return self._wait if wait is None else _checked_wait(wait)
@@ -134,8 +112,8 @@ class BaseLock:
     @property
     def _is_lost(self) -> bool:
         """Whether the lock was lost while its client goes on."""
-        ended = None if self._hold is None else self._hold.ended
-        return isinstance(ended, _errors.LockLostError) and not self._granted.core.gone
+        grant = self._claim.grant
+        return grant is not None and isinstance(grant.ended, _errors.LockLostError) and not grant.core.gone
 
     def _is_released(self, failure: _errors.HoldfastError) -> bool:
         """Says whether a release failed only because the body of the `with` had released the lock."""
@@ -143,8 +121,8 @@ class BaseLock:
 
     async def _take(self, core: Core, wait: float | None, claim: Claim) -> Grant:
         if self._acquiring is not None and self._acquiring.cancelling():
-            await asyncio.sleep(0)  # an interrupted acquire ends in its next step
-        if self._acquiring or any(c.grant is not None and c.grant.held for c in (self._latest, claim)):
+            await self._acquire_ended.wait(now() + 2 * CANCELLED_CLEANUP_TIME)
+        if self._acquiring or self._latest.held or claim.held:
             state = "being acquired" if self._acquiring else "held"
             raise RuntimeError(f"this lock on {self.key!r} is {state} already: make another with client.lock()")
         self._acquiring = asyncio.current_task()
@@ -158,10 +136,12 @@ class BaseLock:
                     if claim.grant is not None and not claim.grant.core.gone:
                         claim.grant.abandon()  # the other keys of a group that lost one
                     grant = await Group(core).acquire(self._wishes, wait, claim)
-                claim.lock, claim.grant, self._latest = self, grant, claim
+                self._claims.assign(claim, self, grant)
+                self._latest = claim
                 return grant
         finally:
             self._acquiring = None
+            self._acquire_ended.ring()
 
     def _lost(self, claim: Claim, error: _errors.LockLostError) -> None:
         raise NotImplementedError

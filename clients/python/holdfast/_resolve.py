@@ -30,7 +30,8 @@ async def resolve(host: str, port: int) -> Resolved:
 
     def look_up() -> None:
         try:
-            found.set_result(list(socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)))
+            # By position: eventlet's replacement has other parameter names.
+            found.set_result(list(socket.getaddrinfo(host, port, socket.AF_UNSPEC, socket.SOCK_STREAM)))
         except Exception as error:
             found.set_exception(error)
 

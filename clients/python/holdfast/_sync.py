@@ -12,22 +12,20 @@ import threading
 import time
 import weakref
 from collections.abc import Callable, Coroutine, Iterable, Sequence
-from concurrent.futures import CancelledError, Future
-from dataclasses import replace
 from types import TracebackType
 from typing import Any, ParamSpec, Self, TypeVar
 
-from . import _errors
+from . import _by_token, _errors
 from ._claims import Claim, Grant
 from ._config import DEFAULT_ADDRESS, DEFAULT_MAX_HOLD, Duration, Wish, in_seconds, make_config, make_wish, milliseconds
 from ._core import Core
+from ._deferred import finished, refuse_generator
 from ._election import Candidacy
 from ._environment import with_environment
-from ._exit import watch_exit, watched
 from ._group import ordered
 from ._lock import BaseLock
 from ._observe import Observer, Status
-from ._thread import CoreThread, Job
+from ._thread import Cancelled, CoreThread, Job
 
 log = logging.getLogger("holdfast")
 
@@ -46,6 +44,11 @@ def _after_fork() -> None:
 
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_after_fork)
+
+
+def _refuse_async(function: object) -> None:
+    if inspect.iscoroutinefunction(function):
+        raise TypeError("Client's locks would block the event loop: use holdfast.AsyncClient for `async def` functions")
 
 
 class Client:
@@ -186,18 +189,36 @@ class Client:
 
         lease, wait, slots, bound, on_contended: as for `lock`. max_hold: the longest reign in seconds. Default: no bound.
         """
+        refuse_generator(work)
+        _refuse_async(work)
         wish = make_wish(key, lease, False, slots, True, max_hold, bound, on_contended is not None, None)
-        lock = Lock(self, [replace(wish, patient=True)], wait, None, on_contended)
+        lock = Lock(self, [wish._replace(patient=True)], wait, None, on_contended)
         candidacy = Candidacy(lock)
         while True:
             try:
                 with lock:
                     candidacy.won()
-                    return work(lock)
+                    return finished(work, work(lock))
             except Exception as error:
                 if not candidacy.goes_on(error):
                     raise
             time.sleep(candidacy.pauses.next())
+
+    def release(self, key: str, token: int) -> None:
+        """Releases the grant of key that has this fencing token, whichever process acquired it. It is retried for
+        `release_retry`. Raises NotHeldError if the token does not hold the key."""
+        thread = self._start()
+        thread.run(Job(lambda: _by_token.release(thread.core, key, token)))
+
+    def extend(self, key: str, token: int, lease: Duration | None = None, *, at_least: bool = False) -> float:
+        """Sets the lease of the grant of key that has this fencing token, whichever process acquired it, and returns the
+        new lease in seconds, counted from the call. It is retried and raises like `release`.
+
+        lease: None = the server's default.
+        at_least: never shorten the lease. A holder that uses another client would not know that it has become shorter.
+        """
+        thread = self._start()
+        return thread.run(Job(lambda: _by_token.extend(thread.core, key, token, lease, at_least)))
 
     def status(self) -> Status:
         """Returns what the client is connected to, and how many locks it holds."""
@@ -246,18 +267,20 @@ class Lock(BaseLock):
         self._on_lost = on_lost
         self._on_contended = on_contended
         self._thread: CoreThread | None = None  # that it was acquired with
-        self._cancel: Future[None] = Future()  # cancelled to end the latest acquire
+
+    def _reset(self) -> None:
+        super()._reset()
+        self._acquires: dict[Job[Grant], CoreThread] = {}  # that callers are waiting for
 
     def __call__(self, function: Callable[P, T]) -> Callable[P, T]:
         """Decorates a function: each call runs under a grant of its own, as in `with`."""
         self._check_decorated(function)
-        if inspect.iscoroutinefunction(function):
-            raise TypeError("Client's locks would block the event loop: use holdfast.AsyncClient for `async def` functions")
+        _refuse_async(function)
 
         @functools.wraps(function)
         def locked(*args: P.args, **kwargs: P.kwargs) -> T:
             with self._for_one_call():
-                return function(*args, **kwargs)
+                return finished(function, function(*args, **kwargs))
 
         return locked
 
@@ -279,7 +302,8 @@ class Lock(BaseLock):
     def cancel(self) -> None:
         """Ends an `acquire`, or the beginning of a `with`, that another thread waits in: for the lock this counts as not
         granted. Nothing happens if nobody waits."""
-        self._cancel.cancel()
+        for job, thread in self._acquires.copy().items():
+            thread.soon(job.call_off)
 
     def release(self) -> None:
         """Releases the lock. If this is interrupted, the release is retried in the background, unless the lock has a `ticket`.
@@ -289,14 +313,11 @@ class Lock(BaseLock):
         claim = None
         try:
             claim = self._claim
-            with self._releasing(claim) as grant:
-                self._call(claim, grant.release)
+            self._release(claim)
         except (_errors.HoldfastError, RuntimeError):
             raise
-        except BaseException:  # an interrupt, perhaps before the request was made
-            claim = claim or self._claim
-            if claim.grant is not None:
-                self._thread_of(claim).soon(claim.grant.abandon)
+        except BaseException:
+            self._abandon(claim or self._claim)
             raise
 
     def extend(self, lease: Duration | None = None) -> None:
@@ -311,41 +332,52 @@ class Lock(BaseLock):
         self._enter(self._wait, block=True)
         return self
 
-    @watched
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        claim = self._claim
+        """An interrupt on entry, before the `try`, leaves the lock held, as with threading.Lock."""
+        claim = None
         try:
-            self.release()
+            claim = self._claim
+            self._release(claim)
         except _errors.HoldfastError as failure:
             if error is None and not self._is_released(failure):
                 raise
             if error is not None and isinstance(failure, _errors.LockLostError):
                 error.add_note(str(failure))
+        except BaseException:
+            claim = claim or self._claim
+            self._abandon(claim)
+            raise
         finally:
-            if claim.grant is not None and claim.grant.ended is not None:
-                claim.in_block, claim.exit_watch = False, None
+            if claim is not None:
+                claim.leave_block()
 
     def _enter(self, wait: float | None, block: bool) -> None:
         thread = self._thread = self._client._start()
         claim = self._claim_to_acquire(block)
-        cancel = self._cancel = Future()
-        job: Job[Grant] = Job(lambda: self._take(thread.core, wait, claim), lambda grant: grant.abandon(), cancel)
+        job: Job[Grant] = Job(lambda: self._take(thread.core, wait, claim), lambda grant: grant.abandon())
         try:
+            self._acquires[job] = thread
             thread.run(job)
+            del self._acquires[job]
             if block:
-                claim.exit_watch = watch_exit(self, lambda: self._abandon_block(claim))
-                claim.in_block = True
-        except CancelledError:
-            raise _errors.NotAcquiredError(f"{self.key!r} not acquired: cancelled") from None
-        except BaseException:
+                claim.blocks += 1
+        except BaseException as error:
+            self._acquires.pop(job, None)
+            if isinstance(error, Cancelled):
+                raise _errors.NotAcquiredError(f"{self.key!r} not acquired: cancelled") from None
             thread.soon(job.abandon)
             raise
 
-    def _abandon_block(self, claim: Claim) -> None:
-        claim.in_block = False
-        self._thread_of(claim).soon(claim.granted.abandon)
+    def _release(self, claim: Claim) -> None:
+        with self._claims.releasing(self._caller(), claim) as grant:
+            self._call(claim, grant.release)
+
+    def _abandon(self, claim: Claim) -> None:
+        """Releases in the background after an interrupt, which may have come before the request was made."""
+        if claim.grant is not None:
+            self._thread_of(claim).soon(claim.grant.abandon)
 
     def _thread_of(self, claim: Claim) -> CoreThread:
         assert isinstance(claim.lock, Lock) and claim.lock._thread is not None  # it made the grant
@@ -364,8 +396,8 @@ class Lock(BaseLock):
             self._in_thread(self._call_back, self._on_lost, claim)
 
     def _call_back(self, callback: Callback, claim: Claim) -> None:
-        self._claims.bind(self._caller(), claim)
-        callback(self)
+        with self._claims.calling_back(self._caller(), claim):
+            callback(self)
 
     def _tell_news(self) -> None:
         self._in_thread(self._tell_all)

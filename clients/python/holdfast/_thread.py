@@ -4,57 +4,111 @@ from __future__ import annotations
 
 import asyncio
 import atexit
-import queue
 import sys
 import threading
 import weakref
 from collections.abc import Callable, Coroutine
-from concurrent.futures import CancelledError, Future
+from concurrent.futures import Future
 from contextlib import closing, suppress
 from typing import Any, Generic, TypeVar
 
 from . import _errors
 from ._config import Config
 from ._core import Core
+from ._group import CANCELLED_CLEANUP_TIME
 
 T = TypeVar("T")
 
-# Our loops, with the other clients that each one runs. There are none, except under gevent: its threads share one system
-# thread, and asyncio allows one running loop in each.
+# Our loops, with the other clients that each one runs. There are none, except under gevent and eventlet: their threads
+# share one system thread, and asyncio allows one running loop in each.
 _guests: dict[asyncio.AbstractEventLoop, list[Future[None]]] = {}
 
 
+class Cancelled(Exception):
+    """A job has ended without an outcome."""
+
+
 class Job(Generic[T]):
-    """Work for the loop's thread. Its caller only waits for `done`: a KeyboardInterrupt inside a Future or Condition can
-    leave a mutex locked that the loop needs."""
+    """Work for the loop's thread, which makes all calls but `wait` and `outcome`.
 
-    def __init__(
-        self,
-        work: Callable[[], Coroutine[Any, Any, T]],
-        undo: Callable[[T], object] | None = None,
-        cancel: Future[None] | None = None,
-    ) -> None:
-        """undo gets a result that the caller has abandoned. Cancelling `cancel` cancels the work."""
-        self.done: queue.SimpleQueue[asyncio.Task[T] | None] = queue.SimpleQueue()  # None: the client has ended
-        self.task: asyncio.Task[T] | None = None
+    The caller only waits, on a plain lock. Python raises a KeyboardInterrupt wherever the main thread is, so protocol code
+    that ran there could be left half done, and a Future or Condition could keep a mutex that the loop needs.
+    """
+
+    def __init__(self, work: Callable[[], Coroutine[Any, Any, T]], undo: Callable[[T], object] | None = None) -> None:
+        """undo gets a result that the caller has abandoned."""
         self.undo = undo
-        self.cancel = cancel
+        self.called_off = False  # cancelled by the program, rather than by the end of the client
+        self.task: asyncio.Task[None] | None = None
         self._work = work
+        self._running = False
+        self._cancelled = False
+        self._abandoned = False
+        self._result: list[T] = []  # empty until the work has returned
+        self._error: list[BaseException] = []
+        self._finished = False
+        self._pending = threading.Lock()
+        self._pending.acquire()
 
-    def begin(self, thread: CoreThread) -> None:
-        task = self.task = asyncio.create_task(self._work())
-        task.add_done_callback(self.done.put)
-        if self.cancel is not None:
-            self.cancel.add_done_callback(lambda _: thread.soon(task.cancel))
+    def begin(self, loop: asyncio.AbstractEventLoop) -> None:
+        self.task = loop.create_task(self._run())
 
-    def abandon(self, _: object = None) -> None:
-        task = self.task
-        if task is None or task.cancelled():
-            return
-        if task.cancel():
-            task.add_done_callback(self.abandon)
-        elif task.exception() is None and self.undo is not None:
-            self.undo(task.result())
+    async def _run(self) -> None:
+        self._running = True
+        try:
+            if not self._cancelled:
+                self._result.append(await self._work())
+        except Exception as error:
+            self._error.append(error)
+        finally:
+            self._undo_if_abandoned()
+            self.finish()  # here, because a done callback would take another turn of the loop
+
+    def cancel(self) -> None:
+        self._cancelled = True
+        if self._running and self.task is not None:  # a task that is cancelled sooner would never call `finish`
+            self.task.cancel()
+
+    def call_off(self) -> None:
+        if not self.called_off:  # a second cancellation would cut its cleanup short
+            self.called_off = True
+            self.cancel()
+
+    def abandon(self) -> None:
+        """Cancels the work, or undoes it."""
+        if not self._abandoned:
+            self._abandoned = True
+            self.cancel()
+            self._undo_if_abandoned()
+            if self.task is None:
+                self.finish()
+
+    def _undo_if_abandoned(self) -> None:
+        if self._abandoned and self._result and self.undo is not None:
+            self.undo(self._result[0])
+
+    def finish(self) -> None:
+        if not self._finished:
+            self._finished = True
+            self._pending.release()
+
+    def wait(self, timeout: float = -1) -> None:
+        if not self._finished:
+            self._pending.acquire(timeout=timeout)
+
+    def outcome(self) -> T:
+        if self._result:
+            return self._result[0]
+        if self._error:
+            raise self._error.pop()  # if the job kept it, its traceback would keep the caller's variables alive
+        raise Cancelled
+
+
+def _running_loop() -> asyncio.AbstractEventLoop | None:
+    try:
+        return asyncio.get_running_loop()
+    except RuntimeError:
+        return None
 
 
 class CoreThread:
@@ -64,6 +118,7 @@ class CoreThread:
         if sys.is_finalizing():
             raise _errors.ClosedError("the interpreter is shutting down")
         self._jobs: set[Job[Any]] = set()
+        self._ending = False  # the loop takes no more work
         self._ended = threading.Event()
         self._made: Future[Core] = Future()
         threading.Thread(target=self._run, args=(config,), name="holdfast", daemon=True).start()
@@ -72,13 +127,14 @@ class CoreThread:
 
     def _run(self, config: Config) -> None:
         try:
+            running = _running_loop()
+            if running is not None and running in _guests:
+                _guests[running].append(asyncio.run_coroutine_threadsafe(self._live(config), running))
+                return
             # Not asyncio.Runner: it needs a thread more to end, and at the end of a program Python 3.12 has none to give.
-            with closing(asyncio.new_event_loop()) as loop:
-                running = asyncio._get_running_loop()
-                if running in _guests:
-                    _guests[running].append(asyncio.run_coroutine_threadsafe(self._live(config), running))
-                else:
-                    self._host(loop, config)
+            # Not the program's kind of loop either: only this one cooperates with gevent and eventlet.
+            with closing(asyncio.SelectorEventLoop()) as loop:
+                self._host(loop, config)
         except Exception as error:
             if self._made.done():
                 raise
@@ -102,11 +158,14 @@ class CoreThread:
         self._made.set_result(core)
         await self._end.wait()
         await core.close()
-        rest = [job.task for job in self._jobs.copy() if job.task is not None and job.task.cancel()]
-        await asyncio.gather(*rest, return_exceptions=True)
+        self._ending = True
+        jobs = self._jobs.copy()
+        for job in jobs:
+            job.cancel()
+        await asyncio.gather(*(job.task for job in jobs if job.task is not None), return_exceptions=True)
         self._ended.set()
         for job in self._jobs.copy():
-            job.done.put(None)
+            job.finish()
 
     @property
     def _is_frozen(self) -> bool:
@@ -116,11 +175,11 @@ class CoreThread:
     def soon(self, callback: Callable[..., object], *args: object) -> None:
         """Has callback called in the loop's thread, unless the client has ended."""
         if not self._is_frozen:
-            with suppress(RuntimeError):
+            with suppress(RuntimeError):  # the loop is closed
                 self.core.loop.call_soon_threadsafe(self._unless_ended, callback, *args)
 
     def _unless_ended(self, callback: Callable[..., object], *args: object) -> None:
-        if not self._ended.is_set():
+        if not self._ending:
             callback(*args)
 
     def run(self, job: Job[T]) -> T:
@@ -131,25 +190,32 @@ class CoreThread:
             _stop_daemon()
         try:
             self._jobs.add(job)
-            self.soon(job.begin, self)
-            task = None if self._ended.is_set() or self._is_frozen else job.done.get()
+            self.soon(job.begin, self.core.loop)
+            self._wait(job)
         except BaseException:
             self.soon(job.abandon)
+            if job.undo is not None:
+                self._wait(job, CANCELLED_CLEANUP_TIME)  # an acquire of several keys releases those that it has
             raise
         finally:
             self._jobs.discard(job)
-        if task is not None and not task.cancelled():
-            return task.result()
-        if job.cancel is not None and job.cancel.cancelled():
-            raise CancelledError
+        try:
+            return job.outcome()
+        except Cancelled:
+            if job.called_off:
+                raise
         _stop_daemon()
         raise _errors.ClosedError("the client was closed")
+
+    def _wait(self, job: Job[T], timeout: float = -1) -> None:
+        if not self._ended.is_set() and not self._is_frozen:
+            job.wait(timeout)
 
     async def withdraw(self) -> None:
         """Cancels the acquires that are waiting, and lets background releases finish."""
         for job in self._jobs.copy():
-            if job.undo is not None and job.task is not None:
-                job.task.cancel()
+            if job.undo is not None:
+                job.cancel()
         await self.core.drain()
 
     def close(self, wait: bool = True) -> None:

@@ -8,12 +8,17 @@ from __future__ import annotations
 
 import asyncio
 import random
+from collections.abc import Callable
+from contextvars import copy_context
+from functools import partial
 from time import monotonic as now
 
-__all__ = ["Bell", "Pauses", "now", "wait_until", "wake"]
+__all__ = ["Bell", "Pauses", "Timer", "Timers", "now", "wait_until", "wake"]
 
 FIRST_PAUSE = 0.05
 LONGEST_PAUSE = 0.2
+
+START_DELAY = 0.05  # longer than most requests take, and than many locks are held
 
 
 class Pauses:
@@ -29,16 +34,72 @@ class Pauses:
         return random.uniform(0.8, 1.2) * pause
 
 
+class Timer:
+    """Calls back at `due` and never before, although an event loop's own timers may fire early."""
+
+    __slots__ = ("_callback", "_context", "_due", "_handle", "_unstarted")
+
+    def __init__(self, due: float, callback: Callable[[], object], unstarted: dict[Timer, None] | None = None) -> None:
+        """It starts at once, or else it is added to `unstarted`, whose owner starts it."""
+        self._due = due
+        self._callback = callback
+        self._context = copy_context()
+        self._handle: asyncio.Handle | None = None
+        self._unstarted = unstarted
+        if unstarted is None:
+            self.start()
+        else:
+            unstarted[self] = None
+
+    def start(self) -> None:
+        self._handle = asyncio.get_running_loop().call_later(max(self._due - now(), 0), self._fire, context=self._context)
+
+    def cancel(self) -> None:
+        if self._handle is not None:
+            self._handle.cancel()
+        elif self._unstarted is not None:
+            self._unstarted.pop(self, None)
+
+    def _fire(self) -> None:
+        if now() < self._due:
+            self.start()
+        else:
+            self._callback()
+
+
+class Timers:
+    """Makes timers that are cheap to cancel soon: they reach the event loop only after START_DELAY."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._loop = loop
+        self._unstarted: dict[Timer, None] = {}
+        self._scheduled = False
+
+    def call_at(self, due: float, callback: Callable[[], object]) -> Timer:
+        if due - now() < 2 * START_DELAY:
+            return Timer(due, callback)
+        if not self._scheduled:
+            self._scheduled = True
+            self._loop.call_later(START_DELAY, self._start_all)
+        return Timer(due, callback, self._unstarted)
+
+    def _start_all(self) -> None:
+        for timer in self._unstarted:
+            timer.start()
+        self._unstarted.clear()
+        self._scheduled = False
+
+
 def wake(future: asyncio.Future[bool], reason: bool) -> None:
     if not future.done():
         future.set_result(reason)
 
 
-async def wait_until(future: asyncio.Future[bool], until: float | None) -> bool:
+async def wait_until(future: asyncio.Future[bool], until: float | None, call_at: Callable[..., Timer] = Timer) -> bool:
     """Waits for future, which gets False if until comes first."""
     if until is None:
         return await future
-    timer = future.get_loop().call_later(max(until - now(), 0), wake, future, False)
+    timer = call_at(until, partial(wake, future, False))
     try:
         return await future
     finally:

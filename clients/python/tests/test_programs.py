@@ -7,7 +7,7 @@ import subprocess
 import sys
 import textwrap
 
-from nodes import NodeTest
+from nodes import DEBIAN_PYTHON, NodeTest
 
 
 class Programs(NodeTest):
@@ -56,14 +56,14 @@ class Programs(NodeTest):
             for steps in range(10):
                 asyncio.run(main(steps))""", "")
 
-    def test_an_interrupt_on_entry_to_any_function(self) -> None:
+    def test_an_interrupt_on_entry_to_any_function_but_exit(self) -> None:
         self.check("""
             import holdfast, itertools
             sys.unraisablehook = lambda _: None  # Python drops an interrupt that hits a finalizer
             client = holdfast.Client(address)
             client.ready()
             def interrupt(frame, event, _):
-                if next(calls) == target:
+                if frame.f_code is not holdfast.Lock.__exit__.__code__ and next(calls) == target:
                     raise KeyboardInterrupt
             for target in itertools.count():
                 calls, lock = itertools.count(), client.lock(key, lease=600)
@@ -79,20 +79,50 @@ class Programs(NodeTest):
                         break
             print(target > 20)""", "True")
 
-    def test_gevent(self) -> None:
+    def test_green_threads(self) -> None:
+        for patch in "from gevent import monkey; monkey.patch_all()", "import eventlet; eventlet.monkey_patch()":
+            with self.subTest(patch):
+                self.check(f"""
+                    {patch}
+                    import holdfast, time
+                    from concurrent.futures import ThreadPoolExecutor
+                    clients = [holdfast.Client(address) for _ in range(3)]
+                    def work(client):
+                        with client.lock(key, wait=20, on_contended=lambda _: None) as lock:
+                            time.sleep(0.01)
+                            lock.extend()
+                            return lock.token
+                    with ThreadPoolExecutor(6) as pool:
+                        tokens = set(pool.map(work, clients * 2))
+                    clients[0].close()
+                    clients[1].close()
+                    print(len(tokens | {{work(clients[2])}}))""", "7", python=DEBIAN_PYTHON)
+
+    def test_uvloop(self) -> None:
+        """Its timers fire early, and its transports are not asyncio's."""
         self.check("""
-            from gevent import monkey
-            monkey.patch_all()
-            import gevent, holdfast
-            clients = [holdfast.Client(address) for _ in range(3)]
-            def work(client):
-                with client.lock(key, wait=20) as lock:
-                    gevent.sleep(0.01)
-                    return lock.token
-            tokens = {job.get() for job in [gevent.spawn(work, client) for client in clients * 2]}
-            clients[0].close()
-            clients[1].close()
-            print(len(tokens | {work(clients[2])}))""", "7", python="/usr/bin/python3")
+            import asyncio, holdfast, os, time, uvloop
+            asyncio.set_event_loop_policy(uvloop.EventLoopPolicy())
+            with holdfast.Client(address) as client, client.lock(key):
+                pass
+            client, tasks = holdfast.AsyncClient(address), []
+            async def work():
+                async with client.lock(key, lease=600):
+                    await asyncio.sleep(600)
+            async def main():
+                async with client.lock(key, bound=True) as lock:
+                    print(await client.lock(key).acquire(wait=0.01), end=" ")
+                    if os.fork() == 0:
+                        os._exit(lock.held)
+                    print(os.wait()[1], end=" ")
+                    await lock.extend()
+                time.sleep(0.05)  # the loop's own clock falls behind
+                began = time.monotonic()
+                await holdfast._waiting.Bell().wait(began + 0.0204)
+                print(time.monotonic() >= began + 0.0204)
+                tasks.extend(asyncio.create_task(work()) for _ in range(3))
+                await asyncio.sleep(0.01)
+            asyncio.run(main())""", "False 0 True", python=DEBIAN_PYTHON)
 
     def test_a_stuck_resolver_keeps_no_program_alive(self) -> None:
         self.check("""

@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import gc
+import signal
+import threading
 import time
 import unittest
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 
@@ -37,6 +40,62 @@ class Threads(SharingTest):
             self.assertRaises(holdfast.LockLostError, leave)
             self.assertEqual((lock.held, lock.token, lock.remaining), (False, token, 0))
             self.other.submit(lock.release).result()
+
+    def lose(self, lock: holdfast.Lock) -> None:
+        self.revoke(self.key, lock.token)
+        await_that("the loss", lambda: not lock.held)
+
+    def test_a_thread_that_was_told_of_a_loss_can_release_a_later_grant(self) -> None:
+        lock = self.client.lock(self.key, wait=0)
+        for block in (False, True):
+            leave = (lambda: lock.__exit__(None, None, None)) if block else lock.release
+            self.assertTrue(lock.__enter__() if block else lock.acquire())
+            self.lose(lock)
+            self.assertRaises(holdfast.LockLostError, leave)
+            self.assertTrue(self.other.submit(lock.acquire).result())
+            self.assertTrue(lock.held)
+            lock.release()
+
+    def test_a_release_by_token_ends_the_ownership(self) -> None:
+        lock = self.client.lock(self.key)
+        lock.acquire()
+        self.client.release(self.key, lock.token)
+        self.other.submit(lock.acquire).result()
+        lock.release()
+
+    def test_a_callback_shares_the_lost_grant_and_does_not_end_the_ownership(self) -> None:
+        meet, tokens = threading.Barrier(2, timeout=30), []
+
+        def on_lost(lock: holdfast.Lock) -> None:
+            self.assertRaises(holdfast.LockLostError, lock.release)
+            meet.wait()
+            meet.wait()
+            tokens.append(lock.token)
+            meet.wait()
+
+        lock = self.client.lock(self.key, on_lost=on_lost)
+        lock.acquire()
+        token = lock.token
+        self.lose(lock)
+        meet.wait()
+        self.other.submit(lock.acquire).result()
+        self.assertRaises(holdfast.LockLostError, lock.release)
+        self.other.submit(lock.release).result()
+        self.other.submit(lock.acquire).result()
+        meet.wait()
+        meet.wait()
+        self.assertEqual(tokens, [token])
+        lock.release()
+
+    def test_a_dropped_reference_to_exit_releases_nothing(self) -> None:
+        lock = self.client.lock(self.key)
+        leave = lock.__exit__
+        lock.__enter__()
+        del leave
+        gc.collect()
+        lock.extend()
+        self.other.submit(lock.__exit__, None, None, None).result()
+        self.assertFalse(lock.held)
 
     def test_a_block_that_released_early_leaves_the_next_grant_alone(self) -> None:
         with self.client.lock(self.key) as lock:
@@ -91,9 +150,26 @@ class Threads(SharingTest):
     def test_all_keys_or_none(self) -> None:
         with self.client.lock("e"):
             self.assertFalse(self.client.lock_all(["e", "d"], lease=600).acquire(wait=0.05))
-            self.node.await_lock("d", state="free")
+            self.assertEqual(self.node.ask("/v1/lock?key=d")["state"], "free")
         self.assertRaises(TypeError, self.client.lock_all, "de")
         self.assertRaises(ValueError, self.client.lock_all, ["d", "d"])
+
+    def test_a_cancelled_or_interrupted_acquire_has_released_its_keys(self) -> None:
+        lock, main = self.client.lock_all(["j", "k"], lease=600), threading.get_ident()
+
+        def when_queued(action: Callable[[], object]) -> None:
+            self.node.await_lock("k", waiters_total=1)
+            action()
+
+        with self.client.lock("k"):
+            self.other.submit(when_queued, lock.cancel)
+            self.assertFalse(lock.acquire(wait=600))
+            with self.client.lock("j", wait=0):
+                pass
+            self.other.submit(when_queued, lambda: signal.pthread_kill(main, signal.SIGINT))
+            self.assertRaises(KeyboardInterrupt, lock.acquire)
+            with self.client.lock("j", wait=0):
+                pass
 
     def test_keys_are_extended_only_during_the_wait(self) -> None:
         lock = self.client.lock_all(["f", "g"], lease=1)
@@ -162,6 +238,31 @@ class Tasks(SharingTest, unittest.IsolatedAsyncioTestCase):
         with self.assertRaises(holdfast.LockLostError):
             await asyncio.wait_for(lock.release(), 30)
         self.assertEqual(self.client.status().held, 1)
+
+    async def test_a_task_that_was_told_of_a_loss_can_release_a_later_grant(self) -> None:
+        lost = asyncio.Event()
+        lock = self.client.lock(self.key, on_lost=lambda _: lost.set())
+
+        async def acquire() -> None:
+            await lock.acquire()
+
+        await acquire()
+        self.revoke(self.key, lock.token)
+        await lost.wait()
+        with self.assertRaises(holdfast.LockLostError):
+            await asyncio.wait_for(lock.release(), 30)
+        await asyncio.create_task(acquire())
+        await lock.release()
+
+    async def test_a_task_of_a_block_may_acquire_it_a_new_grant(self) -> None:
+        async def acquire() -> None:
+            await lock.acquire()
+
+        async with self.client.lock(self.key) as lock:
+            await lock.release()
+            await asyncio.create_task(acquire())
+            self.assertTrue(lock.held)
+        self.assertEqual(self.client.status().held, 0)
 
     async def test_decorator(self) -> None:
         guard = self.client.lock(self.key)

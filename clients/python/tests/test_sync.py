@@ -12,10 +12,7 @@ import tempfile
 import threading
 import time
 import unittest
-from collections.abc import Callable
-from concurrent.futures import Future
 from pathlib import Path
-from unittest import mock
 
 import holdfast
 from nodes import Node, NodeTest
@@ -69,18 +66,6 @@ class Locks(SyncTest):
 
     def test_cancel(self) -> None:
         """A thread that waits is called off by another, and may try again at once."""
-
-        class Slow(Future[None]):
-            """Wakes who waits long before it tells the client's thread."""
-
-            def add_done_callback(self, fn: Callable[[Future[None]], object]) -> None:
-                def late(_: object) -> None:
-                    time.sleep(0.02)
-                    fn(self)
-
-                super().add_done_callback(late)
-
-        self.enterContext(mock.patch("holdfast._sync.Future", Slow))
         waiting = self.client.lock(self.key)
         waiting.cancel()  # nobody waits
         outcome: queue.Queue[object] = queue.Queue()

@@ -1,0 +1,61 @@
+"""Refuses functions whose body runs only after the call has returned, and so after the lock is released."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import inspect
+from collections.abc import AsyncIterator, Callable, Iterator
+from typing import TypeVar
+
+T = TypeVar("T")
+
+_MESSAGE = "the function's body would run after the lock is released: take the lock inside it, with `with` or `async with`"
+
+
+@contextlib.contextmanager
+def _manager() -> Iterator[None]:
+    yield
+
+
+@contextlib.asynccontextmanager
+async def _async_manager() -> AsyncIterator[None]:
+    yield
+
+
+_MANAGERS = (type(_manager()), type(_async_manager()))  # contextlib does not export these classes
+
+# What a decorator may make of a generator without running it.
+_LAZY = (Iterator, AsyncIterator, contextlib.AbstractContextManager, contextlib.AbstractAsyncContextManager)
+
+
+def refuse_generator(function: object) -> None:
+    if _is_generator_function(function):
+        raise TypeError(_MESSAGE)
+
+
+def finished(function: Callable[..., object], result: T, awaited: bool = False) -> T:
+    """Returns the result of a call, unless it stands for a body that has yet to run. Only the result can tell: a decorator
+    may hide an `async def` or a generator, and may also run it to its end."""
+    original = inspect.unwrap(function)
+    if _is_generator_function(original):
+        deferred = isinstance(result, _LAZY)
+    else:
+        deferred = inspect.iscoroutinefunction(original) and not awaited and inspect.isawaitable(result)
+    if not deferred and not _is_body(result):
+        return result
+    if inspect.iscoroutine(result):
+        result.close()
+    elif asyncio.isfuture(result):
+        result.cancel()
+    raise TypeError(_MESSAGE)
+
+
+def _is_generator_function(function: object) -> bool:
+    return inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
+
+
+def _is_body(result: object) -> bool:
+    if inspect.isgenerator(result):
+        return result.gi_code.co_name != "<genexpr>"
+    return inspect.iscoroutine(result) or inspect.isasyncgen(result) or isinstance(result, _MANAGERS)
