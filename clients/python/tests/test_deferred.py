@@ -24,6 +24,7 @@ def hidden(function: Any) -> Any:
 
 
 def in_coroutine(function: Any) -> Any:
+    @functools.wraps(function)
     async def call(*args: object) -> Any:
         return function(*args)
 
