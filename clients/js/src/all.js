@@ -59,6 +59,7 @@ async function gather(core, orders, deadline) {
   const holds = new Map();
   const abandon = () => {
     for (const hold of holds.values()) hold.abandon();
+    return core.awaitCleanup(new Set(orders.slice(0, holds.size + 1).map(({ key }) => key)));
   };
   try {
     for (const order of orders) {
@@ -66,11 +67,11 @@ async function gather(core, orders, deadline) {
       holds.set(order, await acquire(core, { ...order, waitMs, autoExtend: true, onLost: undefined }));
     }
   } catch (error) {
-    abandon();
+    await abandon();
     throw error;
   }
   if ([...holds.values()].some((hold) => !hold.held)) {
-    abandon();
+    await abandon();
     return null;
   }
   for (const [order, hold] of holds) hold.adopt(order);

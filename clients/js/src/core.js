@@ -50,11 +50,11 @@ class Core {
   /** @type {Set<Trip>} */
   #trips = new Set();
   /**
-   * Locks being given back by nobody's order.
+   * Background releases and withdrawals, each with its key.
    *
-   * @type {Set<Promise<void>>}
+   * @type {Map<Promise<void>, string | undefined>}
    */
-  #leftovers = new Set();
+  #leftovers = new Map();
   /** @type {Promise<void> | undefined} */
   #closed;
 
@@ -200,7 +200,7 @@ class Core {
    * @param {bigint} token
    */
   giveBack(asked, token) {
-    if (!asked.named) this.#leave(this.release(asked, token, { background: true }));
+    if (!asked.named) this.#leave(asked, this.release(asked, token, { background: true }));
   }
 
   /**
@@ -214,7 +214,7 @@ class Core {
   decline(asked, token, connection) {
     if (!asked.named) return this.giveBack(asked, token);
     if (connection.ended || !connection.hasOptions) return;
-    this.#leave(linger(connection.send({ op: "R", key: asked.key, token, named: true, options: CONDITIONAL }, () => {}), TRY_MS));
+    this.#leave(asked, linger(connection.send({ op: "R", key: asked.key, token, named: true, options: CONDITIONAL }, () => {}), TRY_MS));
   }
 
   /**
@@ -238,7 +238,7 @@ class Core {
    * @param {import("./wire.js").Request} request
    */
   abandon(connection, call, request) {
-    if (call || !request.named) this.#leave(this.#withdraw(connection, call, request));
+    if (call || !request.named) this.#leave(request, this.#withdraw(connection, call, request));
   }
 
   /**
@@ -285,9 +285,10 @@ class Core {
   /**
    * Lets the work go on behind the caller's back; the process stays for it.
    *
+   * @param {Asked} asked
    * @param {Promise<unknown>} work
    */
-  #leave(work) {
+  #leave({ key }, work) {
     this.enter();
     const done = work
       .catch((error) => this.tell("abandoned", error))
@@ -295,7 +296,20 @@ class Core {
         this.#leftovers.delete(done);
         this.leave();
       });
-    this.#leftovers.add(done);
+    this.#leftovers.set(done, key);
+  }
+
+  /**
+   * Waits for the background releases and withdrawals of `keys`, each of which ends after releaseRetryMs. Without a
+   * connection it does not wait, and they continue in the background.
+   *
+   * @param {Set<string | undefined>} keys
+   */
+  async awaitCleanup(keys) {
+    // Two rounds, because a withdrawal that meets a grant starts a release.
+    for (let round = 0; round < 2 && this.roster.pick(); round++) {
+      await Promise.all([...this.#leftovers].filter(([, key]) => keys.has(key)).map(([done]) => done));
+    }
   }
 
   // The end.
@@ -323,7 +337,7 @@ class Core {
       const cancel = after(CLOSE_MS, () => resolve(undefined));
       // A turn later: those who were just stopped leave behind what they had under way.
       setImmediate(async () => {
-        while (this.#leftovers.size > 0) await Promise.all(this.#leftovers);
+        while (this.#leftovers.size > 0) await Promise.all(this.#leftovers.keys());
         cancel();
         resolve(undefined);
       });
