@@ -85,6 +85,10 @@ func TestNode(t *testing.T) {
 		t.Skip(err)
 	}
 	testReport(t, nil, "node", "node/report.mjs")
+	addr, _ := serve(t)
+	if code, said := run(t, []string{"HOLDFAST_ADDRS=" + addr}, "node", "node/report.mjs").exit(); code != 0 {
+		t.Errorf("with HOLDFAST_ADDRS it ended with %d and said %q", code, said)
+	}
 }
 
 // testReport: two machines write the report, one after the other.

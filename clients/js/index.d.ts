@@ -21,6 +21,12 @@ export class Client {
    */
   constructor(addresses?: string | readonly string[], options?: ClientOptions);
 
+  /**
+   * Creates a client from the variables that the CLI reads: HOLDFAST_ADDRS, HOLDFAST_AUTH_TOKEN, HOLDFAST_AUTH_TOKEN_FILE
+   * and HOLDFAST_TLS*. Options override them. Throws if a variable is invalid. The constructor ignores the environment.
+   */
+  static fromEnv(options?: ClientOptions & { addresses?: string | readonly string[] }): Client;
+
   /** Takes the lock on `key`, waiting in line for it. Rejects with NOT_ACQUIRED after `waitMs`. */
   acquire(key: string, options?: AcquireOptions): Promise<Lock>;
 
@@ -29,14 +35,34 @@ export class Client {
 
   /**
    * Acquires all of `keys` or none. They are acquired in sorted order, so callers cannot deadlock, and `waitMs` covers all of
-   * them. After a wait, up to a third of a lease may have passed.
+   * them. After a wait, up to a third of a lease may have passed. If it fails while the server is reachable, the keys that
+   * it got are released before it rejects.
    */
   acquireAll(keys: readonly string[], options?: Omit<AcquireOptions, "ticket" | "onContended">): Promise<Locks>;
 
   /**
+   * Releases the grant of `key` that has `token`, whichever process acquired it. Retried for `releaseRetryMs`. Rejects with
+   * LOST if the token does not hold the key.
+   */
+  release(key: string, token: number): Promise<void>;
+
+  /**
+   * Sets the lease of the grant of `key` that has `token`, whichever process acquired it, and resolves with the new lease,
+   * counted from the call. Retried for `releaseRetryMs`. Rejects with LOST if the token does not hold the key.
+   *
+   * A holder that uses another client is not notified, and would not know of a shorter lease: `extendAtLeast` avoids that.
+   *
+   * @param leaseMs default: the server's
+   */
+  extend(key: string, token: number, leaseMs?: number, options?: { signal?: AbortSignal }): Promise<number>;
+
+  /** Like `extend`, but never shortens the lease. Rejects with SERVER if the active node is too old for that. */
+  extendAtLeast(key: string, token: number, leaseMs?: number, options?: { signal?: AbortSignal }): Promise<number>;
+
+  /**
    * Runs `work` while it holds the lock on `key`, and releases it afterwards, also if `work` throws. Resolves with what
    * `work` returns; rejects with LOST if the lock ended before `work` did. Whatever may only run under the lock should end
-   * with `lock.signal`, which also aborts with the signal of the options.
+   * with `lock.signal`, which also aborts with the signal of the options. A generator as `work` is a TypeError.
    */
   withLock<T>(key: string, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
   withLock<T>(key: string, options: AcquireOptions | undefined, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>;

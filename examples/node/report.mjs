@@ -1,10 +1,11 @@
 // One machine at a time writes the report: node report.mjs [ADDRESS…]
 //
+// Without arguments it uses HOLDFAST_ADDRS. The auth token and TLS come from the CLI's variables too.
 // Outside this repository the import is "holdfast": npm install PATH/TO/clients/js
 
 import { Client } from "../../clients/js/src/index.js";
 
-const client = new Client(process.argv.length > 2 ? process.argv.slice(2) : "127.0.0.1:7620");
+const client = Client.fromEnv(process.argv.length > 2 ? { addresses: process.argv.slice(2) } : {});
 
 try {
   await client.withLock("reports/daily", { leaseMs: 30_000, waitMs: 10_000, autoExtend: true }, async (lock) => {

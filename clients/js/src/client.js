@@ -3,10 +3,14 @@
 const { EventEmitter } = require("#node");
 const { acquire } = require("./acquire.js");
 const { acquireAll } = require("./all.js");
+const byToken = require("./bytoken.js");
 const { Core } = require("./core.js");
 const { HTTP_PORT } = require("./dial.js");
+const { withEnv } = require("./env.js");
 const { Lock } = require("./lock.js");
-const { readAcquireOptions, readClientOptions, readOptions, readSignal } = require("./options.js");
+const {
+  CLIENT_OPTIONS, invalid, readAcquireOptions, readClientOptions, readExtension, readGrant, readOptions, readSignal,
+} = require("./options.js");
 const { PROBE_KEY } = require("./succession.js");
 const { Trip } = require("./trip.js");
 
@@ -34,6 +38,16 @@ class Client extends EventEmitter {
     this.#core = new Core(readClientOptions(addresses, options), (name, detail) => {
       if (this.listenerCount(name) > 0) queueMicrotask(() => this.emit(name, detail));
     });
+  }
+
+  /**
+   * Creates a client from the environment variables that the CLI reads. Options override them.
+   *
+   * @param {object} [options]
+   */
+  static fromEnv(options) {
+    const { addresses, ...rest } = withEnv(process.env, readOptions(options, ["addresses", ...CLIENT_OPTIONS]));
+    return new this(addresses, rest);
   }
 
   /**
@@ -70,6 +84,40 @@ class Client extends EventEmitter {
    */
   acquireAll(keys, options) {
     return acquireAll(this.#core, keys, options);
+  }
+
+  /**
+   * Releases the grant of `key` that has `token`, whichever process acquired it.
+   *
+   * @param {string} key
+   * @param {number} token
+   */
+  async release(key, token) {
+    await byToken.release(this.#core, readGrant(key, token));
+  }
+
+  /**
+   * Sets the lease of the grant of `key` that has `token`, longer or shorter, and resolves with the new lease.
+   *
+   * @param {string} key
+   * @param {number} token
+   * @param {number} [leaseMs] default: the server's
+   * @param {{ signal?: AbortSignal }} [options]
+   */
+  async extend(key, token, leaseMs, options) {
+    return byToken.extend(this.#core, readGrant(key, token), { ...readExtension(leaseMs, options), atLeast: false });
+  }
+
+  /**
+   * Like `extend`, but never shortens the lease.
+   *
+   * @param {string} key
+   * @param {number} token
+   * @param {number} [leaseMs] default: the server's
+   * @param {{ signal?: AbortSignal }} [options]
+   */
+  async extendAtLeast(key, token, leaseMs, options) {
+    return byToken.extend(this.#core, readGrant(key, token), { ...readExtension(leaseMs, options), atLeast: true });
   }
 
   /**
@@ -139,7 +187,7 @@ class Client extends EventEmitter {
       hold.follow(signal);
       let result;
       try {
-        result = await work(new Lock(hold));
+        result = await refuseGenerator(work(new Lock(hold)));
       } catch (error) {
         // Much of Node wraps the reason of a signal: what was aborted because the lock is lost is to end with LOST.
         const { aborted, reason } = hold.signal;
@@ -206,6 +254,16 @@ function splitWork(rest) {
   const [options, work] = rest.length > 1 ? rest : [undefined, rest[0]];
   if (typeof work === "function") return [options, work];
   throw Object.assign(new TypeError(`work: ${String(work)}; a function that is given the lock`), { code: "INVALID_ARGUMENT" });
+}
+
+/**
+ * A generator's body runs only when it is iterated, which would be after the release.
+ *
+ * @param {any} returned by the work
+ */
+function refuseGenerator(returned) {
+  if (!["Generator", "AsyncGenerator"].includes(returned?.[Symbol.toStringTag])) return returned;
+  throw invalid("work", "a generator, which would run after the release; iterate it inside the work", TypeError);
 }
 
 module.exports = { Client };

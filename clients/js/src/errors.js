@@ -55,6 +55,12 @@ const lostError = (key, token, reason) =>
 /** @param {string} [what] */
 const closedError = (what) => new HoldfastError("CLOSED", `${what ? `${what}: ` : ""}the client is closed`);
 
+/**
+ * @param {string} key
+ * @param {string} node
+ */
+const tooOldError = (key, node) => new HoldfastError("SERVER", `"${key}": node ${node} is too old for extendAtLeast`, { key });
+
 /** The error codes of the protocol that mean more to a program than "refused". */
 const SERVER_CODES = new Map([
   [2, "UNAUTHORIZED"],
@@ -74,4 +80,4 @@ function serverError({ code = 0, message = "" }, key) {
   return new HoldfastError(SERVER_CODES.get(code) ?? "SERVER", `${about}${message} (server error ${code})`, details);
 }
 
-module.exports = { HoldfastError, lostError, closedError, serverError };
+module.exports = { HoldfastError, lostError, closedError, tooOldError, serverError };

@@ -2,7 +2,7 @@
 
 const { Binding } = require("./binding.js");
 const { Alarm, now } = require("./clock.js");
-const { HoldfastError, lostError } = require("./errors.js");
+const { HoldfastError, lostError, tooOldError } = require("./errors.js");
 const { Hints } = require("./hints.js");
 const { Lease } = require("./lease.js");
 const { Lock } = require("./lock.js");
@@ -291,18 +291,20 @@ class Hold {
   /**
    * @param {number} leaseMs
    * @param {AbortSignal | undefined} signal
+   * @param {{ atLeast?: boolean, until?: number }} how atLeast: never shorten; until: when to stop retrying
    */
-  async extend(leaseMs, signal) {
+  async extend(leaseMs, signal, { atLeast = false, until = Infinity } = {}) {
     if (!this.held) throw this.ended;
-    const trip = new Trip(this.#core, { signal, until: this.until, patient: true });
+    const trip = new Trip(this.#core, { signal, until: Math.min(this.until, until), patient: true });
     /** @type {boolean | undefined} */
     let shorten; // decided once, because the first try caps `until`
     try {
       await trip.repeat((connection) => {
         if (!this.held) throw this.ended;
-        shorten ??= now() + (leaseMs || connection.welcome.defaultLeaseMs || 0) < this.until;
+        if (atLeast && !connection.hasOptions) throw tooOldError(this.key, connection.name);
+        shorten ??= !atLeast && now() + (leaseMs || connection.welcome.defaultLeaseMs || 0) < this.until;
         const call = this.#sendExtension(connection, leaseMs, shorten);
-        trip.until = this.until;
+        trip.until = Math.min(this.until, until);
         return trip.response(connection, call);
       });
     } catch (error) {

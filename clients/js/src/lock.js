@@ -1,7 +1,7 @@
 "use strict";
 
 const { now } = require("./clock.js");
-const { readMs, readOptions, readSignal } = require("./options.js");
+const { readExtension } = require("./options.js");
 
 /** A lock that was granted. */
 class Lock {
@@ -37,8 +37,8 @@ class Lock {
    * @param {{ signal?: AbortSignal }} [options]
    */
   async extend(leaseMs, options) {
-    const { signal } = readOptions(options, ["signal"]);
-    await this.#hold.extend(readMs({ leaseMs }, "leaseMs", 0), readSignal({ signal }));
+    const extension = readExtension(leaseMs, options);
+    await this.#hold.extend(extension.leaseMs, extension.signal);
   }
 
   /** Gives the lock back; the next in line gets it at once. */

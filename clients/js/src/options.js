@@ -11,6 +11,11 @@ const MAX_AUTH_BYTES = 4096; // a hello with the longest owner stays well within
 const DAY_MS = 86_400_000;
 const U32 = 2 ** 32 - 1;
 
+const CLIENT_OPTIONS = [
+  "owner", "authToken", "tls", "reconnectMs", "releaseRetryMs", "pingIntervalMs", "pingTimeoutMs", "boundGraceMs",
+  "follow", "patience",
+];
+
 /** @typedef {{ host: string, port: number, name: string, ip?: string }} Address ip: the one of the host's to dial */
 
 /**
@@ -125,10 +130,7 @@ function readTicket({ ticket }) {
  * @returns {Settings}
  */
 function readClientOptions(addresses, given) {
-  const options = checkNames(given, [
-    "owner", "authToken", "tls", "reconnectMs", "releaseRetryMs", "pingIntervalMs", "pingTimeoutMs", "boundGraceMs",
-    "follow", "patience",
-  ]);
+  const options = checkNames(given, CLIENT_OPTIONS);
   const { tls = false, follow = "any" } = options;
   if (typeof tls !== "boolean" && (typeof tls !== "object" || tls === null)) {
     throw invalid("tls", `${show(tls)}; true, or the options of tls.connect`, TypeError);
@@ -207,6 +209,34 @@ function checkText(what, text, least, most) {
 }
 
 /**
+ * @param {unknown} key
+ * @returns {string}
+ */
+function readKey(key) {
+  if (typeof key !== "string") throw invalid("key", `${show(key)}; a string`, TypeError);
+  return checkText("key", key, 1, MAX_KEY_BYTES);
+}
+
+/**
+ * @param {unknown} key
+ * @param {unknown} token
+ * @returns {import("./bytoken.js").Grant}
+ */
+function readGrant(key, token) {
+  if (typeof token !== "number") throw invalid("token", `${show(token)}; a number`, TypeError);
+  if (!Number.isSafeInteger(token) || token < 1) throw invalid("token", `${token}; the token of a lock`);
+  return { key: readKey(key), token: BigInt(token) };
+}
+
+/**
+ * @param {number | undefined} leaseMs
+ * @param {unknown} options
+ */
+function readExtension(leaseMs, options) {
+  return { signal: readSignal(checkNames(options, ["signal"])), leaseMs: readMs({ leaseMs }, "leaseMs", 0) };
+}
+
+/**
  * One acquire as its caller wants it.
  *
  * @typedef {object} Order
@@ -225,14 +255,13 @@ function checkText(what, text, least, most) {
  */
 
 /**
- * @param {unknown} key
+ * @param {string} key
  * @param {unknown} given
  * @param {{ leading?: boolean }} how leading: extended by itself, without a longest hold unless one is given
  * @returns {Order}
  */
 function readAcquireOptions(key, given, { leading = false } = {}) {
-  if (typeof key !== "string") throw invalid("key", `${show(key)}; a string`, TypeError);
-  checkText("key", key, 1, MAX_KEY_BYTES);
+  readKey(key);
   const options = checkNames(given, [
     "leaseMs", "waitMs", "shared", "slots", "autoExtend", "maxHoldMs", "bound", "ticket", "signal", "onContended", "onLost",
   ]);
@@ -263,4 +292,7 @@ function readAcquireOptions(key, given, { leading = false } = {}) {
  */
 const readOptions = (options, known) => checkNames(options, known);
 
-module.exports = { invalid, readMs, readSignal, readClientOptions, parseAddress, readAcquireOptions, readOptions };
+module.exports = {
+  CLIENT_OPTIONS, DEFAULT_PORT, MAX_ADDRESSES, MAX_AUTH_BYTES,
+  invalid, readSignal, readClientOptions, parseAddress, readGrant, readExtension, readAcquireOptions, readOptions,
+};

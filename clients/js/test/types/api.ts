@@ -17,6 +17,7 @@ declare module "../../src/lock.js" {
 
 /** What is declared is there, and takes and returns what is declared. */
 export const there: declared.Client = new written.Client();
+export const fromEnv: typeof declared.Client.fromEnv = written.Client.fromEnv;
 
 /** What is there is declared. */
 export const complete: Record<keyof typeof written, unknown> = declared;

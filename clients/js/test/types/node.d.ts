@@ -24,6 +24,8 @@ declare module "node:dns" {
 declare module "node:tls" {
   import { Socket } from "node:net";
   export function connect(options: object): Socket;
+  export function createSecureContext(options: object): object;
+  export function checkServerIdentity(name: string, cert: object): Error | undefined;
 }
 
 declare module "node:events" {
@@ -41,7 +43,7 @@ declare module "node:crypto" {
 }
 
 declare module "node:fs" {
-  export function readFileSync(path: string, encoding: "utf8"): string;
+  export function readFileSync(path: string): Buffer;
 }
 
 declare module "node:os" {
@@ -57,7 +59,8 @@ interface Buffer extends Uint8Array {
   equals(other: Uint8Array): boolean;
   copy(to: Uint8Array, at: number): number;
   write(text: string, at: number): number;
-  toString(encoding?: "utf8", begin?: number, end?: number): string;
+  toString(encoding?: "utf8" | "utf16le", begin?: number, end?: number): string;
+  swap16(): this;
   readUInt16BE(at: number): number;
   readUInt32BE(at: number): number;
   readBigUInt64BE(at: number): bigint;
@@ -86,7 +89,7 @@ declare function setImmediate(callback: () => void): object;
 declare function clearImmediate(immediate: object | undefined): void;
 declare function queueMicrotask(callback: () => void): void;
 
-declare const process: { argv: string[]; pid: number; nextTick(callback: () => void): void };
+declare const process: { argv: string[]; env: Record<string, string | undefined>; pid: number; nextTick(callback: () => void): void };
 declare const performance: { now(): number };
 
 declare class AbortSignal {

@@ -1,0 +1,62 @@
+// Release and extension of a grant by key and token, whichever process acquired it. A grant that this client holds is
+// changed through its handles, so that their `held`, `remainingMs` and `signal` stay correct.
+
+"use strict";
+
+const { now } = require("./clock.js");
+const { lostError, tooOldError } = require("./errors.js");
+const { Trip } = require("./trip.js");
+const { AT_LEAST } = require("./wire.js");
+
+/** @typedef {import("./core.js").Core} Core */
+/** @typedef {{ key: string, token: bigint }} Grant */
+
+/**
+ * @param {Core} core
+ * @param {Grant} grant
+ */
+const handlesOf = (core, { key, token }) => core.handles(token).filter((hold) => hold.key === key);
+
+/**
+ * @param {Core} core
+ * @param {Grant} grant
+ */
+async function release(core, grant) {
+  const { key, token } = grant;
+  const [own, ...others] = handlesOf(core, grant);
+  for (const hold of others) hold.lose("denied");
+  if (own) return own.release();
+  // Named, because the grant may have a ticket that its user will send again: the release must not be repeated later.
+  const { held } = await core.release({ key, named: true }, token);
+  if (!held) throw lostError(key, Number(token), "denied");
+}
+
+/**
+ * @param {Core} core
+ * @param {Grant} grant
+ * @param {{ leaseMs: number, atLeast: boolean, signal: AbortSignal | undefined }} how
+ * @returns {Promise<number>} the lease in ms, counted from the call
+ */
+async function extend(core, grant, { leaseMs, atLeast, signal }) {
+  const { key, token } = grant;
+  const began = now();
+  const until = began + core.settings.releaseRetryMs;
+  const handles = handlesOf(core, grant);
+  if (handles.length > 0) {
+    await Promise.all(handles.map((hold) => hold.extend(leaseMs, signal, { atLeast, until })));
+    return Math.floor(Math.min(...handles.map((hold) => hold.until)) - began);
+  }
+  const trip = new Trip(core, { signal, until, patient: true });
+  try {
+    const reply = await trip.repeat((connection) => {
+      if (atLeast && !connection.hasOptions) throw tooOldError(key, connection.name);
+      return trip.response(connection, connection.send({ op: "E", key, token, leaseMs, options: atLeast ? AT_LEAST : 0 }, () => {}));
+    });
+    if (reply.status !== "E") throw lostError(key, Number(token), "denied");
+    return reply.leaseMs ?? 0;
+  } finally {
+    trip.end();
+  }
+}
+
+module.exports = { release, extend };

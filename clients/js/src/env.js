@@ -1,0 +1,148 @@
+// The client's settings from environment variables, read as the CLI reads them.
+
+"use strict";
+
+const { net, readFileSync, tls } = require("#node");
+const { DEFAULT_PORT, invalid, MAX_ADDRESSES, MAX_AUTH_BYTES, parseAddress } = require("./options.js");
+
+/** @typedef {Record<string, string | undefined>} Env */
+
+const LOOPBACK = "127.0.0.1";
+
+/** Removes surrounding white space, byte order marks and zero-width spaces. */
+const trim = (text = "") => text.replace(/^[\s\u0085\u200b]+|[\s\u0085\u200b]+$/g, "");
+
+/**
+ * Fills in what `given` leaves out. A variable that an option overrides is not read.
+ *
+ * @param {Env} env
+ * @param {Record<string, any>} given
+ * @returns {Record<string, any>}
+ */
+function withEnv(env, given) {
+  const { addresses = readAddresses(env), authToken = readAuthToken(env) } = given;
+  return { ...given, addresses, authToken, tls: readTls(env, given.tls) };
+}
+
+/**
+ * @param {Env} env
+ * @returns {string[] | undefined} undefined: the default
+ */
+function readAddresses(env) {
+  const list = trim(env.HOLDFAST_ADDRS);
+  if (!list) {
+    // The CLI would use these, and its locks would be on another server than the default one.
+    const other = ["HOLDFAST_HTTP_ADDRS", "HOLDFAST_ADDR"].find((name) => trim(env[name]));
+    if (other) throw invalid("HOLDFAST_ADDRS", `not set, and this client does not read ${other}`);
+    return undefined;
+  }
+  const names = new Set(list.split(/[,\s\u0085\u200b]/).filter(Boolean).map(readAddress));
+  if (names.size < 1 || names.size > MAX_ADDRESSES) throw invalid("HOLDFAST_ADDRS", `${names.size} addresses; 1 to ${MAX_ADDRESSES}`);
+  return [...names];
+}
+
+/**
+ * @param {string} entry HOST:PORT, HOST or PORT
+ * @returns {string} host:port
+ */
+function readAddress(entry) {
+  /** @param {string} problem */
+  const bad = (problem) => invalid("HOLDFAST_ADDRS", `${JSON.stringify(entry)} ${problem}`);
+  let text = entry.replace(/^tcp:\/\//, "").replace(/^:?(\d+)$/, `${LOOPBACK}:$1`);
+  if (net.isIP(text) === 6) {
+    if (net.isIP(text.replace(/:\d+$/, "")) && /:\d+$/.test(text)) throw bad("is ambiguous: write [IPv6]:PORT");
+    text = `[${text}]`;
+  }
+  const address = parseAddress(text, DEFAULT_PORT);
+  if (!address || !(net.isIP(address.host) || /^[\w.-]+$/.test(address.host))) throw bad("is not HOST:PORT, HOST or PORT");
+  return address.name;
+}
+
+/**
+ * @param {Env} env
+ * @returns {string} empty if there is none
+ */
+function readAuthToken(env) {
+  const literal = trim(env.HOLDFAST_AUTH_TOKEN);
+  const file = trim(env.HOLDFAST_AUTH_TOKEN_FILE);
+  if (literal && file) throw invalid("HOLDFAST_AUTH_TOKEN and HOLDFAST_AUTH_TOKEN_FILE", "both are set; unset one");
+  const name = file ? "HOLDFAST_AUTH_TOKEN_FILE" : "HOLDFAST_AUTH_TOKEN";
+  const token = file ? trim(readText(name, file)) : literal;
+  if (file && !token) throw invalid(name, "the file is empty");
+  if (Buffer.byteLength(token) > MAX_AUTH_BYTES) throw invalid(name, `the token is longer than ${MAX_AUTH_BYTES} bytes`);
+  return token;
+}
+
+/**
+ * Any of the variables turns TLS on, whatever HOLDFAST_TLS says. As with the CLI's flags, those that the option leaves out
+ * still apply.
+ *
+ * @param {Env} env
+ * @param {any} given the option
+ * @returns {unknown} the option
+ */
+function readTls(env, given) {
+  if (given !== undefined && given !== true && !(given && typeof given === "object")) return given; // false, or invalid
+  const { HOLDFAST_TLS_CA: caFile, HOLDFAST_TLS_SERVER_NAME: name } = env;
+  const options = given && given !== true ? { ...given } : {};
+  if (caFile) options.ca ??= readCa(caFile);
+  if (!options.cert && !options.key && !options.pfx) Object.assign(options, readKeyPair(env));
+  if (name && options.servername === undefined) {
+    // SNI cannot carry an IP address.
+    if (!net.isIP(name)) options.servername = name;
+    else options.checkServerIdentity ??= (/** @type {string} */ _, /** @type {object} */ cert) => tls.checkServerIdentity(name, cert);
+  }
+  return given || readSwitch(env.HOLDFAST_TLS) || Object.keys(options).length > 0 ? options : false;
+}
+
+/** @param {string | undefined} value of HOLDFAST_TLS */
+function readSwitch(value) {
+  if (/^(true|yes|on|1|t|y)$/i.test(trim(value))) return true;
+  if (!value || /^(false|no|off|0|f|n)$/i.test(trim(value))) return false;
+  throw invalid("HOLDFAST_TLS", `${JSON.stringify(value)}; true or false`);
+}
+
+/** @param {string} file */
+function readCa(file) {
+  const pem = readText("HOLDFAST_TLS_CA", file);
+  if (!pem.includes("-----BEGIN CERTIFICATE-----")) throw invalid("HOLDFAST_TLS_CA", "the file holds no PEM certificate");
+  return pem;
+}
+
+/**
+ * @param {Env} env
+ * @returns {{ cert?: string, key?: string }}
+ */
+function readKeyPair({ HOLDFAST_TLS_CERT: certFile, HOLDFAST_TLS_KEY: keyFile }) {
+  const both = "HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY";
+  if (!certFile && !keyFile) return {};
+  if (!certFile || !keyFile) throw invalid(both, "set both or neither");
+  const pair = { cert: readText("HOLDFAST_TLS_CERT", certFile), key: readText("HOLDFAST_TLS_KEY", keyFile) };
+  try {
+    tls.createSecureContext(pair);
+  } catch (error) {
+    throw invalid(both, `not a certificate and its key: ${/** @type {Error} */ (error).message}`);
+  }
+  return pair;
+}
+
+/**
+ * Reads UTF-8, or UTF-16 with a byte order mark, which Windows PowerShell writes. An error omits the file's name: the
+ * variable may hold the secret itself by mistake.
+ *
+ * @param {string} variable
+ * @param {string} file
+ */
+function readText(variable, file) {
+  let bytes;
+  try {
+    bytes = readFileSync(file);
+  } catch (error) {
+    throw invalid(variable, `the file cannot be read (${/** @type {any} */ (error).code})`);
+  }
+  const mark = bytes.length > 0 && bytes.length % 2 === 0 ? bytes.readUInt16BE(0) : 0;
+  if (mark === 0xfeff) bytes.swap16();
+  return bytes.toString(mark === 0xfeff || mark === 0xfffe ? "utf16le" : "utf8").replace(/^\ufeff/, "").replace(/\r\n?/g, "\n");
+}
+
+module.exports = { withEnv };
