@@ -30,7 +30,8 @@
 // the hello and a thousand requests before it reads its first reply.
 //
 //	op  name     key  flags  fields
-//	H   hello    no   –      version u16 = 1, auth str, owner str (at most 255 bytes), software str
+//	H   hello    no   –      version u16 = 1, auth str, owner str (at most 255 bytes), software str,
+//	                         optionally options u8
 //	A   acquire  yes  below  lease_ms u32, wait_ms u32, slots u16, ticket 16 bytes
 //	R   release  yes  –      token u64, optionally options u8
 //	E   extend   yes  –      token u64, lease_ms u32, optionally options u8
@@ -106,6 +107,7 @@
 //	M   no   moved: this node stops being the active; every      address str, node str
 //	         pending acquire is answered M
 //	W   yes  someone waits for a key held with CONTENDED         token u64, waiters u32
+//	N   no   the cluster's nodes, after a hello with OptionNodes  nodes str: see Reply.Nodes
 //
 // # Matching replies to requests
 //

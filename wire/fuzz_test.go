@@ -153,8 +153,10 @@ func FuzzReplyRoundTrip(f *testing.F) {
 			p.Token, p.Reason = token, Reason(letter)
 		case kindContended:
 			p.Token, p.Waiters = token, number
+		case kindNodes:
+			p.Nodes = text1
 		}
-		texts := len(p.Key) + len(p.Message) + len(p.Node) + len(p.Addr) + len(p.Software) + len(p.ActiveNode)
+		texts := len(p.Key) + len(p.Message) + len(p.Node) + len(p.Addr) + len(p.Software) + len(p.ActiveNode) + len(p.Nodes)
 		if texts+welcomeBytes <= maxBodyBytes {
 			checkReplyBack(t, &p)
 			return

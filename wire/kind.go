@@ -21,6 +21,7 @@ const (
 	kindLost
 	kindMovedPush
 	kindContended
+	kindNodes
 	kindUnknownPush // to be ignored
 	numKinds
 )
@@ -49,6 +50,7 @@ var kinds = [numKinds]struct {
 	kindLost:           {"lost", 8 + 1},
 	kindMovedPush:      {"node moved", 2 + 2},
 	kindContended:      {"contended", 8 + 4},
+	kindNodes:          {"nodes", 2},
 	kindUnknownPush:    {"unknown push", 0},
 }
 
@@ -122,6 +124,8 @@ func pushKind(op Op) kind {
 		return kindMovedPush
 	case OpContended:
 		return kindContended
+	case OpNodes:
+		return kindNodes
 	}
 	return kindUnknownPush
 }

@@ -29,6 +29,8 @@ func (o Op) String() string {
 		return "moved"
 	case OpContended:
 		return "contended"
+	case OpNodes:
+		return "nodes"
 	}
 	return fmt.Sprintf("op 0x%02x", byte(o))
 }
@@ -154,6 +156,8 @@ func (r Reply) String() string {
 		b = fmt.Appendf(b, " token=%d reason=%v", r.Token, r.Reason)
 	case kindContended:
 		b = fmt.Appendf(b, " token=%d waiters=%d", r.Token, r.Waiters)
+	case kindNodes:
+		b = fmt.Appendf(b, " nodes=%q", r.Nodes)
 	case kindMoved, kindMovedPush:
 		b = fmt.Appendf(b, " addr=%q node=%q", r.Addr, r.Node)
 		if r.InDoubt {

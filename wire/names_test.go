@@ -9,7 +9,7 @@ import (
 // Every constant has a name of its own; anything else shows its number.
 func TestNames(t *testing.T) {
 	for _, group := range [][]fmt.Stringer{
-		{OpHello, OpAcquire, OpRelease, OpExtend, OpCancel, OpPing, OpError, OpLost, OpMoved, OpContended},
+		{OpHello, OpAcquire, OpRelease, OpExtend, OpCancel, OpPing, OpError, OpLost, OpMoved, OpContended, OpNodes},
 		{CodeMalformed, CodeUnauthenticated, CodeNotAllowed, CodeBadArgument, CodeLimit, CodeUnavailable, CodeMismatch, CodeInternal},
 		{ReasonExpired, ReasonForced, ReasonSuperseded},
 		{RoleActive, RoleStandby, RoleJoining},

@@ -27,6 +27,11 @@ func AppendReply(dst []byte, r *Reply) []byte {
 		binary.BigEndian.PutUint64(f, r.Token)
 		binary.BigEndian.PutUint32(f[8:], r.Waiters)
 		return all
+	case kindNodes:
+		nodes := cut(r.Nodes, maxBodyBytes-len(r.Key)-2)
+		all, f := appendReply(dst, r, 2+len(nodes))
+		putStr(f, nodes)
+		return all
 	case kindError:
 		return appendError(dst, r)
 	case kindMoved, kindMovedPush:
@@ -151,6 +156,9 @@ func (r *Reply) decodeFields(k kind, f []byte) (ok bool) {
 	case kindContended:
 		r.Token = binary.BigEndian.Uint64(f)
 		r.Waiters = binary.BigEndian.Uint32(f[8:])
+	case kindNodes:
+		r.Nodes, _, ok = takeStr(f)
+		return ok
 	case kindError:
 		r.Code = Code(binary.BigEndian.Uint16(f))
 		r.Message, _, ok = takeStr(f[2:])

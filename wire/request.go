@@ -64,7 +64,11 @@ func AppendRequest(dst []byte, r *Request) []byte {
 }
 
 func (r *Request) helloBytes() int {
-	return 2 + 2 + len(r.Auth) + 2 + len(r.Owner) + 2 + len(r.Software)
+	size := 2 + 2 + len(r.Auth) + 2 + len(r.Owner) + 2 + len(r.Software)
+	if r.Options != 0 {
+		size++
+	}
+	return size
 }
 
 func appendHello(dst []byte, r *Request) []byte {
@@ -72,7 +76,9 @@ func appendHello(dst []byte, r *Request) []byte {
 	binary.BigEndian.PutUint16(f, r.Version)
 	f = putStr(f[2:], r.Auth)
 	f = putStr(f, r.Owner)
-	putStr(f, r.Software)
+	if f = putStr(f, r.Software); r.Options != 0 {
+		f[0] = byte(r.Options)
+	}
 	return all
 }
 
@@ -157,5 +163,6 @@ func (r *Request) decodeHello(b, f []byte) error {
 			return headerFault(b, nil, "%s: the frame ends before it does", str.name)
 		}
 	}
+	r.Options = optionsIn(f)
 	return nil
 }

@@ -43,6 +43,7 @@ type fields struct {
 	MaxLeaseMS     *uint32   `json:"max_lease_ms,omitempty"`
 	Software       *string   `json:"software,omitempty"`
 	ActiveNode     *string   `json:"active_node,omitempty"`
+	Nodes          *string   `json:"nodes,omitempty"`
 	HTTP           *string   `json:"http,omitempty"`
 	Features       *Features `json:"features,omitempty"`
 	GraceMS        *uint32   `json:"grace_ms,omitempty"`
@@ -139,6 +140,8 @@ func replyFields(r *Reply) *fields {
 		f.Token, f.Reason = &r.Token, letter(r.Reason)
 	case kindContended:
 		f.Token, f.Waiters = &r.Token, &r.Waiters
+	case kindNodes:
+		f.Nodes = str(r.Nodes)
 	}
 	return f
 }
@@ -148,7 +151,10 @@ func (f *fields) reply() *Reply {
 	if addr == nil {
 		addr = f.Address
 	}
-	var http []byte
+	var http, nodes []byte
+	if f.Nodes != nil {
+		nodes = bytesOf(f.Nodes)
+	}
 	if val(f.HTTP) != "" {
 		http = bytesOf(f.HTTP)
 	}
@@ -159,6 +165,6 @@ func (f *fields) reply() *Reply {
 		Version: val(f.Version), Role: Role(byteOf(f.Role)), MaxKey: val(f.MaxKey),
 		DefaultLeaseMS: val(f.DefaultLeaseMS), MaxLeaseMS: val(f.MaxLeaseMS),
 		Software: bytesOf(f.Software), ActiveNode: bytesOf(f.ActiveNode),
-		HTTP: http, Features: val(f.Features), GraceMS: val(f.GraceMS),
+		Nodes: nodes, HTTP: http, Features: val(f.Features), GraceMS: val(f.GraceMS),
 	}
 }

@@ -29,7 +29,7 @@ const (
 type Op byte
 
 // Requests are H, A, R, E, C and P; X answers a frame whose header could not
-// be read; L, M and W are pushed by the server.
+// be read; L, M, N and W are pushed by the server.
 const (
 	OpHello     Op = 'H'
 	OpAcquire   Op = 'A'
@@ -41,6 +41,7 @@ const (
 	OpLost      Op = 'L'
 	OpMoved     Op = 'M'
 	OpContended Op = 'W'
+	OpNodes     Op = 'N'
 )
 
 // Status is the outcome in a reply.
@@ -74,13 +75,15 @@ const (
 	flagsKnown    Flags = 31
 )
 
-// Options are the bits of the optional byte after the fields of an extend or a release.
-// A node without FeatureOptions ignores them, and every node ignores unknown bits.
+// Options are the bits of the optional byte after the fields of a hello, an extend or
+// a release. A node without FeatureOptions ignores them, and every node ignores unknown
+// bits.
 type Options byte
 
 const (
 	OptionAtLeast     Options = 1 // extend: never shorten the lease
 	OptionConditional Options = 2 // release: only if no other request was told of the grant
+	OptionNodes       Options = 4 // hello: push the cluster's nodes, now and when they change
 )
 
 // Features are the bits of a welcome. They describe one node, so a client relies on
@@ -138,7 +141,7 @@ func (t Ticket) IsZero() bool { return t == Ticket{} }
 type Request struct {
 	Op      Op
 	Flags   Flags
-	Options Options // release and extend
+	Options Options // hello, release and extend
 	ID      uint32  // 0 = ordered mode
 	Key     []byte  // after Decode it points into the decoded buffer
 
@@ -179,6 +182,9 @@ type Reply struct {
 	// InDoubt marks a moved reply to a request that the node executed but could not
 	// commit: it may still take effect. Older nodes do not send it.
 	InDoubt bool
+
+	// Nodes, in a nodes push, lists the cluster as NAME=HOST:PORT, separated by spaces.
+	Nodes []byte
 
 	// Welcome.
 	Version        uint16

@@ -21,6 +21,7 @@ type Server struct {
 	Auth       string        // required in the hello, if not empty
 	Features   wire.Features // of the welcome; without them it is an older node
 	GraceMS    uint32
+	Nodes      string        // pushed after the welcome to a client that asks, if not empty
 	Latency    time.Duration // of each direction
 
 	// Hook sees each request first; true means that it has dealt with it. It is
@@ -245,6 +246,9 @@ func (c *Conn) Answer(r *wire.Request) {
 			ActiveNode: []byte(activeNode), MaxKey: wire.MaxKeyBytes, DefaultLeaseMS: 30_000, MaxLeaseMS: 86_400_000,
 			Software: []byte("fake"), Features: s.Features, GraceMS: s.GraceMS,
 		})
+		if s.Nodes != "" && r.Options&wire.OptionNodes != 0 {
+			c.Send(wire.Reply{Op: wire.OpNodes, Nodes: []byte(s.Nodes)})
+		}
 	case r.Op == wire.OpPing:
 		c.Reply(r, wire.Reply{Status: wire.StatusPong})
 	case r.Op == wire.OpCancel:

@@ -42,6 +42,9 @@ type conn struct {
 	room     int                   // acquires that may be made before pending has to be looked at
 	last     []byte                // what is written when the connection ends
 
+	wantsNodes bool    // the hello had wire.OptionNodes
+	nodes      *string // the list that was pushed last
+
 	// Set by anyone.
 	ending atomic.Uint32               // why the connection ends: the first reason given
 	killed atomic.Bool                 // nothing is waited for any more
@@ -120,8 +123,18 @@ func (c *conn) work(b *batch) ending {
 	if why := c.consume(b); why != goesOn {
 		return why
 	}
+	c.pushNodes()
 	c.Flush()
 	return c.outputEnding()
+}
+
+// pushNodes sends the cluster's addresses to a client that asked for them, if they have
+// changed. An idle client gets them with the response to its next ping.
+func (c *conn) pushNodes() {
+	if list := c.srv.cfg.Node.NativeAddrs(); c.wantsNodes && list != c.nodes {
+		c.nodes = list
+		c.answer(&wire.Reply{Op: wire.OpNodes, Nodes: []byte(*list)})
+	}
 }
 
 // readEnding is why a read ended.

@@ -75,6 +75,7 @@ func (c *conn) open(r *wire.Request, caller *auth.Caller) {
 	hello := welcome(&st, active, c.srv.cfg.Software, r.ID)
 	hello.HTTP = []byte(c.srv.cfg.HTTP)
 	c.answer(hello)
+	c.wantsNodes = r.Options&wire.OptionNodes != 0
 	c.room = c.srv.cfg.MaxPending
 	c.software = unique.Make(string(r.Software))
 	c.sess = c.srv.cfg.Node.OpenFor(caller, locks.Origin{

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"holdfast/internal/locks"
@@ -27,6 +28,28 @@ type ActiveNode struct {
 // Active says where requests should go. It takes no lock: the answer is that
 // of the last change.
 func (n *Node) Active() ActiveNode { return *n.active.Load() }
+
+// NativeAddrs lists this node and every peer that it has been linked to since its start,
+// as NAME=HOST:PORT separated by spaces. It is nil until there is such a peer. It takes no
+// lock, and the pointer changes only when the list does.
+func (n *Node) NativeAddrs() *string { return n.nodes.Load() }
+
+func (n *Node) publishNativeAddrsLocked() {
+	var entries []string
+	for rank, name := range n.cluster.Machine.Names {
+		addr := n.peers[rank].native
+		if replica.Rank(rank) == n.self {
+			addr = n.cfg.Native
+		}
+		if addr != "" {
+			entries = append(entries, name+"="+addr)
+		}
+	}
+	list := strings.Join(entries, " ")
+	if old := n.nodes.Load(); old == nil || *old != list {
+		n.nodes.Store(&list)
+	}
+}
 
 // Member is one node of the cluster, as this one sees it.
 type Member struct {

@@ -112,6 +112,7 @@ type Node struct {
 	links  Links // set before Run
 	active atomic.Pointer[ActiveNode]
 	stands atomic.Pointer[place]
+	nodes  atomic.Pointer[string] // see NativeAddrs
 
 	mu       sync.Mutex // guards what follows
 	table    *locks.Table
