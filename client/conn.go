@@ -232,7 +232,10 @@ func (n *conn) match(b []byte, now instant) (used int, more bool, err error) {
 			n.closeBinding()
 		}
 		if r.Status == wire.StatusPush {
-			n.pushes = append(n.pushes, push{op: r.Op, token: r.Token, reason: r.Reason, waiters: r.Waiters, addr: string(r.Addr), node: string(r.Node)})
+			n.pushes = append(n.pushes, push{
+				op: r.Op, token: r.Token, reason: r.Reason, waiters: r.Waiters,
+				addr: string(r.Addr), node: string(r.Node), nodes: string(r.Nodes),
+			})
 		} else if err := n.answerLocked(&r); err != nil {
 			return used, false, err
 		}

@@ -75,8 +75,7 @@ func (s *discovery) ring(now instant) (again instant) {
 		c.mu.Unlock()
 		return 0
 	}
-	c.scoutNamesLocked(now)
-	c.scoutBalancersLocked(now)
+	c.scoutLocked(now, 0)
 	ask, doubt := c.toAskLocked(now)
 	again = now.add(s.pauses.next())
 	c.mu.Unlock()

@@ -190,7 +190,7 @@ func (n *conn) hello() error {
 	cfg := &n.c.cfg
 	sent := n.c.clock.now()
 	if _, err := n.nc.Write(wire.AppendRequest(nil, &wire.Request{
-		Op: wire.OpHello, ID: wire.HelloID, Version: wire.Version,
+		Op: wire.OpHello, ID: wire.HelloID, Version: wire.Version, Options: wire.OptionNodes,
 		Auth: []byte(cfg.auth), Owner: []byte(cfg.owner), Software: []byte(software),
 	})); err != nil {
 		return err

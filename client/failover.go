@@ -42,7 +42,7 @@ func (c *Client) successors(n *conn) (others []*conn, found bool) {
 	if c.active != n.name() {
 		return nil, true
 	}
-	c.scoutNamesLocked(c.clock.now())
+	c.scoutLocked(c.clock.now(), seekEvery)
 	for _, m := range c.endpoints {
 		if m.conn != nil && m.conn.name() != c.active {
 			others = append(others, m.conn)

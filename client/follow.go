@@ -1,9 +1,6 @@
 package client
 
-import (
-	"net"
-	"time"
-)
+import "time"
 
 // Where nodes say that the active is.
 
@@ -15,9 +12,9 @@ const maxFollowed = 8
 // in a circle are left to the discovery.
 const maxHops = 3
 
-// leadToLocked makes the node at addr, called node, the active if it is
-// connected, and otherwise has it dialled. Of two ways to the same node a
-// configured one is preferred: addr may be meant for another network.
+// leadToLocked makes the node at addr, called node, the active if it is connected.
+// Otherwise it dials both addr and the address where the node was last seen: addr may be
+// meant for another network, or the node may have moved.
 func (c *Client) leadToLocked(addr, node string) {
 	m := c.findLocked(addr, node)
 	switch {
@@ -30,6 +27,7 @@ func (c *Client) leadToLocked(addr, node string) {
 	case m.conn != nil: // perhaps a circle: the discovery finds out
 	default:
 		m.dialNow()
+		c.followLocked(addr)
 	}
 }
 
@@ -69,10 +67,7 @@ func (c *Client) findLocked(addr, node string) (best *endpoint) {
 
 // followLocked opens a connection to an address that a node has named.
 func (c *Client) followLocked(addr string) {
-	if c.down || c.cfg.follow == FollowConfigured || len(c.endpoints)-c.configured-c.scoutsLocked() >= maxFollowed {
-		return
-	}
-	if _, _, err := net.SplitHostPort(addr); err != nil || len(addr) > maxAddrBytes {
+	if c.down || !isDialable(addr) || !c.mayDialLocked(addr) || len(c.endpoints)-c.configured-c.scoutsLocked() >= maxFollowed {
 		return
 	}
 	if until, known := c.unreachable[addr]; known && c.clock.now() < until {
@@ -80,9 +75,6 @@ func (c *Client) followLocked(addr string) {
 	}
 	c.startLocked(&endpoint{c: c, addr: addr, followed: true, kick: make(chan struct{}, 1)})
 }
-
-// maxAddrBytes is the longest host name with a port.
-const maxAddrBytes = 253 + 6
 
 // removeFollowed takes a followed endpoint out once it has ended. An address
 // that was dialled in vain is not dialled again at once, whoever names it.

@@ -84,7 +84,7 @@ type Counters struct {
 type ConnStatus struct {
 	Addr      string
 	Node      string // the node last seen at this address, if any
-	Followed  bool   // an extra connection: from a redirect, a DNS name or a load balancer
+	Followed  bool   // an extra connection: from a redirect, the cluster's node list, a DNS name or a load balancer
 	Connected bool
 	Standby   bool      // connected, and known not to be the active
 	Since     time.Time // when that began; zero if nothing has happened yet

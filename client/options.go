@@ -24,11 +24,12 @@ type Option func(*config)
 // Dialer opens a connection, as net.Dialer.DialContext does; network is "tcp".
 type Dialer func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// Follow selects the redirects that a client follows.
+// Follow selects which addresses a client dials besides the configured ones.
 type Follow uint8
 
 const (
-	// FollowAny dials any address that a node names (the default).
+	// FollowAny dials any address that a node names, in a redirect or as a member of
+	// the cluster (the default).
 	FollowAny Follow = iota
 	// FollowConfigured goes to configured addresses only, so that the auth
 	// token is never sent anywhere else.
@@ -139,7 +140,8 @@ func WithLogger(log *slog.Logger) Option { return func(c *config) { c.log = log 
 // once: it must return soon, and must neither panic nor call the Client.
 func WithObserver(observe func(Event)) Option { return func(c *config) { c.observe = observe } }
 
-// WithFollow selects the redirects that the client follows. Default: FollowAny.
+// WithFollow selects which addresses the client dials besides the configured ones.
+// Default: FollowAny.
 func WithFollow(f Follow) Option { return func(c *config) { c.follow = f } }
 
 // WithPatience makes an acquire that has neither a deadline nor WithWait keep trying
@@ -187,7 +189,7 @@ const maxDuration = 24 * time.Hour
 
 func (c *config) addressProblems() (problems []error) {
 	if len(c.addrs) == 0 || len(c.addrs) > maxAddrs {
-		problems = append(problems, fmt.Errorf("addresses: %d; 1 to %d", len(c.addrs), maxAddrs))
+		problems = append(problems, fmt.Errorf("addresses: %d; 1 to %d (NewFromEnv reads them from HOLDFAST_ADDRS)", len(c.addrs), maxAddrs))
 	}
 	seen := make(map[string]bool)
 	for _, addr := range c.addrs {

@@ -9,6 +9,7 @@ type push struct {
 	reason     wire.Reason
 	waiters    uint32
 	addr, node string
+	nodes      string
 }
 
 // pushed acts on what a node said by itself. Pushes that this client does not
@@ -31,6 +32,8 @@ func (c *Client) pushed(n *conn, p *push) {
 	case wire.OpMoved:
 		n.forgetLast()
 		c.moved(n, p.addr, p.node)
+	case wire.OpNodes:
+		c.setNodes(p.nodes)
 	}
 }
 

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// One configured address may stand for several nodes: a DNS name with an address
-// per node, or a TCP load balancer. Scouts are the extra connections that reach
-// those nodes. They disturb no existing connection, their failures are not
+// Scouts are extra connections to the nodes that the configured ones do not reach: the
+// other addresses of a DNS name, the nodes behind a TCP load balancer, and the nodes that
+// the cluster reports. They disturb no existing connection, their failures are not
 // reported, and they are not redialled: discovery starts new ones as needed.
 
 const (
@@ -24,6 +24,42 @@ type scouting struct {
 	lookedUp  instant         // when the last lookups began; 0 = never
 	untried   int             // lookups and scouts from the client's start that are still in flight
 	unlisted  bool            // the node last named as active has not been seen at a configured address
+
+	nodes        []clusterNode // as last reported; empty from older nodes and single ones
+	nodesDialled instant
+}
+
+// scoutLocked looks for more ways to the active node, which is unknown or silent. A
+// suspected balancer that has answered before is dialled, unless that was done within the
+// given time.
+func (c *Client) scoutLocked(now instant, every time.Duration) {
+	c.scoutNamesLocked(now)
+	c.scoutNodesLocked(now)
+	suspected := c.scouting.unlisted || c.missesNodesLocked()
+	for _, e := range c.endpoints[:len(c.cfg.addrs)] {
+		due := e.node != "" && now.sub(e.dialled) >= every
+		if !suspected { // a standby may still hide a balancer; wait longer than a failover takes, to spare it
+			due = c.active == "" && e.conn != nil && now.sub(max(e.dialled, c.served)) >= c.cfg.reconnect
+		}
+		if due {
+			e.dialled = now
+			c.startScoutLocked(e.addr, "", false)
+		}
+	}
+}
+
+// scoutNodesLocked dials the reported nodes that have no connection.
+func (c *Client) scoutNodesLocked(now instant) {
+	s := &c.scouting
+	if s.nodesDialled != 0 && now.sub(s.nodesDialled) < minKick {
+		return
+	}
+	s.nodesDialled = now
+	for _, node := range s.nodes {
+		if !c.connectedLocked(node.name) && c.mayDialLocked(node.addr) {
+			c.startScoutLocked(node.addr, "", false)
+		}
+	}
 }
 
 // scoutNamesLocked resolves the configured names and dials each of their addresses.
@@ -63,22 +99,6 @@ func (c *Client) scoutName(addr, host, port string, initial bool) {
 		target := net.JoinHostPort(ip.Unmap().String(), port)
 		if !slices.ContainsFunc(c.endpoints, func(m *endpoint) bool { return m.target == target }) {
 			c.startScoutLocked(addr, target, initial)
-		}
-	}
-}
-
-// scoutBalancersLocked redials configured addresses that lead to a standby: a
-// balancer may send the next connection to the active node. Without a sign of a
-// balancer it waits longer than a failover takes, to spare the standbys.
-func (c *Client) scoutBalancersLocked(now instant) {
-	every := c.cfg.reconnect
-	if c.scouting.unlisted {
-		every = minKick
-	}
-	for _, m := range c.endpoints[:c.configured] {
-		if m.conn != nil && now.sub(max(m.dialled, c.served)) >= every {
-			m.dialled = now
-			c.startScoutLocked(m.addr, "", false)
 		}
 	}
 }

@@ -1,0 +1,56 @@
+package client
+
+import (
+	"net"
+	"slices"
+	"strings"
+)
+
+// maxNodes is the size of the largest cluster.
+const maxNodes = 8
+
+// clusterNode is a node as the cluster reports it.
+type clusterNode struct{ name, addr string }
+
+// setNodes takes the list of a nodes push. It skips entries that it cannot read.
+func (c *Client) setNodes(list string) {
+	var nodes []clusterNode
+	for entry := range strings.FieldsSeq(list) {
+		if name, addr, _ := strings.Cut(entry, "="); name != "" && isDialable(addr) && len(nodes) < maxNodes {
+			nodes = append(nodes, clusterNode{name, addr})
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.scouting.nodes = nodes
+}
+
+// maxAddrBytes is the longest host name with a port.
+const maxAddrBytes = 253 + 6
+
+func isDialable(addr string) bool {
+	_, _, err := net.SplitHostPort(addr)
+	return err == nil && len(addr) <= maxAddrBytes
+}
+
+// mayDialLocked reports whether to open a connection to an address that a node has named.
+func (c *Client) mayDialLocked(addr string) bool {
+	return c.cfg.follow == FollowAny && !slices.ContainsFunc(c.endpoints, func(e *endpoint) bool { return e.addr == addr })
+}
+
+// missesNodesLocked reports whether the cluster has nodes that no known address leads to.
+// A configured address that has never answered is assumed to lead to one of them.
+func (c *Client) missesNodesLocked() bool {
+	missing := 0
+	for _, node := range c.scouting.nodes {
+		if !slices.ContainsFunc(c.endpoints, func(e *endpoint) bool { return e.node == node.name }) {
+			missing++
+		}
+	}
+	for _, e := range c.endpoints[:c.configured] {
+		if e.node == "" {
+			missing--
+		}
+	}
+	return missing > 0
+}

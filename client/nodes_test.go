@@ -1,0 +1,195 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/internal/fakeserver"
+	"holdfast/wire"
+)
+
+// listNodes makes the nodes report the cluster, with the prefix before each host name.
+func (b *bed) listNodes(prefix string) {
+	var list []string
+	for _, s := range b.nodes {
+		list = append(list, s.Node+"="+prefix+s.Node+":7620")
+	}
+	b.upgrade()
+	for _, s := range b.nodes {
+		s.Nodes = strings.Join(list, " ")
+	}
+}
+
+// failures make n1 fail and, once that has been detected, n2 take over.
+var failures = map[string]func(b *bed){
+	"crash": func(b *bed) {
+		b.net.Set("n1:7620", fakeserver.Refusing)
+		b.nodes[0].CutAll()
+		b.activate(1)
+	},
+	"silence": func(b *bed) {
+		b.net.Set("n1:7620", fakeserver.Deaf)
+		b.nodes[0].Vanish()
+		time.Sleep(time.Second)
+		b.activate(1)
+	},
+}
+
+// activate makes node i the active one for all but n1.
+func (b *bed) activate(i int) {
+	for _, s := range b.nodes[1:] {
+		s.SetRole(wire.RoleStandby, b.addrs()[i], b.nodes[i].Node)
+	}
+	b.nodes[i].SetRole(wire.RoleActive, "", "")
+}
+
+func (b *bed) dialsOf(addr string) (count int) {
+	for _, d := range b.net.Dials() {
+		if d.Addr == addr {
+			count++
+		}
+	}
+	return count
+}
+
+func TestNodeReturnsAtNewAddress(t *testing.T) {
+	for _, old := range []fakeserver.Mode{fakeserver.Refusing, fakeserver.Dropping} {
+		inBubble(t, 3, func(b *bed) {
+			b.dial()
+			l := b.acquire("jobs", WithLease(3*time.Second), WithAutoExtend())
+			b.net.Set("n1:7620", old)
+			b.nodes[0].CutAll()
+			b.activate(1)
+			time.Sleep(10 * time.Second)
+
+			b.net.Add("new:7620", b.nodes[0])
+			b.nodes[1].Demote("new:7620", "n1")
+			b.nodes[2].Demote("new:7620", "n1")
+			time.Sleep(10 * time.Second)
+			b.release(l)
+		})
+	}
+}
+
+func TestOneAddressSurvivesItsNode(t *testing.T) {
+	for name, fail := range failures {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 3, func(b *bed) {
+				b.listNodes("")
+				b.c = b.client([]string{"n1"})
+				l := b.acquire("jobs", WithLease(3*time.Second), WithAutoExtend())
+				time.Sleep(time.Minute - time.Millisecond) // just before an extension
+				if dials := b.dialsOf("n2:7620"); dials > 0 {
+					b.Errorf("n2 was dialled %d times while n1 served", dials)
+				}
+				fail(b)
+				time.Sleep(time.Minute)
+				b.release(l)
+			})
+		})
+	}
+}
+
+func TestFollowConfiguredDialsNoListedNode(t *testing.T) {
+	inBubble(t, 3, func(b *bed) {
+		b.listNodes("")
+		b.c = b.client([]string{"n1"}, WithFollow(FollowConfigured))
+		b.release(b.acquire("jobs"))
+		failures["crash"](b)
+		_, err := b.c.Acquire(b.Context(), "jobs")
+		b.is(err, ErrNoActive)
+		if dials := b.dialsOf("n2:7620") + b.dialsOf("n3:7620"); dials > 0 {
+			b.Errorf("%d dials of addresses that were not configured", dials)
+		}
+	})
+}
+
+// The nodes advertise addresses that the client cannot reach. The balancer routes to the
+// failed node for a third of the lease.
+func TestLeaseSurvivesBehindBalancer(t *testing.T) {
+	leases := map[string][]time.Duration{
+		"crash":   {300 * time.Millisecond, time.Second, 3 * time.Second, 9 * time.Second},
+		"silence": {3 * time.Second, 6 * time.Second, 12 * time.Second, 30 * time.Second},
+	}
+	routes := map[string][2][]string{ // before and after the balancer has noticed
+		"to the active": {{"n1"}, {"n2"}},
+		"round robin":   {{"n1", "n3", "n2"}, {"n3", "n2"}},
+	}
+	for failure, fail := range failures {
+		for name, route := range routes {
+			for _, lease := range leases[failure] {
+				t.Run(fmt.Sprint(failure, "/", name, "/", lease), func(t *testing.T) {
+					inBubble(t, 3, func(b *bed) { surviveBehindBalancer(b, route, lease, fail) })
+				})
+			}
+		}
+	}
+}
+
+func surviveBehindBalancer(b *bed, route [2][]string, lease time.Duration, fail func(*bed)) {
+	b.listNodes("private-")
+	var turn, noticed atomic.Int32
+	b.c = b.client([]string{"balancer"}, WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr != "balancer:7620" {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
+		to := route[noticed.Load()]
+		return b.net.Dial(ctx, network, to[int(turn.Add(1)-1)%len(to)]+":7620")
+	}))
+	l := b.acquire("jobs", WithLease(lease), WithAutoExtend())
+	time.Sleep(10*lease - time.Millisecond) // just before an extension
+	time.AfterFunc(lease/3, func() { noticed.Store(1) })
+	fail(b)
+	time.Sleep(10*lease + connectTimeout)
+	b.release(l)
+	if conns := b.c.Status().Conns; len(conns) > 5 {
+		b.Errorf("connections pile up: %+v", conns)
+	}
+}
+
+// A client with every node's address has no reason to suspect a balancer, even if a node
+// has been down all along.
+func TestFullListDialsNoStandbyDuringFailover(t *testing.T) {
+	inBubble(t, 4, func(b *bed) {
+		b.listNodes("")
+		b.net.Set("n4:7620", fakeserver.Refusing)
+		b.dial()
+		l := b.acquire("jobs", WithLease(3*time.Second), WithAutoExtend())
+		time.Sleep(time.Minute - time.Millisecond)
+		failures["silence"](b)
+		time.Sleep(time.Minute)
+		b.release(l)
+		if dials := b.dialsOf("n2:7620") + b.dialsOf("n3:7620"); dials != 2 {
+			b.Errorf("%d dials of two standbys", dials)
+		}
+	})
+}
+
+func TestNodeListIsBounded(t *testing.T) {
+	inBubble(t, 1, func(b *bed) {
+		b.nodes[0].Nodes = "n1=n1:7620 nameless:7620 portless=host =empty:7620"
+		for i := range 100 {
+			b.nodes[0].Nodes += fmt.Sprintf(" m%d=m%d:7620", i, i)
+		}
+		b.dial()
+		b.net.Set("n1:7620", fakeserver.Refusing)
+		b.nodes[0].CutAll()
+		synctest.Wait()
+		_, err := b.c.Acquire(b.Context(), "jobs")
+		b.is(err, ErrNoActive)
+		dialled := map[string]bool{}
+		for _, d := range b.net.Dials() {
+			dialled[d.Addr] = true
+		}
+		if len(dialled) != maxNodes || !dialled["m6:7620"] {
+			b.Errorf("dialled %v", dialled)
+		}
+	})
+}
