@@ -16,7 +16,8 @@ import (
 //
 // Element i of the result is the lock on keys[i]. The keys must be distinct. After a
 // wait, up to a third of a lease may have passed. Options and errors are those of
-// Acquire, except that WithTicket is not allowed.
+// Acquire, except that WithTicket is not allowed. A call that fails has released the
+// keys it got, unless no node responds for a second; then that goes on in the background.
 func (c *Client) AcquireAll(ctx context.Context, keys []string, opts ...AcquireOption) (Locks, error) {
 	s := series{c: c, ctx: ctx, keys: keys, spec: spec{patient: c.cfg.patient}}
 	if err := s.spec.setAll(keys, opts); err != nil {
@@ -28,7 +29,11 @@ func (c *Client) AcquireAll(ctx context.Context, keys []string, opts ...AcquireO
 	if err := checkDistinct(keys); err != nil {
 		return nil, err
 	}
-	return s.run()
+	locks, err := s.run()
+	if err != nil {
+		c.awaitRollback(keys)
+	}
+	return locks, err
 }
 
 // checkDistinct refuses a key that is there twice: it would wait for itself.

@@ -223,7 +223,7 @@ func TestAcquireAllClosed(t *testing.T) {
 		synctest.Wait()
 		began := time.Now()
 		b.c.Close()
-		b.took(began, 0, closeTime)
+		b.took(began, 0, cleanupWait)
 		b.is(<-done, ErrClosed)
 	})
 }
@@ -369,4 +369,58 @@ func TestBatchReturnsNoExpiredLock(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestFailedBatchHasReleasedItsKeys(t *testing.T) {
+	const latency = 10 * time.Millisecond
+	keys := []string{"a", "b", "c"}
+	within := func(b *bed, d time.Duration) context.Context {
+		ctx, cancel := context.WithCancel(b.Context())
+		time.AfterFunc(d, cancel)
+		return ctx
+	}
+	for name, call := range map[string]func(b *bed) (Locks, error){
+		"wait over": func(b *bed) (Locks, error) { return b.c.AcquireAll(b.Context(), keys, WithWait(time.Second)) },
+		"cancelled": func(b *bed) (Locks, error) { return b.c.AcquireAll(within(b, time.Second), keys) },
+		"cancelled before the grants arrive": func(b *bed) (Locks, error) {
+			return b.c.TryAcquireEach(within(b, latency*3/2), keys)
+		},
+		"refused": func(b *bed) (Locks, error) {
+			b.nodes[0].SetHook(refuse(wire.CodeNotAllowed, 1))
+			return b.c.TryAcquireEach(b.Context(), keys)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 1, func(b *bed) {
+				b.nodes[0].Latency = latency
+				b.table().Take("b", time.Hour)
+				if err := b.dial().Ready(b.Context()); err != nil {
+					b.Fatal(err)
+				}
+				began := time.Now()
+				if _, err := call(b); err == nil {
+					b.Fatal("granted")
+				}
+				if busy := b.table().Busy(); !slices.Equal(busy, []string{"b"}) {
+					b.Errorf("held after the call: %q", busy)
+				}
+				b.took(began, 0, time.Second+10*latency)
+			})
+		})
+	}
+}
+
+func TestFailedBatchWaitsBrieflyForASilentNode(t *testing.T) {
+	inBubble(t, 1, func(b *bed) {
+		b.table().Take("c", time.Hour)
+		ctx, cancel := context.WithCancel(b.Context())
+		time.AfterFunc(100*time.Millisecond, func() {
+			b.nodes[0].Vanish()
+			cancel()
+		})
+		began := time.Now()
+		_, err := b.dial().AcquireAll(ctx, []string{"a", "b", "c"})
+		b.is(err, ErrNotAcquired, context.Canceled)
+		b.took(began, 0, 1100*time.Millisecond)
+	})
 }

@@ -12,13 +12,17 @@ import (
 // TryAcquireEach acquires those of keys that are free. Element i of the result is the
 // lock on keys[i], or nil if that key is taken or was lost before the call ended. The
 // requests are batched, which is several times cheaper than separate calls. After an
-// error nothing is held.
+// error nothing is held, as with AcquireAll.
 func (c *Client) TryAcquireEach(ctx context.Context, keys []string, opts ...AcquireOption) (Locks, error) {
 	sp := spec{flags: wire.FlagTry}
 	if err := sp.setAll(keys, opts); err != nil {
 		return nil, err
 	}
-	return c.tryEach(ctx, keys, &sp, 0)
+	locks, err := c.tryEach(ctx, keys, &sp, 0)
+	if err != nil {
+		c.awaitRollback(keys)
+	}
+	return locks, err
 }
 
 // setAll is set for many keys, with an error that is complete.

@@ -80,14 +80,18 @@ func (c *Client) decline(key string, res *result, named bool) {
 // register counts d, so that Close waits for it.
 func (c *Client) register(d *cleanup) *cleanup {
 	d.c, d.who = c, d
-	c.scheduler.mu.Lock()
-	defer c.scheduler.mu.Unlock()
-	if c.scheduler.owed >= maxCleanups {
+	w := &c.scheduler
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.owed >= maxCleanups {
 		d.settled.Store(true)
 		c.count.abandoned.Add(1)
 		return d
 	}
-	c.scheduler.owed++
+	if w.owed++; w.owedFor == nil {
+		w.owedFor = make(map[string]int)
+	}
+	w.owedFor[d.key]++
 	return d
 }
 
@@ -100,28 +104,51 @@ func (d *cleanup) settle() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.removeLocked(&d.alarm)
-	if w.owed--; w.owed == 0 && w.clear != nil {
-		close(w.clear)
-		w.clear = nil
+	if w.owedFor[d.key]--; w.owedFor[d.key] == 0 {
+		delete(w.owedFor, d.key)
+	}
+	if w.owed--; w.owed == 0 {
+		w.owedFor = nil // a map never shrinks
+	}
+	if w.settled != nil {
+		close(w.settled)
+		w.settled = nil
 	}
 }
 
-// settleAll waits until no cleanup is in progress, for at most d.
-func (c *Client) settleAll(d time.Duration) {
+// cleanupWait is how long Close, or a batch that has failed, waits for a cleanup.
+const cleanupWait = time.Second
+
+// awaitCleanups waits until pending, which runs under scheduler.mu, returns 0. It returns
+// false if that takes longer than cleanupWait.
+func (c *Client) awaitCleanups(pending func() int) bool {
 	w := &c.scheduler
-	w.mu.Lock()
-	if w.owed == 0 {
+	timeout := time.After(cleanupWait)
+	for {
+		w.mu.Lock()
+		if pending() == 0 {
+			w.mu.Unlock()
+			return true
+		}
+		if w.settled == nil {
+			w.settled = make(chan struct{})
+		}
+		settled := w.settled
 		w.mu.Unlock()
-		return
+		select {
+		case <-settled:
+		case <-timeout:
+			return false
+		}
 	}
-	w.clear = make(chan struct{})
-	cleared := w.clear
-	w.mu.Unlock()
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-cleared:
-	case <-timer.C:
+}
+
+// awaitRollback waits until the keys of a failed batch are released, for as long as a node responds.
+func (c *Client) awaitRollback(keys []string) {
+	for _, key := range keys {
+		if c.pick() == nil || !c.awaitCleanups(func() int { return c.scheduler.owedFor[key] }) {
+			return
+		}
 	}
 }
 

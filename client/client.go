@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"time"
 )
 
 // Client holds connections to the nodes of one Holdfast server or cluster and
@@ -96,9 +95,6 @@ func (c *Client) start() {
 	c.scoutNamesLocked(c.clock.now())
 }
 
-// closeTime bounds what Close spends on withdrawing what callers left behind.
-const closeTime = time.Second
-
 // Close shuts the client down and waits for its goroutines. Waiting calls get
 // ErrClosed, and Close spends up to a second cancelling their requests. Locks that are
 // still held count as lost but remain on the server until they expire, so release them
@@ -110,7 +106,7 @@ func (c *Client) Close() error {
 	}
 	close(c.closed)
 	c.dismiss()
-	c.settleAll(closeTime)
+	c.awaitCleanups(func() int { return c.scheduler.owed })
 	c.loseAll() // before the connections close, which starts the grace of bound locks
 
 	c.mu.Lock()

@@ -55,7 +55,7 @@ func TestCloseIsBounded(t *testing.T) {
 		synctest.Wait()
 		began := time.Now()
 		b.c.Close()
-		b.took(began, closeTime, 0)
+		b.took(began, cleanupWait, 0)
 		got := <-waiting
 		b.is(got.err, ErrClosed)
 		b.is(<-releasing, ErrClosed)

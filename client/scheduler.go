@@ -15,17 +15,18 @@ type scheduler struct {
 	clock clock
 	wake  chan struct{} // one slot: an alarm before armed was set
 
-	mu    sync.Mutex // guards what follows and each alarm
-	heap  []*alarm   // 4-ary, earliest first; heap[i].pos == i+1
-	dead  int        // alarms in heap that were removed and wait for the next sweep
-	armed instant    // when the goroutine will look by itself
-	held  map[uint64]*Lock
-	older map[*Lock]struct{} // handles of a grant in held that a later acquire with its ticket has replaced there
-	tied  int                // how many of held have a connection of their own
-	early map[uint64]Reason  // losses, and
-	crowd map[uint64]int     // waiters, of locks that are not in held yet
-	owed  int                // cleanups that are not settled
-	clear chan struct{}      // closed when owed falls to 0, if somebody waits for that
+	mu      sync.Mutex // guards what follows and each alarm
+	heap    []*alarm   // 4-ary, earliest first; heap[i].pos == i+1
+	dead    int        // alarms in heap that were removed and wait for the next sweep
+	armed   instant    // when the goroutine will look by itself
+	held    map[uint64]*Lock
+	older   map[*Lock]struct{} // handles of a grant in held that a later acquire with its ticket has replaced there
+	tied    int                // how many of held have a connection of their own
+	early   map[uint64]Reason  // losses, and
+	crowd   map[uint64]int     // waiters, of locks that are not in held yet
+	owed    int                // cleanups that are not settled
+	owedFor map[string]int     // and their number per key
+	settled chan struct{}      // closed when the next one is settled, if somebody waits for that
 }
 
 // alarm is a place in the list, embedded in what it rings.
