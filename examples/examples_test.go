@@ -107,7 +107,7 @@ func TestLeader(t *testing.T) {
 	addr, _ := serve(t)
 	first := run(t, nil, "leader", addr)
 	first.await("^leading, with token")
-	second := run(t, nil, "leader", addr)
+	second := run(t, []string{"HOLDFAST_ADDRS=" + addr}, "leader")
 	second.await("^standing for election")
 	first.await("^scheduling jobs")
 	if err := first.cmd.Process.Signal(syscall.SIGTERM); err != nil {
@@ -128,7 +128,7 @@ func TestPostgres(t *testing.T) {
 	if err := paused.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	run(t, env, "postgres", addr).await("^wrote an order")
+	run(t, append(env, "HOLDFAST_ADDRS="+addr), "postgres").await("^wrote an order")
 	if err := paused.cmd.Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}

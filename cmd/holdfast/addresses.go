@@ -13,6 +13,7 @@ import (
 	"holdfast/cmd/holdfast/internal/fanout"
 	"holdfast/cmd/holdfast/internal/httpapi"
 	"holdfast/cmd/holdfast/internal/session"
+	"holdfast/internal/connenv"
 )
 
 // Addresses of either port are enough for every command: the nodes report the other.
@@ -23,8 +24,7 @@ const (
 	// discoveryGrace is how long other nodes get once one has been discovered.
 	discoveryGrace = 500 * time.Millisecond
 
-	// envAddr is what people type for envAddrs.
-	envAddr = "HOLDFAST_ADDR"
+	envAddr = connenv.Addr
 )
 
 // lookalikes are variables that seem to select a server, but not for this program.

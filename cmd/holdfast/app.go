@@ -30,7 +30,6 @@ type app struct {
 
 func newApp(environ []string, stdout, stderr io.Writer) *app {
 	a := &app{environ: environ, stdout: stdout, stderr: stderr}
-	a.conn.getenv = a.setting
 	a.credentials = sync.OnceValues(a.readCredentials)
 	a.level.Set(slog.LevelDebug)
 	return a

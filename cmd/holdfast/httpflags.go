@@ -16,13 +16,14 @@ import (
 
 	"holdfast/cmd/holdfast/internal/httpapi"
 	"holdfast/cmd/holdfast/internal/session"
+	"holdfast/internal/connenv"
 	"holdfast/internal/parse"
 )
 
 const (
 	defaultHTTPAddr = "127.0.0.1:7621"
 
-	envHTTPAddrs = "HOLDFAST_HTTP_ADDRS"
+	envHTTPAddrs = connenv.HTTPAddrs
 )
 
 // httpFlags say which nodes a command asks that uses the HTTP port.
@@ -102,7 +103,7 @@ func parseHTTPAddr(s string, secure bool) (*url.URL, error) {
 	case secure && base.Scheme == "http":
 		return nil, errors.New("is plain HTTP, but the --tls flags ask for https")
 	case base.Port() == "0":
-		return nil, errPortZero
+		return nil, connenv.ErrPortZero
 	case base.Port() == "":
 		base.Host += map[string]string{"http": ":80", "https": ":443"}[base.Scheme]
 	}
@@ -132,5 +133,5 @@ func httpFailure(err error) error {
 const (
 	adviceNoHTTP    = "Check the address. In a cluster another node may be active: list all nodes in --http or " + envHTTPAddrs + "."
 	adviceNoTLS     = "That port does not use TLS: omit the --tls flags and use http://."
-	adviceAuthority = "Pass the CA certificate with --tls-ca or " + envTLSCA + "."
+	adviceAuthority = "Pass the CA certificate with --tls-ca or " + connenv.TLSCA + "."
 )

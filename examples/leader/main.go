@@ -11,6 +11,7 @@ import (
 	"log"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
@@ -18,18 +19,18 @@ import (
 )
 
 func main() {
+	if len(os.Args) > 1 { // addresses on the command line override the variable
+		os.Setenv("HOLDFAST_ADDRS", strings.Join(os.Args[1:], ","))
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, os.Args[1:]); err != nil && !errors.Is(err, context.Canceled) {
+	if err := run(ctx); err != nil && !errors.Is(err, context.Canceled) {
 		log.Fatal(err)
 	}
 }
 
-func run(ctx context.Context, addrs []string) error {
-	if len(addrs) == 0 {
-		addrs = []string{"127.0.0.1:7620"}
-	}
-	c, err := client.New(addrs)
+func run(ctx context.Context) error {
+	c, err := client.NewFromEnv() // HOLDFAST_ADDRS, or 127.0.0.1:7620
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"strings"
 	"time"
 
 	_ "github.com/lib/pq" // or any other driver
@@ -26,21 +27,21 @@ import (
 )
 
 func main() {
-	if err := run(context.Background(), os.Getenv("DATABASE_URL"), os.Args[1:]); err != nil {
+	if len(os.Args) > 1 { // addresses on the command line override the variable
+		os.Setenv("HOLDFAST_ADDRS", strings.Join(os.Args[1:], ","))
+	}
+	if err := run(context.Background(), os.Getenv("DATABASE_URL")); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func run(ctx context.Context, database string, addrs []string) error {
-	if len(addrs) == 0 {
-		addrs = []string{"127.0.0.1:7620"}
-	}
+func run(ctx context.Context, database string) error {
 	db, err := sql.Open("postgres", database)
 	if err != nil {
 		return err
 	}
 	defer db.Close()
-	c, err := client.New(addrs)
+	c, err := client.NewFromEnv() // HOLDFAST_ADDRS, or 127.0.0.1:7620
 	if err != nil {
 		return err
 	}

@@ -1,5 +1,6 @@
-// Quickstart takes a lock, shows its fencing token and gives the lock back.
-// It asks the nodes named on the command line, or else 127.0.0.1:7620.
+// Quickstart takes a lock, shows its fencing token and releases the lock.
+//
+//	go run ./examples/quickstart [ADDRESS…]
 package main
 
 import (
@@ -7,22 +8,23 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"strings"
 	"time"
 
 	"holdfast/client"
 )
 
 func main() {
-	if err := run(os.Args[1:]); err != nil {
+	if len(os.Args) > 1 { // addresses on the command line override the variable
+		os.Setenv("HOLDFAST_ADDRS", strings.Join(os.Args[1:], ","))
+	}
+	if err := run(); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func run(addrs []string) error {
-	if len(addrs) == 0 {
-		addrs = []string{"127.0.0.1:7620"}
-	}
-	c, err := client.New(addrs)
+func run() error {
+	c, err := client.NewFromEnv() // HOLDFAST_ADDRS, or 127.0.0.1:7620
 	if err != nil {
 		return err
 	}

@@ -63,6 +63,7 @@ var allowed = map[string][]string{
 	"internal/mark":             {},
 	"internal/journal":          {"internal/replica"},
 	"internal/certs":            {},
+	"internal/connenv":          {"internal/parse"},
 	"internal/metrics":          {"internal/node", "internal/locks", "internal/journal"},
 	"web/static":                {},
 
@@ -75,10 +76,10 @@ var allowed = map[string][]string{
 		"internal/quorum", "internal/quorum/store", "internal/node/raftnode",
 		"wire", "internal/auth", "internal/locks", "internal/replica", "internal/node", "internal/native",
 		"internal/web", "internal/web/ui", "internal/replica/link", "internal/mark", "internal/journal", "internal/certs", "internal/metrics", "web/static"},
-	"cmd/holdfast": {"internal/auth", "internal/parse", "client", "wire"},
+	"cmd/holdfast": {"internal/auth", "internal/connenv", "internal/parse", "client", "wire"},
 
 	// For users.
-	"client":                       {"wire", "internal/socket"},
+	"client":                       {"wire", "internal/connenv", "internal/parse", "internal/socket"},
 	"client/holdfasttest/rafttest": {"client/holdfasttest", "internal/locks", "internal/node", "internal/quorum", "internal/replica"},
 	"client/fence":                 {},
 	"client/holdfasttest":          {"client", "internal/node", "internal/native", "internal/locks", "internal/replica", "internal/replica/link"},

@@ -1,0 +1,47 @@
+package client
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+
+	"holdfast/internal/connenv"
+	"holdfast/internal/parse"
+)
+
+// NewFromEnv is New with the environment variables of the holdfast command:
+//
+//	HOLDFAST_ADDRS                                     the nodes, separated by commas; default 127.0.0.1:7620
+//	HOLDFAST_AUTH_TOKEN or HOLDFAST_AUTH_TOKEN_FILE    the auth token
+//	HOLDFAST_TLS, _CA, _CERT, _KEY and _SERVER_NAME    TLS; any of them turns it on
+//
+// WithAuthToken and WithTLS override their variables.
+func NewFromEnv(opts ...Option) (*Client, error) {
+	addrs, fromEnv, err := readEnv(opts)
+	if err != nil {
+		return nil, fmt.Errorf("holdfast client: %w", err)
+	}
+	return New(addrs, append(fromEnv, opts...)...)
+}
+
+// readEnv reads the variables that opts do not override.
+func readEnv(opts []Option) (addrs []string, fromEnv []Option, err error) {
+	getenv := func(name string) string { return parse.Trim(os.Getenv(name)) }
+	if getenv(connenv.Addrs) == "" && getenv(connenv.HTTPAddrs) != "" { // the default could be another cluster
+		return nil, nil, fmt.Errorf("%s is set, but the client needs the native addresses in %s", connenv.HTTPAddrs, connenv.Addrs)
+	}
+	if addrs, err = connenv.ParseAddrs(cmp.Or(getenv(connenv.Addrs), getenv(connenv.Addr), connenv.DefaultAddr)); err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", connenv.Addrs, err)
+	}
+	var cfg config
+	for _, opt := range opts {
+		opt(&cfg)
+	}
+	if cfg.auth == "" {
+		cfg.auth, err = connenv.Token(getenv)
+	}
+	if cfg.tls == nil && err == nil {
+		cfg.tls, err = connenv.TLSFlags{}.Config(getenv)
+	}
+	return addrs, []Option{WithAuthToken(cfg.auth), WithTLS(cfg.tls)}, err
+}

@@ -1,0 +1,77 @@
+package client
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// fromEnv returns the configuration that NewFromEnv makes of exactly these variables.
+func fromEnv(t *testing.T, env []string, opts ...Option) (*config, error) {
+	for _, entry := range os.Environ() {
+		if name, _, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "HOLDFAST_") {
+			t.Setenv(name, "")
+		}
+	}
+	for _, entry := range env {
+		name, value, _ := strings.Cut(entry, "=")
+		t.Setenv("HOLDFAST_"+name, value)
+	}
+	c, err := NewFromEnv(append(opts, WithDialer(func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }))...)
+	if err != nil {
+		return nil, err
+	}
+	c.Close()
+	return &c.cfg, nil
+}
+
+func TestNewFromEnv(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(file, []byte("from-file\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	local := []string{"127.0.0.1:7620"}
+	for _, want := range []struct {
+		env   []string
+		opts  []Option
+		addrs []string
+		auth  string
+		tls   bool
+	}{
+		{addrs: local},
+		{env: []string{"ADDRS= n1, n2:1\n7630 n1", "ADDR=other"}, addrs: []string{"n1:7620", "n2:1", "127.0.0.1:7630"}},
+		{env: []string{"ADDR=n1"}, addrs: []string{"n1:7620"}},
+		{env: []string{"AUTH_TOKEN=secret\r", "TLS=true"}, addrs: local, auth: "secret", tls: true},
+		{env: []string{"AUTH_TOKEN_FILE=" + file, "TLS=false"}, addrs: local, auth: "from-file"},
+		{env: []string{"TLS_SERVER_NAME=locks"}, addrs: local, tls: true},
+		{
+			env:  []string{"AUTH_TOKEN_FILE=/missing", "TLS_CA=/missing"},
+			opts: []Option{WithAuthToken("given"), WithTLS(&tls.Config{})}, addrs: local, auth: "given", tls: true,
+		},
+	} {
+		got, err := fromEnv(t, want.env, want.opts...)
+		if err != nil {
+			t.Errorf("%q: %v", want.env, err)
+		} else if !slices.Equal(got.addrs, want.addrs) || got.auth != want.auth || (got.tls != nil) != want.tls {
+			t.Errorf("%q: addresses %q, token %q, TLS %v", want.env, got.addrs, got.auth, got.tls != nil)
+		}
+	}
+}
+
+func TestNewFromEnvNamesTheBadVariable(t *testing.T) {
+	for _, env := range [][]string{
+		{"ADDRS=http://n1:7621"}, {"ADDRS=,"}, {"ADDRS=n1:0"}, {"HTTP_ADDRS=n1"},
+		{"AUTH_TOKEN_FILE=/missing"}, {"AUTH_TOKEN=secret", "AUTH_TOKEN_FILE=/missing"},
+		{"TLS=perhaps"}, {"TLS_CA=/missing"}, {"TLS_CERT=/missing"},
+	} {
+		name, _, _ := strings.Cut(env[0], "=")
+		if _, err := fromEnv(t, env); err == nil || !strings.Contains(err.Error(), "HOLDFAST_"+name) || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%q: %v", env, err)
+		}
+	}
+}

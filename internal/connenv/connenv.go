@@ -1,0 +1,93 @@
+// Package connenv reads the environment variables that say where a cluster is and how to
+// authenticate to it. The CLI and client.NewFromEnv share it, so that they agree.
+package connenv
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"holdfast/internal/parse"
+)
+
+// The variables. Those for the auth token and TLS are mostly a node's own settings, so a
+// program beside a node, or in its container, reaches it without more configuration.
+const (
+	Addrs         = "HOLDFAST_ADDRS"
+	Addr          = "HOLDFAST_ADDR" // a common misspelling of Addrs, read as a last resort
+	HTTPAddrs     = "HOLDFAST_HTTP_ADDRS"
+	AuthToken     = "HOLDFAST_AUTH_TOKEN"
+	AuthTokenFile = "HOLDFAST_AUTH_TOKEN_FILE"
+	TLSOn         = "HOLDFAST_TLS"
+	TLSCA         = "HOLDFAST_TLS_CA"
+	TLSCert       = "HOLDFAST_TLS_CERT"
+	TLSKey        = "HOLDFAST_TLS_KEY"
+	TLSServerName = "HOLDFAST_TLS_SERVER_NAME"
+)
+
+// DefaultAddr is the native address of a node without configuration.
+const DefaultAddr = "127.0.0.1:7620"
+
+// Getenv returns a variable without surrounding white space, or "" if it is not set.
+type Getenv func(name string) string
+
+// ErrPortZero completes a sentence about an address.
+var ErrPortZero = errors.New("has port 0, which is only for listeners")
+
+// ErrURL completes a sentence about an address.
+var ErrURL = errors.New("is a URL")
+
+// ParseAddrs reads a list of native addresses.
+func ParseAddrs(list string) ([]string, error) {
+	var addrs []string
+	for _, entry := range parse.List(list) {
+		addr, err := parse.Addr(entry, parse.NativePort)
+		switch {
+		case strings.HasPrefix(entry, "http://") || strings.HasPrefix(entry, "https://"):
+			err = ErrURL
+		case strings.HasSuffix(addr, ":0"):
+			err = ErrPortZero
+		}
+		if err != nil {
+			return nil, fmt.Errorf("address %q %w", entry, err)
+		}
+		if !slices.Contains(addrs, addr) {
+			addrs = append(addrs, addr)
+		}
+	}
+	if len(addrs) == 0 {
+		return nil, fmt.Errorf("the address list %q is empty", list)
+	}
+	return addrs, nil
+}
+
+// Token returns the auth token, or "" if none is configured.
+func Token(getenv Getenv) (string, error) {
+	file, literal := getenv(AuthTokenFile), getenv(AuthToken)
+	if file == "" {
+		return literal, nil
+	}
+	if literal != "" {
+		return "", fmt.Errorf("%s and %s are both set: unset one", AuthToken, AuthTokenFile)
+	}
+	token, err := ReadToken(file)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", AuthTokenFile, err)
+	}
+	return token, nil
+}
+
+// ReadToken returns the auth token in a file.
+func ReadToken(file string) (string, error) {
+	content, err := os.ReadFile(file)
+	if err != nil {
+		return "", fmt.Errorf("read auth token: %w", err)
+	}
+	token := parse.Secret(content)
+	if token == "" {
+		return "", fmt.Errorf("read auth token: %s is empty", file)
+	}
+	return token, nil
+}

@@ -1,0 +1,82 @@
+package connenv
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+
+	"holdfast/internal/parse"
+)
+
+// TLSFlags are the CLI's TLS flags. Each that is not set is taken from its variable.
+type TLSFlags struct {
+	On                        bool
+	CA, Cert, Key, ServerName string
+}
+
+// Config returns nil for plain TCP. An error names the flag or variable that caused it.
+func (f TLSFlags) Config(getenv Getenv) (*tls.Config, error) {
+	if value := getenv(TLSOn); value != "" {
+		on, err := parse.Bool(value)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %q %w", TLSOn, value, err)
+		}
+		f.On = f.On || on
+	}
+	caSource, pairSource := "--tls-ca", "--tls-cert and --tls-key"
+	if f.CA == "" {
+		f.CA, caSource = getenv(TLSCA), TLSCA
+	}
+	if f.Cert == "" && f.Key == "" { // a certificate and its key come from the same place
+		f.Cert, f.Key, pairSource = getenv(TLSCert), getenv(TLSKey), TLSCert+" and "+TLSKey
+	}
+	f.ServerName = cmp.Or(f.ServerName, getenv(TLSServerName))
+	if f == (TLSFlags{}) {
+		return nil, nil
+	}
+
+	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: f.ServerName}
+	var err error
+	if config.RootCAs, err = loadCAs(f.CA); err != nil {
+		return nil, fmt.Errorf("%s: %w", caSource, err)
+	}
+	if config.Certificates, err = loadKeyPair(f.Cert, f.Key); err != nil {
+		return nil, fmt.Errorf("%s: %w", pairSource, err)
+	}
+	return config, nil
+}
+
+// loadCAs returns nil, which means the system's CAs, if there is no file.
+func loadCAs(file string) (*x509.CertPool, error) {
+	if file == "" {
+		return nil, nil
+	}
+	pem, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM([]byte(parse.Text(pem))) {
+		return nil, fmt.Errorf("%s holds no PEM certificate", file)
+	}
+	return pool, nil
+}
+
+func loadKeyPair(certFile, keyFile string) ([]tls.Certificate, error) {
+	switch {
+	case certFile == "" && keyFile == "":
+		return nil, nil
+	case certFile == "" || keyFile == "":
+		return nil, errors.New("give both or neither")
+	}
+	cert, certErr := os.ReadFile(certFile)
+	key, keyErr := os.ReadFile(keyFile)
+	if err := cmp.Or(certErr, keyErr); err != nil {
+		return nil, err
+	}
+	pair, err := tls.X509KeyPair([]byte(parse.Text(cert)), []byte(parse.Text(key)))
+	return []tls.Certificate{pair}, err
+}
