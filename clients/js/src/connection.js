@@ -342,4 +342,4 @@ function isService({ op, status, code }) {
   return "ARE".includes(op) && (status === "X" ? code === NOT_ALLOWED : status !== "M");
 }
 
-module.exports = { Connection };
+module.exports = { SEEK_EVERY_MS, Connection };

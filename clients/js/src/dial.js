@@ -4,7 +4,7 @@ const { net, tls } = require("#node");
 const { after, now } = require("./clock.js");
 const { Connection } = require("./connection.js");
 const { serverError } = require("./errors.js");
-const { encodeRequest, HELLO_ID, ReplyReader, VERSION } = require("./wire.js");
+const { encodeRequest, HELLO_ID, LIST_NODES, ReplyReader, VERSION } = require("./wire.js");
 
 /** Bounds dialling, the TLS handshake and the hello together. */
 const CONNECT_TIMEOUT_MS = 5000;
@@ -56,6 +56,7 @@ function dial(address, settings, onSocket, isIdle) {
       sent = now();
       socket.write(encodeRequest({
         op: "H", id: HELLO_ID, version: VERSION, auth: settings.authToken, owner: settings.owner, software: SOFTWARE,
+        options: LIST_NODES,
       }));
     });
     const onClose = () => fail(new Error("the node closed the connection before its welcome"));

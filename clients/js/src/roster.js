@@ -76,10 +76,24 @@ class Roster {
     this.scouts.dialNames();
   }
 
-  /** Looks for more ways to the active node. */
-  explore() {
+  /**
+   * Looks for more ways to the active node, which is unknown or silent.
+   *
+   * @param {number} [everyMs] see Scouts.dialBalancers
+   */
+  explore(everyMs = 0) {
     this.scouts.dialNames();
-    this.scouts.dialBalancers(this.#lostActiveAt);
+    this.scouts.dialNodes();
+    this.scouts.dialBalancers(everyMs, this.#lostActiveAt);
+  }
+
+  /**
+   * Whether to open a connection to an address that a node has named.
+   *
+   * @param {import("./options.js").Address} address
+   */
+  mayDial({ name }) {
+    return this.#settings.follow !== "configured" && !this.closed && this.#members.every(({ address }) => address.name !== name);
   }
 
   /** @returns {readonly Member[]} */
@@ -248,6 +262,7 @@ class Roster {
    */
   pushed(connection, push) {
     if (push.op === "M") this.moved(connection, push.address, push.node);
+    else if (push.op === "N") this.scouts.setNodes(push.nodes ?? "");
     else this.#events.pushed(connection, push);
   }
 
@@ -312,15 +327,18 @@ class Roster {
   }
 
   /**
-   * Makes the node at `address`, called `node`, the active if it is connected, and otherwise has it dialled.
+   * Makes the node at `address`, called `node`, the active if it is connected. Otherwise dials both that address and the one
+   * where the node was last seen: the first may be meant for another network, or the node may have moved.
    *
    * @param {string} address
    * @param {string} node
    */
   #leadTo(address, node) {
     const member = this.#find(address, node);
-    if (!member) return this.#follow(address);
-    if (!member.connection) return member.want();
+    if (!member?.connection) {
+      member?.want();
+      return this.#follow(address);
+    }
     if (this.#hops === MAX_HOPS) return;
     this.#hops++;
     this.search.lost = false;
@@ -346,7 +364,7 @@ class Roster {
   #follow(name) {
     const address = parseAddress(name);
     const full = this.#members.filter(({ followed, scout }) => followed && !scout).length >= MAX_FOLLOWED;
-    if (!address || full || this.closed || this.#settings.follow === "configured") return;
+    if (!address || full || !this.mayDial(address)) return;
     if ((this.#shunned.get(address.name) ?? 0) > now()) return;
     this.add(new Member(this, address, this.#settings, { followed: true }));
   }

@@ -4,17 +4,19 @@ const { dns, net } = require("#node");
 const { after, now } = require("./clock.js");
 const { CONNECT_TIMEOUT_MS } = require("./dial.js");
 const { Member, MIN_REDIAL_MS } = require("./member.js");
+const { parseAddress } = require("./options.js");
 
 /** @typedef {import("./options.js").Address} Address */
 
 /** Eight dual-stack nodes, and eight more behind a balancer. */
 const MAX_SCOUTS = 24;
+const MAX_NODES = 8;
 const LOOKUP_EVERY_MS = 1000;
 
 /**
- * Extra connections for a configured address that stands for several nodes: a DNS name with an address per node, or a TCP
- * load balancer. Scouts disturb no existing connection, their failures are not reported, and they are not redialled: the
- * search for the active node starts new ones as needed.
+ * Extra connections to the nodes that the configured ones do not reach: the other addresses of a DNS name, the nodes behind
+ * a TCP load balancer, and the nodes that the cluster reports. Scouts disturb no existing connection, their failures are not
+ * reported, and they are not redialled: the search for the active node starts new ones as needed.
  */
 class Scouts {
   /** The node last named as active has not been seen at a configured address. */
@@ -22,6 +24,13 @@ class Scouts {
 
   #roster;
   #settings;
+  /**
+   * Addresses by name, as last reported; empty from older nodes and single ones.
+   *
+   * @type {Map<string, Address>}
+   */
+  #nodes = new Map();
+  #nodesDialledAt = -Infinity;
   #lookedUpAt = -Infinity;
   /** @type {Set<Address>} */
   #resolving = new Set();
@@ -80,18 +89,58 @@ class Scouts {
   }
 
   /**
-   * Redials configured addresses that lead to a standby: a balancer may send the next connection to the active node. Without
-   * a sign of a balancer it waits longer than a failover takes, to spare the standbys.
+   * Takes the list of a nodes push. Entries that it cannot read are skipped.
    *
+   * @param {string} listed
+   */
+  setNodes(listed) {
+    this.#nodes.clear();
+    for (const entry of listed.split(" ")) {
+      const [name, text = ""] = entry.split("=");
+      const address = parseAddress(text);
+      if (name && address && this.#nodes.size < MAX_NODES) this.#nodes.set(name, address);
+    }
+  }
+
+  /** Dials the reported nodes that have no connection. */
+  dialNodes() {
+    if (now() - this.#nodesDialledAt < MIN_REDIAL_MS) return;
+    this.#nodesDialledAt = now();
+    const connected = this.#roster.connections().map(({ name }) => name);
+    for (const [name, address] of this.#nodes) {
+      if (!connected.includes(name) && this.#roster.mayDial(address)) this.#start(address, false);
+    }
+  }
+
+  /**
+   * Redials configured addresses that have answered before: a balancer may send the next connection to the active node. A
+   * suspected balancer is dialled unless that was done within `everyMs`. A standby may hide one too; there it waits longer
+   * than a failover takes, to spare the standby.
+   *
+   * @param {number} everyMs
    * @param {number} lostActiveAt
    */
-  dialBalancers(lostActiveAt) {
-    const everyMs = this.unlisted ? MIN_REDIAL_MS : this.#settings.reconnectMs;
-    for (const member of this.#roster.members.filter(({ followed, connection }) => !followed && connection)) {
-      if (now() - Math.max(member.dialledAt, lostActiveAt) < everyMs) continue;
+  dialBalancers(everyMs, lostActiveAt) {
+    const { active, members } = this.#roster;
+    const suspected = this.unlisted || this.#missesNodes();
+    for (const member of members.slice(0, this.#settings.addresses.length)) {
+      const due = suspected
+        ? member.node !== "" && now() - member.dialledAt >= everyMs
+        : active === "" && member.connection && now() - Math.max(member.dialledAt, lostActiveAt) >= this.#settings.reconnectMs;
+      if (!due) continue;
       member.dialledAt = now();
       this.#start(member.address, false);
     }
+  }
+
+  /**
+   * Whether the cluster has nodes that no known address leads to. A configured address that has never answered is assumed to
+   * lead to one of them.
+   */
+  #missesNodes() {
+    const { members } = this.#roster;
+    const missing = [...this.#nodes.keys()].filter((name) => members.every(({ node }) => node !== name));
+    return missing.length > members.filter(({ followed, node }) => !followed && node === "").length;
   }
 
   /**

@@ -1,5 +1,7 @@
 "use strict";
 
+const { SEEK_EVERY_MS } = require("./connection.js");
+
 /** A key that nobody holds with token 0, which is never given: asking for its release shows who serves. */
 const PROBE_KEY = "holdfast-ready";
 
@@ -15,7 +17,7 @@ const PROBE_KEY = "holdfast-ready";
 function seekSuccessor(roster, silent) {
   if (silent.standby || roster.active === "") return;
   if (silent.name !== roster.active) return silent.succeed();
-  roster.scouts.dialNames();
+  roster.explore(SEEK_EVERY_MS);
   for (const other of roster.connections()) {
     if (other.name === silent.name) continue;
     other.send({ op: "R", key: PROBE_KEY }, () => {

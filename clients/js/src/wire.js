@@ -12,6 +12,7 @@ const CONTENDED = 16;
 /** Options of an extension and a release. A node without FEATURE_OPTIONS ignores them. */
 const AT_LEAST = 1; // never shorten the lease
 const CONDITIONAL = 2; // release only if no other request was told of the grant
+const LIST_NODES = 4; // of a hello: push the cluster's nodes, now and when they change
 
 /** Features in a welcome. They describe one node, so they count only for requests on that connection. */
 const FEATURE_OPTIONS = 1; // it honours options, states its grace, and keeps a bound grant while any of its connections is open
@@ -63,6 +64,7 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * @property {number} [leaseMs]
  * @property {string} [reason]
  * @property {number} [waiters]
+ * @property {string} [nodes] the cluster, as NAME=HOST:PORT separated by spaces
  * @property {number} [code]
  * @property {string} [message]
  * @property {string} [address]
@@ -122,13 +124,14 @@ function encodeRequest(request) {
 /** @param {Request} request */
 function encodeHello(request) {
   const texts = [request.auth ?? "", request.owner ?? "", request.software ?? ""].map((text) => Buffer.from(text));
-  const size = texts.reduce((sum, text) => sum + 2 + text.length, 2);
+  const size = texts.reduce((sum, text) => sum + 2 + text.length, request.options ? 3 : 2);
   const frame = newFrame(request, size);
   let at = frame.writeUInt16BE(request.version ?? VERSION, frame.length - size);
   for (const text of texts) {
     at = frame.writeUInt16BE(text.length, at);
     at += text.copy(frame, at);
   }
+  if (request.options) frame[at] = request.options;
   return frame;
 }
 
@@ -327,6 +330,9 @@ const DECODERS = {
     reply.token = fields.u64();
     reply.waiters = fields.u32();
   },
+  N(reply, fields) {
+    reply.nodes = fields.text();
+  },
   M: decodeMoved,
   AM: decodeMoved,
   RM: decodeMoved,
@@ -343,5 +349,5 @@ const DECODERS = {
 
 module.exports = {
   TRY, RETRY, SHARED, BOUND, CONTENDED, AT_LEAST, CONDITIONAL, FEATURE_OPTIONS, FEATURE_LOSSLESS, VERSION, HELLO_ID,
-  MAX_KEY_BYTES, MAX_OWNER_BYTES, TICKET_BYTES, encodeRequest, ProtocolError, ReplyReader, CONTROLS,
+  LIST_NODES, MAX_KEY_BYTES, MAX_OWNER_BYTES, TICKET_BYTES, encodeRequest, ProtocolError, ReplyReader, CONTROLS,
 };

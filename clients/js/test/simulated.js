@@ -14,7 +14,7 @@ export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const pack = (...numbers) => Buffer.from(numbers.map(([bytes, value]) => value.toString(16).padStart(2 * bytes, "0")).join(""), "hex");
 
 /** The client's socket, and the node's handle on the connection. */
-class Link extends EventEmitter {
+export class Link extends EventEmitter {
   muted = false;
   destroyed = false;
   writableLength = 0;
@@ -70,17 +70,17 @@ class Request {
 }
 
 /** Grants every acquire with `token` and confirms every other request, unless `hook` returns true for it. */
-class SimulatedNode {
+export class SimulatedNode {
   token = 1;
   hook = () => false;
   links = [];
   #requests = [];
   #welcome;
 
-  constructor(features, graceMs) {
+  constructor(features, graceMs, name = "n1", role = "A") {
     const stated = features ? [[2, 0], [4, features], [4, graceMs]] : [];
     const limits = pack([2, 0], [2, 1024], [4, 30_000], [4, 86_400_000], [2, 0], [2, 0], ...stated);
-    this.#welcome = Buffer.concat([Buffer.from("\0\x01A\0\x02n1"), limits]);
+    this.#welcome = Buffer.concat([Buffer.from(`\0\x01${role}\0\x02${name}`), limits]);
   }
 
   requests(ops) {

@@ -192,7 +192,8 @@ class Connection(asyncio.BufferedProtocol):
         """Says who we are and hears who the node is."""
         id = _wire.HELLO_ID
         owner = default_owner() if self._config.owner is None else self._config.owner
-        call = self._send("H", id, b"", _wire.hello(id, self._config.auth_token.encode(), owner.encode(), SOFTWARE.encode()))
+        frame = _wire.hello(id, self._config.auth_token.encode(), owner.encode(), SOFTWARE.encode(), _wire.LIST_NODES)
+        call = self._send("H", id, b"", frame)
         await call.wait()
         reply = call.reply
         if reply is None:

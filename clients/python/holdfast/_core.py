@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from . import _errors, _wire
 from ._config import Config, Wish
-from ._connection import Again, Call, Connection
+from ._connection import SEEK_EVERY, Again, Call, Connection
 from ._observe import Status, report
 from ._roster import Roster
 from ._search import PROBE_KEY
@@ -230,6 +230,8 @@ class Core:
     def pushed(self, connection: Connection, push: _wire.Reply) -> None:
         if push.kind == _wire.NODE_MOVED:
             self._moved(connection, push)
+        elif push.kind == _wire.NODES:
+            self.roster.scouts.set_nodes(push.nodes)
         elif push.kind in (_wire.LOST, _wire.IS_CONTENDED):
             handles = self.holds.get(push.token, ())
             for hold in handles:
@@ -251,7 +253,7 @@ class Core:
         if connection.name != self.roster.active:
             connection.succeeded()
             return
-        self.roster.scouts.dial_names()
+        self.roster.explore(SEEK_EVERY)
         for other in self.roster.others(connection):
             other.release(PROBE_KEY, 0).on_answer = partial(self._succeed, connection)
 

@@ -64,10 +64,19 @@ class Roster:
                 self._run(member)
         self.scouts.dial_names()
 
-    def explore(self) -> None:
-        """Looks for more ways to the active node."""
+    def explore(self, every: float = 0) -> None:
+        """Looks for more ways to the active node, which is unknown or silent. See Scouts.dial_balancers for `every`."""
         self.start()
-        self.scouts.dial_balancers(self._active_lost)
+        self.scouts.dial_nodes()
+        self.scouts.dial_balancers(every, self._active_lost)
+
+    def may_dial(self, address: str) -> bool:
+        """Whether to open a connection to an address that a node has named."""
+        try:
+            split_address(address)
+        except ValueError:
+            return False
+        return self.config.follow and not self.closing and all(member.address != address for member in self.members)
 
     def add(self, member: Member) -> None:
         self.members.append(member)
@@ -259,12 +268,14 @@ class Roster:
             self.changed.ring()
 
     def _lead_to(self, address: str, node: str) -> None:
-        """Makes the node at address the active if it is connected, and otherwise has it dialled."""
+        """Makes the node at address the active if it is connected. Otherwise dials both that address and the one where the
+        node was last seen: the first may be meant for another network, or the node may have moved."""
         member = self._find(address, node)
         if member is None:
             self._follow(address)
         elif member.connection is None:
             member.kick()
+            self._follow(address)
         elif self._hops < MAX_HOPS:
             self._hops += 1
             self.search.lost = False
@@ -277,13 +288,8 @@ class Roster:
         return max(found, key=lambda m: (m.connection is not None, not m.followed)) if found else None
 
     def _follow(self, address: str) -> None:
-        try:
-            split_address(address)
-        except ValueError:
-            return
         followed = sum(member.followed and not member.scout for member in self.members)
-        barred = self.closing or not self.config.follow or followed >= MAX_FOLLOWED
-        if not barred and self._unreachable.get(address, 0) <= now():
+        if self.may_dial(address) and followed < MAX_FOLLOWED and self._unreachable.get(address, 0) <= now():
             self.add(Member(self, self._listener, address, followed=True))
 
 

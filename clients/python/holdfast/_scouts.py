@@ -1,7 +1,8 @@
-"""Extra connections for a configured address that stands for several nodes.
+"""Extra connections to the nodes that the configured ones do not reach.
 
-That is a DNS name with an address per node, or a TCP load balancer. Scouts disturb no existing connection, their failures
-are not reported, and they are not redialled: the search for the active node starts new ones as needed.
+Those are the other addresses of a DNS name, the nodes behind a TCP load balancer, and the nodes that the cluster reports.
+Scouts disturb no existing connection, their failures are not reported, and they are not redialled: the search for the
+active node starts new ones as needed.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from ._roster import Roster
 
 MAX_SCOUTS = 24  # eight dual-stack nodes, and eight more behind a balancer
+MAX_NODES = 8
 LOOKUP_EVERY = 1.0
 
 
@@ -30,6 +32,8 @@ class Scouts:
 
         self._roster = roster
         self._listener = listener
+        self._nodes: dict[str, str] = {}  # addresses by name, as last reported; empty from older nodes and single ones
+        self._nodes_dialled = float("-inf")
         self._looked_up: float | None = None
         self._initial_lookups: list[asyncio.Task[None]] = []
         self._initial_scouts: list[Member] = []
@@ -68,14 +72,44 @@ class Scouts:
             if not any(member.address == address and member.target == ip for member in self._roster.members):
                 self._start(address, ip, initial)
 
-    def dial_balancers(self, active_lost: float) -> None:
-        """Redials configured addresses that lead to a standby: a balancer may send the next connection to the active
-        node. Without a sign of a balancer it waits longer than a failover takes, to spare the standbys."""
-        every = MIN_KICK if self.unlisted else self._roster.config.reconnect
-        for member in self._roster.members[:self._roster.configured]:
-            if member.connection is not None and now() - max(member.dialled, active_lost) >= every:
+    def set_nodes(self, listed: str) -> None:
+        """Takes the list of a nodes push."""
+        entries = [entry.partition("=") for entry in listed.split()]
+        self._nodes = dict([(name, address) for name, _, address in entries if name and address][:MAX_NODES])
+
+    def dial_nodes(self) -> None:
+        """Dials the reported nodes that have no connection."""
+        if now() - self._nodes_dialled < MIN_KICK:
+            return
+        self._nodes_dialled = now()
+        connected = {connection.name for connection in self._roster.connections()}
+        for name, address in self._nodes.items():
+            if name not in connected and self._roster.may_dial(address):
+                self._start(address, "", False)
+
+    def dial_balancers(self, every: float, active_lost: float) -> None:
+        """Redials configured addresses that have answered before: a balancer may send the next connection to the active node.
+
+        A suspected balancer is dialled unless that was done within `every`. A standby may hide one too; there it waits
+        longer than a failover takes, to spare the standby."""
+        roster = self._roster
+        suspected = self.unlisted or self._misses_nodes()
+        for member in roster.members[:len(roster.config.addresses)]:
+            if suspected:
+                due = bool(member.node) and now() - member.dialled >= every
+            else:
+                waited = now() - max(member.dialled, active_lost)
+                due = not roster.active and member.connection is not None and waited >= roster.config.reconnect
+            if due:
                 member.dialled = now()
                 self._start(member.address, "", False)
+
+    def _misses_nodes(self) -> bool:
+        """Whether the cluster has nodes that no known address leads to. A configured address that has never answered is
+        assumed to lead to one of them."""
+        members = self._roster.members
+        missing = self._nodes.keys() - {member.node for member in members}
+        return len(missing) > sum(not member.node for member in members[:self._roster.configured])
 
     def _start(self, address: str, target: str, initial: bool) -> None:
         if self._roster.closing or sum(member.scout for member in self._roster.members) >= MAX_SCOUTS:

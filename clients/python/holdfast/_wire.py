@@ -21,9 +21,10 @@ U32 = 0xFFFF_FFFF
 # Flags of an acquire.
 TRY, RETRY, SHARED, BOUND, CONTENDED = 1, 2, 4, 8, 16
 
-# Options of an extension and a release. A node without FEATURE_OPTIONS ignores them.
+# Options of an extension, a release and a hello. A node without FEATURE_OPTIONS ignores them.
 AT_LEAST = 1  # never shorten the lease
 CONDITIONAL = 2  # release only if no other request was told of the grant
+LIST_NODES = 4  # push the cluster's nodes, now and when they change
 
 # Features in a welcome. They describe one node, so they count only for requests on that connection.
 FEATURE_OPTIONS = 1  # it honours options, states its grace, and keeps a bound grant while any of its connections is open
@@ -36,7 +37,7 @@ RELEASED, RELEASE_NOT_HELD = "RR", "RN"
 EXTENDED, EXTEND_NOT_HELD = "EE", "EN"
 CANCELLED, NOTHING_PENDING = "CC", "CN"
 PONG = "PP"
-LOST, NODE_MOVED, IS_CONTENDED = "L\0", "M\0", "W\0"
+LOST, NODE_MOVED, NODES, IS_CONTENDED = "L\0", "M\0", "N\0", "W\0"
 
 # Error codes that a client acts on.
 UNAUTHENTICATED, NOT_ALLOWED, LIMIT, UNAVAILABLE, MISMATCH = 2, 3, 5, 6, 7
@@ -81,8 +82,12 @@ def _string(raw: bytes) -> bytes:
     return _U16.pack(len(raw)) + raw
 
 
-def hello(id: int, auth: bytes, owner: bytes, software: bytes) -> bytes:
-    return _frame(b"H", 0, id, b"", _U16.pack(VERSION) + _string(auth) + _string(owner) + _string(software))
+def _options(bits: int) -> bytes:
+    return bytes([bits]) if bits else b""
+
+
+def hello(id: int, auth: bytes, owner: bytes, software: bytes, options: int = 0) -> bytes:
+    return _frame(b"H", 0, id, b"", _U16.pack(VERSION) + _string(auth) + _string(owner) + _string(software) + _options(options))
 
 
 def acquire(id: int, key: bytes, flags: int, lease_ms: int, wait_ms: int, slots: int, ticket: bytes) -> bytes:
@@ -90,11 +95,11 @@ def acquire(id: int, key: bytes, flags: int, lease_ms: int, wait_ms: int, slots:
 
 
 def release(id: int, key: bytes, token: int, options: int = 0) -> bytes:
-    return _frame(b"R", 0, id, key, _U64.pack(token) + (bytes([options]) if options else b""))
+    return _frame(b"R", 0, id, key, _U64.pack(token) + _options(options))
 
 
 def extend(id: int, key: bytes, token: int, lease_ms: int, options: int = 0) -> bytes:
-    return _frame(b"E", 0, id, key, _GRANT.pack(token, lease_ms) + (bytes([options]) if options else b""))
+    return _frame(b"E", 0, id, key, _GRANT.pack(token, lease_ms) + _options(options))
 
 
 def cancel(id: int, target: int) -> bytes:
@@ -122,6 +127,7 @@ class Reply:
     address: str = ""  # of the active
     node: str = ""
     in_doubt: bool = False  # of a redirect: the request may still take effect
+    nodes: str = ""  # the cluster, as NAME=HOST:PORT separated by spaces
 
     # Of a welcome.
     version: int = 0
@@ -202,6 +208,8 @@ def _read_fields(reply: Reply, raw: bytes) -> None:
         reply.reason = reason.decode("latin-1")
     elif kind == IS_CONTENDED:
         reply.token, reply.waiters = _GRANT.unpack_from(raw)
+    elif kind == NODES:
+        reply.nodes, _ = _text(raw, 0)
     elif kind == WELCOME:
         _read_welcome(reply, raw)
     elif not reply.is_push:  # an unknown push is passed over; nobody could tell what an unknown answer means

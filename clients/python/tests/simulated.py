@@ -74,12 +74,12 @@ class Link(asyncio.Protocol):
 class SimulatedNode:
     """Grants every acquire with `token` and confirms every other request, unless `hook` returns True for it."""
 
-    def __init__(self, features: int, grace_ms: int) -> None:
+    def __init__(self, features: int, grace_ms: int, name: str = "n1", role: str = "A") -> None:
         self.token = 1
         self.hook: Callable[[Request], bool] = lambda _: False
         self.links: list[Link] = []
         self._requests: list[Request] = []
-        self._welcome = struct.pack(">HcH2sHHIIHH", 1, b"A", 2, b"n1", 0, 1024, 30_000, 86_400_000, 0, 0)
+        self._welcome = struct.pack(">HcH2sHHIIHH", 1, role.encode(), 2, name.encode(), 0, 1024, 30_000, 86_400_000, 0, 0)
         if features:
             self._welcome += struct.pack(">HII", 0, features, grace_ms)
 

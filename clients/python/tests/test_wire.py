@@ -16,7 +16,9 @@ def vectors(name: str) -> Any:
 
 
 ENCODERS: dict[str, Callable[[Any], bytes]] = {
-    "H": lambda f: _wire.hello(f["id"], bytes.fromhex(f["auth"]), f["owner"].encode(), f["software"].encode()),
+    "H": lambda f: _wire.hello(
+        f["id"], bytes.fromhex(f["auth"]), f["owner"].encode(), f["software"].encode(), f.get("options", 0)
+    ),
     "A": lambda f: _wire.acquire(
         f["id"], f["key"].encode(), f["flags"], f["lease_ms"], f["wait_ms"], f["slots"], bytes.fromhex(f["ticket"])
     ),

@@ -1,0 +1,114 @@
+// A lease survives the failure of a node, however the client reaches the cluster.
+
+import assert from "node:assert/strict";
+import net from "node:net";
+import { test } from "node:test";
+import { Client } from "../src/index.js";
+import { LIST_NODES } from "../src/wire.js";
+import { Link, NOWHERE, SimulatedNode, simulate, sleep } from "./simulated.js";
+
+const text = (value) => Buffer.concat([Buffer.from([0, value.length]), Buffer.from(value)]);
+
+const DIRECT = { "10.0.0.1": "n1", "10.0.0.2": "n2", "10.0.0.3": "n3" };
+
+/** Three nodes, of which n1 is active. `route` names the node at a host, or nothing if that never answers. */
+class Cluster {
+  active = "n1";
+  redirect = NOWHERE;
+  crashed = "";
+  silent = "";
+  dialled = new Set();
+  #links = [];
+
+  constructor(route) {
+    net.connect = ({ host }) => {
+      this.dialled.add(host);
+      const name = route(host);
+      const link = new Link({ receive: (request) => this.#receive(name, request) });
+      this.#links.push({ name, link });
+      return link;
+    };
+  }
+
+  #receive(name, request) {
+    if (!name || name === this.silent) return;
+    if (name === this.crashed) return request.link.destroy();
+    if ("ARE".includes(request.op) && name !== this.active) return request.reply("M", this.redirect);
+    new SimulatedNode(3, 5000, name, name === this.active ? "A" : "S").answer(request);
+    if (request.op === "H" && request.fields.at(-1) === LIST_NODES) {
+      const nodes = text("n1=10.0.0.1:7620 n2=10.0.0.2:7620 n3=10.0.0.3:7620 bad=host");
+      setTimeout(() => request.link.respond("N\0", 0, "", nodes), 1); // a Link keeps nothing until somebody listens
+    }
+  }
+
+  async failFirst(how) {
+    this[how] = "n1";
+    if (how === "silent") await sleep(1000);
+    else for (const { name, link } of this.#links) if (name === "n1") link.destroy();
+    this.active = "n2";
+  }
+}
+
+/** Runs `work` just before an extension, and then checks that the lock stays held. */
+function survives(addresses, route, leaseMs, work) {
+  return simulate({}, async () => {
+    const cluster = new Cluster(route);
+    const client = new Client(addresses);
+    try {
+      await client.withLock("jobs", { leaseMs, autoExtend: true }, async (lock) => {
+        await sleep(leaseMs / 3 - 5);
+        await work(cluster);
+        await sleep(3 * leaseMs);
+        lock.signal.throwIfAborted();
+      });
+    } finally {
+      await client.close();
+    }
+  });
+}
+
+for (const how of ["crashed", "silent"]) {
+  test(`the only configured node is ${how}`, () => survives("10.0.0.1", (host) => DIRECT[host], 3000, (cluster) => {
+    assert.deepEqual([...cluster.dialled], ["10.0.0.1"]);
+    return cluster.failFirst(how);
+  }));
+}
+
+test("follow: configured dials no reported node", () => simulate({}, async () => {
+  const cluster = new Cluster((host) => DIRECT[host]);
+  const client = new Client("10.0.0.1", { follow: "configured" });
+  try {
+    await client.ready();
+    await cluster.failFirst("crashed");
+    await assert.rejects(client.acquire("jobs"), { code: "NO_ACTIVE" });
+    assert.deepEqual([...cluster.dialled], ["10.0.0.1"]);
+  } finally {
+    await client.close();
+  }
+}));
+
+test("a node returns at a new address", () => {
+  let routes = DIRECT;
+  return survives(Object.keys(DIRECT), (host) => routes[host], 3000, async (cluster) => {
+    await cluster.failFirst("crashed");
+    await sleep(5000);
+    routes = { ...DIRECT, "10.0.0.1": undefined, "10.0.0.9": "n1" };
+    Object.assign(cluster, { crashed: "", active: "n1", redirect: Buffer.concat([text("10.0.0.9:7620"), text("n1")]) });
+  });
+});
+
+const BALANCERS = { "to the active": [["n1"], ["n2"]], "round robin": [["n1", "n3", "n2"], ["n3", "n2"]] };
+
+for (const [name, [before, after]] of Object.entries(BALANCERS)) {
+  for (const [how, leaseMs] of [["crashed", 300], ["crashed", 3000], ["silent", 3000], ["silent", 12_000]]) {
+    test(`a balancer (${name}) notices a ${how} node within a third of ${leaseMs} ms`, () => {
+      let targets = before;
+      let turn = 0;
+      const route = (host) => (host === "10.0.0.100" ? targets[turn++ % targets.length] : undefined);
+      return survives("10.0.0.100", route, leaseMs, (cluster) => {
+        setTimeout(() => (targets = after), leaseMs / 3);
+        return cluster.failFirst(how);
+      });
+    });
+  }
+}

@@ -1,0 +1,137 @@
+"""A lease survives the failure of a node, however the client reaches the cluster."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import socket
+import struct
+from collections.abc import Callable
+from typing import Any
+from unittest import mock
+
+import holdfast
+from holdfast import _connection, _member, _wire
+from simulated import NOWHERE, Link, Request, SimulatedNode, SimulatedTest
+
+
+def text(value: str) -> bytes:
+    return struct.pack(">H", len(value)) + value.encode()
+
+
+class Failover(SimulatedTest):
+    def start(self, addresses: list[str], route: Callable[[str], str | None], **options: Any) -> holdfast.AsyncClient:
+        """Starts three nodes, of which n1 is active. `route` names the node at an address, or None if dialling hangs."""
+        self.active, self.redirect = "n1", NOWHERE
+        self.crashed: set[str] = set()
+        self.silent: set[str] = set()
+        self.dialled: list[str] = []
+        self.nodes = {name: self.node(name) for name in ("n1", "n2", "n3")}
+        loop = asyncio.get_running_loop()
+
+        async def dial(member: _member.Member, connection: _connection.Connection) -> None:
+            self.dialled.append(member.address)
+            name = route(member.address)
+            if name is None:
+                await asyncio.Future()
+            elif name in self.crashed:
+                raise ConnectionRefusedError
+            else:
+                node = self.nodes[name]
+                near, far = socket.socketpair()
+                await loop.connect_accepted_socket(lambda: Link(node), far)
+                await loop.create_connection(lambda: connection, sock=near)
+                await connection.hello()
+
+        self.enterContext(mock.patch.object(_member.Member, "_connect", dial))
+        client = holdfast.AsyncClient(addresses, **options)
+        self.addAsyncCleanup(client.close)
+        return client
+
+    def node(self, name: str) -> SimulatedNode:
+        node = SimulatedNode(3, 5000, name)
+        self.addCleanup(node.cut_all)
+
+        def hook(request: Request) -> bool:
+            if name in self.silent:
+                return True
+            if request.op == "H":
+                SimulatedNode(3, 5000, name, "A" if name == self.active else "S").answer(request)
+                if request.fields[-1] == _wire.LIST_NODES:
+                    request.link.write("N\0", 0, b"", text("n1=10.0.0.1:7620 n2=10.0.0.2:7620 n3=10.0.0.3:7620 bad=host"))
+            elif request.op in "ARE" and name != self.active:
+                request.reply("M", self.redirect)
+            else:
+                return False
+            return True
+
+        node.hook = hook
+        return node
+
+    async def hold(self, client: holdfast.AsyncClient, lease: float) -> holdfast.AsyncLock:
+        """Returns just before an extension."""
+        lock = client.lock("jobs", lease=lease, auto_extend=True)
+        self.assertTrue(await lock.acquire())
+        await asyncio.sleep(lease / 3 - 0.005)
+        return lock
+
+    async def fail_n1(self, crash: bool) -> None:
+        if crash:
+            self.crashed.add("n1")
+            self.nodes["n1"].cut_all()
+        else:
+            self.silent.add("n1")
+            await asyncio.sleep(1)
+        self.active = "n2"
+
+    async def assert_kept(self, lock: holdfast.AsyncLock, seconds: float) -> None:
+        await asyncio.sleep(seconds)
+        self.assertTrue(lock.held)
+        await lock.release()
+
+    @staticmethod
+    def direct(address: str) -> str | None:
+        return {"10.0.0.1:7620": "n1", "10.0.0.2:7620": "n2", "10.0.0.3:7620": "n3"}.get(address)
+
+    async def test_one_address(self) -> None:
+        for crash in (True, False):
+            with self.subTest(crash=crash):
+                async with self.start(["10.0.0.1:7620"], self.direct) as client:
+                    lock = await self.hold(client, 3)
+                    self.assertEqual(set(self.dialled), {"10.0.0.1:7620"})
+                    await self.fail_n1(crash)
+                    await self.assert_kept(lock, 10)
+
+    async def test_no_other_address_is_dialled_without_follow(self) -> None:
+        client = self.start(["10.0.0.1:7620"], self.direct, follow=False)
+        await client.ready()
+        await self.fail_n1(crash=True)
+        with self.assertRaises(holdfast.NoActiveError):
+            await client.lock("jobs").acquire()
+        self.assertEqual(set(self.dialled), {"10.0.0.1:7620"})
+
+    async def test_node_returns_at_a_new_address(self) -> None:
+        routes = {"10.0.0.1:7620": "n1", "10.0.0.2:7620": "n2", "10.0.0.3:7620": "n3"}
+        lock = await self.hold(self.start(list(routes), routes.get), 3)
+        await self.fail_n1(crash=True)
+        await asyncio.sleep(5)
+        routes["10.0.0.9:7620"] = routes.pop("10.0.0.1:7620")
+        self.crashed.clear()
+        self.active, self.redirect = "n1", text("10.0.0.9:7620") + text("n1")
+        await self.assert_kept(lock, 10)
+
+    async def test_balancer_that_notices_within_a_third_of_the_lease(self) -> None:
+        routes = {"to the active": (["n1"], ["n2"]), "round robin": (["n1", "n3", "n2"], ["n3", "n2"])}
+        for (crash, lease), name in itertools.product([(True, 0.3), (True, 3), (False, 3), (False, 12)], routes):
+            with self.subTest(name, crash=crash, lease=lease):
+                before, after = (itertools.cycle(targets) for targets in routes[name])
+                noticed = float("inf")
+
+                def route(address: str) -> str | None:
+                    return next(before if self.now < noticed else after) if address == "10.0.0.100:7620" else None
+
+                async with self.start(["10.0.0.100:7620"], route) as client:
+                    lock = await self.hold(client, lease)
+                    noticed = self.now + lease / 3
+                    await self.fail_n1(crash)
+                    await self.assert_kept(lock, 3 * lease)
