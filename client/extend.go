@@ -91,7 +91,7 @@ func (x *extension) finish(cl *call) {
 	l.extensionEnded(x, res, cl.sent)
 	switch {
 	case res.status == wire.StatusNone:
-		l.lose(LostDenied)
+		l.deny()
 	case res.status != wire.StatusExtended:
 	case l.ended.Load() != nil: // it was lost here before the server heard of the extension
 		l.returnLost(l.Err())
@@ -99,5 +99,16 @@ func (x *extension) finish(cl *call) {
 		l.confirmMove(res, x.move)
 		l.c.count.extensions.Add(1)
 		l.c.emit(Event{Kind: EventExtended, Key: l.key, Token: l.token})
+	}
+}
+
+// deny ends every handle of l's grant, which a node says is not held.
+func (l *Lock) deny() {
+	w := &l.c.scheduler
+	w.mu.Lock()
+	handles := w.handlesLocked(l.token)
+	w.mu.Unlock()
+	for _, handle := range append(handles, l) {
+		handle.lose(LostDenied)
 	}
 }

@@ -26,7 +26,7 @@ func (c *Client) pushed(n *conn, p *push) {
 			}
 		}
 	case wire.OpContended:
-		if l := c.scheduler.contended(p.token, int(p.waiters)); l != nil {
+		for _, l := range c.scheduler.contended(p.token, int(p.waiters)) {
 			l.tell()
 		}
 	case wire.OpMoved:

@@ -90,10 +90,10 @@ func (m reattachment) finish(cl *call) {
 	switch l, res := m.l, &cl.res; {
 	case !res.final():
 	case res.status != wire.StatusGranted:
-		l.lose(LostDenied)
+		l.deny()
 	case res.token != l.token: // the old grant had ended, and this is a new one
 		l.c.decline(l.key, res, l.named)
-		l.lose(LostDenied)
+		l.deny()
 	default:
 		l.confirmMove(res, m.move)
 	}

@@ -137,46 +137,46 @@ func (w *scheduler) allLocked(yield func(*Lock) bool) {
 	maps.Keys(w.older)(yield)
 }
 
-// lost finds the handles of the grant that a push is about. One that nobody holds yet is
-// remembered: its grant came just before, and its caller has not run since.
-// An expiry need not be, as the lock's own clock tells it first.
-func (w *scheduler) lost(token uint64, reason Reason) (handles []*Lock) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+// handlesLocked returns the handles of a grant: a repeated ticket gives it several.
+func (w *scheduler) handlesLocked(token uint64) (handles []*Lock) {
 	for l := range w.older {
 		if l.token == token {
 			handles = append(handles, l)
 		}
 	}
 	if l := w.held[token]; l != nil {
-		return append(handles, l)
+		handles = append(handles, l)
 	}
-	if reason != LostExpired {
+	return handles
+}
+
+// lost finds the handles of a grant that has ended. One that nobody holds yet is
+// remembered: its grant came just before, and its caller has not run since.
+// An expiry need not be, as the lock's own clock tells it first.
+func (w *scheduler) lost(token uint64, reason Reason) []*Lock {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.held[token] == nil && reason != LostExpired {
 		if len(w.early) >= maxEarly {
 			clear(w.early)
 		}
 		w.early[token] = reason
 	}
-	return handles
+	return w.handlesLocked(token)
 }
 
-// contended notes that so many wait for what token holds. It returns the lock if
-// its holder is to be told. Where nobody holds it yet the grant came just
-// before, as with lost.
-func (w *scheduler) contended(token uint64, waiters int) (tell *Lock) {
+// contended notes that so many wait for what token holds. It returns the handles whose
+// callbacks are to run. Where nobody holds it yet the grant came just before, as with lost.
+func (w *scheduler) contended(token uint64, waiters int) []*Lock {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if l := w.held[token]; l != nil {
-		if l.hearLocked(waiters) {
-			return l
+	if w.held[token] == nil {
+		if len(w.crowd) >= maxEarly {
+			clear(w.crowd)
 		}
-		return nil
+		w.crowd[token] = waiters
 	}
-	if len(w.crowd) >= maxEarly {
-		clear(w.crowd)
-	}
-	w.crowd[token] = waiters
-	return nil
+	return slices.DeleteFunc(w.handlesLocked(token), func(l *Lock) bool { return !l.hearLocked(waiters) })
 }
 
 // count returns how many locks are held.
