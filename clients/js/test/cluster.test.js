@@ -51,7 +51,7 @@ test("the active is killed", { timeout }, () =>
 // Its connections stand, and nothing comes: the client asks the others long before its ping timeout.
 test("the active falls silent", { timeout }, () =>
   withCluster(
-    (cluster, client) => rideOut(cluster, client, (node) => node.signal("SIGSTOP"), (node) => node.signal("SIGCONT")),
+    (cluster, client) => rideOut(cluster, client, (node) => node.pause(), (node) => node.signal("SIGCONT")),
     { pingIntervalMs: 600_000, pingTimeoutMs: 600_000 },
   ));
 

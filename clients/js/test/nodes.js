@@ -2,6 +2,7 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { request } from "node:http";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -16,6 +17,7 @@ const PATIENCE_MS = 30_000;
 export class Node {
   #settings;
   #process;
+  #log = [];
 
   constructor(settings = {}) {
     this.address = "127.0.0.1:0";
@@ -27,7 +29,7 @@ export class Node {
   async start() {
     const env = { HOLDFAST_NATIVE_ADDR: this.address, HOLDFAST_HTTP_ADDR: this.http, ...this.#settings };
     this.#process = spawn(SERVER, { env, stdio: ["ignore", "ignore", "pipe"] });
-    const log = [];
+    const log = (this.#log = []);
     const lines = createInterface({ input: this.#process.stderr });
     await new Promise((resolve, reject) => {
       lines.on("line", (line) => {
@@ -46,6 +48,21 @@ export class Node {
   /** @param {NodeJS.Signals} name */
   signal(name) {
     this.#process.kill(name);
+  }
+
+  /** Resolves once the process has stopped: for a moment after the signal it may still serve. */
+  async pause() {
+    this.signal("SIGSTOP");
+    await until("the node to stop", () => this.#state() === "T");
+  }
+
+  #state() {
+    const { pid, exitCode, signalCode } = this.#process;
+    return exitCode ?? signalCode ?? /\) (\S)/.exec(readFileSync(`/proc/${pid}/stat`, "utf8"))[1];
+  }
+
+  describe() {
+    return `${this.address}, process state ${this.#state()}:\n${this.#log.slice(-30).join("\n")}`;
   }
 
   /** Ends it: in order, or with SIGKILL at once. */
@@ -133,7 +150,8 @@ export class Cluster {
       const inStep = seen?.nodes.filter(({ alive, synced, behind }) => alive && synced && (load || !behind));
       return seen?.active?.name === name && other?.active?.name === name && inStep.length === nodes;
     }).catch((error) => {
-      throw new Error(`${error.message}; the nodes last reported ${JSON.stringify(views)}`);
+      const processes = this.nodes.map((node) => node.describe()).join("\n");
+      throw new Error(`${error.message}; the nodes last reported ${JSON.stringify(views)}\n${processes}`);
     });
   }
 

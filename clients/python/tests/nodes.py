@@ -68,6 +68,11 @@ class Node:
     def signal(self, number: int) -> None:
         self._process.send_signal(number)
 
+    def pause(self) -> None:
+        """Returns once the process has stopped: for a moment after the signal it may still serve."""
+        self.signal(signal.SIGSTOP)
+        os.waitpid(self._process.pid, os.WUNTRACED)
+
     def stop(self) -> None:
         """Ends it in order."""
         self.signal(signal.SIGTERM)

@@ -204,7 +204,7 @@ class Failovers(ClusterTest):
         """Its connections stand, and nothing comes: the client asks the others long before its ping timeout."""
         first = self.cluster.nodes[0]
         client = await self.connect(ping_interval=600, ping_timeout=600)
-        await self.ride_out(client, lambda: first.signal(signal.SIGSTOP), lambda: first.signal(signal.SIGCONT))
+        await self.ride_out(client, first.pause, lambda: first.signal(signal.SIGCONT))
 
 
 class RollingRestart(ClusterTest):
