@@ -33,7 +33,8 @@ func TestOneHolderThroughRelays(t *testing.T) {
 	if out, err := buildCLI(); err != nil {
 		t.Fatalf("build holdfast: %v\n%s", err, out)
 	}
-	s, _ := startRaft(t, 3, "HOLDFAST_SUSPICION=1s", "HOLDFAST_REATTACH_GRACE=2s")
+	unreachable := "HOLDFAST_ADVERTISE_NATIVE=" + loopback(0, 0) + ":17619" // so that run cannot bypass its relay
+	s, _ := startRaft(t, 3, "HOLDFAST_SUSPICION=1s", "HOLDFAST_REATTACH_GRACE=2s", unreachable)
 	w := newWitnesses(t)
 	var relays []*relay
 	for i := range 6 {

@@ -4,7 +4,6 @@ package cluster
 
 import (
 	"bufio"
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,8 +12,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
-
-	"holdfast/client"
 )
 
 // Each holder prints a line after the grant, and then extends its lock for each line that it reads.
@@ -48,23 +45,7 @@ func TestSwitchoverBehindHAProxy(t *testing.T) {
 				n.setting("HOLDFAST_ADVERTISE_NATIVE", n.host+":17619") // nothing listens there
 			}
 			s.start()
-			front := startHAProxy(t, s, check)
-			c, err := client.New([]string{front})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer c.Close()
-			ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
-			defer cancel()
-			if err := c.Ready(ctx); err != nil {
-				t.Fatal(err)
-			}
-			lock, err := c.Acquire(ctx, "go")
-			if err != nil {
-				t.Fatal(err)
-			}
-			python := startHolder(t, exec.CommandContext(ctx, "python3", "-c", pythonHolder, front))
-			javascript := startHolder(t, exec.CommandContext(ctx, "node", "--input-type=module", "-e", javascriptHolder, front))
+			extend := holdInEveryLanguage(t, startHAProxy(t, s, check))
 			for i, next := range s.nodes[1:] {
 				resp, err := http.PostForm(s.nodes[i].url()+"/v1/admin/handoff", url.Values{"to": {next.name}})
 				if err != nil {
@@ -72,11 +53,7 @@ func TestSwitchoverBehindHAProxy(t *testing.T) {
 				}
 				resp.Body.Close()
 				s.settled(next)
-				if err := lock.Extend(ctx, 0); err != nil {
-					t.Fatal(err)
-				}
-				python()
-				javascript()
+				extend()
 			}
 		})
 	}
