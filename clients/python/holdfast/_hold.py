@@ -39,7 +39,7 @@ class Hold:
         self.key = wish.key
         self.token = reply.token
         self.ended: _errors.NotHeldError | None = None
-        self.released = False  # the server has confirmed the release
+        self.released = False  # the server has confirmed the release, or the client retries it in the background
 
         self.core = core
         self._wish = wish
@@ -164,6 +164,7 @@ class Hold:
             self._report("released")
         except asyncio.CancelledError:
             self._owed, self._unsure = self._wish.is_named, True
+            self.released = not self._owed
             self.core.give_back(self._wish, self.token)
             raise
         except _errors.NotHeldError:
@@ -180,6 +181,7 @@ class Hold:
             self._end(_errors.NotHeldError(f"lock {self.key!r} was released before"))
             self._report("released")
             self._owed = self._unsure = self._wish.is_named  # the node may keep that grant, so the caller can still release it
+            self.released = not self._owed
             return self.core.decline(self._wish, self.token, self._granted_on)
         if self.core.draining and isinstance(self.ended, _errors.LockLostError) and self.ended.reason == _errors.CLIENT_CLOSED:
             return self.core.decline(self._wish, self.token, self._granted_on)

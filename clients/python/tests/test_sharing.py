@@ -254,6 +254,19 @@ class Tasks(SharingTest, unittest.IsolatedAsyncioTestCase):
         await asyncio.create_task(acquire())
         await lock.release()
 
+    async def test_a_cancelled_release_ends_the_ownership(self) -> None:
+        lock = self.client.lock(self.key)
+
+        async def acquire() -> None:
+            await lock.acquire()
+
+        await acquire()
+        release = asyncio.create_task(lock.release())
+        await asyncio.sleep(0)
+        release.cancel()
+        await asyncio.create_task(acquire())
+        await lock.release()
+
     async def test_a_task_of_a_block_may_acquire_it_a_new_grant(self) -> None:
         async def acquire() -> None:
             await lock.acquire()
