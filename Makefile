@@ -96,7 +96,7 @@ bench: ## run the Go benchmarks
 	go test -run '^$$' -bench . -benchmem ./...
 
 .PHONY: compare
-compare: build ## measure against Redis and servers without locks (3 minutes): the table and chart of docs/performance.md
+compare: setup build ## measure the server and the clients against Redis (5 minutes): the tables and chart of docs/performance.md
 	go -C bench run ./compare -holdfastd ../bin/holdfastd -svg ../docs/images/throughput.svg $(COMPAREFLAGS)
 
 .PHONY: bench-raft

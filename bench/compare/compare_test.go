@@ -19,7 +19,7 @@ func TestMain(m *testing.M) {
 
 func TestCompare(t *testing.T) {
 	dir := t.TempDir()
-	o := options{holdfastd: dir + "/holdfastd", svg: dir + "/chart.svg", rounds: 1, duration: 20 * time.Millisecond, keys: 3001}
+	o := options{holdfastd: dir + "/holdfastd", root: "../..", python: "/usr/bin/python3", svg: dir + "/chart.svg", rounds: 1, duration: 20 * time.Millisecond, keys: 3001}
 	if out, err := exec.Command("go", "-C", "../..", "build", "-buildvcs=false", "-o", o.holdfastd, "./cmd/server").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -31,7 +31,12 @@ func TestCompare(t *testing.T) {
 		Rects []struct{} `xml:"rect"`
 	}
 	text, _ := os.ReadFile(o.svg)
-	rows := len(regexp.MustCompile(`(?m)^\|[^|]+\|[^|]+\| [1-9]`).FindAllString(table.String(), -1))
+	measured := regexp.MustCompile(`(?m)^\|[^|]+\|[^|]+\| [1-9]`)
+	servers, clients, _ := strings.Cut(table.String(), "| Workload | Client |")
+	if got := len(measured.FindAllString(clients, -1)); got != 8 {
+		t.Errorf("%d client rates in\n%s", got, clients)
+	}
+	rows := len(measured.FindAllString(servers, -1))
 	if err := xml.Unmarshal(text, &svg); err != nil || rows == 0 || len(svg.Rects) != rows+1 {
 		t.Errorf("%v, %d rectangles for\n%s", err, len(svg.Rects), &table)
 	}

@@ -2,6 +2,7 @@
 
 // Compare measures Holdfast, Redis and two floors (servers without any lock logic) with one
 // load generator on loopback. It prints a Markdown table and draws it as an SVG.
+// A second table has the rates of the client libraries.
 // docs/performance.md describes the method; "make compare" runs it.
 package main
 
@@ -19,6 +20,8 @@ import (
 
 type options struct {
 	holdfastd string
+	root      string
+	python    string
 	rounds    int
 	duration  time.Duration
 	keys      int
@@ -30,6 +33,8 @@ func main() {
 	serveFloorIfAsked()
 	var o options
 	flag.StringVar(&o.holdfastd, "holdfastd", "../bin/holdfastd", "the server to measure")
+	flag.StringVar(&o.root, "root", "..", "the repository, for the Python and JavaScript clients")
+	flag.StringVar(&o.python, "python", "/usr/bin/python3", "a Python that has redis-py")
 	flag.IntVar(&o.rounds, "rounds", 5, "runs of each case")
 	flag.DurationVar(&o.duration, "duration", 1500*time.Millisecond, "measured time of one run")
 	flag.IntVar(&o.keys, "keys", 1_000_000, "keys to acquire and hold")
@@ -51,6 +56,7 @@ type row struct {
 	name     string
 	start    starter
 	protocol func() protocol
+	program  program // replaces the load generator and its protocol
 	load     load
 	samples  []sample // by round
 }
@@ -92,7 +98,9 @@ func plan(o options) []group {
 
 // compare runs every row once per round, so that a change in the machine's load affects all alike.
 func compare(o options, out io.Writer) error {
-	groups := slices.DeleteFunc(plan(o), func(g group) bool { return !strings.Contains(g.title, o.only) })
+	unwanted := func(g group) bool { return !strings.Contains(g.title, o.only) }
+	servers, clients := slices.DeleteFunc(plan(o), unwanted), slices.DeleteFunc(clientPlan(o), unwanted)
+	groups := slices.Concat(servers, clients)
 	if len(groups) == 0 || o.rounds < 1 || o.keys < 1 || o.duration <= 0 {
 		return errors.New("nothing to measure: check -only, -rounds, -keys and -duration")
 	}
@@ -106,12 +114,18 @@ func compare(o options, out io.Writer) error {
 			}
 		}
 	}
-	writeTable(out, groups)
-	fmt.Fprintf(out, "\nMedians of %d rounds. %s.\n", o.rounds, machine())
-	if o.svg == "" {
+	if len(servers) > 0 {
+		writeTable(out, servers)
+		fmt.Fprintf(out, "\nMedians of %d rounds. %s.\n\n", o.rounds, machine())
+	}
+	if len(clients) > 0 {
+		writeClientTable(out, clients)
+		fmt.Fprintf(out, "\nMedians of %d rounds. %s, %s.\n", o.rounds, machine(), runtimes(o.python))
+	}
+	if o.svg == "" || len(servers) == 0 {
 		return nil
 	}
-	return os.WriteFile(o.svg, chart(groups), 0o644)
+	return os.WriteFile(o.svg, chart(servers), 0o644)
 }
 
 // run measures a fresh server once.
@@ -121,7 +135,14 @@ func (r *row) run() error {
 	if err := r.start(s); err != nil {
 		return err
 	}
-	got, err := r.load.run(s, r.protocol)
+	got, err := r.measure(s)
 	r.samples = append(r.samples, got)
 	return err
+}
+
+func (r *row) measure(s *server) (sample, error) {
+	if r.program != nil {
+		return r.program(s.addr, r.load.conns, r.load.duration)
+	}
+	return r.load.run(s, r.protocol)
 }

@@ -52,6 +52,18 @@ func writeTable(w io.Writer, groups []group) {
 	}
 }
 
+func writeClientTable(w io.Writer, groups []group) {
+	fmt.Fprintln(w, "| Workload | Client | Locks/s | Ratio (range) | Client CPU µs/lock |\n|---|---|--:|--:|--:|")
+	for _, g := range groups {
+		title := g.title
+		for _, r := range g.rows {
+			fmt.Fprintf(w, "| %s | %s | %s | %s | %.1f |\n", title, r.name, thousands(r.rate()), r.ratio(g.rows[0]),
+				r.median(func(s sample) float64 { return s.cpu }))
+			title = ""
+		}
+	}
+}
+
 // thousands rounds to three significant digits and inserts commas.
 func thousands(v float64) string {
 	v, _ = strconv.ParseFloat(fmt.Sprintf("%.3g", max(v, 0)), 64)

@@ -32,7 +32,7 @@ func TestPythonTypes(t *testing.T) {
 	python(t, "mypy", "--cache-dir="+filepath.Join(bin, "mypy"), "holdfast", "tests", "../../examples/python")
 }
 
-// Golden frames, both faces of the client with a real node, and a cluster whose nodes fail and are restarted.
+// Golden frames, both faces of the client with a real node, a cluster whose nodes fail and are restarted, and real frameworks.
 func TestPythonClient(t *testing.T) {
 	if said := python(t, "python3", "-X", "dev", "-m", "unittest", "discover", "-s", "tests"); strings.Contains(said, "skipped=") {
 		t.Errorf("tests were skipped:\n%s", said)
