@@ -10,6 +10,7 @@ const (
 	exitNoActive      = 69  // nodes answer, but none is the active; sysexits' EX_UNAVAILABLE
 	exitNotAcquired   = 75  // the lock was not granted in time
 	exitLost          = 76  // the token does not hold the key, or the lock was lost while the command ran
+	exitMaxHold       = 124 // run ended the command because of --max-hold, as timeout does
 	exitFailure       = 125 // bad usage, no server, refused by the server: holdfast itself failed
 	exitNotExecutable = 126
 	exitNotFound      = 127

@@ -16,7 +16,7 @@ const shortestHold = time.Second
 // leave releases the lock, or lets it expire at the end of --hold-at-least. It
 // returns an error if the lock was no longer held.
 func (r *runner) leave(ctx context.Context) (notHeld error) {
-	rest := time.Until(r.holdUntil)
+	rest := time.Until(r.granted.Add(r.flags.holdAtLeast))
 	if rest < shortestHold {
 		time.Sleep(rest)
 		r.extender.stop()

@@ -241,7 +241,7 @@ func TestRunWaitsForWhatTheCommandLeftBehind(t *testing.T) {
 	}
 	p.wantLine("on")
 	o := p.wantExit(9)
-	if want := "holdfast: processes that the command left behind still run (pid " + pid + "): the lock is kept until they end\n"; o.stderr != want {
+	if want := "holdfast: processes that the command left behind still run (pid " + pid + "): the lock is kept until they end (see --release-on-exit and --max-hold)\n"; o.stderr != want {
 		t.Errorf("standard error %q; want %q", o.stderr, want)
 	}
 	s.wantFree("job")

@@ -30,6 +30,8 @@ type runFlags struct {
 	killAfter      time.Duration
 	killAfterGiven bool
 	holdAtLeast    time.Duration
+	maxHold        time.Duration // 0 = unlimited
+	releaseOnExit  bool
 	onContended    string // a key of hints; empty = the command is not told
 }
 
@@ -40,6 +42,10 @@ func newRun(a *app) *cobra.Command {
 		Short: "Run a command while holding a lock",
 		Long: `Wait for the lock on KEY, run CMD, and release the lock when CMD and its
 descendants have ended. The lease is extended automatically.
+
+A daemon that CMD starts, such as gpg-agent, keeps the lock too; run says so,
+even with -q. --release-on-exit releases when CMD itself exits, and leaves such
+processes running.
 
 CMD gets HOLDFAST_KEY and HOLDFAST_FENCING_TOKEN. Holdfast's secrets are removed
 from its environment.
@@ -60,15 +66,20 @@ lock. run warns of that, but not with -q: try the command once without -q.
 --hold-at-least makes a cron job run once per period although hosts start it
 seconds apart: run returns when CMD ends, and the key stays held for the rest.
 
+--max-hold limits a job that hangs: that long after the grant, CMD and its
+descendants get SIGTERM, and SIGKILL after --kill-after. The lock is released
+when they have ended.
+
 --on-contended signals CMD when others wait for the lock, so that it can finish
 its step and exit. On Linux, usr1 and usr2 are delayed until CMD has a handler.
 
 Exit codes: CMD's own; 75 not acquired; 76 lost, or not extended in time, while
-CMD ran; 125 holdfast itself failed; 126 CMD is not executable; 127 CMD was not
-found; 128+n CMD or the wait was ended by signal n.`,
+CMD ran; 124 ended by --max-hold; 125 holdfast itself failed; 126 CMD is not
+executable; 127 CMD was not found; 128+n CMD or the wait was ended by signal n.`,
 		Example: `  holdfast run nightly-report --try -- ./report.sh
   holdfast run deploy --wait 10m --lease 15s -- make deploy
   holdfast run sync-orders --hold-at-least 4m -q -- ./sync.sh
+  holdfast run backup --max-hold 2h --release-on-exit -- ./backup.sh
   holdfast run gpu --slots 4 -- python train.py
   holdfast run backfill --on-contended usr1 -- ./backfill.sh
   holdfast run db-schema --on-lost kill -- sh -c './migrate --fence "$HOLDFAST_FENCING_TOKEN"'`,
@@ -90,8 +101,10 @@ func (f *runFlags) register(cmd *cobra.Command) {
 	f.onLost = lostTerm
 	allowed := []string{string(lostTerm), string(lostKill), string(lostIgnore)}
 	oneOf{(*string)(&f.onLost), allowed}.register(cmd, "on-lost", "", "what CMD gets when its lock is lost")
-	cmd.Flags().DurationVar(&f.killAfter, "kill-after", 5*time.Second, "with --on-lost term: SIGKILL that long after SIGTERM; the default is\nshortened to fit into a third of the lease")
+	cmd.Flags().DurationVar(&f.killAfter, "kill-after", 5*time.Second, "with --on-lost term or --max-hold: SIGKILL that long after SIGTERM; the\ndefault is shortened if the lease would end sooner")
 	cmd.Flags().DurationVar(&f.holdAtLeast, "hold-at-least", 0, "keep the key held this long after the grant, even if CMD ends sooner;\nimplies --try unless --wait is given")
+	cmd.Flags().DurationVar(&f.maxHold, "max-hold", 0, "end CMD this long after the grant, release, and exit with 124\n(default unlimited)")
+	cmd.Flags().BoolVar(&f.releaseOnExit, "release-on-exit", false, "release when CMD exits, even if processes that it started still run")
 	if len(hints) > 0 {
 		oneOf{&f.onContended, slices.Sorted(maps.Keys(hints))}.register(cmd, "on-contended", "", "signal that CMD gets when others wait for its lock (default none)")
 	}
@@ -104,6 +117,12 @@ func (f *runFlags) check(cmd *cobra.Command, key string) error {
 	f.killAfterGiven = cmd.Flags().Changed("kill-after")
 	if f.holdAtLeast < 0 || f.holdAtLeast > longest {
 		return usageError(cmd, fmt.Errorf("--hold-at-least: %s; 0 to %s", brief(f.holdAtLeast), brief(longest)))
+	}
+	if err := atLeast("max-hold", f.maxHold, 0); err != nil {
+		return usageError(cmd, err)
+	}
+	if f.maxHold > 0 && f.maxHold < f.holdAtLeast {
+		return usageError(cmd, fmt.Errorf("--max-hold %s is less than --hold-at-least %s", brief(f.maxHold), brief(f.holdAtLeast)))
 	}
 	if f.holdAtLeast > 0 && !cmd.Flags().Changed("wait") {
 		f.lock.try = true // a host that waited would run the job a second time

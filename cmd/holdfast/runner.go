@@ -38,20 +38,24 @@ type runner struct {
 	extender  *extender
 	process   child.Process
 	notes     *notes
-	holdUntil time.Time // the end of --hold-at-least
+	granted   time.Time
 
-	ended   bool           // CMD has; what it started may still run
-	passed  syscall.Signal // the last one passed on that asks to stop
-	lost    error          // why the lock was lost, nil while it is held
-	aborted error          // why CMD is being ended, nil if it is not
+	ended    bool           // CMD has; what it started may still run
+	passed   syscall.Signal // the last one passed on that asks to stop
+	lost     error          // why the lock was lost, nil while it is held
+	aborted  error          // why CMD is being ended, nil if it is not
+	timedOut bool           // CMD is being ended because of --max-hold
 }
 
-// supervise returns when CMD and all that it started has ended. It gives up on
-// processes that survive SIGKILL only if the lock is lost.
+// supervise returns when CMD and all that it started has ended, or was detached by
+// --release-on-exit. It gives up on processes that survive SIGKILL only if the lock is lost.
 func (r *runner) supervise() (status child.Status) {
 	lost, exited := r.lock.Context().Done(), r.process.Exited()
 	contended := r.contended
-	var hint, mention, giveUp <-chan time.Time
+	var hint, mention, giveUp, maxHold <-chan time.Time
+	if r.flags.maxHold > 0 {
+		maxHold = time.After(r.flags.maxHold - time.Since(r.granted))
+	}
 	for killed := false; ; {
 		if killed && r.lost != nil && giveUp == nil {
 			giveUp = time.After(lastWait)
@@ -70,6 +74,8 @@ func (r *runner) supervise() (status child.Status) {
 		case <-lost:
 			lost = nil
 			r.onLost()
+		case <-maxHold:
+			r.onMaxHold()
 		case sig := <-r.process.Overdue():
 			r.onOverdue()
 			if sig == syscall.SIGKILL {
@@ -81,7 +87,7 @@ func (r *runner) supervise() (status child.Status) {
 		case <-mention:
 			mention = nil
 			if r.lost == nil {
-				r.mentionLeft("the lock is kept until they end")
+				r.mentionLeft("the lock is kept until they end (see --release-on-exit and --max-hold)")
 			}
 		case <-giveUp:
 			r.mentionLeft("they could not be ended")
@@ -137,6 +143,22 @@ func (r *runner) onExit(status child.Status) {
 	if status.Signal != 0 && status.Signal == r.passed {
 		r.process.End(status.Signal)
 	}
+	if r.flags.releaseOnExit {
+		r.process.Detach()
+	}
+}
+
+// onMaxHold begins to end the job. The lease is extended until it has ended, and still
+// sets the latest time for SIGKILL.
+func (r *runner) onMaxHold() {
+	if r.aborted != nil {
+		return
+	}
+	r.timedOut = true
+	r.notes.warn("--max-hold %s has passed: ending the command (SIGTERM, SIGKILL after %s)", brief(r.flags.maxHold), brief(r.flags.killAfter))
+	deadline := r.schedule.deadline(r.lock.Until())
+	deadline.Term = time.Now()
+	r.process.SetDeadline(deadline)
 }
 
 // onLost does what --on-lost says, unless the deadline is already doing it.
@@ -158,7 +180,7 @@ func (r *runner) onLost() {
 
 // onOverdue notes that the deadline has begun to end CMD.
 func (r *runner) onOverdue() {
-	if r.aborted != nil {
+	if r.aborted != nil || r.timedOut {
 		return
 	}
 	grace := r.schedule.grace()
@@ -183,7 +205,7 @@ func (r *runner) mentionLeft(consequence string) {
 	if len(pids) == 0 {
 		return
 	}
-	r.notes.warn("processes that the command left behind still run (pid %s): %s",
+	r.notes.alert("processes that the command left behind still run (pid %s): %s",
 		strings.Trim(fmt.Sprint(pids), "[]"), consequence)
 }
 
@@ -203,6 +225,8 @@ func (r *runner) finish(ctx context.Context, status child.Status) error {
 		return exitWith(exitLost, fmt.Errorf("%w: the command was ended", r.aborted))
 	}
 	switch {
+	case r.timedOut:
+		return exitWith(exitMaxHold, fmt.Errorf("%q was held for its --max-hold of %s: the command was ended", r.lock.Key(), brief(r.flags.maxHold)))
 	case status.Signal != 0:
 		return exitWith(exitSignal+int(status.Signal), nil)
 	case status.Code != 0:

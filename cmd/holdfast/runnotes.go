@@ -25,22 +25,30 @@ const (
 // not delay a signal to the command, or the release.
 type notes struct {
 	app        *app
+	quiet      bool
 	queue      chan string
 	printing   sync.WaitGroup
 	explaining sync.WaitGroup
 }
 
 func (a *app) startNotes() *notes {
-	n := &notes{app: a, queue: make(chan string, maxNotes)}
+	n := &notes{app: a, quiet: a.quiet, queue: make(chan string, maxNotes)}
 	n.printing.Go(func() {
 		for text := range n.queue {
-			a.warn("%s", text)
+			a.say("holdfast: %s\n", text)
 		}
 	})
 	return n
 }
 
 func (n *notes) warn(format string, args ...any) {
+	if !n.quiet {
+		n.alert(format, args...)
+	}
+}
+
+// alert is a warning that -q does not suppress.
+func (n *notes) alert(format string, args ...any) {
 	select {
 	case n.queue <- fmt.Sprintf(format, args...):
 	default:
@@ -56,7 +64,7 @@ func (n *notes) close() {
 
 // explainWait says why run has not started its command, unless waiting ends first.
 func (n *notes) explainWait(waiting context.Context, c *client.Client, key string) {
-	if n.app.quiet {
+	if n.quiet {
 		return
 	}
 	if n.app.getenv(envKey) == key {

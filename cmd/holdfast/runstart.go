@@ -35,7 +35,7 @@ func (r *runner) acquire(ctx context.Context, c *client.Client, key string) (err
 	if err != nil {
 		return err
 	}
-	r.holdUntil = time.Now().Add(r.flags.holdAtLeast)
+	r.granted = time.Now()
 	err = r.prepareLease(waiting, c)
 	done()
 	if err == nil && !isSignal(waiting) {

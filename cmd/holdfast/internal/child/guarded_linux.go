@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -19,6 +20,7 @@ type guarded struct {
 	overdue  chan syscall.Signal // has room for both signals
 	exited   chan Status
 	gone     chan struct{}
+	detached atomic.Bool
 }
 
 // Start starts the command with this process's standard input, output and error.
@@ -109,6 +111,9 @@ func (g *guarded) wait(in *gob.Decoder, socket *os.File) {
 	if !reported {
 		g.exited <- status
 	}
+	if g.detached.Load() {
+		g.guardian.Detach() // what the guardian left behind is a child of this process now
+	}
 	<-g.guardian.Gone()
 }
 
@@ -123,6 +128,11 @@ func (g *guarded) Children() []int                 { return processesWithParent(
 func (g *guarded) SetDeadline(d Deadline) { g.orders.Encode(order{Deadline: share(d)}) }
 
 func (g *guarded) End(sig syscall.Signal) { g.orders.Encode(order{Signal: sig, All: true}) }
+
+func (g *guarded) Detach() {
+	g.detached.Store(true)
+	g.orders.Encode(order{Detach: true})
+}
 
 func (g *guarded) Signal(sig syscall.Signal) error {
 	g.orders.Encode(order{Signal: sig})

@@ -29,10 +29,11 @@ type startReport struct {
 	Overdue bool
 }
 
-// order is a signal or, without one, a new deadline.
+// order is a signal, a Detach or, without either, a new deadline.
 type order struct {
 	Signal   syscall.Signal
 	All      bool // End instead of Signal
+	Detach   bool
 	Deadline sharedDeadline
 }
 
@@ -101,6 +102,8 @@ func obey(in *gob.Decoder, w *watchdog, deathSignal syscall.Signal) {
 		case err != nil:
 			w.abandon(deathSignal)
 			return
+		case o.Detach:
+			w.Detach()
 		case o.Signal == 0:
 			w.SetDeadline(o.Deadline.local())
 		case o.All:

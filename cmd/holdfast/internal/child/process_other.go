@@ -73,6 +73,9 @@ func (p *single) End(sig syscall.Signal) {
 	}
 }
 
+// Detach does nothing: only the command is waited for.
+func (p *single) Detach() {}
+
 // Children lists the processes that are waited for.
 func (p *single) Children() []int {
 	if isClosed(p.gone) {

@@ -41,12 +41,15 @@ type Process interface {
 type job interface {
 	// Exited yields the command's status once it has ended.
 	Exited() <-chan Status
-	// Gone is closed when all the processes have ended.
+	// Gone is closed when all the processes have ended, or were detached.
 	Gone() <-chan struct{}
 	// Signal sends sig to the command alone, if it still runs.
 	Signal(sig syscall.Signal) error
 	// End sends sig to all the processes. It does not wait.
 	End(sig syscall.Signal)
+	// Detach leaves the processes that outlive the command to themselves, and closes Gone.
+	// It does nothing once they are being ended. Call it only after Exited.
+	Detach()
 	// Catches reports whether the command has a handler for sig; true if that is unknown.
 	Catches(sig syscall.Signal) bool
 	// Children lists the command and the orphans that are waited for.

@@ -15,9 +15,10 @@ import (
 // program can have one at a time: it reaps every child of the program.
 type tree struct {
 	// Static after startTree.
-	pid    int
-	exited chan Status
-	gone   chan struct{}
+	pid       int
+	exited    chan Status
+	gone      chan struct{}
+	closeGone func()
 
 	mu    sync.Mutex     // guards what follows; reaping too, so that no pid is signalled that may be another's by then
 	alive bool           // the command has not been reaped
@@ -32,6 +33,7 @@ func startTree(c *Command, d Deadline) (*tree, error) {
 		return nil, fmt.Errorf("become subreaper: %w", err)
 	}
 	p := &tree{exited: make(chan Status, 1), gone: make(chan struct{}), alive: true, told: map[int]bool{}}
+	p.closeGone = sync.OnceFunc(func() { close(p.gone) })
 	started := make(chan error)
 	go p.live(c, d, started)
 	if err := <-started; err != nil {
@@ -46,7 +48,7 @@ func startTree(c *Command, d Deadline) (*tree, error) {
 // that keeps its thread for as long as there are children.
 func (p *tree) live(c *Command, d Deadline, started chan<- error) {
 	runtime.LockOSThread()
-	defer close(p.gone)
+	defer p.closeGone()
 	if d.Passed(time.Now()) {
 		started <- ErrOverdue
 		return
@@ -108,7 +110,7 @@ func (p *tree) reap() {
 func (p *tree) Exited() <-chan Status { return p.exited }
 
 // Gone is closed when the command and all that it started have ended and have
-// been reaped.
+// been reaped, or by Detach.
 func (p *tree) Gone() <-chan struct{} { return p.gone }
 
 // Signal sends sig to the command, if it has not ended.
@@ -143,6 +145,15 @@ func (p *tree) tellLocked(pids []int) {
 			unix.Kill(pid, p.last)       // fails for a child that has changed its user: it is waited for
 			unix.Kill(pid, unix.SIGCONT) // one that is stopped must be able to end
 		}
+	}
+}
+
+// Detach closes Gone without waiting for the processes, unless End was called.
+func (p *tree) Detach() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.last == 0 {
+		p.closeGone()
 	}
 }
 

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"bufio"
+	"strconv"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// leaveDaemon starts a process that outlives the command, as gpg does, and prints its pid.
+const leaveDaemon = `sleep 100 >/dev/null 2>&1 & echo $!; `
+
+func TestReleaseOnExit(t *testing.T) {
+	s := startServer(t)
+	p := s.run("job", append([]string{"--release-on-exit"}, sh(leaveDaemon+"exit 9")...)...)
+	pid, err := strconv.Atoi(p.line())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if o := p.wantExit(9); o.stderr != "" {
+		t.Errorf("%+v", o)
+	}
+	s.wantFree("job")
+	if err := unix.Kill(pid, unix.SIGKILL); err != nil {
+		t.Errorf("the daemon was ended: %v", err)
+	}
+
+	s.run("job", "--release-on-exit", "--hold-at-least", "1m", "--", "true").wantExit(0)
+	s.wantHeld("job")
+}
+
+// The shell dies of SIGTERM at once, and its child has to be killed.
+func TestReleaseOnExitWaitsForAJobThatIsBeingEnded(t *testing.T) {
+	s := startServer(t)
+	p := s.run("job", append([]string{"--release-on-exit", "--kill-after", "200ms"},
+		sh(`sh -c 'trap "" TERM; echo ready; exec sleep 100'; true`)...)...)
+	p.wantLine("ready")
+	s.must("force-release", "job", "--reason", "test", "--yes")
+	p.wantExit(exitLost)
+	wantEnd(t, p.stdout)
+}
+
+func TestQuietRunReportsWhatKeepsTheLock(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	p := s.run("job", append([]string{"-q"}, sh(leaveDaemon)...)...)
+	p.wantProgress()
+	p.signal(unix.SIGTERM)
+	if o := p.wantExit(0); !strings.Contains(o.stderr, "--release-on-exit") {
+		t.Errorf("%+v", o)
+	}
+}
+
+func TestMaxHold(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ flags, script, stdout string }{
+		"SIGTERM":            {"", `trap 'echo term; exit' TERM; sleep 100 & wait`, "term\n"},
+		"--on-lost kill":     {"--on-lost kill", `trap 'echo term; exit' TERM; sleep 100 & wait`, "term\n"},
+		"SIGKILL":            {"--on-lost ignore --kill-after 50ms", `trap '' TERM; sleep 100`, ""},
+		"a daemon":           {"", "sleep 100 &", ""},
+		"a slow shutdown":    {"--lease 3s --kill-after 1h", `trap 'sleep 3; echo done' TERM; sleep 100 & wait`, "done\n"},
+		"the flags for cron": {"--hold-at-least 1s --release-on-exit", "sleep 100", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := startServer(t)
+			o := s.run("job", append(strings.Fields("-q --max-hold 1s "+c.flags), sh(c.script)...)...).wantExit(exitMaxHold)
+			if o.stdout != c.stdout || !strings.Contains(o.stderr, "--max-hold") {
+				t.Errorf("%+v", o)
+			}
+			s.wantFree("job")
+		})
+	}
+}
+
+func TestMaxHoldLeavesOtherExitCodes(t *testing.T) {
+	s := startServer(t)
+	s.run("job", "--max-hold", "1h", "--", "false").wantExit(1)
+	s.run("job", "--max-hold", "-1s", "--", "true").wantExit(exitFailure)
+	s.run("job", "--max-hold", "1m", "--hold-at-least", "2m", "--", "true").wantExit(exitFailure)
+
+	p := s.run("job", append(strings.Fields("--max-hold 1s --on-lost kill --kill-after 1h"),
+		sh(`trap 'echo term' TERM; while :; do sleep 100 & wait; done`)...)...)
+	p.wantLine("term")
+	s.must("force-release", "job", "--reason", "test", "--yes")
+	p.wantExit(exitLost)
+}
+
+// wantEnd checks that no process has the job's stdout open any more.
+func wantEnd(t *testing.T, stdout *bufio.Scanner) {
+	t.Helper()
+	if stdout.Scan() || stdout.Err() != nil {
+		t.Errorf("the job goes on: %v", stdout.Err())
+	}
+}
