@@ -60,6 +60,7 @@ func RunGuardian() {
 
 func guard(socket *os.File) {
 	relaySignals()
+	endRequests := acceptEndRequests()
 	in, out := gob.NewDecoder(socket), gob.NewEncoder(socket)
 	var start startOrder
 	if in.Decode(&start) != nil {
@@ -78,6 +79,7 @@ func guard(socket *os.File) {
 	w := watch(t, &start.Command, start.Deadline.local())
 	out.Encode(startReport{PID: t.pid})
 	go obey(in, w, start.Command.DeathSignal)
+	go serveEndRequests(endRequests, w)
 	sendEvents(out, w)
 }
 

@@ -10,33 +10,30 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// processesWithParent lists the children of ppid.
-func processesWithParent(ppid int) []int { return childrenByParent()[ppid] }
-
-// withDescendants appends the descendants of pids, parents before their children.
-func withDescendants(pids []int) []int {
-	children := childrenByParent()
-	for i := 0; i < len(pids); i++ {
-		pids = append(pids, children[pids[i]]...)
-		delete(children, pids[i])
-	}
-	return pids
+// processTable is a snapshot of the system's processes.
+type processTable struct {
+	children  map[int][]int // by parent
+	guardians map[int]bool
 }
 
-// childrenByParent is empty without a usable /proc.
-func childrenByParent() map[int][]int {
+// readProcesses returns an empty table without a usable /proc.
+func readProcesses() processTable {
+	t := processTable{children: map[int][]int{}, guardians: map[int]bool{}}
 	if !procUsable() {
-		return nil
+		return t
 	}
 	all, _ := procfs.AllProcs()
-	children := make(map[int][]int)
 	for _, p := range all {
 		if stat, err := p.Stat(); err == nil {
-			children[stat.PPID] = append(children[stat.PPID], p.PID)
+			t.children[stat.PPID] = append(t.children[stat.PPID], p.PID)
+			t.guardians[p.PID] = stat.Comm == guardianComm
 		}
 	}
-	return children
+	return t
 }
+
+// processesWithParent lists the children of ppid.
+func processesWithParent(ppid int) []int { return readProcesses().children[ppid] }
 
 // procUsable reports whether /proc is mounted and shows this PID namespace.
 func procUsable() bool {

@@ -102,7 +102,8 @@ func (p *tree) reap() {
 		}
 	}
 	if p.last != 0 {
-		p.tellLocked(p.childrenLocked()) // children of those just reaped are ours now
+		table := readProcesses()
+		p.tellLocked(table, p.childrenLocked(table), false) // children of those just reaped are ours now
 	}
 }
 
@@ -128,22 +129,41 @@ func (p *tree) Catches(sig syscall.Signal) bool { return catches(p.pid, sig) }
 
 // End sends sig to the command and all its descendants, parents first. Those that
 // are started later, such as by a cleanup handler, get it if they are orphaned.
+// A repeated call does nothing, and neither does one after SIGKILL.
 func (p *tree) End(sig syscall.Signal) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.last != sig {
-		p.last = sig
-		clear(p.told)
+	if p.last == sig || p.last == unix.SIGKILL {
+		return
 	}
-	p.tellLocked(withDescendants(p.childrenLocked()))
+	p.last = sig
+	clear(p.told)
+	table := readProcesses()
+	p.tellLocked(table, p.childrenLocked(table), true)
 }
 
-func (p *tree) tellLocked(pids []int) {
+// tellLocked sends the signal of End to those of pids that have not got it, and with deep to
+// their descendants. For a nested run it delegates that: see nested_linux.go.
+func (p *tree) tellLocked(table processTable, pids []int, deep bool) {
+	delegate := p.last != unix.SIGKILL
 	for _, pid := range pids {
-		if !p.told[pid] {
-			p.told[pid] = true
-			unix.Kill(pid, p.last)       // fails for a child that has changed its user: it is waited for
-			unix.Kill(pid, unix.SIGCONT) // one that is stopped must be able to end
+		if p.told[pid] {
+			continue
+		}
+		p.told[pid] = true
+		descend := deep
+		switch {
+		case delegate && table.guardians[pid]:
+			unix.Kill(pid, endRequestBase+p.last)
+			descend = false
+		case delegate && table.isRun(pid):
+			descend = true
+		default:
+			unix.Kill(pid, p.last) // fails for a child that has changed its user: it is waited for
+		}
+		unix.Kill(pid, unix.SIGCONT) // one that is stopped must be able to end
+		if descend {
+			p.tellLocked(table, table.children[pid], deep)
 		}
 	}
 }
@@ -161,11 +181,11 @@ func (p *tree) Detach() {
 func (p *tree) Children() []int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.childrenLocked()
+	return p.childrenLocked(readProcesses())
 }
 
-func (p *tree) childrenLocked() []int {
-	mine := processesWithParent(unix.Getpid())
+func (p *tree) childrenLocked(table processTable) []int {
+	mine := table.children[unix.Getpid()]
 	if len(mine) == 0 && p.alive { // no usable /proc
 		mine = append(mine, p.pid)
 	}
