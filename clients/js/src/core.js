@@ -32,6 +32,8 @@ const RECANCEL_MS = 200;
 /** What the parts of one client share: its nodes, its locks, and what is under way. */
 class Core {
   closing = false;
+  /** Close has stopped waiting, so no lock counts as held. */
+  drained = false;
 
   /**
    * Locks that are held, by token. Acquires with the same ticket yield several handles of one grant.
@@ -323,8 +325,9 @@ class Core {
     this.enter();
     this.closing = true;
     for (const trip of [...this.#trips]) trip.stop();
-    for (const hold of this.#allHolds()) hold.lose("closed");
     await this.#settled();
+    this.drained = true;
+    for (const hold of this.#allHolds()) hold.lose("closed"); // before the connections close, which starts a bound lock's grace
     await this.roster.close(closedError());
     for (const trip of [...this.#trips]) trip.stop();
     this.leave();

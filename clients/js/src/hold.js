@@ -117,7 +117,7 @@ class Hold {
   get held() {
     if (this.#over) return false;
     if (now() >= this.until) this.#expire();
-    else if (this.#core.closing) this.lose("closed");
+    else if (this.#core.drained) this.lose("closed");
     else if (this.#binding?.lapsed) this.loseAndRelease("disconnected");
     return !this.#over;
   }
@@ -201,8 +201,8 @@ class Hold {
 
   /** Releases the lock in the background, also while the client closes. */
   abandon() {
-    if (!this.#over) this.#end(null);
-    else if (this.#error?.reason !== "closed") return;
+    if (this.#over) return;
+    this.#end(null);
     this.#core.decline(this.#request, this.#token, this.#grantedOn);
   }
 

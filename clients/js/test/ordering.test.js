@@ -323,13 +323,24 @@ async function acquireMany(client, node, count, options) {
   return locks;
 }
 
-simulated("close ends all locks before it waits", {}, async (client, node) => {
-  const locks = await acquireMany(client, node, 2, BOUND);
+simulated("close ends all locks before it disconnects", {}, async (client, node) => {
+  const locks = await acquireMany(client, node, 2, { ...BOUND, leaseMs: 2400, autoExtend: true });
+  node.hook = () => true;
+  const waiting = client.acquire("other").catch(() => {}); // keeps close waiting, past an extension
+  await sleep(10);
   let seen;
-  locks[0].signal.addEventListener("abort", () => (seen = locks[1].held));
-  const closed = client.close();
-  assert.deepEqual([locks[0].held, seen], [false, false]);
-  await closed;
+  locks[0].signal.addEventListener("abort", () => (seen = [locks[1].held, node.links.some(({ destroyed }) => destroyed)]));
+  await Promise.all([client.close(), waiting]);
+  assert.deepEqual(seen, [false, false]);
+});
+
+simulated("work that ends as the client closes has not lost its lock", {}, async (client) => {
+  let finish;
+  const job = client.withLock("jobs", () => new Promise((resolve) => (finish = resolve)));
+  await sleep(10);
+  finish("done");
+  await client.close();
+  assert.equal(await job, "done");
 });
 
 simulated("close releases the keys of an unfinished acquireAll", {}, async (client, node) => {

@@ -65,7 +65,6 @@ class Core:
         self._idle = Bell()  # rings when there are neither callers nor tasks
         self._closing: asyncio.Task[None] | None = None
         self.closed = False  # close has ended the locks
-        self.draining = False  # close still lets releases finish
         self.forked = False  # it belongs to the process that forked this one
         _cores.add(self)
         self.roster.start()
@@ -179,10 +178,8 @@ class Core:
         self.roster.changed.ring()
         for connection in self.roster.connections():
             connection.rouse()
-        callbacks = self._end_locks()
-        self.draining = True
         await self.drain()
-        self.draining = False
+        callbacks = self._end_locks()  # before the connections close, which starts a bound lock's grace
         await self._stop()
         with suppress(RuntimeError):  # the loop is closing it right now
             await self._shutdown_hook.aclose()

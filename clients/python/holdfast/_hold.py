@@ -169,21 +169,21 @@ class Hold:
             raise
         except _errors.NotHeldError:
             raise
-        except _errors.HoldfastError:
+        except _errors.HoldfastError as error:
             self._owed = self._unsure = True
+            if isinstance(error, _errors.ClosedError):
+                self.core.give_back(self._wish, self.token)  # close waits for it
             raise
         finally:
             self.core.releasing.discard(self.token)
 
     def abandon(self) -> Cleanup:
-        """Releases the lock in the background, if it is still held or the client is just closing."""
+        """Releases the lock in the background, if it is still held."""
         if self.ended is None:
             self._end(_errors.NotHeldError(f"lock {self.key!r} was released before"))
             self._report("released")
             self._owed = self._unsure = self._wish.is_named  # the node may keep that grant, so the caller can still release it
             self.released = not self._owed
-            return self.core.decline(self._wish, self.token, self._granted_on)
-        if self.core.draining and isinstance(self.ended, _errors.LockLostError) and self.ended.reason == _errors.CLIENT_CLOSED:
             return self.core.decline(self._wish, self.token, self._granted_on)
         return None
 

@@ -65,24 +65,40 @@ class Endings(SimulatedTest):
         await asyncio.sleep(10)
         self.assertEqual(len(node.requests("A")), 4)
 
-    async def test_close_ends_locks_before_it_waits(self) -> None:
+    async def test_close_ends_locks_before_it_disconnects(self) -> None:
         client, node = await self.connect()
         finished = asyncio.Event()
+        held_at_disconnect = []
 
         async def on_lost(_: holdfast.AsyncLock) -> None:
-            await asyncio.sleep(1.5)
+            await asyncio.sleep(0.5)
             finished.set()
 
         lock = client.lock("jobs", bound=True, on_lost=on_lost)
         await lock.acquire()
+        for link in node.links:
+            setattr(link, "connection_lost", lambda _: held_at_disconnect.append(lock.held))
         node.hook = lambda _: True
         waiting = asyncio.create_task(client.lock("other").acquire())
         await asyncio.sleep(0.01)
-        closing = asyncio.create_task(client.close())
-        await asyncio.sleep(0.01)
-        self.assertEqual((lock.held, closing.done()), (False, False))
-        await asyncio.gather(closing, waiting, return_exceptions=True)
+        await asyncio.gather(client.close(), waiting, return_exceptions=True)
+        self.assertEqual(held_at_disconnect, [False, False])
         self.assertTrue(finished.is_set())
+
+    async def test_a_block_that_close_interrupts_raises_closed(self) -> None:
+        client, node = await self.connect()
+        node.hook = lambda request: request.op == "A" and request.key == b"inner"
+
+        async def work() -> None:
+            async with client.lock("outer"):
+                await client.lock("inner").acquire()
+
+        working = asyncio.create_task(work())
+        await asyncio.sleep(0.01)
+        await client.close()
+        with self.assertRaises(holdfast.ClosedError):
+            await working
+        self.assertEqual([request.key for request in node.requests("R")], [b"outer"])
 
     async def test_close_releases_the_keys_of_an_unfinished_group(self) -> None:
         client, node = await self.connect()
