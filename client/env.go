@@ -27,10 +27,12 @@ func NewFromEnv(opts ...Option) (*Client, error) {
 // readEnv reads the variables that opts do not override.
 func readEnv(opts []Option) (addrs []string, fromEnv []Option, err error) {
 	getenv := func(name string) string { return parse.Trim(os.Getenv(name)) }
-	if getenv(connenv.Addrs) == "" && getenv(connenv.HTTPAddrs) != "" { // the default could be another cluster
-		return nil, nil, fmt.Errorf("%s is set, but the client needs the native addresses in %s", connenv.HTTPAddrs, connenv.Addrs)
+	for _, other := range []string{connenv.HTTPAddrs, connenv.Addr} { // the CLI would use these, and the default could be another cluster
+		if getenv(other) != "" && getenv(connenv.Addrs) == "" {
+			return nil, nil, fmt.Errorf("%s: not set, and this client does not read %s", connenv.Addrs, other)
+		}
 	}
-	if addrs, err = connenv.ParseAddrs(cmp.Or(getenv(connenv.Addrs), getenv(connenv.Addr), connenv.DefaultAddr)); err != nil {
+	if addrs, err = connenv.ParseAddrs(cmp.Or(getenv(connenv.Addrs), connenv.DefaultAddr)); err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", connenv.Addrs, err)
 	}
 	var cfg config

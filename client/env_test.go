@@ -45,7 +45,6 @@ func TestNewFromEnv(t *testing.T) {
 	}{
 		{addrs: local},
 		{env: []string{"ADDRS= n1, n2:1\n7630 n1", "ADDR=other"}, addrs: []string{"n1:7620", "n2:1", "127.0.0.1:7630"}},
-		{env: []string{"ADDR=n1"}, addrs: []string{"n1:7620"}},
 		{env: []string{"AUTH_TOKEN=secret\r", "TLS=true"}, addrs: local, auth: "secret", tls: true},
 		{env: []string{"AUTH_TOKEN_FILE=" + file, "TLS=false"}, addrs: local, auth: "from-file"},
 		{env: []string{"TLS_SERVER_NAME=locks"}, addrs: local, tls: true},
@@ -65,7 +64,7 @@ func TestNewFromEnv(t *testing.T) {
 
 func TestNewFromEnvNamesTheBadVariable(t *testing.T) {
 	for _, env := range [][]string{
-		{"ADDRS=http://n1:7621"}, {"ADDRS=,"}, {"ADDRS=n1:0"}, {"HTTP_ADDRS=n1"},
+		{"ADDRS=http://n1:7621"}, {"ADDRS=,"}, {"ADDRS=n1:0"}, {"HTTP_ADDRS=n1"}, {"ADDR=n1"},
 		{"AUTH_TOKEN_FILE=/missing"}, {"AUTH_TOKEN=secret", "AUTH_TOKEN_FILE=/missing"},
 		{"TLS=perhaps"}, {"TLS_CA=/missing"}, {"TLS_CERT=/missing"},
 	} {

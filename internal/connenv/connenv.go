@@ -16,7 +16,7 @@ import (
 // program beside a node, or in its container, reaches it without more configuration.
 const (
 	Addrs         = "HOLDFAST_ADDRS"
-	Addr          = "HOLDFAST_ADDR" // a common misspelling of Addrs, read as a last resort
+	Addr          = "HOLDFAST_ADDR" // a common misspelling of Addrs, which the CLI reads as a last resort
 	HTTPAddrs     = "HOLDFAST_HTTP_ADDRS"
 	AuthToken     = "HOLDFAST_AUTH_TOKEN"
 	AuthTokenFile = "HOLDFAST_AUTH_TOKEN_FILE"

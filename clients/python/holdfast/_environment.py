@@ -32,6 +32,9 @@ def with_environment(explicit: dict[str, Any]) -> dict[str, Any]:
 
 
 def _addresses() -> list[str]:
+    for other in "HOLDFAST_HTTP_ADDRS", "HOLDFAST_ADDR":  # the CLI would use these, and the default could be another cluster
+        if _variable(other) and not _variable("HOLDFAST_ADDRS"):
+            raise ValueError(f"HOLDFAST_ADDRS: not set, and this client does not read {other}")
     entries = re.findall(f"[^,{_BLANK}]+", _variable("HOLDFAST_ADDRS") or DEFAULT_ADDRESS)
     try:
         addresses = list(dict.fromkeys(map(_address, entries)))

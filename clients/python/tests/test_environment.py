@@ -68,6 +68,7 @@ class Environment(unittest.TestCase):
         token = self.file("token", SECRET.encode())
         lists = (",", "n1:0", "n1:", "70000", "::1:7620", "a/b", "[]", f"https://{SECRET}@n1")
         cases: list[dict[str, Any]] = [{"ADDRS": text} for text in lists]
+        cases += [{"HTTP_ADDRS": "n1"}, {"ADDR": "n1"}]
         cases += [
             {"AUTH_TOKEN": SECRET, "AUTH_TOKEN_FILE": token},
             {"AUTH_TOKEN": SECRET * 300},
