@@ -61,6 +61,15 @@ func (w *world) closeOneSide(d *dice, until time.Time) {
 	}
 }
 
+// maybeStrandGrantLocked now and then ends the node's side of a connection right after a
+// grant, which reaches the client seconds later.
+func (w *world) maybeStrandGrantLocked(end *conn) {
+	if w.now() < calmAt && w.net.n(int64(2*w.loss)) == 0 {
+		end.out.stalled = time.Now().Add(w.untilCalm(w.net.upTo(4 * sec)))
+		time.AfterFunc(1, func() { end.Close() })
+	}
+}
+
 // duplicate sends recent requests again on a connection of its own, and closes that.
 func (w *world) duplicate(d *dice, to int) {
 	frames := wire.AppendRequest(nil, &wire.Request{Op: wire.OpHello, ID: wire.HelloID, Version: wire.Version})
@@ -115,6 +124,7 @@ func (w *world) tap(c *conn) {
 			}
 			if r.Op == wire.OpAcquire && r.Status == wire.StatusGranted {
 				w.grant(r.Token).ticket = tickets[r.ID]
+				w.maybeStrandGrantLocked(c.peer)
 			}
 			if w.old {
 				r.Features, r.GraceMS = 0, 0
