@@ -119,7 +119,7 @@ export async function simulate({ features = 3, graceMs = 5000, ...options }, wor
   const timers = new Set();
   const real = { setTimeout, clearTimeout, connect: net.connect };
   let time = performance.now();
-  performance.now = () => (time += 1e-6);
+  Object.defineProperty(performance, "now", { value: () => (time += 1e-6), configurable: true }); // read-only in Node 18
   net.connect = () => node.links[node.links.push(new Link(node)) - 1];
   globalThis.clearTimeout = (timer) => timers.delete(timer);
   globalThis.setTimeout = (ring, ms) => {
