@@ -424,3 +424,24 @@ func TestFailedBatchWaitsBrieflyForASilentNode(t *testing.T) {
 		b.took(began, 0, 1100*time.Millisecond)
 	})
 }
+
+func TestFailedBatchDoesNotWaitForLaterCleanups(t *testing.T) {
+	inBubble(t, 1, func(b *bed) {
+		b.nodes[0].Latency = 10 * time.Millisecond
+		b.table().Take("b", time.Hour)
+		b.dial()
+		var others sync.WaitGroup
+		for i := range 400 { // cancelled one after the other
+			others.Go(func() {
+				ctx, cancel := context.WithCancel(b.Context())
+				time.AfterFunc(time.Duration(i)*5*time.Millisecond, cancel)
+				b.c.Acquire(ctx, "b")
+			})
+		}
+		began := time.Now()
+		_, err := b.c.AcquireAll(b.Context(), []string{"a", "b"}, WithWait(100*time.Millisecond))
+		b.is(err, ErrNotAcquired)
+		b.took(began, 100*time.Millisecond, 150*time.Millisecond)
+		others.Wait()
+	})
+}

@@ -3,6 +3,8 @@ package client
 import (
 	"cmp"
 	"errors"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -83,15 +85,15 @@ func (c *Client) register(d *cleanup) *cleanup {
 	w := &c.scheduler
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.owed >= maxCleanups {
+	if len(w.owed) >= maxCleanups {
 		d.settled.Store(true)
 		c.count.abandoned.Add(1)
 		return d
 	}
-	if w.owed++; w.owedFor == nil {
-		w.owedFor = make(map[string]int)
+	if w.owed == nil {
+		w.owed = make(map[*cleanup]struct{})
 	}
-	w.owedFor[d.key]++
+	w.owed[d] = struct{}{}
 	return d
 }
 
@@ -104,11 +106,8 @@ func (d *cleanup) settle() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.removeLocked(&d.alarm)
-	if w.owedFor[d.key]--; w.owedFor[d.key] == 0 {
-		delete(w.owedFor, d.key)
-	}
-	if w.owed--; w.owed == 0 {
-		w.owedFor = nil // a map never shrinks
+	if delete(w.owed, d); len(w.owed) == 0 {
+		w.owed = nil // a map never shrinks
 	}
 	if w.settled != nil {
 		close(w.settled)
@@ -119,14 +118,14 @@ func (d *cleanup) settle() {
 // cleanupWait is how long Close, or a batch that has failed, waits for a cleanup.
 const cleanupWait = time.Second
 
-// awaitCleanups waits until pending, which runs under scheduler.mu, returns 0. It returns
+// awaitCleanups waits until done, which runs under scheduler.mu, is true. It returns
 // false if that takes longer than cleanupWait.
-func (c *Client) awaitCleanups(pending func() int) bool {
+func (c *Client) awaitCleanups(done func() bool) bool {
 	w := &c.scheduler
 	timeout := time.After(cleanupWait)
 	for {
 		w.mu.Lock()
-		if pending() == 0 {
+		if done() {
 			w.mu.Unlock()
 			return true
 		}
@@ -143,13 +142,31 @@ func (c *Client) awaitCleanups(pending func() int) bool {
 	}
 }
 
-// awaitRollback waits until the keys of a failed batch are released, for as long as a node responds.
+// awaitRollback waits until the keys of a failed batch are released, for as long as a node
+// responds. It takes two rounds, because a cancel that meets a grant starts a release.
 func (c *Client) awaitRollback(keys []string) {
-	for _, key := range keys {
-		if c.pick() == nil || !c.awaitCleanups(func() int { return c.scheduler.owedFor[key] }) {
+	for range 2 {
+		if c.pick() == nil {
 			return
 		}
+		for _, d := range c.cleanupsOf(keys) {
+			if !c.awaitCleanups(d.settled.Load) {
+				return
+			}
+		}
 	}
+}
+
+// cleanupsOf returns the cleanups of these keys that are in progress.
+func (c *Client) cleanupsOf(keys []string) []*cleanup {
+	c.scheduler.mu.Lock()
+	all := slices.Collect(maps.Keys(c.scheduler.owed))
+	c.scheduler.mu.Unlock()
+	sorted := slices.Sorted(slices.Values(keys))
+	return slices.DeleteFunc(all, func(d *cleanup) bool {
+		_, found := slices.BinarySearch(sorted, d.key)
+		return !found
+	})
 }
 
 // start has d tried now.

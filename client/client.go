@@ -106,7 +106,7 @@ func (c *Client) Close() error {
 	}
 	close(c.closed)
 	c.dismiss()
-	c.awaitCleanups(func() int { return c.scheduler.owed })
+	c.awaitCleanups(func() bool { return len(c.scheduler.owed) == 0 })
 	c.loseAll() // before the connections close, which starts the grace of bound locks
 
 	c.mu.Lock()

@@ -20,13 +20,12 @@ type scheduler struct {
 	dead    int        // alarms in heap that were removed and wait for the next sweep
 	armed   instant    // when the goroutine will look by itself
 	held    map[uint64]*Lock
-	older   map[*Lock]struct{} // handles of a grant in held that a later acquire with its ticket has replaced there
-	tied    int                // how many of held have a connection of their own
-	early   map[uint64]Reason  // losses, and
-	crowd   map[uint64]int     // waiters, of locks that are not in held yet
-	owed    int                // cleanups that are not settled
-	owedFor map[string]int     // and their number per key
-	settled chan struct{}      // closed when the next one is settled, if somebody waits for that
+	older   map[*Lock]struct{}    // handles of a grant in held that a later acquire with its ticket has replaced there
+	tied    int                   // how many of held have a connection of their own
+	early   map[uint64]Reason     // losses, and
+	crowd   map[uint64]int        // waiters, of locks that are not in held yet
+	owed    map[*cleanup]struct{} // cleanups that are not settled
+	settled chan struct{}         // closed when the next one is settled, if somebody waits for that
 }
 
 // alarm is a place in the list, embedded in what it rings.
