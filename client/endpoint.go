@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -21,6 +22,7 @@ type endpoint struct {
 	c        *Client
 	addr     string
 	target   string        // the IP address and port to dial; empty = addr
+	instance string        // the only process to accept there; empty = any
 	scout    bool          // see scout.go; implies followed
 	followed bool          // named by a node, not configured: not dialled again once it ends
 	kick     chan struct{} // one slot: dial now rather than later
@@ -222,6 +224,8 @@ func (n *conn) welcomed(r *wire.Reply) error {
 		return fmt.Errorf("answered with %v before the welcome", r.Op)
 	case r.Version != wire.Version:
 		return fmt.Errorf("the node speaks protocol version %d, this client %d", r.Version, wire.Version)
+	case n.m.instance != "" && !bytes.HasSuffix(r.HTTP, []byte("#"+n.m.instance)):
+		return errors.New("not the process that the cluster reported")
 	}
 	n.welcome = welcome{
 		node: string(r.Node), role: r.Role, active: string(r.Addr), activeNode: string(r.ActiveNode),

@@ -9,15 +9,18 @@ import (
 // maxNodes is the size of the largest cluster.
 const maxNodes = 8
 
-// clusterNode is a node as the cluster reports it.
-type clusterNode struct{ name, addr string }
+// clusterNode is a node as the cluster reports it. The list includes dead nodes, whose
+// address another server may have taken; only the instance ID tells that one apart.
+type clusterNode struct{ name, addr, instance string }
 
 // setNodes takes the list of a nodes push. It skips entries that it cannot read.
 func (c *Client) setNodes(list string) {
 	var nodes []clusterNode
 	for entry := range strings.FieldsSeq(list) {
-		if name, addr, _ := strings.Cut(entry, "="); name != "" && isDialable(addr) && len(nodes) < maxNodes {
-			nodes = append(nodes, clusterNode{name, addr})
+		name, rest, _ := strings.Cut(entry, "=")
+		addr, instance, _ := strings.Cut(rest, "#")
+		if name != "" && instance != "" && isDialable(addr) && len(nodes) < maxNodes {
+			nodes = append(nodes, clusterNode{name, addr, instance})
 		}
 	}
 	c.mu.Lock()
@@ -36,6 +39,17 @@ func isDialable(addr string) bool {
 // mayDialLocked reports whether to open a connection to an address that a node has named.
 func (c *Client) mayDialLocked(addr string) bool {
 	return c.cfg.follow == FollowAny && !slices.ContainsFunc(c.endpoints, func(e *endpoint) bool { return e.addr == addr })
+}
+
+// isOneNodeLocked reports whether exactly one node advertises addr, so that it is no balancer.
+func (c *Client) isOneNodeLocked(addr string) bool {
+	count := 0
+	for _, node := range c.scouting.nodes {
+		if node.addr == addr {
+			count++
+		}
+	}
+	return count == 1
 }
 
 // missesNodesLocked reports whether the cluster has nodes that no known address leads to.

@@ -18,7 +18,8 @@ import (
 func (b *bed) listNodes(prefix string) {
 	var list []string
 	for _, s := range b.nodes {
-		list = append(list, s.Node+"="+prefix+s.Node+":7620")
+		s.Instance = "i" + s.Node
+		list = append(list, s.Node+"="+prefix+s.Node+":7620#"+s.Instance)
 	}
 	b.upgrade()
 	for _, s := range b.nodes {
@@ -94,6 +95,41 @@ func TestOneAddressSurvivesItsNode(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A dead member stays in the list, and its address may be reused.
+func TestStrangerAtAReportedAddressIsNotUsed(t *testing.T) {
+	inBubble(t, 3, func(b *bed) {
+		b.listNodes("")
+		stranger := fakeserver.New("n3")
+		stranger.Instance = "other"
+		b.nodes = append(b.nodes, stranger)
+		b.net.Add("n3:7620", stranger)
+		b.c = b.client([]string{"n1"})
+		b.acquire("jobs")
+		b.net.Set("n1:7620", fakeserver.Refusing)
+		b.nodes[0].CutAll()
+		_, err := b.c.Acquire(b.Context(), "jobs")
+		b.is(err, ErrNoActive)
+		if requests := stranger.Requests(); len(requests) > 0 || len(stranger.Conns()) == 0 {
+			b.Errorf("the stranger got %v on %d connections", requests, len(stranger.Conns()))
+		}
+	})
+}
+
+func TestAdvertisedAddressIsNoBalancer(t *testing.T) {
+	inBubble(t, 3, func(b *bed) {
+		b.listNodes("")
+		b.nodes[0].SetRole(wire.RoleStandby, "", "")
+		b.net.Set("n2:7620", fakeserver.Refusing)
+		b.net.Set("n3:7620", fakeserver.Refusing)
+		b.c = b.client([]string{"n1"})
+		_, err := b.c.Acquire(b.Context(), "jobs")
+		b.is(err, ErrNoActive)
+		if dials := b.dialsOf("n1:7620"); dials > 5 {
+			b.Errorf("the last node was dialled %d times in 10 s", dials)
+		}
+	})
 }
 
 func TestFollowConfiguredDialsNoListedNode(t *testing.T) {
@@ -174,9 +210,9 @@ func TestFullListDialsNoStandbyDuringFailover(t *testing.T) {
 
 func TestNodeListIsBounded(t *testing.T) {
 	inBubble(t, 1, func(b *bed) {
-		b.nodes[0].Nodes = "n1=n1:7620 nameless:7620 portless=host =empty:7620"
+		b.nodes[0].Nodes = "n1=n1:7620#1 nameless:7620#2 portless=host#3 =empty:7620#4 anonymous=host:7620"
 		for i := range 100 {
-			b.nodes[0].Nodes += fmt.Sprintf(" m%d=m%d:7620", i, i)
+			b.nodes[0].Nodes += fmt.Sprintf(" m%d=m%d:7620#5", i, i)
 		}
 		b.dial()
 		b.net.Set("n1:7620", fakeserver.Refusing)

@@ -38,12 +38,12 @@ func (c *Client) scoutLocked(now instant, every time.Duration) {
 	suspected := c.scouting.unlisted || c.missesNodesLocked()
 	for _, e := range c.endpoints[:len(c.cfg.addrs)] {
 		due := e.node != "" && now.sub(e.dialled) >= every
-		if !suspected { // a standby may still hide a balancer; wait longer than a failover takes, to spare it
+		if !suspected || c.isOneNodeLocked(e.addr) { // a standby may still hide a balancer; wait longer than a failover takes, to spare it
 			due = c.active == "" && e.conn != nil && now.sub(max(e.dialled, c.served)) >= c.cfg.reconnect
 		}
 		if due {
 			e.dialled = now
-			c.startScoutLocked(e.addr, "", false)
+			c.startScoutLocked(&endpoint{addr: e.addr}, false)
 		}
 	}
 }
@@ -57,7 +57,7 @@ func (c *Client) scoutNodesLocked(now instant) {
 	s.nodesDialled = now
 	for _, node := range s.nodes {
 		if !c.connectedLocked(node.name) && c.mayDialLocked(node.addr) {
-			c.startScoutLocked(node.addr, "", false)
+			c.startScoutLocked(&endpoint{addr: node.addr, instance: node.instance}, false)
 		}
 	}
 }
@@ -98,19 +98,19 @@ func (c *Client) scoutName(addr, host, port string, initial bool) {
 	for _, ip := range ips {
 		target := net.JoinHostPort(ip.Unmap().String(), port)
 		if !slices.ContainsFunc(c.endpoints, func(m *endpoint) bool { return m.target == target }) {
-			c.startScoutLocked(addr, target, initial)
+			c.startScoutLocked(&endpoint{addr: addr, target: target}, initial)
 		}
 	}
 }
 
-func (c *Client) startScoutLocked(addr, target string, initial bool) {
+func (c *Client) startScoutLocked(m *endpoint, initial bool) {
 	if c.down || c.scoutsLocked() >= maxScouts {
 		return
 	}
 	if initial {
 		c.scouting.untried++
 	}
-	m := &endpoint{c: c, addr: addr, target: target, followed: true, scout: true}
+	m.c, m.followed, m.scout = c, true, true
 	c.endpoints = append(c.endpoints, m)
 	c.wg.Go(func() { m.runScout(initial) })
 }

@@ -183,7 +183,8 @@ type Reply struct {
 	// commit: it may still take effect. Older nodes do not send it.
 	InDoubt bool
 
-	// Nodes, in a nodes push, lists the cluster as NAME=HOST:PORT, separated by spaces.
+	// Nodes, in a nodes push, lists the cluster as NAME=HOST:PORT#INSTANCE, separated by
+	// spaces. The HTTP field of that node's welcome ends in the same #INSTANCE.
 	Nodes []byte
 
 	// Welcome.

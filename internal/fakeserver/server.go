@@ -21,6 +21,7 @@ type Server struct {
 	Auth       string        // required in the hello, if not empty
 	Features   wire.Features // of the welcome; without them it is an older node
 	GraceMS    uint32
+	Instance   string        // of the welcome, if not empty
 	Nodes      string        // pushed after the welcome to a client that asks, if not empty
 	Latency    time.Duration // of each direction
 
@@ -241,10 +242,14 @@ func (c *Conn) Answer(r *wire.Request) {
 	case r.Op == wire.OpHello && s.Auth != "" && s.Auth != string(r.Auth):
 		c.Reply(r, wire.Reply{Status: wire.StatusError, Code: wire.CodeUnauthenticated, Message: []byte("wrong auth token")})
 	case r.Op == wire.OpHello:
+		var http []byte
+		if s.Instance != "" {
+			http = []byte(s.Node + ":7621 #" + s.Instance)
+		}
 		c.Reply(r, wire.Reply{
 			Status: wire.StatusWelcome, Version: wire.Version, Role: role, Node: []byte(s.Node), Addr: []byte(active),
 			ActiveNode: []byte(activeNode), MaxKey: wire.MaxKeyBytes, DefaultLeaseMS: 30_000, MaxLeaseMS: 86_400_000,
-			Software: []byte("fake"), Features: s.Features, GraceMS: s.GraceMS,
+			Software: []byte("fake"), HTTP: http, Features: s.Features, GraceMS: s.GraceMS,
 		})
 		if s.Nodes != "" && r.Options&wire.OptionNodes != 0 {
 			c.Send(wire.Reply{Op: wire.OpNodes, Nodes: []byte(s.Nodes)})

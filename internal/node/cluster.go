@@ -30,19 +30,19 @@ type ActiveNode struct {
 func (n *Node) Active() ActiveNode { return *n.active.Load() }
 
 // NativeAddrs lists this node and every peer that it has been linked to since its start,
-// as NAME=HOST:PORT separated by spaces. It is nil until there is such a peer. It takes no
-// lock, and the pointer changes only when the list does.
+// as NAME=HOST:PORT#INSTANCE separated by spaces. It is nil until there is such a peer. It
+// takes no lock, and the pointer changes only when the list does.
 func (n *Node) NativeAddrs() *string { return n.nodes.Load() }
 
 func (n *Node) publishNativeAddrsLocked() {
 	var entries []string
 	for rank, name := range n.cluster.Machine.Names {
-		addr := n.peers[rank].native
+		addr, instance := n.peers[rank].native, n.peers[rank].instance
 		if replica.Rank(rank) == n.self {
-			addr = n.cfg.Native
+			addr, instance = n.cfg.Native, n.instance
 		}
 		if addr != "" {
-			entries = append(entries, name+"="+addr)
+			entries = append(entries, name+"="+addr+"#"+instance)
 		}
 	}
 	list := strings.Join(entries, " ")

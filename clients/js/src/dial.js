@@ -66,7 +66,7 @@ function dial(address, settings, onSocket, isIdle) {
         reader.push(chunk);
         const welcome = reader.next();
         if (!welcome) return;
-        checkWelcome(welcome);
+        checkWelcome(welcome, address);
         stopWaiting();
         socket.off("data", onData).off("close", onClose); // a late error is followed by a close, which counts then
         resolve(new Connection({ socket, reader, welcome, sent, address: address.name }, settings));
@@ -108,13 +108,17 @@ function explained(error) {
   return new Error("this port does not speak TLS", { cause: error }); // OpenSSL names the line of its source
 }
 
-/** @param {import("./wire.js").Reply} reply */
-function checkWelcome(reply) {
+/**
+ * @param {import("./wire.js").Reply} reply
+ * @param {import("./options.js").Address} address
+ */
+function checkWelcome(reply, { instance }) {
   if (reply.status === "X") throw serverError(reply);
   if (reply.op !== "H") throw new Error(`answered ${reply.op}${reply.status} before its welcome`);
   if (reply.version !== VERSION) {
     throw new Error(`the node speaks protocol version ${reply.version}, this client ${VERSION}`);
   }
+  if (instance && !reply.http?.endsWith(`#${instance}`)) throw new Error("not the process that the cluster reported");
 }
 
 module.exports = { CONNECT_TIMEOUT_MS, HTTP_PORT, dial };

@@ -16,7 +16,11 @@ const CLIENT_OPTIONS = [
   "follow", "patience",
 ];
 
-/** @typedef {{ host: string, port: number, name: string, ip?: string }} Address ip: the one of the host's to dial */
+/**
+ * `ip` is the one of the host's to dial, and `instance` the only process to accept there.
+ *
+ * @typedef {{ host: string, port: number, name: string, ip?: string, instance?: string }} Address
+ */
 
 /**
  * @typedef {object} Settings

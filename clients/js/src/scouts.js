@@ -25,7 +25,8 @@ class Scouts {
   #roster;
   #settings;
   /**
-   * Addresses by name, as last reported; empty from older nodes and single ones.
+   * Addresses by name, as last reported; empty from older nodes and single ones. The list includes dead nodes, whose address
+   * another server may have taken; only the instance ID tells that one apart.
    *
    * @type {Map<string, Address>}
    */
@@ -95,10 +96,9 @@ class Scouts {
    */
   setNodes(listed) {
     this.#nodes.clear();
-    for (const entry of listed.split(" ")) {
-      const [name, text = ""] = entry.split("=");
+    for (const [, name, text, instance] of listed.matchAll(/([^ =]+)=([^ #]+)#(\S+)/g)) {
       const address = parseAddress(text);
-      if (name && address && this.#nodes.size < MAX_NODES) this.#nodes.set(name, address);
+      if (address && this.#nodes.size < MAX_NODES) this.#nodes.set(name, { ...address, instance });
     }
   }
 
@@ -124,7 +124,8 @@ class Scouts {
     const { active, members } = this.#roster;
     const suspected = this.unlisted || this.#missesNodes();
     for (const member of members.slice(0, this.#settings.addresses.length)) {
-      const due = suspected
+      const isOneNode = [...this.#nodes.values()].filter(({ name }) => name === member.address.name).length === 1;
+      const due = suspected && !isOneNode
         ? member.node !== "" && now() - member.dialledAt >= everyMs
         : active === "" && member.connection && now() - Math.max(member.dialledAt, lostActiveAt) >= this.#settings.reconnectMs;
       if (!due) continue;

@@ -64,7 +64,7 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * @property {number} [leaseMs]
  * @property {string} [reason]
  * @property {number} [waiters]
- * @property {string} [nodes] the cluster, as NAME=HOST:PORT separated by spaces
+ * @property {string} [nodes] the cluster, as NAME=HOST:PORT#INSTANCE separated by spaces
  * @property {number} [code]
  * @property {string} [message]
  * @property {string} [address]

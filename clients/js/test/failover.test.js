@@ -17,12 +17,13 @@ class Cluster {
   redirect = NOWHERE;
   crashed = "";
   silent = "";
-  dialled = new Set();
+  instances = { n1: "a", n2: "b", n3: "c" };
+  dialled = [];
   #links = [];
 
   constructor(route) {
     net.connect = ({ host }) => {
-      this.dialled.add(host);
+      this.dialled.push(host);
       const name = route(host);
       const link = new Link({ receive: (request) => this.#receive(name, request) });
       this.#links.push({ name, link });
@@ -34,9 +35,9 @@ class Cluster {
     if (!name || name === this.silent) return;
     if (name === this.crashed) return request.link.destroy();
     if ("ARE".includes(request.op) && name !== this.active) return request.reply("M", this.redirect);
-    new SimulatedNode(3, 5000, name, name === this.active ? "A" : "S").answer(request);
+    new SimulatedNode(3, 5000, name, name === this.active ? "A" : "S", this.instances[name]).answer(request);
     if (request.op === "H" && request.fields.at(-1) === LIST_NODES) {
-      const nodes = text("n1=10.0.0.1:7620 n2=10.0.0.2:7620 n3=10.0.0.3:7620 bad=host");
+      const nodes = text("n1=10.0.0.1:7620#a n2=10.0.0.2:7620#b n3=10.0.0.3:7620#c bad=host#d");
       setTimeout(() => request.link.respond("N\0", 0, "", nodes), 1); // a Link keeps nothing until somebody listens
     }
   }
@@ -69,23 +70,51 @@ function survives(addresses, route, leaseMs, work) {
 
 for (const how of ["crashed", "silent"]) {
   test(`the only configured node is ${how}`, () => survives("10.0.0.1", (host) => DIRECT[host], 3000, (cluster) => {
-    assert.deepEqual([...cluster.dialled], ["10.0.0.1"]);
+    assert.deepEqual([...new Set(cluster.dialled)], ["10.0.0.1"]);
     return cluster.failFirst(how);
   }));
 }
 
-test("follow: configured dials no reported node", () => simulate({}, async () => {
-  const cluster = new Cluster((host) => DIRECT[host]);
-  const client = new Client("10.0.0.1", { follow: "configured" });
-  try {
-    await client.ready();
-    await cluster.failFirst("crashed");
-    await assert.rejects(client.acquire("jobs"), { code: "NO_ACTIVE" });
-    assert.deepEqual([...cluster.dialled], ["10.0.0.1"]);
-  } finally {
-    await client.close();
-  }
-}));
+/** Runs `prepare`, expects that no node serves afterwards, and passes the hosts that were dialled to `check`. */
+function findsNoActive(options, route, prepare, check) {
+  return simulate({}, async () => {
+    const cluster = new Cluster(route);
+    const client = new Client("10.0.0.1", options);
+    try {
+      await client.ready();
+      await sleep(10);
+      await prepare(cluster);
+      await assert.rejects(client.acquire("jobs"), { code: "NO_ACTIVE" });
+      check(cluster.dialled);
+    } finally {
+      await client.close();
+    }
+  });
+}
+
+test("follow: configured dials no reported node", () => findsNoActive(
+  { follow: "configured" },
+  (host) => DIRECT[host],
+  (cluster) => cluster.failFirst("crashed"),
+  (dialled) => assert.deepEqual([...new Set(dialled)], ["10.0.0.1"]),
+));
+
+test("a stranger at a reported address is not used", () => findsNoActive(
+  {},
+  (host) => DIRECT[host],
+  (cluster) => {
+    cluster.instances.n2 = "other";
+    return cluster.failFirst("crashed");
+  },
+  (dialled) => assert.ok(dialled.includes("10.0.0.2")),
+));
+
+test("an advertised address is no balancer", () => findsNoActive(
+  {},
+  (host) => (host === "10.0.0.1" ? "n1" : undefined),
+  (cluster) => (cluster.active = ""),
+  (dialled) => assert.ok(dialled.filter((host) => host === "10.0.0.1").length <= 5),
+));
 
 test("a node returns at a new address", () => {
   let routes = DIRECT;

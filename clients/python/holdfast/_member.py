@@ -47,6 +47,7 @@ class Member:
         self.followed = followed  # named by a node, not configured: not dialled again once it ends
         self.scout = False  # see _scouts.py; implies followed
         self.target = ""  # the IP address to dial; empty = any of the host's
+        self.instance = ""  # the only process to accept there; empty = any
         self.dialled = 0.0  # when the address was last dialled, by this member or a scout
         self.connection: Connection | None = None
         self.node = ""  # who answered there last
@@ -113,6 +114,8 @@ class Member:
         try:
             async with asyncio.timeout(CONNECT_TIMEOUT):
                 await self._connect(connection)
+            if self.instance and not connection.welcome.http.endswith("#" + self.instance):
+                raise ConnectionError("not the process that the cluster reported")
         except asyncio.CancelledError:
             connection.close(ClosedError("the client was closed"))
             raise

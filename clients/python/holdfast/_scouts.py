@@ -8,8 +8,9 @@ active node starts new ones as needed.
 from __future__ import annotations
 
 import asyncio
+import re
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from ._config import split_address
 from ._connection import Listener
@@ -25,6 +26,15 @@ MAX_NODES = 8
 LOOKUP_EVERY = 1.0
 
 
+class Node(NamedTuple):
+    """A node as the cluster reports it. The list includes dead nodes, whose address another server may have taken; only the
+    instance ID tells that one apart."""
+
+    name: str
+    address: str
+    instance: str
+
+
 class Scouts:
     def __init__(self, roster: Roster, listener: Listener) -> None:
         self.unlisted = False  # the node last named as active has not been seen at a configured address
@@ -32,7 +42,7 @@ class Scouts:
 
         self._roster = roster
         self._listener = listener
-        self._nodes: dict[str, str] = {}  # addresses by name, as last reported; empty from older nodes and single ones
+        self._nodes: list[Node] = []  # as last reported; empty from older nodes and single ones
         self._nodes_dialled = float("-inf")
         self._looked_up: float | None = None
         self._initial_lookups: list[asyncio.Task[None]] = []
@@ -74,8 +84,7 @@ class Scouts:
 
     def set_nodes(self, listed: str) -> None:
         """Takes the list of a nodes push."""
-        entries = [entry.partition("=") for entry in listed.split()]
-        self._nodes = dict([(name, address) for name, _, address in entries if name and address][:MAX_NODES])
+        self._nodes = [Node(*entry) for entry in re.findall(r"([^ =]+)=([^ #]+)#(\S+)", listed)[:MAX_NODES]]
 
     def dial_nodes(self) -> None:
         """Dials the reported nodes that have no connection."""
@@ -83,9 +92,9 @@ class Scouts:
             return
         self._nodes_dialled = now()
         connected = {connection.name for connection in self._roster.connections()}
-        for name, address in self._nodes.items():
-            if name not in connected and self._roster.may_dial(address):
-                self._start(address, "", False)
+        for node in self._nodes:
+            if node.name not in connected and self._roster.may_dial(node.address):
+                self._start(node.address, instance=node.instance)
 
     def dial_balancers(self, every: float, active_lost: float) -> None:
         """Redials configured addresses that have answered before: a balancer may send the next connection to the active node.
@@ -95,27 +104,28 @@ class Scouts:
         roster = self._roster
         suspected = self.unlisted or self._misses_nodes()
         for member in roster.members[:len(roster.config.addresses)]:
-            if suspected:
+            is_one_node = [node.address for node in self._nodes].count(member.address) == 1
+            if suspected and not is_one_node:
                 due = bool(member.node) and now() - member.dialled >= every
             else:
                 waited = now() - max(member.dialled, active_lost)
                 due = not roster.active and member.connection is not None and waited >= roster.config.reconnect
             if due:
                 member.dialled = now()
-                self._start(member.address, "", False)
+                self._start(member.address)
 
     def _misses_nodes(self) -> bool:
         """Whether the cluster has nodes that no known address leads to. A configured address that has never answered is
         assumed to lead to one of them."""
         members = self._roster.members
-        missing = self._nodes.keys() - {member.node for member in members}
+        missing = {node.name for node in self._nodes} - {member.node for member in members}
         return len(missing) > sum(not member.node for member in members[:self._roster.configured])
 
-    def _start(self, address: str, target: str, initial: bool) -> None:
+    def _start(self, address: str, target: str = "", initial: bool = False, instance: str = "") -> None:
         if self._roster.closing or sum(member.scout for member in self._roster.members) >= MAX_SCOUTS:
             return
         scout = Member(self._roster, self._listener, address, followed=True)
-        scout.scout, scout.target = True, target
+        scout.scout, scout.target, scout.instance = True, target, instance
         self._roster.add(scout)
         if initial:
             self._initial_scouts.append(scout)

@@ -127,7 +127,7 @@ class Reply:
     address: str = ""  # of the active
     node: str = ""
     in_doubt: bool = False  # of a redirect: the request may still take effect
-    nodes: str = ""  # the cluster, as NAME=HOST:PORT separated by spaces
+    nodes: str = ""  # the cluster, as NAME=HOST:PORT#INSTANCE separated by spaces
 
     # Of a welcome.
     version: int = 0

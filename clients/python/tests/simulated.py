@@ -74,14 +74,15 @@ class Link(asyncio.Protocol):
 class SimulatedNode:
     """Grants every acquire with `token` and confirms every other request, unless `hook` returns True for it."""
 
-    def __init__(self, features: int, grace_ms: int, name: str = "n1", role: str = "A") -> None:
+    def __init__(self, features: int, grace_ms: int, name: str = "n1", role: str = "A", instance: str = "") -> None:
         self.token = 1
         self.hook: Callable[[Request], bool] = lambda _: False
         self.links: list[Link] = []
         self._requests: list[Request] = []
         self._welcome = struct.pack(">HcH2sHHIIHH", 1, role.encode(), 2, name.encode(), 0, 1024, 30_000, 86_400_000, 0, 0)
         if features:
-            self._welcome += struct.pack(">HII", 0, features, grace_ms)
+            http = f"host:7621 #{instance}".encode() if instance else b""
+            self._welcome += struct.pack(">H", len(http)) + http + struct.pack(">II", features, grace_ms)
 
     def requests(self, ops: str) -> list[Request]:
         return [request for request in self._requests if request.op in ops and request.key != b"holdfast-ready"]

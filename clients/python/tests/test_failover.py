@@ -14,6 +14,8 @@ import holdfast
 from holdfast import _connection, _member, _wire
 from simulated import NOWHERE, Link, Request, SimulatedNode, SimulatedTest
 
+NODES = "n1=10.0.0.1:7620#a n2=10.0.0.2:7620#b n3=10.0.0.3:7620#c bad=host#d"
+
 
 def text(value: str) -> bytes:
     return struct.pack(">H", len(value)) + value.encode()
@@ -25,6 +27,7 @@ class Failover(SimulatedTest):
         self.active, self.redirect = "n1", NOWHERE
         self.crashed: set[str] = set()
         self.silent: set[str] = set()
+        self.instances = {"n1": "a", "n2": "b", "n3": "c"}
         self.dialled: list[str] = []
         self.nodes = {name: self.node(name) for name in ("n1", "n2", "n3")}
         loop = asyncio.get_running_loop()
@@ -56,9 +59,9 @@ class Failover(SimulatedTest):
             if name in self.silent:
                 return True
             if request.op == "H":
-                SimulatedNode(3, 5000, name, "A" if name == self.active else "S").answer(request)
+                SimulatedNode(3, 5000, name, "A" if name == self.active else "S", self.instances[name]).answer(request)
                 if request.fields[-1] == _wire.LIST_NODES:
-                    request.link.write("N\0", 0, b"", text("n1=10.0.0.1:7620 n2=10.0.0.2:7620 n3=10.0.0.3:7620 bad=host"))
+                    request.link.write("N\0", 0, b"", text(NODES))
             elif request.op in "ARE" and name != self.active:
                 request.reply("M", self.redirect)
             else:
@@ -109,6 +112,22 @@ class Failover(SimulatedTest):
         with self.assertRaises(holdfast.NoActiveError):
             await client.lock("jobs").acquire()
         self.assertEqual(set(self.dialled), {"10.0.0.1:7620"})
+
+    async def test_a_stranger_at_a_reported_address_is_not_used(self) -> None:
+        client = self.start(["10.0.0.1:7620"], self.direct)
+        await client.ready()
+        self.instances["n2"] = "other"
+        await self.fail_n1(crash=True)
+        with self.assertRaises(holdfast.NoActiveError):
+            await client.lock("jobs").acquire()
+        self.assertIn("10.0.0.2:7620", self.dialled)
+
+    async def test_an_advertised_address_is_no_balancer(self) -> None:
+        client = self.start(["10.0.0.1:7620"], self.direct)
+        self.active, self.crashed = "", {"n2", "n3"}
+        with self.assertRaises(holdfast.NoActiveError):
+            await client.lock("jobs").acquire()
+        self.assertLessEqual(self.dialled.count("10.0.0.1:7620"), 5)
 
     async def test_node_returns_at_a_new_address(self) -> None:
         routes = {"10.0.0.1:7620": "n1", "10.0.0.2:7620": "n2", "10.0.0.3:7620": "n3"}

@@ -101,7 +101,7 @@ func (c *conn) read() {
 
 // own copies what a reply borrows.
 func own(r wire.Reply) wire.Reply {
-	for _, b := range []*[]byte{&r.Key, &r.Message, &r.Addr, &r.Node, &r.Software, &r.ActiveNode, &r.Nodes} {
+	for _, b := range []*[]byte{&r.Key, &r.Message, &r.Addr, &r.Node, &r.Software, &r.ActiveNode, &r.HTTP, &r.Nodes} {
 		*b = slices.Clone(*b)
 	}
 	return r

@@ -89,7 +89,7 @@ func TestNodeListFollowsTheCluster(t *testing.T) {
 	expect := func(addrs ...string) {
 		t.Helper()
 		for i := range addrs {
-			addrs[i] = fmt.Sprintf("n%d=%s", i+1, addrs[i])
+			addrs[i] = fmt.Sprintf("n%d=%s%s", i+1, addrs[i], s.nodes[i].instance())
 		}
 		first.done(c, wire.Request{Op: wire.OpPing}, wire.StatusPong)
 		select {
@@ -112,4 +112,10 @@ func TestNodeListFollowsTheCluster(t *testing.T) {
 	second.start()
 	s.settled(first)
 	expect(first.native(), "moved.example:7620", third.native())
+}
+
+// instance returns the end of the welcome's http field, from its "#" on.
+func (n *node) instance() string {
+	http := string(n.must().welcome.HTTP)
+	return http[strings.LastIndex(http, "#"):]
 }
