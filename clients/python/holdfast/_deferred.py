@@ -36,13 +36,14 @@ def refuse_generator(function: object) -> None:
 
 def finished(function: Callable[..., object], result: T, awaited: bool = False) -> T:
     """Returns the result of a call, unless it stands for a body that has yet to run. Only the result can tell: a decorator
-    may hide an `async def` or a generator, and may also run it to its end."""
+    may hide an `async def` or a generator, and may also run it to its end. A generator that an ordinary function returns
+    passes, because that function has done its own work."""
     original = inspect.unwrap(function)
     if _is_generator_function(original):
         deferred = isinstance(result, _LAZY)
     else:
         deferred = inspect.iscoroutinefunction(original) and not awaited and inspect.isawaitable(result)
-    if not deferred and not _is_body(result):
+    if not (deferred or inspect.iscoroutine(result) or isinstance(result, _MANAGERS)):
         return result
     if inspect.iscoroutine(result):
         result.close()
@@ -53,9 +54,3 @@ def finished(function: Callable[..., object], result: T, awaited: bool = False) 
 
 def _is_generator_function(function: object) -> bool:
     return inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
-
-
-def _is_body(result: object) -> bool:
-    if inspect.isgenerator(result):
-        return result.gi_code.co_name != "<genexpr>"
-    return inspect.iscoroutine(result) or inspect.isasyncgen(result) or isinstance(result, _MANAGERS)

@@ -54,7 +54,7 @@ class Bodies(NodeTest, unittest.IsolatedAsyncioTestCase):
             yield
 
         bare = [plain, asynchronous, contextlib.contextmanager(plain), contextlib.asynccontextmanager(asynchronous)]
-        return [*bare, *map(wrapped, bare), *map(hidden, bare), wrapped(plain, enumerate), wrapped(plain, contextlib.closing)]
+        return [*bare, *map(wrapped, bare), *map(hidden, bare[2:]), wrapped(plain, enumerate), wrapped(plain, contextlib.closing)]
 
     async def assert_nothing_ran(self) -> None:
         await asyncio.sleep(0)
@@ -93,6 +93,10 @@ class Bodies(NodeTest, unittest.IsolatedAsyncioTestCase):
 
     async def test_lazy_results_of_a_finished_body_are_returned(self) -> None:
         self.assertEqual(list(self.threads.lock(self.key)(lambda: (2 * n for n in (1, 2)))()), [2, 4])
+        chunks: object = self.generators()[0]()
+        stream: object = self.generators()[1]()
+        self.assertIs(self.threads.lock(self.key)(lambda: chunks)(), chunks)
+        self.assertIs(await self.tasks.lock(self.key)(in_coroutine(lambda: stream))(), stream)
         future = asyncio.get_running_loop().create_future()
         self.assertIs(self.threads.lock(self.key)(lambda: future)(), future)
         self.assertIs(await self.tasks.lock(self.key)(wrapped(in_coroutine(lambda: future)))(), future)
