@@ -14,7 +14,7 @@ from types import TracebackType
 from typing import Any, ParamSpec, Self, TypeVar
 
 from . import _by_token, _errors
-from ._claims import Claim
+from ._claims import Caller, Claim, caller_of
 from ._config import DEFAULT_ADDRESS, DEFAULT_MAX_HOLD, Config, Duration, Wish, in_seconds, make_config, make_wish, milliseconds
 from ._core import Core
 from ._deferred import finished, refuse_generator
@@ -264,11 +264,12 @@ class AsyncLock(BaseLock):
 
         return locked
 
-    def _caller(self) -> object:
+    def _caller(self) -> Caller:
         try:
-            return asyncio.current_task() or super()._caller()
+            task = asyncio.current_task()
         except RuntimeError:  # no event loop runs in this thread
-            return super()._caller()
+            task = None
+        return super()._caller() if task is None else caller_of(task)
 
     @_coroutine_function
     def acquire(self, wait: Duration | None = None) -> Coroutine[Any, Any, bool]:

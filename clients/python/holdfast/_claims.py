@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 import weakref
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -16,12 +17,25 @@ from ._hold import Hold
 if TYPE_CHECKING:
     from ._lock import BaseLock
 
+log = logging.getLogger("holdfast")
+
 Grant = Hold | Group
 
 MAX_ANCESTORS = 8  # tasks may create tasks without end
 
+
+class Caller:
+    """Stands for a thread or task. The tasks that it creates keep this alive, but not the finished task and its result."""
+
+
+_callers: weakref.WeakKeyDictionary[object, Caller] = weakref.WeakKeyDictionary()
+
 # The callers that have made claims in this context, innermost first. New tasks inherit it.
-_ancestors: ContextVar[tuple[weakref.ref[object], ...]] = ContextVar("holdfast callers", default=())
+_ancestors: ContextVar[tuple[Caller, ...]] = ContextVar("holdfast callers", default=())
+
+
+def caller_of(thread_or_task: object) -> Caller:
+    return _callers.get(thread_or_task) or _callers.setdefault(thread_or_task, Caller())
 
 
 class Claim:
@@ -31,7 +45,7 @@ class Claim:
         self.lock = lock
         self.grant: Grant | None = None
         self.blocks = 0  # `with` or `async with` blocks that have not ended
-        self.callbacks: set[object] = set()  # the threads or tasks that run a callback for it
+        self.callbacks: set[Caller] = set()  # the threads or tasks that run a callback for it
         self.reported_at: int | None = None  # Claims.grants when a release reported that the grant had ended
 
         # asyncio only.
@@ -68,13 +82,13 @@ class Claims:
 
     def __init__(self) -> None:
         self.grants = 0  # how often the object has been acquired
-        self._by_caller: weakref.WeakKeyDictionary[object, Claim] = weakref.WeakKeyDictionary()
+        self._by_caller: weakref.WeakKeyDictionary[Caller, Claim] = weakref.WeakKeyDictionary()
 
-    def find(self, caller: object) -> Claim | None:
+    def find(self, caller: Caller) -> Claim | None:
         """Returns the caller's own claim, or that of the task that created it."""
         return self._own(caller) or self._inherited()
 
-    def to_acquire(self, caller: object, lock: BaseLock, block: bool) -> Claim:
+    def to_acquire(self, caller: Caller, lock: BaseLock, block: bool) -> Claim:
         """Returns the claim that gets the caller's next grant."""
         claim = self._own(caller)
         if claim is None and not block:
@@ -89,9 +103,10 @@ class Claims:
         claim.lock, claim.grant, claim.reported_at = lock, grant, None
 
     @contextmanager
-    def releasing(self, caller: object, claim: Claim) -> Iterator[Grant]:
+    def releasing(self, caller: Caller, claim: Claim) -> Iterator[Grant]:
         """Surrounds the caller's release of the claim's grant."""
         grant, grants = claim.granted, self.grants
+        superseded = claim.lock._latest is not claim and claim.lock._latest.held
         if claim.blocks and self.find(caller) is not claim:
             self._bind(caller, claim)  # it may acquire the block a new grant
         try:
@@ -100,9 +115,11 @@ class Claims:
             if claim.grant is grant and caller not in claim.callbacks:  # a callback's release tells the acquirer nothing
                 claim.reported_at = grants
             raise
+        if superseded:
+            log.warning("this release of %r repeated an earlier one that had failed; the later grant stays held", claim.lock.key)
 
     @contextmanager
-    def calling_back(self, caller: object, claim: Claim) -> Iterator[None]:
+    def calling_back(self, caller: Caller, claim: Claim) -> Iterator[None]:
         self._bind(caller, claim)
         claim.callbacks.add(caller)
         try:
@@ -110,14 +127,13 @@ class Claims:
         finally:
             claim.callbacks.discard(caller)
 
-    def _bind(self, caller: object, claim: Claim) -> None:
+    def _bind(self, caller: Caller, claim: Claim) -> None:
         self._by_caller[caller] = claim
-        reference, ancestors = weakref.ref(caller), _ancestors.get()
-        if reference not in ancestors:
-            _ancestors.set((reference, *ancestors[:MAX_ANCESTORS]))
+        if caller not in (ancestors := _ancestors.get()):
+            _ancestors.set((caller, *ancestors[:MAX_ANCESTORS]))
 
-    def _own(self, caller: object) -> Claim | None:
-        claim = None if caller is None else self._by_caller.get(caller)
+    def _own(self, caller: Caller) -> Claim | None:
+        claim = self._by_caller.get(caller)
         if claim is None or claim.blocks or caller in claim.callbacks:
             return claim
         return claim if not claim.released and claim.reported_at in (None, self.grants) else None
@@ -125,6 +141,6 @@ class Claims:
     def _inherited(self) -> Claim | None:
         if self.grants:
             for ancestor in _ancestors.get():
-                if claim := self._own(ancestor()):
+                if claim := self._own(ancestor):
                     return claim
         return None

@@ -10,7 +10,7 @@ from typing import Any, Self
 
 from . import _errors, _wire
 from ._attempt import Attempt
-from ._claims import Claim, Claims, Grant
+from ._claims import Caller, Claim, Claims, Grant, caller_of
 from ._config import Duration, Wish, in_seconds
 from ._core import Core
 from ._deferred import refuse_generator
@@ -100,8 +100,8 @@ class BaseLock:
     def _granted(self) -> Grant:
         return self._claim.granted
 
-    def _caller(self) -> object:
-        return threading.current_thread()
+    def _caller(self) -> Caller:
+        return caller_of(threading.current_thread())
 
     def _claim_to_acquire(self, block: bool) -> Claim:
         return self._claims.to_acquire(self._caller(), self, block)

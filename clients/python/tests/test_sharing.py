@@ -56,6 +56,20 @@ class Threads(SharingTest):
             self.assertTrue(lock.held)
             lock.release()
 
+    def test_a_repeated_release_leaves_a_later_grant_alone_and_says_so(self) -> None:
+        with holdfast.Client(self.node.address, release_retry=0.1) as client:
+            lock = client.lock(self.key)
+            lock.acquire()
+            self.node.pause()
+            try:
+                self.assertRaises(holdfast.NoActiveError, lock.release)
+            finally:
+                self.node.signal(signal.SIGCONT)
+            self.other.submit(lock.acquire).result()
+            with self.assertLogs("holdfast", "WARNING"):
+                lock.release()
+            self.assertTrue(self.other.submit(lambda: lock.held).result())
+
     def test_a_release_by_token_ends_the_ownership(self) -> None:
         lock = self.client.lock(self.key)
         lock.acquire()
@@ -222,6 +236,28 @@ class Tasks(SharingTest, unittest.IsolatedAsyncioTestCase):
                 self.assertEqual(await asyncio.to_thread(lambda: lock.token), token)
         left.set()
         self.assertTrue(await task)
+
+    async def test_a_task_keeps_the_grant_of_a_creator_that_is_gone(self) -> None:
+        async with holdfast.AsyncClient(self.node.address) as client:
+            lock, proceed = client.lock(self.key), asyncio.Event()
+
+            async def child() -> tuple[bool, int]:
+                await proceed.wait()
+                return lock.held, lock.token
+
+            async def parent() -> tuple[asyncio.Task[tuple[bool, int]], int]:
+                await lock.acquire()
+                return asyncio.create_task(child()), lock.token
+
+            task, token = await asyncio.create_task(parent())
+            self.revoke(self.key, token)
+            while lock.held:
+                await asyncio.sleep(0.001)
+            gc.collect()
+            await lock.acquire()
+            proceed.set()
+            self.assertEqual(await task, (False, token))
+            await lock.release()
 
     async def test_wait_for_does_not_change_the_owner(self) -> None:
         lost = asyncio.Event()
