@@ -46,6 +46,18 @@ var limitCases = map[string]limitCase{
 		c.acquire(long)
 		return []string{refused(c, acquireOf("b"+long)), post(t, d, "key=b"+long)}
 	}},
+	"HOLDFAST_MAX_HOLDERS": {"1", "all_holders", func(t *testing.T, d *started) []string {
+		c, r := dial(t, d.native, ""), acquireOf("a")
+		r.Flags |= wire.FlagShared
+		c.do(r)
+		return []string{refused(c, r), post(t, d, "key=a&shared=true"), secondOverWebSocket(t, d, "b")}
+	}},
+	"HOLDFAST_MAX_OWNER_BYTES": {"1KiB", "owner_bytes", func(t *testing.T, d *started) []string {
+		for _, key := range []string{"a", "b"} {
+			ask(t, "POST", "http://"+d.http+"/v1/acquire?key="+key+"&owner="+strings.Repeat(key, 255))
+		}
+		return []string{refused(dial(t, d.native, ""), acquireOf("c")), post(t, d, "key=c")}
+	}},
 	"HOLDFAST_MAX_WAITERS":         {"1", "waiters", secondWaiter},
 	"HOLDFAST_MAX_WAITERS_PER_KEY": {"1", "waiters_per_key", secondWaiter},
 	"HOLDFAST_MAX_PENDING": {"1", "pending", func(t *testing.T, d *started) []string {

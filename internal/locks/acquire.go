@@ -33,6 +33,10 @@ func (t *Table) decide(now Time, c *Command, eid uint32, fx *Effects) {
 	case k.slots != max(c.Slots, 1):
 		c.answer(Mismatch, fx).Slots = k.slots
 	case k.qhead == 0 && t.fits(k, c.Flags&Shared):
+		if code := t.holderLimit(); code != 0 {
+			t.refuse(now, c, code, fx)
+			return
+		}
 		t.grantNew(now, c, place{entry: eid}, fx)
 	case k.holders == MaxHolders && k.qhead == 0 && c.Flags&Shared != 0 && t.sharedNow(k):
 		c.answer(LimitHolders, fx)
@@ -114,15 +118,20 @@ func (t *Table) grantNew(now Time, c *Command, at place, fx *Effects) {
 	t.tellContended(at.claim, fx)
 }
 
+// refuse answers an acquire that would exceed a limit. Claims that have expired but were not
+// swept yet must not keep anyone out, so if there are any it sweeps and decides again.
+func (t *Table) refuse(now Time, c *Command, limit Code, fx *Effects) {
+	if t.Next() > now {
+		c.answer(limit, fx)
+		return
+	}
+	t.Advance(now, 0, fx)
+	t.acquire(now, c, fx)
+}
+
 func (t *Table) enqueue(now Time, c *Command, eid uint32, fx *Effects) {
 	if code := t.overWaiterLimit(c, eid); code != 0 {
-		if t.Next() > now {
-			c.answer(code, fx)
-			return
-		}
-		// What fell due but was not swept yet must not keep anyone out.
-		t.Advance(now, 0, fx)
-		t.acquire(now, c, fx)
+		t.refuse(now, c, code, fx)
 		return
 	}
 	at := place{entry: eid}
@@ -177,6 +186,21 @@ func (t *Table) keyLimit(c *Command) Code {
 	case t.keyBytes+int64(len(c.Key)) > t.cfg.MaxKeyBytes:
 		return LimitKeyBytes
 	}
+	return t.holderLimit()
+}
+
+// holderLimit returns the limit that one more holder would exceed, or 0.
+func (t *Table) holderLimit() Code {
+	if t.claims.n-t.waiters >= t.cfg.MaxAllHolders {
+		return LimitAllHolders
+	}
+	return t.ownerLimit()
+}
+
+func (t *Table) ownerLimit() Code {
+	if t.origins.bytes >= t.cfg.MaxOwnerBytes {
+		return LimitOwnerBytes
+	}
 	return 0
 }
 
@@ -189,8 +213,10 @@ func (t *Table) overWaiterLimit(c *Command, eid uint32) Code {
 		return LimitKeyWaiters
 	case t.waiters >= t.cfg.MaxWaiters:
 		return LimitWaiters
+	case c.Flags&Shared != 0: // a handoff refuses nobody, and turns one holder into many only for these
+		return t.holderLimit()
 	}
-	return 0
+	return t.ownerLimit()
 }
 
 // repeat answers an acquire whose attempt stands on the key already: it moves

@@ -86,6 +86,8 @@ var faults = []fault{
 	// Limits and counts.
 	{"one key too many", "acquire.go", "t.entries.n >= t.cfg.MaxKeys", "t.entries.n > t.cfg.MaxKeys"},
 	{"one byte too many", "acquire.go", "> t.cfg.MaxKeyBytes", "> t.cfg.MaxKeyBytes+1"},
+	{"one holder too many", "acquire.go", ">= t.cfg.MaxAllHolders", "> t.cfg.MaxAllHolders"},
+	{"the bytes of an owner stay", "origins.go", "x.bytes -= u.origin.size()\n", ""},
 	{"one waiter too many", "acquire.go", "t.waiters >= t.cfg.MaxWaiters", "t.waiters > t.cfg.MaxWaiters"},
 	{"one waiter too many on a key", "acquire.go", ">= t.cfg.MaxWaitersPerKey", "> t.cfg.MaxWaitersPerKey"},
 	{"one pending request too many", "acquire.go", ">= t.cfg.MaxPending", "> t.cfg.MaxPending"},

@@ -124,16 +124,37 @@ func (m *model) limit(k *mkey, c *Command, atOnce, full bool) Code {
 		return LimitKeys
 	case atOnce && len(k.holds) == 0 && s.KeyBytes+int64(len(k.name)) > m.cfg.MaxKeyBytes:
 		return LimitKeyBytes
-	case atOnce:
-		return 0
-	case m.pending(c.Session) >= m.cfg.MaxPending:
+	case !atOnce && m.pending(c.Session) >= m.cfg.MaxPending:
 		return LimitPending
-	case len(k.queue) >= m.cfg.MaxWaitersPerKey:
+	case !atOnce && len(k.queue) >= m.cfg.MaxWaitersPerKey:
 		return LimitKeyWaiters
-	case s.Waiters >= m.cfg.MaxWaiters:
+	case !atOnce && s.Waiters >= m.cfg.MaxWaiters:
 		return LimitWaiters
+	case (atOnce || c.Flags&Shared != 0) && s.Held >= m.cfg.MaxAllHolders:
+		return LimitAllHolders
+	case m.ownerBytes() >= m.cfg.MaxOwnerBytes:
+		return LimitOwnerBytes
 	}
 	return 0
+}
+
+// ownerBytes sums the distinct origins of all sessions and claims.
+func (m *model) ownerBytes() (sum int64) {
+	seen := map[Origin]bool{{}: true}
+	add := func(o Origin) {
+		if !seen[o] {
+			seen[o], sum = true, sum+int64(200+len(o.Owner)+len(o.Remote))
+		}
+	}
+	for _, o := range m.sessions {
+		add(o)
+	}
+	for _, k := range m.keys {
+		for _, c := range slices.Concat(k.holds, k.queue) {
+			add(c.origin)
+		}
+	}
+	return sum
 }
 
 // pending counts the waiters of a session.

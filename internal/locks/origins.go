@@ -6,6 +6,7 @@ type origins struct {
 	list  []originUse
 	free  []uint32
 	known map[Origin]uint32
+	bytes int64 // the sum of their sizes
 
 	// What the last event of another node had: most have the same, by the same
 	// pointer, and to look it up costs a tenth of applying them.
@@ -17,6 +18,12 @@ type originUse struct {
 	origin *Origin
 	uses   int
 }
+
+// originOverhead is the memory of a kept origin besides its text: the struct, and its entries in list and known.
+const originOverhead = 200
+
+// size estimates the memory of a kept origin. Transport and Identity are shared with others.
+func (o *Origin) size() int64 { return int64(originOverhead + len(o.Owner) + len(o.Remote)) }
 
 var noOrigin = &Origin{}
 
@@ -44,6 +51,7 @@ func (x *origins) keep(o *Origin) uint32 {
 	}
 	x.list[id] = originUse{&own, 1}
 	x.known[own] = id
+	x.bytes += own.size()
 	return id
 }
 
@@ -76,6 +84,7 @@ func (x *origins) drop(id uint32) {
 	u := &x.list[id]
 	if u.uses--; u.uses == 0 {
 		delete(x.known, *u.origin)
+		x.bytes -= u.origin.size()
 		*u = originUse{}
 		x.free = append(x.free, id)
 	}

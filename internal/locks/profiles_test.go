@@ -39,7 +39,7 @@ func ordinary() profile {
 	return profile{
 		cfg: Config{
 			KeepEnded: true, Rank: 3, Seed: 1, ClockAtZero: 1000, DefaultLease: 20 * ms, MaxLease: 100 * ms, ReattachGrace: 7 * ms,
-			MaxKeys: 1000, MaxKeyBytes: 1 << 20, MaxWaiters: 1000, MaxWaitersPerKey: 200, MaxPending: 100,
+			MaxKeys: 1000, MaxKeyBytes: 1 << 20, MaxAllHolders: 10_000, MaxOwnerBytes: 1 << 20, MaxWaiters: 1000, MaxWaitersPerKey: 200, MaxPending: 100,
 		},
 		keys: 8, sessions: 12, tickets: 40, refs: 5,
 		steps:  []time.Duration{0, 0, 1, 300, ms / 2, ms, 3 * ms},
@@ -93,6 +93,12 @@ var profiles = []profile{
 	}),
 	with("limits of keys", func(p *profile) {
 		p.keys, p.cfg.MaxKeys, p.cfg.MaxKeyBytes = 12, 5, 24
+	}),
+	with("limit of holders", func(p *profile) {
+		p.keys, p.shared, p.cfg.MaxAllHolders = 4, 60, 4
+	}),
+	with("limit of owners", func(p *profile) {
+		p.sessions, p.cfg.MaxOwnerBytes = 2, 500
 	}),
 	with("limits of waiters", func(p *profile) {
 		p.keys, p.sessions, p.slots, p.shared = 4, 4, []uint16{0, 1}, 10

@@ -86,7 +86,7 @@ func newScene() *scene {
 	return &scene{sessions: map[string]Session{}, gone: map[string]bool{}, cfg: Config{
 		KeepEnded:    true,
 		DefaultLease: 30 * time.Second, MaxLease: time.Hour, ReattachGrace: 5 * time.Second,
-		MaxKeys: 1000, MaxKeyBytes: 1 << 20, MaxWaiters: 1000, MaxWaitersPerKey: 1000, MaxPending: 1000,
+		MaxKeys: 1000, MaxKeyBytes: 1 << 20, MaxAllHolders: 10_000, MaxOwnerBytes: 1 << 20, MaxWaiters: 1000, MaxWaitersPerKey: 1000, MaxPending: 1000,
 	}}
 }
 

@@ -144,6 +144,8 @@ const (
 	LimitWaiters         // the limit on all waiters is reached
 	LimitKeyWaiters      // the limit on waiters of one key is reached
 	LimitHolders         // 65,535 holders of one key
+	LimitAllHolders      // the limit on the holders of all keys is reached
+	LimitOwnerBytes      // the limit on the memory of all origins is reached
 	LimitPending         // the limit on waiters of one session is reached
 	LimitRequests        // its address asks for more in a second than the node takes: of the node, never of the table
 	Lost                 // push: a grant of this session ended without a release; Reason says why
@@ -270,6 +272,8 @@ type Config struct {
 	ReattachGrace    time.Duration // how long a ticket keeps its place without a session; >= 0
 	MaxKeys          int           // keys held or waited for
 	MaxKeyBytes      int64         // bytes of all those keys
+	MaxAllHolders    int           // holders over all keys; shared waiters that are already queued may exceed it
+	MaxOwnerBytes    int64         // memory of the distinct origins of all sessions and claims
 	MaxWaiters       int           // waiters over all keys
 	MaxWaitersPerKey int
 	MaxPending       int  // waiters of one session
@@ -296,6 +300,8 @@ func DefaultConfig() Config {
 		ReattachGrace:    5 * time.Second,
 		MaxKeys:          10_000_000,
 		MaxKeyBytes:      1 << 30,
+		MaxAllHolders:    10_000_000,
+		MaxOwnerBytes:    4 << 30,
 		MaxWaiters:       1_000_000,
 		MaxWaitersPerKey: 200_000,
 		MaxPending:       65_536,

@@ -60,6 +60,7 @@ var limits = map[locks.Code]string{
 	locks.LimitKeys: "keys", locks.LimitKeyBytes: "key_bytes", locks.LimitWaiters: "waiters",
 	locks.LimitKeyWaiters: "waiters_per_key", locks.LimitHolders: "holders", locks.LimitPending: "pending",
 	locks.LimitRequests: "requests_per_address", locks.BadLease: "lease",
+	locks.LimitAllHolders: "all_holders", locks.LimitOwnerBytes: "owner_bytes",
 }
 
 // edgeLimits are the labels of those that the edges enforce. One connection's bound on what is pending is the table's too.

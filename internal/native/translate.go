@@ -57,6 +57,8 @@ var shapes = [...]struct {
 	locks.LimitWaiters:    {refusal, wire.StatusError, wire.CodeLimit},
 	locks.LimitKeyWaiters: {refusal, wire.StatusError, wire.CodeLimit},
 	locks.LimitHolders:    {refusal, wire.StatusError, wire.CodeLimit},
+	locks.LimitAllHolders: {refusal, wire.StatusError, wire.CodeLimit},
+	locks.LimitOwnerBytes: {refusal, wire.StatusError, wire.CodeLimit},
 	locks.LimitPending:    {refusal, wire.StatusError, wire.CodeLimit},
 	locks.LimitRequests:   {refusal, wire.StatusError, wire.CodeLimit},
 	locks.Lost:            {push, wire.StatusPush, 0},
@@ -100,6 +102,8 @@ func newMessages(maxLease time.Duration, maxPending int) *messages {
 		locks.LimitWaiters:    "waiters: the node has reached its limit (HOLDFAST_MAX_WAITERS)",
 		locks.LimitKeyWaiters: "waiters: this key has reached its limit (HOLDFAST_MAX_WAITERS_PER_KEY)",
 		locks.LimitHolders:    fmt.Sprintf("holders: this key has %d, the maximum", locks.MaxHolders),
+		locks.LimitAllHolders: "holders: the node has reached its limit (HOLDFAST_MAX_HOLDERS)",
+		locks.LimitOwnerBytes: "owner bytes: the node has reached its limit (HOLDFAST_MAX_OWNER_BYTES)",
 		locks.LimitPending:    fmt.Sprintf("pending: this connection has reached its limit of %d requests (HOLDFAST_MAX_PENDING)", maxPending),
 		locks.LimitRequests:   "requests: too many per second from your address (HOLDFAST_MAX_REQUESTS_PER_ADDRESS); wait a moment",
 	} {

@@ -116,7 +116,7 @@ func (n *Node) feedWaitLocked(key, owner []byte, outcome locks.Reason) {
 
 var overLimit = [256]bool{
 	locks.LimitKeys: true, locks.LimitKeyBytes: true, locks.LimitWaiters: true, locks.LimitKeyWaiters: true,
-	locks.LimitHolders: true, locks.LimitPending: true, locks.LimitRequests: true,
+	locks.LimitHolders: true, locks.LimitPending: true, locks.LimitRequests: true, locks.LimitAllHolders: true, locks.LimitOwnerBytes: true,
 }
 
 // feedReplyLocked reports a request that was refused for a limit.

@@ -40,6 +40,8 @@ type Config struct {
 	Clock   *Clock        // nil: the system's
 	Random  func() uint64 // for what nobody may guess; nil: the system's
 
+	MoreLimits string // appended to the limits that peers compare, as " name=value" pairs
+
 	HistoryBytes  int64    // memory limit of History; 0 = keep none
 	AuditPrefixes []string // of the keys in the audit log
 

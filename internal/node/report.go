@@ -136,7 +136,7 @@ func (n *Node) peerKnownLocked(a replica.PeerKnown) {
 	h := a.Hello
 	n.peers[a.Peer] = peerInfo{instanceOf(h.Incarnation), h.Software, h.Native, append([]string(nil), h.HTTP...)}
 	n.publishNativeAddrsLocked()
-	if own := limitsOf(&n.cfg.Table); string(own) != string(h.Limits) {
+	if own := n.cfg.limits(); string(own) != string(h.Limits) {
 		n.reportLocked(slog.LevelWarn, "limits differ: a failover to that node changes what is refused", "event", "limits", "peer", h.Name,
 			"theirs", string(h.Limits), "ours", string(own))
 	}

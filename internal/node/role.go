@@ -82,7 +82,7 @@ func (c *Config) machine(clock clock) replica.Config {
 	}
 	m.Major, m.Minor = peerVersion(c.Version)
 	m.Software, m.Native, m.HTTP = c.Version, c.Native, c.HTTP
-	m.Limits = limitsOf(&c.Table)
+	m.Limits = c.limits()
 	m.WallAtZero = clock.Zero.UnixMilli()
 	m.Highest = replica.Token(c.Mark)
 	m.Journal = c.Journal != nil && c.JournalFirst
@@ -95,15 +95,17 @@ func peerVersion(version string) (major, minor uint16) {
 	return major, minor
 }
 
-// limitsOf says what nodes of a cluster should have in common, in words: a
+// limits says what nodes of a cluster should have in common, in words: a
 // failover must not change what is refused.
-func limitsOf(t *locks.Config) []byte {
+func (c *Config) limits() []byte {
+	t := &c.Table
 	text := fmt.Appendf(nil, "default_lease=%v max_lease=%v reattach_grace=%v max_keys=%d max_key_bytes=%d max_waiters=%d max_waiters_per_key=%d",
 		t.DefaultLease, t.MaxLease, t.ReattachGrace, t.MaxKeys, t.MaxKeyBytes, t.MaxWaiters, t.MaxWaitersPerKey)
 	if t.OwnerOnly { // left out otherwise, to match releases without the setting
 		text = append(text, " owner_only=true"...)
 	}
-	return text
+	text = append(text, c.MoreLimits...)
+	return text[:min(len(text), 256)] // what a hello has room for
 }
 
 func (c *Config) log() *slog.Logger {

@@ -62,6 +62,8 @@ func Refusal(r *locks.Reply, key string, who *auth.Caller, maxLease time.Duratio
 var limits = map[locks.Code]struct{ name, what, setting string }{
 	locks.LimitKeys:       {"keys", "too many keys", "HOLDFAST_MAX_KEYS"},
 	locks.LimitKeyBytes:   {"key-bytes", "the keys take too many bytes in total", "HOLDFAST_MAX_KEY_BYTES"},
+	locks.LimitAllHolders: {"all-holders", "too many holders", "HOLDFAST_MAX_HOLDERS"},
+	locks.LimitOwnerBytes: {"owner-bytes", "the owner labels take too much memory in total", "HOLDFAST_MAX_OWNER_BYTES"},
 	locks.LimitWaiters:    {"waiters", "too many waiters", "HOLDFAST_MAX_WAITERS"},
 	locks.LimitKeyWaiters: {"key-waiters", "too many waiters for this key", "HOLDFAST_MAX_WAITERS_PER_KEY"},
 	locks.LimitPending:    {"pending", "too many pending requests from this client", "HOLDFAST_MAX_PENDING"},

@@ -179,7 +179,7 @@ func TestBehind(t *testing.T) {
 func TestLimitRows(t *testing.T) {
 	st := node.Status{Stats: locks.Stats{Keys: 80, Waiters: 79, KeyBytes: 3 << 20}, Sessions: 1}
 	rows := limitRows(&st, &locks.Config{MaxKeys: 100, MaxWaiters: 100, MaxKeyBytes: 1 << 30}, 0)
-	if !rows[0].High || rows[0].Share != 80 || rows[2].High || rows[1].Used != "3.0 MiB" || rows[3].Share != 0 {
+	if !rows[0].High || rows[0].Share != 80 || rows[3].High || rows[1].Used != "3.0 MiB" || rows[4].Share != 0 {
 		t.Errorf("got %+v", rows)
 	}
 }

@@ -91,6 +91,7 @@ func limitRows(st *node.Status, c *locks.Config, connections int) []limitRow {
 	return []limitRow{
 		row("Keys", "HOLDFAST_MAX_KEYS", int64(st.Stats.Keys), int64(c.MaxKeys), count),
 		row("Key bytes", "HOLDFAST_MAX_KEY_BYTES", st.Stats.KeyBytes, c.MaxKeyBytes, size),
+		row("Holders", "HOLDFAST_MAX_HOLDERS", int64(st.Stats.Held), int64(c.MaxAllHolders), count),
 		row("Waiters", "HOLDFAST_MAX_WAITERS", int64(st.Stats.Waiters), int64(c.MaxWaiters), count),
 		row("Connections", "HOLDFAST_MAX_CONNECTIONS", int64(st.Sessions), int64(connections), count),
 	}

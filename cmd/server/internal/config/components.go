@@ -14,11 +14,11 @@ import (
 )
 
 // NodeConfig returns the node's settings. The caller adds the version, storage and a logger.
-func (c *Config) NodeConfig() node.Config {
+func (s *Settings) NodeConfig() node.Config {
 	return node.Config{
-		Name: string(c.Node), Native: string(c.AdvertiseNative), HTTP: texts(c.AdvertiseHTTP),
-		Table: c.table(), Rate: int(c.MaxRequestsPerAddress), Cluster: c.cluster(),
-		HistoryBytes: int64(c.HistoryBytes), AuditPrefixes: c.auditPrefixes(),
+		Name: string(s.Node), Native: string(s.AdvertiseNative), HTTP: texts(s.AdvertiseHTTP),
+		Table: s.table(), MoreLimits: s.explicitLimits(), Rate: int(s.MaxRequestsPerAddress), Cluster: s.cluster(),
+		HistoryBytes: int64(s.HistoryBytes), AuditPrefixes: s.auditPrefixes(),
 	}
 }
 
@@ -31,6 +31,8 @@ func (c *Config) table() locks.Config {
 	t.OwnerOnly = c.OwnerOnly == "true"
 	t.MaxKeys = int(c.MaxKeys)
 	t.MaxKeyBytes = int64(c.MaxKeyBytes)
+	t.MaxAllHolders = int(c.MaxHolders)
+	t.MaxOwnerBytes = int64(c.MaxOwnerBytes)
 	t.MaxWaiters = int(c.MaxWaiters)
 	t.MaxWaitersPerKey = int(c.MaxWaitersPerKey)
 	t.MaxPending = int(c.MaxPending)

@@ -60,6 +60,8 @@ var good = map[string][2]string{
 	"HOLDFAST_MAX_LEASE":                   {"90m", "1h30m"},
 	"HOLDFAST_MAX_KEYS":                    {"010", "10"},
 	"HOLDFAST_MAX_KEY_BYTES":               {"65536", "64KiB"},
+	"HOLDFAST_MAX_HOLDERS":                 {"12", "12"},
+	"HOLDFAST_MAX_OWNER_BYTES":             {"2048", "2KiB"},
 	"HOLDFAST_MAX_WAITERS":                 {"1", "1"},
 	"HOLDFAST_MAX_WAITERS_PER_KEY":         {"1000000000", "1000000000"},
 	"HOLDFAST_MAX_CONNECTIONS":             {"7", "7"},
@@ -232,9 +234,9 @@ var nine = "a=http://a:1,b=http://b:1,c=http://c:1,d=http://d:1,e=http://e:1,f=h
 var (
 	positiveSpans  = []string{"DEFAULT_LEASE", "MAX_LEASE", "KEEPALIVE", "HTTP_MAX_WAIT", "STOP_TIMEOUT", "HEARTBEAT", "SUSPICION", "START_GRACE"}
 	spans          = append(slices.Clone(positiveSpans), "REATTACH_GRACE", "DRAIN_DELAY", "TAKEBACK_DELAY")
-	positiveCounts = []string{"MAX_KEYS", "MAX_WAITERS", "MAX_WAITERS_PER_KEY", "MAX_CONNECTIONS", "MAX_PENDING"}
+	positiveCounts = []string{"MAX_KEYS", "MAX_HOLDERS", "MAX_WAITERS", "MAX_WAITERS_PER_KEY", "MAX_CONNECTIONS", "MAX_PENDING"}
 	counts         = append(slices.Clone(positiveCounts), "MAX_CONNECTIONS_PER_ADDRESS", "MAX_REQUESTS_PER_ADDRESS", "WS_MESSAGE_RATE")
-	sizes          = []string{"MAX_KEY_BYTES", "OUTPUT_LIMIT"}
+	sizes          = []string{"MAX_KEY_BYTES", "MAX_OWNER_BYTES", "OUTPUT_LIMIT"}
 	listens        = []string{"NATIVE_ADDR", "HTTP_ADDR"}
 	urls           = []string{"ADVERTISE_HTTP", "TRUSTED_ORIGINS"}
 )

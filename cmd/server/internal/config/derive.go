@@ -9,7 +9,7 @@ import (
 
 // derive fills in the defaults that depend on the machine or on other settings, so that --check-config shows them.
 func (s *Settings) derive() {
-	s.fitMemory(s.sources.Memory)
+	s.deriveLimits()
 	if s.Node == "" {
 		s.deriveNode()
 	}

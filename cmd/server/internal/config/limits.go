@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"slices"
 	"syscall"
 )
@@ -32,8 +33,8 @@ func bounded(wanted, each int, descriptors uint64) int {
 	return int(min(uint64(wanted), max((descriptors-spareDescriptors)/uint64(each), 1)))
 }
 
-// fitMemory lowers the default limits so that a full node fits in memory bytes. Keys get about a third of the budget at
-// their usual 200 bytes, which leaves room for long owners, snapshots and the garbage collector.
+// fitMemory lowers the default limits so that a full node fits in memory bytes. Keys and their holders get about a third of
+// the budget at 200 bytes each. What the limits leave is for connections, views, snapshots and the garbage collector.
 func (s *Settings) fitMemory(memory int64) {
 	if memory <= 0 {
 		return
@@ -46,15 +47,55 @@ func (s *Settings) fitMemory(memory int64) {
 	for name, limit := range map[string]int64{
 		"HOLDFAST_MAX_KEYS":        budget / 640,
 		"HOLDFAST_MAX_KEY_BYTES":   budget / 10 &^ (1<<10 - 1),
+		"HOLDFAST_MAX_HOLDERS":     budget / 640,
+		"HOLDFAST_MAX_OWNER_BYTES": budget / 5 &^ (1<<10 - 1),
 		"HOLDFAST_HISTORY_BYTES":   memory / 32 &^ (1<<20 - 1),
 		"HOLDFAST_MAX_WAITERS":     budget / (4 << 10),
 		"HOLDFAST_MAX_CONNECTIONS": memory / (96 << 10),
 	} {
 		if one := s.named(name); !s.Given(name) && limit < one.value.Int() {
 			one.value.SetInt(limit)
-			one.source = "memory limit"
-			s.Lowered = append(s.Lowered, name+"="+one.shown())
+			one.source = memorySource
+		}
+	}
+}
+
+const (
+	memorySource        = "memory limit"
+	ownerBytesPerHolder = 128 // as fitMemory divides the budget
+)
+
+// followKeyLimit raises the defaults for holders and owners with the limit above them, so that
+// raising HOLDFAST_MAX_KEYS is enough to hold that many keys.
+func (s *Settings) followKeyLimit() {
+	if !s.Given("HOLDFAST_MAX_HOLDERS") && s.MaxKeys > s.MaxHolders {
+		s.MaxHolders, s.named("HOLDFAST_MAX_HOLDERS").source = s.MaxKeys, "default"
+	}
+	if least := size(s.MaxHolders) * ownerBytesPerHolder &^ (1<<10 - 1); !s.Given("HOLDFAST_MAX_OWNER_BYTES") && least > s.MaxOwnerBytes {
+		s.MaxOwnerBytes, s.named("HOLDFAST_MAX_OWNER_BYTES").source = least, "default"
+	}
+}
+
+// deriveLimits sets the default limits, and lists those that the memory limit lowered.
+func (s *Settings) deriveLimits() {
+	s.fitMemory(s.sources.Memory)
+	s.followKeyLimit()
+	for _, one := range s.all {
+		if one.source == memorySource {
+			s.Lowered = append(s.Lowered, one.name+"="+one.shown())
 		}
 	}
 	slices.Sort(s.Lowered)
+}
+
+// explicitLimits describes to peers the table limits that earlier releases do not have. Those compare the
+// description as a whole, so a default is left out; it follows max_keys, which is compared.
+func (s *Settings) explicitLimits() (text string) {
+	if s.Given("HOLDFAST_MAX_HOLDERS") {
+		text += fmt.Sprintf(" max_holders=%d", s.MaxHolders)
+	}
+	if s.Given("HOLDFAST_MAX_OWNER_BYTES") {
+		text += fmt.Sprintf(" max_owner_bytes=%d", s.MaxOwnerBytes)
+	}
+	return text
 }

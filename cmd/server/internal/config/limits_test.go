@@ -24,7 +24,7 @@ func TestConnectionLimit(t *testing.T) {
 
 func TestDefaultsFitTheMemoryLimit(t *testing.T) {
 	testenv.Set(t, "HOLDFAST_MAX_WAITERS=1000000")
-	if s := Load(Sources{Memory: 1 << 30}); s.MaxKeys/100_000 != 16 || s.MaxWaiters != 1_000_000 || len(s.Lowered) != 3 {
+	if s := Load(Sources{Memory: 1 << 30}); s.MaxKeys/100_000 != 16 || s.MaxWaiters != 1_000_000 || s.MaxHolders != s.MaxKeys || len(s.Lowered) != 5 {
 		t.Errorf("1 GiB: %d waiters, lowered %q", s.MaxWaiters, s.Lowered)
 	}
 	if s := Load(Sources{Memory: 1 << 40}); len(s.Lowered) > 0 || s.MaxKeys != 10_000_000 {
@@ -33,5 +33,30 @@ func TestDefaultsFitTheMemoryLimit(t *testing.T) {
 	testenv.Set(t, "HOLDFAST_CLUSTER_MODE=raft")
 	if s := Load(Sources{Memory: 1 << 30}); s.MaxKeys/100_000 != 7 {
 		t.Errorf("1 GiB in Raft mode: %d keys", s.MaxKeys)
+	}
+}
+
+func TestHoldersFollowTheKeyLimit(t *testing.T) {
+	testenv.Set(t, "HOLDFAST_MAX_KEYS=100000000")
+	for _, memory := range []int64{0, 1 << 30} {
+		if s := Load(Sources{Memory: memory}); s.MaxHolders != s.MaxKeys || s.MaxOwnerBytes < 11<<30 {
+			t.Errorf("memory %d: %d holders, %d owner bytes", memory, s.MaxHolders, s.MaxOwnerBytes)
+		}
+	}
+	testenv.Set(t, "HOLDFAST_MAX_KEYS=100")
+	if s := Load(Sources{}); s.MaxHolders != 10_000_000 {
+		t.Errorf("few keys lowered the holders to %d", s.MaxHolders)
+	}
+}
+
+// A release that lacks a limit must find nothing new in the hello, unless the operator set that limit.
+func TestPeersCompareOnlyExplicitNewLimits(t *testing.T) {
+	testenv.Set(t)
+	if got := Load(Sources{Memory: 1 << 30}).NodeConfig().MoreLimits; got != "" {
+		t.Errorf("with defaults: %q", got)
+	}
+	testenv.Set(t, "HOLDFAST_MAX_HOLDERS=5", "HOLDFAST_MAX_OWNER_BYTES=1KiB")
+	if got := Load(Sources{}).NodeConfig().MoreLimits; got != " max_holders=5 max_owner_bytes=1024" {
+		t.Errorf("with both set: %q", got)
 	}
 }
