@@ -10,6 +10,7 @@ python=() javascript=() shell=()
 while IFS= read -r file; do
     [[ -f $file ]] || continue
     case $file in
+    clients/js/index.cjs) ;; # generated
     *.py) python+=("$file") ;;
     *.js | *.mjs | *.cjs) javascript+=("$file") ;;
     *.sh) shell+=("$file") ;;

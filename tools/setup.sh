@@ -20,7 +20,6 @@ needed=( # command:package
     node:nodejs # the JavaScript client
     npm:npm # its package
     tsc:node-typescript # and its types
-    esbuild:esbuild # and a bundle of it
     flake8:flake8 # tools/lint.sh
     eslint:eslint
     shellcheck:shellcheck

@@ -13,6 +13,8 @@ copies=( # file, and what precedes the version there
     'client/version.go ^const version = "'
     'clients/python/holdfast/_version.py ^__version__ = "'
     'clients/js/package.json ^  "version": "'
+    'clients/js/src/dial.js ^const SOFTWARE = "holdfast-js[/]'
+    'clients/js/index.cjs ^var SOFTWARE = "holdfast-js[/]'
     'package.json ^  "version": "'
     'cmd/server/main.go ^var version = "v'
     'Dockerfile ^ARG VERSION=v'

@@ -1,11 +1,9 @@
-"use strict";
-
-const { randomBytes } = require("#node");
-const { now } = require("./clock.js");
-const { closedError, HoldfastError, lostError, serverError } = require("./errors.js");
-const { Hold } = require("./hold.js");
-const { Retry, Trip, UNAVAILABLE } = require("./trip.js");
-const { BOUND, CONTENDED, RETRY, SHARED, TICKET_BYTES, TRY } = require("./wire.js");
+import { randomBytes } from "node:crypto";
+import { now } from "./clock.js";
+import { closedError, HoldfastError, lostError, serverError } from "./errors.js";
+import { Hold } from "./hold.js";
+import { Retry, Trip, UNAVAILABLE } from "./trip.js";
+import { BOUND, CONTENDED, RETRY, SHARED, TICKET_BYTES, TRY } from "./wire.js";
 
 /** @typedef {import("./connection.js").Answer} Answer */
 /** @typedef {import("./connection.js").Call} Call */
@@ -24,7 +22,7 @@ const LIMIT = 5;
  * @param {{ patient?: boolean }} how
  * @returns {Promise<Hold>}
  */
-async function acquire(core, order, { patient = core.settings.patience } = {}) {
+export async function acquire(core, order, { patient = core.settings.patience } = {}) {
   order.signal?.throwIfAborted();
   if (core.closing) throw closedError(`acquire "${order.key}"`);
   const acquisition = new Acquisition(core, order, patient);
@@ -205,5 +203,3 @@ class Acquisition {
     return Object.assign(this.#notGranted(), { cause: error });
   }
 }
-
-module.exports = { acquire };

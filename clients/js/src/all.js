@@ -1,12 +1,10 @@
 // Locks on several keys, acquired and released as one.
 
-"use strict";
-
-const { acquire } = require("./acquire.js");
-const { now } = require("./clock.js");
-const { HoldfastError } = require("./errors.js");
-const { Lock } = require("./lock.js");
-const { invalid, readAcquireOptions } = require("./options.js");
+import { acquire } from "./acquire.js";
+import { now } from "./clock.js";
+import { HoldfastError } from "./errors.js";
+import { Lock } from "./lock.js";
+import { invalid, readAcquireOptions } from "./options.js";
 
 /** @typedef {import("./core.js").Core} Core */
 /** @typedef {import("./hold.js").Hold} Hold */
@@ -19,7 +17,7 @@ const { invalid, readAcquireOptions } = require("./options.js");
  * @param {readonly string[]} keys
  * @param {unknown} options
  */
-async function acquireAll(core, keys, options) {
+export async function acquireAll(core, keys, options) {
   const orders = readOrders(keys, options);
   // By UTF-8 bytes, as in the other clients. JavaScript's own order differs above U+FFFF.
   const sorted = [...orders].sort((a, b) => Buffer.compare(Buffer.from(a.key), Buffer.from(b.key)));
@@ -91,5 +89,3 @@ function bundle(locks) {
   const disposable = Symbol.asyncDispose ? { [Symbol.asyncDispose]: release } : {};
   return /** @type {any} */ (Object.assign([...locks], { release }, disposable));
 }
-
-module.exports = { acquireAll };

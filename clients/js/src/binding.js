@@ -5,9 +5,7 @@
 // From that sending the locks count as held for a window of 4/5 of the grace. The binding pings after a quarter of the
 // window and closes the connection after half, which leaves the other half to reattach.
 
-"use strict";
-
-const { Alarm, now } = require("./clock.js");
+import { Alarm, now } from "./clock.js";
 
 /** @typedef {import("./hold.js").Hold} Hold */
 
@@ -20,10 +18,10 @@ const MIN_GRACE_MS = 1000;
  * @param {number} graceMs
  * @returns {number}
  */
-const windowOf = (graceMs) => (Math.max(graceMs, MIN_GRACE_MS) * 4) / 5;
+export const windowOf = (graceMs) => (Math.max(graceMs, MIN_GRACE_MS) * 4) / 5;
 
 /** It closes with its connection, and at a redirect: a node that has stepped down still answers pings. */
-class Binding {
+export class Binding {
   #closedProof;
   /** @type {Set<Hold>} */
   #holds = new Set();
@@ -143,5 +141,3 @@ class Binding {
     this.connection.pingNow();
   }
 }
-
-module.exports = { windowOf, Binding };

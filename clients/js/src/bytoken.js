@@ -1,12 +1,10 @@
 // Release and extension of a grant by key and token, whichever process acquired it. A grant that this client holds is
 // changed through its handles, so that their `held`, `remainingMs` and `signal` stay correct.
 
-"use strict";
-
-const { now } = require("./clock.js");
-const { lostError, tooOldError } = require("./errors.js");
-const { Trip } = require("./trip.js");
-const { AT_LEAST } = require("./wire.js");
+import { now } from "./clock.js";
+import { lostError, tooOldError } from "./errors.js";
+import { Trip } from "./trip.js";
+import { AT_LEAST } from "./wire.js";
 
 /** @typedef {import("./core.js").Core} Core */
 /** @typedef {{ key: string, token: bigint }} Grant */
@@ -21,7 +19,7 @@ const handlesOf = (core, { key, token }) => core.handles(token).filter((hold) =>
  * @param {Core} core
  * @param {Grant} grant
  */
-async function release(core, grant) {
+export async function release(core, grant) {
   const { key, token } = grant;
   const [own, ...others] = handlesOf(core, grant);
   for (const hold of others) hold.lose("denied");
@@ -37,7 +35,7 @@ async function release(core, grant) {
  * @param {{ leaseMs: number, atLeast: boolean, signal: AbortSignal | undefined }} how
  * @returns {Promise<number>} the lease in ms, counted from the call
  */
-async function extend(core, grant, { leaseMs, atLeast, signal }) {
+export async function extend(core, grant, { leaseMs, atLeast, signal }) {
   const { key, token } = grant;
   const began = now();
   const until = began + core.settings.releaseRetryMs;
@@ -58,5 +56,3 @@ async function extend(core, grant, { leaseMs, atLeast, signal }) {
     trip.end();
   }
 }
-
-module.exports = { release, extend };

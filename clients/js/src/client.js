@@ -1,18 +1,16 @@
-"use strict";
-
-const { EventEmitter } = require("#node");
-const { acquire } = require("./acquire.js");
-const { acquireAll } = require("./all.js");
-const byToken = require("./bytoken.js");
-const { Core } = require("./core.js");
-const { HTTP_PORT } = require("./dial.js");
-const { withEnv } = require("./env.js");
-const { Lock } = require("./lock.js");
-const {
+import { EventEmitter } from "node:events";
+import { acquire } from "./acquire.js";
+import { acquireAll } from "./all.js";
+import * as byToken from "./bytoken.js";
+import { Core } from "./core.js";
+import { HTTP_PORT } from "./dial.js";
+import { withEnv } from "./env.js";
+import { Lock } from "./lock.js";
+import {
   CLIENT_OPTIONS, invalid, readAcquireOptions, readClientOptions, readExtension, readGrant, readOptions, readSignal,
-} = require("./options.js");
-const { PROBE_KEY } = require("./succession.js");
-const { Trip } = require("./trip.js");
+} from "./options.js";
+import { PROBE_KEY } from "./succession.js";
+import { Trip } from "./trip.js";
 
 const NOT_ALLOWED = 3;
 
@@ -25,7 +23,7 @@ const mayPass = (error) =>
   (["NO_ACTIVE", "NOT_ACQUIRED"].includes(error?.code) && error.cause?.code !== HTTP_PORT) || [5, 6].includes(error?.serverCode);
 
 /** Takes locks from one Holdfast server or cluster, over connections that it keeps in the background. */
-class Client extends EventEmitter {
+export class Client extends EventEmitter {
   #core;
 
   /**
@@ -265,5 +263,3 @@ function refuseGenerator(returned) {
   if (!["Generator", "AsyncGenerator"].includes(returned?.[Symbol.toStringTag])) return returned;
   throw invalid("work", "a generator, which would run after the release; iterate it inside the work", TypeError);
 }
-
-module.exports = { Client };

@@ -1,9 +1,7 @@
 // Time as the client sees it: milliseconds on the monotonic clock, which no change of the date moves. Like Go's, it may
 // stand still while a machine is suspended, never while a process is stopped.
 
-"use strict";
-
-const now = () => performance.now();
+export const now = () => performance.now();
 
 const LONGEST_TIMEOUT = 2 ** 31 - 1; // beyond it setTimeout fires at once
 
@@ -23,7 +21,7 @@ const LATE_MS = 50;
  * @param {() => void} ring
  * @returns {() => void}
  */
-function after(ms, ring) {
+export function after(ms, ring) {
   if (ms === Infinity) return () => {};
   const due = now() + ms;
   /** @type {ReturnType<typeof setTimeout>} */
@@ -48,7 +46,7 @@ function after(ms, ring) {
 }
 
 /** How long to wait before each next try: longer each time, and no two clients' are the same. */
-class Pauses {
+export class Pauses {
   #ms;
 
   /** @param {number} [firstMs] */
@@ -66,7 +64,7 @@ class Pauses {
 /**
  * One moment at which something is due, which can be moved.
  */
-class Alarm {
+export class Alarm {
   #ring;
   #at = Infinity;
   #cancel = () => {};
@@ -92,5 +90,3 @@ class Alarm {
     if (at < this.#at) this.set(at);
   }
 }
-
-module.exports = { now, after, Pauses, Alarm };

@@ -1,9 +1,7 @@
-"use strict";
-
-const { Binding, windowOf } = require("./binding.js");
-const { Alarm, now } = require("./clock.js");
-const { Latest } = require("./latest.js");
-const { BOUND, encodeRequest, FEATURE_LOSSLESS, FEATURE_OPTIONS, TRY } = require("./wire.js");
+import { Binding, windowOf } from "./binding.js";
+import { Alarm, now } from "./clock.js";
+import { Latest } from "./latest.js";
+import { BOUND, encodeRequest, FEATURE_LOSSLESS, FEATURE_OPTIONS, TRY } from "./wire.js";
 
 /** @typedef {import("./wire.js").Request} Request */
 /** @typedef {import("./wire.js").Reply} Reply */
@@ -50,7 +48,7 @@ const WAITING_SILENCE_MS = 1000;
 const PATIENT_SILENCE_MS = 300;
 
 /** How often they are asked until something is heard. */
-const SEEK_EVERY_MS = 250;
+export const SEEK_EVERY_MS = 250;
 
 const NOT_ALLOWED = 3; // the active's answer to those it does not let have the key
 
@@ -59,7 +57,7 @@ const MAX_UNSENT_BYTES = 8 * 2 ** 20; // what may wait for a socket that takes n
 const MAX_ID = 2 ** 32 - 1;
 
 /** One connection to a node, from its welcome to its end. */
-class Connection {
+export class Connection {
   /** Known not to be the active. The roster's. */
   standby = false;
   ended = false;
@@ -341,5 +339,3 @@ function isRepeatable({ token, flags = 0, named }, { status }) {
 function isService({ op, status, code }) {
   return "ARE".includes(op) && (status === "X" ? code === NOT_ALLOWED : status !== "M");
 }
-
-module.exports = { SEEK_EVERY_MS, Connection };

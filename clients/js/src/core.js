@@ -1,10 +1,8 @@
-"use strict";
-
-const { after, now } = require("./clock.js");
-const { closedError } = require("./errors.js");
-const { Roster } = require("./roster.js");
-const { PASSING, TRY_MS, Trip } = require("./trip.js");
-const { CONDITIONAL, CONTENDED, RETRY, TRY } = require("./wire.js");
+import { after, now } from "./clock.js";
+import { closedError } from "./errors.js";
+import { Roster } from "./roster.js";
+import { PASSING, TRY_MS, Trip } from "./trip.js";
+import { CONDITIONAL, CONTENDED, RETRY, TRY } from "./wire.js";
 
 /** @typedef {import("./hold.js").Hold} Hold */
 /** @typedef {import("./connection.js").Connection} Connection */
@@ -30,7 +28,7 @@ const HELD_PAUSE_MS = 10;
 const RECANCEL_MS = 200;
 
 /** What the parts of one client share: its nodes, its locks, and what is under way. */
-class Core {
+export class Core {
   closing = false;
   /** Close has stopped waiting, so no lock counts as held. */
   drained = false;
@@ -366,5 +364,3 @@ function linger(call, ms) {
     };
   });
 }
-
-module.exports = { Core };

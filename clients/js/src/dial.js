@@ -1,21 +1,20 @@
-"use strict";
-
-const { net, tls } = require("#node");
-const { after, now } = require("./clock.js");
-const { Connection } = require("./connection.js");
-const { serverError } = require("./errors.js");
-const { encodeRequest, HELLO_ID, LIST_NODES, ReplyReader, VERSION } = require("./wire.js");
+import net from "node:net";
+import tls from "node:tls";
+import { after, now } from "./clock.js";
+import { Connection } from "./connection.js";
+import { serverError } from "./errors.js";
+import { encodeRequest, HELLO_ID, LIST_NODES, ReplyReader, VERSION } from "./wire.js";
 
 /** Bounds dialling, the TLS handshake and the hello together. */
-const CONNECT_TIMEOUT_MS = 5000;
+export const CONNECT_TIMEOUT_MS = 5000;
 
 /** Node does not exit while a TCP handshake is pending, even on an unreferenced socket. An idle client gives one this long. */
 const IDLE_DIAL_MS = 1500;
 
 /** The code of the error where HTTP is spoken. */
-const HTTP_PORT = "HTTP_PORT";
+export const HTTP_PORT = "HTTP_PORT";
 
-const SOFTWARE = `holdfast-js/${require("../package.json").version}`;
+const SOFTWARE = "holdfast-js/0.2.0"; // tools/version.sh writes the version
 
 /**
  * Opens a socket and says hello.
@@ -26,7 +25,7 @@ const SOFTWARE = `holdfast-js/${require("../package.json").version}`;
  * @param {() => boolean} isIdle
  * @returns {Promise<Connection>}
  */
-function dial(address, settings, onSocket, isIdle) {
+export function dial(address, settings, onSocket, isIdle) {
   return new Promise((resolve, reject) => {
     const socket = open(address, settings);
     const reader = new ReplyReader();
@@ -120,5 +119,3 @@ function checkWelcome(reply, { instance }) {
   }
   if (instance && !reply.http?.endsWith(`#${instance}`)) throw new Error("not the process that the cluster reported");
 }
-
-module.exports = { CONNECT_TIMEOUT_MS, HTTP_PORT, dial };

@@ -1,9 +1,9 @@
 // The client's settings from environment variables, read as the CLI reads them.
 
-"use strict";
-
-const { net, readFileSync, tls } = require("#node");
-const { DEFAULT_PORT, invalid, MAX_ADDRESSES, MAX_AUTH_BYTES, parseAddress } = require("./options.js");
+import { readFileSync } from "node:fs";
+import net from "node:net";
+import tls from "node:tls";
+import { DEFAULT_PORT, invalid, MAX_ADDRESSES, MAX_AUTH_BYTES, parseAddress } from "./options.js";
 
 /** @typedef {Record<string, string | undefined>} Env */
 
@@ -19,7 +19,7 @@ const trim = (text = "") => text.replace(/^[\s\u0085\u200b]+|[\s\u0085\u200b]+$/
  * @param {Record<string, any>} given
  * @returns {Record<string, any>}
  */
-function withEnv(env, given) {
+export function withEnv(env, given) {
   const { addresses = readAddresses(env), authToken = readAuthToken(env) } = given;
   return { ...given, addresses, authToken, tls: readTls(env, given.tls) };
 }
@@ -144,5 +144,3 @@ function readText(variable, file) {
   if (mark === 0xfeff) bytes.swap16();
   return bytes.toString(mark === 0xfeff || mark === 0xfffe ? "utf16le" : "utf8").replace(/^\ufeff/, "").replace(/\r\n?/g, "\n");
 }
-
-module.exports = { withEnv };

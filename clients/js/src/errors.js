@@ -1,5 +1,3 @@
-"use strict";
-
 /**
  * Every error that the client reports by itself. `code` says what it is:
  *
@@ -12,7 +10,7 @@
  * - `SERVER`: another refusal by a node, with its `serverCode`
  * - `CLOSED`: the client was closed
  */
-class HoldfastError extends Error {
+export class HoldfastError extends Error {
   /**
    * @param {string} code
    * @param {string} message
@@ -49,17 +47,17 @@ const REASONS = {
  * @param {number} token
  * @param {LostReason} reason
  */
-const lostError = (key, token, reason) =>
+export const lostError = (key, token, reason) =>
   new HoldfastError("LOST", `lock "${key}" (token ${token}) lost: ${REASONS[reason]}`, { key, token, reason });
 
 /** @param {string} [what] */
-const closedError = (what) => new HoldfastError("CLOSED", `${what ? `${what}: ` : ""}the client is closed`);
+export const closedError = (what) => new HoldfastError("CLOSED", `${what ? `${what}: ` : ""}the client is closed`);
 
 /**
  * @param {string} key
  * @param {string} node
  */
-const tooOldError = (key, node) => new HoldfastError("SERVER", `"${key}": node ${node} is too old for extendAtLeast`, { key });
+export const tooOldError = (key, node) => new HoldfastError("SERVER", `"${key}": node ${node} is too old for extendAtLeast`, { key });
 
 /** The error codes of the protocol that mean more to a program than "refused". */
 const SERVER_CODES = new Map([
@@ -74,10 +72,8 @@ const SERVER_CODES = new Map([
  * @param {{ code?: number, message?: string }} reply
  * @param {string} [key]
  */
-function serverError({ code = 0, message = "" }, key) {
+export function serverError({ code = 0, message = "" }, key) {
   const about = key === undefined ? "" : `"${key}": `;
   const details = key === undefined ? { serverCode: code } : { serverCode: code, key };
   return new HoldfastError(SERVER_CODES.get(code) ?? "SERVER", `${about}${message} (server error ${code})`, details);
 }
-
-module.exports = { HoldfastError, lostError, closedError, tooOldError, serverError };

@@ -1,7 +1,5 @@
-"use strict";
-
 /** Tells a holder how many others wait for its key. */
-class Hints {
+export class Hints {
   #tell;
   #latest = 0; // not told yet
   #telling = false;
@@ -31,5 +29,3 @@ class Hints {
     }
   }
 }
-
-module.exports = { Hints };

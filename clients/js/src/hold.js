@@ -1,13 +1,11 @@
-"use strict";
-
-const { Binding } = require("./binding.js");
-const { Alarm, now } = require("./clock.js");
-const { HoldfastError, lostError, tooOldError } = require("./errors.js");
-const { Hints } = require("./hints.js");
-const { Lease } = require("./lease.js");
-const { Lock } = require("./lock.js");
-const { decision, NO_ACTIVE_MS, RETRY_MS, TRY_MS, Trip } = require("./trip.js");
-const { AT_LEAST, RETRY, TRY } = require("./wire.js");
+import { Binding } from "./binding.js";
+import { Alarm, now } from "./clock.js";
+import { HoldfastError, lostError, tooOldError } from "./errors.js";
+import { Hints } from "./hints.js";
+import { Lease } from "./lease.js";
+import { Lock } from "./lock.js";
+import { decision, NO_ACTIVE_MS, RETRY_MS, TRY_MS, Trip } from "./trip.js";
+import { AT_LEAST, RETRY, TRY } from "./wire.js";
 
 /** @typedef {import("./connection.js").Answer} Answer */
 /** @typedef {import("./connection.js").Call} Call */
@@ -25,7 +23,7 @@ const LEAST_TRY_MS = 10;
 const PUSHED_REASONS = { X: "expired", F: "forced", S: "superseded" };
 
 /** A lock that was granted: until when it is surely held, and what is done to keep it. */
-class Hold {
+export class Hold {
   #core;
   #order;
   #request;
@@ -426,5 +424,3 @@ class Hold {
     binding.add(this);
   }
 }
-
-module.exports = { Hold };

@@ -1,5 +1,3 @@
-"use strict";
-
 /**
  * A release or a turn stays unknown to the next active for as long as its message to a standby takes: less than a
  * millisecond as a rule, and never longer than a standby may be silent before it is given up, by default a second.
@@ -17,7 +15,7 @@ const MAX_HALF = 4096;
  * more. And whoever stood in line and was granted the lock still stands there: it keeps the key for him until the reattach
  * grace is over, unless he is withdrawn.
  */
-class Latest {
+export class Latest {
   // The older half goes once the newer one is full, or a second old.
   /** @type {Done[]} */
   #newer = [];
@@ -49,5 +47,3 @@ class Latest {
     return [...this.#older, ...this.#newer].filter(({ at }) => at >= heard - REMEMBER_MS).reverse();
   }
 }
-
-module.exports = { Latest };

@@ -9,8 +9,6 @@
 //   all plain extensions that were unanswered at any time since.
 // - A request whose connection dropped, or that is in doubt, stays unanswered for ever.
 
-"use strict";
-
 /**
  * One sending of an extension.
  *
@@ -20,7 +18,7 @@
  */
 
 /** The client's conservative view of one grant's lease. */
-class Lease {
+export class Lease {
   /** @type {Extension[]} */
   #inFlight = [];
   #droppedMs = Infinity; // the shortest plain extension that will never be answered
@@ -87,5 +85,3 @@ class Lease {
     }
   }
 }
-
-module.exports = { Lease };

@@ -1,10 +1,8 @@
-"use strict";
-
-const { now } = require("./clock.js");
-const { readExtension } = require("./options.js");
+import { now } from "./clock.js";
+import { readExtension } from "./options.js";
 
 /** A lock that was granted. */
-class Lock {
+export class Lock {
   #hold;
 
   /** @param {import("./hold.js").Hold} hold */
@@ -57,5 +55,3 @@ if (Symbol.asyncDispose) {
     writable: true,
   });
 }
-
-module.exports = { Lock };

@@ -1,17 +1,15 @@
-"use strict";
-
-const { after, now } = require("./clock.js");
-const { dial } = require("./dial.js");
-const { seekSuccessor } = require("./succession.js");
+import { after, now } from "./clock.js";
+import { dial } from "./dial.js";
+import { seekSuccessor } from "./succession.js";
 
 /**
  * An address that nodes name, but which cannot be reached, is not dialled more often than this; it is also how long a
  * client may miss a node that has just restarted and was made the active at once.
  */
-const MIN_REDIAL_MS = 250;
+export const MIN_REDIAL_MS = 250;
 
 /** Keeps one connection to one address: dials, waits for its end, pauses, and dials again. */
-class Member {
+export class Member {
   /** @type {import("./connection.js").Connection | null} */
   connection = null;
   /** Who answered there last; empty until somebody has. */
@@ -141,5 +139,3 @@ class Member {
     this.#wake();
   }
 }
-
-module.exports = { MIN_REDIAL_MS, Member };

@@ -1,17 +1,16 @@
 // What users pass in: checked in one place, so that nothing wrong is passed over in silence or travels any further.
 
-"use strict";
+import { hostname } from "node:os";
+import { basename } from "node:path";
+import { CONTROLS, MAX_KEY_BYTES, MAX_OWNER_BYTES, TICKET_BYTES } from "./wire.js";
 
-const { hostname, basename } = require("#node");
-const { CONTROLS, MAX_KEY_BYTES, MAX_OWNER_BYTES, TICKET_BYTES } = require("./wire.js");
-
-const DEFAULT_PORT = 7620;
-const MAX_ADDRESSES = 64;
-const MAX_AUTH_BYTES = 4096; // a hello with the longest owner stays well within one frame
+export const DEFAULT_PORT = 7620;
+export const MAX_ADDRESSES = 64;
+export const MAX_AUTH_BYTES = 4096; // a hello with the longest owner stays well within one frame
 const DAY_MS = 86_400_000;
 const U32 = 2 ** 32 - 1;
 
-const CLIENT_OPTIONS = [
+export const CLIENT_OPTIONS = [
   "owner", "authToken", "tls", "reconnectMs", "releaseRetryMs", "pingIntervalMs", "pingTimeoutMs", "boundGraceMs",
   "follow", "patience",
 ];
@@ -42,7 +41,7 @@ const CLIENT_OPTIONS = [
  * @param {string} problem
  * @param {new (message: string) => Error} [Kind]
  */
-function invalid(what, problem, Kind = RangeError) {
+export function invalid(what, problem, Kind = RangeError) {
   return Object.assign(new Kind(`${what}: ${problem}`), { code: "INVALID_ARGUMENT" });
 }
 
@@ -111,7 +110,7 @@ function readTyped(options, name, type, otherwise) {
  * @param {Record<string, any>} options
  * @returns {AbortSignal | undefined}
  */
-function readSignal({ signal }) {
+export function readSignal({ signal }) {
   if (signal === undefined || signal instanceof AbortSignal) return signal;
   throw invalid("signal", `${show(signal)}; an AbortSignal`, TypeError);
 }
@@ -133,7 +132,7 @@ function readTicket({ ticket }) {
  * @param {unknown} [given]
  * @returns {Settings}
  */
-function readClientOptions(addresses, given) {
+export function readClientOptions(addresses, given) {
   const options = checkNames(given, CLIENT_OPTIONS);
   const { tls = false, follow = "any" } = options;
   if (typeof tls !== "boolean" && (typeof tls !== "object" || tls === null)) {
@@ -179,7 +178,7 @@ function readAddresses(given) {
  * @param {number} [defaultPort] for a host alone
  * @returns {Address | null}
  */
-function parseAddress(name, defaultPort = 0) {
+export function parseAddress(name, defaultPort = 0) {
   const match = /^(?:\[([0-9A-Fa-f:.%\w]+)\]|([^\s:[\]/@]{1,253}))(?::(\d{1,5}))?$/.exec(name);
   if (!match) return null;
   const host = match[1] ?? match[2];
@@ -226,7 +225,7 @@ function readKey(key) {
  * @param {unknown} token
  * @returns {import("./bytoken.js").Grant}
  */
-function readGrant(key, token) {
+export function readGrant(key, token) {
   if (typeof token !== "number") throw invalid("token", `${show(token)}; a number`, TypeError);
   if (!Number.isSafeInteger(token) || token < 1) throw invalid("token", `${token}; the token of a lock`);
   return { key: readKey(key), token: BigInt(token) };
@@ -236,7 +235,7 @@ function readGrant(key, token) {
  * @param {number | undefined} leaseMs
  * @param {unknown} options
  */
-function readExtension(leaseMs, options) {
+export function readExtension(leaseMs, options) {
   return { signal: readSignal(checkNames(options, ["signal"])), leaseMs: readMs({ leaseMs }, "leaseMs", 0) };
 }
 
@@ -264,7 +263,7 @@ function readExtension(leaseMs, options) {
  * @param {{ leading?: boolean }} how leading: extended by itself, without a longest hold unless one is given
  * @returns {Order}
  */
-function readAcquireOptions(key, given, { leading = false } = {}) {
+export function readAcquireOptions(key, given, { leading = false } = {}) {
   readKey(key);
   const options = checkNames(given, [
     "leaseMs", "waitMs", "shared", "slots", "autoExtend", "maxHoldMs", "bound", "ticket", "signal", "onContended", "onLost",
@@ -294,9 +293,4 @@ function readAcquireOptions(key, given, { leading = false } = {}) {
  * @param {unknown} options
  * @param {string[]} known
  */
-const readOptions = (options, known) => checkNames(options, known);
-
-module.exports = {
-  CLIENT_OPTIONS, DEFAULT_PORT, MAX_ADDRESSES, MAX_AUTH_BYTES,
-  invalid, readSignal, readClientOptions, parseAddress, readGrant, readExtension, readAcquireOptions, readOptions,
-};
+export const readOptions = (options, known) => checkNames(options, known);

@@ -1,11 +1,9 @@
-"use strict";
-
-const { now } = require("./clock.js");
-const { HTTP_PORT } = require("./dial.js");
-const { Member, MIN_REDIAL_MS } = require("./member.js");
-const { parseAddress } = require("./options.js");
-const { Scouts } = require("./scouts.js");
-const { Search } = require("./search.js");
+import { now } from "./clock.js";
+import { HTTP_PORT } from "./dial.js";
+import { Member, MIN_REDIAL_MS } from "./member.js";
+import { parseAddress } from "./options.js";
+import { Scouts } from "./scouts.js";
+import { Search } from "./search.js";
 
 /** @typedef {import("./connection.js").Connection} Connection */
 
@@ -20,10 +18,10 @@ const MAX_FOLLOWED = 8;
  * two seconds as a rule, but it may have been down itself until then, and the second attempt to reconnect comes up to
  * 5.1 s after the loss.
  */
-const FAILOVER_MS = 5500;
+export const FAILOVER_MS = 5500;
 
 /** Who is connected, who is the active, and who is to be asked. */
-class Roster {
+export class Roster {
   closed = false;
   /** Connection.name of the active; empty = none known. */
   active = "";
@@ -396,5 +394,3 @@ class Roster {
 function messageOf(error) {
   return error.message || (error.errors ?? []).map(({ message }) => message).join(", ") || String(error); // AggregateError
 }
-
-module.exports = { FAILOVER_MS, Roster };

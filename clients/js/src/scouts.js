@@ -1,10 +1,9 @@
-"use strict";
-
-const { dns, net } = require("#node");
-const { after, now } = require("./clock.js");
-const { CONNECT_TIMEOUT_MS } = require("./dial.js");
-const { Member, MIN_REDIAL_MS } = require("./member.js");
-const { parseAddress } = require("./options.js");
+import dns from "node:dns";
+import net from "node:net";
+import { after, now } from "./clock.js";
+import { CONNECT_TIMEOUT_MS } from "./dial.js";
+import { Member, MIN_REDIAL_MS } from "./member.js";
+import { parseAddress } from "./options.js";
 
 /** @typedef {import("./options.js").Address} Address */
 
@@ -18,7 +17,7 @@ const LOOKUP_EVERY_MS = 1000;
  * a TCP load balancer, and the nodes that the cluster reports. Scouts disturb no existing connection, their failures are not
  * reported, and they are not redialled: the search for the active node starts new ones as needed.
  */
-class Scouts {
+export class Scouts {
   /** The node last named as active has not been seen at a configured address. */
   unlisted = false;
 
@@ -155,5 +154,3 @@ class Scouts {
     if (initial) this.#initialScouts.push(scout);
   }
 }
-
-module.exports = { Scouts };

@@ -1,7 +1,5 @@
-"use strict";
-
-const { after, now, Pauses } = require("./clock.js");
-const { PROBE_KEY } = require("./succession.js");
+import { after, now, Pauses } from "./clock.js";
+import { PROBE_KEY } from "./succession.js";
 
 /** The next active appears within milliseconds after the last one has died. */
 const FIRST_PAUSE_AFTER_LOSS_MS = 5;
@@ -17,7 +15,7 @@ const STEADY_MS = 1000;
  * node by a request that only an active serves. Whoever answers it is the active, and all go on at once. Were each caller to
  * ask for itself, a thousand of them would keep the standbys busy at the very moment when one of them is to take over.
  */
-class Search {
+export class Search {
   /** An active that had served is gone, and no other was named. */
   lost = false;
 
@@ -113,5 +111,3 @@ class Search {
     this.#questions.set(connection, call);
   }
 }
-
-module.exports = { Search };

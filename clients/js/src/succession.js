@@ -1,9 +1,7 @@
-"use strict";
-
-const { SEEK_EVERY_MS } = require("./connection.js");
+import { SEEK_EVERY_MS } from "./connection.js";
 
 /** A key that nobody holds with token 0, which is never given: asking for its release shows who serves. */
-const PROBE_KEY = "holdfast-ready";
+export const PROBE_KEY = "holdfast-ready";
 
 /**
  * Acts on a connection that leaves a ping unanswered. An active that dies or hands over ends its connections, but one that
@@ -14,7 +12,7 @@ const PROBE_KEY = "holdfast-ready";
  * @param {import("./roster.js").Roster} roster
  * @param {import("./connection.js").Connection} silent
  */
-function seekSuccessor(roster, silent) {
+export function seekSuccessor(roster, silent) {
   if (silent.standby || roster.active === "") return;
   if (silent.name !== roster.active) return silent.succeed();
   roster.explore(SEEK_EVERY_MS);
@@ -25,5 +23,3 @@ function seekSuccessor(roster, silent) {
     });
   }
 }
-
-module.exports = { PROBE_KEY, seekSuccessor };

@@ -1,21 +1,19 @@
-"use strict";
-
-const { after, now, Pauses } = require("./clock.js");
-const { closedError, HoldfastError, serverError } = require("./errors.js");
-const { FAILOVER_MS } = require("./roster.js");
+import { after, now, Pauses } from "./clock.js";
+import { closedError, HoldfastError, serverError } from "./errors.js";
+import { FAILOVER_MS } from "./roster.js";
 
 /** @typedef {import("./connection.js").Connection} Connection */
 /** @typedef {import("./connection.js").Answer} Answer */
 /** @typedef {import("./connection.js").Call} Call */
 
 /** What a wait comes to if nothing else: its time was over, or the trip. */
-const LATE = Symbol("late");
-const STOPPED = Symbol("stopped");
+export const LATE = Symbol("late");
+export const STOPPED = Symbol("stopped");
 
 /** How long an answer is waited for before another connection is tried. */
-const TRY_MS = 1000;
+export const TRY_MS = 1000;
 
-const RETRY_MS = 200;
+export const RETRY_MS = 200;
 
 /** A process that comes to itself so much later than it wanted to has given no node the chance to answer. */
 const STOOD_STILL_MS = 250;
@@ -25,7 +23,7 @@ const MAX_EXCUSES = 5;
  * How long nodes may answer without serving before an operation gives up: several times what a failover takes. An acquire
  * that was to wait for less gives up sooner, but not before FAILOVER_MS.
  */
-const NO_ACTIVE_MS = 10_000;
+export const NO_ACTIVE_MS = 10_000;
 
 /**
  * A request that was under way for so long before it failed starts a new story: it was not what ended the connection, and
@@ -37,12 +35,12 @@ const STEADY_MOVED_MS = 1000;
 const DROP_PAUSE_MS = 20;
 
 /** Server errors that may pass: a limit is reached, unavailable for now. */
-const PASSING = [5, 6];
+export const PASSING = [5, 6];
 
-const UNAVAILABLE = 6;
+export const UNAVAILABLE = 6;
 
 /** The outcome of a try that has to be repeated. */
-class Retry {
+export class Retry {
   /**
    * @param {Pick<Answer, "connection" | "reply" | "sent">} answer
    * @param {boolean} [late] the response has not arrived in time
@@ -60,13 +58,13 @@ class Retry {
  *
  * @param {Answer} answer
  */
-const decision = ({ reply }) => (reply && reply.status !== "M" && reply.status !== "X" ? reply : null);
+export const decision = ({ reply }) => (reply && reply.status !== "M" && reply.status !== "X" ? reply : null);
 
 /**
  * The way of one operation from node to node until one serves it. It waits for one thing at a time, and what ends it
  * (its caller's signal, the end of the client) ends that wait.
  */
-class Trip {
+export class Trip {
   /** Ends it too. */
   until;
   /** Failures do not end it. */
@@ -354,5 +352,3 @@ class Trip {
     return this.repeat((connection) => this.response(connection, connection.send(request, () => {})));
   }
 }
-
-module.exports = { LATE, STOPPED, TRY_MS, RETRY_MS, NO_ACTIVE_MS, PASSING, UNAVAILABLE, Retry, decision, Trip };

@@ -1,30 +1,28 @@
 // The codec of the native protocol, version 1 (docs/protocol.md): buffers in, buffers out, nothing that waits.
 
-"use strict";
-
 /** Flags of an acquire. */
-const TRY = 1;
-const RETRY = 2;
-const SHARED = 4;
-const BOUND = 8;
-const CONTENDED = 16;
+export const TRY = 1;
+export const RETRY = 2;
+export const SHARED = 4;
+export const BOUND = 8;
+export const CONTENDED = 16;
 
 /** Options of an extension and a release. A node without FEATURE_OPTIONS ignores them. */
-const AT_LEAST = 1; // never shorten the lease
-const CONDITIONAL = 2; // release only if no other request was told of the grant
-const LIST_NODES = 4; // of a hello: push the cluster's nodes, now and when they change
+export const AT_LEAST = 1; // never shorten the lease
+export const CONDITIONAL = 2; // release only if no other request was told of the grant
+export const LIST_NODES = 4; // of a hello: push the cluster's nodes, now and when they change
 
 /** Features in a welcome. They describe one node, so they count only for requests on that connection. */
-const FEATURE_OPTIONS = 1; // it honours options, states its grace, and keeps a bound grant while any of its connections is open
-const FEATURE_LOSSLESS = 2; // no failover or restart undoes an answered release
+export const FEATURE_OPTIONS = 1; // it honours options, states its grace, and keeps a bound grant while any of its connections is open
+export const FEATURE_LOSSLESS = 2; // no failover or restart undoes an answered release
 
-const VERSION = 1;
+export const VERSION = 1;
 
 /** The id of a hello: two line ends, for which an HTTP server waits. Who has the wrong port gets an answer at once. */
-const HELLO_ID = 0x0d0a0d0a;
-const MAX_KEY_BYTES = 1024;
-const MAX_OWNER_BYTES = 255;
-const TICKET_BYTES = 16;
+export const HELLO_ID = 0x0d0a0d0a;
+export const MAX_KEY_BYTES = 1024;
+export const MAX_OWNER_BYTES = 255;
+export const TICKET_BYTES = 16;
 
 const HEADER_BYTES = 12;
 const MAX_LENGTH = 8192; // of what follows the length field
@@ -89,7 +87,7 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * @param {Request} request
  * @returns {Buffer}
  */
-function encodeRequest(request) {
+export function encodeRequest(request) {
   switch (request.op) {
     case "A": {
       const frame = newFrame(request, 26);
@@ -154,10 +152,10 @@ function newFrame({ op, flags = 0, id = 0, key = "" }, fieldBytes) {
 }
 
 /** Bytes that no server sends: the connection they came on is of no use any more. */
-class ProtocolError extends Error {}
+export class ProtocolError extends Error {}
 
 /** Makes replies of what a socket delivers, in whatever pieces. */
-class ReplyReader {
+export class ReplyReader {
   #bytes = Buffer.alloc(0);
   #at = 0;
 
@@ -225,7 +223,7 @@ function decodeKey(bytes) {
 
 /** The characters that keys and owners must not have. */
 // eslint-disable-next-line no-control-regex
-const CONTROLS = /[\u0000-\u001F\u007F]/;
+export const CONTROLS = /[\u0000-\u001F\u007F]/;
 
 /** Reads the fields of a frame one after the other. */
 class Fields {
@@ -345,9 +343,4 @@ const DECODERS = {
   CC: decodeNothing,
   CN: decodeNothing,
   PP: decodeNothing,
-};
-
-module.exports = {
-  TRY, RETRY, SHARED, BOUND, CONTENDED, AT_LEAST, CONDITIONAL, FEATURE_OPTIONS, FEATURE_LOSSLESS, VERSION, HELLO_ID,
-  LIST_NODES, MAX_KEY_BYTES, MAX_OWNER_BYTES, TICKET_BYTES, encodeRequest, ProtocolError, ReplyReader, CONTROLS,
 };

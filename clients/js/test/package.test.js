@@ -1,4 +1,4 @@
-// The package as its users get it: from the tarball and from git, with require(), import, TypeScript and a bundler.
+// The package as its users get it: from the tarball, from git and as a copy, with require(), import, TypeScript and a bundler.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -20,20 +20,29 @@ after(async () => {
 });
 
 // Newer versions of Node can require an ES module, which would hide that Node 18 cannot.
-const LIKE_NODE_18 = process.features.require_module ? ["--no-experimental-require-module"] : [];
+const REQUIRES_MODULES = Boolean(process.features.require_module);
+const LIKE_NODE_18 = REQUIRES_MODULES ? ["--no-experimental-require-module"] : [];
+
+const USE = `new Client(process.argv[2]).withLock("package", (lock) => console.log(lock instanceof Lock));`;
 
 const PROGRAMS = {
+  "imported.mjs": `import { Client, Lock } from "holdfast"; ${USE}`,
+  "required.cjs": `const { Client, Lock } = require("holdfast"); ${USE}`,
   "both.cjs": `
-    const assert = require("node:assert/strict");
     const required = require("holdfast");
-    import("holdfast").then(async (imported) => {
-      for (const name of ["Client", "Lock", "HoldfastError"]) assert.equal(imported[name], required[name]);
-      await new required.Client(process.argv[2]).withLock("both", (lock) => console.log(lock instanceof imported.Lock));
+    import("holdfast").then((imported) => {
+      console.log(["Client", "Lock", "HoldfastError"].every((name) => imported[name] === required[name]));
     });`,
-  "bundled.mjs": `
-    import { Client, Lock } from "holdfast";
-    await new Client(process.argv[2]).withLock("bundled", (lock) => console.log(lock instanceof Lock));`,
 };
+
+// With --conditions, esbuild ignores the export condition "module".
+const BUNDLES = [
+  ["imported.mjs", "--format=esm", "out.mjs"],
+  ["imported.mjs", "--format=esm", "out.mjs", "--conditions=production"],
+  ["imported.mjs", "--format=cjs", "out.cjs"],
+  ["required.cjs", "--format=esm", "out.mjs"],
+  ["required.cjs", "--format=cjs", "out.cjs", "--conditions=production"],
+];
 
 const TYPED = `
   import { Client, type Lock } from "holdfast";
@@ -59,17 +68,37 @@ const SOURCES = {
   },
 };
 
+function createProject(name, files) {
+  const project = join(scratch, name);
+  mkdirSync(project);
+  for (const [file, text] of Object.entries(files)) writeFileSync(join(project, file), text);
+  return project;
+}
+
 for (const [name, source] of Object.entries(SOURCES)) {
   test(`installed from ${name}`, () => {
-    const project = join(scratch, name);
-    mkdirSync(project);
-    const files = { "package.json": "{}", "typed.cts": TYPED, "typed.mts": TYPED, ...PROGRAMS };
-    for (const [file, text] of Object.entries(files)) writeFileSync(join(project, file), text);
+    const project = createProject(name, { "package.json": "{}", "typed.cts": TYPED, "typed.mts": TYPED, ...PROGRAMS });
     run(project, "npm", "install", "--silent", "--no-audit", source());
 
-    assert.equal(run(project, process.execPath, ...LIKE_NODE_18, "both.cjs", node.address), "true");
+    for (const program of ["imported.mjs", "required.cjs"]) {
+      assert.equal(run(project, process.execPath, ...LIKE_NODE_18, program, node.address), "true");
+    }
+    assert.equal(run(project, process.execPath, "both.cjs"), String(REQUIRES_MODULES));
     run(project, "tsc", "--noEmit", "--strict", "--module", "node16", "--target", "es2022", "typed.cts", "typed.mts");
-    run(project, "esbuild", "bundled.mjs", "--bundle", "--platform=node", "--format=esm", "--outfile=out.mjs", "--log-level=error");
-    assert.equal(run(project, process.execPath, "out.mjs", node.address), "true");
+
+    const esbuild = run(ROOT, "go", "tool", "-modfile=tools/go.mod", "-n", "esbuild");
+    for (const [program, format, out, ...flags] of BUNDLES) {
+      run(project, esbuild, program, "--bundle", "--platform=node", format, `--outfile=${out}`, "--log-level=error", ...flags);
+      assert.equal(run(project, process.execPath, out, node.address), "true");
+    }
   });
 }
+
+test("src copied into an ES module project", () => {
+  const project = createProject("copied", {
+    "package.json": `{ "type": "module" }`,
+    "main.js": `import { Client, Lock } from "./vendor/holdfast/index.js"; ${USE}`,
+  });
+  cpSync(join(ROOT, "clients/js/src"), join(project, "vendor/holdfast"), { recursive: true });
+  assert.equal(run(project, process.execPath, "main.js", node.address), "true");
+});

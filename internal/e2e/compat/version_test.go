@@ -14,7 +14,7 @@ import (
 var clientSources = map[string][]string{
 	"Go":         {"client", "wire", "internal/socket", ":!*_test.go", ":!*/testdata/*"},
 	"Python":     {"clients/python/holdfast", "clients/python/pyproject.toml"},
-	"JavaScript": {"clients/js/src", "clients/js/index.d.ts", "clients/js/package.json", "package.json"},
+	"JavaScript": {"clients/js/src", "clients/js/index.*", "clients/js/package.json", "package.json"},
 }
 
 func TestVersionCopiesAgree(t *testing.T) {

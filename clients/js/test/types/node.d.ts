@@ -14,18 +14,24 @@ declare module "node:net" {
   }
   export function connect(options: { host: string; port: number; autoSelectFamily?: boolean }): Socket;
   export function isIP(host: string): number;
+  const net: { connect: typeof connect; isIP: typeof isIP };
+  export default net;
 }
 
 declare module "node:dns" {
   type Found = { address: string; family: number }[];
-  export function lookup(host: string, options: { all: true }, done: (error: Error | null, found: Found) => void): void;
+  const dns: { lookup(host: string, options: { all: true }, done: (error: Error | null, found: Found) => void): void };
+  export default dns;
 }
 
 declare module "node:tls" {
   import { Socket } from "node:net";
-  export function connect(options: object): Socket;
-  export function createSecureContext(options: object): object;
-  export function checkServerIdentity(name: string, cert: object): Error | undefined;
+  const tls: {
+    connect(options: object): Socket;
+    createSecureContext(options: object): object;
+    checkServerIdentity(name: string, cert: object): Error | undefined;
+  };
+  export default tls;
 }
 
 declare module "node:events" {
