@@ -3405,7 +3405,7 @@ var Client = class extends import_node_events.EventEmitter {
       hold.follow(signal);
       let result;
       try {
-        result = await refuseGenerator(work(new Lock(hold)));
+        result = await work(new Lock(hold));
       } catch (error) {
         const { aborted, reason } = hold.signal;
         await hold.release().catch(() => {
@@ -3463,12 +3463,11 @@ if (Symbol.asyncDispose) {
 }
 function splitWork(rest) {
   const [options, work] = rest.length > 1 ? rest : [void 0, rest[0]];
+  if (["GeneratorFunction", "AsyncGeneratorFunction"].includes(work?.[Symbol.toStringTag])) {
+    throw invalid("work", "a generator function, whose body would run after the release; iterate it inside the work", TypeError);
+  }
   if (typeof work === "function") return [options, work];
   throw Object.assign(new TypeError(`work: ${String(work)}; a function that is given the lock`), { code: "INVALID_ARGUMENT" });
-}
-function refuseGenerator(returned) {
-  if (!["Generator", "AsyncGenerator"].includes(returned?.[Symbol.toStringTag])) return returned;
-  throw invalid("work", "a generator, which would run after the release; iterate it inside the work", TypeError);
 }
 // Annotate the CommonJS export names for ESM import in node:
 0 && (module.exports = {

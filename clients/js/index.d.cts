@@ -63,7 +63,9 @@ export class Client {
   /**
    * Runs `work` while it holds the lock on `key`, and releases it afterwards, also if `work` throws. Resolves with what
    * `work` returns; rejects with LOST if the lock ended before `work` did. Whatever may only run under the lock should end
-   * with `lock.signal`, which also aborts with the signal of the options. A generator as `work` is a TypeError.
+   * with `lock.signal`, which also aborts with the signal of the options.
+   *
+   * A generator function as `work` is a TypeError. An iterator that `work` returns runs without the lock.
    */
   withLock<T>(key: string, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
   withLock<T>(key: string, options: AcquireOptions | undefined, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>;

@@ -185,7 +185,7 @@ export class Client extends EventEmitter {
       hold.follow(signal);
       let result;
       try {
-        result = await refuseGenerator(work(new Lock(hold)));
+        result = await work(new Lock(hold));
       } catch (error) {
         // Much of Node wraps the reason of a signal: what was aborted because the lock is lost is to end with LOST.
         const { aborted, reason } = hold.signal;
@@ -250,16 +250,9 @@ if (Symbol.asyncDispose) {
  */
 function splitWork(rest) {
   const [options, work] = rest.length > 1 ? rest : [undefined, rest[0]];
+  if (["GeneratorFunction", "AsyncGeneratorFunction"].includes(work?.[Symbol.toStringTag])) {
+    throw invalid("work", "a generator function, whose body would run after the release; iterate it inside the work", TypeError);
+  }
   if (typeof work === "function") return [options, work];
   throw Object.assign(new TypeError(`work: ${String(work)}; a function that is given the lock`), { code: "INVALID_ARGUMENT" });
-}
-
-/**
- * A generator's body runs only when it is iterated, which would be after the release.
- *
- * @param {any} returned by the work
- */
-function refuseGenerator(returned) {
-  if (!["Generator", "AsyncGenerator"].includes(returned?.[Symbol.toStringTag])) return returned;
-  throw invalid("work", "a generator, which would run after the release; iterate it inside the work", TypeError);
 }

@@ -57,21 +57,24 @@ test("a failed acquireAll does not wait without a connection", () => simulate({}
   assert.ok(performance.now() - began < 100);
 }));
 
-test("a generator is refused as work, because it would run after the release", () => simulate({}, async (client) => {
+test("only a generator function is refused as work, before the acquire", () => simulate({}, async (client, node) => {
   function* rows() {
     yield 1;
   }
   async function* pages() {
     yield 1;
   }
+  const acquired = [];
+  node.hook = ({ op, key }) => void (op === "A" && acquired.push(key));
   for (const call of ["withLock", "lead"]) {
-    for (const work of [rows, pages, (lock) => pages(lock)]) {
-      await assert.rejects(client[call]("k", work), { name: "TypeError", code: "INVALID_ARGUMENT", message: /generator/ });
-      assert.equal(client.status().held, 0);
+    for (const work of [rows, pages, rows.bind(null)]) {
+      await assert.rejects(client[call]("refused", work), { name: "TypeError", code: "INVALID_ARGUMENT", message: /generator/ });
     }
-    assert.deepEqual([...(await client[call]("k", () => [1].values()))], [1]);
+    assert.deepEqual([...(await client[call]("k", () => rows()))], [1]);
     assert.deepEqual([...(await client[call]("k", async () => rows()))], [1]);
+    assert.equal((await (await client[call]("k", () => pages())).next()).value, 1);
   }
+  assert.deepEqual(new Set(acquired), new Set(["k"]));
 }));
 
 test("a finished call keeps no argument and no result", () => simulate({}, async (client, node) => {
