@@ -2761,6 +2761,7 @@ var Acquisition = class {
 };
 
 // clients/js/src/all.js
+var ABORTED_MS = 1e3;
 async function acquireAll(core, keys, options) {
   const orders = readOrders(keys, options);
   const sorted = [...orders].sort((a, b) => Buffer.compare(Buffer.from(a.key), Buffer.from(b.key)));
@@ -2789,9 +2790,11 @@ function readOrders(keys, options) {
 }
 async function gather(core, orders, deadline) {
   const holds = /* @__PURE__ */ new Map();
+  const signal = orders[0]?.signal;
   const abandon = () => {
     for (const hold of holds.values()) hold.abandon();
-    return core.awaitCleanup(new Set(orders.slice(0, holds.size + 1).map(({ key }) => key)));
+    const keys = new Set(orders.slice(0, holds.size + 1).map(({ key }) => key));
+    return awaitRollback(core.awaitCleanup(keys), signal);
   };
   try {
     for (const order of orders) {
@@ -2804,10 +2807,27 @@ async function gather(core, orders, deadline) {
   }
   if ([...holds.values()].some((hold) => !hold.held)) {
     await abandon();
+    signal?.throwIfAborted();
     return null;
   }
   for (const [order, hold] of holds) hold.adopt(order);
   return holds;
+}
+function awaitRollback(rollback, signal) {
+  return new Promise((resolve) => {
+    let stopTimer = () => {
+    };
+    const startTimer = () => {
+      stopTimer = after(ABORTED_MS, resolve);
+    };
+    if (signal?.aborted) startTimer();
+    else signal?.addEventListener("abort", startTimer);
+    rollback.then(() => {
+      signal?.removeEventListener("abort", startTimer);
+      stopTimer();
+      resolve();
+    });
+  });
 }
 function bundle(locks) {
   const release2 = async () => {

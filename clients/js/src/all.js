@@ -1,7 +1,7 @@
 // Locks on several keys, acquired and released as one.
 
 import { acquire } from "./acquire.js";
-import { now } from "./clock.js";
+import { after, now } from "./clock.js";
 import { HoldfastError } from "./errors.js";
 import { Lock } from "./lock.js";
 import { invalid, readAcquireOptions } from "./options.js";
@@ -9,6 +9,9 @@ import { invalid, readAcquireOptions } from "./options.js";
 /** @typedef {import("./core.js").Core} Core */
 /** @typedef {import("./hold.js").Hold} Hold */
 /** @typedef {import("./options.js").Order} Order */
+
+/** How long an aborted call still waits for its keys to be released. */
+const ABORTED_MS = 1000;
 
 /**
  * Acquires all of the keys or none. While it waits for one it holds only earlier ones, so no cycle can form.
@@ -55,9 +58,11 @@ function readOrders(keys, options) {
 async function gather(core, orders, deadline) {
   /** @type {Map<Order, Hold>} */
   const holds = new Map();
+  const signal = orders[0]?.signal;
   const abandon = () => {
     for (const hold of holds.values()) hold.abandon();
-    return core.awaitCleanup(new Set(orders.slice(0, holds.size + 1).map(({ key }) => key)));
+    const keys = new Set(orders.slice(0, holds.size + 1).map(({ key }) => key));
+    return awaitRollback(core.awaitCleanup(keys), signal);
   };
   try {
     for (const order of orders) {
@@ -70,10 +75,34 @@ async function gather(core, orders, deadline) {
   }
   if ([...holds.values()].some((hold) => !hold.held)) {
     await abandon();
+    signal?.throwIfAborted();
     return null;
   }
   for (const [order, hold] of holds) hold.adopt(order);
   return holds;
+}
+
+/**
+ * Waits for `rollback`, but no longer than ABORTED_MS after an abort. It then continues in the background.
+ *
+ * @param {Promise<void>} rollback
+ * @param {AbortSignal | undefined} signal
+ * @returns {Promise<void>}
+ */
+function awaitRollback(rollback, signal) {
+  return new Promise((resolve) => {
+    let stopTimer = () => {};
+    const startTimer = () => {
+      stopTimer = after(ABORTED_MS, resolve);
+    };
+    if (signal?.aborted) startTimer();
+    else signal?.addEventListener("abort", startTimer);
+    rollback.then(() => {
+      signal?.removeEventListener("abort", startTimer);
+      stopTimer();
+      resolve();
+    });
+  });
 }
 
 /**

@@ -44,6 +44,22 @@ test("a failed acquireAll waits no longer than releaseRetryMs for a silent node"
   assert.ok(performance.now() - began < 5100);
 }));
 
+for (const [when, onLast] of [["waiting", () => {}], ["releasing", (request) => request.reply("T")]]) {
+  test(`an acquireAll aborted while ${when} waits 1 s for a slow node, then releases in the background`, () => simulate({}, async (client, node) => {
+    const released = script(node, onLast, 2000);
+    const stop = new AbortController();
+    const failed = assert.rejects(client.acquireAll(["a", "z"], { signal: stop.signal, waitMs: 10_000 }));
+    await sleep(100);
+    stop.abort();
+    const began = performance.now();
+    await failed;
+    assert.ok(performance.now() - began < 1100);
+    assert.deepEqual(released, []);
+    await sleep(2000);
+    assert.ok(released.includes("a"));
+  }));
+}
+
 test("a failed acquireAll does not wait without a connection", () => simulate({}, async (client, node) => {
   const stop = new AbortController();
   script(node, async () => {
