@@ -6,15 +6,29 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
 
-// clientSources are what each client's package is made of, as git pathspecs.
-var clientSources = map[string][]string{
-	"Go":         {"client", "wire", "internal/socket", ":!*_test.go", ":!*/testdata/*"},
-	"Python":     {"clients/python/holdfast", "clients/python/pyproject.toml"},
-	"JavaScript": {"clients/js/src", "clients/js/index.*", "clients/js/package.json", "package.json"},
+// clientSources returns what each client's package is made of, as git pathspecs.
+func clientSources(t *testing.T) map[string][]string {
+	t.Helper()
+	// The packages that tools/gomodules.sh puts in the client module. The test server goes in the other one.
+	const testServer = "holdfast/client/holdfasttest"
+	packages := slices.DeleteFunc(strings.Fields(run(t, current.source, "go", "list", "./client/...")),
+		func(name string) bool { return strings.HasPrefix(name, testServer) })
+	goPaths := []string{":!*_test.go"}
+	for name := range strings.FieldsSeq(run(t, current.source, append([]string{"go", "list", "-deps"}, packages...)...)) {
+		if dir, ours := strings.CutPrefix(name, "holdfast/"); ours {
+			goPaths = append(goPaths, ":(glob)"+dir+"/*.go")
+		}
+	}
+	return map[string][]string{
+		"Go":         goPaths,
+		"Python":     {"clients/python/holdfast", "clients/python/pyproject.toml"},
+		"JavaScript": {"clients/js/src", "clients/js/index.*", "clients/js/package.json", "package.json"},
+	}
 }
 
 func TestVersionCopiesAgree(t *testing.T) {
@@ -25,12 +39,12 @@ func TestVersionCopiesAgree(t *testing.T) {
 
 // Package managers skip an upgrade to a version that they have already.
 func TestChangedClientHasNewVersion(t *testing.T) {
-	version := current.packageVersion(t)
+	version, sources := current.packageVersion(t), clientSources(t)
 	for _, released := range releases {
 		if released.packageVersion(t) != version {
 			continue
 		}
-		for client, paths := range clientSources {
+		for client, paths := range sources {
 			changed, err := output(current.source, append([]string{"git", "diff", "--name-only", released.name, "--"}, paths...)...)
 			if err != nil {
 				t.Fatal(err)
