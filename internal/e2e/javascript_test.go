@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -38,7 +39,11 @@ func TestJavaScriptTypes(t *testing.T) {
 
 // Golden frames, a real node, and a cluster whose nodes fail and are restarted.
 func TestJavaScriptClient(t *testing.T) {
-	said := javascript(t, "node", "--test", "test/wire.test.js", "test/client.test.js", "test/releases.test.js", "test/indoubt.test.js", "test/ordering.test.js", "test/search.test.js", "test/failover.test.js", "test/programs.test.js", "test/cluster.test.js", "test/package.test.js", "test/env.test.js", "test/bytoken.test.js", "test/finished.test.js")
+	files, err := fs.Glob(os.DirFS(filepath.Join(root, "clients/js")), "test/*.test.js")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no test files: %v", err)
+	}
+	said := javascript(t, "node", append([]string{"--test"}, files...)...)
 	if !regexp.MustCompile(`(?m)^\S+ skipped 0$`).MatchString(said) {
 		t.Errorf("tests were skipped:\n%s", said)
 	}
