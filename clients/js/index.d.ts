@@ -56,7 +56,10 @@ export class Client {
    */
   extend(key: string, token: number, leaseMs?: number, options?: { signal?: AbortSignal }): Promise<number>;
 
-  /** Like `extend`, but never shortens the lease. Rejects with SERVER if the active node is too old for that. */
+  /**
+   * Like `extend`, but never shortens the lease. Resolves with a time in ms: the lease lasts at least this long, counted from
+   * the call. Rejects with SERVER if the active node is too old for that.
+   */
   extendAtLeast(key: string, token: number, leaseMs?: number, options?: { signal?: AbortSignal }): Promise<number>;
 
   /**
