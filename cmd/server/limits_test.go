@@ -69,6 +69,19 @@ var limitCases = map[string]limitCase{
 	"HOLDFAST_MAX_REQUESTS_PER_ADDRESS":    {"1", "requests_per_address", tooManyRequests},
 	"HOLDFAST_MAX_CONNECTIONS":             {"1", "connections", secondConnection},
 	"HOLDFAST_MAX_CONNECTIONS_PER_ADDRESS": {"1", "connections_per_address", secondConnection},
+	"HOLDFAST_MAX_BUFFER_BYTES": {"64KiB", "buffers", func(t *testing.T, d *started) []string {
+		dial(t, d.native, "").acquire("a")
+		for range 2 { // in ordered mode, the responses behind a waiter are held back
+			waiter, try := acquireOf("a"), acquireOf("a")
+			try.Flags |= wire.FlagTry
+			frames := wire.AppendRequest(nil, &waiter)
+			for range 300 {
+				frames = wire.AppendRequest(frames, &try)
+			}
+			dial(t, d.native, "").conn.Write(frames)
+		}
+		return []string{fmt.Sprint(d.await(t, "slow client disconnected"))}
+	}},
 	"HOLDFAST_OUTPUT_LIMIT": {"64KiB", "output", func(t *testing.T, d *started) []string {
 		neverRead(t, dial(t, d.native, ""))
 		return []string{fmt.Sprint(d.await(t, "slow client disconnected"))} // who does not read can't be told
@@ -87,7 +100,7 @@ func TestEveryLimit(t *testing.T) {
 	if cases := slices.Sorted(maps.Keys(limitCases)); !slices.Equal(slices.Sorted(slices.Values(all)), cases) {
 		t.Fatalf("the limits are %v, and there are cases for %v", all, cases)
 	}
-	labels := []string{"holders", "pipelined"} // no settings: see TestMostHolders, and package web
+	labels := []string{"holders", "pipelined", "prefixes", "views"} // no settings of their own: see TestMostHolders, and package web
 	for _, name := range all {
 		c := limitCases[name]
 		labels = append(labels, c.label)

@@ -36,6 +36,8 @@ type HotKeys struct {
 // Hot ranks the keys by the records that match q's Since, Prefix and Visible. Every record may
 // have another key, so it sums by hash first, and looks up the names of the leaders afterwards.
 func (s *Store) Hot(q Query) HotKeys {
+	s.ranking.Lock()
+	defer s.ranking.Unlock()
 	seed, sums := maphash.MakeSeed(), map[uint64]Totals{}
 	s.eachCounted(&q, func(e entry) {
 		hash := maphash.Bytes(seed, e.key())

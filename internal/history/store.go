@@ -27,6 +27,8 @@ type Store struct {
 	wall    WallClock
 	enabled bool
 
+	ranking sync.Mutex // held during Hot, whose memory grows with the store; before mu
+
 	mu    sync.Mutex // guards what follows; taken on the lock path
 	last  locks.Time // of the newest record
 	pools [numClasses]pool

@@ -67,6 +67,7 @@ var limits = map[locks.Code]string{
 var edgeLimits = [node.NumLimits]string{
 	node.LimitConnections: "connections", node.LimitAddressConnections: "connections_per_address",
 	node.LimitPending: limits[locks.LimitPending], node.LimitOutput: "output", node.LimitPipelined: "pipelined",
+	node.LimitBuffers: "buffers", node.LimitViews: "views", node.LimitPrefixes: "prefixes",
 }
 
 // transports are those that a session can come over; all of them are always shown.

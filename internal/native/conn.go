@@ -25,7 +25,8 @@ type conn struct {
 	srv     *Server
 	nc      net.Conn
 	remote  string
-	release func() // gives the admission back
+	release func()       // gives the admission back
+	unread  *node.Buffer // see countOutput
 
 	// How to read and write without waiting; nil: not a plain TCP connection.
 	// The functions are made once.
@@ -59,6 +60,7 @@ type conn struct {
 func newConn(s *Server, nc net.Conn, release func()) *conn {
 	c := &conn{srv: s, nc: nc, raw: socket.Plain(nc), remote: nc.RemoteAddr().String(), release: release}
 	c.in.c = c
+	c.unread = s.cfg.Node.NewBuffer(c.remote, c.evict)
 	if c.raw != nil {
 		c.tryRead, c.tryWrite = c.in.tryRead, c.out.tryWrite
 	}
@@ -78,6 +80,12 @@ func (c *conn) kill() {
 	c.killed.Store(true)
 	c.interrupt(killed)
 	c.nc.SetDeadline(longAgo)
+}
+
+// evict ends the connection because the node's buffers are full.
+func (c *conn) evict() {
+	c.interrupt(buffersFull)
+	c.kill()
 }
 
 // serve is the reader. It waits on a small stack of its own and works on a
@@ -186,6 +194,7 @@ func (c *conn) finish(why ending) {
 	}
 	c.hangUp(how.flush && !c.killed.Load())
 	c.in.close()
+	c.unread.Close()
 	c.release()
 	c.srv.gone(c, why)
 }

@@ -24,6 +24,7 @@
 //   - answers that a client does not read: the connection is cut. Answers that
 //     fell due without being asked for in that moment do not count, but they
 //     count as pending until they are written; advice (L, W) is dropped instead;
+//   - such answers of all connections, of either kind: see node.Buffer;
 //   - time for the hello, for the rest of a frame, for the last answers and for
 //     what a client still sends after them: the connection is closed.
 //

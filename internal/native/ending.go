@@ -16,6 +16,7 @@ const (
 	wrongProtocol          // HTTP or TLS, or neither where TLS is asked for
 	insecure               // no TLS connection came about
 	outputFull             // the client does not read its answers
+	buffersFull            // all clients together have too much buffered
 	notAdmitted            // too many connections
 	nodeStops              // graceful stop
 	killed                 // the server ends at once
@@ -42,6 +43,7 @@ var endings = [numEndings]struct {
 	wrongProtocol:   {"another protocol", true, true},
 	insecure:        {"TLS handshake failed", false, false},
 	outputFull:      {"responses not read", false, false},
+	buffersFull:     {"the node's buffers are full", false, false},
 	notAdmitted:     {"too many connections", true, true},
 	nodeStops:       {"node is stopping", true, true},
 	killed:          {"server aborted", false, false},

@@ -1,5 +1,7 @@
 package native
 
+import "slices"
+
 // fifo holds acquires in the order in which they were sent. Each is found by a
 // binary search, never a scan, and the first is taken without moving the others.
 type fifo struct {
@@ -44,7 +46,7 @@ func (f *fifo) last() *sent { return &f.items[len(f.items)-1] }
 func (f *fifo) pop() {
 	f.head++
 	if f.head >= 16 && f.head > len(f.items)/2 {
-		f.items = append(f.items[:0], f.items[f.head:]...)
+		f.items = slices.Clone(f.items[f.head:]) // frees the memory of a long queue
 		f.head = 0
 	}
 }

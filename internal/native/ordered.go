@@ -3,6 +3,7 @@ package native
 import (
 	"time"
 
+	"holdfast/internal/node"
 	"holdfast/wire"
 )
 
@@ -15,6 +16,8 @@ type ordered struct {
 	answers map[ref]answer   // held back
 	ripe    []*line          // lines that begin with an answer, to be written when the output has room
 	held    int              // answers in lines, but for refusals
+
+	peakLines, peakAnswers int // see node.Compact
 }
 
 // line is the acquires of one key from the first that is not answered on.
@@ -126,6 +129,7 @@ func (o *ordered) release(send func(*wire.Reply) bool) {
 		o.ripe = o.ripe[1:]
 		if l.empty() {
 			delete(o.lines, l.key)
+			o.lines = node.Compact(o.lines, &o.peakLines)
 		}
 	}
 	if len(o.lines) == 0 {
@@ -150,6 +154,7 @@ func (o *ordered) releaseLine(l *line, send func(*wire.Reply) bool) bool {
 			o.held--
 		}
 		delete(o.answers, r)
+		o.answers = node.Compact(o.answers, &o.peakAnswers)
 		l.pop()
 	}
 	return true

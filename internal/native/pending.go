@@ -3,6 +3,8 @@ package native
 import (
 	"hash/maphash"
 	"slices"
+
+	"holdfast/internal/node"
 )
 
 // ref is what an acquire is called in the table: the client's id in the low 32
@@ -31,9 +33,10 @@ func (r ref) before(s ref) bool { return int32(uint32(r>>32)<<1-uint32(s>>32)<<1
 // everything when the node stops.
 type pending struct {
 	queued int               // acquires that wait in the table
-	peak   int               // highest queued since the maps were made
 	byID   map[uint32]waits  // queued acquires; all of ordered mode are of id 0
 	keys   map[uint64]uint32 // queued acquires, by the hash of their key
+
+	peakIDs, peakKeys int // see node.Compact
 
 	cancels []cancelling // the table's answers to them come in this order
 	leaving bool         // withdrawn acquires are answered "moved"
@@ -76,7 +79,7 @@ func (l *later) leave(r ref) bool {
 	}
 	s.done = true
 	if l.gone++; l.gone > 16 && l.gone > len(l.items)/2 {
-		l.items = slices.DeleteFunc(l.items[l.head:], func(s sent) bool { return s.done })
+		l.items = slices.Clone(slices.DeleteFunc(l.items[l.head:], func(s sent) bool { return s.done }))
 		l.head, l.gone = 0, 0
 	}
 	return true
@@ -92,7 +95,6 @@ func (p *pending) queue(r ref, key []byte) {
 	}
 	p.keys[maphash.Bytes(keySeed, key)]++
 	p.queued++
-	p.peak = max(p.peak, p.queued)
 	if p.byID == nil {
 		p.byID = make(map[uint32]waits)
 	}
@@ -121,9 +123,7 @@ func (p *pending) settle(r ref, key []byte) bool {
 	if p.keys[h]--; p.keys[h] == 0 {
 		delete(p.keys, h)
 	}
-	if p.queued == 0 && p.peak > 64 {
-		p.keys, p.byID, p.peak = nil, nil, 0 // a map never shrinks
-	}
+	p.byID, p.keys = node.Compact(p.byID, &p.peakIDs), node.Compact(p.keys, &p.peakKeys)
 	return true
 }
 

@@ -11,6 +11,7 @@ const writesInline = 8
 // does not wait: where the socket is full, a goroutine takes over.
 func (c *conn) Flush() {
 	c.mu.Lock()
+	c.countOutput()
 	if c.out.writing || c.out.closed || c.out.failed || !c.fillOutput() {
 		c.mu.Unlock()
 		return
@@ -78,11 +79,24 @@ func (c *conn) writeHead() bool {
 // written notes what a write did, with c.mu held.
 func (c *conn) written(n int, err error) bool {
 	c.out.wrote(n)
+	c.countOutput()
 	if err != nil {
 		c.out.failed = true
 		c.interrupt(writeFailed)
 	}
 	return err == nil
+}
+
+// heldAnswerBytes is the memory of an answer that ordered mode holds back.
+const heldAnswerBytes = 160
+
+// countOutput counts all answers that the client has not read towards the node's buffer limit. It needs c.mu.
+func (c *conn) countOutput() {
+	bytes := c.out.size
+	if c.pending != nil {
+		bytes += len(c.pending.order.answers) * heldAnswerBytes
+	}
+	c.unread.Set(bytes)
 }
 
 // fillOutput makes answers whose turn has come, and reports whether there is

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"time"
+
 	"holdfast/internal/locks"
 	"holdfast/internal/replica"
 )
@@ -12,11 +14,12 @@ type gated struct {
 	decided locks.Time
 	fx      *locks.Effects
 	asked   load
+	bytes   int64
 }
 
 // gate holds replies back, in the order in which they were made: one that
-// waits for nothing stays behind those of its connection that do. It is bounded
-// by what the clients have pending, and by time: with no standby left the machine
+// waits for nothing stays behind those of its connection that do. It is limited
+// in size by gateFullLocked, and in time: with no standby left the machine
 // opens it, and with a journal that can't be written the reign ends.
 type gate struct {
 	acked replica.Position // what a standby has; see Node.waitForAck
@@ -24,6 +27,54 @@ type gate struct {
 	flush replica.Position // async: replies wait for acked only up to here, see replica.Events.Flush
 	queue []gated
 	head  int
+	bytes int64         // of the queue
+	room  chan struct{} // closed when the gate is no longer full; nil: nobody waits for that
+}
+
+const (
+	gateShare   = 8           // the gate is full at this fraction of Config.BufferBytes
+	gateTimeout = time.Second // after which a session may add another batch to a full gate
+
+	gatedOverhead = 512 // the memory of a piece of work besides its replies
+	replyOverhead = 256 // of a reply besides its key, with spare capacity
+)
+
+func (g *gate) add(one gated) {
+	one.bytes = gatedOverhead
+	for i := range one.fx.Replies {
+		one.bytes += int64(replyOverhead + len(one.fx.Replies[i].Key))
+	}
+	g.queue, g.bytes = append(g.queue, one), g.bytes+one.bytes
+}
+
+// gateFullLocked returns what to pass to awaitGate, nil if the gate has room. Without this backpressure
+// a client that pipelines could fill the memory with replies while a standby or the disk stalls.
+func (n *Node) gateFullLocked() <-chan struct{} {
+	if n.gate.bytes <= n.cfg.BufferBytes/gateShare {
+		return nil
+	}
+	if n.gate.room == nil {
+		n.gate.room = make(chan struct{})
+	}
+	return n.gate.room
+}
+
+func awaitGate(room <-chan struct{}) {
+	if room == nil {
+		return
+	}
+	select {
+	case <-room:
+	case <-time.After(gateTimeout):
+	}
+}
+
+// wake lets the sessions in awaitGate continue.
+func (g *gate) wake() {
+	if g.room != nil {
+		close(g.room)
+		g.room = nil
+	}
 }
 
 // holdsLocked says whether a reply that is made now has to wait.
@@ -46,9 +97,13 @@ func (n *Node) openGateLocked(now locks.Time) {
 		one := g.queue[g.head]
 		g.queue[g.head] = gated{}
 		g.head++
+		g.bytes -= one.bytes
 		n.releaseLocked(now, one)
 	}
 	g.shrink()
+	if n.gateFullLocked() == nil {
+		g.wake()
+	}
 	n.confirmLocked(true)
 }
 
@@ -99,7 +154,7 @@ func (n *Node) lineUpLocked(own locks.Reply) bool {
 		fx := n.takeEffects()
 		fx.Replies = append(fx.Replies, own)
 		last := &g.queue[len(g.queue)-1]
-		g.queue = append(g.queue, gated{at: last.at, decided: last.decided, fx: fx})
+		g.add(gated{at: last.at, decided: last.decided, fx: fx})
 	case len(n.stranded) > 0:
 		n.stranded = append(n.stranded, own)
 	default:
@@ -130,5 +185,6 @@ func (n *Node) emptyGateLocked() {
 		}
 		n.giveEffects(one.fx)
 	}
+	g.wake()
 	*g = gate{acked: g.acked, kept: g.kept}
 }

@@ -17,6 +17,9 @@ const (
 	LimitPending                             // acquires of one connection that are not answered
 	LimitOutput                              // answers that a client does not read: it is cut
 	LimitPipelined                           // connections that send HTTP requests before the last are answered, and wait
+	LimitBuffers                             // what all connections together buffer: one of them is disconnected
+	LimitViews                               // views that are computed at a time
+	LimitPrefixes                            // different key prefixes that are watched
 	NumLimits
 )
 
@@ -27,6 +30,9 @@ var limits = [NumLimits]struct{ name, setting string }{
 	LimitPending:            {locks.LimitPending.String(), "HOLDFAST_MAX_PENDING"},
 	LimitOutput:             {"limit-output", "HOLDFAST_OUTPUT_LIMIT"},
 	LimitPipelined:          {"limit-pipelined", ""},
+	LimitBuffers:            {"limit-buffers", "HOLDFAST_MAX_BUFFER_BYTES"},
+	LimitViews:              {"limit-views", "HOLDFAST_MAX_BUFFER_BYTES"},
+	LimitPrefixes:           {"limit-prefixes", ""},
 }
 
 func (l Limit) String() string { return limits[l].name }
@@ -51,3 +57,6 @@ func Network(a netip.Addr) netip.Addr {
 	}
 	return a
 }
+
+// MaxWaiters is the table's limit on waiters, for edges that keep something for each.
+func (n *Node) MaxWaiters() int { return n.cfg.Table.MaxWaiters }

@@ -12,6 +12,7 @@
 package node
 
 import (
+	"cmp"
 	crand "crypto/rand"
 	"encoding/binary"
 	"log/slog"
@@ -40,7 +41,8 @@ type Config struct {
 	Clock   *Clock        // nil: the system's
 	Random  func() uint64 // for what nobody may guess; nil: the system's
 
-	MoreLimits string // appended to the limits that peers compare, as " name=value" pairs
+	BufferBytes int64  // limit on all Buffers together; 0 = 512 MiB
+	MoreLimits  string // appended to the limits that peers compare, as " name=value" pairs
 
 	HistoryBytes  int64    // memory limit of History; 0 = keep none
 	AuditPrefixes []string // of the keys in the audit log
@@ -176,6 +178,7 @@ type Node struct {
 	looking sync.Mutex   // held while somebody walks over all rows; before mu
 	feed    feed.Feed
 	noted   noted
+	buffers bufferBudget
 	history historyState
 
 	deadlocks atomic.Pointer[[]waitgraph.Deadlock]
@@ -193,6 +196,7 @@ func New(cfg Config) (*Node, error) {
 	if cfg.Random == nil {
 		cfg.Random = systemRandom
 	}
+	cfg.BufferBytes = cmp.Or(cfg.BufferBytes, defaultBufferBytes)
 	cfg.Table.Seed = cfg.Random()
 	cfg.Table.ClockAtZero = clock.tokensAtZero
 	machine := cfg.machine(clock)

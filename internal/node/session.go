@@ -59,8 +59,8 @@ func (s *Session) ID() locks.Session { return s.id }
 // Do runs a batch of commands at one instant, setting their Session. Replies
 // are pushed to the sinks of all sessions concerned before it returns, unless a
 // standby has to acknowledge first; the others' sinks are flushed, its own is
-// left to the caller. While the node is frozen Do waits, a few seconds at the
-// most. A node that is not the active answers each command with Moved.
+// left to the caller. While the node is frozen or too many replies wait, Do waits, a few
+// seconds at the most. A node that is not the active answers each command with Moved.
 func (s *Session) Do(batch []locks.Command) {
 	if len(batch) == 0 {
 		return
@@ -82,9 +82,12 @@ func (s *Session) submit(p parked) {
 		wait = make(chan struct{})
 		n.parked[len(n.parked)-1].done = func() { close(wait) }
 	}
+	room := n.gateFullLocked()
 	s.others = n.unlock(s, s.others)
 	if wait != nil {
 		<-wait
+	} else if p.batch != nil {
+		awaitGate(room)
 	}
 }
 
@@ -109,7 +112,9 @@ func (s *Session) Say() {
 	n := s.node
 	n.lock()
 	n.sayLocked(s)
+	room := n.gateFullLocked()
 	s.others = n.unlock(s, s.others)
+	awaitGate(room)
 }
 
 // Sync returns once the node has pushed every reply whose remaining lease it has already

@@ -56,7 +56,7 @@ func (n *Node) deliverLocked(now locks.Time, fx *locks.Effects) (told bool) {
 		}
 	}
 	if len(fx.Replies) > 0 && n.holdsLocked() {
-		n.gate.queue = append(n.gate.queue, gated{at: n.engine.Barrier(), decided: now, fx: fx})
+		n.gate.add(gated{at: n.engine.Barrier(), decided: now, fx: fx})
 		return false
 	}
 	n.tellAllLocked(fx)

@@ -48,6 +48,9 @@ func (w *Wait) BlockedBy() []string {
 	return owners
 }
 
+// BlockersTruncated reports whether BlockedBy has looked at only some of the holders.
+func (w *Wait) BlockersTruncated() bool { return len(w.blockers) > maxBlockers }
+
 func (w *Wait) distinctBlockers() (claims []*locks.Claim) {
 	seen := map[string]bool{}
 	for _, c := range w.blockers[:min(len(w.blockers), maxBlockers)] {
@@ -78,13 +81,16 @@ const (
 
 // Owner describes the owner that the scan was made for.
 func (g *Graph) Owner(name string) Owner {
-	holds := g.uncontended
+	holds, total := g.uncontended, len(g.uncontended)+g.unlisted
 	t := tracer{waits: make(map[string][]queued, len(g.keys)), onPath: map[string]bool{}}
 	for _, k := range g.keys {
 		k.sort()
 		for _, c := range k.holders {
 			if c.Origin.Owner == name {
-				holds = append(holds, Hold{k.name, len(k.waiters), *c})
+				total++
+				if holds = append(holds, Hold{k.name, len(k.waiters), *c}); len(holds) == 2*MaxListed {
+					holds = oldest(holds)
+				}
 			}
 		}
 		for i, c := range k.waiters {
@@ -93,13 +99,18 @@ func (g *Graph) Owner(name string) Owner {
 			}
 		}
 	}
-	slices.SortFunc(holds, func(a, b Hold) int { return cmp.Compare(a.Token, b.Token) })
 	t.follow(name, 0)
 	return Owner{
-		Holds: holds[:min(len(holds), MaxListed)], HoldsTotal: len(holds) + g.unlisted,
+		Holds: oldest(holds), HoldsTotal: total,
 		Waits: t.waitsOf(name), WaitsTotal: len(t.waits[name]),
 		Chain: t.chain, ChainTruncated: t.truncated,
 	}
+}
+
+// oldest sorts holds and returns the first MaxListed.
+func oldest(holds []Hold) []Hold {
+	slices.SortFunc(holds, func(a, b Hold) int { return cmp.Compare(a.Token, b.Token) })
+	return holds[:min(len(holds), MaxListed)]
 }
 
 // queued is a place in the queue of a key.
@@ -129,14 +140,17 @@ func (t *tracer) waitsOf(owner string) (waits []Wait) {
 
 func (t *tracer) follow(owner string, depth int) {
 	t.onPath[owner] = true
+	t.truncated = t.truncated || len(t.waits[owner]) > MaxListed
 	keys := map[string]bool{} // a pool of workers may wait for one key many times
 	for _, w := range t.waitsOf(owner) {
 		if keys[w.Key] {
 			continue
 		}
 		keys[w.Key] = true
+		t.truncated = t.truncated || w.BlockersTruncated()
 		for _, c := range w.distinctBlockers() {
-			if t.truncated = len(t.chain) == maxChain; t.truncated {
+			if len(t.chain) == maxChain {
+				t.truncated = true
 				return
 			}
 			t.chain = append(t.chain, Link{w, depth, c, t.state(owner, c.Origin.Owner)})

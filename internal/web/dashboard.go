@@ -48,7 +48,7 @@ func (s *Server) dashboard(r chi.Router) {
 	s.signing(r, pages)
 	s.missing = s.authenticatePages(pages)(http.HandlerFunc(pages.Missing))
 	r.Group(func(r chi.Router) {
-		r.Use(s.authenticatePages(pages))
+		r.Use(s.authenticatePages(pages), s.limitViews)
 		pages.Routes(r)
 	})
 }

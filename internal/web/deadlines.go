@@ -1,6 +1,7 @@
 package web
 
 import (
+	"strings"
 	"sync"
 	"time"
 
@@ -11,6 +12,8 @@ import (
 // come back or have lost their place. Where a wait ends in between, the table has
 // forgotten the ticket, and the repeat would begin another wait of the same length.
 type deadlines struct {
+	limit int // on kept. An entry outlives a waiter that is cancelled, so the table does not limit them
+
 	mu   sync.Mutex // guards what follows
 	kept map[place]*deadline
 }
@@ -26,10 +29,14 @@ type deadline struct {
 	forget *time.Timer
 }
 
-// keep keeps p's deadline for that long.
+// keep keeps p's deadline for that long. At the limit it does not, and a repeat starts its wait again.
 func (d *deadlines) keep(p place, at time.Time, long time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if len(d.kept) >= d.limit {
+		return
+	}
+	p.key = strings.Clone(p.key) // it is part of the request
 	if d.kept == nil {
 		d.kept = make(map[place]*deadline)
 	}

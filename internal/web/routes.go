@@ -18,7 +18,7 @@ import (
 // he may not know.
 func (s *Server) routes() http.Handler {
 	r := chi.NewRouter()
-	r.Use(s.observe, timeBody, secureHeaders, s.checkMark, s.checkHost, s.cors, s.checkOrigin)
+	r.Use(s.observe, timeBody, s.countRequest, secureHeaders, s.checkMark, s.checkHost, s.cors, s.checkOrigin)
 	r.NotFound(s.notFound)
 	r.MethodNotAllowed(s.methodNotAllowed(r))
 
@@ -48,7 +48,7 @@ func (s *Server) routes() http.Handler {
 			r.Post("/v1/cancel", handle(params.Cancel, s.cancel))
 		})
 		r.Group(func(r chi.Router) {
-			r.Use(s.needs(auth.Read), s.orLocal)
+			r.Use(s.needs(auth.Read), s.orLocal, s.limitViews)
 			get(r, "/v1/lock", handle(lockSchema, s.lockView))
 			get(r, "/v1/locks", handle(listSchema, s.listing))
 			get(r, "/v1/history", handle(historySchema, s.historyView))

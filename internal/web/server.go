@@ -145,6 +145,7 @@ type Server struct {
 	sockets  *ws.Server
 
 	deadlines deadlines
+	views     chan struct{} // a slot for each view that is being computed
 
 	pipelined line
 	wrongPort []byte // what is answered to who speaks no HTTP
@@ -170,6 +171,8 @@ func New(cfg Config) (*Server, error) {
 		own: map[string]bool{}, forwarding: newForwarding(cfg.PeerTLS, cfg.MaxWait),
 		maxLease: status.MaxLease, grace: status.ReattachGrace,
 		lines:     throttle.Limiter{Limit: 1, Window: time.Second},
+		views:     make(chan struct{}, max(cfg.Node.BufferBytes()/viewBytes, minViews)),
+		deadlines: deadlines{limit: cfg.Node.MaxWaiters()},
 		pipelined: line{turn: make(chan struct{}, 1)},
 	}
 	s.wrongPort = s.wrongPortResponse()

@@ -26,6 +26,16 @@ var (
 	}, deadlocksSchema...)
 )
 
+// nestedBytes limits the text in the nested lists of one response, whose lengths would otherwise multiply.
+const nestedBytes = 2 << 20
+
+func textBytes(list ...string) (sum int) {
+	for _, s := range list {
+		sum += len(s) + len(`"",`)
+	}
+	return sum
+}
+
 type ownerBody struct {
 	Name           string     `json:"name"`
 	Holds          []holdBody `json:"holds"`
@@ -50,7 +60,8 @@ type placeBody struct {
 
 type waitBody struct {
 	placeBody
-	BlockedBy []string `json:"blocked_by"`
+	BlockedBy          []string `json:"blocked_by"`
+	BlockedByTruncated bool     `json:"blocked_by_truncated,omitempty"`
 }
 
 type linkBody struct {
@@ -75,7 +86,14 @@ func (s *Server) ownerView(r *http.Request, in waitsInput) *reply.Response {
 	}
 	body := ownerBody{Name: in.name, HoldsTotal: o.HoldsTotal, WaitsTotal: o.WaitsTotal, ChainTruncated: o.ChainTruncated}
 	body.Holds = mapSlice(o.Holds, func(h *waitgraph.Hold) holdBody { return holdBody{h.Key, h.Waiters, holder(&h.Claim)} })
-	body.Waits = mapSlice(o.Waits, func(w *waitgraph.Wait) waitBody { return waitBody{queued(w), w.BlockedBy()} })
+	room := nestedBytes
+	body.Waits = mapSlice(o.Waits, func(w *waitgraph.Wait) waitBody {
+		owners, truncated := w.BlockedBy(), w.BlockersTruncated()
+		if room -= textBytes(owners...); room < 0 && len(owners) > 1 {
+			owners, truncated = []string{owners[0]}, true
+		}
+		return waitBody{queued(w), owners, truncated}
+	})
 	body.Chain = mapSlice(o.Chain, func(l *waitgraph.Link) linkBody {
 		b := linkBody{Depth: l.Depth, Owner: l.Owner, placeBody: queued(&l.Wait), Blocker: l.Blocker.Origin.Owner, State: l.State}
 		if l.Blocker.Token != 0 {
@@ -96,6 +114,8 @@ type deadlockBody struct {
 	Keys   []string   `json:"keys"`
 	Since  time.Time  `json:"since"`
 	Cycle  []stepBody `json:"cycle"`
+
+	Truncated bool `json:"truncated,omitempty"` // one of the lists is incomplete
 }
 
 type stepBody struct {
@@ -106,9 +126,23 @@ type stepBody struct {
 func (s *Server) deadlocksView(r *http.Request, in waitsInput) *reply.Response {
 	_, epoch := s.node.Standing()
 	found := s.node.FindDeadlocks(caller(r))
-	items := mapSlice(found[:min(len(found), mostListed)], func(d *waitgraph.Deadlock) deadlockBody {
-		cycle := mapSlice(d.Cycle, func(step *waitgraph.Step) stepBody { return stepBody(*step) })
-		return deadlockBody{d.Owners, d.Keys, timestamp(s.node.WallTime(d.Since)), cycle}
-	})
+	items, room := []deadlockBody{}, nestedBytes
+	for _, d := range listed(found) {
+		if room < 0 {
+			break
+		}
+		item := deadlockBody{
+			Owners: listed(d.Owners), Keys: listed(d.Keys), Since: timestamp(s.node.WallTime(d.Since)),
+			Truncated: max(len(d.Owners), len(d.Keys), len(d.Cycle)) > mostListed,
+		}
+		item.Cycle = mapSlice(listed(d.Cycle), func(step *waitgraph.Step) stepBody {
+			room -= textBytes(step.Owner, step.Key)
+			return stepBody(*step)
+		})
+		room -= textBytes(item.Owners...) + textBytes(item.Keys...)
+		items = append(items, item)
+	}
 	return s.confirmed(r, in.local, epoch, reply.OK(deadlocksBody{items, len(found)}, fmt.Sprintf("%d suspected deadlocks", len(found))))
 }
+
+func listed[T any](all []T) []T { return all[:min(len(all), mostListed)] }

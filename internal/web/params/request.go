@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"mime"
 	"net/http"
 	"net/url"
@@ -41,6 +42,14 @@ func (s Schema[T]) Read(w http.ResponseWriter, r *http.Request) (in T, refusal *
 		return in, refusal
 	}
 	return s.Decode(fields)
+}
+
+// Preload reads the body of r into memory, so that a later Read does not wait for the client.
+func Preload(w http.ResponseWriter, r *http.Request) (refusal *reply.Response) {
+	var body bytes.Buffer
+	refusal = readBody(&body, w, r)
+	r.Body = io.NopCloser(&body)
+	return refusal
 }
 
 // appendRequest appends the fields of the query and of the body.

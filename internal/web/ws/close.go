@@ -63,6 +63,10 @@ func (c *socket) abort() {
 	c.net.raw().Close()
 }
 
+// evict fails the reader and the writer because the node's buffers are full. Waiting to send
+// a close frame would keep the memory.
+func (c *socket) evict() { c.net.raw().SetDeadline(time.Unix(1, 0)) }
+
 // violation closes the connection for a protocol error, after the responses to earlier requests.
 func (c *socket) violation(text string) {
 	c.endSession()

@@ -36,14 +36,16 @@ type output struct {
 	spare   []item // empty, to be reused
 	bytes   int    // of both lists, without late items
 	late    int    // late items in both lists
+	total   int    // bytes of both lists
 }
 
 // count adds an item to the totals (sign 1) or removes it (sign -1).
 func (o *output) count(i *item, sign int) {
-	if i.late {
+	size := sign * (len(i.text) + len(i.result.Key) + itemOverhead)
+	if o.total += size; i.late {
 		o.late += sign
 	} else {
-		o.bytes += sign * (len(i.text) + len(i.result.Key) + itemOverhead)
+		o.bytes += size
 	}
 }
 
@@ -69,6 +71,7 @@ func (c *socket) Push(r *locks.Reply) {
 		if r.Op == locks.OpAcquire {
 			i.late = c.pending[r.Ref].queued
 			delete(c.pending, r.Ref)
+			c.pending = node.Compact(c.pending, &c.peak)
 		}
 		c.enqueueLocked(i)
 	}
@@ -105,6 +108,7 @@ func (c *socket) enqueueLocked(i item) {
 	if c.out.count(&i, 1); c.out.bytes > c.srv.cfg.OutputLimit {
 		c.closeLocked(tooSlow)
 	}
+	c.unread.Set(c.out.total)
 }
 
 // laggingLocked reports whether to drop advisory pushes, which must not get a slow client disconnected.
@@ -149,6 +153,7 @@ func (c *socket) writeQueued() bool {
 				o.count(&items[i], -1)
 			}
 			o.writing = o.writing[len(items):]
+			c.unread.Set(o.total)
 			signal(c.written)
 		}
 		if o.writing = nil; len(taken) <= maxBatch {

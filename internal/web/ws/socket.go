@@ -45,6 +45,9 @@ type socket struct {
 	wake    chan struct{} // one slot: the writer has work
 	written chan struct{} // one slot: the writer has made progress
 
+	// What counts towards the node's buffer limit.
+	unread, incoming, events *node.Buffer
+
 	// Owned by the reader.
 	owner        string
 	greeted      bool          // a message has arrived, so it is too late for a hello
@@ -61,6 +64,7 @@ type socket struct {
 	mu      sync.Mutex // guards what follows
 	aborter *time.Timer
 	pending map[uint64]waiter // acquires without a result, by id
+	peak    int               // of pending: see node.Compact
 	cancels []uint64          // ids of cancels, in the order of the table's replies
 	out     output
 }
@@ -74,6 +78,8 @@ func newSocket(s *Server, client Client) *socket {
 	c := &socket{srv: s, node: s.cfg.Node, client: client, pending: map[uint64]waiter{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.wake, c.written = make(chan struct{}, 1), make(chan struct{}, 1)
+	buffer := func() *node.Buffer { return c.node.NewBuffer(client.Remote, c.evict) }
+	c.unread, c.incoming, c.events = buffer(), buffer(), buffer()
 	c.net.beforeRead = c.runBatch
 	c.who.Store(client.Caller)
 	return c
@@ -111,11 +117,12 @@ func (c *socket) serve() {
 // read replaces text with the next message.
 func (c *socket) read(text *bytes.Buffer) (websocket.MessageType, error) {
 	if text.Reset(); text.Cap() > keptReadBytes {
-		*text = bytes.Buffer{}
+		*text, c.fields = bytes.Buffer{}, nil // the fields refer to a copy of the message
 	}
+	c.incoming.Set(0)
 	kind, r, err := c.ws.Reader(context.Background())
 	if err == nil {
-		_, err = text.ReadFrom(r)
+		_, err = text.ReadFrom(c.incoming.Reader(r, 0))
 	}
 	return kind, err
 }
@@ -148,6 +155,9 @@ func (c *socket) finish(children *sync.WaitGroup) {
 	c.endSession()
 	c.stopWatch()
 	children.Wait()
+	c.unread.Close()
+	c.incoming.Close()
+	c.events.Close()
 	c.mu.Lock()
 	c.aborter.Stop()
 	unsent := slices.Concat(c.out.writing, c.out.queued)

@@ -8,6 +8,7 @@ import (
 
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
+	"holdfast/internal/node"
 	"holdfast/internal/node/feed"
 	"holdfast/internal/web/params"
 	"holdfast/internal/web/reply"
@@ -45,6 +46,7 @@ func (c *socket) watch(m message) *reply.Response {
 	if in.types == nil || len(filter.Types) > 0 {
 		var err error
 		if w.sub, err = c.node.Feed().Subscribe(filter); err != nil {
+			c.node.NoteLimit(node.LimitPrefixes, c.client.Remote)
 			return reply.FailWith(reply.Limit, err.Error(), reply.Facts{Limit: "prefixes"})
 		}
 	}
@@ -89,7 +91,9 @@ func (w *watch) run(ctx context.Context, c *socket) {
 	due := time.Now().Add(time.Second)
 	for ctx.Err() == nil {
 		b := w.next(ctx, due)
+		c.events.Set(cap(b.Notices) * itemOverhead)
 		sent := w.send(ctx, c, &b)
+		c.events.Set(0)
 		if now := time.Now(); sent && w.stats && !now.Before(due) && ctx.Err() == nil {
 			sent = c.writeNow(c.srv.stats.get(c.node))
 			due = now.Add(time.Second)

@@ -99,6 +99,10 @@ type Config struct {
 
 	OutputLimit size `split_words:"true" default:"1MiB" range:"64KiB..1GiB" desc:"Unread response data after which a client is disconnected"`
 
+	// Above it, the clients that have had more than 16KiB buffered for longest are disconnected. It also allows one concurrent
+	// view or dashboard page per 16MiB, and at least four.
+	MaxBufferBytes size `split_words:"true" default:"512MiB" range:"64KiB..1TiB" desc:"Memory limit for unread responses and large requests of all clients together"`
+
 	// Three unanswered probes close the connection and end its waits.
 	Keepalive duration `split_words:"true" default:"15s" range:"1s..1h" desc:"TCP keepalive idle time and probe interval"`
 

@@ -62,6 +62,7 @@ var good = map[string][2]string{
 	"HOLDFAST_MAX_KEY_BYTES":               {"65536", "64KiB"},
 	"HOLDFAST_MAX_HOLDERS":                 {"12", "12"},
 	"HOLDFAST_MAX_OWNER_BYTES":             {"2048", "2KiB"},
+	"HOLDFAST_MAX_BUFFER_BYTES":            {"1048576", "1MiB"},
 	"HOLDFAST_MAX_WAITERS":                 {"1", "1"},
 	"HOLDFAST_MAX_WAITERS_PER_KEY":         {"1000000000", "1000000000"},
 	"HOLDFAST_MAX_CONNECTIONS":             {"7", "7"},
@@ -236,7 +237,7 @@ var (
 	spans          = append(slices.Clone(positiveSpans), "REATTACH_GRACE", "DRAIN_DELAY", "TAKEBACK_DELAY")
 	positiveCounts = []string{"MAX_KEYS", "MAX_HOLDERS", "MAX_WAITERS", "MAX_WAITERS_PER_KEY", "MAX_CONNECTIONS", "MAX_PENDING"}
 	counts         = append(slices.Clone(positiveCounts), "MAX_CONNECTIONS_PER_ADDRESS", "MAX_REQUESTS_PER_ADDRESS", "WS_MESSAGE_RATE")
-	sizes          = []string{"MAX_KEY_BYTES", "MAX_OWNER_BYTES", "OUTPUT_LIMIT"}
+	sizes          = []string{"MAX_KEY_BYTES", "MAX_OWNER_BYTES", "MAX_BUFFER_BYTES", "OUTPUT_LIMIT"}
 	listens        = []string{"NATIVE_ADDR", "HTTP_ADDR"}
 	urls           = []string{"ADVERTISE_HTTP", "TRUSTED_ORIGINS"}
 )

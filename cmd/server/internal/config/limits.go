@@ -16,7 +16,7 @@ const spareDescriptors = 128
 // an accept that fails for want of a descriptor.
 func (c *Config) Connections() int {
 	wanted, each := int(c.MaxConnections), 1
-	if c.HTTPStandby == "forward" && len(c.Peers) > 0 {
+	if c.forwards() {
 		each = 3 // the client's, the one on which the active is asked, and one to see whether the client is still there
 	}
 	var limit syscall.Rlimit
@@ -25,6 +25,8 @@ func (c *Config) Connections() int {
 	}
 	return bounded(wanted, each, limit.Cur)
 }
+
+func (c *Config) forwards() bool { return c.HTTPStandby == "forward" && len(c.Peers) > 0 }
 
 func bounded(wanted, each int, descriptors uint64) int {
 	if descriptors <= spareDescriptors {
@@ -44,14 +46,19 @@ func (s *Settings) fitMemory(memory int64) {
 	if s.Raft() { // its log and checkpoints are in memory too
 		budget = max(memory-base-raftLog, memory/4) / 2
 	}
+	connection := int64(96 << 10)
+	if s.forwards() { // a forwarded request has a second one, to the active node
+		connection *= 2
+	}
 	for name, limit := range map[string]int64{
-		"HOLDFAST_MAX_KEYS":        budget / 640,
-		"HOLDFAST_MAX_KEY_BYTES":   budget / 10 &^ (1<<10 - 1),
-		"HOLDFAST_MAX_HOLDERS":     budget / 640,
-		"HOLDFAST_MAX_OWNER_BYTES": budget / 5 &^ (1<<10 - 1),
-		"HOLDFAST_HISTORY_BYTES":   memory / 32 &^ (1<<20 - 1),
-		"HOLDFAST_MAX_WAITERS":     budget / (4 << 10),
-		"HOLDFAST_MAX_CONNECTIONS": memory / (96 << 10),
+		"HOLDFAST_MAX_KEYS":         budget / 640,
+		"HOLDFAST_MAX_KEY_BYTES":    budget / 10 &^ (1<<10 - 1),
+		"HOLDFAST_MAX_HOLDERS":      budget / 640,
+		"HOLDFAST_MAX_OWNER_BYTES":  budget / 5 &^ (1<<10 - 1),
+		"HOLDFAST_MAX_BUFFER_BYTES": budget / 10 &^ (1<<10 - 1),
+		"HOLDFAST_HISTORY_BYTES":    memory / 32 &^ (1<<20 - 1),
+		"HOLDFAST_MAX_WAITERS":      budget / (4 << 10),
+		"HOLDFAST_MAX_CONNECTIONS":  memory / connection,
 	} {
 		if one := s.named(name); !s.Given(name) && limit < one.value.Int() {
 			one.value.SetInt(limit)

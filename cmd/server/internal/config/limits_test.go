@@ -24,11 +24,15 @@ func TestConnectionLimit(t *testing.T) {
 
 func TestDefaultsFitTheMemoryLimit(t *testing.T) {
 	testenv.Set(t, "HOLDFAST_MAX_WAITERS=1000000")
-	if s := Load(Sources{Memory: 1 << 30}); s.MaxKeys/100_000 != 16 || s.MaxWaiters != 1_000_000 || s.MaxHolders != s.MaxKeys || len(s.Lowered) != 5 {
+	if s := Load(Sources{Memory: 1 << 30}); s.MaxKeys/100_000 != 16 || s.MaxWaiters != 1_000_000 || s.MaxHolders != s.MaxKeys || len(s.Lowered) != 6 {
 		t.Errorf("1 GiB: %d waiters, lowered %q", s.MaxWaiters, s.Lowered)
 	}
 	if s := Load(Sources{Memory: 1 << 40}); len(s.Lowered) > 0 || s.MaxKeys != 10_000_000 {
 		t.Errorf("1 TiB: %d keys, lowered %q", s.MaxKeys, s.Lowered)
+	}
+	testenv.Set(t, "HOLDFAST_HTTP_STANDBY=forward", "HOLDFAST_PEERS=a=http://a:1,b=http://b:1")
+	if s := Load(Sources{Memory: 1 << 30}); s.MaxConnections != 5461 {
+		t.Errorf("1 GiB with forwarding: %d connections", s.MaxConnections)
 	}
 	testenv.Set(t, "HOLDFAST_CLUSTER_MODE=raft")
 	if s := Load(Sources{Memory: 1 << 30}); s.MaxKeys/100_000 != 7 {

@@ -1,0 +1,231 @@
+package web
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/internal/locks"
+	"holdfast/internal/node"
+	"holdfast/internal/waitgraph"
+	"holdfast/internal/web/ui"
+)
+
+func getRequest(target string) string {
+	return "GET " + target + " HTTP/1.1\r\nHost: localhost\r\n\r\n"
+}
+
+type discard struct{}
+
+func (discard) Push(*locks.Reply) {}
+func (discard) Flush()            {}
+
+// claimer returns a function that holds or waits for a key until the test ends.
+func (p *port) claimer() func(owner, key string, flags locks.Flags) {
+	s := p.server.node.Open(locks.Origin{}, discard{})
+	p.t.Cleanup(s.Close)
+	return func(owner, key string, flags locks.Flags) {
+		s.Do([]locks.Command{{Op: locks.OpAcquire, Key: []byte(key), Flags: flags, Lease: time.Hour, Origin: &locks.Origin{Owner: owner}}})
+	}
+}
+
+// view decodes the response to a GET and returns its size.
+func (p *port) view(target string, into any) int {
+	c := p.dial(getRequest(target))
+	defer c.Close()
+	body := strings.TrimPrefix(c.answer(), "200 ")
+	if err := json.Unmarshal([]byte(body), into); err != nil {
+		p.t.Fatalf("%v: %.200s", err, body)
+	}
+	return len(body)
+}
+
+func TestRequestsCountTowardsTheBufferLimit(t *testing.T) {
+	waiter := strings.TrimSuffix(post("/v1/acquire?key=k"), "\r\n")
+	for name, c := range map[string]struct {
+		request string
+		evicted bool
+	}{
+		"unread view":     {getRequest("/v1/locks"), true},
+		"unread page":     {getRequest("/ui/locks"), true},
+		"incomplete body": {fmt.Sprintf(withBody, 60_000, strings.Repeat(" ", 50_000)), true},
+		"large header":    {waiter + strings.Repeat("A: b\r\n", 1000) + "\r\n", true},
+		"usual waiter":    {waiter + "\r\n", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var closed atomic.Bool
+				p := newPort(t, Config{
+					UI:    ui.Config{Mode: ui.ReadOnly},
+					Admit: func(net.Addr) (func(), node.Limit) { return func() { closed.Store(true) }, 0 },
+				})
+				p.server.http.Handler = p.server.Handler() // the contract does not describe the dashboard
+				defer p.shutdown()
+				claim := p.claimer()
+				claim("", "k", 0)
+				for i := range 100 {
+					claim("", fmt.Sprintf("%01000d", i), 0)
+				}
+				defer p.dial(c.request).Close()
+				synctest.Wait()
+				p.server.node.NewBuffer("", func() {}).Set(int(p.server.node.BufferBytes()))
+				time.Sleep(time.Second)
+				if closed.Load() != c.evicted {
+					t.Errorf("closed: %v", closed.Load())
+				}
+			})
+		})
+	}
+}
+
+func TestConcurrentViewsAreLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPort(t, Config{UI: ui.Config{Mode: ui.ReadOnly}})
+		p.server.http.Handler = p.server.Handler() // the contract does not describe the dashboard
+		defer p.shutdown()
+		ask := func(request, want string) {
+			t.Helper()
+			c := p.dial(request)
+			defer c.Close()
+			p.wantAnswer(c, want)
+		}
+		slots := cap(p.server.views)
+		for range slots { // slow clients take no slot
+			defer p.dial(getRequest("/v1/locks")).Close()
+			defer p.dial("GET /v1/locks HTTP/1.1\r\nHost: localhost\r\nContent-Length: 5\r\n\r\n").Close()
+		}
+		synctest.Wait()
+		ask(getRequest("/v1/locks"), "200 ")
+
+		finish := make(chan struct{})
+		slow := p.server.limitViews(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-finish }))
+		for range slots {
+			go slow.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "/", nil))
+		}
+		synctest.Wait()
+		ask(getRequest("/v1/locks"), `"limit":"views","setting":"HOLDFAST_MAX_BUFFER_BYTES"`)
+		ask(getRequest("/ui/locks"), "429 ")
+		ask(getRequest("/v1/node"), "200 ")
+		ask(post("/v1/acquire?key=k"), "granted")
+		if n := p.server.node.Figures().Edges.Limited[node.LimitViews]; n != 2 {
+			t.Errorf("%d refusals are counted", n)
+		}
+		time.AfterFunc(viewTimeout/2, func() { close(finish) })
+		ask(getRequest("/v1/locks"), "200 ")
+	})
+}
+
+func TestBlockersAreLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPort(t, Config{})
+		defer p.shutdown()
+		claim := p.claimer()
+		for i := range 100 {
+			claim(fmt.Sprintf("%0255d", i), "k", locks.Shared)
+		}
+		for range 200 {
+			claim("writer", "k", 0)
+		}
+		var got struct {
+			Waits []struct {
+				BlockedBy []string `json:"blocked_by"`
+				Truncated bool     `json:"blocked_by_truncated"`
+			}
+		}
+		size := p.view("/v1/owner?name=writer", &got)
+		if first, last := got.Waits[0], got.Waits[199]; size > nestedBytes*5/4 ||
+			len(first.BlockedBy) != 100 || first.Truncated || len(last.BlockedBy) != 1 || !last.Truncated {
+			t.Errorf("%d bytes; the first wait has %d blockers (%v), the last %d (%v)", size, len(first.BlockedBy), first.Truncated, len(last.BlockedBy), last.Truncated)
+		}
+
+		for i := range mostHolders + 1 {
+			claim(fmt.Sprint(i), "crowd", locks.Shared)
+		}
+		claim("other", "crowd", 0)
+		if p.view("/v1/owner?name=other", &got); len(got.Waits[0].BlockedBy) != 100 || !got.Waits[0].Truncated {
+			t.Errorf("behind a crowd: %+v", got)
+		}
+		var lock struct {
+			Holders []struct{}
+			Total   int `json:"holders_total"`
+		}
+		if p.view("/v1/lock?key=crowd", &lock); len(lock.Holders) != mostHolders || lock.Total != mostHolders+1 {
+			t.Errorf("%d of %d holders", len(lock.Holders), lock.Total)
+		}
+	})
+}
+
+func TestDeadlockListsAreLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPort(t, Config{})
+		defer p.shutdown()
+		claim := p.claimer()
+		const rings, length = 3, mostListed + 1
+		for step := range 2 { // each owner holds its own key, then waits for the next of its ring
+			for i := range rings * length {
+				claim(fmt.Sprint(i), fmt.Sprintf("%01000d", i/length*length+(i+step)%length), 0)
+			}
+		}
+		time.Sleep(waitgraph.MinAge)
+		var got deadlocksBody
+		p.view("/v1/deadlocks", &got)
+		if got.Total != rings || len(got.Items) != 2 {
+			t.Fatalf("%d of %d deadlocks", len(got.Items), got.Total)
+		}
+		if d := got.Items[0]; len(d.Owners) != mostListed || len(d.Keys) != mostListed || len(d.Cycle) != mostListed || !d.Truncated {
+			t.Errorf("%d owners, %d keys, %d steps, truncated: %v", len(d.Owners), len(d.Keys), len(d.Cycle), d.Truncated)
+		}
+	})
+}
+
+func TestKeptDeadlinesAreLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPortOf(t, Config{}, func(c *locks.Config) { c.MaxWaiters = 3 })
+		defer p.shutdown()
+		p.claimer()("", "k", 0)
+		for i := range 10 {
+			c := p.dial(post(fmt.Sprintf("/v1/acquire?key=k&wait=0.01&poll=0&ticket=%032d", i+1)))
+			p.wantAnswer(c, "202 ")
+			c.Close()
+			time.Sleep(20 * time.Millisecond)
+		}
+		p.server.deadlines.mu.Lock()
+		defer p.server.deadlines.mu.Unlock()
+		if n := len(p.server.deadlines.kept); n != 3 {
+			t.Errorf("%d deadlines are kept", n)
+		}
+	})
+}
+
+// A forwarded request goes on without its client. It must still count as a connection, or there could be any number.
+func TestForwardedRequestKeepsItsConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var open atomic.Int32
+		p := newPair(t, Config{Admit: func(net.Addr) (func(), node.Limit) {
+			open.Add(1)
+			return func() { open.Add(-1) }, 0
+		}}, Config{})
+		defer p.shutdown()
+		active := p.active.server.http.Handler
+		p.active.server.http.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			time.Sleep(time.Second)
+			active.ServeHTTP(w, r)
+		})
+		p.dial(post("/v1/release?key=k&token=8")).Close()
+		synctest.Wait()
+		if n := open.Load(); n != 1 {
+			t.Errorf("%d connections count while the request is in flight", n)
+		}
+		time.Sleep(2 * time.Second)
+		if n := open.Load(); n != 0 {
+			t.Errorf("%d connections count afterwards", n)
+		}
+	})
+}
