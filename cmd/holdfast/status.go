@@ -149,6 +149,10 @@ func (s *clusterStatus) judge(survey *httpapi.Survey) {
 			}
 			found("%s %s %s", shown(n.Name), link, shown(at.View.Trouble))
 		}
+		if by := s.retiredBy(survey, n.Name); len(by) > 0 {
+			found("%s uses a cluster secret that is retired on %s: give it the current secret, or switch over to another node and stop it",
+				shown(n.Name), strings.Join(by, " and "))
+		}
 		switch name := shown(n.Name); {
 		case n.Refused != "":
 			found("%s and %s refuse each other: %s", shown(survey.Best.Name), name, shown(n.Refused))
@@ -164,6 +168,18 @@ func (s *clusterStatus) judge(survey *httpapi.Survey) {
 	for _, err := range survey.Failures {
 		found("%v", err)
 	}
+}
+
+// retiredBy lists the nodes that keep a link to the named one although they no longer
+// accept its secret. That node's own view shows nothing wrong.
+func (s *clusterStatus) retiredBy(survey *httpapi.Survey, name string) (by []string) {
+	for _, n := range s.Nodes {
+		at := survey.Of(n.Name)
+		if at != nil && slices.ContainsFunc(at.View.Nodes, func(m httpapi.Member) bool { return m.Name == name && m.RetiredSecret }) {
+			by = append(by, shown(n.Name))
+		}
+	}
+	return by
 }
 
 func (a *app) writeStatus(s *clusterStatus) error {

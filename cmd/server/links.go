@@ -28,8 +28,8 @@ func (d *daemon) buildLinks() (err error) {
 // clusterSecrets are those that count now: SIGHUP may change them.
 func (d *daemon) clusterSecrets() []string { return *d.secrets.Load() }
 
-// replaceSecrets makes those the cluster secrets that count, and says whether they differ from the ones before. Links
-// that stand, stay.
+// replaceSecrets sets the cluster secrets and reports whether they changed. The transport notices by itself, and
+// replaces the links that were authenticated with a removed secret.
 func (d *daemon) replaceSecrets(fresh []string) (changed bool) {
 	old := d.secrets.Swap(&fresh)
 	return old != nil && !slices.Equal(*old, fresh)

@@ -70,6 +70,8 @@ type Member struct {
 	Since   time.Time     // of the role; of another node, when this one heard of it; if not Alive, of the last contact; zero = not known
 	Reason  string        // of the last change of role
 	Refused string        // why it and this node refuse each other; "" = they do not
+
+	RetiredSecret bool // its link was authenticated with a secret that this node no longer accepts
 }
 
 // Members lists the cluster by rank, this node included.
@@ -100,7 +102,7 @@ func (n *Node) memberLocked(p replica.PeerStatus, own replica.Position) Member {
 	m := Member{
 		Rank: int(p.Rank), Name: n.nameLocked(p.Rank), Alive: p.Alive, Role: roleOf(p.Role), Version: info.software,
 		Native: info.native, HTTP: info.http, Epoch: locks.Token(p.Position.Epoch), Seq: uint64(p.Position.Seq),
-		Synced: p.Synced, Lag: p.Lag, Skew: n.clocks.skew[p.Rank], Refused: p.Refused,
+		Synced: p.Synced, Lag: p.Lag, Skew: n.clocks.skew[p.Rank], Refused: p.Refused, RetiredSecret: p.RetiredSecret,
 	}
 	if p.Role != 0 {
 		m.Since = n.clock.wall(locks.Time(p.Since))

@@ -137,7 +137,7 @@ func (n *Node) feedRoleLocked(a replica.RoleChanged) {
 
 // factTypes are the types of the machine's facts; the others are feed.Cluster.
 var factTypes = map[replica.Fact]feed.Type{
-	replica.FactPeerUp: feed.Peer, replica.FactPeerDown: feed.Peer, replica.FactRefused: feed.Peer,
+	replica.FactPeerUp: feed.Peer, replica.FactPeerDown: feed.Peer, replica.FactRefused: feed.Peer, replica.FactRetiredSecret: feed.Peer,
 	replica.FactHandoff: feed.Handoff, replica.FactHandoffEnded: feed.Handoff, replica.FactPrepareEnded: feed.Handoff,
 	replica.FactTakeBack: feed.Handoff, replica.FactTwoActives: feed.TwoActives, replica.FactOtherActive: feed.TwoActives,
 	replica.FactOffer: feed.Merge, replica.FactOfferTaken: feed.Merge, replica.FactOfferEnded: feed.Merge,

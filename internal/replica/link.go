@@ -22,6 +22,8 @@ type peer struct {
 	since   Time // of the link
 	doubled bool // a second link was turned away for it
 
+	retiredLink LinkID // the link that RetiredLinks named last; 0 = none
+
 	heard     Time // when it last echoed a nonce of this link
 	everHeard bool
 	dead      bool // known to be gone, whatever heard says

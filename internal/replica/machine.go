@@ -127,6 +127,8 @@ func (m *Machine) take(in Input) bool {
 		m.linkDown(in.Link)
 	case DialFailed:
 		m.dialFailed(in)
+	case RetiredLinks:
+		m.linksRetired(in)
 	case Received:
 		return m.received(in)
 	case Pull:
@@ -256,6 +258,8 @@ type PeerStatus struct {
 	Synced   bool          // follows the active without a gap
 	Lag      time.Duration // this node is active: since when the peer has not had all that it has; 0 = it has
 	Refused  string        // why links to it are refused, by either side; "" = they are not
+
+	RetiredSecret bool // its link was authenticated with a secret that this node no longer accepts
 }
 
 // Status describes the machine as of its last step.
@@ -271,6 +275,7 @@ func (m *Machine) Status() Status {
 
 func (m *Machine) peerStatus(r Rank, p *peer) PeerStatus {
 	s := PeerStatus{Rank: r, Alive: m.alive(r), Role: p.said.Role, Since: p.roleAt, Position: p.said.Position, Synced: p.said.Synced || p.said.Role == Active}
+	s.RetiredSecret = p.usesRetiredSecret()
 	if !s.Alive {
 		s.Since = p.heard
 	}

@@ -108,6 +108,7 @@ const (
 	FactTakeBack                      // asks the active to hand over
 	FactMembership                    // Raft: a member was added, promoted or removed: Text
 	FactNotReplicated                 // Raft: Peer leads and sends this node nothing
+	FactRetiredSecret                 // Peer could not be authenticated again after its secret was retired
 	numFacts
 )
 
@@ -118,6 +119,7 @@ var factNames = [numFacts]string{
 	FactTwoActives: "two actives", FactOtherActive: "another active beyond reach", FactOffer: "offer begins",
 	FactOfferTaken: "offer taken", FactOfferEnded: "offer ended", FactBarred: "barred", FactApart: "another cluster", FactGateAlone: "acknowledging alone",
 	FactTakeBack: "asks to take over", FactMembership: "membership", FactNotReplicated: "not replicated",
+	FactRetiredSecret: "retired secret",
 }
 
 func (f Fact) String() string {

@@ -34,6 +34,8 @@ type memberBody struct {
 	Since     *time.Time    `json:"since"` // null where it is not known
 	Reason    string        `json:"reason"`
 	Refused   *string       `json:"refused"` // null where it and this node accept each other
+
+	RetiredSecret bool `json:"retired_secret,omitempty"`
 }
 
 func (s *Server) clusterView(*http.Request, struct{}) *reply.Response {
@@ -58,6 +60,7 @@ func (s *Server) memberOf(m *node.Member) memberBody {
 	b := memberBody{
 		Rank: m.Rank, Name: m.Name, Self: m.Self, Alive: m.Alive, Addresses: s.addressesOf(m.Native, m.HTTP),
 		Epoch: m.Epoch, Seq: m.Seq, Synced: m.Synced, Behind: m.Behind, Lag: reply.Seconds(m.Lag), Reason: m.Reason,
+		RetiredSecret: m.RetiredSecret,
 	}
 	if m.Role != 0 && m.Alive { // what a node was when it was last heard is not what it is
 		role := m.Role.String()

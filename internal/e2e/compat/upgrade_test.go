@@ -113,16 +113,23 @@ const (
 	raftMode = "HOLDFAST_CLUSTER_MODE=raft"
 )
 
-// startCluster starts three nodes and waits until the first is active.
-func startCluster(t *testing.T, v version, setting string) (nodes []*node) {
+// newCluster configures three nodes without starting them.
+func newCluster(t *testing.T, env ...string) (nodes []*node) {
 	var peers []string
 	for _, name := range []string{"n1", "n2", "n3"} {
-		n := newNode(t, "HOLDFAST_NODE="+name, setting, "HOLDFAST_CLUSTER_SECRET=a-secret-for-tests",
-			"HOLDFAST_TAKEBACK_DELAY=100ms", "HOLDFAST_SUSPICION=5s")
+		n := newNode(t, append([]string{"HOLDFAST_NODE=" + name, "HOLDFAST_TAKEBACK_DELAY=100ms"}, env...)...)
 		nodes, peers = append(nodes, n), append(peers, name+"=http://"+n.http)
 	}
 	for _, n := range nodes {
 		n.env = append(n.env, "HOLDFAST_PEERS="+strings.Join(peers, ","))
+	}
+	return nodes
+}
+
+// startCluster starts three nodes and waits until the first is active.
+func startCluster(t *testing.T, v version, setting string) []*node {
+	nodes := newCluster(t, setting, "HOLDFAST_CLUSTER_SECRET=a-secret-for-tests", "HOLDFAST_SUSPICION=5s")
+	for _, n := range nodes {
 		n.start(v)
 	}
 	awaitSync(nodes)

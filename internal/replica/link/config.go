@@ -26,8 +26,8 @@ type Config struct {
 	Peers []Peer
 
 	// Secrets returns the cluster secrets: the first is proved with, all are
-	// accepted; with none nobody is. It is called in each handshake, by several
-	// goroutines at once, and must not block. Required.
+	// accepted; with none nobody is. It is called in each handshake and periodically,
+	// by several goroutines at once, and must not block. Required.
 	Secrets func() []string
 
 	// TLS returns what https peers are dialled with, for each dial anew, so that

@@ -29,6 +29,9 @@ type conn struct {
 	raw     net.Conn // the socket below TLS and all wrappers: closing it blocks on nothing
 	timeout time.Duration
 	since   time.Time
+	secret  string // that the peer proved in the handshake
+
+	retiredAt time.Time // since when secret is not accepted; zero = it is. Guarded by Transport.mu.
 
 	out  outbox
 	gone atomic.Bool   // the owner does not know of it any more

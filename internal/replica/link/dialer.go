@@ -31,7 +31,7 @@ const (
 	missing = 5 * time.Second
 )
 
-// dialer dials one peer whenever no link to it stands.
+// dialer dials one peer whenever there is no link to it, or only a retired one.
 type dialer struct {
 	// Static after construction.
 	t    *Transport
@@ -40,8 +40,10 @@ type dialer struct {
 	addr address
 
 	now   chan struct{} // one slot: dial, whatever the backoff says
-	gone  chan struct{} // one slot: a link to the peer went
+	gone  chan struct{} // one slot: a link to the peer was closed or retired
 	tries atomic.Int32  // since a link was steady
+
+	rejected atomic.Bool // the last dial ended in a refusal, by either side
 
 	// Owned by run.
 	due   time.Time // the next dial, if none is asked for before
@@ -98,6 +100,8 @@ func sleep(ctx context.Context, t time.Duration, early <-chan struct{}) bool {
 // once dials, and sets off the link or tells of the failure, which it returns.
 func (d *dialer) once(ctx context.Context) error {
 	c, err := d.dial(ctx)
+	no, rejected := errors.AsType[*refusal](err)
+	d.rejected.Store(rejected)
 	switch {
 	case err == nil:
 		go func() {
@@ -106,9 +110,12 @@ func (d *dialer) once(ctx context.Context) error {
 		}()
 	case ctx.Err() == nil:
 		d.t.report(lineDial, d.rank, d.name, d.addr.dial, err)
+		if _, retired := d.t.linksTo(d.rank); retired {
+			break // the peer is still connected: watchSecrets reports it
+		}
 		d.miss(err)
 		in := replica.DialFailed{Peer: d.rank, Refused: errors.Is(err, syscall.ECONNREFUSED)}
-		if no, ok := errors.AsType[*refusal](err); ok { // by either side: the peer may be running
+		if rejected { // by either side: the peer may be running
 			in.Rejected = no.text
 		}
 		d.t.step(in)

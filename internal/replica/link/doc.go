@@ -42,6 +42,13 @@
 // the secret is being changed: [old] → [old, new] → [new, old] → [new], each
 // step node by node.
 //
+// A link is retired when this node no longer accepts the secret that the peer proved.
+// The dialer then dials as if there were no link, and the machines on both sides
+// replace the old link with the new one, by their usual rule for two links to one peer.
+// That needs nothing from the peer but the handshake, so it works with every version.
+// If the link is not replaced in time, the machine decides whether to close it
+// (replica.RetiredLinks).
+//
 // A node that meets itself, or one of its own name, is let in: the machine
 // tells the two apart by their incarnations.
 //

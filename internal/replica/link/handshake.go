@@ -41,16 +41,18 @@ func (t *Transport) newConn(ws *websocket.Conn, wire *gather, raw net.Conn, name
 	}
 }
 
-// readProof reads the other side's second proof and judges it.
+// readProof verifies the peer's second proof and records which secret it used.
 func (c *conn) readProof(secrets []string, label string, parts ...[]byte) error {
 	c.ws.SetReadLimit(macBytes)
 	kind, mac, err := c.ws.Read(context.Background())
 	if err != nil {
 		return fmt.Errorf("read the second proof: %w", explain(err))
 	}
-	if kind != websocket.MessageBinary || !fits(secrets, mac, label, parts...) {
+	i := matchSecret(secrets, mac, label, parts...)
+	if kind != websocket.MessageBinary || i < 0 {
 		return errProof
 	}
+	c.secret = secrets[i]
 	return nil
 }
 

@@ -413,7 +413,7 @@ func (n *network) visit(t *testing.T, addr, from, to string) *guest {
 	t.Helper()
 	g := n.greet(t, addr, from, to)
 	g.write(websocket.MessageBinary, prove(secret, diallerLabel, g.q.raw, g.a.raw))
-	if mac := g.read(); !fits([]string{secret}, mac, acceptorLabel, g.q.raw, g.a.raw) {
+	if mac := g.read(); matchSecret([]string{secret}, mac, acceptorLabel, g.q.raw, g.a.raw) < 0 {
 		t.Fatalf("the acceptor's proof is %x", mac)
 	}
 	return g

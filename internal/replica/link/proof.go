@@ -66,7 +66,7 @@ func decodeRequest(b []byte) (request, error) {
 // fits says whether the request was made with one of the secrets.
 func (q *request) fits(secrets []string) bool {
 	n := len(q.raw) - macBytes
-	return fits(secrets, q.raw[n:], requestLabel, q.raw[:n])
+	return matchSecret(secrets, q.raw[n:], requestLabel, q.raw[:n]) >= 0
 }
 
 // answer is the acceptor's word before the second proofs: nothing vouches for it until they came.
@@ -153,14 +153,14 @@ func prove(secret, label string, parts ...[]byte) []byte {
 	return h.Sum(nil)
 }
 
-// fits says whether mac is that of parts under any of the secrets. It takes the
-// same time whichever it is, and for any wrong mac.
-func fits(secrets []string, mac []byte, label string, parts ...[]byte) bool {
-	ok := 0
-	for _, s := range secrets {
-		ok |= subtle.ConstantTimeCompare(mac, prove(s, label, parts...))
+// matchSecret returns the index of the secret under which mac is that of parts, or -1.
+// It runs in constant time.
+func matchSecret(secrets []string, mac []byte, label string, parts ...[]byte) int {
+	match := -1
+	for i, s := range secrets {
+		match = subtle.ConstantTimeSelect(subtle.ConstantTimeCompare(mac, prove(s, label, parts...)), i, match)
 	}
-	return ok == 1
+	return match
 }
 
 var encoding = base64.RawURLEncoding.Strict()

@@ -27,9 +27,9 @@ const (
 
 // Owner is whom the transport tells: the node, around its machine.
 type Owner interface {
-	// Step takes in one of replica.LinkUp, LinkDown, DialFailed, Received and
-	// Pull, and carries out the actions that follow before it returns; Push may be
-	// called from within. Many goroutines call it at once, but for one link
+	// Step takes in one of replica.LinkUp, LinkDown, DialFailed, RetiredLinks,
+	// Received and Pull, and carries out the actions that follow before it returns; Push
+	// may be called from within. Many goroutines call it at once, but for one link
 	// LinkUp comes first, messages in the order sent, and nothing after LinkDown
 	// or a CloseLink but what was under way. What an input points into is lent
 	// until Step returns.
@@ -96,6 +96,7 @@ func (t *Transport) Run(ctx context.Context, owner Owner) error {
 			t.running.Go(func() { d.run(ctx) })
 		}
 	}
+	t.running.Go(func() { t.watchSecrets(ctx) })
 	<-ctx.Done()
 	t.shut()
 	t.running.Wait()
@@ -184,11 +185,10 @@ func (t *Transport) rankOf(name string) replica.Rank {
 	return replica.Nobody
 }
 
-// linked says whether a link to a peer stands.
+// linked reports whether a peer has a link that is not retired.
 func (t *Transport) linked(r replica.Rank) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.countLocked(r) > 0
+	current, _ := t.linksTo(r)
+	return current
 }
 
 func (t *Transport) countLocked(r replica.Rank) (n int) {

@@ -67,6 +67,8 @@ type Member struct {
 	Since     *time.Time `json:"since"`
 	Reason    string     `json:"reason"`
 	Refused   string     `json:"refused"`
+
+	RetiredSecret bool `json:"retired_secret,omitempty"`
 }
 
 // Node is what of GET /v1/node is of use here.

@@ -1,0 +1,77 @@
+//go:build linux
+
+package compat
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// A half-upgraded cluster goes through a secret rotation without a failover. The current
+// nodes replace their links to the released ones, which know nothing of that.
+func TestRotationInAMixedCluster(t *testing.T) { eachRelease(t, testRotation) }
+
+func testRotation(t *testing.T, released version) {
+	modes := map[string]string{"ack": ackMode}
+	if released.hasRaft() {
+		modes["raft"] = raftMode
+	}
+	for mode, setting := range modes {
+		for name, versions := range map[string][]version{"old active": {released, current, released}, "new active": {current, released, current}} {
+			parallel(t, mode+"/"+name, func(t *testing.T) {
+				file := filepath.Join(t.TempDir(), "secret")
+				write := func(secrets string) {
+					if err := os.WriteFile(file, []byte(secrets), 0o600); err != nil {
+						t.Fatal(err)
+					}
+				}
+				write("the-old-secret")
+				nodes := newCluster(t, setting, "HOLDFAST_CLUSTER_SECRET_FILE="+file, "HOLDFAST_SUSPICION=2s")
+				for i, n := range nodes {
+					n.start(versions[i])
+				}
+				awaitSync(nodes)
+				want := table{}
+				nodes[0].populate(want, "before/")
+				var before, after struct{ Epoch uint64 }
+				nodes[0].request("GET", "/v1/node", &before)
+				work := func(d time.Duration) {
+					for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+						nodes[0].post(http.StatusOK, "/v1/release?key=busy&token=%d", nodes[0].post(http.StatusOK, "/v1/acquire?key=busy"))
+					}
+				}
+				for _, secrets := range []string{"the-old-secret,a-fresh-secret", "a-fresh-secret,the-old-secret", "a-fresh-secret"} {
+					write(secrets)
+					for _, n := range nodes {
+						n.cmd.Process.Signal(syscall.SIGHUP)
+					}
+					work(500 * time.Millisecond)
+				}
+				work(4500 * time.Millisecond) // a link that is not replaced is reported after 4.25 s
+
+				if nodes[0].request("GET", "/v1/node", &after); after != before || before.Epoch == 0 {
+					t.Errorf("the epoch went from %d to %d", before.Epoch, after.Epoch)
+				}
+				nodes[0].expect(want)
+				for _, n := range nodes {
+					var view struct {
+						Nodes []struct {
+							Alive   bool
+							Retired bool `json:"retired_secret"`
+						}
+					}
+					n.request("GET", "/v1/cluster", &view)
+					for i := range nodes {
+						if !view.Nodes[i].Alive || view.Nodes[i].Retired {
+							t.Errorf("%s sees %+v", n.http, view.Nodes)
+						}
+					}
+				}
+			})
+		}
+	}
+}

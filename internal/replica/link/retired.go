@@ -1,0 +1,64 @@
+package link
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"holdfast/internal/replica"
+)
+
+const (
+	// secretsInterval is how often the links are compared with Config.Secrets.
+	secretsInterval = 250 * time.Millisecond
+
+	// replaceGrace, plus Config.Timeout for one handshake, is how long the dialer has
+	// to replace a retired link before the owner hears of it.
+	replaceGrace = 2 * time.Second
+)
+
+// watchSecrets tells the owner of retired links that were not replaced in time.
+// Polling also catches a handshake that was in flight during a reload.
+func (t *Transport) watchSecrets(ctx context.Context) {
+	reported := false
+	for sleep(ctx, secretsInterval, nil); ctx.Err() == nil; sleep(ctx, secretsInterval, nil) {
+		overdue := t.markRetired(t.cfg.Secrets(), time.Now())
+		if reported || len(overdue) > 0 {
+			t.step(replica.RetiredLinks{Links: overdue})
+		}
+		reported = len(overdue) > 0
+	}
+}
+
+// markRetired marks the links whose secret is not among the accepted ones and wakes
+// their dialers. It returns those that have been retired for too long.
+func (t *Transport) markRetired(accepted []string, now time.Time) (overdue []replica.RetiredLink) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, c := range t.links {
+		d := t.peer(c.rank)
+		switch {
+		case d == nil: // not a listed peer: the machine refuses it
+		case slices.Contains(accepted, c.secret):
+			c.retiredAt = time.Time{}
+		case c.retiredAt.IsZero():
+			c.retiredAt = now
+			signal(d.gone)
+		case now.Sub(c.retiredAt) >= replaceGrace+t.cfg.Timeout:
+			overdue = append(overdue, replica.RetiredLink{Link: c.id, Rejected: d.rejected.Load()})
+		}
+	}
+	return overdue
+}
+
+// linksTo reports whether a peer has a link with an accepted secret, and one with a retired secret.
+func (t *Transport) linksTo(r replica.Rank) (current, retired bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, c := range t.links {
+		if c.rank == r {
+			current, retired = current || c.retiredAt.IsZero(), retired || !c.retiredAt.IsZero()
+		}
+	}
+	return current, retired
+}
