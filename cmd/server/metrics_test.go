@@ -19,7 +19,7 @@ func TestMetricsOfADaemon(t *testing.T) {
 	dial(t, d.native, token).acquire("jobs")
 	status, body := ask(t, "GET", url, "X-Holdfast-Auth: "+token)
 	for _, want := range []string{
-		"holdfast_held 1\n", `holdfast_connections{transport="native"} 1` + "\n", "holdfast_auth_failures_total 1\n", "\ngo_goroutines ",
+		"holdfast_held 1\n", `holdfast_connections{transport="native"} 1` + "\n", "holdfast_auth_failures_total 2\n", "\ngo_goroutines ",
 	} {
 		if status != 200 || !strings.Contains(body, want) {
 			t.Errorf("status %d, no %q in\n%s", status, want, body)

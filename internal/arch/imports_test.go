@@ -41,7 +41,7 @@ var allowed = map[string][]string{
 	"internal/waitgraph": {"internal/locks"},
 
 	// Ring 1 is the node.
-	"internal/node":          {"internal/history", "internal/waitgraph", "internal/auth", "internal/locks", "internal/replica", "internal/node/codec", "internal/node/feed"},
+	"internal/node":          {"internal/throttle", "internal/history", "internal/waitgraph", "internal/auth", "internal/locks", "internal/replica", "internal/node/codec", "internal/node/feed"},
 	"internal/node/codec":    {"internal/locks", "internal/replica"},
 	"internal/node/raftnode": {"internal/node", "internal/quorum", "internal/replica"},
 	"internal/node/feed":     {"internal/auth", "internal/locks"},
@@ -105,7 +105,7 @@ var inTests = map[string][]string{
 	"client/holdfasttest/rafttest": {"client"},
 	"internal/belief":              {"client", "wire", "internal/locks", "internal/native", "internal/node", "internal/node/raftnode", "internal/quorum", "internal/replica", "internal/web"},
 	"internal/sim":                 {"internal/history", "internal/node/codec", "internal/node/feed"},
-	"internal/web":                 {"internal/web/webtest"},
+	"internal/web":                 {"internal/web/webtest", "internal/native", "wire"},
 	"internal/web/ws":              {"internal/web/webtest"},
 	"cmd/server":                   {"internal/web/webtest", "client", "cmd/server/internal/testenv"},
 	"cmd/server/internal/config":   {"cmd/server/internal/testenv"},

@@ -45,7 +45,7 @@ var (
 	deadlocks   = desc("suspected_deadlocks", "Groups of owners that have waited for each other for at least 5 s.")
 	historySize = desc("history_bytes", "Memory used by the history of holds and waits.")
 	auditDrops  = desc("audit_dropped_total", "Audit lines dropped because the log was too slow.")
-	authFailed  = desc("auth_failures_total", "Auth tokens and client certificates that were refused, on any port.")
+	authFailed  = desc("auth_failures_total", "Requests and connections refused for identity, scope, prefix or ownership, on any transport.")
 	limited     = desc("limit_rejections_total", "Requests and connections refused because of a limit.", "limit")
 	journalSize = desc("journal_bytes", "Size of the journal file; 0 without a journal.")
 	syncs       = desc("journal_syncs_total", "Journal fsync calls.")

@@ -181,6 +181,7 @@ func (c *conn) finish(why ending) {
 		case nodeStops:
 			c.answerMoved()
 		case revoked:
+			c.deny(node.Unauthenticated, c.caller.Load().Refusal(0, ""))
 			c.lastWord(why, &wire.Reply{
 				Op: wire.OpError, Status: wire.StatusError, Code: wire.CodeUnauthenticated, Message: []byte("auth: the token of this connection was revoked"),
 			})

@@ -3,14 +3,13 @@ package native
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"time"
 	"unique"
 
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
-	"holdfast/internal/node/feed"
+	"holdfast/internal/node"
 	"holdfast/wire"
 )
 
@@ -51,9 +50,13 @@ func (c *conn) identify(r *wire.Request) (*auth.Caller, *wire.Reply) {
 	if refused, ok := errors.AsType[*auth.Refused](err); ok && refused.Wait > 0 {
 		code = wire.CodeLimit
 	}
-	c.srv.cfg.Node.Note(feed.Notice{Type: feed.Auth, From: c.remote, Text: err.Error()})
-	c.srv.logLimited(slog.LevelWarn, "authentication failed", "event", "auth", "remote", c.remote, "err", err)
+	c.deny(node.Unauthenticated, err.Error())
 	return nil, &wire.Reply{Op: wire.OpHello, Status: wire.StatusError, ID: r.ID, Code: code, Message: []byte("auth: " + err.Error())}
+}
+
+// deny reports that the connection is refused.
+func (c *conn) deny(kind node.DenialKind, reason string) {
+	c.srv.cfg.Node.Deny(c.srv.cfg.Logger, node.Denial{Kind: kind, Identity: c.caller.Load().Name(), Remote: c.remote, Reason: reason})
 }
 
 // RevokeCallers ends the connections of those whose token counts no more.

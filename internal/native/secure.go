@@ -5,14 +5,13 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
-	"log/slog"
 	"net"
 	"os"
 	"slices"
 	"syscall"
 	"time"
 
-	"holdfast/internal/node/feed"
+	"holdfast/internal/node"
 	"holdfast/wire"
 )
 
@@ -32,8 +31,7 @@ func (c *conn) secure() ending {
 		return insecure
 	}
 	if !wentAway(err) {
-		c.srv.cfg.Node.Note(feed.Notice{Type: feed.Auth, From: c.remote, Text: "TLS handshake failed on the native port: " + err.Error()})
-		c.srv.logLimited(slog.LevelWarn, "TLS handshake failed", "event", "auth", "remote", c.remote, "err", err)
+		c.deny(node.HandshakeFailed, "on the native port: "+err.Error())
 	}
 	return insecure
 }

@@ -1,12 +1,10 @@
 package node
 
 import (
-	"log/slog"
-	"strconv"
+	"fmt"
 
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
-	"holdfast/internal/node/feed"
 )
 
 // What a client may do is judged here, below every transport, so that none can
@@ -41,27 +39,35 @@ func (n *Node) refusalLocked(now locks.Time, s *Session, c *locks.Command, r *ra
 	switch {
 	case !n.rates.admits(now, r, c.Op):
 		return locks.LimitRequests
-	case !n.permitsLocked(now, s, c):
+	case !n.permitsLocked(s, c):
 		return locks.NotAllowed
 	}
 	return 0
 }
 
-// permitsLocked says whether the session's client may do that, and tells of it if
-// not. It marks an operator's command for the table, which knows who owns a grant.
-func (n *Node) permitsLocked(now locks.Time, s *Session, c *locks.Command) bool {
+// permitsLocked reports whether the caller's scope and prefixes cover a command.
+// It marks an operator's command for the table, which checks ownership.
+func (n *Node) permitsLocked(s *Session, c *locks.Command) bool {
 	c.Operator = n.cfg.Table.OwnerOnly && s.caller.May(auth.Operate, c.Key)
 	if s.caller == nil {
 		return true
 	}
 	scope := scopes[c.Op]
-	if scope == 0 || s.caller.May(scope, c.Key) {
-		return true
+	return scope == 0 || s.caller.May(scope, c.Key)
+}
+
+// denyRepliesLocked reports the NotAllowed replies to a session's batch, whether
+// they come from permitsLocked or from the table's ownership check.
+func (n *Node) denyRepliesLocked(s *Session, replies []locks.Reply) {
+	for i := range replies {
+		r := &replies[i]
+		if r.Code != locks.NotAllowed {
+			continue
+		}
+		why := Refusal(s.caller, r.Op, r.Key)
+		if why == "" {
+			why = fmt.Sprintf("the ticket or lock belongs to another identity than %q", s.caller.Name())
+		}
+		n.denyLocked(Denial{Kind: NotAllowed, Identity: s.caller.Name(), Remote: s.from.Remote, Op: r.Op.String(), Key: string(r.Key), Reason: why})
 	}
-	why := Refusal(s.caller, c.Op, c.Key)
-	n.noted.add(feed.Auth)
-	n.feed.Add(n.clock.wall(now), feed.Notice{Type: feed.Auth, Who: s.caller.Name(), From: s.from.Remote, Text: why}, c.Key)
-	n.reportLocked(slog.LevelWarn, "not allowed", "event", "auth", "identity", s.caller.Name(), "remote", s.from.Remote,
-		"op", c.Op.String(), "key", strconv.Quote(string(c.Key)), "err", why)
-	return false
 }

@@ -161,8 +161,8 @@ func (n *Node) feedFactLocked(a replica.Note) {
 // Feed returns the node's feed.
 func (n *Node) Feed() *feed.Feed { return &n.feed }
 
-// Note adds to the feed what an edge knows: refused auth tokens, connections
-// above a limit, operators' actions. It may be called by any goroutine, under
+// Note adds to the feed what a transport knows, such as operators' actions.
+// Denials go through Deny. It may be called by any goroutine, under
 // Node.mu too.
 func (n *Node) Note(one feed.Notice) {
 	one.Text = feed.Clip(one.Text)

@@ -24,6 +24,7 @@ import (
 	"holdfast/internal/node/codec"
 	"holdfast/internal/node/feed"
 	"holdfast/internal/replica"
+	"holdfast/internal/throttle"
 	"holdfast/internal/waitgraph"
 )
 
@@ -178,6 +179,7 @@ type Node struct {
 	looking sync.Mutex   // held while somebody walks over all rows; before mu
 	feed    feed.Feed
 	noted   noted
+	denials throttle.Limiter // of their log lines
 	buffers bufferBudget
 	history historyState
 
@@ -204,6 +206,7 @@ func New(cfg Config) (*Node, error) {
 		cfg.Table.Rank = uint8(machine.Rank)
 	}
 	n := &Node{
+		denials:        throttle.Limiter{Limit: denialLines, Window: denialWindow},
 		cfg:            cfg,
 		cluster:        cfg.Cluster,
 		self:           machine.Rank,

@@ -76,6 +76,7 @@ func (n *Node) runLocked(now locks.Time, p parked) {
 		}
 		asked.ops[c.Op]++
 	}
+	n.denyRepliesLocked(p.s, fx.Replies)
 	if p.batch == nil {
 		n.detachLocked(now, p.s, fx)
 	}

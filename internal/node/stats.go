@@ -81,7 +81,7 @@ func (n *Node) tokenAheadLocked() time.Duration {
 
 // EdgeCounts are what only the edges know of.
 type EdgeCounts struct {
-	AuthRefused uint64            // auth tokens refused, on any port
+	AuthRefused uint64            // denials, on any transport
 	Limited     [NumLimits]uint64 // what was refused, and who was cut, for each limit
 	Redirected  uint64            // HTTP requests sent to another node
 }

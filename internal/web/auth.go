@@ -1,10 +1,8 @@
 package web
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"log/slog"
 	"net/http"
 	"net/netip"
 	"strconv"
@@ -12,7 +10,7 @@ import (
 	"time"
 
 	"holdfast/internal/auth"
-	"holdfast/internal/node/feed"
+	"holdfast/internal/node"
 	"holdfast/internal/web/reply"
 )
 
@@ -47,11 +45,14 @@ func (s *Server) authenticate(next http.Handler) http.Handler {
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c, refusal := s.identify(r)
-		if c == nil {
-			reply.Send(w, r, cmp.Or(refusal, unidentified()))
-			return
+		switch {
+		case refusal != nil:
+			reply.Send(w, r, refusal)
+		case c == nil:
+			reply.Send(w, r, s.unidentified(r))
+		default:
+			next.ServeHTTP(w, withCaller(r, c))
 		}
-		next.ServeHTTP(w, withCaller(r, c))
 	})
 }
 
@@ -70,7 +71,7 @@ func (s *Server) judge(r *http.Request, given string) (*auth.Caller, *reply.Resp
 	if err == nil {
 		return c, nil
 	}
-	s.logDenied(r)
+	s.deny(r, node.Denial{Kind: node.Unauthenticated, Reason: err.Error()})
 	if refused, ok := errors.AsType[*auth.Refused](err); ok && refused.Wait > 0 {
 		return nil, reply.FailWith(reply.Limit, err.Error(), reply.Facts{Limit: "attempts"}).With("Retry-After", strconv.Itoa(int(refused.Wait/time.Second)+1))
 	}
@@ -85,8 +86,9 @@ func addrOf(remote string) netip.Addr {
 
 const challenge = `Bearer realm="holdfast"`
 
-// unidentified answers a request without an auth token.
-func unidentified() *reply.Response {
+// unidentified refuses a request that has neither an auth token nor a valid cookie.
+func (s *Server) unidentified(r *http.Request) *reply.Response {
+	s.deny(r, node.Denial{Kind: node.Unauthenticated, Reason: "no auth token or valid cookie was sent"})
 	// Nothing tells a request that a redirect has led here, so this says what may have become of its token on the way.
 	return reply.Fail(reply.Unauthenticated, "this node requires an auth token: send it in the header X-Holdfast-Auth, which survives a redirect, "+
 		"or as Authorization: Bearer, which many clients drop on a redirect").With("WWW-Authenticate", challenge)
@@ -106,11 +108,9 @@ func (s *Server) needs(scope auth.Scope) func(http.Handler) http.Handler {
 	}
 }
 
-// notAllowed answers what goes beyond a caller's rights, and tells of it as the
-// node does for commands.
+// notAllowed refuses a request that exceeds the caller's rights.
 func (s *Server) notAllowed(r *http.Request, c *auth.Caller, why, key string) *reply.Response {
-	s.node.Note(feed.Notice{Type: feed.Auth, Who: c.Name(), From: s.remote(r), Text: why, Key: key})
-	s.logFailure("not allowed", slog.String("identity", c.Name()), slog.String("remote", s.remote(r)), slog.String("path", r.URL.Path), slog.String("err", why))
+	s.deny(r, node.Denial{Kind: node.NotAllowed, Identity: c.Name(), Key: key, Reason: why})
 	return reply.FailWith(reply.NotAllowed, why, reply.Facts{Key: key})
 }
 
@@ -121,21 +121,15 @@ func (s *Server) lostRights(r *http.Request, key string) *reply.Response {
 	if !who.Revoked() {
 		return s.notAllowed(r, who, why, key)
 	}
-	s.logDenied(r)
+	s.deny(r, node.Denial{Kind: node.Unauthenticated, Identity: who.Name(), Key: key, Reason: why})
 	return reply.Fail(reply.Unauthenticated, why).With("WWW-Authenticate", challenge)
 }
 
-func (s *Server) logDenied(r *http.Request) {
-	s.node.Note(feed.Notice{Type: feed.Auth, From: s.remote(r), Text: "an auth token was refused at " + r.URL.Path})
-	s.logFailure("authentication failed", slog.String("remote", s.remote(r)), slog.String("path", r.URL.Path))
+// deny reports that r is refused. The node reports the commands that it refuses itself.
+func (s *Server) deny(r *http.Request, d node.Denial) {
+	d.Remote, d.Path = s.remote(r), r.URL.Path
+	s.node.Deny(s.log, d)
 }
 
 // RevokeCallers closes the WebSockets whose credentials have ended. Call it after tokens change.
 func (s *Server) RevokeCallers() { s.sockets.Reauthorize() }
-
-func (s *Server) logFailure(what string, facts ...slog.Attr) {
-	if skipped, ok := s.lines.Allow("auth", time.Now()); ok {
-		all := append(append([]slog.Attr{slog.String("event", "auth")}, facts...), slog.Int("skipped", skipped))
-		s.log.LogAttrs(context.Background(), slog.LevelWarn, what, all...)
-	}
-}

@@ -25,7 +25,7 @@ func (s *Server) cors(next http.Handler) http.Handler {
 			h.Set("Access-Control-Max-Age", "600")
 			w.WriteHeader(http.StatusNoContent)
 		default:
-			reply.Send(w, r, foreignOrigin(r))
+			reply.Send(w, r, s.foreignOrigin(r))
 		}
 	})
 }

@@ -55,7 +55,7 @@ func TestPagesByCursor(t *testing.T) {
 
 func TestCursorOfAnotherSort(t *testing.T) {
 	for _, c := range []cursor{{column: "owner"}, {column: "key", desc: true}} {
-		if _, refusal := queryOf(&listInput{cursor: &c}, true); refusal == nil || refusal.Status != 400 {
+		if _, refusal := queryOf(&listInput{cursor: &c}); refusal == nil || refusal.Status != 400 {
 			t.Errorf("%+v is taken", c)
 		}
 	}
@@ -75,7 +75,7 @@ func FuzzCursor(f *testing.F) {
 		if c.String() != text {
 			t.Fatalf("%q comes back as %q", text, c.String())
 		}
-		queryOf(&listInput{cursor: &c, sort: "key"}, true)
+		queryOf(&listInput{cursor: &c, sort: "key"})
 	})
 }
 

@@ -65,6 +65,7 @@ func (s *Server) authenticatePages(pages *ui.UI) func(http.Handler) http.Handler
 			case refusal != nil:
 				pages.Login(w, r, refusal.Status, r.URL.RequestURI(), sentence(refusal.Plain))
 			case who == nil:
+				s.unidentified(r)
 				pages.Unauthenticated(w, r)
 			case !who.Has(auth.Read):
 				why := who.Refusal(auth.Read, "")

@@ -249,7 +249,7 @@ func (s *Server) checkMark(next http.Handler) http.Handler {
 		}
 		remote, ok := readMark(s.secrets(), time.Now(), r, marks[0])
 		if !ok || len(marks) > 1 {
-			s.logDenied(r)
+			s.deny(r, node.Denial{Kind: node.Unauthenticated, Reason: "invalid signature of a forwarded request"})
 			reply.Send(w, r, reply.Fail(reply.Unauthenticated, "the header "+markHeader+" has no valid signature: the cluster secrets differ, or the clocks are too far apart").
 				With("WWW-Authenticate", markHeader))
 			return

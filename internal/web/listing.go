@@ -74,7 +74,10 @@ func columnNames() []string {
 func (s *Server) listing(r *http.Request, in listInput) *reply.Response {
 	who := caller(r)
 	open := who.Has(auth.Operate)
-	q, refusal := queryOf(&in, open)
+	if in.sort == "token" && !open { // the cursor would reveal fencing tokens
+		return s.notAllowed(r, who, "sort: sorting by token requires the operate scope", "")
+	}
+	q, refusal := queryOf(&in)
 	if refusal != nil {
 		return refusal
 	}
@@ -95,15 +98,11 @@ func (s *Server) listing(r *http.Request, in listInput) *reply.Response {
 	return s.confirmed(r, in.local, rows.Epoch, reply.OK(body, fmt.Sprintf("%d keys", page.Total)))
 }
 
-// queryOf reads sort, order, limit and cursor. Who may not see tokens can't have
-// them in a cursor either.
-func queryOf(in *listInput, open bool) (*order.Query, *reply.Response) {
+// queryOf reads sort, order, limit and cursor.
+func queryOf(in *listInput) (*order.Query, *reply.Response) {
 	q := &order.Query{Filter: in.filter, Column: &order.Columns[0], Desc: in.order == "desc", Size: defaultListed}
 	if c := order.Named(in.sort); c != nil {
 		q.Column = c
-	}
-	if q.Column.Name == "token" && !open {
-		return nil, reply.Fail(reply.NotAllowed, "sort: sorting by token requires the operate scope")
 	}
 	if in.limit != nil {
 		q.Size = *in.limit

@@ -42,12 +42,25 @@ func toTokenTime() { time.Sleep(time.Until(startOfTokens)) }
 // newServer makes a server with a node whose deadlines are served until the test ends.
 func newServer(t testing.TB, cfg Config, table func(*locks.Config)) *Server {
 	t.Helper()
+	if cfg.Node == nil {
+		cfg.Node = newNode(t, nil, table)
+	}
+	s, err := New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// newNode runs a standalone node until the test ends.
+func newNode(t testing.TB, log *slog.Logger, table func(*locks.Config)) *node.Node {
+	t.Helper()
 	tc := locks.DefaultConfig()
 	if table != nil {
 		table(&tc)
 	}
 	n, err := node.New(node.Config{
-		Name: "n1", Version: "v0.0.0-test", Native: "127.0.0.1:7620", HTTP: []string{"http://127.0.0.1:7621"}, Table: tc, HistoryBytes: 1 << 20,
+		Name: "n1", Version: "v0.0.0-test", Native: "127.0.0.1:7620", HTTP: []string{"http://127.0.0.1:7621"}, Table: tc, HistoryBytes: 1 << 20, Log: log,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -56,12 +69,7 @@ func newServer(t testing.TB, cfg Config, table func(*locks.Config)) *Server {
 	done := make(chan struct{})
 	go func() { n.Run(ctx); close(done) }()
 	t.Cleanup(func() { cancel(); <-done })
-	cfg.Node = n
-	s, err := New(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
+	return n
 }
 
 // knowing is a guard that knows those tokens.

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"holdfast/internal/node"
 	"holdfast/internal/web/reply"
 )
 
@@ -49,15 +50,16 @@ func (s *Server) checkOrigin(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		reply.Send(w, r, foreignOrigin(r))
+		reply.Send(w, r, s.foreignOrigin(r))
 	})
 }
 
-func foreignOrigin(r *http.Request) *reply.Response {
+func (s *Server) foreignOrigin(r *http.Request) *reply.Response {
 	from := "another site"
 	if origin := r.Header.Get("Origin"); origin != "" {
 		from = strconv.Quote(origin)
 	}
+	s.deny(r, node.Denial{Kind: node.NotAllowed, Reason: "cross-origin request from " + from})
 	return reply.FailWith(reply.ForeignOrigin, "cross-origin request from "+from+" refused: add the origin to HOLDFAST_TRUSTED_ORIGINS to allow it",
 		reply.Facts{Setting: "HOLDFAST_TRUSTED_ORIGINS"})
 }

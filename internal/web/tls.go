@@ -3,11 +3,10 @@ package web
 import (
 	"bytes"
 	"crypto/tls"
-	"log/slog"
 	"net"
 	"net/http"
 
-	"holdfast/internal/node/feed"
+	"holdfast/internal/node"
 	"holdfast/internal/web/reply"
 )
 
@@ -34,7 +33,7 @@ func (s *Server) needCertificate(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		s.node.Note(feed.Notice{Type: feed.Auth, From: r.RemoteAddr, Text: "no client certificate was presented at " + r.URL.Path})
+		s.deny(r, node.Denial{Kind: node.Unauthenticated, Reason: "no client certificate was presented"})
 		setSecureHeaders(w.Header())
 		reply.Send(w, r, reply.Fail(reply.Unauthenticated, "this node requires a client certificate (mutual TLS, HOLDFAST_TLS_CLIENT_CA), and none was presented").
 			With("WWW-Authenticate", "TLS-Client-Certificate"))
@@ -59,8 +58,7 @@ func (l serverLog) Write(line []byte) (int, error) {
 		l.log.Debug("TLS handshake not finished", "event", "http", "remote", string(remote), "err", string(why))
 		return len(line), nil
 	}
-	l.node.Note(feed.Notice{Type: feed.Auth, From: string(remote), Text: "TLS handshake failed on the HTTP port: " + string(why)})
-	l.logFailure("TLS handshake failed", slog.String("remote", string(remote)), slog.String("err", string(why)))
+	l.node.Deny(l.log, node.Denial{Kind: node.HandshakeFailed, Remote: string(remote), Reason: "on the HTTP port: " + string(why)})
 	return len(line), nil
 }
 

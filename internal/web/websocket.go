@@ -1,7 +1,6 @@
 package web
 
 import (
-	"cmp"
 	"net/http"
 	"strings"
 
@@ -14,19 +13,29 @@ import (
 // webSocket checks a handshake and hands the connection to package ws. Browsers cannot set
 // headers, so a client without credentials is let through to authenticate in its hello.
 func (s *Server) webSocket(w http.ResponseWriter, r *http.Request) {
-	var who *auth.Caller
-	var refusal *reply.Response
-	malformed := ws.CheckHandshake(r)
-	if s.cfg.Auth != nil {
-		if who, refusal = s.identify(r); who == nil && malformed != nil {
-			malformed = unidentified()
-		}
-	}
-	if refusal = cmp.Or(refusal, malformed, s.checkSocketOrigin(r)); refusal != nil {
+	who, refusal := s.admitSocket(r)
+	if refusal != nil {
 		reply.Send(w, r, refusal)
 		return
 	}
 	s.sockets.Serve(w, r, s.socketClient(r, who))
+}
+
+// admitSocket returns the caller of a handshake, if known, or the first reason to refuse it.
+func (s *Server) admitSocket(r *http.Request) (who *auth.Caller, refusal *reply.Response) {
+	if s.cfg.Auth != nil {
+		if who, refusal = s.identify(r); refusal != nil {
+			return nil, refusal
+		}
+	}
+	malformed := ws.CheckHandshake(r)
+	switch {
+	case malformed == nil:
+		return who, s.checkSocketOrigin(r)
+	case s.cfg.Auth != nil && who == nil:
+		return nil, s.unidentified(r)
+	}
+	return nil, malformed
 }
 
 func (s *Server) socketClient(r *http.Request, who *auth.Caller) ws.Client {
@@ -56,5 +65,5 @@ func (s *Server) checkSocketOrigin(r *http.Request) *reply.Response {
 	if origin == "" || s.origins.trusted[origin] || strings.EqualFold(origin, s.scheme(r)+"://"+r.Host) {
 		return nil
 	}
-	return foreignOrigin(r)
+	return s.foreignOrigin(r)
 }

@@ -54,6 +54,7 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline) // fails only without a socket
 	w.Header().Set("Connection", "close")
 	if i < 0 {
+		s.Node.Deny(s.Log, node.Denial{Kind: node.Unauthenticated, Remote: r.RemoteAddr, Path: Path, Reason: "no proof of the cluster secret"})
 		http.Error(w, "only the nodes of this cluster may use this path", http.StatusForbidden)
 		return
 	}

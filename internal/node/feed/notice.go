@@ -23,7 +23,7 @@ const (
 	Removed                    // a waiter was taken out by an operator: Key, Owner
 	Timeout                    // a wait ended without a grant: Key, Owner
 	Deadlock                   // a new suspected deadlock: Key and Owner of one of its waits, Text
-	Auth                       // an auth token was refused: From, Text
+	Auth                       // a request or connection was denied: Who, From, Key, Text
 	Limit                      // something was refused for a limit: Key or From, Text
 	Grant                      // Key, Token, Owner; only while somebody watches that key
 	Release                    // Key, Token; the same. Text says it where the grant was withdrawn

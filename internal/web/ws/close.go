@@ -31,6 +31,9 @@ var (
 	tooSlow         = &closure{"unread responses exceed HOLDFAST_OUTPUT_LIMIT", 4429, false}
 )
 
+// denials are the closures that count as a denial. Client.Authenticate reports a hello's token itself.
+var denials = map[*closure]node.DenialKind{noHello: node.Unauthenticated, revoked: node.Unauthenticated, mayNotWatch: node.NotAllowed}
+
 const (
 	// closeTimeout bounds the last writes and the closing handshake. A node stops within five
 	// seconds, and native connections may have used one of them.

@@ -2,7 +2,9 @@ package ws
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
@@ -23,6 +25,9 @@ var ops = map[string]struct {
 	"watch":   {false, (*socket).watch},
 	"unwatch": {false, (*socket).unwatch},
 }
+
+// Operations lists the requests other than hello.
+func Operations() []string { return slices.Sorted(maps.Keys(ops)) }
 
 // handle serves one message.
 func (c *socket) handle(text []byte) {
@@ -55,10 +60,8 @@ func (c *socket) hello(m message) {
 		c.violation(refusal.Plain)
 	case c.greeted:
 		c.violation("op: hello must be the first message")
-	case c.client.Authenticate != nil && in.auth != "":
+	case c.client.Authenticate != nil && in.auth != "", !c.authenticated():
 		c.authenticate(in.auth)
-	case !c.authenticated():
-		c.close(unauthenticated)
 	}
 }
 

@@ -171,6 +171,9 @@ func (c *socket) finish(children *sync.WaitGroup) {
 	if why == tooSlow {
 		c.node.NoteLimit(node.LimitOutput, c.client.Remote)
 	}
+	if kind, denied := denials[why]; denied {
+		c.node.Deny(c.srv.cfg.Log, node.Denial{Kind: kind, Identity: c.who.Load().Name(), Remote: c.client.Remote, Reason: "WebSocket closed: " + why.text})
+	}
 	c.srv.cfg.Log.Debug("websocket closed", "event", "ws", "remote", c.client.Remote, "reason", why.text)
 }
 
