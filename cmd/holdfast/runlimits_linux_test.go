@@ -42,6 +42,30 @@ func TestReleaseOnExitWaitsForAJobThatIsBeingEnded(t *testing.T) {
 	wantEnd(t, p.stdout)
 }
 
+func TestReleaseOnExitWaitsForAnInterruptedJob(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	p := s.run("job", append([]string{"--release-on-exit"},
+		sh(`trap 'exit 1' TERM; sh -c 'echo ready; exec sleep 100' & wait`)...)...)
+	p.wantLine("ready")
+	p.signal(unix.SIGTERM)
+	p.wantProgress() // the notice of what is left
+	s.wantHeld("job")
+	p.signal(unix.SIGTERM)
+	p.wantExit(1)
+	wantEnd(t, p.stdout)
+}
+
+func TestSecondSignalReachesACleanupProcess(t *testing.T) {
+	s := startServer(t)
+	p := s.run("job", sh(`sh -c 'trap "sh -c \"echo cleanup; exec sleep 100\"; exit" TERM; echo ready; while :; do sleep 0.05; done'; true`)...)
+	p.wantLine("ready")
+	p.signal(unix.SIGTERM)
+	p.wantLine("cleanup")
+	p.signal(unix.SIGTERM)
+	p.wantExit(143)
+}
+
 func TestQuietRunReportsWhatKeepsTheLock(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)

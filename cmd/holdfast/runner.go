@@ -42,6 +42,7 @@ type runner struct {
 
 	ended    bool           // CMD has; what it started may still run
 	passed   syscall.Signal // the last one passed on that asks to stop
+	stopping bool           // run was asked to stop, also by a terminal
 	lost     error          // why the lock was lost, nil while it is held
 	aborted  error          // why CMD is being ended, nil if it is not
 	timedOut bool           // CMD is being ended because of --max-hold
@@ -62,6 +63,7 @@ func (r *runner) supervise() (status child.Status) {
 		}
 		select {
 		case sig := <-r.caught:
+			r.stopping = r.stopping || ends(sig.(syscall.Signal))
 			r.passOn(sig.(syscall.Signal))
 		case <-contended:
 			contended, hint = nil, time.After(hintPause)
@@ -86,7 +88,11 @@ func (r *runner) supervise() (status child.Status) {
 			r.onExit(status)
 		case <-mention:
 			mention = nil
-			if r.lost == nil {
+			switch {
+			case r.lost != nil:
+			case r.timedOut || r.flags.releaseOnExit:
+				r.mentionLeft("the lock is kept until they end")
+			default:
 				r.mentionLeft("the lock is kept until they end (see --release-on-exit and --max-hold)")
 			}
 		case <-giveUp:
@@ -143,13 +149,14 @@ func (r *runner) onExit(status child.Status) {
 	if status.Signal != 0 && status.Signal == r.passed {
 		r.process.End(status.Signal)
 	}
-	if r.flags.releaseOnExit {
+	// The processes of an interrupted job may still be cleaning up.
+	if interrupted := r.stopping || ends(status.Signal); r.flags.releaseOnExit && !interrupted {
 		r.process.Detach()
 	}
 }
 
 // onMaxHold begins to end the job. The lease is extended until it has ended, and still
-// sets the latest time for SIGKILL.
+// sets the latest time for SIGKILL if --kill-after fits in it.
 func (r *runner) onMaxHold() {
 	if r.aborted != nil {
 		return

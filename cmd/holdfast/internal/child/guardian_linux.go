@@ -79,7 +79,7 @@ func guard(socket *os.File) {
 	w := watch(t, &start.Command, start.Deadline.local())
 	out.Encode(startReport{PID: t.pid})
 	go obey(in, w, start.Command.DeathSignal)
-	go serveEndRequests(endRequests, w)
+	go serveEndRequests(endRequests, t)
 	sendEvents(out, w)
 }
 

@@ -35,9 +35,9 @@ func acceptEndRequests() <-chan os.Signal {
 }
 
 // serveEndRequests runs until the guardian exits.
-func serveEndRequests(requests <-chan os.Signal, j job) {
+func serveEndRequests(requests <-chan os.Signal, t *tree) {
 	for request := range requests {
-		j.End(request.(syscall.Signal) - endRequestBase)
+		t.end(request.(syscall.Signal)-endRequestBase, true)
 	}
 }
 

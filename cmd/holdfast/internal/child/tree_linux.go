@@ -20,10 +20,11 @@ type tree struct {
 	gone      chan struct{}
 	closeGone func()
 
-	mu    sync.Mutex     // guards what follows; reaping too, so that no pid is signalled that may be another's by then
-	alive bool           // the command has not been reaped
-	last  syscall.Signal // what End was called with, 0 if it was not
-	told  map[int]bool   // children that have got last
+	mu        sync.Mutex     // guards what follows; reaping too, so that no pid is signalled that may be another's by then
+	requested bool           // an outer run has asked to end the job
+	alive     bool           // the command has not been reaped
+	last      syscall.Signal // what End was called with, 0 if it was not
+	told      map[int]bool   // children that have got last
 }
 
 // startTree starts the command with this process's standard input, output and
@@ -129,15 +130,22 @@ func (p *tree) Catches(sig syscall.Signal) bool { return catches(p.pid, sig) }
 
 // End sends sig to the command and all its descendants, parents first. Those that
 // are started later, such as by a cleanup handler, get it if they are orphaned.
-// A repeated call does nothing, and neither does one after SIGKILL.
-func (p *tree) End(sig syscall.Signal) {
+// A repeated call signals only those that have not got sig, and a call after SIGKILL none.
+func (p *tree) End(sig syscall.Signal) { p.end(sig, false) }
+
+// end is End. Once an outer run has requested sig, it is not repeated: several locks that
+// are lost in one outage must not interrupt the job's cleanup.
+func (p *tree) end(sig syscall.Signal, requested bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.last == sig || p.last == unix.SIGKILL {
+	p.requested = p.requested || requested
+	if p.last == sig && p.requested || p.last == unix.SIGKILL {
 		return
 	}
-	p.last = sig
-	clear(p.told)
+	if p.last != sig {
+		p.last = sig
+		clear(p.told)
+	}
 	table := readProcesses()
 	p.tellLocked(table, p.childrenLocked(table), true)
 }
@@ -148,6 +156,9 @@ func (p *tree) tellLocked(table processTable, pids []int, deep bool) {
 	delegate := p.last != unix.SIGKILL
 	for _, pid := range pids {
 		if p.told[pid] {
+			if deep && !(delegate && table.guardians[pid]) {
+				p.tellLocked(table, table.children[pid], deep)
+			}
 			continue
 		}
 		p.told[pid] = true
