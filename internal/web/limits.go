@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"holdfast/internal/node"
@@ -17,14 +18,39 @@ const (
 	viewTimeout = 2 * time.Second // in the queue for a view
 
 	headerOverhead = 80 // the memory of a parsed header field besides its text
+	headerGrowth   = 20 // the memory for a byte of a header that has only the shortest fields
 )
+
+var longAgo = time.Unix(1, 0)
+
+// partialHeader counts a request header towards the buffer limit while net/http reads it. Then countRequest takes over.
+type partialHeader struct {
+	buffer   *node.Buffer // nil: the connection is in the reserve, which is small
+	complete atomic.Bool
+	bytes    atomic.Int64
+}
+
+// add notes that n bytes were read from the connection.
+func (h *partialHeader) add(n int) {
+	if h.buffer != nil && !h.complete.Load() {
+		h.buffer.Set(headerGrowth * int(h.bytes.Add(int64(n))))
+	}
+}
+
+func (h *partialHeader) follow(state http.ConnState) {
+	if h.buffer != nil {
+		h.complete.Store(state != http.StateNew && state != http.StateIdle)
+		h.bytes.Store(0)
+		h.buffer.Set(0)
+	}
+}
 
 // newBuffer accounts for memory that r holds. Eviction fails its reads and writes, which closes the connection.
 func (s *Server) newBuffer(w http.ResponseWriter, r *http.Request) *node.Buffer {
 	return s.node.NewBuffer(r.RemoteAddr, func() {
-		conn, past := http.NewResponseController(w), time.Unix(1, 0)
-		conn.SetWriteDeadline(past)
-		conn.SetReadDeadline(past)
+		conn := http.NewResponseController(w)
+		conn.SetWriteDeadline(longAgo)
+		conn.SetReadDeadline(longAgo)
 	})
 }
 

@@ -53,11 +53,13 @@ func TestRequestsCountTowardsTheBufferLimit(t *testing.T) {
 		request string
 		evicted bool
 	}{
-		"unread view":     {getRequest("/v1/locks"), true},
-		"unread page":     {getRequest("/ui/locks"), true},
-		"incomplete body": {fmt.Sprintf(withBody, 60_000, strings.Repeat(" ", 50_000)), true},
-		"large header":    {waiter + strings.Repeat("A: b\r\n", 1000) + "\r\n", true},
-		"usual waiter":    {waiter + "\r\n", false},
+		"unread view":            {getRequest("/v1/locks"), true},
+		"unread page":            {getRequest("/ui/locks"), true},
+		"incomplete body":        {fmt.Sprintf(withBody, 60_000, strings.Repeat(" ", 50_000)), true},
+		"large header":           {waiter + strings.Repeat("A: b\r\n", 1000) + "\r\n", true},
+		"incomplete header":      {waiter + strings.Repeat("A: b\r\n", 1000), true},
+		"waiter with a long key": {post("/v1/acquire?key=" + fmt.Sprintf("%01000d", 0)), false},
+		"usual waiter":           {waiter + "\r\n", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -53,7 +53,9 @@ func (l *listener) Accept() (net.Conn, error) {
 		}
 		gone, reached := l.server.cfg.Admit(nc.RemoteAddr())
 		if reached == 0 {
-			return &admitted{Conn: nc, gone: gone, pipelined: &l.server.pipelined, wrongPort: l.server.wrongPort, secure: l.server.cfg.TLS != nil}, nil
+			c := &admitted{Conn: nc, gone: gone, pipelined: &l.server.pipelined, wrongPort: l.server.wrongPort, secure: l.server.cfg.TLS != nil}
+			c.header.buffer = l.server.node.NewBuffer(nc.RemoteAddr().String(), func() { nc.SetDeadline(longAgo) })
+			return c, nil
 		}
 		if l.server.cfg.Replica != nil {
 			return l.server.reserve.admit(nc, reached), nil
@@ -89,6 +91,8 @@ type admitted struct {
 	crowded   atomic.Bool  // there was no place in that line
 	wrongPort []byte       // of the server, until the first byte is read
 	secure    bool         // TLS is spoken on it
+
+	header partialHeader
 
 	once sync.Once
 	gone func()

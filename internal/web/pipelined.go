@@ -61,8 +61,11 @@ func (s *Server) refuseCrowd(next http.Handler) http.Handler {
 // follow is http.Server.ConnState.
 func (s *Server) follow(nc net.Conn, state http.ConnState) {
 	s.newConns.follow(nc, state)
-	if c, ok := inner(nc).(*admitted); ok && state == http.StateIdle {
-		c.answers.Add(1)
+	if c, ok := inner(nc).(*admitted); ok {
+		c.header.follow(state)
+		if state == http.StateIdle {
+			c.answers.Add(1)
+		}
 	}
 }
 
@@ -75,6 +78,7 @@ func (c *admitted) Read(p []byte) (int, error) {
 		p = p[:min(len(p), pipelinedBytes)]
 	}
 	n, err := c.Conn.Read(p)
+	c.header.add(n)
 	if n > 0 && c.wrongPort != nil {
 		if end := c.refuseWrongPort(p[0]); end != nil {
 			return 0, end
