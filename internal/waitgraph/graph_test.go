@@ -116,3 +116,14 @@ func TestOwnerBoundsItsLists(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestCrowdOfOneOwnerIsShortened(t *testing.T) {
+	const n = 2*MaxListed + 1
+	table, now := tableOf(script(strings.Repeat("A:k* ", n) + "C:k* B:k"))
+	if o := scan(table, now, "A").Owner("A"); len(o.Holds) != MaxListed || o.HoldsTotal != n {
+		t.Errorf("%d of %d holds", len(o.Holds), o.HoldsTotal)
+	}
+	if o := scan(table, now, "B").Owner("B"); len(o.Chain) != 1 || !o.ChainTruncated {
+		t.Errorf("the chain omits C and has %d links, truncated: %v", len(o.Chain), o.ChainTruncated)
+	}
+}
