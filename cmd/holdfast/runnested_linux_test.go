@@ -61,7 +61,8 @@ func TestNestedRunSignalsItsJobOnce(t *testing.T) {
 		"SIGTERM":          {cause: func(_ *server, p *process) { p.signal(unix.SIGTERM) }},
 		"SIGHUP":           {cause: func(_ *server, p *process) { p.signal(unix.SIGHUP) }},
 		"run killed":       {cause: func(_ *server, p *process) { p.signal(unix.SIGKILL) }},
-		"--max-hold":       {outer: "--max-hold 3s", inner: "--max-hold 3s", cause: func(*server, *process) {}},
+		// The time counts from the grant, so it has to cover the start of three runs and the job.
+		"--max-hold": {outer: "--max-hold 12s", inner: "--max-hold 12s", cause: func(*server, *process) {}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
