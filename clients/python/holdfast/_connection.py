@@ -138,7 +138,7 @@ class Listener(Protocol):
 class Connection(asyncio.BufferedProtocol):
     """A connection from its socket on; `hello` comes first."""
 
-    def __init__(self, address: str, config: Config, listener: Listener) -> None:
+    def __init__(self, address: str, config: Config, listener: Listener, instance: str) -> None:
         self.address = address
         self.welcome = _wire.Reply(_wire.WELCOME, 0, b"")
         self.window = DEFAULT_WINDOW  # for how long a response proves that a bound lock is held
@@ -153,6 +153,7 @@ class Connection(asyncio.BufferedProtocol):
 
         self._config = config
         self._listener = listener
+        self._instance = instance  # the only process to accept; empty = any
         self._transport: asyncio.Transport | None = None
         self._read_buffer = memoryview(bytearray(READ_SIZE))  # a plain Protocol gets a new, large one for every read
         self._received = bytearray()
@@ -301,6 +302,9 @@ class Connection(asyncio.BufferedProtocol):
         del self._received[:at]
 
     def _take(self, reply: _wire.Reply) -> None:
+        # Checked here and not in `hello`, which resumes only after the pushes that arrive with the welcome are handled.
+        if self._instance and reply.kind == _wire.WELCOME and not reply.http.endswith("#" + self._instance):
+            raise _wire.FrameError("not the process that the cluster reported")
         if reply.is_moved or reply.kind == _wire.NODE_MOVED:  # whoever hands over has told everything
             self._latest.clear()
             self._binding.close()

@@ -109,13 +109,11 @@ class Member:
         return True
 
     async def _dial(self) -> Connection | None:
-        connection = Connection(self.address, self._config, self._listener)
+        connection = Connection(self.address, self._config, self._listener, self.instance)
         self._kicked, self.dialled = False, now()
         try:
             async with asyncio.timeout(CONNECT_TIMEOUT):
                 await self._connect(connection)
-            if self.instance and not connection.welcome.http.endswith("#" + self.instance):
-                raise ConnectionError("not the process that the cluster reported")
         except asyncio.CancelledError:
             connection.close(ClosedError("the client was closed"))
             raise

@@ -28,6 +28,7 @@ class Failover(SimulatedTest):
         self.crashed: set[str] = set()
         self.silent: set[str] = set()
         self.instances = {"n1": "a", "n2": "b", "n3": "c"}
+        self.lists = dict.fromkeys(self.instances, NODES)
         self.dialled: list[str] = []
         self.nodes = {name: self.node(name) for name in ("n1", "n2", "n3")}
         loop = asyncio.get_running_loop()
@@ -61,7 +62,7 @@ class Failover(SimulatedTest):
             if request.op == "H":
                 SimulatedNode(3, 5000, name, "A" if name == self.active else "S", self.instances[name]).answer(request)
                 if request.fields[-1] == _wire.LIST_NODES:
-                    request.link.write("N\0", 0, b"", text(NODES))
+                    request.link.write("N\0", 0, b"", text(self.lists[name]))
             elif request.op in "ARE" and name != self.active:
                 request.reply("M", self.redirect)
             else:
@@ -121,6 +122,15 @@ class Failover(SimulatedTest):
         with self.assertRaises(holdfast.NoActiveError):
             await client.lock("jobs").acquire()
         self.assertIn("10.0.0.2:7620", self.dialled)
+
+    async def test_the_node_list_of_a_stranger_is_ignored(self) -> None:
+        client = self.start(["10.0.0.1:7620"], self.direct)
+        await client.ready()
+        self.instances["n2"], self.lists["n2"] = "other", "n2=10.0.0.2:7620#other"
+        self.crashed.add("n3")
+        await self.fail_n1(crash=True)
+        with self.assertRaises(holdfast.NoActiveError):
+            await client.lock("jobs").acquire()
 
     async def test_an_advertised_address_is_no_balancer(self) -> None:
         client = self.start(["10.0.0.1:7620"], self.direct)
