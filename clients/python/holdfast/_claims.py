@@ -116,7 +116,7 @@ class Claims:
                 claim.reported_at = grants
             raise
         if superseded:
-            log.warning("this release of %r repeated an earlier one that had failed; it was not for the later acquire", claim.lock.key)
+            log.warning("this release of %r repeated a failed one; it was not for the later acquire", claim.lock.key)
 
     @contextmanager
     def calling_back(self, caller: Caller, claim: Claim) -> Iterator[None]:
