@@ -36,13 +36,11 @@ const PROGRAMS = {
 };
 
 // With --conditions, esbuild ignores the export condition "module".
-const BUNDLES = [
-  ["imported.mjs", "--format=esm", "out.mjs"],
-  ["imported.mjs", "--format=esm", "out.mjs", "--conditions=production"],
-  ["imported.mjs", "--format=cjs", "out.cjs"],
-  ["required.cjs", "--format=esm", "out.mjs"],
-  ["required.cjs", "--format=cjs", "out.cjs", "--conditions=production"],
-];
+const CONDITIONS = [[], ["--conditions=production"]];
+const FORMATS = { esm: "out.mjs", cjs: "out.cjs" };
+const BUNDLES = Object.keys(PROGRAMS).flatMap((program) =>
+  Object.entries(FORMATS).flatMap(([format, out]) => CONDITIONS.map((flags) => [program, `--format=${format}`, out, ...flags])),
+);
 
 const TYPED = `
   import { Client, type Lock } from "holdfast";
@@ -89,7 +87,7 @@ for (const [name, source] of Object.entries(SOURCES)) {
     const esbuild = run(ROOT, "go", "tool", "-modfile=tools/go.mod", "-n", "esbuild");
     for (const [program, format, out, ...flags] of BUNDLES) {
       run(project, esbuild, program, "--bundle", "--platform=node", format, `--outfile=${out}`, "--log-level=error", ...flags);
-      assert.equal(run(project, process.execPath, out, node.address), "true");
+      assert.equal(run(project, process.execPath, ...LIKE_NODE_18, out, node.address), "true", [program, format, ...flags].join(" "));
     }
   });
 }
