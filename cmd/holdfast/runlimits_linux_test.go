@@ -112,6 +112,27 @@ func TestMaxHoldLeavesOtherExitCodes(t *testing.T) {
 	p.wantExit(exitLost)
 }
 
+// The exit code depends on what kills the job: the end of the lease, or --kill-after.
+func TestServerVanishesAfterMaxHold(t *testing.T) {
+	t.Parallel()
+	for flags, code := range map[string]int{
+		"--lease 3s":                                  exitLost,
+		"--lease 3s --on-lost kill":                   exitLost,
+		"--lease 1m --kill-after 1s":                  exitMaxHold,
+		"--lease 3s --on-lost ignore --kill-after 4s": exitMaxHold,
+	} {
+		t.Run(flags, func(t *testing.T) {
+			t.Parallel()
+			s := startServer(t)
+			p := s.run("job", append(strings.Fields("--max-hold 1s "+flags),
+				sh(`trap 'echo term' TERM; while :; do sleep 100 & wait; done`)...)...)
+			p.wantLine("term")
+			s.kill()
+			p.wantExit(code)
+		})
+	}
+}
+
 // wantEnd checks that no process has the job's stdout open any more.
 func wantEnd(t *testing.T, stdout *bufio.Scanner) {
 	t.Helper()

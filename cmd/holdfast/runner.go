@@ -185,16 +185,24 @@ func (r *runner) onLost() {
 	}
 }
 
-// onOverdue notes that the deadline has begun to end CMD.
+// onOverdue notes that the lease's deadline is ending CMD, unless the signal is due to --max-hold.
 func (r *runner) onOverdue() {
-	if r.aborted != nil || r.timedOut {
+	if r.aborted != nil {
 		return
 	}
-	grace := r.schedule.grace()
-	if r.mayOutlastLease() {
-		grace = r.flags.killAfter
+	why := fmt.Errorf("the lease of %q was not extended in time", r.lock.Key())
+	switch {
+	case r.timedOut:
+		// The guardian's copy of the deadline can be slightly early, hence twice the margin.
+		if margin := r.schedule.kill; margin > 0 && time.Until(r.lock.Until()) <= 2*margin {
+			r.aborted = why
+			r.notes.warn("%v: killing the command", why)
+		}
+	case r.mayOutlastLease():
+		r.abort(why, r.flags.killAfter)
+	default:
+		r.abort(why, r.schedule.grace())
 	}
-	r.abort(fmt.Errorf("the lease of %q was not extended in time", r.lock.Key()), grace)
 }
 
 // abort records and says why CMD is being ended.
