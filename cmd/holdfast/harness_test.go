@@ -21,6 +21,7 @@ import (
 	"go.uber.org/goleak"
 
 	"holdfast/cmd/holdfast/internal/session"
+	"holdfast/internal/testaddr"
 	"holdfast/wire"
 )
 
@@ -71,11 +72,11 @@ type server struct {
 	done chan struct{} // closed once it has ended
 }
 
-// startServer starts a server on free ports. env is added to its environment.
+// startServer starts a server on ports that stay reserved after kill. env is added to its environment.
 func startServer(t *testing.T, env ...string) *server {
 	t.Helper()
 	s := &server{t: t, cmd: exec.Command(holdfastdPath), done: make(chan struct{})}
-	s.cmd.Env = append([]string{"HOLDFAST_NATIVE_ADDR=127.0.0.1:0", "HOLDFAST_HTTP_ADDR=127.0.0.1:0"}, env...)
+	s.cmd.Env = append([]string{"HOLDFAST_NATIVE_ADDR=" + testaddr.Reserve(t), "HOLDFAST_HTTP_ADDR=" + testaddr.Reserve(t)}, env...)
 	log, err := s.cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)

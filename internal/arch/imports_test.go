@@ -91,6 +91,7 @@ var allowed = map[string][]string{
 	"internal/faulty":          {},
 	"internal/fakeserver":      {"wire"},
 	"internal/pgtest":          {},
+	"internal/testaddr":        {},
 	"internal/testseed":        {},
 	"internal/web/browsertest": {},
 	"internal/web/webtest":     {},
@@ -202,7 +203,7 @@ func checkImports(dir string, files []string) []string {
 func checkFile(dir, file, rule string) []string {
 	permitted, suffix := allowed[rule], ""
 	if strings.HasSuffix(file, "_test.go") {
-		permitted, suffix = slices.Concat(permitted, inTests[rule], []string{"internal/testseed", "internal/faulty"}), " in its tests"
+		permitted, suffix = slices.Concat(permitted, inTests[rule], []string{"internal/testaddr", "internal/testseed", "internal/faulty"}), " in its tests"
 	}
 	fset := token.NewFileSet()
 	parsed, err := parser.ParseFile(fset, filepath.Join(dir, file), nil, parser.ImportsOnly)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"holdfast/internal/replica"
+	"holdfast/internal/testaddr"
 )
 
 // Dials that fail come again, each after a pause of its own within the bounds.
@@ -220,7 +221,7 @@ func TestBackoffAfterLinks(t *testing.T) {
 
 // Of a name with several addresses only all of them together are refused.
 func TestDialTCPAddresses(t *testing.T) {
-	dead := refusedAddr(t)
+	dead := testaddr.Reserve(t)
 	_, port, _ := net.SplitHostPort(dead)
 	if _, err := newNames().dial(t.Context(), net.JoinHostPort("localhost", port)); !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("a name whose every address refuses: %v", err)
@@ -235,16 +236,6 @@ func TestDialTCPAddresses(t *testing.T) {
 			t.Errorf("%s: %v", bad, err)
 		}
 	}
-}
-
-// refusedAddr is an address where nobody listens.
-func refusedAddr(t testing.TB) string {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ln.Close()
-	return ln.Addr().String()
 }
 
 func TestValidate(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"holdfast/internal/replica"
+	"holdfast/internal/testaddr"
 )
 
 // told is what an owner was told.
@@ -57,7 +58,7 @@ func newPair(t testing.TB, secure *tls.Config, trust *tls.Config) *pair {
 		scheme = "https://"
 	}
 	cfg := Config{
-		Peers:   []Peer{{"n0", "http://" + refusedAddr(t)}, {"n1", scheme + ln.Addr().String()}},
+		Peers:   []Peer{{"n0", "http://" + testaddr.Reserve(t)}, {"n1", scheme + ln.Addr().String()}},
 		Secrets: func() []string { return []string{secret} }, Timeout: 10 * time.Second, Log: slog.New(slog.DiscardHandler),
 		TLS: func() *tls.Config { return trust },
 	}

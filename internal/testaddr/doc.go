@@ -1,0 +1,3 @@
+// Package testaddr gives tests loopback addresses that refuse connections. A port that
+// was merely closed will not do: the kernel may give it to another test's server.
+package testaddr

@@ -1,0 +1,20 @@
+//go:build !linux
+
+package testaddr
+
+import (
+	"net"
+	"testing"
+)
+
+// Reserve returns an address that is free now. Only Linux can keep the port for the test:
+// elsewhere, two sockets on one port behave differently.
+func Reserve(t testing.TB) string {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	return l.Addr().String()
+}
