@@ -160,7 +160,7 @@ var faults = []fault{
 	{"a merge lets nobody in where a grant ended there", "merge.go", "m.t.serve(m.now, eid, m.t.due(m.now)+1, m.fx)\n", "if eid > 3 {\nm.t.serve(m.now, eid, m.t.due(m.now)+1, m.fx)\n}\n"},
 	{"a merge gives a key away before the other's grants are in", "merge.go", "if id := m.there(k); id != 0 {", "if id := uint32(0); id != 0 {"},
 	{"a merge keeps a grant that was denied there", "merge.go", "m.deniedThere(k, hash, Token(c.id))", "m.deniedThere(k, hash, 0)"},
-	{"a merge ends a grant that stands there for what was said before", "merge.go", "id == 0 || m.other.findHolder(id, token) == 0", "id == 0 || true"},
+	{"a merge ends a grant that stands there for what was said before", "merge.go", "id == 0 || !m.existsThere(m.other.findHolder(id, token))", "id == 0 || true"},
 	{"a merge keeps a place whose attempt is over there", "merge.go", "if m.overThere(k, hash, m.t.claims.at(id)) {", "if m.overThere(k, hash, m.t.claims.at(id)) && id == 0 {"},
 	{"a merge takes the place of a client who is connected here", "merge.go", "if m.t.here(c.session) || !c.needsClient()", "if !c.needsClient()"},
 	{"a merge ends a lasting grant whose attempt is over there", "merge.go", "if m.t.here(c.session) || !c.needsClient()", "if m.t.here(c.session)"},

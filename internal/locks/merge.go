@@ -185,7 +185,7 @@ func (m *Merger) deniedThere(k *entry, hash uint32, token Token) bool {
 		return false
 	}
 	id := m.there(k)
-	return id == 0 || m.other.findHolder(id, token) == 0
+	return id == 0 || !m.existsThere(m.other.findHolder(id, token))
 }
 
 // overThere says whether the attempt of a claim came to its end there. Whoever is connected here, or was told of his
