@@ -132,13 +132,17 @@ func (d *drawer) offer() (events []Event) {
 }
 
 // told draws what a client was told of something like e: that its token does not hold
-// the key, or that its attempt is over.
+// the key, or that its attempt is over. No client has a token that this node has yet to
+// issue: a second merge would take its denial for the release of a grant of the first.
 func (d *drawer) told(e Event) Event {
 	if w, ok := d.waits.some(d.pick); ok && d.chance(40) {
 		e.Key, e.Ticket = w.Key, w.Ticket
 	}
 	if !e.Ticket.IsZero() && d.chance(60) {
 		return Event{Kind: EventPast, Key: e.Key, Ticket: e.Ticket}
+	}
+	if e.Token%8 == Token(d.model.cfg.Rank) && uint64(e.Token)/8 > d.model.last {
+		e.Token ^= 1 // issued by another node
 	}
 	return Event{Kind: EventPast, Key: e.Key, Token: max(e.Token, 1)}
 }

@@ -34,7 +34,7 @@ func newHarness(cfg Config, seen *coverage) *harness {
 	h.fx.Recorder, h.model.walk = &h.fx, h.walk
 	h.follower.begin(cfg, 7*time.Second)
 	h.table.Activate(h.now, 0, &h.fx)
-	h.model.activate(h.now, 0)
+	h.model.epoch(h.now)
 	return h
 }
 
