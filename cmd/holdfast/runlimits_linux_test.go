@@ -56,6 +56,23 @@ func TestReleaseOnExitWaitsForAnInterruptedJob(t *testing.T) {
 	wantEnd(t, p.stdout)
 }
 
+func TestReleaseOnExitWaitsForAJobThatYields(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	p := s.run("job", append([]string{"--release-on-exit", "--on-contended", "term"},
+		sh(`trap 'exit 1' TERM; sh -c 'echo ready; exec sleep 100' & wait`)...)...)
+	p.wantLine("ready")
+	next := s.run("job", "--wait", "1m", "--", "true")
+	for !strings.Contains(p.stderr.String(), "left behind") {
+		p.wantProgress()
+	}
+	s.wantHeld("job")
+	p.signal(unix.SIGTERM)
+	p.wantExit(1)
+	wantEnd(t, p.stdout)
+	next.wantExit(0)
+}
+
 func TestSecondSignalReachesACleanupProcess(t *testing.T) {
 	s := startServer(t)
 	p := s.run("job", sh(`sh -c 'trap "sh -c \"echo cleanup; exec sleep 100\"; exit" TERM; echo ready; while :; do sleep 0.05; done'; true`)...)

@@ -42,7 +42,7 @@ type runner struct {
 
 	ended    bool           // CMD has; what it started may still run
 	passed   syscall.Signal // the last one passed on that asks to stop
-	stopping bool           // run was asked to stop, also by a terminal
+	stopping bool           // CMD was asked to stop, by run or by a terminal
 	lost     error          // why the lock was lost, nil while it is held
 	aborted  error          // why CMD is being ended, nil if it is not
 	timedOut bool           // CMD is being ended because of --max-hold
@@ -63,7 +63,6 @@ func (r *runner) supervise() (status child.Status) {
 		}
 		select {
 		case sig := <-r.caught:
-			r.stopping = r.stopping || ends(sig.(syscall.Signal))
 			r.passOn(sig.(syscall.Signal))
 		case <-contended:
 			contended, hint = nil, time.After(hintPause)
@@ -112,6 +111,7 @@ func (r *runner) supervise() (status child.Status) {
 
 // passOn gives a signal to CMD, or to what it left behind.
 func (r *runner) passOn(sig syscall.Signal) {
+	r.stopping = r.stopping || ends(sig)
 	switch {
 	case child.FromTerminal(sig):
 	case !r.ended:
