@@ -195,8 +195,8 @@ type Reply struct {
 	MaxLeaseMS     uint32
 	Software       []byte
 	ActiveNode     []byte
-	// HTTP is the node's HTTP listener (host:port, with any base path) and then its
-	// advertised URLs, separated by spaces. Older nodes do not send it.
+	// HTTP is the node's HTTP listener (host:port, with any base path), its advertised URLs,
+	// tcp:// and its native listener, and #INSTANCE, separated by spaces. Older nodes send less or nothing.
 	HTTP []byte
 	// Features and GraceMS, the reattach grace in milliseconds, are 0 from older nodes.
 	Features Features

@@ -25,6 +25,8 @@ const (
 	discoveryGrace = 500 * time.Millisecond
 
 	envAddr = connenv.Addr
+
+	adviceNativePort = "This command needs the native port: set --addr or " + envAddrs
 )
 
 // lookalikes are variables that seem to select a server, but not for this program.
@@ -92,7 +94,7 @@ func discoverHTTP(ctx context.Context, list string, cfg session.Config) ([]*url.
 
 // discoverNative fills in t from a list of HTTP addresses. Like a lock command that
 // has native addresses, it gives a server that is starting a few seconds.
-func (t *target) discoverNative(list string) error {
+func (t *target) discoverNative(list string, warn func(string, ...any)) error {
 	bases, err := parseHTTPAddrs(list, t.session.TLS != nil)
 	if err != nil {
 		return err
@@ -107,9 +109,12 @@ func (t *target) discoverNative(list string) error {
 		switch refused, _ := errors.AsType[*httpapi.Problem](err); {
 		case slices.Contains(errs, nil):
 			t.adopt(bases, found, errs)
+			if errors.Is(err, discover.ErrOtherPort) { // the active node may be among them
+				warn("%v\n%s", err, adviceNativePort)
+			}
 			return nil
 		case errors.Is(err, discover.ErrOtherPort):
-			return fmt.Errorf("%v\nThis command needs the native port: set --addr or %s", err, envAddrs)
+			return fmt.Errorf("%v\n%s", err, adviceNativePort)
 		case refused != nil && !refused.Passing() || time.Now().After(last):
 			return httpFailure(err)
 		}
@@ -118,16 +123,9 @@ func (t *target) discoverNative(list string) error {
 
 // adopt takes the results of a discovery in which at least one node was found.
 func (t *target) adopt(bases []*url.URL, found []discover.Native, errs []error) {
-	first := slices.Index(errs, nil)
-	t.session.TLS = found[first].TLS
-	_, port, _ := net.SplitHostPort(found[first].Addr)
+	t.session.TLS = found[slices.Index(errs, nil)].TLS
 	for i, base := range bases {
-		addr := found[i].Addr
-		// A node that is down may be the active one later. Assume that it is set up like the others.
-		if errs[i] != nil && !errors.Is(errs[i], discover.ErrOtherPort) && base.Port() == bases[first].Port() {
-			addr = net.JoinHostPort(base.Hostname(), port)
-		}
-		if addr == "" {
+		if addr := found[i].Addr; addr == "" {
 			t.undiscovered = append(t.undiscovered, &pingResult{Addr: base.String(), Error: errs[i].Error(), err: errs[i]})
 		} else if !slices.Contains(t.addrs, addr) {
 			t.addrs = append(t.addrs, addr)

@@ -1,12 +1,20 @@
 package main
 
 import (
+	"io"
+	"net"
+	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
+	"syscall"
 	"testing"
 
+	"holdfast/cmd/holdfast/internal/discover"
 	"holdfast/internal/fakeserver"
+	"holdfast/internal/testaddr"
 	"holdfast/wire"
 )
 
@@ -108,5 +116,63 @@ func TestDiscoveryNamesAMissingBasePath(t *testing.T) {
 	s := startServer(t, "HOLDFAST_BASE_PATH=/locks")
 	if got := s.command("acquire", "job", "--http", s.http); !strings.Contains(got.stderr, "serves under /locks/") {
 		t.Error(got.stderr)
+	}
+}
+
+// tunnel forwards connections from the address it returns to target.
+func tunnel(t *testing.T, target string) string {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var relays sync.WaitGroup
+	t.Cleanup(func() { ln.Close(); relays.Wait() })
+	relays.Go(func() {
+		for {
+			near, err := ln.Accept()
+			if err != nil {
+				return
+			}
+			far, err := net.Dial("tcp", target)
+			if err != nil {
+				near.Close()
+				continue
+			}
+			relays.Go(func() { io.Copy(far, near); far.Close() })
+			relays.Go(func() { io.Copy(near, far); near.Close() })
+		}
+	})
+	return ln.Addr().String()
+}
+
+// Through a tunnel, a node's listening ports say nothing about the given host. Here the node itself
+// is at those ports, so a command that succeeds has sent the auth token to a port that it guessed.
+func TestNoPortIsGuessedThroughATunnel(t *testing.T) {
+	t.Parallel()
+	unreachable := testaddr.Reserve(t)
+	s := startServer(t, "HOLDFAST_ADVERTISE_NATIVE="+unreachable, "HOLDFAST_ADVERTISE_HTTP=http://"+unreachable)
+	native, web := tunnel(t, s.addr), tunnel(t, s.http)
+	for remedy, args := range map[string][]string{
+		"set --addr": {"acquire", "job", "--http", web},
+		"set --http": {"status", "--addr", native},
+	} {
+		if o := s.command(args...); o.code != exitFailure || !strings.Contains(o.stderr, remedy) {
+			t.Errorf("%v: %+v", args, o)
+		}
+	}
+	s.must("acquire", "both", "--http", web, "--addr", native)
+	s.must("show", "both", "--http", web, "--addr", native)
+	s.must("acquire", "direct", "--http", s.http)
+	s.must("show", "direct", "--addr", s.addr)
+	if o := s.command("acquire", "partly", "--http", s.http+","+web); o.code != 0 || !strings.Contains(o.stderr, "set --addr") {
+		t.Errorf("one of two addresses is a tunnel: %+v", o)
+	}
+}
+
+func TestNoPortIsGuessedForANodeThatIsDown(t *testing.T) {
+	var got target
+	got.adopt([]*url.URL{{Host: "n1:7621"}, {Host: "n2:7621"}}, []discover.Native{{Addr: "n1:9000"}, {}}, []error{nil, syscall.ECONNREFUSED})
+	if !slices.Equal(got.addrs, []string{"n1:9000"}) || len(got.undiscovered) != 1 {
+		t.Errorf("%+v", got)
 	}
 }

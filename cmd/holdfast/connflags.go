@@ -58,7 +58,7 @@ func (a *app) target(owner string) (*target, error) {
 	if native, http := a.addressLists(&a.conn.http); native != "" {
 		t.addrs, err = parseAddrs(native)
 	} else {
-		err = t.discoverNative(http)
+		err = t.discoverNative(http, a.warn)
 	}
 	return t, err
 }

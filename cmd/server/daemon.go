@@ -126,7 +126,7 @@ func (d *daemon) buildPorts() (err error) {
 	tcp.Software = "holdfastd/" + version
 	tcp.HTTPHint = d.http.Addr().String()
 	tcp.HTTP = strings.Join(append([]string{d.http.Addr().String() + string(d.cfg.BasePath)}, d.node.Status().HTTP...), " ") +
-		" #" + d.node.Instances()[0]
+		" tcp://" + d.tcp.Addr().String() + " #" + d.node.Instances()[0]
 	tcp.MaxPending = int(d.cfg.MaxPending)
 	tcp.OutputLimit = int(d.cfg.OutputLimit)
 	tcp.Keepalive = d.cfg.Keepalive.Duration()

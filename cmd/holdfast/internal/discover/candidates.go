@@ -8,16 +8,19 @@ import (
 	"strings"
 )
 
-// httpCandidates orders what a welcome reports, which is the HTTP listener and then
-// the advertised URLs, for a client that reached the node at host.
-func httpCandidates(scheme, host string, reported []string) []*url.URL {
+// httpCandidates orders what a welcome reports, which is the HTTP listener, the advertised
+// URLs and the native listener, for a client that reached the node at host and port.
+func httpCandidates(scheme, host, port string, reported []string) []*url.URL {
 	if len(reported) == 0 {
 		return nil
 	}
+	mapped := false // older nodes do not report their native listener
 	listener, basePath, _ := strings.Cut(reported[0], "/")
 	var near, far []*url.URL
 	for _, text := range reported[1:] {
 		switch u, err := url.Parse(text); {
+		case err == nil && u.Scheme == "tcp":
+			mapped = u.Port() != port
 		case err != nil || u.Scheme != scheme && u.Scheme != "https":
 		case sameMachine(u.Hostname(), host):
 			near = append(near, u)
@@ -25,8 +28,8 @@ func httpCandidates(scheme, host string, reported []string) []*url.URL {
 			far = append(far, u)
 		}
 	}
-	if _, port, err := net.SplitHostPort(listener); err == nil {
-		near = append(near, &url.URL{Scheme: scheme, Host: net.JoinHostPort(host, port)})
+	if _, httpPort, err := net.SplitHostPort(listener); err == nil && !mapped {
+		near = append(near, &url.URL{Scheme: scheme, Host: net.JoinHostPort(host, httpPort)})
 	}
 	all := append(near, far...)
 	for _, u := range all {
@@ -45,11 +48,7 @@ func nativeCandidates(base *url.URL, node *Node) (addrs []string) {
 	if near {
 		addrs = append(addrs, node.Native)
 	}
-	if node.NativePort != 0 {
-		// Containers on one machine usually publish both ports with the same offset.
-		if port, _ := strconv.Atoi(base.Port()); port > 1024 && node.HTTPPort == node.NativePort+1 {
-			addrs = append(addrs, withPort(host, port-1))
-		}
+	if mapped := base.Port() != strconv.Itoa(node.HTTPPort); node.NativePort != 0 && !mapped {
 		addrs = append(addrs, withPort(host, node.NativePort))
 	}
 	if err == nil && !near && !isLoopback(advertised) {

@@ -1,8 +1,10 @@
 // Package discover finds a node's HTTP port from its native port, and the reverse.
 //
-// A node knows only what it listens on and what it advertises. Behind a port
-// mapping or a tunnel either may be unreachable, or lead to an unrelated server.
-// So each is only a candidate, and is used if a node of the same cluster responds.
+// Every address that is tried receives the auth token, so none is guessed. The candidates
+// are the addresses that the node advertises, and its other listening port on the given
+// host. The latter is left out if the given port is not the one the node listens on: then
+// a tunnel, proxy or port mapping is in between, and that host's other ports may belong to
+// anyone. A candidate is used if a node of the same cluster responds there.
 package discover
 
 import (
@@ -66,7 +68,7 @@ func HTTP(ctx context.Context, addr string, cfg session.Config) (*url.URL, error
 		return &url.URL{Scheme: scheme, Host: withPort(host, parse.HTTPPort)}, nil
 	}
 	failures := []error{fmt.Errorf("%s: %w", addr, ErrOtherPort)}
-	for _, base := range httpCandidates(scheme, host, welcome.HTTP) {
+	for _, base := range httpCandidates(scheme, host, port, welcome.HTTP) {
 		node, err := describe(ctx, base, cfg)
 		if err == nil && !node.sameCluster(welcome) {
 			err = fmt.Errorf("%s %w", base, errOtherCluster)
