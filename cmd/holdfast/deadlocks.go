@@ -33,9 +33,18 @@ func (a *app) writeDeadlocks(all *httpapi.Deadlocks) error {
 	var b strings.Builder
 	fmt.Fprintln(&b, count(all.Total, "suspected deadlock"))
 	for _, d := range all.Items {
-		fmt.Fprintf(&b, "\n%s, since %s:\n", count(len(d.Owners), "owner"), localTime(d.Since))
+		owners := count(len(d.Owners), "owner")
+		if d.Truncated {
+			owners = "at least " + owners
+		}
+		fmt.Fprintf(&b, "\n%s, since %s:\n", owners, localTime(d.Since))
 		for i, step := range d.Cycle {
-			fmt.Fprintf(&b, "  %s waits for %s, blocked by %s\n", shown(step.Owner), shown(step.Key), shown(d.Cycle[(i+1)%len(d.Cycle)].Owner))
+			fmt.Fprintf(&b, "  %s waits for %s", shown(step.Owner), shown(step.Key))
+			if d.Truncated && i == len(d.Cycle)-1 { // the cycle may go on before it returns to the first owner
+				fmt.Fprintln(&b, "\n  … the lists of this deadlock are shortened: run 'holdfast why' for the last owner")
+			} else {
+				fmt.Fprintf(&b, ", blocked by %s\n", shown(d.Cycle[(i+1)%len(d.Cycle)].Owner))
+			}
 		}
 	}
 	_, err := io.WriteString(a.stdout, b.String())

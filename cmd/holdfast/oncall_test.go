@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"regexp"
 	"strings"
 	"testing"
@@ -82,4 +83,21 @@ func TestWhyAndDeadlocks(t *testing.T) {
 	s.start("", "acquire", "a", "--owner", "owner-of-b")
 	s.awaitOutput(`cycle: `, "why", "job")
 	s.awaitOutput(`owner-of-a waits for b, blocked by owner-of-b\n  owner-of-b waits for a, blocked by owner-of-a`, "deadlocks")
+}
+
+func TestShortenedDeadlock(t *testing.T) {
+	const cycle = `"cycle":[{"owner":"a","key":"x"},{"owner":"b","key":"y"}]`
+	for response, want := range map[string]string{
+		`{"total":1,"items":[{"owners":["a","b"],` + cycle + `}]}`:                  `\n2 owners, .*\n.*\n  b waits for y, blocked by a\n$`,
+		`{"total":1,"items":[{"owners":["a","b"],"truncated":true,` + cycle + `}]}`: `\nat least 2 owners, .*\n.*blocked by b\n  b waits for y\n  … .*shortened.*\n$`,
+	} {
+		var all httpapi.Deadlocks
+		var out strings.Builder
+		if err := errors.Join(json.Unmarshal([]byte(response), &all), newApp(nil, &out, &out).writeDeadlocks(&all)); err != nil {
+			t.Fatal(err)
+		}
+		if !regexp.MustCompile(want).MatchString(out.String()) {
+			t.Errorf("no %q in\n%s", want, &out)
+		}
+	}
 }

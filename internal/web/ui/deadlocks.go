@@ -47,7 +47,7 @@ func (u *UI) deadlocks(w http.ResponseWriter, r *http.Request) {
 		others := slices.DeleteFunc(d.Owners, func(owner string) bool {
 			return slices.ContainsFunc(steps, func(s waitgraph.Step) bool { return s.Owner == owner })
 		})
-		p.Cards = append(p.Cards, deadlockCard{title, steps, len(d.Cycle) - len(steps), others[:min(len(others), stepsShown)]})
+		p.Cards = append(p.Cards, deadlockCard{title, steps, len(d.Cycle) - len(steps), others})
 	}
 	write(w, r, http.StatusOK, deadlocksView(p))
 }

@@ -28,6 +28,8 @@ type keyPage struct {
 	History   historyList
 	Operable  bool // the viewer may force and remove
 	Following string
+
+	MoreHolders, MoreWaiters int // not in the tables
 }
 
 type holderRow struct {
@@ -86,6 +88,7 @@ func keyPageOf(v *locks.KeyView, now locks.Time, operate, acts bool) keyPage {
 	p := keyPage{
 		Key: runs(v.Key), Raw: v.Key, State: "held", Mode: modeText(v.Mode, v.Slots), Slots: number(v.Slots),
 		HeldBy: number(v.HoldersTotal), WaitedBy: number(v.WaitersTotal), Forecast: forecast(v), Operable: acts,
+		MoreHolders: v.HoldersTotal - len(v.Holders), MoreWaiters: v.WaitersTotal - len(v.Waiters),
 	}
 	if v.Mode == locks.ModeFree {
 		p.State = "free"

@@ -239,3 +239,13 @@ func TestUnansweredActionsAreTold(t *testing.T) {
 		t.Errorf("told %+v", told)
 	}
 }
+
+func TestDeadlockCardCountsTheOwnersItOmits(t *testing.T) {
+	var html strings.Builder
+	if err := cycleView(deadlockCard{Others: slices.Repeat([]string{"worker"}, stepsShown+3)}).Render(t.Context(), &html); err != nil {
+		t.Fatal(err)
+	}
+	if got := html.String(); strings.Count(got, "name=worker") != stepsShown || !strings.Contains(got, ">3 more are not shown") {
+		t.Error(got)
+	}
+}

@@ -52,6 +52,8 @@ type Deadlocks struct {
 		Owners []string                      `json:"owners"`
 		Since  time.Time                     `json:"since"`
 		Cycle  []struct{ Owner, Key string } `json:"cycle"`
+
+		Truncated bool `json:"truncated"` // Owners or Cycle may be incomplete
 	} `json:"items"`
 	Total int `json:"total"`
 }
