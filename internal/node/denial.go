@@ -81,7 +81,7 @@ func (n *Node) recordDenial(d Denial) []any {
 		}
 	}
 	if skipped > 0 {
-		attrs = append(attrs, "skipped", skipped)
+		attrs = append(attrs, "skipped", skipped, "omitted_before", skipped) // the native port's released name for it
 	}
 	return attrs
 }
