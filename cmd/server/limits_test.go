@@ -276,3 +276,36 @@ func rejections(t *testing.T, d *started) map[string]int {
 	t.Fatal("no metrics are to be had")
 	return nil
 }
+
+// A client that is disconnected for the buffer limit gets no response, so the log has to name the setting.
+func TestBufferLimitIsLoggedOnTheHTTPPort(t *testing.T) {
+	const start = "POST /v1/acquire HTTP/1.1\r\nHost: localhost\r\n"
+	const upgrade = "GET /v1/ws HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n" +
+		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n"
+	padding := strings.Repeat(" ", 40_000)
+	for name, incomplete := range map[string]string{
+		"header":    start + strings.Repeat("A: b\r\n", 500),
+		"body":      start + "Content-Type: application/json\r\nContent-Length: 60000\r\n\r\n" + padding,
+		"WebSocket": upgrade + "\x01\xfe\x9c\x40\x00\x00\x00\x00" + padding, // the first fragment of a message
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := startHere(t, "HOLDFAST_MAX_BUFFER_BYTES=64KiB")
+			for range 2 {
+				conn, err := net.Dial("tcp", d.http)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer conn.Close()
+				rest, isUpgrade := strings.CutPrefix(incomplete, upgrade)
+				if isUpgrade {
+					io.WriteString(conn, upgrade)
+					conn.Read(make([]byte, 1))
+				}
+				io.WriteString(conn, rest)
+			}
+			if line := fmt.Sprint(d.await(t, "slow client disconnected")); !strings.Contains(line, "HOLDFAST_MAX_BUFFER_BYTES") {
+				t.Error(line)
+			}
+		})
+	}
+}

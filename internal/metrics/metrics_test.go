@@ -256,3 +256,29 @@ func TestDocumented(t *testing.T) {
 		t.Errorf("documented: %v\nlive: %v", documented, live)
 	}
 }
+
+func TestConcurrentScrapesAreLimited(t *testing.T) {
+	b := newBench(t, nil)
+	entered, proceed := make(chan struct{}, 5), make(chan struct{})
+	handler := metrics.Handler(b.Node, func() time.Time { entered <- struct{}{}; <-proceed; return time.Time{} }, nil)
+	statuses := make(chan int, 5)
+	for i := range 5 {
+		go func() {
+			rec := httptest.NewRecorder()
+			handler.ServeHTTP(rec, httptest.NewRequest("GET", "/metrics", nil))
+			statuses <- rec.Code
+		}()
+		select {
+		case <-entered:
+			defer func() { <-statuses }()
+			if i == 4 {
+				t.Error("a fifth scrape was admitted")
+			}
+		case status := <-statuses:
+			if i != 4 || status != 503 {
+				t.Errorf("scrape %d: status %d", i+1, status)
+			}
+		}
+	}
+	close(proceed)
+}

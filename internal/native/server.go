@@ -254,17 +254,12 @@ func (s *Server) gone(c *conn, why ending) {
 	s.mu.Lock()
 	delete(s.conns, c)
 	s.mu.Unlock()
-	limit := node.LimitBuffers // which the node has counted
-	switch why {
-	case outputFull:
-		limit = node.LimitOutput
-		s.cfg.Node.NoteLimit(limit, c.remote)
-		fallthrough
-	case buffersFull:
-		s.logLimited(slog.LevelWarn, "slow client disconnected", "event", "limit", "remote", c.remote, "reason", why.String(), "setting", limit.Setting())
-	default:
-		s.logLimited(slog.LevelDebug, "connection ended", "remote", c.remote, "reason", why.String())
+	if why == outputFull {
+		s.cfg.Node.NoteLimit(node.LimitOutput, c.remote)
+		s.logLimited(slog.LevelWarn, "slow client disconnected", "event", "limit", "remote", c.remote, "reason", why.String(), "setting", node.LimitOutput.Setting())
+		return
 	}
+	s.logLimited(slog.LevelDebug, "connection ended", "remote", c.remote, "reason", why.String())
 }
 
 // linesPerSecond bounds the log lines with the same message.

@@ -24,7 +24,7 @@ type bufferBudget struct {
 	large list.List // of *Buffer, oldest first
 }
 
-// Buffer accounts for memory that is held for one client. Any goroutine may call its methods, under any lock.
+// Buffer accounts for memory that is held for one client. Any goroutine may call Set, under any lock.
 type Buffer struct {
 	// Static after construction.
 	node   *Node
@@ -34,12 +34,13 @@ type Buffer struct {
 	counted atomic.Bool // it is in the budget's list; set under its mutex
 
 	// Guarded by the budget's mutex.
-	bytes  int64
-	entry  *list.Element
-	closed bool
+	bytes   int64
+	entry   *list.Element
+	closed  bool
+	evicted bool // and not logged yet
 }
 
-// NewBuffer returns an empty account, which must be closed or set to 0. evict must disconnect the client
+// NewBuffer returns an empty account, which must be closed. evict must disconnect the client
 // without blocking or taking a lock. It is called at most once, and not after Close has returned.
 func (n *Node) NewBuffer(remote string, evict func()) *Buffer {
 	return &Buffer{node: n, remote: remote, evict: evict}
@@ -70,19 +71,24 @@ func (b *Buffer) Set(bytes int) {
 	for all.used > b.node.cfg.BufferBytes && all.large.Len() > 1 {
 		oldest := all.large.Front().Value.(*Buffer)
 		all.removeLocked(oldest)
-		oldest.closed = true
+		oldest.closed, oldest.evicted = true, true
 		b.node.NoteLimit(LimitBuffers, oldest.remote)
 		oldest.evict()
 	}
 }
 
-// Close releases the buffer's share for good.
+// Close releases the buffer's share for good. It logs an eviction, which the client
+// cannot be told of, so it must not be called under the node's mutex.
 func (b *Buffer) Close() {
 	all := &b.node.buffers
 	all.mu.Lock()
-	defer all.mu.Unlock()
 	all.removeLocked(b)
-	b.closed = true
+	evicted := b.evicted
+	b.closed, b.evicted = true, false
+	all.mu.Unlock()
+	if evicted {
+		b.node.log.Warn("slow client disconnected", "event", "limit", "remote", b.remote, "reason", "the node's buffers are full", "setting", LimitBuffers.Setting())
+	}
 }
 
 func (all *bufferBudget) removeLocked(b *Buffer) {

@@ -42,6 +42,9 @@ func (h *partialHeader) follow(state http.ConnState) {
 		h.complete.Store(state != http.StateNew && state != http.StateIdle)
 		h.bytes.Store(0)
 		h.buffer.Set(0)
+		if state == http.StateClosed || state == http.StateHijacked {
+			h.buffer.Close()
+		}
 	}
 }
 

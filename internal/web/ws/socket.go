@@ -170,6 +170,7 @@ func (c *socket) finish(children *sync.WaitGroup) {
 	why := c.closing.Load()
 	if why == tooSlow {
 		c.node.NoteLimit(node.LimitOutput, c.client.Remote)
+		c.srv.cfg.Log.Warn("slow client disconnected", "event", "limit", "remote", c.client.Remote, "reason", why.text, "setting", node.LimitOutput.Setting())
 	}
 	if kind, denied := denials[why]; denied {
 		c.node.Deny(c.srv.cfg.Log, node.Denial{Kind: kind, Identity: c.who.Load().Name(), Remote: c.client.Remote, Reason: "WebSocket closed: " + why.text})
