@@ -1,0 +1,168 @@
+package quorum
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"holdfast/internal/replica"
+)
+
+// ballot is an election in which the test speaks for the candidates.
+type ballot struct {
+	voter, a, b *testNode
+	term        uint64
+	votes       []uint64 // the members to which the voter has sent a vote
+}
+
+func newBallot(t *testing.T) *ballot {
+	c := servingCluster(t)
+	e := &ballot{a: c.nodes[0], b: c.nodes[1], voter: c.nodes[2], term: c.nodes[2].Quorum().Term + 1}
+	c.lose = func(m *pb.Message) bool {
+		if m.GetType() == pb.MsgVoteResp && !m.GetReject() {
+			e.votes = append(e.votes, m.GetTo())
+		}
+		return true
+	}
+	c.run(3 * time.Second) // the voter gives up on its leader
+	return e
+}
+
+// ask requests a vote for a candidate whose log lacks so many entries.
+func (e *ballot) ask(candidate *testNode, lacks uint64) {
+	last := e.voter.stored.Entries[len(e.voter.stored.Entries)-1]
+	candidate.tell(e.voter, &pb.Message{Type: new(pb.MsgVote), Term: &e.term, LogTerm: last.Term, Index: new(last.GetIndex() - lacks)})
+}
+
+func TestVoteLeavesOnlyAfterFsync(t *testing.T) {
+	for name, c := range map[string]struct {
+		termIsStored bool
+		requests     int
+	}{
+		"in a new term":                    {requests: 1},
+		"in a term that is already stored": {termIsStored: true, requests: 1},
+		"asked again during the write":     {requests: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := newBallot(t)
+			if c.termIsStored {
+				e.ask(e.b, 1) // refused
+			}
+			e.voter.slowDisk = true
+			for range c.requests {
+				e.ask(e.a, 0)
+			}
+			if len(e.votes) > 0 {
+				t.Fatal("the vote left before it was on the disk")
+			}
+			e.voter.sync()
+			e.voter.c.settle()
+			if state := e.voter.stored.State; len(e.votes) == 0 || state.GetTerm() != e.term || state.GetVote() != e.a.id.Member {
+				t.Errorf("after the fsync: voted for %v, stored %v", e.votes, state)
+			}
+		})
+	}
+}
+
+func TestRestartedNodeVotesOncePerTerm(t *testing.T) {
+	e := newBallot(t)
+	e.ask(e.a, 0)
+	e.voter.stop()
+	e.voter.start()
+	e.ask(e.b, 0)
+	e.ask(e.a, 0)
+	if want := []uint64{e.a.id.Member, e.a.id.Member}; !slices.Equal(e.votes, want) {
+		t.Errorf("voted for %v; want %v", e.votes, want)
+	}
+}
+
+func TestNodeThatLostOneAcknowledgedEntryExits(t *testing.T) {
+	c := servingCluster(t)
+	leader, restored := c.nodes[0], c.nodes[2]
+	backup := restored.stored
+	leader.decide()
+	if lost := len(restored.stored.Entries) - len(backup.Entries); lost != 1 {
+		t.Fatalf("the backup lacks %d entries", lost)
+	}
+	restored.stop()
+	restored.stored = backup
+	restored.start()
+	c.run(time.Second)
+	if !restored.ended.Fault || !errors.Is(restored.ended.Err, ErrIncompleteLog) {
+		t.Errorf("exit %+v; want %v", restored.ended, ErrIncompleteLog)
+	}
+}
+
+// Every event still applies, so only the table's hash shows the difference.
+func TestNodeWithADivergedTableExits(t *testing.T) {
+	c := servingCluster(t)
+	leader, intact, diverged := c.nodes[0], c.nodes[1], c.nodes[2]
+	diverged.table.n++
+	leader.decide()
+	if !diverged.ended.Fault || !strings.Contains(diverged.ended.Why, "diverged") {
+		t.Errorf("exit %+v; want a fault", diverged.ended)
+	}
+	if intact.Engine == nil || intact.table != leader.table {
+		t.Errorf("the intact node has %v of %v, exit %+v", intact.table, leader.table, intact.ended)
+	}
+}
+
+// addLaggingNode adds a fourth node, which gets the start of the log and no entries.
+func addLaggingNode(c *cluster) {
+	added := c.addNode()
+	c.lose = func(m *pb.Message) bool {
+		return m.GetTo() == added.stored.Identity.Member && added.stored.Snapshot != nil && len(m.Entries) > 0
+	}
+	c.startAll()
+	if members := c.nodes[0].Quorum().Members; len(members) != 4 || added.stored.Snapshot == nil {
+		c.Fatalf("the node was not added: %+v", members)
+	}
+}
+
+func TestAddedNodeVotesOnlyOnceItHasCaughtUp(t *testing.T) {
+	c := servingCluster(t)
+	addLaggingNode(c)
+	if q := c.nodes[0].Quorum(); q.Voters != 3 {
+		t.Errorf("while it lags: %+v", q)
+	}
+	c.lose = nil
+	c.run(3 * time.Second)
+	if q := c.nodes[0].Quorum(); q.Voters != 4 {
+		t.Errorf("after it has caught up: %+v", q)
+	}
+}
+
+func TestRemovalLeavesThreeVotersBesidesLearners(t *testing.T) {
+	c := servingCluster(t)
+	addLaggingNode(c)
+	leader := c.nodes[0]
+	c.nodes[2].stop()
+	c.run(3 * time.Second)
+	if err := leader.CheckRemoval("n2"); err == nil || !strings.Contains(err.Error(), "would leave 2 voters") {
+		t.Errorf("with a learner: %v", err)
+	}
+	c.lose = nil
+	c.run(3 * time.Second)
+	if err := leader.CheckRemoval("n2"); err != nil {
+		t.Errorf("after its promotion: %v", err)
+	}
+}
+
+func TestNoClusterFormsWhileAnotherJournalIsAhead(t *testing.T) {
+	first := replica.Position{Epoch: 16, Seq: 5}
+	for other, ahead := range map[replica.Position]bool{
+		{Epoch: 8, Seq: 9}: false, first: false, {Epoch: 16, Seq: 6}: true, {Epoch: 24, Seq: 1}: true,
+	} {
+		c := newCluster(t)
+		founder := c.nodes[0]
+		founder.journal, c.nodes[2].journal = first, other
+		c.startAll()
+		if founder.MayServe(c.now) == ahead || strings.Contains(founder.Barred(), "the journal of n2 is ahead") != ahead {
+			t.Errorf("%v against %v: serves %v, barred by %q", other, first, founder.MayServe(c.now), founder.Barred())
+		}
+	}
+}
