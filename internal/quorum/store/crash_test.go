@@ -1,0 +1,76 @@
+package store
+
+import (
+	"bytes"
+	"os"
+	"strings"
+	"testing"
+
+	"go.etcd.io/etcd/server/v3/storage/wal"
+
+	"holdfast/internal/quorum"
+)
+
+// wantLostSectorRefused clears a sector inside the last large entry of a segment. That looks
+// like a torn write, but the entry was acknowledged if another write has begun since.
+func (f *fixture) wantLostSectorRefused(path string) {
+	f.Helper()
+	f.close()
+	data, err := os.ReadFile(path)
+	f.must(err)
+	sector := (bytes.LastIndex(data, bytes.Repeat([]byte("x"), 2*sectorBytes))/sectorBytes + 1) * sectorBytes
+	clear(data[sector : sector+sectorBytes])
+	f.must(os.WriteFile(path, data, 0o600))
+	checking := Check(f.dir, "n1")
+	_, opening := f.open()
+	for name, err := range map[string]error{"Check": checking, "Open": opening} {
+		if err == nil || !strings.Contains(err.Error(), quorum.RejoinAdvice) {
+			f.Errorf("%s: error %v; want the advice to rejoin", name, err)
+		}
+	}
+	if after, _ := os.ReadFile(path); !bytes.Equal(after, data) {
+		f.Error("the damaged segment was changed")
+	}
+}
+
+func TestLostSectorBeforeTheLastWriteIsRefused(t *testing.T) {
+	f := newFixture(t)
+	f.append(10)
+	f.append(2000)
+	f.append(10)
+	path, _, _ := f.segment()
+	f.wantLostSectorRefused(path)
+}
+
+func TestLostSectorAtTheEndOfAnEarlierSegmentIsRefused(t *testing.T) {
+	f := newFixture(t)
+	f.append(int(wal.SegmentSizeBytes))
+	f.append(2000) // the library cuts a segment one write after it is full
+	f.append(10)
+	segments, err := f.store.segments()
+	if f.must(err); len(segments) != 2 {
+		t.Fatalf("%d segments", len(segments))
+	}
+	f.wantLostSectorRefused(segments[0])
+}
+
+func TestVoteSurvivesACrashWhileASnapshotIsSaved(t *testing.T) {
+	f := newFixture(t)
+	f.append(10)
+	want := f.model.State
+	_, _, synced := f.segment()
+	f.reopen()
+	f.save(quorum.Persist{Snapshot: snapshot(5), Entries: entry(6, 1, 10), State: state(1, 5)})
+	path, data, used := f.segment()
+	for end := 0; end < used; {
+		if end += frameBytes(data[end:]); end < synced {
+			continue
+		}
+		f.must(os.WriteFile(path, data[:end], 0o600))
+		stored, err := f.open()
+		f.close()
+		if err != nil || stored.State.GetTerm() != want.GetTerm() || stored.State.GetVote() != want.GetVote() {
+			t.Errorf("crash at byte %d: state %v, error %v; want the term and vote of %v", end, stored.State, err, want)
+		}
+	}
+}
