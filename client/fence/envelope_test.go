@@ -100,3 +100,21 @@ func TestConversionToAnEnvelope(t *testing.T) {
 		t.Error("a damaged envelope was accepted")
 	}
 }
+
+// withoutMetadata is a store that keeps only the body, as some tools do when they copy an object.
+type withoutMetadata struct{ fence.Store }
+
+func (s withoutMetadata) Put(ctx context.Context, name string, o fence.Object) error {
+	o.Token = 0
+	return s.Store.Put(ctx, name, o)
+}
+
+func TestEnvelopeKeepsTheFenceWithoutMetadata(t *testing.T) {
+	ctx, s := t.Context(), withoutMetadata{newS3(t)}
+	expect(t, fence.UpdateEnvelope(ctx, s, "o", 16, add("a")), nil)
+	expect(t, fence.UpdateEnvelope(ctx, s, "o", 8, add("stale")), fence.ErrStale)
+	expect(t, fence.UpdateEnvelope(ctx, s, "o", 16, add("b")), nil)
+	if got := payload(t, s); got != "ab" {
+		t.Errorf("payload %q", got)
+	}
+}

@@ -74,6 +74,18 @@ func TestGuardWhileWriting(t *testing.T) {
 	})
 }
 
+// A resource is not evicted during a write, so a low token can be evicted after a higher one.
+func TestGuardRefusesStaleTokensAfterEvictionsOutOfOrder(t *testing.T) {
+	g := Guard{Resources: 1}
+	err := g.Do(t.Context(), "slow", 8, func() error { return g.Check("evicted", 24) })
+	if err = errors.Join(err, g.Check("next", 32)); err != nil {
+		t.Fatal(err)
+	}
+	if err := g.Check("evicted", 16); !errors.Is(err, ErrStale) {
+		t.Errorf("token 16 after 24: %v", err)
+	}
+}
+
 func BenchmarkGuard(b *testing.B) {
 	var g Guard
 	for i := range defaultResources {
