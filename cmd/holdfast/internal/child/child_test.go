@@ -20,6 +20,7 @@ import (
 
 func TestMain(m *testing.M) {
 	RunGuardian()
+	runParent()
 	goleak.VerifyTestMain(m)
 }
 

@@ -1,0 +1,85 @@
+//go:build linux
+
+package child
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strconv"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// parentArg makes the test binary a parent that a test can kill. A shell script follows it.
+const parentArg = "run-as-parent"
+
+// runParent never returns if this process was started with parentArg.
+func runParent() {
+	if len(os.Args) != 3 || os.Args[1] != parentArg {
+		return
+	}
+	p, err := Start(&Command{Path: "/bin/sh", Args: []string{"sh", "-c", os.Args[2]}, Env: os.Environ(), DeathSignal: unix.SIGKILL}, Deadline{})
+	if err != nil {
+		panic(err)
+	}
+	fmt.Fprintln(os.Stderr, "started")
+	<-p.Gone()
+	syscall.Exit(0)
+}
+
+// That is how `kill -9 %1` and `timeout -s KILL` end a run.
+func TestSIGKILLToTheProcessGroupEndsADaemonOfTheJob(t *testing.T) {
+	parent := exec.Command(os.Args[0], parentArg, `setsid sh -c 'echo $$; exec sleep 1000' & wait`)
+	parent.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	parent.Stdout, parent.Stderr = w, w
+	err = parent.Start()
+	if w.Close(); err != nil {
+		t.Fatal(err)
+	}
+	r.SetReadDeadline(time.Now().Add(tooLong))
+	daemon := 0
+	for lines, n := bufio.NewScanner(r), 0; n < 2 && lines.Scan(); n++ { // "started" and the pid, in either order
+		if pid, err := strconv.Atoi(lines.Text()); err == nil {
+			daemon = pid
+		}
+	}
+	unix.Kill(-parent.Process.Pid, unix.SIGKILL)
+	parent.Wait()
+	if daemon == 0 {
+		t.Fatal("the daemon did not start")
+	}
+	if _, err := io.ReadAll(r); err != nil { // the pipe ends with the last process
+		t.Errorf("the daemon outlives its run: %v", err)
+		unix.Kill(daemon, unix.SIGKILL)
+	}
+	for err == nil || err == unix.EINTR { // earlier tests made this process a subreaper
+		_, err = unix.Wait4(-1, nil, 0, nil)
+	}
+}
+
+// Otherwise --release-on-exit would release the lock while processes still clean up.
+func TestJobThatIsBeingEndedIsNotDetached(t *testing.T) {
+	p, err := startTree(&Command{Path: "/bin/sh", Args: []string{"sh", "-c", `trap '' TERM; sleep 1000 &`}, Env: os.Environ()}, Deadline{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-p.Exited()
+	p.End(unix.SIGTERM)
+	p.Detach()
+	if isClosed(p.Gone()) {
+		t.Error("gone while a process still runs")
+	}
+	p.End(unix.SIGKILL)
+	<-p.Gone()
+}
