@@ -14,7 +14,7 @@ import (
 func goDriver(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "godriver")
-	if err := build(path, "./internal/conformance/godriver"); err != nil {
+	if err := build(path, "./internal/conformance/testdata/godriver"); err != nil {
 		t.Fatal(err)
 	}
 	return path

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	if err == nil {
 		goDriver = filepath.Join(dir, "godriver")
 		var out []byte
-		out, err = exec.Command("go", "build", "-buildvcs=false", "-o", goDriver, "./godriver").CombinedOutput()
+		out, err = exec.Command("go", "build", "-buildvcs=false", "-o", goDriver, "./testdata/godriver").CombinedOutput()
 		os.Stderr.Write(out)
 	}
 	if err != nil {

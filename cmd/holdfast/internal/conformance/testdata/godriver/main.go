@@ -1,4 +1,5 @@
 // Command godriver is the driver of package client for holdfast conformance.
+// It is in testdata so that "go install ./cmd/..." leaves it out.
 package main
 
 import (
