@@ -67,6 +67,7 @@ h1() { echo "h1:$(openssl dgst -sha256 -binary | base64)"; }
 
 export GIT_DIR=$git_dir GIT_WORK_TREE=$PWD GIT_INDEX_FILE=$stage/index
 git add --force .
+git reset -q HEAD -- .github # the token of a workflow may not push a commit that changes workflows
 tree=$(git write-tree)
 if existing=$(git rev-parse -q --verify "refs/tags/server/$version^{tree}"); then
     [[ $existing == "$tree" ]] || fail "the tag server/$version exists with other content; a published version must not change"

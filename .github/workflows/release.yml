@@ -1,0 +1,63 @@
+name: Release
+
+on:
+  push:
+    tags: ["v[0-9]+.[0-9]+.[0-9]+", "v[0-9]+.[0-9]+.[0-9]+-rc.[0-9]+"]
+
+permissions: {}
+
+jobs:
+  # The build runs third-party tools, so it has no write access.
+  build:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # with the tags, so that a second run reuses published Go modules
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          check-latest: true
+          cache: false
+      - run: sudo apt-get update -q && sudo apt-get install -qy python3-pip python3-setuptools python3-wheel
+      - name: Build the packages and the Go modules
+        run: |
+          git config user.name 'github-actions[bot]'
+          git config user.email '41898282+github-actions[bot]@users.noreply.github.com'
+          make release VERSION="$GITHUB_REF_NAME" REPOSITORY="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
+          git bundle create bin/modules.bundle ^HEAD "client/$GITHUB_REF_NAME" "server/$GITHUB_REF_NAME"
+      - uses: actions/upload-artifact@v7
+        with:
+          name: release
+          path: |
+            bin/release
+            bin/modules.bundle
+          if-no-files-found: error
+
+  publish:
+    needs: build
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
+      - uses: actions/download-artifact@v8
+        with:
+          name: release
+          path: bin
+      - name: Push the tags of the Go modules
+        run: |
+          git fetch bin/modules.bundle tag "client/$GITHUB_REF_NAME" tag "server/$GITHUB_REF_NAME"
+          git push --atomic origin "client/$GITHUB_REF_NAME" "server/$GITHUB_REF_NAME"
+      - name: Publish the packages
+        env:
+          GH_TOKEN: ${{ github.token }}
+          PRERELEASE: ${{ contains(github.ref_name, '-rc.') }}
+        run: gh release create "$GITHUB_REF_NAME" bin/release/* --verify-tag --prerelease="$PRERELEASE" --notes 'See CHANGELOG.md.'
