@@ -13,6 +13,7 @@ TESTFLAGS ?= -count=1
 FUZZTIME ?= 5
 SEEDS ?= 20000
 MODE ?= priority
+PREFIX ?= /usr/local
 
 # Random tests draw from this seed: see internal/testseed. make soak picks a fresh one.
 TEST_SEED ?= 1
@@ -37,6 +38,11 @@ build: ## build bin/holdfastd and bin/holdfast
 	@mkdir -p bin
 	CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags '-s -w -X main.version=$(VERSION)' -o bin/holdfastd ./cmd/server
 	CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags '-s -w -X main.version=$(VERSION)' -o bin/holdfast ./cmd/holdfast
+
+.PHONY: install
+install: build ## install both programs in PREFIX/bin (/usr/local/bin), under DESTDIR if it is set
+	umask 022 && mkdir -p "$(DESTDIR)$(PREFIX)/bin"
+	install -m 755 bin/holdfastd bin/holdfast "$(DESTDIR)$(PREFIX)/bin/"
 
 .PHONY: run
 run: build ## start a single node on 127.0.0.1:7620 (TCP) and :7621 (HTTP)
@@ -84,7 +90,7 @@ screenshots: setup ## pictures of every page of the dashboard, light, dark and p
 	@echo 'docs/images has copies of raft-overview-light.png and raft-key-dark.png'
 
 .PHONY: check
-check: format vet lint generated tidy todo vulnerabilities ## formatting, vet, staticcheck, linters, generated files, go.mod
+check: format vet lint workflows generated tidy todo vulnerabilities ## formatting, vet, staticcheck, linters, actionlint, generated files, go.mod
 
 .PHONY: quick
 quick: ## unit tests for everyday work; needs only Go
@@ -153,7 +159,7 @@ clean: ## remove what was built
 
 # The steps of check, each on its own.
 
-.PHONY: setup format vet lint generated tidy todo vulnerabilities
+.PHONY: setup format vet lint workflows generated tidy todo vulnerabilities
 setup:
 	@tools/setup.sh
 
@@ -170,6 +176,9 @@ vet:
 lint: setup
 	tools/lint.sh
 
+workflows:
+	go tool -modfile=tools/actionlint/go.mod actionlint .github/workflows/*.yml
+
 # Compares before and after instead of asking git, so that it works on a tree with changes in it.
 generated:
 	@sums() { find . \( -name '*_templ.go' -o -path './clients/js/index.*' \) -exec cksum {} + | sort; }; \
@@ -180,6 +189,7 @@ tidy:
 	go mod tidy -diff
 	go -C tools mod tidy -diff
 	go -C tools/nfpm mod tidy -diff
+	go -C tools/actionlint mod tidy -diff
 	go -C deploy/check mod tidy -diff
 	go -C internal/web/codegen mod tidy -diff
 	go -C bench mod tidy -diff
