@@ -21,6 +21,7 @@ Usage:
   holdfastd [flags] --check-config   Print the effective configuration and every problem in it
   holdfastd [flags] healthcheck      Exit with 0 if the local node is ready, otherwise with 1
   holdfastd init --config FILE       Create FILE with a random cluster secret, unless it exists
+  holdfastd check-env --config FILE  Exit with 2 if systemd's EnvironmentFile= would drop a line of FILE
   holdfastd --version                Print the version
   holdfastd --help                   Print this help
 
@@ -67,7 +68,7 @@ func help() string {
 	return fmt.Sprintf(usage, &flags)
 }
 
-// parseArgs returns the command: "serve", "check-config", "healthcheck", "init", "version" or "help".
+// parseArgs returns the command: "serve", "check-config", "healthcheck", "init", "check-env", "version" or "help".
 func parseArgs(args []string) (command string, sources config.Sources, err error) {
 	fs := settingFlags(&sources)
 	check, showVersion, showHelp := fs.Bool("check-config", false, ""), fs.Bool("version", false, ""), fs.BoolP("help", "h", false, "")
@@ -85,7 +86,7 @@ func parseArgs(args []string) (command string, sources config.Sources, err error
 		command = "version"
 	case *check:
 		command = "check-config"
-	case slices.Contains([]string{"healthcheck", "init", "version", "help"}, fs.Arg(0)):
+	case slices.Contains([]string{"healthcheck", "init", "check-env", "version", "help"}, fs.Arg(0)):
 		command, rest = rest[0], rest[1:]
 	}
 	if len(rest) > 0 {

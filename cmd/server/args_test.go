@@ -28,6 +28,21 @@ func TestFlags(t *testing.T) {
 	}
 }
 
+func TestCheckEnv(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "env")
+	for content, want := range map[string]int{"HOLDFAST_AUTH_TOKEN_FILE=/none\n": exitOK, "export HOLDFAST_UI=off\n": exitUsage} {
+		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if code, _, stderr := runOnce(t, []string{"check-env", "--config", file}); code != want {
+			t.Errorf("%q: exit code %d, want %d\n%s", content, code, want, stderr)
+		}
+	}
+	if code, _, _ := runOnce(t, []string{"check-env"}); code != exitUsage {
+		t.Errorf("without a file: exit code %d", code)
+	}
+}
+
 func TestByteOrderMarkDoesNotDisableAuth(t *testing.T) {
 	d := startProcess(t, "\ufeffHOLDFAST_AUTH_TOKEN=correct-horse-battery\r", "HOLDFAST_PORT=8000")
 	if status, _ := ask(t, "POST", "http://"+d.http+"/v1/acquire?key=job"); status != http.StatusUnauthorized {

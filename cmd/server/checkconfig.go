@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"fmt"
 	"io"
 	"log/slog"
 
@@ -19,6 +20,19 @@ func checkConfig(s *config.Settings, stdout, stderr io.Writer) int {
 	}
 	s.PrintProblems(stderr)
 	if len(s.Problems) > 0 {
+		return exitUsage
+	}
+	return exitOK
+}
+
+// checkEnv runs before the systemd service starts. It runs as root, so it opens no other file.
+func checkEnv(file string, stderr io.Writer) int {
+	if file == "" {
+		fmt.Fprintln(stderr, "holdfastd: check-env needs --config FILE")
+		return exitUsage
+	}
+	if err := config.CheckSystemdFile(file); err != nil {
+		fmt.Fprintln(stderr, "holdfastd:", err)
 		return exitUsage
 	}
 	return exitOK

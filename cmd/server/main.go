@@ -45,6 +45,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return exitOK
 	case "init":
 		return initConfig(sources.File(), stdout, stderr)
+	case "check-env":
+		return checkEnv(sources.File(), stderr)
 	case "version":
 		fmt.Fprintln(stdout, versionLine())
 		return exitOK

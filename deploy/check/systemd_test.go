@@ -30,17 +30,3 @@ func TestSystemdUnit(t *testing.T) {
 		t.Errorf("systemd-analyze verify: %v\n%s", err, out)
 	}
 }
-
-func TestUnitRefusesAByteOrderMark(t *testing.T) {
-	dir := t.TempDir()
-	check := shell(t, root, `sed -n 's|/etc/holdfast/||g; s/^ExecStartPre=+//p' deploy/systemd/holdfastd.service`)
-	shell(t, dir, check) // the file is optional
-	for content, want := range map[string]string{
-		"# é=\n\tHOLDFAST_DATA_DIR=/é\r\n": "0", "\ufeff# a=b\n": "0", "\ufeffHOLDFAST_AUTH_TOKEN=x\n": "2", "\xff\xfeH\x00=\x00": "2",
-	} {
-		writeFile(t, dir+"/env", content)
-		if got := shell(t, dir, "set +e; "+check+"; echo $?"); got != want {
-			t.Errorf("%q: exit code %s, want %s", content, got, want)
-		}
-	}
-}

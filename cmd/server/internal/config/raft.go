@@ -16,9 +16,11 @@ func (s *Settings) checkRaft() {
 	if s.Valid("HOLDFAST_DATA_DIR") && s.DataDir == "" {
 		s.problem("HOLDFAST_DATA_DIR", "is required with HOLDFAST_CLUSTER_MODE=raft: give each node a persistent directory of its own")
 	}
-	for _, name := range []string{"HOLDFAST_REPLICATION", "HOLDFAST_JOURNAL"} {
-		if s.Given(name) {
-			s.problem(name, "applies to priority mode only: unset it, because in Raft mode every response waits for fsync on a majority")
-		}
+	const priorityOnly = "applies to priority mode only: unset it, because in Raft mode every response waits for fsync on a majority"
+	if s.Given("HOLDFAST_REPLICATION") {
+		s.problem("HOLDFAST_REPLICATION", priorityOnly)
+	}
+	if s.Given("HOLDFAST_JOURNAL") {
+		s.problem("HOLDFAST_JOURNAL", priorityOnly+"; the systemd unit sets it unless /etc/holdfast/env has the line HOLDFAST_JOURNAL=")
 	}
 }

@@ -1,0 +1,63 @@
+package config
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestCheckSystemdFile(t *testing.T) {
+	const token = "HOLDFAST_AUTH_TOKEN=only-for-this-test\n"
+	file := filepath.Join(t.TempDir(), "env")
+	if err := CheckSystemdFile(file); err != nil {
+		t.Errorf("a missing file: %v", err)
+	}
+	if CheckSystemdFile(filepath.Dir(file)) == nil {
+		t.Error("a directory was accepted")
+	}
+	for _, c := range []struct{ content, want string }{
+		{"", ""},
+		{token + "GOMEMLIMIT=1GiB\nhttps_proxy=\nHOLDFAST_JOURNAL=", ""},
+		{"# it's\n; export A=\"\n#" + token + "\n \t\n" + token, ""},
+		{"\tHOLDFAST_DATA_DIR = /é \r\n\r\n" + token, ""},
+		{"\ufeff# a=b\n" + token, ""},
+		{"\ufeff\r\n" + token, ""},
+		{"# Latin-1: \xe9\n" + token, ""},
+		{"HOLDFAST_PEERS=\"\n  n-1=a,\n  n-2=b\n\"\n" + token, ""},
+		{"HOLDFAST_PEERS='a,\n b'\n" + token, ""},
+		{"HOLDFAST_PEERS=n-1=a,\\\n  n-2=b\n" + token, ""},
+		{"#HOLDFAST_PEERS=a,\\\n#  b\n" + token, ""},
+		{"A=it's\nB=\"a\\\"$b\"\nC='\\'\nD=a\\\\\n" + token, ""},
+		{token + "A=\"open\n", ""},
+
+		{"export " + token, "line 1: systemd would ignore this line"},
+		{"A='\n'\n\n  export\t" + token, "line 4: systemd would ignore this line"},
+		{token + "export GOMEMLIMIT=1GiB", "line 2: systemd would ignore this line"},
+		{"HOLDFAST_AUTH_TOKEN: only-for-this-test\n", "line 1: systemd would ignore this line"},
+		{"HOLDFAST_AUTH_TOKEN=\nonly-for-this-test\n", "line 2: systemd would ignore this line"},
+		{"HOLDFAST-AUTH-TOKEN=only-for-this-test\n", "line 1: systemd would ignore this line"},
+		{"\u00a0" + token, "line 1: systemd would ignore this line"},
+		{"\ufeff" + token, "without a byte order mark"},
+		{"\xff\xfeH\x00=\x00", "line 1: systemd would ignore the file"},
+		{"#\x00\n" + token, "line 1: systemd would ignore the file"},
+		{token + "A=\xe9\n", "line 2: systemd would ignore the file"},
+		{token + "A=\uffff\n", "line 2: systemd would ignore the file"},
+		{"# C:\\\n" + token, "line 1: systemd would continue this comment"},
+		{"A=\"open\n" + token, "line 1: systemd would read another setting"},
+		{"A=b\\\n" + token, "line 1: systemd would read another setting"},
+		{"GOMEMLIMIT=1GiB " + token, "line 1: systemd would read another setting"},
+		{"HOLDFAST_NODE=n1" + token, "line 1: systemd would read another setting"},
+	} {
+		if err := os.WriteFile(file, []byte(c.content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		got := ""
+		if err := CheckSystemdFile(file); err != nil {
+			got = err.Error()
+		}
+		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) || strings.Contains(got, "only-for-this-test") {
+			t.Errorf("%q: got %q, want %q", c.content, got, c.want)
+		}
+	}
+}
