@@ -23,6 +23,8 @@ needed=( # command:package
     flake8:flake8 # tools/lint.sh
     eslint:eslint
     shellcheck:shellcheck
+    systemd-analyze:systemd # the service is tested under it
+    pgrep:procps
     docker:docker.io # the image, and a cluster of containers
     docker-compose:docker-compose
     busybox:busybox-static # goes into the image that builds the image, where none can be pulled

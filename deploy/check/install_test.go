@@ -29,7 +29,7 @@ func TestInstall(t *testing.T) {
 	if state := shell(t, repo, `git status --porcelain; git log --format=%s`); state != "source" {
 		t.Errorf("the release changed the work tree or the branch:\n%s", state)
 	}
-	for _, name := range []string{"archive", "deb", "go", "python", "javascript"} {
+	for _, name := range []string{"archive", "deb", "systemd", "source", "go", "python", "javascript"} {
 		t.Run(name, func(t *testing.T) {
 			shell(t, t.TempDir(), `unshare --net --mount --pid --fork --kill-child --mount-proc "$REPO/deploy/check/testdata/install/run.sh" `+name)
 		})

@@ -38,6 +38,7 @@ install_go() {
     export GIT_CONFIG_COUNT=2 GIT_CONFIG_KEY_0=url.file://$REPO.insteadOf GIT_CONFIG_VALUE_0=https://${REPOSITORY%.git}
     export GIT_CONFIG_KEY_1=$GIT_CONFIG_KEY_0 GIT_CONFIG_VALUE_1=https://$REPOSITORY
     go install "$REPOSITORY/server/cmd/...@latest"
+    [[ $(echo bin/*) == "bin/holdfast bin/holdfastd" ]]
     serve bin/holdfastd
     use_programs bin
 
@@ -78,12 +79,51 @@ install_javascript() {
     [[ $(uniq metadata | wc -l) == 1 ]] # the two package.json files agree
 }
 
-install_deb() {
-    mount -t tmpfs tmpfs /run
-    for dir in etc usr var; do # the machine itself stays unchanged
+install_source() {
+    git clone -q "file://$REPO" clone
+    make -C clone install VERSION="$VERSION" DESTDIR="$PWD/staging area" PREFIX=/opt/holdfast
+    [[ $(find "staging area" -type f -printf '%P:%m\n' | sort | xargs) == "opt/holdfast/bin/holdfast:755 opt/holdfast/bin/holdfastd:755" ]]
+    serve "staging area/opt/holdfast/bin/holdfastd"
+    use_programs "staging area/opt/holdfast/bin"
+}
+
+# Keeps the machine itself unchanged.
+overlay_system() {
+    mount -t tmpfs -o mode=755 tmpfs /run
+    for dir in etc usr var; do
         mkdir -p "/run/$dir"/{upper,work}
         mount -t overlay overlay -o "lowerdir=/$dir,upperdir=/run/$dir/upper,workdir=/run/$dir/work" "/$dir"
     done
+}
+
+# Boots systemd, with none of the machine's units and in a cgroup of its own, and runs service.sh beside it.
+install_systemd() {
+    overlay_system
+    for dir in /etc/systemd/system /usr/lib/systemd/system{,-generators}; do mount -t tmpfs -o mode=755 tmpfs "$dir"; done
+    for target in default sysinit multi-user; do printf '[Unit]\nDescription=Empty\n' >"/usr/lib/systemd/system/$target.target"; done
+    cgroup=$(mktemp -d "$(findmnt -nfo TARGET -t cgroup2)$(sed -n 's/^0:://p' /proc/self/cgroup)/holdfast-test-XXXXXX")
+    (
+        echo 0 >"$cgroup/cgroup.procs"
+        exec unshare --cgroup --mount --uts --ipc --pid --fork --kill-child --mount-proc sh -ec '
+            mount --bind -o ro /proc/sys /proc/sys
+            mount -t sysfs -o ro sysfs /sys
+            mount -t cgroup2 cgroup2 /sys/fs/cgroup
+            mount -t tmpfs -o mode=755 tmpfs /dev
+            mknod -m 666 /dev/null c 1 3
+            mknod -m 666 /dev/urandom c 1 9
+            mkdir /dev/pts /dev/shm
+            ln -s pts/ptmx /dev/ptmx
+            exec env -i container=test /usr/lib/systemd/systemd --log-target=null'
+    ) &
+    init=$!
+    disown
+    trap 'kill -KILL "$init"; while grep -q "populated 1" "$cgroup/cgroup.events"; do sleep 0.1; done; find "$cgroup" -type d -delete' EXIT
+    for _ in {1..300}; do if [[ -S /run/systemd/private ]]; then break; else sleep 0.1; fi; done
+    nsenter --target "$(pgrep -P "$init")" --mount --pid --wd="$PWD" "$here/service.sh"
+}
+
+install_deb() {
+    overlay_system
     dpkg --path-include='*' --no-triggers --install "$release"/*.deb
     systemd-analyze verify --man=no /usr/lib/systemd/system/holdfastd.service
     [[ $(stat -c %U:%G:%a /etc/holdfast/env) == root:holdfast:640 ]]

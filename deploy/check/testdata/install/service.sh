@@ -1,0 +1,89 @@
+#!/usr/bin/env bash
+# Installs the .deb under a running systemd and follows the documented steps. run.sh provides the namespaces.
+set -euxo pipefail
+env=/etc/holdfast/env log=/run/holdfastd.log
+trap 'cat "$log"; systemctl status --no-pager holdfastd' ERR
+
+# block PAGE TEXT prints the code block of an installed page that contains TEXT.
+block() {
+    awk -v text="$2" 'BEGIN { RS = "```[a-z]*\n" } NR % 2 == 0 && index($0, text) { print; found = 1 } END { exit !found }' \
+        "/usr/share/doc/holdfast/docs/$1.md"
+}
+
+follow() { block "$@" | bash -eu; }
+
+eventually() {
+    for _ in {1..300}; do if "$@"; then return; else sleep 0.1; fi; done
+    return 1
+}
+
+# acquire KEY [AUTH_TOKEN] prints the HTTP status.
+acquire() {
+    curl -sL --noproxy '*' -o /dev/null -w '%{http_code}' -H "X-Holdfast-Auth: ${2:-}" -X POST "127.0.0.1:7621/v1/acquire?key=$1&lease=600&try=true"
+}
+
+# Stopping first keeps systemd from retrying with a file that is half written.
+restart_with() {
+    systemctl stop holdfastd
+    printf '%b' "$1" >"$env"
+    systemctl start holdfastd
+}
+
+mkdir /etc/systemd/system/holdfastd.service.d # there is no journald
+printf '[Service]\nStandardOutput=append:%s\n' "$log" >/etc/systemd/system/holdfastd.service.d/log.conf
+dpkg --path-include='*' --no-triggers --install "${REPO:?}"/bin/release/*.deb
+
+: 'The journal survives an upgrade and a restart without the file.'
+systemctl start holdfastd
+[[ $(acquire kept) == 200 ]]
+pid=$(systemctl show -P MainPID holdfastd)
+[[ $(stat -c %U "/proc/$pid") == holdfast ]]
+echo 'export HOLDFAST_UI=off' >>"$env"
+dpkg --path-include='*' --no-triggers --install "$REPO"/bin/release/*.deb 2>upgrade.log
+grep 'systemd would ignore this line' upgrade.log
+[[ $(systemctl show -P MainPID holdfastd) == "$pid" ]]
+mv "$env" "$env.packaged"
+systemctl restart holdfastd
+[[ $(acquire kept) == 409 ]]
+
+: 'A root-only file overrides the unit and sets other variables.'
+token=only-for-this-test
+install -m 600 /dev/null "$env"
+restart_with "HOLDFAST_AUTH_TOKEN=only-for-\\\\\nthis-test\nHOLDFAST_JOURNAL=always\nGOMEMLIMIT=1GiB\n"
+[[ $(acquire kept) == 401 && $(acquire kept $token) == 409 ]]
+[[ $(grep -zcxE 'HOLDFAST_JOURNAL=always|GOMEMLIMIT=1GiB' "/proc/$(systemctl show -P MainPID holdfastd)/environ") == 2 ]]
+
+: 'The service does not start if systemd would drop the auth token.'
+for before in 'export ' '\xef\xbb\xbf' 'A=\xe9\n' 'A="\n' '# \\\n'; do
+    : >"$log"
+    if restart_with "${before}HOLDFAST_AUTH_TOKEN=$token\n"; then exit 1; fi
+    grep "$env: line 1: systemd would" "$log"
+done
+systemctl stop holdfastd
+mv "$env.packaged" "$env"
+
+: 'The recipes for a cluster and for Raft mode work. The other two nodes run beside the service, on other ports.'
+rm -r /var/lib/holdfast
+follow cluster /dev/urandom
+follow cluster chown
+{ block cluster HOLDFAST_PEERS= && block raft HOLDFAST_CLUSTER_MODE=raft; } |
+    sed 's/10.0.0.1:/127.0.0.1:/; s/10.0.0.2:762/127.0.0.1:763/; s/10.0.0.3:762/127.0.0.1:764/' >"$env"
+for node in n2:763 n3:764; do
+    install -d -o holdfast "/run/${node%:*}"
+    systemd-run --uid holdfast --unit "${node%:*}" holdfastd --config "$env" --node "${node%:*}" \
+        --data-dir "/run/${node%:*}" --native-addr "${node#*:}0" --http-addr "${node#*:}1"
+done
+follow cluster 'systemctl enable'
+eventually holdfast --auth-token-file /etc/holdfast/token run job -- true
+[[ $(acquire job) == 401 && -d /var/lib/holdfast/raft ]]
+systemctl stop n2 n3 holdfastd
+
+: 'The service can read the tokens file and the TLS files, also on a reload.'
+rm -r /var/lib/holdfast
+follow security 'holdfast token ci'
+follow security 'openssl req'
+follow security 'install -g holdfast'
+restart_with "HOLDFAST_TOKENS_FILE=/etc/holdfast/tokens\n$(block security HOLDFAST_TLS_KEY=)\n"
+holdfast token late --scope lock --file /etc/holdfast/tokens >late.token
+systemctl reload holdfastd
+eventually holdfast --tls-ca ca.crt --tls-cert ann.crt --tls-key ann.key --addr localhost:7620 --auth-token-file late.token run job -- true
