@@ -26,11 +26,12 @@ var elsewhere = map[string]string{
 	"holdfast conformance -- python3 driver.py":                                                    "the clients' own tests",
 	"holdfast --tls-ca ca.crt --tls-cert ann.crt --tls-key ann.key --addr localhost:7620 ping":     "cmd/server, with the certificates of that page",
 	"HOLDFAST_NATIVE_ADDR=127.0.0.1:0 HOLDFAST_HTTP_ADDR=127.0.0.1:0 holdfastd":                    "every test of cmd/server",
-	"make demo":  "deploy/check, TestDemo",
-	"make image": "deploy/check, TestImageWithoutConfiguration",
-	"make build": "deploy/check, TestSystemdUnit",
-	"docker compose -f deploy/docker-compose.yml up -d --build": "deploy/check, TestComposeNeedsNoEnvironment",
-	"kubectl create secret generic holdfast \\":                 "deploy/check, TestManifestsRun",
+	"make demo":    "deploy/check, TestDemo",
+	"make image":   "deploy/check, TestImageWithoutConfiguration",
+	"make install": "deploy/check, TestInstall and TestSystemdUnit",
+	"install -d -o holdfast -g holdfast -m 700 /var/lib/holdfast": "deploy/check, TestInstall/systemd",
+	"docker compose -f deploy/docker-compose.yml up -d --build":   "deploy/check, TestComposeNeedsNoEnvironment",
+	"kubectl create secret generic holdfast \\":                   "deploy/check, TestManifestsRun",
 }
 
 // block is one code block of a page.

@@ -10,6 +10,7 @@ mount -t tmpfs tmpfs /root # what commands leave in the home directory
 cp -a /etc /root/etc
 mount --bind /root/etc /etc
 mkdir -p /etc/holdfast
+groupadd --force --system holdfast
 printf '127.0.0.1 localhost\n10.0.0.1 n1\n10.0.0.2 n2\n10.0.0.3 n3\n' >/etc/hosts
 
 # What the examples speak of.
