@@ -45,8 +45,8 @@ func (m *Machine) linksRetired(in RetiredLinks) {
 func (p *peer) usesRetiredSecret() bool { return p.link != 0 && p.link == p.retiredLink }
 
 // canExcludeRetired reports whether the nodes with a current secret include the active
-// node, which is not switching over, and are at least half of the cluster. The others
-// are then ineligible for promotion once their links are closed.
+// node, which is not switching over, and are a majority. Once their links are closed, the
+// others miss grants, so they must stay ineligible for promotion even if the active node fails.
 func (m *Machine) canExcludeRetired() bool {
 	active := m.held()
 	if active == Nobody || m.peers[active].usesRetiredSecret() || m.handoff.on || m.frozen != 0 {
@@ -58,5 +58,5 @@ func (m *Machine) canExcludeRetired() bool {
 			current++
 		}
 	})
-	return 2*current >= len(m.cfg.Names)
+	return 2*current > len(m.cfg.Names)
 }

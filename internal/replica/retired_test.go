@@ -71,3 +71,20 @@ func TestRetiredLinksInPriorityMode(t *testing.T) {
 		})
 	}
 }
+
+// With half of the cluster shut out, one failure would let that half promote a node that has missed grants.
+func TestRetiredHalfKeepsItsLinks(t *testing.T) {
+	p := newPuppet(t, 0, func(c *Config) { c.Names = c.Names[:2] })
+	h := hello(1, 2)
+	h.Names = h.Names[:2]
+	link := p.greet(h)
+	p.says(link, Heartbeat{Role: Joining, Active: Nobody})
+	p.run(200 * time.Millisecond)
+	if got := p.m.held(); got != 0 {
+		t.Fatalf("the active node is %d", got)
+	}
+	p.feed(RetiredLinks{Links: []RetiredLink{{Link: link, Rejected: true}}})
+	if !p.m.peers[1].usesRetiredSecret() {
+		t.Error("the link to the only standby was closed")
+	}
+}
