@@ -19,6 +19,7 @@ const (
 
 	headerOverhead = 80 // the memory of a parsed header field besides its text
 	headerGrowth   = 20 // the memory for a byte of a header that has only the shortest fields
+	helloGrowth    = 2  // the memory for a byte of a TLS hello
 )
 
 var longAgo = time.Unix(1, 0)
@@ -28,13 +29,19 @@ type partialHeader struct {
 	buffer   *node.Buffer // nil: the connection is in the reserve, which is small
 	complete atomic.Bool
 	bytes    atomic.Int64
+	greeting atomic.Bool // the client's TLS hello is not answered yet, so no header can have begun
 }
 
 // add notes that n bytes were read from the connection.
 func (h *partialHeader) add(n int) {
-	if h.buffer != nil && !h.complete.Load() {
-		h.buffer.Set(headerGrowth * int(h.bytes.Add(int64(n))))
+	if h.buffer == nil || h.complete.Load() {
+		return
 	}
+	growth := headerGrowth
+	if h.greeting.Load() {
+		growth = helloGrowth
+	}
+	h.buffer.Set(int(h.bytes.Add(int64(growth * n))))
 }
 
 func (h *partialHeader) follow(state http.ConnState) {
@@ -82,7 +89,7 @@ type countedBody struct {
 }
 
 // limitViews limits how many views are computed at a time, and counts their responses towards the buffer
-// limit until they are written. A view holds its slot for no network I/O, so slow clients cannot occupy the slots.
+// limit until they are written. A view never waits for its client in a slot, so slow clients cannot occupy the slots.
 func (s *Server) limitViews(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet && r.Method != http.MethodHead { // an action on the dashboard

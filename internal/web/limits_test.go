@@ -1,8 +1,10 @@
 package web
 
 import (
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -228,6 +230,37 @@ func TestForwardedRequestKeepsItsConnection(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		if n := open.Load(); n != 0 {
 			t.Errorf("%d connections count afterwards", n)
+		}
+	})
+}
+
+// After a failover, all clients are in the middle of a TLS handshake at once. The header that follows still counts.
+func TestTLSHandshakeDoesNotCountAsAHeader(t *testing.T) {
+	site := httptest.NewTLSServer(nil) // for its certificate
+	site.Close()
+	synctest.Test(t, func(t *testing.T) {
+		p := newPort(t, Config{TLS: site.TLS, Admit: func(net.Addr) (func(), node.Limit) { return func() {}, 0 }})
+		defer p.shutdown()
+		evictions := func() uint64 {
+			synctest.Wait()
+			other := p.server.node.NewBuffer("", func() {})
+			defer other.Close()
+			other.Set(int(p.server.node.BufferBytes()))
+			return p.server.node.Figures().Edges.Limited[node.LimitBuffers]
+		}
+		c := tls.Client(p.dial(""), &tls.Config{InsecureSkipVerify: true, VerifyConnection: func(tls.ConnectionState) error {
+			if evictions() != 0 {
+				t.Error("evicted during the handshake")
+			}
+			return nil
+		}})
+		defer c.NetConn().Close()
+		if err := c.Handshake(); err != nil {
+			t.Fatal(err)
+		}
+		io.WriteString(c, "GET / HTTP/1.1\r\n"+strings.Repeat("A: b\r\n", 200))
+		if evictions() != 1 {
+			t.Error("not evicted for an incomplete header")
 		}
 	})
 }

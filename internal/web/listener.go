@@ -55,6 +55,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		if reached == 0 {
 			c := &admitted{Conn: nc, gone: gone, pipelined: &l.server.pipelined, wrongPort: l.server.wrongPort, secure: l.server.cfg.TLS != nil}
 			c.header.buffer = l.server.node.NewBuffer(nc.RemoteAddr().String(), func() { nc.SetDeadline(longAgo) })
+			c.header.greeting.Store(c.secure)
 			return c, nil
 		}
 		if l.server.cfg.Replica != nil {
@@ -96,6 +97,12 @@ type admitted struct {
 
 	once sync.Once
 	gone func()
+}
+
+// Write notes that a TLS hello is answered: see partialHeader.
+func (c *admitted) Write(p []byte) (int, error) {
+	c.header.greeting.Store(false)
+	return c.Conn.Write(p)
 }
 
 // SetWriteBuffer is the one of TCP connections.
