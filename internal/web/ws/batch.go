@@ -37,6 +37,9 @@ func (c *socket) runBatch() {
 	c.batch.mu.Lock()
 	defer c.batch.mu.Unlock()
 	if len(c.batch.commands) > 0 {
+		c.mu.Lock()
+		c.out.due += len(c.batch.commands)
+		c.mu.Unlock()
 		c.sess.Do(c.batch.commands)
 		c.batch.commands = slices.Delete(c.batch.commands, 0, len(c.batch.commands))
 		c.Flush()

@@ -37,6 +37,7 @@ type output struct {
 	bytes   int    // of both lists, without late items
 	late    int    // late items in both lists
 	total   int    // bytes of both lists
+	due     int    // commands that the node has not responded to; a queued acquire no longer counts
 }
 
 // count adds an item to the totals (sign 1) or removes it (sign -1).
@@ -53,6 +54,10 @@ func (o *output) count(i *item, sign int) {
 func (c *socket) Push(r *locks.Reply) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	late := r.Op == locks.OpAcquire && c.pending[r.Ref].queued
+	if r.Op != 0 && !late {
+		c.out.due--
+	}
 	switch {
 	case r.Code == locks.Moved:
 		if c.closing.Load() == nil {
@@ -66,10 +71,9 @@ func (c *socket) Push(r *locks.Reply) {
 		c.enqueueLocked(item{text: reply.JSON(cancelResponse(c.cancels[0], r))})
 		c.cancels = c.cancels[1:]
 	case r.Op != 0 || !c.laggingLocked():
-		i := item{result: *r, at: c.node.Now()}
+		i := item{result: *r, at: c.node.Now(), late: late}
 		i.result.Key = bytes.Clone(r.Key)
 		if r.Op == locks.OpAcquire {
-			i.late = c.pending[r.Ref].queued
 			delete(c.pending, r.Ref)
 			c.pending = node.Compact(c.pending, &c.peak)
 		}

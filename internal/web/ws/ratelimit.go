@@ -56,8 +56,9 @@ func (p *pacer) yield(c *socket) {
 	}
 }
 
+// backlogged also counts the responses that wait for a standby or the disk, because they arrive all at once.
 func (c *socket) backlogged() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.out.bytes > c.srv.cfg.OutputLimit/4
+	return c.out.bytes+c.out.due*itemOverhead > c.srv.cfg.OutputLimit/4
 }

@@ -1,0 +1,80 @@
+package main
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/internal/locks"
+	"holdfast/internal/node"
+	"holdfast/internal/replica"
+	"holdfast/internal/web"
+	"holdfast/internal/web/webtest"
+)
+
+// stalledJournal keeps nothing until the test calls Node.Kept.
+type stalledJournal struct{ node.Journal }
+
+func (stalledJournal) Replay(func(replica.Time, replica.Position, []byte) error) error { return nil }
+func (stalledJournal) Append(replica.Time, replica.Position, []byte, []byte)           {}
+
+// pipeListener accepts the connections that are sent to it.
+type pipeListener chan net.Conn
+
+func (l pipeListener) Accept() (net.Conn, error) {
+	if nc, open := <-l; open {
+		return nc, nil
+	}
+	return nil, net.ErrClosed
+}
+
+func (l pipeListener) Close() error   { close(l); return nil }
+func (l pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
+
+// Responses that waited for the disk or a standby arrive all at once. That is not the client's fault.
+func TestStallDoesNotDisconnectAWebSocket(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))) // tokens follow the clock
+		n, err := node.New(node.Config{Name: "n1", Table: locks.DefaultConfig(), Journal: stalledJournal{}, JournalFirst: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, err := web.New(web.Config{Node: n})
+		if err != nil {
+			t.Fatal(err)
+		}
+		conns, port := make(pipeListener), &http.Server{Handler: s.Handler()}
+		var running sync.WaitGroup
+		running.Go(func() { n.Run(t.Context()) })
+		running.Go(func() { port.Serve(conns) })
+		t.Cleanup(func() { port.Close(); s.Shutdown(t.Context()); running.Wait() })
+		ws, nc := webtest.DialSocket(t, func() (net.Conn, error) {
+			near, far := net.Pipe()
+			conns <- far
+			return near, nil
+		}, nil)
+		defer ws.CloseNow()
+
+		const many = 8000 // twice what the default output limit holds
+		var frames []byte
+		for i := range many {
+			text := fmt.Sprintf(`{"op":"acquire","id":%d,"key":"k%d"}`, i+1, i)
+			frames = append(append(frames, 0x81, 0x80|byte(len(text)), 0, 0, 0, 0), text...) // a text frame with a zero mask
+		}
+		running.Go(func() { nc.Write(frames) })
+		time.Sleep(time.Second)
+		n.Kept(replica.Position{Epoch: replica.MaxHeard})
+		began := time.Now()
+		if got, err := webtest.ReadUntil(ws, fmt.Sprintf(`"id":%d,"status":"granted"`, many)); err != nil {
+			t.Fatalf("after %d responses: %v", len(got), err)
+		}
+		webtest.Send(t, ws, `{"op":"ping","id":1}`)
+		if _, err := webtest.ReadUntil(ws, "pong"); err != nil || time.Since(began) != 0 {
+			t.Errorf("%v after %v", err, time.Since(began))
+		}
+	})
+}
