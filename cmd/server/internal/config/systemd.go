@@ -25,13 +25,16 @@ var (
 	markedComment = regexp.MustCompile(`^\x{feff}[ \t]*([#;]|$)`)
 	innerSetting  = regexp.MustCompile(`HOLDFAST_\w+[ \t]*=`)
 	laterSetting  = regexp.MustCompile(`[\r\n][ \t]*(export[ \t]+)?HOLDFAST_`)
+	authSetting   = regexp.MustCompile(`^(\w*)(AUTH_TOKEN(?:_FILE)?|TOKENS_FILE)[ \t]*$`)
 )
 
 // CheckSystemdFile reports the first line of an environment file that systemd would drop. systemd starts the service
-// anyway, possibly without its auth token. A missing file is no error. Errors quote nothing: a line could hold a secret.
+// anyway, possibly without its auth token. A missing file is no error, but a link to one is. Errors quote nothing: a line
+// could hold a secret.
 func CheckSystemdFile(name string) error {
+	target, _ := os.Readlink(name)
 	data, err := parse.ReadFile(name, maxFileBytes)
-	if errors.Is(err, os.ErrNotExist) {
+	if target == os.DevNull || target == "" && errors.Is(err, os.ErrNotExist) {
 		return nil
 	} else if err != nil {
 		return err
@@ -48,6 +51,10 @@ func CheckSystemdFile(name string) error {
 }
 
 func checkSystemdEntry(comment, name, value string) error {
+	// The node takes a name without its prefix for another program's variable, so it would not report this typo.
+	if m := authSetting.FindStringSubmatch(name); m != nil && !hasPrefix(name) && (m[1] == "" || distance(m[1], prefix+"_") <= 2) {
+		return fmt.Errorf("unknown setting; did you mean %s_%s?", prefix, m[2])
+	}
 	switch {
 	case strings.Contains(comment+name+value, "\x00") || value != "" && !systemdText(name+value):
 		return errors.New("systemd would ignore the file; save it as UTF-8")

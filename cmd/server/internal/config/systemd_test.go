@@ -30,6 +30,7 @@ func TestCheckSystemdFile(t *testing.T) {
 		{"#HOLDFAST_PEERS=a,\\\n#  b\n" + token, ""},
 		{"A=it's\nB=\"a\\\"$b\"\nC='\\'\nD=a\\\\\n" + token, ""},
 		{token + "A=\"open\n", ""},
+		{"SSL_CERT_FILE=/ca.crt\nSENTRY_AUTH_TOKEN=a\nNODE=n1\n", ""},
 
 		{"export " + token, "line 1: systemd would ignore this line"},
 		{"A='\n'\n\n  export\t" + token, "line 4: systemd would ignore this line"},
@@ -48,6 +49,9 @@ func TestCheckSystemdFile(t *testing.T) {
 		{"A=b\\\n" + token, "line 1: systemd would read another setting"},
 		{"GOMEMLIMIT=1GiB " + token, "line 1: systemd would read another setting"},
 		{"HOLDFAST_NODE=n1" + token, "line 1: systemd would read another setting"},
+		{"AUTH_TOKEN=only-for-this-test\n", "line 1: unknown setting; did you mean HOLDFAST_AUTH_TOKEN?"},
+		{"HOLDFST_AUTH_TOKEN_FILE = /token\n", "did you mean HOLDFAST_AUTH_TOKEN_FILE?"},
+		{"HOLD_FAST_TOKENS_FILE=/tokens\n", "did you mean HOLDFAST_TOKENS_FILE?"},
 	} {
 		if err := os.WriteFile(file, []byte(c.content), 0o600); err != nil {
 			t.Fatal(err)
@@ -58,6 +62,19 @@ func TestCheckSystemdFile(t *testing.T) {
 		}
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) || strings.Contains(got, "only-for-this-test") {
 			t.Errorf("%q: got %q, want %q", c.content, got, c.want)
+		}
+	}
+}
+
+// A link whose target is missing, as on a volume that is not mounted yet, stands for settings that the node would lack.
+func TestCheckSystemdFileThatIsALink(t *testing.T) {
+	for target, accepted := range map[string]bool{os.DevNull: true, "not-mounted/env": false} {
+		link := filepath.Join(t.TempDir(), "env")
+		if err := os.Symlink(target, link); err != nil {
+			t.Fatal(err)
+		}
+		if err := CheckSystemdFile(link); (err == nil) != accepted {
+			t.Errorf("a link to %s: error %v", target, err)
 		}
 	}
 }
