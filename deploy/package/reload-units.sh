@@ -4,5 +4,8 @@
 if [ -d /run/systemd/system ]; then systemctl daemon-reload || true; fi
 # After an upgrade dpkg passes "configure" and rpm 2. Warn now about a file that the next start would refuse.
 case $1 in
-configure | 2) /usr/bin/holdfastd check-env --config /etc/holdfast/env || true ;;
+configure | 2)
+    /usr/bin/holdfastd check-env --config /etc/holdfast/env ||
+        echo 'WARNING: the service holdfastd will not start, also after a crash or a reboot, until /etc/holdfast/env is fixed' >&2
+    ;;
 esac
