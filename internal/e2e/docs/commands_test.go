@@ -30,6 +30,7 @@ var elsewhere = map[string]string{
 	"make image":   "deploy/check, TestImageWithoutConfiguration",
 	"make install": "deploy/check, TestInstall and TestSystemdUnit",
 	"install -d -o holdfast -g holdfast -m 700 /var/lib/holdfast": "deploy/check, TestInstall/systemd",
+	"systemctl stop holdfastd && rm -f /var/lib/holdfast/journal": "deploy/check, TestInstall/systemd",
 	"docker compose -f deploy/docker-compose.yml up -d --build":   "deploy/check, TestComposeNeedsNoEnvironment",
 	"kubectl create secret generic holdfast \\":                   "deploy/check, TestManifestsRun",
 }

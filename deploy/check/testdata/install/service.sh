@@ -41,8 +41,9 @@ pid=$(systemctl show -P MainPID holdfastd)
 echo 'export HOLDFAST_UI=off' >>"$env"
 dpkg --path-include='*' --no-triggers --install "$REPO"/bin/release/*.deb 2>upgrade.log
 grep 'systemd would ignore this line' upgrade.log
+grep 'will not start' upgrade.log
 [[ $(systemctl show -P MainPID holdfastd) == "$pid" ]]
-mv "$env" "$env.packaged"
+rm "$env"
 systemctl restart holdfastd
 [[ $(acquire kept) == 409 ]]
 
@@ -59,15 +60,17 @@ for before in 'export ' '\xef\xbb\xbf' 'A=\xe9\n' 'A="\n' '# \\\n'; do
     if restart_with "${before}HOLDFAST_AUTH_TOKEN=$token\n"; then exit 1; fi
     grep "$env: line 1: systemd would" "$log"
 done
-systemctl stop holdfastd
-mv "$env.packaged" "$env"
 
-: 'The recipes for a cluster and for Raft mode work. The other two nodes run beside the service, on other ports.'
-rm -r /var/lib/holdfast
+: 'The recipes for a cluster and for Raft mode work where the service already runs. The other two nodes run beside it.'
+restart_with ''
+chown :holdfast "$env" && chmod 640 "$env" # as packaged
 follow cluster /dev/urandom
 follow cluster chown
-{ block cluster HOLDFAST_PEERS= && block raft HOLDFAST_CLUSTER_MODE=raft; } |
-    sed 's/10.0.0.1:/127.0.0.1:/; s/10.0.0.2:762/127.0.0.1:763/; s/10.0.0.3:762/127.0.0.1:764/' >"$env"
+block cluster HOLDFAST_PEERS= | sed 's/10.0.0.1:/127.0.0.1:/; s/10.0.0.2:762/127.0.0.1:763/; s/10.0.0.3:762/127.0.0.1:764/' >"$env"
+follow cluster 'systemctl enable'
+[[ $(acquire job) == 401 ]]
+follow raft 'systemctl stop'
+block raft HOLDFAST_CLUSTER_MODE=raft >>"$env"
 for node in n2:763 n3:764; do
     install -d -o holdfast "/run/${node%:*}"
     systemd-run --uid holdfast --unit "${node%:*}" holdfastd --config "$env" --node "${node%:*}" \
@@ -75,7 +78,7 @@ for node in n2:763 n3:764; do
 done
 follow cluster 'systemctl enable'
 eventually holdfast --auth-token-file /etc/holdfast/token run job -- true
-[[ $(acquire job) == 401 && -d /var/lib/holdfast/raft ]]
+[[ $(acquire job) == 401 && -d /var/lib/holdfast/raft && ! -e /var/lib/holdfast/journal.old ]]
 systemctl stop n2 n3 holdfastd
 
 : 'The service can read the tokens file and the TLS files, also on a reload.'
