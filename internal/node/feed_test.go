@@ -175,6 +175,33 @@ func TestFeedGap(t *testing.T) {
 	})
 }
 
+// Cluster events, lock events and traffic each have a limit, and lose their oldest first.
+func TestFeedKeepsTheNewestEvents(t *testing.T) {
+	for kind, limit := range map[feed.Type]int{feed.Operator: 1024, feed.Expired: 4096, feed.Grant: 4096} {
+		t.Run(kind.String(), func(t *testing.T) {
+			var f feed.Feed
+			sub, err := f.Subscribe(feed.Filter{Traffic: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer sub.Close()
+			add := func(at time.Time, one feed.Notice, key []byte) { f.Add(at, one, key) }
+			if kind == feed.Grant {
+				add = f.AddTraffic
+			}
+			for i := range limit + 1 { // one per second stays below the rate limits
+				add(time.Unix(int64(i), 0), feed.Notice{Type: kind}, []byte("k"))
+			}
+			if kept := f.Since(0, 2*limit); len(kept) != limit || kept[0].Seq != 2 {
+				t.Errorf("%d events are kept, want the newest %d", len(kept), limit)
+			}
+			if b := next(t, sub); b.GapFrom != 1 || b.GapTo != 1 {
+				t.Errorf("gap from %d to %d, want only the first event", b.GapFrom, b.GapTo)
+			}
+		})
+	}
+}
+
 // newClock is the bubble's clock, at a time that tokens know.
 func newClock() *node.Clock {
 	begin := time.Now()

@@ -117,6 +117,19 @@ func TestOwnerBoundsItsLists(t *testing.T) {
 	}
 }
 
+// Owner shortens the list in any case, but the scan must not collect more than it can list.
+func TestScanLimitsUncontendedHolds(t *testing.T) {
+	var requests []request
+	for i := range MaxListed + 1 {
+		requests = append(requests, request{owner: "A", key: fmt.Sprint("k", i)})
+	}
+	table, now := tableOf(requests)
+	g := scan(table, now, "A")
+	if kept, total := len(g.uncontended), g.Owner("A").HoldsTotal; kept != MaxListed || total != MaxListed+1 {
+		t.Errorf("%d of %d holds are kept", kept, total)
+	}
+}
+
 func TestCrowdOfOneOwnerIsShortened(t *testing.T) {
 	const n = 2*MaxListed + 1
 	table, now := tableOf(script(strings.Repeat("A:k* ", n) + "C:k* B:k"))

@@ -208,6 +208,50 @@ func TestKeptDeadlinesAreLimited(t *testing.T) {
 	})
 }
 
+func TestNumberOfListedDeadlocksIsLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPort(t, Config{})
+		defer p.shutdown()
+		claim := p.claimer()
+		for i := range 1001 {
+			a, b := fmt.Sprint("a", i), fmt.Sprint("b", i)
+			claim(a, a, 0)
+			claim(b, b, 0)
+			claim(a, b, 0)
+			claim(b, a, 0)
+		}
+		time.Sleep(waitgraph.MinAge)
+		var got deadlocksBody
+		if p.view("/v1/deadlocks", &got); len(got.Items) != 1000 || got.Total != 1001 {
+			t.Errorf("%d of %d deadlocks, want 1000 of 1001", len(got.Items), got.Total)
+		}
+	})
+}
+
+func TestHistoryListsAreLimited(t *testing.T) {
+	s := newServer(t, Config{}, nil)
+	for _, path := range []string{"/v1/history", "/v1/hot-keys"} {
+		for limit, want := range map[string]int{"1000": http.StatusOK, "1001": http.StatusBadRequest} {
+			if rec := exchange(s, "GET", path+"?limit="+limit, ""); rec.Code != want {
+				t.Errorf("%s with limit %s: status %d, want %d", path, limit, rec.Code, want)
+			}
+		}
+	}
+}
+
+func TestSignInBodyIsLimited(t *testing.T) {
+	cfg, _ := configFor(t, []string{"auth"}, nil)
+	cfg.UI.Mode = ui.Full
+	s := newServer(t, cfg, nil)
+	const form = "token=s3cret-a&padding="
+	for size, want := range map[int]int{64 << 10: http.StatusSeeOther, 64<<10 + 1: http.StatusBadRequest} {
+		body := form + strings.Repeat("x", size-len(form))
+		if rec := exchange(s, "POST", "/ui/login", body, "Content-Type", "application/x-www-form-urlencoded"); rec.Code != want {
+			t.Errorf("%d bytes: status %d, want %d", size, rec.Code, want)
+		}
+	}
+}
+
 // A forwarded request goes on without its client. It must still count as a connection, or there could be any number.
 func TestForwardedRequestKeepsItsConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
