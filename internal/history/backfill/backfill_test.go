@@ -1,6 +1,7 @@
 package backfill
 
 import (
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -22,7 +23,7 @@ func service(t *testing.T, records locks.Token, secrets ...string) *Service {
 		b.Add(&locks.Ending{Key: []byte("payroll"), Origin: new(locks.Origin), Token: token + 1, Reason: locks.ByRelease, At: -locks.Time(time.Hour)})
 	}
 	n.History().Add(b)
-	return &Service{Node: n, Secrets: func() []string { return secrets }}
+	return &Service{Node: n, Secrets: func() []string { return secrets }, Log: slog.New(slog.DiscardHandler)}
 }
 
 func TestFetch(t *testing.T) {
@@ -52,5 +53,13 @@ func TestFetch(t *testing.T) {
 		if got, _ := s.Node.History().Find(history.Query{Limit: 2 * records}); len(got) != c.want || (err == nil) != (c.want > 0) {
 			t.Errorf("%s: %d records, error %v", name, len(got), err)
 		}
+	}
+}
+
+func TestRequestWithoutProofIsRefused(t *testing.T) {
+	sent := httptest.NewRecorder()
+	service(t, 1, "secret").ServeHTTP(sent, httptest.NewRequest(http.MethodGet, Path, nil))
+	if sent.Code != http.StatusForbidden {
+		t.Errorf("status %d; want 403", sent.Code)
 	}
 }
