@@ -84,7 +84,11 @@ var releaseFaults = map[string]fault{
 	"loses the cancel race": {
 		breaks: []string{"6 a grant that won the race", "6 a cancel whose", "6 a grant that comes after"},
 		request: func(p *proxy, r *wire.Request) bool {
-			p.s.seen["cancelled"] = p.s.seen["cancelled"] || r.Op == wire.OpCancel
+			// The withdrawal after a failover has a cancel too, which may come before or after a repeated release.
+			if r.Op == wire.OpAcquire {
+				p.s.seen["withdrawal"] = r.Flags == wire.FlagTry|wire.FlagRetry
+			}
+			p.s.seen["cancelled"] = p.s.seen["cancelled"] || r.Op == wire.OpCancel && !p.s.seen["withdrawal"]
 			return r.Op != isRelease || !p.s.seen["cancelled"]
 		},
 	},
