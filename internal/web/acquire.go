@@ -36,6 +36,10 @@ func (s *Server) handleAcquire(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	a := s.newAttempt(r, in)
+	if a.isTicketReleased() {
+		reply.Send(w, r, ticketReleasedResponse(in.Key))
+		return
+	}
 	res := a.buildResponse(r, a.run(r.Context()))
 	if res.Problem() != nil {
 		a.withdraw()
@@ -80,6 +84,7 @@ const (
 	waitPollEnded                     // the poll ended with the request still queued
 	waitClientGone                    // the client disconnected, or its auth token was revoked
 	waitShutdown                      // the server is shutting down
+	waitReleased                      // the client released the ticket while the acquire was being submitted
 )
 
 func (s *Server) newAttempt(r *http.Request, in params.Lock) *attempt {
@@ -92,7 +97,8 @@ func (s *Server) newAttempt(r *http.Request, in params.Lock) *attempt {
 	}
 	if !a.isResumable() {
 		rand.Read(a.ticket[:]) // never fails
-	} else if first := s.waitDeadlines.take(waiterID{in.Key, a.ticket}); !first.IsZero() {
+	} else if first, found := s.waitDeadlines.load(a.ticketID()); found {
+		s.waitDeadlines.delete(a.ticketID())
 		a.deadline, a.input.Wait = first, max(time.Until(first), time.Millisecond)
 	}
 	return a
@@ -101,6 +107,8 @@ func (s *Server) newAttempt(r *http.Request, in params.Lock) *attempt {
 // isResumable reports whether the client knows the ticket, and so can repeat the request to recover
 // its queue position or grant.
 func (a *attempt) isResumable() bool { return !a.input.Ticket.IsZero() }
+
+func (a *attempt) ticketID() ticketID { return newTicketID(a.origin.Identity, a.input.Key, a.ticket) }
 
 // noPoll, as a poll duration, keeps the request open until the table's final reply.
 const noPoll = -1
@@ -133,6 +141,10 @@ func (a *attempt) run(ctx context.Context) waitOutcome {
 	c, poll := a.buildCommand()
 	a.sess = a.server.node.OpenFor(a.caller, a.origin, inboxWithUserAgent{a.inbox, a.userAgent})
 	submitCommand(a.sess, c)
+	if a.isTicketReleased() { // checked again: that release may have reached the table first, and found nothing
+		closeSession(a.sess)
+		return waitReleased
+	}
 	outcome := a.awaitResult(ctx, poll)
 	if outcome == waitPollEnded && !a.wantsPlain && !a.isResumable() {
 		outcome = a.publishTicket(ctx)
@@ -211,6 +223,9 @@ type queuedBody struct {
 func (a *attempt) buildResponse(r *http.Request, outcome waitOutcome) *reply.Response {
 	s, key, result := a.server, a.input.Key, &a.result
 	switch {
+	case outcome == waitReleased:
+		s.releaseTicket(r, key, a.ticket) // if this fails, the claim ends with its grace period or lease
+		return ticketReleasedResponse(key)
 	case result.Code == locks.NotGranted && !result.Held, outcome == waitPollEnded && a.wantsPlain:
 		return a.timeoutResponse(r)
 	case outcome == waitDecided && result.Code != locks.Granted:
@@ -226,7 +241,7 @@ func (a *attempt) buildResponse(r *http.Request, outcome waitOutcome) *reply.Res
 		return reply.Stopping()
 	}
 	if !a.deadline.IsZero() {
-		s.waitDeadlines.store(waiterID{key, a.ticket}, a.deadline, s.reattachGrace)
+		s.waitDeadlines.store(a.ticketID(), a.deadline, s.reattachGrace)
 	}
 	return &reply.Response{Status: http.StatusAccepted, Body: queuedBody{"queued", key, reply.Ticket(a.ticket), a.position, reply.Seconds(s.reattachGrace)}}
 }

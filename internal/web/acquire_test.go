@@ -44,6 +44,27 @@ func TestWithdrawReleasesLateGrant(t *testing.T) {
 	}
 }
 
+// A release by ticket that arrives after the handler's check, but reaches the table before the
+// acquire, leaves neither a holder nor a waiter.
+func TestReleaseOvertakesSubmittedAcquire(t *testing.T) {
+	for _, otherHolders := range []int{0, 1} {
+		s := newServer(t, Config{}, nil)
+		for range otherHolders {
+			s.runCommand(nil, locks.Origin{}, locks.Command{Op: locks.OpAcquire, Key: []byte("k")})
+		}
+		r := httptest.NewRequest("POST", "http://localhost/v1/acquire", nil)
+		in := params.Lock{Key: "k", Ticket: locks.Ticket{1}}
+		a := s.newAttempt(r, in)
+		s.handleRelease(r, in)
+		if p := a.buildResponse(r, a.run(t.Context())).Problem(); p == nil || p.Reason != "cancelled" {
+			t.Errorf("the acquire got %+v", p)
+		}
+		if v, _, _ := s.node.View([]byte("k"), 1, 1); v.HoldersTotal != otherHolders || v.WaitersTotal != 0 {
+			t.Errorf("left behind: %+v", v)
+		}
+	}
+}
+
 // A poll that has ended still waits for the Queued reply, which may be delayed until a standby
 // acknowledges it.
 func TestPollWaitsForQueuedReply(t *testing.T) {

@@ -55,7 +55,7 @@ func TestAmbiguousInput(t *testing.T) {
 		{"acquire?key=a&try", "", "try: "},
 		{"acquire?key=a&lease=+-5s", "", "lease: must not be negative"},
 		{"acquire", `{"key":null}`, "key: must be a string"},
-		{"release?key=a&token=", "", "token: must be"},
+		{"release?key=a&token=", "", "token: is missing"},
 	} {
 		if rec := serveRequest(s, "POST", "/v1/"+c.target, c.body, "Accept", "text/plain"); rec.Code != 400 || !strings.HasPrefix(rec.Body.String(), c.want) {
 			t.Errorf("%q: %s", c, rec.Body)

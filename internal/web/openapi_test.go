@@ -82,7 +82,7 @@ func paramNamesOf[T any](s params.Schema[T]) paramNames {
 // Each endpoint's schema has exactly the query and body parameters that the OpenAPI document lists.
 func TestInputsAreDocumented(t *testing.T) {
 	inputs := map[string]paramNames{
-		"acquire": paramNamesOf(acquireSchema), "release": paramNamesOf(params.Release), "extend": paramNamesOf(params.Extend),
+		"acquire": paramNamesOf(acquireSchema), "release": paramNamesOf(params.ReleaseByTokenOrTicket), "extend": paramNamesOf(params.Extend),
 		"cancel": paramNamesOf(params.Cancel), "lock": paramNamesOf(lockSchema), "locks": paramNamesOf(listSchema),
 		"history": paramNamesOf(historySchema), "hotKeys": paramNamesOf(hotKeysSchema), "owner": paramNamesOf(ownerSchema), "deadlocks": paramNamesOf(deadlocksSchema),
 		"livez": paramNamesOf(healthSchema), "readyz": paramNamesOf(healthSchema), "healthz": paramNamesOf(healthSchema),

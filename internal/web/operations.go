@@ -9,11 +9,6 @@ import (
 	"holdfast/internal/web/reply"
 )
 
-func (s *Server) handleRelease(r *http.Request, in params.Lock) *reply.Response {
-	_, errResp := s.runForRequest(r, in.Key, in.Command(locks.OpRelease))
-	return cmp.Or(errResp, reply.OK(&reply.Result{Status: "released", Key: in.Key}, "released"))
-}
-
 func (s *Server) handleExtend(r *http.Request, in params.Lock) *reply.Response {
 	c := in.Command(locks.OpExtend)
 	c.Flags = locks.Stay // do not attach the grant to this request's short-lived session

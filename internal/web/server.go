@@ -144,8 +144,9 @@ type Server struct {
 	unusedConns unusedConns
 	webSockets  *ws.Server
 
-	waitDeadlines waitDeadlines
-	viewSlots     chan struct{} // semaphore for the views being computed
+	waitDeadlines   ticketCache[time.Time] // when each ticket's wait ends, for its next request
+	releasedTickets ticketCache[struct{}]
+	viewSlots       chan struct{} // semaphore for the views being computed
 
 	pipelineLimiter   pipelineLimiter
 	wrongPortResponse []byte // sent to clients that do not speak HTTP
@@ -172,7 +173,8 @@ func New(cfg Config) (*Server, error) {
 		maxLease: status.MaxLease, reattachGrace: status.ReattachGrace,
 		logLimiter:      throttle.Limiter{Limit: 1, Window: time.Second},
 		viewSlots:       make(chan struct{}, max(cfg.Node.BufferBytes()/bufferBytesPerView, minViewSlots)),
-		waitDeadlines:   waitDeadlines{maxEntries: cfg.Node.MaxWaiters()},
+		waitDeadlines:   ticketCache[time.Time]{maxEntries: cfg.Node.MaxWaiters()},
+		releasedTickets: ticketCache[struct{}]{maxEntries: min(cfg.Node.MaxWaiters(), maxReleasedTickets)},
 		pipelineLimiter: pipelineLimiter{semaphore: make(chan struct{}, 1)},
 	}
 	s.wrongPortResponse = s.buildWrongPortResponse()

@@ -18,6 +18,7 @@ type Lock struct {
 	Slots       uint16
 	Owner       string
 
+	HasToken         bool           // ReleaseByTokenOrTicket only: Token was given, even if it is 0
 	Poll             *time.Duration // HTTP only
 	Bound, Contended bool           // WebSocket only
 	Reason           string         // operators only
@@ -32,6 +33,8 @@ var (
 	ticketParam = Required("ticket", func(in *Lock) *locks.Ticket { return &in.Ticket }, Ticket)
 	reasonParam = Required("reason", func(in *Lock) *string { return &in.Reason }, Reason)
 	leaseParam  = Optional("lease", func(in *Lock) *time.Duration { return &in.Lease }, Duration)
+
+	optionalTicketParam = Optional("ticket", func(in *Lock) *locks.Ticket { return &in.Ticket }, Ticket)
 )
 
 // The schemas of the operations on one key.
@@ -43,6 +46,15 @@ var (
 	RemoveWaiter = Schema[Lock]{keyParam, ticketParam, reasonParam}
 )
 
+// ReleaseByTokenOrTicket is the schema of an HTTP release. Its handler requires one of the two.
+var ReleaseByTokenOrTicket = Schema[Lock]{keyParam, {Name: "token", parseInto: parseOptionalToken}, optionalTicketParam}
+
+func parseOptionalToken(in *Lock, v Value) (err error) {
+	in.Token, err = Token(v)
+	in.HasToken = err == nil
+	return err
+}
+
 // Acquire returns the schema of an acquire, extended by transport-specific parameters.
 func Acquire(more ...Param[Lock]) Schema[Lock] {
 	return append(Schema[Lock]{
@@ -51,7 +63,7 @@ func Acquire(more ...Param[Lock]) Schema[Lock] {
 		Optional("try", func(in *Lock) *bool { return &in.Try }, Bool),
 		Optional("shared", func(in *Lock) *bool { return &in.Shared }, Bool),
 		Optional("slots", func(in *Lock) *uint16 { return &in.Slots }, Int[uint16](0, math.MaxUint16)),
-		Optional("ticket", func(in *Lock) *locks.Ticket { return &in.Ticket }, Ticket),
+		optionalTicketParam,
 		Optional("owner", func(in *Lock) *string { return &in.Owner }, Label),
 	}, more...)
 }
