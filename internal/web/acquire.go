@@ -41,11 +41,16 @@ func (s *Server) handleAcquire(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	res := a.buildResponse(r, a.run(r.Context()))
-	if res.Problem() != nil {
+	failed := res.Problem() != nil
+	if failed {
 		a.withdraw()
-		reply.Send(w, r, res)
-	} else if reply.Send(w, r, res) != nil {
-		a.withdraw()
+	}
+	a.updateDeadline(r)
+	if reply.Send(w, r, res) != nil {
+		a.rememberDeadline(s.reattachGrace)
+		if !failed {
+			a.withdraw()
+		}
 	}
 }
 
@@ -74,6 +79,8 @@ type attempt struct {
 	inbox    replyInbox
 	position uint32      // queue position on arrival; 0: not queued
 	result   locks.Reply // the table's final reply; Code 0: none yet
+
+	ticketPublished bool // the client is being sent the generated ticket
 }
 
 // waitOutcome is how the wait for a grant ended.
@@ -97,10 +104,12 @@ func (s *Server) newAttempt(r *http.Request, in params.Lock) *attempt {
 	}
 	if !a.isResumable() {
 		rand.Read(a.ticket[:]) // never fails
-	} else if first, found := s.waitDeadlines.load(a.ticketID()); found {
-		s.waitDeadlines.delete(a.ticketID())
+		return a
+	}
+	if first, found := s.waitDeadlines.load(a.ticketID()); found {
 		a.deadline, a.input.Wait = first, max(time.Until(first), time.Millisecond)
 	}
+	a.rememberDeadline(s.cfg.MaxWait + s.reattachGrace) // a repeat may arrive while this request is open
 	return a
 }
 
@@ -207,7 +216,7 @@ func (a *attempt) drainInbox() bool {
 // publishTicket replicates the waiter of a server-generated ticket before the client learns the
 // ticket, so that the queue position survives a failover.
 func (a *attempt) publishTicket(ctx context.Context) waitOutcome {
-	a.position = 0
+	a.position, a.ticketPublished = 0, true
 	submitCommand(a.sess, locks.Command{Op: locks.OpTicketSent, Key: []byte(a.input.Key), Ticket: a.ticket})
 	return a.awaitResult(ctx, 0)
 }
@@ -239,9 +248,6 @@ func (a *attempt) buildResponse(r *http.Request, outcome waitOutcome) *reply.Res
 			strconv.FormatUint(uint64(result.Token), 10))
 	case outcome == waitShutdown:
 		return reply.Stopping()
-	}
-	if !a.deadline.IsZero() {
-		s.waitDeadlines.store(a.ticketID(), a.deadline, s.reattachGrace)
 	}
 	return &reply.Response{Status: http.StatusAccepted, Body: queuedBody{"queued", key, reply.Ticket(a.ticket), a.position, reply.Seconds(s.reattachGrace)}}
 }

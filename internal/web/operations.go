@@ -19,6 +19,7 @@ func (s *Server) handleExtend(r *http.Request, in params.Lock) *reply.Response {
 
 func (s *Server) handleCancel(r *http.Request, in params.Lock) *reply.Response {
 	_, errResp := s.runForRequest(r, in.Key, in.Command(locks.OpCancelTicket))
+	s.waitDeadlines.delete(newTicketID(callerOf(r).Name(), in.Key, in.Ticket))
 	return cmp.Or(errResp, reply.OK(&reply.Result{Status: "cancelled"}, "cancelled"))
 }
 
