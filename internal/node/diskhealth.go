@@ -1,34 +1,28 @@
 package node
 
-// DiskHealth says whether a node's writes to its Raft log are slow. It is empty in priority mode,
-// and for a peer that is down, is not a member or runs a version that does not report it.
-type DiskHealth string
+import "holdfast/internal/replica"
+
+// DiskHealth is empty in priority mode, and for a peer that is not a member.
+type DiskHealth = replica.DiskHealth
 
 const (
-	DiskOK   DiskHealth = "ok"
-	DiskSlow DiskHealth = "slow"
+	DiskOK   = replica.DiskOK
+	DiskSlow = replica.DiskSlow
 )
 
 func diskHealthOf(m *Member, q *Quorum) DiskHealth {
-	if q == nil || !m.Alive {
-		return ""
-	}
-	known, slow := m.Self, m.Self && q.SlowDisk
-	for _, member := range q.Members {
-		if member.Name == m.Name && member.Alive {
-			known, slow = known || reportsDiskHealth(m.Version), slow || member.SlowDisk
-		}
-	}
 	switch {
-	case slow:
+	case q == nil:
+		return ""
+	case m.Self && q.SlowDisk:
 		return DiskSlow
-	case known:
+	case m.Self: // also before it is a member
 		return DiskOK
 	}
+	for _, member := range q.Members {
+		if member.Name == m.Name && member.Alive {
+			return member.Disk
+		}
+	}
 	return ""
-}
-
-func reportsDiskHealth(version string) bool {
-	major, minor := parseMajorMinor(version)
-	return major > 0 || minor >= 2
 }

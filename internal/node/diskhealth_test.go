@@ -4,21 +4,19 @@ import "testing"
 
 func TestDiskHealthOf(t *testing.T) {
 	q := &Quorum{SlowDisk: true, Members: []RaftMember{
-		{Name: "fast", Alive: true}, {Name: "slow", Alive: true, SlowDisk: true},
-		{Name: "replaced", SlowDisk: true}, {Name: "replaced", Alive: true},
+		{Name: "fast", Alive: true, Disk: DiskOK}, {Name: "slow", Alive: true, Disk: DiskSlow}, {Name: "old", Alive: true},
+		{Name: "replaced"}, {Name: "replaced", Alive: true, Disk: DiskOK},
 	}}
 	for _, tt := range []struct {
 		member Member
 		quorum *Quorum
 		want   DiskHealth
 	}{
-		{Member{Name: "fast", Alive: true, Version: "v0.2.0-dev"}, q, DiskOK},
-		{Member{Name: "fast", Alive: true, Version: "v1.0.0"}, q, DiskOK},
-		{Member{Name: "fast", Alive: true, Version: "v0.1.0"}, q, ""},
-		{Member{Name: "slow", Alive: true, Version: "v0.2.0"}, q, DiskSlow},
-		{Member{Name: "slow", Version: "v0.2.0"}, q, ""},
-		{Member{Name: "replaced", Alive: true, Version: "v0.2.0"}, q, DiskOK},
-		{Member{Name: "joining", Alive: true, Version: "v0.2.0"}, q, ""},
+		{Member{Name: "fast", Alive: true}, q, DiskOK},
+		{Member{Name: "old", Alive: true}, q, ""},
+		{Member{Name: "slow", Alive: true}, q, DiskSlow},
+		{Member{Name: "replaced", Alive: true}, q, DiskOK},
+		{Member{Name: "joining", Alive: true}, q, ""},
 		{Member{Name: "joining", Alive: true, Self: true}, q, DiskSlow},
 		{Member{Name: "joining", Alive: true, Self: true}, new(Quorum), DiskOK},
 		{Member{Name: "priority", Alive: true, Self: true}, nil, ""},

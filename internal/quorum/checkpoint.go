@@ -40,6 +40,9 @@ func (e *Engine) checkpointDue() bool {
 	if c.writeTerm == e.hardState.GetTerm() && e.table.applied < c.lastChunkIndex { // the sizes below do not show it yet
 		return false
 	}
+	if e.epoch.pipeline.unappliedChunkBytes >= e.maxUnappliedBytes()/2 { // requests need the rest
+		return false
+	}
 	omitted := func(m member) bool { return !confIncludes(c.base.GetConfState(), m.id) }
 	return e.isWritingCheckpoint() || c.chunkBytes == 0 || c.logBytes-c.logBytesAtCompletion >= max(e.cfg.CheckpointBytes, c.chunkBytes) ||
 		slices.ContainsFunc(e.members, omitted)

@@ -39,6 +39,30 @@ func (e *Engine) hasSlowDisk() bool {
 	return at != 0 && e.now.Sub(at) < slowDiskMemory
 }
 
+func diskHealthOf(slow bool) replica.DiskHealth {
+	if slow {
+		return replica.DiskSlow
+	}
+	return replica.DiskOK
+}
+
+// reportedDisk returns the health of a member's disk, as far as this node knows it.
+func (e *Engine) reportedDisk(member uint64) replica.DiskHealth {
+	switch r := e.rankOf(member); {
+	case !e.isAlive(member):
+		return ""
+	case r == e.nodeCfg.Rank:
+		return diskHealthOf(e.hasSlowDisk())
+	default:
+		return e.peers.byRank[r].disk
+	}
+}
+
+// healthyVoters counts the live voters that report no slow disk.
+func (e *Engine) healthyVoters() int {
+	return e.members.count(func(m member) bool { return m.voter && e.isAlive(m.id) && e.reportedDisk(m.id) != replica.DiskSlow })
+}
+
 // hasRecentWrite reports whether the disk was measured lately.
 func (e *Engine) hasRecentWrite() bool {
 	return e.now.Sub(e.diskHealth.lastWriteAt) < 2*diskProbeInterval

@@ -45,7 +45,7 @@ type nodeInfo struct {
 	hasLog          bool
 	caughtUp        bool
 	wantsFailback   bool
-	slowDisk        bool
+	disk            replica.DiskHealth
 }
 
 // trackLinks forgets what was learned through a link that is gone.
@@ -84,7 +84,7 @@ func (e *Engine) announce() {
 	e.trackLinks()
 	self := nodeInfo{
 		Identity: e.id, journalPosition: e.cfg.Journal, hasLog: e.lastIndex() > 0,
-		caughtUp: e.caughtUp(), wantsFailback: e.wantsFailback(), slowDisk: e.hasSlowDisk(),
+		caughtUp: e.caughtUp(), wantsFailback: e.wantsFailback(), disk: diskHealthOf(e.hasSlowDisk()),
 	}
 	if e.raft == nil || e.refusesNewCluster() { // a founder waits for every node's member ID
 		self.Member = 0
@@ -94,7 +94,7 @@ func (e *Engine) announce() {
 	}
 	e.peers.announced = new(self)
 	body := appendUints([]byte{formatVersion, kindInfo}, self.Cluster, self.Member, uint64(self.journalPosition.Epoch), uint64(self.journalPosition.Seq))
-	for _, flag := range [...]bool{self.hasLog, self.caughtUp, self.wantsFailback, self.slowDisk} {
+	for _, flag := range [...]bool{self.hasLog, self.caughtUp, self.wantsFailback, self.disk == replica.DiskSlow} {
 		body = appendBool(body, flag)
 	}
 	for _, p := range e.peers.byRank {
@@ -179,7 +179,9 @@ func (e *Engine) handlePeerMessage(from replica.Rank, body []byte) {
 			Identity: Identity{cluster, r.readUint64()}, journalPosition: r.readPosition(),
 			hasLog: r.readByte() != 0, caughtUp: r.readByte() != 0, wantsFailback: r.readByte() != 0,
 		}
-		reported.slowDisk = len(r.rest) > 0 && r.readByte() != 0 // older nodes omit it
+		if len(r.rest) > 0 { // older nodes omit it
+			reported.disk = diskHealthOf(r.readByte() != 0)
+		}
 		if p := &e.peers.byRank[from]; r.err == nil {
 			p.nodeInfo, p.hasInfo = reported, true
 		}

@@ -14,20 +14,21 @@ const (
 	// On a fast network the window is 1, which makes the largest batches and needs no timer.
 	batchSpacing       = 500 * time.Microsecond
 	maxBatchesInFlight = 16
-
-	// maxUnappliedBytes limits how far proposals run ahead of this node's disk. The library's own
-	// limit would drop proposals, whose events the table already has.
-	maxUnappliedBytes = 8 << 20
 )
+
+// maxUnappliedBytes limits how far proposals run ahead of this node's disk. The library's own
+// limit would drop proposals, whose events the table already has. Checkpoint chunks may use half.
+func (e *Engine) maxUnappliedBytes() int { return 8 * e.cfg.BatchBytes }
 
 // pipeline tracks the entries that an epoch has proposed and not yet applied.
 type pipeline struct {
-	inFlight       []inFlightBatch // not committed, oldest first
-	unappliedBytes int
-	changeIndex    uint64 // log index of the latest membership change
+	inFlight            []inFlightBatch // not committed, oldest first
+	unappliedBytes      int
+	unappliedChunkBytes int    // the part of unappliedBytes that is checkpoint chunks
+	changeIndex         uint64 // log index of the latest membership change
 
 	shortestCommit time.Duration // 0 until it is measured
-	measuredVoters int           // the number of live voters that shortestCommit applies to
+	measuredVoters int           // the number of healthy voters that shortestCommit applies to
 }
 
 type inFlightBatch struct {
@@ -40,11 +41,11 @@ func (p *pipeline) window() int {
 	return min(max(int(p.shortestCommit/batchSpacing), 1), maxBatchesInFlight)
 }
 
-// recordCommitTime starts a new measurement when a voter has come or gone, because the fastest
-// majority may then be at another distance.
-func (p *pipeline) recordCommitTime(took time.Duration, liveVoters int) {
-	if p.measuredVoters != liveVoters {
-		p.measuredVoters, p.shortestCommit = liveVoters, 0
+// recordCommitTime starts a new measurement when the number of healthy voters has changed, because
+// the fastest majority may then be at another distance.
+func (p *pipeline) recordCommitTime(took time.Duration, healthyVoters int) {
+	if p.measuredVoters != healthyVoters {
+		p.measuredVoters, p.shortestCommit = healthyVoters, 0
 	}
 	p.shortestCommit = min(cmp.Or(p.shortestCommit, took), took)
 }
@@ -58,7 +59,7 @@ func (e *Engine) mayPropose() bool {
 func (e *Engine) mayPipeline() bool {
 	ep, p := &e.epoch, &e.epoch.pipeline
 	return ep.active && e.stepDownReason() == 0 && (ep.batchWanted || len(p.inFlight) == 0) &&
-		len(p.inFlight) < p.window() && p.unappliedBytes < maxUnappliedBytes &&
+		len(p.inFlight) < p.window() && p.unappliedBytes < e.maxUnappliedBytes() &&
 		e.table.applied >= p.changeIndex && e.nextMembershipChange() == nil
 }
 
@@ -86,6 +87,7 @@ func (e *Engine) proposeBatch() {
 		ep.batchCount++
 		p.inFlight = append(p.inFlight, inFlightBatch{index: e.lastIndex() + 1, number: ep.batchCount, proposedAt: e.now})
 		p.unappliedBytes += len(data)
+		p.unappliedChunkBytes += len(b.chunk)
 	}
 	must(e.raft.Propose(data)) // a leader drops proposals only during a transfer
 }
@@ -99,7 +101,7 @@ func (e *Engine) releaseCommitted() {
 		b := p.inFlight[0]
 		p.inFlight = slices.Delete(p.inFlight, 0, 1)
 		took := e.now.Sub(b.proposedAt)
-		p.recordCommitTime(took, e.liveVoters())
+		p.recordCommitTime(took, e.healthyVoters())
 		e.emit(replica.Committed{Took: took})
 		e.emit(replica.ReleaseGate{Position: replica.Position{Epoch: ep.position.Epoch, Seq: b.number}})
 	}

@@ -85,6 +85,7 @@ func (e *Engine) applyEntry(entry *pb.Entry) error {
 	}
 	if e.epoch.active { // this node decided these events
 		e.epoch.pipeline.unappliedBytes -= len(entry.Data)
+		e.epoch.pipeline.unappliedChunkBytes -= len(b.chunk)
 	} else if err := e.applyBatch(&b); err != nil {
 		return err
 	}

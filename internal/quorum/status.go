@@ -19,9 +19,7 @@ func (e *Engine) Quorum() *replica.Quorum {
 		LogBytes: e.checkpoint.logBytes, Replays: e.table.replays, SlowDisk: e.hasSlowDisk(),
 	}
 	for _, m := range e.members {
-		r := e.rankOf(m.id)
-		slow := r == e.nodeCfg.Rank && q.SlowDisk || r != replica.Nobody && e.peers.byRank[r].slowDisk
-		q.Members = append(q.Members, replica.Member{Name: m.name, Voter: m.voter, Alive: e.isAlive(m.id), SlowDisk: slow})
+		q.Members = append(q.Members, replica.Member{Name: m.name, Voter: m.voter, Alive: e.isAlive(m.id), Disk: e.reportedDisk(m.id)})
 	}
 	slices.SortStableFunc(q.Members, func(a, b replica.Member) int { return strings.Compare(a.Name, b.Name) })
 	return q

@@ -7,7 +7,7 @@ import (
 )
 
 // leaderTransfer is a switchover: the leader freezes, lets everything commit and has the successor
-// campaign. No table is rebuilt.
+// campaign.
 type leaderTransfer struct {
 	reason    replica.Why // 0 if no switchover is running
 	target    replica.Rank
@@ -45,7 +45,7 @@ func (e *Engine) findSuccessor(match func(peer) bool) replica.Rank {
 // preferring those with a healthy disk.
 func (e *Engine) startTransfer(to replica.Rank, why replica.Why) {
 	if to == replica.Nobody {
-		to = e.findSuccessor(func(p peer) bool { return !p.slowDisk })
+		to = e.findSuccessor(func(p peer) bool { return p.disk != replica.DiskSlow })
 	}
 	if to == replica.Nobody {
 		to = e.findSuccessor(func(peer) bool { return true })
@@ -70,11 +70,19 @@ func (e *Engine) driveTransfer() {
 	} else if r := e.findSuccessor(func(p peer) bool { return p.wantsFailback }); r != replica.Nobody && r < e.nodeCfg.Rank && !e.FailbackSuspended() {
 		e.startTransfer(r, replica.WhyFailback)
 	}
-	if t.inProgress() && !t.requested && e.isIdleLeader() && !e.epoch.batchWanted {
+	if t.inProgress() && !t.requested && e.mayHandOver() {
 		t.requested = true
 		e.mesh.AnnounceSwitchover(t.target, t.reason)
 		e.raft.TransferLeader(e.peers.byRank[t.target].Member)
 	}
+}
+
+// mayHandOver reports whether all that this node decided has committed. It also waits until that is on
+// its own disk, which saves rebuilding the table, unless the disk is slow.
+func (e *Engine) mayHandOver() bool {
+	p := &e.epoch.pipeline
+	committed := e.epoch.active && len(p.inFlight) == 0 && e.table.applied >= p.changeIndex
+	return !e.epoch.batchWanted && (e.isIdleLeader() || committed && e.hasSlowDisk())
 }
 
 func (e *Engine) cancelTransfer() {

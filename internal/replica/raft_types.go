@@ -62,9 +62,17 @@ type Member struct {
 	Name  string
 	Voter bool // otherwise a learner that is catching up
 	Alive bool
-
-	SlowDisk bool // as it last reported; see Quorum.SlowDisk
+	Disk  DiskHealth
 }
+
+// DiskHealth says whether a node's writes to its Raft log are slow. It is empty for a node that is
+// down or runs a version that does not report it.
+type DiskHealth string
+
+const (
+	DiskOK   DiskHealth = "ok"
+	DiskSlow DiskHealth = "slow"
+)
 
 // Needed returns the size of a majority.
 func (q *Quorum) Needed() int { return q.Voters/2 + 1 }

@@ -42,14 +42,17 @@ var raftMutations = []mutation{
 	// These cost time, not safety.
 	{"a new member gets snapshots that it must reject", "quorum/peers.go", "if !confIncludes(", "if false && !confIncludes(", 100},
 	{"one entry is in flight over long links", "quorum/propose.go", "maxBatchesInFlight = 16", "maxBatchesInFlight = 1", 100},
-	{"the window ignores the loss of a near voter", "quorum/propose.go", "if p.measuredVoters != liveVoters {", "if false {", 100},
+	{"the window ignores the loss of a near voter", "quorum/propose.go", "if p.measuredVoters != healthyVoters {", "if false {", 100},
+	{"the window ignores a near voter's slow disk", "quorum/propose.go", "e.healthyVoters()", "e.liveVoters()", 100},
+	{"a checkpoint uses up the unapplied bytes", "quorum/propose.go", "p.unappliedChunkBytes += len(b.chunk)", "", 100},
+	{"a switchover waits for a slow disk", "quorum/transfer.go", "committed && e.hasSlowDisk()", "committed && false", 100},
 	{"a reply waits for the leader's disk", "quorum/propose.go", "<= e.hardState.GetCommit()", "<= e.commitIndex", 100},
 	{"failback ignores a slow disk", "quorum/diskhealth.go", "e.diskHealth.lastSlowWriteAt = e.now", "", 100},
 	{"failback does not measure an idle disk", "quorum/diskhealth.go", " || e.awaitsFailback()", "", 100},
 	{"a failed failback is not counted", "replica/mesh_raft.go", "m.damping.recordFailback(m.now)", "", 100},
 	{"a leader resumes right after a stall", "quorum/disk.go", "e.now < e.disk.silentUntil || ", "", 100},
 	{"a slow disk campaigns first", "quorum/election.go", "if e.hasSlowDisk() {", "if false {", 100},
-	{"a slow disk is the first successor", "quorum/transfer.go", "return !p.slowDisk", "return true", 100},
+	{"a slow disk is the first successor", "quorum/transfer.go", "return p.disk != replica.DiskSlow", "return true", 100},
 
 	// The limits on the size of an entry.
 	{"size: a request at a limit expires everything", "node/engine.go", "MaxSweep = expiryChunk", "MaxSweep = 0", 100},

@@ -8,6 +8,7 @@ import (
 
 	"holdfast/internal/locks"
 	"holdfast/internal/quorum"
+	"holdfast/internal/replica"
 )
 
 func init() { maps.Copy(raftScenarios, raftLatencyScenarios) }
@@ -67,7 +68,7 @@ var raftLatencyScenarios = map[string]func(*raftCluster){
 		c.setLatencies(20*time.Millisecond, 400*time.Microsecond)
 		c.expectLatency(c.awaitHealthy(), time.Second, 25*time.Millisecond)
 	},
-	"a fast network has one entry in flight, until the near follower dies": func(c *raftCluster) {
+	"a fast network has one entry in flight, until the near follower dies or its disk is slow": func(c *raftCluster) {
 		c.setLatencies(200*time.Microsecond, 400*time.Microsecond)
 		c.extraLatency[[2]int{0, 2}] = 20 * time.Millisecond
 		c.startAll()
@@ -75,8 +76,8 @@ var raftLatencyScenarios = map[string]func(*raftCluster){
 		c.messages.maxInFlight = 0
 		c.expectLatency(c.nodes[0], 20*time.Millisecond, 2*time.Millisecond)
 		c.expect(c.messages.maxInFlight == 1, "%d entries were in flight", c.messages.maxInFlight)
-		c.nodes[1].crash()
-		c.run(time.Second)
+		pickRandom(c.rand, c.nodes[1].crash, func() { c.disks[1].minSyncLatency = 300 * time.Millisecond })()
+		c.expectLatency(c.nodes[0], time.Second, 50*time.Millisecond)
 		c.expectLatency(c.nodes[0], time.Second, 26*time.Millisecond)
 	},
 	"one slow disk delays no response, whether or not its node leads": func(c *raftCluster) {
@@ -85,6 +86,32 @@ var raftLatencyScenarios = map[string]func(*raftCluster){
 		slow := pickRandom(c.rand, leader, leader, c.nodes[1])
 		c.disks[slow.rank].maxSyncLatency = 600 * time.Millisecond
 		c.expectLatency(leader, time.Second, 6*time.Millisecond)
+	},
+	"a checkpoint delays no response at a leader with a slow disk": func(c *raftCluster) {
+		c.setLatencies(2*time.Millisecond, 400*time.Microsecond)
+		c.raftConfig = quorum.Config{BatchBytes: 16 << 10, CheckpointBytes: 256 << 10}
+		c.chunkSize, c.checker.verbose = 4, false
+		leader := c.awaitHealthy()
+		c.run(time.Second)
+		disk := c.disks[leader.rank]
+		disk.minSyncLatency = 600 * time.Millisecond
+		// The next checkpoint is twice what proposals may run ahead of the disk.
+		for before := disk.stored.Snapshot.GetIndex(); disk.stored.Snapshot.GetIndex() == before; c.run(30 * time.Millisecond) {
+			sink := new(replySink)
+			leader.submitBatch(sink, acquireCommand(fmt.Sprintf("%01000d", c.now), time.Minute, 0))
+			c.waitFor(20*time.Millisecond, "a grant", func() bool { return sink.last.Code == locks.Granted })
+			if c.expect(c.now < 30*time.Second, "no checkpoint completed"); c.checker.violation != "" {
+				return
+			}
+		}
+	},
+	"a switchover does not wait for the leader's slow disk": func(c *raftCluster) {
+		c.setLatencies(time.Millisecond, time.Millisecond)
+		leader := c.awaitHealthy()
+		c.disks[leader.rank].minSyncLatency = 900 * time.Millisecond
+		c.expectLatency(leader, 200*time.Millisecond, 5*time.Millisecond)
+		leader.runRequest(func() { leader.node.Handoff(c.cfg.Names[2]) })
+		c.expect(c.awaitNewLeader(leader, 50*time.Millisecond) == c.nodes[2], "another node leads")
 	},
 	"a leader whose every write stalls briefly is replaced": func(c *raftCluster) {
 		c.setLatencies(time.Millisecond, time.Millisecond)
@@ -96,7 +123,7 @@ var raftLatencyScenarios = map[string]func(*raftCluster){
 	"a slow disk is reported once, to all nodes, until it recovers": func(c *raftCluster) {
 		c.setLatencies(time.Millisecond, time.Millisecond)
 		leader := c.awaitHealthy()
-		reported := func() bool { return leader.node.Status().Quorum.Members[1].SlowDisk }
+		reported := func() bool { return leader.node.Status().Quorum.Members[1].Disk == replica.DiskSlow }
 		for range 3 {
 			c.disks[1].stalledUntil = c.now + 300*time.Millisecond
 			c.expectReply(leader, acquireCommand(fmt.Sprint(c.now), 0, 0), locks.Granted)
