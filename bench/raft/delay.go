@@ -5,9 +5,13 @@ package main
 import (
 	"bytes"
 	"context"
+	"log"
 	"net"
+	"os"
 	"sync"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // maxDelayedReads limits what one direction of a connection has in transit.
@@ -70,10 +74,40 @@ func copyDelayed(dst, src net.Conn, delay time.Duration) {
 		}
 	}()
 	defer dst.Close()
+	timer := newPreciseTimer()
+	defer timer.file.Close()
 	for c := range chunks {
-		time.Sleep(time.Until(c.due))
+		timer.sleep(time.Until(c.due))
 		if _, err := dst.Write(c.data); err != nil {
 			src.Close() // ends the reader, and with it this loop
 		}
+	}
+}
+
+// preciseTimer is a timerfd. The runtime's timers fire up to a millisecond late in an idle process,
+// which would nearly double a round trip of 2 ms.
+type preciseTimer struct {
+	fd   int
+	file *os.File // fd, registered with the runtime's poller
+}
+
+func newPreciseTimer() preciseTimer {
+	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
+	if err != nil {
+		log.Fatalf("create a timer: %v", err)
+	}
+	return preciseTimer{fd, os.NewFile(uintptr(fd), "timerfd")}
+}
+
+func (t preciseTimer) sleep(d time.Duration) {
+	if d <= 0 {
+		return
+	}
+	err := unix.TimerfdSettime(t.fd, 0, &unix.ItimerSpec{Value: unix.NsecToTimespec(d.Nanoseconds())}, nil)
+	if err == nil {
+		_, err = t.file.Read(make([]byte, 8))
+	}
+	if err != nil {
+		log.Fatalf("wait for a timer: %v", err)
 	}
 }
