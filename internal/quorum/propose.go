@@ -12,8 +12,8 @@ const (
 	// A leader keeps one batch in flight for each batchSpacing of its shortest commit time, up to
 	// maxBatchesInFlight. A request then takes about 1 + 1/window commit times instead of up to two.
 	// On a fast network the window is 1, which makes the largest batches and needs no timer.
-	batchSpacing       = 500 * time.Microsecond
-	maxBatchesInFlight = 16
+	batchSpacing       = 250 * time.Microsecond
+	maxBatchesInFlight = 64
 )
 
 // maxUnappliedBytes limits how far proposals run ahead of this node's disk. The library's own

@@ -22,7 +22,7 @@ func (e *Engine) startRaft(s Stored) {
 		HeartbeatTick:             1,
 		ElectionTick:              max(2, int(e.nodeCfg.FailureTimeout/e.nodeCfg.Heartbeat)),
 		MaxSizePerMsg:             256 << 10,
-		MaxInflightMsgs:           64,
+		MaxInflightMsgs:           maxBatchesInFlight,
 		MaxInflightBytes:          8 << 20,
 		AsyncStorageWrites:        true,
 		CheckQuorum:               true,

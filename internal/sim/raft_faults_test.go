@@ -41,7 +41,7 @@ var raftMutations = []mutation{
 
 	// These cost time, not safety.
 	{"a new member gets snapshots that it must reject", "quorum/peers.go", "if !confIncludes(", "if false && !confIncludes(", 100},
-	{"one entry is in flight over long links", "quorum/propose.go", "maxBatchesInFlight = 16", "maxBatchesInFlight = 1", 100},
+	{"one entry is in flight over long links", "quorum/propose.go", "maxBatchesInFlight = 64", "maxBatchesInFlight = 1", 100},
 	{"the window ignores the loss of a near voter", "quorum/propose.go", "if p.measuredVoters != healthyVoters {", "if false {", 100},
 	{"the window ignores a near voter's slow disk", "quorum/propose.go", "e.healthyVoters()", "e.liveVoters()", 100},
 	{"a checkpoint uses up the unapplied bytes", "quorum/propose.go", "p.unappliedChunkBytes += len(b.chunk)", "", 100},

@@ -69,7 +69,7 @@ var raftLatencyScenarios = map[string]func(*raftCluster){
 		c.expectLatency(c.awaitHealthy(), time.Second, 25*time.Millisecond)
 	},
 	"a fast network has one entry in flight, until the near follower dies or its disk is slow": func(c *raftCluster) {
-		c.setLatencies(200*time.Microsecond, 400*time.Microsecond)
+		c.setLatencies(100*time.Microsecond, 200*time.Microsecond)
 		c.extraLatency[[2]int{0, 2}] = 20 * time.Millisecond
 		c.startAll()
 		c.run(3 * time.Second)
