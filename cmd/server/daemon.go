@@ -141,7 +141,7 @@ func (d *daemon) buildServers() (err error) {
 	if d.links != nil {
 		webCfg.Replica, webCfg.ReplicaPath = d.links, link.Path
 		webCfg.PeerHistory, webCfg.PeerHistoryPath = d.newBackfillService(), backfill.Path
-		webCfg.Secrets = d.clusterSecrets
+		webCfg.Secrets, webCfg.Peers = d.clusterSecrets, d.cfg.PeerURLs()
 	}
 	if d.certs != nil {
 		webCfg.PeerTLS = d.certs.Client

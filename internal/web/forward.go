@@ -66,19 +66,13 @@ func (s *Server) clusterSecrets() []string {
 	return s.cfg.Secrets()
 }
 
-// forwardTarget returns the URL at which this node reaches another, or nil if there is none. It
-// picks a loopback address only as a last resort.
-func (s *Server) forwardTarget(r *http.Request, at node.ActiveNode) *url.URL {
-	targets := s.usableURLs(r, at)
-	for _, u := range targets {
-		if !isLoopback(normalizeHost(u.Hostname())) {
-			return u
-		}
+// forwardTarget returns the URL at which this node reaches the active node, or nil if it has no
+// link to one. Advertised addresses are for clients, and may be unreachable from here.
+func (s *Server) forwardTarget(at node.ActiveNode) *url.URL {
+	if at.Here || len(at.HTTP) == 0 {
+		return nil
 	}
-	if len(targets) > 0 {
-		return targets[0]
-	}
-	return nil
+	return s.cfg.Peers[at.Name]
 }
 
 // forwardRequest proxies r to the active node at target. Only this node can check Host and Origin

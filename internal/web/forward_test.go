@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -56,12 +57,13 @@ func testClusterSecrets() []string { return []string{"new-horse-battery", "old-h
 // newForwardingPair starts both servers. They list the same two cluster secrets in opposite orders.
 func newForwardingPair(t *testing.T, standby, active Config) *forwardingPair {
 	standby.Standby, standby.Secrets = Forward, testClusterSecrets
+	standby.Peers = map[string]*url.URL{"n2": {Scheme: "http", Host: "n2:7621"}}
 	active.Secrets = func() []string { return []string{"old-horse-battery", "new-horse-battery"} }
 	active.Hosts = []string{"n2"}
 	p := &forwardingPair{pipeServer: newPipeServer(t, standby), active: newPipeServer(t, active)}
 	p.active.server.httpServer.Handler = p.received.wrap(p.active.server.httpServer.Handler)
 	p.server.activeNode = func() node.ActiveNode {
-		return node.ActiveNode{Name: "n2", HTTP: []string{"http://localhost:7631", "http://n2:7621"}}
+		return node.ActiveNode{Name: "n2", HTTP: []string{"http://localhost:7631", "http://outside.example:7621"}}
 	}
 	p.server.forwardTransport.DialContext = func(_ context.Context, _, addr string) (net.Conn, error) {
 		if addr != "n2:7621" {

@@ -107,9 +107,9 @@ func (s *Server) broadcastSignOut(r *http.Request, cookies []string) {
 
 // sendSignOut sends the sign-out to one peer, signed as a forwarded request.
 func (s *Server) sendSignOut(ctx context.Context, r *http.Request, m *node.Member, cookies []string) error {
-	at := s.forwardTarget(r, node.ActiveNode{Name: m.Name, HTTP: m.HTTP})
+	at := s.cfg.Peers[m.Name]
 	if at == nil {
-		return errors.New("its HTTP address is unknown")
+		return errors.New("it is not in HOLDFAST_PEERS")
 	}
 	out, err := http.NewRequestWithContext(ctx, http.MethodPost, at.Scheme+"://"+at.Host+logoutPath, nil)
 	if err != nil {

@@ -61,7 +61,7 @@ func TestSigningOut(t *testing.T) {
 			t.Errorf("the WebSocket ended with %v", err)
 		}
 
-		n2.HTTP = []string{"http://n3:7621"} // an unreachable address
+		p.server.cfg.Peers["n2"].Host = "n3:7621" // an unreachable address
 		p.requestAndExpect(requestWithCookie("POST", logoutPath, other), "303 ")
 		if text := log.String(); strings.Count(text, "did not reach") != 1 || !strings.Contains(text, "node=n2") || strings.Contains(text, other) {
 			t.Errorf("logged %s", text)

@@ -80,6 +80,10 @@ type Config struct {
 	PeerHistory     http.Handler
 	PeerHistoryPath string
 
+	// Peers holds the URLs of the cluster's nodes by name, as the peer links use them. Requests are
+	// forwarded there.
+	Peers map[string]*url.URL
+
 	// Standby selects how a standby handles requests that only the active node can serve.
 	Standby StandbyMode
 

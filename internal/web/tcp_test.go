@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -233,7 +234,9 @@ func (p *tcpServer) wantCleanClose(request, status string) {
 func newForwardingTCPPair(t *testing.T) (active, standby *tcpServer) {
 	plain := func(ln net.Listener) net.Listener { return ln }
 	cfg := Config{Standby: Forward, Secrets: testClusterSecrets, Admit: func(net.Addr) (func(), node.Limit) { return func() {}, 0 }}
-	active, standby = newTCPServerWithConfig(t, cfg, plain), newTCPServerWithConfig(t, cfg, plain)
+	active = newTCPServerWithConfig(t, cfg, plain)
+	cfg.Peers = map[string]*url.URL{"n2": {Scheme: "http", Host: active.addr}}
+	standby = newTCPServerWithConfig(t, cfg, plain)
 	standby.server.activeNode = func() node.ActiveNode { return node.ActiveNode{Name: "n2", HTTP: []string{"http://" + active.addr}} }
 	return active, standby
 }

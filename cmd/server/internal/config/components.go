@@ -2,6 +2,7 @@ package config
 
 import (
 	"net/netip"
+	"net/url"
 	"time"
 
 	"holdfast/internal/auth"
@@ -90,6 +91,15 @@ func (c *Config) LinkConfig() link.Config {
 		cfg.Peers = append(cfg.Peers, link.Peer{Name: string(p.name), URL: string(p.url)})
 	}
 	return cfg
+}
+
+// PeerURLs returns the URLs in HOLDFAST_PEERS by node name.
+func (c *Config) PeerURLs() map[string]*url.URL {
+	urls := map[string]*url.URL{}
+	for _, p := range c.Peers {
+		urls[string(p.name)] = p.url.parsed()
+	}
+	return urls
 }
 
 // AuthEnabled reports whether clients must present an auth token.
