@@ -110,7 +110,8 @@ func WithTLS(cfg *tls.Config) Option { return func(c *config) { c.tls = cfg } }
 
 // WithDialer replaces how connections are opened, before TLS. The dialer must honour
 // its context. It also resolves names, so the client no longer connects to each
-// address of a name.
+// address of a name. With a dialer, an address may also be a URL, which is passed to it
+// unchanged; TLS for such an address is up to the dialer.
 func WithDialer(dial Dialer) Option { return func(c *config) { c.dial, c.lookup = dial, nil } }
 
 // WithReconnect sets the interval between attempts to restore a lost connection, with ±20 %
@@ -195,7 +196,9 @@ func (c *config) addressProblems() (problems []error) {
 	for _, addr := range c.addrs {
 		// Whitespace is usually left over from splitting a list at commas, and a resolver's error
 		// would not point that out.
-		if host, port, err := net.SplitHostPort(addr); err != nil || host == "" || !isPort(port) || strings.ContainsAny(addr, " \t\r\n") {
+		host, port, err := net.SplitHostPort(addr)
+		isDialerURL := c.lookup == nil && strings.Contains(addr, "://")
+		if !isDialerURL && (err != nil || host == "" || !isPort(port)) || strings.ContainsAny(addr, " \t\r\n") {
 			problems = append(problems, fmt.Errorf("address %q: write it as host:port, such as 127.0.0.1:7620", addr))
 		}
 		if seen[addr] {
@@ -210,7 +213,7 @@ func (c *config) addressProblems() (problems []error) {
 // its brackets: "::1:7620" would be ambiguous.
 func withDefaultPort(addr string) string {
 	isName := !strings.ContainsAny(addr, ":[]/,") && strings.Trim(addr, "0123456789") != ""
-	if isName || strings.HasSuffix(addr, "]") {
+	if isName || strings.HasSuffix(addr, "]") && !strings.Contains(addr, "://") {
 		return addr + ":7620"
 	}
 	return addr

@@ -28,7 +28,7 @@ const (
 
 	envAddr = connenv.Addr
 
-	adviceNativePort = "This command needs the native port: set --addr or " + envAddrs
+	adviceNativePort = "This command needs the native port: set --addr or " + envAddrs + " to its address, or to the URL to tunnel through HTTP"
 )
 
 // mistakenAddrVars are environment variables that users may set to select a server, but that this

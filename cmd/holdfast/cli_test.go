@@ -86,7 +86,7 @@ func TestCommandErrors(t *testing.T) {
 		{[]string{"frobnicate"}, `unknown command "frobnicate"`},
 		{[]string{"--nonsense"}, "unknown flag: --nonsense\nSee 'holdfast --help'"},
 		{[]string{"version", "now"}, `unexpected argument "now"`},
-		{[]string{"status", "--addr", "http://n1"}, "is a URL: pass it with --http"},
+		{[]string{"status", "--addr", "n1,http://n2"}, "list either URLs or native addresses"},
 		{[]string{"status", "--http", "http://n1", "--tls"}, "the --tls flags ask for https"},
 		{[]string{"ls", "a", "b"}, `unexpected argument "b"`},
 		{[]string{"ls", "--limit", "-1"}, "holdfast: --limit: -1; at least 0\n"},

@@ -2,15 +2,20 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/pflag"
 
+	"holdfast/cmd/holdfast/internal/httpapi"
 	"holdfast/cmd/holdfast/internal/session"
 	"holdfast/internal/connenv"
+	"holdfast/internal/parse"
 )
 
 const (
@@ -31,7 +36,7 @@ type connFlags struct {
 }
 
 func (c *connFlags) register(flags *pflag.FlagSet) {
-	flags.StringVar(&c.addrs, "addr", "", "native `addresses` of the nodes, separated by commas\n(default $HOLDFAST_ADDRS, then "+defaultAddr+")")
+	flags.StringVar(&c.addrs, "addr", "", "native `addresses` of the nodes, or URLs of their HTTP ports or a proxy, separated by commas\n(default $HOLDFAST_ADDRS, then "+defaultAddr+")")
 	flags.StringVar(&c.authTokenFile, "auth-token-file", "", "`file` with the auth token\n(default $HOLDFAST_AUTH_TOKEN or the file $HOLDFAST_AUTH_TOKEN_FILE)")
 	flags.BoolVar(&c.tls.On, "tls", false, "use TLS; implied by the --tls-... flags\n(default $HOLDFAST_TLS, or whether one of their variables is set)")
 	flags.StringVar(&c.tls.CA, "tls-ca", "", "`file` with the CA certificates for verifying the server\n(default $HOLDFAST_TLS_CA, then the system's)")
@@ -56,12 +61,36 @@ func (a *app) resolveTarget(owner string) (*connTarget, error) {
 		return nil, err
 	}
 	t := &connTarget{session: cfg}
-	if native, http := a.addressLists(&a.conn.http); native != "" {
+	switch native, http := a.addressLists(&a.conn.http); {
+	case isURLList(native):
+		err = t.useTunnel(native)
+	case native != "":
 		t.addrs, err = parseAddrs(native)
-	} else {
+	default:
 		err = t.discoverNative(http, a.warn)
 	}
 	return t, err
+}
+
+// useTunnel makes t reach the native protocol over WebSockets, at a list of URLs.
+func (t *connTarget) useTunnel(list string) error {
+	bases, err := parseHTTPAddrs(list, t.session.TLS != nil)
+	for _, base := range bases {
+		t.addrs = append(t.addrs, base.String())
+	}
+	tunnel := httpapi.Config{Bases: bases, TLS: t.session.TLS, Software: t.session.Software}
+	t.session.Dial = func(ctx context.Context, _, base string) (net.Conn, error) {
+		nc, err := tunnel.DialTunnel(ctx, base)
+		return nc, explainHTTPSError(err)
+	}
+	t.session.TLS = nil // the tunnel has it
+	return err
+}
+
+// isURLList reports whether an address list has URLs and nothing else.
+func isURLList(list string) bool {
+	entries := parse.List(list)
+	return len(entries) > 0 && !slices.ContainsFunc(entries, func(entry string) bool { return !connenv.IsURL(entry) })
 }
 
 // sessionConfig returns the session settings for owner. The credentials are read only once, because
@@ -84,7 +113,7 @@ func (a *app) readCredentials() (cfg session.Config, err error) {
 func parseAddrs(list string) ([]string, error) {
 	addrs, err := connenv.ParseAddrs(list)
 	if errors.Is(err, connenv.ErrURL) {
-		err = fmt.Errorf("%w: pass it with --http or %s", err, envHTTPAddrs)
+		err = fmt.Errorf("%w: list either URLs or native addresses, not both", err)
 	}
 	return addrs, err
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -55,8 +56,8 @@ func (a *app) newAPIClientContext(ctx context.Context, f *httpFlags, activeTimeo
 // httpBaseURLs returns the configured HTTP addresses, or discovers them from the native addresses.
 func (a *app) httpBaseURLs(ctx context.Context, f *httpFlags, cfg session.Config) ([]*url.URL, error) {
 	native, list := a.addressLists(f)
-	if list != "" {
-		return parseHTTPAddrs(list, cfg.TLS != nil)
+	if list != "" || isURLList(native) {
+		return parseHTTPAddrs(cmp.Or(list, native), cfg.TLS != nil)
 	}
 	return discoverHTTP(ctx, native, cfg)
 }
@@ -119,12 +120,19 @@ func explainHTTPError(err error) error {
 		return exitWith(exitNoActive, err)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return fmt.Errorf("%w\n%s", err, adviceNoHTTP)
+	case errors.As(err, &refused) && refused.Code == "unauthenticated":
+		return fmt.Errorf("%w\n%s", err, adviceAuth)
+	}
+	return explainHTTPSError(err)
+}
+
+// explainHTTPSError adds advice to a failed TLS handshake with an HTTP port.
+func explainHTTPSError(err error) error {
+	switch {
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return fmt.Errorf("%w\n%s", err, adviceNoTLS)
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return fmt.Errorf("%w\n%s", err, adviceUnknownCA)
-	case errors.As(err, &refused) && refused.Code == "unauthenticated":
-		return fmt.Errorf("%w\n%s", err, adviceAuth)
 	}
 	return err
 }

@@ -202,5 +202,8 @@ func (a *app) connect(owner string, extra ...client.Option) (*client.Client, err
 	if t.session.TLS != nil {
 		options = append(options, client.WithTLS(t.session.TLS))
 	}
+	if t.session.Dial != nil { // a redirect names a native address, which is no use to a tunnel
+		options = append(options, client.WithDialer(t.session.Dial), client.WithFollow(client.FollowConfigured))
+	}
 	return client.New(t.addrs, append(options, extra...)...)
 }

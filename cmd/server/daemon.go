@@ -155,6 +155,7 @@ func (d *daemon) buildServers() (err error) {
 	webCfg.UI.Certificate = d.certInfoFunc()
 	nativeCfg.Auth, webCfg.Auth = d.auth, d.auth
 	d.nativeServer = native.New(nativeCfg)
+	webCfg.ServeNative = d.nativeServer.ServeTunnel
 	d.webServer, err = web.New(webCfg)
 	return err
 }

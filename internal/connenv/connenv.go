@@ -40,13 +40,19 @@ var ErrPortZero = errors.New("has port 0, which is only for listeners")
 // ErrURL means that a URL was given as a native address. Its text follows the address in a message.
 var ErrURL = errors.New("is a URL")
 
+// IsURL reports whether an entry of an address list is an HTTP or HTTPS URL.
+func IsURL(entry string) bool {
+	scheme, _, _ := strings.Cut(strings.ToLower(entry), "//")
+	return scheme == "http:" || scheme == "https:"
+}
+
 // ParseAddrs reads a list of native addresses.
 func ParseAddrs(list string) ([]string, error) {
 	var addrs []string
 	for _, entry := range parse.List(list) {
 		addr, err := parse.Addr(entry, parse.NativePort)
 		switch {
-		case strings.HasPrefix(entry, "http://") || strings.HasPrefix(entry, "https://"):
+		case IsURL(entry):
 			err = ErrURL
 		case strings.HasSuffix(addr, ":0"):
 			err = ErrPortZero

@@ -169,11 +169,7 @@ func (s *Server) acceptLoop(ln net.Listener) error {
 
 // handleConn starts serving a new connection, or refuses it.
 func (s *Server) handleConn(nc net.Conn) {
-	if tc, ok := nc.(*net.TCPConn); ok {
-		if err := setKeepalive(tc, s.cfg.Keepalive); err != nil {
-			s.logLimited(slog.LevelWarn, "connection without keepalive", "remote", nc.RemoteAddr().String(), "err", err)
-		}
-	}
+	s.enableKeepalive(nc)
 	release, reached := s.admitConn(nc)
 	if s.cfg.TLS != nil {
 		nc = tls.Server(nc, s.cfg.TLS)
@@ -182,9 +178,31 @@ func (s *Server) handleConn(nc net.Conn) {
 		s.refuseConn(nc, reached)
 		return
 	}
+	s.serveConn(nc, release)
+}
+
+// ServeTunnel starts serving a connection that another port has accepted, secured and counted
+// toward the connection limits. It does not block. If nc has a method NetConn, the connection that
+// it returns gets the keepalive settings.
+func (s *Server) ServeTunnel(nc net.Conn) {
+	if wrapper, ok := nc.(interface{ NetConn() net.Conn }); ok {
+		s.enableKeepalive(wrapper.NetConn())
+	}
+	s.serveConn(nc, func() {})
+}
+
+func (s *Server) serveConn(nc net.Conn, release func()) {
 	c := newConn(s, nc, release)
 	c.in.setDeadline(time.Now().Add(s.cfg.HelloTimeout))
 	s.startConn(c, c.serve)
+}
+
+func (s *Server) enableKeepalive(nc net.Conn) {
+	if tc, ok := nc.(*net.TCPConn); ok {
+		if err := setKeepalive(tc, s.cfg.Keepalive); err != nil {
+			s.logLimited(slog.LevelWarn, "connection without keepalive", "remote", nc.RemoteAddr().String(), "err", err)
+		}
+	}
 }
 
 // startConn registers c and calls run in a new goroutine. If shutdown has begun, it closes c

@@ -59,6 +59,12 @@ func (s *Server) shouldForward(r *http.Request) bool {
 	return (s.cfg.Standby == Forward || s.allowsCORS(r)) && len(s.clusterSecrets()) > 0
 }
 
+// canForward reports whether r may take a hop: this node can sign it, and it has not taken one yet.
+func (s *Server) canForward(r *http.Request) bool {
+	_, forwarded := forwardedFrom(r)
+	return !forwarded && len(s.clusterSecrets()) > 0
+}
+
 func (s *Server) clusterSecrets() []string {
 	if s.cfg.Secrets == nil {
 		return nil
@@ -101,6 +107,12 @@ func (s *Server) forwardRequest(w http.ResponseWriter, r *http.Request, name str
 			pr.Out.Header.Del("Expect")              // this node sends 100 Continue itself when it reads the body
 			pr.Out.Header.Set(forwardedHeader, newForwardSignature(s.clusterSecrets()[0], time.Now(), r, remote))
 		},
+		ModifyResponse: func(res *http.Response) error {
+			if conn, ok := res.Body.(io.ReadWriteCloser); ok && res.StatusCode == http.StatusSwitchingProtocols {
+				res.Body = fullCloseConn{conn}
+			}
+			return nil
+		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			setSecureHeaders(w.Header())
 			if context.Cause(ctx) == errClientGone {
@@ -112,6 +124,18 @@ func (s *Server) forwardRequest(w http.ResponseWriter, r *http.Request, name str
 	clear(w.Header()) // use the active node's response headers
 	s.setCORSHeaders(w.Header(), r)
 	proxy.ServeHTTP(w, r.WithContext(ctx))
+}
+
+// fullCloseConn makes ReverseProxy close both sides of a WebSocket when either ends. It would
+// otherwise pass on a half-close and wait for the other side, without a deadline.
+type fullCloseConn struct{ io.ReadWriteCloser } // hides CloseWrite
+
+func (c fullCloseConn) Read(p []byte) (int, error) {
+	n, err := c.ReadWriteCloser.Read(p)
+	if err == io.EOF {
+		err = net.ErrClosed
+	}
+	return n, err
 }
 
 // Causes for cancelling a forwarded request.

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -54,7 +53,8 @@ func (l *limitListener) Accept() (net.Conn, error) {
 		}
 		release, reached := l.server.cfg.Admit(nc.RemoteAddr())
 		if reached == 0 {
-			c := &trackedConn{Conn: nc, onRelease: release, limiter: &l.server.pipelineLimiter, wrongPortResponse: l.server.wrongPortResponse, usesTLS: l.server.cfg.TLS != nil}
+			c := &trackedConn{Conn: nc, limiter: &l.server.pipelineLimiter, wrongPortResponse: l.server.wrongPortResponse, usesTLS: l.server.cfg.TLS != nil}
+			c.onRelease.Store(&release)
 			c.header.buffer = l.server.node.NewBuffer(nc.RemoteAddr().String(), func() { nc.SetDeadline(expiredDeadline) })
 			c.header.inTLSHello.Store(c.usesTLS)
 			return c, nil
@@ -74,6 +74,24 @@ func (l *limitListener) Accept() (net.Conn, error) {
 		closeWrite(nc)
 		nc.Close()
 	}
+}
+
+// recountConn counts r's connection toward the limit of its client's address instead of that of the
+// trusted proxy or standby that opened it. It is for WebSockets, which serve only one client. It
+// returns an error response if a limit is reached.
+func (s *Server) recountConn(r *http.Request) *reply.Response {
+	c, ok := r.Context().Value(connContextKey{}).(*trackedConn)
+	if !ok || s.clientAddr(r) == r.RemoteAddr {
+		return nil
+	}
+	c.releaseSlot()
+	release, reached := s.cfg.Admit(s.clientTCPAddr(r))
+	if reached != 0 {
+		s.logConnLimit(s.clientAddr(r), reached)
+		return connLimitResponse(reached).With("Connection", "close")
+	}
+	c.onRelease.Store(&release)
+	return nil
 }
 
 func (s *Server) logConnLimit(remote string, reached node.Limit) {
@@ -97,8 +115,7 @@ type trackedConn struct {
 
 	header headerMeter
 
-	releaseOnce sync.Once
-	onRelease   func()
+	onRelease atomic.Pointer[func()] // nil once the slot is released
 }
 
 // Write writes to the connection. The first write answers the TLS ClientHello, if any: see
@@ -137,7 +154,11 @@ func (c *trackedConn) Close() error {
 }
 
 // releaseSlot releases the connection's slot. It is idempotent.
-func (c *trackedConn) releaseSlot() { c.releaseOnce.Do(c.onRelease) }
+func (c *trackedConn) releaseSlot() {
+	if release := c.onRelease.Swap(nil); release != nil {
+		(*release)()
+	}
+}
 
 // NetConn returns the underlying connection, for setting socket options.
 func (c *trackedConn) NetConn() net.Conn { return c.Conn }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"log/slog"
+	"net"
 	"net/netip"
 	"os"
 	"strings"
@@ -45,6 +46,9 @@ func newServer(t testing.TB, cfg Config, table func(*locks.Config)) *Server {
 	t.Helper()
 	if cfg.Node == nil {
 		cfg.Node = newNode(t, nil, table)
+	}
+	if cfg.ServeNative == nil {
+		cfg.ServeNative = func(nc net.Conn) { nc.Close() }
 	}
 	s, err := New(cfg)
 	if err != nil {

@@ -87,7 +87,7 @@ func TestInputsAreDocumented(t *testing.T) {
 		"history": paramNamesOf(historySchema), "hotKeys": paramNamesOf(hotKeysSchema), "owner": paramNamesOf(ownerSchema), "deadlocks": paramNamesOf(deadlocksSchema),
 		"livez": paramNamesOf(healthSchema), "readyz": paramNamesOf(healthSchema), "healthz": paramNamesOf(healthSchema),
 		"active": paramNamesOf(healthSchema), "standby": paramNamesOf(healthSchema),
-		"removeMember": paramNamesOf(memberSchema), "handoff": paramNamesOf(handoffSchema), "cluster": {}, "webSocket": {},
+		"removeMember": paramNamesOf(memberSchema), "handoff": paramNamesOf(handoffSchema), "cluster": {}, "webSocket": {}, "nativeTunnel": {},
 		"forceRelease": paramNamesOf(params.ForceRelease), "removeWaiter": paramNamesOf(params.RemoveWaiter),
 		"node": {}, "discovery": {}, "metrics": {}, "version": {}, "openapi": {}, "problem": {},
 	}

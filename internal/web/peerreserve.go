@@ -23,7 +23,7 @@ type peerReserve struct {
 // admit adds a connection to the reserve, and closes the oldest one if the reserve is full.
 func (r *peerReserve) admit(nc net.Conn, reached node.Limit) *trackedConn {
 	c := &trackedConn{Conn: nc, exceededLimit: reached}
-	c.onRelease = func() { r.remove(c) }
+	c.onRelease.Store(new(func() { r.remove(c) }))
 	r.mu.Lock()
 	var oldest *trackedConn
 	if len(r.conns) == peerReserveSize {

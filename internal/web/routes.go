@@ -68,6 +68,9 @@ func (s *Server) addPublicRoutes(r chi.Router) {
 	routeGet(r, "/standby", jsonHandler(healthSchema, s.healthHandler(checkRole(node.Standby))))
 	routeGet(r, "/v1/version", jsonHandler(params.None, s.versionView))
 	routeGet(r, "/v1/ws", s.handleWebSocket) // authenticates by itself, because browsers cannot set headers
+	if s.cfg.ServeNative != nil {
+		routeGet(r, "/v1/native", s.handleTunnel) // the native hello authenticates
+	}
 	routeGet(r, "/v1/openapi.json", rejectInput(s.serveOpenAPI))
 	routeGet(r, "/problems/{code}", rejectInput(s.serveProblemPage))
 	if s.cfg.Auth != nil {

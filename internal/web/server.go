@@ -70,6 +70,10 @@ type Config struct {
 	// means no limit.
 	Admit func(remote net.Addr) (gone func(), reached node.Limit)
 
+	// ServeNative starts to serve the native protocol on a connection from /v1/native, and closes it
+	// when done. If nil, the path responds 404.
+	ServeNative func(net.Conn)
+
 	// Replica serves peers at ReplicaPath. It hijacks a connection only after authenticating the
 	// peer. It also gets connections that Admit rejected: see peerconns.go. It is nil on a
 	// standalone node.

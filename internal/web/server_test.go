@@ -409,7 +409,8 @@ func TestDoubleCloseReleasesSlotOnce(t *testing.T) {
 	clientEnd, serverEnd := net.Pipe()
 	defer clientEnd.Close()
 	n := 0
-	c := &trackedConn{Conn: serverEnd, onRelease: func() { n++ }}
+	c := &trackedConn{Conn: serverEnd}
+	c.onRelease.Store(new(func() { n++ }))
 	c.Close()
 	c.Close()
 	if n != 1 {

@@ -48,7 +48,7 @@ func wantsLocal(r *http.Request) bool {
 
 // sendToActive handles a request on a node that is not active, by forwarding or redirecting it.
 func (s *Server) sendToActive(w http.ResponseWriter, r *http.Request, at node.ActiveNode) {
-	if _, forwarded := forwardedFrom(r); !forwarded && s.shouldForward(r) {
+	if s.shouldForward(r) && s.canForward(r) {
 		if target := s.forwardTarget(at); target != nil {
 			s.forwardRequest(w, r, at.Name, target)
 			return

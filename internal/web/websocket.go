@@ -14,6 +14,9 @@ import (
 // headers, so a client without credentials is accepted and must authenticate in its hello message.
 func (s *Server) handleWebSocket(w http.ResponseWriter, r *http.Request) {
 	caller, errResp := s.checkSocketHandshake(r)
+	if errResp == nil {
+		errResp = s.recountConn(r)
+	}
 	if errResp != nil {
 		reply.Send(w, r, errResp)
 		return
@@ -29,7 +32,7 @@ func (s *Server) checkSocketHandshake(r *http.Request) (caller *auth.Caller, err
 			return nil, errResp
 		}
 	}
-	malformed := ws.CheckHandshake(r)
+	malformed := ws.CheckHandshake(r, ws.Protocol)
 	switch {
 	case malformed == nil:
 		return caller, s.checkSocketOrigin(r)

@@ -145,10 +145,16 @@ func (n *node) runCLI(succeeds bool, text string, args ...string) {
 // cliOutput runs holdfast against the node and returns its stdout and stderr.
 func (n *node) cliOutput(args ...string) ([]byte, error) {
 	n.t.Helper()
+	return cliCommand(timeoutContext(n.t), n.t, append(args, "--http", n.url())...).CombinedOutput()
+}
+
+// cliCommand prepares holdfast with an empty environment.
+func cliCommand(ctx context.Context, t *testing.T, args ...string) *exec.Cmd {
+	t.Helper()
 	if out, err := buildCLI(); err != nil {
-		n.t.Fatalf("build holdfast: %v\n%s", err, out)
+		t.Fatalf("build holdfast: %v\n%s", err, out)
 	}
-	cmd := exec.CommandContext(timeoutContext(n.t), filepath.Join(filepath.Dir(serverBinary), "holdfast"), append(args, "--http", n.url())...)
+	cmd := exec.CommandContext(ctx, filepath.Join(filepath.Dir(serverBinary), "holdfast"), args...)
 	cmd.Env = []string{}
-	return cmd.CombinedOutput()
+	return cmd
 }

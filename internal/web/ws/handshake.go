@@ -10,8 +10,8 @@ import (
 )
 
 // CheckHandshake performs the same checks as websocket.Accept, but returns a failure as an API
-// error response.
-func CheckHandshake(r *http.Request) *reply.Response {
+// error response. A client that offers subprotocols must offer protocol.
+func CheckHandshake(r *http.Request, protocol string) *reply.Response {
 	offered := headerTokens(r.Header, "Sec-WebSocket-Protocol")
 	key, err := base64.StdEncoding.DecodeString(strings.TrimSpace(r.Header.Get("Sec-WebSocket-Key")))
 	switch {
@@ -22,8 +22,8 @@ func CheckHandshake(r *http.Request) *reply.Response {
 		return upgradeRequired("the WebSocket version is not 13").With("Sec-WebSocket-Version", "13")
 	case len(r.Header.Values("Sec-WebSocket-Key")) != 1 || err != nil || len(key) != 16:
 		return reply.Fail(reply.BadRequest, "the header Sec-WebSocket-Key is not 16 bytes in base64")
-	case len(offered) > 0 && !slices.Contains(offered, Protocol):
-		return reply.Fail(reply.BadRequest, "none of the subprotocols offered is "+Protocol)
+	case len(offered) > 0 && !slices.Contains(offered, protocol):
+		return reply.Fail(reply.BadRequest, "none of the subprotocols offered is "+protocol)
 	}
 	return nil
 }

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/url"
 	"os"
 	"strings"
+	"syscall"
 )
 
 // Problem is a node's error response, in the format of RFC 9457.
@@ -19,7 +21,12 @@ type Problem struct {
 	From    string `json:"-"`       // address of the node
 }
 
-func (p *Problem) Error() string { return fmt.Sprintf("%s: %s", p.From, p.Detail) }
+func (p *Problem) Error() string {
+	if p.From == "" {
+		return p.Detail
+	}
+	return p.From + ": " + p.Detail
+}
 
 // IsRetryable reports whether the request may succeed at another node, or at this one later.
 func (p *Problem) IsRetryable() bool {
@@ -63,6 +70,17 @@ func (e dialError) Unwrap() error { return e.error }
 // isDialError reports whether err is a failure to connect, so that the request was never sent.
 func isDialError(err error) bool { return errors.As(err, new(dialError)) }
 
+var errNoAnswer = errors.New("no answer in time")
+
+// maxProxyAttempts is how often a request is sent if isProxyFailure says that it may succeed.
+const maxProxyAttempts = 3
+
+// isProxyFailure reports whether err is how a proxy fails when it has picked a dead node.
+func isProxyFailure(err error) bool {
+	problem, _ := errors.AsType[*Problem](err)
+	return problem != nil && problem.Code == "" && problem.IsRetryable() || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+}
+
 // wrapWithAddress prefixes err with base, and strips the wrappers that would repeat the address.
 func wrapWithAddress(base url.URL, err error) error {
 	var inner *url.Error
@@ -70,7 +88,7 @@ func wrapWithAddress(base url.URL, err error) error {
 		err = inner.Err
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = errors.New("no answer in time")
+		err = errNoAnswer
 	}
 	var op *net.OpError
 	if errors.As(err, &op) && op.Op == "dial" {

@@ -57,6 +57,9 @@ func upgradeError(base url.URL, resp *http.Response, err error) error {
 	problem := &Problem{Status: resp.StatusCode, From: base.String()}
 	if json.NewDecoder(resp.Body).Decode(problem) != nil || problem.Detail == "" { // the library keeps the first KiB of the body
 		problem.Detail = fmt.Sprintf("answers %s to a WebSocket: a proxy must pass Connection and Upgrade on", resp.Status)
+		if problem.IsRetryable() {
+			problem.Detail = resp.Status + ": if this is a proxy, it reaches no node"
+		}
 	}
 	return problem
 }
