@@ -199,6 +199,43 @@ func TestCurl(t *testing.T) {
 	}
 }
 
+// The script gives up after WAIT without running its command, and leaves the queue.
+func TestCurlLongestWait(t *testing.T) {
+	_, addr := startNode(t)
+	server := "http://" + addr
+	callAPI(t, "POST", server+"/v1/acquire", url.Values{"key": {"job"}, "lease": {"600"}})
+	code, output := startProcess(t, []string{"HOLDFAST_URL=" + server, "WAIT=1"}, "curl/lock.sh", "job", "echo", "started").waitForExit()
+	if code != 75 || strings.Contains(output, "started") {
+		t.Errorf("exited with %d and said %q", code, output)
+	}
+	if seen := callAPI(t, "GET", server+"/v1/lock", url.Values{"key": {"job"}}); len(seen.Waiters) > 0 {
+		t.Error("it is still queued")
+	}
+}
+
+func TestCurlExitCodes(t *testing.T) {
+	_, addr := startNode(t, "HOLDFAST_AUTH_TOKEN="+gatewayToken)
+	const token = "HOLDFAST_AUTH_TOKEN=" + gatewayToken
+	const loseLock = `curl -sS -H "X-Holdfast-Auth: $HOLDFAST_AUTH_TOKEN" "$HOLDFAST_URL/v1/release" -d key=job -d "token=$HOLDFAST_FENCING_TOKEN"`
+	for _, c := range []struct {
+		setting, command string
+		code             int
+		want             string
+	}{
+		{token, "echo started", 0, "started"},
+		{token, "sleep 600 & exit 3", 3, ""}, // it must not leave a process that runs without the lock
+		{token, loseLock, 76, "lost"},
+		{"HOLDFAST_AUTH_TOKEN=wrong", "true", 75, "unauthenticated"},
+		{"LEASE=5", "true", 2, "usage"},
+		{"WAIT=1m", "true", 2, "usage"},
+	} {
+		code, output := startProcess(t, []string{"HOLDFAST_URL=http://" + addr, c.setting}, "curl/lock.sh", "job", "sh", "-c", c.command).waitForExit()
+		if code != c.code || !strings.Contains(output, c.want) {
+			t.Errorf("%s %s: exited with %d and said %q", c.setting, c.command, code, output)
+		}
+	}
+}
+
 type apiResponse struct {
 	Token   json.Number
 	State   string

@@ -1,36 +1,101 @@
 #!/usr/bin/env bash
-# Runs a command under a lock with nothing but curl: lock.sh KEY COMMAND [ARGUMENT…]
+# Runs a command under a lock, with only bash and curl: lock.sh KEY COMMAND [ARGUMENT…]
+#
+# Exits with the command's status, 75 if the lock was not acquired, or 76 if it was lost. The command runs in its own
+# process group, so that all of it can be stopped, and cannot read from the terminal. `holdfast run` has no such limit.
 set -euo pipefail
 
-server=${HOLDFAST_URL:-http://localhost:7621}
-poll=${POLL:-25} # seconds for which a request may be silent: less than any proxy in between allows
-lease=60         # seconds; the command has to be done by then
+server=${HOLDFAST_URL:-http://localhost:7621} # HOLDFAST_AUTH_TOKEN is sent if it is set
+wait=${WAIT:-3600}                            # longest wait for the lock, in seconds
+lease=${LEASE:-60}                            # seconds; extended while the command runs
+poll=${POLL:-5}                               # seconds that one request waits in the queue
+if (($# < 2)) || [[ ! $wait$lease =~ ^[0-9]+$ ]] || ((wait < 1 || lease < 20)); then
+    echo "usage: [WAIT=SECONDS] [LEASE=SECONDS, at least 20] lock.sh KEY COMMAND [ARGUMENT…]" >&2
+    exit 2
+fi
 key=$1
 shift
+ticket=$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n') # makes it safe to repeat the acquire
+token='' job='' keeper=''
 
-# The place in line belongs to the ticket. Each request with it keeps the place, so a long wait is a row of short ones,
-# and one that got lost on its way can simply be sent again.
-ticket=$(od -An -N16 -tx1 /dev/urandom | tr -d ' \n')
-while :; do
-    answer=$(curl -sSL -w '\n%{http_code}' -X POST "$server/v1/acquire" \
-        --data-urlencode "key=$key" -d "ticket=$ticket" -d "lease=$lease" -d "poll=$poll") || true
-    case ${answer##*$'\n'} in
-        200) break ;;                 # granted
-        202) ;;                       # still in line: ask again at once
-        000 | 429 | 5??) sleep 1 ;;   # no answer, or not now
-        307) sleep 1 ;;               # redirected to a node that has just failed
-        *) echo "$answer" >&2; exit 1 ;;
-    esac
+# post OPERATION TIMEOUT DEADLINE [CURL ARGUMENT…] sets $code, $response and $sent. It retries until $SECONDS reaches DEADLINE.
+post() {
+    while :; do
+        sent=$SECONDS
+        response=$(curl -sSL --max-time "$2" -w ' %{http_code}' "$server/v1/$1" --data-urlencode "key=$key" "${@:4}" \
+            -H @- <<<"X-Holdfast-Auth: ${HOLDFAST_AUTH_TOKEN:-}") || response='no response: 000' # stdin hides it from ps
+        code=${response##* }
+        case $code in 000 | 429 | 5??) sleep 0.5 ;; *) return 0 ;; esac
+        ((SECONDS < $3)) || return 0
+    done
+}
+
+# The lease counts from when the request was sent. Its last 10 s are kept for one more request and stop_command.
+extend() {
+    post extend 3 "$deadline" -d "token=$token" -d "lease=$lease"
+    [[ $code == 200 ]] && deadline=$((sent + lease - 10))
+}
+
+stop_command() {
+    local end=$((SECONDS + 5))
+    kill -TERM -- "-$job" || return 0
+    while kill -0 -- "-$job" && ((SECONDS < end)); do sleep 0.1; done
+    kill -KILL -- "-$job" || true
+} 2>/dev/null
+
+# A release by ticket also leaves the queue, and frees a grant whose response never arrived.
+release() {
+    post release 3 $((SECONDS + 30)) -d "ticket=$ticket"
+    [[ $code == 200 || $code == 409 ]] || echo "lock.sh: if the lock is held, it expires within $lease s: $response" >&2
+}
+
+# Runs beside the command, and cleans up even if the script is killed with SIGKILL.
+keep_lock() {
+    while sleep 5 && kill -0 $$ && kill -0 "$job"; do
+        extend || { kill -USR1 $$; break; }
+    done 2>/dev/null
+    stop_command
+    kill -0 $$ 2>/dev/null || release
+}
+
+# shellcheck disable=SC2317 # the EXIT trap calls it
+cleanup() {
+    trap '' HUP INT TERM USR1
+    job=${job:-${!:-}} # a signal may have come just before the assignment
+    [[ -z $job ]] || stop_command
+    [[ -z $keeper ]] || kill -- "-$keeper" 2>/dev/null || true
+    release
+}
+
+fail() { echo "lock.sh: $2" >&2; exit "$1"; }
+
+trap cleanup EXIT
+trap 'exit 129' HUP
+trap 'exit 130' INT
+trap 'exit 143' TERM
+trap 'fail 76 "the lock was lost, or could not be extended in time"' USR1
+
+# The queue position belongs to the ticket, so a long wait is a series of short requests.
+deadline=$((SECONDS + wait)) code=202
+while [[ $code == 202 ]] && ((SECONDS <= deadline)); do
+    post acquire $((${poll%.*} + 3)) "$deadline" -d "ticket=$ticket" -d "lease=$lease" -d "wait=$wait" -d "poll=$poll"
 done
-HOLDFAST_FENCING_TOKEN=$(sed -n 's/.*"token":\([0-9]*\).*/\1/p' <<<"$answer")
-export HOLDFAST_FENCING_TOKEN # for whatever the command changes: see docs/fencing.md
+[[ $code == 200 && $response =~ \"token\":([0-9]+) ]] || fail 75 "not acquired: $response"
+token=${BASH_REMATCH[1]} deadline=$((SECONDS + lease))
+extend || fail 75 "not acquired: $response" # the grant may be older than its response
+
+[[ ! -t 0 ]] || exec </dev/null
+set -m # a process group for each of the two
+HOLDFAST_FENCING_TOKEN=$token "$@" & # pass the token to whatever the command changes: see docs/fencing.md
+job=$!
+keep_lock &
+keeper=$!
+set +m
+trap '' TSTP # Ctrl-Z would suspend only this script, and delay the release
 
 status=0
-"$@" || status=$?
-
-# A release that fails says that the lease was over before the command was.
-if ! curl -fsSL -o /dev/null -X POST "$server/v1/release" --data-urlencode "key=$key" -d "token=$HOLDFAST_FENCING_TOKEN"; then
-    echo "the lock was lost while the command ran" >&2
-    exit 76
-fi
+wait "$job" || status=$?
+# A repeated release cannot tell a lost lock from its own success, so ask first.
+post extend 3 $((SECONDS + 10)) -d "token=$token" -d "lease=$lease"
+[[ $code != 409 ]] || fail 76 "the lock was lost while the command ran"
 exit "$status"
