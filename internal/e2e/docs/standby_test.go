@@ -14,7 +14,7 @@ import (
 var (
 	localCurlPattern       = regexp.MustCompile(`curl [^\n]*[ '"](http://)?localhost:7621`)
 	inlineCurlPattern      = regexp.MustCompile("`(curl [^`\n]*localhost:7621[^`\n]*)`")
-	tokenAssignmentPattern = regexp.MustCompile(`(?m)^\w+=\$\(curl .*/v1/acquire\?key=([\w/-]+).*`)
+	tokenAssignmentPattern = regexp.MustCompile(`(?m)^(?:if )?\w+=\$\(curl .*/v1/acquire\?key=([\w/-]+).*`)
 	waitParamPattern       = regexp.MustCompile(`wait=\d+`)
 )
 
@@ -30,7 +30,7 @@ curl -fsS --retry 20 --retry-delay 1 localhost:7621/standby
 `
 
 // standbyScript returns a page's curl recipes as a script. Each recipe that stores a token is first
-// run while another client holds the key, and must then abort its script.
+// run while another client holds the key, and must then skip its work without ending the shell.
 func standbyScript(t *testing.T, page string) string {
 	text, err := os.ReadFile(page)
 	if err != nil {
@@ -39,12 +39,13 @@ func standbyScript(t *testing.T, page string) string {
 	var s strings.Builder
 	for _, m := range tokenAssignmentPattern.FindAllStringSubmatch(string(text), -1) {
 		fmt.Fprintf(&s, "held=$(curl -fsSL -H 'Accept: text/plain' -d key=%s localhost:7621/v1/acquire)\n", m[1])
-		fmt.Fprintf(&s, "if sh -c %s; then exit 1; fi\n", shellQuote(waitParamPattern.ReplaceAllString(m[0], "wait=0.1")+"\necho continued without the lock"))
+		refused := waitParamPattern.ReplaceAllString(m[0], "wait=0.1") + "\necho worked without the lock\nfi\necho skipped"
+		fmt.Fprintf(&s, "[[ $(sh -c %s) == skipped ]] || exit 1\n", shellQuote(refused))
 		fmt.Fprintf(&s, "curl -fsSL -d key=%s -d token=$held localhost:7621/v1/release\n", m[1])
 	}
 	for _, b := range codeBlocks(t, page) {
 		if (b.language == "sh" || b.language == "bash") && localCurlPattern.MatchString(b.text) {
-			s.WriteString(b.text)
+			s.WriteString(strings.ReplaceAll(b.text, "\nfi\n", "\nelse exit 1; fi\n")) // the key is free now
 		}
 	}
 	for _, m := range inlineCurlPattern.FindAllStringSubmatch(string(text), -1) {
