@@ -21,6 +21,7 @@ import (
 // encodeFrames encodes short client messages as WebSocket frames with a zero mask, for a single
 // write.
 func encodeFrames(messages ...string) (b []byte) {
+	const textFrameFirstByte = 0x81
 	for _, m := range messages {
 		b = append(append(b, textFrameFirstByte, 0x80|byte(len(m)), 0, 0, 0, 0), m...)
 	}

@@ -2,11 +2,8 @@ package ws
 
 import (
 	"bytes"
-	"context"
 	"slices"
 	"time"
-
-	"github.com/coder/websocket"
 
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
@@ -132,8 +129,11 @@ func (c *socket) writeLoop() {
 		}
 		select {
 		case <-c.wakeWriter:
+			if c.transport.hasPongs() && c.transport.flush() != nil {
+				c.close(closeDisconnected)
+			}
 		case <-beats:
-			c.sendLocal(heartbeatPush{"hb"})
+			c.sendHeartbeat()
 		case <-positions.nextRound(c):
 			positions.reportPositions(c)
 		}
@@ -176,10 +176,9 @@ func (c *socket) writeMessages(items []outMessage) error {
 	for i := range items {
 		text = c.appendMessage(text[:0], &items[i], now)
 		items[i].endOffset = c.transport.acceptedBytes.Load() + minHeaderBytes + int64(len(text))
-		c.transport.moreFollows.Store(i < len(items)-1)
-		if err := c.ws.Write(context.Background(), websocket.MessageText, text); err != nil {
+		if err := c.bufferMessage(text); err != nil {
 			return err
 		}
 	}
-	return nil
+	return c.transport.flush()
 }

@@ -3,7 +3,8 @@
 // Each connection (socket.go) has a reader, which parses the messages that have arrived
 // (requests.go) and calls the node once for all of them (batch.go). A writer sends what the
 // node pushes into a bounded queue (output.go), many messages per write (transport.go).
-// A watch sends events at the pace of its client (watch.go).
+// A watch sends events at the pace of its client (watch.go). A silent client is disconnected
+// (keepalive.go).
 package ws
 
 import (
@@ -84,7 +85,8 @@ func (s *Server) Serve(w http.ResponseWriter, r *http.Request, client Client) {
 		return
 	}
 	c := newSocket(s, client)
-	conn, err := websocket.Accept(batchingHijacker{w, &c.transport}, r, &websocket.AcceptOptions{Subprotocols: []string{Protocol}, InsecureSkipVerify: true})
+	conn, err := websocket.Accept(batchingHijacker{w, &c.transport}, r,
+		&websocket.AcceptOptions{Subprotocols: []string{Protocol}, InsecureSkipVerify: true, OnPongReceived: c.pings.onPong})
 	if err != nil {
 		return // the handshake was already validated, so the client has disconnected
 	}

@@ -20,9 +20,7 @@ import (
 
 const (
 	helloTimeout        = 10 * time.Second // for a client without credentials to authenticate in a hello
-	heartbeatInterval   = 20 * time.Second // between "hb" pushes, and between pings
-	maxMissedPings      = 2
-	maxReusedReadBuffer = 4 << 10 // a larger read buffer is dropped after use
+	maxReusedReadBuffer = 4 << 10          // a larger read buffer is dropped after use
 
 	defaultOutputLimit = 1 << 20
 	defaultMaxPending  = 65_536
@@ -32,7 +30,7 @@ const (
 // goroutines: writer, keepalive and watch. Any goroutine may call close; the writer then sends the
 // close frame, which ends the reader.
 //
-// Lock order: batch.mu, node.mu, socket.mu. None is held during I/O.
+// Lock order: batch.mu, node.mu, socket.mu; and pings.mu, transport.mu. None is held during I/O.
 type socket struct {
 	// Immutable once the connection is being served.
 	srv           *Server
@@ -58,6 +56,7 @@ type socket struct {
 	batch           commandBatch
 
 	// Safe to read from any goroutine.
+	pings       pingSchedule
 	caller      atomic.Pointer[auth.Caller]
 	activeWatch atomic.Pointer[watch]
 	closeReason atomic.Pointer[closeReason] // set under mu
@@ -81,7 +80,7 @@ func newSocket(s *Server, client Client) *socket {
 	c.wakeWriter, c.writeProgress = make(chan struct{}, 1), make(chan struct{}, 1)
 	buffer := func() *node.Buffer { return c.node.NewBuffer(client.Remote, c.evict) }
 	c.outputMemory, c.inputMemory, c.eventMemory = buffer(), buffer(), buffer()
-	c.transport.beforeRead = c.runBatch
+	c.transport.beforeRead, c.transport.wakeWriter, c.transport.flushSlot = c.runBatch, c.Flush, make(chan struct{}, 1)
 	c.caller.Store(client.Caller)
 	return c
 }
@@ -102,6 +101,7 @@ func (c *socket) readLoop() {
 	var text bytes.Buffer
 	for c.closeReason.Load() == nil {
 		kind, err := c.readMessage(&text)
+		c.transport.sawInput.Store(true) // the message may have been read long ago, and a pong may wait behind it
 		switch {
 		case errors.Is(err, websocket.ErrMessageTooBig):
 			c.close(closeMessageTooBig)
@@ -196,23 +196,4 @@ func (c *socket) endSession() {
 	defer cancel()
 	defer fatal.OnPanic()
 	c.sess.Finish(ctx)
-}
-
-// keepAlive disconnects a client that stops responding to pings.
-func (c *socket) keepAlive() {
-	ticks := time.Tick(heartbeatInterval)
-	for missed := 0; missed < maxMissedPings; {
-		select {
-		case <-ticks:
-			c.reauthorize() // a session cookie may have expired
-		case <-c.ctx.Done():
-			return
-		}
-		ctx, cancel := context.WithTimeout(c.ctx, heartbeatInterval)
-		if missed++; c.ws.Ping(ctx) == nil {
-			missed = 0
-		}
-		cancel()
-	}
-	c.close(closePingTimeout)
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/coder/websocket"
-
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
@@ -125,7 +123,7 @@ func (w *watch) nextBatch(ctx context.Context, due time.Time) (b feed.Batch) {
 // writeDirect writes a message without queueing it, blocking while the send buffer is full. It
 // reports success.
 func (c *socket) writeDirect(body any) bool {
-	return c.ws.Write(context.Background(), websocket.MessageText, reply.JSON(body)) == nil
+	return c.bufferMessage(reply.JSON(body)) == nil && c.transport.flush() == nil
 }
 
 type gapPush struct {
