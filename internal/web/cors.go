@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"net/http"
 	"strings"
 
@@ -22,13 +23,20 @@ func (s *Server) handleCORS(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 		case s.allowsCORS(r): // a preflight has no auth token and must not be redirected
 			h.Set("Access-Control-Allow-Methods", "GET, HEAD, POST")
-			h.Set("Access-Control-Allow-Headers", "Authorization, Content-Type, X-Holdfast-Auth")
+			h.Set("Access-Control-Allow-Headers", allowedHeaders(r))
+			h.Set("Vary", "Origin, Access-Control-Request-Headers")
 			h.Set("Access-Control-Max-Age", "600")
 			w.WriteHeader(http.StatusNoContent)
 		default:
 			reply.Send(w, r, s.rejectForeignOrigin(r))
 		}
 	})
+}
+
+// allowedHeaders returns the headers that a trusted page may send: all that its preflight asks for,
+// such as those of a tracing library. Any other client can send them too.
+func allowedHeaders(r *http.Request) string {
+	return cmp.Or(strings.Join(r.Header.Values("Access-Control-Request-Headers"), ", "), "Authorization, Content-Type, X-Holdfast-Auth")
 }
 
 func (s *Server) allowsCORS(r *http.Request) bool {

@@ -39,9 +39,44 @@ func TestCORSIsForExactOrigins(t *testing.T) {
 		for method, status := range statuses {
 			rec := serveRequest(s, method, "/v1/acquire", "", "Origin", origin, "Access-Control-Request-Method", "POST")
 			h := rec.Header()
-			if rec.Code != status || h.Get("Access-Control-Allow-Origin") != allowed || h.Get("Vary") != "Origin" || h.Get("Access-Control-Allow-Credentials") != "" {
+			if rec.Code != status || h.Get("Access-Control-Allow-Origin") != allowed || !strings.HasPrefix(h.Get("Vary"), "Origin") || h.Get("Access-Control-Allow-Credentials") != "" {
 				t.Errorf("%s from %s: %d %v", method, origin, rec.Code, h)
 			}
+		}
+	}
+}
+
+func TestCORSAllowsRequestedHeaders(t *testing.T) {
+	const app, asked = "https://app.test", "content-type,traceparent"
+	s := newServer(t, Config{TrustedOrigins: []string{app}}, nil)
+	for origin, want := range map[string]string{app: asked, "https://other.test": ""} {
+		h := serveRequest(s, "OPTIONS", "/v1/acquire", "", "Origin", origin, "Access-Control-Request-Method", "POST", "Access-Control-Request-Headers", asked).Header()
+		if got := h.Get("Access-Control-Allow-Headers"); got != want {
+			t.Errorf("%s may send %q", origin, got)
+		}
+	}
+}
+
+func TestOriginsMatchAsBrowsersWriteThem(t *testing.T) {
+	for _, c := range []struct {
+		trusted, host, origin string
+		want                  int
+	}{
+		{"https://App.test:443", "localhost", "https://app.test", 200},
+		{"http://app.test:80", "localhost", "http://app.test", 200},
+		{"http://app.test:08080", "localhost", "http://app.test:8080", 200},
+		{"http://[0:0:0:0:0:0:0:1]:8000", "localhost", "http://[::1]:8000", 200},
+		{"https://app.test:80", "localhost", "https://app.test", 403},
+		{"http://app.test:443", "localhost", "https://app.test", 403},
+		{"https://app.test", "LOCALHOST:80", "http://localhost", 200},
+		{"https://app.test", "localhost:443", "https://localhost", 403},
+		{"https://app.test", "localhost:7621", "http://localhost", 403},
+	} {
+		r := httptest.NewRequest("POST", "http://"+c.host+"/v1/acquire?key=k", nil)
+		r.Header.Set("Origin", c.origin)
+		rec := httptest.NewRecorder()
+		if newServer(t, Config{TrustedOrigins: []string{c.trusted}}, nil).Handler().ServeHTTP(rec, r); rec.Code != c.want {
+			t.Errorf("%v: %d", c, rec.Code)
 		}
 	}
 }

@@ -3,7 +3,10 @@ package web
 import (
 	"fmt"
 	"net/http"
+	"net/netip"
+	"net/url"
 	"strconv"
+	"strings"
 
 	"holdfast/internal/node"
 	"holdfast/internal/web/reply"
@@ -19,6 +22,7 @@ type originCheck struct {
 func newOriginCheck(trusted []string) (*originCheck, error) {
 	c := &originCheck{http.NewCrossOriginProtection(), map[string]bool{}}
 	for _, origin := range trusted {
+		origin = browserOrigin(origin)
 		if err := c.protection.AddTrustedOrigin(origin); err != nil {
 			return nil, fmt.Errorf("HOLDFAST_TRUSTED_ORIGINS: %w", err)
 		}
@@ -27,26 +31,45 @@ func newOriginCheck(trusted []string) (*originCheck, error) {
 	return c, nil
 }
 
-// allows reports whether r passes the CSRF check. Without Sec-Fetch-Site, which browsers omit over
-// plain HTTP to another machine, the standard library compares only hosts, so allows also compares
-// the scheme.
-func (c *originCheck) allows(r *http.Request, scheme string) bool {
-	if c.protection.Check(r) != nil {
-		return false
+var defaultPorts = map[string]int{"http": 80, "https": 443}
+
+// browserOrigin rewrites scheme://host[:port] as a browser would: in lower case, with the shortest
+// form of an IPv6 address, and without the default port. It returns other text unchanged.
+func browserOrigin(origin string) string {
+	u, err := url.Parse(strings.ToLower(origin))
+	if err != nil || u.Host == "" || !strings.EqualFold(origin, u.Scheme+"://"+u.Host) {
+		return origin
 	}
+	host := u.Hostname()
+	if ip, err := netip.ParseAddr(host); err == nil && ip.Is6() {
+		host = "[" + ip.String() + "]"
+	}
+	if port, err := strconv.Atoi(u.Port()); err == nil && port != defaultPorts[u.Scheme] {
+		host += ":" + strconv.Itoa(port)
+	}
+	return u.Scheme + "://" + host
+}
+
+// allowsOrigin reports whether r's Origin header is trusted or names the address that r was sent
+// to. A proxy may have added the default port to Host.
+func (s *Server) allowsOrigin(r *http.Request, origin string) bool {
+	return s.originCheck.trusted[origin] || browserOrigin(origin) == browserOrigin(s.clientScheme(r)+"://"+r.Host)
+}
+
+// passesCSRFCheck reports whether r may be served. Without Sec-Fetch-Site, which browsers omit over
+// plain HTTP to another machine, the standard library would compare only hosts, not schemes.
+func (s *Server) passesCSRFCheck(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
-	switch {
-	case r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions:
-		return true
-	case origin == "" || r.Header.Get("Sec-Fetch-Site") != "" || c.trusted[origin]:
-		return true
+	isSafe := r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions
+	if isSafe || origin == "" || r.Header.Get("Sec-Fetch-Site") != "" {
+		return s.originCheck.protection.Check(r) == nil
 	}
-	return origin == scheme+"://"+r.Host
+	return s.allowsOrigin(r, origin)
 }
 
 func (s *Server) checkOrigin(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if _, forwarded := forwardedFrom(r); forwarded || s.originCheck.allows(r, s.clientScheme(r)) {
+		if _, forwarded := forwardedFrom(r); forwarded || s.passesCSRFCheck(r) {
 			next.ServeHTTP(w, r)
 			return
 		}
