@@ -15,6 +15,8 @@ func FuzzRequest(f *testing.F) {
 	f.Add("POST", "/v1/acquire", "", "application/json", `{"key":"k","wait":0.001,"lease":1}`, "")
 	f.Add("POST", "/v1/acquire", "key=k&try=1", "", "", "text/plain")
 	f.Add("POST", "/v1/release", "", "application/x-www-form-urlencoded", "key=k&token=1", "")
+	f.Add("POST", "/v1/release", "", formType+"; charset=latin1", "key=k%41&ticket=00112233445566778899aabbccddeeff", "")
+	f.Add("POST", "/v1/acquire", "", multipartType, formPart("key", "", "k")+formPart("slots", "Content-Type: text/plain; charset=ascii\r\n", "4.0")+"--b--", "")
 	f.Add("POST", "/v1/extend", "key=k&token=9&lease=1h", "", "", "*/*")
 	f.Add("POST", "/v1/cancel", "key=k&ticket=00112233445566778899aabbccddeeff", "", "", "text/*;q=0.3")
 	f.Add("GET", "/v1/lock", "key=k&waiters=3", "", "", "")

@@ -9,9 +9,6 @@ import (
 	"time"
 
 	"holdfast/internal/parse"
-
-	"github.com/go-json-experiment/json/jsontext"
-
 	"holdfast/internal/web/reply"
 )
 
@@ -45,8 +42,7 @@ func DurationUpTo(limit time.Duration) func(Value) (time.Duration, error) {
 	}
 }
 
-// parseDecimalSeconds converts a JSON number of seconds to a duration by shifting its decimal
-// point. In floating point 0.1 s is not exactly 100 ms, and rounding up would give 101.
+// parseDecimalSeconds converts a JSON number of seconds to a duration.
 func parseDecimalSeconds(text string) (time.Duration, error) {
 	if strings.HasPrefix(text, "-") {
 		return 0, errors.New("must not be negative")
@@ -54,37 +50,14 @@ func parseDecimalSeconds(text string) (time.Duration, error) {
 	if n, err := strconv.ParseUint(text, 10, 32); err == nil {
 		return time.Duration(n) * time.Second, nil
 	}
-	mantissa, exponent, _ := strings.Cut(strings.ToLower(text), "e")
-	whole, frac, _ := strings.Cut(mantissa, ".")
-	digits := strings.TrimLeft(whole+frac, "0")
-	if digits == "" {
-		return 0, nil
-	}
-	exp, _ := strconv.ParseInt(exponent, 10, 32) // saturates on overflow, which gives the same result
-	point := len(digits) - len(frac) + 3 + int(exp)
-	switch {
-	case point <= 0:
-		return time.Millisecond, nil
-	case point > len(digits):
-		if point > 18 {
-			return maxDuration, nil
-		}
-		digits += strings.Repeat("0", point-len(digits))
-	}
-	ms, err := strconv.ParseInt(digits[:point], 10, 64)
-	if err != nil || ms >= int64(maxDuration/time.Millisecond) {
+	ms, hasFraction := shiftDecimal(text, 3)
+	if ms >= uint64(maxDuration/time.Millisecond) {
 		return maxDuration, nil
 	}
-	if strings.Trim(digits[point:], "0") != "" {
+	if hasFraction {
 		ms++
 	}
 	return time.Duration(ms) * time.Millisecond, nil
-}
-
-// isNumber reports whether text is exactly one JSON number.
-func isNumber(text string) bool {
-	v := jsontext.Value(text)
-	return v.Kind() == '0' && v.IsValid() && strings.TrimSpace(text) == text
 }
 
 // Instant accepts an age or a time, in UTC unless it names a zone. Empty text gives the zero time.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"mime"
 	"net/http"
 	"net/url"
 	"strings"
@@ -22,9 +21,6 @@ const (
 	MaxBytes = 64 << 10
 	// BodyTimeout is how long a client may take to send a request body.
 	BodyTimeout = 10 * time.Second
-
-	jsonType = "application/json"
-	formType = "application/x-www-form-urlencoded"
 )
 
 var bodyBufferPool = sync.Pool{New: func() any { return new(bytes.Buffer) }}
@@ -62,28 +58,34 @@ func appendRequestFields(fields []Field, r *http.Request, body []byte) ([]Field,
 	}
 	// A JSON object is recognized under the default types of curl -d and fetch too. CSRF
 	// protection relies on the origin of a request, not on its content type.
-	switch t := mediaType(r); {
+	header := r.Header.Get("Content-Type")
+	switch t := parseContentType(cmp.Or(header, formType)); {
 	case r.Method == http.MethodGet || r.Method == http.MethodHead:
 		return nil, reply.Fail(reply.BadRequest, "a "+r.Method+" takes query parameters and no body")
-	case t == jsonType, content[0] == '{' && (t == formType || t == "text/plain"):
+	case t.mediaType == jsonType, content[0] == '{' && (t.mediaType == formType || t.mediaType == "text/plain"):
+		if !isUTF8(t.charset) { // escapes need no check: they mean the same in every charset
+			if errResp := checkCharset(t.charset, string(body)); errResp != nil {
+				return nil, errResp
+			}
+		}
 		return AppendJSON(fields, body)
-	case t == formType:
-		return AppendQuery(fields, string(body))
+	case t.mediaType == formType:
+		return appendForm(fields, string(body), t.charset)
+	case t.mediaType == multipartType:
+		return appendMultipart(fields, body, t)
 	}
-	return nil, reply.Fail(reply.UnsupportedType, fmt.Sprintf("unsupported Content-Type %q: send %s or %s in UTF-8", r.Header.Get("Content-Type"), jsonType, formType))
+	return nil, reply.Fail(reply.UnsupportedType, fmt.Sprintf("unsupported Content-Type %q: send %s, %s or %s", header, jsonType, formType, multipartType))
 }
 
-// mediaType returns the type of r's body, or "" if its character set is not UTF-8.
-func mediaType(r *http.Request) string {
-	header := cmp.Or(r.Header.Get("Content-Type"), formType)
-	if header == jsonType || header == formType {
-		return header
+// appendForm appends the fields of a URL-encoded form. Its charset also applies to escaped bytes.
+func appendForm(fields []Field, form, charset string) ([]Field, *reply.Response) {
+	if !isUTF8(charset) {
+		unescaped, _ := url.QueryUnescape(form) // AppendQuery reports an invalid escape
+		if errResp := checkCharset(charset, unescaped); errResp != nil {
+			return nil, errResp
+		}
 	}
-	t, options, err := mime.ParseMediaType(header)
-	if charset := options["charset"]; err != nil || charset != "" && !strings.EqualFold(charset, "utf-8") {
-		return ""
-	}
-	return t
+	return AppendQuery(fields, form)
 }
 
 func readBody(body *bytes.Buffer, w http.ResponseWriter, r *http.Request) *reply.Response {

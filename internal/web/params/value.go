@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"holdfast/internal/locks"
@@ -117,20 +116,19 @@ func Switch(v Value) (bool, error) {
 // Int returns a parser for integers from low to high inclusive. Neither limit may be negative.
 func Int[N int | uint16 | uint64](low, high N) func(Value) (N, error) {
 	return func(v Value) (N, error) {
-		n, err := strconv.ParseUint(strings.TrimSpace(v.text), 10, 64)
-		if err != nil || n < uint64(low) || n > uint64(high) {
+		n, ok := parseWholeNumber(v.text)
+		if !ok || n < uint64(low) || n > uint64(high) {
 			return 0, fmt.Errorf("must be a whole number from %d to %d", low, high)
 		}
 		return N(n), nil
 	}
 }
 
-// Token accepts a fencing token as a number or a string of digits. It avoids floating point, which
-// cannot represent all integers above 2^53.
+// Token accepts a fencing token as a number or a string.
 func Token(v Value) (locks.Token, error) {
-	n, err := strconv.ParseUint(strings.TrimSpace(v.text), 10, 64)
-	if err != nil || v.kind > kindNumber {
-		return 0, errors.New("must be a whole number below 2^64, or a string of its decimal digits")
+	n, ok := parseWholeNumber(v.text)
+	if !ok || v.kind > kindNumber {
+		return 0, errors.New("must be a whole number below 2^64, in plain digits from 2^53 on")
 	}
 	return locks.Token(n), nil
 }

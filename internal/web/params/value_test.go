@@ -94,17 +94,30 @@ func FuzzDuration(f *testing.F) {
 	})
 }
 
-// FuzzToken checks that Token accepts exactly the decimal forms of a uint64.
+// FuzzToken checks that Token accepts exactly the decimal forms of a uint64, and the JSON numbers
+// that are whole and below 2^53.
 func FuzzToken(f *testing.F) {
-	for _, s := range []string{"0", "9007199254740993", "18446744073709551615", "18446744073709551616", "1e3", "-1", "007", "+1", "1_0", ""} {
+	for _, s := range []string{
+		"0", "9007199254740993", "18446744073709551615", "18446744073709551616", "1e3", "-1", "007", "+1", "1_0", "",
+		"4.0", "4.9E14", "4.62417394624512e+14", "4.5", "40e-1", "1e-1", "0.0", "-0.0", "4.", "9007199254740991.0", "9007199254740992.0", "1e20", "1e99",
+	} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		want, stdlibErr := strconv.ParseUint(strings.TrimSpace(text), 10, 64)
+		trimmed := strings.TrimSpace(text)
+		want, stdlibErr := strconv.ParseUint(trimmed, 10, 64)
+		ok := stdlibErr == nil
+		if !ok && isNumber(trimmed) && trimmed[0] != '-' {
+			if _, exp, _ := strings.Cut(strings.ToLower(trimmed), "e"); len(exp) > 4 {
+				return // math/big is too slow for such exponents
+			}
+			exact, _ := new(big.Rat).SetString(trimmed)
+			want, ok = exact.Num().Uint64(), exact.IsInt() && exact.Num().BitLen() <= 53
+		}
 		for _, k := range []valueKind{kindText, kindString, kindNumber} {
 			got, err := Token(Value{k, text})
-			if (err == nil) != (stdlibErr == nil) || err == nil && got != locks.Token(want) {
-				t.Fatalf("%q as %s: %d, %v; ParseUint has %d, %v", text, kindNames[k], got, err, want, stdlibErr)
+			if (err == nil) != ok || ok && got != locks.Token(want) {
+				t.Fatalf("%q as %s: %d, %v; want %d, %v", text, kindNames[k], got, err, want, ok)
 			}
 		}
 		if _, err := Token(Value{kindBool, text}); err == nil {

@@ -63,7 +63,7 @@ var Kinds = map[string]Kind{
 		"No valid request comes near that size."},
 	UnsupportedType: {http.StatusUnsupportedMediaType, "Unsupported media type",
 		"The format, character set or compression of the body is not supported.",
-		"Send uncompressed application/json or application/x-www-form-urlencoded in UTF-8, or query parameters."},
+		"Send uncompressed application/json, application/x-www-form-urlencoded or multipart/form-data in UTF-8, or query parameters."},
 	UnknownHost: {http.StatusMisdirectedRequest, "Unknown host",
 		"The Host header does not name this node. While auth is off, such requests are refused to prevent DNS rebinding.",
 		"Use an IP address, localhost or an advertised name, or add the name to HOLDFAST_ALLOWED_HOSTS (* allows any)."},
