@@ -120,19 +120,37 @@ func (s *Server) verifyCookie(text string, now time.Time) *loginSession {
 
 // cookieCaller returns the caller of the first valid session cookie in r, or nil.
 func (s *Server) cookieCaller(r *http.Request) *auth.Caller {
+	caller, _ := s.findSessionCookie(r)
+	return caller
+}
+
+func (s *Server) findSessionCookie(r *http.Request) (_ *auth.Caller, value string) {
 	checked := 0
 	for _, c := range r.Cookies() {
 		if !strings.HasPrefix(c.Name, s.cookieNamePrefix(r)) {
 			continue
 		}
 		if checked++; checked > maxCookiesChecked {
-			return nil
+			break
 		}
 		if v := s.verifyCookie(c.Value, time.Now()); v != nil {
-			return v.caller
+			return v.caller, c.Value
 		}
 	}
-	return nil
+	return nil, ""
+}
+
+// forwardedCookies returns the Cookie header for forwarding r. The name of a session cookie depends
+// on the scheme, which may differ between the two hops, so the one that this node accepts goes
+// first, under both names.
+func (s *Server) forwardedCookies(r *http.Request) string {
+	cookies := r.Header["Cookie"]
+	if s.cfg.Auth != nil {
+		if caller, value := s.findSessionCookie(r); caller != nil {
+			cookies = append([]string{cookiePrefix + "=" + value, s.secureCookiePrefix() + cookiePrefix + "=" + value}, cookies...)
+		}
+	}
+	return strings.Join(cookies, "; ")
 }
 
 func (s *Server) newHTTPCookie(r *http.Request, name, value string, maxAge int) *http.Cookie {

@@ -29,6 +29,7 @@ func (s *Server) addDashboardRoutes(r chi.Router) {
 	cfg.NodeURL = func(r *http.Request, m *node.Member) string {
 		return s.urlForClient(r, node.ActiveNode{Name: m.Name, HTTP: m.HTTP})
 	}
+	cfg.ForwardsActions = func(r *http.Request) bool { return s.forwardsAll(r) && s.forwardTarget(s.activeNode()) != nil }
 	cfg.RunCommand = func(r *http.Request, c locks.Command) (locks.Reply, bool) {
 		return s.runCommand(callerOf(r), s.lockOrigin(r, ""), c)
 	}
@@ -48,8 +49,21 @@ func (s *Server) addDashboardRoutes(r chi.Router) {
 	s.addLoginRoutes(r, pages)
 	s.notFoundPage = s.authenticatePages(pages)(http.HandlerFunc(pages.NotFound))
 	r.Group(func(r chi.Router) {
-		r.Use(s.authenticatePages(pages), s.limitViews)
+		r.Use(s.authenticatePages(pages), s.forwardActions, s.limitViews)
 		pages.Routes(r)
+	})
+}
+
+// forwardActions is middleware that forwards the dashboard's actions and their forms to the active
+// node, in mode Forward. All other pages show this node.
+func (s *Server) forwardActions(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		at := s.activeNode()
+		if target := s.forwardTarget(at); target != nil && ui.IsAction(r.URL.Path) && s.forwardsAll(r) {
+			s.forwardRequest(w, r, at.Name, target)
+			return
+		}
+		next.ServeHTTP(w, r)
 	})
 }
 

@@ -49,6 +49,7 @@ var routeDenials = map[string][]denialCase{
 	"GET /v1/openapi.json": {{}}, "GET /problems/{code}": {{}}, "GET /static/{name}": {{}}, "GET /ui/login": {{}}, "POST /ui/logout": {{}},
 
 	"GET /v1/ws":        {{"", unauthenticatedCallers}},
+	"GET /v1/native":    {{}}, // the hello authenticates: see TestTunnelAuthenticatesByHello
 	"GET /v1/discovery": {{"", unauthenticatedCallers}},
 	"GET /v1/node":      {{"", nonReaders}},
 	"GET /v1/cluster":   {{"", nonReaders}},

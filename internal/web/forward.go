@@ -59,6 +59,11 @@ func (s *Server) shouldForward(r *http.Request) bool {
 	return (s.cfg.Standby == Forward || s.allowsCORS(r)) && len(s.clusterSecrets()) > 0
 }
 
+// forwardsAll reports whether this node is in mode Forward and may forward r.
+func (s *Server) forwardsAll(r *http.Request) bool {
+	return s.cfg.Standby == Forward && s.canForward(r)
+}
+
 // canForward reports whether r may take a hop: this node can sign it, and it has not taken one yet.
 func (s *Server) canForward(r *http.Request) bool {
 	_, forwarded := forwardedFrom(r)
@@ -81,7 +86,7 @@ func (s *Server) forwardTarget(at node.ActiveNode) *url.URL {
 	return s.cfg.Peers[at.Name]
 }
 
-// forwardRequest proxies r to the active node at target. Only this node can check Host and Origin
+// forwardRequest proxies r to the named node at target. Only this node can check Host and Origin
 // and knows the client's address, so it vouches for them in a signed header.
 func (s *Server) forwardRequest(w http.ResponseWriter, r *http.Request, name string, target *url.URL) {
 	// Only an acquire is cancelled when the client disconnects. Other requests run to completion,
@@ -97,7 +102,6 @@ func (s *Server) forwardRequest(w http.ResponseWriter, r *http.Request, name str
 			defer onHangup(c.Conn, gone)() // see attempt.clientDisconnected; the active node cannot see the client's socket
 		}
 	}
-	remote := s.clientAddr(r)
 	proxy := &httputil.ReverseProxy{
 		Transport:     s.forwardTransport,
 		FlushInterval: -1,
@@ -105,7 +109,7 @@ func (s *Server) forwardRequest(w http.ResponseWriter, r *http.Request, name str
 			pr.Out.URL.Scheme, pr.Out.URL.Host, pr.Out.Host = target.Scheme, target.Host, target.Host
 			pr.Out.URL.RawQuery = pr.In.URL.RawQuery // unmodified, for the active node to validate
 			pr.Out.Header.Del("Expect")              // this node sends 100 Continue itself when it reads the body
-			pr.Out.Header.Set(forwardedHeader, newForwardSignature(s.clusterSecrets()[0], time.Now(), r, remote))
+			s.addForwardHeaders(pr.Out.Header, r)
 		},
 		ModifyResponse: func(res *http.Response) error {
 			if conn, ok := res.Body.(io.ReadWriteCloser); ok && res.StatusCode == http.StatusSwitchingProtocols {
@@ -124,6 +128,14 @@ func (s *Server) forwardRequest(w http.ResponseWriter, r *http.Request, name str
 	clear(w.Header()) // use the active node's response headers
 	s.setCORSHeaders(w.Header(), r)
 	proxy.ServeHTTP(w, r.WithContext(ctx))
+}
+
+// addForwardHeaders sets the signature and the cookies with which r is passed to another node.
+func (s *Server) addForwardHeaders(h http.Header, r *http.Request) {
+	h.Set(forwardedHeader, newForwardSignature(s.clusterSecrets()[0], time.Now(), r, s.clientAddr(r)))
+	if len(r.Header["Cookie"]) > 0 {
+		h.Set("Cookie", s.forwardedCookies(r))
+	}
 }
 
 // fullCloseConn makes ReverseProxy close both sides of a WebSocket when either ends. It would
@@ -179,15 +191,19 @@ func (s *Server) onPeerDown(name string, lost func()) (stop func()) {
 // response.
 func (s *Server) forwardErrorResponse(name string, err error) *reply.Response {
 	op, isOp := errors.AsType[*net.OpError](err)
+	subject := "the node " + name
+	if name == s.activeNode().Name {
+		subject = "the active node, " + name + ","
+	}
 	switch {
 	case s.pollCtx.Err() != nil:
 		return reply.Stopping()
 	case err == errClientGone:
 		return halfClosedResponse()
 	case isOp && op.Op == "dial":
-		return reply.Fail(reply.NoActive, "the active node, "+name+", is unreachable from here: retry")
+		return reply.Fail(reply.NoActive, subject+" is unreachable from here: retry")
 	}
-	return reply.Fail(reply.Unavailable, "the active node, "+name+", did not respond: the outcome is unknown")
+	return reply.Fail(reply.Unavailable, subject+" did not respond: the outcome is unknown")
 }
 
 // A node signs each request that it forwards. The header Holdfast-Forwarded holds the unpadded

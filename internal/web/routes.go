@@ -28,8 +28,8 @@ func (s *Server) newRouter() http.Handler {
 		routeGet(r, "/v1/discovery", jsonHandler(params.None, s.discoveryView))
 		r.Group(func(r chi.Router) {
 			r.Use(s.requireScope(auth.Read))
-			routeGet(r, "/v1/node", jsonHandler(params.None, s.nodeView))
-			routeGet(r, "/v1/cluster", jsonHandler(params.None, s.clusterView))
+			routeGet(r.With(s.forwardToNamedNode), "/v1/node", jsonHandler(params.None, s.nodeView))
+			routeGet(r.With(s.forwardToNamedNode), "/v1/cluster", jsonHandler(params.None, s.clusterView))
 			routeGet(r, "/metrics", rejectInput(s.serveMetrics))
 		})
 		r.Group(func(r chi.Router) {
@@ -67,9 +67,9 @@ func (s *Server) addPublicRoutes(r chi.Router) {
 	routeGet(r, "/active", jsonHandler(healthSchema, s.healthHandler(checkRole(node.Active))))
 	routeGet(r, "/standby", jsonHandler(healthSchema, s.healthHandler(checkRole(node.Standby))))
 	routeGet(r, "/v1/version", jsonHandler(params.None, s.versionView))
-	routeGet(r, "/v1/ws", s.handleWebSocket) // authenticates by itself, because browsers cannot set headers
+	routeGet(r.With(s.forwardToNamedNode), "/v1/ws", s.handleWebSocket) // authenticates by itself, because browsers cannot set headers
 	if s.cfg.ServeNative != nil {
-		routeGet(r, "/v1/native", s.handleTunnel) // the native hello authenticates
+		routeGet(r, tunnelPath, s.handleTunnel) // the native hello authenticates
 	}
 	routeGet(r, "/v1/openapi.json", rejectInput(s.serveOpenAPI))
 	routeGet(r, "/problems/{code}", rejectInput(s.serveProblemPage))

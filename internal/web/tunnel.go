@@ -15,22 +15,24 @@ import (
 	"holdfast/internal/web/ws"
 )
 
-// tunnelProtocol is the subprotocol of a WebSocket that carries the native protocol.
-const tunnelProtocol = "holdfast.native.v1"
+// The path and subprotocol of a WebSocket that carries the native protocol.
+const (
+	tunnelPath     = "/v1/native"
+	tunnelProtocol = "holdfast.native.v1"
+)
 
 // handleTunnel serves the native protocol over a WebSocket. Only the hello inside the tunnel
 // authenticates, so a browser's cookie gives a page no rights here.
 //
-// A standby relays the connection in either StandbyMode, because a native redirect is of no use to
-// a client that can reach only HTTP. If it knows no active node, it serves the connection itself
-// and answers "moved", as on its native port.
+// In mode Forward a standby relays the connection. Otherwise, or if it knows no active node, it
+// serves the connection itself and answers "moved", as on its native port.
 func (s *Server) handleTunnel(w http.ResponseWriter, r *http.Request) {
 	if errResp := s.checkTunnelHandshake(r); errResp != nil {
 		reply.Send(w, r, errResp)
 		return
 	}
 	at := s.activeNode()
-	if target := s.forwardTarget(at); target != nil && s.canForward(r) {
+	if target := s.forwardTarget(at); target != nil && s.forwardsAll(r) {
 		r.Header.Del("Origin") // checked here, against the Host that the client sent
 		s.forwardRequest(w, r, at.Name, target)
 		return

@@ -1,8 +1,11 @@
 package web
 
 import (
+	"context"
 	"net/http"
 	"strings"
+
+	"github.com/coder/websocket"
 
 	"holdfast/internal/auth"
 	"holdfast/internal/web/basepath"
@@ -44,7 +47,7 @@ func (s *Server) checkSocketHandshake(r *http.Request) (caller *auth.Caller, err
 
 func (s *Server) newSocketClient(r *http.Request, caller *auth.Caller) ws.Client {
 	c := ws.Client{
-		Remote: s.clientAddr(r), Software: r.UserAgent(), Caller: caller,
+		Remote: s.clientAddr(r), Software: r.UserAgent(), AuthToken: authTokenOf(r), Caller: caller,
 		Deny: func(caller *auth.Caller, reason string) *reply.Response {
 			return s.rejectForbidden(r, caller, reason, "")
 		},
@@ -58,6 +61,9 @@ func (s *Server) newSocketClient(r *http.Request, caller *auth.Caller) ws.Client
 	}
 	if s.cfg.Auth != nil {
 		c.Authenticate = func(token string) (*auth.Caller, *reply.Response) { return s.verifyAuthToken(r, token) }
+	}
+	if s.forwardsAll(r) {
+		c.DialActive = func(ctx context.Context) (*websocket.Conn, func()) { return s.dialActive(ctx, r, ws.Protocol) }
 	}
 	if caller != nil && authTokenOf(r) == "" {
 		c.SignedOut = func() bool { return s.cookieCaller(r) == nil }

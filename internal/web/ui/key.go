@@ -72,7 +72,7 @@ func (u *UI) serveKey(w http.ResponseWriter, r *http.Request) {
 	now := u.cfg.Node.Now()
 	v, _, _ := u.cfg.Node.View([]byte(key), maxHolderRows, maxWaiterRows)
 	viewer := u.newViewer(r)
-	canAct := viewer.isOperator && u.cfg.Mode == Full && u.cfg.Active().Here
+	canAct := viewer.isOperator && u.canAct(r)
 	p := newKeyPage(&v, now, viewer.isOperator, canAct)
 	p.layout = u.newLayout(r, "locks", "Key")
 	p.Flash = flashFromQuery(r.URL.Query(), key)

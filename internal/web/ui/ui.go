@@ -67,6 +67,10 @@ type Config struct {
 	// NodeURL returns the HTTP address of m that r's browser can reach, or "".
 	NodeURL func(r *http.Request, m *node.Member) string
 
+	// ForwardsActions reports whether this node, if it is a standby, would pass the actions of r's
+	// browser to the active node: see IsAction. nil means never.
+	ForwardsActions func(r *http.Request) bool
+
 	// RunCommand runs one command on behalf of r's caller. ok is false if no reply arrived in time.
 	RunCommand func(r *http.Request, c locks.Command) (reply locks.Reply, ok bool)
 
@@ -151,6 +155,14 @@ func New(cfg Config) *UI {
 		cfg.Events = eventsFromFeed(cfg.Node.Feed())
 	}
 	return &UI{cfg: cfg, cachedTop: new(topKeys)}
+}
+
+// IsAction reports whether path belongs to an operator action, which only the active node serves.
+func IsAction(path string) bool { return path == "/ui/force" || path == "/ui/remove" }
+
+// canAct reports whether this node can serve or forward the actions of r's browser.
+func (u *UI) canAct(r *http.Request) bool {
+	return u.cfg.Mode == Full && (u.cfg.Active().Here || u.cfg.ForwardsActions != nil && u.cfg.ForwardsActions(r))
 }
 
 // Routes registers the pages on r, which must already authenticate requests.

@@ -22,6 +22,7 @@ var (
 	closeShutdown            = &closeReason{"this node is stopping", websocket.StatusGoingAway, true}
 	closeMessageTooBig       = &closeReason{"message too big", websocket.StatusMessageTooBig, true}
 	closeMoved               = &closeReason{"another node is active", 4307, true}
+	closeActiveLost          = &closeReason{"the connection to the active node was lost", 4307, true}
 	closeNoHello             = &closeReason{"expected a hello with an auth token", 4401, true}
 	closeUnauthenticated     = &closeReason{"not authenticated", 4401, true}
 	closeTokenRevoked        = &closeReason{"auth token revoked", 4401, true}

@@ -35,6 +35,7 @@ func (c *socket) handleMessage(text []byte) {
 	m, errResp := parseMessage(c.scratchFields, text)
 	c.scratchFields = m.fields
 	switch op, known := opHandlers[m.op]; {
+	case c.relayMessage(&m, text):
 	case errResp != nil:
 		c.closeForViolation(errResp.Plain)
 	case m.op == "hello":
@@ -69,6 +70,7 @@ func (c *socket) handleHello(m message) {
 func (c *socket) authenticate(token string) {
 	switch caller, errResp := c.client.Authenticate(token); {
 	case errResp == nil:
+		c.authToken = token
 		c.caller.Store(caller)
 		c.reauthorize() // a concurrent Reauthorize may have run before the caller was stored
 	case errResp.Status == http.StatusTooManyRequests:

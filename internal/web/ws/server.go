@@ -4,7 +4,7 @@
 // (requests.go) and calls the node once for all of them (batch.go). A writer sends what the
 // node pushes into a bounded queue (output.go), many messages per write (transport.go).
 // A watch sends events at the pace of its client (watch.go). A silent client is disconnected
-// (keepalive.go).
+// (keepalive.go). A standby can pass lock operations on to the active node (relay.go).
 package ws
 
 import (
@@ -37,6 +37,7 @@ type Config struct {
 // Client is what the HTTP server knows about the other end of a connection.
 type Client struct {
 	Remote, Software string
+	AuthToken        string       // from the handshake; may be empty
 	Caller           *auth.Caller // nil: auth is off, or the hello must authenticate
 
 	// Authenticate checks the auth token of a hello. nil: auth is off.
@@ -49,6 +50,10 @@ type Client struct {
 	// Active returns the address at which this client can reach the active node, or nil if that is
 	// this node or unknown.
 	Active func() *Address
+	// DialActive, if not nil, opens a WebSocket to the active node with this client's address and
+	// session cookie. It returns nil if this node is active or cannot reach that one. The connection
+	// closes when ctx ends or the active node is lost. The caller must call closeConn once.
+	DialActive func(ctx context.Context) (conn *websocket.Conn, closeConn func())
 }
 
 // Address holds a node's native and HTTP addresses.

@@ -49,6 +49,8 @@ type socket struct {
 
 	// Owned by the reader.
 	owner           string
+	authToken       string        // for the relay
+	relay           *relay        // nil unless this node passes lock operations on
 	sawFirstMessage bool          // a message has arrived, so it is too late for a hello
 	sess            *node.Session // nil until the first lock operation
 	sessionEnded    bool
@@ -75,7 +77,7 @@ type pendingAcquire struct {
 }
 
 func newSocket(s *Server, client Client) *socket {
-	c := &socket{srv: s, node: s.cfg.Node, client: client, pendingAcquires: map[uint64]pendingAcquire{}}
+	c := &socket{srv: s, node: s.cfg.Node, client: client, authToken: client.AuthToken, pendingAcquires: map[uint64]pendingAcquire{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.wakeWriter, c.writeProgress = make(chan struct{}, 1), make(chan struct{}, 1)
 	buffer := func() *node.Buffer { return c.node.NewBuffer(client.Remote, c.evict) }
@@ -159,6 +161,7 @@ func (c *socket) cleanUp(children *sync.WaitGroup) {
 	c.close(closeDisconnected) // in case the reader panicked
 	c.cancel()
 	c.endSession()
+	c.closeRelay()
 	c.stopWatch()
 	children.Wait()
 	c.outputMemory.Close()

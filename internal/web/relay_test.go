@@ -1,0 +1,165 @@
+package web
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/coder/websocket"
+
+	"holdfast/internal/auth"
+	"holdfast/internal/locks"
+	"holdfast/internal/node"
+	"holdfast/internal/web/ui"
+	"holdfast/internal/web/webtest"
+)
+
+func (p *pipeServer) dialSocketWith(header http.Header) *websocket.Conn {
+	c, _ := webtest.DialSocket(p.t, p.dialPipe, func(o *websocket.DialOptions) { o.HTTPHeader = header })
+	p.t.Cleanup(func() { c.CloseNow() })
+	return c
+}
+
+func expectMessage(t *testing.T, c *websocket.Conn, want string) (messages []string) {
+	t.Helper()
+	messages, err := webtest.ReadUntil(c, want)
+	if err != nil {
+		t.Fatalf("want %s, got %q and %v", want, messages, err)
+	}
+	return messages
+}
+
+// However a client authenticates at a standby, the active node knows its identity and owner label.
+func TestRelayPassesOnIdentity(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newForwardingPair(t, authConfig(), authConfig())
+		defer p.shutdown()
+		cookie := p.server.newCookieValue(auth.IDOf([]byte("s3cret-a")), time.Now())
+		for key, header := range map[string]http.Header{
+			"hello": nil, "header": {"Authorization": {"Bearer s3cret-a"}},
+			"cookie": {"Cookie": {cookiePrefix + "7621=" + cookie}, "Origin": {"http://localhost:7621"}},
+		} {
+			c := p.dialSocketWith(header)
+			webtest.Send(t, c, `{"op":"hello","owner":"web-17","auth":%q}`, map[string]string{"hello": "s3cret-a"}[key])
+			webtest.Send(t, c, `{"op":"acquire","id":1,"key":%q}`, key)
+			expectMessage(t, c, `"status":"granted"`)
+			v, _, _ := p.active.server.node.View([]byte(key), 1, 0)
+			if len(v.Holders) != 1 || v.Holders[0].Origin != (locks.Origin{Owner: "web-17", Remote: "pipe", Transport: "ws", Identity: "alice"}) {
+				t.Errorf("%s: held by %+v", key, v.Holders)
+			}
+			c.CloseNow()
+		}
+	})
+}
+
+// A watch stays on the standby, while locks, their pushes and their errors come from the active node.
+func TestRelayLeavesWatchesLocal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newForwardingPair(t, Config{}, Config{})
+		defer p.shutdown()
+		c := p.dialSocketWith(nil)
+		webtest.Send(t, c, `{"op":"acquire","id":1,"key":"remote","lease":5}`)
+		expectMessage(t, c, `"status":"granted"`)
+		webtest.Send(t, c, `{"op":"watch","types":["grant"]}`)
+		synctest.Wait()
+		p.active.newAcquirer()("x", "on-active", 0)
+		p.newAcquirer()("x", "on-standby", 0)
+		got := strings.Join(expectMessage(t, c, `"push":"lost","key":"remote"`), "\n")
+		if !strings.Contains(got, "on-standby") || strings.Contains(got, "on-active") {
+			t.Errorf("got %s", got)
+		}
+		webtest.Send(t, c, `{"op":"acquire","id":2,"key":"k"}`)
+		webtest.Send(t, c, `not JSON`)
+		if got, err := webtest.ReadUntil(c, ""); websocket.CloseStatus(err) != websocket.StatusPolicyViolation || len(got) != 1 {
+			t.Errorf("got %q, then %v; want the grant, then 1008", got, err)
+		}
+	})
+}
+
+// A pong proves that a bound lock is alive, so a standby must not send one for a frozen active node.
+func TestRelayPassesOnPings(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newForwardingPair(t, Config{}, Config{MessageRate: 1})
+		defer p.shutdown()
+		c := p.dialSocketWith(nil)
+		webtest.Send(t, c, `{"op":"acquire","id":1,"key":"k","bound":true}`)
+		expectMessage(t, c, `"status":"granted"`)
+		start := time.Now()
+		webtest.Send(t, c, `{"op":"ping","id":2}`)
+		if expectMessage(t, c, `"status":"pong"`); time.Since(start) != time.Second {
+			t.Errorf("the pong came after %v, but the active node delays each message by a second", time.Since(start))
+		}
+		c.CloseNow()
+	})
+}
+
+func TestRelayEndsBothSidesTogether(t *testing.T) {
+	for name, c := range map[string]struct {
+		end       func(p *forwardingPair, client *websocket.Conn)
+		closeCode websocket.StatusCode
+	}{
+		"the client disconnects":  {func(_ *forwardingPair, client *websocket.Conn) { client.CloseNow() }, -1},
+		"the standby stops":       {func(p *forwardingPair, _ *websocket.Conn) { go p.server.webSockets.Shutdown(p.t.Context()) }, 1001},
+		"the active node stops":   {func(p *forwardingPair, _ *websocket.Conn) { go p.active.server.webSockets.Shutdown(p.t.Context()) }, 1001},
+		"the active node is lost": {func(*forwardingPair, *websocket.Conn) {}, 4307},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newForwardingPair(t, Config{}, Config{})
+				defer p.shutdown()
+				p.active.newAcquirer()("holder", "k", 0)
+				p.server.members = func() []node.Member { return []node.Member{{Name: "n2", Alive: c.closeCode != 4307}} }
+				client := p.dialSocketWith(nil)
+				webtest.Send(t, client, `{"op":"acquire","id":1,"key":"k"}`)
+				expectMessage(t, client, `"push":"position"`)
+				c.end(p, client)
+				got, err := webtest.ReadUntil(client, "")
+				if websocket.CloseStatus(err) != c.closeCode || (c.closeCode == 4307) != (fmt.Sprint(got) == `[{"push":"moved","active":null}]`) {
+					t.Errorf("got %q, then %v", got, err)
+				}
+				if n := p.active.waiterCount(); n != 0 {
+					t.Errorf("%d waiters are left", n)
+				}
+			})
+		})
+	}
+}
+
+// A browser that signed in over HTTPS can act at a standby whose peers speak plain HTTP.
+func TestDashboardActionsAreForwarded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := func() Config { return Config{Auth: guardWithTokens(lockerTokens), UI: ui.Config{Mode: ui.Full}} }
+		p := newForwardingPair(t, cfg(), cfg())
+		defer p.shutdown()
+		p.active.server.httpServer.Handler = p.active.server.Handler() // the OpenAPI check does not cover the dashboard
+		p.active.newAcquirer()("holder", "k", 0)
+		v, _, _ := p.active.server.node.View([]byte("k"), 1, 0)
+		token := fmt.Sprint(uint64(v.Holders[0].Token))
+		request := func(method, target, origin string, wantStatus int, wantText string) {
+			t.Helper()
+			r := httptest.NewRequest(method, "https://locks.example"+target, nil)
+			if method == http.MethodPost {
+				r = httptest.NewRequest(method, "https://locks.example"+target, strings.NewReader("key=k&typed=k&reason=stuck&token="+token))
+			}
+			r.Header = http.Header{"Origin": {origin}, "Content-Type": {"application/x-www-form-urlencoded"}}
+			r.AddCookie(&http.Cookie{Name: p.server.cookieName(r), Value: p.server.newCookieValue(auth.IDOf([]byte("s3cret-a")), time.Now())})
+			w := httptest.NewRecorder()
+			if p.server.Handler().ServeHTTP(w, r); w.Code != wantStatus || !strings.Contains(w.Body.String(), wantText) {
+				t.Fatalf("%s %s: %d, want %d and %q in:\n%s", method, target, w.Code, wantStatus, wantText, w.Body)
+			}
+		}
+		request("GET", "/ui/force?key=k&token="+token, "", 200, `value="`+token+`"`)
+		request("POST", "/ui/force", "https://foreign.example", 403, "foreign-origin")
+		if p.active.holderCount("k") != 1 {
+			t.Fatal("a foreign page has released the lock")
+		}
+		request("POST", "/ui/force", "https://locks.example", 303, "")
+		if p.active.holderCount("k") != 0 {
+			t.Error("the lock is still held")
+		}
+	})
+}
