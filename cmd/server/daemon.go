@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -154,6 +155,9 @@ func (d *daemon) buildServers() (err error) {
 	webCfg.Metrics = metrics.Handler(d.node, d.certExpiryFunc(), d.journal)
 	webCfg.UI.Certificate = d.certInfoFunc()
 	nativeCfg.Auth, webCfg.Auth = d.auth, d.auth
+	if d.cfg.RelaysNative() {
+		nativeCfg.DialActive = func(remote string) io.ReadWriteCloser { return d.webServer.DialActiveTunnel(remote) }
+	}
 	d.nativeServer = native.New(nativeCfg)
 	webCfg.ServeNative = d.nativeServer.ServeTunnel
 	d.webServer, err = web.New(webCfg)

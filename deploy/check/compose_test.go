@@ -60,6 +60,11 @@ func TestComposeNeedsNoEnvironment(t *testing.T) {
 		compose("up -d")
 		docker(t, "exec", compose("ps -q n3"), "/bin/holdfast", "run", "--addr", "n1,n2,n3", "job", "--", "/bin/holdfast", "version")
 		eventually(t, "a standby", func() bool { return strings.Contains(compose("logs n3"), "role=standby") })
+		for _, node := range []string{"n1", "n2", "n3"} { // from the host's network, each published port alone
+			for _, addr := range []string{compose("port " + node + " 7620"), "http://" + compose("port "+node+" 7621")} {
+				docker(t, "run", "--rm", "--network=host", "--entrypoint=/bin/holdfast", "holdfast", "--addr", addr, "run", "job", "--wait", "10s", "--", "/bin/holdfast", "version")
+			}
+		}
 		if log := compose("logs"); !strings.Contains(log, want) || strings.Count(log, "data_dir=/data") < 3 {
 			t.Errorf("want %q and three data directories in:\n%s", want, log)
 		}

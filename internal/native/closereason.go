@@ -20,6 +20,7 @@ const (
 	tooManyConnections             // too many connections
 	serverShutdown                 // graceful shutdown
 	serverKilled                   // immediate shutdown
+	relayEnded                     // the client or the active node ended a relayed connection
 	numCloseReasons
 )
 
@@ -45,6 +46,7 @@ var closePolicies = [numCloseReasons]struct {
 	nodeBuffersFull:    {"the node's buffers are full", false, false},
 	tooManyConnections: {"too many connections", true, true},
 	serverShutdown:     {"node is stopping", true, true},
+	relayEnded:         {"relay ended", false, false},
 	serverKilled:       {"server aborted", false, false},
 }
 

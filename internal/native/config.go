@@ -2,6 +2,7 @@ package native
 
 import (
 	"crypto/tls"
+	"io"
 	"log/slog"
 	"net/netip"
 	"time"
@@ -46,6 +47,10 @@ type Config struct {
 	// to call when the connection has closed, or the limit that was reached. If Admit is nil, there
 	// is no limit.
 	Admit func(remote netip.Addr) (release func(), reached node.Limit)
+
+	// DialActive, if not nil, is called for each connection to the listener. It returns a connection
+	// to the active node on behalf of the client at remote, or nil if this node is to respond itself.
+	DialActive func(remote string) io.ReadWriteCloser
 
 	Logger *slog.Logger
 }

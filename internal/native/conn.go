@@ -26,6 +26,7 @@ type conn struct {
 	nc          net.Conn
 	remoteAddr  string
 	releaseSlot func()       // frees the connection's slot in the connection limits
+	mayRelay    bool         // it came from the listener; a tunnel may have been relayed already
 	outputUsage *node.Buffer // unread output, as counted toward the node's buffer limit
 
 	// Non-blocking I/O. raw is nil unless the connection is plain TCP. The method values are stored
@@ -92,6 +93,9 @@ func (c *conn) evict() {
 // pooled one: see stackPool.
 func (c *conn) serve() {
 	reason := c.handshakeTLS()
+	if reason == stillOpen && c.mayRelay {
+		reason = c.relay()
+	}
 	for reason == stillOpen {
 		if err := c.in.readMore(); err != nil {
 			reason = c.classifyReadError(err)

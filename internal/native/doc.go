@@ -32,7 +32,7 @@
 // A standby accepts connections, and answers each request with "moved" (M) and the active node's
 // address as known when the reply is sent. When a node steps down, it answers queued acquires the
 // same way and sends each session one "moved" push. The connection stays open, and is served again
-// if the node becomes active again.
+// if the node becomes active again. With Config.DialActive, a standby relays new connections instead.
 //
 // Lock order: node.mu, then conn.mu. Neither is held during I/O.
 package native

@@ -178,7 +178,9 @@ func (s *Server) handleConn(nc net.Conn) {
 		s.refuseConn(nc, reached)
 		return
 	}
-	s.serveConn(nc, release)
+	c := newConn(s, nc, release)
+	c.mayRelay = s.cfg.DialActive != nil
+	s.serveConn(c)
 }
 
 // ServeTunnel starts serving a connection that another port has accepted, secured and counted
@@ -188,11 +190,10 @@ func (s *Server) ServeTunnel(nc net.Conn) {
 	if wrapper, ok := nc.(interface{ NetConn() net.Conn }); ok {
 		s.enableKeepalive(wrapper.NetConn())
 	}
-	s.serveConn(nc, func() {})
+	s.serveConn(newConn(s, nc, func() {}))
 }
 
-func (s *Server) serveConn(nc net.Conn, release func()) {
-	c := newConn(s, nc, release)
+func (s *Server) serveConn(c *conn) {
 	c.in.setDeadline(time.Now().Add(s.cfg.HelloTimeout))
 	s.startConn(c, c.serve)
 }

@@ -14,16 +14,20 @@ import (
 	"holdfast/wire"
 )
 
-// Clients configured with a single address, of a node or of a load balancer, keep their locks when
-// the active node fails.
+// Clients configured with a single address, of a node, a relaying standby or a load balancer, keep
+// their locks when the active node fails.
 func TestOneAddressSurvivesAFailure(t *testing.T) {
-	for _, way := range []string{"direct", "haproxy"} {
+	for _, way := range []string{"direct", "haproxy", "relay"} {
 		for failure, fail := range map[string]func(*node){"kill": (*node).kill, "pause": (*node).pause} {
 			t.Run(way+"/"+failure, func(t *testing.T) {
 				t.Parallel()
 				s := newCluster(t, 3)
 				addr := s.nodes[0].nativeAddr()
-				if way == "haproxy" {
+				if way == "relay" {
+					addr = s.nodes[2].nativeAddr()
+					s.nodes[2].setEnv("HOLDFAST_NATIVE_STANDBY", "forward")
+				}
+				if way != "direct" {
 					for _, n := range s.nodes {
 						n.setEnv("HOLDFAST_ADVERTISE_NATIVE", n.host+":17619") // nothing listens there
 					}

@@ -136,6 +136,9 @@ type Config struct {
 
 	HTTPStandby choice `split_words:"true" default:"redirect" oneof:"redirect, forward" desc:"Whether a standby redirects or forwards HTTP requests to the active node"`
 
+	// Forward if clients reach only some nodes, as through published container ports. It adds a hop, and a client then also depends on the standby.
+	NativeStandby choice `split_words:"true" default:"redirect" oneof:"redirect, forward" desc:"Whether a standby redirects or forwards native connections to the active node"`
+
 	// Health checks, /metrics and peer links also stay at the root. Use the same value on every node.
 	BasePath basePath `split_words:"true" form:"a URL path such as /locks" desc:"Path prefix of the HTTP API, WebSocket and dashboard"`
 

@@ -52,6 +52,7 @@ var validValues = map[string][2]string{
 	"HOLDFAST_PREEMPT":                     {"false", "false"},
 	"HOLDFAST_CLUSTER_MODE":                {"Priority", "priority"}, // raft conflicts with other examples; see TestClusterRelations
 	"HOLDFAST_REPLICATION":                 {"ack", "ack"},
+	"HOLDFAST_NATIVE_STANDBY":              {"forward", "forward"},
 	"HOLDFAST_HTTP_STANDBY":                {"forward", "forward"},
 	"HOLDFAST_UI":                          {"readonly", "readonly"},
 	"HOLDFAST_REATTACH_GRACE":              {"1m30s", "1m30s"},

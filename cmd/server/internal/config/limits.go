@@ -17,7 +17,7 @@ const reservedDescriptors = 128
 // better than a failed accept.
 func (c *Config) ConnectionLimit() int {
 	wanted, descriptorsPerConn := int(c.MaxConnections), 1
-	if c.forwardsHTTP() {
+	if c.forwards() {
 		descriptorsPerConn = 3 // the client, the forwarded request, and one to detect a client disconnect
 	}
 	var limit syscall.Rlimit
@@ -27,7 +27,12 @@ func (c *Config) ConnectionLimit() int {
 	return fitConnections(wanted, descriptorsPerConn, limit.Cur)
 }
 
-func (c *Config) forwardsHTTP() bool { return c.HTTPStandby == "forward" && len(c.Peers) > 0 }
+// RelaysNative reports whether this node, as a standby, passes native connections to the active node.
+func (c *Config) RelaysNative() bool { return c.NativeStandby == "forward" && len(c.Peers) > 0 }
+
+func (c *Config) forwards() bool {
+	return c.HTTPStandby == "forward" && len(c.Peers) > 0 || c.RelaysNative()
+}
 
 func fitConnections(wanted, descriptorsPerConn int, descriptors uint64) int {
 	if descriptors <= reservedDescriptors {
@@ -49,7 +54,7 @@ func (s *Settings) fitLimitsToMemory(memory int64) {
 		budget = max(memory-base-raftLog, memory/4) / 2
 	}
 	connection := int64(96 << 10)
-	if s.forwardsHTTP() { // a forwarded request needs a second connection, to the active node
+	if s.forwards() { // a forwarded request needs a second connection, to the active node
 		connection *= 2
 	}
 	for name, limit := range map[string]int64{
