@@ -47,6 +47,7 @@ type Client struct {
 	nodeSearch       nodeSearch
 	poolChanged      chan struct{}
 	unreachableUntil map[string]instant // redirect targets that must not be dialled before the given time
+	lastRedirect     redirectTarget     // zero if there has been none since the active node was last reached
 	dialingStopped   bool               // Close is closing the connections; open no more
 }
 

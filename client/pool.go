@@ -121,6 +121,9 @@ func (c *Client) recordDialFailure(e *endpoint, err error) {
 	c.mu.Lock()
 	first := e.err == nil || e.err.Error() != err.Error()
 	e.nc, e.err = nil, err
+	if e.addr == c.lastRedirect.addr {
+		c.lastRedirect.dialErr = err
+	}
 	c.dialFailures.Add(1)
 	c.notifyChangedLocked()
 	c.mu.Unlock()
@@ -141,7 +144,7 @@ func (c *Client) addConn(n *conn) {
 	switch {
 	case len(conflicting) > 0: // keep the current active node
 	case !n.standby:
-		c.active, c.redirectHops = n.nodeName(), 0
+		c.active, c.redirectHops, c.lastRedirect = n.nodeName(), 0, redirectTarget{}
 	case c.active == "" && w.activeAddr != "":
 		c.followRedirectLocked(w.activeAddr, w.activeNode)
 	}
@@ -214,7 +217,9 @@ func (c *Client) handleRedirect(n *conn, addr, node string) {
 	if n.endpoint.conn == n { // otherwise n has ended and its redirect is stale
 		c.markStandbyLocked(n.nodeName())
 	}
-	if c.active == "" && addr != "" {
+	if addr == "" {
+		c.lastRedirect = redirectTarget{}
+	} else if c.active == "" {
 		c.followRedirectLocked(addr, node)
 	}
 	after := c.active
@@ -258,7 +263,7 @@ func (c *Client) describeEndpointsLocked() string {
 		}
 		fmt.Fprintf(&b, "%s: %s", e.addr, e.describeLocked())
 	}
-	return b.String()
+	return b.String() + c.describeDeadRedirectLocked()
 }
 
 // describeLocked returns a short description of e's state.

@@ -74,7 +74,7 @@ func (c *Client) confirmActive(n *conn) {
 	inPool := n.endpoint.conn == n
 	changed := inPool && c.active != n.nodeName()
 	if inPool {
-		c.redirectHops = 0
+		c.redirectHops, c.lastRedirect = 0, redirectTarget{}
 		c.setActiveLocked(n.nodeName())
 		c.updateUsableLocked()
 	}

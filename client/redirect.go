@@ -1,6 +1,9 @@
 package client
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // This file follows redirects to the active node.
 
@@ -12,10 +15,37 @@ const maxRedirectEndpoints = 8
 // discovery.
 const maxRedirectHops = 3
 
+// redirectTarget is the node that a standby has named as the active one.
+type redirectTarget struct {
+	addr, node string
+	dialErr    error // why addr could not be reached; nil if no attempt has failed yet
+}
+
+// describeDeadRedirectLocked explains, for an error message, that the last redirect has led
+// nowhere. It returns "" if there was none, or if its target is connected.
+func (c *Client) describeDeadRedirectLocked() string {
+	to := c.lastRedirect
+	if e := c.findEndpointLocked(to.addr, to.node); to.addr == "" || e != nil && e.conn != nil {
+		return ""
+	}
+	outcome := "has not answered"
+	switch {
+	case to.dialErr != nil:
+		outcome = fmt.Sprintf("could not be reached (%v)", to.dialErr)
+	case c.cfg.follow == FollowConfigured:
+		outcome = "no configured address leads to"
+	}
+	return fmt.Sprintf("; redirected to node %q at %s, which %s: if that node is running, "+
+		"add an address of it that this machine can reach, or set HOLDFAST_NATIVE_STANDBY=forward on the nodes", to.node, to.addr, outcome)
+}
+
 // followRedirectLocked makes the named node the active one if it is connected. Otherwise it dials
 // both addr and the address where the node was last seen: addr may be meant for another network, or
 // the node may have moved.
 func (c *Client) followRedirectLocked(addr, node string) {
+	if c.lastRedirect.addr != addr || c.lastRedirect.node != node {
+		c.lastRedirect = redirectTarget{addr: addr, node: node}
+	}
 	e := c.findEndpointLocked(addr, node)
 	switch {
 	case e == nil:

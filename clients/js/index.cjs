@@ -1592,6 +1592,12 @@ var Roster = class {
   #turn = 0;
   #hops = 0;
   // redirects followed since a node has served
+  /**
+   * The last redirect, until a node is active.
+   *
+   * @type {{address: string, node: string} | null}
+   */
+  #redirect = null;
   /** @type {Set<() => void>} */
   #watchers = /* @__PURE__ */ new Set();
   /**
@@ -1711,6 +1717,10 @@ var Roster = class {
       if (connection) return `${address.name}: ${connection.standby ? "a standby" : "connected, but it has not answered"}`;
       return `${address.name}: ${error ? messageOf(error) : "not connected yet"}`;
     });
+    const to = this.#redirect;
+    if (to && !this.#find(to.address, to.node)?.connection) {
+      texts.push(`redirected to node "${to.node}" at ${to.address}, which was not reached: if that node is running, add an address of it that this machine can reach, or set HOLDFAST_NATIVE_STANDBY=forward on the nodes`);
+    }
     return [...new Set(texts)].join("; ");
   }
   /** @param {Connection} connection */
@@ -1812,6 +1822,7 @@ var Roster = class {
       if (connection.name === this.active) this.#forgetActive();
       for (const other of this.connections()) if (other.name === connection.name) other.standby = true;
     }
+    this.#redirect = null;
     if (this.active === "" && address !== "") this.#leadTo(address, node);
     this.#relist();
     this.#events.adrift(connection);
@@ -1840,6 +1851,7 @@ var Roster = class {
   #setActive(name) {
     const changed = name !== this.active;
     this.active = name;
+    this.#redirect = null;
     for (const connection of this.connections()) if (connection.name === name) connection.standby = false;
     if (changed) this.#events.tell("active", { node: name });
   }
@@ -1859,6 +1871,7 @@ var Roster = class {
    * @param {string} node
    */
   #leadTo(address, node) {
+    this.#redirect = { address, node };
     const member = this.#find(address, node);
     if (!member?.connection) {
       member?.want();

@@ -157,6 +157,6 @@ const (
 	adviceScope    = "This needs an auth token with that scope and key prefix: 'holdfast token' creates one."
 	adviceMismatch = "Concurrent users of a key must agree on --slots and --shared."
 	adviceAtLeast  = "Upgrade the server, or omit --at-least and give the same --lease each time."
-	adviceNoActive = "No node is active: 'holdfast status' shows why."
+	adviceNoActive = "'holdfast status' shows whether a node is active. With HOLDFAST_HTTP_STANDBY=forward on the nodes, the URL of any one is enough for --addr."
 	adviceNoServer = "Check the address (the native port is 7620 by default). In a cluster another node may be active: list all nodes in --addr or " + envAddrs + "."
 )

@@ -40,6 +40,12 @@ export class Roster {
   #usable = [];
   #turn = 0;
   #hops = 0; // redirects followed since a node has served
+  /**
+   * The last redirect, until a node is active.
+   *
+   * @type {{address: string, node: string} | null}
+   */
+  #redirect = null;
   /** @type {Set<() => void>} */
   #watchers = new Set();
   /**
@@ -171,6 +177,11 @@ export class Roster {
       if (connection) return `${address.name}: ${connection.standby ? "a standby" : "connected, but it has not answered"}`;
       return `${address.name}: ${error ? messageOf(error) : "not connected yet"}`;
     });
+    const to = this.#redirect;
+    if (to && !this.#find(to.address, to.node)?.connection) {
+      texts.push(`redirected to node "${to.node}" at ${to.address}, which was not reached: if that node is running, add an address ` +
+        "of it that this machine can reach, or set HOLDFAST_NATIVE_STANDBY=forward on the nodes");
+    }
     return [...new Set(texts)].join("; ");
   }
 
@@ -279,6 +290,7 @@ export class Roster {
       if (connection.name === this.active) this.#forgetActive();
       for (const other of this.connections()) if (other.name === connection.name) other.standby = true;
     }
+    this.#redirect = null;
     if (this.active === "" && address !== "") this.#leadTo(address, node);
     this.#relist();
     this.#events.adrift(connection);
@@ -310,6 +322,7 @@ export class Roster {
   #setActive(name) {
     const changed = name !== this.active;
     this.active = name;
+    this.#redirect = null;
     for (const connection of this.connections()) if (connection.name === name) connection.standby = false;
     if (changed) this.#events.tell("active", { node: name });
   }
@@ -332,6 +345,7 @@ export class Roster {
    * @param {string} node
    */
   #leadTo(address, node) {
+    this.#redirect = { address, node };
     const member = this.#find(address, node);
     if (!member?.connection) {
       member?.want();

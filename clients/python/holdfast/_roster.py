@@ -54,6 +54,7 @@ class Roster:
         self._usable: list[Connection] = []
         self._turn = 0
         self._hops = 0  # redirects followed since a node has served
+        self._redirect: tuple[str, str] | None = None  # address and node of the last one, until a node is active
         self._active_lost = 0.0  # when; 0 = none was yet
         self._unreachable: dict[str, float] = {}  # addresses named by nodes that are not to be dialled until then
 
@@ -141,7 +142,19 @@ class Roster:
     def tried(self) -> str:
         """Returns the configured addresses with what is wrong with each."""
         states = {member.address: _state(member) for member in reversed(self.members) if not member.followed}
-        return "; ".join(f"{address}: {state}" for address, state in reversed(states.items()))
+        return "; ".join(f"{address}: {state}" for address, state in reversed(states.items())) + self._dead_redirect()
+
+    def _dead_redirect(self) -> str:
+        """Explains that the last redirect has led nowhere, if it has."""
+        if self._redirect is None:
+            return ""
+        address, node = self._redirect
+        if (member := self._find(address, node)) and member.connection:
+            return ""
+        return (
+            f'; redirected to node "{node}" at {address}, which was not reached: if that node is running, add an address of it'
+            " that this machine can reach, or set HOLDFAST_NATIVE_STANDBY=forward on the nodes"
+        )
 
     def refusal(self) -> _errors.UnauthorizedError | PortError | None:
         """Returns the refusal if every configured address refuses us, or is no native port."""
@@ -236,6 +249,7 @@ class Roster:
                 self._lose_active()
             for other in self.connections():
                 other.standby = other.standby or other.name == connection.name
+        self._redirect = None
         if not self.active and address:
             self._lead_to(address, node)
         self._relist()
@@ -250,6 +264,7 @@ class Roster:
         self.active, self._active_lost = "", now()
 
     def _set_active(self, name: str) -> None:
+        self._redirect = None
         if self.active != name:
             self.active = name
             log.info("%s is the active node", name)
@@ -270,6 +285,7 @@ class Roster:
     def _lead_to(self, address: str, node: str) -> None:
         """Makes the node at address the active if it is connected. Otherwise dials both that address and the one where the
         node was last seen: the first may be meant for another network, or the node may have moved."""
+        self._redirect = address, node
         member = self._find(address, node)
         if member is None:
             self._follow(address)
