@@ -1,0 +1,148 @@
+package bench
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"holdfast/cmd/holdfast/internal/httpapi"
+	"holdfast/cmd/holdfast/internal/session"
+	"holdfast/wire"
+)
+
+// BenchmarkGateway measures what the tunnel and the relays cost. Each connection acquires and
+// releases in a closed loop, at two server processes in priority mode. "of-direct" is the rate as a
+// fraction of that of the same protocol spoken directly to the active node, in the same run.
+func BenchmarkGateway(b *testing.B) {
+	active, standby := startForwardingPair(b)
+	plain := session.Config{Timeout: 5 * time.Second}
+	tunnel := plain
+	tunnel.Dial = func(ctx context.Context, _, base string) (net.Conn, error) {
+		return httpapi.Config{Bases: []*url.URL{active.url}}.DialTunnel(ctx, base)
+	}
+	routes := []struct {
+		name   string
+		direct bool // the routes that follow are compared with it
+		Config
+	}{
+		{"native", true, Config{Transport: Native, Addr: active.native, Session: plain}},
+		{"native-relay", false, Config{Transport: Native, Addr: standby.native, Session: plain}},
+		{"tunnel", false, Config{Transport: Native, Addr: active.url.String(), Session: tunnel}},
+		{"tunnel-relay", false, Config{Transport: Native, Addr: standby.url.String(), Session: tunnel}},
+		{"ws", true, Config{Transport: WebSocket, URL: active.url, Session: plain}},
+		{"ws-relay", false, Config{Transport: WebSocket, URL: standby.url, Session: plain}},
+	}
+	for _, connections := range []int{1, 50} {
+		var directRate float64
+		for _, route := range routes {
+			b.Run(fmt.Sprintf("connections=%d/%s", connections, route.name), func(b *testing.B) {
+				rate := measureClosedLoop(b, &route.Config, connections)
+				if route.direct {
+					directRate = rate
+				}
+				b.ReportMetric(rate, "locks/s")
+				if directRate > 0 { // -bench may have left it out
+					b.ReportMetric(rate/directRate, "of-direct")
+				}
+			})
+		}
+	}
+}
+
+// measureClosedLoop takes and releases b.N locks, and returns their number per second.
+func measureClosedLoop(b *testing.B, cfg *Config, connections int) float64 {
+	conns := make([]conn, connections)
+	for i := range conns {
+		c, err := cfg.dial(b.Context())
+		if err != nil {
+			b.Fatal(err)
+		}
+		defer c.Close()
+		conns[i] = c
+	}
+	var taken atomic.Int64
+	var wg sync.WaitGroup
+	b.ResetTimer()
+	for i, c := range conns {
+		wg.Go(func() {
+			var r wire.Reply
+			call := func(request wire.Request, want wire.Status) bool {
+				c.Queue(&request)
+				err := c.Next(&r)
+				if err != nil || r.Status != want {
+					b.Errorf("%v: got %v, %v", request.Op, &r, err)
+				}
+				return err == nil && r.Status == want
+			}
+			for key := fmt.Appendf(nil, "key-%d", i); taken.Add(1) <= int64(b.N); {
+				if !call(wire.Request{Op: wire.OpAcquire, ID: 1, Key: key}, wire.StatusGranted) ||
+					!call(wire.Request{Op: wire.OpRelease, ID: 2, Key: key, Token: r.Token}, wire.StatusReleased) {
+					return
+				}
+			}
+		})
+	}
+	wg.Wait()
+	b.StopTimer()
+	return float64(b.N) / b.Elapsed().Seconds()
+}
+
+type nodeAddrs struct {
+	native string
+	url    *url.URL
+}
+
+// startForwardingPair builds the server and runs two nodes whose standby forwards everything.
+func startForwardingPair(b *testing.B) (active, standby nodeAddrs) {
+	server := filepath.Join(b.TempDir(), "holdfastd")
+	if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", server, "holdfast/cmd/server").CombinedOutput(); err != nil {
+		b.Fatalf("build holdfastd: %v\n%s", err, out)
+	}
+	addrs := freeAddrs(b, 4)
+	active, standby = nodeAddrs{addrs[0], &url.URL{Scheme: "http", Host: addrs[1]}}, nodeAddrs{addrs[2], &url.URL{Scheme: "http", Host: addrs[3]}}
+	for name, n := range map[string]nodeAddrs{"n1": active, "n2": standby} {
+		cmd := exec.CommandContext(b.Context(), server)
+		cmd.Env = []string{
+			"HOLDFAST_NODE=" + name, "HOLDFAST_NATIVE_ADDR=" + n.native, "HOLDFAST_HTTP_ADDR=" + n.url.Host,
+			fmt.Sprintf("HOLDFAST_PEERS=n1=%s,n2=%s", active.url, standby.url), "HOLDFAST_CLUSTER_SECRET=only-for-this-benchmark",
+			"HOLDFAST_HTTP_STANDBY=forward", "HOLDFAST_NATIVE_STANDBY=forward",
+		}
+		if err := cmd.Start(); err != nil {
+			b.Fatal(err)
+		}
+		b.Cleanup(func() { cmd.Wait() })
+	}
+	awaitOK(b, active.url.String()+"/active")
+	awaitOK(b, standby.url.String()+"/readyz")
+	return active, standby
+}
+
+func freeAddrs(b *testing.B, count int) (addrs []string) {
+	for range count {
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			b.Fatal(err)
+		}
+		defer ln.Close()
+		addrs = append(addrs, ln.Addr().String())
+	}
+	return addrs
+}
+
+func awaitOK(b *testing.B, target string) {
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Second}
+	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+		if res, err := client.Head(target); err == nil && res.Body.Close() == nil && res.StatusCode == http.StatusOK {
+			return
+		}
+	}
+	b.Fatalf("%s did not respond with 200", target)
+}
