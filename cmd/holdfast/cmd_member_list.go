@@ -106,7 +106,7 @@ func (l *memberList) fetchMissingVersions(ctx context.Context, c *httpapi.Client
 	var wg sync.WaitGroup
 	for i := range l.Members {
 		if m := &l.Members[i]; m.Answers && m.Version == "" {
-			wg.Go(func() { m.Version = c.FetchVersion(ctx, survey.ViewOf(m.Name).Base) })
+			wg.Go(func() { m.Version = c.FetchVersion(ctx, survey.ViewOf(m.Name)) })
 		}
 	}
 	wg.Wait()

@@ -115,7 +115,7 @@ func (n *nodeStatus) applySelfReport(at *httpapi.NodeView) {
 
 func (s *clusterStatus) fetchLoad(ctx context.Context, c *httpapi.Client, at *httpapi.NodeView) {
 	var node httpapi.Node
-	if c.GetAt(ctx, at.Base, "/v1/node", &node) == nil {
+	if c.GetFrom(ctx, at, "/v1/node", &node) == nil {
 		s.activeLoad = &activeLoad{node.Held, node.Waiters, node.Sessions}
 	}
 }

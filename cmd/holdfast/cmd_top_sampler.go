@@ -43,7 +43,7 @@ func (sampler *topSampler) takeSample(ctx context.Context, sort string) (*topSam
 		return nil, err
 	}
 	s := &topSample{cluster: at.View}
-	if err := sampler.client.GetAt(ctx, at.Base, "/v1/node", &s.node); err != nil {
+	if err := sampler.client.GetFrom(ctx, at, "/v1/node", &s.node); err != nil {
 		return nil, err
 	}
 	s.takenAt = time.Now()

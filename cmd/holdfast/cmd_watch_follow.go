@@ -65,7 +65,7 @@ func (w *watcher) connect(ctx context.Context) (*httpapi.NodeView, *httpapi.Stre
 	if err != nil {
 		return nil, nil, err
 	}
-	stream, err := w.client.Watch(ctx, at.Base, w.filter)
+	stream, err := w.client.Watch(ctx, at, w.filter)
 	return at, stream, err
 }
 

@@ -36,7 +36,7 @@ type connFlags struct {
 }
 
 func (c *connFlags) register(flags *pflag.FlagSet) {
-	flags.StringVar(&c.addrs, "addr", "", "native `addresses` of the nodes, or URLs of their HTTP ports or a proxy, separated by commas\n(default $HOLDFAST_ADDRS, then "+defaultAddr+")")
+	flags.StringVar(&c.addrs, "addr", "", "native `addresses` of the nodes, or http(s) URLs, separated by commas\n(default $HOLDFAST_ADDRS, then "+defaultAddr+")")
 	flags.StringVar(&c.authTokenFile, "auth-token-file", "", "`file` with the auth token\n(default $HOLDFAST_AUTH_TOKEN or the file $HOLDFAST_AUTH_TOKEN_FILE)")
 	flags.BoolVar(&c.tls.On, "tls", false, "use TLS; implied by the --tls-... flags\n(default $HOLDFAST_TLS, or whether one of their variables is set)")
 	flags.StringVar(&c.tls.CA, "tls-ca", "", "`file` with the CA certificates for verifying the server\n(default $HOLDFAST_TLS_CA, then the system's)")

@@ -16,6 +16,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -185,8 +186,55 @@ func TestCLIThroughOneURL(t *testing.T) {
 	expect(0, "", "acquire held --lease 10m")
 	for range s.nodes {
 		expect(0, "done", "run job -- /bin/echo done")
+		expect(0, `"problems": []`, "status -o json")
+		expect(0, "n1", "top --once")
 	}
 	expect(75, "is taken", "run held --try -- /bin/echo done")
 	expect(0, "held", "ls")
 	expect(125, "--auth-token-file", "run job -- /bin/echo done", "HOLDFAST_AUTH_TOKEN=wrong")
+	expect(0, "n3 can stop", "member can-stop n3")
+	s.nodes[2].kill()
+	for range s.nodes { // the proxy still sends every third request to n3
+		expect(0, "done", "run job -- /bin/echo done")
+	}
+}
+
+const (
+	pythonTryScript = `
+import sys
+sys.path.insert(0, "../../../clients/python")
+import holdfast
+holdfast.Client(sys.argv[1]).lock("job", wait=1).__enter__()`
+	javascriptTryScript = `
+import { Client } from "../../../clients/js/src/index.js";
+await new Client(process.argv[1]).tryAcquire("job");`
+)
+
+// If a redirect leads to an address that cannot be reached, every client names it and a remedy.
+func TestRedirectThatLeadsNowhere(t *testing.T) {
+	t.Parallel()
+	s := newCluster(t, 2)
+	closed := s.nodes[0].host + ":17619"
+	s.nodes[0].setEnv("HOLDFAST_ADVERTISE_NATIVE", closed)
+	s.nodes[0].setEnv("HOLDFAST_ADVERTISE_HTTP", "http://"+closed)
+	s.start()
+	ctx, standby := timeoutContext(t), s.nodes[1]
+	var wg sync.WaitGroup
+	for _, c := range []struct {
+		cmd    *exec.Cmd
+		remedy string
+	}{
+		{cliCommand(ctx, t, "--addr", standby.nativeAddr(), "run", "job", "--try", "--", "/bin/true"), "HOLDFAST_NATIVE_STANDBY"},
+		{cliCommand(ctx, t, "--addr", standby.url(), "run", "job", "--try", "--", "/bin/true"), "HOLDFAST_HTTP_STANDBY"},
+		{cliCommand(ctx, t, "--http", standby.url(), "ls"), "HOLDFAST_HTTP_STANDBY"},
+		{exec.CommandContext(ctx, "python3", "-c", pythonTryScript, standby.nativeAddr()), "HOLDFAST_NATIVE_STANDBY"},
+		{exec.CommandContext(ctx, "node", "--input-type=module", "-e", javascriptTryScript, standby.nativeAddr()), "HOLDFAST_NATIVE_STANDBY"},
+	} {
+		wg.Go(func() {
+			if out, err := c.cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), closed) || !strings.Contains(string(out), c.remedy) {
+				t.Errorf("%.3q: %v, want %s and %s in:\n%s", c.cmd.Args, err, closed, c.remedy, out)
+			}
+		})
+	}
+	wg.Wait()
 }

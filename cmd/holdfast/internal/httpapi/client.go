@@ -123,8 +123,12 @@ func baseURL(u *url.URL) url.URL {
 	return url.URL{Scheme: u.Scheme, Host: strings.ToLower(u.Host), Path: strings.TrimSuffix(u.Path, "/")}
 }
 
-func (c *Client) requestHeader() http.Header {
+// requestHeader returns the header of a request for the named node, or for any if node is "".
+func (c *Client) requestHeader(node string) http.Header {
 	h := http.Header{"User-Agent": {c.cfg.Software}}
+	if node != "" {
+		h.Set("Holdfast-Node", node)
+	}
 	if c.cfg.AuthToken != "" {
 		h.Set("X-Holdfast-Auth", c.cfg.AuthToken)
 	}

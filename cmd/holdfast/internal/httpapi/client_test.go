@@ -104,7 +104,7 @@ func TestNoAuthTokenOverPlainHTTP(t *testing.T) {
 	if requests, _ := plain.recorded(); err == nil || !strings.Contains(err.Error(), "in the clear") || requests != "" {
 		t.Errorf("%v; asked %q", err, requests)
 	}
-	if _, err := c.Watch(t.Context(), *base, WatchFilter{}); err == nil || !strings.Contains(err.Error(), "in the clear") {
+	if _, err := c.Watch(t.Context(), &NodeView{Base: *base}, WatchFilter{}); err == nil || !strings.Contains(err.Error(), "in the clear") {
 		t.Errorf("watch: %v", err)
 	}
 }

@@ -46,6 +46,10 @@ func (c *Client) Locate(ctx context.Context) (*NodeView, error) {
 		default:
 			other = nv
 			if nv.View.Active != nil {
+				if active, err := c.fetchViewOf(ctx, base, nv.View.Active.Name); err == nil && active.Role == "active" {
+					c.moveToFront(base)
+					return active, nil
+				}
 				next = append(nv.View.Active.Addresses.baseURLs(), next...)
 			}
 		}
@@ -71,10 +75,16 @@ func (c *Client) FirstResponding(ctx context.Context) (*NodeView, error) {
 
 // FetchView fetches one node's view of the cluster and learns the addresses in it.
 func (c *Client) FetchView(ctx context.Context, base url.URL) (*NodeView, error) {
+	return c.fetchViewOf(ctx, base, "")
+}
+
+// fetchViewOf asks base for the named node's view. A node that does not forward responds with its
+// own.
+func (c *Client) fetchViewOf(ctx context.Context, base url.URL, name string) (*NodeView, error) {
 	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
 	defer cancel()
 	nv := &NodeView{Base: base}
-	if err := c.GetAt(ctx, base, "/v1/cluster", &nv.View); err != nil {
+	if err := c.GetFrom(ctx, &NodeView{Base: base, Name: name}, "/v1/cluster", &nv.View); err != nil {
 		return nil, err
 	}
 	c.LearnAddresses(&nv.View)
@@ -87,11 +97,11 @@ func (c *Client) FetchView(ctx context.Context, base url.URL) (*NodeView, error)
 }
 
 // FetchVersion returns a node's program version, or "" if the request fails.
-func (c *Client) FetchVersion(ctx context.Context, base url.URL) string {
+func (c *Client) FetchVersion(ctx context.Context, at *NodeView) string {
 	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
 	defer cancel()
 	var node Node
-	if c.GetAt(ctx, base, "/v1/node", &node) != nil {
+	if c.GetFrom(ctx, at, "/v1/node", &node) != nil {
 		return ""
 	}
 	return node.Version

@@ -19,11 +19,14 @@ const (
 	maxResponseBytes = 32 << 20 // a page of 1,000 keys of 1 KiB takes about 2 MiB
 )
 
+const adviceDeadRedirect = "if that node is running, give an address of it that this machine can reach, or set HOLDFAST_HTTP_STANDBY=forward on the nodes"
+
 // request is an API request that can be sent to any node.
 type request struct {
 	method string
 	path   string // including the query
 	body   []byte // JSON; nil for no body
+	node   string // the node to respond, if the address can forward to it; "" = any
 }
 
 // Get sends a GET request to the active node and decodes the response into out.
@@ -46,14 +49,24 @@ func (c *Client) Post(ctx context.Context, path string, in, out any) error {
 
 // GetAt sends a GET request to the node at base, without following redirects.
 func (c *Client) GetAt(ctx context.Context, base url.URL, path string, out any) error {
-	if !c.isAllowed(base) {
-		return fmt.Errorf("%s: not asked, %w", base.String(), c.whyNotAllowed(base))
+	return c.GetFrom(ctx, &NodeView{Base: base}, path, out)
+}
+
+// GetFrom is like GetAt, but asks for the node with at's name, in case its address is that of a
+// proxy or another node.
+func (c *Client) GetFrom(ctx context.Context, at *NodeView, path string, out any) error {
+	if !c.isAllowed(at.Base) {
+		return fmt.Errorf("%s: not asked, %w", at.Base.String(), c.whyNotAllowed(at.Base))
 	}
-	res, err := c.send(ctx, base, request{method: http.MethodGet, path: path})
-	if err != nil {
-		return err
+	for attempt := 1; ; attempt++ {
+		res, err := c.send(ctx, at.Base, request{method: http.MethodGet, path: path, node: at.Name})
+		if err == nil {
+			return res.decodeInto(out)
+		}
+		if attempt == maxProxyAttempts || !isProxyFailure(err) {
+			return err
+		}
 	}
-	return res.decodeInto(out)
 }
 
 // sendToActive tries each address until one leads to the active node. While nodes respond but none
@@ -85,6 +98,9 @@ func (c *Client) sendToActive(ctx context.Context, r request, out any) error {
 func (c *Client) sendWithRedirects(ctx context.Context, base url.URL, r request, out any) error {
 	for hop := 0; ; hop++ {
 		res, err := c.send(ctx, base, r)
+		if hop > 0 && isDialError(err) {
+			return fmt.Errorf("redirected to %w (%s)", err, adviceDeadRedirect)
+		}
 		if err != nil {
 			return err
 		}
@@ -153,7 +169,7 @@ func (c *Client) send(ctx context.Context, base url.URL, r request) (*response, 
 	if err != nil {
 		return nil, err
 	}
-	req.Header = c.requestHeader()
+	req.Header = c.requestHeader(r.node)
 	if r.body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}

@@ -25,7 +25,8 @@ func (s *Survey) ViewOf(name string) *NodeView {
 	return nil
 }
 
-// Survey queries the configured addresses, and then the other nodes that their views list.
+// Survey queries the configured addresses, and then the other nodes that their views list: through
+// an address that has responded, in case it forwards, and then at their own.
 func (c *Client) Survey(ctx context.Context) (*Survey, error) {
 	s := &Survey{}
 	failed := s.fetchViews(ctx, c, c.basesInOrder())
@@ -40,6 +41,7 @@ func (c *Client) Survey(ctx context.Context) (*Survey, error) {
 		}
 		return nil, noActive
 	}
+	s.fetchForwardedViews(ctx, c, s.views[0])
 	s.fetchViews(ctx, c, s.untriedAddresses(failed))
 	for _, nv := range s.views {
 		if s.Best == nil || nv.isMoreAuthoritativeThan(s.Best) {
@@ -71,6 +73,23 @@ func (s *Survey) fetchViews(ctx context.Context, c *Client, bases []url.URL) map
 		}
 	}
 	return failed
+}
+
+// fetchForwardedViews concurrently asks via for the missing views of the nodes that it reports alive.
+func (s *Survey) fetchForwardedViews(ctx context.Context, c *Client, via *NodeView) {
+	found := make([]*NodeView, len(via.View.Nodes))
+	var wg sync.WaitGroup
+	for i, node := range via.View.Nodes {
+		if node.Alive && s.ViewOf(node.Name) == nil {
+			wg.Go(func() { found[i], _ = c.fetchViewOf(ctx, via.Base, node.Name) }) // on failure, its own address is tried
+		}
+	}
+	wg.Wait()
+	for _, nv := range found {
+		if nv != nil && s.ViewOf(nv.Name) == nil {
+			s.views = append(s.views, nv)
+		}
+	}
 }
 
 // untriedAddresses returns one untried address for each node that has not responded yet.

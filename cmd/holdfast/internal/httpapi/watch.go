@@ -28,15 +28,16 @@ type Stream struct {
 	address string
 }
 
-// Watch subscribes to the events of the node at base.
-func (c *Client) Watch(ctx context.Context, base url.URL, filter WatchFilter) (*Stream, error) {
+// Watch subscribes to the events of a node.
+func (c *Client) Watch(ctx context.Context, at *NodeView, filter WatchFilter) (*Stream, error) {
+	base := at.Base
 	if !c.isAllowed(base) {
 		return nil, fmt.Errorf("%s: not asked, %w", base.String(), c.whyNotAllowed(base))
 	}
 	dialing, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	ws, resp, err := websocket.Dial(dialing, base.String()+"/v1/ws", &websocket.DialOptions{
-		HTTPClient: c.http, HTTPHeader: c.requestHeader(), Subprotocols: []string{"holdfast.v1"},
+		HTTPClient: c.http, HTTPHeader: c.requestHeader(at.Name), Subprotocols: []string{"holdfast.v1"},
 	})
 	if err != nil {
 		return nil, upgradeError(base, resp, err)
