@@ -206,7 +206,7 @@ var validationCases = []struct {
 	{[]string{"PREEMPT", "OWNER_ONLY"}, "maybe", `"maybe" is not one of true, false`},
 	{[]string{"CLUSTER_MODE"}, "paxos", `"paxos" is not one of priority, raft`},
 	{[]string{"REPLICATION"}, "sync", `"sync" is not one of async, ack`},
-	{[]string{"HTTP_STANDBY"}, "proxy", `"proxy" is not one of redirect, forward`},
+	{[]string{"HTTP_STANDBY", "NATIVE_STANDBY"}, "proxy", `"proxy" is not one of redirect, forward`},
 	{[]string{"UI"}, "on", `"on" is not one of full, readonly, off`},
 
 	{[]string{"AUTH_TOKEN"}, "short-token", `its value has 11 characters; allowed: 12 to 1024 printable ASCII characters, no spaces`},
