@@ -11,6 +11,7 @@ fail() { echo "demo: $*" >&2; exit 1; }
 
 export HOLDFAST_CLUSTER_MODE=${MODE:-priority}
 [[ $HOLDFAST_CLUSTER_MODE =~ ^(priority|raft)$ ]] || fail "MODE is priority or raft, not $MODE"
+export HOLDFAST_NATIVE_STANDBY=redirect # the canary reaches every node, and role_is asks each one for its own role
 raft() { [[ $HOLDFAST_CLUSTER_MODE == raft ]]; }
 
 docker info >/dev/null 2>&1 || fail "no Docker engine answers here: start one, or look at 'make cluster', which needs none"
