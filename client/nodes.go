@@ -41,16 +41,16 @@ func (c *Client) mayDialLocked(addr string) bool {
 	return c.cfg.follow == FollowAny && !slices.ContainsFunc(c.endpoints, func(e *endpoint) bool { return e.addr == addr })
 }
 
-// isOneNodeLocked reports whether exactly one node advertises addr, which rules out a load
-// balancer.
-func (c *Client) isOneNodeLocked(addr string) bool {
-	count := 0
+// isOneNodeLocked reports whether the node last seen at e, and no other, advertises e's address.
+// That rules out a load balancer and a standby that relays.
+func (c *Client) isOneNodeLocked(e *endpoint) bool {
+	var advertisers []string
 	for _, node := range c.nodeSearch.nodes {
-		if node.addr == addr {
-			count++
+		if node.addr == e.addr {
+			advertisers = append(advertisers, node.name)
 		}
 	}
-	return count == 1
+	return slices.Equal(advertisers, []string{e.node})
 }
 
 // hasUnreachedNodesLocked reports whether the cluster has nodes that no known address leads to. A

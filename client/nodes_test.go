@@ -220,3 +220,22 @@ func TestNodeListIsBounded(t *testing.T) {
 		}
 	})
 }
+
+// With HOLDFAST_NATIVE_STANDBY=forward every address leads to the node that was active when it was
+// dialled, so after a switchover the client must dial again at once.
+func TestLeaseSurvivesSwitchoverBehindRelays(t *testing.T) {
+	inBubble(t, 3, func(h *harness) {
+		h.enableNodeList("")
+		var active atomic.Int32
+		h.dial(WithDialer(func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return h.net.Dial(ctx, network, h.addrs()[active.Load()])
+		}))
+		l := h.acquire("jobs", WithLease(time.Second), WithAutoExtend())
+		time.Sleep(10 * time.Second)
+		h.promoteWithoutFirst(1)
+		active.Store(1)
+		h.nodes[0].Demote("n2:7620", "n2")
+		time.Sleep(10 * time.Second)
+		h.release(l)
+	})
+}

@@ -39,7 +39,7 @@ func (c *Client) searchForNodesLocked(now instant, every time.Duration) (nextRed
 	suspected := c.nodeSearch.activeUnlisted || c.hasUnreachedNodesLocked()
 	for _, e := range c.endpoints[:len(c.cfg.addrs)] {
 		due := e.node != "" && now.sub(e.dialledAt) >= every
-		if !suspected || c.isOneNodeLocked(e.addr) { // it may still be a balancer, but wait out a failover before adding load to a standby
+		if !suspected || c.isOneNodeLocked(e) { // it may still be a balancer, but wait out a failover before adding load to a standby
 			at := max(e.dialledAt, c.activeLostAt).add(c.cfg.reconnectEvery)
 			wanted := c.active == "" && e.conn != nil
 			if due = wanted && now >= at; wanted && !due {

@@ -123,7 +123,8 @@ export class Scouts {
     const { active, members } = this.#roster;
     const suspected = this.unlisted || this.#missesNodes();
     for (const member of members.slice(0, this.#settings.addresses.length)) {
-      const isOneNode = [...this.#nodes.values()].filter(({ name }) => name === member.address.name).length === 1;
+      const advertisers = [...this.#nodes].filter(([, { name }]) => name === member.address.name);
+      const isOneNode = advertisers.length === 1 && advertisers[0][0] === member.node; // neither a balancer nor a standby that relays
       const due = suspected && !isOneNode
         ? member.node !== "" && now() - member.dialledAt >= everyMs
         : active === "" && member.connection && now() - Math.max(member.dialledAt, lostActiveAt) >= this.#settings.reconnectMs;

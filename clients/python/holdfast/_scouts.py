@@ -104,7 +104,8 @@ class Scouts:
         roster = self._roster
         suspected = self.unlisted or self._misses_nodes()
         for member in roster.members[:len(roster.config.addresses)]:
-            is_one_node = [node.address for node in self._nodes].count(member.address) == 1
+            # Neither a balancer nor a standby that relays.
+            is_one_node = [node.name for node in self._nodes if node.address == member.address] == [member.node]
             if suspected and not is_one_node:
                 due = bool(member.node) and now() - member.dialled >= every
             else:
