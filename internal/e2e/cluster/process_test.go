@@ -31,7 +31,7 @@ type logLine struct {
 	Answer string    `json:"answer"`
 }
 
-// process is one run of a node's holdfastd.
+// process is one run of a node's holdfastd, or of another program that a test watches.
 type process struct {
 	cmd    *exec.Cmd
 	exited chan struct{} // closed once it has exited and its log is fully read
@@ -46,14 +46,21 @@ type process struct {
 // in a network namespace.
 func startProcess(t *testing.T, start func(*exec.Cmd) error, env ...string) *process {
 	t.Helper()
-	p := &process{cmd: exec.Command(serverBinary), exited: make(chan struct{}), changed: make(chan struct{}), role: "none"}
-	p.cmd.Env = append([]string{"HOLDFAST_LOG_FORMAT=json"}, env...)
+	cmd := exec.Command(serverBinary)
+	cmd.Env = append([]string{"HOLDFAST_LOG_FORMAT=json"}, env...)
+	return startLogged(t, cmd, start)
+}
+
+// startLogged starts cmd and collects its stderr. The process is killed when the test ends.
+func startLogged(t *testing.T, cmd *exec.Cmd, start func(*exec.Cmd) error) *process {
+	t.Helper()
+	p := &process{cmd: cmd, exited: make(chan struct{}), changed: make(chan struct{}), role: "none"}
 	stderr, err := p.cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := start(p.cmd); err != nil {
-		t.Fatalf("start holdfastd: %v", err)
+		t.Fatalf("start %s: %v", cmd.Path, err)
 	}
 	go p.collectLog(stderr)
 	t.Cleanup(func() {

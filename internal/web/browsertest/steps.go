@@ -5,6 +5,7 @@ import (
 
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 )
 
@@ -38,4 +39,14 @@ func ColorScheme(name string) Step {
 // WithoutScripts disables JavaScript.
 func WithoutScripts() Step {
 	return commandStep(emulation.SetScriptExecutionDisabled, emulation.SetScriptExecutionDisabledParams{Value: true})
+}
+
+// Freeze hides the page and suspends its timers and event handlers, as a browser does with a background tab.
+func Freeze() Step {
+	return commandStep(page.SetWebLifecycleState, page.SetWebLifecycleStateParams{State: "frozen"})
+}
+
+// Resume undoes Freeze, except that the page stays hidden.
+func Resume() Step {
+	return commandStep(page.SetWebLifecycleState, page.SetWebLifecycleStateParams{State: "active"})
 }
