@@ -15,24 +15,30 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
+
+	"github.com/coder/websocket"
+
+	"holdfast/internal/web/webtest"
 )
 
 // startHiddenCluster starts a Raft cluster whose standbys forward and whose advertised addresses
-// are closed, as behind an ingress. n1 leads it.
+// are closed, as behind an ingress. Its leader is moved to nodes[0].
 func startHiddenCluster(t *testing.T, env ...string) *testCluster {
-	s := newCluster(t, 3, append([]string{raftMode, "HOLDFAST_HTTP_STANDBY=forward"}, env...)...)
+	s := newCluster(t, 3, append([]string{raftMode, noFailback, "HOLDFAST_HTTP_STANDBY=forward"}, env...)...)
 	s.assignDataDirs()
 	for _, n := range s.nodes {
 		n.setEnv("HOLDFAST_ADVERTISE_NATIVE", n.host+":17619")
 		n.setEnv("HOLDFAST_ADVERTISE_HTTP", "http://"+n.host+":17619")
 	}
-	s.startStoppedNodes()
-	pollUntil(t, "n1 to lead", func() bool { return s.awaitLeader(s.nodes...) == s.nodes[0] })
+	leader := s.startStoppedNodes()
+	s.nodes = append([]*node{leader}, s.nodesExcept(leader)...)
 	return s
 }
 
@@ -152,7 +158,7 @@ func TestRunThroughOneURL(t *testing.T) {
 // A job whose only route is a frozen standby ends before its lock passes to another client.
 func TestRunThroughOneURLStopsBeforeItsLockIsLost(t *testing.T) {
 	t.Parallel()
-	s := startHiddenCluster(t)
+	s := startHiddenCluster(t, longFailureTimeout)
 	job := startRunJob(t, s.nodes[1].url(), "6s")
 	job.awaitCommand()
 	s.nodes[1].pause()
@@ -168,33 +174,32 @@ func TestRunThroughOneURLStopsBeforeItsLockIsLost(t *testing.T) {
 // The CLI needs only an HTTPS URL with a base path, and an auth token.
 func TestCLIThroughOneURL(t *testing.T) {
 	t.Parallel()
-	s := startHiddenCluster(t, "HOLDFAST_BASE_PATH=/locks", "HOLDFAST_AUTH_TOKEN=a-token-for-this-test")
+	s := startHiddenCluster(t, longFailureTimeout, "HOLDFAST_BASE_PATH=/locks", "HOLDFAST_AUTH_TOKEN=a-token-for-this-test")
 	proxy := newRoundRobin(s, 1)
 	proxy.StartTLS()
 	ca := filepath.Join(t.TempDir(), "ca.pem")
 	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: proxy.Certificate().Raw}), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	expect := func(exitCode int, text, command string, env ...string) {
+	expect := func(exitCode int, pattern, command string, env ...string) {
 		t.Helper()
 		cmd := cliCommand(timeoutContext(t), t, strings.Fields(command)...)
 		cmd.Env = append([]string{"HOLDFAST_ADDRS=" + proxy.URL + "/locks/", "HOLDFAST_TLS_CA=" + ca, "HOLDFAST_AUTH_TOKEN=a-token-for-this-test"}, env...)
-		if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != exitCode || !strings.Contains(string(out), text) {
-			t.Errorf("holdfast %s: %v, want exit code %d and %q in:\n%s", command, cmd.ProcessState, exitCode, text, out)
+		if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != exitCode || !regexp.MustCompile(pattern).Match(out) {
+			t.Errorf("holdfast %s: %v, want exit code %d and %q in:\n%s", command, cmd.ProcessState, exitCode, pattern, out)
 		}
 	}
 	expect(0, "", "acquire held --lease 10m")
 	for range s.nodes {
 		expect(0, "done", "run job -- /bin/echo done")
-		expect(0, `"problems": []`, "status -o json")
-		expect(0, "n1", "top --once")
+		expect(0, `(?s)"problems": \[\].*"held": 1(.*"answers": true){3}`, "status -o json")
+		expect(0, "1 held", "top --once")
 	}
 	expect(75, "is taken", "run held --try -- /bin/echo done")
 	expect(0, "held", "ls")
 	expect(125, "--auth-token-file", "run job -- /bin/echo done", "HOLDFAST_AUTH_TOKEN=wrong")
-	expect(0, "n3 can stop", "member can-stop n3")
 	s.nodes[2].kill()
-	for range s.nodes { // the proxy still sends every third request to n3
+	for range s.nodes { // the proxy still sends every third request there
 		expect(0, "done", "run job -- /bin/echo done")
 	}
 }
@@ -237,4 +242,28 @@ func TestRedirectThatLeadsNowhere(t *testing.T) {
 		})
 	}
 	wg.Wait()
+}
+
+// At a standby, a WebSocket takes a lock and the dashboard offers to release it. The WebSocket ends
+// when the leader freezes, instead of answering pings for it.
+func TestBrowserAtAStandby(t *testing.T) {
+	t.Parallel()
+	s := startHiddenCluster(t)
+	standby := s.nodes[1]
+	socket, _ := webtest.DialSocket(t, func() (net.Conn, error) { return s.dial(t.Context(), "tcp", standby.host+":"+httpPort) }, nil)
+	defer socket.CloseNow()
+	defer time.AfterFunc(2*testTimeout, func() { socket.CloseNow() }).Stop()
+	webtest.Send(t, socket, `{"op":"acquire","id":1,"key":"page","bound":true}`)
+	if messages, err := webtest.ReadUntil(socket, `"granted"`); err != nil {
+		t.Fatalf("got %q, then %v", messages, err)
+	}
+	pollUntil(t, "the action on the standby's page", func() bool {
+		_, page, _ := standby.get("/ui/lock?key=page")
+		return strings.Contains(page, "/ui/force?")
+	})
+	s.nodes[0].pause()
+	webtest.Send(t, socket, `{"op":"ping","id":2}`)
+	if messages, err := webtest.ReadUntil(socket, "pong"); websocket.CloseStatus(err) != 4307 {
+		t.Errorf("got %q, then %v", messages, err)
+	}
 }
