@@ -2,7 +2,9 @@ package ws
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -34,11 +36,12 @@ func FuzzMessage(f *testing.F) {
 			t.Fatalf("%q is taken: %v", text, err)
 		}
 		var op string
-		var id uint64
+		var id any = 0 // a number, or one in a string; a float64 holds every valid id exactly
 		read := func(name string, into any) bool {
 			return fields[name] == nil || json.Unmarshal(fields[name], into) == nil
 		}
-		if !read("op", &op) || !read("id", &id) || op != m.op || id != m.id {
+		ok := read("op", &op) && read("id", &id)
+		if n, _ := strconv.ParseFloat(strings.TrimSpace(fmt.Sprint(id)), 64); !ok || op != m.op || n != float64(m.id) {
 			t.Fatalf("%q is read as %q, %d", text, m.op, m.id)
 		}
 		for _, decode := range []func(*message) *reply.Response{
