@@ -40,7 +40,7 @@ func appendMultipart(fields []Field, body []byte, t contentType) ([]Field, *repl
 
 // malformedMultipart omits the reader's error, which quotes the body.
 func malformedMultipart() *reply.Response {
-	return reply.Fail(reply.BadRequest, "the multipart form is malformed: each part needs a boundary line, a Content-Disposition header and an empty line")
+	return reply.Fail(reply.BadRequest, "the multipart form is malformed: each part needs a boundary line, a Content-Disposition header and an empty line, all ending in CRLF")
 }
 
 func readPart(part *multipart.Part, formCharset string) (Field, *reply.Response) {
