@@ -13,8 +13,8 @@ import (
 	"io"
 	"log"
 	"os"
+	"regexp"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -38,7 +38,7 @@ func main() {
 	flag.IntVar(&o.rounds, "rounds", 5, "runs of each case")
 	flag.DurationVar(&o.duration, "duration", 1500*time.Millisecond, "measured time of one run")
 	flag.IntVar(&o.heldKeys, "keys", 1_000_000, "keys to acquire and hold")
-	flag.StringVar(&o.titleFilter, "only", "", "run only the workloads whose title contains this `text`")
+	flag.StringVar(&o.titleFilter, "only", "", "run only the workloads whose title matches this `regexp`")
 	flag.StringVar(&o.svgPath, "svg", "", "write the chart to this `file`")
 	flag.Parse()
 	if err := compare(o, os.Stdout); err != nil {
@@ -81,6 +81,10 @@ func serverWorkloads(o options) []workload {
 			on("Holdfast", node, newNative, single),
 			on("Redis", startRedis, newRedis, single),
 		}},
+		{"Native, 50 × 1", []*row{
+			on("Redis", startRedis, newRedis, fifty),
+			on("Holdfast", node, newNative, fifty),
+		}},
 		{"Native, 8 × 128", []*row{
 			on("TCP echo floor", floorStarter("echo"), newEcho, pipelined),
 			on("Holdfast", node, newNative, pipelined),
@@ -100,7 +104,11 @@ func serverWorkloads(o options) []workload {
 // compare runs the benchmarks and writes the report. It runs every row once per round, so that a
 // change in the machine's load affects all rows alike.
 func compare(o options, out io.Writer) error {
-	unwanted := func(g workload) bool { return !strings.Contains(g.title, o.titleFilter) }
+	filter, err := regexp.Compile(o.titleFilter)
+	if err != nil {
+		return fmt.Errorf("-only: %w", err)
+	}
+	unwanted := func(g workload) bool { return !filter.MatchString(g.title) }
 	servers, clients := slices.DeleteFunc(serverWorkloads(o), unwanted), slices.DeleteFunc(clientWorkloads(o), unwanted)
 	groups := slices.Concat(servers, clients)
 	if len(groups) == 0 || o.rounds < 1 || o.heldKeys < 1 || o.duration <= 0 {
