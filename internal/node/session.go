@@ -47,7 +47,7 @@ func (n *Node) Open(o locks.Origin, sink Sink) *Session {
 	s.openedAt = now
 	s.id = n.sessions.add(s, n.cfg.Table.Rank)
 	fx := n.getEffects()
-	n.table.Do(now, &locks.Command{Op: locks.OpAttach, Session: s.id, Origin: &o}, fx)
+	n.table.Do(now, &locks.Command{Op: locks.OpAttach, Session: s.id, Origin: &s.origin}, fx)
 	n.putEffects(fx)
 	n.mu.Unlock()
 	return s

@@ -37,12 +37,15 @@ func (w *statusWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 func (s *Server) logAndRecover(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		sw := &statusWriter{ResponseWriter: w}
-		begin := time.Now()
+		var begin time.Time // zero if the request is not logged
+		if s.log.Enabled(r.Context(), slog.LevelDebug) {
+			begin = time.Now()
+		}
 		defer func() {
 			if failure := recover(); failure != nil {
 				s.handlePanic(sw, r, failure)
 			}
-			if s.log.Enabled(r.Context(), slog.LevelDebug) {
+			if !begin.IsZero() {
 				s.log.Debug("request", "event", "http", "method", r.Method, "path", r.URL.Path, "status", sw.status,
 					"took", time.Since(begin), "remote", s.clientAddr(r))
 			}

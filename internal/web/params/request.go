@@ -96,7 +96,9 @@ func readBody(body *bytes.Buffer, w http.ResponseWriter, r *http.Request) *reply
 	switch {
 	case r.ContentLength > MaxBytes:
 		err = &http.MaxBytesError{Limit: MaxBytes}
-	case r.ContentLength != 0:
+	case r.ContentLength > 0: // net/http reads no more than that
+		_, err = body.ReadFrom(r.Body)
+	case r.ContentLength < 0:
 		_, err = body.ReadFrom(http.MaxBytesReader(w, r.Body, MaxBytes))
 	}
 	if err == nil {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
+	"sync"
 
 	"holdfast/internal/web/basepath"
 )
@@ -53,8 +54,16 @@ func Send(w http.ResponseWriter, r *http.Request, res *Response) error {
 		p.Type = basepath.Add(r.Context(), p.Type)
 		return Write(w, res.Status, "application/problem+json", append(JSON(p), '\n'))
 	}
+	if result, ok := res.Body.(*Result); ok {
+		b := resultBufferPool.Get().(*[]byte)
+		defer resultBufferPool.Put(b)
+		*b = append(result.Append((*b)[:0]), '\n')
+		return Write(w, res.Status, "application/json", *b)
+	}
 	return Write(w, res.Status, "application/json", append(JSON(res.Body), '\n'))
 }
+
+var resultBufferPool = sync.Pool{New: func() any { return new([]byte) }}
 
 var cacheControlNoStore = []string{"no-store"}
 
@@ -63,7 +72,8 @@ const textPlain = "text/plain; charset=utf-8"
 // Write sends a whole body with its length and flushes it.
 func Write(w http.ResponseWriter, status int, contentType string, body []byte) error {
 	h := w.Header()
-	h["Content-Type"], h["Content-Length"] = []string{contentType}, []string{strconv.Itoa(len(body))}
+	values := []string{contentType, strconv.Itoa(len(body))} // one allocation for both
+	h["Content-Type"], h["Content-Length"] = values[:1:1], values[1:]
 	w.WriteHeader(status)
 	if _, err := w.Write(body); err != nil {
 		return err
