@@ -27,11 +27,8 @@ func RawConn(nc net.Conn) syscall.RawConn {
 }
 
 // Read does one non-blocking read. wouldBlock is true if no data is available.
-//
-// Unlike an ordinary system call, it does not wake the runtime's monitor thread. In a process that
-// was idle, the caller may then run until the next timer without being preempted.
 func Read(fd uintptr, p []byte) (n int, wouldBlock bool, err error) {
-	n, wouldBlock, err = retryOnEINTR(sysRead, fd, p)
+	n, wouldBlock, err = retryOnEINTR(syscall.Read, fd, p)
 	if n == 0 && !wouldBlock && err == nil {
 		err = io.EOF
 	}
@@ -40,7 +37,7 @@ func Read(fd uintptr, p []byte) (n int, wouldBlock bool, err error) {
 
 // Write does one non-blocking write. wouldBlock is true if the socket's buffer is full.
 func Write(fd uintptr, p []byte) (n int, wouldBlock bool, err error) {
-	return retryOnEINTR(sysWrite, fd, p)
+	return retryOnEINTR(syscall.Write, fd, p)
 }
 
 func retryOnEINTR(call func(int, []byte) (int, error), fd uintptr, p []byte) (n int, wouldBlock bool, err error) {
