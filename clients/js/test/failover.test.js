@@ -116,6 +116,15 @@ test("an advertised address is no balancer", () => findsNoActive(
   (dialled) => assert.ok(dialled.filter((host) => host === "10.0.0.1").length <= 5),
 ));
 
+// Every address leads to the node that was active when it was dialled.
+test("a switchover behind relays", () => {
+  let active = "n1";
+  return survives(Object.keys(DIRECT), () => active, 900, (cluster) => {
+    active = "n2";
+    Object.assign(cluster, { active, redirect: Buffer.concat([text("10.0.0.2:7620"), text("n2")]) });
+  });
+});
+
 test("a node returns at a new address", () => {
   let routes = DIRECT;
   return survives(Object.keys(DIRECT), (host) => routes[host], 3000, async (cluster) => {

@@ -139,6 +139,13 @@ class Failover(SimulatedTest):
             await client.lock("jobs").acquire()
         self.assertLessEqual(self.dialled.count("10.0.0.1:7620"), 5)
 
+    async def test_switchover_behind_relays(self) -> None:
+        """Every address leads to the node that was active when it was dialled."""
+        addresses = ["10.0.0.1:7620", "10.0.0.2:7620", "10.0.0.3:7620"]
+        lock = await self.hold(self.start(addresses, lambda _: self.active), 0.9)
+        self.active, self.redirect = "n2", text("10.0.0.2:7620") + text("n2")
+        await self.assert_kept(lock, 10)
+
     async def test_node_returns_at_a_new_address(self) -> None:
         routes = {"10.0.0.1:7620": "n1", "10.0.0.2:7620": "n2", "10.0.0.3:7620": "n3"}
         lock = await self.hold(self.start(list(routes), routes.get), 3)
