@@ -75,8 +75,12 @@ func TestOriginsMatchAsBrowsersWriteThem(t *testing.T) {
 		r := httptest.NewRequest("POST", "http://"+c.host+"/v1/acquire?key=k", nil)
 		r.Header.Set("Origin", c.origin)
 		rec := httptest.NewRecorder()
-		if newServer(t, Config{TrustedOrigins: []string{c.trusted}}, nil).Handler().ServeHTTP(rec, r); rec.Code != c.want {
+		s := newServer(t, Config{TrustedOrigins: []string{c.trusted}}, nil)
+		if s.Handler().ServeHTTP(rec, r); rec.Code != c.want {
 			t.Errorf("%v: %d", c, rec.Code)
+		}
+		if refusal := s.checkSocketOrigin(r); (refusal == nil) != (c.want == 200) {
+			t.Errorf("%v: a WebSocket handshake gets %v", c, refusal)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package web
 import (
 	"context"
 	"net/http"
-	"strings"
 
 	"github.com/coder/websocket"
 
@@ -75,7 +74,7 @@ func (s *Server) newSocketClient(r *http.Request, caller *auth.Caller) ws.Client
 // Origin with a handshake.
 func (s *Server) checkSocketOrigin(r *http.Request) *reply.Response {
 	origin := r.Header.Get("Origin")
-	if origin == "" || s.originCheck.trusted[origin] || strings.EqualFold(origin, s.clientScheme(r)+"://"+r.Host) {
+	if origin == "" || s.allowsOrigin(r, origin) {
 		return nil
 	}
 	return s.rejectForeignOrigin(r)
