@@ -42,12 +42,15 @@ key can stay held until its lease expires, or until you repeat and release.
 
 Exit codes: 0 granted; 75 not acquired; 125 no server, or refused; 128+n the
 wait was cancelled by signal n.`,
-		Example: `  T=$(holdfast acquire deploy --lease 10m --wait 1m) || exit
-  ./deploy.sh --fencing-token "$T"
-  holdfast release deploy "$T"
+		Example: `  if T=$(holdfast acquire deploy --lease 10m --wait 1m); then
+    ./deploy.sh --fencing-token "$T"
+    holdfast release deploy "$T"
+  fi
 
-  eval "$(holdfast acquire deploy --lease 10m --try --format env)"
-  holdfast release "$HOLDFAST_KEY" "$HOLDFAST_FENCING_TOKEN"`,
+  if grant=$(holdfast acquire deploy --lease 10m --try --format env); then
+    eval "$grant"
+    holdfast release "$HOLDFAST_KEY" "$HOLDFAST_FENCING_TOKEN"
+  fi`,
 		Args: exactArgs("KEY"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := f.validate(cmd, args[0]); err != nil {
