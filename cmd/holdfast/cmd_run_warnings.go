@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"strings"
 	"sync"
 	"time"
 
@@ -76,14 +77,25 @@ func (p *warningPrinter) explainWait(waitCtx context.Context, c *client.Client, 
 		case <-waitCtx.Done():
 			return
 		}
-		detail := ": no active node is reachable"
-		if c.Status().Active != "" {
+		detail := describeOutage(waitCtx, c)
+		if detail == "" {
 			detail = p.app.describeHolder(waitCtx, key)
 		}
 		if waitCtx.Err() == nil {
 			p.warn("waiting for %q%s", key, detail)
 		}
 	})
+}
+
+// describeOutage says why c reaches no active node. It returns "" if c reaches one.
+func describeOutage(ctx context.Context, c *client.Client) string {
+	ctx, cancel := context.WithTimeout(ctx, retryPause)
+	defer cancel()
+	err := c.Ready(ctx)
+	if err == nil {
+		return ""
+	}
+	return ": " + strings.TrimSuffix(err.Error(), ": "+context.DeadlineExceeded.Error())
 }
 
 // describeHolder describes the holder of key. It returns "" if the HTTP port is unreachable or the

@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"bufio"
 	"context"
 	"encoding/json"
 	"encoding/pem"
@@ -181,6 +182,7 @@ func TestCLIThroughOneURL(t *testing.T) {
 	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: proxy.Certificate().Raw}), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	buildCLI() // not within the first timeout
 	expect := func(exitCode int, pattern, command string, env ...string) {
 		t.Helper()
 		cmd := cliCommand(timeoutContext(t), t, strings.Fields(command)...)
@@ -209,7 +211,7 @@ const (
 import sys
 sys.path.insert(0, "../../../clients/python")
 import holdfast
-holdfast.Client(sys.argv[1]).lock("job", wait=1).__enter__()`
+holdfast.Client(sys.argv[1]).lock("job").acquire(wait=0)`
 	javascriptTryScript = `
 import { Client } from "../../../clients/js/src/index.js";
 await new Client(process.argv[1]).tryAcquire("job");`
@@ -223,6 +225,7 @@ func TestRedirectThatLeadsNowhere(t *testing.T) {
 	s.nodes[0].setEnv("HOLDFAST_ADVERTISE_NATIVE", closed)
 	s.nodes[0].setEnv("HOLDFAST_ADVERTISE_HTTP", "http://"+closed)
 	s.start()
+	buildCLI() // not within the timeout; cliCommand reports a failure
 	ctx, standby := timeoutContext(t), s.nodes[1]
 	var wg sync.WaitGroup
 	for _, c := range []struct {
@@ -241,7 +244,18 @@ func TestRedirectThatLeadsNowhere(t *testing.T) {
 			}
 		})
 	}
-	wg.Wait()
+	defer wg.Wait()
+
+	unlimited := cliCommand(ctx, t, "--addr", standby.nativeAddr(), "run", "job", "--", "/bin/true")
+	stderr, _ := unlimited.StderrPipe()
+	if err := unlimited.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer unlimited.Wait()
+	defer unlimited.Process.Kill()
+	if line, _ := bufio.NewReader(stderr).ReadString('\n'); !strings.Contains(line, closed) || !strings.Contains(line, "HOLDFAST_NATIVE_STANDBY") {
+		t.Errorf("run without --wait keeps waiting, and says only %q", line)
+	}
 }
 
 // At a standby, a WebSocket takes a lock and the dashboard offers to release it. The WebSocket ends
