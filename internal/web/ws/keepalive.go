@@ -16,7 +16,8 @@ import (
 //
 // Pings are skipped while unread requests are piling up. The client's writes may be blocked then,
 // and many libraries stop reading until they have written the pong. Each skipped ping gives the
-// client more time, until it answers a later one.
+// client more time, until it answers a later one. A client that has requested a bound lock gets none:
+// it has to send pings anyway, and its lock must not outlive it by minutes.
 const (
 	heartbeatInterval  = 20 * time.Second // between "hb" pushes, each with a ping
 	messagesPerPing    = 64
@@ -32,6 +33,7 @@ type pingSchedule struct {
 
 	skipped   atomic.Uint32
 	confirmed atomic.Uint32 // the payload of the latest pong
+	bound     atomic.Bool   // the client has requested a bound lock
 }
 
 func (p *pingSchedule) onPong(_ context.Context, payload []byte) {
@@ -42,6 +44,9 @@ func (p *pingSchedule) onPong(_ context.Context, payload []byte) {
 
 // silenceLimit returns the number of heartbeat intervals for which the client may send nothing.
 func (p *pingSchedule) silenceLimit() uint32 {
+	if p.bound.Load() {
+		return maxSilentIntervals
+	}
 	return maxSilentIntervals * (1 + min(p.skipped.Load()-p.confirmed.Load(), maxCreditedPings))
 }
 

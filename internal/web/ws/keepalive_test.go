@@ -147,6 +147,21 @@ func TestSilentWatcherIsDisconnected(t *testing.T) {
 	})
 }
 
+// Skipped pings give no extra time to the holder of a bound lock, because others wait for its end.
+func TestSilentBoundHolderIsDisconnected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newTestServer(t, Config{})
+		ws, nc := p.dialBuffered(t)
+		defer ws.CloseNow()
+		webtest.Send(t, ws, `{"op":"acquire","id":1,"key":"k","bound":true,"lease":3600}`)
+		nc.Write(bytes.Repeat(encodeFrames(`{"op":"ping","id":2}`), 2000))
+		time.Sleep(3*heartbeatInterval + time.Second)
+		if n := len(p.openSockets()); n != 0 {
+			t.Errorf("%d sockets are open", n)
+		}
+	})
+}
+
 func TestClientPingIsAnsweredAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestServer(t, Config{})

@@ -48,6 +48,15 @@ func parseMessage(scratch []params.Field, text []byte) (m message, errResp *repl
 	return m, nil
 }
 
+func (m *message) isBoundAcquire() bool {
+	i := slices.IndexFunc(m.fields, func(f params.Field) bool { return f.Name == "bound" })
+	if i < 0 {
+		return false
+	}
+	bound, _ := params.Bool(m.fields[i].Value) // handleAcquire reports an invalid value
+	return bound
+}
+
 type helloInput struct{ auth, owner string }
 
 type watchInput struct {

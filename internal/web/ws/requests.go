@@ -34,6 +34,9 @@ func Operations() []string { return slices.Sorted(maps.Keys(opHandlers)) }
 func (c *socket) handleMessage(text []byte) {
 	m, errResp := parseMessage(c.scratchFields, text)
 	c.scratchFields = m.fields
+	if m.isBoundAcquire() { // also if it is relayed
+		c.pings.bound.Store(true)
+	}
 	switch op, known := opHandlers[m.op]; {
 	case c.relayMessage(&m, text):
 	case errResp != nil:
