@@ -80,7 +80,8 @@ type attempt struct {
 	position uint32      // queue position on arrival; 0: not queued
 	result   locks.Reply // the table's final reply; Code 0: none yet
 
-	ticketPublished bool // the client is being sent the generated ticket
+	ticketPublished bool                    // the client is being sent the generated ticket
+	deadlineEntry   *ticketEntry[time.Time] // what this request last stored in Server.waitDeadlines
 }
 
 // waitOutcome is how the wait for a grant ended.

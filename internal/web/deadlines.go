@@ -18,7 +18,7 @@ func (a *attempt) hasSharedDeadline() bool {
 
 func (a *attempt) rememberDeadline(ttl time.Duration) {
 	if a.hasSharedDeadline() {
-		a.server.waitDeadlines.store(a.ticketID(), a.deadline, ttl)
+		a.deadlineEntry = a.server.waitDeadlines.store(a.ticketID(), a.deadline, ttl)
 	}
 }
 
@@ -27,7 +27,8 @@ func (a *attempt) rememberDeadline(ttl time.Duration) {
 func (a *attempt) updateDeadline(r *http.Request) {
 	switch code := a.result.Code; {
 	case !a.hasSharedDeadline():
-	case code == locks.Cancelled: // a repeat may have replaced this request, and now owns the entry
+	case code == locks.Cancelled: // a repeat may have replaced this request, and stored its own entry
+		a.server.waitDeadlines.evict(a.ticketID(), a.deadlineEntry)
 	case code == 0, code == locks.Moved, code == locks.LimitRequests, a.clientDisconnected(r): // the client will repeat
 		a.rememberDeadline(a.server.reattachGrace)
 	default:

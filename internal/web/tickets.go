@@ -35,13 +35,13 @@ type ticketEntry[V any] struct {
 	evictTimer *time.Timer
 }
 
-// store remembers value for ttl. If the cache is full and does not have id, it does nothing.
-func (c *ticketCache[V]) store(id ticketID, value V, ttl time.Duration) {
+// store remembers value for ttl. If the cache is full and does not have id, it returns nil.
+func (c *ticketCache[V]) store(id ticketID, value V, ttl time.Duration) *ticketEntry[V] {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.deleteLocked(id)
 	if len(c.entries) >= c.maxEntries {
-		return
+		return nil
 	}
 	if c.entries == nil {
 		c.entries = make(map[ticketID]*ticketEntry[V])
@@ -49,13 +49,15 @@ func (c *ticketCache[V]) store(id ticketID, value V, ttl time.Duration) {
 	entry := &ticketEntry[V]{value: value}
 	entry.evictTimer = time.AfterFunc(ttl, func() { c.evict(id, entry) })
 	c.entries[id] = entry
+	return entry
 }
 
+// evict deletes entry, unless it has been replaced.
 func (c *ticketCache[V]) evict(id ticketID, entry *ticketEntry[V]) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.entries[id] == entry { // otherwise it was deleted or replaced while the timer fired
-		delete(c.entries, id)
+	if c.entries[id] == entry {
+		c.deleteLocked(id)
 	}
 }
 
