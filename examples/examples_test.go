@@ -2,9 +2,12 @@
 package examples
 
 import (
+	"bytes"
 	"encoding/json"
 	"io"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
 	"net/url"
 	"os"
 	"os/exec"
@@ -225,14 +228,39 @@ func TestCurlExitCodes(t *testing.T) {
 		{token, "echo started", 0, "started"},
 		{token, "sleep 600 & exit 3", 3, ""}, // it must not leave a process that runs without the lock
 		{token, loseLock, 76, "lost"},
-		{"HOLDFAST_AUTH_TOKEN=wrong", "true", 75, "unauthenticated"},
+		{"HOLDFAST_AUTH_TOKEN=wrong", "true", 1, "unauthenticated"},
+		{token, "kill -TTIN 0", 1, "terminal"}, // as the kernel does when it asks for a password
+		{token, "(sleep 1; while kill -CONT $$; do sleep 0.1; done) & kill -STOP $$; exit 4", 4, ""},
+		{token + " POLL=25s", "true", 0, ""},
+		{token + " token=mine job=too", "echo $token $job", 0, "mine too"},
+		{"LEASE=090", "true", 2, "usage"},
 		{"LEASE=5", "true", 2, "usage"},
 		{"WAIT=1m", "true", 2, "usage"},
 	} {
-		code, output := startProcess(t, []string{"HOLDFAST_URL=http://" + addr, c.setting}, "curl/lock.sh", "job", "sh", "-c", c.command).waitForExit()
+		code, output := startProcess(t, append(strings.Fields(c.setting), "HOLDFAST_URL=http://"+addr), "curl/lock.sh", "job", "sh", "-c", c.command).waitForExit()
 		if code != c.code || !strings.Contains(output, c.want) {
 			t.Errorf("%s %s: exited with %d and said %q", c.setting, c.command, code, output)
 		}
+	}
+}
+
+// Released versions refuse a release by ticket.
+func TestCurlReleasesAtAnOlderNode(t *testing.T) {
+	_, addr := startNode(t)
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: addr})
+	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if r.URL.Path == "/v1/release" && bytes.Contains(body, []byte("ticket=")) {
+			http.Error(w, "ticket: unknown field", http.StatusBadRequest)
+			return
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		proxy.ServeHTTP(w, r)
+	}))
+	defer older.Close()
+	code, output := startProcess(t, []string{"HOLDFAST_URL=" + older.URL}, "curl/lock.sh", "job", "true").waitForExit()
+	if seen := callAPI(t, "GET", "http://"+addr+"/v1/lock", url.Values{"key": {"job"}}); code != 0 || seen.State != "free" {
+		t.Errorf("exited with %d, said %q and left the key %s", code, output, seen.State)
 	}
 }
 
