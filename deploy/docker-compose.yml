@@ -31,7 +31,7 @@ x-settings: &settings
   HOLDFAST_PEERS: n1=http://n1:7621,n2=http://n2:7621,n3=http://n3:7621
   HOLDFAST_CLUSTER_SECRET: ${HOLDFAST_CLUSTER_SECRET:-} # if set, it overrides the generated one
   # The host cannot reach the names that redirects lead to, so standbys pass everything on: any one port is enough.
-  HOLDFAST_NATIVE_STANDBY: ${HOLDFAST_NATIVE_STANDBY:-forward}
+  HOLDFAST_NATIVE_STANDBY: ${HOLDFAST_NATIVE_STANDBY:-forward} # redirect fails over faster if clients list all nodes
   HOLDFAST_HTTP_STANDBY: forward
   HOLDFAST_DATA_DIR: /data # keeps fencing tokens rising across restarts
   HOLDFAST_JOURNAL: ${HOLDFAST_JOURNAL:-}
