@@ -42,7 +42,7 @@ type peer struct {
 	refusedAt   Time // when either side last refused a link
 	refusalCode Refusal
 	refusalText string // the refusal as it was logged
-	omitsSelf   bool   // it has refused this node as unlisted, and has not accepted it since
+	omitsSelf   bool   // its list lacks this node, and it has not accepted this node since
 
 	skew     skewWindow
 	conflict nameConflict
@@ -171,9 +171,13 @@ func (m *peerMesh) handleReceived(in Received) (from Rank, msg Message, changed 
 
 // handleHello validates the first message on a link and assigns the link to its peer.
 func (m *peerMesh) handleHello(l *link, h *Hello) {
-	m.reportSkew(m.listedRank(h), h.Wall)
+	listed := m.listedRank(h)
+	m.reportSkew(listed, h.Wall)
+	if listed != Nobody && !slices.Contains(h.Names, m.cfg.Names[m.self]) {
+		m.peers[listed].omitsSelf = true
+	}
 	if code, text := m.validateHello(h); code != 0 {
-		l.peer = m.listedRank(h)
+		l.peer = listed
 		m.refuseLink(l, code, text)
 		return
 	}

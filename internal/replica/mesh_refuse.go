@@ -67,9 +67,6 @@ func (m *peerMesh) handleRefuse(l *link, msg *Refuse) {
 		r = msg.From
 	}
 	m.recordRefusal(r, msg.Code, "by the peer: "+msg.Code.String()+": "+msg.Text)
-	if r != Nobody && msg.Code == RefusedUnlisted {
-		m.peers[r].omitsSelf = true
-	}
 	worked := r != Nobody && m.peers[r].link == l.id && m.peers[r].everHeard && m.peers[r].lastHeardAt >= m.peers[r].linkSince
 	m.closeLink(l.id, "refused by the peer")
 	if msg.Code == RefusedDuplicate && !worked { // if the link has worked, the peer had already accepted this process
@@ -149,7 +146,7 @@ func (m *peerMesh) isRefused(r Rank) bool {
 // from forming their own cluster.
 func (m *peerMesh) isIneligible() bool { return m.isOutvoted() || m.unlistedBy() != Nobody }
 
-// unlistedBy returns a peer that refuses this node as unlisted, or Nobody. One is enough, because
+// unlistedBy returns a peer whose list lacks this node, or Nobody. One is enough, because
 // new nodes accept each other and may outnumber the cluster. Until this node has joined, the refusal
 // does not expire: a peer that has become unreachable may still serve.
 func (m *peerMesh) unlistedBy() Rank {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -8,7 +9,10 @@ import (
 
 // refuseAsUnlisted plays a peer that does not list the machine.
 func (h *harness) refuseAsUnlisted(rank Rank) {
-	h.deliver(h.connect(newHello(rank, Incarnation(rank)+1)), &Refuse{From: rank, Code: RefusedUnlisted, Text: "add it"})
+	hello := newHello(rank, Incarnation(rank)+1)
+	hello.Names = slices.Clone(hello.Names)
+	hello.Names[h.machine.self] = "other"
+	h.deliver(h.connect(hello), &Refuse{From: rank, Code: RefusedUnlisted, Text: "add it"})
 }
 
 // One refusal outweighs the peers that accept a new node, until the refusing peer accepts it too.
@@ -25,6 +29,18 @@ func TestUnlistedNodeIsNotPromoted(t *testing.T) {
 	p.silent[id] = true
 	p.advance(3 * time.Second)
 	p.expect("BecomeActive")
+}
+
+// If the new names are not at the end of the list, the new node refuses first, and so never reads the
+// peer's refusal.
+func TestUnlistedNodeThatRefusesThePeerIsNotPromoted(t *testing.T) {
+	p := newHarness(t, 0, nil)
+	p.addPeer(1, Heartbeat{Role: Joining, Active: Nobody})
+	old := newHello(2, 3)
+	old.Rank, old.Names = 0, []string{"n2"}
+	p.connect(old)
+	p.advance(time.Minute)
+	p.expect("!BecomeActive", "Fact:barred")
 }
 
 // For a standby it is enough to stop the node that has the wrong list.
