@@ -49,7 +49,8 @@ func (e *Engine) checkpointDue() bool {
 }
 
 // addChunks continues a checkpoint that is due. It takes four bytes for each byte of
-// events, so the traffic within a checkpoint adds at most a quarter to its size.
+// events, so the traffic within a checkpoint adds at most a quarter to its size. A slow disk can
+// hold the chunks back, and the traffic may then double the size.
 func (e *Engine) addChunks(b *batch) {
 	if !e.checkpointDue() {
 		return
