@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-const allChartOptions = "replicas=5,peers=5,existingSecret=keys,tls.existingSecret=certs,imagePullSecrets={registry}," +
+const allChartOptions = "topologyKey=zone,replicas=5,peers=5,existingSecret=keys,tls.existingSecret=certs,imagePullSecrets={registry}," +
 	"resources.limits.memory=2Gi,storage.className=fast,env.HOLDFAST_LOG_LEVEL=debug,serviceMonitor.enabled=true," +
 	"ingress.enabled=true,ingress.host=locks.example,ingress.className=nginx,ingress.tlsSecret=public"
 
@@ -46,7 +46,7 @@ func TestChartOptions(t *testing.T) {
 		}
 	}
 	expectJSON(m.statefulSet, `"secretName":"keys"`, `"secretName":"certs"`, `"imagePullSecrets":[{"name":"registry"}]`, `"memory":"2Gi"`,
-		`"storageClassName":"fast"`, `"HOLDFAST_LOG_LEVEL","value":"debug"`, "locks-4=https://locks-4.locks-nodes:7621")
+		`"storageClassName":"fast"`, `"topologyKey":"zone"`, `"HOLDFAST_LOG_LEVEL","value":"debug"`, "locks-4=https://locks-4.locks-nodes:7621")
 	c := m.statefulSet.Spec.Template.Spec.Containers[0]
 	for _, probe := range []*corev1.Probe{c.StartupProbe, c.LivenessProbe, c.ReadinessProbe} {
 		expectJSON(probe, `"scheme":"HTTPS"`)
@@ -70,14 +70,16 @@ func TestChartJournalOverride(t *testing.T) {
 
 func TestChartRefusesBadValues(t *testing.T) {
 	for values, want := range map[string]string{
-		"mode=paxos":              "/mode",
-		"replica=5":               "'replica' not allowed",
-		"peers=9":                 "/peers",
-		"existingSecret=":         "/existingSecret",
-		"env.HOLDFAST_PEERS=mine": "/env/HOLDFAST_PEERS",
-		"replicas=5":              "replicas exceeds peers",
-		"replicas=2":              "at least 3",
-		"ingress.enabled=true":    "ingress.host is required",
+		"mode=paxos":                   "/mode",
+		"replica=5":                    "'replica' not allowed",
+		"peers=9":                      "/peers",
+		"existingSecret=":              "/existingSecret",
+		"env.HOLDFAST_PEERS=mine":      "/env/HOLDFAST_PEERS",
+		"env.HOLDFAST_AUTH_TOKEN=mine": "/env/HOLDFAST_AUTH_TOKEN",
+		"env.HOLDFAST_JOURNAL=always":  "belong to priority mode",
+		"replicas=5":                   "replicas exceeds peers",
+		"replicas=2":                   "at least 3",
+		"ingress.enabled=true":         "ingress.host is required",
 	} {
 		if _, err := helm(t, "template", "holdfast", chartDir, "--set", values); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: want an error with %q, got %v", values, want, err)
@@ -104,6 +106,10 @@ func TestChartUpgradeChecks(t *testing.T) {
 		{installed("peers=5,replicas=5", 5), "peers=5,replicas=3", "one at a time"},
 		{installed("peers=5,replicas=4", 5), "peers=5,replicas=3", "finish removing holdfast-4"},
 		{installed("peers=5", 4), "peers=3", "finish removing holdfast-3"},
+		{installed("peers=4", 4), "peers=4,image=newer", "finish removing holdfast-3"},
+		{installed("peers=4", 4), "peers=4,replicas=4", ""},
+		{installed("peers=4,replicas=4", 4), "peers=4,image=newer", "an upgrade of its own"},
+		{installed("peers=5,replicas=0", 5), "peers=5", "finish removing holdfast-3"},
 		{rolling, "peers=5,replicas=5", "wait for the rollout"},
 		{unobserved, "peers=5,replicas=5", "wait for the rollout"},
 		{notReady, "image=newer", "wait for the rollout"},

@@ -54,6 +54,24 @@ func TestChartResize(t *testing.T) {
 	}
 }
 
+// The documented change from priority mode to Raft mode passes the chart's checks and keeps a held lock.
+func TestChartModeSwitch(t *testing.T) {
+	t.Parallel() // the test is mostly idle
+	const priority = "mode=priority,env.HOLDFAST_JOURNAL=always"
+	c := newChartCluster(t, "dnsDelaySeconds=20,"+priority)
+	c.start()
+	eventually(t, "the first pod to be active", func() bool { return c.respondsOK(0, "/active") })
+	c.awaitAcquire("held", http.StatusOK)
+	for _, step := range []string{priority + ",replicas=1", priority + ",replicas=0", "mode=raft,replicas=3,env.HOLDFAST_JOURNAL="} {
+		out, err := rolledOut(c.manifests, 3).renderUpgrade(t, "dnsDelaySeconds=20,"+step)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.apply(decodeManifests(t, out))
+	}
+	c.awaitAcquire("held", http.StatusConflict)
+}
+
 // A cluster forms and serves with the chart's TLS settings, and a certificate for the documented names.
 func TestChartTLS(t *testing.T) {
 	c := newChartCluster(t, "dnsDelaySeconds=20,tls.existingSecret=certs")

@@ -1,6 +1,6 @@
 # The objects are named after the release. See docs/operations.md.
 
-# raft or priority. A change needs a full stop (replicas: 0).
+# raft or priority. A change needs a full stop in several steps: see Helm in docs/operations.md.
 mode: raft
 
 # The number of pods, and the number of entries in HOLDFAST_PEERS. They are equal except during a resize,
@@ -21,6 +21,8 @@ tls:
 
 # required: a pod stays pending rather than share a machine with another. preferred: pods may share one.
 antiAffinity: required
+# The node label that antiAffinity keeps apart. With topology.kubernetes.io/zone, each pod gets its own zone.
+topologyKey: kubernetes.io/hostname
 
 # Seconds that a new pod waits for its peers to see its address. Keep it above the DNS cache time (30 s in CoreDNS).
 dnsDelaySeconds: 45
@@ -35,7 +37,8 @@ storage:
   size: 1Gi
   className: "" # the default class
 
-# More settings from docs/configuration.md, as NAME: "value". Those that the chart sets are refused, except HOLDFAST_JOURNAL.
+# More settings from docs/configuration.md, as NAME: "value" or with --set-string.
+# Those that the chart sets are refused, except HOLDFAST_JOURNAL in priority mode.
 env: {}
 
 # For the Prometheus Operator.

@@ -4,10 +4,13 @@
 {{- $peers := int .Values.peers }}
 {{- $raft := eq .Values.mode "raft" }}
 {{- if gt $replicas $peers }}
-  {{- fail "replicas exceeds peers: to grow a cluster, raise peers, wait for the rollout, then raise replicas" }}
+  {{- fail "replicas exceeds peers: for a new cluster set both to the same number; to grow one, raise peers, wait for the rollout, then raise replicas" }}
 {{- end }}
 {{- if and $raft (or (lt $peers 3) (eq $replicas 1 2)) }}
   {{- fail "Raft mode needs at least 3 peers and replicas" }}
+{{- end }}
+{{- if and $raft .Values.env (or .Values.env.HOLDFAST_JOURNAL .Values.env.HOLDFAST_REPLICATION) }}
+  {{- fail "HOLDFAST_JOURNAL and HOLDFAST_REPLICATION belong to priority mode: leave them empty in env" }}
 {{- end }}
 
 {{- /* The lookup finds nothing on a first installation, or without access to the cluster. A full stop is always allowed. */}}
@@ -26,7 +29,7 @@
   {{- end }}
   {{- if $oldReplicas }}
     {{- if or (ne $raft (eq (get $env "HOLDFAST_CLUSTER_MODE") "raft")) (ne (hasKey $env "HOLDFAST_TLS_CERT") (not (empty .Values.tls.existingSecret))) }}
-      {{- fail "a rolling update cannot change the mode or turn TLS on or off: set replicas to 0 first" }}
+      {{- fail "a rolling update cannot change the mode or turn TLS on or off: set replicas to 0 first, and for the mode see Helm in docs/operations.md" }}
     {{- end }}
     {{- if and (ne $peers $oldPeers) (ne $replicas $oldReplicas) }}
       {{- fail "peers and replicas cannot change in one upgrade: to grow, raise peers first; to shrink, lower replicas first" }}
@@ -34,12 +37,15 @@
     {{- if and $raft (lt $replicas (sub $oldReplicas 1)) }}
       {{- fail "lower replicas by one at a time, and run 'holdfast member remove' after each step" }}
     {{- end }}
-    {{- /* A template cannot ask for the voters. The volume claim of a stopped node shows that its removal is unfinished. */}}
-    {{- if or (lt $replicas $oldReplicas) (lt $peers $oldPeers) }}
-      {{- range $i := untilStep $oldReplicas $oldPeers 1 }}
-        {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" $name $i) }}
-          {{- fail (printf "finish removing %s-%d: in Raft mode run 'holdfast member remove', then delete the volume claim data-%s-%d" $name $i $name $i) }}
-        {{- end }}
+    {{- if and $raft (lt $replicas $oldReplicas) (ne .Values.image (first $live.spec.template.spec.containers).image) }}
+      {{- fail "the stopped pod is still a voter, so a rollout could lose the majority: lower replicas in an upgrade of its own" }}
+    {{- end }}
+  {{- end }}
+  {{- /* A template cannot ask for the voters. The volume claim of a stopped node shows that its removal is unfinished. */}}
+  {{- if or $raft (lt $replicas $oldReplicas) (lt $peers $oldPeers) }}
+    {{- range $i := untilStep (int (max $oldReplicas $replicas)) $oldPeers 1 }}
+      {{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace (printf "data-%s-%d" $name $i) }}
+        {{- fail (printf "finish removing %s-%d: in Raft mode run 'holdfast member remove', then delete the volume claim data-%s-%d" $name $i $name $i) }}
       {{- end }}
     {{- end }}
   {{- end }}

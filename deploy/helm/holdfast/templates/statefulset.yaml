@@ -34,14 +34,14 @@ spec:
         podAntiAffinity: # spread the nodes over machines
           {{- if eq .Values.antiAffinity "required" }}
           requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
+            - topologyKey: {{ .Values.topologyKey }}
               labelSelector:
                 matchLabels: {{ include "holdfast.labels" . }}
           {{- else }}
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100
               podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
+                topologyKey: {{ .Values.topologyKey }}
                 labelSelector:
                   matchLabels: {{ include "holdfast.labels" . }}
           {{- end }}
