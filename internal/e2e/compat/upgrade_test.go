@@ -76,7 +76,7 @@ func testStoredRaftLog(t *testing.T, released version) {
 }
 
 // Upgrading the active node first makes old standbys follow a new active node; upgrading it last
-// does the reverse.
+// does the reverse. Clients keep taking locks throughout.
 func TestRollingUpgrade(t *testing.T) { forEachRelease(t, testRollingUpgrade) }
 
 func testRollingUpgrade(t *testing.T, released version) {
@@ -91,6 +91,7 @@ func testRollingUpgrade(t *testing.T, released version) {
 				nodes := startCluster(t, released, setting)
 				want := expectedLocks{}
 				nodes[0].populateLocks(want, "before/")
+				defer startLoad(t, nodes)()
 				for _, i := range order {
 					nodes[i].stop(syscall.SIGTERM)
 					active := nodes[0]
