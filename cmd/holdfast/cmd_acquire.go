@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"sync"
 	"syscall"
 	"time"
 
@@ -84,7 +85,12 @@ func (a *app) runAcquire(ctx context.Context, f *lockFlags, key string, format s
 	defer stop()
 	waitCtx, done := cancelOnSignal(ctx, signals)
 	defer done()
+	stopExplaining := func() {}
+	if f.wait < 0 {
+		stopExplaining = a.explainOutage(waitCtx, c, key)
+	}
 	lock, err := f.acquire(waitCtx, a, c, key)
+	stopExplaining()
 	if err != nil {
 		return err
 	}
@@ -104,6 +110,26 @@ func (a *app) runAcquire(ctx context.Context, f *lockFlags, key string, format s
 	}
 	a.logLevel.Set(math.MaxInt) // silence the logger: closing the client would log the lock as lost
 	return err
+}
+
+// explainOutage warns after waitMessageDelay if c reaches no active node, because a wait without a
+// limit never fails with that error.
+func (a *app) explainOutage(ctx context.Context, c *client.Client, key string) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var explainer sync.WaitGroup
+	explainer.Go(func() {
+		select {
+		case <-time.After(waitMessageDelay):
+			if detail := describeOutage(ctx, c); detail != "" && ctx.Err() == nil {
+				a.warn("waiting for %q%s", key, detail)
+			}
+		case <-ctx.Done():
+		}
+	})
+	return func() {
+		cancel()
+		explainer.Wait()
+	}
 }
 
 func writeGranted(w io.Writer, format scriptFormat, lock *client.Lock) (err error) {

@@ -246,15 +246,17 @@ func TestRedirectThatLeadsNowhere(t *testing.T) {
 	}
 	defer wg.Wait()
 
-	unlimited := cliCommand(ctx, t, "--addr", standby.nativeAddr(), "run", "job", "--", "/bin/true")
-	stderr, _ := unlimited.StderrPipe()
-	if err := unlimited.Start(); err != nil {
-		t.Fatal(err)
-	}
-	defer unlimited.Wait()
-	defer unlimited.Process.Kill()
-	if line, _ := bufio.NewReader(stderr).ReadString('\n'); !strings.Contains(line, closed) || !strings.Contains(line, "HOLDFAST_NATIVE_STANDBY") {
-		t.Errorf("run without --wait keeps waiting, and says only %q", line)
+	for _, args := range [][]string{{"run", "job", "--", "/bin/true"}, {"acquire", "job"}} {
+		unlimited := cliCommand(ctx, t, append([]string{"--addr", standby.nativeAddr()}, args...)...)
+		stderr, _ := unlimited.StderrPipe()
+		if err := unlimited.Start(); err != nil {
+			t.Fatal(err)
+		}
+		if line, _ := bufio.NewReader(stderr).ReadString('\n'); !strings.Contains(line, closed) || !strings.Contains(line, "HOLDFAST_NATIVE_STANDBY") {
+			t.Errorf("%s without --wait keeps waiting, and says only %q", args[0], line)
+		}
+		unlimited.Process.Kill()
+		unlimited.Wait()
 	}
 }
 
