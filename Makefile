@@ -128,6 +128,7 @@ bench-raft: setup build ## Raft mode beside etcd, about seven minutes; RAFTFLAGS
 
 .PHONY: figures
 figures: compare bench-raft ## every measurement in docs/performance.md; needs an idle machine
+	go test ./cmd/holdfast/internal/bench -run '^$$' -bench Gateway -benchtime 2s -count 3
 	go -C bench run ./raft -parts=endurance
 	go test ./internal/e2e -run '^TestAttacks$$' -count=1 -v
 	tools/replication.sh
