@@ -76,6 +76,9 @@ wait was cancelled by signal n.`,
 
 func (a *app) runAcquire(ctx context.Context, f *lockFlags, key string, format scriptFormat) error {
 	catchSIGPIPE()
+	if err := f.resolveOwner(a); err != nil {
+		return err
+	}
 	c, err := a.connect(f.owner)
 	if err != nil {
 		return err

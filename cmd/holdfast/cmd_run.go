@@ -48,7 +48,8 @@ even with -q. --release-on-exit releases when CMD itself exits, and leaves such
 processes running.
 
 CMD gets HOLDFAST_KEY and HOLDFAST_FENCING_TOKEN. Holdfast's secrets are removed
-from its environment.
+from its environment. A run or acquire inside CMD inherits the owner label
+through HOLDFAST_RUN_OWNER, so that deadlocks between such jobs are reported.
 
 Signals (HUP, INT, QUIT, TERM, USR1, USR2, ALRM, WINCH) are forwarded to CMD;
 during the wait they cancel the request. CMD stays in holdfast's process group,
@@ -146,6 +147,9 @@ func checkRunArgs(cmd *cobra.Command, args []string) error {
 
 func (a *app) runWithLock(ctx context.Context, f *runFlags, key string, argv []string) error {
 	catchSIGPIPE()
+	if err := f.lock.resolveOwner(a); err != nil {
+		return err
+	}
 	path, err := child.Find(argv[0]) // fail before waiting for the lock
 	if err != nil {
 		return startExitError(err)

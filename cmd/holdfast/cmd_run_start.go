@@ -67,7 +67,7 @@ func (r *runner) start(path string, argv []string) (err error) {
 			shortDuration(f.killAfter), shortDuration(r.schedule.lease), shortDuration(r.schedule.killGrace().Truncate(time.Millisecond)))
 	}
 	r.process, err = child.Start(&child.Command{
-		Path: path, Args: argv, Env: commandEnv(r.app.environ, r.lock),
+		Path: path, Args: argv, Env: commandEnv(r.app.environ, f.lock.owner, r.lock),
 		KillAfter: f.killAfter, FullKillAfter: r.mayOutlastLease(), DeathSignal: f.onLost.deathSignal(),
 	}, r.schedule.deadline(r.lock.Until()))
 	return err
@@ -102,18 +102,22 @@ func startExitError(err error) error {
 	return err
 }
 
+// envRunOwner passes the owner label to nested commands. It is not HOLDFAST_OWNER, because holdfastd
+// takes that for a misspelled setting and would refuse to start under run.
+const envRunOwner = "HOLDFAST_RUN_OWNER"
+
 // secretEnvVars are removed from the command's environment, so that it does not inherit the
 // credentials of the CLI or the server.
 var secretEnvVars = []string{
 	envAuthToken, envAuthTokenFile, "HOLDFAST_TOKENS_FILE", "HOLDFAST_CLUSTER_SECRET", "HOLDFAST_CLUSTER_SECRET_FILE",
 }
 
-// commandEnv returns environ without the secrets and with the lock's key and fencing token, which
-// replace those of an enclosing run.
-func commandEnv(environ []string, lock *client.Lock) []string {
+// commandEnv returns environ without the secrets and with the owner label, key and fencing token,
+// which replace those of an enclosing run.
+func commandEnv(environ []string, owner string, lock *client.Lock) []string {
 	env := slices.DeleteFunc(slices.Clone(environ), func(entry string) bool {
 		name, _, _ := strings.Cut(entry, "=")
-		return name == envKey || name == envFencingToken || slices.Contains(secretEnvVars, name)
+		return name == envRunOwner || name == envKey || name == envFencingToken || slices.Contains(secretEnvVars, name)
 	})
-	return append(env, envKey+"="+lock.Key(), fmt.Sprintf("%s=%d", envFencingToken, lock.Token()))
+	return append(env, envRunOwner+"="+owner, envKey+"="+lock.Key(), fmt.Sprintf("%s=%d", envFencingToken, lock.Token()))
 }

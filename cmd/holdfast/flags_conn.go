@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -129,8 +130,9 @@ func (a *app) authToken() (string, error) {
 // defaultOwner returns an owner label in the format that package client uses by default.
 func defaultOwner() string {
 	host, err := os.Hostname()
-	if err != nil {
-		host = "unknown"
+	owner := fmt.Sprintf("%s/%s:%d", host, filepath.Base(os.Args[0]), os.Getpid())
+	if err != nil || checkOwner(owner) != nil {
+		return fmt.Sprintf("unknown/holdfast:%d", os.Getpid())
 	}
-	return fmt.Sprintf("%s/holdfast:%d", host, os.Getpid())
+	return owner
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,7 +35,7 @@ func (f *lockFlags) register(cmd *cobra.Command, leaseUsage string) {
 	flags.BoolVar(&f.try, "try", false, "do not wait: the same as --wait 0")
 	flags.IntVar(&f.slots, "slots", 0, "semaphore size; all users of the key must give the same number (default 1)")
 	flags.BoolVar(&f.shared, "shared", false, "take a shared (read) lock")
-	flags.StringVar(&f.owner, "owner", "", "label shown with the lock (default host/process:pid)")
+	flags.StringVar(&f.owner, "owner", "", "label shown with the lock (default that of an enclosing run, or\nhost/process:pid)")
 	flags.Lookup("wait").DefValue = "0s" // keeps pflag from printing -1ns as the default
 }
 
@@ -58,12 +59,27 @@ func (f *lockFlags) validate(cmd *cobra.Command, key string) error {
 	if err := checkLease(cmd, f.lease); err != nil {
 		return err
 	}
-	hello := wire.Request{Op: wire.OpHello, Version: wire.Version, Owner: []byte(f.owner)}
-	if err := hello.Check(); err != nil {
-		return usageError(cmd, fmt.Errorf("--%w", err)) // the error starts with "owner: "
+	if err := checkOwner(f.owner); err != nil {
+		return usageError(cmd, fmt.Errorf("--%w", err))
 	}
 	if given("slots") && (f.slots < 1 || f.slots > math.MaxUint16) {
 		return usageError(cmd, fmt.Errorf("--slots: %d; 1 to %d", f.slots, math.MaxUint16))
+	}
+	return nil
+}
+
+// checkOwner validates an owner label. The error starts with "owner: ".
+func checkOwner(owner string) error {
+	hello := wire.Request{Op: wire.OpHello, Version: wire.Version, Owner: []byte(owner)}
+	return hello.Check()
+}
+
+// resolveOwner sets the owner label unless --owner gave one. It prefers that of an enclosing run,
+// because the deadlock search can connect a job's holds and waits only by their label.
+func (f *lockFlags) resolveOwner(a *app) error {
+	f.owner = cmp.Or(f.owner, a.getenv(envRunOwner), defaultOwner())
+	if err := checkOwner(f.owner); err != nil { // the other two sources are valid
+		return fmt.Errorf("%s: %w", envRunOwner, err)
 	}
 	return nil
 }

@@ -1,0 +1,63 @@
+//go:build unix
+
+package main
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+
+	"holdfast/cmd/holdfast/internal/httpapi"
+)
+
+// ownerOf returns the owner label of the key's only holder.
+func (s *testServer) ownerOf(key string) string {
+	s.t.Helper()
+	var lock httpapi.Lock
+	if err := json.Unmarshal([]byte(s.mustRunCLI("show", key, "-o", "json")), &lock); err != nil || len(lock.Holders) != 1 {
+		s.t.Fatalf("holders of %q: %v, %v", key, lock.Holders, err)
+	}
+	return lock.Holders[0].Owner
+}
+
+// The deadlock search follows owner labels, so all locks of one job need the same one.
+func TestNestedCommandsInheritTheOwner(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		outer, inner []string
+		want         string // owner of the inner locks; empty = that of the outer lock
+	}{
+		"default":       {},
+		"outer --owner": {outer: []string{"--owner", "nightly job"}, want: "nightly job"},
+		"inner --owner": {inner: []string{"--owner", "step"}, want: "step"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := startServer(t)
+			p := s.startRun("a", slices.Concat(c.outer, []string{"--", holdfastPath, "run", "b"}, c.inner,
+				shellArgs(`"$0" acquire c >/dev/null; `+waitForever), []string{holdfastPath})...)
+			p.wantLine("ready")
+			if c.want == "" {
+				c.want = s.ownerOf("a")
+			}
+			for _, key := range []string{"b", "c"} {
+				if got := s.ownerOf(key); got != c.want {
+					t.Errorf("%q is held by %q; want %q", key, got, c.want)
+				}
+			}
+		})
+	}
+}
+
+func TestInvalidInheritedOwner(t *testing.T) {
+	o := runCLI(t.Context(), []string{"HOLDFAST_RUN_OWNER=" + strings.Repeat("x", 1000)}, "acquire", "job", "--addr", startServer(t).nativeAddr)
+	if o.code != exitFailure || !strings.Contains(o.stderr, "HOLDFAST_RUN_OWNER: owner") {
+		t.Errorf("exit code %d: %s", o.code, o.stderr)
+	}
+}
+
+// holdfastd refuses to start with a variable that resembles one of its settings.
+func TestServerAcceptsTheEnvironmentOfRun(t *testing.T) {
+	startServer(t).startRun("job", "--", holdfastdPath, "--check-config").wantExit(0)
+}
