@@ -105,7 +105,7 @@ func newHolderRow(key string, h *locks.HolderView, now locks.Time, isOperator, c
 	row := holderRow{
 		Owner: h.Origin.Owner, Remote: orDefault(h.Origin.Remote, "–"), Transport: orDefault(h.Origin.Transport, "–"),
 		Identity: h.Origin.Identity, Token: "hidden", HeldFor: formatDuration(held), Lease: formatDuration(h.Lease),
-		LeasePercent: percentOf(h.Lease, held+h.Lease), LeaseLow: h.Lease < lowLeaseThreshold, Shared: h.Shared,
+		LeasePercent: leasePercent(h, now), LeaseLow: h.Lease < lowLeaseThreshold, Shared: h.Shared,
 		Extended: "no extension seen", Connection: h.Connection,
 	}
 	if h.Extended != locks.Never {
@@ -118,6 +118,16 @@ func newHolderRow(key string, h *locks.HolderView, now locks.Time, isOperator, c
 		row.ForceURL = "/ui/force?" + url.Values{"key": {key}, "token": {formatToken(h.Token)}}.Encode()
 	}
 	return row
+}
+
+// leasePercent returns how much is left of the lease that began with the last extension, or with
+// the grant if the node has seen none.
+func leasePercent(h *locks.HolderView, now locks.Time) int {
+	began := h.Since
+	if h.Extended != locks.Never {
+		began = h.Extended
+	}
+	return percentOf(h.Lease, now.Sub(began)+h.Lease)
 }
 
 func newWaiterRow(key string, w *locks.WaiterView, now locks.Time, canAct bool) waiterRow {

@@ -59,7 +59,7 @@ type keyRow struct {
 	Token        string
 	HeldFor      string
 	Lease        string
-	LeasePercent int // remaining lease, as a percentage of time held plus time left
+	LeasePercent *int // nil if there is no bar
 	LeaseLow     bool
 	Waiters      string
 	OldestWait   string
@@ -137,13 +137,33 @@ func (q *keysQuery) urlWith(pairs ...string) string {
 func (u *UI) serveKeys(w http.ResponseWriter, r *http.Request) {
 	viewer, rows := u.newViewer(r), u.cfg.Node.Rows()
 	q := parseKeysQuery(r.URL.Query(), viewer.isOperator)
-	page := newKeysPage(q, viewer.findKeys(rows, &q.Query), rows.At, viewer.isOperator)
+	found := viewer.findKeys(rows, &q.Query)
+	page := newKeysPage(q, found, rows.At, viewer.isOperator)
+	for i := range found.Rows {
+		page.Rows[i].LeasePercent = u.rowLeasePercent(&found.Rows[i])
+	}
 	if page.Filter.Active {
 		page.UnfilteredTotal = formatInt(viewer.countKeys().keys)
 	}
 	page.AsOf = newDisplayTime(u.cfg.Node.WallTime(rows.At))
 	page.layout = u.newLayout(r, "locks", "Keys")
 	writePage(w, r, http.StatusOK, keysView(page))
+}
+
+// maxHoldersForLeaseBar limits the work per row, because Node.View sorts all holders of a key.
+const maxHoldersForLeaseBar = 256
+
+// rowLeasePercent looks up the row's holder, because a row lacks its last extension. It returns nil
+// if that holder has gone or the key has too many.
+func (u *UI) rowLeasePercent(r *locks.Row) *int {
+	if r.Holders > maxHoldersForLeaseBar {
+		return nil
+	}
+	v, _, _ := u.cfg.Node.View([]byte(r.Key), 1, 0)
+	if len(v.Holders) == 0 || v.Holders[0].Token != r.Token {
+		return nil
+	}
+	return new(leasePercent(&v.Holders[0], u.cfg.Node.Now()))
 }
 
 func newKeysPage(q *keysQuery, found order.Page, at locks.Time, isOperator bool) keysPage {
@@ -244,7 +264,7 @@ func newKeyRow(r *locks.Row, at locks.Time, isOperator bool) keyRow {
 		}
 		left, held := max(r.LeaseEnds.Sub(at), 0), at.Sub(r.HeldSince)
 		row.HeldFor, row.Lease = formatDuration(held), formatDuration(left)
-		row.LeasePercent, row.LeaseLow = percentOf(left, held+left), left < lowLeaseThreshold
+		row.LeaseLow = left < lowLeaseThreshold
 	}
 	if r.Waiters > 0 {
 		row.OldestWait = formatDuration(at.Sub(r.OldestWait))
