@@ -3,6 +3,10 @@ package main
 import (
 	"encoding/json"
 	"errors"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"regexp"
 	"strings"
 	"testing"
@@ -99,5 +103,50 @@ func TestTruncatedDeadlockOutput(t *testing.T) {
 		if !regexp.MustCompile(want).MatchString(out.String()) {
 			t.Errorf("no %q in\n%s", want, &out)
 		}
+	}
+}
+
+func TestUnknownOwner(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.mustRunCLI("release", "b", s.acquireKeys("b")[0])
+	s.acquireKeys("a")
+	for _, command := range [][]string{{"why"}, {"ls", "--owner"}, {"history", "--owner"}} {
+		for name, want := range map[string]string{
+			"Owner-of":   `Owner-of is not a known owner.* Similar labels: owner-of-a, owner-of-b\n`,
+			"zebra":      `zebra is not a known owner[^:]*: [^:]*\n`,
+			"owner-of-a": "",
+			"owner-of-b": "",
+		} {
+			o := s.runCLI(append(command, name)...)
+			text := o.stderr
+			if command[0] == "why" {
+				text = o.stdout + "\n"
+			}
+			if o.code != 0 || strings.Contains(text, "not a known") != (want != "") || !regexp.MustCompile(want).MatchString(text) {
+				t.Errorf("%v %s: %+v", command, name, o)
+			}
+		}
+		if o := s.runCLI(append(command, "zebra", "-o", "json")...); o.code != 0 || !json.Valid([]byte(o.stdout)) || strings.Contains(o.stdout, "known") {
+			t.Errorf("%v as JSON: %+v", command, o)
+		}
+	}
+}
+
+// A released node has no route for similar owners.
+func TestUnknownOwnerAtAnOlderNode(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: strings.TrimPrefix(s.httpAddr, "http://")})
+	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/similar-owners" {
+			http.NotFound(w, r)
+			return
+		}
+		proxy.ServeHTTP(w, r)
+	}))
+	defer older.Close()
+	if o := s.runCLI("why", "zebra", "--http", older.URL); o.code != 0 || o.stderr != "" || !strings.Contains(o.stdout, "zebra holds no locks") {
+		t.Errorf("%+v", o)
 	}
 }

@@ -170,6 +170,9 @@ func (a *app) listTable(ctx context.Context, c *httpapi.Client, f *lsFlags) erro
 		}
 		return t.write(rows...)
 	})
+	if err == nil && total == 0 {
+		a.warnIfUnknownOwner(ctx, c, f.owner, f.local)
+	}
 	if err == nil && listed < total {
 		a.warn("%s of %s keys are listed: --limit lists more (0 = all), a PREFIX, --contains and --owner narrow them down", groupDigits(listed), groupDigits(total))
 	}

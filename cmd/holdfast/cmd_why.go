@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strconv"
@@ -17,10 +18,10 @@ func newWhyCmd(a *app) *cobra.Command {
 		Use:   "why OWNER",
 		Short: "Explain what an owner is waiting for",
 		Long: `Follow OWNER's waits down to the holders that are not waiting themselves, and list
-the locks that OWNER holds. The label must match exactly; 'holdfast show KEY' lists
-the labels in a queue.
+the locks that OWNER holds. The label must match exactly; for an unknown one, similar
+labels are suggested. 'holdfast show KEY' lists the labels in a queue.
 
-Exit codes: 0 shown, waiting or not; 69 no active node; 125 no server, or refused.`,
+Exit codes: 0 shown, even if unknown; 69 no active node; 125 no server, or refused.`,
 		Example:           `  holdfast why report-job`,
 		Args:              exactArgs("OWNER"),
 		ValidArgsFunction: cobra.NoFileCompletions,
@@ -28,11 +29,34 @@ Exit codes: 0 shown, waiting or not; 69 no active node; 125 no server, or refuse
 			if args[0] == "" {
 				return usageError(cmd, errors.New("OWNER is empty"))
 			}
-			return printView(cmd.Context(), a, &f, "/v1/owner", map[string]string{"name": args[0]}, a.writeOwner)
+			if f.output == outputJSON {
+				return printView(cmd.Context(), a, &f, "/v1/owner", map[string]string{"name": args[0]}, a.writeOwner)
+			}
+			return a.explainOwner(cmd.Context(), &f, args[0])
 		},
 	}
 	f.register(cmd)
 	return cmd
+}
+
+// explainOwner prints an owner's waits and holds, or that the owner is not known.
+func (a *app) explainOwner(ctx context.Context, f *viewFlags, name string) error {
+	c, err := a.newAPIClient(&f.http, findActiveTimeout)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	var o httpapi.Owner
+	if err := c.Get(ctx, "/v1/owner", f.query(map[string]string{"name": name}), &o); err != nil {
+		return explainHTTPError(err)
+	}
+	if len(o.Holds)+len(o.Chain) == 0 {
+		if text := describeUnknownOwner(ctx, c, name, f.local); text != "" {
+			_, err := fmt.Fprintln(a.stdout, text)
+			return err
+		}
+	}
+	return a.writeOwner(&o)
 }
 
 func (a *app) writeOwner(o *httpapi.Owner) error {

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"iter"
 	"slices"
 	"time"
 
@@ -36,6 +37,20 @@ func (s *Store) Find(q Query) (records []Record, more bool) {
 	}
 	slices.SortFunc(records, func(a, b Record) int { return b.Ended.Compare(a.Ended) })
 	return records[:min(len(records), q.Limit)], len(records) > q.Limit
+}
+
+// Owners yields the key and owner label of every record, long holds first. Both are valid until the
+// next pair is yielded.
+func (s *Store) Owners() iter.Seq2[[]byte, []byte] {
+	return func(yield func(key, owner []byte) bool) {
+		for c := range numClasses {
+			for e := range s.scan(c, minTime, locks.Never) {
+				if !yield(e.key(), e.textField(textOwner)) {
+					return
+				}
+			}
+		}
+	}
 }
 
 func (q *Query) matches(e packedRecord) bool {

@@ -61,6 +61,8 @@ var routeDenials = map[string][]denialCase{
 	"GET /v1/owner":     {{"name=x", nonReaders}},
 	"GET /v1/deadlocks": {{"", nonReaders}},
 
+	"GET /v1/similar-owners": {{"name=x", nonReaders}},
+
 	"POST /v1/acquire":             {{"key=k&try=1", unauthenticatedCallers + " reader tenant"}, {"key=k&ticket=TICKET", allCallers}},
 	"POST /v1/release":             {{"key=k&token=TOKEN", allCallers}},
 	"POST /v1/extend":              {{"key=k&token=TOKEN", allCallers}},

@@ -53,6 +53,7 @@ func (s *Server) newRouter() http.Handler {
 			routeGet(r, "/v1/history", jsonHandler(historySchema, s.historyView))
 			routeGet(r, "/v1/hot-keys", jsonHandler(hotKeysSchema, s.hotKeysView))
 			routeGet(r, "/v1/owner", jsonHandler(ownerSchema, s.ownerView))
+			routeGet(r, "/v1/similar-owners", jsonHandler(ownerSchema, s.similarOwnersView))
 			routeGet(r, "/v1/deadlocks", jsonHandler(deadlocksSchema, s.deadlocksView))
 		})
 	})

@@ -8,6 +8,7 @@ import (
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
 	"holdfast/internal/waitgraph"
+	"holdfast/internal/web/owners"
 	"holdfast/internal/web/params"
 	"holdfast/internal/web/reply"
 )
@@ -89,11 +90,11 @@ func (s *Server) ownerView(r *http.Request, in waitGraphInput) *reply.Response {
 	body.Holds = mapSlice(o.Holds, func(h *waitgraph.Hold) holdBody { return holdBody{h.Key, h.Waiters, holder(&h.Claim)} })
 	budget := maxNestedBytes
 	body.Waits = mapSlice(o.Waits, func(w *waitgraph.Wait) waitBody {
-		owners, truncated := w.BlockedBy(), w.BlockersTruncated()
-		if budget -= jsonStringsSize(owners...); budget < 0 && len(owners) > 1 {
-			owners, truncated = []string{owners[0]}, true
+		blockers, truncated := w.BlockedBy(), w.BlockersTruncated()
+		if budget -= jsonStringsSize(blockers...); budget < 0 && len(blockers) > 1 {
+			blockers, truncated = []string{blockers[0]}, true
 		}
-		return waitBody{queued(w), owners, truncated}
+		return waitBody{queued(w), blockers, truncated}
 	})
 	body.Chain = mapSlice(o.Chain, func(l *waitgraph.Link) chainLinkBody {
 		b := chainLinkBody{Depth: l.Depth, Owner: l.Owner, queuePositionBody: queued(&l.Wait), Blocker: l.Blocker.Origin.Owner, State: l.State}
@@ -103,6 +104,25 @@ func (s *Server) ownerView(r *http.Request, in waitGraphInput) *reply.Response {
 		return b
 	})
 	return s.confirmRead(r, in.local, epoch, reply.OK(body, fmt.Sprintf("%d holds, %d waits", o.HoldsTotal, o.WaitsTotal)))
+}
+
+type similarOwnersBody struct {
+	Name    string   `json:"name"`
+	Known   bool     `json:"known"`
+	Similar []string `json:"similar"` // empty if Known
+}
+
+func (s *Server) similarOwnersView(r *http.Request, in waitGraphInput) *reply.Response {
+	if in.name == "" {
+		return reply.Invalid("name", "is empty")
+	}
+	_, epoch := s.node.RoleAndEpoch()
+	known, similar := owners.Lookup(s.node, in.name, callerOf(r))
+	line := "known"
+	if !known {
+		line = fmt.Sprintf("not known, %d similar", len(similar))
+	}
+	return s.confirmRead(r, in.local, epoch, reply.OK(similarOwnersBody{in.name, known, append([]string{}, similar...)}, line))
 }
 
 type deadlocksBody struct {

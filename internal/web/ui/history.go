@@ -24,6 +24,8 @@ type historyPage struct {
 	Problem  string
 	Timeline timeline // only if the filter selects one key
 	List     historyList
+
+	UnknownOwner *unknownOwner
 }
 
 // historyList is one page of history records.
@@ -64,6 +66,9 @@ func (u *UI) serveHistory(w http.ResponseWriter, r *http.Request) {
 		status = http.StatusBadRequest
 	} else if p.List = u.newViewer(r).findHistory(q, v); q.Key != "" {
 		p.Timeline = newTimeline(p.List.records)
+	}
+	if problem == "" && len(p.List.Rows) == 0 {
+		p.UnknownOwner = u.newViewer(r).checkOwner(q.Owner)
 	}
 	writePage(w, r, status, historyView(p))
 }

@@ -29,6 +29,7 @@ type keysPage struct {
 	Last            string
 	Sizes           []navLink
 	AsOf            displayTime
+	UnknownOwner    *unknownOwner
 }
 
 // keysFilter holds the values of the filter form.
@@ -141,6 +142,9 @@ func (u *UI) serveKeys(w http.ResponseWriter, r *http.Request) {
 	page := newKeysPage(q, found, rows.At, viewer.isOperator)
 	for i := range found.Rows {
 		page.Rows[i].LeasePercent = u.rowLeasePercent(&found.Rows[i])
+	}
+	if found.Total == 0 {
+		page.UnknownOwner = viewer.checkOwner(page.Filter.Owner)
 	}
 	if page.Filter.Active {
 		page.UnfilteredTotal = formatInt(viewer.countKeys().keys)

@@ -1,6 +1,9 @@
 package ui_test
 
 import (
+	"cmp"
+	"net/url"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -90,6 +93,52 @@ func TestLinks(t *testing.T) {
 	} {
 		if _, body := doRequest(t, s, "GET", path, nil); !strings.Contains(body, want) || strings.Contains(body, `href="http://n2`) {
 			t.Errorf("%s lacks %s, or links to a container's name", path, want)
+		}
+	}
+}
+
+func TestUnknownOwner(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, func(c *web.Config) {
+		c.Auth = auth.NewGuard([]auth.Token{
+			{Name: "some", Hash: auth.HashOf([]byte("some")), Rights: auth.Rights{Scope: auth.Read, Prefixes: []string{"mine/"}}},
+			{Name: "all", Hash: auth.HashOf([]byte("all")), Rights: auth.Rights{Scope: auth.Read}},
+		})
+	})
+	for _, r := range [][2]string{
+		{"job-holder", "mine/pool"}, {"job-second", "mine/pool"}, {"job-<b>waiter", "mine/pool"}, {"job-hidden", "secret/pool"},
+	} {
+		s.waiterSession.Do([]locks.Command{{Op: locks.OpAcquire, Key: []byte(r[1]), Slots: 2, Lease: time.Hour, Origin: &locks.Origin{Owner: r[0]}}})
+	}
+	s.addHistory("secret/c")
+	notice := regexp.MustCompile(`(?s)id="unknown-owner".*?</p>`)
+	tags := regexp.MustCompile(`^[^>]*>|<[^>]*>`)
+	for _, c := range []struct{ caller, name, want string }{
+		{"all", "job", "job-&lt;b&gt;waiter, job-hidden, job-holder, job-second"},
+		{"some", "job", "job-&lt;b&gt;waiter, job-holder, job-second"},
+		{"all", "zebra", "none similar"},
+		{"all", "job-<b>waiter", "known"},
+		{"all", "job-hidden", "known"},
+		{"some", "job-hidden", "none similar"},
+		{"all", "worker-1", "known"}, // only in the history
+		{"all", "wroker-1", "worker-1"},
+		{"some", "worker-1", "none similar"},
+		{"some", "wroker-1", "none similar"},
+		{"all", "cron@db-2", "known"}, // only connected
+		{"all", "cron", "cron@db-2"},
+		{"some", "cron@db-2", "none similar"},
+		{"some", "cron", "none similar"},
+	} {
+		for _, page := range []string{"/ui/owner?name=", "/ui/locks?owner=", "/ui/history?owner="} {
+			res, body := doRequest(t, s, "GET", page+url.QueryEscape(c.name), nil, "X-Holdfast-Auth", c.caller)
+			got := "known"
+			if text := tags.ReplaceAllString(notice.FindString(body), ""); text != "" {
+				_, similar, _ := strings.Cut(text, "Similar labels:")
+				got = cmp.Or(strings.TrimSpace(similar), "none similar")
+			}
+			if res.StatusCode != 200 || got != c.want {
+				t.Errorf("%s%s as %s: status %d, %q, want %q", page, c.name, c.caller, res.StatusCode, got, c.want)
+			}
 		}
 	}
 }

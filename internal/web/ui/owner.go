@@ -7,6 +7,7 @@ import (
 	"holdfast/internal/history"
 	"holdfast/internal/locks"
 	"holdfast/internal/waitgraph"
+	"holdfast/internal/web/owners"
 )
 
 // ownerURL returns the URL of an owner's page.
@@ -23,6 +24,7 @@ type ownerPage struct {
 	Holds      []holdRow
 	HoldsTotal int
 	History    historyList
+	Unknown    *unknownOwner
 }
 
 type chainRow struct {
@@ -61,5 +63,26 @@ func (u *UI) serveOwner(w http.ResponseWriter, r *http.Request) {
 		p.Holds = append(p.Holds, holdRow{h.Key, formatInt(h.Waiters), holder(h.Key, &h.Claim)})
 	}
 	p.History = viewer.findHistory(history.Query{Owner: name, Limit: maxRecentRecords}, url.Values{"owner": {name}})
+	if o.HoldsTotal+o.WaitsTotal+len(p.History.Rows) == 0 {
+		p.Unknown = viewer.checkOwner(name)
+	}
 	writePage(w, r, http.StatusOK, ownerView(p))
+}
+
+// unknownOwner is the notice that a page was asked for an owner label that the node does not know.
+type unknownOwner struct {
+	Name    string
+	Similar []string
+}
+
+// checkOwner returns nil if name is empty or is an owner that the viewer may see. It scans the
+// table and the history, so pages call it only if they have found nothing.
+func (vw viewer) checkOwner(name string) *unknownOwner {
+	if name == "" {
+		return nil
+	}
+	if known, similar := owners.Lookup(vw.ui.cfg.Node, name, vw.caller); !known {
+		return &unknownOwner{name, similar}
+	}
+	return nil
 }

@@ -33,6 +33,7 @@ func allPages(s *fixture) []struct{ name, path string } {
 		{"node", "/ui/node"},
 		{"help", "/ui/help"},
 		{"owner", "/ui/owner?name=worker-1"},
+		{"owner-unknown", "/ui/owner?name=worker"},
 		{"owner-cycle", "/ui/owner?name=" + url.QueryEscape(hostileKeys[0])},
 		{"history", "/ui/history"},
 		{"deadlocks", "/ui/deadlocks"},

@@ -34,6 +34,12 @@ type Owner struct {
 	ChainTruncated bool   `json:"chain_truncated"`
 }
 
+// SimilarOwners is the response of GET /v1/similar-owners.
+type SimilarOwners struct {
+	Known   bool     `json:"known"`
+	Similar []string `json:"similar"`
+}
+
 // Link is one step in a wait-for chain: Owner waits for Key and is blocked by Blocker.
 type Link struct {
 	Depth      int     `json:"depth"`
