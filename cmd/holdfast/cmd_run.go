@@ -38,7 +38,7 @@ type runFlags struct {
 func newRunCmd(a *app) *cobra.Command {
 	var f runFlags
 	cmd := &cobra.Command{
-		Use:   "run KEY [flags] -- CMD [ARG...]",
+		Use:   "run KEY... [flags] -- CMD [ARG...]",
 		Short: "Run a command while holding a lock",
 		Long: `Wait for the lock on KEY, run CMD, and release the lock when CMD and its
 descendants have ended. The lease is extended automatically.
@@ -50,6 +50,12 @@ processes running.
 CMD gets HOLDFAST_KEY and HOLDFAST_FENCING_TOKEN. Holdfast's secrets are removed
 from its environment. A run or acquire inside CMD inherits the owner label
 through HOLDFAST_RUN_OWNER, so that deadlocks between such jobs are reported.
+
+With several keys, run takes them in ascending order, so two such runs cannot
+deadlock. It gets all or none, --wait covers all of them, and losing one counts
+as losing the lock. CMD also gets HOLDFAST_RUN_KEYS (one per line) and their
+fencing tokens in HOLDFAST_RUN_FENCES (separated by spaces), in the order given;
+HOLDFAST_KEY is the first. --slots takes only one key.
 
 Signals (HUP, INT, QUIT, TERM, USR1, USR2, ALRM, WINCH) are forwarded to CMD;
 during the wait they cancel the request. CMD stays in holdfast's process group,
@@ -81,15 +87,17 @@ executable; 127 CMD was not found; 128+n CMD or the wait was ended by signal n.`
   holdfast run deploy --wait 10m --lease 15s -- make deploy
   holdfast run sync-orders --hold-at-least 4m -q -- ./sync.sh
   holdfast run backup --max-hold 2h --release-on-exit -- ./backup.sh
+  holdfast run db/orders db/stock --wait 5m -- ./report.sh
   holdfast run gpu --slots 4 -- python train.py
   holdfast run backfill --on-contended usr1 -- ./backfill.sh
   holdfast run db-schema --on-lost kill -- sh -c './migrate --fence "$HOLDFAST_FENCING_TOKEN"'`,
 		Args: checkRunArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := f.validate(cmd, args[0]); err != nil {
+			keys, argv := args[:cmd.ArgsLenAtDash()], args[cmd.ArgsLenAtDash():]
+			if err := f.validate(cmd, keys); err != nil {
 				return err
 			}
-			return a.runWithLock(cmd.Context(), &f, args[0], args[1:])
+			return a.runWithLock(cmd.Context(), &f, keys, argv)
 		},
 	}
 	f.register(cmd)
@@ -111,7 +119,15 @@ func (f *runFlags) register(cmd *cobra.Command) {
 	}
 }
 
-func (f *runFlags) validate(cmd *cobra.Command, key string) error {
+func (f *runFlags) validate(cmd *cobra.Command, keys []string) error {
+	for i, key := range keys {
+		if slices.Contains(keys[:i], key) {
+			return usageError(cmd, fmt.Errorf("KEY %q is given twice; locks are not reentrant", key))
+		}
+	}
+	if len(keys) > 1 && cmd.Flags().Changed("slots") {
+		return usageError(cmd, errors.New("--slots takes one KEY; nest two runs to hold a semaphore and other keys"))
+	}
 	if err := checkAtLeast("kill-after", f.killAfter, 0); err != nil {
 		return usageError(cmd, err)
 	}
@@ -128,24 +144,24 @@ func (f *runFlags) validate(cmd *cobra.Command, key string) error {
 	if f.holdAtLeast > 0 && !cmd.Flags().Changed("wait") {
 		f.lock.try = true // a host that waited for the lock would run the job a second time
 	}
-	return f.lock.validate(cmd, key)
+	return f.lock.validate(cmd, keys...)
 }
 
-// checkRunArgs requires "--" between the key and the command, so that the command's flags are never
+// checkRunArgs requires "--" between the keys and the command, so that the command's flags are never
 // parsed as holdfast's.
 func checkRunArgs(cmd *cobra.Command, args []string) error {
 	switch dash := cmd.ArgsLenAtDash(); {
 	case len(args) == 0 || dash == 0:
 		return usageError(cmd, errors.New("KEY is missing"))
-	case dash != 1:
+	case dash < 0:
 		return usageError(cmd, fmt.Errorf("put -- between KEY and the command: %s %s -- CMD", cmd.CommandPath(), args[0]))
-	case len(args) == 1:
+	case len(args) == dash:
 		return usageError(cmd, errors.New("the command after -- is missing"))
 	}
 	return nil
 }
 
-func (a *app) runWithLock(ctx context.Context, f *runFlags, key string, argv []string) error {
+func (a *app) runWithLock(ctx context.Context, f *runFlags, keys, argv []string) error {
 	catchSIGPIPE()
 	if err := f.lock.resolveOwner(a); err != nil {
 		return err
@@ -154,7 +170,8 @@ func (a *app) runWithLock(ctx context.Context, f *runFlags, key string, argv []s
 	if err != nil {
 		return startExitError(err)
 	}
-	r := runner{app: a, flags: f, contentionNotices: make(chan struct{}, 1), extensionNotices: make(chan struct{}, 1)}
+	r := runner{app: a, flags: f, keys: keys, contentionNotices: make(chan string, 1), extensionNotices: make(chan struct{}, 1)}
+	r.lost, r.reportLoss = context.WithCancelCause(context.Background())
 	c, err := a.connect(f.lock.owner, client.WithObserver(r.onClientEvent))
 	if err != nil {
 		return err
@@ -165,14 +182,13 @@ func (a *app) runWithLock(ctx context.Context, f *runFlags, key string, argv []s
 	warnings := a.startWarningPrinter()
 	defer warnings.close()
 	r.warnings, r.signals = warnings, signals
-	if err := r.acquire(ctx, c, key); err != nil {
+	if err := r.acquire(ctx, c); err != nil {
+		r.abandon(ctx)
 		return err
 	}
 	if err := r.start(path, argv); err != nil {
-		a.releaseLock(ctx, r.lock)
+		r.abandon(ctx)
 		return startExitError(err)
 	}
-	r.extender = startExtender(r.lock, r.schedule)
-	defer r.extender.stop()
 	return r.finish(ctx, r.supervise())
 }

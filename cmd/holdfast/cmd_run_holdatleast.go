@@ -16,17 +16,21 @@ const minFinalLease = time.Second
 
 // releaseOrLetExpire releases the lock, or sets its lease to expire at the end of --hold-at-least.
 // It returns an error if the lock was no longer held.
-func (r *runner) releaseOrLetExpire(ctx context.Context) (notHeld error) {
+func (r *runner) releaseOrLetExpire(ctx context.Context, l runLock) (notHeld error) {
+	defer l.extender.stop()
+	if err := l.Err(); err != nil {
+		return err
+	}
 	remaining := time.Until(r.grantedAt.Add(r.flags.holdAtLeast))
 	if remaining < minFinalLease {
 		time.Sleep(remaining)
-		r.extender.stop()
-		return r.app.releaseLock(ctx, r.lock)
+		l.extender.stop()
+		return r.app.releaseLock(ctx, l.Lock)
 	}
-	r.extender.stop()
+	l.extender.stop()
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
-	err := r.lock.Extend(ctx, remaining)
+	err := l.Extend(ctx, remaining)
 	if errors.Is(err, client.ErrNotHeld) {
 		return err
 	}

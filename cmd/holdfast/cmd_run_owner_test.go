@@ -3,23 +3,10 @@
 package main
 
 import (
-	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
-
-	"holdfast/cmd/holdfast/internal/httpapi"
 )
-
-// ownerOf returns the owner label of the key's only holder.
-func (s *testServer) ownerOf(key string) string {
-	s.t.Helper()
-	var lock httpapi.Lock
-	if err := json.Unmarshal([]byte(s.mustRunCLI("show", key, "-o", "json")), &lock); err != nil || len(lock.Holders) != 1 {
-		s.t.Fatalf("holders of %q: %v, %v", key, lock.Holders, err)
-	}
-	return lock.Holders[0].Owner
-}
 
 // The deadlock search follows owner labels, so all locks of one job need the same one.
 func TestNestedCommandsInheritTheOwner(t *testing.T) {
@@ -39,10 +26,10 @@ func TestNestedCommandsInheritTheOwner(t *testing.T) {
 				shellArgs(`"$0" acquire c >/dev/null; `+waitForever), []string{holdfastPath})...)
 			p.wantLine("ready")
 			if c.want == "" {
-				c.want = s.ownerOf("a")
+				c.want = s.holderOf("a").Owner
 			}
 			for _, key := range []string{"b", "c"} {
-				if got := s.ownerOf(key); got != c.want {
+				if got := s.holderOf(key).Owner; got != c.want {
 					t.Errorf("%q is held by %q; want %q", key, got, c.want)
 				}
 			}
@@ -59,5 +46,5 @@ func TestInvalidInheritedOwner(t *testing.T) {
 
 // holdfastd refuses to start with a variable that resembles one of its settings.
 func TestServerAcceptsTheEnvironmentOfRun(t *testing.T) {
-	startServer(t).startRun("job", "--", holdfastdPath, "--check-config").wantExit(0)
+	startServer(t).startRun("a", "b", "--", holdfastdPath, "--check-config").wantExit(0)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -14,40 +15,57 @@ import (
 	"holdfast/cmd/holdfast/internal/child"
 )
 
-// acquire waits for the lock and checks that enough of the lease is left to start the command. A
-// signal cancels the wait. After an error the lock is not held.
-func (r *runner) acquire(ctx context.Context, c *client.Client, key string) (err error) {
+// acquire waits for all locks. It takes them in ascending order, like client.AcquireAll, so that it
+// cannot deadlock with others that do. A signal or a lost lock cancels the wait. After an error the
+// caller must release r.locks.
+func (r *runner) acquire(ctx context.Context, c *client.Client) error {
 	waitCtx, done := cancelOnSignal(ctx, r.signals)
 	defer done()
+	var key string
+	for _, key = range slices.Sorted(slices.Values(r.keys)) {
+		lock, err := r.awaitGrant(waitCtx, c, key)
+		if err == nil {
+			r.grantedAt = time.Now()
+			if err = r.prepareLease(waitCtx, c, lock); err != nil {
+				r.app.releaseLock(ctx, lock)
+				return r.flags.lock.explainError(waitCtx, key, err)
+			}
+			r.keep(lock)
+		}
+		if lost := r.locks.each(runLock.Err); lost != nil && !endedBySignal(waitCtx) {
+			return exitWith(exitNotAcquired, fmt.Errorf("%w: the command was not started", lost))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	// An outage during the wait may have delayed the extensions of the earlier locks.
+	err := r.locks[:len(r.locks)-1].each(func(l runLock) error { return extendBeforeStart(waitCtx, l.Lock, r.schedule) })
+	done()
+	return r.flags.lock.explainError(waitCtx, key, err)
+}
+
+// awaitGrant waits for the lock on key, unless an earlier lock is lost first.
+func (r *runner) awaitGrant(ctx context.Context, c *client.Client, key string) (*client.Lock, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(r.lost, cancel)()
 	var options []client.AcquireOption
 	if r.flags.onContended != "" {
 		options = append(options, client.WithContended(func(*client.Lock, int) {
 			select {
-			case r.contentionNotices <- struct{}{}:
+			case r.contentionNotices <- key:
 			default:
 			}
 		}))
 	}
-	explainCtx, stopExplaining := context.WithCancel(waitCtx)
-	r.warnings.explainWait(explainCtx, c, key)
-	r.lock, err = r.flags.lock.acquire(waitCtx, r.app, c, key, options...)
-	stopExplaining()
-	if err != nil {
-		return err
-	}
-	r.grantedAt = time.Now()
-	err = r.prepareLease(waitCtx, c)
-	done()
-	if err == nil && !endedBySignal(waitCtx) {
-		return nil
-	}
-	r.app.releaseLock(ctx, r.lock)
-	return r.flags.lock.explainError(waitCtx, key, err)
+	r.warnings.explainWait(ctx, c, key)
+	return r.flags.lock.acquire(ctx, r.app, c, key, options...)
 }
 
 // prepareLease computes the lease schedule, and extends the lease if an extension is already due.
-func (r *runner) prepareLease(ctx context.Context, c *client.Client) error {
-	defaultLease, maxLease, err := leaseLimits(ctx, c, r.lock)
+func (r *runner) prepareLease(ctx context.Context, c *client.Client, lock *client.Lock) error {
+	defaultLease, maxLease, err := leaseLimits(ctx, c, lock)
 	if err != nil {
 		return err
 	}
@@ -56,7 +74,7 @@ func (r *runner) prepareLease(ctx context.Context, c *client.Client) error {
 		return fmt.Errorf("--hold-at-least: %s; at most %s, the server's maximum (HOLDFAST_MAX_LEASE)", shortDuration(f.holdAtLeast), shortDuration(maxLease))
 	}
 	r.schedule = newLeaseSchedule(cmp.Or(f.lock.lease, defaultLease), f.onLost, f.killAfter)
-	return extendBeforeStart(ctx, r.lock, r.schedule)
+	return extendBeforeStart(ctx, lock, r.schedule)
 }
 
 // start starts the command with a deadline derived from the lease.
@@ -67,9 +85,9 @@ func (r *runner) start(path string, argv []string) (err error) {
 			shortDuration(f.killAfter), shortDuration(r.schedule.lease), shortDuration(r.schedule.killGrace().Truncate(time.Millisecond)))
 	}
 	r.process, err = child.Start(&child.Command{
-		Path: path, Args: argv, Env: commandEnv(r.app.environ, f.lock.owner, r.lock),
+		Path: path, Args: argv, Env: r.commandEnv(),
 		KillAfter: f.killAfter, FullKillAfter: r.mayOutlastLease(), DeathSignal: f.onLost.deathSignal(),
-	}, r.schedule.deadline(r.lock.Until()))
+	}, r.deadline())
 	return err
 }
 
@@ -102,9 +120,14 @@ func startExitError(err error) error {
 	return err
 }
 
-// envRunOwner passes the owner label to nested commands. It is not HOLDFAST_OWNER, because holdfastd
-// takes that for a misspelled setting and would refuse to start under run.
-const envRunOwner = "HOLDFAST_RUN_OWNER"
+// Environment variables that only run sets. holdfastd takes the more obvious HOLDFAST_OWNER,
+// HOLDFAST_KEYS and HOLDFAST_FENCING_TOKENS for misspelled settings, and would refuse to start
+// under run.
+const (
+	envRunOwner  = "HOLDFAST_RUN_OWNER"  // the owner label, for nested commands
+	envRunKeys   = "HOLDFAST_RUN_KEYS"   // with several keys: all of them, one per line
+	envRunFences = "HOLDFAST_RUN_FENCES" // their fencing tokens, separated by spaces
+)
 
 // secretEnvVars are removed from the command's environment, so that it does not inherit the
 // credentials of the CLI or the server.
@@ -112,12 +135,21 @@ var secretEnvVars = []string{
 	envAuthToken, envAuthTokenFile, "HOLDFAST_TOKENS_FILE", "HOLDFAST_CLUSTER_SECRET", "HOLDFAST_CLUSTER_SECRET_FILE",
 }
 
-// commandEnv returns environ without the secrets and with the owner label, key and fencing token,
-// which replace those of an enclosing run.
-func commandEnv(environ []string, owner string, lock *client.Lock) []string {
-	env := slices.DeleteFunc(slices.Clone(environ), func(entry string) bool {
+// commandEnv returns run's environment without the secrets and with the owner label, keys and
+// fencing tokens, which replace those of an enclosing run.
+func (r *runner) commandEnv() []string {
+	removed := append([]string{envRunOwner, envKey, envFencingToken, envRunKeys, envRunFences}, secretEnvVars...)
+	env := slices.DeleteFunc(slices.Clone(r.app.environ), func(entry string) bool {
 		name, _, _ := strings.Cut(entry, "=")
-		return name == envRunOwner || name == envKey || name == envFencingToken || slices.Contains(secretEnvVars, name)
+		return slices.Contains(removed, name)
 	})
-	return append(env, envRunOwner+"="+owner, envKey+"="+lock.Key(), fmt.Sprintf("%s=%d", envFencingToken, lock.Token()))
+	tokens := make([]string, len(r.keys))
+	for _, l := range r.locks {
+		tokens[slices.Index(r.keys, l.Key())] = strconv.FormatUint(l.Token(), 10)
+	}
+	env = append(env, envRunOwner+"="+r.flags.lock.owner, envKey+"="+r.keys[0], envFencingToken+"="+tokens[0])
+	if len(r.keys) > 1 {
+		env = append(env, envRunKeys+"="+strings.Join(r.keys, "\n"), envRunFences+"="+strings.Join(tokens, " "))
+	}
+	return env
 }

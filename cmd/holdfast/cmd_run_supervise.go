@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,20 +31,22 @@ const (
 type runner struct {
 	app               *app
 	flags             *runFlags
-	lock              *client.Lock
+	keys              []string        // in the order given
+	locks             runLocks        // in ascending order
+	lost              context.Context // ends, with the reason as its cause, when the first lock ends
+	reportLoss        context.CancelCauseFunc
 	signals           <-chan os.Signal
-	contentionNotices chan struct{} // signalled when other clients wait for the lock
-	extensionNotices  chan struct{} // signalled when lock.Until may have changed
+	contentionNotices chan string   // receives a key that other clients wait for
+	extensionNotices  chan struct{} // signalled when locks.until may have changed
 	schedule          leaseSchedule
-	extender          *extender
 	process           child.Process
 	warnings          *warningPrinter
-	grantedAt         time.Time
+	grantedAt         time.Time // of the last lock
 
 	commandExited  bool           // the command has exited; its descendants may still run
 	lastForwarded  syscall.Signal // the last termination signal that was forwarded
 	stopRequested  bool           // the command got a termination signal, from run or a terminal
-	lostErr        error          // why the lock was lost; nil while it is held
+	lostErr        error          // why the first lock was lost; nil while all are held
 	abortErr       error          // why the command is being terminated; nil if it is not
 	maxHoldReached bool           // the command is being terminated because of --max-hold
 }
@@ -51,8 +54,8 @@ type runner struct {
 // supervise returns when the command and all its descendants have exited, or were detached by
 // --release-on-exit. It gives up on processes that survive SIGKILL only if the lock is lost.
 func (r *runner) supervise() (status child.Status) {
-	lost, exited := r.lock.Context().Done(), r.process.Exited()
-	contended := r.contentionNotices
+	lost, exited := r.lost.Done(), r.process.Exited()
+	contended, contendedKey := r.contentionNotices, ""
 	var notifyTimer, leftoverTimer, giveUp, maxHold <-chan time.Time
 	if r.flags.maxHold > 0 {
 		maxHold = time.After(r.flags.maxHold - time.Since(r.grantedAt))
@@ -64,13 +67,13 @@ func (r *runner) supervise() (status child.Status) {
 		select {
 		case sig := <-r.signals:
 			r.forwardSignal(sig.(syscall.Signal))
-		case <-contended:
+		case contendedKey = <-contended:
 			contended, notifyTimer = nil, time.After(handlerPollInterval)
 		case <-notifyTimer:
-			notifyTimer = r.onContended()
+			notifyTimer = r.onContended(contendedKey)
 		case <-r.extensionNotices:
-			if r.lostErr == nil {
-				r.process.SetDeadline(r.schedule.deadline(r.lock.Until()))
+			if len(r.locks.held()) > 0 {
+				r.process.SetDeadline(r.deadline())
 			}
 		case <-lost:
 			lost = nil
@@ -109,6 +112,22 @@ func (r *runner) supervise() (status child.Status) {
 	}
 }
 
+// deadline returns when to signal the command. After a loss that is now, and SIGKILL still comes
+// before the lease of any remaining lock expires.
+func (r *runner) deadline() (d child.Deadline) {
+	switch {
+	case r.lostErr == nil || r.flags.onLost == onLostIgnore:
+		return r.schedule.deadline(r.locks.until())
+	case r.flags.onLost == onLostKill:
+		return child.Deadline{Kill: time.Now()}
+	}
+	if held := r.locks.held(); len(held) > 0 {
+		d = r.schedule.deadline(held.until())
+	}
+	d.Term = time.Now()
+	return d
+}
+
 // forwardSignal forwards sig to the command or, after it has exited, to its remaining descendants.
 func (r *runner) forwardSignal(sig syscall.Signal) {
 	r.stopRequested = r.stopRequested || isTerminationSignal(sig)
@@ -128,7 +147,7 @@ func (r *runner) forwardSignal(sig syscall.Signal) {
 
 // onContended sends the --on-contended signal. If the command has no handler yet, SIGUSR1 or
 // SIGUSR2 would kill it, so onContended returns a retry timer instead.
-func (r *runner) onContended() (retry <-chan time.Time) {
+func (r *runner) onContended(key string) (retry <-chan time.Time) {
 	sig := contentionSignals[r.flags.onContended]
 	switch {
 	case isTerminationSignal(sig):
@@ -138,7 +157,7 @@ func (r *runner) onContended() (retry <-chan time.Time) {
 		return time.After(handlerPollInterval)
 	}
 	r.forwardSignal(sig)
-	r.warnings.warn("others wait for %q: the command was sent %s", r.lock.Key(), signalName(sig))
+	r.warnings.warn("others wait for %q: the command was sent %s", key, signalName(sig))
 	return nil
 }
 
@@ -163,25 +182,21 @@ func (r *runner) onMaxHold() {
 	}
 	r.maxHoldReached = true
 	r.warnings.warn("--max-hold %s has passed: ending the command (SIGTERM, SIGKILL after %s)", shortDuration(r.flags.maxHold), shortDuration(r.flags.killAfter))
-	deadline := r.schedule.deadline(r.lock.Until())
+	deadline := r.deadline()
 	deadline.Term = time.Now()
 	r.process.SetDeadline(deadline)
 }
 
 // onLost applies the --on-lost policy, unless the deadline is already terminating the command.
 func (r *runner) onLost() {
-	r.lostErr = context.Cause(r.lock.Context())
-	now := time.Now()
+	r.lostErr = context.Cause(r.lost)
 	switch {
 	case r.flags.onLost == onLostIgnore:
 		r.warnings.warn("%v: the command continues without it", r.lostErr)
-	case r.abortErr != nil || r.schedule.deadline(r.lock.Until()).Passed(now):
-	case r.flags.onLost == onLostTerm:
-		r.recordAbort(r.lostErr, r.flags.killAfter)
-		r.process.SetDeadline(child.Deadline{Term: now})
+	case r.abortErr != nil || r.schedule.deadline(r.locks.until()).Passed(time.Now()):
 	default:
-		r.recordAbort(r.lostErr, 0)
-		r.process.SetDeadline(child.Deadline{Kill: now})
+		r.recordAbort(r.lostErr, r.flags.killAfter)
+		r.process.SetDeadline(r.deadline())
 	}
 }
 
@@ -191,11 +206,11 @@ func (r *runner) onOverdue() {
 	if r.abortErr != nil {
 		return
 	}
-	reason := fmt.Errorf("the lease of %q was not extended in time", r.lock.Key())
+	reason := fmt.Errorf("the lease of %q was not extended in time", r.locks.firstToExpire().Key())
 	switch {
 	case r.maxHoldReached:
 		// The guardian's copy of the deadline can be slightly early, hence twice the margin.
-		if margin := r.schedule.killAtRemaining; margin > 0 && time.Until(r.lock.Until()) <= 2*margin {
+		if margin := r.schedule.killAtRemaining; margin > 0 && time.Until(r.locks.until()) <= 2*margin {
 			r.abortErr = reason
 			r.warnings.warn("%v: killing the command", reason)
 		}
@@ -225,15 +240,13 @@ func (r *runner) warnAboutLeftovers(consequence string) {
 		strings.Trim(fmt.Sprint(pids), "[]"), consequence)
 }
 
-// finish releases the lock, as the last step of run, and returns the error that carries the exit
+// finish releases the locks, as the last step of run, and returns the error that carries the exit
 // code.
 func (r *runner) finish(ctx context.Context, status child.Status) error {
 	if r.abortErr != nil {
 		r.awaitExtensionOrLoss()
 	}
-	if r.lostErr == nil {
-		r.lostErr = r.releaseOrLetExpire(ctx)
-	}
+	r.lostErr = cmp.Or(r.lostErr, r.locks.each(func(l runLock) error { return r.releaseOrLetExpire(ctx, l) }))
 	if r.lostErr != nil && r.flags.onLost != onLostIgnore {
 		return exitWith(exitLost, fmt.Errorf("%w: the command was not protected to its end", r.lostErr))
 	}
@@ -242,7 +255,7 @@ func (r *runner) finish(ctx context.Context, status child.Status) error {
 	}
 	switch {
 	case r.maxHoldReached:
-		return exitWith(exitMaxHold, fmt.Errorf("%q was held for its --max-hold of %s: the command was ended", r.lock.Key(), shortDuration(r.flags.maxHold)))
+		return exitWith(exitMaxHold, fmt.Errorf("%q was held for its --max-hold of %s: the command was ended", r.keys[0], shortDuration(r.flags.maxHold)))
 	case status.Signal != 0:
 		return exitWith(exitSignalBase+int(status.Signal), nil)
 	case status.Code != 0:
@@ -251,14 +264,17 @@ func (r *runner) finish(ctx context.Context, status child.Status) error {
 	return nil
 }
 
-// awaitExtensionOrLoss waits, if the lease has only seconds left, until it is extended or lost.
+// awaitExtensionOrLoss waits, if a lease has only seconds left, until it is extended or lost.
 // Otherwise the release would keep looking for a server after the lease has expired.
 func (r *runner) awaitExtensionOrLoss() {
-	for r.lostErr == nil && time.Until(r.lock.Until()) <= min(r.schedule.lease/2, reachTimeout) {
+	for held := r.locks.held(); len(held) > 0; held = held.held() {
+		first := held.firstToExpire()
+		if time.Until(first.Until()) > min(r.schedule.lease/2, reachTimeout) {
+			return
+		}
 		select {
 		case <-r.extensionNotices:
-		case <-r.lock.Context().Done():
-			r.lostErr = context.Cause(r.lock.Context())
+		case <-first.Context().Done():
 		}
 	}
 }

@@ -46,25 +46,30 @@ type superviseFixture struct {
 	delayWrites  atomic.Bool   // delay every write by 1.1 s
 }
 
-func startSuperviseFixture(t *testing.T, lease time.Duration) *superviseFixture {
+func startSuperviseFixture(t *testing.T, lease time.Duration, moreKeys ...string) *superviseFixture {
 	s := &superviseFixture{server: holdfasttest.New(t), done: make(chan struct{})}
 	r := &runner{
 		flags: &runFlags{onLost: onLostTerm}, warnings: &warningPrinter{}, extensionNotices: make(chan struct{}, 1),
 		schedule: newLeaseSchedule(lease, onLostTerm, 5*time.Second),
 	}
 	c := s.server.Client(client.WithObserver(r.onClientEvent), client.WithDialer(s.dial))
-	var err error
-	if r.lock, err = c.Acquire(t.Context(), "job", client.WithLease(lease)); err != nil {
-		t.Fatal(err)
+	r.lost, r.reportLoss = context.WithCancelCause(context.Background())
+	for _, key := range append(moreKeys, "job") {
+		lock, err := c.Acquire(t.Context(), key, client.WithLease(lease))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.keep(lock)
+		time.Sleep(time.Duration(len(moreKeys)) * lease / 12) // so that the leases end at different times
 	}
 	s.job = &fakeJob{
 		overdue: make(chan syscall.Signal, 1), exited: make(chan child.Status, 1), gone: make(chan struct{}),
-		deadline: r.schedule.deadline(r.lock.Until()),
+		deadline: r.deadline(),
 	}
-	r.process, r.extender = s.job, startExtender(r.lock, r.schedule)
+	r.process = s.job
 	go func() {
 		defer close(s.done)
-		defer r.extender.stop()
+		defer r.locks.each(func(l runLock) error { l.extender.stop(); return nil })
 		r.supervise()
 	}()
 	synctest.Wait()
@@ -129,6 +134,21 @@ func TestUnkillableJobKeepsTheLockUntilItIsLost(t *testing.T) {
 		time.Sleep(time.Second + unkillableTimeout + time.Millisecond)
 		if !s.hasReturned() {
 			t.Error("run still waits although the lock is lost")
+		}
+	})
+}
+
+// The extensions of the remaining lock must not call off the termination, and must keep SIGKILL
+// within that lock's lease.
+func TestDeadlineAfterOneOfSeveralLocksIsLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const lease = 6 * time.Second
+		s := startSuperviseFixture(t, lease, "other")
+		s.server.Expire("other")
+		time.Sleep(3 * lease)
+		s.endJob()
+		if d, now := s.job.deadline, time.Now(); !d.Passed(now) || !d.Kill.After(now) || !d.Kill.Before(now.Add(lease)) {
+			t.Errorf("deadline %+v at %v", d, now)
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -68,7 +69,7 @@ func (p *warningPrinter) explainWait(waitCtx context.Context, c *client.Client, 
 	if p.quiet {
 		return
 	}
-	if p.app.getenv(envKey) == key {
+	if p.app.getenv(envKey) == key || slices.Contains(strings.Split(p.app.getenv(envRunKeys), "\n"), key) {
 		p.warn("nested run: a parent process already holds %q, and locks are not reentrant, so this may deadlock", key)
 	}
 	p.explainerDone.Go(func() {

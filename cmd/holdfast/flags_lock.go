@@ -25,6 +25,7 @@ type lockFlags struct {
 	owner  string
 	ticket *wire.Ticket // nil = the client generates one
 
+	waitStarted  bool      // acquire has been called and has reached a node
 	waitDeadline time.Time // end of a limited wait; set when the wait starts
 }
 
@@ -39,8 +40,8 @@ func (f *lockFlags) register(cmd *cobra.Command, leaseUsage string) {
 	flags.Lookup("wait").DefValue = "0s" // keeps pflag from printing -1ns as the default
 }
 
-// validate validates the flags and the key.
-func (f *lockFlags) validate(cmd *cobra.Command, key string) error {
+// validate validates the flags and the keys.
+func (f *lockFlags) validate(cmd *cobra.Command, keys ...string) error {
 	given := cmd.Flags().Changed
 	switch {
 	case f.try && given("wait"):
@@ -50,8 +51,10 @@ func (f *lockFlags) validate(cmd *cobra.Command, key string) error {
 	case f.try:
 		f.wait = 0
 	}
-	if err := wire.CheckKey([]byte(key)); err != nil {
-		return usageError(cmd, err)
+	for _, key := range keys {
+		if err := wire.CheckKey([]byte(key)); err != nil {
+			return usageError(cmd, err)
+		}
 	}
 	if given("wait") && (f.wait < 0 || f.wait > maxDuration || f.wait > 0 && f.wait < time.Millisecond) {
 		return usageError(cmd, fmt.Errorf("--wait: %s; 0, or 1ms to %s", shortDuration(f.wait), shortDuration(maxDuration)))
@@ -99,20 +102,25 @@ func (f *lockFlags) options() []client.AcquireOption {
 	return options
 }
 
-// acquire waits for the lock as the flags specify. Its error carries an exit code.
+// acquire waits for the lock as the flags specify; several calls share one --wait. Its error
+// carries an exit code.
 func (f *lockFlags) acquire(ctx context.Context, a *app, c *client.Client, key string, extra ...client.AcquireOption) (*client.Lock, error) {
-	// A wait shorter than reachTimeout would have expired by the time awaitReachable gives up, so
-	// it needs an active node.
-	if err := a.awaitReachable(ctx, c, f.wait < 0 || f.wait > reachTimeout); err != nil {
-		return nil, f.explainError(ctx, key, err)
+	if !f.waitStarted {
+		// A wait shorter than reachTimeout would have expired by the time awaitReachable gives up,
+		// so it needs an active node.
+		if err := a.awaitReachable(ctx, c, f.wait < 0 || f.wait > reachTimeout); err != nil {
+			return nil, f.explainError(ctx, key, err)
+		}
+		f.waitStarted, f.waitDeadline = true, time.Now().Add(f.wait)
 	}
 	acquire, options := c.Acquire, append(f.options(), extra...)
-	switch {
-	case f.wait == 0:
+	// Rounding up keeps the wait from ending before waitDeadline.
+	switch left := (time.Until(f.waitDeadline) + time.Millisecond - 1).Truncate(time.Millisecond); {
+	case f.wait < 0:
+	case left <= 0:
 		acquire = c.TryAcquire
-	case f.wait > 0:
-		f.waitDeadline = time.Now().Add(f.wait)
-		options = append(options, client.WithWait(f.wait), client.WaitThroughOutages())
+	default:
+		options = append(options, client.WithWait(left), client.WaitThroughOutages())
 	}
 	lock, err := acquire(ctx, key, options...)
 	if err != nil {
