@@ -26,6 +26,7 @@ const (
 // runFlags are the flags of run.
 type runFlags struct {
 	lock           lockFlags
+	moreKeys       []string
 	onLost         lostPolicy
 	killAfter      time.Duration
 	killAfterGiven bool
@@ -38,7 +39,7 @@ type runFlags struct {
 func newRunCmd(a *app) *cobra.Command {
 	var f runFlags
 	cmd := &cobra.Command{
-		Use:   "run KEY... [flags] -- CMD [ARG...]",
+		Use:   "run KEY [flags] -- CMD [ARG...]",
 		Short: "Run a command while holding a lock",
 		Long: `Wait for the lock on KEY, run CMD, and release the lock when CMD and its
 descendants have ended. The lease is extended automatically.
@@ -51,11 +52,11 @@ CMD gets HOLDFAST_KEY and HOLDFAST_FENCING_TOKEN. Holdfast's secrets are removed
 from its environment. A run or acquire inside CMD inherits the owner label
 through HOLDFAST_RUN_OWNER, so that deadlocks between such jobs are reported.
 
-With several keys, run takes them in ascending order, so two such runs cannot
+With --also-key, run takes all keys in ascending order, so two such runs cannot
 deadlock. It gets all or none, --wait covers all of them, and losing one counts
 as losing the lock. CMD also gets HOLDFAST_RUN_KEYS (one per line) and their
 fencing tokens in HOLDFAST_RUN_FENCES (separated by spaces), in the order given;
-HOLDFAST_KEY is the first. --slots takes only one key.
+HOLDFAST_KEY is KEY. --slots takes only one key.
 
 Signals (HUP, INT, QUIT, TERM, USR1, USR2, ALRM, WINCH) are forwarded to CMD;
 during the wait they cancel the request. CMD stays in holdfast's process group,
@@ -87,17 +88,17 @@ executable; 127 CMD was not found; 128+n CMD or the wait was ended by signal n.`
   holdfast run deploy --wait 10m --lease 15s -- make deploy
   holdfast run sync-orders --hold-at-least 4m -q -- ./sync.sh
   holdfast run backup --max-hold 2h --release-on-exit -- ./backup.sh
-  holdfast run db/orders db/stock --wait 5m -- ./report.sh
+  holdfast run db/orders --also-key db/stock --wait 5m -- ./report.sh
   holdfast run gpu --slots 4 -- python train.py
   holdfast run backfill --on-contended usr1 -- ./backfill.sh
   holdfast run db-schema --on-lost kill -- sh -c './migrate --fence "$HOLDFAST_FENCING_TOKEN"'`,
 		Args: checkRunArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			keys, argv := args[:cmd.ArgsLenAtDash()], args[cmd.ArgsLenAtDash():]
+			keys := append([]string{args[0]}, f.moreKeys...)
 			if err := f.validate(cmd, keys); err != nil {
 				return err
 			}
-			return a.runWithLock(cmd.Context(), &f, keys, argv)
+			return a.runWithLock(cmd.Context(), &f, keys, args[1:])
 		},
 	}
 	f.register(cmd)
@@ -107,6 +108,7 @@ executable; 127 CMD was not found; 128+n CMD or the wait was ended by signal n.`
 
 func (f *runFlags) register(cmd *cobra.Command) {
 	f.lock.register(cmd, "how long the lock survives without a server; extended after each sixth\n(default the server's, normally 30s)")
+	cmd.Flags().StringArrayVar(&f.moreKeys, "also-key", nil, "hold this `KEY` too; may be repeated")
 	f.onLost = onLostTerm
 	allowed := []string{string(onLostTerm), string(onLostKill), string(onLostIgnore)}
 	enumFlag{(*string)(&f.onLost), allowed}.register(cmd, "on-lost", "", "what CMD gets when its lock is lost")
@@ -147,15 +149,15 @@ func (f *runFlags) validate(cmd *cobra.Command, keys []string) error {
 	return f.lock.validate(cmd, keys...)
 }
 
-// checkRunArgs requires "--" between the keys and the command, so that the command's flags are never
+// checkRunArgs requires "--" between the key and the command, so that the command's flags are never
 // parsed as holdfast's.
 func checkRunArgs(cmd *cobra.Command, args []string) error {
 	switch dash := cmd.ArgsLenAtDash(); {
 	case len(args) == 0 || dash == 0:
 		return usageError(cmd, errors.New("KEY is missing"))
-	case dash < 0:
+	case dash != 1:
 		return usageError(cmd, fmt.Errorf("put -- between KEY and the command: %s %s -- CMD", cmd.CommandPath(), args[0]))
-	case len(args) == dash:
+	case len(args) == 1:
 		return usageError(cmd, errors.New("the command after -- is missing"))
 	}
 	return nil

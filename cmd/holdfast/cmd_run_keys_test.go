@@ -14,10 +14,14 @@ import (
 	"holdfast/cmd/holdfast/internal/httpapi"
 )
 
-// startScript starts run with the keys and flags in words, and a shell script as its command.
+// startScript starts run with the keys and then the flags in words, and a shell script as its command.
 func (s *testServer) startScript(words, script string) *cliProcess {
 	s.t.Helper()
-	return s.startCLI("", append(strings.Fields("run "+words), shellArgs(script)...)...)
+	args := strings.Fields(words)
+	for i := 1; i < len(args) && !strings.HasPrefix(args[i], "-"); i++ {
+		args[i] = "--also-key=" + args[i]
+	}
+	return s.startRun(args[0], append(args[1:], shellArgs(script)...)...)
 }
 
 // holderOf returns the key's only holder.
@@ -153,6 +157,8 @@ func TestSeveralKeysWithFlags(t *testing.T) {
 			t.Errorf("%+v; want %q", o, want)
 		}
 	}
+
+	s.startRun("a", "ssh", "host", "--", "true").wantExit(exitFailure) // a forgotten "--" must not run the tail of the command
 
 	s.startScript("a b --hold-at-least 10m", "true").wantExit(0)
 	s.wantHeld("a")

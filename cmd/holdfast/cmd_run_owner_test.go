@@ -46,5 +46,5 @@ func TestInvalidInheritedOwner(t *testing.T) {
 
 // holdfastd refuses to start with a variable that resembles one of its settings.
 func TestServerAcceptsTheEnvironmentOfRun(t *testing.T) {
-	startServer(t).startRun("a", "b", "--", holdfastdPath, "--check-config").wantExit(0)
+	startServer(t).startRun("a", "--also-key", "b", "--", holdfastdPath, "--check-config").wantExit(0)
 }
