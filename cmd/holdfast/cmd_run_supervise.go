@@ -52,7 +52,7 @@ type runner struct {
 }
 
 // supervise returns when the command and all its descendants have exited, or were detached by
-// --release-on-exit. It gives up on processes that survive SIGKILL only if the lock is lost.
+// --release-on-exit. It gives up on processes that survive SIGKILL only if all locks are lost.
 func (r *runner) supervise() (status child.Status) {
 	lost, exited := r.lost.Done(), r.process.Exited()
 	contended, contendedKey := r.contentionNotices, ""
@@ -91,15 +91,18 @@ func (r *runner) supervise() (status child.Status) {
 		case <-leftoverTimer:
 			leftoverTimer = nil
 			switch {
-			case r.lostErr != nil:
+			case len(r.locks.held()) == 0:
 			case r.maxHoldReached || r.flags.releaseOnExit:
 				r.warnAboutLeftovers("the lock is kept until they end")
 			default:
 				r.warnAboutLeftovers("the lock is kept until they end (see --release-on-exit and --max-hold)")
 			}
 		case <-giveUp:
-			r.warnAboutLeftovers("they could not be ended")
-			return status
+			if len(r.locks.held()) == 0 {
+				r.warnAboutLeftovers("they could not be ended")
+				return status
+			}
+			giveUp = nil // the remaining locks still protect the job, so check again later
 		case <-r.process.Gone():
 			if exited != nil {
 				status = <-exited // sent before Gone was closed

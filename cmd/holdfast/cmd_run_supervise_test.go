@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -30,7 +31,7 @@ type fakeJob struct {
 func (j *fakeJob) Overdue() <-chan syscall.Signal { return j.overdue }
 func (j *fakeJob) Exited() <-chan child.Status    { return j.exited }
 func (j *fakeJob) Gone() <-chan struct{}          { return j.gone }
-func (j *fakeJob) Children() []int                { return nil }
+func (j *fakeJob) Children() []int                { return []int{42} }
 
 func (j *fakeJob) SetDeadline(d child.Deadline) {
 	j.deadlineMissed = j.deadlineMissed || j.deadline.Passed(time.Now())
@@ -41,15 +42,16 @@ func (j *fakeJob) SetDeadline(d child.Deadline) {
 type superviseFixture struct {
 	server       *holdfasttest.Server
 	job          *fakeJob
+	warnings     chan string
 	done         chan struct{} // closed when supervise has returned
 	muteNextConn atomic.Bool   // the next connection that is written to starts to drop all writes
 	delayWrites  atomic.Bool   // delay every write by 1.1 s
 }
 
 func startSuperviseFixture(t *testing.T, lease time.Duration, moreKeys ...string) *superviseFixture {
-	s := &superviseFixture{server: holdfasttest.New(t), done: make(chan struct{})}
+	s := &superviseFixture{server: holdfasttest.New(t), warnings: make(chan string, maxQueuedWarnings), done: make(chan struct{})}
 	r := &runner{
-		flags: &runFlags{onLost: onLostTerm}, warnings: &warningPrinter{}, extensionNotices: make(chan struct{}, 1),
+		flags: &runFlags{onLost: onLostTerm}, warnings: &warningPrinter{quiet: true, queue: s.warnings}, extensionNotices: make(chan struct{}, 1),
 		schedule: newLeaseSchedule(lease, onLostTerm, 5*time.Second),
 	}
 	c := s.server.Client(client.WithObserver(r.onClientEvent), client.WithDialer(s.dial))
@@ -134,6 +136,28 @@ func TestUnkillableJobKeepsTheLockUntilItIsLost(t *testing.T) {
 		time.Sleep(time.Second + unkillableTimeout + time.Millisecond)
 		if !s.hasReturned() {
 			t.Error("run still waits although the lock is lost")
+		}
+	})
+}
+
+func TestUnkillableJobKeepsTheRemainingLocks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startSuperviseFixture(t, 6*time.Second, "other")
+		defer s.endJob()
+		s.server.Expire("other")
+		time.Sleep(2 * time.Second)
+		s.job.overdue <- syscall.SIGKILL
+		time.Sleep(time.Minute)
+		if s.hasReturned() || len(s.server.Holders("job")) != 1 {
+			t.Fatal("the remaining lock was given up while the job runs")
+		}
+		if len(s.warnings) != 1 || !strings.Contains(<-s.warnings, "the lock is kept until they end") {
+			t.Error("run does not say, once, why it keeps the remaining lock")
+		}
+		s.server.Expire("job")
+		time.Sleep(time.Second + unkillableTimeout + time.Millisecond)
+		if !s.hasReturned() {
+			t.Error("run still waits although all locks are lost")
 		}
 	})
 }
