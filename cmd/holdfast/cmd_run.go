@@ -50,7 +50,7 @@ processes running.
 
 CMD gets HOLDFAST_KEY and HOLDFAST_FENCING_TOKEN. Holdfast's secrets are removed
 from its environment. A run or acquire inside CMD inherits the owner label
-through HOLDFAST_RUN_OWNER, so that deadlocks between such jobs are reported.
+through _HOLDFAST_RUN_OWNER, so that deadlocks between such jobs are reported.
 
 With --also-key, run takes all keys in ascending order, so two such runs cannot
 deadlock. It gets all or none, --wait covers all of them, and losing one counts

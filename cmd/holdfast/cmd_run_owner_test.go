@@ -38,8 +38,8 @@ func TestNestedCommandsInheritTheOwner(t *testing.T) {
 }
 
 func TestInvalidInheritedOwner(t *testing.T) {
-	o := runCLI(t.Context(), []string{"HOLDFAST_RUN_OWNER=" + strings.Repeat("x", 1000)}, "acquire", "job", "--addr", startServer(t).nativeAddr)
-	if o.code != exitFailure || !strings.Contains(o.stderr, "HOLDFAST_RUN_OWNER: owner") {
+	o := runCLI(t.Context(), []string{"_HOLDFAST_RUN_OWNER=" + strings.Repeat("x", 1000)}, "acquire", "job", "--addr", startServer(t).nativeAddr)
+	if o.code != exitFailure || !strings.Contains(o.stderr, "_HOLDFAST_RUN_OWNER: owner") {
 		t.Errorf("exit code %d: %s", o.code, o.stderr)
 	}
 }

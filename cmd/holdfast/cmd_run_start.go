@@ -120,11 +120,11 @@ func startExitError(err error) error {
 	return err
 }
 
-// Environment variables that only run sets. holdfastd takes the more obvious HOLDFAST_OWNER,
-// HOLDFAST_KEYS and HOLDFAST_FENCING_TOKENS for misspelled settings, and would refuse to start
-// under run.
+// Environment variables that only run sets. holdfastd must still start under run: it takes
+// HOLDFAST_KEYS and HOLDFAST_FENCING_TOKENS for misspelled settings, and its first release refuses
+// every unknown name that begins with HOLDFAST_.
 const (
-	envRunOwner  = "HOLDFAST_RUN_OWNER"  // the owner label, for nested commands
+	envRunOwner  = "_HOLDFAST_RUN_OWNER" // the owner label, for nested commands
 	envRunKeys   = "HOLDFAST_RUN_KEYS"   // with several keys: all of them, one per line
 	envRunFences = "HOLDFAST_RUN_FENCES" // their fencing tokens, separated by spaces
 )

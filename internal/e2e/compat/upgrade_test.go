@@ -107,6 +107,7 @@ func testRollingUpgrade(t *testing.T, released version) {
 				}
 				nodes[0].drainQueue(want, "before/exclusive")
 				mustRun(t, ".", released.cliPath(), "run", "--addr", nodes[2].nativeAddr, "old-client", "--", "true")
+				mustRun(t, ".", currentVersion.cliPath(), "run", "--addr", nodes[2].nativeAddr, "old-server", "--", released.serverPath(), "--check-config")
 			})
 		}
 	}
