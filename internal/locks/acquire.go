@@ -1,6 +1,9 @@
 package locks
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // acquire handles OpAcquire: it grants the key, queues the request or rejects it.
 func (t *Table) acquire(now Time, c *Command, fx *Effects) {
@@ -30,9 +33,9 @@ func (t *Table) acquire(now Time, c *Command, fx *Effects) {
 func (t *Table) acquireExistingKey(now Time, c *Command, eid uint32, fx *Effects) {
 	k := t.entries.at(eid)
 	switch {
-	case k.slots != max(c.Slots, 1):
+	case k.slots != c.limit() && !c.Resize:
 		c.reply(Mismatch, fx).Slots = k.slots
-	case k.queueHead == 0 && t.hasRoom(k, c.Flags&Shared):
+	case k.queueHead == 0 && t.hasRoom(k, c.Flags&Shared, c.limit()):
 		if code := t.checkHolderLimits(); code != 0 {
 			t.rejectOverLimit(now, c, code, fx)
 			return
@@ -41,7 +44,8 @@ func (t *Table) acquireExistingKey(now Time, c *Command, eid uint32, fx *Effects
 	case k.numHolders == MaxHolders && k.queueHead == 0 && c.Flags&Shared != 0 && t.isHeldShared(k):
 		c.reply(LimitHolders, fx)
 	case c.Flags&Try != 0:
-		c.reply(NotGranted, fx).Held = true
+		r := c.reply(NotGranted, fx)
+		r.Held, r.Holder = true, t.anyHolder(k)
 	default:
 		t.enqueue(now, c, eid, fx)
 	}
@@ -56,21 +60,36 @@ func (t *Table) validateAcquire(c *Command) Code {
 		return BadLease
 	case c.Wait < 0:
 		return BadWait
-	case c.Slots > 1 && c.Flags&Shared != 0:
+	case (c.Slots > 1 || c.Resize) && c.Flags&Shared != 0:
 		return BadSlots
 	case c.Flags&Retry != 0 && c.Ticket.IsZero():
 		return BadRetry
+	case len(c.Value) > MaxValueLength:
+		return BadValue
+	case (len(c.Value) > 0 || c.Resize) && t.version < VersionHolders:
+		return UpgradeNeeded
 	}
 	return 0
 }
 
-// hasRoom reports whether the key can take one more holder. shared is Shared or 0.
-func (t *Table) hasRoom(k *keyEntry, shared Flags) bool {
+// limit returns the most holders, itself included, that an acquire accepts unless it is Shared.
+func (c *Command) limit() uint16 { return max(c.Slots, 1) }
+
+// anyHolder returns the origin of one of the key's holders, or nil.
+func (t *Table) anyHolder(k *keyEntry) *Origin {
+	if k.rootHolder == 0 {
+		return nil
+	}
+	return t.origins.at(t.claims.at(k.rootHolder).origin)
+}
+
+// hasRoom reports whether the key can take one more holder with that limit. shared is Shared or 0.
+func (t *Table) hasRoom(k *keyEntry, shared Flags, limit uint16) bool {
 	switch {
 	case k.rootHolder == 0:
 		return true
 	case k.slots > 1:
-		return k.numHolders < k.slots
+		return k.numHolders < min(k.slots, limit)
 	}
 	return shared != 0 && k.numHolders < MaxHolders && t.isHeldShared(k)
 }
@@ -92,11 +111,11 @@ func (t *Table) effectiveLease(c *Command) time.Duration {
 // claimFlags are the flags of an acquire that are stored in its claim.
 const claimFlags = Shared | Bound | Contended
 
-// prepareEvent fills t.event from an acquire command. If the command uses its session's origin, it
-// also sets at.originID.
+// prepareEvent fills t.event from an acquire command. If the command uses its session's origin
+// unchanged, it also sets at.originID.
 func (t *Table) prepareEvent(kind EventKind, c *Command, at *location) *Event {
 	t.event = Event{
-		Kind: kind, Key: c.Key, Flags: c.Flags & claimFlags, Slots: max(c.Slots, 1),
+		Kind: kind, Key: c.Key, Flags: c.Flags & claimFlags, Slots: c.limit(),
 		Lease: t.effectiveLease(c), Ticket: c.Ticket, Origin: c.Origin,
 	}
 	if c.Origin == nil {
@@ -104,17 +123,22 @@ func (t *Table) prepareEvent(kind EventKind, c *Command, at *location) *Event {
 			at.originID, t.event.Origin = s.originID, t.origins.at(s.originID)
 		}
 	}
+	if len(c.Value) > 0 {
+		t.origin = *cmp.Or(t.event.Origin, emptyOrigin)
+		t.origin.Value = string(c.Value)
+		at.originID, t.event.Origin = 0, &t.origin
+	}
 	return &t.event
 }
 
 // grantImmediately grants an acquire that did not have to wait.
 func (t *Table) grantImmediately(now Time, c *Command, at location, fx *Effects) {
 	e := t.prepareEvent(EventGrant, c, &at)
-	e.Token = t.nextToken(now)
+	e.Token, e.Slot = t.nextToken(now), t.nextSlot(at.entryID, e.Slots)
 	at = t.commit(now, at, fx)
 	t.moveToSession(at.claimID, c.Session)
 	r := c.reply(Granted, fx)
-	r.Token, r.Lease = e.Token, e.Lease
+	r.Token, r.Lease, r.Slot = e.Token, e.Lease, e.Slot
 	t.notifyContended(at.claimID, fx)
 }
 
@@ -254,6 +278,7 @@ func (t *Table) repeatAcquire(now Time, c *Command, id uint32, fx *Effects) {
 		moved := t.reattachClaim(id, c.Session)
 		r := c.reply(Granted, fx)
 		r.Token, r.Lease = Token(cl.refOrToken), max(cl.deadline.Sub(now), 0)
+		r.Slot = t.permitOf(id).slot
 		if moved {
 			t.notifyContended(id, fx)
 		}

@@ -50,6 +50,10 @@ func (t *Table) Apply(now Time, e *Event) bool {
 	switch e.Kind {
 	case EventEpoch:
 		// An epoch event has no key to validate.
+	case EventVersion:
+		if e.Index > uint64(MaxVersion) {
+			return false
+		}
 	case EventClear, EventTombstone, EventTrim:
 		if t.cfg.KeepTombstones && !t.tombstones.canApply(e) {
 			return false
@@ -115,7 +119,7 @@ func (t *Table) Apply(now Time, e *Event) bool {
 // wellFormed reports whether e has valid fields for a new claim.
 func (e *Event) wellFormed() bool {
 	return len(e.Key) > 0 && len(e.Key) <= MaxKeyLength && e.Slots > 0 && (e.Slots == 1 || e.Flags&Shared == 0) &&
-		e.Lease >= 0 && e.Wait >= 0
+		e.Lease >= 0 && e.Wait >= 0 && (e.Slot == 0 || e.Slots > 1 && uint16(e.Slot) <= e.Slots)
 }
 
 // canApplyGrant reports whether the key has room for the grant e. It sets at.claimID to the waiter
@@ -124,12 +128,18 @@ func (t *Table) canApplyGrant(at *location, e *Event) bool {
 	k, flags := t.entries.at(at.entryID), e.Flags
 	if at.claimID = t.findTicket(at.entryID, e.Ticket); at.claimID != 0 {
 		c := t.claims.at(at.claimID)
-		if c.state == holding {
+		if c.state == holding || t.permitOf(at.claimID).limit != e.Slots {
 			return false
 		}
 		flags = c.flags
 	}
-	return k.slots == e.Slots && t.hasRoom(k, flags&Shared) && t.findHolder(at.entryID, e.Token) == 0
+	return t.acceptsLimit(k.slots, e.Slots) && t.hasRoom(k, flags&Shared, e.Slots) && t.findHolder(at.entryID, e.Token) == 0 &&
+		(e.Slot == 0 || !t.semaphores[at.entryID].taken.has(e.Slot))
+}
+
+// acceptsLimit reports whether a key with that capacity can have a claim with that limit.
+func (t *Table) acceptsLimit(capacity, limit uint16) bool {
+	return capacity == limit || t.version >= VersionHolders
 }
 
 // canApplyEnqueue reports whether the enqueue event e is consistent with the key. Its ticket may be
@@ -141,7 +151,7 @@ func (t *Table) canApplyEnqueue(at *location, e *Event) bool {
 		at.claimID = id
 		return c.state == waiting && c.flags == e.Flags|TicketUnsent && e.Flags&TicketUnsent == 0
 	}
-	return t.entries.at(at.entryID).slots == e.Slots
+	return t.acceptsLimit(t.entries.at(at.entryID).slots, e.Slots)
 }
 
 // findWaiter returns the key's waiter with that ticket, or 0.
@@ -174,7 +184,7 @@ func (t *Table) applyEvent(now Time, e *Event, at location) location {
 		t.startHolding(now, e, at, waited)
 	case EventExtend:
 		c := t.claims.at(at.claimID)
-		c.flags = c.flags&^Unclaimed | e.Flags&Unclaimed
+		c.flags = c.flags&^holderFlags | e.Flags&holderFlags
 		before := c.expiresAt()
 		if e.Flags&Unclaimed == 0 { // requested by the client
 			c.leaseMillis = ceilMillis(e.Lease)
@@ -204,7 +214,10 @@ func (t *Table) applyEvent(now Time, e *Event, at location) location {
 		t.freeClaim(at.claimID)
 	case EventClear:
 		t.clearAllKeys()
+		t.version = 0
 		t.applyToTombstones(e)
+	case EventVersion:
+		t.version = max(t.version, Version(e.Index))
 	case EventReset:
 		t.clearKey(at.entryID)
 	case EventTombstone:
@@ -245,17 +258,22 @@ func (t *Table) freeClaim(id uint32) {
 	t.claims.release(id)
 }
 
+// holderFlags are the flags that a grant or an extension sets or clears.
+const holderFlags = Unclaimed | Final
+
 // startHolding makes a claim a holder of its key.
 func (t *Table) startHolding(now Time, e *Event, at location, waited time.Duration) {
 	c, k := t.claims.at(at.claimID), t.entries.at(at.entryID)
 	c.leaseMillis, c.waitedMillis = 0, ceilMillis(min(waited, maxWaited))
 	c.state, c.refOrToken, c.since = holding, uint64(e.Token), e.startTime(now)
-	c.flags |= e.Flags & Unclaimed
+	c.flags |= e.Flags & holderFlags
 	c.deadline = e.leaseEnd(now)
 	t.setDeadline(at.claimID)
 	t.addHolder(k, at.claimID)
-	t.checksum += k.holderChecksum(c)
-	if !k.allowsManyHolders(c) {
+	p := permit{e.Slots, e.Slot}
+	t.addPermit(at, p)
+	t.checksum += k.holderChecksum(c, p)
+	if !p.allowsManyHolders(c) {
 		return
 	}
 	t.byToken.insert(at.claimID, t.hashToken(e.Token))
@@ -267,8 +285,10 @@ func (t *Table) startHolding(now Time, e *Event, at location, waited time.Durati
 // freeHolder removes a holder from its key, its session and the indexes, and frees the claim.
 func (t *Table) freeHolder(at location) {
 	c, k := t.claims.at(at.claimID), t.entries.at(at.entryID)
-	t.checksum -= k.holderChecksum(c)
-	if k.allowsManyHolders(c) {
+	p := t.holderPermit(k, at.claimID)
+	t.removePermit(at, p)
+	t.checksum -= k.holderChecksum(c, p)
+	if p.allowsManyHolders(c) {
 		t.byToken.remove(at.claimID)
 		if !c.ticket.IsZero() {
 			t.byTicket.remove(at.claimID)
@@ -298,7 +318,10 @@ func (t *Table) appendToQueue(now Time, e *Event, at location) {
 	k.numWaiters++
 	t.numWaiters++
 	t.setDeadline(at.claimID)
-	t.checksum += k.waiterChecksum(c)
+	if e.Slots > 1 {
+		t.permits[at.claimID] = permit{limit: e.Slots}
+	}
+	t.checksum += k.waiterChecksum(c, e.Slots)
 	if !c.ticket.IsZero() {
 		t.byTicket.insert(at.claimID, t.hashTicket(at.entryID, c.ticket))
 	}
@@ -310,7 +333,8 @@ func (t *Table) removeFromQueue(id uint32) {
 	c := t.claims.at(id)
 	k := t.entries.at(c.entry)
 	t.unlinkSession(id)
-	t.checksum -= k.waiterChecksum(c)
+	t.checksum -= k.waiterChecksum(c, t.permitOf(id).limit)
+	delete(t.permits, id)
 	if !c.ticket.IsZero() {
 		t.byTicket.remove(id)
 	}

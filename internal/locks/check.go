@@ -24,6 +24,7 @@ type invariantChecker struct {
 	seenClaims                                  map[uint32]bool
 	keys, waiters                               int
 	keyBytes                                    int64
+	semaphores, permits                         int
 	withDeadline, indexedTickets, indexedTokens int
 	err                                         error
 }
@@ -45,8 +46,9 @@ func (ck *invariantChecker) checkEntry(id uint32, k *keyEntry) {
 		ck.failf("key %q is kept though nothing stands on it", key)
 	}
 	ck.checkHolders(id, k)
+	ck.checkPermits(id, k)
 	ck.checkQueue(id, k)
-	if k.queueHead != 0 && t.hasRoom(k, t.claims.at(k.queueHead).flags&Shared) && t.claims.at(k.queueHead).session != 0 {
+	if k.queueHead != 0 && t.hasRoom(k, t.claims.at(k.queueHead).flags&Shared, t.permitOf(k.queueHead).limit) && t.claims.at(k.queueHead).session != 0 {
 		ck.failf("key %q has room for its first waiter", key)
 	}
 }
@@ -74,7 +76,7 @@ func (ck *invariantChecker) checkHolders(id uint32, k *keyEntry) {
 		if t.findHolder(id, Token(c.refOrToken)) != cid {
 			ck.failf("token %d of key %q is not found", c.refOrToken, t.keyOf(k))
 		}
-		if k.allowsManyHolders(c) {
+		if t.permitOf(cid).allowsManyHolders(c) {
 			ck.indexedTokens++
 			if !c.ticket.IsZero() {
 				ck.indexedTickets++
@@ -84,6 +86,30 @@ func (ck *invariantChecker) checkHolders(id uint32, k *keyEntry) {
 	})
 	if n != int(k.numHolders) || k.slots > 1 && n > int(k.slots) || exclusive > 0 && n > 1 {
 		ck.failf("key %q: %d holders (%d exclusive), counted %d, slots %d", t.keyOf(k), n, exclusive, k.numHolders, k.slots)
+	}
+}
+
+// checkPermits checks a key's capacity and slots against its holders.
+func (ck *invariantChecker) checkPermits(id uint32, k *keyEntry) {
+	if k.rootHolder == 0 {
+		return
+	}
+	t, lowest := ck.t, uint16(MaxHolders)
+	var taken slotSet
+	t.eachHolder(k, func(cid uint32, _ *claim) bool {
+		p := t.permitOf(cid)
+		if taken.has(p.slot) || uint16(p.slot) > p.limit {
+			ck.failf("key %q has a slot that is taken twice or above its holder's limit", t.keyOf(k))
+		}
+		taken.add(p.slot)
+		lowest = min(lowest, p.limit)
+		return true
+	})
+	if k.slots != lowest || taken.lowestFree() != t.semaphores[id].taken.lowestFree() {
+		ck.failf("the capacity or the free slots of key %q do not match its holders", t.keyOf(k))
+	}
+	if lowest > 1 {
+		ck.semaphores++
 	}
 }
 
@@ -115,6 +141,9 @@ func (ck *invariantChecker) checkClaim(id uint32, c *claim, eid uint32, want cla
 		ck.failf("a claim stands twice, here on key %q", key)
 	}
 	ck.seenClaims[id] = true
+	if t.permitOf(id).limit > 1 {
+		ck.permits++
+	}
 	if c.state != want || c.entry != eid {
 		ck.failf("claim of key %q has state %d and key number %d", key, c.state, c.entry)
 	}
@@ -224,6 +253,8 @@ func (ck *invariantChecker) checkTotals() {
 		{"keys", t.entries.count, ck.keys},
 		{"indexed keys", int(t.byKey.numRecords), ck.keys},
 		{"claims", t.claims.count, len(ck.seenClaims)},
+		{"semaphores", len(t.semaphores), ck.semaphores},
+		{"permits", len(t.permits), ck.permits},
 		{"waiters", t.numWaiters, ck.waiters},
 		{"key bytes", int(t.keyBytes), int(ck.keyBytes)},
 		{"indexed tickets", int(t.byTicket.numRecords), ck.indexedTickets},

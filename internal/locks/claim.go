@@ -44,7 +44,7 @@ type claim struct {
 	leaseMillis              uint32 // milliseconds; waiter: the requested lease; holder: the last extension, 0 = none
 	waitedMillis             uint32 // holder: milliseconds spent in the queue
 
-	flags         Flags // Shared, Bound, Contended; holder: Unclaimed; waiter: TicketUnsent
+	flags         Flags // Shared, Bound, Contended; holder: Unclaimed, Final; waiter: TicketUnsent
 	state         claimState
 	delivery      deliveryState // holders only
 	inSessionList bool          // the claim is in its session's list
@@ -100,7 +100,7 @@ type keyEntry struct {
 	queueHead  uint32 // the first waiter; 0 = no waiters
 	numWaiters uint32
 	keyLen     uint16
-	slots      uint16 // a semaphore's capacity, otherwise 1
+	slots      uint16 // the lowest limit among the holders: see semaphore.go
 	numHolders uint16
 	epoch      uint16             // the epoch in which the key was created or last activated
 	inlineKey  [maxInlineKey]byte // the key, zero-padded; for a longer key, a prefix and then its longKeyID
@@ -116,7 +116,3 @@ func (e *keyEntry) longKeyID() uint32 {
 func (e *keyEntry) setLongKeyID(id uint32) {
 	binary.LittleEndian.PutUint32(e.inlineKey[maxInlineKey-4:], id)
 }
-
-// allowsManyHolders reports whether holder c may share the key with others. Only such holders are
-// indexed by token and ticket.
-func (e *keyEntry) allowsManyHolders(c *claim) bool { return e.slots > 1 || c.flags&Shared != 0 }

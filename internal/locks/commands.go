@@ -94,6 +94,9 @@ func (t *Table) requiresOwnership(c *Command) bool {
 func (t *Table) extendLease(now Time, c *Command, id uint32, fx *Effects) {
 	lease := t.effectiveLease(c)
 	t.event = Event{Kind: EventExtend, Key: c.Key, Token: c.Token, Lease: lease}
+	if c.Final && t.version >= VersionHolders {
+		t.event.Flags = Final
+	}
 	holder := t.claims.at(id)
 	if c.AtLeast { // even if the deadline is unchanged, standbys must adopt it: see repeatAcquire
 		t.event.Lease = max(lease, holder.deadline.Sub(now))
@@ -128,7 +131,7 @@ func (t *Table) reattachClaim(id uint32, to Session) (moved bool) {
 // not (Unclaimed). After a failover, an Unclaimed grant ends with the grace period.
 func (t *Table) replicateLease(now Time, id uint32, unclaimed Flags, fx *Effects) {
 	c := t.claims.at(id)
-	t.event = Event{Kind: EventExtend, Flags: unclaimed, Key: t.keyOf(t.entries.at(c.entry)), Token: Token(c.refOrToken),
+	t.event = Event{Kind: EventExtend, Flags: unclaimed | c.flags&Final, Key: t.keyOf(t.entries.at(c.entry)), Token: Token(c.refOrToken),
 		Lease: max(c.deadline.Sub(now), 0), Overdue: c.overdue(now)}
 	t.commit(now, location{entryID: c.entry, claimID: id}, fx)
 }
@@ -142,7 +145,7 @@ func (t *Table) markTicketSent(now Time, id uint32, fx *Effects) {
 	}
 	k := t.entries.at(c.entry)
 	t.event = Event{Kind: EventEnqueue, Flags: c.flags &^ TicketUnsent, Key: t.keyOf(k), Ticket: c.ticket, Lease: c.leaseDuration(),
-		Slots: k.slots, Origin: t.origins.at(c.origin)}
+		Slots: t.permitOf(id).limit, Origin: t.origins.at(c.origin)}
 	t.commit(now, location{entryID: c.entry, claimID: id}, fx)
 }
 

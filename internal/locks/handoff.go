@@ -65,6 +65,8 @@ func (t *Table) expireClaim(now Time, id uint32, fx *Effects) bool {
 	switch {
 	case c.state == holding && c.delivery == undelivered && c.graceEnd <= c.deadline:
 		return t.endGrant(now, id, ByWithdrawal, at, fx)
+	case c.state == holding && c.flags&Final != 0:
+		return t.endGrant(now, id, ByRelease, at, fx)
 	case c.state == holding:
 		return t.endGrant(now, id, ByExpiry, at, fx)
 	case c.deadline <= c.graceEnd:
@@ -125,7 +127,8 @@ func (t *Table) commitDequeue(now Time, id uint32, reason Reason, fx *Effects) {
 	if t.isConnected(c.session) {
 		switch reason {
 		case ByTimeout:
-			t.replyToWaiter(c, NotGranted, fx).Waited = now.Sub(c.since)
+			r := t.replyToWaiter(c, NotGranted, fx)
+			r.Waited, r.Holder = now.Sub(c.since), t.anyHolder(t.entries.at(c.entry))
 		case ByCancel, ByRemoval:
 			t.replyToWaiter(c, Cancelled, fx)
 		}
@@ -155,7 +158,7 @@ func (t *Table) serveQueue(now Time, eid uint32, freedAt Time, fx *Effects) bool
 			t.commitDequeue(now, id, reason, fx)
 		case !c.canReattach() && !t.isConnected(c.session):
 			t.commitDequeue(now, id, ByDetach, fx) // its session is being detached, or was on another node
-		case t.hasRoom(k, c.flags&Shared):
+		case t.hasRoom(k, c.flags&Shared, t.permitOf(id).limit):
 			t.grantWaiter(now, id, fx)
 		default:
 			return true
@@ -177,9 +180,11 @@ func (t *Table) grantWaiter(now Time, id uint32, fx *Effects) {
 	}
 	k := t.entries.at(c.entry)
 	session, ref, waited := c.session, c.refOrToken, now.Sub(c.since)
+	limit := t.permitOf(id).limit
+	slot := t.nextSlot(c.entry, limit)
 	t.event = Event{
 		Kind: EventGrant, Key: t.keyOf(k), Token: t.nextToken(now), Lease: c.leaseDuration(),
-		Slots: k.slots, Flags: c.flags &^ TicketUnsent, Ticket: c.ticket, Origin: t.origins.at(c.origin),
+		Slots: limit, Slot: slot, Flags: c.flags &^ TicketUnsent, Ticket: c.ticket, Origin: t.origins.at(c.origin),
 	}
 	if session == 0 {
 		t.event.Flags |= Unclaimed // so that a newly active node also withdraws it
@@ -194,7 +199,7 @@ func (t *Table) grantWaiter(now Time, id uint32, fx *Effects) {
 	t.moveToSession(id, session)
 	r := fx.appendReply()
 	r.To, r.Ref, r.Op, r.Code, r.Ticket = session, ref, OpAcquire, Granted, c.ticket
-	r.Key, r.Token, r.Lease, r.Waited = fx.copyKey(t.keyOf(k)), token, lease, waited
+	r.Key, r.Token, r.Lease, r.Waited, r.Slot = fx.copyKey(t.keyOf(k)), token, lease, waited, slot
 	t.notifyContended(id, fx)
 }
 

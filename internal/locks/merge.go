@@ -7,7 +7,7 @@ import (
 
 // Merge combines another node's state with this table after a split brain. other must be built from
 // that node's snapshot, on this node's clock. The result has the grants of both sides, except those
-// that ended on either. If a key has too many holders, the highest tokens win. The other node's
+// that ended on either. If a key has too many holders, or two have one slot, the highest tokens win. The other node's
 // waiters queue behind the local ones. All changes are made through events, so standbys replicate
 // them, and merging the same state again produces none.
 //
@@ -30,14 +30,15 @@ type Merger struct {
 	candidates    []mergeCandidate    // scratch: grants of the current key
 	waitersToDrop []uint32            // scratch: waiters to remove from the current key
 	keptTickets   map[Ticket]struct{} // scratch: tickets of the grants kept on the current key
+	keptSlots     slotSet             // scratch: their slots
 	localOutcomes outcomeSet          // final outcomes reported to clients by this node
 }
 
 // mergeCandidate is a local or remote grant of the key being merged.
 type mergeCandidate struct {
-	claim   *claim
-	id      uint32
-	slots   uint16
+	claim *claim
+	id    uint32
+	permit
 	isLocal bool
 }
 
@@ -51,6 +52,7 @@ const (
 // until it returns false.
 func (t *Table) BeginMerge(now Time, other *Table, fx *Effects) *Merger {
 	t.ObserveToken(other.makeToken(other.tokenCounter)) // new tokens must also exceed those of expired remote grants
+	t.RaiseVersion(now, other.version, fx)
 	t.Advance(now, 0, fx)
 	return &Merger{t: t, other: other, endedOn: map[Token]uint8{}, keptTickets: map[Ticket]struct{}{}, localOutcomes: t.outcomeSet()}
 }
@@ -172,7 +174,7 @@ func (m *Merger) collectRemotelyEnded(k *keyEntry) {
 	hash := m.other.receivedOutcomes.hashKey(m.t.keyOf(k))
 	m.t.eachHolder(k, func(id uint32, c *claim) bool {
 		if m.endedOn[Token(c.refOrToken)]&endedRemotely != 0 || m.gotNotHolderRemotely(k, hash, Token(c.refOrToken)) || m.isFinishedRemotely(k, hash, c) {
-			m.candidates = append(m.candidates, mergeCandidate{c, id, k.slots, true})
+			m.candidates = append(m.candidates, mergeCandidate{c, id, m.t.holderPermit(k, id), true})
 		}
 		return true
 	})

@@ -67,7 +67,7 @@ func (m *Merger) finishLocalAttempt(id uint32) {
 // recreated with another slot count.
 func (m *Merger) dropLosers(theirs *keyEntry, eid uint32, kept int) uint32 {
 	if eid != 0 && kept > 0 {
-		m.rejectQueue(eid, m.candidates[0].slots)
+		m.rejectQueue(eid, m.candidates[0].limit)
 	}
 	for _, g := range m.candidates[kept:] {
 		if g.isLocal {
@@ -90,14 +90,12 @@ func (m *Merger) dropLosers(theirs *keyEntry, eid uint32, kept int) uint32 {
 func (m *Merger) importClaims(at *location, theirs *keyEntry, kept int) (imported bool) {
 	for _, g := range m.candidates[:kept] {
 		if !g.isLocal {
-			at.entryID = m.importGrant(*at, theirs, g.claim)
+			at.entryID = m.importGrant(*at, theirs, g)
 			imported = true
 		}
 	}
-	for id := theirs.queueHead; id != 0; {
-		c := m.other.claims.at(id)
-		imported = m.importWaiter(at, theirs, c) || imported
-		id = c.next
+	for id := theirs.queueHead; id != 0; id = m.other.claims.at(id).next {
+		imported = m.importWaiter(at, theirs, id) || imported
 	}
 	return imported
 }
@@ -115,13 +113,13 @@ func (m *Merger) collectGrants(theirs *keyEntry, eid uint32) {
 	if eid != 0 {
 		k := m.t.entries.at(eid)
 		m.t.eachHolder(k, func(id uint32, c *claim) bool {
-			m.candidates = append(m.candidates, mergeCandidate{c, id, k.slots, true})
+			m.candidates = append(m.candidates, mergeCandidate{c, id, m.t.holderPermit(k, id), true})
 			return true
 		})
 	}
 	m.other.eachHolder(theirs, func(id uint32, c *claim) bool {
 		if m.endedOn[Token(c.refOrToken)] == 0 && c.deadline > m.now {
-			m.candidates = append(m.candidates, mergeCandidate{c, id, theirs.slots, false})
+			m.candidates = append(m.candidates, mergeCandidate{c, id, m.other.holderPermit(theirs, id), false})
 		}
 		return true
 	})
@@ -140,15 +138,20 @@ func (m *Merger) collectGrants(theirs *keyEntry, eid uint32) {
 }
 
 // mergeLeases gives a grant that both sides have the later of its two deadlines, because it may
-// have been extended on one side only. It stays Unclaimed only if it is Unclaimed on both.
+// have been extended on one side only. It stays Unclaimed only if it is Unclaimed on both, and
+// is Final if it is on the side with the later deadline.
 func (m *Merger) mergeLeases(ours, theirs mergeCandidate) {
 	unclaimed := ours.claim.flags & theirs.claim.flags & Unclaimed
 	claimed := ours.claim.flags&Unclaimed != unclaimed
 	if ours.claim.deadline >= theirs.claim.deadline && !claimed {
 		return
 	}
-	m.t.event = Event{Kind: EventExtend, Flags: unclaimed, Key: m.t.keyOf(m.t.entries.at(ours.claim.entry)), Token: Token(ours.claim.refOrToken),
-		Lease: max(ours.claim.deadline, theirs.claim.deadline).Sub(m.now)}
+	later := ours.claim
+	if theirs.claim.deadline > later.deadline {
+		later = theirs.claim
+	}
+	m.t.event = Event{Kind: EventExtend, Flags: unclaimed | later.flags&Final, Key: m.t.keyOf(m.t.entries.at(ours.claim.entry)), Token: Token(ours.claim.refOrToken),
+		Lease: later.deadline.Sub(m.now)}
 	m.t.commit(m.now, location{entryID: ours.claim.entry, claimID: ours.id}, m.fx)
 	if claimed {
 		m.markDisconnected(ours.id)
@@ -156,27 +159,29 @@ func (m *Merger) mergeLeases(ours, theirs mergeCandidate) {
 }
 
 // chooseWinners moves the grants to keep to the front of m.candidates, and returns their number. The
-// highest token determines the mode and the slot count. Of several grants with one ticket, only the
-// highest is kept.
+// highest token determines the mode. A lower one is kept if that exceeds no kept grant's limit, nor
+// its own. Of several grants with one ticket or one slot, only the highest is kept.
 func (m *Merger) chooseWinners() (kept int) {
 	if len(m.candidates) < 2 {
 		return len(m.candidates)
 	}
 	clear(m.keptTickets)
 	top := m.candidates[0]
-	shared, room := top.claim.flags&Shared, 1
-	if top.slots > 1 {
-		room = int(top.slots)
-	} else if shared != 0 {
-		room = MaxHolders
-	}
+	shared, room := top.claim.flags&Shared, MaxHolders
+	m.keptSlots = m.keptSlots[:0]
 	var rest []mergeCandidate
 	for _, g := range m.candidates {
 		_, duplicate := m.keptTickets[g.claim.ticket]
-		if kept == room || duplicate || g.slots != top.slots || g.claim.flags&Shared != shared {
+		roomWith := room
+		if shared == 0 {
+			roomWith = min(room, int(g.limit))
+		}
+		if kept >= roomWith || duplicate || m.keptSlots.has(g.slot) || !m.t.acceptsLimit(top.limit, g.limit) || g.claim.flags&Shared != shared {
 			rest = append(rest, g)
 			continue
 		}
+		room = roomWith
+		m.keptSlots.add(g.slot)
 		if !g.claim.ticket.IsZero() {
 			m.keptTickets[g.claim.ticket] = struct{}{}
 		}
@@ -187,10 +192,11 @@ func (m *Merger) chooseWinners() (kept int) {
 	return kept
 }
 
-// rejectQueue rejects all of the key's waiters if its slot count is about to change.
+// rejectQueue rejects all of the key's waiters if its slot count is about to change, and the
+// cluster version allows no mixed limits.
 func (m *Merger) rejectQueue(eid uint32, slots uint16) {
 	k := m.t.entries.at(eid)
-	for k.slots != slots && k.queueHead != 0 {
+	for !m.t.acceptsLimit(slots, k.slots) && k.queueHead != 0 {
 		m.rejectWaiter(k.queueHead, slots)
 	}
 }
@@ -207,12 +213,12 @@ func (m *Merger) rejectWaiter(id uint32, slots uint16) {
 
 // importGrant adds a remote grant and returns the key's entry ID. If a connected local waiter has
 // the same ticket, it receives the grant. Otherwise the grant starts out disconnected.
-func (m *Merger) importGrant(at location, theirs *keyEntry, c *claim) uint32 {
-	t := m.t
+func (m *Merger) importGrant(at location, theirs *keyEntry, g mergeCandidate) uint32 {
+	t, c := m.t, g.claim
 	at.claimID = 0
 	var w claim // copy of the local waiter with the same ticket, if any
 	if at.entryID != 0 {
-		at.claimID = m.matchingWaiter(at.entryID, theirs, c)
+		at.claimID = m.matchingWaiter(at.entryID, g)
 	}
 	if at.claimID != 0 {
 		w = *t.claims.at(at.claimID)
@@ -222,12 +228,12 @@ func (m *Merger) importGrant(at location, theirs *keyEntry, c *claim) uint32 {
 		flags &^= Unclaimed
 	}
 	t.event = Event{Kind: EventGrant, Key: m.other.keyOf(theirs), Token: Token(c.refOrToken), Lease: lease,
-		Slots: theirs.slots, Flags: flags, Ticket: c.ticket, Origin: m.other.origins.at(c.origin)}
+		Slots: g.limit, Slot: g.slot, Flags: flags, Ticket: c.ticket, Origin: m.other.origins.at(c.origin)}
 	at = t.commit(m.now, at, m.fx)
 	if t.isConnected(w.session) {
 		t.reattachClaim(at.claimID, w.session)
 		r := t.replyToWaiter(&w, Granted, m.fx)
-		r.Token, r.Lease, r.Waited = Token(c.refOrToken), lease, m.now.Sub(w.since)
+		r.Token, r.Lease, r.Waited, r.Slot = Token(c.refOrToken), lease, m.now.Sub(w.since), g.slot
 		return at.entryID
 	}
 	t.moveToSession(at.claimID, 0)
@@ -235,12 +241,12 @@ func (m *Merger) importGrant(at location, theirs *keyEntry, c *claim) uint32 {
 	return at.entryID
 }
 
-// matchingWaiter returns the local waiter with the ticket of remote grant c, or 0. If that waiter
-// asked for another mode, it is rejected instead.
-func (m *Merger) matchingWaiter(eid uint32, theirs *keyEntry, c *claim) uint32 {
-	id := m.t.findTicket(eid, c.ticket)
-	if id != 0 && m.t.claims.at(id).flags&Shared != c.flags&Shared {
-		m.rejectWaiter(id, theirs.slots)
+// matchingWaiter returns the local waiter with the ticket of remote grant g, or 0. If that waiter
+// asked for another mode or limit, it is rejected instead.
+func (m *Merger) matchingWaiter(eid uint32, g mergeCandidate) uint32 {
+	id := m.t.findTicket(eid, g.claim.ticket)
+	if id != 0 && (m.t.claims.at(id).flags&Shared != g.claim.flags&Shared || m.t.permitOf(id).limit != g.limit) {
+		m.rejectWaiter(id, g.limit)
 		return 0
 	}
 	return id
@@ -257,12 +263,12 @@ func (m *Merger) markDisconnected(id uint32) {
 }
 
 // importWaiter queues a remote waiter behind the local ones, and reports whether it did. It skips a
-// waiter that cannot reattach, has expired or finished, or asks for another slot count. If a local
+// waiter that cannot reattach, has expired or finished, or has a limit that the key cannot take. If a local
 // claim has the same ticket, it only clears that claim's TicketUnsent flag, since the client
 // evidently knows the ticket.
-func (m *Merger) importWaiter(at *location, theirs *keyEntry, c *claim) bool {
-	t := m.t
-	if !c.canReattach() || c.deadline <= m.now || m.localOutcomes.isFinished(at.keyHash, c) || at.entryID != 0 && t.entries.at(at.entryID).slots != theirs.slots {
+func (m *Merger) importWaiter(at *location, theirs *keyEntry, remoteID uint32) bool {
+	t, c, limit := m.t, m.other.claims.at(remoteID), m.other.permitOf(remoteID).limit
+	if !c.canReattach() || c.deadline <= m.now || m.localOutcomes.isFinished(at.keyHash, c) || at.entryID != 0 && !t.acceptsLimit(t.entries.at(at.entryID).slots, limit) {
 		return false
 	}
 	if at.entryID != 0 {
@@ -271,7 +277,7 @@ func (m *Merger) importWaiter(at *location, theirs *keyEntry, c *claim) bool {
 			return false
 		}
 	}
-	t.event = Event{Kind: EventEnqueue, Key: m.other.keyOf(theirs), Lease: c.leaseDuration(), Slots: theirs.slots,
+	t.event = Event{Kind: EventEnqueue, Key: m.other.keyOf(theirs), Lease: c.leaseDuration(), Slots: limit,
 		Flags: c.flags, Ticket: c.ticket, Origin: m.other.origins.at(c.origin)}
 	if c.deadline != Never {
 		t.event.Wait = c.deadline.Sub(m.now)

@@ -20,7 +20,7 @@ var codeNames = [numCodes]string{
 	LimitKeys: "limit-keys", LimitKeyBytes: "limit-key-bytes", LimitWaiters: "limit-waiters",
 	LimitKeyWaiters: "limit-key-waiters", LimitHolders: "limit-holders", LimitPending: "limit-pending",
 	LimitRequests: "limit-requests", LimitAllHolders: "limit-all-holders", LimitOwnerBytes: "limit-owner-bytes",
-	Lost: "lost", ContendedPush: "contended", Moved: "moved",
+	BadValue: "bad-value", UpgradeNeeded: "upgrade-needed", Lost: "lost", ContendedPush: "contended", Moved: "moved",
 }
 
 func (c Code) String() string { return enumName(codeNames[:], int(c)) }
@@ -48,7 +48,7 @@ func (m Mode) String() string { return enumName(modeNames[:], int(m)) }
 var eventNames = [...]string{
 	EventEpoch: "epoch", EventGrant: "grant", EventExtend: "extend", EventEnd: "end", EventEnqueue: "enqueue",
 	EventDequeue: "dequeue", EventClear: "clear", EventReset: "reset", EventTombstone: "ended",
-	EventTrim: "trim", EventOutcomes: "past",
+	EventTrim: "trim", EventOutcomes: "past", EventVersion: "version",
 }
 
 func (k EventKind) String() string { return enumName(eventNames[:], int(k)) }

@@ -22,11 +22,13 @@ type internedOrigin struct {
 
 // originOverhead is the memory of an interned origin besides its strings: the struct, and its
 // entries in byID and byValue.
-const originOverhead = 200
+const originOverhead = 232
 
 // size estimates the memory of an interned origin. The Transport and Identity strings are shared,
 // so they are not counted.
-func (o *Origin) size() int64 { return int64(originOverhead + len(o.Owner) + len(o.Remote)) }
+func (o *Origin) size() int64 {
+	return int64(originOverhead + len(o.Owner) + len(o.Remote) + len(o.Value))
+}
 
 var emptyOrigin = &Origin{}
 

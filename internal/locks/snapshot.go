@@ -13,8 +13,11 @@ package locks
 // indexes.
 func (t *Table) Snapshot(now Time, cursor uint64, atLeast int, fx *Effects) (next uint64) {
 	if cursor == 0 {
-		fx.Events = append(fx.Events, Event{Kind: EventClear, Index: t.tombstones.next},
-			Event{Kind: EventEpoch, Token: t.makeToken(t.tokenCounter)}, Event{Kind: EventTrim, Index: t.tombstones.first})
+		fx.Events = append(fx.Events, Event{Kind: EventClear, Index: t.tombstones.next})
+		if t.version > 0 {
+			fx.Events = append(fx.Events, Event{Kind: EventVersion, Index: uint64(t.version)})
+		}
+		fx.Events = append(fx.Events, Event{Kind: EventEpoch, Token: t.makeToken(t.tokenCounter)}, Event{Kind: EventTrim, Index: t.tombstones.first})
 		cursor = tombstoneCursorBit | t.tombstones.next
 	}
 	taken := 0
@@ -54,10 +57,11 @@ func (t *Table) snapshotKey(now Time, k *keyEntry, fx *Effects) int {
 	key := fx.copyKey(t.keyOf(k))
 	from := len(fx.Events)
 	fx.Events = append(fx.Events, Event{Kind: EventReset, Key: key})
-	t.eachHolder(k, func(_ uint32, c *claim) bool {
+	t.eachHolder(k, func(id uint32, c *claim) bool {
+		p := t.holderPermit(k, id)
 		fx.Events = append(fx.Events, Event{
 			Kind: EventGrant, Key: key, Token: Token(c.refOrToken), Lease: max(c.deadline.Sub(now), 0), Overdue: c.overdue(now),
-			Slots: k.slots, Flags: c.flags, Ticket: c.ticket, Origin: t.origins.at(c.origin), Age: now.Sub(c.since), Waited: c.waitedDuration(),
+			Slots: p.limit, Slot: p.slot, Flags: c.flags, Ticket: c.ticket, Origin: t.origins.at(c.origin), Age: now.Sub(c.since), Waited: c.waitedDuration(),
 		})
 		return true
 	})
@@ -68,7 +72,7 @@ func (t *Table) snapshotKey(now Time, k *keyEntry, fx *Effects) int {
 		}
 		e := Event{
 			Kind: EventEnqueue, Key: key, Lease: c.leaseDuration(),
-			Slots: k.slots, Flags: c.flags, Ticket: c.ticket, Origin: t.origins.at(c.origin), Age: now.Sub(c.since),
+			Slots: t.permitOf(id).limit, Flags: c.flags, Ticket: c.ticket, Origin: t.origins.at(c.origin), Age: now.Sub(c.since),
 		}
 		if c.deadline != Never {
 			e.Wait = max(c.deadline.Sub(now), 1) // at least 1, because 0 means no timeout

@@ -20,6 +20,10 @@ type Table struct {
 	fallbacks map[uint32][]Session // previous sessions of Bound grants, by claim ID: see bound.go
 	deadlines deadlineQueue
 
+	permits    map[uint32]permit    // of claims with a limit above 1, by claim ID
+	semaphores map[uint32]semaphore // of keys that such claims hold, by entry ID
+
+	version          Version
 	tokenCounter     uint64 // highest token issued or observed, without its rank bits
 	clockLimit       uint64 // upper limit of tokenClock: see FollowClock
 	keyBytes         int64
@@ -39,7 +43,8 @@ type Table struct {
 	onEnd         func(*Ending) // see OnEnd
 	endingScratch Ending        // reused for each onEnd call
 
-	event Event // the event being built for commit; a local variable would escape to the heap
+	event  Event  // the event being built for commit; a local variable would escape to the heap
+	origin Origin // the origin of event, if it is an acquire with a value
 }
 
 // New returns an empty table.
@@ -56,6 +61,8 @@ func New(cfg Config) *Table {
 		byToken:    newIndex(),
 		byRef:      newIndex(),
 		fallbacks:  map[uint32][]Session{},
+		permits:    map[uint32]permit{},
+		semaphores: map[uint32]semaphore{},
 		tombstones: newTombstoneLog(),
 	}
 }

@@ -52,7 +52,7 @@ type Op uint8
 const (
 	OpAttach       Op = iota + 1 // Session, Origin: open the session
 	OpDetach                     // Session: close it; its waiters leave or start their grace periods
-	OpAcquire                    // Key, Flags, Lease, Wait, Slots, Ticket: take the key or queue for it
+	OpAcquire                    // Key, Flags, Lease, Wait, Slots, Ticket, Value: take the key or queue for it
 	OpRelease                    // Key, Token: end that grant
 	OpExtend                     // Key, Token, Lease: renew that grant's lease
 	OpCancel                     // Ref: cancel this session's oldest waiter with that Ref
@@ -82,19 +82,26 @@ const (
 	Stay                           // extend: do not move the grant to the requesting session
 	Unclaimed                      // grant: its client was disconnected or missed the response, and has not asked for it since
 	TicketUnsent                   // waiter: its client does not know the ticket yet, so it cannot reattach
+
+	// Final marks a grant whose holder is done: the end of its lease counts as a release. Only
+	// holders have it, so it shares a bit with a flag that only waiters have.
+	Final = TicketUnsent
 )
 
-// Command is one request. Key is borrowed until Do returns.
+// Command is one request. Key and Value are borrowed until Do returns.
 type Command struct {
 	Op          Op
 	Flags       Flags
 	Operator    bool   // release, extend: exempt from Config.OwnerOnly
 	AtLeast     bool   // extend: never move the deadline earlier
+	Final       bool   // extend: mark the grant Final; ignored below VersionHolders
+	Resize      bool   // acquire: Slots may differ from the key's capacity
 	Conditional bool   // release: only if the grant was sent to this session and to no other request
 	Slots       uint16 // acquire: 0 or 1 = one holder
 	Session     Session
 	Ref         uint64 // chosen by the front end, echoed in the replies to this command
 	Key         []byte
+	Value       []byte // acquire: published with the grant
 	Token       Token
 	Lease       time.Duration // 0 = the default; above the maximum or negative = BadLease
 	Wait        time.Duration // longest time in the queue; 0 = unlimited; negative = BadWait
@@ -113,6 +120,10 @@ type Origin struct {
 	Remote    string // the client's network address
 	Transport string // "native", "http", "ws"
 	Identity  string // name of the authenticated identity; "" while auth is off
+
+	// Value is the value of a claim. It is kept here because origins are interned, counted against
+	// Config.MaxOwnerBytes and replicated, and cost a claim without a value nothing.
+	Value string
 }
 
 // Code is the result of a command, or the kind of a push.
@@ -136,8 +147,10 @@ const (
 	BadKey               // key length out of range (the front ends check the characters)
 	BadLease             // the lease is negative or above the maximum
 	BadWait              // the wait is negative
-	BadSlots             // Shared with Slots > 1
+	BadSlots             // Shared with Slots > 1 or with Resize
 	BadRetry             // Retry without a ticket
+	BadValue             // the value is too long (the front ends check the characters)
+	UpgradeNeeded        // a value or Resize needs a higher cluster version
 	Mismatch             // the key is in use with another slot count, given in Reply.Slots
 	NotAllowed           // the ticket, or with Config.OwnerOnly the grant, belongs to another identity
 	LimitKeys            // the key limit is reached
@@ -182,6 +195,7 @@ type Reply struct {
 	InDoubt  bool // Moved: the command succeeded here and may still commit
 	Reason   Reason
 	Slots    uint16 // Mismatch: the key's current slot count
+	Slot     Slot   // Granted
 	Waiters  uint32 // ContendedPush: the length of the queue
 	Position uint32 // Queued: queue position, 1 = head
 	Key      []byte
@@ -189,6 +203,7 @@ type Reply struct {
 	Lease    time.Duration // Granted, Extended: the remaining lease
 	Waited   time.Duration // Granted, NotGranted by timeout: time in the queue
 	Ticket   Ticket        // Granted, Queued: the attempt's ticket
+	Holder   *Origin       // NotGranted: one of the key's holders, if it has any; immutable
 }
 
 // EventKind is the type of an Event. The comment on each constant names the Event fields that it
@@ -197,8 +212,8 @@ type EventKind uint8
 
 const (
 	EventEpoch     EventKind = iota + 1 // Token is the first of a new epoch
-	EventGrant                          // Key, Token, Lease, Slots, Flags, Ticket, Origin; a waiter with that ticket becomes the holder
-	EventExtend                         // Key, Token, Lease, Flags; also sets or clears the grant's Unclaimed flag
+	EventGrant                          // Key, Token, Lease, Slots, Slot, Flags, Ticket, Origin; a waiter with that ticket becomes the holder
+	EventExtend                         // Key, Token, Lease, Flags; also sets or clears the grant's Unclaimed and Final flags
 	EventEnd                            // Key, Token, Reason; Origin unless released (not replicated: Apply fills it in)
 	EventEnqueue                        // Key, Ticket, Lease, Wait, Slots, Flags, Origin; for an existing waiter, clears TicketUnsent
 	EventDequeue                        // Key, Ticket, Reason: a waiter leaves without a grant
@@ -207,6 +222,7 @@ const (
 	EventTombstone                      // a tombstone for Token at Index (0 = append); for a superseded remote grant also Reason, Key and Origin, which are not replicated
 	EventTrim                           // Index is the new first tombstone index
 	EventOutcomes                       // part of the sender's outcome log, for a merge: Key holds the hashes, Index their seed
+	EventVersion                        // Index is the cluster version from now on
 )
 
 // Event is one change to the replicated state. Lease and Wait are the time remaining when the event
@@ -214,16 +230,17 @@ const (
 // Effects.Reset or, in a Recorder, until Record returns.
 type Event struct {
 	Kind   EventKind
-	Flags  Flags // Shared, Bound, Contended; grant or extension: Unclaimed; waiter: TicketUnsent
+	Flags  Flags // Shared, Bound, Contended; grant or extension: Unclaimed, Final; waiter: TicketUnsent
 	Reason Reason
-	Slots  uint16
+	Slots  uint16 // the claim's own limit
+	Slot   Slot
 	Key    []byte
 	Token  Token
 	Lease  time.Duration
 	Wait   time.Duration // 0 = no timeout
 	Ticket Ticket
 	Origin *Origin // shared and immutable
-	Index  uint64  // a tombstone index, or the seed of EventOutcomes
+	Index  uint64  // a tombstone index, the seed of EventOutcomes, or a Version
 
 	// Overdue is how long ago the lease of a grant or an extension ended; Lease is 0 then. Without
 	// it, each copy of the table would restart the post-promotion grace period.
@@ -325,6 +342,9 @@ type Stats struct {
 // MaxKeyLength is the maximum length of a key, in bytes.
 const MaxKeyLength = 1024
 
+// MaxValueLength is the maximum length of a grant's value, in bytes.
+const MaxValueLength = 256
+
 // MaxHolders is the most holders that one key can have.
 const MaxHolders = 65_535
 
@@ -356,6 +376,8 @@ type HolderView struct {
 	Token   Token
 	Ticket  Ticket
 	Shared  bool
+	Slots   uint16 // the holder's own limit
+	Slot    Slot
 	Since   Time          // when the grant was made
 	Lease   time.Duration // remaining lease
 	Waited  time.Duration // time spent in the queue, rounded up to a millisecond

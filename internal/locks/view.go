@@ -16,15 +16,16 @@ func (t *Table) View(now Time, key []byte, maxHolders, maxWaiters int) KeyView {
 	k := t.entries.at(eid)
 	v.Mode, v.Slots = t.modeOf(k), k.slots
 	v.HoldersTotal, v.WaitersTotal = int(k.numHolders), int(k.numWaiters)
-	holders := make([]*claim, 0, k.numHolders)
-	t.eachHolder(k, func(_ uint32, c *claim) bool {
-		holders = append(holders, c)
+	holders := make([]heldToken, 0, k.numHolders)
+	t.eachHolder(k, func(id uint32, c *claim) bool {
+		holders = append(holders, heldToken{c.refOrToken, id})
 		return maxHolders > 0
 	})
-	slices.SortFunc(holders, func(a, b *claim) int { return cmp.Compare(a.refOrToken, b.refOrToken) })
-	for _, c := range holders[:min(len(holders), maxHolders)] {
+	slices.SortFunc(holders, func(a, b heldToken) int { return cmp.Compare(a.token, b.token) })
+	for _, h := range holders[:min(len(holders), maxHolders)] {
+		c, p := t.claims.at(h.id), t.holderPermit(k, h.id)
 		v.Holders = append(v.Holders, HolderView{
-			Origin: *t.origins.at(c.origin), Session: c.session, Token: Token(c.refOrToken), Ticket: c.ticket,
+			Origin: *t.origins.at(c.origin), Session: c.session, Token: Token(c.refOrToken), Ticket: c.ticket, Slots: p.limit, Slot: p.slot,
 			Shared: c.flags&Shared != 0, Since: c.since, Lease: max(c.deadline.Sub(now), 0), Waited: c.waitedDuration(), Liveness: t.liveness(c),
 		})
 	}
@@ -32,6 +33,12 @@ func (t *Table) View(now Time, key []byte, maxHolders, maxWaiters int) KeyView {
 		v.Waiters = append(v.Waiters, t.viewWaiter(now, t.claims.at(id), len(v.Waiters)+1))
 	}
 	return v
+}
+
+// heldToken is a holder's token and claim ID, for sorting.
+type heldToken struct {
+	token uint64
+	id    uint32
 }
 
 func (t *Table) viewWaiter(now Time, c *claim, position int) WaiterView {

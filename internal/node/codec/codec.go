@@ -12,21 +12,22 @@ import (
 // of its kind:
 //
 //	epoch      token
-//	grant      key token lease slots ticket origin, and a byte if it is locks.Unclaimed
-//	extend     key token lease, and the same byte
+//	grant      key token lease slots ticket origin [trailer]
+//	extend     key token lease [trailer]
 //	end        key token reason
-//	enqueue    key lease wait slots ticket origin, and a byte if it is locks.TicketUnsent
+//	enqueue    key lease wait slots ticket origin [trailer]
 //	dequeue    key ticket reason
 //	clear      index
 //	reset      key
 //	tombstone  token index
 //	trim       index
 //	outcomes   index key
+//	version    index
 //
 // Numbers are uvarints. Durations are in microseconds, rounded down so that no lease grows in
 // transit. A string is its length followed by its bytes. An origin is the owner, remote address and
-// identity, then a byte for the transport (0 means that a string follows). A ticket is 16 bytes,
-// and is omitted with noTicket.
+// identity, then a byte for the transport (0 means that a string follows), and the value if that
+// byte has originHasValue. A ticket is 16 bytes, and is omitted with noTicket.
 //
 // Events are delta-encoded. With sameKey, sameLease or sameOrigin the field is omitted and equals
 // that of the last event that has one. With deltaToken the token is the increase over the last
@@ -44,11 +45,16 @@ const (
 	persistentFlags = byte(locks.Shared | locks.Bound | locks.Contended)
 )
 
-// trailerFlagSet is the trailing byte of a grant or extension that is locks.Unclaimed, and of a
-// waiter that is locks.TicketUnsent. The event may continue with Overdue (only if its lease is 0),
-// and then with Age and Waited. If a trailing field is present, those before it are present too, as
-// 0.
-const trailerFlagSet = 1
+// A trailer is a byte with these bits, the slot if it has trailerHasSlot, Overdue (only if the lease
+// is 0), and then Age and Waited. If a later field is present, Overdue is too, as 0.
+const (
+	trailerFlagSet = 1 << 0 // a grant or extension is locks.Unclaimed, or a waiter locks.TicketUnsent
+	trailerFinal   = 1 << 1 // a grant or extension is locks.Final; from locks.VersionHolders on
+	trailerHasSlot = 1 << 2 // from locks.VersionHolders on
+)
+
+// originHasValue is a bit in an origin's transport byte, from locks.VersionHolders on.
+const originHasValue = 1 << 7
 
 // maxGroupEvents limits the events in a delta-encoded group, which is the smallest unit that the
 // stream can be split into.

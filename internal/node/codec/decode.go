@@ -66,7 +66,7 @@ func (d *Decoder) decodeEvent(b []byte, ev *locks.Event) (ok bool, err error) {
 	case locks.EventTombstone:
 		d.decodeToken(&f, ev, flags)
 		ev.Index = f.readUvarint()
-	case locks.EventClear, locks.EventTrim:
+	case locks.EventClear, locks.EventTrim, locks.EventVersion:
 		ev.Index = f.readUvarint()
 	case locks.EventOutcomes:
 		ev.Index, ev.Key = f.readUvarint(), f.readString()
@@ -115,7 +115,7 @@ func (d *Decoder) readOrigin(f *fieldReader) *locks.Origin {
 	for i := range texts {
 		texts[i] = f.readString()
 	}
-	transport := f.readTransport()
+	transport, value := f.readTransportAndValue()
 	packed := start[:len(start)-len(f.rest)]
 	if f.invalid {
 		return nil
@@ -123,7 +123,7 @@ func (d *Decoder) readOrigin(f *fieldReader) *locks.Origin {
 	if d.lastOrigin == nil || string(packed) != string(d.lastOriginBytes) {
 		d.lastOriginBytes = append(d.lastOriginBytes[:0], packed...)
 		d.lastOrigin = &locks.Origin{
-			Owner: string(texts[0]), Remote: string(texts[1]), Transport: transport, Identity: string(texts[2]),
+			Owner: string(texts[0]), Remote: string(texts[1]), Transport: transport, Identity: string(texts[2]), Value: string(value),
 		}
 	}
 	return d.lastOrigin
@@ -153,8 +153,18 @@ func (f *fieldReader) readTicket(t *locks.Ticket, flags byte) {
 }
 
 func (f *fieldReader) readTrailer(ev *locks.Event, mark locks.Flags) {
-	if len(f.rest) > 0 && f.readBytes(1)[0] == trailerFlagSet {
+	if len(f.rest) == 0 {
+		return
+	}
+	bits := f.readBytes(1)[0]
+	if bits&trailerFlagSet != 0 {
 		ev.Flags |= mark
+	}
+	if bits&trailerFinal != 0 {
+		ev.Flags |= locks.Final
+	}
+	if bits&trailerHasSlot != 0 {
+		ev.Slot = locks.Slot(f.readUint16())
 	}
 	if len(f.rest) > 0 && ev.Lease == 0 {
 		ev.Overdue = f.readDuration()
@@ -164,16 +174,20 @@ func (f *fieldReader) readTrailer(ev *locks.Event, mark locks.Flags) {
 	}
 }
 
-func (f *fieldReader) readTransport() string {
-	i := f.readBytes(1)
-	switch {
-	case i == nil || int(i[0]) >= len(transports):
+// readTransportAndValue reads the last fields of an origin.
+func (f *fieldReader) readTransportAndValue() (transport string, value []byte) {
+	b := f.readBytes(1)
+	if b == nil || int(b[0]&^originHasValue) >= len(transports) {
 		f.invalid = true
-		return ""
-	case i[0] == 0:
-		return string(f.readString())
+		return "", nil
 	}
-	return transports[i[0]]
+	if transport = transports[b[0]&^originHasValue]; transport == "" {
+		transport = string(f.readString())
+	}
+	if b[0]&originHasValue != 0 {
+		value = f.readString()
+	}
+	return transport, value
 }
 
 func (f *fieldReader) readUvarint() uint64 {

@@ -82,7 +82,7 @@ func (e *Encoder) Add(ev *locks.Event) {
 	case locks.EventTombstone:
 		b = e.appendToken(b, ev, &flags)
 		b = appendUvarint(b, ev.Index)
-	case locks.EventClear, locks.EventTrim:
+	case locks.EventClear, locks.EventTrim, locks.EventVersion:
 		b = appendUvarint(b, ev.Index)
 	case locks.EventOutcomes:
 		b = appendUvarint(b, ev.Index)
@@ -142,11 +142,18 @@ func appendTicket(b []byte, ev *locks.Event, flags *byte) []byte {
 // appendTrailer appends the optional fields at the end of an event.
 func appendTrailer(b []byte, ev *locks.Event, mark locks.Flags) []byte {
 	aged := ev.Age > 0 || ev.Waited > 0
+	var bits byte
+	if ev.Flags&mark != 0 {
+		bits = trailerFlagSet
+	}
+	if ev.Flags&^mark&locks.Final != 0 { // in a waiter, that bit is the mark
+		bits |= trailerFinal
+	}
 	switch {
-	case ev.Flags&mark != 0:
-		b = append(b, trailerFlagSet)
-	case ev.Overdue > 0 || aged:
-		b = append(b, 0)
+	case ev.Slot != 0:
+		b = appendUvarint(append(b, bits|trailerHasSlot), uint64(ev.Slot))
+	case bits != 0 || ev.Overdue > 0 || aged:
+		b = append(b, bits)
 	}
 	if ev.Overdue > 0 || aged && ev.Lease < time.Microsecond {
 		b = appendDuration(b, ev.Overdue)
@@ -184,8 +191,13 @@ func (e *Encoder) appendOrigin(b []byte, o *locks.Origin, flags *byte) []byte {
 			e.lastOriginBytes = appendString(e.lastOriginBytes, text)
 		}
 		i := max(slices.Index(transports[:], o.Transport), 0)
+		at := len(e.lastOriginBytes)
 		if e.lastOriginBytes = append(e.lastOriginBytes, byte(i)); i == 0 {
 			e.lastOriginBytes = appendString(e.lastOriginBytes, o.Transport)
+		}
+		if o.Value != "" {
+			e.lastOriginBytes[at] |= originHasValue
+			e.lastOriginBytes = appendString(e.lastOriginBytes, o.Value)
 		}
 	}
 	return append(b, e.lastOriginBytes...)
