@@ -1,5 +1,7 @@
 package wire
 
+import "unicode/utf8"
+
 // Check validates the arguments of r. Its error is an *ArgumentError, which a server
 // reports as error 4. Servers call it after Decode and clients before AppendRequest,
 // so it also refuses a hello that is too long for a frame. It checks neither the key's
@@ -16,6 +18,9 @@ func (r *Request) Check() error {
 	}
 	if r.Op == OpAcquire {
 		return r.checkAcquire()
+	}
+	if r.Op == OpHolders && r.ID == 0 {
+		return argumentErrorf("id: 0; a holders request needs an id, because it is answered out of order")
 	}
 	return nil
 }
@@ -35,13 +40,16 @@ func (r *Request) checkKeyless() error {
 	case OpHello:
 		return r.checkHello()
 	}
-	return argumentErrorf("op: 0x%02x; H, A, R, E, C or P", byte(r.Op))
+	return argumentErrorf("op: 0x%02x; H, A, R, E, C, P or Q", byte(r.Op))
 }
 
 // knownFlags returns the flags that are valid for requests of this op.
 func (o Op) knownFlags() Flags {
-	if o == OpAcquire {
+	switch o {
+	case OpAcquire:
 		return flagsKnown
+	case OpHolders:
+		return FlagFollow | FlagOwn
 	}
 	return 0
 }
@@ -52,6 +60,27 @@ func (r *Request) checkAcquire() error {
 	}
 	if r.Flags&FlagRetry != 0 && r.Ticket.IsZero() {
 		return argumentErrorf("ticket: zero with RETRY; the %d random bytes of the attempt that is repeated", TicketBytes)
+	}
+	if r.Flags&(FlagShared|FlagResize) == FlagShared|FlagResize {
+		return argumentErrorf("flags: RESIZE with SHARED; only a semaphore or an exclusive lock can be resized")
+	}
+	if len(r.Value) == 0 {
+		return nil
+	}
+	if r.Flags&FlagValue == 0 {
+		return argumentErrorf("value: without the flag VALUE it would not be sent")
+	}
+	return CheckValue(r.Value)
+}
+
+// CheckValue returns an *ArgumentError unless value is at most MaxValueBytes of valid UTF-8. The
+// error does not contain the value.
+func CheckValue(value []byte) error {
+	if len(value) > MaxValueBytes {
+		return argumentErrorf("value: %d bytes; at most %d", len(value), MaxValueBytes)
+	}
+	if !utf8.Valid(value) {
+		return argumentErrorf("value: not valid UTF-8")
 	}
 	return nil
 }

@@ -21,6 +21,8 @@ func (o Op) String() string {
 		return "cancel"
 	case OpPing:
 		return "ping"
+	case OpHolders:
+		return "holders"
 	case OpError:
 		return "error"
 	case OpLost:
@@ -41,7 +43,7 @@ func (f Flags) String() string {
 		return "0"
 	}
 	var names []string
-	for i, name := range [...]string{"TRY", "RETRY", "SHARED", "BOUND", "CONTENDED"} {
+	for i, name := range [...]string{"TRY", "RETRY", "SHARED", "BOUND", "CONTENDED", "RESIZE", "VALUE"} {
 		if f&(1<<i) != 0 {
 			names = append(names, name)
 		}
@@ -71,6 +73,8 @@ func (c Code) String() string {
 		return "slots or mode differ"
 	case CodeInternal:
 		return "internal"
+	case CodeUpgradeNeeded:
+		return "upgrade needed"
 	}
 	return "code " + strconv.Itoa(int(c))
 }
@@ -108,7 +112,7 @@ func (r Role) String() string {
 func (r *Reply) Outcome() string { return replyKinds[kindOf(r.Op, r.Status)].name }
 
 // String describes the request in one line for tests and logs. The format may change. It never
-// shows the auth token, and shows only the start of the ticket. The receiver is a value so that
+// shows the auth token or a value, and shows only the start of the ticket. The receiver is a value so that
 // printing a Request by value hides them too.
 func (r Request) String() string {
 	b := describeHeader(r.Op.String(), r.ID, r.Key)
@@ -120,6 +124,11 @@ func (r Request) String() string {
 		if !r.Ticket.IsZero() {
 			b = fmt.Appendf(b, " ticket=%x…", r.Ticket[:4])
 		}
+		if r.Flags&FlagValue != 0 {
+			b = fmt.Appendf(b, " value=%d bytes", len(r.Value))
+		}
+	case OpHolders:
+		return string(fmt.Appendf(b, " after=%d wait=%dms flags=%d", r.After, r.WaitMS, r.Flags))
 	case OpRelease:
 		b = fmt.Appendf(b, " token=%d", r.Token)
 	case OpExtend:
@@ -149,6 +158,11 @@ func (r Reply) String() string {
 			r.Version, r.Role, r.Node, r.Addr, r.MaxKey, r.DefaultLeaseMS, r.MaxLeaseMS, r.Software, r.ActiveNode)
 	case kindGranted:
 		b = fmt.Appendf(b, " token=%d lease=%dms", r.Token, r.LeaseMS)
+		if r.HasSlot {
+			b = fmt.Appendf(b, " slot=%d", r.Slot)
+		}
+	case kindHolders, kindMoreHolders:
+		b = fmt.Appendf(b, " cursor=%d total=%d slots=%d shared=%t holders=%d bytes", r.Cursor, r.Total, r.Slots, r.Shared, len(r.Holders))
 	case kindExtended:
 		b = fmt.Appendf(b, " lease=%dms", r.LeaseMS)
 	case kindLost:

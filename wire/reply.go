@@ -9,10 +9,9 @@ import "encoding/binary"
 func AppendReply(dst []byte, r *Reply) []byte {
 	switch kindOf(r.Op, r.Status) {
 	case kindGranted:
-		all, f := appendReplyFrame(dst, r, 12)
-		binary.BigEndian.PutUint64(f, r.Token)
-		binary.BigEndian.PutUint32(f[8:], r.LeaseMS)
-		return all
+		return appendGranted(dst, r)
+	case kindHolders, kindMoreHolders:
+		return appendHolders(dst, r)
 	case kindExtended:
 		all, f := appendReplyFrame(dst, r, 4)
 		binary.BigEndian.PutUint32(f, r.LeaseMS)
@@ -45,6 +44,20 @@ func AppendReply(dst []byte, r *Reply) []byte {
 
 func appendReplyFrame(dst []byte, r *Reply, fieldBytes int) (all, fields []byte) {
 	return appendFrame(dst, r.Op, byte(r.Status), r.ID, r.Key, fieldBytes)
+}
+
+func appendGranted(dst []byte, r *Reply) []byte {
+	size := 12
+	if r.HasSlot {
+		size += 2
+	}
+	all, f := appendReplyFrame(dst, r, size)
+	binary.BigEndian.PutUint64(f, r.Token)
+	binary.BigEndian.PutUint32(f[8:], r.LeaseMS)
+	if r.HasSlot {
+		binary.BigEndian.PutUint16(f[12:], r.Slot)
+	}
+	return all
 }
 
 func appendError(dst []byte, r *Reply) []byte {
@@ -147,6 +160,11 @@ func (r *Reply) decodeFields(k replyKind, f []byte) (ok bool) {
 	case kindGranted:
 		r.Token = binary.BigEndian.Uint64(f)
 		r.LeaseMS = binary.BigEndian.Uint32(f[8:])
+		if len(f) >= 14 {
+			r.Slot, r.HasSlot = binary.BigEndian.Uint16(f[12:]), true
+		}
+	case kindHolders, kindMoreHolders:
+		return r.decodeHolders(f)
 	case kindExtended:
 		r.LeaseMS = binary.BigEndian.Uint32(f)
 	case kindLost:

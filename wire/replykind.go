@@ -15,6 +15,8 @@ const (
 	kindCancelled // a cancel succeeded
 	kindNothingPending
 	kindPong
+	kindHolders
+	kindMoreHolders
 	kindMoved
 	kindError
 	kindLost
@@ -44,6 +46,8 @@ var replyKinds = [numKinds]struct {
 	kindCancelled:      {"cancelled", 0},
 	kindNothingPending: {"nothing pending", 0},
 	kindPong:           {"pong", 0},
+	kindHolders:        {"listed", holdersHeadBytes + 2},
+	kindMoreHolders:    {"partly listed", holdersHeadBytes + 2},
 	kindMoved:          {"moved", 2 + 2},
 	kindError:          {"error", 2 + 2},
 	kindLost:           {"lost", 8 + 1},
@@ -67,6 +71,8 @@ func kindOf(op Op, status Status) replyKind {
 		return acquireKind(status)
 	case OpRelease, OpExtend:
 		return releaseOrExtendKind(op, status)
+	case OpHolders:
+		return holdersKind(status)
 	case OpCancel:
 		switch status {
 		case StatusCancelled:
@@ -94,6 +100,18 @@ func acquireKind(status Status) replyKind {
 		return kindNotGranted
 	case StatusCancelled:
 		return kindWithdrawn
+	case StatusMoved:
+		return kindMoved
+	}
+	return kindUnknown
+}
+
+func holdersKind(status Status) replyKind {
+	switch status {
+	case StatusHolders:
+		return kindHolders
+	case StatusMoreHolders:
+		return kindMoreHolders
 	case StatusMoved:
 		return kindMoved
 	}

@@ -13,6 +13,8 @@ func minRequestBytes(op Op) int {
 		return 8
 	case OpExtend:
 		return 8 + 4
+	case OpHolders:
+		return 8 + 4
 	case OpCancel:
 		return 4
 	case OpPing:
@@ -24,11 +26,13 @@ func minRequestBytes(op Op) int {
 }
 
 // takesKey reports whether requests of this op have a key.
-func (o Op) takesKey() bool { return o == OpAcquire || o == OpRelease || o == OpExtend }
+func (o Op) takesKey() bool {
+	return o == OpAcquire || o == OpRelease || o == OpExtend || o == OpHolders
+}
 
 // AppendRequest appends the frame of r to dst and returns the extended slice. It allocates only if
 // dst has to grow. An unknown op gets no fields. It does not validate r, and panics if r cannot fit
-// in a frame: a key over MaxKeyBytes, or a hello over MaxFrameBytes. A request that passes Check
+// in a frame: a key over MaxKeyBytes, or a hello or value over MaxFrameBytes. A request that passes Check
 // never panics.
 func AppendRequest(dst []byte, r *Request) []byte {
 	if r.Op == OpHello {
@@ -38,6 +42,10 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	withOptions := r.Options != 0 && (r.Op == OpRelease || r.Op == OpExtend)
 	if withOptions {
 		size++
+	}
+	withValue := r.Op == OpAcquire && r.Flags&FlagValue != 0
+	if withValue {
+		size += 2 + len(r.Value)
 	}
 	all, f := appendFrame(dst, r.Op, byte(r.Flags), r.ID, r.Key, size)
 	if withOptions {
@@ -50,6 +58,12 @@ func AppendRequest(dst []byte, r *Request) []byte {
 		binary.BigEndian.PutUint32(f[4:], r.WaitMS)
 		binary.BigEndian.PutUint16(f[8:], r.Slots)
 		copy(f[10:], r.Ticket[:])
+		if withValue {
+			putStr(f[26:], r.Value)
+		}
+	case OpHolders:
+		binary.BigEndian.PutUint64(f, r.After)
+		binary.BigEndian.PutUint32(f[8:], r.WaitMS)
 	case OpRelease:
 		binary.BigEndian.PutUint64(f, r.Token)
 	case OpExtend:
@@ -106,6 +120,15 @@ func (r *Request) Decode(b []byte) (n int, err error) {
 		r.WaitMS = binary.BigEndian.Uint32(f[4:])
 		r.Slots = binary.BigEndian.Uint16(f[8:])
 		r.Ticket = Ticket(f[10:])
+		if r.Flags&FlagValue != 0 {
+			var ok bool
+			if r.Value, _, ok = readStr(f[26:]); !ok {
+				return 0, newFrameError(b, key, "value: the frame ends before it does")
+			}
+		}
+	case OpHolders:
+		r.After = binary.BigEndian.Uint64(f)
+		r.WaitMS = binary.BigEndian.Uint32(f[8:])
 	case OpRelease:
 		r.Token = binary.BigEndian.Uint64(f)
 		r.Options = decodeOptions(f[8:])
@@ -137,7 +160,7 @@ func checkRequestShape(b []byte, op Op, key []byte, fieldBytes int) error {
 	least := minRequestBytes(op)
 	switch {
 	case least < 0:
-		return newFrameError(b, key, "unknown op 0x%02x: requests are H, A, R, E, C and P", byte(op))
+		return newFrameError(b, key, "unknown op 0x%02x: requests are H, A, R, E, C, P and Q", byte(op))
 	case len(key) > 0 && !op.takesKey():
 		return newFrameError(b, key, "key of %d bytes: %v takes none", len(key), op)
 	case fieldBytes < least:

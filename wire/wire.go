@@ -22,13 +22,14 @@ const (
 	MinFrameBytes = 8    // smallest value of the length field: the rest of the header
 	MaxKeyBytes   = 1024
 	MaxOwnerBytes = 255
+	MaxValueBytes = 256
 	TicketBytes   = 16
 )
 
 // Op is the operation of a frame. A reply echoes the op of its request.
 type Op byte
 
-// Requests are H, A, R, E, C and P; X answers a frame whose header could not
+// Requests are H, A, R, E, C, P and Q; X answers a frame whose header could not
 // be read; L, M, N and W are pushed by the server.
 const (
 	OpHello     Op = 'H'
@@ -37,6 +38,7 @@ const (
 	OpExtend    Op = 'E'
 	OpCancel    Op = 'C'
 	OpPing      Op = 'P'
+	OpHolders   Op = 'Q' // only on a connection whose welcome has FeatureHolders
 	OpError     Op = 'X'
 	OpLost      Op = 'L'
 	OpMoved     Op = 'M'
@@ -61,9 +63,12 @@ const (
 	StatusPong       Status = 'P'
 	StatusMoved      Status = 'M'
 	StatusError      Status = 'X'
+
+	StatusHolders     Status = 'Q' // the last frame of the answer to OpHolders
+	StatusMoreHolders Status = 'H' // another frame of the same answer follows
 )
 
-// Flags are the bits of an acquire.
+// Flags are the bits of an acquire or a holders request.
 type Flags byte
 
 const (
@@ -72,7 +77,15 @@ const (
 	FlagShared    Flags = 4  // a shared (read) lock
 	FlagBound     Flags = 8  // the grant ends with the connection
 	FlagContended Flags = 16 // notify the holder when someone starts to wait
-	flagsKnown    Flags = 31
+	FlagResize    Flags = 32 // Slots may differ from the key's
+	FlagValue     Flags = 64 // the frame has a value
+	flagsKnown    Flags = 127
+)
+
+// The flags of a holders request.
+const (
+	FlagFollow Flags = 1 // answer only with state that survives a failover
+	FlagOwn    Flags = 2 // list only the grants of the caller's identity
 )
 
 // Options are the bits of the optional byte after the fields of a hello, an extend or
@@ -84,6 +97,7 @@ const (
 	OptionAtLeast     Options = 1 // extend: never shorten the lease
 	OptionConditional Options = 2 // release: only if the grant was not reported to another request
 	OptionNodes       Options = 4 // hello: push the cluster's nodes, now and when they change
+	OptionFinal       Options = 8 // extend: the end of this lease counts as a release
 )
 
 // Features are the bits of a welcome. They describe one node, so a client relies on
@@ -97,6 +111,8 @@ const (
 	// FeatureLossless means that no failover or restart undoes an answered release,
 	// so a client has nothing to replay when the connection ends.
 	FeatureLossless Features = 2
+	// FeatureHolders means that the node knows OpHolders, FlagResize, FlagValue and OptionFinal.
+	FeatureHolders Features = 4
 )
 
 // Role is a node's role, as reported in the welcome.
@@ -120,6 +136,7 @@ const (
 	CodeUnavailable     Code = 6 // temporarily unavailable
 	CodeMismatch        Code = 7 // slots or mode differ from the key's current ones
 	CodeInternal        Code = 8
+	CodeUpgradeNeeded   Code = 9 // the request needs a higher cluster version; the message names the nodes
 )
 
 // Reason is why a grant ended without a release. It is sent in a lost push.
@@ -153,12 +170,14 @@ type Request struct {
 
 	// Fields of an acquire.
 	LeaseMS uint32 // acquire and extend; milliseconds, 0 = the server's default
-	WaitMS  uint32 // milliseconds, 0 = no limit
+	WaitMS  uint32 // milliseconds, 0 = no limit; holders: the longest wait for a change, 0 = none
 	Slots   uint16 // 0 or 1 = exclusive
 	Ticket  Ticket
+	Value   []byte // sent only with FlagValue; after Decode it points into the decoded buffer
 
 	Token  uint64 // release and extend
 	Target uint32 // cancel: the id of the acquire to withdraw
+	After  uint64 // holders: wait until the cursor differs from this one; 0 = answer now
 }
 
 // Reply is one frame from server to client. Which fields apply depends on Op
@@ -173,6 +192,15 @@ type Reply struct {
 	LeaseMS uint32 // granted and extended: the remaining lease in milliseconds, rounded down
 	Waiters uint32 // in a contended push: the number of waiters
 	Reason  Reason // in a lost push: why the lock ended
+	HasSlot bool   // in a grant: it has a slot number
+	Slot    uint16 // in a grant: its slot number, if HasSlot
+
+	// Fields of a holders reply.
+	Shared  bool   // the key is held in shared mode
+	Slots   uint16 // the key's capacity
+	Total   uint32 // the number of holders, listed or not
+	Cursor  uint64 // identifies the set of holders; never 0
+	Holders []byte // records: see NextHolder and MaxHoldersBytes
 
 	Code    Code   // in an error reply: the kind of error
 	Message []byte // in an error reply: its description

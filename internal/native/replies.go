@@ -22,6 +22,9 @@ func (c *conn) Push(r *locks.Reply) {
 			frame.Message = []byte("auth: " + message)
 		}
 	}
+	if r.Code == locks.UpgradeNeeded {
+		frame.Message = []byte(c.srv.cfg.Node.UpgradeNeeded())
+	}
 	frame.ID = requestRef(r.Ref).id()
 	c.srv.fillRedirect(&frame)
 	switch r.Op {

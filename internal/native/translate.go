@@ -50,6 +50,8 @@ var frameForCode = [...]struct {
 	locks.BadWait:         {kindError, wire.StatusError, wire.CodeBadArgument},
 	locks.BadSlots:        {kindError, wire.StatusError, wire.CodeBadArgument},
 	locks.BadRetry:        {kindError, wire.StatusError, wire.CodeBadArgument},
+	locks.BadValue:        {kindError, wire.StatusError, wire.CodeBadArgument},
+	locks.UpgradeNeeded:   {kindError, wire.StatusError, wire.CodeUpgradeNeeded},
 	locks.Mismatch:        {kindError, wire.StatusError, wire.CodeMismatch},
 	locks.NotAllowed:      {kindError, wire.StatusError, wire.CodeNotAllowed},
 	locks.LimitKeys:       {kindError, wire.StatusError, wire.CodeLimit},
@@ -96,6 +98,8 @@ func newErrorMessages(maxLease time.Duration, maxPending int) *errorMessages {
 		locks.BadWait:         "wait_ms: 0 to 4294967295",
 		locks.BadSlots:        "slots: 0 or 1 with SHARED",
 		locks.BadRetry:        "ticket: must not be zero with RETRY; send the ticket of the original request",
+		locks.BadValue:        fmt.Sprintf("value: at most %d bytes", wire.MaxValueBytes),
+		locks.UpgradeNeeded:   "value and RESIZE need a higher cluster version", // conn.Push names the nodes
 		locks.NotAllowed:      "auth: this ticket or lock belongs to another identity",
 		locks.LimitKeys:       "keys: the node has reached its limit (HOLDFAST_MAX_KEYS)",
 		locks.LimitKeyBytes:   "key bytes: the node has reached its limit (HOLDFAST_MAX_KEY_BYTES)",
@@ -129,10 +133,11 @@ func (m *errorMessages) fillFrame(r *locks.Reply, to *wire.Reply) bool {
 		return false
 	case kindOutcome:
 		to.Token, to.LeaseMS = uint64(r.Token), toMillis(r.Lease)
+		to.Slot, to.HasSlot = slotNumber(r.Slot)
 	case kindError:
 		to.Code, to.Message = s.code, m[r.Code]
 		if r.Code == locks.Mismatch {
-			to.Message = fmt.Appendf(nil, "slots: this key is in use with %d; request the same number", r.Slots)
+			to.Message = fmt.Appendf(nil, "slots: this key is in use with %d; request the same number, or resize", r.Slots)
 		}
 	default: // kindUnexpected
 		to.Status, to.Code = wire.StatusError, wire.CodeInternal
@@ -176,6 +181,11 @@ func (m *errorMessages) fillPendingLimit(to *wire.Reply) {
 	to.Code, to.Message = wire.CodeLimit, m[locks.LimitPending]
 }
 
+func slotNumber(s locks.Slot) (uint16, bool) {
+	n, ok := s.Number()
+	return uint16(n), ok
+}
+
 // toMillis returns d in whole milliseconds, rounded down and clamped to a uint32.
 func toMillis(d time.Duration) uint32 {
 	return uint32(min(max(d.Milliseconds(), 0), math.MaxUint32))
@@ -191,8 +201,8 @@ func fillCommand(r *wire.Request, cmd *locks.Command) {
 	switch r.Op {
 	case wire.OpAcquire:
 		cmd.Op = locks.OpAcquire
-		cmd.Flags = locks.Flags(r.Flags) // the same bits: see TestFlags
-		cmd.Slots = r.Slots
+		cmd.Flags = locks.Flags(r.Flags &^ (wire.FlagResize | wire.FlagValue)) // the same bits: see TestFlags
+		cmd.Slots, cmd.Resize, cmd.Value = r.Slots, r.Flags&wire.FlagResize != 0, r.Value
 		cmd.Wait = time.Duration(r.WaitMS) * time.Millisecond
 		cmd.Ticket = locks.Ticket(r.Ticket)
 	case wire.OpRelease:
@@ -200,6 +210,7 @@ func fillCommand(r *wire.Request, cmd *locks.Command) {
 		cmd.Token = locks.Token(r.Token)
 	case wire.OpExtend:
 		cmd.Op, cmd.AtLeast = locks.OpExtend, r.Options&wire.OptionAtLeast != 0
+		cmd.Final = r.Options&wire.OptionFinal != 0
 		cmd.Token = locks.Token(r.Token)
 	}
 }

@@ -1,0 +1,77 @@
+package wire
+
+import "encoding/binary"
+
+// Holder is one record in Reply.Holders.
+type Holder struct {
+	Token   uint64 // 0 if the caller may not see it
+	LeaseMS uint32 // the remaining lease in milliseconds, rounded down
+	Slot    uint16 // valid if HasSlot
+	HasSlot bool
+	Owner   []byte // after NextHolder it points into the list, as does Value
+	Value   []byte
+}
+
+const (
+	noSlot           = 0xFFFF
+	holderFixedBytes = 8 + 4 + 2     // token, lease_ms, slot
+	holdersHeadBytes = 8 + 4 + 2 + 1 // cursor, total, slots, shared
+
+	// MaxHoldersBytes is the longest Reply.Holders that fits in a frame with any key.
+	MaxHoldersBytes = maxBodyBytes - MaxKeyBytes - holdersHeadBytes - 2
+)
+
+// AppendHolder appends the record of h to a list. An owner or a value above its limit is truncated.
+func AppendHolder(list []byte, h *Holder) []byte {
+	owner, value := truncateText(h.Owner, MaxOwnerBytes), truncateText(h.Value, MaxValueBytes)
+	slot := h.Slot
+	if !h.HasSlot {
+		slot = noSlot
+	}
+	list = binary.BigEndian.AppendUint16(list, uint16(holderFixedBytes+2+len(owner)+2+len(value)))
+	list = binary.BigEndian.AppendUint64(list, h.Token)
+	list = binary.BigEndian.AppendUint32(list, h.LeaseMS)
+	list = binary.BigEndian.AppendUint16(list, slot)
+	list = append(binary.BigEndian.AppendUint16(list, uint16(len(owner))), owner...)
+	return append(binary.BigEndian.AppendUint16(list, uint16(len(value))), value...)
+}
+
+// NextHolder reads the first record of a list. ok is false if the list is empty or the record is
+// malformed. Reply.Decode has already checked every record of Reply.Holders.
+func NextHolder(list []byte) (h Holder, rest []byte, ok bool) {
+	f, rest, ok := readStr(list)
+	if !ok || len(f) < holderFixedBytes {
+		return Holder{}, nil, false
+	}
+	h.Token, h.LeaseMS = binary.BigEndian.Uint64(f), binary.BigEndian.Uint32(f[8:])
+	if slot := binary.BigEndian.Uint16(f[12:]); slot != noSlot {
+		h.Slot, h.HasSlot = slot, true
+	}
+	if h.Owner, f, ok = readStr(f[holderFixedBytes:]); ok {
+		h.Value, _, ok = readStr(f)
+	}
+	return h, rest, ok
+}
+
+// appendHolders appends a holders reply. It panics if the list does not fit in the frame.
+func appendHolders(dst []byte, r *Reply) []byte {
+	all, f := appendReplyFrame(dst, r, holdersHeadBytes+2+len(r.Holders))
+	binary.BigEndian.PutUint64(f, r.Cursor)
+	binary.BigEndian.PutUint32(f[8:], r.Total)
+	binary.BigEndian.PutUint16(f[12:], r.Slots)
+	if f[14] = 0; r.Shared {
+		f[14] = 1
+	}
+	putStr(f[holdersHeadBytes:], r.Holders)
+	return all
+}
+
+func (r *Reply) decodeHolders(f []byte) (ok bool) {
+	r.Cursor, r.Total = binary.BigEndian.Uint64(f), binary.BigEndian.Uint32(f[8:])
+	r.Slots, r.Shared = binary.BigEndian.Uint16(f[12:]), f[14] == 1
+	r.Holders, _, ok = readStr(f[holdersHeadBytes:])
+	for list := r.Holders; ok && len(list) > 0; {
+		_, list, ok = NextHolder(list)
+	}
+	return ok
+}
