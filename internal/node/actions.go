@@ -34,6 +34,7 @@ func (n *Node) Step(in replica.Input) {
 // stepLocked again, so each call uses its own action list.
 func (n *Node) stepLocked(now locks.Time, in replica.Input) {
 	act := n.getActions()
+	n.engine.SetVersion(replica.ClusterVersion(n.table.Version()))
 	n.engine.Step(engineTime(now), in, act)
 	n.invalidateJournalLocked()
 	for _, a := range act.List {
@@ -223,7 +224,7 @@ func (n *Node) exitLocked(a replica.Exit) {
 	n.publishStatusLocked()
 	if a.Fault {
 		select {
-		case n.failed <- cmp.Or(a.Err, errors.New(a.Why)):
+		case n.failed <- cmp.Or(n.version.unsupported, a.Err, errors.New(a.Why)):
 		default: // an earlier failure is already reported
 		}
 	}

@@ -164,7 +164,12 @@ func (n *Node) applyLocked(now locks.Time, t *locks.Table, run []byte) {
 }
 
 func (n *Node) applyEventsLocked(now locks.Time, t *locks.Table, run []byte) (divergent, unknown int) {
-	unknown = n.decoder.Each(run, func(ev *locks.Event) {
+	undecoded := n.decoder.Each(run, func(ev *locks.Event) {
+		if err := n.cfg.checkVersionEvent(ev); err != nil {
+			n.version.unsupported = err
+			unknown++
+			return
+		}
 		if !t.Apply(now, ev) {
 			divergent++
 			return
@@ -175,5 +180,5 @@ func (n *Node) applyEventsLocked(now locks.Time, t *locks.Table, run []byte) (di
 		n.feedReplicatedLocked(now, t, ev)
 	})
 	n.recordAppliedLocked()
-	return divergent, unknown
+	return divergent, unknown + undecoded
 }

@@ -57,6 +57,7 @@ func (n *Node) submitLocked(now locks.Time, p commandBatch) bool {
 
 // runBatchLocked runs a batch on the table and delivers the results.
 func (n *Node) runBatchLocked(now locks.Time, p commandBatch) {
+	n.raiseVersionLocked(now)
 	fx := n.getEffects()
 	n.recordExpiriesLocked(now, fx)
 	n.table.Prefetch(p.commands)

@@ -24,6 +24,12 @@ type Engine interface {
 	// CheckRemoval returns an error if the named node cannot be removed from the running cluster.
 	CheckRemoval(name string) error
 
+	// SetVersion reports the table's cluster version. It is called before every step.
+	SetVersion(replica.ClusterVersion)
+
+	// AppendHoldouts appends the nodes that keep the cluster version from rising to v.
+	AppendHoldouts(dst []replica.Holdout, v replica.ClusterVersion) []replica.Holdout
+
 	engineView
 }
 

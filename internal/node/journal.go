@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 
 	"holdfast/internal/locks"
@@ -60,8 +61,14 @@ func (n *Node) restoreFromJournal(from Replayer, m *replica.Config) error {
 		}
 		m.Position = at
 		// Ignore events that do not apply: their keys come in a later snapshot chunk.
-		unread := n.decoder.Each(run, func(ev *locks.Event) { n.table.Apply(locks.Time(now), ev) })
+		unread := n.decoder.Each(run, func(ev *locks.Event) {
+			err = cmp.Or(err, n.cfg.checkVersionEvent(ev))
+			n.table.Apply(locks.Time(now), ev)
+		})
 		n.recordRestoredLocked()
+		if err != nil {
+			return err
+		}
 		if unread > 0 {
 			return fmt.Errorf("entry at %v: %d events that this version does not know", at, unread)
 		}

@@ -16,6 +16,7 @@ type Metrics struct {
 	Epoch           locks.Token
 	Seq             uint64 // events in this epoch
 	Stats           locks.Stats
+	ClusterVersion  locks.Version
 	TokenAhead      time.Duration   // how far tokens are ahead of the token clock; 0 if they are not
 	Traffic         []Traffic       // per transport
 	Granted         locks.Histogram // wait times of queued acquires that were granted
@@ -57,7 +58,7 @@ func (n *Node) Metrics() *Metrics {
 		Traffic: slices.Clone(n.traffic[1:]), Granted: n.counters.grantedWaits, TimedOut: n.counters.timedOutWaits, Held: *n.table.HoldTimes(),
 		Expired: n.counters.expiries, Superseded: n.counters.superseded, DivergentEvents: n.divergentEvents, Transfers: n.transfers,
 		Transports: n.transportCounters.snapshot(), RoleChanges: maps.Clone(n.roleChanges),
-		Quorum: n.engine.Quorum(), Commits: n.commitLatency, Syncs: n.logSyncLatency,
+		ClusterVersion: n.table.Version(), Quorum: n.engine.Quorum(), Commits: n.commitLatency, Syncs: n.logSyncLatency,
 	}
 }
 

@@ -47,6 +47,10 @@ type Config struct {
 	BufferBytes int64  // limit on all Buffers together; 0 = 512 MiB
 	MoreLimits  string // appended to the limits that peers compare, as " name=value" pairs
 
+	// MaxClusterVersion, if not nil, keeps the cluster version at or below it. The node then acts like
+	// a release that supports no more.
+	MaxClusterVersion *locks.Version
+
 	HistoryBytes  int64    // memory limit of History; 0 = keep none
 	AuditPrefixes []string // key prefixes that the audit log covers
 
@@ -145,6 +149,7 @@ type Node struct {
 	merge             mergeState
 	peers             [replica.MaxNodes]peerInfo
 	clockWatch        clockWatch
+	version           versionState
 	exitOnce          sync.Once
 
 	confirmations          []confirmation // in the order of their barriers
@@ -238,6 +243,10 @@ func New(cfg Config) (*Node, error) {
 	n.roleEpoch.Store(new(roleEpoch))
 	n.lock()
 	n.stepLocked(n.clock.now(), tickInput)
+	if n.engine.MayServe(engineTime(n.clock.now())) {
+		n.raiseVersionLocked(n.clock.now())
+	}
+	n.publishHoldoutsLocked()
 	n.publishStatusLocked()
 	n.unlock(nil, nil)
 	return n, nil

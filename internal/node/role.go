@@ -82,6 +82,7 @@ func (c *Config) engineConfig(clock checkedClock) replica.Config {
 	}
 	m.Major, m.Minor = parseMajorMinor(c.Version)
 	m.Software, m.Native, m.HTTP = c.Version, c.Native, c.HTTP
+	m.MaxVersion = replica.ClusterVersion(c.maxClusterVersion())
 	m.Limits = c.limitsText()
 	m.WallAtZero = clock.Zero.UnixMilli()
 	m.Highest = replica.Token(c.TokenMark)

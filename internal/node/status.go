@@ -26,6 +26,8 @@ type Status struct {
 	Lossless      bool              // no failover or restart can bring back a lock whose release was answered
 	Counts        map[string]uint64 // replies by code, since the node started
 
+	ClusterVersion ClusterVersion
+
 	Problem string  // as in ActiveNode
 	Quorum  *Quorum // nil unless in Raft mode
 
@@ -49,6 +51,8 @@ func (n *Node) Status() Status {
 		Counts:   make(map[string]uint64, locks.NumCodes),
 		Quorum:   n.engine.Quorum(),
 		Problem:  active.Problem, ActiveName: active.Name, ActiveNative: active.Native, ActiveHTTP: active.HTTP,
+
+		ClusterVersion: n.clusterVersionLocked(),
 	}
 	for _, c := range locks.Codes() {
 		st.Counts[c.String()] = n.replyCountLocked(c)

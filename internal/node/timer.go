@@ -60,6 +60,7 @@ func (n *Node) runDue(scratch *[]*Session) time.Duration {
 			n.nextTickAt = now.Add(n.tickInterval)
 			n.stepLocked(now, tickInput)
 			n.markTombstonesLocked()
+			n.publishHoldoutsLocked()
 		}
 		if n.canContinueMergeLocked() {
 			n.mergeChunkLocked(now)
@@ -81,6 +82,7 @@ func (n *Node) advanceTableLocked(now locks.Time) bool {
 	if n.cluster == nil && n.table.NextDeadline() > now && !n.activating || n.dispositionLocked(now) != serveRequest || n.isExpiryPausedLocked() {
 		return false
 	}
+	n.raiseVersionLocked(now)
 	fx := n.getEffects()
 	n.recordExpiriesLocked(now, fx)
 	n.table.Advance(now, expiryChunk, fx)

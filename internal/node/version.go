@@ -1,7 +1,121 @@
 package node
 
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+
+	"holdfast/internal/locks"
+	"holdfast/internal/replica"
+)
+
+// ClusterVersion describes the cluster version as one node sees it.
+type ClusterVersion struct {
+	InForce locks.Version
+	Latest  locks.Version // the highest that this release supports
+
+	// HeldBackBy lists the nodes that keep InForce below Latest.
+	HeldBackBy []Holdout
+}
+
+// Holdout is a node that keeps the cluster version from rising.
+type Holdout struct {
+	Name   string
+	Reason string // completes a sentence that starts with Name
+}
+
+// versionState is the node's bookkeeping for the cluster version, which the table stores.
+type versionState struct {
+	holdouts      []replica.Holdout      // reused buffer
+	unsupported   error                  // set when an event has a version above the node's maximum
+	upgradeNeeded atomic.Pointer[string] // see Node.UpgradeNeeded
+}
+
+// maxClusterVersion returns the highest cluster version that the node accepts.
+func (c *Config) maxClusterVersion() locks.Version {
+	if c.MaxClusterVersion == nil {
+		return locks.MaxVersion
+	}
+	return min(*c.MaxClusterVersion, locks.MaxVersion)
+}
+
+// checkVersionEvent returns an error if ev raises the version above the node's maximum.
+func (c *Config) checkVersionEvent(ev *locks.Event) error {
+	switch {
+	case ev.Kind != locks.EventVersion || ev.Index <= uint64(c.maxClusterVersion()):
+		return nil
+	case ev.Index > uint64(locks.MaxVersion):
+		return fmt.Errorf("the data has cluster version %d, but this release supports only %d: run a newer release", ev.Index, locks.MaxVersion)
+	}
+	return fmt.Errorf("the data has cluster version %d, but HOLDFAST_MAX_CLUSTER_VERSION is %d: the version cannot be lowered, so remove the setting",
+		ev.Index, c.maxClusterVersion())
+}
+
+// raiseVersionLocked puts the highest version in force that every member supports. The node must be
+// serving. Events reach each peer in order, so the next request may already use the new version.
+func (n *Node) raiseVersionLocked(now locks.Time) {
+	for v := n.cfg.maxClusterVersion(); v > n.table.Version(); v-- {
+		if len(n.holdoutsLocked(v)) > 0 {
+			continue
+		}
+		fx := n.getEffects()
+		n.table.RaiseVersion(now, v, fx)
+		n.replicateLocked(now, fx)
+		n.putEffects(fx)
+		if n.cluster != nil {
+			n.logLocked(slog.LevelInfo, "cluster: version raised", "event", "cluster version", "cluster_version", int(v))
+		}
+	}
+}
+
+// holdoutsLocked returns the nodes that are not known to support v. The slice is valid until the
+// next call.
+func (n *Node) holdoutsLocked(v locks.Version) []replica.Holdout {
+	n.version.holdouts = n.engine.AppendHoldouts(n.version.holdouts[:0], replica.ClusterVersion(v))
+	return n.version.holdouts
+}
+
+func (n *Node) clusterVersionLocked() ClusterVersion {
+	cv := ClusterVersion{InForce: n.table.Version(), Latest: locks.MaxVersion}
+	if cv.InForce == cv.Latest {
+		return cv
+	}
+	for _, h := range n.holdoutsLocked(cv.Latest) {
+		reason := "is not connected"
+		if h.Linked {
+			reason = "runs an older release or has HOLDFAST_MAX_CLUSTER_VERSION set"
+		}
+		if h.Linked && n.peerRankLocked(h.Name) == replica.Nobody {
+			reason = fmt.Sprintf("has HOLDFAST_MAX_CLUSTER_VERSION=%d", h.MaxVersion)
+		}
+		cv.HeldBackBy = append(cv.HeldBackBy, Holdout{h.Name, reason})
+	}
+	return cv
+}
+
+// publishHoldoutsLocked updates the text of UpgradeNeeded. The last text stays once no node holds
+// the version back, because refusals may still be on their way to clients.
+func (n *Node) publishHoldoutsLocked() {
+	if cv := n.clusterVersionLocked(); len(cv.HeldBackBy) > 0 {
+		n.version.upgradeNeeded.Store(new(describeHoldouts(cv.HeldBackBy)))
+	}
+}
+
+func describeHoldouts(all []Holdout) string {
+	var parts []string
+	for _, h := range all {
+		parts = append(parts, h.Name+" "+h.Reason)
+	}
+	return strings.Join(parts, "; ")
+}
+
 // UpgradeNeeded returns the message for a request that was refused with locks.UpgradeNeeded. It may
 // be called with or without the node's mutex.
 func (n *Node) UpgradeNeeded() string {
-	return "value and resize need cluster version 1: upgrade every node"
+	text := fmt.Sprintf("value and resize need cluster version %d, which every node must support", locks.VersionHolders)
+	if holdouts := n.version.upgradeNeeded.Load(); holdouts != nil {
+		return text + ": " + *holdouts
+	}
+	return text
 }

@@ -52,6 +52,10 @@
 //     that (Stored.commitIndex), and so does the member list in a checkpoint.
 //  16. A leader steps down when it applies its own removal (raft.go).
 //
-// Entries and peer messages begin with a format version. A release that adds an
-// event kind must not propose it before every member announces that version.
+// # Versions
+//
+// Entries and peer messages begin with a format version. What the events may contain is
+// decided by the cluster version, which is part of the table. The leader's node raises it
+// once no member is a holdout (version.go). From then on the mesh refuses nodes that support
+// less, so none is admitted, and rule 8 stops one whose log has the event already.
 package quorum

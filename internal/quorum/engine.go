@@ -109,7 +109,9 @@ func (e *Engine) Step(now replica.Time, in replica.Input, act *replica.Actions) 
 		return
 	}
 	e.now, e.actions = max(e.now, now), act
-	e.mesh.Begin(e.now, act)
+	if e.mesh.Begin(e.now, act) {
+		e.trackLinks()
+	}
 	switch in := in.(type) {
 	case replica.Events:
 		e.queueEvents(in.Run, in.Count, in.Highest)

@@ -104,9 +104,15 @@ func TestMessagesRoundTrip(t *testing.T) {
 			}
 			for cut := range len(b) {
 				m, err := DecodeMessage(b[:cut])
-				if hello, ok := want.(*Hello); ok && cut == len(b)-9 { // as sent by releases without Raft mode
+				if hello, ok := want.(*Hello); ok && cut == len(b)-1 { // as sent by releases without a cluster version
 					old := *hello
-					old.Raft, old.Cluster = false, 0
+					old.MaxVersion = 0
+					if !reflect.DeepEqual(m, &old) {
+						t.Fatalf("hello without the version: %v, %+v", err, m)
+					}
+				} else if ok && cut == len(b)-10 { // as sent by releases without Raft mode
+					old := *hello
+					old.Raft, old.Cluster, old.MaxVersion = false, 0, 0
 					if !reflect.DeepEqual(m, &old) {
 						t.Fatalf("hello without the Raft fields: %v, %+v", err, m)
 					}

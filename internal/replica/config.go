@@ -19,6 +19,8 @@ type Config struct {
 	Limits      []byte      // the owner's limits, passed to peers uninterpreted; at most 256 bytes
 	WallAtZero  int64       // wall clock at Time 0, milliseconds since 1970
 
+	MaxVersion ClusterVersion // the highest cluster version that the owner supports
+
 	Heartbeat      time.Duration // heartbeat interval; less than FailureTimeout
 	FailureTimeout time.Duration // a peer that is silent for this long is considered down
 	StartGrace     time.Duration // how long a starting node waits for unseen peers; longer than FailureTimeout plus a redial

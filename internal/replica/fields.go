@@ -24,6 +24,9 @@ func (m *Hello) codeFields(c *coder) {
 		c.flags(&m.Raft)
 		c.u64(&m.Cluster)
 	}
+	if !c.decoding || len(c.buf) > 0 {
+		c.byte((*byte)(&m.MaxVersion))
+	}
 }
 
 func (m *Refuse) codeFields(c *coder) {

@@ -12,6 +12,8 @@ type link struct {
 	dialled  bool
 	openedAt Time
 	peer     Rank // Nobody until the Hello arrives
+
+	outdatedHello *Hello // the link is refused at its first heartbeat, which reports the peer's role
 }
 
 // peer is what this node knows about another listed node.
@@ -41,8 +43,9 @@ type peer struct {
 
 	refusedAt   Time // when either side last refused a link
 	refusalCode Refusal
-	refusalText string // the refusal as it was logged
-	omitsSelf   bool   // its list lacks this node, and it has not accepted this node since
+	refusalText string        // the refusal as it was logged
+	omitsSelf   bool          // its list lacks this node, and it has not accepted this node since
+	outdated    outdatedState // with RefusedVersion
 
 	skew     skewWindow
 	conflict nameConflict
@@ -67,12 +70,12 @@ func (m *peerMesh) findLink(id LinkID) *link {
 }
 
 func (m *peerMesh) handleLinkUp(in LinkUp) {
-	m.links = append(m.links, link{in.Link, in.Dialled, m.now, Nobody})
+	m.links = append(m.links, link{id: in.Link, dialled: in.Dialled, openedAt: m.now, peer: Nobody})
 	c := &m.cfg
 	m.send(in.Link, Control, &Hello{
 		Name: c.Names[m.self], Rank: m.self, Incarnation: c.Incarnation, Major: c.Major, Minor: c.Minor, Names: c.Names,
 		Wall: m.wallMillis(), Uptime: m.now.Sub(m.startedAt), Software: c.Software, Native: c.Native, HTTP: c.HTTP,
-		Limits: c.Limits, Position: m.pos, Lineage: m.lineage, Raft: m.raftMode, Cluster: m.clusterID,
+		Limits: c.Limits, Position: m.pos, Lineage: m.lineage, Raft: m.raftMode, Cluster: m.clusterID, MaxVersion: c.MaxVersion,
 	})
 }
 
@@ -158,6 +161,11 @@ func (m *peerMesh) handleReceived(in Received) (from Rank, msg Message, changed 
 			m.handleHello(l, msg)
 		}
 		return Nobody, nil, true
+	case *Heartbeat:
+		if l.outdatedHello != nil {
+			m.refuseOutdated(l.id, l.outdatedHello, msg.Role)
+			return Nobody, nil, true
+		}
 	}
 	if l.peer == Nobody || m.peers[l.peer].link != l.id {
 		return Nobody, nil, false
@@ -177,7 +185,9 @@ func (m *peerMesh) handleHello(l *link, h *Hello) {
 		m.peers[listed].omitsSelf = true
 	}
 	if code, text := m.validateHello(h); code != 0 {
-		l.peer = listed
+		if l.peer = listed; listed != Nobody {
+			m.peers[listed].outdated = notOutdated
+		}
 		m.refuseLink(l, code, text)
 		return
 	}
@@ -185,10 +195,14 @@ func (m *peerMesh) handleHello(l *link, h *Hello) {
 		m.handleDuplicateName(l, h)
 		return
 	}
-	l.peer = h.Rank
-	p := &m.peers[h.Rank]
 	copied := *h
 	copied.Limits = append([]byte(nil), h.Limits...) // Limits aliases the input buffer
+	if h.MaxVersion < m.version {
+		l.outdatedHello = &copied
+		return
+	}
+	l.peer = h.Rank
+	p := &m.peers[h.Rank]
 	switch {
 	case p.hello.Incarnation == h.Incarnation || p.hello.Incarnation == 0:
 		m.chooseLink(l, &copied)

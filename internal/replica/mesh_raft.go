@@ -38,8 +38,12 @@ func (m *Mesh) state() engineState { return m.reportedState }
 // resetPeer implements engine. The Raft engine notices a new link by calling Link.
 func (m *Mesh) resetPeer(Rank) {}
 
-// Begin starts a step. Until the next Begin, methods append their actions to act.
-func (m *Mesh) Begin(now Time, act *Actions) { m.now, m.actions = now, act }
+// Begin starts a step, and reports whether that closed a link. Until the next Begin, methods append
+// their actions to act.
+func (m *Mesh) Begin(now Time, act *Actions) (closedLink bool) {
+	m.now, m.actions = now, act
+	return m.closeOutdatedLinks()
+}
 
 // HandleInput handles an input from the links. If it is a peer's Envelope, HandleInput returns the
 // body, which is borrowed from the input.

@@ -144,7 +144,9 @@ func (m *peerMesh) isRefused(r Rank) bool {
 
 // isIneligible reports whether refusals forbid this node's promotion. This keeps misconfigured nodes
 // from forming their own cluster.
-func (m *peerMesh) isIneligible() bool { return m.isOutvoted() || m.unlistedBy() != Nobody }
+func (m *peerMesh) isIneligible() bool {
+	return m.isOutvoted() || m.unlistedBy() != Nobody || m.outdatedActivePeer() != Nobody
+}
 
 // unlistedBy returns a peer whose list lacks this node, or Nobody. One is enough, because
 // new nodes accept each other and may outnumber the cluster. Until this node has joined, the refusal
@@ -168,7 +170,7 @@ func (m *peerMesh) isOutvoted() bool {
 		switch {
 		case m.isAlive(r):
 			accepting++
-		case m.isRefused(r):
+		case m.isRefused(r) && m.outdatedStateOf(r) != outdatedHarmless:
 			refusing++
 		}
 	})
@@ -178,6 +180,9 @@ func (m *peerMesh) isOutvoted() bool {
 // IneligibleReason explains why this node cannot be promoted and how to fix that. It is empty if
 // the node is eligible.
 func (m *peerMesh) IneligibleReason() string {
+	if r := m.outdatedActivePeer(); r != Nobody {
+		return fmt.Sprintf("%s is active and does not support cluster version %d, which this node's data has; upgrade that node, or delete this node's journal", m.cfg.Names[r], m.version)
+	}
 	if m.isOutvoted() {
 		return "at least as many nodes refuse it as accept it, itself included; give all nodes the same settings, or stop the one that has others. Refused: " +
 			strings.Join(m.currentRefusals(), "; ")
@@ -188,10 +193,10 @@ func (m *peerMesh) IneligibleReason() string {
 	return ""
 }
 
-// currentRefusals describes each peer that is down because its links are refused.
+// currentRefusals describes each peer that is down because its links are refused, and may serve.
 func (m *peerMesh) currentRefusals() (all []string) {
 	m.forEachPeer(func(r Rank, p *peer) {
-		if !m.isAlive(r) && m.isRefused(r) {
+		if !m.isAlive(r) && m.isRefused(r) && m.outdatedStateOf(r) != outdatedHarmless {
 			all = append(all, fmt.Sprintf("%s (%s)", m.cfg.Names[r], p.refusalText))
 		}
 	})

@@ -67,6 +67,8 @@ type Hello struct {
 	Lineage     Lineage
 	Raft        bool   // the sender runs in Raft mode
 	Cluster     uint64 // its Raft cluster ID; 0 = none yet
+
+	MaxVersion ClusterVersion // the highest that the sender supports; 0 from releases that do not send it
 }
 
 // Refuse explains why the sender is closing the link.

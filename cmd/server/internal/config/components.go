@@ -20,6 +20,7 @@ func (s *Settings) NodeConfig() node.Config {
 		Name: string(s.Node), Native: string(s.AdvertiseNative), HTTP: toStrings(s.AdvertiseHTTP),
 		Table: s.tableConfig(), MoreLimits: s.explicitLimits(), RateLimit: int(s.MaxRequestsPerAddress), Cluster: s.clusterConfig(),
 		BufferBytes: int64(s.MaxBufferBytes), HistoryBytes: int64(s.HistoryBytes), AuditPrefixes: s.auditPrefixes(),
+		MaxClusterVersion: new(locks.Version(s.MaxClusterVersion)),
 	}
 }
 

@@ -32,6 +32,9 @@ func TestDefaultsAreValid(t *testing.T) {
 	if got, want := s.tableConfig(), locks.DefaultConfig(); got != want {
 		t.Errorf("the defaults of the table and of the settings differ:\n got %+v\nwant %+v", got, want)
 	}
+	if got := *s.NodeConfig().MaxClusterVersion; got != locks.MaxVersion {
+		t.Errorf("the default limits the cluster version to %d", got)
+	}
 }
 
 // validValues has an example for each setting: the text as a user might write it, and as it is
@@ -52,6 +55,7 @@ var validValues = map[string][2]string{
 	"HOLDFAST_PREEMPT":                     {"false", "false"},
 	"HOLDFAST_CLUSTER_MODE":                {"Priority", "priority"}, // raft conflicts with other examples; see TestClusterRelations
 	"HOLDFAST_REPLICATION":                 {"ack", "ack"},
+	"HOLDFAST_MAX_CLUSTER_VERSION":         {"0", "0"},
 	"HOLDFAST_NATIVE_STANDBY":              {"forward", "forward"},
 	"HOLDFAST_HTTP_STANDBY":                {"forward", "forward"},
 	"HOLDFAST_UI":                          {"readonly", "readonly"},
@@ -127,6 +131,8 @@ var validationCases = []struct {
 }{
 	{[]string{"HISTORY_BYTES"}, "0", "ok"},
 	{[]string{"HISTORY_BYTES"}, "32", "32B is too small"},
+	{[]string{"MAX_CLUSTER_VERSION"}, "2", `"2" is out of range; allowed: 0 to 1`},
+	{[]string{"MAX_CLUSTER_VERSION"}, "v0", `"v0" is not a whole number`},
 	{[]string{"AUDIT_PREFIXES"}, "*", "ok"},
 	{[]string{"AUDIT_PREFIXES"}, "*/billing", "has a * before its end"},
 	{durationSettings, "garbage", `"garbage" is not a duration such as 30 (seconds), 250ms, 5min or 1h30m; allowed: `},
