@@ -14,8 +14,8 @@ import (
 // held: a late grant is released in the background (but see WithTicket).
 //
 // The error is ErrNotAcquired (together with the context's, if that ended the wait),
-// ErrNoActive, ErrClosed, ErrUnauthorized, ErrMismatch, a *ServerError, or one that
-// names an invalid argument.
+// ErrNoActive, ErrClosed, ErrUnauthorized, ErrMismatch, ErrUpgradeNeeded, a
+// *ServerError, or one that names an invalid argument.
 func (c *Client) Acquire(ctx context.Context, key string, opts ...AcquireOption) (*Lock, error) {
 	return c.acquire(ctx, key, acquireSpec{patient: c.cfg.patient}, opts)
 }
@@ -154,6 +154,9 @@ func (a *acquisition) try(n *conn, now instant) (res result, err error) {
 	if over { // the wait counts from the call, but a free key should still be granted
 		waitMS, a.waitDeadline = 1, now.add(time.Millisecond)
 	}
+	if a.spec.isTooNewFor(n) {
+		return c.tryOldNode(&a.retry, n, now)
+	}
 	cl := c.calls.get(a.key)
 	cl.pingEvery = n.pingInterval(&a.spec)
 	flags := a.spec.flags
@@ -162,7 +165,7 @@ func (a *acquisition) try(n *conn, now instant) (res result, err error) {
 	}
 	r := wire.Request{
 		Op: wire.OpAcquire, Flags: flags, LeaseMS: a.spec.leaseMS, WaitMS: waitMS,
-		Slots: a.spec.slots, Ticket: a.spec.ticket,
+		Slots: a.spec.slots, Ticket: a.spec.ticket, Value: a.spec.value,
 	}
 	if err := n.send(cl, &r, now); err != nil {
 		c.calls.put(cl)

@@ -15,6 +15,7 @@ import (
 type AcquireOption struct {
 	kind        optionKind
 	value       int64
+	text        string
 	ticket      wire.Ticket
 	onContended func(l *Lock, waiters int)
 }
@@ -33,6 +34,8 @@ const (
 	optionContended
 	optionTicket
 	optionThroughOutages
+	optionValue
+	optionResize
 )
 
 // maxWireDuration is the longest lease or wait that the protocol can encode.
@@ -76,8 +79,19 @@ func WithMaxHold(d time.Duration) AcquireOption {
 func Shared() AcquireOption { return AcquireOption{kind: optionShared} }
 
 // WithSlots makes the key a semaphore with n slots, 1 to 65,535; 1 means an exclusive lock. All
-// concurrent users of the key must pass the same n, or the error is ErrMismatch.
+// concurrent users of the key must pass the same n, or the error is ErrMismatch; but see WithResize.
+// Lock.Slot returns the number of the slot.
 func WithSlots(n int) AcquireOption { return AcquireOption{kind: optionSlots, value: int64(n)} }
+
+// WithResize lets WithSlots differ from that of the key's other users, so that a busy semaphore can
+// change its size. The request is granted, in FIFO order, when neither its own limit nor that of any
+// holder would be exceeded. It is not allowed with Shared. See also ErrUpgradeNeeded.
+func WithResize() AcquireOption { return AcquireOption{kind: optionResize} }
+
+// WithValue attaches up to 256 bytes of UTF-8 to the grant, such as the holder's address. The value
+// cannot be changed, and Holders and Follow show it to every client that may read the key. Empty
+// means none. See also ErrUpgradeNeeded.
+func WithValue(value string) AcquireOption { return AcquireOption{kind: optionValue, text: value} }
 
 // BoundToConnection makes the server release the key soon (by default 5 s) after the
 // connection is lost, so that a crash frees it before the lease expires. When a
@@ -112,6 +126,7 @@ type acquireSpec struct {
 	flags            wire.Flags
 	leaseMS          uint32
 	slots            uint16
+	value            []byte // set if flags has wire.FlagValue
 	ticket           wire.Ticket
 	userTicket       bool          // the ticket came from WithTicket
 	wait             time.Duration // 0 = unlimited
@@ -141,6 +156,8 @@ func (s *acquireSpec) applyOptions(opts []AcquireOption) error {
 	switch {
 	case s.flags&wire.FlagShared != 0 && s.slots > 1:
 		return fmt.Errorf("WithSlots: %d together with Shared: a semaphore has no shared mode", s.slots)
+	case s.flags&wire.FlagShared != 0 && s.flags&wire.FlagResize != 0:
+		return errors.New("WithResize: together with Shared: a semaphore has no shared mode")
 	case s.flags&wire.FlagTry != 0 && s.wait != 0:
 		return errors.New("WithWait: TryAcquire does not wait; use Acquire")
 	case s.flags&wire.FlagTry != 0 && s.throughOutages:
@@ -179,6 +196,10 @@ func (s *acquireSpec) applyOption(o *AcquireOption) (err error) {
 			return fmt.Errorf("WithSlots: %d; 1 to %d", o.value, math.MaxUint16)
 		}
 		s.slots = uint16(o.value)
+	case optionResize:
+		s.flags |= wire.FlagResize
+	case optionValue:
+		return s.setValue(o.text)
 	case optionBound:
 		s.flags |= wire.FlagBound
 	case optionContended:
@@ -194,6 +215,18 @@ func (s *acquireSpec) applyOption(o *AcquireOption) (err error) {
 		s.ticket, s.userTicket = o.ticket, true
 	}
 	return err
+}
+
+func (s *acquireSpec) setValue(value string) error {
+	if s.flags, s.value = s.flags&^wire.FlagValue, nil; value != "" {
+		s.flags, s.value = s.flags|wire.FlagValue, []byte(value)
+	}
+	return wire.CheckValue(s.value)
+}
+
+// isTooNewFor reports whether n's node would not understand the acquire.
+func (s *acquireSpec) isTooNewFor(n *conn) bool {
+	return s.flags&(wire.FlagValue|wire.FlagResize) != 0 && !n.hasFeature(wire.FeatureHolders)
 }
 
 // toMillis converts d for the protocol. It rounds up, because 0 has a special meaning. name labels

@@ -19,6 +19,7 @@ type call struct {
 	group           *callGroup // the group that the caller waits for; nil = it waits on done
 	userTicket      bool       // for a release: the lock's ticket came from WithTicket; see replay.go
 	cancelAfterSend bool       // for an acquire: send a cancel right behind it
+	keyState        *KeyState  // for a holders request: filled in by the reader
 
 	// Set by send and read by the reader. handler changes only under conn.mu.
 	op      wire.Op
@@ -55,7 +56,8 @@ type result struct {
 	conn       *conn    // the connection that the call used
 	binding    *binding // for a grant or extension: the connection's liveness tracker for bound locks
 	status     wire.Status
-	inDoubt    bool // for a redirect: see wire.Reply.InDoubt
+	inDoubt    bool   // for a redirect: see wire.Reply.InDoubt
+	slot       uint16 // for a grant: the slot number plus 1; 0 = none
 	token      uint64
 	leaseMS    uint32
 	notBefore  instant // the server produced the response no earlier than this
@@ -76,7 +78,7 @@ func (cl *call) servedByActive() bool {
 	if !cl.res.isFinal() {
 		return false
 	}
-	return cl.op == wire.OpAcquire || cl.op == wire.OpRelease || cl.op == wire.OpExtend
+	return cl.op == wire.OpAcquire || cl.op == wire.OpRelease || cl.op == wire.OpExtend || cl.op == wire.OpHolders
 }
 
 // callPool recycles calls with their channels. Each client has its own, so that a channel made in
@@ -99,7 +101,7 @@ func (p *callPool) put(cl *call) {
 		return
 	}
 	cl.handler, cl.pingEvery, cl.deadline, cl.res = nil, 0, 0, result{}
-	cl.userTicket, cl.cancelAfterSend = false, false
+	cl.userTicket, cl.cancelAfterSend, cl.keyState = false, false, nil
 	p.pool.Put(cl)
 }
 

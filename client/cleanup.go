@@ -49,15 +49,15 @@ const recancelDelay = 200 * time.Millisecond
 // lookupRequest returns the acquire that, followed by a cancel, clears a ticket. An existing grant
 // is returned again, and a waiter is moved to this connection and cancelled. If there is neither,
 // at worst a free key is taken and released.
-func lookupRequest(ticket wire.Ticket, flags wire.Flags, slots uint16, leaseMS uint32) wire.Request {
-	flags = flags&(wire.FlagShared|wire.FlagBound) | wire.FlagTry | wire.FlagRetry
-	return wire.Request{Op: wire.OpAcquire, Flags: flags, LeaseMS: leaseMS, Slots: slots, Ticket: ticket}
+func lookupRequest(g grantRequest, bound wire.Flags, leaseMS uint32) wire.Request {
+	flags := g.flags | bound | wire.FlagTry | wire.FlagRetry
+	return wire.Request{Op: wire.OpAcquire, Flags: flags, LeaseMS: leaseMS, Slots: g.slots, Ticket: g.ticket, Value: []byte(g.value)}
 }
 
 // newCleanup registers and returns a cleanup of a's ticket, without starting it.
 func (a *acquisition) newCleanup() *cleanup {
 	sp := &a.spec
-	return a.c.registerCleanup(&cleanup{key: a.key, request: lookupRequest(sp.ticket, sp.flags, sp.slots, sp.leaseMS), userTicket: sp.userTicket})
+	return a.c.registerCleanup(&cleanup{key: a.key, request: lookupRequest(sp.grantRequest(), sp.flags&wire.FlagBound, sp.leaseMS), userTicket: sp.userTicket})
 }
 
 // releaseLater releases a grant in the background, unless its ticket came from WithTicket.

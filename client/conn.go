@@ -253,14 +253,23 @@ func (n *conn) completeCallLocked(r *wire.Reply) error {
 	if cl == nil || cl.op != r.Op || !bytes.Equal(cl.key, r.Key) {
 		return fmt.Errorf("%v, id %d: an answer to nothing that was asked", r.Op, r.ID)
 	}
+	if cl.op != wire.OpHolders { // its response may overtake a grant, so it does not date the next one
+		n.lastAnsweredSentAt = max(n.lastAnsweredSentAt, cl.sentAt)
+	} else if r.Status == wire.StatusHolders || r.Status == wire.StatusMoreHolders {
+		if err := cl.keyState.addFrame(r); err != nil || r.Status == wire.StatusMoreHolders {
+			return err
+		}
+	}
 	n.table.remove(r.ID)
-	n.lastAnsweredSentAt = max(n.lastAnsweredSentAt, cl.sentAt)
 	res := &cl.res // a reused result has no stale values in the optional fields
 	res.conn, res.status, res.token, res.leaseMS = n, r.Status, r.Token, r.LeaseMS
 	res.notBefore, res.receivedAt = n.lastAnsweredSentAt, n.lastReadAt
 	switch r.Status {
 	case wire.StatusGranted, wire.StatusExtended:
-		res.binding = n.openBinding()
+		res.binding, res.slot = n.openBinding(), 0
+		if r.HasSlot {
+			res.slot = r.Slot + 1
+		}
 	case wire.StatusReleased:
 		if !cl.userTicket && !n.hasFeature(wire.FeatureLossless) {
 			appendReplay(&n.recentReleases, cl.key, cl.token, grantRequest{}, n.lastReadAt)

@@ -40,6 +40,11 @@
 // [Lock.Extend] or use [WithAutoExtend], which is not the default because a hung
 // process would keep its lock. [WithContended] tells a holder that others wait.
 //
+// # Who holds a key
+//
+// [WithValue] attaches a value to a grant, such as a leader's address. [Client.Holders]
+// returns a key's holders with their values, and [Client.Follow] yields each change.
+//
 // # Several keys
 //
 // [Client.AcquireAll] takes all of several keys or none, without deadlock.

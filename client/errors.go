@@ -40,6 +40,11 @@ var (
 	// ErrMismatch means that the key is in use with other slots or in another mode
 	// (wire.CodeMismatch).
 	ErrMismatch = errors.New("slots or mode differ")
+
+	// ErrUpgradeNeeded means that WithValue or WithResize was used before all nodes were upgraded
+	// (wire.CodeUpgradeNeeded), or Holders with an active node that is too old for it. The message
+	// names the nodes. It matches errors.ErrUnsupported.
+	ErrUpgradeNeeded = fmt.Errorf("upgrade needed: %w", errors.ErrUnsupported)
 )
 
 // ServerError is an error response from a node.
@@ -57,13 +62,16 @@ func (e *ServerError) isTransient() bool {
 	return e.Code == wire.CodeLimit || e.Code == wire.CodeUnavailable
 }
 
-// Is reports whether target is the sentinel for e's code: ErrUnauthorized or ErrMismatch.
+// Is reports whether target is the sentinel for e's code: ErrUnauthorized, ErrMismatch or
+// ErrUpgradeNeeded.
 func (e *ServerError) Is(target error) bool {
 	switch e.Code {
 	case wire.CodeUnauthenticated, wire.CodeNotAllowed:
 		return target == ErrUnauthorized
 	case wire.CodeMismatch:
 		return target == ErrMismatch
+	case wire.CodeUpgradeNeeded:
+		return errors.Is(ErrUpgradeNeeded, target)
 	}
 	return false
 }

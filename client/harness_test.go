@@ -163,7 +163,7 @@ func (h *harness) checkElapsed(began time.Time, want, slack time.Duration) {
 // checkErr fails unless err matches each of want and no other sentinel error.
 func (h *harness) checkErr(err error, want ...error) {
 	h.Helper()
-	all := []error{ErrNotAcquired, ErrNotHeld, ErrReleased, ErrNoActive, ErrClosed, ErrUnauthorized, ErrMismatch,
+	all := []error{ErrNotAcquired, ErrNotHeld, ErrReleased, ErrNoActive, ErrClosed, ErrUnauthorized, ErrMismatch, ErrUpgradeNeeded,
 		context.DeadlineExceeded, context.Canceled}
 	for _, target := range all {
 		expected := false

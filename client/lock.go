@@ -16,7 +16,8 @@ type Lock struct {
 	token      uint64
 	flags      wire.Flags
 	slots      uint16
-	userTicket bool // the ticket came from WithTicket
+	slot       uint16 // the slot number plus 1; 0 = none
+	userTicket bool   // the ticket came from WithTicket
 
 	until  atomic.Int64          // an instant
 	endErr atomic.Pointer[error] // nil while held
@@ -60,14 +61,14 @@ func (c *Client) initLock(a *acquisition, res *result, l *Lock) error {
 		return newOpError("acquire", a.key, "before the grant arrived", ErrNotAcquired, lost)
 	}
 	l.c, l.key, l.token, l.flags, l.slots, l.userTicket = c, a.key, res.token, sp.flags, sp.slots, sp.userTicket
-	l.autoExtend, l.leaseMS = sp.autoExtend, sp.leaseMS
+	l.slot, l.autoExtend, l.leaseMS = res.slot, sp.autoExtend, sp.leaseMS
 	l.timerHandler = l
 	if sp.maxHold != 0 {
 		l.holdDeadline = res.receivedAt.add(sp.maxHold)
 	}
 	l.setUntil(res.notBefore.add(lease), lease)
 	if l.isAttached() {
-		l.attachment = &attachment{ticket: sp.ticket, onContended: sp.onContended, possibleConns: []*conn{res.conn}}
+		l.attachment = &attachment{ticket: sp.ticket, value: sp.value, onContended: sp.onContended, possibleConns: []*conn{res.conn}}
 	}
 	if sp.parent != nil {
 		l.lockCtx = newLockContext(sp.parent)
@@ -77,7 +78,7 @@ func (c *Client) initLock(a *acquisition, res *result, l *Lock) error {
 		l.lose(reason)
 	}
 	if sp.flags&wire.FlagTry == 0 && !sp.userTicket && !res.conn.hasFeature(wire.FeatureLossless) {
-		res.conn.recentGrants.add(l.key, l.token, grantRequest{ticket: sp.ticket, slots: sp.slots, flags: sp.flags & wire.FlagShared}, res.receivedAt)
+		res.conn.recentGrants.add(l.key, l.token, sp.grantRequest(), res.receivedAt)
 	}
 	if l.isAttached() && res.binding.closed.Load() {
 		l.detach(res.conn) // the connection ended or redirected before the lock was registered
@@ -91,6 +92,16 @@ func (l *Lock) Key() string { return l.key }
 // Token returns the fencing token, which increases with each grant of the key. Pass it to the
 // protected resource, which must refuse a token below the highest it has seen.
 func (l *Lock) Token() uint64 { return l.token }
+
+// Slot returns the lock's slot in a semaphore: the lowest number from 0 that was free at the grant.
+// It never changes. ok is false without WithSlots above 1, and for a lock that was granted before
+// all nodes were upgraded to a version with slot numbers.
+func (l *Lock) Slot() (slot int, ok bool) {
+	if l.slot == 0 {
+		return 0, false
+	}
+	return int(l.slot) - 1, true
+}
 
 // Until returns the time up to which the lease is known to run, by the local monotonic
 // clock. The lock ends sooner if it is released or revoked.

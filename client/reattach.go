@@ -23,6 +23,7 @@ type moveSeq uint64
 type attachment struct {
 	// Immutable.
 	ticket      wire.Ticket
+	value       []byte
 	onContended func(l *Lock, waiters int) // nil without WithContended
 
 	binding atomic.Pointer[binding] // for a bound lock; changes under Client.scheduler.mu
@@ -81,7 +82,7 @@ func (l *Lock) detach(n *conn) {
 // newReattachment prepares a repeat of the lock's acquire that is about to be sent on n.
 func (l *Lock) newReattachment(n *conn, leaseMS uint32) (reattachment, wire.Request) {
 	flags := l.flags | wire.FlagRetry | wire.FlagTry
-	return reattachment{l, l.beginMove(n)}, wire.Request{Op: wire.OpAcquire, Flags: flags, LeaseMS: leaseMS, Slots: l.slots, Ticket: l.attachment.ticket}
+	return reattachment{l, l.beginMove(n)}, wire.Request{Op: wire.OpAcquire, Flags: flags, LeaseMS: leaseMS, Slots: l.slots, Ticket: l.attachment.ticket, Value: l.attachment.value}
 }
 
 func (m reattachment) finishCall(cl *call) {

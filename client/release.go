@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"time"
 
 	"holdfast/wire"
 )
@@ -23,6 +24,29 @@ func (l *Lock) Release(_ context.Context) error {
 		return err
 	}
 	return l.finishRelease(l.sendRelease(inDoubt, now))
+}
+
+// ReleaseAfter is like Release, but the server keeps the key held for d from now, whether that is
+// longer or shorter than the rest of the lease. It does not wait for that, and the process may exit,
+// unless the lock is BoundToConnection. Use it to keep others from repeating a finished job. A d of
+// zero or less releases at once; the server refuses one above its maximum lease.
+//
+// The server records the end of the grant as a release or, until all nodes have been upgraded, as an
+// expiry.
+func (l *Lock) ReleaseAfter(ctx context.Context, d time.Duration) error {
+	if d <= 0 {
+		return l.Release(ctx)
+	}
+	leaseMS, err := toMillis("delay", d)
+	if err != nil {
+		return newOpError("release", l.key, "", err)
+	}
+	now := l.c.clock.now()
+	inDoubt, err := l.beginRelease(now)
+	if err != nil {
+		return err
+	}
+	return l.finishRelease(l.sendLast(&wire.Request{Op: wire.OpExtend, Token: l.token, LeaseMS: leaseMS, Options: wire.OptionFinal}, inDoubt, now))
 }
 
 // beginRelease ends the lock locally. It fails if there is nothing to release. For inDoubt, see
@@ -97,7 +121,12 @@ func (l *Lock) releaseLater() { l.c.releaseLater(l.key, l.token, l.userTicket) }
 // sendRelease asks the server to release the lock. inDoubt, as argument and as result, reports
 // whether an unanswered release may have succeeded; "not held" then counts as success.
 func (l *Lock) sendRelease(inDoubt bool, now instant) (bool, error) {
-	res, unanswered, err := l.c.roundTrip(context.Background(), l.key, l.userTicket, &wire.Request{Op: wire.OpRelease, Token: l.token}, now)
+	return l.sendLast(&wire.Request{Op: wire.OpRelease, Token: l.token}, inDoubt, now)
+}
+
+// sendLast sends r, which is a release or a final extension: see sendRelease.
+func (l *Lock) sendLast(r *wire.Request, inDoubt bool, now instant) (bool, error) {
+	res, unanswered, err := l.c.roundTrip(context.Background(), l.key, l.userTicket, r, now)
 	if inDoubt = inDoubt || unanswered; err != nil {
 		return inDoubt, err
 	}
@@ -111,7 +140,11 @@ func (c *Client) roundTrip(ctx context.Context, key string, userTicket bool, r *
 		return res, false, withContext(ctx, nil)
 	}
 	t := c.newUnlimitedRetry(ctx, now.add(c.cfg.releaseRetryFor))
+	options := r.Options
 	res, err = c.runWithRetry(&t, now, func(n *conn, now instant) (result, error) {
+		if r.Options = options; !n.hasFeature(wire.FeatureHolders) {
+			r.Options &^= wire.OptionFinal // an ordinary extension holds the key for as long
+		}
 		if r.Options != 0 && !n.hasFeature(wire.FeatureOptions) {
 			return result{}, n.unsupportedError()
 		}

@@ -48,7 +48,7 @@ const (
 // replayLog records the recent releases, or grants, answered on a connection. It keeps all of the
 // last second, up to its size limit, and none older than four seconds.
 type replayLog struct {
-	newer, older []byte  // encoded entries: token, grantRequest, key length, key
+	newer, older []byte  // encoded entries: token, grantRequest, key; a length precedes the value and the key
 	rotateAt     instant // when newer becomes older, unless it fills up first
 	lastAddedAt  instant
 }
@@ -62,6 +62,9 @@ func appendReplay[K string | []byte](g *replayLog, key K, token uint64, t grantR
 	b = append(b, t.ticket[:]...)
 	b = append(b, byte(t.flags))
 	b = binary.BigEndian.AppendUint16(b, t.slots)
+	if t.flags&wire.FlagValue != 0 {
+		b = append(binary.BigEndian.AppendUint16(b, uint16(len(t.value))), t.value...)
+	}
 	b = binary.BigEndian.AppendUint16(b, uint16(len(key)))
 	g.newer, g.lastAddedAt = append(b, key...), now
 }
@@ -109,12 +112,17 @@ func (g *grantLog) unreplicated(heard instant) []replayEntry {
 }
 
 // grantRequest identifies an acquire that may have been queued. It is replayed with its original
-// mode and slots: the replay may take the key for an instant, and other values would make other
-// clients fail with a mismatch.
+// mode, slots and value, because the replay may take the key for an instant: other clients must not
+// fail with a mismatch, or see a holder without its value.
 type grantRequest struct {
 	ticket wire.Ticket
 	slots  uint16
-	flags  wire.Flags // FlagShared or none
+	flags  wire.Flags // of FlagShared, FlagResize and FlagValue
+	value  string
+}
+
+func (s *acquireSpec) grantRequest() grantRequest {
+	return grantRequest{ticket: s.ticket, slots: s.slots, flags: s.flags & (wire.FlagShared | wire.FlagResize | wire.FlagValue), value: string(s.value)}
 }
 
 // unreplicated returns the entries that the next active node may lack, given that the old one was
@@ -127,13 +135,21 @@ func (g *replayLog) unreplicated(heard instant) (rs []replayEntry) {
 		for len(b) > 0 {
 			r := replayEntry{token: binary.BigEndian.Uint64(b)}
 			b = b[8+copy(r.ticket[:], b[8:]):]
-			r.flags, r.slots = wire.Flags(b[0]), binary.BigEndian.Uint16(b[1:])
-			end := 5 + int(binary.BigEndian.Uint16(b[3:]))
-			r.key, b = string(b[5:end]), b[end:]
+			r.flags, r.slots, b = wire.Flags(b[0]), binary.BigEndian.Uint16(b[1:]), b[3:]
+			if r.flags&wire.FlagValue != 0 {
+				r.value, b = cutString(b)
+			}
+			r.key, b = cutString(b)
 			rs = append(rs, r)
 		}
 	}
 	return rs
+}
+
+// cutString splits b after the length-prefixed string at its start.
+func cutString(b []byte) (s string, rest []byte) {
+	end := 2 + int(binary.BigEndian.Uint16(b))
+	return string(b[2:end]), b[end:]
 }
 
 // clearReplayLogs is called after a switchover, which leaves the next active node with the complete
@@ -215,7 +231,7 @@ func (n *conn) resendReleases(rs []replayEntry) bool {
 // flight.
 func (n *conn) withdrawTickets(rs []replayEntry) bool {
 	for _, r := range rs {
-		n.c.registerCleanup(&cleanup{key: r.key, request: lookupRequest(r.ticket, r.flags, r.slots, 0), keepToken: r.token}).start()
+		n.c.registerCleanup(&cleanup{key: r.key, request: lookupRequest(r.grantRequest, 0, 0), keepToken: r.token}).start()
 	}
 	return true
 }

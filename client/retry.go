@@ -138,7 +138,7 @@ func (c *Client) nextTry(res *result, sent instant) (instant, error) {
 // the response; if none comes in time the result is errLate. Either way o gets the outcome,
 // possibly after sendAndWait has returned.
 func (c *Client) sendAndWait(t *retry, n *conn, cl *call, r *wire.Request, o resultHandler, now instant) (result, error) {
-	cl.deadline = now.add(t.tryTimeout())
+	cl.deadline = now.add(fromMillis(r.WaitMS) + t.tryTimeout())
 	if t.until != 0 {
 		cl.deadline = min(cl.deadline, t.until)
 	}

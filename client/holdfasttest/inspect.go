@@ -13,7 +13,7 @@ type Holder struct {
 }
 
 // Holders returns the holders of key in token order. During a partition it includes
-// both sides.
+// both sides. For values and slot numbers, use client.Client.Holders.
 func (s *Server) Holders(key string) (all []Holder) {
 	seen := map[locks.Token]bool{}
 	for _, p := range s.activeNodes() {

@@ -197,7 +197,7 @@ func (c *Conn) readLoop() {
 }
 
 func cloneRequest(r wire.Request) wire.Request {
-	for _, b := range []*[]byte{&r.Key, &r.Auth, &r.Owner, &r.Software} {
+	for _, b := range []*[]byte{&r.Key, &r.Auth, &r.Owner, &r.Software, &r.Value} {
 		*b = append([]byte(nil), *b...)
 	}
 	return r
@@ -255,18 +255,24 @@ func (c *Conn) Answer(r *wire.Request) {
 		if s.Nodes != "" && r.Options&wire.OptionNodes != 0 {
 			c.Send(wire.Reply{Op: wire.OpNodes, Nodes: []byte(s.Nodes)})
 		}
+	case s.Features&wire.FeatureHolders == 0 && r.Op == wire.OpHolders:
+		c.Cut()
+	case s.Features&wire.FeatureHolders == 0 && r.Flags&(wire.FlagValue|wire.FlagResize) != 0:
+		c.Reply(r, wire.Reply{Status: wire.StatusError, Code: wire.CodeBadArgument, Message: []byte("flags: unknown bits")})
 	case r.Op == wire.OpPing:
 		c.Reply(r, wire.Reply{Status: wire.StatusPong})
 	case r.Op == wire.OpCancel:
 		s.Table.cancel(c, r)
 	case role != wire.RoleActive:
-		c.Reply(r, wire.Reply{Status: wire.StatusMoved, Addr: []byte(active), Node: []byte(activeNode)})
+		c.redirect(r)
 	case r.Op == wire.OpAcquire:
 		s.Table.acquire(c, r)
 	case r.Op == wire.OpRelease:
 		s.Table.release(c, r)
 	case r.Op == wire.OpExtend:
 		s.Table.extend(c, r)
+	case r.Op == wire.OpHolders:
+		s.Table.askHolders(c, r)
 	}
 }
 
@@ -274,6 +280,14 @@ func (c *Conn) Answer(r *wire.Request) {
 func (c *Conn) Reply(r *wire.Request, reply wire.Reply) {
 	reply.Op, reply.ID, reply.Key = r.Op, r.ID, r.Key
 	c.Send(reply)
+}
+
+// redirect answers r with the address of the active node.
+func (c *Conn) redirect(r *wire.Request) {
+	c.s.mu.Lock()
+	addr, node := c.s.Active, c.s.ActiveNode
+	c.s.mu.Unlock()
+	c.Reply(r, wire.Reply{Status: wire.StatusMoved, Addr: []byte(addr), Node: []byte(node)})
 }
 
 // Send sends a frame. It does not block.

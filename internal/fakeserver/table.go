@@ -24,6 +24,7 @@ type keyEntry struct {
 	key     string
 	holders []*claim
 	queue   []*claim
+	polls   []*poll
 }
 
 // claim is a holder or a waiter.
@@ -32,6 +33,8 @@ type claim struct {
 	conn       *Conn // connection of the latest request; nil = closed
 	request    wire.Request
 	token      uint64 // 0 while it waits
+	slot       uint16 // valid if request.Slots is above 1
+	final      bool   // the latest extension was final
 	expiresAt  time.Time
 	delivered  bool
 	timer      *time.Timer // ends the wait, and later the lease
@@ -196,18 +199,23 @@ func (t *Table) reattach(e *keyEntry, c *Conn, r *wire.Request) bool {
 // hasRoomFor reports whether a can hold the key together with the current holders.
 func (e *keyEntry) hasRoomFor(a *claim) bool {
 	shared := a.request.Flags&wire.FlagShared != 0
+	limit := a.request.Slots
 	for _, h := range e.holders {
-		shared = shared && h.request.Flags&wire.FlagShared != 0
+		shared, limit = shared && h.request.Flags&wire.FlagShared != 0, min(limit, h.request.Slots)
 	}
-	return shared || len(e.holders) < max(1, int(a.request.Slots))
+	return shared || len(e.holders) < max(1, int(limit))
 }
 
 func (t *Table) grant(a *claim) {
 	stopTimer(a.timer)
 	t.lastToken++
 	a.token = t.lastToken
+	for slices.ContainsFunc(a.entry.holders, func(h *claim) bool { return h.request.Slots > 1 && h.slot == a.slot }) {
+		a.slot++
+	}
 	a.entry.holders = append(a.entry.holders, a)
 	t.setLease(a, a.request.LeaseMS)
+	a.entry.answerPolls()
 	if a.conn != nil {
 		t.sendGrant(a)
 	} else {
@@ -227,7 +235,11 @@ func (t *Table) setLease(a *claim, ms uint32) {
 
 func (t *Table) sendGrant(a *claim) {
 	left := time.Until(a.expiresAt)
-	a.conn.Reply(&a.request, wire.Reply{Status: wire.StatusGranted, Token: a.token, LeaseMS: uint32(left.Milliseconds())})
+	grant := wire.Reply{Status: wire.StatusGranted, Token: a.token, LeaseMS: uint32(left.Milliseconds())}
+	if a.request.Slots > 1 && a.conn.s.Features&wire.FeatureHolders != 0 {
+		grant.Slot, grant.HasSlot = a.slot, true
+	}
+	a.conn.Reply(&a.request, grant)
 	a.pushContended()
 }
 
@@ -248,6 +260,7 @@ func (t *Table) endGrant(a *claim, how string) {
 		a.conn.Send(wire.Reply{Op: wire.OpLost, Key: []byte(a.entry.key), Token: a.token, Reason: reason})
 	}
 	t.serveQueue(a.entry)
+	a.entry.answerPolls()
 }
 
 func (t *Table) serveQueue(e *keyEntry) {
@@ -261,7 +274,11 @@ func (t *Table) serveQueue(e *keyEntry) {
 func (t *Table) expireLease(a *claim) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.findHolder(a.token) == a && !time.Now().Before(a.expiresAt) {
+	switch {
+	case t.findHolder(a.token) != a || time.Now().Before(a.expiresAt):
+	case a.final:
+		t.endGrant(a, "released")
+	default:
 		t.endGrant(a, "expired")
 	}
 }
@@ -316,7 +333,7 @@ func (t *Table) extend(c *Conn, r *wire.Request) {
 		return
 	}
 	stopTimer(a.graceTimer)
-	a.graceTimer, a.conn, a.delivered = nil, c, true
+	a.graceTimer, a.conn, a.delivered, a.final = nil, c, true, r.Options&wire.OptionFinal != 0
 	left := uint32(time.Until(a.expiresAt).Milliseconds())
 	t.setLease(a, r.LeaseMS)
 	leaseMS := uint32(time.Until(a.expiresAt).Milliseconds())
@@ -354,15 +371,13 @@ func (t *Table) detachConn(c *Conn, moved bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, e := range t.keys {
+		e.endPolls(c, moved)
 		for _, a := range slices.Concat(e.holders, e.queue) {
 			if a.conn != c {
 				continue
 			}
 			if moved && a.token == 0 {
-				c.s.mu.Lock()
-				addr, node := c.s.Active, c.s.ActiveNode
-				c.s.mu.Unlock()
-				c.Reply(&a.request, wire.Reply{Status: wire.StatusMoved, Addr: []byte(addr), Node: []byte(node)})
+				c.redirect(&a.request)
 			}
 			a.conn = nil
 			t.startGrace(a)

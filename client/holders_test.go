@@ -1,0 +1,329 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/internal/fakeserver"
+	"holdfast/wire"
+)
+
+// upgrade gives nodes the holders feature. It must be called before they are dialled.
+func upgrade(nodes ...*fakeserver.Server) {
+	for _, s := range nodes {
+		s.Features, s.GraceMS = wire.FeatureOptions|wire.FeatureHolders, 5000
+	}
+}
+
+// follower runs a Follow loop until it ends.
+type follower struct {
+	h      *harness
+	states chan string // the values of each state's holders, separated by spaces
+	err    chan error
+}
+
+func (h *harness) follow(ctx context.Context, key string) *follower {
+	f := &follower{h: h, states: make(chan string, 100), err: make(chan error, 1)}
+	go func() {
+		for state, err := range h.client.Follow(ctx, key) {
+			if err != nil {
+				f.err <- err
+				continue
+			}
+			var values []string
+			for _, holder := range state.Holders {
+				values = append(values, holder.Value)
+			}
+			f.states <- strings.Join(values, " ")
+		}
+	}()
+	return f
+}
+
+// check fails unless the follower has seen exactly these states after d.
+func (f *follower) check(d time.Duration, want ...string) {
+	f.h.Helper()
+	time.Sleep(d)
+	synctest.Wait()
+	var got []string
+	for len(f.states) > 0 {
+		got = append(got, <-f.states)
+	}
+	if !slices.Equal(got, want) || len(f.err) > 0 {
+		f.h.Fatalf("the follower saw %q and %d errors, want %q", got, len(f.err), want)
+	}
+}
+
+func TestInvalidValueOrResizeIsNotSent(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		upgrade(h.nodes...)
+		c := h.dial()
+		for want, opts := range map[string][]AcquireOption{
+			"257 bytes; at most 256": {WithValue(strings.Repeat("x", 257))},
+			"not valid UTF-8":        {WithValue("\xff")},
+			"together with Shared":   {WithResize(), Shared()},
+		} {
+			if _, err := c.Acquire(h.Context(), "k", opts...); err == nil || !strings.Contains(err.Error(), want) {
+				h.Errorf("%v, want %q", err, want)
+			}
+		}
+		if _, err := c.Holders(h.Context(), ""); err == nil {
+			h.Error("an empty key was accepted")
+		}
+		if sent := h.nodes[0].Requests(); len(sent) > 0 {
+			h.Errorf("sent: %v", sent)
+		}
+	})
+}
+
+// Retries, batches, reattachments, cleanups and replays can each take a free key.
+func TestEveryRepeatHasValueAndResize(t *testing.T) {
+	inBubble(t, 2, func(h *harness) {
+		upgrade(h.nodes...)
+		c := h.dial()
+		opts := []AcquireOption{WithValue("v"), WithResize(), WithSlots(2)}
+		h.acquire("bound", append(opts, BoundToConnection())...)
+		h.release(h.acquire("replayed", opts...))
+		h.table().Take("waiting", time.Hour)
+		h.table().Take("cancelled", time.Hour)
+		ctx, cancel := context.WithCancel(h.Context())
+		h.startAcquire(h.Context(), "waiting", opts...)
+		h.startAcquire(ctx, "cancelled", opts...)
+		h.crash(0)
+		synctest.Wait()
+		cancel()
+		h.promote(1)
+		time.Sleep(2 * time.Second)
+		if _, err := c.TryAcquireEach(h.Context(), []string{"batch"}, opts...); err != nil {
+			h.Fatal(err)
+		}
+		seen := map[string]bool{}
+		for _, r := range h.nodes[1].Requests(wire.OpAcquire) {
+			if seen[string(r.Key)] = true; string(r.Value) != "v" || r.Flags&wire.FlagResize == 0 || r.Slots != 2 {
+				h.Errorf("%s: %+v", r.Key, r.Request)
+			}
+		}
+		if len(seen) != 5 {
+			h.Errorf("acquires at the new active node: %v", seen)
+		}
+	})
+}
+
+func TestSlotDoesNotOutliveItsGrant(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		upgrade(h.nodes...)
+		c := h.dial()
+		for want := range 2 { // batches reuse their results
+			locks, err := c.TryAcquireEach(h.Context(), []string{"gpu"}, WithSlots(4))
+			if err != nil {
+				h.Fatal(err)
+			}
+			if slot, ok := locks[0].Slot(); slot != want || !ok {
+				h.Errorf("slot %d, %v; want %d", slot, ok, want)
+			}
+		}
+		locks, err := c.TryAcquireEach(h.Context(), []string{"plain"})
+		if err != nil {
+			h.Fatal(err)
+		}
+		if slot, ok := locks[0].Slot(); ok {
+			h.Errorf("an exclusive lock has slot %d", slot)
+		}
+	})
+}
+
+func TestOldActiveNodeIsNamed(t *testing.T) {
+	inBubble(t, 2, func(h *harness) {
+		h.enableFeatures()
+		upgrade(h.nodes[1])
+		c := h.dial()
+		_, withValue := c.Acquire(h.Context(), "k", WithValue("v"))
+		_, batch := c.AcquireAll(h.Context(), []string{"a", "b"}, WithSlots(2), WithResize())
+		_, ask := c.Holders(h.Context(), "k")
+		for _, err := range []error{withValue, batch, ask, c.Lead(h.Context(), "k", nil, WithValue("v"))} {
+			if h.checkErr(err, ErrUpgradeNeeded); !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "node n1") {
+				h.Errorf("%v", err)
+			}
+		}
+		if _, ok := h.acquire("gpu", WithSlots(2), WithValue("")).Slot(); ok {
+			h.Error("a slot number from an old node")
+		}
+		f := h.follow(h.Context(), "k")
+		f.check(time.Minute)
+		h.switchOver(0, 1)
+		f.check(oldNodePollDelay, "")
+		if sent := h.nodes[0].Requests(wire.OpHolders); len(sent) > 0 {
+			h.Errorf("the old node got %v", sent)
+		}
+	})
+}
+
+func TestOldNodeThatIsNoLongerActiveIsPassed(t *testing.T) {
+	for name, call := range map[string]func(*harness) (any, error){
+		"ask":     func(h *harness) (any, error) { return h.client.Holders(h.Context(), "k") },
+		"acquire": func(h *harness) (any, error) { return h.client.Acquire(h.Context(), "k", WithValue("v")) },
+		"batch":   func(h *harness) (any, error) { return h.client.AcquireAll(h.Context(), []string{"k"}, WithValue("v")) },
+	} {
+		inBubble(t, 2, func(h *harness) {
+			upgrade(h.nodes[1])
+			h.dial()
+			h.promote(1) // without telling the client
+			if _, err := call(h); err != nil {
+				h.Errorf("%s: %v", name, err)
+			}
+		})
+	}
+}
+
+func TestUpgradeNeededIsNotRetried(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		upgrade(h.nodes...)
+		c := h.dial()
+		h.nodes[0].SetHook(func(n *fakeserver.Conn, r *wire.Request) bool {
+			n.Reply(r, wire.Reply{Status: wire.StatusError, Code: wire.CodeUpgradeNeeded, Message: []byte("upgrade n3")})
+			return true
+		})
+		_, err := c.Acquire(h.Context(), "k", WithValue("v"))
+		if h.checkErr(err, ErrUpgradeNeeded); !errors.Is(err, errors.ErrUnsupported) || len(h.nodes[0].Requests()) != 1 {
+			h.Errorf("%v after %v", err, h.nodes[0].Requests())
+		}
+	})
+}
+
+func TestHoldersDiscardsTheFramesOfABrokenResponse(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		upgrade(h.nodes...)
+		c := h.dial()
+		h.acquire("k", WithSlots(3), WithValue("a"))
+		b := h.acquire("k", WithSlots(3), WithValue("b"), WithLease(time.Minute))
+		h.nodes[0].SetHook(func(n *fakeserver.Conn, r *wire.Request) bool {
+			h.nodes[0].SetHook(nil)
+			n.Reply(r, wire.Reply{Status: wire.StatusMoreHolders, Cursor: 9, Holders: wire.AppendHolder(nil, &wire.Holder{Token: 99})})
+			time.AfterFunc(time.Millisecond, n.Cut)
+			return true
+		})
+		state, err := c.Holders(h.Context(), "k")
+		if err != nil || len(state.Holders) != 2 || state.Total != 2 || state.Slots != 3 {
+			h.Fatalf("%+v, %v", state, err)
+		}
+		if got := state.Holders[1]; got.Token != b.Token() || got.Value != "b" || got.Slot != 1 || !got.HasSlot || got.Lease.Round(time.Second) != time.Minute {
+			h.Errorf("%+v", got)
+		}
+		if _, err := c.OwnHolders(h.Context(), "k"); err != nil || h.nodes[0].Requests(wire.OpHolders)[2].Flags != wire.FlagOwn {
+			h.Errorf("%v after %v", err, h.nodes[0].Requests(wire.OpHolders))
+		}
+	})
+}
+
+func TestFollowThroughFaults(t *testing.T) {
+	for name, fault := range map[string]func(*harness){
+		"switchover":  func(h *harness) { h.switchOver(0, 1) },
+		"crash":       func(h *harness) { h.crash(0); h.promote(1) },
+		"frozen node": func(h *harness) { h.partition(0); h.failOverFrom(0, 1) },
+		"long outage": func(h *harness) { h.crash(0); time.Sleep(time.Minute); h.promote(1) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 2, func(h *harness) {
+				upgrade(h.nodes...)
+				h.dial()
+				l := h.acquire("k", WithValue("a"), WithLease(time.Hour))
+				f := h.follow(h.Context(), "k")
+				f.check(time.Minute, "a") // an unchanged state is not repeated
+				if polls := h.nodes[0].Requests(wire.OpHolders); len(polls) != 4 || polls[3].Flags != wire.FlagFollow {
+					h.Errorf("requests in a minute: %v", polls)
+				}
+				fault(h)
+				h.table().End(l.Token(), "released")
+				f.check(time.Second, "")
+				h.acquire("k", WithValue("b"))
+				f.check(0, "b")
+			})
+		})
+	}
+}
+
+func TestFollowPollsBeyondTheServersLimit(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		upgrade(h.nodes...)
+		h.dial()
+		h.nodes[0].SetHook(func(n *fakeserver.Conn, r *wire.Request) bool {
+			if r.After != 0 {
+				n.Reply(r, wire.Reply{Status: wire.StatusError, Code: wire.CodeLimit})
+			}
+			return r.After != 0
+		})
+		f := h.follow(h.Context(), "k")
+		f.check(time.Second, "")
+		h.acquire("k", WithValue("a"))
+		f.check(time.Second, "a")
+		if polls := len(h.nodes[0].Requests(wire.OpHolders)); polls > 25 {
+			h.Errorf("%d requests in 2 s", polls)
+		}
+	})
+}
+
+func TestFollowEnds(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		upgrade(h.nodes...)
+		c := h.dial()
+		for range c.Follow(h.Context(), "k") {
+			break
+		}
+		if polls := h.nodes[0].Requests(wire.OpHolders); len(polls) != 1 {
+			h.Errorf("a loop that was left sent %v", polls)
+		}
+
+		ctx, cancel := context.WithCancel(h.Context())
+		cancelled, refused, closed := h.follow(ctx, "k"), h.follow(h.Context(), "refused"), h.follow(h.Context(), "k")
+		synctest.Wait()
+		cancel()
+		h.checkErr(<-cancelled.err, context.Canceled)
+		h.acquire("k") // the abandoned request is answered
+
+		h.nodes[0].SetHook(func(n *fakeserver.Conn, r *wire.Request) bool {
+			if string(r.Key) == "refused" {
+				n.Reply(r, wire.Reply{Status: wire.StatusError, Code: wire.CodeNotAllowed})
+			}
+			return string(r.Key) == "refused"
+		})
+		h.checkErr(<-refused.err, ErrUnauthorized)
+		c.Close()
+		h.checkErr(<-closed.err, ErrClosed)
+		if connects := c.Status().Counters.Connects; connects != 2 {
+			h.Errorf("%d connections", connects)
+		}
+	})
+}
+
+func TestReleaseAfter(t *testing.T) {
+	for features, want := range map[wire.Features]string{0: "expired", wire.FeatureOptions: "expired", wire.FeatureOptions | wire.FeatureHolders: "released"} {
+		inBubble(t, 1, func(h *harness) {
+			h.nodes[0].Features = features
+			c := h.dial()
+			for _, d := range []time.Duration{0, time.Second, time.Hour} {
+				l, began := h.acquire("k", WithAutoExtend()), time.Now()
+				if err := l.ReleaseAfter(h.Context(), d); err != nil {
+					h.Fatal(err)
+				}
+				h.checkErr(context.Cause(l.Context()), ErrReleased)
+				h.checkErr(l.Release(h.Context()), ErrReleased)
+				time.Sleep(2 * time.Hour)
+				history := h.table().History()
+				if end := history[len(history)-1]; end.Token != l.Token() || end.At.Sub(began) != d || d > 0 && end.How != want {
+					h.Errorf("features %d, after %v: %+v", features, d, end)
+				}
+			}
+			if k := c.Status().Counters; k.Lost != 0 || k.Releases != 3 {
+				h.Errorf("%+v", k)
+			}
+			l := h.acquire("k")
+			h.table().End(l.Token(), "released")
+			h.checkErr(l.ReleaseAfter(h.Context(), time.Second), ErrNotHeld)
+		})
+	}
+}
