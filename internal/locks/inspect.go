@@ -75,14 +75,16 @@ type Claim struct {
 	Arrival   uint32 // waiters only: increases along the queue, and may wrap around
 
 	// Holders only.
-	Token     Token // 0 for a waiter
+	Token     Token  // 0 for a waiter
+	Limit     uint16 // the holder's own slot count
+	Slot      Slot
 	LeaseEnds Time
 	Liveness
 }
 
 // Holder converts a holder's Claim to a HolderView, leaving Session, Ticket and Waited zero.
 func (c *Claim) Holder(now Time) HolderView {
-	return HolderView{Origin: *c.Origin, Token: c.Token, Shared: c.Shared, Since: c.Since, Lease: max(c.LeaseEnds.Sub(now), 0), Liveness: c.Liveness}
+	return HolderView{Origin: *c.Origin, Token: c.Token, Shared: c.Shared, Slots: c.Limit, Slot: c.Slot, Since: c.Since, Lease: max(c.LeaseEnds.Sub(now), 0), Liveness: c.Liveness}
 }
 
 // ScanClaims visits the next ScanChunkSize claim records and returns the next cursor, or 0 at the
@@ -100,19 +102,22 @@ func (t *Table) ScanClaims(cursor uint32, owner string, fn func(key []byte, c Cl
 				continue
 			}
 			if k := t.entries.at(c.entry); k.numWaiters > 0 || owner != "" && t.origins.at(c.origin).Owner == owner {
-				fn(t.keyOf(k), t.viewClaim(k, c))
+				fn(t.keyOf(k), t.viewClaim(k, uint32(chunk<<chunkBits+i)))
 			}
 		}
 	}
 	return uint32((chunk+1)%len(t.claims.records)) << chunkBits
 }
 
-func (t *Table) viewClaim(k *keyEntry, c *claim) Claim {
+func (t *Table) viewClaim(k *keyEntry, id uint32) Claim {
+	c := t.claims.at(id)
 	v := Claim{Origin: t.origins.at(c.origin), Since: c.since, Slots: k.slots, Shared: c.flags&Shared != 0, Contended: k.numWaiters > 0}
 	if c.state == waiting {
 		v.Arrival = c.child
 	} else {
 		v.Token, v.LeaseEnds, v.Liveness = Token(c.refOrToken), c.deadline, t.liveness(c)
+		p := t.holderPermit(k, id)
+		v.Limit, v.Slot = p.limit, p.slot
 	}
 	return v
 }

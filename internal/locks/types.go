@@ -365,6 +365,7 @@ type KeyView struct {
 	Slots        uint16       // a semaphore's capacity, otherwise 1
 	Holders      []HolderView // sorted by token
 	HoldersTotal int
+	Cursor       uint64       // digest of the holders' tokens, equal on all nodes and never 0; needs maxHolders > 0
 	Waiters      []WaiterView // the front of the queue, in order
 	WaitersTotal int
 }

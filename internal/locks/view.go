@@ -8,7 +8,7 @@ import (
 // View returns a key with at most maxHolders of its holders and maxWaiters of its waiters. Claims
 // that have expired but have not been swept are shown with no time remaining.
 func (t *Table) View(now Time, key []byte, maxHolders, maxWaiters int) KeyView {
-	v := KeyView{Key: string(key), Slots: 1}
+	v := KeyView{Key: string(key), Slots: 1, Cursor: 1}
 	eid := t.findEntry(key, t.hashKey(key))
 	if eid == 0 {
 		return v
@@ -19,6 +19,7 @@ func (t *Table) View(now Time, key []byte, maxHolders, maxWaiters int) KeyView {
 	holders := make([]heldToken, 0, k.numHolders)
 	t.eachHolder(k, func(id uint32, c *claim) bool {
 		holders = append(holders, heldToken{c.refOrToken, id})
+		v.Cursor += mixHash(c.refOrToken^hashConstA, hashConstB) << 1 // so it stays odd
 		return maxHolders > 0
 	})
 	slices.SortFunc(holders, func(a, b heldToken) int { return cmp.Compare(a.token, b.token) })

@@ -78,6 +78,9 @@ func (c *conn) handleRequest(r *wire.Request, b *batch) closeReason {
 		c.handleAcquire(r, b)
 	case wire.OpCancel:
 		c.handleCancel(r, b)
+	case wire.OpHolders:
+		c.runBatch(b)
+		c.handleHolders(r)
 	case wire.OpPing:
 		c.runBatch(b)
 		c.sess.Sync()

@@ -226,7 +226,7 @@ func welcomeReply(st *node.Status, active node.ActiveNode, software string, id u
 	case st.Role == node.Joining:
 		role = wire.RoleJoining
 	}
-	features := wire.FeatureOptions
+	features := wire.FeatureOptions | wire.FeatureHolders
 	if st.Lossless {
 		features |= wire.FeatureLossless
 	}

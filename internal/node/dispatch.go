@@ -112,6 +112,7 @@ func (n *Node) redirectBatchLocked(now locks.Time, p commandBatch) {
 
 // runParkedLocked runs the parked batches in arrival order.
 func (n *Node) runParkedLocked(now locks.Time) {
+	n.wakeQueriesLocked()
 	for len(n.parkedBatches) > 0 && n.dispositionLocked(now) == serveRequest {
 		p := n.parkedBatches[0]
 		n.parkedBatches = n.parkedBatches[1:]
@@ -125,6 +126,7 @@ func (n *Node) runParkedLocked(now locks.Time) {
 
 // redirectParkedLocked answers the parked batches with "moved".
 func (n *Node) redirectParkedLocked(now locks.Time) {
+	n.wakeQueriesLocked()
 	all := n.parkedBatches
 	n.parkedBatches = nil
 	for _, p := range all {

@@ -152,6 +152,9 @@ type Node struct {
 	version           versionState
 	exitOnce          sync.Once
 
+	queriedKeys    map[string]*queriedKey // keys with pending queries for their holders
+	pendingQueries int
+
 	confirmations          []confirmation // in the order of their barriers
 	uncommittedExpiryBytes int            // see maxUncommittedExpiryBytes
 

@@ -23,12 +23,15 @@ func (r *eventRecorder) Record(ev *locks.Event) {
 			n.observedEvents = append(n.observedEvents, clone)
 		}
 	}
+	if n.pendingQueries > 0 {
+		n.updateQueriesLocked(ev)
+	}
 	n.feedEventLocked(ev)
 }
 
 // recorderLocked returns the node's recorder, or nil if nothing needs the events.
 func (n *Node) recorderLocked() locks.Recorder {
-	if !n.encodesEvents && !n.feed.Watched() {
+	if !n.encodesEvents && !n.feed.Watched() && n.pendingQueries == 0 {
 		return nil
 	}
 	return (*eventRecorder)(n)

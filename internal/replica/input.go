@@ -48,6 +48,9 @@ type (
 		Flush   bool  // without Config.Ack: replies wait for a ReleaseGate, which comes once the events are written to a link
 	}
 
+	// Flush is Events.Flush for the events so far. It is sent only to an active node in priority mode.
+	Flush struct{}
+
 	// Activated responds to BecomeActive and NewEpoch with the epoch's first token and the event
 	// that records it.
 	Activated struct {
@@ -99,6 +102,7 @@ func (LinkDown) input()            {}
 func (DialFailed) input()          {}
 func (Received) input()            {}
 func (Pull) input()                {}
+func (Flush) input()               {}
 func (Events) input()              {}
 func (Activated) input()           {}
 func (StateHash) input()           {}

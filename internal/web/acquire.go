@@ -245,7 +245,7 @@ func (a *attempt) buildResponse(r *http.Request, outcome waitOutcome) *reply.Res
 	case outcome == waitClientGone, outcome == waitDecided && a.clientDisconnected(r):
 		return halfClosedResponse()
 	case outcome == waitDecided:
-		return reply.OK(&reply.Result{Status: "granted", Key: key, Token: result.Token, Lease: result.Lease, Ticket: a.ticket, Waited: result.Waited},
+		return reply.OK(&reply.Result{Status: "granted", Key: key, Token: result.Token, Lease: result.Lease, Slot: result.Slot, Ticket: a.ticket, Waited: result.Waited},
 			strconv.FormatUint(uint64(result.Token), 10))
 	case outcome == waitShutdown:
 		return reply.Stopping()
@@ -257,12 +257,13 @@ func (a *attempt) buildResponse(r *http.Request, outcome waitOutcome) *reply.Res
 // wait before the client's own timeout.
 func (a *attempt) timeoutResponse(r *http.Request) *reply.Response {
 	limit := a.server.cfg.MaxWait
+	result := locks.Reply{Code: locks.NotGranted, Holder: a.result.Holder}
 	if time.Since(a.startedAt) < limit || a.input.Wait != 0 && a.input.Wait <= limit {
-		return a.server.errorResponse(r, a.input.Key, &locks.Reply{Code: locks.NotGranted})
+		return a.server.errorResponse(r, a.input.Key, &result)
 	}
-	return reply.FailWith(reply.NotGranted, fmt.Sprintf("%q was not granted within %s seconds, the limit for one request: "+
+	return reply.NotGrantedResponse(&result, fmt.Sprintf("%q was not granted within %s seconds, the limit for one request: "+
 		"to wait longer, send a ticket and repeat the request with it, or raise %s", a.input.Key, reply.Seconds(limit), maxWaitSetting),
-		reply.Extensions{Key: a.input.Key, Reason: "timeout", Setting: maxWaitSetting})
+		a.caller, reply.Extensions{Key: a.input.Key, Reason: "timeout", Setting: maxWaitSetting})
 }
 
 // clientDisconnected reports whether the client has closed the connection. Call it before writing

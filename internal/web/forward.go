@@ -83,13 +83,13 @@ func (s *Server) forwardTarget(at node.ActiveNode) *url.URL {
 // forwardRequest proxies r to the named node at target. Only this node can check Host and Origin
 // and knows the client's address, so it vouches for them in a signed header.
 func (s *Server) forwardRequest(w http.ResponseWriter, r *http.Request, name string, target *url.URL) {
-	// Only an acquire is cancelled when the client disconnects. Other requests run to completion,
+	// Only a long poll is cancelled when the client disconnects. Other requests run to completion,
 	// as they do on the active node.
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(r.Context()))
 	defer cancel(nil)
 	defer context.AfterFunc(s.pollCtx, func() { cancel(nil) })()
 	defer s.onPeerDown(name, func() { cancel(errActiveDown) })()
-	if r.URL.Path == acquirePath {
+	if r.URL.Path == acquirePath || r.URL.Path == holdersPath {
 		gone := func() { cancel(errClientGone) }
 		defer context.AfterFunc(r.Context(), gone)()
 		if c, ok := r.Context().Value(connContextKey{}).(*trackedConn); ok {

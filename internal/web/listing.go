@@ -123,7 +123,7 @@ func cursorAfter(q *order.Query, r *locks.Row, epoch locks.Token) cursor {
 
 func newListItemBody(r *locks.Row, rows *node.Rows, showToken bool) listItemBody {
 	b := listItemBody{
-		Key: r.Key, State: stateName(r.Mode), Mode: modeName(r.Mode), Slots: r.Slots, Holders: r.Holders, Waiters: r.Waiters,
+		Key: r.Key, State: stateName(r.Mode), Mode: reply.ModeName(r.Mode), Slots: r.Slots, Holders: r.Holders, Waiters: r.Waiters,
 	}
 	if r.Holders > 0 {
 		held, lease := reply.Seconds(max(rows.At.Sub(order.TruncateToMillis(r.HeldSince)), 0)), reply.Seconds(max(order.TruncateToMillis(r.LeaseEnds).Sub(rows.At), 0))

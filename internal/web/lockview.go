@@ -6,6 +6,7 @@ import (
 
 	"holdfast/internal/auth"
 	"holdfast/internal/locks"
+	"holdfast/internal/node"
 	"holdfast/internal/web/params"
 	"holdfast/internal/web/reply"
 )
@@ -13,7 +14,7 @@ import (
 const (
 	defaultListLimit = 100  // waiters or rows per response, by default
 	maxListLimit     = 1000 // waiters or rows per response, at most
-	maxListedHolders = 1000 // holders per response, at most
+	maxListedHolders = node.MaxListedHolders
 )
 
 type lockInput struct {
@@ -46,6 +47,9 @@ type holderBody struct {
 	Lease   reply.Seconds `json:"lease"`
 	HeldFor reply.Seconds `json:"held_for"`
 	Shared  bool          `json:"shared"`
+	Value   *string       `json:"value"` // null if there is none
+	Slot    *int          `json:"slot"`  // null if there is none
+	Slots   uint16        `json:"slots"` // the holder's own limit
 
 	ExtendedAgo *reply.Seconds `json:"extended_ago"` // null: no extension seen
 	Connected   *bool          `json:"connected"`    // null: acquired over HTTP or at another node
@@ -73,7 +77,7 @@ func (s *Server) lockView(r *http.Request, in lockInput) *reply.Response {
 	now := s.node.Now()
 	isOperator := callerOf(r).Has(auth.Operate)
 	body := lockBody{
-		Key: in.key, State: stateName(v.Mode), Mode: modeName(v.Mode), Slots: v.Slots,
+		Key: in.key, State: stateName(v.Mode), Mode: reply.ModeName(v.Mode), Slots: v.Slots,
 		Holders: make([]holderBody, len(v.Holders)), HoldersTotal: v.HoldersTotal,
 		Waiters: make([]waiterBody, len(v.Waiters)), WaitersTotal: v.WaitersTotal,
 	}
@@ -93,20 +97,13 @@ func stateName(m locks.Mode) string {
 	return "held"
 }
 
-func modeName(m locks.Mode) *string {
-	if m == locks.ModeFree {
-		return nil
-	}
-	name := m.String()
-	return &name
-}
-
 // newHolderBody converts a holder for JSON. A fencing token is enough to release the lock, so it is
 // included only if showToken is set. Waiters' tickets are treated likewise.
 func newHolderBody(h *locks.HolderView, now locks.Time, showToken bool) holderBody {
 	b := holderBody{
 		Owner: h.Origin.Owner, Remote: h.Origin.Remote, Lease: reply.Seconds(h.Lease),
 		HeldFor: reply.Seconds(now.Sub(h.Since)), Shared: h.Shared,
+		Value: reply.NullIfZero(h.Origin.Value), Slot: reply.SlotNumber(h.Slot), Slots: h.Slots,
 	}
 	if h.Extended != locks.Never {
 		b.ExtendedAgo = new(reply.Seconds(now.Sub(h.Extended)))

@@ -26,6 +26,7 @@ func (s *Server) newRouter() http.Handler {
 	r.Group(func(r chi.Router) {
 		r.Use(s.authenticate)
 		routeGet(r, "/v1/discovery", jsonHandler(params.None, s.discoveryView))
+		routeGet(r.With(s.requireActive), holdersPath, s.handleHolders)
 		r.Group(func(r chi.Router) {
 			r.Use(s.requireScope(auth.Read))
 			routeGet(r.With(s.forwardToNamedNode), "/v1/node", jsonHandler(params.None, s.nodeView))

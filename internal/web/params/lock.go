@@ -9,14 +9,15 @@ import (
 
 // Lock is the input of an operation on one key.
 type Lock struct {
-	Key         string
-	Token       locks.Token
-	Ticket      locks.Ticket // zero: none was given
-	Lease, Wait time.Duration
-	Try, Shared bool
-	AtLeast     bool
-	Slots       uint16
-	Owner       string
+	Key            string
+	Token          locks.Token
+	Ticket         locks.Ticket // zero: none was given
+	Lease, Wait    time.Duration
+	Try, Shared    bool
+	AtLeast, Final bool
+	Resize         bool
+	Slots          uint16
+	Owner, Value   string
 
 	HasToken         bool           // ReleaseByTokenOrTicket only: Token was given, even if it is 0
 	Poll             *time.Duration // HTTP only
@@ -34,13 +35,16 @@ var (
 	reasonParam = Required("reason", func(in *Lock) *string { return &in.Reason }, Reason)
 	leaseParam  = Optional("lease", func(in *Lock) *time.Duration { return &in.Lease }, Duration)
 
+	atLeastParam = Optional("at_least", func(in *Lock) *bool { return &in.AtLeast }, Bool)
+	finalParam   = Optional("final", func(in *Lock) *bool { return &in.Final }, Bool)
+
 	optionalTicketParam = Optional("ticket", func(in *Lock) *locks.Ticket { return &in.Ticket }, Ticket)
 )
 
 // The schemas of the operations on one key.
 var (
 	Release      = Schema[Lock]{keyParam, tokenParam}
-	Extend       = Schema[Lock]{keyParam, tokenParam, leaseParam, Optional("at_least", func(in *Lock) *bool { return &in.AtLeast }, Bool)}
+	Extend       = Schema[Lock]{keyParam, tokenParam, leaseParam, atLeastParam, finalParam}
 	Cancel       = Schema[Lock]{keyParam, ticketParam}
 	ForceRelease = Schema[Lock]{keyParam, tokenParam, reasonParam}
 	RemoveWaiter = Schema[Lock]{keyParam, ticketParam, reasonParam}
@@ -63,8 +67,10 @@ func Acquire(more ...Param[Lock]) Schema[Lock] {
 		Optional("try", func(in *Lock) *bool { return &in.Try }, Bool),
 		Optional("shared", func(in *Lock) *bool { return &in.Shared }, Bool),
 		Optional("slots", func(in *Lock) *uint16 { return &in.Slots }, Int[uint16](0, math.MaxUint16)),
+		Optional("resize", func(in *Lock) *bool { return &in.Resize }, Bool),
 		optionalTicketParam,
 		Optional("owner", func(in *Lock) *string { return &in.Owner }, Label),
+		Optional("value", func(in *Lock) *string { return &in.Value }, GrantValue),
 	}, more...)
 }
 
@@ -72,7 +78,8 @@ func Acquire(more ...Param[Lock]) Schema[Lock] {
 // retry.
 func (in *Lock) Command(op locks.Op) locks.Command {
 	return locks.Command{
-		Op: op, Key: []byte(in.Key), Token: in.Token, Ticket: in.Ticket, Lease: in.Lease, Wait: in.Wait, Slots: in.Slots, AtLeast: in.AtLeast,
+		Op: op, Key: []byte(in.Key), Token: in.Token, Ticket: in.Ticket, Lease: in.Lease, Wait: in.Wait, Slots: in.Slots,
+		AtLeast: in.AtLeast, Final: in.Final, Resize: in.Resize, Value: []byte(in.Value),
 		Flags: flagIf(in.Try, locks.Try) | flagIf(in.Shared, locks.Shared) | flagIf(in.Bound, locks.Bound) |
 			flagIf(in.Contended, locks.Contended) | flagIf(op == locks.OpAcquire && !in.Ticket.IsZero(), locks.Retry),
 	}

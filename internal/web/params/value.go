@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"unicode/utf8"
 
 	"holdfast/internal/locks"
 	"holdfast/internal/parse"
@@ -91,6 +92,18 @@ func Filter(v Value) (string, error) { return parseText(v, locks.MaxKeyLength) }
 func Label(v Value) (string, error) {
 	s, err := parseText(v, wire.MaxOwnerBytes)
 	return strings.Clone(s), err
+}
+
+// GrantValue accepts the value of a grant. Unlike a label, it may contain control characters.
+func GrantValue(v Value) (string, error) {
+	s, err := String(v)
+	switch {
+	case len(s) > wire.MaxValueBytes:
+		return "", fmt.Errorf("is %d bytes long, at most %d are allowed", len(s), wire.MaxValueBytes)
+	case !utf8.ValidString(s):
+		return "", errors.New("is not valid UTF-8")
+	}
+	return s, err
 }
 
 // Reason accepts an operator's explanation.

@@ -23,6 +23,7 @@ const (
 	Internal         = "internal"
 	NotGranted       = "not-granted"
 	ModeMismatch     = "mode-mismatch"
+	UpgradeNeeded    = "upgrade-needed"
 	NotHolder        = "not-holder"
 	NoSuchTicket     = "no-such-ticket"
 	AlreadyGranted   = "already-granted"
@@ -82,6 +83,9 @@ var Kinds = map[string]Kind{
 	NotRemovable: {http.StatusConflict, "Member cannot be removed",
 		"The node is still running, fewer than three voters would remain, or the cluster is not in Raft mode.",
 		"Stop the node first, and add another if only three voters are left."},
+	UpgradeNeeded: {http.StatusConflict, "Cluster upgrade needed",
+		"A value or a resize needs a cluster version that not every node supports yet. Nothing was changed.",
+		"Upgrade or start the nodes that the detail names, and remove HOLDFAST_MAX_CLUSTER_VERSION from their settings."},
 	InProgress: {http.StatusConflict, "In progress",
 		"A switchover is already in progress, or the node has briefly paused for another reason.",
 		"Check /v1/cluster before you retry."},

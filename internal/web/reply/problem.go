@@ -23,6 +23,7 @@ type Extensions struct {
 	Field   string      `json:"field,omitempty"` // for bad-request: the invalid field
 	Key     string      `json:"key,omitempty"`
 	Reason  string      `json:"reason,omitempty"`  // for not-granted: held, timeout or cancelled
+	Holder  *HolderName `json:"holder,omitempty"`  // for not-granted: a holder, if the caller may read the key
 	Token   locks.Token `json:"token,omitempty"`   // for already-granted: the grant's fencing token
 	Slots   uint16      `json:"slots,omitempty"`   // for mode-mismatch: the key's current slots
 	Limit   string      `json:"limit,omitempty"`   // for limit: the name of the limit

@@ -19,6 +19,7 @@ type Result struct {
 	Token  locks.Token    // grants only
 	Lease  time.Duration  // grants and extensions only
 	Ticket locks.Ticket   // grants only; omitted if zero
+	Slot   locks.Slot     // grants only; omitted if there is none
 	Waited time.Duration  // grants only
 	Grace  *time.Duration // the reattach grace period, in WebSocket grants; omitted if nil
 }
@@ -39,6 +40,9 @@ func (r *Result) Append(b []byte) []byte {
 	case "granted":
 		b = strconv.AppendUint(append(b, `,"token":`...), uint64(r.Token), 10)
 		b = Seconds(r.Lease).appendTo(append(b, `,"lease":`...))
+		if n, ok := r.Slot.Number(); ok {
+			b = strconv.AppendInt(append(b, `,"slot":`...), int64(n), 10)
+		}
 		if !r.Ticket.IsZero() {
 			b = append(hex.AppendEncode(append(b, `,"ticket":"`...), r.Ticket[:]), '"')
 		}

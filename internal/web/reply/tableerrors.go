@@ -10,8 +10,8 @@ import (
 )
 
 // ErrorFor converts the table's reply to a command on key into an error response. It returns nil
-// for a success.
-func ErrorFor(r *locks.Reply, key string, caller *auth.Caller, maxLease time.Duration) *Response {
+// for a success. upgradeNeeded is node.Node.UpgradeNeeded.
+func ErrorFor(r *locks.Reply, key string, caller *auth.Caller, maxLease time.Duration, upgradeNeeded func() string) *Response {
 	failForKey := func(code, format string, f Extensions) *Response {
 		f.Key = key
 		return FailWith(code, fmt.Sprintf(format, key), f)
@@ -21,13 +21,13 @@ func ErrorFor(r *locks.Reply, key string, caller *auth.Caller, maxLease time.Dur
 		return nil
 	case locks.NotGranted:
 		if r.Held {
-			return failForKey(NotGranted, "%q is held", Extensions{Reason: "held"})
+			return NotGrantedResponse(r, fmt.Sprintf("%q is held", key), caller, Extensions{Key: key, Reason: "held"})
 		}
-		return failForKey(NotGranted, "%q was not granted in time", Extensions{Reason: "timeout"})
+		return NotGrantedResponse(r, fmt.Sprintf("%q was not granted in time", key), caller, Extensions{Key: key, Reason: "timeout"})
 	case locks.Cancelled:
 		return failForKey(NotGranted, "the acquire of %q was cancelled, or replaced by a later request with the same ticket", Extensions{Reason: "cancelled"})
 	case locks.Mismatch:
-		return FailWith(ModeMismatch, fmt.Sprintf("%q is in use with slots=%d: request the same number", key, r.Slots), Extensions{Key: key, Slots: r.Slots})
+		return FailWith(ModeMismatch, fmt.Sprintf("%q is in use with slots=%d: request the same number, or set resize", key, r.Slots), Extensions{Key: key, Slots: r.Slots})
 	case locks.AlreadyGranted:
 		return FailWith(AlreadyGranted, fmt.Sprintf("this ticket holds %q with token %d: release it", key, r.Token), Extensions{Key: key, Token: r.Token})
 	case locks.NotHolder:
@@ -48,7 +48,11 @@ func ErrorFor(r *locks.Reply, key string, caller *auth.Caller, maxLease time.Dur
 	case locks.BadWait:
 		return Invalid("wait", "must not be negative")
 	case locks.BadSlots:
-		return Invalid("slots", "must not be above 1 for a shared lock")
+		return Invalid("slots", "must not be above 1, or be resized, for a shared lock")
+	case locks.BadValue:
+		return Invalid("value", fmt.Sprintf("must be at most %d bytes", locks.MaxValueLength))
+	case locks.UpgradeNeeded:
+		return FailWith(UpgradeNeeded, upgradeNeeded(), Extensions{Key: key})
 	case locks.BadRetry:
 		return Invalid("ticket", "must not be all zero")
 	case locks.Moved:
@@ -60,11 +64,23 @@ func ErrorFor(r *locks.Reply, key string, caller *auth.Caller, maxLease time.Dur
 	return Fail(Internal, fmt.Sprintf("unexpected result from the lock table: %v", r.Code))
 }
 
+// NotGrantedResponse returns a not-granted problem. It names the reply's holder if the caller may
+// read the key. The detail omits the value, because details end up in logs.
+func NotGrantedResponse(r *locks.Reply, detail string, caller *auth.Caller, f Extensions) *Response {
+	if r.Holder != nil && caller.CanRead(f.Key) {
+		f.Holder = &HolderName{r.Holder.Owner, NullIfZero(r.Holder.Value)}
+		if r.Holder.Owner != "" {
+			detail += fmt.Sprintf(" (holder: %q)", r.Holder.Owner)
+		}
+	}
+	return FailWith(NotGranted, detail, f)
+}
+
 var limitDescriptions = map[locks.Code]struct{ name, what, setting string }{
 	locks.LimitKeys:       {"keys", "too many keys", "HOLDFAST_MAX_KEYS"},
 	locks.LimitKeyBytes:   {"key-bytes", "the keys take too many bytes in total", "HOLDFAST_MAX_KEY_BYTES"},
 	locks.LimitAllHolders: {"all-holders", "too many holders", "HOLDFAST_MAX_HOLDERS"},
-	locks.LimitOwnerBytes: {"owner-bytes", "the owner labels take too much memory in total", "HOLDFAST_MAX_OWNER_BYTES"},
+	locks.LimitOwnerBytes: {"owner-bytes", "the owner labels and values take too much memory in total", "HOLDFAST_MAX_OWNER_BYTES"},
 	locks.LimitWaiters:    {"waiters", "too many waiters", "HOLDFAST_MAX_WAITERS"},
 	locks.LimitKeyWaiters: {"key-waiters", "too many waiters for this key", "HOLDFAST_MAX_WAITERS_PER_KEY"},
 	locks.LimitPending:    {"pending", "too many pending requests from this client", "HOLDFAST_MAX_PENDING"},

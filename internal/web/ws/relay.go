@@ -27,7 +27,7 @@ func (c *socket) relayMessage(m *message, text []byte) bool {
 	switch m.op {
 	case "watch", "unwatch":
 		return false
-	case "acquire", "release", "extend", "cancel":
+	case "acquire", "release", "extend", "cancel", "holders":
 		if c.relay == nil && c.sess == nil && c.isAuthenticated() {
 			c.openRelay()
 		}

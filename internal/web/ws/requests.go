@@ -22,6 +22,7 @@ var opHandlers = map[string]struct {
 	"release": {true, func(c *socket, m message) *reply.Response { return c.handleTokenOp(m, params.Release, locks.OpRelease) }},
 	"extend":  {true, func(c *socket, m message) *reply.Response { return c.handleTokenOp(m, params.Extend, locks.OpExtend) }},
 	"cancel":  {true, (*socket).handleCancel},
+	"holders": {true, (*socket).handleHolders},
 	"ping":    {true, (*socket).handlePing},
 	"watch":   {false, (*socket).handleWatch},
 	"unwatch": {false, (*socket).handleUnwatch},

@@ -56,12 +56,14 @@ type socket struct {
 	sessionEnded    bool
 	scratchFields   []params.Field // reused for each message
 	batch           commandBatch
+	queries         sync.WaitGroup // the goroutines of holders requests
 
 	// Safe to read from any goroutine.
-	pings       pingSchedule
-	caller      atomic.Pointer[auth.Caller]
-	activeWatch atomic.Pointer[watch]
-	closeReason atomic.Pointer[closeReason] // set under mu
+	pings          pingSchedule
+	pendingQueries atomic.Int32
+	caller         atomic.Pointer[auth.Caller]
+	activeWatch    atomic.Pointer[watch]
+	closeReason    atomic.Pointer[closeReason] // set under mu
 
 	mu              sync.Mutex // guards the fields below
 	abortTimer      *time.Timer
@@ -163,6 +165,7 @@ func (c *socket) cleanUp(children *sync.WaitGroup) {
 	c.endSession()
 	c.closeRelay()
 	c.stopWatch()
+	c.queries.Wait()
 	children.Wait()
 	c.outputMemory.Close()
 	c.inputMemory.Close()

@@ -1,0 +1,256 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"holdfast/internal/auth"
+	"holdfast/internal/locks"
+	"holdfast/internal/replica"
+)
+
+// Asking for a key's holders and following them are one long poll, which all transports share. A
+// follower has one query at a time, so it needs no subscription that would have to survive a
+// failover.
+
+const (
+	// MaxListedHolders limits the holders in one answer.
+	MaxListedHolders = 1000
+
+	// MaxHoldersWait limits how long a query waits for a change.
+	MaxHoldersWait = time.Minute
+
+	// MaxQueriesPerConnection limits the pending queries of one connection. The transports enforce it.
+	MaxQueriesPerConnection = 1024
+
+	// queryBytes is the share of Config.BufferBytes that a pending query, with its goroutine, counts as.
+	queryBytes = 16 << 10
+)
+
+// HoldersQuery asks who holds a key.
+type HoldersQuery struct {
+	Key    string
+	After  uint64        // wait until the cursor differs from this one; 0 = answer now
+	Wait   time.Duration // then answer anyway; at most MaxHoldersWait
+	Follow bool          // in priority mode, answer only with state that has been sent to a standby
+	Own    bool          // list only the caller's grants; needs only the lock scope
+
+	Caller *auth.Caller // nil allows everything
+	Remote string       // the client's address, for denials
+}
+
+// Holders is the answer to a HoldersQuery.
+type Holders struct {
+	Mode   locks.Mode
+	Slots  uint16
+	Total  int
+	Cursor uint64
+	List   []Holder // sorted by token
+}
+
+// Holder is one element of Holders.List.
+type Holder struct {
+	Owner, Value string
+	Token        locks.Token // 0 if the caller may not see it
+	Lease        time.Duration
+	Slot         locks.Slot
+}
+
+// ErrTooManyQueries is the error of a query that would exceed the limit on pending ones.
+var ErrTooManyQueries = errors.New("too many requests for holders are pending: retry, or raise " + LimitViews.Setting())
+
+// RefusedError is the error of a query that exceeds its caller's rights. It has been recorded as a
+// denial.
+type RefusedError string
+
+func (e RefusedError) Error() string { return string(e) }
+
+// queriedKey is a key with pending queries. They share one view, because sorting many holders for
+// each of many followers would hold the mutex too long.
+type queriedKey struct {
+	queries  int
+	changed  chan struct{}  // closed when the holders or the node's role change; nil if no query waits
+	view     *locks.KeyView // immutable; nil if it is outdated
+	viewedAt locks.Time
+}
+
+// Holders answers a query. In Raft mode the answer is linearizable. The error is ErrNotActive,
+// ErrTooManyQueries, a RefusedError or the cause of ctx.
+func (n *Node) Holders(ctx context.Context, q HoldersQuery) (Holders, error) {
+	if err := n.authorizeQuery(&q); err != nil {
+		return Holders{}, err
+	}
+	view, viewedAt, err := n.awaitHolders(ctx, q)
+	if refused := n.authorizeQuery(&q); refused != nil { // rights can change during the wait
+		err = refused
+	}
+	if err != nil {
+		return Holders{}, err
+	}
+	return q.answer(view, n.clock.now().Sub(viewedAt)), nil
+}
+
+func (n *Node) authorizeQuery(q *HoldersQuery) error {
+	if q.Caller.CanRead(q.Key) || q.Own && q.Caller.May(auth.Lock, []byte(q.Key)) {
+		return nil
+	}
+	scope := auth.Read
+	if q.Own && q.Caller.Has(auth.Lock) {
+		scope = auth.Lock
+	}
+	reason := q.Caller.Refusal(scope, q.Key)
+	n.Deny(n.log, Denial{Kind: NotAllowed, Identity: q.Caller.Name(), Remote: q.Remote, Op: "holders", Key: q.Key, Reason: reason})
+	return RefusedError(reason)
+}
+
+// answer returns the part of a view of that age that the caller may see. A fencing token is enough
+// to release a lock, so it is shown only to operators and to the holder's own identity.
+func (q *HoldersQuery) answer(v *locks.KeyView, age time.Duration) Holders {
+	all := Holders{Mode: v.Mode, Slots: v.Slots, Total: v.HoldersTotal, Cursor: v.Cursor, List: make([]Holder, 0, len(v.Holders))}
+	isOperator, mayLock := q.Caller.Has(auth.Operate), q.Caller.Has(auth.Lock)
+	for i := range v.Holders {
+		from := &v.Holders[i]
+		own := q.Caller == nil || from.Origin.Identity == q.Caller.Name()
+		if q.Own && !own {
+			continue
+		}
+		h := Holder{Owner: from.Origin.Owner, Value: from.Origin.Value, Lease: max(from.Lease-age, 0), Slot: from.Slot}
+		if isOperator || own && mayLock {
+			h.Token = from.Token
+		}
+		all.List = append(all.List, h)
+	}
+	return all
+}
+
+// awaitHolders waits until the key's cursor differs from q.After or q.Wait has passed, and then
+// until the view that it returns is safe to report.
+func (n *Node) awaitHolders(ctx context.Context, q HoldersQuery) (*locks.KeyView, locks.Time, error) {
+	var timeout <-chan time.Time
+	if q.After != 0 {
+		timeout = time.After(min(q.Wait, MaxHoldersWait))
+	}
+	_, now := n.lockForRequest()
+	if int64(n.pendingQueries) >= n.cfg.BufferBytes/queryBytes {
+		n.unlock(nil, nil)
+		n.NoteLimit(LimitViews, q.Remote)
+		return nil, 0, ErrTooManyQueries
+	}
+	k := n.beginQueryLocked(q.Key)
+	defer n.endQuery(q.Key, k)
+	for {
+		var changed <-chan struct{}
+		var safe chan bool
+		switch d := n.dispositionLocked(now); {
+		case d == redirectRequest:
+			n.unlock(nil, nil)
+			return nil, 0, ErrNotActive
+		case d == serveRequest && n.viewQueriedLocked(now, q.Key, k).Cursor != q.After:
+			safe = make(chan bool, 1)
+			n.whenSafeLocked(now, q.Follow, func(ok bool) { safe <- ok })
+		default:
+			changed = k.nextChange()
+		}
+		view, viewedAt := k.view, k.viewedAt
+		n.unlock(nil, nil)
+		select {
+		case ok := <-safe:
+			if ok {
+				return view, viewedAt, nil
+			}
+		case <-changed:
+		case <-timeout:
+			q.After = 0
+		case <-q.Caller.Done():
+			return nil, 0, RefusedError(q.Caller.Refusal(auth.Read, q.Key))
+		case <-ctx.Done():
+			return nil, 0, context.Cause(ctx)
+		}
+		_, now = n.lockForRequest()
+	}
+}
+
+func (n *Node) beginQueryLocked(key string) *queriedKey {
+	k := n.queriedKeys[key]
+	if k == nil {
+		if n.queriedKeys == nil {
+			n.queriedKeys = map[string]*queriedKey{}
+		}
+		k = new(queriedKey)
+		n.queriedKeys[key] = k
+	}
+	k.queries++
+	n.pendingQueries++
+	return k
+}
+
+func (n *Node) endQuery(key string, k *queriedKey) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.pendingQueries--
+	if k.queries--; k.queries == 0 {
+		delete(n.queriedKeys, key)
+	}
+}
+
+func (n *Node) viewQueriedLocked(now locks.Time, key string, k *queriedKey) *locks.KeyView {
+	if k.view == nil {
+		k.view, k.viewedAt = new(n.table.View(now, []byte(key), MaxListedHolders, 0)), now
+	}
+	return k.view
+}
+
+// whenSafeLocked calls done once the table's present state may be reported, or with false when the
+// epoch ends first. A follower must not see state that a failover would undo. With async
+// replication it therefore waits as the reply to a handoff does.
+func (n *Node) whenSafeLocked(now locks.Time, follow bool, done func(ok bool)) {
+	if n.linearizable || !follow {
+		n.afterCommitLocked(done)
+		return
+	}
+	position := n.engine.Position()
+	if n.cluster != nil && !n.waitForAck && n.gate.acked.Less(position) {
+		n.gate.flushUpTo = position
+		n.stepLocked(now, replica.Flush{})
+	}
+	if n.isDurableLocked(position) {
+		done(true)
+		return
+	}
+	n.confirmations = append(n.confirmations, confirmation{position, done})
+}
+
+// nextChange returns a channel that wake closes.
+func (k *queriedKey) nextChange() <-chan struct{} {
+	if k.changed == nil {
+		k.changed = make(chan struct{})
+	}
+	return k.changed
+}
+
+func (k *queriedKey) wake() {
+	if k.view = nil; k.changed != nil {
+		close(k.changed)
+		k.changed = nil
+	}
+}
+
+// updateQueriesLocked reports an event that this node has decided to the queries of its key. They
+// need the mutex to continue, so they see a release and its handoff as one change.
+func (n *Node) updateQueriesLocked(ev *locks.Event) {
+	switch k := n.queriedKeys[string(ev.Key)]; {
+	case k == nil:
+	case ev.Kind == locks.EventGrant, ev.Kind == locks.EventEnd:
+		k.wake()
+	case ev.Kind == locks.EventExtend:
+		k.view = nil
+	}
+}
+
+// wakeQueriesLocked makes all queries look again, because the node has begun or ceased to serve.
+func (n *Node) wakeQueriesLocked() {
+	for _, k := range n.queriedKeys {
+		k.wake()
+	}
+}
