@@ -58,6 +58,7 @@ func TestStatusOutput(t *testing.T) {
 	}
 	best := &httpapi.NodeView{Name: "n2", Role: "active", View: httpapi.Cluster{Nodes: nodes}}
 	s := &clusterStatus{Active: "n2", TakeBackOff: true, activeLoad: &activeLoad{Held: 1200, Waiters: 1}}
+	s.Version = &httpapi.ClusterVersion{Latest: 1, HeldBackBy: []httpapi.Holdout{{Name: "n1", Reason: "is not connected"}}}
 	for _, n := range nodes {
 		s.Nodes = append(s.Nodes, nodeStatus{Member: n})
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,6 +66,8 @@ type clusterStatus struct {
 	*activeLoad               // nil if the active node does not respond
 	Nodes       []nodeStatus  `json:"nodes"`
 	Raft        *httpapi.Raft `json:"raft,omitempty"`
+
+	Version *httpapi.ClusterVersion `json:"cluster_version,omitempty"` // nil if no node that responds reports one
 }
 
 // activeLoad counts the locks, waiters and sessions of the active node.
@@ -83,11 +86,13 @@ type nodeStatus struct {
 
 func newClusterStatus(ctx context.Context, c *httpapi.Client, survey *httpapi.Survey) *clusterStatus {
 	s := &clusterStatus{TakeBackOff: survey.Best.View.TakeBackOff, Raft: survey.Best.View.Raft, Problems: []string{}}
+	s.Version = survey.Best.View.Version
 	for _, member := range survey.Best.View.Nodes {
 		node := nodeStatus{Member: member}
 		node.Self = false
 		if at := survey.ViewOf(member.Name); at != nil {
 			node.applySelfReport(at)
+			s.Version = cmp.Or(s.Version, at.View.Version) // the active node may be the last to be upgraded
 			if node.Role == "active" && (s.Active == "" || at == survey.Best) {
 				s.Active = node.Name
 				s.fetchLoad(ctx, c, at)
@@ -196,6 +201,9 @@ func (a *app) writeStatus(s *clusterStatus) error {
 	if s.Raft != nil {
 		fmt.Fprintf(a.stdout, "%s\n\n", describeRaft(s.Raft))
 	}
+	if s.Version != nil {
+		fmt.Fprintf(a.stdout, "%s\n\n", describeClusterVersion(s.Version))
+	}
 	if s.TakeBackOff {
 		fmt.Fprintf(a.stdout, "failback is off after a manual switchover: %s stays active until it fails, the previous\n"+
 			"active node restarts, or you switch back with 'holdfast handoff %s'\n\n", displayText(s.Active), displayText(s.Nodes[0].Name))
@@ -206,6 +214,17 @@ func (a *app) writeStatus(s *clusterStatus) error {
 	}
 	t := tableWriter{out: a.stdout}
 	return t.write(rows...)
+}
+
+func describeClusterVersion(v *httpapi.ClusterVersion) string {
+	text := fmt.Sprintf("cluster version %d", v.InForce)
+	if len(v.HeldBackBy) > 0 {
+		text += fmt.Sprintf("; version %d is held back:", v.Latest)
+	}
+	for _, h := range v.HeldBackBy {
+		text += fmt.Sprintf("\n  %s %s", displayText(h.Name), escapeUnprintable([]byte(h.Reason)))
+	}
+	return text
 }
 
 func statusRow(n *nodeStatus) []string {

@@ -93,6 +93,9 @@ func TestEveryLimit(t *testing.T) {
 	testenv.Set(t)
 	var all []string
 	for _, s := range config.Load(config.Sources{}).WebConfig().UI.Settings {
+		if s.Name == "HOLDFAST_MAX_CLUSTER_VERSION" { // not a limit on clients; internal/e2e/compat tests it
+			continue
+		}
 		if strings.HasPrefix(s.Name, "HOLDFAST_MAX_") || strings.HasSuffix(s.Name, "_LIMIT") {
 			all = append(all, s.Name)
 		}

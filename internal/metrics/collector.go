@@ -21,6 +21,7 @@ var (
 	roleDesc            = newDesc("role", "1 for the role that the node is in, 0 for the others.", "role")
 	epochDesc           = newDesc("epoch", "The epoch that the node serves or follows. It rises with each new active node.")
 	seqDesc             = newDesc("seq", "Events of this epoch that the node has decided or applied.")
+	clusterVersionDesc  = newDesc("cluster_version", "The cluster version in force. It rises once every node supports a higher one.")
 	peerUpDesc          = newDesc("peer_up", "1 if the peer responded within the failure-detection timeout, else 0.", "peer")
 	clockSkewDesc       = newDesc("peer_clock_skew_seconds", "How far the peer's clock was ahead of this node's when last heard.", "peer")
 	lagSecondsDesc      = newDesc("replication_lag_seconds", "How long the peer has been behind this node; 0 if it is in sync.", "peer")
@@ -84,7 +85,7 @@ type collector struct {
 // Describe implements prometheus.Collector.
 func (c *collector) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range slices.Concat(raftDescs, []*prometheus.Desc{
-		buildInfoDesc, roleDesc, epochDesc, seqDesc, peerUpDesc, clockSkewDesc, lagSecondsDesc, lagEventsDesc, divergenceDesc, roleChangesDesc, keysDesc, heldDesc, waitersDesc, connectionsDesc,
+		buildInfoDesc, roleDesc, epochDesc, seqDesc, clusterVersionDesc, peerUpDesc, clockSkewDesc, lagSecondsDesc, lagEventsDesc, divergenceDesc, roleChangesDesc, keysDesc, heldDesc, waitersDesc, connectionsDesc,
 		requestsDesc, requestDurationDesc, acquireWaitDesc, holdTimeDesc, redirectsDesc, snapshotsDesc, switchoversDesc, slowConsumersDesc, expiredDesc, forcedDesc, supersededDesc, authFailuresDesc, limitRejectionsDesc, certExpiryDesc, tokenAheadDesc,
 		journalSizeDesc, journalSyncsDesc, journalSyncTimeDesc, journalFailuresDesc, deadlocksDesc, historySizeDesc, auditDropsDesc,
 	}) {
@@ -136,6 +137,7 @@ func (e emitter) emitState(f *node.Metrics) {
 	}
 	e.gauge(epochDesc, float64(f.Epoch))
 	e.gauge(seqDesc, float64(f.Seq))
+	e.gauge(clusterVersionDesc, float64(f.ClusterVersion))
 	e.gauge(keysDesc, float64(f.Stats.Keys))
 	e.gauge(heldDesc, float64(f.Stats.Held))
 	e.gauge(waitersDesc, float64(f.Stats.Waiters))

@@ -25,6 +25,15 @@ type Holdout struct {
 	Reason string // completes a sentence that starts with Name
 }
 
+// DescribeHoldouts returns HeldBackBy as text.
+func (v ClusterVersion) DescribeHoldouts() string {
+	var parts []string
+	for _, h := range v.HeldBackBy {
+		parts = append(parts, h.Name+" "+h.Reason)
+	}
+	return strings.Join(parts, "; ")
+}
+
 // versionState is the node's bookkeeping for the cluster version, which the table stores.
 type versionState struct {
 	holdouts      []replica.Holdout      // reused buffer
@@ -98,16 +107,8 @@ func (n *Node) clusterVersionLocked() ClusterVersion {
 // the version back, because refusals may still be on their way to clients.
 func (n *Node) publishHoldoutsLocked() {
 	if cv := n.clusterVersionLocked(); len(cv.HeldBackBy) > 0 {
-		n.version.upgradeNeeded.Store(new(describeHoldouts(cv.HeldBackBy)))
+		n.version.upgradeNeeded.Store(new(cv.DescribeHoldouts()))
 	}
-}
-
-func describeHoldouts(all []Holdout) string {
-	var parts []string
-	for _, h := range all {
-		parts = append(parts, h.Name+" "+h.Reason)
-	}
-	return strings.Join(parts, "; ")
 }
 
 // UpgradeNeeded returns the message for a request that was refused with locks.UpgradeNeeded. It may

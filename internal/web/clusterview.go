@@ -11,11 +11,32 @@ import (
 )
 
 type clusterBody struct {
-	Active            *activeNodeBody `json:"active"`        // null if unknown
-	FailbackSuspended bool            `json:"take_back_off"` // automatic failback is suspended after a switchover
-	Problem           *string         `json:"trouble"`       // why no node serves, or a warning about the active node; null if none or transient
-	Nodes             []memberBody    `json:"nodes"`
-	Raft              *raftBody       `json:"raft,omitempty"`
+	Active            *activeNodeBody    `json:"active"`        // null if unknown
+	FailbackSuspended bool               `json:"take_back_off"` // automatic failback is suspended after a switchover
+	Problem           *string            `json:"trouble"`       // why no node serves, or a warning about the active node; null if none or transient
+	Nodes             []memberBody       `json:"nodes"`
+	Raft              *raftBody          `json:"raft,omitempty"`
+	Version           clusterVersionBody `json:"cluster_version"`
+}
+
+// clusterVersionBody describes the cluster version.
+type clusterVersionBody struct {
+	InForce    locks.Version `json:"in_force"`
+	Latest     locks.Version `json:"latest"`
+	HeldBackBy []holdoutBody `json:"held_back_by"`
+}
+
+type holdoutBody struct {
+	Name   string `json:"name"`
+	Reason string `json:"reason"`
+}
+
+func newClusterVersionBody(v node.ClusterVersion) clusterVersionBody {
+	b := clusterVersionBody{InForce: v.InForce, Latest: v.Latest, HeldBackBy: []holdoutBody{}}
+	for _, h := range v.HeldBackBy {
+		b.HeldBackBy = append(b.HeldBackBy, holdoutBody(h))
+	}
+	return b
 }
 
 // memberBody describes one cluster member as seen from this node.
@@ -41,8 +62,11 @@ type memberBody struct {
 }
 
 func (s *Server) clusterView(*http.Request, struct{}) *reply.Response {
-	at := s.activeNode()
-	body := clusterBody{Active: s.newActiveNodeBody(at), FailbackSuspended: at.FailbackSuspended, Nodes: []memberBody{}, Raft: newRaftBody(s.node.Status().Quorum)}
+	at, st := s.activeNode(), s.node.Status()
+	body := clusterBody{
+		Active: s.newActiveNodeBody(at), FailbackSuspended: at.FailbackSuspended, Nodes: []memberBody{},
+		Raft: newRaftBody(st.Quorum), Version: newClusterVersionBody(st.ClusterVersion),
+	}
 	if at.Problem != "" {
 		body.Problem = &at.Problem
 	}

@@ -21,3 +21,11 @@ func modeTile(q *node.Quorum, replication string) tile {
 	}
 	return t
 }
+
+// heldBackNote explains why the cluster version does not rise, or returns "".
+func heldBackNote(v node.ClusterVersion) string {
+	if len(v.HeldBackBy) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("The cluster version is %d, so values, slot numbers and resizing are off. Version %d is held back: %s.", v.InForce, v.Latest, v.DescribeHoldouts())
+}

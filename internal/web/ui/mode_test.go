@@ -18,3 +18,13 @@ func TestModeTile(t *testing.T) {
 		}
 	}
 }
+
+func TestHeldBackNote(t *testing.T) {
+	if got := heldBackNote(node.ClusterVersion{InForce: 1, Latest: 1}); got != "" {
+		t.Errorf("at the latest version: %q", got)
+	}
+	got := heldBackNote(node.ClusterVersion{Latest: 1, HeldBackBy: []node.Holdout{{Name: "n2", Reason: "is not connected"}}})
+	if want := "The cluster version is 0, so values, slot numbers and resizing are off. Version 1 is held back: n2 is not connected."; got != want {
+		t.Errorf("got %q", got)
+	}
+}

@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"fmt"
 	"net/http"
 	"runtime"
 	"time"
@@ -49,6 +50,7 @@ func nodeDetails(st *node.Status, f *layout) []labeledValue {
 		{"Started", newDisplayTime(st.Started).Full + ", " + formatAge(f.now, st.Started) + " ago"},
 		{"Role", st.Role.String() + " for " + formatAge(f.now, st.Since) + ": " + translatePhrase(st.Reason)},
 		{"Epoch", formatToken(st.Epoch)},
+		{"Cluster version", fmt.Sprint(st.ClusterVersion.InForce)},
 		{"Events in this epoch", formatInt(st.Seq)},
 		{"Default lease", formatDuration(st.DefaultLease)},
 		{"Maximum lease", formatDuration(st.MaxLease)},

@@ -17,6 +17,7 @@ type overviewPage struct {
 	Nodes        []nodeRow
 	PinnedActive string // the active node's name if failback is suspended; otherwise ""
 	Problem      string // a fault that needs an operator; "" if none is known
+	HeldBack     string // why the cluster version does not rise; "" if nothing holds it back
 	Charts       []chart
 	TopLists     []topList
 	Hot          hotKeys
@@ -80,6 +81,7 @@ func (u *UI) serveOverview(w http.ResponseWriter, r *http.Request) {
 	p.Tiles = append(keyTiles(viewer.countKeys(), top), activityTiles(&st, n.Clients(), samples, p.KeyPrefixes != "")...)
 	p.Tiles = append(p.Tiles, modeTile(st.Quorum, u.cfg.Replication))
 	p.Nodes = nodeRows(u.membersForBrowser(r), st.Quorum, p.now, n.Frozen())
+	p.HeldBack = heldBackNote(st.ClusterVersion)
 	at := u.cfg.Active()
 	if at.FailbackSuspended {
 		p.PinnedActive = at.Name

@@ -12,6 +12,21 @@ type Cluster struct {
 	Trouble     string   `json:"trouble"`       // the node's problem, if any; completes "it does not serve while" or "it is active, but"
 	Nodes       []Member `json:"nodes"`         // in rank order
 	Raft        *Raft    `json:"raft"`          // nil in priority mode
+
+	Version *ClusterVersion `json:"cluster_version"` // nil from a release without cluster versions
+}
+
+// ClusterVersion is the cluster version, and what keeps it from rising.
+type ClusterVersion struct {
+	InForce    int       `json:"in_force"`
+	Latest     int       `json:"latest"`
+	HeldBackBy []Holdout `json:"held_back_by"`
+}
+
+// Holdout is a node that keeps the cluster version from rising.
+type Holdout struct {
+	Name   string `json:"name"`
+	Reason string `json:"reason"` // completes a sentence that starts with Name
 }
 
 // Raft is the state of a Raft cluster.
