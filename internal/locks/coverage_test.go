@@ -86,6 +86,7 @@ func (c *coverage) report() (list, missing string) {
 	for _, r := range []Reason{ByExpiry, ByForce} {
 		add("lost "+r.String(), c.lostReasons[r])
 	}
+	add("event version", c.eventKinds[EventVersion])
 	add("event trim", c.eventKinds[EventTrim])
 	add("event ended", c.eventKinds[EventTombstone])
 	add("grant ended superseded", c.endReasons[BySupersede])

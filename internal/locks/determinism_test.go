@@ -42,7 +42,12 @@ func transcriptHash(t *testing.T, p *profile) string {
 
 func hashEffects(sum hash.Hash, fx *Effects) {
 	for i := range fx.Replies {
-		fmt.Fprintf(sum, "%+v\n", fx.Replies[i])
+		r := fx.Replies[i]
+		if r.Holder != nil {
+			fmt.Fprintf(sum, "%+v ", *r.Holder)
+			r.Holder = nil
+		}
+		fmt.Fprintf(sum, "%+v\n", r)
 	}
 	for i := range fx.Events {
 		e := fx.Events[i]

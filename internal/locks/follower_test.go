@@ -126,6 +126,9 @@ func (f *follower) compareKey(h *harness, key []byte) error {
 	}
 	want := replicatedView(h.table.View(h.now, key, 1<<20, 1<<20))
 	got := replicatedView(f.table.View(h.now.Add(f.clockSkew), key, 1<<20, 1<<20))
+	if got.Cursor != want.Cursor {
+		return fmt.Errorf("its cursor of %q is %x, the table's %x", key, got.Cursor, want.Cursor)
+	}
 	return diffViews(got, want)
 }
 

@@ -135,6 +135,9 @@ func (gen *generator) step() error {
 	case 5, 6:
 		return gen.merge(gen.randomRemoteState())
 	}
+	if gen.profile.upgradeEvery > 0 && gen.model.version == 0 && gen.pick(gen.profile.upgradeEvery) == 0 {
+		return gen.raiseVersion(MaxVersion)
+	}
 	if gen.pick(100) == 0 {
 		return gen.trimTombstones(uint64(gen.pick(10)))
 	}
@@ -167,6 +170,8 @@ var testOrigins = []*Origin{
 	{},
 }
 
+var testValues = [][]byte{[]byte("10.0.0.1:80"), []byte("10.0.0.2:80"), []byte(strings.Repeat("v", MaxValueLength))}
+
 // randomCommand generates a command for session s.
 func (gen *generator) randomCommand(s Session) Command {
 	c := Command{Session: s, Ref: uint64(gen.pick(gen.profile.numRefs)), Key: pickFrom(gen, gen.keyNames)}
@@ -177,7 +182,7 @@ func (gen *generator) randomCommand(s Session) Command {
 		c.Op, c.Conditional = OpRelease, gen.chance(10)
 		gen.targetGrant(&c)
 	case n < 83:
-		c.Op, c.AtLeast = OpExtend, gen.chance(40)
+		c.Op, c.AtLeast, c.Final = OpExtend, gen.chance(40), gen.chance(30)
 		gen.targetGrant(&c)
 		c.Lease = gen.randomLease()
 		if gen.chance(30) {
@@ -268,6 +273,10 @@ func (gen *generator) fillAcquire(c *Command) {
 	if c.Flags&Shared != 0 && !gen.chance(gen.profile.invalidPercent) {
 		c.Slots = 0
 	}
+	c.Resize = gen.chance(gen.profile.resizePercent) && (c.Flags&Shared == 0 || gen.chance(gen.profile.invalidPercent))
+	if gen.chance(15) {
+		c.Value = pickFrom(gen, testValues)
+	}
 	if gen.chance(gen.profile.ticketPercent) {
 		gen.addTicket(c)
 	}
@@ -278,11 +287,13 @@ func (gen *generator) fillAcquire(c *Command) {
 		c.Wait = pickFrom(gen, []time.Duration{1 << 61, 1 << 62, 1<<63 - 1}) // decades
 	}
 	if gen.chance(gen.profile.invalidPercent) {
-		switch gen.pick(3) {
+		switch gen.pick(4) {
 		case 0:
 			c.Key = [][]byte{nil, {}, make([]byte, MaxKeyLength+1)}[gen.pick(3)]
 		case 1:
 			c.Wait = -1
+		case 2:
+			c.Value = make([]byte, MaxValueLength+1)
 		default:
 			c.Flags |= Retry
 			c.Ticket = Ticket{}

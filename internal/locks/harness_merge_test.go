@@ -88,6 +88,10 @@ func encodeOutcomes(plain []Event) (offered []Event) {
 // randomRemoteState generates another node's state for a merge: grants, waiters, tombstones and
 // outcomes, some of which refer to local claims.
 func (gen *generator) randomRemoteState() (events []Event) {
+	upgraded := gen.profile.upgradeEvery > 0 && gen.chance(80)
+	if upgraded {
+		events = append(events, Event{Kind: EventVersion, Index: uint64(MaxVersion)})
+	}
 	for range 1 + gen.pick(8) {
 		e := Event{Kind: EventGrant, Key: pickFrom(gen, gen.keyNames), Slots: max(pickFrom(gen, gen.profile.slots), 1), Lease: pickFrom(gen, gen.profile.leases),
 			Origin: pickFrom(gen, testOrigins)}
@@ -100,7 +104,7 @@ func (gen *generator) randomRemoteState() (events []Event) {
 			e.Ticket = Ticket{0, byte(1 + gen.pick(min(gen.profile.numTickets, 200))), 15: 1}
 		}
 		if k := gen.model.keys[string(e.Key)]; k != nil && gen.chance(70) {
-			e.Slots = k.slots
+			e.Slots = k.capacity()
 		}
 		if e.Slots == 1 && gen.chance(gen.profile.sharedPercent) {
 			e.Flags |= Shared
@@ -127,9 +131,26 @@ func (gen *generator) randomRemoteState() (events []Event) {
 				e.Flags |= Unclaimed
 			}
 		}
+		if e.Kind == EventGrant && upgraded {
+			gen.addNewFields(&e)
+		}
 		events = append(events, e)
 	}
 	return events
+}
+
+// addNewFields may give a remote grant a slot, a value and Final.
+func (gen *generator) addNewFields(e *Event) {
+	if e.Slots > 1 && gen.chance(90) {
+		e.Slot = Slot(1 + gen.pick(int(e.Slots)))
+	}
+	if gen.chance(20) {
+		e.Flags |= Final
+	}
+	if gen.chance(20) {
+		e.Origin = new(*e.Origin)
+		e.Origin.Value = string(pickFrom(gen, testValues))
+	}
 }
 
 // randomOutcome generates a plain-text outcome based on e: a denied token or a finished ticket. It

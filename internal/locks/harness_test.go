@@ -19,6 +19,7 @@ type harness struct {
 	now              Time
 	follower         follower
 	keyBuffer        []byte // passed to the table, then overwritten to detect aliasing
+	valueBuffer      []byte // passed and overwritten like keyBuffer
 	originBuffer     Origin // passed and overwritten like keyBuffer
 	batch            []Command
 	steps            int
@@ -46,6 +47,8 @@ func (h *harness) do(c Command) error {
 		h.keyBuffer = append(h.keyBuffer[:0], c.Key...)
 		borrowed.Key = h.keyBuffer
 	}
+	h.valueBuffer = append(h.valueBuffer[:0], c.Value...)
+	borrowed.Value = h.valueBuffer
 	if c.Origin != nil {
 		h.originBuffer = *c.Origin
 		borrowed.Origin = &h.originBuffer
@@ -61,6 +64,7 @@ func (h *harness) do(c Command) error {
 	for i := range h.keyBuffer {
 		h.keyBuffer[i] = 0xff
 	}
+	clear(h.valueBuffer)
 	h.originBuffer = Origin{Owner: "overwritten"}
 	h.model.tableEvents = h.fx.Events
 	h.model.do(h.now, &c)
@@ -107,6 +111,14 @@ func (h *harness) promote() error {
 		return fmt.Errorf("promotion at %d: %w", h.now, err)
 	}
 	return nil
+}
+
+// raiseVersion raises the cluster version of the table and the model.
+func (h *harness) raiseVersion(v Version) error {
+	h.steps++
+	h.table.RaiseVersion(h.now, v, &h.fx)
+	h.model.raiseVersion(v)
+	return h.compareStep()
 }
 
 // trimTombstones drops all but the last keep tombstones.

@@ -15,8 +15,8 @@ func (m *model) acquire(now Time, k *modelKey, c *Command) {
 		m.repeatGrant(now, h, c)
 	case w != nil:
 		m.repeatWait(w, c)
-	case len(k.holders)+len(k.queue) > 0 && k.slots != slots:
-		m.replyWith(c, Reply{Code: Mismatch, Slots: k.slots})
+	case len(k.holders)+len(k.queue) > 0 && k.capacity() != slots && !c.Resize:
+		m.replyWith(c, Reply{Code: Mismatch, Slots: k.capacity()})
 	default:
 		m.acquireNew(now, k, c, slots)
 	}
@@ -37,9 +37,9 @@ func (m *model) repeatGrant(now Time, h *modelClaim, c *Command) {
 	}
 	h.maybeKnown = h.flags&Unclaimed == 0
 	h.flags &^= Unclaimed
-	m.recordEvent(Event{Kind: EventExtend, Key: h.key.name, Token: h.token, Lease: max(h.deadline.Sub(now), 0), Overdue: max(now.Sub(h.deadline), 0)})
+	m.recordEvent(Event{Kind: EventExtend, Flags: h.flags & Final, Key: h.key.name, Token: h.token, Lease: max(h.deadline.Sub(now), 0), Overdue: max(now.Sub(h.deadline), 0)})
 	moved := m.moveGrant(h, c.Session)
-	m.replyWith(c, Reply{Code: Granted, Token: h.token, Lease: max(h.deadline.Sub(now), 0)})
+	m.replyWith(c, Reply{Code: Granted, Token: h.token, Slot: h.slot, Lease: max(h.deadline.Sub(now), 0)})
 	m.notifyIfMoved(h, moved)
 }
 
@@ -80,7 +80,7 @@ func (m *model) repeatWait(w *modelClaim, c *Command) {
 func (m *model) markTicketSent(w *modelClaim) {
 	if w.flags&TicketUnsent != 0 {
 		w.flags &^= TicketUnsent
-		m.recordEvent(Event{Kind: EventEnqueue, Key: w.key.name, Ticket: w.ticket, Lease: w.lease, Slots: w.key.slots, Flags: w.flags, Origin: &w.origin})
+		m.recordEvent(Event{Kind: EventEnqueue, Key: w.key.name, Ticket: w.ticket, Lease: w.lease, Slots: w.limit, Flags: w.flags, Origin: &w.origin})
 	}
 }
 
@@ -92,7 +92,7 @@ func (m *model) acquireNew(now Time, k *modelKey, c *Command, slots uint16) {
 	immediate := len(k.queue) == 0 && k.hasRoom(c.Flags, slots)
 	full := len(k.queue) == 0 && len(k.holders) == MaxHolders && c.Flags&Shared != 0 && k.holders[0].flags&Shared != 0
 	if !immediate && !full && c.Flags&Try != 0 {
-		m.replyWith(c, Reply{Code: NotGranted, Held: true})
+		m.replyWith(c, Reply{Code: NotGranted, Held: true, Holder: k.anyOrigin()})
 		return
 	}
 	limit := m.exceededLimit(k, c, immediate, full)
@@ -105,7 +105,6 @@ func (m *model) acquireNew(now Time, k *modelKey, c *Command, slots uint16) {
 		return
 	}
 	m.keys[string(k.name)] = k
-	k.slots = slots
 	w := m.newClaim(now, k, c)
 	if immediate {
 		m.grant(now, w)
@@ -153,7 +152,7 @@ func (m *model) ownerBytes() (sum int64) {
 	seen := map[Origin]bool{{}: true}
 	add := func(o Origin) {
 		if !seen[o] {
-			seen[o], sum = true, sum+int64(200+len(o.Owner)+len(o.Remote))
+			seen[o], sum = true, sum+int64(232+len(o.Owner)+len(o.Remote)+len(o.Value))
 		}
 	}
 	for _, o := range m.sessions {
@@ -183,6 +182,7 @@ func (m *model) newClaim(now Time, k *modelKey, c *Command) *modelClaim {
 	w := &modelClaim{key: k, session: c.Session, ref: c.Ref, origin: m.originOf(c), ticket: c.Ticket,
 		flags: c.Flags & (Shared | Bound | Contended), lease: cmp.Or(c.Lease, m.cfg.DefaultLease),
 		since: now, deadline: Never, graceEnd: Never, boundGraceEnd: Never}
+	w.limit, w.origin.Value = max(c.Slots, 1), string(c.Value)
 	if c.Wait > 0 {
 		w.deadline = now.Add(c.Wait)
 	}
@@ -197,7 +197,7 @@ func (m *model) enqueue(now Time, w *modelClaim, c *Command) {
 	w.flags |= c.Flags & TicketUnsent
 	if !w.ticket.IsZero() {
 		m.recordEvent(Event{Kind: EventEnqueue, Key: w.key.name, Ticket: w.ticket, Lease: w.lease, Wait: c.Wait,
-			Slots: w.key.slots, Flags: w.flags, Origin: &w.origin})
+			Slots: w.limit, Flags: w.flags, Origin: &w.origin})
 	}
 	m.replyQueued(w, c)
 	for _, h := range w.key.holders {

@@ -65,7 +65,9 @@ func (m *model) extend(now Time, k *modelKey, c *Command) {
 	}
 	m.updateClaim(h, func() {
 		h.deadline = limit
-		h.flags &^= Unclaimed
+		if h.flags &^= Unclaimed | Final; c.Final && m.version > 0 {
+			h.flags |= Final
+		}
 		if h.flags&Bound != 0 { // a Bound grant still needs a connection
 			h.boundGraceEnd = min(h.boundGraceEnd, h.graceEnd)
 		}
@@ -74,7 +76,7 @@ func (m *model) extend(now Time, k *modelKey, c *Command) {
 			moved = m.moveGrant(h, c.Session)
 		}
 	})
-	m.recordEvent(Event{Kind: EventExtend, Key: k.name, Token: h.token, Lease: limit.Sub(now)})
+	m.recordEvent(Event{Kind: EventExtend, Flags: h.flags & Final, Key: k.name, Token: h.token, Lease: limit.Sub(now)})
 	m.replyWith(c, Reply{Code: Extended, Token: h.token, Lease: lease})
 	m.notifyIfMoved(h, moved)
 }
@@ -189,7 +191,7 @@ func (m *model) handleUndelivered(now Time, k *modelKey, c *Command) {
 	default:
 		if h.flags&Unclaimed == 0 {
 			h.flags |= Unclaimed
-			m.recordEvent(Event{Kind: EventExtend, Flags: Unclaimed, Key: k.name, Token: h.token, Lease: max(h.deadline.Sub(now), 0), Overdue: max(now.Sub(h.deadline), 0)})
+			m.recordEvent(Event{Kind: EventExtend, Flags: Unclaimed | h.flags&Final, Key: k.name, Token: h.token, Lease: max(h.deadline.Sub(now), 0), Overdue: max(now.Sub(h.deadline), 0)})
 		}
 		m.updateClaim(h, func() { h.session, h.graceEnd, h.boundGraceEnd = 0, now.Add(m.cfg.ReattachGrace), Never })
 	}

@@ -12,6 +12,7 @@ import (
 func (m *model) merge(now Time, theirs []Event, order []string) {
 	remote := modelFromSnapshot(m.cfg, now, theirs)
 	m.tokenCounter = max(m.tokenCounter, remote.tokenCounter)
+	m.raiseVersion(remote.version)
 	m.advance(now, 0)
 	endedThere := func(h *modelClaim) bool { return slices.Contains(remote.tombstones, h.token) }
 	for _, k := range remote.keys {
@@ -127,20 +128,23 @@ func modelFromSnapshot(cfg Config, now Time, events []Event) *model {
 			remote.outcomes = append(remote.outcomes, modelOutcome{key: string(e.Key), token: e.Token, ticket: e.Ticket})
 			continue
 		}
+		if e.Kind == EventVersion {
+			remote.version = Version(e.Index)
+			continue
+		}
 		remote.tokenCounter = max(remote.tokenCounter, uint64(e.Token)/8)
 		if e.Kind == EventTombstone {
 			remote.tombstones = append(remote.tombstones, e.Token)
 			continue
 		}
 		k := remote.findOrAddKey(e.Key)
-		k.slots = e.Slots
-		c := &modelClaim{key: k, ticket: e.Ticket, flags: e.Flags, lease: e.Lease, token: e.Token, origin: *e.Origin, since: now,
+		c := &modelClaim{key: k, ticket: e.Ticket, flags: e.Flags, limit: e.Slots, slot: e.Slot, lease: e.Lease, token: e.Token, origin: *e.Origin, since: now,
 			deadline: now.Add(e.Lease), graceEnd: Never, boundGraceEnd: Never}
 		switch {
 		case e.Kind == EventGrant:
 			if w := findByTicket(k.queue, c.ticket); w != nil {
 				k.queue = removeClaim(k.queue, w)
-				c.flags, c.origin = w.flags|c.flags&Unclaimed, w.origin
+				c.flags, c.origin = w.flags&^TicketUnsent|c.flags&(Unclaimed|Final), w.origin
 			}
 			k.holders = append(k.holders, c)
 			continue
@@ -186,7 +190,6 @@ func (m *model) supersedeMatching(now Time, k *modelKey, gone func(c *modelClaim
 
 func (m *model) mergeKey(now Time, k, theirs *modelKey) {
 	m.moveKeyToEpoch(k)
-	fresh := len(k.holders)+len(k.queue) == 0
 	slices.SortFunc(theirs.holders, func(a, b *modelClaim) int { return cmp.Compare(b.token, a.token) })
 	m.dropLocallyFinished(now, k, theirs)
 	both := map[Token]*modelClaim{}
@@ -200,11 +203,9 @@ func (m *model) mergeKey(now Time, k, theirs *modelKey) {
 			both[h.token] = h
 		}
 	}
-	kept := chooseWinners(both)
-	if len(kept) > 0 && !fresh && kept[0].key.slots != k.slots {
-		for len(k.queue) > 0 {
-			m.rejectMismatch(now, k.queue[0], kept[0].key.slots)
-		}
+	kept := m.chooseWinners(both)
+	for m.version == 0 && len(kept) > 0 && len(k.queue) > 0 && k.queue[0].limit != kept[0].limit {
+		m.rejectMismatch(now, k.queue[0], kept[0].limit)
 	}
 	for _, token := range tokensDescending(both) {
 		switch c := both[token]; {
@@ -214,9 +215,6 @@ func (m *model) mergeKey(now Time, k, theirs *modelKey) {
 		default:
 			m.addTombstone(Event{Token: token, Reason: BySupersede, Key: k.name, Origin: &c.origin})
 		}
-	}
-	if len(k.holders)+len(k.queue) == 0 {
-		k.slots = theirs.slots
 	}
 	imported := false
 	for _, c := range kept {
@@ -242,10 +240,12 @@ func (m *model) mergeLeases(now Time, ours, theirs *modelClaim) {
 		return
 	}
 	m.updateClaim(ours, func() {
-		ours.deadline = max(ours.deadline, theirs.deadline)
+		if theirs.deadline > ours.deadline {
+			ours.deadline, ours.flags = theirs.deadline, ours.flags&^Final|theirs.flags&Final
+		}
 		ours.flags = ours.flags&^Unclaimed | unclaimed
 	})
-	m.recordEvent(Event{Kind: EventExtend, Flags: unclaimed, Key: ours.key.name, Token: ours.token, Lease: ours.deadline.Sub(now)})
+	m.recordEvent(Event{Kind: EventExtend, Flags: unclaimed | ours.flags&Final, Key: ours.key.name, Token: ours.token, Lease: ours.deadline.Sub(now)})
 	if claimed {
 		m.updateClaim(ours, func() {
 			ours.graceEnd, ours.boundGraceEnd = Never, Never
@@ -257,11 +257,11 @@ func (m *model) mergeLeases(now Time, ours, theirs *modelClaim) {
 }
 
 // chooseWinners returns the grants that can hold the key together, preferring higher tokens.
-func chooseWinners(grants map[Token]*modelClaim) (kept []*modelClaim) {
+func (m *model) chooseWinners(grants map[Token]*modelClaim) (kept []*modelClaim) {
 	for _, token := range tokensDescending(grants) {
 		c, k := grants[token], &modelKey{holders: kept}
-		same := len(kept) == 0 || kept[0].key.slots == c.key.slots && kept[0].flags&Shared == c.flags&Shared
-		if same && k.hasRoom(c.flags, c.key.slots) && findByTicket(kept, c.ticket) == nil {
+		same := len(kept) == 0 || (m.version > 0 || kept[0].limit == c.limit) && kept[0].flags&Shared == c.flags&Shared
+		if same && k.hasRoom(c.flags, c.limit) && !k.hasSlot(c.slot) && findByTicket(kept, c.ticket) == nil {
 			kept = append(kept, c)
 		}
 	}
@@ -285,8 +285,8 @@ func (m *model) rejectMismatch(now Time, w *modelClaim, slots uint16) {
 // one.
 func (m *model) importGrant(now Time, k *modelKey, c *modelClaim) {
 	w := findByTicket(k.queue, c.ticket)
-	if w != nil && w.flags&Shared != c.flags&Shared {
-		m.rejectMismatch(now, w, c.key.slots)
+	if w != nil && (w.flags&Shared != c.flags&Shared || w.limit != c.limit) {
+		m.rejectMismatch(now, w, c.limit)
 		w = nil
 	}
 	h := &modelClaim{session: 0, origin: c.origin, ticket: c.ticket, flags: c.flags, lease: c.deadline.Sub(now)}
@@ -295,6 +295,7 @@ func (m *model) importGrant(now Time, k *modelKey, c *modelClaim) {
 		h = w
 		h.flags &^= TicketUnsent
 	}
+	h.limit, h.slot, h.flags = c.limit, c.slot, h.flags|c.flags&Final
 	waited := now.Sub(h.since)
 	if m.sessionIfAttached(h.session) == 0 {
 		h.flags |= c.flags & Unclaimed
@@ -317,17 +318,18 @@ func (m *model) importGrant(now Time, k *modelKey, c *modelClaim) {
 	slices.SortFunc(k.holders, func(a, b *modelClaim) int { return cmp.Compare(a.token, b.token) })
 	m.keys[string(k.name)] = k
 	m.tokenCounter = max(m.tokenCounter, uint64(c.token)/8)
-	m.recordEvent(Event{Kind: EventGrant, Key: k.name, Token: c.token, Lease: c.deadline.Sub(now), Slots: k.slots,
+	m.recordEvent(Event{Kind: EventGrant, Key: k.name, Token: c.token, Lease: c.deadline.Sub(now), Slots: c.limit, Slot: c.slot,
 		Flags: c.flags&^Unclaimed | h.flags&Unclaimed, Ticket: c.ticket, Origin: &h.origin})
 	m.sendReply(Reply{To: h.session, Ref: h.ref, Op: OpAcquire, Code: Granted, Key: k.name, Token: c.token,
-		Lease: c.deadline.Sub(now), Waited: waited, Ticket: c.ticket})
+		Lease: c.deadline.Sub(now), Slot: c.slot, Waited: waited, Ticket: c.ticket})
 }
 
 // importWaiters appends the eligible remote waiters to the queue, and reports whether there were
 // any.
 func (m *model) importWaiters(now Time, k, theirs *modelKey) (imported bool) {
 	for _, c := range theirs.queue {
-		if !c.canReattach() || c.deadline <= now || m.isFinishedLocally(c) || k.slots != theirs.slots || findByTicket(k.holders, c.ticket) != nil {
+		mismatch := m.version == 0 && len(k.holders)+len(k.queue) > 0 && k.capacity() != c.limit
+		if !c.canReattach() || c.deadline <= now || m.isFinishedLocally(c) || mismatch || findByTicket(k.holders, c.ticket) != nil {
 			continue
 		}
 		if w := findByTicket(k.queue, c.ticket); w != nil {
@@ -339,14 +341,14 @@ func (m *model) importWaiters(now Time, k, theirs *modelKey) (imported bool) {
 			left = 0
 		}
 		m.keys[string(k.name)] = k
-		w := &modelClaim{key: k, origin: c.origin, ticket: c.ticket, flags: c.flags, lease: c.lease,
+		w := &modelClaim{key: k, origin: c.origin, ticket: c.ticket, flags: c.flags, limit: c.limit, lease: c.lease,
 			since: now, deadline: c.deadline, graceEnd: now.Add(m.cfg.ReattachGrace), boundGraceEnd: Never}
 		m.lastDeadlineSeq++
 		w.deadlineSeq = m.lastDeadlineSeq
 		m.markRequested(w)
 		k.queue = append(k.queue, w)
 		m.recordEvent(Event{Kind: EventEnqueue, Key: k.name, Ticket: c.ticket, Lease: c.lease, Wait: left,
-			Slots: k.slots, Flags: c.flags, Origin: &w.origin})
+			Slots: c.limit, Flags: c.flags, Origin: &w.origin})
 		imported = true
 	}
 	return imported

@@ -2,6 +2,8 @@ package locks_test
 
 import (
 	"bytes"
+	"cmp"
+	"slices"
 	"time"
 
 	. "holdfast/internal/locks"
@@ -12,6 +14,7 @@ import (
 // and event of Table is compared with it.
 type model struct {
 	cfg                Config
+	version            Version
 	epochStart         Time
 	sweptAt            Time                     // the last sweep for a limit
 	promotionGraceEnd  Time                     // end of the post-promotion grace period
@@ -37,7 +40,6 @@ type model struct {
 // modelKey is one key with its holders and waiters.
 type modelKey struct {
 	name      []byte
-	slots     uint16
 	holders   []*modelClaim // sorted by token
 	queue     []*modelClaim // in arrival order
 	activated bool          // the key has been activated in this epoch
@@ -52,6 +54,8 @@ type modelClaim struct {
 	origin                 Origin
 	ticket                 Ticket
 	flags                  Flags
+	limit                  uint16
+	slot                   Slot
 	lease                  time.Duration
 	token                  Token // 0 for a waiter
 	since                  Time
@@ -159,10 +163,14 @@ func (m *model) validateArguments(c *Command) Code {
 		return BadLease
 	case acquire && c.Wait < 0:
 		return BadWait
-	case acquire && c.Flags&Shared != 0 && c.Slots > 1:
+	case acquire && c.Flags&Shared != 0 && (c.Slots > 1 || c.Resize):
 		return BadSlots
 	case acquire && c.Flags&Retry != 0 && c.Ticket.IsZero():
 		return BadRetry
+	case acquire && len(c.Value) > MaxValueLength:
+		return BadValue
+	case acquire && m.version == 0 && (len(c.Value) > 0 || c.Resize):
+		return UpgradeNeeded
 	}
 	return 0
 }
@@ -221,4 +229,34 @@ func findByTicket(list []*modelClaim, t Ticket) *modelClaim {
 		}
 	}
 	return nil
+}
+
+// capacity returns the lowest limit among the holders or, without any, that of the first waiter.
+func (k *modelKey) capacity() (lowest uint16) {
+	if len(k.holders) == 0 && len(k.queue) > 0 {
+		return k.queue[0].limit
+	}
+	for _, h := range k.holders {
+		lowest = min(cmp.Or(lowest, h.limit), h.limit)
+	}
+	return lowest
+}
+
+func (k *modelKey) hasSlot(s Slot) bool {
+	return s != 0 && slices.ContainsFunc(k.holders, func(h *modelClaim) bool { return h.slot == s })
+}
+
+// anyOrigin returns a holder's origin, or nil. Which holder a reply names is not specified.
+func (k *modelKey) anyOrigin() *Origin {
+	if len(k.holders) == 0 {
+		return nil
+	}
+	return &k.holders[0].origin
+}
+
+func (m *model) raiseVersion(v Version) {
+	if v > m.version {
+		m.version = v
+		m.recordEvent(Event{Kind: EventVersion, Index: uint64(v)})
+	}
 }

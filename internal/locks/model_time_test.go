@@ -149,6 +149,8 @@ func (m *model) expireClaim(now Time, c *modelClaim) {
 	switch at := c.expiresAt(); {
 	case c.token != 0 && c.graceEnd <= min(c.deadline, c.boundGraceEnd):
 		m.endGrant(now, c, ByWithdrawal, at)
+	case c.token != 0 && c.flags&Final != 0:
+		m.endGrant(now, c, ByRelease, at)
 	case c.token != 0:
 		m.endGrant(now, c, ByExpiry, at)
 	default:
@@ -201,7 +203,7 @@ func (m *model) dequeue(now Time, c *modelClaim, reason Reason) {
 	r := Reply{To: c.session, Ref: c.ref, Op: OpAcquire, Key: c.key.name, Ticket: c.ticket}
 	switch reason {
 	case ByTimeout:
-		r.Code, r.Waited = NotGranted, now.Sub(c.since)
+		r.Code, r.Waited, r.Holder = NotGranted, now.Sub(c.since), c.key.anyOrigin()
 		m.sendReply(r)
 	case ByCancel, ByRemoval:
 		r.Code = Cancelled
@@ -231,7 +233,7 @@ func (m *model) serveQueue(now Time, k *modelKey, from Time) {
 			m.dequeue(now, c, c.expiryReason())
 		case m.isAbandoned(c):
 			m.dequeue(now, c, ByDetach)
-		case k.hasRoom(c.flags, k.slots):
+		case k.hasRoom(c.flags, c.limit):
 			k.queue = k.queue[1:]
 			m.grant(now, c)
 		default:
@@ -254,7 +256,7 @@ func (k *modelKey) hasRoom(flags Flags, slots uint16) bool {
 	case len(k.holders) == 0:
 		return true
 	case slots > 1:
-		return len(k.holders) < int(slots)
+		return len(k.holders) < int(min(slots, k.capacity()))
 	}
 	return flags&Shared != 0 && k.holders[0].flags&Shared != 0 && len(k.holders) < MaxHolders
 }
@@ -273,11 +275,15 @@ func (m *model) grant(now Time, c *modelClaim) {
 	c.since, c.deadline = now, now.Add(c.lease)
 	m.lastDeadlineSeq++
 	c.deadlineSeq = m.lastDeadlineSeq
+	if c.limit > 1 && m.version > 0 {
+		for c.slot = 1; c.key.hasSlot(c.slot); c.slot++ {
+		}
+	}
 	c.key.holders = append(c.key.holders, c)
-	m.recordEvent(Event{Kind: EventGrant, Key: c.key.name, Token: c.token, Lease: c.lease, Slots: c.key.slots,
+	m.recordEvent(Event{Kind: EventGrant, Key: c.key.name, Token: c.token, Lease: c.lease, Slots: c.limit, Slot: c.slot,
 		Flags: c.flags, Ticket: c.ticket, Origin: &c.origin})
 	m.sendReply(Reply{To: c.session, Ref: c.ref, Op: OpAcquire, Code: Granted, Key: c.key.name, Token: c.token,
-		Lease: c.lease, Waited: waited, Ticket: c.ticket})
+		Lease: c.lease, Slot: c.slot, Waited: waited, Ticket: c.ticket})
 	if c.flags&Contended != 0 && len(c.key.queue) > 0 {
 		m.pushContended(c)
 	}

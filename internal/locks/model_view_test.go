@@ -8,7 +8,7 @@ import (
 
 func (k *modelKey) mode() Mode {
 	switch {
-	case k.slots > 1:
+	case k.capacity() > 1:
 		return ModeSemaphore
 	case len(k.holders) == 0:
 		return ModeFree
@@ -20,11 +20,11 @@ func (k *modelKey) mode() Mode {
 
 // view returns the expected Table.View of a key that has claims, without limits.
 func (m *model) view(now Time, k *modelKey) KeyView {
-	v := KeyView{Key: string(k.name), Mode: k.mode(), Slots: k.slots,
+	v := KeyView{Key: string(k.name), Mode: k.mode(), Slots: k.capacity(),
 		HoldersTotal: len(k.holders), WaitersTotal: len(k.queue)}
 	for _, h := range k.holders {
 		v.Holders = append(v.Holders, HolderView{Origin: h.origin, Session: m.sessionIfAttached(h.session), Token: h.token,
-			Ticket: h.ticket, Shared: h.flags&Shared != 0, Since: h.since, Lease: max(h.deadline.Sub(now), 0)})
+			Ticket: h.ticket, Shared: h.flags&Shared != 0, Slots: h.limit, Slot: h.slot, Since: h.since, Lease: max(h.deadline.Sub(now), 0)})
 	}
 	for i, w := range k.queue {
 		v.Waiters = append(v.Waiters, WaiterView{Origin: w.origin, Session: m.sessionIfAttached(w.session), Ticket: w.ticket,
@@ -51,7 +51,7 @@ func (m *model) sessionIfAttached(s Session) Session {
 
 // scanRow returns the Row that Table.Scan should report for k.
 func (m *model) scanRow(k *modelKey) Row {
-	r := Row{Key: string(k.name), Mode: k.mode(), Slots: k.slots,
+	r := Row{Key: string(k.name), Mode: k.mode(), Slots: k.capacity(),
 		Holders: uint32(len(k.holders)), Waiters: uint32(len(k.queue))}
 	if len(k.holders) > 0 {
 		h := k.holders[0]

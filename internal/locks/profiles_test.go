@@ -19,7 +19,8 @@ type profile struct {
 	leases           []time.Duration
 	waits            []time.Duration
 	slots            []uint16
-	sharedPercent    int // of acquires, like the next five
+	sharedPercent    int // of acquires, like the next six
+	resizePercent    int
 	tryPercent       int
 	retryPercent     int
 	boundPercent     int
@@ -30,6 +31,7 @@ type profile struct {
 	advancePercent   int   // of steps that call Advance
 	advanceLimits    []int // values for the limit argument of Advance
 	restartEvery     int   // mean steps between follower restarts, and likewise promotions, step-downs and merges
+	upgradeEvery     int   // mean steps until the cluster version rises; 0 = never
 }
 
 const ms = time.Millisecond
@@ -48,6 +50,7 @@ func baseProfile() profile {
 		slots:         []uint16{0, 0, 0, 1, 1, 1, 2, 3},
 		sharedPercent: 30, tryPercent: 10, retryPercent: 30, boundPercent: 25, contendedPercent: 30, ticketPercent: 60, invalidPercent: 2,
 		detachPercent: 4, advancePercent: 10, advanceLimits: []int{0, 0, 1, 2, 5}, restartEvery: 3000,
+		resizePercent: 10, upgradeEvery: 100,
 	}
 }
 
@@ -87,6 +90,16 @@ var profiles = []profile{
 	newProfile("semaphores", func(p *profile) {
 		p.numKeys, p.slots, p.sharedPercent = 3, []uint16{3, 3, 3, 3, 4, 0}, 3
 	}),
+	newProfile("resized semaphores", func(p *profile) {
+		p.numKeys, p.slots, p.sharedPercent, p.resizePercent, p.restartEvery = 2, []uint16{1, 2, 4, 4, 4, 8, 8, 8}, 3, 70, 80
+	}),
+	newProfile("large semaphores", func(p *profile) {
+		p.numKeys, p.slots, p.sharedPercent, p.resizePercent, p.numTickets = 1, []uint16{70, 130}, 0, 90, 5000
+		p.timeSteps, p.leases, p.boundPercent = []time.Duration{0, 0, 1, ms / 4}, []time.Duration{30 * ms, 100 * ms}, 0
+	}),
+	newProfile("cluster version 0", func(p *profile) {
+		p.numKeys, p.slots, p.upgradeEvery, p.restartEvery = 4, []uint16{0, 2, 3, 3}, 0, 40
+	}),
 	newProfile("shared", func(p *profile) {
 		p.numKeys, p.sharedPercent, p.slots = 2, 75, []uint16{0, 1}
 		p.waits = []time.Duration{0, ms, 5 * ms}
@@ -98,7 +111,7 @@ var profiles = []profile{
 		p.numKeys, p.sharedPercent, p.cfg.MaxAllHolders = 4, 60, 4
 	}),
 	newProfile("limit of owners", func(p *profile) {
-		p.numSessions, p.cfg.MaxOwnerBytes = 2, 500
+		p.numSessions, p.cfg.MaxOwnerBytes = 2, 1000
 	}),
 	newProfile("limits of waiters", func(p *profile) {
 		p.numKeys, p.numSessions, p.slots, p.sharedPercent = 4, 4, []uint16{0, 1}, 10

@@ -27,7 +27,11 @@ func (s *scenario) printEffects(fx *Effects) {
 		if e.Slots > 1 {
 			l.addPair("slots", fmt.Sprint(e.Slots))
 		}
-		l.addFlags(e.Flags)
+		l.addSlot(e.Slot)
+		if e.Flags&Final != 0 {
+			l.words = append(l.words, "final")
+		}
+		l.addFlags(e.Flags &^ Final)
 		l.addReason(e.Reason)
 		l.addNumber("place", e.Index)
 		fmt.Fprintln(&s.out, l)
@@ -47,6 +51,7 @@ func (s *scenario) printReply(r *Reply) {
 	l.addDuration("waited", r.Waited)
 	l.addNumber("position", uint64(r.Position))
 	l.addNumber("slots", uint64(r.Slots))
+	l.addSlot(r.Slot)
 	l.addNumber("waiters", uint64(r.Waiters))
 	if r.Held {
 		l.words = append(l.words, "taken")
@@ -102,6 +107,8 @@ func (s *scenario) printView(key []byte) {
 		l.addPair("owner", h.Origin.Owner)
 		l.addPair("session", s.sessionName(h.Session))
 		l.addPair("ticket", ticketName(h.Ticket))
+		l.addPair("value", h.Origin.Value)
+		l.addSlot(h.Slot)
 		l.addDuration("lease", h.Lease)
 		l.addDuration("held-for", s.now.Sub(h.Since))
 		fmt.Fprintln(&s.out, l)
@@ -175,5 +182,11 @@ func (l *outputLine) addFlags(f Flags) {
 		if f&flagNames[name] != 0 {
 			l.words = append(l.words, name)
 		}
+	}
+}
+
+func (l *outputLine) addSlot(s Slot) {
+	if n, ok := s.Number(); ok {
+		l.addPair("slot", fmt.Sprint(n))
 	}
 }

@@ -128,6 +128,8 @@ func (s *scenario) runLine(words []string) error {
 		s.merging = true
 		defer func() { s.merging, s.remoteEvents = false, nil }()
 		return s.merge(s.remoteEvents)
+	case "upgrade":
+		return s.raiseVersion(MaxVersion)
 	case "trim":
 		return s.trimTombstones(a.numbers["keep"])
 	case "ended":
@@ -196,6 +198,7 @@ func (s *scenario) runCommand(clientName, op string, a stepArgs) error {
 	c := Command{Session: s.sessions[clientName], Ref: a.numbers["ref"], Key: a.keyAt(2), Slots: uint16(a.numbers["slots"]),
 		Token: s.parseToken(a.values["token"]), Lease: a.durations["lease"], Wait: a.durations["wait"], Ticket: ticketOf(a.values["ticket"])}
 	c.Operator, c.AtLeast, c.Conditional = a.flags["operator"], a.flags["at-least"], a.flags["conditional"]
+	c.Resize, c.Final, c.Value = a.flags["resize"], a.flags["final"], []byte(a.values["value"])
 	if as, ok := a.values["as"]; ok {
 		c.Origin = &Origin{Owner: clientName, Identity: as}
 	}
@@ -220,6 +223,9 @@ func (s *scenario) runCommand(clientName, op string, a stepArgs) error {
 func (s *scenario) addRemoteEvent(kind string, a stepArgs) error {
 	e := Event{Key: a.keyAt(1), Token: s.parseToken(a.values["token"]), Ticket: ticketOf(a.values["ticket"]), Lease: a.durations["lease"],
 		Wait: a.durations["wait"], Slots: uint16(max(a.numbers["slots"], 1)), Origin: &Origin{Owner: "there"}}
+	if n, ok := a.numbers["slot"]; ok {
+		e.Slot = Slot(n + 1)
+	}
 	for name, flag := range flagNames {
 		if a.flags[name] {
 			e.Flags |= flag

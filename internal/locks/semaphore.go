@@ -45,7 +45,7 @@ func (p permit) allowsManyHolders(c *claim) bool { return p.limit > 1 || c.flags
 // semaphore summarizes the permits of one key's holders.
 type semaphore struct {
 	taken  slotSet
-	limits []limitCount // sorted by limit; never empty
+	limits []limitCount // sorted by limit
 }
 
 type limitCount struct{ limit, holders uint16 }
@@ -62,7 +62,10 @@ func (t *Table) addPermit(at location, p permit) {
 		return
 	}
 	t.permits[at.claimID] = p
-	s := t.semaphores[at.entryID]
+	s, found := t.semaphores[at.entryID]
+	if !found {
+		s, t.spareSemaphore = t.spareSemaphore, semaphore{}
+	}
 	s.taken.add(p.slot)
 	i, found := s.findLimit(p.limit)
 	if !found {
@@ -86,6 +89,7 @@ func (t *Table) removePermit(at location, p permit) {
 	}
 	if len(s.limits) == 0 {
 		delete(t.semaphores, at.entryID)
+		t.spareSemaphore = semaphore{s.taken[:0], s.limits}
 		return
 	}
 	t.semaphores[at.entryID], t.entries.at(at.entryID).slots = s, s.limits[0].limit

@@ -20,8 +20,9 @@ type Table struct {
 	fallbacks map[uint32][]Session // previous sessions of Bound grants, by claim ID: see bound.go
 	deadlines deadlineQueue
 
-	permits    map[uint32]permit    // of claims with a limit above 1, by claim ID
-	semaphores map[uint32]semaphore // of keys that such claims hold, by entry ID
+	permits        map[uint32]permit    // of claims with a limit above 1, by claim ID
+	semaphores     map[uint32]semaphore // of keys that such claims hold, by entry ID
+	spareSemaphore semaphore            // the last one emptied, kept so that acquiring and releasing does not allocate
 
 	version          Version
 	tokenCounter     uint64 // highest token issued or observed, without its rank bits

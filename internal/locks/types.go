@@ -84,8 +84,8 @@ const (
 	TicketUnsent                   // waiter: its client does not know the ticket yet, so it cannot reattach
 
 	// Final marks a grant whose holder is done: the end of its lease counts as a release. Only
-	// holders have it, so it shares a bit with a flag that only waiters have.
-	Final = TicketUnsent
+	// claims and events have it, so it shares a bit with a flag that only commands have.
+	Final = Stay
 )
 
 // Command is one request. Key and Value are borrowed until Do returns.

@@ -39,7 +39,7 @@ import (
 const (
 	noTicket        = 1 << 0 // reuses the bit of locks.Try, which is not stored
 	sameLease       = 1 << 1 // reuses the bit of locks.Retry
-	deltaToken      = 1 << 5 // reuses the bit of locks.Stay
+	deltaToken      = 1 << 5 // reuses the bit of locks.Final, which is in the trailer
 	sameKey         = 1 << 6
 	sameOrigin      = 1 << 7
 	persistentFlags = byte(locks.Shared | locks.Bound | locks.Contended)

@@ -146,7 +146,7 @@ func appendTrailer(b []byte, ev *locks.Event, mark locks.Flags) []byte {
 	if ev.Flags&mark != 0 {
 		bits = trailerFlagSet
 	}
-	if ev.Flags&^mark&locks.Final != 0 { // in a waiter, that bit is the mark
+	if ev.Flags&locks.Final != 0 {
 		bits |= trailerFinal
 	}
 	switch {
