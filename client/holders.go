@@ -54,6 +54,9 @@ func (c *Client) holders(ctx context.Context, key string, flags wire.Flags) (Key
 const (
 	// followWaitMS is how long a node keeps a follower's request while nothing changes.
 	followWaitMS = 25_000
+	// maxLongPolls limits such requests on a connection, including abandoned ones, which cannot be
+	// cancelled. A node allows 1,024 holders requests, so this leaves room for those that do not wait.
+	maxLongPolls = 1000
 	// oldNodePollDelay is how often a follower checks whether an old active node has been replaced.
 	oldNodePollDelay = time.Second
 )
@@ -103,17 +106,10 @@ func (c *Client) askHolders(t *retry, key string, r *wire.Request) (KeyState, er
 		if !n.hasFeature(wire.FeatureHolders) {
 			return c.tryOldNode(t, n, now)
 		}
-		cl := c.calls.get(key)
 		state = new(KeyState) // the response to an abandoned try may still be written to the previous one
-		cl.keyState = state
-		if r.After == 0 {
-			r.WaitMS = 0
-		} else {
-			cl.pingEvery = acquirePingInterval
-		}
-		res, err := c.sendAndWait(t, n, cl, r, ignoreResult{}, now)
+		res, err := n.tryHolders(t, key, r, state, now)
 		if refused, ok := res.err.(*ServerError); ok && refused.Code == wire.CodeLimit {
-			r.After = 0 // too many requests wait on this connection, so poll instead
+			r.After = 0 // too many requests wait, so poll instead
 		}
 		return res, err
 	})
@@ -122,6 +118,27 @@ func (c *Client) askHolders(t *retry, key string, r *wire.Request) (KeyState, er
 	}
 	return *state, nil
 }
+
+// tryHolders sends r on n and waits for the response, which fills in state.
+func (n *conn) tryHolders(t *retry, key string, r *wire.Request, state *KeyState, now instant) (result, error) {
+	cl, handler := n.c.calls.get(key), resultHandler(ignoreResult{})
+	switch cl.keyState = state; {
+	case r.After == 0:
+		r.WaitMS = 0
+	case n.longPolls.Add(1) > maxLongPolls:
+		n.longPolls.Add(-1)
+		n.c.calls.put(cl)
+		return result{conn: n, err: errBusy}, nil
+	default:
+		cl.pingEvery, handler = acquirePingInterval, longPoll{n}
+	}
+	return n.c.sendAndWait(t, n, cl, r, handler, now)
+}
+
+// longPoll is the handler of a holders request that waits for a change.
+type longPoll struct{ conn *conn }
+
+func (p longPoll) finishCall(*call) { p.conn.longPolls.Add(-1) }
 
 // addFrame adds one frame of a node's response to s.
 func (s *KeyState) addFrame(r *wire.Reply) error {
