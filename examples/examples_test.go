@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/client/holdfasttest/rafttest"
 	"holdfast/internal/pgtest"
 )
 
@@ -121,6 +122,29 @@ func TestLeader(t *testing.T) {
 		t.Errorf("the first leader ended with %d", code)
 	}
 	second.awaitLine("^leading, with token")
+}
+
+// Every process knows the leader's address, before and after the active node crashes.
+func TestFollowersFindTheLeader(t *testing.T) {
+	cluster := rafttest.NewCluster(t, 3)
+	env := []string{"HOLDFAST_ADDRS=" + strings.Join(cluster.Addrs(), ",")}
+	first := startProcess(t, env, "leader", "-advertise", "first:80")
+	first.awaitLine(`^the leader is .* at "first:80"`)
+	second := startProcess(t, env, "leader", "-advertise", "second:80")
+	second.awaitLine(`^the leader is .* at "first:80"`)
+	cluster.WaitQueued("scheduler", 1)
+	cluster.KillActive()
+	third := startProcess(t, env, "leader", "-advertise", "third:80")
+	third.awaitLine(`^the leader is .* at "first:80"`)
+	cluster.WaitQueued("scheduler", 2)
+	if err := first.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	second.awaitLine(`^the leader is .* at "second:80"`)
+	third.awaitLine(`^the leader is .* at "second:80"`)
+	if code, output := first.waitForExit(); code != 0 {
+		t.Errorf("the first leader ended with %d: %s", code, output)
+	}
 }
 
 // A worker is paused until its lease expires. When it resumes, the database rejects its stale

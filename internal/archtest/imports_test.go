@@ -116,7 +116,7 @@ var allowedInTests = map[string][]string{
 	"cmd/holdfast":     {"client/holdfasttest", "internal/fakeserver"},
 	"client":           {"client/holdfasttest", "internal/fakeserver"},
 	"client/fence":     {"client", "client/holdfasttest", "internal/pgtest"},
-	"examples":         {"internal/pgtest", "internal/web/browsertest"},
+	"examples":         {"client/holdfasttest/rafttest", "internal/pgtest", "internal/web/browsertest"},
 	"internal/e2e":     {"internal/belief", "internal/web/webtest", "internal/replica", "internal/replica/link", "internal/web/browsertest"},
 }
 
