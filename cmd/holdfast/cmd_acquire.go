@@ -18,6 +18,7 @@ import (
 const (
 	envKey          = "HOLDFAST_KEY"
 	envFencingToken = "HOLDFAST_FENCING_TOKEN"
+	envSlot         = "HOLDFAST_SLOT" // only with --slots
 )
 
 func newAcquireCmd(a *app) *cobra.Command {
@@ -40,6 +41,7 @@ does not release a grant for its ticket, because a repeat may be using it: the
 key can stay held until its lease expires, or until you repeat and release.
 
 --format env prints lines for eval; json prints key, token and lease in seconds.
+With --slots, both include the slot number.
 
 Exit codes: 0 granted; 75 not acquired; 125 no server, or refused; 128+n the
 wait was cancelled by signal n.`,
@@ -99,7 +101,7 @@ func (a *app) runAcquire(ctx context.Context, f *lockFlags, key string, format s
 	}
 	if endedBySignal(waitCtx) { // the signal arrived together with the grant
 		err = f.explainError(waitCtx, key, context.Cause(waitCtx))
-	} else if err = writeGranted(a.stdout, format, lock); err != nil {
+	} else if err = f.writeGranted(a.stdout, format, lock); err != nil {
 		outcome := "the lock was released"
 		if f.ticket != nil {
 			outcome = "the lock stays held; repeat the command"
@@ -135,12 +137,19 @@ func (a *app) explainOutage(ctx context.Context, c *client.Client, key string) (
 	}
 }
 
-func writeGranted(w io.Writer, format scriptFormat, lock *client.Lock) (err error) {
+func (f *lockFlags) writeGranted(w io.Writer, format scriptFormat, lock *client.Lock) (err error) {
+	slot, hasSlot := f.slotOf(lock)
 	switch format {
 	case formatJSON:
-		return writeJSON(w, map[string]any{"status": "granted", "key": lock.Key(), "token": lock.Token(), "lease": leaseSecondsLeft(lock)})
+		grant := map[string]any{"status": "granted", "key": lock.Key(), "token": lock.Token(), "lease": leaseSecondsLeft(lock)}
+		if hasSlot {
+			grant["slot"] = slot
+		}
+		return writeJSON(w, grant)
 	case formatEnv:
-		err = writeEnv(w, lock.Key(), fmt.Sprint(lock.Token()))
+		if err = writeEnv(w, lock.Key(), fmt.Sprint(lock.Token())); err == nil && hasSlot {
+			_, err = fmt.Fprintf(w, "%s='%d'\n", envSlot, slot)
+		}
 	default:
 		_, err = fmt.Fprintln(w, lock.Token())
 	}

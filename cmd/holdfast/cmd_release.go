@@ -155,7 +155,7 @@ func withAdvice(err error) error {
 const (
 	adviceAuth     = "Name the auth token's file with --auth-token-file or " + envAuthTokenFile + ", or set " + envAuthToken + "."
 	adviceScope    = "This needs an auth token with that scope and key prefix: 'holdfast token' creates one."
-	adviceMismatch = "Concurrent users of a key must agree on --slots and --shared."
+	adviceMismatch = "Concurrent users of a key must agree on --slots and --shared. --resize changes the size of a busy semaphore."
 	adviceAtLeast  = "Upgrade the server, or omit --at-least and give the same --lease each time."
 	adviceNoActive = "'holdfast status' shows whether a node is active. With HOLDFAST_HTTP_STANDBY=forward on the nodes, the URL of any one is enough for --addr."
 	adviceNoServer = "Check the address (the native port is 7620 by default). In a cluster another node may be active: list all nodes in --addr or " + envAddrs + "."

@@ -52,6 +52,10 @@ CMD gets HOLDFAST_KEY and HOLDFAST_FENCING_TOKEN. Holdfast's secrets are removed
 from its environment. A run or acquire inside CMD inherits the owner label
 through _HOLDFAST_RUN_OWNER, so that deadlocks between such jobs are reported.
 
+With --slots, CMD gets the lowest free slot number, from 0, in HOLDFAST_SLOT.
+It is unset without --slots, even inside another run, and until all nodes have
+been upgraded to a version with slot numbers.
+
 With --also-key, run takes all keys in ascending order, so two such runs cannot
 deadlock. It gets all or none, --wait covers all of them, and losing one counts
 as losing the lock. CMD also gets HOLDFAST_RUN_KEYS (one per line) and their
@@ -89,7 +93,8 @@ executable; 127 CMD was not found; 128+n CMD or the wait was ended by signal n.`
   holdfast run sync-orders --hold-at-least 4m -q -- ./sync.sh
   holdfast run backup --max-hold 2h --release-on-exit -- ./backup.sh
   holdfast run db/orders --also-key db/stock --wait 5m -- ./report.sh
-  holdfast run gpu --slots 4 -- python train.py
+  holdfast run gpu --slots 4 -- sh -c 'CUDA_VISIBLE_DEVICES=${HOLDFAST_SLOT:?} python train.py'
+  holdfast run scheduler --value 10.0.0.7:8080 -- ./scheduler
   holdfast run backfill --on-contended usr1 -- ./backfill.sh
   holdfast run db-schema --on-lost kill -- sh -c './migrate --fence "$HOLDFAST_FENCING_TOKEN"'`,
 		Args: checkRunArgs,

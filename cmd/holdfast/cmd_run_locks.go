@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -48,6 +49,27 @@ func (ls runLocks) each(f func(runLock) error) error {
 	}
 	calls.Wait()
 	return cmp.Or(errs...)
+}
+
+// release releases the lock, now or at the end of --hold-at-least. It returns an error if the lock
+// was no longer held.
+func (r *runner) release(ctx context.Context, l runLock) (notHeld error) {
+	l.extender.stop()
+	if err := l.Err(); err != nil {
+		return err
+	}
+	remaining := time.Until(r.grantedAt.Add(r.flags.holdAtLeast))
+	if remaining <= 0 {
+		return r.app.releaseLock(ctx, l.Lock)
+	}
+	err := l.ReleaseAfter(ctx, remaining)
+	if errors.Is(err, client.ErrNotHeld) {
+		return err
+	}
+	if err != nil {
+		r.warnings.warn("%v: the key may become free before --hold-at-least has passed", err)
+	}
+	return nil
 }
 
 // abandon releases the locks if the command could not be started.

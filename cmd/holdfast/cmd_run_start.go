@@ -135,10 +135,10 @@ var secretEnvVars = []string{
 	envAuthToken, envAuthTokenFile, "HOLDFAST_TOKENS_FILE", "HOLDFAST_CLUSTER_SECRET", "HOLDFAST_CLUSTER_SECRET_FILE",
 }
 
-// commandEnv returns run's environment without the secrets and with the owner label, keys and
-// fencing tokens, which replace those of an enclosing run.
+// commandEnv returns run's environment without the secrets and with the owner label, keys,
+// fencing tokens and slot number, which replace those of an enclosing run.
 func (r *runner) commandEnv() []string {
-	removed := append([]string{envRunOwner, envKey, envFencingToken, envRunKeys, envRunFences}, secretEnvVars...)
+	removed := append([]string{envRunOwner, envKey, envFencingToken, envSlot, envRunKeys, envRunFences}, secretEnvVars...)
 	env := slices.DeleteFunc(slices.Clone(r.app.environ), func(entry string) bool {
 		name, _, _ := strings.Cut(entry, "=")
 		return slices.Contains(removed, name)
@@ -148,6 +148,9 @@ func (r *runner) commandEnv() []string {
 		tokens[slices.Index(r.keys, l.Key())] = strconv.FormatUint(l.Token(), 10)
 	}
 	env = append(env, envRunOwner+"="+r.flags.lock.owner, envKey+"="+r.keys[0], envFencingToken+"="+tokens[0])
+	if slot, ok := r.flags.lock.slotOf(r.locks[0].Lock); ok {
+		env = append(env, envSlot+"="+strconv.Itoa(slot))
+	}
 	if len(r.keys) > 1 {
 		env = append(env, envRunKeys+"="+strings.Join(r.keys, "\n"), envRunFences+"="+strings.Join(tokens, " "))
 	}

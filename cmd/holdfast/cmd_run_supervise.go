@@ -249,7 +249,7 @@ func (r *runner) finish(ctx context.Context, status child.Status) error {
 	if r.abortErr != nil {
 		r.awaitExtensionOrLoss()
 	}
-	r.lostErr = cmp.Or(r.lostErr, r.locks.each(func(l runLock) error { return r.releaseOrLetExpire(ctx, l) }))
+	r.lostErr = cmp.Or(r.lostErr, r.locks.each(func(l runLock) error { return r.release(ctx, l) }))
 	if r.lostErr != nil && r.flags.onLost != onLostIgnore {
 		return exitWith(exitLost, fmt.Errorf("%w: the command was not protected to its end", r.lostErr))
 	}

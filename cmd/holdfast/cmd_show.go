@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -15,6 +16,7 @@ import (
 func newShowCmd(a *app) *cobra.Command {
 	var f viewFlags
 	var waiters int
+	var follow bool
 	cmd := &cobra.Command{
 		Use:   "show KEY",
 		Short: "Show a key's holders and waiters",
@@ -23,9 +25,15 @@ func newShowCmd(a *app) *cobra.Command {
 With auth on, only the operate scope sees fencing tokens and tickets, because
 they are enough to release a lock or claim a queue position.
 
-Exit codes: 0 shown, held or free; 69 no active node; 125 no server, or refused.`,
+--follow prints the holders, and again whenever they change, across failovers.
+Rapid changes may be combined. With -o json it prints one object per line. It
+uses the native port, like run.
+
+Exit codes: 0 shown, held or free, or --follow ended by Ctrl-C or SIGTERM; 69 no
+active node; 125 no server, or refused.`,
 		Example: `  holdfast show nightly-report
-  holdfast show nightly-report -o json | jq -r '.holders[0].owner'`,
+  holdfast show nightly-report -o json | jq -r '.holders[0].owner'
+  holdfast show scheduler --follow -o json | jq -r '.holders[0].value'`,
 		Args:              exactArgs("KEY"),
 		ValidArgsFunction: a.completeKeys(&f.http),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -35,11 +43,19 @@ Exit codes: 0 shown, held or free; 69 no active node; 125 no server, or refused.
 			if err := wire.CheckKey([]byte(args[0])); err != nil {
 				return err
 			}
+			if follow {
+				if f.local || cmd.Flags().Changed("waiters") {
+					return usageError(cmd, errors.New("--follow shows the active node's holders, so it takes neither --local nor --waiters"))
+				}
+				a.conn.http = f.http
+				return a.followHolders(cmd.Context(), args[0], f.output)
+			}
 			return printView(cmd.Context(), a, &f, "/v1/lock", map[string]string{"key": args[0], "waiters": strconv.Itoa(waiters)}, a.writeLock)
 		},
 	}
 	f.register(cmd)
 	cmd.Flags().IntVar(&waiters, "waiters", 20, "number of waiters to list, at most 1000")
+	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing the holders as they change")
 	return cmd
 }
 
@@ -48,15 +64,11 @@ func registerLocalFlag(cmd *cobra.Command, local *bool) {
 }
 
 func (a *app) writeLock(l *httpapi.Lock) error {
-	fmt.Fprintf(a.stdout, "%s: %s\n", displayText(l.Key), describeLockState(l))
+	fmt.Fprintf(a.stdout, "%s: %s\n", displayText(l.Key), describeLockState(l.HoldersTotal, l.Slots, len(l.Holders) > 0 && l.Holders[0].Shared))
 	t := tableWriter{out: a.stdout}
 	if len(l.Holders) > 0 {
 		fmt.Fprintln(a.stdout)
-		rows := [][]string{{"HOLDER", "FROM", "HELD FOR", "LEASE LEFT", "TOKEN"}}
-		for _, h := range l.Holders {
-			rows = append(rows, []string{displayOrDash(h.Owner), displayText(h.Remote), formatSeconds(h.HeldFor), formatSeconds(h.Lease), formatToken(h.Token)})
-		}
-		t.write(rows...)
+		t.write(holderRows(l.Holders)...)
 		a.printOmittedCount(l.HoldersTotal-len(l.Holders), "hold it")
 	}
 	if l.WaitersTotal > 0 {
@@ -77,6 +89,31 @@ func (a *app) writeLock(l *httpapi.Lock) error {
 	}
 	_, err := fmt.Fprintln(a.stdout, describeNextGrant(l))
 	return err
+}
+
+// holderRows returns the table of holders. It has a column for slots or values only if there are any.
+func holderRows(holders []httpapi.Holder) [][]string {
+	rows := [][]string{{"HOLDER", "FROM", "HELD FOR", "LEASE LEFT", "TOKEN"}}
+	for _, h := range holders {
+		rows = append(rows, []string{displayOrDash(h.Owner), displayText(h.Remote), formatSeconds(h.HeldFor), formatSeconds(h.Lease), formatToken(h.Token)})
+	}
+	if slices.ContainsFunc(holders, func(h httpapi.Holder) bool { return h.Slot != nil }) {
+		rows[0] = append(rows[0], "SLOT")
+		for i, h := range holders {
+			slot := "-"
+			if h.Slot != nil {
+				slot = strconv.Itoa(*h.Slot)
+			}
+			rows[i+1] = append(rows[i+1], slot)
+		}
+	}
+	if slices.ContainsFunc(holders, func(h httpapi.Holder) bool { return h.Value != "" }) {
+		rows[0] = append(rows[0], "VALUE")
+		for i, h := range holders {
+			rows[i+1] = append(rows[i+1], displayOrDash(h.Value))
+		}
+	}
+	return rows
 }
 
 func (a *app) printOmittedCount(omitted int, what string) {
@@ -104,14 +141,14 @@ func formatToken(token uint64) string {
 }
 
 // describeLockState returns a few words on how a key is held.
-func describeLockState(l *httpapi.Lock) string {
+func describeLockState(holders, slots int, shared bool) string {
 	switch {
-	case l.State == "free":
+	case holders == 0:
 		return "free"
-	case len(l.Holders) > 0 && l.Holders[0].Shared:
-		return fmt.Sprintf("shared by %s", pluralize(l.HoldersTotal, "holder"))
-	case l.Slots > 1:
-		return fmt.Sprintf("%d of %d slots taken", l.HoldersTotal, l.Slots)
+	case shared:
+		return fmt.Sprintf("shared by %s", pluralize(holders, "holder"))
+	case slots > 1:
+		return fmt.Sprintf("%d of %d slots taken", holders, slots)
 	}
 	return "held"
 }

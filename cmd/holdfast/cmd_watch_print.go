@@ -10,6 +10,8 @@ import (
 	"time"
 )
 
+const eventTimeLayout = "2006-01-02 15:04:05.000"
+
 // printEventJSON prints an event as one line of JSON.
 func (a *app) printEventJSON(message json.RawMessage) error {
 	var line bytes.Buffer
@@ -51,7 +53,7 @@ func (a *app) printEvent(message json.RawMessage) error {
 		}
 	}
 	line := strings.Join(slices.DeleteFunc(words, func(word string) bool { return word == "" }), "  ")
-	_, err = fmt.Fprintf(a.stdout, "%s  %-11s  %s\n", when.Local().Format("2006-01-02 15:04:05.000"), displayText(kind), line)
+	_, err = fmt.Fprintf(a.stdout, "%s  %-11s  %s\n", when.Local().Format(eventTimeLayout), displayText(kind), line)
 	return err
 }
 

@@ -21,7 +21,9 @@ type lockFlags struct {
 	wait   time.Duration // -1 = unlimited, 0 = do not wait
 	try    bool
 	slots  int
+	resize bool
 	shared bool
+	value  string
 	owner  string
 	ticket *wire.Ticket // nil = the client generates one
 
@@ -34,7 +36,9 @@ func (f *lockFlags) register(cmd *cobra.Command, leaseUsage string) {
 	flags.DurationVar(&f.lease, "lease", 0, leaseUsage)
 	flags.DurationVar(&f.wait, "wait", -1, "longest wait in the queue; 0 = do not wait (default unlimited)")
 	flags.BoolVar(&f.try, "try", false, "do not wait: the same as --wait 0")
-	flags.IntVar(&f.slots, "slots", 0, "semaphore size; all users of the key must give the same number (default 1)")
+	flags.IntVar(&f.slots, "slots", 0, "semaphore size; all users of the key must give the same number, unless\nthey give --resize (default 1)")
+	flags.BoolVar(&f.resize, "resize", false, "let --slots differ from the other users'; no holder's limit is exceeded")
+	flags.StringVar(&f.value, "value", "", "`text` that others can read with the lock, such as an address; at most 256 bytes")
 	flags.BoolVar(&f.shared, "shared", false, "take a shared (read) lock")
 	flags.StringVar(&f.owner, "owner", "", "label shown with the lock (default that of an enclosing run, or\nhost/process:pid)")
 	flags.Lookup("wait").DefValue = "0s" // keeps pflag from printing -1ns as the default
@@ -48,6 +52,8 @@ func (f *lockFlags) validate(cmd *cobra.Command, keys ...string) error {
 		return usageError(cmd, errors.New("--try and --wait: give one of them"))
 	case f.shared && given("slots"):
 		return usageError(cmd, errors.New("--shared and --slots: give one of them; a semaphore has no shared mode"))
+	case f.resize && !given("slots"):
+		return usageError(cmd, errors.New("--resize needs --slots"))
 	case f.try:
 		f.wait = 0
 	}
@@ -63,6 +69,9 @@ func (f *lockFlags) validate(cmd *cobra.Command, keys ...string) error {
 		return err
 	}
 	if err := checkOwner(f.owner); err != nil {
+		return usageError(cmd, fmt.Errorf("--%w", err))
+	}
+	if err := wire.CheckValue([]byte(f.value)); err != nil {
 		return usageError(cmd, fmt.Errorf("--%w", err))
 	}
 	if given("slots") && (f.slots < 1 || f.slots > math.MaxUint16) {
@@ -89,9 +98,12 @@ func (f *lockFlags) resolveOwner(a *app) error {
 
 // options returns the client's acquire options for all flags except --wait.
 func (f *lockFlags) options() []client.AcquireOption {
-	options := []client.AcquireOption{client.WithLease(f.lease)}
+	options := []client.AcquireOption{client.WithLease(f.lease), client.WithValue(f.value)}
 	if f.slots > 0 {
 		options = append(options, client.WithSlots(f.slots))
+	}
+	if f.resize {
+		options = append(options, client.WithResize())
 	}
 	if f.shared {
 		options = append(options, client.Shared())
@@ -100,6 +112,15 @@ func (f *lockFlags) options() []client.AcquireOption {
 		options = append(options, client.WithTicket(*f.ticket))
 	}
 	return options
+}
+
+// slotOf returns the slot number of a lock that was acquired with these flags. To the server,
+// --slots 1 is an exclusive lock without a number; but a script must work with any size.
+func (f *lockFlags) slotOf(lock *client.Lock) (slot int, ok bool) {
+	if f.slots == 1 {
+		return 0, true
+	}
+	return lock.Slot()
 }
 
 // acquire waits for the lock as the flags specify; several calls share one --wait. Its error
@@ -197,6 +218,14 @@ func (f *lockFlags) explainError(ctx context.Context, key string, err error) err
 		return exitWith(exitNotAcquired, fmt.Errorf("%q was not granted within %v", key, f.wait))
 	case errors.Is(err, client.ErrNotAcquired):
 		return exitWith(exitNotAcquired, err)
+	}
+	return adviseOnClientError(err)
+}
+
+// adviseOnClientError adds advice to an error from package client.
+func adviseOnClientError(err error) error {
+	var refused *client.ServerError
+	switch {
 	case errors.As(err, &refused) && refused.Code == wire.CodeNotAllowed:
 		return fmt.Errorf("%w\n%s", err, adviceScope)
 	case errors.Is(err, client.ErrUnauthorized):

@@ -120,6 +120,8 @@ type Holder struct {
 	Lease   float64 `json:"lease"`
 	HeldFor float64 `json:"held_for"`
 	Shared  bool    `json:"shared"`
+	Value   string  `json:"value"`
+	Slot    *int    `json:"slot"` // nil: none
 
 	ExtendedAgo *float64 `json:"extended_ago"` // nil: no extension seen
 	Connected   *bool    `json:"connected"`    // nil: unknown

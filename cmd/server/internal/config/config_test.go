@@ -347,7 +347,7 @@ func TestForeignVariablesAreIgnored(t *testing.T) {
 		"HOLDFAST_HTTP_SERVICE_HOST=10.0.0.1", "HOLDFAST_HTTP_PORT_7621_TCP_PROTO=tcp",
 		// Variables of the holdfast CLI.
 		"HOLDFAST_ADDRS=127.0.0.1:7620", "HOLDFAST_HTTP_ADDRS=http://127.0.0.1:7621", "HOLDFAST_KEY=job", "HOLDFAST_FENCING_TOKEN=8",
-		"HOLDFAST_RUN_KEYS=job", "HOLDFAST_RUN_FENCES=8",
+		"HOLDFAST_RUN_KEYS=job", "HOLDFAST_RUN_FENCES=8", "HOLDFAST_SLOT=0",
 		// Variables without the HOLDFAST_ prefix.
 		"HOLDFASTER=1", "HOLDFAST=1",
 	)

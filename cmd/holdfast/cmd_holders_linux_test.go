@@ -1,0 +1,110 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"syscall"
+	"testing"
+
+	"holdfast/client/holdfasttest"
+)
+
+func TestRunExportsItsSlot(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.mustRunCLI("acquire", "gpu", "--slots", "4")
+	for flags, want := range map[string]string{"gpu --slots 4": "1", "gpu --slots 8 --resize": "1", "one --slots 1": "0", "plain": "unset", "read --shared": "unset"} {
+		args := append(append([]string{"run"}, strings.Fields(flags)...), shellArgs(`echo "${HOLDFAST_SLOT-unset}"`)...)
+		if o := s.startCLI(`HOLDFAST_SLOT=7 exec "$@"`, args...).wantExit(0); o.stdout != want+"\n" {
+			t.Errorf("run %s: %+v; want %s", flags, o, want)
+		}
+	}
+	for _, c := range [][2]string{{"env", "HOLDFAST_SLOT='1'"}, {"json", `"slot": 2`}} {
+		if out := s.mustRunCLI("acquire", "gpu", "--slots", "4", "--format", c[0]); !strings.Contains(out, c[1]) {
+			t.Errorf("%s; want %s", out, c[1])
+		}
+	}
+}
+
+func TestValueAndResizeFlagsAreChecked(t *testing.T) {
+	for want, args := range map[string][]string{
+		"--value: 257 bytes; at most 256": {"acquire", "k", "--value", strings.Repeat("x", 257)},
+		"--value: not valid UTF-8":        {"acquire", "k", "--value", "\xff"},
+		"--resize needs --slots":          {"acquire", "k", "--resize"},
+		"neither --local nor --waiters":   {"show", "k", "--follow", "--local"},
+	} {
+		if o := runCLI(t.Context(), nil, args...); o.code != exitFailure || !strings.Contains(o.stderr, want) {
+			t.Errorf("%+v; want %q", o, want)
+		}
+	}
+}
+
+func TestShowEscapesValues(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	token := s.mustRunCLI("acquire", "k", "--slots", "2", "--owner", "web-1", "--value", "a\x1b[2J\n")
+	if out := s.mustRunCLI("show", "k"); !strings.Contains(out, "SLOT  VALUE") || !strings.Contains(out, `  0     "a\x1b[2J\n"`) {
+		t.Errorf("%s", out)
+	}
+	p := s.startCLI("", "show", "k", "--follow")
+	if line := p.nextLine(); !strings.HasSuffix(line, "  k: 1 of 2 slots taken") {
+		t.Errorf("%q", line)
+	}
+	p.wantLine("  web-1  token=" + token + `  slot=0  value="a\x1b[2J\n"`)
+	s.mustRunCLI("release", "k", token)
+	if line := p.nextLine(); !strings.HasSuffix(line, "  k: free") {
+		t.Errorf("%q", line)
+	}
+	p.signal(syscall.SIGTERM)
+	p.wantExit(0)
+}
+
+// A run with several keys keeps them through a failover, and a follower sees it come and go.
+func TestRunAndFollowThroughAFailover(t *testing.T) {
+	t.Parallel()
+	cluster := holdfasttest.NewCluster(t, 3)
+	s := &testServer{t: t, nativeAddr: strings.Join(cluster.Addrs(), ",")}
+	follower := s.startCLI("", "show", "b", "--follow", "-o", "json")
+	wantState := func(want string) {
+		t.Helper()
+		var state struct {
+			Mode    string
+			Holders []struct{ Value string }
+		}
+		if line := follower.nextLine(); json.Unmarshal([]byte(line), &state) != nil || fmt.Sprint(state) != want {
+			t.Fatalf("%s; want %s", line, want)
+		}
+	}
+	wantState("{ []}")
+	p := s.startScript("a b --value here:80", waitForever)
+	p.wantLine("ready")
+	wantState("{exclusive [{here:80}]}")
+	cluster.KillActive()
+	s.wantHeld("a")
+	s.wantHeld("b")
+	p.signal(syscall.SIGTERM)
+	p.wantExit(143) // not exitLost, so both releases found their keys held
+	wantState("{ []}")
+}
+
+func TestHoldAtLeastEndsAsARelease(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.startRun("job", "--hold-at-least", "1500ms", "--owner", "cron", "--", "true").wantExit(0)
+	s.mustRunCLI("acquire", "job", "--wait", "20s")
+	if out := s.mustRunCLI("history", "job", "--owner", "cron", "-o", "json"); !strings.Contains(out, `"outcome": "released"`) {
+		t.Errorf("%s", out)
+	}
+	scraper := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: testTimeout}
+	response, err := scraper.Get("http://" + s.httpAddr + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if metrics, err := io.ReadAll(response.Body); !strings.Contains(string(metrics), "\nholdfast_expired_total 0\n") {
+		t.Errorf("%v: %s", err, metrics)
+	}
+}

@@ -1,0 +1,116 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"syscall"
+	"time"
+
+	"holdfast/client"
+)
+
+// followHolders prints the holders of key, and each change, until a signal ends it.
+func (a *app) followHolders(ctx context.Context, key string, output outputFormat) error {
+	c, err := a.connect("")
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	signals, stop := catchSignals(syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM)
+	defer stop()
+	ctx, done := cancelOnSignal(ctx, signals)
+	defer done()
+	write := a.writeKeyState
+	if output == outputJSON {
+		write = a.writeKeyStateJSON
+	}
+	if err = a.checkFollowable(ctx, c, key); err == nil {
+		err = writeChanges(ctx, c, key, write)
+	}
+	if endedBySignal(ctx) {
+		return nil
+	}
+	return err
+}
+
+// checkFollowable fails if no node serves or the active one is too old. Follow would wait for ever.
+func (a *app) checkFollowable(ctx context.Context, c *client.Client, key string) error {
+	if err := a.awaitReachable(ctx, c, true); err != nil {
+		return adviseOnClientError(err)
+	}
+	_, err := c.Holders(ctx, key)
+	if errors.Is(err, client.ErrNoActive) {
+		return exitWith(exitNoActive, err)
+	}
+	return adviseOnClientError(err)
+}
+
+func writeChanges(ctx context.Context, c *client.Client, key string, write func(string, *client.KeyState) error) error {
+	for state, err := range c.Follow(ctx, key) {
+		if err == nil {
+			err = write(key, &state)
+		}
+		if err != nil {
+			return adviseOnClientError(err)
+		}
+	}
+	return nil
+}
+
+// writeKeyState prints a line for the key and an indented one for each holder.
+func (a *app) writeKeyState(key string, s *client.KeyState) error {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s  %s: %s\n", time.Now().Format(eventTimeLayout), displayText(key), describeLockState(s.Total, s.Slots, s.Shared))
+	for _, h := range s.Holders {
+		fmt.Fprintf(&b, "  %s", displayOrDash(h.Owner))
+		if h.Token != 0 {
+			fmt.Fprintf(&b, "  token=%d", h.Token)
+		}
+		if h.HasSlot {
+			fmt.Fprintf(&b, "  slot=%d", h.Slot)
+		}
+		if h.Value != "" {
+			fmt.Fprintf(&b, "  value=%s", displayQuoted(h.Value))
+		}
+		b.WriteByte('\n')
+	}
+	_, err := io.WriteString(a.stdout, b.String())
+	a.printOmittedCount(s.Total-len(s.Holders), "hold it")
+	return err
+}
+
+// writeKeyStateJSON prints one line with the fields of /v1/holders, except for the cursor.
+func (a *app) writeKeyStateJSON(key string, s *client.KeyState) error {
+	holders := make([]map[string]any, len(s.Holders))
+	for i, h := range s.Holders {
+		holders[i] = map[string]any{"owner": h.Owner, "value": nil, "slot": nil, "token": nil, "lease": h.Lease.Seconds()}
+		if h.Value != "" {
+			holders[i]["value"] = h.Value
+		}
+		if h.HasSlot {
+			holders[i]["slot"] = h.Slot
+		}
+		if h.Token != 0 {
+			holders[i]["token"] = h.Token
+		}
+	}
+	var mode any
+	switch {
+	case s.Total == 0:
+	case s.Shared:
+		mode = "shared"
+	case s.Slots > 1:
+		mode = "semaphore"
+	default:
+		mode = "exclusive"
+	}
+	line, err := json.Marshal(map[string]any{"key": key, "mode": mode, "slots": s.Slots, "holders": holders, "holders_total": s.Total})
+	if err != nil {
+		return err
+	}
+	return a.printEventJSON(line)
+}
