@@ -139,7 +139,8 @@ var tooOldError = (key, node) => new HoldfastError("SERVER", `"${key}": node ${n
 var SERVER_CODES = /* @__PURE__ */ new Map([
   [2, "UNAUTHORIZED"],
   [3, "UNAUTHORIZED"],
-  [7, "MISMATCH"]
+  [7, "MISMATCH"],
+  [9, "UPGRADE_NEEDED"]
 ]);
 function serverError({ code = 0, message = "" }, key) {
   const about = key === void 0 ? "" : `"${key}": `;
@@ -362,28 +363,43 @@ var RETRY = 2;
 var SHARED = 4;
 var BOUND = 8;
 var CONTENDED = 16;
+var RESIZE = 32;
+var VALUE = 64;
+var FOLLOW = 1;
 var AT_LEAST = 1;
 var CONDITIONAL = 2;
 var LIST_NODES = 4;
 var FEATURE_OPTIONS = 1;
 var FEATURE_LOSSLESS = 2;
+var FEATURE_HOLDERS = 4;
 var VERSION = 1;
 var HELLO_ID = 218762506;
 var MAX_KEY_BYTES = 1024;
 var MAX_OWNER_BYTES = 255;
+var MAX_VALUE_BYTES = 256;
 var TICKET_BYTES = 16;
 var HEADER_BYTES = 12;
 var MAX_LENGTH = 8192;
+var MAX_HOLDERS = 1e3;
+var NO_SLOT = 65535;
 var NO_TICKET = Buffer.alloc(TICKET_BYTES);
 function encodeRequest(request) {
   switch (request.op) {
     case "A": {
-      const frame = newFrame(request, 26);
-      const at = frame.length - 26;
+      const value = (request.flags ?? 0) & VALUE ? Buffer.from(request.value ?? "") : null;
+      const size = value ? 28 + value.length : 26;
+      const frame = newFrame(request, size);
+      const at = frame.length - size;
       frame.writeUInt32BE(request.leaseMs ?? 0, at);
       frame.writeUInt32BE(request.waitMs ?? 0, at + 4);
       frame.writeUInt16BE(request.slots ?? 0, at + 8);
       frame.set(request.ticket ?? NO_TICKET, at + 10);
+      value?.copy(frame, frame.writeUInt16BE(value.length, at + 26));
+      return frame;
+    }
+    case "Q": {
+      const frame = newFrame(request, 12);
+      frame.writeUInt32BE(request.waitMs ?? 0, frame.writeBigUInt64BE(request.after ?? 0n, frame.length - 12));
       return frame;
     }
     case "R":
@@ -490,7 +506,7 @@ function decodeKey(bytes) {
   return key;
 }
 var CONTROLS = /[\u0000-\u001F\u007F]/;
-var Fields = class {
+var Fields = class _Fields {
   /**
    * @param {Buffer} frame
    * @param {number} at
@@ -525,6 +541,16 @@ var Fields = class {
   u64() {
     return this.frame.readBigUInt64BE(this.#take(8));
   }
+  slot() {
+    const slot = this.u16();
+    return slot === NO_SLOT ? null : slot;
+  }
+  /** A str that holds further fields. */
+  nested() {
+    const bytes = this.u16();
+    const at = this.#take(bytes);
+    return new _Fields(this.frame.subarray(at, at + bytes), 0);
+  }
   text() {
     const bytes = this.u16();
     const at = this.#take(bytes);
@@ -540,6 +566,22 @@ var decodeMoved = (reply, fields) => {
   reply.node = fields.text();
   if (fields.frame[fields.at] === 1) reply.inDoubt = true;
 };
+var decodeHolders = (reply, fields) => {
+  reply.cursor = fields.u64();
+  reply.total = fields.u32();
+  reply.slots = fields.u16();
+  reply.shared = fields.letter() !== "\0";
+  reply.holders = [];
+  for (const records = fields.nested(); records.has(1); ) {
+    const record = records.nested();
+    reply.holders.push({ token: record.u64(), leaseMs: record.u32(), slot: record.slot(), owner: record.text(), value: record.text() });
+  }
+};
+function joinHolders(earlier, reply) {
+  if (!reply.cursor || earlier && earlier.cursor !== reply.cursor) throw new ProtocolError("holders without a cursor, or with several");
+  reply.holders = [...earlier?.holders ?? [], ...reply.holders ?? []];
+  if (reply.holders.length > MAX_HOLDERS) throw new ProtocolError(`more than ${MAX_HOLDERS} holders in one answer`);
+}
 var decodeNothing = () => {
 };
 var DECODERS = {
@@ -562,6 +604,7 @@ var DECODERS = {
   AA(reply, fields) {
     reply.token = fields.u64();
     reply.leaseMs = fields.u32();
+    if (fields.has(2)) reply.slot = fields.slot();
   },
   EE(reply, fields) {
     reply.leaseMs = fields.u32();
@@ -581,6 +624,10 @@ var DECODERS = {
   AM: decodeMoved,
   RM: decodeMoved,
   EM: decodeMoved,
+  QM: decodeMoved,
+  QH: decodeHolders,
+  // more frames follow
+  QQ: decodeHolders,
   AT: decodeNothing,
   AC: decodeNothing,
   RR: decodeNothing,
@@ -652,11 +699,11 @@ function readTicket({ ticket }) {
 }
 function readClientOptions(addresses, given) {
   const options = checkNames(given, CLIENT_OPTIONS);
-  const { tls: tls3 = false, follow = "any" } = options;
+  const { tls: tls3 = false, follow: follow2 = "any" } = options;
   if (typeof tls3 !== "boolean" && (typeof tls3 !== "object" || tls3 === null)) {
     throw invalid("tls", `${show(tls3)}; true, or the options of tls.connect`, TypeError);
   }
-  if (follow !== "any" && follow !== "configured") throw invalid("follow", `${show(follow)}; "any" or "configured"`);
+  if (follow2 !== "any" && follow2 !== "configured") throw invalid("follow", `${show(follow2)}; "any" or "configured"`);
   const authToken = readTyped(options, "authToken", "string", "");
   if (Buffer.byteLength(authToken) > MAX_AUTH_BYTES) throw invalid("authToken", `at most ${MAX_AUTH_BYTES} bytes`);
   return {
@@ -670,7 +717,7 @@ function readClientOptions(addresses, given) {
     pingTimeoutMs: readNumber(options, "pingTimeoutMs", 1, DAY_MS, 3e3),
     boundGraceMs: readNumber(options, "boundGraceMs", 1, DAY_MS, 4e3),
     // a server's grace is 5 s by default
-    follow,
+    follow: follow2,
     patience: readTyped(options, "patience", "boolean", false)
   };
 }
@@ -712,6 +759,14 @@ function checkText(what, text, least, most) {
   }
   return text;
 }
+function readValue({ value = "" }) {
+  if (value === "") return value;
+  if (typeof value !== "string") throw invalid("value", `of type ${value === null ? "null" : typeof value}; a string`, TypeError);
+  const bytes = Buffer.byteLength(value);
+  if (bytes > MAX_VALUE_BYTES) throw invalid("value", `${bytes} bytes; 0 to ${MAX_VALUE_BYTES}`);
+  if (new RegExp("\\p{Surrogate}", "u").test(value)) throw invalid("value", "half of a surrogate pair; valid text");
+  return value;
+}
 function readKey(key) {
   if (typeof key !== "string") throw invalid("key", `${show(key)}; a string`, TypeError);
   return checkText("key", key, 1, MAX_KEY_BYTES);
@@ -737,13 +792,17 @@ function readAcquireOptions(key, given, { leading = false } = {}) {
     "ticket",
     "signal",
     "onContended",
-    "onLost"
+    "onLost",
+    "resize",
+    "value"
   ]);
   const shared = readTyped(options, "shared", "boolean", false);
   const slots = readNumber(options, "slots", 1, 65535, 1);
+  const resize = readTyped(options, "resize", "boolean", false);
   const autoExtend = readTyped(options, "autoExtend", "boolean", leading);
   if (!Number.isInteger(slots)) throw invalid("slots", `${slots}; a whole number`);
   if (shared && slots > 1) throw invalid("slots", `${slots} together with shared: a semaphore has no shared mode`);
+  if (shared && resize) throw invalid("resize", "not together with shared; only a semaphore has a size");
   if (options.maxHoldMs !== void 0 && !autoExtend) {
     throw invalid("maxHoldMs", "needs autoExtend; without it the lease ends the lock");
   }
@@ -751,7 +810,9 @@ function readAcquireOptions(key, given, { leading = false } = {}) {
     key,
     shared,
     slots,
+    resize,
     autoExtend,
+    value: readValue(options),
     leaseMs: readMs(options, "leaseMs", 0),
     waitMs: options.waitMs === Infinity ? Infinity : readMs(options, "waitMs", Infinity),
     maxHoldMs: readNumber(options, "maxHoldMs", 1, Infinity, autoExtend && !leading ? DAY_MS : Infinity),
@@ -772,6 +833,7 @@ var Lock = class {
     this.#hold = hold;
     this.key = hold.key;
     this.token = hold.token;
+    this.slot = hold.slot;
   }
   /** Whether the lock is surely held, by this machine's monotonic clock. */
   get held() {
@@ -859,6 +921,8 @@ var Connection = class {
   /** Known not to be the active. The roster's. */
   standby = false;
   ended = false;
+  /** How many requests for holders wait for a change. */
+  polls = 0;
   /** The sending of the latest request that was answered. */
   answered;
   /** For the bound locks that it confirms from now on. */
@@ -906,6 +970,7 @@ var Connection = class {
     this.name = welcome.node || address;
     const { features = 0, graceMs = 0 } = welcome;
     this.hasOptions = (features & FEATURE_OPTIONS) !== 0;
+    this.hasHolders = (features & FEATURE_HOLDERS) !== 0;
     this.windowMs = this.hasOptions ? windowOf(graceMs) : settings.boundGraceMs;
     this.#latest = features & FEATURE_LOSSLESS ? null : new Latest();
     this.answered = sent;
@@ -956,7 +1021,13 @@ var Connection = class {
       if (reply.status === "X") throw new Error(`error ${reply.code}: ${reply.message}`);
       throw new Error(`an answer (${reply.op}${reply.status}) to nothing that was asked`);
     }
+    if (reply.holders) {
+      joinHolders(call.unfinished, reply);
+      call.unfinished = reply;
+      if (reply.status === "H") return;
+    }
     this.#calls.delete(reply.id);
+    if (call.request.after) this.polls--;
     this.answered = Math.max(this.answered, call.sent);
     if (isService(reply)) this.#events.served();
     if (isRepeatable(call.request, reply)) this.#latest?.add({ key: call.key, request: call.request, at: this.#heard });
@@ -978,6 +1049,7 @@ var Connection = class {
       return call;
     }
     this.#calls.set(call.id, call);
+    if (request.after) this.polls++;
     this.#write(encodeRequest({ ...request, id: call.id }));
     if (call.silenceMs < this.#silenceMs) this.#pingAfter(call.silenceMs);
     return call;
@@ -1024,7 +1096,7 @@ var Connection = class {
    * @param {Request} request
    */
   #silenceOf({ op, leaseMs, flags = 0 }) {
-    if (op !== "A") return Infinity;
+    if (op !== "A") return op === "Q" ? WAITING_SILENCE_MS : Infinity;
     const boundMs = flags & BOUND ? this.windowMs / 4 : Infinity;
     return Math.max(1, Math.min((leaseMs || this.welcome.defaultLeaseMs || 0) / 3, boundMs, WAITING_SILENCE_MS));
   }
@@ -1110,6 +1182,7 @@ function isRepeatable({ token, flags = 0, named }, { status }) {
   return !named && (status === "R" && !!token || status === "A" && (flags & TRY) === 0);
 }
 function isService({ op, status, code }) {
+  if (op === "Q") return status === "Q";
   return "ARE".includes(op) && (status === "X" ? code === NOT_ALLOWED : status !== "M");
 }
 
@@ -2197,11 +2270,12 @@ var Trip = class {
    *
    * @param {Connection} connection
    * @param {Call} call just sent; its `settle` gets the outcome, however late that is
+   * @param {number} [waitMs] how long the node may keep it
    * @returns {Promise<import("./wire.js").Reply | Retry>}
    */
-  async response(connection, call) {
+  async response(connection, call, waitMs = 0) {
     const { settle, sent } = call;
-    const ms = Math.min(this.tryMs || TRY_MS * 2 ** Math.min(this.#late, 8), Math.max(this.until - sent, 0));
+    const ms = Math.min(waitMs + (this.tryMs || TRY_MS * 2 ** Math.min(this.#late, 8)), Math.max(this.until - sent, 0));
     const answer = await this.wait(ms, (done) => {
       call.settle = (answer2) => {
         done(answer2);
@@ -2281,6 +2355,7 @@ var Hold = class {
     this.#order = order;
     this.#request = request;
     this.#token = token;
+    this.slot = reply.slot ?? null;
     this.#lease = new Lease(since, leaseMs, heard + order.maxHoldMs);
     this.#grantedOn = connection;
     this.#carriers = this.#tied ? /* @__PURE__ */ new Set([connection]) : null;
@@ -2596,6 +2671,15 @@ var Hold = class {
   }
 };
 
+// clients/js/src/oldnode.js
+var NOT_ALLOWED2 = 3;
+async function refuseOldNode(trip, connection, key, purpose) {
+  const outcome = await trip.response(connection, connection.send({ op: "R", key: PROBE_KEY }, () => {
+  }));
+  if (outcome instanceof Retry && outcome.reply?.code !== NOT_ALLOWED2) return outcome;
+  throw new HoldfastError("UPGRADE_NEEDED", `"${key}": node ${connection.name} is too old to ${purpose}: upgrade it`, { key });
+}
+
 // clients/js/src/acquire.js
 var ANSWER_MS = 1e3;
 var LIMIT = 5;
@@ -2635,7 +2719,7 @@ var Acquisition = class {
    * @param {boolean} patient
    */
   constructor(core, order, patient) {
-    const { key, leaseMs, waitMs, slots, shared, bound, ticket, onContended, signal } = order;
+    const { key, leaseMs, waitMs, slots, resize, value, shared, bound, ticket, onContended, signal } = order;
     this.#core = core;
     this.#order = order;
     this.#trip = new Trip(core, { signal, waitMs, patient: patient && waitMs === Infinity, acquiring: true });
@@ -2643,8 +2727,9 @@ var Acquisition = class {
       op: "A",
       key,
       leaseMs,
+      value,
       slots: slots === 1 ? 0 : slots,
-      flags: (waitMs === 0 ? TRY : 0) | (shared ? SHARED : 0) | (bound ? BOUND : 0) | (onContended ? CONTENDED : 0) | (ticket ? RETRY : 0),
+      flags: (waitMs === 0 ? TRY : 0) | (shared ? SHARED : 0) | (bound ? BOUND : 0) | (onContended ? CONTENDED : 0) | (resize ? RESIZE : 0) | (value ? VALUE : 0) | (ticket ? RETRY : 0),
       // it may have been sent by somebody else
       named: ticket !== void 0,
       ticket: ticket ?? (0, import_node_crypto.randomBytes)(TICKET_BYTES)
@@ -2671,8 +2756,11 @@ var Acquisition = class {
    */
   async #try(connection) {
     const began = now();
-    if (!this.#asked && this.#order.waitMs > 0) this.#until = this.#trip.until = began + this.#order.waitMs;
+    if (this.#until === Infinity && this.#order.waitMs > 0) this.#until = this.#trip.until = began + this.#order.waitMs;
     if (began >= this.#until) throw this.#notGranted();
+    if (!connection.hasHolders && (this.#order.value || this.#order.resize)) {
+      return refuseOldNode(this.#trip, connection, this.#order.key, "accept value or resize");
+    }
     const waitMs = this.#until === Infinity ? 0 : Math.ceil(this.#until - began);
     const request = { ...this.#request, waitMs };
     this.#request.flags = (request.flags ?? 0) | RETRY;
@@ -3284,8 +3372,85 @@ function readText(variable, file) {
   return bytes.toString(mark === 65279 || mark === 65534 ? "utf16le" : "utf8").replace(/^\ufeff/, "").replace(/\r\n?/g, "\n");
 }
 
+// clients/js/src/holders.js
+var POLL_MS = 25e3;
+var TRY_EVERY_MS = 1e3;
+var MAX_POLLS = 1e3;
+async function holders(core, key, signal) {
+  const trip = new Trip(core, { signal, until: now() + NO_ACTIVE_MS, excused: true });
+  try {
+    return present(await ask(trip, { op: "Q", key }));
+  } finally {
+    trip.end();
+  }
+}
+function follow(core, key, signal) {
+  if (core.closing) throw closedError(`follow "${key}"`);
+  const stopper = new AbortController();
+  const stop = () => stopper.abort();
+  async function* changes() {
+    for (let cursor = 0n; ; ) {
+      signal?.throwIfAborted();
+      signal?.addEventListener("abort", stop);
+      let reply;
+      try {
+        reply = await change(core, key, cursor, stopper.signal);
+      } catch (error) {
+        if (!stopper.signal.aborted && !core.closing) throw error;
+      } finally {
+        signal?.removeEventListener("abort", stop);
+      }
+      signal?.throwIfAborted();
+      if (!reply) return;
+      cursor = reply.cursor ?? 0n;
+      yield present(reply);
+    }
+  }
+  const iterator = changes();
+  const finish = iterator.return.bind(iterator);
+  iterator.return = (value) => {
+    stop();
+    return finish(value);
+  };
+  return iterator;
+}
+async function change(core, key, after2, signal) {
+  for (; ; ) {
+    const due = now() + TRY_EVERY_MS;
+    const trip = new Trip(core, { signal, patient: true });
+    try {
+      const reply = await ask(trip, { op: "Q", key, flags: FOLLOW, after: after2, waitMs: after2 ? POLL_MS : 0 }).catch((error) => {
+        if (error?.code !== "UPGRADE_NEEDED") throw error;
+      });
+      if (reply && reply.cursor !== after2) return reply;
+      await trip.wait(due - now(), () => {
+      });
+    } finally {
+      trip.end();
+    }
+  }
+}
+function ask(trip, request) {
+  return trip.repeat((connection) => {
+    if (!connection.hasHolders) return refuseOldNode(trip, connection, request.key, "report holders");
+    const sent = connection.polls < MAX_POLLS ? request : { ...request, after: 0n, waitMs: 0 };
+    return trip.response(connection, connection.send(sent, () => {
+    }), sent.waitMs);
+  });
+}
+function present({ holders: holders2 = [], total = 0, slots = 0, shared = false }) {
+  const list = holders2.map(({ owner, value, slot, token, leaseMs }) => ({
+    owner,
+    value,
+    slot,
+    token: token > 0n && token <= Number.MAX_SAFE_INTEGER ? Number(token) : null,
+    remainingMs: leaseMs
+  }));
+  return Object.assign(list, { total, slots, shared });
+}
+
 // clients/js/src/client.js
-var NOT_ALLOWED2 = 3;
+var NOT_ALLOWED3 = 3;
 var mayPass = (error) => ["NO_ACTIVE", "NOT_ACQUIRED"].includes(error?.code) && error.cause?.code !== HTTP_PORT || [5, 6].includes(error?.serverCode);
 var Client = class extends import_node_events.EventEmitter {
   #core;
@@ -3457,6 +3622,24 @@ var Client = class extends import_node_events.EventEmitter {
     }
   }
   /**
+   * The holders of `key`, with their owners and values.
+   *
+   * @param {string} key
+   * @param {{ signal?: AbortSignal }} [options]
+   */
+  async holders(key, options) {
+    return holders(this.#core, readKey(key), readSignal(readOptions(options, ["signal"])));
+  }
+  /**
+   * Yields the holders of `key` now, and again when they change.
+   *
+   * @param {string} key
+   * @param {{ signal?: AbortSignal }} [options]
+   */
+  follow(key, options) {
+    return follow(this.#core, readKey(key), readSignal(readOptions(options, ["signal"])));
+  }
+  /**
    * Waits until the active node is connected.
    *
    * @param {{ signal?: AbortSignal }} [options]
@@ -3470,7 +3653,7 @@ var Client = class extends import_node_events.EventEmitter {
     } catch (error) {
       if (
         /** @type {any} */
-        error?.serverCode !== NOT_ALLOWED2
+        error?.serverCode !== NOT_ALLOWED3
       ) throw error;
     } finally {
       trip.end();

@@ -80,6 +80,16 @@ export class Client {
   lead<T>(key: string, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
   lead<T>(key: string, options: AcquireOptions | undefined, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
 
+  /** The holders of `key`, with their owners and values. It needs the scope `read`, and is retried for 10 s. */
+  holders(key: string, options?: { signal?: AbortSignal }): Promise<Holders>;
+
+  /**
+   * Yields the holders of `key` now, and again when they change. It may skip states, but never goes back and always reaches
+   * the latest. It waits through failovers and outages, ends when the client is closed, and rejects with the reason of
+   * `signal`. It needs the scope `read`.
+   */
+  follow(key: string, options?: { signal?: AbortSignal }): AsyncIterableIterator<Holders>;
+
   /** Waits until the active node is connected. */
   ready(options?: { signal?: AbortSignal }): Promise<void>;
 
@@ -107,6 +117,9 @@ export class Lock {
 
   /** The fencing token, larger for each later grant of the key. Pass it to the resource, which refuses smaller ones. */
   readonly token: number;
+
+  /** Its number in a semaphore: the lowest from 0 that was free. Null for other locks, and until all nodes are upgraded. */
+  readonly slot: number | null;
 
   /** Whether the lock is surely held, by this machine's monotonic clock. */
   get held(): boolean;
@@ -140,6 +153,29 @@ export interface Locks extends ReadonlyArray<Lock> {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
+/** One grant of a key. */
+export interface Holder {
+  readonly owner: string;
+  /** What it was acquired with; empty if none. */
+  readonly value: string;
+  /** Its number in a semaphore; null if it has none. */
+  readonly slot: number | null;
+  /** The fencing token; null if this client may not see it. */
+  readonly token: number | null;
+  /** What was left of its lease when the node responded. */
+  readonly remainingMs: number;
+}
+
+/** The holders of a key, oldest grant first: at most 1,000, and none if it is free. */
+export interface Holders extends ReadonlyArray<Holder> {
+  /** How many there are, including those that are not listed. */
+  readonly total: number;
+  /** The lowest `slots` that any of them asked for. */
+  readonly slots: number;
+  /** Whether they hold a shared lock. */
+  readonly shared: boolean;
+}
+
 export interface AcquireOptions {
   /** After it the server takes the key back by itself. Default: the server's, 30,000 if it is not set there. */
   leaseMs?: number;
@@ -153,6 +189,10 @@ export interface AcquireOptions {
   shared?: boolean;
   /** A semaphore: up to so many holders. All who use the key at one time must name the same number. Default: 1. */
   slots?: number;
+  /** Accepts holders that named other `slots`, and waits until neither their limits nor this one would be exceeded. Default: false. */
+  resize?: boolean;
+  /** Up to 256 bytes of text that others see with `holders` and `follow`, such as this program's address. Default: none. */
+  value?: string;
   /**
    * The server frees the key when its reattach grace has passed after the connection ends, instead of at the end of the
    * lease. The lock is lost when its node has not responded for 4/5 of that grace. Default: false.
@@ -242,11 +282,12 @@ export class HoldfastError extends Error {
    * - NO_ACTIVE: no node that serves could be reached; the message lists them
    * - UNAUTHORIZED: the auth token is missing or wrong, or does not allow this key
    * - MISMATCH: the key is in use with other slots, or in another mode
+   * - UPGRADE_NEEDED: some nodes are too old for the request; the message names them
    * - SERVER: another refusal by a node, with its `serverCode`
    * - CLOSED: the client was closed
    */
   readonly code:
-    | "NOT_ACQUIRED" | "LOST" | "RELEASED" | "NO_ACTIVE" | "UNAUTHORIZED" | "MISMATCH" | "SERVER" | "CLOSED";
+    | "NOT_ACQUIRED" | "LOST" | "RELEASED" | "NO_ACTIVE" | "UNAUTHORIZED" | "MISMATCH" | "UPGRADE_NEEDED" | "SERVER" | "CLOSED";
   readonly key?: string;
   readonly token?: number;
   /** Why the lock was lost. */

@@ -5,9 +5,10 @@ import * as byToken from "./bytoken.js";
 import { Core } from "./core.js";
 import { HTTP_PORT } from "./dial.js";
 import { withEnv } from "./env.js";
+import { follow, holders } from "./holders.js";
 import { Lock } from "./lock.js";
 import {
-  CLIENT_OPTIONS, invalid, readAcquireOptions, readClientOptions, readExtension, readGrant, readOptions, readSignal,
+  CLIENT_OPTIONS, invalid, readAcquireOptions, readClientOptions, readExtension, readGrant, readKey, readOptions, readSignal,
 } from "./options.js";
 import { PROBE_KEY } from "./succession.js";
 import { Trip } from "./trip.js";
@@ -200,6 +201,26 @@ export class Client extends EventEmitter {
     } finally {
       this.#core.leave();
     }
+  }
+
+  /**
+   * The holders of `key`, with their owners and values.
+   *
+   * @param {string} key
+   * @param {{ signal?: AbortSignal }} [options]
+   */
+  async holders(key, options) {
+    return holders(this.#core, readKey(key), readSignal(readOptions(options, ["signal"])));
+  }
+
+  /**
+   * Yields the holders of `key` now, and again when they change.
+   *
+   * @param {string} key
+   * @param {{ signal?: AbortSignal }} [options]
+   */
+  follow(key, options) {
+    return follow(this.#core, readKey(key), readSignal(readOptions(options, ["signal"])));
   }
 
   /**

@@ -1,7 +1,7 @@
 import { Binding, windowOf } from "./binding.js";
 import { Alarm, now } from "./clock.js";
 import { Latest } from "./latest.js";
-import { BOUND, encodeRequest, FEATURE_LOSSLESS, FEATURE_OPTIONS, TRY } from "./wire.js";
+import { BOUND, encodeRequest, FEATURE_HOLDERS, FEATURE_LOSSLESS, FEATURE_OPTIONS, joinHolders, TRY } from "./wire.js";
 
 /** @typedef {import("./wire.js").Request} Request */
 /** @typedef {import("./wire.js").Reply} Reply */
@@ -28,6 +28,7 @@ import { BOUND, encodeRequest, FEATURE_LOSSLESS, FEATURE_OPTIONS, TRY } from "./
  * @property {number} sent
  * @property {number} silenceMs the longest silence while it waits
  * @property {Request} request
+ * @property {Reply} [unfinished] the holders so far of an answer in several frames
  * @property {(answer: Answer) => void} settle
  */
 
@@ -41,7 +42,7 @@ import { BOUND, encodeRequest, FEATURE_LOSSLESS, FEATURE_OPTIONS, TRY } from "./
  * @property {(reason: Error) => void} ended before the calls that are left are settled
  */
 
-/** The longest silence while an acquire waits. A node that is cut off, rather than dead, is replaced after a second. */
+/** The longest silence while an acquire or a follower waits. A node that is cut off, rather than dead, is replaced after a second. */
 const WAITING_SILENCE_MS = 1000;
 
 /** How long a ping may be unanswered before others are asked: longer than most pauses of a process. */
@@ -61,6 +62,8 @@ export class Connection {
   /** Known not to be the active. The roster's. */
   standby = false;
   ended = false;
+  /** How many requests for holders wait for a change. */
+  polls = 0;
   /** The sending of the latest request that was answered. */
   answered;
   /** For the bound locks that it confirms from now on. */
@@ -103,6 +106,7 @@ export class Connection {
     this.name = welcome.node || address;
     const { features = 0, graceMs = 0 } = welcome;
     this.hasOptions = (features & FEATURE_OPTIONS) !== 0;
+    this.hasHolders = (features & FEATURE_HOLDERS) !== 0;
     /** For how long a response proves that a bound lock is held. */
     this.windowMs = this.hasOptions ? windowOf(graceMs) : settings.boundGraceMs;
     this.#latest = features & FEATURE_LOSSLESS ? null : new Latest();
@@ -154,7 +158,13 @@ export class Connection {
       if (reply.status === "X") throw new Error(`error ${reply.code}: ${reply.message}`);
       throw new Error(`an answer (${reply.op}${reply.status}) to nothing that was asked`);
     }
+    if (reply.holders) {
+      joinHolders(call.unfinished, reply);
+      call.unfinished = reply;
+      if (reply.status === "H") return;
+    }
     this.#calls.delete(reply.id);
+    if (call.request.after) this.polls--;
     this.answered = Math.max(this.answered, call.sent);
     if (isService(reply)) this.#events.served();
     if (isRepeatable(call.request, reply)) this.#latest?.add({ key: call.key, request: call.request, at: this.#heard });
@@ -177,6 +187,7 @@ export class Connection {
       return call;
     }
     this.#calls.set(call.id, call);
+    if (request.after) this.polls++;
     this.#write(encodeRequest({ ...request, id: call.id }));
     if (call.silenceMs < this.#silenceMs) this.#pingAfter(call.silenceMs);
     return call;
@@ -229,7 +240,7 @@ export class Connection {
    * @param {Request} request
    */
   #silenceOf({ op, leaseMs, flags = 0 }) {
-    if (op !== "A") return Infinity;
+    if (op !== "A") return op === "Q" ? WAITING_SILENCE_MS : Infinity;
     const boundMs = flags & BOUND ? this.windowMs / 4 : Infinity;
     return Math.max(1, Math.min((leaseMs || this.welcome.defaultLeaseMs || 0) / 3, boundMs, WAITING_SILENCE_MS));
   }
@@ -337,5 +348,6 @@ function isRepeatable({ token, flags = 0, named }, { status }) {
 
 /** @param {Reply} reply */
 function isService({ op, status, code }) {
+  if (op === "Q") return status === "Q"; // a standby refuses a scope too
   return "ARE".includes(op) && (status === "X" ? code === NOT_ALLOWED : status !== "M");
 }

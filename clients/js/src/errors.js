@@ -7,6 +7,7 @@
  * - `NO_ACTIVE`: no node that serves could be reached; the message lists them
  * - `UNAUTHORIZED`: the auth token is missing or wrong, or does not allow this key
  * - `MISMATCH`: the key is in use with other slots, or in another mode
+ * - `UPGRADE_NEEDED`: some nodes are too old for the request; the message names them
  * - `SERVER`: another refusal by a node, with its `serverCode`
  * - `CLOSED`: the client was closed
  */
@@ -64,6 +65,7 @@ const SERVER_CODES = new Map([
   [2, "UNAUTHORIZED"],
   [3, "UNAUTHORIZED"],
   [7, "MISMATCH"],
+  [9, "UPGRADE_NEEDED"],
 ]);
 
 /**

@@ -68,6 +68,7 @@ export class Hold {
     this.#order = order;
     this.#request = request;
     this.#token = token;
+    this.slot = reply.slot ?? null;
     this.#lease = new Lease(since, leaseMs, heard + order.maxHoldMs);
     this.#grantedOn = connection;
     this.#carriers = this.#tied ? new Set([connection]) : null;

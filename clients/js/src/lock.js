@@ -11,6 +11,8 @@ export class Lock {
     this.key = hold.key;
     /** The fencing token: larger for each later grant of the key. */
     this.token = hold.token;
+    /** Its number in a semaphore; null if it has none. */
+    this.slot = hold.slot;
   }
 
   /** Whether the lock is surely held, by this machine's monotonic clock. */

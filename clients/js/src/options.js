@@ -2,7 +2,7 @@
 
 import { hostname } from "node:os";
 import { basename } from "node:path";
-import { CONTROLS, MAX_KEY_BYTES, MAX_OWNER_BYTES, TICKET_BYTES } from "./wire.js";
+import { CONTROLS, MAX_KEY_BYTES, MAX_OWNER_BYTES, MAX_VALUE_BYTES, TICKET_BYTES } from "./wire.js";
 
 export const DEFAULT_PORT = 7620;
 export const MAX_ADDRESSES = 64;
@@ -212,10 +212,25 @@ function checkText(what, text, least, most) {
 }
 
 /**
+ * Its errors do not quote the value, which must stay out of logs.
+ *
+ * @param {Record<string, any>} options
+ * @returns {string}
+ */
+function readValue({ value = "" }) {
+  if (value === "") return value;
+  if (typeof value !== "string") throw invalid("value", `of type ${value === null ? "null" : typeof value}; a string`, TypeError);
+  const bytes = Buffer.byteLength(value);
+  if (bytes > MAX_VALUE_BYTES) throw invalid("value", `${bytes} bytes; 0 to ${MAX_VALUE_BYTES}`);
+  if (/\p{Surrogate}/u.test(value)) throw invalid("value", "half of a surrogate pair; valid text");
+  return value;
+}
+
+/**
  * @param {unknown} key
  * @returns {string}
  */
-function readKey(key) {
+export function readKey(key) {
   if (typeof key !== "string") throw invalid("key", `${show(key)}; a string`, TypeError);
   return checkText("key", key, 1, MAX_KEY_BYTES);
 }
@@ -248,6 +263,8 @@ export function readExtension(leaseMs, options) {
  * @property {number} waitMs 0 = take it now or not at all; Infinity = no bound
  * @property {boolean} shared
  * @property {number} slots
+ * @property {boolean} resize
+ * @property {string} value empty = none
  * @property {boolean} autoExtend
  * @property {number} maxHoldMs Infinity = no bound
  * @property {boolean} bound
@@ -267,17 +284,21 @@ export function readAcquireOptions(key, given, { leading = false } = {}) {
   readKey(key);
   const options = checkNames(given, [
     "leaseMs", "waitMs", "shared", "slots", "autoExtend", "maxHoldMs", "bound", "ticket", "signal", "onContended", "onLost",
+    "resize", "value",
   ]);
   const shared = readTyped(options, "shared", "boolean", false);
   const slots = readNumber(options, "slots", 1, 65535, 1);
+  const resize = readTyped(options, "resize", "boolean", false);
   const autoExtend = readTyped(options, "autoExtend", "boolean", leading);
   if (!Number.isInteger(slots)) throw invalid("slots", `${slots}; a whole number`);
   if (shared && slots > 1) throw invalid("slots", `${slots} together with shared: a semaphore has no shared mode`);
+  if (shared && resize) throw invalid("resize", "not together with shared; only a semaphore has a size");
   if (options.maxHoldMs !== undefined && !autoExtend) {
     throw invalid("maxHoldMs", "needs autoExtend; without it the lease ends the lock");
   }
   return {
-    key, shared, slots, autoExtend,
+    key, shared, slots, resize, autoExtend,
+    value: readValue(options),
     leaseMs: readMs(options, "leaseMs", 0),
     waitMs: options.waitMs === Infinity ? Infinity : readMs(options, "waitMs", Infinity),
     maxHoldMs: readNumber(options, "maxHoldMs", 1, Infinity, autoExtend && !leading ? DAY_MS : Infinity),

@@ -319,11 +319,12 @@ export class Trip {
    *
    * @param {Connection} connection
    * @param {Call} call just sent; its `settle` gets the outcome, however late that is
+   * @param {number} [waitMs] how long the node may keep it
    * @returns {Promise<import("./wire.js").Reply | Retry>}
    */
-  async response(connection, call) {
+  async response(connection, call, waitMs = 0) {
     const { settle, sent } = call;
-    const ms = Math.min(this.tryMs || TRY_MS * 2 ** Math.min(this.#late, 8), Math.max(this.until - sent, 0));
+    const ms = Math.min(waitMs + (this.tryMs || TRY_MS * 2 ** Math.min(this.#late, 8)), Math.max(this.until - sent, 0));
     /** @type {Answer | symbol} */
     const answer = await this.wait(ms, (done) => {
       call.settle = (answer) => {

@@ -6,6 +6,11 @@ export const RETRY = 2;
 export const SHARED = 4;
 export const BOUND = 8;
 export const CONTENDED = 16;
+export const RESIZE = 32; // needs FEATURE_HOLDERS
+export const VALUE = 64; // likewise
+
+/** A flag of a request for holders: answer only with a state that survives a failover. */
+export const FOLLOW = 1;
 
 /** Options of an extension and a release. A node without FEATURE_OPTIONS ignores them. */
 export const AT_LEAST = 1; // never shorten the lease
@@ -15,6 +20,7 @@ export const LIST_NODES = 4; // of a hello: push the cluster's nodes, now and wh
 /** Features in a welcome. They describe one node, so they count only for requests on that connection. */
 export const FEATURE_OPTIONS = 1; // it honours options, states its grace, and keeps a bound grant while any of its connections is open
 export const FEATURE_LOSSLESS = 2; // no failover or restart undoes an answered release
+export const FEATURE_HOLDERS = 4; // it knows values, resizing and the request for holders, which ends a connection to any other node
 
 export const VERSION = 1;
 
@@ -22,17 +28,20 @@ export const VERSION = 1;
 export const HELLO_ID = 0x0d0a0d0a;
 export const MAX_KEY_BYTES = 1024;
 export const MAX_OWNER_BYTES = 255;
+export const MAX_VALUE_BYTES = 256;
 export const TICKET_BYTES = 16;
 
 const HEADER_BYTES = 12;
 const MAX_LENGTH = 8192; // of what follows the length field
+const MAX_HOLDERS = 1000; // in one answer
+const NO_SLOT = 0xffff;
 const NO_TICKET = Buffer.alloc(TICKET_BYTES);
 
 /**
  * A request. Which fields count depends on `op`; those left out are zero.
  *
  * @typedef {object} Request
- * @property {"H" | "A" | "R" | "E" | "C" | "P"} op
+ * @property {"H" | "A" | "R" | "E" | "C" | "P" | "Q"} op
  * @property {number} [id]
  * @property {string} [key]
  * @property {number} [flags]
@@ -40,6 +49,8 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * @property {number} [waitMs]
  * @property {number} [slots]
  * @property {Uint8Array} [ticket]
+ * @property {string} [value]
+ * @property {bigint} [after]
  * @property {bigint} [token]
  * @property {number} [options]
  * @property {boolean} [named] never sent: the ticket of the lock is its user's
@@ -60,6 +71,12 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * @property {string} key
  * @property {bigint} [token]
  * @property {number} [leaseMs]
+ * @property {number | null} [slot]
+ * @property {bigint} [cursor]
+ * @property {number} [total]
+ * @property {number} [slots]
+ * @property {boolean} [shared]
+ * @property {{ token: bigint, leaseMs: number, slot: number | null, owner: string, value: string }[]} [holders]
  * @property {string} [reason]
  * @property {number} [waiters]
  * @property {string} [nodes] the cluster, as NAME=HOST:PORT#INSTANCE separated by spaces
@@ -90,12 +107,20 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
 export function encodeRequest(request) {
   switch (request.op) {
     case "A": {
-      const frame = newFrame(request, 26);
-      const at = frame.length - 26;
+      const value = (request.flags ?? 0) & VALUE ? Buffer.from(request.value ?? "") : null;
+      const size = value ? 28 + value.length : 26;
+      const frame = newFrame(request, size);
+      const at = frame.length - size;
       frame.writeUInt32BE(request.leaseMs ?? 0, at);
       frame.writeUInt32BE(request.waitMs ?? 0, at + 4);
       frame.writeUInt16BE(request.slots ?? 0, at + 8);
       frame.set(request.ticket ?? NO_TICKET, at + 10);
+      value?.copy(frame, frame.writeUInt16BE(value.length, at + 26));
+      return frame;
+    }
+    case "Q": {
+      const frame = newFrame(request, 12);
+      frame.writeUInt32BE(request.waitMs ?? 0, frame.writeBigUInt64BE(request.after ?? 0n, frame.length - 12));
       return frame;
     }
     case "R":
@@ -269,6 +294,18 @@ class Fields {
     return this.frame.readBigUInt64BE(this.#take(8));
   }
 
+  slot() {
+    const slot = this.u16();
+    return slot === NO_SLOT ? null : slot;
+  }
+
+  /** A str that holds further fields. */
+  nested() {
+    const bytes = this.u16();
+    const at = this.#take(bytes);
+    return new Fields(this.frame.subarray(at, at + bytes), 0);
+  }
+
   text() {
     const bytes = this.u16();
     const at = this.#take(bytes);
@@ -288,6 +325,32 @@ const decodeMoved = (reply, fields) => {
   reply.node = fields.text();
   if (fields.frame[fields.at] === 1) reply.inDoubt = true;
 };
+
+/** @type {(reply: Reply, fields: Fields) => void} */
+const decodeHolders = (reply, fields) => {
+  reply.cursor = fields.u64();
+  reply.total = fields.u32();
+  reply.slots = fields.u16();
+  reply.shared = fields.letter() !== "\0";
+  reply.holders = [];
+  for (const records = fields.nested(); records.has(1); ) {
+    const record = records.nested();
+    reply.holders.push({ token: record.u64(), leaseMs: record.u32(), slot: record.slot(), owner: record.text(), value: record.text() });
+  }
+};
+
+/**
+ * Puts the holders from the earlier frames of an answer before those of the next frame.
+ *
+ * @param {Reply | undefined} earlier
+ * @param {Reply} reply
+ * @throws {ProtocolError}
+ */
+export function joinHolders(earlier, reply) {
+  if (!reply.cursor || (earlier && earlier.cursor !== reply.cursor)) throw new ProtocolError("holders without a cursor, or with several");
+  reply.holders = [...(earlier?.holders ?? []), ...(reply.holders ?? [])];
+  if (reply.holders.length > MAX_HOLDERS) throw new ProtocolError(`more than ${MAX_HOLDERS} holders in one answer`);
+}
 
 const decodeNothing = () => {};
 
@@ -316,6 +379,7 @@ const DECODERS = {
   AA(reply, fields) {
     reply.token = fields.u64();
     reply.leaseMs = fields.u32();
+    if (fields.has(2)) reply.slot = fields.slot();
   },
   EE(reply, fields) {
     reply.leaseMs = fields.u32();
@@ -335,6 +399,9 @@ const DECODERS = {
   AM: decodeMoved,
   RM: decodeMoved,
   EM: decodeMoved,
+  QM: decodeMoved,
+  QH: decodeHolders, // more frames follow
+  QQ: decodeHolders,
   AT: decodeNothing,
   AC: decodeNothing,
   RR: decodeNothing,

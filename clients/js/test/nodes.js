@@ -112,7 +112,8 @@ let clusters = 0;
 
 /** Three nodes in order of priority, each with an address of its own out of a network that belongs to this process. */
 export class Cluster {
-  constructor() {
+  /** @param {string} [raftDir] with a directory for their data, the nodes run in Raft mode */
+  constructor(raftDir) {
     const network = `127.${1 + ((process.pid >> 8) % 254)}.${process.pid & 0xff}`;
     const hosts = [1, 2, 3].map((i) => `${network}.${3 * clusters + i}`);
     clusters++;
@@ -124,6 +125,7 @@ export class Cluster {
       HOLDFAST_HTTP_ADDR: `${host}:7621`,
       HOLDFAST_TAKEBACK_DELAY: "200ms",
       HOLDFAST_REATTACH_GRACE: "30s", // for slow machines
+      ...(raftDir && { HOLDFAST_CLUSTER_MODE: "raft", HOLDFAST_DATA_DIR: `${raftDir}/n${i + 1}` }),
     }));
   }
 

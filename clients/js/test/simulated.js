@@ -11,7 +11,7 @@ export const NOWHERE = Buffer.alloc(4);
 export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** Big-endian numbers, each given as [bytes, value]. */
-const pack = (...numbers) => Buffer.from(numbers.map(([bytes, value]) => value.toString(16).padStart(2 * bytes, "0")).join(""), "hex");
+export const pack = (...numbers) => Buffer.from(numbers.map(([bytes, value]) => value.toString(16).padStart(2 * bytes, "0")).join(""), "hex");
 
 /** The client's socket, and the node's handle on the connection. */
 export class Link extends EventEmitter {
@@ -54,6 +54,7 @@ class Request {
     this.link = link;
     this.at = performance.now();
     this.op = String.fromCharCode(frame[4]);
+    this.flags = frame[5];
     this.id = frame.readUInt32BE(8);
     this.key = frame.toString("utf8", 12, end);
     this.fields = frame.subarray(end);

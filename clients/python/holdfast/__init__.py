@@ -25,18 +25,25 @@ from ._errors import (
     NotHeldError,
     ServerError,
     UnauthorizedError,
+    UpgradeNeededError,
 )
+from ._follow import AsyncFollower, Follower
+from ._holders import Holder, Holders
 from ._observe import ConnectionStatus, Event, Status
 from ._sync import Client, Lock
 from ._version import __version__ as __version__
 
 __all__ = [
     "AsyncClient",
+    "AsyncFollower",
     "AsyncLock",
     "Client",
     "ClosedError",
     "ConnectionStatus",
     "Event",
+    "Follower",
+    "Holder",
+    "Holders",
     "HoldfastError",
     "Lock",
     "LockLostError",
@@ -47,4 +54,5 @@ __all__ = [
     "ServerError",
     "Status",
     "UnauthorizedError",
+    "UpgradeNeededError",
 ]

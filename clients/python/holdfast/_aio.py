@@ -13,14 +13,16 @@ from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
 from types import TracebackType
 from typing import Any, ParamSpec, Self, TypeVar
 
-from . import _by_token, _errors
+from . import _ask, _by_token, _errors
 from ._claims import Caller, Claim, caller_of
 from ._config import DEFAULT_ADDRESS, DEFAULT_MAX_HOLD, Config, Duration, Wish, in_seconds, make_config, make_wish, milliseconds
 from ._core import Core
 from ._deferred import finished, refuse_generator
 from ._election import Candidacy
 from ._environment import with_environment
+from ._follow import AsyncFollower
 from ._group import ordered
+from ._holders import Holders
 from ._lock import BaseLock
 from ._observe import Observer, Status
 
@@ -118,6 +120,8 @@ class AsyncClient:
         wait: Duration | None = None,
         shared: bool = False,
         slots: int = 1,
+        resize: bool = False,
+        value: str = "",
         auto_extend: bool = False,
         max_hold: Duration = DEFAULT_MAX_HOLD,
         bound: bool = False,
@@ -132,6 +136,8 @@ class AsyncClient:
         wait: for how many seconds to wait in line at most; 0 = do not wait. Default: as long as it takes.
         shared: a shared (read) lock: any number of shared holders, never beside an exclusive one.
         slots: a semaphore: up to so many holders. All who use the key at one time must name the same number.
+        resize: accept holders that named other `slots`, and wait until neither their limits nor this one would be exceeded.
+        value: up to 256 bytes of text that others see with `holders` and `follow`, such as this program's address.
         auto_extend: extend the lock in the background, for max_hold seconds at most (24 hours).
         bound: let the server release the lock soon after this client's connections are gone, before the lease ends.
         ticket: 16 random bytes that name this acquire, for repeating it safely from another process.
@@ -139,7 +145,7 @@ class AsyncClient:
         on_lost: called with the lock when it ends without having been released. May be a coroutine function.
         on_contended: called with the lock when somebody starts to wait for its key, so that a long holder can give way.
         """
-        wish = make_wish(key, lease, shared, slots, auto_extend, max_hold, bound, on_contended is not None, ticket)
+        wish = make_wish(key, lease, shared, slots, auto_extend, max_hold, bound, on_contended is not None, ticket, value, resize)
         return AsyncLock(self, [wish], wait, cancel_on_loss, on_lost, on_contended)
 
     def lock_all(
@@ -150,6 +156,8 @@ class AsyncClient:
         wait: Duration | None = None,
         shared: bool = False,
         slots: int = 1,
+        resize: bool = False,
+        value: str = "",
         auto_extend: bool = False,
         max_hold: Duration = DEFAULT_MAX_HOLD,
         bound: bool = False,
@@ -158,7 +166,9 @@ class AsyncClient:
     ) -> AsyncLock:
         """Like `lock`, for all of the keys or none. They are acquired in sorted order, so callers cannot deadlock, and
         `wait` covers all of them. The lock is lost when any key is. `lock.tokens` has the fencing tokens."""
-        wishes = [make_wish(key, lease, shared, slots, auto_extend, max_hold, bound, False, None) for key in ordered(keys)]
+        wishes = [
+            make_wish(key, lease, shared, slots, auto_extend, max_hold, bound, False, None, value, resize) for key in ordered(keys)
+        ]
         return AsyncLock(self, wishes, wait, cancel_on_loss, on_lost, None)
 
     async def lead(
@@ -169,6 +179,8 @@ class AsyncClient:
         lease: Duration | None = None,
         wait: Duration | None = None,
         slots: int = 1,
+        resize: bool = False,
+        value: str = "",
         max_hold: Duration = math.inf,
         bound: bool = False,
         on_contended: Callback | None = None,
@@ -179,10 +191,11 @@ class AsyncClient:
         stands for election again, whatever `work` makes of that. It waits for as long as it takes, also while no node can
         be reached, unless `wait` is given: then NotAcquiredError ends it, as any refusal does that would not pass.
 
-        lease, wait, slots, bound, on_contended: as for `lock`. max_hold: the longest reign in seconds. Default: no bound.
+        lease, wait, slots, resize, value, bound, on_contended: as for `lock`.
+        max_hold: the longest reign in seconds. Default: no bound.
         """
         refuse_generator(work)
-        wish = make_wish(key, lease, False, slots, True, max_hold, bound, on_contended is not None, None)
+        wish = make_wish(key, lease, False, slots, True, max_hold, bound, on_contended is not None, None, value, resize)
         lock = AsyncLock(self, [wish._replace(patient=True)], wait, True, None, on_contended)
         candidacy = Candidacy(lock)
         while True:
@@ -208,6 +221,24 @@ class AsyncClient:
         at_least: never shorten the lease. A holder that uses another client would not know that it has become shorter.
         """
         return await _by_token.extend(self._start(), key, token, lease, at_least)
+
+    async def holders(self, key: str) -> Holders:
+        """Returns the holders of key, with their owners and values. It needs the scope `read`, and is retried for 10 s."""
+        return await _ask.holders(self._start(), key)
+
+    async def locked(self, key: str) -> bool:
+        """Returns whether anybody holds key, even if a semaphore has free slots."""
+        return await _ask.locked(self._start(), [key])
+
+    def follow(self, key: str) -> AsyncFollower:
+        """Returns an asynchronous iterator that yields the holders of key now, and again when they change.
+
+        It may skip states, but never goes back and always reaches the latest. It waits through failovers and outages, and
+        ends when it or the client is closed. It needs the scope `read`.
+        """
+        if self._closed:
+            raise _errors.ClosedError("the client was closed")
+        return AsyncFollower(self._start, key)
 
     def status(self) -> Status:
         """Returns what the client is connected to, and how many locks it holds."""
@@ -305,6 +336,10 @@ class AsyncLock(BaseLock):
         Raises LockLostError if the lock is lost: it is never taken anew.
         """
         await self._granted.extend(0 if lease is None else milliseconds("lease", lease))
+
+    async def locked(self) -> bool:
+        """Asks the server whether anybody holds the key, or any of several keys. `held` says whether this lock does."""
+        return await _ask.locked(self._client._start(), (wish.key for wish in self._wishes))
 
     async def __aenter__(self) -> AsyncLock:
         claim = self._claim_to_acquire(block=True)

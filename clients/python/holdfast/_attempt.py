@@ -8,7 +8,7 @@ from functools import partial
 from . import _wire
 from ._config import Wish, milliseconds
 from ._connection import Call, Connection
-from ._core import Cleanup, Core
+from ._core import Cleanup, Core, refuse_old_node
 from ._errors import ClosedError, NoActiveError, NotAcquiredError, ServerError
 from ._hold import Hold, Owner
 from ._trip import TRY_TIME, Trip
@@ -59,7 +59,7 @@ class Attempt:
 
     async def _try(self, connection: Connection) -> Call | Hold:
         wait_ms, time = 0, now()
-        if self._wait and self._call is None:
+        if self._wait and self._until is None:
             self._until = self._trip.until = time + self._wait
         if self._until is not None:
             left = self._until - time
@@ -69,8 +69,10 @@ class Attempt:
         if connection.is_full:
             raise ServerError(_wire.LIMIT, "too many requests are pending on this connection")
         wish = self._wish
+        if wish.flags & (_wire.VALUE | _wire.RESIZE) and not connection.has_holders:
+            return await refuse_old_node(self._trip, connection, "accept value or resize")
         flags = wish.flags | (self._wait == 0) * _wire.TRY | self._repeat * _wire.RETRY
-        call = connection.acquire(wish.raw_key, flags, wish.lease_ms, wait_ms, wish.slots, self._ticket)
+        call = connection.acquire(wish.raw_key, flags, wish.lease_ms, wait_ms, wish.slots, self._ticket, wish.value)
         self._call, self._repeat, self._open = call, True, True
         if self._wait != 0 and not wish.is_named:  # it may stand in line, and nobody else knows its ticket
             call.again = partial(_settle, self._core, wish, self._ticket)
@@ -147,7 +149,7 @@ async def _settle(core: Core, wish: Wish, ticket: bytes, trip: Trip, call: Call 
     """Clears a generated ticket from the server. Unless `call` is decided, it repeats the acquire and cancels it at once: a
     grant is answered again, and a waiter is moved and withdrawn. If there is neither, at worst a free key is taken and
     released."""
-    flags = wish.flags & (_wire.SHARED | _wire.BOUND) | _wire.TRY | _wire.RETRY
+    flags = wish.flags & ~_wire.CONTENDED | _wire.TRY | _wire.RETRY
 
     async def outcome(call: Call) -> Call | _wire.Reply:
         await trip.answer(call)
@@ -156,7 +158,7 @@ async def _settle(core: Core, wish: Wish, ticket: bytes, trip: Trip, call: Call 
         return call.decision or call
 
     async def look_up(connection: Connection) -> Call | _wire.Reply:
-        call = connection.acquire(wish.raw_key, flags, wish.lease_ms, 0, wish.slots, ticket)
+        call = connection.acquire(wish.raw_key, flags, wish.lease_ms, 0, wish.slots, ticket, wish.value)
         connection.cancel(call)
         return await outcome(call)
 

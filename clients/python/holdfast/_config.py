@@ -148,6 +148,7 @@ class Wish(NamedTuple):
     auto_extend: bool = False
     max_hold: float = 0.0  # with auto_extend only
     patient: bool = False  # goes on although no node can be reached
+    value: bytes = b""
 
     @property
     def is_named(self) -> bool:
@@ -165,6 +166,8 @@ def make_wish(
     bound: bool,
     contended: bool,
     ticket: bytes | None,
+    value: str,
+    resize: bool,
 ) -> Wish:
     """Checks the arguments of a lock. The ValueError says which is wrong."""
     raw_key = _wire.check_text("key", key, _wire.MAX_KEY, least=1)
@@ -174,6 +177,9 @@ def make_wish(
         raise ValueError(f"slots: {slots}; 1 to 65535")
     if shared and slots > 1:
         raise ValueError(f"slots: {slots} together with shared: a semaphore has no shared mode")
+    if shared and resize:
+        raise ValueError("resize: not together with shared; only a semaphore has a size")
+    raw_value = b"" if value == "" else _wire.check_text("value", value, _wire.MAX_VALUE, controls=True)
     max_hold = in_seconds(max_hold)
     if not max_hold > 0:
         raise ValueError(f"max_hold: {max_hold}; more than 0 seconds")
@@ -182,8 +188,12 @@ def make_wish(
     if ticket is not None and not (isinstance(ticket, bytes) and len(ticket) == 16 and any(ticket)):
         raise ValueError("ticket: 16 bytes from a cryptographic random source, such as secrets.token_bytes(16)")
     flags = shared * _wire.SHARED | bound * _wire.BOUND | contended * _wire.CONTENDED
+    if resize:
+        flags |= _wire.RESIZE
+    if raw_value:
+        flags |= _wire.VALUE
     lease_ms = 0 if lease is None else milliseconds("lease", lease)
-    return Wish(key, raw_key, lease_ms, flags, slots, ticket or b"", auto_extend, max_hold)
+    return Wish(key, raw_key, lease_ms, flags, slots, ticket or b"", auto_extend, max_hold, False, raw_value)
 
 
 def milliseconds(name: str, duration: Duration) -> int:

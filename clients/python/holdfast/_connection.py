@@ -24,7 +24,7 @@ MAX_UNSENT = 8 << 20  # bytes that wait for a socket that takes nothing; request
 READ_SIZE = 64 << 10
 MIN_PING = 0.001  # keeps tiny leases from turning pings into load
 
-WAITING_PING = 1.0  # longest silence while an acquire is under way
+WAITING_PING = 1.0  # longest silence while an acquire or a request for holders is under way
 
 # An active that dies ends its connections, but one that is cut off says nothing,
 # and the cluster replaces it after a second, long before a connection can be
@@ -145,6 +145,7 @@ class Connection(asyncio.BufferedProtocol):
         self.answered = 0.0  # sending of the latest request that was answered
         self.standby = False  # known to be one, or not in step
         self.question: Call | None = None  # of the latest search for the active
+        self.polls: set[int] = set()  # ids of the requests for holders that wait for a change
         self.error: Exception | None = None  # why it has ended
         self.fileno = -1  # of its socket, while it is alive
         self.loop = asyncio.get_running_loop()
@@ -159,6 +160,7 @@ class Connection(asyncio.BufferedProtocol):
         self._received = bytearray()
         self._unsent: list[bytes] = []
         self._calls: dict[int, Call] = {}
+        self._unfinished: dict[int, _wire.Reply] = {}  # by id: the holders so far of an answer in several frames
         self._last_id = 0
         self._latest: deque[tuple[float, bytes, Again]] = deque(maxlen=MAX_REMEMBERED)  # releases and turns: when, and the key
 
@@ -183,6 +185,10 @@ class Connection(asyncio.BufferedProtocol):
     def has_options(self) -> bool:
         return bool(self.welcome.features & _wire.FEATURE_OPTIONS)
 
+    @property
+    def has_holders(self) -> bool:
+        return bool(self.welcome.features & _wire.FEATURE_HOLDERS)
+
     def require_at_least(self) -> None:
         if not self.has_options:
             raise _errors.HoldfastError(f"node {self.name} is too old for an at-least extension")
@@ -206,13 +212,21 @@ class Connection(asyncio.BufferedProtocol):
         self.welcome, self.window = reply, window_of(reply)
         self._tend()
 
-    def acquire(self, key: bytes, flags: int, lease_ms: int, wait_ms: int, slots: int, ticket: bytes) -> Call:
+    def acquire(self, key: bytes, flags: int, lease_ms: int, wait_ms: int, slots: int, ticket: bytes, value: bytes) -> Call:
         id = self._next_id()
         silence = min((lease_ms or self.welcome.default_lease_ms) / 3000, WAITING_PING)
         if flags & _wire.BOUND:
             silence = min(silence, self.window / 4)
-        frame = _wire.acquire(id, key, flags, lease_ms, wait_ms, slots, ticket)
+        frame = _wire.acquire(id, key, flags, lease_ms, wait_ms, slots, ticket, value)
         call = self._send("A", id, key, frame, max(silence, MIN_PING))
+        self._ping_at_least(call.silence)
+        return call
+
+    def holders(self, key: bytes, flags: int, after: int, wait_ms: int) -> Call:
+        id = self._next_id()
+        if after:
+            self.polls.add(id)
+        call = self._send("Q", id, key, _wire.holders(id, key, flags, after, wait_ms), WAITING_PING)
         self._ping_at_least(call.silence)
         return call
 
@@ -317,6 +331,8 @@ class Connection(asyncio.BufferedProtocol):
         call = self._calls.get(reply.id)
         if call is None or call.kind != reply.kind[0] or call.key != reply.key:
             raise _wire.FrameError(f"{reply.kind!r}, id {reply.id}: an answer to nothing that was asked")
+        if call.kind == "Q" and not self._completes(reply):
+            return
         del self._calls[reply.id]
         self.answered = max(self.answered, call.sent)
         if reply.kind == _wire.PONG:
@@ -330,6 +346,16 @@ class Connection(asyncio.BufferedProtocol):
         call.binding = self._binding
         call.finish(reply, self.answered, self._heard)
         self._listener.answered(call)
+
+    def _completes(self, reply: _wire.Reply) -> bool:
+        """Collects the frames of an answer about holders. Returns True for the last, which then lists all of them."""
+        self.polls.discard(reply.id)
+        earlier = self._unfinished.pop(reply.id, None)
+        if reply.holders is not None:
+            _wire.join_holders(earlier, reply)
+        if reply.kind == _wire.MORE_HOLDERS:
+            self._unfinished[reply.id] = reply
+        return reply.kind != _wire.MORE_HOLDERS
 
     def eof_received(self) -> None:
         self.close(ConnectionError("closed by the node"))

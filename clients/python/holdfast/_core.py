@@ -219,7 +219,7 @@ class Core:
         if reply.is_moved:
             report(self.config.observer, "moved", address=reply.address, node=reply.node)
             self._moved(call.connection, reply)
-        elif not self.roster.sure and call.kind in "ARE" and _is_served(call):
+        elif not self.roster.sure and (call.kind in "ARE" and _is_served(call) or reply.kind == _wire.HOLDERS):
             self.roster.serves(call.connection)
         if call.on_answer is not None:
             call.on_answer(call)
@@ -358,6 +358,16 @@ class Core:
     def last_trip(self) -> Trip:
         """Returns a trip for what must not stay behind."""
         return Trip(self.roster, now() + self.config.release_retry, patient=True, last=True, excused=True)
+
+
+async def refuse_old_node(trip: Trip, connection: Connection, purpose: str) -> Call:
+    """Takes the place of a request that the node would not understand. It raises if that node is the active one, and
+    otherwise returns a request whose redirect leads the trip on."""
+    call = connection.release(PROBE_KEY, 0)
+    await trip.answer(call)
+    if _is_served(call):
+        raise _errors.UpgradeNeededError(_wire.UPGRADE_NEEDED, f"node {connection.name} is too old to {purpose}: upgrade it")
+    return call
 
 
 def _is_served(call: Call) -> bool:

@@ -60,11 +60,16 @@ class MismatchError(ServerError):
     """The request names other slots, or another mode, than what stands on the key."""
 
 
+class UpgradeNeededError(ServerError):
+    """The request needs a feature that some nodes are too old for. The message names them."""
+
+
 def server_error(reply: _wire.Reply) -> ServerError:
     kinds = {
         _wire.UNAUTHENTICATED: UnauthorizedError,
         _wire.NOT_ALLOWED: UnauthorizedError,
         _wire.MISMATCH: MismatchError,
+        _wire.UPGRADE_NEEDED: UpgradeNeededError,
     }
     return kinds.get(reply.code, ServerError)(reply.code, reply.message)
 

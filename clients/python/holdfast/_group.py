@@ -84,6 +84,16 @@ class Group:
         return {hold.key: hold.token for hold in self._holds}
 
     @property
+    def slot(self) -> int | None:
+        if any(hold.slot is not None for hold in self._holds):
+            raise AttributeError("a lock on several semaphores has a slot for each: use lock.slots[key]")
+        return None
+
+    @property
+    def slots(self) -> dict[str, int | None]:
+        return {hold.key: hold.slot for hold in self._holds}
+
+    @property
     def held(self) -> bool:
         return all(hold.held for hold in self._holds)
 

@@ -38,6 +38,7 @@ class Hold:
     ) -> None:
         self.key = wish.key
         self.token = reply.token
+        self.slot = reply.slot
         self.ended: _errors.NotHeldError | None = None
         self.released = False  # the server has confirmed the release, or the client retries it in the background
 
@@ -88,6 +89,10 @@ class Hold:
     @property
     def tokens(self) -> dict[str, int]:
         return {self.key: self.token}
+
+    @property
+    def slots(self) -> dict[str, int | None]:
+        return {self.key: self.slot}
 
     def check(self) -> None:
         """Raises if the lock is not held."""
@@ -345,7 +350,7 @@ class Hold:
     def _send_reattachment(self, connection: Connection) -> Call:
         wish = self._wish
         flags = wish.flags | _wire.TRY | _wire.RETRY
-        call = connection.acquire(wish.raw_key, flags, self._lease_ms, 0, wish.slots, self._ticket)
+        call = connection.acquire(wish.raw_key, flags, self._lease_ms, 0, wish.slots, self._ticket, wish.value)
         call.on_answer = partial(self._reattached, self._begin_move(connection))
         return call
 

@@ -70,6 +70,17 @@ class BaseLock:
         return self._granted.token
 
     @property
+    def slot(self) -> int | None:
+        """The grant's number in a semaphore: the lowest from 0 that was free. It never changes. None for other locks, and
+        until all nodes are upgraded."""
+        return self._granted.slot
+
+    @property
+    def slots(self) -> dict[str, int | None]:
+        """The slot of each key, for a lock made by `lock_all`."""
+        return self._granted.slots
+
+    @property
     def held(self) -> bool:
         """Whether the lock is surely held: acquired, not released, not lost, and its lease not over."""
         return self._claim.held

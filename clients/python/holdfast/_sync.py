@@ -15,14 +15,16 @@ from collections.abc import Callable, Coroutine, Iterable, Sequence
 from types import TracebackType
 from typing import Any, ParamSpec, Self, TypeVar
 
-from . import _by_token, _errors
+from . import _ask, _by_token, _errors
 from ._claims import Claim, Grant
 from ._config import DEFAULT_ADDRESS, DEFAULT_MAX_HOLD, Duration, Wish, in_seconds, make_config, make_wish, milliseconds
 from ._core import Core
 from ._deferred import finished, refuse_generator
 from ._election import Candidacy
 from ._environment import with_environment
+from ._follow import Follower
 from ._group import ordered
+from ._holders import Holders
 from ._lock import BaseLock
 from ._observe import Observer, Status
 from ._thread import Cancelled, CoreThread, Job
@@ -128,6 +130,8 @@ class Client:
         wait: Duration | None = None,
         shared: bool = False,
         slots: int = 1,
+        resize: bool = False,
+        value: str = "",
         auto_extend: bool = False,
         max_hold: Duration = DEFAULT_MAX_HOLD,
         bound: bool = False,
@@ -141,13 +145,15 @@ class Client:
         wait: for how many seconds to wait in line at most; 0 = do not wait. Default: as long as it takes.
         shared: a shared (read) lock: any number of shared holders, never beside an exclusive one.
         slots: a semaphore: up to so many holders. All who use the key at one time must name the same number.
+        resize: accept holders that named other `slots`, and wait until neither their limits nor this one would be exceeded.
+        value: up to 256 bytes of text that others see with `holders` and `follow`, such as this program's address.
         auto_extend: extend the lock in the background, for max_hold seconds at most (24 hours).
         bound: let the server release the lock soon after this client's connections are gone, before the lease ends.
         ticket: 16 random bytes that name this acquire, for repeating it safely from another process.
         on_lost: called with the lock, in a thread of its own, when it ends without having been released.
         on_contended: called in the same way when somebody starts to wait for its key, so that a long holder can give way.
         """
-        wish = make_wish(key, lease, shared, slots, auto_extend, max_hold, bound, on_contended is not None, ticket)
+        wish = make_wish(key, lease, shared, slots, auto_extend, max_hold, bound, on_contended is not None, ticket, value, resize)
         return Lock(self, [wish], wait, on_lost, on_contended)
 
     def lock_all(
@@ -158,6 +164,8 @@ class Client:
         wait: Duration | None = None,
         shared: bool = False,
         slots: int = 1,
+        resize: bool = False,
+        value: str = "",
         auto_extend: bool = False,
         max_hold: Duration = DEFAULT_MAX_HOLD,
         bound: bool = False,
@@ -165,7 +173,9 @@ class Client:
     ) -> Lock:
         """Like `lock`, for all of the keys or none. They are acquired in sorted order, so callers cannot deadlock, and
         `wait` covers all of them. The lock is lost when any key is. `lock.tokens` has the fencing tokens."""
-        wishes = [make_wish(key, lease, shared, slots, auto_extend, max_hold, bound, False, None) for key in ordered(keys)]
+        wishes = [
+            make_wish(key, lease, shared, slots, auto_extend, max_hold, bound, False, None, value, resize) for key in ordered(keys)
+        ]
         return Lock(self, wishes, wait, on_lost, None)
 
     def lead(
@@ -176,6 +186,8 @@ class Client:
         lease: Duration | None = None,
         wait: Duration | None = None,
         slots: int = 1,
+        resize: bool = False,
+        value: str = "",
         max_hold: Duration = math.inf,
         bound: bool = False,
         on_contended: Callback | None = None,
@@ -187,11 +199,12 @@ class Client:
         again, whatever `work` has returned or raised. It waits for as long as it takes, also while no node can be reached,
         unless `wait` is given: then NotAcquiredError ends it, as any refusal does that would not pass.
 
-        lease, wait, slots, bound, on_contended: as for `lock`. max_hold: the longest reign in seconds. Default: no bound.
+        lease, wait, slots, resize, value, bound, on_contended: as for `lock`.
+        max_hold: the longest reign in seconds. Default: no bound.
         """
         refuse_generator(work)
         _refuse_async(work)
-        wish = make_wish(key, lease, False, slots, True, max_hold, bound, on_contended is not None, None)
+        wish = make_wish(key, lease, False, slots, True, max_hold, bound, on_contended is not None, None, value, resize)
         lock = Lock(self, [wish._replace(patient=True)], wait, None, on_contended)
         candidacy = Candidacy(lock)
         while True:
@@ -219,6 +232,26 @@ class Client:
         """
         thread = self._start()
         return thread.run(Job(lambda: _by_token.extend(thread.core, key, token, lease, at_least)))
+
+    def holders(self, key: str) -> Holders:
+        """Returns the holders of key, with their owners and values. It needs the scope `read`, and is retried for 10 s."""
+        thread = self._start()
+        return thread.run(Job(lambda: _ask.holders(thread.core, key)))
+
+    def locked(self, key: str) -> bool:
+        """Returns whether anybody holds key, even if a semaphore has free slots."""
+        thread = self._start()
+        return thread.run(Job(lambda: _ask.locked(thread.core, [key])))
+
+    def follow(self, key: str) -> Follower:
+        """Returns an iterator that yields the holders of key now, and again when they change.
+
+        It may skip states, but never goes back and always reaches the latest. It waits through failovers and outages, and
+        ends when it or the client is closed. It needs the scope `read`.
+        """
+        if self._closed:
+            raise _errors.ClosedError("the client was closed")
+        return Follower(self._start, key)
 
     def status(self) -> Status:
         """Returns what the client is connected to, and how many locks it holds."""
@@ -327,6 +360,11 @@ class Lock(BaseLock):
         """
         claim = self._claim
         self._call(claim, functools.partial(claim.granted.extend, 0 if lease is None else milliseconds("lease", lease)))
+
+    def locked(self) -> bool:
+        """Asks the server whether anybody holds the key, or any of several keys. `held` says whether this lock does."""
+        thread = self._client._start()
+        return thread.run(Job(lambda: _ask.locked(thread.core, (wish.key for wish in self._wishes))))
 
     def __enter__(self) -> Lock:
         self._enter(self._wait, block=True)

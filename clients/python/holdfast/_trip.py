@@ -100,9 +100,9 @@ class Trip:
         heard."""
         return self.timeout or TRY_TIME * (1 << min(self._late, 8))
 
-    async def answer(self, call: Call) -> None:
-        """Waits until call is answered, or it is time to try elsewhere."""
-        late = call.sent + self._try_time
+    async def answer(self, call: Call, wait: float = 0) -> None:
+        """Waits until call is answered, or it is time to try elsewhere. The node may keep it for `wait` seconds."""
+        late = call.sent + wait + self._try_time
         until = late if self.until is None else min(late, self.until)
         if not await call.wait(until):
             self._excuse(until)

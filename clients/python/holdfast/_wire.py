@@ -11,15 +11,25 @@ import struct
 from contextlib import suppress
 from dataclasses import dataclass
 
+from ._holders import Holder, Holders
+
 VERSION = 1
 HELLO_ID = 0x0D0A0D0A  # two line ends, for which an HTTP server waits: who has the wrong port gets an answer at once
 MAX_FRAME = 8192  # what the length field may say
 MAX_KEY = 1024
 MAX_OWNER = 255
+MAX_VALUE = 256
+MAX_HOLDERS = 1000  # in one answer
+NO_SLOT = 0xFFFF
 U32 = 0xFFFF_FFFF
 
 # Flags of an acquire.
 TRY, RETRY, SHARED, BOUND, CONTENDED = 1, 2, 4, 8, 16
+RESIZE, VALUE = 32, 64  # need FEATURE_HOLDERS
+
+# Flags of a request for holders.
+FOLLOW = 1  # answer only with a state that survives a failover
+OWN = 2  # list only the caller's grants
 
 # Options of an extension, a release and a hello. A node without FEATURE_OPTIONS ignores them.
 AT_LEAST = 1  # never shorten the lease
@@ -29,6 +39,7 @@ LIST_NODES = 4  # push the cluster's nodes, now and when they change
 # Features in a welcome. They describe one node, so they count only for requests on that connection.
 FEATURE_OPTIONS = 1  # it honours options, states its grace, and keeps a bound grant while any of its connections is open
 FEATURE_LOSSLESS = 2  # no failover or restart undoes an answered release
+FEATURE_HOLDERS = 4  # it knows values, resizing and the request for holders, which ends a connection to any other node
 
 # What a reply is: its op and its status. A push has no status.
 WELCOME = "HA"
@@ -37,10 +48,11 @@ RELEASED, RELEASE_NOT_HELD = "RR", "RN"
 EXTENDED, EXTEND_NOT_HELD = "EE", "EN"
 CANCELLED, NOTHING_PENDING = "CC", "CN"
 PONG = "PP"
+HOLDERS, MORE_HOLDERS = "QQ", "QH"  # the last frame of an answer, and those before it
 LOST, NODE_MOVED, NODES, IS_CONTENDED = "L\0", "M\0", "N\0", "W\0"
 
 # Error codes that a client acts on.
-UNAUTHENTICATED, NOT_ALLOWED, LIMIT, UNAVAILABLE, MISMATCH = 2, 3, 5, 6, 7
+UNAUTHENTICATED, NOT_ALLOWED, LIMIT, UNAVAILABLE, MISMATCH, UPGRADE_NEEDED = 2, 3, 5, 6, 7, 9
 
 _CONTROL = re.compile(rb"[\x00-\x1f\x7f]")
 
@@ -53,13 +65,15 @@ _U64 = struct.Struct(">Q")
 _LOST = struct.Struct(">Qc")
 _LIMITS = struct.Struct(">HII")
 _FEATURES = struct.Struct(">II")
+_HOLDERS = struct.Struct(">QIHB")
+_HOLDER = struct.Struct(">QIH")
 
 
 class FrameError(ValueError):
     """Bytes that are no reply of this protocol."""
 
 
-def check_text(name: str, text: str, most: int, least: int = 0) -> bytes:
+def check_text(name: str, text: str, most: int, least: int = 0, controls: bool = False) -> bytes:
     """Returns text as the protocol carries it, or says what is wrong with it."""
     if not isinstance(text, str):
         raise TypeError(f"{name}: {type(text).__name__}; a string")
@@ -69,7 +83,7 @@ def check_text(name: str, text: str, most: int, least: int = 0) -> bytes:
         raise ValueError(f"{name}: no valid text: {error.reason} at character {error.start}") from None
     if not least <= len(raw) <= most:
         raise ValueError(f"{name}: {len(raw)} bytes; {least} to {most}")
-    if _CONTROL.search(raw):
+    if not controls and _CONTROL.search(raw):
         raise ValueError(f"{name}: {text!r} has a control character")
     return raw
 
@@ -90,8 +104,13 @@ def hello(id: int, auth: bytes, owner: bytes, software: bytes, options: int = 0)
     return _frame(b"H", 0, id, b"", _U16.pack(VERSION) + _string(auth) + _string(owner) + _string(software) + _options(options))
 
 
-def acquire(id: int, key: bytes, flags: int, lease_ms: int, wait_ms: int, slots: int, ticket: bytes) -> bytes:
-    return _frame(b"A", flags, id, key, _ACQUIRE.pack(lease_ms, wait_ms, slots, ticket))
+def acquire(id: int, key: bytes, flags: int, lease_ms: int, wait_ms: int, slots: int, ticket: bytes, value: bytes = b"") -> bytes:
+    fields = _ACQUIRE.pack(lease_ms, wait_ms, slots, ticket)
+    return _frame(b"A", flags, id, key, fields + _string(value) if flags & VALUE else fields)
+
+
+def holders(id: int, key: bytes, flags: int, after: int, wait_ms: int) -> bytes:
+    return _frame(b"Q", flags, id, key, _U64.pack(after) + _U32.pack(wait_ms))
 
 
 def release(id: int, key: bytes, token: int, options: int = 0) -> bytes:
@@ -120,6 +139,9 @@ class Reply:
 
     token: int = 0
     lease_ms: int = 0
+    slot: int | None = None
+    cursor: int = 0
+    holders: Holders | None = None
     waiters: int = 0
     reason: str = ""  # of a loss: one letter
     code: int = 0
@@ -185,7 +207,7 @@ def decode(buffer: bytes | bytearray, at: int = 0) -> tuple[Reply, int] | None:
 _BARE = frozenset(
     (NOT_GRANTED, WITHDRAWN, RELEASED, RELEASE_NOT_HELD, EXTEND_NOT_HELD, CANCELLED, NOTHING_PENDING, PONG)
 )
-_MOVED = frozenset(("AM", "RM", "EM", NODE_MOVED))
+_MOVED = frozenset(("AM", "RM", "EM", "QM", NODE_MOVED))
 
 
 def _read_fields(reply: Reply, raw: bytes) -> None:
@@ -194,6 +216,8 @@ def _read_fields(reply: Reply, raw: bytes) -> None:
         return
     if kind == GRANTED:
         reply.token, reply.lease_ms = _GRANT.unpack_from(raw)
+        if len(raw) >= _GRANT.size + _U16.size:
+            reply.slot = _slot(*_U16.unpack_from(raw, _GRANT.size))
     elif kind == EXTENDED:
         (reply.lease_ms,) = _U32.unpack_from(raw)
     elif kind in _MOVED:
@@ -212,6 +236,8 @@ def _read_fields(reply: Reply, raw: bytes) -> None:
         reply.nodes, _ = _text(raw, 0)
     elif kind == WELCOME:
         _read_welcome(reply, raw)
+    elif kind in (HOLDERS, MORE_HOLDERS):
+        _read_holders(reply, raw)
     elif not reply.is_push:  # an unknown push is passed over; nobody could tell what an unknown answer means
         raise FrameError(f"an answer of unknown kind {kind!r}")
 
@@ -229,10 +255,43 @@ def _read_welcome(reply: Reply, raw: bytes) -> None:
         reply.features, reply.grace_ms = _FEATURES.unpack_from(raw, at)
 
 
+def _read_holders(reply: Reply, raw: bytes) -> None:
+    reply.cursor, total, slots, shared = _HOLDERS.unpack_from(raw)
+    reply.holders = Holders((), total, slots, bool(shared))
+    records, _ = _bytes(raw, _HOLDERS.size)
+    at = 0
+    while at < len(records):
+        record, at = _bytes(records, at)
+        token, lease_ms, slot = _HOLDER.unpack_from(record)
+        owner, end = _text(record, _HOLDER.size)
+        value, _ = _text(record, end)
+        reply.holders.append(Holder(owner, value, _slot(slot), token or None, lease_ms / 1000))
+
+
+def join_holders(earlier: Reply | None, reply: Reply) -> None:
+    """Puts the holders from the earlier frames of an answer before those of the next frame."""
+    assert reply.holders is not None
+    if not reply.cursor or earlier is not None and earlier.cursor != reply.cursor:
+        raise FrameError("holders without a cursor, or with several")
+    if earlier is not None:
+        reply.holders[:0] = earlier.holders or ()
+    if len(reply.holders) > MAX_HOLDERS:
+        raise FrameError(f"more than {MAX_HOLDERS} holders in one answer")
+
+
+def _slot(number: int) -> int | None:
+    return None if number == NO_SLOT else number
+
+
 def _text(raw: bytes, at: int) -> tuple[str, int]:
     """Reads a str; its words are for people, so that what is no UTF-8 does no harm."""
+    text, end = _bytes(raw, at)
+    return text.decode(errors="replace"), end
+
+
+def _bytes(raw: bytes, at: int) -> tuple[bytes, int]:
     (length,) = _U16.unpack_from(raw, at)
     end = at + 2 + length
     if end > len(raw):
         raise FrameError("a text runs past the end of its frame")
-    return raw[at + 2 : end].decode(errors="replace"), end
+    return raw[at + 2 : end], end

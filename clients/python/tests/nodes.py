@@ -132,7 +132,8 @@ _hosts = itertools.count(1)
 class Cluster:
     """Three nodes in order of priority, each with an address of its own out of a network that belongs to this process."""
 
-    def __init__(self) -> None:
+    def __init__(self, raft_dir: str = "") -> None:
+        """With a directory for their data, the nodes run in Raft mode."""
         pid = os.getpid()
         hosts = [f"127.{1 + (pid >> 8) % 254}.{pid & 0xFF}.{next(_hosts)}" for _ in range(3)]
         peers = ",".join(f"n{i}=http://{host}:7621" for i, host in enumerate(hosts, 1))
@@ -148,6 +149,7 @@ class Cluster:
                         HOLDFAST_HTTP_ADDR=f"{host}:7621",
                         HOLDFAST_TAKEBACK_DELAY="200ms",
                         HOLDFAST_REATTACH_GRACE="30s",  # for slow machines
+                        **({"HOLDFAST_CLUSTER_MODE": "raft", "HOLDFAST_DATA_DIR": f"{raft_dir}/n{i}"} if raft_dir else {}),
                     )
                 )
             self.settled()

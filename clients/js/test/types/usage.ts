@@ -22,6 +22,15 @@ export async function use(client: Client, signal: AbortSignal): Promise<number> 
   return client.lead("jobs", { signal }, () => length);
 }
 
+export async function findLeader(client: Client, signal: AbortSignal): Promise<string> {
+  const { slot } = await client.acquire("gpu", { slots: 4, resize: true, value: "10.0.0.1:80" });
+  // @ts-expect-error: it may be null
+  slot.toFixed();
+  if ((await client.holders("jobs")).total > 1) return "";
+  for await (const [leader] of client.follow("jobs", { signal })) if (leader) return leader.value;
+  return "";
+}
+
 export function explain(error: unknown): string {
   if (!(error instanceof HoldfastError)) return String(error);
   // @ts-expect-error: no such code
