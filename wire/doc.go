@@ -32,11 +32,12 @@
 //	op  name     key  flags  fields
 //	H   hello    no   –      version u16 = 1, auth str, owner str (at most 255 bytes), software str,
 //	                         optionally options u8
-//	A   acquire  yes  below  lease_ms u32, wait_ms u32, slots u16, ticket 16 bytes
+//	A   acquire  yes  below  lease_ms u32, wait_ms u32, slots u16, ticket 16 bytes, with VALUE: value str
 //	R   release  yes  –      token u64, optionally options u8
 //	E   extend   yes  –      token u64, lease_ms u32, optionally options u8
 //	C   cancel   no   –      target u32: the id of a pending acquire of this connection, not 0
 //	P   ping     no   –      –
+//	Q   holders  yes  below  after u64, wait_ms u32; only with FeatureHolders, and an id other than 0
 //
 // Auth is the auth token, or empty. Owner is a label for people who look at the
 // server (host and process), software the client's name and version; both are
@@ -46,13 +47,18 @@
 // the grant; 0 is the server's default, more than its maximum an error. Wait_ms
 // bounds the time in the queue; 0 is no limit. Slots 0 or 1 asks for an
 // exclusive lock, n > 1 for one of n slots of a semaphore; concurrent users
-// of a key must give the same number. The flags of an acquire:
+// of a key must give the same number, or RESIZE. The flags of an acquire:
 //
 //	1   TRY        do not queue: grant now, or answer T at once
 //	2   RETRY      this acquire may have been sent before: look its ticket up
 //	4   SHARED     a shared (read) lock, beside others of its kind; not with slots > 1
 //	8   BOUND      the grant ends with this connection, after the reattach grace
 //	16  CONTENDED  push W to the holder when someone starts to wait for its key
+//	32  RESIZE     slots may differ from the key's; not with SHARED
+//	64  VALUE      a value of at most 256 bytes of UTF-8 is published with the grant
+//
+// A holders request has the flags [FlagFollow] and [FlagOwn]. With after other than 0 it is
+// answered when the key's cursor differs from that, or when wait_ms ends.
 //
 // Release and extend work from any connection, for the token is enough. Extend
 // sets the lease to lease_ms from now, longer or shorter, and moves the grant to
@@ -68,7 +74,8 @@
 //	                                                           active str, max_key u16, default_lease_ms u32, max_lease_ms u32,
 //	                                                           software str, active node str, optionally http str,
 //	                                                           then features u32 (see Features) and grace_ms u32
-//	A      A       granted                                     token u64, lease_ms u32: what is left of it, rounded down
+//	A      A       granted                                     token u64, lease_ms u32: what is left of it, rounded down;
+//	                                                           slot u16 if the grant has one
 //	A      T       not granted within wait, or TRY and taken   –
 //	A      C       withdrawn by a cancel, or its ticket was    –
 //	               asked for again elsewhere
@@ -78,6 +85,9 @@
 //	C      C       withdrawn                                   –
 //	C      N       nothing pending under that id               –
 //	P      P       pong                                        –
+//	Q      Q H     holders; after H, another frame follows     cursor u64, total u32, slots u16, shared u8,
+//	                                                           holders str (see NextHolder)
+//	Q      M       moved, as below
 //	A R E  M       moved: this node is not the active          address str (empty = none known), node str,
 //	                                                           in_doubt u8 (optional, see Reply.InDoubt)
 //	any    X       error                                       code u16, message str
@@ -95,6 +105,7 @@
 //	6     unavailable for now
 //	7     slots or mode differ from the key's current ones
 //	8     internal
+//	9     the cluster must be upgraded first
 //
 // # Pushes
 //
@@ -128,7 +139,7 @@
 // with RETRY on any connection then never queues twice and never takes a second
 // grant. If the ticket holds the key, the same grant is answered again. If it
 // is queued, it keeps its position and deadline. Otherwise the acquire is
-// a fresh one. Lease, wait, flags and slots of the first request apply. The
+// a fresh one. Lease, wait, flags, slots and value of the first request apply. The
 // attempt moves to the connection that asked last; what waits on another one is
 // answered A C. RETRY with a zero ticket is error 4.
 //

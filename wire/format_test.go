@@ -29,7 +29,7 @@ func TestNames(t *testing.T) {
 		want string
 	}{
 		{Op('Z'), "op 0x5a"}, {Code(99), "code 99"}, {Reason(0), "reason 0x00"}, {Role('Q'), "role 0x51"},
-		{Flags(0), "0"}, {FlagTry | FlagShared, "TRY|SHARED"}, {flagsKnown | 0xC0, "TRY|RETRY|SHARED|BOUND|CONTENDED|0xc0"},
+		{Flags(0), "0"}, {FlagTry | FlagShared, "TRY|SHARED"}, {flagsKnown | 0xC0, "TRY|RETRY|SHARED|BOUND|CONTENDED|RESIZE|VALUE|0x80"},
 	} {
 		if got := c.got.String(); got != c.want {
 			t.Errorf("%q, want %q", got, c.want)

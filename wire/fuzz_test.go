@@ -109,6 +109,11 @@ func FuzzRequestRoundTrip(f *testing.F) {
 		case OpAcquire:
 			q.LeaseMS, q.WaitMS, q.Slots = lease, wait, slots
 			copy(q.Ticket[:], ticket)
+			if q.Flags&FlagValue != 0 {
+				q.Value = owner
+			}
+		case OpHolders:
+			q.After, q.WaitMS = token, wait
 		case OpRelease:
 			q.Token = token
 		case OpExtend:
@@ -141,7 +146,12 @@ func FuzzReplyRoundTrip(f *testing.F) {
 			p.Version, p.Role, p.Node, p.Addr, p.MaxKey = code, Role(letter), text1, text2, code
 			p.DefaultLeaseMS, p.MaxLeaseMS, p.Software, p.ActiveNode = lease, number, text3, text1
 		case kindGranted:
-			p.Token, p.LeaseMS = token, lease
+			if p.Token, p.LeaseMS = token, lease; letter%2 == 1 {
+				p.Slot, p.HasSlot = code, true
+			}
+		case kindHolders, kindMoreHolders:
+			p.Cursor, p.Total, p.Slots, p.Shared = token, number, code, letter%2 == 1
+			p.Holders = AppendHolder(nil, &Holder{Token: token, LeaseMS: lease, Slot: code, HasSlot: true, Owner: text1, Value: text2})
 		case kindExtended:
 			p.LeaseMS = lease
 		case kindMoved, kindMovedPush:

@@ -69,7 +69,9 @@ func appendHolders(dst []byte, r *Reply) []byte {
 func (r *Reply) decodeHolders(f []byte) (ok bool) {
 	r.Cursor, r.Total = binary.BigEndian.Uint64(f), binary.BigEndian.Uint32(f[8:])
 	r.Slots, r.Shared = binary.BigEndian.Uint16(f[12:]), f[14] == 1
-	r.Holders, _, ok = readStr(f[holdersHeadBytes:])
+	if r.Holders, _, ok = readStr(f[holdersHeadBytes:]); f[14] > 1 {
+		return false
+	}
 	for list := r.Holders; ok && len(list) > 0; {
 		_, list, ok = NextHolder(list)
 	}

@@ -15,38 +15,79 @@ type vector struct {
 
 // frameFields is the JSON form of any decoded frame. Fields that the frame does not have are nil.
 type frameFields struct {
-	Op             string    `json:"op"` // the byte as one character, U+0000 to U+00FF
-	Flags          *Flags    `json:"flags,omitempty"`
-	Status         *string   `json:"status,omitempty"` // "" stands for 0, a push
-	ID             uint32    `json:"id"`
-	Key            string    `json:"key"`
-	Version        *uint16   `json:"version,omitempty"`
-	Auth           *hexBytes `json:"auth,omitempty"`
-	Owner          *string   `json:"owner,omitempty"`
-	Role           *string   `json:"role,omitempty"`
-	Node           *string   `json:"node,omitempty"`
-	Active         *string   `json:"active,omitempty"`
-	Token          *uint64   `json:"token,omitempty,string"`
-	LeaseMS        *uint32   `json:"lease_ms,omitempty"`
-	WaitMS         *uint32   `json:"wait_ms,omitempty"`
-	Slots          *uint16   `json:"slots,omitempty"`
-	Ticket         *hexBytes `json:"ticket,omitempty"`
-	Options        *Options  `json:"options,omitempty"`
-	Target         *uint32   `json:"target,omitempty"`
-	Waiters        *uint32   `json:"waiters,omitempty"`
-	Reason         *string   `json:"reason,omitempty"`
-	Address        *string   `json:"address,omitempty"`
-	Code           *Code     `json:"code,omitempty"`
-	Message        *string   `json:"message,omitempty"`
-	MaxKey         *uint16   `json:"max_key,omitempty"`
-	DefaultLeaseMS *uint32   `json:"default_lease_ms,omitempty"`
-	MaxLeaseMS     *uint32   `json:"max_lease_ms,omitempty"`
-	Software       *string   `json:"software,omitempty"`
-	ActiveNode     *string   `json:"active_node,omitempty"`
-	Nodes          *string   `json:"nodes,omitempty"`
-	HTTP           *string   `json:"http,omitempty"`
-	Features       *Features `json:"features,omitempty"`
-	GraceMS        *uint32   `json:"grace_ms,omitempty"`
+	Op             string          `json:"op"` // the byte as one character, U+0000 to U+00FF
+	Flags          *Flags          `json:"flags,omitempty"`
+	Status         *string         `json:"status,omitempty"` // "" stands for 0, a push
+	ID             uint32          `json:"id"`
+	Key            string          `json:"key"`
+	Version        *uint16         `json:"version,omitempty"`
+	Auth           *hexBytes       `json:"auth,omitempty"`
+	Owner          *string         `json:"owner,omitempty"`
+	Role           *string         `json:"role,omitempty"`
+	Node           *string         `json:"node,omitempty"`
+	Active         *string         `json:"active,omitempty"`
+	Token          *uint64         `json:"token,omitempty,string"`
+	LeaseMS        *uint32         `json:"lease_ms,omitempty"`
+	WaitMS         *uint32         `json:"wait_ms,omitempty"`
+	Slots          *uint16         `json:"slots,omitempty"`
+	Ticket         *hexBytes       `json:"ticket,omitempty"`
+	Options        *Options        `json:"options,omitempty"`
+	Target         *uint32         `json:"target,omitempty"`
+	Waiters        *uint32         `json:"waiters,omitempty"`
+	Reason         *string         `json:"reason,omitempty"`
+	Address        *string         `json:"address,omitempty"`
+	Code           *Code           `json:"code,omitempty"`
+	Message        *string         `json:"message,omitempty"`
+	MaxKey         *uint16         `json:"max_key,omitempty"`
+	DefaultLeaseMS *uint32         `json:"default_lease_ms,omitempty"`
+	MaxLeaseMS     *uint32         `json:"max_lease_ms,omitempty"`
+	Software       *string         `json:"software,omitempty"`
+	ActiveNode     *string         `json:"active_node,omitempty"`
+	Nodes          *string         `json:"nodes,omitempty"`
+	HTTP           *string         `json:"http,omitempty"`
+	Features       *Features       `json:"features,omitempty"`
+	GraceMS        *uint32         `json:"grace_ms,omitempty"`
+	Value          *string         `json:"value,omitempty"`
+	Slot           *uint16         `json:"slot,omitempty"`
+	After          *uint64         `json:"after,omitempty,string"`
+	Cursor         *uint64         `json:"cursor,omitempty,string"`
+	Total          *uint32         `json:"total,omitempty"`
+	Shared         *bool           `json:"shared,omitempty"`
+	Holders        *[]holderFields `json:"holders,omitempty"`
+}
+
+type holderFields struct {
+	Token   uint64  `json:"token,string"`
+	LeaseMS uint32  `json:"lease_ms"`
+	Slot    *uint16 `json:"slot,omitempty"`
+	Owner   string  `json:"owner"`
+	Value   string  `json:"value"`
+}
+
+func slotIf(has bool, slot uint16) *uint16 {
+	if !has {
+		return nil
+	}
+	return &slot
+}
+
+func holdersOf(list []byte) *[]holderFields {
+	all := []holderFields{}
+	for h, rest, ok := NextHolder(list); ok; h, rest, ok = NextHolder(rest) {
+		all = append(all, holderFields{h.Token, h.LeaseMS, slotIf(h.HasSlot, h.Slot), string(h.Owner), string(h.Value)})
+	}
+	return &all
+}
+
+func listOf(holders *[]holderFields) []byte {
+	if holders == nil {
+		return nil
+	}
+	list := []byte{}
+	for _, h := range *holders {
+		list = AppendHolder(list, &Holder{h.Token, h.LeaseMS, derefOrZero(h.Slot), h.Slot != nil, []byte(h.Owner), []byte(h.Value)})
+	}
+	return list
 }
 
 type hexBytes []byte
@@ -92,6 +133,11 @@ func requestFields(r *Request) *frameFields {
 	case OpAcquire:
 		ticket := hexBytes(r.Ticket[:])
 		f.LeaseMS, f.WaitMS, f.Slots, f.Ticket = &r.LeaseMS, &r.WaitMS, &r.Slots, &ticket
+		if r.Flags&FlagValue != 0 {
+			f.Value = stringPtr(r.Value)
+		}
+	case OpHolders:
+		f.After, f.WaitMS = &r.After, &r.WaitMS
 	case OpRelease:
 		f.Token = &r.Token
 	case OpExtend:
@@ -110,7 +156,7 @@ func (f *frameFields) toRequest() *Request {
 		Op: Op([]rune(f.Op)[0]), Flags: derefOrZero(f.Flags), ID: f.ID, Key: []byte(f.Key),
 		Version: derefOrZero(f.Version), Auth: derefOrZero(f.Auth), Owner: bytesOf(f.Owner), Software: bytesOf(f.Software),
 		LeaseMS: derefOrZero(f.LeaseMS), WaitMS: derefOrZero(f.WaitMS), Slots: derefOrZero(f.Slots), Token: derefOrZero(f.Token), Target: derefOrZero(f.Target),
-		Options: derefOrZero(f.Options),
+		Options: derefOrZero(f.Options), Value: bytesOf(f.Value), After: derefOrZero(f.After),
 	}
 	if f.Ticket != nil {
 		r.Ticket = Ticket(*f.Ticket)
@@ -129,7 +175,9 @@ func replyFields(r *Reply) *frameFields {
 			f.HTTP, f.Features, f.GraceMS = stringPtr(r.HTTP), &r.Features, &r.GraceMS
 		}
 	case kindGranted:
-		f.Token, f.LeaseMS = &r.Token, &r.LeaseMS
+		f.Token, f.LeaseMS, f.Slot = &r.Token, &r.LeaseMS, slotIf(r.HasSlot, r.Slot)
+	case kindHolders, kindMoreHolders:
+		f.Cursor, f.Total, f.Slots, f.Shared, f.Holders = &r.Cursor, &r.Total, &r.Slots, &r.Shared, holdersOf(r.Holders)
 	case kindExtended:
 		f.LeaseMS = &r.LeaseMS
 	case kindMoved, kindMovedPush:
@@ -166,5 +214,7 @@ func (f *frameFields) toReply() *Reply {
 		DefaultLeaseMS: derefOrZero(f.DefaultLeaseMS), MaxLeaseMS: derefOrZero(f.MaxLeaseMS),
 		Software: bytesOf(f.Software), ActiveNode: bytesOf(f.ActiveNode),
 		Nodes: nodes, HTTP: http, Features: derefOrZero(f.Features), GraceMS: derefOrZero(f.GraceMS),
+		HasSlot: f.Slot != nil, Slot: derefOrZero(f.Slot), Cursor: derefOrZero(f.Cursor), Total: derefOrZero(f.Total),
+		Slots: derefOrZero(f.Slots), Shared: derefOrZero(f.Shared), Holders: listOf(f.Holders),
 	}
 }

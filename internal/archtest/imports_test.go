@@ -51,7 +51,7 @@ var allowedImports = map[string][]string{
 	"internal/web/basepath": {},
 	"internal/web/fatal":    {},
 	"internal/web/reply":    {"internal/web/basepath", "internal/auth", "internal/node", "internal/locks"},
-	"internal/web/params":   {"internal/parse", "internal/locks", "internal/web/reply", "wire"},
+	"internal/web/params":   {"internal/parse", "internal/locks", "internal/node", "internal/web/reply", "wire"},
 	"internal/web/ws":       {"internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/web/fatal", "internal/web/params", "internal/web/reply"},
 	"internal/web": {"internal/history", "internal/waitgraph", "internal/web/basepath", "internal/throttle", "internal/web/fatal", "internal/web/params", "internal/web/reply", "internal/web/ws",
 		"internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/web/order", "internal/web/owners", "internal/web/ui", "web/static"},

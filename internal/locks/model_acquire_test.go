@@ -152,7 +152,7 @@ func (m *model) ownerBytes() (sum int64) {
 	seen := map[Origin]bool{{}: true}
 	add := func(o Origin) {
 		if !seen[o] {
-			seen[o], sum = true, sum+int64(232+len(o.Owner)+len(o.Remote)+len(o.Value))
+			seen[o], sum = true, sum+int64(200+len(o.Owner)+len(o.Remote)+len(o.Value))
 		}
 	}
 	for _, o := range m.sessions {

@@ -22,7 +22,7 @@ type internedOrigin struct {
 
 // originOverhead is the memory of an interned origin besides its strings: the struct, and its
 // entries in byID and byValue.
-const originOverhead = 232
+const originOverhead = 200
 
 // size estimates the memory of an interned origin. The Transport and Identity strings are shared,
 // so they are not counted.

@@ -103,7 +103,7 @@ func TestOrderWhileRepliesAreGated(t *testing.T) {
 		a, b := g.connectWithHello("a"), g.connectWithHello("b")
 		token := g.exchange(a, acquireRequest(1, "k"))[0].Token
 		bad := acquireRequest(0, "free")
-		bad.Flags = 64
+		bad.Flags = 128
 		badRelease := releaseRequest(0, "free", 1)
 		badRelease.Flags = 64
 		got := outcomesWithCodes(g.exchange(b, acquireRequest(0, "free"), bad, tryRequest(0, "free"), releaseRequest(0, "free", 1), badRelease))

@@ -251,8 +251,11 @@ func (sr *scriptRunner) buildRequest(a commandArgs) wire.Request {
 		for _, word := range a.positional {
 			r.Flags |= map[string]wire.Flags{
 				"TRY": wire.FlagTry, "RETRY": wire.FlagRetry, "SHARED": wire.FlagShared,
-				"BOUND": wire.FlagBound, "CONTENDED": wire.FlagContended,
+				"BOUND": wire.FlagBound, "CONTENDED": wire.FlagContended, "RESIZE": wire.FlagResize,
 			}[word]
+		}
+		if value, ok := a.named["value"]; ok {
+			r.Flags, r.Value = r.Flags|wire.FlagValue, []byte(value)
 		}
 		if len(r.Key) > 0 && r.Key[0] >= 'A' && r.Key[0] <= 'Z' {
 			r.Key = nil // the third word is a flag, not a key
@@ -263,6 +266,8 @@ func (sr *scriptRunner) buildRequest(a commandArgs) wire.Request {
 		r.Op, r.Token = wire.OpExtend, sr.tokenByName(a.named["token"])
 	case "cancel":
 		r.Op, r.Target = wire.OpCancel, uint32(a.number("target"))
+	case "holders":
+		r.Op, r.After, r.WaitMS = wire.OpHolders, uint64(a.number("after")), a.millis("wait")
 	case "ping":
 		r.Op = wire.OpPing
 	default:
@@ -319,6 +324,12 @@ func (sr *scriptRunner) formatReply(r *wire.Reply) string {
 			sr.tokenNames[r.Token] = name
 		}
 		text = strings.Replace(text, fmt.Sprintf("token=%d", r.Token), "token="+name, 1)
+	}
+	for h, rest, ok := wire.NextHolder(r.Holders); ok; h, rest, ok = wire.NextHolder(rest) {
+		text += fmt.Sprintf("\n  token=%s owner=%q value=%q slot=%d,%t", sr.tokenNames[h.Token], h.Owner, h.Value, h.Slot, h.HasSlot)
+	}
+	if r.Cursor > 1 { // it depends on the tokens
+		text = strings.Replace(text, fmt.Sprint(r.Cursor), "…", 1)
 	}
 	if !sr.fakeClock && r.LeaseMS != 0 {
 		text = strings.Replace(text, fmt.Sprintf("lease=%dms", r.LeaseMS), fmt.Sprintf("lease=%dms", (r.LeaseMS+999)/1000*1000), 1)

@@ -61,6 +61,7 @@ var routeDenials = map[string][]denialCase{
 	"GET /v1/owner":     {{"name=x", nonReaders}},
 	"GET /v1/deadlocks": {{"", nonReaders}},
 
+	"GET /v1/holders":        {{"key=k", nonReadersOfKey}, {"key=k&own=1", unauthenticatedCallers + " tenant"}},
 	"GET /v1/similar-owners": {{"name=x", nonReaders}},
 
 	"POST /v1/acquire":             {{"key=k&try=1", unauthenticatedCallers + " reader tenant"}, {"key=k&ticket=TICKET", allCallers}},
@@ -96,6 +97,7 @@ var socketDenials = map[string][]denialCase{
 	"release": {{`,"key":"k","token":TOKEN`, allCallers}},
 	"extend":  {{`,"key":"k","token":TOKEN`, allCallers}},
 	"cancel":  {{`,"target":9`, unauthenticatedCallers}},
+	"holders": {{`,"key":"k"`, nonReadersOfKey}, {`,"key":"k","own":true`, unauthenticatedCallers + " tenant"}},
 	"ping":    {{"", unauthenticatedCallers}},
 	"watch":   {{"", nonReaders}},
 	"unwatch": {{"", unauthenticatedCallers}},
@@ -103,6 +105,7 @@ var socketDenials = map[string][]denialCase{
 
 var nativeDenials = map[wire.Op]string{
 	wire.OpAcquire: allCallers, wire.OpRelease: allCallers, wire.OpExtend: allCallers, wire.OpCancel: unauthenticatedCallers, wire.OpPing: unauthenticatedCallers,
+	wire.OpHolders: nonReadersOfKey,
 }
 
 // Each caller tries each route and operation. A denial must produce exactly one counter increment,

@@ -85,8 +85,8 @@ func TestInputsAreDocumented(t *testing.T) {
 		"acquire": paramNamesOf(acquireSchema), "release": paramNamesOf(params.ReleaseByTokenOrTicket), "extend": paramNamesOf(params.Extend),
 		"cancel": paramNamesOf(params.Cancel), "lock": paramNamesOf(lockSchema), "locks": paramNamesOf(listSchema),
 		"history": paramNamesOf(historySchema), "hotKeys": paramNamesOf(hotKeysSchema), "owner": paramNamesOf(ownerSchema), "deadlocks": paramNamesOf(deadlocksSchema),
-		"similarOwners": paramNamesOf(ownerSchema),
-		"livez":         paramNamesOf(healthSchema), "readyz": paramNamesOf(healthSchema), "healthz": paramNamesOf(healthSchema),
+		"similarOwners": paramNamesOf(ownerSchema), "holders": paramNamesOf(params.Holders),
+		"livez": paramNamesOf(healthSchema), "readyz": paramNamesOf(healthSchema), "healthz": paramNamesOf(healthSchema),
 		"active": paramNamesOf(healthSchema), "standby": paramNamesOf(healthSchema),
 		"removeMember": paramNamesOf(memberSchema), "handoff": paramNamesOf(handoffSchema), "cluster": {}, "webSocket": {}, "nativeTunnel": {},
 		"forceRelease": paramNamesOf(params.ForceRelease), "removeWaiter": paramNamesOf(params.RemoveWaiter),
@@ -163,7 +163,7 @@ func TestHTTPDocsAreComplete(t *testing.T) {
 	}
 	page := string(text)
 	words := slices.Concat(acquireSchema.Names(), params.Release.Names(), params.Extend.Names(), params.Cancel.Names(),
-		historySchema.Names(), ownerSchema.Names(),
+		historySchema.Names(), ownerSchema.Names(), params.Holders.Names(),
 		lockSchema.Names(), listSchema.Names(), handoffSchema.Names(), params.ForceRelease.Names(), params.RemoveWaiter.Names(), healthSchema.Names(), columnNames(), slices.Collect(maps.Keys(reply.Kinds)))
 	for _, word := range words {
 		if !strings.Contains(page, "`"+word+"`") {
@@ -181,7 +181,7 @@ func TestHTTPDocsAreComplete(t *testing.T) {
 			t.Errorf("%s: %v", block, err)
 		}
 		matchesSchema := false
-		for _, name := range []string{"Granted", "Problem", "Lock"} {
+		for _, name := range []string{"Granted", "Problem", "Lock", "HolderList"} {
 			schema := openAPIContract.Document().Components.Schemas[name].Value
 			matchesSchema = matchesSchema || schema.VisitJSON(example, openapi3.EnableJSONSchema2020()) == nil
 		}

@@ -17,7 +17,7 @@ import (
 func randomEvent(r *rand.Rand, keys []string, origins []*locks.Origin) locks.Event {
 	kinds := []locks.EventKind{
 		locks.EventEpoch, locks.EventGrant, locks.EventExtend, locks.EventEnd, locks.EventEnqueue, locks.EventDequeue,
-		locks.EventClear, locks.EventReset, locks.EventTombstone, locks.EventTrim, locks.EventOutcomes,
+		locks.EventClear, locks.EventReset, locks.EventTombstone, locks.EventTrim, locks.EventOutcomes, locks.EventVersion,
 	}
 	ev := locks.Event{Kind: kinds[r.IntN(len(kinds))]}
 	span := func() time.Duration { return time.Duration(r.Int64N(1<<40)) / time.Microsecond * time.Microsecond }
@@ -43,8 +43,11 @@ func randomEvent(r *rand.Rand, keys []string, origins []*locks.Origin) locks.Eve
 		if r.IntN(4) == 0 {
 			ev.Flags |= locks.Unclaimed
 		}
+		if r.IntN(2) == 0 {
+			ev.Slot, ev.Flags = locks.Slot(r.Uint32()), ev.Flags|locks.Final*locks.Flags(r.IntN(2))
+		}
 	case locks.EventExtend:
-		ev.Token, ev.Lease, ev.Flags = token, span(), locks.Unclaimed*locks.Flags(r.IntN(2))
+		ev.Token, ev.Lease, ev.Flags = token, span(), locks.Unclaimed*locks.Flags(r.IntN(2))|locks.Final*locks.Flags(r.IntN(2))
 	case locks.EventEnd:
 		ev.Token, ev.Reason = token, locks.ByForce
 	case locks.EventEnqueue:
@@ -54,7 +57,7 @@ func randomEvent(r *rand.Rand, keys []string, origins []*locks.Origin) locks.Eve
 		ev.Ticket, ev.Reason = ticket(), locks.ByTimeout
 	case locks.EventTombstone:
 		ev.Token, ev.Index = token, r.Uint64N(1<<40)
-	case locks.EventClear, locks.EventTrim:
+	case locks.EventClear, locks.EventTrim, locks.EventVersion:
 		ev.Index = r.Uint64N(1 << 40)
 	case locks.EventOutcomes:
 		ev.Index, ev.Key = r.Uint64(), []byte(strings.Repeat("hash key", r.IntN(9)))
@@ -102,6 +105,7 @@ func TestEventsRoundTrip(t *testing.T) {
 	origins := []*locks.Origin{
 		{Owner: "host/job", Remote: "10.0.0.1:4711", Transport: "native", Identity: "ops"},
 		{Owner: "", Remote: "[::1]:1", Transport: "http"}, {Transport: "pigeon"}, new(locks.Origin),
+		{Transport: "pigeon", Value: "10.0.0.1:80"}, {Transport: "ws", Value: strings.Repeat("v", locks.MaxValueLength)},
 	}
 	var e Encoder
 	var d Decoder
@@ -111,7 +115,7 @@ func TestEventsRoundTrip(t *testing.T) {
 			ev := randomEvent(r, keys, origins)
 			if n := len(events); n > 0 && r.IntN(2) == 0 { // similar to the previous event, to exercise delta encoding
 				last := events[n-1]
-				ev.Key, ev.Lease, ev.Origin = last.Key, last.Lease, last.Origin
+				ev.Key, ev.Lease, ev.Origin, ev.Slot = last.Key, last.Lease, last.Origin, last.Slot
 				if ev.Token = last.Token; last.Token != 0 {
 					ev.Token += locks.Token(r.IntN(100))
 				}

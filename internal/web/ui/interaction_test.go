@@ -190,6 +190,20 @@ func TestHostileKeys(t *testing.T) {
 	b.MustShow("Force-released", hostileKeys[0])
 }
 
+// A key's page shows each holder's slot, and its value as text.
+func TestValuesAndSlots(t *testing.T) {
+	s := newFixture(t, nil)
+	for _, value := range []string{hostileKeys[0], "two\nlines"} {
+		s.holderSession.Do([]locks.Command{{Op: locks.OpAcquire, Key: []byte("gpu"), Slots: 4, Value: []byte(value)}})
+	}
+	b := openTab(t, s)
+	b.Visit("/ui/lock?key=gpu")
+	b.MustShow(hostileKeys[0], "twoU+000Alines", "slot 0 of 4", "slot 1 of 4")
+	if n := evalJS[int](b, "document.querySelectorAll('main script, main img, main [onerror]').length"); n != 0 {
+		t.Errorf("%d elements were made of values", n)
+	}
+}
+
 // A standby's dashboard shows the replica banner, links to the active node, and rejects actions.
 func TestStandby(t *testing.T) {
 	s := newFixture(t, func(c *web.Config) {

@@ -2,6 +2,7 @@ package ui
 
 import (
 	"encoding/hex"
+	"fmt"
 	"net/http"
 	"net/url"
 	"time"
@@ -42,6 +43,8 @@ type holderRow struct {
 	LeasePercent int
 	LeaseLow     bool
 	Shared       bool
+	Value        string
+	Slot         string // "" if the grant has none
 	Extended     string
 	Connection   locks.Connection
 	ForceURL     string // "" if the viewer may not force-release
@@ -106,7 +109,10 @@ func newHolderRow(key string, h *locks.HolderView, now locks.Time, isOperator, c
 		Owner: h.Origin.Owner, Remote: orDefault(h.Origin.Remote, "–"), Transport: orDefault(h.Origin.Transport, "–"),
 		Identity: h.Origin.Identity, Token: "hidden", HeldFor: formatDuration(held), Lease: formatDuration(h.Lease),
 		LeasePercent: leasePercent(h, now), LeaseLow: h.Lease < lowLeaseThreshold, Shared: h.Shared,
-		Extended: "no extension seen", Connection: h.Connection,
+		Extended: "no extension seen", Connection: h.Connection, Value: h.Origin.Value,
+	}
+	if n, ok := h.Slot.Number(); ok {
+		row.Slot = fmt.Sprintf("slot %d of %d", n, h.Slots)
 	}
 	if h.Extended != locks.Never {
 		row.Extended = "extended " + formatDuration(now.Sub(h.Extended)) + " ago"

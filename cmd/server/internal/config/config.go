@@ -82,9 +82,9 @@ type Config struct {
 	// Each holder of a shared lock or semaphore counts. Default: at least HOLDFAST_MAX_KEYS.
 	MaxHolders count `split_words:"true" default:"10000000" range:"1..1000000000" desc:"Maximum number of holders of all keys together"`
 
-	// Each distinct pair of owner label and client address counts once, with its length plus 200 bytes. Default: at least
+	// Each distinct combination of owner label, value and client address counts once, with its length plus 200 bytes. Default: at least
 	// 128 bytes for each of HOLDFAST_MAX_HOLDERS.
-	MaxOwnerBytes size `split_words:"true" default:"4GiB" range:"1KiB..1TiB" desc:"Memory limit for the owner labels of holders, waiters and connections"`
+	MaxOwnerBytes size `split_words:"true" default:"4GiB" range:"1KiB..1TiB" desc:"Memory limit for the owner labels and values of holders, waiters and connections"`
 
 	MaxWaiters count `split_words:"true" default:"1000000" range:"1..1000000000" desc:"Maximum number of waiters"`
 

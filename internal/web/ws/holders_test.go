@@ -1,0 +1,41 @@
+package ws
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"holdfast/internal/node"
+	"holdfast/internal/web/webtest"
+)
+
+func TestFollowOverWebSocket(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newTestServer(t, Config{})
+		defer p.shutdown()
+		ws, _ := webtest.DialSocket(t, p.dialPipe, nil)
+		defer ws.CloseNow()
+		expect := func(until, want string) {
+			t.Helper()
+			if messages, err := webtest.ReadUntil(ws, until); err != nil || !strings.Contains(messages[len(messages)-1], want) {
+				t.Fatalf("want %s, got %q, %v", want, messages, err)
+			}
+		}
+		webtest.Send(t, ws, `{"op":"holders","id":1,"key":"k"}`)
+		expect("cursor", `{"id":1,"status":"holders","key":"k","mode":null,"slots":1,"holders":[],"holders_total":0,"cursor":"0000000000000001"}`)
+		webtest.Send(t, ws, `{"op":"holders","id":2,"key":"k","after":"0000000000000001"}`)
+		synctest.Wait()
+		webtest.Send(t, ws, `{"op":"acquire","id":3,"key":"k","slots":2,"owner":"ann","value":"here"}`)
+		expect("cursor", `"holders":[{"owner":"ann","value":"here","slot":0,`)
+		webtest.Send(t, ws, `{"op":"acquire","id":4,"key":"k","slots":3,"resize":true}`)
+		expect(`"id":4`, `"slot":1,`)
+		webtest.Send(t, ws, `{"op":"acquire","id":5,"key":"k","slots":2,"try":true}`)
+		expect(`"id":5`, `"holder":{"owner":"ann","value":"here"}`)
+
+		for id := range node.MaxQueriesPerConnection + 1 {
+			webtest.Send(t, ws, `{"op":"holders","id":%d,"key":"free","after":"0000000000000001"}`, 10+id)
+		}
+		expect("error", fmt.Sprintf(`{"id":%d,"status":"error","code":"limit"`, 10+node.MaxQueriesPerConnection))
+	})
+}
