@@ -7,7 +7,7 @@ import unittest
 from collections.abc import Callable
 from typing import Any
 
-from holdfast import _wire
+from holdfast import Holder, _wire
 from nodes import REPOSITORY
 
 
@@ -15,13 +15,19 @@ def vectors(name: str) -> Any:
     return json.loads((REPOSITORY / "wire/testdata" / name).read_text(encoding="utf-8"))
 
 
+def holder(record: Any) -> Holder:
+    return Holder(record["owner"], record["value"], record.get("slot"), int(record["token"]) or None, record["lease_ms"] / 1000)
+
+
 ENCODERS: dict[str, Callable[[Any], bytes]] = {
     "H": lambda f: _wire.hello(
         f["id"], bytes.fromhex(f["auth"]), f["owner"].encode(), f["software"].encode(), f.get("options", 0)
     ),
     "A": lambda f: _wire.acquire(
-        f["id"], f["key"].encode(), f["flags"], f["lease_ms"], f["wait_ms"], f["slots"], bytes.fromhex(f["ticket"])
+        f["id"], f["key"].encode(), f["flags"], f["lease_ms"], f["wait_ms"], f["slots"], bytes.fromhex(f["ticket"]),
+        f.get("value", "").encode(),
     ),
+    "Q": lambda f: _wire.holders(f["id"], f["key"].encode(), f["flags"], int(f["after"]), f["wait_ms"]),
     "R": lambda f: _wire.release(f["id"], f["key"].encode(), int(f["token"]), f.get("options", 0)),
     "E": lambda f: _wire.extend(f["id"], f["key"].encode(), int(f["token"]), f["lease_ms"], f.get("options", 0)),
     "C": lambda f: _wire.cancel(f["id"], f["target"]),
@@ -49,8 +55,11 @@ class Golden(unittest.TestCase):
                 self.assertEqual(end, len(raw))
                 self.assertEqual(reply.kind, frame.pop("op") + (frame.pop("status") or "\0"))
                 self.assertEqual(reply.key.decode(), frame.pop("key"))
+                if "holders" in frame:
+                    self.assertEqual(reply.holders, [holder(record) for record in frame.pop("holders")])
+                    self.assertEqual(vars(reply.holders), {name: frame.pop(name) for name in ("total", "slots", "shared")})
                 for name, value in frame.items():
-                    self.assertEqual(getattr(reply, name), int(value) if name == "token" else value, name)
+                    self.assertEqual(getattr(reply, name), int(value) if name in ("token", "cursor") else value, name)
                 for cut in range(len(raw)):
                     self.assertIsNone(_wire.decode(raw[:cut]))
 
