@@ -148,7 +148,7 @@ soak: setup ## long runs with a fresh seed, hours: every test, ten million model
 	go test ./internal/sim -run '^Test(Raft)?Simulation$$' -from $(TEST_SEED) -seeds 300000 -raft-seeds 100000 -count=1 -v -timeout 3h
 	go test ./internal/belief -run '^TestBeliefs$$' -from $(TEST_SEED) -histories 20000 -keep-going -count=1 -v -timeout 2h
 	go test ./internal/e2e/cluster -run '^TestOneHolderThroughRelays$$' -relay-for 10m -count=1 -v -timeout 1h
-	go test ./internal/belief ./internal/e2e/cluster -tags faults -run '^Test(Relay)?Faults$$' -count=1 -v -timeout 2h
+	go test ./internal/belief ./internal/e2e/cluster -tags faults -run '^Test(Relay|Linear)?Faults$$' -count=1 -v -timeout 2h
 	go test ./cmd/server -run '^TestKilledAgainAndAgain$$' -lives 1000 -lives-for 1h -count=1 -v -timeout 2h
 	go test ./internal/e2e/cluster -run '^TestGap' -rounds 50 -strict -count=1 -v -timeout 1h
 	go test ./internal/e2e/cluster -run '^TestPartition(OneWay)?$$' -strict -count=50 -v -timeout 1h

@@ -31,3 +31,23 @@ func TestRelayFaults(t *testing.T) {
 		})
 	}
 }
+
+// TestLinearFaults checks that TestRaftIsLinearizable detects seeded faults in values, slots,
+// resizing and reads.
+func TestLinearFaults(t *testing.T) {
+	found := regexp.MustCompile(`the history of s\d+ is not linearizable`)
+	for _, f := range []struct{ name, file, old, changed string }{
+		{"the log drops values", "internal/node/codec/encode.go", `if o.Value != "" {`, "if false {"},
+		{"a resize ignores the holders' limits", "internal/locks/acquire.go", "k.numHolders < min(k.slots, limit)", "k.numHolders < limit"},
+		{"some slots are never freed", "internal/locks/semaphore.go", "s.taken.remove(p.slot)", "s.taken.remove(p.slot % 2)"},
+		{"a read of the holders waits for no commit", "internal/node/holders.go", "		n.afterCommitLocked(done)\n", "		done(true)\n"},
+	} {
+		t.Run(f.name, func(t *testing.T) {
+			test := exec.Command("go", "test", "-run", "^TestRaftIsLinearizable$", "-count=10", "-failfast", "-timeout=1h", ".")
+			test.Env = append(os.Environ(), "GOFLAGS=-overlay="+faulty.Overlay(t, filepath.Join("../../..", f.file), f.old, f.changed))
+			if out, _ := test.CombinedOutput(); !found.Match(out) {
+				t.Fatalf("not noticed:\n%s", out)
+			}
+		})
+	}
+}

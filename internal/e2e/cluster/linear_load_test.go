@@ -27,6 +27,7 @@ type recordedLoad struct {
 
 	mu           sync.Mutex
 	histories    map[string][]porcupine.Operation // by key
+	semaphores   map[string][]porcupine.Operation // by key
 	grantsByNode map[*node]int
 }
 
@@ -47,6 +48,7 @@ const requestTimeout = 400 * time.Millisecond
 
 func startRecordedLoad(t *testing.T, s *testCluster) *recordedLoad {
 	l := &recordedLoad{t: t, cluster: s, startedAt: time.Now(), histories: map[string][]porcupine.Operation{}, grantsByNode: map[*node]int{}}
+	l.semaphores = map[string][]porcupine.Operation{}
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	l.stop = func() {
@@ -88,19 +90,30 @@ func (l *recordedLoad) grantsOf(n *node) int {
 // violations stops the clients and returns the histories that are not linearizable, by key.
 func (l *recordedLoad) violations() map[string]porcupine.LinearizationInfo {
 	l.stop()
-	found, counts := map[string]porcupine.LinearizationInfo{}, map[observationKind]int{}
-	for key, history := range l.histories {
-		switch result, info := checkLinearizable(history); result {
+	found, counts, semaphoreCounts := map[string]porcupine.LinearizationInfo{}, map[observationKind]int{}, map[string]int{}
+	note := func(key string, result porcupine.CheckResult, info porcupine.LinearizationInfo) {
+		switch result {
 		case porcupine.Illegal:
 			found[key] = info
 		case porcupine.Unknown:
 			l.t.Errorf("the check of %s timed out", key)
 		}
+	}
+	for key, history := range l.histories {
+		result, info := checkLinearizable(history)
+		note(key, result, info)
 		for _, op := range history {
 			counts[op.Input.(observation).kind]++
 		}
 	}
-	l.t.Logf("%d of %d keys are not linearizable; observed %v", len(found), len(l.histories), counts)
+	for key, history := range l.semaphores {
+		result, info := checkSemaphore(history)
+		note(key, result, info)
+		for _, op := range history {
+			semaphoreCounts[op.Input.(semaphoreStep).status]++
+		}
+	}
+	l.t.Logf("%d of %d keys are not linearizable; observed %v, and on semaphores %v", len(found), len(l.histories)+len(l.semaphores), counts, semaphoreCounts)
 	return found
 }
 
@@ -108,7 +121,7 @@ func (c *recordingClient) run(ctx context.Context) {
 	defer c.disconnect()
 	for ; ctx.Err() == nil; sleepCtx(ctx, randomDuration(c.load.cluster.rand, 10*time.Millisecond)) {
 		key := fmt.Sprintf("k%d-%d", c.load.generation.Load(), c.load.cluster.rand.IntN(4))
-		switch n := c.load.cluster.rand.IntN(20); {
+		switch n := c.load.cluster.rand.IntN(26); {
 		case n == 0:
 			c.disconnect()
 		case n < 3: // this also frees keys whose grant response was lost
@@ -117,6 +130,8 @@ func (c *recordingClient) run(ctx context.Context) {
 			}
 		case n < 8:
 			c.send(ctx, lockRequest{Op: "read", Key: key})
+		case n >= 20:
+			c.useSemaphore(ctx)
 		case n < 14:
 			c.acquireAndRelease(ctx, lockRequest{Key: key, Try: true})
 		default:
@@ -181,7 +196,7 @@ func (c *recordingClient) sendOnce(ctx context.Context, r lockRequest) (lockResu
 	case view.Code != "" || len(view.Holders) > 1:
 		return lockResult{status: fmt.Sprintf("%+v", view)}, err
 	case len(view.Holders) == 1:
-		return lockResult{"held", view.Holders[0].Token}, err
+		return lockResult{status: "held", token: view.Holders[0].Token}, err
 	default:
 		return lockResult{status: "free"}, err
 	}

@@ -110,12 +110,19 @@ func TestRaftIsLinearizable(t *testing.T) {
 	w := newNetnsCluster(t, *faultNodes, raftMode, noFailback)
 	w.assignDataDirs()
 	w.nodes[0].setEnv("HOLDFAST_DATA_DIR", filepath.Join(mountSmallDisk(t), "data"))
+	old := w.nodes[len(w.nodes)-1] // keeps the cluster at version 0 for the first faults
+	old.setEnv("HOLDFAST_MAX_CLUSTER_VERSION", "0")
 	leader := w.startStoppedNodes()
 	c := faultyCluster{w, startRecordedLoad(t, w.testCluster)}
 	for range *faultRounds {
 		for name, inject := range raftFaults { // in random order
 			t.Logf("%v, keys k%d-*, leader %s: %s", time.Duration(c.load.now()), c.load.generation.Add(1), leader.name, name)
 			c.load.awaitGrants()
+			if c.load.generation.Load() == int64(3**faultRounds) {
+				old.setEnv("HOLDFAST_MAX_CLUSTER_VERSION", "1")
+				old.stop()
+				leader = w.startStoppedNodes()
+			}
 			inject(c, leader)
 			w.heal()
 			w.startStoppedNodes()
@@ -126,11 +133,13 @@ func TestRaftIsLinearizable(t *testing.T) {
 	for key, info := range c.load.violations() {
 		page := filepath.Join(os.TempDir(), fmt.Sprintf("holdfast-history-%d-%s.html", os.Getpid(), key))
 		t.Errorf("the history of %s is not linearizable: see %s", key, page)
-		if err := porcupine.VisualizePath(lockModel, info, page); err != nil {
+		if err := porcupine.VisualizePath(porcupine.Model{DescribeOperation: describeInput}, info, page); err != nil {
 			t.Error(err)
 		}
 	}
 }
+
+func describeInput(input, _ any) string { return fmt.Sprintf("%+v", input) }
 
 // Priority mode serves on both sides of a partition. The checker must detect that, and accept the
 // history before the partition.
@@ -151,8 +160,10 @@ func TestPriorityModeIsNotLinearizable(t *testing.T) {
 	if len(violations) == 0 {
 		t.Error("the check accepts a split brain")
 	}
-	if _, found := violations["k0-0"]; found {
-		t.Error("the check rejects the history before the partition")
+	for _, key := range []string{"k0-0", "s0"} {
+		if _, found := violations[key]; found {
+			t.Errorf("the check rejects the history of %s before the partition", key)
+		}
 	}
 }
 

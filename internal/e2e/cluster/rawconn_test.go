@@ -102,7 +102,7 @@ func (c *rawConn) readLoop() {
 
 // cloneReply copies the slices of r, which point into the read buffer.
 func cloneReply(r wire.Reply) wire.Reply {
-	for _, b := range []*[]byte{&r.Key, &r.Message, &r.Addr, &r.Node, &r.Software, &r.ActiveNode, &r.HTTP, &r.Nodes} {
+	for _, b := range []*[]byte{&r.Key, &r.Message, &r.Addr, &r.Node, &r.Software, &r.ActiveNode, &r.HTTP, &r.Nodes, &r.Holders} {
 		*b = slices.Clone(*b)
 	}
 	return r

@@ -44,14 +44,18 @@ type lockRequest struct {
 	Shared    bool    `json:"shared,omitempty"`
 	Bound     bool    `json:"bound,omitempty"`
 	Contended bool    `json:"contended,omitempty"`
+	Resize    bool    `json:"resize,omitempty"`
+	Value     string  `json:"value,omitempty"`
 	Target    int     `json:"target,omitempty"`
 
 	cancel <-chan struct{} // if set, the acquire is withdrawn when this is closed
 }
 
 type lockResult struct {
-	status string // granted, not-granted, cancelled, released, extended, not-holder, or the code of an error
-	token  uint64
+	status  string // granted, not-granted, cancelled, released, extended, not-holder, or the code of an error
+	token   uint64
+	slot    int // the number plus one; 0 = none
+	holders []permit
 }
 
 // pushReceiver is a transport on which the server can push.
@@ -82,19 +86,21 @@ func dialNative(ctx context.Context, n *node) (lockTransport, error) {
 }
 
 var (
-	nativeOps      = map[string]wire.Op{"acquire": wire.OpAcquire, "release": wire.OpRelease, "extend": wire.OpExtend}
+	nativeOps      = map[string]wire.Op{"acquire": wire.OpAcquire, "release": wire.OpRelease, "extend": wire.OpExtend, "holders": wire.OpHolders}
 	nativePushes   = map[wire.Op]string{wire.OpLost: "lost", wire.OpContended: "contended", wire.OpMoved: "moved"}
 	nativeStatuses = map[wire.Status]string{
 		wire.StatusGranted: "granted", wire.StatusNotGranted: "not-granted", wire.StatusCancelled: "cancelled",
-		wire.StatusReleased: "released", wire.StatusExtended: "extended", wire.StatusNone: "not-holder",
+		wire.StatusReleased: "released", wire.StatusExtended: "extended", wire.StatusNone: "not-holder", wire.StatusHolders: "holders",
 	}
 )
 
 func (r lockRequest) toWireRequest() wire.Request {
 	frame := wire.Request{Op: nativeOps[r.Op], Key: []byte(r.Key), Token: r.Token, Slots: r.Slots, LeaseMS: uint32(r.Lease * 1000), WaitMS: uint32(r.Wait * 1000)}
+	frame.Value = []byte(r.Value)
 	hex.Decode(frame.Ticket[:], []byte(r.Ticket))
 	for flag, set := range map[wire.Flags]bool{
 		wire.FlagTry: r.Try, wire.FlagShared: r.Shared, wire.FlagBound: r.Bound, wire.FlagContended: r.Contended, wire.FlagRetry: r.Ticket != "",
+		wire.FlagResize: r.Resize, wire.FlagValue: r.Value != "",
 	} {
 		if set {
 			frame.Flags |= flag
@@ -120,8 +126,28 @@ func (c nativeTransport) do(ctx context.Context, r lockRequest) (lockResult, err
 		return lockResult{}, fmt.Errorf("not served: %v", reply)
 	case reply.Code == wire.CodeMismatch:
 		return lockResult{status: "mode-mismatch"}, nil
+	case reply.Code == wire.CodeUpgradeNeeded:
+		return lockResult{status: "upgrade-needed"}, nil
 	}
-	return lockResult{cmp.Or(nativeStatuses[reply.Status], string(reply.Message)), reply.Token}, nil
+	result := lockResult{status: cmp.Or(nativeStatuses[reply.Status], string(reply.Message)), token: reply.Token, slot: nativeSlot(reply.Slot, reply.HasSlot)}
+	for h, rest, ok := wire.NextHolder(reply.Holders); ok; h, rest, ok = wire.NextHolder(rest) {
+		result.holders = append(result.holders, permit{token: h.Token, slot: nativeSlot(h.Slot, h.HasSlot), value: string(h.Value)})
+	}
+	return result, nil
+}
+
+func nativeSlot(number uint16, has bool) int {
+	if !has {
+		return 0
+	}
+	return int(number) + 1
+}
+
+func jsonSlot(number *uint16) int {
+	if number == nil {
+		return 0
+	}
+	return int(*number) + 1
 }
 
 func (c nativeTransport) nextPush(ctx context.Context) (string, error) {
@@ -139,7 +165,11 @@ type jsonReply struct {
 	Status             any // a number in an error response
 	Code, Reason, Push string
 	Token              uint64
+	Slot               *uint16
+	Cursor             string
 	Holders            []struct {
+		Slot  *uint16
+		Value string
 		Token uint64
 		Lease float64
 	}
@@ -150,7 +180,14 @@ func (m jsonReply) result() lockResult {
 	if m.Reason == "cancelled" {
 		return lockResult{status: m.Reason}
 	}
-	return lockResult{cmp.Or(m.Code, fmt.Sprint(m.Status)), m.Token}
+	result := lockResult{status: cmp.Or(m.Code, fmt.Sprint(m.Status)), token: m.Token, slot: jsonSlot(m.Slot)}
+	if m.Cursor != "" {
+		result.status = "holders"
+	}
+	for _, h := range m.Holders {
+		result.holders = append(result.holders, permit{token: h.Token, slot: jsonSlot(h.Slot), value: h.Value})
+	}
+	return result
 }
 
 type httpTransport struct {
@@ -190,6 +227,10 @@ func (c httpTransport) call(ctx context.Context, path string, body any) (reply j
 
 func (c httpTransport) do(ctx context.Context, r lockRequest) (lockResult, error) {
 	path := "/v1/" + r.Op
+	if r.Op == "holders" {
+		reply, err := c.call(ctx, path+"?key="+r.Key, nil)
+		return reply.result(), err
+	}
 	r.Op = ""
 	if r.cancel != nil {
 		done := make(chan struct{})
