@@ -35,6 +35,10 @@ type checker struct {
 	lastFailoverAt     time.Duration       // time of the last promotion that was not a switchover
 	singleCopyUpTo     replica.Position    // latest position that may legitimately exist on only one node
 	stepCount          int
+
+	// Raft mode uses these too.
+	slots       map[locks.Token]locks.Slot // the slot that each token was granted
+	versionRose bool                       // some node has raised the cluster version
 }
 
 // grantRecord is what the checker knows about one token.
@@ -46,6 +50,7 @@ type grantRecord struct {
 	acknowledged bool
 	releaseAcked bool          // the release was acknowledged to the holder
 	holderGaveUp bool          // the holder sent a release, or was answered NotHolder
+	shortened    bool          // a final extension was sent, so a merge may find it expired before latestExpiry
 	latestExpiry time.Duration // latest possible end of its lease
 	leases       []leaseRecord
 	ends         []endRecord
@@ -55,6 +60,7 @@ type grantRecord struct {
 type leaseRecord struct {
 	position replica.Position
 	deadline time.Duration
+	final    bool
 }
 
 // endRecord is an event that ended a grant.
@@ -70,6 +76,7 @@ type sentRequest struct {
 
 func newChecker(w *world) *checker {
 	c := &checker{
+		slots: map[locks.Token]locks.Slot{},
 		world: w, grants: map[locks.Token]*grantRecord{}, highestToken: map[int]locks.Token{}, checksums: map[replica.Position]uint64{}, stateDumps: map[replica.Position]string{},
 		queueHistory: map[epochKey][]queueVersion{}, enqueuedAt: map[locks.Ticket]replica.Position{}, highestLostInMerge: map[epochKey]locks.Token{}, releasedTickets: map[locks.Ticket]bool{}, replyCounts: map[uint64]int{},
 		requests: map[uint64]sentRequest{}, holders: map[int][]*client{}, lastWrite: map[int]fencedWrite{}, waitDeadlines: map[locks.Ticket]time.Duration{},
@@ -97,12 +104,15 @@ func (c *checker) observeEvents(p *process, first replica.Position, events []loc
 		case locks.EventExtend:
 			if g := c.grants[e.Token]; g != nil {
 				g.latestExpiry = max(g.latestExpiry, c.world.now+e.Lease)
-				g.leases = append(g.leases, leaseRecord{at, c.world.now + e.Lease - e.Overdue})
+				g.leases = append(g.leases, leaseRecord{at, c.world.now + e.Lease - e.Overdue, e.Flags&locks.Final != 0})
 			}
 		case locks.EventEnd, locks.EventTombstone:
 			c.checkPromotionGrace(p, at, e)
 			if g := c.grants[e.Token]; g != nil {
 				c.recordSuperseded(p, g, e)
+				if c.noLoss && e.Reason == locks.ByExpiry && c.lastLease(p, g).final {
+					c.fail("n%d records token %d as expired after its final extension", p.rank, e.Token)
+				}
 				g.ends = append(g.ends, endRecord{at, e.Reason == locks.ByExpiry})
 			}
 		case locks.EventEnqueue:
@@ -129,6 +139,9 @@ func ticketName(t locks.Ticket) string {
 func (c *checker) checkGrant(p *process, at replica.Position, e *locks.Event) {
 	queue := c.queueAt(at, string(e.Key))
 	c.recordDequeue(at, e)
+	if g := c.grants[e.Token]; g != nil { // a merge brings it in, with the rest of its lease
+		g.leases = append(g.leases, leaseRecord{at, c.world.now + e.Lease, e.Flags&locks.Final != 0})
+	}
 	if int(e.Token&7) != p.rank { // another node's token, brought in by a merge
 		c.checkNotRegranted(p, e)
 		return
@@ -140,7 +153,7 @@ func (c *checker) checkGrant(p *process, at replica.Position, e *locks.Event) {
 		c.checkNotRegranted(p, e) // its own token, brought back by a merge
 		return
 	}
-	c.grants[e.Token] = &grantRecord{issuerRank: p.rank, key: string(e.Key), ticket: e.Ticket, position: at, latestExpiry: c.world.now + e.Lease, leases: []leaseRecord{{at, c.world.now + e.Lease}}}
+	c.grants[e.Token] = &grantRecord{issuerRank: p.rank, key: string(e.Key), ticket: e.Ticket, position: at, latestExpiry: c.world.now + e.Lease, leases: []leaseRecord{{at, c.world.now + e.Lease, false}}}
 	if e.Token <= c.highestToken[p.rank] && !c.allNodesLostTokens() {
 		c.fail("n%d took token %d after %d", p.rank, e.Token, c.highestToken[p.rank])
 	}
@@ -220,6 +233,9 @@ func (c *checker) afterStep(p *process) {
 		c.markSingleCopy(p)
 	}
 	c.checkFreeze(p)
+	for _, member := range c.world.nodes {
+		c.checkMember(p, member)
+	}
 }
 
 // markSingleCopy records that p may have the only copy of its state.

@@ -12,8 +12,8 @@ import (
 
 func (c *checker) recordRequest(x *clientConn, cmd locks.Command) {
 	c.requests[cmd.Ref] = sentRequest{x, cmd}
-	if g := c.grants[cmd.Token]; g != nil && cmd.Op == locks.OpRelease {
-		g.holderGaveUp = true
+	if g := c.grants[cmd.Token]; g != nil && (cmd.Op == locks.OpRelease || cmd.Final) {
+		g.holderGaveUp, g.shortened = true, cmd.Final
 		c.releasedTickets[g.ticket] = !g.ticket.IsZero()
 	}
 }
@@ -32,6 +32,7 @@ func (c *checker) checkReply(p *process, r *locks.Reply) {
 			return
 		}
 		g.acknowledged = true
+		c.checkSlot(p, r.Token, r.Slot)
 	case locks.Released:
 		if g != nil {
 			g.releaseAcked = true
@@ -59,7 +60,7 @@ func (c *checker) checkGrantAfterPause(p *process, t locks.Token) {
 	for _, o := range c.world.nodes {
 		if o == p || !o.up || o.paused || o.machine.Role() != replica.Active || p.pausedAt == 0 || p.epochStartedAt >= back || o.epochStartedAt <= p.pausedAt ||
 			o.epochStartedAt >= back || back-p.pausedAt <= c.world.cfg.FailureTimeout || !p.linkedAtPause[o.rank] || o.bootAt > p.pausedAt ||
-			c.world.isCut(o.rank, p.rank) || c.world.isCut(p.rank, o.rank) || c.world.now-back > 500*time.Millisecond {
+			c.world.isCut(o.rank, p.rank) || c.world.isCut(p.rank, o.rank) || c.world.now-back > 500*time.Millisecond || p.mayRefuseForVersion(o) {
 			continue
 		}
 		if o.epoch > p.epoch {
@@ -77,12 +78,16 @@ func (c *checker) checkMutualExclusion(x *client, r *locks.Reply) {
 				c.fail("%s holds %s with token %d, and %s with token %d", x.name, r.Key, r.Token, o.name, o.token)
 			}
 		}
-		if n := int(keyUsages[x.keyIndex].slots); n > 1 && len(c.holders[x.keyIndex]) >= n && !slices.Contains(c.holders[x.keyIndex], x) {
-			c.fail("%s has %d holders and %d slots", r.Key, len(c.holders[x.keyIndex])+1, n)
-		}
 	}
 	if !slices.Contains(c.holders[x.keyIndex], x) {
 		c.holders[x.keyIndex] = append(c.holders[x.keyIndex], x)
+	}
+	if c.noLoss && keyUsages[x.keyIndex].slots > 1 {
+		var permits []permit
+		for _, o := range c.holders[x.keyIndex] {
+			permits = append(permits, permit{o.token, o.limit, o.slot})
+		}
+		c.checkPermits(string(r.Key), permits)
 	}
 }
 

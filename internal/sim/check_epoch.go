@@ -84,7 +84,7 @@ func (c *checker) checkNoSplitBrainWithWitness(p *process) {
 			continue
 		}
 		for _, third := range c.world.nodes {
-			if third != p && third != a && third.isStableFor(steady) && p.isStableFor(steady) && third.acceptsClockOf(a) && third.acceptsClockOf(p) &&
+			if third != p && third != a && third.isStableFor(steady) && p.isStableFor(steady) && third.canLinkTo(a) && third.canLinkTo(p) &&
 				c.world.isPathStable(third.rank, a.rank, steady) && c.world.isPathStable(third.rank, p.rank, steady) {
 				c.fail("n%d becomes active beside n%d, though n%d hears both", p.rank, a.rank, third.rank)
 			}
@@ -105,7 +105,7 @@ func (c *checker) checkNoSplitBrainWithLateWitness(p *process) {
 			continue
 		}
 		for _, third := range c.world.nodes {
-			if third != p && third != a && third.isStableFor(steady) && third.isInSyncWith(a) && third.syncChangedAt < p.lostActiveAt && third.acceptsClockOf(p) &&
+			if third != p && third != a && third.isStableFor(steady) && third.isInSyncWith(a) && third.syncChangedAt < p.lostActiveAt && third.canLinkTo(p) &&
 				c.world.extraRoundTrip(third.rank, p.rank, c.world.now-steady) <= 700*time.Millisecond && c.world.extraRoundTrip(third.rank, a.rank, third.syncChangedAt) == 0 {
 				c.fail("n%d becomes active beside n%d, %v after it missed that, though n%d heard both", p.rank, a.rank, c.world.now-p.lostActiveAt, third.rank)
 			}

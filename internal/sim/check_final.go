@@ -20,7 +20,7 @@ func (c *checker) checkFinalState(p *process) {
 			g := c.grants[tok]
 			_, ended := c.findEnd(p, g, true)
 			switch {
-			case c.world.now < g.latestExpiry && g.acknowledged && !held[tok] && !ended && (c.hasEvent(p, g.position) || c.noLoss):
+			case c.world.now < g.latestExpiry && !g.shortened && g.acknowledged && !held[tok] && !ended && (c.hasEvent(p, g.position) || c.noLoss):
 				c.fail("token %d of %s was granted at %s and is gone from n%d at %s, though nobody ended it", tok, g.key, g.position, p.rank, p.machine.Position())
 			case c.noLoss && g.releaseAcked && (!ended || held[tok]):
 				c.fail("token %d of %s was released, and n%d at %s does not know", tok, g.key, p.rank, p.machine.Position())
@@ -35,12 +35,16 @@ func (c *checker) checkFinalState(p *process) {
 func (c *checker) convergenceProblem() string {
 	var active *process
 	var want string
+	upgraded := !slices.ContainsFunc(c.world.nodes, func(p *process) bool { return !p.up || p.release.old })
 	for _, p := range c.world.nodes {
 		if !p.up {
 			continue
 		}
 		var state string
 		p.node.Inspect(func(_ *replica.Machine, t *locks.Table) { state = describeKeys(t, p.now()) })
+		if upgraded && p.table.Version() != locks.MaxVersion {
+			return fmt.Sprintf("n%d stays at cluster version %d", p.rank, p.table.Version())
+		}
 		if active == nil {
 			active, want = p, state
 			if p.machine.Role() != replica.Active || p.machine.Frozen() {

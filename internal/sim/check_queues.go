@@ -72,7 +72,7 @@ func (c *checker) checkPromotionGrace(p *process, at replica.Position, e *locks.
 	}
 	g := c.grants[e.Token]
 	held := e.Kind == locks.EventEnd && e.Reason == locks.ByExpiry && g != nil && g.position.Epoch != at.Epoch &&
-		c.isWithinGrace(c.leaseEnd(p, g))
+		c.isWithinGrace(c.lastLease(p, g).deadline)
 	overdue := e.Reason == locks.ByTimeout && !c.isWithinGrace(c.waitDeadlines[e.Ticket])
 	waited := e.Kind == locks.EventDequeue && e.Reason != locks.BySupersede && !overdue &&
 		slices.Contains(c.queueAt(replica.Position{Epoch: at.Epoch, Seq: 1}, string(e.Key)), e.Ticket)
@@ -87,14 +87,14 @@ func (c *checker) isWithinGrace(deadline time.Duration) bool {
 	return c.world.now < deadline+promotionGrace-time.Millisecond
 }
 
-// leaseEnd returns the deadline of the last lease of g that p's state includes.
-func (c *checker) leaseEnd(p *process, g *grantRecord) time.Duration {
+// lastLease returns the last lease of g that p's state includes.
+func (c *checker) lastLease(p *process, g *grantRecord) leaseRecord {
 	for _, l := range slices.Backward(g.leases) {
 		if c.hasEvent(p, l.position) {
-			return l.deadline
+			return l
 		}
 	}
-	return g.leases[0].deadline
+	return g.leases[0]
 }
 
 // recordAckedWaiter records that a client was answered Queued.

@@ -13,6 +13,8 @@ import (
 type keyUsage struct {
 	sharedOneIn int // one in this many acquires is shared; 0 = none
 	slots       uint16
+	resize      bool // each acquire has a limit of its own, up to slots
+	values      bool // half of the acquires have a value
 	flags       locks.Flags
 	lease       time.Duration
 	wait        time.Duration
@@ -22,14 +24,18 @@ type keyUsage struct {
 // side of a partition.
 const longLease = 40 * time.Second
 
+// finalLease is the lease of a final extension.
+const finalLease = 300 * time.Millisecond
+
 // keyUsages gives the usage of each key, by index.
 var keyUsages = [...]keyUsage{
 	{lease: longLease},
-	{lease: longLease},
+	{lease: longLease, values: true},
 	{lease: longLease, sharedOneIn: 2},
-	{lease: longLease, slots: 2},
+	{lease: longLease, slots: 2, values: true},
 	{lease: 3 * time.Second, wait: 2 * time.Second},
 	{lease: longLease, flags: locks.Bound | locks.Contended},
+	{lease: longLease, slots: 3, resize: true},
 }
 
 func keyName(i int) string { return fmt.Sprintf("k%d", i) }
@@ -47,6 +53,9 @@ type client struct {
 	ticket          locks.Ticket
 	flags           locks.Flags
 	token           locks.Token
+	limit           uint16
+	slot            locks.Slot
+	leaving         bool // it ends the round with a final extension
 	acquireAttempts int
 	replyCount      int
 	busy            bool   // in a round: the key is not released yet
@@ -119,7 +128,7 @@ func (c *client) scheduleNextRound() {
 		c.busy = true
 		c.round++
 		c.keyIndex = c.sim.rand.IntN(len(keyUsages))
-		c.token, c.acquireAttempts, c.flags = 0, 0, keyUsages[c.keyIndex].flags
+		c.token, c.acquireAttempts, c.leaving, c.flags = 0, 0, false, keyUsages[c.keyIndex].flags
 		if n := keyUsages[c.keyIndex].sharedOneIn; n > 0 && c.sim.rand.IntN(n) == 0 {
 			c.flags |= locks.Shared
 		}
@@ -140,12 +149,16 @@ func (c *client) sendRequest(op locks.Op) {
 	cmd := locks.Command{Op: op, Ref: id, Key: []byte(keyName(c.keyIndex)), Token: c.token}
 	switch op {
 	case locks.OpAcquire:
-		cmd.Ticket, cmd.Flags, cmd.Slots, cmd.Lease, cmd.Wait = c.ticket, c.flags, k.slots, k.lease, k.wait
+		cmd.Ticket, cmd.Flags, cmd.Lease, cmd.Wait = c.ticket, c.flags, k.lease, k.wait
+		k.shapeAcquire(&cmd)
+		c.limit = cmd.Slots
 		if c.acquireAttempts++; c.acquireAttempts > 1 {
 			cmd.Flags |= locks.Retry
 		}
 	case locks.OpExtend:
-		cmd.Lease = k.lease
+		if cmd.Lease, cmd.Final = k.lease, c.leaving; c.leaving {
+			cmd.Lease = finalLease
+		}
 	}
 	c.sim.world.after(time.Millisecond, func() {
 		if !p.isRunning(boot) {
@@ -183,17 +196,21 @@ func (c *client) handleReply(r *locks.Reply) {
 		c.targetRank = c.redirectTarget()
 		c.retrySoon(r.Op)
 	case locks.Granted:
-		c.token = r.Token
+		c.token, c.slot = r.Token, r.Slot
 		c.sim.checker.checkMutualExclusion(c, r)
 		c.useLock()
 	case locks.Extended:
-		c.useLock()
+		if c.leaving {
+			c.scheduleNextRound()
+		} else {
+			c.useLock()
+		}
 	case locks.Cancelled: // superseded by this client's retry with the same ticket
 		c.retrySoon(locks.OpAcquire)
 	case locks.Released, locks.NotHolder:
 		c.sim.checker.removeHolder(c)
 		c.scheduleNextRound()
-	default: // timed out
+	default: // timed out, or the cluster version is too low
 		c.scheduleNextRound()
 	}
 }
@@ -220,7 +237,11 @@ func (c *client) useLock() {
 		}
 		c.sim.checker.checkFencedWrite(c)
 		c.sim.checker.removeHolder(c)
-		c.sendRequest(locks.OpRelease)
+		if c.leaving = c.sim.rand.IntN(8) == 0; c.leaving {
+			c.sendRequest(locks.OpExtend)
+		} else {
+			c.sendRequest(locks.OpRelease)
+		}
 	})
 }
 

@@ -12,11 +12,16 @@
 //  5. Each request gets exactly one reply, unless its connection closes.
 //  6. No node stays frozen for longer than a fixed limit.
 //  7. A grant whose release was acknowledged never returns.
+//  8. A grant keeps its value, limit and slot on every node. The holders of a key have different
+//     slots and exceed no holder's limit: on one node always, and among clients if nothing may be
+//     lost. The end of a final extension counts as a release.
+//  9. The cluster version rises once every member has been upgraded, and not before. Until then no
+//     event has a new field, and afterwards no old node receives events.
 //
 // A run, which flags and messages call a history, is a function of its seed. A failing run is
 // shrunk by omitting faults while it still fails, and is then printed.
 //
 // Raft mode runs in the same world (raft_*_test.go), with the real Raft library and disks that lose
 // unsynced writes. Its oracle sees only the replies to clients, and checks for overlapping holders,
-// lost grants, stale responses or reads, and falling tokens.
+// lost grants, stale responses or reads, and falling tokens. Invariants 8 and 9 apply too.
 package sim

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -12,14 +13,15 @@ import (
 
 // faultsByProfile lists the faults that each profile may inject. Repeated entries are more likely.
 var faultsByProfile = map[string]string{
-	"any":          "crash active-crash quickrestart pause active-pause cut oneway pair slow snap stop handoff jump drop drop",
-	"graceful":     "stop active-stop handoff handoff slow drop jump",
+	"any":          "crash active-crash quickrestart pause active-pause cut oneway pair slow snap stop handoff jump drop drop upgrade rollback",
+	"graceful":     "stop active-stop handoff handoff slow drop jump upgrade upgrade",
 	"partitions":   "cut cut oneway pair snap slow isolate wander drop",
 	"ackcrash":     "crash active-crash active-lag-kill handoff-kill handoff-kill active-twice active-snap-kill slow slow drop jump",
 	"handoffcrash": "handoff-crash handoff-crash handoff handoff-snap stop handoff-pause",
 	"pauses":       "pause active-pause active-pause suspend active-suspend handoff cut drop",
 	"restartall":   "restartall crash active-crash jump",
-	"journal":      "restartall crash crash active-crash quickrestart pause cut isolate handoff-crash full active-full jump",
+	"journal":      "restartall crash crash active-crash quickrestart pause cut isolate handoff-crash full active-full jump upgrade rollback",
+	"versions":     "upgrade upgrade upgrade rollback rollback crash cut isolate pair slow handoff",
 	"power":        "power power handoff drop jump",
 }
 
@@ -43,6 +45,9 @@ func (s *simulation) injectFault(kind string) {
 	if strings.HasPrefix(kind, "active-") || strings.HasPrefix(kind, "handoff") {
 		p = s.activeOrRandom()
 	}
+	if kind == "upgrade" {
+		p = cmp.Or(s.world.firstOldNode(), p)
+	}
 	if !p.up || p.paused {
 		if !p.up && !s.checker.noLoss {
 			s.world.log("start n%d", p.rank)
@@ -64,6 +69,13 @@ func (s *simulation) injectFault(kind string) {
 		p.suspended = true
 	case "stop", "active-stop":
 		s.shutDownAndRestart(p)
+	case "upgrade":
+		p.release.upgradeOdds = 1
+		s.shutDownAndRestart(p)
+	case "rollback": // without its journal, which the old release may be unable to read
+		p.crash()
+		p.release.old, p.release.upgradeOdds, p.journalFile = true, 0, journalFile{}
+		s.afterRandomDelay(2*time.Second, fmt.Sprintf("start n%d", p.rank), p.startIfDown)
 	case "handoff":
 		p.node.Handoff("")
 		p.finishStep()

@@ -24,6 +24,8 @@ import (
 // A mutation whose text is no longer in the source fails: update it for the current code.
 func TestFaults(t *testing.T) {
 	runMutations(t, priorityMutations, "^TestSimulation$", "-seeds")
+	runMutations(t, holderMutations, "^TestSimulation$", "-seeds")
+	runMutations(t, mergeMutations, "^TestMerge", "-seeds")
 	runMutations(t, unlistedMutations, "^TestUnlistedMajority$", "-seeds")
 }
 
@@ -100,6 +102,30 @@ var priorityMutations = []mutation{
 	{"let things expire right after a promotion", "locks/epoch.go", "if now < t.epoch.graceEnd {", "if now < 0 {", 1000},
 	{"tell of a place in line before a standby knows it", "node/deliver.go", "if len(fx.Replies) > 0 && n.mustGateLocked() {",
 		"if len(fx.Replies) > 0 && fx.Replies[0].Code != locks.Queued && n.mustGateLocked() {", 1000},
+	{"a merge keeps the lower version", "locks/merge.go", "t.RaiseVersion(now, other.version, fx)", "", 3000},
+}
+
+// holderMutations break invariants 8 and 9. Both simulations must notice each.
+var holderMutations = []mutation{
+	{"raise the version although a member is old", "replica/mesh_version.go", "true, p.hello.MaxVersion", "true, m.cfg.MaxVersion", 200},
+	{"raise the version although a member is down", "replica/mesh_version.go", "return h, h.MaxVersion < v", "return h, h.Linked && h.MaxVersion < v", 200},
+	{"never raise the version", "node/version.go", "len(n.holdoutsLocked(v)) > 0", "true", 200},
+	{"accept an outdated peer", "replica/mesh_version.go", "{ m.version = v }", "{}", 200},
+	{"use slots before the version has risen", "locks/semaphore.go", "limit == 1 || t.version < VersionHolders", "limit == 1", 200},
+	{"use values before the version has risen", "locks/acquire.go", "(len(c.Value) > 0 || c.Resize) &&", "c.Resize &&", 200},
+	{"a snapshot drops the version", "locks/snapshot.go", "if t.version > 0 {", "if false {", 200},
+	{"a snapshot drops the slot", "locks/snapshot.go", " Slot: p.slot,", "", 200},
+	{"a snapshot drops the value", "locks/snapshot.go", "Origin: t.origins.at(c.origin), Age: now.Sub(c.since), Waited:", "Origin: &Origin{}, Age: now.Sub(c.since), Waited:", 200},
+	{"the codec drops the slot", "node/codec/encode.go", "case ev.Slot != 0:", "case false:", 200},
+	{"the codec drops the value", "node/codec/encode.go", `if o.Value != "" {`, "if false {", 200},
+	{"the codec drops the end of a final extension", "node/codec/encode.go", "bits |= trailerFinal", "", 1000},
+	{"a slot is given twice", "locks/semaphore.go", "\ts.taken.add(p.slot)\n", "", 200},
+	{"the highest limit counts", "locks/semaphore.go", "t.semaphores[at.entryID], k.slots = s, s.limits[0].limit", "t.semaphores[at.entryID], k.slots = s, s.limits[len(s.limits)-1].limit", 1000},
+}
+
+var mergeMutations = []mutation{
+	{"a merge keeps two grants with one slot", "locks/merge_key.go", " || m.keptSlots.has(g.slot)", "", 40},
+	{"keep an outdated peer's link when the version rises", "replica/machine.go", "\tm.closeOutdatedLinks()\n", "", 40},
 }
 
 var unlistedMutations = []mutation{

@@ -28,6 +28,8 @@ type world struct {
 	extraLatency  map[[2]int]time.Duration        // additional latency per path
 	onSend        func(*process, replica.Message) // if set, sees every peer message
 
+	keyUsages []keyUsage // how the clients use each key; nil in a scenario with its own clients
+
 	log            func(format string, args ...any)
 	checker        *checker
 	mode           clusterMode

@@ -31,7 +31,8 @@ type process struct {
 	pullScheduled map[replica.LinkID]bool
 	tokenMark     locks.Token // survives restarts
 	journalFile   journalFile // survives restarts
-	clockAtBoot   locks.Time  // the node's monotonic time at bootAt
+	release       release
+	clockAtBoot   locks.Time // the node's monotonic time at bootAt
 
 	suspended    bool          // the current pause also stops the monotonic clock
 	suspendedFor time.Duration // total time that the monotonic clock has missed
@@ -49,6 +50,7 @@ type process struct {
 	syncChangedAt   time.Duration // when inSync last changed
 	lostActiveAt    time.Duration // when it last was in sync: the moment that it lost the active node
 	checkedPosition replica.Position
+	checkedSum      uint64
 	epoch           replica.Epoch
 	promotedEpoch   replica.Epoch // the last epoch that it started by a promotion
 	frozenAt        time.Duration // 0 if it is not frozen
@@ -62,7 +64,7 @@ var worldStartTime = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
 
 func (p *process) start() {
 	p.bootID++
-	*p = process{world: p.world, rank: p.rank, up: true, bootID: p.bootID, bootAt: p.world.now, skew: p.world.clockSkews[p.rank], tokenMark: p.tokenMark, journalFile: p.journalFile, pullScheduled: map[replica.LinkID]bool{}}
+	*p = process{world: p.world, rank: p.rank, up: true, bootID: p.bootID, bootAt: p.world.now, skew: p.world.clockSkews[p.rank], tokenMark: p.tokenMark, journalFile: p.journalFile, release: p.release, pullScheduled: map[replica.LinkID]bool{}}
 	cluster := &node.Cluster{Machine: p.world.cfg, SnapshotChunkSize: p.world.chunkSize}
 	cluster.Machine.Rank = replica.Rank(p.rank)
 	table := locks.DefaultConfig()
@@ -72,6 +74,7 @@ func (p *process) start() {
 	}
 	boot := p.bootID
 	p.world.mode.configure(p, &cfg)
+	p.configureRelease(&cfg)
 	cfg.Clock = &node.Clock{Zero: worldStartTime.Add(p.world.now + p.skew - time.Duration(p.clockAtBoot)), Now: p.now, Stepped: func() time.Duration { return p.suspendedFor }}
 	if p.world.keepsTokenMark {
 		cfg.TokenMark = p.tokenMark
@@ -121,8 +124,10 @@ func (p *process) now() locks.Time {
 
 func (p *process) isRunning(boot uint64) bool { return p.up && p.bootID == boot }
 
-// acceptsClockOf reports whether the clocks of two processes are close enough for them to link.
-func (p *process) acceptsClockOf(o *process) bool { return (p.skew - o.skew).Abs() < maxClockSkew }
+// canLinkTo reports whether the clocks and releases of two processes let them link.
+func (p *process) canLinkTo(o *process) bool {
+	return (p.skew-o.skew).Abs() < maxClockSkew && !p.mayRefuseForVersion(o)
+}
 
 // isInSyncWith reports whether p is in sync with the active process a.
 func (p *process) isInSyncWith(a *process) bool {
@@ -162,6 +167,7 @@ func (p *process) runTimer(boot uint64) {
 func (p *process) finishStep() {
 	if p.up {
 		p.world.mode.afterStep(p)
+		p.world.checker.checkHolders(p)
 	}
 	select {
 	case err := <-p.node.Failed():
@@ -212,6 +218,9 @@ func (p *process) Push(a replica.Action) bool {
 			if p.world.onSend != nil {
 				p.world.onSend(p, a.Msg)
 			}
+			if a.Lane == replica.Bulk && !l.closed {
+				p.world.checker.checkReplicatesTo(p, l.ends[1-end])
+			}
 			l.send(end, replica.AppendMessage(nil, a.Msg))
 			if a.Lane == replica.Bulk {
 				p.schedulePull(a.Link)
@@ -223,7 +232,7 @@ func (p *process) Push(a replica.Action) bool {
 		if l, end := p.connByID(a.Link); l != nil {
 			boot := p.bootID
 			p.removeConn(l) // close later, so that the last message still arrives
-			p.world.after(2*p.world.latency(), func() {
+			p.world.after(max(l.lastArrival[end]-p.world.now, 0)+p.world.latency(), func() {
 				if p.isRunning(boot) {
 					l.close(end)
 				}

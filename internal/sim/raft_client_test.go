@@ -12,12 +12,13 @@ import (
 
 // raftKeyUsages gives the usage of each key, by index.
 var raftKeyUsages = [...]keyUsage{
-	{lease: 4 * time.Second},
+	{lease: 4 * time.Second, values: true},
 	{lease: 3 * time.Second, sharedOneIn: 2},
-	{lease: 3 * time.Second, slots: 2},
+	{lease: 3 * time.Second, slots: 2, values: true},
 	{lease: time.Second, wait: time.Second},
 	{lease: 3 * time.Second, flags: locks.Try},
 	{lease: 6 * time.Second, flags: locks.Bound | locks.Contended},
+	{lease: 3 * time.Second, slots: 3, resize: true},
 }
 
 // raftClient acquires, extends and releases, and repeats each request at any node
@@ -74,8 +75,9 @@ func (cl *raftClient) nextRound() {
 	cl.rounds++
 	cl.keyIndex, cl.hold, cl.tokenFloor = c.rand.IntN(len(raftKeyUsages)), nil, c.oracle.highestToken
 	k := raftKeyUsages[cl.keyIndex]
-	cl.acquireCmd = locks.Command{Key: []byte(keyName(cl.keyIndex)), Flags: k.flags, Slots: k.slots, Lease: k.lease, Wait: k.wait, Ticket: locks.Ticket{cl.id}}
+	cl.acquireCmd = locks.Command{Key: []byte(keyName(cl.keyIndex)), Flags: k.flags, Lease: k.lease, Wait: k.wait, Ticket: locks.Ticket{cl.id}}
 	binary.BigEndian.PutUint64(cl.acquireCmd.Ticket[8:], cl.rounds)
+	k.shapeAcquire(&cl.acquireCmd)
 	if k.sharedOneIn > 0 && c.rand.IntN(k.sharedOneIn) == 0 {
 		cl.acquireCmd.Flags |= locks.Shared
 	}
@@ -91,6 +93,9 @@ func (cl *raftClient) sendAttempt(op locks.Op) {
 	c, p, cmd := cl.cluster, cl.target, cl.acquireCmd
 	if op != locks.OpAcquire {
 		cmd = locks.Command{Key: cmd.Key, Token: cl.hold.token, Lease: cmd.Lease}
+		if cmd.Final = op == locks.OpExtend && cl.hold.released; cmd.Final {
+			cmd.Lease = finalLease
+		}
 	}
 	cl.awaitedRef++
 	cl.retries++
@@ -125,11 +130,16 @@ func (cl *raftClient) handleReply(r *locks.Reply, sentAt time.Duration) {
 		}
 		c.after(c.randomDuration(60*time.Millisecond), func() { cl.sendAttempt(r.Op) })
 	case locks.Granted, locks.Extended:
+		if r.Code == locks.Extended && cl.hold.released {
+			c.oracle.recordFinal(cl)
+			cl.nextRound()
+			return
+		}
 		c.oracle.checkHold(cl, r, sentAt)
 		c.after(c.randomDuration(200*time.Millisecond), cl.useLock)
 	default:
-		// A retried release may get NotHolder because the first attempt succeeded.
-		if r.Code == locks.NotHolder && sentAt < cl.hold.expiresAt && !cl.hold.disconnected && (r.Op == locks.OpExtend || cl.retries == 0) {
+		// A retried release or final extension may get NotHolder because the first attempt succeeded.
+		if r.Code == locks.NotHolder && sentAt < cl.hold.expiresAt && !cl.hold.disconnected && (!cl.hold.released || cl.retries == 0) {
 			c.fail("acknowledged grant %d of %s was lost", cl.hold.token, cl.acquireCmd.Key)
 		}
 		c.after(c.randomDuration(100*time.Millisecond), cl.nextRound)
@@ -141,6 +151,9 @@ func (cl *raftClient) useLock() {
 	case n == 0: // abandon the lock, so that its lease expires
 		cl.nextRound()
 	case n < 5:
+		cl.beginRequest(locks.OpExtend)
+	case n < 7: // a final extension
+		cl.hold.released = true
 		cl.beginRequest(locks.OpExtend)
 	default:
 		cl.hold.released = true

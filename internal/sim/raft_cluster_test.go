@@ -59,9 +59,10 @@ type raftDisk struct {
 func newRaftCluster(seed uint64, size int) *raftCluster {
 	r := rand.New(rand.NewPCG(seed, 3))
 	w := &world{
-		rand: r, cfg: replica.DefaultConfig(), chunkSize: 1 + r.IntN(4), keepsTokenMark: true, log: func(string, ...any) {}, checker: new(checker),
+		rand: r, cfg: replica.DefaultConfig(), chunkSize: 1 + r.IntN(4), keepsTokenMark: true, log: func(string, ...any) {},
 		cutPaths: map[[2]int]bool{}, pathChangedAt: map[[2]int]time.Duration{}, extraLatency: map[[2]int]time.Duration{},
 	}
+	newChecker(w)
 	c := &raftCluster{world: w, size: size}
 	w.mode, c.oracle = c, oracle{cluster: c, ticketByToken: map[locks.Token]locks.Ticket{}}
 	w.onSend, c.messages.changeIndexByTerm = c.checkMessage, map[uint64]uint64{}
@@ -149,6 +150,7 @@ func (c *raftCluster) afterStep(p *process) {
 	if role, _ := p.node.RoleAndEpoch(); role == node.Active || role == node.Standby {
 		d.joined = true
 	}
+	c.checkMembersAreUpgraded(p)
 	select {
 	case err := <-p.node.Failed():
 		p.logf("fails: %v", err)
@@ -173,6 +175,15 @@ func (c *raftCluster) afterStep(p *process) {
 			p.deliverInput(quorum.Persisted{})
 		}
 	})
+}
+
+func (c *raftCluster) checkMembersAreUpgraded(p *process) {
+	if !p.node.Active().Here || p.table.Version() == 0 || !slices.ContainsFunc(c.listedNodes(), func(o *process) bool { return !o.release.everNew }) {
+		return
+	}
+	for _, m := range p.node.Status().Quorum.Members {
+		c.checker.checkMember(p, c.nodes[slices.Index(c.cfg.Names, m.Name)])
+	}
 }
 
 // leader returns the active node of the latest epoch, or nil.
@@ -233,9 +244,13 @@ func (c *raftCluster) healthProblem() string {
 	return ""
 }
 
-// healAndRecover ends all faults, and fails unless the cluster becomes healthy.
+// healAndRecover ends all faults, upgrades all nodes, and fails unless the cluster becomes healthy.
 func (c *raftCluster) healAndRecover() {
 	c.healAll()
+	for p := c.firstOldNode(); p != nil; p = c.firstOldNode() {
+		p.crash()
+		p.release.old = false
+	}
 	reason := ""
 	for range 240 {
 		for _, p := range c.listedNodes() {

@@ -33,6 +33,9 @@ func (c *raftCluster) checkHistories() {
 			audited[token] = true
 		}
 	}
+	for _, token := range c.oracle.finalTokens {
+		c.expect(outcomes[token] != locks.ByExpiry, "token %d is recorded as expired after its final extension", token)
+	}
 	for _, token := range c.oracle.releasedTokens {
 		c.expect(outcomes[token] == locks.ByRelease && audited[token], "the acknowledged release of %d is not recorded", token)
 	}

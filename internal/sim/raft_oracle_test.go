@@ -13,6 +13,7 @@ type oracle struct {
 	cluster        *raftCluster
 	holds          []*clientHold
 	releasedTokens []locks.Token
+	finalTokens    []locks.Token // grants with an acknowledged final extension
 	ticketByToken  map[locks.Token]locks.Ticket
 	highestToken   locks.Token // highest token granted to any client
 	latestEpoch    locks.Token // latest epoch in which a node has responded
@@ -23,9 +24,11 @@ type clientHold struct {
 	client       *raftClient
 	keyIndex     int
 	token        locks.Token
+	limit        uint16
+	slot         locks.Slot
 	shared       bool
 	expiresAt    time.Duration
-	released     bool // the release was sent
+	released     bool // the release or a final extension was sent
 	disconnected bool // the client closed the connection that the lock was bound to
 }
 
@@ -48,6 +51,9 @@ func (o *oracle) checkReply(x *raftConn, r *locks.Reply) {
 	if r.Code == locks.Released {
 		o.releasedTokens = append(o.releasedTokens, r.Token)
 	}
+	if r.Code == locks.Granted {
+		o.cluster.checker.checkSlot(x.proc, r.Token, r.Slot)
+	}
 	if r.Code == locks.Moved {
 		return
 	}
@@ -69,7 +75,7 @@ func (o *oracle) checkHold(cl *raftClient, r *locks.Reply, sentAt time.Duration)
 			c.fail("token %d is repeated or not above %d", r.Token, cl.tokenFloor)
 		}
 		o.ticketByToken[r.Token], o.highestToken = r.Ticket, max(o.highestToken, r.Token)
-		cl.hold = &clientHold{client: cl, keyIndex: cl.keyIndex, token: r.Token, shared: cl.acquireCmd.Flags&locks.Shared != 0}
+		cl.hold = &clientHold{client: cl, keyIndex: cl.keyIndex, token: r.Token, limit: cl.acquireCmd.Slots, slot: r.Slot, shared: cl.acquireCmd.Flags&locks.Shared != 0}
 	}
 	current := cl.hold
 	current.expiresAt = sentAt + r.Lease.Truncate(time.Millisecond) - time.Millisecond // clients count whole milliseconds, from before the response
@@ -83,6 +89,23 @@ func (o *oracle) checkHold(cl *raftClient, r *locks.Reply, sentAt time.Duration)
 		}
 	}
 	o.holds = append(o.holds, current)
+	if current.limit > 0 {
+		var permits []permit
+		for _, h := range o.holds {
+			if h.keyIndex == current.keyIndex && h.isValid(c.now) {
+				permits = append(permits, permit{h.token, h.limit, h.slot})
+			}
+		}
+		c.checker.checkPermits(keyName(current.keyIndex), permits)
+	}
+}
+
+// recordFinal records an acknowledged final extension if a value proves that the cluster version
+// supports it.
+func (o *oracle) recordFinal(cl *raftClient) {
+	if len(cl.acquireCmd.Value) > 0 {
+		o.finalTokens = append(o.finalTokens, cl.hold.token)
+	}
 }
 
 // checkRead reads a key on a node. If the node confirms the read, it must show every lock held at

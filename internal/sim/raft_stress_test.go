@@ -98,9 +98,11 @@ func (x *erraticClient) sendRandomCommand(c *raftCluster, p *process) {
 	case n < 10 && x.lastGrant.Token != 0:
 		cmd = x.lastGrant
 		cmd.Op = pickRandom(r, locks.OpRelease, locks.OpExtend, locks.OpForce, locks.OpUndelivered)
+		cmd.Final = cmd.Op == locks.OpExtend && r.IntN(2) == 0
 	default:
 		cmd.Op, cmd.Wait, cmd.Slots = locks.OpAcquire, c.randomDuration(3*time.Second), pickRandom[uint16](r, 0, 0, 0, 3)
 		cmd.Flags = pickRandom(r, 0, locks.Try, locks.Shared) | pickRandom(r, 0, locks.Bound, locks.Contended, locks.TicketUnsent)
+		cmd.Resize, cmd.Value = r.IntN(4) == 0, []byte(pickRandom(r, "", "v", "w"))
 	}
 	cmd.Lease = c.randomDuration(2 * time.Second)
 	x.session.Submit([]locks.Command{cmd}, func() {})

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/locks"
 	"holdfast/internal/quorum"
 )
 
@@ -68,6 +69,8 @@ func runRaftSimulation(seed uint64, verbose bool) (c *raftCluster) {
 			c.fail("panic: %v\n%s", cause, debug.Stack())
 		}
 	}()
+	c.keyUsages = raftKeyUsages[:]
+	c.mixReleases(c.rand)
 	c.startAll()
 	for id := range byte(4) {
 		c.clients = append(c.clients, &raftClient{cluster: c, id: id + 1, target: c.nodes[0]})
@@ -82,6 +85,10 @@ func runRaftSimulation(seed uint64, verbose bool) (c *raftCluster) {
 	c.log("faults end")
 	c.faultsEnded = true
 	c.healAndRecover()
+	c.run(time.Second)
+	for _, p := range c.listedNodes() {
+		c.expect(p.table.Version() == locks.MaxVersion, "n%d stays at cluster version %d", p.rank, p.table.Version())
+	}
 	c.checkHistories()
 	return c
 }
@@ -110,7 +117,7 @@ func (c *raftCluster) restartLater(p *process, limit time.Duration) {
 	})
 }
 
-var raftFaults = strings.Fields("crash crash restart power pause stop handoff stall slowdisk full wipe resize remove drop isolate isolate split oneway slow snap")
+var raftFaults = strings.Fields("crash crash restart power pause stop handoff stall slowdisk full wipe resize remove drop isolate isolate split oneway slow snap upgrade rollback")
 
 func (c *raftCluster) injectFault() {
 	kind, p, other := pickRandom(c.rand, raftFaults...), pickRandom(c.rand, c.listedNodes()...), c.rand.IntN(c.size)
@@ -155,6 +162,18 @@ func (c *raftCluster) injectFault() {
 	case "wipe":
 		if c.canLoseADisk() {
 			c.wipeDisk(p)
+			c.restartLater(p, time.Second)
+		}
+	case "upgrade":
+		if p = c.firstOldNode(); p != nil && p.up {
+			p.release.upgradeOdds = 1
+			p.beginShutdown()
+			c.restartLater(p, 3*time.Second)
+		}
+	case "rollback": // without its log, which the old release may be unable to read
+		if c.canLoseADisk() {
+			c.wipeDisk(p)
+			p.release.old, p.release.upgradeOdds = true, 0
 			c.restartLater(p, time.Second)
 		}
 	case "resize":

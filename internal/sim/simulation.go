@@ -27,7 +27,7 @@ type simulation struct {
 }
 
 // profiles names the fault mixes. The seed selects one; repeated entries are more likely.
-var profiles = []string{"any", "any", "any", "graceful", "partitions", "partitions", "ackcrash", "handoffcrash", "pauses", "restartall"}
+var profiles = []string{"any", "any", "any", "graceful", "partitions", "partitions", "ackcrash", "handoffcrash", "pauses", "restartall", "versions"}
 
 func newSimulation(seed uint64) *simulation {
 	r := rand.New(rand.NewPCG(seed, 7))
@@ -47,9 +47,10 @@ func newSimulation(seed uint64) *simulation {
 	s.world = &world{
 		rand: rand.New(rand.NewPCG(seed, 1)), cfg: cfg, chunkSize: 1 + r.IntN(4), cutPaths: map[[2]int]bool{}, pathChangedAt: map[[2]int]time.Duration{},
 		extraLatency: map[[2]int]time.Duration{}, clockSkews: make([]time.Duration, n),
-		log: func(string, ...any) {}, usesJournal: s.profile == "journal" || s.profile == "power",
+		keyUsages: keyUsages[:],
+		log:       func(string, ...any) {}, usesJournal: s.profile == "journal" || s.profile == "power" || s.profile == "versions" && seed%2 == 0,
 	}
-	s.world.keepsTokenMark = s.world.usesJournal || s.profile == "restartall" || s.profile == "any" && seed%2 == 0
+	s.world.keepsTokenMark = s.world.usesJournal || s.profile == "restartall" || s.profile == "versions" || s.profile == "any" && seed%2 == 0
 	// If every node may restart without a disk, clocks only move forward: see invariant 1.
 	s.world.largeSkews = s.world.keepsTokenMark || s.profile != "any" && s.profile != "handoffcrash"
 	for i := range n {
@@ -82,6 +83,7 @@ func (s *simulation) enableTrace() {
 
 // run runs the simulation and returns the first violation, or "".
 func (s *simulation) run() string {
+	s.world.mixReleases(s.rand)
 	for _, p := range s.world.nodes {
 		if s.checker.noLoss || s.rand.IntN(4) > 0 {
 			p.start()
@@ -160,6 +162,10 @@ func (s *simulation) stopFaults() {
 		}
 		if s.world.clockSkews[p.rank] = 0; p.up && p.skew.Abs() > maxClockSkew/2 { // restart it: with this skew, it and its peers may refuse each other
 			p.crash()
+		}
+		if p.release.old && p.release.everNew { // it was rolled back, and may be refused
+			p.crash()
+			p.release.old = false
 		}
 		if !p.up {
 			p.start()

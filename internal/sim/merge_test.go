@@ -1,0 +1,85 @@
+package sim
+
+import (
+	"testing"
+	"time"
+
+	"holdfast/internal/locks"
+)
+
+// forThreeNodes runs a scenario that random faults rarely produce on stopped priority-mode clusters.
+func forThreeNodes(t *testing.T, play func(*simulation)) {
+	for seed := *firstSeed; seed < *firstSeed+min(*seedCount, 40); seed++ {
+		if s := newSimulation(seed); len(s.world.nodes) == 3 && !s.checker.noLoss {
+			clear(s.world.clockSkews)
+			if play(s); s.checker.violation != "" {
+				t.Fatalf("seed %d (scenario): %s", seed, s.checker.violation)
+			}
+		}
+	}
+}
+
+// Both sides of a split brain grant slot 0. Only the higher token keeps it, although the key has
+// room for both.
+func TestMergeOfOneSlot(t *testing.T) { forThreeNodes(t, (*simulation).grantOneSlotTwice) }
+
+func (s *simulation) grantOneSlotTwice() {
+	w, key := s.world, []byte(keyName(3))
+	for _, p := range w.nodes {
+		p.start()
+	}
+	w.run(3 * time.Second)
+	s.setCutBothWays(0, 1, true)
+	s.setCutBothWays(0, 2, true)
+	w.run(3 * time.Second)
+	var highest locks.Token
+	for i, p := range w.nodes[:2] {
+		sink, cmd := new(replySink), locks.Command{Op: locks.OpAcquire, Key: key, Ticket: locks.Ticket{byte(i + 1)}}
+		keyUsages[3].shapeAcquire(&cmd)
+		p.runRequest(func() { p.node.Open(locks.Origin{}, sink).Submit([]locks.Command{cmd}, func() {}) })
+		if w.run(time.Second); sink.last.Slot != 1 {
+			s.checker.fail("n%d responds with %+v", p.rank, sink.last)
+		}
+		highest = max(highest, sink.last.Token)
+	}
+	w.healAll()
+	w.run(3 * time.Second)
+	for _, p := range w.nodes {
+		if holders := p.table.View(p.now(), key, 2, 0).Holders; len(holders) != 1 || holders[0].Token != highest {
+			s.checker.fail("n%d has the holders %+v, not only %d", p.rank, holders, highest)
+		}
+	}
+}
+
+// The version rises by a merge while an old standby follows. That standby gets no further events and
+// exits, and the node with the newer journal never serves beside the active one.
+func TestMergeRaisesTheVersion(t *testing.T) {
+	forThreeNodes(t, (*simulation).returnAfterRollback)
+}
+
+func (s *simulation) returnAfterRollback() {
+	w := s.world
+	w.usesJournal, w.keepsTokenMark = true, true
+	active, old, returning := w.nodes[0], w.nodes[1], w.nodes[2]
+	for _, p := range w.nodes {
+		p.start()
+	}
+	w.run(3 * time.Second)
+	for _, p := range w.nodes {
+		p.crash()
+	}
+	old.release.old = true
+	for _, p := range []*process{active, old} {
+		p.journalFile = journalFile{}
+		p.start()
+	}
+	w.run(5 * time.Second)
+	if !old.inSync || active.table.Version() != 0 {
+		s.checker.fail("the rollback did not take place")
+	}
+	returning.start()
+	w.run(5 * time.Second)
+	if old.up || returning.promotedEpoch != 0 || !returning.inSync || active.table.Version() != 1 {
+		s.checker.fail("the old node is up: %v; n2 is %v; n0 is at version %d", old.up, returning.machine.Role(), active.table.Version())
+	}
+}

@@ -1,0 +1,96 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"holdfast/internal/locks"
+	"holdfast/internal/node"
+	"holdfast/internal/replica"
+)
+
+// This file mixes releases, and checks invariant 9 in both modes. A node whose maximum cluster
+// version is 0 stands for an old release.
+
+// release is the software that a process runs. It survives restarts.
+type release struct {
+	old         bool // it supports only cluster version 0
+	everNew     bool // it has run the new release, so the version may have risen
+	upgradeOdds int  // one in this many restarts upgrades it; 0 = none
+}
+
+// mixReleases gives some nodes the old release, in half of all runs.
+func (w *world) mixReleases(r *rand.Rand) {
+	if r.IntN(2) == 0 {
+		return
+	}
+	all := r.IntN(8) == 0
+	for _, p := range w.nodes {
+		if all || r.IntN(len(w.nodes)) == 0 {
+			p.release = release{old: true, upgradeOdds: 1 + r.IntN(2)}
+		}
+	}
+}
+
+// firstOldNode returns a node with the old release, or nil.
+func (w *world) firstOldNode() *process {
+	if i := slices.IndexFunc(w.nodes, func(p *process) bool { return p.release.old }); i >= 0 {
+		return w.nodes[i]
+	}
+	return nil
+}
+
+// configureRelease is called before each start of p.
+func (p *process) configureRelease(cfg *node.Config) {
+	r, c := &p.release, p.world.checker
+	if r.old && p.bootID > 1 && r.upgradeOdds > 0 && p.world.rand.IntN(r.upgradeOdds) == 0 {
+		p.logf("is upgraded")
+		r.old = false
+	}
+	if r.everNew = r.everNew || !r.old; r.old {
+		cfg.MaxClusterVersion = new(locks.Version(0))
+	}
+	if p.world.keyUsages == nil {
+		return
+	}
+	observe := cfg.Observe
+	cfg.Observe = func(first replica.Position, events []locks.Event) {
+		for i := range events {
+			c.checkFields(p, &events[i])
+		}
+		if observe != nil {
+			observe(first, events)
+		}
+	}
+}
+
+// checkFields checks that an event that p decides has only the fields of the version in force.
+func (c *checker) checkFields(p *process, e *locks.Event) {
+	if e.Kind == locks.EventGrant {
+		c.recordSlot(p, e)
+	}
+	c.versionRose = c.versionRose || e.Kind == locks.EventVersion
+	isNew := e.Slot != 0 || e.Origin != nil && e.Origin.Value != "" || e.Kind == locks.EventExtend && e.Flags&locks.Final != 0
+	if isNew && p.table.Version() == 0 {
+		c.fail("n%d uses a field of cluster version 1 at version 0: %+v", p.rank, e)
+	}
+}
+
+// checkMember checks that member has been upgraded if the version has risen on p.
+func (c *checker) checkMember(p, member *process) {
+	if p.table.Version() > 0 && !member.release.everNew {
+		c.fail("n%d is at cluster version %d, but member n%d was never upgraded", p.rank, p.table.Version(), member.rank)
+	}
+}
+
+// checkReplicatesTo checks a message of events that p sends.
+func (c *checker) checkReplicatesTo(p, to *process) {
+	if p.table.Version() > 0 && to.release.old {
+		c.fail("n%d replicates cluster version %d to n%d, which runs the old release", p.rank, p.table.Version(), to.rank)
+	}
+}
+
+// mayRefuseForVersion reports whether one of two processes may refuse the other as outdated.
+func (p *process) mayRefuseForVersion(o *process) bool {
+	return p.world.checker.versionRose && p.release.old != o.release.old
+}
