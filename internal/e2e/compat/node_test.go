@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"reflect"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -25,6 +26,7 @@ type node struct {
 	authToken            string // auth token sent with every request
 	env                  []string
 	cmd                  *exec.Cmd
+	log                  *strings.Builder // of cmd; read it only after cmd has exited
 }
 
 var nodeCounter atomic.Int32
@@ -39,15 +41,16 @@ func newNode(t *testing.T, env ...string) *node {
 	return n
 }
 
-func (n *node) start(v version) {
+// start runs version v, with extraEnv for this run only.
+func (n *node) start(v version, extraEnv ...string) {
 	n.t.Helper()
 	var log strings.Builder
 	cmd := exec.Command(v.serverPath())
-	cmd.Env, cmd.Stderr = n.env, &log
+	cmd.Env, cmd.Stderr = slices.Concat(n.env, extraEnv), &log
 	if err := cmd.Start(); err != nil {
 		n.t.Fatal(err)
 	}
-	n.cmd = cmd
+	n.cmd, n.log = cmd, &log
 	n.t.Cleanup(func() {
 		cmd.Process.Kill()
 		cmd.Wait()
@@ -62,6 +65,17 @@ func (n *node) stop(sig syscall.Signal) {
 	n.cmd.Process.Signal(sig)
 	if err := n.cmd.Wait(); err != nil && sig != syscall.SIGKILL {
 		n.t.Fatalf("stop %s: %v", n.httpAddr, err)
+	}
+}
+
+// awaitFailure waits until the server exits with an error that contains text.
+func (n *node) awaitFailure(text string) {
+	n.t.Helper()
+	cmd := n.cmd
+	defer time.AfterFunc(testTimeout, func() { cmd.Process.Kill() }).Stop()
+	cmd.Wait()
+	if code := cmd.ProcessState.ExitCode(); code <= 0 || !strings.Contains(n.log.String(), text) {
+		n.t.Fatalf("%s exited with %d; want an error with %q", n.httpAddr, code, text)
 	}
 }
 

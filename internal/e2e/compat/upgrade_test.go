@@ -92,7 +92,7 @@ func testRollingUpgrade(t *testing.T, released version) {
 				want := expectedLocks{}
 				nodes[0].populateLocks(want, "before/")
 				defer startLoad(t, nodes)()
-				for _, i := range order {
+				for step, i := range order {
 					nodes[i].stop(syscall.SIGTERM)
 					active := nodes[0]
 					if i == 0 {
@@ -104,7 +104,11 @@ func testRollingUpgrade(t *testing.T, released version) {
 					awaitSync(nodes)
 					nodes[0].expectLocks(want)
 					nodes[0].populateLocks(want, fmt.Sprintf("up%d/", i))
+					if outdated := order[step+1:]; !slices.Contains(outdated, 0) {
+						nodes[0].expectNewFields(outdated)
+					}
 				}
+				awaitClusterVersion(nodes, 1)
 				nodes[0].drainQueue(want, "before/exclusive")
 				mustRun(t, ".", released.cliPath(), "run", "--addr", nodes[2].nativeAddr, "old-client", "--", "true")
 				mustRun(t, ".", currentVersion.cliPath(), "run", "--addr", nodes[2].nativeAddr, "old-server", "--", released.serverPath(), "--check-config")
@@ -132,10 +136,10 @@ func newCluster(t *testing.T, env ...string) (nodes []*node) {
 }
 
 // startCluster starts three nodes and waits until the first is active.
-func startCluster(t *testing.T, v version, setting string) []*node {
+func startCluster(t *testing.T, v version, setting string, extraEnv ...string) []*node {
 	nodes := newCluster(t, setting, "HOLDFAST_CLUSTER_SECRET=a-secret-for-tests", "HOLDFAST_SUSPICION=5s")
 	for _, n := range nodes {
-		n.start(v)
+		n.start(v, extraEnv...)
 	}
 	awaitSync(nodes)
 	return nodes

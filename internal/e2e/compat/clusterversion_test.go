@@ -1,0 +1,122 @@
+//go:build linux
+
+package compat
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+const holdVersion = "HOLDFAST_MAX_CLUSTER_VERSION=0"
+
+// A journal that was written with the version held at 0 opens in the release. After the version has
+// risen, the release refuses to start and leaves the journal intact.
+func TestRollbackOfJournal(t *testing.T) { forEachRelease(t, testRollbackOfJournal) }
+
+func testRollbackOfJournal(t *testing.T, released version) {
+	n, want := newNode(t, "HOLDFAST_JOURNAL=always"), expectedLocks{}
+	run := func(prefix string, v version, env ...string) {
+		n.start(v, env...)
+		n.awaitOK("/active")
+		n.expectLocks(want)
+		n.populateLocks(want, prefix)
+		n.stop(syscall.SIGKILL)
+	}
+	run("before/", released)
+	run("held/", currentVersion, holdVersion)
+	run("back/", released)
+	run("raised/", currentVersion)
+	n.start(released)
+	n.awaitFailure("events that this version does not know")
+	n.start(currentVersion, holdVersion)
+	n.awaitFailure("the data has cluster version 1, but HOLDFAST_MAX_CLUSTER_VERSION is 0")
+	run("after/", currentVersion)
+}
+
+// With the version held at 0, a cluster can be rolled back under load. Once the version has risen,
+// nodes that are rolled back exit, even if they are a majority, and nothing is lost.
+func TestRollbackOfCluster(t *testing.T) { forEachRelease(t, testRollbackOfCluster) }
+
+func testRollbackOfCluster(t *testing.T, released version) {
+	type failures struct{ released, held string }
+	modes := map[string]failures{ackMode: {`supports only 0: upgrade it`, `supports only 0: upgrade it`}}
+	if released.hasRaft() {
+		modes[raftMode] = failures{"unknown events", "the data has cluster version 1, but HOLDFAST_MAX_CLUSTER_VERSION is 0"}
+	}
+	for mode, failure := range modes {
+		runParallel(t, mode, func(t *testing.T) {
+			nodes, want := startCluster(t, currentVersion, mode, holdVersion), expectedLocks{}
+			nodes[0].populateLocks(want, "held/")
+			stopLoad := startLoad(t, nodes)
+			for _, next := range []version{released, currentVersion} {
+				for _, n := range slices.Backward(nodes) {
+					n.stop(syscall.SIGTERM)
+					n.start(next)
+					awaitSync(nodes)
+				}
+				nodes[0].expectLocks(want)
+			}
+			stopLoad()
+			awaitClusterVersion(nodes, 1)
+			nodes[0].populateLocks(want, "raised/") // in Raft mode, this also stores the commit index of the rise
+
+			nodes[1].stop(syscall.SIGTERM)
+			nodes[2].stop(syscall.SIGTERM)
+			nodes[1].start(released)
+			nodes[2].start(currentVersion, holdVersion)
+			nodes[1].awaitFailure(failure.released)
+			nodes[2].awaitFailure(failure.held)
+			nodes[1].start(currentVersion)
+			nodes[2].start(currentVersion)
+			awaitSync(nodes)
+			nodes[0].expectLocks(want)
+		})
+	}
+}
+
+// awaitClusterVersion waits until every node has that version in force.
+func awaitClusterVersion(nodes []*node, want int) {
+	for _, n := range nodes {
+		n.t.Helper()
+		var view struct {
+			Version struct {
+				InForce int `json:"in_force"`
+			} `json:"cluster_version"`
+		}
+		for end := time.Now().Add(testTimeout); n.request("GET", "/v1/cluster", &view) != http.StatusOK || view.Version.InForce != want; time.Sleep(10 * time.Millisecond) {
+			if time.Now().After(end) {
+				n.t.Fatalf("%s has cluster version %d, want %d", n.httpAddr, view.Version.InForce, want)
+			}
+		}
+	}
+}
+
+// expectNewFields checks the requests that need cluster version 1 on an upgraded active node. If
+// there are outdated nodes, value and resize must be refused with their names, and a grant has no
+// slot.
+func (n *node) expectNewFields(outdated []int) {
+	n.t.Helper()
+	for _, option := range []string{"", "&value=v", "&resize=1"} {
+		var result struct {
+			Slot   *int
+			Detail string
+		}
+		status := n.request("POST", fmt.Sprintf("/v1/acquire?key=new/%d&slots=2%s", ticketCounter.Add(1), option), &result)
+		if option == "" || len(outdated) == 0 {
+			if status != http.StatusOK || (result.Slot != nil) != (len(outdated) == 0) {
+				n.t.Fatalf("acquire%s with outdated nodes %v: %d %+v", option, outdated, status, result)
+			}
+			continue
+		}
+		for _, i := range outdated {
+			if status != http.StatusConflict || !strings.Contains(result.Detail, fmt.Sprintf("n%d ", i+1)) {
+				n.t.Fatalf("acquire%s with outdated nodes %v: %d %s", option, outdated, status, result.Detail)
+			}
+		}
+	}
+}
