@@ -69,14 +69,14 @@ func (t *Table) liveness(c *claim) Liveness {
 type Claim struct {
 	Origin    *Origin
 	Since     Time
-	Slots     uint16
+	Slots     uint16 // the key's
+	Limit     uint16 // the claim's own slot count
 	Shared    bool
 	Contended bool   // the key has a queue
 	Arrival   uint32 // waiters only: increases along the queue, and may wrap around
 
 	// Holders only.
-	Token     Token  // 0 for a waiter
-	Limit     uint16 // the holder's own slot count
+	Token     Token // 0 for a waiter
 	Slot      Slot
 	LeaseEnds Time
 	Liveness
@@ -113,7 +113,7 @@ func (t *Table) viewClaim(k *keyEntry, id uint32) Claim {
 	c := t.claims.at(id)
 	v := Claim{Origin: t.origins.at(c.origin), Since: c.since, Slots: k.slots, Shared: c.flags&Shared != 0, Contended: k.numWaiters > 0}
 	if c.state == waiting {
-		v.Arrival = c.child
+		v.Arrival, v.Limit = c.child, t.permitOf(id).limit
 	} else {
 		v.Token, v.LeaseEnds, v.Liveness = Token(c.refOrToken), c.deadline, t.liveness(c)
 		p := t.holderPermit(k, id)

@@ -26,7 +26,7 @@ type Step struct{ Owner, Key string }
 // Deadlocks returns the suspected deadlocks, oldest first.
 //
 // An owner is stuck if any of its waits is. A wait for a lock is stuck if another owner that
-// blocks it is stuck; a wait for a semaphore, if all other holders are. A deadlock is a strongly
+// blocks it is stuck; a wait for a semaphore, if stuck holders alone fill it. A deadlock is a strongly
 // connected component of stuck waits with at least two owners.
 func (g *Graph) Deadlocks() []Deadlock {
 	owners, resources := g.waitForGraph()
@@ -49,8 +49,8 @@ type vertex struct {
 	name        string  // the owner label, or the key
 	out, in     []*edge // an owner points to what it waits for, a resource to its blockers
 	uncutEdges  int     // number of edges in out that are not cut
+	excess      int     // for a resource: how many more blockers may progress while it stays stuck
 	isOwner     bool
-	isSemaphore bool // one holder that can progress is enough to unblock it
 	canProgress bool // it is not stuck
 
 	visitOrder, lowLink, component int // Tarjan's index, lowlink and component ID; 0 = unset
@@ -59,6 +59,7 @@ type vertex struct {
 type edge struct {
 	from, to *vertex
 	since    locks.Time
+	claims   int
 	isCut    bool
 }
 
@@ -71,9 +72,10 @@ func addEdge(from, to *vertex, since locks.Time) {
 	}
 	if n := len(recent); n > 0 && recent[n-1].from == from && recent[n-1].to == to {
 		recent[n-1].since = min(recent[n-1].since, since)
+		recent[n-1].claims++
 		return
 	}
-	e := &edge{from: from, to: to, since: since}
+	e := &edge{from: from, to: to, since: since, claims: 1}
 	from.out, to.in = append(from.out, e), append(to.in, e)
 	from.uncutEdges++
 }
@@ -129,15 +131,18 @@ func (g *Graph) waitForGraph() (owners, resources []*vertex) {
 }
 
 func (g *Graph) newResource(k *contendedKey, waiter *locks.Claim, byName map[string]*vertex) *vertex {
-	r := &vertex{name: k.name, isSemaphore: waiter.Slots > 1}
-	taken := 0
+	capacity := waiter.Slots
+	if head := k.waiters[0]; g.scanTime.Sub(head.Since) >= MinAge { // a resize to fewer slots holds up the whole queue
+		capacity = min(capacity, head.Limit)
+	}
+	r := &vertex{name: k.name, excess: -int(capacity)}
 	for _, c := range k.blockers(waiter) {
 		if owner := byName[c.Origin.Owner]; owner != nil && g.isEligible(c) {
 			addEdge(r, owner, c.Since)
-			taken++
+			r.excess++
 		}
 	}
-	r.canProgress = taken < int(waiter.Slots)
+	r.canProgress = r.excess < 0
 	return r
 }
 
@@ -162,7 +167,8 @@ func pruneUnstuck(resources []*vertex) {
 		e.isCut = true
 		if v := e.from; !v.canProgress {
 			v.uncutEdges--
-			v.canProgress = v.uncutEdges == 0 || v.isSemaphore
+			v.excess -= e.claims
+			v.canProgress = v.uncutEdges == 0 || !v.isOwner && v.excess < 0
 			examine(v)
 		}
 	}

@@ -3,6 +3,7 @@ package waitgraph
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 type request struct {
 	owner, key string
 	shared     bool
+	resize     uint16 // if not 0, the request's own limit
 }
 
 // tableOf returns a table that has received the requests, one per second, and the time of the last.
@@ -21,10 +23,13 @@ func tableOf(requests []request) (t *locks.Table, now locks.Time) {
 	var fx locks.Effects
 	t = locks.New(locks.DefaultConfig())
 	t.Activate(0, 0, &fx)
+	t.RaiseVersion(0, locks.MaxVersion, &fx)
 	t.Do(0, &locks.Command{Op: locks.OpAttach, Session: 1, Origin: new(locks.Origin)}, &fx)
 	for _, r := range requests {
 		c := locks.Command{Op: locks.OpAcquire, Session: 1, Key: []byte(r.key), Lease: 24 * time.Hour, Origin: &locks.Origin{Owner: r.owner}}
-		if r.key[0] == 's' {
+		if r.resize > 0 {
+			c.Slots, c.Resize = r.resize, true
+		} else if r.key[0] == 's' {
 			c.Slots = 2
 		} else if r.shared {
 			c.Flags = locks.Shared
@@ -43,12 +48,15 @@ func scanGraph(t *locks.Table, now locks.Time, owner string) *Graph {
 	return g
 }
 
-// parseRequests parses requests written as OWNER:KEY, with a trailing * for a shared one.
+// parseRequests parses requests written as OWNER:KEY, with a trailing * for a shared one and
+// /LIMIT for a resize.
 func parseRequests(text string) (requests []request) {
 	for word := range strings.FieldsSeq(text) {
 		word, shared := strings.CutSuffix(word, "*")
+		word, limit, _ := strings.Cut(word, "/")
+		resize, _ := strconv.Atoi(limit)
 		owner, key, _ := strings.Cut(word, ":")
-		requests = append(requests, request{owner, key, shared})
+		requests = append(requests, request{owner, key, shared, uint16(resize)})
 	}
 	return requests
 }
@@ -68,6 +76,13 @@ func TestDeadlocks(t *testing.T) {
 		{"a semaphore whose holder waits for a running owner", "D:z A:s C:s C:z B:y B:s A:y", ""},
 		{"a semaphore whose holders are stuck", "A:s C:s B:y B:s A:y C:y", "[A B C] [s y] [{A y} {B s}]"},
 		{"each wants a second slot", "A:s B:s A:s B:s", "[A B] [s] [{A s} {B s}]"},
+		{"a lower limit than the holder's", "A:s/4 B:y B:s/1 A:y", "[A B] [s y] [{A y} {B s}]"},
+		{"a lower limit that running holders can meet", "A:s/4 C:s/4 D:s/4 B:y B:s/2 A:y", ""},
+		{"a lower limit that they cannot", "A:s/4 A:s/4 C:s/4 B:y B:s/2 A:y", "[A B] [s y] [{A y} {B s}]"},
+		{"a lower limit, and a holder that waits for a running owner", "D:z A:s/4 C:s/4 C:z B:y B:s/1 A:y", "[A B] [s y] [{A y} {B s}]"},
+		{"behind a lower limit", "A:s/4 B:y C:s/1 B:s/4 A:y", "[A B] [s y] [{A y} {B s}]"},
+		{"ahead of a lower limit", "A:s D:s B:y B:s C:s/1 A:y", ""},
+		{"a higher limit than the holders'", "A:s C:s B:y B:s/8 A:y C:y", "[A B C] [s y] [{A y} {B s}]"},
 	} {
 		table, last := tableOf(parseRequests(c.script))
 		got := ""
