@@ -16,7 +16,7 @@ func TestRunExportsItsSlot(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
 	s.mustRunCLI("acquire", "gpu", "--slots", "4")
-	for flags, want := range map[string]string{"gpu --slots 4": "1", "gpu --slots 8 --resize": "1", "one --slots 1": "0", "plain": "unset", "read --shared": "unset"} {
+	for flags, want := range map[string]string{"gpu --slots 4": "1", "gpu --slots 8 --resize": "1", "one --slots 1": "0", "plain": "7", "read --shared": "7"} {
 		args := append(append([]string{"run"}, strings.Fields(flags)...), shellArgs(`echo "${HOLDFAST_SLOT-unset}"`)...)
 		if o := s.startCLI(`HOLDFAST_SLOT=7 exec "$@"`, args...).wantExit(0); o.stdout != want+"\n" {
 			t.Errorf("run %s: %+v; want %s", flags, o, want)

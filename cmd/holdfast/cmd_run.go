@@ -53,8 +53,8 @@ from its environment. A run or acquire inside CMD inherits the owner label
 through _HOLDFAST_RUN_OWNER, so that deadlocks between such jobs are reported.
 
 With --slots, CMD gets the lowest free slot number, from 0, in HOLDFAST_SLOT.
-It is unset without --slots, even inside another run, and until all nodes have
-been upgraded to a version with slot numbers.
+It is unset until all nodes have been upgraded to a version with slot numbers.
+A run without --slots passes on that of an enclosing run.
 
 With --also-key, run takes all keys in ascending order, so two such runs cannot
 deadlock. It gets all or none, --wait covers all of them, and losing one counts

@@ -136,9 +136,13 @@ var secretEnvVars = []string{
 }
 
 // commandEnv returns run's environment without the secrets and with the owner label, keys,
-// fencing tokens and slot number, which replace those of an enclosing run.
+// fencing tokens and slot number, which replace those of an enclosing run. Without --slots, the
+// enclosing run's slot number stays.
 func (r *runner) commandEnv() []string {
-	removed := append([]string{envRunOwner, envKey, envFencingToken, envSlot, envRunKeys, envRunFences}, secretEnvVars...)
+	removed := append([]string{envRunOwner, envKey, envFencingToken, envRunKeys, envRunFences}, secretEnvVars...)
+	if r.flags.lock.slots > 0 {
+		removed = append(removed, envSlot) // even if the grant has no number
+	}
 	env := slices.DeleteFunc(slices.Clone(r.app.environ), func(entry string) bool {
 		name, _, _ := strings.Cut(entry, "=")
 		return slices.Contains(removed, name)
