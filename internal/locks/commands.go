@@ -100,6 +100,7 @@ func (t *Table) extendLease(now Time, c *Command, id uint32, fx *Effects) {
 	holder := t.claims.at(id)
 	if c.AtLeast { // even if the deadline is unchanged, standbys must adopt it: see repeatAcquire
 		t.event.Lease = max(lease, holder.deadline.Sub(now))
+		t.event.Flags |= holder.flags & Final // it may have been sent before the final one
 	}
 	t.commit(now, location{entryID: holder.entry, claimID: id}, fx)
 	holder.delivery = maybeKnown
