@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"holdfast/internal/socket"
@@ -46,7 +45,6 @@ type conn struct {
 	unwritten []byte // left by a partial write, for the writer goroutine
 
 	recentGrants grantLog
-	longPolls    atomic.Int32 // pending holders requests that wait for a change
 
 	mu       sync.Mutex // guards the fields below
 	table    callTable

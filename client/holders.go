@@ -54,9 +54,6 @@ func (c *Client) holders(ctx context.Context, key string, flags wire.Flags) (Key
 const (
 	// followWaitMS is how long a node keeps a follower's request while nothing changes.
 	followWaitMS = 25_000
-	// maxLongPolls limits such requests on a connection, including abandoned ones, which cannot be
-	// cancelled. A node allows 1,024 holders requests, so this leaves room for those that do not wait.
-	maxLongPolls = 1000
 	// oldNodePollDelay is how often a follower checks whether an old active node has been replaced.
 	oldNodePollDelay = time.Second
 )
@@ -73,7 +70,11 @@ func (c *Client) Follow(ctx context.Context, key string) iter.Seq2[KeyState, err
 	return func(yield func(KeyState, error) bool) {
 		for cursor, warned := uint64(0), false; ; {
 			t := c.newUnlimitedRetry(ctx, 0)
-			state, err := c.askHolders(&t, key, &wire.Request{Op: wire.OpHolders, Flags: wire.FlagFollow, After: cursor, WaitMS: followWaitMS})
+			r := wire.Request{Op: wire.OpHolders, Flags: wire.FlagFollow, After: cursor}
+			if cursor != 0 {
+				r.WaitMS = followWaitMS
+			}
+			state, err := c.askHolders(&t, key, &r)
 			switch {
 			case errors.Is(err, ErrUpgradeNeeded):
 				if !warned {
@@ -107,38 +108,17 @@ func (c *Client) askHolders(t *retry, key string, r *wire.Request) (KeyState, er
 			return c.tryOldNode(t, n, now)
 		}
 		state = new(KeyState) // the response to an abandoned try may still be written to the previous one
-		res, err := n.tryHolders(t, key, r, state, now)
-		if refused, ok := res.err.(*ServerError); ok && refused.Code == wire.CodeLimit {
-			r.After = 0 // too many requests wait, so poll instead
+		cl := c.calls.get(key)
+		if cl.keyState = state; r.After != 0 {
+			cl.pingEvery = acquirePingInterval
 		}
-		return res, err
+		return c.sendAndWait(t, n, cl, r, ignoreResult{}, now)
 	})
 	if err != nil {
 		return KeyState{}, newOpError("holders", key, "", withContext(t.ctx, err))
 	}
 	return *state, nil
 }
-
-// tryHolders sends r on n and waits for the response, which fills in state.
-func (n *conn) tryHolders(t *retry, key string, r *wire.Request, state *KeyState, now instant) (result, error) {
-	cl, handler := n.c.calls.get(key), resultHandler(ignoreResult{})
-	switch cl.keyState = state; {
-	case r.After == 0:
-		r.WaitMS = 0
-	case n.longPolls.Add(1) > maxLongPolls:
-		n.longPolls.Add(-1)
-		n.c.calls.put(cl)
-		return result{conn: n, err: errBusy}, nil
-	default:
-		cl.pingEvery, handler = acquirePingInterval, longPoll{n}
-	}
-	return n.c.sendAndWait(t, n, cl, r, handler, now)
-}
-
-// longPoll is the handler of a holders request that waits for a change.
-type longPoll struct{ conn *conn }
-
-func (p longPoll) finishCall(*call) { p.conn.longPolls.Add(-1) }
 
 // addFrame adds one frame of a node's response to s.
 func (s *KeyState) addFrame(r *wire.Reply) error {

@@ -247,15 +247,16 @@ func TestFollowThroughFaults(t *testing.T) {
 	}
 }
 
-func TestFollowPollsBeyondTheServersLimit(t *testing.T) {
+func TestFollowRetriesAtTheServersLimit(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {
 		upgrade(h.nodes...)
 		h.dial()
 		h.nodes[0].SetHook(func(n *fakeserver.Conn, r *wire.Request) bool {
-			if r.After != 0 {
+			waits := r.After != 0 && len(h.nodes[0].Requests(wire.OpAcquire)) == 0
+			if waits {
 				n.Reply(r, wire.Reply{Status: wire.StatusError, Code: wire.CodeLimit})
 			}
-			return r.After != 0
+			return waits
 		})
 		f := h.follow(h.Context(), "k")
 		f.check(time.Second, "")

@@ -921,8 +921,6 @@ var Connection = class {
   /** Known not to be the active. The roster's. */
   standby = false;
   ended = false;
-  /** How many requests for holders wait for a change. */
-  polls = 0;
   /** The sending of the latest request that was answered. */
   answered;
   /** For the bound locks that it confirms from now on. */
@@ -1027,7 +1025,6 @@ var Connection = class {
       if (reply.status === "H") return;
     }
     this.#calls.delete(reply.id);
-    if (call.request.after) this.polls--;
     this.answered = Math.max(this.answered, call.sent);
     if (isService(reply)) this.#events.served();
     if (isRepeatable(call.request, reply)) this.#latest?.add({ key: call.key, request: call.request, at: this.#heard });
@@ -1049,7 +1046,6 @@ var Connection = class {
       return call;
     }
     this.#calls.set(call.id, call);
-    if (request.after) this.polls++;
     this.#write(encodeRequest({ ...request, id: call.id }));
     if (call.silenceMs < this.#silenceMs) this.#pingAfter(call.silenceMs);
     return call;
@@ -3375,7 +3371,6 @@ function readText(variable, file) {
 // clients/js/src/holders.js
 var POLL_MS = 25e3;
 var TRY_EVERY_MS = 1e3;
-var MAX_POLLS = 1e3;
 async function holders(core, key, signal) {
   const trip = new Trip(core, { signal, until: now() + NO_ACTIVE_MS, excused: true });
   try {
@@ -3433,9 +3428,8 @@ async function change(core, key, after2, signal) {
 function ask(trip, request) {
   return trip.repeat((connection) => {
     if (!connection.hasHolders) return refuseOldNode(trip, connection, request.key, "report holders");
-    const sent = connection.polls < MAX_POLLS ? request : { ...request, after: 0n, waitMs: 0 };
-    return trip.response(connection, connection.send(sent, () => {
-    }), sent.waitMs);
+    return trip.response(connection, connection.send(request, () => {
+    }), request.waitMs);
   });
 }
 function present({ holders: holders2 = [], total = 0, slots = 0, shared = false }) {

@@ -44,7 +44,7 @@ type conn struct {
 	acquireBudget  int                   // acquires allowed before MaxPending must be checked again
 	finalMessage   []byte                // written after all replies when the connection closes
 
-	queries *holdersQueries // nil until the first holders request
+	queries *node.Queries // nil until the first holders request; the reader sets it under mu
 
 	wantsNodes   bool    // the hello had wire.OptionNodes
 	sentNodeList *string // the node list that was last sent to the client
@@ -183,7 +183,7 @@ func (c *conn) checkOutputLimit() closeReason {
 // the reason allows it, and grants that never reached the socket are released.
 func (c *conn) teardown(reason closeReason) {
 	policy := closePolicies[reason]
-	c.queries.stop()
+	c.queries.Close()
 	if c.sess != nil {
 		switch reason {
 		case serverShutdown:

@@ -77,6 +77,7 @@ func (c *conn) writeBlocking() bool {
 // recordWrite accounts for a write and reports whether it succeeded. The caller holds c.mu.
 func (c *conn) recordWrite(n int, err error) bool {
 	c.out.advance(n)
+	c.queries.Wrote()
 	c.updateOutputUsage()
 	if err != nil {
 		c.out.failed = true

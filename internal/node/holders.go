@@ -21,11 +21,12 @@ const (
 	// MaxHoldersWait limits how long a query waits for a change.
 	MaxHoldersWait = time.Minute
 
-	// MaxQueriesPerConnection limits the pending queries of one connection. The transports enforce it.
-	MaxQueriesPerConnection = 1024
+	// waitBytes is the share of Config.BufferBytes that allows one query to wait for a change.
+	waitBytes = 16 << 10
 
-	// queryBytes is the share of Config.BufferBytes that a pending query, with its goroutine, counts as.
-	queryBytes = 16 << 10
+	// pendingPerWait is how many queries may be pending for each that may wait. At the limit on waits,
+	// a query whose cursor is outdated is thus still answered, and a follower that retries stays current.
+	pendingPerWait = 2
 )
 
 // HoldersQuery asks who holds a key.
@@ -38,6 +39,8 @@ type HoldersQuery struct {
 
 	Caller *auth.Caller // nil allows everything
 	Remote string       // the client's address, for denials
+
+	connectionIsFull bool // it may not wait for a change: see Queries
 }
 
 // Holders is the answer to a HoldersQuery.
@@ -76,7 +79,7 @@ type queriedKey struct {
 }
 
 // Holders answers a query. In Raft mode the answer is linearizable. The error is ErrNotActive,
-// ErrTooManyQueries, a RefusedError or the cause of ctx.
+// ErrTooManyQueries, ErrTooManyOnConnection, a RefusedError or the cause of ctx.
 func (n *Node) Holders(ctx context.Context, q HoldersQuery) (Holders, error) {
 	if err := n.authorizeQuery(&q); err != nil {
 		return Holders{}, err
@@ -132,10 +135,11 @@ func (n *Node) awaitHolders(ctx context.Context, q HoldersQuery) (*locks.KeyView
 		timeout = time.After(min(q.Wait, MaxHoldersWait))
 	}
 	_, now := n.lockForRequest()
-	if int64(n.pendingQueries) >= n.cfg.BufferBytes/queryBytes {
+	maxWaits := int(n.cfg.BufferBytes / waitBytes)
+	mayWait := n.pendingQueries < maxWaits && !q.connectionIsFull
+	if n.pendingQueries >= pendingPerWait*maxWaits {
 		n.unlock(nil, nil)
-		n.NoteLimit(LimitViews, q.Remote)
-		return nil, 0, ErrTooManyQueries
+		return nil, 0, n.refuseQuery(&q)
 	}
 	k := n.beginQueryLocked(q.Key)
 	defer n.endQuery(q.Key, k)
@@ -149,6 +153,9 @@ func (n *Node) awaitHolders(ctx context.Context, q HoldersQuery) (*locks.KeyView
 		case d == serveRequest && n.viewQueriedLocked(now, q.Key, k).Cursor != q.After:
 			safe = make(chan bool, 1)
 			n.whenSafeLocked(now, q.Follow, func(ok bool) { safe <- ok })
+		case d == serveRequest && !mayWait:
+			n.unlock(nil, nil)
+			return nil, 0, n.refuseQuery(&q)
 		default:
 			changed = k.nextChange()
 		}
@@ -169,6 +176,16 @@ func (n *Node) awaitHolders(ctx context.Context, q HoldersQuery) (*locks.KeyView
 		}
 		_, now = n.lockForRequest()
 	}
+}
+
+// refuseQuery records that q has reached a limit, and returns its error.
+func (n *Node) refuseQuery(q *HoldersQuery) error {
+	if q.connectionIsFull {
+		n.NoteLimit(LimitPending, q.Remote)
+		return ErrTooManyOnConnection
+	}
+	n.NoteLimit(LimitViews, q.Remote)
+	return ErrTooManyQueries
 }
 
 func (n *Node) beginQueryLocked(key string) *queriedKey {

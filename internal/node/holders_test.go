@@ -154,12 +154,15 @@ func TestPendingQueriesAreLimited(t *testing.T) {
 		for range 2 {
 			startQuery(ctx, n, node.HoldersQuery{Key: "k", After: free.Cursor, Wait: time.Minute})
 		}
-		if got := <-followAfter(t, n, 0); !errors.Is(got.err, node.ErrTooManyQueries) {
-			t.Errorf("a third query: %+v", got)
+		if got := <-followAfter(t, n, free.Cursor); !errors.Is(got.err, node.ErrTooManyQueries) {
+			t.Errorf("a third query that waits: %+v", got)
+		}
+		if got := <-followAfter(t, n, free.Cursor+2); got.err != nil {
+			t.Errorf("a query that need not wait: %v", got.err)
 		}
 		cancel()
 		synctest.Wait()
-		if got := <-followAfter(t, n, 0); got.err != nil {
+		if got := <-followAfter(t, n, free.Cursor); got.err != nil {
 			t.Errorf("after the others have ended: %v", got.err)
 		}
 	})

@@ -62,8 +62,6 @@ export class Connection {
   /** Known not to be the active. The roster's. */
   standby = false;
   ended = false;
-  /** How many requests for holders wait for a change. */
-  polls = 0;
   /** The sending of the latest request that was answered. */
   answered;
   /** For the bound locks that it confirms from now on. */
@@ -164,7 +162,6 @@ export class Connection {
       if (reply.status === "H") return;
     }
     this.#calls.delete(reply.id);
-    if (call.request.after) this.polls--;
     this.answered = Math.max(this.answered, call.sent);
     if (isService(reply)) this.#events.served();
     if (isRepeatable(call.request, reply)) this.#latest?.add({ key: call.key, request: call.request, at: this.#heard });
@@ -187,7 +184,6 @@ export class Connection {
       return call;
     }
     this.#calls.set(call.id, call);
-    if (request.after) this.polls++;
     this.#write(encodeRequest({ ...request, id: call.id }));
     if (call.silenceMs < this.#silenceMs) this.#pingAfter(call.silenceMs);
     return call;

@@ -13,11 +13,8 @@ import { FOLLOW } from "./wire.js";
 /** How long a node keeps a follower's request while nothing changes. */
 const POLL_MS = 25_000;
 
-/** How often a follower asks a node that cannot keep its request. */
+/** How often a follower asks a node that is too old. */
 const TRY_EVERY_MS = 1000;
-
-/** Per connection. A node allows 1,024 requests, which leaves room for those that do not wait. */
-const MAX_POLLS = 1000;
 
 /**
  * @param {Core} core
@@ -110,8 +107,7 @@ async function change(core, key, after, signal) {
 function ask(trip, request) {
   return trip.repeat((connection) => {
     if (!connection.hasHolders) return refuseOldNode(trip, connection, request.key, "report holders");
-    const sent = connection.polls < MAX_POLLS ? request : { ...request, after: 0n, waitMs: 0 };
-    return trip.response(connection, connection.send(sent, () => {}), sent.waitMs);
+    return trip.response(connection, connection.send(request, () => {}), request.waitMs);
   });
 }
 

@@ -97,18 +97,12 @@ test("a follower leaves a silent connection", () => following(async (follower, n
   assert.ok(performance.now() - began < 10_000);
 }));
 
-test("followers beyond a connection's limit ask once a second", () => following(async (_, node, client) => {
-  node.intercept("Q", (request) => cursorOf(request) || request.reply("Q", page(1)), Infinity);
-  const followers = Array.from({ length: 2010 }, () => client.follow("jobs"));
-  await Promise.all(followers.map((follower) => follower.next()));
-  const before = node.requests("Q").length;
-  for (const follower of followers) follower.next();
-  await sleep(2500);
-  const requests = node.requests("Q").slice(before);
-  assert.deepEqual([requests.filter(cursorOf).length, requests.length], [2000, 2030]);
-  for (const request of requests.filter(cursorOf)) request.reply("Q", page(2));
-  await sleep(1000);
-  assert.equal(node.requests("Q").slice(before).filter(cursorOf).length, 2010);
+test("a follower retries at a limit", () => following(async (follower, node) => {
+  let refusals = 10;
+  node.intercept("Q", (request) => (refusals-- > 0 ? request.refuse(5) : request.reply("Q", page(2, record()))), Infinity);
+  const began = performance.now();
+  assert.equal((await follower.next()).value.length, 1);
+  assert.equal(Math.round((performance.now() - began) / 1000), 2);
 }));
 
 for (const ending of ["abort", "return", "close"]) {

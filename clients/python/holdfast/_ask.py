@@ -16,8 +16,7 @@ from ._waiting import now
 log = logging.getLogger("holdfast")
 
 POLL_TIME = 25.0  # how long a node keeps a follower's request while nothing changes
-TRY_EVERY = 1.0  # how often a follower asks a node that cannot keep its request
-MAX_POLLS = 1000  # per connection. A node allows 1,024 requests, which leaves room for those that do not wait.
+TRY_EVERY = 1.0  # how often a follower asks a node that is too old
 
 Answer = tuple[int, Holders]  # with its cursor
 
@@ -82,8 +81,7 @@ class Poll:
             # A request cannot be cancelled, so a caller with a short timeout would pile them up at the node.
             call, wait = self._call, POLL_TIME if cursor else 0
             if call is None or call.done or call.connection not in core.roster.connections():
-                after = cursor if len(connection.polls) < MAX_POLLS else 0
-                call = self._call = connection.holders(self._raw_key, _wire.FOLLOW, after, int(wait * 1000))
+                call = self._call = connection.holders(self._raw_key, _wire.FOLLOW, cursor, int(wait * 1000))
             await trip.answer(call, wait)
             self._call = None
             return _outcome(call)

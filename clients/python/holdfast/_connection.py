@@ -145,7 +145,6 @@ class Connection(asyncio.BufferedProtocol):
         self.answered = 0.0  # sending of the latest request that was answered
         self.standby = False  # known to be one, or not in step
         self.question: Call | None = None  # of the latest search for the active
-        self.polls: set[int] = set()  # ids of the requests for holders that wait for a change
         self.error: Exception | None = None  # why it has ended
         self.fileno = -1  # of its socket, while it is alive
         self.loop = asyncio.get_running_loop()
@@ -224,8 +223,6 @@ class Connection(asyncio.BufferedProtocol):
 
     def holders(self, key: bytes, flags: int, after: int, wait_ms: int) -> Call:
         id = self._next_id()
-        if after:
-            self.polls.add(id)
         call = self._send("Q", id, key, _wire.holders(id, key, flags, after, wait_ms), WAITING_PING)
         self._ping_at_least(call.silence)
         return call
@@ -349,7 +346,6 @@ class Connection(asyncio.BufferedProtocol):
 
     def _completes(self, reply: _wire.Reply) -> bool:
         """Collects the frames of an answer about holders. Returns True for the last, which then lists all of them."""
-        self.polls.discard(reply.id)
         earlier = self._unfinished.pop(reply.id, None)
         if reply.holders is not None:
             _wire.join_holders(earlier, reply)

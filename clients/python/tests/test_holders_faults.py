@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import struct
-from unittest import mock
 
 import holdfast
-from holdfast import _ask, _wire
+from holdfast import _wire
 from simulated import NOWHERE, Request, SimulatedNode, SimulatedTest
 
 NEW = 7  # the features of a node that knows holders
@@ -110,21 +109,14 @@ class Faults(SimulatedTest):
         node.intercept("Q", lambda request: request.reply("Q", page(2, record())), times=9)
         self.assertEqual(len(await asyncio.wait_for(anext(follower), 10)), 1)
 
-    async def test_followers_beyond_a_connections_limit_ask_once_a_second(self) -> None:
-        self.enterContext(mock.patch.object(_ask, "MAX_POLLS", 5))
-        client, node = await self.connect(NEW)
-        node.intercept("Q", lambda request: None if after(request) else request.reply("Q", page(1)), times=1000)
-        followers = [client.follow("jobs") for _ in range(12)]
-        await asyncio.gather(*(anext(follower) for follower in followers))
-        changes = asyncio.gather(*(anext(follower) for follower in followers))
-        await asyncio.sleep(2.5)
-        polls = list(filter(after, node.requests("Q")))
-        self.assertEqual((len(polls), len(node.requests("Q"))), (10, 12 + 10 + 2 * 3))
-        node.intercept("Q", lambda request: request.reply("Q", page(2)), times=2)
-        for request in polls:
-            request.reply("Q", page(2))
-        await changes
-        self.assertEqual(len(list(filter(after, node.requests("Q")))), 12)
+    async def test_a_follower_retries_at_a_limit(self) -> None:
+        _, node, follower = await self.following()
+        node.intercept("Q", lambda request: request.refuse(5), times=1000)
+        change = asyncio.ensure_future(anext(follower))
+        await asyncio.sleep(1.9)
+        self.assertEqual(len(node.requests("Q")), 1 + 10)
+        node.intercept("Q", lambda request: request.reply("Q", page(2, record())))
+        self.assertEqual(len(await change), 1)
 
     async def test_timeouts_share_one_request(self) -> None:
         _, node, follower = await self.following()

@@ -48,6 +48,9 @@ func HoldersError(key string, err error) *Response {
 	if refused, ok := errors.AsType[node.RefusedError](err); ok {
 		return FailWith(NotAllowed, string(refused), Extensions{Key: key})
 	}
+	if errors.Is(err, node.ErrTooManyOnConnection) {
+		return FailWith(Limit, err.Error(), Extensions{Key: key, Limit: "pending"})
+	}
 	if errors.Is(err, node.ErrTooManyQueries) {
 		return FailWith(Limit, err.Error(), Extensions{Key: key, Limit: "views", Setting: node.LimitViews.Setting()}).With("Retry-After", "1")
 	}

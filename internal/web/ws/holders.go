@@ -3,11 +3,9 @@ package ws
 import (
 	"cmp"
 	"errors"
-	"fmt"
 
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
-	"holdfast/internal/web/fatal"
 	"holdfast/internal/web/params"
 	"holdfast/internal/web/reply"
 )
@@ -18,33 +16,35 @@ type holdersResponse struct {
 	reply.Holders
 }
 
-// handleHolders starts a query for a key's holders. It may wait for a change or a commit, so it gets
-// its own goroutine.
+// handleHolders starts a query for a key's holders.
 func (c *socket) handleHolders(m message) *reply.Response {
 	q, errResp := params.Holders.Decode(m.fields)
 	if errResp != nil {
 		return errResp
 	}
-	if c.pendingQueries.Load() >= node.MaxQueriesPerConnection {
-		c.node.NoteLimit(node.LimitPending, c.client.Remote)
-		return reply.FailWith(reply.Limit, fmt.Sprintf("a connection can have %d pending requests for holders", node.MaxQueriesPerConnection),
-			reply.Extensions{Key: q.Key, Limit: "pending"})
-	}
 	q.Wait, q.Follow = cmp.Or(q.Wait, params.DefaultHoldersWait), true
 	q.Caller, q.Remote = c.caller.Load(), c.client.Remote
+	if c.queries == nil {
+		queries := c.node.NewQueries(q.Remote, c.hasRoomForHolders, c.evict)
+		c.mu.Lock()
+		c.queries = queries
+		c.mu.Unlock()
+	}
 	c.runBatch() // the answer includes this connection's earlier requests
-	c.pendingQueries.Add(1)
-	c.queries.Go(func() { c.runQuery(m.id, q) })
-	return nil
+	id := m.id
+	return reply.HoldersError(q.Key, c.queries.Start(q, func(answer *node.Holders, err error) { c.sendHolders(id, q.Key, answer, err) }))
 }
 
-func (c *socket) runQuery(id uint64, q node.HoldersQuery) {
-	defer fatal.OnPanic()
-	answer, err := c.node.Holders(c.ctx, q)
-	c.pendingQueries.Add(-1) // before the client can send the next one
-	switch refusal := reply.HoldersError(q.Key, err); {
+func (c *socket) hasRoomForHolders() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.out.totalBytes <= c.srv.cfg.OutputLimit/4
+}
+
+func (c *socket) sendHolders(id uint64, key string, answer *node.Holders, err error) {
+	switch refusal := reply.HoldersError(key, err); {
 	case err == nil:
-		c.sendLocal(holdersResponse{id, "holders", reply.NewHolders(q.Key, &answer)})
+		c.sendMessage(outMessage{text: reply.JSON(holdersResponse{id, "holders", reply.NewHolders(key, answer)}), deferred: true})
 	case refusal != nil:
 		c.sendLocal(errorResponse(id, refusal))
 	case errors.Is(err, node.ErrNotActive):

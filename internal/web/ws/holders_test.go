@@ -2,9 +2,12 @@ package ws
 
 import (
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"github.com/coder/websocket"
 
 	"holdfast/internal/node"
 	"holdfast/internal/web/webtest"
@@ -33,9 +36,30 @@ func TestFollowOverWebSocket(t *testing.T) {
 		webtest.Send(t, ws, `{"op":"acquire","id":5,"key":"k","slots":2,"try":true}`)
 		expect(`"id":5`, `"holder":{"owner":"ann","value":"here"}`)
 
-		for id := range node.MaxQueriesPerConnection + 1 {
+		for id := range node.MaxWaitsPerConnection + 1 {
 			webtest.Send(t, ws, `{"op":"holders","id":%d,"key":"free","after":"0000000000000001"}`, 10+id)
 		}
-		expect("error", fmt.Sprintf(`{"id":%d,"status":"error","code":"limit"`, 10+node.MaxQueriesPerConnection))
+		expect("error", fmt.Sprintf(`{"id":%d,"status":"error","code":"limit"`, 10+node.MaxWaitsPerConnection))
+		webtest.Send(t, ws, `{"op":"holders","id":6,"key":"free"}`)
+		expect(`"id":6`, `"status":"holders"`)
+	})
+}
+
+func TestAnswersMayExceedTheOutputLimit(t *testing.T) {
+	withSocket(t, Config{OutputLimit: 2000}, func(t *testing.T, _ *testServer, ws *websocket.Conn, _ net.Conn) {
+		for id := range 10 {
+			webtest.Send(t, ws, `{"op":"acquire","id":%d,"key":"k","shared":true,"value":%q}`, id+1, strings.Repeat("v", 256))
+			if _, err := webtest.ReadUntil(ws, "granted"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for id := range 5 {
+			webtest.Send(t, ws, `{"op":"holders","id":%d,"key":"k"}`, id+20)
+		}
+		for range 5 {
+			if _, err := webtest.ReadUntil(ws, `"holders_total":10`); err != nil {
+				t.Fatal(err)
+			}
+		}
 	})
 }

@@ -16,7 +16,7 @@ type outMessage struct {
 	text      []byte // encoded JSON; if nil, result is encoded instead
 	result    locks.Reply
 	repliedAt locks.Time // when the node produced result
-	deferred  bool       // the result of a queued acquire; counts towards MaxPending, not OutputLimit
+	deferred  bool       // the result of a queued acquire or a holders query; counts towards MaxPending, not OutputLimit
 
 	// endOffset is the stream offset of the message's end, or 0 before it is written. It may be too
 	// low but never too high: a grant that may have arrived must not be withdrawn.
@@ -96,11 +96,12 @@ func (c *socket) Report() node.ClientReport {
 }
 
 // sendLocal queues a message that does not come from the node.
-func (c *socket) sendLocal(body any) {
-	text := reply.JSON(body)
+func (c *socket) sendLocal(body any) { c.sendMessage(outMessage{text: reply.JSON(body)}) }
+
+func (c *socket) sendMessage(m outMessage) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.enqueueLocked(outMessage{text: text})
+	c.enqueueLocked(m)
 	c.Flush()
 }
 
@@ -161,6 +162,7 @@ func (c *socket) writeQueued() bool {
 			o.writing = o.writing[len(items):]
 			c.outputMemory.Set(o.totalBytes)
 			trySignal(c.writeProgress)
+			c.queries.Wrote()
 		}
 		if o.writing = nil; len(taken) <= maxBatch {
 			o.spare = slices.Delete(taken, 0, len(taken))

@@ -56,14 +56,13 @@ type socket struct {
 	sessionEnded    bool
 	scratchFields   []params.Field // reused for each message
 	batch           commandBatch
-	queries         sync.WaitGroup // the goroutines of holders requests
+	queries         *node.Queries // nil until the first holders request; set under mu
 
 	// Safe to read from any goroutine.
-	pings          pingSchedule
-	pendingQueries atomic.Int32
-	caller         atomic.Pointer[auth.Caller]
-	activeWatch    atomic.Pointer[watch]
-	closeReason    atomic.Pointer[closeReason] // set under mu
+	pings       pingSchedule
+	caller      atomic.Pointer[auth.Caller]
+	activeWatch atomic.Pointer[watch]
+	closeReason atomic.Pointer[closeReason] // set under mu
 
 	mu              sync.Mutex // guards the fields below
 	abortTimer      *time.Timer
@@ -165,7 +164,7 @@ func (c *socket) cleanUp(children *sync.WaitGroup) {
 	c.endSession()
 	c.closeRelay()
 	c.stopWatch()
-	c.queries.Wait()
+	c.queries.Close()
 	children.Wait()
 	c.outputMemory.Close()
 	c.inputMemory.Close()
