@@ -3410,12 +3410,14 @@ function follow(core, key, signal) {
   return iterator;
 }
 async function change(core, key, after2, signal) {
-  for (; ; ) {
+  for (let warned = false; ; ) {
     const due = now() + TRY_EVERY_MS;
     const trip = new Trip(core, { signal, patient: true });
     try {
       const reply = await ask(trip, { op: "Q", key, flags: FOLLOW, after: after2, waitMs: after2 ? POLL_MS : 0 }).catch((error) => {
         if (error?.code !== "UPGRADE_NEEDED") throw error;
+        if (!warned) core.tell("warning", error);
+        warned = true;
       });
       if (reply && reply.cursor !== after2) return reply;
       await trip.wait(due - now(), () => {

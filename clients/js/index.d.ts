@@ -268,6 +268,8 @@ export interface ClientEvents {
   lost: HoldfastError;
   /** A lock that nobody wants any more could not be given back: its lease will end it. */
   abandoned: Error;
+  /** A follower waits because the active node is too old for it. */
+  warning: HoldfastError;
 }
 
 /** Every error that the client reports by itself; wrong arguments are a TypeError or RangeError with INVALID_ARGUMENT. */

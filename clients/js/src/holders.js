@@ -84,12 +84,14 @@ export function follow(core, key, signal) {
  * @returns {Promise<Reply>}
  */
 async function change(core, key, after, signal) {
-  for (;;) {
+  for (let warned = false; ; ) {
     const due = now() + TRY_EVERY_MS;
     const trip = new Trip(core, { signal, patient: true });
     try {
       const reply = await ask(trip, { op: "Q", key, flags: FOLLOW, after, waitMs: after ? POLL_MS : 0 }).catch((error) => {
         if (error?.code !== "UPGRADE_NEEDED") throw error;
+        if (!warned) core.tell("warning", error);
+        warned = true;
       });
       if (reply && reply.cursor !== after) return reply;
       await trip.wait(due - now(), () => {});

@@ -41,8 +41,11 @@ test("an old standby is no reason to upgrade", () => simulate({}, async (client,
 }));
 
 test("a follower waits for the upgrade", () => simulate({}, async (client, node) => {
+  const warnings = [];
+  client.on("warning", ({ code }) => warnings.push(code));
   const first = client.follow("jobs").next();
   await sleep(60_000);
+  assert.deepEqual(warnings, ["UPGRADE_NEEDED"]);
   assert.deepEqual(node.requests("Q"), []);
   const upgraded = new SimulatedNode(NEW.features, 5000);
   upgraded.intercept("Q", (request) => request.reply("Q", page(1, record())));
