@@ -26,14 +26,16 @@ var (
 	holdfastPath   = flag.String("holdfastd", "../bin/holdfastd", "the Holdfast server")
 	etcdPath       = flag.String("etcd", "../bin/bench-etcd", "the etcd server, built from bench/etcd")
 	dataRoot       = flag.String("dir", "../bin", "where both keep their data: a directory on a real disk")
-	benchmarkNames = flag.String("parts", "throughput,gaps,recovery", "any of throughput, gaps, recovery and endurance")
+	benchmarkNames = flag.String("parts", "throughput,gaps,recovery,followers", "any of throughput, gaps, recovery, followers and endurance")
 	rounds         = flag.Int("rounds", 5, "measurements per median")
 	roundTime      = flag.Duration("round", 2*time.Second, "length of one throughput measurement")
 	heldKeys       = flag.Int("keys", 1_000_000, "keys held during recovery and endurance")
 	enduranceTime  = flag.Duration("endurance", 10*time.Minute, "length of the load with one follower down")
 )
 
-var benchmarksByName = map[string]func(context.Context) error{"throughput": measureThroughput, "gaps": measureFailoverGaps, "recovery": measureRecovery, "endurance": measureEndurance}
+var benchmarksByName = map[string]func(context.Context) error{
+	"throughput": measureThroughput, "gaps": measureFailoverGaps, "recovery": measureRecovery, "followers": measureFollowers, "endurance": measureEndurance,
+}
 
 func main() {
 	log.SetFlags(0)

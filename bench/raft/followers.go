@@ -1,0 +1,114 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"slices"
+	"sync"
+	"time"
+
+	"holdfast/client"
+)
+
+const (
+	followerCount   = 1000
+	followedKey     = "leader"
+	changesPerRound = 10
+
+	// changePause lets every follower send its next request before the next change.
+	changePause = 200 * time.Millisecond
+)
+
+// priorityHoldfast is Holdfast in its default mode.
+type priorityHoldfast struct{ holdfast }
+
+func (p priorityHoldfast) command(m *member, peers string) *exec.Cmd {
+	cmd := p.holdfast.command(m, peers)
+	cmd.Env = append(cmd.Env, "HOLDFAST_CLUSTER_MODE=priority")
+	return cmd
+}
+
+// measureFollowers measures how long it takes until all followers of a key know of a change.
+func measureFollowers(ctx context.Context) error {
+	printHeader(fmt.Sprint(followerCount, " followers"), "the holder knows, median", "all followers know, median (longest)")
+	for _, mode := range []struct {
+		name string
+		lockService
+	}{{"priority mode", priorityHoldfast{}}, {"Raft mode", holdfast{}}} {
+		err := withCluster(ctx, mode, 0, func(_ *cluster, leader *member) error {
+			answered, seen, err := timeChanges(ctx, leader.clientAddr)
+			if err == nil {
+				fmt.Printf("| %s | %.1f ms | %.0f ms (%.0f) |\n", mode.name, milliseconds(median(answered)), milliseconds(median(seen)), milliseconds(slices.Max(seen)))
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// timeChanges acquires and releases a key in turn. For each request it returns the time until its
+// response, and until the last follower has seen its effect.
+func timeChanges(ctx context.Context, addr string) (answered, seen []time.Duration, err error) {
+	ctx, cancel := context.WithTimeout(ctx, clusterTimeout)
+	var followers sync.WaitGroup
+	defer followers.Wait()
+	defer cancel()
+	reports := make(chan error, followerCount) // one per follower and change
+	for range followerCount {
+		followers.Go(func() { follow(ctx, addr, reports) })
+	}
+	holder, err := client.New([]string{addr})
+	if err != nil {
+		return nil, nil, err
+	}
+	defer holder.Close()
+	err = awaitReports(ctx, reports)
+	var lock *client.Lock
+	for i := 0; i < *rounds*changesPerRound && err == nil; i++ {
+		time.Sleep(changePause)
+		began := time.Now()
+		if i%2 == 0 {
+			lock, err = holder.Acquire(ctx, followedKey, client.WithValue("10.0.0.7:8080"))
+		} else {
+			err = lock.Release(ctx)
+		}
+		if answered = append(answered, time.Since(began)); err == nil {
+			err = awaitReports(ctx, reports)
+		}
+		seen = append(seen, time.Since(began))
+	}
+	return answered, seen, err
+}
+
+// follow reports each state that one client, with its own connection, sees.
+func follow(ctx context.Context, addr string, reports chan<- error) {
+	c, err := client.New([]string{addr})
+	if err != nil {
+		reports <- err
+		return
+	}
+	defer c.Close()
+	for _, err := range c.Follow(ctx, followedKey) {
+		select {
+		case reports <- err:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func awaitReports(ctx context.Context, reports <-chan error) (err error) {
+	for i := 0; i < followerCount && err == nil; i++ {
+		select {
+		case err = <-reports:
+		case <-ctx.Done():
+			err = context.Cause(ctx)
+		}
+	}
+	return err
+}
