@@ -39,7 +39,7 @@ func TestLinearFaults(t *testing.T) {
 	for _, f := range []struct{ name, file, old, changed string }{
 		{"the log drops values", "internal/node/codec/encode.go", `if o.Value != "" {`, "if false {"},
 		{"a resize ignores the holders' limits", "internal/locks/acquire.go", "k.numHolders < min(k.slots, limit)", "k.numHolders < limit"},
-		{"some slots are never freed", "internal/locks/semaphore.go", "s.taken.remove(p.slot)", "s.taken.remove(p.slot % 2)"},
+		{"a slot is counted, not the lowest free one", "internal/locks/acquire.go", "e.Token, e.Lease, e.Slot\n", "e.Token, e.Lease, min(e.Slot, 1) * Slot(t.entries.at(at.entryID).numHolders)\n"},
 		{"a read of the holders waits for no commit", "internal/node/holders.go", "		n.afterCommitLocked(done)\n", "		done(true)\n"},
 	} {
 		t.Run(f.name, func(t *testing.T) {
