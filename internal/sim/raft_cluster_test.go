@@ -234,6 +234,9 @@ func (c *raftCluster) healthProblem() string {
 			st.ActiveName != c.cfg.Names[leader.rank] || p.table.Sum() != leader.table.Sum() {
 			return fmt.Sprintf("n%d is %v, in sync: %v, follows %q, %+v", p.rank, st.Role, st.Synced, st.ActiveName, st.Quorum)
 		}
+		if p.table.Version() != locks.MaxVersion {
+			return fmt.Sprintf("n%d stays at cluster version %d", p.rank, p.table.Version())
+		}
 		if err := p.table.Check(); err != nil {
 			c.fail("table of n%d: %v", p.rank, err)
 		}

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/locks"
 	"holdfast/internal/quorum"
 )
 
@@ -85,10 +84,6 @@ func runRaftSimulation(seed uint64, verbose bool) (c *raftCluster) {
 	c.log("faults end")
 	c.faultsEnded = true
 	c.healAndRecover()
-	c.run(time.Second)
-	for _, p := range c.listedNodes() {
-		c.expect(p.table.Version() == locks.MaxVersion, "n%d stays at cluster version %d", p.rank, p.table.Version())
-	}
 	c.checkHistories()
 	return c
 }
