@@ -15,8 +15,14 @@ const DefaultHoldersWait = 25 * time.Second
 var Holders = Schema[node.HoldersQuery]{
 	Required("key", func(in *node.HoldersQuery) *string { return &in.Key }, Key),
 	Optional("after", func(in *node.HoldersQuery) *uint64 { return &in.After }, holdersCursor),
-	Optional("wait", func(in *node.HoldersQuery) *time.Duration { return &in.Wait }, DurationUpTo(node.MaxHoldersWait)),
+	Optional("wait", func(in *node.HoldersQuery) *time.Duration { return &in.Wait }, holdersWait),
 	Optional("own", func(in *node.HoldersQuery) *bool { return &in.Own }, Bool),
+}
+
+// holdersWait turns 0 into the shortest wait, because a zero field means the default.
+func holdersWait(v Value) (time.Duration, error) {
+	d, err := DurationUpTo(node.MaxHoldersWait)(v)
+	return max(d, time.Nanosecond), err
 }
 
 func holdersCursor(v Value) (uint64, error) {
