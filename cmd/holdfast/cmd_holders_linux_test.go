@@ -29,6 +29,16 @@ func TestRunExportsItsSlot(t *testing.T) {
 	}
 }
 
+func TestShowExplainsAWaitForFewerSlots(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	for range 3 {
+		s.mustRunCLI("acquire", "gpu", "--slots", "4")
+	}
+	s.startCLI("", "acquire", "gpu", "--slots", "2", "--resize", "--owner", "small")
+	s.awaitOutput(`Next: small gets it when the key has fewer holders than the 2 slots that it asks for\.`, "show", "gpu")
+}
+
 func TestValueAndResizeFlagsAreChecked(t *testing.T) {
 	for want, args := range map[string][]string{
 		"--value: 257 bytes; at most 256": {"acquire", "k", "--value", strings.Repeat("x", 257)},

@@ -176,6 +176,9 @@ func describeNextGrant(l *httpapi.Lock) string {
 	} else if l.WaitersTotal > 0 {
 		next = "the first waiter gets it"
 	}
+	if len(l.Waiters) > 0 && l.Waiters[0].Slots > 0 && l.Waiters[0].Slots < l.Slots {
+		return fmt.Sprintf("Next: %s when the key has fewer holders than the %s that it asks for.", next, pluralize(l.Waiters[0].Slots, "slot"))
+	}
 	if shared && l.HoldersTotal > 1 {
 		return fmt.Sprintf("Next: %s when all %d holders have released it, or in %s unless a lease is extended.", next, l.HoldersTotal, formatSeconds(last.Lease))
 	}

@@ -28,7 +28,7 @@ func (m *model) view(now Time, k *modelKey) KeyView {
 	}
 	for i, w := range k.queue {
 		v.Waiters = append(v.Waiters, WaiterView{Origin: w.origin, Session: m.sessionIfAttached(w.session), Ticket: w.ticket,
-			Shared: w.flags&Shared != 0, Position: i + 1, Since: w.since, Wait: w.remainingWait(now),
+			Shared: w.flags&Shared != 0, Slots: w.limit, Position: i + 1, Since: w.since, Wait: w.remainingWait(now),
 			Connected: m.sessionIfAttached(w.session) != 0})
 	}
 	return v

@@ -391,7 +391,8 @@ type WaiterView struct {
 	Session   Session // 0 during the grace period
 	Ticket    Ticket
 	Shared    bool
-	Position  int // 1 = head of the queue
+	Slots     uint16 // the waiter's own limit
+	Position  int    // 1 = head of the queue
 	Since     Time
 	Wait      time.Duration // remaining wait; 0 = no timeout
 	Connected bool

@@ -31,7 +31,7 @@ func (t *Table) View(now Time, key []byte, maxHolders, maxWaiters int) KeyView {
 		})
 	}
 	for id := k.queueHead; id != 0 && len(v.Waiters) < maxWaiters; id = t.claims.at(id).next {
-		v.Waiters = append(v.Waiters, t.viewWaiter(now, t.claims.at(id), len(v.Waiters)+1))
+		v.Waiters = append(v.Waiters, t.viewWaiter(now, id, len(v.Waiters)+1))
 	}
 	return v
 }
@@ -42,9 +42,10 @@ type heldToken struct {
 	id    uint32
 }
 
-func (t *Table) viewWaiter(now Time, c *claim, position int) WaiterView {
+func (t *Table) viewWaiter(now Time, id uint32, position int) WaiterView {
+	c := t.claims.at(id)
 	w := WaiterView{
-		Origin: *t.origins.at(c.origin), Session: c.session, Ticket: c.ticket,
+		Origin: *t.origins.at(c.origin), Session: c.session, Ticket: c.ticket, Slots: t.permitOf(id).limit,
 		Shared: c.flags&Shared != 0, Position: position, Since: c.since, Connected: t.isConnected(c.session),
 	}
 	if c.deadline != Never {

@@ -63,6 +63,7 @@ type waiterBody struct {
 	Wait       *reply.Seconds `json:"wait"`   // time left; null: no timeout
 	Ticket     *reply.Ticket  `json:"ticket"` // null if there is none, or without the operate scope
 	Connected  bool           `json:"connected"`
+	Slots      uint16         `json:"slots"` // the waiter's own limit
 }
 
 func (s *Server) lockView(r *http.Request, in lockInput) *reply.Response {
@@ -120,7 +121,7 @@ func newHolderBody(h *locks.HolderView, now locks.Time, showToken bool) holderBo
 func newWaiterBody(w *locks.WaiterView, now locks.Time, showTicket bool) waiterBody {
 	b := waiterBody{
 		Position: w.Position, Owner: w.Origin.Owner, Remote: w.Origin.Remote,
-		WaitingFor: reply.Seconds(now.Sub(w.Since)), Connected: w.Connected,
+		WaitingFor: reply.Seconds(now.Sub(w.Since)), Connected: w.Connected, Slots: w.Slots,
 	}
 	if w.Wait != 0 {
 		left := reply.Seconds(w.Wait)

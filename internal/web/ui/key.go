@@ -170,6 +170,9 @@ func describeNextEvent(v *locks.KeyView) string {
 		return ends + "."
 	}
 	text := ends + ". The first waiter is next"
+	if limit := v.Waiters[0].Slots; limit < v.Slots {
+		text = fmt.Sprintf("%s. The first waiter asks for a limit of %d, so it is next once there are fewer holders than that", ends, limit)
+	}
 	if w := v.Waiters[0].Wait; w > 0 && w < soonest {
 		text += ", but it times out sooner, in " + formatDuration(w)
 	}

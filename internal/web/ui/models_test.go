@@ -62,6 +62,13 @@ func TestSplitInvisible(t *testing.T) {
 	}
 }
 
+func TestDescribeResizeToFewerSlots(t *testing.T) {
+	v := locks.KeyView{Mode: locks.ModeSemaphore, Slots: 4, HoldersTotal: 3, WaitersTotal: 1, Holders: make([]locks.HolderView, 3), Waiters: []locks.WaiterView{{Slots: 2}}}
+	if got := describeNextEvent(&v); !strings.HasSuffix(got, "The first waiter asks for a limit of 2, so it is next once there are fewer holders than that.") {
+		t.Error(got)
+	}
+}
+
 func TestDescribeNextEvent(t *testing.T) {
 	holder := func(lease time.Duration) locks.HolderView { return locks.HolderView{Lease: lease} }
 	waiter := func(owner string, wait time.Duration) locks.WaiterView {

@@ -136,6 +136,7 @@ type Waiter struct {
 	Wait       *float64 `json:"wait"`   // remaining wait; nil if unlimited
 	Ticket     string   `json:"ticket"` // empty if there is none, or this auth token may not see it
 	Connected  bool     `json:"connected"`
+	Slots      int      `json:"slots"` // its own limit; 0 from a release without resizing
 }
 
 // Item is one key in the response of GET /v1/locks. A nil field does not apply to the key.
