@@ -1,6 +1,7 @@
 package locks_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -76,6 +77,23 @@ func TestMergeReportsTheSupersededHoldOfEitherSide(t *testing.T) {
 		}
 		if len(got) != 1 || got[0].Token != tokens[0] || got[0].Reason != BySupersede {
 			t.Errorf("side %d reports %+v, want token %d superseded", merger, got, tokens[0])
+		}
+	}
+}
+
+func TestLimitedViewListsTheLowestTokens(t *testing.T) {
+	var fx Effects
+	table, key := New(DefaultConfig()), []byte("k")
+	table.Activate(0, 0, &fx)
+	table.Do(0, &Command{Op: OpAttach, Session: 1, Origin: new(Origin)}, &fx)
+	const holders = 50
+	for i := range holders { // the leases shuffle the holders' heap
+		table.Do(0, &Command{Op: OpAcquire, Session: 1, Key: key, Flags: Shared, Lease: time.Duration(1+i*37%holders) * time.Second}, &fx)
+	}
+	all := table.View(0, key, holders, 0)
+	for limit := 1; limit < holders; limit++ {
+		if v := table.View(0, key, limit, 0); v.Cursor != all.Cursor || !slices.Equal(v.Holders, all.Holders[:limit]) {
+			t.Errorf("limit %d: %+v", limit, v)
 		}
 	}
 }

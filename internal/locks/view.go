@@ -2,6 +2,7 @@ package locks
 
 import (
 	"cmp"
+	"math"
 	"slices"
 )
 
@@ -16,14 +17,19 @@ func (t *Table) View(now Time, key []byte, maxHolders, maxWaiters int) KeyView {
 	k := t.entries.at(eid)
 	v.Mode, v.Slots = t.modeOf(k), k.slots
 	v.HoldersTotal, v.WaitersTotal = int(k.numHolders), int(k.numWaiters)
-	holders := make([]heldToken, 0, k.numHolders)
+	holders, cutoff := make([]heldToken, 0, min(v.HoldersTotal, 2*maxHolders)), uint64(math.MaxUint64)
 	t.eachHolder(k, func(id uint32, c *claim) bool {
-		holders = append(holders, heldToken{c.refOrToken, id})
 		v.Cursor += mixHash(c.refOrToken^hashConstA, hashConstB) << 1 // so it stays odd
+		if c.refOrToken <= cutoff {
+			holders = append(holders, heldToken{c.refOrToken, id})
+		}
+		if maxHolders > 0 && len(holders) == 2*maxHolders {
+			holders = lowestTokens(holders, maxHolders)
+			cutoff = holders[maxHolders-1].token
+		}
 		return maxHolders > 0
 	})
-	slices.SortFunc(holders, func(a, b heldToken) int { return cmp.Compare(a.token, b.token) })
-	for _, h := range holders[:min(len(holders), maxHolders)] {
+	for _, h := range lowestTokens(holders, maxHolders) {
 		c, p := t.claims.at(h.id), t.holderPermit(k, h.id)
 		v.Holders = append(v.Holders, HolderView{
 			Origin: *t.origins.at(c.origin), Session: c.session, Token: Token(c.refOrToken), Ticket: c.ticket, Slots: p.limit, Slot: p.slot,
@@ -40,6 +46,11 @@ func (t *Table) View(now Time, key []byte, maxHolders, maxWaiters int) KeyView {
 type heldToken struct {
 	token uint64
 	id    uint32
+}
+
+func lowestTokens(holders []heldToken, n int) []heldToken {
+	slices.SortFunc(holders, func(a, b heldToken) int { return cmp.Compare(a.token, b.token) })
+	return holders[:min(len(holders), n)]
 }
 
 func (t *Table) viewWaiter(now Time, id uint32, position int) WaiterView {
