@@ -193,7 +193,7 @@ func TestHostileKeys(t *testing.T) {
 // A key's page shows each holder's slot, and its value as text.
 func TestValuesAndSlots(t *testing.T) {
 	s := newFixture(t, nil)
-	for _, value := range []string{hostileKeys[0], "two\nlines"} {
+	for _, value := range []string{hostileKeys[0], "two\nlines", strings.Repeat("W", 256)} {
 		s.holderSession.Do([]locks.Command{{Op: locks.OpAcquire, Key: []byte("gpu"), Slots: 4, Value: []byte(value)}})
 	}
 	b := openTab(t, s)
@@ -201,6 +201,9 @@ func TestValuesAndSlots(t *testing.T) {
 	b.MustShow(hostileKeys[0], "twoU+000Alines", "slot 0 of 4", "slot 1 of 4")
 	if n := evalJS[int](b, "document.querySelectorAll('main script, main img, main [onerror]').length"); n != 0 {
 		t.Errorf("%d elements were made of values", n)
+	}
+	if evalJS[bool](b, "[...document.querySelectorAll('.liveness .theirs')].some(e => e.scrollHeight > e.clientHeight + 4)") {
+		t.Error("a value is cut off")
 	}
 }
 
