@@ -40,8 +40,8 @@ func sampleKeyPage() keyPage {
 			Token:  4104, Since: 0, Lease: 3 * time.Second,
 		}},
 		Waiters: []locks.WaiterView{
-			{Origin: locks.Origin{Owner: "w"}, Ticket: locks.Ticket{1}, Position: 1, Wait: time.Minute, Connected: true},
-			{Position: 2, Shared: true},
+			{Origin: locks.Origin{Owner: "w"}, Ticket: locks.Ticket{1}, Slots: 1, Position: 1, Wait: time.Minute, Connected: true},
+			{Slots: 1, Position: 2, Shared: true},
 		},
 	}
 	p := newKeyPage(&v, locks.Time(9*time.Second), true, true)
