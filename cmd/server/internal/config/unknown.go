@@ -30,7 +30,9 @@ func (s *Settings) checkUnknownNames(l sourceLayer) {
 			s.addWarning(name, "ignored; the server listens on HOLDFAST_NATIVE_ADDR and HOLDFAST_HTTP_ADDR")
 		case name == "HOLDFAST_CONFIG" || name == "HOLDFAST_CONFIG_FILE":
 			s.addProblem(name, "unknown setting; use --config FILE")
-		case suggestion == "HOLDFAST_MAX_CLUSTER_VERSION": // earlier releases start with names such as HOLDFAST_VERSION
+		case suggestion == "HOLDFAST_MAX_CLUSTER_VERSION" && editDistance(name, suggestion) > 2:
+			// Earlier releases start with names such as HOLDFAST_VERSION. A typo stays an error, because
+			// the version would rise for good.
 			s.addWarning(name, "unknown setting, ignored; did you mean %s?", suggestion)
 		case suggestion != "":
 			s.addProblem(name, "unknown setting; did you mean %s?", suggestion)
