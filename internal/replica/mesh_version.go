@@ -55,7 +55,9 @@ func (m *peerMesh) closeOutdatedLinks() (closed bool) {
 //
 // In priority mode a refusal is not enough: outdated nodes that outnumber the others would elect an
 // active node of their own. So the peer is told to exit, unless it may have the only copy of
-// running leases. RefusedDuplicate is the one code at which every release exits, and logs the text.
+// running leases or this node cannot serve in its place: until this node has joined, its version may
+// come from a stale journal. RefusedDuplicate is the one code at which every release exits, and logs
+// the text.
 func (m *peerMesh) refuseOutdated(id LinkID, h *Hello, role Role) {
 	text := fmt.Sprintf("the cluster version of node %q is %d, but node %q supports only %d: upgrade it, and remove HOLDFAST_MAX_CLUSTER_VERSION if it is set",
 		m.cfg.Names[m.self], m.version, h.Name, h.MaxVersion)
@@ -66,8 +68,11 @@ func (m *peerMesh) refuseOutdated(id LinkID, h *Hello, role Role) {
 		p.outdated = outdatedHarmless
 	case role == Active:
 		p.outdated = outdatedActive
-	case role == Joining || serving:
-		p.outdated, code = outdatedHarmless, RefusedDuplicate
+	case serving || role == Joining && m.lineage.covers(m.pos, h.Position):
+		p.outdated = outdatedHarmless
+		if serving || !m.isIneligible() {
+			code = RefusedDuplicate
+		}
 	default:
 		p.outdated = outdatedStandby
 	}
@@ -81,7 +86,7 @@ type outdatedState uint8
 
 const (
 	notOutdated      outdatedState = iota
-	outdatedHarmless               // it cannot become active, so the refusal does not count
+	outdatedHarmless               // it exits before this node serves, or lacks a majority; the refusal does not count
 	outdatedStandby                // it counts like any other refusal
 	outdatedActive                 // this node would be a second active node
 )

@@ -70,3 +70,29 @@ func TestRiseClosesOpenLinkBeforeAnyEventIsSent(t *testing.T) {
 	p.feed(Pull{Link: id, Max: 1000})
 	p.expect("Refuse", "CloseLink", "!Stream")
 }
+
+// This node's version may come from a stale journal, such as one from a run as a single node.
+func TestOutdatedNodesWithOtherJournalsAreNotToldToExit(t *testing.T) {
+	p := newHarness(t, 1, supportsVersion1)
+	p.machine.SetVersion(1)
+	for range 10 {
+		for _, r := range []Rank{0, 2} {
+			hello := newHello(r, Incarnation(r)+1)
+			hello.Position = Position{Epoch: 800, Seq: 5}
+			p.deliver(p.connect(hello), &Heartbeat{Nonce: 1, Role: Joining, Active: Nobody, Position: hello.Position})
+		}
+		p.advance(300 * time.Millisecond)
+	}
+	p.expect("Code:versions differ", "!Code:duplicate name", "!BecomeActive")
+}
+
+// A node that cannot serve must not keep the others from restarting.
+func TestIneligibleNodeTellsNobodyToExit(t *testing.T) {
+	for _, role := range []Role{Active, Standby} {
+		p := newHarness(t, 1, supportsVersion1)
+		p.machine.SetVersion(1)
+		p.dialAsOutdated(role, 0)
+		p.deliver(p.connect(newHello(2, 3)), &Heartbeat{Nonce: 1, Role: Joining, Active: Nobody})
+		p.expect("Code:versions differ", "!Code:duplicate name", "!BecomeActive")
+	}
+}
