@@ -6,6 +6,7 @@ package params
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -81,7 +82,7 @@ func (s Schema[T]) Decode(fields []Field) (in T, errResp *reply.Response) {
 			return in, s.unknownFieldError(f.Name)
 		}
 		seen |= 1 << i
-		if err := s[i].parseInto(&in, f.Value); err != nil && (s[i].Required || !f.isEmpty()) {
+		if err := s[i].parseInto(&in, f.Value); err != nil && (s[i].Required || !f.isEmpty() || errors.Is(err, errValueTooLong)) {
 			return in, reply.Invalid(f.Name, err.Error())
 		}
 	}

@@ -94,12 +94,15 @@ func Label(v Value) (string, error) {
 	return strings.Clone(s), err
 }
 
+// errValueTooLong is reported even for a blank value, because its spaces would be published.
+var errValueTooLong = fmt.Errorf("must be at most %d bytes", wire.MaxValueBytes)
+
 // GrantValue accepts the value of a grant. Unlike a label, it may contain control characters.
 func GrantValue(v Value) (string, error) {
 	s, err := String(v)
 	switch {
 	case len(s) > wire.MaxValueBytes:
-		return "", fmt.Errorf("is %d bytes long, at most %d are allowed", len(s), wire.MaxValueBytes)
+		return "", errValueTooLong
 	case !utf8.ValidString(s):
 		return "", errors.New("is not valid UTF-8")
 	}
