@@ -21,7 +21,7 @@ export TEST_SEED
 export RAPID_SEED = $(TEST_SEED)
 
 # What make test fuzzes: input from clients, peers and disks. The other targets only replay their corpus.
-FUZZED := FuzzRequestDecode FuzzConnection FuzzRequest FuzzMessage FuzzMachine FuzzBatch FuzzRead FuzzTable
+FUZZED := FuzzRequestDecode FuzzConnection FuzzRequest FuzzMessage FuzzMachine FuzzBatch FuzzRead FuzzTable FuzzRedisCommands FuzzRedisScript
 
 # The tests that break a rule on purpose, to see that it is noticed.
 FAULTY := ^(TestFaults|TestRaftFaults|TestFaultyClients|TestEveryRuleIsBrokenByAFault|TestGoClient|TestOtherLanguages)$$
@@ -100,12 +100,13 @@ quick: ## unit tests for everyday work; needs only Go
 	go test -short $$(go list ./... | grep -Ev '$(SLOW)')
 
 .PHONY: test
-test: setup check ## check, every test (with -race where there are goroutines), twenty thousand simulated histories, every broken rule, the conformance suite, what is in deploy/, a few seconds of eight fuzz targets
+test: setup check ## check, every test (with -race where there are goroutines), twenty thousand simulated histories, every broken rule, the conformance suite, what is in deploy/, a few seconds of ten fuzz targets
 	TESTFLAGS='$(TESTFLAGS)' tools/test.sh
 	go test ./internal/sim -run '^Test(Raft)?Simulation$$' -seeds $(SEEDS) -raft-seeds 3000 -count=1 -v -timeout 20m
 	go test ./internal/sim ./cmd/holdfast/internal/conformance -tags faults -run '$(FAULTY)' -count=1 -v -timeout 20m
 	go -C deploy/check test -count=1 -v -timeout 20m ./...
 	go -C internal/web/codegen test -count=1 ./...
+	go -C internal/e2e/redislocks test -count=1 ./...
 	go -C bench test -count=1 ./...
 	FUZZTIME=$(FUZZTIME) FUZZTARGETS='$(FUZZED)' tools/fuzz.sh
 
@@ -125,6 +126,10 @@ compare: setup build ## measure the server and the clients against Redis (5 minu
 bench-raft: setup build ## Raft mode beside etcd, about seven minutes; RAFTFLAGS=-parts=endurance for ten minutes with a follower down
 	go -C bench/etcd build -o ../../bin/bench-etcd .
 	go -C bench run ./raft $(RAFTFLAGS)
+
+.PHONY: bench-redis-proxy
+bench-redis-proxy: setup build ## holdfast redis-proxy beside Redis and the native protocol, about a minute
+	go -C bench run ./raft -parts=redis-proxy $(RAFTFLAGS)
 
 .PHONY: figures
 figures: compare bench-raft ## every measurement in docs/performance.md; needs an idle machine
@@ -154,6 +159,7 @@ soak: setup ## long runs with a fresh seed, hours: every test, ten million model
 	go test ./internal/e2e/cluster -run '^TestPartition(OneWay)?$$' -strict -count=50 -v -timeout 1h
 	for nodes in 3 5; do go test ./internal/e2e/cluster -run '^TestRaftIsLinearizable$$' -fault-nodes $$nodes -fault-rounds 40 -count=1 -v -timeout 1h; done
 	go test ./internal/e2e/cluster -run '^TestExamplesUnderFaults$$' -all-example-faults -count=1 -v -timeout 1h
+	go -C internal/e2e/redislocks test -run '^TestFailover$$' -fault-rounds 50 -count=1 -v -timeout 1h
 	go test ./internal/e2e -run '^TestAttacks$$' -attack 30s -count=1 -v -timeout 1h
 	go test -race ./internal/e2e -run '^TestSixtyFourClientsOnEightKeys$$' -stress 1m -count=1 -v
 	go -C deploy/check test -tags release -run '^(TestRelease|TestDemoWithComposeV2)$$' -count=1 -v
@@ -177,6 +183,7 @@ vet:
 	go vet ./...
 	$(TOOL) staticcheck ./...
 	go -C deploy/check vet ./...
+	go -C internal/e2e/redislocks vet ./...
 	go -C bench vet ./...
 	go -C bench/etcd vet ./...
 
@@ -200,6 +207,7 @@ tidy:
 	go -C tools/helm mod tidy -diff
 	go -C deploy/check mod tidy -diff
 	go -C internal/web/codegen mod tidy -diff
+	go -C internal/e2e/redislocks mod tidy -diff
 	go -C bench mod tidy -diff
 	go -C bench/etcd mod tidy -diff
 

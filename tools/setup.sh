@@ -13,7 +13,8 @@ needed=( # command:package
     nft:nftables # and how they are cut
     haproxy:haproxy # clients are tested behind it
     nginx:nginx # examples/proxy
-    redis-server:redis-server # make compare
+    redis-server:redis-server # make compare, and the Redis proxy is compared with it
+    php:php-cli # Laravel is tested with the Redis proxy
     curl:curl # an example
     python3:python3 # the Python client
     mypy:mypy # and its types
@@ -54,10 +55,15 @@ modules=(
     pip setuptools wheel # the Python package
     gevent eventlet uvloop uvicorn celery # the Python client is tested with them
     redis # Celery's broker, and make compare
+    django_redis # tested with the Redis proxy
 )
 for module in "${modules[@]}"; do
-    /usr/bin/python3 -c "import $module" 2>/dev/null || missing+=("python3-$module")
+    /usr/bin/python3 -c "import $module" 2>/dev/null || missing+=("python3-${module//_/-}")
 done
+for pair in Illuminate/Cache:php-illuminate-cache Illuminate/Redis:php-illuminate-redis Predis:php-predis; do
+    [[ -d /usr/share/php/${pair%%:*} ]] || missing+=("${pair#*:}")
+done
+php --ri redis &>/dev/null || missing+=(php-redis)
 if ((${#missing[@]} == 0)); then exit 0; fi
 
 if ((EUID != 0)) || ! command -v apt-get >/dev/null; then

@@ -2,6 +2,7 @@
 
 // Command raft measures a three-node cluster in Raft mode beside three members of etcd, and prints
 // Markdown tables. docs/performance.md describes the method. Run it with `make bench-raft`.
+// `make bench-redis-proxy` runs the part that measures holdfast redis-proxy beside Redis.
 package main
 
 import (
@@ -24,9 +25,10 @@ import (
 
 var (
 	holdfastPath   = flag.String("holdfastd", "../bin/holdfastd", "the Holdfast server")
+	cliPath        = flag.String("holdfast", "../bin/holdfast", "the Holdfast CLI, for the part redis-proxy")
 	etcdPath       = flag.String("etcd", "../bin/bench-etcd", "the etcd server, built from bench/etcd")
 	dataRoot       = flag.String("dir", "../bin", "where both keep their data: a directory on a real disk")
-	benchmarkNames = flag.String("parts", "throughput,gaps,recovery,followers", "any of throughput, gaps, recovery, followers and endurance")
+	benchmarkNames = flag.String("parts", "throughput,gaps,recovery,followers", "any of throughput, gaps, recovery, followers, endurance and redis-proxy")
 	rounds         = flag.Int("rounds", 5, "measurements per median")
 	roundTime      = flag.Duration("round", 2*time.Second, "length of one throughput measurement")
 	heldKeys       = flag.Int("keys", 1_000_000, "keys held during recovery and endurance")
@@ -35,6 +37,7 @@ var (
 
 var benchmarksByName = map[string]func(context.Context) error{
 	"throughput": measureThroughput, "gaps": measureFailoverGaps, "recovery": measureRecovery, "followers": measureFollowers, "endurance": measureEndurance,
+	"redis-proxy": measureRedisProxy,
 }
 
 func main() {
@@ -57,7 +60,7 @@ func run() error {
 	if *rounds < 1 || *roundTime <= 0 || *enduranceTime <= 0 {
 		return fmt.Errorf("-rounds, -round and -endurance must be positive")
 	}
-	if err := describeMachine(); err != nil {
+	if err := describeMachine(names); err != nil {
 		return err
 	}
 	for _, name := range names {
@@ -68,10 +71,14 @@ func run() error {
 	return nil
 }
 
-func describeMachine() error {
-	version, err := exec.Command(*etcdPath, "--version").Output()
+func describeMachine(parts []string) error {
+	other, remedy := *etcdPath, "run make bench-raft, or set -etcd"
+	if slices.Equal(parts, []string{"redis-proxy"}) {
+		other, remedy = "redis-server", "run make setup"
+	}
+	version, err := exec.Command(other, "--version").Output()
 	if err != nil {
-		return fmt.Errorf("%w: run make bench-raft, or set -etcd", err)
+		return fmt.Errorf("%w: %s", err, remedy)
 	}
 	sync, err := measureFsync()
 	if err != nil {

@@ -45,7 +45,7 @@ Each command's help lists its own.`,
 	a.conn.register(flags)
 	flags.BoolVarP(&a.quiet, "quiet", "q", false, "suppress warnings, and the message that a lock is taken")
 	flags.BoolVarP(&a.verbose, "verbose", "v", false, "log connection events")
-	addGroup(root, "Locks:", newAcquireCmd(a), newReleaseCmd(a), newExtendCmd(a), newRunCmd(a))
+	addGroup(root, "Locks:", newAcquireCmd(a), newReleaseCmd(a), newExtendCmd(a), newRunCmd(a), newRedisProxyCmd(a))
 	addGroup(root, "Inspect:", newStatusCmd(a), newLsCmd(a), newShowCmd(a), newWhyCmd(a), newHistoryCmd(a), newDeadlocksCmd(a), newHotKeysCmd(a), newWatchCmd(a), newTopCmd(a), newPingCmd(a))
 	addGroup(root, "Operate:", newForceReleaseCmd(a), newRemoveWaiterCmd(a), newHandoffCmd(a), newMemberCmd(a), newTokenCmd(a))
 	addGroup(root, "Test:", newBenchCmd(a), newCanaryCmd(a), newConformanceCmd(a))

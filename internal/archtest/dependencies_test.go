@@ -32,3 +32,12 @@ func goList(t *testing.T, args ...string) []string {
 	}
 	return strings.Fields(string(out))
 }
+
+// Lua is for the CLI's Redis proxy only, and Redis clients are for tests in other modules.
+func TestServerHasNoLuaOrRedis(t *testing.T) {
+	for _, pkg := range goList(t, "-deps", "./cmd/server") {
+		if strings.Contains(pkg, "lua") || strings.Contains(pkg, "redis") {
+			t.Errorf("holdfastd needs %s", pkg)
+		}
+	}
+}

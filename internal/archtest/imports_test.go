@@ -113,7 +113,7 @@ var allowedInTests = map[string][]string{
 
 	"internal/web/ui":  {"internal/web", "internal/auth", "internal/web/browsertest"},
 	"internal/metrics": {"internal/replica", "internal/node/feed"},
-	"cmd/holdfast":     {"client/holdfasttest", "internal/fakeserver"},
+	"cmd/holdfast":     {"client/holdfasttest", "client/holdfasttest/rafttest", "internal/fakeserver"},
 	"client":           {"client/holdfasttest", "internal/fakeserver"},
 	"client/fence":     {"client", "client/holdfasttest", "internal/pgtest"},
 	"examples":         {"client/holdfasttest/rafttest", "internal/pgtest", "internal/web/browsertest"},

@@ -1,0 +1,108 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"holdfast/client"
+	"holdfast/cmd/holdfast/internal/redisproxy"
+	"holdfast/internal/parse"
+)
+
+// proxyStartTimeout is how long the proxy waits for the cluster before it serves anyway.
+const proxyStartTimeout = 2 * time.Second
+
+func newRedisProxyCmd(a *app) *cobra.Command {
+	var cfg redisproxy.Config
+	var listen, passwordFile string
+	cmd := &cobra.Command{
+		Use:   "redis-proxy",
+		Short: "Serve Holdfast locks to programs that use a Redis lock library",
+		Long: `Serve the part of the Redis protocol that lock libraries use, and keep the locks
+in Holdfast. A program only changes the URL of its lock connection. In Raft mode
+a failover then never grants a lock twice. The proxy is not a Redis: it stores
+no other data.
+
+The Redis key K of database N is the Holdfast key "redis/N/K". Proxies keep no
+locks themselves, so several can serve one cluster and each can be restarted.
+Give them the same --prefix and the same identity.
+
+Exit codes: 0 stopped by SIGINT or SIGTERM; 125 usage, the port is in use, or
+the cluster refused the credentials.`,
+		Example: `  holdfast redis-proxy --addr 10.0.0.1,10.0.0.2,10.0.0.3
+  holdfast redis-proxy --listen 10.0.0.9:6380 --password-file redis.password`,
+		Args: exactArgs(),
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if err := checkProxyConfig(cfg); err != nil {
+				return usageError(cmd, err)
+			}
+			if passwordFile != "" {
+				if cfg.Password, err = readPassword(passwordFile); err != nil {
+					return fmt.Errorf("--password-file: %w", err)
+				}
+			}
+			return a.runRedisProxy(cmd.Context(), cfg, listen)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&listen, "listen", "127.0.0.1:6380", "`address` for Redis clients; any but loopback needs --password-file")
+	flags.StringVar(&passwordFile, "password-file", "", "`file` with the password that Redis clients must send")
+	flags.StringVar(&cfg.Prefix, "prefix", "redis/", "`text` before the database number in Holdfast keys")
+	flags.DurationVar(&cfg.DefaultTTL, "default-ttl", 0, "lease of a lock without an expiry (default: refuse such locks)")
+	flags.IntVar(&cfg.MaxConnections, "max-connections", 1024, "most Redis clients at a time")
+	a.conn.http.register(cmd)
+	return cmd
+}
+
+func checkProxyConfig(cfg redisproxy.Config) error {
+	if err := redisproxy.CheckPrefix(cfg.Prefix); err != nil {
+		return fmt.Errorf("--prefix: %w", err)
+	}
+	if cfg.MaxConnections < 1 {
+		return fmt.Errorf("--max-connections: %d; at least 1", cfg.MaxConnections)
+	}
+	return checkAtLeast("default-ttl", cfg.DefaultTTL, 0)
+}
+
+func readPassword(file string) (string, error) {
+	content, err := os.ReadFile(file)
+	password := parse.Secret(content)
+	if err == nil && password == "" {
+		err = fmt.Errorf("%s is empty", file)
+	}
+	return password, err
+}
+
+func (a *app) runRedisProxy(ctx context.Context, cfg redisproxy.Config, listen string) error {
+	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
+	defer stop()
+	ln, err := cfg.Listen(listen)
+	if errors.Is(err, redisproxy.ErrPasswordNeeded) {
+		return fmt.Errorf("--listen: %w: add --password-file", err)
+	} else if err != nil {
+		return fmt.Errorf("--listen: %w", err)
+	}
+	defer ln.Close()
+	proxy, err := redisproxy.New(cfg, func() (*client.Client, error) { return a.connect("") })
+	if err != nil {
+		return err
+	}
+	defer proxy.Close()
+	starting, cancel := context.WithTimeout(ctx, proxyStartTimeout)
+	defer cancel()
+	if err := proxy.Ready(starting); errors.Is(err, client.ErrUnauthorized) {
+		return err
+	} else if err != nil && ctx.Err() == nil {
+		a.warn("commands will fail until the cluster is reachable: %v", err)
+	}
+	a.warn("serving Redis clients on %s", ln.Addr())
+	proxy.Serve(ctx, ln)
+	return nil
+}

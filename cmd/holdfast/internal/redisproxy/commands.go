@@ -1,0 +1,243 @@
+package redisproxy
+
+import (
+	"math"
+	"strings"
+	"time"
+)
+
+// keyCommand is a command that uses keys. Scripts can call only these.
+type keyCommand struct {
+	minArgs, maxArgs int // not counting the name
+	run              func(v *view, name string, args []string) any
+}
+
+var keyCommands = map[string]keyCommand{
+	"set":      {2, maxArgs, cmdSet},
+	"setnx":    {2, 2, cmdMSet},
+	"mset":     {2, maxArgs, cmdMSet},
+	"msetnx":   {2, maxArgs, cmdMSet},
+	"get":      {1, 1, cmdGet},
+	"mget":     {1, maxArgs, cmdMGet},
+	"getrange": {3, 3, cmdGetRange},
+	"exists":   {1, maxArgs, cmdExists},
+	"del":      {1, maxArgs, cmdDel},
+	"unlink":   {1, maxArgs, cmdDel},
+	"delex":    {1, 3, cmdDelEx},
+	"delifeq":  {2, 2, cmdDelIfEq},
+	"pexpire":  {2, maxArgs, cmdExpire},
+	"expire":   {2, maxArgs, cmdExpire},
+	"pttl":     {1, 1, cmdTTL},
+	"ttl":      {1, 1, cmdTTL},
+}
+
+// call runs the key command args[0] on v.
+func (v *view) call(args []string) any {
+	name := strings.ToLower(args[0])
+	cmd, ok := keyCommands[name]
+	if !ok {
+		return unknownCommand(args[0])
+	}
+	if n := len(args) - 1; n < cmd.minArgs || n > cmd.maxArgs {
+		return arityError(name)
+	}
+	return cmd.run(v, name, args[1:])
+}
+
+// setOptions are the options of SET, with names in lower case.
+type setOptions struct {
+	condition, expected string // nx, xx, or ifeq with its value
+	unit, expiry        string // px or ex with its value
+}
+
+func parseSetOptions(args []string) (o setOptions, err error) {
+	for ; len(args) > 0; args = args[1:] {
+		switch option := strings.ToLower(args[0]); {
+		case (option == "nx" || option == "xx") && (o.condition == "" || o.condition == option):
+			o.condition = option
+		case option == "ifeq" && o.condition == "" && len(args) > 1:
+			o.condition, o.expected, args = option, args[1], args[1:]
+		case (option == "px" || option == "ex") && (o.unit == "" || o.unit == option) && len(args) > 1:
+			o.unit, o.expiry, args = option, args[1], args[1:]
+		case option == "get", option == "keepttl", option == "exat", option == "pxat", option == "ifne", option == "ifdeq", option == "ifdne":
+			return o, unsupportedOption(args[0])
+		default:
+			return o, errSyntax
+		}
+	}
+	return o, nil
+}
+
+func cmdSet(v *view, name string, args []string) any {
+	o, err := parseSetOptions(args[2:])
+	ttl := int64(noExpiry)
+	if err == nil && o.unit != "" {
+		if ttl, err = parseExpiry(name, o.expiry, o.unit == "ex"); err == nil && ttl <= 0 {
+			err = invalidExpiry(name)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if o.condition == "nx" && v.exists(args[0]) {
+		return nil
+	}
+	e := v.get(args[0])
+	if o.condition == "xx" && !e.held || o.condition == "ifeq" && (!e.held || e.value != o.expected) {
+		return nil
+	}
+	e.set(args[1], ttl)
+	return replyOK
+}
+
+// cmdMSet runs MSET, MSETNX and SETNX.
+func cmdMSet(v *view, name string, args []string) any {
+	if len(args)%2 != 0 {
+		return arityError(name)
+	}
+	for i := 0; i < len(args) && name != "mset"; i += 2 {
+		if v.exists(args[i]) {
+			return int64(0)
+		}
+	}
+	for i := 0; i < len(args); i += 2 {
+		v.get(args[i]).set(args[i+1], noExpiry)
+	}
+	if name == "mset" {
+		return replyOK
+	}
+	return int64(1)
+}
+
+func cmdGet(v *view, _ string, args []string) any {
+	if e := v.get(args[0]); e.held {
+		return e.value
+	}
+	return nil
+}
+
+func cmdMGet(v *view, name string, keys []string) any {
+	values := make([]any, len(keys))
+	for i := range keys {
+		values[i] = cmdGet(v, name, keys[i:])
+	}
+	return values
+}
+
+func cmdGetRange(v *view, _ string, args []string) any {
+	start, startOK := parseInt(args[1])
+	end, endOK := parseInt(args[2])
+	if !startOK || !endOK {
+		return errNotInteger
+	}
+	value := v.get(args[0]).value
+	if start < 0 && end < 0 && start > end {
+		return ""
+	}
+	n := int64(len(value))
+	if start < 0 {
+		start = max(n+start, 0)
+	}
+	if end < 0 {
+		end = max(n+end, 0)
+	}
+	if end = min(end, n-1); start > end {
+		return ""
+	}
+	return value[start : end+1]
+}
+
+func cmdExists(v *view, _ string, keys []string) any {
+	var n int64
+	for _, key := range keys {
+		if v.exists(key) {
+			n++
+		}
+	}
+	return n
+}
+
+func cmdDel(v *view, _ string, keys []string) any {
+	var n int64
+	for _, key := range keys {
+		if e := v.get(key); e.held {
+			e.delete()
+			n++
+		}
+	}
+	return n
+}
+
+func cmdDelEx(v *view, name string, args []string) any {
+	if len(args) == 2 {
+		return arityError(name)
+	}
+	if len(args) == 3 {
+		condition := strings.ToLower(args[1])
+		if condition != "ifeq" && condition != "ifne" {
+			return unsupportedOption(args[1])
+		}
+		if equal := v.get(args[0]).value == args[2]; equal != (condition == "ifeq") {
+			return int64(0)
+		}
+	}
+	return cmdDel(v, name, args[:1])
+}
+
+func cmdDelIfEq(v *view, name string, args []string) any {
+	return cmdDelEx(v, name, []string{args[0], "ifeq", args[1]})
+}
+
+func cmdExpire(v *view, name string, args []string) any {
+	if len(args) > 2 {
+		return unsupportedOption(args[2])
+	}
+	ttl, err := parseExpiry(name, args[1], name == "expire")
+	if err != nil {
+		return err
+	}
+	switch e := v.get(args[0]); {
+	case !e.held:
+		return int64(0)
+	case ttl <= 0:
+		e.delete()
+	default:
+		e.set(e.value, ttl)
+	}
+	return int64(1)
+}
+
+func cmdTTL(v *view, name string, args []string) any {
+	switch e := v.get(args[0]); {
+	case !e.held:
+		return int64(-2)
+	case name == "pttl" || e.ttl == noExpiry:
+		return e.ttl
+	default:
+		return (e.ttl + 500) / 1000
+	}
+}
+
+// parseExpiry returns an expiry in milliseconds. Like Redis, it refuses one whose end would overflow.
+func parseExpiry(command, text string, inSeconds bool) (int64, error) {
+	n, ok := parseInt(text)
+	if !ok {
+		return 0, errNotInteger
+	}
+	unit := int64(1)
+	if inSeconds {
+		unit = 1000
+	}
+	if n > (math.MaxInt64-time.Now().UnixMilli())/unit || n < math.MinInt64/unit {
+		return 0, invalidExpiry(command)
+	}
+	return n * unit, nil
+}
+
+func invalidExpiry(command string) error {
+	return errorf("ERR invalid expire time in '%s' command", command)
+}
+
+func unsupportedOption(name string) errorReply {
+	return unsupported("the option '%.64s' is not supported", name)
+}

@@ -1,0 +1,103 @@
+// Package redisproxy lets programs that use a Redis lock library take their locks from Holdfast.
+//
+// A command or script runs without I/O on a private view of its keys (view.go). A transaction then
+// turns the net effect on each key into one try-acquire, one extension by token or one release by
+// token, and runs the command again after a conflict (transaction.go). Locks are stored only in the
+// cluster. docs/redis-proxy.md describes the behaviour.
+package redisproxy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"holdfast/client"
+)
+
+// acceptRetryDelay is the pause after a failed accept, which usually lacked a file descriptor.
+const acceptRetryDelay = 50 * time.Millisecond
+
+// Config configures a Proxy.
+type Config struct {
+	Prefix         string        // begins every Holdfast key; see CheckPrefix
+	Password       string        // empty = none
+	DefaultTTL     time.Duration // for locks without an expiry; 0 = refuse them
+	MaxConnections int
+}
+
+// Proxy serves the Redis protocol.
+type Proxy struct {
+	cfg     Config
+	cluster cluster
+	doubts  doubts
+	scripts *scripts
+}
+
+// New returns a Proxy that uses two clients from connect. The caller must close it.
+func New(cfg Config, connect func() (*client.Client, error)) (*Proxy, error) {
+	acquirer, err := connect()
+	if err != nil {
+		return nil, err
+	}
+	extender, err := connect()
+	if err != nil {
+		acquirer.Close()
+		return nil, err
+	}
+	return &Proxy{cfg: cfg, cluster: cluster{acquirer, extender}, scripts: newScripts()}, nil
+}
+
+// Ready waits until the cluster can be used: see [client.Client.Ready].
+func (p *Proxy) Ready(ctx context.Context) error { return p.cluster.acquirer.Ready(ctx) }
+
+// Close disconnects from the cluster. It releases no lock.
+func (p *Proxy) Close() error {
+	return errors.Join(p.cluster.acquirer.Close(), p.cluster.extender.Close())
+}
+
+// ErrPasswordNeeded is the error of Listen for an address that other machines could reach.
+var ErrPasswordNeeded = errors.New("only a loopback address may be used without a password")
+
+// Listen opens the TCP port for a Proxy with this configuration.
+func (cfg Config) Listen(address string) (net.Listener, error) {
+	addr, err := net.ResolveTCPAddr("tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	if !addr.IP.IsLoopback() && cfg.Password == "" {
+		return nil, fmt.Errorf("%q: %w", address, ErrPasswordNeeded)
+	}
+	return net.Listen("tcp", addr.String())
+}
+
+// Serve serves connections until ctx ends. It then closes ln, and returns once the commands in
+// flight have been answered.
+func (p *Proxy) Serve(ctx context.Context, ln net.Listener) {
+	defer context.AfterFunc(ctx, func() { ln.Close() })()
+	var conns sync.WaitGroup
+	defer conns.Wait()
+	slots := make(chan struct{}, p.cfg.MaxConnections)
+	for id := int64(1); ; id++ {
+		nc, err := ln.Accept()
+		if errors.Is(err, net.ErrClosed) {
+			return
+		} else if err != nil {
+			time.Sleep(acceptRetryDelay)
+			continue
+		}
+		c := newConn(p, nc, id)
+		select {
+		case slots <- struct{}{}:
+			conns.Go(func() {
+				c.serve(ctx)
+				<-slots
+			})
+		default:
+			c.write(errorReply("ERR max number of clients reached")) // fits in an empty socket buffer
+			nc.Close()
+		}
+	}
+}

@@ -1,0 +1,161 @@
+package redisproxy
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+)
+
+// This file reads and writes RESP, the Redis protocol. It does not use redcon, which grows its buffer
+// without limit until a command is complete. A limit from outside would have to find where commands
+// end, which is most of a parser.
+
+const (
+	maxArgs         = 256
+	maxArgBytes     = 8 << 10 // also limits a script
+	maxCommandBytes = 32 << 10
+	maxLineBytes    = 4 << 10 // the size of the read buffer, which limits an inline command
+	maxErrorBytes   = 512
+)
+
+// A reply is nil, an int64, a string, a []any of replies, or one of these types.
+type (
+	statusReply string
+	errorReply  string // begins with a code, such as ERR
+	mapReply    []any  // alternating keys and values
+)
+
+func (e errorReply) Error() string { return string(e) }
+
+const (
+	replyOK = statusReply("OK")
+
+	errSyntax     = errorReply("ERR syntax error")
+	errNotInteger = errorReply("ERR value is not an integer or out of range")
+
+	purpose = "holdfast redis-proxy serves locks only and is not a Redis"
+)
+
+func errorf(format string, args ...any) errorReply { return errorReply(fmt.Sprintf(format, args...)) }
+
+// unsupported returns the error for something that Redis can do and a lock cannot.
+func unsupported(format string, args ...any) errorReply {
+	return errorf("ERR %s: %s", fmt.Sprintf(format, args...), purpose)
+}
+
+func arityError(command string) errorReply {
+	return errorf("ERR wrong number of arguments for '%s' command", command)
+}
+
+// parseInt accepts only the canonical form of a number, as Redis does.
+func parseInt(s string) (int64, bool) {
+	n, err := strconv.ParseInt(s, 10, 64)
+	return n, err == nil && strconv.FormatInt(n, 10) == s
+}
+
+// readCommand returns the next command, which may be empty. It checks each length before it
+// allocates. Malformed input yields an errorReply, after which r cannot be used.
+func readCommand(r *bufio.Reader) ([]string, error) {
+	line, err := readLine(r)
+	if err != nil {
+		return nil, err
+	}
+	count, isArray := strings.CutPrefix(line, "*")
+	if !isArray {
+		return splitInline(line)
+	}
+	n, ok := parseInt(count)
+	if !ok {
+		return nil, errorReply("ERR Protocol error: invalid multibulk length")
+	} else if n > maxArgs {
+		return nil, unsupported("Protocol error: more than %d arguments", maxArgs)
+	}
+	args := make([]string, max(n, 0))
+	room := maxCommandBytes
+	for i := range args {
+		if args[i], err = readBulk(r, min(room, maxArgBytes)); err != nil {
+			return nil, err
+		}
+		room -= len(args[i])
+	}
+	return args, nil
+}
+
+func readLine(r *bufio.Reader) (string, error) {
+	line, err := r.ReadSlice('\n')
+	if errors.Is(err, bufio.ErrBufferFull) {
+		return "", errorReply("ERR Protocol error: too big inline request")
+	}
+	return string(bytes.TrimRight(line, "\r\n")), err
+}
+
+// splitInline parses the form of command that health checks and people send.
+func splitInline(line string) ([]string, error) {
+	args := strings.FieldsFunc(line, func(r rune) bool { return r == ' ' || r == '\t' })
+	if len(args) > maxArgs || strings.ContainsAny(line, `"'`) {
+		return nil, unsupported("Protocol error: an inline command may have %d arguments and no quotes", maxArgs)
+	}
+	return args, nil
+}
+
+func readBulk(r *bufio.Reader, limit int) (string, error) {
+	line, err := readLine(r)
+	if err != nil {
+		return "", err
+	}
+	length, isBulk := strings.CutPrefix(line, "$")
+	n, ok := parseInt(length)
+	if !isBulk || !ok || n < 0 {
+		return "", errorReply("ERR Protocol error: invalid bulk length")
+	} else if n > int64(limit) {
+		return "", unsupported("Protocol error: an argument may have %d bytes and a command %d", maxArgBytes, maxCommandBytes)
+	}
+	b := make([]byte, n+2)
+	if _, err := io.ReadFull(r, b); err != nil {
+		return "", err
+	}
+	if string(b[n:]) != "\r\n" {
+		return "", errorReply("ERR Protocol error: expected CRLF after an argument")
+	}
+	return string(b[:n]), nil
+}
+
+// lineBreaks keeps the text of a client or script from ending a one-line reply.
+var lineBreaks = strings.NewReplacer("\r", " ", "\n", " ")
+
+// appendReply appends a reply in version 2 or 3 of the protocol.
+func appendReply(b []byte, reply any, protocol int64) []byte {
+	var elements []any
+	switch r := reply.(type) {
+	case nil:
+		if protocol == 3 {
+			return append(b, "_\r\n"...)
+		}
+		return append(b, "$-1\r\n"...)
+	case int64:
+		return fmt.Appendf(b, ":%d\r\n", r)
+	case string:
+		return fmt.Appendf(b, "$%d\r\n%s\r\n", len(r), r)
+	case statusReply:
+		return fmt.Appendf(b, "+%s\r\n", lineBreaks.Replace(string(r)))
+	case errorReply:
+		return fmt.Appendf(b, "-%s\r\n", lineBreaks.Replace(string(r[:min(len(r), maxErrorBytes)])))
+	case mapReply:
+		if protocol != 3 {
+			return appendReply(b, []any(r), protocol)
+		}
+		b, elements = fmt.Appendf(b, "%%%d\r\n", len(r)/2), r
+	case []any:
+		b, elements = fmt.Appendf(b, "*%d\r\n", len(r)), r
+	default:
+		panic(fmt.Sprintf("%T is not a reply", reply))
+	}
+	for _, element := range elements {
+		b = appendReply(b, element, protocol)
+	}
+	return b
+}

@@ -1,0 +1,128 @@
+package redisproxy
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"strings"
+	"time"
+)
+
+const (
+	maxDatabase = 65535
+
+	// redisVersion is the version whose replies the proxy gives.
+	redisVersion = "7.0.0"
+
+	// infoReply has the fields that clients check when they connect.
+	infoReply = "# Server\r\nredis_version:" + redisVersion + "\r\nserver_name:holdfast-redis-proxy\r\nredis_mode:standalone\r\narch_bits:64\r\n\r\n" +
+		"# Persistence\r\nloading:0\r\n\r\n# Replication\r\nrole:master\r\nconnected_slaves:0\r\n\r\n# Cluster\r\ncluster_enabled:0\r\n"
+)
+
+// sessionCommand runs a command that uses no key. name is args[0] in lower case.
+func (c *conn) sessionCommand(name string, args []string) any {
+	switch n := len(args) - 1; {
+	case name == "ping" && n == 0:
+		return statusReply("PONG")
+	case name == "ping" && n == 1:
+		return args[1]
+	case name == "auth" && n == 1 && c.proxy.cfg.Password == "":
+		return errorReply("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
+	case name == "auth" && n == 1:
+		return c.authenticate("default", args[1])
+	case name == "auth" && n == 2:
+		return c.authenticate(args[1], args[2])
+	case name == "hello":
+		return c.hello(args[1:])
+	case name == "select" && n == 1:
+		return c.selectDatabase(args[1])
+	case name == "client" && n > 0:
+		return c.client(strings.ToLower(args[1]), args[2:])
+	case name == "script" && n > 0:
+		return c.proxy.scripts.command(strings.ToLower(args[1]), args[2:])
+	case name == "info":
+		return infoReply
+	case name == "quit":
+		c.closing = true
+		return replyOK
+	case name == "ping", name == "auth", name == "select", name == "client", name == "script":
+		return arityError(name)
+	case name == "multi": // the commands that follow it must not run one by one
+		c.closing = true
+	}
+	return unknownCommand(args[0])
+}
+
+func (c *conn) authenticate(user, password string) any {
+	got, want := sha256.Sum256([]byte(password)), sha256.Sum256([]byte(c.proxy.cfg.Password))
+	if user != "default" || c.proxy.cfg.Password != "" && subtle.ConstantTimeCompare(got[:], want[:]) != 1 {
+		return errorReply("WRONGPASS invalid username-password pair or user is disabled.")
+	}
+	c.authDeadline = time.Time{}
+	return replyOK
+}
+
+// hello runs HELLO [protocol [AUTH user password] [SETNAME name]].
+func (c *conn) hello(args []string) any {
+	protocol, name := c.protocol, c.name
+	if len(args) > 0 {
+		var ok bool
+		if protocol, ok = parseInt(args[0]); !ok {
+			return errorReply("ERR Protocol version is not an integer or out of range")
+		} else if protocol != 2 && protocol != 3 {
+			return errorReply("NOPROTO unsupported protocol version")
+		}
+		args = args[1:]
+	}
+	for len(args) > 0 {
+		switch option := strings.ToLower(args[0]); {
+		case option == "auth" && len(args) >= 3:
+			if reply := c.authenticate(args[1], args[2]); reply != replyOK {
+				return reply
+			}
+			args = args[3:]
+		case option == "setname" && len(args) >= 2:
+			name, args = args[1], args[2:]
+		default:
+			return errorf("ERR Syntax error in HELLO option '%.64s'", args[0])
+		}
+	}
+	if !c.authDeadline.IsZero() {
+		return errorReply("NOAUTH HELLO must be called with the client already authenticated, or with the AUTH option")
+	}
+	c.protocol, c.name = protocol, name
+	return mapReply{"server", "redis", "version", redisVersion, "proto", protocol, "id", c.id, "mode", "standalone", "role", "master", "modules", []any{}}
+}
+
+func (c *conn) selectDatabase(index string) any {
+	db, ok := parseInt(index)
+	if !ok {
+		return errNotInteger
+	} else if db < 0 || db > maxDatabase {
+		return errorReply("ERR DB index is out of range")
+	}
+	c.db = db
+	return replyOK
+}
+
+func (c *conn) client(subcommand string, args []string) any {
+	switch n := len(args); {
+	case subcommand == "id" && n == 0:
+		return c.id
+	case subcommand == "getname" && n == 0 && c.name == "":
+		return nil
+	case subcommand == "getname" && n == 0:
+		return c.name
+	case subcommand == "setname" && n == 1:
+		c.name = args[0]
+		return replyOK
+	case subcommand == "setinfo" && n == 2:
+		return replyOK
+	}
+	return unknownSubcommand(subcommand)
+}
+
+func unknownCommand(name string) errorReply { return unsupported("unknown command '%.64s'", name) }
+
+func unknownSubcommand(name string) errorReply {
+	return unsupported("unknown subcommand or wrong number of arguments for '%.64s'", name)
+}

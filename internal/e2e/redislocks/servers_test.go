@@ -1,0 +1,129 @@
+package redislocks
+
+import (
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"holdfast/client/holdfasttest"
+	"holdfast/internal/testaddr"
+)
+
+const password = "open-sesame"
+
+var holdfastPath string
+
+func TestMain(m *testing.M) {
+	dir, err := os.MkdirTemp("", "redislocks-")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	holdfastPath = filepath.Join(dir, "holdfast")
+	if out, err := exec.Command("go", "-C", "../../..", "build", "-buildvcs=false", "-o", holdfastPath, "./cmd/holdfast").CombinedOutput(); err != nil {
+		log.Panicf("build holdfast: %v\n%s", err, out)
+	}
+	m.Run()
+}
+
+// start runs a program until the test ends.
+func start(t *testing.T, cmd *exec.Cmd) {
+	cmd.Stderr = t.Output()
+	if err := cmd.Start(); err != nil {
+		t.Fatalf("%v: see tools/setup.sh", err)
+	}
+	t.Cleanup(func() {
+		cmd.Process.Kill()
+		cmd.Wait()
+	})
+}
+
+func await(t *testing.T, what string, done func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("timed out waiting for %s", what)
+		}
+	}
+}
+
+func awaitPort(t *testing.T, addr string) {
+	await(t, addr, func() bool {
+		nc, err := net.Dial("tcp", addr)
+		return err == nil && nc.Close() == nil
+	})
+}
+
+func startRedis(t *testing.T) (addr string) {
+	addr = testaddr.Reserve(t)
+	host, port, _ := net.SplitHostPort(addr)
+	start(t, exec.Command("redis-server", "--bind", host, "--port", port, "--dir", t.TempDir(), "--save", "",
+		"--requirepass", password, "--masterauth", password, "--repl-diskless-sync-delay", "0"))
+	awaitPort(t, addr)
+	return addr
+}
+
+func startProxy(t *testing.T, cluster *holdfasttest.Server) (addr string) {
+	addr = testaddr.Reserve(t)
+	passwordFile := filepath.Join(t.TempDir(), "password")
+	if err := os.WriteFile(passwordFile, []byte(password), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command(holdfastPath, "redis-proxy", "-q", "--listen", addr, "--password-file", passwordFile, "--addr", strings.Join(cluster.Addrs(), ","))
+	cmd.Env = []string{}
+	start(t, cmd)
+	awaitPort(t, addr)
+	return addr
+}
+
+func redisURL(addr string) string { return fmt.Sprintf("redis://:%s@%s/2", password, addr) }
+
+func connect(t *testing.T, addr string) *redis.Client {
+	c := redis.NewClient(&redis.Options{Addr: addr, Password: password})
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+// startRelay forwards connections to target until cut is called.
+func startRelay(t *testing.T, target string) (addr string, cut func()) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var accepting, copying sync.WaitGroup
+	var conns []net.Conn
+	accepting.Go(func() {
+		for {
+			in, err := ln.Accept()
+			if err != nil {
+				return
+			}
+			conns = append(conns, in)
+			if out, err := net.Dial("tcp", target); err == nil {
+				conns = append(conns, out)
+				copying.Go(func() { io.Copy(in, out) })
+				copying.Go(func() { io.Copy(out, in) })
+			}
+		}
+	})
+	cut = func() {
+		ln.Close()
+		accepting.Wait()
+		for _, nc := range conns {
+			nc.Close()
+		}
+		copying.Wait()
+	}
+	t.Cleanup(cut)
+	return ln.Addr().String(), cut
+}
