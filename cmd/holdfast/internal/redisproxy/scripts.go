@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	maxScripts   = 256
+	maxScripts   = 128
 	maxFunctions = 16 // of one script
 	// numVMs limits the scripts that compile or run at once, and so their memory. A script never
 	// waits, so a few are enough.
