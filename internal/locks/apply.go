@@ -271,7 +271,9 @@ func (t *Table) startHolding(now Time, e *Event, at location, waited time.Durati
 	t.setDeadline(at.claimID)
 	t.addHolder(k, at.claimID)
 	p := permit{e.Slots, e.Slot}
-	t.addPermit(at, p)
+	if k.slots = 1; p.limit > 1 {
+		t.addPermit(at, p)
+	}
 	t.checksum += k.holderChecksum(c, p)
 	if !p.allowsManyHolders(c) {
 		return
@@ -286,7 +288,9 @@ func (t *Table) startHolding(now Time, e *Event, at location, waited time.Durati
 func (t *Table) freeHolder(at location) {
 	c, k := t.claims.at(at.claimID), t.entries.at(at.entryID)
 	p := t.holderPermit(k, at.claimID)
-	t.removePermit(at, p)
+	if p.limit > 1 {
+		t.removePermit(at, p)
+	}
 	t.checksum -= k.holderChecksum(c, p)
 	if p.allowsManyHolders(c) {
 		t.byToken.remove(at.claimID)

@@ -22,7 +22,7 @@ var faults = []fault{
 	{"a resize ignores its own limit", "acquire.go", "min(k.slots, limit)", "k.slots"},
 	{"a resize ignores the holders' limits", "acquire.go", "min(k.slots, limit)", "limit"},
 	{"every request resizes", "acquire.go", " && !c.Resize:", " && false:"},
-	{"the capacity stays when its holder leaves", "semaphore.go", "t.semaphores[at.entryID], t.entries.at(at.entryID).slots = s, s.limits[0].limit", "t.semaphores[at.entryID] = s"},
+	{"the capacity stays when its holder leaves", "semaphore.go", "return\n\t}\n\tt.semaphores[at.entryID], t.entries.at(at.entryID).slots = s, s.limits[0].limit", "return\n}\nt.semaphores[at.entryID] = s"},
 	{"a slot is never freed", "semaphore.go", "s.taken.remove(p.slot)\n", ""},
 	{"slots above 63 are given twice", "semaphore.go", "return Slot(len(set)*64 + 1)", "return Slot(min(len(set), 0) + 1)"},
 	{"a repeat forgets the slot", "acquire.go", "r.Slot = t.permitOf(id).slot\n", ""},

@@ -54,13 +54,8 @@ func (s *semaphore) findLimit(limit uint16) (i int, found bool) {
 	return slices.BinarySearchFunc(s.limits, limit, func(l limitCount, limit uint16) int { return cmp.Compare(l.limit, limit) })
 }
 
-// addPermit records the permit of a new holder, and updates its key's capacity.
+// addPermit records the permit of a new holder whose limit is above 1, and updates its key's capacity.
 func (t *Table) addPermit(at location, p permit) {
-	k := t.entries.at(at.entryID)
-	if p.limit == 1 {
-		k.slots = 1
-		return
-	}
 	t.permits[at.claimID] = p
 	s, found := t.semaphores[at.entryID]
 	if !found {
@@ -72,14 +67,11 @@ func (t *Table) addPermit(at location, p permit) {
 		s.limits = slices.Insert(s.limits, i, limitCount{limit: p.limit})
 	}
 	s.limits[i].holders++
-	t.semaphores[at.entryID], k.slots = s, s.limits[0].limit
+	t.semaphores[at.entryID], t.entries.at(at.entryID).slots = s, s.limits[0].limit
 }
 
 // removePermit undoes addPermit. A key without holders keeps its last capacity.
 func (t *Table) removePermit(at location, p permit) {
-	if p.limit == 1 {
-		return
-	}
 	delete(t.permits, at.claimID)
 	s := t.semaphores[at.entryID]
 	s.taken.remove(p.slot)
