@@ -163,7 +163,7 @@ var faults = []fault{
 	{"a merge withdraws what its client has claimed on one side", "merge_key.go", "if claimed {", "if claimed && unclaimed != 0 {"},
 	{"a merge grants a ticket twice", "merge_key.go", "|| duplicate ||", "|| duplicate && kept == 0 ||"},
 	{"a merge mixes shared and exclusive", "merge_key.go", "|| g.claim.flags&Shared != shared {", "|| kept > 2 && g.claim.flags&Shared != shared {"},
-	{"a superseded grant of the loser is not noted", "merge_key.go", "} else {\n\t\t\tm.t.reportEnd(", "} else if g.slots > 1 {\n\t\t\tm.t.reportEnd("},
+	{"a superseded grant of the loser is not noted", "merge_key.go", "} else {\n\t\t\tm.t.reportEnd(", "} else if g.limit > 1 {\n\t\t\tm.t.reportEnd("},
 	{"a merge leaves waiters for other slots", "merge_key.go", "for !m.t.acceptsLimit(slots, k.slots) &&", "for k.slots > slots && !m.t.acceptsLimit(slots, k.slots) &&"},
 	{"a merge enqueues a ticket that stands", "merge_key.go", "t.findTicket(at.entryID, c.ticket); id != 0 {\n\t\t\tt.markTicketSent", "t.findTicket(at.entryID, c.ticket); id > 1<<30 {\n\t\t\tt.markTicketSent"},
 	{"a merge forgets that a ticket was told there", "merge_key.go", "t.markTicketSent(m.now, id, m.fx)\n", ""},
