@@ -135,6 +135,7 @@ type acquireSpec struct {
 	noDefaultMaxHold bool          // defaultMaxHold does not apply
 	patient          bool          // set by WithPatience
 	throughOutages   bool
+	tokenOnly        bool            // the Lock is not registered: see TryAcquireToken
 	parent           context.Context // parent of the Lock's context; nil = none
 	keyCount         int             // number of keys in the call; 0 = one
 
@@ -162,6 +163,8 @@ func (s *acquireSpec) applyOptions(opts []AcquireOption) error {
 		return errors.New("WithWait: TryAcquire does not wait; use Acquire")
 	case s.flags&wire.FlagTry != 0 && s.throughOutages:
 		return errors.New("WaitThroughOutages: TryAcquire does not wait; use Acquire")
+	case s.tokenOnly && (s.autoExtend || s.flags&(wire.FlagBound|wire.FlagContended) != 0):
+		return errors.New("WithAutoExtend, BoundToConnection and WithContended need a Lock; use TryAcquire")
 	case s.maxHold != 0 && !s.autoExtend:
 		return errors.New("WithMaxHold: needs WithAutoExtend; without it the lease ends the lock")
 	case s.autoExtend && s.maxHold == 0 && !s.noDefaultMaxHold:

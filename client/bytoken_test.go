@@ -65,3 +65,31 @@ func TestByTokenGivesUp(t *testing.T) {
 		h.checkElapsed(began, 6*time.Second, 0)
 	})
 }
+
+func TestTryAcquireTokenKeepsNoLock(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.enableFeatures()
+		c, ctx := h.dial(), h.Context()
+		for _, opt := range []AcquireOption{WithAutoExtend(), BoundToConnection(), WithContended(func(*Lock, int) {})} {
+			if _, err := c.TryAcquireToken(ctx, "jobs", opt); err == nil {
+				h.Errorf("%+v was accepted", opt)
+			}
+		}
+		token, err := c.TryAcquireToken(ctx, "jobs")
+		if err != nil || c.Status().Held != 0 {
+			h.Errorf("%v; %d locks are tracked", err, c.Status().Held)
+		}
+		_, err = c.TryAcquireToken(ctx, "jobs")
+		h.checkErr(err, ErrNotAcquired)
+		var options wire.Options
+		h.nodes[0].SetHook(func(_ *fakeserver.Conn, r *wire.Request) bool {
+			options |= r.Options
+			return false
+		})
+		h.checkErr(c.Decline(ctx, "jobs", token))
+		if options != wire.OptionConditional {
+			h.Errorf("the release has the options %v", options)
+		}
+		h.checkAllFree("jobs")
+	})
+}

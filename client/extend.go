@@ -62,7 +62,7 @@ func (l *Lock) extend(ctx context.Context, lease time.Duration, required wire.Op
 
 // unsupportedError returns the error for a request that n's node is too old for.
 func (n *conn) unsupportedError() error {
-	return fmt.Errorf("node %s is too old for an at-least extension: %w", n.nodeName(), errors.ErrUnsupported)
+	return fmt.Errorf("node %s is too old for an at-least extension or Decline: %w", n.nodeName(), errors.ErrUnsupported)
 }
 
 // extension is one extend request, and the handler of its response.

@@ -74,6 +74,9 @@ func (c *Client) initLock(a *acquisition, res *result, l *Lock) error {
 		l.lockCtx = newLockContext(sp.parent)
 	}
 	c.emit(Event{Kind: EventGranted, Key: l.key, Token: l.token})
+	if sp.tokenOnly {
+		return nil
+	}
 	if reason := c.scheduler.addLock(l, res.binding); reason != 0 {
 		l.lose(reason)
 	}
