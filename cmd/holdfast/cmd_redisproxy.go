@@ -90,19 +90,19 @@ func (a *app) runRedisProxy(ctx context.Context, cfg redisproxy.Config, listen s
 		return fmt.Errorf("--listen: %w", err)
 	}
 	defer ln.Close()
-	proxy, err := redisproxy.New(cfg, func() (*client.Client, error) { return a.connect("") })
+	c, err := a.connect("")
 	if err != nil {
 		return err
 	}
-	defer proxy.Close()
+	defer c.Close()
 	starting, cancel := context.WithTimeout(ctx, proxyStartTimeout)
 	defer cancel()
-	if err := proxy.Ready(starting); errors.Is(err, client.ErrUnauthorized) {
+	if err := c.Ready(starting); errors.Is(err, client.ErrUnauthorized) {
 		return err
 	} else if err != nil && ctx.Err() == nil {
 		a.warn("commands will fail until the cluster is reachable: %v", err)
 	}
 	a.warn("serving Redis clients on %s", ln.Addr())
-	proxy.Serve(ctx, ln)
+	redisproxy.New(cfg, c).Serve(ctx, ln)
 	return nil
 }

@@ -15,6 +15,13 @@ import (
 // maxTTL is the longest lease that the protocol can express. The cluster has a lower limit.
 const maxTTL = math.MaxUint32
 
+// confirmLease is the at-least extension that confirms a grant. A grant with less than minConfirmedTTL
+// left gets none, or frequent reads could keep it alive.
+const (
+	confirmLease    = time.Millisecond
+	minConfirmedTTL = 10 // milliseconds
+)
+
 // action is what a commit does to a key. They run in this order, so that those which cannot be
 // undone come after those which can fail for a conflict.
 type action int
@@ -22,6 +29,7 @@ type action int
 const (
 	acquire action = iota
 	verify         // the operation only read the key
+	confirm        // it only read the key, and its client may conclude that it holds the lock
 	lengthen
 	shorten
 	release
@@ -40,17 +48,18 @@ type step struct {
 
 // commit applies the effects in v. It returns errConflict, with t.known updated, if the operation
 // must run again.
-func (t *transaction) commit(ctx context.Context, v *view) error {
-	steps, err := t.plan(v)
+func (t *transaction) commit(ctx context.Context, v *view, reply any) error {
+	steps, err := t.plan(v, reply)
 	if err != nil || len(steps) == 0 {
 		return err
 	}
 	if t.abandoned() { // the client may have moved on to a newer grant
 		return errAbandoned
 	}
+	changedAny := false
 	for i, s := range steps {
 		if s.action == release {
-			if err := t.releaseAll(ctx, steps[i:], i > 0); err != nil {
+			if err := t.releaseAll(ctx, steps[i:], changedAny); err != nil {
 				return err
 			}
 			break
@@ -59,21 +68,32 @@ func (t *transaction) commit(ctx context.Context, v *view) error {
 		if err := t.apply(ctx, s); err != nil {
 			return err
 		}
+		changedAny = changedAny || s.action != confirm
+	}
+	// A write to a closed connection usually succeeds, and a renewed grant cannot be withdrawn.
+	if len(t.taken) > 0 && t.abandoned() {
+		return errAbandoned
 	}
 	return t.renewSlow(ctx, steps)
 }
 
 // plan returns the steps for v in order, or an error if one of them is not allowed.
-func (t *transaction) plan(v *view) ([]*step, error) {
+func (t *transaction) plan(v *view, reply any) ([]*step, error) {
 	var steps []*step
 	grantsTime := false
 	for key, e := range v.entries {
-		s := &step{entry: e, action: verify, key: key, token: e.before.token}
+		name, err := encodeKey(t.cfg.Prefix, t.db, key)
+		if err != nil {
+			return nil, err
+		}
+		s := &step{entry: e, action: verify, key: key, name: name, token: e.before.token}
 		if e.changed && (e.held || e.before.held) {
 			if err := t.planChange(s); err != nil {
 				return nil, err
 			}
 			grantsTime = grantsTime || e.held
+		} else if s.token != 0 && e.ttl >= minConfirmedTTL && (slices.Contains(t.args, e.value) || contains(reply, e.value)) {
+			s.action, s.lease = confirm, confirmLease
 		}
 		steps = append(steps, s)
 	}
@@ -84,10 +104,15 @@ func (t *transaction) plan(v *view) ([]*step, error) {
 	return steps, nil
 }
 
-func (t *transaction) planChange(s *step) (err error) {
-	if s.name, err = encodeKey(t.cfg.Prefix, t.db, s.key); err != nil {
-		return err
+// contains reports whether value is reply or one of its elements.
+func contains(reply any, value string) bool {
+	if list, ok := reply.([]any); ok {
+		return slices.ContainsFunc(list, func(element any) bool { return contains(element, value) })
 	}
+	return reply == value
+}
+
+func (t *transaction) planChange(s *step) (err error) {
 	if s.lease = time.Duration(s.ttl) * time.Millisecond; s.ttl == noExpiry {
 		s.lease = t.cfg.DefaultTTL
 	}
@@ -123,23 +148,19 @@ func (t *transaction) apply(ctx context.Context, s *step) error {
 	return t.extend(ctx, s)
 }
 
-func (t *transaction) acquire(ctx context.Context, s *step) error {
-	settled := t.doubts.beginClaim(claim{s.name, s.value})
-	lock, err := t.cluster.acquire(ctx, s.name, s.stored, s.lease)
-	if lock == nil {
-		settled()
+func (t *transaction) acquire(ctx context.Context, s *step) (err error) {
+	if s.token, err = t.cluster.acquire(ctx, s.name, s.stored, s.lease); s.token == 0 {
 		t.known[s.key] = grant{held: true, partial: true}
 		return cmp.Or(err, errConflict)
 	}
-	s.token = lock.Token()
-	t.taken = append(t.taken, takenGrant{s.name, s.token, settled})
+	t.taken = append(t.taken, s)
 	return nil
 }
 
 // verify reads a key again, after the acquires. Of two scripts that each take one key only if the
 // other is free, at least one then notices the other.
 func (t *transaction) verify(ctx context.Context, s *step) error {
-	_, now, err := t.read(ctx, s.key)
+	now, err := t.read(ctx, s.key)
 	if err == nil && (now.held != s.before.held || now.token != s.token && !s.before.partial) {
 		delete(t.known, s.key)
 		return errConflict
@@ -148,15 +169,15 @@ func (t *transaction) verify(ctx context.Context, s *step) error {
 }
 
 func (t *transaction) extend(ctx context.Context, s *step) (err error) {
-	if d, ok := t.doubts.lookup(s.token); ok && s.lease > d.lease {
+	if limit, ok := t.doubts.lookup(s.token); ok && s.lease > limit && s.action != confirm {
 		return errorReply("ERR the lock cannot be extended that far: an unanswered request may still shorten or release it")
 	}
-	if s.action == lengthen {
+	if s.action != shorten {
 		err = t.cluster.lengthen(ctx, s.name, s.token, s.lease)
 	} else {
 		var inDoubt bool
 		if inDoubt, err = t.cluster.shorten(ctx, s.name, s.token, s.lease); inDoubt {
-			t.doubts.add(s.token, doubt{lease: s.lease})
+			t.doubts.add(s.token, s.lease)
 		}
 	}
 	if errors.Is(err, client.ErrNotHeld) {
@@ -170,13 +191,16 @@ func (t *transaction) extend(ctx context.Context, s *step) (err error) {
 // has changed nothing. Otherwise the reply stands, as if it had been deleted when it was read.
 func (t *transaction) releaseAll(ctx context.Context, steps []*step, changedAny bool) error {
 	for _, s := range steps {
-		switch err := t.cluster.release(ctx, s.name, s.token); {
+		slow := time.AfterFunc(slowCommand, func() { t.doubts.add(s.token, 0) }) // its client may give up
+		err := t.cluster.client.Release(ctx, s.name, s.token)
+		slow.Stop()
+		switch {
 		case err == nil:
 			changedAny = true
 		case errors.Is(err, client.ErrNotHeld):
 			t.markEnded(s.key)
 		default:
-			t.doubts.add(s.token, doubt{})
+			t.doubts.add(s.token, 0)
 			return err
 		}
 	}

@@ -107,30 +107,28 @@ func (c *conn) handle(args []string) bool {
 		if err != nil {
 			return c.write(err)
 		}
-		return c.transact(op)
+		return c.transact(args, op)
 	case keyCommands[name].run != nil:
-		return c.transact(func(v *view) any { return v.call(args) })
+		return c.transact(args, func(v *view) any { return v.call(args) })
 	}
 	return c.write(c.sessionCommand(name, args))
 }
 
 // transact runs op against the cluster and writes its reply. Grants that the client cannot learn of
 // are released.
-func (c *conn) transact(op operation) (answered bool) {
+func (c *conn) transact(args []string, op operation) (answered bool) {
 	began := time.Now()
 	abandoned := func() bool { return time.Since(began) >= slowCommand && c.inputEnded() }
 	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
 	defer cancel()
-	t := newTransaction(c.proxy, c.db, abandoned)
+	t := newTransaction(c.proxy, c.db, args, abandoned)
 	reply, err := t.run(ctx, op)
-	switch {
-	case err == errAbandoned:
-	case err != nil:
-		answered = c.write(toErrorReply(err))
-	case len(t.taken) == 0 || !abandoned(): // a write to a closed connection usually succeeds
-		answered = c.write(reply)
+	if err != nil {
+		return err != errAbandoned && c.write(toErrorReply(err))
 	}
-	t.settle(answered)
+	if answered = c.write(reply); !answered {
+		t.withdraw()
+	}
 	return answered
 }
 

@@ -13,7 +13,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/client"
 	"holdfast/client/holdfasttest"
 	"holdfast/client/holdfasttest/rafttest"
 )
@@ -50,14 +49,9 @@ type testProxy struct {
 
 func startProxy(t testing.TB, s *holdfasttest.Server, cfg Config) *testProxy {
 	cfg.Prefix = "redis/"
-	p, err := New(cfg, func() (*client.Client, error) { return s.Client(), nil })
-	if err != nil {
+	p := New(cfg, s.Client())
+	if err := p.cluster.client.Ready(t.Context()); err != nil {
 		t.Fatal(err)
-	}
-	for _, c := range []*client.Client{p.cluster.acquirer, p.cluster.extender} {
-		if err := c.Ready(t.Context()); err != nil {
-			t.Fatal(err)
-		}
 	}
 	return &testProxy{p, t}
 }
@@ -94,7 +88,7 @@ func (p *testProxy) interrupted(meanwhile func(), args ...string) string {
 		op, _ = p.scripts.prepare("eval", args[1:])
 	}
 	once := sync.OnceFunc(meanwhile)
-	tx := newTransaction(p.Proxy, 0, nil)
+	tx := newTransaction(p.Proxy, 0, args, nil)
 	tx.abandoned = func() bool {
 		if len(tx.known) > 0 {
 			once()
@@ -102,7 +96,7 @@ func (p *testProxy) interrupted(meanwhile func(), args ...string) string {
 		return false
 	}
 	reply, err := tx.run(p.t.Context(), op)
-	if tx.settle(true); err != nil {
+	if err != nil {
 		reply = toErrorReply(err)
 	}
 	text, _ := readReply(bufio.NewReader(strings.NewReader(string(appendReply(nil, reply, 2)))))

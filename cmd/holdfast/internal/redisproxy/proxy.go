@@ -36,26 +36,9 @@ type Proxy struct {
 	scripts *scripts
 }
 
-// New returns a Proxy that uses two clients from connect. The caller must close it.
-func New(cfg Config, connect func() (*client.Client, error)) (*Proxy, error) {
-	acquirer, err := connect()
-	if err != nil {
-		return nil, err
-	}
-	extender, err := connect()
-	if err != nil {
-		acquirer.Close()
-		return nil, err
-	}
-	return &Proxy{cfg: cfg, cluster: cluster{acquirer, extender}, scripts: newScripts()}, nil
-}
-
-// Ready waits until the cluster can be used: see [client.Client.Ready].
-func (p *Proxy) Ready(ctx context.Context) error { return p.cluster.acquirer.Ready(ctx) }
-
-// Close disconnects from the cluster. It releases no lock.
-func (p *Proxy) Close() error {
-	return errors.Join(p.cluster.acquirer.Close(), p.cluster.extender.Close())
+// New returns a Proxy that keeps its locks in the cluster of c.
+func New(cfg Config, c *client.Client) *Proxy {
+	return &Proxy{cfg: cfg, cluster: cluster{c}, scripts: newScripts()}
 }
 
 // ErrPasswordNeeded is the error of Listen for an address that other machines could reach.

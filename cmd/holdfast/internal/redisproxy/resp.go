@@ -10,9 +10,9 @@ import (
 	"strings"
 )
 
-// This file reads and writes RESP, the Redis protocol. It does not use redcon, which grows its buffer
-// without limit until a command is complete. A limit from outside would have to find where commands
-// end, which is most of a parser.
+// This file reads and writes RESP, the Redis protocol. It does not use redcon, whose buffer doubles
+// whenever it ends within a command. A pipeline of small commands can grow it without limit, so a
+// limit on each command from outside is not enough.
 
 const (
 	maxArgs         = 256

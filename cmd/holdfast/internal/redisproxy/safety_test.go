@@ -75,12 +75,14 @@ func TestNewerGrantIsNotChanged(t *testing.T) {
 		{"nil", []string{"set", "k", "v", "xx", "px", "90000"}},
 		{"-NOPERM", []string{"eval", `redis.call("get", "k") return redis.call("set", "k", "v", "px", 90000)`, "0"}},
 		{":0", []string{"eval", releaseScript, "1", "k", "v"}},
+		{":0", []string{"eval", `redis.call("get", "other") return redis.call("del", "k")`, "0", "v"}},
 		{":0", []string{"eval", extendScript, "1", "k", "v", "90000"}},
 		{"nil", []string{"eval", obtainScript, "1", "k", "v", "90000"}},
 	} {
 		inBubble(t, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
 			c := p.connect()
 			c.want("+OK", "set", "k", "v", "px", "5000")
+			c.want("+OK", "set", "other", "v", "px", "5000")
 			wantReply(t, test.args[0], p.interrupted(func() {
 				s.Expire("redis/0/k")
 				c.want("+OK", "set", "k", "v", "nx", "px", "60000")
@@ -171,7 +173,7 @@ func TestClientThatTimedOut(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
 		p.connect().want("+OK", "set", "held", "v", "px", "60000")
 		s.SetDelay(500 * time.Millisecond)
-		for _, args := range [][]string{{"set", "k", "v", "nx", "px", "60000"}, {"del", "held"}} {
+		for _, args := range [][]string{{"set", "k", "v", "nx", "px", "60000"}, {"del", "held"}, {"set", "brief", "v", "nx", "px", "4000"}} {
 			near, far := net.Pipe()
 			c := p.serveConn(near, lossyConn{far})
 			c.send(args...)
@@ -180,23 +182,8 @@ func TestClientThatTimedOut(t *testing.T) {
 			time.Sleep(2 * time.Second)
 		}
 		wantHolders(t, s, "k", 0)
+		wantHolders(t, s, "brief", 0)
 		wantHolders(t, s, "held", 1)
-	})
-}
-
-// A client repeats its acquire with the same value while the first try is still unanswered. It must
-// not be given the grant that the first try then releases.
-func TestRepeatedAcquireDoesNotAdoptAWithdrawnGrant(t *testing.T) {
-	inBubble(t, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
-		first, second := p.connect(), p.connect()
-		for _, c := range []*redisConn{first, second} {
-			c.send("eval", obtainScript, "1", "k", "v", "60000")
-			time.Sleep(time.Second)
-		}
-		first.Close()
-		wantReply(t, "the second try", second.receive(), "+OK")
-		time.Sleep(time.Second)
-		wantHolders(t, s, "k", 1)
 	})
 }
 
@@ -239,7 +226,7 @@ func TestSeveralProxies(t *testing.T) {
 		a.want(":1", "eval", extendScript, "1", "k", "v", "90000")
 		a.want(":1", "eval", releaseScript, "1", "k", "v")
 		a.want("+OK", "set", "k", "\xff", "nx", "px", "60000")
-		p.Close()
+		p.cluster.client.Close()
 		startProxy(t, s, Config{}).connect().want(":1", "eval", releaseScript, "1", "k", "\xff")
 	})
 }
@@ -287,20 +274,71 @@ func TestOutageIsAnError(t *testing.T) {
 	})
 }
 
-// The release races with the end of the lease that the acquiring client knows of.
-func TestReleaseAtTheEndOfTheFirstLease(t *testing.T) {
+// A client repeats its acquire, or looks for its value, while the first try is still unanswered. The
+// first try must then not release the grant. Another client's failed acquire does not keep it.
+func TestAdoptedGrantIsNotWithdrawn(t *testing.T) {
+	for _, test := range []struct {
+		want    string
+		args    []string
+		holders int
+	}{
+		{"+OK", []string{"eval", obtainScript, "1", "k", "v", "60000"}, 1},
+		{":1", []string{"eval", `return redis.call("get", KEYS[1]) == ARGV[1]`, "1", "k", "v"}, 1},
+		{"$v", []string{"get", "k"}, 1},
+		{"*2 nil $v", []string{"mget", "free", "k"}, 1},
+		{"nil", []string{"eval", obtainScript, "1", "k", "other", "60000"}, 0},
+		{"nil", []string{"set", "k", "v", "nx", "px", "60000"}, 0},
+	} {
+		inBubble(t, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+			for _, second := range []*testProxy{startProxy(t, s, Config{}), p} {
+				first := p.connect()
+				first.send("set", "k", "v", "nx", "px", "60000")
+				time.Sleep(time.Second)
+				second.connect().want(test.want, test.args...)
+				first.Close()
+				time.Sleep(time.Second)
+				wantHolders(t, s, "k", test.holders)
+				time.Sleep(time.Minute)
+			}
+		})
+	}
+}
+
+func TestReadsDoNotKeepALockAlive(t *testing.T) {
+	inBubble(t, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
+		c := p.connect()
+		c.want("+OK", "set", "k", "v", "px", "50")
+		for began := time.Now(); c.do("get", "k") != "nil"; time.Sleep(300 * time.Microsecond) {
+			if time.Since(began) > 55*time.Millisecond {
+				t.Fatal("the lock has outlived its TTL")
+			}
+		}
+	})
+}
+
+// A client whose release has timed out takes the lock again with the same value.
+func TestPendingReleaseLimitsExtensions(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
-		for range 20 {
-			lock, err := p.cluster.acquire(t.Context(), "redis/0/k", "v", 100*time.Millisecond)
-			if lock == nil {
-				t.Fatal(err)
-			}
-			err = p.cluster.lengthen(t.Context(), lock.Key(), lock.Token(), time.Minute)
-			time.Sleep(time.Until(lock.Until()))
-			if err := errors.Join(err, p.cluster.release(t.Context(), lock.Key(), lock.Token())); err != nil {
-				t.Fatal(err)
-			}
-			wantHolders(t, s, "k", 0)
+		p.connect().want("+OK", "set", "k", "v", "px", "60000")
+		g, _ := p.cluster.read(t.Context(), "redis/0/k")
+		s.SetDelay(300 * time.Millisecond)
+		c := p.connect()
+		c.send("del", "k")
+		time.Sleep(500 * time.Millisecond)
+		if _, ok := p.doubts.lookup(g.token); !ok {
+			t.Error("the grant can be extended while its release is unanswered")
+		}
+		wantReply(t, "DEL", c.receive(), ":1")
+	})
+}
+
+// Another proxy may release a lock, so memory for it would last for its whole TTL.
+func TestProxyKeepsNoLocks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := startProxy(t, holdfasttest.New(t), Config{})
+		p.connect().want("+OK", "set", "k", "v", "px", "60000")
+		if held := p.cluster.client.Status().Held; held != 0 {
+			t.Errorf("the client tracks %d locks", held)
 		}
 	})
 }

@@ -25,25 +25,20 @@ var (
 type transaction struct {
 	*Proxy
 	db        int64
+	args      []string    // of the command
 	abandoned func() bool // whether the client has given up
 
 	known map[string]grant // by Redis key
 	ended map[string]bool  // keys whose grant ended before it could be changed
-	taken []takenGrant     // not yet reported to the client
+	taken []*step          // acquires that have not been reported to the client
 }
 
-type takenGrant struct {
-	name    string // the Holdfast key
-	token   uint64
-	settled func()
-}
-
-func newTransaction(p *Proxy, db int64, abandoned func() bool) *transaction {
-	return &transaction{Proxy: p, db: db, abandoned: abandoned, known: map[string]grant{}, ended: map[string]bool{}}
+func newTransaction(p *Proxy, db int64, args []string, abandoned func() bool) *transaction {
+	return &transaction{Proxy: p, db: db, args: args, abandoned: abandoned, known: map[string]grant{}, ended: map[string]bool{}}
 }
 
 // run runs op until its effects have been committed, and returns its reply. An operation that
-// replies with an error has no effect. The caller must call settle.
+// replies with an error has no effect. The caller must call withdraw if it cannot deliver the reply.
 func (t *transaction) run(ctx context.Context, op operation) (reply any, err error) {
 	for conflicts := 0; conflicts < maxConflicts; {
 		v := newView(t.known)
@@ -60,11 +55,11 @@ func (t *transaction) run(ctx context.Context, op operation) (reply any, err err
 		case failed:
 			return reply, nil
 		}
-		if err = t.commit(ctx, v); err == nil {
+		if err = t.commit(ctx, v, reply); err == nil {
 			return reply, nil
 		}
 		tookAny := len(t.taken) > 0
-		if t.settle(false); err != errConflict {
+		if t.withdraw(); err != errConflict {
 			return nil, err
 		}
 		if conflicts++; tookAny {
@@ -74,49 +69,40 @@ func (t *transaction) run(ctx context.Context, op operation) (reply any, err err
 	return nil, errorReply("TRYAGAIN the keys kept changing while the command ran")
 }
 
-// load reads keys into t.known. Grants that this proxy withdraws never become visible.
-func (t *transaction) load(ctx context.Context, keys map[string]bool) error {
+// load reads keys into t.known.
+func (t *transaction) load(ctx context.Context, keys map[string]bool) (err error) {
 	for key := range keys {
-		name, g, err := t.read(ctx, key)
-		if err == nil && g.token != 0 {
-			err = t.doubts.awaitClaims(ctx, claim{name, g.value})
+		if t.known[key], err = t.read(ctx, key); err != nil {
+			break
 		}
-		if err != nil {
-			return err
-		}
-		if d, _ := t.doubts.lookup(g.token); d.withdrawn {
-			g = grant{}
-		}
-		t.known[key] = g
 	}
-	return nil
+	return err
 }
 
-// read returns the Holdfast key and the current grant of a Redis key.
-func (t *transaction) read(ctx context.Context, key string) (name string, g grant, err error) {
-	if name, err = encodeKey(t.cfg.Prefix, t.db, key); err == nil {
-		g, err = t.cluster.read(ctx, name)
+// read returns the current grant of a Redis key.
+func (t *transaction) read(ctx context.Context, key string) (grant, error) {
+	name, err := encodeKey(t.cfg.Prefix, t.db, key)
+	if err != nil {
+		return grant{}, err
 	}
+	g, err := t.cluster.read(ctx, name)
 	if g.held && t.ended[key] {
 		g = foreignGrant
 	}
-	return name, g, err
+	return g, err
 }
 
 // markEnded records that the grant of key ended while the operation ran. The next run sees the key
 // as it was at that moment, free, and no later run can change a newer grant.
 func (t *transaction) markEnded(key string) { t.known[key], t.ended[key] = grant{}, true }
 
-// settle keeps the grants that t has taken if the client was told of them, and otherwise releases
-// them. One whose release fails is left to expire.
-func (t *transaction) settle(reported bool) {
+// withdraw releases the grants that t has taken. Their client may have tried again at any proxy, found
+// its value in the key and taken that for success. That always extends the grant (see confirm), and
+// the cluster then refuses the release. A grant that is not released is left to expire.
+func (t *transaction) withdraw() {
 	var releases sync.WaitGroup
-	for _, g := range t.taken {
-		if !reported {
-			t.doubts.add(g.token, doubt{withdrawn: true})
-			releases.Go(func() { t.cluster.release(context.Background(), g.name, g.token) })
-		}
-		g.settled()
+	for _, s := range t.taken {
+		releases.Go(func() { t.cluster.client.Decline(context.Background(), s.name, s.token) })
 	}
 	releases.Wait()
 	t.taken = nil
