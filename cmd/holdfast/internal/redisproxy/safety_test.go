@@ -298,7 +298,7 @@ func TestAdoptedGrantIsNotWithdrawn(t *testing.T) {
 				first.Close()
 				time.Sleep(time.Second)
 				wantHolders(t, s, "k", test.holders)
-				time.Sleep(time.Minute)
+				p.connect().do("del", "k")
 			}
 		})
 	}

@@ -21,16 +21,21 @@ const (
 	numVMs = 2
 )
 
+type script struct {
+	sha, source string
+	code        *lua.FunctionProto
+}
+
 // scripts is the script cache and the pool of interpreters.
 type scripts struct {
 	vms chan *vm
 
 	mu    sync.Mutex
-	bySHA map[string]*lua.FunctionProto
+	bySHA map[string]*script
 }
 
 func newScripts() *scripts {
-	s := &scripts{vms: make(chan *vm, numVMs), bySHA: map[string]*lua.FunctionProto{}}
+	s := &scripts{vms: make(chan *vm, numVMs), bySHA: map[string]*script{}}
 	for range numVMs {
 		s.vms <- newVM()
 	}
@@ -38,7 +43,7 @@ func newScripts() *scripts {
 }
 
 // prepare returns the operation for the arguments of EVAL or EVALSHA.
-func (s *scripts) prepare(name string, args []string) (op operation, err error) {
+func (s *scripts) prepare(name string, args []string) (operation, error) {
 	if len(args) < 2 {
 		return nil, arityError(name)
 	}
@@ -51,28 +56,37 @@ func (s *scripts) prepare(name string, args []string) (op operation, err error) 
 	case numKeys > int64(len(args)-2):
 		return nil, errorReply("ERR Number of keys can't be greater than number of args")
 	}
-	var script *lua.FunctionProto
-	if name == "eval" {
-		_, script, err = s.load(args[0])
-	} else if script = s.find(args[0]); script == nil {
-		err = errorReply("NOSCRIPT No matching script. Please use EVAL.")
+	source := args[0]
+	if name == "evalsha" {
+		cached := s.find(args[0])
+		if cached == nil {
+			return nil, errorReply("NOSCRIPT No matching script. Please use EVAL.")
+		}
+		source = cached.source
 	}
+	// A command that waits for the cluster keeps only the source: the code can be 25 times as large.
 	return func(v *view) any {
 		m := <-s.vms
 		defer func() { s.vms <- m }()
-		return m.run(script, v, args[2:2+numKeys], args[2+numKeys:])
-	}, err
+		loaded, err := s.load(source)
+		if err != nil {
+			return err
+		}
+		return m.run(loaded.code, v, args[2:2+numKeys], args[2+numKeys:])
+	}, nil
 }
 
 // command runs a subcommand of SCRIPT.
 func (s *scripts) command(subcommand string, args []string) any {
 	switch {
 	case subcommand == "load" && len(args) == 1:
-		sha, _, err := s.load(args[0])
+		m := <-s.vms
+		defer func() { s.vms <- m }()
+		loaded, err := s.load(args[0])
 		if err != nil {
 			return err
 		}
-		return sha
+		return loaded.sha
 	case subcommand == "exists" && len(args) > 0:
 		found := make([]any, len(args))
 		for i, sha := range args {
@@ -90,25 +104,23 @@ func (s *scripts) command(subcommand string, args []string) any {
 	return unknownSubcommand(subcommand)
 }
 
-func (s *scripts) find(sha string) *lua.FunctionProto {
+func (s *scripts) find(sha string) *script {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.bySHA[strings.ToLower(sha)]
 }
 
 // load compiles and caches a script. A full cache drops a random one, which its client loads again
-// after NOSCRIPT.
-func (s *scripts) load(source string) (sha string, script *lua.FunctionProto, err error) {
+// after NOSCRIPT. The caller has taken an interpreter, to limit the compilations.
+func (s *scripts) load(source string) (*script, error) {
 	sum := sha1.Sum([]byte(source))
-	sha = hex.EncodeToString(sum[:])
-	if script = s.find(sha); script != nil {
-		return sha, script, nil
+	sha := hex.EncodeToString(sum[:])
+	if cached := s.find(sha); cached != nil {
+		return cached, nil
 	}
-	m := <-s.vms
-	script, err = compile(source)
-	s.vms <- m
+	code, err := compile(source)
 	if err != nil {
-		return "", nil, errorf("ERR Error compiling script: %s", strings.TrimSpace(err.Error()))
+		return nil, errorf("ERR Error compiling script: %s", strings.TrimSpace(err.Error()))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -118,8 +130,8 @@ func (s *scripts) load(source string) (sha string, script *lua.FunctionProto, er
 		}
 		delete(s.bySHA, other)
 	}
-	s.bySHA[sha] = script
-	return sha, script, nil
+	s.bySHA[sha] = &script{sha, source, code}
+	return s.bySHA[sha], nil
 }
 
 func compile(source string) (script *lua.FunctionProto, err error) {

@@ -102,11 +102,35 @@ func TestScriptMemory(t *testing.T) {
 func TestScriptCacheIsBounded(t *testing.T) {
 	s := newScripts()
 	for i := range 2 * maxScripts {
-		if sha, _, err := s.load(fmt.Sprint("return ", i)); err != nil || s.find(sha) == nil {
+		if loaded, err := s.load(fmt.Sprint("return ", i)); err != nil || s.find(loaded.sha) == nil {
 			t.Fatalf("script %d is not cached: %v", i, err)
 		}
 	}
 	if len(s.bySHA) != maxScripts {
 		t.Errorf("%d scripts are cached", len(s.bySHA))
+	}
+}
+
+// Each connection can have a command that waits for the cluster. Compiled code is much larger than
+// its source, so only the cache may keep it.
+func TestWaitingScriptsKeepNoCode(t *testing.T) {
+	heap := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	s, ops := newScripts(), make([]operation, 50)
+	before := heap()
+	for i := range ops {
+		ops[i], _ = s.prepare("eval", []string{fmt.Sprintf("local f if f then %s end return %d", strings.Repeat("f()", 2600), i), "0"})
+		ops[i](newView(nil))
+	}
+	s.command("flush", nil)
+	if each := (heap() - before) / int64(len(ops)); each > 3*maxArgBytes {
+		t.Errorf("each keeps %d bytes", each)
+	}
+	if got := ops[7](newView(nil)); got != int64(7) {
+		t.Errorf("a script that has left the cache replies %v", got)
 	}
 }
