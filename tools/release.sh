@@ -39,7 +39,7 @@ programs() {
 packages() {
     local nfpm format
     nfpm=$(go -C tools/nfpm tool -n nfpm)
-    cp deploy/package/* "$1/"
+    cp deploy/package/* deploy/prometheus/holdfast.rules.yml deploy/grafana/holdfast.json "$1/"
     sed -i 's|/usr/local/bin/|/usr/bin/|' "$1/systemd/holdfastd.service"
     for format in deb rpm; do (cd "$1" && ARCH=$2 "$nfpm" package --packager "$format" --target "$out"); done
 }

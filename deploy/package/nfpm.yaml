@@ -1,4 +1,5 @@
-# The .deb and .rpm. tools/release.sh runs nfpm on the content of a Linux archive plus this directory.
+# The .deb and .rpm. tools/release.sh runs nfpm on the content of a Linux archive plus this directory,
+# the alert rules and the Grafana dashboard.
 name: holdfast
 arch: ${ARCH}
 version: ${VERSION}
@@ -21,6 +22,8 @@ contents:
   - {src: completions/holdfast.fish, dst: /usr/share/fish/vendor_completions.d/holdfast.fish}
   - {src: completions/holdfast.zsh, dst: /usr/share/zsh/vendor-completions/_holdfast, packager: deb}
   - {src: completions/holdfast.zsh, dst: /usr/share/zsh/site-functions/_holdfast, packager: rpm}
+  - {src: holdfast.rules.yml, dst: /usr/share/holdfast/prometheus/holdfast.rules.yml}
+  - {src: holdfast.json, dst: /usr/share/holdfast/grafana/holdfast.json}
   - {src: docs, dst: /usr/share/doc/holdfast/docs, type: tree}
   - {src: README.md, dst: /usr/share/doc/holdfast/README.md}
   - {src: CHANGELOG.md, dst: /usr/share/doc/holdfast/CHANGELOG.md}
