@@ -7,7 +7,7 @@ import (
 )
 
 // TestInstall builds a release from a copy of the work tree, then installs it offline in each way
-// that docs/install.md describes.
+// that docs/install.md describes, and follows docs/production.md with it.
 func TestInstall(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("the namespaces need root")
@@ -35,4 +35,5 @@ func TestInstall(t *testing.T) {
 			runShell(t, t.TempDir(), `unshare --net --mount --pid --fork --kill-child --mount-proc "$REPO/deploy/check/testdata/install/run.sh" `+name)
 		})
 	}
+	t.Run("walkthrough", testWalkthrough)
 }

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -77,6 +78,8 @@ func testedPages(t *testing.T) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// The walkthrough needs four machines and a package: TestInstall/walkthrough in deploy/check runs it.
+	found = slices.DeleteFunc(found, func(page string) bool { return filepath.Base(page) == "production.md" })
 	return append(found, repoRoot+"/README.md", repoRoot+"/CONTRIBUTING.md")
 }
 

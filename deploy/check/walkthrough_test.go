@@ -1,0 +1,87 @@
+package check
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// walkthroughPlaces maps the first line of a command block in docs/production.md to the functions
+// of walkthrough.sh that run the block.
+var walkthroughPlaces = map[string][]string{
+	"# On your machine":                            {"as_user"},
+	"# On n1, as root":                             {"as_root n1"},
+	"# On every node, as root":                     {"as_root n1", "as_root n2", "as_root n3"},
+	"# On every node and on your machine, as root": {"as_root n1", "as_root n2", "as_root n3", "as_root workstation"},
+}
+
+// walkthroughStep is a command block and the output that the page shows for it, if any.
+type walkthroughStep struct {
+	commands, output string
+	runners          []string
+}
+
+// readWalkthrough returns the steps of docs/production.md. Every code block must be one, or the
+// output of one.
+func readWalkthrough(t *testing.T) (steps []walkthroughStep) {
+	t.Helper()
+	page, err := os.ReadFile(repoRoot + "/docs/production.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, block := range regexp.MustCompile("(?ms)^ *```(.*?)\n(.*?)^ *```$").FindAllStringSubmatch(string(page), -1) {
+		language, text := block[1], block[2]
+		place, _, _ := strings.Cut(text, "\n")
+		switch last := len(steps) - 1; {
+		case language == "sh" && walkthroughPlaces[place] != nil:
+			steps = append(steps, walkthroughStep{commands: text, runners: walkthroughPlaces[place]})
+		case language == "text" && last >= 0 && steps[last].output == "":
+			steps[last].output = text
+		default:
+			t.Fatalf("this block is neither commands for a known place nor their output:\n%s", block[0])
+		}
+	}
+	if len(steps) == 0 {
+		t.Fatal("the page has no commands")
+	}
+	return steps
+}
+
+// outputMatches reports whether got is the output that a page shows. "…" stands for any text within
+// a line, and the width of columns does not matter.
+func outputMatches(shown, got string) bool {
+	normalize := func(text string) string {
+		return regexp.MustCompile(` +`).ReplaceAllString(strings.TrimSpace(text), " ")
+	}
+	pattern := strings.ReplaceAll(regexp.QuoteMeta(normalize(shown)), "…", ".+")
+	return regexp.MustCompile("^" + pattern + "$").MatchString(normalize(got))
+}
+
+// testWalkthrough follows docs/production.md with the release in $REPO, and compares the standard
+// output of each step with the page.
+func testWalkthrough(t *testing.T) {
+	steps, dir := readWalkthrough(t), t.TempDir()
+	var script strings.Builder
+	for i, step := range steps {
+		writeFile(t, filepath.Join(dir, fmt.Sprint(i)), step.commands)
+		for j, runner := range step.runners {
+			fmt.Fprintf(&script, "cat %[1]d >&2\n%[3]s \"$(<%[1]d)\" | tee %[1]d.%[2]d >&2\n", i, j, runner)
+		}
+	}
+	writeFile(t, filepath.Join(dir, "page.sh"), script.String())
+	runShell(t, dir, `unshare --net --mount --pid --fork --kill-child --mount-proc "$REPO/deploy/check/testdata/install/walkthrough.sh" ./page.sh`)
+	for i, step := range steps {
+		for j, runner := range step.runners {
+			got, err := os.ReadFile(filepath.Join(dir, fmt.Sprintf("%d.%d", i, j)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if step.output != "" && !outputMatches(step.output, string(got)) {
+				t.Errorf("%s:\n%s\nprinted:\n%s\nbut the page shows:\n%s", runner, step.commands, got, step.output)
+			}
+		}
+	}
+}
