@@ -39,14 +39,15 @@ programs() {
 packages() {
     local nfpm format
     nfpm=$(go -C tools/nfpm tool -n nfpm)
-    cp deploy/package/* deploy/prometheus/holdfast.rules.yml deploy/grafana/holdfast.json "$1/"
+    cp -r deploy/package/* "$stage/manual" deploy/prometheus/holdfast.rules.yml deploy/grafana/holdfast.json "$1/"
     sed -i 's|/usr/local/bin/|/usr/bin/|' "$1/systemd/holdfastd.service"
     for format in deb rpm; do (cd "$1" && ARCH=$2 "$nfpm" package --packager "$format" --target "$out"); done
 }
 
 programs "$stage/host"
 tools/manpages.sh "$stage/host" "$stage/common"
-cp -r README.md CHANGELOG.md SECURITY.md LICENSE docs "$stage/common/"
+tools/manual.sh "$stage/manual"
+cp -r "$stage/manual/." "$stage/common/"
 
 for system in $systems; do
     os=${system%/*} arch=${system#*/}

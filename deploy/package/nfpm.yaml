@@ -1,5 +1,5 @@
 # The .deb and .rpm. tools/release.sh runs nfpm on the content of a Linux archive plus this directory,
-# the alert rules and the Grafana dashboard.
+# the manual, the alert rules and the Grafana dashboard.
 name: holdfast
 arch: ${ARCH}
 version: ${VERSION}
@@ -24,9 +24,7 @@ contents:
   - {src: completions/holdfast.zsh, dst: /usr/share/zsh/site-functions/_holdfast, packager: rpm}
   - {src: holdfast.rules.yml, dst: /usr/share/holdfast/prometheus/holdfast.rules.yml}
   - {src: holdfast.json, dst: /usr/share/holdfast/grafana/holdfast.json}
-  - {src: docs, dst: /usr/share/doc/holdfast/docs, type: tree}
-  - {src: README.md, dst: /usr/share/doc/holdfast/README.md}
-  - {src: CHANGELOG.md, dst: /usr/share/doc/holdfast/CHANGELOG.md}
+  - {src: manual, dst: /usr/share/doc/holdfast, type: tree}
   - {src: LICENSE, dst: /usr/share/doc/holdfast/copyright}
 scripts:
   preinstall: create-user.sh

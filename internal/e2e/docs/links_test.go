@@ -3,6 +3,7 @@ package docs
 import (
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -20,12 +21,28 @@ var (
 
 // Every link between pages points to an existing file and, if it has an anchor, to a heading in
 // that file.
-func TestLinks(t *testing.T) {
-	err := filepath.WalkDir(repoRoot, func(page string, d fs.DirEntry, err error) error {
+func TestLinks(t *testing.T) { checkLinks(t, repoRoot) }
+
+// The archives and packages of a release hold only what tools/manual.sh copies. Its links work too.
+func TestLinksInRelease(t *testing.T) {
+	dir := t.TempDir()
+	if out, err := exec.Command(repoRoot+"/tools/manual.sh", dir).CombinedOutput(); err != nil {
+		t.Fatalf("tools/manual.sh: %v\n%s", err, out)
+	}
+	if !linkTargetExists(filepath.Join(dir, "docs/install.md"), "") {
+		t.Fatal("tools/manual.sh did not copy the docs")
+	}
+	checkLinks(t, dir)
+}
+
+// checkLinks checks the links of every page below root.
+func checkLinks(t *testing.T, root string) {
+	t.Helper()
+	err := filepath.WalkDir(root, func(page string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		if d.IsDir() && strings.HasPrefix(d.Name(), ".") && page != repoRoot || d.Name() == "testdata" {
+		if d.IsDir() && strings.HasPrefix(d.Name(), ".") && page != root || d.Name() == "testdata" && root == repoRoot {
 			return filepath.SkipDir
 		}
 		if filepath.Ext(page) != ".md" {
