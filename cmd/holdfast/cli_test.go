@@ -13,6 +13,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -74,6 +75,39 @@ func TestDocsMentionEveryCommandAndFlag(t *testing.T) {
 				t.Errorf("docs/cli.md does not mention --%s of %s", f.Name, cmd.CommandPath())
 			}
 		})
+	}
+}
+
+// The first table of docs/cli.md lists exactly the commands that the program has.
+func TestDocsCommandTable(t *testing.T) {
+	root := newRootCmd(newApp(nil, nil, nil))
+	var want []string
+	for _, cmd := range allCommands(root) {
+		if !cmd.HasSubCommands() {
+			want = append(want, cmd.CommandPath())
+		}
+	}
+	root.InitDefaultCompletionCmd()
+	completion, _, err := root.Find([]string{"completion"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	want = append(want, completion.CommandPath()) // its subcommands are the shells
+
+	_, table, _ := strings.Cut(mustReadFile(t, "../../docs/cli.md"), "| Command | Purpose |\n")
+	table, _, _ = strings.Cut(table, "\n\n")
+	commandPattern := regexp.MustCompile("`(holdfast(?: [a-z][a-z-]*)+)")
+	var listed []string
+	for row := range strings.Lines(table) {
+		firstCell, _, _ := strings.Cut(row, " | ")
+		for _, m := range commandPattern.FindAllStringSubmatch(firstCell, -1) {
+			listed = append(listed, m[1])
+		}
+	}
+	slices.Sort(want)
+	slices.Sort(listed)
+	if !slices.Equal(listed, want) {
+		t.Errorf("the table of docs/cli.md lists\n%q\nbut the commands are\n%q", listed, want)
 	}
 }
 
