@@ -49,6 +49,10 @@ install_go() {
     sed "s|\"holdfast/|\"$REPOSITORY/|" "$here/lock.go" >main.go
     go run .
     [[ $(go list -m all | wc -l) == 2 ]]
+    go get "$REPOSITORY/server/holdfasttest/rafttest@latest"
+    for package in client client/fence client/wire server/holdfasttest server/holdfasttest/rafttest; do
+        go doc "$REPOSITORY/$package" | grep -F "import \"$REPOSITORY/$package\""
+    done
     go -C "_modules/$REPOSITORY/server@$VERSION" build ./holdfasttest # which also verifies the generated go.sum
 }
 
@@ -100,7 +104,7 @@ install_deb() {
     dpkg --path-include='*' --no-triggers --install "$release"/*.deb
     systemd-analyze verify --man=no /usr/lib/systemd/system/holdfastd.service
     [[ $(stat -c %U:%G:%a /etc/holdfast/env) == root:holdfast:640 ]]
-    ls /usr/share/man/man1/holdfast{,d,-run}.1.gz /usr/share/doc/holdfast/docs/configuration.md
+    ls /usr/share/man/man1/holdfast{,d,-run}.1.gz /usr/share/doc/holdfast/{docs/configuration.md,examples/README.md,copyright}
     for program in holdfast holdfastd; do bash -c ". /usr/share/bash-completion/completions/$program && complete -p $program"; done
     serve setpriv --reuid holdfast --regid holdfast --clear-groups /usr/bin/holdfastd --config /etc/holdfast/env
     use_programs /usr/bin
