@@ -37,6 +37,9 @@ func TestReadmeGo(t *testing.T) {
 	}
 	inFunction := strings.ReplaceAll("\n"+string(source), "\n\t", "\n")
 	for _, block := range readmeCodeBlocks(t, "go") {
+		if _, statements, ok := strings.Cut(block, "\n)\n\n"); ok && strings.HasPrefix(block, "import (") {
+			block = statements // TestGoSamplesCompile in package docs checks the imports
+		}
 		if !strings.Contains(inFunction, block) {
 			t.Errorf("examples/quickstart does not contain the README's\n%s", block)
 		}
