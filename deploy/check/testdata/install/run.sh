@@ -49,9 +49,9 @@ install_go() {
     sed "s|\"holdfast/|\"$REPOSITORY/|" "$here/lock.go" >main.go
     go run .
     [[ $(go list -m all | wc -l) == 2 ]]
-    go get "$REPOSITORY/server/holdfasttest/rafttest@latest"
-    for package in client client/fence client/wire server/holdfasttest server/holdfasttest/rafttest; do
-        go doc "$REPOSITORY/$package" | grep -F "import \"$REPOSITORY/$package\""
+    go get "$REPOSITORY/server/holdfasttest@latest"
+    for package in client client/fence client/wire server/holdfasttest; do
+        go doc "$REPOSITORY/$package" | grep "^Package ${package##*/} "
     done
     go -C "_modules/$REPOSITORY/server@$VERSION" build ./holdfasttest # which also verifies the generated go.sum
 }
