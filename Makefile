@@ -132,9 +132,9 @@ bench-redis-proxy: setup build ## holdfast redis-proxy beside Redis and the nati
 	go -C bench run ./raft -parts=redis-proxy $(RAFTFLAGS)
 
 .PHONY: figures
-figures: compare bench-raft ## every measurement in docs/performance.md; needs an idle machine
+figures: compare bench-raft bench-redis-proxy ## every measurement in docs/performance.md; needs an idle machine
 	go test ./cmd/holdfast/internal/bench -run '^$$' -bench Gateway -benchtime 2s -count 3
-	go -C bench run ./raft -parts=endurance
+	go -C bench run ./raft -parts=memory,endurance
 	go test ./internal/e2e -run '^TestAttacks$$' -count=1 -v
 	tools/replication.sh
 	WORKLOAD=handoff tools/replication.sh

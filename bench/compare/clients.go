@@ -26,7 +26,7 @@ type clientBenchmark func(addr string, callers int, d time.Duration) (sample, er
 
 // clientWorkloads returns the workloads that measure the client libraries.
 func clientWorkloads(o options) []workload {
-	node, programs := holdfastStarter(o.holdfastdPath, 1), filepath.Join(o.repoRoot, "bench/compare/programs")
+	node, programs := holdfastStarter(o.holdfastdPath), filepath.Join(o.repoRoot, "bench/compare/programs")
 	python := func(library string) clientBenchmark {
 		env := []string{"PYTHONPATH=" + filepath.Join(o.repoRoot, "clients/python")}
 		return scriptBenchmark(env, o.pythonPath, "-B", filepath.Join(programs, "locks.py"), library)

@@ -42,7 +42,7 @@ func TestCompare(t *testing.T) {
 	}
 
 	// A refusal must never count as an operation: the second run finds its key held.
-	node := holdfastStarter(o.holdfastdPath, 1)
+	node := holdfastStarter(o.holdfastdPath)
 	for _, r := range []row{{start: node, protocol: newNative}, {start: viaHTTPPort(node), protocol: newHTTP}, {start: viaHTTPPort(node), protocol: newWebSocket}, {start: startRedis, protocol: newRedis}} {
 		s, hold := new(server), loadSpec{conns: 1, pipelineDepth: 1, heldKeys: 1}
 		defer s.stop()

@@ -66,7 +66,7 @@ func serverWorkloads(o options) []workload {
 	single, pipelined := loadSpec{conns: 1, pipelineDepth: 1, duration: o.duration}, loadSpec{conns: 8, pipelineDepth: 128, duration: o.duration}
 	fifty, socket := loadSpec{conns: 50, pipelineDepth: 1, duration: o.duration}, loadSpec{conns: 1, pipelineDepth: 128, duration: o.duration}
 	hold := loadSpec{conns: 8, pipelineDepth: 128, heldKeys: o.heldKeys}
-	node := holdfastStarter(o.holdfastdPath, 1)
+	node := holdfastStarter(o.holdfastdPath)
 	on := func(name string, s serverStarter, p func() protocol, l loadSpec) *row {
 		return &row{name: name, start: s, protocol: p, load: l}
 	}
@@ -88,10 +88,8 @@ func serverWorkloads(o options) []workload {
 		{"Native, 8 × 128", []*row{
 			on("TCP echo floor", floorStarter("echo"), newEcho, pipelined),
 			on("Holdfast", node, newNative, pipelined),
-			on("Holdfast, journal interval", holdfastStarter(o.holdfastdPath, 1, "HOLDFAST_JOURNAL=interval"), newNative, pipelined),
-			on("Holdfast, journal always", holdfastStarter(o.holdfastdPath, 1, "HOLDFAST_JOURNAL=always"), newNative, pipelined),
-			on("Holdfast, 2 nodes, async", holdfastStarter(o.holdfastdPath, 2, "HOLDFAST_REPLICATION=async"), newNative, pipelined),
-			on("Holdfast, 2 nodes, ack", holdfastStarter(o.holdfastdPath, 2, "HOLDFAST_REPLICATION=ack"), newNative, pipelined),
+			on("Holdfast, journal interval", holdfastStarter(o.holdfastdPath, "HOLDFAST_JOURNAL=interval"), newNative, pipelined),
+			on("Holdfast, journal always", holdfastStarter(o.holdfastdPath, "HOLDFAST_JOURNAL=always"), newNative, pipelined),
 			on("Redis", startRedis, newRedis, pipelined),
 		}},
 		{"Acquire " + formatThousands(float64(o.heldKeys)) + " keys", []*row{

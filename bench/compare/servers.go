@@ -3,8 +3,6 @@
 package main
 
 import (
-	"crypto/rand"
-	"errors"
 	"fmt"
 	"log"
 	"net"
@@ -14,21 +12,19 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
-	"slices"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/prometheus/procfs"
 )
 
-// server holds the processes of one run. The first one receives the load.
+// server is the process that receives the load of one run.
 type server struct {
 	addr, httpAddr string
-	processes      []*exec.Cmd
+	cmd            *exec.Cmd // nil until it is spawned
 }
 
-// serverStarter starts a server's processes and returns when they are ready.
+// serverStarter starts a server and returns when it is ready.
 type serverStarter func(*server) error
 
 func floorStarter(kind string) serverStarter {
@@ -50,37 +46,21 @@ func startRedis(s *server) error {
 	return retryUntilReady(s.checkListening)
 }
 
-// holdfastStarter returns a starter for a node or a cluster. It waits until the first node is
-// active and the last one is ready.
-func holdfastStarter(program string, nodes int, settings ...string) serverStarter {
+// holdfastStarter returns a starter for a single node.
+func holdfastStarter(program string, settings ...string) serverStarter {
 	return func(s *server) error {
 		program, err := filepath.Abs(program)
 		if err != nil {
 			return err
 		}
-		addrs := freeAddrs(2 * nodes)
-		native, web := addrs[:nodes], addrs[nodes:]
-		s.addr, s.httpAddr = native[0], web[0]
-		common := slices.Concat(settings, clusterSettings(web), []string{"HOLDFAST_LOG_LEVEL=error", "HOLDFAST_DATA_DIR=data"})
-		for i := range nodes {
-			nodeEnv := []string{fmt.Sprint("HOLDFAST_NODE=n", i), "HOLDFAST_NATIVE_ADDR=" + native[i], "HOLDFAST_HTTP_ADDR=" + web[i]}
-			if err := s.spawn(append(nodeEnv, common...), program); err != nil {
-				return err
-			}
+		addrs := freeAddrs(2)
+		s.addr, s.httpAddr = addrs[0], addrs[1]
+		env := []string{"HOLDFAST_NATIVE_ADDR=" + s.addr, "HOLDFAST_HTTP_ADDR=" + s.httpAddr, "HOLDFAST_LOG_LEVEL=error", "HOLDFAST_DATA_DIR=data"}
+		if err := s.spawn(append(env, settings...), program); err != nil {
+			return err
 		}
-		return retryUntilReady(func() error { return errors.Join(checkHTTPOK(web[0]+"/active"), checkHTTPOK(web[nodes-1]+"/readyz")) })
+		return retryUntilReady(func() error { return checkHTTPOK(s.httpAddr + "/readyz") })
 	}
-}
-
-func clusterSettings(web []string) []string {
-	if len(web) == 1 {
-		return nil
-	}
-	var peers []string
-	for i, addr := range web {
-		peers = append(peers, fmt.Sprintf("n%d=http://%s", i, addr))
-	}
-	return []string{"HOLDFAST_PEERS=" + strings.Join(peers, ","), "HOLDFAST_CLUSTER_SECRET=" + rand.Text()}
 }
 
 // viaHTTPPort wraps start to direct the load at the node's HTTP port.
@@ -100,12 +80,12 @@ func (s *server) spawn(env []string, program string, args ...string) (err error)
 	if cmd.Dir, err = os.MkdirTemp("", "holdfast-compare-"); err != nil {
 		return err
 	}
-	s.processes = append(s.processes, cmd)
+	s.cmd = cmd
 	return cmd.Start()
 }
 
 func (s *server) stop() {
-	for _, cmd := range s.processes {
+	if cmd := s.cmd; cmd != nil {
 		if cmd.Process != nil {
 			cmd.Process.Kill()
 			cmd.Wait()
@@ -115,7 +95,7 @@ func (s *server) stop() {
 }
 
 func (s *server) procStat() (procfs.ProcStat, error) {
-	p, err := procfs.NewProc(s.processes[0].Process.Pid)
+	p, err := procfs.NewProc(s.cmd.Process.Pid)
 	if err != nil {
 		return procfs.ProcStat{}, err
 	}

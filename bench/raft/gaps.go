@@ -26,12 +26,11 @@ const (
 // measureFailoverGaps measures how long each service is unavailable after its leader is killed,
 // stopped or frozen.
 func measureFailoverGaps(ctx context.Context) error {
-	printHeader("the leader", "Holdfast, median (longest)", "etcd, median (longest)", "goal")
+	printHeader("the leader", "Holdfast, median (longest)", "etcd, median (longest)")
 	for _, fault := range []struct {
 		name   string
 		signal syscall.Signal
-		goal   string
-	}{{"is killed", syscall.SIGKILL, "100 ms"}, {"stops gracefully", syscall.SIGTERM, "50 ms"}, {"goes silent", syscall.SIGSTOP, "2000 ms"}} {
+	}{{"is killed", syscall.SIGKILL}, {"stops gracefully", syscall.SIGTERM}, {"goes silent", syscall.SIGSTOP}} {
 		row := "| " + fault.name
 		for _, s := range []lockService{holdfast{}, etcd{}} {
 			var all []time.Duration
@@ -50,7 +49,7 @@ func measureFailoverGaps(ctx context.Context) error {
 			}
 			row += fmt.Sprintf(" | %.0f ms (%.0f)", milliseconds(median(all)), milliseconds(slices.Max(all)))
 		}
-		fmt.Println(row, "|", fault.goal, "|")
+		fmt.Println(row, "|")
 	}
 	return nil
 }

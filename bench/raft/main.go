@@ -28,16 +28,16 @@ var (
 	cliPath        = flag.String("holdfast", "../bin/holdfast", "the Holdfast CLI, for the part redis-proxy")
 	etcdPath       = flag.String("etcd", "../bin/bench-etcd", "the etcd server, built from bench/etcd")
 	dataRoot       = flag.String("dir", "../bin", "where both keep their data: a directory on a real disk")
-	benchmarkNames = flag.String("parts", "throughput,gaps,recovery,followers", "any of throughput, gaps, recovery, followers, endurance and redis-proxy")
+	benchmarkNames = flag.String("parts", "throughput,gaps,recovery,followers", "any of throughput, gaps, recovery, followers, memory, endurance and redis-proxy")
 	rounds         = flag.Int("rounds", 5, "measurements per median")
 	roundTime      = flag.Duration("round", 2*time.Second, "length of one throughput measurement")
-	heldKeys       = flag.Int("keys", 1_000_000, "keys held during recovery and endurance")
+	heldKeys       = flag.Int("keys", 1_000_000, "keys held during recovery, memory and endurance")
 	enduranceTime  = flag.Duration("endurance", 10*time.Minute, "length of the load with one follower down")
 )
 
 var benchmarksByName = map[string]func(context.Context) error{
 	"throughput": measureThroughput, "gaps": measureFailoverGaps, "recovery": measureRecovery, "followers": measureFollowers, "endurance": measureEndurance,
-	"redis-proxy": measureRedisProxy,
+	"memory": measureMemory, "redis-proxy": measureRedisProxy,
 }
 
 func main() {

@@ -20,10 +20,10 @@ import (
 // sync.
 func measureRecovery(ctx context.Context) error {
 	return withCluster(ctx, holdfast{}, 0, func(c *cluster, leader *member) error {
-		if err := c.acquireHeldKeys(ctx); err != nil {
+		if err := acquireHeldKeys(ctx, c.clientAddrs(), shortKeyLength); err != nil {
 			return err
 		}
-		printHeader(fmt.Sprint(*heldKeys, " held keys"), "until in sync, median (longest; goal 5 s)", "peak RSS of a node (goal 700 MB)", "largest data directory")
+		printHeader(fmt.Sprint(*heldKeys, " held keys"), "until in sync, median (longest)", "peak RSS of a node", "largest data directory")
 		for _, step := range []struct {
 			name string
 			stop func() error
@@ -70,7 +70,7 @@ func measureRecovery(ctx context.Context) error {
 // measureEndurance reports disk and memory use under load while a follower is down.
 func measureEndurance(ctx context.Context) error {
 	return withCluster(ctx, holdfast{}, 0, func(c *cluster, leader *member) error {
-		if err := c.acquireHeldKeys(ctx); err != nil {
+		if err := acquireHeldKeys(ctx, c.clientAddrs(), shortKeyLength); err != nil {
 			return err
 		}
 		c.followers(leader)[0].kill()
@@ -104,9 +104,12 @@ func (c *cluster) printUsage(ctx context.Context, cycles *atomic.Int64) error {
 	return nil
 }
 
+// shortKeyLength is the length of most benchmarks' keys, in bytes.
+const shortKeyLength = 16
+
 // acquireHeldKeys acquires the number of keys set by -keys. Their leases outlast the client.
-func (c *cluster) acquireHeldKeys(ctx context.Context) error {
-	locks, err := client.New(c.clientAddrs())
+func acquireHeldKeys(ctx context.Context, addrs []string, keyLength int) error {
+	locks, err := client.New(addrs)
 	if err != nil {
 		return err
 	}
@@ -118,7 +121,7 @@ func (c *cluster) acquireHeldKeys(ctx context.Context) error {
 	for first := range workers {
 		running.Go(func() {
 			for i := first; i < *heldKeys && ctx.Err() == nil; i += workers {
-				if _, err := locks.Acquire(ctx, fmt.Sprintf("held/%011d", i), client.WithLease(24*time.Hour), client.WithWait(clusterTimeout)); err != nil {
+				if _, err := locks.Acquire(ctx, fmt.Sprintf("held/%0*d", keyLength-len("held/"), i), client.WithLease(24*time.Hour), client.WithWait(clusterTimeout)); err != nil {
 					fail(err)
 				}
 			}
