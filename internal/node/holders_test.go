@@ -70,6 +70,7 @@ func TestFollowerSeesEachChange(t *testing.T) {
 		if last := <-followAfter(t, n, second.Cursor); last.err != nil || last.Total != 0 || last.Cursor == second.Cursor {
 			t.Errorf("after the expiry: %+v", last)
 		}
+		synctest.Wait() // the timer writes the log
 		if text := log.String(); !strings.Contains(text, "expired") || strings.Contains(text, "-value") {
 			t.Errorf("the log must have the expiry and no value:\n%s", text)
 		}
