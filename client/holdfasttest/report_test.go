@@ -50,7 +50,7 @@ func TestDocumentedExamples(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, rest, found := strings.Cut(string(page), "```go\nfunc Test")
+	_, rest, found := strings.Cut(string(page), "\nfunc Test")
 	shown, _, ends := strings.Cut(rest, "```")
 	if !found || !ends || !strings.Contains(string(code), shown) {
 		t.Errorf("docs/testing.md shows a test that is not in report_test.go:\nfunc Test%s", shown)
