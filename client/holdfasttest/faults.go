@@ -160,7 +160,16 @@ func (s *Server) isStable() bool {
 			return false
 		}
 	}
-	return true
+	// A deposed Raft leader that has not heard of the new term becomes active again for a moment
+	// when its links return.
+	return s.raft == nil || !slices.ContainsFunc(s.runningNodes(), func(p *process) bool { return p.raftTerm() != all[0].raftTerm() })
+}
+
+func (p *process) raftTerm() uint64 {
+	if q := p.node.Status().Quorum; q != nil {
+		return q.Term
+	}
+	return 0
 }
 
 // canServe reports whether that many connected nodes can elect an active node.

@@ -162,6 +162,9 @@ func (s *Server) activeNodes() []*process {
 // overloaded.
 const awaitTimeout = 30 * time.Second
 
+// awaitPollInterval is for changes that no node logs, such as a follower's new Raft term.
+const awaitPollInterval = 10 * time.Millisecond
+
 // await checks done after each change until it returns true. It returns false after awaitTimeout.
 func (s *Server) await(done func() bool) bool {
 	late := time.NewTimer(awaitTimeout)
@@ -173,6 +176,7 @@ func (s *Server) await(done func() bool) bool {
 		}
 		select {
 		case <-changed:
+		case <-time.After(awaitPollInterval):
 		case <-late.C:
 			return false
 		}
