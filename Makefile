@@ -150,6 +150,7 @@ soak: setup ## long runs with a fresh seed, hours: every test, ten million model
 	TESTFLAGS=-count=1 tools/test.sh
 	MODEL_STEPS=10000000 go test ./internal/locks -run '^TestModel$$' -count=1 -v -timeout 2h
 	go test ./internal/locks -tags faults -run 'TestFaults|TestHarmless' -count=1 -v -timeout 2h
+	go test ./internal/sim -tags faults -run '^TestHolderFaults$$' -count=1 -v -timeout 1h
 	go test ./internal/sim -run '^Test(Raft)?Simulation$$' -from $(TEST_SEED) -seeds 300000 -raft-seeds 100000 -count=1 -v -timeout 3h
 	go test ./internal/belief -run '^TestBeliefs$$' -from $(TEST_SEED) -histories 20000 -keep-going -count=1 -v -timeout 2h
 	go test ./internal/e2e/cluster -run '^TestOneHolderThroughRelays$$' -relay-for 10m -count=1 -v -timeout 1h

@@ -24,9 +24,15 @@ import (
 // A mutation whose text is no longer in the source fails: update it for the current code.
 func TestFaults(t *testing.T) {
 	runMutations(t, priorityMutations, "^TestSimulation$", "-seeds")
+	runMutations(t, unlistedMutations, "^TestUnlistedMajority$", "-seeds")
+}
+
+// TestHolderFaults is TestFaults for values, slots, resizing and the cluster version, in both modes.
+// It is part of make soak.
+func TestHolderFaults(t *testing.T) {
 	runMutations(t, holderMutations, "^TestSimulation$", "-seeds")
 	runMutations(t, mergeMutations, "^TestMerge", "-seeds")
-	runMutations(t, unlistedMutations, "^TestUnlistedMajority$", "-seeds")
+	runMutations(t, holderMutations, "^TestRaftSimulation$", "-raft-seeds")
 }
 
 // runMutations runs the tests that match a pattern against each mutation. seedsFlag is their flag
@@ -120,7 +126,8 @@ var holderMutations = []mutation{
 	{"the codec drops the value", "node/codec/encode.go", `if o.Value != "" {`, "if false {", 200},
 	{"the codec drops the end of a final extension", "node/codec/encode.go", "bits |= trailerFinal", "", 1000},
 	{"a slot is given twice", "locks/semaphore.go", "\ts.taken.add(p.slot)\n", "", 200},
-	{"the highest limit counts", "locks/semaphore.go", "t.semaphores[at.entryID], k.slots = s, s.limits[0].limit", "t.semaphores[at.entryID], k.slots = s, s.limits[len(s.limits)-1].limit", 1000},
+	{"the highest limit counts", "locks/semaphore.go", "holders++\n\tt.semaphores[at.entryID], t.entries.at(at.entryID).slots = s, s.limits[0]",
+		"holders++\n\tt.semaphores[at.entryID], t.entries.at(at.entryID).slots = s, s.limits[len(s.limits)-1]", 1000},
 }
 
 var mergeMutations = []mutation{

@@ -7,7 +7,6 @@ import "testing"
 // TestRaftFaults is TestFaults for Raft mode.
 func TestRaftFaults(t *testing.T) {
 	runMutations(t, raftMutations, "^TestRaft(Scenarios|Simulation)$", "-raft-seeds")
-	runMutations(t, holderMutations, "^TestRaftSimulation$", "-raft-seeds")
 }
 
 // raftMutations break the safety rules of package quorum. Each name starts with the rule's number.
