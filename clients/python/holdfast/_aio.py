@@ -192,7 +192,7 @@ class AsyncClient:
         be reached, unless `wait` is given: then NotAcquiredError ends it, as any refusal does that would not pass.
 
         lease, wait, slots, resize, value, bound, on_contended: as for `lock`.
-        max_hold: the longest reign in seconds. Default: no bound.
+        max_hold: the longest time as leader, in seconds. Default: no limit.
         """
         refuse_generator(work)
         wish = make_wish(key, lease, False, slots, True, max_hold, bound, on_contended is not None, None, value, resize)

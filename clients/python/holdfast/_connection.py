@@ -24,7 +24,7 @@ MAX_UNSENT = 8 << 20  # bytes that wait for a socket that takes nothing; request
 READ_SIZE = 64 << 10
 MIN_PING = 0.001  # keeps tiny leases from turning pings into load
 
-WAITING_PING = 1.0  # longest silence while an acquire or a request for holders is under way
+WAITING_PING = 1.0  # longest silence while an acquire or a request for holders is in flight
 
 # An active that dies ends its connections, but one that is cut off says nothing,
 # and the cluster replaces it after a second, long before a connection can be

@@ -200,7 +200,7 @@ class Client:
         unless `wait` is given: then NotAcquiredError ends it, as any refusal does that would not pass.
 
         lease, wait, slots, resize, value, bound, on_contended: as for `lock`.
-        max_hold: the longest reign in seconds. Default: no bound.
+        max_hold: the longest time as leader, in seconds. Default: no limit.
         """
         refuse_generator(work)
         _refuse_async(work)
