@@ -119,14 +119,15 @@ func testPartition(t *testing.T, cut func(w *netnsCluster)) {
 	mark := n2.proc.logMark()
 	healed := time.Now()
 	w.heal()
-	down := n2.proc.awaitLine(t, "its stepping down", mark, isRoleChange)
+	// If a second link replaces the first during the merge, n2 starts a new epoch and merges again.
+	down := n2.proc.awaitLine(t, "its stepping down", mark, func(l logLine) bool { return isRoleChange(l) && l.Role != "active" })
 	w.awaitStable(n1)
 	l.declareFault(faultWindow{faultSplitBrain, from - instant(time.Second), l.now()})
 	limit := maxHealTime
 	if !*strictTiming {
 		limit += healTimeSlack
 	}
-	if took := down.readAt.Sub(healed); took > limit || down.Role == "active" {
+	if took := down.readAt.Sub(healed); took > limit {
 		t.Errorf("%v after the network's return n2 became %s (%s), want one active within %v", took, down.Role, down.Reason, maxHealTime)
 	} else {
 		t.Logf("one active %v after the network's return", took)
