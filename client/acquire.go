@@ -189,7 +189,7 @@ func (a *acquisition) try(n *conn, now instant) (res result, err error) {
 }
 
 // recordTry notes what a try may have left on the server. It turns a grant that needs
-// confirmation into errUnconfirmed, once.
+// confirmation into errUnconfirmed, once, and a replacement by its own copy into errReplaced.
 func (a *acquisition) recordTry(res *result) {
 	se, refused := res.err.(*ServerError)
 	switch {
@@ -202,6 +202,8 @@ func (a *acquisition) recordTry(res *result) {
 	case res.err == errBusy || refused && se.Code == wire.CodeUnavailable:
 	case refused:
 		a.needsCleanup = a.inDoubt && se.Code == wire.CodeLimit // a limit can apply before the ticket is looked up
+	case res.replaced && !a.spec.userTicket:
+		a.inDoubt, res.err = true, errReplaced
 	case !a.confirming && a.needsConfirmation(res):
 		a.confirming, a.inDoubt, res.err = true, true, errUnconfirmed
 	}

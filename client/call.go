@@ -57,6 +57,7 @@ type result struct {
 	binding    *binding // for a grant or extension: the connection's liveness tracker for bound locks
 	status     wire.Status
 	inDoubt    bool   // for a redirect: see wire.Reply.InDoubt
+	replaced   bool   // for a cancelled acquire: see wire.Reply.Replaced
 	slot       uint16 // for a grant: the slot number plus 1; 0 = none
 	token      uint64
 	leaseMS    uint32

@@ -274,6 +274,8 @@ func (n *conn) completeCallLocked(r *wire.Reply) error {
 		if !cl.userTicket && !n.hasFeature(wire.FeatureLossless) {
 			appendReplay(&n.recentReleases, cl.key, cl.token, grantRequest{}, n.lastReadAt)
 		}
+	case wire.StatusCancelled:
+		res.replaced = r.Replaced
 	case wire.StatusMoved:
 		res.addr, res.node, res.inDoubt = string(r.Addr), string(r.Node), r.InDoubt
 		n.clearReplayLogs()

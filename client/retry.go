@@ -122,7 +122,7 @@ func (c *Client) nextTry(res *result, sent instant) (instant, error) {
 	case res.err == nil:
 		c.handleMovedResult(res)
 		return 0, nil
-	case res.err == errUnsent, res.err == errUnconfirmed:
+	case res.err == errUnsent, res.err == errUnconfirmed, res.err == errReplaced:
 		return 0, nil
 	case res.err == ErrClosed, refused && !se.isTransient():
 		return 0, res.err

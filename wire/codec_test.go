@@ -248,6 +248,16 @@ func TestWelcomeWithHTTP(t *testing.T) {
 	}
 }
 
+func TestReplaced(t *testing.T) {
+	for replaced, fields := range map[bool]string{false: "", true: "\x01"} {
+		frame := AppendReply(nil, &Reply{Op: OpAcquire, Status: StatusCancelled, Key: []byte("k"), Replaced: replaced})
+		var got Reply
+		if _, err := got.Decode(frame); err != nil || got.Replaced != replaced || string(frame[HeaderBytes:]) != "k"+fields {
+			t.Errorf("Replaced = %v: encoded %x, decoded %v; %v", replaced, frame, got.Replaced, err)
+		}
+	}
+}
+
 // The in-doubt byte follows the fields that older clients know, and survives truncation of the
 // texts.
 func TestMovedInDoubt(t *testing.T) {

@@ -77,7 +77,7 @@
 //	A      A       granted                                     token u64, lease_ms u32: what is left of it, rounded down;
 //	                                                           slot u16 if the grant has one
 //	A      T       not granted within wait, or TRY and taken   –
-//	A      C       withdrawn by a cancel, or its ticket was    –
+//	A      C       withdrawn by a cancel, or its ticket was    replaced u8 (optional, see Reply.Replaced)
 //	               asked for again elsewhere
 //	R      R       released; the next waiter has the key      –
 //	E      E       extended                                    lease_ms u32

@@ -163,6 +163,10 @@ func (r Reply) String() string {
 		}
 	case kindHolders, kindMoreHolders:
 		b = fmt.Appendf(b, " cursor=%d total=%d slots=%d shared=%t holders=%d bytes", r.Cursor, r.Total, r.Slots, r.Shared, len(r.Holders))
+	case kindWithdrawn:
+		if r.Replaced {
+			b = append(b, " replaced"...)
+		}
 	case kindExtended:
 		b = fmt.Appendf(b, " lease=%dms", r.LeaseMS)
 	case kindLost:

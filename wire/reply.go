@@ -12,6 +12,12 @@ func AppendReply(dst []byte, r *Reply) []byte {
 		return appendGranted(dst, r)
 	case kindHolders, kindMoreHolders:
 		return appendHolders(dst, r)
+	case kindWithdrawn:
+		if r.Replaced {
+			all, f := appendReplyFrame(dst, r, 1)
+			f[0] = 1
+			return all
+		}
 	case kindExtended:
 		all, f := appendReplyFrame(dst, r, 4)
 		binary.BigEndian.PutUint32(f, r.LeaseMS)
@@ -165,6 +171,8 @@ func (r *Reply) decodeFields(k replyKind, f []byte) (ok bool) {
 		}
 	case kindHolders, kindMoreHolders:
 		return r.decodeHolders(f)
+	case kindWithdrawn:
+		r.Replaced = len(f) > 0 && f[0] == 1
 	case kindExtended:
 		r.LeaseMS = binary.BigEndian.Uint32(f)
 	case kindLost:

@@ -210,6 +210,9 @@ type Reply struct {
 	// InDoubt marks a moved reply to a request that the node executed but could not
 	// commit: it may still take effect. Older nodes do not send it.
 	InDoubt bool
+	// Replaced marks a cancelled acquire whose ticket another request has used, perhaps a delayed
+	// copy of an earlier one. The ticket keeps its queue position. Older nodes do not send it.
+	Replaced bool
 
 	// Nodes, in a nodes push, lists the cluster as NAME=HOST:PORT#INSTANCE, separated by
 	// spaces. The HTTP field of that node's welcome ends in the same #INSTANCE.

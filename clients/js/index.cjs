@@ -629,7 +629,9 @@ var DECODERS = {
   // more frames follow
   QQ: decodeHolders,
   AT: decodeNothing,
-  AC: decodeNothing,
+  AC(reply, fields) {
+    if (fields.frame[fields.at] === 1) reply.replaced = true;
+  },
   RR: decodeNothing,
   RN: decodeNothing,
   EN: decodeNothing,
@@ -2825,7 +2827,7 @@ var Acquisition = class {
    */
   #conclude(answer) {
     const { reply } = answer;
-    if (!reply || reply.inDoubt) {
+    if (!reply || reply.inDoubt || reply.replaced && !this.#request.named) {
       this.#lost = true;
     } else if (reply.status === "M") {
       if (this.#order.waitMs === 0 && !this.#lost) this.#open = null;

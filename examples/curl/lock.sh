@@ -79,9 +79,10 @@ trap 'exit 130' INT
 trap 'exit 143' TERM
 trap 'fail 76 "the lock was lost, or could not be extended in time"' USR1
 
-# The queue position belongs to the ticket, so a long wait is a series of short requests.
+# The queue position belongs to the ticket, so a long wait is a series of short requests. One that timed out can still
+# arrive and replace the current one.
 deadline=$((SECONDS + wait)) code=202
-while [[ $code == 202 ]] && ((SECONDS <= deadline)); do
+while [[ $code == 202 || $response == *'"replaced":true'* ]] && ((SECONDS <= deadline)); do
     post acquire $((${poll%%[!0-9]*} + 3)) "$deadline" -d "ticket=$ticket" -d "lease=$lease" -d "wait=$wait" -d "poll=$poll"
 done
 [[ $code != 4?? || $code == 409 || $code == 429 ]] || fail 1 "refused: $response"

@@ -183,7 +183,7 @@ func (t *Table) reattach(e *keyEntry, c *Conn, r *wire.Request) bool {
 			continue
 		}
 		if a.token == 0 && a.conn != nil {
-			a.conn.Reply(&a.request, wire.Reply{Status: wire.StatusCancelled})
+			a.conn.Reply(&a.request, wire.Reply{Status: wire.StatusCancelled, Replaced: true})
 		}
 		stopTimer(a.graceTimer)
 		a.graceTimer = nil

@@ -296,7 +296,7 @@ func (t *Table) repeatAcquire(now Time, c *Command, id uint32, fx *Effects) {
 // connected. The waiter stays in the queue.
 func (t *Table) cancelPendingRequest(c *claim, fx *Effects) {
 	if t.isConnected(c.session) {
-		t.replyToWaiter(c, Cancelled, fx)
+		t.replyToWaiter(c, Cancelled, fx).Replaced = true
 	}
 }
 

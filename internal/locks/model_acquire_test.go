@@ -70,7 +70,7 @@ func (m *model) repeatWait(w *modelClaim, c *Command) {
 		return
 	}
 	m.markTicketSent(w)
-	m.sendReply(Reply{To: w.session, Ref: w.ref, Op: OpAcquire, Code: Cancelled, Key: w.key.name, Ticket: w.ticket})
+	m.sendReply(Reply{To: w.session, Ref: w.ref, Op: OpAcquire, Code: Cancelled, Replaced: true, Key: w.key.name, Ticket: w.ticket})
 	m.markRequested(w)
 	m.updateClaim(w, func() { w.session, w.ref, w.graceEnd = c.Session, c.Ref, Never })
 	m.replyQueued(w, c)

@@ -192,6 +192,7 @@ type Reply struct {
 	Op       Op // the command's operation; 0 for a push
 	Code     Code
 	Held     bool // NotGranted: true if Try found the key held, false after a timeout
+	Replaced bool // Cancelled: a repeat of the ticket took over, so the waiter is still queued
 	InDoubt  bool // Moved: the command succeeded here and may still commit
 	Reason   Reason
 	Slots    uint16 // Mismatch: the key's current slot count

@@ -31,6 +31,7 @@ type keyQueue struct {
 type heldReply struct {
 	status   wire.Status
 	inDoubt  bool
+	replaced bool
 	code     wire.Code
 	token    uint64
 	leaseEnd time.Time // for a grant: when the lease expires
@@ -170,7 +171,7 @@ func (rb *reorderBuffer) forEachGrant(f func(key []byte, token uint64)) {
 }
 
 func newHeldReply(r *wire.Reply) heldReply {
-	h := heldReply{status: r.Status, inDoubt: r.InDoubt, code: r.Code, token: r.Token, message: r.Message}
+	h := heldReply{status: r.Status, inDoubt: r.InDoubt, replaced: r.Replaced, code: r.Code, token: r.Token, message: r.Message}
 	if r.Status == wire.StatusGranted {
 		h.leaseEnd = time.Now().Add(time.Duration(r.LeaseMS) * time.Millisecond)
 	}
@@ -179,7 +180,7 @@ func newHeldReply(r *wire.Reply) heldReply {
 
 // toFrame returns the frame to send now. A grant carries what remains of its lease.
 func (h *heldReply) toFrame(key []byte) *wire.Reply {
-	r := &wire.Reply{Op: wire.OpAcquire, Status: h.status, InDoubt: h.inDoubt, Key: key, Token: h.token, Code: h.code, Message: h.message}
+	r := &wire.Reply{Op: wire.OpAcquire, Status: h.status, InDoubt: h.inDoubt, Replaced: h.replaced, Key: key, Token: h.token, Code: h.code, Message: h.message}
 	if h.status == wire.StatusGranted {
 		r.LeaseMS = toMillis(time.Until(h.leaseEnd))
 	}

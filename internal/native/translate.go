@@ -134,6 +134,7 @@ func (m *errorMessages) fillFrame(r *locks.Reply, to *wire.Reply) bool {
 	case kindOutcome:
 		to.Token, to.LeaseMS = uint64(r.Token), toMillis(r.Lease)
 		to.Slot, to.HasSlot = slotNumber(r.Slot)
+		to.Replaced = r.Replaced
 	case kindError:
 		to.Code, to.Message = s.code, m[r.Code]
 		if r.Code == locks.Mismatch {

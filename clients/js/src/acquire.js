@@ -172,7 +172,8 @@ class Acquisition {
    */
   #conclude(answer) {
     const { reply } = answer;
-    if (!reply || reply.inDoubt) {
+    // Only a delayed copy of an earlier try can replace a request whose ticket was generated.
+    if (!reply || reply.inDoubt || (reply.replaced && !this.#request.named)) {
       this.#lost = true;
     } else if (reply.status === "M") {
       // A waiter keeps its queue position through a redirect; a try has none.

@@ -85,6 +85,7 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * @property {string} [address]
  * @property {string} [node]
  * @property {boolean} [inDoubt] of a redirect: the request may still take effect
+ * @property {boolean} [replaced] of a withdrawn acquire: another request used its ticket, which is still queued
  * @property {number} [version]
  * @property {string} [role]
  * @property {string} [active]
@@ -403,7 +404,9 @@ const DECODERS = {
   QH: decodeHolders, // more frames follow
   QQ: decodeHolders,
   AT: decodeNothing,
-  AC: decodeNothing,
+  AC(reply, fields) {
+    if (fields.frame[fields.at] === 1) reply.replaced = true;
+  },
   RR: decodeNothing,
   RN: decodeNothing,
   EN: decodeNothing,

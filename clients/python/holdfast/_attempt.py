@@ -85,16 +85,18 @@ class Attempt:
     def _conclude(self, call: Call) -> Call | Hold:
         """Returns the lock, or the request if it has to be repeated."""
         wish, reply = self._wish, call.reply
-        if reply is None:
+        # Only a delayed copy of an earlier try can replace a request whose ticket was generated.
+        if reply is None or (reply.replaced and not wish.is_named):
             self._lost = True
-        elif reply.is_moved:
+            return call
+        if reply.is_moved:
             # A waiter keeps its queue position through a redirect; a try has none.
             self._open = self._lost = self._lost or reply.in_doubt or self._wait != 0
         elif reply.code == _wire.LIMIT:  # it can apply before the ticket is looked up
             self._open = self._lost
         elif reply.code != _wire.UNAVAILABLE:
             self._open = False
-        if reply is None or reply.is_moved or reply.is_error:
+        if reply.is_moved or reply.is_error:
             return call
         if reply.kind == _wire.GRANTED:
             return self._granted(call, reply)

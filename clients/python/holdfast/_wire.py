@@ -149,6 +149,7 @@ class Reply:
     address: str = ""  # of the active
     node: str = ""
     in_doubt: bool = False  # of a redirect: the request may still take effect
+    replaced: bool = False  # of a withdrawn acquire: another request used its ticket, which is still queued
     nodes: str = ""  # the cluster, as NAME=HOST:PORT#INSTANCE separated by spaces
 
     # Of a welcome.
@@ -205,7 +206,7 @@ def decode(buffer: bytes | bytearray, at: int = 0) -> tuple[Reply, int] | None:
 
 
 _BARE = frozenset(
-    (NOT_GRANTED, WITHDRAWN, RELEASED, RELEASE_NOT_HELD, EXTEND_NOT_HELD, CANCELLED, NOTHING_PENDING, PONG)
+    (NOT_GRANTED, RELEASED, RELEASE_NOT_HELD, EXTEND_NOT_HELD, CANCELLED, NOTHING_PENDING, PONG)
 )
 _MOVED = frozenset(("AM", "RM", "EM", "QM", NODE_MOVED))
 
@@ -218,6 +219,8 @@ def _read_fields(reply: Reply, raw: bytes) -> None:
         reply.token, reply.lease_ms = _GRANT.unpack_from(raw)
         if len(raw) >= _GRANT.size + _U16.size:
             reply.slot = _slot(*_U16.unpack_from(raw, _GRANT.size))
+    elif kind == WITHDRAWN:
+        reply.replaced = raw[:1] == b"\1"
     elif kind == EXTENDED:
         (reply.lease_ms,) = _U32.unpack_from(raw)
     elif kind in _MOVED:

@@ -106,7 +106,10 @@ type keyState struct {
 		Token       uint64
 		ExtendedAgo *float64 `json:"extended_ago"`
 	}
-	Waiters []struct{ Connected bool }
+	Waiters []struct {
+		Connected bool
+		Ticket    string
+	}
 }
 
 // token returns the holder's token, or 0 if the key is free.

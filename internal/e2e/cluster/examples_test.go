@@ -19,7 +19,7 @@ import (
 var allExampleFaults = flag.Bool("all-example-faults", false, "run the whole table of TestExamplesUnderFaults")
 
 // shortExampleFaults is the part of the table that runs without -all-example-faults.
-var shortExampleFaults = []string{"haproxy.cfg/leader frozen", "nginx.conf/client cancelled"}
+var shortExampleFaults = []string{"haproxy.cfg/leader frozen", "nginx.conf/client cancelled", "nginx.conf/acquire duplicated"}
 
 // nodeFaults maps names to functions that inject a fault and return its repair.
 var nodeFaults = map[string]func(g *gateway, n *node) (repair func()){
@@ -54,6 +54,7 @@ func exampleFaults() map[string]func(*gateway) {
 	table := map[string]func(*gateway){
 		"client cancelled":            cancelClients,
 		"client killed":               killLockScript,
+		"acquire duplicated":          duplicateAcquires,
 		"client briefly disconnected": disconnectDuringRelease,
 		"client disconnected":         disconnectHolders,
 		"holder in the background":    suspendHolders,
@@ -114,6 +115,28 @@ func cancelClients(g *gateway) {
 	g.each(func(c *contest) { c.holder.cancel() })
 	g.await("the holder has left", func(c *contest, k keyState) bool { return hasExited(c.holder) && k.token() == 0 })
 	g.expectNoExpiry()
+}
+
+// An earlier copy of each waiter's request arrives late, as from a node that was frozen. It replaces
+// the pending request, and the waiter has to repeat that.
+func duplicateAcquires(g *gateway) {
+	g.contests = append(g.contests, &contest{example: cliJob})
+	g.startHolders()
+	g.startWaiters()
+	g.await("a copy has replaced the waiter's request", func(c *contest, k keyState) bool {
+		if !k.Waiters[0].Connected {
+			return false
+		}
+		r, err := g.httpClient.PostForm(g.url+"/v1/acquire", url.Values{"key": {c.key}, "ticket": {k.Waiters[0].Ticket}, "poll": {"0"}})
+		if err != nil {
+			g.t.Fatal(err)
+		}
+		r.Body.Close()
+		return r.StatusCode == http.StatusAccepted
+	})
+	g.finishHolders()
+	g.promoteWaiters()
+	g.finishHolders()
 }
 
 func hasExited(c exampleClient) bool {

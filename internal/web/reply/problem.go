@@ -20,16 +20,17 @@ type Problem struct {
 
 // Extensions are the optional members of a Problem (RFC 9457 extension members).
 type Extensions struct {
-	Field   string      `json:"field,omitempty"` // for bad-request: the invalid field
-	Key     string      `json:"key,omitempty"`
-	Reason  string      `json:"reason,omitempty"`  // for not-granted: held, timeout or cancelled
-	Holder  *HolderName `json:"holder,omitempty"`  // for not-granted: a holder, if the caller may read the key
-	Token   locks.Token `json:"token,omitempty"`   // for already-granted: the grant's fencing token
-	Slots   uint16      `json:"slots,omitempty"`   // for mode-mismatch: the key's current slots
-	Limit   string      `json:"limit,omitempty"`   // for limit: the name of the limit
-	Setting string      `json:"setting,omitempty"` // the setting that would change the result
-	Role    string      `json:"role,omitempty"`    // for health checks
-	Checks  []Check     `json:"checks,omitempty"`  // for verbose health checks
+	Field    string      `json:"field,omitempty"` // for bad-request: the invalid field
+	Key      string      `json:"key,omitempty"`
+	Reason   string      `json:"reason,omitempty"`   // for not-granted: held, timeout or cancelled
+	Replaced bool        `json:"replaced,omitempty"` // for cancelled: another request used the ticket, which is still queued
+	Holder   *HolderName `json:"holder,omitempty"`   // for not-granted: a holder, if the caller may read the key
+	Token    locks.Token `json:"token,omitempty"`    // for already-granted: the grant's fencing token
+	Slots    uint16      `json:"slots,omitempty"`    // for mode-mismatch: the key's current slots
+	Limit    string      `json:"limit,omitempty"`    // for limit: the name of the limit
+	Setting  string      `json:"setting,omitempty"`  // the setting that would change the result
+	Role     string      `json:"role,omitempty"`     // for health checks
+	Checks   []Check     `json:"checks,omitempty"`   // for verbose health checks
 }
 
 // Check is the result of one health check.

@@ -25,7 +25,10 @@ func ErrorFor(r *locks.Reply, key string, caller *auth.Caller, maxLease time.Dur
 		}
 		return NotGrantedResponse(r, fmt.Sprintf("%q was not granted in time", key), caller, Extensions{Key: key, Reason: "timeout"})
 	case locks.Cancelled:
-		return failForKey(NotGranted, "the acquire of %q was cancelled, or replaced by a later request with the same ticket", Extensions{Reason: "cancelled"})
+		if r.Replaced {
+			return failForKey(NotGranted, "the acquire of %q was replaced by another request with the same ticket", Extensions{Reason: "cancelled", Replaced: true})
+		}
+		return failForKey(NotGranted, "the acquire of %q was cancelled", Extensions{Reason: "cancelled"})
 	case locks.Mismatch:
 		return FailWith(ModeMismatch, fmt.Sprintf("%q is in use with slots=%d: request the same number, or set resize", key, r.Slots), Extensions{Key: key, Slots: r.Slots})
 	case locks.AlreadyGranted:

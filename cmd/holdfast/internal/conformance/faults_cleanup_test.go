@@ -10,7 +10,7 @@ import (
 // ticketRuleTitles are the title prefixes of the rules that need a caller-supplied ticket.
 var ticketRuleTitles = []string{
 	"11 a caller's ticket: a late grant gets", "11 a caller's ticket: a late grant at", "11 a caller's ticket: nothing follows",
-	"11 a caller's ticket: an expired", "11 a caller's ticket: a bound", "11 a caller's ticket: its release",
+	"11 a caller's ticket: an expired", "11 a caller's ticket: a bound", "11 a caller's ticket: its release", "11 a caller's ticket: an acquire that",
 }
 
 // cleanupFaults are client faults in background releases and replays.
@@ -29,6 +29,10 @@ var cleanupFaults = map[string]fault{
 			}
 			return true
 		},
+	},
+	"takes a replacement for a removal": {
+		mustFail: []string{"11 an acquire that is replaced"},
+		onReply:  func(_ *proxy, r *wire.Reply) bool { r.Replaced = false; return true },
 	},
 	"expects a conditional release of an older node": {
 		mustFail: []string{"11 a caller's ticket: a late grant at"},

@@ -6,7 +6,7 @@ import "slices"
 func Rules() []Rule {
 	return slices.Concat(
 		driverRules, connectionRules, connSelectionRules, pipeliningRules, redirectRules, dropRules, releaseRules, cancelRules, leaseRules, extendRules, pingRules,
-		extendOrderingRules, boundRules, ticketRules, replayRules,
+		extendOrderingRules, boundRules, replacementRules, ticketRules, replayRules,
 	)
 }
 

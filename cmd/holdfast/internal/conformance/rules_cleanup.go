@@ -8,6 +8,27 @@ import (
 	"holdfast/wire"
 )
 
+// replacementRules check what a client does when another request takes over its ticket. With a
+// generated ticket, that is a delayed copy of its own; with a caller's, it may be another process.
+var replacementRules = []Rule{
+	{11, "an acquire that is replaced by its own delayed copy is retried", func(b *testbed) {
+		b.connectToUpgradedNode(defaultOptions, reattachGrace)
+		id := b.startAcquire("jobs")
+		replaced := b.expectAcquire("jobs")
+		replaced.reply(wire.Reply{Status: wire.StatusCancelled, Replaced: true})
+		again := b.expectAcquire("jobs")
+		b.check(again.Ticket == replaced.Ticket && again.Flags&wire.FlagRetry != 0, "the same ticket, with RETRY", "%v", again)
+		again.reply(wire.Reply{Status: wire.StatusCancelled}) // an operator's removal is final
+		b.expectError(id, promptTimeout, lines.ErrNotAcquired)
+	}},
+	{11, "a caller's ticket: an acquire that is replaced is not retried", func(b *testbed) {
+		b.connectToUpgradedNode(defaultOptions, reattachGrace)
+		id, r := b.startAcquireWithTicket("jobs")
+		r.reply(wire.Reply{Status: wire.StatusCancelled, Replaced: true})
+		b.expectError(id, promptTimeout, lines.ErrNotAcquired)
+	}},
+}
+
 // ticketRules check that a client never releases the grant of a caller-supplied ticket in the
 // background, because a later call with that ticket may hold it.
 var ticketRules = []Rule{
