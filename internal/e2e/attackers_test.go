@@ -137,11 +137,14 @@ func sendSlowHeaders(ctx context.Context, a *attacker) {
 
 // holdSilentConns opens connections and sends nothing, like clients that have vanished.
 func holdSilentConns(ctx context.Context, a *attacker) {
-	buf := make([]byte, 1)
-	a.openManyConns(ctx, func(_ int, c net.Conn) error {
-		c.SetReadDeadline(time.Now().Add(time.Microsecond))
-		if _, err := c.Read(buf); err == io.EOF {
-			return err
+	var watch [manyConnections]sync.Once
+	var ended [manyConnections]atomic.Bool
+	a.openManyConns(ctx, func(i int, c net.Conn) error {
+		watch[i].Do(func() {
+			a.workers.Go(func() { io.Copy(io.Discard, c); ended[i].Store(true) })
+		})
+		if ended[i].Load() {
+			return io.EOF
 		}
 		return nil
 	})
@@ -150,6 +153,7 @@ func holdSilentConns(ctx context.Context, a *attacker) {
 // acquireUniqueKeys acquires 100,000 distinct keys per second and lets their leases expire.
 func acquireUniqueKeys(ctx context.Context, a *attacker) {
 	c := dial(a.t, a.target.nativeAddr)
+	c.conn.SetDeadline(time.Now().Add(*attackDuration + testTimeout))
 	a.workers.Go(func() { io.Copy(io.Discard, c.conn) })
 	a.workers.Go(func() {
 		defer c.conn.Close()
