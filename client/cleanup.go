@@ -238,10 +238,14 @@ func (d *cleanup) finishCall(cl *call) {
 	if res.status == wire.StatusGranted && res.token != d.keepToken {
 		d.c.declineGrant(d.key, res, d.userTicket)
 	}
-	if res.isFinal() {
-		if cl.op == wire.OpRelease || int64(cl.sentAt) >= d.sentAt.Load() { // otherwise a later repeat of the acquire may still be granted
-			d.markDone()
-		}
+	switch {
+	case !res.isFinal():
+	case cl.op != wire.OpRelease && int64(cl.sentAt) < d.sentAt.Load(): // a later repeat of the acquire may still be granted
+		return
+	case res.replaced && !d.userTicket: // the cancel came too late, and the ticket is still queued
+		res.err = errReplaced
+	default:
+		d.markDone()
 		return
 	}
 	next, err := d.c.nextTry(res, cl.sentAt)

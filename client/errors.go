@@ -198,7 +198,8 @@ var errLate = errors.New("no answer in time")
 var errUnconfirmed = errors.New("the grant must be confirmed")
 
 // errReplaced is the result of an acquire whose generated ticket another request has used. That can
-// only be a delayed copy of an earlier try, so the acquire is repeated.
+// only be a delayed copy of an earlier try, so the ticket is still this client's to wait with or
+// withdraw.
 var errReplaced = errors.New("replaced by a delayed copy")
 
 // errUnsent is the result of a request whose connection ended before it was sent.

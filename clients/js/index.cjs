@@ -2253,6 +2253,8 @@ var Trip = class {
       connection.doubt();
     } else if (!reply) {
       await this.#dropped(sent);
+    } else if (reply.replaced) {
+      this.#forgive(sent, STEADY_MOVED_MS);
     } else if (reply.status === "M") {
       this.#forgive(sent, STEADY_MOVED_MS);
       this.#core.roster.moved(connection, reply.address, reply.node);
@@ -2288,7 +2290,7 @@ var Trip = class {
       return new Retry({ connection, reply: null, sent }, true);
     }
     if (!answer.reply || answer.reply.inDoubt) this.unsure = true;
-    return decision(answer) ?? new Retry(answer);
+    return !answer.reply?.replaced && decision(answer) || new Retry(answer);
   }
   /**
    * Repeats a request until the active node has decided it.
@@ -3192,7 +3194,7 @@ var Core = class {
         const stopTimer = after(RECANCEL_MS, () => connection.cancel(call));
         const reply = await linger(call, TRY_MS);
         stopTimer();
-        if (reply && reply.status !== "M" && !PASSING.includes(reply.code ?? 0)) return;
+        if (reply && reply.status !== "M" && !reply.replaced && !PASSING.includes(reply.code ?? 0)) return;
       }
       if (!request.named) await this.#reclaim(trip, request);
     } finally {

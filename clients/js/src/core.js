@@ -258,7 +258,7 @@ export class Core {
         const stopTimer = after(RECANCEL_MS, () => connection.cancel(call));
         const reply = await linger(call, TRY_MS);
         stopTimer();
-        if (reply && reply.status !== "M" && !PASSING.includes(reply.code ?? 0)) return;
+        if (reply && reply.status !== "M" && !reply.replaced && !PASSING.includes(reply.code ?? 0)) return;
       }
       if (!request.named) await this.#reclaim(trip, request);
     } finally {

@@ -303,6 +303,8 @@ export class Trip {
       connection.doubt();
     } else if (!reply) {
       await this.#dropped(sent);
+    } else if (reply.replaced) {
+      this.#forgive(sent, STEADY_MOVED_MS);
     } else if (reply.status === "M") {
       this.#forgive(sent, STEADY_MOVED_MS);
       this.#core.roster.moved(connection, reply.address, reply.node);
@@ -340,7 +342,7 @@ export class Trip {
       return new Retry({ connection, reply: null, sent }, true);
     }
     if (!answer.reply || answer.reply.inDoubt) this.unsure = true;
-    return decision(answer) ?? new Retry(answer);
+    return (!answer.reply?.replaced && decision(answer)) || new Retry(answer); // a replaced acquire leaves its ticket queued
   }
 
   /**

@@ -73,3 +73,13 @@ test("a bound lock survives an abandoned extension", () => withNode(async (clien
   await until("the reattachment", () => node.withdrawn.length > 0);
   await lock.release();
 }));
+
+test("a replacement after a long wait restarts the search for an active node", (t) => withNode(async (client, node) => {
+  node.replies = [MOVED, null, MOVED];
+  const result = client.acquire("jobs");
+  await until("the request", () => node.unanswered.length > 0);
+  const realNow = performance.now.bind(performance);
+  t.mock.method(performance, "now", () => realNow() + 11000);
+  node.unanswered[0].send(["C", Buffer.from([1])]);
+  await (await result).release();
+}));

@@ -157,7 +157,8 @@ async def _settle(core: Core, wish: Wish, ticket: bytes, trip: Trip, call: Call 
         await trip.answer(call)
         if not call.done:
             call.on_answer = partial(core.refuse, wish)
-        return call.decision or call
+        reply = call.decision
+        return call if reply is None or reply.replaced else reply  # a replaced request leaves the ticket queued
 
     async def look_up(connection: Connection) -> Call | _wire.Reply:
         call = connection.acquire(wish.raw_key, flags, wish.lease_ms, 0, wish.slots, ticket, wish.value)

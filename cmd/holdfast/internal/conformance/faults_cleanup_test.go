@@ -31,7 +31,7 @@ var cleanupFaults = map[string]fault{
 		},
 	},
 	"takes a replacement for a removal": {
-		mustFail: []string{"11 an acquire that is replaced"},
+		mustFail: []string{"11 an acquire that is replaced", "11 a cancel that crosses"},
 		onReply:  func(_ *proxy, r *wire.Reply) bool { r.Replaced = false; return true },
 	},
 	"expects a conditional release of an older node": {

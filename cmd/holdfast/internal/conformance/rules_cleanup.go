@@ -21,6 +21,22 @@ var replacementRules = []Rule{
 		again.reply(wire.Reply{Status: wire.StatusCancelled}) // an operator's removal is final
 		b.expectError(id, promptTimeout, lines.ErrNotAcquired)
 	}},
+	{11, "a cancel that crosses a replacement: what the ticket holds is released", func(b *testbed) {
+		b.connectToUpgradedNode(defaultOptions, reattachGrace)
+		id := b.startAcquire("jobs")
+		r := b.expectAcquire("jobs")
+		b.cancelAcquire(id)
+		for range 2 { // another copy can replace the lookup too
+			c := b.expectCancel(r)
+			r.reply(wire.Reply{Status: wire.StatusCancelled, Replaced: true})
+			c.reply(wire.Reply{Status: wire.StatusNone})
+			ticket := r.Ticket
+			r = b.expectAcquire("jobs")
+			b.check(r.Ticket == ticket, "the same ticket", "%v", r)
+		}
+		b.expectRelease("jobs", b.grant(r, longLease)).replyReleased()
+		b.expectError(id, promptTimeout, lines.ErrCancelled)
+	}},
 	{11, "a caller's ticket: an acquire that is replaced is not retried", func(b *testbed) {
 		b.connectToUpgradedNode(defaultOptions, reattachGrace)
 		id, r := b.startAcquireWithTicket("jobs")
