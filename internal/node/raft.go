@@ -94,6 +94,10 @@ func (s *raftState) Chunk(now replica.Time, cursor uint64) ([]byte, uint64) {
 
 func (s *raftState) Sum() uint64 { return s.table.Sum() }
 
+func (s *raftState) Version() replica.ClusterVersion {
+	return replica.ClusterVersion(s.table.Version())
+}
+
 func (s *raftState) Import() error {
 	s.table.Apply(s.clock.now(), &locks.Event{Kind: locks.EventClear})
 	return (*Node)(s).restoreFromJournal(s.cluster.Raft.Import, new(replica.Config))

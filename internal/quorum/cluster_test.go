@@ -33,6 +33,7 @@ type testNode struct {
 	cluster    *cluster
 	rank       replica.Rank
 	journal    replica.Position
+	maxVersion replica.ClusterVersion
 	table      counterState
 	exitAction replica.Exit
 
@@ -42,7 +43,10 @@ type testNode struct {
 }
 
 // counterState is a replica.State that counts its events, which are one byte each.
-type counterState struct{ n uint64 }
+type counterState struct {
+	n       uint64
+	version replica.ClusterVersion
+}
 
 const chunkPrefix = '='
 
@@ -61,6 +65,8 @@ func (s *counterState) Chunk(replica.Time, uint64) (events []byte, next uint64) 
 
 func (s *counterState) Sum() uint64   { return s.n }
 func (s *counterState) Import() error { return nil }
+
+func (s *counterState) Version() replica.ClusterVersion { return s.version }
 
 // newCluster returns three stopped nodes with empty disks.
 func newCluster(t *testing.T) *cluster {
@@ -129,7 +135,7 @@ func (c *cluster) closeLink(id replica.LinkID) {
 func (n *testNode) start() {
 	c, cfg := n.cluster, replica.DefaultConfig()
 	c.lastID++
-	cfg.Rank, cfg.Incarnation = n.rank, replica.Incarnation(c.lastID)
+	cfg.Rank, cfg.Incarnation, cfg.MaxVersion = n.rank, replica.Incarnation(c.lastID), n.maxVersion
 	for i := range c.nodes {
 		cfg.Names = append(cfg.Names, fmt.Sprint("n", i))
 	}

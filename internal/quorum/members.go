@@ -123,7 +123,8 @@ func (e *Engine) nextMembershipChange() *pb.ConfChange {
 		return nil
 	}
 	for r, p := range e.peers.byRank {
-		if p.hasInfo && p.Member != 0 && !e.members.isVoter(p.Member) && e.mesh.Alive(replica.Rank(r)) {
+		// The version may have risen in this step, and the mesh refuses outdated nodes only from the next.
+		if p.hasInfo && p.Member != 0 && !e.members.isVoter(p.Member) && e.mesh.Alive(replica.Rank(r)) && e.mesh.Supports(replica.Rank(r), e.state.Version()) {
 			if change := e.nextAdmissionStep(member{id: p.Member, name: e.nodeCfg.Names[r]}, p.nodeInfo); change != nil {
 				return change
 			}

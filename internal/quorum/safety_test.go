@@ -136,6 +136,28 @@ func TestAddedNodeVotesOnlyOnceItHasCaughtUp(t *testing.T) {
 	}
 }
 
+// A new leader can apply the event that raises the version and propose in one step, before the mesh
+// has been told to refuse outdated nodes.
+func TestOutdatedNodeIsNotAdmitted(t *testing.T) {
+	c := servingCluster(t)
+	added := c.addNode()
+	for _, n := range c.nodes[:MinVoters] {
+		n.stop()
+		n.start()
+	}
+	c.run(10 * time.Second)
+	leader := c.nodes[0]
+	leader.table.version = 1
+	for _, added.maxVersion = range []replica.ClusterVersion{0, 1} {
+		added.stop()
+		added.start()
+		c.run(3 * time.Second)
+		if members := leader.Quorum().Members; len(members) != MinVoters+int(added.maxVersion) {
+			t.Errorf("with maximum version %d: members %+v", added.maxVersion, members)
+		}
+	}
+}
+
 func TestRemovalLeavesThreeVotersBesidesLearners(t *testing.T) {
 	c := servingCluster(t)
 	addLaggingNode(c)

@@ -94,6 +94,12 @@ func (m *Mesh) Link(r Rank) LinkID { return m.peers[r].link }
 // Alive reports whether a peer has responded within the failure-detection timeout.
 func (m *Mesh) Alive(r Rank) bool { return m.isAlive(r) }
 
+// Supports reports whether a node is known to support cluster version v.
+func (m *Mesh) Supports(r Rank, v ClusterVersion) bool {
+	_, holdsOut := m.holdout(r, v)
+	return !holdsOut
+}
+
 // Dead reports whether a peer's port refuses connections.
 func (m *Mesh) Dead(r Rank) bool { return m.peers[r].dead && m.Link(r) == 0 }
 

@@ -41,6 +41,9 @@ type State interface {
 	// Sum returns a hash of the table.
 	Sum() uint64
 
+	// Version returns the table's cluster version.
+	Version() ClusterVersion
+
 	// Import replaces the table with the one that a new cluster starts from.
 	Import() error
 }
