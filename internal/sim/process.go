@@ -218,7 +218,7 @@ func (p *process) Push(a replica.Action) bool {
 			if p.world.onSend != nil {
 				p.world.onSend(p, a.Msg)
 			}
-			if a.Lane == replica.Bulk && !l.closed {
+			if a.Lane == replica.Bulk && !l.closed && l.isEndRunning(1-end) {
 				p.world.checker.checkReplicatesTo(p, l.ends[1-end])
 			}
 			l.send(end, replica.AppendMessage(nil, a.Msg))

@@ -140,6 +140,14 @@ func (d *raftDisk) tearUnsyncedWrite(r *rand.Rand) {
 	}
 }
 
+// lacksCommitOfChange reports whether a restart would undo a membership change until a leader
+// commits it again. Until then, the majority is that of the earlier members.
+func (d *raftDisk) lacksCommitOfChange() bool {
+	return slices.ContainsFunc(d.stored.Entries, func(e *pb.Entry) bool {
+		return e.GetType() == pb.EntryConfChange && e.GetIndex() > d.stored.State.GetCommit()
+	})
+}
+
 var errDiskFull = errors.New("no space left on device")
 
 func (c *raftCluster) afterStep(p *process) {

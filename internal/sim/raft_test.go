@@ -209,7 +209,7 @@ func (c *raftCluster) injectNetworkFault(kind string, p *process, other int) {
 func (c *raftCluster) canLoseADisk() bool {
 	leader := c.leader()
 	return leader != nil && c.beingRemoved == nil && len(leader.node.Status().Quorum.Members) == c.size &&
-		!slices.ContainsFunc(c.disks[:c.size], func(d *raftDisk) bool { return !d.joined })
+		!slices.ContainsFunc(c.disks[:c.size], func(d *raftDisk) bool { return !d.joined || d.lacksCommitOfChange() })
 }
 
 // resize adds a node to the peer list or removes the last one, and then does a rolling restart.
