@@ -141,7 +141,10 @@ func holdSilentConns(ctx context.Context, a *attacker) {
 	var ended [manyConnections]atomic.Bool
 	a.openManyConns(ctx, func(i int, c net.Conn) error {
 		watch[i].Do(func() {
-			a.workers.Go(func() { io.Copy(io.Discard, c); ended[i].Store(true) })
+			a.workers.Go(func() {
+				_, err := io.Copy(io.Discard, c)
+				ended[i].Store(err == nil)
+			})
 		})
 		if ended[i].Load() {
 			return io.EOF
