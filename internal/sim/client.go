@@ -27,6 +27,10 @@ const longLease = 40 * time.Second
 // finalLease is the lease of a final extension.
 const finalLease = 300 * time.Millisecond
 
+// boundWindow is how long a client counts on a bound lock without a response: 4/5 of the default
+// reattach grace, as in the official clients.
+const boundWindow = 4 * time.Second
+
 // keyUsages gives the usage of each key, by index.
 var keyUsages = [...]keyUsage{
 	{lease: longLease},
@@ -55,7 +59,8 @@ type client struct {
 	token           locks.Token
 	limit           uint16
 	slot            locks.Slot
-	leaving         bool // it ends the round with a final extension
+	leaving         bool          // it ends the round with a final extension
+	confirmedAt     time.Duration // when the grant or its last extension was answered
 	acquireAttempts int
 	replyCount      int
 	busy            bool   // in a round: the key is not released yet
@@ -140,6 +145,10 @@ func (c *client) scheduleNextRound() {
 
 // sendRequest sends a request, and retries it on a random node if no reply arrives.
 func (c *client) sendRequest(op locks.Op) {
+	if op == locks.OpExtend && !c.leaving && c.flags&locks.Bound != 0 && c.sim.world.now-c.confirmedAt >= boundWindow {
+		c.sim.checker.removeHolder(c)
+		op = locks.OpRelease
+	}
 	c.sim.lastRef++
 	id := c.sim.lastRef
 	c.awaitedRef = id
@@ -229,6 +238,7 @@ func (c *client) releaseLateGrant(x *clientConn, r *locks.Reply) {
 
 // useLock holds the key for a random time, and then extends or releases it.
 func (c *client) useLock() {
+	c.confirmedAt = c.sim.world.now
 	c.sim.checker.checkFencedWrite(c)
 	c.sim.world.after(time.Duration(c.sim.rand.IntN(400))*time.Millisecond, func() {
 		if !c.sim.faultsEnded && c.sim.rand.IntN(4) == 0 {
