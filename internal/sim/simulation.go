@@ -160,7 +160,10 @@ func (s *simulation) stopFaults() {
 		if p.up && p.paused {
 			p.resume()
 		}
-		if s.world.clockSkews[p.rank] = 0; p.up && p.skew.Abs() > maxClockSkew/2 { // restart it: with this skew, it and its peers may refuse each other
+		if s.world.largeSkews { // otherwise clocks only move forward
+			s.world.clockSkews[p.rank] = 0
+		}
+		if p.up && p.skew.Abs() > maxClockSkew/2 { // restart it: with this skew, it and its peers may refuse each other
 			p.crash()
 		}
 		if p.release.old && p.release.everNew { // it was rolled back, and may be refused
