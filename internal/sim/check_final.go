@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"holdfast/internal/locks"
 	"holdfast/internal/replica"
@@ -20,13 +21,26 @@ func (c *checker) checkFinalState(p *process) {
 			g := c.grants[tok]
 			_, ended := c.findEnd(p, g, true)
 			switch {
-			case c.world.now < g.latestExpiry && !g.shortened && g.acknowledged && !held[tok] && !ended && (c.hasEvent(p, g.position) || c.noLoss):
+			case g.acknowledged && !held[tok] && !ended && (c.hasEvent(p, g.position) || c.noLoss) && c.world.now < c.leaseEnd(p, tok):
 				c.fail("token %d of %s was granted at %s and is gone from n%d at %s, though nobody ended it", tok, g.key, g.position, p.rank, p.machine.Position())
 			case c.noLoss && g.releaseAcked && (!ended || held[tok]):
 				c.fail("token %d of %s was released, and n%d at %s does not know", tok, g.key, p.rank, p.machine.Position())
 			}
 		}
 	})
+}
+
+// leaseEnd returns the time from which a grant may be missing from p without an event that ended
+// it, because a merge drops a remote grant whose lease is over. Only a final extension can bring
+// that time forward, and only if p's state includes it.
+func (c *checker) leaseEnd(p *process, tok locks.Token) time.Duration {
+	g := c.grants[tok]
+	for _, r := range c.requests {
+		if r.cmd.Final && r.cmd.Token == tok {
+			return c.lastLease(p, g).deadline
+		}
+	}
+	return g.latestExpiry
 }
 
 // convergenceProblem describes why invariant 3 does not hold yet, or returns "". The
