@@ -23,7 +23,7 @@ type checker struct {
 	checksums          map[replica.Position]uint64
 	stateDumps         map[replica.Position]string       // table contents by position, if verbose
 	queueHistory       map[epochKey][]queueVersion       // each key's queue after every event that changed it
-	enqueuedAt         map[locks.Ticket]replica.Position // position of the event that enqueued each ticket
+	enqueuedAt         map[locks.Ticket]enqueuePositions // the events that enqueued each ticket
 	waitDeadlines      map[locks.Ticket]time.Duration    // earliest wait deadline of each ticket
 	ackedWaiters       []ackedWaiter                     // with noLoss: queue entries that were reported to clients
 	highestLostInMerge map[epochKey]locks.Token          // highest token of each key that was superseded in a merge
@@ -78,7 +78,7 @@ func newChecker(w *world) *checker {
 	c := &checker{
 		slots: map[locks.Token]locks.Slot{},
 		world: w, grants: map[locks.Token]*grantRecord{}, highestToken: map[int]locks.Token{}, checksums: map[replica.Position]uint64{}, stateDumps: map[replica.Position]string{},
-		queueHistory: map[epochKey][]queueVersion{}, enqueuedAt: map[locks.Ticket]replica.Position{}, highestLostInMerge: map[epochKey]locks.Token{}, releasedTickets: map[locks.Ticket]bool{}, replyCounts: map[uint64]int{},
+		queueHistory: map[epochKey][]queueVersion{}, enqueuedAt: map[locks.Ticket]enqueuePositions{}, highestLostInMerge: map[epochKey]locks.Token{}, releasedTickets: map[locks.Ticket]bool{}, replyCounts: map[uint64]int{},
 		requests: map[uint64]sentRequest{}, holders: map[int][]*client{}, lastWrite: map[int]fencedWrite{}, waitDeadlines: map[locks.Ticket]time.Duration{},
 	}
 	w.checker = c
@@ -98,6 +98,7 @@ func (c *checker) observeEvents(p *process, first replica.Position, events []loc
 		at := replica.Position{Epoch: first.Epoch, Seq: first.Seq + replica.Seq(i)}
 		switch e := &events[i]; e.Kind {
 		case locks.EventEpoch:
+			c.recordPartialLeases(p, at)
 			c.checkEpochToken(p, e.Token)
 		case locks.EventGrant:
 			c.checkGrant(p, at, e)

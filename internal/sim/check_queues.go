@@ -24,6 +24,9 @@ type queueVersion struct {
 	tickets []locks.Ticket
 }
 
+// enqueuePositions lists the enqueues of a ticket on all nodes, oldest first.
+type enqueuePositions []replica.Position
+
 // ackedWaiter is a waiter whose client has received Queued.
 type ackedWaiter struct {
 	ticket   locks.Ticket
@@ -47,7 +50,7 @@ func (c *checker) setQueue(at replica.Position, key string, tickets []locks.Tick
 }
 
 func (c *checker) recordEnqueue(at replica.Position, e *locks.Event) {
-	c.enqueuedAt[e.Ticket] = at
+	c.enqueuedAt[e.Ticket] = append(c.enqueuedAt[e.Ticket], at)
 	if _, repeated := c.waitDeadlines[e.Ticket]; !repeated {
 		c.waitDeadlines[e.Ticket] = c.world.now + e.Wait
 	}
@@ -97,11 +100,46 @@ func (c *checker) lastLease(p *process, g *grantRecord) leaseRecord {
 	return g.leases[0]
 }
 
-// recordAckedWaiter records that a client was answered Queued.
-func (c *checker) recordAckedWaiter(t locks.Ticket) {
-	if at := c.enqueuedAt[t]; c.noLoss && (len(c.ackedWaiters) == 0 || c.ackedWaiters[len(c.ackedWaiters)-1] != ackedWaiter{t, at}) {
-		c.ackedWaiters = append(c.ackedWaiters, ackedWaiter{t, at})
+// recordPartialLeases records the leases that an epoch inherits from a partial snapshot. Such an
+// epoch has an empty lineage, so hasEvent denies the events that set them. Each lease is therefore
+// repeated at the epoch's first position, next to the original, so that later leases stay later.
+func (c *checker) recordPartialLeases(p *process, first replica.Position) {
+	if p.machine.Whole() {
+		return
 	}
+	for token := range heldTokens(p.table, p.now()) {
+		if g := c.grants[token]; g != nil {
+			lease := c.lastLease(p, g)
+			next := slices.Index(g.leases, lease) + 1
+			lease.position = first
+			g.leases = slices.Insert(g.leases, next, lease)
+		}
+	}
+}
+
+// recordAckedWaiter records that p answered a client Queued.
+func (c *checker) recordAckedWaiter(p *process, t locks.Ticket) {
+	if !c.noLoss {
+		return
+	}
+	if w := (ackedWaiter{t, c.lastEnqueue(p, t)}); len(c.ackedWaiters) == 0 || c.ackedWaiters[len(c.ackedWaiters)-1] != w {
+		c.ackedWaiters = append(c.ackedWaiters, w)
+	}
+}
+
+// lastEnqueue returns the last enqueue of a ticket that p's state includes. A later one may have
+// been lost, unanswered, with another node. If p includes none, it returns the last on any node.
+func (c *checker) lastEnqueue(p *process, t locks.Ticket) replica.Position {
+	all := c.enqueuedAt[t]
+	for _, at := range slices.Backward(all) {
+		if c.hasEvent(p, at) {
+			return at
+		}
+	}
+	if len(all) == 0 {
+		return replica.Position{}
+	}
+	return all[len(all)-1]
 }
 
 // checkInheritedQueues compares the queues at the start of an epoch with those at the position that

@@ -80,7 +80,7 @@ type clientConn struct {
 func (x *clientConn) Push(r *locks.Reply) {
 	s, reply := x.client.sim, *r
 	if r.Code == locks.Queued {
-		s.checker.recordAckedWaiter(r.Ticket)
+		s.checker.recordAckedWaiter(x.proc, r.Ticket)
 	}
 	if r.Op == 0 || r.Code == locks.Queued {
 		return
