@@ -50,7 +50,6 @@ type grantRecord struct {
 	acknowledged bool
 	releaseAcked bool          // the release was acknowledged to the holder
 	holderGaveUp bool          // the holder sent a release, or was answered NotHolder
-	shortened    bool          // a final extension was sent, so a merge may find it expired before latestExpiry
 	latestExpiry time.Duration // latest possible end of its lease
 	leases       []leaseRecord
 	ends         []endRecord

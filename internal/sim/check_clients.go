@@ -13,7 +13,7 @@ import (
 func (c *checker) recordRequest(x *clientConn, cmd locks.Command) {
 	c.requests[cmd.Ref] = sentRequest{x, cmd}
 	if g := c.grants[cmd.Token]; g != nil && (cmd.Op == locks.OpRelease || cmd.Final) {
-		g.holderGaveUp, g.shortened = true, cmd.Final
+		g.holderGaveUp = true
 		c.releasedTickets[g.ticket] = !g.ticket.IsZero()
 	}
 }
