@@ -21,13 +21,13 @@ type checker struct {
 	grants             map[locks.Token]*grantRecord
 	highestToken       map[int]locks.Token // by rank: the highest token issued, across restarts
 	checksums          map[replica.Position]uint64
-	stateDumps         map[replica.Position]string       // table contents by position, if verbose
-	queueHistory       map[epochKey][]queueVersion       // each key's queue after every event that changed it
-	enqueuedAt         map[locks.Ticket]enqueuePositions // the events that enqueued each ticket
-	waitDeadlines      map[locks.Ticket]time.Duration    // earliest wait deadline of each ticket
-	ackedWaiters       []ackedWaiter                     // with noLoss: queue entries that were reported to clients
-	highestLostInMerge map[epochKey]locks.Token          // highest token of each key that was superseded in a merge
-	releasedTickets    map[locks.Ticket]bool             // tickets whose holder has sent a release
+	stateDumps         map[replica.Position]string         // table contents by position, if verbose
+	queueHistory       map[epochKey][]queueVersion         // each key's queue after every event that changed it
+	enqueuedAt         map[locks.Ticket][]replica.Position // the events that enqueued each ticket, oldest first
+	waitDeadlines      map[locks.Ticket]time.Duration      // earliest wait deadline of each ticket
+	ackedWaiters       []ackedWaiter                       // with noLoss: queue entries that were reported to clients
+	highestLostInMerge map[epochKey]locks.Token            // highest token of each key that was superseded in a merge
+	releasedTickets    map[locks.Ticket]bool               // tickets whose holder has sent a release
 	replyCounts        map[uint64]int
 	requests           map[uint64]sentRequest
 	holders            map[int][]*client   // by key: the clients that believe they hold it
@@ -77,7 +77,7 @@ func newChecker(w *world) *checker {
 	c := &checker{
 		slots: map[locks.Token]locks.Slot{},
 		world: w, grants: map[locks.Token]*grantRecord{}, highestToken: map[int]locks.Token{}, checksums: map[replica.Position]uint64{}, stateDumps: map[replica.Position]string{},
-		queueHistory: map[epochKey][]queueVersion{}, enqueuedAt: map[locks.Ticket]enqueuePositions{}, highestLostInMerge: map[epochKey]locks.Token{}, releasedTickets: map[locks.Ticket]bool{}, replyCounts: map[uint64]int{},
+		queueHistory: map[epochKey][]queueVersion{}, enqueuedAt: map[locks.Ticket][]replica.Position{}, highestLostInMerge: map[epochKey]locks.Token{}, releasedTickets: map[locks.Ticket]bool{}, replyCounts: map[uint64]int{},
 		requests: map[uint64]sentRequest{}, holders: map[int][]*client{}, lastWrite: map[int]fencedWrite{}, waitDeadlines: map[locks.Ticket]time.Duration{},
 	}
 	w.checker = c

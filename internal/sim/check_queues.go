@@ -24,9 +24,6 @@ type queueVersion struct {
 	tickets []locks.Ticket
 }
 
-// enqueuePositions lists the enqueues of a ticket on all nodes, oldest first.
-type enqueuePositions []replica.Position
-
 // ackedWaiter is a waiter whose client has received Queued.
 type ackedWaiter struct {
 	ticket   locks.Ticket

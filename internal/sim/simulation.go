@@ -51,7 +51,7 @@ func newSimulation(seed uint64) *simulation {
 		log:       func(string, ...any) {}, usesJournal: s.profile == "journal" || s.profile == "power" || s.profile == "versions" && seed%2 == 0,
 	}
 	s.world.keepsTokenMark = s.world.usesJournal || s.profile == "restartall" || s.profile == "versions" || s.profile == "any" && seed%2 == 0
-	// If every node may restart without a disk, clocks only move forward: see invariant 1.
+	// If every node may restart without a disk, clocks only move forward: tokens could fall otherwise.
 	s.world.largeSkews = s.world.keepsTokenMark || s.profile != "any" && s.profile != "handoffcrash"
 	for i := range n {
 		s.world.cfg.Names = append(s.world.cfg.Names, fmt.Sprintf("n%d", i))
