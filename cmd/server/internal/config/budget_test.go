@@ -6,7 +6,8 @@ import (
 	"holdfast/cmd/server/internal/testenv"
 )
 
-// The per-item sizes come from "Sizing" in docs/operations.md.
+// The per-item sizes are those of the lock table and of an idle connection. A Raft node's log and
+// checkpoint are not counted.
 func TestNodeAtAllItsDefaultLimitsFitsItsMemory(t *testing.T) {
 	const holderOrWaiter, connection = 200, 5000
 	for _, mode := range []string{"priority", "raft"} {
