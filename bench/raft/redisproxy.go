@@ -36,9 +36,9 @@ func measureRedisProxy(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		printHeader("connections", "native, locks/s", "proxy, locks/s", "Redis, locks/s", "proxy ÷ native (range)", "proxy ÷ Redis")
-		for _, connections := range []int{1, 50} {
-			if err := compareProxyRates(ctx, native, proxy, redis, connections); err != nil {
+		printHeader("clients", "native, locks/s", "proxy, locks/s", "Redis, locks/s", "proxy ÷ native (range)", "proxy ÷ Redis")
+		for _, clients := range []int{1, 50} {
+			if err := compareProxyRates(ctx, native, proxy, redis, clients); err != nil {
 				return err
 			}
 		}
@@ -49,8 +49,8 @@ func measureRedisProxy(ctx context.Context) error {
 }
 
 // compareProxyRates prints one row. It alternates between the three, as compareRates does.
-func compareProxyRates(ctx context.Context, native *cluster, proxy, redis *member, connections int) error {
-	load := loadShape{connections, 1}
+func compareProxyRates(ctx context.Context, native *cluster, proxy, redis *member, clients int) error {
+	load := loadShape{clients, 1}
 	via := func(m *member) *cluster { return &cluster{redisLocks{addr: m.clientAddr}, native.members} }
 	var nativeRates, proxyRates, redisRates, toNative, toRedis []float64
 	for range *rounds {
@@ -63,7 +63,7 @@ func compareProxyRates(ctx context.Context, native *cluster, proxy, redis *membe
 		nativeRates, proxyRates, redisRates = append(nativeRates, n), append(proxyRates, p), append(redisRates, r)
 		toNative, toRedis = append(toNative, p/n), append(toRedis, p/r)
 	}
-	fmt.Printf("| %d | %.0f | %.0f | %.0f | %.2f (%.2f–%.2f) | %.2f |\n", connections, median(nativeRates), median(proxyRates),
+	fmt.Printf("| %d | %.0f | %.0f | %.0f | %.2f (%.2f–%.2f) | %.2f |\n", clients, median(nativeRates), median(proxyRates),
 		median(redisRates), median(toNative), slices.Min(toNative), slices.Max(toNative), median(toRedis))
 	return nil
 }

@@ -13,14 +13,14 @@ import (
 	"time"
 )
 
-// loadShape is a closed-loop load: each connection has depth workers, each with its own key.
-type loadShape struct{ connections, depth int }
+// loadShape is a closed-loop load: each client has depth workers, each with its own key.
+type loadShape struct{ clients, depth int }
 
 var pipelinedLoad = loadShape{8, 128}
 
 // measureThroughput compares the lock rates of Holdfast and etcd at several distances between nodes.
 func measureThroughput(ctx context.Context) error {
-	printHeader("round trip between nodes", "connections × depth", "Holdfast, locks/s", "etcd, locks/s", "ratio (range)")
+	printHeader("round trip between nodes", "clients × depth", "Holdfast, locks/s", "etcd, locks/s", "ratio (range)")
 	for _, network := range []struct {
 		name      string
 		roundTrip time.Duration
@@ -59,7 +59,7 @@ func compareRates(ctx context.Context, ours, theirs *cluster, network string, lo
 		}
 		ourRates, theirRates, ratios = append(ourRates, a), append(theirRates, b), append(ratios, a/b)
 	}
-	fmt.Printf("| %s | %d × %d | %.0f | %.0f | %.2f (%.2f–%.2f) |\n", network, load.connections, load.depth,
+	fmt.Printf("| %s | %d × %d | %.0f | %.0f | %.2f (%.2f–%.2f) |\n", network, load.clients, load.depth,
 		median(ourRates), median(theirRates), median(ratios), slices.Min(ratios), slices.Max(ratios))
 	return nil
 }
@@ -88,7 +88,7 @@ func (c *cluster) underLoad(ctx context.Context, s loadShape, addrs []string, ob
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	var clients []locker
-	for range s.connections {
+	for range s.clients {
 		client, err := c.connect(ctx, addrs)
 		if err != nil {
 			return err
