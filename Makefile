@@ -132,7 +132,7 @@ bench-redis-proxy: setup build ## holdfast redis-proxy beside Redis and the nati
 	go -C bench run ./raft -parts=redis-proxy $(RAFTFLAGS)
 
 .PHONY: figures
-figures: compare bench-raft bench-redis-proxy ## every measurement in docs/performance.md; needs an idle machine
+figures: compare bench-raft bench-redis-proxy ## the benchmarks of docs/performance.md; needs an idle machine
 	go test ./cmd/holdfast/internal/bench -run '^$$' -bench Gateway -benchtime 2s -count 3
 	go -C bench run ./raft -parts=memory,endurance
 	go test ./internal/e2e -run '^TestAttacks$$' -count=1 -v
