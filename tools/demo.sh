@@ -48,12 +48,20 @@ until_true() {
     local end=$((SECONDS + $1)) what=$2
     shift 2
     until "$@" >/dev/null 2>&1; do
-        ((SECONDS < end)) || fail "$what: not within the time; see docker logs"
+        if ((SECONDS >= end)); then
+            "${compose[@]}" logs --no-color --tail 60 >&2 || true # stop removes the containers and their logs
+            fail "$what: timed out; the nodes' logs are above"
+        fi
         sleep 0.2
     done
 }
 
 role_is() { [[ $(ask "$1" ping -c 1 -o json) == *"\"role\": \"$2\""* ]]; }
+
+# Each failback doubles the 5 s delay of the next. In Raft mode n2 may take over from n3 after each of the two failovers,
+# so n1 can wait 40 s, and a slow disk write starts that delay again.
+failback_timeout=30
+if raft; then failback_timeout=120; fi
 
 # In Raft mode either standby may win the election.
 failed_over() { role_is n2 active || { raft && role_is n3 active; }; }
@@ -98,7 +106,7 @@ picture 2-killed
 
 say "n1 comes back: it copies what it missed, waits 5 s to be sure of itself, and takes over again"
 docker start "$(container n1)" >/dev/null
-until_true 30 "n1 takes over again" role_is n1 active
+until_true "$failback_timeout" "n1 takes over again" role_is n1 active
 sleep 1
 felt
 picture 3-back
@@ -121,7 +129,7 @@ fi
 
 say "The network is back: $healing"
 docker network connect --alias n1 "$network" "$(container n1)"
-until_true 30 "n1 is active" role_is n1 active
+until_true "$failback_timeout" "n1 is active" role_is n1 active
 until_true 10 "n2 steps down" role_is n2 standby
 sleep 1
 felt
