@@ -220,6 +220,27 @@ func TestKillWhileRepliesAreGated(t *testing.T) {
 	})
 }
 
+// A pong passes the gate, so that a slow disk or standby does not look like a dead connection. It
+// therefore does not confirm a queue position. A reply from the table does, even if it changes nothing.
+func TestOnlyPongOvertakesGatedQueuePosition(t *testing.T) {
+	withFakeClock(t, func(t *testing.T) {
+		g := newGatedFixture(t)
+		a, b := g.connectWithHello("a"), g.connectWithHello("b")
+		g.exchange(a, acquireRequest(1, "k"))
+		waiter := acquireRequest(1, "k")
+		waiter.Ticket[0] = 1
+		b.send(waiter, releaseRequest(2, "k", 1), wire.Request{Op: wire.OpPing, ID: 3})
+		synctest.Wait()
+		if got, want := outcomes(b.takeReplies()), "ping pong"; got != want {
+			t.Errorf("before the fsync: read %q, want %q", got, want)
+		}
+		g.openGate()
+		if got, want := outcomes(b.takeReplies()), "release not holder"; got != want {
+			t.Errorf("after the fsync: read %q, want %q", got, want)
+		}
+	})
+}
+
 // Clients count a lease from their latest answered request. If a pong overtook a grant that a
 // stalled node has already decided, they would overestimate the lease by the length of the stall.
 func TestPongWaitsForTheDecisionInProgress(t *testing.T) {

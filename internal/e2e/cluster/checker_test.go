@@ -79,18 +79,21 @@ func TestChecker(t *testing.T) {
 	}
 }
 
-// An acquire counts as queued only if the following ping is answered first. During a switchover a
-// node reads both requests too, but it redirects the acquire before it answers the ping.
-func TestPongProvesAcquireIsQueued(t *testing.T) {
-	pong := wire.Reply{Op: wire.OpPing, Status: wire.StatusPong, ID: 2}
+// An acquire counts as queued only if the probe behind it gets "not the holder" first. A node that
+// steps down redirects both requests, in either order.
+func TestProbeConfirmsQueuePosition(t *testing.T) {
+	notHolder := wire.Reply{Op: wire.OpRelease, Status: wire.StatusNone, ID: 2}
+	probeMoved := wire.Reply{Op: wire.OpRelease, Status: wire.StatusMoved, ID: 2}
+	acquireMoved := wire.Reply{Op: wire.OpAcquire, Status: wire.StatusMoved, ID: 1}
 	for name, c := range map[string]struct {
 		answers []wire.Reply
 		want    bool
 	}{
-		"it waits":  {[]wire.Reply{pong}, true},
-		"moved":     {[]wire.Reply{{Op: wire.OpAcquire, Status: wire.StatusMoved, ID: 1}, pong}, false},
-		"moved on":  {[]wire.Reply{pong, {Op: wire.OpAcquire, Status: wire.StatusMoved, ID: 1}}, true},
-		"no answer": {nil, false},
+		"queued":                  {[]wire.Reply{notHolder}, true},
+		"queued, then redirected": {[]wire.Reply{notHolder, acquireMoved}, true},
+		"acquire redirected":      {[]wire.Reply{acquireMoved, notHolder}, false},
+		"probe redirected":        {[]wire.Reply{probeMoved, acquireMoved}, false},
+		"no response":             {nil, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			here, there := net.Pipe()
@@ -107,7 +110,7 @@ func TestPongProvesAcquireIsQueued(t *testing.T) {
 			there.Close()
 			<-x.closed
 			if proven != c.want {
-				t.Errorf("a place in line: %v, want %v", proven, c.want)
+				t.Errorf("queue position confirmed: %v, want %v", proven, c.want)
 			}
 		})
 	}

@@ -30,8 +30,8 @@ type rawConn struct {
 // pendingRequest is a request that awaits its response.
 type pendingRequest struct {
 	response  chan wire.Reply
-	acquireID uint32 // for a ping: the ID of the acquire sent just before it
-	onQueued  func() // called if that ping is answered before the acquire
+	acquireID uint32 // for a probe: the ID of the acquire sent just before it
+	onQueued  func() // called if the probe confirms that acquire's queue position
 }
 
 // openConn connects and completes the hello handshake within limit. The limit is needed because a
@@ -113,9 +113,9 @@ func (c *rawConn) dispatchReply(r wire.Reply) {
 	c.lastHeardAt = time.Now()
 	w, found := c.pending[r.ID]
 	delete(c.pending, r.ID)
-	_, acquires := c.pending[w.acquireID]
+	_, acquirePending := c.pending[w.acquireID]
 	c.mu.Unlock()
-	if acquires {
+	if acquirePending && r.Status == wire.StatusNone {
 		w.onQueued()
 	}
 	switch {
@@ -133,16 +133,16 @@ func (c *rawConn) send(r wire.Request) (<-chan wire.Reply, error) {
 	return c.sendLocked(r, pendingRequest{})
 }
 
-// sendAcquire sends an acquire followed by a ping, and calls onQueued if the ping is answered
-// first, which proves that the acquire is queued. The node answers a ping only after processing all
-// earlier requests, so even an acquire parked by a switchover is queued or redirected before the
-// pong.
+// sendAcquire sends an acquire, and calls onQueued once its queue position is confirmed. The protocol
+// has no reply for that, so a probe follows the acquire: a release with a token that nobody holds.
+// Its "not the holder" is sent only when all earlier changes are as durable as a grant would be. A
+// ping would not do, because a pong waits for neither replication nor fsync.
 func (c *rawConn) sendAcquire(r wire.Request, onQueued func()) (<-chan wire.Reply, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	answer, err := c.sendLocked(r, pendingRequest{})
 	if err == nil {
-		_, err = c.sendLocked(wire.Request{Op: wire.OpPing}, pendingRequest{acquireID: c.lastID, onQueued: onQueued})
+		_, err = c.sendLocked(releaseRequest(string(r.Key), 1), pendingRequest{acquireID: c.lastID, onQueued: onQueued})
 	}
 	return answer, err
 }
