@@ -60,7 +60,8 @@
 // Every acquire carries a ticket, an idempotency key. If its connection drops, it is
 // repeated on another and gets the same grant or queue position. [ErrNoActive] is
 // returned after 10 s in which nodes respond but none is active, or once every
-// address has failed, though not within 5.5 s of losing the active node.
+// address has failed, though not within 5.5 s of losing the active node. It is also
+// returned if the connection drops right after each attempt, once per address.
 // [WithPatience] disables these limits.
 //
 // The end of a context cancels an acquire. A grant that was already in flight is
