@@ -104,7 +104,7 @@ sleep 1
 felt
 picture 2-killed
 
-say "n1 comes back: it copies what it missed, waits 5 s to be sure of itself, and takes over again"
+say "n1 comes back: it copies what it missed, waits for the failback delay, and takes over again"
 docker start "$(container n1)" >/dev/null
 until_true "$failback_timeout" "n1 takes over again" role_is n1 active
 sleep 1
