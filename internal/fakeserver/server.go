@@ -25,8 +25,8 @@ type Server struct {
 	Nodes      string        // pushed after the welcome to a client that asks, if not empty
 	Latency    time.Duration // one-way delay
 
-	// Hook sees each request first, and returns true if it has handled it. It is called for one
-	// request at a time and must not block.
+	// Hook sees each request first, and returns true if it has handled it. It must not block.
+	// A server calls it for one request at a time, but different servers call theirs concurrently.
 	Hook func(c *Conn, r *wire.Request) (done bool)
 
 	// Table holds the locks; servers of one cluster share it.
