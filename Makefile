@@ -23,8 +23,8 @@ export RAPID_SEED = $(TEST_SEED)
 # What make test fuzzes: input from clients, peers and disks. The other targets only replay their corpus.
 FUZZED := FuzzRequestDecode FuzzConnection FuzzRequest FuzzMessage FuzzMachine FuzzBatch FuzzRead FuzzTable FuzzRedisCommands FuzzRedisScript
 
-# The tests that break a rule on purpose, to see that it is noticed.
-FAULTY := ^(TestFaults|TestRaftFaults|TestFaultyClients|TestEveryRuleIsBrokenByAFault|TestGoClient|TestOtherLanguages)$$
+# The conformance suite against the official clients, and against clients that break a rule on purpose.
+CONFORMANCE := ^(TestFaultyClients|TestEveryRuleIsBrokenByAFault|TestGoClient|TestOtherLanguages)$$
 
 # The packages that make quick leaves out: real processes and long simulations.
 SLOW := /(e2e|examples|sim|belief|conformance)(/|$$)|/cmd/(server|holdfast)$$
@@ -100,10 +100,10 @@ quick: ## unit tests for everyday work; needs only Go
 	go test -short $$(go list ./... | grep -Ev '$(SLOW)')
 
 .PHONY: test
-test: setup check ## check, every test (with -race where there are goroutines), twenty thousand simulated histories, every broken rule, the conformance suite, what is in deploy/, a few seconds of ten fuzz targets
+test: setup check ## check, every test (with -race where there are goroutines), twenty thousand simulated histories, the conformance suite, what is in deploy/, a few seconds of ten fuzz targets
 	TESTFLAGS='$(TESTFLAGS)' tools/test.sh
 	go test ./internal/sim -run '^Test(Raft)?Simulation$$' -seeds $(SEEDS) -raft-seeds 3000 -count=1 -v -timeout 20m
-	go test ./internal/sim ./cmd/holdfast/internal/conformance -tags faults -run '$(FAULTY)' -count=1 -v -timeout 20m
+	go test ./cmd/holdfast/internal/conformance -tags faults -run '$(CONFORMANCE)' -count=1 -v -timeout 20m
 	go -C deploy/check test -count=1 -v -timeout 20m ./...
 	go -C internal/web/codegen test -count=1 ./...
 	go -C internal/e2e/redislocks test -count=1 ./...
@@ -150,7 +150,7 @@ soak: setup ## long runs with a fresh seed, hours: every test, ten million model
 	TESTFLAGS=-count=1 tools/test.sh
 	MODEL_STEPS=10000000 go test ./internal/locks -run '^TestModel$$' -count=1 -v -timeout 2h
 	go test ./internal/locks -tags faults -run 'TestFaults|TestHarmless' -count=1 -v -timeout 2h
-	go test ./internal/sim -tags faults -run '^TestHolderFaults$$' -count=1 -v -timeout 1h
+	go test ./internal/sim -tags faults -run '^Test(Raft|Holder)?Faults$$' -count=1 -v -timeout 1h
 	go test ./internal/sim -run '^Test(Raft)?Simulation$$' -from $(TEST_SEED) -seeds 300000 -raft-seeds 100000 -count=1 -v -timeout 3h
 	go test ./internal/belief -run '^TestBeliefs$$' -from $(TEST_SEED) -histories 20000 -keep-going -count=1 -v -timeout 2h
 	go test ./internal/e2e/cluster -run '^TestOneHolderThroughRelays$$' -relay-for 10m -count=1 -v -timeout 1h
@@ -182,6 +182,7 @@ format:
 
 vet:
 	go vet ./...
+	go vet -tags faults ./...
 	$(TOOL) staticcheck ./...
 	go -C deploy/check vet ./...
 	go -C internal/e2e/redislocks vet ./...

@@ -1,6 +1,23 @@
-//go:build faults
-
 package locks_test
+
+import (
+	"slices"
+	"testing"
+
+	"holdfast/internal/faulty"
+)
+
+// TestFaults takes minutes, so this test reports sooner that a fault no longer applies to the code.
+func TestEveryFaultApplies(t *testing.T) {
+	for _, f := range slices.Concat(faults, harmlessChanges) {
+		t.Run(f.name, func(t *testing.T) {
+			faulty.Overlay(t, f.file, f.oldText, f.newText)
+		})
+	}
+}
+
+// fault is a source mutation: in file, oldText is replaced by newText.
+type fault struct{ name, file, oldText, newText string }
 
 var faults = []fault{
 	// Faults in queue order and mutual exclusion.

@@ -21,8 +21,6 @@ const maxStepsToDetect = 1_000_000
 // fail.
 //
 //	go test -tags faults -run TestFaults -timeout 20m ./internal/locks
-//
-// A fault whose text no longer occurs in the source fails the test, and must be updated.
 func TestFaults(t *testing.T) {
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
@@ -48,9 +46,6 @@ func TestHarmless(t *testing.T) {
 		})
 	}
 }
-
-// fault is a source mutation: in file, oldText is replaced by newText.
-type fault struct{ name, file, oldText, newText string }
 
 var failurePattern = regexp.MustCompile(`after (\d+) steps: (.*)`)
 

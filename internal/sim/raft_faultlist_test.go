@@ -1,13 +1,4 @@
-//go:build faults
-
 package sim
-
-import "testing"
-
-// TestRaftFaults is TestFaults for Raft mode.
-func TestRaftFaults(t *testing.T) {
-	runMutations(t, raftMutations, "^TestRaft(Scenarios|Simulation)$", "-raft-seeds")
-}
 
 // raftMutations break the safety rules of package quorum. Each name starts with the rule's number.
 var raftMutations = []mutation{
