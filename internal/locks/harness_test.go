@@ -180,7 +180,7 @@ func (h *harness) continueActivation(limit int) error {
 	more := h.table.ContinueActivation(h.now, limit, &h.fx)
 	h.model.continueActivation(h.now, limit)
 	if more != h.model.activating {
-		return fmt.Errorf("rouse says %v", more)
+		return fmt.Errorf("ContinueActivation reports more=%v, unlike the model", more)
 	}
 	if err := h.compareStep(); err != nil {
 		return fmt.Errorf("rouse at %d: %w", h.now, err)
@@ -210,6 +210,9 @@ func (h *harness) listKeysToActivate() {
 func (h *harness) nextKeysToActivate(limit int) (names []string) {
 	h.model.activating = false
 	for _, pending := range h.keysToActivate {
+		if k := h.model.keys[pending.name]; k == nil || len(k.holders)+len(k.queue) == 0 {
+			continue // an acquire removed its own expired key before it swept
+		}
 		names = append(names, pending.name)
 		if len(names) == limit {
 			h.activationCursor, h.model.activating = pending.nextScanCursor, true

@@ -113,9 +113,7 @@ func (m *model) moveKeyToEpoch(k *modelKey) {
 // continueActivation activates the next limit keys.
 func (m *model) continueActivation(now Time, limit int) {
 	for _, name := range m.nextKeysToActivate(limit) {
-		if k := m.keys[name]; k != nil {
-			m.activateKey(now, k)
-		}
+		m.activateKey(now, m.keys[name])
 	}
 }
 
