@@ -210,7 +210,7 @@ func (h *harness) listKeysToActivate() {
 func (h *harness) nextKeysToActivate(limit int) (names []string) {
 	h.model.activating = false
 	for _, pending := range h.keysToActivate {
-		if k := h.model.keys[pending.name]; k == nil || len(k.holders)+len(k.queue) == 0 {
+		if k := h.model.keys[pending.name]; len(k.holders)+len(k.queue) == 0 {
 			continue // an acquire removed its own expired key before it swept
 		}
 		names = append(names, pending.name)

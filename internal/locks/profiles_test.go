@@ -130,6 +130,11 @@ var profiles = []profile{
 		p.cfg.MaxSweep, p.cfg.MaxKeys, p.cfg.MaxAllHolders, p.cfg.MaxWaiters, p.cfg.MaxWaitersPerKey = 3, 12, 14, 4, 1
 		p.timeSteps = []time.Duration{0, 0, 0, 0, 0, 0, 0, 0, 1, 1, 1, 1, 8 * ms}
 	}),
+	newProfile("sweeps during activation", func(p *profile) {
+		p.numKeys, p.advancePercent, p.advanceLimits, p.restartEvery = 5, 1, []int{1}, 25
+		p.cfg.MaxSweep, p.cfg.MaxKeys, p.cfg.MaxAllHolders, p.cfg.MaxWaiters, p.cfg.MaxWaitersPerKey = 1, 3, 3, 3, 2
+		p.timeSteps = []time.Duration{0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 1, 1, 1, ms, 8 * ms, 2100 * ms}
+	}),
 	newProfile("late sweeps", func(p *profile) {
 		p.advancePercent, p.advanceLimits = 1, []int{1, 2, 3}
 		p.timeSteps = []time.Duration{0, ms, 10 * ms}
