@@ -21,6 +21,7 @@ type checker struct {
 	grants             map[locks.Token]*grantRecord
 	highestToken       map[int]locks.Token // by rank: the highest token issued, across restarts
 	checksums          map[replica.Position]uint64
+	epochParents       map[replica.Epoch]replica.Position  // the position from which each epoch started
 	stateDumps         map[replica.Position]string         // table contents by position, if verbose
 	queueHistory       map[epochKey][]queueVersion         // each key's queue after every event that changed it
 	enqueuedAt         map[locks.Ticket][]replica.Position // the events that enqueued each ticket, oldest first
@@ -75,7 +76,7 @@ type sentRequest struct {
 
 func newChecker(w *world) *checker {
 	c := &checker{
-		slots: map[locks.Token]locks.Slot{},
+		slots: map[locks.Token]locks.Slot{}, epochParents: map[replica.Epoch]replica.Position{},
 		world: w, grants: map[locks.Token]*grantRecord{}, highestToken: map[int]locks.Token{}, checksums: map[replica.Position]uint64{}, stateDumps: map[replica.Position]string{},
 		queueHistory: map[epochKey][]queueVersion{}, enqueuedAt: map[locks.Ticket][]replica.Position{}, highestLostInMerge: map[epochKey]locks.Token{}, releasedTickets: map[locks.Ticket]bool{}, replyCounts: map[uint64]int{},
 		requests: map[uint64]sentRequest{}, holders: map[int][]*client{}, lastWrite: map[int]fencedWrite{}, waitDeadlines: map[locks.Ticket]time.Duration{},
@@ -97,7 +98,7 @@ func (c *checker) observeEvents(p *process, first replica.Position, events []loc
 		at := replica.Position{Epoch: first.Epoch, Seq: first.Seq + replica.Seq(i)}
 		switch e := &events[i]; e.Kind {
 		case locks.EventEpoch:
-			c.recordPartialLeases(p, at)
+			c.recordEpochStart(p, at)
 			c.checkEpochToken(p, e.Token)
 		case locks.EventGrant:
 			c.checkGrant(p, at, e)
@@ -250,8 +251,10 @@ func (c *checker) checkEpochToken(p *process, e locks.Token) {
 	if int(e&7) != p.rank {
 		c.fail("n%d begins reign %d, which is another node's token", p.rank, e)
 	}
-	if c.allNodesLostTokens() || c.lastTokenWasLost(p) {
-		c.highestToken[p.rank] = 0 // reset it now: this may already be the next promotion
+	if c.allNodesLostTokens() {
+		clear(c.highestToken) // now, because this promotion ends the condition
+	} else if c.lastTokenWasLost(p) {
+		c.highestToken[p.rank] = 0
 	}
 	if c.grants[e] != nil || e <= c.highestToken[p.rank] {
 		c.fail("n%d begins reign %d after it took token %d", p.rank, e, c.highestToken[p.rank])

@@ -21,7 +21,7 @@ func (c *checker) checkNewEpoch(p *process) {
 		return
 	}
 	for _, t := range c.sortedTokens() {
-		if g := c.grants[t]; g.acknowledged && !c.hasEvent(p, g.position) {
+		if g := c.grants[t]; g.acknowledged && !c.hasGrant(p, g) {
 			c.fail("n%d begins reign %d without token %d, which was granted at %s and answered", p.rank, p.epoch, t, g.position)
 		}
 	}

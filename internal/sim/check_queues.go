@@ -72,7 +72,7 @@ func (c *checker) checkPromotionGrace(p *process, at replica.Position, e *locks.
 	}
 	g := c.grants[e.Token]
 	held := e.Kind == locks.EventEnd && e.Reason == locks.ByExpiry && g != nil && g.position.Epoch != at.Epoch &&
-		c.isWithinGrace(c.lastLease(p, g).deadline)
+		c.isWithinGrace(c.appliedLease(at, g).deadline)
 	overdue := e.Reason == locks.ByTimeout && !c.isWithinGrace(c.waitDeadlines[e.Ticket])
 	waited := e.Kind == locks.EventDequeue && e.Reason != locks.BySupersede && !overdue &&
 		slices.Contains(c.queueAt(replica.Position{Epoch: at.Epoch, Seq: 1}, string(e.Key)), e.Ticket)
@@ -85,33 +85,6 @@ func (c *checker) checkPromotionGrace(p *process, at replica.Position, e *locks.
 // rounding durations down.
 func (c *checker) isWithinGrace(deadline time.Duration) bool {
 	return c.world.now < deadline+promotionGrace-time.Millisecond
-}
-
-// lastLease returns the last lease of g that p's state includes.
-func (c *checker) lastLease(p *process, g *grantRecord) leaseRecord {
-	for _, l := range slices.Backward(g.leases) {
-		if c.hasEvent(p, l.position) {
-			return l
-		}
-	}
-	return g.leases[0]
-}
-
-// recordPartialLeases records the leases that an epoch inherits from a partial snapshot. Such an
-// epoch has an empty lineage, so hasEvent denies the events that set them. Each lease is therefore
-// repeated at the epoch's first position, next to the original, so that later leases stay later.
-func (c *checker) recordPartialLeases(p *process, first replica.Position) {
-	if p.machine.Whole() {
-		return
-	}
-	for token := range heldTokens(p.table, p.now()) {
-		if g := c.grants[token]; g != nil {
-			lease := c.lastLease(p, g)
-			next := slices.Index(g.leases, lease) + 1
-			lease.position = first
-			g.leases = slices.Insert(g.leases, next, lease)
-		}
-	}
 }
 
 // recordAckedWaiter records that p answered a client Queued.

@@ -59,6 +59,21 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
+// TestRareHistories replays histories that random seeds rarely produce. None of them breaks a
+// promise, so the checker must accept them. A change to the random draws gives a seed another history.
+func TestRareHistories(t *testing.T) {
+	for name, seed := range map[string]uint64{
+		"a merge ignores a later lease that is already over":       1716918167,
+		"a switchover follows a restart of all nodes without disk": 1716990821,
+		"a grant is merged from a partial snapshot":                1717033409,
+		"a release is inherited from a partial snapshot":           1717085920,
+	} {
+		if violation := newSimulation(seed).run(); violation != "" {
+			t.Errorf("%s (seed %d): %s", name, seed, violation)
+		}
+	}
+}
+
 // TestMain makes garbage collection less frequent. A run keeps little memory, and twenty thousand
 // must finish in three minutes.
 func TestMain(m *testing.M) {
