@@ -193,7 +193,7 @@ func (c *checker) findEnd(p *process, g *grantRecord, includeExpiry bool) (at re
 func (c *checker) hasEvent(p *process, at replica.Position) bool { return p.machine.Covers(at) }
 
 // allNodesLostTokens reports the first case in which tokens may decrease: every node restarted
-// without a disk, within about half a second of a promotion.
+// without a disk, within a second of a promotion.
 func (c *checker) allNodesLostTokens() bool {
 	for _, p := range c.world.nodes {
 		if p.up && p.bootAt < c.lastFailoverAt {

@@ -41,6 +41,7 @@ func (c *checker) appliedLease(at replica.Position, g *grantRecord) leaseRecord 
 }
 
 // lastLease returns the last lease of g that p's state includes, whether or not a merge adopted it.
+// If the key of g never arrived with a partial snapshot, it may return a lease that p has not seen.
 func (c *checker) lastLease(p *process, g *grantRecord) leaseRecord {
 	return g.lastLeaseWhere(func(event replica.Position) bool {
 		return c.hasEvent(p, event) || c.descendsFrom(p.machine.Position(), event)
