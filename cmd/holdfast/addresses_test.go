@@ -14,7 +14,7 @@ import (
 
 	"holdfast/cmd/holdfast/internal/discover"
 	"holdfast/internal/fakeserver"
-	"holdfast/internal/testaddr"
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
@@ -152,7 +152,7 @@ func startTunnel(t *testing.T, target string) string {
 // port.
 func TestNoPortIsGuessedThroughATunnel(t *testing.T) {
 	t.Parallel()
-	unreachable := testaddr.Reserve(t)
+	unreachable := harness.ReserveAddr(t)
 	s := startServer(t, "HOLDFAST_ADVERTISE_NATIVE="+unreachable, "HOLDFAST_ADVERTISE_HTTP=http://"+unreachable)
 	native, web := startTunnel(t, s.nativeAddr), startTunnel(t, s.httpAddr)
 	for remedy, args := range map[string][]string{

@@ -21,7 +21,7 @@ import (
 	"go.uber.org/goleak"
 
 	"holdfast/cmd/holdfast/internal/session"
-	"holdfast/internal/testaddr"
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
@@ -76,7 +76,7 @@ type testServer struct {
 func startServer(t *testing.T, env ...string) *testServer {
 	t.Helper()
 	s := &testServer{t: t, cmd: exec.Command(holdfastdPath), done: make(chan struct{})}
-	s.cmd.Env = append([]string{"HOLDFAST_NATIVE_ADDR=" + testaddr.Reserve(t), "HOLDFAST_HTTP_ADDR=" + testaddr.Reserve(t)}, env...)
+	s.cmd.Env = append([]string{"HOLDFAST_NATIVE_ADDR=" + harness.ReserveAddr(t), "HOLDFAST_HTTP_ADDR=" + harness.ReserveAddr(t)}, env...)
 	log, err := s.cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)

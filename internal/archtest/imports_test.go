@@ -91,7 +91,8 @@ var allowedImports = map[string][]string{
 	"internal/faulty":          {},
 	"internal/fakeserver":      {"wire"},
 	"internal/pgtest":          {},
-	"internal/testaddr":        {},
+	"internal/harness":         {"wire"},
+	"internal/testrun":         {"internal/harness"},
 	"internal/testseed":        {},
 	"internal/web/browsertest": {},
 	"internal/web/webtest":     {},
@@ -203,7 +204,7 @@ func checkImports(dir string, files []string) []string {
 func checkFile(dir, file, rule string) []string {
 	permitted, suffix := allowedImports[rule], ""
 	if strings.HasSuffix(file, "_test.go") {
-		permitted, suffix = slices.Concat(permitted, allowedInTests[rule], []string{"internal/testaddr", "internal/testseed", "internal/faulty"}), " in its tests"
+		permitted, suffix = slices.Concat(permitted, allowedInTests[rule], []string{"internal/harness", "internal/testseed", "internal/faulty"}), " in its tests"
 	}
 	fset := token.NewFileSet()
 	parsed, err := parser.ParseFile(fset, filepath.Join(dir, file), nil, parser.ImportsOnly)

@@ -16,7 +16,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"holdfast/client/holdfasttest"
-	"holdfast/internal/testaddr"
+	"holdfast/internal/harness"
 )
 
 const password = "open-sesame"
@@ -65,7 +65,7 @@ func awaitPort(t *testing.T, addr string) {
 }
 
 func startRedis(t *testing.T) (addr string) {
-	addr = testaddr.Reserve(t)
+	addr = harness.ReserveAddr(t)
 	host, port, _ := net.SplitHostPort(addr)
 	start(t, exec.Command("redis-server", "--bind", host, "--port", port, "--dir", t.TempDir(), "--save", "",
 		"--requirepass", password, "--masterauth", password, "--repl-diskless-sync-delay", "0"))
@@ -74,7 +74,7 @@ func startRedis(t *testing.T) (addr string) {
 }
 
 func startProxy(t *testing.T, cluster *holdfasttest.Server) (addr string) {
-	addr = testaddr.Reserve(t)
+	addr = harness.ReserveAddr(t)
 	passwordFile := filepath.Join(t.TempDir(), "password")
 	if err := os.WriteFile(passwordFile, []byte(password), 0o600); err != nil {
 		t.Fatal(err)

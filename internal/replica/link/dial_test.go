@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/internal/replica"
-	"holdfast/internal/testaddr"
 )
 
 // Failed dials are retried after random delays between minRedial and maxRedial.
@@ -220,7 +220,7 @@ func TestBackoffAfterLinks(t *testing.T) {
 
 // A dial reports ECONNREFUSED if all of a host's addresses refuse it, but not for other errors.
 func TestDialTCPAddresses(t *testing.T) {
-	dead := testaddr.Reserve(t)
+	dead := harness.ReserveAddr(t)
 	_, port, _ := net.SplitHostPort(dead)
 	if _, err := newResolver().dial(t.Context(), net.JoinHostPort("localhost", port)); !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("a name whose every address refuses: %v", err)

@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/internal/replica"
-	"holdfast/internal/testaddr"
 )
 
 // inputChan carries an owner's inputs, as formatted by describeInput.
@@ -58,7 +58,7 @@ func newSocketPair(t testing.TB, serverTLS *tls.Config, clientTLS *tls.Config) *
 		scheme = "https://"
 	}
 	cfg := Config{
-		Peers:   []Peer{{"n0", "http://" + testaddr.Reserve(t)}, {"n1", scheme + ln.Addr().String()}},
+		Peers:   []Peer{{"n0", "http://" + harness.ReserveAddr(t)}, {"n1", scheme + ln.Addr().String()}},
 		Secrets: func() []string { return []string{testSecret} }, Timeout: 10 * time.Second, Log: slog.New(slog.DiscardHandler),
 		TLS: func() *tls.Config { return clientTLS },
 	}

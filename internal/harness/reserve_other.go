@@ -1,15 +1,15 @@
 //go:build !linux
 
-package testaddr
+package harness
 
 import (
 	"net"
 	"testing"
 )
 
-// Reserve returns an address that is free now. Only Linux can keep the port for the test:
+// ReserveAddr returns an address that is free now. Only Linux can keep the port for the test:
 // elsewhere, two sockets on one port behave differently.
-func Reserve(t testing.TB) string {
+func ReserveAddr(t testing.TB) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -1,4 +1,4 @@
-package testaddr
+package harness
 
 import (
 	"fmt"
@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// Reserve returns an address whose port the kernel gives to nobody else until the test ends.
+// ReserveAddr returns an address whose port the kernel gives to nobody else until the test ends.
 // It refuses connections, except while a server that was given the address listens on it.
-func Reserve(t testing.TB) string {
+func ReserveAddr(t testing.TB) string {
 	t.Helper()
 	// The socket is bound and never listens. SO_REUSEADDR lets a listener bind beside it.
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
