@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -88,7 +89,7 @@ func newChecker(w *world) *checker {
 func (c *checker) fail(format string, args ...any) {
 	if c.violation == "" {
 		c.violation = fmt.Sprintf("at %v: ", c.world.now) + fmt.Sprintf(format, args...)
-		c.world.log("FAULT %s", c.violation)
+		c.world.log("VIOLATION %s", c.violation)
 	}
 }
 
@@ -123,7 +124,7 @@ func (c *checker) observeEvents(p *process, first replica.Position, events []loc
 			c.recordDequeue(at, e)
 		}
 		if c.verbose {
-			c.world.log("n%d %v event %v %s %d %s", p.rank, at, events[i].Kind, events[i].Key, events[i].Token, ticketName(events[i].Ticket))
+			c.world.log("n%d %v event %v %s token %d %s", p.rank, at, events[i].Kind, events[i].Key, events[i].Token, ticketName(events[i].Ticket))
 		}
 	}
 }
@@ -149,19 +150,19 @@ func (c *checker) checkGrant(p *process, at replica.Position, e *locks.Event) {
 	}
 	if g := c.grants[e.Token]; g != nil {
 		if g.issuerRank != p.rank || g.key != string(e.Key) {
-			c.fail("token %d was taken by n%d for %s and again by n%d for %s", e.Token, g.issuerRank, g.key, p.rank, e.Key)
+			c.fail("token %d was issued twice: by n%d for %s and by n%d for %s", e.Token, g.issuerRank, g.key, p.rank, e.Key)
 		}
 		c.checkNotRegranted(p, e) // its own token, brought back by a merge
 		return
 	}
 	c.grants[e.Token] = &grantRecord{issuerRank: p.rank, key: string(e.Key), ticket: e.Ticket, position: at, latestExpiry: c.world.now + e.Lease, leases: []leaseRecord{{at, c.world.now + e.Lease, false}}}
 	if e.Token <= c.highestToken[p.rank] && !c.allNodesLostTokens() {
-		c.fail("n%d took token %d after %d", p.rank, e.Token, c.highestToken[p.rank])
+		c.fail("n%d issued token %d, which is not above its earlier token %d", p.rank, e.Token, c.highestToken[p.rank])
 	}
 	c.highestToken[p.rank] = max(c.highestToken[p.rank], e.Token)
 	c.checkGrantAfterPause(p, e.Token)
 	if len(queue) > 0 && queue[0] != e.Ticket {
-		c.fail("n%d grants %s to %s with token %d, but %s was first in line", p.rank, e.Key, ticketName(e.Ticket), e.Token, ticketName(queue[0]))
+		c.fail("n%d grants %s to %s with token %d, but %s was first in the queue", p.rank, e.Key, ticketName(e.Ticket), e.Token, ticketName(queue[0]))
 	}
 }
 
@@ -173,7 +174,7 @@ func (c *checker) checkNotRegranted(p *process, e *locks.Event) {
 		return
 	}
 	if at, ok := c.findEnd(p, g, false); ok {
-		c.fail("n%d grants %s with token %d again, which its holder released at %s", p.rank, e.Key, e.Token, at)
+		c.fail("n%d restores the grant of %s with token %d in a merge, although its holder released it at log position %s", p.rank, e.Key, e.Token, at)
 	}
 }
 
@@ -249,7 +250,7 @@ func (c *checker) markSingleCopy(p *process) {
 // checkEpochToken checks invariant 1 for the token that starts an epoch.
 func (c *checker) checkEpochToken(p *process, e locks.Token) {
 	if int(e&7) != p.rank {
-		c.fail("n%d begins reign %d, which is another node's token", p.rank, e)
+		c.fail("n%d starts epoch %d with a token that only another node may issue", p.rank, e)
 	}
 	if c.allNodesLostTokens() {
 		clear(c.highestToken) // now, because this promotion ends the condition
@@ -257,10 +258,10 @@ func (c *checker) checkEpochToken(p *process, e locks.Token) {
 		c.highestToken[p.rank] = 0
 	}
 	if c.grants[e] != nil || e <= c.highestToken[p.rank] {
-		c.fail("n%d begins reign %d after it took token %d", p.rank, e, c.highestToken[p.rank])
+		c.fail("n%d starts epoch %d with a token that is already in use or not above its earlier token %d", p.rank, e, c.highestToken[p.rank])
 	}
 	if heard := locks.Token(p.machine.Highest()); e <= heard {
-		c.fail("n%d begins reign %d, but has heard of token %d", p.rank, e, heard)
+		c.fail("n%d starts epoch %d, which is not above the highest token that it has seen, %d", p.rank, e, heard)
 	}
 	c.highestToken[p.rank] = max(c.highestToken[p.rank], e)
 	p.epochStartedAt = c.world.now
@@ -277,7 +278,7 @@ func (c *checker) checkStateChecksum(p *process, at replica.Position) {
 	p.node.Inspect(func(m *replica.Machine, t *locks.Table) {
 		if c.stepCount%64 == 0 {
 			if err := t.Check(); err != nil {
-				c.fail("n%d: %v", p.rank, err)
+				c.fail("the lock table of n%d is inconsistent: %v", p.rank, err)
 			}
 		}
 		if !m.Whole() || at.IsZero() {
@@ -290,7 +291,7 @@ func (c *checker) checkStateChecksum(p *process, at replica.Position) {
 		if was, ok := c.checksums[at]; !ok {
 			c.checksums[at] = sum
 		} else if was != sum {
-			c.fail("n%d has at %s\n%s\nanother node had\n%s", p.rank, at, dumpTable(t, p.now()), c.stateDumps[at])
+			c.fail("state divergence at log position %s: n%d has\n%s\nbut another node had\n%s", at, p.rank, dumpTable(t, p.now()), cmp.Or(c.stateDumps[at], "(recorded only with -seed)"))
 		}
 	})
 }
@@ -307,6 +308,6 @@ func (c *checker) checkFreeze(p *process) {
 	case p.frozenAt == 0:
 		p.frozenAt = c.world.now
 	case c.world.now-max(p.frozenAt, p.resumedAt) > limit:
-		c.fail("n%d is frozen for %v", p.rank, c.world.now-p.frozenAt)
+		c.fail("n%d has been frozen (active, but granting nothing) for %v; the limit is %v", p.rank, c.world.now-p.frozenAt, limit)
 	}
 }

@@ -20,15 +20,15 @@ func (c *checker) recordRequest(x *clientConn, cmd locks.Command) {
 
 func (c *checker) checkReply(p *process, r *locks.Reply) {
 	if c.replyCounts[r.Ref]++; c.replyCounts[r.Ref] > 1 {
-		c.fail("n%d answers request %d a second time: %s", p.rank, r.Ref, r.Code)
+		c.fail("n%d responds to request %d a second time: %s", p.rank, r.Ref, r.Code)
 	}
 	if c.verbose {
-		c.world.log("n%d answers %d: %s %s %d", p.rank, r.Ref, r.Code, r.Key, r.Token)
+		c.world.log("n%d responds to request %d: %s %s token %d", p.rank, r.Ref, r.Code, r.Key, r.Token)
 	}
 	switch g := c.grants[r.Token]; r.Code {
 	case locks.Granted:
 		if g == nil {
-			c.fail("n%d answers token %d, which nobody granted", p.rank, r.Token)
+			c.fail("n%d responds with token %d, but no node recorded a grant of it", p.rank, r.Token)
 			return
 		}
 		g.acknowledged = true
@@ -47,7 +47,7 @@ func (c *checker) checkReply(p *process, r *locks.Reply) {
 func (c *checker) checkAllAnswered() {
 	for id, a := range c.requests {
 		if a.conn.proc.isRunning(a.conn.bootID) && c.replyCounts[id] == 0 && !a.conn.closed {
-			c.fail("n%d never answered request %d: %v %s %s", a.conn.proc.rank, id, a.cmd.Op, a.cmd.Key, ticketName(a.cmd.Ticket))
+			c.fail("n%d never responded to request %d, although its connection is open: %v %s %s", a.conn.proc.rank, id, a.cmd.Op, a.cmd.Key, ticketName(a.cmd.Ticket))
 		}
 	}
 }
@@ -64,7 +64,7 @@ func (c *checker) checkGrantAfterPause(p *process, t locks.Token) {
 			continue
 		}
 		if o.epoch > p.epoch {
-			c.fail("n%d, back from a pause, grants token %d beside n%d, which became active meanwhile", p.rank, t, o.rank)
+			c.fail("split brain: n%d grants token %d right after a pause, although n%d became active during the pause and is reachable", p.rank, t, o.rank)
 		}
 	}
 }
@@ -75,7 +75,7 @@ func (c *checker) checkMutualExclusion(x *client, r *locks.Reply) {
 	if c.noLoss && keyUsages[x.keyIndex].wait == 0 {
 		for _, o := range c.holders[x.keyIndex] {
 			if o != x && (x.flags&locks.Shared == 0 || o.flags&locks.Shared == 0) && keyUsages[x.keyIndex].slots <= 1 {
-				c.fail("%s holds %s with token %d, and %s with token %d", x.name, r.Key, r.Token, o.name, o.token)
+				c.fail("mutual exclusion violated: %s holds %s with token %d while %s holds it with token %d", x.name, r.Key, r.Token, o.name, o.token)
 			}
 		}
 	}
@@ -112,7 +112,7 @@ func (c *checker) checkFencedWrite(x *client) {
 	case x.token >= last.token:
 		c.lastWrite[x.keyIndex] = fencedWrite{x.token, x}
 	case c.noLoss && k.wait == 0:
-		c.fail("%s writes to %s with token %d and is refused: %s was there with %d", x.name, keyName(x.keyIndex), x.token, last.writer.name, last.token)
+		c.fail("stale holder: the write of %s to %s with token %d is fenced off, because %s has written with token %d", x.name, keyName(x.keyIndex), x.token, last.writer.name, last.token)
 	}
 }
 

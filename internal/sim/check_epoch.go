@@ -22,12 +22,12 @@ func (c *checker) checkNewEpoch(p *process) {
 	}
 	for _, t := range c.sortedTokens() {
 		if g := c.grants[t]; g.acknowledged && !c.hasGrant(p, g) {
-			c.fail("n%d begins reign %d without token %d, which was granted at %s and answered", p.rank, p.epoch, t, g.position)
+			c.fail("lost grant: n%d starts epoch %d without token %d, which was granted at log position %s and acknowledged to the client", p.rank, p.epoch, t, g.position)
 		}
 	}
 	for _, waiter := range c.ackedWaiters {
 		if !c.hasEvent(p, waiter.position) {
-			c.fail("n%d begins reign %d without the place in line of %s, who was told of it at %s", p.rank, p.epoch, ticketName(waiter.ticket), waiter.position)
+			c.fail("lost waiter: n%d starts epoch %d without ticket %s, which was queued at log position %s and acknowledged to the client", p.rank, p.epoch, ticketName(waiter.ticket), waiter.position)
 		}
 	}
 }
@@ -42,7 +42,7 @@ func (c *checker) checkReleasedStayReleased(p *process) {
 				continue
 			}
 			if at, ok := c.findEnd(p, g, false); ok {
-				c.fail("n%d in reign %d has token %d of %s, which its holder released at %s", p.rank, p.epoch, tok, g.key, at)
+				c.fail("n%d in epoch %d still has the grant with token %d of %s, which its holder released at log position %s", p.rank, p.epoch, tok, g.key, at)
 			}
 		}
 	})
@@ -66,7 +66,7 @@ func (c *checker) checkHigherTokenWins(p *process) {
 		}
 		v := p.table.View(0, []byte(keyName(i)), 1, 0)
 		if lost := c.highestLostInMerge[epochKey{p.epoch, keyName(i)}]; len(v.Holders) > 0 && v.Holders[0].Token < lost {
-			c.fail("n%d keeps token %d of %s, and ended the higher %d", p.rank, v.Holders[0].Token, keyName(i), lost)
+			c.fail("the merge on n%d kept token %d of %s and ended token %d, but the higher token must win", p.rank, v.Holders[0].Token, keyName(i), lost)
 		}
 	}
 }
@@ -86,7 +86,7 @@ func (c *checker) checkNoSplitBrainWithWitness(p *process) {
 		for _, third := range c.world.nodes {
 			if third != p && third != a && third.isStableFor(steady) && p.isStableFor(steady) && third.canLinkTo(a) && third.canLinkTo(p) &&
 				c.world.isPathStable(third.rank, a.rank, steady) && c.world.isPathStable(third.rank, p.rank, steady) {
-				c.fail("n%d becomes active beside n%d, though n%d hears both", p.rank, a.rank, third.rank)
+				c.fail("split brain: n%d becomes active while n%d is active, although n%d can reach both", p.rank, a.rank, third.rank)
 			}
 		}
 	}
@@ -107,7 +107,7 @@ func (c *checker) checkNoSplitBrainWithLateWitness(p *process) {
 		for _, third := range c.world.nodes {
 			if third != p && third != a && third.isStableFor(steady) && third.isInSyncWith(a) && third.syncChangedAt < p.lostActiveAt && third.canLinkTo(p) &&
 				c.world.extraRoundTrip(third.rank, p.rank, c.world.now-steady) <= 700*time.Millisecond && c.world.extraRoundTrip(third.rank, a.rank, third.syncChangedAt) == 0 {
-				c.fail("n%d becomes active beside n%d, %v after it missed that, though n%d heard both", p.rank, a.rank, c.world.now-p.lostActiveAt, third.rank)
+				c.fail("split brain: n%d becomes active while n%d is active, %v after losing contact with it, although n%d was in sync with the active node and reachable", p.rank, a.rank, c.world.now-p.lostActiveAt, third.rank)
 			}
 		}
 	}

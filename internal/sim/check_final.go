@@ -14,7 +14,7 @@ import (
 func (c *checker) checkFinalState(p *process) {
 	p.node.Inspect(func(_ *replica.Machine, t *locks.Table) {
 		if err := t.Check(); err != nil {
-			c.fail("n%d: %v", p.rank, err)
+			c.fail("the lock table of n%d is inconsistent: %v", p.rank, err)
 		}
 		held := heldTokens(t, p.now())
 		for _, tok := range c.sortedTokens() {
@@ -22,9 +22,9 @@ func (c *checker) checkFinalState(p *process) {
 			_, ended := c.findEnd(p, g, true)
 			switch {
 			case g.acknowledged && !held[tok] && !ended && (c.hasEvent(p, g.position) || c.noLoss) && c.world.now < c.leaseEnd(p, tok):
-				c.fail("token %d of %s was granted at %s and is gone from n%d at %s, though nobody ended it", tok, g.key, g.position, p.rank, p.machine.Position())
+				c.fail("lost grant: token %d of %s, granted at log position %s, is missing from n%d at %s, although it was not released and has not expired", tok, g.key, g.position, p.rank, p.machine.Position())
 			case c.noLoss && g.releaseAcked && (!ended || held[tok]):
-				c.fail("token %d of %s was released, and n%d at %s does not know", tok, g.key, p.rank, p.machine.Position())
+				c.fail("lost release: the release of token %d of %s was acknowledged, but n%d at log position %s has not applied it", tok, g.key, p.rank, p.machine.Position())
 			}
 		}
 	})
@@ -57,25 +57,25 @@ func (c *checker) convergenceProblem() string {
 		var state string
 		p.node.Inspect(func(_ *replica.Machine, t *locks.Table) { state = describeKeys(t, p.now()) })
 		if upgraded && p.table.Version() != locks.MaxVersion {
-			return fmt.Sprintf("n%d stays at cluster version %d", p.rank, p.table.Version())
+			return fmt.Sprintf("n%d is still at cluster version %d, although every node is upgraded", p.rank, p.table.Version())
 		}
 		if active == nil {
 			active, want = p, state
 			if p.machine.Role() != replica.Active || p.machine.Frozen() {
-				return fmt.Sprintf("n%d is %s, frozen %v", p.rank, p.machine.Role(), p.machine.Frozen())
+				return fmt.Sprintf("n%d has the highest priority and should be serving, but is %s (frozen: %v)", p.rank, p.machine.Role(), p.machine.Frozen())
 			}
 			if state != "" {
-				return "something is held or waited for yet"
+				return "the active node still has holders or waiters"
 			}
 			continue
 		}
 		switch st := p.machine.Status(); {
 		case st.Role != replica.Standby || !st.Synced || st.Active != replica.Rank(active.rank):
-			return fmt.Sprintf("n%d is %s, synced %v with n%d", p.rank, st.Role, st.Synced, st.Active)
+			return fmt.Sprintf("n%d should be a standby in sync with n%d, but is %s (in sync: %v, follows n%d)", p.rank, active.rank, st.Role, st.Synced, st.Active)
 		case st.Position != active.machine.Position():
-			return fmt.Sprintf("n%d is at %s, n%d at %s", p.rank, st.Position, active.rank, active.machine.Position())
+			return fmt.Sprintf("n%d is at log position %s, but the active node n%d is at %s", p.rank, st.Position, active.rank, active.machine.Position())
 		case state != want:
-			return fmt.Sprintf("n%d has\n%s\nn%d has\n%s", p.rank, state, active.rank, want)
+			return fmt.Sprintf("state divergence: n%d has\n%s\nbut the active node n%d has\n%s", p.rank, state, active.rank, want)
 		}
 	}
 	return ""
@@ -123,7 +123,7 @@ func describeKeys(t *locks.Table, now locks.Time) string {
 	for name, k := range keys {
 		if name != "" {
 			slices.Sort(k.held)
-			out = append(out, fmt.Sprintf("%s %v < %v", name, k.held, k.queue))
+			out = append(out, fmt.Sprintf("%s: holders %v, queue %v", name, k.held, k.queue))
 		}
 	}
 	slices.Sort(out)
@@ -132,5 +132,5 @@ func describeKeys(t *locks.Table, now locks.Time) string {
 
 func dumpTable(t *locks.Table, now locks.Time) string {
 	first, next := t.TombstoneRange()
-	return fmt.Sprintf("%s\nended [%d,%d)", describeKeys(t, now), first, next)
+	return fmt.Sprintf("%s\ntombstones [%d,%d)", describeKeys(t, now), first, next)
 }

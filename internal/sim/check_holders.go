@@ -32,7 +32,7 @@ type permit struct {
 func (c *checker) checkPermits(key string, holders []permit) {
 	for i, h := range holders {
 		if len(holders) > int(h.limit) || uint16(h.slot) > h.limit {
-			c.fail("%s has %d holders, and token %d has the limit %d and slot %d", key, len(holders), h.token, h.limit, int(h.slot)-1)
+			c.fail("semaphore %s exceeds a holder's limit: it has %d holders, and token %d has limit %d and slot %d", key, len(holders), h.token, h.limit, int(h.slot)-1)
 		}
 		for _, other := range holders[:i] {
 			if h.slot != 0 && h.slot == other.slot {
@@ -72,7 +72,7 @@ func (c *checker) checkHolders(p *process) {
 			asked := locks.Command{Ticket: h.Ticket}
 			k.shapeAcquire(&asked)
 			if h.Origin.Value != string(asked.Value) || h.Slots != max(asked.Slots, 1) {
-				c.fail("n%d has the value %q and limit %d for token %d, which asked for %q and %d", p.rank, h.Origin.Value, h.Slots, h.Token, asked.Value, asked.Slots)
+				c.fail("n%d has value %q and limit %d for token %d, but the acquire had value %q and limit %d", p.rank, h.Origin.Value, h.Slots, h.Token, asked.Value, asked.Slots)
 			}
 			if asked.Resize && asked.Slots > 1 && h.Slot == 0 {
 				c.fail("n%d has no slot for token %d", p.rank, h.Token)

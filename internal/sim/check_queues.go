@@ -77,7 +77,8 @@ func (c *checker) checkPromotionGrace(p *process, at replica.Position, e *locks.
 	waited := e.Kind == locks.EventDequeue && e.Reason != locks.BySupersede && !overdue &&
 		slices.Contains(c.queueAt(replica.Position{Epoch: at.Epoch, Seq: 1}, string(e.Key)), e.Ticket)
 	if held || waited {
-		c.fail("n%d ends what token %d or ticket %q has of %s, %v after its promotion", p.rank, e.Token, ticketName(e.Ticket), e.Key, c.world.now-p.epochStartedAt)
+		c.fail("n%d ends an inherited grant or wait (token %d, ticket %q) of %s only %v after its promotion, within the grace period of %v",
+			p.rank, e.Token, ticketName(e.Ticket), e.Key, c.world.now-p.epochStartedAt, promotionGrace)
 	}
 }
 
@@ -125,7 +126,7 @@ func (c *checker) checkInheritedQueues(p *process, epoch replica.Epoch) {
 			}
 		}
 		if was := c.queueAt(from, key); p.machine.Whole() && !slices.Equal(now, was) {
-			c.fail("n%d begins reign %d with %v in line for %s, where %v stood at %s", p.rank, epoch, ticketNames(now), key, ticketNames(was), from)
+			c.fail("n%d starts epoch %d with the queue %v for %s, but the queue was %v at log position %s, from which it continues", p.rank, epoch, ticketNames(now), key, ticketNames(was), from)
 		}
 		c.setQueue(replica.Position{Epoch: epoch, Seq: 1}, key, now)
 	}

@@ -65,7 +65,7 @@ func (s *simulation) loseSecondEnqueue() {
 	active.crash()
 	w.run(time.Second)
 	if r := s.submitOnce(successor, wait); r.Code != locks.Queued || len(s.checker.enqueuedAt[wait.Ticket]) != 2 {
-		s.checker.fail("n1 responds with %v after the enqueues %v", r.Code, s.checker.enqueuedAt[wait.Ticket])
+		s.checker.fail("n1 responds with %v, and the ticket was enqueued at %v; want Queued and two enqueues", r.Code, s.checker.enqueuedAt[wait.Ticket])
 	}
 	s.checker.noLoss = true
 	s.checker.recordAckedWaiter(successor, wait.Ticket)

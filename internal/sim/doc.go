@@ -18,8 +18,10 @@
 //  9. The cluster version rises once every member has been upgraded, and not before. Until then no
 //     event has a new field, and afterwards no old node receives events.
 //
-// A run, which flags and messages call a history, is a function of its seed. A failing run is
-// shrunk by omitting faults while it still fails, and is then printed.
+// A run is a function of its seed. A failing run is shrunk by omitting faults while it still fails,
+// and is then printed. Messages call the nodes n0, n1, … in order of priority, the clients c0, c1, …
+// and the keys k0, k1, …. The ticket c1.7 is that of c1's seventh round. The faults in a trace are
+// defined in injectFault.
 //
 // Raft mode runs in the same world (raft_*_test.go), with the real Raft library and disks that lose
 // unsynced writes. Its oracle sees only the replies to clients, and checks for overlapping holders,

@@ -157,7 +157,7 @@ func (s *simulation) crash(p *process) {
 
 // crashActiveSoon adds a second fault before the cluster has recovered from the first.
 func (s *simulation) crashActiveSoon() {
-	s.afterRandomDelay(10*s.world.latency(), "crash of the active", func() {
+	s.afterRandomDelay(10*s.world.latency(), "crash the active node", func() {
 		if p := s.activeOrRandom(); p.up {
 			s.crash(p)
 		}
@@ -228,7 +228,7 @@ func (s *simulation) interruptSwitchover(p *process, what string) {
 		if s.faultsEnded || !victim.up || victim.paused {
 			return
 		}
-		s.world.log("fault %s of n%d in the middle", what, victim.rank)
+		s.world.log("fault %s n%d during the switchover", what, victim.rank)
 		switch what {
 		case "crash":
 			s.crash(victim)
@@ -291,7 +291,7 @@ func (s *simulation) injectNetworkFault(kind string, p *process) {
 		}
 	}
 	if s.rand.IntN(2) == 0 {
-		s.afterRandomDelay(4*time.Second, "heal", s.world.healAll)
+		s.afterRandomDelay(4*time.Second, "heal the network", s.world.healAll)
 	}
 }
 
@@ -316,7 +316,7 @@ func (s *simulation) injectMovingPartition(a *process) {
 	s.world.after(1500*time.Millisecond, func() {
 		if !s.faultsEnded {
 			others(func(o int) { s.setCutBothWays(a.rank, o, true) })
-			s.afterRandomDelay(700*time.Millisecond, "the first link is back", func() { s.setCutBothWays(a.rank, witness, false) })
+			s.afterRandomDelay(700*time.Millisecond, fmt.Sprintf("heal the link between n%d and n%d", a.rank, witness), func() { s.setCutBothWays(a.rank, witness, false) })
 		}
 	})
 }

@@ -43,9 +43,9 @@ func runMutations(t *testing.T, list []mutation, tests, seedsFlag string) {
 	for _, f := range list {
 		t.Run(f.name, func(t *testing.T) {
 			if seed, how := f.findFailingSeed(t, tests, seedsFlag); seed == 0 {
-				t.Fatalf("not noticed within %d histories", f.maxSeeds)
+				t.Fatalf("the seeded fault was not detected within %d seeds", f.maxSeeds)
 			} else {
-				t.Logf("noticed by history %d: %s", seed, how)
+				t.Logf("detected by seed %d: %s", seed, how)
 			}
 		})
 	}
@@ -64,7 +64,7 @@ func (f *mutation) findFailingSeed(t *testing.T, tests, seedsFlag string) (seed 
 	case err == nil:
 		return 0, ""
 	case ctx.Err() != nil:
-		t.Fatal("it hangs")
+		t.Fatal("the simulation with the seeded fault did not finish within five minutes")
 	case at != nil:
 		seed, _ = strconv.Atoi(string(at[1]))
 		return seed, string(at[0])

@@ -38,7 +38,7 @@ func (s *simulation) grantOneSlotTwice() {
 		keyUsages[3].shapeAcquire(&cmd)
 		p.runRequest(func() { p.node.Open(locks.Origin{}, sink).Submit([]locks.Command{cmd}, func() {}) })
 		if w.run(time.Second); sink.last.Slot != 1 {
-			s.checker.fail("n%d responds with %+v", p.rank, sink.last)
+			s.checker.fail("n%d responds with %+v, want a grant of the first slot", p.rank, sink.last)
 		}
 		highest = max(highest, sink.last.Token)
 	}
@@ -46,7 +46,7 @@ func (s *simulation) grantOneSlotTwice() {
 	w.run(3 * time.Second)
 	for _, p := range w.nodes {
 		if holders := p.table.View(p.now(), key, 2, 0).Holders; len(holders) != 1 || holders[0].Token != highest {
-			s.checker.fail("n%d has the holders %+v, not only %d", p.rank, holders, highest)
+			s.checker.fail("after the merge n%d has the holders %+v, want only token %d", p.rank, holders, highest)
 		}
 	}
 }
@@ -75,11 +75,11 @@ func (s *simulation) returnAfterRollback() {
 	}
 	w.run(5 * time.Second)
 	if !old.inSync || active.table.Version() != 0 {
-		s.checker.fail("the rollback did not take place")
+		s.checker.fail("after the rollback, n1 is not in sync or n0 is not at cluster version 0")
 	}
 	returning.start()
 	w.run(5 * time.Second)
 	if old.up || returning.promotedEpoch != 0 || !returning.inSync || active.table.Version() != 1 {
-		s.checker.fail("the old node is up: %v; n2 is %v; n0 is at version %d", old.up, returning.machine.Role(), active.table.Version())
+		s.checker.fail("old node n1 running: %v, n2 is %v, n0 is at cluster version %d; want n1 exited, n2 in sync and never promoted, and version 1", old.up, returning.machine.Role(), active.table.Version())
 	}
 }

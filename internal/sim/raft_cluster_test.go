@@ -240,17 +240,17 @@ func (c *raftCluster) healthProblem() string {
 		st := p.node.Status()
 		if !st.Synced || st.Quorum.Voters != c.size || len(st.Quorum.Members) != c.size || st.Quorum.Live != c.size ||
 			st.ActiveName != c.cfg.Names[leader.rank] || p.table.Sum() != leader.table.Sum() {
-			return fmt.Sprintf("n%d is %v, in sync: %v, follows %q, %+v", p.rank, st.Role, st.Synced, st.ActiveName, st.Quorum)
+			return fmt.Sprintf("n%d is not an in-sync voter with the leader's state: role %v, in sync: %v, follows %q, %+v", p.rank, st.Role, st.Synced, st.ActiveName, st.Quorum)
 		}
 		if p.table.Version() != locks.MaxVersion {
-			return fmt.Sprintf("n%d stays at cluster version %d", p.rank, p.table.Version())
+			return fmt.Sprintf("n%d is still at cluster version %d, although every node is upgraded", p.rank, p.table.Version())
 		}
 		if err := p.table.Check(); err != nil {
-			c.fail("table of n%d: %v", p.rank, err)
+			c.fail("the lock table of n%d is inconsistent: %v", p.rank, err)
 		}
 	}
 	if i := slices.IndexFunc(c.clients, func(x *raftClient) bool { return x.busy }); i >= 0 {
-		return fmt.Sprintf("client %d is not done", i)
+		return fmt.Sprintf("client %d has not finished acquiring and releasing its lock", i)
 	}
 	return ""
 }
@@ -276,7 +276,7 @@ func (c *raftCluster) healAndRecover() {
 			return
 		}
 	}
-	c.fail("no recovery: %s", reason)
+	c.fail("the cluster did not recover after the last fault: %s", reason)
 }
 
 func (c *raftCluster) removeUnlisted() {

@@ -44,13 +44,13 @@ func (c *raftCluster) holdLongKeys(d time.Duration) (leader *process) {
 		}
 	}
 	c.run(start + time.Second - c.now - 1)
-	c.expect(leader.table.Stats().Held == longKeyCount+1, "%d keys are held", leader.table.Stats().Held)
+	c.expect(leader.table.Stats().Held == longKeyCount+1, "%d keys are held, want %d", leader.table.Stats().Held, longKeyCount+1)
 	c.messages.maxEntryBytes, c.messages.maxInFlight = 0, 0
 	return leader
 }
 
 func (c *raftCluster) expectSmallEntries() {
-	c.expect(c.messages.maxEntryBytes < 400<<10, "an entry had %d bytes", c.messages.maxEntryBytes)
+	c.expect(c.messages.maxEntryBytes < 400<<10, "a Raft entry had %d bytes, want less than 400 KiB", c.messages.maxEntryBytes)
 }
 
 // expectGrantsDuringExpiry acquires other keys until the long keys are gone.
@@ -61,10 +61,10 @@ func (c *raftCluster) expectGrantsDuringExpiry(leader *process) {
 		leader.submitBatch(sink, acquireCommand(fmt.Sprint(c.now), time.Minute, 0))
 		c.waitFor(expiryRoundTrip*3/2, "a grant", func() bool { return sink.last.Code == locks.Granted })
 	}
-	c.expect(expired(), "%d keys remain", leader.table.Stats().Keys)
+	c.expect(expired(), "%d keys remain after their leases should have expired", leader.table.Stats().Keys)
 	c.expect(c.awaitHealthy() == leader, "the leader changed")
 	c.expectSmallEntries()
-	c.expect(c.messages.maxInFlight <= 6, "%d entries were in flight", c.messages.maxInFlight)
+	c.expect(c.messages.maxInFlight <= 6, "%d entries were in flight, want at most 6", c.messages.maxInFlight)
 }
 
 var raftExpiryScenarios = map[string]func(*raftCluster){
@@ -74,7 +74,7 @@ var raftExpiryScenarios = map[string]func(*raftCluster){
 		refused := new(replySink)
 		leader.submitBatch(refused, slices.Repeat([]locks.Command{acquireCommand("busy", 0, 0)}, 20)...)
 		c.expectGrantsDuringExpiry(leader)
-		c.expect(refused.last.Code == locks.LimitKeyWaiters, "a full queue answered %v", refused.last.Code)
+		c.expect(refused.last.Code == locks.LimitKeyWaiters, "an acquire on a full queue got %v, want LimitKeyWaiters", refused.last.Code)
 	},
 	"mass expiry makes small entries if it begins while a request stalls the leader": func(c *raftCluster) {
 		var stall time.Duration

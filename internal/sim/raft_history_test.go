@@ -24,12 +24,12 @@ func (c *raftCluster) checkHistories() {
 				continue
 			}
 			other, known := outcomes[r.Token]
-			c.expect(!seen[r.Token], "token %d is twice in one history", r.Token)
+			c.expect(!seen[r.Token], "token %d appears twice in one node's lock history", r.Token)
 			c.expect(!known || other == r.Outcome, "token %d is recorded as %v and as %v", r.Token, other, r.Outcome)
 			seen[r.Token], outcomes[r.Token] = true, r.Outcome
 		}
 		for _, token := range auditedTokens(n) {
-			c.expect(seen[token] && !audited[token], "token %d is audited twice, or is not in the history", token)
+			c.expect(seen[token] && !audited[token], "token %d appears twice in the audit logs, or is audited but missing from the lock history", token)
 			audited[token] = true
 		}
 	}
@@ -37,7 +37,7 @@ func (c *raftCluster) checkHistories() {
 		c.expect(outcomes[token] != locks.ByExpiry, "token %d is recorded as expired after its final extension", token)
 	}
 	for _, token := range c.oracle.releasedTokens {
-		c.expect(outcomes[token] == locks.ByRelease && audited[token], "the acknowledged release of %d is not recorded", token)
+		c.expect(outcomes[token] == locks.ByRelease && audited[token], "the acknowledged release of token %d is missing from the lock history or the audit log", token)
 	}
 }
 

@@ -75,7 +75,7 @@ var raftLatencyScenarios = map[string]func(*raftCluster){
 		c.run(3 * time.Second)
 		c.messages.maxInFlight = 0
 		c.expectLatency(c.nodes[0], 20*time.Millisecond, 2*time.Millisecond)
-		c.expect(c.messages.maxInFlight == 1, "%d entries were in flight", c.messages.maxInFlight)
+		c.expect(c.messages.maxInFlight == 1, "%d entries were in flight, want 1", c.messages.maxInFlight)
 		pickRandom(c.rand, c.nodes[1].crash, func() { c.disks[1].minSyncLatency = 300 * time.Millisecond })()
 		c.expectLatency(c.nodes[0], time.Second, 50*time.Millisecond)
 		c.expectLatency(c.nodes[0], time.Second, 26*time.Millisecond)
@@ -111,7 +111,7 @@ var raftLatencyScenarios = map[string]func(*raftCluster){
 		c.disks[leader.rank].minSyncLatency = 900 * time.Millisecond
 		c.expectLatency(leader, 200*time.Millisecond, 5*time.Millisecond)
 		leader.runRequest(func() { leader.node.Handoff(c.cfg.Names[2]) })
-		c.expect(c.awaitNewLeader(leader, 50*time.Millisecond) == c.nodes[2], "another node leads")
+		c.expect(c.awaitNewLeader(leader, 50*time.Millisecond) == c.nodes[2], "the switchover did not make n2 the leader")
 	},
 	"a leader whose every write stalls briefly is replaced": func(c *raftCluster) {
 		c.setLatencies(time.Millisecond, time.Millisecond)
@@ -130,8 +130,8 @@ var raftLatencyScenarios = map[string]func(*raftCluster){
 			c.run(400 * time.Millisecond)
 		}
 		warnings := strings.Count(strings.Join(c.trace, ""), "Raft log is slow")
-		c.expect(reported() && c.nodes[1].node.Status().Quorum.SlowDisk && warnings == 1, "reported: %v, %d warnings", reported(), warnings)
-		c.waitFor(15*time.Second, "the report to end", func() bool { return !reported() })
+		c.expect(reported() && c.nodes[1].node.Status().Quorum.SlowDisk && warnings == 1, "the leader sees the slow disk of n1: %v, after %d warnings; want the leader and n1 to report it, with 1 warning", reported(), warnings)
+		c.waitFor(15*time.Second, "the slow-disk report to clear", func() bool { return !reported() })
 	},
 	"failback waits for a healthy disk, even in an idle cluster": func(c *raftCluster) {
 		c.setLatencies(time.Millisecond, time.Millisecond)
@@ -140,7 +140,7 @@ var raftLatencyScenarios = map[string]func(*raftCluster){
 		term := leader.node.Status().Quorum.Term
 		c.disks[0].maxSyncLatency = pickRandom(c.rand, 900*time.Millisecond, 3*time.Second)
 		c.run(time.Minute)
-		c.expect(c.leader() == leader && leader.node.Status().Quorum.Term == term, "the leadership moved")
+		c.expect(c.leader() == leader && leader.node.Status().Quorum.Term == term, "the leader or the term changed while the disk of n0 was slow")
 		c.disks[0].maxSyncLatency = time.Millisecond
 		c.expect(c.awaitNewLeader(leader, 15*time.Second) == c.nodes[0], "no failback after the disk recovered")
 	},
@@ -153,7 +153,7 @@ var raftLatencyScenarios = map[string]func(*raftCluster){
 		}
 		c.disks[0].stalledUntil = c.now + 4*time.Second // n0 has won, and cannot activate
 		c.run(35 * time.Second)
-		c.expect(c.leader() != nil && c.leader() != c.nodes[0], "failback came again after the same delay")
+		c.expect(c.leader() != nil && c.leader() != c.nodes[0], "no node leads, or failback was retried without doubling the delay")
 		c.waitFor(15*time.Second, "the second failback", func() bool { return c.leader() == c.nodes[0] })
 	},
 	"a node with a slow disk is the last choice as a successor": func(c *raftCluster) {
@@ -163,6 +163,6 @@ var raftLatencyScenarios = map[string]func(*raftCluster){
 		c.expectReply(leader, acquireCommand("k", 0, 0), locks.Granted)
 		c.run(500 * time.Millisecond)
 		pickRandom(c.rand, leader.beginShutdown, leader.crash)()
-		c.expect(c.awaitNewLeader(leader, time.Second) == c.nodes[2], "the node with the slow disk leads")
+		c.expect(c.awaitNewLeader(leader, time.Second) == c.nodes[2], "the new leader is not n2, the successor with a healthy disk")
 	},
 }

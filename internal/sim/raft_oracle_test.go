@@ -59,7 +59,7 @@ func (o *oracle) checkReply(x *raftConn, r *locks.Reply) {
 	}
 	_, epoch := x.proc.node.RoleAndEpoch()
 	if epoch < latest {
-		o.cluster.fail("stale response: n%d said %v in epoch %d to a request made in epoch %d", x.proc.rank, r.Code, epoch, latest)
+		o.cluster.fail("stale response: n%d responded %v in epoch %d to a request made in epoch %d", x.proc.rank, r.Code, epoch, latest)
 	}
 	o.latestEpoch = max(o.latestEpoch, epoch)
 }
@@ -69,10 +69,10 @@ func (o *oracle) checkHold(cl *raftClient, r *locks.Reply, sentAt time.Duration)
 	c := o.cluster
 	if r.Code == locks.Granted {
 		if c.checker.verbose {
-			c.log("client %d holds %s with %d for %v", cl.id, cl.acquireCmd.Key, r.Token, r.Lease)
+			c.log("client %d holds %s with token %d for %v", cl.id, cl.acquireCmd.Key, r.Token, r.Lease)
 		}
 		if _, used := o.ticketByToken[r.Token]; used || r.Token <= cl.tokenFloor {
-			c.fail("token %d is repeated or not above %d", r.Token, cl.tokenFloor)
+			c.fail("token %d was granted twice, or is not above token %d, which was granted before this acquire began", r.Token, cl.tokenFloor)
 		}
 		o.ticketByToken[r.Token], o.highestToken = r.Ticket, max(o.highestToken, r.Token)
 		cl.hold = &clientHold{client: cl, keyIndex: cl.keyIndex, token: r.Token, limit: cl.acquireCmd.Slots, slot: r.Slot, shared: cl.acquireCmd.Flags&locks.Shared != 0}
@@ -84,7 +84,7 @@ func (o *oracle) checkHold(cl *raftClient, r *locks.Reply, sentAt time.Duration)
 	for _, h := range o.holds {
 		if h.keyIndex == current.keyIndex && h.isValid(c.now) && current.isValid(c.now) && !(h.shared && current.shared) {
 			if others++; others >= int(max(raftKeyUsages[h.keyIndex].slots, 1)) {
-				c.fail("overlapping holders of %s: %d and %d", cl.acquireCmd.Key, h.token, current.token)
+				c.fail("overlapping holders of %s: tokens %d and %d", cl.acquireCmd.Key, h.token, current.token)
 			}
 		}
 	}

@@ -70,7 +70,7 @@ func (c *raftCluster) waitFor(d time.Duration, what string, done func() bool) {
 	for end := c.now + d; !done() && c.now < end; {
 		c.run(5 * time.Millisecond)
 	}
-	c.expect(done(), "waited %v for %s", d, what)
+	c.expect(done(), "timed out after %v waiting for %s", d, what)
 }
 
 // awaitHealthy lets the cluster recover and returns its leader.
@@ -87,7 +87,7 @@ func (c *raftCluster) awaitNewLeader(old *process, d time.Duration) *process {
 }
 
 func (c *raftCluster) expectProblem(p *process, text string) {
-	c.waitFor(3*time.Second, fmt.Sprintf("n%d to say %q", p.rank, text), func() bool { return strings.Contains(p.node.Active().Problem, text) })
+	c.waitFor(3*time.Second, fmt.Sprintf("n%d to report %q", p.rank, text), func() bool { return strings.Contains(p.node.Active().Problem, text) })
 }
 
 func (c *raftCluster) expectExit(p *process, text string) {
@@ -118,7 +118,7 @@ var raftScenarios = map[string]func(*raftCluster){
 		leader := c.awaitHealthy()
 		_, epoch := leader.node.RoleAndEpoch()
 		token := c.expectReply(leader, acquireCommand("k", 0, 0), locks.Granted).last.Token
-		c.expect(epoch > mark && token > epoch, "epoch %d and token %d, with a mark of %d", epoch, token, mark)
+		c.expect(epoch > mark && token > epoch, "got epoch %d and token %d, want token > epoch > the token high-water mark %d", epoch, token, mark)
 	},
 	"without a majority a request is refused at once": func(c *raftCluster) {
 		leader := c.awaitHealthy()
@@ -126,7 +126,7 @@ var raftScenarios = map[string]func(*raftCluster){
 		c.nodes[2].crash()
 		start := c.now
 		c.expectReply(leader, acquireCommand("k", 0, 0), locks.Moved)
-		c.expect(c.now-start < 200*time.Millisecond, "it took %v", c.now-start)
+		c.expect(c.now-start < 200*time.Millisecond, "the refusal took %v, want less than 200ms", c.now-start)
 		c.expectProblem(leader, "1 of 3 voters reachable, 1 more needed")
 	},
 	"watchers see no grant that does not commit": func(c *raftCluster) {
@@ -140,7 +140,7 @@ var raftScenarios = map[string]func(*raftCluster){
 		c.awaitNewLeader(leader, 3*time.Second)
 		c.healAndRecover()
 		seen := leader.node.Feed().Recent(grants, 10)
-		c.expect(len(seen) == 1 && seen[0].Key == "committed", "watchers saw %+v", seen)
+		c.expect(len(seen) == 1 && seen[0].Key == "committed", "watchers saw %+v, want only the committed grant", seen)
 	},
 	"an isolated leader refuses nothing on its own": func(c *raftCluster) {
 		leader := c.awaitHealthy()
@@ -187,7 +187,7 @@ var raftScenarios = map[string]func(*raftCluster){
 		leader.start()
 		c.nodes[2].start()
 		c.run(10 * time.Second)
-		c.expect(c.leader() == nil, "two nodes serve that both lack a grant")
+		c.expect(c.leader() == nil, "a leader was elected by two nodes that both lack an acknowledged grant")
 		c.expectReply(c.awaitHealthy(), acquireCommand("k", 0, locks.Try), locks.NotGranted)
 	},
 	"one node that has lost its log prevents a new cluster": func(c *raftCluster) {
@@ -200,7 +200,7 @@ var raftScenarios = map[string]func(*raftCluster){
 		c.disks[former.rank].wasMember, c.disks[former.rank].stored.Identity = true, identity
 		c.startAll()
 		c.run(5 * time.Second)
-		c.expect(c.leader() == nil, "a new cluster serves")
+		c.expect(c.leader() == nil, "a new cluster formed, although one node was a member of an earlier one")
 		c.expectProblem(former, "lost its Raft log")
 	},
 	"a node that has lost its log rejoins": func(c *raftCluster) {
@@ -219,7 +219,7 @@ var raftScenarios = map[string]func(*raftCluster){
 			c.healAndRecover()
 			for _, p := range c.listedNodes() {
 				view, _, _ := p.node.View([]byte("k"), 1, 0)
-				c.expect(len(view.Holders) == 1 && (c.now+view.Holders[0].Lease-end).Abs() < 200*time.Millisecond, "n%d has %+v", p.rank, view)
+				c.expect(len(view.Holders) == 1 && (c.now+view.Holders[0].Lease-end).Abs() < 200*time.Millisecond, "n%d has %+v, want one holder whose lease expires at %v", p.rank, view, end)
 			}
 		}
 		check()
@@ -272,14 +272,14 @@ var raftScenarios = map[string]func(*raftCluster){
 		next := c.awaitNewLeader(leader, time.Second)
 		for i := byte(3); i > 0; i-- {
 			got := c.expectReply(next, waiter(i), locks.Queued).last.Position
-			c.expect(got == uint32(i), "waiter %d is at position %d", i, got)
+			c.expect(got == uint32(i), "waiter %d is at queue position %d after the failover", i, got)
 		}
 	},
 	"shutdown and failback transfer leadership without a replay": func(c *raftCluster) {
 		first := c.awaitHealthy()
 		first.beginShutdown()
 		second := c.awaitNewLeader(first, 500*time.Millisecond)
-		c.expect(!first.up && second.node.Status().Reason == replica.WhyStop.String(), "promoted for %q", second.node.Status().Reason)
+		c.expect(!first.up && second.node.Status().Reason == replica.WhyStop.String(), "old leader still running: %v, reason for the promotion: %q; want a switchover by graceful shutdown", first.up, second.node.Status().Reason)
 		replays := second.node.Status().Quorum.Replays
 		first.start()
 		c.run(55 * time.Second)
@@ -307,7 +307,7 @@ var raftScenarios = map[string]func(*raftCluster){
 		until(func() bool { return d.stored.State.GetTerm() > term+1 })
 		d.stalledUntil = redirectAt // so that the first entry of its next term commits at that moment
 		c.run(3 * time.Second)
-		c.expect(c.leader() != nil, "no node serves")
+		c.expect(c.leader() != nil, "no node is active")
 		c.expectReply(cmp.Or(c.leader(), old), acquireCommand("k", 0, 0), locks.Granted)
 	},
 	"a node is removed only when stopped, and stays out": func(c *raftCluster) {
@@ -318,16 +318,16 @@ var raftScenarios = map[string]func(*raftCluster){
 			c.run(time.Second)
 			return err
 		}
-		c.expect(errors.Is(remove("n9"), node.ErrNoMember), "removed a stranger")
-		c.expect(remove("n3") != nil, "removed a running node")
+		c.expect(errors.Is(remove("n9"), node.ErrNoMember), "removing an unknown node did not fail with ErrNoMember")
+		c.expect(remove("n3") != nil, "the removal of a running node was accepted")
 		c.nodes[3].crash()
 		c.run(time.Second)
-		c.expect(remove("n3") == nil, "kept a stopped node")
+		c.expect(remove("n3") == nil, "the removal of a stopped node was refused")
 		c.nodes[2].crash()
 		c.nodes[3].start()
 		c.run(10 * time.Second)
-		c.expect(remove("n2") != nil && len(leader.node.Status().Quorum.Members) == 3, "members: %+v", leader.node.Status().Quorum)
-		c.expect(strings.Contains(strings.Join(c.trace, ""), "seems to have been removed"), "n3 does not say why it stays out")
+		c.expect(remove("n2") != nil && len(leader.node.Status().Quorum.Members) == 3, "want the removal of n2 refused and 3 members, got %+v", leader.node.Status().Quorum)
+		c.expect(strings.Contains(strings.Join(c.trace, ""), "seems to have been removed"), "n3 did not log that it seems to have been removed")
 		c.wipeDisk(c.nodes[3])
 		c.healAndRecover()
 	},
@@ -354,14 +354,14 @@ var raftScenarios = map[string]func(*raftCluster){
 			c.nodes[0].crash()
 		}
 		held := c.awaitHealthy().node.Status().Stats.Held
-		c.expect(held == 100, "%d locks are held", held)
+		c.expect(held == 100, "%d locks are held after the migration, want 100", held)
 	},
 	"a migration refuses a journal that is behind": func(c *raftCluster) {
 		c.disks[1].journalPosition = replica.Position{Epoch: 8, Seq: 10}
 		c.startAll()
 		c.run(5 * time.Second)
 		c.expectProblem(c.nodes[0], "the journal of n1 is ahead")
-		c.expect(c.disks[0].stored.Identity == quorum.Identity{}, "it has created a log")
+		c.expect(c.disks[0].stored.Identity == quorum.Identity{}, "n0 created a Raft log, although its journal is behind")
 	},
 	"a node of another cluster is refused": func(c *raftCluster) {
 		leader := c.awaitHealthy()
@@ -369,7 +369,7 @@ var raftScenarios = map[string]func(*raftCluster){
 		c.disks[2].stored.Identity.Cluster++
 		c.nodes[2].start()
 		c.run(2 * time.Second)
-		c.expect(strings.Contains(leader.node.Members()[2].Refused, "different Raft clusters"), "n2 is %+v", leader.node.Members()[2])
+		c.expect(strings.Contains(leader.node.Members()[2].Refused, "different Raft clusters"), "n2 was not refused as a member of another Raft cluster: %+v", leader.node.Members()[2])
 	},
 	"the log stays bounded while a follower is down": func(c *raftCluster) {
 		c.raftConfig.CheckpointBytes = 4 << 10
@@ -379,7 +379,7 @@ var raftScenarios = map[string]func(*raftCluster){
 			c.expectReply(leader, acquireCommand(keyName(i), 10*time.Millisecond, 0), locks.Granted)
 		}
 		entries := len(c.disks[0].stored.Entries)
-		c.expect(entries < 40, "the log has %d entries", entries)
+		c.expect(entries < 40, "the Raft log has %d entries, want fewer than 40", entries)
 		c.healAndRecover()
 	},
 }

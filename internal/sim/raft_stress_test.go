@@ -48,7 +48,7 @@ func TestRaftElectionWithASlowVoter(t *testing.T) {
 		c.disks[2].stalledUntil = c.now + 150*time.Millisecond
 		leader.crash()
 		elections := c.awaitNewLeader(leader, time.Second).node.Status().Quorum.Term - term
-		c.expect(elections == 1, "it took %d elections", elections)
+		c.expect(elections == 1, "the failover took %d elections, want 1", elections)
 	})
 }
 
@@ -62,7 +62,7 @@ func TestRaftElectionOverSlowLinks(t *testing.T) {
 		c.run(time.Second)
 		leader.crash()
 		elections := c.awaitNewLeader(leader, 5*time.Second).node.Status().Quorum.Term - term
-		c.expect(elections == 1, "it took %d elections", elections)
+		c.expect(elections == 1, "the failover took %d elections, want 1", elections)
 	})
 }
 

@@ -15,7 +15,7 @@ import (
 	"holdfast/internal/quorum"
 )
 
-var raftSeeds = flag.Uint64("raft-seeds", 100, "how many histories of Raft mode")
+var raftSeeds = flag.Uint64("raft-seeds", 100, "number of seeds to run in Raft mode")
 
 // TestRaftSimulation runs random overlapping faults on clusters of 3 and 5 nodes.
 func TestRaftSimulation(t *testing.T) {
@@ -38,22 +38,22 @@ func TestRaftSimulation(t *testing.T) {
 					pipelined.Add(1)
 				}
 				if c.checker.violation != "" {
-					t.Errorf("seed %d (raft; replay with -seed): %s", *firstSeed+i, c.checker.violation)
+					t.Errorf("seed %d (raft): %s\nto reproduce: go test ./internal/sim -run '^TestRaftSimulation$' -v -seed %[1]d", *firstSeed+i, c.checker.violation)
 				}
 			}
 		})
 	}
 	wg.Wait()
-	t.Logf("%d histories from seed %d on, %d grants, %d with three or more entries in flight", *raftSeeds, *firstSeed, grants.Load(), pipelined.Load())
+	t.Logf("ran %d seeds, starting at %d: %d grants, and %d runs with three or more entries in flight", *raftSeeds, *firstSeed, grants.Load(), pipelined.Load())
 	if grants.Load() < 10**raftSeeds || pipelined.Load() < *raftSeeds/4 {
-		t.Error("too few grants or entries in flight to show anything")
+		t.Error("the workload is too light: want 10 grants per run, and three or more entries in flight in a quarter of the runs")
 	}
 }
 
 func TestRaftSeedIsDeterministic(t *testing.T) {
 	for seed := range uint64(5) {
 		if !slices.Equal(runRaftSimulation(seed, true).trace, runRaftSimulation(seed, true).trace) {
-			t.Errorf("seed %d gave two histories", seed)
+			t.Errorf("seed %d is not deterministic: two runs gave different traces", seed)
 		}
 	}
 }
@@ -81,7 +81,7 @@ func runRaftSimulation(seed uint64, verbose bool) (c *raftCluster) {
 		c.injectFault()
 		c.run(c.randomDuration(pickRandom(c.rand, 30*time.Millisecond, time.Second, 3*time.Second)))
 	}
-	c.log("faults end")
+	c.log("fault injection ends")
 	c.faultsEnded = true
 	c.healAndRecover()
 	c.checkHistories()
@@ -119,7 +119,7 @@ func (c *raftCluster) injectFault() {
 	if leader := c.leader(); leader != nil && c.rand.IntN(3) > 0 {
 		p = leader
 	}
-	c.log("fault %s n%d (n%d)", kind, p.rank, other)
+	c.log("fault %s n%d (peer, if the fault needs one: n%d)", kind, p.rank, other)
 	p.startIfDown()
 	switch kind {
 	case "crash":
@@ -148,7 +148,7 @@ func (c *raftCluster) injectFault() {
 		d := c.disks[p.rank]
 		normal := min(d.maxSyncLatency, 40*time.Millisecond)
 		d.maxSyncLatency = pickRandom(c.rand, 200*time.Millisecond, 600*time.Millisecond, 1500*time.Millisecond)
-		c.afterRandomDelay(8*time.Second, "fast disk", func() { c.disks[p.rank].maxSyncLatency = normal })
+		c.afterRandomDelay(8*time.Second, fmt.Sprintf("the disk of n%d is fast again", p.rank), func() { c.disks[p.rank].maxSyncLatency = normal })
 	case "remove":
 		c.interruptRemoval(c.nodes[other])
 	case "full":
@@ -201,7 +201,7 @@ func (c *raftCluster) injectNetworkFault(kind string, p *process, other int) {
 			l.reset()
 		}
 	}
-	c.afterRandomDelay(5*time.Second, "heal", c.healAll)
+	c.afterRandomDelay(5*time.Second, "heal the network", c.healAll)
 }
 
 // canLoseADisk reports whether the last lost disk has been replaced. Otherwise another loss could
@@ -220,7 +220,7 @@ func (c *raftCluster) resize() {
 	case c.size == len(c.nodes) || c.size > 3 && c.rand.IntN(2) == 0:
 		c.size--
 		c.wipeDisk(c.nodes[c.size])
-		c.afterRandomDelay(time.Second, "remove", c.removeUnlisted)
+		c.afterRandomDelay(time.Second, "remove the unlisted member", c.removeUnlisted)
 	default:
 		c.size++
 	}
@@ -251,5 +251,5 @@ func (c *raftCluster) interruptRemoval(p *process) {
 	c.run(c.randomDuration(800 * time.Millisecond))
 	leader.crash()
 	c.restartLater(leader, 3*time.Second)
-	c.afterRandomDelay(2*time.Second, "heal", c.healAll)
+	c.afterRandomDelay(2*time.Second, "heal the network", c.healAll)
 }

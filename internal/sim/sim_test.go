@@ -13,13 +13,13 @@ import (
 )
 
 var (
-	singleSeed         = flag.Uint64("seed", 0, "play this one history and print it")
+	singleSeed         = flag.Uint64("seed", 0, "run only this seed and print its trace")
 	firstSeed          = flag.Uint64("from", 1, "the first seed")
-	seedCount          = flag.Uint64("seeds", 200, "how many histories")
-	maxShownFailures   = flag.Int("shown", 3, "how many bad histories are shrunk and printed")
-	stopAtFirstFailure = flag.Bool("first", false, "stop at the first bad history, and do not shrink it")
-	onlyProfile        = flag.String("profile", "", "leave out histories of other profiles")
-	omittedFaults      = flag.String("without", "", "faults to leave out of -seed, by their numbers with commas")
+	seedCount          = flag.Uint64("seeds", 200, "number of seeds to run in priority mode")
+	maxShownFailures   = flag.Int("shown", 3, "number of failing seeds to shrink and print")
+	stopAtFirstFailure = flag.Bool("first", false, "stop at the first failing seed, and do not shrink it")
+	onlyProfile        = flag.String("profile", "", "run only the seeds with this fault profile")
+	omittedFaults      = flag.String("without", "", "comma-separated numbers of the faults to omit with -seed")
 )
 
 func TestSimulation(t *testing.T) {
@@ -41,7 +41,7 @@ func TestSimulation(t *testing.T) {
 	}
 	begin := time.Now()
 	bad := findFailingSeeds(*firstSeed, *seedCount)
-	t.Logf("%d histories from seed %d on in %v", *seedCount, *firstSeed, time.Since(begin).Round(time.Second))
+	t.Logf("ran %d seeds, starting at %d, in %v", *seedCount, *firstSeed, time.Since(begin).Round(time.Second))
 	if *stopAtFirstFailure && len(bad) > 0 {
 		s := newSimulation(bad[0])
 		s.run()
@@ -55,7 +55,7 @@ func TestSimulation(t *testing.T) {
 		t.Errorf("%s\n%s", strings.Join(s.trace, "\n"), s.failureReport())
 	}
 	if len(bad) > 0 {
-		t.Errorf("%d of %d histories are bad: seeds %v", len(bad), *seedCount, bad[:min(len(bad), 20)])
+		t.Errorf("%d of %d seeds failed, including %v", len(bad), *seedCount, bad[:min(len(bad), 20)])
 	}
 }
 
@@ -136,5 +136,5 @@ func (s *simulation) failureReport() string {
 			left = append(left, fmt.Sprint(i))
 		}
 	}
-	return fmt.Sprintf("seed %d (%s): %s\nplay it again with -run Simulation$ -seed %d -without '%s' -v", s.seed, s.profile, s.checker.violation, s.seed, strings.Join(left, ","))
+	return fmt.Sprintf("seed %d (%s): %s\nto reproduce: go test ./internal/sim -run '^TestSimulation$' -v -seed %d -without '%s'", s.seed, s.profile, s.checker.violation, s.seed, strings.Join(left, ","))
 }

@@ -77,7 +77,7 @@ func (s *simulation) enableTrace() {
 	s.world.log = func(format string, args ...any) {
 		s.trace = append(s.trace, fmt.Sprintf("%9.4fs ", s.world.now.Seconds())+fmt.Sprintf(format, args...))
 	}
-	s.world.log("seed %d: %s, %d nodes, %d faults, ack=%v, take-back delay %v, log %d bytes, pieces of %d",
+	s.world.log("seed %d: profile %s, %d nodes, %d faults, ack=%v, failback delay %v, log %d bytes, snapshot chunk size %d",
 		s.seed, s.profile, len(s.world.nodes), s.faultCount, s.world.cfg.Ack, s.world.cfg.FailbackDelay, s.world.cfg.LogBytes, s.world.chunkSize)
 }
 
@@ -140,20 +140,20 @@ func (s *simulation) awaitConvergence() {
 			})
 		}
 	}
-	s.checker.fail("not settled: %s", reason)
+	s.checker.fail("the cluster did not converge after the last fault: %s", reason)
 }
 
 func (s *simulation) convergenceProblem() string {
 	for _, c := range s.clients {
 		if c.busy {
-			return fmt.Sprintf("%s is not through with %s", c.name, keyName(c.keyIndex))
+			return fmt.Sprintf("client %s has not finished acquiring and releasing %s", c.name, keyName(c.keyIndex))
 		}
 	}
 	return s.checker.convergenceProblem()
 }
 
 func (s *simulation) stopFaults() {
-	s.world.log("faults end")
+	s.world.log("fault injection ends")
 	s.faultsEnded = true
 	s.world.healAll()
 	for _, p := range s.world.nodes {

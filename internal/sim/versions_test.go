@@ -44,7 +44,7 @@ func TestNewClusterAcceptsValuesAtOnce(t *testing.T) {
 			p.start()
 		}
 		if code := w.acquireWithValue(); code != locks.Granted {
-			w.checker.fail("the first request got %v", code)
+			w.checker.fail("the first acquire with a value got %v, want Granted", code)
 		}
 	})
 }
@@ -57,7 +57,7 @@ func TestRefusalNamesTheOldNode(t *testing.T) {
 		}
 		code, text := w.acquireWithValue(), nodes[0].node.UpgradeNeeded()
 		if code != locks.UpgradeNeeded || !strings.HasSuffix(text, ": n1 runs an older release or has HOLDFAST_MAX_CLUSTER_VERSION set") {
-			w.checker.fail("the request got %v: %s", code, text)
+			w.checker.fail("an acquire with a value got %v (%q), want UpgradeNeeded with a message that names n1", code, text)
 		}
 	})
 }
