@@ -26,9 +26,7 @@ func (c *Contract) Handler(t testing.TB, h http.Handler) http.Handler {
 			RequestType: r.Header.Get("Content-Type"), RequestBody: sent.Bytes(),
 			Status: rec.status, Header: rec.header, Body: rec.body.Bytes(),
 		}
-		if err := c.Check(x); err != nil {
-			t.Error(err)
-		}
+		c.report(t, x)
 	})
 }
 
@@ -93,9 +91,7 @@ func (c *Contract) Transport(t testing.TB, next http.RoundTripper) http.RoundTri
 			RequestType: r.Header.Get("Content-Type"), RequestBody: sent,
 			Status: res.StatusCode, Header: res.Header, Body: body,
 		}
-		if err := c.Check(x); err != nil {
-			t.Error(err)
-		}
+		c.report(t, x)
 		return res, nil
 	})
 }

@@ -4,6 +4,7 @@ package webtest
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -57,27 +58,32 @@ type Exchange struct {
 	Body                []byte
 }
 
+// String returns the start of the request and of the response, on one line.
 func (x *Exchange) String() string {
-	return fmt.Sprintf("%s %s?%s %q: %d %q", x.Method, x.Path, x.Query, x.RequestBody, x.Status, x.Body)
+	return fmt.Sprintf("request %.80s?%.80s %#.80q, response %#.160q", x.Path, x.Query, x.RequestBody, bytes.TrimSpace(x.Body))
 }
 
-// Check returns an error if the exchange violates the document.
+// Check returns an error if the exchange violates the document. The error is one line, with the
+// route, the status and what is wrong.
 func (c *Contract) Check(x *Exchange) error {
-	op, response := c.lookupSpec(x)
-	if response == nil {
-		return fmt.Errorf("%v: the document has no such answer", x)
+	route := c.findRoute(x.Path)
+	var found []string
+	if op, response := c.lookupSpec(route, x); response == nil {
+		found = append(found, "the document has no such response")
+	} else {
+		found = describe("response", checkHeaders(x, response))
+		if op != nil && x.Status < 300 {
+			found = append(found, describe("request", checkRequest(x, op))...)
+		}
+		if x.Method != http.MethodHead && x.Status != http.StatusSwitchingProtocols {
+			found = append(found, describe("response", checkBody(x, response))...)
+		}
 	}
-	errs := []error{checkHeaders(x, response)}
-	if op != nil && x.Status < 300 {
-		errs = append(errs, checkRequest(x, op))
+	if len(found) == 0 {
+		return nil
 	}
-	if x.Method != http.MethodHead && x.Status != http.StatusSwitchingProtocols {
-		errs = append(errs, checkBody(x, response))
-	}
-	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("%v: %w", x, err)
-	}
-	return nil
+	slices.Sort(found)
+	return fmt.Errorf("%s %s %d violates openapi.json: %s", x.Method, cmp.Or(route, x.Path), x.Status, strings.Join(slices.Compact(found), "; "))
 }
 
 // fallbackResponses names, by status, the response components allowed for paths and methods that
@@ -89,12 +95,12 @@ var fallbackResponses = map[int]string{
 
 // lookupSpec returns the documented operation of an exchange and the documented response for its
 // status. Either may be nil.
-func (c *Contract) lookupSpec(x *Exchange) (*openapi3.Operation, *openapi3.Response) {
+func (c *Contract) lookupSpec(route string, x *Exchange) (*openapi3.Operation, *openapi3.Response) {
 	method := x.Method
 	if method == http.MethodHead {
 		method = http.MethodGet
 	}
-	if item := c.findPathItem(strings.TrimSuffix(x.Path, "/")); item != nil {
+	if item := c.doc.Paths.Value(route); item != nil {
 		if op := item.GetOperation(method); op != nil {
 			if r := op.Responses.Status(x.Status); r != nil {
 				return op, r.Value
@@ -110,19 +116,20 @@ func (c *Contract) lookupSpec(x *Exchange) (*openapi3.Operation, *openapi3.Respo
 	return nil, nil
 }
 
-// findPathItem looks up a path in the document. A template's final parameter matches any one
-// segment.
-func (c *Contract) findPathItem(path string) *openapi3.PathItem {
-	if item := c.doc.Paths.Value(path); item != nil {
-		return item
+// findRoute returns the path or template in the document that matches a path, or "". A template's
+// final parameter matches any one segment.
+func (c *Contract) findRoute(path string) string {
+	path = strings.TrimSuffix(path, "/")
+	if c.doc.Paths.Value(path) != nil {
+		return path
 	}
-	for template, item := range c.doc.Paths.Map() {
+	for template := range c.doc.Paths.Map() {
 		prefix, _, isTemplate := strings.Cut(template, "{")
 		if rest, ok := strings.CutPrefix(path, prefix); ok && isTemplate && rest != "" && !strings.Contains(rest, "/") {
-			return item
+			return template
 		}
 	}
-	return nil
+	return ""
 }
 
 // securityHeaders are the headers that every response must have.
@@ -150,11 +157,11 @@ func checkHeaders(x *Exchange, response *openapi3.Response) error {
 func checkRequest(x *Exchange, op *openapi3.Operation) error {
 	query, err := url.ParseQuery(x.Query)
 	if err != nil {
-		return fmt.Errorf("the query was accepted: %w", err)
+		return fmt.Errorf("the server accepted a malformed query: %w", err)
 	}
-	for name := range query {
+	for _, name := range slices.Sorted(maps.Keys(query)) {
 		if op.Parameters.GetByInAndName("query", name) == nil {
-			return fmt.Errorf("parameter %q was accepted", name)
+			return fmt.Errorf("the server accepted the undocumented parameter %q", name)
 		}
 	}
 	kind, _, _ := strings.Cut(x.RequestType, ";")
@@ -163,7 +170,7 @@ func checkRequest(x *Exchange, op *openapi3.Operation) error {
 		return nil
 	}
 	if op.RequestBody == nil {
-		return errors.New("a body was accepted")
+		return errors.New("the server accepted a body, but none is documented")
 	}
 	return checkFields(op.RequestBody.Value.Content.Get(kind).Schema.Value, query, body)
 }
@@ -177,20 +184,20 @@ func checkFields(schema *openapi3.Schema, query url.Values, body []byte) error {
 	}
 	for _, name := range schema.Required {
 		if fields[name] == nil && !query.Has(name) {
-			return fmt.Errorf("%q is missing, and the request was accepted", name)
+			return fmt.Errorf("the server accepted it without the required field %q", name)
 		}
 	}
-	for name, v := range fields {
-		property := schema.Properties[name]
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		v, property := fields[name], schema.Properties[name]
 		if property == nil {
-			return fmt.Errorf("field %q was accepted", name)
+			return fmt.Errorf("the server accepted the undocumented field %q", name)
 		}
 		_, isText := v.(string)
 		if isText && !property.Value.Type.Is("string") || (v == nil || v == "") && !slices.Contains(schema.Required, name) {
 			continue
 		}
 		if err := property.Value.VisitJSON(v, openapi3.EnableJSONSchema2020()); err != nil {
-			return err
+			return errors.New(strings.Join(describe(name, err), "; "))
 		}
 	}
 	return nil
@@ -201,7 +208,7 @@ func checkBody(x *Exchange, response *openapi3.Response) error {
 	kind, _, _ := strings.Cut(full, ";")
 	media := response.Content.Get(kind)
 	if media == nil {
-		return fmt.Errorf("the document has no %q here", full)
+		return fmt.Errorf("content type %q is not documented", full)
 	}
 	if !strings.HasSuffix(kind, "json") {
 		return media.Schema.Value.VisitJSON(string(x.Body), openapi3.EnableJSONSchema2020())
