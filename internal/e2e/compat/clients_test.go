@@ -3,16 +3,17 @@
 package compat
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"syscall"
 	"testing"
 	"time"
+
+	"holdfast/internal/harness"
 )
 
 // The programs written for each release run on this tree's clients, with servers of every version,
@@ -41,25 +42,27 @@ func TestPrograms(t *testing.T) {
 func runPrograms(t *testing.T, clients []version, addrs string) {
 	for _, v := range clients {
 		for _, release := range v.supportedReleases {
-			main := filepath.Join("testdata", release, "main")
+			main := filepath.Join("testdata", release.name, "main")
 			for language, args := range map[string][]string{
-				"go":     {filepath.Join(v.binDir, release), addrs},
+				"go":     {filepath.Join(v.binDir, release.name), addrs},
 				"python": v.pythonCommand(main+".py", addrs),
 				"js":     v.javascriptCommand(main+".mjs", addrs),
 				"cli":    {"sh", main + ".sh", v.cliPath(), addrs},
 			} {
-				t.Run(fmt.Sprintf("%s %s client/program of %s", v.name, language, release), func(t *testing.T) {
-					ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
-					defer cancel()
-					cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-					cmd.WaitDelay = time.Second // a killed script may leave a child that holds its output open
-					if out, err := cmd.CombinedOutput(); err != nil {
-						t.Errorf("%v\n%s", err, out)
+				t.Run(fmt.Sprintf("%s %s client/program of %s", v.name, language, release.name), func(t *testing.T) {
+					if code := harness.Start(t, clientCommand(args)).Wait(); code != 0 {
+						t.Errorf("%v exited with %d", args, code)
 					}
 				})
 			}
 		}
 	}
+}
+
+func clientCommand(args []string) *exec.Cmd {
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.WaitDelay = time.Second // a killed script may leave a child that holds its output open
+	return cmd
 }
 
 func (v version) pythonCommand(script, addrs string) []string {
@@ -113,11 +116,10 @@ func testFailover(t *testing.T, clients []version, nodes []*node, sig syscall.Si
 			holders[key] = startHolderProcess(t, args)
 			holders[key].awaitGrant()
 			waiters[key] = startHolderProcess(t, args)
-			for end := time.Now().Add(testTimeout); len(want[key].Waiters) == 0; time.Sleep(10 * time.Millisecond) {
-				if want[key] = nodes[0].inspectKey(key); time.Now().After(end) {
-					t.Fatalf("%s has no waiter", key)
-				}
-			}
+			harness.Poll(t, "a waiter for "+key, func() bool {
+				want[key] = nodes[0].inspectKey(key)
+				return len(want[key].Waiters) > 0
+			})
 		}
 	}
 	nodes[0].post(http.StatusOK, "/v1/acquire?key=barrier") // returns only after the earlier waiters are replicated
@@ -126,7 +128,7 @@ func testFailover(t *testing.T, clients []version, nodes []*node, sig syscall.Si
 	for key, holder := range holders {
 		holder.releaseAndWait()
 		if token, before := waiters[key].awaitGrant(), want[key].Holders[0].Token; token <= before {
-			t.Errorf("%s: token %d follows %d", key, token, before)
+			t.Errorf("%s: fencing token %d is not above the previous one, %d", key, token, before)
 		}
 		waiters[key].releaseAndWait()
 	}
@@ -135,38 +137,34 @@ func testFailover(t *testing.T, clients []version, nodes []*node, sig syscall.Si
 // holderProcess is a client process that acquires a lock, prints the token, and holds the lock
 // until its stdin is closed.
 type holderProcess struct {
-	t      *testing.T
-	cmd    *exec.Cmd
-	stdin  io.Closer
-	stdout io.Reader
+	*harness.Process
+	t     *testing.T
+	stdin io.Closer
 }
 
 func startHolderProcess(t *testing.T, args []string) *holderProcess {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*testTimeout)
-	p := &holderProcess{t: t, cmd: exec.CommandContext(ctx, args[0], args[1:]...)}
-	t.Cleanup(func() {
-		cancel()
-		p.cmd.Wait()
-	})
-	p.cmd.Stderr = os.Stderr
-	p.stdin, _ = p.cmd.StdinPipe()
-	p.stdout, _ = p.cmd.StdoutPipe()
-	if err := p.cmd.Start(); err != nil {
+	cmd := clientCommand(args)
+	stdin, err := cmd.StdinPipe()
+	if err != nil {
 		t.Fatal(err)
 	}
-	return p
+	return &holderProcess{harness.Start(t, cmd), t, stdin}
 }
 
 func (p *holderProcess) awaitGrant() (token uint64) {
-	if _, err := fmt.Fscanln(p.stdout, &token); err != nil {
-		p.t.Fatalf("%s printed no token: %v", p.cmd, err)
-	}
+	p.t.Helper()
+	p.Log.Next(p.t, "a fencing token", func(line harness.Line) bool {
+		var err error
+		token, err = strconv.ParseUint(line.Text, 10, 64)
+		return err == nil
+	})
 	return token
 }
 
 func (p *holderProcess) releaseAndWait() {
+	p.t.Helper()
 	p.stdin.Close()
-	if err := p.cmd.Wait(); err != nil {
-		p.t.Errorf("%s: %v", p.cmd, err)
+	if code := p.Wait(); code != 0 {
+		p.t.Errorf("%s exited with %d", p.Cmd, code)
 	}
 }

@@ -9,7 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
+
+	"holdfast/internal/harness"
 )
 
 const holdVersion = "HOLDFAST_MAX_CLUSTER_VERSION=0"
@@ -79,20 +80,25 @@ func testRollbackOfCluster(t *testing.T, released version) {
 	}
 }
 
+// clusterVersion returns the version in force, which is 0 in a release that has none, or -1 if the
+// node does not respond.
+func (n *node) clusterVersion() int {
+	var view struct {
+		Version struct {
+			InForce int `json:"in_force"`
+		} `json:"cluster_version"`
+	}
+	if n.request("GET", "/v1/cluster", &view) != http.StatusOK {
+		return -1
+	}
+	return view.Version.InForce
+}
+
 // awaitClusterVersion waits until every node has that version in force.
 func awaitClusterVersion(nodes []*node, want int) {
 	for _, n := range nodes {
 		n.t.Helper()
-		var view struct {
-			Version struct {
-				InForce int `json:"in_force"`
-			} `json:"cluster_version"`
-		}
-		for end := time.Now().Add(testTimeout); n.request("GET", "/v1/cluster", &view) != http.StatusOK || view.Version.InForce != want; time.Sleep(10 * time.Millisecond) {
-			if time.Now().After(end) {
-				n.t.Fatalf("%s has cluster version %d, want %d", n.httpAddr, view.Version.InForce, want)
-			}
-		}
+		harness.Poll(n.t, fmt.Sprintf("cluster version %d at %s", want, n.httpAddr), func() bool { return n.clusterVersion() == want })
 	}
 }
 

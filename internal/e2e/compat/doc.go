@@ -1,7 +1,7 @@
 // Package compat tests this tree against every release whose commit is listed in tools/released,
 // oldest first: the public Go API, stored data, rolling upgrades, and the clients of each version
 // with the servers of the other. The releases are built from the git history, so the tests need a
-// full clone.
+// full clone. They stay in holdfast-compat in the user's cache directory, which is safe to delete.
 //
 // testdata has a directory for each release, with one program per client that uses the API added in
 // that release. These programs represent users' code: add new ones for a new release, and never

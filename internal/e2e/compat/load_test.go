@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/client"
+	"holdfast/internal/harness"
 )
 
 // contendedKey checks that one worker at a time holds a key, with rising tokens.
@@ -21,7 +22,7 @@ type contendedKey struct {
 }
 
 func (k *contendedKey) lockOnce(c *client.Client) error {
-	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), harness.Timeout)
 	defer cancel()
 	lock, err := c.Acquire(ctx, k.name, client.WithLease(time.Minute))
 	if err != nil {
@@ -29,14 +30,14 @@ func (k *contendedKey) lockOnce(c *client.Client) error {
 	}
 	token := uint64(lock.Token())
 	if holders, last := k.holders.Add(1), k.lastToken.Swap(token); holders != 1 || token <= last {
-		return fmt.Errorf("%d holders, and token %d follows %d", holders, token, last)
+		return fmt.Errorf("%d holders with fencing token %d after %d; want one holder and a higher token", holders, token, last)
 	}
 	time.Sleep(10 * time.Millisecond)
 	k.holders.Add(-1)
 	return lock.Release(ctx)
 }
 
-// startLoad has three workers take turns at each of four keys until stop. No request may fail.
+// startLoad has three workers contend for each of four keys until stop. No request may fail.
 func startLoad(t *testing.T, nodes []*node) (stop func()) {
 	var addrs []string
 	for _, n := range nodes {
@@ -62,12 +63,14 @@ func startLoad(t *testing.T, nodes []*node) (stop func()) {
 			})
 		}
 	}
-	return func() {
+	stop = sync.OnceFunc(func() {
 		stopping.Store(true)
 		workers.Wait()
 		c.Close()
 		if t.Logf("%d locks under load", locks.Load()); locks.Load() == 0 {
-			t.Error("the load took no lock")
+			t.Error("no lock was granted under load")
 		}
-	}
+	})
+	t.Cleanup(stop) // a worker must not report an error after a failed test has ended
+	return stop
 }

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -16,14 +17,16 @@ import (
 type version struct {
 	name              string // the abbreviated commit, or "current"
 	sourceDir, binDir string
-	supportedReleases []string // releases up to this version, whose APIs it must support
+	supportedReleases []version // releases up to this version, whose APIs it must support
 }
 
 func (v version) serverPath() string { return filepath.Join(v.binDir, "server") }
 func (v version) cliPath() string    { return filepath.Join(v.binDir, "holdfast") }
 
-func (v version) hasRaft() bool {
-	_, err := os.Stat(filepath.Join(v.sourceDir, "internal/quorum"))
+func (v version) hasRaft() bool { return v.hasSource("internal/quorum") }
+
+func (v version) hasSource(name string) bool {
+	_, err := os.Stat(filepath.Join(v.sourceDir, name))
 	return err == nil
 }
 
@@ -32,22 +35,28 @@ var (
 	currentVersion version
 )
 
+// The harness does not build this tree's programs here, because it replaces their version number, and
+// nodes refuse a peer that is more than one minor version apart.
 func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "holdfast-compat-")
+	binDir, err := os.MkdirTemp("", "holdfast-compat-")
 	if err != nil {
 		log.Fatal(err)
 	}
 	code := 1
-	if err := buildAllVersions(dir); err != nil {
+	if err := buildAllVersions(binDir); err != nil {
 		log.Print(err)
 	} else {
 		code = m.Run()
 	}
-	os.RemoveAll(dir)
+	os.RemoveAll(binDir)
 	os.Exit(code)
 }
 
-func buildAllVersions(dir string) error {
+// buildAllVersions builds this tree into binDir, and each release in a directory that outlives the run.
+// The path of a package is part of its key in Go's build cache, so a later run compiles and links no
+// release. -trimpath would also make the keys stable, but would compile the standard library and all
+// modules a second time.
+func buildAllVersions(binDir string) error {
 	root, err := filepath.Abs("../../..")
 	if err != nil {
 		return err
@@ -56,42 +65,80 @@ func buildAllVersions(dir string) error {
 	if err != nil {
 		return err
 	}
-	var names []string
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return err
+	}
+	cache = filepath.Join(cache, "holdfast-compat")
+	if err := os.MkdirAll(cache, 0o755); err != nil {
+		return err
+	}
+	lock, err := os.Open(cache) // other runs share the directory
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return err
+	}
 	for commit := range strings.FieldsSeq(string(commits)) {
-		name := commit[:7]
-		names = append(names, name)
-		v := version{name: name, sourceDir: filepath.Join(dir, name), binDir: filepath.Join(dir, name+"-bin"), supportedReleases: names}
-		if _, err := commandOutput(root, "git", "archive", "--prefix="+name+"/", "-o", v.sourceDir+".tar", commit); err != nil {
+		dir := filepath.Join(cache, commit)
+		releases = append(releases, version{name: commit[:7], sourceDir: dir, binDir: filepath.Join(dir, "bin")})
+		v := &releases[len(releases)-1]
+		v.supportedReleases = releases
+		if err := extract(root, commit, dir); err != nil {
 			return err
 		}
-		if _, err := commandOutput(dir, "tar", "-xf", v.sourceDir+".tar"); err != nil {
+		if err := v.copyGoPrograms(); err != nil {
 			return err
 		}
 		if err := v.build(); err != nil {
 			return err
 		}
-		releases = append(releases, v)
 	}
-	currentVersion = version{name: "current", sourceDir: root, binDir: filepath.Join(dir, "current-bin"), supportedReleases: names}
+	currentVersion = version{name: "current", sourceDir: root, binDir: binDir, supportedReleases: releases}
 	return currentVersion.build()
+}
+
+// extract writes the tree of a commit to dir, unless dir exists. An interrupted call leaves no dir.
+func extract(root, commit, dir string) error {
+	if _, err := os.Stat(dir); err == nil {
+		return nil
+	}
+	const script = `set -e; rm -rf "$2.new"; mkdir "$2.new"; git archive -o "$2.tar" "$1"; tar -xf "$2.tar" -C "$2.new"; rm "$2.tar"; mv "$2.new" "$2"`
+	_, err := commandOutput(root, "sh", "-c", script, "sh", commit, dir)
+	return err
+}
+
+// programsDir holds the programs of each release, relative to the root of a tree.
+const programsDir = "internal/e2e/compat/testdata"
+
+// copyGoPrograms adds the Go programs to a release's tree, since they may be written after the release.
+func (v version) copyGoPrograms() error {
+	for _, release := range v.supportedReleases {
+		source, err := os.ReadFile(filepath.Join("testdata", release.name, "main.go"))
+		if err != nil {
+			return err
+		}
+		dir := filepath.Join(v.sourceDir, programsDir, release.name)
+		if err := os.MkdirAll(dir, 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(filepath.Join(dir, "main.go"), source, 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // build compiles the server, the CLI, and the Go program of each release that v must be compatible with.
 func (v version) build() error {
-	goBuild := func(args ...string) error {
-		_, err := commandOutput(v.sourceDir, append([]string{"go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o"}, args...)...)
-		return err
-	}
+	args := []string{"go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", v.binDir + "/", "./cmd/server", "./cmd/holdfast"}
 	for _, release := range v.supportedReleases {
-		program, err := filepath.Abs(filepath.Join("testdata", release, "main.go"))
-		if err != nil {
-			return err
-		}
-		if err := goBuild(filepath.Join(v.binDir, release), program); err != nil {
-			return err
-		}
+		args = append(args, "./"+programsDir+"/"+release.name)
 	}
-	return goBuild(v.binDir+"/", "./cmd/server", "./cmd/holdfast")
+	_, err := commandOutput(v.sourceDir, args...)
+	return err
 }
 
 // forEachRelease runs a parallel subtest for each release.

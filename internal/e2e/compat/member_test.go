@@ -7,7 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
+
+	"holdfast/internal/harness"
 )
 
 // The member commands work against released nodes and in a half-upgraded cluster.
@@ -24,14 +25,13 @@ func testMemberCommands(t *testing.T, released version) {
 	}
 	awaitCanStop := func(name string) {
 		t.Helper()
-		for end := time.Now().Add(testTimeout); ; time.Sleep(10 * time.Millisecond) {
-			out, err := member("can-stop", name)
-			if err == nil && strings.Contains(out, "too old to report disk health") == released.hasRaft() {
-				return
-			}
-			if time.Now().After(end) {
-				t.Fatalf("can-stop %s: %s, %v", name, out, err)
-			}
+		var out string
+		var err error
+		if !harness.Eventually(func() bool {
+			out, err = member("can-stop", name)
+			return err == nil && strings.Contains(out, "too old to report disk health") == released.hasRaft()
+		}) {
+			t.Fatalf("can-stop %s: %s, %v", name, out, err)
 		}
 	}
 	awaitCanStop("n3")

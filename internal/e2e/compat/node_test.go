@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"os"
 	"os/exec"
 	"reflect"
 	"slices"
@@ -14,29 +13,25 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
-)
 
-const testTimeout = 30 * time.Second
+	"holdfast/internal/harness"
+)
 
 // node is one server, which can be restarted as either version on the same data directory.
 type node struct {
 	t                    *testing.T
 	nativeAddr, httpAddr string
+	dataDir              string
 	authToken            string // auth token sent with every request
 	env                  []string
-	cmd                  *exec.Cmd
-	log                  *strings.Builder // of cmd; read it only after cmd has exited
+	process              *harness.Process
 }
 
-var nodeCounter atomic.Int32
-
-// newNode configures a node on a loopback address that no other test process uses.
+// newNode configures a node without starting it.
 func newNode(t *testing.T, env ...string) *node {
-	pid := os.Getpid()
-	host := fmt.Sprintf("127.%d.%d.%d", 1+pid>>8%254, pid&0xFF, 1+nodeCounter.Add(1)%254)
-	n := &node{t: t, nativeAddr: host + ":17620", httpAddr: host + ":17621"}
-	n.env = append(env, "HOLDFAST_NATIVE_ADDR="+n.nativeAddr, "HOLDFAST_HTTP_ADDR="+n.httpAddr, "HOLDFAST_DATA_DIR="+t.TempDir(),
+	host := harness.ReserveHost(t)
+	n := &node{t: t, nativeAddr: host + ":17620", httpAddr: host + ":17621", dataDir: t.TempDir()}
+	n.env = append(env, "HOLDFAST_NATIVE_ADDR="+n.nativeAddr, "HOLDFAST_HTTP_ADDR="+n.httpAddr, "HOLDFAST_DATA_DIR="+n.dataDir,
 		"HOLDFAST_REATTACH_GRACE=10m")
 	return n
 }
@@ -44,37 +39,24 @@ func newNode(t *testing.T, env ...string) *node {
 // start runs version v, with extraEnv for this run only.
 func (n *node) start(v version, extraEnv ...string) {
 	n.t.Helper()
-	var log strings.Builder
 	cmd := exec.Command(v.serverPath())
-	cmd.Env, cmd.Stderr = slices.Concat(n.env, extraEnv), &log
-	if err := cmd.Start(); err != nil {
-		n.t.Fatal(err)
-	}
-	n.cmd, n.log = cmd, &log
-	n.t.Cleanup(func() {
-		cmd.Process.Kill()
-		cmd.Wait()
-		if n.t.Failed() {
-			n.t.Logf("%s at %s:\n%s", v.name, n.httpAddr, &log)
-		}
-	})
+	cmd.Env = slices.Concat(n.env, extraEnv)
+	n.process = harness.Start(n.t, cmd)
+	n.t.Logf("PID %d runs version %s at %s", cmd.Process.Pid, v.name, n.httpAddr)
 }
 
 func (n *node) stop(sig syscall.Signal) {
 	n.t.Helper()
-	n.cmd.Process.Signal(sig)
-	if err := n.cmd.Wait(); err != nil && sig != syscall.SIGKILL {
-		n.t.Fatalf("stop %s: %v", n.httpAddr, err)
+	n.process.Signal(sig)
+	if code := n.process.Wait(); code != 0 && sig != syscall.SIGKILL {
+		n.t.Fatalf("the graceful shutdown of %s ended with exit code %d", n.httpAddr, code)
 	}
 }
 
 // awaitFailure waits until the server exits with an error that contains text.
 func (n *node) awaitFailure(text string) {
 	n.t.Helper()
-	cmd := n.cmd
-	defer time.AfterFunc(testTimeout, func() { cmd.Process.Kill() }).Stop()
-	cmd.Wait()
-	if code := cmd.ProcessState.ExitCode(); code <= 0 || !strings.Contains(n.log.String(), text) {
+	if code := n.process.Wait(); code <= 0 || !strings.Contains(n.process.Log.Text(), text) {
 		n.t.Fatalf("%s exited with %d; want an error with %q", n.httpAddr, code, text)
 	}
 }
@@ -87,7 +69,7 @@ func (n *node) request(method, path string, result any) int {
 	if n.authToken != "" {
 		req.Header.Set("X-Holdfast-Auth", n.authToken)
 	}
-	resp, err := (&http.Client{Timeout: testTimeout}).Do(req)
+	resp, err := (&http.Client{Timeout: harness.Timeout}).Do(req)
 	if err != nil {
 		return 0
 	}
@@ -101,11 +83,7 @@ func (n *node) request(method, path string, result any) int {
 // awaitOK polls path until the response is 200.
 func (n *node) awaitOK(path string) {
 	n.t.Helper()
-	for end := time.Now().Add(testTimeout); n.request("GET", path, nil) != http.StatusOK; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			n.t.Fatalf("%s%s never returned 200", n.httpAddr, path)
-		}
-	}
+	harness.Poll(n.t, "status 200 from "+n.httpAddr+path, func() bool { return n.request("GET", path, nil) == http.StatusOK })
 }
 
 // post sends a POST, checks that the status is want, and returns the fencing token in the response,
@@ -191,7 +169,7 @@ func (n *node) drainQueue(want expectedLocks, key string) {
 		n.post(http.StatusOK, "/v1/release?key=%s&token=%d", key, token)
 		next := n.post(http.StatusOK, "/v1/acquire?key=%s&ticket=%s", key, w.Ticket)
 		if next <= token {
-			n.t.Fatalf("token %d follows %d", next, token)
+			n.t.Fatalf("fencing token %d is not above the previous one, %d", next, token)
 		}
 		token = next
 	}

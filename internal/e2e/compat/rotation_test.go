@@ -47,7 +47,7 @@ func testRotation(t *testing.T, released version) {
 				for _, secrets := range []string{"the-old-secret,a-fresh-secret", "a-fresh-secret,the-old-secret", "a-fresh-secret"} {
 					write(secrets)
 					for _, n := range nodes {
-						n.cmd.Process.Signal(syscall.SIGHUP)
+						n.process.Signal(syscall.SIGHUP)
 					}
 					work(500 * time.Millisecond)
 				}

@@ -3,10 +3,10 @@
 package compat
 
 import (
-	"context"
-	"os/exec"
 	"strings"
 	"testing"
+
+	"holdfast/internal/harness"
 )
 
 // The Python and JavaScript clients report that a released node is too old for holders, values and
@@ -20,11 +20,9 @@ func TestScriptClientsReportAnOldNode(t *testing.T) {
 			currentVersion.pythonCommand("testdata/oldnode.py", n.nativeAddr),
 			currentVersion.javascriptCommand("testdata/oldnode.mjs", n.nativeAddr),
 		} {
-			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
-			out, err := exec.CommandContext(ctx, args[0], args[1:]...).CombinedOutput()
-			cancel()
-			if err != nil || strings.Count(string(out), "is too old") != 3 || !strings.HasSuffix(string(out), "no slot\n") {
-				t.Errorf("%v: %v; want three refusals and no slot, got:\n%s", args, err, out)
+			p := harness.Start(t, clientCommand(args))
+			if code, out := p.Wait(), p.Log.Text(); code != 0 || strings.Count(out, "is too old") != 3 || !strings.HasSuffix(out, "no slot\n") {
+				t.Errorf("%v exited with %d; want 0, three refusals and no slot", args, code)
 			}
 		}
 	})

@@ -18,7 +18,7 @@ func TestStoredData(t *testing.T) { forEachRelease(t, testStoredData) }
 
 func testStoredData(t *testing.T, released version) {
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
-		t.Run(sig.String(), func(t *testing.T) {
+		runParallel(t, sig.String(), func(t *testing.T) {
 			tokens := filepath.Join(t.TempDir(), "tokens")
 			n := newNode(t, "HOLDFAST_JOURNAL=always", "HOLDFAST_TOKENS_FILE="+tokens)
 			n.authToken = mustRun(t, ".", released.cliPath(), "token", "ops", "--scope", "operate", "--file", tokens)
