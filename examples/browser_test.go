@@ -13,7 +13,7 @@ import (
 
 // One tab holds the edit lock, and a second one waits in the queue until the first is closed.
 func TestBrowser(t *testing.T) {
-	t.Cleanup(browsertest.Stop)
+	t.Parallel()
 	pages := httptest.NewServer(http.FileServer(http.Dir("browser")))
 	t.Cleanup(pages.Close)
 	_, addr := startNode(t, "HOLDFAST_TRUSTED_ORIGINS="+pages.URL)

@@ -10,21 +10,21 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"holdfast/client/holdfasttest/rafttest"
+	"holdfast/internal/harness"
 	"holdfast/internal/pgtest"
 )
 
 // One machine runs the job. The others skip it, even if they start after it has ended.
 func TestCron(t *testing.T) {
+	t.Parallel()
 	addr, _ := startNode(t)
-	installScript(t, "sync-orders", "echo syncing; read -r _; echo done")
+	path := installScript(t, "sync-orders", "echo syncing; read -r _; echo done")
 	crontab, err := os.ReadFile("cron/crontab")
 	if err != nil {
 		t.Fatal(err)
@@ -33,35 +33,36 @@ func TestCron(t *testing.T) {
 	if !found {
 		t.Fatal("the crontab has no job")
 	}
-	env := []string{"HOLDFAST_ADDRS=" + addr}
+	env := []string{path, "HOLDFAST_ADDRS=" + addr}
 	first := startProcess(t, env, "sh", "-c", line)
 	first.awaitLine("^syncing$")
 	if code, output := startProcess(t, env, "sh", "-c", line).waitForExit(); code != 0 || output != "" {
-		t.Errorf("the second machine ended with %d and said %q", code, output)
+		t.Errorf("the second machine exited with %d and printed %q", code, output)
 	}
 	first.stdin.Close()
 	if code, output := first.waitForExit(); code != 0 || output != "done\n" {
-		t.Errorf("the first machine ended with %d and said %q", code, output)
+		t.Errorf("the first machine exited with %d and printed %q", code, output)
 	}
 	late := startProcess(t, env, "sh", "-c", line)
 	late.stdin.Close()
 	if code, output := late.waitForExit(); code != 0 || output != "" {
-		t.Errorf("a machine that started after the job ended with %d and said %q", code, output)
+		t.Errorf("a machine that started after the job exited with %d and printed %q", code, output)
 	}
 }
 
 // A long job yields the lock to a waiter between two items, and resumes after it.
 func TestBackfill(t *testing.T) {
+	t.Parallel()
 	addr, _ := startNode(t)
 	dir := t.TempDir()
-	installScript(t, "item", `echo "$1"; read -r _; echo "$1" >>"$LOG"`)
+	path := installScript(t, "item", `echo "$1"; read -r _; echo "$1" >>"$LOG"`)
 	log := filepath.Join(dir, "log")
 	start := func(name, items string) *process {
 		list := filepath.Join(dir, name)
 		if err := os.WriteFile(list, []byte(items), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		return startProcess(t, []string{"HOLDFAST_ADDRS=" + addr, "LOG=" + log}, "backfill/backfill.sh", list, "item")
+		return startProcess(t, []string{path, "HOLDFAST_ADDRS=" + addr, "LOG=" + log}, "backfill/backfill.sh", list, "item")
 	}
 	long := start("long", "one\ntwo\nthree\n")
 	long.awaitLine("^one$")
@@ -72,7 +73,7 @@ func TestBackfill(t *testing.T) {
 	}
 	for _, p := range []*process{short, long} {
 		if code, _ := p.waitForExit(); code != 0 {
-			t.Errorf("ended with %d", code)
+			t.Errorf("exited with %d", code)
 		}
 	}
 	if done, err := os.ReadFile(log); err != nil || string(done) != "one\nother\ntwo\nthree\n" {
@@ -81,17 +82,16 @@ func TestBackfill(t *testing.T) {
 }
 
 func TestPython(t *testing.T) {
+	t.Parallel()
 	testReport(t, []string{"PYTHONPATH=../clients/python", "PYTHONDONTWRITEBYTECODE=1"}, "python3", "python/report.py")
 }
 
 func TestNode(t *testing.T) {
-	if _, err := exec.LookPath("node"); err != nil {
-		t.Skip(err)
-	}
+	t.Parallel()
 	testReport(t, nil, "node", "node/report.mjs")
 	addr, _ := startNode(t)
 	if code, output := startProcess(t, []string{"HOLDFAST_ADDRS=" + addr}, "node", "node/report.mjs").waitForExit(); code != 0 {
-		t.Errorf("with HOLDFAST_ADDRS it ended with %d and said %q", code, output)
+		t.Errorf("with HOLDFAST_ADDRS it exited with %d and printed %q", code, output)
 	}
 }
 
@@ -99,33 +99,34 @@ func TestNode(t *testing.T) {
 // and writes the report.
 func testReport(t *testing.T, env []string, language, file string) {
 	t.Helper()
+	harness.Need(t, language)
 	addr, _ := startNode(t)
 	one, two := startProcess(t, env, language, file, addr), startProcess(t, env, language, file, addr)
 	for _, p := range []*process{one, two} {
 		if code, output := p.waitForExit(); code != 0 || !strings.HasPrefix(output, "writing the report, with fencing token ") {
-			t.Errorf("ended with %d and said %q", code, output)
+			t.Errorf("exited with %d and printed %q", code, output)
 		}
 	}
 }
 
 func TestLeader(t *testing.T) {
+	t.Parallel()
 	addr, _ := startNode(t)
 	first := startProcess(t, nil, "leader", addr)
 	first.awaitLine("^leading, with token")
 	second := startProcess(t, []string{"HOLDFAST_ADDRS=" + addr}, "leader")
 	second.awaitLine("^standing for election")
 	first.awaitLine("^scheduling jobs")
-	if err := first.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
+	first.Signal(syscall.SIGTERM)
 	if code, output := first.waitForExit(); code != 0 || !strings.Contains(output, "not leading any more") {
-		t.Errorf("the first leader ended with %d", code)
+		t.Errorf("the first leader exited with %d", code)
 	}
 	second.awaitLine("^leading, with token")
 }
 
 // Every process knows the leader's address, before and after the active node crashes.
 func TestFollowersFindTheLeader(t *testing.T) {
+	t.Parallel()
 	cluster := rafttest.NewCluster(t, 3)
 	env := []string{"HOLDFAST_ADDRS=" + strings.Join(cluster.Addrs(), ",")}
 	first := startProcess(t, env, "leader", "-advertise", "first:80")
@@ -137,48 +138,44 @@ func TestFollowersFindTheLeader(t *testing.T) {
 	third := startProcess(t, env, "leader", "-advertise", "third:80")
 	third.awaitLine(`^the leader is .* at "first:80"`)
 	cluster.WaitQueued("scheduler", 2)
-	if err := first.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
+	first.Signal(syscall.SIGTERM)
 	second.awaitLine(`^the leader is .* at "second:80"`)
 	third.awaitLine(`^the leader is .* at "second:80"`)
 	if code, output := first.waitForExit(); code != 0 {
-		t.Errorf("the first leader ended with %d: %s", code, output)
+		t.Errorf("the first leader exited with %d: %s", code, output)
 	}
 }
 
 // A worker is paused until its lease expires. When it resumes, the database rejects its stale
 // fencing token.
 func TestPostgres(t *testing.T) {
+	t.Parallel()
 	addr, _ := startNode(t)
 	env := []string{"DATABASE_URL=" + pgtest.Start(t) + " idle_in_transaction_session_timeout=3000"}
 	paused := startProcess(t, env, "postgres", addr)
 	paused.awaitLine("^wrote an order")
-	if err := paused.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
-		t.Fatal(err)
-	}
+	paused.Signal(syscall.SIGSTOP)
 	startProcess(t, append(env, "HOLDFAST_ADDRS="+addr), "postgres").awaitLine("^wrote an order")
-	if err := paused.cmd.Process.Signal(syscall.SIGCONT); err != nil {
-		t.Fatal(err)
-	}
+	paused.Signal(syscall.SIGCONT)
 	if code, output := paused.waitForExit(); code != 1 || !strings.Contains(output, `refused: stale fencing token`) {
-		t.Errorf("the paused worker ended with %d and said\n%s", code, output)
+		t.Errorf("the paused worker exited with %d and printed\n%s", code, output)
 	}
 }
 
 // Across concurrent deployments, at most two hosts are down at a time.
 func TestDeploy(t *testing.T) {
+	t.Parallel()
 	addr, _ := startNode(t)
 	log := filepath.Join(t.TempDir(), "log")
-	installScript(t, "ssh", `echo down >>"$LOG"; sleep 0.1; echo up >>"$LOG"; [ "$1" != broken ]`)
-	env := []string{"HOLDFAST_ADDRS=" + addr, "LOG=" + log}
+	path := installScript(t, "ssh", `echo down >>"$LOG"; sleep 0.1; echo up >>"$LOG"; [ "$1" != broken ]`)
+	env := []string{path, "HOLDFAST_ADDRS=" + addr, "LOG=" + log}
 	one := startProcess(t, env, "deploy/deploy.sh", "a", "b", "c")
 	two := startProcess(t, env, "deploy/deploy.sh", "d", "broken", "e")
 	if code, _ := one.waitForExit(); code != 0 {
-		t.Errorf("ended with %d", code)
+		t.Errorf("exited with %d", code)
 	}
 	if code, _ := two.waitForExit(); code != 1 {
-		t.Errorf("with a host that can't be restarted: ended with %d", code)
+		t.Errorf("with a host that can't be restarted: exited with %d", code)
 	}
 	lines, err := os.ReadFile(log)
 	if err != nil {
@@ -202,24 +199,21 @@ func TestDeploy(t *testing.T) {
 
 // The script keeps its queue position across several long polls.
 func TestCurl(t *testing.T) {
+	t.Parallel()
+	harness.Need(t, "curl")
 	_, addr := startNode(t)
 	server := "http://" + addr
 	const key = "a key & more"
 	held := callAPI(t, "POST", server+"/v1/acquire", url.Values{"key": {key}})
 	env := []string{"HOLDFAST_URL=" + server, "POLL=0.1"}
 	waiting := startProcess(t, env, "curl/lock.sh", key, "sh", "-c", "echo token $HOLDFAST_FENCING_TOKEN; exit 7")
-	for end := time.Now().Add(testTimeout); ; { // no sleep: the round trips pace the loop
+	harness.Poll(t, "the script to keep its queue position for several polls", func() bool {
 		seen := callAPI(t, "GET", server+"/v1/lock", url.Values{"key": {key}})
-		if len(seen.Waiters) == 1 && seen.Waiters[0].WaitingFor > 0.5 {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatalf("the script does not keep its place in line: %+v", seen)
-		}
-	}
+		return len(seen.Waiters) == 1 && seen.Waiters[0].WaitingFor > 0.5
+	})
 	callAPI(t, "POST", server+"/v1/release", url.Values{"key": {key}, "token": {held.Token.String()}})
 	if code, output := waiting.waitForExit(); code != 7 || !strings.HasPrefix(output, "token ") || output == "token "+held.Token.String()+"\n" {
-		t.Errorf("ended with %d and said %q", code, output)
+		t.Errorf("exited with %d and printed %q", code, output)
 	}
 	if seen := callAPI(t, "GET", server+"/v1/lock", url.Values{"key": {key}}); seen.State != "free" {
 		t.Errorf("afterwards the key is %s", seen.State)
@@ -228,12 +222,14 @@ func TestCurl(t *testing.T) {
 
 // The script gives up after WAIT without running its command, and leaves the queue.
 func TestCurlLongestWait(t *testing.T) {
+	t.Parallel()
+	harness.Need(t, "curl")
 	_, addr := startNode(t)
 	server := "http://" + addr
 	callAPI(t, "POST", server+"/v1/acquire", url.Values{"key": {"job"}, "lease": {"600"}})
 	code, output := startProcess(t, []string{"HOLDFAST_URL=" + server, "WAIT=1"}, "curl/lock.sh", "job", "echo", "started").waitForExit()
 	if code != 75 || strings.Contains(output, "started") {
-		t.Errorf("exited with %d and said %q", code, output)
+		t.Errorf("exited with %d and printed %q", code, output)
 	}
 	if seen := callAPI(t, "GET", server+"/v1/lock", url.Values{"key": {"job"}}); len(seen.Waiters) > 0 {
 		t.Error("it is still queued")
@@ -241,6 +237,8 @@ func TestCurlLongestWait(t *testing.T) {
 }
 
 func TestCurlExitCodes(t *testing.T) {
+	t.Parallel()
+	harness.Need(t, "curl")
 	_, addr := startNode(t, "HOLDFAST_AUTH_TOKEN="+gatewayToken)
 	const token = "HOLDFAST_AUTH_TOKEN=" + gatewayToken
 	const loseLock = `curl -sS -H "X-Holdfast-Auth: $HOLDFAST_AUTH_TOKEN" "$HOLDFAST_URL/v1/release" -d key=job -d "token=$HOLDFAST_FENCING_TOKEN"`
@@ -263,13 +261,15 @@ func TestCurlExitCodes(t *testing.T) {
 	} {
 		code, output := startProcess(t, append(strings.Fields(c.setting), "HOLDFAST_URL=http://"+addr), "curl/lock.sh", "job", "sh", "-c", c.command).waitForExit()
 		if code != c.code || !strings.Contains(output, c.want) {
-			t.Errorf("%s %s: exited with %d and said %q", c.setting, c.command, code, output)
+			t.Errorf("%s %s: exited with %d and printed %q", c.setting, c.command, code, output)
 		}
 	}
 }
 
 // Released versions refuse a release by ticket.
 func TestCurlReleasesAtAnOlderNode(t *testing.T) {
+	t.Parallel()
+	harness.Need(t, "curl")
 	_, addr := startNode(t)
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: addr})
 	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -3,46 +3,34 @@ package examples
 import (
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/chromedp/chromedp"
 
+	"holdfast/internal/harness"
 	"holdfast/internal/web/browsertest"
 )
 
 const gatewayToken = "a-token-for-this-test"
 
-func freeAddresses(t *testing.T, n int) (addrs []string) {
-	for range n {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer ln.Close()
-		addrs = append(addrs, ln.Addr().String())
-	}
-	return addrs
-}
-
 // startCluster starts n1, n2 and n3 with authentication, and returns their HTTP and native
 // addresses. n1 is active.
 func startCluster(t *testing.T, env ...string) (addrs, native []string) {
-	all := freeAddresses(t, 6)
-	addrs, native = all[:3], all[3:]
+	harness.Need(t, "curl")
+	for range 3 {
+		addrs, native = append(addrs, harness.ReserveAddr(t)), append(native, harness.ReserveAddr(t))
+	}
 	env = append(env, "HOLDFAST_AUTH_TOKEN="+gatewayToken, "HOLDFAST_CLUSTER_SECRET=between-the-nodes",
 		"HOLDFAST_SUSPICION=10s", "HOLDFAST_START_GRACE=30s", // avoids a failover on a busy machine
 		fmt.Sprintf("HOLDFAST_PEERS=n1=http://%s,n2=http://%s,n3=http://%s", addrs[0], addrs[1], addrs[2]))
 	for i, addr := range addrs {
-		startProcess(t, append(env, fmt.Sprint("HOLDFAST_NODE=n", i+1), "HOLDFAST_HTTP_ADDR="+addr, "HOLDFAST_NATIVE_ADDR="+native[i]), "server").awaitLine("msg=started")
+		harness.StartServer(t, harness.Holdfastd, append(env, fmt.Sprint("HOLDFAST_NODE=n", i+1), "HOLDFAST_HTTP_ADDR="+addr, "HOLDFAST_NATIVE_ADDR="+native[i])...)
 	}
 	awaitBody(t, "http://"+addrs[0]+"/active", `"ok"`)
 	for _, addr := range addrs {
@@ -57,12 +45,9 @@ func curl(t *testing.T, args ...string) *process {
 
 func awaitBody(t *testing.T, url, want string) {
 	t.Helper()
-	for begin := time.Now(); ; time.Sleep(50 * time.Millisecond) {
-		if _, body := curl(t, url).waitForExit(); strings.Contains(body, want) {
-			return
-		} else if time.Since(begin) > testTimeout {
-			t.Fatalf("%s: no %s in %s", url, want, body)
-		}
+	var body string
+	if !harness.Eventually(func() bool { _, body = curl(t, url).waitForExit(); return strings.Contains(body, want) }) {
+		t.Fatalf("%s: no %s in %s", url, want, body)
 	}
 }
 
@@ -74,7 +59,7 @@ func evalAsync(tab *browsertest.Tab, body string) string {
 }
 
 func TestCORS(t *testing.T) {
-	t.Cleanup(browsertest.Stop)
+	t.Parallel()
 	blank := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<!DOCTYPE html>") })
 	trusted, other := httptest.NewServer(blank), httptest.NewServer(blank)
 	t.Cleanup(trusted.Close)
@@ -105,7 +90,7 @@ func startProxy(t *testing.T, file string) (base string, nodes []string) {
 		t.Fatal(err)
 	}
 	nodes, _ = startCluster(t, regexp.MustCompile(`HOLDFAST_\w+=\S+`).FindAllString(string(text), -1)...)
-	front, dir := freeAddresses(t, 1)[0], t.TempDir()
+	front, dir := harness.ReserveAddr(t), t.TempDir()
 	config := strings.NewReplacer("10.0.0.1:7621", nodes[0], "10.0.0.2:7621", nodes[1], "10.0.0.3:7621", nodes[2], "127.0.0.1:8080", front).Replace(string(text))
 	path := filepath.Join(dir, file)
 	command := []string{"haproxy", "-db", "-n", "200", "-f", path}
@@ -116,9 +101,7 @@ func startProxy(t *testing.T, file string) (base string, nodes []string) {
 		}
 		config = "daemon off; master_process off; pid pid; events {}\nhttp { access_log off;\n" + config + "}\n"
 	}
-	if _, err := exec.LookPath(command[0]); err != nil {
-		t.Skip(err)
-	}
+	harness.Need(t, command[0])
 	if err := os.WriteFile(path, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -132,7 +115,7 @@ func startProxy(t *testing.T, file string) (base string, nodes []string) {
 }
 
 func TestProxies(t *testing.T) {
-	t.Cleanup(browsertest.Stop)
+	t.Parallel()
 	for _, file := range []string{"nginx.conf", "haproxy.cfg"} {
 		t.Run(file, func(t *testing.T) {
 			base, nodes := startProxy(t, file)
@@ -141,7 +124,7 @@ func TestProxies(t *testing.T) {
 
 			waiter := curl(t, "-d", "key=report", base+"/v1/acquire")
 			awaitBody(t, base+"/v1/lock?key=report", `"waiters_total":1`)
-			waiter.cmd.Process.Kill()
+			waiter.Kill()
 			awaitBody(t, base+"/v1/lock?key=report", `"waiters_total":0`)
 
 			useDashboard(t, base)
@@ -176,6 +159,7 @@ func useDashboard(t *testing.T, base string) {
 }
 
 func TestCLIFollowsARedirectUnderABasePath(t *testing.T) {
+	t.Parallel()
 	nodes, native := startCluster(t, "HOLDFAST_BASE_PATH=/locks")
 	standby := "http://" + nodes[2] + "/locks"
 	curl(t, "-L", "-d", "key=report&owner=ann", standby+"/v1/acquire").awaitLine(`"granted"`)
@@ -186,6 +170,7 @@ func TestCLIFollowsARedirectUnderABasePath(t *testing.T) {
 }
 
 func TestBenchTransports(t *testing.T) {
+	t.Parallel()
 	nodes, native := startCluster(t, "HOLDFAST_BASE_PATH=/locks", "HOLDFAST_MAX_LEASE=2m", "HOLDFAST_MAX_KEYS=1000")
 	active := " --http " + nodes[0] + "/locks"
 	for _, c := range []struct {

@@ -5,24 +5,23 @@ package main
 import (
 	"encoding/xml"
 	"os"
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"holdfast/internal/harness"
 )
 
 func TestMain(m *testing.M) {
 	serveBaselineIfRequested()
-	m.Run()
+	os.Exit(harness.WithPrograms(m, harness.Holdfastd).Run())
 }
 
 func TestCompare(t *testing.T) {
+	harness.Need(t, "redis-server", "/usr/bin/python3", "node")
 	dir := t.TempDir()
-	o := options{holdfastdPath: dir + "/holdfastd", repoRoot: "../..", pythonPath: "/usr/bin/python3", svgPath: dir + "/chart.svg", rounds: 1, duration: 20 * time.Millisecond, heldKeys: 3001}
-	if out, err := exec.Command("go", "-C", "../..", "build", "-buildvcs=false", "-o", o.holdfastdPath, "./cmd/server").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	o := options{holdfastdPath: harness.Holdfastd.Path(), repoRoot: "../..", pythonPath: "/usr/bin/python3", svgPath: dir + "/chart.svg", rounds: 1, duration: 20 * time.Millisecond, heldKeys: 3001}
 	var table strings.Builder
 	if err := compare(o, &table); err != nil {
 		t.Fatal(err)

@@ -85,7 +85,7 @@ func TestDiscoveryRejectsAnotherCluster(t *testing.T) {
 // in the cluster.
 func TestNoAdviceToStartAServer(t *testing.T) {
 	s := startServer(t)
-	s.kill()
+	s.process.Kill()
 	for _, args := range [][]string{{"status"}, {"status", "--addr", s.nativeAddr}} {
 		if o := s.runCLI(args...); o.code != exitFailure || strings.Contains(o.stderr, "holdfastd") || !strings.Contains(o.stderr, "list all nodes") {
 			t.Errorf("%v: %+v", args, o)

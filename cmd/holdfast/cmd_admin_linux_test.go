@@ -7,7 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
+
+	"holdfast/internal/harness"
 )
 
 // startCluster starts three nodes and waits until the standbys are in sync. They use a loopback
@@ -39,16 +40,15 @@ type statusDocument struct {
 
 func (s *testServer) awaitStatus(found func(*statusDocument) bool) *statusDocument {
 	s.t.Helper()
-	for deadline := time.Now().Add(testTimeout); ; {
-		o := s.runCLI("status", "-o", "json")
-		var status statusDocument
-		if json.Unmarshal([]byte(o.stdout), &status) == nil && found(&status) {
-			return &status
-		}
-		if time.Now().After(deadline) {
-			s.t.Fatalf("the cluster does not come to the state that is waited for: %+v", o)
-		}
+	var o cliResult
+	var status *statusDocument
+	if !harness.Eventually(func() bool {
+		o, status = s.runCLI("status", "-o", "json"), new(statusDocument)
+		return json.Unmarshal([]byte(o.stdout), status) == nil && found(status)
+	}) {
+		s.t.Fatalf("timed out waiting for the cluster's status: %+v", o)
 	}
+	return status
 }
 
 // Commands sent to a standby reach the active node, before and after a switchover and a crash.
@@ -82,7 +82,7 @@ func TestOperateCluster(t *testing.T) {
 		t.Errorf("show after the hand-off: %s", out)
 	}
 
-	nodes[2].kill()
+	nodes[2].process.Kill()
 	from.awaitStatus(func(s *statusDocument) bool { return s.Active == "n1" && s.Held != nil && *s.Held == 1 })
 	watch.wantEvent("  interrupted  ")
 	watch.wantEvent("  watching  ", "n1")
@@ -92,7 +92,7 @@ func TestOperateCluster(t *testing.T) {
 	watch.signal(syscall.SIGINT)
 	watch.wantExit(0)
 
-	nodes[0].kill()
+	nodes[0].process.Kill()
 	nodes[1].awaitStatus(func(s *statusDocument) bool { return s.Active == "n2" && s.Held != nil })
 }
 

@@ -41,7 +41,7 @@ func TestCanaryReportsLostLocks(t *testing.T) {
 		}
 	}
 	awaitMessage("3 locks are held", 1)
-	s.kill()
+	s.process.Kill()
 	awaitMessage("no lock is granted", 1)
 	startServer(t, "HOLDFAST_NATIVE_ADDR="+s.nativeAddr)
 	awaitMessage("HARM", 3)

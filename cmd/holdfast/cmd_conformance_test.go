@@ -8,20 +8,14 @@ import (
 	"testing"
 
 	"holdfast/cmd/holdfast/internal/conformance"
+	"holdfast/internal/harness"
 )
 
-// buildGoDriver builds the conformance driver of package client and returns its path.
-func buildGoDriver(t *testing.T) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "godriver")
-	if err := buildProgram(path, "./internal/conformance/testdata/godriver"); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
+// goDriver is the conformance driver of package client.
+var goDriver = withRace(harness.Program{Name: "godriver", Package: "holdfast/cmd/holdfast/internal/conformance/testdata/godriver"})
 
 func TestConformance(t *testing.T) {
-	driver := buildGoDriver(t)
+	driver := goDriver.Path()
 	o := runCLI(t.Context(), nil, "conformance", "--only", "N at the first", "--only", "mid-acquire drop", "--", driver)
 	if o.code != 0 || !strings.Contains(o.stdout, "holds") || !strings.HasSuffix(o.stdout, "\nall 2 rules hold\n") {
 		t.Errorf("%+v", o)

@@ -10,23 +10,18 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"holdfast/client"
 	"holdfast/cmd/holdfast/internal/httpapi"
+	"holdfast/internal/harness"
 )
 
 // awaitOutput repeats a command until its output matches pattern.
 func (s *testServer) awaitOutput(pattern string, args ...string) {
 	s.t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(100 * time.Millisecond) {
-		out := s.mustRunCLI(args...)
-		if regexp.MustCompile(pattern).MatchString(out) {
-			return
-		}
-		if time.Now().After(deadline) {
-			s.t.Fatalf("%v does not match %q:\n%s", args, pattern, out)
-		}
+	var out string
+	if !harness.Eventually(func() bool { out = s.mustRunCLI(args...); return regexp.MustCompile(pattern).MatchString(out) }) {
+		s.t.Fatalf("%v does not match %q:\n%s", args, pattern, out)
 	}
 }
 

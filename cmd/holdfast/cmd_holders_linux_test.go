@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"holdfast/client/holdfasttest"
+	"holdfast/internal/harness"
 )
 
 func TestRunExportsItsSlot(t *testing.T) {
@@ -108,7 +109,7 @@ func TestHoldAtLeastEndsAsARelease(t *testing.T) {
 	if out := s.mustRunCLI("history", "job", "--owner", "cron", "-o", "json"); !strings.Contains(out, `"outcome": "released"`) {
 		t.Errorf("%s", out)
 	}
-	scraper := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: testTimeout}
+	scraper := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: harness.Timeout}
 	response, err := scraper.Get("http://" + s.httpAddr + "/metrics")
 	if err != nil {
 		t.Fatal(err)

@@ -167,7 +167,7 @@ func TestHTTPWithAuth(t *testing.T) {
 
 func TestNoHTTPServer(t *testing.T) {
 	s := startServer(t)
-	s.kill()
+	s.process.Kill()
 	for _, args := range [][]string{{"status"}, {"ls"}, {"show", "job"}, {"watch"}, {"top"}, {"handoff"}} {
 		if o := s.runCLI(args...); o.code != exitFailure || !strings.Contains(o.stderr, s.httpAddr+": connect: connection refused") || !strings.Contains(o.stderr, "--http") {
 			t.Errorf("%v: %+v", args, o)
@@ -205,7 +205,7 @@ func TestCompleteNames(t *testing.T) {
 	if o := s.runCLI("__complete", "handoff", ""); !strings.HasPrefix(o.stdout, ":") {
 		t.Errorf("nodes that could take over from a lone one: %+v", o)
 	}
-	s.kill()
+	s.process.Kill()
 	if o := s.runCLI("__complete", "show", "job"); !strings.HasPrefix(o.stdout, ":") {
 		t.Errorf("without a server: %+v", o)
 	}

@@ -28,7 +28,7 @@ func TestPingSeveralAddresses(t *testing.T) {
 	standby.Role, standby.Node, standby.Active = wire.RoleStandby, "n2", "10.0.0.1:7620"
 	addr := standby.Start(t)
 	dead := startServer(t)
-	dead.kill()
+	dead.process.Kill()
 	o := s.runCLI("ping", "--addr", strings.Join([]string{dead.nativeAddr, addr, s.nativeAddr}, ","), "-c", "1", "-o", "json")
 	var got []pingResult
 	if err := json.Unmarshal([]byte(o.stdout), &got); err != nil {

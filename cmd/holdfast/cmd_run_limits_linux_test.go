@@ -144,7 +144,7 @@ func TestServerVanishesAfterMaxHold(t *testing.T) {
 			p := s.startRun("job", append(strings.Fields("--max-hold 1s "+flags),
 				shellArgs(`trap 'echo term' TERM; while :; do sleep 100 & wait; done`)...)...)
 			p.wantLine("term")
-			s.kill()
+			s.process.Kill()
 			p.wantExit(code)
 		})
 	}

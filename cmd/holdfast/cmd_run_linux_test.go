@@ -28,7 +28,7 @@ func TestClosedPipes(t *testing.T) {
 		7:           {"run", "job", "-v", "--", "sh", "-c", "sleep 1.2 & exit 7"},
 		141:         {"run", "job", "--", "yes"}, // the command still gets SIGPIPE
 	} {
-		cmd := exec.Command(holdfastPath, args...)
+		cmd := exec.Command(holdfast.Path(), args...)
 		cmd.Env, cmd.Stdout, cmd.Stderr = s.env(), w, w
 		if err := cmd.Run(); cmd.ProcessState.ExitCode() != want {
 			t.Errorf("%v: %v; want %d", args, err, want)
@@ -160,7 +160,7 @@ func TestRunExplainsItsWait(t *testing.T) {
 	if o := quiet.wantExit(0); o.stderr != "" {
 		t.Errorf("-q: %+v", o)
 	}
-	o := s.startRun("job", "--", holdfastPath, "run", "job", "--wait", "10ms", "--", "true").wantExit(exitNotAcquired)
+	o := s.startRun("job", "--", holdfast.Path(), "run", "job", "--wait", "10ms", "--", "true").wantExit(exitNotAcquired)
 	if !strings.Contains(o.stderr, "nested run") {
 		t.Errorf("%+v", o)
 	}

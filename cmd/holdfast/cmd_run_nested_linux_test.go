@@ -37,8 +37,8 @@ func countSignals() {
 // shell stays alive between the first two.
 func nestedRunArgs(outerFlags, innerFlags string, job ...string) []string {
 	return slices.Concat([]string{"run", "a"}, strings.Fields(outerFlags), shellArgs(`"$@"; exit`), []string{"sh"},
-		[]string{holdfastPath, "run", "b"}, strings.Fields(innerFlags), []string{"--"},
-		[]string{holdfastPath, "run", "c"}, strings.Fields(innerFlags), []string{"--"}, job)
+		[]string{holdfast.Path(), "run", "b"}, strings.Fields(innerFlags), []string{"--"},
+		[]string{holdfast.Path(), "run", "c"}, strings.Fields(innerFlags), []string{"--"}, job)
 }
 
 func TestNestedRunSignalsItsJobOnce(t *testing.T) {
@@ -57,7 +57,7 @@ func TestNestedRunSignalsItsJobOnce(t *testing.T) {
 		"outer lock lost":  {cause: lose("a")},
 		"middle lock lost": {cause: lose("b")},
 		"two locks lost":   {cause: lose("c", "a")},
-		"server gone":      {outer: "--lease 3s", inner: "--lease 3s", cause: func(s *testServer, _ *cliProcess) { s.kill() }},
+		"server gone":      {outer: "--lease 3s", inner: "--lease 3s", cause: func(s *testServer, _ *cliProcess) { s.process.Kill() }},
 		"SIGTERM":          {cause: func(_ *testServer, p *cliProcess) { p.signal(unix.SIGTERM) }},
 		"SIGHUP":           {cause: func(_ *testServer, p *cliProcess) { p.signal(unix.SIGHUP) }},
 		"run killed":       {cause: func(_ *testServer, p *cliProcess) { p.signal(unix.SIGKILL) }},
@@ -78,7 +78,7 @@ func TestNestedRunSignalsItsJobOnce(t *testing.T) {
 
 func TestNestedRunAtATerminal(t *testing.T) {
 	s := startServer(t)
-	x, cmd := startAtTerminal(t, s.env(), append([]string{holdfastPath}, nestedRunArgs("", "", os.Args[0], countSignalsArg)...)...)
+	x, cmd := startAtTerminal(t, s.env(), append([]string{holdfast.Path()}, nestedRunArgs("", "", os.Args[0], countSignalsArg)...)...)
 	x.wantLine("ready")
 	x.typeKeys("\x03")
 	x.wantLine("signals: 1")

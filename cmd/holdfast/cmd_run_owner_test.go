@@ -22,8 +22,8 @@ func TestNestedCommandsInheritTheOwner(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := startServer(t)
-			p := s.startRun("a", slices.Concat(c.outer, []string{"--", holdfastPath, "run", "b"}, c.inner,
-				shellArgs(`"$0" acquire c >/dev/null; `+waitForever), []string{holdfastPath})...)
+			p := s.startRun("a", slices.Concat(c.outer, []string{"--", holdfast.Path(), "run", "b"}, c.inner,
+				shellArgs(`"$0" acquire c >/dev/null; `+waitForever), []string{holdfast.Path()})...)
 			p.wantLine("ready")
 			if c.want == "" {
 				c.want = s.holderOf("a").Owner
@@ -46,5 +46,5 @@ func TestInvalidInheritedOwner(t *testing.T) {
 
 // holdfastd refuses to start with a variable that resembles one of its settings.
 func TestServerAcceptsTheEnvironmentOfRun(t *testing.T) {
-	startServer(t).startRun("a", "--also-key", "b", "--", holdfastdPath, "--check-config").wantExit(0)
+	startServer(t).startRun("a", "--also-key", "b", "--", holdfastd.Path(), "--check-config").wantExit(0)
 }

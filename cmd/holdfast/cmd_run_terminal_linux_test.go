@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -50,7 +52,7 @@ func startAtTerminal(t *testing.T, env []string, argv ...string) (*terminal, *ex
 		t.Fatal(err)
 	}
 	defer slave.Close()
-	if err := master.SetDeadline(time.Now().Add(testTimeout)); err != nil {
+	if err := master.SetDeadline(time.Now().Add(harness.Timeout)); err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.Command(argv[0], argv[1:]...)
@@ -89,7 +91,7 @@ func (tty *terminal) wantLine(want string) {
 // forward it. Signals from other processes are forwarded.
 func TestRunAtATerminal(t *testing.T) {
 	s := startServer(t)
-	x, cmd := startAtTerminal(t, s.env(), holdfastPath, "run", "job", "--", "/bin/sh", "-c",
+	x, cmd := startAtTerminal(t, s.env(), holdfast.Path(), "run", "job", "--", "/bin/sh", "-c",
 		`trap 'echo INT' INT; trap 'echo QUIT' QUIT; trap 'echo HUP' HUP; trap 'echo TERM; exit 3' TERM; echo ready; while :; do read line && echo "read $line"; done`)
 	x.wantLine("ready")
 	for range 3 {
@@ -113,7 +115,7 @@ func TestRunAtATerminal(t *testing.T) {
 // Ctrl-Z stops both holdfast and the command, and fg resumes both.
 func TestRunStopsAndContinues(t *testing.T) {
 	s := startServer(t)
-	x, cmd := startAtTerminal(t, append(s.env(), "HF="+holdfastPath), "/bin/sh", "-m", "-c",
+	x, cmd := startAtTerminal(t, append(s.env(), "HF="+holdfast.Path()), "/bin/sh", "-m", "-c",
 		`"$HF" run job -- /bin/sh -c 'echo ready; read line; echo "read $line"; exit 4'; echo "stopped $?"; fg >/dev/null; echo "done $?"`)
 	x.wantLine("ready")
 	x.typeKeys("\x1a")
@@ -129,7 +131,7 @@ func TestRunStopsAndContinues(t *testing.T) {
 func TestRunInterruptedAtATerminal(t *testing.T) {
 	s := startServer(t)
 	h := s.holdLock("job")
-	x, cmd := startAtTerminal(t, s.env(), holdfastPath, "run", "job", "--", "echo", "ran")
+	x, cmd := startAtTerminal(t, s.env(), holdfast.Path(), "run", "job", "--", "echo", "ran")
 	h.awaitWaiter()
 	x.typeKeys("\x03")
 	x.wantLine(`holdfast: signal SIGINT while waiting for "job": withdrawn`)

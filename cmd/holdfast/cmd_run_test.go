@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -87,7 +89,7 @@ func TestRunNotAcquired(t *testing.T) {
 func TestRunWithoutServer(t *testing.T) {
 	t.Parallel() // waits for reachTimeout
 	s := startServer(t)
-	s.kill()
+	s.process.Kill()
 	o := s.startRun("job", "--", "echo", "ran").wantExit(exitFailure)
 	if o.stdout != "" || !strings.Contains(o.stderr, s.nativeAddr) || !strings.Contains(o.stderr, adviceNoServer) {
 		t.Errorf("printed %q and %q", o.stdout, o.stderr)
@@ -96,7 +98,7 @@ func TestRunWithoutServer(t *testing.T) {
 
 func TestRunPassesTheEnvironment(t *testing.T) {
 	s := startServer(t, "HOLDFAST_AUTH_TOKEN=let-me-in-at-once")
-	cmd := exec.Command(holdfastPath, "run", "a key", "--", "env")
+	cmd := exec.Command(holdfast.Path(), "run", "a key", "--", "env")
 	cmd.Env = append(s.env(), "HOLDFAST_AUTH_TOKEN=let-me-in-at-once", "HOLDFAST_CLUSTER_SECRET=hush", "HOLDFAST_CLUSTER_SECRET_FILE=/x",
 		"HOLDFAST_TOKENS_FILE=/y", "HOLDFAST_KEY=old", "HOLDFAST_FENCING_TOKEN=1", "OTHER=stays")
 	o := startProcess(t, cmd).wantExit(0)
@@ -126,7 +128,7 @@ func TestRunPassesTheEnvironment(t *testing.T) {
 
 func TestRunPassesStandardStreams(t *testing.T) {
 	s := startServer(t)
-	cmd := exec.Command(holdfastPath, append([]string{"run", "job"}, shellArgs("cat; echo err >&2")...)...)
+	cmd := exec.Command(holdfast.Path(), append([]string{"run", "job"}, shellArgs("cat; echo err >&2")...)...)
 	cmd.Env, cmd.Stdin = s.env(), strings.NewReader("in\n")
 	if o := startProcess(t, cmd).wantExit(0); o.stdout != "in\n" || o.stderr != "err\n" {
 		t.Errorf("printed %q and %q", o.stdout, o.stderr)
@@ -266,7 +268,7 @@ func TestRunLostLock(t *testing.T) {
 			s := startServer(t)
 			p := s.startRun("job", append(append([]string{"--lease", "1s"}, c.args...), shellArgs(c.script)...)...)
 			p.wantLine("ready")
-			s.kill()
+			s.process.Kill()
 			for _, line := range c.lines {
 				p.wantLine(line)
 			}
@@ -283,9 +285,9 @@ func TestRunTerminatesJobBeforeLeaseExpires(t *testing.T) {
 	s := startServer(t)
 	p := s.startRun("job", append([]string{"--lease", "3s", "--kill-after", "1m"}, shellArgs(`trap 'echo term; kill -KILL $PID; exit 0' TERM; `+waitForever)...)...)
 	p.wantLine("ready")
-	s.cmd.Process.Signal(unix.SIGSTOP)
+	s.process.Signal(unix.SIGSTOP)
 	p.wantLine("term")
-	s.cmd.Process.Signal(unix.SIGCONT)
+	s.process.Signal(unix.SIGCONT)
 	o := p.wantExit(exitLost)
 	for _, want := range []string{"--kill-after 1m does not fit", `the lease of "job" was not extended in time: ending the command`} {
 		if !strings.Contains(o.stderr, want) {
@@ -375,7 +377,7 @@ func TestRunKilled(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	f.SetReadDeadline(time.Now().Add(testTimeout))
+	f.SetReadDeadline(time.Now().Add(harness.Timeout))
 	p.signal(unix.SIGKILL)
 	buf := make([]byte, 16)
 	if n, err := f.Read(buf); err != nil || string(buf[:n]) != "term\n" {
@@ -411,7 +413,7 @@ func TestRunWaitsThroughARestart(t *testing.T) {
 			h := s.holdLock("job")
 			p := s.startRun("job", append(args, "--", "echo", "ran")...)
 			h.awaitWaiter()
-			s.kill()
+			s.process.Kill()
 			startServer(t, "HOLDFAST_NATIVE_ADDR="+s.nativeAddr)
 			p.wantLine("ran")
 			p.wantExit(0)
@@ -426,7 +428,7 @@ func TestRunServerGoneWhileWaiting(t *testing.T) {
 	h := s.holdLock("job")
 	p := s.startRun("job", "--wait", "1s", "--", "echo", "ran")
 	h.awaitWaiter()
-	s.kill()
+	s.process.Kill()
 	// Either the wait or the search for a server may time out first.
 	if o := p.wait(); o.stdout != "" || o.code != exitFailure && o.code != exitNotAcquired {
 		t.Errorf("%+v", o)

@@ -10,7 +10,7 @@ import (
 // startTop starts top in a terminal of 80 × 24 and waits for its first frame.
 func startTop(t *testing.T, s *testServer, args ...string) (*emulatedScreen, *exec.Cmd) {
 	t.Helper()
-	x, cmd := startAtTerminal(t, append(s.env(), "TERM=xterm", "LANG=C.UTF-8"), append([]string{holdfastPath, "top"}, args...)...)
+	x, cmd := startAtTerminal(t, append(s.env(), "TERM=xterm", "LANG=C.UTF-8"), append([]string{holdfast.Path(), "top"}, args...)...)
 	screen := x.startEmulator()
 	screen.awaitText("q quit")
 	return screen, cmd
@@ -74,7 +74,7 @@ func TestTopRestoresTheTerminal(t *testing.T) {
 // Ctrl-Z returns the terminal to the shell, and fg redraws the frame.
 func TestTopStopsAndContinues(t *testing.T) {
 	s := startServer(t)
-	x, cmd := startAtTerminal(t, append(s.env(), "TERM=xterm", "LANG=C.UTF-8", "HF="+holdfastPath), "/bin/sh", "-m", "-c",
+	x, cmd := startAtTerminal(t, append(s.env(), "TERM=xterm", "LANG=C.UTF-8", "HF="+holdfast.Path()), "/bin/sh", "-m", "-c",
 		`"$HF" top; echo "stopped"; read line; fg >/dev/null; echo "done $?"`)
 	screen := x.startEmulator()
 	screen.awaitText("q quit")
@@ -92,7 +92,7 @@ func TestForceReleaseNeedsConfirmation(t *testing.T) {
 	s := startServer(t)
 	s.acquireKeys("job")
 	for _, answer := range []string{"\n", "n\n", "\x04", "yes\n"} {
-		x, cmd := startAtTerminal(t, s.env(), holdfastPath, "force-release", "job", "--reason", "a test")
+		x, cmd := startAtTerminal(t, s.env(), holdfast.Path(), "force-release", "job", "--reason", "a test")
 		screen := x.startEmulator()
 		screen.awaitText("job is held by owner-of-job", "Nobody waits for it.", "Force its release? [y/N]")
 		screen.typeKeys(answer)

@@ -26,7 +26,7 @@ func TestWaitOutlastsAnOutage(t *testing.T) {
 	h := crashed.holdLock("job")
 	queued := crashed.startRun("job", append([]string{"--wait", "10m"}, shellArgs(waitForever)...)...)
 	h.awaitWaiter()
-	crashed.kill()
+	crashed.process.Kill()
 
 	minority := startWithoutQuorum(t)
 	bounded := minority.startRun("bounded", "--wait", "10m", "--", "true")
@@ -40,7 +40,7 @@ func TestWaitOutlastsAnOutage(t *testing.T) {
 	try.wantExit(exitFailure)
 
 	restarted := startServer(t, append(journal, "HOLDFAST_NATIVE_ADDR="+crashed.nativeAddr)...)
-	minority.kill()
+	minority.process.Kill()
 	startServer(t, "HOLDFAST_NATIVE_ADDR="+minority.nativeAddr)
 	bounded.wantExit(0)
 	unbounded.wantExit(0)

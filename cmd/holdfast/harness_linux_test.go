@@ -12,7 +12,7 @@ import (
 // Tests use a killed server's addresses as dead addresses, so no other server may get them.
 func TestKilledServerKeepsItsPorts(t *testing.T) {
 	s := startServer(t)
-	s.kill()
+	s.process.Kill()
 	// Without SO_REUSEADDR, the listener cannot share a port with any socket, like a port that the
 	// kernel picks.
 	exclusive := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) (err error) {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/internal/harness"
+
 	"github.com/gdamore/tcell/v3/vt"
 	"golang.org/x/sys/unix"
 )
@@ -120,7 +122,7 @@ func (s *emulatedScreen) awaitLine(index int, prefix string) {
 
 func (s *emulatedScreen) awaitLines(found func([]string) bool, wanted ...string) []string {
 	s.t.Helper()
-	giveUp := time.After(testTimeout)
+	giveUp := time.After(harness.Timeout)
 	for {
 		lines := s.lines()
 		if found(lines) {

@@ -4,14 +4,11 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"errors"
 	"flag"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"os/signal"
-	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -27,40 +24,19 @@ import (
 
 var rewriteGolden = flag.Bool("rewrite", false, "write the golden files anew")
 
-// testTimeout limits every wait in these tests.
-const testTimeout = 30 * time.Second
+// The programs under test have the race detector if the test binary has it.
+var holdfast, holdfastd = withRace(harness.Holdfast), withRace(harness.Holdfastd)
 
-// The programs under test, built once for all tests.
-var holdfastPath, holdfastdPath string
+func withRace(p harness.Program) harness.Program {
+	p.Race = raceEnabled
+	return p
+}
 
 func TestMain(m *testing.M) {
-	flag.Parse()
 	// If SIGHUP was ignored when the tests started, the programs under test would inherit that.
 	// Catching it here gives them the default handling.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
-	dir, err := os.MkdirTemp("", "holdfast-test")
-	if err == nil {
-		holdfastPath, holdfastdPath = filepath.Join(dir, "holdfast"), filepath.Join(dir, "holdfastd")
-		err = errors.Join(buildProgram(holdfastPath, "."), buildProgram(holdfastdPath, "../server"))
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
-		os.RemoveAll(dir)
-		os.Exit(code)
-	}))
-}
-
-// buildProgram builds pkg, with the race detector if the test binary has it.
-func buildProgram(path, pkg string) error {
-	args := append([]string{"build", "-buildvcs=false", "-ldflags=-X main.version=v1.2.3-test", "-o", path}, raceBuildFlags...)
-	out, err := exec.Command("go", append(args, pkg)...).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("build %s: %w\n%s", pkg, err, out)
-	}
-	return nil
+	goleak.VerifyTestMain(harness.WithPrograms(m, holdfast, holdfastd, goDriver))
 }
 
 // testServer is a holdfastd process started by a test.
@@ -68,48 +44,15 @@ type testServer struct {
 	t          *testing.T
 	nativeAddr string
 	httpAddr   string
-	cmd        *exec.Cmd
-	done       chan struct{} // closed when the process has exited
+	process    *harness.Process
 }
 
-// startServer starts a server on ports that stay reserved after kill. env is added to its environment.
+// startServer starts a server on ports that stay reserved after it has exited. env is added to its environment.
 func startServer(t *testing.T, env ...string) *testServer {
 	t.Helper()
-	s := &testServer{t: t, cmd: exec.Command(holdfastdPath), done: make(chan struct{})}
-	s.cmd.Env = append([]string{"HOLDFAST_NATIVE_ADDR=" + harness.ReserveAddr(t), "HOLDFAST_HTTP_ADDR=" + harness.ReserveAddr(t)}, env...)
-	log, err := s.cmd.StderrPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := s.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	addr := make(chan string, 1)
-	go func() {
-		defer close(s.done)
-		for lines := bufio.NewScanner(log); lines.Scan(); {
-			if _, rest, found := strings.Cut(lines.Text(), " native="); found && strings.Contains(lines.Text(), "msg=started") {
-				words := strings.Fields(rest)
-				s.httpAddr = strings.TrimPrefix(words[1], "http=")
-				addr <- words[0]
-			}
-		}
-		s.cmd.Wait()
-	}()
-	t.Cleanup(s.kill)
-	select {
-	case s.nativeAddr = <-addr:
-	case <-s.done:
-		t.Fatal("the server ended at once")
-	case <-time.After(testTimeout):
-		t.Fatal("the server does not start")
-	}
-	return s
-}
-
-func (s *testServer) kill() {
-	s.cmd.Process.Kill()
-	<-s.done
+	ports := []string{"HOLDFAST_NATIVE_ADDR=" + harness.ReserveAddr(t), "HOLDFAST_HTTP_ADDR=" + harness.ReserveAddr(t)}
+	s := harness.StartServer(t, holdfastd, append(ports, env...)...)
+	return &testServer{t: t, nativeAddr: s.NativeAddr, httpAddr: s.HTTPAddr, process: s.Process}
 }
 
 // env returns the environment that points a command at this server.
@@ -197,7 +140,7 @@ func (o *outputBuffer) String() string {
 // exec "$@".
 func (s *testServer) startCLI(wrap string, args ...string) *cliProcess {
 	s.t.Helper()
-	argv := append([]string{holdfastPath}, args...)
+	argv := append([]string{holdfast.Path()}, args...)
 	if wrap != "" {
 		argv = append([]string{"/bin/sh", "-c", wrap, "sh"}, argv...)
 	}
@@ -212,12 +155,12 @@ func startProcess(t *testing.T, cmd *exec.Cmd) *cliProcess {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := r.SetReadDeadline(time.Now().Add(testTimeout)); err != nil {
+	if err := r.SetReadDeadline(time.Now().Add(harness.Timeout)); err != nil {
 		t.Fatal(err)
 	}
 	p := &cliProcess{t: t, cmd: cmd, stdout: bufio.NewScanner(r), stderr: &outputBuffer{written: make(chan struct{}, 1)}, done: make(chan struct{})}
 	cmd.Stdout, cmd.Stderr = w, p.stderr
-	cmd.WaitDelay = testTimeout
+	cmd.WaitDelay = harness.Timeout
 	err = cmd.Start()
 	w.Close()
 	if err != nil {
@@ -256,7 +199,7 @@ func (p *cliProcess) awaitStderr() {
 	p.t.Helper()
 	select {
 	case <-p.stderr.written:
-	case <-time.After(testTimeout):
+	case <-time.After(harness.Timeout):
 		p.t.Fatal("nothing on standard error")
 	}
 }
@@ -273,7 +216,7 @@ func (p *cliProcess) wait() cliResult {
 	p.t.Helper()
 	select {
 	case <-p.done:
-	case <-time.After(testTimeout):
+	case <-time.After(harness.Timeout):
 		p.t.Fatalf("the process does not end; standard error: %s", p.stderr)
 	}
 	var rest strings.Builder
@@ -303,12 +246,12 @@ type lockHolder struct {
 // holdLock acquires key on a new connection, waiting if necessary.
 func (s *testServer) holdLock(key string) *lockHolder {
 	s.t.Helper()
-	c, err := session.Dial(s.t.Context(), s.nativeAddr, session.Config{Owner: "holder", Software: "test", Timeout: testTimeout})
+	c, err := session.Dial(s.t.Context(), s.nativeAddr, session.Config{Owner: "holder", Software: "test", Timeout: harness.Timeout})
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(func() { c.Close() })
-	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), harness.Timeout)
 	s.t.Cleanup(cancel)
 	c.InterruptOnDone(ctx)
 	h := &lockHolder{t: s.t, conn: c, key: key}

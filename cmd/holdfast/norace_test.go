@@ -2,4 +2,4 @@
 
 package main
 
-var raceBuildFlags []string
+const raceEnabled = false

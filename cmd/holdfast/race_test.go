@@ -2,4 +2,4 @@
 
 package main
 
-var raceBuildFlags = []string{"-race"}
+const raceEnabled = true

@@ -7,6 +7,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
+
+	"holdfast/internal/harness"
 )
 
 func TestFlags(t *testing.T) {
@@ -48,9 +51,9 @@ func TestByteOrderMarkDoesNotDisableAuth(t *testing.T) {
 	if status, _ := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?key=job"); status != http.StatusUnauthorized {
 		t.Errorf("status %d without a token", status)
 	}
-	dialNative(t, d.nativeAddr, "correct-horse-battery").acquire("job")
-	if !strings.Contains(d.logText(), "HOLDFAST_PORT: ignored") {
-		t.Errorf("no warning in:\n%s", d.logText())
+	harness.Dial(t, d.nativeAddr, "correct-horse-battery").MustAcquire("job", time.Minute)
+	if !strings.Contains(d.log.Text(), "HOLDFAST_PORT: ignored") {
+		t.Errorf("no warning in:\n%s", d.log.Text())
 	}
 }
 

@@ -13,10 +13,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/coder/websocket"
 
 	"holdfast/internal/auth"
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
@@ -59,11 +61,11 @@ func (f *tokensFile) write(t *testing.T) {
 // message, or "" on success.
 var acquireByTransport = map[string]func(t *testing.T, d *testDaemon, token, key string) (refusal string){
 	"native": func(t *testing.T, d *testDaemon, token, key string) string {
-		c := dialRaw(t, d.nativeAddr)
-		if r := c.do(wire.Request{Op: wire.OpHello, Version: wire.Version, Auth: []byte(token)}); r.Status == wire.StatusError {
+		c := harness.DialRaw(t, d.nativeAddr)
+		if r := c.Do(wire.Request{Op: wire.OpHello, Version: wire.Version, Auth: []byte(token)}); r.Status == wire.StatusError {
 			return string(r.Message)
 		}
-		return string(c.do(wire.Request{Op: wire.OpAcquire, Key: []byte(key), LeaseMS: 60_000}).Message)
+		return string(c.Do(wire.Request{Op: wire.OpAcquire, Key: []byte(key), LeaseMS: 60_000}).Message)
 	},
 	"HTTP": func(t *testing.T, d *testDaemon, token, key string) string {
 		status, body := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?key="+url.QueryEscape(key), "X-Holdfast-Auth: "+token)
@@ -90,14 +92,14 @@ func problemDetail(t *testing.T, status int, body []byte) string {
 	t.Helper()
 	var p struct{ Detail string }
 	if err := json.Unmarshal(body, &p); err != nil || status >= 400 && p.Detail == "" {
-		t.Fatalf("answered %d %s (%v)", status, body, err)
+		t.Fatalf("got the response %d %s (%v)", status, body, err)
 	}
 	return p.Detail
 }
 
 func dialWebSocket(t *testing.T, d *testDaemon, token string) (*websocket.Conn, *http.Response, error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), harness.Timeout)
 	defer cancel()
 	transport := &http.Transport{}
 	t.Cleanup(transport.CloseIdleConnections)
@@ -122,7 +124,7 @@ func exchangeWebSocketMessage(t *testing.T, d *testDaemon, token, message string
 		}
 		return problemDetail(t, 401, body.Bytes())
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), harness.Timeout)
 	defer cancel()
 	if err := ws.Write(ctx, websocket.MessageText, []byte(message)); err != nil {
 		t.Fatal(err)
@@ -172,7 +174,7 @@ func TestScopesOnEveryTransport(t *testing.T) {
 		}
 	}
 	for name, secret := range f.secrets {
-		if strings.Contains(d.logText(), secret) || strings.Contains(page, secret) {
+		if strings.Contains(d.log.Text(), secret) || strings.Contains(page, secret) {
 			t.Errorf("the token %s shows in the log or among the events", name)
 		}
 	}
@@ -209,7 +211,7 @@ func signIn(t *testing.T, d *testDaemon, token string) (*http.Client, *http.Resp
 	if err != nil {
 		t.Fatal(err)
 	}
-	browser := &http.Client{Jar: jar, Transport: &http.Transport{DisableKeepAlives: true}, Timeout: testTimeout}
+	browser := &http.Client{Jar: jar, Transport: &http.Transport{DisableKeepAlives: true}, Timeout: harness.Timeout}
 	resp, err := browser.PostForm("http://"+d.httpAddr+"/ui/login", url.Values{"token": {token}, "back": {"/ui/locks"}})
 	if err != nil {
 		t.Fatal(err)
@@ -281,7 +283,7 @@ func TestRevokedTokenLosesAccess(t *testing.T) {
 	t.Parallel()
 	f := newTokensFile(t)
 	d := startProcess(t, "HOLDFAST_TOKENS_FILE="+f.path)
-	old, ann := dialNative(t, d.nativeAddr, f.secrets["old"]), dialNative(t, d.nativeAddr, f.secrets["ann"])
+	old, ann := harness.Dial(t, d.nativeAddr, f.secrets["old"]), harness.Dial(t, d.nativeAddr, f.secrets["ann"])
 	ws, _, err := dialWebSocket(t, d, f.secrets["old"])
 	if err != nil {
 		t.Fatal(err)
@@ -293,12 +295,12 @@ func TestRevokedTokenLosesAccess(t *testing.T) {
 
 	delete(f.lines, "old")
 	f.write(t)
-	d.signal(t, syscall.SIGHUP)
+	d.process.Signal(syscall.SIGHUP)
 	d.awaitLog(t, "reloaded")
-	if r := old.read(); r.Code != wire.CodeUnauthenticated || !strings.Contains(string(r.Message), "revoked") || !old.awaitClose() {
-		t.Errorf("the native connection was told %+v", r)
+	if r := old.Read(); r.Code != wire.CodeUnauthenticated || !strings.Contains(string(r.Message), "revoked") || !old.AwaitClose() {
+		t.Errorf("the native connection got %+v", r)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), harness.Timeout)
 	defer cancel()
 	if _, _, err := ws.Read(ctx); websocket.CloseStatus(err) != 4401 {
 		t.Errorf("the WebSocket: %v", err)
@@ -311,7 +313,7 @@ func TestRevokedTokenLosesAccess(t *testing.T) {
 			t.Errorf("%s: %q", transport, got)
 		}
 	}
-	ann.acquire("hers")
+	ann.MustAcquire("hers", time.Minute)
 }
 
 // An address that tries many wrong tokens is locked out on every transport, except for tokens that

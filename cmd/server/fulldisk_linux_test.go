@@ -10,7 +10,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
@@ -26,7 +28,7 @@ func TestTokenMarkOnFullDisk(t *testing.T) {
 	var highest uint64
 	acquire := func(d *testDaemon) {
 		t.Helper()
-		token := dialNative(t, d.nativeAddr, "").acquire(fmt.Sprint("after-", highest))
+		token := harness.Dial(t, d.nativeAddr, "").MustAcquire(fmt.Sprint("after-", highest), time.Minute)
 		if token <= highest {
 			t.Errorf("token %d is not above %d", token, highest)
 		}
@@ -34,7 +36,7 @@ func TestTokenMarkOnFullDisk(t *testing.T) {
 	}
 	kill := func(d *testDaemon) {
 		t.Helper()
-		d.signal(t, syscall.SIGKILL)
+		d.process.Signal(syscall.SIGKILL)
 		d.waitForExit(t)
 	}
 	readMark := func() []byte {
@@ -69,16 +71,16 @@ func TestTokenMarkOnFullDisk(t *testing.T) {
 		t.Errorf("logged %v", line)
 	}
 	if status, body := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?key=other"); status != http.StatusOK {
-		t.Errorf("HTTP answered %d %s", status, body)
+		t.Errorf("HTTP responded with %d %s", status, body)
 	}
 	acquire(d)
 	kill(d)
 
 	before = readMark()
 	refused := launchProcess(t, vars...)
-	if code := refused.waitForExit(t); code != exitFailed || !strings.Contains(refused.logText(), "HOLDFAST_DATA_DIR: store token mark") ||
-		!strings.Contains(refused.logText(), "no space left on device; free space on the disk of "+dir+" and start again") {
-		t.Errorf("a start that can't store the mark: exit code %d, log:\n%s", code, refused.logText())
+	if code := refused.waitForExit(t); code != exitFailed || !strings.Contains(refused.log.Text(), "HOLDFAST_DATA_DIR: store token mark") ||
+		!strings.Contains(refused.log.Text(), "no space left on device; free space on the disk of "+dir+" and start again") {
+		t.Errorf("a start that can't store the mark: exit code %d, log:\n%s", code, refused.log.Text())
 	}
 	if now := readMark(); !bytes.Equal(now, before) {
 		t.Errorf("the mark became %q, it was %q", now, before)
@@ -95,9 +97,7 @@ func TestTokenMarkOnFullDisk(t *testing.T) {
 // mountSmallDisk mounts a tmpfs of the given size and returns its path.
 func mountSmallDisk(t *testing.T, size string) string {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("mounting a small file system needs root")
-	}
+	harness.NeedRoot(t, "mounting a small file system")
 	disk := t.TempDir()
 	if err := syscall.Mount("none", disk, "tmpfs", 0, "size="+size); err != nil {
 		t.Skipf("mounting a small file system: %v", err)
@@ -123,34 +123,34 @@ func TestFullDiskWithJournalAlways(t *testing.T) {
 	disk := mountSmallDisk(t, "256k")
 	vars := []string{"HOLDFAST_DATA_DIR=" + filepath.Join(disk, "data"), "HOLDFAST_JOURNAL=always"}
 	d := startProcess(t, vars...)
-	before := dialNative(t, d.nativeAddr, "").acquire("before")
+	before := harness.Dial(t, d.nativeAddr, "").MustAcquire("before", time.Minute)
 	filler := fillDisk(t, disk)
 
 	// A few more grants may fit into the journal's last page.
 	granted := map[string]uint64{"before": before}
-	c := dialNative(t, d.nativeAddr, "")
+	c := harness.Dial(t, d.nativeAddr, "")
 	for i := 0; ; i++ {
 		key := fmt.Sprintf("%d-%s", i, strings.Repeat("x", 500))
-		r := c.do(wire.Request{Op: wire.OpAcquire, Key: []byte(key), LeaseMS: 600_000, Flags: wire.FlagTry})
+		r := c.Do(wire.Request{Op: wire.OpAcquire, Key: []byte(key), LeaseMS: 600_000, Flags: wire.FlagTry})
 		if r.Status == wire.StatusMoved || r.Op == wire.OpMoved {
 			break
 		}
 		if r.Status != wire.StatusGranted || i > 100 {
-			t.Fatalf("acquire %d was answered %+v", i, r)
+			t.Fatalf("acquire %d got the response %+v", i, r)
 		}
 		granted[key] = r.Token
 	}
 	d.awaitLog(t, "the journal cannot be written: switching over, or refusing requests until it can")
 	if status, body := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?key=other"); status != http.StatusServiceUnavailable || !strings.Contains(body, "no space left on device") {
-		t.Errorf("HTTP answered %d %s", status, body)
+		t.Errorf("HTTP responded with %d %s", status, body)
 	}
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
 	d.awaitLog(t, "the journal can be written again")
 	assertAllHeld(t, d, granted)
-	granted["after"] = dialNative(t, d.nativeAddr, "").acquire("after")
-	d.signal(t, syscall.SIGKILL)
+	granted["after"] = harness.Dial(t, d.nativeAddr, "").MustAcquire("after", time.Minute)
+	d.process.Signal(syscall.SIGKILL)
 	d.waitForExit(t)
 	assertAllHeld(t, startProcess(t, vars...), granted)
 }
@@ -163,18 +163,18 @@ func TestFullDiskWithJournalInterval(t *testing.T) {
 	vars := []string{"HOLDFAST_DATA_DIR=" + filepath.Join(disk, "data"), "HOLDFAST_JOURNAL=interval"}
 	d := startProcess(t, vars...)
 	filler := fillDisk(t, disk)
-	c, granted := dialNative(t, d.nativeAddr, ""), map[string]uint64{}
+	c, granted := harness.Dial(t, d.nativeAddr, ""), map[string]uint64{}
 	for i := range 50 {
 		key := fmt.Sprintf("%d-%s", i, strings.Repeat("x", 500))
-		granted[key] = c.acquire(key)
+		granted[key] = c.MustAcquire(key, time.Minute)
 	}
 	d.awaitLog(t, "the journal cannot be written: still serving, but a restart would restore the state from before this error")
-	granted["during"] = c.acquire("during")
+	granted["during"] = c.MustAcquire("during", time.Minute)
 	if err := os.Remove(filler); err != nil {
 		t.Fatal(err)
 	}
 	d.awaitLog(t, "the journal can be written again")
-	d.signal(t, syscall.SIGKILL)
+	d.process.Signal(syscall.SIGKILL)
 	d.waitForExit(t)
 	assertAllHeld(t, startProcess(t, vars...), granted)
 }

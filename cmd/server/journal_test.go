@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/internal/testseed"
 	"holdfast/wire"
 )
@@ -51,8 +52,7 @@ func TestKilledAgainAndAgain(t *testing.T) {
 	rnd := testseed.Rand(t)
 	runs, torn, responses, start := 0, 0, 0, time.Now()
 	for ; runs < *maxServerRuns && time.Since(start) < *killTestDuration; runs++ {
-		d := launchProcess(t, vars...)
-		d.awaitStart(t)
+		d := startProcess(t, vars...)
 		var working sync.WaitGroup
 		var workers [clients]crashClient
 		for i := range workers {
@@ -60,16 +60,16 @@ func TestKilledAgainAndAgain(t *testing.T) {
 			working.Go(func() { workers[i].run(all[i][:]) })
 		}
 		time.Sleep(time.Duration(rnd.Int64N(int64(40 * time.Millisecond))))
-		d.signal(t, syscall.SIGKILL)
+		d.process.Signal(syscall.SIGKILL)
 		working.Wait()
 		d.waitForExit(t)
 		for _, p := range workers {
 			if p.err != nil {
-				t.Fatalf("life %d: %v", runs, p.err)
+				t.Fatalf("run %d: %v", runs, p.err)
 			}
 			for _, token := range p.newTokens {
 				if seen[token] {
-					t.Fatalf("life %d: token %d was given twice", runs, token)
+					t.Fatalf("run %d: token %d was granted twice", runs, token)
 				}
 				seen[token], highest = true, max(highest, token)
 			}
@@ -80,9 +80,9 @@ func TestKilledAgainAndAgain(t *testing.T) {
 			torn++
 		}
 	}
-	t.Logf("%d lives, %d with a torn tail, %d answers, %d tokens in %v", runs, torn, responses, len(seen), time.Since(start).Round(time.Second))
+	t.Logf("%d runs, %d with a torn write, %d responses, %d tokens in %v", runs, torn, responses, len(seen), time.Since(start).Round(time.Second))
 	if runs < 10 || responses < runs {
-		t.Errorf("%d lives with %d answers show nothing", runs, responses)
+		t.Errorf("only %d runs with %d responses: too few to test anything", runs, responses)
 	}
 }
 
@@ -123,8 +123,8 @@ func (c *crashClient) run(keys []keyState) {
 		return
 	}
 	defer c.conn.Close()
-	c.conn.SetDeadline(time.Now().Add(testTimeout))
-	c.reader = bufio.NewReader(c.conn)
+	c.conn.SetDeadline(time.Now().Add(harness.Timeout))
+	c.reader = harness.NewReader(c.conn)
 	if _, err = c.roundTrip(wire.Request{Op: wire.OpHello, Version: wire.Version}); err != nil {
 		return
 	}
@@ -217,26 +217,19 @@ func (c *crashClient) roundTrip(r wire.Request) (wire.Reply, error) {
 	if _, err := c.conn.Write(wire.AppendRequest(nil, &r)); err != nil {
 		return wire.Reply{}, err
 	}
-	head, err := c.reader.Peek(4)
-	if err != nil {
-		return wire.Reply{}, err
+	reply, err := harness.ReadReply(c.reader)
+	if err == nil {
+		c.responseCount++
 	}
-	frame := make([]byte, 4+int(head[2])<<8+int(head[3]))
-	if _, err := io.ReadFull(c.reader, frame); err != nil {
-		return wire.Reply{}, err
-	}
-	var reply wire.Reply
-	_, err = reply.Decode(frame)
-	c.responseCount++
 	return reply, err
 }
 
 // assertAllHeld extends every lock in granted, to check that none was lost.
 func assertAllHeld(t *testing.T, d *testDaemon, granted map[string]uint64) {
 	t.Helper()
-	c := dialNative(t, d.nativeAddr, "")
+	c := harness.Dial(t, d.nativeAddr, "")
 	for key, token := range granted {
-		if r := c.do(wire.Request{Op: wire.OpExtend, Key: []byte(key), Token: token, LeaseMS: 600_000}); r.Status != wire.StatusExtended {
+		if r := c.Do(wire.Request{Op: wire.OpExtend, Key: []byte(key), Token: token, LeaseMS: 600_000}); r.Status != wire.StatusExtended {
 			t.Errorf("%.20s with token %d is lost: %+v", key, token, r)
 		}
 	}
@@ -250,25 +243,25 @@ func TestJournalSurvivesGracefulShutdown(t *testing.T) {
 	granted := map[string]uint64{}
 	stopped := func(d *testDaemon) {
 		t.Helper()
-		d.signal(t, syscall.SIGTERM)
+		d.process.Signal(syscall.SIGTERM)
 		if code := d.waitForExit(t); code != exitOK {
-			t.Errorf("exit code %d, log:\n%s", code, d.logText())
+			t.Errorf("exit code %d, log:\n%s", code, d.log.Text())
 		}
 	}
 	for _, kind := range []string{"interval", "always"} {
 		d := startProcess(t, "HOLDFAST_DATA_DIR="+dir, "HOLDFAST_JOURNAL="+kind)
 		assertAllHeld(t, d, granted)
-		granted[kind] = dialNative(t, d.nativeAddr, "").acquire(kind)
+		granted[kind] = harness.Dial(t, d.nativeAddr, "").MustAcquire(kind, time.Minute)
 		stopped(d)
 	}
 	off := startProcess(t, "HOLDFAST_DATA_DIR="+dir)
-	if !strings.Contains(off.logText(), "HOLDFAST_JOURNAL is off: the locks of the previous run are not restored; its journal was renamed to journal.old") {
-		t.Errorf("no warning in the log:\n%s", off.logText())
+	if !strings.Contains(off.log.Text(), "HOLDFAST_JOURNAL is off: the locks of the previous run are not restored; its journal was renamed to journal.old") {
+		t.Errorf("no warning in the log:\n%s", off.log.Text())
 	}
-	dialNative(t, off.nativeAddr, "").acquire("always")
+	harness.Dial(t, off.nativeAddr, "").MustAcquire("always", time.Minute)
 	stopped(off)
 	again := startProcess(t, "HOLDFAST_DATA_DIR="+dir, "HOLDFAST_JOURNAL=always")
-	dialNative(t, again.nativeAddr, "").acquire("always")
+	harness.Dial(t, again.nativeAddr, "").MustAcquire("always", time.Minute)
 }
 
 // The server refuses to start with a damaged journal: only an operator can decide to discard it.
@@ -279,7 +272,7 @@ func TestDamagedJournalIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := launchProcess(t, "HOLDFAST_DATA_DIR="+dir, "HOLDFAST_JOURNAL=always")
-	if code := d.waitForExit(t); code != exitFailed || !strings.Contains(d.logText(), "journal is damaged: it ends before its snapshot does; restore the file, or move it away") {
-		t.Errorf("exit code %d, log:\n%s", code, d.logText())
+	if code := d.waitForExit(t); code != exitFailed || !strings.Contains(d.log.Text(), "journal is damaged: it ends before its snapshot does; restore the file, or move it away") {
+		t.Errorf("exit code %d, log:\n%s", code, d.log.Text())
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"holdfast/cmd/server/internal/config"
 	"holdfast/cmd/server/internal/testenv"
+	"holdfast/internal/harness"
 	"holdfast/internal/locks"
 	"holdfast/wire"
 )
@@ -34,43 +35,43 @@ var limitCases = map[string]limitCase{
 	"HOLDFAST_MAX_LEASE": {"30s", "lease", func(t *testing.T, d *testDaemon) []string {
 		r := acquireRequest("a")
 		r.LeaseMS = 30_001
-		return []string{mustBeRefused(dialNative(t, d.nativeAddr, ""), r), refusedHTTPAcquire(t, d, "key=a&lease=31")}
+		return []string{harness.Dial(t, d.nativeAddr, "").MustBeRefused(r), refusedHTTPAcquire(t, d, "key=a&lease=31")}
 	}},
 	"HOLDFAST_MAX_KEYS": {"1", "keys", func(t *testing.T, d *testDaemon) []string {
-		c := dialNative(t, d.nativeAddr, "")
-		c.acquire("a")
-		return []string{mustBeRefused(c, acquireRequest("b")), refusedHTTPAcquire(t, d, "key=b")}
+		c := harness.Dial(t, d.nativeAddr, "")
+		c.MustAcquire("a", time.Minute)
+		return []string{c.MustBeRefused(acquireRequest("b")), refusedHTTPAcquire(t, d, "key=b")}
 	}},
 	"HOLDFAST_MAX_KEY_BYTES": {"1KiB", "key_bytes", func(t *testing.T, d *testDaemon) []string {
-		c, long := dialNative(t, d.nativeAddr, ""), strings.Repeat("k", 600)
-		c.acquire(long)
-		return []string{mustBeRefused(c, acquireRequest("b"+long)), refusedHTTPAcquire(t, d, "key=b"+long)}
+		c, long := harness.Dial(t, d.nativeAddr, ""), strings.Repeat("k", 600)
+		c.MustAcquire(long, time.Minute)
+		return []string{c.MustBeRefused(acquireRequest("b" + long)), refusedHTTPAcquire(t, d, "key=b"+long)}
 	}},
 	"HOLDFAST_MAX_HOLDERS": {"1", "all_holders", func(t *testing.T, d *testDaemon) []string {
-		c, r := dialNative(t, d.nativeAddr, ""), acquireRequest("a")
+		c, r := harness.Dial(t, d.nativeAddr, ""), acquireRequest("a")
 		r.Flags |= wire.FlagShared
-		c.do(r)
-		return []string{mustBeRefused(c, r), refusedHTTPAcquire(t, d, "key=a&shared=true"), refusedWebSocketAcquire(t, d, "b")}
+		c.Do(r)
+		return []string{c.MustBeRefused(r), refusedHTTPAcquire(t, d, "key=a&shared=true"), refusedWebSocketAcquire(t, d, "b")}
 	}},
 	"HOLDFAST_MAX_OWNER_BYTES": {"1KiB", "owner_bytes", func(t *testing.T, d *testDaemon) []string {
 		for _, key := range []string{"a", "b"} {
 			httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?key="+key+"&owner="+strings.Repeat(key, 255))
 		}
-		return []string{mustBeRefused(dialNative(t, d.nativeAddr, ""), acquireRequest("c")), refusedHTTPAcquire(t, d, "key=c")}
+		return []string{harness.Dial(t, d.nativeAddr, "").MustBeRefused(acquireRequest("c")), refusedHTTPAcquire(t, d, "key=c")}
 	}},
 	"HOLDFAST_MAX_WAITERS":         {"1", "waiters", exceedWaiterLimit},
 	"HOLDFAST_MAX_WAITERS_PER_KEY": {"1", "waiters_per_key", exceedWaiterLimit},
 	"HOLDFAST_MAX_PENDING": {"1", "pending", func(t *testing.T, d *testDaemon) []string {
-		c := dialNative(t, d.nativeAddr, "")
-		c.acquire("a")
-		c.send(acquireRequest("a"))
-		return []string{mustBeRefused(c, acquireRequest("a")), refusedWebSocketAcquire(t, d, "a")}
+		c := harness.Dial(t, d.nativeAddr, "")
+		c.MustAcquire("a", time.Minute)
+		c.Send(acquireRequest("a"))
+		return []string{c.MustBeRefused(acquireRequest("a")), refusedWebSocketAcquire(t, d, "a")}
 	}},
 	"HOLDFAST_MAX_REQUESTS_PER_ADDRESS":    {"1", "requests_per_address", exceedRequestRate},
 	"HOLDFAST_MAX_CONNECTIONS":             {"1", "connections", exceedConnectionLimit},
 	"HOLDFAST_MAX_CONNECTIONS_PER_ADDRESS": {"1", "connections_per_address", exceedConnectionLimit},
 	"HOLDFAST_MAX_BUFFER_BYTES": {"64KiB", "buffers", func(t *testing.T, d *testDaemon) []string {
-		dialNative(t, d.nativeAddr, "").acquire("a")
+		harness.Dial(t, d.nativeAddr, "").MustAcquire("a", time.Minute)
 		for range 2 { // in ordered mode, the responses behind a waiter are held back
 			waiter, try := acquireRequest("a"), acquireRequest("a")
 			try.Flags |= wire.FlagTry
@@ -78,12 +79,12 @@ var limitCases = map[string]limitCase{
 			for range 300 {
 				frames = wire.AppendRequest(frames, &try)
 			}
-			dialNative(t, d.nativeAddr, "").conn.Write(frames)
+			harness.Dial(t, d.nativeAddr, "").Net.Write(frames)
 		}
 		return []string{fmt.Sprint(d.awaitLog(t, "slow client disconnected"))}
 	}},
 	"HOLDFAST_OUTPUT_LIMIT": {"64KiB", "output", func(t *testing.T, d *testDaemon) []string {
-		floodWithoutReading(t, dialNative(t, d.nativeAddr, ""))
+		floodWithoutReading(t, harness.Dial(t, d.nativeAddr, ""))
 		return []string{fmt.Sprint(d.awaitLog(t, "slow client disconnected"))} // a client that does not read gets no error message
 	}},
 }
@@ -129,21 +130,21 @@ func TestEveryLimit(t *testing.T) {
 // A key can have at most 65,535 holders, regardless of the settings.
 func TestMaxHoldersPerKey(t *testing.T) {
 	d := startInProcess(t, "HOLDFAST_MAX_PENDING=100000")
-	c := dialNative(t, d.nativeAddr, "")
+	c := harness.Dial(t, d.nativeAddr, "")
 	r := acquireRequest("a")
 	r.Flags |= wire.FlagShared
 	var all []byte
 	for range locks.MaxHolders + 1 {
 		all = wire.AppendRequest(all, &r)
 	}
-	go c.conn.Write(all)
+	go c.Net.Write(all)
 	for range locks.MaxHolders {
-		if got := c.read(); got.Status != wire.StatusGranted {
-			t.Fatalf("answered %+v", got)
+		if got := c.Read(); got.Status != wire.StatusGranted {
+			t.Fatalf("got the response %+v", got)
 		}
 	}
-	if got := c.read(); got.Code != wire.CodeLimit || !strings.Contains(string(got.Message), "65535") {
-		t.Errorf("one more was answered %+v", got)
+	if got := c.Read(); got.Code != wire.CodeLimit || !strings.Contains(string(got.Message), "65535") {
+		t.Errorf("one more got the response %+v", got)
 	}
 	if n := rejectionCounts(t, d)["holders"]; n != 1 {
 		t.Errorf("%d rejections are counted", n)
@@ -154,38 +155,28 @@ func acquireRequest(key string) wire.Request {
 	return wire.Request{Op: wire.OpAcquire, Key: []byte(key), LeaseMS: 30_000}
 }
 
-// mustBeRefused sends a request that must fail, and returns the error message.
-func mustBeRefused(c *nativeClient, r wire.Request) string {
-	c.t.Helper()
-	got := c.do(r)
-	if got.Status != wire.StatusError {
-		c.t.Fatalf("answered %+v", got)
-	}
-	return string(got.Message)
-}
-
 // refusedHTTPAcquire sends an HTTP acquire that must fail, and returns the response body.
 func refusedHTTPAcquire(t *testing.T, d *testDaemon, query string) string {
 	t.Helper()
 	status, body := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?"+query)
 	if status != http.StatusTooManyRequests && status != http.StatusBadRequest {
-		t.Fatalf("answered %d %s", status, body)
+		t.Fatalf("got the response %d %s", status, body)
 	}
 	return body
 }
 
 func exceedWaiterLimit(t *testing.T, d *testDaemon) []string {
-	c := dialNative(t, d.nativeAddr, "")
-	c.acquire("a")
-	c.send(acquireRequest("a"))
-	return []string{mustBeRefused(c, acquireRequest("a")), refusedHTTPAcquire(t, d, "key=a")}
+	c := harness.Dial(t, d.nativeAddr, "")
+	c.MustAcquire("a", time.Minute)
+	c.Send(acquireRequest("a"))
+	return []string{c.MustBeRefused(acquireRequest("a")), refusedHTTPAcquire(t, d, "key=a")}
 }
 
 // refusedWebSocketAcquire sends two acquires of key over a WebSocket, and returns the first error
 // response.
 func refusedWebSocketAcquire(t *testing.T, d *testDaemon, key string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), harness.Timeout)
 	defer cancel()
 	transport := &http.Transport{}
 	defer transport.CloseIdleConnections()
@@ -215,9 +206,9 @@ func refusedWebSocketAcquire(t *testing.T, d *testDaemon, key string) string {
 // exceedRequestRate sends requests on each transport until one is refused. Two may not be enough:
 // on a slow machine they can be a second apart.
 func exceedRequestRate(t *testing.T, d *testDaemon) (messages []string) {
-	c := dialNative(t, d.nativeAddr, "")
+	c := harness.Dial(t, d.nativeAddr, "")
 	for i := 0; len(messages) == 0; i++ {
-		if r := c.do(acquireRequest(fmt.Sprint("native-", i))); r.Status == wire.StatusError {
+		if r := c.Do(acquireRequest(fmt.Sprint("native-", i))); r.Status == wire.StatusError {
 			messages = append(messages, string(r.Message))
 		}
 	}
@@ -232,12 +223,12 @@ func exceedRequestRate(t *testing.T, d *testDaemon) (messages []string) {
 // exceedConnectionLimit keeps one connection open, and returns the error that a further one gets on
 // each port.
 func exceedConnectionLimit(t *testing.T, d *testDaemon) []string {
-	first := dialNative(t, d.nativeAddr, "")
-	defer first.conn.Close()
-	second := dialRaw(t, d.nativeAddr).read()
-	third := dialRaw(t, d.httpAddr)
-	io.WriteString(third.conn, "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
-	answer, err := io.ReadAll(third.reader)
+	first := harness.Dial(t, d.nativeAddr, "")
+	defer first.Net.Close()
+	second := harness.DialRaw(t, d.nativeAddr).Read()
+	third := harness.DialRaw(t, d.httpAddr)
+	io.WriteString(third.Net, "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	answer, err := io.ReadAll(third.Reader)
 	if err != nil && len(answer) == 0 {
 		t.Fatal(err)
 	}
@@ -245,16 +236,16 @@ func exceedConnectionLimit(t *testing.T, d *testDaemon) []string {
 }
 
 // floodWithoutReading sends pings and reads no responses, until the server disconnects.
-func floodWithoutReading(t *testing.T, c *nativeClient) {
+func floodWithoutReading(t *testing.T, c *harness.Conn) {
 	t.Helper()
 	var pings []byte
 	for range 1000 {
 		pings = wire.AppendRequest(pings, &wire.Request{Op: wire.OpPing, ID: 1})
 	}
 	for {
-		if _, err := c.conn.Write(pings); err != nil {
+		if _, err := c.Net.Write(pings); err != nil {
 			if ne, ok := errors.AsType[net.Error](err); ok && ne.Timeout() {
-				t.Fatal("the connection was not cut")
+				t.Fatal("the client was not disconnected")
 			}
 			return
 		}
@@ -266,21 +257,19 @@ var rejectionsMetricPattern = regexp.MustCompile(`(?m)^holdfast_limit_rejections
 // rejectionCounts returns the values of holdfast_limit_rejections_total by label.
 func rejectionCounts(t *testing.T, d *testDaemon) map[string]int {
 	t.Helper()
-	for end := time.Now().Add(testTimeout); time.Now().Before(end); {
-		status, body, err := tryHTTPRequest(t, "GET", "http://"+d.httpAddr+"/metrics")
-		if err != nil || status != http.StatusOK {
-			continue // the connection limit may still be reached
-		}
-		all := map[string]int{}
-		for _, found := range rejectionsMetricPattern.FindAllStringSubmatch(body, -1) {
-			var n int
-			fmt.Sscan(found[2], &n)
-			all[found[1]] = n
-		}
-		return all
+	var body string
+	harness.Poll(t, "the metrics", func() bool { // the connection limit may still be reached
+		status, text, err := tryHTTPRequest(t, "GET", "http://"+d.httpAddr+"/metrics")
+		body = text
+		return err == nil && status == http.StatusOK
+	})
+	all := map[string]int{}
+	for _, found := range rejectionsMetricPattern.FindAllStringSubmatch(body, -1) {
+		var n int
+		fmt.Sscan(found[2], &n)
+		all[found[1]] = n
 	}
-	t.Fatal("no metrics are to be had")
-	return nil
+	return all
 }
 
 // A client that is disconnected for the buffer limit gets no response, so the log has to name the setting.

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/internal/replica"
 	"holdfast/internal/replica/link"
 	"holdfast/wire"
@@ -46,7 +47,7 @@ func (p *fakePeer) awaitEvent(t *testing.T, what string, c chan struct{}) {
 	t.Helper()
 	select {
 	case <-c:
-	case <-time.After(testTimeout):
+	case <-time.After(harness.Timeout):
 		t.Fatalf("no %s", what)
 	}
 }
@@ -79,19 +80,19 @@ func TestPeerLinksAreExemptFromConnectionLimits(t *testing.T) {
 	for _, limit := range []string{"HOLDFAST_MAX_CONNECTIONS=1", "HOLDFAST_MAX_CONNECTIONS_PER_ADDRESS=1"} {
 		t.Run(limit, func(t *testing.T) {
 			d := startInProcess(t, clusterEnv(limit)...)
-			first := dialNative(t, d.nativeAddr, "")
+			first := harness.Dial(t, d.nativeAddr, "")
 			peer := startFakePeer(t, d, newSecretList("correct horse battery"))
 			peer.awaitEvent(t, "link to a full node", peer.linkUps)
 
-			beyond := dialRaw(t, d.httpAddr)
-			beyond.conn.Write([]byte("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"))
-			if line, _ := beyond.reader.ReadString('\n'); !strings.Contains(line, " 503 ") || !beyond.awaitClose() {
-				t.Errorf("a client beyond the limit was answered %q", line)
+			beyond := harness.DialRaw(t, d.httpAddr)
+			beyond.Net.Write([]byte("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"))
+			if line, _ := beyond.Reader.ReadString('\n'); !strings.Contains(line, " 503 ") || !beyond.AwaitClose() {
+				t.Errorf("a client beyond the limit got the response %q", line)
 			}
-			first.conn.Close()
+			first.Net.Close()
 			for admitted := false; !admitted; { // the link must not occupy the only slot
-				c := dialRaw(t, d.nativeAddr)
-				admitted = c.do(wire.Request{Op: wire.OpHello, Version: wire.Version}).Status == wire.StatusWelcome
+				c := harness.DialRaw(t, d.nativeAddr)
+				admitted = c.Do(wire.Request{Op: wire.OpHello, Version: wire.Version}).Status == wire.StatusWelcome
 			}
 		})
 	}
@@ -120,15 +121,15 @@ func TestReloadClusterSecret(t *testing.T) {
 	peer := startFakePeer(t, d, newSecretList("new-horse-battery", "old-horse-battery"))
 	peer.awaitEvent(t, "refusal", peer.dialFailures)
 	write("old-horse-battery,new-horse-battery\n")
-	d.signal(t, syscall.SIGHUP)
+	d.process.Signal(syscall.SIGHUP)
 	if line := d.awaitLog(t, "reloaded"); line["cluster_secret_changed"] != true {
 		t.Errorf("reloaded: %v", line)
 	}
 	peer.awaitEvent(t, "link", peer.linkUps)
-	d.signal(t, syscall.SIGTERM)
+	d.process.Signal(syscall.SIGTERM)
 	peer.awaitEvent(t, "end of the link", peer.linkDowns)
-	if code := d.waitForExit(t); code != exitOK || strings.Contains(d.logText(), "horse-battery") {
-		t.Errorf("exit code %d; log:\n%s", code, d.logText())
+	if code := d.waitForExit(t); code != exitOK || strings.Contains(d.log.Text(), "horse-battery") {
+		t.Errorf("exit code %d; log:\n%s", code, d.log.Text())
 	}
 }
 
@@ -136,8 +137,8 @@ func TestReloadClusterSecret(t *testing.T) {
 // warning.
 func TestClusterStartLines(t *testing.T) {
 	d := startInProcess(t, "HOLDFAST_PEERS=n0=http://127.0.0.1:1,n1=http://10.255.255.2:1", clusterSecretEnv, "HOLDFAST_ADVERTISE_NATIVE=10.255.255.2:7620")
-	if !strings.Contains(d.logText(), `"rank":1,"peers":"n0,n1"`) {
-		t.Errorf("log:\n%s", d.logText())
+	if !strings.Contains(d.log.Text(), `"rank":1,"peers":"n0,n1"`) {
+		t.Errorf("log:\n%s", d.log.Text())
 	}
 	d.awaitLog(t, "listening on loopback only, but HOLDFAST_PEERS lists this node at another address")
 }
@@ -146,11 +147,11 @@ func TestClusterStartLines(t *testing.T) {
 func TestClusterOfOne(t *testing.T) {
 	d := startInProcess(t, "HOLDFAST_PEERS=n1=http://127.0.0.1:1", clusterSecretEnv, "HOLDFAST_ADVERTISE_NATIVE=127.0.0.1:7620")
 	if status, body := httpRequest(t, "GET", "http://"+d.httpAddr+"/v1/cluster"); status != http.StatusOK || !strings.Contains(body, `"name":"n1","self":true`) {
-		t.Errorf("answered %d %s", status, body)
+		t.Errorf("got the response %d %s", status, body)
 	}
 	d.stop()
 	if code := d.waitForExit(t); code != exitOK {
-		t.Errorf("exit code %d; log:\n%s", code, d.logText())
+		t.Errorf("exit code %d; log:\n%s", code, d.log.Text())
 	}
 }
 

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
@@ -13,10 +15,10 @@ import (
 func TestLogAttributes(t *testing.T) {
 	const token = "correct-horse-battery"
 	d := startInProcess(t, "HOLDFAST_AUTH_TOKEN="+token, "HOLDFAST_LOG_LEVEL=debug")
-	c := dialRaw(t, d.nativeAddr)
-	c.do(wire.Request{Op: wire.OpHello, Version: wire.Version, Auth: []byte(token), Owner: []byte("ann")})
-	remote := c.conn.LocalAddr().String()
-	held := c.acquire("jobs")
+	c := harness.DialRaw(t, d.nativeAddr)
+	c.Do(wire.Request{Op: wire.OpHello, Version: wire.Version, Auth: []byte(token), Owner: []byte("ann")})
+	remote := c.Net.LocalAddr().String()
+	held := c.MustAcquire("jobs", time.Minute)
 	httpRequest(t, "GET", "http://"+d.httpAddr+"/v1/locks", "X-Holdfast-Auth: wrong")
 	httpRequest(t, "POST", fmt.Sprintf("http://%s/v1/admin/force-release?key=jobs&token=%d&reason=stuck", d.httpAddr, held), "X-Holdfast-Auth: "+token)
 	for _, want := range []map[string]any{
@@ -37,7 +39,7 @@ func TestLogAttributes(t *testing.T) {
 			t.Errorf("%s: no time or epoch: %v", want["msg"], line)
 		}
 	}
-	if strings.Contains(d.logText(), token) {
+	if strings.Contains(d.log.Text(), token) {
 		t.Error("the auth token is in the log")
 	}
 }

@@ -3,6 +3,9 @@ package main
 import (
 	"strings"
 	"testing"
+	"time"
+
+	"holdfast/internal/harness"
 )
 
 // /metrics requires an auth token, and reflects the traffic on both ports.
@@ -16,7 +19,7 @@ func TestMetricsEndpoint(t *testing.T) {
 	if status, _ := httpRequest(t, "GET", url, "X-Holdfast-Auth: wrong"); status != 401 {
 		t.Errorf("with a wrong one: %d", status)
 	}
-	dialNative(t, d.nativeAddr, token).acquire("jobs")
+	harness.Dial(t, d.nativeAddr, token).MustAcquire("jobs", time.Minute)
 	status, body := httpRequest(t, "GET", url, "X-Holdfast-Auth: "+token)
 	for _, want := range []string{
 		"holdfast_held 1\n", `holdfast_connections{transport="native"} 1` + "\n", "holdfast_auth_failures_total 2\n", "\ngo_goroutines ",

@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"holdfast/internal/harness"
 )
 
 // The daemon notifies systemd (Type=notify) when it is ready and when it is stopping.
@@ -20,16 +22,16 @@ func TestSystemdIsNotified(t *testing.T) {
 	expect := func(want string) {
 		t.Helper()
 		message := make([]byte, 256)
-		if err := conn.SetReadDeadline(time.Now().Add(testTimeout)); err != nil {
+		if err := conn.SetReadDeadline(time.Now().Add(harness.Timeout)); err != nil {
 			t.Fatal(err)
 		}
 		n, err := conn.Read(message)
 		if got := string(message[:n]); err != nil || got != want {
-			t.Fatalf("told %q, %v; want %q", got, err, want)
+			t.Fatalf("got %q, %v; want %q", got, err, want)
 		}
 	}
 	d := startProcess(t, "NOTIFY_SOCKET="+socket)
 	expect("READY=1")
-	d.signal(t, syscall.SIGTERM)
+	d.process.Signal(syscall.SIGTERM)
 	expect("STOPPING=1")
 }

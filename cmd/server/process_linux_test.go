@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -13,7 +15,7 @@ import (
 func TestClientsAreRefusedWithoutDescriptors(t *testing.T) {
 	t.Parallel()
 	d := startProcess(t)
-	pid, connected := d.cmd.Process.Pid, dialNative(t, d.nativeAddr, "")
+	pid, connected := d.process.Cmd.Process.Pid, harness.Dial(t, d.nativeAddr, "")
 	var old unix.Rlimit
 	if err := unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &old); err != nil {
 		t.Fatal(err)
@@ -24,30 +26,30 @@ func TestClientsAreRefusedWithoutDescriptors(t *testing.T) {
 		}
 	}
 	for range 40 {
-		dialNative(t, d.nativeAddr, "")
+		harness.Dial(t, d.nativeAddr, "")
 	}
 	setLimit(32)
 	for range 10 {
 		for _, addr := range []string{d.nativeAddr, d.httpAddr} {
-			c := dialRaw(t, addr)
-			c.conn.SetDeadline(time.Now().Add(5 * time.Second)) // before any idle timeout
-			if !c.awaitClose() {
+			c := harness.DialRaw(t, addr)
+			c.Net.SetDeadline(time.Now().Add(5 * time.Second)) // before any idle timeout
+			if !c.AwaitClose() {
 				t.Fatalf("a client of %s hangs", addr)
 			}
 		}
 	}
-	connected.acquire("during")
+	connected.MustAcquire("during", time.Minute)
 	setLimit(old.Cur)
-	dialNative(t, d.nativeAddr, "").acquire("after")
+	harness.Dial(t, d.nativeAddr, "").MustAcquire("after", time.Minute)
 }
 
 // A supervisor does not restart after exit code 2, which is also Go's default for a crash.
 func TestCrashIsNotAUsageError(t *testing.T) {
 	t.Parallel()
 	d := startProcess(t)
-	d.signal(t, syscall.SIGSEGV)
+	d.process.Signal(syscall.SIGSEGV)
 	d.waitForExit(t)
-	if status := d.cmd.ProcessState.Sys().(syscall.WaitStatus); status.Signal() != syscall.SIGABRT || !strings.Contains(d.logText(), "goroutine ") {
-		t.Errorf("%v, want SIGABRT and a stack trace", d.cmd.ProcessState)
+	if status := d.process.Cmd.ProcessState.Sys().(syscall.WaitStatus); status.Signal() != syscall.SIGABRT || !strings.Contains(d.log.Text(), "goroutine ") {
+		t.Errorf("%v, want SIGABRT and a stack trace", d.process.Cmd.ProcessState)
 	}
 }

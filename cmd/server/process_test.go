@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
@@ -25,15 +26,15 @@ func TestTokensRiseAcrossKills(t *testing.T) {
 			var highest uint64
 			for life := range 6 {
 				d := startProcess(t, vars...)
-				c := dialNative(t, d.nativeAddr, "")
+				c := harness.Dial(t, d.nativeAddr, "")
 				for i := range 50 {
-					token := c.acquire(fmt.Sprint("key-", i))
+					token := c.MustAcquire(fmt.Sprint("key-", i), time.Minute)
 					if token <= highest {
-						t.Fatalf("life %d, grant %d: token %d is not above %d", life, i, token, highest)
+						t.Fatalf("run %d, grant %d: token %d is not above %d", life, i, token, highest)
 					}
 					highest = token
 				}
-				d.signal(t, syscall.SIGKILL)
+				d.process.Signal(syscall.SIGKILL)
 				d.waitForExit(t)
 			}
 		})
@@ -45,23 +46,23 @@ func TestSecondProcessOnOneDataDir(t *testing.T) {
 	dir := "HOLDFAST_DATA_DIR=" + t.TempDir()
 	first := startProcess(t, dir)
 	second := launchProcess(t, dir)
-	if code := second.waitForExit(t); code != exitFailed || !strings.Contains(second.logText(), "in use by another process, PID ") {
-		t.Errorf("exit code %d, log:\n%s", code, second.logText())
+	if code := second.waitForExit(t); code != exitFailed || !strings.Contains(second.log.Text(), "in use by another process, PID ") {
+		t.Errorf("exit code %d, log:\n%s", code, second.log.Text())
 	}
-	dialNative(t, first.nativeAddr, "").acquire("job")
+	harness.Dial(t, first.nativeAddr, "").MustAcquire("job", time.Minute)
 }
 
 func TestSignalsShutDownGracefully(t *testing.T) {
 	t.Parallel()
 	for _, sig := range []os.Signal{syscall.SIGTERM, syscall.SIGINT} {
 		d := startProcess(t)
-		c := dialNative(t, d.nativeAddr, "")
-		d.signal(t, sig)
-		if r := c.read(); r.Op != wire.OpMoved || len(r.Addr) != 0 || !c.awaitClose() {
-			t.Errorf("%v: the client was told %+v, want M without an address, and a close", sig, r)
+		c := harness.Dial(t, d.nativeAddr, "")
+		d.process.Signal(sig)
+		if r := c.Read(); r.Op != wire.OpMoved || len(r.Addr) != 0 || !c.AwaitClose() {
+			t.Errorf("%v: the client got %+v, want M without an address, and a close", sig, r)
 		}
-		if code := d.waitForExit(t); code != exitOK || !strings.Contains(d.logText(), `"msg":"stopped"`) {
-			t.Errorf("%v: exit code %d, log:\n%s", sig, code, d.logText())
+		if code := d.waitForExit(t); code != exitOK || !strings.Contains(d.log.Text(), `"msg":"stopped"`) {
+			t.Errorf("%v: exit code %d, log:\n%s", sig, code, d.log.Text())
 		}
 	}
 }
@@ -69,11 +70,11 @@ func TestSignalsShutDownGracefully(t *testing.T) {
 func TestSecondSignalExitsImmediately(t *testing.T) {
 	t.Parallel()
 	d := startProcess(t, "HOLDFAST_DRAIN_DELAY=30m", "HOLDFAST_STOP_TIMEOUT=1h")
-	d.signal(t, syscall.SIGTERM)
+	d.process.Signal(syscall.SIGTERM)
 	d.awaitLog(t, "stopping")
-	d.signal(t, syscall.SIGTERM)
-	if code := d.waitForExit(t); code != exitFailed || !strings.Contains(d.logText(), errSecondSignal.Error()) {
-		t.Errorf("exit code %d, log:\n%s", code, d.logText())
+	d.process.Signal(syscall.SIGTERM)
+	if code := d.waitForExit(t); code != exitFailed || !strings.Contains(d.log.Text(), errSecondSignal.Error()) {
+		t.Errorf("exit code %d, log:\n%s", code, d.log.Text())
 	}
 }
 
@@ -81,14 +82,14 @@ func TestSecondSignalExitsImmediately(t *testing.T) {
 func TestStopTimeout(t *testing.T) {
 	t.Parallel()
 	d := startProcess(t, "HOLDFAST_STOP_TIMEOUT=500ms")
-	c := dialRaw(t, d.httpAddr)
-	c.conn.Write([]byte("POST /v1/acquire HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 100\r\nExpect: 100-continue\r\n\r\n"))
-	if line, _ := c.reader.ReadString('\n'); !strings.Contains(line, " 100 ") {
-		t.Fatalf("the request was answered %q, want that it waits for the body", line)
+	c := harness.DialRaw(t, d.httpAddr)
+	c.Net.Write([]byte("POST /v1/acquire HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 100\r\nExpect: 100-continue\r\n\r\n"))
+	if line, _ := c.Reader.ReadString('\n'); !strings.Contains(line, " 100 ") {
+		t.Fatalf("the request got the response %q, want that it waits for the body", line)
 	}
-	d.signal(t, syscall.SIGTERM)
-	if code := d.waitForExit(t); code != exitFailed || !strings.Contains(d.logText(), errStopTimeout.Error()) {
-		t.Errorf("exit code %d, log:\n%s", code, d.logText())
+	d.process.Signal(syscall.SIGTERM)
+	if code := d.waitForExit(t); code != exitFailed || !strings.Contains(d.log.Text(), errStopTimeout.Error()) {
+		t.Errorf("exit code %d, log:\n%s", code, d.log.Text())
 	}
 }
 
@@ -106,19 +107,19 @@ func TestReload(t *testing.T) {
 	write(token, before)
 	write(level, "info")
 	d := startProcess(t, "HOLDFAST_AUTH_TOKEN_FILE="+token, "HOLDFAST_LOG_LEVEL_FILE="+level)
-	existing := dialNative(t, d.nativeAddr, before)
+	existing := harness.Dial(t, d.nativeAddr, before)
 
 	write(token, after)
 	write(level, "debug")
-	d.signal(t, syscall.SIGHUP)
+	d.process.Signal(syscall.SIGHUP)
 	if line := d.awaitLog(t, "reloaded"); line["auth_token_changed"] != true || line["log_level"] != "debug" {
 		t.Errorf("reloaded: %v", line)
 	}
-	dialNative(t, d.nativeAddr, after)
-	if r := dialRaw(t, d.nativeAddr).do(wire.Request{Op: wire.OpHello, Version: wire.Version, Auth: []byte(before)}); r.Code != wire.CodeUnauthenticated {
-		t.Errorf("the old token was answered %+v", r)
+	harness.Dial(t, d.nativeAddr, after)
+	if r := harness.DialRaw(t, d.nativeAddr).Do(wire.Request{Op: wire.OpHello, Version: wire.Version, Auth: []byte(before)}); r.Code != wire.CodeUnauthenticated {
+		t.Errorf("the old token got the response %+v", r)
 	}
-	existing.acquire("job")
+	existing.MustAcquire("job", time.Minute)
 	httpRequest(t, "GET", "http://"+d.httpAddr+"/livez")
 	if line := d.awaitLog(t, "request"); line["level"] != "DEBUG" {
 		t.Errorf("logged %v, want the request at debug", line)
@@ -127,14 +128,14 @@ func TestReload(t *testing.T) {
 	// A reload with an invalid setting changes nothing.
 	write(token, "short")
 	write(level, "info")
-	d.signal(t, syscall.SIGHUP)
+	d.process.Signal(syscall.SIGHUP)
 	line := d.awaitLog(t, "reload failed: keeping the previous configuration")
 	if problems, _ := line["problems"].([]any); len(problems) != 1 || !strings.Contains(problems[0].(string), "HOLDFAST_AUTH_TOKEN: in "+token+": its value has 5 characters") {
 		t.Errorf("problems %v", line["problems"])
 	}
-	dialNative(t, d.nativeAddr, after)
-	if strings.Contains(d.logText(), before) || strings.Contains(d.logText(), after) {
-		t.Errorf("a token shows in the log:\n%s", d.logText())
+	harness.Dial(t, d.nativeAddr, after)
+	if strings.Contains(d.log.Text(), before) || strings.Contains(d.log.Text(), after) {
+		t.Errorf("a token shows in the log:\n%s", d.log.Text())
 	}
 }
 
@@ -143,14 +144,14 @@ func TestMarkIsAheadOfTokens(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	d := startProcess(t, "HOLDFAST_DATA_DIR="+dir)
-	c := dialNative(t, d.nativeAddr, "")
+	c := harness.Dial(t, d.nativeAddr, "")
 	for i, end := 0, time.Now().Add(1500*time.Millisecond); time.Now().Before(end); i++ {
 		key := string(rune('a' + i%26))
-		token := c.acquire(key)
+		token := c.MustAcquire(key, time.Minute)
 		if mark := readStoredMark(t, dir); token >= mark {
 			t.Fatalf("grant %d: token %d is not below the mark %d", i, token, mark)
 		}
-		c.do(wire.Request{Op: wire.OpRelease, Key: []byte(key), Token: token})
+		c.Do(wire.Request{Op: wire.OpRelease, Key: []byte(key), Token: token})
 	}
 }
 
@@ -174,7 +175,7 @@ func readStoredMark(t *testing.T, dir string) (mark uint64) {
 func TestLowDescriptorLimitWarnsOnlyIfConfigured(t *testing.T) {
 	t.Parallel()
 	for level, vars := range map[string][]string{"INFO": nil, "WARN": {"HOLDFAST_MAX_CONNECTIONS=50000"}} {
-		s := launchCommand(t, exec.Command("sh", "-c", "ulimit -n 500; exec "+serverBinary), vars...)
+		s := launchCommand(t, exec.Command("sh", "-c", "ulimit -n 500; exec "+harness.Holdfastd.Path()), vars...)
 		line := s.awaitLog(t, "the limit on file descriptors allows fewer connections than HOLDFAST_MAX_CONNECTIONS: raise ulimit -n")
 		if line["level"] != level {
 			t.Errorf("with %v: %v", vars, line)

@@ -15,23 +15,24 @@ import (
 	"time"
 
 	"holdfast/cmd/server/internal/testenv"
+	"holdfast/internal/harness"
 	"holdfast/internal/tokenmark"
 	"holdfast/wire"
 )
 
 func TestBothPortsServeOneTable(t *testing.T) {
 	d := startInProcess(t)
-	c := dialNative(t, d.nativeAddr, "")
-	token := c.acquire("job")
+	c := harness.Dial(t, d.nativeAddr, "")
+	token := c.MustAcquire("job", time.Minute)
 
 	status, body := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?key=job&try=1")
 	if status != http.StatusConflict || !strings.Contains(body, "not-granted") {
-		t.Errorf("a key held over TCP was answered %d %s over HTTP", status, body)
+		t.Errorf("a key held over TCP got the response %d %s over HTTP", status, body)
 	}
 	if status, body = httpRequest(t, "POST", fmt.Sprintf("http://%s/v1/release?key=job&token=%d", d.httpAddr, token)); status != http.StatusOK {
-		t.Errorf("release over HTTP was answered %d %s", status, body)
+		t.Errorf("release over HTTP got the response %d %s", status, body)
 	}
-	if next := c.acquire("job"); next <= token {
+	if next := c.MustAcquire("job", time.Minute); next <= token {
 		t.Errorf("token %d after %d", next, token)
 	}
 	if status, _ := httpRequest(t, "GET", "http://"+d.httpAddr+"/readyz"); status != http.StatusOK {
@@ -56,7 +57,7 @@ func TestTwoThreadsOnOneProcessor(t *testing.T) {
 func TestStartLine(t *testing.T) {
 	d := startInProcess(t)
 	var line map[string]any
-	if err := json.Unmarshal([]byte(strings.SplitN(d.logText(), "\n", 2)[0]), &line); err != nil {
+	if err := json.Unmarshal([]byte(strings.SplitN(d.log.Text(), "\n", 2)[0]), &line); err != nil {
 		t.Fatal(err)
 	}
 	for key, want := range map[string]any{
@@ -89,8 +90,8 @@ func TestWarningWithoutAuth(t *testing.T) {
 			if code := d.waitForExit(t); code != exitOK {
 				t.Errorf("exit code %d", code)
 			}
-			if got := strings.Contains(d.logText(), warning); got != c.want {
-				t.Errorf("warned: %v, want %v; log:\n%s", got, c.want, d.logText())
+			if got := strings.Contains(d.log.Text(), warning); got != c.want {
+				t.Errorf("warned: %v, want %v; log:\n%s", got, c.want, d.log.Text())
 			}
 		})
 	}
@@ -99,23 +100,23 @@ func TestWarningWithoutAuth(t *testing.T) {
 func TestAuthOnBothPorts(t *testing.T) {
 	const token = "correct-horse-battery"
 	d := startInProcess(t, "HOLDFAST_AUTH_TOKEN="+token)
-	dialNative(t, d.nativeAddr, token).acquire("job")
+	harness.Dial(t, d.nativeAddr, token).MustAcquire("job", time.Minute)
 	for _, wrong := range []string{"", "correct-horse-batter", token + "x", "wrong-horse-battery"} {
-		c := dialRaw(t, d.nativeAddr)
-		if r := c.do(wire.Request{Op: wire.OpHello, Version: wire.Version, Auth: []byte(wrong)}); r.Code != wire.CodeUnauthenticated || !c.awaitClose() {
-			t.Errorf("hello with %q was answered %+v", wrong, r)
+		c := harness.DialRaw(t, d.nativeAddr)
+		if r := c.Do(wire.Request{Op: wire.OpHello, Version: wire.Version, Auth: []byte(wrong)}); r.Code != wire.CodeUnauthenticated || !c.AwaitClose() {
+			t.Errorf("hello with %q got the response %+v", wrong, r)
 		}
 		if status, body := httpRequest(t, "GET", "http://"+d.httpAddr+"/v1/lock?key=job", "X-Holdfast-Auth: "+wrong); status != http.StatusUnauthorized {
-			t.Errorf("HTTP with %q was answered %d %s", wrong, status, body)
+			t.Errorf("HTTP with %q got the response %d %s", wrong, status, body)
 		}
 	}
 	for _, header := range []string{"X-Holdfast-Auth: " + token, "Authorization: Bearer " + token} {
 		if status, body := httpRequest(t, "GET", "http://"+d.httpAddr+"/v1/lock?key=job", header); status != http.StatusOK {
-			t.Errorf("HTTP with the token was answered %d %s", status, body)
+			t.Errorf("HTTP with the token got the response %d %s", status, body)
 		}
 	}
-	if strings.Contains(d.logText(), token) || strings.Contains(d.logText(), "wrong-horse") {
-		t.Errorf("a token shows in the log:\n%s", d.logText())
+	if strings.Contains(d.log.Text(), token) || strings.Contains(d.log.Text(), "wrong-horse") {
+		t.Errorf("a token shows in the log:\n%s", d.log.Text())
 	}
 }
 
@@ -123,30 +124,30 @@ func TestConnectionsOfBothPortsCountTogether(t *testing.T) {
 	for _, limit := range []string{"HOLDFAST_MAX_CONNECTIONS=3", "HOLDFAST_MAX_CONNECTIONS_PER_ADDRESS=3"} {
 		t.Run(limit, func(t *testing.T) {
 			d := startInProcess(t, limit)
-			first, second := dialNative(t, d.nativeAddr, ""), dialNative(t, d.nativeAddr, "")
-			web := dialRaw(t, d.httpAddr)
-			web.conn.Write([]byte("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"))
-			if line, _ := web.reader.ReadString('\n'); !strings.Contains(line, " 200 ") {
-				t.Fatalf("the third connection, over HTTP, was answered %q", line)
+			first, second := harness.Dial(t, d.nativeAddr, ""), harness.Dial(t, d.nativeAddr, "")
+			web := harness.DialRaw(t, d.httpAddr)
+			web.Net.Write([]byte("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"))
+			if line, _ := web.Reader.ReadString('\n'); !strings.Contains(line, " 200 ") {
+				t.Fatalf("the third connection, over HTTP, got the response %q", line)
 			}
 
-			fourth := dialRaw(t, d.nativeAddr)
-			if r := fourth.do(wire.Request{Op: wire.OpHello, Version: wire.Version}); r.Code != wire.CodeLimit || !fourth.awaitClose() {
-				t.Errorf("the fourth, over TCP, was answered %+v", r)
+			fourth := harness.DialRaw(t, d.nativeAddr)
+			if r := fourth.Do(wire.Request{Op: wire.OpHello, Version: wire.Version}); r.Code != wire.CodeLimit || !fourth.AwaitClose() {
+				t.Errorf("the fourth, over TCP, got the response %+v", r)
 			}
-			fifth := dialRaw(t, d.httpAddr)
-			fifth.conn.Write([]byte("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"))
-			if line, _ := fifth.reader.ReadString('\n'); !strings.Contains(line, " 503 ") {
-				t.Errorf("the fifth, over HTTP, was answered %q", line)
+			fifth := harness.DialRaw(t, d.httpAddr)
+			fifth.Net.Write([]byte("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"))
+			if line, _ := fifth.Reader.ReadString('\n'); !strings.Contains(line, " 503 ") {
+				t.Errorf("the fifth, over HTTP, got the response %q", line)
 			}
 
 			// Admitted connections keep working, and closing one frees its slot.
-			first.acquire("job")
-			second.conn.Close()
-			web.conn.Close()
+			first.MustAcquire("job", time.Minute)
+			second.Net.Close()
+			web.Net.Close()
 			for dialled := false; !dialled; {
-				next := dialRaw(t, d.nativeAddr)
-				dialled = next.do(wire.Request{Op: wire.OpHello, Version: wire.Version}).Status == wire.StatusWelcome
+				next := harness.DialRaw(t, d.nativeAddr)
+				dialled = next.Do(wire.Request{Op: wire.OpHello, Version: wire.Version}).Status == wire.StatusWelcome
 			}
 		})
 	}
@@ -155,15 +156,15 @@ func TestConnectionsOfBothPortsCountTogether(t *testing.T) {
 // A graceful shutdown responds to every waiter on both ports, and exits with code 0.
 func TestGracefulStopAnswersWaiters(t *testing.T) {
 	d := startInProcess(t)
-	holder := dialNative(t, d.nativeAddr, "")
-	holder.acquire("job")
+	holder := harness.Dial(t, d.nativeAddr, "")
+	holder.MustAcquire("job", time.Minute)
 
 	const waiters = 50
-	var native []*nativeClient
+	var native []*harness.Conn
 	for range waiters {
-		c := dialNative(t, d.nativeAddr, "")
-		c.send(wire.Request{Op: wire.OpAcquire, Key: []byte("job")})
-		if c.do(wire.Request{Op: wire.OpPing}).Op != wire.OpPing { // after the pong, the acquire is known to be queued
+		c := harness.Dial(t, d.nativeAddr, "")
+		c.Send(wire.Request{Op: wire.OpAcquire, Key: []byte("job")})
+		if c.Do(wire.Request{Op: wire.OpPing}).Op != wire.OpPing { // after the pong, the acquire is known to be queued
 			t.Fatal("no pong")
 		}
 		native = append(native, c)
@@ -186,21 +187,21 @@ func TestGracefulStopAnswersWaiters(t *testing.T) {
 	for _, c := range native {
 		var answered, pushed bool
 		for !answered || !pushed {
-			r := c.read()
+			r := c.Read()
 			answered = answered || r.Op == wire.OpAcquire && r.Status == wire.StatusMoved && len(r.Addr) == 0
 			pushed = pushed || r.Op == wire.OpMoved && len(r.Addr) == 0
 		}
-		if !c.awaitClose() {
+		if !c.AwaitClose() {
 			t.Error("the connection stays open")
 		}
 	}
 	for range waiters {
 		if a := <-polls; a.err != nil || a.status != http.StatusServiceUnavailable {
-			t.Errorf("a long poll was answered %d %s (%v), want 503", a.status, a.body, a.err)
+			t.Errorf("a long poll got the response %d %s (%v), want 503", a.status, a.body, a.err)
 		}
 	}
 	if code := d.waitForExit(t); code != exitOK {
-		t.Errorf("exit code %d; log:\n%s", code, d.logText())
+		t.Errorf("exit code %d; log:\n%s", code, d.log.Text())
 	}
 	if _, err := net.Dial("tcp", d.nativeAddr); err == nil {
 		t.Error("the native port is still open")
@@ -210,7 +211,7 @@ func TestGracefulStopAnswersWaiters(t *testing.T) {
 // awaitWaiters polls until n acquires are queued for the key "job".
 func awaitWaiters(t *testing.T, d *testDaemon, n int) {
 	t.Helper()
-	for deadline := time.Now().Add(testTimeout); time.Now().Before(deadline); {
+	harness.Poll(t, fmt.Sprint(n, " waiters"), func() bool {
 		var view struct {
 			Total int `json:"waiters_total"`
 		}
@@ -218,11 +219,8 @@ func awaitWaiters(t *testing.T, d *testDaemon, n int) {
 		if err := json.Unmarshal([]byte(body), &view); err != nil {
 			t.Fatal(err)
 		}
-		if view.Total == n {
-			return
-		}
-	}
-	t.Fatalf("not %d waiters", n)
+		return view.Total == n
+	})
 }
 
 // /readyz fails as soon as the shutdown begins, but requests are still served during the drain
@@ -230,20 +228,20 @@ func awaitWaiters(t *testing.T, d *testDaemon, n int) {
 func TestDrainDelay(t *testing.T) {
 	const delay = 3 * time.Second // enough for the steps below, even on a busy machine
 	d := startInProcess(t, "HOLDFAST_DRAIN_DELAY="+delay.String())
-	c := dialNative(t, d.nativeAddr, "")
+	c := harness.Dial(t, d.nativeAddr, "")
 	begin := time.Now()
 	d.stop()
 	d.awaitLog(t, "stopping")
 	for status := 0; status != http.StatusServiceUnavailable; { // readiness changes just after the log line
 		status, _ = httpRequest(t, "GET", "http://"+d.httpAddr+"/readyz")
 	}
-	c.acquire("job")
-	dialNative(t, d.nativeAddr, "").acquire("another")
+	c.MustAcquire("job", time.Minute)
+	harness.Dial(t, d.nativeAddr, "").MustAcquire("another", time.Minute)
 	if status, body := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?key=third"); status != http.StatusOK {
-		t.Errorf("while draining HTTP answered %d %s", status, body)
+		t.Errorf("while draining HTTP responded with %d %s", status, body)
 	}
 	if status, _ := httpRequest(t, "GET", "http://"+d.httpAddr+"/livez"); status != http.StatusOK {
-		t.Errorf("while draining livez answered %d", status)
+		t.Errorf("while draining livez responded with %d", status)
 	}
 	if code := d.waitForExit(t); code != exitOK {
 		t.Errorf("exit code %d", code)
@@ -257,7 +255,7 @@ func TestDrainDelay(t *testing.T) {
 func runCommand(t *testing.T, args []string, vars ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	testenv.Set(t, vars...)
-	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), harness.Timeout)
 	defer cancel()
 	var out, err bytes.Buffer
 	code = run(ctx, args, &out, &err)
@@ -312,7 +310,7 @@ func TestStartFailures(t *testing.T) {
 func TestClockSetBack(t *testing.T) {
 	dir := t.TempDir()
 	d := startInProcess(t, "HOLDFAST_DATA_DIR="+dir)
-	now := dialNative(t, d.nativeAddr, "").acquire("job")
+	now := harness.Dial(t, d.nativeAddr, "").MustAcquire("job", time.Minute)
 	d.stop()
 	d.waitForExit(t)
 
@@ -330,7 +328,7 @@ func TestClockSetBack(t *testing.T) {
 	marks.Close()
 
 	d = startInProcess(t, "HOLDFAST_DATA_DIR="+dir)
-	if got := dialNative(t, d.nativeAddr, "").acquire("job"); got <= now+hour {
+	if got := harness.Dial(t, d.nativeAddr, "").MustAcquire("job", time.Minute); got <= now+hour {
 		t.Errorf("token %d is not above the mark %d", got, now+hour)
 	}
 }
@@ -402,7 +400,7 @@ func TestHealthcheck(t *testing.T) {
 	d.waitForExit(t)
 	code, _, stderr = runCommand(t, []string{"healthcheck"}, "HOLDFAST_HTTP_ADDR="+d.httpAddr)
 	if code != exitFailed || !strings.Contains(stderr, "holdfastd healthcheck: ") || !strings.Contains(stderr, "connection refused") {
-		t.Errorf("with nobody there: exit code %d, %q", code, stderr)
+		t.Errorf("without a server: exit code %d, %q", code, stderr)
 	}
 	// The exit code is 1, not 2, even for an invalid configuration.
 	if code, _, _ = runCommand(t, []string{"healthcheck"}, "HOLDFAST_HTTP_ADDR=non sense"); code != exitFailed {

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"holdfast/internal/certs/certstest"
+	"holdfast/internal/harness"
 )
 
 // The openssl commands in docs/security.md create certificates that nodes and clients accept.
 func TestCertificateCommands(t *testing.T) {
+	harness.Need(t, "openssl")
 	page, err := os.ReadFile("../../docs/security.md")
 	if err != nil {
 		t.Fatal(err)

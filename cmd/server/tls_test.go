@@ -18,6 +18,7 @@ import (
 	"github.com/coder/websocket"
 
 	"holdfast/internal/certs/certstest"
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
@@ -38,7 +39,7 @@ func tryNative(t *testing.T, d *testDaemon, tlsCfg *tls.Config, token string) st
 		tlsCfg.ServerName, _, _ = net.SplitHostPort(d.nativeAddr)
 		nc = tls.Client(nc, tlsCfg)
 	}
-	nc.SetDeadline(time.Now().Add(testTimeout))
+	nc.SetDeadline(time.Now().Add(harness.Timeout))
 	if _, err := nc.Write(wire.AppendRequest(nil, &wire.Request{Op: wire.OpHello, Version: wire.Version, ID: 1, Auth: []byte(token)})); err != nil {
 		return err.Error()
 	}
@@ -70,7 +71,7 @@ func getPage(t *testing.T, d *testDaemon, path string, tlsCfg *tls.Config, token
 	if token != "" {
 		req.Header.Set("X-Holdfast-Auth", token)
 	}
-	c := &http.Client{Transport: &http.Transport{TLSClientConfig: tlsCfg, DisableKeepAlives: true}, Timeout: testTimeout}
+	c := &http.Client{Transport: &http.Transport{TLSClientConfig: tlsCfg, DisableKeepAlives: true}, Timeout: harness.Timeout}
 	resp, err := c.Do(req)
 	if err != nil {
 		return "", err.Error()
@@ -94,7 +95,7 @@ func urlScheme(tlsCfg *tls.Config) string {
 }
 
 func tryWebSocket(t *testing.T, d *testDaemon, tlsCfg *tls.Config, token string) string {
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), harness.Timeout)
 	defer cancel()
 	transport := &http.Transport{TLSClientConfig: tlsCfg}
 	defer transport.CloseIdleConnections()
@@ -188,8 +189,8 @@ func TestClientCertificates(t *testing.T) {
 				continue
 			}
 			// The client can see the failure before the node has recorded it.
-			eventually(t, name+", "+transport+": the failure is counted", func() bool { return authFailureCount(t, d, good, "") != before })
-			eventually(t, name+", "+transport+": an event says "+c.audit, func() bool {
+			harness.Poll(t, name+", "+transport+": the failure is counted", func() bool { return authFailureCount(t, d, good, "") != before })
+			harness.Poll(t, name+", "+transport+": an event says "+c.audit, func() bool {
 				page, _ := getPage(t, d, "/ui/events?kind=auth", good, "")
 				return strings.Contains(page, c.audit)
 			})
@@ -245,44 +246,20 @@ func TestServerCertificates(t *testing.T) {
 func TestClusterOverTLS(t *testing.T) {
 	ca := certstest.New(t, "ca")
 	vars := append(tlsEnv(ca.Issue(t, certstest.Valid, "node", "127.0.0.1")), "HOLDFAST_TLS_CA="+ca.File, "HOLDFAST_TLS_CLIENT_CA="+ca.File, clusterSecretEnv)
-	ports := freeAddrs(t, 2)
+	ports := []string{harness.ReserveAddr(t), harness.ReserveAddr(t)}
 	list := "HOLDFAST_PEERS=n1=https://" + ports[0] + ",n2=https://" + ports[1]
 	var nodes []*testDaemon
 	for i, name := range []string{"n1", "n2"} {
 		nodes = append(nodes, startProcess(t, append(vars, list, "HOLDFAST_NODE="+name, "HOLDFAST_HTTP_ADDR="+ports[i], "HOLDFAST_ADVERTISE_NATIVE=127.0.0.1:7620")...))
 	}
 	client := clientTLSConfig(t, ca, ca.Issue(t, certstest.Valid, "ann"))
-	eventually(t, "n2 is the standby", func() bool {
+	harness.Poll(t, "n2 is the standby", func() bool {
 		_, refusal := getPage(t, nodes[1], "/standby", client, "")
 		return refusal == ""
 	})
 	if _, refusal := getPage(t, nodes[1], "/v1/lock?key=job", client, ""); refusal != "" { // the client follows the redirect
 		t.Errorf("by way of the standby: %s", refusal)
 	}
-}
-
-// eventually polls until condition is true, and fails the test after testTimeout.
-func eventually(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(testTimeout); !condition(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("never: %s", what)
-		}
-	}
-}
-
-// freeAddrs returns n unused loopback addresses.
-func freeAddrs(t *testing.T, n int) (addrs []string) {
-	t.Helper()
-	for range n {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer ln.Close()
-		addrs = append(addrs, ln.Addr().String())
-	}
-	return addrs
 }
 
 // SIGHUP reloads the certificates without closing established connections.
@@ -299,7 +276,7 @@ func TestCertificateRenewal(t *testing.T) {
 	first := nc.ConnectionState().PeerCertificates[0]
 
 	ca.Issue(t, certstest.Valid, "127.0.0.1")
-	d.signal(t, syscall.SIGHUP)
+	d.process.Signal(syscall.SIGHUP)
 	if line := d.awaitLog(t, "reloaded"); line["certificates_changed"] != true {
 		t.Errorf("reloaded: %v", line)
 	}
@@ -311,14 +288,14 @@ func TestCertificateRenewal(t *testing.T) {
 	if renewed.ConnectionState().PeerCertificates[0].Equal(first) {
 		t.Error("a new connection got the old certificate")
 	}
-	old := &nativeClient{t: t, conn: nc, reader: bufio.NewReader(nc)}
-	if r := old.do(wire.Request{Op: wire.OpHello, Version: wire.Version}); r.Status != wire.StatusWelcome {
-		t.Errorf("the old connection was answered %+v", r)
+	old := harness.NewConn(t, nc)
+	if r := old.Do(wire.Request{Op: wire.OpHello, Version: wire.Version}); r.Status != wire.StatusWelcome {
+		t.Errorf("the old connection got the response %+v", r)
 	}
 	if err := os.WriteFile(pair.Cert, []byte("nonsense"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	d.signal(t, syscall.SIGHUP)
+	d.process.Signal(syscall.SIGHUP)
 	d.awaitLog(t, "reload failed: keeping the previous configuration")
 	if refusal := tryHTTP(t, d, clientTLSConfig(t, ca), ""); refusal != "" {
 		t.Errorf("after a broken file: %s", refusal)
@@ -332,9 +309,9 @@ func TestPlaintextOnTLSPort(t *testing.T) {
 	if got := tryNative(t, d, nil, ""); got != "this port speaks TLS only: connect with TLS" {
 		t.Errorf("native: %q", got)
 	}
-	c := dialRaw(t, d.nativeAddr)
-	c.conn.Write([]byte("GET / HTTP/1.1\r\n\r\n"))
-	if text, _ := io.ReadAll(c.reader); !strings.Contains(string(text), "over TLS, HTTP is served at https://"+d.httpAddr) {
+	c := harness.DialRaw(t, d.nativeAddr)
+	c.Net.Write([]byte("GET / HTTP/1.1\r\n\r\n"))
+	if text, _ := io.ReadAll(c.Reader); !strings.Contains(string(text), "over TLS, HTTP is served at https://"+d.httpAddr) {
 		t.Errorf("HTTP on the native port: %q", text)
 	}
 	if got := tryHTTP(t, d, nil, ""); !strings.Contains(got, "HTTPS server") {

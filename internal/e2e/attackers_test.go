@@ -17,6 +17,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
@@ -65,7 +66,7 @@ func TestAttacker(t *testing.T) {
 	if *attackName == "never reading" {
 		select {
 		case <-a.firstDisconnect:
-		case <-time.After(testTimeout): // TestAttacks reports the missing disconnect
+		case <-time.After(harness.Timeout): // TestAttacks reports the missing disconnect
 		}
 	}
 	stop()
@@ -84,7 +85,7 @@ func (a *attacker) openManyConns(ctx context.Context, drip func(i int, c net.Con
 		if i%2 == 1 {
 			addr = strings.TrimPrefix(a.target.baseURL, "http://")
 		}
-		c, err := net.DialTimeout("tcp", addr, testTimeout)
+		c, err := net.DialTimeout("tcp", addr, harness.Timeout)
 		if err != nil {
 			a.t.Fatalf("connection %d: %v", i, err)
 		}
@@ -155,11 +156,11 @@ func holdSilentConns(ctx context.Context, a *attacker) {
 
 // acquireUniqueKeys acquires 100,000 distinct keys per second and lets their leases expire.
 func acquireUniqueKeys(ctx context.Context, a *attacker) {
-	c := dial(a.t, a.target.nativeAddr)
-	c.conn.SetDeadline(time.Now().Add(*attackDuration + testTimeout))
-	a.workers.Go(func() { io.Copy(io.Discard, c.conn) })
+	c := harness.Dial(a.t, a.target.nativeAddr, "")
+	c.Net.SetDeadline(time.Now().Add(*attackDuration + harness.Timeout))
+	a.workers.Go(func() { io.Copy(io.Discard, c.Net) })
 	a.workers.Go(func() {
-		defer c.conn.Close()
+		defer c.Net.Close()
 		ticker := time.NewTicker(10 * time.Millisecond)
 		defer ticker.Stop()
 		began := time.Now()
@@ -168,11 +169,11 @@ func acquireUniqueKeys(ctx context.Context, a *attacker) {
 			frames = frames[:0]
 			due := int64(time.Since(began) / (10 * time.Microsecond))
 			for a.operations.Load() < due {
-				r := acquireRequest(fmt.Sprintf("tenant-7/user-%d", a.operations.Add(1)), time.Second, 0)
+				r := harness.Acquire(fmt.Sprintf("tenant-7/user-%d", a.operations.Add(1)), time.Second)
 				r.ID = uint32(a.operations.Load())
 				frames = wire.AppendRequest(frames, &r)
 			}
-			if _, err := c.conn.Write(frames); err != nil {
+			if _, err := c.Net.Write(frames); err != nil {
 				a.t.Errorf("after %d keys: %v", a.operations.Load(), err)
 				return
 			}

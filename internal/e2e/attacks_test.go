@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
@@ -22,6 +23,7 @@ var attackDuration = flag.Duration("attack", time.Second, "how long TestAttacks 
 // bounded. The attacker runs in a separate process at the lowest priority, so that the test
 // measures the server and not competition for the CPUs.
 func TestAttacks(t *testing.T) {
+	t.Parallel()
 	for _, attack := range attacks {
 		t.Run(attack.name, func(t *testing.T) {
 			d := startDaemon(t)
@@ -32,15 +34,15 @@ func TestAttacks(t *testing.T) {
 			grown := (d.residentKB() - before) >> 10
 			operations, disconnects := stop()
 			t.Logf("%-18s  p99 of a lock taken and released: quiet %v, attacked %v; of a request on a new connection: quiet %v, attacked %v; "+
-				"memory %+d MB; %d done, %d connections cut", attack.name, quietLock, lock, quietHTTP, httpP99, grown, operations, disconnects)
+				"memory %+d MB; %d done, %d disconnects", attack.name, quietLock, lock, quietHTTP, httpP99, grown, operations, disconnects)
 			if grown > attack.maxGrowthMB {
 				t.Errorf("the server's memory grew by %d MB, more than %d", grown, attack.maxGrowthMB)
 			}
 			if operations == 0 {
-				t.Error("nothing was attacked")
+				t.Error("the attacker did nothing")
 			}
 			if attack.name == "never reading" && disconnects == 0 {
-				t.Error("who never reads was not cut")
+				t.Error("the client that never reads was not disconnected")
 			}
 		})
 	}
@@ -84,9 +86,9 @@ func (d *daemon) startAttack(name string) (stop func() (operations, disconnects 
 // latencies, and fails the test if either is not served.
 func (d *daemon) measureLatency(span time.Duration) (lock, httpP99 time.Duration) {
 	d.t.Helper()
-	c := dial(d.t, d.nativeAddr)
-	defer c.conn.Close()
-	once := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: testTimeout}
+	c := harness.Dial(d.t, d.nativeAddr, "")
+	defer c.Net.Close()
+	once := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: harness.Timeout}
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		httpP99 = percentile99(span, 10*time.Millisecond, func() {
@@ -100,8 +102,8 @@ func (d *daemon) measureLatency(span time.Duration) (lock, httpP99 time.Duration
 		})
 	})
 	lock = percentile99(span, time.Millisecond, func() {
-		if r := c.roundTrip(releaseRequest("an ordinary key", c.mustAcquire("an ordinary key", time.Minute))); r.Status != wire.StatusReleased {
-			d.t.Errorf("a release was answered %c %s", r.Status, r.Message)
+		if r := c.RoundTrip(harness.Release("an ordinary key", c.MustAcquire("an ordinary key", time.Minute))); r.Status != wire.StatusReleased {
+			d.t.Errorf("a release got the response %c %s", r.Status, r.Message)
 		}
 	})
 	wg.Wait()

@@ -9,26 +9,28 @@ import (
 
 	"github.com/coder/websocket"
 
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
 // On each transport, a holder learns that another client is waiting and yields the lock.
 func TestHolderYieldsWhenContended(t *testing.T) {
+	t.Parallel()
 	d := startDaemon(t)
 	for name, hold := range map[string]func(t *testing.T, key string) (token uint64, awaitContended func()){
 		"native": func(t *testing.T, key string) (uint64, func()) {
-			c := dial(t, d.nativeAddr)
-			r := acquireRequest(key, time.Hour, 0)
+			c := harness.Dial(t, d.nativeAddr, "")
+			r := harness.Acquire(key, time.Hour)
 			r.Flags = wire.FlagContended
-			token := c.roundTrip(r).Token
+			token := c.RoundTrip(r).Token
 			return token, func() {
-				if r := c.nextReply(); r.Op != wire.OpContended || string(r.Key) != key || r.Token != token || r.Waiters != 1 {
-					t.Errorf("told %+v", r)
+				if r := c.Read(); r.Op != wire.OpContended || string(r.Key) != key || r.Token != token || r.Waiters != 1 {
+					t.Errorf("got %+v", r)
 				}
 			}
 		},
 		"websocket": func(t *testing.T, key string) (token uint64, awaitContended func()) {
-			ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
+			ctx, cancel := context.WithTimeout(context.Background(), harness.Timeout)
 			t.Cleanup(cancel)
 			ws, _, err := websocket.Dial(ctx, "ws"+strings.TrimPrefix(d.baseURL, "http")+"/v1/ws", &websocket.DialOptions{Subprotocols: []string{"holdfast.v1"}})
 			if err != nil {
@@ -58,14 +60,14 @@ func TestHolderYieldsWhenContended(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			token, awaitContended := hold(t, name)
-			next := dial(t, d.nativeAddr)
-			next.send(acquireRequest(name, time.Hour, 0))
+			next := harness.Dial(t, d.nativeAddr, "")
+			next.Send(harness.Acquire(name, time.Hour))
 			awaitContended()
 			if a := d.post("/v1/release", "key", name, "token", fmt.Sprint(token)); a.Code != 200 {
-				t.Errorf("the release was answered %s", a.Body)
+				t.Errorf("the release got the response %s", a.Body)
 			}
-			if r := next.nextResponse(); r.Status != wire.StatusGranted {
-				t.Errorf("the next was answered %c", r.Status)
+			if r := next.ReadResponse(); r.Status != wire.StatusGranted {
+				t.Errorf("the next got the response %c", r.Status)
 			}
 		})
 	}

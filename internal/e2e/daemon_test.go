@@ -1,8 +1,7 @@
+// Package e2e tests Holdfast end to end: complete servers over real sockets, on all transports.
 package e2e
 
 import (
-	"bufio"
-	"bytes"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -10,23 +9,16 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
 
+	"holdfast/internal/harness"
 	"holdfast/internal/web"
 	"holdfast/internal/web/webtest"
 )
-
-// binDir is the directory into which TestMain builds holdfastd.
-var binDir string
 
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -34,115 +26,46 @@ func TestMain(m *testing.M) {
 		goleak.VerifyTestMain(m)
 		return
 	}
-	dir, err := os.MkdirTemp("", "holdfast-e2e-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
+	if *strictTiming {
+		os.Setenv(harness.AloneEnv, "1")
 	}
-	binDir = dir
-	build := exec.Command("go", "build", "-buildvcs=false", "-o", filepath.Join(dir, "holdfastd"), "../../cmd/server")
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "build holdfastd: %v\n%s", err, out)
-		os.Exit(1)
-	}
-	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
-		os.RemoveAll(dir)
-		os.Exit(code)
-	}))
+	goleak.VerifyTestMain(harness.WithPrograms(m, harness.Holdfastd))
 }
 
 // daemon is a running holdfastd.
 type daemon struct {
+	*harness.Process
 	t              *testing.T
-	cmd            *exec.Cmd
 	nativeAddr     string // address of the TCP port
 	baseURL        string // base URL of the HTTP port
 	httpClient     *http.Client
-	plainTransport *http.Transport
-	exited         chan struct{}
-
-	mu  sync.Mutex
-	log bytes.Buffer
+	plainTransport *http.Transport // validates nothing
 }
 
-var startedLinePattern = regexp.MustCompile(`msg=started .*\bnative=(\S+) http=(\S+)`)
+// loadContract is cached, because loading the OpenAPI document takes longer than most tests.
+var loadContract = sync.OnceValues(func() (*webtest.Contract, error) { return webtest.Load(web.OpenAPI) })
 
-// startDaemon runs holdfastd on free ports until the test ends.
+// startDaemon runs holdfastd on free ports until the test ends. Its HTTP client validates every
+// response against the OpenAPI document.
 func startDaemon(t *testing.T, env ...string) *daemon {
 	t.Helper()
-	d := &daemon{t: t, exited: make(chan struct{}), plainTransport: &http.Transport{}}
-	// Validate every response against the OpenAPI document.
-	d.httpClient = &http.Client{Transport: webtest.MustLoad(t, web.OpenAPI).Transport(t, d.plainTransport), Timeout: 2 * testTimeout}
-	d.cmd = exec.Command(filepath.Join(binDir, "holdfastd"))
-	d.cmd.Env = append([]string{"HOLDFAST_NATIVE_ADDR=127.0.0.1:0", "HOLDFAST_HTTP_ADDR=127.0.0.1:0"}, env...)
-	stderr, err := d.cmd.StderrPipe()
+	contract, err := loadContract()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := d.cmd.Start(); err != nil {
-		t.Fatal(err)
+	transport := &http.Transport{}
+	t.Cleanup(transport.CloseIdleConnections)
+	s := harness.StartServer(t, harness.Holdfastd, env...)
+	return &daemon{
+		Process: s.Process, t: t, nativeAddr: s.NativeAddr, baseURL: "http://" + s.HTTPAddr, plainTransport: transport,
+		httpClient: &http.Client{Transport: contract.Transport(t, transport), Timeout: 2 * harness.Timeout},
 	}
-	up := make(chan []string, 1)
-	go d.collectLog(stderr, up)
-	t.Cleanup(func() {
-		d.cmd.Process.Kill()
-		<-d.exited
-		d.plainTransport.CloseIdleConnections()
-		if t.Failed() {
-			t.Logf("the server said:\n%s", d.logText())
-		}
-	})
-	select {
-	case addrs := <-up:
-		d.nativeAddr, d.baseURL = addrs[1], "http://"+addrs[2]
-	case <-d.exited:
-		t.Fatalf("holdfastd ended at once:\n%s", d.logText())
-	case <-time.After(testTimeout):
-		t.Fatalf("holdfastd did not start:\n%s", d.logText())
-	}
-	return d
-}
-
-// collectLog stores the server's log and sends the addresses in its "started" line to up.
-func (d *daemon) collectLog(stderr io.Reader, up chan<- []string) {
-	defer close(d.exited)
-	lines := bufio.NewScanner(stderr)
-	for lines.Scan() {
-		if found := startedLinePattern.FindStringSubmatch(lines.Text()); found != nil {
-			select {
-			case up <- found:
-			default:
-			}
-		}
-		d.mu.Lock()
-		d.log.WriteString(lines.Text() + "\n")
-		d.mu.Unlock()
-	}
-	d.cmd.Wait()
-}
-
-func (d *daemon) logText() string {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.log.String()
-}
-
-// stop sends SIGTERM and returns the exit code.
-func (d *daemon) stop() int {
-	d.t.Helper()
-	d.cmd.Process.Signal(syscall.SIGTERM)
-	select {
-	case <-d.exited:
-	case <-time.After(testTimeout):
-		d.t.Fatal("holdfastd did not stop")
-	}
-	return d.cmd.ProcessState.ExitCode()
 }
 
 // residentKB returns the server's resident set size.
 func (d *daemon) residentKB() int {
 	d.t.Helper()
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", d.cmd.Process.Pid))
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", d.Cmd.Process.Pid))
 	if err != nil {
 		d.t.Fatal(err)
 	}
@@ -216,18 +139,7 @@ func (d *daemon) decodeResponse(r *http.Response, err error) httpResponse {
 // awaitWaiters blocks until key has exactly n waiters.
 func (d *daemon) awaitWaiters(key string, n int) {
 	d.t.Helper()
-	d.pollUntil(fmt.Sprintf("%d waiters of %q", n, key), func() bool {
+	harness.Poll(d.t, fmt.Sprintf("%d waiters of %q", n, key), func() bool {
 		return d.get("/v1/lock", "key", key, "waiters", "1").WaitersTotal == n
 	})
-}
-
-// pollUntil calls ok until it returns true. It does not sleep, because each call is a round trip to
-// the server.
-func (d *daemon) pollUntil(what string, ok func() bool) {
-	d.t.Helper()
-	for end := time.Now().Add(testTimeout); !ok(); {
-		if time.Now().After(end) {
-			d.t.Fatalf("waited in vain for %s", what)
-		}
-	}
 }

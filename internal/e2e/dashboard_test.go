@@ -12,12 +12,13 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
 var (
 	dashboardKeys = flag.Int("dashboard-keys", 20_000, "how many keys are held while the pages are opened; a tenth as many clients wait")
-	strictTiming  = flag.Bool("strict", false, "hold the dashboard's speed against what is promised: on a machine that does nothing else")
+	strictTiming  = flag.Bool("strict", false, "run one test at a time, and assert the dashboard's documented speed; needs an idle machine")
 )
 
 // maxPageLoadTime is the limit on a page's median load time with -strict.
@@ -31,33 +32,33 @@ func populateLocks(t *testing.T, addr string, keys, waiters int) {
 	t.Helper()
 	const owners, perWrite, perConn = 20, 1000, 20_000
 	for owner := range owners {
-		c := dial(t, addr)
+		c := harness.Dial(t, addr, "")
 		for at := owner; at < keys; {
 			var out []byte
 			n := 0
 			for ; n < perWrite && at < keys; at += owners {
-				r := acquireRequest(keyName(at), time.Hour-time.Duration(at%3000)*time.Second, 0)
+				r := harness.Acquire(keyName(at), time.Hour-time.Duration(at%3000)*time.Second)
 				out = wire.AppendRequest(out, &r)
 				n++
 			}
-			c.write(out)
+			c.Write(out)
 			for range n {
-				if r := c.nextReply(); r.Status != wire.StatusGranted {
+				if r := c.Read(); r.Status != wire.StatusGranted {
 					t.Fatalf("filling the node: %c %s", r.Status, r.Message)
 				}
 			}
 		}
 	}
 	for from := 0; from < waiters; from += perConn {
-		c := dial(t, addr)
+		c := harness.Dial(t, addr, "")
 		var out []byte
 		for w := from; w < min(from+perConn, waiters); w++ {
-			r := acquireRequest(keyName(w%(1+waiters/100)), time.Minute, 0)
+			r := harness.Acquire(keyName(w%(1+waiters/100)), time.Minute)
 			r.ID = uint32(w + 10)
 			out = wire.AppendRequest(out, &r)
 		}
-		c.write(out)
-		c.pingBarrier()
+		c.Write(out)
+		c.Ping()
 	}
 }
 
@@ -103,6 +104,7 @@ var (
 // On a node with many keys and waiters, every page loads, and sorted lists show the right count and
 // link to their second page. -strict also checks the load time.
 func TestDashboardWithManyKeys(t *testing.T) {
+	t.Parallel()
 	d := startDaemon(t)
 	populateLocks(t, d.nativeAddr, *dashboardKeys, *dashboardKeys/10)
 	const loads = 3
@@ -138,6 +140,7 @@ func TestDashboardWithManyKeys(t *testing.T) {
 // latencies to be meaningful. Rounds with and without the dashboard alternate and their medians are
 // compared, so other load on the machine affects both alike.
 func TestLocksWhileTheDashboardIsOpen(t *testing.T) {
+	t.Parallel()
 	d := startDaemon(t)
 	populateLocks(t, d.nativeAddr, *dashboardKeys, *dashboardKeys/10)
 	for _, load := range []struct {
@@ -198,13 +201,13 @@ func timeLockPairs(t *testing.T, d *daemon, length, pause time.Duration) (all []
 	var mu sync.Mutex
 	var group sync.WaitGroup
 	for i := range conns {
-		c := dial(t, d.nativeAddr)
+		c := harness.Dial(t, d.nativeAddr, "")
 		group.Go(func() {
 			var took []time.Duration
 			for end := time.Now().Add(length); time.Now().Before(end); {
 				began := time.Now()
-				granted := c.roundTrip(acquireRequest(fmt.Sprint("pair/", i), time.Minute, 0))
-				c.roundTrip(releaseRequest(fmt.Sprint("pair/", i), granted.Token))
+				granted := c.RoundTrip(harness.Acquire(fmt.Sprint("pair/", i), time.Minute))
+				c.RoundTrip(harness.Release(fmt.Sprint("pair/", i), granted.Token))
 				took = append(took, time.Since(began))
 				time.Sleep(pause)
 			}

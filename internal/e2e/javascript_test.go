@@ -9,21 +9,19 @@ import (
 	"regexp"
 	"testing"
 	"time"
+
+	"holdfast/internal/harness"
 )
 
 // runInJSClientDir runs a command in the JavaScript client's directory and returns its output.
 func runInJSClientDir(t *testing.T, command string, args ...string) string {
 	t.Helper()
-	for _, program := range []string{"node", command} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skip(err)
-		}
-	}
+	harness.Need(t, "node", command)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, command, args...)
 	cmd.Dir = filepath.Join(repoRoot, "clients/js")
-	cmd.Env = append(os.Environ(), "HOLDFASTD="+filepath.Join(binDir, "holdfastd"))
+	cmd.Env = append(os.Environ(), "HOLDFASTD="+harness.Holdfastd.Path())
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Errorf("%s %v: %v\n%s", command, args, err, out)
@@ -34,6 +32,7 @@ func runInJSClientDir(t *testing.T, command string, args ...string) string {
 // Type-check the sources against index.d.ts, and then index.d.ts as users see it, without Node's
 // types.
 func TestJavaScriptTypes(t *testing.T) {
+	t.Parallel()
 	runInJSClientDir(t, "tsc", "--project", "test/types")
 	runInJSClientDir(t, "tsc", "--project", "test/types/tsconfig.usage.json")
 }
@@ -41,6 +40,7 @@ func TestJavaScriptTypes(t *testing.T) {
 // Run the JavaScript client's own tests: golden frames, a real node, and a cluster whose nodes fail
 // and restart.
 func TestJavaScriptClient(t *testing.T) {
+	t.Parallel()
 	files, err := fs.Glob(os.DirFS(filepath.Join(repoRoot, "clients/js")), "test/*.test.js")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no test files: %v", err)

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/binary"
 	"fmt"
 	"net"
@@ -12,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
@@ -22,15 +24,15 @@ type lockClient interface {
 	release(key string, token uint64) (released bool)
 }
 
-type nativeLockClient struct{ *rawClient }
+type nativeLockClient struct{ *harness.Conn }
 
 func (c nativeLockClient) tryAcquire(key string, lease time.Duration) (uint64, bool) {
-	r := c.roundTrip(tryRequest(key, lease))
+	r := c.RoundTrip(harness.Try(key, lease))
 	return r.Token, r.Status == wire.StatusGranted
 }
 
 func (c nativeLockClient) release(key string, token uint64) bool {
-	return c.roundTrip(releaseRequest(key, token)).Status == wire.StatusReleased
+	return c.RoundTrip(harness.Release(key, token)).Status == wire.StatusReleased
 }
 
 type httpLockClient struct{ *daemon }
@@ -48,7 +50,7 @@ func (c httpLockClient) release(key string, token uint64) bool {
 func forEachTransportPair(t *testing.T, test func(t *testing.T, d *daemon, x, y lockClient)) {
 	d := startDaemon(t)
 	newClient := map[string]func(t *testing.T) lockClient{
-		"native": func(t *testing.T) lockClient { return nativeLockClient{dial(t, d.nativeAddr)} },
+		"native": func(t *testing.T) lockClient { return nativeLockClient{harness.Dial(t, d.nativeAddr, "")} },
 		"http":   func(t *testing.T) lockClient { return httpLockClient{d} },
 	}
 	for _, a := range []string{"native", "http"} {
@@ -60,6 +62,7 @@ func forEachTransportPair(t *testing.T, test func(t *testing.T, d *daemon, x, y 
 
 // A release with an expired, already released or made-up token never affects the current holder.
 func TestOnlyTheHoldersTokenReleases(t *testing.T) {
+	t.Parallel()
 	forEachTransportPair(t, func(t *testing.T, d *daemon, x, y lockClient) {
 		key := t.Name()
 		t1, ok := x.tryAcquire(key, 100*time.Millisecond)
@@ -67,7 +70,7 @@ func TestOnlyTheHoldersTokenReleases(t *testing.T) {
 			t.Fatal("a free key was refused")
 		}
 		var t2 uint64
-		d.pollUntil("the lease to end", func() bool { t2, ok = y.tryAcquire(key, time.Minute); return ok })
+		harness.Poll(d.t, "the lease to end", func() bool { t2, ok = y.tryAcquire(key, time.Minute); return ok })
 		if t2 <= t1 {
 			t.Errorf("token %d after %d", t2, t1)
 		}
@@ -77,7 +80,7 @@ func TestOnlyTheHoldersTokenReleases(t *testing.T) {
 			}
 		}
 		if _, ok := x.tryAcquire(key, time.Minute); ok {
-			t.Error("the key was given away while it was held")
+			t.Error("the key was granted again while it was held")
 		}
 		if !y.release(key, t2) {
 			t.Error("the holder could not release")
@@ -91,6 +94,7 @@ func TestOnlyTheHoldersTokenReleases(t *testing.T) {
 // Keys are compared as bytes: keys that look alike are distinct, and the same bytes are the same
 // key on every transport.
 func TestKeysAreBytesOnEveryTransport(t *testing.T) {
+	t.Parallel()
 	keys := []string{
 		"job", "job/", "job/1", "job%2F1", "JOB", "job ", " job", "job\u2028", "caf\u00e9", "cafe\u0301", "\U0001F512",
 		"a+b", "a b", "a&b=c", "'\";--", "<script>", strings.Repeat("k", 1024), strings.Repeat("\u00e9", 512),
@@ -106,7 +110,7 @@ func TestKeysAreBytesOnEveryTransport(t *testing.T) {
 		}
 		for _, key := range keys {
 			if _, ok := y.tryAcquire(key, time.Minute); ok {
-				t.Errorf("key %q was given twice", key)
+				t.Errorf("key %q was granted twice", key)
 			}
 			if a := d.get("/v1/lock", "key", key); a.Key != key || len(a.Holders) != 1 || a.Holders[0].Token != tokens[key] {
 				t.Errorf("key %q is shown as %s", key, a.Body)
@@ -123,6 +127,7 @@ func TestKeysAreBytesOnEveryTransport(t *testing.T) {
 // Every transport rejects the same invalid keys, the length limit counts bytes, and oversized
 // requests retain no memory.
 func TestInvalidKeysAreRejected(t *testing.T) {
+	t.Parallel()
 	d := startDaemon(t)
 	for _, key := range []string{
 		"", strings.Repeat("k", 1025), strings.Repeat("\u00e9", 512) + "x", "a\x00b", "a\r\nb", "a\tb", "\x7f", "\xff", "a\xc3", "\xed\xa0\x80",
@@ -130,11 +135,11 @@ func TestInvalidKeysAreRejected(t *testing.T) {
 		if a := d.post("/v1/acquire", "key", key, "try", "1"); a.Code != 400 || !strings.Contains(a.Detail, "key") {
 			t.Errorf("HTTP, key %.20q: %d %s", key, a.Code, a.Body)
 		}
-		c := dial(t, d.nativeAddr)
-		c.write(frameWithKey(key))
-		r := c.nextReply()
+		c := harness.Dial(t, d.nativeAddr, "")
+		c.Write(frameWithKey(key))
+		r := c.Read()
 		if r.Status != wire.StatusError || r.Code != wire.CodeMalformed && r.Code != wire.CodeBadArgument {
-			t.Errorf("native, key %.20q: answered %c %d %s", key, r.Status, r.Code, r.Message)
+			t.Errorf("native, key %.20q: got the response %c %d %s", key, r.Status, r.Code, r.Message)
 		}
 	}
 	before := d.residentKB()
@@ -148,7 +153,7 @@ func TestInvalidKeysAreRejected(t *testing.T) {
 		r, err := d.httpClient.Post(d.baseURL+"/v1/acquire", "application/json", strings.NewReader(`{"key":"`+strings.Repeat("k", 1<<20)+`"}`))
 		if err == nil {
 			if r.StatusCode != 413 {
-				t.Errorf("a body of a megabyte was answered %d", r.StatusCode)
+				t.Errorf("a body of a megabyte got the response %d", r.StatusCode)
 			}
 			r.Body.Close()
 		}
@@ -157,7 +162,7 @@ func TestInvalidKeysAreRejected(t *testing.T) {
 		t.Errorf("memory grew by %d KB", grown)
 	}
 	if a := d.get("/v1/node"); a.Keys != 0 {
-		t.Errorf("%d keys stand after only bad ones", a.Keys)
+		t.Errorf("%d keys exist after only invalid requests", a.Keys)
 	}
 }
 
@@ -174,6 +179,7 @@ func frameWithKey(key string) []byte {
 
 // The maximum lease is accepted; anything longer or malformed is rejected.
 func TestLeaseBounds(t *testing.T) {
+	t.Parallel()
 	d := startDaemon(t)
 	if a := d.post("/v1/acquire", "key", "day", "lease", "86400"); a.Code != 200 {
 		t.Errorf("the longest lease was refused: %s", a.Body)
@@ -189,38 +195,39 @@ func TestLeaseBounds(t *testing.T) {
 			t.Errorf("lease %s: %d %s", lease, a.Code, a.Body)
 		}
 	}
-	c := dial(t, d.nativeAddr)
-	r := acquireRequest("k", 0, 0)
+	c := harness.Dial(t, d.nativeAddr, "")
+	r := harness.Acquire("k", 0)
 	for _, ms := range []uint32{86_400_001, 1 << 31, 1<<32 - 1} {
 		r.LeaseMS = ms
-		if got := c.roundTrip(r); got.Code != wire.CodeBadArgument {
+		if got := c.RoundTrip(r); got.Code != wire.CodeBadArgument {
 			t.Errorf("lease %d ms: %c %d %s", ms, got.Status, got.Code, got.Message)
 		}
 	}
 	if a := d.get("/v1/node"); a.Keys != 1 {
-		t.Errorf("%d keys stand, want the one", a.Keys)
+		t.Errorf("%d keys exist, want 1", a.Keys)
 	}
 }
 
 // A client that disconnects while waiting is never granted the key; the next waiter gets it
 // immediately.
 func TestDisconnectedWaiterIsNotGranted(t *testing.T) {
+	t.Parallel()
 	d := startDaemon(t)
 	vanish := map[string]func(t *testing.T, key string) (disconnect func()){
 		"fin": func(t *testing.T, key string) func() {
-			c := dial(t, d.nativeAddr)
-			c.send(acquireRequest(key, time.Hour, 0))
-			return func() { c.conn.Close() }
+			c := harness.Dial(t, d.nativeAddr, "")
+			c.Send(harness.Acquire(key, time.Hour))
+			return func() { c.Net.Close() }
 		},
 		"rst": func(t *testing.T, key string) func() {
-			c := dial(t, d.nativeAddr)
-			c.send(acquireRequest(key, time.Hour, 0))
-			return c.closeWithRST
+			c := harness.Dial(t, d.nativeAddr, "")
+			c.Send(harness.Acquire(key, time.Hour))
+			return c.Reset
 		},
 		"half-close": func(t *testing.T, key string) func() {
-			c := dial(t, d.nativeAddr)
-			c.send(acquireRequest(key, time.Hour, 0))
-			return func() { c.conn.(*net.TCPConn).CloseWrite() }
+			c := harness.Dial(t, d.nativeAddr, "")
+			c.Send(harness.Acquire(key, time.Hour))
+			return func() { c.Net.(*net.TCPConn).CloseWrite() }
 		},
 		"http": func(t *testing.T, key string) func() {
 			ctx, abort := context.WithCancel(t.Context())
@@ -247,17 +254,17 @@ func TestDisconnectedWaiterIsNotGranted(t *testing.T) {
 	}
 	for name, begin := range vanish {
 		t.Run(name, func(t *testing.T) {
-			x, z := dial(t, d.nativeAddr), dial(t, d.nativeAddr)
-			token := x.mustAcquire(name, time.Hour)
+			x, z := harness.Dial(t, d.nativeAddr, ""), harness.Dial(t, d.nativeAddr, "")
+			token := x.MustAcquire(name, time.Hour)
 			disconnect := begin(t, name)
 			d.awaitWaiters(name, 1)
-			z.send(acquireRequest(name, time.Hour, 0))
+			z.Send(harness.Acquire(name, time.Hour))
 			d.awaitWaiters(name, 2)
 			disconnect()
 			d.awaitWaiters(name, 1)
-			x.roundTrip(releaseRequest(name, token))
-			if r := z.nextReply(); r.Status != wire.StatusGranted {
-				t.Errorf("the next in line was answered %c", r.Status)
+			x.RoundTrip(harness.Release(name, token))
+			if r := z.Read(); r.Status != wire.StatusGranted {
+				t.Errorf("the next waiter got the response %c", r.Status)
 			}
 		})
 	}
@@ -265,24 +272,25 @@ func TestDisconnectedWaiterIsNotGranted(t *testing.T) {
 
 // A thousand waiters that disconnect together do not block the waiter behind them.
 func TestThousandDisconnectedWaiters(t *testing.T) {
+	t.Parallel()
 	d := startDaemon(t)
-	x, z := dial(t, d.nativeAddr), dial(t, d.nativeAddr)
-	token := x.mustAcquire("k", time.Hour)
-	var gone []*rawClient
+	x, z := harness.Dial(t, d.nativeAddr, ""), harness.Dial(t, d.nativeAddr, "")
+	token := x.MustAcquire("k", time.Hour)
+	var gone []*harness.Conn
 	for range 1000 {
-		c := dial(t, d.nativeAddr)
-		c.send(acquireRequest("k", time.Hour, 0))
+		c := harness.Dial(t, d.nativeAddr, "")
+		c.Send(harness.Acquire("k", time.Hour))
 		gone = append(gone, c)
 	}
 	d.awaitWaiters("k", 1000)
-	z.send(acquireRequest("k", time.Hour, 0))
+	z.Send(harness.Acquire("k", time.Hour))
 	d.awaitWaiters("k", 1001)
 	for _, c := range gone {
-		c.closeWithRST()
+		c.Reset()
 	}
-	x.roundTrip(releaseRequest("k", token))
-	if r := z.nextReply(); r.Status != wire.StatusGranted {
-		t.Errorf("the one behind them was answered %c", r.Status)
+	x.RoundTrip(harness.Release("k", token))
+	if r := z.Read(); r.Status != wire.StatusGranted {
+		t.Errorf("the waiter behind them got the response %c", r.Status)
 	}
 }
 
@@ -290,24 +298,25 @@ func TestThousandDisconnectedWaiters(t *testing.T) {
 // written to its socket, the server cannot know that it was never read, so the key is freed when
 // the lease expires.
 func TestWaiterDisconnectsDuringGrant(t *testing.T) {
+	t.Parallel()
 	d := startDaemon(t)
-	x, z := dial(t, d.nativeAddr), dial(t, d.nativeAddr)
+	x, z := harness.Dial(t, d.nativeAddr, ""), harness.Dial(t, d.nativeAddr, "")
 	for round := range 300 {
 		key := fmt.Sprint("k", round)
-		token := x.mustAcquire(key, time.Hour)
-		y := dial(t, d.nativeAddr)
-		y.send(acquireRequest(key, 50*time.Millisecond, 0))
-		y.pingBarrier()
-		z.send(acquireRequest(key, time.Hour, 0))
-		z.pingBarrier()
+		token := x.MustAcquire(key, time.Hour)
+		y := harness.Dial(t, d.nativeAddr, "")
+		y.Send(harness.Acquire(key, 50*time.Millisecond))
+		y.Ping()
+		z.Send(harness.Acquire(key, time.Hour))
+		z.Ping()
 		var wg sync.WaitGroup
-		wg.Go(func() { x.roundTrip(releaseRequest(key, token)) })
+		wg.Go(func() { x.RoundTrip(harness.Release(key, token)) })
 		for range round % 7 * 200 {
 			_ = strconv.Itoa(round) // vary the timing of the race
 		}
-		y.closeWithRST()
-		if r := z.nextReply(); r.Status != wire.StatusGranted {
-			t.Fatalf("round %d: answered %c", round, r.Status)
+		y.Reset()
+		if r := z.Read(); r.Status != wire.StatusGranted {
+			t.Fatalf("round %d: got the response %c", round, r.Status)
 		}
 		wg.Wait()
 	}
@@ -316,45 +325,46 @@ func TestWaiterDisconnectsDuringGrant(t *testing.T) {
 // A waiter with a ticket keeps its queue position for the grace period, and a retry returns the
 // grant whose response was lost.
 func TestTicketsSurviveTheirConnection(t *testing.T) {
+	t.Parallel()
 	d := startDaemon(t, "HOLDFAST_REATTACH_GRACE=1s")
-	x := dial(t, d.nativeAddr)
-	token := x.mustAcquire("k", time.Hour)
+	x := harness.Dial(t, d.nativeAddr, "")
+	token := x.MustAcquire("k", time.Hour)
 
-	y, z := dial(t, d.nativeAddr), dial(t, d.nativeAddr)
-	r := acquireRequest("k", time.Hour, 0)
+	y, z := harness.Dial(t, d.nativeAddr, ""), harness.Dial(t, d.nativeAddr, "")
+	r := harness.Acquire("k", time.Hour)
 	r.Ticket = randomTicket()
-	y.send(r)
+	y.Send(r)
 	d.awaitWaiters("k", 1)
-	z.send(acquireRequest("k", time.Hour, 0))
+	z.Send(harness.Acquire("k", time.Hour))
 	d.awaitWaiters("k", 2)
-	y.closeWithRST()
-	y = dial(t, d.nativeAddr)
+	y.Reset()
+	y = harness.Dial(t, d.nativeAddr, "")
 	r.Flags = wire.FlagRetry
-	id := y.send(r)
-	y.pingBarrier()
-	x.roundTrip(releaseRequest("k", token))
-	got := y.nextReply()
+	id := y.Send(r)
+	y.Ping()
+	x.RoundTrip(harness.Release("k", token))
+	got := y.Read()
 	if got.Status != wire.StatusGranted || got.ID != id {
-		t.Fatalf("the ticket lost its place: answered %c to %d", got.Status, got.ID)
+		t.Fatalf("the ticket lost its queue position: response %c to request %d", got.Status, got.ID)
 	}
-	y.closeWithRST() // as if the reply had been lost
-	y = dial(t, d.nativeAddr)
-	if again := y.roundTrip(r); again.Status != wire.StatusGranted || again.Token != got.Token {
-		t.Errorf("the repeat was answered %c with token %d, want token %d", again.Status, again.Token, got.Token)
+	y.Reset() // as if the reply had been lost
+	y = harness.Dial(t, d.nativeAddr, "")
+	if again := y.RoundTrip(r); again.Status != wire.StatusGranted || again.Token != got.Token {
+		t.Errorf("the repeat got the response %c with token %d, want token %d", again.Status, again.Token, got.Token)
 	}
-	z.expectSilence(50 * time.Millisecond)
-	y.roundTrip(releaseRequest("k", got.Token))
-	zGot := z.nextReply()
+	z.ExpectSilence(50 * time.Millisecond)
+	y.RoundTrip(harness.Release("k", got.Token))
+	zGot := z.Read()
 	if zGot.Status != wire.StatusGranted || zGot.Token <= got.Token {
-		t.Errorf("the next in line got %c %d", zGot.Status, zGot.Token)
+		t.Errorf("the next waiter got %c %d", zGot.Status, zGot.Token)
 	}
 
 	// A waiter that does not reconnect within the grace period is removed.
-	w := dial(t, d.nativeAddr)
+	w := harness.Dial(t, d.nativeAddr, "")
 	r.Ticket, r.Flags = randomTicket(), 0
-	w.send(r)
+	w.Send(r)
 	d.awaitWaiters("k", 1)
-	w.closeWithRST()
+	w.Reset()
 	d.awaitWaiters("k", 0)
 	if a := d.get("/v1/lock", "key", "k"); len(a.Holders) != 1 || a.Holders[0].Token != zGot.Token {
 		t.Errorf("after the grace: %s", a.Body)
@@ -363,17 +373,18 @@ func TestTicketsSurviveTheirConnection(t *testing.T) {
 
 // An acquire with default options provides mutual exclusion.
 func TestDefaultAcquireIsExclusive(t *testing.T) {
+	t.Parallel()
 	d := startDaemon(t)
 	const clients, rounds = 32, 60
 	counter := 0 // guarded only by the Holdfast lock "counter"
 	var wg sync.WaitGroup
 	for range clients {
 		wg.Go(func() {
-			c := dial(t, d.nativeAddr)
+			c := harness.Dial(t, d.nativeAddr, "")
 			for range rounds {
-				r := c.roundTrip(wire.Request{Op: wire.OpAcquire, Key: []byte("counter")})
+				r := c.RoundTrip(wire.Request{Op: wire.OpAcquire, Key: []byte("counter")})
 				counter++
-				c.roundTrip(releaseRequest("counter", r.Token))
+				c.RoundTrip(harness.Release("counter", r.Token))
 			}
 		})
 	}
@@ -385,29 +396,31 @@ func TestDefaultAcquireIsExclusive(t *testing.T) {
 
 // Closing a connection releases no locks, neither its own nor those of other clients.
 func TestHoldsOutliveTheirConnection(t *testing.T) {
+	t.Parallel()
 	d := startDaemon(t)
-	x, y := dial(t, d.nativeAddr), dial(t, d.nativeAddr)
-	tx, ty := x.mustAcquire("x", time.Hour), y.mustAcquire("y", time.Hour)
-	x.send(acquireRequest("y", time.Hour, 0))
+	x, y := harness.Dial(t, d.nativeAddr, ""), harness.Dial(t, d.nativeAddr, "")
+	tx, ty := x.MustAcquire("x", time.Hour), y.MustAcquire("y", time.Hour)
+	x.Send(harness.Acquire("y", time.Hour))
 	d.awaitWaiters("y", 1)
-	x.closeWithRST()
+	x.Reset()
 	d.awaitWaiters("y", 0)
-	if r := y.roundTrip(tryRequest("x", time.Hour)); r.Status != wire.StatusNotGranted {
-		t.Errorf("the lock of a client that is gone was answered %c", r.Status)
+	if r := y.RoundTrip(harness.Try("x", time.Hour)); r.Status != wire.StatusNotGranted {
+		t.Errorf("the lock of a client that is gone got the response %c", r.Status)
 	}
-	if r := y.roundTrip(releaseRequest("x", tx)); r.Status != wire.StatusReleased {
+	if r := y.RoundTrip(harness.Release("x", tx)); r.Status != wire.StatusReleased {
 		t.Errorf("its token was refused on another connection: %c", r.Status)
 	}
-	if r := y.roundTrip(releaseRequest("y", ty)); r.Status != wire.StatusReleased {
-		t.Errorf("the other lock was answered %c", r.Status)
+	if r := y.RoundTrip(harness.Release("y", ty)); r.Status != wire.StatusReleased {
+		t.Errorf("the other lock got the response %c", r.Status)
 	}
 }
 
 // After many keys are acquired and released, the key count is zero and the server returns its
 // memory.
 func TestReleasedKeysFreeMemory(t *testing.T) {
+	t.Parallel()
 	d := startDaemon(t)
-	c := dial(t, d.nativeAddr)
+	c := harness.Dial(t, d.nativeAddr, "")
 	before := d.residentKB()
 	pump := func(n int, request func(i int) wire.Request, reply func(i int, r wire.Reply)) {
 		const depth = 1000
@@ -418,9 +431,9 @@ func TestReleasedKeysFreeMemory(t *testing.T) {
 				r.ID = uint32(i + 1)
 				frames = wire.AppendRequest(frames, &r)
 			}
-			c.write(frames)
+			c.Write(frames)
 			for range depth {
-				r := c.nextReply()
+				r := c.Read()
 				reply(int(r.ID-1), r)
 			}
 		}
@@ -428,12 +441,12 @@ func TestReleasedKeysFreeMemory(t *testing.T) {
 	const keys = 200_000
 	tokens := make([]uint64, keys)
 	name := func(i int) string { return fmt.Sprintf("a key of some length, number %06d", i) }
-	pump(keys, func(i int) wire.Request { return acquireRequest(name(i), time.Hour, 0) }, func(i int, r wire.Reply) { tokens[i] = r.Token })
+	pump(keys, func(i int) wire.Request { return harness.Acquire(name(i), time.Hour) }, func(i int, r wire.Reply) { tokens[i] = r.Token })
 	if a := d.get("/v1/node"); a.Keys != keys {
-		t.Errorf("%d keys stand, want %d", a.Keys, keys)
+		t.Errorf("%d keys exist, want %d", a.Keys, keys)
 	}
 	full := d.residentKB()
-	pump(keys, func(i int) wire.Request { return releaseRequest(name(i), tokens[i]) }, func(i int, r wire.Reply) {
+	pump(keys, func(i int) wire.Request { return harness.Release(name(i), tokens[i]) }, func(i int, r wire.Reply) {
 		if r.Status != wire.StatusReleased {
 			t.Errorf("release of %s: %c", name(i), r.Status)
 		}
@@ -441,7 +454,7 @@ func TestReleasedKeysFreeMemory(t *testing.T) {
 	if a := d.get("/v1/node"); a.Keys != 0 {
 		t.Errorf("%d keys are left", a.Keys)
 	}
-	d.pollUntil("memory to return", func() bool {
+	harness.Poll(d.t, "memory to return", func() bool {
 		return d.residentKB() < before+(full-before)/2
 	})
 	t.Logf("resident: %d KB before, %d with %d keys, %d after", before, full, keys, d.residentKB())
@@ -449,13 +462,14 @@ func TestReleasedKeysFreeMemory(t *testing.T) {
 
 // A graceful shutdown responds to every waiter and exits with code 0.
 func TestShutdownRespondsToAllWaiters(t *testing.T) {
+	t.Parallel()
 	d := startDaemon(t)
-	x := dial(t, d.nativeAddr)
-	x.mustAcquire("k", time.Hour)
-	var waiting []*rawClient
+	x := harness.Dial(t, d.nativeAddr, "")
+	x.MustAcquire("k", time.Hour)
+	var waiting []*harness.Conn
 	for range 100 {
-		c := dial(t, d.nativeAddr)
-		c.send(acquireRequest("k", time.Hour, 0))
+		c := harness.Dial(t, d.nativeAddr, "")
+		c.Send(harness.Acquire("k", time.Hour))
 		waiting = append(waiting, c)
 	}
 	polls := make(chan httpResponse, 20)
@@ -463,17 +477,22 @@ func TestShutdownRespondsToAllWaiters(t *testing.T) {
 		go func() { polls <- d.post("/v1/acquire", "key", "k", "wait", "40") }()
 	}
 	d.awaitWaiters("k", len(waiting)+cap(polls))
-	if code := d.stop(); code != 0 {
+	if code := d.Stop(); code != 0 {
 		t.Errorf("exit code %d", code)
 	}
 	for range cap(polls) {
 		if a := <-polls; a.Code != 503 {
-			t.Errorf("a long poll was answered %d %s", a.Code, a.Body)
+			t.Errorf("a long poll got the response %d %s", a.Code, a.Body)
 		}
 	}
 	for _, c := range waiting {
-		if r := c.nextReply(); r.Op != wire.OpAcquire || r.Status != wire.StatusMoved || len(r.Addr) != 0 {
-			t.Errorf("a waiter was answered %c %c %q", r.Op, r.Status, r.Addr)
+		if r := c.Read(); r.Op != wire.OpAcquire || r.Status != wire.StatusMoved || len(r.Addr) != 0 {
+			t.Errorf("a waiter got the response %c %c %q", r.Op, r.Status, r.Addr)
 		}
 	}
+}
+
+func randomTicket() (t wire.Ticket) {
+	rand.Read(t[:])
+	return t
 }

@@ -31,6 +31,7 @@ func readmeCodeBlocks(t *testing.T, language string) []string {
 // TestReadmeGo checks that the README's Go snippets are part of examples/quickstart, and runs that
 // example.
 func TestReadmeGo(t *testing.T) {
+	t.Parallel()
 	source, err := os.ReadFile(filepath.Join(repoRoot, "examples/quickstart/main.go"))
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/internal/locks"
 	"holdfast/internal/native"
 	"holdfast/internal/node"
@@ -49,6 +50,7 @@ type grantRecord struct {
 // Under contention a key never has two holders, tokens are unique and rise with each grant, and
 // grants are FIFO: an acquire that the server read before another was sent is granted first.
 func TestSixtyFourClientsOnEightKeys(t *testing.T) {
+	t.Parallel()
 	const clients, keys = 64, 8
 	addr := startInProcessNode(t)
 	names := [keys]string{"a", "b", "c", "d", "e", "f", "g", "h"}
@@ -59,16 +61,16 @@ func TestSixtyFourClientsOnEightKeys(t *testing.T) {
 	end := time.Now().Add(*stressDuration)
 
 	client := func(clientID int) []grantRecord {
-		c := dial(t, addr)
-		defer c.conn.Close()
+		c := harness.Dial(t, addr, "")
+		defer c.Net.Close()
 		var clientGrants []grantRecord
 		for i := clientID; time.Now().Before(end); i++ {
 			g := grantRecord{keyIndex: (i*7 + clientID) % keys, sentAt: time.Now()}
 			key := names[g.keyIndex]
-			id := c.send(acquireRequest(key, time.Minute, 0))
-			c.send(wire.Request{Op: wire.OpPing})
+			id := c.Send(harness.Acquire(key, time.Minute))
+			c.Send(wire.Request{Op: wire.OpPing})
 			for g.token == 0 || g.queuedAt.IsZero() {
-				switch r := c.nextReply(); {
+				switch r := c.Read(); {
 				case r.Op == wire.OpPing:
 					g.queuedAt = time.Now()
 				case r.ID == id && r.Status == wire.StatusGranted:
@@ -91,8 +93,8 @@ func TestSixtyFourClientsOnEightKeys(t *testing.T) {
 			mu.Lock()
 			holder[g.keyIndex] = 0
 			mu.Unlock()
-			if r := c.roundTrip(releaseRequest(key, g.token)); r.Status != wire.StatusReleased {
-				t.Errorf("client %d: release of %s was answered %c", clientID, key, r.Status)
+			if r := c.RoundTrip(harness.Release(key, g.token)); r.Status != wire.StatusReleased {
+				t.Errorf("client %d: release of %s got the response %c", clientID, key, r.Status)
 			}
 		}
 		return clientGrants
@@ -116,7 +118,7 @@ func checkFIFOOrder(t *testing.T, grants [][]grantRecord, keys int) {
 	for _, clientGrants := range grants {
 		for _, g := range clientGrants {
 			if seen[g.token] {
-				t.Errorf("token %d was given twice", g.token)
+				t.Errorf("token %d was granted twice", g.token)
 			}
 			seen[g.token] = true
 			byKey[g.keyIndex] = append(byKey[g.keyIndex], g)
@@ -140,7 +142,7 @@ func checkFIFOOrder(t *testing.T, grants [][]grantRecord, keys int) {
 		}
 	}
 	if total < len(grants) {
-		t.Fatalf("only %d turns of %d clients: nothing was tested", total, len(grants))
+		t.Fatalf("only %d grants for %d clients: nothing was tested", total, len(grants))
 	}
-	t.Logf("%d turns, %d orders checked", total, pairs)
+	t.Logf("%d grants, %d checked for FIFO order", total, pairs)
 }

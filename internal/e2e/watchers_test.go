@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
+
 	"github.com/coder/websocket"
 )
 
@@ -17,6 +19,7 @@ import (
 // clients. Rounds with and without them alternate and their medians are compared; -strict runs long
 // enough for meaningful numbers.
 func TestStalledWatchers(t *testing.T) {
+	t.Parallel()
 	d := startDaemon(t)
 	rounds, length := 1, 100*time.Millisecond
 	if *strictTiming {
@@ -45,7 +48,7 @@ func TestStalledWatchers(t *testing.T) {
 // connectStalledWatchers opens n WebSocket connections that watch all keys and never read.
 func (d *daemon) connectStalledWatchers(n int) (disconnect func()) {
 	d.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), harness.Timeout)
 	defer cancel()
 	narrow := func(ctx context.Context, network, addr string) (net.Conn, error) {
 		nc, err := (&net.Dialer{}).DialContext(ctx, network, addr)
@@ -77,7 +80,7 @@ func (d *daemon) connectStalledWatchers(n int) (disconnect func()) {
 // cpuTime returns the CPU time that the server has used, with a resolution of 10 ms.
 func (d *daemon) cpuTime() time.Duration {
 	d.t.Helper()
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", d.cmd.Process.Pid))
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", d.Cmd.Process.Pid))
 	if err != nil {
 		d.t.Fatal(err)
 	}

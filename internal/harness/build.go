@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -52,6 +53,9 @@ func WithPrograms(m *testing.M, programs ...Program) Main { return Main{m, progr
 
 // Run returns the exit code of the tests.
 func (m Main) Run() int {
+	if flag.Parse(); Alone() {
+		flag.Set("test.parallel", "1")
+	}
 	binDir = os.Getenv(BinDirEnv)
 	os.Unsetenv(BinDirEnv) // a nested go test may build with a seeded fault
 	if binDir == "" {

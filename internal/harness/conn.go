@@ -64,6 +64,11 @@ func DialRaw(t testing.TB, addr string) *Conn {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return NewConn(t, nc)
+}
+
+// NewConn is like DialRaw for an established connection, such as one with TLS.
+func NewConn(t testing.TB, nc net.Conn) *Conn {
 	t.Cleanup(func() { nc.Close() })
 	nc.SetDeadline(time.Now().Add(Timeout))
 	return &Conn{Net: nc, Reader: NewReader(nc), t: t}
@@ -140,6 +145,16 @@ func (c *Conn) MustAcquire(key string, lease time.Duration) uint64 {
 		c.t.Fatalf("the response to the acquire of %q is %c %s", key, r.Status, r.Message)
 	}
 	return r.Token
+}
+
+// MustBeRefused sends a request that must fail, and returns the error message.
+func (c *Conn) MustBeRefused(r wire.Request) string {
+	c.t.Helper()
+	got := c.Do(r)
+	if got.Status != wire.StatusError {
+		c.t.Fatalf("the response is %+v, want an error", got)
+	}
+	return string(got.Message)
 }
 
 // ExpectSilence fails the test if anything arrives within d, or the connection ends.

@@ -9,4 +9,4 @@ package harness
 import "time"
 
 // Timeout limits every wait. Only a hang takes that long, even on a machine that stalls for seconds.
-const Timeout = 30 * time.Second
+const Timeout = 20 * time.Second

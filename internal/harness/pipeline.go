@@ -51,6 +51,13 @@ func (c *Pipeline) Hello(ctx context.Context) (err error) {
 // Closed is closed when the connection has ended and all its replies are delivered.
 func (c *Pipeline) Closed() <-chan struct{} { return c.closed }
 
+// LastID returns the ID of the latest request.
+func (c *Pipeline) LastID() uint32 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.lastID
+}
+
 func (c *Pipeline) readLoop() {
 	defer close(c.closed)
 	for in := NewReader(c.netConn); ; {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/internal/locks"
 	"holdfast/internal/metrics"
 )
@@ -181,9 +182,7 @@ func TestAlertsAreRaised(t *testing.T) {
 // runPromtool runs promtool, which tools/setup.sh installs.
 func runPromtool(t *testing.T, args ...string) {
 	t.Helper()
-	if _, err := exec.LookPath("promtool"); err != nil {
-		t.Skip("promtool is missing: tools/setup.sh installs it")
-	}
+	harness.Need(t, "promtool")
 	if out, err := exec.CommandContext(t.Context(), "promtool", args...).CombinedOutput(); err != nil {
 		t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
 	}

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"holdfast/internal/harness"
 )
 
 // startTimeout limits how long the server may take to start. It usually takes a second.
@@ -23,9 +25,7 @@ const startTimeout = time.Minute
 // skipped if PostgreSQL is not installed.
 func Start(t testing.TB) (dsn string) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("-short starts no database")
-	}
+	harness.Slow(t)
 	bin := findBinDir(t)
 	dir, err := os.MkdirTemp("", "holdfast-pg-") // other users cannot access t.TempDir
 	if err != nil {

@@ -11,7 +11,6 @@ import (
 	"maps"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -20,6 +19,7 @@ import (
 	"time"
 
 	"holdfast/internal/belief"
+	"holdfast/internal/harness"
 )
 
 var relayDuration = flag.Duration("relay-for", 12*time.Second, "how long TestOneHolderThroughRelays injects faults")
@@ -32,10 +32,9 @@ for i in $(seq "$0"); do read -r now _ </proc/uptime; echo "$HOLDFAST_KEY $HOLDF
 // No two clients believe that they hold a key at the same time. This is the check of
 // internal/belief, in real time, for the Python and JavaScript clients and holdfast run.
 func TestOneHolderThroughRelays(t *testing.T) {
-	if out, err := buildCLI(); err != nil {
-		t.Fatalf("build holdfast: %v\n%s", err, out)
-	}
-	unreachable := "HOLDFAST_ADVERTISE_NATIVE=" + loopbackAddr(0, 0) + ":17619" // so that run cannot bypass its relay
+	t.Parallel()
+	harness.Need(t, "python3", "node")
+	unreachable := "HOLDFAST_ADVERTISE_NATIVE=" + harness.ReserveHost(t) + ":17619" // so that run cannot bypass its relay
 	s, _ := startRaft(t, 3, "HOLDFAST_SUSPICION=1s", "HOLDFAST_REATTACH_GRACE=2s", unreachable)
 	w := newHoldRecorder(t)
 	var relays []*relay
@@ -49,11 +48,11 @@ func TestOneHolderThroughRelays(t *testing.T) {
 		case 1:
 			w.start("JavaScript", nil, append([]string{"node", "testdata/holder.mjs"}, args...)...)
 		case 2:
-			w.start("run", []int{0, 75, 76, 125}, filepath.Join(filepath.Dir(serverBinary), "holdfast"), "run", "job", "--lease", "3s", "--wait", "4s",
+			w.start("run", []int{0, 75, 76, 125}, harness.Holdfast.Path(), "run", "job", "--lease", "3s", "--wait", "4s",
 				"--addr", strings.Join(r.addrs, ","), "--", "sh", "-c", sigtermIgnoringJob, fmt.Sprint(30+30*(i/3)))
 		}
 	}
-	pollUntil(t, "every kind of program to hold a lock", func() bool { return len(w.checkNoOverlap()) == 3 })
+	harness.Poll(t, "every kind of program to hold a lock", func() bool { return len(w.checkNoOverlap()) == 3 })
 
 	for end, round := time.Now().Add(*relayDuration), 1; time.Now().Before(end); round++ {
 		relays[s.rand.IntN(len(relays))].injectFault(s)

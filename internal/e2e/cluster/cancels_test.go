@@ -15,12 +15,14 @@ import (
 	"time"
 
 	"holdfast/client"
+	"holdfast/internal/harness"
 )
 
 var cancelCount = flag.Int("cancels", 4000, "how many acquires TestCancelsLeaveNothing cancels")
 
 // Many acquires are cancelled at random moments around grants, expiries, switchovers and crashes.
-// Afterwards every key is free, and no goroutine or file descriptor has leaked.
+// Afterwards every key is free, and no goroutine or file descriptor has leaked. The test counts the
+// descriptors of the whole process, so it cannot run beside others.
 func TestCancelsLeaveNothing(t *testing.T) {
 	s := startCluster(t, 3, fastFailback, "HOLDFAST_REPLICATION=ack")
 	before := openDescriptors(t)
@@ -65,12 +67,9 @@ func TestCancelsLeaveNothing(t *testing.T) {
 	}
 	c.Close()
 	s.httpClient.CloseIdleConnections()
-	deadline := time.Now().Add(testTimeout)
-	for after := openDescriptors(t); len(after) > len(before); after = openDescriptors(t) { // some are closed in the background
-		if time.Now().After(deadline) {
-			t.Fatalf("open: %q, before: %q", after, before)
-		}
-		time.Sleep(workerInterval)
+	var after []string
+	if !harness.Eventually(func() bool { after = openDescriptors(t); return len(after) <= len(before) }) { // some are closed in the background
+		t.Fatalf("open: %q, before: %q", after, before)
 	}
 }
 
@@ -85,13 +84,9 @@ type cancelLoad struct {
 func (r *cancelLoad) awaitProgress() {
 	r.t.Helper()
 	cancelled, granted := r.cancelled.Load()+100, r.granted.Load()+100
-	deadline := time.Now().Add(testTimeout)
-	for r.cancelled.Load() < cancelled || r.granted.Load() < granted {
-		if time.Now().After(deadline) {
-			r.t.Fatalf("no 100 more acquires were cancelled, and 100 granted, within %v", testTimeout)
-		}
-		time.Sleep(workerInterval)
-	}
+	harness.Poll(r.t, "100 more cancelled and 100 more granted acquires", func() bool {
+		return r.cancelled.Load() >= cancelled && r.granted.Load() >= granted
+	})
 }
 
 func (r *cancelLoad) runWorker(rnd *rand.Rand, stop chan struct{}) {

@@ -22,7 +22,7 @@ func (h *history) check(t *testing.T) {
 		}
 		t.Error(finding)
 	}
-	t.Logf("%d grants and %d verdicts checked", len(h.grants), len(h.results))
+	t.Logf("%d grants and %d extends and releases checked", len(h.grants), len(h.results))
 }
 
 // violationsLocked describes every violation of a guarantee in the history.
@@ -82,7 +82,7 @@ func (h *history) checkFIFOOrder(grants []*grantRecord) (all []string) {
 			continue
 		}
 		if first != nil && h.queuedNoLaterThan(first) < a.sentAt {
-			all = append(all, fmt.Sprintf("key %q out of order: %v was asked for when %v stood in line already", a.key, a, first))
+			all = append(all, fmt.Sprintf("key %q out of order: %v was requested after %v was queued", a.key, a, first))
 		}
 		if first == nil || h.queuedNoLaterThan(a) < h.queuedNoLaterThan(first) {
 			first = a
@@ -154,7 +154,7 @@ func (h *history) checkDurability() (all []string) {
 		gone := released[v.token]
 		switch {
 		case v.wasHeld && gone != 0 && gone < v.sentAt:
-			all = append(all, fmt.Sprintf("key %q: the hold of %v is back at %v, it was released at %v",
+			all = append(all, fmt.Sprintf("key %q: the hold of %v reappeared at %v, after its release at %v",
 				a.key, a, time.Duration(v.answeredAt), time.Duration(gone)))
 		case v.wasHeld && v.isRelease && !h.inFaultWindow(v.answeredAt):
 			released[v.token] = v.answeredAt
@@ -172,6 +172,6 @@ func (h *history) checkDurability() (all []string) {
 }
 
 func (a *grantRecord) String() string {
-	return fmt.Sprintf("%d (%s, by %q, asked %v, in line %v, granted %v, ended %v)", a.token, a.client, a.node,
+	return fmt.Sprintf("%d (%s, by %q, sent %v, queued %v, granted %v, released %v)", a.token, a.client, a.node,
 		time.Duration(a.sentAt), time.Duration(a.queuedAt), time.Duration(a.grantedAt), time.Duration(a.releasedAt))
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
@@ -57,12 +58,12 @@ func TestChecker(t *testing.T) {
 		"extended, then lost": {attempts: []*grantRecord{short(hold(8, 1, 2, 0))},
 			verdicts: []tokenResult{result(8, false, true, 3, 4), result(8, false, false, 30, 31)}, want: "is lost"},
 		"released twice":     {attempts: []*grantRecord{hold(8, 1, 2, 3)}, verdicts: []tokenResult{result(8, true, true, 3, 4), result(8, true, false, 5, 6)}},
-		"comes back":         {attempts: []*grantRecord{hold(8, 1, 2, 3)}, verdicts: []tokenResult{result(8, true, true, 3, 4), result(8, false, true, 5, 6)}, want: "is back"},
+		"comes back":         {attempts: []*grantRecord{hold(8, 1, 2, 3)}, verdicts: []tokenResult{result(8, true, true, 3, 4), result(8, false, true, 5, 6)}, want: "reappeared"},
 		"back after a crash": {attempts: []*grantRecord{hold(8, 1, 2, 11)}, verdicts: []tokenResult{result(8, true, true, 11, 12), result(8, false, true, 25, 26)}, faults: during(faultCrash)},
 		"released, by repeat": {attempts: []*grantRecord{hold(8, 1, 2, 3)},
 			verdicts: []tokenResult{again(result(8, true, false, 3, 4)), result(8, true, false, 5, 6)}},
 		"back after a repeat": {attempts: []*grantRecord{hold(8, 1, 2, 3)},
-			verdicts: []tokenResult{again(result(8, true, false, 3, 4)), result(8, false, true, 5, 6)}, want: "is back"},
+			verdicts: []tokenResult{again(result(8, true, false, 3, 4)), result(8, false, true, 5, 6)}, want: "reappeared"},
 		"lost, by repeat": {attempts: []*grantRecord{hold(8, 1, 2, 0)}, verdicts: []tokenResult{again(result(8, false, false, 3, 4))}, want: "is lost"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -98,8 +99,8 @@ func TestProbeConfirmsQueuePosition(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			here, there := net.Pipe()
 			go io.Copy(io.Discard, there)
-			x, proven := newRawConn(here, nil), false
-			if _, err := x.sendAcquire(acquireRequest("k", time.Minute), func() { proven = true }); err != nil {
+			x, proven := harness.NewPipeline(here, nil), false
+			if _, err := x.SendAcquire(harness.Acquire("k", time.Minute), func() { proven = true }); err != nil {
 				t.Fatal(err)
 			}
 			for _, r := range c.answers {
@@ -108,7 +109,7 @@ func TestProbeConfirmsQueuePosition(t *testing.T) {
 				}
 			}
 			there.Close()
-			<-x.closed
+			<-x.Closed()
 			if proven != c.want {
 				t.Errorf("queue position confirmed: %v, want %v", proven, c.want)
 			}

@@ -9,12 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
 // With async replication a contended key keeps moving after a crash, also for
 // clients that do not clean up after a failover.
 func TestContendedKeyAfterAKill(t *testing.T) {
+	t.Parallel()
 	stalls := 0
 	for range *measureRounds {
 		t.Run("", func(t *testing.T) {
@@ -52,7 +54,7 @@ func stallsAfterAKill(t *testing.T) bool {
 		}
 		return true
 	}
-	if !moves(testTimeout) {
+	if !moves(harness.Timeout) {
 		t.Fatal("no grants before the kill")
 	}
 	s.nodes[0].kill()
@@ -61,11 +63,11 @@ func stallsAfterAKill(t *testing.T) bool {
 }
 
 // contender is a minimal client: after a failover it repeats only its unanswered request.
-type contender struct{ current, next *rawConn }
+type contender struct{ current, next *harness.Pipeline }
 
 func (c *contender) run(ctx context.Context, id byte, grants chan<- struct{}) {
 	for round := uint64(1); ctx.Err() == nil; round++ {
-		r := acquireRequest("contended", time.Minute)
+		r := harness.Acquire("contended", time.Minute)
 		r.Ticket[0] = id
 		binary.BigEndian.PutUint64(r.Ticket[8:], round)
 		token := c.sendWithRetry(ctx, r).Token
@@ -73,13 +75,13 @@ func (c *contender) run(ctx context.Context, id byte, grants chan<- struct{}) {
 		case grants <- struct{}{}:
 		default:
 		}
-		c.sendWithRetry(ctx, releaseRequest("contended", token))
+		c.sendWithRetry(ctx, harness.Release("contended", token))
 	}
 }
 
 func (c *contender) sendWithRetry(ctx context.Context, r wire.Request) wire.Reply {
 	for ctx.Err() == nil {
-		if got, err := c.current.roundTrip(ctx, r); err == nil && got.Status != wire.StatusMoved {
+		if got, err := c.current.RoundTrip(ctx, r); err == nil && got.Status != wire.StatusMoved {
 			return got
 		}
 		c.current = c.next

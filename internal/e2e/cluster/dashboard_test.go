@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"testing"
 
+	"holdfast/internal/harness"
 	"holdfast/internal/web/browsertest"
 	"holdfast/wire"
 )
@@ -19,12 +20,12 @@ const (
 // links to the other nodes. The page of the standby that takes over updates by itself and shows the
 // same locks.
 func TestDashboardThroughAFailover(t *testing.T) {
+	t.Parallel()
 	s := startCluster(t, 3)
 	n1, n2 := s.nodes[0], s.nodes[1]
 	const key = "nightly/report <b>"
-	n1.expectStatus(n1.mustDial(), tryRequest(key, longLease), wire.StatusGranted)
+	n1.expectStatus(n1.mustDial(), harness.Try(key, longLease), wire.StatusGranted)
 	s.awaitReplicated(n1)
-	t.Cleanup(browsertest.Stop)
 
 	page := "/ui/lock?key=" + url.QueryEscape(key)
 	first, second := browsertest.Open(t, n1.url()), browsertest.Open(t, n2.url())
@@ -33,7 +34,7 @@ func TestDashboardThroughAFailover(t *testing.T) {
 	first.Visit(page)
 	first.WaitUntil(jsPageIsLive)
 	if n := browsertest.Eval[int](first, "document.querySelectorAll('a.danger').length"); n != 1 {
-		t.Errorf("the active offers %d times to force a release", n)
+		t.Errorf("the active node shows %d force-release buttons", n)
 	}
 
 	n1.kill()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"holdfast/internal/harness"
 	"holdfast/internal/web/browsertest"
 )
 
@@ -46,10 +47,7 @@ var (
 	}}
 	browserPage = example{"the page", "price-list", true, openExamplePage}
 	cliJob      = example{"holdfast run", "job", true, func(g *gateway, key string) exampleClient {
-		if out, err := buildCLI(); err != nil {
-			g.t.Fatalf("build holdfast: %v\n%s", err, out)
-		}
-		return startScript(g, filepath.Join(filepath.Dir(serverBinary), "holdfast"), "--addr", g.url, "run", key, "--", "sh", "-c", scriptWork)
+		return startScript(g, harness.Holdfast.Path(), "--addr", g.url, "run", key, "--", "sh", "-c", scriptWork)
 	}}
 )
 
@@ -74,7 +72,7 @@ func recipeFromDocs(g *gateway, key string) string {
 // scriptClient is a process that runs scriptWork under a lock. Like a job of an interactive shell,
 // it has its own process group.
 type scriptClient struct {
-	*process
+	*harness.Process
 	stdin io.Closer
 }
 
@@ -86,11 +84,8 @@ func startScript(g *gateway, command ...string) *scriptClient {
 	if err != nil {
 		g.t.Fatal(err)
 	}
-	c := &scriptClient{startLogged(g.t, cmd, (*exec.Cmd).Start), stdin}
+	c := &scriptClient{harness.Start(g.t, cmd), stdin}
 	g.t.Cleanup(func() {
-		if g.t.Failed() {
-			g.t.Logf("%s, process %d:\n%s", filepath.Base(command[0]), cmd.Process.Pid, c.logText())
-		}
 		c.finish()
 		c.signalGroup(syscall.SIGKILL)
 	})
@@ -98,9 +93,9 @@ func startScript(g *gateway, command ...string) *scriptClient {
 }
 
 func (c *scriptClient) claim() (token uint64, holds bool) {
-	for _, l := range c.linesSince(0, func(l logLine) bool { return strings.HasPrefix(l.text, "working ") }) {
+	for _, l := range c.Log.LinesSince(0, func(l harness.Line) bool { return strings.HasPrefix(l.Text, "working ") }) {
 		var pid int
-		fmt.Sscanf(l.text, "working %d %d", &token, &pid)
+		fmt.Sscanf(l.Text, "working %d %d", &token, &pid)
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 		holds = err == nil && !strings.Contains(string(stat), ") Z ")
 	}
@@ -114,17 +109,15 @@ func (c *scriptClient) resume()  { c.signalGroup(syscall.SIGCONT) }
 
 func (c *scriptClient) signalGroup(sig syscall.Signal) {
 	if _, exited := c.exitCode(); !exited {
-		syscall.Kill(-c.cmd.Process.Pid, sig)
+		syscall.Kill(-c.Cmd.Process.Pid, sig)
 	}
 }
 
 func (c *scriptClient) exitCode() (int, bool) {
-	select {
-	case <-c.exited:
-		return c.cmd.ProcessState.ExitCode(), true
-	default:
+	if c.Running() {
 		return 0, false
 	}
+	return c.Cmd.ProcessState.ExitCode(), true
 }
 
 // pageClient is a tab that shows examples/browser/index.html.

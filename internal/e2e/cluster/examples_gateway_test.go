@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/internal/web/browsertest"
 )
 
@@ -56,7 +57,7 @@ func startGateway(t *testing.T, file string, examples ...example) *gateway {
 	}
 	startExampleProxy(t, file, replaceEach(t, config, addresses))
 	g.url = "http://" + front + "/locks"
-	pollUntil(t, "the proxy", func() bool { return getJSON(g.url+"/v1/locks", new(any)) })
+	harness.Poll(t, "the proxy", func() bool { return getJSON(g.url+"/v1/locks", new(any)) })
 	for _, e := range examples {
 		g.contests = append(g.contests, &contest{example: e})
 	}
@@ -74,18 +75,11 @@ func startExampleProxy(t *testing.T, file, config string) {
 		}
 		config = "daemon off; master_process off; pid pid; events {}\nhttp { access_log off;\n" + config + "}\n"
 	}
-	if _, err := os.Stat(cmd.Path); err != nil {
-		t.Skip(err)
-	}
+	harness.Need(t, cmd.Path)
 	if err := os.WriteFile(path, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p := startLogged(t, cmd, (*exec.Cmd).Start)
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("%s:\n%s", file, p.logText())
-		}
-	})
+	harness.Start(t, cmd)
 }
 
 // probeClient has a short timeout, because a node may be frozen.
@@ -264,7 +258,7 @@ func (g *gateway) expectKeysFree() {
 func (g *gateway) expectNoExpiry() {
 	g.t.Helper()
 	var history struct{ Items []struct{ Key string } }
-	pollUntil(g.t, "the history", func() bool { return getJSON(g.url+"/v1/history?outcome=expired", &history) })
+	harness.Poll(g.t, "the history", func() bool { return getJSON(g.url+"/v1/history?outcome=expired", &history) })
 	if len(history.Items) > 0 {
 		g.t.Errorf("left to expire: %v", history.Items)
 	}

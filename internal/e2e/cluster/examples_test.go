@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/web/browsertest"
+	"holdfast/internal/harness"
 )
 
 var allExampleFaults = flag.Bool("all-example-faults", false, "run the whole table of TestExamplesUnderFaults")
@@ -85,7 +85,7 @@ func exampleFaults() map[string]func(*gateway) {
 // The examples that people copy neither hang, nor claim a lock that they do not hold, nor leave one
 // held that they could have released. gateway.await checks the first two all the time.
 func TestExamplesUnderFaults(t *testing.T) {
-	t.Cleanup(browsertest.Stop)
+	t.Parallel()
 	ran := 0
 	for _, file := range []string{"nginx.conf", "haproxy.cfg"} {
 		for fault, run := range exampleFaults() {
@@ -158,7 +158,6 @@ func killLockScript(g *gateway) {
 	g.startWaiters()
 	script := g.contests[0].holder.(*scriptClient)
 	script.signalGroup(syscall.SIGKILL)
-	syscall.Wait4(script.cmd.Process.Pid, nil, 0, nil) // as a shell would; collectLog waits for the command first
 	g.promoteWaiters()
 	g.finishHolders()
 	g.expectNoExpiry()
@@ -202,7 +201,7 @@ func disconnectHolders(g *gateway) {
 	for _, d := range link.directions {
 		d.configure(false, 0)
 	}
-	pollUntil(g.t, "lock.sh to exit", func() bool { return hasExited(script) })
+	harness.Poll(g.t, "lock.sh to exit", func() bool { return hasExited(script) })
 	if code, _ := script.exitCode(); code != 76 {
 		g.t.Errorf("lock.sh exited with %d, want 76", code)
 	}
@@ -249,7 +248,7 @@ func suspendWaiters(g *gateway) {
 
 // One URL is enough: through nginx, holders keep their locks across a rolling restart and a killed leader.
 func TestLocksSurviveBehindOneURL(t *testing.T) {
-	t.Cleanup(browsertest.Stop)
+	t.Parallel()
 	g := startGateway(t, "nginx.conf", cliJob, lockScript, browserPage)
 	g.lease = "60"
 	g.startHolders()
@@ -287,7 +286,7 @@ func TestHAProxyLeavesAFrozenNode(t *testing.T) {
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- acquire() }()
-	pollUntil(t, "a waiter", func() bool {
+	harness.Poll(t, "a waiter", func() bool {
 		k, _ := g.lookUp("job")
 		return len(k.Waiters) == 1
 	})

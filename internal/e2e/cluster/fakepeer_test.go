@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/internal/replica"
 	"holdfast/internal/replica/link"
 )
@@ -133,7 +134,7 @@ func (p *fakePeer) send(ms ...replica.Message) {
 
 func (p *fakePeer) await(what string, ok func() bool) {
 	p.t.Helper()
-	deadline := time.After(testTimeout)
+	deadline := time.After(harness.Timeout)
 	for {
 		p.mu.Lock()
 		done, heard := ok(), p.changed
@@ -143,10 +144,10 @@ func (p *fakePeer) await(what string, ok func() bool) {
 		}
 		select {
 		case <-heard:
-		case <-p.target.proc.exited:
-			p.t.Fatalf("waiting for %s: %s has ended:\n%.4000s", what, p.target.name, p.target.proc.logText())
+		case <-p.target.proc.Exited():
+			p.t.Fatalf("waiting for %s: %s has ended:\n%.4000s", what, p.target.name, p.target.proc.Log.Text())
 		case <-deadline:
-			p.t.Fatalf("waited in vain for %s from %s", what, p.target.name)
+			p.t.Fatalf("timed out waiting for %s from %s", what, p.target.name)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/client"
+	"holdfast/internal/harness"
 )
 
 // gapMeter measures the longest time without a grant. Its workers acquire one key continuously
@@ -104,7 +105,7 @@ func (m *gapMeter) recordGrant(token uint64) {
 	m.noteRunningLocked(now)
 	m.longestGap = max(m.longestGap, now.Sub(m.lastGrantAt)-m.stalledFor)
 	m.lastGrantAt, m.stalledFor = now, 0
-	m.grantsByRank[token%8]++
+	m.grantsByRank[rankOf(token)]++
 	close(m.changed)
 	m.changed = make(chan struct{})
 }
@@ -123,7 +124,7 @@ const steadyGrantCount = 500
 // returns the longest gap.
 func (m *gapMeter) gapUntilServedBy(rank int) time.Duration {
 	m.t.Helper()
-	deadline := time.NewTimer(testTimeout)
+	deadline := time.NewTimer(harness.Timeout)
 	defer deadline.Stop()
 	for {
 		m.mu.Lock()
@@ -135,7 +136,7 @@ func (m *gapMeter) gapUntilServedBy(rank int) time.Duration {
 		select {
 		case <-changed:
 		case <-deadline.C:
-			m.t.Fatalf("n%d has given the key %d times within %v, want %d", rank+1, grants, testTimeout, steadyGrantCount)
+			m.t.Fatalf("n%d granted the key %d times within %v, want %d", rank+1, grants, harness.Timeout, steadyGrantCount)
 		}
 	}
 }
@@ -148,8 +149,8 @@ func (m *gapMeter) gapUntilNextGrant() time.Duration {
 	m.mu.Unlock()
 	select {
 	case <-changed:
-	case <-time.After(2 * testTimeout):
-		m.t.Fatalf("nobody has given the key within %v", 2*testTimeout)
+	case <-time.After(2 * harness.Timeout):
+		m.t.Fatalf("no node granted the key within %v", 2*harness.Timeout)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -162,7 +163,7 @@ type gapLimits struct{ median, worst time.Duration }
 // busySlackFactor multiplies the gap limits without -strict, to allow for a busy machine.
 const busySlackFactor = 5
 
-// check logs the gaps and fails the test if they exceed the limits.
+// check logs the gaps and asserts the limits.
 func (b gapLimits) check(t *testing.T, gaps []time.Duration) {
 	t.Helper()
 	slices.Sort(gaps)
@@ -172,12 +173,21 @@ func (b gapLimits) check(t *testing.T, gaps []time.Duration) {
 	if !*strictTiming {
 		limit = gapLimits{b.median * busySlackFactor, b.worst * busySlackFactor}
 	}
-	if b.median > 0 && median > limit.median {
-		t.Errorf("median %v; promised are %v, the test allows %v", median, b.median, limit.median)
+	if limit.median > 0 {
+		harness.AtMost(t, "the median gap in service", median, limit.median)
 	}
-	if b.worst > 0 && worst > limit.worst {
-		t.Errorf("worst %v; promised are %v, the test allows %v", worst, b.worst, limit.worst)
+	if limit.worst > 0 {
+		harness.AtMost(t, "the longest gap in service", worst, limit.worst)
 	}
+}
+
+// gapRounds returns how often to measure a gap. Beside other tests no limit is asserted, and one
+// round shows that service resumes.
+func gapRounds() int {
+	if !harness.Alone() {
+		return 1
+	}
+	return *measureRounds
 }
 
 // measure measures and checks the gap while the active role moves from rank from to rank to. Each
@@ -186,7 +196,7 @@ func (b gapLimits) check(t *testing.T, gaps []time.Duration) {
 func (b gapLimits) measure(t *testing.T, from, to int, setup func(t *testing.T) (*testCluster, func())) {
 	t.Helper()
 	var gaps []time.Duration
-	for i := range *measureRounds {
+	for i := range gapRounds() {
 		t.Run(strconv.Itoa(i+1), func(t *testing.T) {
 			s, trigger := setup(t)
 			a := startGapMeter(t, s)
@@ -202,6 +212,7 @@ func (b gapLimits) measure(t *testing.T, from, to int, setup func(t *testing.T) 
 }
 
 func TestGapAfterAKill(t *testing.T) {
+	t.Parallel()
 	gapLimits{median: 100 * time.Millisecond}.measure(t, 0, 1, func(t *testing.T) (*testCluster, func()) {
 		s := startCluster(t, 3, fastFailback)
 		return s, s.nodes[0].kill
@@ -209,6 +220,7 @@ func TestGapAfterAKill(t *testing.T) {
 }
 
 func TestGapAfterAPause(t *testing.T) {
+	t.Parallel()
 	gapLimits{worst: 1500 * time.Millisecond}.measure(t, 0, 1, func(t *testing.T) (*testCluster, func()) {
 		s := startCluster(t, 3, fastFailback)
 		return s, s.nodes[0].pause
@@ -217,6 +229,7 @@ func TestGapAfterAPause(t *testing.T) {
 
 // The active node is cut off from its peers and clients, as if its cable were pulled.
 func TestGapAfterACut(t *testing.T) {
+	t.Parallel()
 	gapLimits{worst: 1500 * time.Millisecond}.measure(t, 0, 1, func(t *testing.T) (*testCluster, func()) {
 		w := newNetnsCluster(t, 3, fastFailback)
 		w.start()
@@ -225,6 +238,7 @@ func TestGapAfterACut(t *testing.T) {
 }
 
 func TestGapAfterAStop(t *testing.T) {
+	t.Parallel()
 	gapLimits{20 * time.Millisecond, 100 * time.Millisecond}.measure(t, 0, 1, func(t *testing.T) (*testCluster, func()) {
 		s := startCluster(t, 3, fastFailback)
 		return s, func() { s.nodes[0].stop() }
@@ -232,6 +246,7 @@ func TestGapAfterAStop(t *testing.T) {
 }
 
 func TestGapOfAFailback(t *testing.T) {
+	t.Parallel()
 	gapLimits{20 * time.Millisecond, 100 * time.Millisecond}.measure(t, 1, 0, func(t *testing.T) (*testCluster, func()) {
 		s := startCluster(t, 3, fastFailback)
 		s.nodes[0].stop()

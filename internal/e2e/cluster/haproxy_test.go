@@ -12,6 +12,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"holdfast/internal/harness"
 )
 
 // These client programs print a line after the grant, and then extend their lock for each line that
@@ -39,8 +41,10 @@ await new Client(process.argv[1], { patience: true }).withLock("js", async (lock
 
 // Clients that reach the cluster only through haproxy keep their locks through switchovers.
 func TestSwitchoverBehindHAProxy(t *testing.T) {
+	t.Parallel()
 	for name, check := range map[string]string{"to the active": "/active", "round robin": "/readyz"} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			s := newCluster(t, 3)
 			for _, n := range s.nodes {
 				n.setEnv("HOLDFAST_ADVERTISE_NATIVE", n.host+":17619") // nothing listens there
@@ -82,12 +86,8 @@ listen holdfast
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), "/usr/sbin/haproxy", "-db", "-f", file)
-	cmd.Stderr = t.Output()
-	if err := cmd.Start(); err != nil {
-		t.Skip(err)
-	}
-	t.Cleanup(func() { cmd.Wait() })
+	harness.Need(t, "/usr/sbin/haproxy")
+	harness.Start(t, exec.Command("/usr/sbin/haproxy", "-db", "-f", file))
 	return front
 }
 

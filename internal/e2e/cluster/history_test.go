@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"holdfast/internal/harness"
 )
 
 // instant is the monotonic time since the start of a history. All clients of a test run in one
@@ -106,10 +108,25 @@ func (h *history) declareFault(f faultWindow) {
 	h.faults = append(h.faults, f)
 }
 
+// rankOf returns the rank of the node that issued a token.
+func rankOf(token uint64) int { return int(token % 8) }
+
+// lastGrantBy returns when the latest grant of the node of the given rank arrived.
+func (h *history) lastGrantBy(rank int) (at instant) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, a := range h.grants {
+		if rankOf(a.token) == rank {
+			at = max(at, a.grantedAt)
+		}
+	}
+	return at
+}
+
 // awaitGrants blocks until n more grants have been recorded.
 func (h *history) awaitGrants(t *testing.T, n int) {
 	t.Helper()
-	deadline := time.NewTimer(testTimeout)
+	deadline := time.NewTimer(harness.Timeout)
 	defer deadline.Stop()
 	h.mu.Lock()
 	want := len(h.grants) + n
@@ -124,7 +141,7 @@ func (h *history) awaitGrants(t *testing.T, n int) {
 		select {
 		case <-changed:
 		case <-deadline.C:
-			t.Fatalf("%d of %d more grants within %v", n-(want-got), n, testTimeout)
+			t.Fatalf("%d of %d more grants within %v", n-(want-got), n, harness.Timeout)
 		}
 	}
 }

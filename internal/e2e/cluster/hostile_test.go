@@ -18,6 +18,7 @@ var joiningHeartbeat = replica.Heartbeat{Role: replica.Joining, Active: replica.
 // An authenticated peer sends nonsensical messages. The nodes ignore them or drop the link, and
 // service is unaffected.
 func TestHostilePeer(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3)
 	n1, n2 := s.nodes[0], s.nodes[1]
 	n1.start()
@@ -69,6 +70,7 @@ func TestHostilePeer(t *testing.T) {
 // Neither a flood of Follow messages nor an endless offer of unknown events makes the node's memory
 // grow.
 func TestHostileFlood(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3)
 	n1, n2 := s.nodes[0], s.nodes[1]
 	n1.start()
@@ -100,7 +102,7 @@ func TestHostileFlood(t *testing.T) {
 // residentKB returns the resident set size of the node's process.
 func (n *node) residentKB() (kib int) {
 	n.t.Helper()
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.proc.cmd.Process.Pid))
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.proc.Cmd.Process.Pid))
 	if err != nil {
 		n.t.Fatal(err)
 	}

@@ -16,6 +16,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"holdfast/internal/harness"
 )
 
 // httpClient is a loadClient that works like a script: it uses net/http, follows redirects,
@@ -52,7 +54,7 @@ type lockResponse struct {
 
 // post tries the nodes in turn until one responds with a status below 500.
 func (p *httpClient) post(ctx context.Context, path string, form url.Values) (got lockResponse, node string, retried bool, err error) {
-	for end := time.Now().Add(testTimeout); ctx.Err() == nil; sleepCtx(ctx, redialDelay) {
+	for end := time.Now().Add(harness.Timeout); ctx.Err() == nil; sleepCtx(ctx, redialDelay) {
 		if time.Now().After(end) {
 			return got, "", retried, fmt.Errorf("%w: last %d %s %v", errGaveUp, got.statusCode, got.Detail, err)
 		}
@@ -107,7 +109,7 @@ func (p *httpClient) acquire(ctx context.Context, key string, lease time.Duratio
 				a.queuedAt = p.history.now()
 			}
 		case got.statusCode != http.StatusOK:
-			return nil, nil, fmt.Errorf("acquire %q was answered %d %s %s", key, got.statusCode, got.Code, got.Detail)
+			return nil, nil, fmt.Errorf("acquire %q got the response %d %s %s", key, got.statusCode, got.Code, got.Detail)
 		default:
 			a.grantedAt, a.token, a.node = p.history.now(), got.Token, node
 			return a, &httpHold{p, key, got.Token}, nil
@@ -141,5 +143,5 @@ func (l *httpHold) postWithToken(ctx context.Context, path string, form url.Valu
 	case got.Code == "not-holder":
 		return false, retried, nil
 	}
-	return false, retried, fmt.Errorf("%s of %q was answered %d %s %s", path, l.key, got.statusCode, got.Code, got.Detail)
+	return false, retried, fmt.Errorf("%s of %q got the response %d %s %s", path, l.key, got.statusCode, got.Code, got.Detail)
 }

@@ -19,7 +19,7 @@ func expectServing(t *testing.T, n *node) {
 	}
 	defer r.Body.Close()
 	if b, _ := io.ReadAll(r.Body); r.StatusCode >= 500 {
-		t.Errorf("answered %d %s", r.StatusCode, b)
+		t.Errorf("got the response %d %s", r.StatusCode, b)
 	}
 }
 
@@ -27,6 +27,7 @@ func expectServing(t *testing.T, n *node) {
 // the maximum, and an epoch ahead of the peer's tokens does not make it start one epoch after
 // another.
 func TestPeerReportsImpossibleValues(t *testing.T) {
+	t.Parallel()
 	grant := []byte{2, 1, 4, 'e', 'v', 'i', 'l'} // a grant without a ticket, as nodes encode it
 	grant = binary.AppendUvarint(grant, 1<<64-1)
 	grant = append(grant, 60, 1, 0, 0, 0, 1)
@@ -47,6 +48,7 @@ func TestPeerReportsImpossibleValues(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			s := newCluster(t, 3)
 			n1 := s.nodes[0]
 			n1.start()

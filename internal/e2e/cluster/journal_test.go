@@ -25,16 +25,17 @@ func enableJournals(t *testing.T, s *testCluster) {
 // All nodes die together under load, as in a power failure. After the restart no confirmed change
 // is lost, because no node serves before it has heard from the one with the newest state.
 func TestRestartOfEveryNodeWithJournals(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, fastFailback)
 	enableJournals(t, s)
 	s.start()
 	l := startLoad(t, s, time.Minute)
 	for _, order := range [][]int{{0, 1, 2}, {2, 1, 0}} {
 		for _, i := range order {
-			s.nodes[i].proc.cmd.Process.Kill()
+			s.nodes[i].proc.Cmd.Process.Kill()
 		}
 		for _, i := range order {
-			s.nodes[i].proc.awaitExit(t)
+			s.nodes[i].proc.Wait()
 		}
 		for _, i := range order {
 			s.nodes[i].start()
@@ -48,6 +49,7 @@ func TestRestartOfEveryNodeWithJournals(t *testing.T) {
 // A node restarts with an outdated journal. It syncs from the active node, and neither serves from
 // the journal nor restores old locks.
 func TestOldJournalIsNotServed(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, fastFailback, "HOLDFAST_REPLICATION=ack")
 	enableJournals(t, s)
 	s.start()

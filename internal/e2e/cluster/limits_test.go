@@ -7,6 +7,7 @@ import "testing"
 // Limits apply only to new requests: a node with lower limits, such as under a memory limit, still
 // takes over all of a peer's locks.
 func TestReplicatedStateMayExceedLimits(t *testing.T) {
+	t.Parallel()
 	const locks = 20_000 // many snapshot chunks
 	s := newCluster(t, 2, "HOLDFAST_TAKEBACK_DELAY=100ms")
 	small, large := s.nodes[0], s.nodes[1]

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
+
 	"github.com/anishathalye/porcupine"
 )
 
@@ -77,7 +79,7 @@ func (l *recordedLoad) awaitGrants() {
 		before = append(before, c.grants.Load())
 	}
 	for i, c := range l.clients {
-		pollUntil(l.t, "grants to every client", func() bool { return c.grants.Load() >= before[i]+3 })
+		harness.Poll(l.t, "grants to every client", func() bool { return c.grants.Load() >= before[i]+3 })
 	}
 }
 

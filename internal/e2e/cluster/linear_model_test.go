@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"holdfast/internal/harness"
+
 	"github.com/anishathalye/porcupine"
 )
 
@@ -103,10 +105,11 @@ func checkLinearizable(history []porcupine.Operation) (porcupine.CheckResult, po
 			history[i].Input = observation{sawUnknownHolder, o.token}
 		}
 	}
-	return porcupine.CheckOperationsVerbose(lockModel, history, testTimeout)
+	return porcupine.CheckOperationsVerbose(lockModel, history, harness.Timeout)
 }
 
 func TestLockModel(t *testing.T) {
+	t.Parallel()
 	for want, histories := range map[porcupine.CheckResult]map[string][]observation{
 		porcupine.Ok: {
 			"in turn":         {{sawGrant, 1}, {sawRefusal, 0}, {sawHolder, 1}, {sawRelease, 1}, {sawFree, 0}, {sawNotHolder, 1}, {sawGrant, 2}},

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
+
 	"github.com/anishathalye/porcupine"
 )
 
@@ -117,7 +119,7 @@ func checkSemaphore(history []porcupine.Operation) (porcupine.CheckResult, porcu
 			history[i].Input = o
 		}
 	}
-	return porcupine.CheckOperationsVerbose(semaphoreModel, history, testTimeout)
+	return porcupine.CheckOperationsVerbose(semaphoreModel, history, harness.Timeout)
 }
 
 // useSemaphore reads a semaphore's holders, or tries to take it with a random limit and value.
@@ -177,6 +179,7 @@ func (l *recordedLoad) recordSemaphore(key string, step semaphoreStep, sent, ans
 }
 
 func TestSemaphoreModel(t *testing.T) {
+	t.Parallel()
 	grant := func(token uint64, limit, slot int, value string) semaphoreStep {
 		return semaphoreStep{status: "granted", permit: permit{token, limit, slot, value}, resize: slot != 0}
 	}

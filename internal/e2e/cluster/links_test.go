@@ -8,12 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
 // The third node is ahead of the second when the active node dies. The second fetches the missing
 // events before it takes over.
 func TestSuccessorFetchesWhatItLacks(t *testing.T) {
+	t.Parallel()
 	const locks = 50
 	p := newProxiedCluster(t, 3)
 	p.start()
@@ -24,7 +26,7 @@ func TestSuccessorFetchesWhatItLacks(t *testing.T) {
 	tokens := map[string]uint64{}
 	for i := range locks {
 		key := fmt.Sprint("late/", i)
-		tokens[key] = n1.expectStatus(c, tryRequest(key, longLease), wire.StatusGranted).Token
+		tokens[key] = n1.expectStatus(c, harness.Try(key, longLease), wire.StatusGranted).Token
 	}
 	want := n1.state()
 	n3.awaitState("the active's position", func(st nodeState) bool { return st.Seq >= want.Seq })
@@ -36,7 +38,7 @@ func TestSuccessorFetchesWhatItLacks(t *testing.T) {
 	n2.awaitRole("active")
 	c = n2.mustDial()
 	for key, token := range tokens {
-		n2.expectStatus(c, extendRequest(key, token, longLease), wire.StatusExtended)
+		n2.expectStatus(c, harness.Extend(key, token, longLease), wire.StatusExtended)
 	}
 	p.awaitStable(n2)
 }
@@ -44,6 +46,7 @@ func TestSuccessorFetchesWhatItLacks(t *testing.T) {
 // The cluster survives a crash of the active node when links are slow and deliver messages in
 // delayed fragments.
 func TestCrashOverSlowLinks(t *testing.T) {
+	t.Parallel()
 	p := newProxiedCluster(t, 3, "HOLDFAST_REPLICATION=ack")
 	p.start()
 	p.setJitter(20 * time.Millisecond)
@@ -56,12 +59,13 @@ func TestCrashOverSlowLinks(t *testing.T) {
 // The link between the active node and its successor flaps while the third node reaches both. There
 // is no failover, nothing is lost, and no client sees an error.
 func TestFlappingLink(t *testing.T) {
+	t.Parallel()
 	p := newProxiedCluster(t, 3)
 	p.start()
 	n1, n2 := p.nodes[0], p.nodes[1]
 	l := startLoad(t, p.testCluster, time.Minute)
 	for range 3 {
-		downs, ups := n2.proc.logMark(), n2.proc.logMark()
+		downs, ups := n2.proc.Log.Mark(), n2.proc.Log.Mark()
 		p.setCut(0, 1, true)
 		n2.awaitPeerEvent(n1, "peer down", downs)
 		l.awaitGrants(t, 100)
@@ -70,12 +74,12 @@ func TestFlappingLink(t *testing.T) {
 	}
 	p.awaitStable(n1)
 	l.finishAndCheck()
-	if changes := n1.proc.linesSince(0, isRoleChange); len(changes) != 1 {
-		t.Errorf("the active changed its role: %+v", changes)
+	if changes := n1.proc.Log.LinesSince(0, isRoleChange); len(changes) != 1 {
+		t.Errorf("the active node changed its role: %+v", changes)
 	}
-	for _, change := range n2.proc.linesSince(0, isRoleChange) {
-		if change.Role == "active" {
-			t.Errorf("n2 became active beside n1: %s", change.text)
+	for _, change := range n2.proc.Log.LinesSince(0, isRoleChange) {
+		if change.Field("role") == "active" {
+			t.Errorf("n2 became active beside n1: %s", change.Text)
 		}
 	}
 }
@@ -83,6 +87,7 @@ func TestFlappingLink(t *testing.T) {
 // A link is closed on one side only, as a firewall can do. That side redials, and the other must
 // accept the new link: if it kept the old one, it would soon declare a live peer dead.
 func TestHalfOpenLink(t *testing.T) {
+	t.Parallel()
 	p := newProxiedCluster(t, 2, "HOLDFAST_SUSPICION=5s", "HOLDFAST_START_GRACE=6s")
 	p.start()
 	l := startLoad(t, p.testCluster, time.Minute)
@@ -93,20 +98,21 @@ func TestHalfOpenLink(t *testing.T) {
 	}
 	l.finishAndCheck()
 	for _, n := range p.nodes {
-		for _, down := range n.proc.linesSince(0, func(l logLine) bool { return l.Event == "peer down" }) {
-			t.Errorf("%s held a node that lives for dead: %s", n.name, down.text)
+		for _, down := range n.proc.Log.LinesSince(0, func(l harness.Line) bool { return l.Field("event") == "peer down" }) {
+			t.Errorf("%s reported a running node as down: %s", n.name, down.Text)
 		}
 	}
 }
 
 // A node logs an error if a peer's address leads back to the node itself.
 func TestPeerAddressLoopsBack(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 2)
 	n := s.nodes[0]
-	back := newProxy(t, loopbackAddr(clusterCounter.Add(1), 0)+":"+httpPort, n.host+":"+httpPort)
+	back := newProxy(t, harness.ReserveHost(t)+":"+httpPort, n.host+":"+httpPort)
 	n.setEnv("HOLDFAST_PEERS", fmt.Sprintf("n1=%s,n2=http://%s", n.url(), back.addr))
 	n.start()
-	n.proc.awaitLine(t, "that the list leads back to it", 0, func(l logLine) bool {
-		return strings.Contains(l.Detail, "leads back to node") || strings.Contains(l.Err, `correct the address of "n2"`)
+	n.proc.Log.AwaitLine(t, "that the list leads back to it", 0, func(l harness.Line) bool {
+		return strings.Contains(l.Field("detail"), "leads back to node") || strings.Contains(l.Field("err"), `correct the address of "n2"`)
 	})
 }

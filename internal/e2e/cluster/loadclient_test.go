@@ -22,7 +22,7 @@ type heldLock interface {
 	extend(ctx context.Context, lease time.Duration) (holds, retried bool, err error)
 }
 
-// errGaveUp is returned when no node has served a request within testTimeout, which no fault
+// errGaveUp is returned when no node has served a request within harness.Timeout, which no fault
 // excuses.
 var errGaveUp = errors.New("no node has served for too long")
 

@@ -4,42 +4,23 @@ package cluster
 
 import (
 	"flag"
-	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"testing"
-	"time"
+
+	"holdfast/internal/harness"
+	"holdfast/internal/web/browsertest"
 
 	"go.uber.org/goleak"
 )
 
 var (
 	measureRounds = flag.Int("rounds", 5, "how often each gap in service is measured")
-	strictTiming  = flag.Bool("strict", false, "hold the gaps against what is promised, without slack for a busy machine")
+	strictTiming  = flag.Bool("strict", false, "run one test at a time, and assert the documented limits on time without slack")
 )
 
-// testTimeout limits every wait in these tests. It is generous because test machines can stall for
-// seconds.
-const testTimeout = 20 * time.Second
-
-// serverBinary is the path of the holdfastd that TestMain builds.
-var serverBinary string
-
 func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "holdfast-cluster-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
+	if flag.Parse(); *strictTiming {
+		os.Setenv(harness.AloneEnv, "1")
 	}
-	serverBinary = filepath.Join(dir, "holdfastd")
-	build := exec.Command("go", "build", "-buildvcs=false", "-o", serverBinary, "../../../cmd/server")
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "build holdfastd: %v\n%s", err, out)
-		os.Exit(1)
-	}
-	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
-		os.RemoveAll(dir)
-		os.Exit(code)
-	}))
+	goleak.VerifyTestMain(browsertest.StopAfter(harness.WithPrograms(m, harness.Holdfastd, harness.Holdfast)))
 }

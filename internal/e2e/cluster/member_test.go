@@ -5,10 +5,13 @@ package cluster
 import (
 	"slices"
 	"testing"
+
+	"holdfast/internal/harness"
 )
 
 // What member can-stop allows is safe, and it refuses a second node until the first is back.
 func TestMemberCanStop(t *testing.T) {
+	t.Parallel()
 	s, leader := startRaft(t, 3)
 	followers := slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return n == leader })
 	a, b := followers[0], followers[1]
@@ -32,7 +35,7 @@ func TestMemberCanStop(t *testing.T) {
 // awaitCanStop asks n until it allows target to stop.
 func (n *node) awaitCanStop(target *node) {
 	n.t.Helper()
-	pollUntil(n.t, "permission to stop "+target.name, func() bool {
+	harness.Poll(n.t, "permission to stop "+target.name, func() bool {
 		_, err := n.cliOutput("member", "can-stop", target.name)
 		return err == nil
 	})

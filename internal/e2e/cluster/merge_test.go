@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
@@ -20,7 +21,7 @@ const (
 // splitBrainLocks records the locks that clients hold on the two sides of a partition.
 type splitBrainLocks struct {
 	nodeA, nodeB             *node // both active
-	connA, connB             *rawConn
+	connA, connB             *harness.Pipeline
 	pushesAtA                chan wire.Reply   // pushes received on connA
 	oneSided, conflictingAtA map[string]uint64 // tokens by key: of keys held on one side only, and from nodeA of keys held on both
 	conflictingAtB           map[string]uint64 // tokens from nodeB of keys held on both sides
@@ -34,18 +35,18 @@ func acquireOnBothSides(t *testing.T, a, b *node) *splitBrainLocks {
 	t.Helper()
 	s := &splitBrainLocks{nodeA: a, nodeB: b, pushesAtA: make(chan wire.Reply, 10*locksPerSide), oneSided: map[string]uint64{}, conflictingAtA: map[string]uint64{}, conflictingAtB: map[string]uint64{}}
 	var err error
-	if s.connA, err = a.cluster.openConn(a.nativeAddr(), testTimeout, func(r wire.Reply) { s.pushesAtA <- r }); err != nil {
+	if s.connA, err = a.cluster.openConn(a.nativeAddr(), harness.Timeout, func(r wire.Reply) { s.pushesAtA <- r }); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(s.connA.close)
+	t.Cleanup(s.connA.Close)
 	s.connB = b.mustDial()
-	take := func(n *node, c *rawConn, key string) uint64 {
-		return n.expectStatus(c, tryRequest(key, longLease), wire.StatusGranted).Token
+	take := func(n *node, c *harness.Pipeline, key string) uint64 {
+		return n.expectStatus(c, harness.Try(key, longLease), wire.StatusGranted).Token
 	}
 	for i := range locksPerSide {
 		for _, side := range []struct {
 			n *node
-			c *rawConn
+			c *harness.Pipeline
 		}{{a, s.connA}, {b, s.connB}} {
 			key := fmt.Sprintf("alone/%s/%d", side.n.name, i)
 			s.oneSided[key] = take(side.n, side.c, key)
@@ -58,8 +59,8 @@ func acquireOnBothSides(t *testing.T, a, b *node) *splitBrainLocks {
 		}
 	}
 	s.releasedOnOtherSide = map[string]uint64{"strayed/from/a": take(a, s.connA, "strayed/from/a"), "strayed/from/b": take(b, s.connB, "strayed/from/b")}
-	b.expectStatus(s.connB, releaseRequest("strayed/from/a", s.releasedOnOtherSide["strayed/from/a"]), wire.StatusNone)
-	a.expectStatus(s.connA, releaseRequest("strayed/from/b", s.releasedOnOtherSide["strayed/from/b"]), wire.StatusNone)
+	b.expectStatus(s.connB, harness.Release("strayed/from/a", s.releasedOnOtherSide["strayed/from/a"]), wire.StatusNone)
+	a.expectStatus(s.connA, harness.Release("strayed/from/b", s.releasedOnOtherSide["strayed/from/b"]), wire.StatusNone)
 	return s
 }
 
@@ -70,10 +71,10 @@ func (s *splitBrainLocks) checkMerged(t *testing.T, active *node) {
 	t.Helper()
 	c := active.mustDial()
 	for key, token := range s.oneSided {
-		active.expectStatus(c, extendRequest(key, token, longLease), wire.StatusExtended)
+		active.expectStatus(c, harness.Extend(key, token, longLease), wire.StatusExtended)
 	}
 	for key := range s.releasedOnOtherSide { // their holders released them
-		active.expectStatus(c, tryRequest(key, longLease), wire.StatusGranted)
+		active.expectStatus(c, harness.Try(key, longLease), wire.StatusGranted)
 	}
 	superseded := map[uint64]bool{s.releasedOnOtherSide["strayed/from/a"]: true}
 	for key, token := range s.conflictingAtA {
@@ -81,8 +82,8 @@ func (s *splitBrainLocks) checkMerged(t *testing.T, active *node) {
 		if low > high {
 			low, high = high, low
 		}
-		active.expectStatus(c, extendRequest(key, high, longLease), wire.StatusExtended)
-		active.expectStatus(c, extendRequest(key, low, longLease), wire.StatusNone)
+		active.expectStatus(c, harness.Extend(key, high, longLease), wire.StatusExtended)
+		active.expectStatus(c, harness.Extend(key, low, longLease), wire.StatusNone)
 		if low == token {
 			superseded[token] = true
 		}
@@ -90,7 +91,7 @@ func (s *splitBrainLocks) checkMerged(t *testing.T, active *node) {
 	if s.nodeA != active {
 		return
 	}
-	deadline := time.After(testTimeout)
+	deadline := time.After(harness.Timeout)
 	for len(superseded) > 0 {
 		select {
 		case r := <-s.pushesAtA:
@@ -116,28 +117,27 @@ func testPartition(t *testing.T, cut func(w *netnsCluster)) {
 	n2.awaitRole("active")
 	s := acquireOnBothSides(t, n1, n2)
 	l.awaitGrants(t, 100)
-	mark := n2.proc.logMark()
+	mark := n2.proc.Log.Mark()
 	healed := time.Now()
 	w.heal()
 	// If a second link replaces the first during the merge, n2 starts a new epoch and merges again.
-	down := n2.proc.awaitLine(t, "its stepping down", mark, func(l logLine) bool { return isRoleChange(l) && l.Role != "active" })
+	down := n2.proc.Log.AwaitLine(t, "its step-down", mark, func(l harness.Line) bool { return isRoleChange(l) && l.Field("role") != "active" })
 	w.awaitStable(n1)
 	l.declareFault(faultWindow{faultSplitBrain, from - instant(time.Second), l.now()})
 	limit := maxHealTime
 	if !*strictTiming {
 		limit += healTimeSlack
 	}
-	if took := down.readAt.Sub(healed); took > limit {
-		t.Errorf("%v after the network's return n2 became %s (%s), want one active within %v", took, down.Role, down.Reason, maxHealTime)
-	} else {
-		t.Logf("one active %v after the network's return", took)
-	}
+	took := down.ReadAt.Sub(healed)
+	t.Logf("one active node %v after the partition healed", took)
+	harness.AtMost(t, "the end of the split brain", took, limit)
 	s.checkMerged(t, n1)
 	l.finishAndCheck()
 }
 
 // The active node is cut off from its peers in both directions.
 func TestPartition(t *testing.T) {
+	t.Parallel()
 	testPartition(t, func(w *netnsCluster) {
 		w.dropIncoming(0, 1, 2)
 		w.dropIncoming(1, 0)
@@ -147,6 +147,7 @@ func TestPartition(t *testing.T) {
 
 // The active node can receive from its peers but not send to them.
 func TestPartitionOneWay(t *testing.T) {
+	t.Parallel()
 	testPartition(t, func(w *netnsCluster) {
 		w.dropIncoming(1, 0)
 		w.dropIncoming(2, 0)
@@ -155,5 +156,6 @@ func TestPartitionOneWay(t *testing.T) {
 
 // The active node can send to its peers but not receive from them.
 func TestPartitionActiveCannotReceive(t *testing.T) {
+	t.Parallel()
 	testPartition(t, func(w *netnsCluster) { w.dropIncoming(0, 1, 2) })
 }

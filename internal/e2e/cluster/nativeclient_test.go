@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
@@ -22,7 +23,7 @@ type nativeClient struct {
 	name    string
 
 	mu             sync.Mutex // guards the fields below; held while dialing, since all callers need the connection
-	conn           *rawConn
+	conn           *harness.Pipeline
 	activeAddrHint string // last reported address of the active node
 	nextNode       int    // index of the next node to try
 	keepAlives     sync.WaitGroup
@@ -36,24 +37,24 @@ func (p *nativeClient) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.conn != nil {
-		p.conn.close()
+		p.conn.Close()
 	}
 	p.keepAlives.Wait()
 }
 
 // connect returns a connection to the active node. old, if not nil, is a connection that no longer
 // leads there.
-func (p *nativeClient) connect(ctx context.Context, old *rawConn) (*rawConn, error) {
+func (p *nativeClient) connect(ctx context.Context, old *harness.Pipeline) (*harness.Pipeline, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.conn != nil && p.conn != old && !p.conn.isClosed() {
+	if p.conn != nil && p.conn != old && !isClosed(p.conn) {
 		return p.conn, nil
 	}
 	if p.conn != nil {
-		p.conn.close()
+		p.conn.Close()
 		p.conn = nil
 	}
-	for end := time.Now().Add(testTimeout); ctx.Err() == nil; sleepCtx(ctx, redialDelay) {
+	for end := time.Now().Add(harness.Timeout); ctx.Err() == nil; sleepCtx(ctx, redialDelay) {
 		if time.Now().After(end) {
 			return nil, errGaveUp
 		}
@@ -64,9 +65,9 @@ func (p *nativeClient) connect(ctx context.Context, old *rawConn) (*rawConn, err
 	return nil, context.Cause(ctx)
 }
 
-func (c *rawConn) isClosed() bool {
+func isClosed(c *harness.Pipeline) bool {
 	select {
-	case <-c.closed:
+	case <-c.Closed():
 		return true
 	default:
 		return false
@@ -74,7 +75,7 @@ func (c *rawConn) isClosed() bool {
 }
 
 // dialLocked tries one address, and returns nil if it is not the active node.
-func (p *nativeClient) dialLocked() *rawConn {
+func (p *nativeClient) dialLocked() *harness.Pipeline {
 	addr := p.activeAddrHint
 	if addr == "" {
 		addr = p.cluster.nodes[p.nextNode%len(p.cluster.nodes)].nativeAddr()
@@ -85,36 +86,36 @@ func (p *nativeClient) dialLocked() *rawConn {
 	if err != nil {
 		return nil
 	}
-	if c.welcome.Role != wire.RoleActive {
-		p.activeAddrHint = string(c.welcome.Addr)
-		c.close()
+	if c.Welcome.Role != wire.RoleActive {
+		p.activeAddrHint = string(c.Welcome.Addr)
+		c.Close()
 		return nil
 	}
-	p.keepAlives.Go(func() { c.keepAlive(200 * time.Millisecond) })
+	p.keepAlives.Go(func() { c.KeepAlive(200 * time.Millisecond) })
 	p.conn = c
 	return c
 }
 
 // sendFunc sends a request and returns the channel that will receive its response.
-type sendFunc func(*rawConn, wire.Request) (<-chan wire.Reply, error)
+type sendFunc func(*harness.Pipeline, wire.Request) (<-chan wire.Reply, error)
 
 // sendWithRetry sends a request until the active node responds. The first attempt sends r, and
 // later attempts send retry.
 func (p *nativeClient) sendWithRetry(ctx context.Context, r, retry wire.Request, send sendFunc) (got wire.Reply, node string, retried bool, err error) {
-	var c *rawConn
+	var c *harness.Pipeline
 	for {
 		if c, err = p.connect(ctx, c); err != nil {
 			return got, "", retried, err
 		}
 		answer, err := send(c, r)
 		if err == nil {
-			got, err = c.awaitResponse(ctx, answer)
+			got, err = c.Await(ctx, answer)
 		}
 		switch {
 		case ctx.Err() != nil && err != nil:
 			return got, "", retried, err
 		case err == nil && got.Status != wire.StatusMoved && !(got.Status == wire.StatusError && got.Code == wire.CodeUnavailable):
-			return got, string(c.welcome.Node), retried, nil
+			return got, string(c.Welcome.Node), retried, nil
 		case err == nil:
 			p.handleRedirect(got)
 		default:
@@ -131,20 +132,20 @@ func (p *nativeClient) handleRedirect(r wire.Reply) {
 }
 
 func (p *nativeClient) acquire(ctx context.Context, key string, lease time.Duration) (*grantRecord, heldLock, error) {
-	r := acquireRequest(key, lease)
+	r := harness.Acquire(key, lease)
 	rand.Read(r.Ticket[:])
 	retry := r
 	retry.Flags |= wire.FlagRetry
 	a := &grantRecord{client: p.name, key: key, lease: lease, hasTicket: true, sentAt: p.history.now()}
 	var queuedAt atomic.Int64
-	got, node, _, err := p.sendWithRetry(ctx, r, retry, func(c *rawConn, r wire.Request) (<-chan wire.Reply, error) {
-		return c.sendAcquire(r, func() { queuedAt.CompareAndSwap(0, int64(p.history.now())) })
+	got, node, _, err := p.sendWithRetry(ctx, r, retry, func(c *harness.Pipeline, r wire.Request) (<-chan wire.Reply, error) {
+		return c.SendAcquire(r, func() { queuedAt.CompareAndSwap(0, int64(p.history.now())) })
 	})
 	if err != nil {
 		return nil, nil, err
 	}
 	if got.Status != wire.StatusGranted {
-		return nil, nil, fmt.Errorf("acquire %q was answered %c %d %s", key, got.Status, got.Code, got.Message)
+		return nil, nil, fmt.Errorf("acquire %q got the response %c %d %s", key, got.Status, got.Code, got.Message)
 	}
 	a.grantedAt, a.token, a.node, a.queuedAt = p.history.now(), got.Token, node, instant(queuedAt.Load())
 	return a, &nativeHold{p, key, got.Token}, nil
@@ -157,14 +158,14 @@ type nativeHold struct {
 }
 
 func (l *nativeHold) release(ctx context.Context) (holds, retried bool, err error) {
-	r := releaseRequest(l.key, l.token)
-	got, _, retried, err := l.client.sendWithRetry(ctx, r, r, (*rawConn).send)
+	r := harness.Release(l.key, l.token)
+	got, _, retried, err := l.client.sendWithRetry(ctx, r, r, (*harness.Pipeline).Send)
 	return interpretTokenReply(got, wire.StatusReleased, retried, err)
 }
 
 func (l *nativeHold) extend(ctx context.Context, lease time.Duration) (holds, retried bool, err error) {
-	r := extendRequest(l.key, l.token, lease)
-	got, _, retried, err := l.client.sendWithRetry(ctx, r, r, (*rawConn).send)
+	r := harness.Extend(l.key, l.token, lease)
+	got, _, retried, err := l.client.sendWithRetry(ctx, r, r, (*harness.Pipeline).Send)
 	return interpretTokenReply(got, wire.StatusExtended, retried, err)
 }
 
@@ -173,7 +174,7 @@ func interpretTokenReply(got wire.Reply, good wire.Status, retried bool, err err
 	case err != nil:
 		return false, retried, err
 	case got.Status != good && got.Status != wire.StatusNone:
-		return false, retried, fmt.Errorf("%c of %q was answered %c %d %s", got.Op, got.Key, got.Status, got.Code, got.Message)
+		return false, retried, fmt.Errorf("%c of %q got the response %c %d %s", got.Op, got.Key, got.Status, got.Code, got.Message)
 	}
 	return got.Status == good, retried, nil
 }

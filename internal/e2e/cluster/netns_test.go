@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/internal/harness"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -116,14 +118,8 @@ type netnsCluster struct {
 // newNetnsCluster configures a cluster of n nodes without starting them.
 func newNetnsCluster(t *testing.T, n int, env ...string) *netnsCluster {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
-	for _, tool := range []string{"ip", "nft"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("network namespaces: %v", err)
-		}
-	}
+	harness.NeedRoot(t, "network namespaces")
+	harness.Need(t, "ip", "nft")
 	hub := newNetNamespace(t)
 	hub.runCommand("", "ip", "link", "add", "switch", "type", "bridge")
 	hub.runCommand("", "ip", "address", "add", "10.77.0.254/24", "dev", "switch")

@@ -10,14 +10,12 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
-	"os"
 	"os/exec"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/internal/testseed"
 )
 
@@ -44,29 +42,22 @@ type node struct {
 	host         string // IP address
 	env          []string
 	startCommand func(*exec.Cmd) error // starts a command in the node's network namespace
-	proc         *process              // the current or latest process; nil before the first start
-	allProcs     []*process
-}
-
-var clusterCounter atomic.Int32 // clusters created by this process
-
-// loopbackAddr returns an address that no other test cluster on this machine uses: each process has
-// its own /24 in 127.0.0.0/8, and each cluster ten addresses in it.
-func loopbackAddr(cluster int32, member int) string {
-	pid := os.Getpid()
-	return fmt.Sprintf("127.%d.%d.%d", 1+pid>>8%254, pid&0xFF, 1+(int(cluster)*10+member)%254)
+	proc         *harness.Process      // the current or latest process; nil before the first start
+	allProcs     []*harness.Process
 }
 
 // newCluster configures a cluster of n nodes without starting them. env holds additional settings
 // for every node.
 func newCluster(t *testing.T, n int, env ...string) *testCluster {
 	t.Helper()
-	at := clusterCounter.Add(1)
-	var hosts []string
-	for i := range n {
-		hosts = append(hosts, loopbackAddr(at, i))
+	return newClusterAt(t, reserveHosts(t, n), env...)
+}
+
+func reserveHosts(t *testing.T, n int) (hosts []string) {
+	for range n {
+		hosts = append(hosts, harness.ReserveHost(t))
 	}
-	return newClusterAt(t, hosts, env...)
+	return hosts
 }
 
 // newClusterAt is like newCluster, with the nodes at the given IP addresses.
@@ -76,7 +67,7 @@ func newClusterAt(t *testing.T, hosts []string, env ...string) *testCluster {
 		DialContext:       func(ctx context.Context, network, addr string) (net.Conn, error) { return s.dial(ctx, network, addr) },
 		DisableKeepAlives: true,
 	}
-	s.httpClient = &http.Client{Transport: transport, Timeout: testTimeout}
+	s.httpClient = &http.Client{Transport: transport, Timeout: harness.Timeout}
 	for i, host := range hosts {
 		n := &node{t: t, cluster: s, name: fmt.Sprintf("n%d", i+1), host: host, startCommand: (*exec.Cmd).Start}
 		s.nodes = append(s.nodes, n)
@@ -87,20 +78,7 @@ func newClusterAt(t *testing.T, hosts []string, env ...string) *testCluster {
 			"HOLDFAST_NATIVE_ADDR=" + n.nativeAddr(), "HOLDFAST_HTTP_ADDR=" + n.host + ":" + httpPort,
 		}, env...)
 	}
-	t.Cleanup(s.dumpLogsOnFailure)
 	return s
-}
-
-// dumpLogsOnFailure prints the nodes' logs if the test has failed.
-func (s *testCluster) dumpLogsOnFailure() {
-	if !s.t.Failed() {
-		return
-	}
-	for _, n := range s.nodes {
-		for i, proc := range n.allProcs {
-			s.t.Logf("%s, life %d, process %d:\n%s", n.name, i+1, proc.cmd.Process.Pid, proc.logText())
-		}
-	}
 }
 
 // peerList returns the default value of HOLDFAST_PEERS.
@@ -152,7 +130,7 @@ func (s *testCluster) awaitStable(active *node) {
 	for _, n := range s.nodesExcept(active) {
 		if n.isRunning() {
 			n.awaitRole("standby") // also waits for its HTTP port to open
-			n.awaitState("to follow "+active.name, func(st nodeState) bool {
+			n.awaitState("it to follow "+active.name, func(st nodeState) bool {
 				return st.Role == "standby" && st.Active != nil && st.Active.Name == active.name && st.Epoch == active.state().Epoch
 			})
 			n.expectOK("/standby")
@@ -165,7 +143,7 @@ func (s *testCluster) awaitStable(active *node) {
 func (n *node) expectOK(path string) {
 	n.t.Helper()
 	if code, body, err := n.get(path); err != nil || code != http.StatusOK {
-		n.t.Fatalf("%s answered %s with %d %s (%v)", n.name, path, code, body, err)
+		n.t.Fatalf("%s: the response to %s is %d %s (%v)", n.name, path, code, body, err)
 	}
 }
 
@@ -185,68 +163,64 @@ next:
 
 func (n *node) start() {
 	n.t.Helper()
-	n.proc = startProcess(n.t, n.startCommand, n.env...)
+	cmd := exec.Command(harness.Holdfastd.Path())
+	cmd.Env = append([]string{"HOLDFAST_LOG_FORMAT=json"}, n.env...)
+	n.proc = harness.StartWith(n.t, cmd, n.startCommand)
 	n.allProcs = append(n.allProcs, n.proc)
 }
 
-func (n *node) isRunning() bool {
-	if n.proc == nil {
-		return false
-	}
-	select {
-	case <-n.proc.exited:
-		return false
-	default:
-		return true
-	}
-}
+func (n *node) isRunning() bool { return n.proc != nil && n.proc.Running() }
 
-// awaitRole blocks until /v1/node reports role. A new log line only triggers the next poll: the log
-// is throttled, so it may omit a role change.
+// awaitRole blocks until /v1/node reports role. The log is throttled, so it may omit a role change.
 func (n *node) awaitRole(role string) {
 	n.t.Helper()
-	deadline := time.Now().Add(testTimeout)
-	for {
-		st, err := n.fetchState()
-		switch {
-		case err == nil && st.Role == role:
-			return
-		case !n.isRunning():
-			n.t.Fatalf("%s has ended and is not %s", n.name, role)
-		case time.Now().After(deadline):
-			n.t.Fatalf("%s did not become %s: it is %+v (%v)", n.name, role, st, err)
+	var st nodeState
+	var err error
+	if !harness.Eventually(func() bool {
+		if !n.isRunning() {
+			n.t.Fatalf("%s exited before it became %s", n.name, role)
 		}
-		n.proc.waitForOutput(20 * time.Millisecond)
+		st, err = n.fetchState()
+		return err == nil && st.Role == role
+	}) {
+		n.t.Fatalf("%s did not become %s: it is %+v (%v)", n.name, role, st, err)
 	}
 }
 
-// kill sends SIGKILL and waits for the process to exit.
-func (n *node) kill() {
-	n.t.Helper()
-	n.proc.signal(n.t, syscall.SIGKILL)
-	n.proc.awaitExit(n.t)
+func isRoleChange(l harness.Line) bool { return l.Field("event") == "role" }
+
+// lastLoggedRoleIs reports whether the latest role event in the log names role.
+func (n *node) lastLoggedRoleIs(role string) bool {
+	changes := n.proc.Log.LinesSince(0, isRoleChange)
+	return len(changes) > 0 && changes[len(changes)-1].Field("role") == role
 }
 
-// stop shuts the process down gracefully and returns its exit code.
+// kill sends SIGKILL to a node that must be running, and waits for it to exit.
+func (n *node) kill() {
+	n.t.Helper()
+	n.proc.Signal(syscall.SIGKILL)
+	n.proc.Wait()
+}
+
+// stop shuts the node down gracefully and returns its exit code.
 func (n *node) stop() int {
 	n.t.Helper()
-	n.proc.signal(n.t, syscall.SIGTERM)
-	return n.proc.awaitExit(n.t)
+	return n.proc.Stop()
 }
 
 // pause sends SIGSTOP and returns once the process has stopped.
 func (n *node) pause() {
 	n.t.Helper()
-	n.proc.signal(n.t, syscall.SIGSTOP)
+	n.proc.Signal(syscall.SIGSTOP)
 	var info syscall.WaitStatus
-	if _, err := syscall.Wait4(n.proc.cmd.Process.Pid, &info, syscall.WUNTRACED, nil); err != nil || !info.Stopped() {
+	if _, err := syscall.Wait4(n.proc.Cmd.Process.Pid, &info, syscall.WUNTRACED, nil); err != nil || !info.Stopped() {
 		n.t.Fatalf("pause %s: %v, status %#x", n.name, err, info)
 	}
 }
 
 func (n *node) resume() {
 	n.t.Helper()
-	n.proc.signal(n.t, syscall.SIGCONT)
+	n.proc.Signal(syscall.SIGCONT)
 }
 
 // get sends a GET request to the node's HTTP port.
@@ -276,7 +250,7 @@ type nodeState struct {
 func (n *node) fetchState() (s nodeState, err error) {
 	code, body, err := n.get("/v1/node")
 	if err == nil && code != http.StatusOK {
-		err = fmt.Errorf("answered %d %s", code, body)
+		err = fmt.Errorf("status %d: %s", code, body)
 	}
 	if err == nil {
 		err = json.Unmarshal([]byte(body), &s)
@@ -288,7 +262,7 @@ func (n *node) state() nodeState {
 	n.t.Helper()
 	s, err := n.fetchState()
 	if err != nil {
-		n.t.Fatalf("ask %s: %v", n.name, err)
+		n.t.Fatalf("get the state of %s: %v", n.name, err)
 	}
 	return s
 }
@@ -296,25 +270,19 @@ func (n *node) state() nodeState {
 // awaitState polls /v1/node until ok returns true. It is for conditions that the node does not log.
 func (n *node) awaitState(what string, ok func(nodeState) bool) {
 	n.t.Helper()
-	for end := time.Now().Add(testTimeout); ; {
-		s := n.state()
-		if ok(s) {
-			return
-		}
-		if time.Now().After(end) {
-			n.t.Fatalf("%s: waited in vain for %s; it is %+v", n.name, what, s)
-		}
+	var st nodeState
+	if !harness.Eventually(func() bool { st = n.state(); return ok(st) }) {
+		n.t.Fatalf("%s: timed out waiting for %s; it is %+v", n.name, what, st)
 	}
 }
 
 // awaitReplicated blocks until all running nodes have reached the active node's current position.
-// The table must not change meanwhile.
 func (s *testCluster) awaitReplicated(active *node) {
 	s.t.Helper()
 	want := active.state()
 	for _, n := range s.nodesExcept(active) {
 		if n.isRunning() {
-			n.awaitState("the active's position", func(st nodeState) bool { return st.Epoch == want.Epoch && st.Seq >= want.Seq })
+			n.awaitState("the active node's position", func(st nodeState) bool { return st.Epoch == want.Epoch && st.Seq >= want.Seq })
 		}
 	}
 }

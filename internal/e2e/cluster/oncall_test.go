@@ -16,6 +16,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"holdfast/client"
+	"holdfast/internal/harness"
 	"holdfast/internal/web/browsertest"
 	"holdfast/wire"
 )
@@ -25,10 +26,12 @@ var screenshotDir = flag.String("screenshots", "", "directory for screenshots of
 // inBothModes runs a test on three nodes in priority mode, and on three in Raft mode.
 func inBothModes(t *testing.T, test func(t *testing.T, s *testCluster, active *node), env ...string) {
 	t.Run("priority", func(t *testing.T) {
+		t.Parallel()
 		s := startCluster(t, 3, append(env, noFailback, longFailureTimeout)...)
 		test(t, s, s.nodes[0])
 	})
 	t.Run("raft", func(t *testing.T) {
+		t.Parallel()
 		s, active := startRaft(t, 3, env...)
 		test(t, s, active)
 	})
@@ -37,15 +40,12 @@ func inBothModes(t *testing.T, test func(t *testing.T, s *testCluster, active *n
 // awaitBody polls a path until its response contains a text, and returns the response.
 func (n *node) awaitBody(path, text string) string {
 	n.t.Helper()
-	for deadline := time.Now().Add(testTimeout); ; time.Sleep(50 * time.Millisecond) {
-		_, body, err := n.get(path)
-		if strings.Contains(body, text) {
-			return body
-		}
-		if time.Now().After(deadline) {
-			n.t.Fatalf("%s at %s lacks %q: %s %v", path, n.name, text, body, err)
-		}
+	var body string
+	var err error
+	if !harness.Eventually(func() bool { _, body, err = n.get(path); return strings.Contains(body, text) }) {
+		n.t.Fatalf("%s at %s lacks %q: %s %v", path, n.name, text, body, err)
 	}
+	return body
 }
 
 // labelledJob is a Go client with an owner label.
@@ -100,7 +100,7 @@ func stageIncident(active *node) {
 
 // Each question of an on-call engineer is answered by a page that is one click from the overview.
 func TestOnCallQuestions(t *testing.T) {
-	t.Cleanup(browsertest.Stop)
+	t.Parallel()
 	inBothModes(t, func(t *testing.T, _ *testCluster, active *node) {
 		stageIncident(active)
 		active.awaitBody("/metrics", "holdfast_suspected_deadlocks 1")
@@ -122,7 +122,7 @@ func TestOnCallQuestions(t *testing.T) {
 			tab.MustShow(q.answer...)
 			saveScreenshots(tab, q.name)
 		}
-		if lines := active.allProcs[0].linesSince(0, func(l logLine) bool { return l.Event == "deadlock" }); len(lines) != 1 {
+		if lines := active.allProcs[0].Log.LinesSince(0, func(l harness.Line) bool { return l.Field("event") == "deadlock" }); len(lines) != 1 {
 			t.Errorf("the deadlock is logged %d times", len(lines))
 		}
 	})
@@ -150,6 +150,7 @@ func saveScreenshots(tab *browsertest.Tab, name string) {
 // Every node is killed in turn. Each history record survives without duplicates, and only one
 // process writes its audit line.
 func TestHistorySurvivesTheLossOfEveryNode(t *testing.T) {
+	t.Parallel()
 	const holds = 30 // more than the log's throttle lets through
 	inBothModes(t, func(t *testing.T, s *testCluster, active *node) {
 		j := active.newJob("nightly")
@@ -159,7 +160,7 @@ func TestHistorySurvivesTheLossOfEveryNode(t *testing.T) {
 			}
 		}
 		j.Close() // after a crash it would withdraw its last tickets, which can add a real hold
-		active.expectStatus(active.mustDial(), tryRequest("last", time.Second), wire.StatusGranted)
+		active.expectStatus(active.mustDial(), harness.Try("last", time.Second), wire.StatusGranted)
 		expectRecords := func(n *node) {
 			if body := n.awaitBody("/v1/history?local=1", `"expired"`); strings.Count(body, `"outcome"`) != holds+1 {
 				t.Errorf("%s does not have %d records: %s", n.name, holds+1, body)
@@ -178,7 +179,7 @@ func TestHistorySurvivesTheLossOfEveryNode(t *testing.T) {
 		for _, n := range s.nodes {
 			expectRecords(n)
 			for _, proc := range n.allProcs {
-				audited += len(proc.linesSince(0, func(l logLine) bool { return l.Event == "audit" }))
+				audited += len(proc.Log.LinesSince(0, func(l harness.Line) bool { return l.Field("event") == "audit" }))
 			}
 		}
 		if audited != holds {
@@ -188,6 +189,7 @@ func TestHistorySurvivesTheLossOfEveryNode(t *testing.T) {
 }
 
 func TestUnreachableNodeShowsItsLastContact(t *testing.T) {
+	t.Parallel()
 	s := startCluster(t, 2)
 	since := func(state string) time.Time {
 		var view struct{ Nodes []struct{ Since time.Time } }

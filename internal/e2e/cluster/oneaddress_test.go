@@ -11,12 +11,15 @@ import (
 	"time"
 
 	"holdfast/client"
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
 // Clients configured with a single address, of a node, a relaying standby or a load balancer, keep
 // their locks when the active node fails.
 func TestOneAddressSurvivesAFailure(t *testing.T) {
+	harness.Need(t, "python3", "node")
+	t.Parallel()
 	for _, way := range []string{"direct", "haproxy", "relay"} {
 		for failure, fail := range map[string]func(*node){"kill": (*node).kill, "pause": (*node).pause} {
 			t.Run(way+"/"+failure, func(t *testing.T) {
@@ -53,7 +56,7 @@ func holdInEveryLanguage(t *testing.T, addr string) (extend func()) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	ctx, cancel := context.WithTimeout(t.Context(), 3*testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*harness.Timeout)
 	t.Cleanup(cancel)
 	if err := c.Ready(ctx); err != nil {
 		t.Fatal(err)
@@ -74,6 +77,7 @@ func holdInEveryLanguage(t *testing.T, addr string) (extend func()) {
 }
 
 func TestNodeListFollowsTheCluster(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3)
 	first, second, third := s.nodes[0], s.nodes[1], s.nodes[2]
 	first.start()
@@ -85,12 +89,12 @@ func TestNodeListFollowsTheCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := newRawConn(nc, func(r wire.Reply) {
+	c := harness.NewPipeline(nc, func(r wire.Reply) {
 		if r.Op == wire.OpNodes {
 			lists <- string(r.Nodes)
 		}
 	})
-	defer c.close()
+	defer c.Close()
 	first.expectStatus(c, wire.Request{Op: wire.OpHello, Version: wire.Version, Options: wire.OptionNodes}, wire.StatusWelcome)
 	expect := func(addrs ...string) {
 		t.Helper()
@@ -103,7 +107,7 @@ func TestNodeListFollowsTheCluster(t *testing.T) {
 			if want := strings.Join(addrs, " "); got != want {
 				t.Fatalf("listed %q, want %q", got, want)
 			}
-		case <-time.After(testTimeout):
+		case <-time.After(harness.Timeout):
 			t.Fatalf("no list; want %q", addrs)
 		}
 	}
@@ -122,6 +126,6 @@ func TestNodeListFollowsTheCluster(t *testing.T) {
 
 // instanceSuffix returns the part of the welcome's http field that starts at "#".
 func (n *node) instanceSuffix() string {
-	http := string(n.mustDial().welcome.HTTP)
+	http := string(n.mustDial().Welcome.HTTP)
 	return http[strings.LastIndex(http, "#"):]
 }

@@ -26,6 +26,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"holdfast/internal/harness"
 	"holdfast/internal/web/webtest"
 )
 
@@ -74,7 +75,7 @@ type runJob struct {
 
 func startRunJob(t *testing.T, addr, lease string) *runJob {
 	j := &runJob{t: t}
-	j.cmd = cliCommand(t.Context(), t, "--addr", addr, "-v", "run", "job", "--lease", lease, "--", "/bin/sh", "-c", "echo $$; read line; exit 0")
+	j.cmd = cliCommand(t.Context(), "--addr", addr, "-v", "run", "job", "--lease", lease, "--", "/bin/sh", "-c", "echo $$; read line; exit 0")
 	j.input, _ = j.cmd.StdinPipe()
 	j.output, _ = j.cmd.StdoutPipe()
 	j.cmd.Stderr = &j.log
@@ -117,6 +118,7 @@ func (n *node) extensions() int {
 // Behind a round-robin proxy, a job keeps its lock and a waiter its place, whichever node they
 // reached.
 func TestRunThroughOneURL(t *testing.T) {
+	t.Parallel()
 	faults := map[string]func(s *testCluster) (serving []*node){
 		"killed leader": func(s *testCluster) []*node { s.nodes[0].kill(); return s.nodes[1:] },
 		"frozen leader": func(s *testCluster) []*node { s.nodes[0].pause(); return s.nodes[1:] },
@@ -145,7 +147,7 @@ func TestRunThroughOneURL(t *testing.T) {
 			for _, n := range serving {
 				before[n] = n.extensions()
 			}
-			pollUntil(t, "an extension, with the waiter still queued", func() bool {
+			harness.Poll(t, "an extension, with the waiter still queued", func() bool {
 				leader := s.awaitLeader(serving...)
 				return leader.extensions() > before[leader] && leader.state().Waiters == 1
 			})
@@ -182,10 +184,9 @@ func TestCLIThroughOneURL(t *testing.T) {
 	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: proxy.Certificate().Raw}), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	buildCLI() // not within the first timeout
 	expect := func(exitCode int, pattern, command string, env ...string) {
 		t.Helper()
-		cmd := cliCommand(timeoutContext(t), t, strings.Fields(command)...)
+		cmd := cliCommand(timeoutContext(t), strings.Fields(command)...)
 		cmd.Env = append([]string{"HOLDFAST_ADDRS=" + proxy.URL + "/locks/", "HOLDFAST_TLS_CA=" + ca, "HOLDFAST_AUTH_TOKEN=a-token-for-this-test"}, env...)
 		if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != exitCode || !regexp.MustCompile(pattern).Match(out) {
 			t.Errorf("holdfast %s: %v, want exit code %d and %q in:\n%s", command, cmd.ProcessState, exitCode, pattern, out)
@@ -219,22 +220,22 @@ await new Client(process.argv[1]).tryAcquire("job");`
 
 // If a redirect leads to an address that cannot be reached, every client names it and a remedy.
 func TestRedirectThatLeadsNowhere(t *testing.T) {
+	harness.Need(t, "python3", "node")
 	t.Parallel()
 	s := newCluster(t, 2)
 	closed := s.nodes[0].host + ":17619"
 	s.nodes[0].setEnv("HOLDFAST_ADVERTISE_NATIVE", closed)
 	s.nodes[0].setEnv("HOLDFAST_ADVERTISE_HTTP", "http://"+closed)
 	s.start()
-	buildCLI() // not within the timeout; cliCommand reports a failure
 	ctx, standby := timeoutContext(t), s.nodes[1]
 	var wg sync.WaitGroup
 	for _, c := range []struct {
 		cmd    *exec.Cmd
 		remedy string
 	}{
-		{cliCommand(ctx, t, "--addr", standby.nativeAddr(), "run", "job", "--try", "--", "/bin/true"), "HOLDFAST_NATIVE_STANDBY"},
-		{cliCommand(ctx, t, "--addr", standby.url(), "run", "job", "--try", "--", "/bin/true"), "HOLDFAST_HTTP_STANDBY"},
-		{cliCommand(ctx, t, "--http", standby.url(), "ls"), "HOLDFAST_HTTP_STANDBY"},
+		{cliCommand(ctx, "--addr", standby.nativeAddr(), "run", "job", "--try", "--", "/bin/true"), "HOLDFAST_NATIVE_STANDBY"},
+		{cliCommand(ctx, "--addr", standby.url(), "run", "job", "--try", "--", "/bin/true"), "HOLDFAST_HTTP_STANDBY"},
+		{cliCommand(ctx, "--http", standby.url(), "ls"), "HOLDFAST_HTTP_STANDBY"},
 		{exec.CommandContext(ctx, "python3", "-c", pythonTryScript, standby.nativeAddr()), "HOLDFAST_NATIVE_STANDBY"},
 		{exec.CommandContext(ctx, "node", "--input-type=module", "-e", javascriptTryScript, standby.nativeAddr()), "HOLDFAST_NATIVE_STANDBY"},
 	} {
@@ -247,7 +248,7 @@ func TestRedirectThatLeadsNowhere(t *testing.T) {
 	defer wg.Wait()
 
 	for _, args := range [][]string{{"run", "job", "--", "/bin/true"}, {"acquire", "job"}} {
-		unlimited := cliCommand(ctx, t, append([]string{"--addr", standby.nativeAddr()}, args...)...)
+		unlimited := cliCommand(ctx, append([]string{"--addr", standby.nativeAddr()}, args...)...)
 		stderr, _ := unlimited.StderrPipe()
 		if err := unlimited.Start(); err != nil {
 			t.Fatal(err)
@@ -268,12 +269,12 @@ func TestBrowserAtAStandby(t *testing.T) {
 	standby := s.nodes[1]
 	socket, _ := webtest.DialSocket(t, func() (net.Conn, error) { return s.dial(t.Context(), "tcp", standby.host+":"+httpPort) }, nil)
 	defer socket.CloseNow()
-	defer time.AfterFunc(2*testTimeout, func() { socket.CloseNow() }).Stop()
+	defer time.AfterFunc(2*harness.Timeout, func() { socket.CloseNow() }).Stop()
 	webtest.Send(t, socket, `{"op":"acquire","id":1,"key":"page","bound":true}`)
 	if messages, err := webtest.ReadUntil(socket, `"granted"`); err != nil {
 		t.Fatalf("got %q, then %v", messages, err)
 	}
-	pollUntil(t, "the action on the standby's page", func() bool {
+	harness.Poll(t, "the action on the standby's page", func() bool {
 		_, page, _ := standby.get("/ui/lock?key=page")
 		return strings.Contains(page, "/ui/force?")
 	})

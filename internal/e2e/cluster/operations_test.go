@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"holdfast/internal/harness"
 )
 
 // restartWithSetting restarts the nodes in turn under load, each with the given setting changed.
@@ -26,6 +28,7 @@ func (l *workload) restartWithSetting(nodes []*node, name, value string) {
 
 // A fourth node is added to the peer list and removed again under load. Nothing is lost.
 func TestAddAndRemoveAPeer(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 4, fastFailback)
 	old, last := s.nodes[:3], s.nodes[3]
 	longer := s.peerList()
@@ -48,6 +51,7 @@ func TestAddAndRemoveAPeer(t *testing.T) {
 // The cluster secret is rotated by reloads: accept both, prefer the new one, drop the old one. At
 // each step the nodes can still establish links.
 func TestRelinkDuringSecretRotation(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3)
 	dir := t.TempDir()
 	file := func(n *node) string { return filepath.Join(dir, n.name) }
@@ -67,9 +71,9 @@ func TestRelinkDuringSecretRotation(t *testing.T) {
 	for _, secrets := range []string{old + "," + fresh, fresh + "," + old, fresh} {
 		for _, n := range s.nodes {
 			write(n, secrets)
-			mark := n.proc.logMark()
-			n.proc.signal(t, syscall.SIGHUP)
-			n.proc.awaitLine(t, "the reload", mark, func(l logLine) bool { return l.Event == "reload" })
+			mark := n.proc.Log.Mark()
+			n.proc.Signal(syscall.SIGHUP)
+			n.proc.Log.AwaitLine(t, "the reload", mark, func(l harness.Line) bool { return l.Field("event") == "reload" })
 			s.nodes[2].stop() // forces new links
 			s.nodes[2].start()
 			s.awaitStable(s.nodes[0])

@@ -14,19 +14,21 @@ import (
 	"github.com/coder/websocket"
 	"github.com/coder/websocket/wsjson"
 
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
 // With HOLDFAST_OWNER_ONLY, a fencing token is not enough to release or extend a lock. This holds
 // on every transport, after a failover, and after a restart from the journals.
 func TestOwnerOnly(t *testing.T) {
+	t.Parallel()
 	tokens := writeTokensFile(t, map[string]string{"alice": "lock", "bob": "lock", "ops": "operate"})
 	s := newCluster(t, 2, "HOLDFAST_OWNER_ONLY=true", "HOLDFAST_TOKENS_FILE="+tokens, "HOLDFAST_REPLICATION=ack", "HOLDFAST_HTTP_STANDBY=forward", fastFailback)
 	s.httpClient.Transport = authRoundTripper{s.httpClient.Transport, "ops"}
 	enableJournals(t, s)
 	s.start()
 	n1, n2 := s.nodes[0], s.nodes[1]
-	token := n1.expectStatus(n1.mustDialAs("alice"), tryRequest("k", longLease), wire.StatusGranted).Token
+	token := n1.expectStatus(n1.mustDialAs("alice"), harness.Try("k", longLease), wire.StatusGranted).Token
 	check := func(when string, n *node, transports ...permissionProbe) {
 		t.Helper()
 		for i, allowed := range transports {
@@ -80,16 +82,16 @@ func (a authRoundTripper) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func (n *node) httpClientAs(auth string) *http.Client {
-	return &http.Client{Transport: authRoundTripper{n.cluster.httpClient.Transport, auth}, Timeout: testTimeout}
+	return &http.Client{Transport: authRoundTripper{n.cluster.httpClient.Transport, auth}, Timeout: harness.Timeout}
 }
 
-func (n *node) mustDialAs(auth string) *rawConn {
+func (n *node) mustDialAs(auth string) *harness.Pipeline {
 	nc, err := n.cluster.dial(n.t.Context(), "tcp", n.nativeAddr())
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	c := newRawConn(nc, nil)
-	n.t.Cleanup(c.close)
+	c := harness.NewPipeline(nc, nil)
+	n.t.Cleanup(c.Close)
 	n.expectStatus(c, wire.Request{Op: wire.OpHello, Version: wire.Version, Auth: []byte(auth)}, wire.StatusWelcome)
 	return c
 }
@@ -99,13 +101,13 @@ func (n *node) mustDialAs(auth string) *rawConn {
 type permissionProbe func(n *node, auth, op string, token uint64) (allowed bool)
 
 func allowedOverNative(n *node, auth, op string, token uint64) bool {
-	ctx, cancel := context.WithTimeout(n.t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(n.t.Context(), harness.Timeout)
 	defer cancel()
-	request, success := releaseRequest("k", token), wire.StatusReleased
+	request, success := harness.Release("k", token), wire.StatusReleased
 	if op == "extend" {
-		request, success = extendRequest("k", token, longLease), wire.StatusExtended
+		request, success = harness.Extend("k", token, longLease), wire.StatusExtended
 	}
-	r, err := n.mustDialAs(auth).roundTrip(ctx, request)
+	r, err := n.mustDialAs(auth).RoundTrip(ctx, request)
 	if err != nil || r.Status != success && r.Code != wire.CodeNotAllowed {
 		n.t.Fatalf("%s by %s: %+v, %v", op, auth, r, err)
 	}
@@ -125,7 +127,7 @@ func allowedOverHTTP(n *node, auth, op string, token uint64) bool {
 }
 
 func allowedOverWebSocket(n *node, auth, op string, token uint64) bool {
-	ctx, cancel := context.WithTimeout(n.t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(n.t.Context(), harness.Timeout)
 	defer cancel()
 	ws, _, err := websocket.Dial(ctx, n.url()+"/v1/ws", &websocket.DialOptions{HTTPClient: n.httpClientAs(auth), Subprotocols: []string{"holdfast.v1"}})
 	if err != nil {

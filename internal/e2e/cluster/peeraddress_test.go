@@ -7,11 +7,14 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+
+	"holdfast/internal/harness"
 )
 
 // If a node's only peer responds, but not as a cluster member, the node does not become active and
 // logs the reason.
 func TestWrongPeerAddress(t *testing.T) {
+	t.Parallel()
 	secure := httptest.NewTLSServer(http.NotFoundHandler())
 	defer secure.Close()
 	for name, c := range map[string]struct {
@@ -26,6 +29,7 @@ func TestWrongPeerAddress(t *testing.T) {
 		"unknown CA":           {func(*node) string { return secure.URL }, "certificate"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			s := newCluster(t, 2, "HOLDFAST_SUSPICION=600ms", "HOLDFAST_START_GRACE=900ms")
 			n, peer := s.nodes[0], s.nodes[1]
 			peer.setEnv("HOLDFAST_PEERS", "")
@@ -34,9 +38,9 @@ func TestWrongPeerAddress(t *testing.T) {
 			peer.awaitRole("active")
 			n.setEnv("HOLDFAST_PEERS", fmt.Sprintf("n1=%s,n2=%s", n.url(), c.url(peer)))
 			n.start()
-			decided := n.proc.awaitLine(t, "its decision", 0, func(l logLine) bool { return isRoleChange(l) || l.Event == "barred" })
-			if decided.Role == "active" {
-				t.Fatalf("n1 serves beside n2: %s", decided.text)
+			decided := n.proc.Log.AwaitLine(t, "its decision", 0, func(l harness.Line) bool { return isRoleChange(l) || l.Field("event") == "barred" })
+			if decided.Field("role") == "active" {
+				t.Fatalf("n1 serves beside n2: %s", decided.Text)
 			}
 			n.awaitRefusal(c.want)
 		})

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/internal/testseed"
 )
 
@@ -206,19 +207,13 @@ type proxiedCluster struct {
 
 func newProxiedCluster(t *testing.T, n int, env ...string) *proxiedCluster {
 	t.Helper()
-	at := clusterCounter.Add(1)
-	var hosts []string
-	for i := range n {
-		hosts = append(hosts, loopbackAddr(at, i))
-	}
-	p := &proxiedCluster{newClusterAt(t, hosts, env...), map[[2]int]*proxy{}}
-	at = clusterCounter.Add(1)
+	p := &proxiedCluster{newCluster(t, n, env...), map[[2]int]*proxy{}}
 	for i, from := range p.nodes {
 		var list []string
 		for j, to := range p.nodes {
 			url := to.url()
 			if i != j {
-				addr := loopbackAddr(at, i*n+j) + ":" + httpPort
+				addr := harness.ReserveHost(t) + ":" + httpPort
 				p.proxies[[2]int{i, j}] = newProxy(t, addr, to.host+":"+httpPort)
 				url = "http://" + addr
 			}
@@ -260,7 +255,7 @@ func (p *proxiedCluster) setCut(a, b int, cut bool) {
 // awaitPeerEvent waits for a log line after mark with the given event about peer.
 func (n *node) awaitPeerEvent(peer *node, event string, mark int) {
 	n.t.Helper()
-	n.proc.awaitLine(n.t, fmt.Sprintf("%s: %s of %s", n.name, event, peer.name), mark, func(l logLine) bool {
-		return l.Event == event && l.Peer == peer.name
+	n.proc.Log.AwaitLine(n.t, fmt.Sprintf("%s: %s of %s", n.name, event, peer.name), mark, func(l harness.Line) bool {
+		return l.Field("event") == event && l.Field("peer") == peer.name
 	})
 }

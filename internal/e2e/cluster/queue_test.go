@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
@@ -18,7 +19,7 @@ import (
 type longQueue struct {
 	key     string
 	tickets []wire.Ticket
-	conns   []*rawConn
+	conns   []*harness.Pipeline
 
 	mu         sync.Mutex // guards the fields below
 	tokens     []uint64   // by waiter; 0 = not granted yet
@@ -34,7 +35,7 @@ const (
 	longQueueConns   = 4
 	acquireBatchSize = 5_000
 	longQueueSlots   = 100
-	firstBatchID     = 1 << 20 // above the IDs that rawConn assigns
+	firstBatchID     = 1 << 20 // above the IDs that a Pipeline assigns
 	longQueueKey     = "crowded"
 )
 
@@ -51,12 +52,12 @@ func (q *longQueue) connect(n *node) {
 	n.t.Helper()
 	q.conns = nil
 	for range longQueueConns {
-		var c *rawConn
-		c, err := n.cluster.openConn(n.nativeAddr(), testTimeout, func(r wire.Reply) { q.handleReply(c, r) })
+		var c *harness.Pipeline
+		c, err := n.cluster.openConn(n.nativeAddr(), harness.Timeout, func(r wire.Reply) { q.handleReply(c, r) })
 		if err != nil {
 			n.t.Fatalf("connect to %s: %v", n.name, err)
 		}
-		n.t.Cleanup(c.close)
+		n.t.Cleanup(c.Close)
 		q.conns = append(q.conns, c)
 	}
 }
@@ -69,11 +70,11 @@ func (q *longQueue) sendAcquires(n *node, flags wire.Flags) {
 		c := q.conns[first/acquireBatchSize%longQueueConns]
 		out = out[:0]
 		for i := first; i < first+acquireBatchSize; i++ {
-			r := acquireRequest(q.key, longLease)
+			r := harness.Acquire(q.key, longLease)
 			r.ID, r.Slots, r.Ticket, r.Flags = firstBatchID+uint32(i), longQueueSlots, q.tickets[i], flags
 			out = wire.AppendRequest(out, &r)
 		}
-		if err := c.write(out); err != nil {
+		if err := c.Write(out); err != nil {
 			n.t.Fatal(err)
 		}
 		n.expectStatus(c, wire.Request{Op: wire.OpPing}, wire.StatusPong)
@@ -81,7 +82,7 @@ func (q *longQueue) sendAcquires(n *node, flags wire.Flags) {
 }
 
 // handleReply records a grant and releases it immediately.
-func (q *longQueue) handleReply(c *rawConn, r wire.Reply) {
+func (q *longQueue) handleReply(c *harness.Pipeline, r wire.Reply) {
 	if r.Op == wire.OpRelease && r.Status == wire.StatusReleased {
 		return
 	}
@@ -95,9 +96,9 @@ func (q *longQueue) handleReply(c *rawConn, r wire.Reply) {
 		return
 	}
 	q.tokens[i] = r.Token
-	free := releaseRequest(q.key, r.Token)
+	free := harness.Release(q.key, r.Token)
 	free.ID = r.ID
-	_ = c.write(wire.AppendRequest(nil, &free)) // if this fails, the queue stalls and the test times out
+	_ = c.Write(wire.AppendRequest(nil, &free)) // if this fails, the queue stalls and the test times out
 	if q.remaining--; q.remaining == 0 {
 		close(q.allGranted)
 	}
@@ -106,20 +107,21 @@ func (q *longQueue) handleReply(c *rawConn, r wire.Reply) {
 // 100,000 clients are waiting for one key when the active node dies. All keep their queue
 // positions.
 func TestLongQueueSurvivesAFailover(t *testing.T) {
+	t.Parallel()
 	s := startCluster(t, 3)
 	n1, n2 := s.nodes[0], s.nodes[1]
 	var holders []wire.Request // releases for the initial holders
 	c := n1.mustDial()
 	for range longQueueSlots {
-		r := tryRequest(longQueueKey, longLease)
+		r := harness.Try(longQueueKey, longLease)
 		r.Slots = longQueueSlots
-		holders = append(holders, releaseRequest(longQueueKey, n1.expectStatus(c, r, wire.StatusGranted).Token))
+		holders = append(holders, harness.Release(longQueueKey, n1.expectStatus(c, r, wire.StatusGranted).Token))
 	}
 	q := newLongQueue()
 	q.connect(n1)
 	q.sendAcquires(n1, 0)
 	if st := n1.state(); st.Waiters != longQueueWaiters {
-		t.Fatalf("%d wait, want %d", st.Waiters, longQueueWaiters)
+		t.Fatalf("%d waiters, want %d", st.Waiters, longQueueWaiters)
 	}
 	s.awaitReplicated(n1)
 	began := time.Now()
@@ -127,9 +129,9 @@ func TestLongQueueSurvivesAFailover(t *testing.T) {
 	n2.awaitRole("active")
 	q.connect(n2)
 	q.sendAcquires(n2, wire.FlagRetry)
-	t.Logf("everybody has asked the new active within %v", time.Since(began))
+	t.Logf("all waiters reattached to the new active node within %v", time.Since(began))
 	if st := n2.state(); st.Waiters != longQueueWaiters {
-		t.Errorf("%d wait after the failover, want %d", st.Waiters, longQueueWaiters)
+		t.Errorf("%d waiters after the failover, want %d", st.Waiters, longQueueWaiters)
 	}
 	c = n2.mustDial()
 	for _, r := range holders {
@@ -137,7 +139,7 @@ func TestLongQueueSurvivesAFailover(t *testing.T) {
 	}
 	select {
 	case <-q.allGranted:
-	case <-time.After(2 * testTimeout):
+	case <-time.After(2 * harness.Timeout):
 		q.mu.Lock()
 		t.Errorf("%d were never served", q.remaining)
 		q.mu.Unlock()
@@ -146,7 +148,7 @@ func TestLongQueueSurvivesAFailover(t *testing.T) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.unexpected) > 0 {
-		t.Errorf("%d answers that nobody wants, the first %c %c %s", len(q.unexpected), q.unexpected[0].Op, q.unexpected[0].Status, q.unexpected[0].Message)
+		t.Errorf("%d unexpected responses, the first %c %c %s", len(q.unexpected), q.unexpected[0].Op, q.unexpected[0].Status, q.unexpected[0].Message)
 	}
 	if !slices.IsSorted(q.tokens) {
 		for i := 1; i < longQueueWaiters; i++ {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
@@ -154,7 +155,7 @@ func TestPriorityModeIsNotLinearizable(t *testing.T) {
 	w.dropFrom(w.nodes[0])
 	for _, n := range []*node{w.nodes[1], w.nodes[0]} {
 		before := load.grantsOf(n)
-		pollUntil(t, "grants by "+n.name, func() bool { return load.grantsOf(n) > before+50 })
+		harness.Poll(t, "grants by "+n.name, func() bool { return load.grantsOf(n) > before+50 })
 	}
 	violations := load.violations()
 	if len(violations) == 0 {
@@ -189,17 +190,17 @@ func (w *netnsCluster) dropFrom(n *node) {
 
 func (s *testCluster) killAll() {
 	for _, n := range s.nodes {
-		n.proc.signal(s.t, syscall.SIGKILL)
+		n.proc.Signal(syscall.SIGKILL)
 	}
 	for _, n := range s.nodes {
-		n.proc.awaitExit(s.t)
+		n.proc.Wait()
 	}
 }
 
 // switchOver makes a node the leader.
 func (s *testCluster) switchOver(to *node) {
 	s.t.Helper()
-	pollUntil(s.t, "a switchover to "+to.name, func() bool {
+	harness.Poll(s.t, "a switchover to "+to.name, func() bool {
 		if resp, err := s.httpClient.Post(to.url()+"/v1/admin/handoff?to="+to.name, "", nil); err == nil {
 			resp.Body.Close()
 		}
@@ -210,20 +211,20 @@ func (s *testCluster) switchOver(to *node) {
 // writeMegabyte grows the Raft log with locks that expire immediately. The leader may fail
 // meanwhile.
 func (s *testCluster) writeMegabyte() {
-	var c *rawConn
-	pollUntil(s.t, "a leader", func() bool {
+	var c *harness.Pipeline
+	harness.Poll(s.t, "a leader", func() bool {
 		if i := slices.IndexFunc(s.nodes, func(n *node) bool { return n.returnsOK("/active") }); i >= 0 {
-			c, _ = s.openConn(s.nodes[i].nativeAddr(), testTimeout, nil)
+			c, _ = s.openConn(s.nodes[i].nativeAddr(), harness.Timeout, nil)
 		}
 		return c != nil
 	})
-	defer c.close()
+	defer c.Close()
 	for i := range 500 { // each key is logged twice
-		c.send(tryRequest(fmt.Sprintf("%01000d", i), time.Millisecond))
+		c.Send(harness.Try(fmt.Sprintf("%01000d", i), time.Millisecond))
 	}
-	ctx, cancel := context.WithTimeout(s.t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(s.t.Context(), harness.Timeout)
 	defer cancel()
-	c.roundTrip(ctx, wire.Request{Op: wire.OpPing})
+	c.RoundTrip(ctx, wire.Request{Op: wire.OpPing})
 }
 
 func mountSmallDisk(t *testing.T) string {

@@ -5,6 +5,8 @@ package cluster
 import (
 	"strings"
 	"testing"
+
+	"holdfast/internal/harness"
 )
 
 func (n *node) connect(t *testing.T, dial dialTransport) lockTransport {
@@ -63,7 +65,7 @@ func (f *featureTest) release(token uint64) {
 // enqueue sends an acquire and waits until it has the given queue position.
 func (f *featureTest) enqueue(position int, r lockRequest) func(status string) uint64 {
 	expect := f.send(r)
-	pollUntil(f.T, "a waiter", func() bool {
+	harness.Poll(f.T, "a waiter", func() bool {
 		waiters, _ := f.leader.callAPI("/v1/lock?key="+f.Name(), nil).Waiters.([]any)
 		return len(waiters) == position
 	})

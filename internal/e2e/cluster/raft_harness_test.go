@@ -8,12 +8,11 @@ import (
 	"fmt"
 	"net/http"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"time"
+
+	"holdfast/internal/harness"
 )
 
 const (
@@ -56,7 +55,7 @@ func (s *testCluster) startStoppedNodes() *node {
 // active one.
 func (s *testCluster) awaitLeader(nodes ...*node) (leader *node) {
 	s.t.Helper()
-	pollUntil(s.t, "a leader with followers in sync", func() bool {
+	harness.Poll(s.t, "a leader with followers in sync", func() bool {
 		rest := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n.returnsOK("/standby") && n.returnsOK("/readyz") })
 		if len(rest) != 1 {
 			return false
@@ -72,18 +71,9 @@ func (n *node) returnsOK(path string) bool {
 	return code == http.StatusOK
 }
 
-func pollUntil(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for end := time.Now().Add(testTimeout); !done(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-	}
-}
-
 func (n *node) awaitVoters(want int) {
 	n.t.Helper()
-	pollUntil(n.t, fmt.Sprintf("%d voters, all reachable", want), func() bool {
+	harness.Poll(n.t, fmt.Sprintf("%d voters, all reachable", want), func() bool {
 		var view struct {
 			Raft struct {
 				Voters, Reachable int
@@ -97,13 +87,13 @@ func (n *node) awaitVoters(want int) {
 
 func (n *node) awaitLog(text string) {
 	n.t.Helper()
-	n.proc.awaitLine(n.t, text, 0, func(l logLine) bool { return strings.Contains(l.text, text) })
+	n.proc.Log.AwaitLine(n.t, text, 0, func(l harness.Line) bool { return strings.Contains(l.Text, text) })
 }
 
 // expectFailure waits until the node has exited with an error that includes all texts.
 func (n *node) expectFailure(texts ...string) {
 	n.t.Helper()
-	if code := n.proc.awaitExit(n.t); code <= 0 {
+	if code := n.proc.Wait(); code <= 0 {
 		n.t.Errorf("%s exited with code %d", n.name, code)
 	}
 	for _, text := range texts {
@@ -112,7 +102,7 @@ func (n *node) expectFailure(texts ...string) {
 }
 
 func timeoutContext(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), harness.Timeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -129,10 +119,6 @@ func (n *node) callAPI(path string, body any) jsonReply {
 	return reply
 }
 
-var buildCLI = sync.OnceValues(func() ([]byte, error) {
-	return exec.Command("go", "build", "-buildvcs=false", "-o", filepath.Dir(serverBinary), "../../../cmd/holdfast").CombinedOutput()
-})
-
 // runCLI runs holdfast against the node. It checks that the command succeeds or fails as specified,
 // and that the output contains text.
 func (n *node) runCLI(succeeds bool, text string, args ...string) {
@@ -145,16 +131,12 @@ func (n *node) runCLI(succeeds bool, text string, args ...string) {
 // cliOutput runs holdfast against the node and returns its stdout and stderr.
 func (n *node) cliOutput(args ...string) ([]byte, error) {
 	n.t.Helper()
-	return cliCommand(timeoutContext(n.t), n.t, append(args, "--http", n.url())...).CombinedOutput()
+	return cliCommand(timeoutContext(n.t), append(args, "--http", n.url())...).CombinedOutput()
 }
 
 // cliCommand prepares holdfast with an empty environment.
-func cliCommand(ctx context.Context, t *testing.T, args ...string) *exec.Cmd {
-	t.Helper()
-	if out, err := buildCLI(); err != nil {
-		t.Fatalf("build holdfast: %v\n%s", err, out)
-	}
-	cmd := exec.CommandContext(ctx, filepath.Join(filepath.Dir(serverBinary), "holdfast"), args...)
+func cliCommand(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, harness.Holdfast.Path(), args...)
 	cmd.Env = []string{}
 	return cmd
 }

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
@@ -58,13 +59,13 @@ func TestRaftGracefulStopAndFailback(t *testing.T) {
 	}
 	second := s.awaitLeader(s.nodesExcept(first)...)
 	l.awaitGrants(t, 100)
-	mark := second.proc.logMark()
+	mark := second.proc.Log.Mark()
 	first.start()
 	s.awaitStable(first)
 	l.finishAndCheck()
-	for _, change := range second.proc.linesSince(mark, isRoleChange) {
-		if change.Role == "joining" {
-			t.Errorf("the failback made %s replay its log: %s", second.name, change.text)
+	for _, change := range second.proc.Log.LinesSince(mark, isRoleChange) {
+		if change.Field("role") == "joining" {
+			t.Errorf("the failback made %s replay its log: %s", second.name, change.Text)
 		}
 	}
 }
@@ -102,18 +103,18 @@ func TestRaftMembership(t *testing.T) {
 
 	t.Log("remove a node from the middle of the list")
 	replaced.runCLI(false, "stop it first", "member", "remove", removed.name, "--yes")
-	mark := replaced.proc.logMark()
+	mark := replaced.proc.Log.Mark()
 	removed.stop()
 	replaced.awaitPeerEvent(removed, "peer down", mark)
 	added.runCLI(true, "was removed", "member", "remove", removed.name, "--yes")
 	replaced.awaitVoters(3)
 	s.nodes = s.nodesExcept(removed)
 	for _, n := range s.nodes { // the ranks change, so all nodes must stop together
-		n.proc.signal(t, syscall.SIGTERM)
+		n.proc.Signal(syscall.SIGTERM)
 		n.setEnv("HOLDFAST_PEERS", s.peerList())
 	}
 	for _, n := range s.nodes {
-		if code := n.proc.awaitExit(t); code != 0 {
+		if code := n.proc.Wait(); code != 0 {
 			t.Errorf("%s exited with code %d", n.name, code)
 		}
 	}
@@ -159,6 +160,7 @@ func TestRaftWithoutMajority(t *testing.T) {
 	t.Parallel()
 	for _, role := range []string{"leader", "follower"} {
 		t.Run(role, func(t *testing.T) {
+			t.Parallel()
 			// A long failure-detection timeout ensures that no response is caused by a timeout.
 			s, leader := startRaft(t, 3, "HOLDFAST_SUSPICION=30s")
 			lock, survivor := leader.acquireTimedLock("k"), leader
@@ -175,7 +177,7 @@ func TestRaftWithoutMajority(t *testing.T) {
 					t.Errorf("%s: %+v, %v", name, got, err)
 				}
 			}
-			pollUntil(t, "a 503 that names the missing voters", func() bool {
+			harness.Poll(t, "a 503 that names the missing voters", func() bool {
 				code, body, _ := survivor.get("/v1/lock?key=k")
 				return code == http.StatusServiceUnavailable && strings.Contains(body, "1 of 3 voters reachable")
 			})
@@ -202,7 +204,7 @@ func TestRaftRefusesMixedModes(t *testing.T) {
 		n.awaitLog("set HOLDFAST_CLUSTER_MODE alike")
 	}
 	time.Sleep(2 * time.Second) // past its start grace
-	stray.expectStatus(stray.mustDial(), tryRequest(lock.key, longLease), wire.StatusMoved)
+	stray.expectStatus(stray.mustDial(), harness.Try(lock.key, longLease), wire.StatusMoved)
 	s.awaitLeader(s.nodesExcept(stray)...).expectLockIntact(lock)
 }
 

@@ -11,14 +11,16 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"holdfast/internal/harness"
 )
 
 // awaitRefusal waits until the node logs a refusal that contains all of texts.
 func (n *node) awaitRefusal(texts ...string) {
 	n.t.Helper()
-	n.proc.awaitLine(n.t, fmt.Sprintf("%s: a refusal with %q", n.name, texts), 0, func(l logLine) bool {
+	n.proc.Log.AwaitLine(n.t, fmt.Sprintf("%s: a refusal with %q", n.name, texts), 0, func(l harness.Line) bool {
 		for _, text := range texts {
-			if !strings.Contains(l.Detail+l.Err+l.Answer, text) {
+			if !strings.Contains(l.Field("detail")+l.Field("err")+l.Field("answer"), text) {
 				return false
 			}
 		}
@@ -34,15 +36,15 @@ func expectUndisturbed(t *testing.T, nodes []*node, marks []int) {
 		if !n.isRunning() {
 			t.Errorf("%s has ended", n.name)
 		}
-		for _, change := range n.proc.linesSince(marks[i], isRoleChange) {
-			t.Errorf("%s changed its role: %s", n.name, change.text)
+		for _, change := range n.proc.Log.LinesSince(marks[i], isRoleChange) {
+			t.Errorf("%s changed its role: %s", n.name, change.Text)
 		}
 	}
 }
 
 func logMarks(nodes []*node) (marks []int) {
 	for _, n := range nodes {
-		marks = append(marks, n.proc.logMark())
+		marks = append(marks, n.proc.Log.Mark())
 	}
 	return marks
 }
@@ -50,6 +52,7 @@ func logMarks(nodes []*node) (marks []int) {
 // One node has the peer list in a different order. Both sides log the mismatch, at most one node is
 // active, and roles stay stable.
 func TestPeerListOrderMismatch(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, "HOLDFAST_SUSPICION=400ms", "HOLDFAST_START_GRACE=600ms")
 	n1, n2, n3 := s.nodes[0], s.nodes[1], s.nodes[2]
 	n1.setEnv("HOLDFAST_PEERS", fmt.Sprintf("n1=%s,n3=%s,n2=%s", n1.url(), n3.url(), n2.url()))
@@ -61,29 +64,30 @@ func TestPeerListOrderMismatch(t *testing.T) {
 	}
 	n2.awaitRole("active") // n2 and n3 have the same list
 	n3.awaitRole("standby")
-	n1.proc.awaitLine(t, "that it is kept from serving", 0, func(l logLine) bool { return l.Event == "barred" })
+	n1.proc.Log.AwaitLine(t, "that it is kept from serving", 0, func(l harness.Line) bool { return l.Field("event") == "barred" })
 	if got := n1.state().Role; got != "joining" {
 		t.Errorf("n1, which two refuse, is %s", got)
 	}
 	marks := logMarks(s.nodes)
 	n2.kill()
-	n3.proc.awaitLine(t, "that it is kept from serving", 0, func(l logLine) bool { return l.Event == "barred" })
+	n3.proc.Log.AwaitLine(t, "that it is kept from serving", 0, func(l harness.Line) bool { return l.Field("event") == "barred" })
 	expectUndisturbed(t, []*node{n1, n3}, []int{marks[0], marks[2]})
 }
 
 // A second process with an existing node's name exits and logs why. The cluster is unaffected.
 func TestDuplicateNodeExits(t *testing.T) {
+	t.Parallel()
 	s := startCluster(t, 3)
 	marks := logMarks(s.nodes)
 	l := startLoad(t, s, time.Minute)
-	copied := &node{t: t, cluster: s, name: "n2", host: loopbackAddr(clusterCounter.Add(1), 0), startCommand: s.nodes[1].startCommand, env: s.nodes[1].env}
+	copied := &node{t: t, cluster: s, name: "n2", host: harness.ReserveHost(t), startCommand: s.nodes[1].startCommand, env: s.nodes[1].env}
 	copied.setEnv("HOLDFAST_NATIVE_ADDR", copied.nativeAddr())
 	copied.setEnv("HOLDFAST_HTTP_ADDR", copied.host+":"+httpPort)
 	copied.start()
-	if code := copied.proc.awaitExit(t); code == 0 || code == -1 {
-		t.Errorf("the copy ended with %d:\n%s", code, copied.proc.logText())
+	if code := copied.proc.Wait(); code == 0 || code == -1 {
+		t.Errorf("the copy exited with %d:\n%s", code, copied.proc.Log.Text())
 	}
-	if log := copied.proc.logText(); !strings.Contains(log, `another process`) && !strings.Contains(log, `duplicate`) || !strings.Contains(log, `n2`) {
+	if log := copied.proc.Log.Text(); !strings.Contains(log, `another process`) && !strings.Contains(log, `duplicate`) || !strings.Contains(log, `n2`) {
 		t.Errorf("the copy did not say why it ended:\n%s", log)
 	}
 	l.finishAndCheck()
@@ -92,6 +96,7 @@ func TestDuplicateNodeExits(t *testing.T) {
 
 // A node with a different secret cannot join. Both sides log the reason, and neither logs a secret.
 func TestWrongSecret(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, "HOLDFAST_SUSPICION=400ms", "HOLDFAST_START_GRACE=600ms")
 	s.nodes[2].setEnv("HOLDFAST_CLUSTER_SECRET", "another-secret-for-tests")
 	for _, n := range s.nodes {
@@ -103,25 +108,27 @@ func TestWrongSecret(t *testing.T) {
 		n.awaitRefusal("does not fit this node's cluster secret")
 	}
 	for _, n := range s.nodes {
-		if strings.Contains(n.proc.logText(), clusterSecret) || strings.Contains(n.proc.logText(), "another-secret") {
-			t.Errorf("%s logs a secret:\n%s", n.name, n.proc.logText())
+		if strings.Contains(n.proc.Log.Text(), clusterSecret) || strings.Contains(n.proc.Log.Text(), "another-secret") {
+			t.Errorf("%s logs a secret:\n%s", n.name, n.proc.Log.Text())
 		}
 	}
 }
 
 func TestNoSecret(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 2)
 	n := s.nodes[0]
 	n.setEnv("HOLDFAST_CLUSTER_SECRET", "")
 	n.start()
-	if code := n.proc.awaitExit(t); code == 0 || code == -1 || !strings.Contains(n.proc.logText(), "HOLDFAST_CLUSTER_SECRET") {
-		t.Errorf("exit code %d, log:\n%s", code, n.proc.logText())
+	if code := n.proc.Wait(); code == 0 || code == -1 || !strings.Contains(n.proc.Log.Text(), "HOLDFAST_CLUSTER_SECRET") {
+		t.Errorf("exit code %d, log:\n%s", code, n.proc.Log.Text())
 	}
 }
 
 // The peer endpoint rejects requests without a valid proof before the upgrade, and malformed input
 // does not disturb the cluster.
 func TestGarbageOnThePeersEndpoint(t *testing.T) {
+	t.Parallel()
 	s := startCluster(t, 3)
 	marks := logMarks(s.nodes)
 	l := startLoad(t, s, time.Minute)
@@ -149,7 +156,7 @@ func TestGarbageOnThePeersEndpoint(t *testing.T) {
 	} {
 		for _, n := range s.nodes[:2] {
 			if got := n.sendRawHTTP(c.sent); got != c.want {
-				t.Errorf("%s, %s: answered %d, want %d", name, n.name, got, c.want)
+				t.Errorf("%s, %s: got the response %d, want %d", name, n.name, got, c.want)
 			}
 		}
 	}
@@ -168,12 +175,12 @@ func proofWithWrongMAC() []byte {
 // sendRawHTTP writes bytes to the HTTP port and returns the status code of the response.
 func (n *node) sendRawHTTP(sent string) int {
 	n.t.Helper()
-	c, err := net.DialTimeout("tcp", n.host+":"+httpPort, testTimeout)
+	c, err := net.DialTimeout("tcp", n.host+":"+httpPort, harness.Timeout)
 	if err != nil {
 		n.t.Fatal(err)
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(testTimeout))
+	c.SetDeadline(time.Now().Add(harness.Timeout))
 	go c.Write([]byte(sent))
 	r, err := http.ReadResponse(bufio.NewReader(c), nil)
 	if err != nil {
@@ -185,6 +192,7 @@ func (n *node) sendRawHTTP(sent string) int {
 
 // A node whose secret all peers reject does not become active as a separate cluster.
 func TestNodeWithWrongSecretStaysInactive(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, "HOLDFAST_SUSPICION=400ms", "HOLDFAST_START_GRACE=600ms")
 	stranger := s.nodes[2]
 	stranger.setEnv("HOLDFAST_CLUSTER_SECRET", "another-secret-for-tests")
@@ -193,15 +201,16 @@ func TestNodeWithWrongSecretStaysInactive(t *testing.T) {
 	}
 	s.nodes[0].awaitRole("active")
 	s.nodes[1].awaitRole("standby")
-	decided := stranger.proc.awaitLine(t, "its decision", 0, func(l logLine) bool { return isRoleChange(l) || l.Event == "barred" })
-	if decided.Role == "active" {
-		t.Errorf("n3, which both others refuse, serves: %s", decided.text)
+	decided := stranger.proc.Log.AwaitLine(t, "its decision", 0, func(l harness.Line) bool { return isRoleChange(l) || l.Field("event") == "barred" })
+	if decided.Field("role") == "active" {
+		t.Errorf("n3, which both others refuse, serves: %s", decided.Text)
 	}
 }
 
 // A node with the wrong secret that starts alone does become active. That cannot be prevented, so
 // both sides report the possible split brain.
 func TestSeparateClusterIsReported(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, "HOLDFAST_SUSPICION=400ms", "HOLDFAST_START_GRACE=600ms")
 	stranger := s.nodes[2]
 	stranger.setEnv("HOLDFAST_CLUSTER_SECRET", "another-secret-for-tests")
@@ -211,7 +220,7 @@ func TestSeparateClusterIsReported(t *testing.T) {
 	s.nodes[1].start()
 	s.nodes[0].awaitRole("active")
 	for _, n := range []*node{s.nodes[0], stranger} {
-		n.proc.awaitLine(t, "that another cluster may serve", 0, func(l logLine) bool { return l.Event == "another cluster" })
+		n.proc.Log.AwaitLine(t, "that another cluster may serve", 0, func(l harness.Line) bool { return l.Field("event") == "another cluster" })
 		if _, body, err := n.get("/v1/cluster"); err != nil || !strings.Contains(body, `"trouble":"nodes that refuse it, or that it refuses, may serve as well`) {
 			t.Errorf("%s says of the cluster: %s, %v", n.name, body, err)
 		}

@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"holdfast/client"
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
 // The active node dies after confirming releases that it has not replicated yet. The client resends
 // them to the successor, although its calls have returned, so no released key stays locked.
 func TestReleasesSurviveTheActive(t *testing.T) {
+	t.Parallel()
 	const locks = 50
 	p := newProxiedCluster(t, 2)
 	p.start()
@@ -24,7 +26,7 @@ func TestReleasesSurviveTheActive(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), harness.Timeout)
 	defer cancel()
 	keys := make([]string, locks)
 	for i := range keys {
@@ -39,7 +41,7 @@ func TestReleasesSurviveTheActive(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := n1.mustDial()
-	kept := n1.expectStatus(other, tryRequest("another's", time.Hour), wire.StatusGranted).Token
+	kept := n1.expectStatus(other, harness.Try("another's", time.Hour), wire.StatusGranted).Token
 	p.awaitReplicated(n1)
 
 	p.setStalled(0, 1, true)
@@ -56,5 +58,5 @@ func TestReleasesSurviveTheActive(t *testing.T) {
 	n1.kill()
 	n2.awaitRole("active")
 	n2.awaitState("the keys to be free that were released", func(st nodeState) bool { return st.Held == 1 })
-	n2.expectStatus(n2.mustDial(), extendRequest("another's", kept, time.Hour), wire.StatusExtended)
+	n2.expectStatus(n2.mustDial(), harness.Extend("another's", kept, time.Hour), wire.StatusExtended)
 }

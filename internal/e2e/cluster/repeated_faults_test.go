@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/internal/testseed"
 )
 
@@ -63,6 +64,7 @@ const (
 // Faults follow each other soon after the previous failback and merge. The key is never reserved
 // for a client that was already served, or whose release reached only another node.
 func TestGapUnderRepeatedFaults(t *testing.T) {
+	t.Parallel()
 	rnd := testseed.Rand(t)
 	w := newNetnsCluster(t, 3)
 	w.start()
@@ -80,8 +82,6 @@ func TestGapUnderRepeatedFaults(t *testing.T) {
 		time.Sleep(time.Second + time.Duration(rnd.IntN(1500))*time.Millisecond)
 		gap := a.gapUntilNextGrant()
 		t.Logf("%s %s for %v: %v without a grant", w.nodes[i].name, fault.name, d, gap.Round(time.Millisecond))
-		if gap > limit {
-			t.Errorf("the key was kept for somebody who did not come")
-		}
+		harness.AtMost(t, "the gap in service", gap, limit)
 	}
 }

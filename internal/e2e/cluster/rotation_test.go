@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"holdfast/internal/harness"
 )
 
 const oldSecret, newSecret = "the-old-secret", "a-fresh-secret"
@@ -44,9 +46,9 @@ func (r *rotationCluster) rotateSecret(nodes ...*node) {
 	for _, secrets := range []string{oldSecret + "," + newSecret, newSecret + "," + oldSecret, newSecret} {
 		for _, n := range nodes {
 			r.writeSecrets(n, secrets)
-			mark := n.proc.logMark()
-			n.proc.signal(r.t, syscall.SIGHUP)
-			n.proc.awaitLine(r.t, "the reload", mark, func(l logLine) bool { return l.Event == "reload" })
+			mark := n.proc.Log.Mark()
+			n.proc.Signal(syscall.SIGHUP)
+			n.proc.Log.AwaitLine(r.t, "the reload", mark, func(l harness.Line) bool { return l.Field("event") == "reload" })
 		}
 	}
 }
@@ -69,10 +71,11 @@ func (r *rotationCluster) expectSameEpoch() func() {
 
 func (n *node) awaitEvent(event string, peer *node) {
 	n.t.Helper()
-	n.proc.awaitLine(n.t, event, 0, func(l logLine) bool { return l.Event == event && l.Peer == peer.name })
+	n.proc.Log.AwaitLine(n.t, event, 0, func(l harness.Line) bool { return l.Field("event") == event && l.Field("peer") == peer.name })
 }
 
 func TestRotation(t *testing.T) {
+	t.Parallel()
 	const async, ack = "HOLDFAST_REPLICATION=async", "HOLDFAST_REPLICATION=ack"
 	for _, tt := range []struct {
 		name, mode string
@@ -99,19 +102,19 @@ func testCompleteRotation(t *testing.T, r *rotationCluster) {
 	l := startLoad(t, r.testCluster, time.Minute)
 	marks := map[*node]int{}
 	for _, n := range r.nodes {
-		marks[n] = n.proc.logMark()
+		marks[n] = n.proc.Log.Mark()
 	}
 	r.rotateSecret(r.nodes...)
 	time.Sleep(5 * time.Second) // a link that is not replaced is reported after 4.25 s
 	l.finishAndCheck()
 	for _, n := range r.nodes {
 		for _, peer := range r.nodesExcept(n) {
-			n.proc.awaitLine(t, "a new link", marks[n], func(l logLine) bool { return l.Event == "link-up" && l.Peer == peer.name })
+			n.proc.Log.AwaitLine(t, "a new link", marks[n], func(l harness.Line) bool { return l.Field("event") == "link-up" && l.Field("peer") == peer.name })
 		}
-		for _, bad := range n.proc.linesSince(marks[n], func(l logLine) bool {
-			return isRoleChange(l) || l.Event == "peer down" || l.Event == "acknowledging alone" || l.Event == "retired secret" || strings.Contains(l.Event, "refused")
+		for _, bad := range n.proc.Log.LinesSince(marks[n], func(l harness.Line) bool {
+			return isRoleChange(l) || l.Field("event") == "peer down" || l.Field("event") == "acknowledging alone" || l.Field("event") == "retired secret" || strings.Contains(l.Field("event"), "refused")
 		}) {
-			t.Errorf("%s logged %s", n.name, bad.text)
+			t.Errorf("%s logged %s", n.name, bad.Text)
 		}
 	}
 }
@@ -167,7 +170,7 @@ func testForgottenMajority(t *testing.T, r *rotationCluster) {
 	time.Sleep(3 * time.Second) // long enough for a failover
 	r.active.runCLI(true, rest[0].name+" uses a cluster secret that is retired on "+r.active.name, "status")
 	r.rotateSecret(rest...)
-	pollUntil(t, "the report to end", func() bool {
+	harness.Poll(t, "the report to end", func() bool {
 		_, body, err := r.active.get("/v1/cluster")
 		return err == nil && !strings.Contains(body, "retired_secret")
 	})

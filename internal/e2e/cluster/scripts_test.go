@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
@@ -16,11 +17,12 @@ import (
 // garbage. It still receives all responses, including those that wait for a standby's
 // acknowledgement.
 func TestScriptsWithAck(t *testing.T) {
+	t.Parallel()
 	s := startCluster(t, 2, "HOLDFAST_REPLICATION=ack")
 	for i := range 100 {
 		key := fmt.Sprint("k", i)
 		script := wire.AppendRequest(nil, &wire.Request{Op: wire.OpHello, Version: wire.Version})
-		for _, r := range []wire.Request{tryRequest(key, longLease), tryRequest(key, longLease), releaseRequest(key, 1)} {
+		for _, r := range []wire.Request{harness.Try(key, longLease), harness.Try(key, longLease), harness.Release(key, 1)} {
 			script = wire.AppendRequest(script, &r)
 		}
 		want := "HA AA AT RN "
@@ -28,7 +30,7 @@ func TestScriptsWithAck(t *testing.T) {
 			script, want = append(script, "GET / HTTP/1.1\r\n\r\n"...), want+"XX "
 		}
 		if got := s.nodes[0].sendScript(script); got != want {
-			t.Fatalf("script %d was answered %q, want %q", i, got, want)
+			t.Fatalf("script %d got the response %q, want %q", i, got, want)
 		}
 	}
 }
@@ -42,7 +44,7 @@ func (n *node) sendScript(script []byte) (answers string) {
 		n.t.Fatal(err)
 	}
 	defer nc.Close()
-	nc.SetDeadline(time.Now().Add(testTimeout))
+	nc.SetDeadline(time.Now().Add(harness.Timeout))
 	if _, err := nc.Write(script); err != nil {
 		n.t.Fatal(err)
 	}

@@ -10,18 +10,21 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
 // With ack replication, the first grant of a new active node survives an immediate crash of that
 // node.
 func TestKillRightAfterARoleChange(t *testing.T) {
+	t.Parallel()
 	for name, leave := range map[string]func(*node){
 		"switchover": func(n *node) { n.switchOver("n2") },
-		"shutdown":   func(n *node) { n.proc.signal(n.t, syscall.SIGTERM) },
-		"crash":      func(n *node) { n.proc.signal(n.t, syscall.SIGKILL) },
+		"shutdown":   func(n *node) { n.proc.Signal(syscall.SIGTERM) },
+		"crash":      func(n *node) { n.proc.Signal(syscall.SIGKILL) },
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			p := newProxiedCluster(t, 3, "HOLDFAST_REPLICATION=ack")
 			p.start()
 			p.setJitter(40 * time.Millisecond)
@@ -36,8 +39,8 @@ func TestKillRightAfterARoleChange(t *testing.T) {
 
 			next.awaitRole("active")
 			c = next.mustDial()
-			next.expectStatus(c, tryRequest("k", longLease), wire.StatusNotGranted)
-			next.expectStatus(c, extendRequest("k", token, longLease), wire.StatusExtended)
+			next.expectStatus(c, harness.Try("k", longLease), wire.StatusNotGranted)
+			next.expectStatus(c, harness.Extend("k", token, longLease), wire.StatusExtended)
 		})
 	}
 }
@@ -45,32 +48,29 @@ func TestKillRightAfterARoleChange(t *testing.T) {
 // switchOver requests a switchover to the named standby, retrying until the node accepts it.
 func (n *node) switchOver(to string) {
 	n.t.Helper()
-	for end := time.Now().Add(testTimeout); time.Now().Before(end); {
+	harness.Poll(n.t, n.name+" to start a switchover to "+to, func() bool {
 		r, err := n.cluster.httpClient.PostForm(n.url()+"/v1/admin/handoff", url.Values{"to": {to}})
 		if err != nil {
 			n.t.Fatal(err)
 		}
 		r.Body.Close()
-		if r.StatusCode == http.StatusAccepted {
-			return
-		}
-	}
-	n.t.Fatalf("%s did not start a switchover to %s", n.name, to)
+		return r.StatusCode == http.StatusAccepted
+	})
 }
 
 // awaitFirstGrant retries an acquire until the node has become active and grants it.
-func (n *node) awaitFirstGrant(c *rawConn, key string) (token uint64) {
+func (n *node) awaitFirstGrant(c *harness.Pipeline, key string) (token uint64) {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(n.t.Context(), testTimeout)
+	ctx, cancel := context.WithTimeout(n.t.Context(), harness.Timeout)
 	defer cancel()
 	for {
-		r, err := c.roundTrip(ctx, tryRequest(key, longLease))
+		r, err := c.RoundTrip(ctx, harness.Try(key, longLease))
 		if err != nil {
 			n.t.Fatalf("acquire at %s: %v", n.name, err)
 		}
 		if r.Status == wire.StatusGranted {
 			return r.Token
 		}
-		n.proc.waitForOutput(time.Millisecond)
+		time.Sleep(time.Millisecond) // shorter than a poll, because the kill must follow the promotion closely
 	}
 }

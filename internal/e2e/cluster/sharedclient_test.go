@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"holdfast/client"
+	"holdfast/internal/harness"
 )
 
 // sharedClientLoad is a set of goroutines that hold, wait for and extend locks through one Client.
@@ -80,7 +81,7 @@ func (load *sharedClientLoad) enqueueWaiters() {
 	for i := range queuedWorkers {
 		load.workers.Go(func() {
 			l, err := load.client.Acquire(context.Background(), "line", client.WithLease(longLease))
-			if !load.checkNoError(fmt.Sprintf("stand in line as number %d", i), err) {
+			if !load.checkNoError(fmt.Sprintf("join the queue at position %d", i), err) {
 				return
 			}
 			mu.Lock()
@@ -104,16 +105,16 @@ func (load *sharedClientLoad) sleepOrStop() bool {
 
 // holdUntilStopped holds key until the workload stops.
 func (load *sharedClientLoad) holdUntilStopped(key string, autoExtend bool) {
-	opts := []client.AcquireOption{client.WithLease(testTimeout)}
+	opts := []client.AcquireOption{client.WithLease(harness.Timeout)}
 	if autoExtend {
-		opts = append(opts, client.WithAutoExtend(), client.WithContended(func(*client.Lock, int) { load.t.Errorf("%s: nobody else wants it", key) }))
+		opts = append(opts, client.WithAutoExtend(), client.WithContended(func(*client.Lock, int) { load.t.Errorf("%s: reported as contended, but it has no waiter", key) }))
 	}
 	l, err := load.client.Acquire(context.Background(), key, opts...)
 	if !load.checkNoError("acquire "+key, err) {
 		return
 	}
 	for !load.sleepOrStop() {
-		if !autoExtend && !load.checkNoError("extend "+key, l.Extend(context.Background(), testTimeout)) || !load.checkNoError("hold "+key, l.Err()) {
+		if !autoExtend && !load.checkNoError("extend "+key, l.Extend(context.Background(), harness.Timeout)) || !load.checkNoError("hold "+key, l.Err()) {
 			return
 		}
 	}
@@ -151,10 +152,10 @@ func (load *sharedClientLoad) tryRepeatedly(key string) {
 // awaitCycles blocks until the contending workers have completed n more cycles.
 func (load *sharedClientLoad) awaitCycles(n int64) {
 	load.t.Helper()
-	deadline := time.Now().Add(testTimeout)
+	deadline := time.Now().Add(harness.Timeout)
 	for want := load.cycles.Load() + n; load.cycles.Load() < want; time.Sleep(workerInterval) {
 		if time.Now().After(deadline) {
-			load.t.Fatalf("%d more turns did not come about within %v", n, testTimeout)
+			load.t.Fatalf("no %d more grants within %v", n, harness.Timeout)
 		}
 	}
 }
@@ -165,11 +166,11 @@ func (load *sharedClientLoad) finishAndCheck(active *node) {
 	close(load.stop)
 	load.workers.Wait()
 	if len(load.grantOrder) != queuedWorkers {
-		load.t.Errorf("%d of %d in line had their turns", len(load.grantOrder), queuedWorkers)
+		load.t.Errorf("%d of %d waiters were granted", len(load.grantOrder), queuedWorkers)
 	}
 	for i, waiter := range load.grantOrder {
 		if i != waiter {
-			load.t.Errorf("turns out of order: %v", load.grantOrder)
+			load.t.Errorf("grants out of order: %v", load.grantOrder)
 			break
 		}
 	}
@@ -182,6 +183,7 @@ func (load *sharedClientLoad) finishAndCheck(active *node) {
 
 // Every node is restarted in turn while about 200 goroutines share one Client.
 func TestRollingRestartUnnoticed(t *testing.T) {
+	t.Parallel()
 	s := startCluster(t, 3, fastFailback)
 	w := startSharedClientLoad(t, s)
 	w.awaitCycles(200)

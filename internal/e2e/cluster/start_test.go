@@ -5,19 +5,23 @@ package cluster
 import (
 	"fmt"
 	"testing"
+
+	"holdfast/internal/harness"
 )
 
 // The first node in the peer list ends up active, in whichever order the nodes start, concurrently
 // or sequentially.
 func TestStartInEveryOrder(t *testing.T) {
+	t.Parallel()
 	for _, order := range [][]int{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}} {
 		for _, serial := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%v,one after the other=%v", order, serial), func(t *testing.T) {
+				t.Parallel()
 				s := newCluster(t, 3, fastFailback)
 				for _, i := range order {
 					s.nodes[i].start()
 					if serial {
-						s.nodes[i].proc.awaitLine(t, "its start", 0, func(l logLine) bool { return l.Msg == "started" })
+						s.nodes[i].proc.Log.AwaitLine(t, "its start", 0, func(l harness.Line) bool { return l.Field("msg") == "started" })
 					}
 				}
 				s.awaitStable(s.nodes[0])
@@ -29,6 +33,7 @@ func TestStartInEveryOrder(t *testing.T) {
 // If the first node is missing at startup, the highest-priority running node becomes active after
 // the start grace period. It fails back when the first node starts.
 func TestStartWithoutTheFirst(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, fastFailback, "HOLDFAST_SUSPICION=400ms", "HOLDFAST_START_GRACE=600ms")
 	s.nodes[2].start()
 	s.nodes[1].start()

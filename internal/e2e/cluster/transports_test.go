@@ -16,6 +16,7 @@ import (
 	"github.com/coder/websocket"
 	"github.com/coder/websocket/wsjson"
 
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
@@ -70,7 +71,7 @@ func randomTicket() string {
 }
 
 type nativeTransport struct {
-	*rawConn
+	*harness.Pipeline
 	pushes chan wire.Op
 }
 
@@ -109,16 +110,18 @@ func (r lockRequest) toWireRequest() wire.Request {
 	return frame
 }
 
+func (c nativeTransport) close() { c.Close() }
+
 func (c nativeTransport) do(ctx context.Context, r lockRequest) (lockResult, error) {
-	answer, err := c.send(r.toWireRequest())
+	answer, err := c.Send(r.toWireRequest())
 	if err == nil && r.cancel != nil {
 		<-r.cancel
-		_, err = c.send(wire.Request{Op: wire.OpCancel, Target: c.lastID})
+		_, err = c.Send(wire.Request{Op: wire.OpCancel, Target: c.LastID()})
 	}
 	if err != nil {
 		return lockResult{}, err
 	}
-	reply, err := c.awaitResponse(ctx, answer)
+	reply, err := c.Await(ctx, answer)
 	switch {
 	case err != nil:
 		return lockResult{}, err

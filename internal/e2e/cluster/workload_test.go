@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"holdfast/internal/harness"
 )
 
 const (
@@ -69,13 +71,13 @@ func (l *workload) addClient(name string, p loadClient) {
 
 func (l *workload) acquireLongHeldLocks() {
 	l.t.Helper()
-	ctx, cancel := context.WithTimeout(l.ctx, testTimeout)
+	ctx, cancel := context.WithTimeout(l.ctx, harness.Timeout)
 	defer cancel()
 	for i, p := range l.clients {
 		for j := range longHeldPerClient {
 			a, h, err := p.acquire(ctx, fmt.Sprintf("standing/%s/%d", l.clientNames[i], j), longLease)
 			if err != nil {
-				l.t.Fatalf("%s: take a lock that stands: %v", l.clientNames[i], err)
+				l.t.Fatalf("%s: acquire a long-held lock: %v", l.clientNames[i], err)
 			}
 			l.recordGrant(a)
 			l.longHeld = append(l.longHeld, longHeldLock{a, h})
@@ -127,7 +129,7 @@ func (l *workload) sendAndRecord(name string, a *grantRecord, release bool, leas
 	v := tokenResult{key: a.key, token: a.token, isRelease: release, lease: lease, sentAt: l.now()}
 	var err error
 	if v.wasHeld, v.retried, err = send(); err != nil {
-		l.reportUnlessStopped(name, "end or extend "+a.key, err)
+		l.reportUnlessStopped(name, "release or extend "+a.key, err)
 		return false
 	}
 	v.answeredAt = l.now()
@@ -145,7 +147,7 @@ func (l *workload) reportUnlessStopped(name, what string, err error) {
 // detects a lost one.
 func (l *workload) extendLongHeldLocks() {
 	l.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), harness.Timeout)
 	defer cancel()
 	for _, s := range l.longHeld {
 		v := tokenResult{key: s.grant.key, token: s.grant.token, lease: longLease, sentAt: l.now()}

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"holdfast/internal/harness"
 )
 
 // pageTimeout limits the commands of a whole page. The slowest page takes a few seconds.
@@ -126,11 +128,13 @@ func pageScript(t *testing.T, page string) string {
 // shellQuote quotes text as a single shell word.
 func shellQuote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
+func TestMain(m *testing.M) {
+	os.Exit(harness.WithPrograms(m, harness.Holdfastd, harness.Holdfast).Run())
+}
+
 func TestDocs(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("a machine of its own for each page needs root")
-	}
-	programs := buildPrograms(t)
+	t.Parallel()
+	harness.NeedRoot(t, "a network namespace for each page")
 	for _, page := range testedPages(t) {
 		commands := pageScript(t, page)
 		if commands == "" {
@@ -138,24 +142,13 @@ func TestDocs(t *testing.T) {
 		}
 		t.Run(filepath.Base(page), func(t *testing.T) {
 			t.Parallel()
-			runInSandbox(t, programs, commands)
+			runInSandbox(t, commands)
 		})
 	}
 }
 
-// buildPrograms builds the server and the CLI and returns their directory.
-func buildPrograms(t *testing.T) string {
-	programs := t.TempDir()
-	for name, pkg := range map[string]string{"holdfast": "cmd/holdfast", "holdfastd": "cmd/server"} {
-		if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", filepath.Join(programs, name), repoRoot+"/"+pkg).CombinedOutput(); err != nil {
-			t.Fatalf("build %s: %v\n%s", name, err, out)
-		}
-	}
-	return programs
-}
-
 // runInSandbox runs shell commands in new namespaces, in which testdata/world.sh starts the nodes.
-func runInSandbox(t *testing.T, programs, commands string) {
+func runInSandbox(t *testing.T, commands string) {
 	world, err := filepath.Abs("testdata/world.sh")
 	if err != nil {
 		t.Fatal(err)
@@ -168,7 +161,7 @@ func runInSandbox(t *testing.T, programs, commands string) {
 	defer cancel()
 	// When the first process of the PID namespace exits, the kernel kills all the others.
 	cmd := exec.CommandContext(ctx, "unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
-		world, programs, script)
+		world, filepath.Dir(harness.Holdfastd.Path()), script)
 	out, err := cmd.CombinedOutput()
 	if err != nil || strings.Contains(string(out), `"status":4`) || strings.Contains(string(out), `"status":5`) {
 		t.Errorf("%v, after\n%s", err, out)

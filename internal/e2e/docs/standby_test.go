@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"holdfast/internal/harness"
 )
 
 var (
@@ -56,10 +58,8 @@ func standbyScript(t *testing.T, page string) string {
 
 // The curl recipes must work against a standby, because any node may be one when a script runs.
 func TestRecipesAtStandby(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("network namespaces need root")
-	}
-	programs := buildPrograms(t)
+	t.Parallel()
+	harness.NeedRoot(t, "network namespaces")
 	scripts := map[string]string{}
 	for _, page := range testedPages(t) {
 		if s := standbyScript(t, page); s != "" {
@@ -77,7 +77,7 @@ func TestRecipesAtStandby(t *testing.T) {
 	for name, s := range scripts {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			runInSandbox(t, programs, strings.ReplaceAll(standbyPrelude+s, "localhost:7621", "10.0.0.3:7621"))
+			runInSandbox(t, strings.ReplaceAll(standbyPrelude+s, "localhost:7621", "10.0.0.3:7621"))
 		})
 	}
 }

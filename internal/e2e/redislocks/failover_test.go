@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"holdfast/client/holdfasttest/rafttest"
+	"holdfast/internal/harness"
 )
 
 var faultRounds = flag.Int("fault-rounds", 0, "further partitions and leader crashes in TestFailover/proxy")
@@ -38,7 +39,7 @@ func startPool(t *testing.T, addr string) *pool {
 	}
 	var reading sync.WaitGroup
 	t.Cleanup(reading.Wait)
-	start(t, cmd)
+	harness.Start(t, cmd)
 	p := new(pool)
 	reading.Go(func() {
 		for lines := bufio.NewScanner(stdout); lines.Scan(); {
@@ -64,7 +65,7 @@ func awaitGrants(t *testing.T, pools ...*pool) {
 	t.Helper()
 	for _, p := range pools {
 		before := len(p.snapshot())
-		await(t, "grants", func() bool { return len(p.snapshot()) >= before+grantsPerStep })
+		harness.Poll(t, "grants", func() bool { return len(p.snapshot()) >= before+grantsPerStep })
 	}
 }
 
@@ -89,6 +90,8 @@ func countOverlaps(t *testing.T, pools ...*pool) (n int) {
 // Workers share one lock. The primary is partitioned from the other nodes, with one pool of workers
 // connected to it. Another node takes over, and a second pool starts there.
 func TestFailover(t *testing.T) {
+	t.Parallel()
+	harness.Need(t, python)
 	t.Run("redis", func(t *testing.T) {
 		primary, replicaAddr := startRedis(t), startRedis(t)
 		link, cut := startRelay(t, primary)
@@ -97,7 +100,7 @@ func TestFailover(t *testing.T) {
 		if err := replica.Do(t.Context(), "replicaof", host, port).Err(); err != nil {
 			t.Fatal(err)
 		}
-		await(t, "the replica", func() bool { return strings.Contains(replica.Info(t.Context()).Val(), "master_link_status:up") })
+		harness.Poll(t, "the replica", func() bool { return strings.Contains(replica.Info(t.Context()).Val(), "master_link_status:up") })
 		first := startPool(t, primary)
 		awaitGrants(t, first)
 		if countOverlaps(t, first) != 0 {

@@ -14,6 +14,7 @@ import (
 	"github.com/go-redsync/redsync/v4/redis/goredis/v9"
 
 	"holdfast/client/holdfasttest/rafttest"
+	"holdfast/internal/harness"
 )
 
 // python is Debian's, which has the packages of tools/setup.sh.
@@ -21,6 +22,8 @@ const python = "/usr/bin/python3"
 
 // The same programs pass against both servers.
 func TestLibraries(t *testing.T) {
+	t.Parallel()
+	harness.Need(t, python, "php")
 	for server, addr := range map[string]string{"redis": startRedis(t), "proxy": startProxy(t, rafttest.NewCluster(t, 3))} {
 		for library, command := range map[string][]string{
 			"redis-py":         {python, "testdata/locks.py", redisURL(addr), "redis-py"},

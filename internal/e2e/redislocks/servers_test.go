@@ -3,7 +3,6 @@ package redislocks
 import (
 	"fmt"
 	"io"
-	"log"
 	"net"
 	"os"
 	"os/exec"
@@ -11,7 +10,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -21,53 +19,20 @@ import (
 
 const password = "open-sesame"
 
-var holdfastPath string
-
-func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "redislocks-")
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer os.RemoveAll(dir)
-	holdfastPath = filepath.Join(dir, "holdfast")
-	if out, err := exec.Command("go", "-C", "../../..", "build", "-buildvcs=false", "-o", holdfastPath, "./cmd/holdfast").CombinedOutput(); err != nil {
-		log.Panicf("build holdfast: %v\n%s", err, out)
-	}
-	m.Run()
-}
-
-// start runs a program until the test ends.
-func start(t *testing.T, cmd *exec.Cmd) {
-	cmd.Stderr = t.Output()
-	if err := cmd.Start(); err != nil {
-		t.Fatalf("%v: see tools/setup.sh", err)
-	}
-	t.Cleanup(func() {
-		cmd.Process.Kill()
-		cmd.Wait()
-	})
-}
-
-func await(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-	}
-}
+func TestMain(m *testing.M) { os.Exit(harness.WithPrograms(m, harness.Holdfast).Run()) }
 
 func awaitPort(t *testing.T, addr string) {
-	await(t, addr, func() bool {
+	harness.Poll(t, addr, func() bool {
 		nc, err := net.Dial("tcp", addr)
 		return err == nil && nc.Close() == nil
 	})
 }
 
 func startRedis(t *testing.T) (addr string) {
+	harness.Need(t, "redis-server")
 	addr = harness.ReserveAddr(t)
 	host, port, _ := net.SplitHostPort(addr)
-	start(t, exec.Command("redis-server", "--bind", host, "--port", port, "--dir", t.TempDir(), "--save", "",
+	harness.Start(t, exec.Command("redis-server", "--bind", host, "--port", port, "--dir", t.TempDir(), "--save", "",
 		"--requirepass", password, "--masterauth", password, "--repl-diskless-sync-delay", "0"))
 	awaitPort(t, addr)
 	return addr
@@ -79,9 +44,9 @@ func startProxy(t *testing.T, cluster *holdfasttest.Server) (addr string) {
 	if err := os.WriteFile(passwordFile, []byte(password), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(holdfastPath, "redis-proxy", "-q", "--listen", addr, "--password-file", passwordFile, "--addr", strings.Join(cluster.Addrs(), ","))
+	cmd := exec.Command(harness.Holdfast.Path(), "redis-proxy", "-q", "--listen", addr, "--password-file", passwordFile, "--addr", strings.Join(cluster.Addrs(), ","))
 	cmd.Env = []string{}
-	start(t, cmd)
+	harness.Start(t, cmd)
 	awaitPort(t, addr)
 	return addr
 }

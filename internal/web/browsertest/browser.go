@@ -52,12 +52,20 @@ func startBrowser() (context.Context, error) {
 	return ctx, nil
 }
 
-// Stop shuts down the browser if it is running. A later test starts it again.
-func Stop() {
+// Runner runs a package's tests, as *testing.M does.
+type Runner interface{ Run() int }
+
+// StopAfter returns a Runner that runs m and then shuts down the browser, if a test has started it.
+func StopAfter(m Runner) Runner { return stopAfter{m} }
+
+type stopAfter struct{ m Runner }
+
+func (s stopAfter) Run() int {
+	code := s.m.Run()
 	mu.Lock()
 	defer mu.Unlock()
 	if sharedBrowser.stop != nil {
 		sharedBrowser.stop()
 	}
-	sharedBrowser = browser{}
+	return code
 }

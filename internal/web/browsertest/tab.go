@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/internal/harness"
+
 	"github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
@@ -28,9 +30,7 @@ type Tab struct {
 // fails the test. The test is skipped with -short or if Chromium cannot start.
 func Open(t *testing.T, url string, steps ...Step) *Tab {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("-short starts no browser")
-	}
+	harness.Need(t, "chromium")
 	browser, err := startBrowser()
 	if err != nil {
 		t.Skip(err)

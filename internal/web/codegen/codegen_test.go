@@ -3,11 +3,11 @@
 package codegen
 
 import (
-	"bufio"
 	"os"
 	"os/exec"
-	"regexp"
 	"testing"
+
+	"holdfast/internal/harness"
 
 	_ "github.com/oapi-codegen/runtime" // imported by the generated code
 )
@@ -21,28 +21,7 @@ func runCommand(t *testing.T, args ...string) string {
 	return string(out)
 }
 
-func startServer(t *testing.T) (url string) {
-	program := t.TempDir() + "/holdfastd"
-	runCommand(t, "go", "-C", "../../..", "build", "-buildvcs=false", "-o", program, "./cmd/server")
-	cmd := exec.CommandContext(t.Context(), program)
-	cmd.Env = []string{"HOLDFAST_NATIVE_ADDR=127.0.0.1:0", "HOLDFAST_HTTP_ADDR=127.0.0.1:0"}
-	log, err := cmd.StderrPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { cmd.Wait() })
-	started := regexp.MustCompile(`msg=started .* http=(\S+)`)
-	for lines := bufio.NewScanner(log); lines.Scan(); {
-		if m := started.FindStringSubmatch(lines.Text()); m != nil {
-			return "http://" + m[1]
-		}
-	}
-	t.Fatal("the server did not start")
-	return ""
-}
+func TestMain(m *testing.M) { os.Exit(harness.WithPrograms(m, harness.Holdfastd).Run()) }
 
 func TestGeneratedClient(t *testing.T) {
 	dir := t.TempDir()
@@ -52,7 +31,7 @@ func TestGeneratedClient(t *testing.T) {
 	runCommand(t, "go", "tool", "oapi-codegen", "-generate", "types,client", "-package", "main", "-o", dir+"/client.go", "../openapi.json")
 	runCommand(t, "go", "build", "-o", dir+"/client", dir+"/client.go", dir+"/main.go")
 	const want = "granted int64\nextended true\nlisted true int64 int64\nreleased\nnot-holder\n"
-	if got := runCommand(t, dir+"/client", startServer(t)); got != want {
+	if got := runCommand(t, dir+"/client", "http://"+harness.StartServer(t, harness.Holdfastd).HTTPAddr); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 }

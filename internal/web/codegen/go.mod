@@ -21,4 +21,7 @@ require (
 	golang.org/x/sync v0.25.0 // indirect
 	golang.org/x/text v0.44.0 // indirect
 	golang.org/x/tools v0.53.0 // indirect
+	holdfast v0.0.0
 )
+
+replace holdfast => ../../..

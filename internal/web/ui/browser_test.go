@@ -7,11 +7,7 @@ import (
 	"holdfast/internal/web/browsertest"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	browsertest.Stop()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { os.Exit(browsertest.StopAfter(m).Run()) }
 
 // browserTab adds this package's helpers to a browsertest.Tab.
 type browserTab struct{ *browsertest.Tab }

@@ -14,10 +14,11 @@ import (
 
 	"holdfast/cmd/holdfast/internal/session"
 	"holdfast/internal/fakeserver"
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(harness.WithPrograms(m, harness.Holdfastd)) }
 
 // shortRunConfig returns the configuration of a small, brief run.
 func shortRunConfig(w Workload, addr string) Config {

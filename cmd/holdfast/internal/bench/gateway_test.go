@@ -6,8 +6,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os/exec"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,6 +13,7 @@ import (
 
 	"holdfast/cmd/holdfast/internal/httpapi"
 	"holdfast/cmd/holdfast/internal/session"
+	"holdfast/internal/harness"
 	"holdfast/wire"
 )
 
@@ -100,49 +99,27 @@ type nodeAddrs struct {
 	url    *url.URL
 }
 
-// startForwardingPair builds the server and runs two nodes whose standby forwards everything.
+// startForwardingPair runs two nodes whose standby forwards everything.
 func startForwardingPair(b *testing.B) (active, standby nodeAddrs) {
-	server := filepath.Join(b.TempDir(), "holdfastd")
-	if out, err := exec.Command("go", "build", "-buildvcs=false", "-o", server, "holdfast/cmd/server").CombinedOutput(); err != nil {
-		b.Fatalf("build holdfastd: %v\n%s", err, out)
+	reserve := func() nodeAddrs {
+		return nodeAddrs{harness.ReserveAddr(b), &url.URL{Scheme: "http", Host: harness.ReserveAddr(b)}}
 	}
-	addrs := freeAddrs(b, 4)
-	active, standby = nodeAddrs{addrs[0], &url.URL{Scheme: "http", Host: addrs[1]}}, nodeAddrs{addrs[2], &url.URL{Scheme: "http", Host: addrs[3]}}
+	active, standby = reserve(), reserve()
 	for name, n := range map[string]nodeAddrs{"n1": active, "n2": standby} {
-		cmd := exec.CommandContext(b.Context(), server)
-		cmd.Env = []string{
-			"HOLDFAST_NODE=" + name, "HOLDFAST_NATIVE_ADDR=" + n.native, "HOLDFAST_HTTP_ADDR=" + n.url.Host,
+		harness.StartServer(b, harness.Holdfastd,
+			"HOLDFAST_NODE="+name, "HOLDFAST_NATIVE_ADDR="+n.native, "HOLDFAST_HTTP_ADDR="+n.url.Host,
 			fmt.Sprintf("HOLDFAST_PEERS=n1=%s,n2=%s", active.url, standby.url), "HOLDFAST_CLUSTER_SECRET=only-for-this-benchmark",
-			"HOLDFAST_HTTP_STANDBY=forward", "HOLDFAST_NATIVE_STANDBY=forward",
-		}
-		if err := cmd.Start(); err != nil {
-			b.Fatal(err)
-		}
-		b.Cleanup(func() { cmd.Wait() })
+			"HOLDFAST_HTTP_STANDBY=forward", "HOLDFAST_NATIVE_STANDBY=forward")
 	}
 	awaitOK(b, active.url.String()+"/active")
 	awaitOK(b, standby.url.String()+"/readyz")
 	return active, standby
 }
 
-func freeAddrs(b *testing.B, count int) (addrs []string) {
-	for range count {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			b.Fatal(err)
-		}
-		defer ln.Close()
-		addrs = append(addrs, ln.Addr().String())
-	}
-	return addrs
-}
-
 func awaitOK(b *testing.B, target string) {
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Second}
-	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		if res, err := client.Head(target); err == nil && res.Body.Close() == nil && res.StatusCode == http.StatusOK {
-			return
-		}
-	}
-	b.Fatalf("%s did not respond with 200", target)
+	harness.Poll(b, target+" to return 200", func() bool {
+		res, err := client.Head(target)
+		return err == nil && res.Body.Close() == nil && res.StatusCode == http.StatusOK
+	})
 }

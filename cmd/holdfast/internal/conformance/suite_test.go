@@ -16,7 +16,7 @@ const parallelRules = 12
 
 // The Go client passes every rule.
 func TestGoClient(t *testing.T) {
-	for _, r := range Run(t.Context(), Config{Driver: []string{goDriverPath}, Parallel: parallelRules}, Rules(), nil) {
+	for _, r := range Run(t.Context(), Config{Driver: []string{goDriver.Path()}, Parallel: parallelRules}, Rules(), nil) {
 		if !r.Holds {
 			t.Error(failureText(t, &r))
 		}

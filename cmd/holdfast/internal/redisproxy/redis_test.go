@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/client/holdfasttest"
+	"holdfast/internal/harness"
 	"holdfast/internal/testseed"
 )
 
@@ -17,9 +18,7 @@ import (
 type twins struct{ redis, proxy *redisConn }
 
 func startTwins(t *testing.T) twins {
-	if _, err := exec.LookPath("redis-server"); err != nil {
-		t.Skip("needs redis-server")
-	}
+	harness.Need(t, "redis-server")
 	server := exec.CommandContext(t.Context(), "redis-server", "--port", "0", "--unixsocket", "socket", "--save", "")
 	server.Dir = t.TempDir()
 	if err := server.Start(); err != nil {
