@@ -3,8 +3,11 @@
 package compat
 
 import (
+	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -12,15 +15,15 @@ func TestGoAPI(t *testing.T) { forEachRelease(t, testGoAPI) }
 
 func testGoAPI(t *testing.T, released version) {
 	apidiff := mustRun(t, currentVersion.sourceDir, "go", "tool", "-modfile=tools/go.mod", "-n", "apidiff")
-	export := filepath.Join(t.TempDir(), "export")
+	var export string
 	importable := mustRun(t, released.sourceDir, "go", "list", "-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`, "./...")
 	for pkg := range strings.FieldsSeq(importable) {
 		if strings.Contains(pkg, "/internal/") {
 			continue
 		}
 		t.Run(pkg, func(t *testing.T) {
-			mustRun(t, released.sourceDir, apidiff, "-w", export, pkg)
-			if changes := mustRun(t, currentVersion.sourceDir, apidiff, "-incompatible", export, pkg); changes != "" {
+			export = released.exportAPI(t, apidiff, pkg)
+			if changes := mustRun(t, currentVersion.sourceDir, apidiff, "-incompatible", export, currentVersion.exportAPI(t, apidiff, pkg)); changes != "" {
 				t.Errorf("incompatible changes:\n%s", changes)
 			}
 		})
@@ -31,4 +34,23 @@ func testGoAPI(t *testing.T, released version) {
 	if mustRun(t, currentVersion.sourceDir, apidiff, "-incompatible", export, "errors") == "" {
 		t.Error("apidiff finds no difference between unrelated packages")
 	}
+}
+
+var exportMutex sync.Mutex
+
+// exportAPI returns a file with the API of one of v's packages. Writing it type-checks all
+// dependencies, so it is kept beside v's programs, under the hash that names apidiff's directory in
+// Go's build cache.
+func (v version) exportAPI(t *testing.T, apidiff, pkg string) string {
+	exportMutex.Lock()
+	defer exportMutex.Unlock()
+	file := filepath.Join(v.binDir, filepath.Base(filepath.Dir(apidiff))+"-"+strings.ReplaceAll(pkg, "/", "-"))
+	if _, err := os.Stat(file); err != nil {
+		partial := fmt.Sprint(file, ".", os.Getpid())
+		mustRun(t, v.sourceDir, apidiff, "-w", partial, pkg)
+		if err := os.Rename(partial, file); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return file
 }
