@@ -3,12 +3,14 @@
 package compat
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net/http"
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -16,8 +18,8 @@ import (
 	"holdfast/internal/harness"
 )
 
-// The programs written for each release run on this tree's clients, with servers of every version,
-// and on each release's own clients with this tree's server.
+// The programs written for each release run on this tree's clients, with servers of every version
+// that has their features, and on each release's own clients with this tree's server.
 func TestPrograms(t *testing.T) {
 	t.Parallel()
 	for _, server := range append([]version{currentVersion}, releases...) {
@@ -29,19 +31,22 @@ func TestPrograms(t *testing.T) {
 			n := newNode(t)
 			n.start(server)
 			n.awaitOK("/active")
-			runPrograms(t, clients, n.nativeAddr)
+			runPrograms(t, server, clients, n.nativeAddr)
 		})
 		if server.hasRaft() {
 			runParallel(t, server.name+" raft", func(t *testing.T) {
-				runPrograms(t, clients, nativeAddrList(startCluster(t, server, raftMode)))
+				runPrograms(t, server, clients, nativeAddrList(startCluster(t, server, raftMode)))
 			})
 		}
 	}
 }
 
-func runPrograms(t *testing.T, clients []version, addrs string) {
+func runPrograms(t *testing.T, server version, clients []version, addrs string) {
 	for _, v := range clients {
 		for _, release := range v.supportedReleases {
+			if release.hasClusterVersion() && !server.hasClusterVersion() {
+				continue // the server refuses values and holders: see TestScriptClientsReportAnOldNode
+			}
 			main := filepath.Join("testdata", release.name, "main")
 			for language, args := range map[string][]string{
 				"go":     {filepath.Join(v.binDir, release.name), addrs},
@@ -65,8 +70,15 @@ func clientCommand(args []string) *exec.Cmd {
 	return cmd
 }
 
+// python returns the interpreter itself, because python3 may be a version manager's script that takes
+// longer than the program.
+var python = sync.OnceValue(func() string {
+	path, _ := commandOutput(".", "python3", "-c", "import sys; print(sys.executable)")
+	return cmp.Or(path, "python3")
+})
+
 func (v version) pythonCommand(script, addrs string) []string {
-	return []string{"env", "PYTHONPATH=" + v.sourceDir + "/clients/python", "python3", "-B", script, addrs}
+	return []string{"env", "PYTHONPATH=" + v.sourceDir + "/clients/python", python(), "-B", script, addrs}
 }
 
 func (v version) javascriptCommand(script, addrs string) []string {

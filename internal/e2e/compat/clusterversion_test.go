@@ -13,10 +13,23 @@ import (
 	"holdfast/internal/harness"
 )
 
-const holdVersion = "HOLDFAST_MAX_CLUSTER_VERSION=0"
+const (
+	holdVersion    = "HOLDFAST_MAX_CLUSTER_VERSION=0"
+	versionTooHigh = "the data has cluster version 1, but HOLDFAST_MAX_CLUSTER_VERSION is 0"
+)
+
+// atVersion0 returns the settings that keep v at cluster version 0. A release that has no cluster
+// version needs none, and would refuse the setting.
+func (v version) atVersion0() []string {
+	if v.hasClusterVersion() {
+		return []string{holdVersion}
+	}
+	return nil
+}
 
 // A journal that was written with the version held at 0 opens in the release. After the version has
-// risen, the release refuses to start and leaves the journal intact.
+// risen, a release that is limited to version 0 refuses to start and leaves the journal intact. One
+// that supports version 1 opens it.
 func TestRollbackOfJournal(t *testing.T) { forEachRelease(t, testRollbackOfJournal) }
 
 func testRollbackOfJournal(t *testing.T, released version) {
@@ -28,47 +41,60 @@ func testRollbackOfJournal(t *testing.T, released version) {
 		n.populateLocks(want, prefix)
 		n.stop(syscall.SIGKILL)
 	}
-	run("before/", released)
+	run("before/", released, released.atVersion0()...)
 	run("held/", currentVersion, holdVersion)
-	run("back/", released)
+	run("back/", released, released.atVersion0()...)
 	run("raised/", currentVersion)
-	n.start(released)
-	n.awaitFailure("events that this version does not know")
+	n.start(released, released.atVersion0()...)
+	if released.hasClusterVersion() {
+		n.awaitFailure(versionTooHigh)
+		run("raised-back/", released)
+	} else {
+		n.awaitFailure("events that this version does not know")
+	}
 	n.start(currentVersion, holdVersion)
-	n.awaitFailure("the data has cluster version 1, but HOLDFAST_MAX_CLUSTER_VERSION is 0")
+	n.awaitFailure(versionTooHigh)
 	run("after/", currentVersion)
 }
 
 // With the version held at 0, a cluster can be rolled back under load. Once the version has risen,
-// nodes that are rolled back exit, even if they are a majority, and nothing is lost.
+// nodes that are limited to version 0 exit, even if they are a majority, and nothing is lost. A
+// release that supports version 1 can still be rolled back to.
 func TestRollbackOfCluster(t *testing.T) { forEachRelease(t, testRollbackOfCluster) }
 
 func testRollbackOfCluster(t *testing.T, released version) {
 	type failures struct{ released, held string }
 	modes := map[string]failures{ackMode: {`supports only 0: upgrade it`, `supports only 0: upgrade it`}}
 	if released.hasRaft() {
-		modes[raftMode] = failures{"unknown events", "the data has cluster version 1, but HOLDFAST_MAX_CLUSTER_VERSION is 0"}
+		modes[raftMode] = failures{"unknown events", versionTooHigh}
 	}
 	for mode, failure := range modes {
+		if released.hasClusterVersion() {
+			failure.released = failure.held
+		}
 		runParallel(t, mode, func(t *testing.T) {
 			nodes, want := startCluster(t, currentVersion, mode, holdVersion), expectedLocks{}
 			nodes[0].populateLocks(want, "held/")
-			stopLoad := startLoad(t, nodes)
-			for _, next := range []version{released, currentVersion} {
-				for _, n := range slices.Backward(nodes) {
-					n.stop(syscall.SIGTERM)
-					n.start(next)
-					awaitSync(nodes)
+			rollBackAndUpgrade := func(releasedEnv ...string) {
+				defer startLoad(t, nodes)()
+				roll := func(next version, env ...string) {
+					for _, n := range slices.Backward(nodes) {
+						n.stop(syscall.SIGTERM)
+						n.start(next, env...)
+						awaitSync(nodes)
+					}
+					nodes[0].expectLocks(want)
 				}
-				nodes[0].expectLocks(want)
+				roll(released, releasedEnv...)
+				roll(currentVersion)
 			}
-			stopLoad()
+			rollBackAndUpgrade(released.atVersion0()...)
 			awaitClusterVersion(nodes, 1)
 			nodes[0].populateLocks(want, "raised/") // in Raft mode, this also stores the commit index of the rise
 
 			nodes[1].stop(syscall.SIGTERM)
 			nodes[2].stop(syscall.SIGTERM)
-			nodes[1].start(released)
+			nodes[1].start(released, released.atVersion0()...)
 			nodes[2].start(currentVersion, holdVersion)
 			nodes[1].awaitFailure(failure.released)
 			nodes[2].awaitFailure(failure.held)
@@ -76,6 +102,11 @@ func testRollbackOfCluster(t *testing.T, released version) {
 			nodes[2].start(currentVersion)
 			awaitSync(nodes)
 			nodes[0].expectLocks(want)
+
+			if released.hasClusterVersion() {
+				rollBackAndUpgrade()
+				nodes[0].drainQueues(want, currentVersion, "raised/")
+			}
 		})
 	}
 }

@@ -25,6 +25,9 @@ func (v version) cliPath() string    { return filepath.Join(v.binDir, "holdfast"
 
 func (v version) hasRaft() bool { return v.hasSource("internal/quorum") }
 
+// hasClusterVersion reports whether v is 0.2.0 or later, and so supports cluster version 1.
+func (v version) hasClusterVersion() bool { return v.hasSource("internal/locks/version.go") }
+
 func (v version) hasSource(name string) bool {
 	_, err := os.Stat(filepath.Join(v.sourceDir, name))
 	return err == nil
@@ -143,9 +146,16 @@ func (v version) build() error {
 
 // forEachRelease runs a parallel subtest for each release.
 func forEachRelease(t *testing.T, test func(t *testing.T, released version)) {
+	forReleasesWhere(t, func(version) bool { return true }, test)
+}
+
+// forReleasesWhere is forEachRelease for the releases to which a test applies.
+func forReleasesWhere(t *testing.T, applies func(version) bool, test func(t *testing.T, released version)) {
 	t.Parallel()
 	for _, v := range releases {
-		runParallel(t, v.name, func(t *testing.T) { test(t, v) })
+		if applies(v) {
+			runParallel(t, v.name, func(t *testing.T) { test(t, v) })
+		}
 	}
 }
 

@@ -19,6 +19,7 @@ func testMemberCommands(t *testing.T, released version) {
 	if released.hasRaft() {
 		mode = raftMode
 	}
+	reportsDisk := released.hasClusterVersion() // both came with 0.2.0
 	nodes := startCluster(t, released, mode)
 	member := func(args ...string) (string, error) {
 		return commandOutput(".", append([]string{currentVersion.cliPath(), "member"}, append(args, "--http", nodes[0].httpAddr)...)...)
@@ -29,7 +30,7 @@ func testMemberCommands(t *testing.T, released version) {
 		var err error
 		if !harness.Eventually(func() bool {
 			out, err = member("can-stop", name)
-			return err == nil && strings.Contains(out, "too old to report disk health") == released.hasRaft()
+			return err == nil && strings.Contains(out, "too old to report disk health") == (released.hasRaft() && !reportsDisk)
 		}) {
 			t.Fatalf("can-stop %s: %s, %v", name, out, err)
 		}
@@ -51,7 +52,7 @@ func testMemberCommands(t *testing.T, released version) {
 		t.Fatalf("list: %s, %v", out, err)
 	}
 	old, current := list.Members[1], list.Members[2]
-	if old.Version == "" || current.Version == "" || old.Version == current.Version || old.Disk != "" || (current.Disk != "") != released.hasRaft() {
+	if old.Version == "" || current.Version == "" || old.Version == current.Version || (old.Disk != "") != reportsDisk || (current.Disk != "") != released.hasRaft() {
 		t.Errorf("list: %s", out)
 	}
 }

@@ -108,6 +108,8 @@ type keyState struct {
 	Holders []struct {
 		Owner string
 		Token uint64
+		Value string
+		Slot  json.Number // "" if it has none
 	}
 	Waiters []struct {
 		Position      int
@@ -121,8 +123,16 @@ type expectedLocks map[string]keyState
 var ticketCounter atomic.Int32
 
 // populateLocks adds an exclusive lock, a shared lock and a semaphore, each with three waiters, and a released key.
+// From cluster version 1 on, it also calls populateValuesAndSlots.
 func (n *node) populateLocks(want expectedLocks, prefix string) {
 	n.t.Helper()
+	switch n.clusterVersion() {
+	case -1:
+		n.t.Fatalf("%s does not report its cluster version", n.httpAddr)
+	case 0:
+	default:
+		n.populateValuesAndSlots(want, prefix)
+	}
 	for _, kind := range []struct {
 		key, holder, waiter string
 		holders             int
@@ -143,6 +153,30 @@ func (n *node) populateLocks(want expectedLocks, prefix string) {
 	want[key] = n.inspectKey(key)
 }
 
+// populateValuesAndSlots adds a lock whose holder and waiters have values, and a resized semaphore
+// whose slot numbers have a gap, so that numbering its holders anew would change them.
+func (n *node) populateValuesAndSlots(want expectedLocks, prefix string) {
+	n.t.Helper()
+	key := prefix + "values"
+	n.post(http.StatusOK, "/v1/acquire?key=%s&lease=3600&owner=holder&value=of-holder", key)
+	for i := range 2 {
+		n.post(http.StatusAccepted, "/v1/acquire?key=%s&poll=0.001&owner=waiter%d&value=of-waiter%[2]d&ticket=%032x", key, i, ticketCounter.Add(1))
+	}
+	if want[key] = n.inspectKey(key); len(want[key].Holders) != 1 || want[key].Holders[0].Value != "of-holder" || len(want[key].Waiters) != 2 {
+		n.t.Fatalf("%s was not set up: %+v", key, want[key])
+	}
+
+	key = prefix + "resized"
+	first := n.post(http.StatusOK, "/v1/acquire?key=%s&slots=4", key)
+	n.post(http.StatusOK, "/v1/acquire?key=%s&lease=3600&slots=4", key)
+	n.post(http.StatusOK, "/v1/acquire?key=%s&lease=3600&slots=3&resize=1&value=resized", key)
+	n.post(http.StatusOK, "/v1/release?key=%s&token=%d", key, first)
+	s := n.inspectKey(key)
+	if want[key] = s; s.Slots != 3 || len(s.Holders) != 2 || s.Holders[0].Slot != "1" || s.Holders[1].Slot != "2" {
+		n.t.Fatalf("%s was not set up: %+v", key, s)
+	}
+}
+
 func (n *node) inspectKey(key string) (s keyState) {
 	n.t.Helper()
 	if status := n.request("GET", "/v1/lock?key="+key, &s); status != http.StatusOK {
@@ -160,16 +194,31 @@ func (n *node) expectLocks(want expectedLocks) {
 	}
 }
 
+// drainQueues drains the exclusive keys that populateLocks has added under prefix on a node of version v.
+func (n *node) drainQueues(want expectedLocks, v version, prefix string) {
+	n.t.Helper()
+	n.drainQueue(want, prefix+"exclusive")
+	if v.hasClusterVersion() {
+		n.drainQueue(want, prefix+"values")
+	}
+}
+
 // drainQueue releases an exclusive key and expects its waiters to be granted in order, with rising
-// tokens.
+// tokens. If the holder has a value, they must have theirs.
 func (n *node) drainQueue(want expectedLocks, key string) {
 	n.t.Helper()
+	if len(want[key].Holders) == 0 {
+		n.t.Fatalf("%s was not set up", key)
+	}
 	token := want[key].Holders[0].Token
 	for _, w := range want[key].Waiters {
 		n.post(http.StatusOK, "/v1/release?key=%s&token=%d", key, token)
 		next := n.post(http.StatusOK, "/v1/acquire?key=%s&ticket=%s", key, w.Ticket)
 		if next <= token {
 			n.t.Fatalf("fencing token %d is not above the previous one, %d", next, token)
+		}
+		if got := n.inspectKey(key).Holders[0].Value; want[key].Holders[0].Value != "" && got != "of-"+w.Owner {
+			n.t.Fatalf("%s: %s was granted the lock with the value %q", key, w.Owner, got)
 		}
 		token = next
 	}

@@ -9,10 +9,11 @@ import (
 	"holdfast/internal/harness"
 )
 
-// The Python and JavaScript clients report that a released node is too old for holders, values and
-// resizing, and get its semaphores without a slot.
+// The Python and JavaScript clients report that a node older than 0.2.0 is too old for holders,
+// values and resizing, and get its semaphores without a slot.
 func TestScriptClientsReportAnOldNode(t *testing.T) {
-	forEachRelease(t, func(t *testing.T, released version) {
+	isOld := func(v version) bool { return !v.hasClusterVersion() }
+	forReleasesWhere(t, isOld, func(t *testing.T, released version) {
 		n := newNode(t)
 		n.start(released)
 		n.awaitOK("/active")

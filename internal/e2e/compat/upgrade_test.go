@@ -5,11 +5,15 @@ package compat
 import (
 	"fmt"
 	"net/http"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
+
+	"holdfast/internal/harness"
 )
 
 // This version loads a release's journal (snapshot and later events), token high-water mark and
@@ -34,8 +38,8 @@ func testStoredData(t *testing.T, released version) {
 			n.start(currentVersion)
 			n.awaitOK("/active")
 			n.expectLocks(want)
-			n.drainQueue(want, "snapshot/exclusive")
-			n.drainQueue(want, "events/exclusive")
+			n.drainQueues(want, released, "snapshot/")
+			n.drainQueues(want, released, "events/")
 			n.authToken = limited
 			n.post(http.StatusOK, "/v1/acquire?key=build/1")
 			n.post(http.StatusForbidden, "/v1/acquire?key=deploy/1")
@@ -45,14 +49,7 @@ func testStoredData(t *testing.T, released version) {
 
 // This version loads a release's Raft logs without loss, and loads them again after appending to
 // them.
-func TestStoredRaftLog(t *testing.T) {
-	t.Parallel()
-	for _, released := range releases {
-		if released.hasRaft() {
-			runParallel(t, released.name, func(t *testing.T) { testStoredRaftLog(t, released) })
-		}
-	}
-}
+func TestStoredRaftLog(t *testing.T) { forReleasesWhere(t, version.hasRaft, testStoredRaftLog) }
 
 func testStoredRaftLog(t *testing.T, released version) {
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
@@ -69,10 +66,45 @@ func testStoredRaftLog(t *testing.T, released version) {
 				awaitSync(nodes)
 				nodes[0].expectLocks(want)
 			}
-			nodes[0].drainQueue(want, "run0/exclusive")
-			nodes[0].drainQueue(want, "run1/exclusive")
+			nodes[0].drainQueues(want, released, "run0/")
+			nodes[0].drainQueues(want, released, "run1/")
 		})
 	}
+}
+
+// The file raft-member of a release keeps this version from forming a new cluster after all logs are
+// lost, while leases may still run.
+func TestStoredRaftMember(t *testing.T) {
+	writesFile := func(v version) bool { return v.hasSource("cmd/server/raftmarkers.go") }
+	forReleasesWhere(t, writesFile, func(t *testing.T, released version) {
+		nodes := startCluster(t, released, raftMode)
+		before := nodes[0].post(http.StatusOK, "/v1/acquire?key=k&lease=3600")
+		restartWithout := func(name string) {
+			for _, n := range slices.Backward(nodes) {
+				n.stop(syscall.SIGTERM)
+			}
+			for _, n := range nodes {
+				if err := os.Rename(filepath.Join(n.dataDir, name), filepath.Join(t.TempDir(), name)); err != nil {
+					t.Fatal(err)
+				}
+				n.start(currentVersion)
+			}
+		}
+
+		restartWithout("raft")
+		for i, n := range nodes {
+			harness.Poll(t, "holdfast status to report the lost log of "+n.httpAddr, func() bool {
+				status := harness.Start(t, exec.Command(currentVersion.cliPath(), "status", "--http", n.httpAddr))
+				return status.Wait() != 0 && strings.Contains(status.Log.Text(), fmt.Sprintf("n%d does not serve while it has lost its Raft log", i+1))
+			})
+		}
+
+		restartWithout("raft-member")
+		awaitSync(nodes)
+		if after := nodes[0].post(http.StatusOK, "/v1/acquire?key=k&try=1"); after <= before {
+			t.Errorf("fencing token %d is not above the previous one, %d", after, before)
+		}
+	})
 }
 
 // Upgrading the active node first makes old standbys follow a new active node; upgrading it last
@@ -104,12 +136,14 @@ func testRollingUpgrade(t *testing.T, released version) {
 					awaitSync(nodes)
 					nodes[0].expectLocks(want)
 					nodes[0].populateLocks(want, fmt.Sprintf("up%d/", i))
-					if outdated := order[step+1:]; !slices.Contains(outdated, 0) {
+					if released.hasClusterVersion() {
+						nodes[0].expectNewFields(nil)
+					} else if outdated := order[step+1:]; !slices.Contains(outdated, 0) {
 						nodes[0].expectNewFields(outdated)
 					}
 				}
 				awaitClusterVersion(nodes, 1)
-				nodes[0].drainQueue(want, "before/exclusive")
+				nodes[0].drainQueues(want, released, "before/")
 				mustRun(t, ".", released.cliPath(), "run", "--addr", nodes[2].nativeAddr, "old-client", "--", "true")
 				mustRun(t, ".", currentVersion.cliPath(), "run", "--addr", nodes[2].nativeAddr, "old-server", "--", released.serverPath(), "--check-config")
 			})
@@ -135,13 +169,17 @@ func newCluster(t *testing.T, env ...string) (nodes []*node) {
 	return nodes
 }
 
-// startCluster starts three nodes and waits until the first is active.
+// startCluster starts three nodes and waits until the first is active, and until the cluster
+// version has risen if it can.
 func startCluster(t *testing.T, v version, setting string, extraEnv ...string) []*node {
 	nodes := newCluster(t, setting, "HOLDFAST_CLUSTER_SECRET=a-secret-for-tests", "HOLDFAST_SUSPICION=5s")
 	for _, n := range nodes {
 		n.start(v, extraEnv...)
 	}
 	awaitSync(nodes)
+	if v.hasClusterVersion() && !slices.Contains(extraEnv, holdVersion) {
+		awaitClusterVersion(nodes, 1)
+	}
 	return nodes
 }
 
