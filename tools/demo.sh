@@ -3,6 +3,7 @@
 # time, kills the active, brings it back, cuts it off, and tells what the canary felt. Stops everything at the end.
 #
 # DEMO_PICTURES=DIR also takes pictures of n2's dashboard at each step, with Chromium.
+# DEMO_PROJECT and DEMO_COMPOSE_FILE replace the Compose project and file, so that demos can run side by side.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -18,16 +19,16 @@ docker info >/dev/null 2>&1 || fail "no Docker engine answers here: start one, o
 if docker compose version >/dev/null 2>&1; then compose=(docker compose); else compose=(docker-compose); fi
 command -v "${compose[0]}" >/dev/null || fail "install Docker Compose"
 
-for port in 7621 7631 7641; do # as published in docker-compose.yml; the image takes minutes to build
+file=${DEMO_COMPOSE_FILE:-deploy/docker-compose.yml}
+mapfile -t ports < <(sed -nE 's/.*"127\.0\.0\.1:([0-9]+):7621".*/\1/p' "$file")
+for port in "${ports[@]}"; do # the image takes minutes to build
     if (: <>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; then fail "port $port is in use: stop 'make run', 'make cluster' or what else listens there"; fi
 done
 
 project=${DEMO_PROJECT:-holdfast-demo}
-compose+=(-p "$project" -f deploy/docker-compose.yml)
+compose+=(-p "$project" -f "$file")
 network=${project}_holdfast
 canary=${project}-canary
-VERSION=${VERSION:-$(git describe --tags --match 'v[0-9]*' 2>/dev/null || echo "v$(<VERSION)-dev")}
-export VERSION
 
 stop() {
     trap - EXIT INT TERM
@@ -37,8 +38,8 @@ stop() {
 }
 trap stop EXIT INT TERM
 
-# container SERVICE: also one that has stopped, which Compose v2 lists only with -a.
-container() { "${compose[@]}" ps -aq "$1"; }
+# container SERVICE: also one that has stopped. Asking Compose v1 would cost half a second of CPU time for each poll.
+container() { docker ps -aq -f "label=com.docker.compose.project=$project" -f "label=com.docker.compose.service=$1"; }
 
 # ask NODE PATH: what a node says, asked inside its container, which has the address whatever the network does.
 ask() { docker exec "$(container "$1")" /bin/holdfast "${@:2}"; }
@@ -52,7 +53,7 @@ until_true() {
             "${compose[@]}" logs --no-color --tail 60 >&2 || true # stop removes the containers and their logs
             fail "$what: timed out; the nodes' logs are above"
         fi
-        sleep 0.2
+        sleep 0.5
     done
 }
 
