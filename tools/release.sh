@@ -54,7 +54,11 @@ for system in $systems; do
     name=holdfast_${version}_${os}_$arch
     echo "$name"
     cp -r "$stage/common" "$stage/$name"
-    GOOS=$os GOARCH=$arch programs "$stage/$name"
+    if [[ $system == "$(go env GOOS)/$(go env GOARCH)" ]]; then
+        cp "$stage/host"/* "$stage/$name/"
+    else
+        GOOS=$os GOARCH=$arch programs "$stage/$name"
+    fi
     if [[ $os == linux ]]; then cp -r deploy/systemd "$stage/$name/"; fi
     tar -C "$stage" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=u+rw,go-w -c "$name" |
         gzip -n9 >"$out/$name.tar.gz"
@@ -73,4 +77,5 @@ if [[ ${SBOM:-1} != 0 ]]; then
 fi
 (cd "$out" && sha256sum -- * >SHA256SUMS)
 ls -l "$out"
-if [[ -n ${REPOSITORY:-} ]]; then tools/gomodules.sh "$REPOSITORY" "$version"; fi
+# Without cgo, its trial build reuses the standard library that was compiled above.
+if [[ -n ${REPOSITORY:-} ]]; then CGO_ENABLED=0 tools/gomodules.sh "$REPOSITORY" "$version"; fi
