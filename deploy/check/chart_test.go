@@ -14,6 +14,7 @@ const allChartOptions = "topologyKey=zone,replicas=5,peers=5,existingSecret=keys
 	"ingress.enabled=true,ingress.host=locks.example,ingress.className=nginx,ingress.tlsSecret=public"
 
 func TestChartLint(t *testing.T) {
+	t.Parallel()
 	for _, values := range []string{"mode=raft", "mode=priority", allChartOptions} {
 		if _, err := helm(t, "lint", "--strict", chartDir, "--set", values); err != nil {
 			t.Error(err)
@@ -22,6 +23,7 @@ func TestChartLint(t *testing.T) {
 }
 
 func TestChartDefaults(t *testing.T) {
+	t.Parallel()
 	m := renderChart(t, "holdfast", "")
 	checkManifestReferences(t, m)
 	pod := m.statefulSet.Spec.Template
@@ -35,6 +37,7 @@ func TestChartDefaults(t *testing.T) {
 }
 
 func TestChartOptions(t *testing.T) {
+	t.Parallel()
 	m := renderChart(t, "locks", allChartOptions)
 	checkManifestReferences(t, m)
 	expectJSON := func(object any, texts ...string) {
@@ -57,6 +60,7 @@ func TestChartOptions(t *testing.T) {
 
 // Switching to Raft mode needs HOLDFAST_JOURNAL=always, and Kubernetes may reject a repeated variable.
 func TestChartJournalOverride(t *testing.T) {
+	t.Parallel()
 	var values []string
 	for _, v := range renderChart(t, "holdfast", "mode=priority,env.HOLDFAST_JOURNAL=always").statefulSet.Spec.Template.Spec.Containers[0].Env {
 		if v.Name == "HOLDFAST_JOURNAL" {
@@ -69,6 +73,7 @@ func TestChartJournalOverride(t *testing.T) {
 }
 
 func TestChartRefusesBadValues(t *testing.T) {
+	t.Parallel()
 	for values, want := range map[string]string{
 		"mode=paxos":                   "/mode",
 		"replica=5":                    "'replica' not allowed",
@@ -88,6 +93,7 @@ func TestChartRefusesBadValues(t *testing.T) {
 }
 
 func TestChartUpgradeChecks(t *testing.T) {
+	t.Parallel()
 	installed := func(values string, claims int) liveRelease {
 		return rolledOut(renderChart(t, "holdfast", values), claims)
 	}

@@ -8,6 +8,7 @@ import (
 // The cluster that "make cluster" starts serves a lock in both modes. It runs in its own network
 // namespace, because its ports are fixed.
 func TestLocalCluster(t *testing.T) {
+	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("the namespaces need root")
 	}
@@ -26,6 +27,7 @@ func TestLocalCluster(t *testing.T) {
 
 // copyBinaries copies the image's binaries to dir/bin.
 func copyBinaries(t *testing.T, dir string) {
+	requireImage(t)
 	id := docker(t, "create", imageName)
 	defer docker(t, "rm", id)
 	docker(t, "cp", id+":/bin", dir)

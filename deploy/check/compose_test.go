@@ -1,9 +1,9 @@
 package check
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -23,6 +23,7 @@ func TestComposeFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	published := map[string]bool{}
 	for _, name := range []string{"n1", "n2", "n3"} {
 		node, err := project.GetService(name)
 		if err != nil {
@@ -36,32 +37,51 @@ func TestComposeFile(t *testing.T) {
 			if port.HostIP != "127.0.0.1" {
 				t.Errorf("%s: port %s is open to other machines", name, port.Published)
 			}
+			if published[port.Published] {
+				t.Errorf("%s: port %s is published twice", name, port.Published)
+			}
+			published[port.Published] = true
 		}
 	}
+}
+
+// copyComposeFile returns the path of a copy of the compose file in which Docker chooses the host
+// ports.
+func copyComposeFile(t *testing.T) string {
+	t.Helper()
+	text, err := os.ReadFile(repoRoot + "/deploy/docker-compose.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := t.TempDir() + "/docker-compose.yml"
+	writeFile(t, path, regexp.MustCompile(`"127\.0\.0\.1:\d+:`).ReplaceAllString(string(text), `"127.0.0.1::`))
+	return path
 }
 
 // Without any environment variable, the cluster starts and serves, and its generated secret
 // survives "down" and "up".
 func TestComposeNeedsNoEnvironment(t *testing.T) {
-	text, err := os.ReadFile(repoRoot + "/deploy/docker-compose.yml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir, project := t.TempDir(), fmt.Sprintf("holdfast-check-%d", os.Getpid())
-	freePorts := regexp.MustCompile(`"127\.0\.0\.1:\d+:`).ReplaceAllString(string(text), `"127.0.0.1::`)
-	writeFile(t, dir+"/docker-compose.yml", freePorts)
+	t.Parallel()
+	requireImage(t)
+	dir, project := filepath.Dir(copyComposeFile(t)), uniqueName()
 	command := "docker compose"
 	if exec.Command("docker", "compose", "version").Run() != nil {
 		command = "docker-compose"
 	}
 	compose := func(args string) string { return runShell(t, dir, command+" -p "+project+" "+args) }
+	container := func(node string) string { // Compose v1 takes half a second of CPU time to start
+		return docker(t, "ps", "-q", "-f", "label=com.docker.compose.project="+project, "-f", "label=com.docker.compose.service="+node)
+	}
 	t.Cleanup(func() { compose("down -v") })
 	for _, want := range []string{"created", "keeping"} {
 		compose("up -d")
-		docker(t, "exec", compose("ps -q n3"), "/bin/holdfast", "run", "--addr", "n1,n2,n3", "job", "--", "/bin/holdfast", "version")
-		eventually(t, "a standby", func() bool { return strings.Contains(compose("logs n3"), "role=standby") })
+		docker(t, "exec", container("n3"), "/bin/holdfast", "run", "--addr", "n1,n2,n3", "job", "--", "/bin/holdfast", "version")
+		eventually(t, "a standby", func() bool {
+			return strings.Contains(runShell(t, dir, "docker logs "+container("n3")+" 2>&1"), "role=standby")
+		})
 		for _, node := range []string{"n1", "n2", "n3"} { // from the host's network, each published port alone
-			for _, addr := range []string{compose("port " + node + " 7620"), "http://" + compose("port "+node+" 7621")} {
+			id := container(node)
+			for _, addr := range []string{docker(t, "port", id, "7620"), "http://" + docker(t, "port", id, "7621")} {
 				docker(t, "run", "--rm", "--network=host", "--entrypoint=/bin/holdfast", "holdfast", "--addr", addr, "run", "job", "--wait", "10s", "--", "/bin/holdfast", "version")
 			}
 		}

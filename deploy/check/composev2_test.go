@@ -10,6 +10,7 @@ import (
 
 // CI machines have docker-compose 1.29, so this test compiles Compose v2, which takes minutes.
 func TestDemoWithComposeV2(t *testing.T) {
+	requireImage(t)
 	listing, err := exec.Command("go", "mod", "download", "-json", "github.com/docker/compose/v2@v2.40.3").Output()
 	var source struct{ Dir, Error string }
 	if failed := json.Unmarshal(listing, &source); failed != nil || err != nil {

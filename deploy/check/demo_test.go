@@ -9,16 +9,21 @@ import (
 
 // The demo runs the compose file and kills, partitions, reconnects and stops nodes, while 100 locks
 // are held and another is acquired continuously.
-func TestDemo(t *testing.T) { runDemo(t) }
+func TestDemo(t *testing.T) {
+	t.Parallel()
+	runDemo(t)
+}
 
 // In Raft mode the demo also checks that the isolated node refuses requests.
 func TestDemoInRaftMode(t *testing.T) {
-	t.Parallel() // the test is mostly idle
+	t.Parallel()
 	runDemo(t, "MODE=raft")
 }
 
 func runDemo(t *testing.T, env ...string) {
 	t.Helper()
+	requireImage(t)
+	env = append(env, "DEMO_PROJECT="+uniqueName(), "DEMO_COMPOSE_FILE="+copyComposeFile(t))
 	cmd := exec.Command("tools/demo.sh")
 	cmd.Dir, cmd.Env = repoRoot, append(os.Environ(), env...)
 	out, err := cmd.CombinedOutput()

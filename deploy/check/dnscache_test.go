@@ -2,6 +2,7 @@ package check
 
 import (
 	"crypto/tls"
+	"errors"
 	"net"
 	"net/http"
 	"net/netip"
@@ -25,7 +26,7 @@ const (
 // With a new address for every pod and a resolver that lags by its whole cache time, a cold start and a rolling upgrade
 // never have two active nodes. Only readiness paces the upgrade, as it does for evictions.
 func TestManifestsWithCachingDNS(t *testing.T) {
-	t.Parallel() // the test is mostly idle
+	t.Parallel()
 	inBothModes(t, checkManifestsWithCachingDNS)
 }
 
@@ -64,6 +65,7 @@ func checkManifestsWithCachingDNS(t *testing.T, m manifests) {
 // This shows that the emulation can detect a split brain: the default start grace is shorter than
 // the DNS cache time.
 func TestCachingDNSSplitsAClusterWithDefaults(t *testing.T) {
+	t.Parallel()
 	c := newPodCluster(t, readManifests(t, "holdfast.yaml"))
 	c.dns.lag = dnsCacheTime * timeSpeedup
 	for n := range c.pods {
@@ -92,18 +94,30 @@ var (
 	lastIP   = netip.AddrFrom4([4]byte{127, byte(1 + os.Getpid()>>8%254), byte(os.Getpid()), 0})
 )
 
-func nextIP() netip.Addr {
+// nextIP returns a loopback address that no other test has. It claims the address as the tests of
+// the main module do (internal/harness), by listening on port 7618 until the test ends.
+func nextIP(t *testing.T) netip.Addr {
+	t.Helper()
 	lastIPMu.Lock()
 	defer lastIPMu.Unlock()
-	lastIP = lastIP.Next()
-	return lastIP
+	for {
+		lastIP = lastIP.Next()
+		claim, err := net.Listen("tcp", lastIP.String()+":7618")
+		if err == nil {
+			t.Cleanup(func() { claim.Close() })
+			return lastIP
+		}
+		if !errors.Is(err, syscall.EADDRINUSE) {
+			t.Fatal(err)
+		}
+	}
 }
 
 func newPodCluster(t *testing.T, m manifests) *podCluster {
 	if os.Geteuid() != 0 {
 		t.Skip("giving the nodes a resolver of their own needs root")
 	}
-	ip := nextIP()
+	ip := nextIP(t)
 	c := &podCluster{t, m, t.TempDir(), writeSecretFiles(t), startResolver(t, ip), make([]pod, *m.statefulSet.Spec.Replicas), nil}
 	writeFile(t, c.dir+"/resolv.conf", "nameserver "+ip.String()+"\n")
 	copyBinaries(t, c.dir)
@@ -121,7 +135,7 @@ func (c *podCluster) stopPod(n int) {
 // replacePod stops the nth pod, and starts it at a new address.
 func (c *podCluster) replacePod(n int, overrides ...string) {
 	c.stopPod(n)
-	ip, name := nextIP(), podName(c.manifests, n)
+	ip, name := nextIP(c.t), podName(c.manifests, n)
 	c.dns.publish(name+"."+c.manifests.statefulSet.Spec.ServiceName+".", ip)
 	var log strings.Builder
 	cmd := exec.Command("unshare", "--mount", "sh", "-c", "mount --bind resolv.conf /etc/resolv.conf && exec bin/holdfastd")

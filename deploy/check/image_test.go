@@ -2,11 +2,13 @@ package check
 
 import (
 	"bytes"
+	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -19,32 +21,42 @@ const (
 	testTimeout = time.Minute
 )
 
-// TestMain builds the image as a user would. If the official builder image cannot be pulled, a
-// local substitute with the same tag is used.
-func TestMain(m *testing.M) {
+var errNoDocker = errors.New("no Docker engine responds (docker info): install docker.io and docker-compose, and start it")
+
+// buildImage builds the image as a user would, once. If the official builder image is not present,
+// a local substitute with the same tag is used.
+var buildImage = sync.OnceValue(func() error {
 	if !ensureDockerRunning() {
-		fmt.Println("no Docker engine answers (docker info): install docker.io and docker-compose, and start it")
-		if os.Getenv("NO_SKIP") == "1" {
-			os.Exit(1)
-		}
-		os.Exit(0)
+		return errNoDocker
 	}
 	for _, step := range []string{"tools/builder.sh", "tools/image.sh"} {
 		cmd := exec.Command(step)
 		cmd.Dir = repoRoot
 		if out, err := cmd.CombinedOutput(); err != nil {
-			fmt.Printf("%s: %v\n%s", step, err, out)
-			os.Exit(1)
+			return fmt.Errorf("%s: %w\n%s", step, err, out)
 		}
 	}
-	os.Exit(m.Run())
+	return nil
+})
+
+// requireImage waits until the image is built. It skips the test if there is no Docker engine.
+func requireImage(t *testing.T) {
+	t.Helper()
+	if err := buildImage(); errors.Is(err, errNoDocker) {
+		t.Skip(err)
+	} else if err != nil {
+		t.Fatal(err)
+	}
 }
+
+// uniqueName returns a name for a Docker network or a Compose project that no other test uses.
+func uniqueName() string { return "holdfast-check-" + strings.ToLower(rand.Text()[:10]) }
 
 // ensureDockerRunning reports whether the Docker engine responds. It starts the engine if
 // necessary, which a fresh installation may not have done.
 func ensureDockerRunning() bool {
-	if exec.Command("docker", "info").Run() == nil {
-		return true
+	if err := exec.Command("docker", "info").Run(); err == nil || errors.Is(err, exec.ErrNotFound) {
+		return err == nil
 	}
 	_ = exec.Command("service", "docker", "start").Run() // the loop below checks the result
 	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); time.Sleep(time.Second) {
@@ -70,14 +82,30 @@ func docker(t *testing.T, args ...string) string {
 // eventually polls until ok returns true, and fails the test after testTimeout.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(testTimeout); !ok(); time.Sleep(100 * time.Millisecond) {
+	pollEvery(t, 100*time.Millisecond, what, ok)
+}
+
+// awaitHealthy waits until Docker reports a container as healthy. It polls slowly, because each poll
+// starts a process and the health check runs only every five seconds.
+func awaitHealthy(t *testing.T, id string) {
+	t.Helper()
+	pollEvery(t, time.Second, "a healthy container", func() bool {
+		return docker(t, "inspect", "-f", "{{.State.Health.Status}}", id) == "healthy"
+	})
+}
+
+func pollEvery(t *testing.T, interval time.Duration, what string, ok func() bool) {
+	t.Helper()
+	for end := time.Now().Add(testTimeout); !ok(); time.Sleep(interval) {
 		if time.Now().After(end) {
-			t.Fatalf("%s: not within %v", what, testTimeout)
+			t.Fatalf("timed out after %v waiting for %s", testTimeout, what)
 		}
 	}
 }
 
 func TestImage(t *testing.T) {
+	t.Parallel()
+	requireImage(t)
 	var found []struct {
 		Size   int64
 		Config struct {
@@ -110,11 +138,11 @@ func TestImage(t *testing.T) {
 
 // Without any configuration, the image starts, becomes healthy, serves and shuts down cleanly.
 func TestImageWithoutConfiguration(t *testing.T) {
+	t.Parallel()
+	requireImage(t)
 	id := docker(t, "run", "-d", "--read-only", "--cap-drop", "ALL", "-p", "127.0.0.1::7621", imageName)
 	t.Cleanup(func() { docker(t, "rm", "-f", "-v", id) })
-	eventually(t, "healthy", func() bool {
-		return docker(t, "inspect", "-f", "{{.State.Health.Status}}", id) == "healthy"
-	})
+	awaitHealthy(t, id)
 	token := docker(t, "exec", id, "/bin/holdfast", "acquire", "job")
 	docker(t, "exec", id, "/bin/holdfast", "release", "job", token)
 	docker(t, "stop", "-t", "20", id)

@@ -9,15 +9,14 @@ import (
 // TestInstall builds a release from a copy of the work tree, then installs it offline in each way
 // that docs/install.md describes, and follows docs/production.md with it.
 func TestInstall(t *testing.T) {
+	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("the namespaces need root")
 	}
 	repo := t.TempDir()
-	t.Setenv("REPO", repo)
-	t.Setenv("REPOSITORY", "git.invalid/holdfast.git")
-	t.Setenv("VERSION", "v0.9.9")
-	runShell(t, repoRoot, `git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$REPO"`)
-	runShell(t, repo, `
+	exports := "export REPO='" + repo + "' REPOSITORY=git.invalid/holdfast.git VERSION=v0.9.9\n"
+	runShell(t, repoRoot, exports+`git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$REPO"`)
+	runShell(t, repo, exports+`
 		tools/version.sh "${VERSION#v}"
 		git init -q
 		git config user.name test
@@ -32,8 +31,12 @@ func TestInstall(t *testing.T) {
 	}
 	for _, name := range []string{"archive", "deb", "systemd", "source", "go", "python", "javascript"} {
 		t.Run(name, func(t *testing.T) {
-			runShell(t, t.TempDir(), `unshare --net --mount --pid --fork --kill-child --mount-proc "$REPO/deploy/check/testdata/install/run.sh" `+name)
+			t.Parallel()
+			runShell(t, t.TempDir(), exports+`unshare --net --mount --pid --fork --kill-child --mount-proc "$REPO/deploy/check/testdata/install/run.sh" `+name)
 		})
 	}
-	t.Run("walkthrough", testWalkthrough)
+	t.Run("walkthrough", func(t *testing.T) {
+		t.Parallel()
+		testWalkthrough(t, exports)
+	})
 }

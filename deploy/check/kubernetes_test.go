@@ -78,10 +78,14 @@ func podName(m manifests, n int) string { return fmt.Sprintf("%s-%d", m.stateful
 
 // Three containers with the manifests' environment, mounts, names and privileges form a cluster
 // that works as the manifests' comments describe.
-func TestManifestsRun(t *testing.T) { inBothModes(t, checkManifestsRun) }
+func TestManifestsRun(t *testing.T) {
+	t.Parallel()
+	inBothModes(t, checkManifestsRun)
+}
 
 func checkManifestsRun(t *testing.T, m manifests) {
-	network := docker(t, "network", "create", fmt.Sprintf("holdfast-check-%d", os.Getpid()))
+	requireImage(t)
+	network := docker(t, "network", "create", uniqueName())
 	t.Cleanup(func() { docker(t, "network", "rm", network) })
 	secrets := writeSecretFiles(t)
 
@@ -90,9 +94,7 @@ func checkManifestsRun(t *testing.T, m manifests) {
 		pods = append(pods, startPod(t, m, n, network, secrets))
 	}
 	for _, id := range pods {
-		eventually(t, "readiness", func() bool {
-			return docker(t, "inspect", "-f", "{{.State.Health.Status}}", id) == "healthy"
-		})
+		awaitHealthy(t, id)
 	}
 
 	// Use the native addresses from the manifests' header comment, from inside the container

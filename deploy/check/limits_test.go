@@ -21,6 +21,8 @@ import (
 // Under a memory cap, a node survives with holders, owner labels, unread responses and views all at
 // their limits together. At ten times the size it needs no more memory per holder.
 func TestLimitsFitTheMemoryCap(t *testing.T) {
+	t.Parallel()
+	requireImage(t)
 	const baseMiB, budgetMiB = 32, 64 // the server's fixed overhead, and the memory that it divides among the limits
 	small, smallPeak := fillNode(t, baseMiB+budgetMiB, budgetMiB)
 	large, largePeak := fillNode(t, baseMiB+10*budgetMiB, 10*budgetMiB)

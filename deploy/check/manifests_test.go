@@ -70,6 +70,9 @@ func decodeManifests(t *testing.T, text []byte) manifests {
 
 func inBothModes(t *testing.T, test func(*testing.T, manifests)) {
 	for _, file := range []string{"holdfast.yaml", "holdfast-raft.yaml"} {
-		t.Run(file, func(t *testing.T) { test(t, readManifests(t, file)) })
+		t.Run(file, func(t *testing.T) {
+			t.Parallel()
+			test(t, readManifests(t, file))
+		})
 	}
 }

@@ -12,6 +12,8 @@ import (
 // Under a memory cap, a node that is filled with long keys and owners refuses requests instead of
 // being OOM-killed. It still restores all its locks under a smaller cap, which lowers the limits.
 func TestMemoryCap(t *testing.T) {
+	t.Parallel()
+	requireImage(t)
 	id := docker(t, "run", "-d", "--memory=96m", "--memory-swap=96m", "-p", "127.0.0.1::7621", imageName, "--data-dir=/data", "--journal=interval")
 	t.Cleanup(func() { docker(t, "rm", "-f", "-v", id) })
 	var base string
@@ -37,7 +39,7 @@ func TestMemoryCap(t *testing.T) {
 		t.Fatalf("status %d after %d keys", status, held)
 	}
 
-	docker(t, "stop", id)
+	docker(t, "stop", "-t", fmt.Sprint(testTimeout.Seconds()), id) // a kill would lose the end of the journal
 	docker(t, "update", "--memory=56m", "--memory-swap=56m", id)
 	docker(t, "start", id)
 	awaitReady()

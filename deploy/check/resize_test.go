@@ -16,9 +16,10 @@ import (
 
 // The documented resize from 3 to 5 to 3 nodes passes the chart's checks and keeps a held lock.
 func TestChartResize(t *testing.T) {
-	t.Parallel() // the test is mostly idle
+	t.Parallel()
 	for _, mode := range []string{"raft", "priority"} {
 		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
 			values := "dnsDelaySeconds=20,mode=" + mode
 			c := newChartCluster(t, values)
 			c.start()
@@ -56,7 +57,7 @@ func TestChartResize(t *testing.T) {
 
 // The documented change from priority mode to Raft mode passes the chart's checks and keeps a held lock.
 func TestChartModeSwitch(t *testing.T) {
-	t.Parallel() // the test is mostly idle
+	t.Parallel()
 	const priority = "mode=priority,env.HOLDFAST_JOURNAL=always"
 	c := newChartCluster(t, "dnsDelaySeconds=20,"+priority)
 	c.start()
@@ -74,6 +75,7 @@ func TestChartModeSwitch(t *testing.T) {
 
 // A cluster forms and serves with the chart's TLS settings, and a certificate for the documented names.
 func TestChartTLS(t *testing.T) {
+	t.Parallel()
 	c := newChartCluster(t, "dnsDelaySeconds=20,tls.existingSecret=certs")
 	dir := c.secretsDir + "-tls"
 	runShell(t, c.dir, "mkdir "+dir+" && cd "+dir+` && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes \

@@ -20,6 +20,9 @@ func TestSystemdUnit(t *testing.T) {
 			t.Errorf("%s hides the clocks by which the journal counts leases on over a restart", hides)
 		}
 	}
+	if _, err := exec.LookPath("systemd-analyze"); err != nil {
+		t.Skip(err)
+	}
 	unit := filepath.Join(t.TempDir(), "holdfastd.service")
 	adapted := strings.NewReplacer("/usr/local/bin/holdfastd", "/bin/true", "User=holdfast", "User=daemon").Replace(string(text))
 	if err := os.WriteFile(unit, []byte(adapted), 0o644); err != nil {

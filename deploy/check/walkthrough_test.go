@@ -60,9 +60,9 @@ func outputMatches(shown, got string) bool {
 	return regexp.MustCompile("^" + pattern + "$").MatchString(normalize(got))
 }
 
-// testWalkthrough follows docs/production.md with the release in $REPO, and compares the standard
-// output of each step with the page.
-func testWalkthrough(t *testing.T) {
+// testWalkthrough follows docs/production.md with the release in $REPO, which the shell commands in
+// exports set. It compares the standard output of each step with the page.
+func testWalkthrough(t *testing.T, exports string) {
 	steps, dir := readWalkthrough(t), t.TempDir()
 	var script strings.Builder
 	for i, step := range steps {
@@ -72,7 +72,7 @@ func testWalkthrough(t *testing.T) {
 		}
 	}
 	writeFile(t, filepath.Join(dir, "page.sh"), script.String())
-	runShell(t, dir, `unshare --net --mount --pid --fork --kill-child --mount-proc "$REPO/deploy/check/testdata/install/walkthrough.sh" ./page.sh`)
+	runShell(t, dir, exports+`unshare --net --mount --pid --fork --kill-child --mount-proc "$REPO/deploy/check/testdata/install/walkthrough.sh" ./page.sh`)
 	for i, step := range steps {
 		for j, runner := range step.runners {
 			got, err := os.ReadFile(filepath.Join(dir, fmt.Sprintf("%d.%d", i, j)))
