@@ -19,12 +19,14 @@ for tool in sh mkdir cp rm ls cat; do ln -s busybox "$root/bin/$tool"; done
 { ldd "$busybox" 2>/dev/null | grep -o '/[^ ]*' || true; } | xargs -r cp -L --parents -t "$root"
 cp -L /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/"
 mkdir "$root/usr/local/go"
-tar -C "$(go env GOROOT)" --exclude=./test --exclude=./api --exclude=./doc --exclude=testdata --exclude='*_test.go' -c . |
+tar -C "$(go env GOROOT)" --exclude=./test --exclude=./api --exclude=./doc --exclude=./src/cmd --exclude=testdata --exclude='*_test.go' -c . |
     tar -C "$root/usr/local/go" -x
 
 # What this machine has downloaded already is not asked for again.
 GOFLAGS=-modcacherw GOMODCACHE="$root/go/pkg/mod" GOPROXY="file://$(go env GOMODCACHE)/cache/download,$(go env GOPROXY)" \
     go mod download
+# With some storage drivers, every step of a build scans every file of this image.
+find "$root/go/pkg/mod" \( -name testdata -o -name '*_test.go' \) -prune -exec rm -r {} +
 
 echo "builder: making $tag from $(go version)"
 tar -C "$root" -c . | docker import \
