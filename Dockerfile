@@ -13,7 +13,10 @@ FROM ${BUILDER} AS build
 ARG GOPROXY
 WORKDIR /src
 COPY go.mod go.sum ./
-RUN go mod download
+# Compiles the largest dependencies too, so that a change to the source does not compile them again.
+RUN go mod download && \
+    CGO_ENABLED=0 go build -trimpath go.etcd.io/etcd/server/v3/storage/wal go.etcd.io/raft/v3 \
+        github.com/prometheus/client_golang/prometheus/promhttp github.com/gdamore/tcell/v3 github.com/yuin/gopher-lua
 COPY . .
 ARG VERSION=v0.2.0-dev
 RUN mkdir -p /out/bin /out/data && \
