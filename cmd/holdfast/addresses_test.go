@@ -54,6 +54,7 @@ func TestCommandsAcceptEitherPort(t *testing.T) {
 }
 
 func TestDiscoveryWithTLSAndALockOnlyToken(t *testing.T) {
+	t.Parallel()
 	_, cert, key := newSelfSignedCert(t)
 	tokens, secret := filepath.Join(t.TempDir(), "tokens"), filepath.Join(t.TempDir(), "secret")
 	token := strings.TrimSpace(runCLI(t.Context(), nil, "token", "ci", "--scope", "lock", "--file", tokens).stdout)
@@ -70,6 +71,7 @@ func TestDiscoveryWithTLSAndALockOnlyToken(t *testing.T) {
 // Through a tunnel, the port that a node reports may belong to an unrelated local server with the
 // same node name.
 func TestDiscoveryRejectsAnotherCluster(t *testing.T) {
+	t.Parallel()
 	local, remote := startServer(t, "HOLDFAST_NODE=n1"), fakeserver.New("n1")
 	remote.Hook = func(c *fakeserver.Conn, r *wire.Request) bool {
 		c.Reply(r, wire.Reply{Status: wire.StatusWelcome, Version: wire.Version, Node: []byte("n1"), HTTP: []byte(local.httpAddr + " #0123456789abcdef")})
@@ -84,6 +86,7 @@ func TestDiscoveryRejectsAnotherCluster(t *testing.T) {
 // Errors must not suggest starting a server: a second, empty server would grant keys that are held
 // in the cluster.
 func TestNoAdviceToStartAServer(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	s.process.Kill()
 	for _, args := range [][]string{{"status"}, {"status", "--addr", s.nativeAddr}} {
@@ -107,6 +110,7 @@ func TestWarnsAboutMistakenAddrVars(t *testing.T) {
 }
 
 func TestDiscoveryUnderABasePath(t *testing.T) {
+	t.Parallel()
 	s := startServer(t, "HOLDFAST_BASE_PATH=/locks")
 	s.mustRunCLI("acquire", "job", "--http", "http://"+s.httpAddr+"/locks")
 	if got := s.mustRunCLI("show", "job", "--addr", s.nativeAddr); !strings.HasPrefix(got, "job: held") {
@@ -115,6 +119,7 @@ func TestDiscoveryUnderABasePath(t *testing.T) {
 }
 
 func TestDiscoveryNamesAMissingBasePath(t *testing.T) {
+	t.Parallel()
 	s := startServer(t, "HOLDFAST_BASE_PATH=/locks")
 	if got := s.runCLI("acquire", "job", "--http", s.httpAddr); !strings.Contains(got.stderr, "serves under /locks/") {
 		t.Error(got.stderr)

@@ -304,6 +304,7 @@ func startMutualTLSServer(t *testing.T, cert tls.Certificate) (addr string) {
 }
 
 func TestTLS(t *testing.T) {
+	t.Parallel()
 	cert, certFile, keyFile := newSelfSignedCert(t)
 	addr := startMutualTLSServer(t, cert)
 	plain := startServer(t).nativeAddr

@@ -23,6 +23,7 @@ import (
 )
 
 func TestAcquireFormats(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	const key = `it's $HOME "quoted"`
 	token := s.mustRunCLI("acquire", key, "--lease", "1m")
@@ -61,6 +62,7 @@ func TestAcquireFormats(t *testing.T) {
 }
 
 func TestAcquireNotGranted(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	s.holdLock("job")
 	for _, args := range [][]string{{"--try"}, {"--wait", "0"}, {"--wait", "20ms"}} {
@@ -72,6 +74,7 @@ func TestAcquireNotGranted(t *testing.T) {
 }
 
 func TestAcquireRejectsBadArguments(t *testing.T) {
+	t.Parallel()
 	s := startServer(t, "HOLDFAST_MAX_LEASE=1h")
 	s.holdLock("exclusive")
 	for _, c := range []struct {
@@ -111,6 +114,7 @@ func TestAcquireRejectsBadArguments(t *testing.T) {
 }
 
 func TestAcquireTicketIsSafeToRepeat(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	first := s.mustRunCLI("acquire", "job", "--ticket", "6f1e2d3c-4b5a-6978-8796-a5b4c3d2e1f0")
 	again := s.mustRunCLI("acquire", "job", "--try", "--ticket", "6F1E2D3C4B5A69788796A5B4C3D2E1F0")
@@ -122,6 +126,7 @@ func TestAcquireTicketIsSafeToRepeat(t *testing.T) {
 
 // If the token cannot be printed, nobody could release the lock later.
 func TestAcquireReleasesIfPrintingFails(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	var stderr strings.Builder
 	code := run(t.Context(), []string{"acquire", "job"}, s.env(), failingWriter{}, &stderr)
@@ -133,6 +138,7 @@ func TestAcquireReleasesIfPrintingFails(t *testing.T) {
 
 // Another command with the same ticket may be using the grant.
 func TestAcquireKeepsAGrantForTheCallersTicket(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	args := []string{"acquire", "job", "--ticket", "6f1e2d3c-4b5a-6978-8796-a5b4c3d2e1f0"}
 	token := s.mustRunCLI(args...)
@@ -143,6 +149,7 @@ func TestAcquireKeepsAGrantForTheCallersTicket(t *testing.T) {
 }
 
 func TestExtendAtLeast(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	token := s.mustRunCLI("acquire", "job", "--lease", "1m")
 	for _, c := range []struct {
@@ -167,6 +174,7 @@ func TestExtendAtLeastRefusesAnOldServer(t *testing.T) {
 }
 
 func TestAcquireSignalWhileWaiting(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	h := s.holdLock("job")
 	p := s.startCLI("", "acquire", "job")
@@ -201,6 +209,7 @@ func TestAcquireOwner(t *testing.T) {
 }
 
 func TestReleaseAndExtend(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	token := s.mustRunCLI("acquire", "job", "--lease", "1m")
 	if got := s.mustRunCLI("extend", "job", token, "--lease", "90s"); got != "1m30s" {
@@ -239,6 +248,7 @@ func TestReleaseAndExtend(t *testing.T) {
 }
 
 func TestReleaseJSON(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	got := s.mustRunCLI("release", "job", s.mustRunCLI("acquire", "job"), "--format", "json")
 	if want := "{\n  \"key\": \"job\",\n  \"status\": \"released\"\n}"; got != want {
@@ -262,6 +272,7 @@ func TestAdviceForAuthErrors(t *testing.T) {
 
 // The auth token comes from a file or the environment, never from a flag.
 func TestAuthToken(t *testing.T) {
+	t.Parallel()
 	const secret = "open-sesame-0123456789"
 	s := startServer(t, "HOLDFAST_AUTH_TOKEN="+secret)
 	dir := t.TempDir()
@@ -334,6 +345,7 @@ func unresponsiveAddr(t *testing.T) string {
 }
 
 func TestReleaseAndExtendSkipAFrozenNode(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	addrs, token := unresponsiveAddr(t)+","+s.nativeAddr, s.mustRunCLI("acquire", "job")
 	s.mustRunCLI("extend", "job", token, "--addr", addrs)

@@ -53,6 +53,7 @@ func (s *testServer) awaitStatus(found func(*statusDocument) bool) *statusDocume
 
 // Commands sent to a standby reach the active node, before and after a switchover and a crash.
 func TestOperateCluster(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t)
 	from := nodes[1] // a standby
 	token := from.acquireKeys("job")[0]
@@ -97,6 +98,7 @@ func TestOperateCluster(t *testing.T) {
 }
 
 func TestForceRelease(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	token := s.acquireKeys("job")[0]
 	for _, c := range []struct {
@@ -125,6 +127,7 @@ func TestForceRelease(t *testing.T) {
 }
 
 func TestRemoveWaiter(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	h := s.holdLock("job")
 	var waiters []*cliProcess

@@ -16,6 +16,7 @@ import (
 var shortBenchArgs = []string{"-c", "2", "-d", "8", "--keys", "64", "-t", "200ms", "--warmup", "10ms"}
 
 func TestBenchTable(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	o := s.runCLI(append([]string{"bench", "--addr", s.nativeAddr, "-w", "closed,pipelined,handoff,held"}, shortBenchArgs...)...)
 	number, latency := `\d+`, `\d+(\.\d+)?(µs|ms)`
@@ -32,6 +33,7 @@ func TestBenchTable(t *testing.T) {
 }
 
 func TestBenchJSON(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	o := s.runCLI(append([]string{"bench", "--addr", s.nativeAddr, "-w", "pipelined,handoff", "--tickets", "-o", "json"}, shortBenchArgs...)...)
 	var got struct{ Results []bench.Result }
@@ -53,6 +55,7 @@ func TestBenchJSON(t *testing.T) {
 
 // bench loads only the single server that the command line names.
 func TestBenchTargets(t *testing.T) {
+	t.Parallel()
 	s := startServer(t) // named in HOLDFAST_ADDRS, which bench must ignore
 	standby := fakeserver.New("fake")
 	standby.Role, standby.Node, standby.Active = wire.RoleStandby, "n2", s.nativeAddr
@@ -91,6 +94,7 @@ func TestBenchReportsFailures(t *testing.T) {
 
 // Ctrl-C prints the measurements so far.
 func TestBenchInterrupted(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	p := s.startCLI("", "bench", "--addr", s.nativeAddr, "-w", "closed,pipelined", "-t", "1h", "--warmup", "0s", "-c", "2", "--progress")
 	p.awaitStderr()

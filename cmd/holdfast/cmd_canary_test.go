@@ -19,10 +19,11 @@ func parseCanaryResult(t *testing.T, o cliResult) canary.Result {
 }
 
 func TestCanary(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
-	o := s.runCLI("canary", "--hold", "7", "--every", "1ms", "--duration", "500ms", "-o", "json")
+	o := s.runCLI("canary", "--hold", "7", "--every", "1ms", "--duration", "2s", "-o", "json")
 	result := parseCanaryResult(t, o)
-	if o.code != 0 || result.Grants == 0 || result.Held != 7 || result.Lost != 0 || result.Seconds < 0.4 || result.LongestGap == 0 {
+	if o.code != 0 || result.Grants == 0 || result.Held != 7 || result.Lost != 0 || result.Seconds < 1.6 || result.LongestGap == 0 {
 		t.Errorf("%+v: %+v", o, result)
 	}
 	if out := s.mustRunCLI("canary", "--hold", "0", "--duration", "50ms"); !strings.Contains(out, "0 of 0 held locks lost, 0 tokens went back") {
@@ -33,6 +34,7 @@ func TestCanary(t *testing.T) {
 // A server that restarts without a journal forgets all locks. The canary must report the lost
 // locks, and that service resumed.
 func TestCanaryReportsLostLocks(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	p := s.startCLI("", "canary", "--hold", "3", "--lease", "1s", "-o", "json")
 	awaitMessage := func(message string, times int) {

@@ -15,6 +15,7 @@ import (
 var goDriver = withRace(harness.Program{Name: "godriver", Package: "holdfast/cmd/holdfast/internal/conformance/testdata/godriver"})
 
 func TestConformance(t *testing.T) {
+	t.Parallel()
 	driver := goDriver.Path()
 	o := runCLI(t.Context(), nil, "conformance", "--only", "N at the first", "--only", "mid-acquire drop", "--", driver)
 	if o.code != 0 || !strings.Contains(o.stdout, "holds") || !strings.HasSuffix(o.stdout, "\nall 2 rules hold\n") {

@@ -26,6 +26,7 @@ func (s *testServer) awaitOutput(pattern string, args ...string) {
 }
 
 func TestHistoryAndHotKeys(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	token := s.acquireKeys("job")[0]
 	s.runCLI("acquire", "job", "--owner", "late", "--wait", "300ms")
@@ -44,6 +45,7 @@ func TestHistoryAndHotKeys(t *testing.T) {
 }
 
 func TestHistoryJoinsPages(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	c, err := client.New([]string{s.nativeAddr})
 	if err != nil {

@@ -76,6 +76,7 @@ func (s *testServer) acquireKeys(keys ...string) (tokens []string) {
 }
 
 func TestLs(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	if o := s.runCLI("ls"); o.code != 0 || !strings.HasPrefix(o.stdout, "KEY ") || strings.Count(o.stdout, "\n") != 1 {
 		t.Errorf("an empty server: %+v", o)
@@ -111,6 +112,7 @@ func TestLs(t *testing.T) {
 
 // A listing longer than one page has every key once, in order.
 func TestLsPages(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	const keys = 2*maxPageSize + 1
 	if o := s.runCLI("bench", "--addr", s.nativeAddr, "-w", "held", "--keys", fmt.Sprint(keys), "--leave"); o.code != 0 {
@@ -136,6 +138,7 @@ func TestLsPages(t *testing.T) {
 }
 
 func TestShow(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	s.acquireKeys("job")
 	if out := s.mustRunCLI("show", "job"); !strings.HasPrefix(out, "job: held\n") || !strings.Contains(out, "owner-of-job") {
@@ -150,6 +153,7 @@ func TestShow(t *testing.T) {
 // HTTP commands accept the same auth token flag as lock commands, and give the same advice without
 // it.
 func TestHTTPWithAuth(t *testing.T) {
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(file, []byte("correct-horse-battery\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -166,6 +170,7 @@ func TestHTTPWithAuth(t *testing.T) {
 }
 
 func TestNoHTTPServer(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	s.process.Kill()
 	for _, args := range [][]string{{"status"}, {"ls"}, {"show", "job"}, {"watch"}, {"top"}, {"handoff"}} {
@@ -177,6 +182,7 @@ func TestNoHTTPServer(t *testing.T) {
 
 // If only one of client and server uses TLS, the error says which.
 func TestTLSMismatchAdvice(t *testing.T) {
+	t.Parallel()
 	_, certFile, keyFile := newSelfSignedCert(t)
 	plain, secure := startServer(t), startServer(t, "HOLDFAST_TLS_CERT="+certFile, "HOLDFAST_TLS_KEY="+keyFile)
 	for _, c := range []struct {
@@ -197,6 +203,7 @@ func TestTLSMismatchAdvice(t *testing.T) {
 
 // Shell completion offers keys and node names from the server.
 func TestCompleteNames(t *testing.T) {
+	t.Parallel()
 	s := startServer(t, "HOLDFAST_NODE=n1")
 	s.acquireKeys("job/a", "job/b", "job c", "other")
 	if o := s.runCLI("__complete", "show", "job"); !strings.HasPrefix(o.stdout, "job/a\njob/b\n:") {

@@ -11,6 +11,7 @@ import (
 )
 
 func TestPingTable(t *testing.T) {
+	t.Parallel()
 	s := startServer(t, "HOLDFAST_NODE=n1")
 	o := s.runCLI("ping", "-c", "2", "-i", "1ms")
 	want := regexp.MustCompile(`^ADDRESS +NODE +ROLE +SOFTWARE +ANSWERED +MIN +AVG +MAX
@@ -23,6 +24,7 @@ $`)
 
 // A dead node or a standby does not affect the results for the other addresses.
 func TestPingSeveralAddresses(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	standby := fakeserver.New("fake")
 	standby.Role, standby.Node, standby.Active = wire.RoleStandby, "n2", "10.0.0.1:7620"

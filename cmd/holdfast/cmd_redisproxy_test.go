@@ -49,6 +49,7 @@ func writeSecret(t *testing.T, content string) (file string) {
 }
 
 func TestRedisProxySurvivesARestart(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	args := []string{"--prefix", "app/", "--default-ttl", "1min", "--password-file", writeSecret(t, "sesame\n")}
 	p, want := startRedisProxy(t, s, args...)
@@ -65,6 +66,7 @@ func TestRedisProxySurvivesARestart(t *testing.T) {
 }
 
 func TestRedisProxyIdentities(t *testing.T) {
+	t.Parallel()
 	tokens := filepath.Join(t.TempDir(), "tokens")
 	newToken := func(name string) string {
 		return writeSecret(t, runCLI(t.Context(), nil, "token", name, "--scope", "lock", "--prefix", "redis/0/", "--file", tokens).stdout)

@@ -13,6 +13,7 @@ import (
 const daemonScript = `sleep 100 >/dev/null 2>&1 & echo $!; `
 
 func TestReleaseOnExit(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	p := s.startRun("job", append([]string{"--release-on-exit"}, shellArgs(daemonScript+"exit 9")...)...)
 	pid, err := strconv.Atoi(p.nextLine())
@@ -33,6 +34,7 @@ func TestReleaseOnExit(t *testing.T) {
 
 // The shell exits on SIGTERM immediately, but its child ignores it and has to be killed.
 func TestReleaseOnExitWaitsForTerminatingJob(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	p := s.startRun("job", append([]string{"--release-on-exit", "--kill-after", "200ms"},
 		shellArgs(`sh -c 'trap "" TERM; echo ready; exec sleep 100'; true`)...)...)
@@ -74,6 +76,7 @@ func TestReleaseOnExitWaitsForAJobThatYields(t *testing.T) {
 }
 
 func TestSecondSignalReachesACleanupProcess(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	p := s.startRun("job", shellArgs(`sh -c 'trap "sh -c \"echo cleanup; exec sleep 100\"; exit" TERM; echo ready; while :; do sleep 0.05; done'; true`)...)
 	p.wantLine("ready")
@@ -117,6 +120,7 @@ func TestMaxHold(t *testing.T) {
 }
 
 func TestMaxHoldKeepsOtherExitCodes(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	s.startRun("job", "--max-hold", "1h", "--", "false").wantExit(1)
 	s.startRun("job", "--max-hold", "-1s", "--", "true").wantExit(exitFailure)

@@ -40,6 +40,7 @@ func TestClosedPipes(t *testing.T) {
 // A shell runs its trap only after its foreground child has exited, so the child must get the
 // signal too.
 func TestLostLockSignalsEveryProcess(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	p := s.startRun("job", append([]string{"--kill-after", "1h"}, shellArgs(`trap 'echo term' TERM; sh -c 'echo ready; exec sleep 1000'; true`)...)...)
 	p.wantLine("ready")
@@ -49,6 +50,7 @@ func TestLostLockSignalsEveryProcess(t *testing.T) {
 }
 
 func TestLostLockWhileStderrIsFull(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	fifo := t.TempDir() + "/fifo"
 	p := s.startCLI(fmt.Sprintf(`mkfifo %s; exec "$@" 2<>%[1]s`, fifo),
@@ -59,6 +61,7 @@ func TestLostLockWhileStderrIsFull(t *testing.T) {
 }
 
 func TestSIGKILLEndsGrandchildren(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	for _, victim := range []string{"run", "guardian"} {
 		p := s.startRun(victim, append([]string{"--kill-after", "50ms"},
@@ -118,6 +121,7 @@ func TestGuardianTerminatesJobOfStoppedRun(t *testing.T) {
 }
 
 func TestGuardianIsTransparent(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	p := s.startCLI(`exec "$@" 3>&1`, append([]string{"run", "job"}, shellArgs(`echo inherited >&3; kill $PPID; exec sleep 100`)...)...)
 	p.wantLine("inherited")
@@ -125,6 +129,7 @@ func TestGuardianIsTransparent(t *testing.T) {
 }
 
 func TestHoldAtLeast(t *testing.T) {
+	t.Parallel()
 	s := startServer(t, "HOLDFAST_MAX_LEASE=1h")
 	s.startRun("job", "--hold-at-least", "4m", "--", "false").wantExit(1)
 	var lock httpapi.Lock

@@ -77,6 +77,7 @@ func TestNestedRunSignalsItsJobOnce(t *testing.T) {
 }
 
 func TestNestedRunAtATerminal(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	x, cmd := startAtTerminal(t, s.env(), append([]string{holdfast.Path()}, nestedRunArgs("", "", os.Args[0], countSignalsArg)...)...)
 	x.wantLine("ready")
@@ -88,6 +89,7 @@ func TestNestedRunAtATerminal(t *testing.T) {
 // The inner job's shell runs its trap only after its foreground child has exited, so the child must
 // get the signal too.
 func TestNestedRunSignalsEveryProcess(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	job := shellArgs(`trap 'echo term' TERM; sh -c 'echo ready; exec sleep 1000'; true`)[1:]
 	p := s.startCLI("", nestedRunArgs("--kill-after 1h", "--release-on-exit", job...)...)
@@ -100,6 +102,7 @@ func TestNestedRunSignalsEveryProcess(t *testing.T) {
 }
 
 func TestNestedRunThatWaitsIsCancelled(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	h := s.holdLock("c")
 	p := s.startCLI("", nestedRunArgs("--kill-after 1h", "", "true")...)
@@ -111,6 +114,7 @@ func TestNestedRunThatWaitsIsCancelled(t *testing.T) {
 
 // SIGKILL does not depend on the inner guardian.
 func TestOuterRunKillsANestedJob(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	p := s.startCLI("", nestedRunArgs("--kill-after 50ms", "--on-lost ignore", shellArgs(`trap '' TERM; echo $PPID; sleep 100; true`)[1:]...)...)
 	guardian, err := strconv.Atoi(p.nextLine())

@@ -38,6 +38,7 @@ func TestNestedCommandsInheritTheOwner(t *testing.T) {
 }
 
 func TestInvalidInheritedOwner(t *testing.T) {
+	t.Parallel()
 	o := runCLI(t.Context(), []string{"_HOLDFAST_RUN_OWNER=" + strings.Repeat("x", 1000)}, "acquire", "job", "--addr", startServer(t).nativeAddr)
 	if o.code != exitFailure || !strings.Contains(o.stderr, "_HOLDFAST_RUN_OWNER: owner") {
 		t.Errorf("exit code %d: %s", o.code, o.stderr)
@@ -46,5 +47,6 @@ func TestInvalidInheritedOwner(t *testing.T) {
 
 // holdfastd refuses to start with a variable that resembles one of its settings.
 func TestServerAcceptsTheEnvironmentOfRun(t *testing.T) {
+	t.Parallel()
 	startServer(t).startRun("a", "--also-key", "b", "--", holdfastd.Path(), "--check-config").wantExit(0)
 }

@@ -90,6 +90,7 @@ func (tty *terminal) wantLine(want string) {
 // At a terminal the kernel sends Ctrl-C to both holdfast and the command, so holdfast must not
 // forward it. Signals from other processes are forwarded.
 func TestRunAtATerminal(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	x, cmd := startAtTerminal(t, s.env(), holdfast.Path(), "run", "job", "--", "/bin/sh", "-c",
 		`trap 'echo INT' INT; trap 'echo QUIT' QUIT; trap 'echo HUP' HUP; trap 'echo TERM; exit 3' TERM; echo ready; while :; do read line && echo "read $line"; done`)
@@ -114,6 +115,7 @@ func TestRunAtATerminal(t *testing.T) {
 
 // Ctrl-Z stops both holdfast and the command, and fg resumes both.
 func TestRunStopsAndContinues(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	x, cmd := startAtTerminal(t, append(s.env(), "HF="+holdfast.Path()), "/bin/sh", "-m", "-c",
 		`"$HF" run job -- /bin/sh -c 'echo ready; read line; echo "read $line"; exit 4'; echo "stopped $?"; fg >/dev/null; echo "done $?"`)
@@ -129,6 +131,7 @@ func TestRunStopsAndContinues(t *testing.T) {
 
 // Ctrl-C during the wait cancels the acquire.
 func TestRunInterruptedAtATerminal(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	h := s.holdLock("job")
 	x, cmd := startAtTerminal(t, s.env(), holdfast.Path(), "run", "job", "--", "echo", "ran")

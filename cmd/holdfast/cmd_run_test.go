@@ -33,6 +33,7 @@ func (s *testServer) startRun(key string, args ...string) *cliProcess {
 }
 
 func TestRunExitCodes(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	script := filepath.Join(t.TempDir(), "script")
 	if err := os.WriteFile(script, []byte("#!/bin/sh\n"), 0o644); err != nil {
@@ -68,6 +69,7 @@ func TestRunExitCodes(t *testing.T) {
 }
 
 func TestRunNotAcquired(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	s.holdLock("job")
 	for _, c := range []struct {
@@ -97,6 +99,7 @@ func TestRunWithoutServer(t *testing.T) {
 }
 
 func TestRunPassesTheEnvironment(t *testing.T) {
+	t.Parallel()
 	s := startServer(t, "HOLDFAST_AUTH_TOKEN=let-me-in-at-once")
 	cmd := exec.Command(holdfast.Path(), "run", "a key", "--", "env")
 	cmd.Env = append(s.env(), "HOLDFAST_AUTH_TOKEN=let-me-in-at-once", "HOLDFAST_CLUSTER_SECRET=hush", "HOLDFAST_CLUSTER_SECRET_FILE=/x",
@@ -127,6 +130,7 @@ func TestRunPassesTheEnvironment(t *testing.T) {
 }
 
 func TestRunPassesStandardStreams(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	cmd := exec.Command(holdfast.Path(), append([]string{"run", "job"}, shellArgs("cat; echo err >&2")...)...)
 	cmd.Env, cmd.Stdin = s.env(), strings.NewReader("in\n")
@@ -138,9 +142,9 @@ func TestRunPassesStandardStreams(t *testing.T) {
 func TestRunExtendsTheLease(t *testing.T) {
 	t.Parallel() // waits for leases to expire
 	s := startServer(t)
-	p := s.startRun("job", append([]string{"--lease", "1s"}, shellArgs(waitForever)...)...)
+	p := s.startRun("job", append([]string{"--lease", "3s"}, shellArgs(waitForever)...)...)
 	p.wantLine("ready")
-	s.mustRunCLI("acquire", "other", "--lease", "3s")
+	s.mustRunCLI("acquire", "other", "--lease", "9s")
 	s.mustRunCLI("acquire", "other", "--wait", "20s") // returns after three of the job's leases
 	s.wantHeld("job")
 	p.signal(unix.SIGTERM)
@@ -150,6 +154,7 @@ func TestRunExtendsTheLease(t *testing.T) {
 
 // Each signal sent to holdfast reaches the command exactly once.
 func TestRunForwardsSignals(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	names := []string{"HUP", "INT", "QUIT", "USR1", "USR2", "ALRM", "WINCH"}
 	var traps strings.Builder
@@ -171,6 +176,7 @@ func TestRunForwardsSignals(t *testing.T) {
 }
 
 func TestRunSignalWhileWaiting(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	for _, sig := range []syscall.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGUSR1} {
 		t.Run(unix.SignalName(sig), func(t *testing.T) {
@@ -190,6 +196,7 @@ func TestRunSignalWhileWaiting(t *testing.T) {
 
 // SIGWINCH does not cancel the wait.
 func TestRunWindowChangeWhileWaiting(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	h := s.holdLock("job")
 	p := s.startRun("job", "--", "echo", "ran")
@@ -202,6 +209,7 @@ func TestRunWindowChangeWhileWaiting(t *testing.T) {
 
 // A signal that was ignored at startup stays ignored, also in the command.
 func TestRunKeepsSignalsIgnored(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	p := s.startCLI(`trap '' HUP INT; exec "$@"`, append([]string{"run", "job"}, shellArgs(waitForever)...)...)
 	p.wantLine("ready")
@@ -213,6 +221,7 @@ func TestRunKeepsSignalsIgnored(t *testing.T) {
 
 // If a forwarded signal kills the command, its descendants get the signal too.
 func TestRunSignalTerminatesDescendants(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	p := s.startRun("job", shellArgs(`sleep 1000 & echo $!; wait`)...)
 	pid, err := strconv.Atoi(p.nextLine())
@@ -229,6 +238,7 @@ func TestRunSignalTerminatesDescendants(t *testing.T) {
 
 // The lock is held until all of the command's descendants have exited.
 func TestRunWaitsForLeftoverProcesses(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	fifo := filepath.Join(t.TempDir(), "fifo")
 	if err := unix.Mkfifo(fifo, 0o600); err != nil {
@@ -250,6 +260,7 @@ func TestRunWaitsForLeftoverProcesses(t *testing.T) {
 }
 
 func TestRunLostLock(t *testing.T) {
+	t.Parallel()
 	const onTerm = `trap 'echo term; kill -KILL $PID; exit 0' TERM; `
 	for name, c := range map[string]struct {
 		args   []string
@@ -261,12 +272,12 @@ func TestRunLostLock(t *testing.T) {
 		"term":            {[]string{"--kill-after", "5s"}, onTerm + waitForever, []string{"term"}, exitLost, "ending the command (SIGTERM, SIGKILL after 5s)"},
 		"term is ignored": {[]string{"--kill-after", "10ms"}, `trap '' TERM; ` + waitForever, nil, exitLost, "ending the command"},
 		"kill":            {[]string{"--on-lost", "kill"}, onTerm + waitForever, nil, exitLost, "killing the command"},
-		"ignore":          {[]string{"--on-lost", "ignore"}, "echo ready; sleep 3; echo done; exit 3", []string{"done"}, 3, "the command continues without it"},
+		"ignore":          {[]string{"--on-lost", "ignore"}, "echo ready; sleep 6; echo done; exit 3", []string{"done"}, 3, "the command continues without it"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := startServer(t)
-			p := s.startRun("job", append(append([]string{"--lease", "1s"}, c.args...), shellArgs(c.script)...)...)
+			p := s.startRun("job", append(append([]string{"--lease", "3s"}, c.args...), shellArgs(c.script)...)...)
 			p.wantLine("ready")
 			s.process.Kill()
 			for _, line := range c.lines {
@@ -298,6 +309,7 @@ func TestRunTerminatesJobBeforeLeaseExpires(t *testing.T) {
 }
 
 func TestRunSignalsContention(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	for name, c := range map[string]struct {
 		script string
@@ -321,6 +333,7 @@ func TestRunSignalsContention(t *testing.T) {
 // If others are already waiting when the command starts, the signal is delayed until the command
 // has a handler.
 func TestRunDelaysContentionSignalUntilHandled(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	first := s.holdLock("job")
 	p := s.startRun("job", append([]string{"--on-contended", "usr2"}, shellArgs(`sleep 0.5; trap 'echo told; kill -KILL $PID; exit 0' USR2; `+waitForever)...)...)
@@ -339,7 +352,7 @@ func TestRunDelaysContentionSignalUntilHandled(t *testing.T) {
 func TestRunStoppedBeyondTheLease(t *testing.T) {
 	t.Parallel() // waits for the lease to expire
 	s := startServer(t)
-	p := s.startRun("job", append([]string{"--lease", "1s", "--kill-after", "1m"}, shellArgs(`trap 'echo term; kill -KILL $PID; exit 0' TERM; `+waitForever)...)...)
+	p := s.startRun("job", append([]string{"--lease", "3s", "--kill-after", "1m"}, shellArgs(`trap 'echo term; kill -KILL $PID; exit 0' TERM; `+waitForever)...)...)
 	p.wantLine("ready")
 	p.signal(unix.SIGSTOP)
 	h := s.holdLock("job") // granted when the lease has expired
@@ -351,6 +364,7 @@ func TestRunStoppedBeyondTheLease(t *testing.T) {
 
 // If the command exits before the loss of the lock is noticed, the release detects it.
 func TestRunReleaseFindsTheLockLost(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	p := s.startRun("job", shellArgs(`echo "$HOLDFAST_FENCING_TOKEN"; sleep 1000`)...)
 	token := p.nextLine()
@@ -365,6 +379,7 @@ func TestRunReleaseFindsTheLockLost(t *testing.T) {
 // When holdfast is killed, the command gets SIGTERM, and the lock stays held until its lease
 // expires.
 func TestRunKilled(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	report := filepath.Join(t.TempDir(), "fifo")
 	if err := unix.Mkfifo(report, 0o600); err != nil {
@@ -388,6 +403,7 @@ func TestRunKilled(t *testing.T) {
 }
 
 func TestRunSemaphoreAndShared(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	for key, flags := range map[string][]string{"semaphore": {"--slots", "2"}, "shared": {"--shared"}} {
 		first := s.startRun(key, append(flags, shellArgs(waitForever)...)...)
@@ -406,6 +422,7 @@ func TestRunSemaphoreAndShared(t *testing.T) {
 
 // A wait, limited or not, continues across a server restart.
 func TestRunWaitsThroughARestart(t *testing.T) {
+	t.Parallel()
 	for name, args := range map[string][]string{"without bound": nil, "bounded": {"--wait", "1m"}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -436,6 +453,7 @@ func TestRunServerGoneWhileWaiting(t *testing.T) {
 }
 
 func TestQuietRunDoesNotWarnOfKillAfter(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	if o := s.startRun("job", "-q", "--kill-after", "1m", "--", "true").wantExit(0); o.stderr != "" {
 		t.Errorf("standard error %q", o.stderr)

@@ -17,6 +17,7 @@ func startTop(t *testing.T, s *testServer, args ...string) (*emulatedScreen, *ex
 }
 
 func TestTop(t *testing.T) {
+	t.Parallel()
 	s := startServer(t, "HOLDFAST_NODE=n1")
 	s.acquireKeys("alpha", "beta\u202e")
 	s.mustRunCLI("acquire", strings.Repeat("long", 100), "--lease", "10m")
@@ -47,6 +48,7 @@ func TestTop(t *testing.T) {
 
 // top restores the terminal however it exits.
 func TestTopRestoresTheTerminal(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	for name, end := range map[string]func(*emulatedScreen, *exec.Cmd){
 		"q":       func(x *emulatedScreen, _ *exec.Cmd) { x.typeKeys("q") },
@@ -73,6 +75,7 @@ func TestTopRestoresTheTerminal(t *testing.T) {
 
 // Ctrl-Z returns the terminal to the shell, and fg redraws the frame.
 func TestTopStopsAndContinues(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	x, cmd := startAtTerminal(t, append(s.env(), "TERM=xterm", "LANG=C.UTF-8", "HF="+holdfast.Path()), "/bin/sh", "-m", "-c",
 		`"$HF" top; echo "stopped"; read line; fg >/dev/null; echo "done $?"`)
@@ -89,6 +92,7 @@ func TestTopStopsAndContinues(t *testing.T) {
 
 // force-release proceeds only if the user confirms.
 func TestForceReleaseNeedsConfirmation(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	s.acquireKeys("job")
 	for _, answer := range []string{"\n", "n\n", "\x04", "yes\n"} {

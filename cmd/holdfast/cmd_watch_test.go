@@ -22,6 +22,7 @@ func (p *cliProcess) wantEvent(words ...string) string {
 }
 
 func TestWatch(t *testing.T) {
+	t.Parallel()
 	s := startServer(t, "HOLDFAST_NODE=n1")
 	quiet := s.startCLI("", "watch")
 	filtered := s.startCLI("", "watch", "--prefix", "job", "--type", "grant,release")
@@ -54,6 +55,7 @@ func TestWatch(t *testing.T) {
 }
 
 func TestWatchRejectsUnknownType(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	if o := s.runCLI("watch", "--type", "nonsense"); o.code != exitFailure || !strings.Contains(o.stderr, "nonsense") {
 		t.Errorf("%+v", o)

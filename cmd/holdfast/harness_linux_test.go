@@ -11,6 +11,7 @@ import (
 
 // Tests use a killed server's addresses as dead addresses, so no other server may get them.
 func TestKilledServerKeepsItsPorts(t *testing.T) {
+	t.Parallel()
 	s := startServer(t)
 	s.process.Kill()
 	// Without SO_REUSEADDR, the listener cannot share a port with any socket, like a port that the

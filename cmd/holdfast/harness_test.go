@@ -27,6 +27,9 @@ var rewriteGolden = flag.Bool("rewrite", false, "write the golden files anew")
 // The programs under test have the race detector if the test binary has it.
 var holdfast, holdfastd = withRace(harness.Holdfast), withRace(harness.Holdfastd)
 
+// noExitDelay removes the second for which the race detector would delay each exit.
+const noExitDelay = "GORACE=atexit_sleep_ms=0"
+
 func withRace(p harness.Program) harness.Program {
 	p.Race = raceEnabled
 	return p
@@ -50,14 +53,14 @@ type testServer struct {
 // startServer starts a server on ports that stay reserved after it has exited. env is added to its environment.
 func startServer(t *testing.T, env ...string) *testServer {
 	t.Helper()
-	ports := []string{"HOLDFAST_NATIVE_ADDR=" + harness.ReserveAddr(t), "HOLDFAST_HTTP_ADDR=" + harness.ReserveAddr(t)}
-	s := harness.StartServer(t, holdfastd, append(ports, env...)...)
+	defaults := []string{noExitDelay, "HOLDFAST_NATIVE_ADDR=" + harness.ReserveAddr(t), "HOLDFAST_HTTP_ADDR=" + harness.ReserveAddr(t)}
+	s := harness.StartServer(t, holdfastd, append(defaults, env...)...)
 	return &testServer{t: t, nativeAddr: s.NativeAddr, httpAddr: s.HTTPAddr, process: s.Process}
 }
 
 // env returns the environment that points a command at this server.
 func (s *testServer) env() []string {
-	return []string{"PATH=" + os.Getenv("PATH"), "HOLDFAST_ADDRS=" + s.nativeAddr, "HOLDFAST_HTTP_ADDRS=" + s.httpAddr}
+	return []string{noExitDelay, "PATH=" + os.Getenv("PATH"), "HOLDFAST_ADDRS=" + s.nativeAddr, "HOLDFAST_HTTP_ADDRS=" + s.httpAddr}
 }
 
 // cliResult is the exit code and output of a holdfast command.
