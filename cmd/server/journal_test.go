@@ -38,6 +38,8 @@ type keyState struct {
 // torn write to the journal after every tenth kill. Every response that a client received must
 // still be true after the restart.
 func TestKilledAgainAndAgain(t *testing.T) {
+	t.Parallel()
+	harness.Slow(t)
 	dir := filepath.Join(t.TempDir(), "data")
 	vars := []string{"HOLDFAST_DATA_DIR=" + dir, "HOLDFAST_JOURNAL=always"}
 	const clients, keysPerClient = 4, 5

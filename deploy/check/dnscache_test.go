@@ -2,20 +2,19 @@ package check
 
 import (
 	"crypto/tls"
-	"errors"
 	"net"
 	"net/http"
 	"net/netip"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"golang.org/x/net/dns/dnsmessage"
+
+	"holdfast/internal/harness"
 )
 
 const (
@@ -85,39 +84,15 @@ type podCluster struct {
 }
 
 type pod struct {
-	ip  netip.Addr
-	cmd *exec.Cmd
+	ip      netip.Addr
+	process *harness.Process // nil before the first start
 }
 
-var (
-	lastIPMu sync.Mutex
-	lastIP   = netip.AddrFrom4([4]byte{127, byte(1 + os.Getpid()>>8%254), byte(os.Getpid()), 0})
-)
-
-// nextIP returns a loopback address that no other test has. It claims the address as the tests of
-// the main module do (internal/harness), by listening on port 7618 until the test ends.
-func nextIP(t *testing.T) netip.Addr {
-	t.Helper()
-	lastIPMu.Lock()
-	defer lastIPMu.Unlock()
-	for {
-		lastIP = lastIP.Next()
-		claim, err := net.Listen("tcp", lastIP.String()+":7618")
-		if err == nil {
-			t.Cleanup(func() { claim.Close() })
-			return lastIP
-		}
-		if !errors.Is(err, syscall.EADDRINUSE) {
-			t.Fatal(err)
-		}
-	}
-}
+func reserveIP(t *testing.T) netip.Addr { return netip.MustParseAddr(harness.ReserveHost(t)) }
 
 func newPodCluster(t *testing.T, m manifests) *podCluster {
-	if os.Geteuid() != 0 {
-		t.Skip("giving the nodes a resolver of their own needs root")
-	}
-	ip := nextIP(t)
+	harness.NeedRoot(t, "giving the nodes a resolver of their own")
+	ip := reserveIP(t)
 	c := &podCluster{t, m, t.TempDir(), writeSecretFiles(t), startResolver(t, ip), make([]pod, *m.statefulSet.Spec.Replicas), nil}
 	writeFile(t, c.dir+"/resolv.conf", "nameserver "+ip.String()+"\n")
 	copyBinaries(t, c.dir)
@@ -126,20 +101,18 @@ func newPodCluster(t *testing.T, m manifests) *podCluster {
 
 // stopPod shuts the nth pod down if it is running.
 func (c *podCluster) stopPod(n int) {
-	if old := c.pods[n].cmd; old != nil {
-		old.Process.Signal(syscall.SIGTERM)
-		old.Wait()
+	if old := c.pods[n].process; old != nil && old.Running() {
+		old.Stop()
 	}
 }
 
 // replacePod stops the nth pod, and starts it at a new address.
 func (c *podCluster) replacePod(n int, overrides ...string) {
 	c.stopPod(n)
-	ip, name := nextIP(c.t), podName(c.manifests, n)
+	ip, name := reserveIP(c.t), podName(c.manifests, n)
 	c.dns.publish(name+"."+c.manifests.statefulSet.Spec.ServiceName+".", ip)
-	var log strings.Builder
 	cmd := exec.Command("unshare", "--mount", "sh", "-c", "mount --bind resolv.conf /etc/resolv.conf && exec bin/holdfastd")
-	cmd.Dir, cmd.Stderr = c.dir, &log
+	cmd.Dir = c.dir
 	for variable, value := range podEnv(c.t, c.manifests, n) {
 		if d, err := time.ParseDuration(value); err == nil {
 			value = (d / timeSpeedup).String()
@@ -148,17 +121,7 @@ func (c *podCluster) replacePod(n int, overrides ...string) {
 	}
 	cmd.Env = append(cmd.Env, "HOLDFAST_DATA_DIR="+name, "HOLDFAST_NATIVE_ADDR="+ip.String(), "HOLDFAST_HTTP_ADDR="+ip.String())
 	cmd.Env = append(cmd.Env, overrides...)
-	if err := cmd.Start(); err != nil {
-		c.t.Fatal(err)
-	}
-	c.pods[n] = pod{ip, cmd}
-	c.t.Cleanup(func() {
-		cmd.Process.Kill()
-		cmd.Wait()
-		if c.t.Failed() {
-			c.t.Logf("%s at %s:\n%s", name, ip, &log)
-		}
-	})
+	c.pods[n] = pod{ip, harness.Start(c.t, cmd)}
 }
 
 // requestStatus sends a request to the nth pod and returns the response's status, or 0 if there is

@@ -100,7 +100,7 @@ func newChartCluster(t *testing.T, values string) *podCluster {
 // start starts the pods that have never run, all at once, and waits until every pod is ready.
 func (c *podCluster) start() {
 	for n, p := range c.pods {
-		if p.cmd == nil {
+		if p.process == nil {
 			c.replacePod(n)
 		}
 	}

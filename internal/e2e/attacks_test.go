@@ -20,10 +20,11 @@ import (
 var attackDuration = flag.Duration("attack", time.Second, "how long TestAttacks attacks in each way; from 15s on it awaits the time-outs too")
 
 // During each attack, existing and new clients are still served and the server's memory stays
-// bounded. The attacker runs in a separate process at the lowest priority, so that the test
-// measures the server and not competition for the CPUs.
+// bounded. The attacker is a separate process. With TEST_ALONE=1 it has the lowest priority, so that
+// the test measures the server and not competition for the CPUs. Beside other tests it would starve.
 func TestAttacks(t *testing.T) {
 	t.Parallel()
+	harness.Slow(t)
 	for _, attack := range attacks {
 		t.Run(attack.name, func(t *testing.T) {
 			d := startDaemon(t)
@@ -52,7 +53,11 @@ func TestAttacks(t *testing.T) {
 // and returns its counters.
 func (d *daemon) startAttack(name string) (stop func() (operations, disconnects int)) {
 	d.t.Helper()
-	cmd := exec.Command("nice", "-n", "19", os.Args[0], "-test.run=^TestAttacker$", "-attacker="+name, "-attack="+attackDuration.String())
+	niceness := "0"
+	if harness.Alone() {
+		niceness = "19"
+	}
+	cmd := exec.Command("nice", "-n", niceness, os.Args[0], "-test.run=^TestAttacker$", "-attacker="+name, "-attack="+attackDuration.String())
 	cmd.Env = append(os.Environ(), "HOLDFAST_ADDRS="+d.nativeAddr, "HOLDFAST_HTTP_ADDRS="+d.baseURL)
 	in, err := cmd.StdinPipe()
 	if err != nil {

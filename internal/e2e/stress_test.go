@@ -51,6 +51,7 @@ type grantRecord struct {
 // grants are FIFO: an acquire that the server read before another was sent is granted first.
 func TestSixtyFourClientsOnEightKeys(t *testing.T) {
 	t.Parallel()
+	harness.Slow(t)
 	const clients, keys = 64, 8
 	addr := startInProcessNode(t)
 	names := [keys]string{"a", "b", "c", "d", "e", "f", "g", "h"}

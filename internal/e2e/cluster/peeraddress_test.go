@@ -16,7 +16,7 @@ import (
 func TestWrongPeerAddress(t *testing.T) {
 	t.Parallel()
 	secure := httptest.NewTLSServer(http.NotFoundHandler())
-	defer secure.Close()
+	t.Cleanup(secure.Close)
 	for name, c := range map[string]struct {
 		url  func(peer *node) string
 		want string
@@ -30,7 +30,7 @@ func TestWrongPeerAddress(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newCluster(t, 2, "HOLDFAST_SUSPICION=600ms", "HOLDFAST_START_GRACE=900ms")
+			s := newCluster(t, 2)
 			n, peer := s.nodes[0], s.nodes[1]
 			peer.setEnv("HOLDFAST_PEERS", "")
 			peer.setEnv("HOLDFAST_CLUSTER_SECRET", "")

@@ -53,7 +53,7 @@ func logMarks(nodes []*node) (marks []int) {
 // active, and roles stay stable.
 func TestPeerListOrderMismatch(t *testing.T) {
 	t.Parallel()
-	s := newCluster(t, 3, "HOLDFAST_SUSPICION=400ms", "HOLDFAST_START_GRACE=600ms")
+	s := newCluster(t, 3)
 	n1, n2, n3 := s.nodes[0], s.nodes[1], s.nodes[2]
 	n1.setEnv("HOLDFAST_PEERS", fmt.Sprintf("n1=%s,n3=%s,n2=%s", n1.url(), n3.url(), n2.url()))
 	for _, n := range s.nodes {
@@ -97,7 +97,7 @@ func TestDuplicateNodeExits(t *testing.T) {
 // A node with a different secret cannot join. Both sides log the reason, and neither logs a secret.
 func TestWrongSecret(t *testing.T) {
 	t.Parallel()
-	s := newCluster(t, 3, "HOLDFAST_SUSPICION=400ms", "HOLDFAST_START_GRACE=600ms")
+	s := newCluster(t, 3)
 	s.nodes[2].setEnv("HOLDFAST_CLUSTER_SECRET", "another-secret-for-tests")
 	for _, n := range s.nodes {
 		n.start()
@@ -193,7 +193,7 @@ func (n *node) sendRawHTTP(sent string) int {
 // A node whose secret all peers reject does not become active as a separate cluster.
 func TestNodeWithWrongSecretStaysInactive(t *testing.T) {
 	t.Parallel()
-	s := newCluster(t, 3, "HOLDFAST_SUSPICION=400ms", "HOLDFAST_START_GRACE=600ms")
+	s := newCluster(t, 3)
 	stranger := s.nodes[2]
 	stranger.setEnv("HOLDFAST_CLUSTER_SECRET", "another-secret-for-tests")
 	for _, n := range s.nodes {
@@ -211,7 +211,7 @@ func TestNodeWithWrongSecretStaysInactive(t *testing.T) {
 // both sides report the possible split brain.
 func TestSeparateClusterIsReported(t *testing.T) {
 	t.Parallel()
-	s := newCluster(t, 3, "HOLDFAST_SUSPICION=400ms", "HOLDFAST_START_GRACE=600ms")
+	s := newCluster(t, 3)
 	stranger := s.nodes[2]
 	stranger.setEnv("HOLDFAST_CLUSTER_SECRET", "another-secret-for-tests")
 	stranger.start()

@@ -152,12 +152,8 @@ func (load *sharedClientLoad) tryRepeatedly(key string) {
 // awaitCycles blocks until the contending workers have completed n more cycles.
 func (load *sharedClientLoad) awaitCycles(n int64) {
 	load.t.Helper()
-	deadline := time.Now().Add(harness.Timeout)
-	for want := load.cycles.Load() + n; load.cycles.Load() < want; time.Sleep(workerInterval) {
-		if time.Now().After(deadline) {
-			load.t.Fatalf("no %d more grants within %v", n, harness.Timeout)
-		}
-	}
+	want := load.cycles.Load() + n
+	harness.Poll(load.t, fmt.Sprint(n, " more grants"), func() bool { return load.cycles.Load() >= want })
 }
 
 // finishAndCheck stops the workers, and checks the grant order and that no locks or waiters remain.
