@@ -8,10 +8,8 @@ SHELL := /bin/bash
 VERSION ?= $(shell git describe --tags --match 'v[0-9]*' --dirty 2>/dev/null || \
 	echo "v$$(cat VERSION)-dev$$(git rev-parse --short HEAD 2>/dev/null | sed 's/^/+/')")
 TOOL := go tool -modfile=tools/go.mod
-# Go's test cache does not see the servers and clients that tests build or start.
-TESTFLAGS ?= -count=1
+TESTRUN := go build -o bin/testrun ./internal/testrun && exec bin/testrun
 FUZZTIME ?= 5
-SEEDS ?= 20000
 MODE ?= priority
 PREFIX ?= /usr/local
 
@@ -19,15 +17,6 @@ PREFIX ?= /usr/local
 TEST_SEED ?= 1
 export TEST_SEED
 export RAPID_SEED = $(TEST_SEED)
-
-# What make test fuzzes: input from clients, peers and disks. The other targets only replay their corpus.
-FUZZED := FuzzRequestDecode FuzzConnection FuzzRequest FuzzMessage FuzzMachine FuzzBatch FuzzRead FuzzTable FuzzRedisCommands FuzzRedisScript
-
-# The conformance suite against the official clients, and against clients that break a rule on purpose.
-CONFORMANCE := ^(TestFaultyClients|TestEveryRuleIsBrokenByAFault|TestGoClient|TestOtherLanguages)$$
-
-# The packages that make quick leaves out: real processes and long simulations.
-SLOW := /(e2e|examples|sim|belief|conformance)(/|$$)|/cmd/(server|holdfast)$$
 
 .PHONY: help
 help: ## list the targets
@@ -95,20 +84,18 @@ screenshots: setup ## pictures of every page of the dashboard, light, dark and p
 .PHONY: check
 check: format vet lint workflows generated tidy todo vulnerabilities ## formatting, vet, staticcheck, linters, actionlint, generated files, go.mod
 
-.PHONY: quick
-quick: ## unit tests for everyday work; needs only Go
-	go test -short $$(go list ./... | grep -Ev '$(SLOW)')
-
+# internal/testrun/plan.go lists the stages of both suites.
 .PHONY: test
-test: setup check ## check, every test (with -race where there are goroutines), twenty thousand simulated histories, the conformance suite, what is in deploy/, a few seconds of ten fuzz targets
-	TESTFLAGS='$(TESTFLAGS)' tools/test.sh
-	go test ./internal/sim -run '^Test(Raft)?Simulation$$' -seeds $(SEEDS) -raft-seeds 3000 -count=1 -v -timeout 20m
-	go test ./cmd/holdfast/internal/conformance -tags faults -run '$(CONFORMANCE)' -count=1 -v -timeout 20m
-	go -C deploy/check test -count=1 -v -timeout 20m ./...
-	go -C internal/web/codegen test -count=1 ./...
-	go -C internal/e2e/redislocks test -count=1 ./...
-	go -C bench test -count=1 ./...
-	FUZZTIME=$(FUZZTIME) FUZZTARGETS='$(FUZZED)' tools/fuzz.sh
+test: ## the tests to run before a commit; needs only Go
+	@$(TESTRUN) test
+
+.PHONY: test-all
+test-all: ## make test, then the rest of CI: linters, the race detector, all clients, deployments, fuzzing; as root it installs what it needs
+	@$(TESTRUN) test rest
+
+.PHONY: test-rest
+test-rest:
+	@$(TESTRUN) rest
 
 .PHONY: fuzz
 fuzz: ## fuzz each target for FUZZTIME seconds (5)
@@ -135,7 +122,7 @@ bench-redis-proxy: setup build ## holdfast redis-proxy beside Redis and the nati
 figures: compare bench-raft bench-redis-proxy ## the benchmarks of docs/performance.md; needs an idle machine
 	go test ./cmd/holdfast/internal/bench -run '^$$' -bench Gateway -benchtime 2s -count 3
 	go -C bench run ./raft -parts=memory,endurance
-	go test ./internal/e2e -run '^TestAttacks$$' -count=1 -v
+	TEST_ALONE=1 go test ./internal/e2e -run '^TestAttacks$$' -count=1 -v
 	tools/replication.sh
 	WORKLOAD=handoff tools/replication.sh
 	tools/sync.sh
@@ -147,7 +134,7 @@ figures: compare bench-raft bench-redis-proxy ## the benchmarks of docs/performa
 soak: TEST_SEED := $(shell echo $$((RANDOM << 15 | RANDOM | 1 << 30)))
 soak: setup ## long runs with a fresh seed, hours: every test, ten million model steps, every seeded fault, 300,000 simulated histories, 20,000 with real clients, a thousand kills with a journal, gaps in service, partitions that heal, the examples under every fault, attacks, a release, the demo with Compose v2, a minute of each fuzz target
 	@echo 'to repeat this run: make soak TEST_SEED=$(TEST_SEED)'
-	TESTFLAGS=-count=1 tools/test.sh
+	$(TESTRUN) test rest
 	MODEL_STEPS=10000000 go test ./internal/locks -run '^TestModel$$' -count=1 -v -timeout 2h
 	go test ./internal/locks -tags faults -run 'TestFaults|TestHarmless' -count=1 -v -timeout 2h
 	go test ./internal/sim -tags faults -run '^Test(Raft|Holder)?Faults$$' -count=1 -v -timeout 1h
@@ -161,7 +148,7 @@ soak: setup ## long runs with a fresh seed, hours: every test, ten million model
 	for nodes in 3 5; do go test ./internal/e2e/cluster -run '^TestRaftIsLinearizable$$' -fault-nodes $$nodes -fault-rounds 40 -count=1 -v -timeout 1h; done
 	go test ./internal/e2e/cluster -run '^TestExamplesUnderFaults$$' -all-example-faults -count=1 -v -timeout 1h
 	go -C internal/e2e/redislocks test -run '^TestFailover$$' -fault-rounds 50 -count=1 -v -timeout 1h
-	go test ./internal/e2e -run '^TestAttacks$$' -attack 30s -count=1 -v -timeout 1h
+	TEST_ALONE=1 go test ./internal/e2e -run '^TestAttacks$$' -attack 30s -count=1 -v -timeout 1h
 	go test -race ./internal/e2e -run '^TestSixtyFourClientsOnEightKeys$$' -stress 1m -count=1 -v
 	go -C deploy/check test -tags release -run '^(TestRelease|TestDemoWithComposeV2)$$' -count=1 -v
 	FUZZTIME=60 tools/fuzz.sh
@@ -172,9 +159,15 @@ clean: ## remove what was built
 
 # The steps of check, each on its own.
 
-.PHONY: setup format vet lint workflows generated tidy todo vulnerabilities
+.PHONY: setup tools format vet lint workflows generated tidy todo vulnerabilities
 setup:
 	@tools/setup.sh
+
+# Builds what make generated runs.
+tools:
+	go -C tools/helm tool -n helm
+	$(TOOL) -n templ
+	$(TOOL) -n esbuild
 
 format:
 	@unformatted=$$(gofmt -l .); \

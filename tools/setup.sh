@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs what the tests need beyond Go and make, where it is missing: as root, with apt. Where it cannot, it says
-# what is missing and goes on: the tests that need it skip themselves, and tools/test.sh lists them.
+# what is missing and goes on: the tests that need it skip themselves, and make test-all lists them.
 set -euo pipefail
 
 needed=( # command:package

@@ -1,0 +1,116 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// stage is one command: either a shell command, or go test.
+type stage struct {
+	name       string
+	background bool // run at the lowest priority, so that it takes no CPU from tests that use the real clock
+
+	shell string
+
+	module   string   // directory of a nested module
+	env      string   // NAME=VALUE ...
+	flags    string   // for go test
+	packages string   // patterns
+	args     string   // for the test binaries
+	tests    []string // the only top-level tests to run, each of which must exist
+	timed    bool     // run the tests that earlier stages have found to be timed
+}
+
+// goTest returns the command that runs the matching tests of some packages as the stage does.
+func (s stage) goTest(extraFlags, pattern, packages string) string {
+	words := []string{s.env, "go"}
+	if s.module != "" {
+		words = append(words, "-C", s.module)
+	}
+	// Go's test cache does not see the programs that tests build or start.
+	words = append(words, "test -count=1", extraFlags, s.flags)
+	if pattern != "" {
+		words = append(words, "-run", "'"+strings.ReplaceAll(pattern, "'", `'\''`)+"'")
+	}
+	words = append(words, packages, s.args)
+	return strings.Join(slices.DeleteFunc(words, func(w string) bool { return w == "" }), " ")
+}
+
+// repeat returns the command that repeats one test, or a package's tests if id has no name.
+func (s stage) repeat(id testID) string {
+	pattern := s.pattern()
+	if id.name != "" {
+		pattern = "^" + strings.ReplaceAll(regexp.QuoteMeta(id.name), "/", "$/^") + "$"
+	}
+	command := s.goTest("", pattern, id.pkg)
+	if seed := os.Getenv("TEST_SEED"); seed != "" {
+		command = fmt.Sprintf("TEST_SEED=%s RAPID_SEED=%[1]s %s", seed, command)
+	}
+	return command
+}
+
+func (s stage) pattern() string {
+	if len(s.tests) == 0 {
+		return ""
+	}
+	return "^(" + strings.Join(s.tests, "|") + ")$"
+}
+
+// only returns the stage restricted to the given tests.
+func (s stage) only(ids []testID) stage {
+	packages, names := map[string]bool{}, map[string]bool{}
+	for _, id := range ids {
+		packages[id.pkg], names[id.name] = true, true
+	}
+	s.packages, s.tests = strings.Join(slices.Sorted(maps.Keys(packages)), " "), slices.Sorted(maps.Keys(names))
+	return s
+}
+
+func (s stage) run(ctx context.Context, logDir string, timed []testID) *result {
+	if s.timed {
+		s = s.only(timed)
+	}
+	res := &result{stage: s, logFile: filepath.Join(logDir, s.name+".log")}
+	if s.timed && len(timed) == 0 {
+		res.failures = []failure{{s.name, "no earlier stage ran a test with a limit on time", "make test-all"}}
+		return res
+	}
+	command := s.shell
+	if command == "" {
+		command = s.goTest("-json -vet=off -timeout=25m", s.pattern(), s.packages) // vet is a stage of its own
+	}
+	argv := []string{"sh", "-c", "exec env " + command}
+	if s.background {
+		argv = append([]string{"nice", "-n", "19"}, argv...)
+	}
+	var out bytes.Buffer
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
+	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	cmd.WaitDelay = 10 * time.Second
+	began := time.Now()
+	err := cmd.Run()
+	if errors.Is(err, exec.ErrWaitDelay) {
+		err = nil // it succeeded, but started a daemon that keeps the output open
+	}
+	res.elapsed = time.Since(began)
+	if state := cmd.ProcessState; state != nil {
+		res.cpu = state.UserTime() + state.SystemTime()
+	}
+	res.parse(out.String())
+	res.findFailures(err)
+	if err := os.WriteFile(res.logFile, []byte("$ "+command+"\n"+res.log()), 0o644); err != nil {
+		res.failures = append(res.failures, failure{what: s.name, output: err.Error(), repeat: command})
+	}
+	return res
+}

@@ -1,0 +1,8 @@
+package crash
+
+import "testing"
+
+func TestCrashes(*testing.T) {
+	go panic("in another goroutine")
+	select {}
+}
