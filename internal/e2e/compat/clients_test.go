@@ -136,7 +136,7 @@ func testFailover(t *testing.T, clients []version, nodes []*node, sig syscall.Si
 	}
 	nodes[0].post(http.StatusOK, "/v1/acquire?key=barrier") // returns only after the earlier waiters are replicated
 	nodes[0].stop(sig)
-	awaitActive(t, nodes[1:]).expectLocks(want)
+	awaitSuccessor(nodes).expectLocks(want)
 	for key, holder := range holders {
 		holder.releaseAndWait()
 		if token, before := waiters[key].awaitGrant(), want[key].Holders[0].Token; token <= before {

@@ -96,7 +96,7 @@ func buildAllVersions(binDir string) error {
 			return err
 		}
 		if err := v.build(); err != nil {
-			return err
+			return fmt.Errorf("build release %s (if %s is incomplete, delete it): %w", v.name, dir, err)
 		}
 	}
 	currentVersion = version{name: "current", sourceDir: root, binDir: binDir, supportedReleases: releases}

@@ -154,7 +154,7 @@ func (n *node) populateLocks(want expectedLocks, prefix string) {
 }
 
 // populateValuesAndSlots adds a lock whose holder and waiters have values, and a resized semaphore
-// whose slot numbers have a gap, so that numbering its holders anew would change them.
+// whose slot numbers have a gap, so that renumbering its holders would change them.
 func (n *node) populateValuesAndSlots(want expectedLocks, prefix string) {
 	n.t.Helper()
 	key := prefix + "values"

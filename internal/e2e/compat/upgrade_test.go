@@ -72,6 +72,32 @@ func testStoredRaftLog(t *testing.T, released version) {
 	}
 }
 
+// This version loads a release's Raft checkpoint that holds locks. A release writes one when it turns
+// its journals into a Raft log; otherwise that takes megabytes of entries.
+func TestStoredRaftCheckpoint(t *testing.T) {
+	forReleasesWhere(t, version.hasRaft, func(t *testing.T, released version) {
+		nodes, want := startCluster(t, released, "HOLDFAST_CLUSTER_MODE=priority", "HOLDFAST_REPLICATION=ack", "HOLDFAST_JOURNAL=always"), expectedLocks{}
+		nodes[0].populateLocks(want, "checkpoint/")
+		for _, next := range []version{released, currentVersion} {
+			for _, n := range slices.Backward(nodes) {
+				n.stop(syscall.SIGTERM)
+			}
+			for _, n := range nodes {
+				n.start(next, raftMode)
+			}
+			awaitSync(nodes)
+			nodes[0].expectLocks(want)
+			harness.Poll(t, "the journals to be set aside", func() bool { // so that only the Raft logs have the locks
+				return !slices.ContainsFunc(nodes, func(n *node) bool {
+					_, err := os.Stat(filepath.Join(n.dataDir, "journal"))
+					return err == nil
+				})
+			})
+		}
+		nodes[0].drainQueues(want, released, "checkpoint/")
+	})
+}
+
 // The file raft-member of a release keeps this version from forming a new cluster after all logs are
 // lost, while leases may still run.
 func TestStoredRaftMember(t *testing.T) {
@@ -128,7 +154,7 @@ func testRollingUpgrade(t *testing.T, released version) {
 					nodes[i].stop(syscall.SIGTERM)
 					active := nodes[0]
 					if i == 0 {
-						active = awaitActive(t, nodes[1:])
+						active = awaitSuccessor(nodes)
 					}
 					active.expectLocks(want)
 					active.populateLocks(want, fmt.Sprintf("down%d/", i))
@@ -190,13 +216,9 @@ func awaitSync(nodes []*node) {
 	}
 }
 
-func awaitActive(t *testing.T, nodes []*node) *node {
-	nodes[0].awaitOK("/v1/lock?key=any") // redirects to the active node once there is one
-	for _, n := range nodes {
-		if n.request("GET", "/active", nil) == http.StatusOK {
-			return n
-		}
-	}
-	t.Fatal("no node is active")
-	return nil
+// awaitSuccessor returns the second node once it has replaced the first. In Raft mode the third may
+// win the election, and then fails back to it.
+func awaitSuccessor(nodes []*node) *node {
+	nodes[1].awaitOK("/active")
+	return nodes[1]
 }

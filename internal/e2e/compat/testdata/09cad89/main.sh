@@ -27,6 +27,7 @@ sh -c 'echo $$; exec "$0" show cli --follow' "$holdfast" | {
     grep -q "token=$token .*value=10.0.0.1:80"
 }
 exits 0 extend cli "$token" --lease 1m --at-least
+"$holdfast" show cli -o json | grep -Eq '"lease": *3[0-9]{3}' # most of the hour remains
 exits 0 release cli "$token"
 
 exits 75 run cli --also-key cli/2 -- "$holdfast" acquire cli/2 --try
