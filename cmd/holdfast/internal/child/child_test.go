@@ -142,7 +142,7 @@ func TestSignalReachesTheCommandOnce(t *testing.T) {
 	if got := s.awaitStatus(); got.Code != 3 {
 		t.Errorf("status %+v", got)
 	}
-	s.SignalAll(unix.SIGTERM)
+	s.SignalAll(unix.SIGKILL) // a sleep that was just forked still has the shell's handler for SIGTERM
 	s.wantGone()
 	if err := s.Signal(unix.SIGTERM); err != nil {
 		t.Errorf("a signal after the end: %v", err)
