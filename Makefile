@@ -134,7 +134,6 @@ figures: compare bench-raft bench-redis-proxy ## the benchmarks of docs/performa
 soak: TEST_SEED := $(shell echo $$((RANDOM << 15 | RANDOM | 1 << 30)))
 soak: setup ## long runs with a fresh seed, hours: every test, ten million model steps, every seeded fault, 300,000 simulated histories, 20,000 with real clients, a thousand kills with a journal, gaps in service, partitions that heal, the examples under every fault, attacks, a release, the demo with Compose v2, a minute of each fuzz target
 	@echo 'to repeat this run: make soak TEST_SEED=$(TEST_SEED)'
-	$(TESTRUN) test rest
 	MODEL_STEPS=10000000 go test ./internal/locks -run '^TestModel$$' -count=1 -v -timeout 2h
 	go test ./internal/locks -tags faults -run 'TestFaults|TestHarmless' -count=1 -v -timeout 2h
 	go test ./internal/sim -tags faults -run '^Test(Raft|Holder)?Faults$$' -count=1 -v -timeout 1h
@@ -152,6 +151,7 @@ soak: setup ## long runs with a fresh seed, hours: every test, ten million model
 	go test -race ./internal/e2e -run '^TestSixtyFourClientsOnEightKeys$$' -stress 1m -count=1 -v
 	go -C deploy/check test -tags release -run '^(TestRelease|TestDemoWithComposeV2)$$' -count=1 -v
 	FUZZTIME=60 tools/fuzz.sh
+	$(TESTRUN) test rest
 
 .PHONY: clean
 clean: ## remove what was built
@@ -179,6 +179,7 @@ vet:
 	$(TOOL) staticcheck ./...
 	go -C deploy/check vet ./...
 	go -C internal/e2e/redislocks vet ./...
+	go -C internal/web/codegen vet ./...
 	go -C bench vet ./...
 	go -C bench/etcd vet ./...
 

@@ -72,8 +72,7 @@ func (r *runner) run(ctx context.Context, phases []phase) (passed bool, err erro
 		lanes.Wait()
 	}
 	if ctx.Err() != nil {
-		r.summarize(time.Since(began))
-		return false, context.Cause(ctx)
+		return false, fmt.Errorf("interrupted; the logs are in %s", r.logDir)
 	}
 	return r.summarize(time.Since(began)), nil
 }
@@ -84,6 +83,9 @@ func (r *runner) runLane(ctx context.Context, l lane) {
 			return
 		}
 		res := s.run(ctx, r.logDir, r.timedTests())
+		if ctx.Err() != nil {
+			return
+		}
 		r.mu.Lock()
 		r.results = append(r.results, res)
 		fmt.Fprintln(r.out, res.line(r.noSkip))

@@ -63,16 +63,13 @@ func testSuite(ordinary []string) []phase {
 		// Lanes that start together would each compile the same packages.
 		{{{name: "build", shell: "go list -test -export ./... >/dev/null"}}},
 		{
-			{
-				{name: "unit", flags: "-short -p 4 -parallel 4", packages: strings.Join(ordinary, " ")},
-				{name: "cluster-sample", flags: "-parallel 4", packages: cluster, tests: clusterSample},
-			},
-			{
-				{name: "format", background: true, shell: "make -s format"},
-				{name: "vet", background: true, shell: "go vet ./..."},
-				{name: "core", background: true, packages: strings.Join(core, " ")},
-			},
+			{{name: "format", shell: "make -s format"}, {name: "vet", shell: "go vet ./..."}},
+			{{name: "core", packages: strings.Join(core, " ")}},
 		},
+		{{
+			{name: "unit", flags: "-short -p 4 -parallel 4", packages: strings.Join(ordinary, " ")},
+			{name: "cluster-sample", flags: "-parallel 4", packages: cluster, tests: clusterSample},
+		}},
 	}
 }
 
@@ -88,8 +85,6 @@ func restSuite(ordinary []string) []phase {
 				{name: "race", flags: "-race -p 3 -parallel 4", packages: strings.Join(ordinary, " ")},
 				{name: "cluster", flags: "-race -parallel 4", packages: cluster},
 				{name: "compat", flags: "-race -parallel 6", packages: compat},
-				{name: "conformance", flags: "-tags faults", packages: conformance,
-					tests: []string{"TestFaultyClients", "TestEveryRuleIsBrokenByAFault", "TestGoClient", "TestOtherLanguages"}},
 				{name: "cancels", packages: cluster, tests: []string{"TestCancelsLeaveNothing"}, args: "-cancels 100000"},
 				{name: "redis-locks", module: "internal/e2e/redislocks", packages: "./..."},
 				{name: "bench", module: "bench", packages: "./..."},
@@ -102,13 +97,13 @@ func restSuite(ordinary []string) []phase {
 				{name: "codegen", background: true, module: "internal/web/codegen", packages: "./..."},
 			},
 		},
-		{
-			{{name: "deploy", module: "deploy/check", flags: "-parallel 8", packages: "./..."}}, // mostly waits for containers
-			{{name: "fuzz", shell: "FUZZTIME=5 FUZZTARGETS='" + fuzzed + "' tools/fuzz.sh"}},
-		},
-		{{
-			{name: "generated", shell: "make -s generated"}, // rewrites files that other stages read
+		{{ // stages that depend on timing, or rewrite files that others read
+			{name: "deploy", module: "deploy/check", flags: "-parallel 8", packages: "./..."},
+			{name: "conformance", flags: "-tags faults", packages: conformance,
+				tests: []string{"TestFaultyClients", "TestEveryRuleIsBrokenByAFault", "TestGoClient", "TestOtherLanguages"}},
 			{name: "timed", env: harness.AloneEnv + "=1", flags: "-p 1", timed: true},
+			{name: "fuzz", shell: "FUZZTIME=5 FUZZTARGETS='" + fuzzed + "' tools/fuzz.sh"},
+			{name: "generated", shell: "make -s generated"},
 		}},
 	}
 }

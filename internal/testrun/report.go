@@ -43,11 +43,15 @@ func (r *result) line(noSkip bool) string {
 func (r *runner) summarize(elapsed time.Duration) (passed bool) {
 	passed = true
 	var failures []failure
+	shown := map[string]bool{} // by first line, since one cause often fails several tests and stages
 	for _, res := range r.results {
 		passed = passed && res.passed(r.noSkip)
 		for _, f := range res.failures {
-			if failures = append(failures, f); len(failures) <= maxExcerpts {
-				fmt.Fprintf(r.out, "\n--- %s (from %s)\n%s", f.what, res.logFile, excerpt(f.output))
+			failures = append(failures, f)
+			text := excerpt(f.output)
+			if first, _, _ := strings.Cut(text, "\n"); !shown[first] && len(shown) < maxExcerpts {
+				shown[first] = true
+				fmt.Fprintf(r.out, "\n--- %s (from %s)\n%s", f.what, res.logFile, text)
 			}
 		}
 	}

@@ -117,7 +117,7 @@ func (r *result) addPackageFailure(p *test) {
 		case t.outcome == "fail":
 			explained = true
 		case t.outcome == "":
-			output += t.output.String()
+			output += t.name + " did not finish\n" + t.output.String()
 		}
 	}
 	if output != "" || !explained {

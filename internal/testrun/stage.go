@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +17,7 @@ import (
 // stage is one command: either a shell command, or go test.
 type stage struct {
 	name       string
-	background bool // run at the lowest priority, so that it takes no CPU from tests that use the real clock
+	background bool // run at a low priority, so that it leaves the CPUs to tests that use the real clock
 
 	shell string
 
@@ -89,28 +88,37 @@ func (s stage) run(ctx context.Context, logDir string, timed []testID) *result {
 	if command == "" {
 		command = s.goTest("-json -vet=off -timeout=25m", s.pattern(), s.packages) // vet is a stage of its own
 	}
-	argv := []string{"sh", "-c", "exec env " + command}
-	if s.background {
-		argv = append([]string{"nice", "-n", "19"}, argv...)
-	}
-	var out bytes.Buffer
-	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	cmd.Stdout, cmd.Stderr = &out, &out
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
-	cmd.WaitDelay = 10 * time.Second
 	began := time.Now()
-	err := cmd.Run()
-	if errors.Is(err, exec.ErrWaitDelay) {
-		err = nil // it succeeded, but started a daemon that keeps the output open
-	}
+	output, err := res.execute(ctx, command)
 	res.elapsed = time.Since(began)
-	if state := cmd.ProcessState; state != nil {
-		res.cpu = state.UserTime() + state.SystemTime()
-	}
-	res.parse(out.String())
+	res.parse(output)
 	res.findFailures(err)
 	if err := os.WriteFile(res.logFile, []byte("$ "+command+"\n"+res.log()), 0o644); err != nil {
 		res.failures = append(res.failures, failure{what: s.name, output: err.Error(), repeat: command})
 	}
 	return res
+}
+
+// execute runs the stage's command and returns its output. Meanwhile the log file receives that
+// output unsorted, which shows where a stage hangs.
+func (r *result) execute(ctx context.Context, command string) (string, error) {
+	log, err := os.Create(r.logFile)
+	if err != nil {
+		return "", err
+	}
+	defer log.Close()
+	argv := []string{"sh", "-c", "exec env " + command}
+	if r.stage.background {
+		argv = append([]string{"nice", "-n", "10"}, argv...) // at 19 it would starve on a busy machine
+	}
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
+	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	cmd.WaitDelay = 10 * time.Second
+	exit := cmd.Run()
+	if state := cmd.ProcessState; state != nil {
+		r.cpu = state.UserTime() + state.SystemTime()
+	}
+	output, err := os.ReadFile(r.logFile)
+	return string(output), errors.Join(exit, err)
 }
