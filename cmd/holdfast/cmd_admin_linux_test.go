@@ -77,10 +77,10 @@ func TestOperateCluster(t *testing.T) {
 	}
 	watch.wantEvent("  watching  ", "n3")
 	if out := from.mustRunCLI("status"); !strings.Contains(out, "failback is off") || !strings.Contains(out, "'holdfast handoff n1'") {
-		t.Errorf("status after the hand-off: %s", out)
+		t.Errorf("status after the switchover: %s", out)
 	}
 	if out := from.mustRunCLI("show", "job"); !strings.Contains(out, token) {
-		t.Errorf("show after the hand-off: %s", out)
+		t.Errorf("show after the switchover: %s", out)
 	}
 
 	nodes[2].process.Kill()

@@ -13,7 +13,7 @@ import (
 	"holdfast/wire"
 )
 
-var shortBenchArgs = []string{"-c", "2", "-d", "8", "--keys", "64", "-t", "200ms", "--warmup", "10ms"}
+var shortBenchArgs = []string{"-c", "2", "-d", "8", "--keys", "64", "-t", "1s", "--warmup", "10ms"}
 
 func TestBenchTable(t *testing.T) {
 	t.Parallel()

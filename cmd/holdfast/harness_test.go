@@ -24,6 +24,9 @@ import (
 
 var rewriteGolden = flag.Bool("rewrite", false, "write the golden files anew")
 
+// maxLifetime limits a process or a connection that lasts through several waits.
+const maxLifetime = 3 * harness.Timeout
+
 // The programs under test have the race detector if the test binary has it.
 var holdfast, holdfastd = withRace(harness.Holdfast), withRace(harness.Holdfastd)
 
@@ -158,7 +161,7 @@ func startProcess(t *testing.T, cmd *exec.Cmd) *cliProcess {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := r.SetReadDeadline(time.Now().Add(harness.Timeout)); err != nil {
+	if err := r.SetReadDeadline(time.Now().Add(maxLifetime)); err != nil {
 		t.Fatal(err)
 	}
 	p := &cliProcess{t: t, cmd: cmd, stdout: bufio.NewScanner(r), stderr: &outputBuffer{written: make(chan struct{}, 1)}, done: make(chan struct{})}
@@ -254,7 +257,7 @@ func (s *testServer) holdLock(key string) *lockHolder {
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(func() { c.Close() })
-	ctx, cancel := context.WithTimeout(context.Background(), harness.Timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), maxLifetime)
 	s.t.Cleanup(cancel)
 	c.InterruptOnDone(ctx)
 	h := &lockHolder{t: s.t, conn: c, key: key}

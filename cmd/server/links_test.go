@@ -14,7 +14,6 @@ import (
 	"holdfast/internal/harness"
 	"holdfast/internal/replica"
 	"holdfast/internal/replica/link"
-	"holdfast/wire"
 )
 
 // clusterEnv returns the environment of a node n1 whose only peer, n2, is played by the test.
@@ -90,10 +89,7 @@ func TestPeerLinksAreExemptFromConnectionLimits(t *testing.T) {
 				t.Errorf("a client beyond the limit got the response %q", line)
 			}
 			first.Net.Close()
-			for admitted := false; !admitted; { // the link must not occupy the only slot
-				c := harness.DialRaw(t, d.nativeAddr)
-				admitted = c.Do(wire.Request{Op: wire.OpHello, Version: wire.Version}).Status == wire.StatusWelcome
-			}
+			awaitAdmission(t, d) // the link must not occupy the only slot
 		})
 	}
 }

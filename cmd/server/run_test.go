@@ -36,7 +36,7 @@ func TestBothPortsServeOneTable(t *testing.T) {
 		t.Errorf("token %d after %d", next, token)
 	}
 	if status, _ := httpRequest(t, "GET", "http://"+d.httpAddr+"/readyz"); status != http.StatusOK {
-		t.Errorf("readyz answers %d", status)
+		t.Errorf("readyz returns %d", status)
 	}
 }
 
@@ -145,12 +145,17 @@ func TestConnectionsOfBothPortsCountTogether(t *testing.T) {
 			first.MustAcquire("job", time.Minute)
 			second.Net.Close()
 			web.Net.Close()
-			for dialled := false; !dialled; {
-				next := harness.DialRaw(t, d.nativeAddr)
-				dialled = next.Do(wire.Request{Op: wire.OpHello, Version: wire.Version}).Status == wire.StatusWelcome
-			}
+			awaitAdmission(t, d)
 		})
 	}
+}
+
+// awaitAdmission polls until the daemon accepts a native connection.
+func awaitAdmission(t *testing.T, d *testDaemon) {
+	t.Helper()
+	harness.Poll(t, "a free connection slot", func() bool {
+		return harness.DialRaw(t, d.nativeAddr).Do(wire.Request{Op: wire.OpHello, Version: wire.Version}).Status == wire.StatusWelcome
+	})
 }
 
 // A graceful shutdown responds to every waiter on both ports, and exits with code 0.
@@ -232,9 +237,10 @@ func TestDrainDelay(t *testing.T) {
 	begin := time.Now()
 	d.stop()
 	d.awaitLog(t, "stopping")
-	for status := 0; status != http.StatusServiceUnavailable; { // readiness changes just after the log line
-		status, _ = httpRequest(t, "GET", "http://"+d.httpAddr+"/readyz")
-	}
+	harness.Poll(t, "/readyz to fail", func() bool { // readiness changes just after the log line
+		status, _ := httpRequest(t, "GET", "http://"+d.httpAddr+"/readyz")
+		return status == http.StatusServiceUnavailable
+	})
 	c.MustAcquire("job", time.Minute)
 	harness.Dial(t, d.nativeAddr, "").MustAcquire("another", time.Minute)
 	if status, body := httpRequest(t, "POST", "http://"+d.httpAddr+"/v1/acquire?key=third"); status != http.StatusOK {

@@ -67,7 +67,7 @@ func TestHolderYieldsWhenContended(t *testing.T) {
 				t.Errorf("the release got the response %s", a.Body)
 			}
 			if r := next.ReadResponse(); r.Status != wire.StatusGranted {
-				t.Errorf("the next got the response %c", r.Status)
+				t.Errorf("the next waiter got the response %c", r.Status)
 			}
 		})
 	}

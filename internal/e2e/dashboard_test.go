@@ -164,7 +164,7 @@ func TestLocksWhileTheDashboardIsOpen(t *testing.T) {
 			<-stopped
 		}
 		before, during := median(alone.p99), median(watched.p99)
-		t.Logf("an acquire and its release, %v between two: the slowest hundredth takes %v alone, %v while the dashboard is open (%+.0f %%); medians %v and %v",
+		t.Logf("an acquire and its release, %v between two: p99 %v alone, %v while the dashboard is open (%+.0f %%); medians %v and %v",
 			load.pause, before, during, 100*(float64(during)/float64(before)-1), median(alone.p50), median(watched.p50))
 	}
 }

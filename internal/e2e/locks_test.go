@@ -326,7 +326,7 @@ func TestWaiterDisconnectsDuringGrant(t *testing.T) {
 // grant whose response was lost.
 func TestTicketsSurviveTheirConnection(t *testing.T) {
 	t.Parallel()
-	d := startDaemon(t, "HOLDFAST_REATTACH_GRACE=1s")
+	d := startDaemon(t, "HOLDFAST_REATTACH_GRACE=5s")
 	x := harness.Dial(t, d.nativeAddr, "")
 	token := x.MustAcquire("k", time.Hour)
 

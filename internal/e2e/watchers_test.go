@@ -41,7 +41,7 @@ func TestStalledWatchers(t *testing.T) {
 		disconnect()
 	}
 	before, during := median(alone.p99), median(watched.p99)
-	t.Logf("an acquire and its release: p50 %v alone, %v with 200 stalled watchers; p99 %v and %v; the server's processor time %v and %v",
+	t.Logf("an acquire and its release: p50 %v alone, %v with 200 stalled watchers; p99 %v and %v; the server's CPU time %v and %v",
 		median(alone.p50), median(watched.p50), before, during, median(costAlone), median(costWatched))
 }
 

@@ -17,7 +17,7 @@ var localFields = map[string]string{
 	"sessionPrev":        "a link in the session's list",
 	"inSessionList":      "describes the session's list",
 	"fallbacks":          "a list of sessions",
-	"graceEnd":           "starts when a session ends, or anew after a promotion",
+	"graceEnd":           "starts when a session ends, and again after a promotion",
 	"delivery":           "describes this node's responses; the flag Unclaimed is its replicated part",
 	"next":               "a link in the queue or the holder heap, which Apply rebuilds",
 	"prev":               "a link in the queue or the holder heap, which Apply rebuilds",
@@ -36,7 +36,7 @@ var localFields = map[string]string{
 
 // resetByMerge lists the replicated fields that a merge does not import.
 var resetByMerge = map[string]string{
-	"since":        "only for display; starts anew at the merge",
+	"since":        "only for display; restarts at the merge",
 	"waitedMillis": "only for display",
 }
 

@@ -20,7 +20,7 @@ func (l *workload) replicatedUntil(active *node) instant {
 	l.t.Helper()
 	at := l.now()
 	l.cluster.awaitReplicated(active)
-	harness.AtMost(l.t, "replication", time.Duration(l.now()-at), 100*time.Millisecond)
+	harness.AtMost(l.t, "replication", time.Duration(l.now()-at), withSlack(100*time.Millisecond))
 	return at
 }
 

@@ -52,7 +52,7 @@ func TestRetryFindsHoldAfterAFailover(t *testing.T) {
 	n2.expectStatus(c, harness.Try("job", longLease), wire.StatusNotGranted)
 	r.Flags = wire.FlagRetry
 	if again := n2.expectStatus(c, r, wire.StatusGranted); again.Token != token {
-		t.Errorf("the ticket got the response with token %d, its hold has %d", again.Token, token)
+		t.Errorf("the retry got token %d, want %d", again.Token, token)
 	}
 	n2.expectStatus(c, harness.Release("job", token), wire.StatusReleased)
 	if fresh := n2.expectStatus(c, harness.Try("job", longLease), wire.StatusGranted); fresh.Token <= token {

@@ -160,8 +160,13 @@ func (m *gapMeter) gapUntilNextGrant() time.Duration {
 // gapLimits limits the median and the worst gap in service; 0 means no limit.
 type gapLimits struct{ median, worst time.Duration }
 
-// busySlackFactor multiplies the gap limits without -strict, to allow for a busy machine.
-const busySlackFactor = 5
+// withSlack returns a limit on time, multiplied without -strict to allow for a machine that stalls.
+func withSlack(limit time.Duration) time.Duration {
+	if *strictTiming {
+		return limit
+	}
+	return 5 * limit
+}
 
 // check logs the gaps and asserts the limits.
 func (b gapLimits) check(t *testing.T, gaps []time.Duration) {
@@ -169,15 +174,11 @@ func (b gapLimits) check(t *testing.T, gaps []time.Duration) {
 	slices.Sort(gaps)
 	median, worst := gaps[len(gaps)/2], gaps[len(gaps)-1]
 	t.Logf("%d rounds: median %v, worst %v", len(gaps), median.Round(time.Millisecond/10), worst.Round(time.Millisecond/10))
-	limit := b
-	if !*strictTiming {
-		limit = gapLimits{b.median * busySlackFactor, b.worst * busySlackFactor}
+	if b.median > 0 {
+		harness.AtMost(t, "the median gap in service", median, withSlack(b.median))
 	}
-	if limit.median > 0 {
-		harness.AtMost(t, "the median gap in service", median, limit.median)
-	}
-	if limit.worst > 0 {
-		harness.AtMost(t, "the longest gap in service", worst, limit.worst)
+	if b.worst > 0 {
+		harness.AtMost(t, "the longest gap in service", worst, withSlack(b.worst))
 	}
 }
 

@@ -29,7 +29,7 @@ func TestSuccessorFetchesWhatItLacks(t *testing.T) {
 		tokens[key] = n1.expectStatus(c, harness.Try(key, longLease), wire.StatusGranted).Token
 	}
 	want := n1.state()
-	n3.awaitState("the active's position", func(st nodeState) bool { return st.Seq >= want.Seq })
+	n3.awaitState("the active node's position", func(st nodeState) bool { return st.Seq >= want.Seq })
 	if st := n2.state(); st.Held != 0 {
 		t.Fatalf("n2 has %d locks, although nothing reaches it: the test shows nothing", st.Held)
 	}

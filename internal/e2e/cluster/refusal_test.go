@@ -64,13 +64,13 @@ func TestPeerListOrderMismatch(t *testing.T) {
 	}
 	n2.awaitRole("active") // n2 and n3 have the same list
 	n3.awaitRole("standby")
-	n1.proc.Log.AwaitLine(t, "that it is kept from serving", 0, func(l harness.Line) bool { return l.Field("event") == "barred" })
+	n1.proc.Log.AwaitLine(t, "that it is ineligible for promotion", 0, func(l harness.Line) bool { return l.Field("event") == "barred" })
 	if got := n1.state().Role; got != "joining" {
 		t.Errorf("n1, which two refuse, is %s", got)
 	}
 	marks := logMarks(s.nodes)
 	n2.kill()
-	n3.proc.Log.AwaitLine(t, "that it is kept from serving", 0, func(l harness.Line) bool { return l.Field("event") == "barred" })
+	n3.proc.Log.AwaitLine(t, "that it is ineligible for promotion", 0, func(l harness.Line) bool { return l.Field("event") == "barred" })
 	expectUndisturbed(t, []*node{n1, n3}, []int{marks[0], marks[2]})
 }
 
@@ -184,7 +184,7 @@ func (n *node) sendRawHTTP(sent string) int {
 	go c.Write([]byte(sent))
 	r, err := http.ReadResponse(bufio.NewReader(c), nil)
 	if err != nil {
-		n.t.Fatalf("%s: no answer to %.60q: %v", n.name, sent, err)
+		n.t.Fatalf("%s: no response to %.60q: %v", n.name, sent, err)
 	}
 	r.Body.Close()
 	return r.StatusCode

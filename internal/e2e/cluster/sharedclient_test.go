@@ -89,7 +89,7 @@ func (load *sharedClientLoad) enqueueWaiters() {
 			mu.Unlock()
 			load.checkNoError("release the line", l.Release(context.Background()))
 		})
-		load.cluster.nodes[0].awaitState("one more in line", func(st nodeState) bool { return st.Waiters == i+1 })
+		load.cluster.nodes[0].awaitState("one more waiter", func(st nodeState) bool { return st.Waiters == i+1 })
 	}
 }
 
