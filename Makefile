@@ -134,6 +134,7 @@ figures: compare bench-raft bench-redis-proxy ## the benchmarks of docs/performa
 soak: TEST_SEED := $(shell echo $$((RANDOM << 15 | RANDOM | 1 << 30)))
 soak: setup ## long runs with a fresh seed, hours: every test, ten million model steps, every seeded fault, 300,000 simulated histories, 20,000 with real clients, a thousand kills with a journal, gaps in service, partitions that heal, the examples under every fault, attacks, a release, the demo with Compose v2, a minute of each fuzz target
 	@echo 'to repeat this run: make soak TEST_SEED=$(TEST_SEED)'
+	$(TESTRUN) test
 	MODEL_STEPS=10000000 go test ./internal/locks -run '^TestModel$$' -count=1 -v -timeout 2h
 	go test ./internal/locks -tags faults -run 'TestFaults|TestHarmless' -count=1 -v -timeout 2h
 	go test ./internal/sim -tags faults -run '^Test(Raft|Holder)?Faults$$' -count=1 -v -timeout 1h
@@ -144,6 +145,7 @@ soak: setup ## long runs with a fresh seed, hours: every test, ten million model
 	go test ./cmd/server -run '^TestKilledAgainAndAgain$$' -lives 1000 -lives-for 1h -count=1 -v -timeout 2h
 	go test ./internal/e2e/cluster -run '^TestGap' -rounds 50 -strict -count=1 -v -timeout 1h
 	go test ./internal/e2e/cluster -run '^TestPartition(OneWay)?$$' -strict -count=50 -v -timeout 1h
+	go test ./internal/e2e/cluster -run '^Test(Kill|Pause)TheActive$$' -strict -count=1 -v
 	for nodes in 3 5; do go test ./internal/e2e/cluster -run '^TestRaftIsLinearizable$$' -fault-nodes $$nodes -fault-rounds 40 -count=1 -v -timeout 1h; done
 	go test ./internal/e2e/cluster -run '^TestExamplesUnderFaults$$' -all-example-faults -count=1 -v -timeout 1h
 	go -C internal/e2e/redislocks test -run '^TestFailover$$' -fault-rounds 50 -count=1 -v -timeout 1h
@@ -151,7 +153,7 @@ soak: setup ## long runs with a fresh seed, hours: every test, ten million model
 	go test -race ./internal/e2e -run '^TestSixtyFourClientsOnEightKeys$$' -stress 1m -count=1 -v
 	go -C deploy/check test -tags release -run '^(TestRelease|TestDemoWithComposeV2)$$' -count=1 -v
 	FUZZTIME=60 tools/fuzz.sh
-	$(TESTRUN) test rest
+	$(TESTRUN) rest
 
 .PHONY: clean
 clean: ## remove what was built

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -72,6 +73,9 @@ func (r *runner) run(ctx context.Context, phases []phase) (passed bool, err erro
 		lanes.Wait()
 	}
 	if ctx.Err() != nil {
+		if slices.ContainsFunc(r.results, func(res *result) bool { return !res.passed(r.noSkip) }) {
+			r.summarize(time.Since(began))
+		}
 		return false, fmt.Errorf("interrupted; the logs are in %s", r.logDir)
 	}
 	return r.summarize(time.Since(began)), nil

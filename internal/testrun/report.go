@@ -43,14 +43,15 @@ func (r *result) line(noSkip bool) string {
 func (r *runner) summarize(elapsed time.Duration) (passed bool) {
 	passed = true
 	var failures []failure
-	shown := map[string]bool{} // by first line, since one cause often fails several tests and stages
+	shown := map[string]bool{} // by their first lines, since a compile error fails several stages
 	for _, res := range r.results {
 		passed = passed && res.passed(r.noSkip)
 		for _, f := range res.failures {
 			failures = append(failures, f)
 			text := excerpt(f.output)
-			if first, _, _ := strings.Cut(text, "\n"); !shown[first] && len(shown) < maxExcerpts {
-				shown[first] = true
+			lines := strings.SplitN(text, "\n", 4)
+			if start := strings.Join(lines[:len(lines)-1], "\n"); !shown[start] && len(shown) < maxExcerpts {
+				shown[start] = true
 				fmt.Fprintf(r.out, "\n--- %s (from %s)\n%s", f.what, res.logFile, text)
 			}
 		}

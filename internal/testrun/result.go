@@ -110,17 +110,20 @@ func (r *result) findFailures(exit error) {
 // were cut short: a build error, a leaked goroutine, a timeout or a crash.
 func (r *result) addPackageFailure(p *test) {
 	var output string
-	explained := false
+	explained, cutShort := false, false
 	for _, t := range r.tests {
 		switch {
 		case t.pkg != p.pkg || t == p:
 		case t.outcome == "fail":
 			explained = true
+		case t.outcome == "" && t.output.Len() == 0: // such as one that waited for its turn
+			cutShort = true
 		case t.outcome == "":
+			cutShort = true
 			output += t.name + " did not finish\n" + t.output.String()
 		}
 	}
-	if output != "" || !explained {
+	if cutShort || !explained {
 		r.failures = append(r.failures, failure{p.String(), r.other + output + p.output.String(), r.stage.repeat(p.testID)})
 	}
 }

@@ -41,7 +41,7 @@ func TestVerdicts(t *testing.T) {
 		"renamed test":         {stages: []stage{mixed("", "TestPasses", "TestGone")}, want: "TestGone, which does not exist"},
 		"build error":          {stages: []stage{{name: "s", packages: "./testdata/broken"}}, want: "undefined: undeclared"},
 		"failure in TestMain":  {stages: []stage{{name: "s", packages: "./testdata/leak"}}, want: "found a goroutine"},
-		"crash":                {stages: []stage{{name: "s", packages: "./testdata/crash"}}, want: "TestCrashes did not finish\npanic: in another goroutine"},
+		"crash":                {stages: []stage{{name: "s", packages: "./testdata/crash"}}, want: ".log)\nTestCrashes did not finish\npanic: in another goroutine"},
 		"stage after failures": {stages: []stage{{name: "first", shell: "false"}, {name: "second", shell: "true", background: true}}, want: "ok    second"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -102,6 +104,7 @@ func (s stage) run(ctx context.Context, logDir string, timed []testID) *result {
 // execute runs the stage's command and returns its output. Meanwhile the log file receives that
 // output unsorted, which shows where a stage hangs.
 func (r *result) execute(ctx context.Context, command string) (string, error) {
+	os.Remove(r.logFile) // another run in this tree may still be writing to it
 	log, err := os.Create(r.logFile)
 	if err != nil {
 		return "", err
@@ -119,6 +122,6 @@ func (r *result) execute(ctx context.Context, command string) (string, error) {
 	if state := cmd.ProcessState; state != nil {
 		r.cpu = state.UserTime() + state.SystemTime()
 	}
-	output, err := os.ReadFile(r.logFile)
+	output, err := io.ReadAll(io.NewSectionReader(log, 0, math.MaxInt64))
 	return string(output), errors.Join(exit, err)
 }
