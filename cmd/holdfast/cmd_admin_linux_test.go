@@ -3,7 +3,6 @@ package main
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -11,12 +10,12 @@ import (
 	"holdfast/internal/harness"
 )
 
-// startCluster starts three nodes and waits until the standbys are in sync. They use a loopback
-// address derived from the PID, on which all ports are free. Each node has different ports, because
+// startCluster starts three nodes and waits until the standbys are in sync. They share a reserved
+// loopback address, on which all ports are free. Each node has different ports, because
 // a node treats every loopback address as its own.
 func startCluster(t *testing.T) [3]*testServer {
 	t.Helper()
-	ip := fmt.Sprintf("127.%d.%d.1", 1+os.Getpid()>>8&0x7f, os.Getpid()&0xff)
+	ip := harness.ReserveHost(t)
 	var peers []string
 	for i := range 3 {
 		peers = append(peers, fmt.Sprintf("n%d=http://%s:%d", i+1, ip, 7621+10*i))

@@ -79,26 +79,42 @@ func TestRunAndFollowThroughAFailover(t *testing.T) {
 	cluster := holdfasttest.NewCluster(t, 3)
 	s := &testServer{t: t, nativeAddr: strings.Join(cluster.Addrs(), ",")}
 	follower := s.startCLI("", "show", "b", "--follow", "-o", "json")
-	wantState := func(want string) {
+	nextState := func() string {
 		t.Helper()
 		var state struct {
 			Mode    string
 			Holders []struct{ Value string }
 		}
-		if line := follower.nextLine(); json.Unmarshal([]byte(line), &state) != nil || fmt.Sprint(state) != want {
-			t.Fatalf("%s; want %s", line, want)
+		if line := follower.nextLine(); json.Unmarshal([]byte(line), &state) != nil {
+			t.Fatalf("the follower printed %q", line)
+		}
+		return fmt.Sprint(state)
+	}
+	const free, held = "{ []}", "{exclusive [{here:80}]}"
+	wantState := func(want string) {
+		t.Helper()
+		if got := nextState(); got != want {
+			t.Fatalf("the follower printed %s; want %s", got, want)
 		}
 	}
-	wantState("{ []}")
+	wantState(free)
 	p := s.startScript("a b --value here:80", waitForever)
 	p.wantLine("ready")
-	wantState("{exclusive [{here:80}]}")
+	wantState(held)
 	cluster.KillActive()
 	s.wantHeld("a")
 	s.wantHeld("b")
 	p.signal(syscall.SIGTERM)
 	p.wantExit(143) // not exitLost, so both releases found their keys held
-	wantState("{ []}")
+
+	// After a failover the client withdraws its ticket, which can take the free key and release it again:
+	// see client/replay.go.
+	if state := nextState(); state == held {
+		wantState(free)
+	} else if state != free {
+		t.Fatalf("the follower printed %s; want %s", state, free)
+	}
+	harness.Poll(t, "the keys to be free before a lease expires", func() bool { return len(cluster.Holders("a"))+len(cluster.Holders("b")) == 0 })
 }
 
 func TestHoldAtLeastEndsAsARelease(t *testing.T) {
