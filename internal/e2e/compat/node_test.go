@@ -80,10 +80,15 @@ func (n *node) request(method, path string, result any) int {
 	return resp.StatusCode
 }
 
-// awaitOK polls path until the response is 200.
+// awaitOK polls path until the response is 200. It fails at once if the server has exited.
 func (n *node) awaitOK(path string) {
 	n.t.Helper()
-	harness.Poll(n.t, "status 200 from "+n.httpAddr+path, func() bool { return n.request("GET", path, nil) == http.StatusOK })
+	harness.Poll(n.t, "status 200 from "+n.httpAddr+path, func() bool {
+		if !n.process.Running() {
+			n.t.Fatalf("%s has exited:\n%s", n.httpAddr, n.process.Log.Text())
+		}
+		return n.request("GET", path, nil) == http.StatusOK
+	})
 }
 
 // post sends a POST, checks that the status is want, and returns the fencing token in the response,

@@ -76,7 +76,7 @@ func testStoredRaftLog(t *testing.T, released version) {
 // its journals into a Raft log; otherwise that takes megabytes of entries.
 func TestStoredRaftCheckpoint(t *testing.T) {
 	forReleasesWhere(t, version.hasRaft, func(t *testing.T, released version) {
-		nodes, want := startCluster(t, released, ackMode, "HOLDFAST_JOURNAL=always"), expectedLocks{}
+		nodes, want := startCluster(t, released, "HOLDFAST_CLUSTER_MODE=priority", ackMode, "HOLDFAST_JOURNAL=always"), expectedLocks{}
 		nodes[0].populateLocks(want, "checkpoint/")
 		for _, next := range []version{released, currentVersion} {
 			for _, n := range slices.Backward(nodes) {
