@@ -55,7 +55,7 @@ release: ## archives, .deb, .rpm and client packages in bin/release; REPOSITORY=
 
 .PHONY: generate
 generate: templ commonjs manifests ## regenerate: templ components, the JavaScript client for require(), deploy/kubernetes, docs/configuration.md
-	go test ./cmd/server ./cmd/server/internal/config -run '^Test(ConfigurationPage|Help|CheckConfig)$$' -rewrite
+	go test ./cmd/server ./internal/config -run '^Test(ConfigurationPage|Help|CheckConfig)$$' -rewrite
 
 .PHONY: templ commonjs manifests
 manifests:

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"holdfast/cmd/server/internal/config"
+	"holdfast/internal/config"
 	"holdfast/internal/parse"
 )
 

@@ -1,8 +1,8 @@
 package main
 
 import (
-	"holdfast/cmd/server/internal/config"
 	"holdfast/internal/auth"
+	"holdfast/internal/config"
 )
 
 // openAuth creates the auth token checker that both ports share, if authentication is enabled.

@@ -6,7 +6,7 @@ import (
 	"io"
 	"log/slog"
 
-	"holdfast/cmd/server/internal/config"
+	"holdfast/internal/config"
 	"holdfast/internal/journal"
 	"holdfast/internal/quorum/store"
 	"holdfast/internal/tokenmark"

@@ -13,8 +13,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"holdfast/cmd/server/internal/testenv"
 	"holdfast/internal/harness"
+	"holdfast/internal/testenv"
 	"holdfast/internal/web"
 	"holdfast/internal/web/webtest"
 )

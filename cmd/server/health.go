@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/cmd/server/internal/config"
+	"holdfast/internal/config"
 )
 
 const healthTimeout = 3 * time.Second

@@ -16,10 +16,10 @@ import (
 
 	"github.com/coder/websocket"
 
-	"holdfast/cmd/server/internal/config"
-	"holdfast/cmd/server/internal/testenv"
+	"holdfast/internal/config"
 	"holdfast/internal/harness"
 	"holdfast/internal/locks"
+	"holdfast/internal/testenv"
 	"holdfast/wire"
 )
 

@@ -10,8 +10,8 @@ import (
 	"os/signal"
 	"syscall"
 
-	"holdfast/cmd/server/internal/config"
-	"holdfast/cmd/server/internal/logging"
+	"holdfast/internal/config"
+	"holdfast/internal/logging"
 
 	systemd "github.com/coreos/go-systemd/v22/daemon"
 )

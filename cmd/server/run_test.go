@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/cmd/server/internal/testenv"
 	"holdfast/internal/harness"
+	"holdfast/internal/testenv"
 	"holdfast/internal/tokenmark"
 	"holdfast/wire"
 )

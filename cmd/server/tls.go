@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"holdfast/cmd/server/internal/config"
 	"holdfast/internal/certs"
+	"holdfast/internal/config"
 	"holdfast/internal/web/ui"
 )
 

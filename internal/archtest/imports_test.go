@@ -68,11 +68,11 @@ var allowedImports = map[string][]string{
 	"web/static":            {},
 
 	// Programs.
-	"cmd/server/internal/config": {"internal/history", "internal/quorum", "internal/auth", "internal/certs", "internal/locks", "internal/node", "internal/replica",
+	"internal/config": {"internal/history", "internal/quorum", "internal/auth", "internal/certs", "internal/locks", "internal/node", "internal/replica",
 		"internal/parse", "internal/replica/link", "internal/web", "internal/web/ui"},
-	"cmd/server/internal/logging": {"internal/throttle", "internal/locks", "internal/node"},
-	"cmd/server/internal/testenv": {},
-	"cmd/server": {"internal/node/backfill", "internal/parse", "cmd/server/internal/config", "cmd/server/internal/logging",
+	"internal/logging": {"internal/throttle", "internal/locks", "internal/node"},
+	"internal/testenv": {},
+	"cmd/server": {"internal/node/backfill", "internal/parse", "internal/config", "internal/logging",
 		"internal/quorum", "internal/quorum/store", "internal/node/raftnode",
 		"wire", "internal/auth", "internal/locks", "internal/replica", "internal/node", "internal/native",
 		"internal/web", "internal/web/ui", "internal/replica/link", "internal/tokenmark", "internal/journal", "internal/certs", "internal/metrics", "web/static"},
@@ -109,8 +109,8 @@ var allowedInTests = map[string][]string{
 	"internal/sim":                 {"internal/history", "internal/node/codec", "internal/node/feed"},
 	"internal/web":                 {"internal/web/webtest", "internal/native", "wire"},
 	"internal/web/ws":              {"internal/web/webtest"},
-	"cmd/server":                   {"internal/web/webtest", "client", "cmd/server/internal/testenv"},
-	"cmd/server/internal/config":   {"cmd/server/internal/testenv"},
+	"cmd/server":                   {"internal/web/webtest", "client", "internal/testenv"},
+	"internal/config":              {"internal/testenv"},
 
 	"internal/web/ui":  {"internal/web", "internal/auth", "internal/web/browsertest"},
 	"internal/metrics": {"internal/replica", "internal/node/feed"},

@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/cmd/server/internal/testenv"
 	"holdfast/internal/auth"
 	"holdfast/internal/certs/certstest"
 	"holdfast/internal/locks"
+	"holdfast/internal/testenv"
 )
 
 // loadEnv loads the settings from an environment that has only vars.

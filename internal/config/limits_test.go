@@ -3,7 +3,7 @@ package config
 import (
 	"testing"
 
-	"holdfast/cmd/server/internal/testenv"
+	"holdfast/internal/testenv"
 )
 
 func TestConnectionLimit(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"holdfast/cmd/server/internal/testenv"
 	"holdfast/internal/auth"
 	"holdfast/internal/certs/certstest"
+	"holdfast/internal/testenv"
 )
 
 func loadArgs(t *testing.T, args []string, vars ...string) *Settings {

@@ -9,12 +9,12 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/cmd/server/internal/testenv"
+	"holdfast/internal/testenv"
 )
 
 const (
-	pageFile    = "../../../../docs/configuration.md"
-	tableMarker = `<!-- "make generate" writes the rest of this page from cmd/server/internal/config/config.go. -->`
+	pageFile    = "../../docs/configuration.md"
+	tableMarker = `<!-- "make generate" writes the rest of this page from internal/config/config.go. -->`
 )
 
 // TestConfigurationPage checks that docs/configuration.md matches Config. With -rewrite it

@@ -3,7 +3,7 @@ package config
 import (
 	"testing"
 
-	"holdfast/cmd/server/internal/testenv"
+	"holdfast/internal/testenv"
 )
 
 // The per-item sizes are those of the lock table and of an idle connection. A Raft node's log and
