@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"holdfast/cmd/holdfast/internal/discover"
-	"holdfast/cmd/holdfast/internal/fanout"
-	"holdfast/cmd/holdfast/internal/httpapi"
 	"holdfast/cmd/holdfast/internal/session"
 	"holdfast/internal/connenv"
+	"holdfast/internal/fanout"
+	"holdfast/internal/httpapi"
 )
 
 // Every command accepts the addresses of either port, native or HTTP, and discovers the other port

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"holdfast/client"
-	"holdfast/cmd/holdfast/internal/httpapi"
 	"holdfast/cmd/holdfast/internal/session"
 	"holdfast/internal/fakeserver"
+	"holdfast/internal/httpapi"
 	"holdfast/wire"
 )
 

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"holdfast/client"
-	"holdfast/cmd/holdfast/internal/httpapi"
 	"holdfast/internal/harness"
+	"holdfast/internal/httpapi"
 )
 
 // awaitOutput repeats a command until its output matches pattern.

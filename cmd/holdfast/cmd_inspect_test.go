@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/cmd/holdfast/internal/httpapi"
+	"holdfast/internal/httpapi"
 )
 
 func ptr[T any](v T) *T { return &v }

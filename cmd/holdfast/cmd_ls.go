@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"holdfast/cmd/holdfast/internal/httpapi"
+	"holdfast/internal/httpapi"
 )
 
 // maxPageSize is the largest number of items that a node returns in one page.

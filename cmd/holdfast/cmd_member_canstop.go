@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"holdfast/cmd/holdfast/internal/httpapi"
+	"holdfast/internal/httpapi"
 	"holdfast/internal/membership"
 )
 

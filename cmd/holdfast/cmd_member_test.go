@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"holdfast/cmd/holdfast/internal/httpapi"
+	"holdfast/internal/httpapi"
 )
 
 func TestRaftStatus(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"holdfast/cmd/holdfast/internal/httpapi"
+	"holdfast/internal/httpapi"
 )
 
 func TestClosedPipes(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"holdfast/client"
 	"holdfast/cmd/holdfast/internal/discover"
-	"holdfast/cmd/holdfast/internal/httpapi"
+	"holdfast/internal/httpapi"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"holdfast/cmd/holdfast/internal/httpapi"
+	"holdfast/internal/httpapi"
 )
 
 const minTopInterval = 200 * time.Millisecond

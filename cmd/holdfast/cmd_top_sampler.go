@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/cmd/holdfast/internal/httpapi"
+	"holdfast/internal/httpapi"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"holdfast/cmd/holdfast/internal/httpapi"
+	"holdfast/internal/httpapi"
 )
 
 // defaultEventTypes are the event types shown without --type or --prefix. Grants and releases are

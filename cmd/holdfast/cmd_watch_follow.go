@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"holdfast/cmd/holdfast/internal/httpapi"
+	"holdfast/internal/httpapi"
 )
 
 // Backoff between attempts to find a node to watch.

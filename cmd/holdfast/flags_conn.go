@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"holdfast/cmd/holdfast/internal/httpapi"
 	"holdfast/cmd/holdfast/internal/session"
 	"holdfast/internal/connenv"
+	"holdfast/internal/httpapi"
 	"holdfast/internal/parse"
 )
 

@@ -15,9 +15,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"holdfast/cmd/holdfast/internal/httpapi"
 	"holdfast/cmd/holdfast/internal/session"
 	"holdfast/internal/connenv"
+	"holdfast/internal/httpapi"
 	"holdfast/internal/parse"
 )
 

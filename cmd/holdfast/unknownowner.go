@@ -5,7 +5,7 @@ import (
 	"net/url"
 	"strings"
 
-	"holdfast/cmd/holdfast/internal/httpapi"
+	"holdfast/internal/httpapi"
 )
 
 // describeUnknownOwner explains an empty result for an owner label that the node does not know. It

@@ -76,7 +76,9 @@ var allowedImports = map[string][]string{
 		"internal/quorum", "internal/quorum/store", "internal/node/raftnode",
 		"wire", "internal/auth", "internal/locks", "internal/replica", "internal/node", "internal/native",
 		"internal/web", "internal/web/ui", "internal/replica/link", "internal/tokenmark", "internal/journal", "internal/certs", "internal/metrics", "web/static"},
-	"cmd/holdfast": {"internal/auth", "internal/connenv", "internal/membership", "internal/parse", "client", "wire"},
+	"internal/fanout":  {},
+	"internal/httpapi": {"internal/fanout"},
+	"cmd/holdfast":     {"internal/fanout", "internal/httpapi", "internal/auth", "internal/connenv", "internal/membership", "internal/parse", "client", "wire"},
 
 	// Public packages and examples.
 	"client":                       {"wire", "internal/connenv", "internal/parse", "internal/socket"},

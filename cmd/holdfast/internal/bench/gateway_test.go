@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/cmd/holdfast/internal/httpapi"
 	"holdfast/cmd/holdfast/internal/session"
 	"holdfast/internal/harness"
+	"holdfast/internal/httpapi"
 	"holdfast/wire"
 )
 

@@ -18,8 +18,8 @@ import (
 	"slices"
 	"strconv"
 
-	"holdfast/cmd/holdfast/internal/httpapi"
 	"holdfast/cmd/holdfast/internal/session"
+	"holdfast/internal/httpapi"
 	"holdfast/internal/parse"
 )
 

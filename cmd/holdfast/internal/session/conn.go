@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/cmd/holdfast/internal/fanout"
+	"holdfast/internal/fanout"
 	"holdfast/wire"
 )
 

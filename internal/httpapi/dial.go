@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"net"
 
-	"holdfast/cmd/holdfast/internal/fanout"
+	"holdfast/internal/fanout"
 )
 
 // dial connects to addr. If its host has several IP addresses, dial picks one at which a server
