@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"holdfast/internal/config"
+	"holdfast/internal/daemon"
 	"holdfast/internal/logging"
 
 	systemd "github.com/coreos/go-systemd/v22/daemon"
@@ -81,17 +82,21 @@ func serve(ctx context.Context, s *config.Settings, stderr io.Writer) int {
 	logs.SetLevel(string(s.LogLevel))
 	log := logs.Component("server")
 
-	logWarnings(log, s)
-	d, err := newDaemon(s, logs)
+	daemon.LogWarnings(log, s)
+	d, err := daemon.New(s, logs, version)
 	if err != nil {
 		log.Error("cannot start", "err", err)
 		return exitFailed
 	}
-	d.start()
+	if s.Raft() {
+		lowerGCPercent() // not earlier, because reading the log makes much garbage on a small heap
+	}
+	d.Start()
+	defer startReleasingMemory(d.Node())()
 	notifySystemd(systemd.SdNotifyReady)
-	failure := d.waitForStop(ctx, signals)
+	failure := d.WaitForStop(ctx, signals)
 	notifySystemd(systemd.SdNotifyStopping)
-	if err := d.stop(signals); err != nil {
+	if err := d.Stop(signals); err != nil {
 		log.Error("graceful shutdown failed", "err", err)
 		return exitFailed
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync"
 	"time"
 
 	"holdfast/internal/node"
@@ -18,6 +19,17 @@ const (
 	bytesPerClaim       = 256      // generous estimate for one holder or waiter
 	bytesPerConn        = 16 << 10
 )
+
+// startReleasingMemory runs releaseMemoryLoop until stop is called.
+func startReleasingMemory(n *node.Node) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var loop sync.WaitGroup
+	loop.Go(func() { releaseMemoryLoop(ctx, n) })
+	return func() {
+		cancel()
+		loop.Wait()
+	}
+}
 
 // releaseMemoryLoop periodically returns excess memory to the operating system, until ctx is
 // canceled.

@@ -73,7 +73,7 @@ func TestSecondSignalExitsImmediately(t *testing.T) {
 	d.process.Signal(syscall.SIGTERM)
 	d.awaitLog(t, "stopping")
 	d.process.Signal(syscall.SIGTERM)
-	if code := d.waitForExit(t); code != exitFailed || !strings.Contains(d.log.Text(), errSecondSignal.Error()) {
+	if code := d.waitForExit(t); code != exitFailed || !strings.Contains(d.log.Text(), "second signal: exiting immediately") {
 		t.Errorf("exit code %d, log:\n%s", code, d.log.Text())
 	}
 }
@@ -88,7 +88,7 @@ func TestStopTimeout(t *testing.T) {
 		t.Fatalf("the request got the response %q, want that it waits for the body", line)
 	}
 	d.process.Signal(syscall.SIGTERM)
-	if code := d.waitForExit(t); code != exitFailed || !strings.Contains(d.log.Text(), errStopTimeout.Error()) {
+	if code := d.waitForExit(t); code != exitFailed || !strings.Contains(d.log.Text(), "HOLDFAST_STOP_TIMEOUT expired") {
 		t.Errorf("exit code %d, log:\n%s", code, d.log.Text())
 	}
 }

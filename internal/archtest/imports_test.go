@@ -46,7 +46,7 @@ var allowedImports = map[string][]string{
 	"internal/node/raftnode": {"internal/node", "internal/quorum", "internal/replica"},
 	"internal/node/feed":     {"internal/auth", "internal/locks"},
 
-	// Network and disk I/O. The transports do not import each other; cmd/server connects them.
+	// Network and disk I/O. The transports do not import each other; internal/daemon connects them.
 	"internal/native":       {"internal/throttle", "internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/socket", "wire"},
 	"internal/web/basepath": {},
 	"internal/web/fatal":    {},
@@ -72,10 +72,11 @@ var allowedImports = map[string][]string{
 		"internal/parse", "internal/replica/link", "internal/web", "internal/web/ui"},
 	"internal/logging": {"internal/throttle", "internal/locks", "internal/node"},
 	"internal/testenv": {},
-	"cmd/server": {"internal/node/backfill", "internal/parse", "internal/config", "internal/logging",
+	"cmd/server":       {"internal/config", "internal/daemon", "internal/logging", "internal/node", "internal/parse"},
+	"internal/daemon": {"internal/node/backfill", "internal/config", "internal/logging",
 		"internal/quorum", "internal/quorum/store", "internal/node/raftnode",
-		"wire", "internal/auth", "internal/locks", "internal/replica", "internal/node", "internal/native",
-		"internal/web", "internal/web/ui", "internal/replica/link", "internal/tokenmark", "internal/journal", "internal/certs", "internal/metrics", "web/static"},
+		"internal/auth", "internal/locks", "internal/replica", "internal/node", "internal/native",
+		"internal/web", "internal/web/ui", "internal/replica/link", "internal/tokenmark", "internal/journal", "internal/certs", "internal/metrics"},
 	"internal/fanout":  {},
 	"internal/httpapi": {"internal/fanout"},
 	"cmd/holdfast":     {"internal/fanout", "internal/httpapi", "internal/auth", "internal/connenv", "internal/membership", "internal/parse", "client", "wire"},
@@ -111,8 +112,9 @@ var allowedInTests = map[string][]string{
 	"internal/sim":                 {"internal/history", "internal/node/codec", "internal/node/feed"},
 	"internal/web":                 {"internal/web/webtest", "internal/native", "wire"},
 	"internal/web/ws":              {"internal/web/webtest"},
-	"cmd/server":                   {"internal/web/webtest", "client", "internal/testenv"},
-	"internal/config":              {"internal/testenv"},
+	"cmd/server": {"internal/web/webtest", "client", "internal/testenv", "internal/auth", "internal/certs", "internal/locks", "internal/replica",
+		"internal/replica/link", "internal/tokenmark", "internal/web", "wire"},
+	"internal/config": {"internal/testenv"},
 
 	"internal/web/ui":  {"internal/web", "internal/auth", "internal/web/browsertest"},
 	"internal/metrics": {"internal/replica", "internal/node/feed"},

@@ -54,6 +54,9 @@ func (s *Settings) Reload() (fresh *Settings, needRestart []string) {
 	return fresh, needRestart
 }
 
+// MemoryLimit returns the process's memory limit in bytes, or 0.
+func (s *Settings) MemoryLimit() int64 { return s.sources.Memory }
+
 // Valid reports whether each of the named settings has a usable value.
 func (s *Settings) Valid(names ...string) bool {
 	return !slices.ContainsFunc(names, func(name string) bool { return !s.lookup(name).valid })

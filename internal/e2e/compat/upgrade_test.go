@@ -101,8 +101,7 @@ func TestStoredRaftCheckpoint(t *testing.T) {
 // The file raft-member of a release keeps this version from forming a new cluster after all logs are
 // lost, while leases may still run.
 func TestStoredRaftMember(t *testing.T) {
-	writesFile := func(v version) bool { return v.hasSource("cmd/server/raftmarkers.go") }
-	forReleasesWhere(t, writesFile, func(t *testing.T, released version) {
+	forReleasesWhere(t, version.hasClusterVersion, func(t *testing.T, released version) {
 		nodes := startCluster(t, released, raftMode)
 		before := nodes[0].post(http.StatusOK, "/v1/acquire?key=k&lease=3600")
 		restartWithout := func(name string) {

@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"holdfast/internal/auth"
@@ -6,7 +6,7 @@ import (
 )
 
 // openAuth creates the auth token checker that both ports share, if authentication is enabled.
-func (d *daemon) openAuth() error {
+func (d *Daemon) openAuth() error {
 	if !d.cfg.AuthEnabled() {
 		return nil
 	}
@@ -18,7 +18,7 @@ func (d *daemon) openAuth() error {
 }
 
 // reloadAuth replaces the auth tokens, and closes the connections that use a revoked one.
-func (d *daemon) reloadAuth(fresh *config.Settings) (changed bool) {
+func (d *Daemon) reloadAuth(fresh *config.Settings) (changed bool) {
 	if d.auth == nil || !fresh.AuthEnabled() {
 		return false
 	}

@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"fmt"
@@ -10,7 +10,7 @@ import (
 )
 
 // openCertificates loads the TLS files, if any are configured.
-func (d *daemon) openCertificates() (err error) {
+func (d *Daemon) openCertificates() (err error) {
 	if files := d.cfg.CertificateFiles(); files.Cert != "" || files.CA != "" {
 		if d.certs, err = certs.Open(files, d.rootLogger.Component("certs")); err != nil {
 			return fmt.Errorf("%s: %w", config.TLSSetting(err), err)
@@ -21,7 +21,7 @@ func (d *daemon) openCertificates() (err error) {
 
 // reloadCertificates reloads the TLS files and reports whether they changed. On error it logs and
 // keeps the previous ones.
-func (d *daemon) reloadCertificates() (changed bool) {
+func (d *Daemon) reloadCertificates() (changed bool) {
 	if d.certs == nil {
 		return false
 	}
@@ -34,7 +34,7 @@ func (d *daemon) reloadCertificates() (changed bool) {
 
 // certExpiryFunc returns a function that reports when the server certificate expires, or nil if TLS
 // is off.
-func (d *daemon) certExpiryFunc() func() time.Time {
+func (d *Daemon) certExpiryFunc() func() time.Time {
 	if !d.cfg.TLSEnabled() {
 		return nil
 	}
@@ -43,7 +43,7 @@ func (d *daemon) certExpiryFunc() func() time.Time {
 
 // certInfoFunc returns a function that describes the server certificate for the dashboard, or nil
 // if TLS is off.
-func (d *daemon) certInfoFunc() func() ui.Certificate {
+func (d *Daemon) certInfoFunc() func() ui.Certificate {
 	if !d.cfg.TLSEnabled() {
 		return nil
 	}

@@ -1,17 +1,20 @@
-package main
+package daemon
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"syscall"
 	"time"
+
+	"holdfast/internal/config"
 )
 
-// waitForStop blocks until a stop is requested or a component fails, and returns that component's
+// WaitForStop blocks until a stop is requested or a component fails, and returns that component's
 // error. Meanwhile it reloads the configuration on SIGHUP.
-func (d *daemon) waitForStop(ctx context.Context, signals <-chan os.Signal) error {
+func (d *Daemon) WaitForStop(ctx context.Context, signals <-chan os.Signal) error {
 	for {
 		select {
 		case <-ctx.Done():
@@ -36,7 +39,7 @@ func (d *daemon) waitForStop(ctx context.Context, signals <-chan os.Signal) erro
 
 // handleNodeFailure logs why the node stopped, and records an incomplete Raft log for the next
 // startup.
-func (d *daemon) handleNodeFailure(cause error) {
+func (d *Daemon) handleNodeFailure(cause error) {
 	err := markIncompleteLog(string(d.cfg.DataDir), cause)
 	d.log.Error("stopping: the node cannot continue", "err", cause)
 	if err != nil {
@@ -44,15 +47,22 @@ func (d *daemon) handleNodeFailure(cause error) {
 	}
 }
 
+// LogWarnings logs the warnings about a configuration.
+func LogWarnings(log *slog.Logger, s *config.Settings) {
+	for _, warning := range s.Warnings {
+		log.Warn("check the configuration", "event", "config", "detail", warning)
+	}
+}
+
 // reload applies the settings that can change at run time: certificates, auth tokens, cluster
 // secrets and the log level. If the configuration has any problem, nothing changes.
-func (d *daemon) reload() {
+func (d *Daemon) reload() {
 	fresh, needRestart := d.cfg.Reload()
 	if len(fresh.Problems) > 0 {
 		d.log.Error("reload failed: keeping the previous configuration", "event", "reload", "problems", fresh.Problems)
 		return
 	}
-	logWarnings(d.log, fresh)
+	LogWarnings(d.log, fresh)
 	if len(needRestart) > 0 {
 		d.log.Warn("changed settings need a restart", "event", "reload", "settings", needRestart)
 	}
@@ -69,9 +79,9 @@ var (
 	errSecondSignal = errors.New("second signal: exiting immediately")
 )
 
-// stop shuts the daemon down gracefully, within HOLDFAST_STOP_TIMEOUT or until a second signal.
+// Stop shuts the daemon down gracefully, within HOLDFAST_STOP_TIMEOUT or until a second signal.
 // After an error the shutdown may be incomplete, and the caller must exit.
-func (d *daemon) stop(signals <-chan os.Signal) error {
+func (d *Daemon) Stop(signals <-chan os.Signal) error {
 	ctx, cancel := context.WithTimeoutCause(context.Background(), d.cfg.StopTimeout.Duration(), errStopTimeout)
 	defer cancel()
 	done := make(chan error, 1)
@@ -94,7 +104,7 @@ func (d *daemon) stop(signals <-chan os.Signal) error {
 }
 
 // shutdown stops the components. The order matters, for the reason given at each step.
-func (d *daemon) shutdown(ctx context.Context) error {
+func (d *Daemon) shutdown(ctx context.Context) error {
 	// Fail readiness while still serving, so that load balancers do not send new clients to a
 	// closed port.
 	d.node.SetStopping()

@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"time"
@@ -13,7 +13,7 @@ const journalSyncInterval = 100 * time.Millisecond
 
 // openJournal opens the journal and adds it to cfg, with a clock that continues from the journal's
 // time. If the journal is off, it renames an existing one instead.
-func (d *daemon) openJournal(cfg *node.Config) (err error) {
+func (d *Daemon) openJournal(cfg *node.Config) (err error) {
 	if d.dataDir == nil {
 		return nil
 	}

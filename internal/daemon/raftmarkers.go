@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"errors"
@@ -23,7 +23,7 @@ const (
 
 // openMemberFile reports whether the node has ever had a Raft log. If a log exists without
 // memberFile, as after an upgrade or a crash, it creates the file.
-func (d *daemon) openMemberFile(stored *quorum.Stored) (wasMember bool, err error) {
+func (d *Daemon) openMemberFile(stored *quorum.Stored) (wasMember bool, err error) {
 	if stored.Snapshot != nil || len(stored.Entries) > 0 {
 		return true, d.ensureMemberFile(true)
 	}
@@ -36,7 +36,7 @@ func (d *daemon) openMemberFile(stored *quorum.Stored) (wasMember bool, err erro
 
 // ensureMemberFile creates memberFile once the node has a log. A stored identity alone does not
 // count, because nodes that crash while forming their first cluster must be able to finish.
-func (d *daemon) ensureMemberFile(hasLog bool) error {
+func (d *Daemon) ensureMemberFile(hasLog bool) error {
 	if d.memberFileWritten || !hasLog {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 )
 
 // buildLinks creates the transport between this node and its peers, if it has any.
-func (d *daemon) buildLinks() (err error) {
+func (d *Daemon) buildLinks() (err error) {
 	if len(d.cfg.Peers) == 0 {
 		return nil
 	}
@@ -26,17 +26,17 @@ func (d *daemon) buildLinks() (err error) {
 }
 
 // clusterSecrets returns the current cluster secrets, which SIGHUP can change.
-func (d *daemon) clusterSecrets() []string { return *d.secrets.Load() }
+func (d *Daemon) clusterSecrets() []string { return *d.secrets.Load() }
 
 // replaceSecrets sets the cluster secrets and reports whether they changed. The transport notices by itself, and
 // replaces the links that were authenticated with a removed secret.
-func (d *daemon) replaceSecrets(secrets []string) (changed bool) {
+func (d *Daemon) replaceSecrets(secrets []string) (changed bool) {
 	old := d.secrets.Swap(&secrets)
 	return old != nil && !slices.Equal(*old, secrets)
 }
 
 // startLinks runs the peer transport in a goroutine until closeLinks is called.
-func (d *daemon) startLinks() {
+func (d *Daemon) startLinks() {
 	d.linksDone = make(chan struct{})
 	ctx, cancel := context.WithCancel(context.Background())
 	d.stopLinks = cancel
@@ -47,7 +47,7 @@ func (d *daemon) startLinks() {
 }
 
 // closeLinks closes the peer links and waits until the transport has stopped.
-func (d *daemon) closeLinks() {
+func (d *Daemon) closeLinks() {
 	if d.links == nil {
 		return
 	}
@@ -57,7 +57,7 @@ func (d *daemon) closeLinks() {
 
 // warnIfLoopbackOnly warns about each port that listens only on loopback although HOLDFAST_PEERS
 // lists this node at a remote address.
-func (d *daemon) warnIfLoopbackOnly() {
+func (d *Daemon) warnIfLoopbackOnly() {
 	entry, remote := d.cfg.RemoteEntry()
 	if !remote {
 		return

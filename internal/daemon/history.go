@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"context"
@@ -7,7 +7,7 @@ import (
 )
 
 // newBackfillService returns a service that exchanges lock history with the peers.
-func (d *daemon) newBackfillService() *backfill.Service {
+func (d *Daemon) newBackfillService() *backfill.Service {
 	s := &backfill.Service{Node: d.node, Peers: map[string]string{}, Secrets: d.clusterSecrets, Log: d.rootLogger.Component("history")}
 	for _, p := range d.cfg.LinkConfig().Peers {
 		s.Peers[p.Name] = p.URL
@@ -20,7 +20,7 @@ func (d *daemon) newBackfillService() *backfill.Service {
 
 // startObservers starts the goroutines that observe the node without changing its state: sampling,
 // deadlock detection, the audit log and history backfill.
-func (d *daemon) startObservers(ctx context.Context) {
+func (d *Daemon) startObservers(ctx context.Context) {
 	d.goroutines.Go(func() { d.sampler.Run(ctx) })
 	d.goroutines.Go(func() { d.node.WatchDeadlocks(ctx) })
 	d.goroutines.Go(func() { d.node.Audit().Run(ctx, d.rootLogger.Unthrottled("audit")) })

@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"fmt"
@@ -13,7 +13,7 @@ import (
 )
 
 // openStorage opens the Raft log or the journal, depending on the cluster mode, and adds it to cfg.
-func (d *daemon) openStorage(cfg *node.Config) error {
+func (d *Daemon) openStorage(cfg *node.Config) error {
 	if d.cfg.Raft() {
 		return d.openRaft(cfg)
 	}
@@ -33,8 +33,7 @@ func refuseRaftLog(dataDir string) error {
 		"wait until the longest lease has expired, and delete that directory and %s beside it", store.Dir(dataDir), memberFile)
 }
 
-func (d *daemon) openRaft(cfg *node.Config) (err error) {
-	defer lowerGCPercent() // deferred, because reading the log makes much garbage on a small heap
+func (d *Daemon) openRaft(cfg *node.Config) (err error) {
 	dir := string(d.cfg.DataDir)
 	if err := refuseIncompleteLog(dir); err != nil {
 		return err
@@ -62,7 +61,7 @@ func (d *daemon) openRaft(cfg *node.Config) (err error) {
 }
 
 // saveRaft writes to the Raft log. A complete checkpoint supersedes the journal of priority mode.
-func (d *daemon) saveRaft(write *quorum.Persist) error {
+func (d *Daemon) saveRaft(write *quorum.Persist) error {
 	if err := d.raftLog.Save(write); err != nil {
 		return err
 	}

@@ -1,4 +1,6 @@
-package main
+// Package daemon assembles a node from its settings: storage, peer links and both ports. It starts
+// them and shuts them down in order. What concerns the whole process is left to cmd/server.
+package daemon
 
 import (
 	"context"
@@ -30,10 +32,11 @@ import (
 	"holdfast/internal/web"
 )
 
-// daemon is a running node with its storage, peer links and servers.
-type daemon struct {
-	// Immutable after newDaemon.
+// Daemon is a running node with its storage, peer links and servers.
+type Daemon struct {
+	// Immutable after New.
 	cfg            *config.Settings
+	version        string
 	log            *slog.Logger
 	rootLogger     *logging.Logger
 	auth           *auth.Guard     // nil if authentication is off
@@ -50,20 +53,20 @@ type daemon struct {
 
 	raftLog           *store.Store // nil unless in Raft mode
 	raftWrites        raftnode.Writes
-	memberFileWritten bool // memberFile is durable; after newDaemon, only the log writer uses this
+	memberFileWritten bool // memberFile is durable; after New, only the log writer uses this
 
 	secrets atomic.Pointer[[]string] // the cluster secrets, which authenticate peers
 
-	goroutines     sync.WaitGroup     // all goroutines launched by start
+	goroutines     sync.WaitGroup     // all goroutines launched by Start
 	stopBackground context.CancelFunc // stops the node's timers and the background loops
 	stopLinks      context.CancelFunc
 	linksDone      chan struct{}
 	componentErrs  chan error // errors of components that stopped unexpectedly; one slot each
 }
 
-// newDaemon builds the components in dependency order. On error it closes what it has opened.
-func newDaemon(s *config.Settings, logs *logging.Logger) (*daemon, error) {
-	d := &daemon{cfg: s, rootLogger: logs, log: logs.Component("server"), componentErrs: make(chan error, 4)}
+// New builds the components in dependency order. On error it closes what it has opened.
+func New(s *config.Settings, logs *logging.Logger, version string) (*Daemon, error) {
+	d := &Daemon{cfg: s, version: version, rootLogger: logs, log: logs.Component("server"), componentErrs: make(chan error, 4)}
 	d.replaceSecrets(s.ClusterSecret.Reveal())
 	for _, step := range []func() error{d.openAuth, d.openCertificates, d.openNode, d.buildLinks, d.listen, d.buildServers} {
 		if err := step(); err != nil {
@@ -78,7 +81,7 @@ func newDaemon(s *config.Settings, logs *logging.Logger) (*daemon, error) {
 // openNode creates the node, whose fencing tokens continue above the high-water mark in the data
 // directory. It advances the mark before the ports open: otherwise a crash within the first second
 // could leave granted tokens above the stored mark.
-func (d *daemon) openNode() error {
+func (d *Daemon) openNode() error {
 	var storedMark uint64
 	if d.cfg.DataDir != "" {
 		var err error
@@ -87,7 +90,7 @@ func (d *daemon) openNode() error {
 		}
 	}
 	cfg := d.cfg.NodeConfig()
-	cfg.Version, cfg.TokenMark, cfg.Log = version, locks.Token(storedMark), d.rootLogger.Component("node")
+	cfg.Version, cfg.TokenMark, cfg.Log = d.version, locks.Token(storedMark), d.rootLogger.Component("node")
 	err := d.openStorage(&cfg)
 	if err != nil {
 		return d.dataDirError(err)
@@ -109,7 +112,7 @@ func (d *daemon) openNode() error {
 
 // dataDirError names the setting in err, and adds advice if the disk is full. Such an error is
 // fatal, because starting without the high-water mark could repeat fencing tokens.
-func (d *daemon) dataDirError(err error) error {
+func (d *Daemon) dataDirError(err error) error {
 	advice := ""
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		advice = fmt.Sprintf("; free space on the disk of %s and start again", d.cfg.DataDir)
@@ -117,16 +120,16 @@ func (d *daemon) dataDirError(err error) error {
 	return fmt.Errorf("HOLDFAST_DATA_DIR: %w%s", err, advice)
 }
 
-func (d *daemon) nextTokenMark() uint64 { return uint64(d.node.MarkAhead(tokenmark.ReserveAhead)) }
+func (d *Daemon) nextTokenMark() uint64 { return uint64(d.node.MarkAhead(tokenmark.ReserveAhead)) }
 
-func (d *daemon) onTokenMarkStored(mark uint64) { d.node.MarkStored(locks.Token(mark)) }
+func (d *Daemon) onTokenMarkStored(mark uint64) { d.node.MarkStored(locks.Token(mark)) }
 
 // buildServers creates the servers of the native and HTTP ports.
-func (d *daemon) buildServers() (err error) {
+func (d *Daemon) buildServers() (err error) {
 	limiter := newConnLimiter(d.cfg.ConnectionLimit(), int(d.cfg.MaxConnectionsPerAddress))
 
 	nativeCfg := native.DefaultConfig(d.node)
-	nativeCfg.Software = "holdfastd/" + version
+	nativeCfg.Software = "holdfastd/" + d.version
 	nativeCfg.HTTPHint = d.httpListener.Addr().String()
 	nativeCfg.HTTP = strings.Join(append([]string{d.httpListener.Addr().String() + string(d.cfg.BasePath)}, d.node.Status().HTTP...), " ") +
 		" tcp://" + d.nativeListener.Addr().String() + " #" + d.node.Instances()[0]
@@ -164,13 +167,15 @@ func (d *daemon) buildServers() (err error) {
 	return err
 }
 
-// start launches the daemon's goroutines and logs the startup.
-func (d *daemon) start() {
+// Node returns the daemon's node.
+func (d *Daemon) Node() *node.Node { return d.node }
+
+// Start launches the daemon's goroutines and logs the startup.
+func (d *Daemon) Start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	d.stopBackground = cancel
 	d.goroutines.Go(func() { _ = d.node.Run(ctx) }) // returns only when the context is canceled
 	d.startObservers(ctx)
-	d.goroutines.Go(func() { releaseMemoryLoop(ctx, d.node) })
 	if d.certs != nil {
 		d.goroutines.Go(func() { d.certs.Run(ctx) })
 	}
@@ -193,8 +198,8 @@ func (d *daemon) start() {
 	d.logStartup()
 }
 
-// reportFailure passes a component's error, if any, to waitForStop.
-func (d *daemon) reportFailure(component string, err error) {
+// reportFailure passes a component's error, if any, to WaitForStop.
+func (d *Daemon) reportFailure(component string, err error) {
 	if err != nil {
 		d.componentErrs <- fmt.Errorf("%s: %w", component, err)
 	}
@@ -203,7 +208,7 @@ func (d *daemon) reportFailure(component string, err error) {
 // logMarkStoreResult logs that the token high-water mark cannot be stored or, if err is nil, that
 // it can be again. Grants continue meanwhile: the mark matters only if the clock has been set back
 // at the next startup.
-func (d *daemon) logMarkStoreResult(err error) {
+func (d *Daemon) logMarkStoreResult(err error) {
 	if err == nil {
 		d.log.Info("the token mark can be stored again", "event", "mark")
 		return
@@ -214,8 +219,8 @@ func (d *daemon) logMarkStoreResult(err error) {
 
 // logStartup logs the "started" line, and warns about settings that the operator may not have
 // intended.
-func (d *daemon) logStartup() {
-	line := d.log.With("version", version, "native", d.nativeListener.Addr().String(), "http", d.httpListener.Addr().String(),
+func (d *Daemon) logStartup() {
+	line := d.log.With("version", d.version, "native", d.nativeListener.Addr().String(), "http", d.httpListener.Addr().String(),
 		"auth", onOff(d.auth != nil), "tls", onOff(d.cfg.TLSEnabled()), "data_dir", string(d.cfg.DataDir),
 		"journal", string(d.cfg.Journal), "pid", os.Getpid())
 	if d.links != nil {
@@ -224,7 +229,7 @@ func (d *daemon) logStartup() {
 	}
 	line.Info("started")
 	if len(d.cfg.Lowered) > 0 {
-		d.log.Info("default limits lowered to fit the memory limit", "event", "limit", "memory", memoryLimit, "settings", d.cfg.Lowered)
+		d.log.Info("default limits lowered to fit the memory limit", "event", "limit", "memory", d.cfg.MemoryLimit(), "settings", d.cfg.Lowered)
 	}
 	d.warnIfLoopbackOnly()
 	if d.auth == nil && d.cfg.TLSClientCa == "" && !(isLoopback(d.nativeListener) && isLoopback(d.httpListener)) {
@@ -248,8 +253,8 @@ func onOff(on bool) string {
 	return "off"
 }
 
-// closeAll closes the listeners and files that newDaemon has opened.
-func (d *daemon) closeAll() {
+// closeAll closes the listeners and files that New has opened.
+func (d *Daemon) closeAll() {
 	for _, ln := range []net.Listener{d.nativeListener, d.httpListener} {
 		if ln != nil {
 			_ = ln.Close()
@@ -258,7 +263,7 @@ func (d *daemon) closeAll() {
 	_ = d.closeDataDir()
 }
 
-func (d *daemon) closeDataDir() (err error) {
+func (d *Daemon) closeDataDir() (err error) {
 	if d.raftLog != nil {
 		err = d.raftLog.Close()
 	}

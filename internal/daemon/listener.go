@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 )
 
 // listen opens both ports.
-func (d *daemon) listen() (err error) {
+func (d *Daemon) listen() (err error) {
 	keepalive := net.KeepAliveConfig{
 		Enable: true, Idle: d.cfg.Keepalive.Duration(), Interval: d.cfg.Keepalive.Duration(), Count: 3,
 	}
