@@ -83,7 +83,7 @@ func serve(ctx context.Context, s *config.Settings, stderr io.Writer) int {
 	log := logs.Component("server")
 
 	daemon.LogWarnings(log, s)
-	d, err := daemon.New(s, logs, version)
+	d, err := daemon.New(s, logs, version, daemon.Host{})
 	if err != nil {
 		log.Error("cannot start", "err", err)
 		return exitFailed

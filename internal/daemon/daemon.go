@@ -26,7 +26,6 @@ import (
 	"holdfast/internal/node"
 	"holdfast/internal/node/backfill"
 	"holdfast/internal/node/raftnode"
-	"holdfast/internal/quorum/store"
 	"holdfast/internal/replica/link"
 	"holdfast/internal/tokenmark"
 	"holdfast/internal/web"
@@ -37,11 +36,12 @@ type Daemon struct {
 	// Immutable after New.
 	cfg            *config.Settings
 	version        string
+	host           Host
 	log            *slog.Logger
 	rootLogger     *logging.Logger
 	auth           *auth.Guard     // nil if authentication is off
 	certs          *certs.Reloader // nil if no certificate or CA is configured
-	dataDir        *tokenmark.Dir  // nil without a data directory
+	dataDir        DataDir         // nil without a data directory
 	journal        *journal.Log    // nil if the journal is off
 	node           *node.Node
 	sampler        *node.Sampler
@@ -51,9 +51,7 @@ type Daemon struct {
 	nativeListener net.Listener
 	httpListener   net.Listener
 
-	raftLog           *store.Store // nil unless in Raft mode
-	raftWrites        raftnode.Writes
-	memberFileWritten bool // memberFile is durable; after New, only the log writer uses this
+	raftWrites raftnode.Writes // nil unless in Raft mode
 
 	secrets atomic.Pointer[[]string] // the cluster secrets, which authenticate peers
 
@@ -65,8 +63,11 @@ type Daemon struct {
 }
 
 // New builds the components in dependency order. On error it closes what it has opened.
-func New(s *config.Settings, logs *logging.Logger, version string) (*Daemon, error) {
-	d := &Daemon{cfg: s, version: version, rootLogger: logs, log: logs.Component("server"), componentErrs: make(chan error, 4)}
+func New(s *config.Settings, logs *logging.Logger, version string, host Host) (*Daemon, error) {
+	if host.OpenDataDir == nil {
+		host.OpenDataDir = openOSDataDir
+	}
+	d := &Daemon{cfg: s, version: version, host: host, rootLogger: logs, log: logs.Component("server"), componentErrs: make(chan error, 4)}
 	d.replaceSecrets(s.ClusterSecret.Reveal())
 	for _, step := range []func() error{d.openAuth, d.openCertificates, d.openNode, d.buildLinks, d.listen, d.buildServers} {
 		if err := step(); err != nil {
@@ -85,7 +86,7 @@ func (d *Daemon) openNode() error {
 	var storedMark uint64
 	if d.cfg.DataDir != "" {
 		var err error
-		if d.dataDir, storedMark, err = tokenmark.Open(string(d.cfg.DataDir)); err != nil {
+		if d.dataDir, storedMark, err = d.host.OpenDataDir(string(d.cfg.DataDir)); err != nil {
 			return d.dataDirError(err)
 		}
 	}
@@ -95,6 +96,9 @@ func (d *Daemon) openNode() error {
 	if err != nil {
 		return d.dataDirError(err)
 	}
+	if d.host.AdjustNode != nil {
+		d.host.AdjustNode(&cfg)
+	}
 	if d.node, err = node.New(cfg); err != nil {
 		return err
 	}
@@ -103,7 +107,7 @@ func (d *Daemon) openNode() error {
 		return nil
 	}
 	firstMark := d.nextTokenMark()
-	if err := d.dataDir.Store(firstMark); err != nil {
+	if err := d.dataDir.StoreMark(firstMark); err != nil {
 		return d.dataDirError(err)
 	}
 	d.onTokenMarkStored(firstMark)
@@ -145,7 +149,7 @@ func (d *Daemon) buildServers() (err error) {
 	if d.links != nil {
 		webCfg.Replica, webCfg.ReplicaPath = d.links, link.Path
 		webCfg.PeerHistory, webCfg.PeerHistoryPath = d.newBackfillService(), backfill.Path
-		webCfg.Secrets, webCfg.Peers = d.clusterSecrets, d.cfg.PeerURLs()
+		webCfg.Secrets, webCfg.Peers, webCfg.DialPeer = d.clusterSecrets, d.cfg.PeerURLs(), d.host.Dial
 	}
 	if d.certs != nil {
 		webCfg.PeerTLS = d.certs.Client
@@ -181,10 +185,10 @@ func (d *Daemon) Start() {
 	}
 	if d.dataDir != nil {
 		d.goroutines.Go(func() {
-			d.dataDir.Maintain(ctx, d.node.TokenJumped(), d.nextTokenMark, d.onTokenMarkStored, d.logMarkStoreResult)
+			tokenmark.Maintain(ctx, d.dataDir.StoreMark, d.node.TokenJumped(), d.nextTokenMark, d.onTokenMarkStored, d.logMarkStoreResult)
 		})
 	}
-	if d.raftLog != nil {
+	if d.raftWrites != nil {
 		d.goroutines.Go(func() { d.raftWrites.Run(ctx, d.node, d.saveRaft) })
 	}
 	if d.journal != nil {
@@ -263,12 +267,9 @@ func (d *Daemon) closeAll() {
 	_ = d.closeDataDir()
 }
 
-func (d *Daemon) closeDataDir() (err error) {
-	if d.raftLog != nil {
-		err = d.raftLog.Close()
+func (d *Daemon) closeDataDir() error {
+	if d.dataDir == nil {
+		return nil
 	}
-	if d.dataDir != nil {
-		err = errors.Join(err, d.dataDir.Close())
-	}
-	return err
+	return d.dataDir.Close()
 }

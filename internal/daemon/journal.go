@@ -14,22 +14,19 @@ const journalSyncInterval = 100 * time.Millisecond
 // openJournal opens the journal and adds it to cfg, with a clock that continues from the journal's
 // time. If the journal is off, it renames an existing one instead.
 func (d *Daemon) openJournal(cfg *node.Config) (err error) {
-	if d.dataDir == nil {
-		return nil
-	}
 	if d.cfg.Journal == "off" {
-		found, err := journal.SetAside(string(d.cfg.DataDir))
+		found, err := d.dataDir.SetJournalAside()
 		if found {
 			d.log.Warn("HOLDFAST_JOURNAL is off: the locks of the previous run are not restored; its journal was renamed to journal.old",
 				"event", "journal", "data_dir", string(d.cfg.DataDir))
 		}
 		return err
 	}
-	jc := journal.Config{Dir: string(d.cfg.DataDir), Log: d.rootLogger.Component("journal")}
+	jc := journal.Config{Log: d.rootLogger.Component("journal")}
 	if cfg.JournalFirst = d.cfg.Journal == "always"; !cfg.JournalFirst {
 		jc.SyncInterval = journalSyncInterval
 	}
-	if d.journal, err = journal.Open(jc); err != nil {
+	if d.journal, err = d.dataDir.OpenJournal(jc); err != nil {
 		return err
 	}
 	cfg.Journal, cfg.Clock = d.journal, node.SystemClock(locks.Time(d.journal.Now()))

@@ -18,6 +18,9 @@ func (d *Daemon) buildLinks() (err error) {
 	if d.certs != nil {
 		cfg.TLS = d.certs.Client
 	}
+	if dial := d.host.Dial; dial != nil {
+		cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) { return dial(ctx, "tcp", addr) }
+	}
 	if d.links, err = link.New(cfg); err != nil {
 		return err
 	}

@@ -10,6 +10,21 @@ import (
 
 // listen opens both ports.
 func (d *Daemon) listen() (err error) {
+	spare := &spareDescriptor{}
+	if d.nativeListener, err = d.listenOn(string(d.cfg.NativeAddr), "native", spare); err != nil {
+		return fmt.Errorf("HOLDFAST_NATIVE_ADDR: %w%s", err, listenAdvice(err))
+	}
+	if d.httpListener, err = d.listenOn(string(d.cfg.HTTPAddr), "HTTP", spare); err != nil {
+		spare.release()
+		return fmt.Errorf("HOLDFAST_HTTP_ADDR: %w%s", err, listenAdvice(err))
+	}
+	return nil
+}
+
+func (d *Daemon) listenOn(addr, portName string, spare *spareDescriptor) (net.Listener, error) {
+	if d.host.Listen != nil {
+		return d.host.Listen(addr)
+	}
 	keepalive := net.KeepAliveConfig{
 		Enable: true, Idle: d.cfg.Keepalive.Duration(), Interval: d.cfg.Keepalive.Duration(), Count: 3,
 	}
@@ -17,17 +32,12 @@ func (d *Daemon) listen() (err error) {
 	// Go enables Multipath TCP on listeners by default. It has no benefit here, and its sockets
 	// support fewer options.
 	lc.SetMultipathTCP(false)
-	if d.nativeListener, err = lc.Listen(context.Background(), "tcp", string(d.cfg.NativeAddr)); err != nil {
-		return fmt.Errorf("HOLDFAST_NATIVE_ADDR: %w%s", err, listenAdvice(err))
+	ln, err := lc.Listen(context.Background(), "tcp", addr)
+	if err != nil {
+		return nil, err
 	}
-	if d.httpListener, err = lc.Listen(context.Background(), "tcp", string(d.cfg.HTTPAddr)); err != nil {
-		return fmt.Errorf("HOLDFAST_HTTP_ADDR: %w%s", err, listenAdvice(err))
-	}
-	spare := &spareDescriptor{}
 	spare.reserve()
-	d.nativeListener = &acceptor{deadlineListener: d.nativeListener.(*net.TCPListener), spare: spare, portName: "native", node: d.node, log: d.log}
-	d.httpListener = &acceptor{deadlineListener: d.httpListener.(*net.TCPListener), spare: spare, portName: "HTTP", node: d.node, log: d.log}
-	return nil
+	return &acceptor{deadlineListener: ln.(*net.TCPListener), spare: spare, portName: portName, node: d.node, log: d.log}, nil
 }
 
 // listenAdvice returns advice to append to a listen error, or "".

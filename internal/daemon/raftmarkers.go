@@ -23,34 +23,28 @@ const (
 
 // openMemberFile reports whether the node has ever had a Raft log. If a log exists without
 // memberFile, as after an upgrade or a crash, it creates the file.
-func (d *Daemon) openMemberFile(stored *quorum.Stored) (wasMember bool, err error) {
-	if stored.Snapshot != nil || len(stored.Entries) > 0 {
+func (d *osDataDir) openMemberFile(stored *quorum.Stored) (wasMember bool, err error) {
+	if hasLog(stored) {
 		return true, d.ensureMemberFile(true)
 	}
-	wasMember, err = fileExists(filepath.Join(string(d.cfg.DataDir), memberFile))
-	if wasMember {
-		d.log.Warn("this node has lost its Raft log: "+quorum.LostLogAdvice, "event", "raft-log", "data_dir", string(d.cfg.DataDir))
-	}
-	return wasMember, err
+	return fileExists(filepath.Join(d.path, memberFile))
 }
+
+func hasLog(stored *quorum.Stored) bool { return stored.Snapshot != nil || len(stored.Entries) > 0 }
 
 // ensureMemberFile creates memberFile once the node has a log. A stored identity alone does not
 // count, because nodes that crash while forming their first cluster must be able to finish.
-func (d *Daemon) ensureMemberFile(hasLog bool) error {
+func (d *osDataDir) ensureMemberFile(hasLog bool) error {
 	if d.memberFileWritten || !hasLog {
 		return nil
 	}
-	err := createSynced(string(d.cfg.DataDir), memberFile)
+	err := createSynced(d.path, memberFile)
 	d.memberFileWritten = err == nil
 	return err
 }
 
-// markIncompleteLog creates incompleteFile if cause is quorum.ErrIncompleteLog.
-func markIncompleteLog(dataDir string, cause error) error {
-	if !errors.Is(cause, quorum.ErrIncompleteLog) {
-		return nil
-	}
-	return createSynced(store.Dir(dataDir), incompleteFile)
+func (d *osDataDir) MarkRaftLogIncomplete() error {
+	return createSynced(store.Dir(d.path), incompleteFile)
 }
 
 // refuseIncompleteLog keeps a node from voting with a log that it knows to be incomplete.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/internal/config"
+	"holdfast/internal/quorum"
 )
 
 // WaitForStop blocks until a stop is requested or a component fails, and returns that component's
@@ -40,7 +41,10 @@ func (d *Daemon) WaitForStop(ctx context.Context, signals <-chan os.Signal) erro
 // handleNodeFailure logs why the node stopped, and records an incomplete Raft log for the next
 // startup.
 func (d *Daemon) handleNodeFailure(cause error) {
-	err := markIncompleteLog(string(d.cfg.DataDir), cause)
+	var err error
+	if errors.Is(cause, quorum.ErrIncompleteLog) {
+		err = d.dataDir.MarkRaftLogIncomplete()
+	}
 	d.log.Error("stopping: the node cannot continue", "err", cause)
 	if err != nil {
 		d.log.Error("cannot record that the Raft log is incomplete: do not start this node with it again", "event", "raft-log", "err", err)

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"crypto/tls"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -23,6 +24,9 @@ type Config struct {
 	TLS       *tls.Config // nil = use the system's CA certificates
 	AuthToken string      // empty = send none
 	Software  string      // sent as the User-Agent
+
+	// Dial opens a TCP connection. If it is nil, the client resolves the name and dials.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	// ActiveTimeout is how long requests are retried while nodes respond but none is active, as
 	// during a failover.

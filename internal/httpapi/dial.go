@@ -12,9 +12,12 @@ import (
 
 // dial connects to addr. If its host has several IP addresses, dial picks one at which a server
 // responds.
-func (cfg Config) dial(ctx context.Context, _, addr string) (net.Conn, error) {
+func (cfg Config) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
+	if cfg.Dial != nil {
+		return cfg.Dial(ctx, network, addr)
+	}
 	return fanout.Dial(ctx, addr, func(nc net.Conn) error {
 		if cfg.Bases[0].Scheme == "https" {
 			host, _, _ := net.SplitHostPort(addr)

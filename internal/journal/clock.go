@@ -17,6 +17,11 @@ type Clock struct{ readClocks func() clockStamp }
 // NewClock returns a Clock that reads the system's clocks.
 func NewClock() Clock { return Clock{systemClock()} }
 
+// VirtualClock returns a Clock of a machine that never reboots, and whose time since boot is uptime.
+func VirtualClock(uptime func() time.Duration) Clock {
+	return Clock{func() clockStamp { return clockStamp{bootID: [16]byte{1}, uptime: uptime(), wall: time.Now()} }}
+}
+
 // AppendStamp appends the node's time and the system clocks to b: now (u64), boot ID (16 bytes),
 // nanoseconds since boot (u64), nanoseconds since 1970 (u64), and whether the wall clock is
 // synchronised (u8).

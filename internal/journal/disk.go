@@ -13,22 +13,22 @@ const (
 	oldJournalName = "journal.old"
 )
 
-// fileSystem is the journal's directory. Tests substitute one that can fail.
-type fileSystem interface {
+// FileSystem is the journal's directory. Tests substitute one that can fail.
+type FileSystem interface {
 	Open(name string) (io.ReadCloser, error)
-	Create(name string) (writableFile, error)
+	Create(name string) (File, error)
 	Rename(from, to string) error // durable when it returns
 	Remove(name string) error
 }
 
-// osDir implements fileSystem with a real directory.
+// osDir implements FileSystem with a real directory.
 type osDir string
 
 func (d osDir) path(name string) string { return filepath.Join(string(d), name) }
 
 func (d osDir) Open(name string) (io.ReadCloser, error) { return os.Open(d.path(name)) }
 
-func (d osDir) Create(name string) (writableFile, error) {
+func (d osDir) Create(name string) (File, error) {
 	return os.OpenFile(d.path(name), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 }
 

@@ -20,7 +20,7 @@ const fixedHeaderBytes = 2 + 16 + 8 + 8
 
 // outputFile is a journal file that is open for writing.
 type outputFile struct {
-	file             writableFile
+	file             File
 	recordWriter     *journal.Writer
 	lastRecord       uint64 // number of the last record written
 	lastSyncedRecord uint64 // number of the last record fsynced
@@ -32,7 +32,7 @@ type outputFile struct {
 	lastStamp        clockStamp // timestamp of the last record
 }
 
-func newOutputFile(f writableFile) *outputFile {
+func newOutputFile(f File) *outputFile {
 	out := &outputFile{file: f}
 	out.recordWriter = journal.NewWriter(out)
 	return out
@@ -97,8 +97,8 @@ func (f *outputFile) seal() error {
 	return f.sync()
 }
 
-// writableFile is the part of os.File that writing needs.
-type writableFile interface {
+// File is the part of os.File that writing needs.
+type File interface {
 	io.WriteCloser
 	Sync() error
 }

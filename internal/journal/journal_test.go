@@ -114,11 +114,11 @@ func replayState(t *testing.T, l *Log) (map[int]int, replica.Position) {
 	return state, last
 }
 
-func testConfig(d fileSystem) Config {
-	return Config{Dir: "data", Log: slog.New(slog.NewTextHandler(io.Discard, nil)), disk: d, clock: func() clockStamp { return clockStamp{} }, minGrowthBytes: 400}
+func testConfig(d FileSystem) Config {
+	return Config{Dir: "data", Log: slog.New(slog.NewTextHandler(io.Discard, nil)), Disk: d, Clock: Clock{func() clockStamp { return clockStamp{} }}, minGrowthBytes: 400}
 }
 
-func mustOpen(t *testing.T, d fileSystem) *Log {
+func mustOpen(t *testing.T, d FileSystem) *Log {
 	t.Helper()
 	l, err := Open(testConfig(d))
 	if err != nil {
@@ -304,7 +304,7 @@ func TestDowntime(t *testing.T) {
 func TestClockResumesAfterRestart(t *testing.T) {
 	m, since := newMemoryFS(), time.Hour
 	cfg := testConfig(m)
-	cfg.clock = func() clockStamp { return clockStamp{bootID: [16]byte{7}, uptime: since, wall: time.Unix(1e9, 5)} }
+	cfg.Clock = Clock{func() clockStamp { return clockStamp{bootID: [16]byte{7}, uptime: since, wall: time.Unix(1e9, 5)} }}
 	l, err := Open(cfg)
 	if err != nil || l.Now() != 0 {
 		t.Fatalf("an empty directory: now %v, %v", l.Now(), err)

@@ -14,10 +14,11 @@ type Config struct {
 	SyncInterval time.Duration // longest delay before an entry is fsynced; 0 = immediately, because replies wait for it
 	Log          *slog.Logger
 
-	disk           fileSystem        // nil = the real directory
-	clock          func() clockStamp // nil = the system clocks
-	minGrowthBytes int64             // 0 = defaultMinGrowthBytes
-	stallTimeout   time.Duration     // 0 = defaultStallTimeout
+	Disk  FileSystem // if not nil, it replaces Dir
+	Clock Clock      // the zero value reads the system's clocks
+
+	minGrowthBytes int64         // 0 = defaultMinGrowthBytes
+	stallTimeout   time.Duration // 0 = defaultStallTimeout
 }
 
 // Log is an open journal. Append, AppendChunk and Invalidate only copy to memory, so the Owner may call them
@@ -46,11 +47,11 @@ type Counts struct {
 // Open validates the journal that an earlier process left, if any. It returns an error if the file
 // is unreadable or damaged.
 func Open(cfg Config) (*Log, error) {
-	if cfg.disk == nil {
-		cfg.disk = osDir(cfg.Dir)
+	if cfg.Disk == nil {
+		cfg.Disk = osDir(cfg.Dir)
 	}
-	if cfg.clock == nil {
-		cfg.clock = systemClock()
+	if cfg.Clock.readClocks == nil {
+		cfg.Clock = NewClock()
 	}
 	if cfg.minGrowthBytes == 0 {
 		cfg.minGrowthBytes = defaultMinGrowthBytes
@@ -68,7 +69,7 @@ func (l *Log) Now() replica.Time {
 	if l.recovered.numRecords == 0 {
 		return 0
 	}
-	return l.recovered.lastEntryTime.Add(downtime(l.recovered.lastStamp, l.cfg.clock()))
+	return l.recovered.lastEntryTime.Add(downtime(l.recovered.lastStamp, l.cfg.Clock.readClocks()))
 }
 
 // Append adds a copy of an entry, which consists of head followed by body. While no file holds the

@@ -10,7 +10,7 @@ import (
 	"syscall"
 )
 
-// memoryFS is an in-memory fileSystem that can fill up, fail, and lose unsynced data.
+// memoryFS is an in-memory FileSystem that can fill up, fail, and lose unsynced data.
 type memoryFS struct {
 	mu           sync.Mutex // guards freeBytes in tests that start Run
 	files        map[string]*memoryFile
@@ -44,7 +44,7 @@ func (m *memoryFS) Open(name string) (io.ReadCloser, error) {
 	return io.NopCloser(bytes.NewReader(slices.Clone(f.data))), nil
 }
 
-func (m *memoryFS) Create(name string) (writableFile, error) {
+func (m *memoryFS) Create(name string) (File, error) {
 	m.mu.Lock()
 	full := m.freeBytes == 0
 	m.mu.Unlock()

@@ -73,7 +73,7 @@ func (l *Log) validateFile() error {
 func (l *Log) path() string { return filepath.Join(l.cfg.Dir, journalName) }
 
 func (l *Log) readFile(fn func(io.Reader) error) error {
-	f, err := l.cfg.disk.Open(journalName)
+	f, err := l.cfg.Disk.Open(journalName)
 	if err != nil {
 		return err
 	}

@@ -102,7 +102,7 @@ func (w *writer) startNext() bool {
 	if w.currentFile != nil && !w.currentFile.needsCompaction(w.cfg.minGrowthBytes) || time.Now().Before(w.retryAt) || !w.owner.CaptureChunk(true) {
 		return false
 	}
-	f, err := w.cfg.disk.Create(newJournalName)
+	f, err := w.cfg.Disk.Create(newJournalName)
 	if err != nil {
 		w.abandonNext(err)
 		return false
@@ -137,7 +137,7 @@ func (w *writer) flushNext() {
 		w.owner.CaptureChunk(false)
 		return
 	}
-	if err := w.cfg.disk.Rename(newJournalName, journalName); err != nil {
+	if err := w.cfg.Disk.Rename(newJournalName, journalName); err != nil {
 		if w.currentFile != nil {
 			w.abandonCurrent(err) // it is unknown which file now has the journal's name
 		}
@@ -157,7 +157,7 @@ func (w *writer) abandonNext(err error) {
 		w.nextFile.file.Close()
 		w.nextFile = nil
 	}
-	if removeErr := w.cfg.disk.Remove(newJournalName); removeErr != nil && !errors.Is(removeErr, os.ErrNotExist) {
+	if removeErr := w.cfg.Disk.Remove(newJournalName); removeErr != nil && !errors.Is(removeErr, os.ErrNotExist) {
 		err = errors.Join(err, removeErr)
 	}
 	switch {
@@ -195,7 +195,7 @@ func (w *writer) switchToNext() {
 func (w *writer) writeBatch(f *outputFile, b *batch, sync bool) error {
 	defer w.recycleBuffer(b.buf)
 	defer w.watchForStall()()
-	if err := f.writeRecord(b, w.cfg.clock()); err != nil || !sync {
+	if err := f.writeRecord(b, w.cfg.Clock.readClocks()); err != nil || !sync {
 		return err
 	}
 	start := time.Now()

@@ -30,6 +30,10 @@ type Clock struct {
 	// Suspended returns how far the boot clock is ahead of the monotonic clock. If it is nil, the
 	// result is 0.
 	Suspended func() time.Duration
+
+	// BeforeTimers, if not nil, is called without the node's mutex each time that Run wakes. A test
+	// blocks in it to freeze the node.
+	BeforeTimers func()
 }
 
 // SystemClock returns the system's clock, with Now beginning at start. Pass 0, or the time at which

@@ -33,6 +33,9 @@ func (n *Node) Run(ctx context.Context) error {
 	defer n.stopServing()
 	var scratch []*Session
 	for {
+		if n.clock.BeforeTimers != nil {
+			n.clock.BeforeTimers()
+		}
 		sleep := n.runDue(&scratch)
 		timer.Reset(sleep)
 		select {

@@ -14,11 +14,11 @@ const (
 	reportInterval = time.Minute // between two reports of a continuing failure
 )
 
-// Maintain stores the mark that nextMark returns, once a second and whenever jumped signals, until
+// Maintain passes the mark that nextMark returns to store, once a second and whenever jumped signals, until
 // ctx ends. After each attempt it calls onStored with the mark, or with 0 if the write failed. It
 // calls report with the first error, again every minute while the failure lasts, and with nil on
 // recovery.
-func (d *Dir) Maintain(ctx context.Context, jumped <-chan struct{}, nextMark func() uint64, onStored func(uint64), report func(error)) {
+func Maintain(ctx context.Context, store func(uint64) error, jumped <-chan struct{}, nextMark func() uint64, onStored func(uint64), report func(error)) {
 	ticker := time.NewTicker(storeInterval)
 	defer ticker.Stop()
 	var reported time.Time // zero unless writes are failing
@@ -30,7 +30,7 @@ func (d *Dir) Maintain(ctx context.Context, jumped <-chan struct{}, nextMark fun
 		case <-jumped:
 		}
 		mark := nextMark()
-		err := d.Store(mark)
+		err := store(mark)
 		if err != nil {
 			mark = 0
 		}

@@ -19,7 +19,7 @@ func TestMaintainStoresOnceASecond(t *testing.T) {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			d.Maintain(ctx, nil, func() uint64 { calls++; return 1000 * calls }, func(mark uint64) { reportedMark = mark }, func(err error) { t.Error(err) })
+			Maintain(ctx, d.Store, nil, func() uint64 { calls++; return 1000 * calls }, func(mark uint64) { reportedMark = mark }, func(err error) { t.Error(err) })
 		}()
 		time.Sleep(10*time.Second + time.Millisecond)
 		synctest.Wait()
@@ -40,7 +40,7 @@ func TestMaintainStoresAJumpImmediately(t *testing.T) {
 		moved, done := make(chan struct{}, 1), make(chan struct{})
 		go func() {
 			defer close(done)
-			d.Maintain(ctx, moved, func() uint64 { return 5000 }, func(uint64) {}, func(err error) { t.Error(err) })
+			Maintain(ctx, d.Store, moved, func() uint64 { return 5000 }, func(uint64) {}, func(err error) { t.Error(err) })
 		}()
 		moved <- struct{}{}
 		synctest.Wait()
@@ -71,7 +71,7 @@ func TestMaintainReportsFailures(t *testing.T) {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			d.Maintain(ctx, nil, func() uint64 { mark++; return mark }, func(kept uint64) { reportedMark[kept] = true }, func(err error) {
+			Maintain(ctx, d.Store, nil, func() uint64 { mark++; return mark }, func(kept uint64) { reportedMark[kept] = true }, func(err error) {
 				at = append(at, time.Since(start))
 				errs = append(errs, err)
 			})

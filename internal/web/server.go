@@ -88,6 +88,9 @@ type Config struct {
 	// forwarded there.
 	Peers map[string]*url.URL
 
+	// DialPeer opens the plaintext connections for forwarding. nil dials TCP.
+	DialPeer func(ctx context.Context, network, addr string) (net.Conn, error)
+
 	// Standby selects how a standby handles requests that only the active node can serve.
 	Standby StandbyMode
 
@@ -184,6 +187,13 @@ func New(cfg Config) (*Server, error) {
 		waitDeadlines:   ticketCache[time.Time]{maxEntries: cfg.Node.MaxWaiters()},
 		releasedTickets: ticketCache[struct{}]{maxEntries: min(cfg.Node.MaxWaiters(), maxReleasedTickets)},
 		pipelineLimiter: pipelineLimiter{semaphore: make(chan struct{}, 1)},
+	}
+	if cfg.DialPeer != nil {
+		s.forwardTransport.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, forwardDialTimeout)
+			defer cancel()
+			return cfg.DialPeer(ctx, network, addr)
+		}
 	}
 	s.wrongPortResponse = s.buildWrongPortResponse()
 	s.cookieKey = rand.Text()

@@ -15,6 +15,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/http"
 	"slices"
 	"time"
@@ -44,6 +45,8 @@ type Service struct {
 	Secrets func() []string    // cluster secrets: the first is used, and all are accepted
 	TLS     func() *tls.Config // nil selects Go's defaults
 	Log     *slog.Logger
+
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error) // nil dials TCP
 }
 
 // ServeHTTP sends the history to a peer.
@@ -123,7 +126,7 @@ func (s *Service) fetchFromPeer(ctx context.Context, base string) error {
 	secret, nonce := s.Secrets()[0], rand.Text()
 	req.Header.Set(nonceHeader, nonce)
 	req.Header.Set(proofHeader, secretProof(secret, nonce))
-	transport := &http.Transport{DisableKeepAlives: true} // no proxy, no redirects
+	transport := &http.Transport{DialContext: s.Dial, DisableKeepAlives: true} // no proxy, no redirects
 	defer transport.CloseIdleConnections()
 	if s.TLS != nil {
 		transport.TLSClientConfig = s.TLS()
