@@ -131,11 +131,14 @@ func (n *Node) becomeActiveLocked(now locks.Time, a replica.BecomeActive) {
 	fx := n.getEffects()
 	epoch := n.table.Activate(now, n.tokenFloorLocked(a.PeerToken, a.Gap), fx)
 	n.tombstoneMarks = tombstoneMarks{}
+	resumed := n.awaitingRedirect
 	n.activating, n.awaitingRedirect = true, false
 	n.gate.acked = replica.Position{}
 	n.epochStartedLocked(now, epoch)
 	n.putEffects(fx)
-	n.sendRedirectsLocked(n.takePendingRedirects()) // active again before these were redirected: their clients retry
+	if resumed { // active again before its clients were redirected
+		n.announceStepDownLocked()
+	}
 	n.runParkedLocked(now)
 }
 
@@ -162,8 +165,8 @@ func (n *Node) epochStartedLocked(now locks.Time, epoch locks.Token) {
 	n.stepLocked(now, replica.Activated{Epoch: replica.Epoch(epoch), Run: run})
 }
 
-// becomeStandbyLocked ends the epoch. Waiting clients are redirected later, once the next active
-// node is known.
+// becomeStandbyLocked ends the epoch. Clients are told later, once the next active node is known,
+// which may be this one.
 func (n *Node) becomeStandbyLocked() {
 	n.frozen, n.awaitingRedirect, n.activating = false, true, false
 	n.abortGateLocked()
@@ -194,25 +197,24 @@ func (n *Node) redirectClientsLocked(now locks.Time) {
 	}
 	n.awaitingRedirect = false
 	n.publishStatusLocked()
-	n.sendRedirectsLocked(n.takePendingRedirects())
+	n.announceStepDownLocked()
 	n.redirectParkedLocked(now)
-	for _, s := range n.sessions.slots {
-		if s != nil {
-			n.pushLocked(s, &locks.Reply{To: s.id, Code: locks.Moved})
-		}
-	}
 }
 
-func (n *Node) takePendingRedirects() []locks.Reply {
+// announceStepDownLocked sends the pending redirects, and then a "moved" push to every session. It
+// must follow every step-down before the node serves again: stepping down detaches all claims from
+// their sessions, and the holder of a bound grant has no other way to learn that it must reattach.
+func (n *Node) announceStepDownLocked() {
 	replies := n.pendingRedirects
 	n.pendingRedirects = nil
-	return replies
-}
-
-func (n *Node) sendRedirectsLocked(replies []locks.Reply) {
 	for i := range replies {
 		if s := n.sessions.get(replies[i].To); s != nil {
 			n.pushLocked(s, &replies[i])
+		}
+	}
+	for _, s := range n.sessions.slots {
+		if s != nil {
+			n.pushLocked(s, &locks.Reply{To: s.id, Code: locks.Moved})
 		}
 	}
 }

@@ -345,6 +345,45 @@ func TestSwitchoverRedirectsWaiters(t *testing.T) {
 	})
 }
 
+// The successor crashes after n1 has stepped down, and n1 becomes active again. Its bound grants are
+// now in their grace period, so it must tell their holders to reattach, although they wait for no
+// reply.
+func TestResumingAfterStepDownRedirectsAllSessions(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		nodes, links := startPair(t, nil)
+		var x, y recordingSink
+		sx, sy := nodes[0].Open(locks.Origin{}, &x), nodes[0].Open(locks.Origin{}, &y)
+		defer sx.Close()
+		defer sy.Close()
+		bound := hourAcquireWithTicket("k", 1, 'x')
+		bound.Flags = locks.Bound
+		sx.Do([]locks.Command{bound})
+		sy.Do([]locks.Command{hourAcquireWithTicket("k", 2, 'y')})
+		wantReplies(t, &x, "1 granted k")
+		wantReplies(t, &y, "2 queued k")
+		time.Sleep(100 * time.Millisecond)
+
+		links[1].setPaused(true)
+		nodes[0].Handoff("")
+		synctest.Wait()
+		links[0].setPaused(true) // Prepare got through, but Activate does not
+		links[1].setPaused(false)
+		synctest.Wait()
+		if nodes[0].Active().Here {
+			t.Fatal("n1 has not stepped down")
+		}
+		links[1].setPaused(true)
+		nodes[0].Step(replica.LinkDown{Link: 1})
+		nodes[0].Step(replica.DialFailed{Peer: 1, Refused: true})
+		time.Sleep(3 * time.Second)
+		if !nodes[0].Active().Here {
+			t.Fatal("n1 is not active again")
+		}
+		wantReplies(t, &x, "0 moved ")
+		wantReplies(t, &y, "2 moved k", "0 moved ")
+	})
+}
+
 // While the active node is frozen for a switchover, Do and Close block. They run in order when the
 // switchover fails.
 func TestRequestsWaitThroughAFreeze(t *testing.T) {
