@@ -96,7 +96,7 @@ type Config struct {
 	// An IPv6 /64 counts as one address, as do all clients behind a proxy.
 	MaxConnectionsPerAddress count `split_words:"true" default:"0" range:"0..1000000" desc:"Maximum number of connections from one IP address; 0 is unlimited"`
 
-	// Acquire, release, extend and cancel count; only acquires are refused. An IPv6 /64 counts as one address.
+	// Acquire, release, extend and cancel count; only acquires are refused. A repeat whose ticket holds or waits for the key is exempt. An IPv6 /64 counts as one address.
 	MaxRequestsPerAddress count `split_words:"true" default:"0" range:"0..1000000" desc:"Maximum lock requests per second from one IP address; 0 is unlimited"`
 
 	MaxPending count `split_words:"true" default:"65536" range:"1..1000000" desc:"Maximum number of pending requests on one connection"`

@@ -29,6 +29,20 @@ func (t *Table) acquire(now Time, c *Command, fx *Effects) {
 	t.acquireExistingKey(now, c, eid, fx)
 }
 
+// IsRepeat reports whether c is an acquire whose ticket holds or waits for its key, so that running
+// it would add no claim. It does not change the table.
+func (t *Table) IsRepeat(now Time, c *Command) bool {
+	if c.Op != OpAcquire || c.Ticket.IsZero() {
+		return false
+	}
+	eid := t.findEntry(c.Key, t.hashKey(c.Key))
+	if eid == 0 {
+		return false
+	}
+	id := t.findTicket(eid, c.Ticket)
+	return id != 0 && t.claims.at(id).expiresAt() > t.expiryCutoff(now)
+}
+
 // acquireExistingKey handles a new attempt on a key that already has holders or waiters.
 func (t *Table) acquireExistingKey(now Time, c *Command, eid uint32, fx *Effects) {
 	k := t.entries.at(eid)

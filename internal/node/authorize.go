@@ -35,9 +35,12 @@ func Refusal(caller *auth.Caller, op locks.Op, key []byte) string {
 
 // refusalCodeLocked applies the rate limit and authorization to a command. It returns the code to
 // refuse it with, or 0 if the table may run it.
+//
+// A repeat is exempt from the rate limit, as it is from the table's limits. Its claim was admitted
+// before, and after a role change all clients must repeat theirs within the grace period.
 func (n *Node) refusalCodeLocked(now locks.Time, s *Session, c *locks.Command, r *rateBucket) locks.Code {
 	switch {
-	case !n.rateLimiter.allow(now, r, c.Op):
+	case r != nil && !n.table.IsRepeat(now, c) && !n.rateLimiter.allow(now, r, c.Op):
 		return locks.LimitRequests
 	case !n.authorizeLocked(s, c):
 		return locks.NotAllowed

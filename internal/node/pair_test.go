@@ -345,6 +345,43 @@ func TestSwitchoverRedirectsWaiters(t *testing.T) {
 	})
 }
 
+// After a switchover, the clients of one address repeat all their acquires at once. The rate limit
+// neither refuses nor counts these repeats, and still applies to every acquire that is not one.
+func TestRateLimitExemptsRepeats(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		var nodes [2]*node.Node
+		var links [2]*fakeLink
+		for i := range nodes {
+			nodes[i], links[i] = startMember(t, replica.Rank(i), nil, func(cfg *node.Config) { cfg.RateLimit = 1 })
+		}
+		connectPair(t, nodes, links)
+		var x, y recordingSink
+		sx, sy := nodes[0].Open(locks.Origin{}, &x), nodes[1].Open(locks.Origin{}, &y)
+		defer sx.Close()
+		defer sy.Close()
+		batch := []locks.Command{hourAcquireWithTicket("k", 1, 'a'), hourAcquireWithTicket("k", 2, 'b'), hourAcquireWithTicket("k", 3, 'c')}
+		for i := range batch {
+			sx.Do([]locks.Command{batch[i]})
+			time.Sleep(time.Second)
+		}
+		wantReplies(t, &x, "1 granted k", "2 queued k", "3 queued k")
+		nodes[0].Handoff("")
+		time.Sleep(100 * time.Millisecond)
+
+		unknown := hourAcquireWithTicket("k", 5, 'e')
+		unknown.Flags = locks.Retry
+		sy.Do(append(batch,
+			hourAcquireWithTicket("k", 4, 'd'), // uses up the allowance
+			unknown,
+			hourAcquireWithTicket("other", 6, 'a'),
+			acquireCommand("k", 7, time.Hour),
+			hourAcquireWithTicket("k", 8, 'a'),
+		))
+		wantReplies(t, &y, "1 granted k", "2 queued k", "3 queued k", "4 queued k",
+			"5 limit-requests k", "6 limit-requests other", "7 limit-requests k", "8 granted k")
+	})
+}
+
 // The successor crashes after n1 has stepped down, and n1 becomes active again. Its bound grants are
 // now in their grace period, so it must tell their holders to reattach, although they wait for no
 // reply.

@@ -57,9 +57,6 @@ func (r *rateLimiter) bucketFor(now locks.Time, a netip.Addr) *rateBucket {
 // allow counts a command and reports whether it may run. Only acquires are refused: refusing a
 // release would keep other clients waiting, and costs as much as running it.
 func (r *rateLimiter) allow(now locks.Time, bucket *rateBucket, op locks.Op) bool {
-	if bucket == nil {
-		return true
-	}
 	switch op {
 	case locks.OpAcquire, locks.OpRelease, locks.OpExtend, locks.OpCancel, locks.OpCancelTicket:
 	default: // operator commands and the node's own are exempt
