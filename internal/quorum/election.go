@@ -22,7 +22,8 @@ type electionState struct {
 	leaderHeardAt    replica.Time // time of the leader's last Raft message; link heartbeats do not count
 	campaignAt       replica.Time // earliest time for the next campaign
 	backoff          time.Duration
-	ignoredCampaigns int // consecutive campaigns while a peer was active
+	awaitingVotes    bool // an election has begun since this node last campaigned or had a leader
+	ignoredCampaigns int  // consecutive campaigns while a peer was active
 
 	// deferredPreVote is the request of a candidate that noticed the leader's loss before this node
 	// did. It is answered when this node notices too, so that the candidate keeps its head start.
@@ -47,8 +48,9 @@ func (e *Engine) observeLeadership(m *pb.Message, commit uint64) {
 }
 
 // awaitVotes delays this node's next campaign so that an election can finish. Unlike a pre-vote, a
-// vote takes an fsync.
+// vote takes an fsync; campaignDueAt allows for a slow one.
 func (e *Engine) awaitVotes() {
+	e.election.awaitingVotes = true
 	e.election.campaignAt = max(e.election.campaignAt, e.now.Add(2*e.nodeCfg.Heartbeat+e.jitter(e.nodeCfg.Heartbeat)))
 }
 
@@ -73,7 +75,7 @@ func (e *Engine) outranksCandidate(m *pb.Message) bool {
 func (e *Engine) driveElection() {
 	el := &e.election
 	if e.softState.Lead != raft.None {
-		el.backoff, el.ignoredCampaigns = 0, 0
+		el.backoff, el.ignoredCampaigns, el.awaitingVotes = 0, 0, false
 		r := e.rankOf(e.softState.Lead)
 		if !e.isLeader() && (e.now.Sub(el.leaderHeardAt) >= e.nodeCfg.FailureTimeout || r != replica.Nobody && e.mesh.Dead(r)) {
 			e.forgetLeader()
@@ -84,7 +86,7 @@ func (e *Engine) driveElection() {
 	}
 	if e.mayCampaign() && e.now >= e.campaignDueAt() {
 		el.backoff = min(max(2*el.backoff, initialCampaignBackoff), e.nodeCfg.FailureTimeout)
-		el.campaignAt = e.now.Add(el.backoff + e.jitter(el.backoff))
+		el.campaignAt, el.awaitingVotes = e.now.Add(el.backoff+e.jitter(el.backoff)), false
 		must(e.raft.Campaign())
 		e.noteIfRemoved()
 	}
@@ -115,11 +117,19 @@ func (e *Engine) forgetLeader() {
 }
 
 // campaignDueAt returns when to campaign. A node with a slow disk gives the others a head start.
+//
+// A campaign discards the votes that are still being written. So if an election needs the vote of a
+// node with a slow disk, it gets the time for two writes: the vote, and one that may be in flight
+// before it. A write that takes the whole failure-detection timeout counts as stalled.
 func (e *Engine) campaignDueAt() replica.Time {
+	at := e.election.campaignAt
 	if e.hasSlowDisk() {
-		return e.election.campaignAt.Add(2 * e.nodeCfg.Heartbeat)
+		at = at.Add(2 * e.nodeCfg.Heartbeat)
 	}
-	return e.election.campaignAt
+	if e.election.awaitingVotes && 2*e.healthyVoters() <= e.members.voterCount() {
+		at = at.Add(2 * e.nodeCfg.FailureTimeout)
+	}
+	return at
 }
 
 // mayCampaign reports whether this node may start an election. One that is still replaying may not:

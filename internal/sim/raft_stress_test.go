@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -50,6 +51,31 @@ func TestRaftElectionWithASlowVoter(t *testing.T) {
 		elections := c.awaitNewLeader(leader, time.Second).node.Status().Quorum.Term - term
 		c.expect(elections == 1, "the failover took %d elections, want 1", elections)
 	})
+}
+
+// A vote counts only after an fsync, which may first wait for another. One election must suffice
+// whichever disks are slow, as long as none stalls.
+func TestRaftElectionWithSlowDisks(t *testing.T) {
+	const ms = time.Millisecond
+	for _, latencies := range [][3]time.Duration{
+		{150 * ms, 150 * ms, 150 * ms}, {600 * ms, 600 * ms, 600 * ms}, {900 * ms, 900 * ms, 900 * ms},
+		{0, 0, 600 * ms}, {0, 600 * ms, 0}, {0, 200 * ms, 800 * ms},
+	} {
+		t.Run(fmt.Sprint(latencies), func(t *testing.T) {
+			forRaftSeeds(t, 10, func(c *raftCluster) {
+				c.latency = func() time.Duration { return ms }
+				leader := c.awaitHealthy()
+				term := leader.node.Status().Quorum.Term
+				for i, latency := range latencies {
+					c.disks[i].minSyncLatency = latency
+				}
+				c.run(time.Second + c.randomDuration(2*time.Second))
+				leader.crash()
+				elections := c.awaitNewLeader(leader, 30*time.Second).node.Status().Quorum.Term - term
+				c.expect(elections == 1, "the failover took %d elections, want 1", elections)
+			})
+		})
+	}
 }
 
 // If the round trip exceeds the stagger between campaigns, two voters campaign concurrently. One
