@@ -923,7 +923,7 @@ var Connection = class {
   /** Known not to be the active. The roster's. */
   standby = false;
   ended = false;
-  /** The sending of the latest request that was answered. */
+  /** The sending of the latest request that was answered, except those for holders. */
   answered;
   /** For the bound locks that it confirms from now on. */
   binding = new Binding(this);
@@ -1027,7 +1027,7 @@ var Connection = class {
       if (reply.status === "H") return;
     }
     this.#calls.delete(reply.id);
-    this.answered = Math.max(this.answered, call.sent);
+    if (call.op !== "Q") this.answered = Math.max(this.answered, call.sent);
     if (isService(reply)) this.#events.served();
     if (isRepeatable(call.request, reply)) this.#latest?.add({ key: call.key, request: call.request, at: this.#heard });
     call.settle({ connection: this, reply, sent: call.sent, since: this.answered, heard: this.#heard });

@@ -74,6 +74,30 @@ test("every repeat has the value and resize", () => simulate(NEW, async (client,
   assert.deepEqual(sent, Array(5).fill([VALUE | RESIZE, text("v")])); // a try, its retry, a reattachment, another try and its withdrawal
 }));
 
+// It may overtake a grant that was made before its request was sent.
+test("a holders response does not date a grant", () => simulate(NEW, async (client, node) => {
+  node.intercept("A");
+  const acquired = client.acquire("jobs", { leaseMs: 3000 });
+  await sleep(500);
+  node.intercept("Q", (request) => request.reply("Q", page(1)), 2);
+  for (let i = 0; i < 2; i++) await client.holders("jobs"); // one on each connection
+  node.answer(node.requests("A")[0]);
+  const lock = await acquired;
+  await sleep(2510);
+  assert.equal(lock.held, false);
+}));
+
+// Only pongs renew the lock's window, so holders responses must not postpone the pings.
+test("a busy follower does not starve a bound lock", () => simulate(NEW, async (client, node) => {
+  const lock = await client.acquire("jobs", { leaseMs: 3_600_000, bound: true });
+  node.intercept("Q", (request) => request.reply("Q", page(1)), Infinity);
+  for (let i = 0; i < 100; i++) {
+    await client.holders("jobs");
+    await sleep(100);
+  }
+  assert.deepEqual([lock.held, node.requests("A").length], [true, 1]);
+}));
+
 test("an unchanged answer is not yielded", () => following(async (follower, node) => {
   const answers = [page(1), page(2, record("v", "a later field"))];
   node.intercept("Q", (request) => request.reply("Q", answers.shift()), 2);

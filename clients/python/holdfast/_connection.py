@@ -142,7 +142,7 @@ class Connection(asyncio.BufferedProtocol):
         self.address = address
         self.welcome = _wire.Reply(_wire.WELCOME, 0, b"")
         self.window = DEFAULT_WINDOW  # for how long a response proves that a bound lock is held
-        self.answered = 0.0  # sending of the latest request that was answered
+        self.answered = 0.0  # sending of the latest request that was answered, except those for holders
         self.standby = False  # known to be one, or not in step
         self.question: Call | None = None  # of the latest search for the active
         self.error: Exception | None = None  # why it has ended
@@ -331,7 +331,8 @@ class Connection(asyncio.BufferedProtocol):
         if call.kind == "Q" and not self._completes(reply):
             return
         del self._calls[reply.id]
-        self.answered = max(self.answered, call.sent)
+        if call.kind != "Q":  # its response may overtake a grant, so it does not date the next one
+            self.answered = max(self.answered, call.sent)
         if reply.kind == _wire.PONG:
             self._pinged = 0.0
         elif self.welcome.features & _wire.FEATURE_LOSSLESS:

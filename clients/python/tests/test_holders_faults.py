@@ -84,6 +84,31 @@ class Faults(SimulatedTest):
         both = _wire.VALUE | _wire.RESIZE  # of a try, its retry, a reattachment, another try and its withdrawal
         self.assertEqual([(r.flags & both, r.fields[26:]) for r in node.requests("A")], [(both, text(b"v"))] * 5)
 
+    async def test_a_holders_response_does_not_date_a_grant(self) -> None:
+        """It may overtake a grant that was made before its request was sent."""
+        client, node = await self.connect(NEW)
+        node.intercept("A")
+        lock = client.lock("jobs", lease=3)
+        acquired = asyncio.ensure_future(lock.acquire())
+        await asyncio.sleep(0.5)
+        node.intercept("Q", lambda request: request.reply("Q", page(1)), times=2)
+        for _ in range(2):  # one on each connection
+            await client.holders("jobs")
+        node.requests("A")[0].grant(1)
+        self.assertTrue(await acquired)
+        self.assert_about(await self.held_for(lock), 2.5)
+
+    async def test_a_busy_follower_does_not_starve_a_bound_lock(self) -> None:
+        """Only pongs renew the lock's window, so holders responses must not postpone the pings."""
+        client, node = await self.connect(NEW)
+        lock = client.lock("jobs", lease=3600, bound=True)
+        await lock.acquire()
+        node.intercept("Q", lambda request: request.reply("Q", page(1)), times=-1)
+        for _ in range(100):
+            await client.holders("jobs")
+            await asyncio.sleep(0.1)
+        self.assertEqual((lock.held, len(node.requests("A"))), (True, 1))
+
     async def test_an_unchanged_answer_is_not_yielded(self) -> None:
         _, node, follower = await self.following()
         answers = [page(2, record(b"v", more=b"a later field")), page(1)]
