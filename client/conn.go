@@ -56,7 +56,7 @@ type conn struct {
 	lastAnsweredSentAt instant
 	lastReadAt         instant // time of the last read
 	pingedAt           instant // send time of the unanswered ping; 0 = none
-	supersededPing     instant // pingedAt when another node was found to be active
+	supersededPing     instant // pingedAt when another node or address was found to serve
 	pingEvery          time.Duration
 	sweepAt            instant // next check for calls past their deadline; 0 = none has one
 }

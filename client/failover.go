@@ -6,7 +6,8 @@ import "time"
 // but a partitioned one sends nothing. The cluster replaces it after a second, long before its
 // connection times out. So while a ping to the active node is unanswered, the client probes the
 // other nodes over its existing connections. When one of them serves, the silent connection is
-// closed and its requests are retried there.
+// closed and its requests are retried there. The same goes for other addresses of the same node,
+// because only the route may have stalled, as it does when a forwarding standby freezes.
 
 const (
 	// silenceBeforeProbing is how long a ping may be unanswered before the other nodes are probed.
@@ -16,8 +17,7 @@ const (
 	successorProbeInterval = 250 * time.Millisecond
 )
 
-// seekSuccessor probes every other node to find out whether it has replaced n's node as the active
-// one.
+// seekSuccessor probes every other node and address to find out whether it serves in place of n.
 func (n *conn) seekSuccessor() {
 	c := n.c
 	others, found := c.successorCandidates(n)
@@ -31,8 +31,8 @@ func (n *conn) seekSuccessor() {
 	}
 }
 
-// successorCandidates returns the connections to the other nodes, or found if one of them is
-// already known to be active. If n leads to a standby, it returns neither.
+// successorCandidates returns the connections to other nodes or addresses, or found if another node
+// is already known to be active. If n leads to a standby, it returns neither.
 func (c *Client) successorCandidates(n *conn) (others []*conn, found bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -44,7 +44,7 @@ func (c *Client) successorCandidates(n *conn) (others []*conn, found bool) {
 	}
 	c.searchForNodesLocked(c.clock.now(), successorProbeInterval)
 	for _, e := range c.endpoints {
-		if e.conn != nil && e.conn.nodeName() != c.active {
+		if e.conn != nil && (e.conn.nodeName() != c.active || e.addr != n.endpoint.addr) {
 			others = append(others, e.conn)
 		}
 	}

@@ -136,13 +136,13 @@ func (n *conn) checkPing() time.Duration {
 }
 
 // checkSilence handles a ping that has been unanswered for silent. It closes the connection at the
-// ping timeout, or as soon as another node is found to be active, and returns the delay until the
-// next check.
+// ping timeout, or as soon as another node or address is found to serve, and returns the delay
+// until the next check.
 func (n *conn) checkSilence(silent time.Duration, superseded bool) time.Duration {
 	left := n.c.cfg.pingTimeout - silent
 	switch {
 	case superseded:
-		n.close(fmt.Errorf("nothing heard for %v after a ping, and another node serves", silent))
+		n.close(fmt.Errorf("nothing heard for %v after a ping, and another node or address serves", silent))
 		return time.Hour
 	case left <= 0:
 		n.close(fmt.Errorf("nothing heard for %v after a ping", n.c.cfg.pingTimeout))

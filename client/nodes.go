@@ -26,6 +26,7 @@ func (c *Client) setNodes(list string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.nodeSearch.nodes = nodes
+	c.updateUsableLocked()
 }
 
 // maxAddrBytes is the longest host name with a port.

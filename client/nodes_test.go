@@ -240,3 +240,68 @@ func TestLeaseSurvivesSwitchoverBehindRelays(t *testing.T) {
 		h.release(l)
 	})
 }
+
+// dialThroughRelays creates the client for all nodes, of which n1 is active and the others forward
+// to it. The nodes advertise their addresses with prefix. Calling freeze stalls the connections that
+// go to n1 through addr.
+func (h *harness) dialThroughRelays(prefix string) (freeze func(addr string)) {
+	h.enableNodeList(prefix)
+	frozen := map[string]*atomic.Bool{}
+	for _, addr := range h.addrs() {
+		frozen[addr] = new(atomic.Bool)
+	}
+	h.dial(WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if frozen[addr] == nil {
+			return h.net.Dial(ctx, network, addr)
+		}
+		nc, err := h.net.Dial(ctx, network, "n1:7620")
+		return freezableConn{nc, frozen[addr]}, err
+	}))
+	return func(addr string) { frozen[addr].Store(true) }
+}
+
+// freezableConn discards what is written while it is frozen.
+type freezableConn struct {
+	net.Conn
+	frozen *atomic.Bool
+}
+
+func (c freezableConn) Write(b []byte) (int, error) {
+	if c.frozen.Load() {
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
+}
+
+func TestFrozenRelayDelaysNoRequest(t *testing.T) {
+	inBubble(t, 3, func(h *harness) {
+		h.dialThroughRelays("")("n2:7620")
+		began := time.Now()
+		for range 6 {
+			h.release(h.acquire("jobs"))
+		}
+		h.checkElapsed(began, 0, 0)
+	})
+}
+
+func TestSilentRouteIsLeftForAnother(t *testing.T) {
+	for name, c := range map[string]struct{ prefix, frozen string }{
+		"the direct route":               {"", "n1:7620"},
+		"no route is known to be direct": {"private-", "n2:7620"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 3, func(h *harness) {
+				freeze := h.dialThroughRelays(c.prefix)
+				bound := h.acquire("bound", WithLease(time.Hour), BoundToConnection())
+				freeze(c.frozen)
+				began := time.Now()
+				for range 6 {
+					h.release(h.acquire("jobs"))
+				}
+				h.checkElapsed(began, 0, acquirePingInterval+silenceBeforeProbing+delayAfterDrop)
+				time.Sleep(time.Minute)
+				h.release(bound)
+			})
+		})
+	}
+}

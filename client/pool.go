@@ -23,21 +23,26 @@ func (c *Client) pickConn() *conn {
 	return usable[c.roundRobin.Add(1)%uint64(len(usable))]
 }
 
-// updateUsableLocked recomputes the usable connections: those to the active node or, if there are
-// none, all that are not known to lead to standbys.
+// updateUsableLocked recomputes the usable connections. They are the first of these that exist: the
+// direct connections to the active node, which no relay can stall; the others to that node; all that
+// are not known to lead to standbys.
 func (c *Client) updateUsableLocked() {
-	var actives, candidates []*conn
+	var direct, indirect, candidates []*conn
 	for _, e := range c.endpoints {
 		switch {
 		case e.conn == nil || e.conn.standby:
-		case e.conn.nodeName() == c.active:
-			actives = append(actives, e.conn)
-		default:
+		case e.conn.nodeName() != c.active:
 			candidates = append(candidates, e.conn)
+		case c.isOneNodeLocked(e):
+			direct = append(direct, e.conn)
+		default:
+			indirect = append(indirect, e.conn)
 		}
 	}
-	if len(actives) > 0 {
-		candidates = actives
+	if len(direct) > 0 {
+		candidates = direct
+	} else if len(indirect) > 0 {
+		candidates = indirect
 	}
 	c.activeConfirmed.Store(c.active != "" && c.redirectHops == 0)
 	if !slices.Equal(candidates, *c.usableConns.Load()) {

@@ -1137,9 +1137,9 @@ var Connection = class {
     if (early <= 0) this.#events.silent();
     if (!this.ended) this.#alarm.set(now() + Math.min(left, early > 0 ? early : SEEK_EVERY_MS));
   }
-  /** Another node serves in the place of this one: the connection ends unless something is heard of it. */
+  /** Another node or address serves in the place of this one: the connection ends unless something is heard of it. */
   succeed() {
-    if (this.#silent) this.end(new Error("a ping is not answered, and another node serves"));
+    if (this.#silent) this.end(new Error("a ping is not answered, and another node or address serves"));
   }
   #ping() {
     this.#silenceMs = this.#settings.pingIntervalMs;
@@ -1273,9 +1273,9 @@ function seekSuccessor(roster, silent) {
   if (silent.name !== roster.active) return silent.succeed();
   roster.explore(SEEK_EVERY_MS);
   for (const other of roster.connections()) {
-    if (other.name === silent.name) continue;
-    other.send({ op: "R", key: PROBE_KEY }, () => {
-      if (other.name === roster.active) silent.succeed();
+    if (other.name === silent.name && other.address === silent.address) continue;
+    other.send({ op: "R", key: PROBE_KEY }, ({ reply }) => {
+      if (reply && isService(reply)) setImmediate(() => silent.succeed());
     });
   }
 }
@@ -1518,13 +1518,21 @@ var Scouts = class {
     const { active, members } = this.#roster;
     const suspected = this.unlisted || this.#missesNodes();
     for (const member of members.slice(0, this.#settings.addresses.length)) {
-      const advertisers = [...this.#nodes].filter(([, { name }]) => name === member.address.name);
-      const isOneNode = advertisers.length === 1 && advertisers[0][0] === member.node;
-      const due = suspected && !isOneNode ? member.node !== "" && now() - member.dialledAt >= everyMs : active === "" && member.connection && now() - Math.max(member.dialledAt, lostActiveAt) >= this.#settings.reconnectMs;
+      const due = suspected && !this.isOneNode(member.address.name, member.node) ? member.node !== "" && now() - member.dialledAt >= everyMs : active === "" && member.connection && now() - Math.max(member.dialledAt, lostActiveAt) >= this.#settings.reconnectMs;
       if (!due) continue;
       member.dialledAt = now();
       this.#start(member.address, false);
     }
+  }
+  /**
+   * Whether `node`, and no other, advertises `address`. That rules out a balancer and a standby that relays.
+   *
+   * @param {string} address
+   * @param {string} node
+   */
+  isOneNode(address, node) {
+    const advertisers = [...this.#nodes].filter(([, { name }]) => name === address);
+    return advertisers.length === 1 && advertisers[0][0] === node;
   }
   /**
    * Whether the cluster has nodes that no known address leads to. A configured address that has never answered is assumed to
@@ -1876,9 +1884,14 @@ var Roster = class {
    * @param {import("./wire.js").Reply} push
    */
   pushed(connection, push) {
-    if (push.op === "M") this.moved(connection, push.address, push.node);
-    else if (push.op === "N") this.scouts.setNodes(push.nodes ?? "");
-    else this.#events.pushed(connection, push);
+    if (push.op === "M") {
+      this.moved(connection, push.address, push.node);
+    } else if (push.op === "N") {
+      this.scouts.setNodes(push.nodes ?? "");
+      this.#relist();
+    } else {
+      this.#events.pushed(connection, push);
+    }
   }
   // Who the active is.
   /**
@@ -1978,12 +1991,16 @@ var Roster = class {
     this.#members = this.#members.filter((other) => other !== member);
     for (const [name, until] of this.#shunned) if (until <= now()) this.#shunned.delete(name);
   }
-  /** Finds the usable connections anew: those to the active or, while none is known, all that may lead to it. */
+  /**
+   * Finds the usable connections. They are the first of these that exist: the direct connections to the active node, which
+   * no relay can stall; the others to that node; all that are not known to lead to standbys.
+   */
   #relist() {
     const candidates = this.connections().filter(({ standby }) => !standby);
     const actives = candidates.filter(({ name }) => name === this.active);
+    const direct = actives.filter(({ address, name }) => this.scouts.isOneNode(address, name));
     const before = this.#usable;
-    this.#usable = actives.length > 0 ? actives : candidates;
+    this.#usable = [direct, actives].find(({ length }) => length > 0) ?? candidates;
     if (this.#usable.length !== before.length || this.#usable.some((connection, i) => connection !== before[i])) this.tellChange();
   }
   /** Another connection may be usable, or fewer can become so. */

@@ -287,9 +287,9 @@ export class Connection {
     if (!this.ended) this.#alarm.set(now() + Math.min(left, early > 0 ? early : SEEK_EVERY_MS));
   }
 
-  /** Another node serves in the place of this one: the connection ends unless something is heard of it. */
+  /** Another node or address serves in the place of this one: the connection ends unless something is heard of it. */
   succeed() {
-    if (this.#silent) this.end(new Error("a ping is not answered, and another node serves"));
+    if (this.#silent) this.end(new Error("a ping is not answered, and another node or address serves"));
   }
 
   #ping() {
@@ -344,7 +344,7 @@ function isRepeatable({ token, flags = 0, named }, { status }) {
 }
 
 /** @param {Reply} reply */
-function isService({ op, status, code }) {
+export function isService({ op, status, code }) {
   if (op === "Q") return status === "Q"; // a standby refuses a scope too
   return "ARE".includes(op) && (status === "X" ? code === NOT_ALLOWED : status !== "M");
 }

@@ -270,9 +270,14 @@ export class Roster {
    * @param {import("./wire.js").Reply} push
    */
   pushed(connection, push) {
-    if (push.op === "M") this.moved(connection, push.address, push.node);
-    else if (push.op === "N") this.scouts.setNodes(push.nodes ?? "");
-    else this.#events.pushed(connection, push);
+    if (push.op === "M") {
+      this.moved(connection, push.address, push.node);
+    } else if (push.op === "N") {
+      this.scouts.setNodes(push.nodes ?? "");
+      this.#relist();
+    } else {
+      this.#events.pushed(connection, push);
+    }
   }
 
   // Who the active is.
@@ -387,12 +392,16 @@ export class Roster {
     for (const [name, until] of this.#shunned) if (until <= now()) this.#shunned.delete(name);
   }
 
-  /** Finds the usable connections anew: those to the active or, while none is known, all that may lead to it. */
+  /**
+   * Finds the usable connections. They are the first of these that exist: the direct connections to the active node, which
+   * no relay can stall; the others to that node; all that are not known to lead to standbys.
+   */
   #relist() {
     const candidates = this.connections().filter(({ standby }) => !standby);
     const actives = candidates.filter(({ name }) => name === this.active);
+    const direct = actives.filter(({ address, name }) => this.scouts.isOneNode(address, name));
     const before = this.#usable;
-    this.#usable = actives.length > 0 ? actives : candidates;
+    this.#usable = [direct, actives].find(({ length }) => length > 0) ?? candidates;
     if (this.#usable.length !== before.length || this.#usable.some((connection, i) => connection !== before[i])) this.tellChange();
   }
 

@@ -123,15 +123,24 @@ export class Scouts {
     const { active, members } = this.#roster;
     const suspected = this.unlisted || this.#missesNodes();
     for (const member of members.slice(0, this.#settings.addresses.length)) {
-      const advertisers = [...this.#nodes].filter(([, { name }]) => name === member.address.name);
-      const isOneNode = advertisers.length === 1 && advertisers[0][0] === member.node; // neither a balancer nor a standby that relays
-      const due = suspected && !isOneNode
+      const due = suspected && !this.isOneNode(member.address.name, member.node)
         ? member.node !== "" && now() - member.dialledAt >= everyMs
         : active === "" && member.connection && now() - Math.max(member.dialledAt, lostActiveAt) >= this.#settings.reconnectMs;
       if (!due) continue;
       member.dialledAt = now();
       this.#start(member.address, false);
     }
+  }
+
+  /**
+   * Whether `node`, and no other, advertises `address`. That rules out a balancer and a standby that relays.
+   *
+   * @param {string} address
+   * @param {string} node
+   */
+  isOneNode(address, node) {
+    const advertisers = [...this.#nodes].filter(([, { name }]) => name === address);
+    return advertisers.length === 1 && advertisers[0][0] === node;
   }
 
   /**

@@ -1,4 +1,4 @@
-import { SEEK_EVERY_MS } from "./connection.js";
+import { isService, SEEK_EVERY_MS } from "./connection.js";
 
 /** A key that nobody holds with token 0, which is never given: asking for its release shows who serves. */
 export const PROBE_KEY = "holdfast-ready";
@@ -7,7 +7,8 @@ export const PROBE_KEY = "holdfast-ready";
  * Acts on a connection that leaves a ping unanswered. An active that dies or hands over ends its connections, but one that
  * is cut off says nothing, and the cluster replaces it after a second, long before its connection can be given up for dead.
  * So the others are asked whether they serve by now; when one does, all that was under way on the silent connection goes on
- * there.
+ * there. The same goes for other addresses of the same node, because only the route may have stalled, as it does when a
+ * forwarding standby freezes.
  *
  * @param {import("./roster.js").Roster} roster
  * @param {import("./connection.js").Connection} silent
@@ -17,9 +18,10 @@ export function seekSuccessor(roster, silent) {
   if (silent.name !== roster.active) return silent.succeed();
   roster.explore(SEEK_EVERY_MS);
   for (const other of roster.connections()) {
-    if (other.name === silent.name) continue;
-    other.send({ op: "R", key: PROBE_KEY }, () => {
-      if (other.name === roster.active) silent.succeed(); // its answer has made it the active
+    if (other.name === silent.name && other.address === silent.address) continue;
+    other.send({ op: "R", key: PROBE_KEY }, ({ reply }) => {
+      // Deferred, so that what has arrived on the silent connection meanwhile is read first.
+      if (reply && isService(reply)) setImmediate(() => silent.succeed());
     });
   }
 }

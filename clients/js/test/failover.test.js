@@ -26,7 +26,7 @@ class Cluster {
       this.dialled.push(host);
       const name = route(host);
       const link = new Link({ receive: (request) => this.#receive(name, request) });
-      this.#links.push({ name, link });
+      this.#links.push({ host, name, link });
       return link;
     };
   }
@@ -40,6 +40,11 @@ class Cluster {
       const nodes = text("n1=10.0.0.1:7620#a n2=10.0.0.2:7620#b n3=10.0.0.3:7620#c bad=host#d");
       setTimeout(() => request.link.respond("N\0", 0, "", nodes), 1); // a Link keeps nothing until somebody listens
     }
+  }
+
+  /** @param {string} host whose connections stall */
+  freeze(host) {
+    for (const entry of this.#links) if (entry.host === host) entry.link.muted = true;
   }
 
   async failFirst(how) {
@@ -124,6 +129,26 @@ test("a switchover behind relays", () => {
     Object.assign(cluster, { active, redirect: Buffer.concat([text("10.0.0.2:7620"), text("n2")]) });
   });
 });
+
+for (const [name, network, frozen, limitMs] of [
+  ["a frozen relay delays no request", "10.0.0", 2, 25],
+  ["a silent direct route is left for a relay", "10.0.0", 1, 1500],
+  ["a silent route is left although none is known to be direct", "192.0.2", 2, 1500],
+]) {
+  test(name, () => simulate({}, async () => {
+    const cluster = new Cluster((host) => (host.startsWith(network) ? "n1" : undefined)); // the standbys forward
+    const client = new Client([1, 2, 3].map((i) => `${network}.${i}`));
+    try {
+      await sleep(10);
+      cluster.freeze(`${network}.${frozen}`);
+      const began = performance.now(); // virtual time
+      for (let i = 0; i < 6; i++) await client.acquire(`jobs/${i}`);
+      assert.ok(performance.now() - began < limitMs, `took ${performance.now() - began} ms`);
+    } finally {
+      await client.close();
+    }
+  }));
+}
 
 test("a node returns at a new address", () => {
   let routes = DIRECT;

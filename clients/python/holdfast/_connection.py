@@ -438,9 +438,9 @@ class Connection(asyncio.BufferedProtocol):
         return left
 
     def succeeded(self) -> None:
-        """Ends the connection because another node serves in the place of its own, unless it was heard of meanwhile."""
+        """Ends the connection because another node or address serves in its place, unless it was heard of meanwhile."""
         if self._is_silent:
-            self.close(TimeoutError(f"nothing heard for {now() - self._pinged:.1f} s after a ping, and another node serves"))
+            self.close(TimeoutError(f"nothing heard for {now() - self._pinged:.1f} s after a ping, and another node or address serves"))
 
     def _ping(self, time: float) -> None:
         every = self._config.ping_interval

@@ -228,7 +228,7 @@ class Core:
         if push.kind == _wire.NODE_MOVED:
             self._moved(connection, push)
         elif push.kind == _wire.NODES:
-            self.roster.scouts.set_nodes(push.nodes)
+            self.roster.set_nodes(push.nodes)
         elif push.kind in (_wire.LOST, _wire.IS_CONTENDED):
             handles = self.holds.get(push.token, ())
             for hold in handles:
@@ -244,7 +244,7 @@ class Core:
         self._early.setdefault(push.token, []).append(push)
 
     def silent(self, connection: Connection) -> None:
-        """Asks the other nodes whether one of them has taken over from that of a connection which says nothing."""
+        """Probes the other nodes and addresses: the silent connection's node may be replaced, or only its route stalled."""
         if not self.roster.active or connection.standby:
             return
         if connection.name != self.roster.active:

@@ -113,8 +113,8 @@ class Roster:
         return None
 
     def others(self, connection: Connection) -> list[Connection]:
-        """Returns the connections to other nodes than that one's."""
-        return [other for other in self.connections() if other.name != connection.name]
+        """Returns the connections to other nodes or addresses than that one's."""
+        return [other for other in self.connections() if (other.name, other.address) != (connection.name, connection.address)]
 
     @property
     def sure(self) -> bool:
@@ -254,6 +254,11 @@ class Roster:
             self._lead_to(address, node)
         self._relist()
 
+    def set_nodes(self, listed: str) -> None:
+        """Takes the list of a nodes push, which shows the connections that are direct."""
+        self.scouts.set_nodes(listed)
+        self._relist()
+
     def trust(self, connection: Connection) -> None:
         """Lets requests go to a node although it has said that it is a standby."""
         connection.standby = False
@@ -274,11 +279,12 @@ class Roster:
                 connection.standby = False
 
     def _relist(self) -> None:
-        """Finds the usable connections: those to the active, or while none is known, all that are not known to be
-        standbys."""
+        """Finds the usable connections. They are the first of these that exist: the direct connections to the active
+        node, which no relay can stall; the others to that node; all that are not known to lead to standbys."""
         candidates = [connection for connection in self.connections() if not connection.standby]
         actives = [connection for connection in candidates if connection.name == self.active]
-        before, self._usable = self._usable, actives or candidates
+        direct = [connection for connection in actives if self.scouts.is_one_node(connection.address, connection.name)]
+        before, self._usable = self._usable, direct or actives or candidates
         if self._usable != before:
             self.changed.ring()
 

@@ -104,9 +104,7 @@ class Scouts:
         roster = self._roster
         suspected = self.unlisted or self._misses_nodes()
         for member in roster.members[:len(roster.config.addresses)]:
-            # Neither a balancer nor a standby that relays.
-            is_one_node = [node.name for node in self._nodes if node.address == member.address] == [member.node]
-            if suspected and not is_one_node:
+            if suspected and not self.is_one_node(member.address, member.node):
                 due = bool(member.node) and now() - member.dialled >= every
             else:
                 waited = now() - max(member.dialled, active_lost)
@@ -114,6 +112,10 @@ class Scouts:
             if due:
                 member.dialled = now()
                 self._start(member.address)
+
+    def is_one_node(self, address: str, name: str) -> bool:
+        """Whether the named node, and no other, advertises address. That rules out a balancer and a standby that relays."""
+        return [node.name for node in self._nodes if node.address == address] == [name]
 
     def _misses_nodes(self) -> bool:
         """Whether the cluster has nodes that no known address leads to. A configured address that has never answered is

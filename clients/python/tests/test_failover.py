@@ -146,6 +146,28 @@ class Failover(SimulatedTest):
         self.active, self.redirect = "n2", text("10.0.0.2:7620") + text("n2")
         await self.assert_kept(lock, 10)
 
+    async def freeze_route(self, host: str, frozen: int) -> holdfast.AsyncClient:
+        """Connects to n1 at three addresses that begin with `host`, as if the standbys forwarded, and stalls one of them."""
+        client = self.start([f"{host}.{i}:7620" for i in (1, 2, 3)], lambda a: "n1" if a.startswith(host) else None)
+        await client.ready()
+        await asyncio.sleep(0.01)
+        self.nodes["n1"].links[self.dialled.index(f"{host}.{frozen}:7620")].muted = True
+        return client
+
+    async def time_six_locks(self, client: holdfast.AsyncClient) -> float:
+        began = self.now
+        for i in range(6):
+            self.assertTrue(await client.lock(f"jobs/{i}").acquire())
+        return self.now - began
+
+    async def test_a_frozen_relay_delays_no_request(self) -> None:
+        self.assert_about(await self.time_six_locks(await self.freeze_route("10.0.0", 2)), 0)
+
+    async def test_a_silent_route_is_left_for_another(self) -> None:
+        for host, frozen in ("10.0.0", 1), ("192.0.2", 2):  # the direct route; no route is known to be direct
+            with self.subTest(host):
+                self.assertLess(await self.time_six_locks(await self.freeze_route(host, frozen)), 1.5)
+
     async def test_node_returns_at_a_new_address(self) -> None:
         routes = {"10.0.0.1:7620": "n1", "10.0.0.2:7620": "n2", "10.0.0.3:7620": "n3"}
         lock = await self.hold(self.start(list(routes), routes.get), 3)
