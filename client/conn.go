@@ -235,7 +235,7 @@ func (n *conn) matchResponses(b []byte, now instant) (used int, more bool, err e
 		if r.Status == wire.StatusPush {
 			n.pushes = append(n.pushes, push{
 				op: r.Op, token: r.Token, reason: r.Reason, waiters: r.Waiters,
-				addr: string(r.Addr), node: string(r.Node), nodes: string(r.Nodes),
+				addr: string(r.Addr), node: string(r.Node), nodes: string(r.Nodes), cluster: string(r.Cluster),
 			})
 		} else if err := n.completeCallLocked(&r); err != nil {
 			return used, false, err

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -22,7 +21,7 @@ type endpoint struct {
 	c             *Client
 	addr          string
 	dialAddr      string        // the IP address and port to dial; empty = addr
-	instance      string        // instance ID that the node must have; empty = any
+	reported      *clusterNode  // what the welcome must match; nil = accept any node
 	isExploratory bool          // opened to search for more nodes (see nodesearch.go); implies discovered
 	discovered    bool          // discovered rather than configured; never redialled
 	redialNow     chan struct{} // capacity 1: cuts the reconnect delay short
@@ -225,8 +224,8 @@ func (n *conn) handleWelcome(r *wire.Reply) error {
 		return fmt.Errorf("answered with %v before the welcome", r.Op)
 	case r.Version != wire.Version:
 		return fmt.Errorf("the node speaks protocol version %d, this client %d", r.Version, wire.Version)
-	case n.endpoint.instance != "" && !bytes.HasSuffix(r.HTTP, []byte("#"+n.endpoint.instance)):
-		return errors.New("not the process that the cluster reported")
+	case n.endpoint.reported != nil && !n.endpoint.reported.matches(r):
+		return errors.New("not a node of the cluster that reported this address")
 	}
 	n.welcome = welcome{
 		node: string(r.Node), role: r.Role, activeAddr: string(r.Addr), activeNode: string(r.ActiveNode),

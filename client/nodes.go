@@ -1,26 +1,39 @@
 package client
 
 import (
+	"bytes"
 	"net"
 	"slices"
 	"strings"
+
+	"holdfast/wire"
 )
 
 // maxNodes is the size of the largest cluster.
 const maxNodes = 8
 
 // clusterNode is a node as the cluster reports it. The list includes dead nodes, whose address
-// another server may have taken; only the instance ID distinguishes the two.
-type clusterNode struct{ name, addr, instance string }
+// another server may have taken; only the IDs distinguish the two.
+type clusterNode struct {
+	name, addr string
+	instance   string // identifies the process
+	cluster    string // identifies its cluster; empty if the reporting node stated none
+}
+
+// matches reports whether welcome comes from the reported process, or from another of its cluster.
+func (node *clusterNode) matches(welcome *wire.Reply) bool {
+	sameCluster := node.cluster != "" && node.cluster == string(welcome.Cluster)
+	return sameCluster || bytes.HasSuffix(welcome.HTTP, []byte("#"+node.instance))
+}
 
 // setNodes stores the node list from a push. It skips malformed entries.
-func (c *Client) setNodes(list string) {
+func (c *Client) setNodes(list, cluster string) {
 	var nodes []clusterNode
 	for entry := range strings.FieldsSeq(list) {
 		name, rest, _ := strings.Cut(entry, "=")
 		addr, instance, _ := strings.Cut(rest, "#")
 		if name != "" && instance != "" && isDialable(addr) && len(nodes) < maxNodes {
-			nodes = append(nodes, clusterNode{name, addr, instance})
+			nodes = append(nodes, clusterNode{name, addr, instance, cluster})
 		}
 	}
 	c.mu.Lock()

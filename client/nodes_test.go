@@ -109,6 +109,32 @@ func TestForeignServerAtReportedAddressIsNotUsed(t *testing.T) {
 	})
 }
 
+// The process at n2's address is not the one that was reported.
+func TestNewProcessAtReportedAddress(t *testing.T) {
+	for name, c := range map[string]struct {
+		reported, found string // cluster IDs
+		accepted        bool
+	}{
+		"the same cluster": {"ours", "ours", true},
+		"another cluster":  {"ours", "theirs", false},
+		"none found":       {"ours", "", false},
+		"none reported":    {"", "theirs", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 2, func(h *harness) {
+				h.enableNodeList("")
+				h.nodes[0].Cluster, h.nodes[1].Cluster, h.nodes[1].Instance = c.reported, c.found, "restarted"
+				h.client = h.newClient([]string{"n1"})
+				synctest.Wait()
+				activeFailures["crash"](h)
+				if _, err := h.client.Acquire(h.Context(), "jobs"); (err == nil) != c.accepted {
+					h.Errorf("Acquire: %v", err)
+				}
+			})
+		})
+	}
+}
+
 func TestAdvertisedAddressIsNotTakenForBalancer(t *testing.T) {
 	inBubble(t, 3, func(h *harness) {
 		h.enableNodeList("")

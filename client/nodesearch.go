@@ -63,7 +63,7 @@ func (c *Client) dialReportedNodesLocked(now instant) {
 	s.nodesDialledAt = now
 	for _, node := range s.nodes {
 		if !c.isConnectedLocked(node.name) && c.mayDialLocked(node.addr) {
-			c.startExploratoryLocked(&endpoint{addr: node.addr, instance: node.instance}, false)
+			c.startExploratoryLocked(&endpoint{addr: node.addr, reported: &node}, false)
 		}
 	}
 }

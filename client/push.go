@@ -10,6 +10,7 @@ type push struct {
 	waiters    uint32
 	addr, node string
 	nodes      string
+	cluster    string
 }
 
 // handlePush acts on a push from n's node. Unknown kinds are ignored.
@@ -32,7 +33,7 @@ func (c *Client) handlePush(n *conn, p *push) {
 		n.clearReplayLogs()
 		c.handleRedirect(n, p.addr, p.node)
 	case wire.OpNodes:
-		c.setNodes(p.nodes)
+		c.setNodes(p.nodes, p.cluster)
 	}
 }
 

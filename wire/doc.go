@@ -73,7 +73,8 @@
 //	H      A       welcome                                     version u16, role u8 (A active, S standby, J joining), node str,
 //	                                                           active str, max_key u16, default_lease_ms u32, max_lease_ms u32,
 //	                                                           software str, active node str, optionally http str,
-//	                                                           then features u32 (see Features) and grace_ms u32
+//	                                                           then features u32 (see Features) and grace_ms u32,
+//	                                                           then cluster str (see Reply.Cluster)
 //	A      A       granted                                     token u64, lease_ms u32: what is left of it, rounded down;
 //	                                                           slot u16 if the grant has one
 //	A      T       not granted within wait, or TRY and taken   –
@@ -118,7 +119,7 @@
 //	M   no   moved: this node stops being the active; every      address str, node str
 //	         pending acquire is answered M
 //	W   yes  someone waits for a key held with CONTENDED         token u64, waiters u32
-//	N   no   the cluster's nodes, after a hello with OptionNodes  nodes str: see Reply.Nodes
+//	N   no   the cluster's nodes, after a hello with OptionNodes  nodes str, optionally cluster str: see Reply.Nodes
 //
 // # Matching replies to requests
 //

@@ -33,10 +33,7 @@ func AppendReply(dst []byte, r *Reply) []byte {
 		binary.BigEndian.PutUint32(f[8:], r.Waiters)
 		return all
 	case kindNodes:
-		nodes := truncateText(r.Nodes, maxBodyBytes-len(r.Key)-2)
-		all, f := appendReplyFrame(dst, r, 2+len(nodes))
-		putStr(f, nodes)
-		return all
+		return appendNodes(dst, r)
 	case kindError:
 		return appendError(dst, r)
 	case kindMoved, kindMovedPush:
@@ -90,12 +87,40 @@ func appendMoved(dst []byte, r *Reply) []byte {
 	return all
 }
 
-// featureBytes is the size of the features and grace_ms fields at the end of a welcome.
+func appendNodes(dst []byte, r *Reply) []byte {
+	room := maxBodyBytes - len(r.Key) - 2
+	nodes := truncateText(r.Nodes, room)
+	clusterBytes := optionalStrBytes(r.Cluster, room-len(nodes))
+	all, f := appendReplyFrame(dst, r, 2+len(nodes)+clusterBytes)
+	if f = putStr(f, nodes); clusterBytes > 0 {
+		putStr(f, r.Cluster)
+	}
+	return all
+}
+
+// optionalStrBytes returns the size of s as the last field of a frame, or 0 if it is to be omitted
+// because it is empty or does not fit in room.
+func optionalStrBytes(s []byte, room int) int {
+	if len(s) == 0 || 2+len(s) > room {
+		return 0
+	}
+	return 2 + len(s)
+}
+
+// readOptionalStr returns the str at the start of f, or nil if it is absent or empty.
+func readOptionalStr(f []byte) []byte {
+	if s, _, ok := readStr(f); ok && len(s) > 0 {
+		return s
+	}
+	return nil
+}
+
+// featureBytes is the size of the features and grace_ms fields of a welcome.
 const featureBytes = 4 + 4
 
 func appendWelcome(dst []byte, r *Reply) []byte {
 	size := minWelcomeBytes
-	withFeatures := r.Features != 0 || r.GraceMS != 0
+	withFeatures := r.Features != 0 || r.GraceMS != 0 || len(r.Cluster) > 0
 	if withFeatures {
 		size += 2 + featureBytes // they follow the http field, which must then be present
 	}
@@ -113,7 +138,8 @@ func appendWelcome(dst []byte, r *Reply) []byte {
 	if httpBytes > room { // omit it: a truncated address would be wrong
 		http, httpBytes = nil, 0
 	}
-	size += httpBytes
+	clusterBytes := optionalStrBytes(r.Cluster, room-httpBytes)
+	size += httpBytes + clusterBytes
 	all, f := appendReplyFrame(dst, r, size)
 	binary.BigEndian.PutUint16(f, r.Version)
 	f[2] = byte(r.Role)
@@ -128,6 +154,9 @@ func appendWelcome(dst []byte, r *Reply) []byte {
 	if withFeatures {
 		binary.BigEndian.PutUint32(f, uint32(r.Features))
 		binary.BigEndian.PutUint32(f[4:], r.GraceMS)
+	}
+	if clusterBytes > 0 {
+		putStr(f[featureBytes:], r.Cluster)
 	}
 	return all
 }
@@ -182,7 +211,8 @@ func (r *Reply) decodeFields(k replyKind, f []byte) (ok bool) {
 		r.Token = binary.BigEndian.Uint64(f)
 		r.Waiters = binary.BigEndian.Uint32(f[8:])
 	case kindNodes:
-		r.Nodes, _, ok = readStr(f)
+		r.Nodes, f, ok = readStr(f)
+		r.Cluster = readOptionalStr(f)
 		return ok
 	case kindError:
 		r.Code = Code(binary.BigEndian.Uint16(f))
@@ -222,6 +252,7 @@ func (r *Reply) decodeWelcome(f []byte) (ok bool) {
 	}
 	if more && len(f) >= featureBytes {
 		r.Features, r.GraceMS = Features(binary.BigEndian.Uint32(f)), binary.BigEndian.Uint32(f[4:])
+		r.Cluster = readOptionalStr(f[featureBytes:])
 	}
 	return ok
 }

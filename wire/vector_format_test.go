@@ -43,6 +43,7 @@ type frameFields struct {
 	MaxLeaseMS     *uint32         `json:"max_lease_ms,omitempty"`
 	Software       *string         `json:"software,omitempty"`
 	ActiveNode     *string         `json:"active_node,omitempty"`
+	Cluster        string          `json:"cluster,omitempty"`
 	Nodes          *string         `json:"nodes,omitempty"`
 	HTTP           *string         `json:"http,omitempty"`
 	Features       *Features       `json:"features,omitempty"`
@@ -165,7 +166,7 @@ func (f *frameFields) toRequest() *Request {
 }
 
 func replyFields(r *Reply) *frameFields {
-	f := &frameFields{Op: string(rune(r.Op)), Status: letterOf(r.Status), ID: r.ID, Key: string(r.Key)}
+	f := &frameFields{Op: string(rune(r.Op)), Status: letterOf(r.Status), ID: r.ID, Key: string(r.Key), Cluster: string(r.Cluster)}
 	switch kindOf(r.Op, r.Status) {
 	case kindWelcome:
 		f.Version, f.Role, f.Node, f.Active = &r.Version, letterOf(r.Role), stringPtr(r.Node), stringPtr(r.Addr)
@@ -199,7 +200,10 @@ func (f *frameFields) toReply() *Reply {
 	if addr == nil {
 		addr = f.Address
 	}
-	var http, nodes []byte
+	var http, nodes, cluster []byte
+	if f.Cluster != "" {
+		cluster = []byte(f.Cluster)
+	}
 	if f.Nodes != nil {
 		nodes = bytesOf(f.Nodes)
 	}
@@ -213,7 +217,7 @@ func (f *frameFields) toReply() *Reply {
 		Version: derefOrZero(f.Version), Role: Role(byteOf(f.Role)), MaxKey: derefOrZero(f.MaxKey),
 		DefaultLeaseMS: derefOrZero(f.DefaultLeaseMS), MaxLeaseMS: derefOrZero(f.MaxLeaseMS),
 		Software: bytesOf(f.Software), ActiveNode: bytesOf(f.ActiveNode),
-		Nodes: nodes, HTTP: http, Features: derefOrZero(f.Features), GraceMS: derefOrZero(f.GraceMS),
+		Nodes: nodes, Cluster: cluster, HTTP: http, Features: derefOrZero(f.Features), GraceMS: derefOrZero(f.GraceMS),
 		HasSlot: f.Slot != nil, Slot: derefOrZero(f.Slot), Cursor: derefOrZero(f.Cursor), Total: derefOrZero(f.Total),
 		Slots: derefOrZero(f.Slots), Shared: derefOrZero(f.Shared), Holders: listOf(f.Holders),
 	}

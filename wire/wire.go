@@ -217,6 +217,9 @@ type Reply struct {
 	// Nodes, in a nodes push, lists the cluster as NAME=HOST:PORT#INSTANCE, separated by
 	// spaces. The HTTP field of that node's welcome ends in the same #INSTANCE.
 	Nodes []byte
+	// Cluster, in a nodes push and a welcome, is an opaque ID that the nodes of one cluster share.
+	// It is empty from older nodes, single ones, and those that have yet to learn it.
+	Cluster []byte
 
 	// Fields of a welcome.
 	Version        uint16

@@ -600,6 +600,7 @@ var DECODERS = {
     if (!fields.has(8)) return;
     reply.features = fields.u32();
     reply.graceMs = fields.u32();
+    if (fields.hasText()) reply.cluster = fields.text();
   },
   AA(reply, fields) {
     reply.token = fields.u64();
@@ -619,6 +620,7 @@ var DECODERS = {
   },
   N(reply, fields) {
     reply.nodes = fields.text();
+    if (fields.hasText()) reply.cluster = fields.text();
   },
   M: decodeMoved,
   AM: decodeMoved,
@@ -1257,13 +1259,16 @@ function explained(error) {
   if (error.code !== "ERR_SSL_WRONG_VERSION_NUMBER") return error;
   return new Error("this port does not speak TLS", { cause: error });
 }
-function checkWelcome(reply, { instance }) {
+function checkWelcome(reply, { instance, cluster }) {
   if (reply.status === "X") throw serverError(reply);
   if (reply.op !== "H") throw new Error(`answered ${reply.op}${reply.status} before its welcome`);
   if (reply.version !== VERSION) {
     throw new Error(`the node speaks protocol version ${reply.version}, this client ${VERSION}`);
   }
-  if (instance && !reply.http?.endsWith(`#${instance}`)) throw new Error("not the process that the cluster reported");
+  const sameCluster = cluster && reply.cluster === cluster;
+  if (instance && !sameCluster && !reply.http?.endsWith(`#${instance}`)) {
+    throw new Error("not a node of the cluster that reported this address");
+  }
 }
 
 // clients/js/src/succession.js
@@ -1424,7 +1429,7 @@ var Scouts = class {
   #settings;
   /**
    * Addresses by name, as last reported; empty from older nodes and single ones. The list includes dead nodes, whose address
-   * another server may have taken; only the instance ID tells that one apart.
+   * another server may have taken; only the IDs tell that one apart.
    *
    * @type {Map<string, Address>}
    */
@@ -1489,12 +1494,13 @@ var Scouts = class {
    * Takes the list of a nodes push. Entries that it cannot read are skipped.
    *
    * @param {string} listed
+   * @param {string} [cluster] the cluster's ID, if the node stated it
    */
-  setNodes(listed) {
+  setNodes(listed, cluster) {
     this.#nodes.clear();
     for (const [, name, text, instance] of listed.matchAll(/([^ =]+)=([^ #]+)#(\S+)/g)) {
       const address = parseAddress(text);
-      if (address && this.#nodes.size < MAX_NODES) this.#nodes.set(name, { ...address, instance });
+      if (address && this.#nodes.size < MAX_NODES) this.#nodes.set(name, { ...address, instance, cluster });
     }
   }
   /** Dials the reported nodes that have no connection. */
@@ -1887,7 +1893,7 @@ var Roster = class {
     if (push.op === "M") {
       this.moved(connection, push.address, push.node);
     } else if (push.op === "N") {
-      this.scouts.setNodes(push.nodes ?? "");
+      this.scouts.setNodes(push.nodes ?? "", push.cluster);
       this.#relist();
     } else {
       this.#events.pushed(connection, push);

@@ -22,6 +22,7 @@ type Server struct {
 	Features   wire.Features // sent in the welcome; none simulates an older node
 	GraceMS    uint32
 	Instance   string        // instance ID sent in the welcome, if not empty
+	Cluster    string        // cluster ID sent in the welcome and with Nodes, if not empty
 	Nodes      string        // pushed after the welcome to a client that asks, if not empty
 	Latency    time.Duration // one-way delay
 
@@ -250,10 +251,10 @@ func (c *Conn) Answer(r *wire.Request) {
 		c.Reply(r, wire.Reply{
 			Status: wire.StatusWelcome, Version: wire.Version, Role: role, Node: []byte(s.Node), Addr: []byte(active),
 			ActiveNode: []byte(activeNode), MaxKey: wire.MaxKeyBytes, DefaultLeaseMS: 30_000, MaxLeaseMS: 86_400_000,
-			Software: []byte("fake"), HTTP: http, Features: s.Features, GraceMS: s.GraceMS,
+			Software: []byte("fake"), HTTP: http, Features: s.Features, GraceMS: s.GraceMS, Cluster: []byte(s.Cluster),
 		})
 		if s.Nodes != "" && r.Options&wire.OptionNodes != 0 {
-			c.Send(wire.Reply{Op: wire.OpNodes, Nodes: []byte(s.Nodes)})
+			c.Send(wire.Reply{Op: wire.OpNodes, Nodes: []byte(s.Nodes), Cluster: []byte(s.Cluster)})
 		}
 	case s.Features&wire.FeatureHolders == 0 && r.Op == wire.OpHolders:
 		c.Cut()

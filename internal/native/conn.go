@@ -46,8 +46,8 @@ type conn struct {
 
 	queries *node.Queries // nil until the first holders request; the reader sets it under mu
 
-	wantsNodes   bool    // the hello had wire.OptionNodes
-	sentNodeList *string // the node list that was last sent to the client
+	wantsNodes   bool           // the hello had wire.OptionNodes
+	sentNodeList *node.NodeList // the node list that was last sent to the client
 
 	// Set by any goroutine.
 	closeReason atomic.Uint32               // the first closeReason that was set
@@ -146,9 +146,9 @@ func (c *conn) processInput(b *batch) closeReason {
 // pushNodeList sends the cluster's addresses to a client that asked for them, if they have
 // changed. An idle client gets them with the response to its next ping.
 func (c *conn) pushNodeList() {
-	if list := c.srv.cfg.Node.NativeAddrs(); c.wantsNodes && list != c.sentNodeList {
+	if list := c.srv.cfg.Node.NodeList(); c.wantsNodes && list != c.sentNodeList && list.Addrs != "" {
 		c.sentNodeList = list
-		c.sendNow(&wire.Reply{Op: wire.OpNodes, Nodes: []byte(*list)})
+		c.sendNow(&wire.Reply{Op: wire.OpNodes, Nodes: []byte(list.Addrs), Cluster: []byte(list.Cluster)})
 	}
 }
 

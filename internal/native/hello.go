@@ -76,7 +76,7 @@ func (s *Server) RevokeCallers() {
 func (c *conn) openSession(r *wire.Request, caller *auth.Caller) {
 	st, active := c.srv.cfg.Node.Status(), c.srv.activeNode()
 	hello := welcomeReply(&st, active, c.srv.cfg.Software, r.ID)
-	hello.HTTP = []byte(c.srv.cfg.HTTP)
+	hello.HTTP, hello.Cluster = []byte(c.srv.cfg.HTTP), []byte(c.srv.cfg.Node.NodeList().Cluster)
 	c.sendNow(hello)
 	c.wantsNodes = r.Options&wire.OptionNodes != 0
 	c.acquireBudget = c.srv.cfg.MaxPending

@@ -30,10 +30,26 @@ type ActiveNode struct {
 // published at the last change.
 func (n *Node) Active() ActiveNode { return *n.active.Load() }
 
-// NativeAddrs lists this node and every peer that it has been linked to since its start,
-// as NAME=HOST:PORT#INSTANCE separated by spaces. It is nil until there is such a peer. It
-// takes no lock, and the pointer changes only when the list does.
-func (n *Node) NativeAddrs() *string { return n.nativeAddrs.Load() }
+// NodeList is what native clients are told about the cluster.
+type NodeList struct {
+	// Addrs lists this node and every peer that it has been linked to since its start, as
+	// NAME=HOST:PORT#INSTANCE separated by spaces. It is empty until there is such a peer.
+	Addrs string
+	// Cluster is the cluster's published ID. It is empty on a single node, and until it is known.
+	Cluster string
+
+	clusterID uint64 // the engine's ID, from which Cluster is derived
+}
+
+// NodeList returns the current list. It takes no lock, and the pointer changes only when the list
+// does.
+func (n *Node) NodeList() *NodeList { return n.nodeList.Load() }
+
+func (n *Node) publishClusterIDLocked() {
+	if id, old := n.engine.ClusterID(), n.nodeList.Load(); n.cluster != nil && id != old.clusterID {
+		n.nodeList.Store(&NodeList{Addrs: old.Addrs, Cluster: publishedClusterID(id), clusterID: id})
+	}
+}
 
 func (n *Node) publishNativeAddrsLocked() {
 	var entries []string
@@ -46,9 +62,10 @@ func (n *Node) publishNativeAddrsLocked() {
 			entries = append(entries, name+"="+addr+"#"+instance)
 		}
 	}
-	list := strings.Join(entries, " ")
-	if old := n.nativeAddrs.Load(); old == nil || *old != list {
-		n.nativeAddrs.Store(&list)
+	list := *n.nodeList.Load()
+	if addrs := strings.Join(entries, " "); addrs != list.Addrs {
+		list.Addrs = addrs
+		n.nodeList.Store(&list)
 	}
 }
 

@@ -41,6 +41,7 @@ type engineView interface {
 	RedirectTarget() (active replica.Rank, linked bool)
 	Highest() replica.Token
 	Synced() bool
+	ClusterID() uint64
 	FailbackSuspended() bool
 	SplitBrainWarning() string
 	IneligibleReason() string

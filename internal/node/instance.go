@@ -28,3 +28,13 @@ func instanceID(i replica.Incarnation) string {
 	sum := sha256.Sum256(fmt.Append(nil, i))
 	return hex.EncodeToString(sum[:8])
 }
+
+// publishedClusterID derives the ID that clients see from the engine's, or returns "" if that is 0.
+// It hashes the value, which is an incarnation or part of the Raft log's record marker.
+func publishedClusterID(id uint64) string {
+	if id == 0 {
+		return ""
+	}
+	sum := sha256.Sum256(fmt.Append(nil, "cluster ", id))
+	return hex.EncodeToString(sum[:8])
+}

@@ -118,10 +118,10 @@ type Node struct {
 	exited         chan struct{} // closed when the engine has exited
 	tokenJumped    chan struct{} // capacity 1: see TokenJumped
 
-	links       Links // set before Run
-	active      atomic.Pointer[ActiveNode]
-	roleEpoch   atomic.Pointer[roleEpoch]
-	nativeAddrs atomic.Pointer[string] // see NativeAddrs
+	links     Links // set before Run
+	active    atomic.Pointer[ActiveNode]
+	roleEpoch atomic.Pointer[roleEpoch]
+	nodeList  atomic.Pointer[NodeList]
 
 	mu              sync.Mutex // guards the fields below
 	table           *locks.Table
@@ -244,6 +244,7 @@ func New(cfg Config) (*Node, error) {
 	}
 	n.active.Store(new(ActiveNode))
 	n.roleEpoch.Store(new(roleEpoch))
+	n.nodeList.Store(new(NodeList))
 	n.lock()
 	n.stepLocked(n.clock.now(), tickInput)
 	if n.engine.MayServe(engineTime(n.clock.now())) {

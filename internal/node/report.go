@@ -144,8 +144,9 @@ func (n *Node) recordPeerInfoLocked(a replica.PeerKnown) {
 	}
 }
 
-// publishStatusLocked updates the values that Active and RoleAndEpoch return.
+// publishStatusLocked updates the values that Active, RoleAndEpoch and NodeList return.
 func (n *Node) publishStatusLocked() {
+	n.publishClusterIDLocked()
 	epoch, _ := n.positionLocked()
 	if role, was := n.roleLocked(), n.roleEpoch.Load(); was.role != role || was.epoch != epoch {
 		n.roleEpoch.Store(&roleEpoch{role, epoch})

@@ -116,9 +116,15 @@ func TestMessagesRoundTrip(t *testing.T) {
 					if !reflect.DeepEqual(m, &old) {
 						t.Fatalf("hello without the Raft fields: %v, %+v", err, m)
 					}
-				} else if beat, ok := want.(*Heartbeat); ok && cut == len(b)-8 { // as sent by releases without skew reports
+				} else if beat, ok := want.(*Heartbeat); ok && cut == len(b)-16 { // as sent by releases without a founding
 					old := *beat
-					old.Wall = 0
+					old.Founding = Founding{}
+					if !reflect.DeepEqual(m, &old) {
+						t.Fatalf("heartbeat without the founding: %v, %+v", err, m)
+					}
+				} else if ok && cut == len(b)-24 { // as sent by releases without skew reports
+					old := *beat
+					old.Wall, old.Founding = 0, Founding{}
 					if !reflect.DeepEqual(m, &old) {
 						t.Fatalf("heartbeat without the clock: %v, %+v", err, m)
 					}

@@ -67,6 +67,7 @@
 //	Failback damping and suspension                        mesh_damping.go
 //	Links that use a retired secret                        mesh_retired.go
 //	The cluster version and outdated peers                 mesh_version.go
+//	The cluster's identity                                 mesh_identity.go
 //	Clock skew                                             mesh_skew.go
 //	Election rules 1 to 5, starting an epoch               election.go
 //	Receiving the stream and snapshots                     follow.go

@@ -54,6 +54,10 @@ func (m *Heartbeat) codeFields(c *coder) {
 	if !c.decoding || len(c.buf) > 0 {
 		codeInt(c, &m.Wall)
 	}
+	if !c.decoding || len(c.buf) > 0 {
+		codeInt(c, &m.Founding.Wall)
+		codeInt(c, &m.Founding.By)
+	}
 }
 
 // durationList codes at most maxFailbackHistory durations.

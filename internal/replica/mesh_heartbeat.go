@@ -18,6 +18,7 @@ func (m *peerMesh) handleHeartbeat(r Rank, h *Heartbeat) {
 	}
 	p.receivedNonce = h.Nonce
 	m.sampleClock(r, h.Wall)
+	m.adoptFounding(h.Founding)
 	if h.Echo > p.echoedNonce && h.Echo <= p.sentNonce {
 		p.echoedNonce, p.lastHeardAt, p.everHeard, p.dead, p.refusalCode = h.Echo, m.now, true, false, 0
 		p.omitsSelf = false
@@ -101,7 +102,7 @@ func (m *peerMesh) sendHeartbeat(r Rank, ask bool) {
 		Nonce: p.sentNonce, Echo: p.receivedNonce, Ask: ask, Role: s.role, Stopping: s.stopping, Complete: s.stateComplete, Synced: s.synced,
 		Yields: s.mustStepDown, Frozen: s.frozen, Barred: s.ineligible, Waking: s.recoveringFromPause, Position: m.pos, Highest: m.highestToken,
 		Active: s.active, ActiveEpoch: s.activeEpoch, Hears: s.alivePeers, TakeBacksOff: s.failbackSuspended, TakeBacks: m.damping.ages(m.now),
-		Wall: m.wallMillis(),
+		Wall: m.wallMillis(), Founding: m.founding,
 	}
 	if s.active >= 0 && s.active != m.self {
 		h.ActiveAge = m.now.Sub(m.peers[s.active].heartbeatAt)

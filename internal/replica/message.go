@@ -102,6 +102,7 @@ type Heartbeat struct {
 	TakeBacksOff bool            // from the active node: failback is suspended
 	TakeBacks    []time.Duration // from the active node: ages of recent failbacks, oldest first
 	Wall         int64           // as in Hello; 0 from versions that do not send it
+	Founding     Founding        // zero in Raft mode, and from versions that do not send it
 }
 
 // Follow requests the active node's events after Position.

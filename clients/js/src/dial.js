@@ -111,11 +111,14 @@ function explained(error) {
  * @param {import("./wire.js").Reply} reply
  * @param {import("./options.js").Address} address
  */
-function checkWelcome(reply, { instance }) {
+function checkWelcome(reply, { instance, cluster }) {
   if (reply.status === "X") throw serverError(reply);
   if (reply.op !== "H") throw new Error(`answered ${reply.op}${reply.status} before its welcome`);
   if (reply.version !== VERSION) {
     throw new Error(`the node speaks protocol version ${reply.version}, this client ${VERSION}`);
   }
-  if (instance && !reply.http?.endsWith(`#${instance}`)) throw new Error("not the process that the cluster reported");
+  const sameCluster = cluster && reply.cluster === cluster;
+  if (instance && !sameCluster && !reply.http?.endsWith(`#${instance}`)) {
+    throw new Error("not a node of the cluster that reported this address");
+  }
 }

@@ -16,9 +16,9 @@ export const CLIENT_OPTIONS = [
 ];
 
 /**
- * `ip` is the one of the host's to dial, and `instance` the only process to accept there.
+ * `ip` is the one of the host's to dial. With `instance`, only that process is accepted there, or another of `cluster`.
  *
- * @typedef {{ host: string, port: number, name: string, ip?: string, instance?: string }} Address
+ * @typedef {{ host: string, port: number, name: string, ip?: string, instance?: string, cluster?: string }} Address
  */
 
 /**

@@ -273,7 +273,7 @@ export class Roster {
     if (push.op === "M") {
       this.moved(connection, push.address, push.node);
     } else if (push.op === "N") {
-      this.scouts.setNodes(push.nodes ?? "");
+      this.scouts.setNodes(push.nodes ?? "", push.cluster);
       this.#relist();
     } else {
       this.#events.pushed(connection, push);

@@ -25,7 +25,7 @@ export class Scouts {
   #settings;
   /**
    * Addresses by name, as last reported; empty from older nodes and single ones. The list includes dead nodes, whose address
-   * another server may have taken; only the instance ID tells that one apart.
+   * another server may have taken; only the IDs tell that one apart.
    *
    * @type {Map<string, Address>}
    */
@@ -92,12 +92,13 @@ export class Scouts {
    * Takes the list of a nodes push. Entries that it cannot read are skipped.
    *
    * @param {string} listed
+   * @param {string} [cluster] the cluster's ID, if the node stated it
    */
-  setNodes(listed) {
+  setNodes(listed, cluster) {
     this.#nodes.clear();
     for (const [, name, text, instance] of listed.matchAll(/([^ =]+)=([^ #]+)#(\S+)/g)) {
       const address = parseAddress(text);
-      if (address && this.#nodes.size < MAX_NODES) this.#nodes.set(name, { ...address, instance });
+      if (address && this.#nodes.size < MAX_NODES) this.#nodes.set(name, { ...address, instance, cluster });
     }
   }
 

@@ -80,6 +80,7 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * @property {string} [reason]
  * @property {number} [waiters]
  * @property {string} [nodes] the cluster, as NAME=HOST:PORT#INSTANCE separated by spaces
+ * @property {string} [cluster] of a nodes push and a welcome: the cluster's ID
  * @property {number} [code]
  * @property {string} [message]
  * @property {string} [address]
@@ -376,6 +377,7 @@ const DECODERS = {
     if (!fields.has(8)) return;
     reply.features = fields.u32();
     reply.graceMs = fields.u32();
+    if (fields.hasText()) reply.cluster = fields.text();
   },
   AA(reply, fields) {
     reply.token = fields.u64();
@@ -395,6 +397,7 @@ const DECODERS = {
   },
   N(reply, fields) {
     reply.nodes = fields.text();
+    if (fields.hasText()) reply.cluster = fields.text();
   },
   M: decodeMoved,
   AM: decodeMoved,

@@ -18,6 +18,7 @@ class Cluster {
   crashed = "";
   silent = "";
   instances = { n1: "a", n2: "b", n3: "c" };
+  clusters = {};
   dialled = [];
   #links = [];
 
@@ -35,9 +36,10 @@ class Cluster {
     if (!name || name === this.silent) return;
     if (name === this.crashed) return request.link.destroy();
     if ("ARE".includes(request.op) && name !== this.active) return request.reply("M", this.redirect);
-    new SimulatedNode(3, 5000, name, name === this.active ? "A" : "S", this.instances[name]).answer(request);
+    new SimulatedNode(3, 5000, name, name === this.active ? "A" : "S", this.instances[name], this.clusters[name]).answer(request);
     if (request.op === "H" && request.fields.at(-1) === LIST_NODES) {
-      const nodes = text("n1=10.0.0.1:7620#a n2=10.0.0.2:7620#b n3=10.0.0.3:7620#c bad=host#d");
+      const list = "n1=10.0.0.1:7620#a n2=10.0.0.2:7620#b n3=10.0.0.3:7620#c bad=host#d";
+      const nodes = Buffer.concat([list, this.clusters[name]].filter(Boolean).map(text));
       setTimeout(() => request.link.respond("N\0", 0, "", nodes), 1); // a Link keeps nothing until somebody listens
     }
   }
@@ -113,6 +115,23 @@ test("a stranger at a reported address is not used", () => findsNoActive(
   },
   (dialled) => assert.ok(dialled.includes("10.0.0.2")),
 ));
+
+for (const [reported, found] of [["ours", "ours"], ["ours", "theirs"], ["ours", ""], ["", "theirs"]]) {
+  test(`a new process of cluster "${found}" at an address that cluster "${reported}" reported`, () => simulate({}, async () => {
+    const cluster = new Cluster((host) => DIRECT[host]);
+    cluster.clusters = { n1: reported, n2: found };
+    cluster.instances.n2 = "restarted";
+    const client = new Client("10.0.0.1");
+    try {
+      await sleep(10);
+      await cluster.failFirst("crashed");
+      const acquired = client.acquire("jobs");
+      await (reported === found ? acquired : assert.rejects(acquired, { code: "NO_ACTIVE" }));
+    } finally {
+      await client.close();
+    }
+  }));
+}
 
 test("an advertised address is no balancer", () => findsNoActive(
   {},

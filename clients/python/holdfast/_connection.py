@@ -18,6 +18,7 @@ from ._config import SOFTWARE, Config, default_owner
 from ._waiting import Timers, now, wait_until, wake
 
 if TYPE_CHECKING:
+    from ._scouts import Node
     from ._trip import Trip
 
 MAX_UNSENT = 8 << 20  # bytes that wait for a socket that takes nothing; requests beyond it are refused
@@ -138,7 +139,7 @@ class Listener(Protocol):
 class Connection(asyncio.BufferedProtocol):
     """A connection from its socket on; `hello` comes first."""
 
-    def __init__(self, address: str, config: Config, listener: Listener, instance: str) -> None:
+    def __init__(self, address: str, config: Config, listener: Listener, reported: Node | None) -> None:
         self.address = address
         self.welcome = _wire.Reply(_wire.WELCOME, 0, b"")
         self.window = DEFAULT_WINDOW  # for how long a response proves that a bound lock is held
@@ -153,7 +154,7 @@ class Connection(asyncio.BufferedProtocol):
 
         self._config = config
         self._listener = listener
-        self._instance = instance  # the only process to accept; empty = any
+        self._reported = reported  # what the welcome must match; None = accept any node
         self._transport: asyncio.Transport | None = None
         self._read_buffer = memoryview(bytearray(READ_SIZE))  # a plain Protocol gets a new, large one for every read
         self._received = bytearray()
@@ -314,8 +315,8 @@ class Connection(asyncio.BufferedProtocol):
 
     def _take(self, reply: _wire.Reply) -> None:
         # Checked here and not in `hello`, which resumes only after the pushes that arrive with the welcome are handled.
-        if self._instance and reply.kind == _wire.WELCOME and not reply.http.endswith("#" + self._instance):
-            raise _wire.FrameError("not the process that the cluster reported")
+        if self._reported and reply.kind == _wire.WELCOME and not self._reported.matches(reply):
+            raise _wire.FrameError("not a node of the cluster that reported this address")
         if reply.is_moved or reply.kind == _wire.NODE_MOVED:  # whoever hands over has told everything
             self._latest.clear()
             self._binding.close()

@@ -228,7 +228,7 @@ class Core:
         if push.kind == _wire.NODE_MOVED:
             self._moved(connection, push)
         elif push.kind == _wire.NODES:
-            self.roster.set_nodes(push.nodes)
+            self.roster.set_nodes(push.nodes, push.cluster)
         elif push.kind in (_wire.LOST, _wire.IS_CONTENDED):
             handles = self.holds.get(push.token, ())
             for hold in handles:

@@ -7,7 +7,7 @@ import os
 import random
 import socket
 import ssl
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from ._config import Config, split_address
 from ._connection import Connection, Listener
@@ -15,6 +15,9 @@ from ._errors import ClosedError
 from ._observe import ConnectionStatus
 from ._resolve import resolve
 from ._waiting import Bell, now
+
+if TYPE_CHECKING:
+    from ._scouts import Node
 
 CONNECT_TIMEOUT = 5.0  # of dialling, the TLS handshake and the hello together
 ADDRESS_TIMEOUT = 2.0  # of dialling one address of a name that has more
@@ -47,7 +50,7 @@ class Member:
         self.followed = followed  # named by a node, not configured: not dialled again once it ends
         self.scout = False  # see _scouts.py; implies followed
         self.target = ""  # the IP address to dial; empty = any of the host's
-        self.instance = ""  # the only process to accept there; empty = any
+        self.reported: Node | None = None  # what the welcome must match; None = accept any node
         self.dialled = 0.0  # when the address was last dialled, by this member or a scout
         self.connection: Connection | None = None
         self.node = ""  # who answered there last
@@ -109,7 +112,7 @@ class Member:
         return True
 
     async def _dial(self) -> Connection | None:
-        connection = Connection(self.address, self._config, self._listener, self.instance)
+        connection = Connection(self.address, self._config, self._listener, self.reported)
         self._kicked, self.dialled = False, now()
         try:
             async with asyncio.timeout(CONNECT_TIMEOUT):

@@ -254,9 +254,9 @@ class Roster:
             self._lead_to(address, node)
         self._relist()
 
-    def set_nodes(self, listed: str) -> None:
+    def set_nodes(self, listed: str, cluster: str) -> None:
         """Takes the list of a nodes push, which shows the connections that are direct."""
-        self.scouts.set_nodes(listed)
+        self.scouts.set_nodes(listed, cluster)
         self._relist()
 
     def trust(self, connection: Connection) -> None:

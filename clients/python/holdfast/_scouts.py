@@ -20,6 +20,7 @@ from ._waiting import now
 
 if TYPE_CHECKING:
     from ._roster import Roster
+    from ._wire import Reply
 
 MAX_SCOUTS = 24  # eight dual-stack nodes, and eight more behind a balancer
 MAX_NODES = 8
@@ -28,11 +29,16 @@ LOOKUP_EVERY = 1.0
 
 class Node(NamedTuple):
     """A node as the cluster reports it. The list includes dead nodes, whose address another server may have taken; only the
-    instance ID tells that one apart."""
+    IDs tell that one apart."""
 
     name: str
     address: str
-    instance: str
+    instance: str  # identifies the process
+    cluster: str  # identifies its cluster; empty if the reporting node stated none
+
+    def matches(self, welcome: Reply) -> bool:
+        """Whether the welcome comes from the reported process, or from another of its cluster."""
+        return bool(self.cluster) and welcome.cluster == self.cluster or welcome.http.endswith("#" + self.instance)
 
 
 class Scouts:
@@ -82,9 +88,10 @@ class Scouts:
             if not any(member.address == address and member.target == ip for member in self._roster.members):
                 self._start(address, ip, initial)
 
-    def set_nodes(self, listed: str) -> None:
+    def set_nodes(self, listed: str, cluster: str) -> None:
         """Takes the list of a nodes push."""
-        self._nodes = [Node(*entry) for entry in re.findall(r"([^ =]+)=([^ #]+)#(\S+)", listed)[:MAX_NODES]]
+        entries = re.findall(r"([^ =]+)=([^ #]+)#(\S+)", listed)[:MAX_NODES]
+        self._nodes = [Node(name, address, instance, cluster) for name, address, instance in entries]
 
     def dial_nodes(self) -> None:
         """Dials the reported nodes that have no connection."""
@@ -94,7 +101,7 @@ class Scouts:
         connected = {connection.name for connection in self._roster.connections()}
         for node in self._nodes:
             if node.name not in connected and self._roster.may_dial(node.address):
-                self._start(node.address, instance=node.instance)
+                self._start(node.address, reported=node)
 
     def dial_balancers(self, every: float, active_lost: float) -> None:
         """Redials configured addresses that have answered before: a balancer may send the next connection to the active node.
@@ -124,11 +131,11 @@ class Scouts:
         missing = {node.name for node in self._nodes} - {member.node for member in members}
         return len(missing) > sum(not member.node for member in members[:self._roster.configured])
 
-    def _start(self, address: str, target: str = "", initial: bool = False, instance: str = "") -> None:
+    def _start(self, address: str, target: str = "", initial: bool = False, reported: Node | None = None) -> None:
         if self._roster.closing or sum(member.scout for member in self._roster.members) >= MAX_SCOUTS:
             return
         scout = Member(self._roster, self._listener, address, followed=True)
-        scout.scout, scout.target, scout.instance = True, target, instance
+        scout.scout, scout.target, scout.reported = True, target, reported
         self._roster.add(scout)
         if initial:
             self._initial_scouts.append(scout)

@@ -151,6 +151,7 @@ class Reply:
     in_doubt: bool = False  # of a redirect: the request may still take effect
     replaced: bool = False  # of a withdrawn acquire: another request used its ticket, which is still queued
     nodes: str = ""  # the cluster, as NAME=HOST:PORT#INSTANCE separated by spaces
+    cluster: str = ""  # of a nodes push and a welcome: the cluster's ID; empty = not stated
 
     # Of a welcome.
     version: int = 0
@@ -236,7 +237,9 @@ def _read_fields(reply: Reply, raw: bytes) -> None:
     elif kind == IS_CONTENDED:
         reply.token, reply.waiters = _GRANT.unpack_from(raw)
     elif kind == NODES:
-        reply.nodes, _ = _text(raw, 0)
+        reply.nodes, at = _text(raw, 0)
+        with suppress(struct.error, FrameError):  # optional
+            reply.cluster, _ = _text(raw, at)
     elif kind == WELCOME:
         _read_welcome(reply, raw)
     elif kind in (HOLDERS, MORE_HOLDERS):
@@ -256,6 +259,7 @@ def _read_welcome(reply: Reply, raw: bytes) -> None:
     with suppress(struct.error, FrameError):  # an older node's welcome ends before or after `http`
         reply.http, at = _text(raw, at)
         reply.features, reply.grace_ms = _FEATURES.unpack_from(raw, at)
+        reply.cluster, _ = _text(raw, at + _FEATURES.size)
 
 
 def _read_holders(reply: Reply, raw: bytes) -> None:

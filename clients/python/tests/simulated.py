@@ -74,7 +74,9 @@ class Link(asyncio.Protocol):
 class SimulatedNode:
     """Grants every acquire with `token` and confirms every other request, unless `hook` returns True for it."""
 
-    def __init__(self, features: int, grace_ms: int, name: str = "n1", role: str = "A", instance: str = "") -> None:
+    def __init__(
+        self, features: int, grace_ms: int, name: str = "n1", role: str = "A", instance: str = "", cluster: str = ""
+    ) -> None:
         self.token = 1
         self.hook: Callable[[Request], bool] = lambda _: False
         self.links: list[Link] = []
@@ -83,6 +85,8 @@ class SimulatedNode:
         if features:
             http = f"host:7621 #{instance}".encode() if instance else b""
             self._welcome += struct.pack(">H", len(http)) + http + struct.pack(">II", features, grace_ms)
+        if cluster:
+            self._welcome += struct.pack(">H", len(cluster)) + cluster.encode()
 
     def requests(self, ops: str) -> list[Request]:
         return [request for request in self._requests if request.op in ops and request.key != b"holdfast-ready"]

@@ -28,6 +28,7 @@ class Failover(SimulatedTest):
         self.crashed: set[str] = set()
         self.silent: set[str] = set()
         self.instances = {"n1": "a", "n2": "b", "n3": "c"}
+        self.clusters = dict.fromkeys(self.instances, "")
         self.lists = dict.fromkeys(self.instances, NODES)
         self.dialled: list[str] = []
         self.nodes = {name: self.node(name) for name in ("n1", "n2", "n3")}
@@ -60,9 +61,10 @@ class Failover(SimulatedTest):
             if name in self.silent:
                 return True
             if request.op == "H":
-                SimulatedNode(3, 5000, name, "A" if name == self.active else "S", self.instances[name]).answer(request)
+                role, cluster = "A" if name == self.active else "S", self.clusters[name]
+                SimulatedNode(3, 5000, name, role, self.instances[name], cluster).answer(request)
                 if request.fields[-1] == _wire.LIST_NODES:
-                    request.link.write("N\0", 0, b"", text(self.lists[name]))
+                    request.link.write("N\0", 0, b"", text(self.lists[name]) + (text(cluster) if cluster else b""))
             elif request.op in "ARE" and name != self.active:
                 request.reply("M", self.redirect)
             else:
@@ -122,6 +124,21 @@ class Failover(SimulatedTest):
         with self.assertRaises(holdfast.NoActiveError):
             await client.lock("jobs").acquire()
         self.assertIn("10.0.0.2:7620", self.dialled)
+
+    async def test_a_new_process_is_accepted_only_from_the_same_cluster(self) -> None:
+        for reported, found in ("ours", "ours"), ("ours", "theirs"), ("ours", ""), ("", "theirs"):
+            with self.subTest(reported=reported, found=found):
+                client = self.start(["10.0.0.1:7620"], self.direct)
+                self.clusters.update(n1=reported, n2=found)
+                self.instances["n2"], self.crashed = "restarted", {"n3"}
+                await client.ready()
+                await self.fail_n1(crash=True)
+                if reported == found:
+                    self.assertTrue(await client.lock("jobs").acquire())
+                else:
+                    with self.assertRaises(holdfast.NoActiveError):
+                        await client.lock("jobs").acquire()
+                await client.close()
 
     async def test_the_node_list_of_a_stranger_is_ignored(self) -> None:
         client = self.start(["10.0.0.1:7620"], self.direct)

@@ -124,6 +124,33 @@ func TestNodeListFollowsTheCluster(t *testing.T) {
 	expect(first.nativeAddr(), "moved.example:7620", third.nativeAddr())
 }
 
+func TestClusterIDSurvivesARollingRestart(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []string{"priority", "raft"} {
+		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
+			start := func() (*testCluster, string) {
+				s := newCluster(t, 3, "HOLDFAST_CLUSTER_MODE="+mode, noFailback)
+				s.assignDataDirs()
+				return s, s.startStoppedNodes().clusterID()
+			}
+			s, want := start()
+			for _, n := range s.nodes {
+				n.stop()
+				s.startStoppedNodes()
+				if got := n.clusterID(); got != want || got == "" {
+					t.Fatalf("the cluster ID is %q after a restart, and was %q", got, want)
+				}
+			}
+			if _, other := start(); other == want {
+				t.Errorf("another cluster with the same names and secret also has the ID %q", want)
+			}
+		})
+	}
+}
+
+func (n *node) clusterID() string { return string(n.mustDial().Welcome.Cluster) }
+
 // instanceSuffix returns the part of the welcome's http field that starts at "#".
 func (n *node) instanceSuffix() string {
 	http := string(n.mustDial().Welcome.HTTP)
