@@ -163,3 +163,23 @@ func TestDashboardActionsAreForwarded(t *testing.T) {
 		}
 	})
 }
+
+// A relay passes on the largest response: the most holders, with texts that JSON has to escape.
+func TestRelayPassesOnLargeResponses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newForwardingPair(t, Config{}, Config{})
+		defer p.shutdown()
+		c := p.dialSocketWith(nil)
+		defer c.CloseNow()
+		c.SetReadLimit(-1)
+		owner, value := strings.Repeat("<", 255), strings.Repeat(`\u0001`, locks.MaxValueLength)
+		for id := 1; id <= 1001; id++ {
+			webtest.Send(t, c, `{"op":"acquire","id":%d,"key":"k","slots":2000,"owner":"%s","value":"%s"}`, id, owner, value)
+			expectMessage(t, c, `"status":"granted"`)
+		}
+		webtest.Send(t, c, `{"op":"holders","id":2000,"key":"k"}`)
+		if got := expectMessage(t, c, `"holders_total":1001`); len(got[0]) < 1000*len(value) {
+			t.Errorf("the response has only %d bytes", len(got[0]))
+		}
+	})
+}

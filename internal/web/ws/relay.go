@@ -20,6 +20,10 @@ type relay struct {
 	done  chan struct{} // closed when copyResponses has returned
 }
 
+// maxResponseBytes limits a message from the active node. The largest lists 1,000 holders, each with
+// an owner and a value of about 256 bytes that JSON escapes can make six times as long.
+const maxResponseBytes = 4 << 20
+
 // relayMessage passes a client's message to the active node, if that is where it belongs, and
 // reports whether it did. The active node also gets invalid messages, so that it responds to the
 // earlier ones before it closes.
@@ -48,6 +52,7 @@ func (c *socket) openRelay() {
 	if conn == nil {
 		return
 	}
+	conn.SetReadLimit(maxResponseBytes)
 	c.relay = &relay{conn, closeConn, make(chan struct{})}
 	go c.relay.copyResponses(c)
 	c.relay.send(reply.JSON(struct {
@@ -67,8 +72,12 @@ var heartbeatText = reply.JSON(heartbeatPush{"hb"})
 // node closed the relay. It blocks on a slow client, so the active node's output limit applies.
 func (r *relay) copyResponses(c *socket) {
 	defer close(r.done)
+	memory := c.node.NewBuffer(c.client.Remote, c.evict)
+	defer memory.Close()
 	for {
+		memory.Set(0)
 		_, text, err := r.conn.Read(context.Background())
+		memory.Set(len(text))
 		if closed, ok := errors.AsType[websocket.CloseError](err); ok {
 			c.close(&closeReason{closed.Reason, closed.Code, true})
 			return
