@@ -167,6 +167,9 @@ func (a *acquisition) try(n *conn, now instant) (res result, err error) {
 		Op: wire.OpAcquire, Flags: flags, LeaseMS: a.spec.leaseMS, WaitMS: waitMS,
 		Slots: a.spec.slots, Ticket: a.spec.ticket, Value: a.spec.value,
 	}
+	if a.isRepeat {
+		r.Attempt = c.tickets.nextAttempt(a.spec.userTicket)
+	}
 	if err := n.send(cl, &r, now); err != nil {
 		c.calls.put(cl)
 		return c.unsentResult(n, err)

@@ -224,6 +224,7 @@ func (d *cleanup) send(until instant) {
 		c.scheduler.set(&d.alarm, now.add(tryTimeout))
 		cl, r := c.calls.get(d.key), d.request
 		cl.cancelAfterSend = r.Op == wire.OpAcquire
+		r.Attempt = c.tickets.nextAttempt(d.userTicket)
 		return n.sendAsync(cl, &r, d, now)
 	})
 	if err != nil {

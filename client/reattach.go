@@ -82,7 +82,10 @@ func (l *Lock) detach(n *conn) {
 // newReattachment prepares a repeat of the lock's acquire that is about to be sent on n.
 func (l *Lock) newReattachment(n *conn, leaseMS uint32) (reattachment, wire.Request) {
 	flags := l.flags | wire.FlagRetry | wire.FlagTry
-	return reattachment{l, l.beginMove(n)}, wire.Request{Op: wire.OpAcquire, Flags: flags, LeaseMS: leaseMS, Slots: l.slots, Ticket: l.attachment.ticket, Value: l.attachment.value}
+	return reattachment{l, l.beginMove(n)}, wire.Request{
+		Op: wire.OpAcquire, Flags: flags, LeaseMS: leaseMS, Slots: l.slots, Ticket: l.attachment.ticket, Value: l.attachment.value,
+		Attempt: l.c.tickets.nextAttempt(l.userTicket),
+	}
 }
 
 func (m reattachment) finishCall(cl *call) {

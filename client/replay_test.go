@@ -155,6 +155,7 @@ func TestTicketWithdrawalKeepsModeAndSlots(t *testing.T) {
 			i := slices.IndexFunc(came, func(c fakeserver.Request) bool { return string(c.Key) == string(r.Key) })
 			want := came[i].Request
 			want.ID, want.Flags = r.ID, want.Flags|wire.FlagTry|wire.FlagRetry
+			want.Attempt = max(r.Attempt, 2) // any number of a repeat
 			if !reflect.DeepEqual(r.Request, want) {
 				h.Errorf("%+v came, and is asked for as %+v", want, r.Request)
 			}

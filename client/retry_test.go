@@ -67,7 +67,7 @@ func TestAcquireIsRepeatedAfterDisconnect(t *testing.T) {
 }
 
 // checkRepeats fails unless the node got n acquires, all with one ticket, and all but the first
-// marked as repeats.
+// marked and numbered as repeats.
 func (h *harness) checkRepeats(n int) {
 	h.Helper()
 	requests := h.nodes[0].Requests(wire.OpAcquire)
@@ -80,6 +80,9 @@ func (h *harness) checkRepeats(n int) {
 		}
 		if repeat := r.Flags&wire.FlagRetry != 0; repeat != (i > 0) {
 			h.Errorf("acquire %d: RETRY is %v", i, repeat)
+		}
+		if i > 0 && r.Attempt <= max(requests[i-1].Attempt, 1) {
+			h.Errorf("acquire %d has attempt %d, after %d", i, r.Attempt, requests[i-1].Attempt)
 		}
 	}
 }

@@ -5,13 +5,26 @@ import (
 	"crypto/cipher"
 	"crypto/rand"
 	"sync"
+	"sync/atomic"
 
 	"holdfast/wire"
 )
 
 // ticketSource generates tickets. Each processor has its own batch: with a shared one, callers
 // would queue behind a goroutine that was preempted while using it.
-type ticketSource struct{ batches sync.Pool }
+type ticketSource struct {
+	batches sync.Pool
+	repeats atomic.Uint64
+}
+
+// nextAttempt returns the number for a repeated acquire, by which a node recognizes an earlier
+// request that arrives late. A caller's ticket gets none, because other processes may use it.
+func (s *ticketSource) nextAttempt(userTicket bool) uint64 {
+	if userTicket {
+		return 0
+	}
+	return 1 + s.repeats.Add(1) // the first request counts as 1
+}
 
 func (s *ticketSource) next() wire.Ticket {
 	b := s.getBatch()

@@ -127,6 +127,9 @@ func (r Request) String() string {
 		if r.Flags&FlagValue != 0 {
 			b = fmt.Appendf(b, " value=%d bytes", len(r.Value))
 		}
+		if r.Attempt != 0 {
+			b = fmt.Appendf(b, " attempt=%d", r.Attempt)
+		}
 	case OpHolders:
 		return string(fmt.Appendf(b, " after=%d wait=%dms flags=%d", r.After, r.WaitMS, r.Flags))
 	case OpRelease:

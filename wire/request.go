@@ -47,6 +47,10 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	if withValue {
 		size += 2 + len(r.Value)
 	}
+	withAttempt := r.Op == OpAcquire && r.Flags&FlagRetry != 0 && r.Attempt != 0
+	if withAttempt {
+		size += 8
+	}
 	all, f := appendFrame(dst, r.Op, byte(r.Flags), r.ID, r.Key, size)
 	if withOptions {
 		f[size-1] = byte(r.Options)
@@ -60,6 +64,9 @@ func AppendRequest(dst []byte, r *Request) []byte {
 		copy(f[10:], r.Ticket[:])
 		if withValue {
 			putStr(f[26:], r.Value)
+		}
+		if withAttempt {
+			binary.BigEndian.PutUint64(f[size-8:], r.Attempt)
 		}
 	case OpHolders:
 		binary.BigEndian.PutUint64(f, r.After)
@@ -120,11 +127,14 @@ func (r *Request) Decode(b []byte) (n int, err error) {
 		r.WaitMS = binary.BigEndian.Uint32(f[4:])
 		r.Slots = binary.BigEndian.Uint16(f[8:])
 		r.Ticket = Ticket(f[10:])
-		if r.Flags&FlagValue != 0 {
+		if f = f[26:]; r.Flags&FlagValue != 0 {
 			var ok bool
-			if r.Value, _, ok = readStr(f[26:]); !ok {
+			if r.Value, f, ok = readStr(f); !ok {
 				return 0, newFrameError(b, key, "value: the frame ends before it does")
 			}
+		}
+		if r.Flags&FlagRetry != 0 && len(f) >= 8 {
+			r.Attempt = binary.BigEndian.Uint64(f)
 		}
 	case OpHolders:
 		r.After = binary.BigEndian.Uint64(f)

@@ -49,6 +49,7 @@ type frameFields struct {
 	Features       *Features       `json:"features,omitempty"`
 	GraceMS        *uint32         `json:"grace_ms,omitempty"`
 	Value          *string         `json:"value,omitempty"`
+	Attempt        *uint64         `json:"attempt,omitempty,string"`
 	Slot           *uint16         `json:"slot,omitempty"`
 	After          *uint64         `json:"after,omitempty,string"`
 	Cursor         *uint64         `json:"cursor,omitempty,string"`
@@ -137,6 +138,9 @@ func requestFields(r *Request) *frameFields {
 		if r.Flags&FlagValue != 0 {
 			f.Value = stringPtr(r.Value)
 		}
+		if r.Attempt != 0 {
+			f.Attempt = &r.Attempt
+		}
 	case OpHolders:
 		f.After, f.WaitMS = &r.After, &r.WaitMS
 	case OpRelease:
@@ -157,7 +161,7 @@ func (f *frameFields) toRequest() *Request {
 		Op: Op([]rune(f.Op)[0]), Flags: derefOrZero(f.Flags), ID: f.ID, Key: []byte(f.Key),
 		Version: derefOrZero(f.Version), Auth: derefOrZero(f.Auth), Owner: bytesOf(f.Owner), Software: bytesOf(f.Software),
 		LeaseMS: derefOrZero(f.LeaseMS), WaitMS: derefOrZero(f.WaitMS), Slots: derefOrZero(f.Slots), Token: derefOrZero(f.Token), Target: derefOrZero(f.Target),
-		Options: derefOrZero(f.Options), Value: bytesOf(f.Value), After: derefOrZero(f.After),
+		Options: derefOrZero(f.Options), Value: bytesOf(f.Value), After: derefOrZero(f.After), Attempt: derefOrZero(f.Attempt),
 	}
 	if f.Ticket != nil {
 		r.Ticket = Ticket(*f.Ticket)

@@ -174,6 +174,7 @@ type Request struct {
 	Slots   uint16 // 0 or 1 = exclusive
 	Ticket  Ticket
 	Value   []byte // sent only with FlagValue; after Decode it points into the decoded buffer
+	Attempt uint64 // sent only with FlagRetry: at least 2, and above that of earlier requests with the ticket; 0 = none
 
 	Token  uint64 // release and extend
 	Target uint32 // cancel: the id of the acquire to withdraw

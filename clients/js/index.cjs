@@ -387,7 +387,8 @@ function encodeRequest(request) {
   switch (request.op) {
     case "A": {
       const value = (request.flags ?? 0) & VALUE ? Buffer.from(request.value ?? "") : null;
-      const size = value ? 28 + value.length : 26;
+      const attempt = (request.flags ?? 0) & RETRY ? request.attempt : 0n;
+      const size = (value ? 28 + value.length : 26) + (attempt ? 8 : 0);
       const frame = newFrame(request, size);
       const at = frame.length - size;
       frame.writeUInt32BE(request.leaseMs ?? 0, at);
@@ -395,6 +396,7 @@ function encodeRequest(request) {
       frame.writeUInt16BE(request.slots ?? 0, at + 8);
       frame.set(request.ticket ?? NO_TICKET, at + 10);
       value?.copy(frame, frame.writeUInt16BE(value.length, at + 26));
+      if (attempt) frame.writeBigUInt64BE(attempt, frame.length - 8);
       return frame;
     }
     case "Q": {
@@ -914,6 +916,10 @@ var Latest = class {
 };
 
 // clients/js/src/connection.js
+var lastAttempt = 1n;
+function nextAttempt({ op, flags = 0, named }) {
+  return op === "A" && flags & RETRY && !named ? ++lastAttempt : 0n;
+}
 var WAITING_SILENCE_MS = 1e3;
 var PATIENT_SILENCE_MS = 300;
 var SEEK_EVERY_MS = 250;
@@ -1050,7 +1056,7 @@ var Connection = class {
       return call;
     }
     this.#calls.set(call.id, call);
-    this.#write(encodeRequest({ ...request, id: call.id }));
+    this.#write(encodeRequest({ ...request, id: call.id, attempt: nextAttempt(request) }));
     if (call.silenceMs < this.#silenceMs) this.#pingAfter(call.silenceMs);
     return call;
   }

@@ -12,21 +12,34 @@ func (t *Table) acquire(now Time, c *Command, fx *Effects) {
 		return
 	}
 	eid := t.findAndSettle(now, c, fx)
-	if eid == 0 { // the key has no claims, so this cannot be a repeat
-		if code := t.sweepAndCheckKeyLimits(now, c, fx); code != 0 {
-			c.reply(code, fx)
+	if !c.swept {
+		c.late = t.recordAttempt(c)
+	}
+	if eid != 0 {
+		// The key is settled, so a claim that expires here is a waiter behind the head of the queue.
+		// The entry survives its removal, and the request counts as a new attempt.
+		if id := t.findTicket(eid, c.Ticket); id != 0 && !t.expireIfDue(now, id, fx) {
+			t.repeatAcquire(now, c, id, fx)
 			return
 		}
-		t.grantImmediately(now, c, location{keyHash: c.hash}, fx)
+	}
+	switch {
+	case c.late && c.IfLate == RefuseLate:
+		c.refuseAsLate(fx)
+	case eid != 0:
+		t.acquireExistingKey(now, c, eid, fx)
+	default:
+		t.acquireFreeKey(now, c, fx)
+	}
+}
+
+// acquireFreeKey handles a new attempt on a key that has no claims.
+func (t *Table) acquireFreeKey(now Time, c *Command, fx *Effects) {
+	if code := t.sweepAndCheckKeyLimits(now, c, fx); code != 0 {
+		c.reply(code, fx)
 		return
 	}
-	// The key is settled, so a claim that expires here is a waiter behind the head of the queue.
-	// The entry survives its removal, and the request counts as a new attempt.
-	if id := t.findTicket(eid, c.Ticket); id != 0 && !t.expireIfDue(now, id, fx) {
-		t.repeatAcquire(now, c, id, fx)
-		return
-	}
-	t.acquireExistingKey(now, c, eid, fx)
+	t.grantImmediately(now, c, location{keyHash: c.hash}, fx)
 }
 
 // IsRepeat reports whether c is an acquire whose ticket holds or waits for its key, so that running
@@ -147,12 +160,17 @@ func (t *Table) prepareEvent(kind EventKind, c *Command, at *location) *Event {
 
 // grantImmediately grants an acquire that did not have to wait.
 func (t *Table) grantImmediately(now Time, c *Command, at location, fx *Effects) {
+	if c.late && c.IfLate == RefuseLateGrant {
+		c.refuseAsLate(fx)
+		return
+	}
 	e := t.prepareEvent(EventGrant, c, &at)
 	e.Token, e.Slot = t.nextToken(now), t.nextSlot(at.entryID, e.Slots)
 	at = t.commit(now, at, fx)
 	t.moveToSession(at.claimID, c.Session)
 	r := c.reply(Granted, fx)
 	r.Token, r.Lease, r.Slot = e.Token, e.Lease, e.Slot
+	r.Late = c.late
 	t.notifyContended(at.claimID, fx)
 }
 

@@ -44,7 +44,8 @@
 //
 // A ticket is unique per key. An acquire with a ticket that already waits or holds is a repeat,
 // with or without Retry. It moves the claim to the requesting session, and the earlier pending
-// request gets Cancelled with Replaced. The table cannot tell which of the two was sent last.
+// request gets Cancelled with Replaced. The table cannot tell which of the two was sent last. If the
+// claim has ended, Command.Attempt keeps a delayed copy from making a new one: see attempts.go.
 //
 // # Replication
 //

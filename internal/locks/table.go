@@ -33,6 +33,7 @@ type Table struct {
 	tombstones       tombstoneLog
 	outcomes         outcomeLog
 	receivedOutcomes outcomeSet // from EventOutcomes, in a table built for a merge
+	attempts         attemptLog
 	holdTimes        Histogram
 
 	epoch         epochState

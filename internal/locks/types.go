@@ -92,12 +92,13 @@ const (
 type Command struct {
 	Op          Op
 	Flags       Flags
-	Operator    bool   // release, extend: exempt from Config.OwnerOnly
-	AtLeast     bool   // extend: never move the deadline earlier
-	Final       bool   // extend: mark the grant Final; ignored below VersionHolders
-	Resize      bool   // acquire: Slots may differ from the key's capacity
-	Conditional bool   // release: only if the grant was sent to this session and to no other request
-	Slots       uint16 // acquire: 0 or 1 = one holder
+	Operator    bool       // release, extend: exempt from Config.OwnerOnly
+	AtLeast     bool       // extend: never move the deadline earlier
+	Final       bool       // extend: mark the grant Final; ignored below VersionHolders
+	Resize      bool       // acquire: Slots may differ from the key's capacity
+	Conditional bool       // release: only if the grant was sent to this session and to no other request
+	IfLate      LatePolicy // acquire
+	Slots       uint16     // acquire: 0 or 1 = one holder
 	Session     Session
 	Ref         uint64 // chosen by the front end, echoed in the replies to this command
 	Key         []byte
@@ -106,11 +107,13 @@ type Command struct {
 	Lease       time.Duration // 0 = the default; above the maximum or negative = BadLease
 	Wait        time.Duration // longest time in the queue; 0 = unlimited; negative = BadWait
 	Ticket      Ticket
+	Attempt     uint64  // acquire: orders the requests with one ticket; 0 = never late. See attempts.go
 	Origin      *Origin // attach: required; acquire: overrides the session's origin unless nil
 
 	hash   uint32 // hash of Key, valid if hashed is set
 	hashed bool
 	swept  bool // this is the retry after a sweep: see rejectOverLimit
+	late   bool // the result of recordAttempt
 }
 
 // Origin describes the client behind a session or claim. It is shown to operators, and its Identity
@@ -192,7 +195,8 @@ type Reply struct {
 	Op       Op // the command's operation; 0 for a push
 	Code     Code
 	Held     bool // NotGranted: true if Try found the key held, false after a timeout
-	Replaced bool // Cancelled: a repeat of the ticket took over, so the waiter is still queued
+	Replaced bool // Cancelled: a repeat of the ticket took over; unless Late, the waiter is still queued
+	Late     bool // Cancelled, Granted: the request found no claim, and was a late attempt
 	InDoubt  bool // Moved: the command succeeded here and may still commit
 	Reason   Reason
 	Slots    uint16 // Mismatch: the key's current slot count

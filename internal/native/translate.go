@@ -205,7 +205,10 @@ func fillCommand(r *wire.Request, cmd *locks.Command) {
 		cmd.Flags = locks.Flags(r.Flags &^ (wire.FlagResize | wire.FlagValue)) // the same bits: see TestFlags
 		cmd.Slots, cmd.Resize, cmd.Value = r.Slots, r.Flags&wire.FlagResize != 0, r.Value
 		cmd.Wait = time.Duration(r.WaitMS) * time.Millisecond
-		cmd.Ticket = locks.Ticket(r.Ticket)
+		cmd.Ticket, cmd.Attempt = locks.Ticket(r.Ticket), r.Attempt
+		if r.Flags&wire.FlagRetry == 0 {
+			cmd.Attempt = locks.FirstAttempt
+		}
 	case wire.OpRelease:
 		cmd.Op, cmd.Conditional = locks.OpRelease, r.Options&wire.OptionConditional != 0
 		cmd.Token = locks.Token(r.Token)

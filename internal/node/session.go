@@ -143,6 +143,11 @@ func (s *Session) Close() {
 	}
 }
 
+// LateAcquireDelay is for transports that do not number their requests, where a delayed copy of an
+// acquire looks like the reuse of its ticket. They send no grant for such a request until this time
+// has passed: a relay passes on the end of the connection right after the copy.
+const LateAcquireDelay = 250 * time.Millisecond
+
 // halfCloseWindow separates two cases that look alike on a socket. A client that closes its side
 // within this time of its last request has half-closed and still reads the responses. One that
 // closes later is taken to have given up.

@@ -40,7 +40,7 @@ func (s *Server) handleAcquire(w http.ResponseWriter, r *http.Request) {
 		reply.Send(w, r, ticketReleasedResponse(in.Key))
 		return
 	}
-	res := a.buildResponse(r, a.run(r.Context()))
+	res := a.buildResponse(r, a.runUnlessAbandoned(r.Context()))
 	failed := res.Problem() != nil
 	if failed {
 		a.withdraw()
@@ -145,10 +145,32 @@ func (a *attempt) buildCommand() (c locks.Command, poll time.Duration) {
 	return c, noPoll
 }
 
+// runUnlessAbandoned is run, except that a ticket which the table has seen before takes a free key
+// only if its client stays connected for node.LateAcquireDelay. A waiter needs no delay, because it
+// leaves the queue after its client.
+func (a *attempt) runUnlessAbandoned(ctx context.Context) waitOutcome {
+	if outcome := a.run(ctx, locks.FirstAttempt); !a.result.Late {
+		return outcome
+	}
+	a.result = locks.Reply{}
+	select {
+	case <-time.After(node.LateAcquireDelay):
+		if !a.deadline.IsZero() { // the delay is part of the wait
+			a.input.Wait = max(time.Until(a.deadline), time.Millisecond)
+		}
+		return a.run(ctx, 0)
+	case <-ctx.Done():
+		return waitClientGone
+	case <-a.server.pollCtx.Done():
+		return waitShutdown
+	}
+}
+
 // run submits the acquire and waits. It closes the session before the last check for replies, so
 // that no grant can arrive unnoticed.
-func (a *attempt) run(ctx context.Context) waitOutcome {
+func (a *attempt) run(ctx context.Context, number uint64) waitOutcome {
 	c, poll := a.buildCommand()
+	c.Attempt, c.IfLate = number, locks.RefuseLateGrant
 	a.sess = a.server.node.OpenFor(a.caller, a.origin, inboxWithUserAgent{a.inbox, a.userAgent})
 	submitCommand(a.sess, c)
 	if a.isTicketReleased() { // checked again: that release may have reached the table first, and found nothing

@@ -56,7 +56,7 @@ func TestReleaseOvertakesSubmittedAcquire(t *testing.T) {
 		in := params.Lock{Key: "k", Ticket: locks.Ticket{1}}
 		a := s.newAttempt(r, in)
 		s.handleRelease(r, in)
-		if p := a.buildResponse(r, a.run(t.Context())).Problem(); p == nil || p.Reason != "cancelled" {
+		if p := a.buildResponse(r, a.runUnlessAbandoned(t.Context())).Problem(); p == nil || p.Reason != "cancelled" {
 			t.Errorf("the acquire got %+v", p)
 		}
 		if v, _, _ := s.node.View([]byte("k"), 1, 1); v.HoldersTotal != otherHolders || v.WaitersTotal != 0 {

@@ -1,7 +1,9 @@
 package web
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -182,4 +184,52 @@ func TestRelayPassesOnLargeResponses(t *testing.T) {
 			t.Errorf("the response has only %d bytes", len(got[0]))
 		}
 	})
+}
+
+// A relay that stalls can pass on an acquire after its client has repeated it elsewhere and released
+// the lock. The end of the connection follows, and the key must not stay held. A client that reuses
+// its ticket stays connected, and keeps its grant.
+func TestLateAcquire(t *testing.T) {
+	const ticket = "00112233445566778899aabbccddeeff"
+	const target = "/v1/acquire?key=k&lease=600&ticket=" + ticket
+	// Each route sends the acquire, and reads whatever arrives, as a relay does.
+	for route, send := range map[string]func(p *pipeServer) (disconnect func() error){
+		"HTTP": func(p *pipeServer) func() error {
+			a, b := p.dial(postRequest(target)), p.dial(postRequest(target)) // two polls can be stuck in one relay
+			go io.Copy(io.Discard, a.Conn)
+			go io.Copy(io.Discard, b.Conn)
+			return func() error { return errors.Join(a.Close(), b.Close()) }
+		},
+		"WebSocket": func(p *pipeServer) func() error {
+			c := p.dialSocketWith(nil)
+			webtest.Send(p.t, c, `{"op":"acquire","id":1,"key":"k","lease":600,"ticket":%q}`, ticket)
+			go webtest.ReadUntil(c, "")
+			return c.CloseNow
+		},
+	} {
+		for _, forwarded := range []bool{false, true} {
+			for connected, wantHolders := range map[time.Duration]int{100 * time.Millisecond: 0, time.Second: 1} {
+				t.Run(fmt.Sprintf("%s, forwarded %v, connected for %v", route, forwarded, connected), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) {
+						p := newForwardingPair(t, Config{}, Config{})
+						defer p.shutdown()
+						c := p.active.dial(postRequest(target))
+						defer c.Close()
+						p.wantResponse(c, `"status":"granted"`)
+						v, _, _ := p.active.server.node.View([]byte("k"), 1, 0)
+						io.WriteString(c, postRequest(fmt.Sprintf("/v1/release?key=k&token=%d", v.Holders[0].Token)))
+						p.wantResponse(c, `"status":"released"`)
+
+						disconnect := send(map[bool]*pipeServer{false: p.active, true: p.pipeServer}[forwarded])
+						time.Sleep(connected)
+						disconnect()
+						time.Sleep(p.active.server.reattachGrace + time.Millisecond)
+						if got := p.active.holderCount("k"); got != wantHolders {
+							t.Errorf("the key has %d holders, want %d", got, wantHolders)
+						}
+					})
+				})
+			}
+		}
+	}
 }

@@ -1,10 +1,22 @@
 import { Binding, windowOf } from "./binding.js";
 import { Alarm, now } from "./clock.js";
 import { Latest } from "./latest.js";
-import { BOUND, encodeRequest, FEATURE_HOLDERS, FEATURE_LOSSLESS, FEATURE_OPTIONS, joinHolders, TRY } from "./wire.js";
+import { BOUND, encodeRequest, FEATURE_HOLDERS, FEATURE_LOSSLESS, FEATURE_OPTIONS, joinHolders, RETRY, TRY } from "./wire.js";
 
 /** @typedef {import("./wire.js").Request} Request */
 /** @typedef {import("./wire.js").Reply} Reply */
+
+let lastAttempt = 1n; // a first request counts as 1
+
+/**
+ * Numbers a repeated acquire, so that a node recognizes an earlier request that arrives late. A caller's ticket gets no
+ * number, because other processes may use it.
+ *
+ * @param {Request} request
+ */
+function nextAttempt({ op, flags = 0, named }) {
+  return op === "A" && flags & RETRY && !named ? ++lastAttempt : 0n;
+}
 
 /**
  * What became of a request.
@@ -185,7 +197,7 @@ export class Connection {
       return call;
     }
     this.#calls.set(call.id, call);
-    this.#write(encodeRequest({ ...request, id: call.id }));
+    this.#write(encodeRequest({ ...request, id: call.id, attempt: nextAttempt(request) }));
     if (call.silenceMs < this.#silenceMs) this.#pingAfter(call.silenceMs);
     return call;
   }

@@ -50,6 +50,7 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * @property {number} [slots]
  * @property {Uint8Array} [ticket]
  * @property {string} [value]
+ * @property {bigint} [attempt] sent only with RETRY
  * @property {bigint} [after]
  * @property {bigint} [token]
  * @property {number} [options]
@@ -110,7 +111,8 @@ export function encodeRequest(request) {
   switch (request.op) {
     case "A": {
       const value = (request.flags ?? 0) & VALUE ? Buffer.from(request.value ?? "") : null;
-      const size = value ? 28 + value.length : 26;
+      const attempt = (request.flags ?? 0) & RETRY ? request.attempt : 0n;
+      const size = (value ? 28 + value.length : 26) + (attempt ? 8 : 0);
       const frame = newFrame(request, size);
       const at = frame.length - size;
       frame.writeUInt32BE(request.leaseMs ?? 0, at);
@@ -118,6 +120,7 @@ export function encodeRequest(request) {
       frame.writeUInt16BE(request.slots ?? 0, at + 8);
       frame.set(request.ticket ?? NO_TICKET, at + 10);
       value?.copy(frame, frame.writeUInt16BE(value.length, at + 26));
+      if (attempt) frame.writeBigUInt64BE(attempt, frame.length - 8);
       return frame;
     }
     case "Q": {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
-import { RESIZE, VALUE } from "../src/wire.js";
+import { RESIZE, RETRY, VALUE } from "../src/wire.js";
 import { NOWHERE, pack, simulate, SimulatedNode, sleep } from "./simulated.js";
 
 /** A node that knows holders. */
@@ -70,7 +70,8 @@ test("every repeat has the value and resize", () => simulate(NEW, async (client,
   node.intercept("A");
   await assert.rejects(client.acquire("jobs", { ...options, waitMs: 100 }), { code: "NOT_ACQUIRED" });
   await sleep(3000);
-  const sent = node.requests("A").map(({ flags, fields }) => [flags & (VALUE | RESIZE), fields.subarray(26)]);
+  // A repeat ends in its attempt number.
+  const sent = node.requests("A").map(({ flags, fields }) => [flags & (VALUE | RESIZE), fields.subarray(26, flags & RETRY ? -8 : undefined)]);
   assert.deepEqual(sent, Array(5).fill([VALUE | RESIZE, text("v")])); // a try, its retry, a reattachment, another try and its withdrawal
 }));
 

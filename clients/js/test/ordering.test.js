@@ -195,6 +195,15 @@ simulated("a blocked event loop is excused once", {}, async (client, node, block
   }
 });
 
+simulated("only the repeats of a generated ticket are numbered", {}, async (client, node) => {
+  node.intercept("A", (request) => request.refuse(6), 2);
+  await client.acquire("jobs");
+  await client.acquire("other", { ticket });
+  const [first, second, third, named] = node.requests("A").map(({ fields }) => fields.length > 26 && fields.readBigUInt64BE(26));
+  assert.deepEqual([first, named], [false, false]);
+  assert.ok(second > 1n && third > second, `attempts ${second} and ${third}`);
+});
+
 // A caller's ticket: a later call may hold its grant, whatever became of this one.
 
 for (const [name, scenario] of Object.entries({

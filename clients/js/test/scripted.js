@@ -108,7 +108,7 @@ export class ScriptedNode {
       this.waiting.push({ id, key });
       return "";
     }
-    const attempt = `${key} ${request.toString("hex", request.length - 16)}`;
+    const attempt = `${key} ${request.toString("hex", 22 + key.length, 38 + key.length)}`;
     if (op === "A" && (request[5] & 3) === 3) {
       this.withdrawn.push(attempt);
       const token = this.granted.indexOf(attempt) + 1;

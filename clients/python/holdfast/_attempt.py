@@ -72,7 +72,7 @@ class Attempt:
         if wish.flags & (_wire.VALUE | _wire.RESIZE) and not connection.has_holders:
             return await refuse_old_node(self._trip, connection, "accept value or resize")
         flags = wish.flags | (self._wait == 0) * _wire.TRY | self._repeat * _wire.RETRY
-        call = connection.acquire(wish.raw_key, flags, wish.lease_ms, wait_ms, wish.slots, self._ticket, wish.value)
+        call = connection.acquire(wish, flags, wish.lease_ms, wait_ms, self._ticket)
         self._call, self._repeat, self._open = call, True, True
         if self._wait != 0 and not wish.is_named:  # it may stand in line, and nobody else knows its ticket
             call.again = partial(_settle, self._core, wish, self._ticket)
@@ -161,7 +161,7 @@ async def _settle(core: Core, wish: Wish, ticket: bytes, trip: Trip, call: Call 
         return call if reply is None or reply.replaced else reply  # a replaced request leaves the ticket queued
 
     async def look_up(connection: Connection) -> Call | _wire.Reply:
-        call = connection.acquire(wish.raw_key, flags, wish.lease_ms, 0, wish.slots, ticket, wish.value)
+        call = connection.acquire(wish, flags, wish.lease_ms, 0, ticket)
         connection.cancel(call)
         return await outcome(call)
 

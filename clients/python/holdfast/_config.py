@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import socket
 import ssl
@@ -136,6 +137,9 @@ def default_owner() -> str:
     return name.encode(errors="replace")[: _wire.MAX_OWNER - len(tail)].decode(errors="ignore") + tail
 
 
+_attempts = itertools.count(2)  # a first request counts as 1
+
+
 class Wish(NamedTuple):
     """One acquire as its caller wants it. Times are in seconds."""
 
@@ -154,6 +158,11 @@ class Wish(NamedTuple):
     def is_named(self) -> bool:
         """Whether the ticket is its user's."""
         return bool(self.ticket)
+
+    def next_attempt(self) -> int:
+        """Numbers a repeated acquire, so that a node recognizes an earlier request that arrives late. A caller's ticket
+        gets no number, because other processes may use it."""
+        return 0 if self.is_named else next(_attempts)
 
 
 def make_wish(

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Protocol, cast
 
 from . import _errors, _wire
 from ._binding import DEFAULT_WINDOW, Binding, window_of
-from ._config import SOFTWARE, Config, default_owner
+from ._config import SOFTWARE, Config, Wish, default_owner
 from ._waiting import Timers, now, wait_until, wake
 
 if TYPE_CHECKING:
@@ -212,12 +212,12 @@ class Connection(asyncio.BufferedProtocol):
         self.welcome, self.window = reply, window_of(reply)
         self._tend()
 
-    def acquire(self, key: bytes, flags: int, lease_ms: int, wait_ms: int, slots: int, ticket: bytes, value: bytes) -> Call:
-        id = self._next_id()
+    def acquire(self, wish: Wish, flags: int, lease_ms: int, wait_ms: int, ticket: bytes) -> Call:
+        id, key = self._next_id(), wish.raw_key
         silence = min((lease_ms or self.welcome.default_lease_ms) / 3000, WAITING_PING)
         if flags & _wire.BOUND:
             silence = min(silence, self.window / 4)
-        frame = _wire.acquire(id, key, flags, lease_ms, wait_ms, slots, ticket, value)
+        frame = _wire.acquire(id, key, flags, lease_ms, wait_ms, wish.slots, ticket, wish.value, wish.next_attempt())
         call = self._send("A", id, key, frame, max(silence, MIN_PING))
         self._ping_at_least(call.silence)
         return call

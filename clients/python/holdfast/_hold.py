@@ -350,7 +350,7 @@ class Hold:
     def _send_reattachment(self, connection: Connection) -> Call:
         wish = self._wish
         flags = wish.flags | _wire.TRY | _wire.RETRY
-        call = connection.acquire(wish.raw_key, flags, self._lease_ms, 0, wish.slots, self._ticket, wish.value)
+        call = connection.acquire(wish, flags, self._lease_ms, 0, self._ticket)
         call.on_answer = partial(self._reattached, self._begin_move(connection))
         return call
 

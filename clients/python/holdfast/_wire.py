@@ -104,9 +104,15 @@ def hello(id: int, auth: bytes, owner: bytes, software: bytes, options: int = 0)
     return _frame(b"H", 0, id, b"", _U16.pack(VERSION) + _string(auth) + _string(owner) + _string(software) + _options(options))
 
 
-def acquire(id: int, key: bytes, flags: int, lease_ms: int, wait_ms: int, slots: int, ticket: bytes, value: bytes = b"") -> bytes:
+def acquire(
+    id: int, key: bytes, flags: int, lease_ms: int, wait_ms: int, slots: int, ticket: bytes, value: bytes = b"", attempt: int = 0
+) -> bytes:
     fields = _ACQUIRE.pack(lease_ms, wait_ms, slots, ticket)
-    return _frame(b"A", flags, id, key, fields + _string(value) if flags & VALUE else fields)
+    if flags & VALUE:
+        fields += _string(value)
+    if flags & RETRY and attempt:
+        fields += _U64.pack(attempt)
+    return _frame(b"A", flags, id, key, fields)
 
 
 def holders(id: int, key: bytes, flags: int, after: int, wait_ms: int) -> bytes:

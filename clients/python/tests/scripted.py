@@ -81,14 +81,14 @@ class ScriptedNode:
             self.waiting.append((id, key))
             return b""
         if op == "A" and flags & 3 == 3:
-            attempt = key, fields[-16:]
+            attempt = key, fields[10:26]
             self.withdrawn.append(attempt)
             token = self.granted.index(attempt) + 1 if attempt in self.granted else 0
             if token and (key, token) not in self.released:
                 return self._grant(id, key, token)
             return self._frame(op, "T", id, key)
         if op == "A":
-            self.granted.append((key, fields[-16:]))
+            self.granted.append((key, fields[10:26]))
             nonsense = self._frame("?", "?", 0, key) if self.raves else b""
             self.raves = False
             return self._grant(id, key, len(self.granted)) + nonsense

@@ -20,6 +20,15 @@ class CallersTicket(SimulatedTest):
         await asyncio.sleep(20)
         self.assertEqual(node.requests("AR"), acquires)
 
+    async def test_only_repeats_of_a_generated_ticket_are_numbered(self) -> None:
+        client, node = await self.connect()
+        node.intercept("A", lambda request: request.refuse(6), times=2)
+        await client.lock("jobs").acquire()
+        await client.lock("other", ticket=TICKET).acquire()
+        first, second, third, named = (int.from_bytes(request.fields[26:]) for request in node.requests("A"))
+        self.assertEqual((first, named), (0, 0))
+        self.assertTrue(1 < second < third, (second, third))
+
     async def test_failed_acquire(self) -> None:
         client, node = await self.connect()
         node.intercept("A", lambda request: request.link.cut(), times=2)

@@ -82,7 +82,8 @@ class Faults(SimulatedTest):
             await asyncio.wait_for(client.lock("jobs", value="v", slots=2, resize=True).acquire(), 1)
         await asyncio.sleep(3)
         both = _wire.VALUE | _wire.RESIZE  # of a try, its retry, a reattachment, another try and its withdrawal
-        self.assertEqual([(r.flags & both, r.fields[26:]) for r in node.requests("A")], [(both, text(b"v"))] * 5)
+        sent = [(r.flags & both, r.fields[26:-8 if r.flags & _wire.RETRY else None]) for r in node.requests("A")]
+        self.assertEqual(sent, [(both, text(b"v"))] * 5)  # a repeat ends in its attempt number
 
     async def test_a_holders_response_does_not_date_a_grant(self) -> None:
         """It may overtake a grant that was made before its request was sent."""
