@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"github.com/coder/websocket"
@@ -49,6 +50,7 @@ func (s *Server) handleTunnel(w http.ResponseWriter, r *http.Request) {
 	defer c.raw.Close()
 	s.cfg.ServeNative(c)
 	copyMessages(feed, socket)
+	c.ended.Store(true)
 }
 
 func (s *Server) checkTunnelHandshake(r *http.Request) *reply.Response {
@@ -90,11 +92,16 @@ type tunnelConn struct {
 	socket   *websocket.Conn
 	raw      net.Conn // the connection under the WebSocket and TLS
 	remote   net.Addr
+	ended    atomic.Bool // the input has ended, and a tunnel has no half-close
 }
 
-// Write sends p as one message. It counts all of p as written even if it fails, because any part
-// may have reached the client, and the native server releases the grants that it believes unsent.
+// Write sends p as one message. Once it has begun, it counts all of p as written even if it fails,
+// because any part may have reached the client, and the native server releases the grants that it
+// believes unsent.
 func (c *tunnelConn) Write(p []byte) (int, error) {
+	if c.ended.Load() {
+		return 0, net.ErrClosed
+	}
 	return len(p), c.socket.Write(context.Background(), websocket.MessageBinary, p)
 }
 

@@ -254,3 +254,19 @@ func TestRelayedConnectionsCountForTheirClient(t *testing.T) {
 		admitted("192.0.2.1:1002", true).Close()
 	})
 }
+
+// A response that is ready only after the tunnel has ended counts as unsent, so that the native
+// server withdraws a grant in it.
+func TestEndedTunnelSendsNothing(t *testing.T) {
+	inEachTunnel(t, noConfig, func(t *testing.T, entry *pipeServer, p *forwardingPair, _ *native.Server) {
+		served := make(chan net.Conn, 1)
+		p.active.server.cfg.ServeNative = func(nc net.Conn) { served <- nc }
+		c, _ := entry.dialTunnel(nil)
+		nc := <-served
+		c.socket.CloseNow()
+		io.Copy(io.Discard, nc)
+		if n, err := nc.Write([]byte("grant")); n != 0 || err == nil {
+			t.Errorf("wrote %d bytes, with error %v", n, err)
+		}
+	})
+}
