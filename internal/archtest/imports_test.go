@@ -108,7 +108,7 @@ var allowedImports = map[string][]string{
 var allowedInTests = map[string][]string{
 	"internal/node/backfill":       {"internal/locks"},
 	"client/holdfasttest/rafttest": {"client"},
-	"internal/belief":              {"client", "wire", "internal/locks", "internal/native", "internal/node", "internal/node/raftnode", "internal/quorum", "internal/replica", "internal/web"},
+	"internal/belief":              {"client", "wire", "internal/auth", "internal/config", "internal/daemon", "internal/httpapi", "internal/journal", "internal/locks", "internal/logging", "internal/node", "internal/quorum", "internal/replica"},
 	"internal/sim":                 {"internal/history", "internal/node/codec", "internal/node/feed"},
 	"internal/web":                 {"internal/web/webtest", "internal/native", "wire"},
 	"internal/web/ws":              {"internal/web/webtest"},

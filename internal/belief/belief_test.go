@@ -5,145 +5,174 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"holdfast/internal/replica"
 )
 
 var (
-	histories = flag.Int("histories", 200, "number of histories")
+	histories = flag.Int("histories", 100, "number of histories")
+	searchFor = flag.Duration("for", 0, "run histories for this long, instead of a number of them")
 	firstSeed = flag.Uint64("from", 1, "seed of the first history")
+	fixed     = flag.String("with", "", "options that are not drawn, such as 'mode=raft freeze=off'")
 	keepGoing = flag.Bool("keep-going", false, "go on after a history that fails")
 	trace     = flag.Bool("trace", false, "print what happened in a history that fails")
 )
 
-// Faults are injected until faultsEndAt. From strictAt on, the cluster and the clients have
-// recovered, and abandoned grants must be cleaned up promptly.
+// The probes start when the cluster has formed, and the programs a little before the faults. From
+// strictAt on, the cluster has recovered, and abandoned grants must be cleaned up promptly.
 const (
 	ms, sec = time.Millisecond, time.Second
 
-	faultsEndAt = 30 * sec
-	strictAt    = faultsEndAt + 6*sec
-	endAt       = faultsEndAt + longestLease + 5*sec
+	probesBeginAt   = 3 * sec
+	programsBeginAt = probesBeginAt + 2500*ms
+	faultsBeginAt   = programsBeginAt + sec
+	faultsEndAt     = faultsBeginAt + 28*sec
+	strictAt        = faultsEndAt + 6*sec
+	endAt           = faultsEndAt + longestLease + 8*sec
 
 	maxNodes, numClients = 3, 5
 	longestLease         = 12 * sec
 )
 
 func TestBeliefs(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(800))
-	holds := 0
-	for i := range uint64(*histories) {
-		var w *world
-		spin := time.AfterFunc(2*time.Minute, func() { panic(fmt.Sprintf("seed %d (a busy loop keeps virtual time from passing)", *firstSeed+i)) })
-		synctest.Test(t, func(*testing.T) { w = runHistory(*firstSeed + i) })
-		spin.Stop()
-		if err := Overlap(w.holds); err != nil {
-			w.failure = "two holders: " + err.Error()
-		}
-		if w.failure != "" {
-			t.Errorf("%sseed %d (%s): %s", strings.Join(w.traceLines, ""), *firstSeed+i, w.setup, w.failure)
-		}
-		if holds += len(w.holds); t.Failed() && !*keepGoing {
-			return
-		}
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
+	var started, finished, safe, holds atomic.Int64
+	var workers sync.WaitGroup
+	began := time.Now()
+	for worker := range runtime.GOMAXPROCS(0) {
+		workers.Go(func() {
+			t.Run(fmt.Sprint(worker), func(worker *testing.T) {
+				for *keepGoing || !t.Failed() {
+					n := started.Add(1)
+					if *searchFor > 0 && time.Since(began) > *searchFor || *searchFor == 0 && n > int64(*histories) {
+						return
+					}
+					w := checkHistory(worker, *firstSeed+uint64(n-1))
+					finished.Add(1)
+					holds.Add(int64(len(w.holds)))
+					if w.stateAtRiskAt.IsZero() {
+						safe.Add(1)
+					}
+				}
+			})
+		})
 	}
-	if holds < 10**histories {
-		t.Errorf("only %d holds: the clients hardly got to work", holds)
+	workers.Wait()
+	if holds.Load() < 10*finished.Load() && finished.Load() > 1 {
+		t.Errorf("only %d holds: the clients hardly got to work", holds.Load())
 	}
-	t.Logf("%d histories, %d holds", *histories, holds)
+	t.Logf("%d histories, %d of them without a fault that may lose state; %d holds", finished.Load(), safe.Load(), holds.Load())
 }
 
-// setup holds the parameters that are fixed for one history.
-type setup struct {
-	nodes             int           // 3 for Raft mode, or 1 for a single node that fsyncs its journal
-	grace             time.Duration // the reattach grace period
-	oldNodes          bool          // the nodes advertise no features
-	boundPercent      int           // percentage of locks that are bound
-	userTicketPercent int           // percentage of acquires with a user-supplied ticket
-	mixedLeasePercent int           // percentage of locks that are extended by different lengths
-	web               bool          // some clients use HTTP and WebSocket
-	lossOneIn         int           // one in this many writes is delayed by seconds; 0 = no delays and no taps
-}
-
-func (s setup) String() string {
-	return fmt.Sprintf("%d nodes, grace %v, old %v, web %v, bound %d%%, tickets %d%%, mixed leases %d%%, loss 1/%d",
-		s.nodes, s.grace, s.oldNodes, s.web, s.boundPercent, s.userTicketPercent, s.mixedLeasePercent, s.lossOneIn)
-}
-
-func randomSetup(d *lockedRand) setup {
-	s := setup{
-		nodes: pick(d, 1, 3, 3), grace: pick(d, sec, 2*sec, 5*sec), oldNodes: d.chance(10), web: d.chance(15),
-		boundPercent: pick(d, 0, 30, 100), userTicketPercent: pick(d, 0, 0, 30, 100), mixedLeasePercent: pick(d, 0, 50, 100), lossOneIn: pick(d, 8, 25, 100),
+func checkHistory(t *testing.T, seed uint64) (w *world) {
+	spin := time.AfterFunc(3*time.Minute, func() { panic(fmt.Sprintf("seed %d (a busy loop keeps virtual time from passing)", seed)) })
+	defer spin.Stop()
+	synctest.Test(t, func(*testing.T) { w = runHistory(seed) })
+	promised := slices.DeleteFunc(slices.Clone(w.holds), func(h Hold) bool {
+		return !w.stateAtRiskAt.IsZero() && h.From.After(w.stateAtRiskAt)
+	})
+	if err := Overlap(promised); err != nil {
+		w.failure = "two holders: " + err.Error()
 	}
-	if s.oldNodes { // bound locks need upgraded nodes
-		s.boundPercent, s.grace = 0, 5*sec
+	if w.failure != "" {
+		t.Errorf("%sseed %d (%s): %s", strings.Join(w.traceLines, ""), seed, w.setup, w.failure)
 	}
-	return s
+	return w
 }
 
 // world is the simulated cluster, network and clients of one history.
 type world struct {
 	// Immutable.
 	setup
-	ctx     context.Context
-	began   time.Time
-	wg      sync.WaitGroup
-	netRand *lockedRand // random source for delays
+	nodes     int
+	lossOneIn int
+	ctx       context.Context
+	began     time.Time
+	wg        sync.WaitGroup
+	netRand   *lockedRand // random source for delays
 
 	mu         sync.Mutex // guards the fields below; locked after a node's mutex
 	procs      [maxNodes]*process
 	disks      [maxNodes]disk
-	cutUntil   [maxNodes + numClients][maxNodes + numClients]time.Time // by sender and receiver: when the partition ends
-	links      map[replica.LinkID]*link
-	lastLinkID replica.LinkID
-	conns      []*conn  // the clients' ends of their connections
-	sentFrames [][]byte // requests that a proxy might send again
+	moves      [maxNodes]int // how often each node has changed its native port
+	untapped   bool          // the ledger does not read the frames of new connections
+	sentFrames [][]byte      // requests that a proxy might send again
 	traceLines []string
 	failure    string
+	network
+	promises
 	ledger
 }
 
 // newWorld starts the nodes. stop ends them and waits for all goroutines.
 func newWorld(s setup, net *lockedRand) (w *world, stop func()) {
+	time.Sleep(time.Until(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC))) // fencing tokens need a plausible date
 	ctx, cancel := context.WithCancel(context.Background())
-	w = &world{setup: s, ctx: ctx, began: time.Now(), netRand: net, links: map[replica.LinkID]*link{}, ledger: newLedger()}
+	w = &world{
+		setup: s, nodes: maxNodes, lossOneIn: s.number("loss-one-in"), ctx: ctx, began: time.Now(), netRand: net, ledger: newLedger(),
+		network: network{listeners: map[endpoint]*listener{}, cutUntil: map[[2]int]time.Time{}, lastHost: balancerHost},
+	}
+	if s.is("mode", "single") {
+		w.nodes = 1
+	}
 	for rank := range w.nodes {
+		w.disks[rank].files = map[string]*[]byte{}
 		w.startNode(rank)
 	}
+	w.runBalancer()
 	return w, func() {
 		cancel()
-		for rank := range w.nodes {
-			w.crash(rank, 0)
-		}
 		w.wg.Wait()
-		time.Sleep(time.Minute) // lets the remaining timers fire
+		time.Sleep(5 * time.Minute) // lets the remaining timers fire
 	}
 }
 
 func runHistory(seed uint64) *world {
 	d := newLockedRand(seed)
-	w, stop := newWorld(randomSetup(d), d.fork())
+	w, stop := newWorld(randomSetup(d, *fixed), d.fork())
 	defer stop()
-	for id := maxNodes; id < maxNodes+numClients; id++ {
-		if clientRand := d.fork(); w.web && id%2 == 0 {
-			w.wg.Go(func() { w.runWebClient(id, clientRand) })
-		} else {
-			w.wg.Go(func() { w.runClient(id, clientRand) })
+	if time.Sleep(probesBeginAt - w.now()); !w.isSettled() {
+		w.fail("the cluster has not formed")
+		return w
+	}
+	w.takeCrowdKey(d)
+	w.startProbes(d)
+	time.Sleep(programsBeginAt - w.now())
+	for host := firstProgramHost; host < balancerHost; host++ {
+		run := w.runClient
+		if len(w.enabled("via-http", "via-websocket")) > 0 && host%2 == 0 {
+			run = w.runWebClient
 		}
+		w.spawn(d, func(d *lockedRand) { run(host, d) })
 	}
-	for time.Sleep(2 * sec); w.now() < faultsEndAt; time.Sleep(w.clampToFaultPhase(d.durationUpTo(pick(d, sec, 8*sec)))) {
-		w.injectFault(d)
+	for time.Sleep(faultsBeginAt - w.now()); w.now() < faultsEndAt; time.Sleep(w.clampToFaultPhase(d.durationUpTo(pick(d, sec, 8*sec)))) {
+		w.injectRandomFault(d)
 	}
+	w.spawn(d, func(d *lockedRand) {
+		if sleep(w.ctx, recoveryTime) {
+			w.checkRelays(d)
+		}
+	})
 	for time.Sleep(strictAt - w.now()); w.now() < endAt; time.Sleep(500 * ms) {
 		w.checkServer()
 	}
+	if active := w.activeProcess(); active != nil {
+		w.checkOrphans(active)
+	}
 	return w
+}
+
+// spawn runs f in a goroutine, with a random source of its own.
+func (w *world) spawn(d *lockedRand, f func(*lockedRand)) {
+	d = d.fork()
+	w.wg.Go(func() { f(d) })
 }
 
 func (w *world) withLock(f func()) {
@@ -167,6 +196,10 @@ func (w *world) logLocked(format string, args ...any) {
 	if *trace && w.ctx.Err() == nil {
 		w.traceLines = append(w.traceLines, fmt.Sprintf("%7.3f %s\n", w.now().Seconds(), fmt.Sprintf(format, args...)))
 	}
+}
+
+func (w *world) fail(format string, args ...any) {
+	w.withLock(func() { w.failLocked(format, args...) })
 }
 
 func (w *world) failLocked(format string, args ...any) {

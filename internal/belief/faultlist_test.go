@@ -7,7 +7,8 @@ import (
 	"holdfast/internal/faulty"
 )
 
-// seededFaults each break one rule that keeps clients from relying on a lock that has ended.
+// seededFaults each break one rule that keeps clients from relying on a lock that has ended, or that
+// matters only where two features meet.
 var seededFaults = []struct{ name, file, old, changed string }{
 	{"an at-least extension shortens", "internal/locks/commands.go", "if c.AtLeast {", "if false {"},
 	{"an unanswered plain extension is forgotten", "client/until.go", "lease := min(x.safeLease, fromMillis(res.leaseMS))", "lease := fromMillis(res.leaseMS)"},
@@ -19,6 +20,13 @@ var seededFaults = []struct{ name, file, old, changed string }{
 	{"a conditional release is unconditional", "internal/locks/commands.go", "case c.Conditional &&", "case false &&"},
 	{"released locks are taken again", "internal/native/translate.go", "if st.Lossless {", "if false {"},
 	{"an abandoned grant is kept", "client/cleanup.go", "d.c.declineGrant(d.key, res, d.userTicket)", ""},
+
+	{"a node resumes without telling its clients", "internal/node/actions.go", "if resumed {", "if resumed && false {"},
+	{"a late acquire is granted", "internal/locks/attempts.go", "return c.Attempt != 0 && c.Attempt <= highest", "return false"},
+	{"a relay is as good as a direct connection", "client/pool.go", "case c.isOneNodeLocked(e):", "case false:"},
+	{"a repeat counts toward the rate limit", "internal/node/authorize.go", "case r != nil && !n.table.IsRepeat(now, c) && ", "case r != nil && "},
+	{"a restarted node counts as foreign", "client/nodes.go", "return sameCluster || bytes", "return sameCluster && false || bytes"},
+	{"a relay limits responses to 32 KiB", "internal/web/ws/relay.go", "conn.SetReadLimit(maxResponseBytes)", ""},
 }
 
 // TestFaults takes minutes, so this test reports sooner that a fault no longer applies to the code.

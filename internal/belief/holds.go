@@ -1,14 +1,17 @@
 // Package belief checks what clients believe, rather than what the lock table holds: no
 // two grants of an exclusive key may be reported as held at one instant.
 //
-// Its tests run the real Go client, front ends and nodes in virtual time, over a network
-// that delays, reorders and repeats requests and closes connections on one side only.
-// They also check that no key stays held for longer than the documentation allows.
+// Its tests run the real Go client and whole nodes in virtual time. Each history draws its own
+// settings, routes, uses and faults (swarm testing); options_test.go lists them. Besides one holder,
+// the tests check that no key stays held for nobody, that waiters keep their order, that every client
+// is served again after the faults, and that a relay changes no answer. promises_test.go decides
+// which of these the documentation still promises after the faults of a history.
 //
-// A seed fixes a history's setup and the random choices of its faults and its programs.
-// It does not fix the order in which goroutines run, so a rare failure may need -count:
+// A seed fixes a history's draws and the random choices of its faults and its programs.
+// It does not fix the order in which goroutines run, so a rare failure may need -count.
+// To find out which draws matter, turn some of them off:
 //
-//	go test ./internal/belief -run 'TestBeliefs$' -from SEED -histories 1 -count 100 -trace
+//	go test ./internal/belief -run 'TestBeliefs$' -from SEED -histories 1 -count 100 -with 'freeze=off auth=off' -trace
 package belief
 
 import (
@@ -23,7 +26,7 @@ type Hold struct {
 	Key      string
 	Token    uint64
 	Shared   bool
-	Slots    int       // semaphore size; 0 or 1 for a plain lock
+	Slots    int       // the semaphore size that the holder asked for; 0 or 1 for a plain lock
 	From, To time.Time // To is not included, unless it equals From
 }
 
@@ -35,12 +38,15 @@ func Overlap(holds []Hold) error {
 	open := map[string][]Hold{}
 	for _, h := range holds {
 		others := slices.DeleteFunc(open[h.Key], func(o Hold) bool { return !o.To.After(h.From) })
-		conflicts := map[uint64]bool{}
+		conflicts, slots := map[uint64]bool{}, h.Slots
+		for _, o := range others {
+			slots = min(slots, o.Slots)
+		}
 		for _, o := range others {
 			if o.Token == h.Token || o.Shared && h.Shared {
 				continue
 			}
-			if conflicts[o.Token] = true; len(conflicts) >= max(h.Slots, 1) {
+			if conflicts[o.Token] = true; len(conflicts) >= max(slots, 1) {
 				return fmt.Errorf("%s holds %q with token %d while %s holds it with token %d for %v more",
 					h.Holder, h.Key, h.Token, o.Holder, o.Token, o.To.Sub(h.From))
 			}

@@ -7,7 +7,7 @@ import (
 
 func TestOverlap(t *testing.T) {
 	hold := func(key string, token uint64, from, to int64) Hold {
-		return Hold{Key: key, Token: token, Shared: key == "rw" && token < 9, Slots: slotsOf(key), From: time.Unix(from, 0), To: time.Unix(to, 0)}
+		return Hold{Key: key, Token: token, Shared: key == "rw" && token < 9, Slots: map[string]int{"sem": 2}[key], From: time.Unix(from, 0), To: time.Unix(to, 0)}
 	}
 	for name, tc := range map[string]struct {
 		holds []Hold

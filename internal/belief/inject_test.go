@@ -7,132 +7,149 @@ import (
 	"holdfast/wire"
 )
 
-func (w *world) injectFault(d *lockedRand) {
-	at := int(d.intN(int64(w.nodes)))
-	active := w.activeProcess()
-	if d.chance(75) && active != nil {
-		at = active.rank
+var faultKinds = []string{
+	"close", "duplicate", "cut-clients", "partition", "crash", "power", "restart", "freeze", "move", "slow-disk",
+	"switchover", "interrupted-switchover",
+}
+
+// fault is something that happens to a node, or to the clients' connections.
+type fault struct {
+	kind string
+	at   *process
+	span time.Duration
+
+	settled bool // the cluster was, before the fault or the switchover that it interrupts
+}
+
+func (f fault) sparesNodes() bool {
+	return f.kind == "close" || f.kind == "duplicate" || f.kind == "cut-clients"
+}
+
+func (w *world) injectRandomFault(d *lockedRand) {
+	kinds, running := w.enabled(faultKinds...), w.running()
+	if len(kinds) == 0 || len(running) == 0 {
+		return
 	}
-	kind := pick(d, "crash", "power", "switchover", "isolate", "cut", "cut", "close", "close", "duplicate")
-	span := w.clampToFaultPhase(d.durationUpTo(pick(d, sec, 3*sec, 9*sec)))
-	w.log("fault: %s, n%d, %v", kind, at, span)
-	switch until := time.Now().Add(span); kind {
-	case "crash":
-		w.crash(at, span)
-	case "power":
-		for rank := range w.nodes {
-			w.crash(rank, span+d.durationUpTo(sec))
+	f := fault{pick(d, kinds...), pick(d, running...), w.clampToFaultPhase(d.durationUpTo(pick(d, sec, 3*sec, 9*sec))), w.isSettled()}
+	if !f.settled && !w.on("overlapping-faults") && !f.sparesNodes() {
+		return
+	}
+	if active := w.activeProcess(); active != nil && (d.chance(40) || f.kind == "switchover" || f.kind == "interrupted-switchover") {
+		f.at = active
+	}
+	if f.kind == "move" {
+		if f.at = running[0]; f.at.rank != movingRank {
+			return
 		}
-	case "switchover":
-		if active != nil && w.nodes > 1 {
-			active.node.Handoff("")
-		}
-	case "isolate", "cut":
-		w.partition(d.fork(), at, kind == "isolate", until)
+	}
+	w.inject(f, d.fork())
+}
+
+func (w *world) inject(f fault, d *lockedRand) {
+	p, stopping := f.at, false
+	if w.withLock(func() { stopping = p.stopping }); stopping {
+		return // its restart is already scheduled
+	}
+	w.log("fault: %s, n%d, %v", f.kind, p.rank, f.span)
+	w.limitPromises(f)
+	switch until := time.Now().Add(f.span); f.kind {
 	case "close":
-		w.closeOneSide(d.fork(), until)
+		w.closeOneSide(d, until)
 	case "duplicate":
-		w.resendRequests(d.fork(), at)
+		w.resendRequests(d, p.rank)
+	case "cut-clients":
+		w.partition(d, p.rank, firstProgramHost, until)
+	case "partition":
+		w.partition(d, p.rank, 0, until)
+	case "move":
+		w.withLock(func() { w.moves[p.rank]++ })
+		w.crash(p, f.span)
+	case "crash":
+		w.crash(p, f.span)
+	case "power":
+		for _, p := range w.running() {
+			if w.withLock(func() { stopping = p.stopping }); !stopping {
+				w.crash(p, f.span+d.durationUpTo(sec))
+			}
+		}
+	case "restart":
+		p.terminate()
+		w.wg.Go(func() {
+			<-p.exited
+			w.startAfter(p.rank, f.span/4)
+		})
+	case "freeze":
+		w.withLock(func() { p.frozenUntil = until })
+	case "slow-disk":
+		w.withLock(func() {
+			for rank := range w.disks {
+				if rank == p.rank || d.chance(50) {
+					w.disks[rank].slowUntil = until
+				}
+			}
+		})
+	case "switchover":
+		p.node.Handoff("")
+	case "interrupted-switchover":
+		w.interruptSwitchover(f, d)
 	}
 }
 
-// partition cuts random paths to and from node at. With isolate it also cuts all paths between it
-// and its peers.
-func (w *world) partition(d *lockedRand, at int, isolate bool, until time.Time) {
+// interruptSwitchover begins a switchover, and crashes or freezes a node within its few round trips.
+func (w *world) interruptSwitchover(f fault, d *lockedRand) {
+	running := w.running()
+	successor := pick(d, running...)
+	f.at.node.Handoff(nodeNames[successor.rank])
+	time.Sleep(d.durationUpTo(pick(d, 8*ms, 30*ms)))
+	f.kind, f.at = pick(d, "crash", "crash", "freeze"), pick(d, successor, successor, pick(d, running...))
+	f.span = w.clampToFaultPhase(f.span)
+	w.inject(f, d)
+}
+
+// partition cuts random paths between node at and the hosts from firstHost on. If those include its
+// peers, it may isolate the node from all of them.
+func (w *world) partition(d *lockedRand, at, firstHost int, until time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for other := range w.cutUntil {
-		for _, path := range []*time.Time{&w.cutUntil[at][other], &w.cutUntil[other][at]} {
+	isolate := d.chance(33)
+	for other := firstHost; other < balancerHost; other++ {
+		for _, path := range [][2]int{{at, other}, {other, at}} {
 			if other != at && (isolate && other < maxNodes || d.chance(33)) {
-				*path = until
+				w.cutUntil[path] = until
 			}
 		}
 	}
 }
 
-// closeOneSide closes half of the client connections at one end. The other end does not notice
+// closeOneSide closes half of the programs' connections at one end. The other end does not notice
 // before until.
 func (w *world) closeOneSide(d *lockedRand, until time.Time) {
-	var conns []*conn
-	w.withLock(func() { conns = slices.Clone(w.conns) })
-	for _, c := range conns {
-		if end := pick(d, c, c.peer); d.chance(50) {
-			w.withLock(func() { end.out.stalledUntil = until })
-			end.Close()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, c := range w.conns {
+		if end := pick(d, c, c.peer); isProgramHost(c.out.from) && d.chance(50) {
+			end.out.stalledUntil = until
+			end.closeLocked()
 		}
-	}
-}
-
-// maybeStrandGrantLocked occasionally closes the node's side of a connection right after a grant,
-// which then reaches the client seconds later.
-func (w *world) maybeStrandGrantLocked(end *conn) {
-	if w.now() < faultsEndAt && w.netRand.intN(int64(2*w.lossOneIn)) == 0 {
-		end.out.stalledUntil = time.Now().Add(w.clampToFaultPhase(w.netRand.durationUpTo(4 * sec)))
-		time.AfterFunc(1, func() { end.Close() })
 	}
 }
 
 // resendRequests sends some recent requests again on a new connection, and then closes it.
 func (w *world) resendRequests(d *lockedRand, to int) {
-	frames := wire.AppendRequest(nil, &wire.Request{Op: wire.OpHello, ID: wire.HelloID, Version: wire.Version})
+	frames := wire.AppendRequest(nil, &wire.Request{
+		Op: wire.OpHello, ID: wire.HelloID, Version: wire.Version, Auth: []byte(authTokens[w.setup["auth"]]),
+	})
 	w.withLock(func() {
 		for _, frame := range w.sentFrames[max(0, len(w.sentFrames)-30):] {
 			if d.chance(30) {
-				frames = append(frames, frame...)
+				frames = slices.Concat(frames, frame)
 			}
 		}
 	})
-	c, err := w.dialer(to)(w.ctx, "tcp", nodeNames[to]+":1")
+	c, err := w.dial(w.ctx, w.newHost(), nil, w.nativeAddr(to).String())
 	if err != nil {
 		return
 	}
-	w.withLock(func() { c.(*conn).tap, c.(*conn).peer.tap = nil, nil })
 	c.Write(frames)
 	time.AfterFunc(w.clampToFaultPhase(d.durationUpTo(sec)), func() { c.Close() })
-}
-
-// installTaps lets the ledger see the frames of a native connection. With oldNodes it also strips
-// the features from responses.
-func (w *world) installTaps(c *conn) {
-	if w.lossOneIn == 0 {
-		return
-	}
-	tickets := map[uint32]wire.Ticket{} // by request id
-	c.tap = func(frames []byte) []byte {
-		var r wire.Request
-		for rest := frames; len(rest) > 0; {
-			n := must(r.Decode(rest))
-			if r.Op != wire.OpPing && r.Op != wire.OpHello {
-				w.logLocked("c%d > n%d %p: %v", c.out.from, c.out.to, c, r)
-			}
-			if r.Op == wire.OpAcquire {
-				tickets[r.ID] = r.Ticket
-				w.recordAcquireLocked(r.Ticket)
-			}
-			// A plain extension that was answered must not be executed again.
-			if r.Op == wire.OpAcquire || r.Op == wire.OpRelease && r.Token != 0 || r.Options&wire.OptionAtLeast != 0 {
-				w.sentFrames = append(w.sentFrames, rest[:n])
-			}
-			rest = rest[n:]
-		}
-		return frames
-	}
-	c.peer.tap = func(frames []byte) (out []byte) {
-		var r wire.Reply
-		for len(frames) > 0 {
-			frames = frames[must(r.Decode(frames)):]
-			if r.Op != wire.OpPing && r.Op != wire.OpHello {
-				w.logLocked("c%d < n%d %p: %v", c.out.from, c.out.to, c, r)
-			}
-			if r.Op == wire.OpAcquire && r.Status == wire.StatusGranted {
-				w.grantRecordFor(r.Token).ticket = tickets[r.ID]
-				w.maybeStrandGrantLocked(c.peer)
-			}
-			if w.oldNodes {
-				r.Features, r.GraceMS = 0, 0
-			}
-			out = wire.AppendReply(out, &r)
-		}
-		return out
-	}
 }

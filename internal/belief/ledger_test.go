@@ -14,6 +14,8 @@ type ledger struct {
 	grants  map[uint64]*grantRecord
 	tickets map[wire.Ticket]*ticketUse
 
+	releasedKeys map[string]locks.Token // keys that were acquired once and released, with the token
+
 	epoch       locks.Token   // the active node's epoch at the last check
 	epochSeenAt time.Duration // when epoch was first seen; a failback can start a new epoch after the faults have ended
 	// activeSeenAt is when a node was last found to be active.
@@ -22,6 +24,7 @@ type ledger struct {
 
 type grantRecord struct {
 	ticket     wire.Ticket
+	value      *string // as first reported by its holder or a follower
 	openHolds  int
 	expired    bool          // by the client's clock; the server's lease may be longer
 	lastUsedAt time.Duration // when it was first seen, or last held or extended
@@ -41,7 +44,7 @@ const (
 )
 
 func newLedger() ledger {
-	return ledger{activeSeenAt: strictAt, grants: map[uint64]*grantRecord{}, tickets: map[wire.Ticket]*ticketUse{}}
+	return ledger{activeSeenAt: strictAt, releasedKeys: map[string]locks.Token{}, grants: map[uint64]*grantRecord{}, tickets: map[wire.Ticket]*ticketUse{}}
 }
 
 func (w *world) grantRecordFor(token uint64) *grantRecord {
@@ -55,14 +58,14 @@ func (w *world) recordAcquireLocked(t wire.Ticket) {
 	switch use := w.tickets[t]; {
 	case use == nil:
 		w.tickets[t] = &ticketUse{firstSentAt: w.now()}
-	case use.released && !w.oldNodes:
+	case use.released && w.isLossless() && !w.on("old-nodes"):
 		w.failLocked("a client acquires again with the ticket %x… of a lock that it has released", t[:4])
 	}
 }
 
 // beginHold records that a client reports a grant as held, until end is called.
 func (w *world) beginHold(h Hold) (end func()) {
-	h.From, h.Slots = time.Now(), slotsOf(h.Key)
+	h.From = time.Now()
 	w.withLock(func() {
 		w.logLocked("%s holds %q with %d", h.Holder, h.Key, h.Token)
 		w.grantRecordFor(h.Token).openHolds++
@@ -79,6 +82,15 @@ func (w *world) beginHold(h Hold) (end func()) {
 		}
 		w.holds = append(w.holds, h)
 	}
+}
+
+// recordValueLocked fails if a grant has been reported with another value.
+func (w *world) recordValueLocked(token uint64, value string) {
+	g := w.grantRecordFor(token)
+	if g.value != nil && *g.value != value && w.isStateSafeLocked() {
+		w.failLocked("token %d has the values %q and %q", token, *g.value, value)
+	}
+	g.value = &value
 }
 
 // recordRelease records that the release of a grant has succeeded.
@@ -123,10 +135,11 @@ func (w *world) mustEndByLocked(g *grantRecord, t wire.Ticket) time.Duration {
 	use := w.tickets[t]
 	undisturbed := use != nil && !use.userSupplied && use.firstSentAt > w.epochSeenAt
 	switch {
+	case !w.isStateSafeLocked():
 	case g.released:
 		return 0
 	case undisturbed && g.crashed:
-		return g.lastUsedAt + w.grace + checkSlack
+		return g.lastUsedAt + w.grace() + checkSlack
 	case undisturbed && !g.expired: // the client must clean it up
 		return g.lastUsedAt + checkSlack
 	}

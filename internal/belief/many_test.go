@@ -19,16 +19,17 @@ func TestManyLocksSurviveAFailover(t *testing.T) {
 		keys[i] = fmt.Sprint("key-", i)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		w, stop := newWorld(setup{nodes: 3, grace: 5 * sec}, newLockedRand(1))
+		w, stop := newWorld(defaultSetup(), newLockedRand(1))
 		defer stop()
-		c := must(client.New([]string{"n0:1", "n1:1", "n2:1"}, client.WithDialer(w.dialer(maxNodes))))
+		w.withLock(func() { w.untapped = true })
+		c := w.connect(w.newHost(), "via-list", newLockedRand(1))
 		defer c.Close()
 		held, err := c.AcquireAll(context.Background(), keys, client.WithLease(lease), client.WithAutoExtend())
 		if err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(lease / 4)
-		w.crash(w.activeProcess().rank, 3*sec)
+		w.crash(w.activeProcess(), 3*sec)
 		peak := 0
 		for began := time.Now(); time.Since(began) < lease+sec; time.Sleep(10 * ms) {
 			peak = max(peak, runtime.NumGoroutine())

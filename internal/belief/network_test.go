@@ -2,21 +2,63 @@ package belief
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"os"
 	"slices"
-	"strings"
+	"strconv"
 	"syscall"
 	"time"
 )
+
+// Hosts are numbered: the nodes, then the hosts of the programs, whose paths to the nodes have
+// faults, and then those whose paths have none.
+const (
+	firstProgramHost = maxNodes
+	balancerHost     = firstProgramHost + numClients
+)
+
+func isProgramHost(host int) bool { return firstProgramHost <= host && host < balancerHost }
+
+func hostIP(host int) net.IP { return net.IPv4(10, 0, byte(host>>7), byte(host&127+1)) }
+
+// endpoint is a host's port.
+type endpoint struct{ host, port int }
+
+func (e endpoint) String() string { return fmt.Sprintf("%s:%d", hostName(e.host), e.port) }
+
+func hostName(host int) string {
+	if host < maxNodes {
+		return nodeNames[host]
+	}
+	return hostIP(host).String()
+}
+
+// network is guarded by world.mu.
+type network struct {
+	listeners map[endpoint]*listener
+	conns     []*conn              // the dialling ends
+	cutUntil  map[[2]int]time.Time // by sender and receiver: when the partition ends
+	lastHost  int
+}
+
+// newHost returns a host whose paths have no faults.
+func (w *world) newHost() (host int) {
+	w.withLock(func() {
+		w.lastHost++
+		host = w.lastHost
+	})
+	return host
+}
 
 // lane is one direction of a connection. Like TCP, it delays data but keeps its order.
 type lane struct {
 	w            *world
 	from, to     int
+	sender       *process  // nil for a client
 	stalledUntil time.Time // nothing is delivered before this time
-	queue        []func()
+	queue        []func()  // called with world.mu locked
 }
 
 func (l *lane) sendLocked(deliver func()) {
@@ -29,65 +71,78 @@ func (l *lane) run() {
 	w := l.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for len(l.queue) > 0 {
-		if wait := max(time.Until(l.stalledUntil), time.Until(w.cutUntil[l.from][l.to])); wait > 0 && w.now() < faultsEndAt {
-			time.AfterFunc(w.clampToFaultPhase(wait+w.netRand.durationUpTo(wait/2)), l.run) // retransmission backs off
-			return
-		}
-		deliver := l.queue[0]
-		w.mu.Unlock()
+	if wait := l.sender.frozenForLocked(); wait > 0 {
+		time.AfterFunc(wait, l.run)
+		return
+	}
+	if wait := max(time.Until(l.stalledUntil), time.Until(w.cutUntil[[2]int{l.from, l.to}])); wait > 0 && w.now() < faultsEndAt {
+		time.AfterFunc(w.clampToFaultPhase(wait+w.netRand.durationUpTo(wait/2)), l.run) // retransmission backs off
+		return
+	}
+	for _, deliver := range l.queue {
 		deliver()
-		w.mu.Lock()
-		l.queue = l.queue[1:]
+	}
+	l.queue = l.queue[:0]
+}
+
+// conn is one end of a connection, guarded by world.mu.
+type conn struct {
+	out     lane
+	peer    *conn
+	tap     func(data []byte) []byte // sees the written bytes and may change them
+	in      []byte
+	changed chan struct{} // not nil while a Read waits
+
+	eof, closed, closedForWriting bool
+	reset                         bool // the other end has received data after it was closed
+
+	readDeadline, writeDeadline time.Time
+}
+
+func (c *conn) notifyLocked() {
+	if c.changed != nil {
+		close(c.changed)
+		c.changed = nil
 	}
 }
 
-// conn is one end of a client's connection, guarded by world.mu.
-type conn struct {
-	out         lane
-	peer        *conn
-	tap         func(frames []byte) []byte // sees the written frames and may change them
-	in          []byte
-	eof, closed bool
-	deadline    time.Time
-	changed     chan struct{}
-}
+func hasPassed(deadline time.Time) bool { return !deadline.IsZero() && time.Until(deadline) <= 0 }
 
-func (c *conn) updateAndNotify(f func()) error {
-	c.out.w.withLock(func() {
-		f()
-		close(c.changed)
-		c.changed = make(chan struct{})
-	})
-	return nil
-}
-
-func (c *conn) Read(p []byte) (n int, err error) {
+func (c *conn) Read(p []byte) (int, error) {
+	w := c.out.w
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	for {
-		var changed chan struct{}
-		var late <-chan time.Time
-		c.out.w.withLock(func() {
-			switch changed = c.changed; {
-			case c.closed:
-				err = net.ErrClosed
-			case !c.deadline.IsZero() && time.Until(c.deadline) <= 0:
-				err = os.ErrDeadlineExceeded
-			case len(c.in) > 0:
-				n = copy(p, c.in)
-				c.in = c.in[n:]
-			case c.eof:
-				err = io.EOF
-			case !c.deadline.IsZero():
-				late = time.After(time.Until(c.deadline))
-			}
-		})
-		if n > 0 || err != nil {
-			return n, err
+		wait := c.out.sender.frozenForLocked()
+		switch {
+		case wait > 0:
+		case c.closed:
+			return 0, net.ErrClosed
+		case hasPassed(c.readDeadline):
+			return 0, os.ErrDeadlineExceeded
+		case len(c.in) > 0:
+			n := copy(p, c.in)
+			c.in = c.in[n:]
+			return n, nil
+		case c.eof:
+			return 0, io.EOF
+		case !c.readDeadline.IsZero():
+			wait = time.Until(c.readDeadline)
 		}
+		if c.changed == nil {
+			c.changed = make(chan struct{})
+		}
+		changed := c.changed
+		var late <-chan time.Time
+		if wait > 0 {
+			late = time.After(wait)
+		}
+		w.mu.Unlock()
 		select {
 		case <-changed:
 		case <-late:
 		}
+		w.mu.Lock()
 	}
 }
 
@@ -95,76 +150,169 @@ func (c *conn) Write(p []byte) (int, error) {
 	w, data := c.out.w, slices.Clone(p)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if c.closed {
+	switch {
+	case c.closed:
 		return 0, net.ErrClosed
+	case c.reset || c.closedForWriting:
+		return 0, syscall.EPIPE
+	case hasPassed(c.writeDeadline):
+		return 0, os.ErrDeadlineExceeded
 	}
 	if c.tap != nil {
 		data = c.tap(data)
 	}
-	if w.lossOneIn > 0 && w.netRand.intN(int64(w.lossOneIn)) == 0 { // packet loss on this connection alone
+	if c.isLostLocked(1) {
 		c.out.stalledUntil = time.Now().Add(w.netRand.durationUpTo(5 * sec))
 	}
-	c.out.sendLocked(func() { c.peer.updateAndNotify(func() { c.peer.in = append(c.peer.in, data...) }) })
+	c.out.sendLocked(func() {
+		if c.peer.closed {
+			c.peer.out.sendLocked(func() { c.reset = true })
+			return
+		}
+		c.peer.in = append(c.peer.in, data...)
+		c.peer.notifyLocked()
+	})
 	return len(p), nil
 }
 
-func (c *conn) Close() error {
-	return c.updateAndNotify(func() {
-		if !c.closed {
-			c.closed = true
-			c.out.sendLocked(func() { c.peer.updateAndNotify(func() { c.peer.eof = true }) })
-		}
+// isLostLocked draws a fault of this connection alone, that is rarer than packet loss by a factor.
+func (c *conn) isLostLocked(factor int) bool {
+	w := c.out.w
+	return w.lossOneIn > 0 && (isProgramHost(c.out.from) || isProgramHost(c.out.to)) &&
+		faultsBeginAt < w.now() && w.now() < faultsEndAt && w.netRand.intN(int64(factor*w.lossOneIn)) == 0
+}
+
+func (c *conn) closeWriteLocked() {
+	if !c.closedForWriting {
+		c.closedForWriting = true
+		c.out.sendLocked(func() {
+			c.peer.eof = true
+			c.peer.notifyLocked()
+		})
+	}
+}
+
+func (c *conn) closeLocked() {
+	c.closed, c.in = true, nil
+	c.closeWriteLocked()
+	c.notifyLocked()
+}
+
+func (c *conn) update(f func()) error {
+	c.out.w.withLock(f)
+	return nil
+}
+
+func (c *conn) Close() error         { return c.update(c.closeLocked) }
+func (c *conn) CloseWrite() error    { return c.update(c.closeWriteLocked) }
+func (c *conn) LocalAddr() net.Addr  { return &net.TCPAddr{IP: hostIP(c.out.from), Port: 1} }
+func (c *conn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: hostIP(c.out.to), Port: 1} }
+
+func (c *conn) SetDeadline(t time.Time) error {
+	_ = c.SetWriteDeadline(t)
+	return c.SetReadDeadline(t)
+}
+
+func (c *conn) SetWriteDeadline(t time.Time) error { return c.update(func() { c.writeDeadline = t }) }
+
+func (c *conn) SetReadDeadline(t time.Time) error {
+	return c.update(func() {
+		c.readDeadline = t
+		c.notifyLocked()
 	})
 }
 
-var loopback = &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1}
-
-func (c *conn) LocalAddr() net.Addr           { return loopback }
-func (c *conn) RemoteAddr() net.Addr          { return loopback }
-func (c *conn) SetDeadline(t time.Time) error { return c.SetReadDeadline(t) }
-func (c *conn) SetReadDeadline(t time.Time) error {
-	return c.updateAndNotify(func() { c.deadline = t })
-}
-func (c *conn) SetWriteDeadline(time.Time) error { return nil }
-
 type listener struct {
-	ctx   context.Context
-	conns chan net.Conn
+	w       *world
+	at      endpoint
+	owner   *process // nil for the balancer
+	backlog chan *conn
+	closed  chan struct{}
 }
 
-func (l listener) Close() error   { return nil }
-func (l listener) Addr() net.Addr { return loopback }
+func (w *world) listen(at endpoint, owner *process) *listener {
+	l := &listener{w, at, owner, make(chan *conn, 1024), make(chan struct{})}
+	w.withLock(func() { w.listeners[at] = l })
+	return l
+}
 
-func (l listener) Accept() (net.Conn, error) {
+func (l *listener) Addr() net.Addr { return &net.TCPAddr{IP: hostIP(l.at.host), Port: l.at.port} }
+
+func (l *listener) Accept() (net.Conn, error) {
 	select {
-	case c := <-l.conns:
+	case c := <-l.backlog:
+		l.owner.awaitThaw()
 		return c, nil
-	case <-l.ctx.Done():
+	case <-l.closed:
 		return nil, net.ErrClosed
 	}
 }
 
-// dialer returns the dial function of client from. It connects "nI:80" to node I's HTTP server, and
-// any other port of nI to its native one.
-func (w *world) dialer(from int) func(context.Context, string, string) (net.Conn, error) {
-	return func(ctx context.Context, _, addr string) (net.Conn, error) {
-		sleep(ctx, ms)
-		to := int(addr[1] - '0')
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		p := w.procs[to]
-		if p == nil {
-			return nil, syscall.ECONNREFUSED
-		}
-		near := &conn{out: lane{w: w, from: from, to: to}, changed: make(chan struct{})}
-		near.peer = &conn{out: lane{w: w, from: to, to: from}, changed: make(chan struct{}), peer: near}
-		w.conns = append(slices.DeleteFunc(w.conns, func(c *conn) bool { return c.closed && c.peer.closed }), near)
-		if strings.HasSuffix(addr, ":80") {
-			p.http.conns <- near.peer
-		} else {
-			w.installTaps(near)
-			p.native.conns <- near.peer
-		}
-		return near, nil
+func (l *listener) Close() error {
+	l.w.withLock(l.closeLocked)
+	return nil
+}
+
+func (l *listener) closeLocked() {
+	if l.w.listeners[l.at] != l {
+		return
 	}
+	delete(l.w.listeners, l.at)
+	close(l.closed)
+	for {
+		select {
+		case c := <-l.backlog:
+			c.closeLocked()
+		default:
+			return
+		}
+	}
+}
+
+type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// dialer returns the dial function of a client's host. The ledger reads its native connections.
+func (w *world) dialer(from int) dialFunc {
+	return func(ctx context.Context, _, addr string) (net.Conn, error) {
+		c, err := w.dial(ctx, from, nil, addr)
+		if err == nil && parseEndpoint(addr).port != httpPort {
+			w.withLock(func() { w.installTapsLocked(c.(*conn)) })
+		}
+		return c, err
+	}
+}
+
+func parseEndpoint(addr string) endpoint {
+	name, port, err := net.SplitHostPort(addr)
+	host := slices.Index(nodeNames, must(name, err))
+	if host < 0 {
+		ip := net.ParseIP(name).To4()
+		host = int(ip[2])<<7 | int(ip[3]-1)
+	}
+	return endpoint{host, must(strconv.Atoi(port))}
+}
+
+// dial connects a host, or a node's process on it, to addr. It waits while the path is cut.
+func (w *world) dial(ctx context.Context, from int, owner *process, addr string) (net.Conn, error) {
+	to := parseEndpoint(addr)
+	for wait := ms; wait > 0; {
+		sleep(ctx, wait)
+		if owner.awaitThaw(); ctx.Err() != nil {
+			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: ctx.Err()}
+		}
+		w.withLock(func() {
+			wait = max(time.Until(w.cutUntil[[2]int{from, to.host}]), time.Until(w.cutUntil[[2]int{to.host, from}]))
+		})
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	l := w.listeners[to]
+	if l == nil || owner != nil && owner.dead {
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
+	}
+	near := &conn{out: lane{w: w, from: from, to: to.host, sender: owner}}
+	near.peer = &conn{out: lane{w: w, from: to.host, to: from, sender: l.owner}, peer: near}
+	w.conns = append(slices.DeleteFunc(w.conns, func(c *conn) bool { return c.closed && c.peer.closed }), near)
+	l.backlog <- near.peer
+	return near, nil
 }

@@ -13,11 +13,16 @@ import (
 
 var lockKeys = []string{"a", "b", "rw", "sem"}
 
-func slotsOf(key string) int {
-	if key == "sem" {
-		return 2
+// randomKey returns a key, and how to lock it.
+func (w *world) randomKey(d *lockedRand) (key string, shared bool, slots int) {
+	key, slots = pick(d, lockKeys...), 1
+	if key == "sem" && w.on("semaphores") {
+		slots = 2
 	}
-	return 1
+	if key == "sem" && w.on("resizing") {
+		slots = pick(d, 2, 3)
+	}
+	return key, key == "rw" && w.on("shared") && d.chance(50), slots
 }
 
 func randomLease(d *lockedRand) time.Duration { return pick(d, 2*sec, 4*sec, longestLease) }
@@ -30,21 +35,12 @@ type program struct {
 	client *client.Client
 }
 
-// connect returns a client with one or two connections to each node.
-func (w *world) connect(id int, d *lockedRand) *client.Client {
-	var addrs []string
-	for port := range pick(d, 1, 2) {
-		for _, name := range nodeNames[:w.nodes] {
-			addrs = append(addrs, fmt.Sprintf("%s:%d", name, port+1))
-		}
-	}
-	return must(client.New(addrs, client.WithDialer(w.dialer(id)), client.WithFollow(client.FollowConfigured)))
-}
-
 func (w *world) runClient(id int, d *lockedRand) {
-	c := w.connect(id, d)
+	route := w.randomRoute(d)
+	c := w.connect(id, route, d)
 	defer c.Close()
 	var wg sync.WaitGroup
+	wg.Go(func() { w.expectServiceAfterFaults(c, id, route) })
 	for range 2 {
 		p := program{w, id, d.fork(), c}
 		wg.Go(func() {
@@ -62,7 +58,8 @@ func (w *world) runClient(id int, d *lockedRand) {
 
 // lockJob describes how a program uses one lock.
 type lockJob struct {
-	key                string
+	key, value         string
+	slots              int
 	lease              time.Duration
 	shared, userTicket bool
 	opts               []client.AcquireOption
@@ -70,9 +67,12 @@ type lockJob struct {
 
 func (p program) randomJob() lockJob {
 	d := p.rand
-	j := lockJob{key: pick(d, lockKeys...), lease: randomLease(d), userTicket: d.chance(p.userTicketPercent)}
-	j.shared = j.key == "rw" && d.chance(50)
-	j.opts = []client.AcquireOption{client.WithLease(j.lease), client.WithSlots(slotsOf(j.key))}
+	j := lockJob{lease: randomLease(d), userTicket: d.chance(p.number("user-ticket-percent"))}
+	j.key, j.shared, j.slots = p.randomKey(d)
+	if p.on("values") {
+		j.value = fmt.Sprint("value-", d.intN(1000))
+	}
+	j.opts = []client.AcquireOption{client.WithLease(j.lease), client.WithSlots(j.slots), client.WithValue(j.value)}
 	add := func(on bool, o client.AcquireOption) {
 		if on {
 			j.opts = append(j.opts, o)
@@ -80,12 +80,13 @@ func (p program) randomJob() lockJob {
 	}
 	auto := d.chance(50)
 	add(j.shared, client.Shared())
+	add(j.slots > 1 && p.on("resizing"), client.WithResize())
 	add(auto, client.WithAutoExtend())
 	// On an old node the last extension before WithMaxHold shortens the lease, which a later holder
 	// of the ticket could not know.
-	add(auto && d.chance(25) && !(j.userTicket && p.oldNodes), client.WithMaxHold(sec+d.durationUpTo(8*sec)))
+	add(auto && d.chance(25) && !(j.userTicket && p.on("old-nodes")), client.WithMaxHold(sec+d.durationUpTo(8*sec)))
 	add(d.chance(25), client.WithContended(func(*client.Lock, int) {}))
-	add(d.chance(p.boundPercent), client.BoundToConnection())
+	add(d.chance(p.number("bound-percent")), client.BoundToConnection())
 	if j.userTicket {
 		ticket := wire.Ticket(fmt.Appendf(nil, "%016x", d.intN(1<<62)))
 		p.withLock(func() { p.tickets[ticket] = &ticketUse{userSupplied: true} })
@@ -119,7 +120,7 @@ func (p program) acquire(j lockJob) client.Locks {
 	switch n := p.rand.intN(8); {
 	case n == 0:
 		held[0], err = p.client.TryAcquire(ctx, j.key, j.opts...)
-	case n == 1 && j.key == "a" && !j.userTicket:
+	case n == 1 && j.key == "a" && !j.userTicket && p.on("multi-key"):
 		held, err = p.acquireBoth(ctx, j)
 	default:
 		held[0], err = p.client.Acquire(ctx, j.key, append(j.opts, client.WithWait(ms+p.rand.durationUpTo(20*sec)))...)
@@ -129,7 +130,7 @@ func (p program) acquire(j lockJob) client.Locks {
 		return nil
 	}
 	for _, l := range held {
-		p.trackHold(l, j.shared)
+		p.trackHold(l, j)
 	}
 	return held
 }
@@ -143,8 +144,9 @@ func (p program) acquireBoth(ctx context.Context, j lockJob) (client.Locks, erro
 }
 
 // trackHold records for how long the client reports l as held. The server must not end it sooner.
-func (p program) trackHold(l *client.Lock, shared bool) {
-	end := p.beginHold(Hold{Holder: fmt.Sprint("c", p.id), Key: l.Key(), Token: l.Token(), Shared: shared})
+func (p program) trackHold(l *client.Lock, j lockJob) {
+	end := p.beginHold(Hold{Holder: fmt.Sprint("c", p.id), Key: l.Key(), Token: l.Token(), Shared: j.shared, Slots: j.slots})
+	p.withLock(func() { p.recordValueLocked(l.Token(), j.value) })
 	p.wg.Go(func() {
 		<-l.Context().Done()
 		end()
@@ -154,7 +156,7 @@ func (p program) trackHold(l *client.Lock, shared bool) {
 				return
 			}
 			p.logLocked("c%d: %v", p.id, lost)
-			if left := time.Until(l.Until()); left > 0 && (lost.Reason == client.LostDenied || lost.Reason == client.LostExpired) {
+			if left := time.Until(l.Until()); left > 0 && p.isStateSafeLocked() && (lost.Reason == client.LostDenied || lost.Reason == client.LostExpired) {
 				p.failLocked("%v, %v before its Until", lost, left)
 			}
 			p.grantRecordFor(l.Token()).expired = lost.Reason == client.LostExpired
@@ -164,8 +166,8 @@ func (p program) trackHold(l *client.Lock, shared bool) {
 
 func (p program) holdAndExtend(j lockJob, l *client.Lock) {
 	d := p.rand
-	mixed := d.chance(p.mixedLeasePercent) && !j.userTicket
-	if d.chance(20) && !p.oldNodes {
+	mixed := d.chance(p.number("mixed-lease-percent")) && !j.userTicket
+	if d.chance(20) && p.on("third-party") {
 		other := p.rand.fork()
 		p.wg.Go(func() { p.extendFromOutside(other, l) })
 	}
@@ -215,7 +217,7 @@ func (p program) extendFromOutside(d *lockedRand, l *client.Lock) {
 	if !sleep(l.Context(), d.durationUpTo(2*sec)) {
 		return
 	}
-	c := p.connect(maxNodes+int(d.intN(numClients)), d)
+	c := p.connect(firstProgramHost+int(d.intN(numClients)), p.randomRoute(d), d)
 	defer c.Close()
 	_, _ = c.ExtendAtLeast(p.ctx, l.Key(), l.Token(), randomLease(d))
 	p.withLock(func() { p.grantRecordFor(l.Token()).lastUsedAt = p.now() })
@@ -223,10 +225,10 @@ func (p program) extendFromOutside(d *lockedRand, l *client.Lock) {
 
 // crashWhileHolding acquires a bound lock and disconnects. The grace period must end the lock.
 func (p program) crashWhileHolding() {
-	if p.oldNodes {
+	if p.on("old-nodes") {
 		return
 	}
-	p.client = p.connect(p.id, p.rand)
+	p.client = p.connect(p.id, p.randomRoute(p.rand), p.rand)
 	defer p.client.Close()
 	j := lockJob{key: pick(p.rand, "a", "b"), opts: []client.AcquireOption{client.WithLease(longestLease), client.BoundToConnection()}}
 	for _, l := range p.acquire(j) {

@@ -5,7 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/coder/websocket"
@@ -30,13 +32,17 @@ type webProgram struct {
 	http *http.Client
 }
 
+func (w *world) newWebProgram(host int, d *lockedRand) webProgram {
+	return webProgram{w, host, d, &http.Client{Transport: &http.Transport{DialContext: w.dialer(host), DisableKeepAlives: true}}}
+}
+
 func (w *world) runWebClient(id int, d *lockedRand) {
-	p := webProgram{w, id, d, &http.Client{Transport: &http.Transport{DialContext: w.dialer(id), DisableKeepAlives: true}}}
+	p := w.newWebProgram(id, d)
 	for sleep(w.ctx, d.durationUpTo(300*ms)) {
-		key := pick(d, lockKeys...)
-		shared := key == "rw" && d.chance(50)
-		if grant := p.acquire(key, shared); grant.Status == "granted" && time.Until(grant.until) > 0 {
-			p.holdAndRelease(key, shared, grant)
+		h := Hold{Holder: fmt.Sprint("c", id)}
+		h.Key, h.Shared, h.Slots = w.randomKey(d)
+		if grant := p.acquire(h); grant.Status == "granted" && time.Until(grant.until) > 0 {
+			p.holdAndRelease(h, grant)
 		}
 	}
 }
@@ -45,28 +51,57 @@ func (w *world) runWebClient(id int, d *lockedRand) {
 func (p webProgram) sendRequest(op string, f jsonFields) (r response) {
 	ctx, cancel := context.WithTimeout(p.ctx, p.rand.durationUpTo(pick(p.rand, 40*ms, 3*sec, 3*sec)))
 	defer cancel()
-	sent, base := time.Now(), "http://"+pick(p.rand, nodeNames[:p.nodes]...)+":80/v1/"
-	if op == "cancel" || f["poll"] != nil || p.rand.chance(50) {
-		if res, err := p.http.Do(must(http.NewRequestWithContext(ctx, "POST", base+op, bytes.NewReader(must(json.Marshal(f)))))); err == nil {
-			_ = json.NewDecoder(res.Body).Decode(&r)
-			res.Body.Close()
-		}
-	} else if c, _, err := websocket.Dial(ctx, base+"ws", &websocket.DialOptions{HTTPClient: p.http, Subprotocols: []string{"holdfast.v1"}}); err == nil {
-		f["op"], f["id"] = op, 1
-		for err = wsjson.Write(ctx, c, f); err == nil && r.Status == ""; {
-			err = wsjson.Read(ctx, c, &r)
-		}
-		c.CloseNow()
+	sent, route := time.Now(), pick(p.rand, p.enabled("via-http", "via-websocket")...)
+	if op == "cancel" || f["poll"] != nil {
+		route = "via-http"
 	}
+	body, _ := p.exchange(ctx, route, int(p.rand.intN(int64(p.nodes))), op, f)
+	_ = json.Unmarshal(body, &r)
 	p.log("c%d %s %v: %+v", p.id, op, f, r)
 	r.until = sent.Add(time.Duration(r.Lease*1000) * ms)
 	return r
 }
 
-func (p webProgram) acquire(key string, shared bool) (r response) {
+// exchange sends a request on a new connection to a node, and returns the response.
+func (p webProgram) exchange(ctx context.Context, route string, rank int, op string, f jsonFields) ([]byte, error) {
+	base, header := p.baseURL(rank)+"/v1/", http.Header{}
+	if token := authTokens[p.setup["auth"]]; token != "" {
+		header.Set("X-Holdfast-Auth", token)
+	}
+	if route == "via-http" {
+		req := must(http.NewRequestWithContext(ctx, "POST", base+op, bytes.NewReader(must(json.Marshal(f)))))
+		if op == "holders" {
+			req = must(http.NewRequestWithContext(ctx, "GET", base+"holders?key="+url.QueryEscape(f["key"].(string)), nil))
+		}
+		req.Header = header
+		res, err := p.http.Do(req)
+		if err != nil {
+			return nil, err
+		}
+		defer res.Body.Close()
+		return io.ReadAll(res.Body)
+	}
+	c, _, err := websocket.Dial(ctx, base+"ws", &websocket.DialOptions{HTTPClient: p.http, HTTPHeader: header, Subprotocols: []string{"holdfast.v1"}})
+	if err != nil {
+		return nil, err
+	}
+	defer c.CloseNow()
+	c.SetReadLimit(1 << 20)
+	f["op"], f["id"] = op, 1
+	var body []byte
+	for err = wsjson.Write(ctx, c, f); err == nil && !bytes.Contains(body, []byte(`"status"`)); {
+		_, body, err = c.Read(ctx)
+	}
+	return body, err
+}
+
+func (p webProgram) acquire(h Hold) (r response) {
 	lease, ticket := randomLease(p.rand), pick(p.rand, "", fmt.Sprintf("%032x", 1+p.rand.intN(1<<62)))
 	for tries := 0; tries < 6 && r.Status != "granted" && sleep(p.ctx, p.rand.durationUpTo(400*ms)); tries++ {
-		f := jsonFields{"key": key, "lease": lease.Seconds(), "shared": shared, "slots": slotsOf(key), "ticket": ticket}
+		f := jsonFields{"key": h.Key, "lease": lease.Seconds(), "shared": h.Shared, "slots": h.Slots, "ticket": ticket}
+		if h.Slots > 1 && p.on("resizing") {
+			f["resize"] = true
+		}
 		if p.rand.chance(33) {
 			f["poll"] = 0.5
 		}
@@ -74,14 +109,15 @@ func (p webProgram) acquire(key string, shared bool) (r response) {
 			ticket = r.Ticket
 		}
 		if r.Status != "granted" && ticket != "" && p.rand.chance(25) {
-			p.sendRequest("cancel", jsonFields{"key": key, "ticket": ticket})
+			p.sendRequest("cancel", jsonFields{"key": h.Key, "ticket": ticket})
 		}
 	}
 	return r
 }
 
-func (p webProgram) holdAndRelease(key string, shared bool, grant response) {
-	end := p.beginHold(Hold{Holder: fmt.Sprint("c", p.id), Key: key, Token: grant.Token, Shared: shared})
+func (p webProgram) holdAndRelease(h Hold, grant response) {
+	h.Token = grant.Token
+	key, end := h.Key, p.beginHold(h)
 	until, expiry := grant.until, time.AfterFunc(time.Until(grant.until), end)
 	for range p.rand.intN(3) {
 		r := p.sendRequest("extend", jsonFields{"key": key, "token": grant.Token, "lease": randomLease(p.rand).Seconds(), "at_least": true})
