@@ -18,6 +18,7 @@ import (
 // been fsynced.
 type disk struct {
 	mark      uint64
+	clusterID []byte
 	raft      quorum.Stored
 	files     map[string]*[]byte
 	slowUntil time.Time
@@ -53,6 +54,15 @@ func (d dataDir) SetJournalAside() (bool, error)       { return false, nil } // 
 func (d dataDir) RefuseRaftLog() error                 { return nil }
 func (d dataDir) MarkRaftLogIncomplete() error         { return nil } // the node exits, which fails the history
 func (d dataDir) Close() error                         { return nil }
+
+func (d dataDir) StoreClusterID(record []byte) error {
+	return d.fsync(func() { d.clusterID = record })
+}
+
+func (d dataDir) ReadClusterID() (record []byte, err error) {
+	d.w.withLock(func() { record = d.clusterID })
+	return record, nil
+}
 
 func (d dataDir) OpenRaftLog(string, *slog.Logger) (cfg quorum.Config, now replica.Time, err error) {
 	d.w.withLock(func() {

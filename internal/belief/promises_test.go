@@ -12,7 +12,7 @@ import (
 type promises struct {
 	stateAtRiskAt  time.Time     // from when answered requests may be lost; zero if they may not
 	queueAtRisk    bool          // a waiter may have been disconnected for longer than the grace
-	idAtRisk       bool          // all nodes may have been down at once, which ends a cluster ID of priority mode
+	idAtRisk       bool          // all nodes may have been down at once, with no disk to keep the cluster ID
 	epochs         []locks.Token // in which a node has granted keys
 	nodeFaultUntil time.Duration // when the last fault of a node, its disk or its links ends
 	outageUntil    time.Duration // until when a client that lists all nodes may have to wait for service
@@ -66,7 +66,7 @@ func (w *world) limitPromises(f fault) {
 		w.stateAtRiskAt = time.Now()
 	}
 	if !planned {
-		w.idAtRisk = w.idAtRisk || !w.is("mode", "raft") && (f.kind == "power" || !settled)
+		w.idAtRisk = w.idAtRisk || w.is("DATA_DIR", "") && (f.kind == "power" || !settled)
 		w.nodeFaultUntil = max(w.nodeFaultUntil, w.now()+f.span)
 	}
 	if !loneStandby {

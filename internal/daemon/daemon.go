@@ -96,6 +96,9 @@ func (d *Daemon) openNode() error {
 	if err != nil {
 		return d.dataDirError(err)
 	}
+	if d.storesClusterID() {
+		cfg.Cluster.Machine.Founding = d.loadFounding()
+	}
 	if d.host.AdjustNode != nil {
 		d.host.AdjustNode(&cfg)
 	}
@@ -187,6 +190,9 @@ func (d *Daemon) Start() {
 		d.goroutines.Go(func() {
 			tokenmark.Maintain(ctx, d.dataDir.StoreMark, d.node.TokenJumped(), d.nextTokenMark, d.onTokenMarkStored, d.logMarkStoreResult)
 		})
+	}
+	if d.storesClusterID() {
+		d.goroutines.Go(func() { d.maintainClusterID(ctx) })
 	}
 	if d.raftWrites != nil {
 		d.goroutines.Go(func() { d.raftWrites.Run(ctx, d.node, d.saveRaft) })

@@ -17,6 +17,12 @@ type DataDir interface {
 	// StoreMark makes the token high-water mark durable.
 	StoreMark(mark uint64) error
 
+	// ReadClusterID returns what StoreClusterID has written.
+	ReadClusterID() ([]byte, error)
+
+	// StoreClusterID makes the record of the cluster's identity durable. A crash may damage it.
+	StoreClusterID(record []byte) error
+
 	// OpenJournal opens the journal. It sets the location in cfg.
 	OpenJournal(cfg journal.Config) (*journal.Log, error)
 

@@ -37,8 +37,8 @@ type NodeList struct {
 	Addrs string
 	// Cluster is the cluster's published ID. It is empty on a single node, and until it is known.
 	Cluster string
-
-	clusterID uint64 // the engine's ID, from which Cluster is derived
+	// Founding is what Cluster is derived from. It is not sent to clients.
+	Founding replica.Founding
 }
 
 // NodeList returns the current list. It takes no lock, and the pointer changes only when the list
@@ -46,8 +46,8 @@ type NodeList struct {
 func (n *Node) NodeList() *NodeList { return n.nodeList.Load() }
 
 func (n *Node) publishClusterIDLocked() {
-	if id, old := n.engine.ClusterID(), n.nodeList.Load(); n.cluster != nil && id != old.clusterID {
-		n.nodeList.Store(&NodeList{Addrs: old.Addrs, Cluster: publishedClusterID(id), clusterID: id})
+	if f, old := n.engine.Founding(), n.nodeList.Load(); n.cluster != nil && f != old.Founding {
+		n.nodeList.Store(&NodeList{Addrs: old.Addrs, Cluster: publishedClusterID(uint64(f.By)), Founding: f})
 	}
 }
 

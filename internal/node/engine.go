@@ -41,7 +41,7 @@ type engineView interface {
 	RedirectTarget() (active replica.Rank, linked bool)
 	Highest() replica.Token
 	Synced() bool
-	ClusterID() uint64
+	Founding() replica.Founding
 	FailbackSuspended() bool
 	SplitBrainWarning() string
 	IneligibleReason() string

@@ -82,6 +82,6 @@ func (e *Engine) Position() replica.Position {
 func (e *Engine) Role() replica.Role                   { return e.mesh.Role() }
 func (e *Engine) Highest() replica.Token               { return e.mesh.Highest() }
 func (e *Engine) RedirectTarget() (replica.Rank, bool) { return e.mesh.RedirectTarget() }
-func (e *Engine) ClusterID() uint64                    { return e.mesh.ClusterID() }
+func (e *Engine) Founding() replica.Founding           { return e.mesh.Founding() }
 func (e *Engine) FailbackSuspended() bool              { return e.mesh.FailbackSuspended() }
 func (e *Engine) SplitBrainWarning() string            { return e.mesh.SplitBrainWarning() }

@@ -30,6 +30,8 @@ type Config struct {
 	LogBytes       int           // capacity of the event log kept for lagging peers; at least 1024
 	Journal        bool          // a standby acknowledges only what has been reported as Journaled
 
+	Founding Founding // as stored by an earlier run; may be zero
+
 	// Recovered from the journal; zero without one.
 	Position Position
 	Lineage  Lineage

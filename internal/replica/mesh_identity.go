@@ -1,9 +1,8 @@
 package replica
 
-// Founding identifies a cluster in priority mode, where nothing has to be stored on disk. The first
-// node that becomes active creates it, and heartbeats spread it, so it lasts for as long as one node
-// that knows it is running. Nodes that became active while partitioned each create one, and all keep
-// the earliest once they meet.
+// Founding identifies a cluster in priority mode. The first node that becomes active creates it,
+// and heartbeats spread it, so it lasts for as long as one node runs or has stored it. Nodes that
+// became active while partitioned each create one, and all keep the earliest once they meet.
 type Founding struct {
 	Wall int64       // the founder's wall clock, in Unix milliseconds
 	By   Incarnation // the founder, which is a random number; 0 = none is known
@@ -24,11 +23,11 @@ func (m *peerMesh) foundCluster() {
 	}
 }
 
-// ClusterID returns a random number that the nodes of this cluster share, or 0 if this node has yet
-// to learn it.
-func (m *peerMesh) ClusterID() uint64 {
+// Founding returns what identifies this cluster, or zero if this node has yet to learn it. In Raft
+// mode, By is the ID of the Raft cluster.
+func (m *peerMesh) Founding() Founding {
 	if m.raftMode {
-		return m.clusterID
+		return Founding{By: Incarnation(m.clusterID)}
 	}
-	return uint64(m.founding.By)
+	return m.founding
 }

@@ -7,7 +7,7 @@ import (
 
 func TestEarliestFoundingIdentifiesTheCluster(t *testing.T) {
 	p := newHarness(t, 0, nil)
-	if id := p.machine.ClusterID(); id != 0 {
+	if id := p.machine.Founding().By; id != 0 {
 		t.Fatalf("a joining node has cluster ID %d", id)
 	}
 	p.advance(10 * time.Second) // alone, it becomes active
@@ -15,7 +15,7 @@ func TestEarliestFoundingIdentifiesTheCluster(t *testing.T) {
 	link := p.addPeer(1, Heartbeat{Role: Joining, Active: Nobody})
 	for _, step := range []struct {
 		heard Founding
-		want  uint64
+		want  Incarnation
 	}{
 		{Founding{}, 100}, // as from an older release
 		{Founding{own.Wall + 1, 7}, 100},
@@ -24,7 +24,7 @@ func TestEarliestFoundingIdentifiesTheCluster(t *testing.T) {
 		{Founding{own.Wall - 1, 500}, 500},
 	} {
 		p.setHeartbeat(link, Heartbeat{Role: Joining, Active: Nobody, Founding: step.heard})
-		if got := p.machine.ClusterID(); got != step.want {
+		if got := p.machine.Founding().By; got != step.want {
 			t.Errorf("after %+v the cluster ID is %d, want %d", step.heard, got, step.want)
 		}
 	}
@@ -36,7 +36,7 @@ func TestPromotionKeepsTheClusterID(t *testing.T) {
 	link := p.addPeer(1, Heartbeat{Role: Joining, Active: Nobody, Founding: Founding{Wall: time.Minute.Milliseconds(), By: 7}})
 	p.silent[link] = true
 	p.advance(10 * time.Second)
-	if role, id := p.machine.Role(), p.machine.ClusterID(); role != Active || id != 7 {
+	if role, id := p.machine.Role(), p.machine.Founding().By; role != Active || id != 7 {
 		t.Errorf("role %v, cluster ID %d", role, id)
 	}
 }

@@ -5,7 +5,9 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -124,7 +126,7 @@ func TestNodeListFollowsTheCluster(t *testing.T) {
 	expect(first.nativeAddr(), "moved.example:7620", third.nativeAddr())
 }
 
-func TestClusterIDSurvivesARollingRestart(t *testing.T) {
+func TestClusterIDSurvivesRestarts(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []string{"priority", "raft"} {
 		t.Run(mode, func(t *testing.T) {
@@ -142,10 +144,39 @@ func TestClusterIDSurvivesARollingRestart(t *testing.T) {
 					t.Fatalf("the cluster ID is %q after a restart, and was %q", got, want)
 				}
 			}
+			for _, n := range s.nodes {
+				n.stop()
+			}
+			if got := s.startStoppedNodes().clusterID(); got != want {
+				t.Fatalf("the cluster ID is %q after all nodes were down, and was %q", got, want)
+			}
 			if _, other := start(); other == want {
 				t.Errorf("another cluster with the same names and secret also has the ID %q", want)
 			}
 		})
+	}
+}
+
+func TestClusterIDIsNotTakenFromAForeignOrDamagedFile(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	run := func(s *testCluster) string {
+		s.nodes[0].setEnv("HOLDFAST_DATA_DIR", dir)
+		id := s.startStoppedNodes().clusterID()
+		for _, n := range s.nodes {
+			n.stop()
+		}
+		return id
+	}
+	first, other := run(newCluster(t, 2)), newCluster(t, 2)
+	if id := run(other); id == first {
+		t.Errorf("a cluster with other peers has taken the ID %q from the data directory", id)
+	}
+	if err := os.Truncate(filepath.Join(dir, "cluster-id"), 10); err != nil {
+		t.Fatal(err)
+	}
+	if run(other) == "" {
+		t.Error("no cluster ID after a start with a damaged file")
 	}
 }
 
