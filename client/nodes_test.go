@@ -150,6 +150,24 @@ func TestAdvertisedAddressIsNotTakenForBalancer(t *testing.T) {
 	})
 }
 
+// The only listed node steps down and forwards new connections. The others are out of reach.
+func TestStandbyThatMayForwardIsRedialledSoon(t *testing.T) {
+	inBubble(t, 3, func(h *harness) {
+		h.enableNodeList("")
+		h.net.SetMode("n2:7620", fakeserver.Dropping)
+		h.net.SetMode("n3:7620", fakeserver.Dropping)
+		h.client = h.newClient([]string{"n1"})
+		h.acquire("first")
+		time.Sleep(time.Second) // until all initial connections are open
+		h.nodes[1].SetRole(wire.RoleActive, "", "")
+		h.nodes[0].Demote("n2:7620", "n2")
+		h.net.Add("n1:7620", h.nodes[1])
+		began := time.Now()
+		h.acquire("second")
+		h.checkElapsed(began, minRedialInterval, 10*time.Millisecond)
+	})
+}
+
 func TestFollowConfiguredDialsNoListedNode(t *testing.T) {
 	inBubble(t, 3, func(h *harness) {
 		h.enableNodeList("")

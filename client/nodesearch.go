@@ -25,9 +25,20 @@ type nodeSearch struct {
 	lookedUpAt     instant         // when the last lookups began; 0 = never
 	initialPending int             // DNS lookups and exploratory dials from the client's start that are still in flight
 	activeUnlisted bool            // the node last named as active has not been seen at a configured address
+	named          string          // that node
+	namedAt        instant         // when it was first named since the last active node was lost
 
 	nodes          []clusterNode // as last reported; empty from older nodes and single ones
 	nodesDialledAt instant
+}
+
+// recordNamedActiveLocked records the node that a redirect names as active, if any.
+func (c *Client) recordNamedActiveLocked(node string) {
+	s := &c.nodeSearch
+	s.activeUnlisted = node != "" && !slices.ContainsFunc(c.endpoints[:c.numConfigured], func(e *endpoint) bool { return e.node == node })
+	if node != s.named || s.namedAt < c.activeLostAt {
+		s.named, s.namedAt = node, c.clock.now()
+	}
 }
 
 // searchForNodesLocked looks for more routes to the active node, which is unknown or silent. It redials a
@@ -41,6 +52,9 @@ func (c *Client) searchForNodesLocked(now instant, every time.Duration) (nextRed
 		due := e.node != "" && now.sub(e.dialledAt) >= every
 		if !suspected || c.isOneNodeLocked(e) { // it may still be a balancer, but wait out a failover before adding load to a standby
 			at := max(e.dialledAt, c.activeLostAt).add(c.cfg.reconnectEvery)
+			if s := &c.nodeSearch; s.activeUnlisted && e.dialledAt < s.namedAt { // the standby may forward a new connection
+				at = min(at, s.namedAt.add(minRedialInterval))
+			}
 			wanted := c.active == "" && e.conn != nil
 			if due = wanted && now >= at; wanted && !due {
 				nextRedial = min(cmp.Or(nextRedial, at), at)

@@ -218,10 +218,10 @@ func (c *Client) isConnectedLocked(name string) bool {
 func (c *Client) handleRedirect(n *conn, addr, node string) {
 	c.mu.Lock()
 	before := c.active
-	c.nodeSearch.activeUnlisted = node != "" && !slices.ContainsFunc(c.endpoints[:c.numConfigured], func(e *endpoint) bool { return e.node == node })
 	if n.endpoint.conn == n { // otherwise n has ended and its redirect is stale
 		c.markStandbyLocked(n.nodeName())
 	}
+	c.recordNamedActiveLocked(node)
 	if addr == "" {
 		c.lastRedirect = redirectTarget{}
 	} else if c.active == "" {

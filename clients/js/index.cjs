@@ -1430,7 +1430,9 @@ var MAX_NODES = 8;
 var LOOKUP_EVERY_MS = 1e3;
 var Scouts = class {
   /** The node last named as active has not been seen at a configured address. */
-  unlisted = false;
+  #unlisted = false;
+  /** That node, and when it was first named since the last active node was lost. */
+  #named = { node: "", at: -Infinity };
   #roster;
   #settings;
   /**
@@ -1528,13 +1530,26 @@ var Scouts = class {
    */
   dialBalancers(everyMs, lostActiveAt) {
     const { active, members } = this.#roster;
-    const suspected = this.unlisted || this.#missesNodes();
+    const suspected = this.#unlisted || this.#missesNodes();
     for (const member of members.slice(0, this.#settings.addresses.length)) {
-      const due = suspected && !this.isOneNode(member.address.name, member.node) ? member.node !== "" && now() - member.dialledAt >= everyMs : active === "" && member.connection && now() - Math.max(member.dialledAt, lostActiveAt) >= this.#settings.reconnectMs;
+      const mayForward = this.#unlisted && member.dialledAt < this.#named.at && now() - this.#named.at >= MIN_REDIAL_MS;
+      const waited = now() - Math.max(member.dialledAt, lostActiveAt);
+      const due = suspected && !this.isOneNode(member.address.name, member.node) ? member.node !== "" && now() - member.dialledAt >= everyMs : active === "" && member.connection && (mayForward || waited >= this.#settings.reconnectMs);
       if (!due) continue;
       member.dialledAt = now();
       this.#start(member.address, false);
     }
+  }
+  /**
+   * Records the node that a redirect names as active. If it stays out of reach, the standby may forward a new connection.
+   *
+   * @param {string} node empty = none
+   * @param {boolean} unlisted it has not been seen at a configured address
+   * @param {number} lostActiveAt
+   */
+  recordNamedActive(node, unlisted, lostActiveAt) {
+    this.#unlisted = node !== "" && unlisted;
+    if (node !== this.#named.node || this.#named.at < lostActiveAt) this.#named = { node, at: now() };
   }
   /**
    * Whether `node`, and no other, advertises `address`. That rules out a balancer and a standby that relays.
@@ -1914,11 +1929,11 @@ var Roster = class {
    * @param {string} [node]
    */
   moved(connection, address = "", node = "") {
-    this.scouts.unlisted = node !== "" && this.#configured().every((member) => member.node !== node);
     if (!connection.ended) {
       if (connection.name === this.active) this.#forgetActive();
       for (const other of this.connections()) if (other.name === connection.name) other.standby = true;
     }
+    this.scouts.recordNamedActive(node, this.#configured().every((member) => member.node !== node), this.#lostActiveAt);
     this.#redirect = null;
     if (this.active === "" && address !== "") this.#leadTo(address, node);
     this.#relist();

@@ -290,11 +290,11 @@ export class Roster {
    * @param {string} [node]
    */
   moved(connection, address = "", node = "") {
-    this.scouts.unlisted = node !== "" && this.#configured().every((member) => member.node !== node);
     if (!connection.ended) { // else it speaks of the past
       if (connection.name === this.active) this.#forgetActive();
       for (const other of this.connections()) if (other.name === connection.name) other.standby = true;
     }
+    this.scouts.recordNamedActive(node, this.#configured().every((member) => member.node !== node), this.#lostActiveAt);
     this.#redirect = null;
     if (this.active === "" && address !== "") this.#leadTo(address, node);
     this.#relist();

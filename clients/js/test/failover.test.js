@@ -179,6 +179,14 @@ test("a node returns at a new address", () => {
   });
 });
 
+test("a standby that may forward is redialled soon", () => {
+  let active = "n1";
+  return survives("10.0.0.1", (host) => (host === "10.0.0.1" ? active : undefined), 1500, (cluster) => {
+    cluster.active = active = "n2";
+    cluster.redirect = Buffer.concat([text("10.0.0.2:7620"), text("n2")]);
+  });
+});
+
 const BALANCERS = { "to the active": [["n1"], ["n2"]], "round robin": [["n1", "n3", "n2"], ["n3", "n2"]] };
 
 for (const [name, [before, after]] of Object.entries(BALANCERS)) {

@@ -243,12 +243,12 @@ class Roster:
 
     def moved(self, connection: Connection, address: str, node: str) -> None:
         """Acts on the word of a node that it is not the active, and who is."""
-        self.scouts.unlisted = bool(node) and all(member.followed or member.node != node for member in self.members)
         if connection.alive:  # else it speaks of the past
             if self.active == connection.name:
                 self._lose_active()
             for other in self.connections():
                 other.standby = other.standby or other.name == connection.name
+        self.scouts.record_named_active(node, self._active_lost)
         self._redirect = None
         if not self.active and address:
             self._lead_to(address, node)

@@ -43,11 +43,13 @@ class Node(NamedTuple):
 
 class Scouts:
     def __init__(self, roster: Roster, listener: Listener) -> None:
-        self.unlisted = False  # the node last named as active has not been seen at a configured address
         self.lookups: dict[str, asyncio.Task[None]] = {}  # the latest of each configured name
 
         self._roster = roster
         self._listener = listener
+        self._unlisted = False  # the node last named as active has not been seen at a configured address
+        self._named = ""  # that node
+        self._named_at = 0.0  # when it was first named since the last active node was lost
         self._nodes: list[Node] = []  # as last reported; empty from older nodes and single ones
         self._nodes_dialled = float("-inf")
         self._looked_up: float | None = None
@@ -103,19 +105,27 @@ class Scouts:
             if node.name not in connected and self._roster.may_dial(node.address):
                 self._start(node.address, reported=node)
 
+    def record_named_active(self, node: str, active_lost: float) -> None:
+        """Records the node that a redirect names as active, if any."""
+        self._unlisted = bool(node) and all(member.followed or member.node != node for member in self._roster.members)
+        if node != self._named or self._named_at < active_lost:
+            self._named, self._named_at = node, now()
+
     def dial_balancers(self, every: float, active_lost: float) -> None:
         """Redials configured addresses that have answered before: a balancer may send the next connection to the active node.
 
         A suspected balancer is dialled unless that was done within `every`. A standby may hide one too; there it waits
-        longer than a failover takes, to spare the standby."""
+        longer than a failover takes, to spare the standby. It does not wait if a named active node stays out of reach,
+        because the standby may forward a new connection."""
         roster = self._roster
-        suspected = self.unlisted or self._misses_nodes()
+        suspected = self._unlisted or self._misses_nodes()
         for member in roster.members[:len(roster.config.addresses)]:
             if suspected and not self.is_one_node(member.address, member.node):
                 due = bool(member.node) and now() - member.dialled >= every
             else:
                 waited = now() - max(member.dialled, active_lost)
-                due = not roster.active and member.connection is not None and waited >= roster.config.reconnect
+                may_forward = self._unlisted and member.dialled < self._named_at <= now() - MIN_KICK
+                due = not roster.active and member.connection is not None and (may_forward or waited >= roster.config.reconnect)
             if due:
                 member.dialled = now()
                 self._start(member.address)

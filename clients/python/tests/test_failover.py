@@ -163,6 +163,13 @@ class Failover(SimulatedTest):
         self.active, self.redirect = "n2", text("10.0.0.2:7620") + text("n2")
         await self.assert_kept(lock, 10)
 
+    async def test_a_standby_that_may_forward_is_redialled_soon(self) -> None:
+        """The only listed node steps down, and its successor is out of reach."""
+        client = self.start(["10.0.0.1:7620"], lambda address: self.active if address == "10.0.0.1:7620" else None)
+        lock = await self.hold(client, 1.5)
+        self.active, self.redirect = "n2", text("10.0.0.2:7620") + text("n2")
+        await self.assert_kept(lock, 10)
+
     async def freeze_route(self, host: str, frozen: int) -> holdfast.AsyncClient:
         """Connects to n1 at three addresses that begin with `host`, as if the standbys forwarded, and stalls one of them."""
         client = self.start([f"{host}.{i}:7620" for i in (1, 2, 3)], lambda a: "n1" if a.startswith(host) else None)
