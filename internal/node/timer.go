@@ -142,9 +142,9 @@ func (n *Node) nextTickLocked() locks.Time { return min(n.nextTickAt, locks.Time
 // wakeTimerLocked wakes Run if work is due before the deadline that it sleeps until.
 func (n *Node) wakeTimerLocked() {
 	next := n.nextDeadlineLocked()
-	// Activation cannot continue while the node is frozen or expiry is paused: the timer would wake
-	// itself in a loop.
-	canActivate := n.activating && !n.isExpiryPausedLocked() && n.engine.MayServe(engineTime(n.clock.now()))
+	// Activation cannot continue while the node is frozen or stopped, or expiry is paused: the timer
+	// would wake itself in a loop.
+	canActivate := n.activating && !n.stopped && !n.isExpiryPausedLocked() && n.engine.MayServe(engineTime(n.clock.now()))
 	if next >= n.timerDeadline && !canActivate {
 		return
 	}
