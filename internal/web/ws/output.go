@@ -30,6 +30,7 @@ const messageOverhead = 256
 type outputQueue struct {
 	queued         []outMessage
 	writing        []outMessage // being written by the writer
+	withheld       []outMessage // grants that are never sent, for cleanUp to withdraw
 	spare          []outMessage // an empty slice for reuse as queued
 	limitedBytes   int          // size of queued and writing, without deferred messages; subject to OutputLimit
 	deferredCount  int          // deferred messages in queued and writing
@@ -61,6 +62,8 @@ func (c *socket) Push(r *locks.Reply) {
 			c.closeLocked(closeMoved)
 			c.enqueueLocked(outMessage{result: locks.Reply{Code: locks.Moved}})
 		}
+	case r.Code == locks.Granted && c.closeReason.Load() == closeMoved: // the client may stop reading at "moved"
+		c.out.withheld = append(c.out.withheld, outMessage{result: locks.Reply{Code: r.Code, Key: bytes.Clone(r.Key), Token: r.Token}})
 	case r.Code == locks.Queued:
 		c.pendingAcquires[r.Ref] = pendingAcquire{queued: true}
 		c.reportPositionLocked(r.Ref, r.Position)

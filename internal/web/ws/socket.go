@@ -171,7 +171,7 @@ func (c *socket) cleanUp(children *sync.WaitGroup) {
 	c.eventMemory.Close()
 	c.mu.Lock()
 	c.abortTimer.Stop()
-	unsent := slices.Concat(c.out.writing, c.out.queued)
+	unsent := slices.Concat(c.out.writing, c.out.queued, c.out.withheld)
 	c.mu.Unlock()
 	for _, i := range unsent {
 		if i.result.Code == locks.Granted && (i.endOffset == 0 || i.endOffset > c.transport.sentBytes.Load()) {

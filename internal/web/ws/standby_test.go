@@ -64,3 +64,36 @@ func TestStepDown(t *testing.T) {
 		}
 	})
 }
+
+// onReply is a sink that calls a function for each reply, under the node's mutex.
+type onReply func(r *locks.Reply)
+
+func (f onReply) Push(r *locks.Reply) { f(r) }
+func (f onReply) Flush()              {}
+
+// A node that resumes after stepping down pushes "moved", and grants keys in the same step.
+func TestGrantAfterMovedIsWithdrawn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newTestServer(t, Config{})
+		var token locks.Token
+		holder := p.node.Open(locks.Origin{}, onReply(func(r *locks.Reply) {
+			if token = r.Token; r.Code == locks.Extended {
+				p.openSockets()[0].Push(&locks.Reply{Code: locks.Moved})
+			}
+		}))
+		defer holder.Close()
+		key := []byte("k")
+		holder.Do([]locks.Command{{Op: locks.OpAcquire, Key: key}})
+		ws, _ := webtest.DialSocket(t, p.dialPipe, nil)
+		webtest.Send(t, ws, `{"op":"acquire","id":1,"key":"k"}`)
+		webtest.ReadUntil(ws, "position")
+		holder.Do([]locks.Command{{Op: locks.OpExtend, Key: key, Token: token}, {Op: locks.OpRelease, Key: key, Token: token}})
+		if messages, _ := webtest.ReadUntil(ws, ""); len(messages) != 1 {
+			t.Errorf("got %q", messages)
+		}
+		time.Sleep(time.Second)
+		if view, _, _ := p.node.View(key, 1, 0); view.HoldersTotal > 0 {
+			t.Error("the key is held for nobody")
+		}
+	})
+}
