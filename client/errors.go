@@ -197,9 +197,9 @@ var errLate = errors.New("no answer in time")
 // that it may have ended.
 var errUnconfirmed = errors.New("the grant must be confirmed")
 
-// errReplaced is the result of an acquire whose generated ticket another request has used. That can
-// only be a delayed copy of an earlier try, so the ticket is still this client's to wait with or
-// withdraw.
+// errReplaced is the result of an acquire whose ticket another request has used. With a generated
+// ticket that can only be a delayed copy of an earlier try, so the ticket is still this client's to
+// wait with or withdraw. With the caller's ticket, each try that was lost may explain it once.
 var errReplaced = errors.New("replaced by a delayed copy")
 
 // errUnsent is the result of a request whose connection ended before it was sent.

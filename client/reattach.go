@@ -84,7 +84,7 @@ func (l *Lock) newReattachment(n *conn, leaseMS uint32) (reattachment, wire.Requ
 	flags := l.flags | wire.FlagRetry | wire.FlagTry
 	return reattachment{l, l.beginMove(n)}, wire.Request{
 		Op: wire.OpAcquire, Flags: flags, LeaseMS: leaseMS, Slots: l.slots, Ticket: l.attachment.ticket, Value: l.attachment.value,
-		Attempt: l.c.tickets.nextAttempt(l.userTicket),
+		Attempt: wire.AttemptFindOnly,
 	}
 }
 
@@ -93,7 +93,7 @@ func (m reattachment) finishCall(cl *call) {
 	case !res.isFinal():
 	case res.status != wire.StatusGranted:
 		l.loseAsDenied()
-	case res.token != l.token: // the old grant had ended, and this is a new one
+	case res.token != l.token: // the old grant had ended, and this is another
 		l.c.declineGrant(l.key, res, l.userTicket)
 		l.loseAsDenied()
 	default:

@@ -350,3 +350,41 @@ func TestAcquireOfOwnLockAfterFailover(t *testing.T) {
 		h.release(other)
 	})
 }
+
+// The first request is lost with its connection, and may arrive late, but only once.
+func TestCallersTicketSurvivesItsOwnLateCopy(t *testing.T) {
+	for replacements, want := range map[int]error{1: nil, 2: ErrNotAcquired} {
+		inBubble(t, 1, func(h *harness) {
+			h.dial()
+			var tries atomic.Int64
+			h.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
+				if r.Op != wire.OpAcquire {
+					return false
+				}
+				try := int(tries.Add(1))
+				if try == 1 {
+					c.Cut()
+				} else if try <= 1+replacements {
+					c.Reply(r, wire.Reply{Status: wire.StatusCancelled, Replaced: true})
+				}
+				return try <= 1+replacements
+			})
+			if _, err := h.client.Acquire(h.Context(), "jobs", WithTicket([16]byte{1})); !errors.Is(err, want) {
+				h.Errorf("after %d replacements: %v", replacements, err)
+			}
+		})
+	}
+}
+
+func TestReattachmentNeverTakesAFreeKey(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.enableFeatures()
+		h.dial()
+		h.acquire("jobs", BoundToConnection())
+		h.nodes[0].CutAll()
+		time.Sleep(3 * time.Second)
+		if sent := h.nodes[0].Requests(wire.OpAcquire); len(sent) != 2 || sent[1].Attempt != wire.AttemptFindOnly {
+			h.Errorf("acquires: %v", sent)
+		}
+	})
+}

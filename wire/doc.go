@@ -32,7 +32,8 @@
 //	op  name     key  flags  fields
 //	H   hello    no   –      version u16 = 1, auth str, owner str (at most 255 bytes), software str,
 //	                         optionally options u8
-//	A   acquire  yes  below  lease_ms u32, wait_ms u32, slots u16, ticket 16 bytes, with VALUE: value str
+//	A   acquire  yes  below  lease_ms u32, wait_ms u32, slots u16, ticket 16 bytes, with VALUE: value str,
+//	                         with RETRY optionally attempt u64 (see Request.Attempt)
 //	R   release  yes  –      token u64, optionally options u8
 //	E   extend   yes  –      token u64, lease_ms u32, optionally options u8
 //	C   cancel   no   –      target u32: the id of a pending acquire of this connection, not 0
@@ -116,8 +117,8 @@
 //	op  key  meaning                                             fields
 //	L   yes  lost: a grant made on this connection ended         token u64, reason u8: X lease expired,
 //	         without a release                                   F released by an operator, S superseded after a merge
-//	M   no   moved: this node stops being the active; every      address str, node str
-//	         pending acquire is answered M
+//	M   no   moved: this node has stepped down; every queued     address str, node str
+//	         acquire is answered M
 //	W   yes  someone waits for a key held with CONTENDED         token u64, waiters u32
 //	N   no   the cluster's nodes, after a hello with OptionNodes  nodes str, optionally cluster str: see Reply.Nodes
 //

@@ -368,6 +368,7 @@ var VALUE = 64;
 var FOLLOW = 1;
 var AT_LEAST = 1;
 var CONDITIONAL = 2;
+var FIND_ONLY = 1n;
 var LIST_NODES = 4;
 var FEATURE_OPTIONS = 1;
 var FEATURE_LOSSLESS = 2;
@@ -1056,7 +1057,7 @@ var Connection = class {
       return call;
     }
     this.#calls.set(call.id, call);
-    this.#write(encodeRequest({ ...request, id: call.id, attempt: nextAttempt(request) }));
+    this.#write(encodeRequest({ ...request, id: call.id, attempt: request.attempt ?? nextAttempt(request) }));
     if (call.silenceMs < this.#silenceMs) this.#pingAfter(call.silenceMs);
     return call;
   }
@@ -2676,7 +2677,8 @@ var Hold = class {
    */
   #sendReattachment(connection) {
     const drops = this.#beginMove(connection);
-    return connection.send({ ...this.#request, flags: (this.#request.flags ?? 0) | TRY | RETRY, waitMs: 0 }, (answer) => {
+    const flags = (this.#request.flags ?? 0) | TRY | RETRY;
+    return connection.send({ ...this.#request, flags, waitMs: 0, attempt: FIND_ONLY }, (answer) => {
       const reply = decision(answer);
       if (reply && reply.token !== this.#token) {
         this.#core.refuse(this.#request, answer);
@@ -2755,6 +2757,8 @@ var Acquisition = class {
   // how often the request was sent
   #lost = false;
   // a sending was lost with its connection, or redirected in doubt
+  #lostTries = 0;
+  // requests whose connection ended, and which may yet arrive
   #confirming = false;
   // it has been repeated because its grant was late
   /**
@@ -2873,7 +2877,9 @@ var Acquisition = class {
    */
   #conclude(answer) {
     const { reply } = answer;
-    if (!reply || reply.inDoubt || reply.replaced && !this.#request.named) {
+    if (!reply || reply.inDoubt || reply.replaced && (!this.#request.named || this.#lostTries > 0)) {
+      if (!reply) this.#lostTries++;
+      else if (reply.replaced) this.#lostTries--;
       this.#lost = true;
     } else if (reply.status === "M") {
       if (this.#order.waitMs === 0 && !this.#lost) this.#open = null;

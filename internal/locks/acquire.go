@@ -24,7 +24,9 @@ func (t *Table) acquire(now Time, c *Command, fx *Effects) {
 		}
 	}
 	switch {
-	case c.late && c.IfLate == RefuseLate:
+	case c.FindOnly:
+		c.reply(NotGranted, fx).Held = true // as for Try
+	case c.late == surelyLate:
 		c.refuseAsLate(fx)
 	case eid != 0:
 		t.acquireExistingKey(now, c, eid, fx)
@@ -160,17 +162,17 @@ func (t *Table) prepareEvent(kind EventKind, c *Command, at *location) *Event {
 
 // grantImmediately grants an acquire that did not have to wait.
 func (t *Table) grantImmediately(now Time, c *Command, at location, fx *Effects) {
-	if c.late && c.IfLate == RefuseLateGrant {
-		c.refuseAsLate(fx)
-		return
-	}
 	e := t.prepareEvent(EventGrant, c, &at)
 	e.Token, e.Slot = t.nextToken(now), t.nextSlot(at.entryID, e.Slots)
 	at = t.commit(now, at, fx)
+	late := c.late == maybeLate && e.Lease > t.cfg.ReattachGrace // a withdrawal would not end a shorter lease sooner
+	if late && c.WithholdLate {
+		t.withholdGrant(now, c, at.claimID, fx)
+		return
+	}
 	t.moveToSession(at.claimID, c.Session)
 	r := c.reply(Granted, fx)
-	r.Token, r.Lease, r.Slot = e.Token, e.Lease, e.Slot
-	r.Late = c.late
+	r.Token, r.Lease, r.Slot, r.Late = e.Token, e.Lease, e.Slot, late
 	t.notifyContended(at.claimID, fx)
 }
 
@@ -300,6 +302,8 @@ func (t *Table) repeatAcquire(now Time, c *Command, id uint32, fx *Effects) {
 	switch {
 	case !t.mayActOnClaim(id, c):
 		c.reply(NotAllowed, fx)
+	case cl.delivery == withheld && c.WithholdLate: // a relay may hold several copies
+		c.refuseAsLate(fx)
 	case cl.state == holding:
 		if cl.delivery = sentOnce; cl.flags&Unclaimed == 0 { // this may be a delayed duplicate of an answered request
 			cl.delivery = maybeKnown

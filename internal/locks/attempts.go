@@ -6,22 +6,33 @@ package locks
 // withdrawn, because a client may disconnect and still rely on it. So the table has to recognize the
 // copy before it grants the key. It remembers the highest Command.Attempt of each ticket that was
 // sent with Retry, and a request whose number is not higher is late.
+//
+// Without numbers, a late copy looks like the reuse of a ticket, which must keep working. Such a
+// request is served, but its grant has Reply.Late. The front end then delays the response, because a
+// relay passes on the end of the connection right after the copy.
 
 // FirstAttempt is the lowest Command.Attempt. An unnumbered request with Retry is recorded as such.
 const FirstAttempt = 1
 
-// LatePolicy says what happens to a late acquire whose ticket has no claim.
-type LatePolicy uint8
+// lateness says whether an acquire is a delayed copy.
+type lateness uint8
 
 const (
-	RefuseLate      LatePolicy = iota // it is refused
-	RefuseLateGrant                   // it is refused only if it would be granted immediately
-	MarkLateGrant                     // it is served, and an immediate grant has Reply.Late
+	notLate lateness = iota
+	maybeLate
+	surelyLate
 )
 
 func (c *Command) refuseAsLate(fx *Effects) {
 	r := c.reply(Cancelled, fx)
 	r.Replaced, r.Late = true, true
+}
+
+// withholdGrant keeps a new grant unclaimed, until a repeat that is never late asks for it.
+func (t *Table) withholdGrant(now Time, c *Command, id uint32, fx *Effects) {
+	t.handleUndelivered(now, id, fx)
+	t.claims.at(id).delivery = withheld
+	c.refuseAsLate(fx)
 }
 
 // maxAttempts is the number of tickets in one generation of an attemptLog, about 2 MB.
@@ -41,19 +52,25 @@ func (l *attemptLog) set(hash, attempt uint64) {
 }
 
 // recordAttempt records an acquire whose key is hashed, and reports whether it is late.
-func (t *Table) recordAttempt(c *Command) (late bool) {
+func (t *Table) recordAttempt(c *Command) lateness {
 	l, retry := &t.attempts, c.Flags&Retry != 0
 	if c.Ticket.IsZero() || !retry && l.newer == nil {
-		return false
+		return notLate
 	}
 	hash := hashAttempt(t.cfg.Seed, c.hash, c.Ticket)
 	highest := l.highest(hash)
 	switch {
 	case retry:
 		l.set(hash, max(highest, c.Attempt, FirstAttempt))
-	case highest == FirstAttempt: // a client without numbers may reuse its ticket, so only one request is late
+	case highest == FirstAttempt: // a ticket has only one first request, so later ones reuse it
 		delete(l.newer, hash)
 		delete(l.older, hash)
 	}
-	return c.Attempt != 0 && c.Attempt <= highest
+	switch {
+	case c.Attempt == 0 || c.Attempt > highest:
+		return notLate
+	case highest == FirstAttempt:
+		return maybeLate
+	}
+	return surelyLate
 }

@@ -21,6 +21,7 @@ const (
 	sentOnce    deliveryState = iota // received, unless the latest response is lost
 	undelivered                      // not received
 	maybeKnown                       // possibly received, even if the latest response is lost
+	withheld                         // not sent, because its acquire may be late
 )
 
 // claim is one attempt to acquire a key. A waiter that is granted the key becomes a holder and
@@ -53,10 +54,12 @@ type claim struct {
 func (c *claim) setUndelivered(yes bool) {
 	if yes {
 		c.delivery = undelivered
-	} else if c.delivery == undelivered {
+	} else if c.isUndelivered() {
 		c.delivery = sentOnce
 	}
 }
+
+func (c *claim) isUndelivered() bool { return c.delivery == undelivered || c.delivery == withheld }
 
 // expiresAt returns the claim's deadline or the end of its grace period, whichever is earlier.
 func (c *claim) expiresAt() Time { return min(c.deadline, c.graceEnd) }

@@ -63,7 +63,7 @@ func (t *Table) expireClaim(now Time, id uint32, fx *Effects) bool {
 	c := t.claims.at(id)
 	at := c.expiresAt()
 	switch {
-	case c.state == holding && c.delivery == undelivered && c.graceEnd <= c.deadline:
+	case c.state == holding && c.isUndelivered() && c.graceEnd <= c.deadline:
 		return t.endGrant(now, id, ByWithdrawal, at, fx)
 	case c.state == holding && c.flags&Final != 0:
 		return t.endGrant(now, id, ByRelease, at, fx)

@@ -90,30 +90,31 @@ const (
 
 // Command is one request. Key and Value are borrowed until Do returns.
 type Command struct {
-	Op          Op
-	Flags       Flags
-	Operator    bool       // release, extend: exempt from Config.OwnerOnly
-	AtLeast     bool       // extend: never move the deadline earlier
-	Final       bool       // extend: mark the grant Final; ignored below VersionHolders
-	Resize      bool       // acquire: Slots may differ from the key's capacity
-	Conditional bool       // release: only if the grant was sent to this session and to no other request
-	IfLate      LatePolicy // acquire
-	Slots       uint16     // acquire: 0 or 1 = one holder
-	Session     Session
-	Ref         uint64 // chosen by the front end, echoed in the replies to this command
-	Key         []byte
-	Value       []byte // acquire: published with the grant
-	Token       Token
-	Lease       time.Duration // 0 = the default; above the maximum or negative = BadLease
-	Wait        time.Duration // longest time in the queue; 0 = unlimited; negative = BadWait
-	Ticket      Ticket
-	Attempt     uint64  // acquire: orders the requests with one ticket; 0 = never late. See attempts.go
-	Origin      *Origin // attach: required; acquire: overrides the session's origin unless nil
+	Op           Op
+	Flags        Flags
+	Operator     bool   // release, extend: exempt from Config.OwnerOnly
+	AtLeast      bool   // extend: never move the deadline earlier
+	Final        bool   // extend: mark the grant Final; ignored below VersionHolders
+	Resize       bool   // acquire: Slots may differ from the key's capacity
+	Conditional  bool   // release: only if the grant was sent to this session and to no other request
+	FindOnly     bool   // acquire: NotGranted unless the ticket has a claim
+	WithholdLate bool   // acquire: a grant that would have Reply.Late stays unclaimed, and the reply is Cancelled
+	Slots        uint16 // acquire: 0 or 1 = one holder
+	Session      Session
+	Ref          uint64 // chosen by the front end, echoed in the replies to this command
+	Key          []byte
+	Value        []byte // acquire: published with the grant
+	Token        Token
+	Lease        time.Duration // 0 = the default; above the maximum or negative = BadLease
+	Wait         time.Duration // longest time in the queue; 0 = unlimited; negative = BadWait
+	Ticket       Ticket
+	Attempt      uint64  // acquire: orders the requests with one ticket; 0 = never late. See attempts.go
+	Origin       *Origin // attach: required; acquire: overrides the session's origin unless nil
 
 	hash   uint32 // hash of Key, valid if hashed is set
 	hashed bool
-	swept  bool // this is the retry after a sweep: see rejectOverLimit
-	late   bool // the result of recordAttempt
+	swept  bool     // this is the retry after a sweep: see rejectOverLimit
+	late   lateness // the result of recordAttempt
 }
 
 // Origin describes the client behind a session or claim. It is shown to operators, and its Identity
@@ -196,7 +197,7 @@ type Reply struct {
 	Code     Code
 	Held     bool // NotGranted: true if Try found the key held, false after a timeout
 	Replaced bool // Cancelled: a repeat of the ticket took over; unless Late, the waiter is still queued
-	Late     bool // Cancelled, Granted: the request found no claim, and was a late attempt
+	Late     bool // Cancelled, Granted: the request is or may be a delayed copy
 	InDoubt  bool // Moved: the command succeeded here and may still commit
 	Reason   Reason
 	Slots    uint16 // Mismatch: the key's current slot count

@@ -2,7 +2,10 @@ package native
 
 import (
 	"testing"
+	"time"
 
+	"holdfast/internal/locks"
+	"holdfast/internal/node"
 	"holdfast/wire"
 )
 
@@ -13,39 +16,59 @@ func TestLateAcquire(t *testing.T) {
 	numbered := func(n uint64) wire.Request { return wire.Request{Flags: wire.FlagRetry, Attempt: n} }
 	for name, c := range map[string]struct {
 		served, late wire.Request
-		refused      bool
+		want         wire.Status
+		after        time.Duration
 	}{
-		"the first request":                    {numbered(2), first, true},
-		"the first request of an older client": {repeat, first, true},
-		"an earlier repeat":                    {numbered(7), numbered(5), true},
-		"a duplicate of the repeat":            {numbered(7), numbered(7), true},
-		"a later repeat":                       {numbered(5), numbered(7), false},
-		"a ticket reused with RETRY":           {repeat, repeat, false},
-		"a ticket reused without RETRY":        {first, first, false},
+		"the first request":                    {numbered(2), first, wire.StatusCancelled, 0},
+		"an earlier repeat":                    {numbered(7), numbered(5), wire.StatusCancelled, 0},
+		"a duplicate of the repeat":            {numbered(7), numbered(7), wire.StatusCancelled, 0},
+		"a reattachment":                       {first, numbered(wire.AttemptFindOnly), wire.StatusNotGranted, 0},
+		"a later repeat":                       {numbered(5), numbered(7), wire.StatusGranted, 0},
+		"a ticket reused with RETRY":           {repeat, repeat, wire.StatusGranted, 0},
+		"a ticket reused without RETRY":        {first, first, wire.StatusGranted, 0},
+		"the first request of an older client": {repeat, first, wire.StatusGranted, node.LateAcquireDelay},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withFakeClock(t, func(t *testing.T) {
-				f := startFixture(t, inMemory)
-				direct, relayed := f.connectWithHello("direct"), f.connectWithHello("relayed")
-				acquire := func(on *client, r wire.Request) wire.Reply {
-					r.Op, r.ID, r.Key, r.Ticket = wire.OpAcquire, 1, []byte("k"), wire.Ticket{1}
-					on.send(r)
-					return on.nextReply()
-				}
-				direct.send(releaseRequest(2, "k", acquire(direct, c.served).Token))
-				if r := direct.nextReply(); r.Status != wire.StatusReleased {
-					t.Fatal(r)
-				}
-				r := acquire(relayed, c.late)
-				if r.Replaced != c.refused || (r.Status == wire.StatusGranted) == c.refused {
-					t.Fatalf("got %v, want refused = %v", r, c.refused)
-				}
-				if c.refused && c.served.Attempt == 0 { // it may have been a reused ticket after all
-					if r := acquire(relayed, first); r.Status != wire.StatusGranted {
-						t.Errorf("the next request got %v", r)
-					}
+				relayed := takeAndRelease(t, c.served).connectWithHello("relayed")
+				began := time.Now()
+				relayed.send(withTicket(c.late))
+				if r := relayed.nextReply(); r.Status != c.want || r.Replaced != (c.want == wire.StatusCancelled) || time.Since(began) != c.after {
+					t.Errorf("got %v after %v", r, time.Since(began))
 				}
 			})
 		})
 	}
+}
+
+func TestLateAcquireOfAnOlderClientIsWithdrawn(t *testing.T) {
+	withFakeClock(t, func(t *testing.T) {
+		f := takeAndRelease(t, wire.Request{Flags: wire.FlagRetry})
+		relayed, other := f.connectWithHello("relayed"), f.connectWithHello("other")
+		relayed.send(withTicket(wire.Request{}))
+		time.Sleep(100 * time.Millisecond)
+		relayed.close()
+		time.Sleep(locks.DefaultConfig().ReattachGrace + time.Millisecond)
+		other.send(wire.Request{Op: wire.OpAcquire, Flags: wire.FlagTry, ID: 1, Key: []byte("k")})
+		if r := other.nextReply(); r.Status != wire.StatusGranted {
+			t.Errorf("after the grace, another client got %v", r)
+		}
+	})
+}
+
+func withTicket(r wire.Request) wire.Request {
+	r.Op, r.ID, r.Key, r.Ticket = wire.OpAcquire, 1, []byte("k"), wire.Ticket{1}
+	return r
+}
+
+// takeAndRelease returns a node that has granted acquire, and whose client has released the lock.
+func takeAndRelease(t *testing.T, acquire wire.Request) *fixture {
+	f := startFixture(t, inMemory)
+	direct := f.connectWithHello("direct")
+	direct.send(withTicket(acquire))
+	direct.send(releaseRequest(2, "k", direct.nextReply().Token))
+	if r := direct.nextReply(); r.Status != wire.StatusReleased {
+		t.Fatal(r)
+	}
+	return f
 }

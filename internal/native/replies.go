@@ -85,6 +85,8 @@ func (c *conn) pushAcquireReply(r *locks.Reply, frame *wire.Reply) {
 		return
 	}
 	switch {
+	case r.Late && r.Code == locks.Granted:
+		c.pauseOutput()
 	case r.Held && ref&forcedTryBit != 0: // the acquire would have been queued
 		c.notePendingLimit()
 		c.srv.errorMessages.fillPendingLimit(frame)

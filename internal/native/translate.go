@@ -208,6 +208,8 @@ func fillCommand(r *wire.Request, cmd *locks.Command) {
 		cmd.Ticket, cmd.Attempt = locks.Ticket(r.Ticket), r.Attempt
 		if r.Flags&wire.FlagRetry == 0 {
 			cmd.Attempt = locks.FirstAttempt
+		} else {
+			cmd.FindOnly = r.Attempt == wire.AttemptFindOnly
 		}
 	case wire.OpRelease:
 		cmd.Op, cmd.Conditional = locks.OpRelease, r.Options&wire.OptionConditional != 0

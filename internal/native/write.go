@@ -1,6 +1,11 @@
 package native
 
-import "holdfast/wire"
+import (
+	"time"
+
+	"holdfast/internal/node"
+	"holdfast/wire"
+)
 
 // maxInlineWrites limits the writes in one Flush. The caller may be another connection's reader,
 // which must not be held up by a connection that keeps getting new replies.
@@ -102,7 +107,22 @@ func (c *conn) updateOutputUsage() {
 // fillOutput encodes held replies that are ready, and reports whether there is anything to write.
 func (c *conn) fillOutput() bool {
 	c.encodeReadyReplies()
-	return c.out.head != nil
+	return c.out.head != nil && !c.out.paused
+}
+
+// pauseOutput delays all output, which includes a grant for an acquire that may be late. If the
+// connection ends meanwhile, the grant is withdrawn as unsent. The caller holds c.mu.
+func (c *conn) pauseOutput() {
+	if c.out.paused {
+		return
+	}
+	c.out.paused = true
+	time.AfterFunc(node.LateAcquireDelay, func() {
+		c.mu.Lock()
+		c.out.paused = false
+		c.mu.Unlock()
+		c.Flush()
+	})
 }
 
 // encodeReadyReplies moves ready replies from the reorder buffer to the output, as long as the

@@ -143,8 +143,8 @@ func (s *Session) Close() {
 	}
 }
 
-// LateAcquireDelay is for transports that do not number their requests, where a delayed copy of an
-// acquire looks like the reuse of its ticket. They send no grant for such a request until this time
+// LateAcquireDelay is for requests without an attempt number, where a delayed copy of an acquire
+// looks like the reuse of its ticket. The front ends send no grant for such a request until this time
 // has passed: a relay passes on the end of the connection right after the copy.
 const LateAcquireDelay = 250 * time.Millisecond
 

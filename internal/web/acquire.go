@@ -145,9 +145,9 @@ func (a *attempt) buildCommand() (c locks.Command, poll time.Duration) {
 	return c, noPoll
 }
 
-// runUnlessAbandoned is run, except that a ticket which the table has seen before takes a free key
-// only if its client stays connected for node.LateAcquireDelay. A waiter needs no delay, because it
-// leaves the queue after its client.
+// runUnlessAbandoned is run, except that an immediate grant for a ticket which the table has seen
+// before is claimed only if its client stays connected for node.LateAcquireDelay. A waiter needs no
+// delay, because it leaves the queue after its client.
 func (a *attempt) runUnlessAbandoned(ctx context.Context) waitOutcome {
 	if outcome := a.run(ctx, locks.FirstAttempt); !a.result.Late {
 		return outcome
@@ -155,9 +155,6 @@ func (a *attempt) runUnlessAbandoned(ctx context.Context) waitOutcome {
 	a.result = locks.Reply{}
 	select {
 	case <-time.After(node.LateAcquireDelay):
-		if !a.deadline.IsZero() { // the delay is part of the wait
-			a.input.Wait = max(time.Until(a.deadline), time.Millisecond)
-		}
 		return a.run(ctx, 0)
 	case <-ctx.Done():
 		return waitClientGone
@@ -170,7 +167,7 @@ func (a *attempt) runUnlessAbandoned(ctx context.Context) waitOutcome {
 // that no grant can arrive unnoticed.
 func (a *attempt) run(ctx context.Context, number uint64) waitOutcome {
 	c, poll := a.buildCommand()
-	c.Attempt, c.IfLate = number, locks.RefuseLateGrant
+	c.Attempt, c.WithholdLate = number, number != 0
 	a.sess = a.server.node.OpenFor(a.caller, a.origin, inboxWithUserAgent{a.inbox, a.userAgent})
 	submitCommand(a.sess, c)
 	if a.isTicketReleased() { // checked again: that release may have reached the table first, and found nothing

@@ -233,3 +233,23 @@ func TestLateAcquire(t *testing.T) {
 		}
 	}
 }
+
+// The delay of a reused ticket's grant does not let a later request overtake it.
+func TestReusedTicketKeepsItsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newForwardingPair(t, Config{}, Config{})
+		defer p.shutdown()
+		const target = "/v1/acquire?key=k&lease=10&ticket=00112233445566778899aabbccddeeff"
+		c := p.active.dial(postRequest(target))
+		defer c.Close()
+		p.wantResponse(c, `"status":"granted"`)
+		time.Sleep(11 * time.Second)
+
+		io.WriteString(c, postRequest(target))
+		time.Sleep(80 * time.Millisecond)
+		later := p.active.dial(postRequest("/v1/acquire?key=k&try=true"))
+		defer later.Close()
+		p.wantResponse(later, `"reason":"held"`)
+		p.wantResponse(c, `"status":"granted"`)
+	})
+}

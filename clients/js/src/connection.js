@@ -197,7 +197,7 @@ export class Connection {
       return call;
     }
     this.#calls.set(call.id, call);
-    this.#write(encodeRequest({ ...request, id: call.id, attempt: nextAttempt(request) }));
+    this.#write(encodeRequest({ ...request, id: call.id, attempt: request.attempt ?? nextAttempt(request) }));
     if (call.silenceMs < this.#silenceMs) this.#pingAfter(call.silenceMs);
     return call;
   }

@@ -5,7 +5,7 @@ import { Hints } from "./hints.js";
 import { Lease } from "./lease.js";
 import { Lock } from "./lock.js";
 import { decision, NO_ACTIVE_MS, RETRY_MS, TRY_MS, Trip } from "./trip.js";
-import { AT_LEAST, RETRY, TRY } from "./wire.js";
+import { AT_LEAST, FIND_ONLY, RETRY, TRY } from "./wire.js";
 
 /** @typedef {import("./connection.js").Answer} Answer */
 /** @typedef {import("./connection.js").Call} Call */
@@ -384,7 +384,8 @@ export class Hold {
    */
   #sendReattachment(connection) {
     const drops = this.#beginMove(connection);
-    return connection.send({ ...this.#request, flags: (this.#request.flags ?? 0) | TRY | RETRY, waitMs: 0 }, (answer) => {
+    const flags = (this.#request.flags ?? 0) | TRY | RETRY;
+    return connection.send({ ...this.#request, flags, waitMs: 0, attempt: FIND_ONLY }, (answer) => {
       const reply = decision(answer);
       if (reply && reply.token !== this.#token) {
         this.#core.refuse(this.#request, answer); // the old grant had ended, so any other is new

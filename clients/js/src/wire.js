@@ -15,6 +15,7 @@ export const FOLLOW = 1;
 /** Options of an extension and a release. A node without FEATURE_OPTIONS ignores them. */
 export const AT_LEAST = 1; // never shorten the lease
 export const CONDITIONAL = 2; // release only if no other request was told of the grant
+export const FIND_ONLY = 1n; // as the attempt of a repeat: it never makes a new grant, however late it arrives
 export const LIST_NODES = 4; // of a hello: push the cluster's nodes, now and when they change
 
 /** Features in a welcome. They describe one node, so they count only for requests on that connection. */

@@ -204,6 +204,22 @@ simulated("only the repeats of a generated ticket are numbered", {}, async (clie
   assert.ok(second > 1n && third > second, `attempts ${second} and ${third}`);
 });
 
+simulated("a reattachment never takes a free key", {}, async (client, node) => {
+  await client.acquire("jobs", { bound: true });
+  node.requests("A")[0].link.destroy();
+  await sleep(3000);
+  assert.equal(node.requests("A")[1].fields.readBigUInt64BE(26), 1n);
+});
+
+for (const replacements of [1, 2]) {
+  simulated(`a caller's ticket is replaced ${replacements} times after one lost request`, {}, async (client, node) => {
+    const answer = (request) => (node.requests("A").length > 1 ? request.reply("C", Buffer.from([1])) : request.link.destroy());
+    node.intercept("A", answer, 1 + replacements);
+    const acquired = client.acquire("jobs", { ticket });
+    await (replacements === 1 ? acquired : assert.rejects(acquired, { code: "NOT_ACQUIRED" }));
+  });
+}
+
 // A caller's ticket: a later call may hold its grant, whatever became of this one.
 
 for (const [name, scenario] of Object.entries({

@@ -350,7 +350,7 @@ class Hold:
     def _send_reattachment(self, connection: Connection) -> Call:
         wish = self._wish
         flags = wish.flags | _wire.TRY | _wire.RETRY
-        call = connection.acquire(wish, flags, self._lease_ms, 0, self._ticket)
+        call = connection.acquire(wish, flags, self._lease_ms, 0, self._ticket, _wire.FIND_ONLY)
         call.on_answer = partial(self._reattached, self._begin_move(connection))
         return call
 

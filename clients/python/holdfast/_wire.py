@@ -27,6 +27,8 @@ U32 = 0xFFFF_FFFF
 TRY, RETRY, SHARED, BOUND, CONTENDED = 1, 2, 4, 8, 16
 RESIZE, VALUE = 32, 64  # need FEATURE_HOLDERS
 
+FIND_ONLY = 1  # as the attempt of a repeat: it never makes a new grant, however late it arrives
+
 # Flags of a request for holders.
 FOLLOW = 1  # answer only with a state that survives a failover
 OWN = 2  # list only the caller's grants

@@ -29,6 +29,14 @@ class CallersTicket(SimulatedTest):
         self.assertEqual((first, named), (0, 0))
         self.assertTrue(1 < second < third, (second, third))
 
+    async def test_a_lost_request_may_replace_the_wait_once(self) -> None:
+        for replacements in 1, 2:
+            client, node = await self.connect()
+            node.intercept("A", lambda r, n=node: r.reply("C", b"\1") if len(n.requests("A")) > 1 else r.link.cut(), 1 + replacements)
+            lock = client.lock("jobs", ticket=TICKET)
+            self.assertEqual(await asyncio.gather(lock.acquire(), return_exceptions=True) == [True], replacements == 1)
+            self.assertEqual(len(node.requests("A")), 3)
+
     async def test_failed_acquire(self) -> None:
         client, node = await self.connect()
         node.intercept("A", lambda request: request.link.cut(), times=2)
@@ -98,6 +106,7 @@ class CallersTicket(SimulatedTest):
         node.requests("A")[0].link.cut()
         await asyncio.sleep(10)
         self.assertFalse(lock.held)
+        self.assertEqual(int.from_bytes(node.requests("A")[1].fields[26:]), 1)  # a newer node makes no new grant
         releases = [(release.link, release.fields) for release in node.requests("R")]
         self.assertEqual(releases, [(node.requests("A")[1].link, (2).to_bytes(8) + bytes([CONDITIONAL]))])
 

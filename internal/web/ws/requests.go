@@ -100,7 +100,7 @@ func (c *socket) handleAcquire(m message) *reply.Response {
 		return errResp
 	}
 	cmd := in.Command(locks.OpAcquire)
-	cmd.Attempt, cmd.IfLate = locks.FirstAttempt, locks.MarkLateGrant // see delayLateGrants
+	cmd.Attempt = locks.FirstAttempt // see delayLateGrants
 	if in.Owner != "" {
 		cmd.Origin = new(c.lockOrigin(in.Owner))
 	}
