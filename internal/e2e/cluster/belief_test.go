@@ -3,150 +3,114 @@
 package cluster
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"flag"
 	"fmt"
-	"maps"
-	"os"
-	"os/exec"
+	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
-	"holdfast/internal/belief"
 	"holdfast/internal/harness"
+	"holdfast/internal/testseed"
 )
 
-var relayDuration = flag.Duration("relay-for", 12*time.Second, "how long TestOneHolderThroughRelays injects faults")
+const (
+	timePerDraw   = 12 * time.Second // roughly, with the cluster's start and its recovery
+	faultsPerDraw = 6 * time.Second
+)
 
-// sigtermIgnoringJob is a shell script that ignores SIGTERM and prints the same lines as the holders in
-// testdata, for at least 1.5 s.
-const sigtermIgnoringJob = `trap '' TERM
-for i in $(seq "$0"); do read -r now _ </proc/uptime; echo "$HOLDFAST_KEY $HOLDFAST_FENCING_TOKEN $now"; sleep 0.05; done`
+var relayDuration = flag.Duration("relay-for", timePerDraw, "how long TestOneHolderThroughRelays injects faults")
 
 // No two clients believe that they hold a key at the same time. This is the check of
 // internal/belief, in real time, for the Python and JavaScript clients and holdfast run.
+//
+// One Raft cluster with fixed settings runs throughout. Beside it, short-lived clusters draw their
+// settings, route, uses and faults, each from the next seed. To repeat one of those:
+//
+//	TEST_SEED=N go test ./internal/e2e/cluster -run 'TestOneHolderThroughRelays/seed'
 func TestOneHolderThroughRelays(t *testing.T) {
 	t.Parallel()
 	harness.Need(t, "python3", "node")
-	unreachable := "HOLDFAST_ADVERTISE_NATIVE=" + harness.ReserveHost(t) + ":17619" // so that run cannot bypass its relay
-	s, _ := startRaft(t, 3, "HOLDFAST_SUSPICION=1s", "HOLDFAST_REATTACH_GRACE=2s", unreachable)
-	w := newHoldRecorder(t)
-	var relays []*relay
-	for i := range 6 {
-		r := newRelay(s)
-		relays = append(relays, r)
-		args := append([]string{fmt.Sprint(s.rand.Int32())}, r.addrs...)
-		switch i % 3 {
-		case 0:
-			w.start("Python", nil, append([]string{"python3", "testdata/holder.py"}, args...)...)
-		case 1:
-			w.start("JavaScript", nil, append([]string{"node", "testdata/holder.mjs"}, args...)...)
-		case 2:
-			w.start("run", []int{0, 75, 76, 125}, harness.Holdfast.Path(), "run", "job", "--lease", "3s", "--wait", "4s",
-				"--addr", strings.Join(r.addrs, ","), "--", "sh", "-c", sigtermIgnoringJob, fmt.Sprint(30+30*(i/3)))
-		}
+	var fixed sync.WaitGroup // t.Parallel would make the two parts wait for other tests
+	defer fixed.Wait()
+	starting, started := context.WithCancel(t.Context())
+	fixed.Go(func() {
+		defer started()
+		t.Run("fixed", func(t *testing.T) { testFixedCluster(t, started) })
+	})
+	<-starting.Done() // two clusters that start at once would delay the longer part
+	first := testseed.Value(t)
+	for i := range uint64(max(1, *relayDuration/timePerDraw)) {
+		t.Run(fmt.Sprint("seed=", first+i), func(t *testing.T) { testDrawnCluster(t, first+i) })
 	}
-	harness.Poll(t, "every kind of program to hold a lock", func() bool { return len(w.checkNoOverlap()) == 3 })
+}
 
+func testFixedCluster(t *testing.T, started func()) {
+	c := startRelayedCluster(t, testseed.Rand(t), draws{"mode": "raft", "REATTACH_GRACE": "2s", "route": "list", "bound": "on"})
+	harness.Poll(t, "every kind of program to hold a lock", func() bool {
+		n := c.holds.grants()
+		return n["Python 1"]+n["Python 2"] > 0 && n["JavaScript 1"]+n["JavaScript 2"] > 0 && n["run 1"]+n["run 2"] > 0
+	})
+	started()
 	for end, round := time.Now().Add(*relayDuration), 1; time.Now().Before(end); round++ {
-		relays[s.rand.IntN(len(relays))].injectFault(s)
+		pick(c.rand, c.relays...).injectFault(c.rand, randomDuration(c.rand, 5*time.Second))
 		if round%16 == 0 {
-			s.awaitLeader(s.nodes...).kill()
-			s.startStoppedNodes()
+			c.awaitLeader(c.nodes...).kill()
+			c.startStoppedNodes()
 		}
-		time.Sleep(randomDuration(s.rand, time.Second))
-		w.checkNoOverlap()
+		time.Sleep(randomDuration(c.rand, time.Second))
+		c.holds.checkNoOverlap()
 	}
 
 	t.Log("every node loses its log while leases are running")
-	s.killAll()
-	for _, n := range s.nodes {
+	c.killAll()
+	for _, n := range c.nodes {
 		n.removeData("raft")
 		n.start()
 	}
 	time.Sleep(3 * time.Second)
-	t.Log("grants that were reported as held:", w.checkNoOverlap())
+	c.holds.checkNoOverlap()
+	t.Log("grants that were reported as held:", c.holds.grants())
 }
 
-// holdRecorder runs programs that print "KEY TOKEN SECONDS" while they hold a lock, and records
-// their holds. All holders of one key use the same clock.
-type holdRecorder struct {
-	t       *testing.T
-	ctx     context.Context
-	workers sync.WaitGroup
+func testDrawnCluster(t *testing.T, seed uint64) {
+	rnd := rand.New(rand.NewPCG(seed, 11)) // with 11, the default seed draws priority mode, forwarding and every fault
+	d := randomDraws(rnd)
+	t.Logf("TEST_SEED=%d draws %v", seed, d)
+	c := startRelayedCluster(t, rnd, d)
+	if !d.on("lossy") {
+		defer c.holds.checkNoOverlap()
+	}
+	c.awaitGrants("before the faults", c.probes, 1, nil)
 
-	mu    sync.Mutex
-	holds map[uint64]belief.Hold // by token
-}
-
-func newHoldRecorder(t *testing.T) *holdRecorder {
-	w := &holdRecorder{t: t, ctx: t.Context(), holds: map[uint64]belief.Hold{}}
-	t.Cleanup(w.workers.Wait)
-	return w
-}
-
-// start runs a program until the test ends, and restarts it whenever it exits with an expected
-// code.
-func (r *holdRecorder) start(name string, expected []int, argv ...string) {
-	r.workers.Go(func() {
-		for r.ctx.Err() == nil {
-			var stderr bytes.Buffer
-			cmd := exec.CommandContext(r.ctx, argv[0], argv[1:]...)
-			cmd.Env, cmd.Stderr = append(os.Environ(), "PYTHONPATH=../../../clients/python"), &stderr
-			cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-			cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-			stdout, err := cmd.StdoutPipe()
-			if err == nil {
-				err = cmd.Start()
-			}
-			if err == nil {
-				for lines := bufio.NewScanner(stdout); lines.Scan(); {
-					r.recordLine(name, lines.Text())
-				}
-				err = cmd.Wait()
-			}
-			if r.ctx.Err() == nil && !slices.Contains(expected, cmd.ProcessState.ExitCode()) {
-				r.t.Errorf("%s: %v\n%s", name, err, &stderr)
-				return
-			}
+	for end, round := time.Now().Add(faultsPerDraw), 0; time.Now().Before(end); round++ {
+		if d.on("stall") {
+			pick(rnd, c.relays...).injectFault(rnd, min(randomDuration(rnd, 5*time.Second), time.Until(end)))
 		}
-	})
+		if kinds := d.enabled(nodeFaultKinds...); len(kinds) > 0 && round%2 == 0 {
+			c.injectNodeFault(pick(rnd, kinds...), min(randomDuration(rnd, 3*time.Second), time.Until(end)))
+		}
+		time.Sleep(min(randomDuration(rnd, time.Second), time.Until(end)))
+	}
+
+	// A client's first grant may be an old one that a fault has delayed. Each job has a new client.
+	before := c.holds.grants()
+	c.awaitGrants("after the faults", c.probes, 2, before)
+	c.awaitGrants("after the faults", c.jobs, 1, before)
+	t.Log("grants that were reported as held:", len(c.holds.snapshot()))
 }
 
-func (r *holdRecorder) recordLine(name, line string) {
-	var seen belief.Hold
-	var seconds float64
-	if _, err := fmt.Sscan(line, &seen.Key, &seen.Token, &seconds); err != nil {
-		r.t.Errorf("%s printed %q: %v", name, line, err)
+// awaitGrants waits until each of the holders has reported n more grants than in before.
+func (c *relayedCluster) awaitGrants(when string, holders []string, n int, before map[string]int) {
+	c.t.Helper()
+	waiting := slices.Clone(holders)
+	if !harness.Eventually(func() bool {
+		now := c.holds.grants()
+		waiting = slices.DeleteFunc(waiting, func(h string) bool { return now[h] >= before[h]+n })
+		return len(waiting) == 0
+	}) {
+		c.t.Fatalf("not served %s, within %v: %q", when, harness.Timeout, waiting)
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	seen.Holder, seen.To = name, time.Unix(0, int64(seconds*1e9))
-	if seen.From = r.holds[seen.Token].From; seen.From.IsZero() {
-		seen.From = seen.To
-	}
-	r.holds[seen.Token] = seen
-}
-
-// checkNoOverlap fails the test if two holds overlap. It returns the number of holds by kind of
-// program.
-func (r *holdRecorder) checkNoOverlap() map[string]int {
-	r.t.Helper()
-	r.mu.Lock()
-	holds := slices.Collect(maps.Values(r.holds))
-	r.mu.Unlock()
-	if err := belief.Overlap(holds); err != nil {
-		r.t.Fatal("two holders: ", err)
-	}
-	count := map[string]int{}
-	for _, h := range holds {
-		count[h.Holder]++
-	}
-	return count
 }

@@ -4,17 +4,23 @@ package cluster
 
 import (
 	"context"
+	"math/rand/v2"
 	"net"
 	"sync"
+	"testing"
 	"time"
+
+	"holdfast/internal/harness"
 )
 
 // relay forwards one client program's connections to every node. Unlike proxy, it stalls individual
 // connections and still delivers data from closed ones, so requests can overtake each other.
 type relay struct {
-	addrs   []string
-	ctx     context.Context
-	workers sync.WaitGroup
+	addrs    []string // one for each node
+	balancer string   // leads to each node in turn
+	dialer   net.Dialer
+	ctx      context.Context
+	workers  sync.WaitGroup
 
 	mu           sync.Mutex // guards the fields below
 	conns        map[*relayedConn]bool
@@ -28,32 +34,47 @@ type relayedConn struct {
 	stalledUntil [2]time.Time
 }
 
-func newRelay(s *testCluster) *relay {
+// newRelay returns a relay to the given port of the nodes. It dials from an IP address of its own,
+// which the limits per address count.
+func newRelay(s *testCluster, port string) *relay {
 	ctx, stop := context.WithCancel(context.Background())
 	r := &relay{ctx: ctx, conns: map[*relayedConn]bool{}}
+	r.dialer = net.Dialer{Timeout: dialTimeout, LocalAddr: &net.TCPAddr{IP: net.ParseIP(harness.ReserveHost(s.t))}}
 	s.t.Cleanup(func() {
 		stop()
 		r.workers.Wait()
 	})
+	var targets []string
 	for _, n := range s.nodes {
-		ln, err := net.Listen("tcp", n.host+":0")
-		if err != nil {
-			s.t.Fatal(err)
-		}
-		context.AfterFunc(ctx, func() { ln.Close() })
-		r.addrs = append(r.addrs, ln.Addr().String())
-		r.workers.Go(func() {
-			for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
-				r.workers.Go(func() { r.serve(c, n.nativeAddr()) })
-			}
-		})
+		target := n.host + ":" + port
+		targets, r.addrs = append(targets, target), append(r.addrs, r.listen(s.t, n.host, target))
 	}
+	r.balancer = r.listen(s.t, s.nodes[0].host, targets...)
 	return r
+}
+
+// listen returns a new address on host, whose connections go to the targets in turn.
+func (r *relay) listen(t *testing.T, host string, targets ...string) string {
+	ln, err := net.Listen("tcp", host+":0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	context.AfterFunc(r.ctx, func() { ln.Close() })
+	r.workers.Go(func() {
+		for i := 0; ; i++ {
+			c, err := ln.Accept()
+			if err != nil {
+				return
+			}
+			r.workers.Go(func() { r.serve(c, targets[i%len(targets)]) })
+		}
+	})
+	return ln.Addr().String()
 }
 
 func (r *relay) serve(near net.Conn, target string) {
 	defer near.Close()
-	far, err := net.DialTimeout("tcp", target, dialTimeout)
+	far, err := r.dialer.Dial("tcp", target)
 	if err != nil {
 		return
 	}
@@ -102,11 +123,11 @@ func (r *relay) withLock(f func()) {
 	f()
 }
 
-// injectFault injects one random fault.
-func (r *relay) injectFault(s *testCluster) {
+// injectFault injects one random fault that lasts for the given time.
+func (r *relay) injectFault(rnd *rand.Rand, span time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	until, kind := time.Now().Add(randomDuration(s.rand, 5*time.Second)), s.rand.IntN(4)
+	until, kind := time.Now().Add(span), rnd.IntN(4)
 	if kind <= 1 {
 		r.blockedUntil = until
 	}
@@ -114,8 +135,8 @@ func (r *relay) injectFault(s *testCluster) {
 		switch {
 		case kind == 1: // only the node sees the connection end
 			c.ends[1].Close()
-		case kind > 1 && s.rand.IntN(2) == 0:
-			c.stalledUntil[s.rand.IntN(2)] = until
+		case kind > 1 && rnd.IntN(2) == 0:
+			c.stalledUntil[rnd.IntN(2)] = until
 		}
 	}
 }

@@ -1,9 +1,13 @@
-"""Takes locks at random and prints "KEY TOKEN SECONDS" whenever it finds one held.
+"""Takes locks at random and prints "KEY TOKEN SECONDS SHARED SLOTS" whenever it finds one held.
 
-Usage: holder.py SEED ADDRESS...
+Usage: holder.py SEED USES ADDRESS...
+
+USES is a list of: bound, shared, semaphores, follow (dial the addresses that nodes name), and
+probe (each client also keeps taking a key of its own).
 """
 
 import asyncio
+import contextlib
 import os
 import random
 import sys
@@ -11,13 +15,19 @@ import time
 
 import holdfast
 
+SEED, USES, ADDRESSES = int(sys.argv[1]), sys.argv[2].split(), sys.argv[3:]
 KEYS, LEASES = ["a", "b", "c"], [1.5, 3, 8]
 PAUSE = 0.15  # a longer gap between two looks is a pause, which a bound lock does not notice
 
 
+def report(key, token, now, shared=False, slots=1):
+    os.write(1, f"{key} {token} {now:.6f} {shared} {slots}\n".encode())
+
+
 class Witness:
-    def __init__(self, key, lock, bound):
+    def __init__(self, key, lock, options, bound):
         self.key, self.lock, self.token, self.bound = key, lock, lock.token, bound
+        self.shared, self.slots = options.get("shared", False), options.get("slots", 1)
         self.last, self.paused = time.monotonic(), False
 
     def held(self):
@@ -26,7 +36,7 @@ class Witness:
         self.last = now
         held = self.lock.held
         if held and not self.paused:
-            os.write(1, f"{self.key} {self.token} {now:.6f}\n".encode())
+            report(self.key, self.token, now, self.shared, self.slots)
         return held
 
 
@@ -34,7 +44,12 @@ def draw(rand):
     options = {"lease": rand.choice(LEASES), "auto_extend": rand.random() < 0.5}
     if rand.random() < 0.3:
         options["ticket"] = rand.randbytes(16)
-    return rand.choice(KEYS), options, rand.choice([0.1, 0.5, 4]) * rand.random()
+    key = rand.choice(KEYS)
+    if key == "c" and "semaphores" in USES:
+        options["slots"] = 2
+    elif "shared" in USES:
+        options["shared"] = rand.random() < 0.5
+    return key, options, rand.choice([0.1, 0.5, 4]) * rand.random()
 
 
 def threaded(client, rand):
@@ -44,7 +59,7 @@ def threaded(client, rand):
         try:
             if not any(lock.acquire(wait=rand.choice([0.05, 3])) for _ in range(3)):
                 continue
-            witness = Witness(key, lock, False)
+            witness = Witness(key, lock, options, False)
             for _ in range(rand.randrange(3)):
                 witness.held()
                 lock.extend(rand.choice(LEASES))
@@ -56,14 +71,14 @@ def threaded(client, rand):
             time.sleep(0.05)
 
 
-async def bound(client, rand):
+async def asynchronous(client, rand, bound):
     while True:
         key, options, work = draw(rand)
-        lock = client.lock(key, bound=True, **options)
+        lock = client.lock(key, bound=bound, **options)
         try:
             for _ in range(3):
                 if await lock.acquire(wait=rand.choice([0.05, 3])):
-                    witness, end = Witness(key, lock, True), time.monotonic() + work
+                    witness, end = Witness(key, lock, options, bound), time.monotonic() + work
                     while witness.held() and time.monotonic() < end:
                         await asyncio.sleep(0.02)
                     await lock.release()
@@ -72,11 +87,42 @@ async def bound(client, rand):
             await asyncio.sleep(0.05)
 
 
-async def main(seed, addresses):
-    client = holdfast.Client(addresses, follow=False, reconnect=0.3)
-    async with holdfast.AsyncClient(addresses, follow=False, reconnect=0.3) as async_client:
-        thread = asyncio.to_thread(threaded, client, random.Random(seed))
-        await asyncio.gather(thread, bound(async_client, random.Random(seed + 1)))
+def probe(client, key):
+    """Retries as quickly as the other workers, which share its rate limit."""
+    while True:
+        pause = 0.05
+        with contextlib.suppress(holdfast.HoldfastError), client.lock(key, lease=1.5, wait=3) as lock:
+            now = time.monotonic()
+            if lock.held:
+                report(key, lock.token, now)
+                pause = 0.5
+        time.sleep(pause)
 
 
-asyncio.run(main(int(sys.argv[1]), sys.argv[2:]))
+async def async_probe(client, key):
+    while True:
+        pause = 0.05
+        with contextlib.suppress(holdfast.HoldfastError):
+            async with client.lock(key, lease=1.5, wait=3) as lock:
+                now = time.monotonic()
+                if lock.held:
+                    report(key, lock.token, now)
+                    pause = 0.5
+        await asyncio.sleep(pause)
+
+
+async def main():
+    options = {"follow": "follow" in USES, "reconnect": 0.3, "auth_token": os.getenv("HOLDFAST_AUTH_TOKEN", "")}
+    client = holdfast.Client(ADDRESSES, **options)
+    async with holdfast.AsyncClient(ADDRESSES, **options) as async_client:
+        workers = [
+            asyncio.to_thread(threaded, client, random.Random(SEED)),
+            asynchronous(async_client, random.Random(SEED + 1), "bound" in USES),
+        ]
+        if "probe" in USES:
+            workers.append(asyncio.to_thread(probe, client, f"probe-{SEED}"))
+            workers.append(async_probe(async_client, f"probe-{SEED}-async"))
+        await asyncio.gather(*workers)
+
+
+asyncio.run(main())
