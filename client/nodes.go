@@ -50,9 +50,13 @@ func isDialable(addr string) bool {
 	return err == nil && len(addr) <= maxAddrBytes
 }
 
-// mayDialLocked reports whether to open a connection to an address that a node has named.
+// mayDialLocked reports whether to dial an address that a node has named, given that its node is not
+// connected. An earlier connection to a discovered address does not prevent that, because it may
+// have been relayed to another node.
 func (c *Client) mayDialLocked(addr string) bool {
-	return c.cfg.follow == FollowAny && !slices.ContainsFunc(c.endpoints, func(e *endpoint) bool { return e.addr == addr })
+	return c.cfg.follow == FollowAny && !slices.ContainsFunc(c.endpoints, func(e *endpoint) bool {
+		return e.addr == addr && (!e.discovered || e.conn == nil)
+	})
 }
 
 // isOneNodeLocked reports whether the node last seen at e, and no other, advertises e's address.

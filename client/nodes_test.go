@@ -168,6 +168,27 @@ func TestStandbyThatMayForwardIsRedialledSoon(t *testing.T) {
 	})
 }
 
+// While n1 fails, the client dials n3, which relays to n2. That connection never leads to n3.
+func TestRelayedConnectionDoesNotHideItsAddress(t *testing.T) {
+	inBubble(t, 3, func(h *harness) {
+		h.enableNodeList("")
+		for _, s := range h.nodes {
+			s.Cluster = "ours"
+		}
+		h.client = h.newClient([]string{"n1"})
+		h.acquire("first")
+		h.net.SetMode("n2:7620", fakeserver.Refusing)
+		h.net.Add("n3:7620", h.nodes[1])
+		activeFailures["crash"](h)
+		h.acquire("second")
+
+		h.net.Add("n3:7620", h.nodes[2])
+		h.nodes[2].SetRole(wire.RoleActive, "", "")
+		h.nodes[1].Demote("n3:7620", "n3")
+		h.acquire("third")
+	})
+}
+
 func TestFollowConfiguredDialsNoListedNode(t *testing.T) {
 	inBubble(t, 3, func(h *harness) {
 		h.enableNodeList("")

@@ -1747,12 +1747,14 @@ var Roster = class {
     this.scouts.dialBalancers(everyMs, this.#lostActiveAt);
   }
   /**
-   * Whether to open a connection to an address that a node has named.
+   * Whether to dial an address that a node has named, given that its node is not connected. An earlier connection to a followed
+   * address does not prevent that, because it may have been relayed to another node.
    *
    * @param {import("./options.js").Address} address
    */
   mayDial({ name }) {
-    return this.#settings.follow !== "configured" && !this.closed && this.#members.every(({ address }) => address.name !== name);
+    const covered = this.#members.some(({ address, followed, connection }) => address.name === name && !(followed && connection));
+    return this.#settings.follow !== "configured" && !this.closed && !covered;
   }
   /** @returns {readonly Member[]} */
   get members() {

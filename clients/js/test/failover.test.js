@@ -187,6 +187,25 @@ test("a standby that may forward is redialled soon", () => {
   });
 });
 
+test("a relayed connection does not hide its address", () => {
+  const routes = { "10.0.0.1": "n1", "10.0.0.3": "n2" };
+  return simulate({}, async () => {
+    const cluster = new Cluster((host) => routes[host]);
+    cluster.clusters = { n1: "ours", n2: "ours", n3: "ours" };
+    const client = new Client("10.0.0.1");
+    try {
+      await sleep(10);
+      await cluster.failFirst("crashed");
+      await client.acquire("first");
+      cluster.active = routes["10.0.0.3"] = "n3";
+      cluster.redirect = Buffer.concat([text("10.0.0.3:7620"), text("n3")]);
+      await client.acquire("second");
+    } finally {
+      await client.close();
+    }
+  });
+});
+
 const BALANCERS = { "to the active": [["n1"], ["n2"]], "round robin": [["n1", "n3", "n2"], ["n3", "n2"]] };
 
 for (const [name, [before, after]] of Object.entries(BALANCERS)) {

@@ -72,12 +72,14 @@ class Roster:
         self.scouts.dial_balancers(every, self._active_lost)
 
     def may_dial(self, address: str) -> bool:
-        """Whether to open a connection to an address that a node has named."""
+        """Whether to dial an address that a node has named, given that its node is not connected. An earlier connection to
+        a followed address does not prevent that, because it may have been relayed to another node."""
         try:
             split_address(address)
         except ValueError:
             return False
-        return self.config.follow and not self.closing and all(member.address != address for member in self.members)
+        covered = any(member.address == address and not (member.followed and member.connection) for member in self.members)
+        return self.config.follow and not self.closing and not covered
 
     def add(self, member: Member) -> None:
         self.members.append(member)

@@ -170,6 +170,16 @@ class Failover(SimulatedTest):
         self.active, self.redirect = "n2", text("10.0.0.2:7620") + text("n2")
         await self.assert_kept(lock, 10)
 
+    async def test_a_relayed_connection_does_not_hide_its_address(self) -> None:
+        """While n1 fails, the client dials n3, which relays to n2. That connection never leads to n3."""
+        client = self.start(["10.0.0.1:7620"], lambda address: {"10.0.0.1:7620": "n1", "10.0.0.3:7620": self.active}.get(address))
+        self.clusters = dict.fromkeys(self.clusters, "ours")
+        lock = await self.hold(client, 3)
+        await self.fail_n1(crash=True)
+        await asyncio.sleep(3)
+        self.active, self.redirect = "n3", text("10.0.0.3:7620") + text("n3")
+        await self.assert_kept(lock, 10)
+
     async def freeze_route(self, host: str, frozen: int) -> holdfast.AsyncClient:
         """Connects to n1 at three addresses that begin with `host`, as if the standbys forwarded, and stalls one of them."""
         client = self.start([f"{host}.{i}:7620" for i in (1, 2, 3)], lambda a: "n1" if a.startswith(host) else None)
