@@ -25,6 +25,9 @@ func (w *world) startProbes(d *lockedRand) {
 	for host := firstProgramHost; host < firstProgramHost+2; host++ {
 		w.spawn(d, func(d *lockedRand) { w.probeOrphans(host, d) })
 	}
+	if len(w.enabled("via-http", "via-websocket")) > 0 {
+		w.spawn(d, w.probeWebOrphans)
+	}
 	if w.number("bound-percent") > 0 {
 		w.spawn(d, w.probeBoundLock)
 		w.spawn(d, w.probeBoundLock)
@@ -79,6 +82,25 @@ func (w *world) probeOrphans(host int, d *lockedRand) {
 		}
 	}
 	<-w.ctx.Done()
+}
+
+// probeWebOrphans is probeOrphans for HTTP and WebSocket. It gives up a key after two tries, so
+// that only one copy of its request can be late.
+func (w *world) probeWebOrphans(d *lockedRand) {
+	p := w.newWebProgram(w.newHost(), d)
+	for i := 0; sleep(w.ctx, d.durationUpTo(sec)) && w.now() < faultsEndAt; i++ {
+		key := fmt.Sprint("web-once-", i)
+		acquire := func() response {
+			return p.sendRequest("acquire", jsonFields{"key": key, "lease": probeLease.Seconds(), "ticket": fmt.Sprintf("%032x", i+1)})
+		}
+		grant := acquire()
+		if grant.Status != "granted" {
+			grant = acquire()
+		}
+		if grant.Status == "granted" && p.sendRequest("release", jsonFields{"key": key, "token": grant.Token}).Status == "released" {
+			w.withLock(func() { w.releasedKeys[key] = locks.Token(grant.Token) })
+		}
+	}
 }
 
 func (w *world) checkOrphans(active *process) {
@@ -154,8 +176,9 @@ func (w *world) probeQueue(d *lockedRand) {
 		return
 	}
 	var order []int // guarded by world.mu
-	// Only a client that lists all nodes is sure to find the next active node within the grace.
-	isPromisedLocked := func() bool { return !w.queueAtRisk && route == "via-list" }
+	// Only a client that lists all nodes is sure to find the active node within the grace
+	// after the loss of a node.
+	isPromisedLocked := func() bool { return !w.queueAtRisk && (route == "via-list" || !w.nodeWasLost) }
 	for i := range queueLength {
 		c := w.connect(host, route, d)
 		w.wg.Go(func() {

@@ -12,6 +12,7 @@ import (
 type promises struct {
 	stateAtRiskAt  time.Time     // from when answered requests may be lost; zero if they may not
 	queueAtRisk    bool          // a waiter may have been disconnected for longer than the grace
+	nodeWasLost    bool          // a node has failed or stopped, which a client that does not list all nodes may depend on
 	idAtRisk       bool          // all nodes may have been down at once, with no disk to keep the cluster ID
 	epochs         []locks.Token // in which a node has granted keys
 	nodeFaultUntil time.Duration // when the last fault of a node, its disk or its links ends
@@ -66,6 +67,7 @@ func (w *world) limitPromises(f fault) {
 		w.stateAtRiskAt = time.Now()
 	}
 	if !planned {
+		w.nodeWasLost = true
 		w.idAtRisk = w.idAtRisk || w.is("DATA_DIR", "") && (f.kind == "power" || !settled)
 		w.nodeFaultUntil = max(w.nodeFaultUntil, w.now()+f.span)
 	}
@@ -73,7 +75,7 @@ func (w *world) limitPromises(f fault) {
 		w.outageUntil = max(w.outageUntil, w.now()+f.span+recoveryTime)
 	}
 	// A waiter that lists all nodes notices a closed connection at once, and a silent one after 4 s.
-	quick := planned || w.nodes > 1 && (f.kind == "restart" || (f.kind == "crash" || f.kind == "move") && w.grace() == 5*sec)
+	quick := planned || loneStandby || w.nodes > 1 && (f.kind == "restart" || (f.kind == "crash" || f.kind == "move") && w.grace() == 5*sec)
 	w.queueAtRisk = w.queueAtRisk || mayLose || !settled || !quick
 }
 
