@@ -67,7 +67,7 @@ type acquisition struct {
 	wasSent         bool    // this call has sent the request to a node
 	inDoubt         bool    // a dropped or redirected request may have left a grant or a waiter
 	needsCleanup    bool    // an earlier try may still be granted or queued
-	lostTries       int     // requests whose connection ended, and which may yet arrive
+	stalledTries    int     // requests whose connection stalled, and which may yet arrive
 	confirming      bool    // the request was repeated because its grant was late
 }
 
@@ -203,12 +203,14 @@ func (a *acquisition) recordTry(res *result) {
 		a.needsCleanup = a.inDoubt
 	case res.err == errDropped:
 		a.inDoubt = true
-		a.lostTries++
+		if res.conn.endedInSilence() {
+			a.stalledTries++
+		}
 	case res.err == errBusy || refused && se.Code == wire.CodeUnavailable:
 	case refused:
 		a.needsCleanup = a.inDoubt && se.Code == wire.CodeLimit // a limit can apply before the ticket is looked up
-	case res.replaced && (!a.spec.userTicket || a.lostTries > 0):
-		a.lostTries--
+	case res.replaced && (!a.spec.userTicket || a.stalledTries > 0):
+		a.stalledTries--
 		a.inDoubt, res.err = true, errReplaced
 	case !a.confirming && a.needsConfirmation(res):
 		a.confirming, a.inDoubt, res.err = true, true, errUnconfirmed

@@ -199,7 +199,7 @@ var errUnconfirmed = errors.New("the grant must be confirmed")
 
 // errReplaced is the result of an acquire whose ticket another request has used. With a generated
 // ticket that can only be a delayed copy of an earlier try, so the ticket is still this client's to
-// wait with or withdraw. With the caller's ticket, each try that was lost may explain it once.
+// wait with or withdraw. With the caller's ticket, each try that has stalled may explain it once.
 var errReplaced = errors.New("replaced by a delayed copy")
 
 // errUnsent is the result of a request whose connection ended before it was sent.

@@ -116,7 +116,7 @@ func (n *conn) sweepDeadlines() time.Duration {
 func (n *conn) checkPing() time.Duration {
 	now := n.c.clock.now()
 	n.mu.Lock()
-	if n.pingedAt != 0 && n.lastReadAt < n.pingedAt {
+	if n.isSilentLocked() {
 		pinged, superseded := n.pingedAt, n.supersededPing == n.pingedAt
 		n.mu.Unlock()
 		return n.checkSilence(now.sub(pinged), superseded)
@@ -133,6 +133,16 @@ func (n *conn) checkPing() time.Duration {
 	}
 	n.unlockAndWrite()
 	return next
+}
+
+// isSilentLocked reports whether nothing has been received since the unanswered ping.
+func (n *conn) isSilentLocked() bool { return n.pingedAt != 0 && n.lastReadAt < n.pingedAt }
+
+// endedInSilence reports whether n, which has ended, had stalled. Its requests may yet arrive.
+func (n *conn) endedInSilence() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.isSilentLocked()
 }
 
 // checkSilence handles a ping that has been unanswered for silent. It closes the connection at the

@@ -351,7 +351,7 @@ func TestAcquireOfOwnLockAfterFailover(t *testing.T) {
 	})
 }
 
-// The first request is lost with its connection, and may arrive late, but only once.
+// The first request stalls with its connection, and may arrive late, but only once.
 func TestCallersTicketSurvivesItsOwnLateCopy(t *testing.T) {
 	for replacements, want := range map[int]error{1: nil, 2: ErrNotAcquired} {
 		inBubble(t, 1, func(h *harness) {
@@ -363,7 +363,7 @@ func TestCallersTicketSurvivesItsOwnLateCopy(t *testing.T) {
 				}
 				try := int(tries.Add(1))
 				if try == 1 {
-					c.Cut()
+					c.Mute()
 				} else if try <= 1+replacements {
 					c.Reply(r, wire.Reply{Status: wire.StatusCancelled, Replaced: true})
 				}

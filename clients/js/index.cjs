@@ -1109,7 +1109,7 @@ var Connection = class {
   }
   /** Sends a ping. The timeout of an earlier one keeps running. */
   pingNow() {
-    if (this.#silent) this.send({ op: "P" }, () => {
+    if (this.silent) this.send({ op: "P" }, () => {
     });
     else this.#ping();
   }
@@ -1122,16 +1122,16 @@ var Connection = class {
     return Math.max(this.answered, this.#pinged) + this.#silenceMs;
   }
   /** Whether nothing has been heard since the latest ping. */
-  get #silent() {
+  get silent() {
     return this.#pinged > this.#heard;
   }
   /** @param {number} due when the alarm was to ring */
   #tend(due) {
     if (this.ended) return;
-    if (this.#silent && now() - due > PATIENT_SILENCE_MS && this.#resumed <= this.#heard) {
+    if (this.silent && now() - due > PATIENT_SILENCE_MS && this.#resumed <= this.#heard) {
       this.#pinged = this.#resumed = now();
     }
-    if (this.#silent) this.#bearSilence(now() - this.#pinged);
+    if (this.silent) this.#bearSilence(now() - this.#pinged);
     else if (now() >= this.#pingDue()) this.#ping();
     else this.#alarm.set(this.#pingDue());
   }
@@ -1148,7 +1148,7 @@ var Connection = class {
   }
   /** Another node or address serves in the place of this one: the connection ends unless something is heard of it. */
   succeed() {
-    if (this.#silent) this.end(new Error("a ping is not answered, and another node or address serves"));
+    if (this.silent) this.end(new Error("a ping is not answered, and another node or address serves"));
   }
   #ping() {
     this.#silenceMs = this.#settings.pingIntervalMs;
@@ -2759,8 +2759,8 @@ var Acquisition = class {
   // how often the request was sent
   #lost = false;
   // a sending was lost with its connection, or redirected in doubt
-  #lostTries = 0;
-  // requests whose connection ended, and which may yet arrive
+  #stalledTries = 0;
+  // requests whose connection stalled, and which may yet arrive
   #confirming = false;
   // it has been repeated because its grant was late
   /**
@@ -2879,9 +2879,9 @@ var Acquisition = class {
    */
   #conclude(answer) {
     const { reply } = answer;
-    if (!reply || reply.inDoubt || reply.replaced && (!this.#request.named || this.#lostTries > 0)) {
-      if (!reply) this.#lostTries++;
-      else if (reply.replaced) this.#lostTries--;
+    if (!reply || reply.inDoubt || reply.replaced && (!this.#request.named || this.#stalledTries > 0)) {
+      if (!reply && answer.connection.silent) this.#stalledTries++;
+      if (reply?.replaced) this.#stalledTries--;
       this.#lost = true;
     } else if (reply.status === "M") {
       if (this.#order.waitMs === 0 && !this.#lost) this.#open = null;

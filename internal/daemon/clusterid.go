@@ -64,7 +64,7 @@ func (d *Daemon) maintainClusterID(ctx context.Context) {
 			stored = f
 		} else if !warned {
 			warned = true
-			d.log.Warn("the cluster ID cannot be stored: it may change if all nodes are down at once", "event", "mark", "err", err)
+			d.log.Warn("the cluster ID cannot be stored: it may change if all nodes are down at once", "event", "cluster-id", "err", err)
 		}
 	}
 }

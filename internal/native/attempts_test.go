@@ -56,6 +56,19 @@ func TestLateAcquireOfAnOlderClientIsWithdrawn(t *testing.T) {
 	})
 }
 
+func TestDelayedGrantIsSentBeforeAShutdown(t *testing.T) {
+	withFakeClock(t, func(t *testing.T) {
+		f := takeAndRelease(t, wire.Request{Flags: wire.FlagRetry})
+		c := f.connectWithHello("again")
+		c.send(withTicket(wire.Request{}))
+		time.Sleep(100 * time.Millisecond)
+		go f.srv.Shutdown(t.Context())
+		if r := c.nextReply(); r.Status != wire.StatusGranted {
+			t.Errorf("got %v", r)
+		}
+	})
+}
+
 func withTicket(r wire.Request) wire.Request {
 	r.Op, r.ID, r.Key, r.Ticket = wire.OpAcquire, 1, []byte("k"), wire.Ticket{1}
 	return r

@@ -196,6 +196,9 @@ func (c *conn) teardown(reason closeReason) {
 		}
 		c.closeSession(policy.flush)
 	}
+	if policy.flush && reason != endOfInput { // the client is still there, so its acquire was not late
+		c.resumeOutput()
+	}
 	c.closeOutput(policy.flush)
 	c.releaseUnsentGrants()
 	if policy.linger {

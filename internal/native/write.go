@@ -117,12 +117,17 @@ func (c *conn) pauseOutput() {
 		return
 	}
 	c.out.paused = true
-	time.AfterFunc(node.LateAcquireDelay, func() {
-		c.mu.Lock()
-		c.out.paused = false
-		c.mu.Unlock()
+	time.AfterFunc(node.LateAcquireDelay, c.resumeOutput)
+}
+
+func (c *conn) resumeOutput() {
+	c.mu.Lock()
+	paused := c.out.paused
+	c.out.paused = false
+	c.mu.Unlock()
+	if paused {
 		c.Flush()
-	})
+	}
 }
 
 // encodeReadyReplies moves ready replies from the reorder buffer to the output, as long as the

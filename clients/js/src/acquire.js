@@ -50,7 +50,7 @@ class Acquisition {
   #open = null;
   #asked = 0; // how often the request was sent
   #lost = false; // a sending was lost with its connection, or redirected in doubt
-  #lostTries = 0; // requests whose connection ended, and which may yet arrive
+  #stalledTries = 0; // requests whose connection stalled, and which may yet arrive
   #confirming = false; // it has been repeated because its grant was late
 
   /**
@@ -174,10 +174,10 @@ class Acquisition {
   #conclude(answer) {
     const { reply } = answer;
     // Only a delayed copy of an earlier try can replace a request whose ticket was generated.
-    // With a caller's ticket, each lost try may do so once.
-    if (!reply || reply.inDoubt || (reply.replaced && (!this.#request.named || this.#lostTries > 0))) {
-      if (!reply) this.#lostTries++;
-      else if (reply.replaced) this.#lostTries--;
+    // With a caller's ticket, each try that has stalled may do so once.
+    if (!reply || reply.inDoubt || (reply.replaced && (!this.#request.named || this.#stalledTries > 0))) {
+      if (!reply && answer.connection.silent) this.#stalledTries++;
+      if (reply?.replaced) this.#stalledTries--;
       this.#lost = true;
     } else if (reply.status === "M") {
       // A waiter keeps its queue position through a redirect; a try has none.

@@ -256,7 +256,7 @@ export class Connection {
 
   /** Sends a ping. The timeout of an earlier one keeps running. */
   pingNow() {
-    if (this.#silent) this.send({ op: "P" }, () => {});
+    if (this.silent) this.send({ op: "P" }, () => {});
     else this.#ping();
   }
 
@@ -271,18 +271,18 @@ export class Connection {
   }
 
   /** Whether nothing has been heard since the latest ping. */
-  get #silent() {
+  get silent() {
     return this.#pinged > this.#heard;
   }
 
   /** @param {number} due when the alarm was to ring */
   #tend(due) {
     if (this.ended) return;
-    if (this.#silent && now() - due > PATIENT_SILENCE_MS && this.#resumed <= this.#heard) {
+    if (this.silent && now() - due > PATIENT_SILENCE_MS && this.#resumed <= this.#heard) {
       // The event loop was blocked, so the node may have had no chance to respond. The timeout restarts once.
       this.#pinged = this.#resumed = now();
     }
-    if (this.#silent) this.#bearSilence(now() - this.#pinged);
+    if (this.silent) this.#bearSilence(now() - this.#pinged);
     else if (now() >= this.#pingDue()) this.#ping();
     else this.#alarm.set(this.#pingDue());
   }
@@ -301,7 +301,7 @@ export class Connection {
 
   /** Another node or address serves in the place of this one: the connection ends unless something is heard of it. */
   succeed() {
-    if (this.#silent) this.end(new Error("a ping is not answered, and another node or address serves"));
+    if (this.silent) this.end(new Error("a ping is not answered, and another node or address serves"));
   }
 
   #ping() {

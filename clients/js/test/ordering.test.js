@@ -212,8 +212,8 @@ simulated("a reattachment never takes a free key", {}, async (client, node) => {
 });
 
 for (const replacements of [1, 2]) {
-  simulated(`a caller's ticket is replaced ${replacements} times after one lost request`, {}, async (client, node) => {
-    const answer = (request) => (node.requests("A").length > 1 ? request.reply("C", Buffer.from([1])) : request.link.destroy());
+  simulated(`a caller's ticket is replaced ${replacements} times after one stalled request`, {}, async (client, node) => {
+    const answer = (request) => (node.requests("A").length > 1 ? request.reply("C", Buffer.from([1])) : (request.link.muted = true));
     node.intercept("A", answer, 1 + replacements);
     const acquired = client.acquire("jobs", { ticket });
     await (replacements === 1 ? acquired : assert.rejects(acquired, { code: "NOT_ACQUIRED" }));

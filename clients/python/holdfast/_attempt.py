@@ -42,7 +42,7 @@ class Attempt:
         self._repeat = wish.is_named  # the request may have been sent before
         self._call: Call | None = None  # the latest request
         self._lost = False  # a dropped or redirected request may have left a grant or a waiter
-        self._lost_tries = 0  # requests whose connection ended, and which may yet arrive
+        self._stalled_tries = 0  # requests whose connection stalled, and which may yet arrive
         self._open = False  # an earlier sending may still be granted, or hold its place
         self._confirming = False  # it has been repeated because its grant was late
 
@@ -87,9 +87,9 @@ class Attempt:
         """Returns the lock, or the request if it has to be repeated."""
         wish, reply = self._wish, call.reply
         # Only a delayed copy of an earlier try can replace a request whose ticket was generated.
-        # With a caller's ticket, each lost try may do so once.
-        if reply is None or (reply.replaced and (not wish.is_named or self._lost_tries > 0)):
-            self._lost_tries += 1 if reply is None else -1
+        # With a caller's ticket, each try that has stalled may do so once.
+        if reply is None or (reply.replaced and (not wish.is_named or self._stalled_tries > 0)):
+            self._stalled_tries += call.connection.is_silent if reply is None else -1
             self._lost = True
             return call
         if reply.is_moved:

@@ -386,7 +386,7 @@ class Connection(asyncio.BufferedProtocol):
 
     def ping_now(self) -> None:
         """Writes a ping before the program can block the event loop. The timeout of an earlier ping keeps running."""
-        earlier = self._pinged if self._is_silent else None
+        earlier = self._pinged if self.is_silent else None
         self._ping(now())
         self._flush()
         if earlier is None:
@@ -406,7 +406,7 @@ class Connection(asyncio.BufferedProtocol):
         if not self.alive:
             return
         time = now()
-        if self._is_silent:
+        if self.is_silent:
             if time - self._due > PATIENT_SILENCE and self._resumed <= self._heard:
                 # The event loop was blocked, so the ping may be unsent or its response unread. Its timeout restarts once.
                 self._pinged = self._resumed = time
@@ -422,7 +422,7 @@ class Connection(asyncio.BufferedProtocol):
         self._timer = self.loop.call_later(left, self._tend)
 
     @property
-    def _is_silent(self) -> bool:
+    def is_silent(self) -> bool:
         """Whether nothing was heard since the latest ping."""
         return self._pinged > 0 and self._heard < self._pinged
 
@@ -440,7 +440,7 @@ class Connection(asyncio.BufferedProtocol):
 
     def succeeded(self) -> None:
         """Ends the connection because another node or address serves in its place, unless it was heard of meanwhile."""
-        if self._is_silent:
+        if self.is_silent:
             self.close(TimeoutError(f"nothing heard for {now() - self._pinged:.1f} s after a ping, and another node or address serves"))
 
     def _ping(self, time: float) -> None:

@@ -29,13 +29,21 @@ class CallersTicket(SimulatedTest):
         self.assertEqual((first, named), (0, 0))
         self.assertTrue(1 < second < third, (second, third))
 
-    async def test_a_lost_request_may_replace_the_wait_once(self) -> None:
-        for replacements in 1, 2:
+    async def test_only_a_stalled_request_may_replace_the_wait_once(self) -> None:
+        for stalls, replacements, granted in (True, 1, True), (True, 2, False), (False, 1, False):
             client, node = await self.connect()
-            node.intercept("A", lambda r, n=node: r.reply("C", b"\1") if len(n.requests("A")) > 1 else r.link.cut(), 1 + replacements)
-            lock = client.lock("jobs", ticket=TICKET)
-            self.assertEqual(await asyncio.gather(lock.acquire(), return_exceptions=True) == [True], replacements == 1)
-            self.assertEqual(len(node.requests("A")), 3)
+
+            def answer(request, node=node, stalls=stalls):
+                if len(node.requests("A")) > 1:
+                    request.reply("C", b"\1")
+                elif stalls:
+                    request.link.muted = True
+                else:
+                    request.link.cut()
+
+            node.intercept("A", answer, 1 + replacements)
+            outcome = await asyncio.gather(client.lock("jobs", ticket=TICKET).acquire(), return_exceptions=True)
+            self.assertEqual((outcome == [True], len(node.requests("A"))), (granted, 2 + stalls))
 
     async def test_failed_acquire(self) -> None:
         client, node = await self.connect()
