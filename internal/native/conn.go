@@ -196,7 +196,7 @@ func (c *conn) teardown(reason closeReason) {
 		}
 		c.closeSession(policy.flush)
 	}
-	if policy.flush && reason != endOfInput { // the client is still there, so its acquire was not late
+	if policy.flush && reason != endOfInput { // only the client's close shows that an acquire was late
 		c.resumeOutput()
 	}
 	c.closeOutput(policy.flush)
