@@ -1,6 +1,9 @@
 package client
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Failover from a silent active node. A node that crashes or switches over closes its connections,
 // but a partitioned one sends nothing. The cluster replaces it after a second, long before its
@@ -20,7 +23,7 @@ const (
 // seekSuccessor probes every other node and address to find out whether it serves in place of n.
 func (n *conn) seekSuccessor() {
 	c := n.c
-	others, found := c.successorCandidates(n)
+	others, found := c.successorCandidates(n, n.hasWaitingCall())
 	if found {
 		n.markSuperseded()
 		return
@@ -31,20 +34,28 @@ func (n *conn) seekSuccessor() {
 	}
 }
 
+// hasWaitingCall reports whether an acquire or a follower waits for a response on n.
+func (n *conn) hasWaitingCall() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.ContainsFunc(n.table.calls, func(cl *call) bool { return cl != nil && cl.pingEvery != 0 })
+}
+
 // successorCandidates returns the connections to other nodes or addresses, or found if another node
-// is already known to be active. If n leads to a standby, it returns neither.
-func (c *Client) successorCandidates(n *conn) (others []*conn, found bool) {
+// is already known to be active. If n leads to a standby it returns neither, unless a call still
+// waits there for its redirect.
+func (c *Client) successorCandidates(n *conn, waiting bool) (others []*conn, found bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n.standby || c.active == "" {
+	if (n.standby || c.active == "") && !waiting {
 		return nil, false
 	}
-	if c.active != n.nodeName() {
+	if c.active != "" && c.active != n.nodeName() {
 		return nil, true
 	}
 	c.searchForNodesLocked(c.clock.now(), successorProbeInterval)
 	for _, e := range c.endpoints {
-		if e.conn != nil && (e.conn.nodeName() != c.active || e.addr != n.endpoint.addr) {
+		if e.conn != nil && (e.conn.nodeName() != n.nodeName() || e.addr != n.endpoint.addr) {
 			others = append(others, e.conn)
 		}
 	}

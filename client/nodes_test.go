@@ -349,6 +349,35 @@ func TestFrozenRelayDelaysNoRequest(t *testing.T) {
 	})
 }
 
+// The step-down is known from another connection, and the frozen relay never passes on its own redirect.
+func TestWaiterLeavesAFrozenRelayAfterAStepDown(t *testing.T) {
+	for _, successor := range [][2]string{{"n3:7620", "n3"}, {}} {
+		inBubble(t, 3, func(h *harness) {
+			h.net.Add("relay:7620", h.nodes[0])
+			h.client = h.newClient([]string{"n1", "relay", "n3"})
+			holder := h.acquire("jobs")
+			var waiter atomic.Pointer[fakeserver.Conn]
+			h.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
+				if r.Op == wire.OpAcquire {
+					waiter.Store(c)
+				}
+				return false
+			})
+			outcome := h.startAcquire(h.Context(), "jobs")
+			time.Sleep(time.Second)
+			waiter.Load().Mute()
+			h.nodes[2].SetRole(wire.RoleActive, "", "")
+			h.nodes[0].Demote(successor[0], successor[1])
+			time.Sleep(acquirePingInterval + silenceBeforeProbing + 100*time.Millisecond)
+			if len(h.nodes[2].Requests(wire.OpAcquire)) == 0 {
+				h.Errorf("successor %q: the acquire has not been repeated", successor)
+			}
+			h.release(holder)
+			h.awaitNextGrant(outcome)
+		})
+	}
+}
+
 func TestSilentRouteIsLeftForAnother(t *testing.T) {
 	for name, c := range map[string]struct{ prefix, frozen string }{
 		"the direct route":               {"", "n1:7620"},

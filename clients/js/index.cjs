@@ -1125,6 +1125,10 @@ var Connection = class {
   get silent() {
     return this.#pinged > this.#heard;
   }
+  /** Whether an acquire or a follower waits for a response here, if only for a redirect. */
+  get hasWaitingCall() {
+    return [...this.#calls.values()].some(({ silenceMs }) => silenceMs < Infinity);
+  }
   /** @param {number} due when the alarm was to ring */
   #tend(due) {
     if (this.ended) return;
@@ -1281,8 +1285,8 @@ function checkWelcome(reply, { instance, cluster }) {
 // clients/js/src/succession.js
 var PROBE_KEY = "holdfast-ready";
 function seekSuccessor(roster, silent) {
-  if (silent.standby || roster.active === "") return;
-  if (silent.name !== roster.active) return silent.succeed();
+  if ((silent.standby || roster.active === "") && !silent.hasWaitingCall) return;
+  if (roster.active !== "" && silent.name !== roster.active) return silent.succeed();
   roster.explore(SEEK_EVERY_MS);
   for (const other of roster.connections()) {
     if (other.name === silent.name && other.address === silent.address) continue;

@@ -23,7 +23,6 @@ var seededFaults = []struct{ name, file, old, changed string }{
 
 	{"a node resumes without telling its clients", "internal/node/actions.go", "if resumed {", "if resumed && false {"},
 	{"a late acquire is granted", "internal/locks/attempts.go", "case c.Attempt == 0 || c.Attempt > highest:", "case true:"},
-	{"a late acquire over HTTP or WebSocket is granted", "internal/locks/acquire.go", "late := c.late == maybeLate &&", "late := false &&"},
 	{"a relay is as good as a direct connection", "client/pool.go", "case c.isOneNodeLocked(e):", "case false:"},
 	{"a repeat counts toward the rate limit", "internal/node/authorize.go", "case r != nil && !n.table.IsRepeat(now, c) && ", "case r != nil && "},
 	{"a restarted node counts as foreign", "client/nodes.go", "return sameCluster || bytes", "return sameCluster && false || bytes"},

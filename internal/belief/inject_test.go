@@ -18,7 +18,8 @@ type fault struct {
 	at   *process
 	span time.Duration
 
-	settled bool // the cluster was, before the fault or the switchover that it interrupts
+	settled    bool // the cluster was, before the fault or the switchover that it interrupts
+	interrupts bool // it comes during a switchover
 }
 
 func (f fault) sparesNodes() bool {
@@ -30,7 +31,7 @@ func (w *world) injectRandomFault(d *lockedRand) {
 	if len(kinds) == 0 || len(running) == 0 {
 		return
 	}
-	f := fault{pick(d, kinds...), pick(d, running...), w.clampToFaultPhase(d.durationUpTo(pick(d, sec, 3*sec, 9*sec))), w.isSettled()}
+	f := fault{pick(d, kinds...), pick(d, running...), w.clampToFaultPhase(d.durationUpTo(pick(d, sec, 3*sec, 9*sec))), w.isSettled(), false}
 	if !f.settled && !w.on("overlapping-faults") && !f.sparesNodes() {
 		return
 	}
@@ -102,7 +103,7 @@ func (w *world) interruptSwitchover(f fault, d *lockedRand) {
 	f.at.node.Handoff(nodeNames[successor.rank])
 	time.Sleep(d.durationUpTo(pick(d, 8*ms, 30*ms)))
 	f.kind, f.at = pick(d, "crash", "crash", "freeze"), pick(d, successor, successor, pick(d, running...))
-	f.span = w.clampToFaultPhase(f.span)
+	f.span, f.interrupts = w.clampToFaultPhase(f.span), true
 	w.inject(f, d)
 }
 

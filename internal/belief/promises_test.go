@@ -75,7 +75,9 @@ func (w *world) limitPromises(f fault) {
 		w.outageUntil = max(w.outageUntil, w.now()+f.span+recoveryTime)
 	}
 	// A waiter that lists all nodes notices a closed connection at once, and a silent one after 4 s.
-	quick := planned || loneStandby || w.nodes > 1 && (f.kind == "restart" || (f.kind == "crash" || f.kind == "move") && w.grace() == 5*sec)
+	// The loss of a standby matters only if the active node steps down meanwhile.
+	quick := planned || loneStandby && (!f.interrupts || w.grace() == 5*sec) ||
+		w.nodes > 1 && (f.kind == "restart" || (f.kind == "crash" || f.kind == "move") && w.grace() == 5*sec)
 	w.queueAtRisk = w.queueAtRisk || mayLose || !settled || !quick
 }
 

@@ -275,6 +275,11 @@ export class Connection {
     return this.#pinged > this.#heard;
   }
 
+  /** Whether an acquire or a follower waits for a response here, if only for a redirect. */
+  get hasWaitingCall() {
+    return [...this.#calls.values()].some(({ silenceMs }) => silenceMs < Infinity);
+  }
+
   /** @param {number} due when the alarm was to ring */
   #tend(due) {
     if (this.ended) return;

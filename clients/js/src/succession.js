@@ -14,8 +14,8 @@ export const PROBE_KEY = "holdfast-ready";
  * @param {import("./connection.js").Connection} silent
  */
 export function seekSuccessor(roster, silent) {
-  if (silent.standby || roster.active === "") return;
-  if (silent.name !== roster.active) return silent.succeed();
+  if ((silent.standby || roster.active === "") && !silent.hasWaitingCall) return;
+  if (roster.active !== "" && silent.name !== roster.active) return silent.succeed();
   roster.explore(SEEK_EVERY_MS);
   for (const other of roster.connections()) {
     if (other.name === silent.name && other.address === silent.address) continue;

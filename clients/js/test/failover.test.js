@@ -49,6 +49,11 @@ class Cluster {
     for (const entry of this.#links) if (entry.host === host) entry.link.muted = true;
   }
 
+  /** n1 tells its connections that it has stepped down, except those that stall. */
+  stepDown() {
+    for (const { name, link } of this.#links) if (name === "n1" && !link.muted) link.respond("M\0", 0, "", NOWHERE);
+  }
+
   async failFirst(how) {
     this[how] = "n1";
     if (how === "silent") await sleep(1000);
@@ -168,6 +173,25 @@ for (const [name, network, frozen, limitMs] of [
     }
   }));
 }
+
+test("a waiter leaves a frozen relay after a step-down", () => simulate({}, async () => {
+  const routes = { "192.0.2.1": "n1", "192.0.2.2": "n1", "192.0.2.3": "n3" };
+  const cluster = new Cluster((host) => routes[host]);
+  const client = new Client(Object.keys(routes));
+  try {
+    await sleep(10);
+    cluster.freeze("192.0.2.2");
+    const began = performance.now(); // virtual time
+    const acquires = Promise.all([client.acquire("a"), client.acquire("b")]); // one on each route
+    await sleep(100);
+    cluster.active = "n3";
+    cluster.stepDown();
+    await acquires;
+    assert.ok(performance.now() - began < 1500, `took ${performance.now() - began} ms`);
+  } finally {
+    await client.close();
+  }
+}));
 
 test("a node returns at a new address", () => {
   let routes = DIRECT;

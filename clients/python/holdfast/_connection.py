@@ -426,6 +426,11 @@ class Connection(asyncio.BufferedProtocol):
         """Whether nothing was heard since the latest ping."""
         return self._pinged > 0 and self._heard < self._pinged
 
+    @property
+    def has_waiting_call(self) -> bool:
+        """Whether an acquire or a follower waits for a response here, if only for a redirect."""
+        return any(call.silence > 0 for call in self._calls.values())
+
     def _endure(self, silent: float) -> float:
         """Acts on a ping that was followed by silence for so long, and returns when to look again."""
         left = self._config.ping_timeout - silent

@@ -245,9 +245,9 @@ class Core:
 
     def silent(self, connection: Connection) -> None:
         """Probes the other nodes and addresses: the silent connection's node may be replaced, or only its route stalled."""
-        if not self.roster.active or connection.standby:
+        if (not self.roster.active or connection.standby) and not connection.has_waiting_call:
             return
-        if connection.name != self.roster.active:
+        if self.roster.active and connection.name != self.roster.active:
             connection.succeeded()
             return
         self.roster.explore(SEEK_EVERY)

@@ -202,6 +202,21 @@ class Failover(SimulatedTest):
             with self.subTest(host):
                 self.assertLess(await self.time_six_locks(await self.freeze_route(host, frozen)), 1.5)
 
+    async def test_a_waiter_leaves_a_frozen_relay_after_a_step_down(self) -> None:
+        routes = {"192.0.2.1:7620": "n1", "192.0.2.2:7620": "n1", "192.0.2.3:7620": "n3"}
+        client = self.start(list(routes), routes.get)
+        await client.ready()
+        await asyncio.sleep(0.01)
+        self.nodes["n1"].intercept("A", lambda request: setattr(request.link, "muted", True))
+        began, waiter = self.now, asyncio.create_task(client.lock("jobs").acquire())
+        await asyncio.sleep(0.1)
+        self.active = "n3"
+        for link in self.nodes["n1"].links:
+            if not link.muted:
+                link.write("M\0", 0, b"", NOWHERE)
+        self.assertTrue(await waiter)
+        self.assertLess(self.now - began, 1.5)
+
     async def test_node_returns_at_a_new_address(self) -> None:
         routes = {"10.0.0.1:7620": "n1", "10.0.0.2:7620": "n2", "10.0.0.3:7620": "n3"}
         lock = await self.hold(self.start(list(routes), routes.get), 3)
