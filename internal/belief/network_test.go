@@ -313,6 +313,10 @@ func (w *world) dial(ctx context.Context, from int, owner *process, addr string)
 	near := &conn{out: lane{w: w, from: from, to: to.host, sender: owner}}
 	near.peer = &conn{out: lane{w: w, from: to.host, to: from, sender: l.owner}, peer: near}
 	w.conns = append(slices.DeleteFunc(w.conns, func(c *conn) bool { return c.closed && c.peer.closed }), near)
-	l.backlog <- near.peer
+	select {
+	case l.backlog <- near.peer:
+	default: // the process is frozen and its backlog is full
+		near.peer.closeLocked()
+	}
 	return near, nil
 }

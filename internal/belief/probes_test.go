@@ -84,8 +84,7 @@ func (w *world) probeOrphans(host int, d *lockedRand) {
 	<-w.ctx.Done()
 }
 
-// probeWebOrphans is probeOrphans for HTTP and WebSocket. It gives up a key after two tries, so
-// that only one copy of its request can be late.
+// probeWebOrphans is probeOrphans for HTTP and WebSocket. It gives up a key after two tries.
 func (w *world) probeWebOrphans(d *lockedRand) {
 	p := w.newWebProgram(w.newHost(), d)
 	for i := 0; sleep(w.ctx, d.durationUpTo(sec)) && w.now() < faultsEndAt; i++ {
