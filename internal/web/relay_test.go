@@ -201,10 +201,12 @@ func TestLateAcquire(t *testing.T) {
 			return func() error { return errors.Join(a.Close(), b.Close()) }
 		},
 		"WebSocket": func(p *pipeServer) func() error {
-			c := p.dialSocketWith(nil)
-			webtest.Send(p.t, c, `{"op":"acquire","id":1,"key":"k","lease":600,"ticket":%q}`, ticket)
-			go webtest.ReadUntil(c, "")
-			return c.CloseNow
+			a, b := p.dialSocketWith(nil), p.dialSocketWith(nil)
+			for _, c := range []*websocket.Conn{a, b} {
+				webtest.Send(p.t, c, `{"op":"acquire","id":1,"key":"k","lease":600,"ticket":%q}`, ticket)
+				go webtest.ReadUntil(c, "")
+			}
+			return func() error { return errors.Join(a.CloseNow(), b.CloseNow()) }
 		},
 	} {
 		for _, forwarded := range []bool{false, true} {

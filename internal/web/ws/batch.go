@@ -3,8 +3,10 @@ package ws
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"holdfast/internal/locks"
+	"holdfast/internal/node"
 	"holdfast/internal/web/fatal"
 )
 
@@ -13,7 +15,7 @@ import (
 const maxBatch = 128
 
 // commandBatch holds commands that are parsed but not yet run. It needs a mutex because the writer
-// also reads from the connection, during the closing handshake.
+// also reads from the connection, during the closing handshake, and for claimAfterDelay.
 type commandBatch struct {
 	mu       sync.Mutex
 	commands []locks.Command
@@ -29,6 +31,20 @@ func (c *socket) addToBatch(ref uint64, cmd locks.Command) {
 	}
 	cmd.Ref = ref
 	c.batch.commands = append(c.batch.commands, cmd)
+}
+
+// claimAfterDelay repeats an acquire whose grant the table has withheld because it may be late,
+// unless the connection ends first. The table withdraws a grant that nobody claims.
+func (c *socket) claimAfterDelay(ref uint64, cmd locks.Command) {
+	cmd.Ref = ref
+	time.AfterFunc(node.LateAcquireDelay, func() {
+		c.batch.mu.Lock()
+		if !c.sessionEnded && c.closeReason.Load() == nil {
+			c.batch.commands = append(c.batch.commands, cmd)
+		}
+		c.batch.mu.Unlock()
+		c.runBatch()
+	})
 }
 
 // runBatch passes the queued commands to the node. The reader calls it before it blocks, and before

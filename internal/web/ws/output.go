@@ -64,6 +64,8 @@ func (c *socket) Push(r *locks.Reply) {
 		}
 	case r.Code == locks.Granted && c.closeReason.Load() == closeMoved: // the client may stop reading at "moved"
 		c.out.withheld = append(c.out.withheld, outMessage{result: locks.Reply{Code: r.Code, Key: bytes.Clone(r.Key), Token: r.Token}})
+	case r.Late:
+		c.claimAfterDelay(r.Ref, *c.pendingAcquires[r.Ref].command)
 	case r.Code == locks.Queued:
 		c.pendingAcquires[r.Ref] = pendingAcquire{queued: true}
 		c.reportPositionLocked(r.Ref, r.Position)
@@ -174,26 +176,8 @@ func (c *socket) writeQueued() bool {
 	return true
 }
 
-// delayLateGrants waits until each grant for a late attempt is node.LateAcquireDelay old. It fails
-// if the connection ends first, and cleanUp then withdraws the unsent grants.
-func (c *socket) delayLateGrants(items []outMessage) error {
-	for i := range items {
-		if m := &items[i]; m.result.Late {
-			select {
-			case <-time.After(node.LateAcquireDelay - c.node.Now().Sub(m.repliedAt)):
-			case <-c.ctx.Done():
-				return c.ctx.Err()
-			}
-		}
-	}
-	return nil
-}
-
 // writeMessages sends items in one network write.
 func (c *socket) writeMessages(items []outMessage) error {
-	if err := c.delayLateGrants(items); err != nil {
-		return err
-	}
 	const minHeaderBytes = 2
 	text, now := make([]byte, 0, 256), c.node.Now()
 	for i := range items {

@@ -70,7 +70,7 @@ func (c *socket) reportPositionLocked(id uint64, position uint32) bool {
 	if w := c.pendingAcquires[id]; !w.queued || position == 0 || position == w.position || c.isLaggingLocked() {
 		return false
 	}
-	c.pendingAcquires[id] = pendingAcquire{true, position}
+	c.pendingAcquires[id] = pendingAcquire{queued: true, position: position}
 	c.enqueueLocked(outMessage{text: reply.JSON(positionPush{"position", id, position})})
 	return true
 }

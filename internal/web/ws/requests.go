@@ -89,9 +89,18 @@ func (c *socket) handleAcquire(m message) *reply.Response {
 	if errResp != nil {
 		return errResp
 	}
-	if errResp = c.registerAcquire(m.id, in.Key); errResp != nil {
+	cmd := in.Command(locks.OpAcquire)
+	if in.Owner != "" {
+		cmd.Origin = new(c.lockOrigin(in.Owner))
+	}
+	var pending pendingAcquire
+	if !cmd.Ticket.IsZero() {
+		pending.command = new(cmd)
+		cmd.Attempt, cmd.WithholdLate = locks.FirstAttempt, true // see claimAfterDelay
+	}
+	if errResp = c.registerAcquire(m.id, in.Key, pending); errResp != nil {
 		c.runBatch() // the batch's replies may free the id or a MaxPending slot
-		errResp = c.registerAcquire(m.id, in.Key)
+		errResp = c.registerAcquire(m.id, in.Key, pending)
 	}
 	if errResp != nil {
 		if errResp.Problem().Code == reply.Limit {
@@ -99,18 +108,13 @@ func (c *socket) handleAcquire(m message) *reply.Response {
 		}
 		return errResp
 	}
-	cmd := in.Command(locks.OpAcquire)
-	cmd.Attempt = locks.FirstAttempt // see delayLateGrants
-	if in.Owner != "" {
-		cmd.Origin = new(c.lockOrigin(in.Owner))
-	}
 	c.addToBatch(m.id, cmd)
 	return nil
 }
 
 // registerAcquire records an acquire as pending. It fails if the id is in use or MaxPending is
 // reached.
-func (c *socket) registerAcquire(id uint64, key string) *reply.Response {
+func (c *socket) registerAcquire(id uint64, key string, pending pendingAcquire) *reply.Response {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, used := c.pendingAcquires[id]; used {
@@ -119,7 +123,7 @@ func (c *socket) registerAcquire(id uint64, key string) *reply.Response {
 	if len(c.pendingAcquires)+c.out.deferredCount >= c.srv.cfg.MaxPending {
 		return reply.OverLimit(locks.LimitPending, key)
 	}
-	c.pendingAcquires[id] = pendingAcquire{}
+	c.pendingAcquires[id] = pending
 	return nil
 }
 

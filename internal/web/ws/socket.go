@@ -49,11 +49,11 @@ type socket struct {
 
 	// Owned by the reader.
 	owner           string
-	authToken       string        // for the relay
-	relay           *relay        // nil unless this node passes lock operations on
-	sawFirstMessage bool          // a message has arrived, so it is too late for a hello
-	sess            *node.Session // nil until the first lock operation
-	sessionEnded    bool
+	authToken       string         // for the relay
+	relay           *relay         // nil unless this node passes lock operations on
+	sawFirstMessage bool           // a message has arrived, so it is too late for a hello
+	sess            *node.Session  // nil until the first lock operation
+	sessionEnded    bool           // set under batch.mu
 	scratchFields   []params.Field // reused for each message
 	batch           commandBatch
 	queries         *node.Queries // nil until the first holders request; set under mu
@@ -74,7 +74,8 @@ type socket struct {
 
 type pendingAcquire struct {
 	queued   bool
-	position uint32 // the queue position last sent to the client
+	position uint32         // the queue position last sent to the client
+	command  *locks.Command // with a ticket, until it is queued: for claimAfterDelay
 }
 
 func newSocket(s *Server, client Client) *socket {
@@ -195,8 +196,10 @@ func (c *socket) endSession() {
 	if c.sess == nil || c.sessionEnded {
 		return
 	}
-	c.runBatch()
+	c.batch.mu.Lock()
 	c.sessionEnded = true
+	c.batch.mu.Unlock()
+	c.runBatch()
 	ctx, cancel := context.WithTimeout(c.ctx, closeTimeout)
 	defer cancel()
 	defer fatal.OnPanic()

@@ -443,10 +443,10 @@ func TestBurstOfDeferredResults(t *testing.T) {
 func TestMaxPendingCountsDeferredResults(t *testing.T) {
 	c := newSocket(newTestServer(t, Config{MaxPending: 10}).server, Client{})
 	c.out.deferredCount = 9
-	if err := c.registerAcquire(1, "k"); err != nil {
+	if err := c.registerAcquire(1, "k", pendingAcquire{}); err != nil {
 		t.Error(err)
 	}
-	if err := c.registerAcquire(2, "k"); err == nil || err.Problem().Limit != "pending" {
+	if err := c.registerAcquire(2, "k", pendingAcquire{}); err == nil || err.Problem().Limit != "pending" {
 		t.Errorf("refused with %v", err)
 	}
 }
