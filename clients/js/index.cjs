@@ -1125,7 +1125,7 @@ var Connection = class {
   get silent() {
     return this.#pinged > this.#heard;
   }
-  /** Whether an acquire or a follower waits for a response here, if only for a redirect. */
+  /** Whether an acquire or a holders request waits for a response here, if only for a redirect. */
   get hasWaitingCall() {
     return [...this.#calls.values()].some(({ silenceMs }) => silenceMs < Infinity);
   }

@@ -428,7 +428,7 @@ class Connection(asyncio.BufferedProtocol):
 
     @property
     def has_waiting_call(self) -> bool:
-        """Whether an acquire or a follower waits for a response here, if only for a redirect."""
+        """Whether an acquire or a holders request waits for a response here, if only for a redirect."""
         return any(call.silence > 0 for call in self._calls.values())
 
     def _endure(self, silent: float) -> float:

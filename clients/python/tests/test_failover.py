@@ -207,14 +207,16 @@ class Failover(SimulatedTest):
         client = self.start(list(routes), routes.get)
         await client.ready()
         await asyncio.sleep(0.01)
+        as_cluster_member = self.nodes["n1"].hook
         self.nodes["n1"].intercept("A", lambda request: setattr(request.link, "muted", True))
         began, waiter = self.now, asyncio.create_task(client.lock("jobs").acquire())
         await asyncio.sleep(0.1)
-        self.active = "n3"
+        self.active, self.nodes["n1"].hook = "n3", as_cluster_member
         for link in self.nodes["n1"].links:
             if not link.muted:
                 link.write("M\0", 0, b"", NOWHERE)
         self.assertTrue(await waiter)
+        self.assertEqual(len(self.nodes["n3"].requests("A")), 1)
         self.assertLess(self.now - began, 1.5)
 
     async def test_node_returns_at_a_new_address(self) -> None:
