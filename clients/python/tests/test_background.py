@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 
 import holdfast
-from simulated import SimulatedNode, SimulatedTest
+from simulated import Request, SimulatedNode, SimulatedTest
 
 TICKET = b"0123456789abcdef"
 CONDITIONAL = 2
@@ -33,7 +33,7 @@ class CallersTicket(SimulatedTest):
         for stalls, replacements, granted in (True, 1, True), (True, 2, False), (False, 1, False):
             client, node = await self.connect()
 
-            def answer(request, node=node, stalls=stalls):
+            def answer(request: Request, node: SimulatedNode = node, stalls: bool = stalls) -> None:
                 if len(node.requests("A")) > 1:
                     request.reply("C", b"\1")
                 elif stalls:
