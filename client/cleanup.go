@@ -48,10 +48,10 @@ const recancelDelay = 200 * time.Millisecond
 
 // lookupRequest returns the acquire that, followed by a cancel, clears a ticket. An existing grant
 // is returned again, and a waiter is moved to this connection and cancelled. If there is neither,
-// at worst a free key is taken and released.
+// only a node older than 0.2.1 may grant a free key, which is then released.
 func lookupRequest(g grantRequest, bound wire.Flags, leaseMS uint32) wire.Request {
 	flags := g.flags | bound | wire.FlagTry | wire.FlagRetry
-	return wire.Request{Op: wire.OpAcquire, Flags: flags, LeaseMS: leaseMS, Slots: g.slots, Ticket: g.ticket, Value: []byte(g.value)}
+	return wire.Request{Op: wire.OpAcquire, Flags: flags, LeaseMS: leaseMS, Slots: g.slots, Ticket: g.ticket, Value: []byte(g.value), Attempt: wire.AttemptLast}
 }
 
 // newCleanup registers and returns a cleanup of a's ticket, without starting it.
@@ -224,7 +224,6 @@ func (d *cleanup) send(until instant) {
 		c.scheduler.set(&d.alarm, now.add(tryTimeout))
 		cl, r := c.calls.get(d.key), d.request
 		cl.cancelAfterSend = r.Op == wire.OpAcquire
-		r.Attempt = c.tickets.nextAttempt(d.userTicket)
 		return n.sendAsync(cl, &r, d, now)
 	})
 	if err != nil {

@@ -104,6 +104,10 @@ const (
 // position. It never makes a new one, however late it arrives.
 const AttemptFindOnly = 1
 
+// AttemptLast is AttemptFindOnly for a ticket that the client has given up: it also makes every
+// numbered request with that ticket late.
+const AttemptLast = 1<<64 - 1
+
 // Features are the bits of a welcome. They describe one node, so a client relies on
 // them only for requests on that connection.
 type Features uint32
@@ -178,7 +182,7 @@ type Request struct {
 	Slots   uint16 // 0 or 1 = exclusive
 	Ticket  Ticket
 	Value   []byte // sent only with FlagValue; after Decode it points into the decoded buffer
-	Attempt uint64 // sent only with FlagRetry: at least 2, and above that of earlier requests with the ticket, or AttemptFindOnly; 0 = none
+	Attempt uint64 // sent only with FlagRetry: at least 2, and above that of earlier requests with the ticket, or AttemptFindOnly or AttemptLast; 0 = none
 
 	Token  uint64 // release and extend
 	Target uint32 // cancel: the id of the acquire to withdraw

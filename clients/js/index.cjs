@@ -369,6 +369,7 @@ var FOLLOW = 1;
 var AT_LEAST = 1;
 var CONDITIONAL = 2;
 var FIND_ONLY = 1n;
+var LAST_ATTEMPT = 2n ** 64n - 1n;
 var LIST_NODES = 4;
 var FEATURE_OPTIONS = 1;
 var FEATURE_LOSSLESS = 2;
@@ -3259,13 +3260,13 @@ var Core = class {
   }
   /**
    * Clears a generated ticket by repeating its acquire and cancelling that at once: a grant is answered again, and a waiter
-   * is moved and withdrawn. If there is neither, at worst a free key is taken and released.
+   * is moved and withdrawn. If there is neither, only a node older than 0.2.1 may grant a free key, which is then released.
    *
    * @param {Trip} trip
    * @param {import("./wire.js").Request} request
    */
   async #reclaim(trip, request) {
-    const again = { ...request, flags: (request.flags ?? 0) & ~CONTENDED | TRY | RETRY, waitMs: 0 };
+    const again = { ...request, flags: (request.flags ?? 0) & ~CONTENDED | TRY | RETRY, waitMs: 0, attempt: LAST_ATTEMPT };
     await trip.repeat((connection) => {
       const call = connection.send(again, (answer) => this.refuse(request, answer));
       connection.cancel(call);

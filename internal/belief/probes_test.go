@@ -184,7 +184,10 @@ func (w *world) probeQueue(d *lockedRand) {
 			defer c.Close()
 			l, err := c.Acquire(w.ctx, "queue", client.WithLease(sec), client.WaitThroughOutages())
 			w.withLock(func() {
-				if order = append(order, i); err != nil && (isPromisedLocked() || !w.isRefusedByLimit(err)) {
+				// Only after a loss of state is the key granted during the faults, which can outlast a lease.
+				lost, _ := errors.AsType[*client.LostError](err)
+				expired := lost != nil && lost.Reason == client.LostExpired && !w.isStateSafeLocked()
+				if order = append(order, i); err != nil && !expired && (isPromisedLocked() || !w.isRefusedByLimit(err)) {
 					w.failLocked("waiter %d (%s) fails: %v", i, route, err)
 				}
 			})

@@ -23,6 +23,7 @@ func TestLateAcquire(t *testing.T) {
 		"an earlier repeat":                    {numbered(7), numbered(5), wire.StatusCancelled, 0},
 		"a duplicate of the repeat":            {numbered(7), numbered(7), wire.StatusCancelled, 0},
 		"a reattachment":                       {first, numbered(wire.AttemptFindOnly), wire.StatusNotGranted, 0},
+		"the lookup of an abandoned ticket":    {first, numbered(wire.AttemptLast), wire.StatusNotGranted, 0},
 		"a later repeat":                       {numbered(5), numbered(7), wire.StatusGranted, 0},
 		"a ticket reused with RETRY":           {repeat, repeat, wire.StatusGranted, 0},
 		"a ticket reused without RETRY":        {first, first, wire.StatusGranted, 0},
@@ -38,6 +39,16 @@ func TestLateAcquire(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestAcquireAfterTheLastAttemptIsLate(t *testing.T) {
+	f := startFixture(t, inMemory)
+	c := f.connectWithHello("c")
+	c.send(withTicket(wire.Request{Flags: wire.FlagRetry, Attempt: wire.AttemptLast}))
+	c.send(withTicket(wire.Request{Flags: wire.FlagRetry, Attempt: 1 << 60}))
+	if lookup, late := c.nextReply(), c.nextReply(); lookup.Status != wire.StatusNotGranted || !late.Replaced {
+		t.Errorf("got %v and %v", lookup, late)
 	}
 }
 

@@ -209,7 +209,7 @@ func fillCommand(r *wire.Request, cmd *locks.Command) {
 		if r.Flags&wire.FlagRetry == 0 {
 			cmd.Attempt = locks.FirstAttempt
 		} else {
-			cmd.FindOnly = r.Attempt == wire.AttemptFindOnly
+			cmd.FindOnly = r.Attempt == wire.AttemptFindOnly || r.Attempt == wire.AttemptLast
 		}
 	case wire.OpRelease:
 		cmd.Op, cmd.Conditional = locks.OpRelease, r.Options&wire.OptionConditional != 0

@@ -2,7 +2,7 @@ import { after, now } from "./clock.js";
 import { closedError } from "./errors.js";
 import { Roster } from "./roster.js";
 import { PASSING, TRY_MS, Trip } from "./trip.js";
-import { CONDITIONAL, CONTENDED, RETRY, TRY } from "./wire.js";
+import { CONDITIONAL, CONTENDED, LAST_ATTEMPT, RETRY, TRY } from "./wire.js";
 
 /** @typedef {import("./hold.js").Hold} Hold */
 /** @typedef {import("./connection.js").Connection} Connection */
@@ -268,13 +268,13 @@ export class Core {
 
   /**
    * Clears a generated ticket by repeating its acquire and cancelling that at once: a grant is answered again, and a waiter
-   * is moved and withdrawn. If there is neither, at worst a free key is taken and released.
+   * is moved and withdrawn. If there is neither, only a node older than 0.2.1 may grant a free key, which is then released.
    *
    * @param {Trip} trip
    * @param {import("./wire.js").Request} request
    */
   async #reclaim(trip, request) {
-    const again = { ...request, flags: ((request.flags ?? 0) & ~CONTENDED) | TRY | RETRY, waitMs: 0 };
+    const again = { ...request, flags: ((request.flags ?? 0) & ~CONTENDED) | TRY | RETRY, waitMs: 0, attempt: LAST_ATTEMPT };
     await trip.repeat((connection) => {
       const call = connection.send(again, (answer) => this.refuse(request, answer));
       connection.cancel(call);

@@ -16,6 +16,7 @@ export const FOLLOW = 1;
 export const AT_LEAST = 1; // never shorten the lease
 export const CONDITIONAL = 2; // release only if no other request was told of the grant
 export const FIND_ONLY = 1n; // as the attempt of a repeat: it never makes a new grant, however late it arrives
+export const LAST_ATTEMPT = 2n ** 64n - 1n; // likewise, for a ticket that is given up: every numbered request with it is late from then on
 export const LIST_NODES = 4; // of a hello: push the cluster's nodes, now and when they change
 
 /** Features in a welcome. They describe one node, so they count only for requests on that connection. */

@@ -152,8 +152,8 @@ async def _await_cancel(call: Call) -> None:
 
 async def _settle(core: Core, wish: Wish, ticket: bytes, trip: Trip, call: Call | None = None) -> None:
     """Clears a generated ticket from the server. Unless `call` is decided, it repeats the acquire and cancels it at once: a
-    grant is answered again, and a waiter is moved and withdrawn. If there is neither, at worst a free key is taken and
-    released."""
+    grant is answered again, and a waiter is moved and withdrawn. If there is neither, only a node older than 0.2.1
+    may grant a free key, which is then released."""
     flags = wish.flags & ~_wire.CONTENDED | _wire.TRY | _wire.RETRY
 
     async def outcome(call: Call) -> Call | _wire.Reply:
@@ -164,7 +164,7 @@ async def _settle(core: Core, wish: Wish, ticket: bytes, trip: Trip, call: Call 
         return call if reply is None or reply.replaced else reply  # a replaced request leaves the ticket queued
 
     async def look_up(connection: Connection) -> Call | _wire.Reply:
-        call = connection.acquire(wish, flags, wish.lease_ms, 0, ticket)
+        call = connection.acquire(wish, flags, wish.lease_ms, 0, ticket, _wire.LAST_ATTEMPT)
         connection.cancel(call)
         return await outcome(call)
 

@@ -28,6 +28,7 @@ TRY, RETRY, SHARED, BOUND, CONTENDED = 1, 2, 4, 8, 16
 RESIZE, VALUE = 32, 64  # need FEATURE_HOLDERS
 
 FIND_ONLY = 1  # as the attempt of a repeat: it never makes a new grant, however late it arrives
+LAST_ATTEMPT = 2**64 - 1  # likewise, for a ticket that is given up: every numbered request with it is late from then on
 
 # Flags of a request for holders.
 FOLLOW = 1  # answer only with a state that survives a failover
