@@ -236,6 +236,27 @@ func TestLateAcquire(t *testing.T) {
 	}
 }
 
+// As without the delay, the grant comes first, so a client that reads "no-such-ticket" knows that
+// nothing more will follow.
+func TestCancelOfADelayedGrant(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newForwardingPair(t, Config{}, Config{})
+		defer p.shutdown()
+		c := p.active.dialSocketWith(nil)
+		defer c.CloseNow()
+		const acquire = `{"op":"acquire","id":1,"key":"k","lease":10,"ticket":"00112233445566778899aabbccddeeff"}`
+		webtest.Send(t, c, acquire)
+		webtest.ReadUntil(c, "granted")
+		time.Sleep(11 * time.Second)
+
+		webtest.Send(t, c, acquire)
+		webtest.Send(t, c, `{"op":"cancel","id":2,"target":1}`)
+		if got, err := webtest.ReadUntil(c, "no-such-ticket"); err != nil || !strings.Contains(strings.Join(got, ""), `"granted"`) {
+			t.Errorf("got %v, %v", got, err)
+		}
+	})
+}
+
 // The delay of a reused ticket's grant does not let a later request overtake it.
 func TestReusedTicketKeepsItsTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -22,25 +22,52 @@ type commandBatch struct {
 }
 
 // addToBatch queues a command for runBatch. The first command opens the session.
-func (c *socket) addToBatch(ref uint64, cmd locks.Command) {
+func (c *socket) addToBatch(id uint64, cmd locks.Command) {
 	defer fatal.OnPanic()
 	c.batch.mu.Lock()
 	defer c.batch.mu.Unlock()
 	if c.sess == nil {
 		c.sess = c.node.OpenFor(c.caller.Load(), c.lockOrigin(c.owner), c)
 	}
-	cmd.Ref = ref
+	c.addToBatchLocked(id, cmd)
+}
+
+// addToBatchLocked requires batch.mu. A cancel comes with its target as cmd.Ref, and keeps that.
+func (c *socket) addToBatchLocked(id uint64, cmd locks.Command) {
+	if cmd.Op == locks.OpCancel {
+		c.mu.Lock()
+		c.pendingCancels = append(c.pendingCancels, id)
+		c.mu.Unlock()
+	} else {
+		cmd.Ref = id
+	}
 	c.batch.commands = append(c.batch.commands, cmd)
 }
 
+// delayedClaim is the state of claimAfterDelay, guarded by socket.mu.
+type delayedClaim struct {
+	command  locks.Command
+	waiting  bool   // the delay is running
+	cancelID uint64 // of a cancel that arrived during the delay; 0 = none
+}
+
 // claimAfterDelay repeats an acquire whose grant the table has withheld because it may be late,
-// unless the connection ends first. The table withdraws a grant that nobody claims.
-func (c *socket) claimAfterDelay(ref uint64, cmd locks.Command) {
-	cmd.Ref = ref
+// unless the connection ends first. The table withdraws a grant that nobody claims. A cancel of the
+// acquire is repeated behind it, so that it has the same result as without the delay. The caller
+// holds c.mu.
+func (c *socket) claimAfterDelay(id uint64) {
+	delayed := c.pendingAcquires[id].delayed
+	delayed.waiting = true
 	time.AfterFunc(node.LateAcquireDelay, func() {
 		c.batch.mu.Lock()
 		if !c.sessionEnded && c.closeReason.Load() == nil {
-			c.batch.commands = append(c.batch.commands, cmd)
+			c.mu.Lock()
+			delayed.waiting = false
+			c.mu.Unlock()
+			c.addToBatchLocked(id, delayed.command)
+			if delayed.cancelID != 0 {
+				c.addToBatchLocked(delayed.cancelID, locks.Command{Op: locks.OpCancel, Ref: id})
+			}
 		}
 		c.batch.mu.Unlock()
 		c.runBatch()

@@ -65,12 +65,16 @@ func (c *socket) Push(r *locks.Reply) {
 	case r.Code == locks.Granted && c.closeReason.Load() == closeMoved: // the client may stop reading at "moved"
 		c.out.withheld = append(c.out.withheld, outMessage{result: locks.Reply{Code: r.Code, Key: bytes.Clone(r.Key), Token: r.Token}})
 	case r.Late:
-		c.claimAfterDelay(r.Ref, *c.pendingAcquires[r.Ref].command)
+		c.claimAfterDelay(r.Ref)
 	case r.Code == locks.Queued:
 		c.pendingAcquires[r.Ref] = pendingAcquire{queued: true}
 		c.reportPositionLocked(r.Ref, r.Position)
 	case r.Op == locks.OpCancel: // the reply carries the acquire's id, not the cancel's
-		c.enqueueLocked(outMessage{text: reply.JSON(cancelResponse(c.pendingCancels[0], r))})
+		if d := c.pendingAcquires[r.Ref].delayed; d != nil && d.waiting && d.cancelID == 0 {
+			d.cancelID = c.pendingCancels[0]
+		} else {
+			c.enqueueLocked(outMessage{text: reply.JSON(cancelResponse(c.pendingCancels[0], r))})
+		}
 		c.pendingCancels = c.pendingCancels[1:]
 	case r.Op != 0 || !c.isLaggingLocked():
 		i := outMessage{result: *r, repliedAt: c.node.Now(), deferred: deferred}

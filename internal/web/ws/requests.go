@@ -95,7 +95,7 @@ func (c *socket) handleAcquire(m message) *reply.Response {
 	}
 	var pending pendingAcquire
 	if !cmd.Ticket.IsZero() {
-		pending.command = new(cmd)
+		pending.delayed = &delayedClaim{command: cmd}
 		cmd.Attempt, cmd.WithholdLate = locks.FirstAttempt, true // see claimAfterDelay
 	}
 	if errResp = c.registerAcquire(m.id, in.Key, pending); errResp != nil {
@@ -140,10 +140,7 @@ func (c *socket) handleCancel(m message) *reply.Response {
 	if errResp != nil {
 		return errResp
 	}
-	c.mu.Lock()
-	c.pendingCancels = append(c.pendingCancels, m.id)
-	c.mu.Unlock()
-	c.addToBatch(target, locks.Command{Op: locks.OpCancel})
+	c.addToBatch(m.id, locks.Command{Op: locks.OpCancel, Ref: target})
 	return nil
 }
 

@@ -74,8 +74,8 @@ type socket struct {
 
 type pendingAcquire struct {
 	queued   bool
-	position uint32         // the queue position last sent to the client
-	command  *locks.Command // with a ticket, until it is queued: for claimAfterDelay
+	position uint32        // the queue position last sent to the client
+	delayed  *delayedClaim // with a ticket, until it is queued
 }
 
 func newSocket(s *Server, client Client) *socket {
