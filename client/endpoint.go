@@ -192,7 +192,7 @@ func (n *conn) exchangeHello() error {
 	cfg := &n.c.cfg
 	sent := n.c.clock.now()
 	if _, err := n.nc.Write(wire.AppendRequest(nil, &wire.Request{
-		Op: wire.OpHello, ID: wire.HelloID, Version: wire.Version, Options: wire.OptionNodes,
+		Op: wire.OpHello, ID: wire.HelloID, Version: wire.Version, Options: wire.OptionNodes | wire.OptionChallenge,
 		Auth: []byte(cfg.authToken), Owner: []byte(cfg.owner), Software: []byte(softwareName),
 	})); err != nil {
 		return err

@@ -34,6 +34,18 @@ func (c *Client) handlePush(n *conn, p *push) {
 		c.handleRedirect(n, p.addr, p.node)
 	case wire.OpNodes:
 		c.setNodes(p.nodes, p.cluster)
+	case wire.OpPing:
+		n.answerChallenge()
+	}
+}
+
+// answerChallenge lets the node send the responses that it holds back: see wire.OptionChallenge.
+func (n *conn) answerChallenge() {
+	cl := n.c.calls.get("")
+	cl.handler = ignoreResult{}
+	if err := n.send(cl, &wire.Request{Op: wire.OpPing, Flags: wire.FlagEcho}, n.c.clock.now()); err != nil {
+		n.c.calls.put(cl)
+		n.close(err)
 	}
 }
 

@@ -50,6 +50,8 @@ func (o Op) knownFlags() Flags {
 		return flagsKnown
 	case OpHolders:
 		return FlagFollow | FlagOwn
+	case OpPing:
+		return FlagEcho
 	}
 	return 0
 }

@@ -37,7 +37,7 @@
 //	R   release  yes  –      token u64, optionally options u8
 //	E   extend   yes  –      token u64, lease_ms u32, optionally options u8
 //	C   cancel   no   –      target u32: the id of a pending acquire of this connection, not 0
-//	P   ping     no   –      –
+//	P   ping     no   ECHO   –
 //	Q   holders  yes  below  after u64, wait_ms u32; only with FeatureHolders, and an id other than 0
 //
 // Auth is the auth token, or empty. Owner is a label for people who look at the
@@ -121,6 +121,7 @@
 //	         acquire is answered M
 //	W   yes  someone waits for a key held with CONTENDED         token u64, waiters u32
 //	N   no   the cluster's nodes, after a hello with OptionNodes  nodes str, optionally cluster str: see Reply.Nodes
+//	P   no   challenge, after a hello with OptionChallenge       –
 //
 // # Matching replies to requests
 //

@@ -23,6 +23,7 @@ const (
 	kindMovedPush
 	kindContended
 	kindNodes
+	kindChallenge
 	kindUnknownPush // clients ignore it
 	numKinds
 )
@@ -54,6 +55,7 @@ var replyKinds = [numKinds]struct {
 	kindMovedPush:      {"node moved", 2 + 2},
 	kindContended:      {"contended", 8 + 4},
 	kindNodes:          {"nodes", 2},
+	kindChallenge:      {"challenge", 0},
 	kindUnknownPush:    {"unknown push", 0},
 }
 
@@ -143,6 +145,8 @@ func pushKind(op Op) replyKind {
 		return kindContended
 	case OpNodes:
 		return kindNodes
+	case OpPing:
+		return kindChallenge
 	}
 	return kindUnknownPush
 }

@@ -30,7 +30,7 @@ const (
 type Op byte
 
 // Requests are H, A, R, E, C, P and Q; X answers a frame whose header could not
-// be read; L, M, N and W are pushed by the server.
+// be read; L, M, N, P and W are pushed by the server.
 const (
 	OpHello     Op = 'H'
 	OpAcquire   Op = 'A'
@@ -88,6 +88,9 @@ const (
 	FlagOwn    Flags = 2 // list only the grants of the caller's identity
 )
 
+// FlagEcho marks the ping that answers a challenge: see OptionChallenge.
+const FlagEcho Flags = 1
+
 // Options are the bits of the optional byte after the fields of a hello, an extend or
 // a release. A node without FeatureOptions ignores them, and every node ignores unknown
 // bits.
@@ -98,6 +101,11 @@ const (
 	OptionConditional Options = 2 // release: only if the grant was not reported to another request
 	OptionNodes       Options = 4 // hello: push the cluster's nodes, now and when they change
 	OptionFinal       Options = 8 // extend: the end of this lease counts as a release
+
+	// OptionChallenge, in a hello, promises to answer the push OpPing with a ping that has FlagEcho.
+	// A node pushes it before a grant whose request may have been delayed, and sends nothing more
+	// until then.
+	OptionChallenge Options = 16
 )
 
 // AttemptFindOnly, as Request.Attempt, makes a repeat that only finds its ticket's grant or queue

@@ -366,11 +366,13 @@ var CONTENDED = 16;
 var RESIZE = 32;
 var VALUE = 64;
 var FOLLOW = 1;
+var ECHO = 1;
 var AT_LEAST = 1;
 var CONDITIONAL = 2;
 var FIND_ONLY = 1n;
 var LAST_ATTEMPT = 2n ** 64n - 1n;
 var LIST_NODES = 4;
+var ANSWERS_CHALLENGES = 16;
 var FEATURE_OPTIONS = 1;
 var FEATURE_LOSSLESS = 2;
 var FEATURE_HOLDERS = 4;
@@ -1023,7 +1025,9 @@ var Connection = class {
       this.binding = new Binding(this);
     }
     if (reply.status === "") {
-      this.#events.pushed(reply);
+      if (reply.op === "P") this.send({ op: "P", flags: ECHO }, () => {
+      });
+      else this.#events.pushed(reply);
       return;
     }
     const call = this.#calls.get(reply.id);
@@ -1052,7 +1056,8 @@ var Connection = class {
   send(request, settle) {
     const { op, key = "" } = request;
     const call = { op, key, id: this.#nextId(), sent: now(), silenceMs: this.#silenceOf(request), request, settle };
-    if (this.#calls.size >= MAX_PENDING || this.#socket.writableLength > MAX_UNSENT_BYTES) {
+    const echo = op === "P" && request.flags === ECHO;
+    if (!echo && (this.#calls.size >= MAX_PENDING || this.#socket.writableLength > MAX_UNSENT_BYTES)) {
       const reply = { op, key, id: call.id, status: "X", code: 5, message: "too many requests wait on this connection" };
       queueMicrotask(() => call.settle({ connection: this, reply, sent: call.sent, since: call.sent, heard: call.sent }));
       return call;
@@ -1236,7 +1241,7 @@ function dial(address, settings, onSocket, isIdle) {
         auth: settings.authToken,
         owner: settings.owner,
         software: SOFTWARE,
-        options: LIST_NODES
+        options: LIST_NODES | ANSWERS_CHALLENGES
       }));
     });
     const onClose = () => fail(new Error("the node closed the connection before its welcome"));

@@ -10,10 +10,8 @@ import (
 	"time"
 
 	"holdfast/internal/daemon"
-	"holdfast/internal/locks"
 	"holdfast/internal/logging"
 	"holdfast/internal/node"
-	"holdfast/internal/replica"
 )
 
 var nodeNames = []string{"n0", "n1", "n2"}
@@ -44,9 +42,6 @@ func (w *world) startNode(rank int) {
 	}
 	d := must(daemon.New(settings, logging.New(log, "text", nodeNames[rank]), "v0.2.1", p.host()))
 	p.node = d.Node()
-	if w.nodes == 1 {
-		w.recordEpoch(p.node.Status().Epoch)
-	}
 	w.withLock(func() { w.procs[rank] = p })
 	d.Start()
 	w.wg.Go(func() {
@@ -81,11 +76,7 @@ func (p *process) host() daemon.Host {
 				cfg.Clock = node.SystemClock(0)
 			}
 			cfg.Clock.Suspended, cfg.Clock.BeforeTimers = nil, p.awaitThaw
-			if cfg.Cluster == nil {
-				return
-			}
-			cfg.Observe = func(first replica.Position, _ []locks.Event) { w.recordEpoch(locks.Token(first.Epoch)) }
-			if w.on("small-chunks") {
+			if cfg.Cluster != nil && w.on("small-chunks") {
 				cfg.Cluster.SnapshotChunkSize = 1
 			}
 		},

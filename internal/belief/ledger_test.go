@@ -14,7 +14,7 @@ type ledger struct {
 	grants  map[uint64]*grantRecord
 	tickets map[wire.Ticket]*ticketUse
 
-	releasedKeys map[string]locks.Token // keys that were acquired once and released, with the token
+	releasedKeys []string // acquired once and released
 
 	epoch       locks.Token   // the active node's epoch at the last check
 	epochSeenAt time.Duration // when epoch was first seen; a failback can start a new epoch after the faults have ended
@@ -44,7 +44,7 @@ const (
 )
 
 func newLedger() ledger {
-	return ledger{activeSeenAt: strictAt, releasedKeys: map[string]locks.Token{}, grants: map[uint64]*grantRecord{}, tickets: map[wire.Ticket]*ticketUse{}}
+	return ledger{activeSeenAt: strictAt, grants: map[uint64]*grantRecord{}, tickets: map[wire.Ticket]*ticketUse{}}
 }
 
 func (w *world) grantRecordFor(token uint64) *grantRecord {

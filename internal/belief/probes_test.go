@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	"holdfast/client"
-	"holdfast/internal/locks"
 	"holdfast/wire"
 )
 
@@ -78,7 +76,7 @@ func (w *world) probeOrphans(host int, d *lockedRand) {
 	for i := 0; sleep(w.ctx, d.durationUpTo(sec)) && w.now() < faultsEndAt; i++ {
 		key := fmt.Sprintf("once-%d-%d", host, i)
 		if l, err := c.Acquire(w.ctx, key, client.WithLease(probeLease)); err == nil && l.Release(w.ctx) == nil {
-			w.withLock(func() { w.releasedKeys[key] = locks.Token(l.Token()) })
+			w.withLock(func() { w.releasedKeys = append(w.releasedKeys, key) })
 		}
 	}
 	<-w.ctx.Done()
@@ -97,18 +95,18 @@ func (w *world) probeWebOrphans(d *lockedRand) {
 			grant = acquire()
 		}
 		if grant.Status == "granted" && p.sendRequest("release", jsonFields{"key": key, "token": grant.Token}).Status == "released" {
-			w.withLock(func() { w.releasedKeys[key] = locks.Token(grant.Token) })
+			w.withLock(func() { w.releasedKeys = append(w.releasedKeys, key) })
 		}
 	}
 }
 
 func (w *world) checkOrphans(active *process) {
-	var keys map[string]locks.Token
-	w.withLock(func() { keys = maps.Clone(w.releasedKeys) })
-	for key, released := range keys {
+	var keys []string
+	w.withLock(func() { keys = w.releasedKeys })
+	for _, key := range keys {
 		view, _, _ := active.node.View([]byte(key), 1, 0)
 		w.withLock(func() {
-			if view.HoldersTotal > 0 && w.isStateSafeLocked() && w.isOneEpochLocked(released, view.Holders[0].Token) {
+			if view.HoldersTotal > 0 && w.isStateSafeLocked() {
 				w.failLocked("%q is held by token %d, although its only user has released it", key, view.Holders[0].Token)
 			}
 		})

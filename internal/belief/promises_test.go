@@ -1,10 +1,7 @@
 package belief
 
 import (
-	"slices"
 	"time"
-
-	"holdfast/internal/locks"
 )
 
 // promises records what docs/guarantees.md no longer promises after the faults so far. It is
@@ -14,7 +11,6 @@ type promises struct {
 	queueAtRisk    bool          // a waiter may have been disconnected for longer than the grace
 	nodeWasLost    bool          // a node has failed or stopped, which a client that does not list all nodes may depend on
 	idAtRisk       bool          // all nodes may have been down at once, with no disk to keep the cluster ID
-	epochs         []locks.Token // in which a node has granted keys
 	nodeFaultUntil time.Duration // when the last fault of a node, its disk or its links ends
 	outageUntil    time.Duration // until when a client that lists all nodes may have to wait for service
 }
@@ -29,20 +25,6 @@ func (w *world) isStateSafeLocked() bool { return w.stateAtRiskAt.IsZero() }
 // is gone, it needs the cluster ID to recognize the others after they have restarted.
 func (w *world) canFindClusterLocked(route string) bool {
 	return route != "via-one-address" || w.moves[movingRank] == 0 || !w.idAtRisk
-}
-
-func (w *world) recordEpoch(epoch locks.Token) {
-	w.withLock(func() {
-		if !slices.Contains(w.epochs, epoch) {
-			w.epochs = append(w.epochs, epoch)
-		}
-	})
-}
-
-// isOneEpochLocked reports whether two tokens were granted without a change of the active process
-// between them. Only then is a late request sure to be refused (docs/protocol.md, "Late requests").
-func (w *world) isOneEpochLocked(first, second locks.Token) bool {
-	return !slices.ContainsFunc(w.epochs, func(epoch locks.Token) bool { return first < epoch && epoch <= second })
 }
 
 // isLossless reports whether no fault can lose an answered request.

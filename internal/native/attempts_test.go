@@ -43,28 +43,118 @@ func TestLateAcquire(t *testing.T) {
 }
 
 func TestAcquireAfterTheLastAttemptIsLate(t *testing.T) {
-	f := startFixture(t, inMemory)
-	c := f.connectWithHello("c")
-	c.send(withTicket(wire.Request{Flags: wire.FlagRetry, Attempt: wire.AttemptLast}))
-	c.send(withTicket(wire.Request{Flags: wire.FlagRetry, Attempt: 1 << 60}))
-	if lookup, late := c.nextReply(), c.nextReply(); lookup.Status != wire.StatusNotGranted || !late.Replaced {
-		t.Errorf("got %v and %v", lookup, late)
-	}
+	withFakeClock(t, func(t *testing.T) {
+		f := startFixture(t, inMemory)
+		c := f.connectWithHello("c")
+		c.send(withTicket(wire.Request{Flags: wire.FlagRetry, Attempt: wire.AttemptLast}))
+		c.send(withTicket(wire.Request{Flags: wire.FlagRetry, Attempt: 1 << 60}))
+		if lookup, late := c.nextReply(), c.nextReply(); lookup.Status != wire.StatusNotGranted || !late.Replaced {
+			t.Errorf("got %v and %v", lookup, late)
+		}
+	})
 }
 
 func TestLateAcquireOfAnOlderClientIsWithdrawn(t *testing.T) {
 	withFakeClock(t, func(t *testing.T) {
 		f := takeAndRelease(t, wire.Request{Flags: wire.FlagRetry})
-		relayed, other := f.connectWithHello("relayed"), f.connectWithHello("other")
+		relayed := f.connectWithHello("relayed")
 		relayed.send(withTicket(wire.Request{}))
 		time.Sleep(100 * time.Millisecond)
 		relayed.close()
-		time.Sleep(locks.DefaultConfig().ReattachGrace + time.Millisecond)
-		other.send(wire.Request{Op: wire.OpAcquire, Flags: wire.FlagTry, ID: 1, Key: []byte("k")})
-		if r := other.nextReply(); r.Status != wire.StatusGranted {
-			t.Errorf("after the grace, another client got %v", r)
+		expectFreeAfterGrace(t, f)
+	})
+}
+
+// A new active node has not seen the repeats that its predecessor served.
+func TestGrantOnAnOlderConnectionWaitsForTheClient(t *testing.T) {
+	for name, open := range map[string]func(*fakeRoleFixture) *client{
+		"opened at a standby": func(f *fakeRoleFixture) *client {
+			f.setActive(activeIsN2)
+			defer f.setActive(activeIsSelf)
+			return connectWithChallenges(f.fixture)
+		},
+		"open during a step-down": func(f *fakeRoleFixture) *client {
+			c := connectWithChallenges(f.fixture)
+			server := f.serverConn()
+			server.Push(&locks.Reply{Code: locks.Moved})
+			server.Flush()
+			c.nextReply()
+			return c
+		},
+	} {
+		challenged := func(t *testing.T) (*fakeRoleFixture, *client) {
+			f := newFakeRoleFixture(t)
+			c := open(f)
+			c.send(withTicket(wire.Request{}))
+			if r := c.nextReply(); r.Op != wire.OpPing || r.Status != wire.StatusPush {
+				t.Fatalf("got %v, want a challenge", r)
+			}
+			return f, c
+		}
+		t.Run(name+", answered", func(t *testing.T) {
+			withFakeClock(t, func(t *testing.T) {
+				_, c := challenged(t)
+				began := time.Now()
+				c.send(wire.Request{Op: wire.OpPing, Flags: wire.FlagEcho, ID: 2})
+				c.send(wire.Request{Op: wire.OpAcquire, ID: 3, Key: []byte("next")})
+				for _, want := range []wire.Status{wire.StatusGranted, wire.StatusPong, wire.StatusGranted} {
+					if r := c.nextReply(); r.Status != want || time.Since(began) != 0 {
+						t.Errorf("got %v after %v, want %c", r, time.Since(began), want)
+					}
+				}
+			})
+		})
+		t.Run(name+", behind a long pipeline", func(t *testing.T) {
+			withFakeClock(t, func(t *testing.T) {
+				f, c := challenged(t)
+				requests := f.srv.cfg.OutputLimit / 8 // their replies exceed the limit
+				for i := range requests {
+					c.send(wire.Request{Op: wire.OpPing, ID: uint32(2 + i)})
+				}
+				if r := c.nextReply(); r.Status != wire.StatusGranted {
+					t.Errorf("got %v", r)
+				}
+				for range requests {
+					c.nextReply()
+				}
+			})
+		})
+		t.Run(name+", closed", func(t *testing.T) {
+			withFakeClock(t, func(t *testing.T) {
+				f, c := challenged(t)
+				c.send(wire.Request{Op: wire.OpPing, ID: 2}) // as late as the acquire
+				time.Sleep(time.Second)
+				c.close()
+				expectFreeAfterGrace(t, f.fixture)
+			})
+		})
+	}
+}
+
+func TestConnectionToTheActiveNodeIsNotChallenged(t *testing.T) {
+	withFakeClock(t, func(t *testing.T) {
+		c := connectWithChallenges(startFixture(t, inMemory))
+		c.send(withTicket(wire.Request{}))
+		if r := c.nextReply(); r.Status != wire.StatusGranted {
+			t.Errorf("got %v", r)
 		}
 	})
+}
+
+func connectWithChallenges(f *fixture) *client {
+	c := f.connect("c")
+	c.send(wire.Request{Op: wire.OpHello, Version: wire.Version, Options: wire.OptionChallenge})
+	c.nextReply()
+	return c
+}
+
+func expectFreeAfterGrace(t *testing.T, f *fixture) {
+	time.Sleep(locks.DefaultConfig().ReattachGrace + time.Millisecond)
+	other := f.connectWithHello("other")
+	other.send(wire.Request{Op: wire.OpAcquire, Flags: wire.FlagTry, ID: 1, Key: []byte("k")})
+	if r := other.nextReply(); r.Status != wire.StatusGranted {
+		t.Errorf("after the grace, another client got %v", r)
+	}
 }
 
 func TestDelayedGrantIsSentBeforeAShutdown(t *testing.T) {

@@ -37,7 +37,7 @@ type conn struct {
 	// Owned by the reader.
 	in             input
 	inputMeter     inputMeter
-	slowReader     bool                  // unread replies exceed an eighth of OutputLimit
+	slowReader     bool                  // hasBacklog was true after the last input
 	sess           *node.Session         // nil until the hello is accepted
 	clientSoftware unique.Handle[string] // client name from the hello; set before the session opens
 	acquireCount   uint32                // acquires received so far
@@ -46,18 +46,20 @@ type conn struct {
 
 	queries *node.Queries // nil until the first holders request; the reader sets it under mu
 
-	wantsNodes   bool           // the hello had wire.OptionNodes
-	sentNodeList *node.NodeList // the node list that was last sent to the client
+	answersChallenges bool           // the hello had wire.OptionChallenge; set before the session opens
+	wantsNodes        bool           // the hello had wire.OptionNodes
+	sentNodeList      *node.NodeList // the node list that was last sent to the client
 
 	// Set by any goroutine.
 	closeReason atomic.Uint32               // the first closeReason that was set
 	killed      atomic.Bool                 // close without waiting for pending I/O
 	caller      atomic.Pointer[auth.Caller] // the authenticated client; nil before the hello or with auth off
 
-	mu           sync.Mutex       // guards the fields below; lock order: node.mu, then mu
-	pending      *pendingRequests // allocated on first use: see ensurePending
-	lastRedirect *string          // address in the last "moved" push; nil if none was sent
-	out          output
+	mu             sync.Mutex       // guards the fields below; lock order: node.mu, then mu
+	pending        *pendingRequests // allocated on first use: see ensurePending
+	lastRedirect   *string          // address in the last "moved" push; nil if none was sent
+	sawOtherActive bool             // this node was not active at some time since the last challenge
+	out            output
 }
 
 func newConn(s *Server, nc net.Conn, release func()) *conn {
@@ -139,6 +141,7 @@ func (c *conn) processInput(b *batch) closeReason {
 		return reason
 	}
 	c.pushNodeList()
+	c.limitPause()
 	c.Flush()
 	return c.checkOutputLimit()
 }
@@ -175,9 +178,13 @@ func (c *conn) checkOutputLimit() closeReason {
 	if c.out.limitedBytes > c.srv.cfg.OutputLimit {
 		return outputFull
 	}
-	c.slowReader = c.out.limitedBytes > c.srv.cfg.OutputLimit/8
+	c.slowReader = c.hasBacklog()
 	return stillOpen
 }
+
+// hasBacklog reports whether the unread replies exceed an eighth of OutputLimit. The caller holds
+// c.mu.
+func (c *conn) hasBacklog() bool { return c.out.limitedBytes > c.srv.cfg.OutputLimit/8 }
 
 // teardown closes the connection. Queued acquires are withdrawn, finished replies are written if
 // the reason allows it, and grants that never reached the socket are released.

@@ -79,6 +79,7 @@ func (c *conn) openSession(r *wire.Request, caller *auth.Caller) {
 	hello.HTTP, hello.Cluster = []byte(c.srv.cfg.HTTP), []byte(c.srv.cfg.Node.NodeList().Cluster)
 	c.sendNow(hello)
 	c.wantsNodes = r.Options&wire.OptionNodes != 0
+	c.answersChallenges, c.sawOtherActive = r.Options&wire.OptionChallenge != 0, !active.Here
 	c.acquireBudget = c.srv.cfg.MaxPending
 	c.clientSoftware = unique.Make(string(r.Software))
 	c.sess = c.srv.cfg.Node.OpenFor(caller, locks.Origin{

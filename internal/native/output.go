@@ -16,7 +16,7 @@ type output struct {
 	hasWriter       bool          // a goroutine is the writer
 	closed          bool          // the connection is closing: only the reader may write
 	failed          bool          // a write failed, so nothing more can be written
-	paused          bool          // nothing may be written yet: see pauseOutput
+	pausedAt        *buffer       // the first buffer that may not be written yet: see pauseOutput
 	writerDone      chan struct{} // closed when the writer finishes; nil unless the reader is waiting
 }
 

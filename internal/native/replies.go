@@ -52,7 +52,7 @@ func (c *conn) sendPush(frame *wire.Reply) {
 	switch {
 	case frame.Op == wire.OpMoved:
 		addr := string(frame.Addr)
-		c.lastRedirect = &addr
+		c.lastRedirect, c.sawOtherActive = &addr, true
 		c.out.add(frame, countAsOutput)
 	case c.out.size <= c.srv.cfg.OutputLimit && (c.pending == nil || !c.pending.reorder.hasReadyReplies(frame.Key)):
 		c.out.add(frame, uncounted)
@@ -85,7 +85,7 @@ func (c *conn) pushAcquireReply(r *locks.Reply, frame *wire.Reply) {
 		return
 	}
 	switch {
-	case r.Late && r.Code == locks.Granted:
+	case r.Code == locks.Granted && c.mayBeLate(r):
 		c.pauseOutput()
 	case r.Held && ref&forcedTryBit != 0: // the acquire would have been queued
 		c.notePendingLimit()

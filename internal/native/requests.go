@@ -82,6 +82,9 @@ func (c *conn) handleRequest(r *wire.Request, b *batch) closeReason {
 		c.runBatch(b)
 		c.handleHolders(r)
 	case wire.OpPing:
+		if r.Flags&wire.FlagEcho != 0 && c.answersChallenges {
+			c.resumeOutput()
+		}
 		c.runBatch(b)
 		c.sess.Sync()
 		c.sendNow(&wire.Reply{Op: wire.OpPing, Status: wire.StatusPong, ID: r.ID})

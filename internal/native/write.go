@@ -1,9 +1,6 @@
 package native
 
 import (
-	"time"
-
-	"holdfast/internal/node"
 	"holdfast/wire"
 )
 
@@ -107,27 +104,7 @@ func (c *conn) updateOutputUsage() {
 // fillOutput encodes held replies that are ready, and reports whether there is anything to write.
 func (c *conn) fillOutput() bool {
 	c.encodeReadyReplies()
-	return c.out.head != nil && !c.out.paused
-}
-
-// pauseOutput delays all output, which includes a grant for an acquire that may be late. If the
-// connection ends meanwhile, the grant is withdrawn as unsent. The caller holds c.mu.
-func (c *conn) pauseOutput() {
-	if c.out.paused {
-		return
-	}
-	c.out.paused = true
-	time.AfterFunc(node.LateAcquireDelay, c.resumeOutput)
-}
-
-func (c *conn) resumeOutput() {
-	c.mu.Lock()
-	paused := c.out.paused
-	c.out.paused = false
-	c.mu.Unlock()
-	if paused {
-		c.Flush()
-	}
+	return c.out.head != nil && c.out.head != c.out.pausedAt
 }
 
 // encodeReadyReplies moves ready replies from the reorder buffer to the output, as long as the

@@ -1,7 +1,7 @@
 import { Binding, windowOf } from "./binding.js";
 import { Alarm, now } from "./clock.js";
 import { Latest } from "./latest.js";
-import { BOUND, encodeRequest, FEATURE_HOLDERS, FEATURE_LOSSLESS, FEATURE_OPTIONS, joinHolders, RETRY, TRY } from "./wire.js";
+import { BOUND, ECHO, encodeRequest, FEATURE_HOLDERS, FEATURE_LOSSLESS, FEATURE_OPTIONS, joinHolders, RETRY, TRY } from "./wire.js";
 
 /** @typedef {import("./wire.js").Request} Request */
 /** @typedef {import("./wire.js").Reply} Reply */
@@ -160,7 +160,8 @@ export class Connection {
       this.binding = new Binding(this);
     }
     if (reply.status === "") {
-      this.#events.pushed(reply);
+      if (reply.op === "P") this.send({ op: "P", flags: ECHO }, () => {});
+      else this.#events.pushed(reply);
       return;
     }
     const call = this.#calls.get(reply.id);
@@ -191,7 +192,8 @@ export class Connection {
   send(request, settle) {
     const { op, key = "" } = request;
     const call = { op, key, id: this.#nextId(), sent: now(), silenceMs: this.#silenceOf(request), request, settle };
-    if (this.#calls.size >= MAX_PENDING || this.#socket.writableLength > MAX_UNSENT_BYTES) {
+    const echo = op === "P" && request.flags === ECHO; // nothing is answered until it is sent
+    if (!echo && (this.#calls.size >= MAX_PENDING || this.#socket.writableLength > MAX_UNSENT_BYTES)) {
       const reply = { op, key, id: call.id, status: "X", code: 5, message: "too many requests wait on this connection" };
       queueMicrotask(() => call.settle({ connection: this, reply, sent: call.sent, since: call.sent, heard: call.sent }));
       return call;

@@ -3,7 +3,7 @@ import tls from "node:tls";
 import { after, now } from "./clock.js";
 import { Connection } from "./connection.js";
 import { serverError } from "./errors.js";
-import { encodeRequest, HELLO_ID, LIST_NODES, ReplyReader, VERSION } from "./wire.js";
+import { ANSWERS_CHALLENGES, encodeRequest, HELLO_ID, LIST_NODES, ReplyReader, VERSION } from "./wire.js";
 
 /** Bounds dialling, the TLS handshake and the hello together. */
 export const CONNECT_TIMEOUT_MS = 5000;
@@ -55,7 +55,7 @@ export function dial(address, settings, onSocket, isIdle) {
       sent = now();
       socket.write(encodeRequest({
         op: "H", id: HELLO_ID, version: VERSION, auth: settings.authToken, owner: settings.owner, software: SOFTWARE,
-        options: LIST_NODES,
+        options: LIST_NODES | ANSWERS_CHALLENGES,
       }));
     });
     const onClose = () => fail(new Error("the node closed the connection before its welcome"));

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import net from "node:net";
 import { test } from "node:test";
 import { Client } from "../src/index.js";
-import { LIST_NODES } from "../src/wire.js";
+import { ECHO, LIST_NODES } from "../src/wire.js";
 import { Link, NOWHERE, SimulatedNode, simulate, sleep } from "./simulated.js";
 
 const text = (value) => Buffer.concat([Buffer.from([0, value.length]), Buffer.from(value)]);
@@ -37,7 +37,7 @@ class Cluster {
     if (name === this.crashed) return request.link.destroy();
     if ("ARE".includes(request.op) && name !== this.active) return request.reply("M", this.redirect);
     new SimulatedNode(3, 5000, name, name === this.active ? "A" : "S", this.instances[name], this.clusters[name]).answer(request);
-    if (request.op === "H" && request.fields.at(-1) === LIST_NODES) {
+    if (request.op === "H" && request.fields.at(-1) & LIST_NODES) {
       const list = "n1=10.0.0.1:7620#a n2=10.0.0.2:7620#b n3=10.0.0.3:7620#c bad=host#d";
       const nodes = Buffer.concat([list, this.clusters[name]].filter(Boolean).map(text));
       setTimeout(() => request.link.respond("N\0", 0, "", nodes), 1); // a Link keeps nothing until somebody listens
@@ -86,6 +86,23 @@ for (const how of ["crashed", "silent"]) {
     return cluster.failFirst(how);
   }));
 }
+
+test("a challenge is answered", () => simulate({}, async () => {
+  const node = new SimulatedNode(3, 5000, "n1", "A", "a");
+  const heldBack = [];
+  const receive = (request) => {
+    if (request.op === "A") return heldBack.push(request) && request.link.respond("P\0", 0, "", Buffer.alloc(0));
+    if (request.op === "P" && request.flags === ECHO) node.answer(heldBack.pop());
+    node.answer(request);
+  };
+  net.connect = () => new Link({ receive });
+  const client = new Client("10.0.0.1");
+  try {
+    assert.ok(await client.acquire("jobs", { waitMs: 100 }));
+  } finally {
+    await client.close();
+  }
+}));
 
 /** Runs `prepare`, expects that no node serves afterwards, and passes the hosts that were dialled to `check`. */
 function findsNoActive(options, route, prepare, check) {

@@ -199,7 +199,8 @@ class Connection(asyncio.BufferedProtocol):
         """Says who we are and hears who the node is."""
         id = _wire.HELLO_ID
         owner = default_owner() if self._config.owner is None else self._config.owner
-        frame = _wire.hello(id, self._config.auth_token.encode(), owner.encode(), SOFTWARE.encode(), _wire.LIST_NODES)
+        options = _wire.LIST_NODES | _wire.ANSWERS_CHALLENGES
+        frame = _wire.hello(id, self._config.auth_token.encode(), owner.encode(), SOFTWARE.encode(), options)
         call = self._send("H", id, b"", frame)
         await call.wait()
         reply = call.reply
@@ -321,6 +322,10 @@ class Connection(asyncio.BufferedProtocol):
             self._latest.clear()
             self._binding.close()
             self._binding = Binding(self)
+        if reply.kind == _wire.CHALLENGE:
+            id = self._next_id()
+            self._send("P", id, b"", _wire.ping(id, _wire.ECHO))
+            return
         if reply.is_push:
             self._listener.pushed(self, reply)
             return

@@ -34,10 +34,13 @@ LAST_ATTEMPT = 2**64 - 1  # likewise, for a ticket that is given up: every numbe
 FOLLOW = 1  # answer only with a state that survives a failover
 OWN = 2  # list only the caller's grants
 
+ECHO = 1  # the flag of the ping that answers a challenge
+
 # Options of an extension, a release and a hello. A node without FEATURE_OPTIONS ignores them.
 AT_LEAST = 1  # never shorten the lease
 CONDITIONAL = 2  # release only if no other request was told of the grant
 LIST_NODES = 4  # push the cluster's nodes, now and when they change
+ANSWERS_CHALLENGES = 16  # the node may hold back a grant until a ping with ECHO shows that the client is still there
 
 # Features in a welcome. They describe one node, so they count only for requests on that connection.
 FEATURE_OPTIONS = 1  # it honours options, states its grace, and keeps a bound grant while any of its connections is open
@@ -52,7 +55,7 @@ EXTENDED, EXTEND_NOT_HELD = "EE", "EN"
 CANCELLED, NOTHING_PENDING = "CC", "CN"
 PONG = "PP"
 HOLDERS, MORE_HOLDERS = "QQ", "QH"  # the last frame of an answer, and those before it
-LOST, NODE_MOVED, NODES, IS_CONTENDED = "L\0", "M\0", "N\0", "W\0"
+LOST, NODE_MOVED, NODES, CHALLENGE, IS_CONTENDED = "L\0", "M\0", "N\0", "P\0", "W\0"
 
 # Error codes that a client acts on.
 UNAUTHENTICATED, NOT_ALLOWED, LIMIT, UNAVAILABLE, MISMATCH, UPGRADE_NEEDED = 2, 3, 5, 6, 7, 9
@@ -134,8 +137,8 @@ def cancel(id: int, target: int) -> bytes:
     return _frame(b"C", 0, id, b"", _U32.pack(target))
 
 
-def ping(id: int) -> bytes:
-    return _frame(b"P", 0, id, b"", b"")
+def ping(id: int, flags: int = 0) -> bytes:
+    return _frame(b"P", flags, id, b"", b"")
 
 
 @dataclass(slots=True)

@@ -63,7 +63,7 @@ class Failover(SimulatedTest):
             if request.op == "H":
                 role, cluster = "A" if name == self.active else "S", self.clusters[name]
                 SimulatedNode(3, 5000, name, role, self.instances[name], cluster).answer(request)
-                if request.fields[-1] == _wire.LIST_NODES:
+                if request.fields[-1] & _wire.LIST_NODES:
                     request.link.write("N\0", 0, b"", text(self.lists[name]) + (text(cluster) if cluster else b""))
             elif request.op in "ARE" and name != self.active:
                 request.reply("M", self.redirect)
@@ -107,6 +107,22 @@ class Failover(SimulatedTest):
                     self.assertEqual(set(self.dialled), {"10.0.0.1:7620"})
                     await self.fail_n1(crash)
                     await self.assert_kept(lock, 10)
+
+    async def test_a_challenge_is_answered(self) -> None:
+        client = self.start(["10.0.0.1:7620"], self.direct)
+        await client.ready()
+        held_back: list[Request] = []
+
+        def hook(request: Request) -> bool:
+            if request.op == "A":
+                held_back.append(request)
+                request.link.write(_wire.CHALLENGE, 0, b"", b"")
+            elif request.op == "P" and request.flags == _wire.ECHO:
+                self.nodes["n1"].answer(held_back.pop())
+            return request.op == "A"
+
+        self.nodes["n1"].hook = hook
+        self.assertTrue(await asyncio.wait_for(client.lock("jobs").acquire(), 0.1))
 
     async def test_no_other_address_is_dialled_without_follow(self) -> None:
         client = self.start(["10.0.0.1:7620"], self.direct, follow=False)

@@ -31,7 +31,7 @@ ENCODERS: dict[str, Callable[[Any], bytes]] = {
     "R": lambda f: _wire.release(f["id"], f["key"].encode(), int(f["token"]), f.get("options", 0)),
     "E": lambda f: _wire.extend(f["id"], f["key"].encode(), int(f["token"]), f["lease_ms"], f.get("options", 0)),
     "C": lambda f: _wire.cancel(f["id"], f["target"]),
-    "P": lambda f: _wire.ping(f["id"]),
+    "P": lambda f: _wire.ping(f["id"], f["flags"]),
 }
 
 
