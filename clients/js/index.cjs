@@ -2827,7 +2827,11 @@ var Acquisition = class {
     let call;
     let granted;
     const outcome = await this.#trip.wait(this.#until + ANSWER_MS - began, (done) => {
-      call = connection.send(request, (answer) => done(answer.reply?.status === "A" ? granted = this.#granted(answer) : answer));
+      call = connection.send(request, (answer) => {
+        if (answer.reply?.status === "A") granted = this.#granted(answer);
+        request.repeated = granted instanceof Retry;
+        done(granted ?? answer);
+      });
       this.#open = connection;
       this.#asked++;
     });
@@ -3164,6 +3168,7 @@ var Core = class {
    */
   async #undo(request, until) {
     if (request.token) return void await this.release(request, request.token, { background: true, until });
+    if (request.repeated) return;
     const trip = new Trip(this, { until, patient: true, background: true });
     try {
       await this.#reclaim(trip, request);

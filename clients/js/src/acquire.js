@@ -110,7 +110,11 @@ class Acquisition {
     let granted;
     const outcome = await this.#trip.wait(this.#until + ANSWER_MS - began, (done) => {
       // A grant becomes a lock at once: the next thing that the node says may be that it is lost.
-      call = connection.send(request, (answer) => done(answer.reply?.status === "A" ? (granted = this.#granted(answer)) : answer));
+      call = connection.send(request, (answer) => {
+        if (answer.reply?.status === "A") granted = this.#granted(answer);
+        request.repeated = granted instanceof Retry;
+        done(granted ?? answer);
+      });
       this.#open = connection;
       this.#asked++;
     });

@@ -160,6 +160,7 @@ export class Core {
    */
   async #undo(request, until) {
     if (request.token) return void (await this.release(request, request.token, { background: true, until }));
+    if (request.repeated) return; // its ticket may hold the key now
     const trip = new Trip(this, { until, patient: true, background: true });
     try {
       await this.#reclaim(trip, request);

@@ -61,6 +61,7 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * @property {bigint} [token]
  * @property {number} [options]
  * @property {boolean} [named] never sent: the ticket of the lock is its user's
+ * @property {boolean} [repeated] never sent: the acquire was granted, and then sent again to confirm that
  * @property {number} [target]
  * @property {number} [version]
  * @property {string | Uint8Array} [auth]

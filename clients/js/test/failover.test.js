@@ -262,3 +262,15 @@ for (const [name, [before, after]] of Object.entries(BALANCERS)) {
     });
   }
 }
+
+test("a failover does not withdraw a ticket that is being confirmed", () => simulate({ features: 1, graceMs: 1000 }, async (client, node) => {
+  node.hook = (request) => {
+    const first = node.requests("A").length === 1;
+    if (request.op === "A") setTimeout(() => node.answer(request), first ? 900 : 50);
+    if (request.op === "A" && first) setTimeout(() => request.link.destroy(), 910);
+    return request.op === "A" || (request.op === "P" && first);
+  };
+  const lock = await client.acquire("jobs", { bound: true });
+  await sleep(500);
+  assert.deepEqual([lock.signal.aborted, node.requests("RC").length], [false, 0]);
+}));

@@ -103,6 +103,24 @@ class Bound(SimulatedTest):
                 if acquired:
                     self.assertEqual(lock.token, 3)
 
+    async def test_a_failover_does_not_withdraw_a_ticket_that_is_being_confirmed(self) -> None:
+        client, node = await self.connect(features=1, grace_ms=1000)
+        loop = asyncio.get_running_loop()
+
+        def delay(request: Request) -> bool:
+            first = len(node.requests("A")) == 1
+            if request.op == "A":
+                loop.call_later(0.9 if first else 0.05, node.answer, request)
+            if request.op == "A" and first:
+                loop.call_later(0.91, request.link.cut)
+            return request.op == "A" or (request.op == "P" and first)
+
+        node.hook = delay
+        lock = client.lock("jobs", bound=True)
+        self.assertTrue(await lock.acquire())
+        await asyncio.sleep(0.5)
+        self.assertEqual((lock.held, node.requests("RC")), (True, []))
+
     async def test_survives_a_blocked_event_loop(self) -> None:
         for ping_in_flight in False, True:
             with self.subTest(ping_in_flight=ping_in_flight):
