@@ -112,8 +112,8 @@ func (g *grantLog) unreplicated(heard instant) []replayEntry {
 }
 
 // grantRequest identifies an acquire that may have been queued. It is replayed with its original
-// mode, slots and value, because the replay may take the key for an instant: other clients must not
-// fail with a mismatch, or see a holder without its value.
+// mode, slots and value, because at a node older than 0.2.1 the replay may take the key for an
+// instant: other clients must not fail with a mismatch, or see a holder without its value.
 type grantRequest struct {
 	ticket wire.Ticket
 	slots  uint16

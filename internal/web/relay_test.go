@@ -254,6 +254,18 @@ func TestCancelOfADelayedGrant(t *testing.T) {
 		if got, err := webtest.ReadUntil(c, "no-such-ticket"); err != nil || !strings.Contains(strings.Join(got, ""), `"granted"`) {
 			t.Errorf("got %v, %v", got, err)
 		}
+
+		// If the withheld grant is lost, the acquire is queued, and the cancel has an effect.
+		time.Sleep(11 * time.Second)
+		webtest.Send(t, c, acquire)
+		webtest.Send(t, c, `{"op":"cancel","id":3,"target":1}`)
+		time.Sleep(100 * time.Millisecond)
+		v, _, _ := p.active.server.node.View([]byte("k"), 1, 0)
+		webtest.Send(t, c, `{"op":"release","id":4,"key":"k","token":%d}`, v.Holders[0].Token)
+		webtest.Send(t, c, `{"op":"acquire","id":5,"key":"k"}`)
+		if got, err := webtest.ReadUntil(c, `"status":"cancelled"`); err != nil {
+			t.Errorf("got %v, %v", got, err)
+		}
 	})
 }
 

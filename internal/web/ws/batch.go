@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"holdfast/internal/locks"
-	"holdfast/internal/node"
 	"holdfast/internal/web/fatal"
 )
 
@@ -15,7 +14,7 @@ import (
 const maxBatch = 128
 
 // commandBatch holds commands that are parsed but not yet run. It needs a mutex because the writer
-// also reads from the connection, during the closing handshake, and for claimAfterDelay.
+// also reads from the connection, during the closing handshake, and for runLater.
 type commandBatch struct {
 	mu       sync.Mutex
 	commands []locks.Command
@@ -44,30 +43,12 @@ func (c *socket) addToBatchLocked(id uint64, cmd locks.Command) {
 	c.batch.commands = append(c.batch.commands, cmd)
 }
 
-// delayedClaim is the state of claimAfterDelay, guarded by socket.mu.
-type delayedClaim struct {
-	command  locks.Command
-	waiting  bool   // the delay is running
-	cancelID uint64 // of a cancel that arrived during the delay; 0 = none
-}
-
-// claimAfterDelay repeats an acquire whose grant the table has withheld because it may be late,
-// unless the connection ends first. The table withdraws a grant that nobody claims. A cancel of the
-// acquire is repeated behind it, so that it has the same result as without the delay. The caller
-// holds c.mu.
-func (c *socket) claimAfterDelay(id uint64) {
-	delayed := c.pendingAcquires[id].delayed
-	delayed.waiting = true
-	time.AfterFunc(node.LateAcquireDelay, func() {
+// runLater runs a command after a delay, unless the connection ends first.
+func (c *socket) runLater(delay time.Duration, id uint64, cmd locks.Command) {
+	time.AfterFunc(delay, func() {
 		c.batch.mu.Lock()
 		if !c.sessionEnded && c.closeReason.Load() == nil {
-			c.mu.Lock()
-			delayed.waiting = false
-			c.mu.Unlock()
-			c.addToBatchLocked(id, delayed.command)
-			if delayed.cancelID != 0 {
-				c.addToBatchLocked(delayed.cancelID, locks.Command{Op: locks.OpCancel, Ref: id})
-			}
+			c.addToBatchLocked(id, cmd)
 		}
 		c.batch.mu.Unlock()
 		c.runBatch()

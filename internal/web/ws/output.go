@@ -52,7 +52,8 @@ func (o *outputQueue) adjustTotals(i *outMessage, sign int) {
 func (c *socket) Push(r *locks.Reply) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	deferred := r.Op == locks.OpAcquire && c.pendingAcquires[r.Ref].queued
+	pending := c.pendingAcquires[r.Ref]
+	deferred, claim := r.Op == locks.OpAcquire && pending.queued, pending.delayed
 	if r.Op != 0 && !deferred {
 		c.out.awaitedReplies--
 	}
@@ -65,13 +66,17 @@ func (c *socket) Push(r *locks.Reply) {
 	case r.Code == locks.Granted && c.closeReason.Load() == closeMoved: // the client may stop reading at "moved"
 		c.out.withheld = append(c.out.withheld, outMessage{result: locks.Reply{Code: r.Code, Key: bytes.Clone(r.Key), Token: r.Token}})
 	case r.Late:
-		c.claimAfterDelay(r.Ref)
+		claim.withheld = true
+		c.runLater(node.LateAcquireDelay, r.Ref, claim.command)
 	case r.Code == locks.Queued:
 		c.pendingAcquires[r.Ref] = pendingAcquire{queued: true}
 		c.reportPositionLocked(r.Ref, r.Position)
+		if claim != nil && claim.cancelID != 0 {
+			c.runLater(0, claim.cancelID, locks.Command{Op: locks.OpCancel, Ref: r.Ref})
+		}
 	case r.Op == locks.OpCancel: // the reply carries the acquire's id, not the cancel's
-		if d := c.pendingAcquires[r.Ref].delayed; d != nil && d.waiting && d.cancelID == 0 {
-			d.cancelID = c.pendingCancels[0]
+		if claim != nil && claim.withheld && claim.cancelID == 0 {
+			claim.cancelID = c.pendingCancels[0]
 		} else {
 			c.enqueueLocked(outMessage{text: reply.JSON(cancelResponse(c.pendingCancels[0], r))})
 		}
@@ -79,11 +84,15 @@ func (c *socket) Push(r *locks.Reply) {
 	case r.Op != 0 || !c.isLaggingLocked():
 		i := outMessage{result: *r, repliedAt: c.node.Now(), deferred: deferred}
 		i.result.Key = bytes.Clone(r.Key)
-		if r.Op == locks.OpAcquire {
-			delete(c.pendingAcquires, r.Ref)
-			c.pendingAcquires = node.Compact(c.pendingAcquires, &c.pendingPeak)
-		}
 		c.enqueueLocked(i)
+		if r.Op != locks.OpAcquire {
+			return
+		}
+		delete(c.pendingAcquires, r.Ref)
+		c.pendingAcquires = node.Compact(c.pendingAcquires, &c.pendingPeak)
+		if claim != nil && claim.cancelID != 0 {
+			c.enqueueLocked(outMessage{text: reply.JSON(cancelResponse(claim.cancelID, r))})
+		}
 	}
 }
 

@@ -96,7 +96,7 @@ func (c *socket) handleAcquire(m message) *reply.Response {
 	var pending pendingAcquire
 	if !cmd.Ticket.IsZero() {
 		pending.delayed = &delayedClaim{command: cmd}
-		cmd.Attempt, cmd.WithholdLate = locks.FirstAttempt, true // see claimAfterDelay
+		cmd.Attempt, cmd.WithholdLate = locks.FirstAttempt, true // see delayedClaim
 	}
 	if errResp = c.registerAcquire(m.id, in.Key, pending); errResp != nil {
 		c.runBatch() // the batch's replies may free the id or a MaxPending slot

@@ -78,6 +78,15 @@ type pendingAcquire struct {
 	delayed  *delayedClaim // with a ticket, until it is queued
 }
 
+// delayedClaim repeats an acquire whose grant the table has withheld because it may be late. If the
+// connection ends during the delay, the table withdraws the grant. A cancel waits for the result, as
+// it would without the delay.
+type delayedClaim struct {
+	command  locks.Command
+	withheld bool
+	cancelID uint64 // 0 = none
+}
+
 func newSocket(s *Server, client Client) *socket {
 	c := &socket{srv: s, node: s.cfg.Node, client: client, authToken: client.AuthToken, pendingAcquires: map[uint64]pendingAcquire{}}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
