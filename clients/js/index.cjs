@@ -2089,6 +2089,9 @@ var Trip = class {
   unsure = false;
   /** How long each try waits for its response; 0 = TRY_MS, doubling. */
   tryMs = 0;
+  /** Called before each try. It may throw. */
+  guard = () => {
+  };
   #core;
   #signal;
   #background;
@@ -2293,7 +2296,9 @@ var Trip = class {
    */
   async repeat(attempt) {
     for (; ; ) {
-      const outcome = await attempt(await this.route());
+      const connection = await this.route();
+      this.guard();
+      const outcome = await attempt(connection);
       if (!(outcome instanceof Retry)) return outcome;
       await this.#prepareRetry(outcome);
     }
@@ -2420,6 +2425,7 @@ var Hold = class {
     const { onContended } = order;
     if (onContended) this.#hints = new Hints((waiters) => this.ended ?? onContended(new Lock(this), waiters));
     core.holds.set(token, [...core.handles(token), this]);
+    for (const held of core.heldDuringReplays) held.add(order.key);
     this.#arm();
   }
   /** Surely held until then, if it is neither released nor taken away. */
@@ -3060,6 +3066,12 @@ var Core = class {
    */
   holds = /* @__PURE__ */ new Map();
   /**
+   * For each round of a replay in progress, the keys that have been held since it began.
+   *
+   * @type {Set<Set<string>>}
+   */
+  heldDuringReplays = /* @__PURE__ */ new Set();
+  /**
    * Tokens of locks that their holders are giving back.
    *
    * @type {Set<bigint>}
@@ -3149,13 +3161,19 @@ var Core = class {
   async #repeat(latest) {
     const until = now() + REPEAT_MS;
     let pauseMs = HELD_PAUSE_MS;
-    const again = ({ request }) => this.#undo(request, until).catch(() => {
-    });
     while (latest.length > 0 && now() < until && !this.closing) {
       const held = new Set(this.#allHolds().map(({ key }) => key));
       const free = latest.filter(({ key }) => !held.has(key));
-      while (free.length > 0) await Promise.all(free.splice(0, REPEATED_TOGETHER).map(again));
       latest = latest.filter(({ key }) => held.has(key));
+      const again = (done) => this.#undo(done.request, until, () => {
+        if (!held.has(done.key)) return;
+        latest.push(done);
+        throw new Error("the key is held");
+      }).catch(() => {
+      });
+      this.heldDuringReplays.add(held);
+      while (free.length > 0) await Promise.all(free.splice(0, REPEATED_TOGETHER).map(again));
+      this.heldDuringReplays.delete(held);
       if (latest.length > 0) await new Promise((resolve) => after(pauseMs, () => resolve(void 0)));
       pauseMs = Math.min(2 * pauseMs, TRY_MS);
     }
@@ -3165,13 +3183,15 @@ var Core = class {
    *
    * @param {import("./wire.js").Request} request
    * @param {number} until
+   * @param {() => void} guard see Trip
    */
-  async #undo(request, until) {
-    if (request.token) return void await this.release(request, request.token, { background: true, until });
-    if (request.repeated) return;
-    const trip = new Trip(this, { until, patient: true, background: true });
+  async #undo(request, until, guard) {
+    const { key, token, repeated } = request;
+    if (repeated) return;
+    const trip = new Trip(this, { until, patient: true, background: true, excused: !!token });
+    trip.guard = guard;
     try {
-      await this.#reclaim(trip, request);
+      await (token ? trip.ask({ op: "R", key, token }) : this.#reclaim(trip, request));
     } finally {
       trip.end();
     }
@@ -3184,11 +3204,10 @@ var Core = class {
    * @param {object} how
    * @param {boolean} [how.unsure] an earlier release may have been done
    * @param {boolean} [how.background]
-   * @param {number} [how.until] instead of releaseRetryMs
    * @returns {Promise<{ held: boolean }>} held: the lock was held until now, as far as anybody can tell
    */
-  async release({ key, named }, token, { unsure = false, background = false, until = now() + this.settings.releaseRetryMs } = {}) {
-    const trip = new Trip(this, { until, patient: true, background, excused: true });
+  async release({ key, named }, token, { unsure = false, background = false } = {}) {
+    const trip = new Trip(this, { until: now() + this.settings.releaseRetryMs, patient: true, background, excused: true });
     trip.unsure = unsure;
     try {
       const reply = await trip.ask({ op: "R", key, token, named });

@@ -39,6 +39,12 @@ export class Core {
    * @type {Map<bigint, Hold[]>}
    */
   holds = new Map();
+  /**
+   * For each round of a replay in progress, the keys that have been held since it began.
+   *
+   * @type {Set<Set<string>>}
+   */
+  heldDuringReplays = new Set();
 
   /**
    * Tokens of locks that their holders are giving back.
@@ -140,13 +146,19 @@ export class Core {
   async #repeat(latest) {
     const until = now() + REPEAT_MS;
     let pauseMs = HELD_PAUSE_MS;
-    /** @param {import("./latest.js").Done} done */
-    const again = ({ request }) => this.#undo(request, until).catch(() => {});
     while (latest.length > 0 && now() < until && !this.closing) {
       const held = new Set(this.#allHolds().map(({ key }) => key));
       const free = latest.filter(({ key }) => !held.has(key));
-      while (free.length > 0) await Promise.all(free.splice(0, REPEATED_TOGETHER).map(again));
       latest = latest.filter(({ key }) => held.has(key));
+      /** @param {import("./latest.js").Done} done */
+      const again = (done) => this.#undo(done.request, until, () => {
+        if (!held.has(done.key)) return;
+        latest.push(done);
+        throw new Error("the key is held");
+      }).catch(() => {});
+      this.heldDuringReplays.add(held);
+      while (free.length > 0) await Promise.all(free.splice(0, REPEATED_TOGETHER).map(again));
+      this.heldDuringReplays.delete(held);
       if (latest.length > 0) await new Promise((resolve) => after(pauseMs, () => resolve(undefined)));
       pauseMs = Math.min(2 * pauseMs, TRY_MS);
     }
@@ -157,13 +169,15 @@ export class Core {
    *
    * @param {import("./wire.js").Request} request
    * @param {number} until
+   * @param {() => void} guard see Trip
    */
-  async #undo(request, until) {
-    if (request.token) return void (await this.release(request, request.token, { background: true, until }));
-    if (request.repeated) return; // its ticket may hold the key now
-    const trip = new Trip(this, { until, patient: true, background: true });
+  async #undo(request, until, guard) {
+    const { key, token, repeated } = request;
+    if (repeated) return; // its ticket may hold the key now
+    const trip = new Trip(this, { until, patient: true, background: true, excused: !!token });
+    trip.guard = guard;
     try {
-      await this.#reclaim(trip, request);
+      await (token ? trip.ask({ op: "R", key, token }) : this.#reclaim(trip, request));
     } finally {
       trip.end();
     }
@@ -177,11 +191,10 @@ export class Core {
    * @param {object} how
    * @param {boolean} [how.unsure] an earlier release may have been done
    * @param {boolean} [how.background]
-   * @param {number} [how.until] instead of releaseRetryMs
    * @returns {Promise<{ held: boolean }>} held: the lock was held until now, as far as anybody can tell
    */
-  async release({ key, named }, token, { unsure = false, background = false, until = now() + this.settings.releaseRetryMs } = {}) {
-    const trip = new Trip(this, { until, patient: true, background, excused: true });
+  async release({ key, named }, token, { unsure = false, background = false } = {}) {
+    const trip = new Trip(this, { until: now() + this.settings.releaseRetryMs, patient: true, background, excused: true });
     trip.unsure = unsure;
     try {
       const reply = await trip.ask({ op: "R", key, token, named });

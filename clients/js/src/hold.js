@@ -76,6 +76,7 @@ export class Hold {
     const { onContended } = order;
     if (onContended) this.#hints = new Hints((waiters) => this.ended ?? onContended(new Lock(this), waiters));
     core.holds.set(token, [...core.handles(token), this]);
+    for (const held of core.heldDuringReplays) held.add(order.key);
     this.#arm();
   }
 

@@ -73,6 +73,8 @@ export class Trip {
   unsure = false;
   /** How long each try waits for its response; 0 = TRY_MS, doubling. */
   tryMs = 0;
+  /** Called before each try. It may throw. */
+  guard = () => {};
 
   #core;
   #signal;
@@ -285,7 +287,9 @@ export class Trip {
    */
   async repeat(attempt) {
     for (;;) {
-      const outcome = await attempt(await this.route());
+      const connection = await this.route();
+      this.guard();
+      const outcome = await attempt(connection);
       if (!(outcome instanceof Retry)) return outcome;
       await this.#prepareRetry(outcome);
     }

@@ -274,3 +274,25 @@ test("a failover does not withdraw a ticket that is being confirmed", () => simu
   await sleep(500);
   assert.deepEqual([lock.signal.aborted, node.requests("RC").length], [false, 0]);
 }));
+
+test("a release is not replayed while the key is held again", () => simulate({ features: 1 }, async (client, node) => {
+  await (await client.acquire("jobs")).release();
+  const pending = [];
+  node.intercept("A", (request) => pending.push(request));
+  const acquiring = client.acquire("jobs");
+  await sleep(1);
+  node.hook = ({ op }) => op === "H" || op === "R"; // no node serves for a second
+  node.token = 2;
+  node.requests("R")[0].link.destroy();
+  setImmediate(() => {
+    node.answer(pending[0]);
+    pending[0].link.destroy();
+  });
+  const lock = await acquiring;
+  await sleep(100);
+  const before = node.requests("R").length;
+  await sleep(900);
+  node.hook = () => false;
+  await sleep(10_000);
+  assert.deepEqual([lock.signal.aborted, node.requests("R").length], [false, before]);
+}));

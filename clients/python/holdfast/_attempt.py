@@ -75,8 +75,6 @@ class Attempt:
         flags = wish.flags | (self._wait == 0) * _wire.TRY | self._repeat * _wire.RETRY
         call = connection.acquire(wish, flags, wish.lease_ms, wait_ms, self._ticket)
         self._call, self._repeat, self._open = call, True, True
-        if self._wait != 0 and not wish.is_named:  # it may stand in line, and nobody else knows its ticket
-            call.again = self._replay
         if not await call.wait(None if self._until is None else self._until + ANSWER_TIME):
             if self._core.roster.closing:
                 raise ClosedError("the client was closed")
@@ -122,12 +120,13 @@ class Attempt:
             self.cleanup = self._core.decline(wish, reply.token, call.connection)
             what = "its connection was silent for too long" if unconfirmed else "its lease ran out"
             raise NotAcquiredError(f"{wish.key!r} not acquired: {what} before the grant arrived")
-        return Hold(self._core, wish, self._ticket, call, reply, self._owner)
-
-    async def _replay(self, trip: Trip) -> None:
-        """Withdraws the ticket from the next active node, which may not know that it was granted."""
-        if not self._confirming:  # otherwise the ticket outlived that grant, and may hold the key now
-            await _settle(self._core, self._wish, self._ticket, trip)
+        hold = Hold(self._core, wish, self._ticket, call, reply, self._owner)
+        # It may have been queued, and nobody else knows its ticket. Only now does the replay see that the key is held.
+        if self._wait != 0 and not wish.is_named:
+            call.connection.remember(call.key, partial(_settle, self._core, wish, self._ticket))
+            if not call.connection.alive:
+                self._core.replay(call.connection)
+        return hold
 
     def _late(self) -> NotAcquiredError:
         reason = f"not granted within {self._wait} s" if self._wait else "taken"

@@ -77,7 +77,7 @@ class Call:
         self.key = key
         self.sent = sent
         self.silence = silence  # how long the connection may say nothing meanwhile; 0 = does not matter
-        self.again: Again | None = None  # of a release or a turn that the next active may not know of
+        self.again: Again | None = None  # of a release that the next active may not know of
         self.on_answer: Callable[[Call], None] | None = None  # for what must be done though nobody waits any more
 
         self.done = False  # answered, or its connection has ended
@@ -233,10 +233,20 @@ class Connection(asyncio.BufferedProtocol):
         id = self._next_id()
         return self._send("R", id, key, _wire.release(id, key, token, options))
 
+    def remember(self, key: bytes, again: Again) -> None:
+        """Logs a release or a grant that was just answered, for `latest`."""
+        if self.welcome.features & _wire.FEATURE_LOSSLESS:
+            return  # there will be nothing to replay
+        while self._latest and self._latest[0][0] < self._heard - REMEMBER_FOR:
+            self._latest.popleft()
+        self._latest.append((self._heard, key, again))
+
     def latest(self) -> list[tuple[bytes, Again]]:
         """Returns the releases and turns that may be unknown to the next active, with their keys: the last one, which most
-        probably is, first."""
-        return [(key, again) for when, key, again in reversed(self._latest) if when >= self._heard - REMEMBER_FOR]
+        probably is, first. It returns each only once."""
+        latest = [(key, again) for when, key, again in reversed(self._latest) if when >= self._heard - REMEMBER_FOR]
+        self._latest.clear()
+        return latest
 
     def extend(self, key: bytes, token: int, lease_ms: int, options: int) -> Call:
         id = self._next_id()
@@ -341,12 +351,8 @@ class Connection(asyncio.BufferedProtocol):
             self.answered = max(self.answered, call.sent)
         if reply.kind == _wire.PONG:
             self._pinged = 0.0
-        elif self.welcome.features & _wire.FEATURE_LOSSLESS:
-            pass  # there will be nothing to replay
-        elif reply.kind in (_wire.RELEASED, _wire.GRANTED) and call.again is not None:
-            while self._latest and self._latest[0][0] < self._heard - REMEMBER_FOR:
-                self._latest.popleft()
-            self._latest.append((self._heard, call.key, call.again))
+        elif reply.kind == _wire.RELEASED and call.again is not None:
+            self.remember(call.key, call.again)
         call.binding = self._binding
         call.finish(reply, self.answered, self._heard)
         self._listener.answered(call)

@@ -62,6 +62,7 @@ class Core:
         self._early: dict[int, list[_wire.Reply]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._callers = 0  # that are in a call
+        self._held_during_replays: dict[int, set[bytes]] = {}  # for each round of `_repeat` in progress, by its id
         self._idle = Bell()  # rings when there are neither callers nor tasks
         self._closing: asyncio.Task[None] | None = None
         self.closed = False  # close has ended the locks
@@ -262,6 +263,10 @@ class Core:
     def ended(self, connection: Connection) -> None:
         self.roster.left(connection)
         self._cast_off(connection)
+        self.replay(connection)
+
+    def replay(self, connection: Connection) -> None:
+        """Starts to replay what a connection that has ended remembers."""
         latest = connection.latest()
         if latest and not self.gone and not isinstance(connection.error, _errors.ClosedError):
             self.spawn(self._repeat(latest))
@@ -277,6 +282,8 @@ class Core:
 
     def register(self, hold: Hold) -> None:
         self.holds[hold.token] = (*self.holds.get(hold.token, ()), hold)
+        for held in self._held_during_replays.values():
+            held.add(hold.key.encode())
         if hold.is_tied:
             self.tied[hold] = None
         for push in self._early.pop(hold.token, ()):
@@ -321,16 +328,28 @@ class Core:
         until = now() + REPEAT_TIME
         pause = HELD_PAUSE
 
-        async def repeat(again: Again) -> None:
+        async def repeat(key: bytes, again: Again) -> None:
+            def guard() -> None:
+                if key in held:
+                    postponed.append((key, again))
+                    raise _errors.HoldfastError("the key is held")
+
+            trip = Trip(self.roster, until, patient=True)
+            trip.guard = guard
             with suppress(_errors.HoldfastError):  # the lease will end it, or the grace
-                await again(trip=Trip(self.roster, until, patient=True))
+                await again(trip=trip)
 
         while latest and now() < until and not self.roster.closing:
             held = {hold.key.encode() for hold in self._all_holds()}
-            free = [again for key, again in latest if key not in held]
-            for at in range(0, len(free), REPEATED_TOGETHER):
-                await asyncio.gather(*map(repeat, free[at : at + REPEATED_TOGETHER]))
-            latest = [(key, again) for key, again in latest if key in held]
+            postponed = [(key, again) for key, again in latest if key in held]
+            free = [(key, again) for key, again in latest if key not in held]
+            self._held_during_replays[id(held)] = held
+            try:
+                for at in range(0, len(free), REPEATED_TOGETHER):
+                    await asyncio.gather(*(repeat(*entry) for entry in free[at : at + REPEATED_TOGETHER]))
+            finally:
+                del self._held_during_replays[id(held)]
+            latest = postponed
             if latest:
                 await self.roster.closed.wait(now() + pause)
                 pause = min(2 * pause, 1)

@@ -50,6 +50,7 @@ class Trip:
     ) -> None:
         self.until = until  # ends the trip; None = nothing does
         self.timeout = 0.0  # of each try; 0 = TRY_TIME, doubling
+        self.guard: Callable[[], None] | None = None  # called before each try; it may raise
         self._roster = roster
         self._acquiring = acquiring  # a limit ends it, and an unavailable node is asked again with backoff
         self._search = NO_ACTIVE_TIME if wait is None else min(max(wait, FAILOVER_TIME), NO_ACTIVE_TIME)
@@ -70,7 +71,10 @@ class Trip:
         """Calls `attempt` with a connection to the active node until it has a result. To be called again, `attempt`
         returns its request instead."""
         while True:
-            outcome = await attempt(await self._route())
+            connection = await self._route()
+            if self.guard is not None:
+                self.guard()
+            outcome = await attempt(connection)
             if not isinstance(outcome, Call):
                 return outcome
             await self.prepare_retry(outcome)

@@ -121,6 +121,28 @@ class Bound(SimulatedTest):
         await asyncio.sleep(0.5)
         self.assertEqual((lock.held, node.requests("RC")), (True, []))
 
+    async def test_a_release_is_not_replayed_while_the_key_is_held_again(self) -> None:
+        client, node = await self.connect(features=1)
+        lock, pending = client.lock("jobs"), list[Request]()
+        await lock.acquire()
+        await lock.release()
+        node.intercept("A", pending.append)
+        acquiring = asyncio.create_task(lock.acquire())
+        await asyncio.sleep(0.001)
+        node.hook = lambda request: request.op == "H"  # no node serves for a second
+        node.requests("R")[0].link.cut()
+
+        def grant_and_cut() -> None:
+            pending[0].grant(2)
+            pending[0].link.cut()
+
+        asyncio.get_running_loop().call_soon(grant_and_cut)
+        await acquiring
+        await asyncio.sleep(1)
+        node.hook = lambda _: False
+        await asyncio.sleep(10)
+        self.assertEqual((lock.held, len(node.requests("R"))), (True, 1))
+
     async def test_survives_a_blocked_event_loop(self) -> None:
         for ping_in_flight in False, True:
             with self.subTest(ping_in_flight=ping_in_flight):
