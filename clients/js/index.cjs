@@ -3191,7 +3191,9 @@ var Core = class {
     const trip = new Trip(this, { until, patient: true, background: true, excused: !!token });
     trip.guard = guard;
     try {
-      await (token ? trip.ask({ op: "R", key, token }) : this.#reclaim(trip, request));
+      const found = token ?? (await this.#reclaim(trip, request, () => {
+      })).token;
+      if (found && (token || !this.releasing.has(found))) await trip.ask({ op: "R", key, token: found });
     } finally {
       trip.end();
     }
@@ -3282,7 +3284,7 @@ var Core = class {
         stopTimer();
         if (reply && reply.status !== "M" && !reply.replaced && !PASSING.includes(reply.code ?? 0)) return;
       }
-      if (!request.named) await this.#reclaim(trip, request);
+      if (!request.named) await this.#reclaim(trip, request, (answer) => this.refuse(request, answer));
     } finally {
       trip.end();
     }
@@ -3293,11 +3295,12 @@ var Core = class {
    *
    * @param {Trip} trip
    * @param {import("./wire.js").Request} request
+   * @param {(answer: import("./connection.js").Answer) => void} settle gets every response, however late
    */
-  async #reclaim(trip, request) {
+  #reclaim(trip, request, settle) {
     const again = { ...request, flags: (request.flags ?? 0) & ~CONTENDED | TRY | RETRY, waitMs: 0, attempt: LAST_ATTEMPT };
-    await trip.repeat((connection) => {
-      const call = connection.send(again, (answer) => this.refuse(request, answer));
+    return trip.repeat((connection) => {
+      const call = connection.send(again, settle);
       connection.cancel(call);
       return trip.response(connection, call);
     });

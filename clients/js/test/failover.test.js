@@ -296,3 +296,18 @@ test("a release is not replayed while the key is held again", () => simulate({ f
   await sleep(10_000);
   assert.deepEqual([lock.signal.aborted, node.requests("R").length], [false, before]);
 }));
+
+test("a grant that a replay finds is not released while the key is held again", () => simulate({ features: 1 }, async (client, node) => {
+  await (await client.acquire("jobs")).release();
+  const lookups = [];
+  node.intercept("A", (request) => lookups.push(request));
+  node.requests("A")[0].link.destroy();
+  await sleep(10);
+  node.token = 2;
+  await client.acquire("jobs");
+  const before = node.requests("R").length;
+  node.token = 1;
+  node.answer(lookups[0]);
+  await sleep(5000);
+  assert.equal(node.requests("R").length, before);
+}));

@@ -162,7 +162,7 @@ async def _settle(core: Core, wish: Wish, ticket: bytes, trip: Trip, call: Call 
 
     async def outcome(call: Call) -> Call | _wire.Reply:
         await trip.answer(call)
-        if not call.done:
+        if not call.done and trip.guard is None:  # a replay releases only through its guard
             call.on_answer = partial(core.refuse, wish)
         reply = call.decision
         return call if reply is None or reply.replaced else reply  # a replaced request leaves the ticket queued

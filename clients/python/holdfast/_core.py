@@ -266,10 +266,14 @@ class Core:
         self.replay(connection)
 
     def replay(self, connection: Connection) -> None:
-        """Starts to replay what a connection that has ended remembers."""
-        latest = connection.latest()
-        if latest and not self.gone and not isinstance(connection.error, _errors.ClosedError):
-            self.spawn(self._repeat(latest))
+        """Replays what a connection that has ended remembers, once the grants that it has read have become locks."""
+
+        def start() -> None:
+            if (latest := connection.latest()) and not self.gone:
+                self.spawn(self._repeat(latest))
+
+        if not self.gone and not isinstance(connection.error, _errors.ClosedError):
+            self.loop.call_soon(start)
 
     def _moved(self, connection: Connection, reply: _wire.Reply) -> None:
         self.roster.moved(connection, reply.address, reply.node)
@@ -327,6 +331,8 @@ class Core:
 
         until = now() + REPEAT_TIME
         pause = HELD_PAUSE
+        held: set[bytes] = set()
+        postponed: list[tuple[bytes, Again]] = []
 
         async def repeat(key: bytes, again: Again) -> None:
             def guard() -> None:

@@ -143,6 +143,20 @@ class Bound(SimulatedTest):
         await asyncio.sleep(10)
         self.assertEqual((lock.held, len(node.requests("R"))), (True, 1))
 
+    async def test_a_grant_that_comes_with_the_end_of_its_connection_is_kept(self) -> None:
+        asyncio.get_running_loop().set_task_factory(getattr(asyncio, "eager_task_factory", None))  # from Python 3.12 on
+        client, node = await self.connect(features=1)
+
+        def grant_and_fail(request: Request) -> None:
+            request.grant(1)
+            request.link.write("XX", 0, b"", b"\0\1\0\0")
+
+        node.intercept("A", grant_and_fail)
+        lock = client.lock("jobs")
+        self.assertTrue(await lock.acquire())
+        await asyncio.sleep(3)
+        self.assertEqual((lock.held, len(node.requests("ARC"))), (True, 1))
+
     async def test_survives_a_blocked_event_loop(self) -> None:
         for ping_in_flight in False, True:
             with self.subTest(ping_in_flight=ping_in_flight):
