@@ -54,9 +54,9 @@ type Config struct {
 	// With no standby in sync, the active node continues alone.
 	Replication choice `split_words:"true" default:"async" oneof:"async, ack" desc:"Whether a response waits for a standby (ack) or not (async)"`
 
-	// Set it to 0 during an upgrade to keep a rollback possible; values, resizing and slot numbers then stay off. A node
+	// Set it to the version in force during an upgrade to keep a rollback possible; what later versions add then stays off. A node
 	// whose data or cluster is above it does not start.
-	MaxClusterVersion count `split_words:"true" default:"1" range:"0..1" desc:"Highest cluster version that this node allows"`
+	MaxClusterVersion count `split_words:"true" default:"2" range:"0..2" desc:"Highest cluster version that this node allows"`
 
 	// A grant made meanwhile is kept as well. 0 drops both at once. Below 1s, locks that are bound to a connection need fencing,
 	// because clients count on at least 1s.

@@ -66,6 +66,10 @@ func (t *Table) Apply(now Time, e *Event) bool {
 		if !e.wellFormed() || e.Ticket.IsZero() || at.entryID != 0 && !t.canApplyEnqueue(&at, e) {
 			return false
 		}
+	case EventPrepend:
+		if !e.wellFormed() || e.Ticket.IsZero() || t.version < VersionSplitKeys || at.entryID != 0 && !t.makeRoomToPrepend(at.entryID, e.Ticket) {
+			return false
+		}
 	case EventExtend:
 		if at.entryID == 0 || e.Lease < 0 {
 			return false
@@ -100,7 +104,7 @@ func (t *Table) Apply(now Time, e *Event) bool {
 	}
 	t.updateOutcomes(e, at)
 	switch e.Kind {
-	case EventGrant, EventEnqueue:
+	case EventGrant, EventEnqueue, EventPrepend:
 		fresh := at.claimID == 0
 		at.originID = t.origins.cachedID(e.Origin)
 		at = t.applyEvent(now, e, at)
@@ -154,6 +158,17 @@ func (t *Table) canApplyEnqueue(at *location, e *Event) bool {
 	return t.acceptsLimit(t.entries.at(at.entryID).slots, e.Slots)
 }
 
+// makeRoomToPrepend removes the key's waiter with that ticket, and returns false if the ticket holds
+// the key. Such a waiter comes from an EventEnqueue that only cleared its TicketUnsent flag, and so
+// is in the wrong position.
+func (t *Table) makeRoomToPrepend(eid uint32, ticket Ticket) bool {
+	if id := t.findWaiter(eid, ticket); id != 0 {
+		t.removeFromQueue(id)
+		t.freeClaim(id)
+	}
+	return t.findTicket(eid, ticket) == 0
+}
+
 // findWaiter returns the key's waiter with that ticket, or 0.
 func (t *Table) findWaiter(eid uint32, ticket Ticket) uint32 {
 	id := t.findTicket(eid, ticket)
@@ -198,7 +213,7 @@ func (t *Table) applyEvent(now Time, e *Event, at location) location {
 			t.freeHolder(at)
 		}
 		t.applyToTombstones(e)
-	case EventEnqueue:
+	case EventEnqueue, EventPrepend:
 		if at.claimID != 0 {
 			t.claims.at(at.claimID).flags = e.Flags
 			return at
@@ -207,14 +222,14 @@ func (t *Table) applyEvent(now Time, e *Event, at location) location {
 			at.entryID = t.newEntry(e.Key, at.keyHash, e.Slots)
 		}
 		at.claimID = t.newClaim(e, at)
-		t.appendToQueue(now, e, at)
+		t.addToQueue(now, e, at)
 	case EventDequeue:
 		t.reportEnd(now, t, at.claimID, e.Reason)
 		t.removeFromQueue(at.claimID)
 		t.freeClaim(at.claimID)
 	case EventClear:
+		t.version, t.splitKeys = 0, nil
 		t.clearAllKeys()
-		t.version = 0
 		t.applyToTombstones(e)
 	case EventVersion:
 		t.version = max(t.version, Version(e.Index))
@@ -303,22 +318,24 @@ func (t *Table) freeHolder(at location) {
 	t.freeClaim(at.claimID)
 }
 
-// appendToQueue makes a claim the last waiter of its key.
-func (t *Table) appendToQueue(now Time, e *Event, at location) {
+// addToQueue makes a claim the last waiter of its key or, for an EventPrepend, the first.
+func (t *Table) addToQueue(now Time, e *Event, at location) {
 	c, k := t.claims.at(at.claimID), t.entries.at(at.entryID)
 	c.state, c.since, c.deadline = waiting, e.startTime(now), Never
 	if e.Wait > 0 {
 		c.deadline = now.Add(e.Wait)
 	}
 	if k.queueHead == 0 {
-		k.queueHead = at.claimID
+		k.queueHead, c.prev = at.claimID, at.claimID
 	} else {
-		c.prev = t.claims.at(k.queueHead).prev
-		tail := t.claims.at(c.prev)
-		tail.next = at.claimID
-		c.child = tail.child + 1
+		head := t.claims.at(k.queueHead)
+		c.prev, head.prev = head.prev, at.claimID
+		if tail := t.claims.at(c.prev); e.Kind == EventPrepend {
+			c.next, c.child, k.queueHead = k.queueHead, head.child-1, at.claimID
+		} else {
+			tail.next, c.child = at.claimID, tail.child+1
+		}
 	}
-	t.claims.at(k.queueHead).prev = at.claimID
 	k.numWaiters++
 	t.numWaiters++
 	t.setDeadline(at.claimID)
@@ -337,6 +354,7 @@ func (t *Table) removeFromQueue(id uint32) {
 	c := t.claims.at(id)
 	k := t.entries.at(c.entry)
 	t.unlinkSession(id)
+	t.skipInSnapshots(id)
 	t.checksum -= k.waiterChecksum(c, t.permitOf(id).limit)
 	delete(t.permits, id)
 	if !c.ticket.IsZero() {

@@ -111,6 +111,8 @@ type keyEntry struct {
 
 const maxInlineKey = 20
 
+func (e *keyEntry) numClaims() int { return int(e.numHolders) + int(e.numWaiters) }
+
 // longKeyID returns the ID in longKeys of a key that does not fit inline.
 func (e *keyEntry) longKeyID() uint32 {
 	return binary.LittleEndian.Uint32(e.inlineKey[maxInlineKey-4:])

@@ -23,6 +23,7 @@ type coverage struct {
 	promotions int
 	merges     int
 	snapshots  int // snapshots that the follower has fully loaded
+	prepends   int // EventPrepend in them
 }
 
 func (c *coverage) countCommand(op Op) {
@@ -87,6 +88,7 @@ func (c *coverage) report() (list, missing string) {
 		add("lost "+r.String(), c.lostReasons[r])
 	}
 	add("event version", c.eventKinds[EventVersion])
+	add("event prepend", c.prepends)
 	add("event trim", c.eventKinds[EventTrim])
 	add("event ended", c.eventKinds[EventTombstone])
 	add("grant ended superseded", c.endReasons[BySupersede])

@@ -35,6 +35,14 @@ var faults = []fault{
 	{"who leaves a line lets nobody in", "handoff.go", "t.commitDequeue(now, id, reason, fx)\n\treturn t.serveQueue(now, eid, at, fx)",
 		"t.commitDequeue(now, id, reason, fx)\n\treturn t.entries.at(eid).rootHolder != 0 || t.serveQueue(now, eid, at, fx)"},
 
+	// Faults in keys that span several chunks of a snapshot.
+	{"a snapshot follows a waiter that has left", "apply.go", "\tt.skipInSnapshots(id)\n", ""},
+	{"a snapshot ends at a waiter that has left", "splitkey.go", "\t\t\ts.waiter = t.waiterAhead(id)", "s.waiter = 0"},
+	{"a split key is not reset", "splitkey.go", "fx.Events = append(fx.Events, Event{Kind: EventReset, Key: s.key})", ""},
+	{"a snapshot skips the key after a split one", "snapshot.go", "split.entryID + 1;", "split.entryID + 2;"},
+	{"a prepended waiter keeps its earlier position", "apply.go", "if id := t.findWaiter(eid, ticket); id != 0 {", "if id := uint32(0); id != 0 {"},
+	{"a prepended waiter has the head's arrival number", "apply.go", "head.child-1", "head.child"},
+
 	// Faults in values, slots, resizing and the cluster version.
 	{"a resize ignores its own limit", "acquire.go", "min(k.slots, limit)", "k.slots"},
 	{"a resize ignores the holders' limits", "acquire.go", "min(k.slots, limit)", "limit"},
@@ -139,7 +147,7 @@ var faults = []fault{
 		"if n := len(fx.Events); n > 1 {\nfx.Events[n-1], fx.Events[n-2] = fx.Events[n-2], fx.Events[n-1]\n}\n"},
 	{"a follower keeps a granted ticket in line", "apply.go", "if at.claimID = t.findTicket(at.entryID, e.Ticket); at.claimID != 0 {", "if at.claimID != 0 {"},
 	{"a snapshot tells the whole lease", "snapshot.go", "Lease: max(c.deadline.Sub(now), 0),", "Lease: c.leaseDuration(),"},
-	{"a snapshot leaves out a waiter's bound", "snapshot.go", "if c.deadline != Never {\n\t\t\te.Wait", "if c.deadline < 0 {\n\t\t\te.Wait"},
+	{"a snapshot leaves out a waiter's bound", "snapshot.go", "if c.deadline != Never {\n\t\te.Wait", "if c.deadline < 0 {\n\t\te.Wait"},
 	{"a promotion starts no grace", "epoch.go", "c.setUndelivered(c.flags&Unclaimed != 0)\n\tt.setGrace(id, until)", "c.setUndelivered(c.flags&Unclaimed != 0)"},
 	{"a promotion takes a grant that nobody asked for as known", "epoch.go", "if !c.needsConnectedClient() ||", "if c.state == holding && c.flags&Bound == 0 ||"},
 	{"KeepInheritedBound is ignored", "epoch.go", " || t.cfg.KeepInheritedBound && c.isDelivered()", ""},

@@ -83,6 +83,9 @@ func (f *follower) loadChunk(h *harness) error {
 		if err := f.apply(h.now, &f.fx.Events[i], false); err != nil {
 			return err
 		}
+		if f.fx.Events[i].Kind == EventPrepend {
+			h.coverage.prepends++
+		}
 	}
 	f.fx.Reset()
 	if f.snapshotCursor != 0 {

@@ -48,7 +48,7 @@ func (m Mode) String() string { return enumName(modeNames[:], int(m)) }
 var eventNames = [...]string{
 	EventEpoch: "epoch", EventGrant: "grant", EventExtend: "extend", EventEnd: "end", EventEnqueue: "enqueue",
 	EventDequeue: "dequeue", EventClear: "clear", EventReset: "reset", EventTombstone: "ended",
-	EventTrim: "trim", EventOutcomes: "past", EventVersion: "version",
+	EventTrim: "trim", EventOutcomes: "past", EventVersion: "version", EventPrepend: "prepend",
 }
 
 func (k EventKind) String() string { return enumName(eventNames[:], int(k)) }

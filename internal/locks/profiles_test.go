@@ -70,6 +70,12 @@ var profiles = []profile{
 		p.timeSteps = []time.Duration{0, 0, 0, 1, ms / 4}
 		p.tryPercent, p.slots = 2, []uint16{0, 1}
 	}),
+	newProfile("snapshots of crowded keys", func(p *profile) {
+		p.numKeys, p.numSessions, p.numTickets, p.ticketPercent, p.restartEvery = 2, 60, 60, 90, 60
+		p.waits = []time.Duration{0, 0, 20 * ms, 200 * ms}
+		p.timeSteps = []time.Duration{0, 0, 0, 1, ms / 4}
+		p.tryPercent, p.sharedPercent, p.slots = 2, 60, []uint16{0, 1}
+	}),
 	newProfile("exclusive only", func(p *profile) {
 		p.numKeys, p.sharedPercent, p.slots = 3, 0, []uint16{0, 1}
 	}),

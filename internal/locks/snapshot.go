@@ -1,12 +1,13 @@
 package locks
 
 // Snapshot appends to fx.Events one chunk of the events that rebuild the table on another node. A
-// chunk has at least atLeast claims or tombstones, except for the last. Start with cursor 0, and
-// pass the returned cursor until it is 0. Waiters without a ticket are omitted, and fx.Seq does not
-// count these events.
+// chunk covers at least atLeast claims or tombstones, except for the last, and from VersionSplitKeys
+// on at most about twice as many. Start with cursor 0, and pass the returned cursor until it is 0.
+// Waiters without a ticket are omitted, and fx.Seq does not count these events.
 //
-// The table may change between calls. Each chunk describes its keys completely, so a standby that
-// applies the chunks and the event stream in their original order reaches the same state.
+// The table may change between calls. A standby that applies the chunks and the event stream in their
+// original order reaches the same state: each key starts with an EventReset, and is then described
+// completely in the same chunk, or in parts as splitKey explains.
 //
 // The tombstones come first, starting with their index range. A grant that ends during the snapshot
 // therefore gets the same tombstone index on both nodes, and the chunks fill in the earlier
@@ -26,10 +27,30 @@ func (t *Table) Snapshot(now Time, cursor uint64, atLeast int, fx *Effects) (nex
 			return tombstoneCursorBit | cursor
 		}
 	}
-	return uint64(t.walkEntries(uint32(cursor), func(id uint32, k *keyEntry) bool {
-		taken += t.snapshotKey(now, k, fx)
-		return taken < atLeast
-	}))
+	from, split := uint32(cursor), t.takeSplitKey(cursor)
+	for {
+		if split != nil {
+			if taken += t.continueSplitKey(now, split, max(atLeast-taken, 1), fx); !split.isDone() {
+				return t.keepSplitKey(split)
+			}
+			if from = split.entryID + 1; taken >= atLeast {
+				return uint64(from)
+			}
+		}
+		split = nil
+		from = t.walkEntries(from, func(id uint32, k *keyEntry) bool {
+			if t.version >= VersionSplitKeys && k.numClaims() > atLeast {
+				split = t.beginSplitKey(id, fx)
+				return false
+			}
+			t.snapshotKey(now, k, fx)
+			taken += 1 + k.numClaims()
+			return taken < atLeast
+		})
+		if split == nil {
+			return uint64(from)
+		}
+	}
 }
 
 // tombstoneCursorBit marks a snapshot cursor as a tombstone index instead of an entry ID.
@@ -52,34 +73,41 @@ func (t *Table) snapshotTombstones(below uint64, atLeast int, fx *Effects) (next
 	return 0, taken
 }
 
-// snapshotKey appends the events that rebuild one key, and returns their number.
-func (t *Table) snapshotKey(now Time, k *keyEntry, fx *Effects) int {
+// snapshotKey appends the events that rebuild one key.
+func (t *Table) snapshotKey(now Time, k *keyEntry, fx *Effects) {
 	key := fx.copyKey(t.keyOf(k))
-	from := len(fx.Events)
 	fx.Events = append(fx.Events, Event{Kind: EventReset, Key: key})
-	t.eachHolder(k, func(id uint32, c *claim) bool {
-		p := t.holderPermit(k, id)
-		fx.Events = append(fx.Events, Event{
-			Kind: EventGrant, Key: key, Token: Token(c.refOrToken), Lease: max(c.deadline.Sub(now), 0), Overdue: c.overdue(now),
-			Slots: p.limit, Slot: p.slot, Flags: c.flags, Ticket: c.ticket, Origin: t.origins.at(c.origin), Age: now.Sub(c.since), Waited: c.waitedDuration(),
-		})
+	t.eachHolder(k, func(id uint32, _ *claim) bool {
+		t.snapshotHolder(now, key, id, fx)
 		return true
 	})
 	for id := k.queueHead; id != 0; id = t.claims.at(id).next {
-		c := t.claims.at(id)
-		if c.ticket.IsZero() {
-			continue
-		}
-		e := Event{
-			Kind: EventEnqueue, Key: key, Lease: c.leaseDuration(),
-			Slots: t.permitOf(id).limit, Flags: c.flags, Ticket: c.ticket, Origin: t.origins.at(c.origin), Age: now.Sub(c.since),
-		}
-		if c.deadline != Never {
-			e.Wait = max(c.deadline.Sub(now), 1) // at least 1, because 0 means no timeout
-		}
-		fx.Events = append(fx.Events, e)
+		t.snapshotWaiter(now, EventEnqueue, key, id, fx)
 	}
-	return len(fx.Events) - from
+}
+
+func (t *Table) snapshotHolder(now Time, key []byte, id uint32, fx *Effects) {
+	c := t.claims.at(id)
+	p := t.holderPermit(t.entries.at(c.entry), id)
+	fx.Events = append(fx.Events, Event{
+		Kind: EventGrant, Key: key, Token: Token(c.refOrToken), Lease: max(c.deadline.Sub(now), 0), Overdue: c.overdue(now),
+		Slots: p.limit, Slot: p.slot, Flags: c.flags, Ticket: c.ticket, Origin: t.origins.at(c.origin), Age: now.Sub(c.since), Waited: c.waitedDuration(),
+	})
+}
+
+func (t *Table) snapshotWaiter(now Time, kind EventKind, key []byte, id uint32, fx *Effects) {
+	c := t.claims.at(id)
+	if c.ticket.IsZero() {
+		return
+	}
+	e := Event{
+		Kind: kind, Key: key, Lease: c.leaseDuration(),
+		Slots: t.permitOf(id).limit, Flags: c.flags, Ticket: c.ticket, Origin: t.origins.at(c.origin), Age: now.Sub(c.since),
+	}
+	if c.deadline != Never {
+		e.Wait = max(c.deadline.Sub(now), 1) // at least 1, because 0 means no timeout
+	}
+	fx.Events = append(fx.Events, e)
 }
 
 // walkEntries calls fn for the keys in ID order from cursor on, until fn returns false. It returns

@@ -36,6 +36,9 @@ type Table struct {
 	attempts         attemptLog
 	holdTimes        Histogram
 
+	splitKeys   []*splitKey // of the snapshots in progress, least recently used first
+	lastSplitID uint32
+
 	epoch         epochState
 	claimsInGrace int // number of claims in a grace period
 

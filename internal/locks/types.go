@@ -229,6 +229,7 @@ const (
 	EventTrim                           // Index is the new first tombstone index
 	EventOutcomes                       // part of the sender's outcome log, for a merge: Key holds the hashes, Index their seed
 	EventVersion                        // Index is the cluster version from now on
+	EventPrepend                        // a waiter of a split key in a snapshot: as EventEnqueue, but at the head of the queue, and replacing a waiter with that ticket
 )
 
 // Event is one change to the replicated state. Lease and Wait are the time remaining when the event

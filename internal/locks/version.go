@@ -8,8 +8,11 @@ const (
 	// VersionHolders adds values, slot numbers, resizing and final extensions.
 	VersionHolders Version = 1
 
+	// VersionSplitKeys lets a snapshot spread one key over several chunks, with EventPrepend.
+	VersionSplitKeys Version = 2
+
 	// MaxVersion is the highest version that this code supports.
-	MaxVersion = VersionHolders
+	MaxVersion = VersionSplitKeys
 )
 
 // Version returns the cluster version in force.

@@ -86,8 +86,13 @@ func (n *Node) holdoutsLocked(v locks.Version) []replica.Holdout {
 }
 
 func (n *Node) clusterVersionLocked() ClusterVersion {
-	cv := ClusterVersion{InForce: n.table.Version(), Latest: locks.MaxVersion}
-	if cv.InForce == cv.Latest {
+	return n.progressTowardLocked(locks.MaxVersion)
+}
+
+// progressTowardLocked describes the cluster version as if latest were the highest.
+func (n *Node) progressTowardLocked(latest locks.Version) ClusterVersion {
+	cv := ClusterVersion{InForce: n.table.Version(), Latest: latest}
+	if cv.InForce >= cv.Latest {
 		return cv
 	}
 	for _, h := range n.holdoutsLocked(cv.Latest) {
@@ -106,7 +111,7 @@ func (n *Node) clusterVersionLocked() ClusterVersion {
 // publishHoldoutsLocked updates the text of UpgradeNeeded. The last text stays once no node holds
 // the version back, because refusals may still be on their way to clients.
 func (n *Node) publishHoldoutsLocked() {
-	if cv := n.clusterVersionLocked(); len(cv.HeldBackBy) > 0 {
+	if cv := n.progressTowardLocked(locks.VersionHolders); len(cv.HeldBackBy) > 0 {
 		n.version.upgradeNeeded.Store(new(cv.DescribeHoldouts()))
 	}
 }

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -85,7 +86,7 @@ func (c *checker) convergenceProblem() string {
 func forEachSnapshotEvent(t *locks.Table, now locks.Time, fn func(*locks.Event)) {
 	var fx locks.Effects
 	for cursor, first := uint64(0), true; first || cursor != 0; first = false {
-		cursor = t.Snapshot(now, cursor, 1000, &fx)
+		cursor = t.Snapshot(now, cursor, math.MaxInt, &fx) // whole keys, so waiters come in their order
 		for i := range fx.Events {
 			fn(&fx.Events[i])
 		}

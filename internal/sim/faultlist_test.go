@@ -49,7 +49,7 @@ var priorityMutations = []mutation{
 	{"forget who waited at a hand-off", "node/actions.go", "replies := n.pendingRedirects\n", "replies := n.pendingRedirects[:0]\n", 300},
 	{"keep the sessions at a hand-off", "node/actions.go", "n.table.StepDown(fx)\n", "\n", 300},
 	{"half a snapshot counts as a state", "replica/follow.go", "f.phase, m.stateComplete = phaseSnapshot, false", "f.phase, m.stateComplete = phaseSnapshot, true", 1000},
-	{"a queue is served from its end after a promotion", "locks/apply.go", "c.prev = t.claims.at(k.queueHead).prev\n", "c.prev = t.claims.at(k.queueHead).prev\nif k.numWaiters > 0 && e.Ticket[15]%5 == 0 {\nreturn\n}\n", 300},
+	{"a queue is served from its end after a promotion", "locks/apply.go", "head := t.claims.at(k.queueHead)\n", "head := t.claims.at(k.queueHead)\nc.prev = head.prev\nif k.numWaiters > 0 && e.Ticket[15]%5 == 0 {\nreturn\n}\n", 300},
 	{"forget the last in line when a reign begins", "locks/apply.go", "t.ObserveToken(e.Token)\n\tcase EventGrant:\n",
 		"t.ObserveToken(e.Token)\nt.walkEntries(1, func(_ uint32, k *keyEntry) bool {\nif k.queueHead != 0 {\nid := t.claims.at(k.queueHead).prev\nt.removeFromQueue(id)\nt.freeClaim(id)\n}\nreturn true\n})\ncase EventGrant:\n", 300},
 	{"let things expire right after a promotion", "locks/epoch.go", "if now < t.epoch.graceEnd {", "if now < 0 {", 1000},
@@ -58,7 +58,7 @@ var priorityMutations = []mutation{
 	{"a merge keeps the lower version", "locks/merge.go", "t.RaiseVersion(now, other.version, fx)", "", 3000},
 }
 
-// holderMutations break invariants 8 and 9. Both simulations must notice each.
+// holderMutations break invariants 8 and 9, or what a cluster version adds to snapshots. Both simulations must notice each.
 var holderMutations = []mutation{
 	{"raise the version although a member is old", "replica/mesh_version.go", "true, p.hello.MaxVersion", "true, m.cfg.MaxVersion", 200},
 	{"raise the version although a member is down", "replica/mesh_version.go", "return h, h.MaxVersion < v", "return h, h.Linked && h.MaxVersion < v", 200},
@@ -69,6 +69,10 @@ var holderMutations = []mutation{
 	{"a snapshot drops the version", "locks/snapshot.go", "if t.version > 0 {", "if false {", 200},
 	{"a snapshot drops the slot", "locks/snapshot.go", " Slot: p.slot,", "", 200},
 	{"a snapshot drops the value", "locks/snapshot.go", "Origin: t.origins.at(c.origin), Age: now.Sub(c.since), Waited:", "Origin: &Origin{}, Age: now.Sub(c.since), Waited:", 200},
+	{"a split key's waiters are appended", "locks/apply.go", "e.Kind == EventPrepend {", "false {", 1000},
+	{"a split key lacks a holder", "locks/splitkey.go", "return true\n\t})", "return len(s.tokens) < 2\n})", 1000},
+	{"a split key lacks its first waiter", "locks/splitkey.go", "queueHead == id {", "queueHead == id || t.entries.at(c.entry).queueHead == c.prev {", 1000},
+	{"a key is split before the version has risen", "locks/snapshot.go", "t.version >= VersionSplitKeys && ", "", 1000},
 	{"the codec drops the slot", "node/codec/encode.go", "case ev.Slot != 0:", "case false:", 200},
 	{"the codec drops the value", "node/codec/encode.go", `if o.Value != "" {`, "if false {", 200},
 	{"the codec drops the end of a final extension", "node/codec/encode.go", "bits |= trailerFinal", "", 1000},

@@ -79,7 +79,7 @@ func (s *simulation) returnAfterRollback() {
 	}
 	returning.start()
 	w.run(5 * time.Second)
-	if old.up || returning.promotedEpoch != 0 || !returning.inSync || active.table.Version() != 1 {
-		s.checker.fail("old node n1 running: %v, n2 is %v, n0 is at cluster version %d; want n1 exited, n2 in sync and never promoted, and version 1", old.up, returning.machine.Role(), active.table.Version())
+	if old.up || returning.promotedEpoch != 0 || !returning.inSync || active.table.Version() != locks.MaxVersion {
+		s.checker.fail("old node n1 running: %v, n2 is %v, n0 is at cluster version %d; want n1 exited, n2 in sync and never promoted, and the latest version", old.up, returning.machine.Role(), active.table.Version())
 	}
 }

@@ -15,7 +15,9 @@ import (
 
 const (
 	holdVersion    = "HOLDFAST_MAX_CLUSTER_VERSION=0"
-	versionTooHigh = "the data has cluster version 1, but HOLDFAST_MAX_CLUSTER_VERSION is 0"
+	holdVersion1   = "HOLDFAST_MAX_CLUSTER_VERSION=1"
+	versionTooHigh = ", but HOLDFAST_MAX_CLUSTER_VERSION is 0"
+	releaseTooOld  = "the data has cluster version 2, but this release supports only 1"
 )
 
 // atVersion0 returns the settings that keep v at cluster version 0. A release that has no cluster
@@ -27,9 +29,9 @@ func (v version) atVersion0() []string {
 	return nil
 }
 
-// A journal that was written with the version held at 0 opens in the release. After the version has
-// risen, a release that is limited to version 0 refuses to start and leaves the journal intact. One
-// that supports version 1 opens it.
+// A journal that was written with the version held at one that the release supports opens in the
+// release. After the version has risen above that, the release refuses to start and leaves the journal
+// intact.
 func TestRollbackOfJournal(t *testing.T) { forEachRelease(t, testRollbackOfJournal) }
 
 func testRollbackOfJournal(t *testing.T, released version) {
@@ -44,22 +46,28 @@ func testRollbackOfJournal(t *testing.T, released version) {
 	run("before/", released, released.atVersion0()...)
 	run("held/", currentVersion, holdVersion)
 	run("back/", released, released.atVersion0()...)
-	run("raised/", currentVersion)
-	n.start(released, released.atVersion0()...)
+	failure := "events that this version does not know"
 	if released.hasClusterVersion() {
-		n.awaitFailure(versionTooHigh)
-		run("raised-back/", released)
-	} else {
-		n.awaitFailure("events that this version does not know")
+		n.start(currentVersion, holdVersion1)
+		n.awaitOK("/active")
+		n.populateCrowd(want)
+		n.stop(syscall.SIGKILL)
+		run("held1/", currentVersion, holdVersion1) // its snapshot has the crowd
+		run("back1/", released)
+		failure = releaseTooOld
 	}
+	run("raised/", currentVersion)
+	n.start(released)
+	n.awaitFailure(failure)
 	n.start(currentVersion, holdVersion)
 	n.awaitFailure(versionTooHigh)
 	run("after/", currentVersion)
+	run("split/", currentVersion) // from a snapshot at the latest version
 }
 
-// With the version held at 0, a cluster can be rolled back under load. Once the version has risen,
-// nodes that are limited to version 0 exit, even if they are a majority, and nothing is lost. A
-// release that supports version 1 can still be rolled back to.
+// With the version held at one that the release supports, a cluster can be rolled back under load.
+// Once the version has risen above that, such nodes exit, even if they are a majority, and nothing is
+// lost.
 func TestRollbackOfCluster(t *testing.T) { forEachRelease(t, testRollbackOfCluster) }
 
 func testRollbackOfCluster(t *testing.T, released version) {
@@ -70,12 +78,12 @@ func testRollbackOfCluster(t *testing.T, released version) {
 	}
 	for mode, failure := range modes {
 		if released.hasClusterVersion() {
-			failure.released = failure.held
+			failure.released = "supports only 1"
 		}
 		runParallel(t, mode, func(t *testing.T) {
 			nodes, want := startCluster(t, currentVersion, mode, holdVersion), expectedLocks{}
 			nodes[0].populateLocks(want, "held/")
-			rollBackAndUpgrade := func(releasedEnv ...string) {
+			rollBackAndUpgrade := func(releasedEnv, upgradedEnv []string) {
 				defer startLoad(t, nodes)()
 				roll := func(next version, env ...string) {
 					for _, n := range slices.Backward(nodes) {
@@ -86,15 +94,20 @@ func testRollbackOfCluster(t *testing.T, released version) {
 					nodes[0].expectLocks(want)
 				}
 				roll(released, releasedEnv...)
-				roll(currentVersion)
+				roll(currentVersion, upgradedEnv...)
 			}
-			rollBackAndUpgrade(released.atVersion0()...)
-			awaitClusterVersion(nodes, 1)
+			if released.hasClusterVersion() {
+				rollBackAndUpgrade([]string{holdVersion}, []string{holdVersion1})
+				awaitClusterVersion(nodes, 1)
+				nodes[0].populateLocks(want, "held1/")
+			}
+			rollBackAndUpgrade(nil, nil)
+			awaitClusterVersion(nodes, currentVersion.maxClusterVersion())
 			nodes[0].populateLocks(want, "raised/") // in Raft mode, this also stores the commit index of the rise
 
 			nodes[1].stop(syscall.SIGTERM)
 			nodes[2].stop(syscall.SIGTERM)
-			nodes[1].start(released, released.atVersion0()...)
+			nodes[1].start(released)
 			nodes[2].start(currentVersion, holdVersion)
 			nodes[1].awaitFailure(failure.released)
 			nodes[2].awaitFailure(failure.held)
@@ -102,13 +115,21 @@ func testRollbackOfCluster(t *testing.T, released version) {
 			nodes[2].start(currentVersion)
 			awaitSync(nodes)
 			nodes[0].expectLocks(want)
-
-			if released.hasClusterVersion() {
-				rollBackAndUpgrade()
-				nodes[0].drainQueues(want, currentVersion, "raised/")
-			}
+			nodes[0].drainQueues(want, currentVersion, "raised/")
 		})
 	}
+}
+
+// populateCrowd adds a key with more claims than one chunk of a snapshot takes.
+func (n *node) populateCrowd(want expectedLocks) {
+	n.t.Helper()
+	for range 1000 {
+		n.post(http.StatusOK, "/v1/acquire?key=crowd&lease=3600&shared=1")
+	}
+	for range 10 {
+		n.post(http.StatusAccepted, "/v1/acquire?key=crowd&poll=0.001&ticket=%032x", ticketCounter.Add(1))
+	}
+	want["crowd"] = n.inspectKey("crowd")
 }
 
 // clusterVersion returns the version in force, which is 0 in a release that has none, or -1 if the

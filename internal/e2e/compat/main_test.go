@@ -28,6 +28,16 @@ func (v version) hasRaft() bool { return v.hasSource("internal/quorum") }
 // hasClusterVersion reports whether v is 0.2.0 or later, and so supports cluster version 1.
 func (v version) hasClusterVersion() bool { return v.hasSource("internal/locks/version.go") }
 
+func (v version) maxClusterVersion() int {
+	switch {
+	case v.hasSource("internal/locks/splitkey.go"):
+		return 2
+	case v.hasClusterVersion():
+		return 1
+	}
+	return 0
+}
+
 func (v version) hasSource(name string) bool {
 	_, err := os.Stat(filepath.Join(v.sourceDir, name))
 	return err == nil

@@ -167,7 +167,7 @@ func testRollingUpgrade(t *testing.T, released version) {
 						nodes[0].expectNewFields(outdated)
 					}
 				}
-				awaitClusterVersion(nodes, 1)
+				awaitClusterVersion(nodes, currentVersion.maxClusterVersion())
 				nodes[0].drainQueues(want, released, "before/")
 				mustRun(t, ".", released.cliPath(), "run", "--addr", nodes[2].nativeAddr, "old-client", "--", "true")
 				mustRun(t, ".", currentVersion.cliPath(), "run", "--addr", nodes[2].nativeAddr, "old-server", "--", released.serverPath(), "--check-config")
@@ -203,7 +203,7 @@ func startCluster(t *testing.T, v version, setting string, extraEnv ...string) [
 	}
 	awaitSync(nodes)
 	if v.hasClusterVersion() && !slices.Contains(extraEnv, holdVersion) {
-		awaitClusterVersion(nodes, 1)
+		awaitClusterVersion(nodes, v.maxClusterVersion())
 	}
 	return nodes
 }

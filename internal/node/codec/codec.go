@@ -23,6 +23,7 @@ import (
 //	trim       index
 //	outcomes   index key
 //	version    index
+//	prepend    as enqueue; from locks.VersionSplitKeys on
 //
 // Numbers are uvarints. Durations are in microseconds, rounded down so that no lease grows in
 // transit. A string is its length followed by its bytes. An origin is the owner, remote address and
@@ -76,7 +77,7 @@ var transports = [...]string{1: "native", 2: "http", 3: "ws"}
 
 func hasKey(k locks.EventKind) bool {
 	switch k {
-	case locks.EventGrant, locks.EventExtend, locks.EventEnd, locks.EventEnqueue, locks.EventDequeue, locks.EventReset:
+	case locks.EventGrant, locks.EventExtend, locks.EventEnd, locks.EventEnqueue, locks.EventPrepend, locks.EventDequeue, locks.EventReset:
 		return true
 	}
 	return false

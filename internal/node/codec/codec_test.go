@@ -17,7 +17,7 @@ import (
 func randomEvent(r *rand.Rand, keys []string, origins []*locks.Origin) locks.Event {
 	kinds := []locks.EventKind{
 		locks.EventEpoch, locks.EventGrant, locks.EventExtend, locks.EventEnd, locks.EventEnqueue, locks.EventDequeue,
-		locks.EventClear, locks.EventReset, locks.EventTombstone, locks.EventTrim, locks.EventOutcomes, locks.EventVersion,
+		locks.EventClear, locks.EventReset, locks.EventTombstone, locks.EventTrim, locks.EventOutcomes, locks.EventVersion, locks.EventPrepend,
 	}
 	ev := locks.Event{Kind: kinds[r.IntN(len(kinds))]}
 	span := func() time.Duration { return time.Duration(r.Int64N(1<<40)) / time.Microsecond * time.Microsecond }
@@ -50,7 +50,7 @@ func randomEvent(r *rand.Rand, keys []string, origins []*locks.Origin) locks.Eve
 		ev.Token, ev.Lease, ev.Flags = token, span(), locks.Unclaimed*locks.Flags(r.IntN(2))|locks.Final*locks.Flags(r.IntN(2))
 	case locks.EventEnd:
 		ev.Token, ev.Reason = token, locks.ByForce
-	case locks.EventEnqueue:
+	case locks.EventEnqueue, locks.EventPrepend:
 		ev.Lease, ev.Wait, ev.Slots, ev.Ticket, ev.Origin = span(), span(), 1, ticket(), origins[r.IntN(len(origins))]
 		ev.Flags = locks.Contended | locks.TicketUnsent*locks.Flags(r.IntN(2))
 	case locks.EventDequeue:

@@ -52,7 +52,7 @@ func (d *Decoder) decodeEvent(b []byte, ev *locks.Event) (ok bool, err error) {
 		d.decodeToken(&f, ev, flags)
 		d.decodeLease(&f, ev, flags)
 		f.readTrailer(ev, locks.Unclaimed)
-	case locks.EventEnqueue:
+	case locks.EventEnqueue, locks.EventPrepend:
 		d.decodeLease(&f, ev, flags)
 		ev.Wait, ev.Slots = f.readDuration(), f.readUint16()
 		f.readTicket(&ev.Ticket, flags)

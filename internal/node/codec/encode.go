@@ -67,7 +67,7 @@ func (e *Encoder) Add(ev *locks.Event) {
 		b = e.appendToken(b, ev, &flags)
 		b = e.appendLease(b, ev.Lease, &flags)
 		b = appendTrailer(b, ev, locks.Unclaimed)
-	case locks.EventEnqueue:
+	case locks.EventEnqueue, locks.EventPrepend:
 		b = e.appendLease(b, ev.Lease, &flags)
 		b = appendWait(b, ev.Wait)
 		b = appendUvarint(b, uint64(ev.Slots))

@@ -13,11 +13,11 @@ const (
 	maxFragmentBytes = 64 << 10
 
 	// maxControlBytes and maxBulkBytes limit one peer message. The largest control messages are
-	// Hello and Offer. A bulk message is normally at most 4 MiB plus a lineage, but a key is never
-	// split across chunks and may have 200,000 waiters. Memory is allocated as the bytes arrive,
-	// not from the length prefix.
+	// Hello and Offer. A bulk message is normally at most 4 MiB plus a lineage, but below cluster
+	// version 2 a key is never split across chunks, and takes 150 MB within the default limits.
+	// Memory is allocated as the bytes arrive, not from the length prefix.
 	maxControlBytes = 64 << 10
-	maxBulkBytes    = 128 << 20
+	maxBulkBytes    = 1 << 30
 
 	// maxRetainedBytes is the largest buffer that is kept for reuse.
 	maxRetainedBytes = 256 << 10

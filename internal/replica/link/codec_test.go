@@ -139,7 +139,7 @@ func TestLengthPrefixDoesNotAllocate(t *testing.T) {
 		}
 	}
 	binary.BigEndian.PutUint32(fragment, maxBulkBytes+1)
-	if err := (&assembler{maxMessageBytes: maxBulkBytes}).feed(fragment, none); err == nil || !strings.Contains(err.Error(), "at most 134217728") {
+	if err := (&assembler{maxMessageBytes: maxBulkBytes}).feed(fragment, none); err == nil || !strings.Contains(err.Error(), "at most 1073741824") {
 		t.Error(err)
 	}
 }
