@@ -16,11 +16,12 @@ func (t *Table) acquire(now Time, c *Command, fx *Effects) {
 		c.late = t.recordAttempt(c)
 	}
 	if eid != 0 {
-		// The key is settled, so a claim that expires here is a waiter behind the head of the queue.
-		// The entry survives its removal, and the request counts as a new attempt.
-		if id := t.findTicket(eid, c.Ticket); id != 0 && !t.expireIfDue(now, id, fx) {
-			t.repeatAcquire(now, c, id, fx)
-			return
+		if id := t.findTicket(eid, c.Ticket); id != 0 {
+			if !t.expireIfDue(now, id, fx) {
+				t.repeatAcquire(now, c, id, fx)
+				return
+			}
+			eid = t.findEntry(c.Key, c.hash) // the request counts as a new attempt
 		}
 	}
 	switch {

@@ -48,7 +48,7 @@ func (ck *invariantChecker) checkEntry(id uint32, k *keyEntry) {
 	ck.checkHolders(id, k)
 	ck.checkPermits(id, k)
 	ck.checkQueue(id, k)
-	if k.queueHead != 0 && t.hasRoom(k, t.claims.at(k.queueHead).flags&Shared, t.permitOf(k.queueHead).limit) && t.claims.at(k.queueHead).session != 0 {
+	if _, unfinished := t.handoffs.freedAt[id]; !unfinished && k.queueHead != 0 && t.hasRoom(k, t.claims.at(k.queueHead).flags&Shared, t.permitOf(k.queueHead).limit) && t.claims.at(k.queueHead).session != 0 {
 		ck.failf("key %q has room for its first waiter", key)
 	}
 }

@@ -4,7 +4,7 @@ package locks
 // decrease from call to call.
 //
 // Claims on the command's key that have expired by now are processed first, in deadline order, so
-// the result does not depend on when Advance last ran.
+// the result does not depend on when Advance last ran, unless they exceed Config.MaxStep.
 func (t *Table) Do(now Time, c *Command, fx *Effects) {
 	switch c.Op {
 	case OpAttach:
@@ -28,14 +28,23 @@ func (t *Table) Do(now Time, c *Command, fx *Effects) {
 // Advance expires the claims whose deadlines have passed, in deadline order. It handles at most
 // limit of them (0 = all), so that the caller can release its mutex between calls. After Activate
 // it first runs ContinueActivation, and expires nothing until that is done, because some grace
-// periods are not set before then.
+// periods are not set before then. Unfinished handoffs come before later deadlines.
 func (t *Table) Advance(now Time, limit int, fx *Effects) {
 	if t.NextDeadline() > now || t.ContinueActivation(now, limit, fx) {
 		return
 	}
 	cutoff := t.expiryCutoff(now)
-	for n := 0; (limit == 0 || n < limit) && t.deadlines.earliest() <= cutoff; n++ {
-		t.expireClaim(now, t.deadlines.slot(0).claimID, fx)
+	for n := 0; limit == 0 || n < limit; n++ {
+		switch {
+		case t.handoffs.any() && limit != 0 && t.isStepFull(fx):
+			return
+		case t.handoffs.any():
+			t.continueNextHandoff(now, fx)
+		case t.deadlines.earliest() <= cutoff:
+			t.expireClaim(now, t.deadlines.slot(0).claimID, fx)
+		default:
+			return
+		}
 	}
 }
 
@@ -57,6 +66,9 @@ func (t *Table) handleTokenOp(now Time, c *Command, fx *Effects) {
 	var id uint32
 	if eid != 0 {
 		id = t.findHolder(eid, c.Token)
+	}
+	if id != 0 && t.expireIfDue(now, id, fx) { // one of more than Config.MaxStep
+		id = 0
 	}
 	switch {
 	case c.Op == OpUndelivered:

@@ -32,7 +32,7 @@ func (t *Table) Activate(now Time, floor Token, fx *Effects) (first Token) {
 	return first
 }
 
-// ContinueActivation activates the next limit keys (0 = all) after Activate, and reports whether
+// ContinueActivation activates at most limit keys (0 = all) after Activate, and reports whether
 // more remain. It starts the grace periods of disconnected claims, and grants keys to waiters that
 // were blocked only by waiters that did not survive the failover.
 //
@@ -45,12 +45,13 @@ func (t *Table) ContinueActivation(now Time, limit int, fx *Effects) (more bool)
 		return false
 	}
 	n := 0
-	t.epoch.activationCursor = t.walkEntries(t.epoch.activationCursor, func(id uint32, _ *keyEntry) bool {
+	t.epoch.activationCursor = t.walkEntries(t.epoch.activationCursor, func(id uint32, k *keyEntry) bool {
 		if t.needsActivation(id) {
+			fx.countVisit(k)
 			t.activateKey(now, id, fx)
 		}
 		n++
-		return n != limit
+		return limit == 0 || n < limit && !t.isStepFull(fx)
 	})
 	return t.epoch.activationCursor != 0
 }
@@ -126,6 +127,9 @@ func (t *Table) expiryCutoff(now Time) Time {
 
 // NextDeadline returns when Advance must next be called, or Never.
 func (t *Table) NextDeadline() Time {
+	if t.handoffs.any() {
+		return 0
+	}
 	next := t.deadlines.earliest()
 	if next < t.epoch.graceEnd || t.epoch.activationCursor != 0 { // activation may still set deadlines within the grace period
 		return min(next.Add(maxPostponement), t.epoch.graceEnd)

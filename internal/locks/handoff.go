@@ -15,18 +15,22 @@ func (t *Table) findAndSettle(now Time, c *Command, fx *Effects) uint32 {
 
 // settleKey expires the key's holders and head waiters whose deadlines have passed, and reports
 // whether the key still has claims. An expired waiter further back blocks no other claim, so it
-// stays until a command refers to it, it reaches the head, or Advance sweeps it.
+// stays until a command refers to it, it reaches the head, or Advance sweeps it. So do the claims
+// beyond Config.MaxStep.
 func (t *Table) settleKey(now Time, eid uint32, fx *Effects) bool {
 	if t.needsActivation(eid) && !t.activateKey(now, eid, fx) {
+		return false
+	}
+	if t.handoffs.any() && !t.continueHandoff(now, eid, fx) { // or new waiters could arrive faster than Advance serves them
 		return false
 	}
 	cutoff := t.expiryCutoff(now)
 	if t.deadlines.earliest() > cutoff {
 		return true
 	}
-	for {
+	for done := 0; ; done++ {
 		id := t.firstExpired(eid, cutoff)
-		if id == 0 {
+		if id == 0 || !t.mayContinue(done, fx) {
 			return true
 		}
 		if !t.expireClaim(now, id, fx) {
@@ -138,7 +142,7 @@ func (t *Table) commitDequeue(now Time, id uint32, reason Reason, fx *Effects) {
 }
 
 // serveQueue grants the key to waiters in queue order while it has room. It reports whether the key
-// still has claims, and deletes the entry if not.
+// still has claims, and deletes the entry if not. It leaves what exceeds Config.MaxStep to Advance.
 //
 // freedAt is when the room became available. After a lease expiry it may be before now: the first
 // waiter that was still waiting then gets the key even if its wait has ended since, and waiters
@@ -146,22 +150,27 @@ func (t *Table) commitDequeue(now Time, id uint32, reason Reason, fx *Effects) {
 // because deadlines at the cutoff precede the command.
 func (t *Table) serveQueue(now Time, eid uint32, freedAt Time, fx *Effects) bool {
 	k := t.entries.at(eid)
-	for k.queueHead != 0 {
+	for done := 0; k.queueHead != 0; done++ {
 		id := k.queueHead
 		c := t.claims.at(id)
+		expired := c.expiresAt() < freedAt
+		gone := !c.canReattach() && !t.isConnected(c.session) // its session is being detached, or was on another node
 		switch {
-		case c.expiresAt() < freedAt:
+		case !expired && !gone && !t.hasRoom(k, c.flags&Shared, t.permitOf(id).limit):
+			return true
+		case !t.mayContinue(done, fx):
+			t.handoffs.add(eid, freedAt)
+			return true
+		case expired:
 			reason := ByTimeout
 			if c.graceEnd < c.deadline {
 				reason = ByDetach
 			}
 			t.commitDequeue(now, id, reason, fx)
-		case !c.canReattach() && !t.isConnected(c.session):
-			t.commitDequeue(now, id, ByDetach, fx) // its session is being detached, or was on another node
-		case t.hasRoom(k, c.flags&Shared, t.permitOf(id).limit):
-			t.grantWaiter(now, id, fx)
+		case gone:
+			t.commitDequeue(now, id, ByDetach, fx)
 		default:
-			return true
+			t.grantWaiter(now, id, fx)
 		}
 	}
 	if k.rootHolder != 0 {

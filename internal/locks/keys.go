@@ -108,6 +108,7 @@ func (t *Table) dropIfEmpty(id uint32) {
 		return
 	}
 	t.byKey.remove(id)
+	t.handoffs.remove(id)
 	t.keyBytes -= int64(e.keyLen)
 	if e.keyLen > maxInlineKey {
 		t.longKeys.release(e.longKeyID(), int(e.keyLen))

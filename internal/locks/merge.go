@@ -19,13 +19,15 @@ func (t *Table) Merge(now Time, other *Table, fx *Effects) {
 }
 
 // Merger is a merge in progress. Nothing else may change the table until it is done. An abandoned
-// merge leaves each key either unchanged or fully merged.
+// merge leaves each key either unchanged or fully merged, except one whose remote claims exceed
+// Config.MaxStep: that may have only the first of them.
 type Merger struct {
 	t, other      *Table
 	now           Time
 	fx            *Effects
 	phase         int
 	cursor        uint64              // where the phase resumes; 0 = at its start
+	importing     keyImport           // the rest of the current key; zero between keys
 	endedOn       map[Token]uint8     // endedLocally and endedRemotely bits
 	candidates    []mergeCandidate    // scratch: grants of the current key
 	waitersToDrop []uint32            // scratch: waiters to remove from the current key
@@ -80,19 +82,22 @@ var mergePhases = [...]func(m *Merger, limit int) (more bool){
 // Next merges up to limit keys (0 = all), and reports whether there is more to do.
 func (m *Merger) Next(now Time, limit int, fx *Effects) (more bool) {
 	m.now, m.fx = now, fx
-	if !mergePhases[m.phase](m, limit) {
+	if m.isImporting() {
+		m.importClaims()
+	} else if !mergePhases[m.phase](m, limit) {
 		m.phase, m.cursor = m.phase+1, 0
 	}
-	return m.phase < len(mergePhases)
+	return m.phase < len(mergePhases) || m.isImporting()
 }
 
 // eachKey calls fn for the next limit keys of t, and reports whether more remain.
 func (m *Merger) eachKey(t *Table, limit int, fn func(id uint32, k *keyEntry)) (more bool) {
 	n := 0
 	m.cursor = uint64(t.walkEntries(uint32(m.cursor), func(id uint32, k *keyEntry) bool {
+		m.fx.countVisit(k)
 		fn(id, k)
 		n++
-		return n != limit
+		return n != limit && !m.t.isStepFull(m.fx) && !m.isImporting()
 	}))
 	return m.cursor != 0
 }

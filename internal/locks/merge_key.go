@@ -14,12 +14,8 @@ func (m *Merger) mergeKey(theirs *keyEntry) {
 	m.collectGrants(theirs, at.entryID)
 	kept := m.chooseWinners()
 	at.entryID = m.dropLosers(theirs, at.entryID, kept)
-	if m.importClaims(&at, theirs, kept) {
-		m.t.notifyHolders(m.t.entries.at(at.entryID), m.fx)
-	}
-	if at.entryID != 0 {
-		m.t.serveQueue(m.now, at.entryID, m.t.expiryCutoff(m.now)+1, m.fx)
-	}
+	m.importing = keyImport{at: at, theirs: theirs, grants: m.candidates[:kept], waiter: theirs.queueHead}
+	m.importClaims()
 }
 
 // dropLocallyFinished adds tombstones for the key's remote grants for which this node replied
@@ -85,19 +81,45 @@ func (m *Merger) dropLosers(theirs *keyEntry, eid uint32, kept int) uint32 {
 	return 0
 }
 
-// importClaims adds the remote grants in m.candidates[:kept] and the remote waiters, and reports
-// whether it added any.
-func (m *Merger) importClaims(at *location, theirs *keyEntry, kept int) (imported bool) {
-	for _, g := range m.candidates[:kept] {
-		if !g.isLocal {
-			at.entryID = m.importGrant(*at, theirs, g)
-			imported = true
+// keyImport is the part of a key's remote claims that is yet to be added.
+type keyImport struct {
+	at       location
+	theirs   *keyEntry
+	grants   []mergeCandidate // the winners of both sides
+	waiter   uint32           // the next in the other table; 0 = none
+	imported bool             // some claim has been added
+}
+
+func (m *Merger) isImporting() bool { return m.importing.theirs != nil }
+
+// importClaims adds as much of m.importing as Config.MaxStep allows, grants first. After the last
+// claim it serves the queue.
+func (m *Merger) importClaims() {
+	p, freedAt := &m.importing, m.t.expiryCutoff(m.now)+1
+	for done := 0; len(p.grants) > 0 || p.waiter != 0; done++ {
+		switch {
+		case !m.t.mayContinue(done, m.fx):
+			if p.at.entryID != 0 {
+				m.t.handoffs.add(p.at.entryID, freedAt) // in case the merge is abandoned
+			}
+			return
+		case len(p.grants) > 0:
+			if g := p.grants[0]; !g.isLocal {
+				p.at.entryID, p.imported = m.importGrant(p.at, p.theirs, g), true
+			}
+			p.grants = p.grants[1:]
+		default:
+			p.imported = m.importWaiter(&p.at, p.theirs, p.waiter) || p.imported
+			p.waiter = m.other.claims.at(p.waiter).next
 		}
 	}
-	for id := theirs.queueHead; id != 0; id = m.other.claims.at(id).next {
-		imported = m.importWaiter(at, theirs, id) || imported
+	if p.imported {
+		m.t.notifyHolders(m.t.entries.at(p.at.entryID), m.fx)
 	}
-	return imported
+	if p.at.entryID != 0 {
+		m.t.serveQueue(m.now, p.at.entryID, freedAt, m.fx)
+	}
+	*p = keyImport{}
 }
 
 // hasNoClaims reports whether a key has neither holders nor waiters.

@@ -94,6 +94,10 @@ func (w *randomWorkload) step(rnd *rand.Rand) {
 		_, next := w.table.TombstoneRange()
 		w.table.TrimTombstones(next-min(next, uint64(rnd.IntN(10))), &w.fx)
 	}
+	w.collectGrants()
+}
+
+func (w *randomWorkload) collectGrants() {
 	for _, r := range w.fx.Replies {
 		if r.Code == Granted {
 			w.grants = append(w.grants, Command{Session: r.To, Key: append([]byte(nil), r.Key...), Token: r.Token})

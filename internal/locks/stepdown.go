@@ -8,6 +8,7 @@ import "slices"
 func (t *Table) StepDown(fx *Effects) {
 	t.epoch.graceEnd, t.epoch.activationCursor = 0, 0
 	t.outcomes = outcomeLog{}
+	t.handoffs = unfinishedHandoffs{} // the next activation serves every queue
 	clear(t.fallbacks)
 	fx.Replies = slices.Grow(fx.Replies, int(t.byRef.numRecords))
 	for i := range t.sessions {

@@ -19,6 +19,7 @@ type Table struct {
 	sessions  []sessionState       // indexed by Session.slot
 	fallbacks map[uint32][]Session // previous sessions of Bound grants, by claim ID: see bound.go
 	deadlines deadlineQueue
+	handoffs  unfinishedHandoffs
 
 	permits        map[uint32]permit    // of claims with a limit above 1, by claim ID
 	semaphores     map[uint32]semaphore // of keys that such claims hold, by entry ID
@@ -147,7 +148,7 @@ func (fx *Effects) Reset() {
 	fx.Replies = fx.Replies[:0]
 	clear(fx.Events) // drop the Origin pointers
 	fx.Events = fx.Events[:0]
-	fx.More, fx.HandedOff = false, false
+	fx.More, fx.HandedOff, fx.work = false, false, 0
 	fx.keyBuffer = fx.keyBuffer[:0]
 }
 

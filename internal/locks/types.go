@@ -285,6 +285,7 @@ type Effects struct {
 	More      bool    // OpDetach is not finished: repeat the command
 
 	keyBuffer []byte // backing storage of the Key fields
+	work      int    // claims handled toward Config.MaxStep
 }
 
 // Config holds a table's settings and limits. The zero value is not usable; see DefaultConfig.
@@ -303,6 +304,10 @@ type Config struct {
 	MaxWaitersPerKey int
 	MaxPending       int  // waiters of one session
 	KeepTombstones   bool // record ended grants for merges; set on a node with peers
+
+	// MaxStep limits the waiters that are served and the expired claims that requests remove, from one
+	// Effects.Reset to the next; 0 = no limit. Advance does the rest.
+	MaxStep int
 
 	// MaxSweep limits the deadlines that are handled before a limit rejects a request; 0 = all.
 	// Further requests at the same instant handle one each, so that a batch does not multiply it.

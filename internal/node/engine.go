@@ -1,6 +1,8 @@
 package node
 
 import (
+	"cmp"
+
 	"holdfast/internal/locks"
 	"holdfast/internal/replica"
 )
@@ -61,10 +63,11 @@ func (priorityEngine) Quorum() *Quorum             { return nil }
 // startEngine creates the table and the engine. It is the only function that chooses between the
 // modes.
 func (n *Node) startEngine(cfg replica.Config) (err error) {
+	n.cfg.Table.MaxSweep = expiryChunk
+	n.cfg.Table.MaxStep = cmp.Or(n.cfg.Table.MaxStep, handoffChunk)
 	if n.cluster != nil && n.cluster.Raft != nil {
 		n.waitForAck, n.linearizable, n.cfg.Table.KeepInheritedBound = true, true, true
 		n.cfg.Table.InheritedGraceDelay = 2 * cfg.FailureTimeout // a leader without a quorum has stepped down by then
-		n.cfg.Table.MaxSweep = expiryChunk                       // the events of one step go into one log entry
 		n.startTable()
 		n.engine, err = n.cluster.Raft.Start(cfg, (*raftState)(n), engineTime(n.clock.now()))
 		return err

@@ -13,6 +13,10 @@ const (
 	// is 0.3 ms, against 1.1 ms with a chunk of 512.
 	expiryChunk = 128
 
+	// handoffChunk limits the waiters that are granted per acquisition of the mutex, when a key is freed
+	// for a crowd.
+	handoffChunk = 256
+
 	// maxUncommittedExpiryBytes is the size of its uncommitted events at which the timer pauses in
 	// Raft mode. Responses wait for all earlier entries, so expiry must not fill the log ahead of
 	// them. Only the timer's own events count, so requests cannot starve it either.

@@ -68,6 +68,7 @@ func (p *process) start() {
 	cluster := &node.Cluster{Machine: p.world.cfg, SnapshotChunkSize: p.world.chunkSize}
 	cluster.Machine.Rank = replica.Rank(p.rank)
 	table := locks.DefaultConfig()
+	table.MaxStep = p.world.chunkSize
 	cfg := node.Config{
 		Name: p.world.cfg.Names[p.rank], Version: "v0.1.0", Native: p.world.cfg.Names[p.rank] + ":7620",
 		Table: table, Cluster: cluster, Random: p.world.rand.Uint64, Log: slog.New(traceHandler{p}),
