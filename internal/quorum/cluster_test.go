@@ -36,6 +36,7 @@ type testNode struct {
 	maxVersion replica.ClusterVersion
 	table      counterState
 	exitAction replica.Exit
+	busyLinks  bool // they pull no bulk messages
 
 	stored   Stored
 	slowDisk bool     // a write stays in unsynced until sync is called
@@ -214,7 +215,9 @@ func (n *testNode) step(in replica.Input) {
 		case replica.Send:
 			n.transmit(a)
 		case replica.Wake:
-			n.queueInput(replica.Pull{Link: a.Link, Max: 1 << 20})
+			if !n.busyLinks {
+				n.queueInput(replica.Pull{Link: a.Link, Max: 1 << 20})
+			}
 		case replica.CloseLink:
 			n.cluster.closeLink(a.Link)
 		case replica.BecomeActive:

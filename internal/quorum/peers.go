@@ -127,9 +127,12 @@ func (e *Engine) sendRaft(m *pb.Message) {
 		return
 	}
 	// An empty append only carries the commit index. It waits for the next tick, and
-	// under load the next append replaces it, which halves the messages.
-	if n := len(p.queuedAppends); n > 0 && len(p.queuedAppends[n-1].Entries) == 0 {
-		p.queuedAppends = p.queuedAppends[:n-1]
+	// under load the next append replaces it, which halves the messages. Raft repeats a probe after
+	// every heartbeat, so copies of a large entry would pile up faster than the link sends them.
+	if n := len(p.queuedAppends); n > 0 {
+		if last := p.queuedAppends[n-1]; len(last.Entries) == 0 || len(m.Entries) > 0 && last.GetIndex() == m.GetIndex() {
+			p.queuedAppends = p.queuedAppends[:n-1]
+		}
 	}
 	p.queuedAppends = append(p.queuedAppends, m)
 	if len(m.Entries) > 0 || !e.MayServe(e.now) {

@@ -188,3 +188,18 @@ func TestNoClusterFormsWhileAnotherJournalIsAhead(t *testing.T) {
 		}
 	}
 }
+
+// Below cluster version 2 an entry can take seconds to send, and a probe is repeated after every
+// heartbeat.
+func TestRepeatedProbeReplacesTheQueuedOne(t *testing.T) {
+	c := servingCluster(t)
+	leader := c.nodes[0]
+	c.dropMessage = func(m *pb.Message) bool { return m.GetType() == pb.MsgApp && m.GetTo() == c.nodes[1].id.Member }
+	leader.replicateEvent()
+	leader.raft.ReportUnreachable(c.nodes[1].id.Member) // so that it is probed
+	leader.busyLinks = true
+	c.run(time.Second)
+	if queued := len(leader.peers.byRank[1].queuedAppends); queued != 1 {
+		t.Errorf("%d appends wait for the link", queued)
+	}
+}
