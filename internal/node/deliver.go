@@ -43,7 +43,7 @@ func (n *Node) adjustForStallLocked(decided locks.Time, fx *locks.Effects) (now 
 	// it. An engine that may not serve has to check its peers first.
 	if !n.linearizable && n.engine.MayServe(engineTime(now)) {
 		n.recordExpiriesLocked(now, fx)
-		n.table.Advance(now, 0, fx)
+		n.table.Advance(now, expiryChunk, fx)
 		n.replicateLocked(now, fx)
 	}
 	return now

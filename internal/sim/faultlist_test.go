@@ -70,7 +70,7 @@ var holderMutations = []mutation{
 	{"a snapshot drops the slot", "locks/snapshot.go", " Slot: p.slot,", "", 200},
 	{"a snapshot drops the value", "locks/snapshot.go", "Origin: t.origins.at(c.origin), Age: now.Sub(c.since), Waited:", "Origin: &Origin{}, Age: now.Sub(c.since), Waited:", 200},
 	{"a split key's waiters are appended", "locks/apply.go", "e.Kind == EventPrepend {", "false {", 1000},
-	{"a split key lacks a holder", "locks/splitkey.go", "return true\n\t})", "return len(s.tokens) < 2\n})", 1000},
+	{"a split key lacks a holder", "locks/splitkey.go", "return true\n\t})", "return false\n})", 1000},
 	{"a split key lacks its first waiter", "locks/splitkey.go", "queueHead == id {", "queueHead == id || t.entries.at(c.entry).queueHead == c.prev {", 1000},
 	{"a key is split before the version has risen", "locks/snapshot.go", "t.version >= VersionSplitKeys && ", "", 1000},
 	{"the codec drops the slot", "node/codec/encode.go", "case ev.Slot != 0:", "case false:", 200},

@@ -248,6 +248,9 @@ func (c *raftCluster) healthProblem() string {
 		if err := p.table.Check(); err != nil {
 			c.fail("the lock table of n%d is inconsistent: %v", p.rank, err)
 		}
+		if got, want := describeKeys(p.table, p.now()), describeKeys(leader.table, leader.now()); got != want { // the sum omits the order of a queue
+			return fmt.Sprintf("n%d has\n%s\nbut the leader has\n%s", p.rank, got, want)
+		}
 	}
 	if i := slices.IndexFunc(c.clients, func(x *raftClient) bool { return x.busy }); i >= 0 {
 		return fmt.Sprintf("client %d has not finished acquiring and releasing its lock", i)

@@ -95,6 +95,38 @@ var raftExpiryScenarios = map[string]func(*raftCluster){
 		c.expectReply(first, acquireCommand("short", time.Millisecond, 0), locks.Granted)
 		c.waitFor(5*time.Second, "the leases to expire", func() bool { return first.table.Stats().Held == 1 })
 	},
+	"a crowded key makes small entries in a checkpoint during which it changes, and in a handoff": func(c *raftCluster) {
+		c.setLatencies(expiryRoundTrip, time.Millisecond)
+		c.chunkSize, c.checker.verbose = 0, false
+		leader, holder, joined := c.awaitHealthy(), new(replySink), 0
+		join := func(n int) { // 1,500 of them take 800 KB
+			var batch []locks.Command
+			for range n {
+				joined++
+				cmd := acquireCommand("crowd", time.Minute, locks.Shared)
+				cmd.Ticket, cmd.Value = locks.Ticket{1, byte(joined), byte(joined >> 8)}, fmt.Appendf(nil, "%0256d", joined)
+				cmd.Origin = &locks.Origin{Owner: string(cmd.Value[1:])}
+				batch = append(batch, cmd)
+			}
+			leader.submitBatch(new(replySink), batch...)
+			c.run(expiryRoundTrip / 2)
+		}
+		leader.submitBatch(holder, acquireCommand("crowd", time.Minute, 0))
+		for range 30 {
+			join(50)
+		}
+		c.wipeDisk(c.nodes[2]) // a new member needs a checkpoint
+		c.nodes[2].start()
+		for range 50 {
+			join(2)
+		}
+		c.awaitHealthy()
+		leader.submitBatch(holder, locks.Command{Op: locks.OpRelease, Key: []byte("crowd"), Token: holder.last.Token})
+		c.waitFor(time.Second, "all waiters to hold the key", func() bool { return leader.table.Stats().Held == joined })
+		c.wipeDisk(c.nodes[1])
+		c.expect(c.awaitHealthy() == leader, "the leader changed")
+		c.expectSmallEntries()
+	},
 	"a checkpoint of long keys makes small entries": func(c *raftCluster) {
 		c.holdLongKeys(time.Minute)
 		c.wipeDisk(c.nodes[2]) // a new member needs a checkpoint

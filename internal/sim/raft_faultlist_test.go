@@ -48,8 +48,10 @@ var raftMutations = []mutation{
 	// The limits on the size of an entry.
 	{"size: a request at a limit expires everything", "node/engine.go", "MaxSweep = expiryChunk", "MaxSweep = 0", 100},
 	{"size: every request of a batch sweeps", "locks/acquire.go", "if t.epoch.sweptAt == now {", "if false {", 100},
-	{"size: a stalled request expires everything", "node/deliver.go", "if !n.linearizable && n.engine.MayServe(", "if n.engine.MayServe(", 100},
+	{"size: a stalled request expires everything", "node/deliver.go", "if !n.linearizable && n.engine.MayServe(engineTime(now)) {", "if n.engine.MayServe(engineTime(now)) {\nn.table.Advance(now, 0, fx)", 100},
 	{"size: expiry does not wait for commits", "node/timer.go", "n.linearizable && size > 0", "false", 100},
 	{"size: expiry stays paused after its epoch", "node/timer.go", "func(bool) { n.uncommittedExpiryBytes -= size }", "func(ok bool) { if ok { n.uncommittedExpiryBytes -= size } }", 100},
+	{"size: a checkpoint never splits a key", "locks/snapshot.go", "k.numClaims() > atLeast", "false", 100},
+	{"size: a release grants every waiter", "node/engine.go", "MaxStep, handoffChunk)", "MaxStep, 0)", 100},
 	{"size: a checkpoint chunk has any size", "node/raft.go", " || len(chunk.Bytes()) >= maxCheckpointChunkBytes", "", 100},
 }
