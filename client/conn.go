@@ -55,6 +55,7 @@ type conn struct {
 	// lastAnsweredSentAt is the latest send time of any answered request.
 	lastAnsweredSentAt instant
 	lastReadAt         instant // time of the last read
+	writesSinceRead    int     // batches taken from out since then
 	pingedAt           instant // send time of the unanswered ping; 0 = none
 	supersededPing     instant // pingedAt when another node or address was found to serve
 	pingEvery          time.Duration
@@ -130,6 +131,9 @@ func (n *conn) enqueueLocked(cl *call, r *wire.Request, now instant) error {
 	cl.op, cl.id, cl.token, cl.sentAt = r.Op, id, r.Token, now
 	r.ID, r.Key = id, cl.key
 	n.out = wire.AppendRequest(n.out, r)
+	if len(n.out) >= flushThresholdBytes { // the goroutine that gathers may not run again soon
+		n.stopGathering()
+	}
 	if cl.pingEvery != 0 {
 		n.pingAtLeastLocked(cl.pingEvery)
 	}
@@ -218,7 +222,7 @@ func (n *conn) matchResponses(b []byte, now instant) (used int, more bool, err e
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	defer n.renewBinding()
-	n.lastReadAt = now
+	n.lastReadAt, n.writesSinceRead = now, 0
 	var r wire.Reply
 	for range framesPerLock {
 		k, err := r.Decode(b[used:])
