@@ -118,8 +118,13 @@ bench-raft: setup build ## Raft mode beside etcd, about seven minutes; RAFTFLAGS
 bench-redis-proxy: setup build ## holdfast redis-proxy beside Redis and the native protocol, about a minute
 	go -C bench run ./raft -parts=redis-proxy $(RAFTFLAGS)
 
+.PHONY: bench-crowds
+bench-crowds: setup build ## 1,000 and 10,000 connections at once, beside Redis and etcd, about five minutes; RAFTFLAGS=-holdfastd=/PATH measures another build
+	go -C bench/etcd build -o ../../bin/bench-etcd .
+	go -C bench run ./raft -parts=crowds -rounds=3 $(RAFTFLAGS)
+
 .PHONY: figures
-figures: compare bench-raft bench-redis-proxy ## the benchmarks of docs/performance.md; needs an idle machine
+figures: compare bench-raft bench-redis-proxy bench-crowds ## the benchmarks of docs/performance.md; needs an idle machine
 	go test ./cmd/holdfast/internal/bench -run '^$$' -bench Gateway -benchtime 2s -count 3
 	go -C bench run ./raft -parts=memory,endurance
 	TEST_ALONE=1 go test ./internal/e2e -run '^TestAttacks$$' -count=1 -v

@@ -60,7 +60,7 @@ func withCluster(ctx context.Context, s lockService, roundTrip time.Duration, us
 	c := &cluster{lockService: s}
 	for _, name := range []string{"n1", "n2", "n3"} {
 		memberCount++
-		host := fmt.Sprintf("127.%d.%d.%d", 1+os.Getpid()>>8%254, os.Getpid()&0xFF, memberCount) // unique among concurrent runs
+		host := fmt.Sprintf("127.%d.%d.%d", 1+os.Getpid()>>8%254, os.Getpid()&0xFF, 1+memberCount%254) // unique among concurrent runs
 		m := &member{name: name, dir: filepath.Join(dir, name), clientAddr: host + ":17620", peerAddr: host + ":17621"}
 		m.advertisedAddr = m.peerAddr
 		if roundTrip > 0 {

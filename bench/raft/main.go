@@ -2,7 +2,8 @@
 
 // Command raft measures a three-node cluster in Raft mode beside three members of etcd, and prints
 // Markdown tables. docs/performance.md describes the method. Run it with `make bench-raft`.
-// `make bench-redis-proxy` runs the part that measures holdfast redis-proxy beside Redis.
+// `make bench-redis-proxy` runs the part that measures holdfast redis-proxy beside Redis, and
+// `make bench-crowds` the one that measures many connections at once.
 package main
 
 import (
@@ -28,20 +29,22 @@ var (
 	cliPath        = flag.String("holdfast", "../bin/holdfast", "the Holdfast CLI, for the part redis-proxy")
 	etcdPath       = flag.String("etcd", "../bin/bench-etcd", "the etcd server, built from bench/etcd")
 	dataRoot       = flag.String("dir", "../bin", "where both keep their data: a directory on a real disk")
-	benchmarkNames = flag.String("parts", "throughput,gaps,recovery,followers", "any of throughput, gaps, recovery, followers, memory, endurance and redis-proxy")
+	benchmarkNames = flag.String("parts", "throughput,gaps,recovery,followers", "any of throughput, gaps, recovery, followers, memory, endurance, redis-proxy and crowds")
 	rounds         = flag.Int("rounds", 5, "measurements per median")
 	roundTime      = flag.Duration("round", 2*time.Second, "length of one throughput measurement")
 	heldKeys       = flag.Int("keys", 1_000_000, "keys held during recovery, memory and endurance")
+	crowdSize      = flag.Int("crowd", 10_000, "connections of the larger crowd; the smaller has a tenth, and the checkpoint ten times as many waiters")
 	enduranceTime  = flag.Duration("endurance", 10*time.Minute, "length of the load with one follower down")
 )
 
 var benchmarksByName = map[string]func(context.Context) error{
 	"throughput": measureThroughput, "gaps": measureFailoverGaps, "recovery": measureRecovery, "followers": measureFollowers, "endurance": measureEndurance,
-	"memory": measureMemory, "redis-proxy": measureRedisProxy,
+	"memory": measureMemory, "redis-proxy": measureRedisProxy, "crowds": measureCrowds,
 }
 
 func main() {
 	log.SetFlags(0)
+	beOrdinaryClientIfRequested()
 	flag.Parse()
 	if err := run(); err != nil {
 		log.Fatal(err)
@@ -59,6 +62,9 @@ func run() error {
 	}
 	if *rounds < 1 || *roundTime <= 0 || *enduranceTime <= 0 {
 		return fmt.Errorf("-rounds, -round and -endurance must be positive")
+	}
+	if *crowdSize < 10 {
+		return fmt.Errorf("-crowd must be at least 10")
 	}
 	if err := describeMachine(names); err != nil {
 		return err

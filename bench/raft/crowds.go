@@ -1,0 +1,226 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// crowdSystem is a lockService that a crowd can connect to.
+type crowdSystem struct {
+	name string
+	lockService
+	// dial connects to addr, and fails unless that node is the leader.
+	dial func(ctx context.Context, addr string) (crowdConn, error)
+	// leaderChanges counts those since the members started. It is nil for a single node.
+	leaderChanges func(*cluster) (int, error)
+}
+
+var (
+	singleSystem = &crowdSystem{"single node", singleHoldfast{}, dialNative, nil}
+	raftSystem   = &crowdSystem{"Raft mode", holdfast{}, dialNative, holdfastLeaderChanges}
+	redisSystem  = &crowdSystem{"Redis", singleRedis{}, dialRedisCrowd, nil}
+	etcdSystem   = &crowdSystem{"etcd", etcd{}, dialEtcd, etcdLeaderChanges}
+
+	crowdSystems = []*crowdSystem{singleSystem, redisSystem, raftSystem, etcdSystem}
+)
+
+// crowdWorkload prepares a crowd of the given size, and returns the step to measure.
+type crowdWorkload func(ctx context.Context, c *crowd, size int) (step func() error, err error)
+
+// crowdSample is the result of one round.
+type crowdSample struct {
+	failed         bool // a client was not served, so elapsed means nothing
+	elapsed        time.Duration
+	longestRequest time.Duration // of the ordinary client
+	leaderChanges  int
+	peakMB         int64
+}
+
+// measureCrowds measures what many connections at once, or many claims on one key, do to a server.
+func measureCrowds(ctx context.Context) error {
+	if err := printCrowdTable(ctx, crowdSystems); err != nil {
+		return err
+	}
+	return printCheckpointTable(ctx)
+}
+
+func printCrowdTable(ctx context.Context, systems []*crowdSystem) error {
+	few, many := *crowdSize/10, *crowdSize
+	printHeader(fmt.Sprintf("%d / %d connections", few, many), "server", "all served, median ms", "ratio",
+		"ordinary client's longest request, median ms (longest)", "leader changes", "peak RSS of a node, MB")
+	for _, w := range []struct {
+		name    string
+		prepare crowdWorkload
+		systems []*crowdSystem
+	}{
+		{"burst of acquires", prepareBurst, crowdSystems},
+		{"followers of one key", prepareFollowers, crowdSystems},
+		{"shared waiters on one key", prepareSharedWaiters, []*crowdSystem{singleSystem, raftSystem}},
+		{"failover", prepareFailover, []*crowdSystem{raftSystem, etcdSystem}},
+	} {
+		for _, s := range w.systems {
+			if !slices.Contains(systems, s) {
+				continue
+			}
+			a, b, err := s.compareSizes(ctx, w.prepare, few, many)
+			if err != nil {
+				return fmt.Errorf("%s, %s: %w", w.name, s.name, err)
+			}
+			ratio, changes := "–", "–"
+			if a.elapsed > 0 && b.elapsed > 0 {
+				ratio = fmt.Sprintf("%.1f", float64(b.elapsed)/float64(a.elapsed))
+			}
+			if s.leaderChanges != nil {
+				changes = fmt.Sprintf("%d / %d", a.leaderChanges, b.leaderChanges)
+			}
+			fmt.Printf("| %s | %s | %s / %s | %s | %s / %s | %s | %d / %d |\n", w.name, s.name, a.served(), b.served(), ratio,
+				a.longestRequest(), b.longestRequest(), changes, a.peakMB, b.peakMB)
+		}
+	}
+	fmt.Printf("\nRounds: %d. Leader changes and memory are the largest of any round. A failover forces one leader change.\n", *rounds)
+	return nil
+}
+
+// printCheckpointTable has a row without waiters, which shows what the machine and the disk add.
+func printCheckpointTable(ctx context.Context) error {
+	waiters := 10 * *crowdSize
+	without, with, err := raftSystem.compareSizes(ctx, prepareCheckpoint, 0, waiters)
+	if err == nil && without.failures+with.failures > 0 && without.leaderChanges+with.leaderChanges == 0 {
+		err = fmt.Errorf("%d rounds failed without a leader change", without.failures+with.failures)
+	}
+	if err != nil {
+		return fmt.Errorf("checkpoint: %w", err)
+	}
+	printHeader("a Raft checkpoint", "ordinary client's longest request, median ms (longest)", "leader changes", "peak RSS of a node, MB")
+	fmt.Printf("| no waiters | %s | %d | %d |\n", without.longestRequest(), without.leaderChanges, without.peakMB)
+	fmt.Printf("| %d waiters on one key | %s | %d | %d |\n", waiters, with.longestRequest(), with.leaderChanges, with.peakMB)
+	return nil
+}
+
+// compareSizes alternates between two sizes, so that a change in the machine's speed affects both.
+func (s *crowdSystem) compareSizes(ctx context.Context, prepare crowdWorkload, few, many int) (a, b crowdSummary, err error) {
+	var samples [2][]crowdSample
+	for range *rounds {
+		for i, size := range []int{few, many} {
+			sample, err := s.measureRound(ctx, prepare, size)
+			if err != nil {
+				return a, b, err
+			}
+			samples[i] = append(samples[i], sample)
+		}
+	}
+	return summarize(samples[0]), summarize(samples[1]), nil
+}
+
+// measureRound runs a workload once, on fresh servers so that the peak memory is its own.
+func (s *crowdSystem) measureRound(ctx context.Context, prepare crowdWorkload, size int) (sample crowdSample, err error) {
+	err = withCluster(ctx, s.lockService, 0, func(servers *cluster, leader *member) error {
+		ctx, cancel := context.WithTimeout(ctx, 2*clusterTimeout)
+		defer cancel()
+		c := &crowd{system: s, servers: servers, leader: leader}
+		defer c.close()
+		before, err := c.leaderChanges(ctx)
+		if err != nil {
+			return err
+		}
+		step, err := prepare(ctx, c, size)
+		if err != nil {
+			return err
+		}
+		if sample, err = c.measureStep(ctx, step); err != nil {
+			return err
+		}
+		after, err := c.leaderChanges(ctx)
+		if err != nil {
+			return err
+		}
+		sample.leaderChanges = after - before
+		sample.peakMB, err = servers.maxMemoryMB("VmHWM")
+		return err
+	})
+	return sample, err
+}
+
+// measureStep times step beside an ordinary client. If step fails, as when the crowd deposes the
+// leader, that is a result and not an error.
+func (c *crowd) measureStep(ctx context.Context, step func() error) (sample crowdSample, err error) {
+	runtime.GC() // otherwise this process may collect the preparation's garbage during the step
+	if err := sleep(ctx, changePause); err != nil {
+		return sample, err
+	}
+	sample.longestRequest, err = longestRequestDuring(ctx, c.system, c.addrs(), func() {
+		began := time.Now()
+		err := step()
+		sample.elapsed, sample.failed = time.Since(began), err != nil
+		if err != nil {
+			log.Printf("%s: a round failed: %v", c.system.name, err)
+		}
+	})
+	return sample, err
+}
+
+// crowdSummary combines the rounds of one size.
+type crowdSummary struct {
+	elapsed         time.Duration // median of the rounds that did not fail; 0 if all did
+	failures        int
+	longestRequests []time.Duration
+	leaderChanges   int
+	peakMB          int64
+}
+
+func summarize(samples []crowdSample) (sum crowdSummary) {
+	var times []time.Duration
+	for _, s := range samples {
+		if !s.failed {
+			times = append(times, s.elapsed)
+		}
+		sum.longestRequests = append(sum.longestRequests, s.longestRequest)
+		sum.leaderChanges, sum.peakMB = max(sum.leaderChanges, s.leaderChanges), max(sum.peakMB, s.peakMB)
+	}
+	if sum.failures = len(samples) - len(times); len(times) > 0 {
+		sum.elapsed = median(times)
+	}
+	return sum
+}
+
+func (s crowdSummary) served() string {
+	switch {
+	case s.elapsed == 0:
+		return "failed"
+	case s.failures > 0:
+		return fmt.Sprintf("%.1f (%d failed)", milliseconds(s.elapsed), s.failures)
+	}
+	return fmt.Sprintf("%.1f", milliseconds(s.elapsed))
+}
+
+func (s crowdSummary) longestRequest() string {
+	return fmt.Sprintf("%.1f (%.1f)", milliseconds(median(s.longestRequests)), milliseconds(slices.Max(s.longestRequests)))
+}
+
+// readMetric returns the sum of the Prometheus series that begin with prefix. A counter may have
+// no series until it is first raised.
+func readMetric(addr, prefix string) (int, error) {
+	body, ok := httpGet(addr, "/metrics")
+	if !ok {
+		return 0, fmt.Errorf("%s does not serve /metrics", addr)
+	}
+	sum := 0.0
+	for line := range strings.Lines(string(body)) {
+		if strings.HasPrefix(line, prefix) {
+			value, err := strconv.ParseFloat(strings.TrimSpace(line[strings.LastIndex(line, " ")+1:]), 64)
+			if err != nil {
+				return 0, err
+			}
+			sum += value
+		}
+	}
+	return int(sum), nil
+}
