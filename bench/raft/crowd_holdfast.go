@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"net"
 	"time"
@@ -107,18 +108,22 @@ func (c *nativeConn) expect(want wire.Status) error {
 	return err
 }
 
-// holdfastLeaderChanges counts promotions. A killed member was the leader, so it had one.
+// holdfastLeaderChanges counts the promotions after the first. It needs a leader.
 func holdfastLeaderChanges(c *cluster) (int, error) {
-	promotions := 0
+	promotions, killed := 0, 0
 	for _, m := range c.members {
-		n, err := 1, error(nil)
-		if m.cmd != nil {
-			n, err = readMetric(m.peerAddr, `holdfast_role_changes_total{to="active"`)
+		if m.cmd == nil {
+			killed++ // as the leader, so it had been promoted
+			continue
 		}
+		n, err := readMetric(m.peerAddr, `holdfast_role_changes_total\{.*to="active"`)
 		if err != nil {
 			return 0, err
 		}
 		promotions += n
 	}
-	return promotions - 1, nil
+	if promotions == 0 {
+		return 0, errors.New("the leader's metrics show no promotion")
+	}
+	return promotions + killed - 1, nil
 }

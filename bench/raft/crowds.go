@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"log"
+	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
@@ -205,16 +206,16 @@ func (s crowdSummary) longestRequest() string {
 	return fmt.Sprintf("%.1f (%.1f)", milliseconds(median(s.longestRequests)), milliseconds(slices.Max(s.longestRequests)))
 }
 
-// readMetric returns the sum of the Prometheus series that begin with prefix. A counter may have
-// no series until it is first raised.
-func readMetric(addr, prefix string) (int, error) {
+// readMetric returns the sum of the Prometheus series that match pattern. A counter may have no
+// series until it is first raised.
+func readMetric(addr, pattern string) (int, error) {
 	body, ok := httpGet(addr, "/metrics")
 	if !ok {
 		return 0, fmt.Errorf("%s does not serve /metrics", addr)
 	}
-	sum := 0.0
+	series, sum := regexp.MustCompile("^"+pattern), 0.0
 	for line := range strings.Lines(string(body)) {
-		if strings.HasPrefix(line, prefix) {
+		if series.MatchString(line) {
 			value, err := strconv.ParseFloat(strings.TrimSpace(line[strings.LastIndex(line, " ")+1:]), 64)
 			if err != nil {
 				return 0, err
