@@ -13,7 +13,7 @@ import (
 // setupWorkers limits the concurrency of a preparation, so that it is no burst itself.
 const setupWorkers = 32
 
-// crowdConn is one client with one connection. It never retries. The implementations are minimal,
+// crowdConn is one client with one connection. It never reconnects. The implementations are minimal,
 // because they share the CPUs with the server that they measure.
 type crowdConn interface {
 	// acquire takes a free key and keeps it.

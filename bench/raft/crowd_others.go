@@ -11,8 +11,10 @@ import (
 	"net"
 	"os/exec"
 	"strconv"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 )
@@ -73,6 +75,9 @@ func (c *redisConn) skipTo(want string) error {
 	}
 }
 
+// etcdBackoff is the pause before repeating a request that etcd refused because of its backlog.
+const etcdBackoff = 100 * time.Millisecond
+
 // etcdConn is a client of one member.
 type etcdConn struct{ *clientv3.Client }
 
@@ -97,6 +102,9 @@ func dialEtcd(ctx context.Context, addr string) (crowdConn, error) {
 func (c etcdConn) acquire(key string) error {
 	isFree := clientv3.Compare(clientv3.CreateRevision(key), "=", 0)
 	response, err := c.Txn(c.Ctx()).If(isFree).Then(clientv3.OpPut(key, rand.Text())).Commit()
+	if errors.Is(err, rpctypes.ErrTooManyRequests) && sleep(c.Ctx(), etcdBackoff) == nil {
+		return c.acquire(key)
+	}
 	if err == nil && !response.Succeeded {
 		err = fmt.Errorf("%s is held", key)
 	}
