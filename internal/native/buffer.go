@@ -2,9 +2,15 @@ package native
 
 import "sync"
 
-// bufferBytes is the capacity of one buffer. It fits the largest frame, and with the buffer's other
-// fields makes one allocation of 16 KiB.
-const bufferBytes = 16<<10 - 96
+const (
+	// bufferBytes is the capacity of one buffer. It fits the largest frame.
+	bufferBytes = 16 << 10
+
+	// smallBufferBytes is how much a buffer holds before it needs the memory for bufferBytes. One
+	// release or commit can answer thousands of connections, and each gets a buffer under the node's
+	// mutex. With the buffer's other fields it makes one allocation of 512 bytes.
+	smallBufferBytes = 384
+)
 
 // buffer holds input or output bytes. Buffers are pooled, and a connection has one only while it
 // has bytes to keep. Otherwise either an idle connection would hold 16 KB on top of the 4 KB that
@@ -14,24 +20,50 @@ const bufferBytes = 16<<10 - 96
 type buffer struct {
 	next *buffer // output: the next buffer in the list
 
-	start, end      int // b[start:end] is in use
-	limitedBytes    int // output: bytes that count toward OutputLimit
-	deferredReplies int // output: replies to acquires that were queued
-	writeLen        int // output: length of the write in progress
+	start, end      int    // data[start:end] is in use
+	limitedBytes    int    // output: bytes that count toward OutputLimit
+	deferredReplies int    // output: replies to acquires that were queued
+	writing         []byte // output: the bytes of the write in progress
 
 	n   int // n and err are the result of the last read or write
 	err error
 
-	data [bufferBytes]byte
+	data  []byte // small, or an array from largePool
+	small [smallBufferBytes]byte
 }
 
-var bufferPool = sync.Pool{New: func() any { return new(buffer) }}
+var (
+	bufferPool = sync.Pool{New: func() any { return new(buffer) }}
+	largePool  = sync.Pool{New: func() any { return new([bufferBytes]byte) }}
+)
 
-func getBuffer() *buffer { return bufferPool.Get().(*buffer) }
+// getBuffer returns an empty buffer with the memory for size bytes.
+func getBuffer(size int) *buffer {
+	b := bufferPool.Get().(*buffer)
+	b.data = b.small[:]
+	b.reserve(size)
+	return b
+}
 
 func putBuffer(b *buffer) {
+	if !b.isSmall() {
+		largePool.Put((*[bufferBytes]byte)(b.data))
+	}
 	b.next, b.start, b.end, b.limitedBytes, b.deferredReplies, b.err = nil, 0, 0, 0, 0, nil
+	b.data, b.writing = nil, nil
 	bufferPool.Put(b)
+}
+
+func (b *buffer) isSmall() bool { return len(b.data) == smallBufferBytes }
+
+// reserve provides the memory for n more bytes, which must be available. A write in progress is not
+// disturbed, because the bytes in b.small stay as they are.
+func (b *buffer) reserve(n int) {
+	if b.end+n > len(b.data) {
+		large := largePool.Get().(*[bufferBytes]byte)
+		copy(large[:], b.data[:b.end])
+		b.data = large[:]
+	}
 }
 
 func (b *buffer) bytes() []byte { return b.data[b.start:b.end] }

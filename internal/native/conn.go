@@ -328,10 +328,10 @@ func (c *conn) lingeringClose(nc net.Conn) {
 	if c.killed.Load() {
 		return
 	}
-	b := getBuffer()
+	b := getBuffer(bufferBytes)
 	defer putBuffer(b)
 	for left := c.srv.cfg.DrainBytes; left > 0; {
-		n, err := nc.Read(b.data[:])
+		n, err := nc.Read(b.data)
 		if err != nil {
 			return
 		}

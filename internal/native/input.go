@@ -93,7 +93,7 @@ func (in *input) readBlocking() {
 		in.releaseBuffer()
 		n, err := readSome(in.c.nc, in.firstByte[:])
 		b := in.ensureBuffer()
-		b.n, b.err = copy(b.data[:], in.firstByte[:n]), err
+		b.n, b.err = copy(b.data, in.firstByte[:n]), err
 		return
 	}
 	b := in.ensureBuffer()
@@ -112,11 +112,11 @@ func readSome(r io.Reader, p []byte) (n int, err error) {
 // because a frame never fills it.
 func (in *input) ensureBuffer() *buffer {
 	if in.buf == nil {
-		in.buf = getBuffer()
-		in.buf.end = copy(in.buf.data[:], in.partialFrame)
+		in.buf = getBuffer(bufferBytes)
+		in.buf.end = copy(in.buf.data, in.partialFrame)
 		in.partialFrame = in.partialFrame[:0]
 	} else if in.buf.start > 0 {
-		in.buf.end = copy(in.buf.data[:], in.buf.bytes())
+		in.buf.end = copy(in.buf.data, in.buf.bytes())
 		in.buf.start = 0
 	}
 	return in.buf

@@ -52,6 +52,9 @@ func (o *output) addIfRoom(r *wire.Reply, acct accounting) bool {
 }
 
 func (o *output) appendTo(b *buffer, r *wire.Reply, acct accounting) {
+	if b.isSmall() {
+		b.reserve(frameSizeBound(r))
+	}
 	n := len(wire.AppendReply(b.data[:b.end], r)) - b.end
 	b.end += n
 	o.size += n
@@ -82,6 +85,7 @@ func (o *output) addBytes(p []byte) {
 	if b == nil || b.available() < len(p) {
 		b = o.grow()
 	}
+	b.reserve(len(p))
 	n := copy(b.data[b.end:], p)
 	b.end += n
 	o.size += n
@@ -89,7 +93,7 @@ func (o *output) addBytes(p []byte) {
 
 // grow appends an empty buffer.
 func (o *output) grow() *buffer {
-	b := getBuffer()
+	b := getBuffer(0)
 	if o.tail == nil {
 		o.head = b
 	} else {
@@ -105,7 +109,7 @@ func (o *output) beginWrite() *buffer {
 	b := o.head
 	o.deferredReplies -= b.deferredReplies
 	b.deferredReplies = 0
-	b.writeLen = b.end - b.start
+	b.writing = b.bytes()
 	return b
 }
 
@@ -129,7 +133,7 @@ func (o *output) advance(n int) {
 // writer removes that buffer.
 func (o *output) tryWrite(fd uintptr) bool {
 	b := o.head
-	b.n, _, b.err = socket.Write(fd, b.data[b.start:][:b.writeLen])
+	b.n, _, b.err = socket.Write(fd, b.writing)
 	return true
 }
 

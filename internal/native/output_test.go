@@ -322,7 +322,7 @@ func TestOutputBuffers(t *testing.T) {
 	var stream []byte
 	for o.head != nil {
 		b := o.beginWrite()
-		n := min(b.writeLen, 1000)
+		n := min(len(b.writing), 1000)
 		stream = append(stream, b.data[b.start:][:n]...)
 		o.advance(n)
 	}

@@ -125,7 +125,7 @@ func (m *pendingModel) readOutput() {
 			at += n
 			m.gotReplies = append(m.gotReplies, formatReply(r.ID, string(r.Key), r.Status, r.Code, r.Token))
 		}
-		m.c.out.advance(b.writeLen)
+		m.c.out.advance(len(b.writing))
 	}
 }
 

@@ -34,7 +34,7 @@ func (c *conn) writeInline() bool {
 		b := c.out.beginWrite()
 		c.mu.Unlock()
 		n, err := c.writeNonBlocking(b)
-		full := n < b.writeLen
+		full := n < len(b.writing)
 		c.mu.Lock()
 		if !c.recordWrite(n, err) || !c.fillOutput() {
 			return true
@@ -71,7 +71,7 @@ func (c *conn) drain() {
 func (c *conn) writeBlocking() bool {
 	b := c.out.beginWrite()
 	c.mu.Unlock()
-	n, err := c.nc.Write(b.data[b.start:][:b.writeLen])
+	n, err := c.nc.Write(b.writing)
 	c.mu.Lock()
 	return c.recordWrite(n, err)
 }
