@@ -39,7 +39,7 @@ func (n *Node) Confirm(ctx context.Context, epoch locks.Token) error {
 
 // BeginConfirm is the non-blocking form of Confirm. done runs under the node's mutex.
 func (n *Node) BeginConfirm(epoch locks.Token, done func(committed bool)) {
-	n.lock()
+	n.lockForRequest()
 	defer n.unlock(nil, nil)
 	if n.linearizable && (!n.isActiveLocked() || n.stopped || epoch != n.epoch) {
 		done(false)

@@ -203,7 +203,7 @@ func (n *Node) beginQueryLocked(key string) *queriedKey {
 }
 
 func (n *Node) endQuery(key string, k *queriedKey) {
-	n.mu.Lock()
+	n.lockForClient()
 	defer n.mu.Unlock()
 	n.pendingQueries--
 	if k.queries--; k.queries == 0 {

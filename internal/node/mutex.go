@@ -8,7 +8,13 @@ import (
 
 // This file has the work that is done whenever the node's mutex is acquired or released.
 
-// lock acquires the mutex and returns the time to use for the critical section.
+// maxMutexWaiters limits the clients that wait at the mutex itself, and is enough to keep it busy.
+// The others wait for one of these places, in order of arrival. Peer links, the timer and the disk
+// need no place, so they wait for a few batches however many clients there are.
+const maxMutexWaiters = 8
+
+// lock acquires the mutex and returns the time to use for the critical section. Work that any number
+// of clients can ask for at once uses lockForRequest or lockForClient instead.
 func (n *Node) lock() locks.Time {
 	n.mu.Lock()
 	return n.beginSectionLocked()
@@ -24,16 +30,32 @@ func (n *Node) beginSectionLocked() locks.Time {
 // lockForRequest is lock for a client request; it yields to requests that are already waiting.
 // arrived is the time before any wait for the mutex.
 func (n *Node) lockForRequest() (arrived, now locks.Time) {
-	if n.mutexWaiters.Load() == 0 && n.mu.TryLock() { // the common case, which needs only one clock read
+	if n.tryLock() { // the common case, which needs only one clock read
 		now = n.beginSectionLocked()
 		return now, now
 	}
 	arrived = n.clock.now()
+	n.queueForMutex()
+	return arrived, n.beginSectionLocked()
+}
+
+// lockForClient is lockForRequest for a section without replies or events. It ends with n.mu.Unlock.
+func (n *Node) lockForClient() {
+	if !n.tryLock() {
+		n.queueForMutex()
+	}
+}
+
+func (n *Node) tryLock() bool { return n.mutexWaiters.Load() == 0 && n.mu.TryLock() }
+
+// queueForMutex acquires the mutex after the clients that are already waiting.
+func (n *Node) queueForMutex() {
+	n.waiterSlots <- struct{}{}
 	n.yieldToWaiters()
 	n.mutexWaiters.Add(1)
-	now = n.lock()
+	n.mu.Lock()
 	n.mutexWaiters.Add(-1)
-	return arrived, now
+	<-n.waiterSlots
 }
 
 // unlock finishes pending work and releases the mutex. It then writes the queued log records and

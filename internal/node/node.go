@@ -113,6 +113,7 @@ type Node struct {
 	startedAt      time.Time
 	tickInterval   time.Duration // between the engine's regular ticks
 	chunkSize      int           // claims per snapshot chunk
+	waiterSlots    chan struct{} // semaphore of capacity maxMutexWaiters
 	timerWake      chan struct{} // capacity 1: makes Run recompute its deadline
 	failed         chan error    // capacity 1: the fatal error
 	exited         chan struct{} // closed when the engine has exited
@@ -184,7 +185,7 @@ type Node struct {
 	roleChanges map[RoleChange]uint64
 
 	// These fields have their own synchronization.
-	mutexWaiters      atomic.Int32 // requests that wait for mu
+	mutexWaiters      atomic.Int32 // clients that wait for mu, at most maxMutexWaiters
 	scanMu            sync.Mutex   // serializes scans of the whole table; lock before mu
 	feed              feed.Feed
 	transportCounters transportCounters
@@ -226,6 +227,7 @@ func New(cfg Config) (*Node, error) {
 		startedAt:        clock.wallTime(clock.now()),
 		tickInterval:     machine.Heartbeat / 2,
 		chunkSize:        cfg.snapshotChunkSize(),
+		waiterSlots:      make(chan struct{}, maxMutexWaiters),
 		timerWake:        make(chan struct{}, 1),
 		failed:           make(chan error, 1),
 		exited:           make(chan struct{}),

@@ -33,7 +33,7 @@ type Session struct {
 	flushSectionID uint64 // Node.sectionID when it was last added to sessionsToFlush
 	closing        bool   // replies produced from now on are not delivered
 	unregistered   bool   // its sink receives no more replies
-	detached       bool   // completely removed from the table
+	detached       bool   // completely removed from the table; only the session's own batches set it
 }
 
 // Open starts a session whose replies go to sink. Every session must be closed.
@@ -43,7 +43,7 @@ func (n *Node) Open(o locks.Origin, sink Sink) *Session {
 		s.rateAddr = rateLimitAddr(o.Remote)
 	}
 	s.queueObserver, _ = sink.(QueueObserver)
-	now := n.lock()
+	_, now := n.lockForRequest()
 	s.openedAt = now
 	s.id = n.sessions.add(s, n.cfg.Table.Rank)
 	fx := n.getEffects()
@@ -110,7 +110,7 @@ const Marker = locks.Code(0)
 // node's.
 func (s *Session) PushMarker() {
 	n := s.node
-	n.lock()
+	n.lockForRequest()
 	n.pushMarkerLocked(s)
 	notFull := n.gateFullLocked()
 	s.flushScratch = n.unlock(s, s.flushScratch)
@@ -134,12 +134,8 @@ func (s *Session) Undelivered(key []byte, token locks.Token) {
 // Close ends the session. Nothing is pushed to its sink once Close has returned. Its waiters leave
 // their queues, those with a ticket after the grace period.
 func (s *Session) Close() {
-	n := s.node
-	for more := true; more; { // in chunks: a connection may leave tens of thousands of waiters
+	for more := true; more; more = !s.detached { // in chunks: a connection may leave tens of thousands of waiters
 		s.submitAndWait(commandBatch{session: s})
-		n.mu.Lock()
-		more = !s.detached
-		n.mu.Unlock()
 	}
 }
 
@@ -166,7 +162,7 @@ func (s *Session) Finish(ctx context.Context) {
 	select {
 	case <-s.drained:
 	case <-ctx.Done():
-		s.node.mu.Lock()
+		s.node.lockForClient()
 		defer s.node.mu.Unlock()
 		s.unregisterLocked()
 	}
