@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -20,7 +21,7 @@ type crowdSink struct {
 func (*crowdSink) Push(*locks.Reply) {}
 
 func (s *crowdSink) Flush() {
-	if s.flushes.Add(1) > 64 && s.slow != nil {
+	if s.flushes.Add(1) > maxInlineFlushes && s.slow != nil {
 		<-s.slow
 	}
 }
@@ -94,3 +95,72 @@ func TestFewClientsWaitAtTheMutex(t *testing.T) {
 	}
 }
 
+// queueCrowd queues shared waiters behind a lease of one second, which the timer then ends.
+func queueCrowd(n *Node, sink Sink, count int) {
+	acquireKey(n.Open(locks.Origin{}, sink), "k", 0, time.Second)
+	for range count - 1 {
+		acquireKey(n.Open(locks.Origin{}, sink), "k", locks.Shared, time.Hour)
+	}
+}
+
+// The timer, like a peer link, must get back to its own work while a crowd is written to.
+func TestTimerDoesNotFlushACrowd(t *testing.T) {
+	withRunningNode(t, func(n *Node, _ func()) {
+		const count = 1000
+		crowd := &crowdSink{slow: make(chan struct{})}
+		queueCrowd(n, crowd, count)
+		var other crowdSink
+		acquireKey(n.Open(locks.Origin{}, &other), "other", 0, 2*time.Second)
+		time.Sleep(2 * time.Second)
+		if synctest.Wait(); other.flushes.Load() != 1 {
+			t.Error("the expiry of another key waits for the crowd")
+		}
+		close(crowd.slow)
+		if synctest.Wait(); crowd.flushes.Load() != count {
+			t.Errorf("%d flushes for %d sessions", crowd.flushes.Load(), count)
+		}
+	})
+}
+
+func TestRunEmptiesTheFlushBacklog(t *testing.T) {
+	withRunningNode(t, func(n *Node, stop func()) {
+		const count = 1000
+		crowd := &crowdSink{slow: make(chan struct{})}
+		queueCrowd(n, crowd, count)
+		time.Sleep(time.Second)
+		time.AfterFunc(time.Second, func() { close(crowd.slow) })
+		if stop(); crowd.flushes.Load() != count {
+			t.Errorf("%d flushes for %d sessions", crowd.flushes.Load(), count)
+		}
+	})
+}
+
+// Followers that ran all at once would be ahead of every request that arrives after the change.
+func TestRequestOvertakesWokenFollowers(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // so that the operating system does not decide the order
+	withRunningNode(t, func(n *Node, _ func()) {
+		const count = 5000
+		first, _ := n.Holders(context.Background(), HoldersQuery{Key: "k"})
+		var answered atomic.Int32
+		for range count {
+			go func() {
+				if h, _ := n.Holders(context.Background(), HoldersQuery{Key: "k", After: first.Cursor, Wait: time.Minute, Follow: true}); h.Total == 1 {
+					answered.Add(1)
+				}
+			}()
+		}
+		synctest.Wait()
+		s := n.Open(locks.Origin{}, new(crowdSink))
+		acquireKey(s, "k", 0, time.Hour)
+		for most, before := int32(0), int32(0); before < count; {
+			runtime.Gosched() // as a connection's reader waits for the scheduler
+			s.Sync()
+			now := answered.Load()
+			if most, before = max(most, now-before), now; most > count/10 {
+				t.Errorf("a ping waited for %d followers", most)
+				break
+			}
+		}
+		synctest.Wait()
+	})
+}

@@ -126,10 +126,7 @@ func (n *Node) pushLocked(s *Session, r *locks.Reply) {
 		s.unregisterLocked()
 		return
 	}
-	if s.flushSectionID != n.sectionID {
-		s.flushSectionID = n.sectionID
-		n.sessionsToFlush = append(n.sessionsToFlush, s)
-	}
+	n.flushes.add(&s.flushTarget)
 	s.traffic.Replies[r.Op][r.Code]++
 	n.counters.countReply(r)
 	s.sink.Push(r)

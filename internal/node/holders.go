@@ -73,10 +73,15 @@ func (e RefusedError) Error() string { return string(e) }
 // each of many followers would hold the mutex too long.
 type queriedKey struct {
 	queries  int
-	changed  chan struct{}  // closed when the holders or the node's role change; nil if no query waits
-	view     *locks.KeyView // immutable; nil if it is outdated
+	waiting  map[*flushTarget]struct{} // the queries to wake when the holders or the node's role change
+	view     *locks.KeyView            // immutable; nil if it is outdated
 	viewedAt locks.Time
 }
+
+// queryWaker wakes a query when it is flushed. Its capacity is 1.
+type queryWaker chan struct{}
+
+func (w queryWaker) Flush() { trySignal(w) }
 
 // Holders answers a query. In Raft mode the answer is linearizable. The error is ErrNotActive,
 // ErrTooManyQueries, ErrTooManyOnConnection, a RefusedError or the cause of ctx.
@@ -134,6 +139,8 @@ func (n *Node) awaitHolders(ctx context.Context, q HoldersQuery) (*locks.KeyView
 	if q.After != 0 {
 		timeout = time.After(min(q.Wait, MaxHoldersWait))
 	}
+	woken := make(queryWaker, 1)
+	target := &flushTarget{flusher: woken}
 	_, now := n.lockForRequest()
 	maxWaits := int(n.cfg.BufferBytes / waitBytes)
 	mayWait := n.pendingQueries < maxWaits && !q.connectionIsFull
@@ -142,9 +149,8 @@ func (n *Node) awaitHolders(ctx context.Context, q HoldersQuery) (*locks.KeyView
 		return nil, 0, n.refuseQuery(&q)
 	}
 	k := n.beginQueryLocked(q.Key)
-	defer n.endQuery(q.Key, k)
+	defer n.endQuery(q.Key, k, target)
 	for {
-		var changed <-chan struct{}
 		var safe chan bool
 		switch d := n.dispositionLocked(now); {
 		case d == redirectRequest:
@@ -152,27 +158,31 @@ func (n *Node) awaitHolders(ctx context.Context, q HoldersQuery) (*locks.KeyView
 			return nil, 0, ErrNotActive
 		case d == serveRequest && n.viewQueriedLocked(now, q.Key, k).Cursor != q.After:
 			safe = make(chan bool, 1)
-			n.whenSafeLocked(now, q.Follow, func(ok bool) { safe <- ok })
+			n.whenSafeLocked(now, q.Follow, func(ok bool) {
+				safe <- ok
+				n.flushes.add(target)
+			})
 		case d == serveRequest && !mayWait:
 			n.unlock(nil, nil)
 			return nil, 0, n.refuseQuery(&q)
 		default:
-			changed = k.nextChange()
+			k.addWaiting(target)
 		}
 		view, viewedAt := k.view, k.viewedAt
 		n.unlock(nil, nil)
-		select {
-		case ok := <-safe:
-			if ok {
-				return view, viewedAt, nil
+		for waiting := true; waiting; waiting = safe != nil && len(safe) == 0 { // a wake-up may be left from an earlier round
+			select {
+			case <-woken:
+			case <-timeout:
+				q.After = 0
+			case <-q.Caller.Done():
+				return nil, 0, RefusedError(q.Caller.Refusal(auth.Read, q.Key))
+			case <-ctx.Done():
+				return nil, 0, context.Cause(ctx)
 			}
-		case <-changed:
-		case <-timeout:
-			q.After = 0
-		case <-q.Caller.Done():
-			return nil, 0, RefusedError(q.Caller.Refusal(auth.Read, q.Key))
-		case <-ctx.Done():
-			return nil, 0, context.Cause(ctx)
+		}
+		if safe != nil && <-safe {
+			return view, viewedAt, nil
 		}
 		_, now = n.lockForRequest()
 	}
@@ -202,9 +212,10 @@ func (n *Node) beginQueryLocked(key string) *queriedKey {
 	return k
 }
 
-func (n *Node) endQuery(key string, k *queriedKey) {
+func (n *Node) endQuery(key string, k *queriedKey, target *flushTarget) {
 	n.lockForClient()
 	defer n.mu.Unlock()
+	delete(k.waiting, target)
 	n.pendingQueries--
 	if k.queries--; k.queries == 0 {
 		delete(n.queriedKeys, key)
@@ -238,19 +249,20 @@ func (n *Node) whenSafeLocked(now locks.Time, follow bool, done func(ok bool)) {
 	n.confirmations = append(n.confirmations, confirmation{position, done})
 }
 
-// nextChange returns a channel that wake closes.
-func (k *queriedKey) nextChange() <-chan struct{} {
-	if k.changed == nil {
-		k.changed = make(chan struct{})
+func (k *queriedKey) addWaiting(query *flushTarget) {
+	if k.waiting == nil {
+		k.waiting = map[*flushTarget]struct{}{}
 	}
-	return k.changed
+	k.waiting[query] = struct{}{}
 }
 
-func (k *queriedKey) wake() {
-	if k.view = nil; k.changed != nil {
-		close(k.changed)
-		k.changed = nil
+// wake makes the waiting queries look again. They are flushed like sessions, so that thousands do not
+// run ahead of other requests.
+func (k *queriedKey) wake(flushes *flushQueue) {
+	for query := range k.waiting {
+		flushes.add(query)
 	}
+	k.view, k.waiting = nil, nil
 }
 
 // updateQueriesLocked reports an event that this node has decided to the queries of its key. They
@@ -259,7 +271,7 @@ func (n *Node) updateQueriesLocked(ev *locks.Event) {
 	switch k := n.queriedKeys[string(ev.Key)]; {
 	case k == nil:
 	case ev.Kind == locks.EventGrant, ev.Kind == locks.EventEnd:
-		k.wake()
+		k.wake(&n.flushes)
 	case ev.Kind == locks.EventExtend:
 		k.view = nil
 	}
@@ -268,6 +280,6 @@ func (n *Node) updateQueriesLocked(ev *locks.Event) {
 // wakeQueriesLocked makes all queries look again, because the node has begun or ceased to serve.
 func (n *Node) wakeQueriesLocked() {
 	for _, k := range n.queriedKeys {
-		k.wake()
+		k.wake(&n.flushes)
 	}
 }

@@ -21,7 +21,6 @@ func (n *Node) lock() locks.Time {
 }
 
 func (n *Node) beginSectionLocked() locks.Time {
-	n.sectionID++
 	now := n.clock.now()
 	n.watchClocksLocked(now)
 	return now
@@ -59,10 +58,9 @@ func (n *Node) queueForMutex() {
 }
 
 // unlock finishes pending work and releases the mutex. It then writes the queued log records and
-// flushes the sessions that received replies, except skip. scratch is a reusable slice for those
-// sessions, and is returned cleared.
-func (n *Node) unlock(skip *Session, scratch []*Session) []*Session {
-	scratch = scratch[:0]
+// flushes the sessions that received replies, except skip: see flush.go. scratch is a reusable slice
+// for those sessions, and is returned cleared.
+func (n *Node) unlock(skip *Session, scratch []*flushTarget) []*flushTarget {
 	for n.withdrawUndeliveredLocked(); n.engine.Pending(); n.withdrawUndeliveredLocked() {
 		n.stepLocked(n.clock.now(), tickInput)
 		n.publishStatusLocked()
@@ -72,19 +70,13 @@ func (n *Node) unlock(skip *Session, scratch []*Session) []*Session {
 		panic(fmt.Sprintf("node: %d events that the machine was not given", n.pendingEvents.Len()))
 	}
 	n.wakeTimerLocked()
-	for _, s := range n.sessionsToFlush {
-		if s != skip {
-			scratch = append(scratch, s)
-		}
-	}
-	clear(n.sessionsToFlush)
-	n.sessionsToFlush = n.sessionsToFlush[:0]
+	scratch = n.flushes.endSection(scratch[:0], skip)
 	records := n.pendingLogs
 	n.pendingLogs = nil
 	n.mu.Unlock()
 	n.writeLogs(records)
-	for _, s := range scratch {
-		s.sink.Flush()
+	for _, t := range scratch {
+		t.flusher.Flush()
 	}
 	clear(scratch)
 	return scratch

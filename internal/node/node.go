@@ -4,7 +4,7 @@
 // A transport opens a Session per client and passes it batches of commands. A batch takes the mutex
 // once and runs at a single instant. Replies go to the Sinks of the affected sessions, which only
 // append to a buffer. After releasing the mutex, the goroutine that produced the replies flushes
-// those sinks.
+// those sinks, or the first few of a crowd (flush.go).
 //
 // A request passes through Session.Do (session.go), runBatchLocked (dispatch.go), finishBatchLocked
 // (deliver.go) and, if it must await replication or fsync, the gate (gate.go). actions.go executes
@@ -83,8 +83,8 @@ type Cluster struct {
 
 // Sink receives the replies of one session. Push is called under the node's mutex: it must not
 // block or call the node, and must copy what it keeps. Flush is called afterwards, without the
-// mutex, by the goroutine that produced the replies; it must not block either. Both may be called
-// by any goroutine. After Session.Close returns, Push is no longer called, but Flush may be.
+// mutex; it must not block either. Both may be called by any goroutine. After Session.Close
+// returns, Push is no longer called, but Flush may be.
 type Sink interface {
 	Push(r *locks.Reply)
 	Flush()
@@ -124,16 +124,15 @@ type Node struct {
 	roleEpoch atomic.Pointer[roleEpoch]
 	nodeList  atomic.Pointer[NodeList]
 
-	mu              sync.Mutex // guards the fields below
-	table           *locks.Table
-	engine          Engine
-	machine         *replica.Machine // the engine of priority mode, for the journal and for merges
-	sessions        sessionRegistry
-	pendingLogs     []slog.Record // written after the mutex is released
-	sectionID       uint64        // incremented for each critical section
-	sessionsToFlush []*Session    // flushed after the mutex is released
-	timerDeadline   locks.Time    // the deadline that Run sleeps until
-	nextTickAt      locks.Time    // when the engine gets its next regular tick
+	mu            sync.Mutex // guards the fields below
+	table         *locks.Table
+	engine        Engine
+	machine       *replica.Machine // the engine of priority mode, for the journal and for merges
+	sessions      sessionRegistry
+	pendingLogs   []slog.Record // written after the mutex is released
+	flushes       flushQueue    // flushed after the mutex is released
+	timerDeadline locks.Time    // the deadline that Run sleeps until
+	nextTickAt    locks.Time    // when the engine gets its next regular tick
 
 	// State that the engine's actions control.
 	frozen            bool           // no commands run, and the table does not change

@@ -92,10 +92,7 @@ func (qs *Queries) awaitRoom() bool {
 // Wrote reports that the connection's output has shrunk. It does not block, and qs may be nil.
 func (qs *Queries) Wrote() {
 	if qs != nil {
-		select {
-		case qs.wrote <- struct{}{}:
-		default:
-		}
+		trySignal(qs.wrote)
 	}
 }
 

@@ -25,15 +25,15 @@ type Session struct {
 	caller *auth.Caller // the client's rights; nil allows everything
 
 	// Owned by the goroutine that calls the methods.
-	flushScratch  []*Session    // reused by unlock for the sessions to flush
-	lastRequestAt locks.Time    // when its last batch arrived
-	drained       chan struct{} // set by Finish before closing; closed when the session is unregistered
+	flushScratch  []*flushTarget // reused by unlock for the sessions to flush
+	lastRequestAt locks.Time     // when its last batch arrived
+	drained       chan struct{}  // set by Finish before closing; closed when the session is unregistered
 
 	// Guarded by node.mu.
-	flushSectionID uint64 // Node.sectionID when it was last added to sessionsToFlush
-	closing        bool   // replies produced from now on are not delivered
-	unregistered   bool   // its sink receives no more replies
-	detached       bool   // completely removed from the table; only the session's own batches set it
+	flushTarget  flushTarget
+	closing      bool // replies produced from now on are not delivered
+	unregistered bool // its sink receives no more replies
+	detached     bool // completely removed from the table; only the session's own batches set it
 }
 
 // Open starts a session whose replies go to sink. Every session must be closed.
@@ -42,6 +42,7 @@ func (n *Node) Open(o locks.Origin, sink Sink) *Session {
 	if n.rateLimiter != nil {
 		s.rateAddr = rateLimitAddr(o.Remote)
 	}
+	s.flushTarget.flusher = sink
 	s.queueObserver, _ = sink.(QueueObserver)
 	_, now := n.lockForRequest()
 	s.openedAt = now
@@ -58,9 +59,9 @@ func (s *Session) ID() locks.Session { return s.id }
 
 // Do runs a batch of commands at one instant, and sets their Session field. Replies are pushed to
 // the sinks of all affected sessions before Do returns, unless they must wait at the gate. Other
-// sessions' sinks are flushed; the caller must flush this one. Do blocks, for a few seconds at
-// most, while the node is frozen or the gate is full. A node that is not active answers each
-// command with Moved.
+// sessions' sinks are flushed, possibly later; the caller must flush this one. Do blocks, for a few
+// seconds at most, while the node is frozen or the gate is full. A node that is not active answers
+// each command with Moved.
 func (s *Session) Do(batch []locks.Command) {
 	if len(batch) == 0 {
 		return

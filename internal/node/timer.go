@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"holdfast/internal/locks"
@@ -29,13 +30,14 @@ const (
 	maxTimerSleep = time.Hour
 )
 
-// Run handles deadlines and sends ticks to the engine until ctx ends. Afterwards the node serves
-// nothing.
+// Run handles deadlines, sends ticks to the engine and flushes crowds until ctx ends. Afterwards the
+// node serves nothing.
 func (n *Node) Run(ctx context.Context) error {
 	timer := time.NewTimer(maxTimerSleep)
 	defer timer.Stop()
-	defer n.stopServing()
-	var scratch []*Session
+	var flusher sync.WaitGroup
+	flusher.Go(func() { n.flushBacklog(ctx) })
+	var scratch []*flushTarget
 	for {
 		if n.clock.BeforeTimers != nil {
 			n.clock.BeforeTimers()
@@ -45,7 +47,9 @@ func (n *Node) Run(ctx context.Context) error {
 		select {
 		case <-timer.C:
 		case <-n.timerWake:
-		case <-ctx.Done():
+		case <-ctx.Done(): // not deferred: after a panic under the mutex these calls would hang
+			n.stopServing()
+			flusher.Wait()
 			return context.Cause(ctx)
 		}
 	}
@@ -54,13 +58,13 @@ func (n *Node) Run(ctx context.Context) error {
 // RunDue does all work that is due and returns how long to wait before the next call. It replaces
 // Run for callers that control the clock.
 func (n *Node) RunDue() time.Duration {
-	var scratch []*Session
+	var scratch []*flushTarget
 	return n.runDue(&scratch)
 }
 
 // runDue does all work that is due, one chunk per acquisition of the mutex, and returns how long to
 // sleep.
-func (n *Node) runDue(scratch *[]*Session) time.Duration {
+func (n *Node) runDue(scratch *[]*flushTarget) time.Duration {
 	for {
 		now := n.lock()
 		if n.cluster != nil && now >= n.nextTickLocked() {
@@ -157,9 +161,4 @@ func (n *Node) wakeTimerLocked() {
 }
 
 // Wake makes Run read the clock again. Call it after setting a Clock forward.
-func (n *Node) Wake() {
-	select {
-	case n.timerWake <- struct{}{}:
-	default: // a wake-up is already pending
-	}
-}
+func (n *Node) Wake() { trySignal(n.timerWake) }
