@@ -37,6 +37,7 @@ type conn struct {
 	// Owned by the reader.
 	in             input
 	inputMeter     inputMeter
+	hasTurn        bool                  // see Server.turns
 	slowReader     bool                  // hasBacklog was true after the last input
 	sess           *node.Session         // nil until the hello is accepted
 	clientSoftware unique.Handle[string] // client name from the hello; set before the session opens
@@ -126,6 +127,8 @@ func (c *conn) dispatchInput() closeReason {
 	if c.inputMeter.addInput(c.in.buf.n) {
 		return c.srv.busyPool.process(c)
 	}
+	c.awaitTurn()
+	defer c.endTurn()
 	return c.srv.stacks.process(c)
 }
 

@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"runtime"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"holdfast/internal/locks"
+	"holdfast/internal/node"
 	"holdfast/wire"
 )
 
@@ -47,5 +50,67 @@ func TestOutputGrowsDuringWrite(t *testing.T) {
 	o.advance(len(first))
 	if got += string(o.beginWrite().writing); got != string(want) {
 		t.Errorf("two writes have %d bytes, which differ from the %d that were added", len(got), len(want))
+	}
+}
+
+// stallingSink blocks in Push, and so holds the node's mutex, until resume is closed.
+type stallingSink struct{ entered, resume chan struct{} }
+
+func (s stallingSink) Push(*locks.Reply) { close(s.entered); <-s.resume }
+func (s stallingSink) Flush()            {}
+
+// While the holder of the node's mutex is preempted, connections with input wait without a stack, a
+// batch or a buffer.
+func TestBurstUsesFewStacks(t *testing.T) {
+	withFakeClock(t, func(t *testing.T) {
+		f := startFixture(t, inMemory)
+		clients := make([]*client, 4*maxWorkingReaders)
+		for i := range clients {
+			clients[i] = f.connectWithHello("c")
+		}
+		stall := stallingSink{make(chan struct{}), make(chan struct{})}
+		s := f.node.Open(locks.Origin{}, stall)
+		defer s.Close()
+		synctest.Wait()
+		go s.Do([]locks.Command{{Op: locks.OpRelease, Key: []byte("k"), Token: 8}})
+		<-stall.entered
+		for i, c := range clients {
+			c.send(acquireRequest(1, fmt.Sprint(i)))
+		}
+		for range clients { // synctest cannot wait for goroutines at a mutex
+			runtime.Gosched()
+		}
+		close(stall.resume)
+		for _, c := range clients {
+			if r := c.nextReply(); r.Status != wire.StatusGranted {
+				t.Fatalf("got %v", r)
+			}
+		}
+		synctest.Wait()
+		if stacks := len(f.srv.stacks.idle); stacks > maxWorkingReaders {
+			t.Errorf("%d connections used %d stacks", len(clients), stacks)
+		}
+	})
+}
+
+// Readers that wait for the node give up their turns.
+func TestPingIsAnsweredWhileReadersAreBlocked(t *testing.T) {
+	for name, request := range map[string]wire.Request{"acquire": acquireRequest(1, "k"), "local reply": cancelRequest(1, 2)} {
+		t.Run(name, func(t *testing.T) {
+			withFakeClock(t, func(t *testing.T) {
+				g := newGatedFixture(t, func(n *node.Config, _ *Config) { n.BufferBytes = 1 })
+				g.connectWithHello("holder").send(acquireRequest(1, "k"))
+				start := time.Now()
+				for range 2 * maxWorkingReaders {
+					g.connectWithHello("blocked").send(request)
+					synctest.Wait()
+				}
+				g.connectWithHello("other").sync()
+				if waited := time.Since(start); waited > 0 {
+					t.Errorf("the pong took %v", waited)
+				}
+				g.openGate()
+			})
+		})
 	}
 }

@@ -7,7 +7,7 @@
 // in place, runs them through its session as one batch, and writes the replies. Only the reader
 // closes the connection; other goroutines call interrupt, which records a reason and wakes it. If a
 // connection always has more input, busyPool takes over its reading and serves it round-robin with
-// other such connections.
+// other such connections. The remaining readers work a few at a time: see awaitTurn.
 //
 // # Writing
 //

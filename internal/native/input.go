@@ -86,16 +86,18 @@ func (in *input) readAvailable() bool {
 }
 
 // readBlocking is the read for a connection without non-blocking I/O, such as TLS. Between frames
-// it reads a single byte, so that it holds no buffer while it waits.
+// it first reads a single byte, so that it holds no buffer while it waits.
 func (in *input) readBlocking() {
-	in.startFrameTimeout()
 	if len(in.bytes()) == 0 {
 		in.releaseBuffer()
 		n, err := readSome(in.c.nc, in.firstByte[:])
 		b := in.ensureBuffer()
-		b.n, b.err = copy(b.data, in.firstByte[:n]), err
-		return
+		if b.n, b.err = 0, err; n == 0 {
+			return
+		}
+		b.end = copy(b.data, in.firstByte[:]) // no frame is that short, so it needs no turn yet
 	}
+	in.startFrameTimeout()
 	b := in.ensureBuffer()
 	b.n, b.err = readSome(in.c.nc, b.data[b.end:])
 }

@@ -154,6 +154,7 @@ func TestAdvisoryPushesAreDropped(t *testing.T) {
 			t.Errorf("%d replies and %d pushes", len(replies)-lost, lost)
 		}
 		c.send(wire.Request{Op: wire.OpPing, ID: 1})
+		time.Sleep(time.Millisecond) // the pause of a slow reader
 		synctest.Wait()
 		if got := outcomes(c.takeReplies()); got != "ping pong" {
 			t.Errorf("afterwards: %s", got)

@@ -23,6 +23,7 @@ type Server struct {
 	errorMessages *errorMessages
 	logLimiter    throttle.Limiter
 	refusalSlots  chan struct{} // semaphore for connections that are being refused
+	turns         chan struct{} // semaphore of capacity maxWorkingReaders
 	stop          chan struct{} // closed when the server stops accepting
 	activeNode    func() node.ActiveNode
 	killCtx       context.Context // cancelled by kill, to abort waits for the last replies
@@ -50,6 +51,7 @@ func New(cfg Config) *Server {
 		errorMessages: newErrorMessages(cfg.Node.Status().MaxLease, cfg.MaxPending),
 		logLimiter:    throttle.Limiter{Limit: maxLogLinesPerSecond, Window: time.Second},
 		refusalSlots:  make(chan struct{}, maxConcurrentRefusals),
+		turns:         make(chan struct{}, maxWorkingReaders),
 		busyPool:      newBusyPool(),
 		stop:          make(chan struct{}),
 		activeNode:    cfg.Node.Active,

@@ -59,10 +59,11 @@ func (n *Node) gateFullLocked() <-chan struct{} {
 	return n.gate.notFull
 }
 
-func awaitGate(notFull <-chan struct{}) {
+func (s *Session) awaitGate(notFull <-chan struct{}) {
 	if notFull == nil {
 		return
 	}
+	s.reportBlocking()
 	select {
 	case <-notFull:
 	case <-time.After(fullGateTimeout):

@@ -97,6 +97,12 @@ type QueueObserver interface {
 	Queued(r *locks.Reply)
 }
 
+// BlockObserver is a Sink that is told before a method of its session waits for the end of a freeze
+// or for room at the gate. Blocking is called on that method's goroutine, without the mutex.
+type BlockObserver interface {
+	Blocking()
+}
+
 // Node is one server's lock table, with its replication engine and client sessions.
 type Node struct {
 	// Immutable after construction.

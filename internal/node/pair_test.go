@@ -637,3 +637,30 @@ func TestLeaveRedirectsAllSessions(t *testing.T) {
 		}
 	})
 }
+
+// blockingSink is a recordingSink that counts the calls of Blocking.
+type blockingSink struct {
+	recordingSink
+	blocked atomic.Int32
+}
+
+func (s *blockingSink) Blocking() { s.blocked.Add(1) }
+
+func TestSinkLearnsThatItsSessionWaitsForAFreeze(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		nodes, links := startPair(t, nil)
+		var sink blockingSink
+		s := nodes[0].Open(locks.Origin{}, &sink)
+		defer s.Close()
+		s.Do([]locks.Command{acquireCommand("a", 1, time.Hour)})
+		links[0].setPaused(true)
+		defer links[0].setPaused(false)
+		nodes[0].Handoff("")
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		wg.Go(func() { s.Do([]locks.Command{acquireCommand("b", 2, time.Hour)}) })
+		if synctest.Wait(); sink.blocked.Load() != 1 {
+			t.Errorf("Blocking was called %d times, want once", sink.blocked.Load())
+		}
+	})
+}

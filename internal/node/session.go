@@ -86,9 +86,16 @@ func (s *Session) submitAndWait(p commandBatch) {
 	notFull := n.gateFullLocked()
 	s.flushScratch = n.unlock(s, s.flushScratch)
 	if wait != nil {
+		s.reportBlocking()
 		<-wait
 	} else if p.commands != nil {
-		awaitGate(notFull)
+		s.awaitGate(notFull)
+	}
+}
+
+func (s *Session) reportBlocking() {
+	if o, ok := s.sink.(BlockObserver); ok {
+		o.Blocking()
 	}
 }
 
@@ -115,7 +122,7 @@ func (s *Session) PushMarker() {
 	n.pushMarkerLocked(s)
 	notFull := n.gateFullLocked()
 	s.flushScratch = n.unlock(s, s.flushScratch)
-	awaitGate(notFull)
+	s.awaitGate(notFull)
 }
 
 // Sync returns once the node has pushed every reply whose remaining lease it has already
