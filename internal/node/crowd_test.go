@@ -12,7 +12,8 @@ import (
 	"holdfast/internal/locks"
 )
 
-// crowdSink counts the flushes of all sessions that share it. They block until slow is closed.
+// crowdSink counts the flushes of all sessions that share it. They block until slow, if any,
+// is closed.
 type crowdSink struct {
 	slow    chan struct{}
 	flushes atomic.Int32
@@ -21,7 +22,7 @@ type crowdSink struct {
 func (*crowdSink) Push(*locks.Reply) {}
 
 func (s *crowdSink) Flush() {
-	if s.flushes.Add(1) > maxInlineFlushes && s.slow != nil {
+	if s.flushes.Add(1); s.slow != nil {
 		<-s.slow
 	}
 }
@@ -95,10 +96,14 @@ func TestFewClientsWaitAtTheMutex(t *testing.T) {
 	}
 }
 
-// queueCrowd queues shared waiters behind a lease of one second, which the timer then ends.
+// queueCrowd queues shared waiters behind a lease of one second, which the timer then ends. The
+// first few have sinks of their own, and count more have the given one.
 func queueCrowd(n *Node, sink Sink, count int) {
-	acquireKey(n.Open(locks.Origin{}, sink), "k", 0, time.Second)
-	for range count - 1 {
+	acquireKey(n.Open(locks.Origin{}, new(crowdSink)), "k", 0, time.Second)
+	for range maxInlineFlushes {
+		acquireKey(n.Open(locks.Origin{}, new(crowdSink)), "k", locks.Shared, time.Hour)
+	}
+	for range count {
 		acquireKey(n.Open(locks.Origin{}, sink), "k", locks.Shared, time.Hour)
 	}
 }
