@@ -1,8 +1,10 @@
 package native
 
 import (
+	"crypto/tls"
 	"fmt"
 	"runtime"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -112,5 +114,34 @@ func TestPingIsAnsweredWhileReadersAreBlocked(t *testing.T) {
 				g.openGate()
 			})
 		})
+	}
+}
+
+// Each time a peer link becomes runnable, it waits for only a few TLS handshakes.
+func TestHandshakesStayOutOfTheRunQueue(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // so that the operating system does not decide the order
+	const count = 1000
+	var begun atomic.Int32
+	cfg := DefaultConfig(newNode(t))
+	cfg.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		begun.Add(1)
+		return nil, nil
+	}}
+	srv, start := New(cfg), make(chan struct{})
+	for range count {
+		go func() {
+			<-start
+			srv.cfg.TLS.GetConfigForClient(nil)
+		}()
+	}
+	close(start)
+	var most int32
+	for before := int32(0); before < count; {
+		runtime.Gosched()
+		now := begun.Load()
+		most, before = max(most, now-before), now
+	}
+	if most > count/20 {
+		t.Errorf("%d handshakes began in one round of the scheduler", most)
 	}
 }

@@ -46,6 +46,7 @@ const maxConcurrentRefusals = 64
 // New returns a server. Call Serve to start it.
 func New(cfg Config) *Server {
 	ctx, cancel := context.WithCancel(context.Background())
+	cfg.TLS = throttleHandshakes(cfg.TLS)
 	return &Server{
 		cfg:           cfg,
 		errorMessages: newErrorMessages(cfg.Node.Status().MaxLease, cfg.MaxPending),

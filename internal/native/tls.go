@@ -12,8 +12,26 @@ import (
 	"time"
 
 	"holdfast/internal/node"
+	"holdfast/internal/throttle"
 	"holdfast/wire"
 )
+
+// throttleHandshakes returns a copy of cfg, which may be nil, whose handshakes pass a turnstile before
+// their costly part. After a failover all clients connect at once.
+func throttleHandshakes(cfg *tls.Config) *tls.Config {
+	if cfg == nil {
+		return nil
+	}
+	throttled, turnstile := cfg.Clone(), throttle.NewTurnstile()
+	throttled.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		turnstile.Pass(throttle.Handshake)
+		if cfg.GetConfigForClient == nil {
+			return nil, nil
+		}
+		return cfg.GetConfigForClient(hello)
+	}
+	return throttled
+}
 
 // handshakeTLS does the TLS handshake on a TLS connection. The deadline of the hello covers it.
 func (c *conn) handshakeTLS() closeReason {

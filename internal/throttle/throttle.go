@@ -1,4 +1,5 @@
-// Package throttle limits repeated log lines, so that no client can fill a disk.
+// Package throttle limits repeated log lines, so that no client can fill a disk, and the goroutines
+// that are runnable at one time, so that no crowd can starve the peer links.
 package throttle
 
 import (

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/internal/node"
+	"holdfast/internal/throttle"
 	"holdfast/internal/web/reply"
 )
 
@@ -55,6 +56,7 @@ func (l *limitListener) Accept() (net.Conn, error) {
 		if reached == 0 {
 			c := &trackedConn{Conn: nc, limiter: &l.server.pipelineLimiter, wrongPortResponse: l.server.wrongPortResponse, usesTLS: l.server.cfg.TLS != nil}
 			c.onRelease.Store(&release)
+			c.turnstile.Store(l.server.turnstile)
 			c.header.buffer = l.server.node.NewBuffer(nc.RemoteAddr().String(), func() { nc.SetDeadline(expiredDeadline) })
 			c.header.inTLSHello.Store(c.usesTLS)
 			return c, nil
@@ -115,7 +117,20 @@ type trackedConn struct {
 
 	header headerMeter
 
+	turnstile atomic.Pointer[throttle.Turnstile] // nil for a peer link, and in the peer reserve
+
 	onRelease atomic.Pointer[func()] // nil once the slot is released
+}
+
+// passTurnstile precedes the work on a client's input.
+func (c *trackedConn) passTurnstile() {
+	switch t := c.turnstile.Load(); {
+	case t == nil:
+	case c.header.inTLSHello.Load():
+		t.Pass(throttle.Handshake)
+	default:
+		t.Pass(throttle.Request)
+	}
 }
 
 // Write writes to the connection. The first write answers the TLS ClientHello, if any: see

@@ -57,11 +57,12 @@ type peerResponseWriter struct {
 }
 
 // Hijack hands the connection to the replication handler, which has authenticated the peer, and
-// releases its slot.
+// releases its slot. Its reads no longer wait behind those of clients.
 func (w *peerResponseWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	nc, rw, err := http.NewResponseController(w.ResponseWriter).Hijack()
 	if err == nil && w.conn != nil {
 		w.conn.releaseSlot()
+		w.conn.turnstile.Store(nil)
 	}
 	return nc, rw, err
 }

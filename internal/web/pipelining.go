@@ -1,8 +1,10 @@
 package web
 
 import (
+	"errors"
 	"net"
 	"net/http"
+	"os"
 	"sync/atomic"
 	"time"
 
@@ -70,8 +72,8 @@ func (s *Server) onConnState(nc net.Conn, state http.ConnState) {
 	}
 }
 
-// Read reads from the client. It throttles heavy pipelining, charges header memory, and checks the
-// first byte for a wrong protocol.
+// Read reads from the client. It throttles heavy pipelining and crowds, charges header memory, and
+// checks the first byte for a wrong protocol. TLS, WebSockets and the tunnel all read through it.
 func (c *trackedConn) Read(p []byte) (int, error) {
 	if c.responsesSinceRead.Swap(0) > pipelineThreshold {
 		if !c.limiter.wait() {
@@ -81,6 +83,9 @@ func (c *trackedConn) Read(p []byte) (int, error) {
 	}
 	n, err := c.Conn.Read(p)
 	c.header.add(n)
+	if !errors.Is(err, os.ErrDeadlineExceeded) { // net/http ends a read that way after each request
+		c.passTurnstile()
+	}
 	if n > 0 && c.wrongPortResponse != nil {
 		if end := c.rejectWrongProtocol(p[0]); end != nil {
 			return 0, end

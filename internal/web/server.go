@@ -160,7 +160,8 @@ type Server struct {
 	viewSlots       chan struct{} // semaphore for the views being computed
 
 	pipelineLimiter   pipelineLimiter
-	wrongPortResponse []byte // sent to clients that do not speak HTTP
+	turnstile         *throttle.Turnstile // passed after each read from a client
+	wrongPortResponse []byte              // sent to clients that do not speak HTTP
 
 	cookieKey   string // signs session cookies if there is no cluster secret
 	revocations revocationList
@@ -186,6 +187,7 @@ func New(cfg Config) (*Server, error) {
 		viewSlots:       make(chan struct{}, max(cfg.Node.BufferBytes()/bufferBytesPerView, minViewSlots)),
 		waitDeadlines:   ticketCache[time.Time]{maxEntries: cfg.Node.MaxWaiters()},
 		releasedTickets: ticketCache[struct{}]{maxEntries: min(cfg.Node.MaxWaiters(), maxReleasedTickets)},
+		turnstile:       throttle.NewTurnstile(),
 		pipelineLimiter: pipelineLimiter{semaphore: make(chan struct{}, 1)},
 	}
 	if cfg.DialPeer != nil {
