@@ -200,7 +200,7 @@ func (t *Table) sweepForLimit(now Time, fx *Effects) bool {
 		limit = min(limit, 1)
 	}
 	t.epoch.sweptAt = now
-	t.Advance(now, limit, fx)
+	t.advance(now, limit, false, fx) // a handoff frees nothing
 	return true
 }
 

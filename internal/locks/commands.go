@@ -29,16 +29,18 @@ func (t *Table) Do(now Time, c *Command, fx *Effects) {
 // limit of them (0 = all), so that the caller can release its mutex between calls. After Activate
 // it first runs ContinueActivation, and expires nothing until that is done, because some grace
 // periods are not set before then. Unfinished handoffs come before later deadlines.
-func (t *Table) Advance(now Time, limit int, fx *Effects) {
+func (t *Table) Advance(now Time, limit int, fx *Effects) { t.advance(now, limit, true, fx) }
+
+func (t *Table) advance(now Time, limit int, withHandoffs bool, fx *Effects) {
 	if t.NextDeadline() > now || t.ContinueActivation(now, limit, fx) {
 		return
 	}
 	cutoff := t.expiryCutoff(now)
 	for n := 0; limit == 0 || n < limit; n++ {
-		switch {
-		case t.handoffs.any() && limit != 0 && t.isStepFull(fx):
+		switch handoff := withHandoffs && t.handoffs.any(); {
+		case handoff && limit != 0 && t.isStepFull(fx):
 			return
-		case t.handoffs.any():
+		case handoff:
 			t.continueNextHandoff(now, fx)
 		case t.deadlines.earliest() <= cutoff:
 			t.expireClaim(now, t.deadlines.slot(0).claimID, fx)

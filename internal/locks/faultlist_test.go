@@ -178,7 +178,7 @@ var faults = []fault{
 	{"the sum forgets waiters", "apply.go", "t.checksum -= k.waiterChecksum(c, t.permitOf(id).limit)\n", ""},
 
 	// Faults in merging.
-	{"a merge drops the loser's grants", "merge_key.go", "p.grants[0]; !g.isLocal {", "p.grants[0]; !g.isLocal && g.claim.ticket.IsZero() {"},
+	{"a merge drops the loser's grants", "merge_key.go", "if !g.isLocal {\n\t\t\tat.entryID", "if !g.isLocal && g.claim.ticket.IsZero() {\n\t\t\tat.entryID"},
 	{"a merge drops the loser's waiters", "merge_key.go", ", waiter: theirs.queueHead}", "}"},
 	{"a merge brings back what ended here", "merge.go", "m.endedOn[token] |= endedLocally })", "m.endedOn[token] |= 0 })"},
 	{"a merge lets stand what ended there", "merge.go", "m.endedOn[token] |= endedRemotely })", "m.endedOn[token] |= 0 })"},

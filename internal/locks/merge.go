@@ -19,8 +19,8 @@ func (t *Table) Merge(now Time, other *Table, fx *Effects) {
 }
 
 // Merger is a merge in progress. Nothing else may change the table until it is done. An abandoned
-// merge leaves each key either unchanged or fully merged, except one whose remote claims exceed
-// Config.MaxStep: that may have only the first of them.
+// merge leaves each key either unchanged or fully merged, except that one may lack some of its
+// remote waiters, if they exceed Config.MaxStep.
 type Merger struct {
 	t, other      *Table
 	now           Time
@@ -83,7 +83,7 @@ var mergePhases = [...]func(m *Merger, limit int) (more bool){
 func (m *Merger) Next(now Time, limit int, fx *Effects) (more bool) {
 	m.now, m.fx = now, fx
 	if m.isImporting() {
-		m.importClaims()
+		m.importWaiters()
 	} else if !mergePhases[m.phase](m, limit) {
 		m.phase, m.cursor = m.phase+1, 0
 	}

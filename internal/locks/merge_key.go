@@ -14,8 +14,14 @@ func (m *Merger) mergeKey(theirs *keyEntry) {
 	m.collectGrants(theirs, at.entryID)
 	kept := m.chooseWinners()
 	at.entryID = m.dropLosers(theirs, at.entryID, kept)
-	m.importing = keyImport{at: at, theirs: theirs, grants: m.candidates[:kept], waiter: theirs.queueHead}
-	m.importClaims()
+	imported := false
+	for _, g := range m.candidates[:kept] { // in one step, or an abandoned merge would give their room to waiters
+		if !g.isLocal {
+			at.entryID, imported = m.importGrant(at, theirs, g), true
+		}
+	}
+	m.importing = keyImport{at: at, theirs: theirs, imported: imported, waiter: theirs.queueHead}
+	m.importWaiters()
 }
 
 // dropLocallyFinished adds tombstones for the key's remote grants for which this node replied
@@ -81,37 +87,29 @@ func (m *Merger) dropLosers(theirs *keyEntry, eid uint32, kept int) uint32 {
 	return 0
 }
 
-// keyImport is the part of a key's remote claims that is yet to be added.
+// keyImport is the progress through a key's remote waiters.
 type keyImport struct {
 	at       location
 	theirs   *keyEntry
-	grants   []mergeCandidate // the winners of both sides
-	waiter   uint32           // the next in the other table; 0 = none
-	imported bool             // some claim has been added
+	waiter   uint32 // the next in the other table; 0 = none
+	imported bool   // some claim has been added
 }
 
 func (m *Merger) isImporting() bool { return m.importing.theirs != nil }
 
-// importClaims adds as much of m.importing as Config.MaxStep allows, grants first. After the last
-// claim it serves the queue.
-func (m *Merger) importClaims() {
+// importWaiters adds as many of m.importing as Config.MaxStep allows. After the last it serves the
+// queue.
+func (m *Merger) importWaiters() {
 	p, freedAt := &m.importing, m.t.expiryCutoff(m.now)+1
-	for done := 0; len(p.grants) > 0 || p.waiter != 0; done++ {
-		switch {
-		case !m.t.mayContinue(done, m.fx):
+	for done := 0; p.waiter != 0; done++ {
+		if !m.t.mayContinue(done, m.fx) {
 			if p.at.entryID != 0 {
 				m.t.handoffs.add(p.at.entryID, freedAt) // in case the merge is abandoned
 			}
 			return
-		case len(p.grants) > 0:
-			if g := p.grants[0]; !g.isLocal {
-				p.at.entryID, p.imported = m.importGrant(p.at, p.theirs, g), true
-			}
-			p.grants = p.grants[1:]
-		default:
-			p.imported = m.importWaiter(&p.at, p.theirs, p.waiter) || p.imported
-			p.waiter = m.other.claims.at(p.waiter).next
 		}
+		p.imported = m.importWaiter(&p.at, p.theirs, p.waiter) || p.imported
+		p.waiter = m.other.claims.at(p.waiter).next
 	}
 	if p.imported {
 		m.t.notifyHolders(m.t.entries.at(p.at.entryID), m.fx)

@@ -60,7 +60,9 @@ func (t *Table) detach(now Time, c *Command, fx *Effects) {
 			t.activateKey(now, eid, fx) // may grant or end claims, so read the list again
 			continue
 		}
-		t.disconnectClaim(now, s.firstClaim, fx)
+		if t.disconnectClaim(now, s.firstClaim, fx); t.isStepFull(fx) {
+			break
+		}
 	}
 	fx.More = true
 }

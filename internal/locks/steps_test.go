@@ -79,14 +79,56 @@ func TestRepeatOfTheLastExpiredHolder(t *testing.T) {
 	}
 }
 
-func TestCrowdIsMergedInSteps(t *testing.T) {
+func TestQueueIsMergedInSteps(t *testing.T) {
 	c, other := newSteppedCrowd(), newCrowd(DefaultConfig())
-	other.acquire(200, Shared)
 	other.acquire(300, 0)
 	for m, more := c.BeginMerge(0, other.Table, &c.fx), true; more; {
 		c.step(t, func() { more = m.Next(0, 1000, &c.fx) })
 	}
 	other.expectEqual(t, c.Table)
+}
+
+func TestAbandonedMergeKeepsAllWinners(t *testing.T) {
+	c, other := newSteppedCrowd(), newCrowd(DefaultConfig())
+	other.acquire(100, Shared)
+	other.acquire(100, 0)
+	for m := c.BeginMerge(0, other.Table, &c.fx); c.Stats().Keys == 0; c.fx.Reset() {
+		m.Next(0, 1000, &c.fx)
+	}
+	if c.drain(t, 0); c.Stats().Held != 100 {
+		t.Errorf("%+v", c.Stats())
+	}
+}
+
+func TestLimitIsSweptDuringAHandoff(t *testing.T) {
+	c, later := newSteppedCrowd(), Time(time.Minute)
+	c.cfg.MaxKeys, c.cfg.MaxSweep = 2, testStep
+	c.acquire(1, 0)
+	release := Command{Op: OpRelease, Key: []byte("k"), Token: c.fx.Replies[0].Token}
+	c.acquire(500, Shared)
+	c.Do(0, &Command{Op: OpAcquire, Session: 1, Key: []byte("expires"), Lease: time.Second}, &c.fx)
+	granted := c.step(t, func() {
+		c.Do(later, &release, &c.fx)
+		c.Do(later, &Command{Op: OpAcquire, Session: 1, Ref: 1000, Key: []byte("new")}, &c.fx)
+	})
+	if !slices.Contains(granted, 1000) {
+		t.Errorf("the new key was refused: %+v", c.fx.Replies[len(c.fx.Replies)-1])
+	}
+}
+
+func TestDisconnectionDuringAHandoffTakesSteps(t *testing.T) {
+	c := newSteppedCrowd()
+	c.acquire(1, 0)
+	release := Command{Op: OpRelease, Key: []byte("k"), Token: c.fx.Replies[0].Token}
+	c.acquire(500, Shared)
+	c.Do(0, &Command{Op: OpAttach, Session: 2, Origin: new(Origin)}, &c.fx)
+	for ref := range uint64(100) {
+		c.Do(0, &Command{Op: OpAcquire, Session: 2, Ref: ref, Key: []byte("k")}, &c.fx)
+	}
+	c.step(t, func() { c.Do(0, &release, &c.fx) })
+	for more := true; more; more = c.fx.More {
+		c.step(t, func() { c.Do(0, &Command{Op: OpDetach, Session: 2}, &c.fx) })
+	}
 }
 
 // If Advance finishes the work after each command, the smallest step changes no event.

@@ -266,7 +266,8 @@ func (k *queriedKey) wake(flushes *flushQueue) {
 }
 
 // updateQueriesLocked reports an event that this node has decided to the queries of its key. They
-// need the mutex to continue, so they see a release and its handoff as one change.
+// need the mutex to continue, so they see a release and its handoff as one change, unless that
+// takes several steps.
 func (n *Node) updateQueriesLocked(ev *locks.Event) {
 	switch k := n.queriedKeys[string(ev.Key)]; {
 	case k == nil:

@@ -55,6 +55,7 @@ var priorityMutations = []mutation{
 	{"let things expire right after a promotion", "locks/epoch.go", "if now < t.epoch.graceEnd {", "if now < 0 {", 1000},
 	{"tell of a place in line before a standby knows it", "node/deliver.go", "if len(fx.Replies) > 0 && n.mustGateLocked() {",
 		"if len(fx.Replies) > 0 && fx.Replies[0].Code != locks.Queued && n.mustGateLocked() {", 1000},
+	{"a split key's waiters are appended", "locks/apply.go", "e.Kind == EventPrepend {", "false {", 1000},
 	{"a merge keeps the lower version", "locks/merge.go", "t.RaiseVersion(now, other.version, fx)", "", 3000},
 }
 
@@ -69,7 +70,6 @@ var holderMutations = []mutation{
 	{"a snapshot drops the version", "locks/snapshot.go", "if t.version > 0 {", "if false {", 200},
 	{"a snapshot drops the slot", "locks/snapshot.go", " Slot: p.slot,", "", 200},
 	{"a snapshot drops the value", "locks/snapshot.go", "Origin: t.origins.at(c.origin), Age: now.Sub(c.since), Waited:", "Origin: &Origin{}, Age: now.Sub(c.since), Waited:", 200},
-	{"a split key's waiters are appended", "locks/apply.go", "e.Kind == EventPrepend {", "false {", 1000},
 	{"a split key lacks a holder", "locks/splitkey.go", "return true\n\t})", "return false\n})", 1000},
 	{"a split key lacks its first waiter", "locks/splitkey.go", "queueHead == id {", "queueHead == id || t.entries.at(c.entry).queueHead == c.prev {", 1000},
 	{"a key is split before the version has risen", "locks/snapshot.go", "t.version >= VersionSplitKeys && ", "", 1000},

@@ -103,7 +103,7 @@ var raftExpiryScenarios = map[string]func(*raftCluster){
 			var batch []locks.Command
 			for range n {
 				joined++
-				cmd := acquireCommand("crowd", time.Minute, locks.Shared)
+				cmd := acquireCommand("crowd", time.Hour, locks.Shared)
 				cmd.Ticket, cmd.Value = locks.Ticket{1, byte(joined), byte(joined >> 8)}, fmt.Appendf(nil, "%0256d", joined)
 				cmd.Origin = &locks.Origin{Owner: string(cmd.Value[1:])}
 				batch = append(batch, cmd)
@@ -111,7 +111,7 @@ var raftExpiryScenarios = map[string]func(*raftCluster){
 			leader.submitBatch(new(replySink), batch...)
 			c.run(expiryRoundTrip / 2)
 		}
-		leader.submitBatch(holder, acquireCommand("crowd", time.Minute, 0))
+		leader.submitBatch(holder, acquireCommand("crowd", time.Hour, 0))
 		for range 30 {
 			join(50)
 		}

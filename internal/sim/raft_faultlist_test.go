@@ -44,6 +44,7 @@ var raftMutations = []mutation{
 	{"a leader resumes right after a stall", "quorum/disk.go", "e.now < e.disk.silentUntil || ", "", 100},
 	{"a slow disk campaigns first", "quorum/election.go", "if e.hasSlowDisk() {", "if false {", 100},
 	{"a slow disk is the first successor", "quorum/transfer.go", "return p.disk != replica.DiskSlow", "return true", 100},
+	{"a split key's waiters are appended", "locks/apply.go", "e.Kind == EventPrepend {", "false {", 100},
 
 	// The limits on the size of an entry.
 	{"size: a request at a limit expires everything", "node/engine.go", "MaxSweep = expiryChunk", "MaxSweep = 0", 100},
