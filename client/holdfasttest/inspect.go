@@ -81,4 +81,3 @@ func (s *Server) anyHeld(key string, tokens map[locks.Token]bool) bool {
 type discardSink struct{}
 
 func (discardSink) Push(*locks.Reply) {}
-func (discardSink) Flush()            {}

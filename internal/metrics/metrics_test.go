@@ -26,7 +26,6 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type lastReplySink struct{ last locks.Reply }
 
 func (s *lastReplySink) Push(r *locks.Reply) { s.last = *r }
-func (s *lastReplySink) Flush()              {}
 
 // testNode is a node whose clock moves only when a test advances it.
 type testNode struct {

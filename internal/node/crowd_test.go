@@ -31,7 +31,9 @@ func (s *crowdSink) Flush() {
 func withRunningNode(t *testing.T, test func(n *Node, stop func())) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)))
-		n, err := New(Config{Name: "n1", Table: locks.DefaultConfig()})
+		table := locks.DefaultConfig()
+		table.MaxStep = 1 << 20 // so that one critical section answers a whole crowd
+		n, err := New(Config{Name: "n1", Table: table})
 		if err != nil {
 			t.Fatal(err)
 		}

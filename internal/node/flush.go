@@ -20,8 +20,8 @@ const (
 
 // flushTarget is a session or a waiting query, as something to flush once the mutex is free.
 type flushTarget struct {
-	flusher interface{ Flush() } // immutable
-	listed  bool                 // it is in one of the lists of flushQueue; guarded by node.mu
+	flusher Flusher // immutable; nil if there is nothing to flush
+	listed  bool    // it is in one of the lists of flushQueue; guarded by node.mu
 }
 
 // flushQueue holds the targets that await their flush, each at most once.
@@ -32,7 +32,7 @@ type flushQueue struct {
 }
 
 func (q *flushQueue) add(t *flushTarget) {
-	if !t.listed {
+	if !t.listed && t.flusher != nil {
 		t.listed = true
 		q.section = append(q.section, t)
 	}

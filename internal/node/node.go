@@ -81,12 +81,16 @@ type Cluster struct {
 	SnapshotChunkSize int
 }
 
-// Sink receives the replies of one session. Push is called under the node's mutex: it must not
-// block or call the node, and must copy what it keeps. Flush is called afterwards, without the
-// mutex; it must not block either. Both may be called by any goroutine. After Session.Close
-// returns, Push is no longer called, but Flush may be.
+// Sink receives the replies of one session. Push is called under the node's mutex, by any goroutine:
+// it must not block or call the node, and must copy what it keeps. It is no longer called after
+// Session.Close returns.
 type Sink interface {
 	Push(r *locks.Reply)
+}
+
+// Flusher is a Sink that buffers its replies. Flush is called some time after Push, without the
+// mutex, and must not block either. It may still be called after Session.Close.
+type Flusher interface {
 	Flush()
 }
 

@@ -340,7 +340,6 @@ func TestConcurrentSessionsKeepMutualExclusion(t *testing.T) {
 type sinkFunc func(*locks.Reply)
 
 func (f sinkFunc) Push(r *locks.Reply) { f(r) }
-func (f sinkFunc) Flush()              {}
 
 func TestNewRejectsClockOutsideTokenRange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // a bubble starts in the year 2000

@@ -70,7 +70,6 @@ func TestRateLimitAddr(t *testing.T) {
 type replyCodeSink []locks.Code
 
 func (r *replyCodeSink) Push(reply *locks.Reply) { *r = append(*r, reply.Code) }
-func (r *replyCodeSink) Flush()                  {}
 
 // A rate limit refusal keeps its position among the batch's replies: clients that do not number
 // their requests rely on the order.

@@ -33,7 +33,7 @@ type Session struct {
 	flushTarget  flushTarget
 	closing      bool // replies produced from now on are not delivered
 	unregistered bool // its sink receives no more replies
-	detached     bool // completely removed from the table; only the session's own batches set it
+	detached     bool // completely removed from the table; set only by its own batches, so Close reads it without the mutex
 }
 
 // Open starts a session whose replies go to sink. Every session must be closed.
@@ -42,7 +42,7 @@ func (n *Node) Open(o locks.Origin, sink Sink) *Session {
 	if n.rateLimiter != nil {
 		s.rateAddr = rateLimitAddr(o.Remote)
 	}
-	s.flushTarget.flusher = sink
+	s.flushTarget.flusher, _ = sink.(Flusher)
 	s.queueObserver, _ = sink.(QueueObserver)
 	_, now := n.lockForRequest()
 	s.openedAt = now

@@ -16,7 +16,6 @@ import (
 type onReply func(r *locks.Reply)
 
 func (f onReply) Push(r *locks.Reply) { f(r) }
-func (f onReply) Flush()              {}
 
 // During mass expiry, a request is answered between two chunks. With one CPU that happens only if
 // the timer yields.

@@ -102,8 +102,6 @@ func (x *clientConn) Push(r *locks.Reply) {
 	})
 }
 
-func (x *clientConn) Flush() {}
-
 // connect returns the client's connection to a process, opening one if needed.
 func (c *client) connect(p *process) *clientConn {
 	if x := c.conns[p]; x != nil && p.isRunning(x.bootID) && !x.closed {

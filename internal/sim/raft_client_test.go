@@ -49,8 +49,6 @@ type raftConn struct {
 	undelivered []locks.Command        // OpUndelivered commands for grants whose responses were lost
 }
 
-func (x *raftConn) Flush() {}
-
 func (x *raftConn) Push(r *locks.Reply) {
 	cl, c := x.client, x.client.cluster
 	c.oracle.checkReply(x, r)

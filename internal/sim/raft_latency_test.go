@@ -25,8 +25,6 @@ func (c *raftCluster) setLatencies(roundTrip, fsync time.Duration) {
 // loopSink calls next after every reply.
 type loopSink struct{ next func() }
 
-func (x *loopSink) Flush() {}
-
 func (x *loopSink) Push(r *locks.Reply) {
 	if r.Op != 0 {
 		x.next()

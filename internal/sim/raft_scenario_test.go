@@ -39,8 +39,6 @@ func TestRaftScenarios(t *testing.T) {
 // replySink keeps the latest reply to one request.
 type replySink struct{ last locks.Reply }
 
-func (x *replySink) Flush() {}
-
 func (x *replySink) Push(r *locks.Reply) {
 	if r.Op != 0 {
 		x.last = *r

@@ -100,8 +100,6 @@ type erraticClient struct {
 	lastGrant locks.Command // key and token of its last grant
 }
 
-func (x *erraticClient) Flush() {}
-
 func (x *erraticClient) Push(r *locks.Reply) {
 	if r.Code == locks.Granted {
 		x.lastGrant = locks.Command{Key: []byte(string(r.Key)), Token: r.Token}

@@ -27,7 +27,6 @@ func getRequest(target string) string {
 type discardSink struct{}
 
 func (discardSink) Push(*locks.Reply) {}
-func (discardSink) Flush()            {}
 
 // newAcquirer returns a function that acquires or queues for a key, on a session that lasts until
 // the test ends.

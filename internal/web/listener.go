@@ -117,15 +117,19 @@ type trackedConn struct {
 
 	header headerMeter
 
-	turnstile atomic.Pointer[throttle.Turnstile] // nil for a peer link, and in the peer reserve
+	turnstile   atomic.Pointer[throttle.Turnstile] // nil for a peer link, and in the peer reserve
+	admitted    atomic.Bool                        // it has passed the turnstile
+	established atomic.Bool                        // its first request has ended
 
 	onRelease atomic.Pointer[func()] // nil once the slot is released
 }
 
-// passTurnstile precedes the work on a client's input.
+// passTurnstile precedes the work on a client's input. A new connection passes only once for its
+// handshake and first request, or a health probe would wait for the crowd several times.
 func (c *trackedConn) passTurnstile() {
 	switch t := c.turnstile.Load(); {
 	case t == nil:
+	case !c.established.Load() && c.admitted.Swap(true):
 	case c.header.inTLSHello.Load():
 		t.Pass(throttle.Handshake)
 	default:

@@ -66,6 +66,9 @@ func (s *Server) onConnState(nc net.Conn, state http.ConnState) {
 	s.unusedConns.onConnState(nc, state)
 	if c, ok := unwrapTLS(nc).(*trackedConn); ok {
 		c.header.onConnState(state)
+		if state == http.StateIdle || state == http.StateHijacked {
+			c.established.Store(true)
+		}
 		if state == http.StateIdle {
 			c.responsesSinceRead.Add(1)
 		}

@@ -31,9 +31,6 @@ func (b replyInbox) Push(r *locks.Reply) {
 	}
 }
 
-// Flush does nothing: the handler reads the channel directly.
-func (b replyInbox) Flush() {}
-
 // inboxWithUserAgent is a replyInbox that also describes its client, for the dashboard's list of
 // clients.
 type inboxWithUserAgent struct {

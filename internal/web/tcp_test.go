@@ -97,7 +97,6 @@ func (p *tcpServer) readResponse(nc net.Conn) (int, string) {
 type replyChan chan locks.Reply
 
 func (w replyChan) Push(r *locks.Reply) { w <- *r }
-func (w replyChan) Flush()              {}
 
 // expect returns the next reply with the given code, and discards others.
 func (w replyChan) expect(t *testing.T, code locks.Code) locks.Reply {

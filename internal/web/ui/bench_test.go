@@ -24,8 +24,6 @@ import (
 // Ref.
 type tokensByRef []locks.Token
 
-func (s tokensByRef) Flush() {}
-
 func (s tokensByRef) Push(r *locks.Reply) {
 	if r.Code == locks.Granted {
 		s[r.Ref] = r.Token

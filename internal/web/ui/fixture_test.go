@@ -85,8 +85,6 @@ type tokenSink struct {
 	report node.ClientReport
 }
 
-func (s tokenSink) Flush() {}
-
 func (s tokenSink) Report() node.ClientReport { return s.report }
 
 func (s tokenSink) Push(r *locks.Reply) {

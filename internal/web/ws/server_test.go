@@ -103,7 +103,6 @@ func (s *testServer) holderCount(key string) int {
 type replyChan chan locks.Reply
 
 func (w replyChan) Push(r *locks.Reply) { w <- *r }
-func (w replyChan) Flush()              {}
 
 // nextGrant skips to the next grant and returns its token.
 func (w replyChan) nextGrant() locks.Token {

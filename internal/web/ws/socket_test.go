@@ -224,7 +224,6 @@ func TestWebSocketPositions(t *testing.T) {
 type lastReplySink struct{ locks.Reply }
 
 func (l *lastReplySink) Push(r *locks.Reply) { l.Reply = *r }
-func (l *lastReplySink) Flush()              {}
 
 // timeAcquireRelease runs sequential acquire-release pairs and describes their throughput and p99
 // latency.

@@ -69,7 +69,6 @@ func TestStepDown(t *testing.T) {
 type onReply func(r *locks.Reply)
 
 func (f onReply) Push(r *locks.Reply) { f(r) }
-func (f onReply) Flush()              {}
 
 // A node that resumes after stepping down pushes "moved", and grants keys in the same step.
 func TestGrantAfterMovedIsWithdrawn(t *testing.T) {
