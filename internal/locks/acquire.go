@@ -200,7 +200,7 @@ func (t *Table) sweepForLimit(now Time, fx *Effects) bool {
 		limit = min(limit, 1)
 	}
 	t.epoch.sweptAt = now
-	t.advance(now, limit, false, fx) // a handoff frees nothing
+	t.advance(now, limit, false, fx) // handoffs would use up the limit before any deadline
 	return true
 }
 
