@@ -1,6 +1,7 @@
 package native
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -65,70 +66,57 @@ func TestLateAcquireOfAnOlderClientIsWithdrawn(t *testing.T) {
 	})
 }
 
-// A new active node has not seen the repeats that its predecessor served.
+// A node has not seen the repeats that another one served.
 func TestGrantOnAnOlderConnectionWaitsForTheClient(t *testing.T) {
-	for name, open := range map[string]func(*fakeRoleFixture) *client{
-		"opened at a standby": func(f *fakeRoleFixture) *client {
-			f.setActive(activeIsN2)
-			defer f.setActive(activeIsSelf)
-			return connectWithChallenges(f.fixture)
-		},
-		"open during a step-down": func(f *fakeRoleFixture) *client {
-			c := connectWithChallenges(f.fixture)
-			server := f.serverConn()
-			server.Push(&locks.Reply{Code: locks.Moved})
-			server.Flush()
-			c.nextReply()
-			return c
-		},
-	} {
-		challenged := func(t *testing.T) (*fakeRoleFixture, *client) {
-			f := newFakeRoleFixture(t)
-			c := open(f)
-			c.send(withTicket(wire.Request{}))
-			if r := c.nextReply(); r.Op != wire.OpPing || r.Status != wire.StatusPush {
-				t.Fatalf("got %v, want a challenge", r)
-			}
-			return f, c
+	challenged := func(t *testing.T) (*fixture, *client) {
+		var takeovers atomic.Uint64
+		f := startFixture(t, inMemory)
+		f.srv.possibleTakeovers = takeovers.Load // no race: there are no connections yet
+		c := connectWithChallenges(f)
+		takeovers.Add(1)
+		c.send(withTicket(wire.Request{}))
+		if r := c.nextReply(); r.Op != wire.OpPing || r.Status != wire.StatusPush {
+			t.Fatalf("got %v, want a challenge", r)
 		}
-		t.Run(name+", answered", func(t *testing.T) {
-			withFakeClock(t, func(t *testing.T) {
-				_, c := challenged(t)
-				began := time.Now()
-				c.send(wire.Request{Op: wire.OpPing, Flags: wire.FlagEcho, ID: 2})
-				c.send(wire.Request{Op: wire.OpAcquire, ID: 3, Key: []byte("next")})
-				for _, want := range []wire.Status{wire.StatusGranted, wire.StatusPong, wire.StatusGranted} {
-					if r := c.nextReply(); r.Status != want || time.Since(began) != 0 {
-						t.Errorf("got %v after %v, want %c", r, time.Since(began), want)
-					}
-				}
-			})
-		})
-		t.Run(name+", behind a long pipeline", func(t *testing.T) {
-			withFakeClock(t, func(t *testing.T) {
-				f, c := challenged(t)
-				requests := f.srv.cfg.OutputLimit / 8 // their replies exceed the limit
-				for i := range requests {
-					c.send(wire.Request{Op: wire.OpPing, ID: uint32(2 + i)})
-				}
-				if r := c.nextReply(); r.Status != wire.StatusGranted {
-					t.Errorf("got %v", r)
-				}
-				for range requests {
-					c.nextReply()
-				}
-			})
-		})
-		t.Run(name+", closed", func(t *testing.T) {
-			withFakeClock(t, func(t *testing.T) {
-				f, c := challenged(t)
-				c.send(wire.Request{Op: wire.OpPing, ID: 2}) // as late as the acquire
-				time.Sleep(time.Second)
-				c.close()
-				expectFreeAfterGrace(t, f.fixture)
-			})
-		})
+		return f, c
 	}
+	t.Run("answered", func(t *testing.T) {
+		withFakeClock(t, func(t *testing.T) {
+			_, c := challenged(t)
+			began := time.Now()
+			c.send(wire.Request{Op: wire.OpPing, Flags: wire.FlagEcho, ID: 2})
+			c.send(wire.Request{Op: wire.OpAcquire, ID: 3, Key: []byte("next")})
+			for _, want := range []wire.Status{wire.StatusGranted, wire.StatusPong, wire.StatusGranted} {
+				if r := c.nextReply(); r.Status != want || time.Since(began) != 0 {
+					t.Errorf("got %v after %v, want %c", r, time.Since(began), want)
+				}
+			}
+		})
+	})
+	t.Run("behind a long pipeline", func(t *testing.T) {
+		withFakeClock(t, func(t *testing.T) {
+			f, c := challenged(t)
+			requests := f.srv.cfg.OutputLimit / 8 // their replies exceed the limit
+			for i := range requests {
+				c.send(wire.Request{Op: wire.OpPing, ID: uint32(2 + i)})
+			}
+			if r := c.nextReply(); r.Status != wire.StatusGranted {
+				t.Errorf("got %v", r)
+			}
+			for range requests {
+				c.nextReply()
+			}
+		})
+	})
+	t.Run("closed", func(t *testing.T) {
+		withFakeClock(t, func(t *testing.T) {
+			f, c := challenged(t)
+			c.send(wire.Request{Op: wire.OpPing, ID: 2}) // as late as the acquire
+			time.Sleep(time.Second)
+			c.close()
+			expectFreeAfterGrace(t, f)
+		})
+	})
 }
 
 func TestConnectionToTheActiveNodeIsNotChallenged(t *testing.T) {

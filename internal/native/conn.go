@@ -56,11 +56,11 @@ type conn struct {
 	killed      atomic.Bool                 // close without waiting for pending I/O
 	caller      atomic.Pointer[auth.Caller] // the authenticated client; nil before the hello or with auth off
 
-	mu             sync.Mutex       // guards the fields below; lock order: node.mu, then mu
-	pending        *pendingRequests // allocated on first use: see ensurePending
-	lastRedirect   *string          // address in the last "moved" push; nil if none was sent
-	sawOtherActive bool             // this node was not active at some time since the last challenge
-	out            output
+	mu           sync.Mutex       // guards the fields below; lock order: node.mu, then mu
+	pending      *pendingRequests // allocated on first use: see ensurePending
+	lastRedirect *string          // address in the last "moved" push; nil if none was sent
+	takeovers    uint64           // Node.PossibleTakeovers at the hello or the last challenge
+	out          output
 }
 
 func newConn(s *Server, nc net.Conn, release func()) *conn {

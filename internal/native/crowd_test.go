@@ -23,7 +23,8 @@ func TestGrantToIdleConnectionAllocatesLittle(t *testing.T) {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		for i := range conns {
-			conns[i] = conn{srv: srv, answersChallenges: true, sawOtherActive: late}
+			conns[i] = conn{srv: srv, answersChallenges: true, takeovers: srv.possibleTakeovers()}
+			grant.Late = late
 			conns[i].Push(&grant)
 		}
 		runtime.ReadMemStats(&after)

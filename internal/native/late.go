@@ -14,9 +14,9 @@ import (
 
 // mayBeLate reports whether a grant has to wait for pauseOutput. The table recognizes late requests
 // only by the repeats that it has served itself, so it cannot vouch for a connection that was open
-// while another node was active. The caller holds c.mu.
+// while another node may have been active. The caller holds c.mu.
 func (c *conn) mayBeLate(grant *locks.Reply) bool {
-	return grant.Late || c.sawOtherActive && c.answersChallenges
+	return grant.Late || c.answersChallenges && c.takeovers != c.srv.possibleTakeovers()
 }
 
 // pauseOutput holds back all further output: until the client has answered a challenge or, if it
@@ -26,7 +26,7 @@ func (c *conn) pauseOutput() {
 		return
 	}
 	if c.answersChallenges {
-		c.sawOtherActive = false
+		c.takeovers = c.srv.possibleTakeovers()
 		c.out.add(&wire.Reply{Op: wire.OpPing, Status: wire.StatusPush}, uncounted)
 	} else {
 		time.AfterFunc(node.LateAcquireDelay, c.resumeOutput)

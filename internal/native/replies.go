@@ -52,7 +52,7 @@ func (c *conn) sendPush(frame *wire.Reply) {
 	switch {
 	case frame.Op == wire.OpMoved:
 		addr := string(frame.Addr)
-		c.lastRedirect, c.sawOtherActive = &addr, true
+		c.lastRedirect = &addr
 		c.out.add(frame, countAsOutput)
 	case c.out.size <= c.srv.cfg.OutputLimit && (c.pending == nil || !c.pending.reorder.hasReadyReplies(frame.Key)):
 		c.out.add(frame, uncounted)

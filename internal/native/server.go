@@ -19,15 +19,16 @@ import (
 // Server serves the native protocol on one listener.
 type Server struct {
 	// Immutable after construction.
-	cfg           Config
-	errorMessages *errorMessages
-	logLimiter    throttle.Limiter
-	refusalSlots  chan struct{} // semaphore for connections that are being refused
-	turns         chan struct{} // semaphore of capacity maxWorkingReaders
-	stop          chan struct{} // closed when the server stops accepting
-	activeNode    func() node.ActiveNode
-	killCtx       context.Context // cancelled by kill, to abort waits for the last replies
-	cancelKillCtx context.CancelFunc
+	cfg               Config
+	errorMessages     *errorMessages
+	logLimiter        throttle.Limiter
+	refusalSlots      chan struct{} // semaphore for connections that are being refused
+	turns             chan struct{} // semaphore of capacity maxWorkingReaders
+	stop              chan struct{} // closed when the server stops accepting
+	activeNode        func() node.ActiveNode
+	possibleTakeovers func() uint64
+	killCtx           context.Context // cancelled by kill, to abort waits for the last replies
+	cancelKillCtx     context.CancelFunc
 
 	wg       sync.WaitGroup // one count per open connection
 	stacks   stackPool
@@ -48,17 +49,18 @@ func New(cfg Config) *Server {
 	ctx, cancel := context.WithCancel(context.Background())
 	cfg.TLS = throttleHandshakes(cfg.TLS)
 	return &Server{
-		cfg:           cfg,
-		errorMessages: newErrorMessages(cfg.Node.Status().MaxLease, cfg.MaxPending),
-		logLimiter:    throttle.Limiter{Limit: maxLogLinesPerSecond, Window: time.Second},
-		refusalSlots:  make(chan struct{}, maxConcurrentRefusals),
-		turns:         make(chan struct{}, maxWorkingReaders),
-		busyPool:      newBusyPool(),
-		stop:          make(chan struct{}),
-		activeNode:    cfg.Node.Active,
-		killCtx:       ctx,
-		cancelKillCtx: cancel,
-		conns:         make(map[*conn]struct{}),
+		cfg:               cfg,
+		errorMessages:     newErrorMessages(cfg.Node.Status().MaxLease, cfg.MaxPending),
+		logLimiter:        throttle.Limiter{Limit: maxLogLinesPerSecond, Window: time.Second},
+		refusalSlots:      make(chan struct{}, maxConcurrentRefusals),
+		turns:             make(chan struct{}, maxWorkingReaders),
+		busyPool:          newBusyPool(),
+		stop:              make(chan struct{}),
+		activeNode:        cfg.Node.Active,
+		possibleTakeovers: cfg.Node.PossibleTakeovers,
+		killCtx:           ctx,
+		cancelKillCtx:     cancel,
+		conns:             make(map[*conn]struct{}),
 	}
 }
 

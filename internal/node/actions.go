@@ -102,6 +102,9 @@ func (n *Node) executeLocked(now locks.Time, a replica.Action) {
 	case replica.RoleChanged:
 		n.roleChangedLocked(a)
 	case replica.Note:
+		if !n.linearizable && signsOfTakeover[a.Fact] {
+			n.takeovers.Add(1)
+		}
 		n.reportFactLocked(a)
 	case replica.PeerClock:
 		n.recordPeerSkewLocked(now, a)
@@ -131,6 +134,7 @@ func (n *Node) becomeActiveLocked(now locks.Time, a replica.BecomeActive) {
 	fx := n.getEffects()
 	epoch := n.table.Activate(now, n.tokenFloorLocked(a.PeerToken, a.Gap), fx)
 	n.tombstoneMarks = tombstoneMarks{}
+	n.takeovers.Add(1)
 	resumed := n.awaitingRedirect
 	n.activating, n.awaitingRedirect = true, false
 	n.gate.acked = replica.Position{}

@@ -133,6 +133,7 @@ type Node struct {
 	active    atomic.Pointer[ActiveNode]
 	roleEpoch atomic.Pointer[roleEpoch]
 	nodeList  atomic.Pointer[NodeList]
+	takeovers atomic.Uint64 // see PossibleTakeovers
 
 	mu            sync.Mutex // guards the fields below
 	table         *locks.Table

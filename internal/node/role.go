@@ -115,3 +115,12 @@ func (c *Config) logger() *slog.Logger {
 	}
 	return c.Log
 }
+
+// PossibleTakeovers rises whenever another node may have served clients without this one knowing of
+// their requests: at an activation and, in priority mode, at a sign of a split brain. It may be called
+// with or without the mutex.
+func (n *Node) PossibleTakeovers() uint64 { return n.takeovers.Load() }
+
+var signsOfTakeover = map[replica.Fact]bool{
+	replica.FactPeerDown: true, replica.FactWaking: true, replica.FactSplitBrain: true, replica.FactOtherActive: true,
+}

@@ -51,6 +51,26 @@ func (s *simulation) grantOneSlotTwice() {
 	}
 }
 
+// Neither side of a split brain knows the other's requests, so each must doubt those that were delayed.
+func TestSplitBrainCountsAsATakeover(t *testing.T) {
+	forThreeNodes(t, func(s *simulation) {
+		w := s.world
+		for _, p := range w.nodes {
+			p.start()
+		}
+		w.run(3 * time.Second)
+		before := []uint64{w.nodes[0].node.PossibleTakeovers(), w.nodes[1].node.PossibleTakeovers()}
+		s.setCutBothWays(0, 1, true)
+		s.setCutBothWays(0, 2, true)
+		w.run(3 * time.Second)
+		for i, p := range w.nodes[:2] {
+			if p.node.PossibleTakeovers() == before[i] {
+				s.checker.fail("n%d has noticed no takeover", p.rank)
+			}
+		}
+	})
+}
+
 // The version rises by a merge while an old standby follows. That standby gets no further events and
 // exits, and the node with the newer journal never serves beside the active one.
 func TestMergeRaisesTheVersion(t *testing.T) {
