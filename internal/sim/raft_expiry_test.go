@@ -90,8 +90,10 @@ var raftExpiryScenarios = map[string]func(*raftCluster){
 		c.isolate(first) // what it expires now never commits
 		c.awaitNewLeader(first, 5*time.Second)
 		second := c.awaitHealthy()
+		takeovers := first.node.PossibleTakeovers()
 		second.runRequest(func() { second.node.Handoff(c.cfg.Names[first.rank]) })
 		c.expect(c.awaitNewLeader(second, time.Second) == first, "the switchover failed")
+		c.expect(first.node.PossibleTakeovers() > takeovers, "the activation does not count as a takeover")
 		c.expectReply(first, acquireCommand("short", time.Millisecond, 0), locks.Granted)
 		c.waitFor(5*time.Second, "the leases to expire", func() bool { return first.table.Stats().Held == 1 })
 	},

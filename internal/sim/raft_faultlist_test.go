@@ -45,6 +45,7 @@ var raftMutations = []mutation{
 	{"a slow disk campaigns first", "quorum/election.go", "if e.hasSlowDisk() {", "if false {", 100},
 	{"a slow disk is the first successor", "quorum/transfer.go", "return p.disk != replica.DiskSlow", "return true", 100},
 	{"a split key's waiters are appended", "locks/apply.go", "e.Kind == EventPrepend {", "false {", 100},
+	{"a new leader trusts older connections", "node/actions.go", "n.takeovers.Add(1)\n\tresumed :=", "resumed :=", 100},
 
 	// The limits on the size of an entry.
 	{"size: a request at a limit expires everything", "node/engine.go", "MaxSweep = expiryChunk", "MaxSweep = 0", 100},
