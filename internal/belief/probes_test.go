@@ -176,6 +176,14 @@ func (w *world) probeQueue(d *lockedRand) {
 	// Only a client that lists all nodes is sure to find the active node within the grace
 	// after the loss of a node.
 	isPromisedLocked := func() bool { return !w.queueAtRisk && (route == "via-list" || !w.nodeWasLost) }
+	arrived := func() (n int) {
+		w.withLock(func() { n = len(order) })
+		if active := w.activeProcess(); active != nil {
+			view, _, _ := active.node.View([]byte("queue"), 0, 0)
+			n += int(view.WaitersTotal)
+		}
+		return n
+	}
 	for i := range queueLength {
 		c := w.connect(host, route, d)
 		w.wg.Go(func() {
@@ -193,7 +201,9 @@ func (w *world) probeQueue(d *lockedRand) {
 				_ = l.Release(w.ctx)
 			}
 		})
-		sleep(w.ctx, 250*ms) // within the rate limit
+		// The pause keeps within the rate limit. Behind a balancer, finding the active node can take longer.
+		for sleep(w.ctx, 250*ms) && arrived() <= i && w.now() < faultsEndAt+recoveryTime {
+		}
 	}
 	sleep(w.ctx, faultsEndAt+recoveryTime-w.now())
 	_ = held.Release(w.ctx)
