@@ -103,8 +103,8 @@ const (
 	OptionFinal       Options = 8 // extend: the end of this lease counts as a release
 
 	// OptionChallenge, in a hello, promises to answer the push OpPing with a ping that has FlagEcho.
-	// A node pushes it before a grant whose request may have been delayed, and holds back that grant
-	// and what follows it until then, within a limit.
+	// A node pushes it before it runs an acquire or sends a grant whose request may have been delayed,
+	// and holds back that and what follows it until then, within a limit.
 	OptionChallenge Options = 16
 )
 

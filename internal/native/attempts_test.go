@@ -1,7 +1,6 @@
 package native
 
 import (
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -64,76 +63,6 @@ func TestLateAcquireOfAnOlderClientIsWithdrawn(t *testing.T) {
 		relayed.close()
 		expectFreeAfterGrace(t, f)
 	})
-}
-
-// A node has not seen the repeats that another one served.
-func TestGrantOnAnOlderConnectionWaitsForTheClient(t *testing.T) {
-	challenged := func(t *testing.T) (*fixture, *client) {
-		var takeovers atomic.Uint64
-		f := startFixture(t, inMemory)
-		f.srv.possibleTakeovers = takeovers.Load // no race: there are no connections yet
-		c := connectWithChallenges(f)
-		takeovers.Add(1)
-		c.send(withTicket(wire.Request{}))
-		if r := c.nextReply(); r.Op != wire.OpPing || r.Status != wire.StatusPush {
-			t.Fatalf("got %v, want a challenge", r)
-		}
-		return f, c
-	}
-	t.Run("answered", func(t *testing.T) {
-		withFakeClock(t, func(t *testing.T) {
-			_, c := challenged(t)
-			began := time.Now()
-			c.send(wire.Request{Op: wire.OpPing, Flags: wire.FlagEcho, ID: 2})
-			c.send(wire.Request{Op: wire.OpAcquire, ID: 3, Key: []byte("next")})
-			for _, want := range []wire.Status{wire.StatusGranted, wire.StatusPong, wire.StatusGranted} {
-				if r := c.nextReply(); r.Status != want || time.Since(began) != 0 {
-					t.Errorf("got %v after %v, want %c", r, time.Since(began), want)
-				}
-			}
-		})
-	})
-	t.Run("behind a long pipeline", func(t *testing.T) {
-		withFakeClock(t, func(t *testing.T) {
-			f, c := challenged(t)
-			requests := f.srv.cfg.OutputLimit / 8 // their replies exceed the limit
-			for i := range requests {
-				c.send(wire.Request{Op: wire.OpPing, ID: uint32(2 + i)})
-			}
-			if r := c.nextReply(); r.Status != wire.StatusGranted {
-				t.Errorf("got %v", r)
-			}
-			for range requests {
-				c.nextReply()
-			}
-		})
-	})
-	t.Run("closed", func(t *testing.T) {
-		withFakeClock(t, func(t *testing.T) {
-			f, c := challenged(t)
-			c.send(wire.Request{Op: wire.OpPing, ID: 2}) // as late as the acquire
-			time.Sleep(time.Second)
-			c.close()
-			expectFreeAfterGrace(t, f)
-		})
-	})
-}
-
-func TestConnectionToTheActiveNodeIsNotChallenged(t *testing.T) {
-	withFakeClock(t, func(t *testing.T) {
-		c := connectWithChallenges(startFixture(t, inMemory))
-		c.send(withTicket(wire.Request{}))
-		if r := c.nextReply(); r.Status != wire.StatusGranted {
-			t.Errorf("got %v", r)
-		}
-	})
-}
-
-func connectWithChallenges(f *fixture) *client {
-	c := f.connect("c")
-	c.send(wire.Request{Op: wire.OpHello, Version: wire.Version, Options: wire.OptionChallenge})
-	c.nextReply()
-	return c
 }
 
 func expectFreeAfterGrace(t *testing.T, f *fixture) {

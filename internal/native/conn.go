@@ -59,7 +59,7 @@ type conn struct {
 	mu           sync.Mutex       // guards the fields below; lock order: node.mu, then mu
 	pending      *pendingRequests // allocated on first use: see ensurePending
 	lastRedirect *string          // address in the last "moved" push; nil if none was sent
-	takeovers    uint64           // Node.PossibleTakeovers at the hello or the last challenge
+	challenge    challengeState
 	out          output
 }
 
@@ -143,8 +143,10 @@ func (c *conn) processInput(b *batch) closeReason {
 	if reason := c.handleFrames(b); reason != stillOpen {
 		return reason
 	}
+	if reason := c.limitWait(b); reason != stillOpen {
+		return reason
+	}
 	c.pushNodeList()
-	c.limitPause()
 	c.Flush()
 	return c.checkOutputLimit()
 }
@@ -185,9 +187,10 @@ func (c *conn) checkOutputLimit() closeReason {
 	return stillOpen
 }
 
-// hasBacklog reports whether the unread replies exceed an eighth of OutputLimit. The caller holds
-// c.mu.
-func (c *conn) hasBacklog() bool { return c.out.limitedBytes > c.srv.cfg.OutputLimit/8 }
+// hasBacklog reports whether the unread replies exceed backlogBytes. The caller holds c.mu.
+func (c *conn) hasBacklog() bool { return c.out.limitedBytes > c.backlogBytes() }
+
+func (c *conn) backlogBytes() int { return c.srv.cfg.OutputLimit / 8 }
 
 // teardown closes the connection. Queued acquires are withdrawn, finished replies are written if
 // the reason allows it, and grants that never reached the socket are released.

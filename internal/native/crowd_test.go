@@ -23,7 +23,7 @@ func TestGrantToIdleConnectionAllocatesLittle(t *testing.T) {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		for i := range conns {
-			conns[i] = conn{srv: srv, answersChallenges: true, takeovers: srv.possibleTakeovers()}
+			conns[i] = conn{srv: srv, answersChallenges: true, challenge: challengeState{confirmed: srv.possibleTakeovers()}}
 			grant.Late = late
 			conns[i].Push(&grant)
 		}

@@ -74,7 +74,7 @@ func (s *Server) RevokeCallers() {
 // from the node. If the node steps down between the two, openSession sends the "moved" push that
 // the session missed.
 func (c *conn) openSession(r *wire.Request, caller *auth.Caller) {
-	c.answersChallenges, c.takeovers = r.Options&wire.OptionChallenge != 0, c.srv.possibleTakeovers()
+	c.answersChallenges, c.challenge.confirmed = r.Options&wire.OptionChallenge != 0, c.srv.possibleTakeovers()
 	st, active := c.srv.cfg.Node.Status(), c.srv.activeNode()
 	hello := welcomeReply(&st, active, c.srv.cfg.Software, r.ID)
 	hello.HTTP, hello.Cluster = []byte(c.srv.cfg.HTTP), []byte(c.srv.cfg.Node.NodeList().Cluster)

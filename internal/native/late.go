@@ -8,16 +8,99 @@ import (
 	"holdfast/wire"
 )
 
-// A relay that stalls can pass on an acquire after its client has closed the connection. A grant
-// that was written cannot be withdrawn, so one whose request may be late stays in the output until
-// the client is known to be there. If the connection ends first, it is withdrawn as unsent.
+// A relay that stalls can pass on an acquire after its client has closed the connection. The table
+// recognizes such a request only by the repeats that it has served itself. So a connection that was
+// open while another node may have been active has to show that its client is still there, by
+// answering a challenge. Until then:
+//
+//   - An acquire does not run, nor do the requests behind it. Withdrawing its grant later would not be
+//     enough, because the node can lose its role in between.
+//   - A grant for an earlier request stays in the output, because one that was written cannot be
+//     withdrawn. If the connection ends first, it is withdrawn as unsent.
 
-// mayBeLate reports whether a grant has to wait for pauseOutput. The table recognizes late requests
-// only by the repeats that it has served itself, so it cannot vouch for a connection that was open
-// while another node may have been active. The caller holds c.mu.
-func (c *conn) mayBeLate(grant *locks.Reply) bool {
-	return grant.Late || c.answersChallenges && c.takeovers != c.srv.possibleTakeovers()
+// challengeState is guarded by conn.mu. Only the reader writes confirmed and deferred, so it may read
+// them without the mutex.
+type challengeState struct {
+	confirmed uint64 // Node.PossibleTakeovers at the hello, or at the last challenge that was answered
+	sentAt    uint64 // Node.PossibleTakeovers at the last challenge
+	pending   bool   // the last challenge has not been answered
+	deferred  []byte // frames that wait for the answer
 }
+
+// needsChallenge reports whether another node may have been active since the client last showed that
+// it is there. The caller is the reader or holds c.mu.
+func (c *conn) needsChallenge() bool {
+	return c.answersChallenges && c.challenge.confirmed != c.srv.possibleTakeovers()
+}
+
+// sendChallenge sends a challenge unless one is pending. The caller holds c.mu.
+func (c *conn) sendChallenge() {
+	if !c.challenge.pending {
+		c.challenge.pending, c.challenge.sentAt = true, c.srv.possibleTakeovers()
+		c.out.add(&wire.Reply{Op: wire.OpPing, Status: wire.StatusPush}, uncounted)
+	}
+}
+
+// handleOrDefer handles r, which was decoded from frame, unless it has to wait for a challenge.
+func (c *conn) handleOrDefer(r *wire.Request, frame []byte, b *batch) closeReason {
+	switch {
+	case r.Op == wire.OpPing && r.Flags == wire.FlagEcho && c.answersChallenges:
+		r.Flags = 0 // it answers only this challenge, even if it is deferred again
+		c.deferFrame(wire.AppendRequest(nil, r))
+		return c.endChallenge(b)
+	case c.challenge.deferred != nil:
+		c.deferFrame(frame)
+	case r.Op == wire.OpAcquire && c.needsChallenge():
+		c.deferFrame(frame)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.sendChallenge()
+	default:
+		return c.handleRequest(r, b)
+	}
+	return stillOpen
+}
+
+func (c *conn) deferFrame(frame []byte) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.challenge.deferred = append(c.challenge.deferred, frame...)
+}
+
+// endChallenge resumes the output and handles the deferred requests. It overwrites b.request.
+func (c *conn) endChallenge(b *batch) closeReason {
+	c.mu.Lock()
+	if c.challenge.pending {
+		c.challenge.confirmed = c.challenge.sentAt
+	}
+	frames := c.challenge.deferred
+	c.challenge.pending, c.challenge.deferred, c.out.pausedAt = false, nil, nil
+	c.mu.Unlock()
+	for len(frames) > 0 {
+		n, _ := b.request.Decode(frames) // it has been decoded before
+		if reason := c.handleOrDefer(&b.request, frames[:n], b); reason != stillOpen {
+			return reason
+		}
+		frames = frames[n:]
+	}
+	c.runBatch(b)
+	return stillOpen
+}
+
+// limitWait stops waiting for the client before the unread replies or the deferred requests grow
+// large. The answer to a challenge may be behind any number of pipelined requests.
+func (c *conn) limitWait(b *batch) closeReason {
+	c.mu.Lock()
+	tooLarge := c.out.pausedAt != nil && c.hasBacklog() || len(c.challenge.deferred) > c.backlogBytes()
+	c.mu.Unlock()
+	if tooLarge {
+		return c.endChallenge(b)
+	}
+	return stillOpen
+}
+
+// mayBeLate reports whether a grant has to wait for pauseOutput. The caller holds c.mu.
+func (c *conn) mayBeLate(grant *locks.Reply) bool { return grant.Late || c.needsChallenge() }
 
 // pauseOutput holds back all further output: until the client has answered a challenge or, if it
 // cannot do that, for long enough that a relay has passed on its close. The caller holds c.mu.
@@ -26,22 +109,11 @@ func (c *conn) pauseOutput() {
 		return
 	}
 	if c.answersChallenges {
-		c.takeovers = c.srv.possibleTakeovers()
-		c.out.add(&wire.Reply{Op: wire.OpPing, Status: wire.StatusPush}, uncounted)
+		c.sendChallenge()
 	} else {
 		time.AfterFunc(node.LateAcquireDelay, c.resumeOutput)
 	}
 	c.out.pausedAt = c.out.grow()
-}
-
-// limitPause ends a pause before it makes the client count as a slow reader. The answer to a
-// challenge may be behind any number of pipelined requests.
-func (c *conn) limitPause() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.hasBacklog() {
-		c.out.pausedAt = nil
-	}
 }
 
 func (c *conn) resumeOutput() {

@@ -32,7 +32,7 @@ func (c *conn) handleFrames(b *batch) closeReason {
 			c.runBatch(b)
 			return stillOpen
 		}
-		if reason := c.handleRequest(r, b); reason != stillOpen {
+		if reason := c.handleOrDefer(r, c.in.bytes()[:n], b); reason != stillOpen {
 			return reason
 		}
 		c.in.consumeFrame(n)
@@ -82,9 +82,6 @@ func (c *conn) handleRequest(r *wire.Request, b *batch) closeReason {
 		c.runBatch(b)
 		c.handleHolders(r)
 	case wire.OpPing:
-		if r.Flags&wire.FlagEcho != 0 && c.answersChallenges {
-			c.resumeOutput()
-		}
 		c.runBatch(b)
 		c.sess.Sync()
 		c.sendNow(&wire.Reply{Op: wire.OpPing, Status: wire.StatusPong, ID: r.ID})

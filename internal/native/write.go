@@ -91,10 +91,10 @@ func (c *conn) recordWrite(n int, err error) bool {
 // heldReplyBytes estimates the memory of one reply in the reorder buffer.
 const heldReplyBytes = 160
 
-// updateOutputUsage counts all unread replies toward the node's buffer limit. The caller holds
-// c.mu.
+// updateOutputUsage counts all unread replies and deferred requests toward the node's buffer limit.
+// The caller holds c.mu.
 func (c *conn) updateOutputUsage() {
-	bytes := c.out.size
+	bytes := c.out.size + len(c.challenge.deferred)
 	if c.pending != nil {
 		bytes += len(c.pending.reorder.replies) * heldReplyBytes
 	}
