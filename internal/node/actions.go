@@ -70,7 +70,7 @@ func (n *Node) executeLocked(now locks.Time, a replica.Action) {
 		n.frozen = true
 	case replica.Unfreeze:
 		n.frozen = false
-		n.runParkedLocked(now)
+		n.resumeLocked(now)
 	case replica.ObserveToken:
 		n.table.ObserveToken(locks.Token(a.Token))
 	case replica.Apply:
@@ -143,7 +143,7 @@ func (n *Node) becomeActiveLocked(now locks.Time, a replica.BecomeActive) {
 	if resumed { // active again before its clients were redirected
 		n.announceStepDownLocked()
 	}
-	n.runParkedLocked(now)
+	n.resumeLocked(now)
 }
 
 func (n *Node) newEpochLocked(now locks.Time, a replica.NewEpoch) {

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/internal/locks"
+	"holdfast/internal/replica"
 )
 
 // crowdSink counts the flushes of all sessions that share it. They block until slow, if any,
@@ -170,4 +172,46 @@ func TestRequestOvertakesWokenFollowers(t *testing.T) {
 		}
 		synctest.Wait()
 	})
+}
+
+// freezableEngine is an engine that a test can freeze.
+type freezableEngine struct {
+	Engine
+	frozen bool
+}
+
+func (e *freezableEngine) MayServe(now replica.Time) bool { return !e.frozen && e.Engine.MayServe(now) }
+
+func TestParkedRequestsRunInStepsAndInOrder(t *testing.T) {
+	n, err := New(Config{Name: "n1", Table: locks.DefaultConfig()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.RunDue()
+	engine := &freezableEngine{Engine: n.engine, frozen: true}
+	n.engine, n.frozen = engine, true
+	var order []int
+	submit := func(i int) {
+		done := func() { order = append(order, i) }
+		if n.Open(locks.Origin{}, new(crowdSink)).Submit([]locks.Command{{Op: locks.OpRelease, Key: []byte("k"), Token: 8}}, done) {
+			done()
+		}
+	}
+	const count = 10 * handoffChunk
+	for i := range count {
+		submit(i)
+	}
+	n.timerWake = make(chan struct{}, 1)
+	engine.frozen = false
+	n.executeLocked(n.lock(), replica.Unfreeze{})
+	n.unlock(nil, nil)
+	if len(order) != handoffChunk || len(n.timerWake) == 0 {
+		t.Errorf("one step ran %d requests and woke the timer %d times", len(order), len(n.timerWake))
+	}
+	submit(count)
+	for n.RunDue() == 0 {
+	}
+	if len(order) != count+1 || !slices.IsSorted(order) {
+		t.Errorf("%d of %d requests ran; in order: %v", len(order), count+1, slices.IsSorted(order))
+	}
 }

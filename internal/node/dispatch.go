@@ -43,14 +43,14 @@ func (n *Node) dispositionLocked(now locks.Time) disposition {
 
 // submitLocked runs, redirects or parks a batch. It returns false if it parked it.
 func (n *Node) submitLocked(now locks.Time, p commandBatch) bool {
-	switch n.dispositionLocked(now) {
-	case serveRequest:
-		n.runBatchLocked(now, p)
-	case parkRequest:
+	switch d := n.dispositionLocked(now); {
+	case d == redirectRequest:
+		n.redirectBatchLocked(now, p)
+	case d == parkRequest || len(n.parkedBatches) > 0:
 		n.parkedBatches = append(n.parkedBatches, p)
 		return false
-	case redirectRequest:
-		n.redirectBatchLocked(now, p)
+	default:
+		n.runBatchLocked(now, p)
 	}
 	return true
 }
@@ -110,18 +110,29 @@ func (n *Node) redirectBatchLocked(now locks.Time, p commandBatch) {
 	}
 }
 
-// runParkedLocked runs the parked batches in arrival order.
-func (n *Node) runParkedLocked(now locks.Time) {
+// resumeLocked continues the requests that waited for the node to serve.
+func (n *Node) resumeLocked(now locks.Time) {
 	n.wakeQueriesLocked()
-	for len(n.parkedBatches) > 0 && n.dispositionLocked(now) == serveRequest {
+	n.runParkedLocked(now)
+}
+
+// runParkedLocked runs one step of the parked batches, in arrival order. Every connection may have
+// parked one, so the timer runs the rest, and new batches are parked behind them meanwhile.
+func (n *Node) runParkedLocked(now locks.Time) {
+	for commands := 0; commands < n.cfg.Table.MaxStep && n.canRunParkedLocked(now); {
 		p := n.parkedBatches[0]
 		n.parkedBatches = n.parkedBatches[1:]
+		commands += max(len(p.commands), 1)
 		n.runBatchLocked(now, p)
 		n.notifyDoneLocked(p)
 	}
 	if len(n.parkedBatches) == 0 {
 		n.parkedBatches = nil
 	}
+}
+
+func (n *Node) canRunParkedLocked(now locks.Time) bool {
+	return len(n.parkedBatches) > 0 && !n.stopped && n.engine.MayServe(engineTime(now))
 }
 
 // redirectParkedLocked answers the parked batches with "moved".

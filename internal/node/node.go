@@ -150,7 +150,7 @@ type Node struct {
 	awaitingRedirect  bool           // stepped down, but clients are not redirected yet
 	stopped           bool           // permanently stopped serving
 	activating        bool           // the table has not finished its activation
-	parkedBatches     []commandBatch // batches that arrived while frozen or awaitingRedirect
+	parkedBatches     []commandBatch // batches that arrived while frozen or awaitingRedirect, or behind such batches
 	pendingRedirects  []locks.Reply  // replies that were outstanding when the node stepped down
 	gate              gate
 	rateLimiter       *rateLimiter    // nil if there is no rate limit

@@ -15,7 +15,7 @@ const (
 	expiryChunk = 128
 
 	// handoffChunk limits the waiters that are granted per acquisition of the mutex, when a key is freed
-	// for a crowd.
+	// for a crowd. It limits the parked commands that run, too.
 	handoffChunk = 256
 
 	// maxUncommittedExpiryBytes is the size of its uncommitted events at which the timer pauses in
@@ -76,6 +76,7 @@ func (n *Node) runDue(scratch *[]*flushTarget) time.Duration {
 		if n.canContinueMergeLocked() {
 			n.mergeChunkLocked(now)
 		}
+		n.runParkedLocked(now)
 		more := n.advanceTableLocked(now)
 		n.timerDeadline = n.nextDeadlineLocked()
 		sleep := min(n.timerDeadline.Sub(n.clock.now()), maxTimerSleep)
@@ -133,7 +134,7 @@ func (n *Node) stopServing() {
 // nextDeadlineLocked returns when the timer must fire next.
 func (n *Node) nextDeadlineLocked() locks.Time {
 	next := locks.Never
-	if n.canContinueMergeLocked() {
+	if n.canContinueMergeLocked() || len(n.parkedBatches) > 0 && n.canRunParkedLocked(n.clock.now()) {
 		return 0 // immediately
 	}
 	if n.isActiveLocked() && !n.frozen && !n.stopped && !n.isExpiryPausedLocked() {
