@@ -215,3 +215,26 @@ func TestParkedRequestsRunInStepsAndInOrder(t *testing.T) {
 		t.Errorf("%d of %d requests ran; in order: %v", len(order), count+1, slices.IsSorted(order))
 	}
 }
+
+// One commit can release a crowd's grants and, behind them, the response for another key.
+func TestResponseOvertakesAFanOut(t *testing.T) {
+	withRunningNode(t, func(n *Node, _ func()) {
+		crowd := &crowdSink{slow: make(chan struct{})}
+		defer close(crowd.slow)
+		queueCrowd(n, crowd, 1000)
+		n.lock()
+		n.waitForJournal = true
+		n.unlock(nil, nil)
+		time.Sleep(2 * time.Second)
+		const count = 3 * maxInlineFlushes
+		var others crowdSink
+		for range count {
+			acquireKey(n.Open(locks.Origin{}, &others), "other", locks.Shared, time.Hour)
+		}
+		n.executeLocked(n.lock(), replica.ReleaseGate{Position: n.engine.Barrier(), Durable: true})
+		n.unlock(nil, nil)
+		if synctest.Wait(); others.flushes.Load() != count {
+			t.Errorf("%d of %d responses were flushed", others.flushes.Load(), count)
+		}
+	})
+}

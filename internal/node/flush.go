@@ -9,9 +9,12 @@ import (
 // waiters, a commit opens the gate, a change wakes a key's followers, the node steps down. Each costs
 // a write or a goroutine's wake-up. The goroutine that ends the section may be a peer link or the
 // timer, which must not fall silent for that long, so it leaves most of them to flushBacklog.
+//
+// There are two queues, so that the response to a request does not wait for the fan-out of another
+// key: Node.responses, and Node.fanOut for waiters, followers and pushes.
 
 const (
-	// maxInlineFlushes limits the flushes that follow a critical section to about a millisecond.
+	// maxInlineFlushes limits a queue's flushes after a critical section to about a millisecond.
 	maxInlineFlushes = 64
 
 	// backlogChunk is how many targets flushBacklog takes at a time.
@@ -21,7 +24,7 @@ const (
 // flushTarget is a session or a waiting query, as something to flush once the mutex is free.
 type flushTarget struct {
 	flusher Flusher // immutable; nil if there is nothing to flush
-	listed  bool    // it is in one of the lists of flushQueue; guarded by node.mu
+	listed  bool    // it is in one of the lists of a flushQueue; guarded by node.mu
 }
 
 // flushQueue holds the targets that await their flush, each at most once.
@@ -29,6 +32,14 @@ type flushQueue struct {
 	section []*flushTarget // added in this critical section
 	backlog []*flushTarget // left by earlier sections, oldest first
 	wake    chan struct{}  // capacity 1: the backlog has grown; nil unless flushBacklog runs
+}
+
+// flushQueueFor returns the queue for a response to a request that did not wait, or else for a fan-out.
+func (n *Node) flushQueueFor(immediate bool) *flushQueue {
+	if immediate {
+		return &n.responses
+	}
+	return &n.fanOut
 }
 
 func (q *flushQueue) add(t *flushTarget) {
@@ -41,11 +52,12 @@ func (q *flushQueue) add(t *flushTarget) {
 // endSection appends to dst the targets that the caller must flush, and moves the others to the
 // backlog. It drops skip, which may be nil.
 func (q *flushQueue) endSection(dst []*flushTarget, skip *Session) []*flushTarget {
+	limit := len(dst) + maxInlineFlushes
 	for _, t := range q.section {
 		switch {
 		case skip != nil && t == &skip.flushTarget:
 			t.listed = false
-		case len(dst) < maxInlineFlushes || q.wake == nil:
+		case len(dst) < limit || q.wake == nil:
 			t.listed = false
 			dst = append(dst, t)
 		default:
@@ -71,26 +83,26 @@ func (q *flushQueue) resume(limit int) (more bool) {
 	return q.backlog != nil
 }
 
-// flushBacklog flushes the backlog until ctx ends, and then all that is left. Between chunks it waits
+// flushBacklog flushes q's backlog until ctx ends, and then all that is left. Between chunks it waits
 // for the scheduler and the mutex as a client does. The goroutines that it wakes thus run a few at a
 // time, and other requests get between them.
-func (n *Node) flushBacklog(ctx context.Context) {
+func (n *Node) flushBacklog(ctx context.Context, q *flushQueue) {
 	wake := make(chan struct{}, 1)
 	n.lock()
-	n.flushes.wake = wake
+	q.wake = wake
 	scratch := n.unlock(nil, nil)
 	for {
 		select {
 		case <-wake:
 		case <-ctx.Done():
 			n.lock()
-			n.flushes.wake = nil
-			n.flushes.resume(len(n.flushes.backlog))
+			q.wake = nil
+			q.resume(len(q.backlog))
 			n.unlock(nil, nil)
 			return
 		}
 		n.lockForRequest()
-		if n.flushes.resume(backlogChunk) {
+		if q.resume(backlogChunk) {
 			trySignal(wake)
 		}
 		scratch = n.unlock(nil, scratch)

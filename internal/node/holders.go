@@ -158,9 +158,10 @@ func (n *Node) awaitHolders(ctx context.Context, q HoldersQuery) (*locks.KeyView
 			return nil, 0, ErrNotActive
 		case d == serveRequest && n.viewQueriedLocked(now, q.Key, k).Cursor != q.After:
 			safe = make(chan bool, 1)
+			flushes := n.flushQueueFor(q.After == 0)
 			n.whenSafeLocked(now, q.Follow, func(ok bool) {
 				safe <- ok
-				n.flushes.add(target)
+				flushes.add(target)
 			})
 		case d == serveRequest && !mayWait:
 			n.unlock(nil, nil)
@@ -272,7 +273,7 @@ func (n *Node) updateQueriesLocked(ev *locks.Event) {
 	switch k := n.queriedKeys[string(ev.Key)]; {
 	case k == nil:
 	case ev.Kind == locks.EventGrant, ev.Kind == locks.EventEnd:
-		k.wake(&n.flushes)
+		k.wake(&n.fanOut)
 	case ev.Kind == locks.EventExtend:
 		k.view = nil
 	}
@@ -281,6 +282,6 @@ func (n *Node) updateQueriesLocked(ev *locks.Event) {
 // wakeQueriesLocked makes all queries look again, because the node has begun or ceased to serve.
 func (n *Node) wakeQueriesLocked() {
 	for _, k := range n.queriedKeys {
-		k.wake(&n.flushes)
+		k.wake(&n.fanOut)
 	}
 }

@@ -70,7 +70,8 @@ func (n *Node) unlock(skip *Session, scratch []*flushTarget) []*flushTarget {
 		panic(fmt.Sprintf("node: %d events that the machine was not given", n.pendingEvents.Len()))
 	}
 	n.wakeTimerLocked()
-	scratch = n.flushes.endSection(scratch[:0], skip)
+	scratch = n.responses.endSection(scratch[:0], skip)
+	scratch = n.fanOut.endSection(scratch, skip)
 	records := n.pendingLogs
 	n.pendingLogs = nil
 	n.mu.Unlock()

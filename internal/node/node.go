@@ -141,7 +141,8 @@ type Node struct {
 	machine       *replica.Machine // the engine of priority mode, for the journal and for merges
 	sessions      sessionRegistry
 	pendingLogs   []slog.Record // written after the mutex is released
-	flushes       flushQueue    // flushed after the mutex is released
+	responses     flushQueue    // flushed after the mutex is released
+	fanOut        flushQueue    // likewise: see flush.go
 	timerDeadline locks.Time    // the deadline that Run sleeps until
 	nextTickAt    locks.Time    // when the engine gets its next regular tick
 

@@ -36,7 +36,8 @@ func (n *Node) Run(ctx context.Context) error {
 	timer := time.NewTimer(maxTimerSleep)
 	defer timer.Stop()
 	var flusher sync.WaitGroup
-	flusher.Go(func() { n.flushBacklog(ctx) })
+	flusher.Go(func() { n.flushBacklog(ctx, &n.responses) })
+	flusher.Go(func() { n.flushBacklog(ctx, &n.fanOut) })
 	var scratch []*flushTarget
 	for {
 		if n.clock.BeforeTimers != nil {
