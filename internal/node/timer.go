@@ -23,6 +23,10 @@ const (
 	// them. Only the timer's own events count, so requests cannot starve it either.
 	maxUncommittedExpiryBytes = 256 << 10
 
+	// handoffWeight is how many times the events of a step count toward that limit if it grants to
+	// waiters. A grant costs every node more than an expiry does, and needs a response.
+	handoffWeight = 4
+
 	// activationChunk limits the keys visited per acquisition of the mutex after an activation.
 	activationChunk = 1000
 
@@ -103,15 +107,18 @@ func (n *Node) advanceTableLocked(now locks.Time) bool {
 		n.activating = n.table.ContinueActivation(now, activationChunk, fx)
 	}
 	more := n.table.NextDeadline() <= now || n.activating
-	n.trackExpiryBytesLocked()
+	n.trackExpiryBytesLocked(fx)
 	n.finishBatchLocked(now, fx, new(batchTiming))
 	return more
 }
 
 // trackExpiryBytesLocked counts the pending events as the timer's until they commit or their epoch
 // ends.
-func (n *Node) trackExpiryBytesLocked() {
+func (n *Node) trackExpiryBytesLocked(fx *locks.Effects) {
 	if size := len(n.pendingEvents.Bytes()); n.linearizable && size > 0 {
+		if fx.HandedOff {
+			size *= handoffWeight
+		}
 		n.uncommittedExpiryBytes += size
 		n.afterCommitLocked(func(bool) { n.uncommittedExpiryBytes -= size })
 	}
