@@ -88,11 +88,11 @@ func serve(ctx context.Context, s *config.Settings, stderr io.Writer) int {
 		log.Error("cannot start", "err", err)
 		return exitFailed
 	}
-	if s.Raft() {
-		lowerGCPercent() // not earlier, because reading the log makes much garbage on a small heap
+	if s.Raft() && os.Getenv("GOGC") == "" {
+		defer runInBackground(adjustGCLoop)() // not earlier, because reading the log makes much garbage on a small heap
 	}
 	d.Start()
-	defer startReleasingMemory(d.Node())()
+	defer runInBackground(func(ctx context.Context) { releaseMemoryLoop(ctx, d.Node()) })()
 	notifySystemd(systemd.SdNotifyReady)
 	failure := d.WaitForStop(ctx, signals)
 	notifySystemd(systemd.SdNotifyStopping)

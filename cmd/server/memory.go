@@ -20,11 +20,11 @@ const (
 	bytesPerConn        = 16 << 10
 )
 
-// startReleasingMemory runs releaseMemoryLoop until stop is called.
-func startReleasingMemory(n *node.Node) (stop func()) {
+// runInBackground runs f in a goroutine. stop cancels its context and waits for it.
+func runInBackground(f func(context.Context)) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var loop sync.WaitGroup
-	loop.Go(func() { releaseMemoryLoop(ctx, n) })
+	loop.Go(func() { f(ctx) })
 	return func() {
 		cancel()
 		loop.Wait()

@@ -43,12 +43,3 @@ func adoptMemoryLimit() {
 		debug.SetMemoryLimit(memoryLimit / 100 * 85) // the rest is for the executable and socket buffers
 	}
 }
-
-// lowerGCPercent lowers GOGC to 50, unless the operator set it. The Raft log produces garbage
-// steadily, so by default the process would reach twice the size of the lock table and the log.
-// Both hold few pointers, which makes a collection cheap.
-func lowerGCPercent() {
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(50)
-	}
-}
