@@ -202,7 +202,11 @@ func (w *world) probeQueue(d *lockedRand) {
 			}
 		})
 		// The pause keeps within the rate limit. Behind a balancer, finding the active node can take longer.
-		for sleep(w.ctx, 250*ms) && arrived() <= i && w.now() < faultsEndAt+recoveryTime {
+		for began := w.now(); sleep(w.ctx, 250*ms) && arrived() <= i && w.now() < faultsEndAt+recoveryTime; {
+			if w.now() > began+2*sec && w.now() < faultsBeginAt {
+				w.fail("waiter %d (%s) is not queued after 2 s without a fault", i, route)
+				return
+			}
 		}
 	}
 	sleep(w.ctx, faultsEndAt+recoveryTime-w.now())
