@@ -39,7 +39,7 @@ func (c *Client) handlePush(n *conn, p *push) {
 	}
 }
 
-// answerChallenge lets the node send the responses that it holds back: see wire.OptionChallenge.
+// answerChallenge lets the node go on with what it holds back: see wire.OptionChallenge.
 func (n *conn) answerChallenge() {
 	cl := n.c.calls.get("")
 	cl.handler = ignoreResult{}

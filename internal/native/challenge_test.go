@@ -136,6 +136,16 @@ func TestGrantToAnEarlierWaiterWaitsForTheClient(t *testing.T) {
 			}
 		})
 	})
+	t.Run("answered before a further takeover", func(t *testing.T) {
+		withOlderConnection(t, func(t *testing.T, c *olderConnection) {
+			grantAfterTakeover(c)
+			c.takeovers.Add(1)
+			c.answer()
+			c.expectStatuses(wire.StatusPush)
+			c.answer()
+			c.expectStatuses(wire.StatusGranted, wire.StatusPong, wire.StatusPong)
+		})
+	})
 	t.Run("closed", func(t *testing.T) {
 		withOlderConnection(t, func(t *testing.T, c *olderConnection) {
 			grantAfterTakeover(c)

@@ -1,6 +1,7 @@
 package native
 
 import (
+	"slices"
 	"time"
 
 	"holdfast/internal/locks"
@@ -13,7 +14,7 @@ import (
 // open while another node may have been active has to show that its client is still there, by
 // answering a challenge. Until then:
 //
-//   - An acquire does not run, nor do the requests behind it. Withdrawing its grant later would not be
+//   - An acquire does not run, nor do its batch and later requests. Withdrawing its grant would not be
 //     enough, because the node can lose its role in between.
 //   - A grant for an earlier request stays in the output, because one that was written cannot be
 //     withdrawn. If the connection ends first, it is withdrawn as unsent.
@@ -28,7 +29,7 @@ type challengeState struct {
 }
 
 // needsChallenge reports whether another node may have been active since the client last showed that
-// it is there. The caller is the reader or holds c.mu.
+// it is there. The caller holds c.mu, or the reader is waiting for it.
 func (c *conn) needsChallenge() bool {
 	return c.answersChallenges && c.challenge.confirmed != c.srv.possibleTakeovers()
 }
@@ -37,12 +38,31 @@ func (c *conn) needsChallenge() bool {
 func (c *conn) sendChallenge() {
 	if !c.challenge.pending {
 		c.challenge.pending, c.challenge.sentAt = true, c.srv.possibleTakeovers()
-		c.out.add(&wire.Reply{Op: wire.OpPing, Status: wire.StatusPush}, uncounted)
+		c.out.addBeforePause(&wire.Reply{Op: wire.OpPing, Status: wire.StatusPush})
 	}
+}
+
+// Admit refuses a batch with an acquire if the connection needs a challenge. That is decided only as
+// the batch runs, because the node can learn of a takeover while the batch waits.
+func (c *conn) Admit(batch []locks.Command) bool {
+	c.batchRefused = c.needsChallenge() && slices.ContainsFunc(batch, func(cmd locks.Command) bool { return cmd.Op == locks.OpAcquire })
+	return !c.batchRefused
+}
+
+// deferBatch keeps the requests of a refused batch until a challenge is answered.
+func (c *conn) deferBatch(b *batch) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.challenge.deferred = slices.Clone(b.frames)
+	c.sendChallenge()
 }
 
 // handleOrDefer handles r, which was decoded from frame, unless it has to wait for a challenge.
 func (c *conn) handleOrDefer(r *wire.Request, frame []byte, b *batch) closeReason {
+	invalid := r.Check()
+	if invalid != nil || !c.mayJoin(r, b) {
+		c.runBatch(b)
+	}
 	switch {
 	case r.Op == wire.OpPing && r.Flags == wire.FlagEcho && c.answersChallenges:
 		r.Flags = 0 // it answers only this challenge, even if it is deferred again
@@ -50,15 +70,13 @@ func (c *conn) handleOrDefer(r *wire.Request, frame []byte, b *batch) closeReaso
 		return c.endChallenge(b)
 	case c.challenge.deferred != nil:
 		c.deferFrame(frame)
-	case r.Op == wire.OpAcquire && c.needsChallenge():
-		c.deferFrame(frame)
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.sendChallenge()
-	default:
-		return c.handleRequest(r, b)
+		return stillOpen
 	}
-	return stillOpen
+	reason := c.handleRequest(r, invalid, b)
+	if c.answersChallenges && b.n > 0 {
+		b.frames = append(b.frames, frame...)
+	}
+	return reason
 }
 
 func (c *conn) deferFrame(frame []byte) {
@@ -74,7 +92,12 @@ func (c *conn) endChallenge(b *batch) closeReason {
 		c.challenge.confirmed = c.challenge.sentAt
 	}
 	frames := c.challenge.deferred
-	c.challenge.pending, c.challenge.deferred, c.out.pausedAt = false, nil, nil
+	c.challenge.pending, c.challenge.deferred = false, nil
+	if c.out.pausedAt != nil && c.needsChallenge() { // the answer may be older than a further takeover
+		c.sendChallenge()
+	} else {
+		c.out.pausedAt = nil
+	}
 	c.mu.Unlock()
 	for len(frames) > 0 {
 		n, _ := b.request.Decode(frames) // it has been decoded before
@@ -92,6 +115,9 @@ func (c *conn) endChallenge(b *batch) closeReason {
 func (c *conn) limitWait(b *batch) closeReason {
 	c.mu.Lock()
 	tooLarge := c.out.pausedAt != nil && c.hasBacklog() || len(c.challenge.deferred) > c.backlogBytes()
+	if tooLarge {
+		c.challenge.sentAt = c.srv.possibleTakeovers() // so that no further challenge follows
+	}
 	c.mu.Unlock()
 	if tooLarge {
 		return c.endChallenge(b)

@@ -38,6 +38,21 @@ func (o *output) add(r *wire.Reply, acct accounting) {
 	o.appendTo(b, r, acct)
 }
 
+// addBeforePause adds an uncounted frame that is written even while the output is paused.
+func (o *output) addBeforePause(r *wire.Reply) {
+	if o.pausedAt == nil {
+		o.add(r, uncounted)
+		return
+	}
+	link := &o.head
+	for *link != o.pausedAt {
+		link = &(*link).next
+	}
+	b := getBuffer(0)
+	o.appendTo(b, r, uncounted)
+	*link, b.next = b, o.pausedAt
+}
+
 // addIfRoom appends a frame unless that would need a further buffer.
 func (o *output) addIfRoom(r *wire.Reply, acct accounting) bool {
 	b := o.tail

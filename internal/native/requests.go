@@ -17,6 +17,7 @@ type batch struct {
 	request  wire.Request // the last decoded request; a local variable would escape to the heap
 	commands [maxBatchCommands]locks.Command
 	n        int
+	frames   []byte // a copy of the commands' requests, if a challenge may defer them
 }
 
 // handleFrames handles every complete frame in the input.
@@ -39,38 +40,51 @@ func (c *conn) handleFrames(b *batch) closeReason {
 	}
 }
 
-// runBatch runs the collected commands. Afterward the input buffer may be overwritten.
+// runBatch runs or defers the collected commands. Afterward the input buffer may be overwritten.
 func (c *conn) runBatch(b *batch) {
-	if b.n > 0 {
-		c.sess.Do(b.commands[:b.n])
-		b.n = 0
+	if b.n == 0 {
+		return
 	}
+	c.batchRefused = false
+	if c.sess.Do(b.commands[:b.n]); c.batchRefused {
+		c.deferBatch(b)
+	}
+	b.n, b.frames = 0, b.frames[:0]
 }
+
+// mayJoin reports whether a valid request can be handled before the batch has run. The others depend
+// on its results, or are answered without the table and must not overtake it.
+func (c *conn) mayJoin(r *wire.Request, b *batch) bool {
+	switch {
+	case b.n == maxBatchCommands:
+		return false
+	case r.Op == wire.OpAcquire:
+		return c.acquireBudget > 0 && !isOrderedRepeat(r)
+	}
+	return r.Op == wire.OpRelease || r.Op == wire.OpExtend
+}
+
+func isOrderedRepeat(r *wire.Request) bool { return r.ID == 0 && r.Flags&wire.FlagRetry != 0 }
 
 // addCommand translates r into a command at the end of the batch.
 func (c *conn) addCommand(r *wire.Request, b *batch) *locks.Command {
-	if b.n == maxBatchCommands {
-		c.runBatch(b)
-	}
 	cmd := &b.commands[b.n]
 	b.n++
 	fillCommand(r, cmd)
 	return cmd
 }
 
-// handleRequest handles one request. Before it replies without asking the table, it runs the batch,
-// so that earlier requests are answered first.
-func (c *conn) handleRequest(r *wire.Request, b *batch) closeReason {
+// handleRequest handles one request. invalid is the result of r.Check. The batch is empty unless r may
+// join it.
+func (c *conn) handleRequest(r *wire.Request, invalid error, b *batch) closeReason {
 	if c.sess == nil {
 		return c.handleHello(r)
 	}
 	if r.Op == wire.OpHello {
-		c.runBatch(b)
 		return c.rejectUnexpected(r, "a second hello")
 	}
-	if err := r.Check(); err != nil {
-		c.runBatch(b)
-		c.queueErrorReply(r, wire.CodeBadArgument, err.Error())
+	if invalid != nil {
+		c.queueErrorReply(r, wire.CodeBadArgument, invalid.Error())
 		return stillOpen
 	}
 	switch r.Op {
@@ -79,10 +93,8 @@ func (c *conn) handleRequest(r *wire.Request, b *batch) closeReason {
 	case wire.OpCancel:
 		c.handleCancel(r, b)
 	case wire.OpHolders:
-		c.runBatch(b)
 		c.handleHolders(r)
 	case wire.OpPing:
-		c.runBatch(b)
 		c.sess.Sync()
 		c.sendNow(&wire.Reply{Op: wire.OpPing, Status: wire.StatusPong, ID: r.ID})
 	default:
@@ -92,15 +104,11 @@ func (c *conn) handleRequest(r *wire.Request, b *batch) closeReason {
 }
 
 func (c *conn) handleAcquire(r *wire.Request, b *batch) {
-	if r.ID == 0 && r.Flags&wire.FlagRetry != 0 {
-		c.runBatch(b)
-		if c.hasQueuedAcquire(r.Key) {
-			c.queueErrorReply(r, wire.CodeBadArgument, "id: 0 with RETRY while another acquire of this key is pending on this connection; give it an id")
-			return
-		}
+	if isOrderedRepeat(r) && c.hasQueuedAcquire(r.Key) {
+		c.queueErrorReply(r, wire.CodeBadArgument, "id: 0 with RETRY while another acquire of this key is pending on this connection; give it an id")
+		return
 	}
 	if c.acquireBudget == 0 {
-		c.runBatch(b)
 		c.refillAcquireBudget()
 	}
 	ref := c.nextRef(r.ID)
@@ -183,11 +191,9 @@ func (c *conn) hasQueuedAcquire(key []byte) bool {
 	return c.pending != nil && c.pending.hasQueuedAcquire(key)
 }
 
-// handleCancel withdraws the oldest queued acquire with the target id. It runs the batch first,
-// because the acquire may be in it. It then runs the cancel alone, because the next cancel may be
-// for the next acquire with the same id.
+// handleCancel withdraws the oldest queued acquire with the target id. It runs the cancel alone,
+// because the next cancel may be for the next acquire with the same id.
 func (c *conn) handleCancel(r *wire.Request, b *batch) {
-	c.runBatch(b)
 	target, ok := c.beginCancel(r)
 	if !ok {
 		c.queueLocalReply(localReply{frame: wire.Reply{Op: wire.OpCancel, Status: wire.StatusNone, ID: r.ID}})

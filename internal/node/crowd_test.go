@@ -182,7 +182,7 @@ type freezableEngine struct {
 
 func (e *freezableEngine) MayServe(now replica.Time) bool { return !e.frozen && e.Engine.MayServe(now) }
 
-func TestParkedRequestsRunInStepsAndInOrder(t *testing.T) {
+func newFrozenNode(t *testing.T) (n *Node, unfreeze func()) {
 	n, err := New(Config{Name: "n1", Table: locks.DefaultConfig()})
 	if err != nil {
 		t.Fatal(err)
@@ -190,6 +190,15 @@ func TestParkedRequestsRunInStepsAndInOrder(t *testing.T) {
 	n.RunDue()
 	engine := &freezableEngine{Engine: n.engine, frozen: true}
 	n.engine, n.frozen = engine, true
+	return n, func() {
+		engine.frozen = false
+		n.executeLocked(n.lock(), replica.Unfreeze{})
+		n.unlock(nil, nil)
+	}
+}
+
+func TestParkedRequestsRunInStepsAndInOrder(t *testing.T) {
+	n, unfreeze := newFrozenNode(t)
 	var order []int
 	submit := func(i int) {
 		done := func() { order = append(order, i) }
@@ -202,9 +211,7 @@ func TestParkedRequestsRunInStepsAndInOrder(t *testing.T) {
 		submit(i)
 	}
 	n.timerWake = make(chan struct{}, 1)
-	engine.frozen = false
-	n.executeLocked(n.lock(), replica.Unfreeze{})
-	n.unlock(nil, nil)
+	unfreeze()
 	if len(order) != handoffChunk || len(n.timerWake) == 0 {
 		t.Errorf("one step ran %d requests and woke the timer %d times", len(order), len(n.timerWake))
 	}
@@ -237,4 +244,26 @@ func TestResponseOvertakesAFanOut(t *testing.T) {
 			t.Errorf("%d of %d responses were flushed", others.flushes.Load(), count)
 		}
 	})
+}
+
+// choosySink is an Admitter.
+type choosySink struct {
+	crowdSink
+	admits bool
+}
+
+func (s *choosySink) Admit([]locks.Command) bool { return s.admits }
+
+// A node can learn of a takeover while a request waits.
+func TestParkedBatchIsAdmittedOnlyWhenItRuns(t *testing.T) {
+	for _, admits := range []bool{false, true} {
+		n, unfreeze := newFrozenNode(t)
+		sink, done := &choosySink{admits: !admits}, false
+		n.Open(locks.Origin{}, sink).Submit([]locks.Command{{Op: locks.OpAcquire, Key: []byte("k")}}, func() { done = true })
+		sink.admits = admits
+		unfreeze()
+		if held := n.Status().Stats.Held > 0; held != admits || !done {
+			t.Errorf("admitted: %v, held: %v, done: %v", admits, held, done)
+		}
+	}
 }

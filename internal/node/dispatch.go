@@ -57,6 +57,9 @@ func (n *Node) submitLocked(now locks.Time, p commandBatch) bool {
 
 // runBatchLocked runs a batch on the table and delivers the results.
 func (n *Node) runBatchLocked(now locks.Time, p commandBatch) {
+	if a, ok := p.session.sink.(Admitter); ok && p.commands != nil && !a.Admit(p.commands) {
+		return
+	}
 	n.raiseVersionLocked(now)
 	fx := n.getEffects()
 	n.recordExpiriesLocked(now, fx)

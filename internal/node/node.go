@@ -107,6 +107,13 @@ type BlockObserver interface {
 	Blocking()
 }
 
+// Admitter is a Sink that decides whether a batch of its session runs, after any wait. A batch that it
+// refuses has no effect and no replies. Admit is called under the mutex, on any goroutine, while the
+// session's caller waits in Do.
+type Admitter interface {
+	Admit(batch []locks.Command) bool
+}
+
 // Node is one server's lock table, with its replication engine and client sessions.
 type Node struct {
 	// Immutable after construction.

@@ -21,7 +21,7 @@ export const CONDITIONAL = 2; // release only if no other request was told of th
 export const FIND_ONLY = 1n; // as the attempt of a repeat: it never makes a new grant, however late it arrives
 export const LAST_ATTEMPT = 2n ** 64n - 1n; // likewise, for a ticket that is given up: every numbered request with it is late from then on
 export const LIST_NODES = 4; // of a hello: push the cluster's nodes, now and when they change
-export const ANSWERS_CHALLENGES = 16; // of a hello: the node may hold back a grant until a ping with ECHO shows that the client is still there
+export const ANSWERS_CHALLENGES = 16; // of a hello: the node may hold back an acquire or a grant until a ping with ECHO shows that the client is still there
 
 /** Features in a welcome. They describe one node, so they count only for requests on that connection. */
 export const FEATURE_OPTIONS = 1; // it honours options, states its grace, and keeps a bound grant while any of its connections is open

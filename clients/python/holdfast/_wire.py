@@ -40,7 +40,7 @@ ECHO = 1  # the flag of the ping that answers a challenge
 AT_LEAST = 1  # never shorten the lease
 CONDITIONAL = 2  # release only if no other request was told of the grant
 LIST_NODES = 4  # push the cluster's nodes, now and when they change
-ANSWERS_CHALLENGES = 16  # the node may hold back a grant until a ping with ECHO shows that the client is still there
+ANSWERS_CHALLENGES = 16  # the node may hold back an acquire or a grant until it gets a ping with ECHO
 
 # Features in a welcome. They describe one node, so they count only for requests on that connection.
 FEATURE_OPTIONS = 1  # it honours options, states its grace, and keeps a bound grant while any of its connections is open
