@@ -15,12 +15,18 @@ type olderConnection struct {
 	t         *testing.T
 	f         *fixture
 	takeovers atomic.Uint64
+	imminent  atomic.Uint64 // takeovers that become known just after the next look
+}
+
+func (c *olderConnection) possibleTakeovers() uint64 {
+	defer c.takeovers.Add(c.imminent.Swap(0))
+	return c.takeovers.Load()
 }
 
 func withOlderConnection(t *testing.T, test func(*testing.T, *olderConnection)) {
 	withFakeClock(t, func(t *testing.T) {
 		c := &olderConnection{t: t, f: startFixture(t, inMemory)}
-		c.f.srv.possibleTakeovers = c.takeovers.Load // no race: there are no connections yet
+		c.f.srv.possibleTakeovers = c.possibleTakeovers // no race: there are no connections yet
 		c.client = connectWithChallenges(c.f)
 		test(t, c)
 	})
@@ -73,6 +79,29 @@ func TestAcquireDoesNotRunBeforeTheChallengeIsAnswered(t *testing.T) {
 		c.expectNoHolder()
 		c.close()
 		c.expectNoHolder()
+	})
+}
+
+func TestReleaseBeforeAChallengedAcquire(t *testing.T) {
+	releaseAndAcquire := func(c *olderConnection, takeovers *atomic.Uint64) {
+		c.send(wire.Request{Op: wire.OpAcquire, ID: 1, Key: []byte("earlier")})
+		token := c.nextReply().Token
+		takeovers.Add(1)
+		c.send(releaseRequest(2, "earlier", token), withTicket(wire.Request{}), wire.Request{Op: wire.OpCancel, ID: 3, Target: 9})
+		c.expectNoHolder()
+	}
+	t.Run("runs at once", func(t *testing.T) {
+		withOlderConnection(t, func(t *testing.T, c *olderConnection) {
+			releaseAndAcquire(c, &c.takeovers)
+			c.expectStatuses(wire.StatusReleased, wire.StatusPush)
+		})
+	})
+	t.Run("keeps its order if the batch is refused", func(t *testing.T) {
+		withOlderConnection(t, func(t *testing.T, c *olderConnection) {
+			releaseAndAcquire(c, &c.imminent)
+			c.answer()
+			c.expectStatuses(wire.StatusPush, wire.StatusReleased, wire.StatusGranted, wire.StatusNone, wire.StatusPong)
+		})
 	})
 }
 

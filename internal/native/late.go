@@ -29,7 +29,7 @@ type challengeState struct {
 }
 
 // needsChallenge reports whether another node may have been active since the client last showed that
-// it is there. The caller holds c.mu, or the reader is waiting for it.
+// it is there. The caller is the reader, holds c.mu, or runs while the reader waits in Session.Do.
 func (c *conn) needsChallenge() bool {
 	return c.answersChallenges && c.challenge.confirmed != c.srv.possibleTakeovers()
 }
@@ -49,7 +49,8 @@ func (c *conn) Admit(batch []locks.Command) bool {
 	return !c.batchRefused
 }
 
-// deferBatch keeps the requests of a refused batch until a challenge is answered.
+// deferBatch keeps the requests of a refused batch until a challenge is answered. They are the first
+// to be deferred, because nothing joins a batch while others are.
 func (c *conn) deferBatch(b *batch) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

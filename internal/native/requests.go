@@ -53,13 +53,13 @@ func (c *conn) runBatch(b *batch) {
 }
 
 // mayJoin reports whether a valid request can be handled before the batch has run. The others depend
-// on its results, or are answered without the table and must not overtake it.
+// on its results, could overtake it with their replies, or would make it wait for a challenge.
 func (c *conn) mayJoin(r *wire.Request, b *batch) bool {
 	switch {
 	case b.n == maxBatchCommands:
 		return false
 	case r.Op == wire.OpAcquire:
-		return c.acquireBudget > 0 && !isOrderedRepeat(r)
+		return c.acquireBudget > 0 && !isOrderedRepeat(r) && !c.needsChallenge()
 	}
 	return r.Op == wire.OpRelease || r.Op == wire.OpExtend
 }
