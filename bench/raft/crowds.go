@@ -94,8 +94,8 @@ func printCrowdTable(ctx context.Context, systems []*crowdSystem) error {
 func printCheckpointTable(ctx context.Context) error {
 	waiters := 10 * *crowdSize
 	without, with, err := raftSystem.compareSizes(ctx, prepareCheckpoint, 0, waiters)
-	if err == nil && without.failures+with.failures > 0 && without.leaderChanges+with.leaderChanges == 0 {
-		err = fmt.Errorf("%d rounds failed without a leader change", without.failures+with.failures)
+	if err == nil && without.failures+with.failures > 0 {
+		err = fmt.Errorf("%d rounds failed, with up to %d leader changes", without.failures+with.failures, max(without.leaderChanges, with.leaderChanges))
 	}
 	if err != nil {
 		return fmt.Errorf("checkpoint: %w", err)
