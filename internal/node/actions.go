@@ -180,15 +180,11 @@ func (n *Node) becomeStandbyLocked() {
 // stepDownLocked turns the table into a standby's, and keeps the waiters' "moved" replies in
 // pendingRedirects.
 func (n *Node) stepDownLocked() {
-	fx := n.getEffects()
+	// There can be a million replies. These effects are not pooled, so that none has to be copied.
+	fx := &locks.Effects{Recorder: n.recorderLocked(), Replies: n.pendingRedirects}
 	n.table.StepDown(fx)
 	n.history.takeStaged() // discard: these waits continue on the next active node
-	for i := range fx.Replies {
-		r := fx.Replies[i]
-		r.Key = append([]byte(nil), r.Key...)
-		n.pendingRedirects = append(n.pendingRedirects, r)
-	}
-	n.putEffects(fx)
+	n.pendingRedirects = fx.Replies
 }
 
 // redirectClientsLocked answers all parked, gated and queued requests with "moved", and sends every
