@@ -229,13 +229,16 @@ func TestResponseOvertakesAFanOut(t *testing.T) {
 		crowd := &crowdSink{slow: make(chan struct{})}
 		defer close(crowd.slow)
 		queueCrowd(n, crowd, 1000)
+		var others crowdSink
+		inCrowd := n.Open(locks.Origin{}, &others)
+		acquireKey(inCrowd, "k", locks.Shared, time.Hour)
 		n.lock()
 		n.waitForJournal = true
 		n.unlock(nil, nil)
 		time.Sleep(2 * time.Second)
 		const count = 3 * maxInlineFlushes
-		var others crowdSink
-		for range count {
+		acquireKey(inCrowd, "other", locks.Shared, time.Hour)
+		for range count - 1 {
 			acquireKey(n.Open(locks.Origin{}, &others), "other", locks.Shared, time.Hour)
 		}
 		n.executeLocked(n.lock(), replica.ReleaseGate{Position: n.engine.Barrier(), Durable: true})
@@ -266,4 +269,35 @@ func TestParkedBatchIsAdmittedOnlyWhenItRuns(t *testing.T) {
 			t.Errorf("admitted: %v, held: %v, done: %v", admits, held, done)
 		}
 	}
+}
+
+// Pipelining clients could otherwise keep each other parked, and fill the gate without limit.
+func TestParkedRequestWaitsAtAFullGate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)))
+		n, unfreeze := newFrozenNode(t)
+		n.waitForJournal, n.cfg.BufferBytes = true, 1
+		time.AfterFunc(time.Second, unfreeze)
+		began := time.Now()
+		acquireKey(n.Open(locks.Origin{}, new(crowdSink)), "k", 0, time.Hour)
+		if waited := time.Since(began) - time.Second; waited != fullGateTimeout {
+			t.Errorf("the request waited %v at a full gate", waited)
+		}
+	})
+}
+
+func TestStepDownDoesNotAllocateForEachWaiter(t *testing.T) {
+	withRunningNode(t, func(n *Node, _ func()) {
+		const count = 10_000
+		queueCrowd(n, new(crowdSink), count)
+		n.lock()
+		defer n.unlock(nil, nil)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		n.stepDownLocked()
+		runtime.ReadMemStats(&after)
+		if mallocs := after.Mallocs - before.Mallocs; mallocs > count/10 || len(n.pendingRedirects) < count {
+			t.Errorf("%d allocations for %d redirects", mallocs, len(n.pendingRedirects))
+		}
+	})
 }

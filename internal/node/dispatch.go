@@ -135,7 +135,8 @@ func (n *Node) runParkedLocked(now locks.Time) {
 }
 
 func (n *Node) canRunParkedLocked(now locks.Time) bool {
-	return len(n.parkedBatches) > 0 && !n.stopped && n.engine.MayServe(engineTime(now))
+	// dispositionLocked may give the engine a tick, whose actions can empty the list.
+	return len(n.parkedBatches) > 0 && n.dispositionLocked(now) == serveRequest && len(n.parkedBatches) > 0
 }
 
 // redirectParkedLocked answers the parked batches with "moved".

@@ -24,11 +24,12 @@ const (
 // flushTarget is a session or a waiting query, as something to flush once the mutex is free.
 type flushTarget struct {
 	flusher Flusher // immutable; nil if there is nothing to flush
-	listed  bool    // it is in one of the lists of a flushQueue; guarded by node.mu
+	listed  [2]bool // for each flushQueue: it is in one of its lists; guarded by node.mu
 }
 
 // flushQueue holds the targets that await their flush, each at most once.
 type flushQueue struct {
+	index   int            // into flushTarget.listed
 	section []*flushTarget // added in this critical section
 	backlog []*flushTarget // left by earlier sections, oldest first
 	wake    chan struct{}  // capacity 1: the backlog has grown; nil unless flushBacklog runs
@@ -43,8 +44,8 @@ func (n *Node) flushQueueFor(immediate bool) *flushQueue {
 }
 
 func (q *flushQueue) add(t *flushTarget) {
-	if !t.listed && t.flusher != nil {
-		t.listed = true
+	if !t.listed[q.index] && t.flusher != nil {
+		t.listed[q.index] = true
 		q.section = append(q.section, t)
 	}
 }
@@ -56,9 +57,9 @@ func (q *flushQueue) endSection(dst []*flushTarget, skip *Session) []*flushTarge
 	for _, t := range q.section {
 		switch {
 		case skip != nil && t == &skip.flushTarget:
-			t.listed = false
+			t.listed[q.index] = false
 		case len(dst) < limit || q.wake == nil:
-			t.listed = false
+			t.listed[q.index] = false
 			dst = append(dst, t)
 		default:
 			if q.backlog = append(q.backlog, t); len(q.backlog) == 1 {

@@ -236,6 +236,7 @@ func New(cfg Config) (*Node, error) {
 		denialLogLimiter: throttle.Limiter{Limit: maxDenialLines, Window: denialWindow},
 		cfg:              cfg,
 		cluster:          cfg.Cluster,
+		fanOut:           flushQueue{index: 1},
 		selfRank:         machine.Rank,
 		instance:         instanceID(machine.Incarnation),
 		waitForJournal:   cfg.Journal != nil && cfg.JournalFirst,

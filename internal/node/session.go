@@ -78,17 +78,18 @@ func (s *Session) submitAndWait(p commandBatch) {
 	} else { // in the same critical section as the first detach, so that no grant comes between
 		s.beginClosingLocked()
 	}
-	var wait chan struct{}
+	var wait chan (<-chan struct{}) // gets notFull once a parked batch has run
 	if !n.submitLocked(now, p) {
-		wait = make(chan struct{})
-		n.parkedBatches[len(n.parkedBatches)-1].done = func() { close(wait) }
+		wait = make(chan (<-chan struct{}), 1)
+		n.parkedBatches[len(n.parkedBatches)-1].done = func() { wait <- n.gateFullLocked() }
 	}
 	notFull := n.gateFullLocked()
 	s.flushScratch = n.unlock(s, s.flushScratch)
 	if wait != nil {
 		s.reportBlocking()
-		<-wait
-	} else if p.commands != nil {
+		notFull = <-wait
+	}
+	if p.commands != nil {
 		s.awaitGate(notFull)
 	}
 }

@@ -142,10 +142,11 @@ func (n *Node) stopServing() {
 // nextDeadlineLocked returns when the timer must fire next.
 func (n *Node) nextDeadlineLocked() locks.Time {
 	next := locks.Never
-	if n.canContinueMergeLocked() || len(n.parkedBatches) > 0 && n.canRunParkedLocked(n.clock.now()) {
+	serving := n.isActiveLocked() && !n.frozen && !n.stopped
+	if n.canContinueMergeLocked() || serving && len(n.parkedBatches) > 0 {
 		return 0 // immediately
 	}
-	if n.isActiveLocked() && !n.frozen && !n.stopped && !n.isExpiryPausedLocked() {
+	if serving && !n.isExpiryPausedLocked() {
 		next = n.table.NextDeadline()
 	}
 	if n.cluster != nil {

@@ -67,7 +67,7 @@ func (m *Machine) checkSwitchover() {
 	case h.target == Nobody && m.freezeCauses != 0:
 		m.failSwitchover("something else froze the service")
 	case h.target == Nobody && h.failedAtStep == m.stepCount:
-		// Let the owner run the parked requests before freezing again.
+		// Let the owner start on the parked requests before freezing again.
 	case h.target == Nobody:
 		m.tryNextCandidate()
 		m.stepDownIfJournalFailing()
@@ -134,7 +134,7 @@ func (m *Machine) sendPrepare(hash uint64) {
 }
 
 // failCandidate gives up on the current candidate and unfreezes. The next candidate is tried in a
-// later step, after the parked requests have run.
+// later step, after the owner has started on the parked requests.
 func (m *Machine) failCandidate(text string) {
 	m.emitNote(FactSwitchoverFailed, m.switchover.target, text)
 	m.switchover.target, m.switchover.failedAtStep = Nobody, m.stepCount

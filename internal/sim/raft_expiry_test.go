@@ -129,6 +129,24 @@ var raftExpiryScenarios = map[string]func(*raftCluster){
 		c.expect(c.awaitHealthy() == leader, "the leader changed")
 		c.expectSmallEntries()
 	},
+	"a handoff to a crowd keeps few grants uncommitted": func(c *raftCluster) {
+		const crowd = 5000
+		const most = 64<<10/24 + 2*256 // grants of 24 bytes; the release and the last step exceed the limit
+		c.setLatencies(100*time.Millisecond, time.Millisecond)
+		c.chunkSize, c.checker.verbose = 0, false
+		leader, holder := c.awaitHealthy(), new(replySink)
+		leader.submitBatch(holder, acquireCommand("crowd", time.Hour, 0))
+		batch := slices.Repeat([]locks.Command{acquireCommand("crowd", time.Hour, locks.Shared)}, crowd)
+		for i := range batch {
+			batch[i].Ref, batch[i].Ticket = uint64(i), locks.Ticket{1, byte(i), byte(i >> 8)}
+		}
+		leader.submitBatch(new(replySink), batch...)
+		c.run(time.Second)
+		leader.submitBatch(holder, locks.Command{Op: locks.OpRelease, Key: []byte("crowd"), Token: holder.last.Token})
+		c.run(90 * time.Millisecond)
+		c.expect(leader.table.Stats().Held <= most, "%d waiters were granted before a commit", leader.table.Stats().Held)
+		c.waitFor(2*time.Second, "all waiters to hold the key", func() bool { return leader.table.Stats().Held == crowd })
+	},
 	"a checkpoint of long keys makes small entries": func(c *raftCluster) {
 		c.holdLongKeys(time.Minute)
 		c.wipeDisk(c.nodes[2]) // a new member needs a checkpoint

@@ -54,6 +54,7 @@ var raftMutations = []mutation{
 	{"size: expiry does not wait for commits", "node/timer.go", "n.linearizable && size > 0", "false", 100},
 	{"size: expiry stays paused after its epoch", "node/timer.go", "func(bool) { n.uncommittedExpiryBytes -= size }", "func(ok bool) { if ok { n.uncommittedExpiryBytes -= size } }", 100},
 	{"size: a checkpoint never splits a key", "locks/snapshot.go", "k.numClaims() > atLeast", "false", 100},
+	{"size: a grant counts as little as an expiry", "node/timer.go", "size *= handoffWeight", "", 100},
 	{"size: a release grants every waiter", "node/engine.go", "MaxStep, handoffChunk)", "MaxStep, 1<<30)", 100},
 	{"size: a checkpoint chunk has any size", "node/raft.go", " || len(chunk.Bytes()) >= maxCheckpointChunkBytes", "", 100},
 }
