@@ -191,8 +191,9 @@ func newFrozenNode(t *testing.T) (n *Node, unfreeze func()) {
 	engine := &freezableEngine{Engine: n.engine, frozen: true}
 	n.engine, n.frozen = engine, true
 	return n, func() {
+		now := n.lock()
 		engine.frozen = false
-		n.executeLocked(n.lock(), replica.Unfreeze{})
+		n.executeLocked(now, replica.Unfreeze{})
 		n.unlock(nil, nil)
 	}
 }
@@ -289,7 +290,10 @@ func TestParkedRequestWaitsAtAFullGate(t *testing.T) {
 func TestStepDownDoesNotAllocateForEachWaiter(t *testing.T) {
 	withRunningNode(t, func(n *Node, _ func()) {
 		const count = 10_000
-		queueCrowd(n, new(crowdSink), count)
+		s := n.Open(locks.Origin{}, new(crowdSink))
+		for i := range count + 1 {
+			s.Do([]locks.Command{{Op: locks.OpAcquire, Ref: uint64(i), Key: []byte("k"), Ticket: locks.Ticket{1, byte(i), byte(i >> 8)}}})
+		}
 		n.lock()
 		defer n.unlock(nil, nil)
 		var before, after runtime.MemStats
