@@ -119,7 +119,7 @@ bench-redis-proxy: setup build ## holdfast redis-proxy beside Redis and the nati
 	go -C bench run ./raft -parts=redis-proxy $(RAFTFLAGS)
 
 .PHONY: bench-crowds
-bench-crowds: setup build ## 1,000 and 10,000 connections at once, beside Redis and etcd, up to 15 minutes; RAFTFLAGS=-holdfastd=/PATH measures another build
+bench-crowds: setup build ## 1,000 and 10,000 connections at once, beside Redis and etcd, about five minutes; RAFTFLAGS=-holdfastd=/PATH measures another build
 	go -C bench/etcd build -o ../../bin/bench-etcd .
 	go -C bench run ./raft -parts=crowds -rounds=3 $(RAFTFLAGS)
 
