@@ -210,6 +210,7 @@ func (t *Table) applyEvent(now Time, e *Event, at location) location {
 	case EventEnd:
 		if at.claimID != 0 {
 			t.reportEnd(now, t, at.claimID, e.Reason)
+			t.recordEnded(e.Key, at)
 			t.freeHolder(at)
 		}
 		t.applyToTombstones(e)
@@ -228,7 +229,7 @@ func (t *Table) applyEvent(now Time, e *Event, at location) location {
 		t.removeFromQueue(at.claimID)
 		t.freeClaim(at.claimID)
 	case EventClear:
-		t.version, t.splitKeys = 0, nil
+		t.version, t.splitKeys, t.endedGrants = 0, nil, mergeRing[endedGrant]{}
 		t.clearAllKeys()
 		t.applyToTombstones(e)
 	case EventVersion:
@@ -239,6 +240,7 @@ func (t *Table) applyEvent(now Time, e *Event, at location) location {
 		t.ObserveToken(e.Token)
 		t.applyToTombstones(e)
 	case EventTrim:
+		t.endedGrants.trim(e.Index)
 		t.applyToTombstones(e)
 	}
 	return at

@@ -33,7 +33,8 @@ type Table struct {
 	checksum         uint64 // the claims' part of Sum
 	tombstones       tombstoneLog
 	outcomes         outcomeLog
-	receivedOutcomes outcomeSet // from EventOutcomes, in a table built for a merge
+	endedGrants      mergeRing[endedGrant] // see stale.go
+	receivedOutcomes outcomeSet            // from EventOutcomes, in a table built for a merge
 	attempts         attemptLog
 	holdTimes        Histogram
 
