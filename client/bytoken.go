@@ -19,13 +19,6 @@ func (c *Client) TryAcquireToken(ctx context.Context, key string, opts ...Acquir
 	return l.token, nil
 }
 
-// Decline releases a grant from TryAcquireToken, unless someone may rely on it. The grant stays if
-// it has been extended, its acquire has been repeated, or the connection or the active node has
-// changed. The error is then [ErrNotHeld], as for a grant that has ended. It retries like Release.
-func (c *Client) Decline(_ context.Context, key string, token uint64) error {
-	return c.releaseToken(key, token, wire.OptionConditional)
-}
-
 // Release releases the grant of key that has the given fencing token, whichever
 // process acquired it. Like [Lock.Release], it retries for 5 s and ignores the
 // end of its context. The error is [ErrNotHeld] if the token does not hold key.
@@ -33,20 +26,16 @@ func (c *Client) Release(ctx context.Context, key string, token uint64) error {
 	if l := c.findLock(key, token); l != nil {
 		return l.Release(ctx)
 	}
-	return c.releaseToken(key, token, 0)
-}
-
-func (c *Client) releaseToken(key string, token uint64, options wire.Options) error {
 	if err := wire.CheckKey([]byte(key)); err != nil {
 		return newOpError("release", key, "", err)
 	}
 	// The grant may have a user-supplied ticket that will be sent again: see replay.go.
 	const userTicket = true
-	res, inDoubt, err := c.roundTrip(context.Background(), key, userTicket, &wire.Request{Op: wire.OpRelease, Token: token, Options: options}, c.clock.now())
+	res, inDoubt, err := c.roundTrip(context.Background(), key, userTicket, &wire.Request{Op: wire.OpRelease, Token: token}, c.clock.now())
 	if err != nil {
 		return newOpError("release", key, "", err)
 	}
-	return notHeldError(&res, key, token, inDoubt && options == 0)
+	return notHeldError(&res, key, token, inDoubt)
 }
 
 // Extend sets the lease of the grant of key that has the given fencing token,
