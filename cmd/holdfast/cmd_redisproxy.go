@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"holdfast/client"
-	"holdfast/cmd/holdfast/internal/redisproxy"
 	"holdfast/internal/parse"
+	"holdfast/internal/redisproxy"
 )
 
 // proxyStartTimeout is how long the proxy waits for the cluster before it serves anyway.

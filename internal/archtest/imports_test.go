@@ -77,9 +77,10 @@ var allowedImports = map[string][]string{
 		"internal/quorum", "internal/quorum/store", "internal/node/raftnode",
 		"internal/auth", "internal/locks", "internal/replica", "internal/node", "internal/native",
 		"internal/web", "internal/web/ui", "internal/replica/link", "internal/tokenmark", "internal/journal", "internal/certs", "internal/metrics"},
-	"internal/fanout":  {},
-	"internal/httpapi": {"internal/fanout"},
-	"cmd/holdfast":     {"internal/fanout", "internal/httpapi", "internal/auth", "internal/connenv", "internal/membership", "internal/parse", "client", "wire"},
+	"internal/fanout":     {},
+	"internal/httpapi":    {"internal/fanout"},
+	"internal/redisproxy": {"client", "wire"},
+	"cmd/holdfast":        {"internal/redisproxy", "internal/fanout", "internal/httpapi", "internal/auth", "internal/connenv", "internal/membership", "internal/parse", "client", "wire"},
 
 	// Public packages and examples.
 	"client":                       {"wire", "internal/connenv", "internal/parse", "internal/socket"},
@@ -108,7 +109,7 @@ var allowedImports = map[string][]string{
 var allowedInTests = map[string][]string{
 	"internal/node/backfill":       {"internal/locks"},
 	"client/holdfasttest/rafttest": {"client"},
-	"internal/belief":              {"client", "wire", "internal/auth", "internal/config", "internal/daemon", "internal/httpapi", "internal/journal", "internal/locks", "internal/logging", "internal/node", "internal/quorum", "internal/replica"},
+	"internal/belief":              {"client", "wire", "internal/auth", "internal/config", "internal/daemon", "internal/httpapi", "internal/journal", "internal/locks", "internal/logging", "internal/node", "internal/quorum", "internal/redisproxy", "internal/replica"},
 	"internal/sim":                 {"internal/history", "internal/node/codec", "internal/node/feed"},
 	"internal/web":                 {"internal/web/webtest", "internal/native", "wire"},
 	"internal/web/ws":              {"internal/web/webtest"},
@@ -116,13 +117,14 @@ var allowedInTests = map[string][]string{
 		"internal/replica/link", "internal/tokenmark", "internal/web", "wire"},
 	"internal/config": {"internal/testenv"},
 
-	"internal/web/ui":  {"internal/web", "internal/auth", "internal/web/browsertest"},
-	"internal/metrics": {"internal/replica", "internal/node/feed"},
-	"cmd/holdfast":     {"client/holdfasttest", "client/holdfasttest/rafttest", "internal/fakeserver"},
-	"client":           {"client/holdfasttest", "internal/fakeserver"},
-	"client/fence":     {"client", "client/holdfasttest", "internal/pgtest"},
-	"examples":         {"client/holdfasttest/rafttest", "internal/pgtest", "internal/web/browsertest"},
-	"internal/e2e":     {"internal/belief", "internal/web/webtest", "internal/replica", "internal/replica/link", "internal/web/browsertest"},
+	"internal/web/ui":     {"internal/web", "internal/auth", "internal/web/browsertest"},
+	"internal/metrics":    {"internal/replica", "internal/node/feed"},
+	"cmd/holdfast":        {"client/holdfasttest", "client/holdfasttest/rafttest", "internal/fakeserver"},
+	"internal/redisproxy": {"client/holdfasttest", "client/holdfasttest/rafttest"},
+	"client":              {"client/holdfasttest", "internal/fakeserver"},
+	"client/fence":        {"client", "client/holdfasttest", "internal/pgtest"},
+	"examples":            {"client/holdfasttest/rafttest", "internal/pgtest", "internal/web/browsertest"},
+	"internal/e2e":        {"internal/belief", "internal/web/webtest", "internal/replica", "internal/replica/link", "internal/web/browsertest"},
 }
 
 func TestImports(t *testing.T) {
