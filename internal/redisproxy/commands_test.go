@@ -40,7 +40,7 @@ func TestRefusals(t *testing.T) {
 			manyKeys = append(manyKeys, strconv.Itoa(i))
 		}
 		for _, args := range [][]string{
-			{"incr", "k"}, {"flushall"}, {"client", "kill", "x"}, {"script", "kill"}, manyKeys,
+			{"incr", "k"}, {"flushall"}, {"nonsense"}, {"client", "kill", "x"}, {"script", "kill"}, manyKeys,
 			{"set", "k", "v"}, {"setnx", "k", "v"}, {"mset", "k", "v"}, {"set", "held", "v"},
 			{"set", "held", "w", "px", "9000"}, {"set", "held", "w", "ifeq", "v", "px", "9000"},
 			{"eval", `redis.call("del", "held") redis.call("set", "held", "w", "px", 9000)`, "0"},
@@ -50,6 +50,7 @@ func TestRefusals(t *testing.T) {
 			{"set", "k", strings.Repeat("\xff", maxBinaryValueBytes+1), "px", "1000"},
 		} {
 			c.want("-"+purpose, args...)
+			c.want("-"+codeRefused, args...)
 		}
 		c.want("-key is too long", "set", strings.Repeat("k", 1024), "v", "px", "1000")
 		for _, ttl := range []string{"86400001", "4294968296", "288230376151712744"} { // the last two wrap around to 1 s

@@ -103,7 +103,7 @@ func (c *conn) handle(args []string) bool {
 	case !c.authDeadline.IsZero() && name != "auth" && name != "hello" && name != "quit":
 		return c.write(errorReply("NOAUTH Authentication required."))
 	case name == "eval" || name == "evalsha":
-		op, err := c.proxy.scripts.prepare(name, args[1:])
+		op, _, err := c.proxy.scripts.prepare(name, args[1:])
 		if err != nil {
 			return c.write(err)
 		}

@@ -85,7 +85,7 @@ func (p *testProxy) listen(ctx context.Context) (addr string) {
 func (p *testProxy) interrupted(meanwhile func(), args ...string) string {
 	op := operation(func(v *view) any { return v.call(args) })
 	if args[0] == "eval" {
-		op, _ = p.scripts.prepare("eval", args[1:])
+		op, _, _ = p.scripts.prepare("eval", args[1:])
 	}
 	once := sync.OnceFunc(meanwhile)
 	tx := newTransaction(p.Proxy, 0, args, nil)

@@ -37,7 +37,7 @@ func startTwins(t *testing.T) twins {
 
 // ignoredDetail matches what may differ: explanations after an error's gist, and in HELLO the version
 // and the connection's ID.
-var ignoredDetail = regexp.MustCompile(`(, with args beginning| script: [0-9a-f]{40}|: ` + purpose + `).*|\$version \S+|\$id \S+`)
+var ignoredDetail = regexp.MustCompile(`( script: [0-9a-f]{40}|: ` + purpose + `).*|\$version \S+|\$id \S+`)
 
 func (tw twins) compare(args ...string) {
 	tw.redis.t.Helper()
@@ -50,7 +50,7 @@ func (tw twins) compare(args ...string) {
 func TestCommandsLikeRedis(t *testing.T) {
 	tw := startTwins(t)
 	const commands = `
-		PING; ping a; ping a b; nonsense; auth x; auth default x; auth ann x; auth
+		PING; ping a; ping a b; auth x; auth default x; auth ann x; auth
 		hello; hello 4; hello x; hello 2 bogus; client getname; client setname n; client getname
 		select 1; set k one ex 1000; select 0; get k; select -1; select x; select
 		get; get k; get a b; set k; set k v px; set k v px 0; set k v ex -1; set k v px x; set k v px 1.5; set k v px +5; set k v px 05

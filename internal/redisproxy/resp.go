@@ -42,9 +42,16 @@ const (
 
 func errorf(format string, args ...any) errorReply { return errorReply(fmt.Sprintf(format, args...)) }
 
+// ERR is only for what Redis would reject too. PhpRedis turns it into false, which a lock library takes
+// for "someone else has the key". Libraries raise these codes, and do not repeat the command.
+const (
+	codeRefused     = "REFUSED"     // Redis would have run the command, but the proxy or the cluster does not
+	codeUnavailable = "UNAVAILABLE" // the command has failed for now, and may or may not have taken effect
+)
+
 // unsupported returns the error for something that Redis can do and a lock cannot.
 func unsupported(format string, args ...any) errorReply {
-	return errorf("ERR %s: %s", fmt.Sprintf(format, args...), purpose)
+	return errorf(codeRefused+" %s: %s", fmt.Sprintf(format, args...), purpose)
 }
 
 func arityError(command string) errorReply {

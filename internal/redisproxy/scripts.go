@@ -43,24 +43,24 @@ func newScripts() *scripts {
 }
 
 // prepare returns the operation for the arguments of EVAL or EVALSHA.
-func (s *scripts) prepare(name string, args []string) (operation, error) {
+func (s *scripts) prepare(name string, args []string) (operation, keyUse, error) {
 	if len(args) < 2 {
-		return nil, arityError(name)
+		return nil, keyUse{}, arityError(name)
 	}
 	numKeys, ok := parseInt(args[1])
 	switch {
 	case !ok:
-		return nil, errNotInteger
+		return nil, keyUse{}, errNotInteger
 	case numKeys < 0:
-		return nil, errorReply("ERR Number of keys can't be negative")
+		return nil, keyUse{}, errorReply("ERR Number of keys can't be negative")
 	case numKeys > int64(len(args)-2):
-		return nil, errorReply("ERR Number of keys can't be greater than number of args")
+		return nil, keyUse{}, errorReply("ERR Number of keys can't be greater than number of args")
 	}
 	source := args[0]
 	if name == "evalsha" {
 		cached := s.find(args[0])
 		if cached == nil {
-			return nil, errorReply("NOSCRIPT No matching script. Please use EVAL.")
+			return nil, keyUse{}, errorReply("NOSCRIPT No matching script. Please use EVAL.")
 		}
 		source = cached.source
 	}
@@ -73,7 +73,7 @@ func (s *scripts) prepare(name string, args []string) (operation, error) {
 			return err
 		}
 		return m.run(loaded.code, v, args[2:2+numKeys], args[2+numKeys:])
-	}, nil
+	}, keyUse{keys: args[2 : 2+numKeys], mayUseOthers: true, mayAcquire: true}, nil
 }
 
 // command runs a subcommand of SCRIPT.

@@ -9,7 +9,7 @@ import (
 
 // evaluate runs a script for which every key is free.
 func evaluate(s *scripts, source string, args ...string) any {
-	op, err := s.prepare("eval", append([]string{source, "0"}, args...))
+	op, _, err := s.prepare("eval", append([]string{source, "0"}, args...))
 	if err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func TestWaitingScriptsKeepNoCode(t *testing.T) {
 	s, ops := newScripts(), make([]operation, 50)
 	before := heap()
 	for i := range ops {
-		ops[i], _ = s.prepare("eval", []string{fmt.Sprintf("local f if f then %s end return %d", strings.Repeat("f()", 2600), i), "0"})
+		ops[i], _, _ = s.prepare("eval", []string{fmt.Sprintf("local f if f then %s end return %d", strings.Repeat("f()", 2600), i), "0"})
 		ops[i](newView(nil))
 	}
 	s.command("flush", nil)

@@ -37,6 +37,13 @@ func (e *entry) delete() { e.changed, e.held, e.value = true, false, "" }
 // several times.
 type operation func(*view) (reply any)
 
+// keyUse is what is known about an operation before it runs.
+type keyUse struct {
+	keys         []string // those that it names, or a script declares
+	mayUseOthers bool
+	mayAcquire   bool
+}
+
 // view is the private state of the keys that an operation uses. It does no I/O: a key that has not
 // been read appears free and is listed in unread, so that the operation can run again with it.
 type view struct {
