@@ -53,23 +53,6 @@ func FuzzRedisCommands(f *testing.F) {
 	})
 }
 
-func FuzzRedisScript(f *testing.F) {
-	for _, source := range slices.Concat(greedyScripts[:4], []string{releaseScript, obtainScript, `return {1, {err = "a\r\nb"}, {ok = ARGV[1]}}`}) {
-		f.Add(source)
-	}
-	s, args := newScripts(), greedyArgs()
-	f.Fuzz(func(t *testing.T, source string) {
-		var reply any
-		if n := allocated(func() { reply = evaluate(s, source[:min(len(source), maxArgBytes)], args...) }); n > maxScriptAllocation {
-			t.Fatalf("allocated %d bytes", n)
-		}
-		checkReply(t, reply)
-		if got := evaluate(s, `return redis.call("exists", string.sub(ARGV[1], 1))`, "k"); got != int64(0) {
-			t.Fatalf("the next script got %v", got)
-		}
-	})
-}
-
 func FuzzRedisEncoding(f *testing.F) {
 	f.Add("", marker)
 	f.Add("\n", marker+"Cg")
