@@ -210,7 +210,6 @@ func (t *Table) applyEvent(now Time, e *Event, at location) location {
 	case EventEnd:
 		if at.claimID != 0 {
 			t.reportEnd(now, t, at.claimID, e.Reason)
-			t.recordEnded(e.Key, at)
 			t.freeHolder(at)
 		}
 		t.applyToTombstones(e)
@@ -229,7 +228,7 @@ func (t *Table) applyEvent(now Time, e *Event, at location) location {
 		t.removeFromQueue(at.claimID)
 		t.freeClaim(at.claimID)
 	case EventClear:
-		t.version, t.splitKeys, t.endedGrants = 0, nil, mergeRing[endedGrant]{}
+		t.version, t.splitKeys = 0, nil
 		t.clearAllKeys()
 		t.applyToTombstones(e)
 	case EventVersion:
@@ -240,7 +239,6 @@ func (t *Table) applyEvent(now Time, e *Event, at location) location {
 		t.ObserveToken(e.Token)
 		t.applyToTombstones(e)
 	case EventTrim:
-		t.endedGrants.trim(e.Index)
 		t.applyToTombstones(e)
 	}
 	return at

@@ -77,7 +77,7 @@
 // on either, the longer lease of a grant that both have, and the highest tokens if a key has too
 // many holders. The choice depends only on the tokens, so it is the same whichever side merges, and
 // merging again changes nothing. Final outcomes that either side reported to clients are respected
-// too: see outcomeLog. For the state of a node that was paused or has crashed, see stale.go.
+// too: see outcomeLog.
 //
 // # Data structures
 //

@@ -34,7 +34,6 @@ type Merger struct {
 	keptTickets   map[Ticket]struct{} // scratch: tickets of the grants kept on the current key
 	keptSlots     slotSet             // scratch: their slots
 	localOutcomes outcomeSet          // final outcomes reported to clients by this node
-	localEnded    endedSummary        // see AssumeStale
 }
 
 // mergeCandidate is a local or remote grant of the key being merged.

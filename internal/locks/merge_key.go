@@ -25,18 +25,16 @@ func (m *Merger) mergeKey(theirs *keyEntry) {
 }
 
 // dropLocallyFinished adds tombstones for the key's remote grants for which this node replied
-// NotHolder, whose attempts finished here, or that are stale and have been overtaken here.
+// NotHolder, or whose attempts finished here.
 func (m *Merger) dropLocallyFinished(theirs *keyEntry, at location) {
-	if len(m.localOutcomes.hashes)+len(m.localEnded.highest) == 0 {
+	if len(m.localOutcomes.hashes) == 0 {
 		return
 	}
 	m.candidates = m.candidates[:0]
 	m.other.eachHolder(theirs, func(id uint32, c *claim) bool {
 		token := Token(c.refOrToken)
 		heldLocally := at.entryID != 0 && m.t.findHolder(at.entryID, token) != 0
-		finished := m.localOutcomes.isDenied(at.keyHash, token) || m.localOutcomes.isFinished(at.keyHash, c)
-		overtaken := m.localEnded.overtakes(at.keyHash, c, m.other.holderPermit(theirs, id))
-		if (finished || overtaken) && !heldLocally && m.endedOn[token] == 0 {
+		if (m.localOutcomes.isDenied(at.keyHash, token) || m.localOutcomes.isFinished(at.keyHash, c)) && !heldLocally && m.endedOn[token] == 0 {
 			m.candidates = append(m.candidates, mergeCandidate{claim: c, id: id})
 		}
 		return true

@@ -11,11 +11,48 @@ import "encoding/binary"
 // merge restore more claims than necessary, but SnapshotForMerge includes it. It is trimmed
 // together with the tombstones. Entries are seeded hashes that include the key, so a client cannot
 // affect a claim on a key that it may not use.
-type outcomeLog = mergeRing[outcome]
+type outcomeLog struct {
+	ring        []outcome // its length is a power of two, or 0
+	head, count int
+}
 
 type outcome struct {
-	hash      uint64
-	localOnly bool // not sent to other nodes
+	hash           uint64
+	tombstoneIndex uint64 // tombstoneLog.next when the outcome was recorded
+	localOnly      bool   // not sent to other nodes
+}
+
+// Capacity limits of the outcome ring. A full ring (6 MB) drops its oldest entry, and an emptied
+// one is freed if it has grown beyond minOutcomeRing.
+const (
+	minOutcomeRing = 1 << 10
+	maxOutcomes    = 1 << 18
+)
+
+func (l *outcomeLog) add(o outcome) {
+	if l.count == len(l.ring) && l.count < maxOutcomes {
+		ring := make([]outcome, max(2*l.count, minOutcomeRing))
+		copy(ring[copy(ring, l.ring[l.head:]):], l.ring[:l.head])
+		l.ring, l.head = ring, 0
+	}
+	if l.count == maxOutcomes {
+		l.head, l.count = (l.head+1)&(maxOutcomes-1), l.count-1
+	}
+	l.ring[(l.head+l.count)&(len(l.ring)-1)] = o
+	l.count++
+}
+
+// at returns the i-th oldest outcome.
+func (l *outcomeLog) at(i int) *outcome { return &l.ring[(l.head+i)&(len(l.ring)-1)] }
+
+// trim drops the outcomes that were recorded before that tombstone index.
+func (l *outcomeLog) trim(tombstoneIndex uint64) {
+	for l.count > 0 && l.ring[l.head].tombstoneIndex < tombstoneIndex {
+		l.head, l.count = (l.head+1)&(len(l.ring)-1), l.count-1
+	}
+	if l.count == 0 && len(l.ring) > minOutcomeRing {
+		*l = outcomeLog{}
+	}
 }
 
 // outcomeSet holds the hashes of an outcomeLog for lookup, with the seed that produced them.
@@ -98,7 +135,7 @@ const (
 // event was valid.
 func (t *Table) applyOutcomes(e *Event) bool {
 	p := &t.receivedOutcomes
-	if len(e.Key)%8 != 0 || len(p.hashes)+len(e.Key)/8 > maxRingEntries || len(p.hashes) > 0 && p.seed != e.Index {
+	if len(e.Key)%8 != 0 || len(p.hashes)+len(e.Key)/8 > maxOutcomes || len(p.hashes) > 0 && p.seed != e.Index {
 		return false
 	}
 	if p.hashes == nil {
@@ -117,7 +154,7 @@ func (t *Table) updateOutcomes(e *Event, at location) {
 	switch {
 	case e.Kind == EventEnd && e.Reason == ByRelease, e.Kind == EventDequeue && (e.Reason == ByCancel || e.Reason == ByRemoval):
 		if ticket := t.claims.at(at.claimID).ticket; t.cfg.KeepTombstones && !ticket.IsZero() {
-			t.outcomes.add(outcome{^hashAttempt(t.cfg.Seed, at.keyHash, ticket), false}, t.tombstones.next) // inverted: see isFinished
+			t.outcomes.add(outcome{^hashAttempt(t.cfg.Seed, at.keyHash, ticket), t.tombstones.next, false}) // inverted: see isFinished
 		}
 	case e.Kind == EventTrim:
 		t.outcomes.trim(e.Index)
@@ -130,7 +167,7 @@ func (t *Table) updateOutcomes(e *Event, at location) {
 // was cancelled.
 func (t *Table) recordFinished(keyHash uint32, ticket Ticket) {
 	if t.cfg.KeepTombstones && !ticket.IsZero() {
-		t.outcomes.add(outcome{hashAttempt(t.cfg.Seed, keyHash, ticket), false}, t.tombstones.next)
+		t.outcomes.add(outcome{hashAttempt(t.cfg.Seed, keyHash, ticket), t.tombstones.next, false})
 	}
 }
 
@@ -139,7 +176,7 @@ func (t *Table) recordFinished(keyHash uint32, ticket Ticket) {
 // it.
 func (t *Table) recordDenied(keyHash uint32, token Token, released bool) {
 	if t.cfg.KeepTombstones && token != 0 {
-		t.outcomes.add(outcome{hashDeniedToken(t.cfg.Seed, keyHash, token), !released}, t.tombstones.next)
+		t.outcomes.add(outcome{hashDeniedToken(t.cfg.Seed, keyHash, token), t.tombstones.next, !released})
 	}
 }
 

@@ -33,8 +33,7 @@ type Table struct {
 	checksum         uint64 // the claims' part of Sum
 	tombstones       tombstoneLog
 	outcomes         outcomeLog
-	endedGrants      mergeRing[endedGrant] // see stale.go
-	receivedOutcomes outcomeSet            // from EventOutcomes, in a table built for a merge
+	receivedOutcomes outcomeSet // from EventOutcomes, in a table built for a merge
 	attempts         attemptLog
 	holdTimes        Histogram
 

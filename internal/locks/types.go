@@ -304,7 +304,6 @@ type Config struct {
 	MaxWaitersPerKey int
 	MaxPending       int  // waiters of one session
 	KeepTombstones   bool // record ended grants for merges; set on a node with peers
-	KeepEndedGrants  bool // also record their keys, for Merger.AssumeStale
 
 	// MaxStep limits the waiters that are served and the expired claims that requests remove, from one
 	// Effects.Reset to the next; 0 = no limit. Advance does the rest.

@@ -73,7 +73,6 @@ func (n *Node) startEngine(cfg replica.Config) (err error) {
 		return err
 	}
 	n.waitForAck, n.cfg.Table.KeepTombstones = n.cluster != nil && cfg.Ack, n.cluster != nil
-	n.cfg.Table.KeepEndedGrants = n.waitForAck
 	n.startTable()
 	if err := n.restoreFromJournal(n.cfg.Journal, &cfg); err != nil {
 		return err

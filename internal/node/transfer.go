@@ -73,17 +73,14 @@ func (n *Node) takeOfferedTable(r replica.Rank) *locks.Table {
 // meanwhile.
 type mergeState struct {
 	merger *locks.Merger // nil if no merge is in progress
-	offer  replica.OfferMerged
+	offer  replica.MergeOffer
 }
 
 // beginMergeLocked starts merging a peer's state into this node's. runDue continues it in chunks,
 // because peers consider a node dead after a second of silence.
 func (n *Node) beginMergeLocked(now locks.Time, a replica.MergeOffer) {
 	fx := n.getEffects()
-	n.merge = mergeState{n.table.BeginMerge(now, n.takeOfferedTable(a.Peer), fx), replica.OfferMerged{Peer: a.Peer, ID: a.ID}}
-	if a.Stale {
-		n.merge.merger.AssumeStale()
-	}
+	n.merge = mergeState{n.table.BeginMerge(now, n.takeOfferedTable(a.Peer), fx), a}
 	n.replicateLocked(now, fx)
 	n.deliverLocked(now, fx)
 }
@@ -99,13 +96,13 @@ func (n *Node) mergeChunkLocked(now locks.Time) {
 	if !more {
 		a := n.merge.offer
 		n.merge = mergeState{}
-		n.stepLocked(now, a)
+		n.stepLocked(now, replica.OfferMerged(a))
 	}
 }
 
 func (n *Node) dropOfferLocked(a replica.DropOffer) {
 	n.offeredTables[a.Peer] = nil
-	if n.merge.offer == replica.OfferMerged(a) {
+	if n.merge.offer == replica.MergeOffer(a) {
 		n.merge = mergeState{}
 	}
 }

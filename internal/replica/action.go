@@ -100,9 +100,8 @@ type (
 	// resulting Events, then OfferMerged. It may work in steps, with other inputs in between, as
 	// long as MayMerge is true and there is no DropOffer.
 	MergeOffer struct {
-		Peer  Rank
-		ID    uint64
-		Stale bool // the peer was paused or has crashed, so what has happened here since takes precedence
+		Peer Rank
+		ID   uint64
 	}
 
 	// ReduceOfferToOutcomes reduces a stashed state to the outcomes that were reported to clients, because the

@@ -150,7 +150,7 @@ func (m *Fetch) codeFields(c *coder) {
 
 func (m *Offer) codeFields(c *coder) {
 	c.u64(&m.ID)
-	c.flags(&m.Adopt, &m.Active, &m.Whole, &m.Stale)
+	c.flags(&m.Adopt, &m.Active, &m.Whole)
 	c.position(&m.Position)
 	c.lineage(&m.Lineage)
 	codeInt53(c, &m.Highest)

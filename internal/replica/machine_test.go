@@ -52,7 +52,7 @@ func (h *harness) feed(in Input) {
 			h.feed(SnapshotChunk{Link: a.Link, Run: encodeRun([]string{"clear"})})
 		case MergeOffer:
 			if !h.manualMerge {
-				h.feed(OfferMerged{Peer: a.Peer, ID: a.ID})
+				h.feed(OfferMerged(a))
 			}
 		}
 	}
@@ -532,7 +532,7 @@ func TestOfferedAncestorIsNotMerged(t *testing.T) {
 		p.expect("Freeze{}")
 		p.deliver(paused, &OfferChunk{ID: 4, Last: true, Events: encodeRun([]string{"clear"})})
 		if merges {
-			p.expect("NewEpoch", "MergeOffer{Peer:0 ID:4 Stale:false}", "Merged{ID:4}", "Unfreeze")
+			p.expect("NewEpoch", "MergeOffer{Peer:0 ID:4}", "Merged{ID:4}", "Unfreeze")
 		} else {
 			p.expect("NewEpoch", "DropOffer{Peer:0 ID:4}", "Merged{ID:4}", "Unfreeze", "!MergeOffer")
 		}
@@ -576,9 +576,9 @@ func TestOfferFromIdleIsolatedNode(t *testing.T) {
 		p.deliver(alone, &Offer{ID: 4, Active: true, Whole: true, Position: Position{600, c.at}, Lineage: c.lineage, Highest: 5000})
 		p.deliver(alone, &OfferChunk{ID: 4, Last: true, Events: encodeRun([]string{"clear"})})
 		if c.known {
-			p.expect("NewEpoch", "ReduceOfferToOutcomes{Peer:2 ID:4}", "MergeOffer{Peer:2 ID:4 Stale:false}", "Merged{ID:4}")
+			p.expect("NewEpoch", "ReduceOfferToOutcomes{Peer:2 ID:4}", "MergeOffer{Peer:2 ID:4}", "Merged{ID:4}")
 		} else {
-			p.expect("NewEpoch", "MergeOffer{Peer:2 ID:4 Stale:false}", "Merged{ID:4}", "!ReduceOfferToOutcomes")
+			p.expect("NewEpoch", "MergeOffer{Peer:2 ID:4}", "Merged{ID:4}", "!ReduceOfferToOutcomes")
 		}
 	}
 }
@@ -660,7 +660,7 @@ func TestSplitBrainWinner(t *testing.T) {
 		p.deliver(id, &OfferChunk{ID: 3, Last: true})
 		p.expect("!StashOffer") // the chunk belongs to another offer
 		p.deliver(id, &OfferChunk{ID: 4, Last: true})
-		p.expect("NewEpoch{PeerToken:5000 Gap:0}", "Why:merge", "MergeOffer{Peer:2 ID:4 Stale:false}", "Merged{ID:4}", "Unfreeze")
+		p.expect("NewEpoch{PeerToken:5000 Gap:0}", "Why:merge", "MergeOffer{Peer:2 ID:4}", "Merged{ID:4}", "Unfreeze")
 		if !p.machine.lineage.covers(p.machine.pos, Position{700, 3}) {
 			t.Error("the loser's state is not on the lineage")
 		}
@@ -714,7 +714,7 @@ func TestMergeInProgress(t *testing.T) {
 		p.setHeartbeat(id, Heartbeat{Role: Active, Complete: true, Active: 2, ActiveEpoch: 700, Position: Position{700, 3}})
 		p.deliver(id, &Offer{ID: 4, Active: true, Whole: true, Position: Position{700, 3}, Highest: 5000})
 		p.deliver(id, &OfferChunk{ID: 4, Last: true, Events: encodeRun([]string{"clear"})})
-		p.expect("MergeOffer{Peer:2 ID:4 Stale:false}", "!Merged", "!Unfreeze")
+		p.expect("MergeOffer{Peer:2 ID:4}", "!Merged", "!Unfreeze")
 		return p, id
 	}
 	t.Run("the link breaks", func(t *testing.T) {
@@ -738,7 +738,7 @@ func TestMergeInProgress(t *testing.T) {
 		p.expect("Unfreeze", "!Merged")
 		p.deliver(id, &Offer{ID: 6, Active: true, Whole: true, Position: Position{800, 1}})
 		p.deliver(id, &OfferChunk{ID: 6, Last: true, Events: encodeRun([]string{"clear"})})
-		p.expect("MergeOffer{Peer:2 ID:6 Stale:false}")
+		p.expect("MergeOffer{Peer:2 ID:6}")
 	})
 	t.Run("another becomes active during a pause", func(t *testing.T) {
 		p, id := begin(t)
@@ -755,7 +755,7 @@ func TestMergeInProgress(t *testing.T) {
 		p.feed(LinkDown{Link: id})
 		p.expect("!MergeOffer", "!DropOffer")
 		p.feed(OfferMerged{Peer: 2, ID: 4})
-		p.expect("Merged{ID:4}", "MergeOffer{Peer:0 ID:7 Stale:false}", "!Unfreeze")
+		p.expect("Merged{ID:4}", "MergeOffer{Peer:0 ID:7}", "!Unfreeze")
 		p.feed(OfferMerged{Peer: 0, ID: 7})
 		p.expect("Unfreeze")
 	})
@@ -925,7 +925,7 @@ func TestStoppingNodeMergesOffer(t *testing.T) {
 	p.takeOutput()
 	p.deliver(id, &Offer{ID: 4, Whole: true, Position: Position{500, 10}})
 	p.deliver(id, &OfferChunk{ID: 4, Last: true, Events: encodeRun([]string{"grant k1 8 x"})})
-	p.expect("MergeOffer{Peer:1 ID:4 Stale:false}", "Merged{ID:4}", "!Exit")
+	p.expect("MergeOffer{Peer:1 ID:4}", "Merged{ID:4}", "!Exit")
 }
 
 // A node that is stopped during a split brain waits, for a limited time, until the two states are
@@ -1245,27 +1245,5 @@ func TestSplitBrainWarning(t *testing.T) {
 	p.feed(DialFailed{Peer: 2, Rejected: "another secret"})
 	if got := p.machine.SplitBrainWarning(); !strings.HasSuffix(got, "Refused: n2 (by the peer: handshake: another secret)") {
 		t.Errorf("says %q", got)
-	}
-}
-
-// Only a node whose replies waited for a standby until it was paused or crashed has a stale state.
-func TestWhichStateIsStale(t *testing.T) {
-	for name, c := range map[string]struct {
-		change func(*Machine)
-		stale  bool
-	}{
-		"paused":                     {func(*Machine) {}, true},
-		"paused, async":              {func(m *Machine) { m.cfg.Ack = false }, false},
-		"paused without a standby":   {func(m *Machine) { m.gate.noStandby = true }, false},
-		"serving in a split brain":   {func(m *Machine) { m.pause.mustStepDown = false }, false},
-		"restarted":                  {func(m *Machine) { m.role = Joining }, true},
-		"restarted, async":           {func(m *Machine) { m.role, m.cfg.Ack = Joining, false }, false},
-		"the standby of a lost side": {func(m *Machine) { m.role, m.pos.Epoch = Standby, m.pos.Epoch+1 }, false},
-	} {
-		m := &Machine{}
-		m.self, m.role, m.pos, m.cfg.Ack, m.pause.mustStepDown = 1, Active, Position{801, 5}, true, true
-		if c.change(m); m.isStale() != c.stale {
-			t.Errorf("%s: stale: %v", name, !c.stale)
-		}
 	}
 }

@@ -116,7 +116,7 @@ func (m *Machine) mergeNext() {
 			}
 			t.merging = true
 			m.freeze(freezeMerging)
-			m.actions.emit(MergeOffer{Peer: r, ID: t.offerID, Stale: t.offer.Stale})
+			m.actions.emit(MergeOffer{Peer: r, ID: t.offerID})
 		}
 	})
 }

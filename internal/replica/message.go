@@ -205,7 +205,6 @@ type Offer struct {
 	Adopt    bool
 	Active   bool // the sender is active and frozen
 	Whole    bool
-	Stale    bool // see Machine.isStale
 	Position Position
 	Lineage  Lineage
 	Highest  Token

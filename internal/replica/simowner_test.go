@@ -116,7 +116,7 @@ func (n *simNode) mergeOffer(a MergeOffer) {
 	for _, k := range n.state.keys() {
 		n.grantNext(k)
 	}
-	n.feed(OfferMerged{Peer: a.Peer, ID: a.ID})
+	n.feed(OfferMerged(a))
 }
 
 // grantNext grants a free key to its first waiter.

@@ -191,7 +191,7 @@ func (m *member) execute(a replica.Action) {
 	case replica.AdoptOffer:
 		m.state, m.offeredState = m.offeredState, checksumState{}
 	case replica.MergeOffer:
-		m.feed(replica.OfferMerged{Peer: a.Peer, ID: a.ID})
+		m.feed(replica.OfferMerged(a))
 	case replica.HashState:
 		m.feed(replica.StateHash{For: a.For, Hash: m.state.sum})
 	case replica.RoleChanged:
