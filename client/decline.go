@@ -65,6 +65,9 @@ func (c *Client) declineOn(t retry, n *conn, key string, token uint64) (released
 		cl, now := c.calls.get(key), c.clock.now()
 		cl.userTicket = true // see Release
 		res, err := c.sendAndWait(&t, n, cl, &wire.Request{Op: wire.OpRelease, Token: token, Options: wire.OptionConditional}, ignoreResult{}, now)
+		if res.status == wire.StatusMoved {
+			c.handleMovedResult(&res)
+		}
 		if err != nil || res.err == nil || res.err == errDropped || res.err == errUnsent {
 			return res.status == wire.StatusReleased, err
 		}
