@@ -80,7 +80,11 @@ func (m *Machine) sendFollow(r Rank) {
 		m.sendControl(r, &Follow{ID: f.streamID, Anew: true})
 		return
 	}
-	m.sendControl(r, &Follow{ID: f.streamID, Position: m.pos, Lineage: m.lineage, Whole: m.stateComplete, Anew: f.needSnapshot})
+	from := m.pos
+	if m.mergedAt.Epoch == m.pos.Epoch { // later events were never answered, and a snapshot discards them
+		from = m.mergedAt
+	}
+	m.sendControl(r, &Follow{ID: f.streamID, Position: from, Lineage: m.lineage, Whole: m.stateComplete, Anew: f.needSnapshot || from != m.pos})
 }
 
 // resync abandons the stream. The next one is requested after a delay, so that a permanently faulty

@@ -1247,3 +1247,20 @@ func TestSplitBrainWarning(t *testing.T) {
 		t.Errorf("says %q", got)
 	}
 }
+
+// With ack, an offer leaves out the events that have not been answered. They stay unanswered, and the
+// node's next snapshot discards them.
+func TestOfferStatesWhatIsAnswered(t *testing.T) {
+	p, standby := newActiveHarness(t, func(c *Config) { c.Ack = true })
+	answered := Position{p.epoch, p.machine.pos.Seq + 1}
+	p.feed(Events{Run: encodeRun([]string{"a", "b"}), Count: 2, Highest: 8})
+	p.deliver(standby, &Ack{ID: 1, Position: answered})
+	p.takeOutput()
+	winner := p.addPeer(0, Heartbeat{Role: Active, Complete: true, Active: 0, ActiveEpoch: 1 << 20, Position: Position{1 << 20, 1}})
+	p.expect(fmt.Sprintf("Active:true Whole:true Position:%v", answered))
+	p.deliver(standby, &Ack{ID: 1, Position: p.machine.pos})
+	p.advance(100 * time.Millisecond)
+	p.expect("!ReleaseGate")
+	p.deliver(winner, &Merged{ID: p.machine.offer.id})
+	p.expect("BecomeStandby", fmt.Sprintf("Position:%v", answered), "!ReleaseGate")
+}

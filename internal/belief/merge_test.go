@@ -1,0 +1,98 @@
+package belief
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/client"
+)
+
+// inAckCluster runs a scenario on three nodes with ack, of which n0 is active.
+func inAckCluster(t *testing.T, play func(t *testing.T, w *world)) {
+	synctest.Test(t, func(t *testing.T) {
+		s := defaultSetup()
+		s["mode"], s["JOURNAL"], s["PREEMPT"] = "ack", "always", "false"
+		w, stop := newWorld(s, newLockedRand(1))
+		defer stop()
+		time.Sleep(probesBeginAt)
+		play(t, w)
+		if !w.isSettled() {
+			t.Error("the cluster has not recovered")
+		}
+	})
+}
+
+// cut stops the traffic from a host to others for d.
+func (w *world) cut(d time.Duration, from int, to ...int) {
+	w.withLock(func() {
+		for _, other := range to {
+			w.cutUntil[[2]int{from, other}] = time.Now().Add(d)
+		}
+	})
+}
+
+func (w *world) freeze(rank int, d time.Duration) {
+	w.withLock(func() { w.procs[rank].frozenUntil = time.Now().Add(d) })
+}
+
+// The active node is paused with events that it has neither replicated nor answered.
+func TestPausedNodeRestoresNoOutdatedGrant(t *testing.T) {
+	inAckCluster(t, func(t *testing.T, w *world) {
+		ctx, host, long := context.Background(), w.newHost(), client.WithLease(probeLease)
+		early := w.newClient(host, client.FollowAny, w.nativeAddr(0).String())
+		defer early.Close()
+		must(early.TryAcquire(ctx, "bound", long, client.BoundToConnection()))
+		token := must(early.TryAcquireToken(ctx, "extended", client.WithLease(2*sec)))
+		must(early.TryAcquire(ctx, "kept", long))
+
+		w.cut(3*sec, 0, 1, 2)
+		go early.TryAcquire(ctx, "unanswered", long)
+		go early.ExtendAtLeast(ctx, "extended", token, probeLease)
+		time.Sleep(50 * ms)
+		w.cut(time.Hour, host, 0, 1, 2)
+		w.freeze(0, 12*sec)
+
+		time.Sleep(9 * sec)
+		late := w.newClient(w.newHost(), client.FollowAny, w.nativeAddr(1).String())
+		defer late.Close()
+		for range 80 {
+			for key, want := range map[string]int{"bound": 0, "extended": 0, "unanswered": 0, "kept": 1} {
+				if state := must(late.Holders(ctx, key)); state.Total != want {
+					t.Fatalf("at %v, %q has the holders %+v", w.now(), key, state.Holders)
+				}
+			}
+			time.Sleep(100 * ms)
+		}
+	})
+}
+
+// A node that is paused just as a partition heals steps down, but has answered grants that the other
+// side lacks. They survive, even on a key that the other side has used meanwhile.
+func TestPausedNodeKeepsAnsweredGrants(t *testing.T) {
+	for _, rank := range []int{0, 1} {
+		for _, sinceHeal := range []time.Duration{-700 * ms, -50 * ms, ms, 3 * ms, 8 * ms} {
+			inAckCluster(t, func(t *testing.T, w *world) {
+				ctx, heal := context.Background(), time.Now().Add(8*sec)
+				w.cut(8*sec, 0, 1, 2)
+				w.cut(8*sec, 1, 0)
+				w.cut(8*sec, 2, 0)
+				time.Sleep(4 * sec)
+				here := w.newClient(w.newHost(), client.FollowAny, w.nativeAddr(rank).String())
+				defer here.Close()
+				there := w.newClient(w.newHost(), client.FollowAny, w.nativeAddr(1-rank).String())
+				defer there.Close()
+				held := must(here.TryAcquire(ctx, "k", client.WithLease(probeLease)))
+				must(0, must(there.TryAcquire(ctx, "k")).Release(ctx))
+
+				time.Sleep(time.Until(heal.Add(sinceHeal)))
+				w.freeze(rank, 750*ms)
+				time.Sleep(8 * sec)
+				if state := must(there.Holders(ctx, "k")); state.Total != 1 || state.Holders[0].Token != held.Token() {
+					t.Errorf("n%d paused %v after the heal: the holders are %+v, want token %d", rank, sinceHeal, state.Holders, held.Token())
+				}
+			})
+		}
+	}
+}
