@@ -12,8 +12,6 @@ import (
 // cluster makes the requests of transactions, with Holdfast's keys.
 type cluster struct{ client *client.Client }
 
-var errExpiredInFlight = errorReply("ERR the lock expired before the cluster had confirmed it")
-
 // read returns the grant of key. Those of other identities, and those that no proxy can have made,
 // are foreign.
 func (c cluster) read(ctx context.Context, key string) (grant, error) {
@@ -36,15 +34,13 @@ func (c cluster) read(ctx context.Context, key string) (grant, error) {
 
 // acquire takes key if it is free, and returns the token, or 0 if it is not. A lost response is
 // recovered through the ticket. With a ticket of our own, the client's cleanup after an error is
-// conditional, like that in transaction.withdraw.
+// conditional, like that in Proxy.decline.
 func (c cluster) acquire(ctx context.Context, key, stored string, lease time.Duration) (uint64, error) {
 	var ticket [16]byte
 	rand.Read(ticket[:])
 	token, err := c.client.TryAcquireToken(ctx, key, client.WithLease(lease), client.WithValue(stored), client.WithTicket(ticket))
 	switch {
-	case ctx.Err() != nil: // the error may match ErrNotAcquired, although the key can be free
-	case errors.Is(err, client.ErrNotHeld):
-		err = errExpiredInFlight
+	case ctx.Err() != nil, errors.Is(err, client.ErrNotHeld): // the error may match ErrNotAcquired, although the key can be free
 	case errors.Is(err, client.ErrNotAcquired), errors.Is(err, client.ErrMismatch):
 		err = nil
 	}
@@ -63,16 +59,4 @@ func (c cluster) shorten(ctx context.Context, key string, token uint64, lease ti
 	retries := c.client.Status().Counters.Retries
 	_, err = c.client.Extend(ctx, key, token, lease)
 	return err != nil || c.client.Status().Counters.Retries != retries, err
-}
-
-// toErrorReply converts the error of a transaction. An outage is not reported as CLUSTERDOWN or
-// TRYAGAIN: libraries repeat such commands, and a repeated DEL could free the next holder's lock.
-func toErrorReply(err error) errorReply {
-	if reply, ok := err.(errorReply); ok {
-		return reply
-	}
-	if errors.Is(err, client.ErrUnauthorized) {
-		return errorf("NOPERM holdfast: %v", err)
-	}
-	return errorf("ERR holdfast: %v", err)
 }

@@ -1,34 +1,47 @@
 package redisproxy
 
 import (
+	"cmp"
 	"math"
 	"strings"
-	"time"
 )
 
 // keyCommand is a command that uses keys. Scripts can call only these.
 type keyCommand struct {
 	minArgs, maxArgs int // not counting the name
+	keyEvery         int // the distance between its keys; 0 = only the first argument is one
+	mayAcquire       bool
 	run              func(v *view, name string, args []string) any
 }
 
 var keyCommands = map[string]keyCommand{
-	"set":      {2, maxArgs, cmdSet},
-	"setnx":    {2, 2, cmdMSet},
-	"mset":     {2, maxArgs, cmdMSet},
-	"msetnx":   {2, maxArgs, cmdMSet},
-	"get":      {1, 1, cmdGet},
-	"mget":     {1, maxArgs, cmdMGet},
-	"getrange": {3, 3, cmdGetRange},
-	"exists":   {1, maxArgs, cmdExists},
-	"del":      {1, maxArgs, cmdDel},
-	"unlink":   {1, maxArgs, cmdDel},
-	"delex":    {1, 3, cmdDelEx},
-	"delifeq":  {2, 2, cmdDelIfEq},
-	"pexpire":  {2, maxArgs, cmdExpire},
-	"expire":   {2, maxArgs, cmdExpire},
-	"pttl":     {1, 1, cmdTTL},
-	"ttl":      {1, 1, cmdTTL},
+	"set":       {2, maxArgs, 0, true, cmdSet},
+	"setnx":     {2, 2, 0, true, cmdMSet},
+	"mset":      {2, maxArgs, 2, true, cmdMSet},
+	"msetnx":    {2, maxArgs, 2, true, cmdMSet},
+	"get":       {1, 1, 0, false, cmdGet},
+	"mget":      {1, maxArgs, 1, false, cmdMGet},
+	"getrange":  {3, 3, 0, false, cmdGetRange},
+	"exists":    {1, maxArgs, 1, false, cmdExists},
+	"del":       {1, maxArgs, 1, false, cmdDel},
+	"unlink":    {1, maxArgs, 1, false, cmdDel},
+	"delex":     {1, 3, 0, false, cmdDelEx},
+	"delifeq":   {2, 2, 0, false, cmdDelIfEq},
+	"pexpire":   {2, maxArgs, 0, false, cmdExpire},
+	"expire":    {2, maxArgs, 0, false, cmdExpire},
+	"pexpireat": {2, maxArgs, 0, false, cmdExpire},
+	"expireat":  {2, maxArgs, 0, false, cmdExpire},
+	"pttl":      {1, 1, 0, false, cmdTTL},
+	"ttl":       {1, 1, 0, false, cmdTTL},
+}
+
+// keyUse returns the keys among the command's arguments.
+func (cmd keyCommand) keyUse(args []string) keyUse {
+	use := keyUse{mayAcquire: cmd.mayAcquire}
+	for i := 0; i < len(args); i += cmp.Or(cmd.keyEvery, len(args)) {
+		use.keys = append(use.keys, args[i])
+	}
+	return use
 }
 
 // call runs the key command args[0] on v.
@@ -47,7 +60,7 @@ func (v *view) call(args []string) any {
 // setOptions are the options of SET, with names in lower case.
 type setOptions struct {
 	condition, expected string // nx, xx, or ifeq with its value
-	unit, expiry        string // px or ex with its value
+	unit, expiry        string // one of expiryForms with its value
 }
 
 func parseSetOptions(args []string) (o setOptions, err error) {
@@ -57,9 +70,9 @@ func parseSetOptions(args []string) (o setOptions, err error) {
 			o.condition = option
 		case option == "ifeq" && o.condition == "" && len(args) > 1:
 			o.condition, o.expected, args = option, args[1], args[1:]
-		case (option == "px" || option == "ex") && (o.unit == "" || o.unit == option) && len(args) > 1:
+		case (option == "px" || option == "ex" || option == "pxat" || option == "exat") && (o.unit == "" || o.unit == option) && len(args) > 1:
 			o.unit, o.expiry, args = option, args[1], args[1:]
-		case option == "get", option == "keepttl", option == "exat", option == "pxat", option == "ifne", option == "ifdeq", option == "ifdne":
+		case option == "get", option == "keepttl", option == "ifne", option == "ifdeq", option == "ifdne":
 			return o, unsupportedOption(args[0])
 		default:
 			return o, errSyntax
@@ -70,9 +83,9 @@ func parseSetOptions(args []string) (o setOptions, err error) {
 
 func cmdSet(v *view, name string, args []string) any {
 	o, err := parseSetOptions(args[2:])
-	ttl := int64(noExpiry)
+	var expiry int64
 	if err == nil && o.unit != "" {
-		if ttl, err = parseExpiry(name, o.expiry, o.unit == "ex"); err == nil && ttl <= 0 {
+		if expiry, err = expiryForms[o.unit].parse(name, o.expiry, v.now); err == nil && expiry <= 0 {
 			err = invalidExpiry(name)
 		}
 	}
@@ -86,7 +99,11 @@ func cmdSet(v *view, name string, args []string) any {
 	if o.condition == "xx" && !e.held || o.condition == "ifeq" && (!e.held || e.value != o.expected) {
 		return nil
 	}
-	e.set(args[1], ttl)
+	if o.unit == "" {
+		e.set(args[1], noExpiry)
+	} else {
+		e.setOrExpire(args[1], expiryForms[o.unit].toTTL(expiry, v.now))
+	}
 	return replyOK
 }
 
@@ -192,18 +209,16 @@ func cmdExpire(v *view, name string, args []string) any {
 	if len(args) > 2 {
 		return unsupportedOption(args[2])
 	}
-	ttl, err := parseExpiry(name, args[1], name == "expire")
+	form := expiryForms[name]
+	expiry, err := form.parse(name, args[1], v.now)
 	if err != nil {
 		return err
 	}
-	switch e := v.get(args[0]); {
-	case !e.held:
+	e := v.get(args[0])
+	if !e.held {
 		return int64(0)
-	case ttl <= 0:
-		e.delete()
-	default:
-		e.set(e.value, ttl)
 	}
+	e.setOrExpire(e.value, form.toTTL(expiry, v.now))
 	return int64(1)
 }
 
@@ -218,20 +233,40 @@ func cmdTTL(v *view, name string, args []string) any {
 	}
 }
 
-// parseExpiry returns an expiry in milliseconds. Like Redis, it refuses one whose end would overflow.
-func parseExpiry(command, text string, inSeconds bool) (int64, error) {
+// expiryForm is a way to give an expiry.
+type expiryForm struct {
+	unit   int64 // milliseconds
+	isTime bool  // it counts from 1970 by the proxy's clock, not from now
+}
+
+// expiryForms has the options of SET and the commands that set an expiry.
+var expiryForms = map[string]expiryForm{
+	"px": {1, false}, "ex": {1000, false}, "pxat": {1, true}, "exat": {1000, true},
+	"pexpire": {1, false}, "expire": {1000, false}, "pexpireat": {1, true}, "expireat": {1000, true},
+}
+
+// parse returns an expiry in milliseconds. Like Redis, it refuses one whose end would overflow.
+func (f expiryForm) parse(command, text string, now int64) (int64, error) {
 	n, ok := parseInt(text)
 	if !ok {
 		return 0, errNotInteger
 	}
-	unit := int64(1)
-	if inSeconds {
-		unit = 1000
+	limit := int64(math.MaxInt64)
+	if !f.isTime {
+		limit -= now
 	}
-	if n > (math.MaxInt64-time.Now().UnixMilli())/unit || n < math.MinInt64/unit {
+	if n > limit/f.unit || n < math.MinInt64/f.unit {
 		return 0, invalidExpiry(command)
 	}
-	return n * unit, nil
+	return n * f.unit, nil
+}
+
+// toTTL returns the milliseconds until an expiry; 0 if it has passed.
+func (f expiryForm) toTTL(expiry, now int64) int64 {
+	if expiry = max(expiry, 0); f.isTime {
+		expiry -= now
+	}
+	return max(expiry, 0)
 }
 
 func invalidExpiry(command string) error {

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"holdfast/client"
@@ -44,18 +44,28 @@ type step struct {
 	token     uint64
 	lease     time.Duration
 	sentAt    time.Time // the lease began no earlier
+
+	// For the renewal before the reply.
+	superseded atomic.Bool // a later command of the connection shortens or releases the grant
+	renewalErr error
 }
 
 // commit applies the effects in v. It returns errConflict, with t.known updated, if the operation
 // must run again.
-func (t *transaction) commit(ctx context.Context, v *view, reply any) error {
-	steps, err := t.plan(v, reply)
+func (t *transaction) commit(ctx context.Context, v *view) error {
+	steps, err := t.plan(v)
 	if err != nil || len(steps) == 0 {
 		return err
 	}
-	if t.abandoned() { // the client may have moved on to a newer grant
-		return errAbandoned
+	if steps[len(steps)-1].action == release {
+		if err := t.awaitEarlierAcquires(ctx); err != nil {
+			return err
+		}
 	}
+	if err := t.checkOrder(steps); err != nil {
+		return err
+	}
+	var leases []*step
 	changedAny := false
 	for i, s := range steps {
 		if s.action == release {
@@ -68,17 +78,31 @@ func (t *transaction) commit(ctx context.Context, v *view, reply any) error {
 		if err := t.apply(ctx, s); err != nil {
 			return err
 		}
+		if s.action != verify && s.action != confirm {
+			leases, s.entry = append(leases, s), nil
+		}
 		changedAny = changedAny || s.action != confirm
 	}
-	// A write to a closed connection usually succeeds, and a renewed grant cannot be withdrawn.
-	if len(t.taken) > 0 && t.abandoned() {
-		return errAbandoned
+	t.leases = leases
+	return nil
+}
+
+// checkOrder returns an error if a step could contradict a command that has not finished, or has
+// arrived later: see promises.
+func (t *transaction) checkOrder(steps []*step) error {
+	for _, s := range steps {
+		switch {
+		case (s.action == lengthen || s.action == shorten) && !t.promises.mayPromise(s.token, s.lease):
+			return errInDoubt
+		case (s.action == shorten || s.action == release) && !t.promises.mayRevoke(s.token, t.request):
+			return errOvertaken
+		}
 	}
-	return t.renewSlow(ctx, steps)
+	return nil
 }
 
 // plan returns the steps for v in order, or an error if one of them is not allowed.
-func (t *transaction) plan(v *view, reply any) ([]*step, error) {
+func (t *transaction) plan(v *view) ([]*step, error) {
 	var steps []*step
 	grantsTime := false
 	for key, e := range v.entries {
@@ -92,7 +116,7 @@ func (t *transaction) plan(v *view, reply any) ([]*step, error) {
 				return nil, err
 			}
 			grantsTime = grantsTime || e.held
-		} else if s.token != 0 && e.ttl >= minConfirmedTTL && (slices.Contains(t.args, e.value) || contains(reply, e.value)) {
+		} else if s.token != 0 && e.ttl >= minConfirmedTTL && (slices.Contains(t.args, e.value) || contains(t.reply, e.value)) {
 			s.action, s.lease = confirm, confirmLease
 		}
 		steps = append(steps, s)
@@ -124,7 +148,7 @@ func (t *transaction) planChange(s *step) (err error) {
 	case s.before.held && s.value != s.before.value:
 		return unsupported("the value of a held lock cannot be overwritten")
 	case s.ttl > maxTTL:
-		return errorReply("ERR the expiry is above the cluster's maximum lease")
+		return errorReply(codeRefused + " the expiry is above the cluster's maximum lease")
 	case s.lease == 0:
 		return unsupported("a lock needs an expiry, or the proxy needs --default-ttl")
 	case !s.before.held:
@@ -138,51 +162,84 @@ func (t *transaction) planChange(s *step) (err error) {
 	return err
 }
 
-func (t *transaction) apply(ctx context.Context, s *step) error {
+func (t *transaction) apply(ctx context.Context, s *step) (err error) {
 	switch s.action {
 	case acquire:
 		return t.acquire(ctx, s)
 	case verify:
 		return t.verify(ctx, s)
+	case confirm:
+		err = t.confirm(ctx, s)
+	case lengthen:
+		err = t.lengthen(ctx, s)
+	case shorten:
+		err = t.shorten(ctx, s)
 	}
-	return t.extend(ctx, s)
+	if errors.Is(err, client.ErrNotHeld) {
+		t.turn.forget(s.key)
+		t.markEnded(s.key)
+		return errConflict
+	}
+	return err
 }
 
+// takenGrant is what a refused acquire shows of a key.
+var takenGrant = grant{held: true, partial: true}
+
 func (t *transaction) acquire(ctx context.Context, s *step) (err error) {
-	if s.token, err = t.cluster.acquire(ctx, s.name, s.stored, s.lease); s.token == 0 {
-		t.known[s.key] = grant{held: true, partial: true}
-		return cmp.Or(err, errConflict)
+	if t.conn.broken.Load() {
+		return errClientLeft
 	}
-	t.taken = append(t.taken, s)
-	return nil
+	if g, ok := t.turn.observed(s.key); !ok || !g.held {
+		_, err = t.turn.observe(s.key, func() (_ grant, err error) {
+			s.token, err = t.cluster.acquire(ctx, s.name, s.stored, s.lease)
+			return takenGrant, err
+		})
+	}
+	if err == nil && s.token == 0 {
+		t.known[s.key] = takenGrant
+		return errConflict
+	}
+	if t.turn.forget(s.key); err == nil {
+		t.promises.addLease(s.token, t.request)
+		t.taken = append(t.taken, s)
+	}
+	return err
 }
 
 // verify reads a key again, after the acquires. Of two scripts that each take one key only if the
 // other is free, at least one then notices the other.
 func (t *transaction) verify(ctx context.Context, s *step) error {
 	now, err := t.read(ctx, s.key)
-	if err == nil && (now.held != s.before.held || now.token != s.token && !s.before.partial) {
+	if now = t.hideNewer(s.key, now); err == nil && (now.held != s.before.held || now.token != s.token && !s.before.partial) {
 		delete(t.known, s.key)
 		return errConflict
 	}
 	return err
 }
 
-func (t *transaction) extend(ctx context.Context, s *step) (err error) {
-	if limit, ok := t.doubts.lookup(s.token); ok && s.lease > limit && s.action != confirm {
-		return errorReply("ERR the lock cannot be extended that far: an unanswered request may still shorten or release it")
-	}
-	if s.action != shorten {
-		err = t.cluster.lengthen(ctx, s.name, s.token, s.lease)
-	} else {
-		var inDoubt bool
-		if inDoubt, err = t.cluster.shorten(ctx, s.name, s.token, s.lease); inDoubt {
-			t.doubts.add(s.token, s.lease)
+func (t *transaction) confirm(ctx context.Context, s *step) (err error) {
+	if q := t.turn.queue(s.key); q.confirmed != s.token {
+		if err = t.cluster.lengthen(ctx, s.name, s.token, s.lease); err == nil {
+			q.confirmed = s.token
 		}
 	}
-	if errors.Is(err, client.ErrNotHeld) {
-		t.markEnded(s.key)
-		return errConflict
+	return err
+}
+
+func (t *transaction) lengthen(ctx context.Context, s *step) error {
+	t.turn.forget(s.key)
+	t.promises.addLease(s.token, t.request)
+	return t.cluster.lengthen(ctx, s.name, s.token, s.lease)
+}
+
+func (t *transaction) shorten(ctx context.Context, s *step) error {
+	t.turn.forget(s.key)
+	t.supersede(s.token)
+	t.promises.addLease(s.token, t.request)
+	inDoubt, err := t.cluster.shorten(ctx, s.name, s.token, s.lease)
+	if inDoubt {
+		t.promises.addDoubt(s.token, s.lease)
 	}
 	return err
 }
@@ -191,16 +248,18 @@ func (t *transaction) extend(ctx context.Context, s *step) (err error) {
 // has changed nothing. Otherwise the reply stands, as if it had been deleted when it was read.
 func (t *transaction) releaseAll(ctx context.Context, steps []*step, changedAny bool) error {
 	for _, s := range steps {
-		slow := time.AfterFunc(slowCommand, func() { t.doubts.add(s.token, 0) }) // its client may give up
-		err := t.cluster.client.Release(ctx, s.name, s.token)
-		slow.Stop()
-		switch {
+		if ctx.Err() != nil { // Release would ignore it
+			return ctx.Err()
+		}
+		t.turn.forget(s.key)
+		t.supersede(s.token)
+		switch err := t.cluster.client.Release(ctx, s.name, s.token); {
 		case err == nil:
 			changedAny = true
 		case errors.Is(err, client.ErrNotHeld):
 			t.markEnded(s.key)
 		default:
-			t.doubts.add(s.token, 0)
+			t.promises.addDoubt(s.token, 0)
 			return err
 		}
 	}
@@ -208,25 +267,4 @@ func (t *transaction) releaseAll(ctx context.Context, steps []*step, changedAny 
 		return errConflict
 	}
 	return nil
-}
-
-// renewSlow restarts each lease of which a tenth may have passed, as in a failover. Redis replies at
-// once, so many clients count a TTL from the reply. It fails rather than report a lease that may be
-// over.
-func (t *transaction) renewSlow(ctx context.Context, steps []*step) error {
-	leases := slices.DeleteFunc(steps, func(s *step) bool { return s.action != acquire && s.action != lengthen })
-	errs := make([]error, len(leases))
-	var renewals sync.WaitGroup
-	for i, s := range leases {
-		if time.Since(s.sentAt) > s.lease/10 {
-			s.sentAt = time.Now()
-			renewals.Go(func() { errs[i] = t.cluster.lengthen(ctx, s.name, s.token, s.lease) })
-		}
-	}
-	renewals.Wait()
-	err := cmp.Or(errs...)
-	if errors.Is(err, client.ErrNotHeld) || err == nil && slices.ContainsFunc(leases, func(s *step) bool { return time.Since(s.sentAt) >= s.lease }) {
-		return errExpiredInFlight
-	}
-	return err
 }

@@ -3,12 +3,11 @@ package redisproxy
 import (
 	"bufio"
 	"context"
-	"errors"
 	"io"
 	"net"
-	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -16,125 +15,157 @@ const (
 	// ioTimeout limits authentication, the rest of a command that has begun, and the write of a
 	// reply. A connection may be idle for ever, as those of a pool are.
 	ioTimeout = 10 * time.Second
-	// commandTimeout limits the requests of one command. A release may take up to 5 s more.
-	commandTimeout = 10 * time.Second
-	// slowCommand is the age at which a command checks whether its client has given up on it.
-	slowCommand = 100 * time.Millisecond
-	// probeTime is how long that check waits for the end of the input.
-	probeTime = 5 * time.Millisecond
 	// lingerTime is how long input is discarded after a last reply. Closing with unread input would
 	// reset the connection, and the client might never see the reply.
 	lingerTime = time.Second
 )
 
-// conn is one client's connection. It runs one command at a time.
+// conn is one client's connection. Its reader starts a goroutine for each command, and whichever of
+// them completes the next reply writes it.
 type conn struct {
+	// Immutable.
 	proxy *Proxy
 	nc    net.Conn
-	r     *bufio.Reader
 	id    int64
+	room  chan struct{} // capacity 1: commands have been answered
 
+	// Owned by the reader.
+	in           input
+	r            *bufio.Reader
 	authDeadline time.Time // zero once the client is authenticated
 	protocol     int64
 	db           int64
 	name         string
+	inMulti      bool // between MULTI and EXEC or DISCARD
 	closing      bool // the current command is the last
+
+	// Owned by the goroutine that is writing.
+	wroteAt time.Time
+
+	requests   sync.WaitGroup // and the declines that they leave behind
+	inputEnded atomic.Bool    // the reader has stopped
+	broken     atomic.Bool    // nothing more can be written
+
+	mu         sync.Mutex // guards the fields below
+	unanswered []*request // in the order of arrival
+	writing    bool
+	servedAt   time.Time // of the last reply that was not a failure
+	readUntil  time.Time // zero = for ever
 }
 
 func newConn(p *Proxy, nc net.Conn, id int64) *conn {
-	c := &conn{proxy: p, nc: nc, r: bufio.NewReaderSize(nc, maxLineBytes), id: id, protocol: 2}
+	c := &conn{proxy: p, nc: nc, id: id, room: make(chan struct{}, 1), protocol: 2}
+	c.in.nc, c.r = nc, bufio.NewReaderSize(&c.in, maxLineBytes)
 	if p.cfg.Password != "" {
 		c.authDeadline = time.Now().Add(ioTimeout)
 	}
 	return c
 }
 
-// serve runs commands until the connection or ctx ends.
+// serve reads commands until the input or ctx ends, and returns once they have been answered.
 func (c *conn) serve(ctx context.Context) {
 	defer c.nc.Close()
-	var busy sync.Mutex // lets the current command finish during a shutdown
-	defer context.AfterFunc(ctx, func() {
-		busy.Lock()
-		defer busy.Unlock()
-		c.nc.Close()
-	})()
-	for !c.closing {
-		args, err := c.read()
-		if malformed, ok := err.(errorReply); ok {
-			c.write(malformed)
-			break
-		}
-		busy.Lock()
-		ok := err == nil && ctx.Err() == nil && (len(args) == 0 || c.handle(args))
-		busy.Unlock()
-		if !ok {
-			return
-		}
+	defer context.AfterFunc(ctx, func() { c.stopReadingIn(0) })()
+	for !c.closing && c.readRequest(ctx) {
 	}
-	if tcp, ok := c.nc.(*net.TCPConn); ok && tcp.CloseWrite() == nil {
+	c.inputEnded.Store(true)
+	c.requests.Wait()
+	if tcp, ok := c.nc.(*net.TCPConn); ok && (c.closing || c.in.hasBacklog.Load()) && tcp.CloseWrite() == nil {
 		tcp.SetReadDeadline(time.Now().Add(lingerTime))
 		io.Copy(io.Discard, tcp)
 	}
 }
 
-func (c *conn) read() ([]string, error) {
-	c.nc.SetReadDeadline(c.authDeadline)
+// readRequest reads the next command and starts it. It reports whether there may be more.
+func (c *conn) readRequest(ctx context.Context) bool {
+	c.setReadDeadline(c.authDeadline)
 	if _, err := c.r.Peek(1); err != nil {
-		return nil, err
-	}
-	if c.authDeadline.IsZero() {
-		c.nc.SetReadDeadline(time.Now().Add(ioTimeout))
-	}
-	return readCommand(c.r)
-}
-
-func (c *conn) write(reply any) bool {
-	c.nc.SetWriteDeadline(time.Now().Add(ioTimeout))
-	_, err := c.nc.Write(appendReply(nil, reply, c.protocol))
-	return err == nil
-}
-
-// handle runs a command and writes its reply. It reports whether the connection can still be used.
-func (c *conn) handle(args []string) bool {
-	name := strings.ToLower(args[0])
-	switch {
-	case name == "post" || name == "host:": // HTTP, which a web page can make a browser send here
 		return false
-	case !c.authDeadline.IsZero() && name != "auth" && name != "hello" && name != "quit":
-		return c.write(errorReply("NOAUTH Authentication required."))
-	case name == "eval" || name == "evalsha":
-		op, _, err := c.proxy.scripts.prepare(name, args[1:])
-		if err != nil {
-			return c.write(err)
+	}
+	reserved := c.waitForRoom()
+	if c.authDeadline.IsZero() {
+		c.setReadDeadline(time.Now().Add(ioTimeout))
+	}
+	args, err := readCommand(c.r)
+	malformed, isMalformed := err.(errorReply)
+	var r *request
+	switch {
+	case isMalformed:
+		r, c.closing = &request{reply: malformed}, true
+	case err == nil && ctx.Err() == nil && len(args) > 0 && !isHTTP(args[0]):
+		r = c.newRequest(args)
+	default:
+		c.proxy.memory.release(reserved)
+		return err == nil && len(args) == 0
+	}
+	r.reserved = min(reserved, cost(args, r.isScript))
+	c.proxy.memory.release(reserved - r.reserved)
+	c.start(r)
+	return true
+}
+
+// isHTTP recognizes a request that a web page can make a browser send here.
+func isHTTP(name string) bool {
+	return strings.EqualFold(name, "post") || strings.EqualFold(name, "host:")
+}
+
+// waitForRoom waits until another command may be read, and returns the memory reserved for it.
+func (c *conn) waitForRoom() (reserved int64) {
+	for {
+		c.mu.Lock()
+		n := len(c.unanswered)
+		c.mu.Unlock()
+		if n == 0 {
+			return 0
+		} else if n < maxUnanswered && c.proxy.memory.take(maxCost) {
+			return maxCost
 		}
-		return c.transact(args, op)
-	case keyCommands[name].run != nil:
-		return c.transact(args, func(v *view) any { return v.call(args) })
+		c.in.stall(moment{time.Now(), c.proxy.order.lastSeq.Load()})
+		<-c.room
 	}
-	return c.write(c.sessionCommand(name, args))
 }
 
-// transact runs op against the cluster and writes its reply. Grants that the client cannot learn of
-// are released.
-func (c *conn) transact(args []string, op operation) (answered bool) {
-	began := time.Now()
-	abandoned := func() bool { return time.Since(began) >= slowCommand && c.inputEnded() }
-	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
-	defer cancel()
-	t := newTransaction(c.proxy, c.db, args, abandoned)
-	reply, err := t.run(ctx, op)
-	if err != nil {
-		return err != errAbandoned && c.write(toErrorReply(err))
+// start queues r for its keys and for its reply, and runs it in the background.
+func (c *conn) start(r *request) {
+	r.conn, r.protocol, r.finished = c, c.protocol, make(chan struct{})
+	r.arrived.at = time.Now()
+	if r.op != nil {
+		r.turn = c.proxy.order.enqueue(r.db, r.keys)
+		r.arrived.afterSeq = r.turn.seq - 1
 	}
-	if answered = c.write(reply); !answered {
-		t.withdraw()
+	c.mu.Lock()
+	if backlog := c.in.backlogSince; !backlog.isZero() {
+		// A pipeline that is being served may take any time.
+		r.arrived = moment{later(backlog.at, c.servedAt), backlog.afterSeq}
 	}
-	return answered
+	c.unanswered = append(c.unanswered, r)
+	c.mu.Unlock()
+	c.requests.Go(r.run)
 }
 
-// inputEnded reports whether the client has closed the connection.
-func (c *conn) inputEnded() bool {
-	c.nc.SetReadDeadline(time.Now().Add(probeTime))
-	_, err := c.r.Peek(maxLineBytes)
-	return err != nil && !errors.Is(err, os.ErrDeadlineExceeded)
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// setReadDeadline sets the socket's read deadline to t (zero = none), or to readUntil if that is earlier.
+func (c *conn) setReadDeadline(t time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.readUntil.IsZero() && (t.IsZero() || c.readUntil.Before(t)) {
+		t = c.readUntil
+	}
+	c.nc.SetReadDeadline(t)
+}
+
+// stopReadingIn makes all reads fail after d at the latest.
+func (c *conn) stopReadingIn(d time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if t := time.Now().Add(d); c.readUntil.IsZero() || t.Before(c.readUntil) {
+		c.readUntil = t
+		c.nc.SetReadDeadline(t)
+	}
 }

@@ -43,7 +43,7 @@ func FuzzRedisCommands(f *testing.F) {
 			v := newView(map[string]grant{"held": {held: true, token: 1, value: "value", ttl: 1000}})
 			checkReply(t, c.sessionCommand(args[0], args))
 			checkReply(t, v.call(args))
-			steps, _ := newTransaction(p, 0, args, nil).plan(v, nil)
+			steps, _ := newTransaction(&request{conn: c, args: args}).plan(v)
 			for _, s := range steps {
 				if s.action != release && s.action != verify && s.action != confirm && s.lease.Milliseconds() != s.ttl {
 					t.Fatalf("%q: a lease of %v for %d ms", args, s.lease, s.ttl)

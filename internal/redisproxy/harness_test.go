@@ -2,9 +2,11 @@ package redisproxy
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"strconv"
 	"strings"
@@ -13,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holdfast/client"
 	"holdfast/client/holdfasttest"
 	"holdfast/client/holdfasttest/rafttest"
 )
@@ -44,27 +47,41 @@ func inBubble(t *testing.T, test func(t *testing.T, s *holdfasttest.Server, p *t
 
 type testProxy struct {
 	*Proxy
-	t testing.TB
+	t      testing.TB
+	lastID int64
+	link   *link // set by withDelay
 }
 
 func startProxy(t testing.TB, s *holdfasttest.Server, cfg Config) *testProxy {
+	return startProxyWith(t, s.Client(), cfg)
+}
+
+func startProxyWith(t testing.TB, c *client.Client, cfg Config) *testProxy {
 	cfg.Prefix = "redis/"
-	p := New(cfg, s.Client())
+	p := New(cfg, c)
 	if err := p.cluster.client.Ready(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	return &testProxy{p, t}
+	return &testProxy{Proxy: p, t: t}
 }
 
-// connect returns a connection in memory.
+// connect returns a connection in memory, whose writes block until they are read.
 func (p *testProxy) connect() *redisConn {
 	near, far := net.Pipe()
 	return p.serveConn(near, far)
 }
 
+// connectLikeTCP returns a connection in memory with buffers and resets.
+func (p *testProxy) connectLikeTCP() *redisConn {
+	a, b := newBuffer(), newBuffer()
+	return p.serveConn(&fakeTCP{in: a, out: b}, &fakeTCP{in: b, out: a})
+}
+
 func (p *testProxy) serveConn(near, far net.Conn) *redisConn {
 	var served sync.WaitGroup
-	served.Go(func() { newConn(p.Proxy, far, 1).serve(context.Background()) })
+	p.lastID++
+	c := newConn(p.Proxy, far, p.lastID)
+	served.Go(func() { c.serve(context.Background()) })
 	p.t.Cleanup(served.Wait)
 	return newRedisConn(p.t, near)
 }
@@ -82,24 +99,23 @@ func (p *testProxy) listen(ctx context.Context) (addr string) {
 }
 
 // interrupted runs a command, and calls meanwhile between its reads and the commit that follows them.
+// The command is in no queue with others, as if it ran at another proxy.
 func (p *testProxy) interrupted(meanwhile func(), args ...string) string {
-	op := operation(func(v *view) any { return v.call(args) })
-	if args[0] == "eval" {
-		op, _, _ = p.scripts.prepare("eval", args[1:])
-	}
-	once := sync.OnceFunc(meanwhile)
-	tx := newTransaction(p.Proxy, 0, args, nil)
-	tx.abandoned = func() bool {
-		if len(tx.known) > 0 {
+	r := newConn(p.Proxy, nil, 0).newRequest(args)
+	r.conn, r.arrived = newConn(p.Proxy, nil, 0), moment{time.Now(), math.MaxUint64}
+	r.turn = (&keyOrder{queues: map[queueKey]*keyQueue{}}).enqueue(0, r.keys)
+	op, once := r.op, sync.OnceFunc(meanwhile)
+	r.op = func(v *view) any {
+		reply := op(v)
+		if len(v.known) > 0 && len(v.unread) == 0 {
 			once()
 		}
-		return false
+		return reply
 	}
-	reply, err := tx.run(p.t.Context(), op)
-	if err != nil {
-		reply = toErrorReply(err)
+	if err := r.execute(p.t.Context()); err != nil {
+		r.reply = toErrorReply(err)
 	}
-	text, _ := readReply(bufio.NewReader(strings.NewReader(string(appendReply(nil, reply, 2)))))
+	text, _ := readReply(bufio.NewReader(bytes.NewReader(appendReply(nil, r.reply, 2))))
 	return text
 }
 
@@ -133,6 +149,23 @@ func encodeCommand(args ...string) []byte {
 
 // send ignores a failed write, which shows in the reply.
 func (c *redisConn) send(args ...string) { c.Write(encodeCommand(args...)) }
+
+// pipeline sends commands, each split at its spaces, in one write.
+func (c *redisConn) pipeline(commands ...string) {
+	var b []byte
+	for _, command := range commands {
+		b = append(b, encodeCommand(strings.Fields(command)...)...)
+	}
+	c.Write(b)
+}
+
+// wantReplies checks the next replies: see wantReply.
+func (c *redisConn) wantReplies(want ...string) {
+	c.t.Helper()
+	for i, w := range want {
+		wantReply(c.t, fmt.Sprint("reply ", i), c.receive(), w)
+	}
+}
 
 // receive returns the next reply, or "closed".
 func (c *redisConn) receive() string {

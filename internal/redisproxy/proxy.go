@@ -1,9 +1,3 @@
-// Package redisproxy lets programs that use a Redis lock library take their locks from Holdfast.
-//
-// A command or script runs without I/O on a private view of its keys (view.go). A transaction then
-// turns the net effect on each key into one try-acquire, one extension by token or one release by
-// token, and runs the command again after a conflict (transaction.go). Locks are stored only in the
-// cluster. docs/redis-proxy.md describes the behaviour.
 package redisproxy
 
 import (
@@ -30,15 +24,21 @@ type Config struct {
 
 // Proxy serves the Redis protocol.
 type Proxy struct {
-	cfg     Config
-	cluster cluster
-	doubts  doubts
-	scripts *scripts
+	cfg      Config
+	cluster  cluster
+	scripts  *scripts
+	order    keyOrder
+	promises promises
+	memory   memoryBudget
+	helpers  chan struct{} // holds a value for each goroutine of spawn
 }
 
 // New returns a Proxy that keeps its locks in the cluster of c.
 func New(cfg Config, c *client.Client) *Proxy {
-	return &Proxy{cfg: cfg, cluster: cluster{c}, scripts: newScripts()}
+	return &Proxy{
+		cfg: cfg, cluster: cluster{c}, scripts: newScripts(),
+		order: keyOrder{queues: map[queueKey]*keyQueue{}}, helpers: make(chan struct{}, maxHelpers),
+	}
 }
 
 // ErrPasswordNeeded is the error of Listen for an address that other machines could reach.
@@ -79,7 +79,7 @@ func (p *Proxy) Serve(ctx context.Context, ln net.Listener) {
 				<-slots
 			})
 		default:
-			c.write(errorReply("ERR max number of clients reached")) // fits in an empty socket buffer
+			c.write(appendReply(nil, errTooManyClients, c.protocol)) // fits in an empty socket buffer
 			nc.Close()
 		}
 	}

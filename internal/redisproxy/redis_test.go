@@ -61,6 +61,10 @@ func TestCommandsLikeRedis(t *testing.T) {
 		getrange k -9223372036854775808 9223372036854775807; getrange free 0 -1; getrange k a 1
 		expire free 9; expire k x; expire k; expire k 9223372036854775807; pexpire k 9223372036854775807; expire k -9223372036854775808
 		expire k 2000; expire k 0; get k; set k v ex 1000; pexpire k -1; set k v ex 1000; del k free k; set k v ex 1000; unlink k
+		echo; echo a; echo a b; exec; discard; multi; discard
+		set k v nx pxat 0; set k v exat -1; set k v px 1 pxat 1; set k v exat 9223372036854775807; set k v nx pxat 1; get k; pexpireat k 1
+		set k v ex 1000; pexpireat k x; expireat k 9223372036854775807; expireat k -9223372036854775808; pexpireat k -9223372036854775808; get k
+		set k v ex 1000; expireat k 1; get k; set k v ex 1000; set k v xx exat 1; get k
 		eval x; eval return x; eval return -1; eval return 2 a; evalsha 0000000000000000000000000000000000000000 0
 		script load return; script exists 63143B6F8007B98C53CA2149822777B3566F9241 0; evalsha 63143b6f8007b98c53ca2149822777b3566f9241 0
 		script flush; evalsha 63143b6f8007b98c53ca2149822777b3566f9241 0; script`

@@ -31,32 +31,7 @@ type (
 
 func (e errorReply) Error() string { return string(e) }
 
-const (
-	replyOK = statusReply("OK")
-
-	errSyntax     = errorReply("ERR syntax error")
-	errNotInteger = errorReply("ERR value is not an integer or out of range")
-
-	purpose = "holdfast redis-proxy serves locks only and is not a Redis"
-)
-
-func errorf(format string, args ...any) errorReply { return errorReply(fmt.Sprintf(format, args...)) }
-
-// ERR is only for what Redis would reject too. PhpRedis turns it into false, which a lock library takes
-// for "someone else has the key". Libraries raise these codes, and do not repeat the command.
-const (
-	codeRefused     = "REFUSED"     // Redis would have run the command, but the proxy or the cluster does not
-	codeUnavailable = "UNAVAILABLE" // the command has failed for now, and may or may not have taken effect
-)
-
-// unsupported returns the error for something that Redis can do and a lock cannot.
-func unsupported(format string, args ...any) errorReply {
-	return errorf(codeRefused+" %s: %s", fmt.Sprintf(format, args...), purpose)
-}
-
-func arityError(command string) errorReply {
-	return errorf("ERR wrong number of arguments for '%s' command", command)
-}
+const replyOK = statusReply("OK")
 
 // parseInt accepts only the canonical form of a number, as Redis does.
 func parseInt(s string) (int64, bool) {
@@ -95,7 +70,7 @@ func readCommand(r *bufio.Reader) ([]string, error) {
 func readLine(r *bufio.Reader) (string, error) {
 	line, err := r.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {
-		return "", errorReply("ERR Protocol error: too big inline request")
+		return "", unsupported("Protocol error: too big inline request")
 	}
 	return string(bytes.TrimRight(line, "\r\n")), err
 }

@@ -2,7 +2,6 @@ package redisproxy
 
 import (
 	"errors"
-	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -161,32 +160,6 @@ func TestOnlyUnansweredGrantsAreReleased(t *testing.T) {
 	})
 }
 
-// lossyConn accepts writes after its peer has closed it, as TCP does.
-type lossyConn struct{ net.Conn }
-
-func (c lossyConn) Write(b []byte) (int, error) {
-	c.Conn.Write(b)
-	return len(b), nil
-}
-
-func TestClientThatTimedOut(t *testing.T) {
-	inBubble(t, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
-		p.connect().want("+OK", "set", "held", "v", "px", "60000")
-		s.SetDelay(500 * time.Millisecond)
-		for _, args := range [][]string{{"set", "k", "v", "nx", "px", "60000"}, {"del", "held"}, {"set", "brief", "v", "nx", "px", "4000"}} {
-			near, far := net.Pipe()
-			c := p.serveConn(near, lossyConn{far})
-			c.send(args...)
-			time.Sleep(200 * time.Millisecond)
-			c.Close()
-			time.Sleep(2 * time.Second)
-		}
-		wantHolders(t, s, "k", 0)
-		wantHolders(t, s, "brief", 0)
-		wantHolders(t, s, "held", 1)
-	})
-}
-
 func TestShorteningInDoubtLimitsExtensions(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
 		c := p.connect()
@@ -199,7 +172,7 @@ func TestShorteningInDoubtLimitsExtensions(t *testing.T) {
 		}, "expire", "k", "200"), ":1")
 		c.want("-may still shorten", "expire", "k", "1000")
 		c.want(":1", "expire", "k", "200")
-		time.Sleep(2*doubtPeriod + time.Second)
+		time.Sleep(2*memoryPeriod + time.Second)
 		c.want(":1", "expire", "k", "1000")
 	})
 }
@@ -267,9 +240,9 @@ func TestOutageIsAnError(t *testing.T) {
 		s := holdfasttest.New(t)
 		c := startProxy(t, s, Config{}).connect()
 		s.SetDelay(time.Hour)
-		c.want("-ERR holdfast:", "set", "k", "v", "nx", "px", "60000")
-		c.want("-ERR holdfast:", "get", "k")
-		c.want("-ERR holdfast:", "eval", `redis.pcall("del", "k") return 1`, "0")
+		c.want("-UNAVAILABLE holdfast:", "set", "k", "v", "nx", "px", "60000")
+		c.want("-UNAVAILABLE holdfast:", "get", "k")
+		c.want("-UNAVAILABLE holdfast:", "eval", `redis.pcall("del", "k") return 1`, "0")
 		c.want("+PONG", "ping")
 	})
 }
@@ -313,22 +286,6 @@ func TestReadsDoNotKeepALockAlive(t *testing.T) {
 				t.Fatal("the lock has outlived its TTL")
 			}
 		}
-	})
-}
-
-// A client whose release has timed out takes the lock again with the same value.
-func TestPendingReleaseLimitsExtensions(t *testing.T) {
-	inBubble(t, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
-		p.connect().want("+OK", "set", "k", "v", "px", "60000")
-		g, _ := p.cluster.read(t.Context(), "redis/0/k")
-		s.SetDelay(300 * time.Millisecond)
-		c := p.connect()
-		c.send("del", "k")
-		time.Sleep(500 * time.Millisecond)
-		if _, ok := p.doubts.lookup(g.token); !ok {
-			t.Error("the grant can be extended while its release is unanswered")
-		}
-		wantReply(t, "DEL", c.receive(), ":1")
 	})
 }
 

@@ -23,7 +23,7 @@ func (c *conn) sessionCommand(name string, args []string) any {
 	switch n := len(args) - 1; {
 	case name == "ping" && n == 0:
 		return statusReply("PONG")
-	case name == "ping" && n == 1:
+	case (name == "ping" || name == "echo") && n == 1:
 		return args[1]
 	case name == "auth" && n == 1 && c.proxy.cfg.Password == "":
 		return errorReply("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
@@ -44,12 +44,30 @@ func (c *conn) sessionCommand(name string, args []string) any {
 	case name == "quit":
 		c.closing = true
 		return replyOK
-	case name == "ping", name == "auth", name == "select", name == "client", name == "script":
+	case name == "ping", name == "echo", name == "auth", name == "select", name == "client", name == "script":
 		return arityError(name)
-	case name == "multi": // the commands that follow it must not run one by one
-		c.closing = true
+	case name == "multi":
+		c.inMulti = true
+		return replyOK
+	case name == "exec", name == "discard":
+		return errorf("ERR %s without MULTI", strings.ToUpper(name))
 	}
 	return unknownCommand(args[0])
+}
+
+// multiCommand answers a command after MULTI, as Redis does if it cannot queue one. Refusing MULTI itself
+// would not do: a library would then send the commands one by one, on a new connection if need be, or never
+// send the EXEC or DISCARD that ends the refusals.
+func (c *conn) multiCommand(name string) any {
+	switch name {
+	case "discard":
+		c.inMulti = false
+		return replyOK
+	case "exec":
+		c.inMulti = false
+		return errorReply("EXECABORT Transaction discarded because of previous errors.")
+	}
+	return unsupported("no command can run in a transaction (MULTI)")
 }
 
 func (c *conn) authenticate(user, password string) any {

@@ -12,98 +12,120 @@ const (
 	maxKeys      = 64 // of one command or script
 	maxConflicts = 50
 	// conflictBackoff is the longest pause per conflict so far, after a run that had to release what
-	// it took. It keeps two scripts from undoing each other for ever.
+	// it took. It keeps scripts at two proxies from undoing each other for ever.
 	conflictBackoff = time.Millisecond
 )
 
 var (
-	errConflict  = errors.New("a key has changed")
-	errAbandoned = errors.New("the client has closed its connection")
+	errConflict   = errors.New("a key has changed")
+	errClientLeft = errors.New("the client has closed its connection")
 )
 
-// transaction runs one operation against the cluster.
+// transaction runs one request against the cluster, during the request's turn.
 type transaction struct {
 	*Proxy
-	db        int64
-	args      []string    // of the command
-	abandoned func() bool // whether the client has given up
+	*request
 
 	known map[string]grant // by Redis key
 	ended map[string]bool  // keys whose grant ended before it could be changed
-	taken []*step          // acquires that have not been reported to the client
+	taken []*step          // the acquires of the current run
 }
 
-func newTransaction(p *Proxy, db int64, args []string, abandoned func() bool) *transaction {
-	return &transaction{Proxy: p, db: db, args: args, abandoned: abandoned, known: map[string]grant{}, ended: map[string]bool{}}
+func newTransaction(r *request) *transaction {
+	return &transaction{Proxy: r.conn.proxy, request: r, known: map[string]grant{}, ended: map[string]bool{}}
 }
 
-// run runs op until its effects have been committed, and returns its reply. An operation that
-// replies with an error has no effect. The caller must call withdraw if it cannot deliver the reply.
-func (t *transaction) run(ctx context.Context, op operation) (reply any, err error) {
+// run runs the operation until its effects have been committed, and sets the request's reply and
+// leases. An operation that replies with an error has no effect.
+func (t *transaction) run(ctx context.Context) error {
 	for conflicts := 0; conflicts < maxConflicts; {
-		v := newView(t.known)
-		reply = op(v)
-		_, failed := reply.(errorReply)
-		switch {
-		case len(v.entries) > maxKeys || len(t.known) > maxKeys:
-			return nil, unsupported("a command or script may use %d keys", maxKeys)
-		case len(v.unread) > 0 && (failed || !v.onlyAcquires()):
+		v := t.newView(t.known)
+		t.reply = t.op(v)
+		_, failed := t.reply.(errorReply)
+		if len(v.entries) > maxKeys || len(t.known) > maxKeys {
+			return unsupported("a command or script may use %d keys", maxKeys)
+		}
+		if err := t.joinQueues(ctx, v); err != nil {
+			return err
+		}
+		if len(v.unread) > 0 && (failed || !v.onlyAcquires()) {
 			if err := t.load(ctx, v.unread); err != nil {
-				return nil, err
+				return err
 			}
 			continue
-		case failed:
-			return reply, nil
+		} else if failed {
+			return nil
 		}
-		if err = t.commit(ctx, v, reply); err == nil {
-			return reply, nil
+		err := t.commit(ctx, v)
+		if err == nil {
+			return nil
 		}
 		tookAny := len(t.taken) > 0
-		if t.withdraw(); err != errConflict {
-			return nil, err
+		if t.undo(); err != errConflict {
+			return err
 		}
 		if conflicts++; tookAny {
 			time.Sleep(rand.N(time.Duration(conflicts) * conflictBackoff))
 		}
 	}
-	return nil, errorReply("TRYAGAIN the keys kept changing while the command ran")
+	return errKeptChanging
 }
 
-// load reads keys into t.known.
-func (t *transaction) load(ctx context.Context, keys map[string]bool) (err error) {
-	for key := range keys {
-		if t.known[key], err = t.read(ctx, key); err != nil {
-			break
+// undo declines the grants of a run that has failed.
+func (t *transaction) undo() {
+	var declines sync.WaitGroup
+	t.decline(&declines, t.taken)
+	declines.Wait()
+	t.taken = nil
+}
+
+// joinQueues waits for the turn on the keys of v that the request did not name.
+func (t *transaction) joinQueues(ctx context.Context, v *view) error {
+	var others []string
+	for key := range v.entries {
+		if t.turn.queue(key) == nil {
+			others = append(others, key)
 		}
 	}
-	return err
+	if len(others) == 0 {
+		return nil
+	}
+	t.turn.pause()
+	t.turn.join(others)
+	return t.turn.wait(ctx)
 }
 
-// read returns the current grant of a Redis key.
+// load puts keys into t.known.
+func (t *transaction) load(ctx context.Context, keys map[string]bool) (err error) {
+	for key := range keys {
+		g, ok := t.turn.observed(key)
+		if !ok || g.partial {
+			if g, err = t.read(ctx, key); err != nil {
+				return err
+			}
+		}
+		t.known[key] = t.hideNewer(key, g)
+	}
+	return nil
+}
+
+// read asks the cluster for the grant of a Redis key.
 func (t *transaction) read(ctx context.Context, key string) (grant, error) {
 	name, err := encodeKey(t.cfg.Prefix, t.db, key)
 	if err != nil {
 		return grant{}, err
 	}
-	g, err := t.cluster.read(ctx, name)
-	if g.held && t.ended[key] {
-		g = foreignGrant
-	}
-	return g, err
+	return t.turn.observe(key, func() (grant, error) { return t.cluster.read(ctx, name) })
 }
 
 // markEnded records that the grant of key ended while the operation ran. The next run sees the key
-// as it was at that moment, free, and no later run can change a newer grant.
+// as it was at that moment, free.
 func (t *transaction) markEnded(key string) { t.known[key], t.ended[key] = grant{}, true }
 
-// withdraw releases the grants that t has taken. Their client may have tried again at any proxy, found
-// its value in the key and taken that for success. That always extends the grant (see confirm), and
-// the cluster then refuses the release. A grant that is not released is left to expire.
-func (t *transaction) withdraw() {
-	var releases sync.WaitGroup
-	for _, s := range t.taken {
-		releases.Go(func() { t.cluster.client.Decline(context.Background(), s.name, s.token) })
+// hideNewer keeps the operation from changing a grant that has followed the one that it first read.
+func (t *transaction) hideNewer(key string, g grant) grant {
+	if g.held && t.ended[key] {
+		return foreignGrant
 	}
-	releases.Wait()
-	t.taken = nil
+	return g
 }

@@ -31,6 +31,15 @@ func (e *entry) set(value string, ttl int64) {
 	e.changed, e.held, e.value, e.ttl = true, true, value, ttl
 }
 
+// setOrExpire is set for an expiry that may have passed.
+func (e *entry) setOrExpire(value string, ttl int64) {
+	if ttl > 0 {
+		e.set(value, ttl)
+	} else {
+		e.delete()
+	}
+}
+
 func (e *entry) delete() { e.changed, e.held, e.value = true, false, "" }
 
 // An operation is a command or script. It must have no effect outside the view, because it may run
@@ -48,6 +57,7 @@ type keyUse struct {
 // been read appears free and is listed in unread, so that the operation can run again with it.
 type view struct {
 	known   map[string]grant // the transaction's; read-only
+	now     int64            // Unix milliseconds, for expiries that are given as a time
 	entries map[string]*entry
 	unread  map[string]bool
 }

@@ -1,0 +1,58 @@
+package redisproxy
+
+import (
+	"sync"
+	"sync/atomic"
+)
+
+// A connection may always have one unanswered command. Further ones need memory from a budget that
+// all connections share. Without room, the connection is not read.
+const (
+	maxUnanswered = 512 // commands of one connection
+	sharedBudget  = 24 << 20
+	maxHelpers    = 1024 // goroutines that renew and decline grants
+)
+
+// The estimated memory of an unanswered command.
+const (
+	commandCost  = 12 << 10 // mostly its goroutine's stack
+	argumentCost = 512      // what is known about a key
+	scriptCost   = 32 << 10 // its reply
+	maxCost      = commandCost + maxArgs*argumentCost + 2*maxCommandBytes + scriptCost
+)
+
+func cost(args []string, isScript bool) (bytes int64) {
+	if bytes = commandCost; isScript {
+		bytes += scriptCost
+	}
+	for _, arg := range args {
+		bytes += argumentCost + 2*int64(len(arg)) // a key is copied when it is encoded
+	}
+	return bytes
+}
+
+// memoryBudget counts the bytes of sharedBudget that are in use.
+type memoryBudget struct{ used atomic.Int64 }
+
+func (b *memoryBudget) take(bytes int64) bool {
+	if b.used.Add(bytes) <= sharedBudget {
+		return true
+	}
+	b.release(bytes)
+	return false
+}
+
+func (b *memoryBudget) release(bytes int64) { b.used.Add(-bytes) }
+
+// spawn runs f in a goroutine of wg or, if maxHelpers are running, at once.
+func (p *Proxy) spawn(wg *sync.WaitGroup, f func()) {
+	select {
+	case p.helpers <- struct{}{}:
+		wg.Go(func() {
+			f()
+			<-p.helpers
+		})
+	default:
+		f()
+	}
+}

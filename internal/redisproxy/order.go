@@ -1,0 +1,188 @@
+package redisproxy
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// keyOrder lets the commands on each key run one at a time, in the order of their sequence numbers.
+// A command waits only for earlier commands and for running ones, and a running one waits for no
+// command, so there is no deadlock.
+type keyOrder struct {
+	lastSeq atomic.Uint64 // changed only with mu held
+
+	mu     sync.Mutex
+	queues map[queueKey]*keyQueue // only those that are not empty
+}
+
+type queueKey struct {
+	db  int64
+	key string
+}
+
+// keyQueue holds the unfinished commands on one key.
+type keyQueue struct {
+	queueKey
+
+	// Guarded by keyOrder.mu.
+	turns   []*turn // by seq
+	running *turn   // the first of turns, unless an earlier one has joined late
+
+	// Owned by the running command.
+	seen      observation
+	confirmed uint64 // the last token that got a confirm step
+}
+
+// observation is what the cluster last said about a key, unless the proxy has tried to change it since.
+// It also answers the commands that had arrived before it was requested. So however many clients poll
+// a key, they delay its holder by only a few round trips.
+type observation struct {
+	grant
+	upToSeq    uint64 // the last command that it answers; 0 = none
+	answeredAt time.Time
+}
+
+// turn is a command's position in the queues of its keys.
+type turn struct {
+	order  *keyOrder
+	seq    uint64
+	db     int64
+	queues []*keyQueue
+	wake   chan struct{} // capacity 1: it may be able to run
+}
+
+// enqueue gives a command the next sequence number, and adds it to the queues of keys.
+func (o *keyOrder) enqueue(db int64, keys []string) *turn {
+	t := &turn{order: o, db: db, wake: make(chan struct{}, 1)}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	t.seq = o.lastSeq.Add(1)
+	t.joinLocked(keys)
+	return t
+}
+
+// join adds t, which must be paused, to further queues. Later commands may have run there already.
+func (t *turn) join(keys []string) {
+	t.order.mu.Lock()
+	defer t.order.mu.Unlock()
+	t.joinLocked(keys)
+}
+
+func (t *turn) joinLocked(keys []string) {
+	for _, key := range keys {
+		q := t.order.queues[queueKey{t.db, key}]
+		if q == nil {
+			q = &keyQueue{queueKey: queueKey{t.db, key}}
+			t.order.queues[q.queueKey] = q
+		}
+		if i, found := q.find(t); !found {
+			q.turns, t.queues = slices.Insert(q.turns, i, t), append(t.queues, q)
+		}
+	}
+}
+
+func (q *keyQueue) find(t *turn) (int, bool) {
+	return slices.BinarySearchFunc(q.turns, t.seq, func(other *turn, seq uint64) int { return cmp.Compare(other.seq, seq) })
+}
+
+// queue returns the queue of key, or nil if t is not in it.
+func (t *turn) queue(key string) *keyQueue {
+	for _, q := range t.queues {
+		if q.key == key {
+			return q
+		}
+	}
+	return nil
+}
+
+// wait returns once t is first in all its queues, and marks it as running.
+func (t *turn) wait(ctx context.Context) error {
+	for !t.tryStart() {
+		select {
+		case <-t.wake:
+		case <-ctx.Done():
+			return errWaitedTooLong
+		}
+	}
+	return nil
+}
+
+func (t *turn) tryStart() bool {
+	t.order.mu.Lock()
+	defer t.order.mu.Unlock()
+	if slices.ContainsFunc(t.queues, func(q *keyQueue) bool { return q.turns[0] != t || q.running != nil }) {
+		return false
+	}
+	for _, q := range t.queues {
+		q.running = t
+	}
+	return true
+}
+
+// pause ends t's running but keeps its position.
+func (t *turn) pause() {
+	t.order.mu.Lock()
+	defer t.order.mu.Unlock()
+	for _, q := range t.queues {
+		q.passOn(t)
+	}
+}
+
+// leave removes t from its queues.
+func (t *turn) leave() {
+	t.order.mu.Lock()
+	defer t.order.mu.Unlock()
+	for _, q := range t.queues {
+		i, _ := q.find(t)
+		if q.turns = slices.Delete(q.turns, i, i+1); len(q.turns) == 0 {
+			delete(t.order.queues, q.queueKey)
+		} else {
+			q.passOn(t)
+		}
+	}
+	t.queues = nil
+}
+
+// passOn wakes the first command, now that t does not run.
+func (q *keyQueue) passOn(t *turn) {
+	if q.running == t {
+		q.running = nil
+	}
+	signal(q.turns[0].wake)
+}
+
+// signal fills a channel of capacity 1.
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// observe calls ask, and records its response for the commands that are waiting for key.
+func (t *turn) observe(key string, ask func() (grant, error)) (grant, error) {
+	arrived := t.order.lastSeq.Load()
+	g, err := ask()
+	if err == nil {
+		t.queue(key).seen = observation{g, arrived, time.Now()}
+	}
+	return g, err
+}
+
+// observed returns the observation of key, if it can answer t.
+func (t *turn) observed(key string) (g grant, ok bool) {
+	seen := &t.queue(key).seen
+	if g, ok = seen.grant, t.seq <= seen.upToSeq; ok && g.token != 0 {
+		age := time.Since(seen.answeredAt)
+		g.ttl, g.askedAt = g.ttl-age.Milliseconds(), g.askedAt.Add(age)
+		ok = g.ttl > 0
+	}
+	return g, ok
+}
+
+// forget drops the observation of key.
+func (t *turn) forget(key string) { t.queue(key).seen = observation{} }

@@ -1,0 +1,210 @@
+package redisproxy
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/client/holdfasttest"
+)
+
+const ms = time.Millisecond
+
+// withDelay runs a test against a single node whose responses take d.
+func withDelay(t *testing.T, d time.Duration, test func(t *testing.T, s *holdfasttest.Server, p *testProxy)) {
+	synctest.Test(t, func(t *testing.T) {
+		s := holdfasttest.New(t)
+		l := new(link)
+		p := startProxyWith(t, s.Client(l.dialer(s)), Config{})
+		time.Sleep(time.Second)
+		p.link = l
+		l.latency.Store(int64(d))
+		test(t, s, p)
+		time.Sleep(time.Minute)
+		if n, used := len(p.order.queues), p.memory.used.Load(); n != 0 || used != 0 {
+			t.Errorf("%d queues and %d reserved bytes are left", n, used)
+		}
+	})
+}
+
+// numbered returns n commands, with their index for %d.
+func numbered(n int, format string) (commands []string) {
+	for i := range n {
+		commands = append(commands, fmt.Sprintf(format, i))
+	}
+	return commands
+}
+
+func repeated(n int, s string) []string { return slices.Repeat([]string{s}, n) }
+
+func wantWithin(t *testing.T, began time.Time, limit time.Duration) {
+	t.Helper()
+	if took := time.Since(began); took > limit {
+		t.Errorf("took %v, want at most %v", took, limit)
+	}
+}
+
+func TestCommandsOnOneKeyKeepTheirOrder(t *testing.T) {
+	withDelay(t, 100*ms, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
+		commands := []string{"set k v nx ex 90", "expire k 30", "expire k 80", "ttl k", "del k", "exists k", "set k v nx ex 60", "set k w nx ex 60", "ttl k"}
+		want := []string{"+OK", ":1", ":1", ":80", ":1", ":0", "+OK", "nil", ":60"}
+		shared := p.connectLikeTCP()
+		shared.pipeline(commands...)
+		shared.wantReplies(want...)
+		shared.want(":1", "del", "k")
+
+		var conns []*redisConn
+		for _, command := range commands {
+			conns = append(conns, p.connectLikeTCP())
+			conns[len(conns)-1].pipeline(command)
+			synctest.Wait()
+		}
+		for i, c := range conns {
+			c.wantReplies(want[i])
+		}
+	})
+}
+
+func TestPollingDoesNotStarveTheHolder(t *testing.T) {
+	for _, poll := range [][]string{{"set", "k", "w", "nx", "ex", "60"}, {"get", "k"}, {"eval", obtainScript, "1", "k", "w", "60000"}} {
+		withDelay(t, 10*ms, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
+			holder := p.connectLikeTCP()
+			holder.want("+OK", "set", "k", "v", "nx", "ex", "60")
+			for range 300 {
+				p.connectLikeTCP().send(poll...)
+			}
+			synctest.Wait()
+			began := time.Now()
+			holder.want(":1", "eval", extendScript, "1", "k", "v", "90000")
+			wantWithin(t, began, 100*ms)
+		})
+	}
+}
+
+// An observation answers only the commands that were already waiting when it was requested.
+func TestLaterCommandReadsAgain(t *testing.T) {
+	withDelay(t, 100*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+		first, second := p.connectLikeTCP(), p.connectLikeTCP()
+		first.want("+OK", "set", "k", "v", "nx", "ex", "60")
+		first.pipeline("exists k")
+		time.Sleep(50 * ms)
+		s.Expire("redis/0/k")
+		second.want(":0", "exists", "k")
+		first.wantReplies(":1")
+	})
+}
+
+func TestCommandsOfOneConnectionRunConcurrently(t *testing.T) {
+	withDelay(t, 10*ms, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
+		c, began := p.connectLikeTCP(), time.Now()
+		c.pipeline(numbered(300, "set k%d v nx ex 10")...)
+		c.wantReplies(repeated(300, "+OK")...)
+		c.pipeline(slices.Concat(numbered(300, "expire k%d 20"), numbered(300, "delifeq k%d v"))...)
+		c.wantReplies(repeated(600, ":1")...)
+		wantWithin(t, began, 100*ms)
+	})
+}
+
+func TestPipelinedSessionCommands(t *testing.T) {
+	withDelay(t, 10*ms, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
+		c := p.connectLikeTCP()
+		c.pipeline("set k zero ex 9", "select 1", "get k", "hello 3", "get k", "select 0", "get k", "eval return 0", "evalsha 63143b6f8007b98c53ca2149822777b3566f9241 0", "quit", "del k")
+		c.wantReplies("+OK", "+OK", "nil")
+		c.receive()
+		c.wantReplies("_", "+OK", "$zero", "_", "_", "+OK", "closed")
+	})
+}
+
+// A program that moves from one lock to the next holds one of them all the time.
+func TestReleaseWaitsForEarlierAcquires(t *testing.T) {
+	withDelay(t, 100*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+		c, other := p.connectLikeTCP(), p.connectLikeTCP()
+		c.want("+OK", "set", "a", "v", "ex", "60")
+		other.pipeline("set b w ex 60", "del b")
+		synctest.Wait()
+		c.pipeline("set b v nx ex 60", "del a")
+		for range 100 {
+			if time.Sleep(10 * ms); len(s.Holders("redis/0/a")) == 0 {
+				break
+			}
+		}
+		wantHolders(t, s, "b", 1)
+		other.wantReplies("+OK", ":1")
+		c.wantReplies("+OK", ":1")
+	})
+}
+
+func TestDeadlinesCountFromArrival(t *testing.T) {
+	withDelay(t, 0, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+		s.SetDelay(time.Hour)
+		c, began := p.connectLikeTCP(), time.Now()
+		commands := slices.Concat(repeated(20, "get k"), numbered(3*maxUnanswered, "set k%d v nx ex 60"))
+		c.pipeline(commands...)
+		c.wantReplies(repeated(len(commands), "-"+codeUnavailable)...)
+		wantWithin(t, began, commandTimeout+time.Second)
+		s.SetDelay(0)
+		time.Sleep(5 * time.Second)
+		c.want(":0", "exists", "k")
+	})
+}
+
+func TestLongPipelineHasNoDeadline(t *testing.T) {
+	withDelay(t, time.Second, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
+		c, n := p.connectLikeTCP(), 15*maxUnanswered
+		c.pipeline(numbered(n, "set k%d v nx ex 600")...)
+		c.wantReplies(repeated(n, "+OK")...)
+	})
+}
+
+func TestUndeclaredKeysKeepTheirOrder(t *testing.T) {
+	const releaseArg = `return redis.call("del", ARGV[1])`
+	const releaseHidden = `return redis.call("del", redis.call("get", KEYS[1]) or "other")`
+	withDelay(t, 100*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+		c, other := p.connectLikeTCP(), p.connectLikeTCP()
+		c.want("+OK", "set", "name", "k", "ex", "60")
+		c.pipeline("set k v nx ex 60")
+		c.send("eval", releaseHidden, "1", "name")
+		c.pipeline("set k v nx ex 60")
+		c.wantReplies("+OK", ":1", "+OK")
+
+		c.send("eval", releaseArg, "0", "k")
+		synctest.Wait()
+		other.want("+OK", "set", "k", "v", "nx", "ex", "60")
+		c.wantReplies(":1")
+
+		// The script learns of its key only after a later command has taken it.
+		s.Expire("redis/0/k")
+		c.send("eval", releaseHidden, "1", "name")
+		synctest.Wait()
+		other.want("+OK", "set", "k", "v", "nx", "ex", "60")
+		c.wantReplies("-" + string(errOvertaken))
+		wantHolders(t, s, "k", 1)
+	})
+}
+
+// The release waits in the socket, where the proxy cannot queue it, while its client takes the lock again.
+func TestReleaseBehindABacklogSparesTheNextGrant(t *testing.T) {
+	withDelay(t, 100*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+		old := p.connectLikeTCP()
+		old.pipeline(append(numbered(4*maxUnanswered, "exists other%d"), "expire k 90", "del k")...)
+		synctest.Wait()
+		p.connectLikeTCP().want("+OK", "set", "k", "v", "nx", "ex", "60")
+		old.wantReplies(append(repeated(4*maxUnanswered, ":0"), ":1", "-"+string(errOvertaken))...)
+		time.Sleep(ms)
+		old.want(":1", "del", "k")
+	})
+}
+
+func TestReleaseInDoubtLimitsExtensions(t *testing.T) {
+	withDelay(t, 0, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
+		c := p.connect()
+		c.want("+OK", "set", "k", "v", "ex", "600")
+		wantReply(t, "DEL", p.interrupted(func() { p.link.losing.Store(true) }, "del", "k"), "-"+codeUnavailable)
+		p.link.losing.Store(false)
+		time.Sleep(10 * time.Second)
+		c.want("-"+string(errInDoubt), "expire", "k", "900")
+		c.want(":1", "del", "k")
+	})
+}

@@ -1,0 +1,162 @@
+package redisproxy
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// commandTimeout limits a command, from its arrival. A release that has been sent may take 5 s more.
+const commandTimeout = 10 * time.Second
+
+// request is one command, from its arrival to its reply.
+type request struct {
+	// Set by the reader.
+	conn     *conn
+	args     []string
+	op       operation // nil if the reader has set the reply
+	isScript bool
+	keyUse
+	db, protocol int64
+	arrived      moment // or, after a backlog, the earliest at which it can have
+	receivedAt   time.Time
+	turn         *turn
+	reserved     int64         // bytes of the shared budget
+	finished     chan struct{} // closed once it has taken effect or failed
+
+	// Set before finished is closed, and then owned by the goroutine that is writing.
+	reply  any
+	failed bool    // without a response from the cluster
+	leases []*step // those that the reply reports; not changed later
+}
+
+// newRequest returns the request for a command. It runs a command that uses no key.
+func (c *conn) newRequest(args []string) *request {
+	name := strings.ToLower(args[0])
+	r := &request{args: args, db: c.db, receivedAt: time.Now()}
+	switch cmd := keyCommands[name]; {
+	case !c.authDeadline.IsZero() && name != "auth" && name != "hello" && name != "quit":
+		r.reply = errorReply("NOAUTH Authentication required.")
+	case c.inMulti && name != "quit":
+		r.reply = c.multiCommand(name)
+	case name == "eval" || name == "evalsha":
+		r.prepareScript(c.proxy.scripts, name)
+	case cmd.run != nil:
+		r.op, r.keyUse = func(v *view) any { return v.call(args) }, cmd.keyUse(args[1:])
+	default:
+		r.reply = c.sessionCommand(name, args)
+	}
+	return r
+}
+
+func (r *request) prepareScript(s *scripts, name string) {
+	op, use, err := s.prepare(name, r.args[1:])
+	if err != nil {
+		r.reply = err
+		return
+	}
+	if use.mayUseOthers { // a trial run finds most of them in time for their queues
+		v := r.newView(nil)
+		if op(v); len(v.entries) <= maxKeys {
+			use.keys = slices.AppendSeq(slices.Clone(use.keys), maps.Keys(v.entries))
+		}
+	}
+	r.op, r.keyUse, r.isScript = op, use, true
+}
+
+func (r *request) newView(known map[string]grant) *view {
+	v := newView(known)
+	v.now = r.receivedAt.UnixMilli()
+	return v
+}
+
+func (r *request) deadline() time.Time { return r.arrived.at.Add(commandTimeout) }
+
+// run executes r, and writes the replies that are complete then.
+func (r *request) run() {
+	if r.op != nil {
+		ctx, cancel := context.WithDeadline(context.Background(), r.deadline())
+		err := r.execute(ctx)
+		cancel()
+		if r.turn.leave(); err != nil {
+			r.reply, r.failed = toErrorReply(err), isOutage(err)
+		}
+	}
+	close(r.finished)
+	r.conn.writeReplies()
+}
+
+func (r *request) execute(ctx context.Context) error {
+	if err := r.awaitEarlier(ctx, func(earlier *request) bool { return r.mayUseOthers || earlier.mayUseOthers }); err != nil {
+		return err
+	}
+	if err := r.turn.wait(ctx); err != nil {
+		return err
+	}
+	return newTransaction(r).run(ctx)
+}
+
+func (r *request) isFinished() bool {
+	select {
+	case <-r.finished:
+		return true
+	default:
+		return false
+	}
+}
+
+// findEarlier returns the connection's first unanswered request before r that matches, or nil.
+func (r *request) findEarlier(matches func(*request) bool) *request {
+	r.conn.mu.Lock()
+	defer r.conn.mu.Unlock()
+	for _, earlier := range r.conn.unanswered {
+		if earlier == r {
+			break
+		} else if matches(earlier) {
+			return earlier
+		}
+	}
+	return nil
+}
+
+// awaitEarlier waits until the connection's earlier requests that match have finished. r's turn must
+// not be running.
+func (r *request) awaitEarlier(ctx context.Context, matches func(*request) bool) error {
+	for {
+		earlier := r.findEarlier(func(e *request) bool { return matches(e) && !e.isFinished() })
+		if earlier == nil {
+			return nil
+		}
+		select {
+		case <-earlier.finished:
+		case <-ctx.Done():
+			return errWaitedTooLong
+		}
+	}
+}
+
+// awaitEarlierAcquires lets a running request wait for its connection's earlier acquires, so that a
+// program can take its next lock and release its last one in one pipeline.
+func (r *request) awaitEarlierAcquires(ctx context.Context) error {
+	r.turn.pause()
+	if err := r.awaitEarlier(ctx, func(earlier *request) bool { return earlier.mayAcquire }); err != nil {
+		return err
+	}
+	return r.turn.wait(ctx)
+}
+
+// supersede keeps the connection's earlier replies from renewing a grant that r shortens or releases.
+func (r *request) supersede(token uint64) {
+	r.findEarlier(func(earlier *request) bool {
+		if earlier.isFinished() {
+			for _, s := range earlier.leases {
+				if s.token == token {
+					s.superseded.Store(true)
+				}
+			}
+		}
+		return false
+	})
+}
