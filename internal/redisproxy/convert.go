@@ -1,8 +1,24 @@
 package redisproxy
 
-import lua "github.com/yuin/gopher-lua"
+import (
+	"strings"
+
+	lua "github.com/yuin/gopher-lua"
+)
 
 // This file converts between replies and Lua values, by the rules that Redis has for RESP2.
+
+const (
+	maxReplyBytes   = 32 << 10
+	replyValueBytes = 32 // what each value of a reply counts in addition to its text
+	maxReplyDepth   = 32 // keeps the stacks small that convert and write it
+)
+
+// typedReplies has the fields, with their types, by which a table stands for a reply of RESP3.
+var typedReplies = []struct {
+	field string
+	typ   lua.LValueType
+}{{"double", lua.LTNumber}, {"big_number", lua.LTString}, {"verbatim_string", lua.LTTable}, {"map", lua.LTTable}, {"set", lua.LTTable}}
 
 func push(L *lua.LState, reply any) int {
 	L.Push(toLua(L, reply))
@@ -39,34 +55,74 @@ func toList[T any](L *lua.LState, elements []T) *lua.LTable {
 	return table
 }
 
-// fromLua converts a script's result and subtracts its size from room. It stops once room is
-// negative, because a table can contain itself.
-func fromLua(value lua.LValue, room *int) any {
-	*room -= replyValueBytes
+// toReply converts a script's result.
+func toReply(result lua.LValue) any {
+	var c conversion
+	if reply := c.value(result, 0); c.refusal == "" {
+		return reply
+	}
+	return c.refusal
+}
+
+// conversion stops at the first refusal, because a table can contain itself.
+type conversion struct {
+	bytes   int
+	refusal errorReply
+}
+
+func (c *conversion) count(bytes int) {
+	if c.bytes += bytes; c.bytes > maxReplyBytes {
+		c.refusal = unsupported("the script's reply is too large")
+	}
+}
+
+func (c *conversion) value(value lua.LValue, depth int) any {
+	c.count(replyValueBytes)
 	switch v := value.(type) {
 	case lua.LNumber:
 		return int64(v)
 	case lua.LString:
-		*room -= len(v)
+		c.count(len(v))
 		return string(v)
 	case lua.LBool:
 		if v {
 			return int64(1)
 		}
+	case *lua.LUserData: // a library, which in Redis is a table without elements
+		return []any{}
 	case *lua.LTable:
-		if text, ok := v.RawGetString("err").(lua.LString); ok {
-			*room -= len(text)
-			return errorReply(text)
+		if reply := c.record(v); reply != nil {
+			return reply
 		}
-		if text, ok := v.RawGetString("ok").(lua.LString); ok {
-			*room -= len(text)
-			return statusReply(text)
+		if depth == maxReplyDepth {
+			c.refusal = errReplyTooDeep
 		}
 		list := []any{}
-		for i := 1; *room >= 0 && v.RawGet(lua.LNumber(i)) != lua.LNil; i++ {
-			list = append(list, fromLua(v.RawGet(lua.LNumber(i)), room))
+		for i := 1; c.refusal == "" && v.RawGet(lua.LNumber(i)) != lua.LNil; i++ {
+			list = append(list, c.value(v.RawGet(lua.LNumber(i)), depth+1))
 		}
 		return list
+	}
+	return nil
+}
+
+var errReplyTooDeep = unsupported("the script's reply is nested too deeply")
+
+// record returns the reply for a table that is not a list, or nil.
+func (c *conversion) record(table *lua.LTable) any {
+	if text, ok := table.RawGetString("err").(lua.LString); ok {
+		c.count(len(text))
+		return errorReply(strings.TrimRight(cString(string(text)), "\r\n"))
+	}
+	if text, ok := table.RawGetString("ok").(lua.LString); ok {
+		c.count(len(text))
+		return statusReply(cString(string(text)))
+	}
+	for _, typed := range typedReplies {
+		if table.RawGetString(typed.field).Type() == typed.typ {
+			c.refusal = unsupported("a reply with the field '%s' is not supported", typed.field)
+			return c.refusal
+		}
 	}
 	return nil
 }

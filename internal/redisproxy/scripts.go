@@ -3,19 +3,14 @@ package redisproxy
 import (
 	"crypto/sha1"
 	"encoding/hex"
-	"errors"
-	"fmt"
-	"slices"
 	"strings"
 	"sync"
 
 	lua "github.com/yuin/gopher-lua"
-	"github.com/yuin/gopher-lua/parse"
 )
 
 const (
-	maxScripts   = 128
-	maxFunctions = 16 // of one script
+	maxScripts = 128
 	// numVMs limits the scripts that compile or run at once, and so their memory. A script never
 	// waits, so a few are enough.
 	numVMs = 2
@@ -24,6 +19,7 @@ const (
 type script struct {
 	sha, source string
 	code        *lua.FunctionProto
+	use         keyUse // without keys
 }
 
 // scripts is the script cache and the pool of interpreters.
@@ -42,7 +38,8 @@ func newScripts() *scripts {
 	return s
 }
 
-// prepare returns the operation for the arguments of EVAL or EVALSHA.
+// prepare returns the operation for the arguments of EVAL or EVALSHA. It caches the script at once, so
+// that the next command finds it.
 func (s *scripts) prepare(name string, args []string) (operation, keyUse, error) {
 	if len(args) < 2 {
 		return nil, keyUse{}, arityError(name)
@@ -56,32 +53,50 @@ func (s *scripts) prepare(name string, args []string) (operation, keyUse, error)
 	case numKeys > int64(len(args)-2):
 		return nil, keyUse{}, errorReply("ERR Number of keys can't be greater than number of args")
 	}
-	source := args[0]
-	if name == "evalsha" {
-		cached := s.find(args[0])
-		if cached == nil {
-			return nil, keyUse{}, errorReply("NOSCRIPT No matching script. Please use EVAL.")
-		}
-		source = cached.source
+	var loaded *script
+	var err error
+	if name == "eval" {
+		loaded, err = s.load(args[0])
+	} else if loaded = s.find(args[0]); loaded == nil {
+		err = errorReply("NOSCRIPT No matching script. Please use EVAL.")
+	}
+	if err != nil {
+		return nil, keyUse{}, err
 	}
 	// A command that waits for the cluster keeps only the source: the code can be 25 times as large.
-	return func(v *view) any {
-		m := <-s.vms
-		defer func() { s.vms <- m }()
-		loaded, err := s.load(source)
-		if err != nil {
-			return err
-		}
-		return m.run(loaded.code, v, args[2:2+numKeys], args[2+numKeys:])
-	}, keyUse{keys: args[2 : 2+numKeys], mayUseOthers: true, mayAcquire: true}, nil
+	sha, source, use := loaded.sha, loaded.source, loaded.use
+	keys, values := args[2:2+numKeys], args[2+numKeys:]
+	use.keys = keys
+	return func(v *view) any { return s.run(sha, source, v, keys, values) }, use, nil
+}
+
+func (s *scripts) run(sha, source string, v *view, keys, args []string) any {
+	m := <-s.vms
+	defer func() { s.vms <- m }()
+	loaded, err := s.findOrCompile(sha, source)
+	if err != nil {
+		return err
+	}
+	if len(loaded.code.FunctionPrototypes) == 0 { // it cannot recurse
+		return m.run(loaded.code, v, keys, args)
+	}
+	var reply any
+	onOwnStack(func() { reply = m.run(loaded.code, v, keys, args) })
+	return reply
+}
+
+// onOwnStack calls f in another goroutine. Otherwise thousands of callers could each keep the stack that
+// f has grown while they wait for the cluster.
+func onOwnStack(f func()) {
+	var done sync.WaitGroup
+	done.Go(f)
+	done.Wait()
 }
 
 // command runs a subcommand of SCRIPT.
 func (s *scripts) command(subcommand string, args []string) any {
 	switch {
 	case subcommand == "load" && len(args) == 1:
-		m := <-s.vms
-		defer func() { s.vms <- m }()
 		loaded, err := s.load(args[0])
 		if err != nil {
 			return err
@@ -110,17 +125,28 @@ func (s *scripts) find(sha string) *script {
 	return s.bySHA[strings.ToLower(sha)]
 }
 
-// load compiles and caches a script. A full cache drops a random one, which its client loads again
-// after NOSCRIPT. The caller has taken an interpreter, to limit the compilations.
+// load returns a script from the cache, or adds it.
 func (s *scripts) load(source string) (*script, error) {
 	sum := sha1.Sum([]byte(source))
 	sha := hex.EncodeToString(sum[:])
 	if cached := s.find(sha); cached != nil {
 		return cached, nil
 	}
-	code, err := compile(source)
-	if err != nil {
-		return nil, errorf("ERR Error compiling script: %s", strings.TrimSpace(err.Error()))
+	m := <-s.vms
+	defer func() { s.vms <- m }()
+	return s.findOrCompile(sha, source)
+}
+
+// findOrCompile is load for a caller that has taken an interpreter, which limits the compilations. A full
+// cache drops a random script, which its client loads again after NOSCRIPT.
+func (s *scripts) findOrCompile(sha, source string) (*script, error) {
+	if cached := s.find(sha); cached != nil {
+		return cached, nil
+	}
+	compiled := &script{sha: sha, source: source}
+	var err error
+	if onOwnStack(func() { compiled.code, compiled.use, err = compile(source) }); err != nil {
+		return nil, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -130,34 +156,6 @@ func (s *scripts) load(source string) (*script, error) {
 		}
 		delete(s.bySHA, other)
 	}
-	s.bySHA[sha] = &script{sha, source, code}
-	return s.bySHA[sha], nil
-}
-
-func compile(source string) (script *lua.FunctionProto, err error) {
-	defer func() {
-		if p := recover(); p != nil { // the compiler passes on panics other than its own
-			err = fmt.Errorf("%v", p)
-		}
-	}()
-	chunk, err := parse.Parse(strings.NewReader(source), "user_script")
-	if err == nil {
-		script, err = lua.Compile(chunk, "user_script")
-	}
-	if err != nil {
-		return nil, err
-	}
-	for i, functions := 0, []*lua.FunctionProto{script}; i < len(functions); i++ {
-		f := functions[i]
-		if functions = append(functions, f.FunctionPrototypes...); len(functions) > maxFunctions {
-			return nil, fmt.Errorf("more than %d functions: %s", maxFunctions, purpose)
-		}
-		// Each concatenation can double a string, and the interpreter has no memory limit.
-		if slices.ContainsFunc(f.Code, func(op uint32) bool { return int(op>>26) == lua.OP_CONCAT }) {
-			return nil, errors.New("concatenation (..) is not supported: " + purpose)
-		}
-		// The compiler leaves 15 KB of spare capacity in each function.
-		f.Code, f.DbgSourcePositions, f.DbgCalls = slices.Clone(f.Code), slices.Clone(f.DbgSourcePositions), slices.Clone(f.DbgCalls)
-	}
-	return script, nil
+	s.bySHA[sha] = compiled
+	return compiled, nil
 }

@@ -3,6 +3,7 @@ package redisproxy
 import (
 	"fmt"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -17,35 +18,133 @@ func evaluate(s *scripts, source string, args ...string) any {
 	return op(newView(nil))
 }
 
+func wantScriptError(t *testing.T, s *scripts, source, code, text string) {
+	t.Helper()
+	if got, _ := evaluate(s, source).(errorReply); !strings.HasPrefix(string(got), code+" ") || !strings.Contains(string(got), text) {
+		t.Errorf("%.100s: got %q, want %s and %q", source, got, code, text)
+	}
+}
+
 func TestScriptRefusals(t *testing.T) {
 	s := newScripts()
+	const longList = `local t = {} for i = 1, 257 do t[i] = i end `
 	for source, want := range map[string]string{
-		`while true do end`:                             "instructions",
-		`local function f() return f() end f()`:         "instructions",
-		`local function f() return 1 + f() end f()`:     "stack overflow",
-		`local s = "x" while true do s = s .. s end`:    "concatenation",
-		`return function(s) return s .. s end`:          "concatenation",
-		strings.Repeat("local f = function() end ", 16): "functions",
-		`return string.rep("x", 1e9)`:                   "'rep' is not available",
-		`return ("x"):rep(1e9)`:                         "'rep' is not available",
-		`return unpack({}, 1, 1e9)`:                     "too many results",
-		`local t = {} t[1] = t t[2] = t return t`:       "too large",
-		`x = 1`:                             "cannot be assigned",
-		`redis = 1`:                         "cannot be assigned",
-		`redis.call = 1`:                    "cannot be assigned",
-		`local s = "" s.sub = 1`:            "cannot be assigned",
-		`table.insert(redis, 1)`:            "table expected",
-		`redis.call("eval", "return 1", 0)`: "unknown command",
-		`redis.call("select", 1)`:           "unknown command",
+		`while true do end`:                                                        "instructions",
+		`local function f() return f() end f()`:                                    "instructions",
+		`local function f() return 1 + f() end f()`:                                "stack overflow",
+		`local t = {} t[256] = 1 local function f(...) f(1, ...) end f(unpack(t))`: "overflow",
+		`local s = "x" while true do s = s .. s end`:                               "concatenation",
+		`return function(s) return s .. s end`:                                     "concatenation",
+		strings.Repeat("local f = function() end ", 16):                            "functions",
+		"return type(" + strings.Repeat("1,", 220) + "1)":                          "register overflow",
+		"return {" + strings.Repeat("1,", 50) + "f()}":                             "table constructor",
+		"return {" + strings.Repeat("1,", 50) + "a = {}}":                          "table constructor",
+		"#!lua\nreturn 1":                                         "syntax",
+		`local goto = 1`:                                          "syntax",
+		`return string.rep("x", 1e9)`:                             "'rep' is not available",
+		`return ("x"):rep(1e9)`:                                   "'rep' is not available",
+		`return unpack({}, 1, 1e9)`:                               "256 elements",
+		longList + `return #t`:                                    "256 elements",
+		longList + `return unpack(t)`:                             "256 elements",
+		longList + `table.insert(t, 1)`:                           "256 elements",
+		`table.insert({}, -1e9, 1)`:                               "256 elements",
+		`local t = {} t[1] = t t[2] = t return t`:                 "too deep",
+		`local t = {} for i = 1, 9 do t = {t, t, t} end return t`: "too large",
+		`return {double = 1.5}`:                                   "'double'",
+		`return {{map = {}}}`:                                     "'map'",
+		`return pairs(redis)`:                                     "table expected",
+		`redis.call("eval", "return 1", 0)`:                       "unknown command",
+		`redis.pcall("incr", "k") return 1`:                       "unknown command",
+		`redis.pcall("set", "k", "v", "get") return 1`:            "option",
 	} {
-		if got, _ := evaluate(s, source).(errorReply); !strings.Contains(string(got), want) {
-			t.Errorf("%s: got %q, want %q", source, got, want)
-		}
+		wantScriptError(t, s, source, codeRefused, want)
 	}
 	for _, name := range strings.Fields("_G os io debug package coroutine require load loadstring loadfile dofile print pcall setfenv getfenv setmetatable getmetatable rawset newproxy collectgarbage") {
-		if got, _ := evaluate(s, "return type("+name+")").(errorReply); !strings.Contains(string(got), "is not available") {
-			t.Errorf("%s: %q", name, got)
+		wantScriptError(t, s, "return type("+name+")", codeRefused, "is not available")
+	}
+}
+
+// Redis rejects these too.
+func TestScriptErrors(t *testing.T) {
+	s := newScripts()
+	for source, want := range map[string]string{
+		`x = 1`:                     "cannot be assigned",
+		`redis = 1`:                 "cannot be assigned",
+		`redis.call = 1`:            "cannot be assigned",
+		`local s = "" s.sub = 1`:    "cannot be assigned",
+		`local t = {}; ("").x = 1`:  "cannot be assigned",
+		`return "0b1" + 1`:          "number expected",
+		`table.insert({}, 1, 2, 3)`: "wrong number of arguments",
+		`return return`:             "compiling",
+		`break`:                     "compiling",
+		`return 1e+`:                "malformed number",
+		`::again::`:                 "compiling",
+		"return " + strings.Repeat("#", 200) + "ARGV": "syntax levels",
+	} {
+		wantScriptError(t, s, source, "ERR", want)
+	}
+}
+
+// Lua does not count these as nesting.
+func TestLongChainsInScripts(t *testing.T) {
+	for _, source := range []string{
+		"local a = 0 return 1" + strings.Repeat("+a", 500),
+		"local a if a then" + strings.Repeat(" elseif a then", 500) + " else return 1 end",
+		"local t = {1} t.t = t return t" + strings.Repeat(".t", 500) + "[1]",
+	} {
+		if got := evaluate(newScripts(), source); got != int64(1) {
+			t.Errorf("%.60s: got %v", source, got)
 		}
+	}
+}
+
+// The goroutine of a command goes on to wait for the cluster, and there are thousands of them.
+func TestScriptsLeaveSmallStacks(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection would shrink them
+	stacks := func() int64 {
+		var m runtime.MemStats
+		runtime.ReadMemStats(&m)
+		return int64(m.StackInuse)
+	}
+	const goroutines = 64
+	s, end := newScripts(), make(chan struct{})
+	defer close(end)
+	for _, source := range []string{
+		"return " + strings.Repeat("not ", 190) + "ARGV",
+		`local t = {} t[1] = t return t`,
+		`local function f() for _ in f do end end f()`,
+	} {
+		runtime.GC()
+		before, ran := stacks(), make(chan any)
+		for range goroutines {
+			go func() {
+				s.command("flush", nil)
+				ran <- evaluate(s, source)
+				<-end
+			}()
+			<-ran
+		}
+		each := (stacks() - before) / goroutines
+		if t.Logf("%d bytes: %.50s", each, source); each > 24<<10 {
+			t.Error("too much")
+		}
+	}
+}
+
+func TestPrepareCachesTheScript(t *testing.T) {
+	s := newScripts()
+	s.prepare("eval", []string{"return", "0"})
+	if _, _, err := s.prepare("evalsha", []string{"63143b6f8007b98c53ca2149822777b3566f9241", "0"}); err != nil {
+		t.Error(err)
+	}
+}
+
+func BenchmarkReleaseScript(b *testing.B) {
+	s, known := newScripts(), map[string]grant{"k": {held: true, token: 1, value: "v", ttl: 1000}}
+	for b.Loop() {
+		op, _, _ := s.prepare("eval", []string{releaseScript, "1", "k", "v"})
+		op(newView(nil))
+		op(newView(known))
 	}
 }
 
@@ -79,6 +178,8 @@ var greedyScripts = []string{
 	"return " + strings.Repeat("{", 4000) + strings.Repeat("}", 4000),
 	"return " + strings.Repeat("-(", 2700) + "x" + strings.Repeat(")", 2700),
 	"return {" + strings.Repeat("function()end,", 580) + "}",
+	`while true do local n = ARGV[1] % 2 end`,
+	"local a " + strings.Repeat("while a do ", 190) + "a = function() end " + strings.Repeat("break end ", 190),
 	"local a = 1 return a" + strings.Repeat("+a", 4000),
 }
 

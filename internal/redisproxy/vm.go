@@ -3,7 +3,7 @@ package redisproxy
 import (
 	"context"
 	"errors"
-	"strconv"
+	"regexp"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
@@ -12,24 +12,14 @@ import (
 // The interpreter has no memory limit. Instead, no instruction or allowed function can allocate more
 // than a table of about maxArgs elements, and the instructions are counted.
 const (
-	maxInstructions     = 5000
+	maxInstructions     = 6000
 	bytesPerInstruction = 512
 	maxCallDepth        = 32
 	maxStackValues      = 2 * maxArgs
-	maxReplyBytes       = 32 << 10
-	replyValueBytes     = 32 // what each value of a reply counts in addition to its text
 )
 
 // An assignment to a higher index would allocate all elements below it.
 func init() { lua.MaxArrayIndex = maxArgs + 1 }
-
-// allowedFunctions lists what scripts may use of Lua's library, by table. newLua adds a few more.
-var allowedFunctions = map[string][]string{
-	"_G":     {"assert", "error", "ipairs", "next", "pairs", "select", "tonumber", "tostring", "type"},
-	"math":   {"ceil", "floor", "max", "min"},
-	"string": {"len", "sub"},
-	"table":  {"getn"},
-}
 
 // vm is a Lua interpreter. Scripts cannot change its globals or libraries, so it can be reused.
 type vm struct {
@@ -47,36 +37,35 @@ func newVM() *vm {
 
 func (m *vm) newLua() {
 	L := lua.NewState(lua.Options{SkipOpenLibs: true, CallStackSize: maxCallDepth, RegistrySize: maxStackValues})
-	for _, open := range []lua.LGFunction{lua.OpenBase, lua.OpenMath, lua.OpenString, lua.OpenTable} {
-		L.Pop(open(L))
+	L.Pop(lua.OpenBase(L))
+	tables := map[string]*lua.LTable{}
+	for name, functions := range library {
+		tables[name] = L.SetFuncs(L.NewTable(), functions)
 	}
-	tables := map[string]*lua.LTable{"redis": L.SetFuncs(L.NewTable(), map[string]lua.LGFunction{
-		"call":         func(L *lua.LState) int { return m.call(L, true) },
-		"pcall":        func(L *lua.LState) int { return m.call(L, false) },
-		"status_reply": func(L *lua.LState) int { return push(L, statusReply(L.CheckString(1))) },
-		"error_reply":  luaErrorReply,
-	})}
-	for table, names := range allowedFunctions {
-		tables[table] = L.NewTable()
-		for _, name := range names {
-			tables[table].RawSetString(name, L.GetField(L.GetGlobal(table), name))
-		}
-	}
+	L.SetFuncs(tables["redis"], map[string]lua.LGFunction{
+		"call":  func(L *lua.LState) int { return m.call(L, false) },
+		"pcall": func(L *lua.LState) int { return m.call(L, true) },
+	})
 	m.state, m.globals = L, tables["_G"]
-	m.globals.RawSetString("unpack", L.NewFunction(luaUnpack))
-	tables["table"].RawSetString("insert", L.NewFunction(luaInsert))
+	for _, name := range borrowedFunctions {
+		m.globals.RawSetString(name, L.GetGlobal(name))
+	}
 	for name, table := range tables {
 		table.ForEach(func(_, value lua.LValue) {
 			if f, ok := value.(*lua.LFunction); ok {
 				f.GFunction = m.charged(f.GFunction)
 			}
 		})
-		table.Metatable = L.SetFuncs(L.NewTable(), map[string]lua.LGFunction{"__index": refuse("'%.64s' is not available")})
+		table.Metatable = L.SetFuncs(L.NewTable(), map[string]lua.LGFunction{"__index": luaMissing})
 		if name != "_G" {
 			m.globals.RawSetString(name, &lua.LUserData{Metatable: readOnly(L, table)})
 		}
 	}
-	L.SetMetatable(lua.LString(""), readOnly(L, tables["string"]))
+	stringMeta := readOnly(L, tables["string"])
+	for name, f := range stringArithmetic {
+		stringMeta.RawSetString(name, L.NewFunction(m.charged(f)))
+	}
+	L.SetMetatable(lua.LString(""), stringMeta)
 	L.Env = L.NewTable()
 	L.Env.Metatable = readOnly(L, m.globals)
 }
@@ -94,51 +83,23 @@ func (m *vm) charged(f lua.LGFunction) lua.LGFunction {
 
 // readOnly returns a metatable that shows the fields of table and refuses assignments.
 func readOnly(L *lua.LState, table *lua.LTable) *lua.LTable {
-	meta := L.SetFuncs(L.NewTable(), map[string]lua.LGFunction{"__newindex": refuse("'%.64s' cannot be assigned")})
+	meta := L.SetFuncs(L.NewTable(), map[string]lua.LGFunction{"__newindex": luaReadOnly})
 	meta.RawSetString("__index", table)
 	return meta
 }
 
-// refuse returns a metamethod that raises an error about its key.
-func refuse(format string) lua.LGFunction {
-	return func(L *lua.LState) int {
-		L.RaiseError(format+": "+purpose, L.Get(2).String())
-		return 0
-	}
-}
-
-func luaErrorReply(L *lua.LState) int {
-	text := L.CheckString(1)
-	if !strings.Contains(text, " ") { // it has no error code
-		text = "ERR " + text
-	}
-	return push(L, errorReply(text))
-}
-
-func luaUnpack(L *lua.LState) int {
-	table := L.CheckTable(1)
-	first, last := L.OptInt(2, 1), L.OptInt(3, table.Len())
-	n := max(float64(last)-float64(first)+1, 0)
-	if n > maxArgs {
-		L.RaiseError("too many results to unpack")
-	}
-	for i := range int(n) {
-		L.Push(table.RawGet(lua.LNumber(first + i)))
-	}
-	return int(n)
-}
-
-func luaInsert(L *lua.LState) int {
-	switch table := L.CheckTable(1); {
-	case table.Len() >= maxArgs:
-		L.RaiseError("a list may have %d elements", maxArgs)
-	case L.GetTop() == 2:
-		table.Append(L.Get(2))
-	default:
-		table.Insert(L.CheckInt(2), L.CheckAny(3))
-	}
+func luaMissing(L *lua.LState) int {
+	raise(L, unsupported("'%.64s' is not available", L.Get(2).String()))
 	return 0
 }
+
+func luaReadOnly(L *lua.LState) int {
+	L.RaiseError("'%.64s' cannot be assigned", L.Get(2).String())
+	return 0
+}
+
+// raise ends the script with a reply. Scripts cannot catch it, because they lack Lua's pcall.
+func raise(L *lua.LState, reply errorReply) { L.Error(toLua(L, reply), 0) }
 
 // budget is a context that ends after maxInstructions: the interpreter calls Done before each.
 type budget struct {
@@ -155,9 +116,7 @@ func (b *budget) Done() <-chan struct{} {
 	return nil
 }
 
-func (b *budget) Err() error {
-	return errors.New("more than " + strconv.Itoa(maxInstructions) + " instructions: " + purpose)
-}
+func (b *budget) Err() error { return errors.New("too many instructions") }
 
 // run runs a script on v and returns its reply.
 func (m *vm) run(script *lua.FunctionProto, v *view, keys, args []string) any {
@@ -169,30 +128,42 @@ func (m *vm) run(script *lua.FunctionProto, v *view, keys, args []string) any {
 	L.Push(L.NewFunctionFromProto(script))
 	if err := L.PCall(0, 1, nil); err != nil {
 		m.newLua() // an error can leave upvalues open and the stack enlarged
-		raised := err.(*lua.ApiError).Object
-		if table, ok := raised.(*lua.LTable); ok && table.RawGetString("err").Type() == lua.LTString {
-			return errorReply(table.RawGetString("err").String())
-		}
-		return errorReply("ERR " + raised.String())
+		return m.failure(err.(*lua.ApiError))
 	}
 	defer L.SetTop(0)
-	room := maxReplyBytes
-	if reply := fromLua(L.Get(-1), &room); room >= 0 {
-		return reply
-	}
-	return unsupported("the script's reply is too large")
+	return toReply(L.Get(-1))
 }
 
-// call is redis.call, which raises an error reply, or redis.pcall, which returns it.
-func (m *vm) call(L *lua.LState, raise bool) int {
+// ownFailure matches the interpreter's errors that Redis would not have: its stacks are larger, and its
+// libraries are tables.
+var ownFailure = regexp.MustCompile(`(stack|registry) overflow|userdata`)
+
+// failure returns the reply of a script that has raised err.
+func (m *vm) failure(err *lua.ApiError) errorReply {
+	if table, ok := err.Object.(*lua.LTable); ok && table.RawGetString("err").Type() == lua.LTString {
+		return errorReply(cString(table.RawGetString("err").String()))
+	}
+	switch text := err.Object.String(); {
+	case m.budget.used > maxInstructions:
+		return unsupported("a script may run %d instructions", maxInstructions)
+	case err.Type == lua.ApiErrorPanic || ownFailure.MatchString(text):
+		return unsupported("%.200s", text)
+	default:
+		return errorReply("ERR " + text)
+	}
+}
+
+// call is redis.call, which raises an error reply, or redis.pcall, which returns it. Both raise a
+// refusal, because the script would go on as it never does in Redis.
+func (m *vm) call(L *lua.LState, protected bool) int {
 	var reply any = errorReply("ERR Please specify at least one argument for this redis lib call")
 	if args, ok := commandArgs(L); !ok {
 		reply = errorReply("ERR Lua redis lib command arguments must be strings or integers")
 	} else if len(args) > 0 {
 		reply = m.view.call(args)
 	}
-	if _, failed := reply.(errorReply); failed && raise {
-		L.Error(toLua(L, reply), 0)
+	if err, failed := reply.(errorReply); failed && (!protected || strings.HasPrefix(string(err), codeRefused)) {
+		raise(L, err)
 	}
 	return push(L, reply)
 }
@@ -204,7 +175,7 @@ func commandArgs(L *lua.LState) (args []string, ok bool) {
 		case lua.LString:
 			args[i] = string(arg)
 		case lua.LNumber:
-			args[i] = strconv.FormatFloat(float64(arg), 'g', 17, 64)
+			args[i] = formatNumber(float64(arg), commandDigits)
 		default:
 			return nil, false
 		}

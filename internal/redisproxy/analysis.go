@@ -1,0 +1,167 @@
+package redisproxy
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/yuin/gopher-lua/ast"
+)
+
+// analysis finds out what a script can do to keys. It ignores scopes: a name counts as a declared key
+// only if every variable of that name is initialised with one and never assigned. Outside their
+// scopes the name is a global, and no global is a string.
+type analysis struct {
+	use keyUse
+	// tainted has the names that may not be a declared key or, if they are globals, not the original.
+	tainted map[string]bool
+	// trusted has the names that a conclusion relies on. A later statement can still taint them.
+	trusted map[string]bool
+}
+
+// analyse returns the keyUse of a script, without keys.
+func analyse(chunk []ast.Stmt) keyUse {
+	a := &analysis{tainted: map[string]bool{"self": true, "arg": true}, trusted: map[string]bool{}} // implicit parameters
+	a.block(&chunk)
+	for name := range a.trusted {
+		a.use.mayUseOthers = a.use.mayUseOthers || a.tainted[name]
+	}
+	return a.use
+}
+
+func (a *analysis) visitor() visitor { return visitor{a.expr, a.block} }
+
+func (a *analysis) taint(names ...string) {
+	for _, name := range names {
+		a.tainted[name] = true
+	}
+}
+
+func (a *analysis) trust(name string) bool {
+	if !a.tainted[name] {
+		a.trusted[name] = true
+	}
+	return !a.tainted[name]
+}
+
+func (a *analysis) block(stmts *[]ast.Stmt) {
+	for _, stmt := range *stmts {
+		switch s := stmt.(type) {
+		case *ast.AssignStmt:
+			for _, target := range s.Lhs {
+				a.assign(target)
+			}
+		case *ast.FuncDefStmt:
+			a.assign(s.Name.Func)
+		case *ast.LocalAssignStmt:
+			for i, name := range s.Names {
+				if i = min(i, len(s.Exprs)-1); i < 0 || !a.isKey(s.Exprs[i]) || slices.Contains(analysedGlobals, name) {
+					a.taint(name)
+				}
+			}
+		case *ast.NumberForStmt:
+			a.taint(s.Name)
+		case *ast.GenericForStmt:
+			// Only here are these calls harmless: their second result is KEYS itself.
+			if len(s.Exprs) == 1 && a.passesKeys(s.Exprs[0], "ipairs", "pairs") {
+				for i, name := range s.Names {
+					if i != 1 || slices.Contains(analysedGlobals, name) {
+						a.taint(name)
+					}
+				}
+				a.visitor().exprs(s.Exprs[0].(*ast.FuncCallExpr).Args[1:])
+				a.block(&s.Stmts)
+				continue
+			}
+			a.taint(s.Names...)
+		}
+		a.visitor().children(stmt)
+	}
+}
+
+// analysedGlobals are the globals whose meaning the analysis relies on.
+var analysedGlobals = []string{"KEYS", "ipairs", "pairs", "table", "unpack"}
+
+func (a *analysis) assign(target ast.Expr) {
+	if field, ok := target.(*ast.AttrGetExpr); ok {
+		target = field.Object
+	}
+	a.taint(nameOf(target))
+}
+
+// expr skips the harmless uses of redis and KEYS, so that any use that it reaches may be an alias.
+func (a *analysis) expr(p *ast.Expr) {
+	switch name := nameOf(*p); {
+	case name == "KEYS":
+		a.taint(name)
+	case name == "redis", name == "redis.call", name == "redis.pcall":
+		a.use.mayUseOthers, a.use.mayAcquire = true, true
+	case strings.HasPrefix(name, "redis."):
+		return
+	}
+	switch e := (*p).(type) {
+	case *ast.AttrGetExpr:
+		if nameOf(e.Object) == "KEYS" {
+			a.expr(&e.Key)
+			return
+		}
+	case *ast.UnaryLenOpExpr:
+		if nameOf(e.Expr) == "KEYS" {
+			return
+		}
+	case *ast.FunctionExpr:
+		a.taint(e.ParList.Names...)
+	case *ast.FuncCallExpr:
+		if name := nameOf(e.Func); name == "redis.call" || name == "redis.pcall" {
+			a.command(e.Args)
+			a.visitor().exprs(e.Args)
+			return
+		} else if a.passesKeys(e, "unpack", "table.getn") {
+			a.visitor().exprs(e.Args[1:])
+			return
+		}
+	}
+	a.visitor().children(*p)
+}
+
+// passesKeys reports whether e calls one of the library's functions with KEYS as its first argument.
+func (a *analysis) passesKeys(e ast.Expr, functions ...string) bool {
+	call, ok := e.(*ast.FuncCallExpr)
+	if !ok || len(call.Args) == 0 || nameOf(call.Args[0]) != "KEYS" || !slices.Contains(functions, nameOf(call.Func)) {
+		return false
+	}
+	global, _, _ := strings.Cut(nameOf(call.Func), ".")
+	return a.trust(global) && a.trust("KEYS")
+}
+
+// isKey reports whether each value of e is a declared key, or nothing that a command accepts.
+func (a *analysis) isKey(e ast.Expr) bool {
+	switch e := e.(type) {
+	case *ast.IdentExpr:
+		return a.trust(e.Value)
+	case *ast.AttrGetExpr:
+		return nameOf(e.Object) == "KEYS" && a.trust("KEYS")
+	}
+	return a.passesKeys(e, "unpack")
+}
+
+// command analyses the arguments of redis.call or redis.pcall.
+func (a *analysis) command(args []ast.Expr) {
+	if len(args) == 0 || !is[*ast.StringExpr](args[0]) {
+		a.use.mayUseOthers, a.use.mayAcquire = true, true
+		return
+	}
+	name, args := strings.ToLower(args[0].(*ast.StringExpr).Value), args[1:]
+	a.use.mayAcquire = a.use.mayAcquire || slices.Contains([]string{"set", "setnx", "mset", "msetnx"}, name)
+	for i, arg := range args {
+		mayBeKey := i == 0
+		switch name {
+		case "mget", "exists", "del", "unlink":
+			mayBeKey = true
+		case "mset", "msetnx":
+			mayBeKey = i%2 == 0 || i == len(args)-1 && isMultiple(arg)
+		}
+		if mayBeKey && !a.isKey(arg) {
+			a.use.mayUseOthers = true
+		}
+	}
+}

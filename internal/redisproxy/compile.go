@@ -1,0 +1,138 @@
+package redisproxy
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	lua "github.com/yuin/gopher-lua"
+	"github.com/yuin/gopher-lua/ast"
+	"github.com/yuin/gopher-lua/parse"
+)
+
+const (
+	maxFunctions    = 16  // of one script
+	maxSyntaxLevels = 200 // as in Redis
+)
+
+// unparsedSyntax matches what Redis may accept although gopher-lua cannot parse it.
+var unparsedSyntax = regexp.MustCompile(`^#!|\bgoto\b|[\f\v]|--\[=|\b0[xX]\w+[pP]`)
+
+func compileError(format string, args ...any) errorReply {
+	return errorReply("ERR Error compiling script: " + strings.TrimSpace(fmt.Sprintf(format, args...)))
+}
+
+// compile returns a script's code, and its keyUse without keys. It may need megabytes of stack.
+func compile(source string) (code *lua.FunctionProto, use keyUse, err error) {
+	defer func() {
+		switch p := recover().(type) {
+		case nil:
+		case errorReply: // from a pass over the syntax tree
+			err = p
+		default: // the compiler passes on panics other than its own
+			err = unsupported("the script cannot be compiled (%v)", p)
+		}
+	}()
+	chunk, err := parse.Parse(strings.NewReader(source), "user_script")
+	if err != nil && unparsedSyntax.MatchString(source) {
+		return nil, use, unsupported("the script's syntax is not supported (%.200s)", strings.TrimSpace(err.Error()))
+	} else if err != nil {
+		return nil, use, compileError("%v", err)
+	}
+	(&checker{functions: 1}).block(&chunk)
+	use = analyse(chunk)
+	new(rewriter).block(&chunk)
+	code, err = lua.Compile(chunk, "user_script")
+	if err != nil && strings.Contains(err.Error(), "too many") { // Redis has more registers
+		return nil, use, unsupported("%v", err)
+	} else if err != nil {
+		return nil, use, compileError("%v", err)
+	}
+	shrink(code)
+	return code, use, nil
+}
+
+// shrink frees the 15 KB of spare capacity that the compiler leaves in each function, and the names
+// that error messages do not need.
+func shrink(f *lua.FunctionProto) {
+	f.DbgCalls = slices.DeleteFunc(f.DbgCalls, func(c lua.DbgCall) bool { return c.Name == lengthFunction || c.Name == moduloFunction })
+	f.Code, f.DbgSourcePositions, f.DbgCalls = slices.Clone(f.Code), slices.Clone(f.DbgSourcePositions), slices.Clone(f.DbgCalls)
+	f.DbgLocals = nil
+	for _, inner := range f.FunctionPrototypes {
+		shrink(inner)
+	}
+}
+
+// checker panics with an errorReply for a script that must not be compiled.
+type checker struct{ levels, functions int }
+
+func (c *checker) nested(visit func()) {
+	if c.levels++; c.levels > maxSyntaxLevels {
+		panic(compileError("chunk has too many syntax levels"))
+	}
+	visit()
+	c.levels--
+}
+
+func (c *checker) block(stmts *[]ast.Stmt) {
+	if len(*stmts) == 1 && is[*ast.IfStmt]((*stmts)[0]) && (*stmts)[0].LastLine() == 0 { // an elseif
+		c.node((*stmts)[0])
+		return
+	}
+	for _, stmt := range *stmts {
+		c.nested(func() { c.node(stmt) })
+	}
+}
+
+func (c *checker) node(node ast.PositionHolder) {
+	var left ast.Expr // chains such as a+b+c are not nested in the source
+	switch n := node.(type) {
+	case *ast.ArithmeticOpExpr:
+		left = n.Lhs
+	case *ast.LogicalOpExpr:
+		left = n.Lhs
+	case *ast.RelationalOpExpr:
+		left = n.Lhs
+	case *ast.AttrGetExpr:
+		left = n.Object
+	case *ast.FuncCallExpr:
+		left = cmp.Or(n.Func, n.Receiver)
+	case *ast.GotoStmt, *ast.LabelStmt:
+		panic(compileError("line %d: Lua 5.1 has no goto", n.Line()))
+	case *ast.StringConcatOpExpr: // each can double a string, and the interpreter has no memory limit
+		panic(unsupported("concatenation (..) is not supported"))
+	case *ast.FunctionExpr:
+		if c.functions++; c.functions > maxFunctions {
+			panic(unsupported("a script may have %d functions", maxFunctions))
+		}
+	case *ast.TableExpr:
+		checkConstructor(n)
+	}
+	visitor{block: c.block, expr: func(child *ast.Expr) {
+		if *child == left {
+			c.node(left)
+		} else {
+			c.nested(func() { c.node(*child) })
+		}
+	}}.children(node)
+}
+
+// checkConstructor refuses the fields that overwrite elements. The compiler stores elements in
+// batches, and stores a full batch again unless a single element follows it.
+func checkConstructor(table *ast.TableExpr) {
+	elements := 0
+	for i, field := range table.Fields {
+		overwrites := i == len(table.Fields)-1 && isMultiple(field.Value)
+		if field.Key != nil {
+			overwrites = !isLiteral(field.Key) || !isLiteral(field.Value)
+		}
+		if overwrites && elements > 0 && elements%lua.FieldsPerFlush == 0 {
+			panic(unsupported("a table constructor cannot have this field after exactly %d elements", elements))
+		}
+		if field.Key == nil {
+			elements++
+		}
+	}
+}
