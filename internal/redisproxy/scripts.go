@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	maxScripts = 128
+	maxScripts     = 128
+	maxCachedBytes = 256 << 10 // of source; the code can be 25 times as large
 	// numVMs limits the scripts that compile or run at once, and so their memory. A script never
 	// waits, so a few are enough.
 	numVMs = 2
@@ -63,7 +64,7 @@ func (s *scripts) prepare(name string, args []string) (operation, keyUse, error)
 	if err != nil {
 		return nil, keyUse{}, err
 	}
-	// A command that waits for the cluster keeps only the source: the code can be 25 times as large.
+	// A command that waits for the cluster keeps only the source, which is much smaller than the code.
 	sha, source, use := loaded.sha, loaded.source, loaded.use
 	keys, values := args[2:2+numKeys], args[2+numKeys:]
 	use.keys = keys
@@ -137,8 +138,7 @@ func (s *scripts) load(source string) (*script, error) {
 	return s.findOrCompile(sha, source)
 }
 
-// findOrCompile is load for a caller that has taken an interpreter, which limits the compilations. A full
-// cache drops a random script, which its client loads again after NOSCRIPT.
+// findOrCompile is load for a caller that has taken an interpreter, which limits the compilations.
 func (s *scripts) findOrCompile(sha, source string) (*script, error) {
 	if cached := s.find(sha); cached != nil {
 		return cached, nil
@@ -148,14 +148,21 @@ func (s *scripts) findOrCompile(sha, source string) (*script, error) {
 	if onOwnStack(func() { compiled.code, compiled.use, err = compile(source) }); err != nil {
 		return nil, err
 	}
+	s.add(compiled)
+	return compiled, nil
+}
+
+// add caches a script. A full cache drops random ones, which their clients load again after NOSCRIPT.
+func (s *scripts) add(added *script) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for other := range s.bySHA {
-		if len(s.bySHA) < maxScripts {
-			break
+	count, bytes := 1, len(added.source)
+	for sha, other := range s.bySHA {
+		if count == maxScripts || bytes+len(other.source) > maxCachedBytes {
+			delete(s.bySHA, sha)
+		} else {
+			count, bytes = count+1, bytes+len(other.source)
 		}
-		delete(s.bySHA, other)
 	}
-	s.bySHA[sha] = compiled
-	return compiled, nil
+	s.bySHA[added.sha] = added
 }

@@ -211,6 +211,16 @@ func TestScriptCacheIsBounded(t *testing.T) {
 	if len(s.bySHA) != maxScripts {
 		t.Errorf("%d scripts are cached", len(s.bySHA))
 	}
+	for i := range maxScripts {
+		s.load(fmt.Sprintf("return %*d", maxArgBytes-len("return "), i))
+	}
+	large := 0
+	for _, cached := range s.bySHA {
+		large += len(cached.source) / maxArgBytes
+	}
+	if large > 32 {
+		t.Errorf("%d scripts of the largest size are cached", large)
+	}
 }
 
 // Each connection can have a command that waits for the cluster. Compiled code is much larger than
