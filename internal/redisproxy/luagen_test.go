@@ -47,7 +47,7 @@ var luaGrammar = map[string][]string{
 		`<any> and <any>`, `<any> or <any>`, `(<any> and <any>)`, `(<any> or <any>)`, `(<any>) == (<any>)`, `(<any>) ~= (<any>)`,
 		`<num> <order> <num>`, `<str> <order> <str>`, `tonumber(<numeric>)`, `tonumber(<malformed>)`, `tonumber(<digits>, <base>)`, `<rare>`,
 	},
-	"rare": {`#l`, `type(<any>)`, `type(string)`, `assert(<any>)`, `(<any>) + 1`, `(<any>) < 1`, `#(<any>)`, `tostring(1 / 0)`, `redis.error_reply(<str>).err`, `redis.status_reply(<any>).ok`, `#{<num>, x = f(<any>)}`},
+	"rare": {`#l`, `type(<any>)`, `type(string)`, `assert(<any>)`, `(<any>) + 1`, `(<any>) < 1`, `#(<any>)`, `tostring(1e999)`, `redis.error_reply(<str>).err`, `redis.status_reply(<any>).ok`, `#{<num>, x = f(<any>)}`},
 	"num": {
 		`<int>`, `m`, `n`, `<literal>`, `(<operand> + <operand>)`, `(<operand> - <operand>)`, `(<operand> * <divisor>)`, `(<operand> / <divisor>)`,
 		`(<operand> % <divisor>)`, `(- <operand>)`, `(<int> ^ 2)`, `#<str>`, `#<list>`, `table.getn(<list>)`, `string.len(<divisor>)`, `select("#", <values>)`,
@@ -85,11 +85,11 @@ var luaGrammar = map[string][]string{
 		`redis.call("get", <key>)`, `redis.pcall("DEL", <key>, <key>)`, `redis.call("exists", unpack(KEYS))`, `redis.call("mget", <key>, <key>)[2]`,
 		`redis.call("set", <key>, <value>).ok`, `redis.call("setnx", <key>, <value>)`, `redis.call("msetnx", <key>, "v", <key>, "w")`,
 		`redis.call("mset", <key>, unpack({"v", "other", "w"})).ok`, `redis.pcall("pexpire", <key>, <expiry>)`, `redis.call(f("setnx"), <key>, "v")`,
-		`redis.call("getrange", <key>, <int>, -1)`,
+		`redis.call("getrange", <key>, <step>, -1)`,
 	},
 	"key":    {`KEYS[1]`, `KEYS[2]`, `KEYS[#KEYS]`, `k`, `k`, `j`, `"other"`, `ARGV[1]`},
-	"value":  {`<str>`, `<literal>`, `<literal> / <divisor>`, `1 / 0`},
-	"expiry": {`600000`, `0`, `1.5`, `"x"`, `ARGV[2] * 1000`},
+	"value":  {`<str>`, `<literal>`, `<literal> / <divisor>`, `1e999`},
+	"expiry": {`600000`, `"0"`, `1.5`, `"x"`, `ARGV[2] * 1000`},
 }
 
 // luaPrelude defines show, which converts a value to a string without the sign of a zero.
