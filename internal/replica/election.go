@@ -202,7 +202,7 @@ func (m *Machine) handleActivated(in Activated) {
 	m.pos.Seq, m.stateComplete = Seq(n), true
 	m.highestToken = max(m.highestToken, Token(in.Epoch))
 	if !wasActive {
-		m.gate = replyGate{waitingSince: m.now}
+		m.gate = replyGate{waitingSince: m.now, inheritedUpTo: m.pos}
 		m.forEachPeer(func(r Rank, _ *peer) { m.outbound[r] = bulkTransfer{pullPending: m.outbound[r].pullPending} })
 		m.redirect = pendingRedirect{}
 		m.pause.mustStepDown = false

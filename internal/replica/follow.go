@@ -81,8 +81,8 @@ func (m *Machine) sendFollow(r Rank) {
 		return
 	}
 	from := m.pos
-	if m.mergedAt.Epoch == m.pos.Epoch { // later events were never answered, and a snapshot discards them
-		from = m.mergedAt
+	if from == m.unansweredTail.upTo { // a snapshot discards it
+		from = m.unansweredTail.after
 	}
 	m.sendControl(r, &Follow{ID: f.streamID, Position: from, Lineage: m.lineage, Whole: m.stateComplete, Anew: f.needSnapshot || from != m.pos})
 }

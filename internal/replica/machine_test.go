@@ -1248,19 +1248,34 @@ func TestSplitBrainWarning(t *testing.T) {
 	}
 }
 
-// With ack, an offer leaves out the events that have not been answered. They stay unanswered, and the
-// node's next snapshot discards them.
+// With ack, the offer of a node that was replaced during a pause leaves out the events that it has not
+// answered, also when it is repeated. They stay unanswered, and the node's next snapshot discards them.
 func TestOfferStatesWhatIsAnswered(t *testing.T) {
-	p, standby := newActiveHarness(t, func(c *Config) { c.Ack = true })
-	answered := Position{p.epoch, p.machine.pos.Seq + 1}
-	p.feed(Events{Run: encodeRun([]string{"a", "b"}), Count: 2, Highest: 8})
-	p.deliver(standby, &Ack{ID: 1, Position: answered})
-	p.takeOutput()
-	winner := p.addPeer(0, Heartbeat{Role: Active, Complete: true, Active: 0, ActiveEpoch: 1 << 20, Position: Position{1 << 20, 1}})
-	p.expect(fmt.Sprintf("Active:true Whole:true Position:%v", answered))
-	p.deliver(standby, &Ack{ID: 1, Position: p.machine.pos})
-	p.advance(100 * time.Millisecond)
-	p.expect("!ReleaseGate")
-	p.deliver(winner, &Merged{ID: p.machine.offer.id})
-	p.expect("BecomeStandby", fmt.Sprintf("Position:%v", answered), "!ReleaseGate")
+	for _, paused := range []bool{true, false} {
+		p, standby := newActiveHarness(t, func(c *Config) { c.Ack = true })
+		answered := Position{p.epoch, p.machine.pos.Seq + 1}
+		p.feed(Events{Run: encodeRun([]string{"a", "b"}), Count: 2, Highest: 8})
+		p.deliver(standby, &Ack{ID: 1, Position: answered})
+		p.takeOutput()
+		if paused {
+			p.now = p.now.Add(700 * time.Millisecond)
+		}
+		successor := Heartbeat{Role: Active, Complete: true, Active: 0, ActiveEpoch: 1 << 20, Position: Position{1 << 20, 1}}
+		link := p.addPeer(0, successor)
+		p.advance(100 * time.Millisecond)
+		if !paused {
+			p.expect(fmt.Sprintf("Active:true Whole:true Position:%v", p.machine.pos))
+			continue
+		}
+		offer := fmt.Sprintf("Active:true Whole:true Position:%v", answered)
+		p.expect(offer)
+		p.feed(LinkDown{Link: link})
+		link = p.addPeer(0, successor)
+		p.advance(300 * time.Millisecond)
+		p.expect("NewEpoch", offer, "!ReleaseGate")
+		p.deliver(standby, &Ack{ID: 1, Position: Position{answered.Epoch, answered.Seq + 1}})
+		p.advance(100 * time.Millisecond)
+		p.deliver(link, &Merged{ID: p.machine.offer.id})
+		p.expect("BecomeStandby", fmt.Sprintf("Position:%v", answered), "!ReleaseGate")
+	}
 }

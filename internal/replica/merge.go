@@ -132,7 +132,7 @@ func (m *Machine) handleOfferMerged(in OfferMerged) {
 		m.lineage = m.lineage.withMerged(offer.Position, offer.Lineage, m.pos.Seq)
 		m.log.epochs[len(m.log.epochs)-1].lineage = m.lineage
 	}
-	m.gate.mergedUpTo = m.pos
+	m.gate.inheritedUpTo = m.pos
 	m.finishMerge(r)
 }
 

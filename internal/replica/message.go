@@ -205,7 +205,7 @@ type Offer struct {
 	Adopt    bool
 	Active   bool // the sender is active and frozen
 	Whole    bool
-	Position Position // the state may have later events, on which no one relies: see answeredPosition
+	Position Position // the state may have later events, on which no one relies: see offeredPosition
 	Lineage  Lineage
 	Highest  Token
 }
