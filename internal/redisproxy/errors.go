@@ -25,6 +25,7 @@ const (
 	errWaitedTooLong   = errorReply(codeUnavailable + " earlier commands did not finish in time")
 	errKeptChanging    = errorReply(codeUnavailable + " the keys kept changing while the command ran")
 	errExpiredInFlight = errorReply(codeUnavailable + " the lock expired before it could be reported")
+	errTooSlow         = errorReply(codeUnavailable + " the reply was late for this expiry, and the client may have left")
 	errInDoubt         = errorReply(codeUnavailable + " the lock cannot be extended that far: an unanswered request may still shorten or release it")
 	errOvertaken       = errorReply(codeUnavailable + " the lock may have been acquired or extended after this command was sent")
 

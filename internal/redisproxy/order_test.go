@@ -101,8 +101,14 @@ func TestCommandsOfOneConnectionRunConcurrently(t *testing.T) {
 		c, began := p.connectLikeTCP(), time.Now()
 		c.pipeline(numbered(300, "set k%d v nx ex 10")...)
 		c.wantReplies(repeated(300, "+OK")...)
-		c.pipeline(slices.Concat(numbered(300, "expire k%d 20"), numbered(300, "delifeq k%d v"))...)
-		c.wantReplies(repeated(600, ":1")...)
+		for i := range 300 {
+			c.send("eval", extendScript, "1", fmt.Sprint("k", i), "v", "20000")
+		}
+		c.wantReplies(repeated(300, ":1")...)
+		for i := range 300 {
+			c.send("eval", releaseScript, "1", fmt.Sprint("k", i), "v")
+		}
+		c.wantReplies(repeated(300, ":1")...)
 		wantWithin(t, began, 100*ms)
 	})
 }

@@ -1,7 +1,6 @@
 package redisproxy
 
 import (
-	"bytes"
 	"context"
 	"slices"
 	"sync"
@@ -44,30 +43,18 @@ func (c *conn) writeReplies() {
 
 // deliver writes the replies of batch, and declines the grants that the client does not learn of.
 func (c *conn) deliver(batch []*request) {
-	// The probe comes first, because a renewed grant cannot be declined.
-	var probe []byte
-	if (c.inputEnded.Load() || c.in.hasBacklog.Load()) && slices.ContainsFunc(batch, (*request).hasAcquired) {
-		probe = c.probe(batch[0])
+	if (c.inputEnded.Load() || c.in.hasBacklog.Load()) && slices.ContainsFunc(batch, (*request).hasAcquired) && c.probe(batch[0]) {
+		batch = batch[1:]
 	}
-	if !c.broken.Load() {
-		c.renew(batch)
-	}
+	c.renew(batch)
 	var out []byte
 	starts := make([]int, len(batch))
 	for i, r := range batch {
-		r.checkLeases()
-		starts[i], out = len(out), appendReply(out, r.reply, r.protocol)
+		starts[i], out = len(out), r.appendReply(out)
 	}
-	written := 0
-	if !bytes.HasPrefix(out, probe) { // the first reply has turned into an error
-		c.breakOff()
-	} else if n := c.write(out[len(probe):]); n > 0 {
-		written = len(probe) + n
-	}
+	written := c.write(out)
 	for i, r := range batch {
-		if _, failed := r.reply.(errorReply); failed || starts[i] >= written {
-			c.proxy.decline(&c.requests, r.leases)
-		}
+		r.settle(starts[i] < written)
 	}
 }
 
@@ -75,44 +62,58 @@ func (r *request) hasAcquired() bool {
 	return slices.ContainsFunc(r.leases, func(s *step) bool { return s.action == acquire })
 }
 
-// probe finds out whether the client has left, and returns the bytes of first's reply that it has used
-// for that. The end of the input does not tell, since a client may close only its sending side, and the
-// first write to a closed connection succeeds. But it causes a reset, which makes the second fail.
-func (c *conn) probe(first *request) []byte {
-	wait := min(time.Since(later(c.wroteAt, first.arrived.at))/10, maxProbeWait)
+// settle declines r's grants unless its reply was written and reports them.
+func (r *request) settle(written bool) {
+	if _, failed := r.reply.(errorReply); failed || !written {
+		r.conn.proxy.decline(&r.conn.requests, r.leases)
+	}
+}
+
+// probe writes r's reply in a way that shows whether the client has left, and reports whether it did.
+// The end of the input does not tell, since a client may close only its sending side, and the first
+// write to a closed connection succeeds. But that write causes a reset, which makes the next one fail.
+func (c *conn) probe(r *request) bool {
+	silence := time.Since(later(c.wroteAt, r.arrived.at))
+	switch {
+	case !r.hasAcquired():
+		c.renew([]*request{r})
+	case !slices.ContainsFunc(r.leases, (*step).needsRenewal):
+	case silence < minProbeWait: // the last write serves as the probe
+		return false
+	default: // a renewed grant could not be declined, and a reply that has begun cannot become an error
+		r.reply = errTooSlow
+	}
+	wait := min(silence/10, maxProbeWait)
 	if c.inputEnded.Load() {
 		wait = max(wait, minProbeWait)
 	}
-	first.checkLeases()
-	prefix := appendReply(nil, first.reply, first.protocol)[:2] // no reply is complete without its line end
-	if c.write(prefix[:1]) > 0 {
-		time.Sleep(wait)
-		c.write(prefix[1:])
+	out := r.appendReply(nil)
+	if _, failed := r.reply.(errorReply); !failed {
+		for _, s := range r.leases {
+			wait = min(wait, (s.lease-time.Since(s.sentAt))/10)
+		}
 	}
-	return prefix
+	if c.write(out[:1]) > 0 {
+		time.Sleep(wait)
+	}
+	c.write(out[1:2]) // a relay may have closed only now; no reply is complete without its line end
+	r.settle(c.write(out[2:]) > 0)
+	return true
 }
 
 // write returns the number of bytes written.
 func (c *conn) write(b []byte) int {
-	if c.broken.Load() {
+	if len(b) == 0 || c.broken.Load() {
 		return 0
 	}
 	c.wroteAt = time.Now()
 	c.nc.SetWriteDeadline(c.wroteAt.Add(ioTimeout))
 	n, err := c.nc.Write(b)
 	if err != nil {
-		c.breakOff()
+		c.broken.Store(true)
+		c.stopReadingIn(commandTimeout) // time for the releases that have been received
 	}
 	return n
-}
-
-// breakOff ends the output. The reader still gets time for the releases that have been received.
-func (c *conn) breakOff() {
-	c.broken.Store(true)
-	if tcp, ok := c.nc.(interface{ CloseWrite() error }); ok {
-		tcp.CloseWrite()
-	}
-	c.stopReadingIn(commandTimeout)
 }
 
 // renew restarts each lease of which a tenth may have passed, as in a failover or behind a slow
@@ -121,13 +122,15 @@ func (c *conn) renew(batch []*request) {
 	var renewals sync.WaitGroup
 	for _, r := range batch {
 		for _, s := range r.leases {
-			if time.Since(s.sentAt) > s.lease/10 && !s.superseded.Load() {
+			if s.needsRenewal() && !c.broken.Load() {
 				c.proxy.spawn(&renewals, func() { r.renew(s) })
 			}
 		}
 	}
 	renewals.Wait()
 }
+
+func (s *step) needsRenewal() bool { return time.Since(s.sentAt) > s.lease/10 && !s.superseded.Load() }
 
 func (r *request) renew(s *step) {
 	ctx, cancel := context.WithDeadline(context.Background(), r.deadline())
@@ -140,8 +143,8 @@ func (r *request) renew(s *step) {
 	}
 }
 
-// checkLeases turns r's reply into an error if a lease that it reports may have ended.
-func (r *request) checkLeases() {
+// appendReply appends r's reply, which becomes an error if a lease that it reports may have ended.
+func (r *request) appendReply(b []byte) []byte {
 	for _, s := range r.leases {
 		if s.renewalErr != nil {
 			r.reply = toErrorReply(s.renewalErr)
@@ -149,6 +152,7 @@ func (r *request) checkLeases() {
 			r.reply = errExpiredInFlight
 		}
 	}
+	return appendReply(b, r.reply, r.protocol)
 }
 
 // decline releases the grants of the acquire steps among steps. Their client may have tried again at

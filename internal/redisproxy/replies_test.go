@@ -33,6 +33,20 @@ func TestClientThatLeaves(t *testing.T) {
 	}
 }
 
+// A grant that would need a renewal cannot be used to find out whether the client is still there.
+func TestSlowRepliesToAHalfClosedClient(t *testing.T) {
+	withDelay(t, 200*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+		c := p.connectLikeTCP()
+		c.pipeline("set first v nx px 1000", "set brief v nx px 300", "set k v nx ex 60", "ping")
+		c.Conn.(*fakeTCP).CloseWrite()
+		c.wantReplies("-" + string(errTooSlow))
+		c.receive()
+		c.wantReplies("+OK", "+PONG", "closed")
+		wantHolders(t, s, "first", 0)
+		wantHolders(t, s, "k", 1)
+	})
+}
+
 // With real sockets, a closed connection and one that is closed only for writing look alike at first.
 func TestEndOfInput(t *testing.T) {
 	s := holdfasttest.New(t)
