@@ -150,17 +150,11 @@ func (a *analysis) command(args []ast.Expr) {
 		a.use.mayUseOthers, a.use.mayAcquire = true, true
 		return
 	}
-	name, args := strings.ToLower(args[0].(*ast.StringExpr).Value), args[1:]
-	a.use.mayAcquire = a.use.mayAcquire || slices.Contains([]string{"set", "setnx", "mset", "msetnx"}, name)
+	cmd, args := keyCommands[strings.ToLower(args[0].(*ast.StringExpr).Value)], args[1:]
+	a.use.mayAcquire = a.use.mayAcquire || cmd.mayAcquire
 	for i, arg := range args {
-		mayBeKey := i == 0
-		switch name {
-		case "mget", "exists", "del", "unlink":
-			mayBeKey = true
-		case "mset", "msetnx":
-			mayBeKey = i%2 == 0 || i == len(args)-1 && isMultiple(arg)
-		}
-		if mayBeKey && !a.isKey(arg) {
+		mayBeKey := i == 0 || cmd.keyEvery > 0 && (i%cmd.keyEvery == 0 || i == len(args)-1 && isMultiple(arg))
+		if cmd.run != nil && mayBeKey && !a.isKey(arg) {
 			a.use.mayUseOthers = true
 		}
 	}

@@ -19,6 +19,7 @@ func TestScriptAnalysis(t *testing.T) {
 		`local r = redis.call("PEXPIREAT",KEYS[1],ARGV[2]);redis.call("GET",KEYS[1]);return r`:                          0, // rueidislock
 		`return {redis.call("get", KEYS[1]), redis.call("pttl", KEYS[1])}`:                                              0, // redlock-rb
 
+		`redis.pcall("SELECT", tonumber(ARGV[1]))`:                                                       0,
 		`return redis.call("del", unpack(KEYS))`:                                                         0,
 		`local a, b = unpack(KEYS) local c = b redis.call("mget", a, c) return redis.status_reply("OK")`: 0,
 		`for i = 1, table.getn(KEYS) do redis.call("del", KEYS[i]) end`:                                  0,

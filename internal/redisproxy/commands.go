@@ -3,6 +3,7 @@ package redisproxy
 import (
 	"cmp"
 	"math"
+	"strconv"
 	"strings"
 )
 
@@ -47,6 +48,9 @@ func (cmd keyCommand) keyUse(args []string) keyUse {
 // call runs the key command args[0] on v.
 func (v *view) call(args []string) any {
 	name := strings.ToLower(args[0])
+	if name == "select" && len(args) == 2 && args[1] == strconv.FormatInt(v.db, 10) { // some scripts begin with it
+		return replyOK
+	}
 	cmd, ok := keyCommands[name]
 	if !ok {
 		return unknownCommand(args[0])

@@ -94,3 +94,13 @@ func TestDefaultTTL(t *testing.T) {
 		c.wantTTL("k", 100000)
 	})
 }
+
+func TestScriptMaySelectOnlyItsOwnDatabase(t *testing.T) {
+	inBubble(t, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+		const script = `redis.pcall("SELECT", tonumber(ARGV[1])) return redis.call("set", KEYS[1], "v", "nx", "px", 5000)`
+		c := p.connect()
+		c.want("-"+codeRefused, "eval", script, "1", "k", "2")
+		c.want("+OK", "select", "2")
+		c.want("+OK", "eval", script, "1", "k", "2")
+	})
+}

@@ -68,7 +68,7 @@ func (r *request) prepareScript(s *scripts, name string) {
 
 func (r *request) newView(known map[string]grant) *view {
 	v := newView(known)
-	v.now = r.receivedAt.UnixMilli()
+	v.db, v.now = r.db, r.receivedAt.UnixMilli()
 	return v
 }
 

@@ -58,6 +58,7 @@ type keyUse struct {
 type view struct {
 	known   map[string]grant // the transaction's; read-only
 	now     int64            // Unix milliseconds, for expiries that are given as a time
+	db      int64
 	entries map[string]*entry
 	unread  map[string]bool
 }
