@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -36,9 +37,9 @@ func measureRedisProxy(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		printHeader("clients", "native, locks/s", "proxy, locks/s", "Redis, locks/s", "proxy ÷ native (range)", "proxy ÷ Redis")
-		for _, clients := range []int{1, 50} {
-			if err := compareProxyRates(ctx, native, proxy, redis, clients); err != nil {
+		printHeader("connections × depth", "native, locks/s", "proxy, locks/s", "Redis, locks/s", "proxy ÷ native (range)", "proxy ÷ Redis")
+		for _, load := range []loadShape{{1, 1}, {50, 1}, {1, 50}} {
+			if err := compareProxyRates(ctx, native, proxy, redis, load); err != nil {
 				return err
 			}
 		}
@@ -49,8 +50,7 @@ func measureRedisProxy(ctx context.Context) error {
 }
 
 // compareProxyRates prints one row. It alternates between the three, as compareRates does.
-func compareProxyRates(ctx context.Context, native *cluster, proxy, redis *member, clients int) error {
-	load := loadShape{clients, 1}
+func compareProxyRates(ctx context.Context, native *cluster, proxy, redis *member, load loadShape) error {
 	via := func(m *member) *cluster { return &cluster{redisLocks{addr: m.clientAddr}, native.members} }
 	var nativeRates, proxyRates, redisRates, toNative, toRedis []float64
 	for range *rounds {
@@ -63,7 +63,7 @@ func compareProxyRates(ctx context.Context, native *cluster, proxy, redis *membe
 		nativeRates, proxyRates, redisRates = append(nativeRates, n), append(proxyRates, p), append(redisRates, r)
 		toNative, toRedis = append(toNative, p/n), append(toRedis, p/r)
 	}
-	fmt.Printf("| %d | %.0f | %.0f | %.0f | %.2f (%.2f–%.2f) | %.2f |\n", clients, median(nativeRates), median(proxyRates),
+	fmt.Printf("| %d × %d | %.0f | %.0f | %.0f | %.2f (%.2f–%.2f) | %.2f |\n", load.clients, load.depth, median(nativeRates), median(proxyRates),
 		median(redisRates), median(toNative), slices.Min(toNative), slices.Max(toNative), median(toRedis))
 	return nil
 }
@@ -95,15 +95,18 @@ type redisLocks struct {
 
 func (s redisLocks) connect(context.Context, []string) (locker, error) { return dialRedis(s.addr) }
 
-// redisConn takes locks as Redis libraries do. Unlike other lockers, it serves only one worker.
+// redisConn takes locks as Redis libraries do. Several workers can share it.
 type redisConn struct {
 	net.Conn
 	r *bufio.Reader
+
+	mu       sync.Mutex    // guards writing and lastRead
+	lastRead chan struct{} // closed when the reply to the last command has been read; nil before the first
 }
 
 func dialRedis(addr string) (*redisConn, error) {
 	nc, err := net.DialTimeout("tcp", addr, clusterTimeout)
-	return &redisConn{nc, bufio.NewReader(nc)}, err
+	return &redisConn{Conn: nc, r: bufio.NewReader(nc)}, err
 }
 
 func (c *redisConn) lockAndUnlock(_ context.Context, key string) error {
@@ -120,8 +123,18 @@ func (c *redisConn) expect(want string, args ...string) error {
 	for _, arg := range args {
 		command = fmt.Appendf(command, "$%d\r\n%s\r\n", len(arg), arg)
 	}
+	read := make(chan struct{})
+	defer close(read)
+	c.mu.Lock()
 	c.SetDeadline(time.Now().Add(clusterTimeout))
-	if _, err := c.Write(command); err != nil {
+	_, err := c.Write(command)
+	previous := c.lastRead
+	c.lastRead = read
+	c.mu.Unlock()
+	if previous != nil {
+		<-previous
+	}
+	if err != nil {
 		return err
 	}
 	line, err := c.r.ReadString('\n')
