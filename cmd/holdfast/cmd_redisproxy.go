@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"syscall"
 	"time"
 
@@ -101,6 +102,9 @@ func (a *app) runRedisProxy(ctx context.Context, cfg redisproxy.Config, listen s
 		return err
 	} else if err != nil && ctx.Err() == nil {
 		a.warn("commands will fail until the cluster is reachable: %v", err)
+	}
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(cfg.MemoryLimit())
 	}
 	a.warn("serving Redis clients on %s", ln.Addr())
 	redisproxy.New(cfg, c).Serve(ctx, ln)

@@ -103,7 +103,7 @@ func (p *testProxy) listen(ctx context.Context) (addr string) {
 func (p *testProxy) interrupted(meanwhile func(), args ...string) string {
 	r := newConn(p.Proxy, nil, 0).newRequest(args)
 	r.conn, r.arrived = newConn(p.Proxy, nil, 0), moment{time.Now(), math.MaxUint64}
-	r.turn = (&keyOrder{queues: map[queueKey]*keyQueue{}}).enqueue(0, r.keys)
+	r.turn = newKeyOrder().enqueue(0, r.keys)
 	op, once := r.op, sync.OnceFunc(meanwhile)
 	r.op = func(v *view) any {
 		reply := op(v)

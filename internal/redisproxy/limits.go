@@ -9,15 +9,22 @@ import (
 // all connections share. Without room, the connection is not read.
 const (
 	maxUnanswered = 512 // commands of one connection
-	sharedBudget  = 24 << 20
+	sharedBudget  = 16 << 20
 	maxHelpers    = 1024 // goroutines that renew and decline grants
 )
+
+// Of the commands with more than fewKeys keys, only maxLarge run at a time.
+const fewKeys, maxLarge = 8, 128
+
+// MemoryLimit returns a soft limit for the Go runtime that leaves room for all that the limits allow.
+// Without one, garbage doubles the memory.
+func (cfg Config) MemoryLimit() int64 { return 40<<20 + int64(cfg.MaxConnections)*(64<<10) }
 
 // The estimated memory of an unanswered command.
 const (
 	commandCost  = 12 << 10 // mostly its goroutine's stack
 	argumentCost = 512      // what is known about a key
-	scriptCost   = 32 << 10 // its reply
+	scriptCost   = 16 << 10 // its reply
 	maxCost      = commandCost + maxArgs*argumentCost + 2*maxCommandBytes + scriptCost
 )
 

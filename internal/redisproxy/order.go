@@ -10,13 +10,18 @@ import (
 )
 
 // keyOrder lets the commands on each key run one at a time, in the order of their sequence numbers.
-// A command waits only for earlier commands and for running ones, and a running one waits for no
-// command, so there is no deadlock.
+// A command waits only for earlier commands and for running ones, and a running one at most for room
+// among those that wait for nothing, so there is no deadlock.
 type keyOrder struct {
 	lastSeq atomic.Uint64 // changed only with mu held
+	large   chan struct{} // holds a value for each running command with more than fewKeys keys
 
 	mu     sync.Mutex
 	queues map[queueKey]*keyQueue // only those that are not empty
+}
+
+func newKeyOrder() *keyOrder {
+	return &keyOrder{large: make(chan struct{}, maxLarge), queues: map[queueKey]*keyQueue{}}
 }
 
 type queueKey struct {
@@ -48,11 +53,12 @@ type observation struct {
 
 // turn is a command's position in the queues of its keys.
 type turn struct {
-	order  *keyOrder
-	seq    uint64
-	db     int64
-	queues []*keyQueue
-	wake   chan struct{} // capacity 1: it may be able to run
+	order   *keyOrder
+	seq     uint64
+	db      int64
+	queues  []*keyQueue
+	wake    chan struct{} // capacity 1: it may be able to run
+	isLarge bool          // it counts in keyOrder.large
 }
 
 // enqueue gives a command the next sequence number, and adds it to the queues of keys.
@@ -108,7 +114,22 @@ func (t *turn) wait(ctx context.Context) error {
 			return errWaitedTooLong
 		}
 	}
+	if len(t.queues) > fewKeys {
+		select {
+		case t.order.large <- struct{}{}:
+			t.isLarge = true
+		case <-ctx.Done():
+			return errWaitedTooLong
+		}
+	}
 	return nil
+}
+
+func (t *turn) uncount() {
+	if t.isLarge {
+		<-t.order.large
+		t.isLarge = false
+	}
 }
 
 func (t *turn) tryStart() bool {
@@ -125,6 +146,7 @@ func (t *turn) tryStart() bool {
 
 // pause ends t's running but keeps its position.
 func (t *turn) pause() {
+	t.uncount()
 	t.order.mu.Lock()
 	defer t.order.mu.Unlock()
 	for _, q := range t.queues {
@@ -134,6 +156,7 @@ func (t *turn) pause() {
 
 // leave removes t from its queues.
 func (t *turn) leave() {
+	t.uncount()
 	t.order.mu.Lock()
 	defer t.order.mu.Unlock()
 	for _, q := range t.queues {

@@ -214,3 +214,25 @@ func TestReleaseInDoubtLimitsExtensions(t *testing.T) {
 		c.want(":1", "del", "k")
 	})
 }
+
+// Large releases must not keep the room that the acquires before them need.
+func TestManyCommandsWithManyKeys(t *testing.T) {
+	withDelay(t, 10*ms, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
+		c, n := p.connectLikeTCP(), 2*maxLarge
+		keys := func(i int) []string { return numbered(fewKeys+1, fmt.Sprint(i, "-%d")) }
+		obtain := func(i int) {
+			c.send(slices.Concat([]string{"eval", `for _, k in ipairs(KEYS) do redis.call("set", k, "v", "ex", 600) end return 1`, fmt.Sprint(fewKeys + 1)}, keys(i))...)
+		}
+		for i := range n {
+			obtain(i)
+		}
+		c.wantReplies(repeated(n, ":1")...)
+		p.connectLikeTCP().pipeline(slices.Repeat([]string{fmt.Sprint("set ", n, "-0 v ex 60"), fmt.Sprint("del ", n, "-0")}, 10)...)
+		synctest.Wait()
+		obtain(n)
+		for i := range n {
+			c.send(append([]string{"del"}, keys(i)...)...)
+		}
+		c.wantReplies(append([]string{":1"}, repeated(n, fmt.Sprint(":", fewKeys+1))...)...)
+	})
+}

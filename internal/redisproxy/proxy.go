@@ -27,7 +27,7 @@ type Proxy struct {
 	cfg      Config
 	cluster  cluster
 	scripts  *scripts
-	order    keyOrder
+	order    *keyOrder
 	promises promises
 	memory   memoryBudget
 	helpers  chan struct{} // holds a value for each goroutine of spawn
@@ -37,7 +37,7 @@ type Proxy struct {
 func New(cfg Config, c *client.Client) *Proxy {
 	return &Proxy{
 		cfg: cfg, cluster: cluster{c}, scripts: newScripts(),
-		order: keyOrder{queues: map[queueKey]*keyQueue{}}, helpers: make(chan struct{}, maxHelpers),
+		order: newKeyOrder(), helpers: make(chan struct{}, maxHelpers),
 	}
 }
 

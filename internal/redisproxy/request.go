@@ -48,6 +48,9 @@ func (c *conn) newRequest(args []string) *request {
 	default:
 		r.reply = c.sessionCommand(name, args)
 	}
+	if len(r.keys) > maxKeys { // it fails, unless it uses only some of them
+		r.keys, r.mayUseOthers = nil, true
+	}
 	return r
 }
 
@@ -59,9 +62,11 @@ func (r *request) prepareScript(s *scripts, name string) {
 	}
 	if use.mayUseOthers { // a trial run finds most of them in time for their queues
 		v := r.newView(nil)
-		if op(v); len(v.entries) <= maxKeys {
-			use.keys = slices.AppendSeq(slices.Clone(use.keys), maps.Keys(v.entries))
+		op(v)
+		for _, key := range use.keys {
+			v.touch(key)
 		}
+		use.keys = slices.Collect(maps.Keys(v.entries))
 	}
 	r.op, r.keyUse, r.isScript = op, use, true
 }
