@@ -43,10 +43,39 @@ func measureRedisProxy(ctx context.Context) error {
 				return err
 			}
 		}
-		peak, err := (&cluster{members: []*member{proxy}}).maxMemoryMB("VmHWM")
-		fmt.Printf("\nPeak resident memory of the proxy: %d MB\n", peak)
-		return err
+		process := &cluster{members: []*member{proxy}}
+		usual, errUsual := process.maxMemoryMB("VmHWM")
+		errLoad := loadToTheLimits(ctx, proxy.clientAddr)
+		most, errMost := process.maxMemoryMB("VmHWM")
+		fmt.Printf("\nPeak resident memory of the proxy: %d MB, and %d MB at its limits\n", usual, most)
+		return cmp.Or(errUsual, errLoad, errMost)
 	})
+}
+
+// loadToTheLimits pipelines commands of the largest size, each for 64 keys, on all the connections that
+// a proxy accepts by default. The proxy may refuse some, or time out.
+func loadToTheLimits(ctx context.Context, addr string) error {
+	const script = `for _, key in ipairs(KEYS) do redis.call("set", key, ARGV[1], "nx", "px", 60000) end return 1`
+	for i := range 1024 {
+		c, err := dialRedis(addr)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		var pipeline []byte
+		for command := range 2 {
+			args := []string{"EVAL", script, "64"}
+			for key := range 64 {
+				args = append(args, fmt.Sprintf("%4d-%d-%480d", i, command, key))
+			}
+			pipeline = appendRedisCommand(pipeline, append(args, strings.Repeat("v", 256)))
+		}
+		c.SetDeadline(time.Now().Add(clusterTimeout))
+		if _, err := c.Write(pipeline); err != nil {
+			return err
+		}
+	}
+	return sleep(ctx, 10*time.Second)
 }
 
 // compareProxyRates prints one row. It alternates between the three, as compareRates does.
@@ -117,12 +146,17 @@ func (c *redisConn) lockAndUnlock(_ context.Context, key string) error {
 	return c.expect(":1", "EVALSHA", releaseSHA, "1", key, value)
 }
 
+func appendRedisCommand(b []byte, args []string) []byte {
+	b = fmt.Appendf(b, "*%d\r\n", len(args))
+	for _, arg := range args {
+		b = fmt.Appendf(b, "$%d\r\n%s\r\n", len(arg), arg)
+	}
+	return b
+}
+
 // expect sends a command and checks the first line of its reply.
 func (c *redisConn) expect(want string, args ...string) error {
-	command := fmt.Appendf(nil, "*%d\r\n", len(args))
-	for _, arg := range args {
-		command = fmt.Appendf(command, "$%d\r\n%s\r\n", len(arg), arg)
-	}
+	command := appendRedisCommand(nil, args)
 	read := make(chan struct{})
 	defer close(read)
 	c.mu.Lock()
