@@ -64,6 +64,7 @@ for pair in Illuminate/Cache:php-illuminate-cache Illuminate/Redis:php-illuminat
     [[ -d /usr/share/php/${pair%%:*} ]] || missing+=("${pair#*:}")
 done
 php --ri redis &>/dev/null || missing+=(php-redis)
+[[ -d /usr/share/nodejs/redis ]] || missing+=(node-redis) # tested with the Redis proxy
 if ((${#missing[@]} == 0)); then exit 0; fi
 
 if ((EUID != 0)) || ! command -v apt-get >/dev/null; then

@@ -61,6 +61,11 @@ func connect(t *testing.T, addr string) *redis.Client {
 
 // startRelay forwards connections to target until cut is called.
 func startRelay(t *testing.T, target string) (addr string, cut func()) {
+	return startFilter(t, target, func(server io.Writer, client io.Reader) { io.Copy(server, client) })
+}
+
+// startFilter is like startRelay, but leaves it to forward to pass on what a client sends.
+func startFilter(t *testing.T, target string, forward func(server io.Writer, client io.Reader)) (addr string, cut func()) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -77,7 +82,7 @@ func startRelay(t *testing.T, target string) (addr string, cut func()) {
 			if out, err := net.Dial("tcp", target); err == nil {
 				conns = append(conns, out)
 				copying.Go(func() { io.Copy(in, out) })
-				copying.Go(func() { io.Copy(out, in) })
+				copying.Go(func() { forward(out, in) })
 			}
 		}
 	})

@@ -1,4 +1,4 @@
-"""Usage: locks.py URL redis-py|django-redis. Checks that library's locks."""
+"""Usage: locks.py redis-py|django-redis URL locks|errors CODE|multi. Runs that check with that library."""
 
 import sys
 import time
@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Callable
 
 import redis
-from redis.exceptions import LockNotOwnedError
+from redis.exceptions import LockNotOwnedError, ResponseError
 from redis.lock import Lock
 
 
@@ -18,7 +18,7 @@ def check_not_owned(action: Callable[[], object]) -> None:
     raise AssertionError("a stale holder changed the lock")
 
 
-def check(new_lock: Callable[..., Lock], pttl: Callable[[str], int]) -> None:
+def check_locks(new_lock: Callable[..., Lock], pttl: Callable[[str], int]) -> None:
     first, second = new_lock("job", timeout=100), new_lock("job", timeout=100)
     assert first.acquire(blocking=False)
     assert not second.acquire(blocking_timeout=0.05)
@@ -56,14 +56,42 @@ def check(new_lock: Callable[..., Lock], pttl: Callable[[str], int]) -> None:
     assert count == 40, count
 
 
-url, library = sys.argv[1:]
+def check_raises(code: str, action: Callable[[], object]) -> None:
+    try:
+        result = action()
+    except ResponseError as error:
+        assert code in str(error), error
+        return
+    raise AssertionError(f"got {result!r} instead of {code}")
+
+
+def check_errors(new_lock: Callable[..., Lock], code: str) -> None:
+    check_raises(code, lambda: new_lock("failing-acquire", timeout=100).acquire(blocking_timeout=10))
+    extended, released = new_lock("failing-extend", timeout=100), new_lock("failing-release", timeout=100)
+    extended.local.token = released.local.token = b"token"
+    check_raises(code, lambda: extended.extend(100))
+    check_raises(code, released.release)
+
+
+def check_multi(client: redis.Redis) -> None:
+    assert client.set("held", "before", nx=True, ex=100)
+    check_raises("REFUSED", client.pipeline().set("free", "inside", nx=True, ex=100).delete("held").execute)
+    assert client.mget("held", "free") == [b"before", None]
+
+
+library, url, check, *args = sys.argv[1:]
 if library == "redis-py":
-    client = redis.Redis.from_url(url, client_name="test", health_check_interval=1)
-    check(client.lock, client.pttl)
+    locks = client = redis.Redis.from_url(url, client_name="test", health_check_interval=1)
 else:
     from django.conf import settings
     from django.core.cache import caches
 
     settings.configure(CACHES={"locks": {"BACKEND": "django_redis.cache.RedisCache", "LOCATION": url}})
-    check(caches["locks"].lock, caches["locks"].pttl)
+    locks = caches["locks"]
+    client = locks.client.get_client()
+{
+    "locks": lambda: check_locks(locks.lock, locks.pttl),
+    "errors": lambda: check_errors(locks.lock, *args),
+    "multi": lambda: check_multi(client),
+}[check]()
 print("passed")
