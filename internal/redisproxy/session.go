@@ -57,7 +57,8 @@ func (c *conn) sessionCommand(name string, args []string) any {
 
 // multiCommand answers a command after MULTI, as Redis does if it cannot queue one. Refusing MULTI itself
 // would not do: a library would then send the commands one by one, on a new connection if need be, or never
-// send the EXEC or DISCARD that ends the refusals.
+// send the EXEC or DISCARD that ends the refusals. Nor would errors inside the reply to EXEC, which
+// node-redis returns as results.
 func (c *conn) multiCommand(name string) any {
 	switch name {
 	case "discard":

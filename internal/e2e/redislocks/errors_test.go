@@ -142,9 +142,6 @@ func TestMulti(t *testing.T) {
 		})
 	}
 	for library := range programs {
-		if library == "laravel-phpredis" {
-			continue // known fault: it throws at the first refusal and sends no DISCARD, so the proxy refuses all later commands
-		}
 		run(library, func(t *testing.T, addr string) { runProgram(t, library, addr, "multi") })
 	}
 	run("go-redis", func(t *testing.T, addr string) {

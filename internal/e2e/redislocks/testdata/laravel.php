@@ -59,6 +59,9 @@ function checkMulti(Illuminate\Redis\Connections\Connection $connection): void
         $transaction->del('held');
         $transaction->eval("return redis.call('set', 'free', 'inside', 'nx', 'ex', 100)", ...($transaction instanceof Redis ? [] : [0]));
     }));
+    if ($connection->client() instanceof Redis) { // PhpRedis stays in a transaction in which a command has failed
+        $connection->client()->discard();
+    }
     $values = $connection->mget(['held', 'free']);
     check($values === ['before', null], 'read after the transaction: ' . var_export($values, true));
 }
