@@ -36,6 +36,7 @@ const (
 	optionThroughOutages
 	optionValue
 	optionResize
+	optionDeclineOnly
 )
 
 // maxWireDuration is the longest lease or wait that the protocol can encode.
@@ -121,6 +122,11 @@ func WithTicket(ticket [16]byte) AcquireOption {
 	return AcquireOption{kind: optionTicket, ticket: ticket}
 }
 
+// DeclineOnly is for a TryAcquireToken whose grant another process may find and use even if the
+// acquire fails. The client then removes a late grant only as Decline does, so the key can stay held
+// for its lease.
+func DeclineOnly() AcquireOption { return AcquireOption{kind: optionDeclineOnly} }
+
 // acquireSpec holds the settings of one acquire after its options have been applied.
 type acquireSpec struct {
 	flags            wire.Flags
@@ -135,6 +141,7 @@ type acquireSpec struct {
 	noDefaultMaxHold bool          // defaultMaxHold does not apply
 	patient          bool          // set by WithPatience
 	throughOutages   bool
+	declineOnly      bool            // see DeclineOnly
 	tokenOnly        bool            // the Lock is not registered: see TryAcquireToken
 	parent           context.Context // parent of the Lock's context; nil = none
 	keyCount         int             // number of keys in the call; 0 = one
@@ -165,6 +172,8 @@ func (s *acquireSpec) applyOptions(opts []AcquireOption) error {
 		return errors.New("WaitThroughOutages: TryAcquire does not wait; use Acquire")
 	case s.tokenOnly && (s.autoExtend || s.flags&(wire.FlagBound|wire.FlagContended) != 0):
 		return errors.New("WithAutoExtend, BoundToConnection and WithContended need a Lock; use TryAcquire")
+	case s.declineOnly && !s.tokenOnly:
+		return errors.New("DeclineOnly: only for TryAcquireToken")
 	case s.maxHold != 0 && !s.autoExtend:
 		return errors.New("WithMaxHold: needs WithAutoExtend; without it the lease ends the lock")
 	case s.autoExtend && s.maxHold == 0 && !s.noDefaultMaxHold:
@@ -216,6 +225,8 @@ func (s *acquireSpec) applyOption(o *AcquireOption) (err error) {
 			return errors.New("WithTicket: all zero; 16 bytes from a cryptographic random source")
 		}
 		s.ticket, s.userTicket = o.ticket, true
+	case optionDeclineOnly:
+		s.declineOnly = true
 	}
 	return err
 }
@@ -226,6 +237,9 @@ func (s *acquireSpec) setValue(value string) error {
 	}
 	return wire.CheckValue(s.value)
 }
+
+// othersMayHold reports whether someone may rely on the grant although the acquire has failed.
+func (s *acquireSpec) othersMayHold() bool { return s.userTicket || s.declineOnly }
 
 // isTooNewFor reports whether n's node would not understand the acquire.
 func (s *acquireSpec) isTooNewFor(n *conn) bool {

@@ -25,7 +25,7 @@ type cleanup struct {
 	c          *Client
 	key        string
 	request    wire.Request // a release, or an acquire that looks the ticket up
-	userTicket bool         // the ticket came from WithTicket
+	userTicket bool         // the ticket came from WithTicket, or the acquire had DeclineOnly
 	keepToken  uint64       // a grant of the ticket that must not be released; 0 = none
 
 	// Owned by the scheduler's goroutine.
@@ -57,7 +57,7 @@ func lookupRequest(g grantRequest, bound wire.Flags, leaseMS uint32) wire.Reques
 // newCleanup registers and returns a cleanup of a's ticket, without starting it.
 func (a *acquisition) newCleanup() *cleanup {
 	sp := &a.spec
-	return a.c.registerCleanup(&cleanup{key: a.key, request: lookupRequest(sp.grantRequest(), sp.flags&wire.FlagBound, sp.leaseMS), userTicket: sp.userTicket})
+	return a.c.registerCleanup(&cleanup{key: a.key, request: lookupRequest(sp.grantRequest(), sp.flags&wire.FlagBound, sp.leaseMS), userTicket: sp.othersMayHold()})
 }
 
 // releaseLater releases a grant in the background, unless its ticket came from WithTicket.

@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -34,4 +35,31 @@ func TestDeclineWithSeveralConnections(t *testing.T) {
 			t.Errorf("a grant that was extended: %v", err)
 		}
 	})
+}
+
+// The grant of an acquire that is given up is released, unless someone has extended it meanwhile.
+func TestDeclineOnly(t *testing.T) {
+	for _, extended := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			s := holdfasttest.New(t)
+			c, other := s.Client(), s.Client()
+			if _, err := c.TryAcquire(t.Context(), "jobs", client.DeclineOnly()); err == nil {
+				t.Error("TryAcquire accepts the option")
+			}
+			time.Sleep(time.Second)
+			s.SetDelay(500 * time.Millisecond)
+			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+			defer cancel()
+			if _, err := c.TryAcquireToken(ctx, "jobs", client.DeclineOnly()); !errors.Is(err, context.DeadlineExceeded) {
+				t.Fatal(err)
+			}
+			if extended {
+				other.ExtendAtLeast(t.Context(), "jobs", s.Holders("jobs")[0].Token, time.Second)
+			}
+			time.Sleep(10 * time.Second)
+			if held := len(s.Holders("jobs")) == 1; held != extended {
+				t.Errorf("extended: %v; held: %v", extended, held)
+			}
+		})
+	}
 }

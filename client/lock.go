@@ -53,7 +53,7 @@ func (c *Client) initLock(a *acquisition, res *result, l *Lock) error {
 	sp := &a.spec
 	lease := fromMillis(res.leaseMS)
 	if expired := res.receivedAt >= res.notBefore.add(lease); expired || a.needsConfirmation(res) {
-		c.declineGrant(a.key, res, sp.userTicket)
+		c.declineGrant(a.key, res, sp.othersMayHold())
 		lost := &LostError{Key: a.key, Token: res.token, Reason: LostConnection}
 		if expired {
 			lost.Reason = LostExpired

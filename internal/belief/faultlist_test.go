@@ -16,7 +16,7 @@ var seededFaults = []struct{ name, file, old, changed string }{
 	{"a bound grant forgets its earlier connections", "internal/locks/sessions.go", "if t.moveToFallback(id, fx) {", "if false {"},
 	{"a bound lock outlasts the grace", "client/binding.go", "/ 5 * 4", "* 2"},
 	{"a late bound grant is believed", "client/acquire.go", "return a.spec.flags&wire.FlagBound != 0 &&", "return false &&"},
-	{"a caller's ticket is released in the background", "client/cleanup.go", "userTicket: sp.userTicket}", "userTicket: false}"},
+	{"a caller's ticket is released in the background", "client/cleanup.go", "userTicket: sp.othersMayHold()}", "userTicket: false}"},
 	{"a conditional release is unconditional", "internal/locks/commands.go", "case c.Conditional &&", "case false &&"},
 	{"released locks are taken again", "internal/native/translate.go", "if st.Lossless {", "if false {"},
 	{"an abandoned grant is kept", "client/cleanup.go", "d.c.declineGrant(d.key, res, d.userTicket)", ""},

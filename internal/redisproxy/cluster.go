@@ -2,7 +2,6 @@ package redisproxy
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"time"
 
@@ -33,12 +32,10 @@ func (c cluster) read(ctx context.Context, key string) (grant, error) {
 }
 
 // acquire takes key if it is free, and returns the token, or 0 if it is not. A lost response is
-// recovered through the ticket. With a ticket of our own, the client's cleanup after an error is
-// conditional, like that in Proxy.decline.
+// recovered through the ticket. The client's cleanup after an error is conditional, like that in
+// Proxy.decline.
 func (c cluster) acquire(ctx context.Context, key, stored string, lease time.Duration) (uint64, error) {
-	var ticket [16]byte
-	rand.Read(ticket[:])
-	token, err := c.client.TryAcquireToken(ctx, key, client.WithLease(lease), client.WithValue(stored), client.WithTicket(ticket))
+	token, err := c.client.TryAcquireToken(ctx, key, client.WithLease(lease), client.WithValue(stored), client.DeclineOnly())
 	switch {
 	case ctx.Err() != nil, errors.Is(err, client.ErrNotHeld): // the error may match ErrNotAcquired, although the key can be free
 	case errors.Is(err, client.ErrNotAcquired), errors.Is(err, client.ErrMismatch):
