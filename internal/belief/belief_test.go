@@ -150,7 +150,12 @@ func runHistory(seed uint64) *world {
 		if len(w.enabled("via-http", "via-websocket")) > 0 && host%2 == 0 {
 			run = w.runWebClient
 		}
-		w.spawn(d, func(d *lockedRand) { run(host, d) })
+		if !w.isProxyHost(host) {
+			w.spawn(d, func(d *lockedRand) { run(host, d) })
+		}
+	}
+	if w.on("via-redis") {
+		w.startRedis(d)
 	}
 	for time.Sleep(faultsBeginAt - w.now()); w.now() < faultsEndAt; time.Sleep(w.clampToFaultPhase(d.durationUpTo(pick(d, sec, 8*sec)))) {
 		w.injectRandomFault(d)

@@ -13,6 +13,7 @@ type ledger struct {
 	holds   []Hold
 	grants  map[uint64]*grantRecord
 	tickets map[wire.Ticket]*ticketUse
+	traffic map[string]*keyTraffic
 
 	releasedKeys []string // acquired once and released
 
@@ -44,7 +45,9 @@ const (
 )
 
 func newLedger() ledger {
-	return ledger{activeSeenAt: strictAt, grants: map[uint64]*grantRecord{}, tickets: map[wire.Ticket]*ticketUse{}}
+	return ledger{
+		activeSeenAt: strictAt, grants: map[uint64]*grantRecord{}, tickets: map[wire.Ticket]*ticketUse{}, traffic: map[string]*keyTraffic{},
+	}
 }
 
 func (w *world) grantRecordFor(token uint64) *grantRecord {

@@ -63,6 +63,9 @@ var options = []option{
 	{"crash", often}, {"power", sometimes}, {"restart", often}, {"freeze", often}, {"move", sometimes}, {"slow-disk", sometimes},
 	{"switchover", often}, {"interrupted-switchover", sometimes},
 	{"overlapping-faults", often}, // a node's fault may begin before the cluster has recovered from the last
+
+	// Redis proxies take the place of two clients. The last two options apply to their programs.
+	{"via-redis", often}, {"shared-connections", often}, {"reused-values", often},
 }
 
 // conflicts lists the values that cannot occur together with a value. A bare name means "name=on".
@@ -73,12 +76,13 @@ var conflicts = map[string]string{
 	"DATA_DIR=":               "JOURNAL=interval JOURNAL=always slow-disk",
 	"OWNER_ONLY=true":         "auth=off auth=token",
 	"NATIVE_STANDBY=redirect": "via-standby",
-	"MAX_CLUSTER_VERSION=0":   "values resizing",
+	"MAX_CLUSTER_VERSION=0":   "values resizing via-redis shared-connections reused-values",
+	"via-redis=off":           "shared-connections reused-values",
 	"semaphores=off":          "resizing",
 	"small-limits":            "crowd",
 	// The features are removed from native frames only, and a program may not use what is missing.
 	"old-nodes": "mode=async mode=ack REATTACH_GRACE=1s REATTACH_GRACE=2s via-tunnel " +
-		"bound-percent=30 bound-percent=100 values resizing followers third-party crowd",
+		"bound-percent=30 bound-percent=100 values resizing followers third-party crowd via-redis shared-connections reused-values",
 }
 
 // conflicting has both orders of each pair in conflicts.

@@ -3,6 +3,7 @@ package belief
 import (
 	"bytes"
 	"slices"
+	"strings"
 	"time"
 
 	"holdfast/wire"
@@ -14,7 +15,7 @@ func (w *world) installTapsLocked(c *conn) {
 	if w.untapped {
 		return
 	}
-	tickets := map[uint32]wire.Ticket{} // by request id
+	tickets, traffic := map[uint32]wire.Ticket{}, map[uint32]*keyTraffic{} // by request id
 	c.tap = eachFrame(func(out []byte, data []byte) ([]byte, int) {
 		var r wire.Request
 		n, err := r.Decode(data)
@@ -24,7 +25,9 @@ func (w *world) installTapsLocked(c *conn) {
 		if r.Op != wire.OpPing && r.Op != wire.OpHello {
 			w.logLocked("c%d > n%d %p: %v", c.out.from, c.out.to, c, r)
 		}
-		if slices.Contains(lockKeys, string(r.Key)) {
+		traffic[r.ID] = w.traffic[string(r.Key)]
+		traffic[r.ID].recordRequest(&r)
+		if slices.Contains(lockKeys, strings.TrimPrefix(string(r.Key), storedKey(""))) {
 			if r.Op == wire.OpAcquire {
 				tickets[r.ID] = r.Ticket
 				w.recordAcquireLocked(r.Ticket)
@@ -45,6 +48,7 @@ func (w *world) installTapsLocked(c *conn) {
 		if r.Op != wire.OpPing && r.Op != wire.OpHello {
 			w.logLocked("c%d < n%d %p: %v", c.out.from, c.out.to, c, r)
 		}
+		traffic[r.ID].recordReply(c, &r)
 		if r.Op == wire.OpAcquire && r.Status == wire.StatusGranted {
 			w.grantRecordFor(r.Token).ticket = tickets[r.ID]
 			w.maybeStrandGrantLocked(c.peer)
