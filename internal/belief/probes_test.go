@@ -45,7 +45,11 @@ func (w *world) startProbes(d *lockedRand) {
 // isRefusedByLimit reports whether err comes from a limit that the history has set.
 func (w *world) isRefusedByLimit(err error) bool {
 	refusal, ok := errors.AsType[*client.ServerError](err)
-	return ok && refusal.Code == wire.CodeLimit && (w.on("small-limits") || !w.is("MAX_REQUESTS_PER_ADDRESS", "0"))
+	return ok && refusal.Code == wire.CodeLimit && w.hasLimits()
+}
+
+func (s setup) hasLimits() bool {
+	return s.on("small-limits") || !s.is("MAX_REQUESTS_PER_ADDRESS", "0")
 }
 
 // probeFreeKeys checks that a client that lists all nodes does not notice the fault of a standby.

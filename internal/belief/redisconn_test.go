@@ -72,7 +72,7 @@ func (c *redisClient) send(halfClose bool, args ...any) *redisCall {
 	defer func() { c.idle <- rc }()
 	if c.w.withLock(func() { usable = rc != nil && !rc.closedForWriting }); !usable {
 		if rc = c.dial(); rc == nil {
-			return &redisCall{conn: &redisConn{abandon: func() {}}}
+			return &redisCall{conn: &redisConn{conn: &conn{}, abandon: func() {}}}
 		}
 	}
 	call := &redisCall{conn: rc, command: command[1:], sentAt: time.Now(), arrived: make(chan struct{})}
@@ -138,7 +138,10 @@ func (w *world) awaitReply(call *redisCall, timeout time.Duration) string {
 		return call.reply
 	case <-time.After(timeout):
 		if timeout >= redisReplyLimit {
-			w.fail("the proxy does not reply to %q within %v", call.command, timeout)
+			w.withLock(func() {
+				w.failLocked("the proxy does not reply to %q within %v (half-closed by the program: %v, by the proxy: %v)",
+					call.command, timeout, call.conn.closedForWriting, call.conn.eof)
+			})
 		}
 	case <-call.conn.abandoned:
 	case <-w.ctx.Done():

@@ -64,7 +64,7 @@ func (w *world) probeProxy(addr, route string, d *lockedRand) {
 		w.withLock(func() {
 			recovered := acquire.sentAt.Sub(w.began) > faultsEndAt+recoveryTime && w.canFindClusterLocked(route)
 			switch {
-			case recovered && strings.HasPrefix(acquire.reply, "-UNAVAILABLE"):
+			case recovered && isRedisError(acquire.reply) && !(w.hasLimits() && strings.Contains(acquire.reply, "limit reached")):
 				w.failLocked("a proxy (%s) is not served: %s", route, acquire.reply)
 			case !w.isStateSafeLocked():
 			case acquire.reply == redisNil:
