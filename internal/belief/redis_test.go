@@ -48,6 +48,8 @@ func (w *world) startRedis(d *lockedRand) {
 		addr := w.startProxy(firstProxyHost+i, route, d)
 		addrs = append(addrs, addr)
 		w.spawn(d, func(d *lockedRand) { w.probeProxy(addr, route, d) })
+		w.spawn(d, func(d *lockedRand) { w.probeRedisOrder(addr, d) })
+		w.spawn(d, func(d *lockedRand) { w.probeRedisLeases(addr, d) })
 	}
 	var clients []*redisClient
 	for id := range numProxies * programsEach {
@@ -152,7 +154,7 @@ func (j *redisJob) doEither(script string, ttl time.Duration, command ...any) (*
 	return j.do(append(args, j.value, ttl.Milliseconds())...)
 }
 
-func isRedisSuccess(reply string) bool { return reply == redisOK || reply == ":1" }
+func isRedisSuccess(reply string) bool { return reply == redisOK || reply == redisOne }
 
 // acquire tries a few times. If the value is unique, finding it in the key shows that an earlier try
 // has succeeded.

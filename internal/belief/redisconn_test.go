@@ -10,7 +10,7 @@ import (
 )
 
 // Replies as redisCall has them. That of a bulk string is "$" and its content.
-const redisOK, redisNil, redisZero = "+OK", "$-1", ":0"
+const redisOK, redisNil, redisZero, redisOne = "+OK", "$-1", ":0", ":1"
 
 const (
 	// redisReplyLimit is how long a reply may take. A command fails 10 s after it arrived, a release

@@ -12,13 +12,15 @@ import (
 // redisCommandTimeout is how long after its arrival a command fails.
 const redisCommandTimeout = 10 * sec
 
-// keyTraffic is what a proxy and the cluster have exchanged about a key of probeProxy. It is guarded
+// keyTraffic is what a proxy and the cluster have exchanged about a key of a probe. It is guarded
 // by world.mu. All methods accept nil, for any other key.
 type keyTraffic struct {
 	acquires   int
 	unanswered int   // requests
 	failed     bool  // a request was redirected or refused
 	grantedOn  *conn // nil if no tap has seen a grant
+
+	leaseEnd time.Time // the proxy cannot count on the lease after this; zero if no tap has seen a request
 }
 
 func (t *keyTraffic) recordRequest(r *wire.Request) {
@@ -27,6 +29,10 @@ func (t *keyTraffic) recordRequest(r *wire.Request) {
 	}
 	if t.unanswered++; r.Op == wire.OpAcquire {
 		t.acquires++
+	}
+	end := time.Now().Add(time.Duration(r.LeaseMS) * ms)
+	if canShorten(r) || (r.Op == wire.OpAcquire || r.Op == wire.OpExtend) && end.After(t.leaseEnd) {
+		t.leaseEnd = end
 	}
 }
 

@@ -27,6 +27,9 @@ func (w *world) installTapsLocked(c *conn) {
 		}
 		traffic[r.ID] = w.traffic[string(r.Key)]
 		traffic[r.ID].recordRequest(&r)
+		if canShorten(&r) && w.isProxyHost(c.out.from) {
+			w.maybeStrandLocked(c, 1)
+		}
 		if slices.Contains(lockKeys, strings.TrimPrefix(string(r.Key), storedKey(""))) {
 			if r.Op == wire.OpAcquire {
 				tickets[r.ID] = r.Ticket
@@ -51,7 +54,7 @@ func (w *world) installTapsLocked(c *conn) {
 		traffic[r.ID].recordReply(c, &r)
 		if r.Op == wire.OpAcquire && r.Status == wire.StatusGranted {
 			w.grantRecordFor(r.Token).ticket = tickets[r.ID]
-			w.maybeStrandGrantLocked(c.peer)
+			w.maybeStrandLocked(c.peer, 2)
 		}
 		if !w.on("old-nodes") {
 			return append(out, data[:n]...), n
@@ -74,11 +77,18 @@ func eachFrame(next func(out, data []byte) ([]byte, int)) func([]byte) []byte {
 	}
 }
 
-// maybeStrandGrantLocked occasionally closes the node's side of a connection right after a grant,
-// which then reaches the client seconds later.
-func (w *world) maybeStrandGrantLocked(end *conn) {
-	if end.isLostLocked(2) {
-		end.out.stalledUntil = time.Now().Add(w.clampToFaultPhase(w.netRand.durationUpTo(4 * sec)))
+func canShorten(r *wire.Request) bool {
+	return r.Op == wire.OpExtend && r.Options&wire.OptionAtLeast == 0
+}
+
+// strandTime is the longest delay that maybeStrandLocked draws.
+const strandTime = 4 * sec
+
+// maybeStrandLocked occasionally closes one end of a connection right after the frame that it is
+// writing, which then arrives seconds later. That is rarer than packet loss by a factor.
+func (w *world) maybeStrandLocked(end *conn, factor int) {
+	if end.isLostLocked(factor) {
+		end.out.stalledUntil = time.Now().Add(w.clampToFaultPhase(w.netRand.durationUpTo(strandTime)))
 		time.AfterFunc(1, func() { end.Close() })
 	}
 }
