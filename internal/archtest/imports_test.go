@@ -79,7 +79,7 @@ var allowedImports = map[string][]string{
 		"internal/web", "internal/web/ui", "internal/replica/link", "internal/tokenmark", "internal/journal", "internal/certs", "internal/metrics"},
 	"internal/fanout":     {},
 	"internal/httpapi":    {"internal/fanout"},
-	"internal/redisproxy": {"client", "wire"},
+	"internal/redisproxy": {"client", "wire", "internal/socket"},
 	"cmd/holdfast":        {"internal/redisproxy", "internal/fanout", "internal/httpapi", "internal/auth", "internal/connenv", "internal/membership", "internal/parse", "client", "wire"},
 
 	// Public packages and examples.

@@ -249,7 +249,7 @@ func (t *transaction) shorten(ctx context.Context, s *step) error {
 func (t *transaction) releaseAll(ctx context.Context, steps []*step, changedAny bool) error {
 	for _, s := range steps {
 		if ctx.Err() != nil { // Release would ignore it
-			return ctx.Err()
+			return context.Cause(ctx)
 		}
 		t.turn.forget(s.key)
 		t.supersede(s.token)

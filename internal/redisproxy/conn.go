@@ -2,6 +2,7 @@ package redisproxy
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"io"
 	"net"
@@ -9,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"holdfast/internal/socket"
 )
 
 const (
@@ -49,13 +52,14 @@ type conn struct {
 	mu         sync.Mutex // guards the fields below
 	unanswered []*request // in the order of arrival
 	writing    bool
-	servedAt   time.Time // of the last reply that was not a failure
+	servedAt   time.Time // of the last successful reply to a command with keys
 	readUntil  time.Time // zero = for ever
 }
 
 func newConn(p *Proxy, nc net.Conn, id int64) *conn {
 	c := &conn{proxy: p, nc: nc, id: id, room: make(chan struct{}, 1), protocol: 2}
-	c.in.nc, c.r = nc, bufio.NewReaderSize(&c.in, maxLineBytes)
+	c.in.nc, c.in.raw, c.in.order = nc, socket.RawConn(nc), p.order
+	c.r = bufio.NewReaderSize(&c.in, maxLineBytes)
 	if p.cfg.Password != "" {
 		c.authDeadline = time.Now().Add(ioTimeout)
 	}
@@ -120,7 +124,7 @@ func (c *conn) waitForRoom() (reserved int64) {
 		} else if n < maxUnanswered && c.proxy.memory.take(maxCost) {
 			return maxCost
 		}
-		c.in.stall(moment{time.Now(), c.proxy.order.lastSeq.Load()})
+		c.in.stall()
 		<-c.room
 	}
 }
@@ -133,11 +137,8 @@ func (c *conn) start(r *request) {
 		r.turn = c.proxy.order.enqueue(r.db, r.keys)
 		r.arrived.afterSeq = r.turn.seq - 1
 	}
+	r.arrived = cmp.Or(c.in.backlogSince, r.arrived)
 	c.mu.Lock()
-	if backlog := c.in.backlogSince; !backlog.isZero() {
-		// A pipeline that is being served may take any time.
-		r.arrived = moment{later(backlog.at, c.servedAt), backlog.afterSeq}
-	}
 	c.unanswered = append(c.unanswered, r)
 	c.mu.Unlock()
 	c.requests.Go(r.run)

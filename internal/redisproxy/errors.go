@@ -1,7 +1,6 @@
 package redisproxy
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
@@ -58,9 +57,4 @@ func toErrorReply(err error) errorReply {
 		return errorf(codeRefused+" holdfast: %v", err)
 	}
 	return errorf(codeUnavailable+" holdfast: %v", err)
-}
-
-// isOutage reports whether a command failed for lack of a response.
-func isOutage(err error) bool {
-	return err == errWaitedTooLong || errors.Is(err, client.ErrNoActive) || errors.Is(err, context.DeadlineExceeded)
 }

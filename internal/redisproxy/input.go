@@ -1,13 +1,14 @@
 package redisproxy
 
 import (
+	"cmp"
 	"net"
 	"sync/atomic"
+	"syscall"
 	"time"
-)
 
-// idleRead is how long a read must take to show that the socket was empty.
-const idleRead = time.Millisecond
+	"holdfast/internal/socket"
+)
 
 // moment is a point in time, and in the order of all commands.
 type moment struct {
@@ -15,13 +16,15 @@ type moment struct {
 	afterSeq uint64 // the last command that had arrived
 }
 
-func (m moment) isZero() bool { return m.at.IsZero() }
+func (o *keyOrder) now() moment { return moment{time.Now(), o.lastSeq.Load()} }
 
 // input is a connection's socket as its reader uses it. Normally a command arrives when it is read. But
-// while the reader waits for room, a backlog builds up in the socket: its commands are older than they
-// seem, and the end of the input may be hidden behind them.
+// if a read leaves input behind, or the reader waits for room, the socket may have a backlog: its commands
+// are older than they seem, and the end of the input may be hidden behind them.
 type input struct {
 	nc         net.Conn
+	raw        syscall.RawConn // nil if nc has none
+	order      *keyOrder
 	hasBacklog atomic.Bool
 
 	// Owned by the reader.
@@ -30,33 +33,46 @@ type input struct {
 	wasDrained   bool   // the last read left nothing in the socket
 }
 
+func (in *input) setBacklog(since moment) {
+	in.backlogSince = since
+	in.hasBacklog.Store(since != moment{})
+}
+
 // stall records that the reader begins to wait for room.
-func (in *input) stall(now moment) {
-	if in.stalledAt.isZero() {
-		in.stalledAt = now
-	}
-	if in.backlogSince.isZero() {
-		in.backlogSince = now
-		in.hasBacklog.Store(true)
-	}
+func (in *input) stall() {
+	in.stalledAt = cmp.Or(in.stalledAt, in.order.now())
+	in.setBacklog(cmp.Or(in.backlogSince, in.stalledAt))
 }
 
 func (in *input) Read(p []byte) (int, error) {
-	if in.backlogSince.isZero() {
-		n, err := in.nc.Read(p)
-		in.wasDrained = n < len(p)
+	if in.wasDrained {
+		in.setBacklog(in.stalledAt)
+	}
+	n, err := in.read(p)
+	if in.stalledAt, in.wasDrained = (moment{}), n < len(p); !in.wasDrained {
+		in.setBacklog(cmp.Or(in.backlogSince, in.order.now()))
+	}
+	return n, err
+}
+
+// read ends the backlog if it finds the socket empty.
+func (in *input) read(p []byte) (n int, err error) {
+	switch {
+	case !in.hasBacklog.Load():
+		return in.nc.Read(p)
+	case in.raw == nil: // a long read is the only sign
+		began := time.Now()
+		if n, err = in.nc.Read(p); time.Since(began) >= time.Millisecond {
+			in.setBacklog(moment{})
+		}
 		return n, err
 	}
-	began := time.Now()
-	n, err := in.nc.Read(p)
-	switch {
-	case err != nil:
-	case time.Since(began) >= idleRead:
-		in.backlogSince = moment{}
-	case in.wasDrained:
-		in.backlogSince = in.stalledAt
-	}
-	in.stalledAt, in.wasDrained = moment{}, n < len(p)
-	in.hasBacklog.Store(!in.backlogSince.isZero())
-	return n, err
+	waitErr := in.raw.Read(func(fd uintptr) bool {
+		var isEmpty bool
+		if n, isEmpty, err = socket.Read(fd, p); isEmpty {
+			in.setBacklog(moment{})
+		}
+		return !isEmpty
+	})
+	return n, cmp.Or(waitErr, err)
 }

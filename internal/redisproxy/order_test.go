@@ -3,11 +3,13 @@ package redisproxy
 import (
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"holdfast/client/holdfasttest"
+	"holdfast/internal/harness"
 )
 
 const ms = time.Millisecond
@@ -147,8 +149,10 @@ func TestDeadlinesCountFromArrival(t *testing.T) {
 		s.SetDelay(time.Hour)
 		c, began := p.connectLikeTCP(), time.Now()
 		commands := slices.Concat(repeated(20, "get k"), numbered(3*maxUnanswered, "set k%d v nx ex 60"))
-		c.pipeline(commands...)
-		c.wantReplies(repeated(len(commands), "-"+codeUnavailable)...)
+		for _, command := range commands {
+			c.pipeline(command, "ping")
+		}
+		c.wantReplies(slices.Repeat([]string{"-" + codeUnavailable, "+PONG"}, len(commands))...)
 		wantWithin(t, began, commandTimeout+time.Second)
 		s.SetDelay(0)
 		time.Sleep(5 * time.Second)
@@ -235,4 +239,46 @@ func TestManyCommandsWithManyKeys(t *testing.T) {
 		}
 		c.wantReplies(append([]string{":1"}, repeated(n, fmt.Sprint(":", fewKeys+1))...)...)
 	})
+}
+
+func TestSerialCommandsHaveNoCommonDeadline(t *testing.T) {
+	withDelay(t, 100*ms, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
+		c := p.connectLikeTCP()
+		c.pipeline(numbered(100, "set k%d v nx ex 600")...)
+		for _, key := range numbered(100, "k%d") {
+			c.send("eval", `return redis.call("del", ARGV[1])`, "0", key)
+		}
+		c.wantReplies(append(repeated(100, "+OK"), repeated(100, ":1")...)...)
+	})
+}
+
+// A backlog lasts from a read that may have left input in the socket until one that finds it empty,
+// however long the reads take.
+func TestBacklogOfARealSocket(t *testing.T) {
+	ln, err := Config{}.Listen("127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	sender := dial(t, ln.Addr().String())
+	nc, err := ln.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nc.Close()
+	in, buf := &newConn(New(Config{}, nil), nc, 1).in, make([]byte, 4)
+	sender.Write([]byte("12345678"))
+	in.Read(buf)
+	since := in.backlogSince
+	in.order.enqueue(0, nil)
+	if in.Read(buf); since == (moment{}) || in.backlogSince != since {
+		t.Fatalf("the backlog began at %v, and then at %v", since, in.backlogSince)
+	}
+	var reader sync.WaitGroup
+	reader.Go(func() { in.Read(buf) })
+	harness.Poll(t, "the end of the backlog", func() bool { return !in.hasBacklog.Load() })
+	sender.Write([]byte("9"))
+	if reader.Wait(); in.hasBacklog.Load() {
+		t.Error("new input counts as a backlog")
+	}
 }

@@ -32,7 +32,7 @@ func (c *conn) writeReplies() {
 		c.deliver(batch)
 		c.mu.Lock()
 		for _, r := range batch {
-			if c.proxy.memory.release(r.reserved); !r.failed {
+			if c.proxy.memory.release(r.reserved); r.op != nil && !r.hasFailed() {
 				c.servedAt = time.Now()
 			}
 		}
@@ -64,7 +64,7 @@ func (r *request) hasAcquired() bool {
 
 // settle declines r's grants unless its reply was written and reports them.
 func (r *request) settle(written bool) {
-	if _, failed := r.reply.(errorReply); failed || !written {
+	if r.hasFailed() || !written {
 		r.conn.proxy.decline(&r.conn.requests, r.leases)
 	}
 }
@@ -78,7 +78,7 @@ func (c *conn) probe(r *request) bool {
 	case !r.hasAcquired():
 		c.renew([]*request{r})
 	case !slices.ContainsFunc(r.leases, (*step).needsRenewal):
-	case silence < minProbeWait: // the last write serves as the probe
+	case silence < maxProbeWait: // few clients give up so soon
 		return false
 	default: // a renewed grant could not be declined, and a reply that has begun cannot become an error
 		r.reply = errTooSlow
@@ -88,7 +88,7 @@ func (c *conn) probe(r *request) bool {
 		wait = max(wait, minProbeWait)
 	}
 	out := r.appendReply(nil)
-	if _, failed := r.reply.(errorReply); !failed {
+	if !r.hasFailed() {
 		for _, s := range r.leases {
 			wait = min(wait, (s.lease-time.Since(s.sentAt))/10)
 		}
@@ -133,8 +133,8 @@ func (c *conn) renew(batch []*request) {
 func (s *step) needsRenewal() bool { return time.Since(s.sentAt) > s.lease/10 && !s.superseded.Load() }
 
 func (r *request) renew(s *step) {
-	ctx, cancel := context.WithDeadline(context.Background(), r.deadline())
-	defer cancel()
+	ctx, stop := r.withDeadline()
+	defer stop()
 	sentAt := time.Now()
 	if err := r.conn.proxy.cluster.lengthen(ctx, s.name, s.token, s.lease); err == nil {
 		s.sentAt = sentAt

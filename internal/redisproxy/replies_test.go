@@ -35,9 +35,9 @@ func TestClientThatLeaves(t *testing.T) {
 
 // A grant that would need a renewal cannot be used to find out whether the client is still there.
 func TestSlowRepliesToAHalfClosedClient(t *testing.T) {
-	withDelay(t, 200*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+	withDelay(t, 300*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
 		c := p.connectLikeTCP()
-		c.pipeline("set first v nx px 1000", "set brief v nx px 300", "set k v nx ex 60", "ping")
+		c.pipeline("set first v nx px 2000", "set brief v nx px 400", "set k v nx ex 60", "ping")
 		c.Conn.(*fakeTCP).CloseWrite()
 		c.wantReplies("-" + string(errTooSlow))
 		c.receive()
@@ -113,5 +113,13 @@ func TestExpiryAtATime(t *testing.T) {
 		c.wantTTL("k", int((now.Unix()+3)*1000-now.UnixMilli()))
 		c.want("+OK", "set", "k", "v", "xx", "exat", strconv.FormatInt(now.Unix()+60, 10))
 		c.want(":60", "ttl", "k")
+	})
+}
+
+func TestLongPipelineOfShortLeases(t *testing.T) {
+	withDelay(t, 30*ms, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
+		c := p.connectLikeTCP()
+		c.pipeline(numbered(3*maxUnanswered, "set k%d v nx px 200")...)
+		c.wantReplies(repeated(3*maxUnanswered, "+OK")...)
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// commandTimeout limits a command, from its arrival. A release that has been sent may take 5 s more.
+// commandTimeout limits a command: see withDeadline. A release that has been sent may take 5 s more.
 const commandTimeout = 10 * time.Second
 
 // request is one command, from its arrival to its reply.
@@ -28,7 +28,6 @@ type request struct {
 
 	// Set before finished is closed, and then owned by the goroutine that is writing.
 	reply  any
-	failed bool    // without a response from the cluster
 	leases []*step // those that the reply reports; not changed later
 }
 
@@ -77,16 +76,44 @@ func (r *request) newView(known map[string]grant) *view {
 	return v
 }
 
-func (r *request) deadline() time.Time { return r.arrived.at.Add(commandTimeout) }
+// withDeadline returns a context that ends commandTimeout after r's arrival or, if that is later, after
+// the cluster last served an earlier command of the connection. So in an outage a whole pipeline fails at
+// once, while one that is being served may take any time.
+func (r *request) withDeadline() (ctx context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	c := r.conn
+	left := func() time.Duration { return time.Until(later(r.arrived.at, c.servedAt).Add(commandTimeout)) }
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var timer *time.Timer
+	timer = time.AfterFunc(left(), func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if d := left(); d > 0 && ctx.Err() == nil {
+			timer.Reset(d)
+		} else {
+			cancel(context.DeadlineExceeded)
+		}
+	})
+	return ctx, func() {
+		cancel(nil)
+		timer.Stop()
+	}
+}
+
+func (r *request) hasFailed() bool {
+	_, failed := r.reply.(errorReply)
+	return failed
+}
 
 // run executes r, and writes the replies that are complete then.
 func (r *request) run() {
 	if r.op != nil {
-		ctx, cancel := context.WithDeadline(context.Background(), r.deadline())
+		ctx, stop := r.withDeadline()
 		err := r.execute(ctx)
-		cancel()
+		stop()
 		if r.turn.leave(); err != nil {
-			r.reply, r.failed = toErrorReply(err), isOutage(err)
+			r.reply = toErrorReply(err)
 		}
 	}
 	close(r.finished)

@@ -133,6 +133,8 @@ func TestFailedScriptReleasesWhatItTook(t *testing.T) {
 		c.want("-refused", "eval", takeA+`return redis.error_reply("refused")`, "0")
 		c.want("-needs an expiry", "eval", takeA+`redis.call("set", "c", "v")`, "0")
 		c.want(":0", "exists", "a", "c")
+		c.want("-"+codeRefused, "eval", `redis.call("del", "b") return redis.error_reply("X gone")`, "0")
+		c.want("$other", "get", "b")
 	})
 }
 

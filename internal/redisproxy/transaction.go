@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"time"
 )
@@ -41,7 +42,7 @@ func (t *transaction) run(ctx context.Context) error {
 	for conflicts := 0; conflicts < maxConflicts; {
 		v := t.newView(t.known)
 		t.reply = t.op(v)
-		_, failed := t.reply.(errorReply)
+		failure, failed := t.reply.(errorReply)
 		if len(v.entries) > maxKeys || len(t.known) > maxKeys {
 			return unsupported("a command or script may use %d keys", maxKeys)
 		}
@@ -53,6 +54,8 @@ func (t *transaction) run(ctx context.Context) error {
 				return err
 			}
 			continue
+		} else if failed && v.changesAGrant() && !strings.HasPrefix(string(failure), codeRefused) {
+			return errorf(codeRefused+" a script that fails cannot release or extend a lock, as it would in Redis: %s", failure)
 		} else if failed {
 			return nil
 		}

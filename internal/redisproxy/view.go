@@ -100,3 +100,13 @@ func (v *view) onlyAcquires() bool {
 	}
 	return false
 }
+
+// changesAGrant reports whether the operation has changed a key that was held.
+func (v *view) changesAGrant() bool {
+	for _, e := range v.entries {
+		if e.changed && e.before.held {
+			return true
+		}
+	}
+	return false
+}
