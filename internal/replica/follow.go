@@ -19,6 +19,7 @@ type followState struct {
 	phase         followPhase
 	isFetch       bool
 	needSnapshot  bool     // the state is corrupt; request a snapshot
+	mergedOn      LinkID   // the link on which this state has just been merged; 0 = none
 	partialMerged bool     // the source has merged this partial state; follow as if it were empty
 	phaseSince    Time     // when the request was sent or the stream got in sync
 	syncedFrom    Position // the position at which the stream got in sync
@@ -74,9 +75,11 @@ func (m *Machine) sendFollow(r Rank) {
 	if m.peers[r].link == 0 {
 		return
 	}
+	// The lineage does not show a merge of a partial state, nor of one that is older than all its entries.
+	merged := f.partialMerged && !m.stateComplete || f.mergedOn == m.peers[r].link
 	*f = followState{source: r, link: m.peers[r].link, streamID: m.nextID(), phase: phaseRequested,
 		phaseSince: m.now, needSnapshot: f.needSnapshot, partialMerged: f.partialMerged}
-	if f.partialMerged && !m.stateComplete {
+	if merged {
 		m.sendControl(r, &Follow{ID: f.streamID, Anew: true})
 		return
 	}

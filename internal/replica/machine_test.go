@@ -1279,3 +1279,23 @@ func TestOfferStatesWhatIsAnswered(t *testing.T) {
 		p.expect("BecomeStandby", fmt.Sprintf("Position:%v", answered), "!ReleaseGate")
 	}
 }
+
+// A full lineage has no room for an epoch that is older than all its entries, so the active node would
+// call that state diverged again after every merge.
+func TestFollowAfterAMergeAsksForASnapshot(t *testing.T) {
+	for _, sameLink := range []bool{true, false} {
+		p, link := newStandbyHarness(t)
+		active := Heartbeat{Role: Active, Complete: true, Active: 0, ActiveEpoch: 900, Position: Position{900, 1}}
+		p.feed(LinkDown{Link: link})
+		link = p.addPeer(0, active)
+		p.deliver(link, &Diverged{ID: p.machine.follow.streamID})
+		p.expect("Offer{")
+		p.deliver(link, &Merged{ID: p.machine.offer.id})
+		p.expect("Position:0/0 Lineage:[] Whole:false Anew:true")
+		if !sameLink { // the other process may not be the one that merged
+			p.feed(LinkDown{Link: link})
+			p.addPeer(0, active)
+			p.expect(fmt.Sprintf("Position:%v", p.machine.pos), "!Anew:true")
+		}
+	}
+}
