@@ -50,7 +50,7 @@ func (w *world) probeRedisLeases(addr string, d *lockedRand) {
 	for i := 0; sleep(w.ctx, d.durationUpTo(sec)); i++ {
 		key, traffic := fmt.Sprintf("lease-%d-%d", c.host, i), &keyTraffic{}
 		w.withLock(func() { w.traffic[storedKey(key)] = traffic })
-		if c.setLease(key, pick(d, 300*ms, probeLease, probeLease), "NX") && c.setLease(key, pick(d, 300*ms, probeLease/10), "IFEQ", "v") {
+		if c.setLease(key, pick(d, shortTTL(d), probeLease, probeLease), "NX") && c.setLease(key, pick(d, shortTTL(d), probeLease/10), "IFEQ", "v") {
 			if until := time.Now().Add(probeLease); c.setLease(key, probeLease, "IFEQ", "v") {
 				sleep(w.ctx, d.durationUpTo(strandTime))
 				c.checkTTL(key, until)
@@ -59,6 +59,10 @@ func (w *world) probeRedisLeases(addr string, d *lockedRand) {
 		w.awaitReply(c.send(false, "DEL", key), redisReplyLimit)
 	}
 }
+
+// shortTTL returns a TTL that a fault can outlast, or one of about a round trip. The cluster may
+// renew such a lease in time, and the response still arrive after its end.
+func shortTTL(d *lockedRand) time.Duration { return pick(d, 300*ms, ms+d.durationUpTo(10*ms)) }
 
 // setLease sends a conditional SET and reports whether it has succeeded. The proxy may say so only
 // within the lease of a request that it has sent.
