@@ -2,7 +2,6 @@ package redisproxy
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"io"
 	"net"
@@ -132,12 +131,10 @@ func (c *conn) waitForRoom() (reserved int64) {
 // start queues r for its keys and for its reply, and runs it in the background.
 func (c *conn) start(r *request) {
 	r.conn, r.protocol, r.finished = c, c.protocol, make(chan struct{})
-	r.arrived.at = time.Now()
+	r.arrived = c.in.arrival()
 	if r.op != nil {
 		r.turn = c.proxy.order.enqueue(r.db, r.keys)
-		r.arrived.afterSeq = r.turn.seq - 1
 	}
-	r.arrived = cmp.Or(c.in.backlogSince, r.arrived)
 	c.mu.Lock()
 	c.unanswered = append(c.unanswered, r)
 	c.mu.Unlock()

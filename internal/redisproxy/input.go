@@ -29,8 +29,9 @@ type input struct {
 
 	// Owned by the reader.
 	backlogSince moment // the earliest arrival of what is being read; zero without a backlog
-	stalledAt    moment // the first wait for room since the last read; zero if there was none
+	readAt       moment // of the last read
 	wasDrained   bool   // the last read left nothing in the socket
+	hasStalled   bool   // the reader has waited for room since then
 }
 
 func (in *input) setBacklog(since moment) {
@@ -40,17 +41,22 @@ func (in *input) setBacklog(since moment) {
 
 // stall records that the reader begins to wait for room.
 func (in *input) stall() {
-	in.stalledAt = cmp.Or(in.stalledAt, in.order.now())
-	in.setBacklog(cmp.Or(in.backlogSince, in.stalledAt))
+	in.hasStalled = true
+	in.setBacklog(in.arrival())
 }
 
+// arrival returns the earliest moment at which the input that is being parsed can have arrived.
+func (in *input) arrival() moment { return cmp.Or(in.backlogSince, in.readAt) }
+
 func (in *input) Read(p []byte) (int, error) {
-	if in.wasDrained {
-		in.setBacklog(in.stalledAt)
+	if in.wasDrained && in.hasStalled {
+		in.setBacklog(in.readAt)
+	} else if in.wasDrained {
+		in.setBacklog(moment{})
 	}
 	n, err := in.read(p)
-	if in.stalledAt, in.wasDrained = (moment{}), n < len(p); !in.wasDrained {
-		in.setBacklog(cmp.Or(in.backlogSince, in.order.now()))
+	if in.readAt, in.wasDrained, in.hasStalled = in.order.now(), n < len(p), false; !in.wasDrained {
+		in.setBacklog(in.arrival())
 	}
 	return n, err
 }

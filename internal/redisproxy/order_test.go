@@ -282,3 +282,18 @@ func TestBacklogOfARealSocket(t *testing.T) {
 		t.Error("new input counts as a backlog")
 	}
 }
+
+// The reader is slow to parse what it has read at once, because a script waits for an interpreter.
+func TestCommandsOfOneReadArriveTogether(t *testing.T) {
+	withDelay(t, 10*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+		old, interpreters := p.connectLikeTCP(), []*vm{<-p.scripts.vms, <-p.scripts.vms}
+		old.pipeline("eval return 0", "del k")
+		synctest.Wait()
+		p.connectLikeTCP().want("+OK", "set", "k", "v", "nx", "ex", "60")
+		for _, m := range interpreters {
+			p.scripts.vms <- m
+		}
+		old.wantReplies("nil", "-"+string(errOvertaken))
+		wantHolders(t, s, "k", 1)
+	})
+}

@@ -32,7 +32,7 @@ func (c *conn) writeReplies() {
 		c.deliver(batch)
 		c.mu.Lock()
 		for _, r := range batch {
-			if c.proxy.memory.release(r.reserved); r.op != nil && !r.hasFailed() {
+			if c.proxy.memory.release(r.reserved); len(r.keys) > 0 && !r.hasFailed() {
 				c.servedAt = time.Now()
 			}
 		}

@@ -85,6 +85,9 @@ func (r *request) withDeadline() (ctx context.Context, stop func()) {
 	left := func() time.Duration { return time.Until(later(r.arrived.at, c.servedAt).Add(commandTimeout)) }
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if left() <= 0 {
+		cancel(context.DeadlineExceeded)
+	}
 	var timer *time.Timer
 	timer = time.AfterFunc(left(), func() {
 		c.mu.Lock()
