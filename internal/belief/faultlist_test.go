@@ -32,12 +32,12 @@ var seededFaults = []struct{ name, file, old, changed string }{
 	{"a Redis command does not wait for its turn", "internal/redisproxy/order.go", "!t.tryStart()", "false"},
 	{"a Redis extension ignores a request in doubt", "internal/redisproxy/commit.go", "!t.promises.mayPromise(", "false && !t.promises.mayPromise("},
 	// cleans up after a client that leaves,
-	{"an unreported Redis grant is kept", "internal/redisproxy/replies.go", "failed || !written", "failed"},
+	{"an unreported Redis grant is kept", "internal/redisproxy/replies.go", "r.hasFailed() || !written", "r.hasFailed()"},
 	{"a grant is declined on one connection only", "client/decline.go", "c.connsToActive()", "c.connsToActive(); conns = conns[:min(len(conns), 1)]"},
 	{"an unreported Redis grant is released unconditionally", "internal/redisproxy/replies.go", "client.Decline(", "client.Release("},
 	// and gives true replies.
 	{"an expired Redis lease is reported", "internal/redisproxy/replies.go", "r.reply = errExpiredInFlight", ""},
-	{"an outage looks like a Redis key that is taken", "internal/redisproxy/cluster.go", "return token, err", "if isOutage(err) { err = nil }; return token, err"},
+	{"an outage looks like a Redis key that is taken", "internal/redisproxy/cluster.go", "return token, err", "if errors.Is(err, client.ErrNoActive) || ctx.Err() != nil { err = nil }; return token, err"},
 	{"an outage is a Redis ERR", "internal/redisproxy/errors.go", `"UNAVAILABLE"`, `"ERR"`},
 }
 
