@@ -13,8 +13,9 @@ import (
 const redisOK, redisNil, redisZero, redisOne = "+OK", "$-1", ":0", ":1"
 
 const (
-	// redisReplyLimit is how long a reply may take. A command fails 10 s after it arrived, a release
-	// is retried for 5 s more, and a reply also waits for the earlier ones.
+	// redisReplyLimit is how long a reply may take. A command fails 10 s after it arrived or an earlier
+	// one of its connection was served, a release is retried for 5 s more, and a reply also waits for
+	// the earlier ones.
 	redisReplyLimit = 20 * sec
 	// redisDialDelay exceeds the network's delay, so a proxy has read what was sent on a connection
 	// before the next one is made.
@@ -38,6 +39,7 @@ type redisConn struct {
 	abandoned chan struct{}
 	abandon   func()       // closes the connection and abandoned
 	calls     []*redisCall // those without a reply; guarded by world.mu
+	servedAt  time.Time    // of the last reply that was not an error; guarded by world.mu
 }
 
 // redisCall is a command that was sent.
@@ -122,7 +124,9 @@ func (rc *redisConn) tapReplyLocked(data []byte) (length int) {
 	rc.calls = rc.calls[1:]
 	w.logLocked("r%d < %p: %s", rc.out.from, rc, reply)
 	call.reply, call.writtenAt, call.reported = reply, time.Now(), !rc.peer.eof
-	if code, _, _ := strings.Cut(reply, " "); isRedisError(reply) && !slices.Contains(redisErrorCodes, code) {
+	if code, _, _ := strings.Cut(reply, " "); !isRedisError(reply) {
+		rc.servedAt = call.writtenAt
+	} else if !slices.Contains(redisErrorCodes, code) {
 		w.failLocked("the proxy replies to %q with %s", call.command, reply)
 	}
 	rc.peer.out.sendLocked(func() { close(call.arrived) })
@@ -133,18 +137,31 @@ func isRedisError(reply string) bool { return strings.HasPrefix(reply, "-") }
 
 // awaitReply returns the reply, or "" if it does not arrive in time or the connection is abandoned.
 func (w *world) awaitReply(call *redisCall, timeout time.Duration) string {
-	select {
-	case <-call.arrived:
-		return call.reply
-	case <-time.After(timeout):
-		if timeout >= redisReplyLimit {
-			w.withLock(func() {
-				w.failLocked("the proxy does not reply to %q within %v (half-closed by the program: %v, by the proxy: %v)",
-					call.command, timeout, call.conn.closedForWriting, call.conn.eof)
-			})
+	for wait := timeout; ; {
+		select {
+		case <-call.arrived:
+			return call.reply
+		case <-time.After(wait):
+			if timeout >= redisReplyLimit {
+				if wait = w.checkReplyLimit(call); wait > 0 {
+					continue
+				}
+			}
+		case <-call.conn.abandoned:
+		case <-w.ctx.Done():
 		}
-	case <-call.conn.abandoned:
-	case <-w.ctx.Done():
+		return ""
 	}
-	return ""
+}
+
+// checkReplyLimit is for a call that has waited for redisReplyLimit. It returns the time that the call
+// has left because earlier commands were served meanwhile, and fails if there is none.
+func (w *world) checkReplyLimit(call *redisCall) (left time.Duration) {
+	w.withLock(func() {
+		if left = time.Until(call.conn.servedAt.Add(redisReplyLimit)); left <= 0 {
+			w.failLocked("the proxy does not reply to %q within %v (half-closed by the program: %v, by the proxy: %v)",
+				call.command, redisReplyLimit, call.conn.closedForWriting, call.conn.eof)
+		}
+	})
+	return left
 }
