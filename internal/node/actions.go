@@ -66,10 +66,7 @@ func (n *Node) executeLocked(now locks.Time, a replica.Action) {
 		n.becomeStandbyLocked()
 	case replica.Moved:
 		n.redirectClientsLocked(now)
-	case replica.Freeze:
-		n.frozen = true
-	case replica.Unfreeze:
-		n.frozen = false
+	case replica.Unfreeze: // a nested step may have frozen the engine again, so the node keeps no copy of that state
 		n.resumeLocked(now)
 	case replica.ObserveToken:
 		n.table.ObserveToken(locks.Token(a.Token))
@@ -172,7 +169,7 @@ func (n *Node) epochStartedLocked(now locks.Time, epoch locks.Token) {
 // becomeStandbyLocked ends the epoch. Clients are told later, once the next active node is known,
 // which may be this one.
 func (n *Node) becomeStandbyLocked() {
-	n.frozen, n.awaitingRedirect, n.activating = false, true, false
+	n.awaitingRedirect, n.activating = true, false
 	n.abortGateLocked()
 	n.stepDownLocked()
 }

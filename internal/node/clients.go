@@ -110,5 +110,5 @@ func (n *Node) forEachSession(fn func(s *Session)) {
 func (n *Node) Frozen() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.frozen && n.isActiveLocked()
+	return n.engine.Frozen() && n.isActiveLocked()
 }

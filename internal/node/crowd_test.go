@@ -180,6 +180,7 @@ type freezableEngine struct {
 	frozen bool
 }
 
+func (e *freezableEngine) Frozen() bool                   { return e.frozen }
 func (e *freezableEngine) MayServe(now replica.Time) bool { return !e.frozen && e.Engine.MayServe(now) }
 
 func newFrozenNode(t *testing.T) (n *Node, unfreeze func()) {
@@ -189,7 +190,7 @@ func newFrozenNode(t *testing.T) (n *Node, unfreeze func()) {
 	}
 	n.RunDue()
 	engine := &freezableEngine{Engine: n.engine, frozen: true}
-	n.engine, n.frozen = engine, true
+	n.engine = engine
 	return n, func() {
 		now := n.lock()
 		engine.frozen = false

@@ -29,7 +29,7 @@ func (n *Node) dispositionLocked(now locks.Time) disposition {
 		return redirectRequest
 	case n.engine.MayServe(engineTime(now)):
 		return serveRequest
-	case n.isActiveLocked() && !n.frozen:
+	case n.isActiveLocked() && !n.engine.Frozen():
 		n.stepLocked(now, tickInput)
 		if n.engine.MayServe(engineTime(now)) {
 			return serveRequest

@@ -20,6 +20,9 @@ type Engine interface {
 
 	MayServe(now replica.Time) bool
 
+	// Frozen reports whether no commands may run for now, and the table must not change.
+	Frozen() bool
+
 	// Barrier returns the position that the gate must reach before a reply made now may be sent.
 	Barrier() replica.Position
 

@@ -154,7 +154,6 @@ type Node struct {
 	nextTickAt    locks.Time    // when the engine gets its next regular tick
 
 	// State that the engine's actions control.
-	frozen            bool           // no commands run, and the table does not change
 	awaitingRedirect  bool           // stepped down, but clients are not redirected yet
 	stopped           bool           // permanently stopped serving
 	activating        bool           // the table has not finished its activation

@@ -142,7 +142,7 @@ func (n *Node) stopServing() {
 // nextDeadlineLocked returns when the timer must fire next.
 func (n *Node) nextDeadlineLocked() locks.Time {
 	next := locks.Never
-	serving := n.isActiveLocked() && !n.frozen && !n.stopped
+	serving := n.isActiveLocked() && !n.engine.Frozen() && !n.stopped
 	if n.canContinueMergeLocked() || serving && len(n.parkedBatches) > 0 {
 		return 0 // immediately
 	}

@@ -23,6 +23,9 @@ type epochState struct {
 // leadership, because no reply leaves before a later entry has committed.
 func (e *Engine) MayServe(replica.Time) bool { return e.epoch.active && !e.epoch.frozen }
 
+// Frozen reports whether the node must park requests.
+func (e *Engine) Frozen() bool { return e.epoch.frozen }
+
 // Barrier requests a batch, empty if need be, and returns what ReleaseGate will name when it commits.
 func (e *Engine) Barrier() replica.Position {
 	if !e.transfer.inProgress() { // reads must not hold up a switchover
