@@ -57,7 +57,7 @@ type conn struct {
 
 func newConn(p *Proxy, nc net.Conn, id int64) *conn {
 	c := &conn{proxy: p, nc: nc, id: id, room: make(chan struct{}, 1), protocol: 2}
-	c.in.nc, c.in.raw, c.in.order = nc, socket.RawConn(nc), p.order
+	c.in.nc, c.in.raw, c.in.reads = nc, socket.RawConn(nc), &p.reads
 	c.r = bufio.NewReaderSize(&c.in, maxLineBytes)
 	if p.cfg.Password != "" {
 		c.authDeadline = time.Now().Add(ioTimeout)
@@ -131,7 +131,6 @@ func (c *conn) waitForRoom() (reserved int64) {
 // start queues r for its keys and for its reply, and runs it in the background.
 func (c *conn) start(r *request) {
 	r.conn, r.protocol, r.finished = c, c.protocol, make(chan struct{})
-	r.arrived = c.in.arrival()
 	if r.op != nil {
 		r.turn = c.proxy.order.enqueue(r.db, r.keys)
 	}

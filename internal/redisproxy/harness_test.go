@@ -102,7 +102,8 @@ func (p *testProxy) listen(ctx context.Context) (addr string) {
 // The command is in no queue with others, as if it ran at another proxy.
 func (p *testProxy) interrupted(meanwhile func(), args ...string) string {
 	r := newConn(p.Proxy, nil, 0).newRequest(args)
-	r.conn, r.arrived = newConn(p.Proxy, nil, 0), moment{time.Now(), math.MaxUint64}
+	r.conn, r.received = newConn(p.Proxy, nil, 0), moment{at: time.Now()}
+	r.arrived = moment{time.Now(), math.MaxUint64}
 	r.turn = newKeyOrder().enqueue(0, r.keys)
 	op, once := r.op, sync.OnceFunc(meanwhile)
 	r.op = func(v *view) any {

@@ -10,13 +10,11 @@ import (
 	"holdfast/internal/socket"
 )
 
-// moment is a point in time, and in the order of all commands.
+// moment is the time of a read, and its number among the reads of all connections.
 type moment struct {
-	at       time.Time
-	afterSeq uint64 // the last command that had arrived
+	at   time.Time
+	read uint64
 }
-
-func (o *keyOrder) now() moment { return moment{time.Now(), o.lastSeq.Load()} }
 
 // input is a connection's socket as its reader uses it. Normally a command arrives when it is read. But
 // if a read leaves input behind, or the reader waits for room, the socket may have a backlog: its commands
@@ -24,7 +22,7 @@ func (o *keyOrder) now() moment { return moment{time.Now(), o.lastSeq.Load()} }
 type input struct {
 	nc         net.Conn
 	raw        syscall.RawConn // nil if nc has none
-	order      *keyOrder
+	reads      *atomic.Uint64  // shared by all connections
 	hasBacklog atomic.Bool
 
 	// Owned by the reader.
@@ -55,7 +53,8 @@ func (in *input) Read(p []byte) (int, error) {
 		in.setBacklog(moment{})
 	}
 	n, err := in.read(p)
-	if in.readAt, in.wasDrained, in.hasStalled = in.order.now(), n < len(p), false; !in.wasDrained {
+	in.readAt, in.wasDrained, in.hasStalled = moment{time.Now(), in.reads.Add(1)}, n < len(p), false
+	if !in.wasDrained {
 		in.setBacklog(in.arrival())
 	}
 	return n, err

@@ -270,7 +270,6 @@ func TestBacklogOfARealSocket(t *testing.T) {
 	sender.Write([]byte("12345678"))
 	in.Read(buf)
 	since := in.backlogSince
-	in.order.enqueue(0, nil)
 	if in.Read(buf); since == (moment{}) || in.backlogSince != since {
 		t.Fatalf("the backlog began at %v, and then at %v", since, in.backlogSince)
 	}

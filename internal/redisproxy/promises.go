@@ -47,7 +47,7 @@ func (p *promises) addLease(token uint64, r *request) {
 		p.leases.rotate()
 	}
 	if !p.isOvertakenLocked(token, r) {
-		p.leases.put(token, commandID{r.conn.id, r.turn.seq})
+		p.leases.put(token, commandID{r.conn.id, r.received.read})
 	}
 }
 
@@ -62,13 +62,13 @@ func (p *promises) mayRevoke(token uint64, r *request) bool {
 // r. The commands of one connection are always in order.
 func (p *promises) isOvertakenLocked(token uint64, r *request) bool {
 	last, _ := p.leases.lookup(token)
-	return last.seq > r.arrived.afterSeq && last.connID != r.conn.id
+	return last.read > r.arrived.read && last.connID != r.conn.id
 }
 
-// commandID identifies a command.
+// commandID identifies a command by the read that received it.
 type commandID struct {
 	connID int64
-	seq    uint64
+	read   uint64
 }
 
 // recent maps tokens to values, and forgets each after one or two memoryPeriods.

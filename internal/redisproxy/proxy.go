@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"holdfast/client"
@@ -28,6 +29,7 @@ type Proxy struct {
 	cluster  cluster
 	scripts  *scripts
 	order    *keyOrder
+	reads    atomic.Uint64 // see moment
 	promises promises
 	memory   memoryBudget
 	helpers  chan struct{} // holds a value for each goroutine of spawn

@@ -20,8 +20,8 @@ type request struct {
 	isScript bool
 	keyUse
 	db, protocol int64
-	arrived      moment // or, after a backlog, the earliest at which it can have
-	receivedAt   time.Time
+	received     moment
+	arrived      moment // the same or, after a backlog, the earliest at which it can have arrived
 	turn         *turn
 	reserved     int64         // bytes of the shared budget
 	finished     chan struct{} // closed once it has taken effect or failed
@@ -34,7 +34,7 @@ type request struct {
 // newRequest returns the request for a command. It runs a command that uses no key.
 func (c *conn) newRequest(args []string) *request {
 	name := strings.ToLower(args[0])
-	r := &request{args: args, db: c.db, receivedAt: time.Now()}
+	r := &request{args: args, db: c.db, arrived: c.in.arrival(), received: c.in.readAt}
 	switch cmd := keyCommands[name]; {
 	case !c.authDeadline.IsZero() && name != "auth" && name != "hello" && name != "quit":
 		r.reply = errorReply("NOAUTH Authentication required.")
@@ -72,7 +72,7 @@ func (r *request) prepareScript(s *scripts, name string) {
 
 func (r *request) newView(known map[string]grant) *view {
 	v := newView(known)
-	v.db, v.now = r.db, r.receivedAt.UnixMilli()
+	v.db, v.now = r.db, r.received.at.UnixMilli()
 	return v
 }
 
