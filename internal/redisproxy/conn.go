@@ -26,10 +26,11 @@ const (
 // them completes the next reply writes it.
 type conn struct {
 	// Immutable.
-	proxy *Proxy
-	nc    net.Conn
-	id    int64
-	room  chan struct{} // capacity 1: commands have been answered
+	proxy        *Proxy
+	nc           net.Conn
+	id           int64
+	room         chan struct{} // capacity 1: commands have been answered
+	toIdleWorker chan *request // closed when the reader stops
 
 	// Owned by the reader.
 	in           input
@@ -44,9 +45,10 @@ type conn struct {
 	// Owned by the goroutine that is writing.
 	wroteAt time.Time
 
-	requests   sync.WaitGroup // and the declines that they leave behind
-	inputEnded atomic.Bool    // the reader has stopped
-	broken     atomic.Bool    // nothing more can be written
+	requests      sync.WaitGroup // and the declines that they leave behind
+	inputEnded    atomic.Bool    // the reader has stopped
+	hasIdleWorker atomic.Bool
+	broken        atomic.Bool // nothing more can be written
 
 	mu         sync.Mutex // guards the fields below
 	unanswered []*request // in the order of arrival
@@ -56,7 +58,7 @@ type conn struct {
 }
 
 func newConn(p *Proxy, nc net.Conn, id int64) *conn {
-	c := &conn{proxy: p, nc: nc, id: id, room: make(chan struct{}, 1), protocol: 2}
+	c := &conn{proxy: p, nc: nc, id: id, room: make(chan struct{}, 1), toIdleWorker: make(chan *request), protocol: 2}
 	c.in.nc, c.in.raw, c.in.reads = nc, socket.RawConn(nc), &p.reads
 	c.r = bufio.NewReaderSize(&c.in, maxLineBytes)
 	if p.cfg.Password != "" {
@@ -72,6 +74,7 @@ func (c *conn) serve(ctx context.Context) {
 	for !c.closing && c.readRequest(ctx) {
 	}
 	c.inputEnded.Store(true)
+	close(c.toIdleWorker)
 	c.requests.Wait()
 	if tcp, ok := c.nc.(*net.TCPConn); ok && (c.closing || c.in.hasBacklog.Load()) && tcp.CloseWrite() == nil {
 		tcp.SetReadDeadline(time.Now().Add(lingerTime))
@@ -137,7 +140,22 @@ func (c *conn) start(r *request) {
 	c.mu.Lock()
 	c.unanswered = append(c.unanswered, r)
 	c.mu.Unlock()
-	c.requests.Go(r.run)
+	select {
+	case c.toIdleWorker <- r:
+	default:
+		c.requests.Go(func() { c.work(r) })
+	}
+}
+
+// work runs r. One such goroutine stays for the next request, which saves growing a new stack.
+func (c *conn) work(r *request) {
+	for r != nil {
+		if r.run(); c.hasIdleWorker.Swap(true) {
+			return
+		}
+		r = <-c.toIdleWorker
+		c.hasIdleWorker.Store(false)
+	}
 }
 
 func later(a, b time.Time) time.Time {
