@@ -115,7 +115,7 @@ bench-raft: setup build ## Raft mode beside etcd, about seven minutes; RAFTFLAGS
 	go -C bench run ./raft $(RAFTFLAGS)
 
 .PHONY: bench-redis-proxy
-bench-redis-proxy: setup build ## holdfast redis-proxy beside Redis and the native protocol, about a minute
+bench-redis-proxy: setup build ## holdfast redis-proxy beside Redis and the native protocol, about two minutes
 	go -C bench run ./raft -parts=redis-proxy $(RAFTFLAGS)
 
 .PHONY: bench-crowds
