@@ -47,9 +47,10 @@ func inBubble(t *testing.T, test func(t *testing.T, s *holdfasttest.Server, p *t
 
 type testProxy struct {
 	*Proxy
-	t      testing.TB
-	lastID int64
-	link   *link // set by withDelay
+	t        testing.TB
+	lastConn *conn
+	lastID   int64
+	link     *link // set by withDelay
 }
 
 func startProxy(t testing.TB, s *holdfasttest.Server, cfg Config) *testProxy {
@@ -81,6 +82,7 @@ func (p *testProxy) serveConn(near, far net.Conn) *redisConn {
 	var served sync.WaitGroup
 	p.lastID++
 	c := newConn(p.Proxy, far, p.lastID)
+	p.lastConn = c
 	served.Go(func() { c.serve(context.Background()) })
 	p.t.Cleanup(served.Wait)
 	return newRedisConn(p.t, near)

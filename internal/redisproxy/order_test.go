@@ -25,6 +25,8 @@ func withDelay(t *testing.T, d time.Duration, test func(t *testing.T, s *holdfas
 		l.latency.Store(int64(d))
 		test(t, s, p)
 		time.Sleep(time.Minute)
+		p.order.mu.Lock()
+		defer p.order.mu.Unlock()
 		if n, used := len(p.order.queues), p.memory.used.Load(); n != 0 || used != 0 {
 			t.Errorf("%d queues and %d reserved bytes are left", n, used)
 		}
@@ -255,17 +257,7 @@ func TestSerialCommandsHaveNoCommonDeadline(t *testing.T) {
 // A backlog lasts from a read that may have left input in the socket until one that finds it empty,
 // however long the reads take.
 func TestBacklogOfARealSocket(t *testing.T) {
-	ln, err := Config{}.Listen("127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ln.Close()
-	sender := dial(t, ln.Addr().String())
-	nc, err := ln.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer nc.Close()
+	sender, nc := socketPair(t)
 	in, buf := &newConn(New(Config{}, nil), nc, 1).in, make([]byte, 4)
 	sender.Write([]byte("12345678"))
 	in.Read(buf)
@@ -295,4 +287,17 @@ func TestCommandsOfOneReadArriveTogether(t *testing.T) {
 		old.wantReplies("nil", "-"+string(errOvertaken))
 		wantHolders(t, s, "k", 1)
 	})
+}
+
+// An extension from a backlog may be earlier or later than another connection's, so it protects both.
+func TestLeaseOfUncertainOrderCannotBeRevoked(t *testing.T) {
+	command := func(connID int64, arrived, received uint64) *request {
+		return &request{conn: &conn{id: connID}, arrived: moment{read: arrived}, received: moment{read: received}}
+	}
+	var p promises
+	p.addLease(8, command(1, 5, 5))
+	p.addLease(8, command(2, 3, 10))
+	if p.mayRevoke(8, command(3, 7, 7)) || p.mayRevoke(8, command(2, 3, 11)) || !p.mayRevoke(8, command(3, 11, 11)) {
+		t.Error("only the release that arrived after both may run")
+	}
 }

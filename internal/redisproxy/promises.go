@@ -39,16 +39,18 @@ func (p *promises) mayPromise(token uint64, lease time.Duration) bool {
 	return !inDoubt || lease <= limit
 }
 
-// addLease records that r acquires or extends a grant. The record of a later command stays.
+// addLease records that r acquires or extends a grant.
 func (p *promises) addLease(token uint64, r *request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.leases.newer) >= minRemembered {
 		p.leases.rotate()
 	}
-	if !p.isOvertakenLocked(token, r) {
-		p.leases.put(token, commandID{r.conn.id, r.received.read})
+	id := commandID{r.conn.id, r.received.read}
+	if last, _ := p.leases.lookup(token); p.isOvertakenLocked(token, r) { // either may be the later one
+		id = commandID{severalConns, max(last.read, id.read)}
 	}
+	p.leases.put(token, id)
 }
 
 // mayRevoke reports whether r can shorten or release a grant.
@@ -70,6 +72,8 @@ type commandID struct {
 	connID int64
 	read   uint64
 }
+
+const severalConns = -1
 
 // recent maps tokens to values, and forgets each after one or two memoryPeriods.
 type recent[V any] struct {

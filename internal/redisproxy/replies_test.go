@@ -50,15 +50,17 @@ func TestSlowRepliesToAHalfClosedClient(t *testing.T) {
 // With real sockets, a closed connection and one that is closed only for writing look alike at first.
 func TestEndOfInput(t *testing.T) {
 	s := holdfasttest.New(t)
-	p := startProxy(t, s, Config{MaxConnections: 10})
-	addr := p.listen(t.Context())
-	closed, halfClosed := dial(t, addr), dial(t, addr)
+	p := startProxy(t, s, Config{})
+	closed := p.serveConn(socketPair(t))
+	first := p.lastConn
+	halfClosed := p.serveConn(socketPair(t))
 	s.SetDelay(time.Hour)
 	closed.pipeline("set gone v nx ex 600")
 	halfClosed.pipeline("set k v nx ex 600", "ping")
 	closed.Close()
 	halfClosed.Conn.(*net.TCPConn).CloseWrite()
 	harness.Poll(t, "both grants", func() bool { return len(s.Holders("redis/0/gone"))+len(s.Holders("redis/0/k")) == 2 })
+	harness.Poll(t, "the end of both inputs", func() bool { return first.inputEnded.Load() && p.lastConn.inputEnded.Load() })
 	s.SetDelay(0)
 	halfClosed.wantReplies("+OK", "+PONG", "closed")
 	harness.Poll(t, "the release", func() bool { return len(s.Holders("redis/0/gone")) == 0 })
