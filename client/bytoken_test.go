@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -81,13 +82,13 @@ func TestTryAcquireTokenKeepsNoLock(t *testing.T) {
 		}
 		_, err = c.TryAcquireToken(ctx, "jobs")
 		h.checkErr(err, ErrNotAcquired)
-		var options wire.Options
+		var seen atomic.Uint32 // each connection has its own goroutine
 		h.nodes[0].SetHook(func(_ *fakeserver.Conn, r *wire.Request) bool {
-			options |= r.Options
+			seen.Or(uint32(r.Options))
 			return false
 		})
 		h.checkErr(c.Decline(ctx, "jobs", token))
-		if options != wire.OptionConditional {
+		if options := wire.Options(seen.Load()); options != wire.OptionConditional {
 			h.Errorf("the release has the options %v", options)
 		}
 		h.checkAllFree("jobs")
