@@ -78,7 +78,8 @@ func (s *Server) onConnState(nc net.Conn, state http.ConnState) {
 // Read reads from the client. It throttles heavy pipelining and crowds, charges header memory, and
 // checks the first byte for a wrong protocol. TLS, WebSockets and the tunnel all read through it.
 func (c *trackedConn) Read(p []byte) (int, error) {
-	if c.responsesSinceRead.Swap(0) > pipelineThreshold {
+	// net/http reads one byte in the background during a request, which must not restart the count.
+	if len(p) > 1 && c.responsesSinceRead.Swap(0) > pipelineThreshold {
 		if !c.limiter.wait() {
 			c.overPipelineLimit.Store(true)
 		}

@@ -50,12 +50,12 @@ func TestPipelinedRequestsWait(t *testing.T) {
 		both.Go(func() { send(many) })
 		both.Go(func() { send(many) })
 		both.Wait()
-		// Each connection's first read is 4 KB and unthrottled. The bounds are loose because
-		// net/http's one-byte background read may or may not be throttled.
+		// Each connection's first read is 4 KB and unthrottled, and the last ones are rounded.
 		const reads = time.Duration(2 * (many*len(request) - 4096) / pipelineReadBytes)
-		if took := time.Since(begin); took < reads*pipelinePause/2 || took > 2*reads*pipelinePause {
+		if took := time.Since(begin); took < reads*pipelinePause || took > (reads+4)*pipelinePause {
 			t.Errorf("all at once they took %v", took)
 		}
+		time.Sleep(2 * pipelinePause) // the reads that find the connections closed
 	})
 }
 
