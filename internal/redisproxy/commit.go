@@ -253,7 +253,7 @@ func (t *transaction) releaseAll(ctx context.Context, steps []*step, changedAny 
 		}
 		t.turn.forget(s.key)
 		t.supersede(s.token)
-		switch err := t.cluster.client.Release(ctx, s.name, s.token); {
+		switch err := t.cluster.release(ctx, s.name, s.token); {
 		case err == nil:
 			changedAny = true
 		case errors.Is(err, client.ErrNotHeld):

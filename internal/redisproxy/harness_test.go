@@ -115,7 +115,9 @@ func (p *testProxy) interrupted(meanwhile func(), args ...string) string {
 		}
 		return reply
 	}
-	if err := r.execute(p.t.Context()); err != nil {
+	ctx, stop := r.withDeadline()
+	defer stop()
+	if err := r.execute(ctx); err != nil {
 		r.reply = toErrorReply(err)
 	}
 	text, _ := readReply(bufio.NewReader(bytes.NewReader(appendReply(nil, r.reply, 2))))

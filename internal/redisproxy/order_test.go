@@ -3,6 +3,7 @@ package redisproxy
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -299,5 +300,30 @@ func TestLeaseOfUncertainOrderCannotBeRevoked(t *testing.T) {
 	p.addLease(8, command(2, 3, 10))
 	if p.mayRevoke(8, command(3, 7, 7)) || p.mayRevoke(8, command(2, 3, 11)) || !p.mayRevoke(8, command(3, 11, 11)) {
 		t.Error("only the release that arrived after both may run")
+	}
+}
+
+// The client gives up a request after 5 s, which is before the command's deadline.
+func TestCommandsAreRetriedUntilTheirDeadline(t *testing.T) {
+	for command, wantTTL := range map[string]string{"del k": ":-2", "expire k 900": ":900", "expire k 300": ":300"} {
+		for _, unanswered := range []string{"read", "change"} {
+			t.Run(command+"/"+unanswered, func(t *testing.T) {
+				withDelay(t, 0, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
+					c := p.connect()
+					c.want("+OK", "set", "k", "v", "ex", "600")
+					outage := func() {
+						p.link.losing.Store(true)
+						time.AfterFunc(6*time.Second, func() { p.link.losing.Store(false) })
+					}
+					if unanswered == "read" {
+						outage()
+						c.want(":1", strings.Fields(command)...)
+					} else {
+						wantReply(t, command, p.interrupted(outage, strings.Fields(command)...), ":1")
+					}
+					c.want(wantTTL, "ttl", "k")
+				})
+			})
+		}
 	}
 }
