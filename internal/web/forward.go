@@ -88,7 +88,7 @@ func (s *Server) forwardRequest(w http.ResponseWriter, r *http.Request, name str
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(r.Context()))
 	defer cancel(nil)
 	defer context.AfterFunc(s.pollCtx, func() { cancel(nil) })()
-	defer s.onPeerDown(name, func() { cancel(errActiveDown) })()
+	defer s.watchTarget(name, r, func() { cancel(errActiveDown) })()
 	if r.URL.Path == acquirePath || r.URL.Path == holdersPath {
 		gone := func() { cancel(errClientGone) }
 		defer context.AfterFunc(r.Context(), gone)()
@@ -152,12 +152,19 @@ var (
 
 // peerCheckInterval is how often a forwarded request checks that the active node is still alive. It
 // takes two failed checks in a row to give up, because one may be caused by a pause of this
-// process.
+// process, and a node that has stepped down needs time to send its last replies.
 const peerCheckInterval = time.Second
 
-// onPeerDown calls lost once the named node is considered down. A crashed machine sends no reset,
-// and TCP would wait for minutes. stop ends the watch and waits for its goroutine.
-func (s *Server) onPeerDown(name string, lost func()) (stop func()) {
+// isTargetLost reports whether r, which was passed to the named node, should be ended. A crashed
+// machine sends no reset, and TCP would wait for minutes. A tunnel also ends once this node is active,
+// or its client would never get a direct connection here.
+func (s *Server) isTargetLost(name string, r *http.Request) bool {
+	return slices.ContainsFunc(s.members(), func(m node.Member) bool { return m.Name == name && !m.Alive }) ||
+		r.URL.Path == tunnelPath && s.activeNode().Here
+}
+
+// watchTarget calls lost once isTargetLost. stop ends the watch and waits for its goroutine.
+func (s *Server) watchTarget(name string, r *http.Request, lost func()) (stop func()) {
 	stopping, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -169,7 +176,7 @@ func (s *Server) onPeerDown(name string, lost func()) (stop func()) {
 				return
 			case <-ticker.C:
 			}
-			if missed++; !slices.ContainsFunc(s.members(), func(m node.Member) bool { return m.Name == name && !m.Alive }) {
+			if missed++; !s.isTargetLost(name, r) {
 				missed = 0
 			}
 		}

@@ -22,7 +22,7 @@ func (s *Server) dialActive(ctx context.Context, r *http.Request, protocol strin
 		return nil, nil
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	stopWatching := s.onPeerDown(at.Name, cancel)
+	stopWatching := s.watchTarget(at.Name, r, cancel)
 	closeConn = func() {
 		cancel()
 		stopWatching()
@@ -46,8 +46,8 @@ func (s *Server) dialActive(ctx context.Context, r *http.Request, protocol strin
 }
 
 // DialActiveTunnel opens a tunnel to the active node for the native client at remote. It returns nil
-// if this node is active or cannot reach that one. The tunnel closes when the active node is lost,
-// and at EndPolls. The caller must close it once.
+// if this node is active or cannot reach that one. The tunnel closes when that node is lost, when
+// this one becomes active, and at EndPolls. The caller must close it once.
 func (s *Server) DialActiveTunnel(remote string) io.ReadWriteCloser {
 	r := &http.Request{Method: http.MethodGet, URL: &url.URL{Path: tunnelPath}, RemoteAddr: remote}
 	conn, closeConn := s.dialActive(s.pollCtx, r, tunnelProtocol)

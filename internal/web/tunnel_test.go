@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -198,6 +199,34 @@ func TestRelayedTunnelEndsWhenTheActiveNodeIsLost(t *testing.T) {
 		c.hello("", wire.StatusWelcome)
 		if took := c.awaitEnd(); took != 2*peerCheckInterval {
 			t.Errorf("it ended after %v", took)
+		}
+	})
+}
+
+// A relay would otherwise keep the client from connecting to the active node directly.
+func TestRelayedTunnelsEndWhenThisNodeIsPromoted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newForwardingPair(t, Config{}, Config{})
+		defer p.shutdown()
+		p.active.serveTunnels()
+		var promoted atomic.Bool
+		asStandby := p.server.activeNode()
+		p.server.activeNode = func() node.ActiveNode {
+			if promoted.Load() {
+				return node.ActiveNode{Here: true}
+			}
+			return asStandby
+		}
+		fromNativePort := p.server.DialActiveTunnel("192.0.2.1:1000")
+		defer fromNativePort.Close()
+		c, _ := p.dialTunnel(nil)
+		c.hello("", wire.StatusWelcome)
+		promoted.Store(true)
+		began := time.Now()
+		c.awaitEnd()
+		io.Copy(io.Discard, fromNativePort)
+		if took := time.Since(began); took != 2*peerCheckInterval {
+			t.Errorf("they ended after %v", took)
 		}
 	})
 }
