@@ -78,15 +78,19 @@ func (s *Server) onConnState(nc net.Conn, state http.ConnState) {
 // Read reads from the client. It throttles heavy pipelining and crowds, charges header memory, and
 // checks the first byte for a wrong protocol. TLS, WebSockets and the tunnel all read through it.
 func (c *trackedConn) Read(p []byte) (int, error) {
-	// net/http reads one byte in the background during a request, which must not restart the count.
-	if len(p) > 1 && c.responsesSinceRead.Swap(0) > pipelineThreshold {
+	// net/http reads in the background during a request, which must not restart the count. That read
+	// asks for one byte or, through TLS, usually ends without any.
+	if len(p) > 1 && c.responsesSinceRead.Load() > pipelineThreshold {
+		c.responsesSinceRead.Store(0)
 		if !c.limiter.wait() {
 			c.overPipelineLimit.Store(true)
 		}
 		p = p[:min(len(p), pipelineReadBytes)]
 	}
 	n, err := c.Conn.Read(p)
-	c.header.add(n)
+	if c.header.add(n); n > 1 {
+		c.responsesSinceRead.Store(0)
+	}
 	if !errors.Is(err, os.ErrDeadlineExceeded) { // net/http ends a read that way after each request
 		c.passTurnstile()
 	}

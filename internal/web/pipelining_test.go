@@ -2,9 +2,11 @@ package web
 
 import (
 	"bufio"
+	"crypto/tls"
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
@@ -56,6 +58,34 @@ func TestPipelinedRequestsWait(t *testing.T) {
 			t.Errorf("all at once they took %v", took)
 		}
 		time.Sleep(2 * pipelinePause) // the reads that find the connections closed
+	})
+}
+
+// Through TLS, net/http's background read of one byte looks like any other read.
+func TestPipelinedRequestsWaitUnderTLS(t *testing.T) {
+	site := httptest.NewTLSServer(nil) // only for its certificate
+	site.Close()
+	synctest.Test(t, func(t *testing.T) {
+		p := newPipeServer(t, Config{TLS: site.TLS, Admit: func(net.Addr) (func(), node.Limit) { return func() {}, 0 }})
+		defer p.shutdown()
+		c := tls.Client(p.dial(""), &tls.Config{InsecureSkipVerify: true})
+		responses, begin := bufio.NewReader(c), time.Now()
+		const batches, atOnce = 10, 2 * pipelineThreshold
+		for range batches {
+			io.WriteString(c, strings.Repeat("GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n", atOnce))
+			for range atOnce {
+				r, err := http.ReadResponse(responses, nil)
+				if err != nil {
+					t.Fatal(err)
+				}
+				io.Copy(io.Discard, r.Body)
+			}
+		}
+		if took := time.Since(begin); took < (batches-1)*pipelinePause {
+			t.Errorf("they took %v", took)
+		}
+		c.NetConn().Close()
+		time.Sleep(2 * pipelinePause)
 	})
 }
 
