@@ -73,11 +73,11 @@ func (c cluster) lengthen(ctx context.Context, key string, token uint64, lease t
 // shorten replaces the lease. inDoubt reports that a copy of the request may still be in flight.
 func (c cluster) shorten(ctx context.Context, key string, token uint64, lease time.Duration) (inDoubt bool, err error) {
 	retries := c.client.Status().Counters.Retries
-	repeated, err := untilDeadline(ctx, func() error {
+	_, err = untilDeadline(ctx, func() error {
 		_, err := c.client.Extend(ctx, key, token, lease)
 		return err
 	})
-	return err != nil || repeated || c.client.Status().Counters.Retries != retries, err
+	return err != nil || c.client.Status().Counters.Retries != retries, err
 }
 
 // release ends a grant. A try that has begun may continue for 5 s after the end of ctx.
