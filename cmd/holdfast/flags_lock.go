@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"holdfast/client"
-	"holdfast/cmd/holdfast/internal/session"
 	"holdfast/wire"
 )
 
@@ -150,53 +149,6 @@ func (f *lockFlags) acquire(ctx context.Context, a *app, c *client.Client, key s
 	return lock, nil
 }
 
-// retryPause is the delay before a failed request or connection is retried.
-const retryPause = 200 * time.Millisecond
-
-const (
-	// reachTimeout is how long commands try to reach a server. It outlasts a failover, but still
-	// fails quickly if no server is running.
-	reachTimeout = 5 * time.Second
-	// reachProbeInterval is how long awaitReachable waits for the client before it probes the
-	// addresses itself.
-	reachProbeInterval = time.Second
-)
-
-// awaitReachable fails if no active node is reachable within reachTimeout, or earlier if the port
-// speaks another protocol. With anyNode, a node that is not active is enough.
-func (a *app) awaitReachable(ctx context.Context, c *client.Client, anyNode bool) error {
-	for deadline := time.Now().Add(reachTimeout); ; {
-		step, cancel := context.WithTimeout(ctx, reachProbeInterval)
-		err := c.Ready(step)
-		cancel()
-		if !errors.Is(err, client.ErrNoActive) || errors.Is(err, client.ErrUnauthorized) || ctx.Err() != nil {
-			return err
-		}
-		if probeErr := a.probeAddrs(ctx); probeErr != nil {
-			err = probeErr
-		} else if anyNode {
-			return nil
-		}
-		if errors.Is(err, session.ErrNotHoldfast) || time.Now().After(deadline) {
-			return err
-		}
-	}
-}
-
-// probeAddrs returns the connection error of each address, or nil if any node responds.
-func (a *app) probeAddrs(ctx context.Context) error {
-	t := *a.clientTarget
-	t.session.Timeout = reachProbeInterval
-	var errs []error
-	for _, r := range pingAll(ctx, &t, 0, 0) {
-		if r.err == nil {
-			return nil
-		}
-		errs = append(errs, fmt.Errorf("%s: %w", r.Addr, r.err))
-	}
-	return withAdvice(errors.Join(errs...))
-}
-
 // explainError adds an exit code or advice to an error from package client.
 func (f *lockFlags) explainError(ctx context.Context, key string, err error) error {
 	var sigErr *signalError
@@ -236,27 +188,4 @@ func adviseOnClientError(err error) error {
 		return fmt.Errorf("%w\n%s", err, adviceNoActive)
 	}
 	return err
-}
-
-// connect creates the client for the lock commands.
-func (a *app) connect(owner string, extra ...client.Option) (*client.Client, error) {
-	t, err := a.resolveTarget(owner)
-	if err != nil {
-		return nil, err
-	}
-	a.clientTarget = t
-	options := []client.Option{
-		client.WithLogger(a.logger()), client.WithPatience(),
-		client.WithAuthToken(t.session.AuthToken),
-	}
-	if owner != "" {
-		options = append(options, client.WithOwner(owner))
-	}
-	if t.session.TLS != nil {
-		options = append(options, client.WithTLS(t.session.TLS))
-	}
-	if t.session.Dial != nil { // a redirect names a native address, which is no use to a tunnel
-		options = append(options, client.WithDialer(t.session.Dial), client.WithFollow(client.FollowConfigured))
-	}
-	return client.New(t.addrs, append(options, extra...)...)
 }
