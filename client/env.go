@@ -40,7 +40,10 @@ func readEnv(opts []Option) (addrs []string, fromEnv []Option, err error) {
 		opt(&cfg)
 	}
 	if cfg.authToken == "" {
-		cfg.authToken, err = connenv.Token(getenv)
+		var token func() string
+		if token, err = connenv.Token(getenv); err == nil {
+			cfg.authToken = token()
+		}
 	}
 	if cfg.tls == nil && err == nil {
 		cfg.tls, err = connenv.TLSFlags{}.Config(getenv)

@@ -33,6 +33,8 @@ type connFlags struct {
 	addrs         string
 	http          httpFlags // --http, for commands that use the native port
 	authTokenFile string
+	proxy         string
+	headersFile   string
 	tls           connenv.TLSFlags
 }
 
@@ -104,7 +106,9 @@ func (a *app) sessionConfig(owner string) (session.Config, error) {
 
 func (a *app) readCredentials() (cfg session.Config, err error) {
 	cfg = session.Config{Software: softwareName(), Timeout: dialTimeout}
-	if cfg.AuthToken, err = a.authToken(); err == nil {
+	token, err := a.authToken()
+	if err == nil {
+		cfg.AuthToken = token()
 		cfg.TLS, err = a.conn.tls.Config(a.trimmedEnv)
 	}
 	return cfg, err
@@ -119,10 +123,10 @@ func parseAddrs(list string) ([]string, error) {
 	return addrs, err
 }
 
-// authToken returns the configured auth token, or "" if there is none.
-func (a *app) authToken() (string, error) {
+// authToken returns a function that gives the current auth token, or "" if there is none.
+func (a *app) authToken() (func() string, error) {
 	if file := a.conn.authTokenFile; file != "" {
-		return connenv.ReadToken(file)
+		return connenv.TokenFile(file)
 	}
 	return connenv.Token(a.trimmedEnv)
 }

@@ -5,7 +5,6 @@ package connenv
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -20,6 +19,9 @@ const (
 	HTTPAddrs     = "HOLDFAST_HTTP_ADDRS"
 	AuthToken     = "HOLDFAST_AUTH_TOKEN"
 	AuthTokenFile = "HOLDFAST_AUTH_TOKEN_FILE"
+	Proxy         = "HOLDFAST_PROXY" // this and the next two only in the CLI
+	Headers       = "HOLDFAST_HEADERS"
+	HeadersFile   = "HOLDFAST_HEADERS_FILE"
 	TLSOn         = "HOLDFAST_TLS"
 	TLSCA         = "HOLDFAST_TLS_CA"
 	TLSCert       = "HOLDFAST_TLS_CERT"
@@ -68,33 +70,4 @@ func ParseAddrs(list string) ([]string, error) {
 		return nil, fmt.Errorf("the address list %q is empty", list)
 	}
 	return addrs, nil
-}
-
-// Token returns the auth token, or "" if none is configured.
-func Token(getenv Getenv) (string, error) {
-	file, literal := getenv(AuthTokenFile), getenv(AuthToken)
-	if file == "" {
-		return literal, nil
-	}
-	if literal != "" {
-		return "", fmt.Errorf("%s and %s are both set: unset one", AuthToken, AuthTokenFile)
-	}
-	token, err := ReadToken(file)
-	if err != nil {
-		return "", fmt.Errorf("%s: %w", AuthTokenFile, err)
-	}
-	return token, nil
-}
-
-// ReadToken returns the auth token in a file.
-func ReadToken(file string) (string, error) {
-	content, err := os.ReadFile(file)
-	if err != nil {
-		return "", fmt.Errorf("read auth token: %w", err)
-	}
-	token := parse.Secret(content)
-	if token == "" {
-		return "", fmt.Errorf("read auth token: %s is empty", file)
-	}
-	return token, nil
 }

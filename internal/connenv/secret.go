@@ -1,0 +1,68 @@
+package connenv
+
+import (
+	"fmt"
+	"os"
+	"sync"
+
+	"holdfast/internal/parse"
+)
+
+// maxSecretFileBytes limits a file that is read again.
+const maxSecretFileBytes = 1 << 20
+
+// Token returns a function that gives the current auth token, or "" if none is configured: see
+// TokenFile.
+func Token(getenv Getenv) (func() string, error) {
+	file, literal := getenv(AuthTokenFile), getenv(AuthToken)
+	if file == "" {
+		return func() string { return literal }, nil
+	}
+	if literal != "" {
+		return nil, fmt.Errorf("%s and %s are both set: unset one", AuthToken, AuthTokenFile)
+	}
+	token, err := TokenFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", AuthTokenFile, err)
+	}
+	return token, nil
+}
+
+// TokenFile reads the auth token in a file, and returns a function that reads it again: see Reloading.
+func TokenFile(file string) (func() string, error) {
+	token, err := Reloading(file, func(content []byte) (string, error) {
+		if token := parse.Secret(content); token != "" {
+			return token, nil
+		}
+		return "", fmt.Errorf("%s is empty", file)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read auth token: %w", err)
+	}
+	return token, nil
+}
+
+// Reloading decodes a file, and returns a function that decodes it again at each call, so that a
+// secret can be rotated. That function returns the last valid value if the file is missing or invalid,
+// as it may be while it is replaced, or if it is a pipe. It is safe for concurrent use.
+func Reloading[T any](file string, decode func([]byte) (T, error)) (func() T, error) {
+	content, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	last, err := decode(content)
+	if err != nil {
+		return nil, err
+	}
+	var mu sync.Mutex
+	return func() T {
+		mu.Lock()
+		defer mu.Unlock()
+		if content, err := parse.ReadFile(file, maxSecretFileBytes); err == nil {
+			if value, err := decode(content); err == nil {
+				last = value
+			}
+		}
+		return last
+	}, nil
+}
