@@ -78,15 +78,22 @@ func isDefaultListener(addr string) bool {
 }
 
 // discoverHTTP returns the HTTP base URLs of the nodes in a list of native addresses.
-func discoverHTTP(ctx context.Context, list string, cfg session.Config) ([]*url.URL, error) {
+func discoverHTTP(ctx context.Context, list string, cfg session.Config, local bool) ([]*url.URL, error) {
 	addrs, err := parseAddrs(list)
 	if err != nil {
 		return nil, err
 	}
 	cfg.Timeout = discoveryTimeout
 	bases, errs := fanout.Each(ctx, addrs, discoveryGrace, func(ctx context.Context, addr string) (*url.URL, error) {
-		return discover.HTTP(ctx, addr, cfg)
+		return discover.HTTP(ctx, addr, cfg, local)
 	})
+	for _, err := range errs {
+		if err == nil {
+			break // --local uses the first node that responds
+		} else if errors.Is(err, discover.ErrForwarded) {
+			return nil, fmt.Errorf("%v\n--local needs that node's own HTTP port: set --http or %s", err, envHTTPAddrs)
+		}
+	}
 	if slices.Contains(errs, nil) {
 		return slices.DeleteFunc(bases, func(base *url.URL) bool { return base == nil }), nil
 	}

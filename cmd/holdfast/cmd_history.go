@@ -101,7 +101,7 @@ func printHistory[T any](ctx context.Context, a *app, f *historyFlags, write fun
 		}
 		if items = append(items, page.Items...); page.NextCursor == nil || len(items) == f.limit {
 			if len(items) == 0 && f.output != outputJSON {
-				a.warnIfUnknownOwner(ctx, c, f.owner, f.local)
+				a.warnIfUnknownOwner(ctx, c, f.owner, f.http.local)
 			}
 			page.Items = items
 			return write(&page)

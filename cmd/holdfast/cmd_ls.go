@@ -38,7 +38,6 @@ type lsFlags struct {
 	sort       string
 	order      string
 	limit      int
-	local      bool
 	output     outputFormat
 }
 
@@ -101,7 +100,7 @@ func (f *lsFlags) register(cmd *cobra.Command) {
 	enumFlag{&f.sort, sortColumns}.register(cmd, "sort", "", "column to sort by")
 	enumFlag{&f.order, []string{"asc", "desc"}}.register(cmd, "order", "", "smallest or largest first\n(default desc for held-for, waiters, oldest-wait and token, else asc)")
 	flags.IntVar(&f.limit, "limit", 100, "maximum number of keys; 0 for all")
-	registerLocalFlag(cmd, &f.local)
+	registerLocalFlag(cmd, &f.http.local)
 	f.output.register(cmd)
 }
 
@@ -118,7 +117,7 @@ func (f *lsFlags) query() url.Values {
 	if f.minWaiters > 0 {
 		q.Set("min_waiters", strconv.Itoa(f.minWaiters))
 	}
-	if f.local {
+	if f.http.local {
 		q.Set("local", "1")
 	}
 	return q
@@ -171,7 +170,7 @@ func (a *app) listTable(ctx context.Context, c *httpapi.Client, f *lsFlags) erro
 		return t.write(rows...)
 	})
 	if err == nil && total == 0 {
-		a.warnIfUnknownOwner(ctx, c, f.owner, f.local)
+		a.warnIfUnknownOwner(ctx, c, f.owner, f.http.local)
 	}
 	if err == nil && listed < total {
 		a.warn("%s of %s keys are listed: --limit lists more (0 = all), a PREFIX, --contains and --owner narrow them down", groupDigits(listed), groupDigits(total))

@@ -44,7 +44,7 @@ active node; 125 no server, or refused.`,
 				return err
 			}
 			if follow {
-				if f.local || cmd.Flags().Changed("waiters") {
+				if f.http.local || cmd.Flags().Changed("waiters") {
 					return usageError(cmd, errors.New("--follow shows the active node's holders, so it takes neither --local nor --waiters"))
 				}
 				a.conn.http = f.http

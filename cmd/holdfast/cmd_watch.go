@@ -21,7 +21,6 @@ var eventTypes = slices.Concat(defaultEventTypes, []string{"grant", "release", "
 func newWatchCmd(a *app) *cobra.Command {
 	var f httpFlags
 	var filter httpapi.WatchFilter
-	var local bool
 	var output outputFormat
 	cmd := &cobra.Command{
 		Use:   "watch",
@@ -55,7 +54,7 @@ refused.`,
 			defer stop()
 			ctx, done := cancelOnSignal(cmd.Context(), signals)
 			defer done()
-			w := &watcher{client: c, filter: filter, wantsStats: slices.Contains(filter.Types, "stats"), local: local, printEvent: a.printEvent}
+			w := &watcher{client: c, filter: filter, wantsStats: slices.Contains(filter.Types, "stats"), local: f.local, printEvent: a.printEvent}
 			if output == outputJSON {
 				w.printEvent = a.printEventJSON
 			}
@@ -68,7 +67,7 @@ refused.`,
 	f.register(cmd)
 	cmd.Flags().StringVar(&filter.Prefix, "prefix", "", "events of keys with this prefix, grants and releases included")
 	cmd.Flags().StringSliceVar(&filter.Types, "type", nil, "only these `types`, separated by commas (completion lists them)")
-	cmd.Flags().BoolVar(&local, "local", false, "watch the given node, even if it is a standby")
+	cmd.Flags().BoolVar(&f.local, "local", false, "watch the given node, even if it is a standby")
 	output.register(cmd)
 	if err := cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions(eventTypes, cobra.ShellCompDirectiveNoFileComp)); err != nil {
 		panic(err) // the flag was registered above

@@ -51,7 +51,7 @@ func (a *app) explainOwner(ctx context.Context, f *viewFlags, name string) error
 		return explainHTTPError(err)
 	}
 	if len(o.Holds)+len(o.Chain) == 0 {
-		if text := describeUnknownOwner(ctx, c, name, f.local); text != "" {
+		if text := describeUnknownOwner(ctx, c, name, f.http.local); text != "" {
 			_, err := fmt.Fprintln(a.stdout, text)
 			return err
 		}

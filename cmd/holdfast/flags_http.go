@@ -28,7 +28,10 @@ const (
 )
 
 // httpFlags holds --http, the addresses of the nodes' HTTP ports.
-type httpFlags struct{ addrs string }
+type httpFlags struct {
+	addrs string
+	local bool // --local, for the commands that have it
+}
 
 func (f *httpFlags) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.addrs, "http", "", "HTTP `addresses` of the nodes, separated by commas\n(default $"+envHTTPAddrs+", or discovered from the native addresses)")
@@ -59,7 +62,7 @@ func (a *app) httpBaseURLs(ctx context.Context, f *httpFlags, cfg session.Config
 	if list != "" || isURLList(native) {
 		return parseHTTPAddrs(cmp.Or(list, native), cfg.TLS != nil)
 	}
-	return discoverHTTP(ctx, native, cfg)
+	return discoverHTTP(ctx, native, cfg, f.local)
 }
 
 // parseHTTPAddrs parses a list of URLs or addresses. An address without a scheme uses https if

@@ -12,12 +12,11 @@ import (
 type viewFlags struct {
 	http   httpFlags
 	output outputFormat
-	local  bool
 }
 
 func (f *viewFlags) register(cmd *cobra.Command) {
 	f.http.register(cmd)
-	registerLocalFlag(cmd, &f.local)
+	registerLocalFlag(cmd, &f.http.local)
 	f.output.register(cmd)
 }
 
@@ -29,7 +28,7 @@ func (f *viewFlags) query(values map[string]string) url.Values {
 			q.Set(name, value)
 		}
 	}
-	if f.local {
+	if f.http.local {
 		q.Set("local", "1")
 	}
 	return q

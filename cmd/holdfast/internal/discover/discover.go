@@ -21,6 +21,7 @@ import (
 	"holdfast/cmd/holdfast/internal/session"
 	"holdfast/internal/httpapi"
 	"holdfast/internal/parse"
+	"holdfast/wire"
 )
 
 // Path is the HTTP route that returns a Node.
@@ -46,6 +47,9 @@ func (n *Node) sameCluster(welcome *session.Welcome) bool {
 // ErrOtherPort means that a node responded, but its other port was not found.
 var ErrOtherPort = errors.New("cannot reach the node's other port")
 
+// ErrForwarded means that a native address may belong to a standby that forwards to the active node.
+var ErrForwarded = errors.New("it may belong to a standby that forwards")
+
 var errOtherCluster = errors.New("belongs to another cluster")
 
 // Native holds the address and TLS configuration of a native port.
@@ -54,8 +58,9 @@ type Native struct {
 	TLS  *tls.Config
 }
 
-// HTTP returns the HTTP base URL of the node at a native address.
-func HTTP(ctx context.Context, addr string, cfg session.Config) (*url.URL, error) {
+// HTTP returns the HTTP base URL of the node at a native address. If that node forwards the
+// connection, the URL may be the active node's, unless exact is set.
+func HTTP(ctx context.Context, addr string, cfg session.Config, exact bool) (*url.URL, error) {
 	welcome, err := fetchWelcome(ctx, addr, cfg)
 	if err != nil {
 		return nil, err
@@ -73,6 +78,10 @@ func HTTP(ctx context.Context, addr string, cfg session.Config) (*url.URL, error
 		node, err := fetchNodeInfo(ctx, base, cfg)
 		if err == nil && !node.sameCluster(welcome) {
 			err = fmt.Errorf("%s %w", base, errOtherCluster)
+		}
+		listensAtAddr := node.Native == addr || joinHostPort(base.Hostname(), node.NativePort) == addr
+		if err == nil && exact && !listensAtAddr && welcome.Role == wire.RoleActive && len(node.Instances) > 1 {
+			err = fmt.Errorf("%s leads to the active node %s, but is not its address: %w", addr, welcome.Node, ErrForwarded)
 		}
 		if err == nil {
 			return base, nil

@@ -1,0 +1,62 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"holdfast/internal/harness"
+)
+
+// startPair starts an active node and a standby, and waits until they are in sync. addrs are the
+// native and HTTP addresses of n1, then those of n2.
+func startPair(t *testing.T, addrs [4]string, env ...string) (n1, n2 *testServer) {
+	t.Helper()
+	start := func(name, native, http string) *testServer {
+		return startServer(t, append([]string{
+			"HOLDFAST_NODE=" + name, "HOLDFAST_NATIVE_ADDR=" + native, "HOLDFAST_HTTP_ADDR=" + http, "HOLDFAST_SUSPICION=30s",
+			fmt.Sprintf("HOLDFAST_PEERS=n1=http://%s,n2=http://%s", addrs[1], addrs[3]), "HOLDFAST_CLUSTER_SECRET=only-for-this-test",
+		}, env...)...)
+	}
+	n1, n2 = start("n1", addrs[0], addrs[1]), start("n2", addrs[2], addrs[3])
+	harness.Poll(t, "a cluster without problems", func() bool {
+		o := n2.runCLI("status")
+		return o.code == 0 && !strings.Contains(o.stdout, "WRONG")
+	})
+	return n1, n2
+}
+
+func reservePairAddrs(t *testing.T) [4]string {
+	return [4]string{harness.ReserveAddr(t), harness.ReserveAddr(t), harness.ReserveAddr(t), harness.ReserveAddr(t)}
+}
+
+// A standby that forwards native connections greets as the active node, whose ports are different here.
+func TestLocalNeverUsesTheNodeBehindAForwardingStandby(t *testing.T) {
+	t.Parallel()
+	n1, n2 := startPair(t, reservePairAddrs(t), "HOLDFAST_NATIVE_STANDBY=forward")
+	for _, command := range []string{"ls", "show job", "why web-1", "history", "deadlocks", "hot-keys", "watch"} {
+		for _, addrs := range []string{n2.nativeAddr, n2.nativeAddr + "," + n1.nativeAddr} {
+			o := runCLI(t.Context(), nil, append(strings.Fields(command), "--local", "--addr", addrs)...)
+			if o.code != exitFailure || !strings.Contains(o.stderr, "leads to the active node n1") || !strings.Contains(o.stderr, "--http") {
+				t.Fatalf("%s at %s: %+v", command, addrs, o)
+			}
+		}
+	}
+	for _, args := range []string{"--local --addr " + n1.nativeAddr, "--local --http " + n2.httpAddr, "--addr " + n2.nativeAddr} {
+		if o := runCLI(t.Context(), nil, strings.Fields("ls "+args)...); o.code != 0 {
+			t.Errorf("%s: %+v", args, o)
+		}
+	}
+}
+
+func TestLocalFindsAForwardingStandbyWithTheSamePorts(t *testing.T) {
+	t.Parallel()
+	a, b := harness.ReserveHost(t), harness.ReserveHost(t)
+	_, n2 := startPair(t, [4]string{a + ":17620", a + ":17621", b + ":17620", b + ":17621"}, "HOLDFAST_NATIVE_STANDBY=forward")
+	var event struct{ Node string }
+	line := n2.startCLI("", "watch", "--local", "-o", "json", "--addr", n2.nativeAddr).nextLine()
+	if err := json.Unmarshal([]byte(line), &event); err != nil || event.Node != "n2" {
+		t.Errorf("%s: %v", line, err)
+	}
+}
