@@ -22,6 +22,7 @@ type conn struct {
 	endpoint    *endpoint
 	nc          net.Conn
 	nonblocking *socket.Conn // nc, or nil if it does not support non-blocking writes
+	authToken   string       // as sent in the hello
 	welcome     welcome
 	wakeWriter  chan struct{} // capacity 1: hands the writing over to the writer goroutine
 	rearm       chan struct{} // capacity 1: makes the writer goroutine recompute its timer
@@ -233,6 +234,9 @@ func (n *conn) matchResponses(b []byte, now instant) (used int, more bool, err e
 			return used, false, nil
 		}
 		used += k
+		if n.refusesReplacedTokenLocked(&r) {
+			return used, false, errTokenReplaced
+		}
 		if r.Status == wire.StatusMoved || r.Op == wire.OpMoved {
 			n.closeBinding()
 		}

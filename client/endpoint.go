@@ -116,6 +116,9 @@ func (e *endpoint) serve(n *conn) {
 	}()
 	n.close(n.readLoop())
 	e.c.removeConn(n)
+	if n.endedForNewToken() {
+		e.dialNow()
+	}
 	e.c.startReplay(n)
 	close(n.readerDone)
 	<-written
@@ -190,10 +193,13 @@ func (c *config) handshake(ctx context.Context, nc net.Conn, addr string) (net.C
 // exchangeHello sends the hello and reads the node's welcome.
 func (n *conn) exchangeHello() error {
 	cfg := &n.c.cfg
+	if n.authToken = cfg.authToken(); len(n.authToken) > maxAuthBytes {
+		return fmt.Errorf("%w: the auth token has %d bytes; at most %d", ErrUnauthorized, len(n.authToken), maxAuthBytes)
+	}
 	sent := n.c.clock.now()
 	if _, err := n.nc.Write(wire.AppendRequest(nil, &wire.Request{
 		Op: wire.OpHello, ID: wire.HelloID, Version: wire.Version, Options: wire.OptionNodes | wire.OptionChallenge,
-		Auth: []byte(cfg.authToken), Owner: []byte(cfg.owner), Software: []byte(softwareName),
+		Auth: []byte(n.authToken), Owner: []byte(cfg.owner), Software: []byte(softwareName),
 	})); err != nil {
 		return err
 	}

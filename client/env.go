@@ -15,7 +15,8 @@ import (
 //	HOLDFAST_AUTH_TOKEN or HOLDFAST_AUTH_TOKEN_FILE    the auth token
 //	HOLDFAST_TLS, _CA, _CERT, _KEY and _SERVER_NAME    TLS; any of them turns it on
 //
-// WithAuthToken and WithTLS override their variables.
+// The token file is read again for each connection, so that the token can be rotated.
+// WithAuthToken, WithAuthTokenFunc and WithTLS override their variables.
 func NewFromEnv(opts ...Option) (*Client, error) {
 	addrs, fromEnv, err := readEnv(opts)
 	if err != nil {
@@ -39,14 +40,11 @@ func readEnv(opts []Option) (addrs []string, fromEnv []Option, err error) {
 	for _, opt := range opts {
 		opt(&cfg)
 	}
-	if cfg.authToken == "" {
-		var token func() string
-		if token, err = connenv.Token(getenv); err == nil {
-			cfg.authToken = token()
-		}
+	if cfg.authToken == nil {
+		cfg.authToken, err = connenv.Token(getenv)
 	}
 	if cfg.tls == nil && err == nil {
 		cfg.tls, err = connenv.TLSFlags{}.Config(getenv)
 	}
-	return addrs, []Option{WithAuthToken(cfg.authToken), WithTLS(cfg.tls)}, err
+	return addrs, []Option{WithAuthTokenFunc(cfg.authToken), WithTLS(cfg.tls)}, err
 }

@@ -56,8 +56,8 @@ func TestNewFromEnv(t *testing.T) {
 		got, err := configFromEnv(t, want.env, want.opts...)
 		if err != nil {
 			t.Errorf("%q: %v", want.env, err)
-		} else if !slices.Equal(got.addrs, want.addrs) || got.authToken != want.auth || (got.tls != nil) != want.tls {
-			t.Errorf("%q: addresses %q, token %q, TLS %v", want.env, got.addrs, got.authToken, got.tls != nil)
+		} else if !slices.Equal(got.addrs, want.addrs) || got.authToken() != want.auth || (got.tls != nil) != want.tls {
+			t.Errorf("%q: addresses %q, token %q, TLS %v", want.env, got.addrs, got.authToken(), got.tls != nil)
 		}
 	}
 }

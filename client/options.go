@@ -43,8 +43,8 @@ const maxAuthBytes = 4096
 type config struct {
 	addrs []string // host:port, in the order given
 
-	owner     string // ≤ wire.MaxOwnerBytes
-	authToken string // ≤ maxAuthBytes; never logged
+	owner     string        // ≤ wire.MaxOwnerBytes
+	authToken func() string // its result is never logged
 	tls       *tls.Config
 	dial      Dialer
 	lookup    func(ctx context.Context, network, host string) ([]netip.Addr, error) // nil: dial resolves names
@@ -64,6 +64,7 @@ type config struct {
 func defaultConfig() config {
 	return config{
 		owner:           defaultOwner(),
+		authToken:       func() string { return "" },
 		dial:            (&net.Dialer{}).DialContext,
 		lookup:          net.DefaultResolver.LookupNetIP,
 		reconnectEvery:  3 * time.Second,
@@ -102,7 +103,13 @@ func defaultOwner() string {
 func WithOwner(owner string) Option { return func(c *config) { c.owner = owner } }
 
 // WithAuthToken sets the auth token that the nodes require, at most 4,096 bytes. Default: none.
-func WithAuthToken(token string) Option { return func(c *config) { c.authToken = token } }
+func WithAuthToken(token string) Option { return WithAuthTokenFunc(func() string { return token }) }
+
+// WithAuthTokenFunc is WithAuthToken for a token that can be rotated. The client calls token in
+// New, for each connection attempt, and when a node refuses a connection or a request. If the token
+// has changed by then, the client reconnects and repeats its pending requests. token is called
+// concurrently, and must return quickly.
+func WithAuthTokenFunc(token func() string) Option { return func(c *config) { c.authToken = token } }
 
 // WithTLS enables TLS. An empty ServerName is taken from the address. Default: plain
 // TCP.
@@ -158,8 +165,10 @@ func (c *config) validate() error {
 	if err := hello.Check(); err != nil {
 		bad("WithOwner: %w", err)
 	}
-	if len(c.authToken) > maxAuthBytes {
-		bad("WithAuthToken: %d bytes; at most %d", len(c.authToken), maxAuthBytes)
+	if c.authToken == nil {
+		bad("WithAuthTokenFunc: nil; leave the option out for no token")
+	} else if size := len(c.authToken()); size > maxAuthBytes {
+		bad("WithAuthToken: %d bytes; at most %d", size, maxAuthBytes)
 	}
 	if c.dial == nil {
 		bad("WithDialer: nil; leave the option out for TCP")
