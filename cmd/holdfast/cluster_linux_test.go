@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"syscall"
 	"testing"
 
 	"holdfast/internal/harness"
@@ -58,5 +59,29 @@ func TestLocalFindsAForwardingStandbyWithTheSamePorts(t *testing.T) {
 	line := n2.startCLI("", "watch", "--local", "-o", "json", "--addr", n2.nativeAddr).nextLine()
 	if err := json.Unmarshal([]byte(line), &event); err != nil || event.Node != "n2" {
 		t.Errorf("%s: %v", line, err)
+	}
+}
+
+func TestADrainingNodeIsActiveWhileItServes(t *testing.T) {
+	t.Parallel()
+	n1, n2 := startPair(t, reservePairAddrs(t), "HOLDFAST_DRAIN_DELAY=10m", "HOLDFAST_STOP_TIMEOUT=1h")
+	drain := func(s *testServer, draining int) {
+		s.process.Signal(syscall.SIGTERM)
+		harness.Poll(t, "the drain", func() bool { return strings.Count(s.runCLI("member", "list").stdout, " stopping ") == draining })
+	}
+	drain(n1, 1)
+	for _, s := range []*testServer{n1, n2} {
+		for _, command := range []string{"status", "member list", "member can-stop n1", "top --once"} {
+			if o := s.runCLI(strings.Fields(command)...); o.code != 0 || strings.Contains(o.stdout, "WRONG") || strings.Contains(o.stdout, "NO ACTIVE") {
+				t.Errorf("%s: %+v", command, o)
+			}
+		}
+	}
+	if o := n2.runCLI("member", "can-stop", "n2"); o.code != exitProblemFound || !strings.Contains(o.stderr, "n1 is stopping") {
+		t.Errorf("can-stop n2: %+v", o)
+	}
+	drain(n2, 2)
+	if o := n2.runCLI("status"); o.code != 0 || !strings.HasPrefix(o.stdout, "n1 is active") {
+		t.Errorf("with a draining standby: %+v", o)
 	}
 }

@@ -132,7 +132,7 @@ func whyNotEligible(m *httpapi.Member) string {
 // activeSeenBy returns the name of the active node, or "". It accepts a standby's
 // view, because a proxy may lead to no other node.
 func activeSeenBy(at *httpapi.NodeView) string {
-	if at.Role == "active" {
+	if at.IsActive() {
 		return at.Name
 	}
 	for _, node := range at.View.Nodes {

@@ -127,13 +127,13 @@ func observeCluster(survey *httpapi.Survey) *membership.Cluster {
 
 func addSelfReport(n *membership.Node, at *httpapi.NodeView) {
 	self := at.Self()
-	n.Active, n.InSync, n.SlowDisk = self.Role == "active", n.InSync && self.Synced, self.Disk == "slow"
+	n.Active, n.InSync, n.SlowDisk = at.IsActive(), n.InSync && self.Synced, self.Disk == "slow"
 	switch {
+	case self.Role == "stopping":
+		n.Problem = "is stopping"
 	case n.Active:
 	case at.View.Trouble != "":
 		n.Problem = "does not serve while " + at.View.Trouble
-	case self.Role == "stopping":
-		n.Problem = "is stopping"
 	case self.Role != "standby":
 		n.InSync = false
 	}

@@ -44,7 +44,7 @@ nodes respond; 125 no node responds, or refused.`,
 			} else {
 				err = a.writeMemberList(list, survey.Best.View.Raft)
 			}
-			if err == nil && survey.Best.Role != "active" {
+			if err == nil && !survey.Best.IsActive() {
 				return exitWith(exitNoActive, membership.ErrNoActive)
 			}
 			return err
@@ -85,7 +85,7 @@ func newMemberList(survey *httpapi.Survey) *memberList {
 			Name: seen.Name, Role: seen.Role, Membership: cluster.StatusOf(seen.Name), Alive: seen.Alive,
 			Synced: seen.Alive && seen.Synced, Version: seen.Version, Disk: seen.Disk, Addresses: seen.Addresses,
 		}
-		if seen.Alive && survey.Best.Role == "active" {
+		if seen.Alive && survey.Best.IsActive() {
 			m.Lag = &seen.Lag
 		}
 		if at := survey.ViewOf(seen.Name); at != nil {

@@ -82,7 +82,11 @@ type activeLoad struct {
 type nodeStatus struct {
 	httpapi.Member
 	Answers bool `json:"answers"` // the node responded to this command
+
+	reportsActive bool // by its own account, which includes a drain
 }
+
+func (n *nodeStatus) isActive() bool { return n.Role == "active" || n.reportsActive }
 
 func newClusterStatus(ctx context.Context, c *httpapi.Client, survey *httpapi.Survey) *clusterStatus {
 	s := &clusterStatus{TakeBackOff: survey.Best.View.TakeBackOff, Raft: survey.Best.View.Raft, Problems: []string{}}
@@ -93,7 +97,7 @@ func newClusterStatus(ctx context.Context, c *httpapi.Client, survey *httpapi.Su
 		if at := survey.ViewOf(member.Name); at != nil {
 			node.applySelfReport(at)
 			s.Version = cmp.Or(s.Version, at.View.Version) // the active node may be the last to be upgraded
-			if node.Role == "active" && (s.Active == "" || at == survey.Best) {
+			if at.IsActive() && (s.Active == "" || at == survey.Best) {
 				s.Active = node.Name
 				s.fetchLoad(ctx, c, at)
 			}
@@ -112,7 +116,7 @@ func newClusterStatus(ctx context.Context, c *httpapi.Client, survey *httpapi.Su
 func (n *nodeStatus) applySelfReport(at *httpapi.NodeView) {
 	for _, self := range at.View.Nodes {
 		if self.Self {
-			n.Answers, n.Alive = true, true
+			n.Answers, n.Alive, n.reportsActive = true, true, at.IsActive()
 			n.Role, n.Since, n.Reason, n.Epoch, n.Seq, n.Synced = self.Role, self.Since, self.Reason, self.Epoch, self.Seq, self.Synced
 		}
 	}
@@ -130,7 +134,7 @@ func (s *clusterStatus) findProblems(survey *httpapi.Survey) {
 	addProblem := func(format string, args ...any) { s.Problems = append(s.Problems, fmt.Sprintf(format, args...)) }
 	var actives []string
 	for _, n := range s.Nodes {
-		if n.Role == "active" {
+		if n.isActive() {
 			actives = append(actives, displayText(n.Name))
 		}
 	}
@@ -142,7 +146,7 @@ func (s *clusterStatus) findProblems(survey *httpapi.Survey) {
 	}
 	if len(actives) > 1 {
 		reason := "split brain caused by a network partition"
-		if slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.Role == "active" && n.Refused != "" }) {
+		if slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.isActive() && n.Refused != "" }) {
 			reason = "they refuse each other, and two clients can hold one lock (split brain)"
 		}
 		addProblem("%s are all active: %s", strings.Join(actives, " and "), reason)
@@ -150,7 +154,7 @@ func (s *clusterStatus) findProblems(survey *httpapi.Survey) {
 	for _, n := range s.Nodes {
 		if at := survey.ViewOf(n.Name); at != nil && at.View.Trouble != "" {
 			phrase := "does not serve while"
-			if n.Role == "active" {
+			if n.isActive() {
 				phrase = "is active, but"
 			}
 			addProblem("%s %s %s", displayText(n.Name), phrase, displayText(at.View.Trouble))
@@ -164,7 +168,7 @@ func (s *clusterStatus) findProblems(survey *httpapi.Survey) {
 			addProblem("%s and %s refuse each other: %s", displayText(survey.Best.Name), name, displayText(n.Refused))
 		case !n.Alive:
 			addProblem("%s is down or partitioned: unreachable from %s", name, displayText(survey.Best.Name))
-		case n.Role != "active" && !n.Synced:
+		case !n.isActive() && !n.Synced:
 			addProblem("%s is not in sync yet: it could not take over without loss", name)
 		}
 	}
@@ -237,7 +241,7 @@ func statusRow(n *nodeStatus) []string {
 		if n.Since != nil {
 			row[3] = formatSeconds(max(time.Since(*n.Since).Seconds(), 0))
 		}
-		if n.Role == "active" {
+		if n.isActive() {
 			row[4] = "-"
 		}
 	}

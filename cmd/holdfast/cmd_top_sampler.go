@@ -20,6 +20,7 @@ const (
 type topSample struct {
 	takenAt    time.Time
 	node       httpapi.Node // the node that the counters come from
+	draining   bool         // that node is stopping, but still active
 	cluster    httpapi.Cluster
 	keys       []httpapi.Item
 	totalKeys  int
@@ -42,7 +43,7 @@ func (sampler *topSampler) takeSample(ctx context.Context, sort string) (*topSam
 	if err != nil {
 		return nil, err
 	}
-	s := &topSample{cluster: at.View}
+	s := &topSample{cluster: at.View, draining: at.Role == "stopping" && at.IsActive()}
 	if err := sampler.client.GetFrom(ctx, at, "/v1/node", &s.node); err != nil {
 		return nil, err
 	}

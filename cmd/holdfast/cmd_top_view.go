@@ -109,7 +109,7 @@ func (v *topView) titleLine() styledLine {
 		}
 		l = append(l, segment{displayText(n.Name) + " " + role, t}, segment{"   ", stylePlain})
 	}
-	if v.sample.node.Role != "active" {
+	if v.sample.node.Role != "active" && !v.sample.draining {
 		l = append(l, segment{"NO ACTIVE NODE REACHED", styleBad})
 	}
 	return v.appendRightAligned(l, v.sample.takenAt.Format("15:04:05"))

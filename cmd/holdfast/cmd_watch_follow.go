@@ -100,7 +100,7 @@ func (w *watcher) printStream(ctx context.Context, at *httpapi.NodeView, stream 
 			}
 		}
 		if header.Role != "" && header.Role != "active" && !w.local { // both role events and stats messages carry the role
-			if other, err := w.client.Locate(ctx); err == nil && other.Role == "active" && other.Name != at.Name {
+			if other, err := w.client.Locate(ctx); err == nil && other.IsActive() && other.Name != at.Name {
 				return fmt.Errorf("%s is the active now", other.Name)
 			}
 		}

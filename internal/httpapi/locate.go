@@ -19,6 +19,12 @@ type NodeView struct {
 	View Cluster // the cluster as this node sees it
 }
 
+// IsActive reports whether the node is the active one. During its drain delay, the active node has
+// the role "stopping" and still serves.
+func (v *NodeView) IsActive() bool {
+	return v.Role == "active" || v.Role == "stopping" && v.View.Active != nil && v.View.Active.Name == v.Name
+}
+
 // Locate finds the active node, for requests that each node answers about itself instead of
 // redirecting. If no active node is reachable, it returns another node that responded.
 func (c *Client) Locate(ctx context.Context) (*NodeView, error) {
@@ -40,13 +46,13 @@ func (c *Client) Locate(ctx context.Context) (*NodeView, error) {
 				return nil, err
 			}
 			noActive.Errs = append(noActive.Errs, err)
-		case nv.Role == "active":
+		case nv.IsActive():
 			c.moveToFront(base)
 			return nv, nil
 		default:
 			other = nv
 			if nv.View.Active != nil {
-				if active, err := c.fetchViewOf(ctx, base, nv.View.Active.Name); err == nil && active.Role == "active" {
+				if active, err := c.fetchViewOf(ctx, base, nv.View.Active.Name); err == nil && active.IsActive() {
 					c.moveToFront(base)
 					return active, nil
 				}

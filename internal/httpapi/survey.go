@@ -124,8 +124,8 @@ func (s *Survey) isDown(base url.URL) bool {
 }
 
 func (v *NodeView) isMoreAuthoritativeThan(other *NodeView) bool {
-	if v.Role == "active" != (other.Role == "active") {
-		return v.Role == "active"
+	if v.IsActive() != other.IsActive() {
+		return v.IsActive()
 	}
 	a, b := v.Self(), other.Self()
 	return a.Epoch > b.Epoch || a.Epoch == b.Epoch && a.Seq > b.Seq
