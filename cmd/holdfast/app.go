@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"holdfast/cmd/holdfast/internal/session"
+	"holdfast/internal/escape"
 	"holdfast/internal/parse"
 )
 
@@ -68,7 +69,7 @@ func (a *app) logger() *slog.Logger {
 	if !a.verbose {
 		return slog.New(slog.DiscardHandler)
 	}
-	return slog.New(slog.NewTextHandler(a.stderr, &slog.HandlerOptions{Level: &a.logLevel}))
+	return slog.New(slog.NewTextHandler(escape.Writer{To: a.stderr}, &slog.HandlerOptions{Level: &a.logLevel}))
 }
 
 // reportError prints err and returns its exit code.

@@ -9,9 +9,10 @@ import (
 	"strings"
 	"time"
 	"unicode"
-	"unicode/utf16"
 
 	"github.com/clipperhouse/displaywidth"
+
+	"holdfast/internal/escape"
 )
 
 // maxCombiningMarks limits consecutive combining marks. No script needs more, and a longer stack
@@ -72,23 +73,7 @@ func writeJSON(w io.Writer, v any) error {
 	return err
 }
 
-// escapeUnprintable replaces characters that a terminal might interpret with \uXXXX escapes. A JSON
-// document keeps its meaning.
-func escapeUnprintable(text []byte) []byte {
-	out := make([]byte, 0, len(text))
-	for _, r := range string(text) {
-		switch {
-		case r == '\n' || r == '\t' || strconv.IsPrint(r):
-			out = append(out, string(r)...)
-		case r > 0xffff:
-			high, low := utf16.EncodeRune(r)
-			out = fmt.Appendf(out, `\u%04x\u%04x`, high, low)
-		default:
-			out = fmt.Appendf(out, `\u%04x`, r)
-		}
-	}
-	return out
-}
+func escapeUnprintable(text []byte) []byte { return escape.Unprintable(text) }
 
 // formatSeconds formats a duration with one or two units, such as 1.5s or 3m05s.
 func formatSeconds(seconds float64) string {

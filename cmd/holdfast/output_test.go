@@ -76,3 +76,13 @@ func TestTableWriter(t *testing.T) {
 		t.Errorf("got\n%swant\n%s", out.String(), want)
 	}
 }
+
+func TestVerboseLogEscapesUnprintable(t *testing.T) {
+	var stderr strings.Builder
+	a := newApp(nil, nil, &stderr)
+	a.verbose = true
+	a.logger().Info("lost", "key", "a\x7f", "owner", "b\u202e\x1b")
+	if want := `key=a\u007f owner="b\u202e\x1b"`; !strings.Contains(stderr.String(), want) {
+		t.Errorf("got %q, want %q", stderr.String(), want)
+	}
+}

@@ -32,6 +32,7 @@ var allowedImports = map[string][]string{
 	"internal/auth":     {"internal/parse"},
 	"internal/socket":   {},
 	"internal/throttle": {},
+	"internal/escape":   {},
 
 	"internal/parse":      {},
 	"internal/membership": {},
@@ -70,7 +71,7 @@ var allowedImports = map[string][]string{
 	// Programs.
 	"internal/config": {"internal/history", "internal/quorum", "internal/auth", "internal/certs", "internal/locks", "internal/node", "internal/replica",
 		"internal/parse", "internal/replica/link", "internal/web", "internal/web/ui"},
-	"internal/logging": {"internal/throttle", "internal/locks", "internal/node"},
+	"internal/logging": {"internal/escape", "internal/throttle", "internal/locks", "internal/node"},
 	"internal/testenv": {},
 	"cmd/server":       {"internal/config", "internal/daemon", "internal/logging", "internal/node", "internal/parse"},
 	"internal/daemon": {"internal/node/backfill", "internal/config", "internal/logging",
@@ -80,7 +81,7 @@ var allowedImports = map[string][]string{
 	"internal/fanout":     {},
 	"internal/httpapi":    {"internal/fanout"},
 	"internal/redisproxy": {"client", "wire", "internal/socket"},
-	"cmd/holdfast":        {"internal/redisproxy", "internal/fanout", "internal/httpapi", "internal/auth", "internal/connenv", "internal/membership", "internal/parse", "client", "wire"},
+	"cmd/holdfast":        {"internal/redisproxy", "internal/escape", "internal/fanout", "internal/httpapi", "internal/auth", "internal/connenv", "internal/membership", "internal/parse", "client", "wire"},
 
 	// Public packages and examples.
 	"client":                       {"wire", "internal/connenv", "internal/parse", "internal/socket"},

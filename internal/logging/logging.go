@@ -1,5 +1,5 @@
 // Package logging builds the daemon's logger. Every line carries the node's name, role and epoch; repeated messages are
-// throttled; and a blocked reader never stalls the node.
+// throttled; unprintable characters are escaped; and a blocked reader never stalls the node.
 package logging
 
 import (
@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 
+	"holdfast/internal/escape"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
 	"holdfast/internal/throttle"
@@ -23,6 +24,7 @@ type Logger struct {
 func New(w io.Writer, format, nodeName string) *Logger {
 	l := &Logger{}
 	handler := func(w io.Writer) slog.Handler {
+		w = escape.Writer{To: w}
 		if format == "json" {
 			return slog.NewJSONHandler(w, &slog.HandlerOptions{Level: &l.level})
 		}

@@ -3,6 +3,8 @@ package logging
 import (
 	"bytes"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -141,5 +143,23 @@ func TestStalledReaderDoesNotBlock(t *testing.T) {
 	rest := string(taken[:n])
 	if want := fmt.Sprintf("lost=%d\n", lines-out); out == 0 || !strings.Contains(rest, want) || !strings.Contains(rest, "msg=stopping") {
 		t.Errorf("%d lines came out, then %q; want %s", out, rest, want)
+	}
+}
+
+func TestUnprintableCharactersAreEscaped(t *testing.T) {
+	for _, char := range []string{"\n", "\t", "\x1b", "\x7f", "\u0085", "\u009b", "\u061c", "\u200f", "\u202e", "\u2066", "\U000e0041"} {
+		for _, format := range []string{"text", "json"} {
+			var out bytes.Buffer
+			text := "größe" + char
+			New(&out, format, "n1").Component("web").With("owner", text).Warn(text, "key", text, "err", errors.New(text), "keys", []string{text})
+			line := strings.TrimSuffix(out.String(), "\n")
+			if strings.Contains(line, char) || strings.Count(line, "größe") != 5 {
+				t.Errorf("%s: %q", format, line)
+			}
+			var fields struct{ Key string }
+			if format == "json" && (json.Unmarshal(out.Bytes(), &fields) != nil || fields.Key != text) {
+				t.Errorf("%q does not decode to %q", line, text)
+			}
+		}
 	}
 }
