@@ -22,6 +22,8 @@ const (
 	// have taken the descriptor of a client that just left.
 	shortageProbeInterval = 500 * time.Millisecond
 	shortageRecoveryTime  = 2 * time.Second
+
+	adviceDescriptors = "if out of file descriptors, raise ulimit -n or lower HOLDFAST_MAX_CONNECTIONS"
 )
 
 // acceptor is a listener that survives running out of file descriptors. It then closes new
@@ -78,20 +80,19 @@ func (a *acceptor) updateShortage() {
 	case time.Since(a.lastFailureAt) < shortageRecoveryTime:
 		_ = a.SetDeadline(time.Now().Add(shortageProbeInterval))
 	default:
-		if !a.lastSwitchoverAt.IsZero() {
-			a.log.Info("connections can be accepted again", "event", "accept", "port", a.portName)
-		}
+		a.log.Info("connections can be accepted again", "event", "accept", "port", a.portName)
 		a.firstFailureAt, a.lastFailureAt, a.lastSwitchoverAt = time.Time{}, time.Time{}, time.Time{}
 		_ = a.SetDeadline(time.Time{})
 	}
 }
 
-// recordFailure records a failed accept, and requests a switchover once per switchoverAfter for as
-// long as the shortage lasts.
+// recordFailure records a failed accept. It logs the first of a shortage, and requests a switchover
+// once per switchoverAfter for as long as the shortage lasts.
 func (a *acceptor) recordFailure(err error) {
 	a.lastFailureAt = time.Now()
 	if a.firstFailureAt.IsZero() {
 		a.firstFailureAt = a.lastFailureAt
+		a.log.Warn("new connections are being dropped: "+adviceDescriptors, "event", "accept", "port", a.portName, "err", err)
 	}
 	if time.Since(a.firstFailureAt) < switchoverAfter || time.Since(a.lastSwitchoverAt) < switchoverAfter {
 		return
@@ -106,7 +107,7 @@ func (a *acceptor) recordFailure(err error) {
 	case node.HandoffInProgress:
 		outcome = "a switchover is already in progress"
 	}
-	a.log.Error("no connection can be accepted: if out of file descriptors, raise ulimit -n or lower HOLDFAST_MAX_CONNECTIONS",
+	a.log.Error("no connection can be accepted: "+adviceDescriptors,
 		"event", "accept", "port", a.portName, "for", time.Since(a.firstFailureAt).Round(time.Second).String(), "err", err, "outcome", outcome)
 }
 

@@ -64,12 +64,17 @@ func TestAcceptorRequestsSwitchoverInLongShortage(t *testing.T) {
 				}
 			}
 		}
-		acceptFor(5 * time.Second)
+		acceptFor(time.Second)
+		if !strings.Contains(log.String(), "too many open files") {
+			t.Errorf("the first failure is not logged:\n%s", log.String())
+		}
+		acceptFor(4 * time.Second)
 		ln.err = nil
 		acceptFor(shortageRecoveryTime)
-		if counter.requests != 0 || log.Len() > 0 {
+		if counter.requests != 0 || strings.Count(log.String(), "\n") != 2 || !strings.Contains(log.String(), "can be accepted again") {
 			t.Errorf("asked %d times after a short while; log:\n%s", counter.requests, log.String())
 		}
+		log.Reset()
 		ln.err = syscall.ENOBUFS // net/http would treat this error as permanent
 		acceptFor(3 * time.Second)
 		ln.err = nil

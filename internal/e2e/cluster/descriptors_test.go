@@ -58,7 +58,7 @@ func TestNoDescriptorsLeft(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer waiting.Close()
-	logged := n1.proc.Log.AwaitLine(t, "that it can't accept", marks[0], func(l harness.Line) bool { return l.Field("event") == "accept" })
+	logged := n1.proc.Log.AwaitLine(t, "that it can't accept", marks[0], func(l harness.Line) bool { return l.Field("event") == "accept" && l.Field("outcome") != "" })
 	if !strings.Contains(logged.Text, "ulimit -n") || !strings.Contains(logged.Text, "too many open files") || !strings.Contains(logged.Text, "goes to another node") {
 		t.Errorf("said %s", logged.Text)
 	}
