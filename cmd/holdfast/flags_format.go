@@ -47,6 +47,14 @@ func (f enumFlag) register(cmd *cobra.Command, name, short, usage string) {
 	}
 }
 
+// registerFormat adds --format and --output (-o) as one flag. The help lists only the name shown.
+func (f enumFlag) registerFormat(cmd *cobra.Command, shown string) {
+	for name, short := range map[string]string{"format": "", "output": "o"} {
+		f.register(cmd, name, short, "output format")
+		cmd.Flags().Lookup(name).Hidden = name != shown
+	}
+}
+
 // outputFormat is the value of --output: a table or JSON.
 type outputFormat string
 
@@ -57,7 +65,7 @@ const (
 
 func (o *outputFormat) register(cmd *cobra.Command) {
 	*o = outputTable
-	enumFlag{(*string)(o), []string{string(outputTable), string(outputJSON)}}.register(cmd, "output", "o", "output format")
+	enumFlag{(*string)(o), []string{string(outputTable), string(outputJSON)}}.registerFormat(cmd, "output")
 }
 
 // scriptFormat is the value of --format for acquire, release and extend.
@@ -72,7 +80,7 @@ const (
 func (f *scriptFormat) register(cmd *cobra.Command) {
 	*f = formatText
 	allowed := []string{string(formatText), string(formatJSON), string(formatEnv)}
-	enumFlag{(*string)(f), allowed}.register(cmd, "format", "", "output format")
+	enumFlag{(*string)(f), allowed}.registerFormat(cmd, "format")
 }
 
 // maxDuration is the longest lease or wait: the protocol's limit of 32 bits of milliseconds,

@@ -60,7 +60,7 @@ Each command's help lists its own.`,
 func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
 	root.AddGroup(&cobra.Group{ID: title, Title: title})
 	for _, cmd := range commands {
-		cmd.GroupID = title
+		cmd.GroupID, cmd.SuggestFor = title, strings.Fields(commandHints[cmd.Name()])
 		root.AddCommand(cmd)
 	}
 }
@@ -79,6 +79,9 @@ func flagError(cmd *cobra.Command, err error) error {
 			want = "a whole number"
 		}
 		err = fmt.Errorf("--%s: %q; %s", invalid.GetFlag().Name, invalid.GetValue(), want)
+	}
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		err = fmt.Errorf("%w%s", err, hintForFlag(cmd, unknown.GetSpecifiedName()))
 	}
 	return usageError(cmd, err)
 }

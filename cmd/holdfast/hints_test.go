@@ -1,0 +1,63 @@
+package main
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+)
+
+func TestFirstGuessesGetAHint(t *testing.T) {
+	for args, want := range map[string]string{
+		"lock job":                  "\tacquire\n\trun\n",
+		"lock job --ttl 5":          "\tacquire\n\trun\n",
+		"unlock job 1":              "this?\n\trelease\n",
+		"renew job 1":               "this?\n\textend\n",
+		"list":                      "\tls\n",
+		"acquire job --ttl 5":       "this?\n\t--lease: time until the lock expires",
+		"extend job 1 --ttl=5":      "this?\n\t--lease: ",
+		"redis-proxy --ttl 5":       "this?\n\t--default-ttl: ",
+		"acquire job --timeout 5":   "this?\n\t--wait: ",
+		"run job --timeout 5 -- ls": "\n\t--max-hold: ",
+		"run -n job -- ls":          "this?\n\t--try: ",
+		"status --host n1":          "this?\n\t--addr: native addresses",
+		"status --token x":          "this?\n\t--auth-token-file: ",
+		"status --json":             "this?\n\t--output json",
+		"acquire job --json":        "this?\n\t--output json",
+		"release job --token 1":     "unknown flag: --token\nUsage: holdfast release KEY TOKEN",
+		"acquire --key job":         "unknown flag: --key\nUsage: holdfast acquire KEY",
+		"status --ttl 5":            "unknown flag: --ttl\nSee ",
+	} {
+		if o := runCLI(t.Context(), nil, strings.Fields(args)...); o.code != exitFailure || !strings.Contains(o.stderr, want) {
+			t.Errorf("%s: %+v; want %q", args, o, want)
+		}
+	}
+}
+
+func TestHintsNameExistingFlags(t *testing.T) {
+	commands := allCommands(newRootCmd(newApp(nil, nil, nil)))
+next:
+	for _, hint := range flagHints {
+		for _, cmd := range commands {
+			if cmd.Flag(strings.Fields(hint.flag)[0]) != nil {
+				continue next
+			}
+		}
+		t.Errorf("no command has --%s", hint.flag)
+	}
+}
+
+func TestFormatAndOutputAreInterchangeable(t *testing.T) {
+	t.Parallel()
+	for _, cmd := range allCommands(newRootCmd(newApp(nil, nil, nil))) {
+		format, output := cmd.Flag("format"), cmd.Flag("output")
+		if (format == nil) != (output == nil) || output != nil && output.Shorthand != "o" {
+			t.Errorf("%s has only some of --format, --output and -o", cmd.CommandPath())
+		}
+	}
+	s := startServer(t)
+	for _, args := range []string{"acquire a -o json", "acquire b --output json", "acquire c --format json", "ls --format json", "ls -o json"} {
+		if out := s.mustRunCLI(strings.Fields(args)...); !strings.HasPrefix(out, "{") || !json.Valid([]byte(out)) {
+			t.Errorf("%s: %s", args, out)
+		}
+	}
+}
