@@ -308,16 +308,11 @@ func TestUnknownNames(t *testing.T) {
 	for name, want := range map[string]string{
 		"HOLDFAST_MAX_KEY":            "HOLDFAST_MAX_KEYS",
 		"HOLDFAST_PERES":              "HOLDFAST_PEERS",
-		"HOLDFAST_PASSWORD":           "HOLDFAST_AUTH_TOKEN",
 		"HOLDFAST_RAFT":               "HOLDFAST_CLUSTER_MODE",
 		"HOLDFAST_RAFT_MODE":          "HOLDFAST_CLUSTER_MODE",
-		"HOLDFAST_API_TOKEN":          "HOLDFAST_AUTH_TOKEN",
 		"HOLDFAST_DATA_DIRECTORY":     "HOLDFAST_DATA_DIR",
 		"HOLDFAST_NATIV_ADDR":         "HOLDFAST_NATIVE_ADDR",
 		"HOLDFAST_LOGLEVEL":           "HOLDFAST_LOG_LEVEL",
-		"HOLDFAST_TOKEN":              "HOLDFAST_AUTH_TOKEN",
-		"HOLDFAST_LEASE":              "HOLDFAST_MAX_LEASE",
-		"HOLDFAST_SECRET_FILE":        "HOLDFAST_CLUSTER_SECRET_FILE",
 		"HOLDFAST_AUTH_TOKN_FILE":     "HOLDFAST_AUTH_TOKEN_FILE",
 		"HOLDFAST_MAX_KEYS_FILE":      "HOLDFAST_MAX_KEYS",
 		"HOLDFAST_DEFAULT_LEASES":     "HOLDFAST_DEFAULT_LEASE",
@@ -333,10 +328,39 @@ func TestUnknownNames(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got := loadEnv(t, name+"=something").Problems
 			want := name + ": unknown setting; did you mean " + want + "?"
-			if len(got) != 1 || got[0] != want {
+			if len(got) != 1 || !strings.HasPrefix(got[0], want) {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		})
+	}
+}
+
+// A guessed name is told what does the job, and not merely what is spelled alike. Whether it is an
+// error or a warning does not depend on that advice.
+func TestGuessedNames(t *testing.T) {
+	for _, c := range []struct{ refused, ignored, want string }{
+		{"PASSWORD PASSWORD_FILE TOKEN API_TOKEN_FILE SECRET SECRET_FILE UI_PASSWORD PEER_TOKEN AUTH_ENABLED", "API_KEY", "clients authenticate with HOLDFAST_AUTH_TOKEN"},
+		{"TLS_ENABLED CA_CERT SSL_CA TLS_VERIFY", "HTTPS", "HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY"},
+		{"HEARTBEAT_TIMEOUT PEER_TIMEOUT", "ELECTION_TIMEOUT", "HOLDFAST_SUSPICION"},
+		{"TIMEOUT LEASE MAX_WAIT TOKEN_TTL", "TTL MAX_TTL LOCK_TIMEOUT", "HOLDFAST_DEFAULT_LEASE"},
+		{"NODES HOSTS CLUSTER CLUSTER_NODES", "SERVERS JOIN", "HOLDFAST_PEERS lists"},
+		{"LOG_FILE", "DEBUG LOG_DIR", "standard error"},
+		{"RAFT_DIR JOURNAL_DIR PATH", "PERSIST", "HOLDFAST_DATA_DIR"},
+		{"MODE", "", "HOLDFAST_CLUSTER_MODE"},
+		{"", "PORT LISTEN_ADDR BIND_ADDRESS", "listens on HOLDFAST_NATIVE_ADDR"},
+		{"DELAY", "", "did you mean HOLDFAST_DRAIN_DELAY? (How long a stopping node"},
+		{"", "VERSION", "did you mean HOLDFAST_MAX_CLUSTER_VERSION? (Highest cluster version"},
+	} {
+		for _, name := range strings.Fields(c.refused + " " + c.ignored) {
+			s := loadEnv(t, "HOLDFAST_"+name+"=something")
+			got := slices.Concat(s.Problems, s.Warnings)
+			if len(got) != 1 || !strings.Contains(got[0], c.want) || (len(s.Problems) > 0) != slices.Contains(strings.Fields(c.refused), name) {
+				t.Errorf("%s: problems %q, warnings %q; want %q", name, s.Problems, s.Warnings, c.want)
+			}
+		}
+	}
+	if got := loadArgs(t, []string{"--config", writeTempFile(t, "NODES=a,b")}).Problems; len(got) != 1 || !strings.Contains(got[0], "HOLDFAST_PEERS lists") {
+		t.Errorf("without the prefix: %q", got)
 	}
 }
 

@@ -58,7 +58,7 @@ func (s *Settings) readConfigFile(name string) sourceLayer {
 		case i > 0 && all[i-1].name == "HOLDFAST_PEERS" && all[i-1].line == a.line-1: // a truncated peer list would split the cluster
 			s.addProblem(name, "line %d: not a setting; to continue HOLDFAST_PEERS over several lines, put its value in quotes", a.line)
 		case suggestion != "":
-			s.addProblem(name, "line %d: unknown setting; did you mean %s?", a.line, suggestion)
+			s.addProblem(name, "line %d: unknown setting; %s", a.line, s.advise(envPrefix+"_"+a.name, suggestion))
 		case upperCaseNamePattern.MatchString(a.name):
 			s.addWarning(name, "line %d: ignored, because its name does not start with HOLDFAST_", a.line)
 		default:

@@ -34,6 +34,9 @@ func Load(sources Sources) *Settings {
 			s.addProblem(st.name, "%w", err)
 		}
 	}
+	for _, l := range layers {
+		s.checkClientSettings(l)
+	}
 	s.deriveDefaults()
 	s.checkRelations()
 	return s

@@ -156,3 +156,28 @@ func TestEmptyFileWarns(t *testing.T) {
 		t.Errorf("problems %q, warnings %q", s.Problems, s.Warnings)
 	}
 }
+
+func TestClientSettings(t *testing.T) {
+	for _, c := range []struct{ setting, inFile, inEnvironment string }{
+		{"HOLDFAST_TLS=true", "serves plaintext", "serves plaintext"},
+		{"HOLDFAST_TLS=false", "only clients read it", ""},
+		{"HOLDFAST_ADDRS=n1,n2", "HOLDFAST_PEERS", ""},
+		{"HOLDFAST_HTTP_ADDRS=:7621", "HOLDFAST_HTTP_ADDR", ""},
+		{"HOLDFAST_TLS_SERVER_NAME=n1", "only clients read it", ""},
+		{"HOLDFAST_HEADERS=X-Login: secret", "only clients read it", ""},
+	} {
+		name, value, _ := strings.Cut(c.setting, "=")
+		check := func(s *Settings, want string) {
+			t.Helper()
+			got := strings.Join(s.Warnings, "\n")
+			if len(s.Problems) > 0 || len(s.Warnings) != min(len(want), 1) || !strings.Contains(got, want) || want != "" && (!strings.HasPrefix(got, name+": ") || strings.Contains(got, value)) {
+				t.Errorf("%s: problems %q, warnings %q; want %q", c.setting, s.Problems, s.Warnings, want)
+			}
+		}
+		check(loadArgs(t, []string{"--config", writeTempFile(t, c.setting)}), c.inFile)
+		check(loadEnv(t, c.setting), c.inEnvironment)
+	}
+	if s := loadEnv(t, "HOLDFAST_TLS=true", "HOLDFAST_TLS_CERT=cert.pem"); len(s.Warnings) > 0 {
+		t.Errorf("with a certificate: %q", s.Warnings)
+	}
+}

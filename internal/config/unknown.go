@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"holdfast/internal/parse"
 )
 
 var (
@@ -27,17 +29,32 @@ func (s *Settings) checkUnknownNames(l sourceLayer) {
 		}
 		switch suggestion := suggestName(name, known); {
 		case addressVarPattern.MatchString(name):
-			s.addWarning(name, "ignored; the server listens on HOLDFAST_NATIVE_ADDR and HOLDFAST_HTTP_ADDR")
+			s.addWarning(name, "ignored; %s", adviceListen)
 		case name == "HOLDFAST_CONFIG" || name == "HOLDFAST_CONFIG_FILE":
 			s.addProblem(name, "unknown setting; use --config FILE")
 		case suggestion == "HOLDFAST_MAX_CLUSTER_VERSION" && editDistance(name, suggestion) > 2:
 			// Earlier releases start with names such as HOLDFAST_VERSION. A typo stays an error, because
 			// the version would rise for good.
-			s.addWarning(name, "unknown setting, ignored; did you mean %s?", suggestion)
+			s.addWarning(name, "unknown setting, ignored; %s", s.advise(name, suggestion))
 		case suggestion != "":
-			s.addProblem(name, "unknown setting; did you mean %s?", suggestion)
+			s.addProblem(name, "unknown setting; %s", s.advise(name, suggestion))
 		default:
-			s.addWarning(name, "unknown setting, ignored; holdfastd --help lists the settings")
+			s.addWarning(name, "unknown setting, ignored; %s", cmp.Or(adviceFor(name), "holdfastd --help lists the settings"))
+		}
+	}
+}
+
+// checkClientSettings warns about the clients' variables in the configuration file, which no client
+// reads. In the environment they may be meant for the CLI, so only a request for TLS is reported
+// there: systemd and Docker pass their env files that way, and plaintext would go unnoticed.
+func (s *Settings) checkClientSettings(l sourceLayer) {
+	for _, name := range slices.Sorted(maps.Keys(l.values)) {
+		value := l.values[name]
+		switch on, _ := parse.Bool(value); {
+		case name == "HOLDFAST_TLS" && on && !s.IsSet("HOLDFAST_TLS_CERT"):
+			s.addWarning(name, "only clients read it, and this node serves plaintext; %s", adviceFor(name))
+		case value != "" && l.source != sourceEnvironment && clientVarPattern.MatchString(name):
+			s.addWarning(name, "ignored; only clients read it, and not from this file; %s", cmp.Or(adviceFor(name), "set it in their environment"))
 		}
 	}
 }

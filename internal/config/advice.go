@@ -1,0 +1,65 @@
+package config
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+const adviceListen = "the server listens on HOLDFAST_NATIVE_ADDR and HOLDFAST_HTTP_ADDR"
+
+// adviceByTopic says which settings do what a guessed name stands for. The setting that is spelled
+// most alike often does something else: HOLDFAST_SECRET is meant to keep clients out, and
+// HOLDFAST_CLUSTER_SECRET does not. The patterns match words without the prefix, and the first match counts.
+var adviceByTopic = []struct {
+	pattern *regexp.Regexp
+	advice  string
+}{
+	{regexp.MustCompile(`\b(TLS|MTLS|SSL|HTTPS|CERT|CA)\b`),
+		"the files in HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY turn TLS on; HOLDFAST_TLS_CA verifies peers, and HOLDFAST_TLS_CLIENT_CA clients"},
+	{regexp.MustCompile(`\b(ELECTION|FAILOVER|HEARTBEAT|PEER|RAFT) TIMEOUT\b`),
+		"HOLDFAST_SUSPICION is the failure-detection timeout"},
+	{regexp.MustCompile(`\b(TTL|LEASE)\b|^((DEFAULT|LOCK|MAX|WAIT) )?(TIMEOUT|WAIT)$`),
+		"a lock expires after HOLDFAST_DEFAULT_LEASE unless its client requests another lease, up to HOLDFAST_MAX_LEASE; each client chooses how long it waits"},
+	{regexp.MustCompile(`\b(AUTH|PASS|PASSWORD|SECRET|TOKEN|API KEY|USER|USERNAME)\b`),
+		"clients authenticate with HOLDFAST_AUTH_TOKEN, HOLDFAST_AUTH_TOKEN_FILE or HOLDFAST_TOKENS_FILE, and peers with HOLDFAST_CLUSTER_SECRET or HOLDFAST_CLUSTER_SECRET_FILE"},
+	{regexp.MustCompile(`\b(NODES|SERVERS|MEMBERS|JOIN)\b|^(HOSTS|CLUSTER)$`),
+		"HOLDFAST_PEERS lists the nodes of a cluster, and HOLDFAST_NODE names this one"},
+	{regexp.MustCompile(`^(HTTP )?ADDRS$`), adviceListen + ", and HOLDFAST_PEERS lists the nodes of a cluster"},
+	{regexp.MustCompile(`^(LISTEN|BIND) ADDR(ESS)?$`), adviceListen},
+	{regexp.MustCompile(`^(DEBUG|VERBOSE|LOG (FILE|DIR|PATH))$`),
+		"the log goes to standard error, and HOLDFAST_LOG_LEVEL=debug logs the most"},
+	{regexp.MustCompile(`^((RAFT|JOURNAL) (DIR|PATH)|PATH|STORAGE|PERSIST\w*)$`),
+		"HOLDFAST_DATA_DIR is the data directory; in priority mode, locks are stored there only with HOLDFAST_JOURNAL"},
+	{regexp.MustCompile(`^MODE$`), "HOLDFAST_CLUSTER_MODE is priority or raft"},
+}
+
+// adviceFor returns the advice for the topic of a variable's name, or "".
+func adviceFor(name string) string {
+	words := strings.ReplaceAll(strings.TrimPrefix(strings.ToUpper(name), envPrefix+"_"), "_", " ")
+	for _, topic := range adviceByTopic {
+		if topic.pattern.MatchString(words) {
+			return topic.advice
+		}
+	}
+	return ""
+}
+
+// advise returns what to set instead of an unknown variable that resembles suggestion. Unless it
+// is a plain typo, the suggestion comes with its description, because it may do something else.
+func (s *Settings) advise(name, suggestion string) string {
+	question := fmt.Sprintf("did you mean %s?", suggestion)
+	distance := editDistance(strings.ToUpper(name), suggestion)
+	if distance == 0 || distance == 1 && suggestion != "HOLDFAST_NODE" { // NODES and MODE are words of their own
+		return question
+	}
+	if advice := adviceFor(name); advice != "" {
+		return advice
+	}
+	for _, st := range s.settings {
+		if st.name == suggestion && distance > 1 {
+			return fmt.Sprintf("%s (%s)", question, st.field.Tag.Get("desc"))
+		}
+	}
+	return question
+}
