@@ -19,8 +19,9 @@ const (
 
 // exitError is an error with an exit code. If err is nil, the program exits without a message.
 type exitError struct {
-	code int
-	err  error
+	code  int
+	err   error
+	taken bool // another client has the key, which -q does not report
 }
 
 func (e *exitError) Error() string {
@@ -34,3 +35,6 @@ func (e *exitError) Unwrap() error { return e.err }
 
 // exitWith attaches an exit code to err, which may be nil.
 func exitWith(code int, err error) error { return &exitError{code: code, err: err} }
+
+// exitTaken is the error for a key that the server refused because another client has it.
+func exitTaken(err error) error { return &exitError{code: exitNotAcquired, err: err, taken: true} }
