@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"holdfast/internal/harness"
 	"holdfast/internal/httpapi"
 )
 
@@ -171,4 +172,48 @@ func TestSeveralKeysWithFlags(t *testing.T) {
 	if o := p.wantExit(143); !strings.Contains(o.stderr, `others wait for "d"`) {
 		t.Errorf("%+v", o)
 	}
+}
+
+// A client that asks for the first key while run waits for the second counts only if it still waits
+// when the command starts.
+func TestContentionDuringTheWaitForAnotherKey(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ leaves, stays string }{
+		"a later waiter":            {leaves: "a"},
+		"a waiter for the first":    {stays: "a"},
+		"a waiter for the last key": {leaves: "a", stays: "b"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := startServer(t)
+			h := s.holdLock("b")
+			p := s.startScript("a b --on-contended usr1", `trap 'kill -KILL $PID; exit 3' USR1; `+waitForever)
+			h.awaitWaiter()
+			if c.leaves != "" {
+				s.startRun(c.leaves, "--wait", "50ms", "--", "true").wantExit(exitNotAcquired)
+			}
+			if c.stays != "" {
+				s.startRun(c.stays, "--", "true")
+				s.awaitWaiters(c.stays, map[string]int{"a": 1, "b": 2}[c.stays])
+			}
+			h.release()
+			p.wantLine("ready")
+			if c.stays == "" { // only the first notice is reported, so a stale one would name "a"
+				c.stays = "b"
+				s.startRun(c.stays, "--", "true")
+			}
+			if o := p.wantExit(3); !strings.Contains(o.stderr, fmt.Sprintf("others wait for %q", c.stays)) {
+				t.Errorf("%+v; want a signal for %q", o, c.stays)
+			}
+		})
+	}
+}
+
+// awaitWaiters waits until n clients wait for key.
+func (s *testServer) awaitWaiters(key string, n int) {
+	s.t.Helper()
+	harness.Poll(s.t, "waiters for "+key, func() bool {
+		var lock httpapi.Lock
+		return json.Unmarshal([]byte(s.mustRunCLI("show", key, "-o", "json")), &lock) == nil && len(lock.Waiters) == n
+	})
 }

@@ -30,7 +30,9 @@ func (r *runner) acquire(ctx context.Context, c *client.Client) error {
 				r.app.releaseLock(ctx, lock)
 				return r.flags.lock.explainError(waitCtx, key, err)
 			}
-			r.keep(lock)
+			if r.keep(lock); len(r.keys) > 1 && len(r.locks) == len(r.keys) {
+				r.recheckContention(waitCtx)
+			}
 		}
 		if lost := r.locks.each(runLock.Err); lost != nil && !endedBySignal(waitCtx) {
 			return exitWith(exitNotAcquired, fmt.Errorf("%w: the command was not started", lost))
@@ -52,15 +54,49 @@ func (r *runner) awaitGrant(ctx context.Context, c *client.Client, key string) (
 	defer context.AfterFunc(r.lost, cancel)()
 	var options []client.AcquireOption
 	if r.flags.onContended != "" {
-		options = append(options, client.WithContended(func(*client.Lock, int) {
-			select {
-			case r.contentionNotices <- key:
-			default:
-			}
-		}))
+		options = append(options, client.WithContended(func(*client.Lock, int) { r.noteContention(key) }))
 	}
 	r.warnings.explainWait(ctx, c, key)
 	return r.flags.lock.acquire(ctx, r.app, c, key, options...)
+}
+
+// noteContention tells supervise that others wait for key, unless a notice is already pending.
+func (r *runner) noteContention(key string) {
+	select {
+	case r.contentionNotices <- key:
+	default:
+	}
+}
+
+// recheckContention replaces a notice from the wait for the later keys, whose waiter may have left,
+// with current ones. If that fails the notice stays, so that no waiter is overlooked.
+func (r *runner) recheckContention(ctx context.Context) {
+	select {
+	case key := <-r.contentionNotices:
+		if r.requestContentionNotices(ctx) != nil {
+			r.noteContention(key)
+		}
+	default:
+	}
+}
+
+// requestContentionNotices makes the server send a notice for each key that has waiters. The server
+// does that only when a lock moves to another connection, so this extends each lock over a second
+// client, which leaves its lease as it is, and then over its own.
+func (r *runner) requestContentionNotices(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+	defer cancel()
+	second, err := r.app.connect(r.flags.lock.owner)
+	if err != nil {
+		return err
+	}
+	defer second.Close()
+	return r.locks.each(func(l runLock) error {
+		if _, err := second.ExtendAtLeast(ctx, l.Key(), l.Token(), time.Millisecond); err != nil {
+			return err
+		}
+		return l.Extend(ctx, r.schedule.lease)
+	})
 }
 
 // prepareLease computes the lease schedule, and extends the lease if an extension is already due.
