@@ -84,6 +84,8 @@ when they have ended.
 
 --on-contended signals CMD when others wait for the lock, so that it can finish
 its step and exit. On Linux, usr1 and usr2 are delayed until CMD has a handler.
+With term and --release-on-exit, run waits --kill-after once CMD has exited, sends
+SIGTERM to the processes that remain, and releases when they have ended.
 
 Exit codes: CMD's own; 75 not acquired; 76 lost, or not extended in time, while
 CMD ran; 124 ended by --max-hold; 125 holdfast itself failed; 126 CMD is not

@@ -61,7 +61,7 @@ func TestReleaseOnExitWaitsForAnInterruptedJob(t *testing.T) {
 func TestReleaseOnExitWaitsForAJobThatYields(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
-	p := s.startRun("job", append([]string{"--release-on-exit", "--on-contended", "term"},
+	p := s.startRun("job", append([]string{"--release-on-exit", "--on-contended", "term", "--kill-after", "1h"},
 		shellArgs(`trap 'exit 1' TERM; sh -c 'echo ready; exec sleep 100' & wait`)...)...)
 	p.wantLine("ready")
 	next := s.startRun("job", "--wait", "1m", "--", "true")
@@ -73,6 +73,58 @@ func TestReleaseOnExitWaitsForAJobThatYields(t *testing.T) {
 	p.wantExit(1)
 	wantEOF(t, p.stdout)
 	next.wantExit(0)
+}
+
+// The daemon's cleanup outlasts --kill-after: it must get no SIGKILL, and must keep the lock.
+func TestReleaseOnExitEndsTheDaemonOfAJobThatYields(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	const daemon = `trap 'trap "echo done; exit" USR1; echo $$' TERM; echo ready; while :; do sleep 0.05; done`
+	p := s.startRun("job", "--release-on-exit", "--on-contended", "term", "--kill-after", "10ms",
+		"--", "/bin/sh", "-c", `trap 'exit 3' TERM; sh -c "$0" & wait`, daemon)
+	p.wantLine("ready")
+	next := s.startRun("job", "--wait", "1m", "--", "true")
+	pid, err := strconv.Atoi(p.nextLine())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for !strings.Contains(p.stderr.String(), "the lock is kept") {
+		p.awaitStderr()
+	}
+	s.awaitWaiters("job", 1)
+	if err := unix.Kill(pid, unix.SIGUSR1); err != nil {
+		t.Fatal(err)
+	}
+	p.wantLine("done")
+	p.wantExit(3)
+	next.wantExit(0)
+}
+
+func TestDaemonIsSignalledOnlyAfterAYieldWithReleaseOnExit(t *testing.T) {
+	t.Parallel()
+	for _, flags := range []string{"--on-contended term", "--release-on-exit"} {
+		t.Run(flags, func(t *testing.T) {
+			t.Parallel()
+			s := startServer(t)
+			p := s.startScript("job --kill-after 0 "+flags, `trap 'exit 3' TERM; `+daemonScript+"wait")
+			pid, err := strconv.Atoi(p.nextLine())
+			if err != nil {
+				t.Fatal(err)
+			}
+			if flags == "--release-on-exit" {
+				p.signal(unix.SIGTERM)
+			} else {
+				s.startRun("job", "--", "true")
+			}
+			for !strings.Contains(p.stderr.String(), "the lock is kept") {
+				p.awaitStderr()
+			}
+			if err := unix.Kill(pid, unix.SIGKILL); err != nil {
+				t.Errorf("the daemon was ended: %v", err)
+			}
+			p.wantExit(3)
+		})
+	}
 }
 
 func TestSecondSignalReachesACleanupProcess(t *testing.T) {

@@ -44,8 +44,10 @@ type runner struct {
 	grantedAt         time.Time // of the last lock
 
 	commandExited  bool           // the command has exited; its descendants may still run
+	detached       bool           // --release-on-exit has left those descendants alone
 	lastForwarded  syscall.Signal // the last termination signal that was forwarded
 	stopRequested  bool           // the command got a termination signal, from run or a terminal
+	yielding       bool           // the command got SIGTERM because others wait
 	lostErr        error          // why the first lock was lost; nil while all are held
 	abortErr       error          // why the command is being terminated; nil if it is not
 	maxHoldReached bool           // the command is being terminated because of --max-hold
@@ -56,7 +58,7 @@ type runner struct {
 func (r *runner) supervise() (status child.Status) {
 	lost, exited := r.lost.Done(), r.process.Exited()
 	contended, contendedKey := r.contentionNotices, ""
-	var notifyTimer, leftoverTimer, giveUp, maxHold <-chan time.Time
+	var notifyTimer, leftoverTimer, cleanupTimer, giveUp, maxHold <-chan time.Time
 	if r.flags.maxHold > 0 {
 		maxHold = time.After(r.flags.maxHold - time.Since(r.grantedAt))
 	}
@@ -87,7 +89,9 @@ func (r *runner) supervise() (status child.Status) {
 			}
 		case status = <-exited:
 			exited, leftoverTimer = nil, time.After(leftoverWarnDelay)
-			r.onExit(status)
+			cleanupTimer = r.onExit(status)
+		case <-cleanupTimer:
+			r.endLeftovers()
 		case <-leftoverTimer:
 			leftoverTimer = nil
 			switch {
@@ -153,7 +157,10 @@ func (r *runner) forwardSignal(sig syscall.Signal) {
 func (r *runner) onContended(key string) (retry <-chan time.Time) {
 	sig := contentionSignals[r.flags.onContended]
 	switch {
+	case r.detached:
+		return nil
 	case isTerminationSignal(sig):
+		r.yielding = true
 	case r.commandExited:
 		return nil
 	case !r.process.HasHandler(sig):
@@ -165,15 +172,29 @@ func (r *runner) onContended(key string) (retry <-chan time.Time) {
 }
 
 // onExit handles the command's exit. If a forwarded signal killed the command, its descendants get
-// that signal too, as they would from a terminal.
-func (r *runner) onExit(status child.Status) {
+// that signal too, as they would from a terminal. If it has yielded under --release-on-exit, onExit
+// returns a timer for endLeftovers.
+func (r *runner) onExit(status child.Status) (cleanupTimer <-chan time.Time) {
 	r.commandExited = true
 	if status.Signal != 0 && status.Signal == r.lastForwarded {
 		r.process.SignalAll(status.Signal)
+	} else if r.yielding && r.flags.releaseOnExit {
+		cleanupTimer = time.After(r.flags.killAfter)
 	}
 	// The processes of an interrupted job may still be cleaning up.
 	if interrupted := r.stopRequested || isTerminationSignal(status.Signal); r.flags.releaseOnExit && !interrupted {
+		r.detached = true
 		r.process.Detach()
+	}
+	return cleanupTimer
+}
+
+// endLeftovers sends SIGTERM to the processes that remain after the command has yielded, unless the
+// deadline is already terminating them. A daemon among them would keep the lock for ever.
+func (r *runner) endLeftovers() {
+	if r.abortErr == nil && !r.maxHoldReached {
+		r.warnAboutLeftovers("sending them SIGTERM, because others wait for the lock")
+		r.process.SignalAll(syscall.SIGTERM)
 	}
 }
 
