@@ -87,6 +87,6 @@ func (a *app) reportError(err error) int {
 			return code
 		}
 	}
-	a.printStderr("holdfast: %v\n", err)
+	a.printStderr("holdfast: %s\n", a.describeError(err))
 	return code
 }

@@ -83,7 +83,7 @@ func (a *app) reportPingFailures(results []*pingResult) error {
 	code := exitOK
 	for _, r := range results {
 		if r.err != nil {
-			a.printStderr("holdfast: %s: %v\n", r.Addr, withAdvice(r.err))
+			a.reportError(fmt.Errorf("%s: %w", r.Addr, withAdvice(r.err)))
 			code = exitProblemFound
 		}
 	}

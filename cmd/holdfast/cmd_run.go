@@ -25,15 +25,16 @@ const (
 
 // runFlags are the flags of run.
 type runFlags struct {
-	lock           lockFlags
-	moreKeys       []string
-	onLost         lostPolicy
-	killAfter      time.Duration
-	killAfterGiven bool
-	holdAtLeast    time.Duration
-	maxHold        time.Duration // 0 = unlimited
-	releaseOnExit  bool
-	onContended    string // a key of contentionSignals; empty = send no signal
+	lock            lockFlags
+	moreKeys        []string
+	onLost          lostPolicy
+	killAfter       time.Duration
+	killAfterGiven  bool
+	holdAtLeast     time.Duration
+	maxHold         time.Duration // 0 = unlimited
+	releaseOnExit   bool
+	passCredentials bool
+	onContended     string // a key of contentionSignals; empty = send no signal
 }
 
 func newRunCmd(a *app) *cobra.Command {
@@ -49,8 +50,9 @@ even with -q. --release-on-exit releases when CMD itself exits, and leaves such
 processes running.
 
 CMD gets HOLDFAST_KEY and HOLDFAST_FENCING_TOKEN. Holdfast's secrets are removed
-from its environment. A run or acquire inside CMD inherits the owner label
-through _HOLDFAST_RUN_OWNER, so that deadlocks between such jobs are reported.
+from its environment; --pass-credentials passes on those of the client, which
+holdfast commands inside CMD need. A run or acquire there inherits the owner
+label through _HOLDFAST_RUN_OWNER, so that deadlocks between jobs are reported.
 
 With --slots, CMD gets the lowest free slot number, from 0, in HOLDFAST_SLOT.
 It is unset until all nodes have been upgraded to a version with slot numbers.
@@ -123,6 +125,7 @@ func (f *runFlags) register(cmd *cobra.Command) {
 	cmd.Flags().DurationVar(&f.holdAtLeast, "hold-at-least", 0, "keep the key held this long after the grant, even if CMD ends sooner;\nimplies --try unless --wait is given")
 	cmd.Flags().DurationVar(&f.maxHold, "max-hold", 0, "end CMD this long after the grant, release, and exit with 124\n(default unlimited)")
 	cmd.Flags().BoolVar(&f.releaseOnExit, "release-on-exit", false, "release when CMD exits, even if processes that it started still run")
+	cmd.Flags().BoolVar(&f.passCredentials, "pass-credentials", false, "give CMD the auth token, headers and proxy, for nested holdfast commands")
 	if len(contentionSignals) > 0 {
 		enumFlag{&f.onContended, slices.Sorted(maps.Keys(contentionSignals))}.register(cmd, "on-contended", "", "signal that CMD gets when others wait for its lock (default none)")
 	}
@@ -179,7 +182,11 @@ func (a *app) runWithLock(ctx context.Context, f *runFlags, keys, argv []string)
 	if err != nil {
 		return startExitError(err)
 	}
-	r := runner{app: a, flags: f, keys: keys, contentionNotices: make(chan string, 1), extensionNotices: make(chan struct{}, 1)}
+	environ, err := a.jobEnviron(f.passCredentials)
+	if err != nil {
+		return err
+	}
+	r := runner{app: a, flags: f, environ: environ, keys: keys, contentionNotices: make(chan string, 1), extensionNotices: make(chan struct{}, 1)}
 	r.lost, r.reportLoss = context.WithCancelCause(context.Background())
 	c, err := a.connect(f.lock.owner, client.WithObserver(r.onClientEvent))
 	if err != nil {

@@ -160,29 +160,20 @@ func startExitError(err error) error {
 // HOLDFAST_KEYS and HOLDFAST_FENCING_TOKENS for misspelled settings, and its first release refuses
 // every unknown name that begins with HOLDFAST_.
 const (
-	envRunOwner  = "_HOLDFAST_RUN_OWNER" // the owner label, for nested commands
-	envRunKeys   = "HOLDFAST_RUN_KEYS"   // with several keys: all of them, one per line
-	envRunFences = "HOLDFAST_RUN_FENCES" // their fencing tokens, separated by spaces
+	envRunOwner   = "_HOLDFAST_RUN_OWNER"   // the owner label, for nested commands
+	envRunRemoved = "_HOLDFAST_RUN_REMOVED" // the flags and variables whose credentials were not passed on
+	envRunKeys    = "HOLDFAST_RUN_KEYS"     // with several keys: all of them, one per line
+	envRunFences  = "HOLDFAST_RUN_FENCES"   // their fencing tokens, separated by spaces
 )
 
-// secretEnvVars are removed from the command's environment, so that it does not inherit the
-// credentials of the CLI or the server.
-var secretEnvVars = []string{
-	envAuthToken, envAuthTokenFile, "HOLDFAST_TOKENS_FILE", "HOLDFAST_CLUSTER_SECRET", "HOLDFAST_CLUSTER_SECRET_FILE",
-}
-
-// commandEnv returns run's environment without the secrets and with the owner label, keys,
-// fencing tokens and slot number, which replace those of an enclosing run. Without --slots, the
-// enclosing run's slot number stays.
+// commandEnv returns r.environ with the owner label, keys, fencing tokens and slot number, which
+// replace those of an enclosing run. Without --slots, the enclosing run's slot number stays.
 func (r *runner) commandEnv() []string {
-	removed := append([]string{envRunOwner, envKey, envFencingToken, envRunKeys, envRunFences}, secretEnvVars...)
+	removed := []string{envRunOwner, envKey, envFencingToken, envRunKeys, envRunFences}
 	if r.flags.lock.slots > 0 {
 		removed = append(removed, envSlot) // even if the grant has no number
 	}
-	env := slices.DeleteFunc(slices.Clone(r.app.environ), func(entry string) bool {
-		name, _, _ := strings.Cut(entry, "=")
-		return slices.Contains(removed, name)
-	})
+	env := withoutVars(r.environ, removed...)
 	tokens := make([]string, len(r.keys))
 	for _, l := range r.locks {
 		tokens[slices.Index(r.keys, l.Key())] = strconv.FormatUint(l.Token(), 10)

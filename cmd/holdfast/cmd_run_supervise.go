@@ -31,6 +31,7 @@ const (
 type runner struct {
 	app               *app
 	flags             *runFlags
+	environ           []string        // see jobEnviron
 	keys              []string        // in the order given
 	locks             runLocks        // in ascending order
 	lost              context.Context // ends, with the reason as its cause, when the first lock ends

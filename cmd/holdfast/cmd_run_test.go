@@ -114,7 +114,7 @@ func TestRunPassesTheEnvironment(t *testing.T) {
 	tokens := 0
 	for _, entry := range env {
 		name, value, _ := strings.Cut(entry, "=")
-		if slices.Contains(secretEnvVars, name) {
+		if name == envAuthToken || slices.Contains(serverSecretVars, name) {
 			t.Errorf("the command sees %s", name)
 		}
 		if name == "HOLDFAST_FENCING_TOKEN" {
