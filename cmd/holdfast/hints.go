@@ -42,18 +42,22 @@ var flagHints = []struct{ flag, guesses string }{
 // hintForFlag returns the lines to add to the error about an unknown flag, or "". Each suggestion
 // has its description, because a guess such as --timeout can mean different things.
 func hintForFlag(cmd *cobra.Command, name string) (text string) {
+	usage := "\nUsage: " + cmd.UseLine()
 	if slices.Contains(strings.Fields(cmd.Use), strings.ToUpper(name)) { // an argument, such as KEY
-		return "\nUsage: " + cmd.UseLine()
+		return usage
 	}
 	for _, hint := range flagHints {
-		if f := cmd.Flag(strings.Fields(hint.flag)[0]); f != nil && slices.Contains(strings.Fields(hint.guesses), name) {
-			_, usage := pflag.UnquoteUsage(f)
-			usage, _, _ = strings.Cut(usage, "\n")
-			text += fmt.Sprintf("\t--%s: %s\n", hint.flag, usage)
+		if f := cmd.Flag(strings.Fields(hint.flag)[0]); f != nil && (hint.flag == name || slices.Contains(strings.Fields(hint.guesses), name)) {
+			_, about := pflag.UnquoteUsage(f)
+			about, _, _ = strings.Cut(about, "\n")
+			text += fmt.Sprintf("\t--%s: %s\n", hint.flag, about)
 		}
 	}
-	if text == "" {
-		return ""
+	switch {
+	case text != "":
+		return "\n\nDid you mean this?\n" + text
+	case strings.Contains(cmd.Use, " -- "): // the flag may be meant for the program after a missing "--"
+		return usage
 	}
-	return "\n\nDid you mean this?\n" + text
+	return ""
 }

@@ -25,6 +25,9 @@ func TestFirstGuessesGetAHint(t *testing.T) {
 		"acquire job --json":        "this?\n\t--output json",
 		"release job --token 1":     "unknown flag: --token\nUsage: holdfast release KEY TOKEN",
 		"acquire --key job":         "unknown flag: --key\nUsage: holdfast acquire KEY",
+		"acquire job -ttl 5":        "this?\n\t--lease: ",
+		"acquire job -lease 5":      "this?\n\t--lease: ",
+		"run job ls -l":             "in -l\nUsage: holdfast run KEY [flags] -- CMD",
 		"status --ttl 5":            "unknown flag: --ttl\nSee ",
 	} {
 		if o := runCLI(t.Context(), nil, strings.Fields(args)...); o.code != exitFailure || !strings.Contains(o.stderr, want) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -81,7 +82,8 @@ func flagError(cmd *cobra.Command, err error) error {
 		err = fmt.Errorf("--%s: %q; %s", invalid.GetFlag().Name, invalid.GetValue(), want)
 	}
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
-		err = fmt.Errorf("%w%s", err, hintForFlag(cmd, unknown.GetSpecifiedName()))
+		name := cmp.Or(unknown.GetSpecifiedShortnames(), unknown.GetSpecifiedName()) // all of -ttl, not its first letter
+		err = fmt.Errorf("%w%s", err, hintForFlag(cmd, name))
 	}
 	return usageError(cmd, err)
 }
