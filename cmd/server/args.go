@@ -73,8 +73,13 @@ func parseArgs(args []string) (command string, sources config.Sources, err error
 	fs := settingFlags(&sources)
 	check, showVersion, showHelp := fs.Bool("check-config", false, ""), fs.Bool("version", false, ""), fs.BoolP("help", "h", false, "")
 	if err := fs.Parse(joinBooleanArgs(fs, args)); err != nil {
-		if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && fs.Lookup(unknown.GetSpecifiedName()+"-file") != nil {
-			err = fmt.Errorf("%w; use --%s-file, because other users can read a command line", err, unknown.GetSpecifiedName())
+		if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+			name := unknown.GetSpecifiedName()
+			if fs.Lookup(name+"-file") != nil {
+				err = fmt.Errorf("%w; use --%s-file, because other users can read a command line", err, name)
+			} else if advice := config.AdviceForFlag(name); advice != "" {
+				err = fmt.Errorf("%w; %s", err, advice)
+			}
 		}
 		return "", sources, err
 	}

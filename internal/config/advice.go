@@ -63,3 +63,16 @@ func (s *Settings) advise(name, suggestion string) string {
 	}
 	return question
 }
+
+// AdviceForFlag returns what to set instead of an unknown flag, or "".
+func AdviceForFlag(flag string) string {
+	s := &Settings{settings: settingsOf(&Config{})}
+	name := envPrefix + "_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+	if addressVarPattern.MatchString(name) {
+		return adviceListen
+	}
+	if suggestion := suggestName(name, s.variableNames()); suggestion != "" {
+		return s.advise(name, suggestion)
+	}
+	return adviceFor(name)
+}

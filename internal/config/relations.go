@@ -1,6 +1,7 @@
 package config
 
 import (
+	"os"
 	"regexp"
 	"strings"
 	"time"
@@ -25,6 +26,7 @@ func (s *Settings) checkRelations() {
 		s.addWarning("HOLDFAST_REATTACH_GRACE", "clients count %s as 1s, so a lock that is bound to a connection can pass on "+
 			"before its holder notices the loss: set at least 1s, or use fencing tokens", s.ReattachGrace)
 	}
+	s.checkSecretsAreNotPaths()
 	s.checkTokens()
 	if s.Valid("HOLDFAST_OWNER_ONLY", "HOLDFAST_TOKENS_FILE") && s.OwnerOnly == "true" && s.TokensFile == "" {
 		s.addProblem("HOLDFAST_OWNER_ONLY", "requires HOLDFAST_TOKENS_FILE, which gives clients their identities")
@@ -62,6 +64,19 @@ func (s *Settings) checkDefaultPort(name, listen string, defaultPort int) {
 		if !isFullURL && !trailingPortPattern.MatchString(entry) {
 			s.addProblem(name, "%q needs a port, because this node listens on %d and the default is %d", entry, port, defaultPort)
 			return
+		}
+	}
+}
+
+// checkSecretsAreNotPaths warns if NAME has what was meant for NAME_FILE, which makes a secret that
+// is easy to guess.
+func (s *Settings) checkSecretsAreNotPaths() {
+	for _, st := range s.settings {
+		if !st.isSecret() {
+			continue
+		}
+		if _, err := os.Stat(st.rawText); err == nil {
+			s.addWarning(st.name, "is the path of a file, and that path itself is used as the secret; to read the file, set %s_FILE", st.name)
 		}
 	}
 }

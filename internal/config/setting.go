@@ -96,6 +96,9 @@ func decodeValue(target any, text string) error { return target.(envconfig.Decod
 // validate checks the decoded value against the field's tags; err is the result of decoding. The
 // returned error lists the allowed values, and never contains a secret.
 func (s *setting) validate(err error) error {
+	if strings.HasPrefix(s.name, "HOLDFAST_TLS_") && strings.Contains(s.rawText, "-----BEGIN ") { // it may be a private key
+		return errors.New("holds PEM text; put that in a file, and give the file's path")
+	}
 	if choices := s.field.Tag.Get("oneof"); choices != "" {
 		word, err := parse.Choice(s.value.String(), parse.List(choices)...)
 		if err != nil {

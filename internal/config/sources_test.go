@@ -181,3 +181,15 @@ func TestClientSettings(t *testing.T) {
 		t.Errorf("with a certificate: %q", s.Warnings)
 	}
 }
+
+func TestPathAsASecretWarns(t *testing.T) {
+	file := writeTempFile(t, "only-for-this-test")
+	for _, name := range []string{"HOLDFAST_AUTH_TOKEN", "HOLDFAST_CLUSTER_SECRET"} {
+		if got := loadEnv(t, name+"="+file).Warnings; len(got) != 1 || !strings.Contains(got[0], name+"_FILE") || strings.Contains(got[0], file) {
+			t.Errorf("%s: %q", name, got)
+		}
+		if got := loadEnv(t, name+"=/only+for/this+test").Warnings; len(got) > 0 {
+			t.Errorf("%s in base64: %q", name, got)
+		}
+	}
+}

@@ -50,6 +50,9 @@ func (s *Settings) checkTLS() {
 	if _, err := certs.Open(s.CertificateFiles(), slog.New(slog.DiscardHandler)); err != nil {
 		s.addProblem(TLSSetting(err), "%w", err)
 	}
+	if s.TLSCa != "" && s.TLSCert == "" && !strings.Contains(s.lookup("HOLDFAST_PEERS").displayValue(), "https://") {
+		s.addWarning("HOLDFAST_TLS_CA", "only verifies peers, and this node serves plaintext; HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY turn TLS on")
+	}
 	s.checkSchemes()
 }
 

@@ -39,3 +39,22 @@ func TestTLSRelations(t *testing.T) {
 func tlsEnv(p certstest.Pair) []string {
 	return []string{"HOLDFAST_TLS_CERT=" + p.Cert, "HOLDFAST_TLS_KEY=" + p.Key}
 }
+
+func TestPEMInsteadOfAPathIsNotPrinted(t *testing.T) {
+	for _, name := range []string{"HOLDFAST_TLS_CERT", "HOLDFAST_TLS_KEY", "HOLDFAST_TLS_CA", "HOLDFAST_TLS_CLIENT_CA"} {
+		s := loadEnv(t, name+"=-----BEGIN PRIVATE KEY-----\nc2VjcmV0\n-----END PRIVATE KEY-----")
+		var out strings.Builder
+		s.Print(&out)
+		s.PrintProblems(&out)
+		if got := out.String(); strings.Contains(got, "c2VjcmV0") || !strings.Contains(got, name+": holds PEM text") {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+}
+
+func TestCAAloneWarnsOfPlaintext(t *testing.T) {
+	s := loadEnv(t, "HOLDFAST_TLS_CA="+certstest.New(t, "ca").File)
+	if len(s.Problems) > 0 || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], "serves plaintext") {
+		t.Errorf("problems %q, warnings %q", s.Problems, s.Warnings)
+	}
+}
