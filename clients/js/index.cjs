@@ -652,6 +652,7 @@ var DECODERS = {
 var DEFAULT_PORT = 7620;
 var MAX_ADDRESSES = 64;
 var MAX_AUTH_BYTES = 4096;
+var RELOAD_TOKEN = /* @__PURE__ */ Symbol("reload the auth token");
 var DAY_MS = 864e5;
 var U32 = 2 ** 32 - 1;
 var CLIENT_OPTIONS = [
@@ -719,7 +720,10 @@ function readClientOptions(addresses, given) {
   return {
     addresses: readAddresses(addresses),
     owner: checkText("owner", readTyped(options, "owner", "string", defaultOwner()), 0, MAX_OWNER_BYTES),
-    authToken,
+    authToken: (
+      /** @type {any} */
+      options[RELOAD_TOKEN] ?? (() => authToken)
+    ),
     tls: tls3 === true ? {} : tls3 || null,
     reconnectMs: readNumber(options, "reconnectMs", 1, DAY_MS, 3e3),
     releaseRetryMs: readNumber(options, "releaseRetryMs", 1, DAY_MS, 5e3),
@@ -927,6 +931,7 @@ function nextAttempt({ op, flags = 0, named }) {
 var WAITING_SILENCE_MS = 1e3;
 var PATIENT_SILENCE_MS = 300;
 var SEEK_EVERY_MS = 250;
+var UNAUTHENTICATED = 2;
 var NOT_ALLOWED = 3;
 var MAX_PENDING = 2 ** 20;
 var MAX_UNSENT_BYTES = 8 * 2 ** 20;
@@ -935,6 +940,11 @@ var Connection = class {
   /** Known not to be the active. The roster's. */
   standby = false;
   ended = false;
+  /**
+   * A node has refused an auth token that the client no longer uses. The connection is dropped like any other, so its
+   * requests are repeated and its locks are reattached under the usual time limits.
+   */
+  tokenReplaced = false;
   /** The sending of the latest request that was answered, except those for holders. */
   answered;
   /** For the bound locks that it confirms from now on. */
@@ -942,6 +952,7 @@ var Connection = class {
   #socket;
   #reader;
   #settings;
+  #authToken;
   /** @type {Map<number, Call>} */
   #calls = /* @__PURE__ */ new Map();
   #lastId = 0;
@@ -970,13 +981,15 @@ var Connection = class {
    * @param {import("./wire.js").ReplyReader} made.reader
    * @param {Reply} made.welcome
    * @param {number} made.sent when the hello was
+   * @param {string} made.authToken as sent in the hello
    * @param {string} made.address
    * @param {import("./options.js").Settings} settings
    */
-  constructor({ socket, reader, welcome, sent, address }, settings) {
+  constructor({ socket, reader, welcome, sent, authToken, address }, settings) {
     this.#socket = socket;
     this.#reader = reader;
     this.#settings = settings;
+    this.#authToken = authToken;
     this.welcome = welcome;
     this.address = address;
     this.name = welcome.node || address;
@@ -1019,6 +1032,11 @@ var Connection = class {
   }
   /** @param {Reply} reply */
   #take(reply) {
+    const refused = reply.status === "X" && (reply.code === UNAUTHENTICATED || reply.code === NOT_ALLOWED);
+    if (refused && this.#settings.authToken() !== this.#authToken) {
+      this.tokenReplaced = true;
+      throw new Error("the auth token was replaced");
+    }
     if (reply.status === "M" || reply.op === "M") {
       this.#latest?.clear();
       this.binding.close();
@@ -1213,6 +1231,7 @@ function dial(address, settings, onSocket, isIdle) {
     const socket = open(address, settings);
     const reader = new ReplyReader();
     let sent = 0;
+    let authToken = "";
     const fail = (error) => {
       stopWaiting();
       socket.destroy();
@@ -1233,12 +1252,13 @@ function dial(address, settings, onSocket, isIdle) {
     socket.setNoDelay(true);
     socket.setKeepAlive(true, settings.pingIntervalMs);
     socket.once(settings.tls ? "secureConnect" : "connect", () => {
+      authToken = settings.authToken();
       sent = now();
       socket.write(encodeRequest({
         op: "H",
         id: HELLO_ID,
         version: VERSION,
-        auth: settings.authToken,
+        auth: authToken,
         owner: settings.owner,
         software: SOFTWARE,
         options: LIST_NODES | ANSWERS_CHALLENGES
@@ -1253,7 +1273,7 @@ function dial(address, settings, onSocket, isIdle) {
         checkWelcome(welcome, address);
         stopWaiting();
         socket.off("data", onData).off("close", onClose);
-        resolve(new Connection({ socket, reader, welcome, sent, address: address.name }, settings));
+        resolve(new Connection({ socket, reader, welcome, sent, authToken, address: address.name }, settings));
       } catch (error) {
         fail(httpError(chunk.toString()) ?? error);
       }
@@ -1373,6 +1393,7 @@ var Member = class {
           silent: () => seekSuccessor(this.#roster, connection),
           ended: (reason) => {
             this.#roster.left(this, reason);
+            if (connection.tokenReplaced) this.want();
             resolve(void 0);
           }
         });
@@ -2313,6 +2334,9 @@ var Trip = class {
       if (now() >= this.until) throw this.noActive();
       this.#late++;
       connection.doubt();
+    } else if (!reply && connection.tokenReplaced) {
+      this.#forgive(sent, STEADY_DROPPED_MS);
+      await this.#sleep(DROP_PAUSE_MS);
     } else if (!reply) {
       await this.#dropped(sent);
     } else if (reply.replaced) {
@@ -3374,12 +3398,15 @@ function linger(call, ms) {
 // clients/js/src/env.js
 var import_node_fs = require("node:fs");
 var import_node_net3 = __toESM(require("node:net"), 1);
+var import_node_path2 = require("node:path");
 var import_node_tls2 = __toESM(require("node:tls"), 1);
 var LOOPBACK = "127.0.0.1";
+var MAX_TOKEN_FILE_BYTES = 2 ** 20;
 var trim = (text = "") => text.replace(/^[\s\u0085\u200b]+|[\s\u0085\u200b]+$/g, "");
 function withEnv(env, given) {
-  const { addresses = readAddresses2(env), authToken = readAuthToken(env) } = given;
-  return { ...given, addresses, authToken, tls: readTls(env, given.tls) };
+  const { addresses = readAddresses2(env) } = given;
+  const auth = given.authToken === void 0 ? readAuthOptions(env) : {};
+  return { ...given, addresses, ...auth, tls: readTls(env, given.tls) };
 }
 function readAddresses2(env) {
   const list = trim(env.HOLDFAST_ADDRS);
@@ -3403,13 +3430,30 @@ function readAddress(entry) {
   if (!address || !(import_node_net3.default.isIP(address.host) || /^[\w.-]+$/.test(address.host))) throw bad("is not HOST:PORT, HOST or PORT");
   return address.name;
 }
-function readAuthToken(env) {
+function readAuthOptions(env) {
   const literal = trim(env.HOLDFAST_AUTH_TOKEN);
   const file = trim(env.HOLDFAST_AUTH_TOKEN_FILE);
   if (literal && file) throw invalid("HOLDFAST_AUTH_TOKEN and HOLDFAST_AUTH_TOKEN_FILE", "both are set; unset one");
-  const name = file ? "HOLDFAST_AUTH_TOKEN_FILE" : "HOLDFAST_AUTH_TOKEN";
-  const token = file ? trim(readText(name, file)) : literal;
-  if (file && !token) throw invalid(name, "the file is empty");
+  if (!file) return { authToken: checkToken("HOLDFAST_AUTH_TOKEN", literal) };
+  let last = readTokenFile(file);
+  const path = (0, import_node_path2.resolve)(file);
+  const reload = () => {
+    try {
+      const stats = (0, import_node_fs.statSync)(path);
+      if (stats.isFile() && stats.size <= MAX_TOKEN_FILE_BYTES) last = readTokenFile(path);
+    } catch {
+    }
+    return last;
+  };
+  return { authToken: last, [RELOAD_TOKEN]: reload };
+}
+function readTokenFile(file) {
+  const name = "HOLDFAST_AUTH_TOKEN_FILE";
+  const token = trim(readText(name, file));
+  if (!token) throw invalid(name, "the file is empty");
+  return checkToken(name, token);
+}
+function checkToken(name, token) {
   if (Buffer.byteLength(token) > MAX_AUTH_BYTES) throw invalid(name, `the token is longer than ${MAX_AUTH_BYTES} bytes`);
   return token;
 }

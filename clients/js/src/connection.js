@@ -63,6 +63,7 @@ const PATIENT_SILENCE_MS = 300;
 /** How often they are asked until something is heard. */
 export const SEEK_EVERY_MS = 250;
 
+const UNAUTHENTICATED = 2;
 const NOT_ALLOWED = 3; // the active's answer to those it does not let have the key
 
 const MAX_PENDING = 2 ** 20;
@@ -74,6 +75,11 @@ export class Connection {
   /** Known not to be the active. The roster's. */
   standby = false;
   ended = false;
+  /**
+   * A node has refused an auth token that the client no longer uses. The connection is dropped like any other, so its
+   * requests are repeated and its locks are reattached under the usual time limits.
+   */
+  tokenReplaced = false;
   /** The sending of the latest request that was answered, except those for holders. */
   answered;
   /** For the bound locks that it confirms from now on. */
@@ -82,6 +88,7 @@ export class Connection {
   #socket;
   #reader;
   #settings;
+  #authToken;
   /** @type {Map<number, Call>} */
   #calls = new Map();
   #lastId = 0;
@@ -103,13 +110,15 @@ export class Connection {
    * @param {import("./wire.js").ReplyReader} made.reader
    * @param {Reply} made.welcome
    * @param {number} made.sent when the hello was
+   * @param {string} made.authToken as sent in the hello
    * @param {string} made.address
    * @param {import("./options.js").Settings} settings
    */
-  constructor({ socket, reader, welcome, sent, address }, settings) {
+  constructor({ socket, reader, welcome, sent, authToken, address }, settings) {
     this.#socket = socket;
     this.#reader = reader;
     this.#settings = settings;
+    this.#authToken = authToken;
     this.welcome = welcome;
     this.address = address;
     /** What tells nodes apart: a node may have several addresses. */
@@ -154,6 +163,12 @@ export class Connection {
 
   /** @param {Reply} reply */
   #take(reply) {
+    // A node refuses the requests of a revoked token before it closes the connection.
+    const refused = reply.status === "X" && (reply.code === UNAUTHENTICATED || reply.code === NOT_ALLOWED);
+    if (refused && this.#settings.authToken() !== this.#authToken) {
+      this.tokenReplaced = true;
+      throw new Error("the auth token was replaced");
+    }
     if (reply.status === "M" || reply.op === "M") {
       this.#latest?.clear(); // a node that steps down has replicated everything
       this.binding.close();

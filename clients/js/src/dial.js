@@ -30,6 +30,7 @@ export function dial(address, settings, onSocket, isIdle) {
     const socket = open(address, settings);
     const reader = new ReplyReader();
     let sent = 0;
+    let authToken = "";
     /** @param {unknown} error */
     const fail = (error) => {
       stopWaiting();
@@ -52,9 +53,10 @@ export function dial(address, settings, onSocket, isIdle) {
     socket.setNoDelay(true);
     socket.setKeepAlive(true, settings.pingIntervalMs);
     socket.once(settings.tls ? "secureConnect" : "connect", () => {
+      authToken = settings.authToken();
       sent = now();
       socket.write(encodeRequest({
-        op: "H", id: HELLO_ID, version: VERSION, auth: settings.authToken, owner: settings.owner, software: SOFTWARE,
+        op: "H", id: HELLO_ID, version: VERSION, auth: authToken, owner: settings.owner, software: SOFTWARE,
         options: LIST_NODES | ANSWERS_CHALLENGES,
       }));
     });
@@ -68,7 +70,7 @@ export function dial(address, settings, onSocket, isIdle) {
         checkWelcome(welcome, address);
         stopWaiting();
         socket.off("data", onData).off("close", onClose); // a late error is followed by a close, which counts then
-        resolve(new Connection({ socket, reader, welcome, sent, address: address.name }, settings));
+        resolve(new Connection({ socket, reader, welcome, sent, authToken, address: address.name }, settings));
       } catch (error) {
         fail(httpError(chunk.toString()) ?? error);
       }

@@ -1,13 +1,15 @@
 // The client's settings from environment variables, read as the CLI reads them.
 
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import net from "node:net";
+import { resolve as resolvePath } from "node:path";
 import tls from "node:tls";
-import { DEFAULT_PORT, invalid, MAX_ADDRESSES, MAX_AUTH_BYTES, parseAddress } from "./options.js";
+import { DEFAULT_PORT, invalid, MAX_ADDRESSES, MAX_AUTH_BYTES, parseAddress, RELOAD_TOKEN } from "./options.js";
 
 /** @typedef {Record<string, string | undefined>} Env */
 
 const LOOPBACK = "127.0.0.1";
+const MAX_TOKEN_FILE_BYTES = 2 ** 20; // a larger file is not read again
 
 /** Removes surrounding white space, byte order marks and zero-width spaces. */
 const trim = (text = "") => text.replace(/^[\s\u0085\u200b]+|[\s\u0085\u200b]+$/g, "");
@@ -20,8 +22,9 @@ const trim = (text = "") => text.replace(/^[\s\u0085\u200b]+|[\s\u0085\u200b]+$/
  * @returns {Record<string, any>}
  */
 export function withEnv(env, given) {
-  const { addresses = readAddresses(env), authToken = readAuthToken(env) } = given;
-  return { ...given, addresses, authToken, tls: readTls(env, given.tls) };
+  const { addresses = readAddresses(env) } = given;
+  const auth = given.authToken === undefined ? readAuthOptions(env) : {};
+  return { ...given, addresses, ...auth, tls: readTls(env, given.tls) };
 }
 
 /**
@@ -60,15 +63,40 @@ function readAddress(entry) {
 
 /**
  * @param {Env} env
- * @returns {string} empty if there is none
+ * @returns {{ authToken: string, [RELOAD_TOKEN]?: () => string }} the token is empty if there is none
  */
-function readAuthToken(env) {
+function readAuthOptions(env) {
   const literal = trim(env.HOLDFAST_AUTH_TOKEN);
   const file = trim(env.HOLDFAST_AUTH_TOKEN_FILE);
   if (literal && file) throw invalid("HOLDFAST_AUTH_TOKEN and HOLDFAST_AUTH_TOKEN_FILE", "both are set; unset one");
-  const name = file ? "HOLDFAST_AUTH_TOKEN_FILE" : "HOLDFAST_AUTH_TOKEN";
-  const token = file ? trim(readText(name, file)) : literal;
-  if (file && !token) throw invalid(name, "the file is empty");
+  if (!file) return { authToken: checkToken("HOLDFAST_AUTH_TOKEN", literal) };
+  let last = readTokenFile(file);
+  const path = resolvePath(file); // the program may change its directory
+  const reload = () => {
+    try {
+      const stats = statSync(path);
+      if (stats.isFile() && stats.size <= MAX_TOKEN_FILE_BYTES) last = readTokenFile(path); // a pipe would block
+    } catch {
+      // The file may be missing or invalid while it is replaced.
+    }
+    return last;
+  };
+  return { authToken: last, [RELOAD_TOKEN]: reload };
+}
+
+/** @param {string} file */
+function readTokenFile(file) {
+  const name = "HOLDFAST_AUTH_TOKEN_FILE";
+  const token = trim(readText(name, file));
+  if (!token) throw invalid(name, "the file is empty");
+  return checkToken(name, token);
+}
+
+/**
+ * @param {string} name of the variable
+ * @param {string} token
+ */
+function checkToken(name, token) {
   if (Buffer.byteLength(token) > MAX_AUTH_BYTES) throw invalid(name, `the token is longer than ${MAX_AUTH_BYTES} bytes`);
   return token;
 }

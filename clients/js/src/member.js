@@ -79,6 +79,7 @@ export class Member {
           silent: () => seekSuccessor(this.#roster, connection),
           ended: (reason) => {
             this.#roster.left(this, reason);
+            if (connection.tokenReplaced) this.want();
             resolve(undefined);
           },
         });

@@ -7,6 +7,8 @@ import { CONTROLS, MAX_KEY_BYTES, MAX_OWNER_BYTES, MAX_VALUE_BYTES, TICKET_BYTES
 export const DEFAULT_PORT = 7620;
 export const MAX_ADDRESSES = 64;
 export const MAX_AUTH_BYTES = 4096; // a hello with the longest owner stays well within one frame
+/** The key of an internal option: a function that reads the auth token from its file again. */
+export const RELOAD_TOKEN = Symbol("reload the auth token");
 const DAY_MS = 86_400_000;
 const U32 = 2 ** 32 - 1;
 
@@ -25,7 +27,7 @@ export const CLIENT_OPTIONS = [
  * @typedef {object} Settings
  * @property {Address[]} addresses
  * @property {string} owner
- * @property {string} authToken
+ * @property {() => string} authToken returns the current one
  * @property {Record<string, any> | null} tls
  * @property {number} reconnectMs
  * @property {number} releaseRetryMs
@@ -144,7 +146,7 @@ export function readClientOptions(addresses, given) {
   return {
     addresses: readAddresses(addresses),
     owner: checkText("owner", readTyped(options, "owner", "string", defaultOwner()), 0, MAX_OWNER_BYTES),
-    authToken,
+    authToken: /** @type {any} */ (options)[RELOAD_TOKEN] ?? (() => authToken),
     tls: tls === true ? {} : tls || null,
     reconnectMs: readNumber(options, "reconnectMs", 1, DAY_MS, 3000),
     releaseRetryMs: readNumber(options, "releaseRetryMs", 1, DAY_MS, 5000),

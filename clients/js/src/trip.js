@@ -305,6 +305,9 @@ export class Trip {
       if (now() >= this.until) throw this.noActive();
       this.#late++;
       connection.doubt();
+    } else if (!reply && connection.tokenReplaced) {
+      this.#forgive(sent, STEADY_DROPPED_MS);
+      await this.#sleep(DROP_PAUSE_MS); // it does not count as a failure
     } else if (!reply) {
       await this.#dropped(sent);
     } else if (reply.replaced) {

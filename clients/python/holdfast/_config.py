@@ -7,7 +7,7 @@ import os
 import socket
 import ssl
 import sys
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import NamedTuple
@@ -32,6 +32,12 @@ def in_seconds(duration: Duration) -> float:
     return duration.total_seconds() if isinstance(duration, timedelta) else duration
 
 
+class FileToken(str):
+    """An auth token from a file. It is a string so that it passes through the constructors as `auth_token`."""
+
+    reload: Callable[[], str]
+
+
 @dataclass(frozen=True)
 class Config:
     """The settings of a client. Times are in seconds."""
@@ -48,6 +54,9 @@ class Config:
     patient: bool
     follow: bool
     observer: Observer | None
+
+    def current_auth_token(self) -> str:
+        return self.auth_token.reload() if isinstance(self.auth_token, FileToken) else self.auth_token
 
 
 def make_config(

@@ -136,6 +136,11 @@ class Listener(Protocol):
     def ended(self, connection: Connection) -> None: ...
 
 
+class TokenReplacedError(ConnectionError):
+    """A node has refused an auth token that the client no longer uses. The connection is dropped like any other, so its
+    requests are repeated and its locks are reattached under the usual time limits."""
+
+
 class Connection(asyncio.BufferedProtocol):
     """A connection from its socket on; `hello` comes first."""
 
@@ -153,6 +158,7 @@ class Connection(asyncio.BufferedProtocol):
         self.closed: asyncio.Future[bool] = self.loop.create_future()
 
         self._config = config
+        self._auth_token = ""  # as sent in the hello
         self._listener = listener
         self._reported = reported  # what the welcome must match; None = accept any node
         self._transport: asyncio.Transport | None = None
@@ -200,7 +206,8 @@ class Connection(asyncio.BufferedProtocol):
         id = _wire.HELLO_ID
         owner = default_owner() if self._config.owner is None else self._config.owner
         options = _wire.LIST_NODES | _wire.ANSWERS_CHALLENGES
-        frame = _wire.hello(id, self._config.auth_token.encode(), owner.encode(), SOFTWARE.encode(), options)
+        self._auth_token = self._config.current_auth_token()
+        frame = _wire.hello(id, self._auth_token.encode(), owner.encode(), SOFTWARE.encode(), options)
         call = self._send("H", id, b"", frame)
         await call.wait()
         reply = call.reply
@@ -320,7 +327,7 @@ class Connection(asyncio.BufferedProtocol):
         except _wire.FrameError as error:
             # Some HTTP servers send no header to whom they do not understand.
             self.close(PortError(self._received) if self._received.startswith((b"HTTP/", b"<")) else error)
-        except _errors.ServerError as error:
+        except (_errors.ServerError, TokenReplacedError) as error:
             self.close(error)
         del self._received[:at]
 
@@ -328,6 +335,10 @@ class Connection(asyncio.BufferedProtocol):
         # Checked here and not in `hello`, which resumes only after the pushes that arrive with the welcome are handled.
         if self._reported and reply.kind == _wire.WELCOME and not self._reported.matches(reply):
             raise _wire.FrameError("not a node of the cluster that reported this address")
+        # A node refuses the requests of a revoked token before it closes the connection.
+        refused = reply.is_error and reply.code in (_wire.UNAUTHENTICATED, _wire.NOT_ALLOWED)
+        if refused and self._config.current_auth_token() != self._auth_token:
+            raise TokenReplacedError("the auth token was replaced")
         if reply.is_moved or reply.kind == _wire.NODE_MOVED:  # whoever hands over has told everything
             self._latest.clear()
             self._binding.close()

@@ -7,10 +7,12 @@ import ipaddress
 import os
 import re
 import ssl
+from contextlib import suppress
 from typing import Any
 
-from ._config import DEFAULT_ADDRESS, DEFAULT_PORT, MAX_ADDRESSES, MAX_AUTH, split_address
+from ._config import DEFAULT_ADDRESS, DEFAULT_PORT, MAX_ADDRESSES, MAX_AUTH, FileToken, split_address
 
+_MAX_TOKEN_FILE = 1 << 20  # bytes; a larger file is not read again
 _BLANK = r"\s\ufeff\u200b"  # white space, byte order marks and zero-width spaces
 _TRUE = ("true", "yes", "on", "1", "t", "y")
 _FALSE = ("false", "no", "off", "0", "f", "n", "")
@@ -74,13 +76,32 @@ def _is_ipv6(text: str) -> bool:
 
 
 def _auth_token() -> str:
-    name = "HOLDFAST_AUTH_TOKEN"
-    token = _variable(name)
-    if _variable("HOLDFAST_AUTH_TOKEN_FILE"):
-        if token:
-            raise ValueError("HOLDFAST_AUTH_TOKEN and HOLDFAST_AUTH_TOKEN_FILE are both set: unset one")
-        name = "HOLDFAST_AUTH_TOKEN_FILE"
-        token = _read_file(name)
+    token, path = _variable("HOLDFAST_AUTH_TOKEN"), _variable("HOLDFAST_AUTH_TOKEN_FILE")
+    if token and path:
+        raise ValueError("HOLDFAST_AUTH_TOKEN and HOLDFAST_AUTH_TOKEN_FILE are both set: unset one")
+    return _file_token(path) if path else _check_token("HOLDFAST_AUTH_TOKEN", token)
+
+
+def _file_token(path: str) -> FileToken:
+    """Reads the token file. A reload returns the last valid token if the file is missing or invalid, as it may be while it
+    is replaced, or if it is a pipe, which would block."""
+    name = "HOLDFAST_AUTH_TOKEN_FILE"
+    last = _check_token(name, _read_file(name, path))
+    path = os.path.abspath(path)  # the program may change its directory
+
+    def reload() -> str:
+        nonlocal last
+        with suppress(OSError, ValueError):
+            if os.path.isfile(path) and os.path.getsize(path) <= _MAX_TOKEN_FILE:
+                last = _check_token(name, _read_file(name, path))
+        return last
+
+    token = FileToken(last)
+    token.reload = reload
+    return token
+
+
+def _check_token(name: str, token: str) -> str:
     if re.search(r"[\ud800-\udfff]", token) or len(token.encode()) > MAX_AUTH:
         raise ValueError(f"{name}: the token must be UTF-8 text of at most {MAX_AUTH} bytes")
     return token
@@ -98,7 +119,7 @@ def _tls(required: bool) -> ssl.SSLContext | bool:
         raise ValueError("HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY: set both or neither")
     try:
         # Comments between the certificates may have characters that the ssl module refuses.
-        pem = _read_file("HOLDFAST_TLS_CA").encode("ascii", "replace").decode() if ca else None
+        pem = _read_file("HOLDFAST_TLS_CA", ca).encode("ascii", "replace").decode() if ca else None
         context = ssl.create_default_context(cadata=pem)
     except ssl.SSLError:
         raise ValueError("HOLDFAST_TLS_CA: the file holds no PEM certificate") from None
@@ -114,10 +135,10 @@ def _variable(name: str) -> str:
     return _trim(os.environ.get(name, ""))
 
 
-def _read_file(name: str) -> str:
+def _read_file(name: str, path: str) -> str:
     """Returns the text of the file that a variable names. Errors omit the path, which may be a misplaced secret."""
     try:
-        with open(_variable(name), "rb") as file:
+        with open(path, "rb") as file:
             data = file.read()
     except OSError as error:
         raise ValueError(f"{name}: cannot read the file: {error.strerror}") from None

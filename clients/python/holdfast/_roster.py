@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from . import _errors
 from ._config import Config, split_address
-from ._connection import Connection, Listener, PortError
+from ._connection import Connection, Listener, PortError, TokenReplacedError
 from ._member import MIN_KICK, Member
 from ._observe import report
 from ._scouts import Scouts
@@ -225,6 +225,8 @@ class Roster:
         if member is None:
             return
         member.connection, member.error = None, connection.error
+        if isinstance(connection.error, TokenReplacedError):
+            member.kick()
         if not self.closing:
             log.info("disconnected from %s: %s", member.address, connection.error)
         report(self.config.observer, "disconnected", address=member.address, node=member.node, error=connection.error)

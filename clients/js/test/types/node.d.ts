@@ -50,6 +50,7 @@ declare module "node:crypto" {
 
 declare module "node:fs" {
   export function readFileSync(path: string): Buffer;
+  export function statSync(path: string): { size: number; isFile(): boolean };
 }
 
 declare module "node:os" {
@@ -58,6 +59,7 @@ declare module "node:os" {
 
 declare module "node:path" {
   export function basename(path: string): string;
+  export function resolve(path: string): string;
 }
 
 interface Buffer extends Uint8Array {
