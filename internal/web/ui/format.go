@@ -2,6 +2,7 @@ package ui
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -131,6 +132,21 @@ func splitInvisible(text string) []textSegment {
 		all = append(all, textSegment{Text: text[plain:]})
 	}
 	return all
+}
+
+// numberPattern matches a number of several digits, including dotted ones such as IPv4 addresses.
+var numberPattern = regexp.MustCompile(`\d(\.?\d)+`)
+
+// splitBeforeNumbers splits text where a line may break. A number that does not fit on a line then
+// moves to the next as a whole.
+func splitBeforeNumbers(text string) (parts []string) {
+	start := 0
+	for _, match := range numberPattern.FindAllStringIndex(text, -1) {
+		if match[0] > 0 {
+			parts, start = append(parts, text[start:match[0]]), match[0]
+		}
+	}
+	return append(parts, text[start:])
 }
 
 // isBlankGraphic reports whether r renders as nothing or as unusual whitespace, although Unicode

@@ -104,11 +104,11 @@ func newKeyPage(v *locks.KeyView, now locks.Time, isOperator, canAct bool) keyPa
 }
 
 func newHolderRow(key string, h *locks.HolderView, now locks.Time, isOperator, canAct bool) holderRow {
-	held := now.Sub(h.Since)
+	held, percent := now.Sub(h.Since), leasePercent(h, now)
 	row := holderRow{
 		Owner: h.Origin.Owner, Remote: orDefault(h.Origin.Remote, "–"), Transport: orDefault(h.Origin.Transport, "–"),
 		Identity: h.Origin.Identity, Token: "hidden", HeldFor: formatDuration(held), Lease: formatDuration(h.Lease),
-		LeasePercent: leasePercent(h, now), LeaseLow: h.Lease < lowLeaseThreshold, Shared: h.Shared,
+		LeasePercent: percent, LeaseLow: percent < lowLeasePercent, Shared: h.Shared,
 		Extended: "no extension seen", Connection: h.Connection, Value: h.Origin.Value,
 	}
 	if n, ok := h.Slot.Number(); ok {

@@ -56,7 +56,8 @@ type keyRow struct {
 	URL          string
 	Mode         string
 	Owner        string
-	MoreHolders  string
+	MoreHolders  string // such as "+2", or "(3 of 4 slots)" for a semaphore
+	Value        string
 	Token        string
 	HeldFor      string
 	Lease        string
@@ -141,7 +142,7 @@ func (u *UI) serveKeys(w http.ResponseWriter, r *http.Request) {
 	found := viewer.findKeys(rows, &q.Query)
 	page := newKeysPage(q, found, rows.At, viewer.isOperator)
 	for i := range found.Rows {
-		page.Rows[i].LeasePercent = u.rowLeasePercent(&found.Rows[i])
+		u.addHolderDetails(&page.Rows[i], &found.Rows[i])
 	}
 	if found.Total == 0 {
 		page.UnknownOwner = viewer.checkOwner(page.Filter.Owner)
@@ -154,20 +155,21 @@ func (u *UI) serveKeys(w http.ResponseWriter, r *http.Request) {
 	writePage(w, r, http.StatusOK, keysView(page))
 }
 
-// maxHoldersForLeaseBar limits the work per row, because Node.View sorts all holders of a key.
-const maxHoldersForLeaseBar = 256
+// maxHoldersForDetails limits the work per row, because Node.View visits all holders of a key.
+const maxHoldersForDetails = 256
 
-// rowLeasePercent looks up the row's holder, because a row lacks its last extension. It returns nil
-// if that holder has gone or the key has too many.
-func (u *UI) rowLeasePercent(r *locks.Row) *int {
-	if r.Holders > maxHoldersForLeaseBar {
-		return nil
+// addHolderDetails looks up r's holder, because r lacks its value and its last extension. It does
+// nothing if that holder has gone or the key has too many.
+func (u *UI) addHolderDetails(row *keyRow, r *locks.Row) {
+	if r.Holders > maxHoldersForDetails {
+		return
 	}
 	v, _, _ := u.cfg.Node.View([]byte(r.Key), 1, 0)
 	if len(v.Holders) == 0 || v.Holders[0].Token != r.Token {
-		return nil
+		return
 	}
-	return new(leasePercent(&v.Holders[0], u.cfg.Node.Now()))
+	percent := leasePercent(&v.Holders[0], u.cfg.Node.Now())
+	row.Value, row.LeasePercent, row.LeaseLow = v.Holders[0].Origin.Value, &percent, percent < lowLeasePercent
 }
 
 func newKeysPage(q *keysQuery, found order.Page, at locks.Time, isOperator bool) keysPage {
@@ -263,12 +265,13 @@ func newKeyRow(r *locks.Row, at locks.Time, isOperator bool) keyRow {
 		if isOperator {
 			row.Token = formatToken(r.Token)
 		}
-		if r.Holders > 1 {
+		if r.Mode == locks.ModeSemaphore {
+			row.MoreHolders = "(" + formatInt(r.Holders) + " of " + formatInt(r.Slots) + " slots)"
+		} else if r.Holders > 1 {
 			row.MoreHolders = "+" + formatInt(r.Holders-1)
 		}
 		left, held := max(r.LeaseEnds.Sub(at), 0), at.Sub(r.HeldSince)
 		row.HeldFor, row.Lease = formatDuration(held), formatDuration(left)
-		row.LeaseLow = left < lowLeaseThreshold
 	}
 	if r.Waiters > 0 {
 		row.OldestWait = formatDuration(at.Sub(r.OldestWait))
@@ -276,8 +279,9 @@ func newKeyRow(r *locks.Row, at locks.Time, isOperator bool) keyRow {
 	return row
 }
 
-// lowLeaseThreshold is the remaining time below which a lease is highlighted.
-const lowLeaseThreshold = 5 * time.Second
+// lowLeasePercent is the remaining share below which a lease is highlighted. Automatic extension
+// keeps a lease well above it.
+const lowLeasePercent = 20
 
 // percentOf returns part as a percentage of whole, clamped to 0 to 100.
 func percentOf(part, whole time.Duration) int {

@@ -44,6 +44,7 @@ type nodeRow struct {
 	Epoch        string
 	Seq          string
 	Lag          string
+	LagTime      string // "" unless the node is behind
 	Synced       bool
 	Reason       string
 	Refused      string
@@ -217,7 +218,7 @@ func newNodeRow(m *node.Member, now time.Time, frozen bool) nodeRow {
 	}
 	switch {
 	case m.Alive && m.Behind > 0:
-		row.Lag = pluralize(int(m.Behind), "event") + ", " + formatDuration(m.Lag)
+		row.Lag, row.LagTime = pluralize(int(m.Behind), "event"), formatDuration(m.Lag)
 	case m.Alive && m.Synced:
 		row.Lag = "in sync"
 	case m.Alive:
