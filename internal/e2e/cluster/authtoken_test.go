@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"holdfast/client"
-	"holdfast/internal/connenv"
 	"holdfast/internal/harness"
 )
 
@@ -47,8 +46,9 @@ func startAuthCluster(t *testing.T, named bool, env ...string) *authCluster {
 	return a
 }
 
+// write replaces a file atomically.
 func (a *authCluster) write(file, content string) {
-	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+	if err := errors.Join(os.WriteFile(file+".new", []byte(content), 0o600), os.Rename(file+".new", file)); err != nil {
 		a.t.Fatal(err)
 	}
 }
@@ -72,12 +72,13 @@ func (a *authCluster) accept(tokens ...string) {
 	}
 }
 
+func (a *authCluster) clientToken() string {
+	token, _ := os.ReadFile(a.clientFile)
+	return string(token)
+}
+
 func (a *authCluster) newClient(addrs ...string) *client.Client {
-	token, err := connenv.TokenFile(a.clientFile)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	c, err := client.New(addrs, client.WithAuthTokenFunc(token))
+	c, err := client.New(addrs, client.WithAuthTokenFunc(a.clientToken))
 	if err != nil {
 		a.t.Fatal(err)
 	}
@@ -87,10 +88,9 @@ func (a *authCluster) newClient(addrs ...string) *client.Client {
 
 // awaitWaiters waits until n has that many waiters for key.
 func (a *authCluster) awaitWaiters(n *node, key string, count int) {
-	token, _ := os.ReadFile(a.clientFile)
 	harness.Poll(a.t, "the waiters", func() bool {
 		r, _ := http.NewRequest(http.MethodGet, n.url()+"/v1/lock?key="+key, nil)
-		r.Header.Set("Authorization", "Bearer "+string(token))
+		r.Header.Set("Authorization", "Bearer "+a.clientToken())
 		r.Close = true
 		response, err := http.DefaultClient.Do(r)
 		if err != nil {
