@@ -105,7 +105,7 @@ func discoverHTTP(ctx context.Context, list string, cfg session.Config, local bo
 
 // discoverNative fills in t's native addresses from a list of HTTP addresses. It retries for
 // reachTimeout, in case the server is still starting.
-func (t *connTarget) discoverNative(list string, warn func(string, ...any)) error {
+func (t *connTarget) discoverNative(list string, route httpapi.Route, warn func(string, ...any)) error {
 	bases, err := parseHTTPAddrs(list, t.session.TLS != nil)
 	if err != nil {
 		return err
@@ -114,7 +114,7 @@ func (t *connTarget) discoverNative(list string, warn func(string, ...any)) erro
 	cfg.Timeout = discoveryTimeout
 	for deadline := time.Now().Add(reachTimeout); ; time.Sleep(retryPause) {
 		found, errs := fanout.Each(context.Background(), bases, discoveryGrace, func(ctx context.Context, base *url.URL) (discover.Native, error) {
-			return discover.NativePort(ctx, base, cfg)
+			return discover.NativePort(ctx, base, route, cfg)
 		})
 		err := errors.Join(errs...)
 		switch refused, _ := errors.AsType[*httpapi.Problem](err); {

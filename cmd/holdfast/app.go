@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net/http"
 	"strings"
 	"sync"
 
-	"holdfast/cmd/holdfast/internal/session"
 	"holdfast/internal/escape"
 	"holdfast/internal/parse"
 )
@@ -24,7 +24,8 @@ type app struct {
 	verbose  bool
 	logLevel slog.LevelVar // minimum level of the client's logger
 
-	loadCredentials func() (session.Config, error)
+	loadCredentials func() (credentials, error)
+	loadHeaders     func() (func() http.Header, error)
 	addrWarningOnce sync.Once
 	clientTarget    *connTarget // the target of the client that connect created
 }
@@ -32,6 +33,7 @@ type app struct {
 func newApp(environ []string, stdout, stderr io.Writer) *app {
 	a := &app{environ: environ, stdout: stdout, stderr: stderr}
 	a.loadCredentials = sync.OnceValues(a.readCredentials)
+	a.loadHeaders = sync.OnceValues(a.readHeaders)
 	a.logLevel.Set(slog.LevelDebug)
 	return a
 }

@@ -150,6 +150,9 @@ func (a *app) benchServer(cmd *cobra.Command, f *benchFlags) (c bench.Config, er
 	if c.Session, err = a.sessionConfig(""); err != nil {
 		return c, err
 	}
+	if c.Route, err = a.route(&a.conn.http); err != nil {
+		return c, err
+	}
 	bases, err := a.httpBaseURLs(cmd.Context(), &a.conn.http, c.Session)
 	if err == nil {
 		c.URL, c.Addr = bases[0], bases[0].String()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"holdfast/client"
@@ -17,9 +18,10 @@ func (a *app) connect(owner string, extra ...client.Option) (*client.Client, err
 		return nil, err
 	}
 	a.clientTarget = t
+	creds, _ := a.loadCredentials() // resolveTarget has checked them
 	options := []client.Option{
 		client.WithLogger(a.logger()), client.WithPatience(),
-		client.WithAuthToken(t.session.AuthToken),
+		client.WithAuthTokenFunc(creds.authToken),
 	}
 	if owner != "" {
 		options = append(options, client.WithOwner(owner))
@@ -55,10 +57,10 @@ func (a *app) awaitReachable(ctx context.Context, c *client.Client, anyNode bool
 		if !errors.Is(err, client.ErrNoActive) || errors.Is(err, client.ErrUnauthorized) || ctx.Err() != nil {
 			return err
 		}
-		if probeErr := a.probeAddrs(ctx); probeErr != nil {
-			err = probeErr
-		} else if anyNode {
+		if ready, probeErr := a.probeUntilReady(ctx, c); ready || probeErr == nil && anyNode {
 			return nil
+		} else if probeErr != nil {
+			err = probeErr
 		}
 		if errors.Is(err, session.ErrNotHoldfast) || time.Now().After(deadline) {
 			return err
@@ -66,12 +68,26 @@ func (a *app) awaitReachable(ctx context.Context, c *client.Client, anyNode bool
 	}
 }
 
+// probeUntilReady is probeAddrs, but ends as soon as c is ready. A probe may take seconds.
+func (a *app) probeUntilReady(ctx context.Context, c *client.Client) (ready bool, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var waiting sync.WaitGroup
+	waiting.Go(func() {
+		if ready = c.Ready(ctx) == nil; ready {
+			cancel()
+		}
+	})
+	err = a.probeAddrs(ctx)
+	cancel()
+	waiting.Wait()
+	return ready, err
+}
+
 // probeAddrs returns the connection error of each address, or nil if any node responds.
 func (a *app) probeAddrs(ctx context.Context) error {
-	t := *a.clientTarget
-	t.session.Timeout = reachProbeInterval
 	var errs []error
-	for _, r := range pingAll(ctx, &t, 0, 0) {
+	for _, r := range pingAll(ctx, a.clientTarget, 0, 0) {
 		if r.err == nil {
 			return nil
 		}

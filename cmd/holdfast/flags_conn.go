@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -41,6 +42,8 @@ type connFlags struct {
 func (c *connFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&c.addrs, "addr", "", "native `addresses` of the nodes, or http(s) URLs, separated by commas\n(default $HOLDFAST_ADDRS, then "+defaultAddr+")")
 	flags.StringVar(&c.authTokenFile, "auth-token-file", "", "`file` with the auth token\n(default $HOLDFAST_AUTH_TOKEN or the file $HOLDFAST_AUTH_TOKEN_FILE)")
+	flags.StringVar(&c.proxy, "proxy", "", "`URL` of an outbound proxy for HTTP addresses, or \"env\" for\n$HTTPS_PROXY and $NO_PROXY (default $HOLDFAST_PROXY)")
+	flags.StringVar(&c.headersFile, "headers-file", "", "`file` with extra HTTP headers for an ingress, one \"Name: value\" per line\n(default $HOLDFAST_HEADERS or the file $HOLDFAST_HEADERS_FILE)")
 	flags.BoolVar(&c.tls.On, "tls", false, "use TLS; implied by the --tls-... flags\n(default $HOLDFAST_TLS, or whether one of their variables is set)")
 	flags.StringVar(&c.tls.CA, "tls-ca", "", "`file` with the CA certificates for verifying the server\n(default $HOLDFAST_TLS_CA, then the system's)")
 	flags.StringVar(&c.tls.Cert, "tls-cert", "", "`file` with the client certificate, for mutual TLS (default $HOLDFAST_TLS_CERT)")
@@ -63,25 +66,29 @@ func (a *app) resolveTarget(owner string) (*connTarget, error) {
 	if err != nil {
 		return nil, err
 	}
+	route, err := a.route(&a.conn.http)
+	if err != nil {
+		return nil, err
+	}
 	t := &connTarget{session: cfg}
 	switch native, http := a.addressLists(&a.conn.http); {
 	case isURLList(native):
-		err = t.useTunnel(native)
+		err = t.useTunnel(native, route)
 	case native != "":
 		t.addrs, err = parseAddrs(native)
 	default:
-		err = t.discoverNative(http, a.warn)
+		err = t.discoverNative(http, route, a.warn)
 	}
 	return t, err
 }
 
 // useTunnel makes t reach the native protocol over WebSockets, at a list of URLs.
-func (t *connTarget) useTunnel(list string) error {
+func (t *connTarget) useTunnel(list string, route httpapi.Route) error {
 	bases, err := parseHTTPAddrs(list, t.session.TLS != nil)
 	for _, base := range bases {
 		t.addrs = append(t.addrs, base.String())
 	}
-	tunnel := httpapi.Config{Bases: bases, TLS: t.session.TLS, Software: t.session.Software}
+	tunnel := httpapi.Config{Bases: bases, TLS: t.session.TLS, Software: t.session.Software, Route: route}
 	t.session.Dial = func(ctx context.Context, _, base string) (net.Conn, error) {
 		nc, err := tunnel.DialTunnel(ctx, base)
 		return nc, explainHTTPSError(err)
@@ -96,22 +103,26 @@ func isURLList(list string) bool {
 	return len(entries) > 0 && !slices.ContainsFunc(entries, func(entry string) bool { return !connenv.IsURL(entry) })
 }
 
-// sessionConfig returns the session settings for owner. The credentials are read only once, because
-// their files may be pipes.
-func (a *app) sessionConfig(owner string) (session.Config, error) {
-	cfg, err := a.loadCredentials()
-	cfg.Owner = cmp.Or(owner, defaultOwner())
-	return cfg, err
+// credentials are loaded only once, because their files may be pipes.
+type credentials struct {
+	authToken func() string // gives the current token
+	tls       *tls.Config
 }
 
-func (a *app) readCredentials() (cfg session.Config, err error) {
-	cfg = session.Config{Software: softwareName(), Timeout: dialTimeout}
-	token, err := a.authToken()
-	if err == nil {
-		cfg.AuthToken = token()
-		cfg.TLS, err = a.conn.tls.Config(a.trimmedEnv)
+func (a *app) readCredentials() (c credentials, err error) {
+	if c.authToken, err = a.authToken(); err == nil {
+		c.tls, err = a.conn.tls.Config(a.trimmedEnv)
 	}
-	return cfg, err
+	return c, err
+}
+
+// sessionConfig returns the session settings for owner.
+func (a *app) sessionConfig(owner string) (session.Config, error) {
+	creds, err := a.loadCredentials()
+	if err != nil {
+		return session.Config{}, err
+	}
+	return session.Config{TLS: creds.tls, AuthToken: creds.authToken(), Owner: cmp.Or(owner, defaultOwner()), Software: softwareName(), Timeout: dialTimeout}, nil
 }
 
 // parseAddrs parses a list of native addresses.

@@ -49,11 +49,16 @@ func (a *app) newAPIClientContext(ctx context.Context, f *httpFlags, activeTimeo
 	if err != nil {
 		return nil, err
 	}
+	route, err := a.route(f)
+	if err != nil {
+		return nil, err
+	}
 	bases, err := a.httpBaseURLs(ctx, f, cfg)
 	if err != nil {
 		return nil, err
 	}
-	return httpapi.New(httpapi.Config{Bases: bases, TLS: cfg.TLS, AuthToken: cfg.AuthToken, Software: cfg.Software, ActiveTimeout: activeTimeout}), nil
+	creds, _ := a.loadCredentials() // sessionConfig has checked them
+	return httpapi.New(httpapi.Config{Bases: bases, TLS: cfg.TLS, AuthToken: creds.authToken, Software: cfg.Software, Route: route, ActiveTimeout: activeTimeout}), nil
 }
 
 // httpBaseURLs returns the configured HTTP addresses, or discovers them from the native addresses.

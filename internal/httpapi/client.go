@@ -20,10 +20,11 @@ const (
 
 // Config holds the addresses and credentials of a cluster.
 type Config struct {
-	Bases     []*url.URL  // base URLs of the nodes; at least one
-	TLS       *tls.Config // nil = use the system's CA certificates
-	AuthToken string      // empty = send none
-	Software  string      // sent as the User-Agent
+	Bases     []*url.URL    // base URLs of the nodes; at least one
+	TLS       *tls.Config   // nil = use the system's CA certificates
+	AuthToken func() string // gives the current token; nil or "" = send none
+	Software  string        // sent as the User-Agent
+	Route     Route
 
 	// Dial opens a TCP connection. If it is nil, the client resolves the name and dials.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
@@ -46,17 +47,18 @@ type Client struct {
 
 // New returns a client. It connects on the first request.
 func New(cfg Config) *Client {
+	if cfg.AuthToken == nil {
+		cfg.AuthToken = func() string { return "" }
+	}
 	c := &Client{cfg: cfg, http: &http.Client{
-		Transport: &http.Transport{
-			// Proxy is unset: the auth token must not go to a host that neither the user nor the
-			// cluster named.
+		Transport: routeTransport{&http.Transport{
 			DialContext:           cfg.dial,
 			TLSClientConfig:       cfg.TLS,
 			TLSHandshakeTimeout:   dialTimeout,
 			ResponseHeaderTimeout: responseTimeout,
 			MaxIdleConnsPerHost:   4,
 			IdleConnTimeout:       time.Minute,
-		},
+		}, cfg.Route},
 		// net/http would send the auth token to any redirect target.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
@@ -118,7 +120,7 @@ func (c *Client) isAllowedLocked(base url.URL) bool {
 // isTLSDowngrade reports whether a request to base would send the auth token over plain HTTP
 // although the user configured only HTTPS.
 func (c *Client) isTLSDowngrade(base url.URL) bool {
-	return c.cfg.AuthToken != "" && base.Scheme != "https" &&
+	return base.Scheme != "https" && c.cfg.AuthToken() != "" &&
 		!slices.ContainsFunc(c.cfg.Bases, func(configured *url.URL) bool { return configured.Scheme == "http" })
 }
 
@@ -133,8 +135,8 @@ func (c *Client) requestHeader(node string) http.Header {
 	if node != "" {
 		h.Set("Holdfast-Node", node)
 	}
-	if c.cfg.AuthToken != "" {
-		h.Set("X-Holdfast-Auth", c.cfg.AuthToken)
+	if token := c.cfg.AuthToken(); token != "" {
+		h.Set("X-Holdfast-Auth", token)
 	}
 	return h
 }

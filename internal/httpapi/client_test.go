@@ -68,7 +68,7 @@ func writeProblem(w http.ResponseWriter, status int, code string) {
 
 func newTestClient(t *testing.T, activeTimeout time.Duration, bases ...string) *Client {
 	t.Helper()
-	cfg := Config{AuthToken: "secret", Software: "test", ActiveTimeout: activeTimeout}
+	cfg := Config{AuthToken: func() string { return "secret" }, Software: "test", ActiveTimeout: activeTimeout}
 	for _, base := range bases {
 		u, err := url.Parse(base)
 		if err != nil {

@@ -3,5 +3,6 @@
 //
 // The auth token is sent only to the hosts of the configured addresses, and to the addresses that
 // one of these lists in /v1/cluster. A redirect to any other address is not followed. The token is
-// never sent over plain HTTP if the user configured only HTTPS.
+// never sent over plain HTTP if the user configured only HTTPS. Extra headers (see Route) go
+// only to the configured addresses themselves.
 package httpapi

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
+	"net/http"
 	"net/url"
 	"os"
 	"strings"
@@ -26,6 +28,11 @@ func (p *Problem) Error() string {
 		return p.Detail
 	}
 	return p.From + ": " + p.Detail
+}
+
+// Is matches fs.ErrPermission if something in front of the nodes has refused the request.
+func (p *Problem) Is(target error) bool {
+	return target == fs.ErrPermission && p.Code == "" && (p.Status == http.StatusUnauthorized || p.Status == http.StatusForbidden || p.Status/100 == 3)
 }
 
 // IsRetryable reports whether the request may succeed at another node, or at this one later.
@@ -81,8 +88,21 @@ func isProxyFailure(err error) bool {
 	return problem != nil && problem.Code == "" && problem.IsRetryable() || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
 }
 
-// wrapWithAddress prefixes err with base, and strips the wrappers that would repeat the address.
+// wrapWithAddress prefixes err with base.
 func wrapWithAddress(base url.URL, err error) error {
+	return fmt.Errorf("%s: %w", base.String(), simplifyError(err))
+}
+
+// explainNoResponse converts the error of a request to base that got no response.
+func (cfg Config) explainNoResponse(base url.URL, err error) error {
+	return cfg.Route.Proxy.adviseOnFailure(&base, simplifyError(err))
+}
+
+// simplifyError strips the wrappers that would repeat the address, and marks a failure to connect.
+func simplifyError(err error) error {
+	if proxyErr, ok := errors.AsType[*proxyError](err); ok {
+		return dialError{proxyErr}
+	}
 	var inner *url.Error
 	if errors.As(err, &inner) {
 		err = inner.Err
@@ -98,5 +118,5 @@ func wrapWithAddress(base url.URL, err error) error {
 		}
 		err = dialError{err}
 	}
-	return fmt.Errorf("%s: %w", base.String(), err)
+	return err
 }

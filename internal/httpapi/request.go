@@ -60,7 +60,10 @@ func (c *Client) GetFrom(ctx context.Context, at *NodeView, path string, out any
 	}
 	for attempt := 1; ; attempt++ {
 		res, err := c.send(ctx, at.Base, request{method: http.MethodGet, path: path, node: at.Name})
-		if err == nil {
+		if err == nil && res.location != nil {
+			to := baseURL(res.location)
+			return &Problem{From: at.Base.String(), Detail: fmt.Sprintf("redirects to %s: use that address", to.String())}
+		} else if err == nil {
 			return res.decodeInto(out)
 		}
 		if attempt == maxProxyAttempts || !isProxyFailure(err) {
@@ -175,7 +178,7 @@ func (c *Client) send(ctx context.Context, base url.URL, r request) (*response, 
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return nil, wrapWithAddress(base, err)
+		return nil, fmt.Errorf("%s: %w", base.String(), c.cfg.explainNoResponse(base, err))
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
@@ -187,33 +190,26 @@ func (c *Client) send(ctx context.Context, base url.URL, r request) (*response, 
 	}
 	res, err := parseResponse(base, resp, body)
 	var refused *Problem
-	if errors.As(err, &refused) && refused.Code == "unauthenticated" && c.cfg.AuthToken == "" {
+	if errors.As(err, &refused) && refused.Code == "unauthenticated" && c.cfg.AuthToken() == "" {
 		refused.Detail = "this node asks for an auth token" // the node's own text is about HTTP headers, which CLI users do not set
 	}
 	return res, err
 }
 
-// tlsRequiredBody is a Go server's response to plain HTTP on a TLS port.
-var tlsRequiredBody = []byte("Client sent an HTTP request to an HTTPS server")
-
 func parseResponse(base url.URL, resp *http.Response, body []byte) (*response, error) {
-	location, err := resp.Location()
-	if resp.StatusCode/100 == 3 && err == nil {
-		return &response{location: location}, nil
+	if isAPIRedirect(resp) {
+		location, err := resp.Location()
+		return &response{location: location}, err
 	}
-	kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
-	if resp.StatusCode/100 == 2 && kind == "application/json" {
+	if kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type")); resp.StatusCode/100 == 2 && kind == "application/json" {
 		return &response{body: body}, nil
 	}
-	problem := &Problem{Status: resp.StatusCode, From: base.String()}
-	if kind != "application/problem+json" || json.Unmarshal(body, problem) != nil || problem.Detail == "" {
-		problem.Detail = fmt.Sprintf("answers %s, but not as Holdfast does: is this the HTTP port of a node?", resp.Status)
-		if http.StatusBadGateway <= resp.StatusCode && resp.StatusCode <= http.StatusGatewayTimeout {
-			problem.Detail = resp.Status + ": if this is a proxy, it reaches no active node; ask the nodes directly"
-		}
-	}
-	if bytes.HasPrefix(body, tlsRequiredBody) {
-		problem.Detail = "this port requires TLS: write https:// before its address"
-	}
-	return nil, problem
+	return nil, newProblem(base, resp, body)
+}
+
+// isAPIRedirect reports whether resp redirects to the same route elsewhere, and not to a login page.
+func isAPIRedirect(resp *http.Response) bool {
+	to, err := resp.Location()
+	asked := resp.Request.URL.Path
+	return resp.StatusCode/100 == 3 && err == nil && strings.HasSuffix(to.Path, asked[max(0, strings.LastIndex(asked, "/v1/")):])
 }

@@ -6,37 +6,95 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/coder/websocket"
+
+	"holdfast/internal/fanout"
 )
 
-// tunnelAttemptTimeouts limit the attempts to open a tunnel. A round-robin proxy may pick a dead or
-// frozen node, and picks another one the next time.
-var tunnelAttemptTimeouts = [maxProxyAttempts]time.Duration{time.Second, 2 * time.Second, responseTimeout}
+// tunnelAttemptDelay is how long the first attempt to open a tunnel runs alone; the second gets twice
+// as long. A round-robin proxy may have picked a dead or frozen node, and picks another one the next
+// time. But the link may just be slow, so an attempt continues beside the later ones.
+const tunnelAttemptDelay = time.Second
 
 // DialTunnel connects to the native protocol over a WebSocket. addr is the base URL of a node or a
 // proxy. The auth token is not sent: that is left to the hello.
-func (cfg Config) DialTunnel(ctx context.Context, addr string) (nc net.Conn, err error) {
+func (cfg Config) DialTunnel(ctx context.Context, addr string) (net.Conn, error) {
 	base, err := url.Parse(addr)
 	if err != nil {
 		return nil, err
 	}
-	for _, timeout := range tunnelAttemptTimeouts {
-		nc, err = cfg.openTunnel(ctx, *base, timeout)
-		if ctx.Err() != nil || !isProxyFailure(err) && !errors.Is(err, errNoAnswer) {
-			break
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
+	type result struct {
+		nc  net.Conn
+		err error
+	}
+	results := make(chan result)
+	started, running := 0, 0
+	defer func() {
+		for cancel(); running > 0; running-- {
+			if r := <-results; r.err == nil {
+				r.nc.Close()
+			}
+		}
+	}()
+	for {
+		var next <-chan time.Time
+		if started < maxProxyAttempts {
+			started, running = started+1, running+1
+			next = time.After(time.Duration(started) * tunnelAttemptDelay)
+			go func() {
+				nc, err := cfg.openAnyTunnel(ctx, *base)
+				results <- result{nc, err}
+			}()
+		}
+		select {
+		case <-next:
+		case r := <-results:
+			running--
+			mayRetry := ctx.Err() == nil && (isProxyFailure(r.err) || errors.Is(r.err, errNoAnswer))
+			if !mayRetry || running == 0 && started == maxProxyAttempts {
+				return r.nc, r.err
+			}
 		}
 	}
-	if inner := errors.Unwrap(err); inner != nil { // the caller adds the address
-		err = inner
-	}
-	return nc, err
 }
 
-func (cfg Config) openTunnel(ctx context.Context, base url.URL, timeout time.Duration) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
+// lookupHost resolves a host name. Tests replace it.
+var lookupHost = net.DefaultResolver.LookupHost
+
+// openAnyTunnel opens a tunnel to each IP address of base's host, and keeps the first. Probing them
+// beforehand would double the round trips.
+func (cfg Config) openAnyTunnel(ctx context.Context, base url.URL) (net.Conn, error) {
+	if cfg.Dial != nil || cfg.Route.Proxy.IsUsedFor(&base) {
+		return cfg.openTunnel(ctx, base)
+	}
+	ips, err := lookupHost(ctx, base.Hostname())
+	if err != nil {
+		return nil, cfg.explainNoResponse(base, &net.OpError{Op: "dial", Err: err})
+	}
+	conns, errs := fanout.Each(ctx, ips, 0, func(ctx context.Context, ip string) (net.Conn, error) {
+		direct := cfg
+		direct.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			_, port, _ := net.SplitHostPort(addr)
+			return new(net.Dialer).DialContext(ctx, network, net.JoinHostPort(ip, port))
+		}
+		return direct.openTunnel(ctx, base)
+	})
+	if conns = slices.DeleteFunc(conns, func(nc net.Conn) bool { return nc == nil }); len(conns) == 0 {
+		connected := slices.IndexFunc(errs, func(err error) bool { return !isDialError(err) && !errors.Is(err, errNoAnswer) })
+		return nil, errs[max(connected, 0)]
+	}
+	for _, spare := range conns[1:] {
+		spare.Close()
+	}
+	return conns[0], nil
+}
+
+// openTunnel makes one attempt. Its error does not name base, which the caller of DialTunnel adds.
+func (cfg Config) openTunnel(ctx context.Context, base url.URL) (net.Conn, error) {
 	c := New(cfg)
 	defer c.Close()
 	socket, resp, err := websocket.Dial(ctx, base.String()+"/v1/native", &websocket.DialOptions{
@@ -45,13 +103,14 @@ func (cfg Config) openTunnel(ctx context.Context, base url.URL, timeout time.Dur
 	if err == nil {
 		return &tunnelConn{websocket.NetConn(context.Background(), socket, websocket.MessageBinary), socket}, nil
 	}
-	err = upgradeError(base, resp, err)
-	if problem, ok := errors.AsType[*Problem](err); ok {
-		if problem.From = ""; problem.Code == "not-found" && problem.Setting == "" {
-			problem.Detail = "there is no /v1/native here: check the base path, or upgrade the nodes"
-		}
+	problem := upgradeProblem(base, resp)
+	if problem == nil {
+		return nil, cfg.explainNoResponse(base, err)
 	}
-	return nil, err
+	if problem.From = ""; problem.Code == "not-found" && problem.Setting == "" {
+		problem.Detail = "there is no /v1/native here: check the base path, or upgrade the nodes"
+	}
+	return nil, problem
 }
 
 // tunnelConn is the client's end of a tunnel.

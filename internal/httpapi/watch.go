@@ -39,8 +39,10 @@ func (c *Client) Watch(ctx context.Context, at *NodeView, filter WatchFilter) (*
 	ws, resp, err := websocket.Dial(dialing, base.String()+"/v1/ws", &websocket.DialOptions{
 		HTTPClient: c.http, HTTPHeader: c.requestHeader(at.Name), Subprotocols: []string{"holdfast.v1"},
 	})
-	if err != nil {
-		return nil, upgradeError(base, resp, err)
+	if problem := upgradeProblem(base, resp); problem != nil {
+		return nil, problem
+	} else if err != nil {
+		return nil, wrapWithAddress(base, err)
 	}
 	ws.SetReadLimit(1 << 20)
 	s := &Stream{ws: ws, address: base.String()}
@@ -51,18 +53,14 @@ func (c *Client) Watch(ctx context.Context, at *NodeView, filter WatchFilter) (*
 	return s, nil
 }
 
-func upgradeError(base url.URL, resp *http.Response, err error) error {
+// upgradeProblem describes the response to a failed WebSocket handshake. It returns nil if there was
+// none, or it was no refusal.
+func upgradeProblem(base url.URL, resp *http.Response) *Problem {
 	if resp == nil || resp.StatusCode == http.StatusSwitchingProtocols {
-		return wrapWithAddress(base, err)
+		return nil
 	}
-	problem := &Problem{Status: resp.StatusCode, From: base.String()}
-	if json.NewDecoder(resp.Body).Decode(problem) != nil || problem.Detail == "" { // the library keeps the first KiB of the body
-		problem.Detail = fmt.Sprintf("answers %s to a WebSocket: a proxy must pass Connection and Upgrade on", resp.Status)
-		if problem.IsRetryable() {
-			problem.Detail = resp.Status + ": if this is a proxy, it reaches no node"
-		}
-	}
-	return problem
+	body, _ := io.ReadAll(resp.Body) // the library has kept its first KiB in memory
+	return newProblem(base, resp, body)
 }
 
 func (s *Stream) subscribe(ctx context.Context, filter WatchFilter) error {

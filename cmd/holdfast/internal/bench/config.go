@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/cmd/holdfast/internal/session"
+	"holdfast/internal/httpapi"
 )
 
 // Workload is the request pattern of a run.
@@ -36,6 +37,7 @@ type Config struct {
 	URL           *url.URL  // base URL of the HTTP port, for the HTTP and WebSocket transports
 	Addr          string    // native address
 	Session       session.Config
+	Route         httpapi.Route // to URL
 	Workload      Workload
 	Connections   int           // 1 to MaxConnections; handoff opens one more, for the first holder
 	Depth         int           // requests outstanding per connection, 1 to MaxDepth; closed and handoff: 1

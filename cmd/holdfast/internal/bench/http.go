@@ -33,7 +33,7 @@ func (c *httpConn) Queue(r *wire.Request) {
 }
 
 func (c *httpConn) writeRequest(method, path string, body []byte) {
-	fmt.Fprintf(c.rw, "%s %s%s HTTP/1.1\r\nHost: %s\r\n", method, c.url.EscapedPath(), path, c.url.Host)
+	fmt.Fprintf(c.rw, "%s %s%s HTTP/1.1\r\nHost: %s\r\n", method, c.url.EscapedPath(), path, c.host)
 	c.header.Write(c.rw)
 	fmt.Fprintf(c.rw, "Content-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
 }

@@ -5,11 +5,13 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"maps"
 	"net"
 	"net/http"
 	"time"
 
 	"holdfast/cmd/holdfast/internal/session"
+	"holdfast/internal/httpapi"
 	"holdfast/wire"
 )
 
@@ -71,18 +73,30 @@ func (c *Config) fetchMaxLease(ctx context.Context, first conn) (time.Duration, 
 // webConn is a connection to the HTTP port, the common part of the HTTP and WebSocket transports.
 type webConn struct {
 	nc     net.Conn
+	host   string
 	header http.Header
 	body   []byte // reusable buffer for the request body
 }
 
 func dialWebConn(ctx context.Context, c *Config) (g webConn, err error) {
-	dialer := &net.Dialer{Timeout: c.Session.Timeout}
-	dial := dialer.DialContext
-	if c.URL.Scheme == "https" {
-		dial = (&tls.Dialer{NetDialer: dialer, Config: c.Session.TLS}).DialContext
+	ctx, cancel := context.WithTimeout(ctx, c.Session.Timeout)
+	defer cancel()
+	g.host, g.header = httpapi.HostHeader(c.URL), http.Header{"User-Agent": {c.Session.Software}, "X-Holdfast-Auth": {c.Session.AuthToken}}
+	maps.Copy(g.header, c.Route.HeaderFor(c.URL))
+	if c.Route.Proxy.IsUsedFor(c.URL) {
+		g.nc, err = c.Route.Proxy.Dial(ctx, c.URL)
+	} else {
+		g.nc, err = new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(c.URL.Hostname(), cmp.Or(c.URL.Port(), c.URL.Scheme)))
 	}
-	g.header = http.Header{"User-Agent": {c.Session.Software}, "X-Holdfast-Auth": {c.Session.AuthToken}}
-	g.nc, err = dial(ctx, "tcp", net.JoinHostPort(c.URL.Hostname(), cmp.Or(c.URL.Port(), c.URL.Scheme)))
+	if err != nil || c.URL.Scheme != "https" {
+		return g, err
+	}
+	config := cmp.Or(c.Session.TLS, &tls.Config{}).Clone()
+	config.ServerName = cmp.Or(config.ServerName, c.URL.Hostname())
+	secure := tls.Client(g.nc, config)
+	if g.nc, err = secure, secure.HandshakeContext(ctx); err != nil {
+		secure.Close()
+	}
 	return g, err
 }
 

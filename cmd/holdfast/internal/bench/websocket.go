@@ -27,7 +27,7 @@ func dialWebSocket(ctx context.Context, c *Config) (*wsConn, error) {
 	defer cancel()
 	nc := &batchingConn{Conn: g.nc}
 	dialled := func(context.Context, string, string) (net.Conn, error) { return nc, nil }
-	ws, _, err := websocket.Dial(ctx, c.URL.String()+"/v1/ws", &websocket.DialOptions{HTTPHeader: g.header, HTTPClient: &http.Client{
+	ws, _, err := websocket.Dial(ctx, c.URL.String()+"/v1/ws", &websocket.DialOptions{Host: g.host, HTTPHeader: g.header, HTTPClient: &http.Client{
 		Transport:     &http.Transport{DialContext: dialled, DialTLSContext: dialled},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}})

@@ -75,7 +75,7 @@ func HTTP(ctx context.Context, addr string, cfg session.Config, exact bool) (*ur
 	}
 	failures := []error{fmt.Errorf("%s: %w", addr, ErrOtherPort)}
 	for _, base := range httpCandidates(scheme, host, port, welcome.HTTP) {
-		node, err := fetchNodeInfo(ctx, base, cfg)
+		node, err := fetchNodeInfo(ctx, base, httpapi.Route{}, cfg)
 		if err == nil && !node.sameCluster(welcome) {
 			err = fmt.Errorf("%s %w", base, errOtherCluster)
 		}
@@ -92,8 +92,8 @@ func HTTP(ctx context.Context, addr string, cfg session.Config, exact bool) (*ur
 }
 
 // NativePort returns the native port of the node at an HTTP address.
-func NativePort(ctx context.Context, base *url.URL, cfg session.Config) (Native, error) {
-	node, err := fetchNodeInfo(ctx, base, cfg)
+func NativePort(ctx context.Context, base *url.URL, route httpapi.Route, cfg session.Config) (Native, error) {
+	node, err := fetchNodeInfo(ctx, base, route, cfg)
 	problem, _ := errors.AsType[*httpapi.Problem](err)
 	isOlderNode := problem != nil && problem.Status == http.StatusNotFound && problem.Setting == ""
 	if err != nil && !isOlderNode {
@@ -129,10 +129,10 @@ func fetchWelcome(ctx context.Context, addr string, cfg session.Config) (*sessio
 	return &c.Welcome, nil
 }
 
-func fetchNodeInfo(ctx context.Context, base *url.URL, cfg session.Config) (node Node, err error) {
+func fetchNodeInfo(ctx context.Context, base *url.URL, route httpapi.Route, cfg session.Config) (node Node, err error) {
 	ctx, cancel := context.WithTimeout(ctx, cfg.Timeout)
 	defer cancel()
-	c := httpapi.New(httpapi.Config{Bases: []*url.URL{base}, TLS: cfg.TLS, AuthToken: cfg.AuthToken, Software: cfg.Software})
+	c := httpapi.New(httpapi.Config{Bases: []*url.URL{base}, TLS: cfg.TLS, AuthToken: func() string { return cfg.AuthToken }, Software: cfg.Software, Route: route})
 	defer c.Close()
 	err = c.GetAt(ctx, *base, Path, &node)
 	return node, err
