@@ -13,6 +13,7 @@ needed=( # command:package
     nft:nftables # and how they are cut
     haproxy:haproxy # clients are tested behind it
     nginx:nginx # examples/proxy
+    tinyproxy:tinyproxy-bin # the CLI is tested through it
     redis-server:redis-server # make compare, and the Redis proxy is compared with it
     php:php-cli # Laravel is tested with the Redis proxy
     curl:curl # an example

@@ -120,12 +120,12 @@ var allowedInTests = map[string][]string{
 
 	"internal/web/ui":     {"internal/web", "internal/auth", "internal/web/browsertest"},
 	"internal/metrics":    {"internal/replica", "internal/node/feed"},
-	"cmd/holdfast":        {"client/holdfasttest", "client/holdfasttest/rafttest", "internal/fakeserver"},
+	"cmd/holdfast":        {"client/holdfasttest", "client/holdfasttest/rafttest", "internal/certs", "internal/fakeserver"},
 	"internal/redisproxy": {"client/holdfasttest", "client/holdfasttest/rafttest"},
 	"client":              {"client/holdfasttest", "internal/fakeserver"},
 	"client/fence":        {"client", "client/holdfasttest", "internal/pgtest"},
 	"examples":            {"client/holdfasttest/rafttest", "internal/pgtest", "internal/web/browsertest"},
-	"internal/e2e":        {"internal/belief", "internal/web/webtest", "internal/replica", "internal/replica/link", "internal/web/browsertest"},
+	"internal/e2e":        {"internal/belief", "internal/certs", "internal/connenv", "internal/web/webtest", "internal/replica", "internal/replica/link", "internal/web/browsertest"},
 }
 
 func TestImports(t *testing.T) {

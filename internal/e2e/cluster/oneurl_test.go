@@ -73,9 +73,10 @@ type runJob struct {
 	pid    int // of the command
 }
 
-func startRunJob(t *testing.T, addr, lease string) *runJob {
+func startRunJob(t *testing.T, addr, lease string, env ...string) *runJob {
 	j := &runJob{t: t}
 	j.cmd = cliCommand(t.Context(), "--addr", addr, "-v", "run", "job", "--lease", lease, "--", "/bin/sh", "-c", "echo $$; read line; exit 0")
+	j.cmd.Env = append(j.cmd.Env, env...)
 	j.input, _ = j.cmd.StdinPipe()
 	j.output, _ = j.cmd.StdoutPipe()
 	j.cmd.Stderr = &j.log
