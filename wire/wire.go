@@ -247,9 +247,13 @@ type Reply struct {
 	Software       []byte
 	ActiveNode     []byte
 	// HTTP is the node's HTTP listener (host:port, with any base path), its advertised URLs,
-	// tcp:// and its native listener, and #INSTANCE, separated by spaces. Older nodes send less or nothing.
+	// tcp:// and its native listener, perhaps TunnelMark, and #INSTANCE, separated by spaces. Older nodes send less or nothing.
 	HTTP []byte
 	// Features and GraceMS, the reattach grace in milliseconds, are 0 from older nodes.
 	Features Features
 	GraceMS  uint32
 }
+
+// TunnelMark is a word in a welcome's HTTP field if the connection has reached the node through a
+// WebSocket. A client that has dialled a native port then knows that a standby relays it.
+const TunnelMark = "tunnel"

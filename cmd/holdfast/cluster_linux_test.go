@@ -3,6 +3,8 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"io"
+	"net"
 	"strings"
 	"syscall"
 	"testing"
@@ -48,6 +50,31 @@ func TestLocalNeverUsesTheNodeBehindAForwardingStandby(t *testing.T) {
 		if o := runCLI(t.Context(), nil, strings.Fields("ls "+args)...); o.code != 0 {
 			t.Errorf("%s: %+v", args, o)
 		}
+	}
+}
+
+func TestLocalAtAMappedPortOfTheActiveNode(t *testing.T) {
+	t.Parallel()
+	n1, _ := startPair(t, reservePairAddrs(t), "HOLDFAST_NATIVE_STANDBY=forward")
+	mapped, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer mapped.Close()
+	go func() {
+		near, err := mapped.Accept()
+		if err != nil {
+			return
+		}
+		defer near.Close()
+		if far, err := net.Dial("tcp", n1.nativeAddr); err == nil {
+			defer far.Close()
+			go io.Copy(near, far)
+			io.Copy(far, near)
+		}
+	}()
+	if o := runCLI(t.Context(), nil, "ls", "--local", "--addr", mapped.Addr().String()); o.code != 0 {
+		t.Errorf("%+v", o)
 	}
 }
 

@@ -26,7 +26,7 @@ type conn struct {
 	nc          net.Conn
 	remoteAddr  string
 	releaseSlot func()       // frees the connection's slot in the connection limits
-	mayRelay    bool         // it came from the listener; a tunnel may have been relayed already
+	isTunnel    bool         // it came through the HTTP port, so it may have been relayed already
 	outputUsage *node.Buffer // unread output, as counted toward the node's buffer limit
 
 	// Non-blocking I/O. raw is nil unless the connection is plain TCP. The method values are stored
@@ -99,7 +99,7 @@ func (c *conn) evict() {
 // pooled one: see stackPool.
 func (c *conn) serve() {
 	reason := c.handshakeTLS()
-	if reason == stillOpen && c.mayRelay {
+	if reason == stillOpen && c.srv.cfg.DialActive != nil && !c.isTunnel {
 		reason = c.relay()
 	}
 	for reason == stillOpen {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 	"unique"
 
@@ -78,6 +79,9 @@ func (c *conn) openSession(r *wire.Request, caller *auth.Caller) {
 	st, active := c.srv.cfg.Node.Status(), c.srv.activeNode()
 	hello := welcomeReply(&st, active, c.srv.cfg.Software, r.ID)
 	hello.HTTP, hello.Cluster = []byte(c.srv.cfg.HTTP), []byte(c.srv.cfg.Node.NodeList().Cluster)
+	if c.isTunnel { // clients expect the instance ID at the end
+		hello.HTTP = []byte(strings.Replace(c.srv.cfg.HTTP, " #", " "+wire.TunnelMark+" #", 1))
+	}
 	c.sendNow(hello)
 	c.wantsNodes = r.Options&wire.OptionNodes != 0
 	c.acquireBudget = c.srv.cfg.MaxPending

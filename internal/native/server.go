@@ -184,7 +184,6 @@ func (s *Server) handleConn(nc net.Conn) {
 		return
 	}
 	c := newConn(s, nc, release)
-	c.mayRelay = s.cfg.DialActive != nil
 	s.serveConn(c)
 }
 
@@ -195,7 +194,9 @@ func (s *Server) ServeTunnel(nc net.Conn) {
 	if wrapper, ok := nc.(interface{ NetConn() net.Conn }); ok {
 		s.enableKeepalive(wrapper.NetConn())
 	}
-	s.serveConn(newConn(s, nc, func() {}))
+	c := newConn(s, nc, func() {})
+	c.isTunnel = true
+	s.serveConn(c)
 }
 
 func (s *Server) serveConn(c *conn) {

@@ -47,8 +47,8 @@ func (n *Node) sameCluster(welcome *session.Welcome) bool {
 // ErrOtherPort means that a node responded, but its other port was not found.
 var ErrOtherPort = errors.New("cannot reach the node's other port")
 
-// ErrForwarded means that a native address may belong to a standby that forwards to the active node.
-var ErrForwarded = errors.New("it may belong to a standby that forwards")
+// ErrForwarded means that a native address belongs to a standby that forwards to the active node.
+var ErrForwarded = errors.New("it belongs to a standby that forwards")
 
 var errOtherCluster = errors.New("belongs to another cluster")
 
@@ -80,7 +80,7 @@ func HTTP(ctx context.Context, addr string, cfg session.Config, exact bool) (*ur
 			err = fmt.Errorf("%s %w", base, errOtherCluster)
 		}
 		listensAtAddr := node.Native == addr || joinHostPort(base.Hostname(), node.NativePort) == addr
-		if err == nil && exact && !listensAtAddr && welcome.Role == wire.RoleActive && len(node.Instances) > 1 {
+		if err == nil && exact && !listensAtAddr && slices.Contains(welcome.HTTP, wire.TunnelMark) {
 			err = fmt.Errorf("%s leads to the active node %s, but is not its address: %w", addr, welcome.Node, ErrForwarded)
 		}
 		if err == nil {
@@ -107,6 +107,9 @@ func NativePort(ctx context.Context, base *url.URL, route httpapi.Route, cfg ses
 		return Native{joinHostPort(base.Hostname(), parse.NativePort), cfg.TLS}, nil
 	}
 	failures := []error{fmt.Errorf("%s: %w", base, ErrOtherPort)}
+	if isOlderNode {
+		failures = append(failures, fmt.Errorf("%s has no %s: check the base path", base, Path))
+	}
 	for _, addr := range nativeCandidates(base, &node) {
 		welcome, err := fetchWelcome(ctx, addr, cfg)
 		if err == nil && !node.sameCluster(welcome) {
