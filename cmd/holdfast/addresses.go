@@ -98,7 +98,7 @@ func discoverHTTP(ctx context.Context, list string, cfg session.Config, local bo
 		return slices.DeleteFunc(bases, func(base *url.URL) bool { return base == nil }), nil
 	}
 	if err = errors.Join(errs...); errors.Is(err, discover.ErrOtherPort) {
-		return nil, fmt.Errorf("%v\nThis command needs the HTTP port: set --http or %s", err, envHTTPAddrs)
+		return nil, fmt.Errorf("%w\nThis command needs the HTTP port: set --http or %s", err, envHTTPAddrs)
 	}
 	return nil, withAdvice(err)
 }
@@ -125,7 +125,7 @@ func (t *connTarget) discoverNative(list string, route httpapi.Route, warn func(
 			}
 			return nil
 		case errors.Is(err, discover.ErrOtherPort):
-			return fmt.Errorf("%v\n%s", err, adviceNativePort)
+			return fmt.Errorf("%w\n%s", err, adviceNativePort)
 		case refused != nil && !refused.IsRetryable() || time.Now().After(deadline):
 			return explainHTTPError(err)
 		}

@@ -294,7 +294,7 @@ func TestAuthToken(t *testing.T) {
 		"file by variable":      {[]string{"HOLDFAST_AUTH_TOKEN_FILE=" + good}, nil, 0, ""},
 		"file by flag":          {nil, []string{"--auth-token-file", good}, 0, ""},
 		"flag before variables": {[]string{"HOLDFAST_AUTH_TOKEN=wrong", "HOLDFAST_AUTH_TOKEN_FILE=" + bad}, []string{"--auth-token-file", good}, 0, ""},
-		"wrong":                 {nil, []string{"--auth-token-file", bad}, exitFailure, adviceAuth},
+		"wrong":                 {nil, []string{"--auth-token-file", bad}, exitFailure, "came from --auth-token-file"},
 		"both variables":        {[]string{"HOLDFAST_AUTH_TOKEN=" + secret, "HOLDFAST_AUTH_TOKEN_FILE=" + good}, nil, exitFailure, "HOLDFAST_AUTH_TOKEN and HOLDFAST_AUTH_TOKEN_FILE are both set: unset one"},
 		"missing file":          {nil, []string{"--auth-token-file", filepath.Join(dir, "none")}, exitFailure, "no such file"},
 		"empty file":            {nil, []string{"--auth-token-file", empty}, exitFailure, "is empty"},
@@ -306,7 +306,7 @@ func TestAuthToken(t *testing.T) {
 				switch {
 				case code == 0 && args[0] == "extend":
 					code = exitLost // authentication passed, but fencing token 1 does not hold the key
-				case args[0] == "ping" && c.stderr == adviceAuth:
+				case args[0] == "ping" && (name == "none" || name == "wrong"):
 					code = exitProblemFound
 				}
 				if o.code != code || !strings.Contains(o.stderr, c.stderr) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -54,6 +55,9 @@ func (a *app) awaitReachable(ctx context.Context, c *client.Client, anyNode bool
 		step, cancel := context.WithTimeout(ctx, reachProbeInterval)
 		err := c.Ready(step)
 		cancel()
+		if refused, ok := errors.AsType[*client.ServerError](err); ok && errors.Is(refused, client.ErrUnauthorized) {
+			return fmt.Errorf("%s: %w", strings.Join(a.clientTarget.addrs, ", "), refused) // without "no active node"
+		}
 		if !errors.Is(err, client.ErrNoActive) || errors.Is(err, client.ErrUnauthorized) || ctx.Err() != nil {
 			return err
 		}

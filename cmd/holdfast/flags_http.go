@@ -128,15 +128,19 @@ func explainHTTPError(err error) error {
 		return exitWith(exitNoActive, err)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return fmt.Errorf("%w\n%s", err, adviceNoHTTP)
-	case errors.As(err, &refused) && refused.Code == "unauthenticated":
+	case errors.As(err, &refused) && refused.Code == "unauthenticated" && !refused.NeedsCertificate:
 		return fmt.Errorf("%w\n%s", err, adviceAuth)
+	case errors.As(err, &refused) && refused.Code == "not-allowed":
+		return fmt.Errorf("%w\n%s", err, adviceScope)
 	}
 	return explainHTTPSError(err)
 }
 
-// explainHTTPSError adds advice to a failed TLS handshake with an HTTP port.
+// explainHTTPSError adds advice to an error that concerns TLS at an HTTP port.
 func explainHTTPSError(err error) error {
-	switch {
+	switch refused, _ := errors.AsType[*httpapi.Problem](err); {
+	case refused != nil && refused.NeedsCertificate:
+		return fmt.Errorf("%w\n%s", err, adviceClientCert)
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return fmt.Errorf("%w\n%s", err, adviceNoTLS)
 	case errors.As(err, new(x509.UnknownAuthorityError)):
@@ -146,7 +150,8 @@ func explainHTTPSError(err error) error {
 }
 
 const (
-	adviceNoHTTP    = "Check the address. In a cluster another node may be active: list all nodes in --http or " + envHTTPAddrs + "."
-	adviceNoTLS     = "That port does not use TLS: omit the --tls flags and use http://."
-	adviceUnknownCA = "Pass the CA certificate with --tls-ca or " + connenv.TLSCA + "."
+	adviceNoHTTP     = "Check the address. In a cluster another node may be active: list all nodes in --http or " + envHTTPAddrs + "."
+	adviceClientCert = "Pass a client certificate with --tls-cert and --tls-key."
+	adviceNoTLS      = "That port does not use TLS: omit the --tls flags and use http://."
+	adviceUnknownCA  = "Pass the CA certificate with --tls-ca or " + connenv.TLSCA + "."
 )

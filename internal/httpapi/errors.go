@@ -21,6 +21,8 @@ type Problem struct {
 	Detail  string `json:"detail"`
 	Setting string `json:"setting"` // the setting that caused the error, if any
 	From    string `json:"-"`       // address of the node
+
+	NeedsCertificate bool `json:"-"` // the node requires mutual TLS
 }
 
 func (p *Problem) Error() string {

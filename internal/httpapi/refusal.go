@@ -20,7 +20,7 @@ const (
 // newProblem describes a response that is not the expected one. It may come from a node, from an
 // ingress in front of it, or from another program.
 func newProblem(base url.URL, resp *http.Response, body []byte) *Problem {
-	problem := &Problem{Status: resp.StatusCode, From: base.String()}
+	problem := &Problem{Status: resp.StatusCode, From: base.String(), NeedsCertificate: resp.Header.Get("WWW-Authenticate") == "TLS-Client-Certificate"}
 	kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type"))
 	switch {
 	case kind != "application/problem+json" || json.Unmarshal(body, problem) != nil || problem.Detail == "":
@@ -31,8 +31,11 @@ func newProblem(base url.URL, resp *http.Response, body []byte) *Problem {
 	return problem
 }
 
-// describeForeignResponse returns the text that follows the status of a response that no node has made.
+// describeForeignResponse returns the text that follows the status of a response that is not from the HTTP API.
 func describeForeignResponse(resp *http.Response, body []byte) string {
+	if bytes.HasPrefix(body, []byte("This port speaks Holdfast's native protocol")) {
+		return ": this is the native port: give it to --addr without a scheme, or give the HTTP port (7621 by default)"
+	}
 	for _, text := range tlsRequiredBodies {
 		if bytes.Contains(body, []byte(text)) {
 			return ": this port requires TLS: write https:// before its address"

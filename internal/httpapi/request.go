@@ -190,7 +190,7 @@ func (c *Client) send(ctx context.Context, base url.URL, r request) (*response, 
 	}
 	res, err := parseResponse(base, resp, body)
 	var refused *Problem
-	if errors.As(err, &refused) && refused.Code == "unauthenticated" && c.cfg.AuthToken() == "" {
+	if errors.As(err, &refused) && refused.Code == "unauthenticated" && !refused.NeedsCertificate && c.cfg.AuthToken() == "" {
 		refused.Detail = "this node asks for an auth token" // the node's own text is about HTTP headers, which CLI users do not set
 	}
 	return res, err

@@ -201,7 +201,7 @@ func TestCLIThroughOneURL(t *testing.T) {
 	}
 	expect(75, "is taken", "run held --try -- /bin/echo done")
 	expect(0, "held", "ls")
-	expect(125, "--auth-token-file", "run job -- /bin/echo done", "HOLDFAST_AUTH_TOKEN=wrong")
+	expect(125, "came from HOLDFAST_AUTH_TOKEN", "run job -- /bin/echo done", "HOLDFAST_AUTH_TOKEN=wrong")
 	s.nodes[2].kill()
 	for range s.nodes { // the proxy still sends every third request there
 		expect(0, "done", "run job -- /bin/echo done")

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strings"
 
 	"holdfast/wire"
 )
@@ -61,6 +62,8 @@ func explainNoWelcome(err error, tls bool) error {
 	switch {
 	case errors.Is(err, ErrClosedByServer) && !tls:
 		return fmt.Errorf("%w; if that port requires TLS, add --tls", err)
+	case strings.HasSuffix(err.Error(), "tls: certificate required"): // the alert has no exported type
+		return fmt.Errorf("%w; pass a client certificate with --tls-cert and --tls-key", err)
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return fmt.Errorf("%w: connected, but there is no response; if that is an HTTP port, give the native one (7620 by default)", err)
 	}

@@ -136,6 +136,8 @@ func TestRemovedCredentialsAreBlamedOnlyIfTheyMatter(t *testing.T) {
 		if c.blamed {
 			first, _, _ := strings.Cut(want, "\n")
 			want = first + "\n" + fmt.Sprintf(adviceRemoved, c.removed) + "\n"
+		} else if c.env != "" {
+			want = strings.Replace(want, adviceAuth, fmt.Sprintf(adviceWrongToken, envAuthTokenFile), 1)
 		}
 		if stderr.String() != want {
 			t.Errorf("%s: %q; want %q", name, &stderr, want)

@@ -121,16 +121,24 @@ func (c credential) mayExplain(err error) bool {
 	return c.valueVar == connenv.Proxy && (errors.Is(err, client.ErrNoActive) || errors.As(err, new(net.Error)))
 }
 
-const adviceRemoved = "The outer 'holdfast run' removed its credentials (%s) from this job: give it --pass-credentials to pass them on."
+const (
+	adviceRemoved    = "The outer 'holdfast run' removed its credentials (%s) from this job: give it --pass-credentials to pass them on."
+	adviceWrongToken = "The token came from %s. It must be one that the nodes have loaded, as 'holdfast token' printed it; their tokens file holds only hashes."
+)
 
 // describeError returns err's message. If err may be due to credentials that an enclosing run
-// removed, adviceRemoved replaces the lines of advice that name their variables.
+// removed, adviceRemoved replaces the lines of advice that name their variables. Advice to give an
+// auth token becomes adviceWrongToken if one was given.
 func (a *app) describeError(err error) string {
 	lines := strings.Split(err.Error(), "\n")
 	first, advice := lines[0], lines[1:]
 	var missing []string
 	for _, c := range a.credentials() {
-		if own, _ := c.lookup(a.trimmedEnv); own != "" || !c.mayExplain(err) {
+		own, ownSource := c.lookup(a.trimmedEnv)
+		if i := slices.Index(advice, adviceAuth); i >= 0 && own != "" && c.valueVar == envAuthToken {
+			advice[i] = fmt.Sprintf(adviceWrongToken, ownSource)
+		}
+		if own != "" || !c.mayExplain(err) {
 			continue
 		}
 		for _, source := range parse.List(a.getenv(envRunRemoved)) {
