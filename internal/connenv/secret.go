@@ -3,6 +3,7 @@ package connenv
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"sync"
 
 	"holdfast/internal/parse"
@@ -53,6 +54,9 @@ func Reloading[T any](file string, decode func([]byte) (T, error)) (func() T, er
 	last, err := decode(content)
 	if err != nil {
 		return nil, err
+	}
+	if dir, err := os.Getwd(); err == nil && !filepath.IsAbs(file) { // the program may change its directory
+		file = dir + string(filepath.Separator) + file // filepath.Abs would misread ".." after a symbolic link
 	}
 	var mu sync.Mutex
 	return func() T {

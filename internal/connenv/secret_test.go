@@ -14,7 +14,8 @@ func TestTokenFileIsReadAgain(t *testing.T) {
 		}
 	}
 	write("old\n")
-	token, err := TokenFile(file)
+	t.Chdir(filepath.Dir(file))
+	token, err := TokenFile("token")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +24,7 @@ func TestTokenFileIsReadAgain(t *testing.T) {
 		change func()
 		want   string
 	}{
-		{"unchanged", func() {}, "old"},
+		{"in another directory", func() { t.Chdir(t.TempDir()) }, "old"},
 		{"rotated", func() { write("\ufeffnew\r\n") }, "new"},
 		{"truncated", func() { write("") }, "new"},
 		{"removed", func() { os.Remove(file) }, "new"},
