@@ -29,6 +29,7 @@ var testedElsewhere = map[string]string{
 	"holdfast conformance -- python3 driver.py":                                                    "the clients' own tests",
 	"holdfast --tls-ca ca.crt --tls-cert ann.crt --tls-key ann.key --addr localhost:7620 ping":     "cmd/server, with the certificates of that page",
 	"HOLDFAST_NATIVE_ADDR=127.0.0.1:0 HOLDFAST_HTTP_ADDR=127.0.0.1:0 holdfastd":                    "every test of cmd/server",
+	"export HOLDFAST_ADDRS=https://locks.example.com":                                              "internal/e2e/cluster, TestRunInACompanyNetwork",
 	"make demo":    "deploy/check, TestDemo",
 	"make image":   "deploy/check, TestImageWithoutConfiguration",
 	"make install": "deploy/check, TestInstall and TestSystemdUnit",
