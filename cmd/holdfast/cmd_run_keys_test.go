@@ -13,6 +13,7 @@ import (
 
 	"holdfast/internal/harness"
 	"holdfast/internal/httpapi"
+	"holdfast/wire"
 )
 
 // startScript starts run with the keys and then the flags in words, and a shell script as its command.
@@ -207,6 +208,18 @@ func TestContentionDuringTheWaitForAnotherKey(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The check needs another connection, which a limit can refuse.
+func TestFailedContentionCheckLeavesTheJobItsTime(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, "HOLDFAST_MAX_CONNECTIONS_PER_ADDRESS=3")
+	h := s.holdLock("b")
+	p := s.startScript("a b -q --on-contended usr1 --max-hold 2s", `trap 'kill -KILL $PID; exit 3' USR1; `+waitForever)
+	h.awaitWaiter()
+	h.conn.Queue(&wire.Request{Op: wire.OpAcquire, ID: 3, Key: []byte("a")})
+	h.release()
+	p.wantExit(3)
 }
 
 // awaitWaiters waits until n clients wait for key.

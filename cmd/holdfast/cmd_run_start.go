@@ -30,8 +30,8 @@ func (r *runner) acquire(ctx context.Context, c *client.Client) error {
 				r.app.releaseLock(ctx, lock)
 				return r.flags.lock.explainError(waitCtx, key, err)
 			}
-			if r.keep(lock); len(r.keys) > 1 && len(r.locks) == len(r.keys) {
-				r.recheckContention(waitCtx)
+			if r.keep(lock); len(r.locks) == len(r.keys) {
+				r.recheckContention(waitCtx, key)
 			}
 		}
 		if lost := r.locks.each(runLock.Err); lost != nil && !endedBySignal(waitCtx) {
@@ -70,21 +70,25 @@ func (r *runner) noteContention(key string) {
 
 // recheckContention replaces a notice from the wait for the later keys, whose waiter may have left,
 // with current ones. If that fails the notice stays, so that no waiter is overlooked.
-func (r *runner) recheckContention(ctx context.Context) {
+func (r *runner) recheckContention(ctx context.Context, lastKey string) {
 	select {
 	case key := <-r.contentionNotices:
-		if r.requestContentionNotices(ctx) != nil {
+		if key == lastKey || r.requestContentionNotices(ctx) != nil {
 			r.noteContention(key)
 		}
+		r.grantedAt = time.Now() // the check must not use up --max-hold
 	default:
 	}
 }
+
+// recheckTimeout limits how long requestContentionNotices delays the command.
+const recheckTimeout = 2 * time.Second
 
 // requestContentionNotices makes the server send a notice for each key that has waiters. The server
 // does that only when a lock moves to another connection, so this extends each lock over a second
 // client, which leaves its lease as it is, and then over its own.
 func (r *runner) requestContentionNotices(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
 	defer cancel()
 	second, err := r.app.connect(r.flags.lock.owner)
 	if err != nil {
