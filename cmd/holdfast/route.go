@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/http"
-	"strings"
 
 	"holdfast/internal/connenv"
 	"holdfast/internal/httpapi"
@@ -68,9 +66,6 @@ func (a *app) readHeaders() (func() http.Header, error) {
 		return nil, fmt.Errorf("%s and %s are both set: unset one", connenv.Headers, connenv.HeadersFile)
 	}
 	header, err := connenv.Reloading(file, func(content []byte) (http.Header, error) { return httpapi.ParseHeaders(parse.Text(content)) })
-	if pathErr, ok := errors.AsType[*fs.PathError](err); ok && strings.Contains(file, ":") { // perhaps a header in place of a file
-		err = fmt.Errorf("%w: give the name of a file that holds the headers", pathErr.Err)
-	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", settingName(a.conn.headersFile, "--headers-file", connenv.HeadersFile), err)
 	}

@@ -53,6 +53,7 @@ func TestWrongRouteSettings(t *testing.T) {
 		{"HOLDFAST_PROXY=u:s3cret@" + closed, "", "proxy " + closed + ": connect: connection refused"},
 		{"HOLDFAST_HEADERS=s3cret", "", "HOLDFAST_HEADERS: line 1"},
 		{"HOLDFAST_HEADERS=A:s3cret HOLDFAST_HEADERS_FILE=f", "", "both set"},
+		{"HOLDFAST_AUTH_TOKEN_FILE=s3cret", "", "HOLDFAST_AUTH_TOKEN_FILE: read auth token: no such file"},
 		{"", "--headers-file A:s3cret", "--headers-file: no such file or directory: give the name of a file"},
 	} {
 		r := runCLI(t.Context(), strings.Fields(c.env), append([]string{"ls", "--addr", "http://" + closed}, strings.Fields(c.args)...)...)

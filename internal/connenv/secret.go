@@ -1,9 +1,12 @@
 package connenv
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 
 	"holdfast/internal/parse"
@@ -48,7 +51,9 @@ func TokenFile(file string) (func() string, error) {
 // as it may be while it is replaced, or if it is a pipe. It is safe for concurrent use.
 func Reloading[T any](file string, decode func([]byte) (T, error)) (func() T, error) {
 	content, err := os.ReadFile(file)
-	if err != nil {
+	if errors.Is(err, fs.ErrNotExist) && (filepath.Base(file) == file || strings.Contains(file, ": ")) { // perhaps the secret itself
+		return nil, fmt.Errorf("%w: give the name of a file, not its content", errors.Unwrap(err))
+	} else if err != nil {
 		return nil, err
 	}
 	last, err := decode(content)

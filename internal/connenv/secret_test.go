@@ -3,6 +3,7 @@ package connenv
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -33,5 +34,12 @@ func TestTokenFileIsReadAgain(t *testing.T) {
 		if step.change(); token() != step.want {
 			t.Errorf("%s: got %q, want %q", step.name, token(), step.want)
 		}
+	}
+}
+
+func TestKeyInPlaceOfItsPathIsNotPrinted(t *testing.T) {
+	_, err := TLSFlags{Cert: "c.pem", Key: "-----BEGIN PRIVATE KEY-----\ns3cret"}.Config(func(string) string { return "" })
+	if err == nil || !strings.Contains(err.Error(), "--tls-key: PEM text") || strings.Contains(err.Error(), "s3cret") {
+		t.Errorf("got %v", err)
 	}
 }

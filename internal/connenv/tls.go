@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"holdfast/internal/parse"
 )
@@ -37,6 +38,11 @@ func (f TLSFlags) Config(getenv Getenv) (*tls.Config, error) {
 	f.ServerName = cmp.Or(f.ServerName, getenv(TLSServerName))
 	if f == (TLSFlags{}) {
 		return nil, nil
+	}
+	for source, paths := range map[string]string{caSource: f.CA, pairSource: f.Cert + f.Key} {
+		if strings.Contains(paths, "-----BEGIN ") { // an error about the file would print a private key
+			return nil, fmt.Errorf("%s: PEM text in place of a path; put it in a file", source)
+		}
 	}
 
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: f.ServerName}
