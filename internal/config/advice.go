@@ -15,16 +15,17 @@ var adviceByTopic = []struct {
 	pattern *regexp.Regexp
 	advice  string
 }{
-	{regexp.MustCompile(`\b(TLS|MTLS|SSL|HTTPS|CERT|CA)\b`),
+	{regexp.MustCompile(`\b(TLS|MTLS|SSL|HTTPS|CERT|CA)\b|^KEY$`),
 		"the files in HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY turn TLS on; HOLDFAST_TLS_CA verifies peers, and HOLDFAST_TLS_CLIENT_CA clients"},
 	{regexp.MustCompile(`\b(ELECTION|FAILOVER|HEARTBEAT|PEER|RAFT) TIMEOUT\b`),
 		"HOLDFAST_SUSPICION is the failure-detection timeout"},
 	{regexp.MustCompile(`\b(TTL|LEASE)\b|^((DEFAULT|LOCK|MAX|WAIT) )?(TIMEOUT|WAIT)$`),
 		"a lock expires after HOLDFAST_DEFAULT_LEASE unless its client requests another lease, up to HOLDFAST_MAX_LEASE; each client chooses how long it waits"},
-	{regexp.MustCompile(`\b(AUTH|PASS|PASSWORD|SECRET|TOKEN|API KEY|USER|USERNAME)\b`),
+	{regexp.MustCompile(`\b(AUTH|PASS|PASSWORD|SECRET|TOKEN|API KEY|USERNAME)\b|^USER$`),
 		"clients authenticate with HOLDFAST_AUTH_TOKEN, HOLDFAST_AUTH_TOKEN_FILE or HOLDFAST_TOKENS_FILE, and peers with HOLDFAST_CLUSTER_SECRET or HOLDFAST_CLUSTER_SECRET_FILE"},
 	{regexp.MustCompile(`\b(NODES|SERVERS|MEMBERS|JOIN)\b|^(HOSTS|CLUSTER)$`),
-		"HOLDFAST_PEERS lists the nodes of a cluster, and HOLDFAST_NODE names this one"},
+		"HOLDFAST_PEERS lists the nodes of a cluster, HOLDFAST_NODE names this one, and HOLDFAST_CLUSTER_MODE is priority or raft"},
+	{regexp.MustCompile(`^PROXY$`), "HOLDFAST_TRUSTED_PROXIES lists the proxies in front of the node"},
 	{regexp.MustCompile(`^(HTTP )?ADDRS$`), adviceListen + ", and HOLDFAST_PEERS lists the nodes of a cluster"},
 	{regexp.MustCompile(`^(LISTEN|BIND) ADDR(ESS)?$`), adviceListen},
 	{regexp.MustCompile(`^(DEBUG|VERBOSE|LOG (FILE|DIR|PATH))$`),

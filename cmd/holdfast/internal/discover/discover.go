@@ -81,7 +81,8 @@ func HTTP(ctx context.Context, addr string, cfg session.Config, exact bool) (*ur
 		}
 		listensAtAddr := node.Native == addr || joinHostPort(base.Hostname(), node.NativePort) == addr
 		if err == nil && exact && !listensAtAddr && slices.Contains(welcome.HTTP, wire.TunnelMark) {
-			err = fmt.Errorf("%s leads to the active node %s, but is not its address: %w", addr, welcome.Node, ErrForwarded)
+			failures[0] = fmt.Errorf("%s leads to the active node %s, but is not its address: %w", addr, welcome.Node, ErrForwarded)
+			continue
 		}
 		if err == nil {
 			return base, nil
