@@ -70,7 +70,7 @@ func (p Proxy) IsUsedFor(u *url.URL) bool {
 
 // adviseOnFailure adds a hint to a failed direct connection to u, if a standard variable names a proxy.
 func (p Proxy) adviseOnFailure(u *url.URL, err error) error {
-	if name := p.standardVariable(u); name != "" && p.setting == "" {
+	if name := p.standardVariable(u); name != "" && p.setting == "" && !errors.As(err, new(*tls.CertificateVerificationError)) {
 		return fmt.Errorf("%w (%s is set, but is used only with --proxy %s)", err, name, ProxyFromEnv)
 	}
 	return err

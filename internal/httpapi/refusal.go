@@ -13,7 +13,7 @@ import (
 var tlsRequiredBodies = []string{"Client sent an HTTP request to an HTTPS server", "plain HTTP request was sent to HTTPS port"}
 
 const (
-	adviceLogin   = "if an ingress needs a login, give its headers with --headers-file"
+	adviceLogin   = "if an ingress needs a login, give valid headers with --headers-file"
 	adviceUpgrade = "a proxy on the way must pass the headers Connection and Upgrade on"
 )
 
@@ -54,10 +54,11 @@ func describeForeignResponse(resp *http.Response, body []byte) string {
 		return ": if this is a proxy, it reaches no active node; ask the nodes directly"
 	}
 	if to, err := resp.Location(); err == nil {
-		to = &url.URL{Scheme: to.Scheme, Host: to.Host, Path: to.Path} // the query of a login can hold secrets
 		if isAPIRedirect(resp) {
-			return fmt.Sprintf(", to %s: use that address", to)
+			base := redirectBase(to)
+			return fmt.Sprintf(", to %s: use that address", base.String())
 		}
+		to = &url.URL{Scheme: to.Scheme, Host: to.Host, Path: to.Path} // the query of a login can hold secrets
 		return fmt.Sprintf(", to %s: %s", to, adviceLogin)
 	}
 	return ", but not as Holdfast responds: is this the HTTP port of a node?"

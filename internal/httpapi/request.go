@@ -61,7 +61,7 @@ func (c *Client) GetFrom(ctx context.Context, at *NodeView, path string, out any
 	for attempt := 1; ; attempt++ {
 		res, err := c.send(ctx, at.Base, request{method: http.MethodGet, path: path, node: at.Name})
 		if err == nil && res.location != nil {
-			to := baseURL(res.location)
+			to := redirectBase(res.location)
 			return &Problem{From: at.Base.String(), Detail: fmt.Sprintf("redirects to %s: use that address", to.String())}
 		} else if err == nil {
 			return res.decodeInto(out)
@@ -111,8 +111,7 @@ func (c *Client) sendWithRedirects(ctx context.Context, base url.URL, r request,
 			c.moveToFront(base)
 			return res.decodeInto(out)
 		}
-		to := baseURL(res.location)
-		to.Path = to.Path[:max(0, strings.LastIndex(to.Path, "/v1/"))]
+		to := redirectBase(res.location)
 		if hop == maxRedirects {
 			return &Problem{Code: "no-active", From: base.String(), Detail: fmt.Sprintf("redirects once more, to %s", to.String())}
 		}
@@ -121,6 +120,13 @@ func (c *Client) sendWithRedirects(ctx context.Context, base url.URL, r request,
 		}
 		base = to
 	}
+}
+
+// redirectBase returns the base URL of a redirect's target.
+func redirectBase(location *url.URL) url.URL {
+	to := baseURL(location)
+	to.Path = to.Path[:max(0, strings.LastIndex(to.Path, "/v1/"))]
+	return to
 }
 
 // checkRedirect returns an error if a redirect must not be followed. Before it rejects an unknown

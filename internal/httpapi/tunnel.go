@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -28,35 +29,42 @@ func (cfg Config) DialTunnel(ctx context.Context, addr string) (net.Conn, error)
 	}
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	type result struct {
-		nc  net.Conn
-		err error
+		attempt int
+		nc      net.Conn
+		err     error
 	}
 	results := make(chan result)
-	started, running := 0, 0
+	var running []int // in ascending order
 	defer func() {
-		for cancel(); running > 0; running-- {
+		cancel()
+		for range running {
 			if r := <-results; r.err == nil {
 				r.nc.Close()
 			}
 		}
 	}()
-	for {
+	var refusal error // an error that a further attempt would not change
+	for attempt := 1; ; attempt++ {
 		var next <-chan time.Time
-		if started < maxProxyAttempts {
-			started, running = started+1, running+1
-			next = time.After(time.Duration(started) * tunnelAttemptDelay)
-			go func() {
+		if attempt <= maxProxyAttempts && refusal == nil {
+			running, next = append(running, attempt), time.After(time.Duration(attempt)*tunnelAttemptDelay)
+			go func(attempt int) {
 				nc, err := cfg.openAnyTunnel(ctx, *base)
-				results <- result{nc, err}
-			}()
+				results <- result{attempt, nc, err}
+			}(attempt)
 		}
 		select {
 		case <-next:
 		case r := <-results:
-			running--
-			mayRetry := ctx.Err() == nil && (isProxyFailure(r.err) || errors.Is(r.err, errNoAnswer))
-			if !mayRetry || running == 0 && started == maxProxyAttempts {
-				return r.nc, r.err
+			wasOldest := running[0] == r.attempt // a later one may be refused just for being an extra connection
+			running = slices.DeleteFunc(running, func(attempt int) bool { return attempt == r.attempt })
+			if r.err == nil {
+				return r.nc, nil
+			} else if !isProxyFailure(r.err) && !errors.Is(r.err, errNoAnswer) {
+				refusal = r.err
+			}
+			if wasOldest && refusal != nil || len(running) == 0 && (attempt >= maxProxyAttempts || ctx.Err() != nil) {
+				return nil, cmp.Or(refusal, r.err)
 			}
 		}
 	}

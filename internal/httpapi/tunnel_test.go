@@ -19,7 +19,8 @@ import (
 	"github.com/coder/websocket"
 )
 
-// acceptAfter accepts a WebSocket on nc after a delay, or responds with 502 at once if that is 0.
+// acceptAfter accepts a WebSocket on nc after a delay, or responds at once: with 502 if that is 0, and
+// with 429 if it is negative.
 func acceptAfter(nc net.Conn, delay time.Duration) {
 	defer nc.Close()
 	r, err := http.ReadRequest(bufio.NewReader(nc))
@@ -27,7 +28,9 @@ func acceptAfter(nc net.Conn, delay time.Duration) {
 		return
 	}
 	response := "HTTP/1.1 502 Bad Gateway\r\nContent-Length: 0\r\n\r\n"
-	if delay != 0 {
+	if delay < 0 {
+		response = strings.Replace(response, "502 Bad Gateway", "429 Too Many Requests", 1)
+	} else if delay > 0 {
 		sum := sha1.Sum([]byte(r.Header.Get("Sec-WebSocket-Key") + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"))
 		response = fmt.Sprintf("HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Accept: %s\r\n\r\n", base64.StdEncoding.EncodeToString(sum[:]))
 	}
@@ -37,7 +40,7 @@ func acceptAfter(nc net.Conn, delay time.Duration) {
 
 // The bubble would report a spare connection that stays open.
 func TestTunnelAttempts(t *testing.T) {
-	const ms, frozen, dead = time.Millisecond, time.Hour, 0
+	const ms, frozen, dead, limited = time.Millisecond, time.Hour, 0, -1
 	for name, c := range map[string]struct {
 		delays  [maxProxyAttempts]time.Duration
 		took    time.Duration
@@ -48,6 +51,9 @@ func TestTunnelAttempts(t *testing.T) {
 		"two frozen nodes":      {[...]time.Duration{frozen, frozen, ms}, 3001 * ms, ""},
 		"slow, then dead nodes": {[...]time.Duration{2000 * ms, dead, dead}, 2000 * ms, ""},
 		"two at once":           {[...]time.Duration{2000 * ms, 1000 * ms, frozen}, 2000 * ms, ""},
+		"slow, then limited":    {[...]time.Duration{2000 * ms, limited, limited}, 2000 * ms, ""},
+		"frozen, then limited":  {[...]time.Duration{frozen, limited, ms}, 5000 * ms, "429"},
+		"limited":               {[...]time.Duration{limited, ms, ms}, 0, "429"},
 		"dead nodes":            {[...]time.Duration{dead, dead, dead}, 0, "502"},
 		"frozen nodes":          {[...]time.Duration{frozen, frozen, frozen}, 5000 * ms, errNoAnswer.Error()},
 	} {
