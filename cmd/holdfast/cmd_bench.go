@@ -95,7 +95,7 @@ func (f *benchFlags) configs(server bench.Config) ([]bench.Config, error) {
 			return nil, fmt.Errorf("--workload %q: one or more of %v", name, bench.Workloads)
 		}
 		c := bench.Defaults(w)
-		c.Transport, c.Addr, c.URL, c.Session = server.Transport, server.Addr, server.URL, server.Session
+		c.Transport, c.Addr, c.URL, c.Route, c.Session = server.Transport, server.Addr, server.URL, server.Route, server.Session
 		if c.Transport == bench.HTTP && w == bench.Held {
 			c.Depth = 1
 		}

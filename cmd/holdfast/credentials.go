@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -126,11 +127,15 @@ const (
 	adviceWrongToken = "The token came from %s. It must be one that the nodes have loaded, as 'holdfast token' printed it; their tokens file holds only hashes."
 )
 
-// describeError returns err's message. If err may be due to credentials that an enclosing run
+// urlPasswordPattern matches a URL up to the end of its password.
+var urlPasswordPattern = regexp.MustCompile(`(://[^/:@\s\[]*:)\S*@`)
+
+// describeError returns err's message without the passwords of URLs.
+// If err may be due to credentials that an enclosing run
 // removed, adviceRemoved replaces the lines of advice that name their variables. Advice to give an
 // auth token becomes adviceWrongToken if one was given.
 func (a *app) describeError(err error) string {
-	lines := strings.Split(err.Error(), "\n")
+	lines := strings.Split(urlPasswordPattern.ReplaceAllString(err.Error(), "${1}xxxxx@"), "\n")
 	first, advice := lines[0], lines[1:]
 	var missing []string
 	for _, c := range a.credentials() {

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -96,6 +97,9 @@ func parseHTTPAddr(s string, secure bool) (*url.URL, error) {
 	scheme := "http"
 	if secure {
 		scheme = "https"
+	}
+	if strings.Contains(s, "@") {
+		return nil, errors.New("has a login: give it as an Authorization header in --headers-file")
 	}
 	var path string
 	if m := basePathPattern.FindStringSubmatch(s); m != nil {

@@ -34,6 +34,8 @@ var flagHints = []struct{ flag, guesses string }{
 	{"output json", "json"},
 	{"addr", "addrs address host port server url endpoint endpoints"},
 	{"auth-token-file", "token token-file auth-token password"},
+	{"headers-file", "header headers H"},
+	{"proxy", "proxy-url http-proxy https-proxy"},
 	{"tls-ca", "ca cacert ca-cert ca-file tls-ca-file insecure"},
 	{"tls-cert", "cert cert-file tls-cert-file"},
 	{"tls-key", "key-file tls-key-file"},

@@ -11,8 +11,8 @@ import (
 	"holdfast/internal/parse"
 )
 
-// route returns the outbound proxy and the extra headers for the HTTP addresses that the user has
-// given. The default address and those found through a native port get neither.
+// route returns the outbound proxy and the extra headers, if the user has given HTTP addresses. The
+// default address and those found through a native port get neither.
 func (a *app) route(f *httpFlags) (route httpapi.Route, err error) {
 	native, list := a.addressLists(f)
 	if native == defaultAddr && list == defaultHTTPAddr {

@@ -31,9 +31,10 @@ func TestHeadersForAnIngress(t *testing.T) {
 	if err := os.WriteFile(file, []byte("\ufeffX-Login: s3cret\r\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, command := range []string{"ls --http", "status --addr", "ping -c 1 --addr"} {
+	const bench = "bench --workload closed --connections 1 --duration 100ms --transport "
+	for _, command := range []string{"ls --http", "status --addr", "ping -c 1 --addr", bench + "http --addr", bench + "ws --addr"} {
 		args := append(strings.Fields(command), ingress.URL)
-		if r := runCLI(t.Context(), nil, args...); r.code == 0 || !strings.Contains(r.stderr, "--headers-file") {
+		if r := runCLI(t.Context(), nil, args...); r.code == 0 || !strings.Contains(r.stderr, "401") {
 			t.Errorf("%s without the header: %+v", command, r)
 		}
 		for _, env := range []string{"HOLDFAST_HEADERS=X-Login: s3cret", "HOLDFAST_HEADERS_FILE=" + file} {
@@ -54,6 +55,9 @@ func TestWrongRouteSettings(t *testing.T) {
 		{"HOLDFAST_HEADERS=s3cret", "", "HOLDFAST_HEADERS: line 1"},
 		{"HOLDFAST_HEADERS=A:s3cret HOLDFAST_HEADERS_FILE=f", "", "both set"},
 		{"HOLDFAST_AUTH_TOKEN_FILE=s3cret", "", "HOLDFAST_AUTH_TOKEN_FILE: read auth token: no such file"},
+		{"", "--addr https://u:s3cret@" + closed, "--headers-file"},
+		{"", "-proxy=http://u:s3cret@" + closed, "unknown shorthand flag"},
+		{"", "--header A:s3cret", "--headers-file"},
 		{"", "--headers-file A:s3cret", "--headers-file: no such file or directory: give the name of a file"},
 	} {
 		r := runCLI(t.Context(), strings.Fields(c.env), append([]string{"ls", "--addr", "http://" + closed}, strings.Fields(c.args)...)...)

@@ -3,9 +3,11 @@ package session
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"strings"
 	"time"
 
@@ -89,7 +91,10 @@ func establish(ctx context.Context, nc net.Conn, addr string, cfg Config) (_ *Co
 	c := &Conn{nc: nc, readBuf: make([]byte, readBufferBytes)}
 	stop := c.InterruptOnDone(ctx)
 	err = c.exchangeHello(cfg)
-	if !stop() && err == nil {
+	switch interrupted := !stop(); {
+	case interrupted && ctx.Err() == context.DeadlineExceeded && !errors.Is(err, os.ErrDeadlineExceeded): // a tunnel's error does not tell
+		err = fmt.Errorf("connected, but there is no response within %v", cfg.Timeout)
+	case interrupted && err == nil:
 		err = context.Cause(ctx) // ctx has interrupted the connection, so it is unusable
 	}
 	if err != nil {
