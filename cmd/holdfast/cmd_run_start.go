@@ -81,14 +81,11 @@ func (r *runner) recheckContention(ctx context.Context, lastKey string) {
 	}
 }
 
-// recheckTimeout limits how long requestContentionNotices delays the command.
-const recheckTimeout = 2 * time.Second
-
 // requestContentionNotices makes the server send a notice for each key that has waiters. The server
 // does that only when a lock moves to another connection, so this extends each lock over a second
 // client, which leaves its lease as it is, and then over its own.
 func (r *runner) requestContentionNotices(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
+	ctx, cancel := context.WithTimeout(ctx, min(reachTimeout, r.schedule.lease/3))
 	defer cancel()
 	second, err := r.app.connect(r.flags.lock.owner)
 	if err != nil {

@@ -128,7 +128,7 @@ const (
 )
 
 // urlPasswordPattern matches a URL up to the end of its password.
-var urlPasswordPattern = regexp.MustCompile(`(://[^/:@\s\[]*:)\S*@`)
+var urlPasswordPattern = regexp.MustCompile(`(://[^/:@\s\[]*:)[^\s/]*@`)
 
 // describeError returns err's message without the passwords of URLs.
 // If err may be due to credentials that an enclosing run

@@ -74,6 +74,9 @@ func (a *app) httpBaseURLs(ctx context.Context, f *httpFlags, cfg session.Config
 // parseHTTPAddrs parses a list of URLs or addresses. An address without a scheme uses https if
 // secure is set, and the node's default HTTP port if it has no port.
 func parseHTTPAddrs(list string, secure bool) ([]*url.URL, error) {
+	if strings.Contains(list, "@") { // not quoted, because of the password
+		return nil, errors.New("an HTTP address has a login: give it as an Authorization header in --headers-file")
+	}
 	var bases []*url.URL
 	for _, entry := range parse.List(list) {
 		base, err := parseHTTPAddr(entry, secure)
@@ -97,9 +100,6 @@ func parseHTTPAddr(s string, secure bool) (*url.URL, error) {
 	scheme := "http"
 	if secure {
 		scheme = "https"
-	}
-	if strings.Contains(s, "@") {
-		return nil, errors.New("has a login: give it as an Authorization header in --headers-file")
 	}
 	var path string
 	if m := basePathPattern.FindStringSubmatch(s); m != nil {

@@ -54,11 +54,11 @@ func TestWrongRouteSettings(t *testing.T) {
 		{"HOLDFAST_PROXY=u:s3cret@" + closed, "", "proxy " + closed + ": connect: connection refused"},
 		{"HOLDFAST_HEADERS=s3cret", "", "HOLDFAST_HEADERS: line 1"},
 		{"HOLDFAST_HEADERS=A:s3cret HOLDFAST_HEADERS_FILE=f", "", "both set"},
-		{"HOLDFAST_AUTH_TOKEN_FILE=s3cret", "", "HOLDFAST_AUTH_TOKEN_FILE: read auth token: no such file"},
-		{"", "--addr https://u:s3cret@" + closed, "--headers-file"},
+		{"HOLDFAST_AUTH_TOKEN_FILE=s3cret", "", "HOLDFAST_AUTH_TOKEN_FILE: read auth token: open the given file: no such file"},
+		{"", "--http ann@example.com:s3cret@" + closed, "--headers-file"},
 		{"", "-proxy=http://u:s3cret@" + closed, "unknown shorthand flag"},
 		{"", "--header A:s3cret", "--headers-file"},
-		{"", "--headers-file A:s3cret", "--headers-file: no such file or directory: give the name of a file"},
+		{"", "--headers-file A:s3cret", "--headers-file: open the given file: no such file"},
 	} {
 		r := runCLI(t.Context(), strings.Fields(c.env), append([]string{"ls", "--addr", "http://" + closed}, strings.Fields(c.args)...)...)
 		if r.code != exitFailure || !strings.Contains(r.stderr, c.want) || strings.Contains(r.stderr, "s3cret") {

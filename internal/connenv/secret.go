@@ -52,7 +52,7 @@ func TokenFile(file string) (func() string, error) {
 func Reloading[T any](file string, decode func([]byte) (T, error)) (func() T, error) {
 	content, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) && (filepath.Base(file) == file || strings.Contains(file, ": ")) { // perhaps the secret itself
-		return nil, fmt.Errorf("%w: give the name of a file, not its content", errors.Unwrap(err))
+		return nil, fmt.Errorf("%w; check its name and directory, and that you did not give its content", &fs.PathError{Op: "open", Path: "the given file", Err: errors.Unwrap(err)})
 	} else if err != nil {
 		return nil, err
 	}
