@@ -54,7 +54,7 @@ release: ## archives, .deb, .rpm and client packages in bin/release; REPOSITORY=
 	@VERSION='$(VERSION)' tools/release.sh
 
 .PHONY: generate
-generate: templ commonjs manifests ## regenerate: templ components, the JavaScript client for require(), deploy/kubernetes, docs/configuration.md
+generate: templ commonjs manifests ## regenerate: templ components, the JavaScript client for require(), deploy/kubernetes, docs/reference/configuration.md
 	go test ./cmd/server ./internal/config -run '^Test(ConfigurationPage|Help|CheckConfig)$$' -rewrite
 
 .PHONY: templ commonjs manifests
@@ -106,7 +106,7 @@ bench: ## run the Go benchmarks
 	go test -run '^$$' -bench . -benchmem ./...
 
 .PHONY: compare
-compare: setup build ## measure the server and the clients against Redis (5 minutes): the tables and chart of docs/performance.md
+compare: setup build ## measure the server and the clients against Redis (5 minutes): the tables and chart of docs/internals/performance.md
 	go -C bench run ./compare -holdfastd ../bin/holdfastd -svg ../docs/images/throughput.svg $(COMPAREFLAGS)
 
 .PHONY: bench-raft
@@ -124,7 +124,7 @@ bench-crowds: setup build ## 1,000 and 10,000 connections at once, beside Redis 
 	go -C bench run ./raft -parts=crowds -rounds=3 $(RAFTFLAGS)
 
 .PHONY: figures
-figures: compare bench-raft bench-redis-proxy bench-crowds ## the benchmarks of docs/performance.md; needs an idle machine
+figures: compare bench-raft bench-redis-proxy bench-crowds ## the benchmarks of docs/internals/performance.md; needs an idle machine
 	go test ./cmd/holdfast/internal/bench -run '^$$' -bench Gateway -benchtime 2s -count 3
 	go -C bench run ./raft -parts=memory,endurance
 	TEST_ALONE=1 go test ./internal/e2e -run '^TestAttacks$$' -count=1 -v

@@ -27,7 +27,7 @@
 // its lease. No lock service can prevent that. The protected resource can, by
 // refusing tokens below the highest it has seen; package fence does this for
 // databases, object stores and services. What holds during failovers and network
-// partitions depends on the cluster mode: see docs/guarantees.md.
+// partitions depends on the cluster mode: see docs/reference/guarantees.md.
 //
 // The monotonic clock runs while a process is stopped, so [Lock.Err] is correct as
 // soon as the process resumes. On Linux and macOS it does not run while the machine

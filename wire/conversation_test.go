@@ -14,11 +14,11 @@ import (
 // the hex bytes on the next line.
 var conversationLine = regexp.MustCompile(`(?m)^(?://)?\s*([CS]): (.+)\n(?://)?\s*([0-9a-f ]+)$`)
 
-// In the example conversation, in doc.go and in docs/protocol.md, each description matches its
+// In the example conversation, in doc.go and in docs/internals/protocol.md, each description matches its
 // bytes, and every reply answers a request.
 func TestConversation(t *testing.T) {
 	var first [][]string
-	for _, file := range []string{"doc.go", "../docs/protocol.md"} {
+	for _, file := range []string{"doc.go", "../docs/internals/protocol.md"} {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

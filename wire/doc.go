@@ -2,7 +2,7 @@
 //
 // It turns frames into structs and back, and nothing else: no connection, no
 // clock, no state. This page describes the protocol far enough to write a
-// client or a server from scratch; docs/protocol.md is the same contract with
+// client or a server from scratch; docs/internals/protocol.md is the same contract with
 // more advice for authors of clients, and testdata holds golden frames for any
 // language.
 //

@@ -3,7 +3,7 @@
 // Compare measures Holdfast, Redis and two floors (servers without any lock logic) with one
 // load generator on loopback. It prints a Markdown table and draws it as an SVG.
 // A second table has the rates of the client libraries.
-// docs/performance.md describes the method; "make compare" runs it.
+// docs/internals/performance.md describes the method; "make compare" runs it.
 package main
 
 import (

@@ -1,7 +1,7 @@
 //go:build linux
 
 // Command raft measures a three-node cluster in Raft mode beside three members of etcd, and prints
-// Markdown tables. docs/performance.md describes the method. Run it with `make bench-raft`.
+// Markdown tables. docs/internals/performance.md describes the method. Run it with `make bench-raft`.
 // `make bench-redis-proxy` runs the part that measures holdfast redis-proxy beside Redis, and
 // `make bench-crowds` the one that measures many connections at once.
 package main

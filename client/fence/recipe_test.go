@@ -21,7 +21,7 @@ func accountStatementsIn(t *testing.T, page string) []string {
 // checkDocumentedRecipe runs the manual's read-modify-write for a stale holder A and a new holder B
 // in every interleaving. Each adds 1, and no write that succeeded may be lost.
 func checkDocumentedRecipe(t *testing.T, db *sql.DB) {
-	recipe := accountStatementsIn(t, "docs/fencing.md")
+	recipe := accountStatementsIn(t, "docs/guides/fencing.md")
 	if readme := accountStatementsIn(t, "README.md"); len(recipe) != 3 || len(readme) > 0 && !slices.Equal(readme, recipe) {
 		t.Fatalf("want one recipe of three statements; the manual has %q, the README %q", recipe, readme)
 	}

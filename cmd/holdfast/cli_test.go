@@ -63,22 +63,22 @@ func checkGolden(t *testing.T, name, got string) {
 	}
 }
 
-// docs/cli.md must mention every command and flag.
+// docs/reference/cli.md must mention every command and flag.
 func TestDocsMentionEveryCommandAndFlag(t *testing.T) {
-	page := mustReadFile(t, "../../docs/cli.md")
+	page := mustReadFile(t, "../../docs/reference/cli.md")
 	for _, cmd := range allCommands(newRootCmd(newApp(nil, nil, nil))) {
 		if path := cmd.CommandPath(); !strings.Contains(page, path) {
-			t.Errorf("docs/cli.md does not mention %s", path)
+			t.Errorf("docs/reference/cli.md does not mention %s", path)
 		}
 		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
 			if !strings.Contains(page, "--"+f.Name) {
-				t.Errorf("docs/cli.md does not mention --%s of %s", f.Name, cmd.CommandPath())
+				t.Errorf("docs/reference/cli.md does not mention --%s of %s", f.Name, cmd.CommandPath())
 			}
 		})
 	}
 }
 
-// The first table of docs/cli.md lists exactly the commands that the program has.
+// The first table of docs/reference/cli.md lists exactly the commands that the program has.
 func TestDocsCommandTable(t *testing.T) {
 	root := newRootCmd(newApp(nil, nil, nil))
 	var want []string
@@ -94,7 +94,7 @@ func TestDocsCommandTable(t *testing.T) {
 	}
 	want = append(want, completion.CommandPath()) // its subcommands are the shells
 
-	_, table, _ := strings.Cut(mustReadFile(t, "../../docs/cli.md"), "| Command | Purpose |\n")
+	_, table, _ := strings.Cut(mustReadFile(t, "../../docs/reference/cli.md"), "| Command | Purpose |\n")
 	table, _, _ = strings.Cut(table, "\n\n")
 	commandPattern := regexp.MustCompile("`(holdfast(?: [a-z][a-z-]*)+)")
 	var listed []string
@@ -107,7 +107,7 @@ func TestDocsCommandTable(t *testing.T) {
 	slices.Sort(want)
 	slices.Sort(listed)
 	if !slices.Equal(listed, want) {
-		t.Errorf("the table of docs/cli.md lists\n%q\nbut the commands are\n%q", listed, want)
+		t.Errorf("the table of docs/reference/cli.md lists\n%q\nbut the commands are\n%q", listed, want)
 	}
 }
 

@@ -31,8 +31,9 @@ func newConformanceCmd(a *app) *cobra.Command {
 passes.
 
 DRIVER is a small program that wraps the client, reads commands from stdin and
-responds on stdout; see docs/conformance.md. It is restarted for each rule. The
-suite runs its own servers on loopback and ignores the connection flags.
+responds on stdout; see docs/internals/writing-a-client.md. It is restarted for
+each rule. The suite runs its own servers on loopback and ignores the connection
+flags.
 
 A failure is reported with the expected and actual behaviour and a full trace. A
 run takes less than a minute.

@@ -60,17 +60,17 @@ func TestConformanceList(t *testing.T) {
 	}
 }
 
-// docs/conformance.md must mention every rule and flag.
+// docs/internals/writing-a-client.md must mention every rule and flag.
 func TestConformanceDocsListEveryRule(t *testing.T) {
-	page := mustReadFile(t, "../../docs/conformance.md")
+	page := mustReadFile(t, "../../docs/internals/writing-a-client.md")
 	for _, r := range conformance.Rules() {
 		if !strings.Contains(page, "| "+r.Name+" |") {
-			t.Errorf("docs/conformance.md does not have the rule %q", r.Name)
+			t.Errorf("docs/internals/writing-a-client.md does not have the rule %q", r.Name)
 		}
 	}
 	for _, flag := range []string{"--list", "--only", "--parallel", "--output"} {
 		if !strings.Contains(page, flag) {
-			t.Errorf("docs/conformance.md does not mention %s", flag)
+			t.Errorf("docs/internals/writing-a-client.md does not mention %s", flag)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 var defaultEventTypes = []string{"role", "handoff", "peer", "merge", "two-actives", "cluster", "operator", "expired", "forced",
 	"superseded", "removed", "timeout", "deadlock", "auth", "limit"}
 
-// eventTypes are the event types of docs/websocket.md, for shell completion. A node may support
+// eventTypes are the event types of docs/reference/websocket.md, for shell completion. A node may support
 // more.
 var eventTypes = slices.Concat(defaultEventTypes, []string{"grant", "release", "stats"})
 
@@ -33,7 +33,8 @@ at most 200 per second; a line counts those omitted. After a failover or a
 broken connection the command reconnects and says so, and events may be missing.
 A "gap" line means that this reader was too slow.
 
--o json prints one object per line, with the fields of docs/websocket.md.
+-o json prints one object per line, with the fields of
+docs/reference/websocket.md.
 
 Exit codes: 0 ended by Ctrl-C or SIGTERM; 125 no server at the start, or
 refused.`,

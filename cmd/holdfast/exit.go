@@ -6,7 +6,7 @@ import "fmt"
 // mail and batch systems retry.
 const (
 	exitOK            = 0
-	exitProblemFound  = 1   // the command ran and found a problem; docs/cli.md lists the cases
+	exitProblemFound  = 1   // the command ran and found a problem; docs/reference/cli.md lists the cases
 	exitNoActive      = 69  // nodes respond, but none is active; EX_UNAVAILABLE from sysexits
 	exitNotAcquired   = 75  // the lock was not granted in time
 	exitLost          = 76  // the token does not hold the key, or the lock was lost while the command ran

@@ -1,5 +1,5 @@
 // Command holdfast is the command-line client. It acquires and releases locks, runs commands under
-// a lock, and inspects, operates and benchmarks a cluster. docs/cli.md describes it.
+// a lock, and inspects, operates and benchmarks a cluster. docs/reference/cli.md describes it.
 //
 // Each cmd_*.go file holds a command or a part of one, and the flags_*.go files hold the flags that
 // commands share.

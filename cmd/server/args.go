@@ -26,7 +26,7 @@ Usage:
   holdfastd --help                   Print this help
 
 Every setting is also an environment variable: --data-dir is HOLDFAST_DATA_DIR. Flags override the
-environment, which overrides --config. None is required. See docs/configuration.md.
+environment, which overrides --config. None is required. See docs/reference/configuration.md.
 
 Flags:
 %s

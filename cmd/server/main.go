@@ -1,5 +1,5 @@
 // Command holdfastd is the Holdfast daemon: one node, configured by flags, environment
-// variables or a file (docs/configuration.md) and stopped by a signal.
+// variables or a file (docs/reference/configuration.md) and stopped by a signal.
 package main
 
 import (

@@ -10,17 +10,17 @@ import (
 	"holdfast/internal/harness"
 )
 
-// The openssl commands in docs/security.md create certificates that nodes and clients accept.
+// The openssl commands in docs/running/security.md create certificates that nodes and clients accept.
 func TestCertificateCommands(t *testing.T) {
 	harness.Need(t, "openssl")
-	page, err := os.ReadFile("../../docs/security.md")
+	page, err := os.ReadFile("../../docs/running/security.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, commands, found := strings.Cut(string(page), "```sh\nopenssl ")
 	commands, _, _ = strings.Cut("openssl "+commands, "```")
 	if !found {
-		t.Fatal("docs/security.md does not make certificates")
+		t.Fatal("docs/running/security.md does not make certificates")
 	}
 	dir := t.TempDir()
 	cmd := exec.Command("sh", "-euc", commands)

@@ -7,7 +7,7 @@ import (
 )
 
 // TestInstall builds a release from a copy of the work tree, then installs it offline in each way
-// that docs/install.md describes, and follows docs/production.md with it.
+// that docs/running/install.md describes, and follows docs/running/production.md with it.
 func TestInstall(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// walkthroughPlaces maps the first line of a command block in docs/production.md to the functions
+// walkthroughPlaces maps the first line of a command block in docs/running/production.md to the functions
 // of walkthrough.sh that run the block.
 var walkthroughPlaces = map[string][]string{
 	"# On your machine":                            {"as_user"},
@@ -24,11 +24,11 @@ type walkthroughStep struct {
 	runners          []string
 }
 
-// readWalkthrough returns the steps of docs/production.md. Every code block must be one, or the
+// readWalkthrough returns the steps of docs/running/production.md. Every code block must be one, or the
 // output of one.
 func readWalkthrough(t *testing.T) (steps []walkthroughStep) {
 	t.Helper()
-	page, err := os.ReadFile(repoRoot + "/docs/production.md")
+	page, err := os.ReadFile(repoRoot + "/docs/running/production.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func outputMatches(shown, got string) bool {
 	return regexp.MustCompile("^" + pattern + "$").MatchString(normalize(got))
 }
 
-// testWalkthrough follows docs/production.md with the release in $REPO, which the shell commands in
+// testWalkthrough follows docs/running/production.md with the release in $REPO, which the shell commands in
 // exports set. It compares the standard output of each step with the page.
 func testWalkthrough(t *testing.T, exports string) {
 	steps, dir := readWalkthrough(t), t.TempDir()

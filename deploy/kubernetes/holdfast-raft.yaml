@@ -12,7 +12,7 @@
 #   native   holdfast-0.holdfast-nodes:7620,holdfast-1.holdfast-nodes:7620,holdfast-2.holdfast-nodes:7620
 #   HTTP     http://holdfast:7621
 #
-# with the auth token of the secret above. See docs/operations.md.
+# with the auth token of the secret above. See docs/running/containers.md.
 #
 # A new pod has a new IP address, which its peers may not see until their DNS cache expires (30 s in CoreDNS by default).
 # Replacing pods faster than that would lose the quorum, so keep the values marked "DNS" above that time.

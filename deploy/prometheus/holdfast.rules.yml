@@ -1,4 +1,4 @@
-# Alerts for Holdfast. docs/alerts.md says for each what to do. One job is one cluster, and its name begins with
+# Alerts for Holdfast. docs/running/monitoring.md says for each what to do. One job is one cluster, and its name begins with
 # "holdfast". Where a bound depends on what you lock, it is a guess: change it.
 groups:
   - name: holdfast-service

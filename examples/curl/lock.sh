@@ -92,7 +92,7 @@ extend || fail 75 "not acquired: $response" # the grant may be older than its re
 
 [[ ! -t 0 ]] || exec </dev/null
 set -m # a process group for each of the two
-HOLDFAST_FENCING_TOKEN=$fencing_token "$@" & # pass the token to whatever the command changes: see docs/fencing.md
+HOLDFAST_FENCING_TOKEN=$fencing_token "$@" & # pass the token to whatever the command changes: see docs/guides/fencing.md
 command_pid=$!
 keep_lock &
 keeper=$!

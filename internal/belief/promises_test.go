@@ -4,7 +4,7 @@ import (
 	"time"
 )
 
-// promises records what docs/guarantees.md no longer promises after the faults so far. It is
+// promises records what docs/reference/guarantees.md no longer promises after the faults so far. It is
 // guarded by world.mu.
 type promises struct {
 	stateAtRiskAt  time.Time     // from when answered requests may be lost; zero if they may not
@@ -63,7 +63,7 @@ func (w *world) limitPromises(f fault) {
 	w.queueAtRisk = w.queueAtRisk || mayLose || !settled || !quick
 }
 
-// mayLoseState follows the table at the top of docs/guarantees.md.
+// mayLoseState follows the table at the top of docs/reference/guarantees.md.
 func (w *world) mayLoseState(f fault, standby bool) bool {
 	switch {
 	case w.isLossless() || f.kind == "slow-disk":

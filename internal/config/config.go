@@ -2,7 +2,7 @@
 package config
 
 // Config has one field per setting. The variable (HOLDFAST_DATA_DIR), the flag (--data-dir), --help and
-// docs/configuration.md are all derived from it; run "make generate" after a change. The tags are:
+// docs/reference/configuration.md are all derived from it; run "make generate" after a change. The tags are:
 //
 //	desc                one line for --help; the field's comment continues it in the manual
 //	range, oneof, form  the allowed values; the field's type enforces a form

@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	pageFile    = "../../docs/configuration.md"
+	pageFile    = "../../docs/reference/configuration.md"
 	tableMarker = `<!-- "make generate" writes the rest of this page from internal/config/config.go. -->`
 )
 
-// TestConfigurationPage checks that docs/configuration.md matches Config. With -rewrite it
+// TestConfigurationPage checks that docs/reference/configuration.md matches Config. With -rewrite it
 // regenerates the page.
 func TestConfigurationPage(t *testing.T) {
 	testenv.Golden(t, pageFile, renderConfigurationPage(t))

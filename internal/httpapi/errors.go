@@ -17,7 +17,7 @@ import (
 // Problem is a node's error response, in the format of RFC 9457.
 type Problem struct {
 	Status  int    `json:"status"`
-	Code    string `json:"code"` // docs/http-api.md lists them
+	Code    string `json:"code"` // docs/reference/http-api.md lists them
 	Detail  string `json:"detail"`
 	Setting string `json:"setting"` // the setting that caused the error, if any
 	From    string `json:"-"`       // address of the node

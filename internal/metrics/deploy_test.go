@@ -149,14 +149,14 @@ func TestDashboardNamesLiveMetrics(t *testing.T) {
 	runPromtool(t, "check", "rules", path)
 }
 
-// Every alert uses metrics that exist, and docs/alerts.md says what to do about it.
+// Every alert uses metrics that exist, and docs/running/monitoring.md says what to do about it.
 func TestAlerts(t *testing.T) {
 	live := liveMetrics(t)
 	rules, err := os.ReadFile(deployDir + "prometheus/holdfast.rules.yml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../docs/alerts.md")
+	page, err := os.ReadFile("../../docs/running/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,6 @@
 // Package metrics exports a node's metrics to Prometheus. It counts nothing itself: the node keeps
 // its own counters, under its mutex or in atomics, and a scrape reads them. So exporting adds no
-// cost to the request path, and no key or owner can become a label. docs/metrics.md describes every
+// cost to the request path, and no key or owner can become a label. docs/running/monitoring.md describes every
 // metric.
 package metrics
 

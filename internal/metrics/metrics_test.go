@@ -230,9 +230,9 @@ func TestSeriesAreConstant(t *testing.T) {
 // histogramSuffix matches the suffixes of a histogram's series.
 var histogramSuffix = regexp.MustCompile("_seconds_(bucket|sum|count)$")
 
-// docs/metrics.md lists exactly the metrics that a node exports.
+// docs/running/monitoring.md lists exactly the metrics that a node exports.
 func TestDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/metrics.md")
+	page, err := os.ReadFile("../../docs/running/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,5 +1,5 @@
 // Package native is the TCP server for Holdfast's native protocol. It implements the connection
-// rules of docs/protocol.md. Package wire encodes the frames, and the node decides about locks.
+// rules of docs/internals/protocol.md. Package wire encodes the frames, and the node decides about locks.
 //
 // # Reading
 //

@@ -1,5 +1,5 @@
 // Package redisproxy lets programs that use a Redis lock library take their locks from Holdfast.
-// docs/redis-proxy.md describes the behaviour.
+// docs/reference/redis-proxy.md describes the behaviour.
 //
 // A command or script runs without I/O on a private view of its keys (view.go). A transaction then
 // turns the net effect on each key into one try-acquire, one extension by token or one release by

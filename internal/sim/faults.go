@@ -143,7 +143,7 @@ func (p *process) startIfDown() {
 }
 
 // crash kills a process and schedules its restart. With noLoss, it skips a crash that
-// docs/guarantees.md does not promise to survive.
+// docs/reference/guarantees.md does not promise to survive.
 func (s *simulation) crash(p *process) {
 	if s.checker.noLoss && !s.isCrashSurvivable(p) {
 		return

@@ -22,7 +22,7 @@ func Set(t *testing.T, vars ...string) {
 	}
 }
 
-var rewriteGolden = flag.Bool("rewrite", false, "rewrite the golden files and docs/configuration.md")
+var rewriteGolden = flag.Bool("rewrite", false, "rewrite the golden files and docs/reference/configuration.md")
 
 // Golden compares got with a golden file. With -rewrite it updates the file first.
 func Golden(t *testing.T, file, got string) {

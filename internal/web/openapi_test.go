@@ -154,10 +154,10 @@ func TestOpenAPIDocumentIsServed(t *testing.T) {
 	}
 }
 
-// docs/http-api.md mentions every problem code and parameter, and its JSON examples match response
+// docs/reference/http-api.md mentions every problem code and parameter, and its JSON examples match response
 // schemas.
 func TestHTTPDocsAreComplete(t *testing.T) {
-	text, err := os.ReadFile("../../docs/http-api.md")
+	text, err := os.ReadFile("../../docs/reference/http-api.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-// The codec of the native protocol, version 1 (docs/protocol.md): buffers in, buffers out, nothing that waits.
+// The codec of the native protocol, version 1 (docs/internals/protocol.md): buffers in, buffers out, nothing that waits.
 
 /** Flags of an acquire. */
 export const TRY = 1;

@@ -45,7 +45,7 @@ class ServerError(HoldfastError):
     def __init__(self, code: int, message: str) -> None:
         super().__init__(code, message)
         self.code = code
-        """The protocol's error code; docs/protocol.md lists them."""
+        """The protocol's error code; docs/internals/protocol.md lists them."""
         self.message = message
 
     def __str__(self) -> str:

@@ -1,7 +1,7 @@
 """The frames of Holdfast's native protocol, version 1.
 
 Requests are made by one function each, replies are read by `decode`. Nothing
-here waits or keeps state. docs/protocol.md has the tables that this follows.
+here waits or keeps state. docs/internals/protocol.md has the tables that this follows.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Drives the client for `holdfast conformance`: the asyncio face, or with --sync the other.
 
-Commands come on the standard input and are answered on the standard output; docs/conformance.md describes both.
+Commands come on the standard input and are answered on the standard output; docs/internals/writing-a-client.md describes both.
 """
 
 from __future__ import annotations

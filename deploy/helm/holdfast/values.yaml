@@ -1,6 +1,6 @@
-# The objects are named after the release. See docs/operations.md.
+# The objects are named after the release. See docs/running/containers.md.
 
-# raft or priority. A change needs a full stop in several steps: see Helm in docs/operations.md.
+# raft or priority. A change needs a full stop in several steps: see Helm in docs/running/containers.md.
 mode: raft
 
 # The number of pods, and the number of entries in HOLDFAST_PEERS. They are equal except during a resize,
@@ -37,7 +37,7 @@ storage:
   size: 1Gi
   className: "" # the default class
 
-# More settings from docs/configuration.md, as NAME: "value" or with --set-string.
+# More settings from docs/reference/configuration.md, as NAME: "value" or with --set-string.
 # Those that the chart sets are refused, except HOLDFAST_JOURNAL in priority mode.
 env: {}
 

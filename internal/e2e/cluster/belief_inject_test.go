@@ -43,7 +43,7 @@ func (c *relayedCluster) injectNodeFault(kind string, span time.Duration) {
 	c.startStoppedNodes()
 }
 
-// activeSurvives reports whether docs/guarantees.md promises that nothing is lost if the fault hits
+// activeSurvives reports whether docs/reference/guarantees.md promises that nothing is lost if the fault hits
 // the active node while all others are in sync.
 func (d draws) activeSurvives(kind string) bool {
 	switch mode := d["mode"]; {

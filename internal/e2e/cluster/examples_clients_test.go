@@ -57,9 +57,9 @@ const scriptWork = `sh -c 'echo "working $HOLDFAST_FENCING_TOKEN $$" >&2; exec c
 
 // recipeFromDocs returns the long-wait recipe with the test's key, address and work.
 func recipeFromDocs(g *gateway, key string) string {
-	recipe := regexp.MustCompile("(?s)```bash\n(key=report\n.*?)```").FindStringSubmatch(readRepoFile(g.t, "docs/http-api.md"))
+	recipe := regexp.MustCompile("(?s)```bash\n(key=report\n.*?)```").FindStringSubmatch(readRepoFile(g.t, "docs/reference/http-api.md"))
 	if recipe == nil {
-		g.t.Fatal("docs/http-api.md has no long-wait recipe")
+		g.t.Fatal("docs/reference/http-api.md has no long-wait recipe")
 	}
 	return replaceEach(g.t, recipe[1], map[string]string{
 		"key=report":                   "key='" + key + "'",

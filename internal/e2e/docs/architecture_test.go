@@ -13,9 +13,9 @@ var (
 	methodInFilePattern   = regexp.MustCompile("`(\\w+)\\.(\\w+)`\\s+in\\s+`(\\S+\\.go)`")
 )
 
-// Every method that docs/architecture.md places in a file is declared in that file.
+// Every method that docs/internals/architecture.md places in a file is declared in that file.
 func TestArchitectureNamesExistingMethods(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(repoRoot, "docs/architecture.md"))
+	page, err := os.ReadFile(filepath.Join(repoRoot, "docs/internals/architecture.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -77,7 +77,7 @@ func codeBlocks(t *testing.T, page string) (found []codeBlock) {
 // testedPages returns the paths of the pages whose commands are run.
 func testedPages(t *testing.T) []string {
 	t.Helper()
-	found, err := filepath.Glob(repoRoot + "/docs/*.md")
+	found, err := filepath.Glob(repoRoot + "/docs/*/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}

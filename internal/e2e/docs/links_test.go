@@ -29,7 +29,7 @@ func TestLinksInRelease(t *testing.T) {
 	if out, err := exec.Command(repoRoot+"/tools/manual.sh", dir).CombinedOutput(); err != nil {
 		t.Fatalf("tools/manual.sh: %v\n%s", err, out)
 	}
-	if !linkTargetExists(filepath.Join(dir, "docs/install.md"), "") {
+	if !linkTargetExists(filepath.Join(dir, "docs/running/install.md"), "") {
 		t.Fatal("tools/manual.sh did not copy the docs")
 	}
 	checkLinks(t, dir)

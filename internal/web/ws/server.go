@@ -1,4 +1,4 @@
-// Package ws serves the WebSocket API of docs/websocket.md.
+// Package ws serves the WebSocket API of docs/reference/websocket.md.
 //
 // Each connection (socket.go) has a reader, which parses the messages that have arrived
 // (requests.go) and calls the node once for all of them (batch.go). A writer sends what the

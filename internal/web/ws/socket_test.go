@@ -369,9 +369,9 @@ func TestWebSocketPingFlood(t *testing.T) {
 	})
 }
 
-// docs/websocket.md mentions every op, field, event type and close code.
+// docs/reference/websocket.md mentions every op, field, event type and close code.
 func TestWebSocketDocsAreComplete(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/websocket.md")
+	page, err := os.ReadFile("../../../docs/reference/websocket.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,5 +1,5 @@
 // Package conformance tests a Holdfast client in any language against the behaviours required of
-// every client. docs/conformance.md describes it for client authors.
+// every client. docs/internals/writing-a-client.md describes it for client authors.
 //
 // A rule is a script: a function that plays both the servers and the application, such as
 //

@@ -30,7 +30,7 @@ install_archive() {
     serve_archive
     use_programs archive
     cd archive
-    zcat man/* | sed 's/\\-/-/g' | grep -oE 'docs/[a-z-]+\.md' | xargs ls # the pages that any --help cites
+    zcat man/* | sed 's/\\-/-/g' | grep -oE 'docs/[a-z/-]+\.md' | xargs ls # the pages that any --help cites
 }
 
 install_go() {
@@ -104,7 +104,7 @@ install_deb() {
     dpkg --path-include='*' --no-triggers --install "$release"/*.deb
     systemd-analyze verify --man=no /usr/lib/systemd/system/holdfastd.service
     [[ $(stat -c %U:%G:%a /etc/holdfast/env) == root:holdfast:640 ]]
-    ls /usr/share/man/man1/holdfast{,d,-run}.1.gz /usr/share/doc/holdfast/{docs/configuration.md,examples/README.md,copyright}
+    ls /usr/share/man/man1/holdfast{,d,-run}.1.gz /usr/share/doc/holdfast/{docs/reference/configuration.md,examples/README.md,copyright}
     for program in holdfast holdfastd; do bash -c ". /usr/share/bash-completion/completions/$program && complete -p $program"; done
     serve setpriv --reuid holdfast --regid holdfast --clear-groups /usr/bin/holdfastd --config /etc/holdfast/env
     use_programs /usr/bin

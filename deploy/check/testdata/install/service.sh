@@ -7,7 +7,7 @@ trap 'cat "$log"; systemctl status --no-pager holdfastd' ERR
 # block PAGE TEXT prints the code block of an installed page that contains TEXT.
 block() {
     awk -v text="$2" 'BEGIN { RS = "```[a-z]*\n" } NR % 2 == 0 && index($0, text) { print; found = 1 } END { exit !found }' \
-        "/usr/share/doc/holdfast/docs/$1.md"
+        "/usr/share/doc/holdfast/docs/running/$1.md"
 }
 
 follow() { block "$@" | bash -eu; }

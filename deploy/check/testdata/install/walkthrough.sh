@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# walkthrough.sh SCRIPT: runs SCRIPT, which walkthrough_test.go makes from docs/production.md, in its own network, mount and PID
+# walkthrough.sh SCRIPT: runs SCRIPT, which walkthrough_test.go makes from docs/running/production.md, in its own network, mount and PID
 # namespaces. They are "your machine"; each of the three nodes has a network namespace, files and a systemd of its own.
 # REPO is a repository in which a release was built.
 #

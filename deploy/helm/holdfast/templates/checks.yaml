@@ -29,7 +29,7 @@
   {{- end }}
   {{- if $oldReplicas }}
     {{- if or (ne $raft (eq (get $env "HOLDFAST_CLUSTER_MODE") "raft")) (ne (hasKey $env "HOLDFAST_TLS_CERT") (not (empty .Values.tls.existingSecret))) }}
-      {{- fail "a rolling update cannot change the mode or turn TLS on or off: set replicas to 0 first, and for the mode see Helm in docs/operations.md" }}
+      {{- fail "a rolling update cannot change the mode or turn TLS on or off: set replicas to 0 first, and for the mode see Helm in docs/running/containers.md" }}
     {{- end }}
     {{- if and (ne $peers $oldPeers) (ne $replicas $oldReplicas) }}
       {{- fail "peers and replicas cannot change in one upgrade: to grow, raise peers first; to shrink, lower replicas first" }}

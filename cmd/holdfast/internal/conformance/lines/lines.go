@@ -1,5 +1,5 @@
 // Package lines defines the protocol between the conformance suite and a client's driver: one JSON
-// object per line. docs/conformance.md describes it.
+// object per line. docs/internals/writing-a-client.md describes it.
 package lines
 
 // MaxBytes is the maximum length of a line. A longer one is a protocol error.
