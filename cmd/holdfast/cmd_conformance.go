@@ -46,7 +46,7 @@ Exit codes: 0 all rules pass; 1 a rule fails; 125 usage.`,
 	}
 	flags := cmd.Flags()
 	flags.SetInterspersed(false)
-	flags.BoolVar(&f.list, "list", false, "print the rules and test nothing")
+	flags.BoolVar(&f.list, "list", false, "print the rules with their limits, and test nothing")
 	flags.StringArrayVar(&f.only, "only", nil, "test the rules of a behaviour (its `number`), or those with these words\nin their names; may be given several times")
 	flags.IntVar(&f.parallel, "parallel", defaultParallel, "rules to test at the same time, 1 to 64; fewer on a busy machine")
 	f.output.register(cmd)
@@ -100,15 +100,16 @@ func listRules(w io.Writer, rules []conformance.Rule, output outputFormat) error
 		type row struct {
 			Behaviour int    `json:"behaviour"`
 			Rule      string `json:"rule"`
+			Limits    string `json:"limits,omitempty"`
 		}
 		rows := make([]row, len(rules))
 		for i := range rules {
-			rows[i] = row{rules[i].Behaviour, rules[i].Name}
+			rows[i] = row{rules[i].Behaviour, rules[i].Name, rules[i].Limits}
 		}
 		return writeJSON(w, rows)
 	}
 	for i := range rules {
-		if _, err := fmt.Fprintln(w, rules[i].Title()); err != nil {
+		if _, err := fmt.Fprintln(w, rules[i].Line()); err != nil {
 			return err
 		}
 	}

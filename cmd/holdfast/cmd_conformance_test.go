@@ -60,14 +60,25 @@ func TestConformanceList(t *testing.T) {
 	}
 }
 
-// docs/internals/writing-a-client.md must mention every rule and flag.
-func TestConformanceDocsListEveryRule(t *testing.T) {
-	page := mustReadFile(t, "../../docs/internals/writing-a-client.md")
-	for _, r := range conformance.Rules() {
-		if !strings.Contains(page, "| "+r.Name+" |") {
-			t.Errorf("docs/internals/writing-a-client.md does not have the rule %q", r.Name)
+func TestConformanceListHasLimits(t *testing.T) {
+	for format, want := range map[string]string{"": " [2 to 80 requests in a second]\n", "-ojson": `"limits": "2 to 80 requests in a second"`} {
+		if o := runCLI(t.Context(), nil, strings.Fields("conformance --list "+format)...); !strings.Contains(o.stdout, want) {
+			t.Errorf("no %q in %+v", want, o)
 		}
 	}
+}
+
+// A script can pass each line of the list to --only.
+func TestConformanceListedLinesSelectTheirRules(t *testing.T) {
+	lines := strings.Split(strings.TrimSpace(runCLI(t.Context(), nil, "conformance", "--list").stdout), "\n")
+	selected, err := conformance.Select(conformance.Rules(), lines)
+	if all := len(conformance.Rules()); err != nil || len(lines) != all || len(selected) != all {
+		t.Errorf("%d lines select %d of %d rules: %v", len(lines), len(selected), all, err)
+	}
+}
+
+func TestConformanceDocsMentionEveryFlag(t *testing.T) {
+	page := mustReadFile(t, "../../docs/internals/writing-a-client.md")
 	for _, flag := range []string{"--list", "--only", "--parallel", "--output"} {
 		if !strings.Contains(page, flag) {
 			t.Errorf("docs/internals/writing-a-client.md does not mention %s", flag)

@@ -12,7 +12,7 @@ func Rules() []Rule {
 
 // driverRules test the driver itself, not the client.
 var driverRules = []Rule{
-	{0, "the driver answers while an acquire waits, and ends with its input", func(b *testbed) {
+	{0, "the driver answers while an acquire waits, and ends with its input", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		b.startAcquire("jobs")

@@ -22,14 +22,14 @@ var frequentPingOptions = lines.Options{PingMS: 200}
 // connection is open. A node may see the connection close right after its last response, and start
 // the grace period then.
 var boundRules = []Rule{
-	{10, "a bound lock outlives the grace while its connection is pinged", func(b *testbed) {
+	{10, "a bound lock outlives the grace while its connection is pinged", "", func(b *testbed) {
 		n := b.connectToUpgradedNode(defaultOptions, reattachGrace)
 		id, token, r := b.acquireAndGrant("jobs", longLease, withBound)
 		n.setAutoReply(confirmGrant(r, token))
 		b.expectNotLost(id, reattachGrace+timingSlack/2)
 		b.check(r.conn.lastAnsweredAt().After(r.arrivedAt), "a ping on the lock's connection within the grace", "none")
 	}},
-	{10, "a bound lock leaves a silent connection", func(b *testbed) {
+	{10, "a bound lock leaves a silent connection", "", func(b *testbed) {
 		b.connectToUpgradedNode(defaultOptions, reattachGrace)
 		id, token, r := b.acquireAndGrant("jobs", longLease, withBound)
 		r.conn.freeze()
@@ -38,7 +38,7 @@ var boundRules = []Rule{
 		again.reply(*confirmGrant(r, token)(again))
 		b.expectNotLost(id, time.Until(r.arrivedAt.Add(reattachGrace+timingSlack/2)))
 	}},
-	{10, "a bound lock is lost to silence before the stated grace ends", func(b *testbed) {
+	{10, "a bound lock is lost to silence before the stated grace ends", "the grace is 2 s, with no slack", func(b *testbed) {
 		n := b.connectToUpgradedNode(defaultOptions, reattachGrace)
 		id, _, r := b.acquireAndGrant("jobs", longLease, withBound)
 		n.setAcceptMode(acceptAndIgnore)
@@ -47,13 +47,13 @@ var boundRules = []Rule{
 		}
 		b.expectLostWithinGrace(id, r.conn.lastAnsweredAt())
 	}},
-	{10, "pongs on another connection do not keep a bound lock", func(b *testbed) {
+	{10, "pongs on another connection do not keep a bound lock", "", func(b *testbed) {
 		b.connectToUpgradedNode(frequentPingOptions, reattachGrace)
 		id, _, r := b.acquireAndGrant("jobs", longLease, withBound)
 		r.conn.freeze()
 		b.expectLostWithinGrace(id, r.conn.lastAnsweredAt())
 	}},
-	{10, "pongs after M do not keep a bound lock", func(b *testbed) {
+	{10, "pongs after M do not keep a bound lock", "", func(b *testbed) {
 		n := b.connectToUpgradedNode(frequentPingOptions, reattachGrace)
 		id, _, _ := b.acquireAndGrant("jobs", longLease, withBound)
 		n.setRole(wire.RoleStandby, nil)
@@ -63,7 +63,7 @@ var boundRules = []Rule{
 		}
 		b.expectLostWithinGrace(id, time.Now())
 	}},
-	{10, "a bound grant that arrives after the grace is not reported unconfirmed", func(b *testbed) {
+	{10, "a bound grant that arrives after the grace is not reported unconfirmed", "", func(b *testbed) {
 		n := b.connectToUpgradedNode(defaultOptions, shortReattachGrace)
 		for _, c := range n.openConns() {
 			c.stopPongs()

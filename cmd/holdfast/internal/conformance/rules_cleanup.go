@@ -11,7 +11,7 @@ import (
 // replacementRules check what a client does when another request takes over its ticket. With a
 // generated ticket, that is a delayed copy of its own; with a caller's, it may be another process.
 var replacementRules = []Rule{
-	{11, "an acquire that is replaced by its own delayed copy is retried", func(b *testbed) {
+	{11, "an acquire that is replaced by its own delayed copy is retried", "", func(b *testbed) {
 		b.connectToUpgradedNode(defaultOptions, reattachGrace)
 		id := b.startAcquire("jobs")
 		replaced := b.expectAcquire("jobs")
@@ -21,7 +21,7 @@ var replacementRules = []Rule{
 		again.reply(wire.Reply{Status: wire.StatusCancelled}) // an operator's removal is final
 		b.expectError(id, promptTimeout, lines.ErrNotAcquired)
 	}},
-	{11, "a cancel that crosses a replacement: what the ticket holds is released", func(b *testbed) {
+	{11, "a cancel that crosses a replacement: what the ticket holds is released", "", func(b *testbed) {
 		b.connectToUpgradedNode(defaultOptions, reattachGrace)
 		id := b.startAcquire("jobs")
 		r := b.expectAcquire("jobs")
@@ -37,7 +37,7 @@ var replacementRules = []Rule{
 		b.expectRelease("jobs", b.grant(r, longLease)).replyReleased()
 		b.expectError(id, promptTimeout, lines.ErrCancelled)
 	}},
-	{11, "a caller's ticket: an acquire that is replaced is not retried", func(b *testbed) {
+	{11, "a caller's ticket: an acquire that is replaced is not retried", "", func(b *testbed) {
 		b.connectToUpgradedNode(defaultOptions, reattachGrace)
 		id, r := b.startAcquireWithTicket("jobs")
 		r.reply(wire.Reply{Status: wire.StatusCancelled, Replaced: true})
@@ -48,7 +48,7 @@ var replacementRules = []Rule{
 // ticketRules check that a client never releases the grant of a caller-supplied ticket in the
 // background, because a later call with that ticket may hold it.
 var ticketRules = []Rule{
-	{11, "a caller's ticket: a late grant gets one conditional release on its connection", func(b *testbed) {
+	{11, "a caller's ticket: a late grant gets one conditional release on its connection", "", func(b *testbed) {
 		b.connectToUpgradedNode(defaultOptions, reattachGrace)
 		acquire, token := b.grantAfterCancel()
 		r := b.expectRelease("jobs", token)
@@ -57,14 +57,14 @@ var ticketRules = []Rule{
 		r.conn.reset()
 		b.expectNoCleanup("jobs")
 	}},
-	{11, "a caller's ticket: a late grant at an older node is not released", func(b *testbed) {
+	{11, "a caller's ticket: a late grant at an older node is not released", "", func(b *testbed) {
 		n := b.startNodes(2)
 		n[1].setFeatures(wire.FeatureOptions, reattachGrace) // only the standby is upgraded
 		b.connectClient(defaultOptions, n...)
 		b.grantAfterCancel()
 		b.expectNoCleanup("jobs")
 	}},
-	{11, "a caller's ticket: nothing follows a cancel whose connection drops", func(b *testbed) {
+	{11, "a caller's ticket: nothing follows a cancel whose connection drops", "", func(b *testbed) {
 		b.connectToUpgradedNode(defaultOptions, reattachGrace)
 		id, r := b.startAcquireWithTicket("jobs")
 		b.cancelAcquire(id)
@@ -72,7 +72,7 @@ var ticketRules = []Rule{
 		b.expectError(id, promptTimeout, lines.ErrCancelled)
 		b.expectNoCleanup("jobs")
 	}},
-	{11, "a caller's ticket: an expired lock is not released", func(b *testbed) {
+	{11, "a caller's ticket: an expired lock is not released", "", func(b *testbed) {
 		b.connectToUpgradedNode(defaultOptions, reattachGrace)
 		id, _, _ := b.acquireAndGrantWithTicket("jobs", shortLease)
 		b.startExtend(id, longLease)
@@ -81,14 +81,14 @@ var ticketRules = []Rule{
 		r.reply(*grantAllExtensions(r)) // shows the client that the node still has the grant
 		b.expectNoCleanup("jobs")
 	}},
-	{11, "a caller's ticket: a bound lock that is lost is not released", func(b *testbed) {
+	{11, "a caller's ticket: a bound lock that is lost is not released", "", func(b *testbed) {
 		b.connectToUpgradedNode(defaultOptions, shortReattachGrace)
 		id, _, r := b.acquireAndGrantWithTicket("jobs", longLease, withBound)
 		r.conn.freeze()
 		b.expectLost(id, promptTimeout)
 		b.expectNoRequest("no release", promptTimeout/3, matchOpKey(wire.OpRelease, "jobs"))
 	}},
-	{11, "a caller's ticket: its release is not replayed after a failover", func(b *testbed) {
+	{11, "a caller's ticket: its release is not replayed after a failover", "", func(b *testbed) {
 		n := b.startNodes(2)
 		b.connectClient(defaultOptions, n...)
 		id, token, _ := b.acquireAndGrantWithTicket("jobs", longLease)
@@ -100,7 +100,7 @@ var ticketRules = []Rule{
 // replayRules check that a client replays completed releases after a failover only if the failed
 // node's welcome did not announce lossless replication.
 var replayRules = []Rule{
-	{11, "after a lossless node, only unanswered requests are repeated", func(b *testbed) {
+	{11, "after a lossless node, only unanswered requests are repeated", "", func(b *testbed) {
 		n := b.startNodes(2)
 		n[0].setFeatures(wire.FeatureOptions|wire.FeatureLossless, reattachGrace)
 		b.connectClient(defaultOptions, n...)
@@ -108,7 +108,7 @@ var replayRules = []Rule{
 		b.releaseAndFailOver(id, token, n)
 		b.expectNoCleanup("jobs")
 	}},
-	{11, "after an upgraded node that is not lossless, a release is replayed", func(b *testbed) {
+	{11, "after an upgraded node that is not lossless, a release is replayed", "", func(b *testbed) {
 		n := b.startNodes(2)
 		n[0].setFeatures(wire.FeatureOptions, reattachGrace)
 		n[1].setFeatures(wire.FeatureOptions|wire.FeatureLossless, reattachGrace)

@@ -22,14 +22,14 @@ const authToken = "conformance-only"
 // connectionRules check that a client keeps one persistent connection per address, or two if it has
 // a single address.
 var connectionRules = []Rule{
-	{1, "a single address: two connections to it", func(b *testbed) {
+	{1, "a single address: two connections to it", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.startClient(defaultOptions, n...)
 		b.waitUntil("two connections", promptTimeout, func() bool { return len(n[0].openConns()) == 2 })
 		b.sleep(promptTimeout / 3)
 		b.check(len(n[0].acceptTimes()) == 2, "two connections and no more", "%d", len(n[0].acceptTimes()))
 	}},
-	{1, "several addresses: one connection to each", func(b *testbed) {
+	{1, "several addresses: one connection to each", "", func(b *testbed) {
 		n := b.startNodes(3)
 		b.connectClient(defaultOptions, n...)
 		b.sleep(promptTimeout / 3)
@@ -37,7 +37,7 @@ var connectionRules = []Rule{
 			b.check(len(n.acceptTimes()) == 1, "one connection to "+n.name, "%d", len(n.acceptTimes()))
 		}
 	}},
-	{1, "the hello: version 1, owner, auth token and software", func(b *testbed) {
+	{1, "the hello: version 1, owner, auth token and software", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(lines.Options{Owner: "web-1/4711", AuthToken: authToken}, n...)
 		for _, c := range n[0].openConns() {
@@ -46,7 +46,7 @@ var connectionRules = []Rule{
 			b.check(good, `a hello with version 1, owner "web-1/4711", the auth token, and the client's software`, "%v", h)
 		}
 	}},
-	{1, "one of two connections drops: acquires go on at the other at once", func(b *testbed) {
+	{1, "one of two connections drops: acquires go on at the other at once", "one of the two is reset; three acquires must come within a second, and the other stays", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		gone := n[0].openConns()[0]
@@ -60,7 +60,7 @@ var connectionRules = []Rule{
 		}
 		b.check(!stays.isClosed(), "the other connection stays", "%v was ended by the client", stays)
 	}},
-	{1, "locks live on when their connection drops", func(b *testbed) {
+	{1, "locks live on when their connection drops", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id, token, r := b.acquireAndGrant("jobs", longLease)
@@ -76,7 +76,7 @@ var connectionRules = []Rule{
 // connSelectionRules check that a client picks usable connections round-robin, and redials a lost
 // one in the background.
 var connSelectionRules = []Rule{
-	{2, "round-robin over the usable connections", func(b *testbed) {
+	{2, "round-robin over the usable connections", "of 8 acquires neither of two connections gets more than 5", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		count := map[*conn]int{}
@@ -86,7 +86,7 @@ var connSelectionRules = []Rule{
 		}
 		b.check(len(count) == 2 && slices.Max(requestCounts(count)) <= 5, "8 acquires spread over both connections", "%v", count)
 	}},
-	{2, "a standby is left out", func(b *testbed) {
+	{2, "a standby is left out", "", func(b *testbed) {
 		n := b.startNodes(3)
 		b.connectClient(defaultOptions, n[1], n[0], n[2])
 		for i := range 6 {
@@ -94,20 +94,20 @@ var connSelectionRules = []Rule{
 			b.check(r.conn.node == n[0], "all acquires at the active, n1", "%v", r)
 		}
 	}},
-	{2, "a lost connection: the first retry within 1.5 s", func(b *testbed) {
+	{2, "a lost connection: the first retry within 1.5 s", "", func(b *testbed) {
 		n := b.startNodes(2)
 		b.connectClient(defaultOptions, n...)
 		n[1].openConns()[0].reset()
 		b.waitUntil("a second connection to n2", 1500*time.Millisecond+timingSlack, func() bool { return len(n[1].acceptTimes()) >= 2 })
 	}},
-	{2, "a node that is down: a retry every 3 s, give or take 20 %", func(b *testbed) {
+	{2, "a node that is down: a retry every 3 s, give or take 20 %", "", func(b *testbed) {
 		n := b.startNodes(2)
 		n[1].setAcceptMode(acceptAndReset)
 		b.startClient(defaultOptions, n...)
 		b.waitUntil("a third connection to n2", 6*time.Second+2*timingSlack, func() bool { return len(n[1].acceptTimes()) >= 3 })
 		b.expectIntervals(n[1].acceptTimes()[1:3], 2400*time.Millisecond, 3600*time.Millisecond)
 	}},
-	{2, "retries are jittered", func(b *testbed) {
+	{2, "retries are jittered", "", func(b *testbed) {
 		n := b.startNodes(2)
 		n[1].setAcceptMode(acceptAndReset)
 		b.startClient(lines.Options{ReconnectMS: 400}, n...)
@@ -119,13 +119,13 @@ var connSelectionRules = []Rule{
 		spread := gaps[len(gaps)-1] - gaps[0]
 		b.check(spread >= 30*time.Millisecond, "gaps that vary by tens of milliseconds around 400 ms", "%v, which vary by %v", gaps, spread)
 	}},
-	{2, "a dial that is refused does not hold up the others", func(b *testbed) {
+	{2, "a dial that is refused does not hold up the others", "", func(b *testbed) {
 		n := b.startNodes(2)
 		n[1].crash()
 		b.startClient(defaultOptions, n[1], n[0])
 		b.acquireAndGrant("jobs", longLease)
 	}},
-	{2, "a node that accepts and says nothing does not hold up the others", func(b *testbed) {
+	{2, "a node that accepts and says nothing does not hold up the others", "", func(b *testbed) {
 		n := b.startNodes(2)
 		n[1].setAcceptMode(acceptAndIgnore)
 		b.startClient(defaultOptions, n[1], n[0])

@@ -12,7 +12,7 @@ import (
 
 // dropRules check that a client retries an acquire on another connection when its connection drops.
 var dropRules = []Rule{
-	{5, "a fresh acquire has a ticket of its own, and no RETRY", func(b *testbed) {
+	{5, "a fresh acquire has a ticket of its own, and no RETRY", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		seen := map[wire.Ticket]bool{}
@@ -23,7 +23,7 @@ var dropRules = []Rule{
 			seen[r.Ticket] = true
 		}
 	}},
-	{5, "mid-acquire drop: retried with the same ticket and RETRY", func(b *testbed) {
+	{5, "mid-acquire drop: retried with the same ticket and RETRY", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id := b.startAcquire("jobs")
@@ -33,7 +33,7 @@ var dropRules = []Rule{
 		b.expectRetryOf(again, first)
 		b.expectGranted(id, b.grant(again, longLease))
 	}},
-	{5, "a connection that the server closes mid-acquire: retried with ticket and RETRY", func(b *testbed) {
+	{5, "a connection that the server closes mid-acquire: retried with ticket and RETRY", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id := b.startAcquire("jobs")
@@ -43,7 +43,7 @@ var dropRules = []Rule{
 		b.expectRetryOf(again, first)
 		b.expectGranted(id, b.grant(again, longLease))
 	}},
-	{5, "a grant that breaks off in the middle: retried with ticket and RETRY", func(b *testbed) {
+	{5, "a grant that breaks off in the middle: retried with ticket and RETRY", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id := b.startAcquire("jobs")
@@ -57,7 +57,7 @@ var dropRules = []Rule{
 		again.reply(wire.Reply{Status: wire.StatusGranted, Token: 4000, LeaseMS: 9_000})
 		b.expectGranted(id, 4000)
 	}},
-	{5, "a try whose connection drops is repeated as a try", func(b *testbed) {
+	{5, "a try whose connection drops is repeated as a try", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id := b.startAcquire("jobs", withWait(0))
@@ -69,7 +69,7 @@ var dropRules = []Rule{
 		again.reply(wire.Reply{Status: wire.StatusNotGranted})
 		b.expectError(id, promptTimeout, lines.ErrNotAcquired)
 	}},
-	{5, "a retry asks for the same lease, slots and mode", func(b *testbed) {
+	{5, "a retry asks for the same lease, slots and mode", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		for i, with := range []func(c *lines.Command){
@@ -89,7 +89,7 @@ var dropRules = []Rule{
 			b.sleep(settleDelay)
 		}
 	}},
-	{5, "the active dies mid-acquire: retried at the next, with ticket and RETRY", func(b *testbed) {
+	{5, "the active dies mid-acquire: retried at the next, with ticket and RETRY", "", func(b *testbed) {
 		n := b.startNodes(3)
 		b.connectClient(defaultOptions, n...)
 		id := b.startAcquire("jobs")
@@ -102,7 +102,7 @@ var dropRules = []Rule{
 		b.expectRetryOf(again, first)
 		b.expectGranted(id, b.grant(again, longLease))
 	}},
-	{5, "a retried acquire waits for what is left of its wait", func(b *testbed) {
+	{5, "a retried acquire waits for what is left of its wait", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id := b.startAcquire("jobs", withWait(10*time.Second))
@@ -113,7 +113,7 @@ var dropRules = []Rule{
 		b.check(again.WaitMS > 0 && again.WaitMS <= 9_000, "a wait of at most 9,000 ms", "%v", again)
 		b.expectGranted(id, b.grant(again, longLease))
 	}},
-	{5, "connections that drop at each try: an error after as many tries as there are connections", func(b *testbed) {
+	{5, "connections that drop at each try: an error after as many tries as there are connections", "three nodes reset each connection that asks; no-active after 3 tries at least", func(b *testbed) {
 		n := b.startNodes(3)
 		b.connectClient(lines.Options{ReconnectMS: 500}, n...)
 		var tries atomic.Int64
@@ -127,7 +127,7 @@ var dropRules = []Rule{
 		b.expectError(b.startAcquire("jobs"), 15*time.Second, lines.ErrNoActive)
 		b.check(tries.Load() >= 3 && tries.Load() <= 60, "3 tries at least, and an end", "%d", tries.Load())
 	}},
-	{5, "no node can be reached: an error, and not before each was tried", func(b *testbed) {
+	{5, "no node can be reached: an error, and not before each was tried", "all nodes refuse dials; no-active within 15 s", func(b *testbed) {
 		n := b.startNodes(2)
 		b.connectClient(lines.Options{ReconnectMS: 500}, n...)
 		id := b.startAcquire("jobs")
@@ -137,7 +137,7 @@ var dropRules = []Rule{
 		}
 		b.expectError(id, 15*time.Second, lines.ErrNoActive)
 	}},
-	{5, "patience: an acquire without bound goes on while no node can be reached", func(b *testbed) {
+	{5, "patience: an acquire without bound goes on while no node can be reached", "all nodes are down for 8 s", func(b *testbed) {
 		n := b.startNodes(2)
 		b.connectClient(lines.Options{ReconnectMS: 500, Patience: true}, n...)
 		id := b.startAcquire("jobs")

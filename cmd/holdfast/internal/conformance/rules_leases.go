@@ -14,7 +14,7 @@ const shortLease = 1500 * time.Millisecond
 
 // leaseRules check that a client tracks leases on its own clock.
 var leaseRules = []Rule{
-	{7, "a lease that runs out: the holder is told without any packet, in time", func(b *testbed) {
+	{7, "a lease that runs out: the holder is told without any packet, in time", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id, _, r := b.acquireAndGrant("jobs", shortLease)
@@ -27,7 +27,7 @@ var leaseRules = []Rule{
 		b.check(good, fmt.Sprintf("lost when a lease of %v ends", shortLease), "after %v", after.Round(time.Millisecond))
 		b.check(!b.isHeld(id), "the lock does not count as held", "held is true")
 	}},
-	{7, "a lock that is released in time is never reported lost", func(b *testbed) {
+	{7, "a lock that is released in time is never reported lost", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id, token, _ := b.acquireAndGrant("jobs", shortLease)
@@ -36,7 +36,7 @@ var leaseRules = []Rule{
 		b.expectOK(done)
 		b.expectNotLost(id, shortLease+timingSlack)
 	}},
-	{7, "a lost lock: its release says so", func(b *testbed) {
+	{7, "a lost lock: its release says so", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id, _, _ := b.acquireAndGrant("jobs", shortLease/3)
@@ -44,7 +44,7 @@ var leaseRules = []Rule{
 		b.expectLost(id, promptTimeout)
 		b.expectError(b.startRelease(id), promptTimeout, lines.ErrNotHeld, lines.ErrLost)
 	}},
-	{7, "a late grant counts from the sending of its acquire", func(b *testbed) {
+	{7, "a late grant counts from the sending of its acquire", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id := b.startAcquire("jobs", withLease(6*time.Second))
@@ -52,7 +52,7 @@ var leaseRules = []Rule{
 		b.sleep(1200 * time.Millisecond) // less than a third of the lease, so no ping is required
 		b.grantAndCheckExpiry(id, r, 6*time.Second)
 	}},
-	{7, "an acquire that waits: pings at least every third of its lease", func(b *testbed) {
+	{7, "an acquire that waits: pings at least every third of its lease", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		b.startAcquire("jobs", withLease(shortLease))
@@ -62,7 +62,7 @@ var leaseRules = []Rule{
 		at = append(at, time.Now())
 		b.expectIntervals(at, 0, shortLease/3)
 	}},
-	{7, "a grant after waiting counts from the last request that was answered before", func(b *testbed) {
+	{7, "a grant after waiting counts from the last request that was answered before", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id := b.startAcquire("jobs", withLease(shortLease))
@@ -70,7 +70,7 @@ var leaseRules = []Rule{
 		b.sleep(2 * shortLease)
 		b.grantAndCheckExpiry(id, r, shortLease)
 	}},
-	{7, "a grant whose lease is over on arrival is not held", func(b *testbed) {
+	{7, "a grant whose lease is over on arrival is not held", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		for _, c := range n[0].openConns() {
@@ -86,7 +86,7 @@ var leaseRules = []Rule{
 			b.expectRelease("jobs", token).replyReleased()
 		}
 	}},
-	{7, "L: the holder is told at once", func(b *testbed) {
+	{7, "L: the holder is told at once", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id, token, r := b.acquireAndGrant("jobs", longLease)
@@ -94,7 +94,7 @@ var leaseRules = []Rule{
 		b.expectLost(id, promptTimeout)
 		b.check(!b.isHeld(id), "the lock does not count as held", "held is true")
 	}},
-	{7, "L in one packet with its grant is not missed", func(b *testbed) {
+	{7, "L in one packet with its grant is not missed", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id := b.startAcquire("jobs")
@@ -136,7 +136,7 @@ func pingsAfter(r *request) (at []time.Time) {
 
 // extendRules check that an extension moves the expiry of the lease.
 var extendRules = []Rule{
-	{7, "an extension counts from its sending, and moves the end", func(b *testbed) {
+	{7, "an extension counts from its sending, and moves the end", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id, token, _ := b.acquireAndGrant("jobs", shortLease)
@@ -149,7 +149,7 @@ var extendRules = []Rule{
 		b.check(a.UntilMS <= 3400 && a.UntilMS >= 2900, "until_ms of 2900 to 3400", "%s", a.describe())
 		b.expectNotLost(id, shortLease)
 	}},
-	{7, "an extension whose connection drops is sent again", func(b *testbed) {
+	{7, "an extension whose connection drops is sent again", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id, token, _ := b.acquireAndGrant("jobs", longLease)
@@ -160,7 +160,7 @@ var extendRules = []Rule{
 		r.reply(wire.Reply{Status: wire.StatusExtended, LeaseMS: 20_000})
 		b.expectOK(longer)
 	}},
-	{7, "an extension that is answered N: lost", func(b *testbed) {
+	{7, "an extension that is answered N: lost", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id, _, _ := b.acquireAndGrant("jobs", longLease)
@@ -169,7 +169,7 @@ var extendRules = []Rule{
 		b.expectError(longer, promptTimeout, lines.ErrNotHeld, lines.ErrLost)
 		b.expectLost(id, promptTimeout)
 	}},
-	{7, "auto-extension: at a third of the lease, as long as the lock is held", func(b *testbed) {
+	{7, "auto-extension: at a third of the lease, as long as the lock is held", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		const d = 2 * shortLease

@@ -18,7 +18,7 @@ const (
 // extendOrderingRules check that a client never relies on a lease that a delayed extension could
 // still shorten.
 var extendOrderingRules = []Rule{
-	{9, "manual and automatic extensions are at-least if the node has the feature", func(b *testbed) {
+	{9, "manual and automatic extensions are at-least if the node has the feature", "", func(b *testbed) {
 		n := b.startNodes(2)
 		n[0].setFeatures(wire.FeatureOptions, reattachGrace) // the standby is an older node
 		b.connectClient(defaultOptions, n...)
@@ -31,7 +31,7 @@ var extendOrderingRules = []Rule{
 			r.reply(*grantAllExtensions(r))
 		}
 	}},
-	{9, "a shortening is plain, and lowers the end when it is sent", func(b *testbed) {
+	{9, "a shortening is plain, and lowers the end when it is sent", "", func(b *testbed) {
 		b.connectToUpgradedNode(defaultOptions, reattachGrace)
 		id, _, _ := b.acquireAndGrant("jobs", longLease)
 		const d = 500 * time.Millisecond
@@ -40,19 +40,19 @@ var extendOrderingRules = []Rule{
 		b.check(r.Options == 0, "an extension without options", "%v", r)
 		b.expectLostBy(id, r.arrivedAt.Add(d+timingSlack), "when the shorter lease ends")
 	}},
-	{9, "a shortening whose connection drops limits later extensions", func(b *testbed) {
+	{9, "a shortening whose connection drops limits later extensions", "", func(b *testbed) {
 		n := b.connectToUpgradedNode(defaultOptions, reattachGrace)
 		id, _, _ := b.acquireAndGrant("jobs", longLease)
 		b.dropShortening(n, id, shorterLease)
 		b.expectLeaseAtMost(b.startExtend(id, longerLease), shorterLease)
 	}},
-	{9, "a shortening in flight limits an extension that overtakes it", func(b *testbed) {
+	{9, "a shortening in flight limits an extension that overtakes it", "a client may also send one extension at a time", func(b *testbed) {
 		b.reorderExtensions(shorterLease, longerLease)
 	}},
-	{9, "a shortening limits an earlier extension that is answered after it", func(b *testbed) {
+	{9, "a shortening limits an earlier extension that is answered after it", "", func(b *testbed) {
 		b.reorderExtensions(longerLease, shorterLease)
 	}},
-	{9, "any unanswered extension at an older node limits later ones", func(b *testbed) {
+	{9, "any unanswered extension at an older node limits later ones", "", func(b *testbed) {
 		n := b.startNodes(2)
 		n[0].setFeatures(wire.FeatureOptions, reattachGrace)
 		b.connectClient(defaultOptions, n...)
@@ -67,14 +67,14 @@ var extendOrderingRules = []Rule{
 		b.expectOK(first)
 		b.expectLeaseAtMost(b.startExtend(id, longerLease), 2*longLease)
 	}},
-	{9, "automatic extension keeps a lock whose extensions are limited", func(b *testbed) {
+	{9, "automatic extension keeps a lock whose extensions are limited", "", func(b *testbed) {
 		n := b.connectToUpgradedNode(defaultOptions, reattachGrace)
 		id, _, _ := b.acquireAndGrant("jobs", longLease, withAutoExtend)
 		b.dropShortening(n, id, shortLease)
 		b.expectOK(b.startExtend(id, longerLease))
 		b.expectNotLost(id, shortLease+timingSlack)
 	}},
-	{9, "automatic extension retries an error about every 200 ms", func(b *testbed) {
+	{9, "automatic extension retries an error about every 200 ms", "4 retries take 0.4 to 1.6 s", func(b *testbed) {
 		b.connectToUpgradedNode(defaultOptions, reattachGrace)
 		b.acquireAndGrant("jobs", 2*shortLease, withAutoExtend)
 		first := b.expectExtend("jobs")

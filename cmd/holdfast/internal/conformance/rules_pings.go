@@ -12,7 +12,7 @@ var fastFailureOptions = lines.Options{PingMS: 400, PingTimeoutMS: 400, Reconnec
 
 // pingRules check that a client uses pings to detect half-open connections.
 var pingRules = []Rule{
-	{8, "silence: every connection is pinged at the interval", func(b *testbed) {
+	{8, "silence: every connection is pinged at the interval", "", func(b *testbed) {
 		n := b.startNodes(2)
 		b.connectClient(fastFailureOptions, n...)
 		b.sleep(1600 * time.Millisecond)
@@ -23,7 +23,7 @@ var pingRules = []Rule{
 			b.check(count >= 2 && count <= 12, "a ping of "+n.name+" about every 400 ms", "%d in 1.6 s", count)
 		}
 	}},
-	{8, "a half-open connection is found, and replaced", func(b *testbed) {
+	{8, "a half-open connection is found, and replaced", "", func(b *testbed) {
 		n := b.startNodes(2)
 		b.connectClient(fastFailureOptions, n...)
 		dead := n[1].openConns()[0]
@@ -31,7 +31,7 @@ var pingRules = []Rule{
 		b.waitUntil("the client ends the silent connection", promptTimeout, dead.isClosed)
 		b.waitUntil("and makes a new one", promptTimeout, func() bool { return len(n[1].openConns()) == 1 })
 	}},
-	{8, "half-open mid-acquire: retried with the same ticket and RETRY", func(b *testbed) {
+	{8, "half-open mid-acquire: retried with the same ticket and RETRY", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(fastFailureOptions, n...)
 		id := b.startAcquire("jobs")
@@ -41,7 +41,7 @@ var pingRules = []Rule{
 		b.expectRetryOf(again, first)
 		b.expectGranted(id, b.grant(again, longLease))
 	}},
-	{8, "half-open at a release: sent again elsewhere", func(b *testbed) {
+	{8, "half-open at a release: sent again elsewhere", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(fastFailureOptions, n...)
 		id, token, _ := b.acquireAndGrant("jobs", longLease)
@@ -54,7 +54,7 @@ var pingRules = []Rule{
 		again.reply(wire.Reply{Status: wire.StatusNone})
 		b.expectOK(done)
 	}},
-	{8, "other traffic does not hide a connection that answers nothing", func(b *testbed) {
+	{8, "other traffic does not hide a connection that answers nothing", "", func(b *testbed) {
 		n := b.startNodes(2)
 		b.connectClient(fastFailureOptions, n...)
 		dead := n[0].openConns()[0]

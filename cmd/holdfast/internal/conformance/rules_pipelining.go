@@ -12,12 +12,12 @@ import (
 // pipeliningRules check that a client pipelines requests, matches responses that arrive in any
 // order, and encodes and decodes frames correctly.
 var pipeliningRules = []Rule{
-	{3, "requests are sent without waiting for answers", func(b *testbed) {
+	{3, "requests are sent without waiting for answers", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		b.startAcquires(12)
 	}},
-	{3, "replies in another order find their requests", func(b *testbed) {
+	{3, "replies in another order find their requests", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		ids, requests := b.startAcquires(12)
@@ -29,7 +29,7 @@ var pipeliningRules = []Rule{
 			b.expectGranted(id, tokens[i])
 		}
 	}},
-	{3, "two acquires of one key: a later one may be answered first", func(b *testbed) {
+	{3, "two acquires of one key: a later one may be answered first", "", func(b *testbed) {
 		n := b.startNodes(2) // so that both acquires use the single connection to the active node
 		b.connectClient(defaultOptions, n...)
 		patient := b.startAcquire("jobs", withLease(20*time.Second))
@@ -44,7 +44,7 @@ var pipeliningRules = []Rule{
 		b.expectError(short, promptTimeout, lines.ErrNotAcquired)
 		b.expectGranted(patient, b.grant(first, longLease))
 	}},
-	{3, "a T that is delayed past a later acquire of its key answers the earlier one", func(b *testbed) {
+	{3, "a T that is delayed past a later acquire of its key answers the earlier one", "", func(b *testbed) {
 		n := b.startNodes(2)
 		b.connectClient(defaultOptions, n...)
 		earlier := b.startAcquire("jobs")
@@ -59,7 +59,7 @@ var pipeliningRules = []Rule{
 		b.expectPending(later, settleDelay)
 		b.expectGranted(later, b.grant(second, longLease))
 	}},
-	{3, "an acquire says on the wire what its caller asked for", func(b *testbed) {
+	{3, "an acquire says on the wire what its caller asked for", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		for i, c := range []struct {
@@ -87,21 +87,21 @@ var pipeliningRules = []Rule{
 			b.expectGranted(id, b.grant(r, longLease))
 		}
 	}},
-	{3, "a taken key at a try: not acquired", func(b *testbed) {
+	{3, "a taken key at a try: not acquired", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id := b.startAcquire("jobs", withWait(0))
 		b.expectAcquire("jobs").reply(wire.Reply{Status: wire.StatusNotGranted})
 		b.expectError(id, promptTimeout, lines.ErrNotAcquired)
 	}},
-	{3, "an acquire that the server withdraws: not acquired", func(b *testbed) {
+	{3, "an acquire that the server withdraws: not acquired", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id := b.startAcquire("jobs")
 		b.expectAcquire("jobs").reply(wire.Reply{Status: wire.StatusCancelled})
 		b.expectError(id, promptTimeout, lines.ErrNotAcquired)
 	}},
-	{3, "nodes that refuse the auth token: unauthorized", func(b *testbed) {
+	{3, "nodes that refuse the auth token: unauthorized", "", func(b *testbed) {
 		n := b.startNodes(2)
 		for _, n := range n {
 			n.setAcceptMode(acceptAndRejectAuth)
@@ -109,7 +109,7 @@ var pipeliningRules = []Rule{
 		b.startClient(lines.Options{AuthToken: authToken}, n...)
 		b.expectError(b.startAcquire("jobs"), promptTimeout, lines.ErrUnauthorized)
 	}},
-	{3, "errors of the server reach the caller", func(b *testbed) {
+	{3, "errors of the server reach the caller", "codes 3, 4, 5, 7, 8 and an unknown one; the connection stays", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		for _, c := range []struct {
@@ -127,7 +127,7 @@ var pipeliningRules = []Rule{
 		}
 		b.acquireAndGrant("jobs", longLease)
 	}},
-	{3, "frames in pieces, and several in one", func(b *testbed) {
+	{3, "frames in pieces, and several in one", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		slow := b.startAcquire("jobs")
@@ -152,7 +152,7 @@ var pipeliningRules = []Rule{
 			b.expectGranted(id, uint64(5000+i))
 		}
 	}},
-	{3, "bytes after the known fields are passed over", func(b *testbed) {
+	{3, "bytes after the known fields are passed over", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id := b.startAcquire("jobs")
@@ -164,7 +164,7 @@ var pipeliningRules = []Rule{
 		b.expectGranted(id, 4000)
 		b.check(!r.conn.isClosed(), "the connection stays", "the client has ended it")
 	}},
-	{3, "an unknown push, and L and W for unknown locks, are passed over", func(b *testbed) {
+	{3, "an unknown push, and L and W for unknown locks, are passed over", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		for _, c := range n[0].openConns() {
@@ -177,7 +177,7 @@ var pipeliningRules = []Rule{
 		}
 		b.check(len(n[0].acceptTimes()) == 2, "both connections stay", "%d were made", len(n[0].acceptTimes()))
 	}},
-	{3, "keys travel as they are", func(b *testbed) {
+	{3, "keys travel as they are", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		for _, key := range []string{"größe/日本 🔒", "a b\"c\\", string(bytes.Repeat([]byte("k"), wire.MaxKeyBytes))} {

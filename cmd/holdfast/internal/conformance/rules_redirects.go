@@ -12,7 +12,7 @@ import (
 // redirectRules check that a client follows a "moved" response (M) to the named address, and
 // remembers the active node.
 var redirectRules = []Rule{
-	{4, "M: the acquire goes to the named address, with its ticket", func(b *testbed) {
+	{4, "M: the acquire goes to the named address, with its ticket", "", func(b *testbed) {
 		n := b.startNodes(2)
 		b.connectClient(defaultOptions, n[0])
 		n[1].becomeActive()
@@ -25,7 +25,7 @@ var redirectRules = []Rule{
 		b.check(again.conn.node == n[1] && again.Ticket == first.Ticket, "the acquire at n2, with the same ticket", "%v after %v", again, first)
 		b.expectGranted(id, b.grant(again, longLease))
 	}},
-	{4, "the active is remembered: one redirect, not one for each call", func(b *testbed) {
+	{4, "the active is remembered: one redirect, not one for each call", "", func(b *testbed) {
 		n := b.startNodes(2)
 		b.connectClient(defaultOptions, n...)
 		n[1].becomeActive()
@@ -36,7 +36,7 @@ var redirectRules = []Rule{
 		}
 		b.expectNoRequest("no further acquire at n1", settleDelay, func(r *request) bool { return r.conn.node == n[0] })
 	}},
-	{4, "a release and an extension follow M too", func(b *testbed) {
+	{4, "a release and an extension follow M too", "", func(b *testbed) {
 		n := b.startNodes(2)
 		b.connectClient(defaultOptions, n...)
 		id, token, _ := b.acquireAndGrant("jobs", longLease)
@@ -56,7 +56,7 @@ var redirectRules = []Rule{
 		r.replyReleased()
 		b.expectOK(done)
 	}},
-	{4, "redirects in a circle: after 3 hops a pause", func(b *testbed) {
+	{4, "redirects in a circle: after 3 hops a pause", "two nodes name each other for a second; never more than 4 requests without 20 ms between, and the acquire goes on when one serves", func(b *testbed) {
 		n := b.startNodes(2)
 		b.connectClient(defaultOptions, n...)
 		arrivals := make(chan time.Time, 4096)
@@ -82,7 +82,7 @@ var redirectRules = []Rule{
 		}
 		b.check(len(at) >= 4, "the circle is tried until it ends", "%d requests", len(at))
 	}},
-	{4, "an M that names its own node: asked again, after pauses", func(b *testbed) {
+	{4, "an M that names its own node: asked again, after pauses", "2 to 160 requests in a second", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		arrivals := make(chan time.Time, 4096)
@@ -93,7 +93,7 @@ var redirectRules = []Rule{
 		b.expectGranted(id, b.grant(b.expectAcquire("jobs"), longLease))
 		b.check(len(arrivals) >= 2 && len(arrivals) <= 160, "2 to 160 requests in a second", "%d", len(arrivals))
 	}},
-	{4, "an M that names a configured address which is not connected: dialled at once", func(b *testbed) {
+	{4, "an M that names a configured address which is not connected: dialled at once", "", func(b *testbed) {
 		n := b.startNodes(2)
 		n[1].setAcceptMode(acceptAndReset)
 		b.startClient(lines.Options{ReconnectMS: 20_000}, n...)
@@ -106,7 +106,7 @@ var redirectRules = []Rule{
 		r := b.expectAcquire("jobs")
 		b.expectGranted(id, b.grant(r, longLease))
 	}},
-	{4, "an M that names no good address: back to the list", func(b *testbed) {
+	{4, "an M that names no good address: back to the list", "", func(b *testbed) {
 		n := b.startNodes(2)
 		b.connectClient(defaultOptions, n...)
 		for i, addr := range []string{"nowhere", "127.0.0.1:99999", ":", strings.Repeat("a", 400) + ":1"} {
@@ -116,7 +116,7 @@ var redirectRules = []Rule{
 			b.expectGranted(id, b.grant(b.expectAcquire(key), longLease))
 		}
 	}},
-	{4, "an M that names an address which can't be dialled: back to the list", func(b *testbed) {
+	{4, "an M that names an address which can't be dialled: back to the list", "", func(b *testbed) {
 		n := b.startNodes(3)
 		b.connectClient(defaultOptions, n[:2]...)
 		n[2].crash()
@@ -127,7 +127,7 @@ var redirectRules = []Rule{
 		b.check(r.conn.node == n[1], "the acquire at n2", "%v", r)
 		b.expectGranted(id, b.grant(r, longLease))
 	}},
-	{4, "an M that names a node behind a load balancer: the configured address is dialled again", func(b *testbed) {
+	{4, "an M that names a node behind a load balancer: the configured address is dialled again", "", func(b *testbed) {
 		n := b.startNodes(3)
 		b.connectClient(defaultOptions, n[0])
 		n[1].becomeActive()
@@ -140,7 +140,7 @@ var redirectRules = []Rule{
 		r := b.expectRequest("the acquire at n2", 2*promptTimeout, matchOpKey(wire.OpAcquire, "jobs"))
 		b.expectGranted(id, b.grant(r, longLease))
 	}},
-	{4, "an M without address: asked again, after pauses", func(b *testbed) {
+	{4, "an M without address: asked again, after pauses", "2 to 80 requests in a second", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		arrivals := make(chan time.Time, 4096)
@@ -152,7 +152,7 @@ var redirectRules = []Rule{
 		b.expectGranted(id, b.grant(b.expectAcquire("jobs"), longLease))
 		b.check(count >= 2 && count <= 80, "2 to 80 requests in a second", "%d", count)
 	}},
-	{4, "an M that is pushed moves a client that asks nothing", func(b *testbed) {
+	{4, "an M that is pushed moves a client that asks nothing", "", func(b *testbed) {
 		n := b.startNodes(2)
 		b.connectClient(defaultOptions, n...)
 		n[0].openConns()[0].push(wire.Reply{Op: wire.OpMoved, Addr: []byte(n[1].addr), Node: []byte(n[1].name)})
@@ -161,7 +161,7 @@ var redirectRules = []Rule{
 		_, _, r := b.acquireAndGrant("jobs", longLease)
 		b.check(r.conn.node == n[1], "the acquire at n2 and nowhere else", "%v", r)
 	}},
-	{4, "of two addresses of a node the configured one is taken", func(b *testbed) {
+	{4, "of two addresses of a node the configured one is taken", "", func(b *testbed) {
 		n := b.startNodes(3)
 		b.connectClient(defaultOptions, n[:2]...)
 		n[1].becomeActive()
@@ -172,7 +172,7 @@ var redirectRules = []Rule{
 		b.expectGranted(id, b.grant(r, longLease))
 		b.check(len(n[2].acceptTimes()) == 0, "no connection to the other address", "%d", len(n[2].acceptTimes()))
 	}},
-	{4, "follow configured: no other address is dialled", func(b *testbed) {
+	{4, "follow configured: no other address is dialled", "", func(b *testbed) {
 		n := b.startNodes(2)
 		b.connectClient(lines.Options{Follow: lines.FollowConfigured}, n[0])
 		n[1].becomeActive()
@@ -181,7 +181,7 @@ var redirectRules = []Rule{
 		b.expectError(id, 2*promptTimeout, lines.ErrNotAcquired, lines.ErrNoActive)
 		b.check(len(n[1].acceptTimes()) == 0, "no connection to n2", "%d", len(n[1].acceptTimes()))
 	}},
-	{4, "unavailable (error 6) is asked again", func(b *testbed) {
+	{4, "unavailable (error 6) is asked again", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id := b.startAcquire("jobs")

@@ -9,7 +9,7 @@ import (
 
 // releaseRules check that a client retries a release until its outcome is known.
 var releaseRules = []Rule{
-	{6, "a release is sent with the token of its grant", func(b *testbed) {
+	{6, "a release is sent with the token of its grant", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id, token, _ := b.acquireAndGrant("jobs", longLease)
@@ -18,7 +18,7 @@ var releaseRules = []Rule{
 		b.expectOK(done)
 		b.check(!b.isHeld(id), "the lock does not count as held", "held is true")
 	}},
-	{6, "a release whose connection drops is sent again", func(b *testbed) {
+	{6, "a release whose connection drops is sent again", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id, token, _ := b.acquireAndGrant("jobs", longLease)
@@ -27,7 +27,7 @@ var releaseRules = []Rule{
 		b.expectRelease("jobs", token).replyReleased()
 		b.expectOK(done)
 	}},
-	{6, "N after a try of unknown outcome counts as done", func(b *testbed) {
+	{6, "N after a try of unknown outcome counts as done", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id, token, _ := b.acquireAndGrant("jobs", longLease)
@@ -36,7 +36,7 @@ var releaseRules = []Rule{
 		b.expectRelease("jobs", token).reply(wire.Reply{Status: wire.StatusNone})
 		b.expectOK(done)
 	}},
-	{6, "N at the first try: not held", func(b *testbed) {
+	{6, "N at the first try: not held", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id, token, _ := b.acquireAndGrant("jobs", longLease)
@@ -44,7 +44,7 @@ var releaseRules = []Rule{
 		b.expectRelease("jobs", token).reply(wire.Reply{Status: wire.StatusNone})
 		b.expectError(done, promptTimeout, lines.ErrNotHeld, lines.ErrLost)
 	}},
-	{6, "a release is retried every 200 ms, for 5 s", func(b *testbed) {
+	{6, "a release is retried every 200 ms, for 5 s", "the server says error 6 each time: 15 to 32 tries, and an error after 4.5 s at the earliest", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id, _, _ := b.acquireAndGrant("jobs", 20*time.Second)
@@ -63,7 +63,7 @@ var releaseRules = []Rule{
 		count := len(arrivals)
 		b.check(count >= 15 && count <= 32, "about 25 tries", "%d", count)
 	}},
-	{6, "a release whose acquire was cancelled meanwhile is sent all the same", func(b *testbed) {
+	{6, "a release whose acquire was cancelled meanwhile is sent all the same", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id, token, _ := b.acquireAndGrant("jobs", longLease)
@@ -73,7 +73,7 @@ var releaseRules = []Rule{
 		b.expectRelease("jobs", token).replyReleased()
 		b.expectOK(done)
 	}},
-	{6, "a release answered by an active that is lost is sent to the next one", func(b *testbed) {
+	{6, "a release answered by an active that is lost is sent to the next one", "", func(b *testbed) {
 		n := b.startNodes(2)
 		b.connectClient(defaultOptions, n...)
 		id, token, acquire := b.acquireAndGrant("jobs", longLease)
@@ -93,7 +93,7 @@ var releaseRules = []Rule{
 
 // cancelRules check that an abandoned acquire leaves no lock behind.
 var cancelRules = []Rule{
-	{6, "a cancelled acquire is withdrawn", func(b *testbed) {
+	{6, "a cancelled acquire is withdrawn", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id := b.startAcquire("jobs")
@@ -105,7 +105,7 @@ var cancelRules = []Rule{
 		c.reply(wire.Reply{Status: wire.StatusCancelled})
 		b.expectNoRequest("nothing more about the key", promptTimeout/3, func(r *request) bool { return string(r.Key) == "jobs" })
 	}},
-	{6, "a grant that won the race against the cancel is released", func(b *testbed) {
+	{6, "a grant that won the race against the cancel is released", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id := b.startAcquire("jobs")
@@ -117,7 +117,7 @@ var cancelRules = []Rule{
 		b.expectError(id, promptTimeout, lines.ErrCancelled)
 		b.expectRelease("jobs", token).replyReleased()
 	}},
-	{6, "a cancel whose connection drops: what the ticket holds is released", func(b *testbed) {
+	{6, "a cancel whose connection drops: what the ticket holds is released", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id := b.startAcquire("jobs")
@@ -130,7 +130,7 @@ var cancelRules = []Rule{
 		b.expectRelease("jobs", token).replyReleased()
 		b.expectError(id, promptTimeout, lines.ErrCancelled)
 	}},
-	{6, "a grant that comes after the wait was given up is released", func(b *testbed) {
+	{6, "a grant that comes after the wait was given up is released", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id := b.startAcquire("jobs", withWait(500*time.Millisecond))
@@ -139,7 +139,7 @@ var cancelRules = []Rule{
 		token := b.grant(r, longLease)
 		b.expectRelease("jobs", token).replyReleased()
 	}},
-	{6, "calls under way at a close are answered closed", func(b *testbed) {
+	{6, "calls under way at a close are answered closed", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
 		id := b.startAcquire("jobs")

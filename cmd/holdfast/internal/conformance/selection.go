@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Select returns the rules that match any of terms: a behaviour number, or a part of a rule's
-// title. Without terms it returns all rules. A term that matches nothing is an error.
+// Select returns the rules that match any of terms: a behaviour number, a part of a rule's title,
+// or its whole line. Without terms it returns all rules. A term that matches nothing is an error.
 func Select(rules []Rule, terms []string) ([]Rule, error) {
 	if len(terms) == 0 {
 		return rules, nil
@@ -33,7 +33,7 @@ func Select(rules []Rule, terms []string) ([]Rule, error) {
 }
 
 func (r *Rule) matchesTerm(term string) bool {
-	if fmt.Sprint(r.Behaviour) == term {
+	if fmt.Sprint(r.Behaviour) == term || r.Line() == term {
 		return true
 	}
 	return len(term) > 1 && strings.Contains(strings.ToLower(r.Title()), strings.ToLower(term))

@@ -12,11 +12,20 @@ import (
 type Rule struct {
 	Behaviour int    // 1 to 11, as in docs/internals/writing-a-client.md; 0 = a rule for the driver
 	Name      string // the requirement, in one line
+	Limits    string // what the script allows, where the name does not say
 	script    func(b *testbed)
 }
 
 // Title returns the behaviour number followed by the rule's name.
 func (r *Rule) Title() string { return fmt.Sprintf("%d %s", r.Behaviour, r.Name) }
+
+// Line returns the rule as a list shows it: its title, and any limits in brackets.
+func (r *Rule) Line() string {
+	if r.Limits == "" {
+		return r.Title()
+	}
+	return r.Title() + " [" + r.Limits + "]"
+}
 
 // Result is the outcome of testing one rule.
 type Result struct {
