@@ -16,6 +16,7 @@ needed=( # command:package
     tinyproxy:tinyproxy-bin # the CLI is tested through it
     redis-server:redis-server # make compare, and the Redis proxy is compared with it
     php:php-cli # Laravel is tested with the Redis proxy
+    psql:postgresql-client # the SQL of the fencing guide
     curl:curl # an example
     python3:python3 # the Python client
     mypy:mypy # and its types

@@ -125,7 +125,7 @@ var allowedInTests = map[string][]string{
 	"client":              {"client/holdfasttest", "internal/fakeserver"},
 	"client/fence":        {"client", "client/holdfasttest", "internal/pgtest"},
 	"examples":            {"client/holdfasttest/rafttest", "internal/pgtest", "internal/web/browsertest"},
-	"internal/e2e":        {"internal/belief", "internal/certs", "internal/connenv", "internal/web/webtest", "internal/replica", "internal/replica/link", "internal/web/browsertest"},
+	"internal/e2e":        {"internal/belief", "internal/certs", "internal/connenv", "internal/pgtest", "internal/web/webtest", "internal/replica", "internal/replica/link", "internal/web/browsertest"},
 }
 
 func TestImports(t *testing.T) {

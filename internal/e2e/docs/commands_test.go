@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"holdfast/internal/harness"
+	"holdfast/internal/web/browsertest"
 )
 
 // pageTimeout limits the commands of a whole page. The slowest page takes a few seconds.
@@ -23,13 +24,14 @@ const pageTimeout = 2 * time.Minute
 // testedElsewhere maps the first line of each code block that this test cannot run to the tests
 // that cover it.
 var testedElsewhere = map[string]string{
-	"make run        # builds, and starts a node: TCP on 127.0.0.1:7620, HTTP on 127.0.0.1:7621":   "the nodes of this test",
-	"make run        # a node to try things with":                                                  "the nodes of this test",
-	"make cluster    # three nodes on this machine, after make run was stopped; Ctrl-C stops them": "internal/e2e/cluster",
-	"holdfast conformance -- python3 driver.py":                                                    "the clients' own tests",
-	"holdfast --tls-ca ca.crt --tls-cert ann.crt --tls-key ann.key --addr localhost:7620 ping":     "cmd/server, with the certificates of that page",
-	"HOLDFAST_NATIVE_ADDR=127.0.0.1:0 HOLDFAST_HTTP_ADDR=127.0.0.1:0 holdfastd":                    "every test of cmd/server",
-	"export HOLDFAST_ADDRS=https://locks.example.com":                                              "internal/e2e/cluster, TestRunInACompanyNetwork",
+	"make run        # builds, and starts a node: TCP on 127.0.0.1:7620, HTTP on 127.0.0.1:7621":               "the nodes of this test",
+	"make run        # a node to try things with":                                                              "the nodes of this test",
+	"make cluster    # three nodes on this machine, after make run was stopped; Ctrl-C stops them":             "internal/e2e/cluster",
+	"holdfast conformance -- python3 driver.py":                                                                "the clients' own tests",
+	"holdfast --tls-ca ca.crt --tls-cert ann.crt --tls-key ann.key --addr localhost:7620 ping":                 "cmd/server, with the certificates of that page",
+	"HOLDFAST_NATIVE_ADDR=127.0.0.1:0 HOLDFAST_HTTP_ADDR=127.0.0.1:0 holdfastd":                                "every test of cmd/server",
+	"go mod edit -require holdfast@v0.0.0 -replace holdfast=$REPOSITORY@$COMMIT && go mod tidy":                "deploy/check, TestInstall/go",
+	"helm upgrade holdfast deploy/helm/holdfast --reuse-values --set-string env.HOLDFAST_MAX_CLUSTER_VERSION=": "deploy/check, TestUpgradeRemovesASetting",
 	"make demo":    "deploy/check, TestDemo",
 	"make image":   "deploy/check, TestImageWithoutConfiguration",
 	"make install": "deploy/check, TestInstall and TestSystemdUnit",
@@ -130,7 +132,7 @@ func pageScript(t *testing.T, page string) string {
 func shellQuote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
 func TestMain(m *testing.M) {
-	os.Exit(harness.WithPrograms(m, harness.Holdfastd, harness.Holdfast).Run())
+	os.Exit(browsertest.StopAfter(harness.WithPrograms(m, harness.Holdfastd, harness.Holdfast)).Run())
 }
 
 func TestDocs(t *testing.T) {
@@ -138,7 +140,7 @@ func TestDocs(t *testing.T) {
 	harness.NeedRoot(t, "a network namespace for each page")
 	for _, page := range testedPages(t) {
 		commands := pageScript(t, page)
-		if commands == "" {
+		if commands == "" || filepath.Dir(page) == guidesDir { // TestGuides runs those
 			continue
 		}
 		t.Run(filepath.Base(page), func(t *testing.T) {

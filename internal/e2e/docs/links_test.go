@@ -71,8 +71,7 @@ func checkLinks(t *testing.T, root string) {
 	}
 }
 
-// linkTargetExists reports whether file exists and has a heading that matches anchor. It derives
-// anchors from headings as code hosting sites do.
+// linkTargetExists reports whether file exists and has a heading that matches anchor.
 func linkTargetExists(file, anchor string) bool {
 	if anchor == "" {
 		_, err := os.Stat(file)
@@ -83,10 +82,14 @@ func linkTargetExists(file, anchor string) bool {
 		return false
 	}
 	for _, m := range headingPattern.FindAllStringSubmatch(string(text), -1) {
-		slug := strings.ReplaceAll(nonSlugCharPattern.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")
-		if "#"+slug == anchor {
+		if anchorOf(m[1]) == anchor {
 			return true
 		}
 	}
 	return false
+}
+
+// anchorOf derives the anchor of a heading as code hosting sites do.
+func anchorOf(heading string) string {
+	return "#" + strings.ReplaceAll(nonSlugCharPattern.ReplaceAllString(strings.ToLower(heading), ""), " ", "-")
 }

@@ -29,6 +29,7 @@ var (
 	c           *client.Client
 	err         error
 	writeReport func(context.Context, uint64) error
+	schedule    func(context.Context, uint64) error
 	connectTo   func(string)
 	more        func() bool
 	step        func(context.Context) error

@@ -54,6 +54,16 @@ install_go() {
         go doc "$REPOSITORY/$package" | grep "^Package ${package##*/} "
     done
     go -C "_modules/$REPOSITORY/server@$VERSION" build ./holdfasttest # which also verifies the generated go.sum
+
+    : 'The documented command works in a repository without tags.'
+    git clone -q --bare --no-tags "file://$REPO" untagged
+    GIT_CONFIG_KEY_0=url.file://$PWD/untagged.insteadOf
+    GIT_CONFIG_KEY_1=$GIT_CONFIG_KEY_0
+    rm -r go.mod go.sum _modules/cache/vcs
+    go mod init consumer
+    cp "$here/lock.go" main.go
+    grep '^go mod edit ' "$REPO/docs/running/install.md" | COMMIT=$(git -C untagged rev-parse --short HEAD) bash -eu
+    go run .
 }
 
 install_python() {

@@ -69,7 +69,7 @@ follow cluster chown
 block cluster HOLDFAST_PEERS= | sed 's/10.0.0.1:/127.0.0.1:/; s/10.0.0.2:762/127.0.0.1:763/; s/10.0.0.3:762/127.0.0.1:764/' >"$env"
 follow cluster 'systemctl enable'
 [[ $(acquire job) == 401 ]]
-follow raft 'systemctl stop'
+follow install 'systemctl stop'
 block raft HOLDFAST_CLUSTER_MODE=raft >>"$env"
 for node in n2:763 n3:764; do
     install -d -o holdfast "/run/${node%:*}"

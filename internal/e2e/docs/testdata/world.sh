@@ -19,7 +19,6 @@ ln -s "$programs" /root/reader/bin
 cd /root/reader
 printf '#!/bin/sh\ntrue\n' | tee report.sh deploy.sh /root/tools/make /root/tools/python >/dev/null
 chmod +x report.sh deploy.sh /root/tools/*
-printf 'module example.com/reports\n' >go.mod
 export PATH=$programs:/root/tools:$PATH HOME=/root HOLDFAST_LOG_LEVEL=error
 
 holdfastd &
