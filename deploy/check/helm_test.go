@@ -69,7 +69,12 @@ func rolledOut(m manifests, claims int) liveRelease {
 // renderUpgrade renders the chart against a mock API server that reports r.
 func (r liveRelease) renderUpgrade(t *testing.T, values string) ([]byte, error) {
 	t.Helper()
-	responses := r.apiResponses()
+	return helmWithAPI(t, r.apiResponses(), "template", r.statefulSet.Name, chartDir, "--set", values, "--is-upgrade")
+}
+
+// helmWithAPI makes a dry run against a mock API server, which has a JSON response for each path.
+func helmWithAPI(t *testing.T, responses map[string]any, args ...string) ([]byte, error) {
+	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		response, ok := responses[req.URL.Path]
 		if !ok {
@@ -80,8 +85,7 @@ func (r liveRelease) renderUpgrade(t *testing.T, values string) ([]byte, error) 
 		json.NewEncoder(w).Encode(response)
 	}))
 	defer server.Close()
-	return helm(t, "template", r.statefulSet.Name, chartDir, "--set", values, "--is-upgrade", "--dry-run=server",
-		"--disable-openapi-validation", "--kube-apiserver", server.URL, "--namespace", "default")
+	return helm(t, append(args, "--dry-run=server", "--disable-openapi-validation", "--kube-apiserver", server.URL, "--namespace", "default")...)
 }
 
 // apiResponses maps the paths that Helm requests to their JSON bodies.

@@ -37,7 +37,7 @@ storage:
   size: 1Gi
   className: "" # the default class
 
-# More settings from docs/reference/configuration.md, as NAME: "value" or with --set-string.
+# More settings from docs/reference/configuration.md, as NAME: "value" or with --set-string. An empty value removes one.
 # Those that the chart sets are refused, except HOLDFAST_JOURNAL in priority mode.
 env: {}
 

@@ -80,7 +80,9 @@ spec:
             - {name: HOLDFAST_TLS_CA, value: /etc/holdfast-tls/ca.crt}
             {{- end }}
             {{- range $name, $value := .Values.env }}
+            {{- if $value }}
             - {name: {{ quote $name }}, value: {{ quote $value }}}
+            {{- end }}
             {{- end }}
           startupProbe:
             httpGet: {path: /livez, port: http{{ $probeScheme }}}
