@@ -38,7 +38,8 @@ storage:
   className: "" # the default class
 
 # More settings from docs/reference/configuration.md, as NAME: "value" or with --set-string. An empty value removes one.
-# Those that the chart sets are refused, except HOLDFAST_JOURNAL in priority mode.
+# Those that the chart sets are refused, except HOLDFAST_JOURNAL in priority mode. An empty value turns the journal
+# off: to return to the chart's default, set it to interval.
 env: {}
 
 # For the Prometheus Operator.
