@@ -4,6 +4,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"holdfast/internal/harness"
@@ -16,6 +17,7 @@ import (
 // queries.
 type emulatedScreen struct {
 	*terminal
+	writing    sync.Mutex // held while the emulator is ahead of rawOutput
 	emulator   vt.MockTerm
 	rawOutput  outputBuffer
 	outputDone chan struct{} // closed when all of the program's output has been read
@@ -46,6 +48,8 @@ func (tty *terminal) startEmulator() *emulatedScreen {
 }
 
 func (s *emulatedScreen) Write(b []byte) (int, error) {
+	s.writing.Lock()
+	defer s.writing.Unlock()
 	if n, err := s.emulator.Write(b); err != nil {
 		return n, err
 	}
@@ -71,6 +75,8 @@ func (s *emulatedScreen) modes() (modes unix.Termios, alternate bool) {
 		}
 		return err
 	})
+	s.writing.Lock()
+	defer s.writing.Unlock()
 	written := s.rawOutput.String()
 	return modes, strings.LastIndex(written, "\x1b[?1049h") > strings.LastIndex(written, "\x1b[?1049l")
 }
