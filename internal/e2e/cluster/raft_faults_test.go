@@ -7,6 +7,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -134,13 +135,19 @@ func TestRaftIsLinearizable(t *testing.T) {
 	for key, info := range c.load.violations() {
 		page := filepath.Join(os.TempDir(), fmt.Sprintf("holdfast-history-%d-%s.html", os.Getpid(), key))
 		t.Errorf("the history of %s is not linearizable: see %s", key, page)
-		if err := porcupine.VisualizePath(porcupine.Model{DescribeOperation: describeInput}, info, page); err != nil {
+		if err := porcupine.VisualizePath(displayModel, info, page); err != nil {
 			t.Error(err)
 		}
 	}
 }
 
-func describeInput(input, _ any) string { return fmt.Sprintf("%+v", input) }
+// displayModel draws the checked history of a lock or a semaphore. porcupine replays the operations
+// for that, and panics without Init and Step.
+var displayModel = porcupine.Model{
+	Init:              func() any { return nil },
+	Step:              func(_, _, _ any) (bool, any) { return true, nil },
+	DescribeOperation: func(input, _ any) string { return fmt.Sprintf("%+v", input) },
+}
 
 // Priority mode serves on both sides of a partition. The checker must detect that, and accept the
 // history before the partition.
@@ -160,6 +167,11 @@ func TestPriorityModeIsNotLinearizable(t *testing.T) {
 	violations := load.violations()
 	if len(violations) == 0 {
 		t.Error("the check accepts a split brain")
+	}
+	for key, info := range violations {
+		if err := porcupine.Visualize(displayModel, info, io.Discard); err != nil {
+			t.Errorf("draw the history of %s: %v", key, err)
+		}
 	}
 	for _, key := range []string{"k0-0", "s0"} {
 		if _, found := violations[key]; found {
