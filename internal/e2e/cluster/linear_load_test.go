@@ -162,12 +162,16 @@ var (
 
 // send repeats a request until it gets a response, and records every attempt.
 func (c *recordingClient) send(ctx context.Context, r lockRequest) observation {
-	for first := c.load.now(); ctx.Err() == nil; sleepCtx(ctx, 4*redialDelay) {
+	for first, repeat := c.load.now(), false; ctx.Err() == nil; sleepCtx(ctx, 4*redialDelay) {
 		if c.node == nil && c.connect(ctx) != nil {
 			continue
 		}
 		sent := c.load.now()
 		got, err := c.sendOnce(ctx, r)
+		if repeat && c.mayHaveRunTwice(r, sent) {
+			c.record(r.Key, observation{kind: unansweredAcquire}, sent, sent)
+		}
+		repeat = true
 		if err != nil || got.status == "cancelled" { // cancelled by an earlier attempt that arrived late
 			if kind, changes := kindOfUnanswered[r.Op]; changes {
 				c.record(r.Key, observation{kind, r.Token}, sent, sent)
@@ -186,6 +190,15 @@ func (c *recordingClient) send(ctx context.Context, r lockRequest) observation {
 		return seen
 	}
 	return observation{}
+}
+
+// mayHaveRunTwice reports whether the node may have taken a repeat for a late copy. Over HTTP and
+// WebSocket it then withholds the grant, and runs the acquire again after a delay. If another client
+// reads and releases that grant meanwhile, the first run is an acquire without a response.
+func (c *recordingClient) mayHaveRunTwice(r lockRequest, sent int64) bool {
+	const lateAcquireDelay = 250 * time.Millisecond // as in package node
+	_, native := c.lockConn.(nativeTransport)
+	return r.Op == "acquire" && !native && time.Duration(c.load.now()-sent) >= lateAcquireDelay
 }
 
 func (c *recordingClient) sendOnce(ctx context.Context, r lockRequest) (lockResult, error) {
