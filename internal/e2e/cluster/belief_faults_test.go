@@ -33,11 +33,16 @@ func TestLinearFaults(t *testing.T) {
 	for _, f := range linearFaults {
 		t.Run(f.name, func(t *testing.T) {
 			found := regexp.MustCompile("the history of " + f.keys + " is not linearizable")
-			test := exec.Command("go", "test", "-run", "^TestRaftIsLinearizable$", "-count=10", "-failfast", "-timeout=1h", ".")
-			test.Env = append(os.Environ(), "GOFLAGS=-overlay="+faulty.Overlay(t, filepath.Join("../../..", f.file), f.old, f.changed))
-			if out, _ := test.CombinedOutput(); !found.Match(out) {
-				t.Fatalf("not noticed:\n%s", out)
+			overlay := faulty.Overlay(t, filepath.Join("../../..", f.file), f.old, f.changed)
+			var out []byte
+			for range 10 { // not -failfast, because a run may show the fault only on the other kind of key
+				test := exec.Command("go", "test", "-run", "^TestRaftIsLinearizable$", "-count=1", ".")
+				test.Env = append(os.Environ(), "GOFLAGS=-overlay="+overlay)
+				if out, _ = test.CombinedOutput(); found.Match(out) {
+					return
+				}
 			}
+			t.Fatalf("not noticed:\n%s", out)
 		})
 	}
 }
