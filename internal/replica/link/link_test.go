@@ -308,8 +308,8 @@ func TestCloseLink(t *testing.T) {
 		synctest.Wait()
 		a.owner.takeInputs()
 		b.owner.takeInputs()
-		a.transport.Push(bulkSend(1, chunkMessage(5, 200_000)))
 		a.transport.Push(controlSend(1, controlMessage(6)))
+		a.transport.Push(bulkSend(1, chunkMessage(5, 200_000)))
 		a.transport.Push(replica.CloseLink{Link: 1, Why: "clocks differ"})
 		a.transport.Push(controlSend(1, controlMessage(7))) // dropped, because the link is closing
 		b.transport.Push(controlSend(1, controlMessage(8))) // not delivered, because a has closed the link
