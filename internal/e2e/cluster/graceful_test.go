@@ -177,6 +177,7 @@ func TestStopWhileTheSuccessorDies(t *testing.T) {
 			n1, n2, n3 := s.nodes[0], s.nodes[1], s.nodes[2]
 			l := startLoad(t, s, shortLease)
 			at := l.now()
+			s.awaitReplicated(n1) // a crash of n2 may lose whatever n3 has not received
 			n1.proc.Signal(syscall.SIGTERM)
 			die(n1, n2)
 			if n2.lastLoggedRoleIs("active") {
