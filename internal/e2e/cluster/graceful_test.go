@@ -156,8 +156,8 @@ func TestStopWhileTheSuccessorHangs(t *testing.T) {
 }
 
 // The successor dies before the switchover, as it begins, or as soon as it is active. The third
-// node then takes over. Only the last case is a crash of an active node, which may lose confirmed
-// changes.
+// node then takes over. If the successor was already active, which can happen in each case, its
+// crash may lose confirmed changes.
 func TestStopWhileTheSuccessorDies(t *testing.T) {
 	t.Parallel()
 	for name, die := range map[string]func(n1, n2 *node){
