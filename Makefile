@@ -8,12 +8,12 @@ SHELL := /bin/bash
 VERSION ?= $(shell git describe --tags --match 'v[0-9]*' --dirty 2>/dev/null || \
 	echo "v$$(cat VERSION)-dev$$(git rev-parse --short HEAD 2>/dev/null | sed 's/^/+/')")
 TOOL := go tool -modfile=tools/go.mod
-TESTRUN := go build -o bin/testrun ./internal/testrun && exec bin/testrun
+TESTRUN := go build -o bin/testrun ./internal/test/testrun && exec bin/testrun
 FUZZTIME ?= 5
 MODE ?= priority
 PREFIX ?= /usr/local
 
-# Random tests draw from this seed: see internal/testseed. make soak picks a fresh one.
+# Random tests draw from this seed: see internal/test/testseed. make soak picks a fresh one.
 TEST_SEED ?= 1
 export TEST_SEED
 export RAPID_SEED = $(TEST_SEED)
@@ -78,13 +78,13 @@ commonjs:
 screenshots: setup ## pictures of every page of the dashboard, light, dark and phone, in bin/screenshots
 	@mkdir -p bin/screenshots
 	go test ./internal/web/ui -run '^TestPages$$' -count=1 -screenshots=$(CURDIR)/bin/screenshots
-	go test ./internal/e2e/cluster -run '^TestOnCallQuestions$$/raft' -count=1 -screenshots=$(CURDIR)/bin/screenshots
+	go test ./internal/test/e2e/cluster -run '^TestOnCallQuestions$$/raft' -count=1 -screenshots=$(CURDIR)/bin/screenshots
 	@echo 'docs/images has copies of raft-overview-light.png and raft-key-dark.png'
 
 .PHONY: check
 check: format vet lint workflows generated tidy todo vulnerabilities ## formatting, vet, staticcheck, linters, actionlint, generated files, go.mod
 
-# internal/testrun/plan.go lists the stages of both suites.
+# internal/test/testrun/plan.go lists the stages of both suites.
 .PHONY: test
 test: ## the tests to run before a commit; needs only Go
 	@$(TESTRUN) test
@@ -127,7 +127,7 @@ bench-crowds: setup build ## 1,000 and 10,000 connections at once, beside Redis 
 figures: compare bench-raft bench-redis-proxy bench-crowds ## the benchmarks of docs/internals/performance.md; needs an idle machine
 	go test ./cmd/holdfast/internal/bench -run '^$$' -bench Gateway -benchtime 2s -count 3
 	go -C bench run ./raft -parts=memory,endurance
-	TEST_ALONE=1 go test ./internal/e2e -run '^TestAttacks$$' -count=1 -v
+	TEST_ALONE=1 go test ./internal/test/e2e -run '^TestAttacks$$' -count=1 -v
 	tools/replication.sh
 	WORKLOAD=handoff tools/replication.sh
 	tools/sync.sh
@@ -142,21 +142,21 @@ soak: setup ## long runs with a fresh seed, hours: every test, ten million model
 	$(TESTRUN) test
 	MODEL_STEPS=10000000 go test ./internal/locks -run '^TestModel$$' -count=1 -v -timeout 2h
 	go test ./internal/locks -tags faults -run 'TestFaults|TestHarmless' -count=1 -v -timeout 2h
-	go test ./internal/sim -tags faults -run '^Test(Raft|Holder)?Faults$$' -count=1 -v -timeout 1h
-	go test ./internal/sim -run '^Test(Raft)?Simulation$$' -from $(TEST_SEED) -seeds 300000 -raft-seeds 100000 -count=1 -v -timeout 3h
-	go test ./internal/belief -run '^TestBeliefs$$' -from $(TEST_SEED) -for 1h -keep-going -count=1 -v -timeout 2h
-	go test ./internal/e2e/cluster -run '^TestOneHolderThroughRelays$$' -relay-for 10m -count=1 -v -timeout 1h
-	go test ./internal/belief ./internal/e2e/cluster -tags faults -run '^Test(Relay|Linear)?Faults$$' -count=1 -v -timeout 2h
-	go test ./internal/e2e/compat -tags faults -run '^TestOversizedEntryFaults$$' -count=1 -v -timeout 30m
+	go test ./internal/test/sim -tags faults -run '^Test(Raft|Holder)?Faults$$' -count=1 -v -timeout 1h
+	go test ./internal/test/sim -run '^Test(Raft)?Simulation$$' -from $(TEST_SEED) -seeds 300000 -raft-seeds 100000 -count=1 -v -timeout 3h
+	go test ./internal/test/belief -run '^TestBeliefs$$' -from $(TEST_SEED) -for 1h -keep-going -count=1 -v -timeout 2h
+	go test ./internal/test/e2e/cluster -run '^TestOneHolderThroughRelays$$' -relay-for 10m -count=1 -v -timeout 1h
+	go test ./internal/test/belief ./internal/test/e2e/cluster -tags faults -run '^Test(Relay|Linear)?Faults$$' -count=1 -v -timeout 2h
+	go test ./internal/test/e2e/compat -tags faults -run '^TestOversizedEntryFaults$$' -count=1 -v -timeout 30m
 	go test ./cmd/server -run '^TestKilledAgainAndAgain$$' -lives 1000 -lives-for 1h -count=1 -v -timeout 2h
-	go test ./internal/e2e/cluster -run '^TestGap' -rounds 50 -strict -count=1 -v -timeout 1h
-	go test ./internal/e2e/cluster -run '^TestPartition(OneWay)?$$' -strict -count=50 -v -timeout 1h
-	go test ./internal/e2e/cluster -run '^Test(Kill|Pause)TheActive$$' -strict -count=1 -v
-	for nodes in 3 5; do go test ./internal/e2e/cluster -run '^TestRaftIsLinearizable$$' -fault-nodes $$nodes -fault-rounds 40 -count=1 -v -timeout 1h; done
-	go test ./internal/e2e/cluster -run '^TestExamplesUnderFaults$$' -all-example-faults -count=1 -v -timeout 1h
-	go -C internal/e2e/redislocks test -run '^TestFailover$$' -fault-rounds 50 -count=1 -v -timeout 1h
-	TEST_ALONE=1 go test ./internal/e2e -run '^TestAttacks$$' -attack 30s -count=1 -v -timeout 1h
-	go test -race ./internal/e2e -run '^TestSixtyFourClientsOnEightKeys$$' -stress 1m -count=1 -v
+	go test ./internal/test/e2e/cluster -run '^TestGap' -rounds 50 -strict -count=1 -v -timeout 1h
+	go test ./internal/test/e2e/cluster -run '^TestPartition(OneWay)?$$' -strict -count=50 -v -timeout 1h
+	go test ./internal/test/e2e/cluster -run '^Test(Kill|Pause)TheActive$$' -strict -count=1 -v
+	for nodes in 3 5; do go test ./internal/test/e2e/cluster -run '^TestRaftIsLinearizable$$' -fault-nodes $$nodes -fault-rounds 40 -count=1 -v -timeout 1h; done
+	go test ./internal/test/e2e/cluster -run '^TestExamplesUnderFaults$$' -all-example-faults -count=1 -v -timeout 1h
+	go -C internal/test/e2e/redislocks test -run '^TestFailover$$' -fault-rounds 50 -count=1 -v -timeout 1h
+	TEST_ALONE=1 go test ./internal/test/e2e -run '^TestAttacks$$' -attack 30s -count=1 -v -timeout 1h
+	go test -race ./internal/test/e2e -run '^TestSixtyFourClientsOnEightKeys$$' -stress 1m -count=1 -v
 	go -C deploy/check test -tags release -run '^(TestRelease|TestDemoWithComposeV2)$$' -count=1 -v
 	FUZZTIME=60 tools/fuzz.sh
 	$(TESTRUN) rest
@@ -186,7 +186,7 @@ vet:
 	go vet -tags faults ./...
 	$(TOOL) staticcheck ./...
 	go -C deploy/check vet ./...
-	go -C internal/e2e/redislocks vet ./...
+	go -C internal/test/e2e/redislocks vet ./...
 	go -C internal/web/codegen vet ./...
 	go -C bench vet ./...
 	go -C bench/etcd vet ./...
@@ -211,7 +211,7 @@ tidy:
 	go -C tools/helm mod tidy -diff
 	go -C deploy/check mod tidy -diff
 	go -C internal/web/codegen mod tidy -diff
-	go -C internal/e2e/redislocks mod tidy -diff
+	go -C internal/test/e2e/redislocks mod tidy -diff
 	go -C bench mod tidy -diff
 	go -C bench/etcd mod tidy -diff
 

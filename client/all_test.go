@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/internal/fakeserver"
-	"holdfast/internal/testseed"
+	"holdfast/internal/test/fakeserver"
+	"holdfast/internal/test/testseed"
 	"holdfast/wire"
 )
 

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"holdfast/client"
-	"holdfast/internal/fakeserver"
+	"holdfast/internal/test/fakeserver"
 )
 
 // runExample runs f with the address of a server and a client that is connected to it.

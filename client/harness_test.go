@@ -11,7 +11,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"holdfast/internal/fakeserver"
+	"holdfast/internal/test/fakeserver"
 	"holdfast/wire"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/internal/fakeserver"
+	"holdfast/internal/test/fakeserver"
 	"holdfast/wire"
 )
 

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/internal/fakeserver"
+	"holdfast/internal/test/fakeserver"
 	"holdfast/wire"
 )
 

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"holdfast/internal/testseed"
+	"holdfast/internal/test/testseed"
 )
 
 // Random operations on the alarm heap are compared with a simple map.

@@ -16,8 +16,8 @@ import (
 	"testing"
 
 	"holdfast/client/holdfasttest/rafttest"
-	"holdfast/internal/harness"
-	"holdfast/internal/pgtest"
+	"holdfast/internal/test/harness"
+	"holdfast/internal/test/pgtest"
 )
 
 // One machine runs the job. The others skip it, even if they start after it has ended.

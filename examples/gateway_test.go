@@ -13,7 +13,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"holdfast/internal/harness"
+	"holdfast/internal/test/harness"
 	"holdfast/internal/web/browsertest"
 )
 

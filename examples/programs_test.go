@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"holdfast/internal/harness"
+	"holdfast/internal/test/harness"
 	"holdfast/internal/web/browsertest"
 
 	"go.uber.org/goleak"

@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"testing"
 
-	"holdfast/internal/harness"
+	"holdfast/internal/test/harness"
 )
 
 func TestMain(m *testing.M) {

@@ -13,8 +13,8 @@ import (
 	"go.uber.org/goleak"
 
 	"holdfast/client/fence"
-	"holdfast/internal/pgtest"
-	"holdfast/internal/testseed"
+	"holdfast/internal/test/pgtest"
+	"holdfast/internal/test/testseed"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"holdfast/cmd/holdfast/internal/discover"
-	"holdfast/internal/fakeserver"
-	"holdfast/internal/harness"
+	"holdfast/internal/test/fakeserver"
+	"holdfast/internal/test/harness"
 	"holdfast/wire"
 )
 

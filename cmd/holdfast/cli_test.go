@@ -23,7 +23,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"holdfast/internal/fakeserver"
+	"holdfast/internal/test/fakeserver"
 )
 
 // allCommands returns cmd and all its subcommands, recursively.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"holdfast/internal/harness"
+	"holdfast/internal/test/harness"
 )
 
 // startPair starts an active node and a standby, and waits until they are in sync. addrs are the

@@ -17,8 +17,8 @@ import (
 
 	"holdfast/client"
 	"holdfast/cmd/holdfast/internal/session"
-	"holdfast/internal/fakeserver"
 	"holdfast/internal/httpapi"
+	"holdfast/internal/test/fakeserver"
 	"holdfast/wire"
 )
 

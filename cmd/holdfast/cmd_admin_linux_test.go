@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"holdfast/internal/harness"
+	"holdfast/internal/test/harness"
 )
 
 // startCluster starts three nodes and waits until the standbys are in sync. They share a reserved

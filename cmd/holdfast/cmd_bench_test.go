@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"holdfast/cmd/holdfast/internal/bench"
-	"holdfast/internal/fakeserver"
+	"holdfast/internal/test/fakeserver"
 	"holdfast/wire"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"holdfast/cmd/holdfast/internal/conformance"
-	"holdfast/internal/harness"
+	"holdfast/internal/test/harness"
 )
 
 // goDriver is the conformance driver of package client.

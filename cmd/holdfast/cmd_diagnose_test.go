@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"holdfast/client"
-	"holdfast/internal/harness"
 	"holdfast/internal/httpapi"
+	"holdfast/internal/test/harness"
 )
 
 // awaitOutput repeats a command until its output matches pattern.

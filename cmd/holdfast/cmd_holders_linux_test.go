@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"holdfast/client/holdfasttest"
-	"holdfast/internal/harness"
+	"holdfast/internal/test/harness"
 )
 
 func TestRunExportsItsSlot(t *testing.T) {

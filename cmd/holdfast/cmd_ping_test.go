@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/internal/fakeserver"
+	"holdfast/internal/test/fakeserver"
 	"holdfast/wire"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"holdfast/internal/harness"
 	"holdfast/internal/httpapi"
+	"holdfast/internal/test/harness"
 	"holdfast/wire"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"holdfast/client"
 	"holdfast/cmd/holdfast/internal/child"
-	"holdfast/internal/fakeserver"
+	"holdfast/internal/test/fakeserver"
 	"holdfast/wire"
 )
 

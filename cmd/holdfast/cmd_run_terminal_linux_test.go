@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/harness"
+	"holdfast/internal/test/harness"
 
 	"golang.org/x/sys/unix"
 )

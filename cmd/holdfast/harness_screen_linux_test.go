@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"holdfast/internal/harness"
+	"holdfast/internal/test/harness"
 
 	"github.com/gdamore/tcell/v3/vt"
 	"golang.org/x/sys/unix"

@@ -18,7 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"holdfast/cmd/holdfast/internal/session"
-	"holdfast/internal/harness"
+	"holdfast/internal/test/harness"
 	"holdfast/wire"
 )
 

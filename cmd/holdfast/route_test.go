@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/internal/harness"
+	"holdfast/internal/test/harness"
 )
 
 // Each way of reaching the HTTP port sends the extra headers.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/harness"
+	"holdfast/internal/test/harness"
 )
 
 func TestFlags(t *testing.T) {

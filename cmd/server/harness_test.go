@@ -13,8 +13,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"holdfast/internal/harness"
-	"holdfast/internal/testenv"
+	"holdfast/internal/test/harness"
+	"holdfast/internal/test/testenv"
 	"holdfast/internal/web"
 	"holdfast/internal/web/webtest"
 )

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/harness"
-	"holdfast/internal/testseed"
+	"holdfast/internal/test/harness"
+	"holdfast/internal/test/testseed"
 	"holdfast/wire"
 )
 

@@ -17,9 +17,9 @@ import (
 	"github.com/coder/websocket"
 
 	"holdfast/internal/config"
-	"holdfast/internal/harness"
 	"holdfast/internal/locks"
-	"holdfast/internal/testenv"
+	"holdfast/internal/test/harness"
+	"holdfast/internal/test/testenv"
 	"holdfast/wire"
 )
 
@@ -94,7 +94,7 @@ func TestEveryLimit(t *testing.T) {
 	testenv.Set(t)
 	var all []string
 	for _, s := range config.Load(config.Sources{}).WebConfig().UI.Settings {
-		if s.Name == "HOLDFAST_MAX_CLUSTER_VERSION" { // not a limit on clients; internal/e2e/compat tests it
+		if s.Name == "HOLDFAST_MAX_CLUSTER_VERSION" { // not a limit on clients; internal/test/e2e/compat tests it
 			continue
 		}
 		if strings.HasPrefix(s.Name, "HOLDFAST_MAX_") || strings.HasSuffix(s.Name, "_LIMIT") {

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/harness"
 	"holdfast/internal/replica"
 	"holdfast/internal/replica/link"
+	"holdfast/internal/test/harness"
 )
 
 // clusterEnv returns the environment of a node n1 whose only peer, n2, is played by the test.

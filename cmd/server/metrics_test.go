@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/harness"
+	"holdfast/internal/test/harness"
 )
 
 // /metrics requires an auth token, and reflects the traffic on both ports.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/harness"
+	"holdfast/internal/test/harness"
 )
 
 // The daemon notifies systemd (Type=notify) when it is ready and when it is stopping.

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/harness"
-	"holdfast/internal/testenv"
+	"holdfast/internal/test/harness"
+	"holdfast/internal/test/testenv"
 	"holdfast/internal/tokenmark"
 	"holdfast/wire"
 )

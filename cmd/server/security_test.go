@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"holdfast/internal/certs/certstest"
-	"holdfast/internal/harness"
+	"holdfast/internal/test/harness"
 )
 
 // The openssl commands in docs/running/security.md create certificates that nodes and clients accept.

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
-	"holdfast/internal/harness"
+	"holdfast/internal/test/harness"
 )
 
 const (

@@ -3,7 +3,7 @@ package config
 import (
 	"testing"
 
-	"holdfast/internal/testenv"
+	"holdfast/internal/test/testenv"
 )
 
 // The per-item sizes are those of the lock table and of an idle connection. A Raft node's log and

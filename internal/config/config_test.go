@@ -14,7 +14,7 @@ import (
 	"holdfast/internal/auth"
 	"holdfast/internal/certs/certstest"
 	"holdfast/internal/locks"
-	"holdfast/internal/testenv"
+	"holdfast/internal/test/testenv"
 )
 
 // loadEnv loads the settings from an environment that has only vars.

@@ -3,7 +3,7 @@ package config
 import (
 	"testing"
 
-	"holdfast/internal/testenv"
+	"holdfast/internal/test/testenv"
 )
 
 func TestConnectionLimit(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/internal/testenv"
+	"holdfast/internal/test/testenv"
 )
 
 const (

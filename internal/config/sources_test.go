@@ -11,7 +11,7 @@ import (
 
 	"holdfast/internal/auth"
 	"holdfast/internal/certs/certstest"
-	"holdfast/internal/testenv"
+	"holdfast/internal/test/testenv"
 )
 
 func loadArgs(t *testing.T, args []string, vars ...string) *Settings {

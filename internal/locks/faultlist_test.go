@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"holdfast/internal/faulty"
+	"holdfast/internal/test/faulty"
 )
 
 // TestFaults takes minutes, so this test reports sooner that a fault no longer applies to the code.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/faulty"
+	"holdfast/internal/test/faulty"
 )
 
 // maxStepsToDetect is the number of random steps within which TestModel must detect a seeded fault.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"testing"
 
-	"holdfast/internal/testseed"
+	"holdfast/internal/test/testseed"
 )
 
 // Flags of TestModel. Typical uses:

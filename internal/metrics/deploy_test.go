@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/harness"
 	"holdfast/internal/locks"
 	"holdfast/internal/metrics"
+	"holdfast/internal/test/harness"
 )
 
 // deployDir holds the Prometheus and Grafana files, which these tests compare with the metrics that

@@ -14,7 +14,7 @@ import (
 )
 
 // cluster runs engines in virtual time, with links and disks that take no time. It is for
-// orders of events that are too rare for the random simulation in internal/sim.
+// orders of events that are too rare for the random simulation in internal/test/sim.
 type cluster struct {
 	*testing.T
 	now           replica.Time

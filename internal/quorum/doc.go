@@ -25,7 +25,7 @@
 //
 // # Safety rules
 //
-// The simulation in internal/sim catches a seeded fault for each.
+// The simulation in internal/test/sim catches a seeded fault for each.
 //
 //  1. Every reply, refusals included, waits for an entry proposed after its
 //     decision to commit in the same epoch (Barrier, releaseCommitted).

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"holdfast/client/holdfasttest"
-	"holdfast/internal/harness"
+	"holdfast/internal/test/harness"
 )
 
 const ms = time.Millisecond

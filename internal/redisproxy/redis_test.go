@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"holdfast/client/holdfasttest"
-	"holdfast/internal/harness"
-	"holdfast/internal/testseed"
+	"holdfast/internal/test/harness"
+	"holdfast/internal/test/testseed"
 )
 
 // twins sends each command to a real redis-server and to the proxy.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"holdfast/client/holdfasttest"
-	"holdfast/internal/harness"
+	"holdfast/internal/test/harness"
 )
 
 func TestClientThatLeaves(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/internal/testseed"
+	"holdfast/internal/test/testseed"
 )
 
 var generatedScripts = flag.Int("scripts", 2000, "the number of generated scripts to compare with Redis")

@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/internal/harness"
 	"holdfast/internal/replica"
+	"holdfast/internal/test/harness"
 )
 
 // Failed dials are retried after random delays between minRedial and maxRedial.

@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/harness"
 	"holdfast/internal/replica"
+	"holdfast/internal/test/harness"
 )
 
 // inputChan carries an owner's inputs, as formatted by describeInput.

@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"holdfast/internal/harness"
+	"holdfast/internal/test/harness"
 
 	_ "github.com/oapi-codegen/runtime" // imported by the generated code
 )

@@ -13,8 +13,8 @@ import (
 	"go.uber.org/goleak"
 
 	"holdfast/cmd/holdfast/internal/session"
-	"holdfast/internal/fakeserver"
-	"holdfast/internal/harness"
+	"holdfast/internal/test/fakeserver"
+	"holdfast/internal/test/harness"
 	"holdfast/wire"
 )
 

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"holdfast/cmd/holdfast/internal/session"
-	"holdfast/internal/harness"
 	"holdfast/internal/httpapi"
+	"holdfast/internal/test/harness"
 	"holdfast/wire"
 )
 

@@ -10,7 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"holdfast/cmd/holdfast/internal/conformance/driver"
-	"holdfast/internal/harness"
+	"holdfast/internal/test/harness"
 )
 
 // asDriverFlag, followed by the name of a fault, makes the test binary act as a driver with that

@@ -10,7 +10,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"holdfast/internal/fakeserver"
+	"holdfast/internal/test/fakeserver"
 	"holdfast/wire"
 )
 

@@ -1,0 +1,248 @@
+// Package archtest enforces the repository's layering with tests: which packages may import which,
+// and what the core packages must not contain.
+package archtest
+
+import (
+	"fmt"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"path"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+const modulePath = "holdfast"
+
+// moduleRoot is the module's directory, relative to this package.
+const moduleRoot = "../../.."
+
+// allowedImports lists the packages of this module that each package may import. A subpackage
+// without its own entry uses its parent's, and packages that share an entry may import each other.
+var allowedImports = map[string][]string{
+	// The pure core (see purity_test.go) and small support packages.
+	"wire":             {},
+	"internal/locks":   {},
+	"internal/replica": {},
+	"internal/quorum":  {"internal/replica"},
+
+	"internal/auth":     {"internal/parse"},
+	"internal/socket":   {},
+	"internal/throttle": {},
+	"internal/escape":   {},
+
+	"internal/parse":      {},
+	"internal/membership": {},
+
+	"internal/history":   {"internal/locks"},
+	"internal/waitgraph": {"internal/locks"},
+
+	// The node.
+	"internal/node":          {"internal/throttle", "internal/history", "internal/waitgraph", "internal/auth", "internal/locks", "internal/replica", "internal/node/codec", "internal/node/feed"},
+	"internal/node/backfill": {"internal/history", "internal/node"},
+	"internal/node/codec":    {"internal/locks", "internal/replica"},
+	"internal/node/raftnode": {"internal/node", "internal/quorum", "internal/replica"},
+	"internal/node/feed":     {"internal/auth", "internal/locks"},
+
+	// Network and disk I/O. The transports do not import each other; internal/daemon connects them.
+	"internal/native":       {"internal/throttle", "internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/socket", "wire"},
+	"internal/web/basepath": {},
+	"internal/web/fatal":    {},
+	"internal/web/reply":    {"internal/web/basepath", "internal/auth", "internal/node", "internal/locks"},
+	"internal/web/params":   {"internal/parse", "internal/locks", "internal/node", "internal/web/reply", "wire"},
+	"internal/web/ws":       {"internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/web/fatal", "internal/web/params", "internal/web/reply"},
+	"internal/web": {"internal/history", "internal/waitgraph", "internal/web/basepath", "internal/throttle", "internal/web/fatal", "internal/web/params", "internal/web/reply", "internal/web/ws",
+		"internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/web/order", "internal/web/owners", "internal/web/ui", "web/static"},
+	"internal/web/owners":   {"internal/auth", "internal/locks", "internal/node"},
+	"internal/web/order":    {"internal/locks"},
+	"internal/web/ui":       {"internal/membership", "internal/parse", "internal/history", "internal/waitgraph", "internal/web/basepath", "internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/web/order", "internal/web/owners", "web/static"},
+	"internal/replica/link": {"internal/replica", "internal/socket"},
+	"internal/quorum/store": {"internal/quorum", "internal/journal", "internal/replica"},
+	"internal/tokenmark":    {},
+	"internal/journal":      {"internal/replica"},
+	"internal/certs":        {},
+	"internal/connenv":      {"internal/parse"},
+	"internal/metrics":      {"internal/node", "internal/locks", "internal/journal"},
+	"web/static":            {},
+
+	// Programs.
+	"internal/config": {"internal/history", "internal/quorum", "internal/auth", "internal/certs", "internal/locks", "internal/node", "internal/replica",
+		"internal/parse", "internal/replica/link", "internal/web", "internal/web/ui"},
+	"internal/logging":      {"internal/escape", "internal/throttle", "internal/locks", "internal/node"},
+	"internal/test/testenv": {},
+	"cmd/server":            {"internal/config", "internal/daemon", "internal/logging", "internal/node", "internal/parse"},
+	"internal/daemon": {"internal/node/backfill", "internal/config", "internal/logging",
+		"internal/quorum", "internal/quorum/store", "internal/node/raftnode",
+		"internal/auth", "internal/locks", "internal/replica", "internal/node", "internal/native",
+		"internal/web", "internal/web/ui", "internal/replica/link", "internal/tokenmark", "internal/journal", "internal/certs", "internal/metrics"},
+	"internal/fanout":     {},
+	"internal/httpapi":    {"internal/fanout"},
+	"internal/redisproxy": {"client", "wire", "internal/socket"},
+	"cmd/holdfast":        {"internal/redisproxy", "internal/escape", "internal/fanout", "internal/httpapi", "internal/auth", "internal/connenv", "internal/membership", "internal/parse", "client", "wire"},
+
+	// Public packages and examples.
+	"client":                       {"wire", "internal/connenv", "internal/parse", "internal/socket"},
+	"client/holdfasttest/rafttest": {"client/holdfasttest", "internal/locks", "internal/node", "internal/quorum", "internal/replica"},
+	"client/fence":                 {},
+	"client/holdfasttest":          {"client", "internal/node", "internal/native", "internal/locks", "internal/replica", "internal/replica/link"},
+	"examples":                     {"client", "client/fence"},
+
+	// For tests only.
+	"internal/test/archtest":   {},
+	"internal/test/belief":     {},
+	"internal/test/faulty":     {},
+	"internal/test/fakeserver": {"wire"},
+	"internal/test/pgtest":     {"internal/test/harness"},
+	"internal/test/harness":    {"wire"},
+	"internal/test/testrun":    {"internal/test/harness"},
+	"internal/test/testseed":   {},
+	"internal/web/browsertest": {"internal/test/harness"},
+	"internal/web/webtest":     {},
+	"internal/test/sim":        {"internal/quorum", "internal/node/raftnode", "internal/node", "internal/locks", "internal/replica"},
+	"internal/test/e2e":        {"internal/node", "internal/locks", "internal/native", "internal/web", "client", "wire"},
+}
+
+// allowedInTests lists what a package's tests may import in addition, usually to test against the
+// real counterpart instead of a mock.
+var allowedInTests = map[string][]string{
+	"internal/node/backfill":       {"internal/locks"},
+	"client/holdfasttest/rafttest": {"client"},
+	"internal/test/belief":         {"client", "wire", "internal/auth", "internal/config", "internal/daemon", "internal/httpapi", "internal/journal", "internal/locks", "internal/logging", "internal/node", "internal/quorum", "internal/redisproxy", "internal/replica"},
+	"internal/test/sim":            {"internal/history", "internal/node/codec", "internal/node/feed"},
+	"internal/web":                 {"internal/web/webtest", "internal/native", "wire"},
+	"internal/web/ws":              {"internal/web/webtest"},
+	"cmd/server": {"internal/web/webtest", "client", "internal/test/testenv", "internal/auth", "internal/certs", "internal/locks", "internal/replica",
+		"internal/replica/link", "internal/tokenmark", "internal/web", "wire"},
+	"internal/config": {"internal/test/testenv"},
+
+	"internal/web/ui":     {"internal/web", "internal/auth", "internal/web/browsertest"},
+	"internal/metrics":    {"internal/replica", "internal/node/feed"},
+	"cmd/holdfast":        {"client/holdfasttest", "client/holdfasttest/rafttest", "internal/certs", "internal/test/fakeserver"},
+	"internal/redisproxy": {"client/holdfasttest", "client/holdfasttest/rafttest"},
+	"client":              {"client/holdfasttest", "internal/test/fakeserver"},
+	"client/fence":        {"client", "client/holdfasttest", "internal/test/pgtest"},
+	"examples":            {"client/holdfasttest/rafttest", "internal/test/pgtest", "internal/web/browsertest"},
+	"internal/test/e2e":   {"internal/test/belief", "internal/certs", "internal/connenv", "internal/test/pgtest", "internal/web/webtest", "internal/replica", "internal/replica/link", "internal/web/browsertest"},
+}
+
+func TestImports(t *testing.T) {
+	files, err := goFiles(moduleRoot)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(files) == 0 {
+		t.Fatal("no Go files found: is the root right?")
+	}
+	for _, finding := range checkImports(moduleRoot, files) {
+		t.Error(finding)
+	}
+}
+
+// Each import rule detects a violation in the fixture tree.
+func TestImportsFixture(t *testing.T) {
+	const tree = "testdata/tree"
+	files, err := goFiles(tree)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := checkImports(tree, files)
+	want := []string{
+		"internal/locks/table.go:4: internal/locks may not import wire",
+		"internal/locks/table_test.go:4: internal/locks may not import internal/node in its tests",
+		"internal/node/node.go:6: internal/node may not import internal/native",
+		"internal/replica/log/log.go:3: internal/replica/log may not import internal/replica/link",
+		"internal/stray/stray.go: no rule for package internal/stray: give it one in internal/test/archtest",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got\n\t%s\nwant\n\t%s", strings.Join(got, "\n\t"), strings.Join(want, "\n\t"))
+	}
+}
+
+// goFiles lists the Go files below dir, relative to it. It skips nested modules and directories
+// that the go command ignores.
+func goFiles(dir string) ([]string, error) {
+	var files []string
+	err := filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		rel, err := filepath.Rel(dir, name)
+		if err != nil {
+			return err
+		}
+		if d.IsDir() && rel != "." && isSkippedDir(dir, rel) {
+			return filepath.SkipDir
+		}
+		if !d.IsDir() && strings.HasSuffix(rel, ".go") {
+			files = append(files, filepath.ToSlash(rel))
+		}
+		return nil
+	})
+	return files, err
+}
+
+func isSkippedDir(dir, rel string) bool {
+	base := filepath.Base(rel)
+	if base == "testdata" || base == "vendor" || base[0] == '.' || base[0] == '_' {
+		return true
+	}
+	mod, _ := filepath.Glob(filepath.Join(dir, rel, "go.mod"))
+	return len(mod) > 0
+}
+
+// checkImports returns one finding for each import, or package, that no rule permits.
+func checkImports(dir string, files []string) []string {
+	var findings []string
+	for _, file := range files {
+		pkg := path.Dir(file)
+		rule, known := ruleOf(pkg)
+		if !known {
+			findings = append(findings, fmt.Sprintf("%s: no rule for package %s: give it one in internal/test/archtest", file, pkg))
+			continue
+		}
+		findings = append(findings, checkFile(dir, file, rule)...)
+	}
+	return findings
+}
+
+func checkFile(dir, file, rule string) []string {
+	permitted, suffix := allowedImports[rule], ""
+	if strings.HasSuffix(file, "_test.go") {
+		permitted, suffix = slices.Concat(permitted, allowedInTests[rule], []string{"internal/test/harness", "internal/test/testseed", "internal/test/faulty"}), " in its tests"
+	}
+	fset := token.NewFileSet()
+	parsed, err := parser.ParseFile(fset, filepath.Join(dir, file), nil, parser.ImportsOnly)
+	if err != nil {
+		return []string{err.Error()}
+	}
+	var findings []string
+	for _, spec := range parsed.Imports {
+		imported, err := strconv.Unquote(spec.Path.Value)
+		if err != nil {
+			return []string{err.Error()}
+		}
+		ours, isOurs := strings.CutPrefix(imported, modulePath+"/")
+		if !isOurs {
+			continue
+		}
+		of, _ := ruleOf(ours)
+		if of != rule && !slices.Contains(permitted, of) {
+			findings = append(findings, fmt.Sprintf("%s:%d: %s may not import %s%s",
+				file, fset.Position(spec.Pos()).Line, path.Dir(file), ours, suffix))
+		}
+	}
+	return findings
+}
+
+// ruleOf returns the entry of allowedImports that applies to pkg: its own, or its nearest parent's.
+func ruleOf(pkg string) (rule string, known bool) {
+	for p := pkg; p != "." && p != "/"; p = path.Dir(p) {
+		if _, ok := allowedImports[p]; ok {
+			return p, true
+		}
+	}
+	return "", false
+}

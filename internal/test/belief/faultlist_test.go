@@ -1,0 +1,49 @@
+package belief
+
+import (
+	"path/filepath"
+	"testing"
+
+	"holdfast/internal/test/faulty"
+)
+
+// seededFaults each break one rule that keeps clients from relying on a lock that has ended, or that
+// matters only where two features meet.
+var seededFaults = []struct{ name, file, old, changed string }{
+	{"an at-least extension shortens", "internal/locks/commands.go", "if c.AtLeast {", "if false {"},
+	{"an unanswered plain extension is forgotten", "client/until.go", "lease := min(x.safeLease, fromMillis(res.leaseMS))", "lease := fromMillis(res.leaseMS)"},
+	{"a plain extension does not cap Until", "client/until.go", "x.canShorten && int64(until) < l.until.Load()", "false"},
+	{"a bound grant forgets its earlier connections", "internal/locks/sessions.go", "if t.moveToFallback(id, fx) {", "if false {"},
+	{"a bound lock outlasts the grace", "client/binding.go", "/ 5 * 4", "* 2"},
+	{"a late bound grant is believed", "client/acquire.go", "return a.spec.flags&wire.FlagBound != 0 &&", "return false &&"},
+	{"a caller's ticket is released in the background", "client/cleanup.go", "userTicket: sp.othersMayHold()}", "userTicket: false}"},
+	{"a conditional release is unconditional", "internal/locks/commands.go", "case c.Conditional &&", "case false &&"},
+	{"released locks are taken again", "internal/native/translate.go", "if st.Lossless {", "if false {"},
+	{"an abandoned grant is kept", "client/cleanup.go", "d.c.declineGrant(d.key, res, d.userTicket)", ""},
+
+	{"a node resumes without telling its clients", "internal/node/actions.go", "if resumed {", "if resumed && false {"},
+	{"a late acquire is granted", "internal/locks/attempts.go", "case c.Attempt == 0 || c.Attempt > highest:", "case true:"},
+	{"a relay is as good as a direct connection", "client/pool.go", "case c.isOneNodeLocked(e):", "case false:"},
+	{"a repeat counts toward the rate limit", "internal/node/authorize.go", "case r != nil && !n.table.IsRepeat(now, c) && ", "case r != nil && "},
+	{"a restarted node counts as foreign", "client/nodes.go", "return sameCluster || bytes", "return sameCluster && false || bytes"},
+	{"a relay limits responses to 32 KiB", "internal/web/ws/relay.go", "conn.SetReadLimit(maxResponseBytes)", ""},
+
+	// The Redis proxy keeps the order of commands,
+	{"a Redis command does not wait for its turn", "internal/redisproxy/order.go", "!t.tryStart()", "false"},
+	{"a Redis extension ignores a request in doubt", "internal/redisproxy/commit.go", "!t.promises.mayPromise(", "false && !t.promises.mayPromise("},
+	// cleans up after a client that leaves,
+	{"an unreported Redis grant is kept", "internal/redisproxy/replies.go", "r.hasFailed() || !written", "r.hasFailed()"},
+	{"a grant is declined on one connection only", "client/decline.go", "c.connsToActive()", "c.connsToActive(); conns = conns[:min(len(conns), 1)]"},
+	{"an unreported Redis grant is released unconditionally", "internal/redisproxy/replies.go", "client.Decline(", "client.Release("},
+	// and gives true replies.
+	{"an expired Redis lease is reported", "internal/redisproxy/replies.go", "r.reply = errExpiredInFlight", ""},
+	{"an outage looks like a Redis key that is taken", "internal/redisproxy/cluster.go", "return token, err", "if errors.Is(err, client.ErrNoActive) || ctx.Err() != nil { err = nil }; return token, err"},
+	{"an outage is a Redis ERR", "internal/redisproxy/errors.go", `"UNAVAILABLE"`, `"ERR"`},
+}
+
+// TestFaults takes minutes, so this test reports sooner that a fault no longer applies to the code.
+func TestEveryFaultApplies(t *testing.T) {
+	for _, f := range seededFaults {
+		faulty.Overlay(t, filepath.Join("../../..", f.file), f.old, f.changed)
+	}
+}

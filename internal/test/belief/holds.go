@@ -1,0 +1,57 @@
+// Package belief checks what clients believe, rather than what the lock table holds: no
+// two grants of an exclusive key may be reported as held at one instant.
+//
+// Its tests run the real Go client and whole nodes in virtual time. Each history draws its own
+// settings, routes, uses and faults (swarm testing); options_test.go lists them. Besides one holder,
+// the tests check that no key stays held for nobody, that waiters keep their order, that every client
+// is served again after the faults, and that a relay changes no answer. promises_test.go decides
+// which of these the documentation still promises after the faults of a history.
+//
+// A seed fixes a history's draws and the random choices of its faults and its programs.
+// It does not fix the order in which goroutines run, so a rare failure may need -count.
+// To find out which draws matter, turn some of them off:
+//
+//	go test ./internal/test/belief -run 'TestBeliefs$' -from SEED -histories 1 -count 100 -with 'freeze=off auth=off' -trace
+package belief
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Hold is an interval during which a client reported a grant as held.
+type Hold struct {
+	Holder   string
+	Key      string
+	Token    uint64
+	Shared   bool
+	Slots    int       // the semaphore size that the holder asked for; 0 or 1 for a plain lock
+	From, To time.Time // To is not included, unless it equals From
+}
+
+// Overlap returns an error that names the first instant at which a key had more holders than it
+// allows. Several holds of one grant, which a shared ticket causes, count once.
+func Overlap(holds []Hold) error {
+	holds = slices.Clone(holds)
+	slices.SortFunc(holds, func(a, b Hold) int { return a.From.Compare(b.From) })
+	open := map[string][]Hold{}
+	for _, h := range holds {
+		others := slices.DeleteFunc(open[h.Key], func(o Hold) bool { return !o.To.After(h.From) })
+		conflicts, slots := map[uint64]bool{}, h.Slots
+		for _, o := range others {
+			slots = min(slots, o.Slots)
+		}
+		for _, o := range others {
+			if o.Token == h.Token || o.Shared && h.Shared {
+				continue
+			}
+			if conflicts[o.Token] = true; len(conflicts) >= max(slots, 1) {
+				return fmt.Errorf("%s holds %q with token %d while %s holds it with token %d for %v more",
+					h.Holder, h.Key, h.Token, o.Holder, o.Token, o.To.Sub(h.From))
+			}
+		}
+		open[h.Key] = append(others, h)
+	}
+	return nil
+}

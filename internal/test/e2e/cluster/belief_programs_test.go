@@ -1,0 +1,83 @@
+//go:build linux
+
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"holdfast/internal/test/harness"
+)
+
+// sigtermIgnoringJob is a shell script that ignores SIGTERM and prints the same lines as the holders in
+// testdata. Its arguments are the number of lines, at 20 a second, and "SHARED SLOTS".
+const sigtermIgnoringJob = `trap '' TERM
+for i in $(seq "$0"); do read -r now _ </proc/uptime; echo "$HOLDFAST_KEY $HOLDFAST_FENCING_TOKEN $now $1"; sleep 0.05; done`
+
+// startPrograms starts two programs of each kind, each behind a relay of its own.
+func (c *relayedCluster) startPrograms() {
+	for i := 1; i <= 2; i++ {
+		c.startHolder(fmt.Sprint("Python ", i), []string{"", "-async"}, "python3", "testdata/holder.py")
+		c.startHolder(fmt.Sprint("JavaScript ", i), []string{""}, "node", "testdata/holder.mjs")
+	}
+	switch c.draws["jobs"] {
+	case "shared":
+		c.startJob(30, "false 1")
+		c.startJob(30, "true 1", "--shared")
+		c.startJob(40, "true 1", "--shared")
+	case "semaphore":
+		for range 3 {
+			c.startJob(40, "false 2", "--slots", "2")
+		}
+	default:
+		c.startJob(30, "false 1")
+		c.startJob(60, "false 1")
+	}
+}
+
+// startHolder starts a program from testdata. It has one client for each suffix of its probe's key.
+func (c *relayedCluster) startHolder(name string, probeSuffixes []string, argv ...string) {
+	seed, uses := fmt.Sprint(c.rand.Int32()), c.draws.enabled("bound", "shared", "semaphores", "probe")
+	if c.draws["route"] == "one-address" {
+		uses = append(uses, "follow")
+	}
+	for _, suffix := range probeSuffixes {
+		c.probes = append(c.probes, name+" probe-"+seed+suffix)
+	}
+	c.holds.start(name, nil, slices.Concat(argv, []string{seed, strings.Join(uses, " ")}, c.routeThrough(c.addRelay(nativePort)))...)
+}
+
+func (c *relayedCluster) startJob(lines int, sharedAndSlots string, flags ...string) {
+	name := fmt.Sprint("run ", len(c.jobs)+1)
+	c.jobs = append(c.jobs, name)
+	c.holds.start(name, []int{0, 75, 76, 125}, slices.Concat(
+		[]string{harness.Holdfast.Path(), "run", "job", "--lease", "3s", "--wait", "4s", "--addr", c.jobAddrs()}, flags,
+		[]string{"--", "sh", "-c", sigtermIgnoringJob, fmt.Sprint(lines), sharedAndSlots})...)
+}
+
+// jobAddrs returns a value for --addr, with a new relay.
+func (c *relayedCluster) jobAddrs() string {
+	if !c.draws.on("tunnel") {
+		return strings.Join(c.routeThrough(c.addRelay(nativePort)), ",")
+	}
+	r := c.addRelay(httpPort)
+	addrs := r.addrs
+	if c.draws["HTTP_STANDBY"] == "forward" { // only then is one URL enough
+		addrs = c.routeThrough(r)
+	}
+	return "http://" + strings.Join(addrs, ",http://")
+}
+
+// routeThrough returns those of the relay's addresses that a program gets on the drawn route.
+func (c *relayedCluster) routeThrough(r *relay) []string {
+	switch c.draws["route"] {
+	case "one-address":
+		return []string{pick(c.rand, r.addrs...)}
+	case "balancer":
+		return []string{r.balancer}
+	case "standby":
+		return r.addrs[len(r.addrs)-1:]
+	}
+	return r.addrs
+}

@@ -1,0 +1,42 @@
+//go:build linux
+
+package cluster
+
+import (
+	"path/filepath"
+	"testing"
+
+	"holdfast/internal/test/faulty"
+)
+
+// relayFaults are seeded faults that only show in real processes.
+var relayFaults = []struct{ name, file, old, changed, length string }{
+	{"run ends its job after the lease", "cmd/holdfast/cmd_run_schedule.go", "d.Kill = until.Add(-s.killAtRemaining)", "d.Kill = until.Add(s.lease)", "3m"},
+	{"nodes without their logs form a new cluster", "internal/quorum/bootstrap.go", "return e.cfg.WasMember &&", "return false &&", "1s"},
+}
+
+// Exclusive locks and semaphores have separate recorders and models, so each fault names the keys
+// whose history must show it.
+const (
+	exclusiveKeyPattern = `k\d+-\d+`
+	semaphoreKeyPattern = `s\d+`
+)
+
+// linearFaults are seeded faults that make a history non-linearizable.
+var linearFaults = []struct{ name, file, old, changed, keys string }{
+	{"the log drops values", "internal/node/codec/encode.go", `if o.Value != "" {`, "if false {", semaphoreKeyPattern},
+	{"a resize ignores the holders' limits", "internal/locks/acquire.go", "k.numHolders < min(k.slots, limit)", "k.numHolders < limit", semaphoreKeyPattern},
+	{"a slot is counted, not the lowest free one", "internal/locks/acquire.go", "e.Token, e.Lease, e.Slot, late", "e.Token, e.Lease, min(e.Slot, 1) * Slot(t.entries.at(at.entryID).numHolders), late", semaphoreKeyPattern},
+	{"a read of the holders waits for no commit", "internal/node/holders.go", "		n.afterCommitLocked(done)\n", "		done(true)\n", semaphoreKeyPattern},
+	{"a grant waits for no commit", "internal/node/deliver.go", "if len(fx.Replies) > 0 && ", "if len(fx.Replies) > 0 && fx.Replies[0].Code != locks.Granted && ", exclusiveKeyPattern},
+}
+
+// Running the faults takes minutes, so this test reports sooner that one no longer applies to the code.
+func TestEveryFaultApplies(t *testing.T) {
+	for _, f := range relayFaults {
+		faulty.Overlay(t, filepath.Join("../../../..", f.file), f.old, f.changed)
+	}
+	for _, f := range linearFaults {
+		faulty.Overlay(t, filepath.Join("../../../..", f.file), f.old, f.changed)
+	}
+}

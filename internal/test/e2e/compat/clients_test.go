@@ -1,0 +1,182 @@
+//go:build linux
+
+package compat
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"holdfast/internal/test/harness"
+)
+
+// The programs written for each release run on this tree's clients, with servers of every version
+// that has their features, and on each release's own clients with this tree's server.
+func TestPrograms(t *testing.T) {
+	t.Parallel()
+	for _, server := range append([]version{currentVersion}, releases...) {
+		clients := []version{currentVersion}
+		if server.name == currentVersion.name {
+			clients = append(clients, releases...)
+		}
+		runParallel(t, server.name+" single node", func(t *testing.T) {
+			n := newNode(t)
+			n.start(server)
+			n.awaitOK("/active")
+			runPrograms(t, server, clients, n.nativeAddr)
+		})
+		if server.hasRaft() {
+			runParallel(t, server.name+" raft", func(t *testing.T) {
+				runPrograms(t, server, clients, nativeAddrList(startCluster(t, server, raftMode)))
+			})
+		}
+	}
+}
+
+func runPrograms(t *testing.T, server version, clients []version, addrs string) {
+	for _, v := range clients {
+		for _, release := range v.supportedReleases {
+			if release.hasClusterVersion() && !server.hasClusterVersion() {
+				continue // the server refuses values and holders: see TestScriptClientsReportAnOldNode
+			}
+			main := filepath.Join("testdata", release.name, "main")
+			for language, args := range map[string][]string{
+				"go":     {filepath.Join(v.binDir, release.name), addrs},
+				"python": v.pythonCommand(main+".py", addrs),
+				"js":     v.javascriptCommand(main+".mjs", addrs),
+				"cli":    {"sh", main + ".sh", v.cliPath(), addrs},
+			} {
+				t.Run(fmt.Sprintf("%s %s client/program of %s", v.name, language, release.name), func(t *testing.T) {
+					if code := harness.Start(t, clientCommand(args)).Wait(); code != 0 {
+						t.Errorf("%v exited with %d", args, code)
+					}
+				})
+			}
+		}
+	}
+}
+
+func clientCommand(args []string) *exec.Cmd {
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.WaitDelay = time.Second // a killed script may leave a child that holds its output open
+	return cmd
+}
+
+// python returns the interpreter itself, because python3 may be a version manager's script that takes
+// longer than the program.
+var python = sync.OnceValue(func() string {
+	path, _ := commandOutput(".", "python3", "-c", "import sys; print(sys.executable)")
+	return cmp.Or(path, "python3")
+})
+
+func (v version) pythonCommand(script, addrs string) []string {
+	return []string{"env", "PYTHONPATH=" + v.sourceDir + "/clients/python", python(), "-B", script, addrs}
+}
+
+func (v version) javascriptCommand(script, addrs string) []string {
+	return []string{"node", script, v.sourceDir + "/clients/js/src/index.js", addrs}
+}
+
+// nativeAddrList joins the nodes' native addresses with the active node last, so that clients have
+// to discover it.
+func nativeAddrList(nodes []*node) string {
+	return nodes[2].nativeAddr + "," + nodes[1].nativeAddr + "," + nodes[0].nativeAddr
+}
+
+// Each released client keeps a holder and a waiter while the Raft leader is killed or shut down.
+func TestReleasedClientsInRaftMode(t *testing.T) {
+	t.Parallel()
+	for _, sig := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM} {
+		runParallel(t, sig.String(), func(t *testing.T) { testFailover(t, releases, startCluster(t, currentVersion, raftMode), sig) })
+	}
+}
+
+// This tree's clients keep a holder and a waiter through a failover of a released cluster, in ack
+// and Raft mode.
+func TestFailoverOfReleasedServers(t *testing.T) {
+	forEachRelease(t, func(t *testing.T, released version) {
+		modes := map[string]string{"ack": ackMode}
+		if released.hasRaft() {
+			modes["raft"] = raftMode
+		}
+		for mode, setting := range modes {
+			runParallel(t, mode, func(t *testing.T) {
+				testFailover(t, []version{currentVersion}, startCluster(t, released, setting), syscall.SIGKILL)
+			})
+		}
+	})
+}
+
+func testFailover(t *testing.T, clients []version, nodes []*node, sig syscall.Signal) {
+	addrs := nativeAddrList(nodes)
+	holders, waiters, want := map[string]*holderProcess{}, map[string]*holderProcess{}, expectedLocks{}
+	for _, v := range clients {
+		for language, args := range map[string][]string{
+			"go":     {v.cliPath(), "run", "--addr", addrs, v.name + "/go", "--", "sh", "-c", "echo $HOLDFAST_FENCING_TOKEN; cat"},
+			"python": append(v.pythonCommand("testdata/hold.py", addrs), v.name+"/python"),
+			"js":     append(v.javascriptCommand("testdata/hold.mjs", addrs), v.name+"/js"),
+		} {
+			key := v.name + "/" + language
+			holders[key] = startHolderProcess(t, args)
+			holders[key].awaitGrant()
+			waiters[key] = startHolderProcess(t, args)
+			harness.Poll(t, "a waiter for "+key, func() bool {
+				want[key] = nodes[0].inspectKey(key)
+				return len(want[key].Waiters) > 0
+			})
+		}
+	}
+	nodes[0].post(http.StatusOK, "/v1/acquire?key=barrier") // returns only after the earlier waiters are replicated
+	nodes[0].stop(sig)
+	awaitSuccessor(nodes).expectLocks(want)
+	for key, holder := range holders {
+		holder.releaseAndWait()
+		if token, before := waiters[key].awaitGrant(), want[key].Holders[0].Token; token <= before {
+			t.Errorf("%s: fencing token %d is not above the previous one, %d", key, token, before)
+		}
+		waiters[key].releaseAndWait()
+	}
+}
+
+// holderProcess is a client process that acquires a lock, prints the token, and holds the lock
+// until its stdin is closed.
+type holderProcess struct {
+	*harness.Process
+	t     *testing.T
+	stdin io.Closer
+}
+
+func startHolderProcess(t *testing.T, args []string) *holderProcess {
+	cmd := clientCommand(args)
+	stdin, err := cmd.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &holderProcess{harness.Start(t, cmd), t, stdin}
+}
+
+func (p *holderProcess) awaitGrant() (token uint64) {
+	p.t.Helper()
+	p.Log.Next(p.t, "a fencing token", func(line harness.Line) bool {
+		var err error
+		token, err = strconv.ParseUint(line.Text, 10, 64)
+		return err == nil
+	})
+	return token
+}
+
+func (p *holderProcess) releaseAndWait() {
+	p.t.Helper()
+	p.stdin.Close()
+	if code := p.Wait(); code != 0 {
+		p.t.Errorf("%s exited with %d", p.Cmd, code)
+	}
+}

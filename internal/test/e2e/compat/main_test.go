@@ -1,0 +1,198 @@
+//go:build linux
+
+package compat
+
+import (
+	"fmt"
+	"log"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// version is a source tree and the programs built from it.
+type version struct {
+	name              string // the abbreviated commit, or "current"
+	sourceDir, binDir string
+	supportedReleases []version // releases up to this version, whose APIs it must support
+}
+
+func (v version) serverPath() string { return filepath.Join(v.binDir, "server") }
+func (v version) cliPath() string    { return filepath.Join(v.binDir, "holdfast") }
+
+func (v version) hasRaft() bool { return v.hasSource("internal/quorum") }
+
+// hasClusterVersion reports whether v is 0.2.0 or later, and so supports cluster version 1.
+func (v version) hasClusterVersion() bool { return v.hasSource("internal/locks/version.go") }
+
+func (v version) maxClusterVersion() int {
+	switch {
+	case v.hasSource("internal/locks/splitkey.go"):
+		return 2
+	case v.hasClusterVersion():
+		return 1
+	}
+	return 0
+}
+
+func (v version) hasSource(name string) bool {
+	_, err := os.Stat(filepath.Join(v.sourceDir, name))
+	return err == nil
+}
+
+var (
+	releases       []version
+	currentVersion version
+)
+
+// The harness does not build this tree's programs here, because it replaces their version number, and
+// nodes refuse a peer that is more than one minor version apart.
+func TestMain(m *testing.M) {
+	binDir, err := os.MkdirTemp("", "holdfast-compat-")
+	if err != nil {
+		log.Fatal(err)
+	}
+	code := 1
+	if err := buildAllVersions(binDir); err != nil {
+		log.Print(err)
+	} else {
+		code = m.Run()
+	}
+	os.RemoveAll(binDir)
+	os.Exit(code)
+}
+
+// buildAllVersions builds this tree into binDir, and each release in a directory that outlives the run.
+// The path of a package is part of its key in Go's build cache, so a later run compiles and links no
+// release. -trimpath would also make the keys stable, but would compile the standard library and all
+// modules a second time.
+func buildAllVersions(binDir string) error {
+	root, err := filepath.Abs("../../../..")
+	if err != nil {
+		return err
+	}
+	commits, err := os.ReadFile(filepath.Join(root, "tools/released"))
+	if err != nil {
+		return err
+	}
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return err
+	}
+	cache = filepath.Join(cache, "holdfast-compat")
+	if err := os.MkdirAll(cache, 0o755); err != nil {
+		return err
+	}
+	lock, err := os.Open(cache) // other runs share the directory
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return err
+	}
+	for commit := range strings.FieldsSeq(string(commits)) {
+		dir := filepath.Join(cache, commit)
+		releases = append(releases, version{name: commit[:7], sourceDir: dir, binDir: filepath.Join(dir, "bin")})
+		v := &releases[len(releases)-1]
+		v.supportedReleases = releases
+		if err := extract(root, commit, dir); err != nil {
+			return err
+		}
+		if err := v.copyGoPrograms(); err != nil {
+			return err
+		}
+		if err := v.build(); err != nil {
+			return fmt.Errorf("build release %s (if %s is incomplete, delete it): %w", v.name, dir, err)
+		}
+	}
+	currentVersion = version{name: "current", sourceDir: root, binDir: binDir, supportedReleases: releases}
+	return currentVersion.build()
+}
+
+// extract writes the tree of a commit to dir, unless dir exists. An interrupted call leaves no dir.
+func extract(root, commit, dir string) error {
+	if _, err := os.Stat(dir); err == nil {
+		return nil
+	}
+	const script = `set -e; rm -rf "$2.new"; mkdir "$2.new"; git archive -o "$2.tar" "$1"; tar -xf "$2.tar" -C "$2.new"; rm "$2.tar"; mv "$2.new" "$2"`
+	_, err := commandOutput(root, "sh", "-c", script, "sh", commit, dir)
+	return err
+}
+
+// programsDir holds the programs of each release, relative to the root of a tree.
+const programsDir = "internal/test/e2e/compat/testdata"
+
+// copyGoPrograms adds the Go programs to a release's tree, since they may be written after the release.
+func (v version) copyGoPrograms() error {
+	for _, release := range v.supportedReleases {
+		source, err := os.ReadFile(filepath.Join("testdata", release.name, "main.go"))
+		if err != nil {
+			return err
+		}
+		dir := filepath.Join(v.sourceDir, programsDir, release.name)
+		if err := os.MkdirAll(dir, 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(filepath.Join(dir, "main.go"), source, 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// build compiles the server, the CLI, and the Go program of each release that v must be compatible with.
+func (v version) build() error {
+	args := []string{"go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", v.binDir + "/", "./cmd/server", "./cmd/holdfast"}
+	for _, release := range v.supportedReleases {
+		args = append(args, "./"+programsDir+"/"+release.name)
+	}
+	_, err := commandOutput(v.sourceDir, args...)
+	return err
+}
+
+// forEachRelease runs a parallel subtest for each release.
+func forEachRelease(t *testing.T, test func(t *testing.T, released version)) {
+	forReleasesWhere(t, func(version) bool { return true }, test)
+}
+
+// forReleasesWhere is forEachRelease for the releases to which a test applies.
+func forReleasesWhere(t *testing.T, applies func(version) bool, test func(t *testing.T, released version)) {
+	t.Parallel()
+	for _, v := range releases {
+		if applies(v) {
+			runParallel(t, v.name, func(t *testing.T) { test(t, v) })
+		}
+	}
+}
+
+func runParallel(t *testing.T, name string, test func(t *testing.T)) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		test(t)
+	})
+}
+
+// commandOutput runs a command in dir and returns its standard output.
+func commandOutput(dir string, args ...string) (string, error) {
+	var stderr strings.Builder
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.Dir, cmd.Stderr = dir, &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%q: %w\n%s", args, err, &stderr)
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
+func mustRun(t *testing.T, dir string, args ...string) string {
+	t.Helper()
+	out, err := commandOutput(dir, args...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}

@@ -1,0 +1,230 @@
+//go:build linux
+
+package compat
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os/exec"
+	"reflect"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"holdfast/internal/test/harness"
+)
+
+// node is one server, which can be restarted as either version on the same data directory.
+type node struct {
+	t                    *testing.T
+	nativeAddr, httpAddr string
+	dataDir              string
+	authToken            string // auth token sent with every request
+	env                  []string
+	process              *harness.Process
+}
+
+// newNode configures a node without starting it.
+func newNode(t *testing.T, env ...string) *node {
+	host := harness.ReserveHost(t)
+	n := &node{t: t, nativeAddr: host + ":17620", httpAddr: host + ":17621", dataDir: t.TempDir()}
+	n.env = append(env, "HOLDFAST_NATIVE_ADDR="+n.nativeAddr, "HOLDFAST_HTTP_ADDR="+n.httpAddr, "HOLDFAST_DATA_DIR="+n.dataDir,
+		"HOLDFAST_REATTACH_GRACE=10m")
+	return n
+}
+
+// start runs version v, with extraEnv for this run only.
+func (n *node) start(v version, extraEnv ...string) {
+	n.t.Helper()
+	cmd := exec.Command(v.serverPath())
+	cmd.Env = slices.Concat(n.env, extraEnv)
+	n.process = harness.Start(n.t, cmd)
+	n.t.Logf("PID %d runs version %s at %s", cmd.Process.Pid, v.name, n.httpAddr)
+}
+
+func (n *node) stop(sig syscall.Signal) {
+	n.t.Helper()
+	n.process.Signal(sig)
+	if code := n.process.Wait(); code != 0 && sig != syscall.SIGKILL {
+		n.t.Fatalf("the graceful shutdown of %s ended with exit code %d", n.httpAddr, code)
+	}
+}
+
+// awaitFailure waits until the server exits with an error that contains text.
+func (n *node) awaitFailure(text string) {
+	n.t.Helper()
+	if code := n.process.Wait(); code <= 0 || !strings.Contains(n.process.Log.Text(), text) {
+		n.t.Fatalf("%s exited with %d; want an error with %q", n.httpAddr, code, text)
+	}
+}
+
+// request sends an HTTP request and decodes the body into result. It returns the status code, or 0
+// if the request or the decoding fails.
+func (n *node) request(method, path string, result any) int {
+	req, _ := http.NewRequest(method, "http://"+n.httpAddr+path, nil)
+	req.Close = true
+	if n.authToken != "" {
+		req.Header.Set("X-Holdfast-Auth", n.authToken)
+	}
+	resp, err := (&http.Client{Timeout: harness.Timeout}).Do(req)
+	if err != nil {
+		return 0
+	}
+	defer resp.Body.Close()
+	if result != nil && json.NewDecoder(resp.Body).Decode(result) != nil {
+		return 0
+	}
+	return resp.StatusCode
+}
+
+// awaitOK polls path until the response is 200. It fails at once if the server has exited.
+func (n *node) awaitOK(path string) {
+	n.t.Helper()
+	harness.Poll(n.t, "status 200 from "+n.httpAddr+path, func() bool {
+		if !n.process.Running() {
+			n.t.Fatalf("%s has exited:\n%s", n.httpAddr, n.process.Log.Text())
+		}
+		return n.request("GET", path, nil) == http.StatusOK
+	})
+}
+
+// post sends a POST, checks that the status is want, and returns the fencing token in the response,
+// if any.
+func (n *node) post(want int, format string, args ...any) uint64 {
+	n.t.Helper()
+	var result struct {
+		Token  uint64
+		Detail string
+	}
+	path := fmt.Sprintf(format, args...)
+	if got := n.request("POST", path, &result); got != want {
+		n.t.Fatalf("POST %s: %d %s, want %d", path, got, result.Detail, want)
+	}
+	return result.Token
+}
+
+// keyState is the part of a key's state that must survive an upgrade.
+type keyState struct {
+	Mode    string
+	Slots   int
+	Holders []struct {
+		Owner string
+		Token uint64
+		Value string
+		Slot  json.Number // "" if it has none
+	}
+	Waiters []struct {
+		Position      int
+		Owner, Ticket string
+	}
+}
+
+// expectedLocks maps keys to their expected state.
+type expectedLocks map[string]keyState
+
+var ticketCounter atomic.Int32
+
+// populateLocks adds an exclusive lock, a shared lock and a semaphore, each with three waiters, and a released key.
+// From cluster version 1 on, it also calls populateValuesAndSlots.
+func (n *node) populateLocks(want expectedLocks, prefix string) {
+	n.t.Helper()
+	switch n.clusterVersion() {
+	case -1:
+		n.t.Fatalf("%s does not report its cluster version", n.httpAddr)
+	case 0:
+	default:
+		n.populateValuesAndSlots(want, prefix)
+	}
+	for _, kind := range []struct {
+		key, holder, waiter string
+		holders             int
+	}{{"exclusive", "", "", 1}, {"shared", "&shared=1", "", 2}, {"semaphore", "&slots=2", "&slots=2", 2}} {
+		key := prefix + kind.key
+		for i := range kind.holders {
+			n.post(http.StatusOK, "/v1/acquire?key=%s&lease=3600&owner=holder%d%s", key, i, kind.holder)
+		}
+		for i := range 3 {
+			n.post(http.StatusAccepted, "/v1/acquire?key=%s&poll=0.001&owner=waiter%d&ticket=%032x%s", key, i, ticketCounter.Add(1), kind.waiter)
+		}
+		if want[key] = n.inspectKey(key); len(want[key].Holders) != kind.holders || len(want[key].Waiters) != 3 {
+			n.t.Fatalf("%s was not set up: %+v", key, want[key])
+		}
+	}
+	key := prefix + "released"
+	n.post(http.StatusOK, "/v1/release?key=%s&token=%d", key, n.post(http.StatusOK, "/v1/acquire?key=%s", key))
+	want[key] = n.inspectKey(key)
+}
+
+// populateValuesAndSlots adds a lock whose holder and waiters have values, and a resized semaphore
+// whose slot numbers have a gap, so that renumbering its holders would change them.
+func (n *node) populateValuesAndSlots(want expectedLocks, prefix string) {
+	n.t.Helper()
+	key := prefix + "values"
+	n.post(http.StatusOK, "/v1/acquire?key=%s&lease=3600&owner=holder&value=of-holder", key)
+	for i := range 2 {
+		n.post(http.StatusAccepted, "/v1/acquire?key=%s&poll=0.001&owner=waiter%d&value=of-waiter%[2]d&ticket=%032x", key, i, ticketCounter.Add(1))
+	}
+	if want[key] = n.inspectKey(key); len(want[key].Holders) != 1 || want[key].Holders[0].Value != "of-holder" || len(want[key].Waiters) != 2 {
+		n.t.Fatalf("%s was not set up: %+v", key, want[key])
+	}
+
+	key = prefix + "resized"
+	first := n.post(http.StatusOK, "/v1/acquire?key=%s&slots=4", key)
+	n.post(http.StatusOK, "/v1/acquire?key=%s&lease=3600&slots=4", key)
+	n.post(http.StatusOK, "/v1/acquire?key=%s&lease=3600&slots=3&resize=1&value=resized", key)
+	n.post(http.StatusOK, "/v1/release?key=%s&token=%d", key, first)
+	s := n.inspectKey(key)
+	if want[key] = s; s.Slots != 3 || len(s.Holders) != 2 || s.Holders[0].Slot != "1" || s.Holders[1].Slot != "2" {
+		n.t.Fatalf("%s was not set up: %+v", key, s)
+	}
+}
+
+func (n *node) inspectKey(key string) (s keyState) {
+	n.t.Helper()
+	if status := n.request("GET", "/v1/lock?key="+key, &s); status != http.StatusOK {
+		n.t.Fatalf("inspect %s: status %d", key, status)
+	}
+	return s
+}
+
+func (n *node) expectLocks(want expectedLocks) {
+	n.t.Helper()
+	for key, state := range want {
+		if got := n.inspectKey(key); !reflect.DeepEqual(got, state) {
+			n.t.Fatalf("%s:\n got %+v\nwant %+v", key, got, state)
+		}
+	}
+}
+
+// drainQueues drains the exclusive keys that populateLocks has added under prefix on a node of version v.
+func (n *node) drainQueues(want expectedLocks, v version, prefix string) {
+	n.t.Helper()
+	n.drainQueue(want, prefix+"exclusive")
+	if v.hasClusterVersion() {
+		n.drainQueue(want, prefix+"values")
+	}
+}
+
+// drainQueue releases an exclusive key and expects its waiters to be granted in order, with rising
+// tokens. If the holder has a value, they must have theirs.
+func (n *node) drainQueue(want expectedLocks, key string) {
+	n.t.Helper()
+	if len(want[key].Holders) == 0 {
+		n.t.Fatalf("%s was not set up", key)
+	}
+	token := want[key].Holders[0].Token
+	for _, w := range want[key].Waiters {
+		n.post(http.StatusOK, "/v1/release?key=%s&token=%d", key, token)
+		next := n.post(http.StatusOK, "/v1/acquire?key=%s&ticket=%s", key, w.Ticket)
+		if next <= token {
+			n.t.Fatalf("fencing token %d is not above the previous one, %d", next, token)
+		}
+		if got := n.inspectKey(key).Holders[0].Value; want[key].Holders[0].Value != "" && got != "of-"+w.Owner {
+			n.t.Fatalf("%s: %s was granted the lock with the value %q", key, w.Owner, got)
+		}
+		token = next
+	}
+}

@@ -1,0 +1,223 @@
+package e2e
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"holdfast/internal/test/harness"
+	"holdfast/wire"
+)
+
+var (
+	dashboardKeys = flag.Int("dashboard-keys", 20_000, "how many keys are held while the pages are opened; a tenth as many clients wait")
+	strictTiming  = flag.Bool("strict", false, "run one test at a time, and assert the dashboard's documented speed; needs an idle machine")
+)
+
+// maxPageLoadTime is the limit on a page's median load time with -strict.
+const maxPageLoadTime = 100 * time.Millisecond
+
+func keyName(i int) string { return fmt.Sprintf("app/%03d/job-%07d", i%997, i) }
+
+// populateLocks acquires keys from 20 clients and queues the waiters on the first keys, about 100
+// on each.
+func populateLocks(t *testing.T, addr string, keys, waiters int) {
+	t.Helper()
+	const owners, perWrite, perConn = 20, 1000, 20_000
+	for owner := range owners {
+		c := harness.Dial(t, addr, "")
+		for at := owner; at < keys; {
+			var out []byte
+			n := 0
+			for ; n < perWrite && at < keys; at += owners {
+				r := harness.Acquire(keyName(at), time.Hour-time.Duration(at%3000)*time.Second)
+				out = wire.AppendRequest(out, &r)
+				n++
+			}
+			c.Write(out)
+			for range n {
+				if r := c.Read(); r.Status != wire.StatusGranted {
+					t.Fatalf("filling the node: %c %s", r.Status, r.Message)
+				}
+			}
+		}
+	}
+	for from := 0; from < waiters; from += perConn {
+		c := harness.Dial(t, addr, "")
+		var out []byte
+		for w := from; w < min(from+perConn, waiters); w++ {
+			r := harness.Acquire(keyName(w%(1+waiters/100)), time.Minute)
+			r.ID = uint32(w + 10)
+			out = wire.AppendRequest(out, &r)
+		}
+		c.Write(out)
+		c.Ping()
+	}
+}
+
+// loadPage fetches a dashboard page and returns the load time and the body.
+func loadPage(t *testing.T, d *daemon, path string) (took time.Duration, body string) {
+	t.Helper()
+	r, err := http.NewRequest("GET", d.baseURL+path, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	began := time.Now()
+	resp, err := d.plainTransport.RoundTrip(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	b, err := io.ReadAll(resp.Body)
+	if err != nil || resp.StatusCode != http.StatusOK {
+		t.Fatalf("%s: %d %v", path, resp.StatusCode, err)
+	}
+	return time.Since(began), string(b)
+}
+
+// dashboardPaths returns the paths of the dashboard's pages, with a range of filters and sort
+// orders.
+func dashboardPaths() []string {
+	pages := []string{
+		"/", "/ui/lock?key=" + keyName(0), "/ui/events", "/ui/clients", "/ui/clients?sort=holds", "/ui/node",
+		"/ui/locks?q=app/07", "/ui/locks?q=*77*", "/ui/locks?q=*job-0000*&sort=lease", "/ui/locks?q=*nothing*",
+		"/ui/locks?min_waiters=1&sort=oldest_wait", "/ui/locks?before=end", "/ui/locks?state=held&owner=x&sort=held_for",
+	}
+	for _, column := range []string{"key", "mode", "owner", "token", "held_for", "lease", "waiters", "oldest_wait"} {
+		pages = append(pages, "/ui/locks?sort="+column+"&order=asc", "/ui/locks?sort="+column+"&order=desc")
+	}
+	return pages
+}
+
+var (
+	nextLinkPattern = regexp.MustCompile(`href="([^"]*)">Next</a>`)
+	keyCountPattern = regexp.MustCompile(`<strong class="figure">([\d,]+)</strong>`)
+)
+
+// On a node with many keys and waiters, every page loads, and sorted lists show the right count and
+// link to their second page. -strict also checks the load time.
+func TestDashboardWithManyKeys(t *testing.T) {
+	t.Parallel()
+	d := startDaemon(t)
+	populateLocks(t, d.nativeAddr, *dashboardKeys, *dashboardKeys/10)
+	const loads = 3
+	for _, page := range dashboardPaths() {
+		var all []time.Duration
+		var body string
+		for range loads {
+			var took time.Duration
+			took, body = loadPage(t, d, page)
+			all = append(all, took)
+		}
+		slices.Sort(all)
+		t.Logf("%-56s %6.1f ms, at most %6.1f, %3d KB", page, toMilliseconds(all[loads/2]), toMilliseconds(all[loads-1]), len(body)>>10)
+		if *strictTiming && all[loads/2] > maxPageLoadTime {
+			t.Errorf("%s opens in %v", page, all[loads/2])
+		}
+		if strings.HasPrefix(page, "/ui/locks?sort=") {
+			if n := keyCountPattern.FindStringSubmatch(body); n == nil || strings.ReplaceAll(n[1], ",", "") != fmt.Sprint(*dashboardKeys) {
+				t.Errorf("%s counts %v", page, n)
+			}
+			to := nextLinkPattern.FindStringSubmatch(body)
+			if to == nil {
+				t.Fatalf("%s leads nowhere", page)
+			}
+			if _, next := loadPage(t, d, strings.ReplaceAll(to[1], "&amp;", "&")); !strings.Contains(next, "51–100 of") {
+				t.Errorf("%s does not lead to the second page", page)
+			}
+		}
+	}
+}
+
+// Locks are served while the dashboard lists many keys. -strict runs long enough for the logged
+// latencies to be meaningful. Rounds with and without the dashboard alternate and their medians are
+// compared, so other load on the machine affects both alike.
+func TestLocksWhileTheDashboardIsOpen(t *testing.T) {
+	t.Parallel()
+	d := startDaemon(t)
+	populateLocks(t, d.nativeAddr, *dashboardKeys, *dashboardKeys/10)
+	for _, load := range []struct {
+		pause  time.Duration
+		rounds int
+	}{{time.Millisecond, 7}, {0, 2}} {
+		length := 2 * time.Second
+		if !*strictTiming {
+			load.rounds, length = 1, 100*time.Millisecond
+		}
+		var alone, watched latencyRounds
+		for range load.rounds {
+			alone.add(timeLockPairs(t, d, length, load.pause))
+			stop, stopped := make(chan struct{}), make(chan struct{})
+			go func() {
+				defer close(stopped)
+				refreshLockList(t, d, stop)
+			}()
+			watched.add(timeLockPairs(t, d, length, load.pause))
+			close(stop)
+			<-stopped
+		}
+		before, during := median(alone.p99), median(watched.p99)
+		t.Logf("an acquire and its release, %v between two: p99 %v alone, %v while the dashboard is open (%+.0f %%); medians %v and %v",
+			load.pause, before, during, 100*(float64(during)/float64(before)-1), median(alone.p50), median(watched.p50))
+	}
+}
+
+// latencyRounds holds the p50 and p99 latency of each measurement round.
+type latencyRounds struct{ p50, p99 []time.Duration }
+
+func (r *latencyRounds) add(took []time.Duration) {
+	slices.Sort(took)
+	r.p50, r.p99 = append(r.p50, took[len(took)/2]), append(r.p99, took[len(took)*99/100])
+}
+
+func median(all []time.Duration) time.Duration {
+	sorted := slices.Sorted(slices.Values(all))
+	return sorted[len(sorted)/2]
+}
+
+// refreshLockList loads the lock list once a second, as an open dashboard page does.
+func refreshLockList(t *testing.T, d *daemon, stop chan struct{}) {
+	for {
+		loadPage(t, d, "/ui/locks?sort=held_for&q=*7*")
+		select {
+		case <-stop:
+			return
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+// timeLockPairs acquires and releases locks on four connections, pausing after each pair, and
+// returns the duration of every pair.
+func timeLockPairs(t *testing.T, d *daemon, length, pause time.Duration) (all []time.Duration) {
+	const conns = 4
+	var mu sync.Mutex
+	var group sync.WaitGroup
+	for i := range conns {
+		c := harness.Dial(t, d.nativeAddr, "")
+		group.Go(func() {
+			var took []time.Duration
+			for end := time.Now().Add(length); time.Now().Before(end); {
+				began := time.Now()
+				granted := c.RoundTrip(harness.Acquire(fmt.Sprint("pair/", i), time.Minute))
+				c.RoundTrip(harness.Release(fmt.Sprint("pair/", i), granted.Token))
+				took = append(took, time.Since(began))
+				time.Sleep(pause)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			all = append(all, took...)
+		})
+	}
+	group.Wait()
+	return all
+}
+
+func toMilliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

@@ -1,0 +1,232 @@
+//go:build linux
+
+package docs
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"holdfast/internal/certs/certstest"
+	"holdfast/internal/test/harness"
+	"holdfast/internal/test/pgtest"
+)
+
+const guidesDir = repoRoot + "/docs/guides"
+
+var guideScenarios = map[string]func(*testing.T, *reader){
+	"ci-pipeline.md":     followCIPipeline,
+	"cron.md":            followCron,
+	"fencing.md":         followFencing,
+	"gpu-pool.md":        followGPUPool,
+	"leader-election.md": followLeaderElection,
+	"readers-writer.md":  followReadersAndWriter,
+}
+
+// Each guide has a scenario that runs all its blocks. Go samples are only compiled, by
+// TestGoSamplesCompile.
+func TestGuides(t *testing.T) {
+	t.Parallel()
+	harness.Slow(t)
+	guides, err := os.ReadDir(guidesDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, guide := range guides {
+		t.Run(guide.Name(), func(t *testing.T) {
+			t.Parallel()
+			follow := guideScenarios[guide.Name()]
+			if follow == nil {
+				t.Fatal("the guide has no scenario")
+			}
+			r := newReader(t, filepath.Join(guidesDir, guide.Name()))
+			follow(t, r)
+			for _, b := range r.blocks {
+				if !r.used[b.line] && b.language != "go" {
+					t.Errorf("the scenario does not run the block at line %d", b.line)
+				}
+			}
+		})
+	}
+}
+
+// enterRepository returns a command that changes to the repository. It first compiles the example,
+// which on a busy machine can take longer than a wait for its output may.
+func enterRepository(t *testing.T, r *reader, example string) string {
+	root, err := filepath.Abs(repoRoot)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cd := "cd " + shellQuote(root) + "\n"
+	if out, err := r.shell(cd + "go run -exec true ./examples/" + example).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	return cd
+}
+
+func followCron(t *testing.T, r *reader) {
+	r.startCluster("--scope lock --prefix jobs/")
+	r.installJobs("sync-orders")
+	variables, line, _ := strings.Cut(r.block("PATH=", "/usr/local/bin", r.dir+":"+filepath.Dir(harness.Holdfast.Path()),
+		"n1.example,n2.example,n3.example", strings.Join(r.hosts, ","), "/etc/jobs/ca.crt", r.ca.File, "/etc/jobs", r.dir), "*/5 * * * * ")
+	if !strings.HasSuffix(readFile(t, repoRoot+"/examples/cron/crontab"), line) {
+		t.Error("the job differs from that of examples/cron/crontab")
+	}
+	cron := "env -i " + strings.ReplaceAll(variables, "\n", " ") + "sh -c " + shellQuote(line)
+	expectSkip := func() {
+		t.Helper()
+		if mail := r.start(cron).expectExit(0); mail != "" {
+			t.Errorf("a host that should skip the job printed %q", mail)
+		}
+	}
+	first := r.start(cron).expect("^working")
+	expectSkip()
+	r.killActiveNode()
+	first.finish()
+	expectSkip()
+
+	r.start(r.block("jobs/trial")).expect("^syncing").expectExit(0)
+	r.start(r.block("jobs/trial")).expectExit(75)
+
+	for _, n := range r.nodes {
+		n.Kill()
+	}
+	r.start(cron).expect("^holdfast: ").expectExit(1)
+}
+
+func followLeaderElection(t *testing.T, r *reader) {
+	harness.Need(t, "python3", "node")
+	cd := enterRepository(t, r, "leader")
+	python, node := cd+"PYTHONPATH=clients/python python3 -Buc ", cd+"node --input-type=module -e "
+	r.startCluster("--scope lock,read --prefix scheduler")
+	r.installJobs("scheduler")
+	followers := []*terminal{
+		r.start(python + shellQuote(r.block("from_env().follow"))),
+		r.start(node + shellQuote(r.block("fromEnv().follow"))),
+		r.start(r.block("--follow")),
+	}
+	expectLeader := func(leader *terminal, host string) {
+		t.Helper()
+		leader.expect("^(leading|working)")
+		for _, follower := range followers {
+			follower.expect(host + ":8080")
+		}
+	}
+	inGo := r.start(cd + r.block("go run"))
+	expectLeader(inGo, "10.0.0.7")
+	inShell := r.startWaiter(r.block("holdfast run", "10.0.0.7", "shell"), 1)
+	inPython := r.startWaiter(python+shellQuote(r.block("from_env().lead", "10.0.0.7", "python")), 2)
+	inNode := r.startWaiter(node+shellQuote(r.block("fromEnv().lead", "10.0.0.7", "node")), 3)
+
+	r.killActiveNode()
+	inGo.signalGroup(syscall.SIGINT)
+	expectLeader(inShell, "shell")
+	depose := func() {
+		r.awaitOutput("holdfast show scheduler", "WAITER")
+		r.start(asAdmin + "force-release scheduler --reason test --yes").expectExit(0)
+	}
+	depose()
+	inShell.expectExit(76)
+	for range 2 { // each campaigns again after a loss
+		expectLeader(inPython, "python")
+		depose()
+		expectLeader(inNode, "node")
+		depose()
+	}
+}
+
+func followGPUPool(_ *testing.T, r *reader) {
+	r.startCluster("--scope lock,read --prefix jobs/")
+	r.installJobs("python")
+	var jobs []*terminal
+	for gpu := range 4 {
+		jobs = append(jobs, r.start(r.block("--slots 4")).expect(fmt.Sprint("^working ", gpu)))
+	}
+	fifth := r.startWaiter(r.block("--slots 4"), 1)
+	r.start(r.block("holdfast show")).expect("SLOT").expect("WAITER").expectExit(0)
+	r.killActiveNode()
+	jobs[2].finish()
+	jobs[2] = fifth.expect("^working 2")
+
+	r.start(r.block("--slots 8", " --resize", "")).expectExit(125)
+	for gpu, old := range jobs {
+		resized := r.startWaiter(r.block("--slots 8"), 1)
+		old.finish()
+		resized.expect(fmt.Sprint("^working ", gpu))
+	}
+	r.start(r.block("--slots 8")).expect("^working 4")
+}
+
+func followReadersAndWriter(_ *testing.T, r *reader) {
+	r.startCluster("--scope lock,read --prefix jobs/")
+	r.installJobs("report.sh", "rebuild.sh")
+	read, show := r.block("./report.sh"), r.block("holdfast show")
+	first, second := r.start(read).expect("^working"), r.start(read).expect("^working")
+	writer := r.startWaiter(r.block("./rebuild.sh"), 1)
+	third, fourth := r.startWaiter(read, 2), r.startWaiter(read, 3)
+	r.killActiveNode()
+	first.finish()
+	r.awaitOutput(show, `(?m)^3 `) // all three still wait
+	second.finish()
+	writer.expect("^working")
+	r.awaitOutput(show, `(?m)^2 `)
+	writer.finish()
+	third.expect("^working")
+	fourth.expect("^working")
+}
+
+func followCIPipeline(t *testing.T, r *reader) {
+	harness.Need(t, "haproxy")
+	r.start(r.block("holdfast token", "/etc/holdfast", r.dir)).expectExit(0)
+	r.startCluster("--scope read", strings.Fields(r.block("HOLDFAST_BASE_PATH", "10.0.0.9", "127.0.0.1"))...)
+
+	front := harness.ReserveHost(t)
+	pair := r.ca.Issue(t, certstest.Valid, front)
+	r.writeFile("locks.pem", readFile(t, pair.Cert)+readFile(t, pair.Key))
+	bind, servers, _ := strings.Cut(r.block("bind ", ":443", front+":8443", "/etc/haproxy/ca.crt", r.ca.File, "/etc/haproxy", r.dir,
+		"n1.example:", r.hosts[0]+":", "n2.example:", r.hosts[1]+":", "n3.example:", r.hosts[2]+":"), "\n")
+	config := regexp.MustCompile(`bind .*`).ReplaceAllString(readFile(t, repoRoot+"/examples/proxy/haproxy.cfg"), bind)
+	r.writeFile("haproxy.cfg", regexp.MustCompile(`( +server n\d .*\n)+`).ReplaceAllString(config, servers))
+	r.start("haproxy -db -n 200 -f haproxy.cfg").expect("is DOWN").expect("is DOWN") // the standbys
+
+	r.installJobs("deploy.sh")
+	step := r.block("HOLDFAST_PROXY") + r.block("./deploy.sh", "locks.example.com", front+":8443", "holdfast run", "exec holdfast run")
+	pipeline := func(id int, tokenFile string) string {
+		return fmt.Sprintf("unset HOLDFAST_AUTH_TOKEN_FILE\nexport BUILD_ID=%d INGRESS_TOKEN=login HOLDFAST_AUTH_TOKEN=$(cat %s)\n%s", id, tokenFile, step)
+	}
+	first := r.start(pipeline(1, "ci.token")).expect("^working")
+	cancelled, next := r.startWaiter(pipeline(2, "ci.token"), 1), r.startWaiter(pipeline(3, "ci.token"), 2)
+	next.expect("pipeline-1")
+	cancelled.Signal(syscall.SIGTERM)
+	cancelled.expectExit(143)
+	r.start(pipeline(4, "jobs.token")).expectExit(125)
+	r.killActiveNode()
+	r.awaitOutput(asAdmin+"show deploy/production -o json", `(?s)pipeline-1.*pipeline-3.*"connected": true`)
+	first.finish()
+	next.expect("^working").finish()
+}
+
+func followFencing(t *testing.T, r *reader) {
+	harness.Need(t, "psql")
+	database := pgtest.Start(t)
+	worker := enterRepository(t, r, "postgres") + r.block("go run", "postgres://localhost/test?sslmode=disable&", database+" ")
+	r.startCluster("--scope lock --prefix orders")
+	first := r.start(worker).expect("^wrote an order")
+	second := r.start(worker)
+	first.signalGroup(syscall.SIGSTOP)
+	second.expect("^wrote an order")
+	first.signalGroup(syscall.SIGCONT)
+	first.expect("stale fencing token").expectExit(1)
+
+	sql := func(statements string) *terminal {
+		return r.start("psql -Xv ON_ERROR_STOP=1 " + shellQuote(database) + " <<<" + shellQuote(statements))
+	}
+	sql(r.block("INSERT", "$1", "16")).expect("INSERT 0 1")
+	sql(r.block("INSERT", "$1", "8")).expect("INSERT 0 0")
+	// Package client/fence runs this recipe against a stale holder, in every interleaving.
+	sql("CREATE TABLE account AS SELECT 7 AS id, 0 AS balance;" + r.block("ALTER", "$1", "16", "$2", "7", "$3", "1")).expect("UPDATE 1").expect("UPDATE 1")
+}

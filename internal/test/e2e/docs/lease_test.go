@@ -1,0 +1,81 @@
+//go:build linux
+
+package docs
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+
+	"holdfast/internal/test/harness"
+	"holdfast/internal/web/browsertest"
+)
+
+// A proxy delays the first grant until its lease has expired and another client has held the key.
+// The recipe must not work under that grant.
+func TestLongWaitRecipeWithADelayedGrant(t *testing.T) {
+	t.Parallel()
+	harness.Need(t, "curl")
+	node := harness.StartServer(t, harness.Holdfastd)
+	deliver := make(chan struct{})
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: node.HTTPAddr})
+	proxy.ModifyResponse = func(*http.Response) error { <-deliver; return nil }
+	front := httptest.NewServer(proxy)
+	defer front.Close()
+	resume := sync.OnceFunc(func() { close(deliver) })
+	defer resume()
+
+	r := newReader(t, repoRoot+"/docs/reference/http-api.md")
+	recipe := r.start(r.block("ticket=", "localhost:7621", front.URL, "lease=60", "lease=2"))
+	r.awaitOutput("holdfast history report --http "+node.HTTPAddr, "expired")
+	other := harness.Dial(t, node.NativeAddr, "").Do(harness.Acquire("report", time.Millisecond)).Token
+	resume()
+	var token uint64
+	_, working, _ := strings.Cut(recipe.expectExit(0), "working with token ")
+	if fmt.Sscan(working, &token); other == 0 || token <= other {
+		t.Errorf("the recipe worked with token %d after another client had %d", token, other)
+	}
+}
+
+// The sample works only if it reads both the grant and the extension within the lease.
+func TestWebSocketSampleWithDelayedResponses(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		delayed, lease string
+		works          bool
+	}{
+		{"nothing", "60", true},
+		{"granted", "1", false},
+		{"extended", "1", false},
+	} {
+		t.Run(c.delayed, func(t *testing.T) {
+			node := harness.StartServer(t, harness.Holdfastd)
+			tab := browsertest.Open(t, "http://"+node.HTTPAddr, chromedp.Navigate("http://"+node.HTTPAddr))
+			sample := newReader(t, repoRoot+"/docs/reference/websocket.md").block("new WebSocket", "localhost:7621", node.HTTPAddr, "lease: 60", "lease: "+c.lease)
+			browsertest.Eval[bool](tab, fmt.Sprintf(`{
+				window.output = "";
+				const console = { log: (line) => window.output += line };
+				%s
+				const receive = socket.onmessage;
+				let withheld;
+				socket.onmessage = (event) => {
+					const m = JSON.parse(event.data);
+					if (m.status === %q) withheld = event;
+					else receive(m.push === "lost" && withheld || event);
+				};
+			} true`, sample, c.delayed))
+			tab.WaitUntil("/released|not-holder/.test(window.output)")
+			if output := browsertest.Eval[string](tab, "window.output"); strings.Contains(output, "working with token") != c.works {
+				t.Errorf("the sample printed %s", output)
+			}
+		})
+	}
+}

@@ -1,0 +1,94 @@
+package docs
+
+import (
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"holdfast/internal/test/harness"
+)
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func TestIndexListsEveryPage(t *testing.T) {
+	index := readFile(t, repoRoot+"/docs/README.md")
+	pages, err := fs.Glob(os.DirFS(repoRoot+"/docs"), "*/*.md")
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("found no pages: %v", err)
+	}
+	for _, page := range pages {
+		if !strings.Contains(index, "]("+page+")") {
+			t.Errorf("docs/README.md does not link to %s", page)
+		}
+	}
+}
+
+// namedPages returns the pages of the manual that some files name. args select them for git grep.
+func namedPages(t *testing.T, args ...string) []string {
+	t.Helper()
+	harness.Need(t, "git")
+	out, err := exec.Command("git", append([]string{"-C", repoRoot, "grep", "-ohIE", `docs/[a-z/-]+\.md`}, args...)...).CombinedOutput()
+	if err != nil {
+		t.Fatalf("git grep: %v\n%s", err, out)
+	}
+	return slices.Compact(slices.Sorted(strings.FieldsSeq(string(out))))
+}
+
+// Help texts, messages, comments and deployment files name a page itself, and not a pointer to it.
+func TestNamedPagesExist(t *testing.T) {
+	for _, page := range namedPages(t) {
+		if filepath.Dir(page) == "docs" || !linkTargetExists(filepath.Join(repoRoot, page), "") {
+			t.Errorf("a file names %s, which has moved or does not exist", page)
+		}
+	}
+}
+
+// A path that a released program, client package or deployment file names has a page or a pointer.
+func TestReleasedPathsExist(t *testing.T) {
+	for commit := range strings.FieldsSeq(readFile(t, repoRoot+"/tools/released")) {
+		for _, page := range namedPages(t, commit, "--", "client", "clients", "cmd", "deploy", "examples/*/*", "internal", "wire", ":!*_test.go", ":!*/testdata/*") {
+			if !linkTargetExists(filepath.Join(repoRoot, page), "") {
+				t.Errorf("release %.7s names %s, which does not exist", commit, page)
+			}
+		}
+	}
+}
+
+// Each section of the guarantees has a row in the table of tests, and each test there exists.
+func TestGuaranteesHaveTests(t *testing.T) {
+	table := readFile(t, repoRoot+"/docs/internals/guarantee-tests.md")
+	for _, m := range headingPattern.FindAllStringSubmatch(readFile(t, repoRoot+"/docs/reference/guarantees.md"), -1) {
+		if strings.HasPrefix(m[0], "## ") && !strings.Contains(table, "guarantees.md"+anchorOf(m[1])+")") {
+			t.Errorf("the table has no row for %q", m[1])
+		}
+	}
+	namePattern, packagePattern := regexp.MustCompile("`(Test\\w+)`"), regexp.MustCompile("`((?:internal|cmd)/[\\w/]+)`")
+	for row := range strings.Lines(table) {
+		dirs := []string{"internal/test/e2e/cluster"}
+		for _, m := range packagePattern.FindAllStringSubmatch(row, -1) {
+			dirs = append(dirs, m[1])
+		}
+		for _, m := range namePattern.FindAllStringSubmatch(row, -1) {
+			if !slices.ContainsFunc(dirs, func(dir string) bool { return declaresTest(t, dir, m[1]) }) {
+				t.Errorf("%s is in none of %q", m[1], dirs)
+			}
+		}
+	}
+}
+
+func declaresTest(t *testing.T, dir, name string) bool {
+	files, _ := filepath.Glob(filepath.Join(repoRoot, dir, "*_test.go"))
+	return slices.ContainsFunc(files, func(file string) bool { return strings.Contains(readFile(t, file), "\nfunc "+name+"(") })
+}

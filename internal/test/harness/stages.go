@@ -1,0 +1,60 @@
+package harness
+
+import (
+	"os"
+	"os/exec"
+	"testing"
+	"time"
+)
+
+// Attributes by which a test tells internal/test/testrun that it belongs to another stage too.
+const (
+	SlowAttr  = "slow"  // it was skipped only because of -short
+	TimedAttr = "timed" // it has limits on wall-clock time
+)
+
+// AloneEnv is set to 1 when nothing else runs on the machine, which enables AtMost.
+const AloneEnv = "TEST_ALONE"
+
+// Slow leaves the test to "make test-all".
+func Slow(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Attr(SlowAttr, "true")
+		t.Skip("left out by -short")
+	}
+}
+
+// Need is for a test that runs programs which a base system lacks. It leaves the test to
+// "make test-all", and skips it if one of them is missing.
+func Need(t testing.TB, programs ...string) {
+	t.Helper()
+	Slow(t)
+	for _, program := range programs {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Skipf("needs %s: see tools/setup.sh", program)
+		}
+	}
+}
+
+// NeedRoot is like Need for a test that needs root for the given purpose.
+func NeedRoot(t testing.TB, purpose string) {
+	t.Helper()
+	Slow(t)
+	if os.Geteuid() != 0 {
+		t.Skipf("needs root for %s", purpose)
+	}
+}
+
+// Alone reports whether the test has the machine to itself.
+func Alone() bool { return os.Getenv(AloneEnv) == "1" }
+
+// AtMost asserts an upper limit on wall-clock time. Beside other tests such a limit would fail by
+// chance, so there it only marks the test, which "make test-all" then repeats alone.
+func AtMost(t testing.TB, what string, took, limit time.Duration) {
+	t.Helper()
+	t.Attr(TimedAttr, "true")
+	if Alone() && took > limit {
+		t.Errorf("%s took %v; the limit is %v", what, took, limit)
+	}
+}

@@ -1,0 +1,92 @@
+package sim
+
+import (
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"holdfast/internal/test/faulty"
+)
+
+// The mutation tests take minutes, so this test reports sooner that a mutation no longer applies to
+// the code. Update the mutation, then run it with TestFaults, TestRaftFaults or TestHolderFaults.
+func TestEveryFaultApplies(t *testing.T) {
+	for _, f := range slices.Concat(priorityMutations, holderMutations, mergeMutations, unlistedMutations, raftMutations) {
+		t.Run(f.name, func(t *testing.T) {
+			faulty.Overlay(t, filepath.Join("../..", f.file), f.old, f.replacement)
+		})
+	}
+}
+
+// mutation is a seeded bug: in file, old is replaced by replacement.
+type mutation struct {
+	name, file       string
+	old, replacement string
+	maxSeeds         int // it must be detected within this many seeds
+}
+
+var priorityMutations = []mutation{
+	{"a reign's tokens start below those heard of", "node/actions.go",
+		"return max(locks.Token(heard), n.table.Stats().Highest) + locks.Token(gap)", "return 0", 300},
+	{"promote without catching up", "replica/election.go", "ahead := m.mostAdvancedPeer(e.fetchTried)\n", "ahead := Nobody\n_ = e\n", 500},
+	{"promote while a third node hears the active", "replica/election.go",
+		"claimed = claimed || m.isAlive(r) && ok && age < m.cfg.FailureTimeout", "claimed = claimed && m.isAlive(r) && ok && age < m.cfg.FailureTimeout", 2000},
+	{"promote on what was said before the loss", "replica/election.go", "all = all && (!m.isAlive(r) || m.hasAnsweredProbe(r))", "_ = r", 4000},
+	{"drop the loser's table", "node/transfer.go", "more := n.merge.merger.Next(now, n.chunkSize, fx)", "more := false", 300},
+	{"forget an inherited release", "locks/merge.go", "m.endedOn[token] |= endedRemotely })", "_ = token })", 500},
+	{"merge what was released here", "locks/merge.go", "m.endedOn[token] |= endedLocally })", "_ = token })", 500},
+	{"the lower of two holders stays", "locks/merge.go", "return cmp.Compare(b.claim.refOrToken, a.claim.refOrToken)", "return cmp.Compare(a.claim.refOrToken, b.claim.refOrToken)", 500},
+	{"serve after activate", "node/dispatch.go", "if n.isActiveLocked() || n.awaitingRedirect {\n\t\treturn parkRequest", "if n.awaitingRedirect {\nreturn serveRequest\n}\nif n.isActiveLocked() {\n\t\treturn parkRequest", 300},
+	{"serve while frozen", "replica/machine.go", "m.role == Active && m.freezeCauses == 0 &&", "m.role == Active &&", 300},
+	{"serve before asking after a pause", "replica/machine.go", "&& now.Sub(m.pause.lastTickAt) <= m.maxTickGap()", "&& now > 0", 1000},
+	{"serve before asking after a suspend", "replica/machine.go", "m.detectPause(in.For)", "m.detectPause(0)", 1000},
+	{"empty the ended set too early", "node/transfer.go", "next := n.tombstoneMarks.endAt(at.Seq)", "next := n.tombstoneMarks.endAt(1 << 62)\n_ = at", 500},
+	{"a snapshot leaves out what ended", "locks/snapshot.go", "for below > t.tombstones.first {", "for below > t.tombstones.first && below == 0 {", 500},
+	{"answer before a standby has acknowledged", "node/gate.go", "return (n.awaitsStandbyLocked() || n.waitForJournal) &&", "return false &&", 500},
+	{"answer alone while a standby attaches", "replica/gate.go", "attaching = true", "attaching = false", 1000},
+	{"answer before the journal has it", "node/gate.go", "n.waitForJournal && n.gate.journaled.Less(p)", "n.waitForJournal && p.IsZero()", 3000},
+	{"forget what was parked", "node/dispatch.go", "all := n.parkedBatches\n", "all := n.parkedBatches[:0]\n", 300},
+	{"forget who waited at a hand-off", "node/actions.go", "replies := n.pendingRedirects\n", "replies := n.pendingRedirects[:0]\n", 300},
+	{"keep the sessions at a hand-off", "node/actions.go", "n.table.StepDown(fx)\n", "\n", 300},
+	{"half a snapshot counts as a state", "replica/follow.go", "f.phase, m.stateComplete = phaseSnapshot, false", "f.phase, m.stateComplete = phaseSnapshot, true", 1000},
+	{"a queue is served from its end after a promotion", "locks/apply.go", "head := t.claims.at(k.queueHead)\n", "head := t.claims.at(k.queueHead)\nc.prev = head.prev\nif k.numWaiters > 0 && e.Ticket[15]%5 == 0 {\nreturn\n}\n", 300},
+	{"forget the last in line when a reign begins", "locks/apply.go", "t.ObserveToken(e.Token)\n\tcase EventGrant:\n",
+		"t.ObserveToken(e.Token)\nt.walkEntries(1, func(_ uint32, k *keyEntry) bool {\nif k.queueHead != 0 {\nid := t.claims.at(k.queueHead).prev\nt.removeFromQueue(id)\nt.freeClaim(id)\n}\nreturn true\n})\ncase EventGrant:\n", 300},
+	{"let things expire right after a promotion", "locks/epoch.go", "if now < t.epoch.graceEnd {", "if now < 0 {", 1000},
+	{"tell of a place in line before a standby knows it", "node/deliver.go", "if len(fx.Replies) > 0 && n.mustGateLocked() {",
+		"if len(fx.Replies) > 0 && fx.Replies[0].Code != locks.Queued && n.mustGateLocked() {", 1000},
+	{"a split key's waiters are appended", "locks/apply.go", "e.Kind == EventPrepend {", "false {", 1000},
+	{"a merge keeps the lower version", "locks/merge.go", "t.RaiseVersion(now, other.version, fx)", "", 3000},
+}
+
+// holderMutations break invariants 8 and 9, or what a cluster version adds to snapshots. Both simulations must notice each.
+var holderMutations = []mutation{
+	{"raise the version although a member is old", "replica/mesh_version.go", "true, p.hello.MaxVersion", "true, m.cfg.MaxVersion", 200},
+	{"raise the version although a member is down", "replica/mesh_version.go", "return h, h.MaxVersion < v", "return h, h.Linked && h.MaxVersion < v", 200},
+	{"never raise the version", "node/version.go", "len(n.holdoutsLocked(v)) > 0", "true", 200},
+	{"accept an outdated peer", "replica/mesh_version.go", "{ m.version = v }", "{}", 200},
+	{"use slots before the version has risen", "locks/semaphore.go", "limit == 1 || t.version < VersionHolders", "limit == 1", 200},
+	{"use values before the version has risen", "locks/acquire.go", "(len(c.Value) > 0 || c.Resize) &&", "c.Resize &&", 200},
+	{"a snapshot drops the version", "locks/snapshot.go", "if t.version > 0 {", "if false {", 200},
+	{"a snapshot drops the slot", "locks/snapshot.go", " Slot: p.slot,", "", 200},
+	{"a snapshot drops the value", "locks/snapshot.go", "Origin: t.origins.at(c.origin), Age: now.Sub(c.since), Waited:", "Origin: &Origin{}, Age: now.Sub(c.since), Waited:", 200},
+	{"a split key lacks a holder", "locks/splitkey.go", "return true\n\t})", "return false\n})", 1000},
+	{"a split key lacks its first waiter", "locks/splitkey.go", "queueHead == id {", "queueHead == id || t.entries.at(c.entry).queueHead == c.prev {", 1000},
+	{"a key is split before the version has risen", "locks/snapshot.go", "t.version >= VersionSplitKeys && ", "", 1000},
+	{"the codec drops the slot", "node/codec/encode.go", "case ev.Slot != 0:", "case false:", 200},
+	{"the codec drops the value", "node/codec/encode.go", `if o.Value != "" {`, "if false {", 200},
+	{"the codec drops the end of a final extension", "node/codec/encode.go", "bits |= trailerFinal", "", 1000},
+	{"a slot is given twice", "locks/semaphore.go", "\ts.taken.add(p.slot)\n", "", 200},
+	{"the highest limit counts", "locks/semaphore.go", "holders++\n\tt.semaphores[at.entryID], t.entries.at(at.entryID).slots = s, s.limits[0]",
+		"holders++\n\tt.semaphores[at.entryID], t.entries.at(at.entryID).slots = s, s.limits[len(s.limits)-1]", 1000},
+}
+
+var mergeMutations = []mutation{
+	{"a merge keeps two grants with one slot", "locks/merge_key.go", " || m.keptSlots.has(g.slot)", "", 40},
+	{"keep an outdated peer's link when the version rises", "replica/machine.go", "\tm.closeOutdatedLinks()\n", "", 40},
+}
+
+var unlistedMutations = []mutation{
+	{"promote a majority of unlisted nodes", "replica/mesh_refuse.go", "m.isOutvoted() || m.unlistedBy() != Nobody", "m.isOutvoted()", 40},
+	{"forget the refusal of an unlisted node", "replica/mesh_refuse.go", "(!m.hasJoined || m.isRefused(r))", "m.isRefused(r)", 40},
+}

@@ -1,0 +1,112 @@
+// Command testrun runs the test suites of the Makefile: testrun SUITE... It prints a line for each
+// stage, continues after a failure, and ends with what failed and how to repeat it. The complete
+// output of a stage is in bin/test/STAGE.log. With NO_SKIP=1, a skipped test is a failure.
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"holdfast/internal/test/harness"
+)
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	passed, err := run(ctx, os.Args[1:])
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "testrun:", err)
+	}
+	if !passed {
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, names []string) (passed bool, err error) {
+	phases, err := plan(names)
+	if err != nil {
+		return false, err
+	}
+	binDir, err := os.MkdirTemp("", "holdfast-programs-")
+	if err != nil {
+		return false, err
+	}
+	defer os.RemoveAll(binDir)
+	os.Setenv(harness.BinDirEnv, binDir)
+	r := &runner{out: os.Stdout, logDir: "bin/test", noSkip: os.Getenv("NO_SKIP") == "1"}
+	return r.run(ctx, phases)
+}
+
+// A phase is a set of lanes that run side by side. A lane runs its stages one after the other.
+type (
+	phase []lane
+	lane  []stage
+)
+
+// runner runs phases and collects their results.
+type runner struct {
+	out    io.Writer
+	logDir string
+	noSkip bool
+
+	mu      sync.Mutex // guards results and writes to out
+	results []*result
+}
+
+func (r *runner) run(ctx context.Context, phases []phase) (passed bool, err error) {
+	if err := os.MkdirAll(r.logDir, 0o755); err != nil {
+		return false, err
+	}
+	began := time.Now()
+	for _, p := range phases {
+		var lanes sync.WaitGroup
+		for _, l := range p {
+			lanes.Go(func() { r.runLane(ctx, l) })
+		}
+		lanes.Wait()
+	}
+	if ctx.Err() != nil {
+		if slices.ContainsFunc(r.results, func(res *result) bool { return !res.passed(r.noSkip) }) {
+			r.summarize(time.Since(began))
+		}
+		return false, fmt.Errorf("interrupted; the logs are in %s", r.logDir)
+	}
+	return r.summarize(time.Since(began)), nil
+}
+
+func (r *runner) runLane(ctx context.Context, l lane) {
+	for _, s := range l {
+		if ctx.Err() != nil {
+			return
+		}
+		res := s.run(ctx, r.logDir, r.timedTests())
+		if ctx.Err() != nil {
+			return
+		}
+		r.mu.Lock()
+		r.results = append(r.results, res)
+		fmt.Fprintln(r.out, res.line(r.noSkip))
+		r.mu.Unlock()
+	}
+}
+
+// timedTests returns the tests of the finished stages that have limits on wall-clock time.
+func (r *runner) timedTests() (all []testID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, res := range r.results {
+		for _, t := range res.tests {
+			if t.timed {
+				all = append(all, t.top())
+			}
+		}
+	}
+	return all
+}

@@ -1,0 +1,109 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+
+	"holdfast/internal/test/harness"
+)
+
+const (
+	belief      = "holdfast/internal/test/belief"
+	cluster     = "holdfast/internal/test/e2e/cluster"
+	compat      = "holdfast/internal/test/e2e/compat"
+	conformance = "holdfast/cmd/holdfast/internal/conformance"
+	sim         = "holdfast/internal/test/sim"
+)
+
+// core lists the packages whose tests need only CPU time, and no race detector: they start no
+// goroutines, except for belief, which runs in virtual time.
+var core = []string{"holdfast/wire", "holdfast/internal/locks", "holdfast/internal/replica", "holdfast/internal/test/archtest", sim, belief}
+
+// clusterSample lists the tests of real clusters that make test runs.
+var clusterSample = []string{
+	"TestKillTheActive", "TestKillTheActiveWithAck", "TestRollingRestart", "TestPauseTheActive", "TestRetryFindsHoldAfterAFailover", "TestRestartOfEveryNodeWithJournals",
+	"TestReleaseByTicketAfterFailover", // both modes
+	"TestRaftLockFeatures", "TestRaftGracefulStopAndFailback", "TestRaftWithoutMajority", "TestRaftMembership",
+}
+
+// fuzzed lists the fuzz targets for input from clients, peers and disks. The others only replay their corpus.
+const fuzzed = "FuzzRequestDecode FuzzConnection FuzzRequest FuzzMessage FuzzMachine FuzzBatch FuzzRead FuzzTable FuzzRedisCommands FuzzRedisScript"
+
+// plan returns the phases of the named suites.
+func plan(suites []string) (phases []phase, err error) {
+	if len(suites) == 0 {
+		return nil, errors.New("usage: testrun [test] [rest]")
+	}
+	out, err := exec.Command("go", "list", "-e", "./...").Output()
+	if err != nil {
+		return nil, fmt.Errorf("list the packages: %w", err)
+	}
+	ordinary := slices.DeleteFunc(strings.Fields(string(out)), func(pkg string) bool {
+		return slices.Contains(core, pkg) || pkg == cluster || pkg == compat
+	})
+	for _, name := range suites {
+		switch name {
+		case "test":
+			phases = append(phases, testSuite(ordinary)...)
+		case "rest":
+			phases = append(phases, restSuite(ordinary)...)
+		default:
+			return nil, fmt.Errorf("unknown suite %q: want test or rest", name)
+		}
+	}
+	return phases, nil
+}
+
+// testSuite is make test. ordinary lists the packages that have no stage of their own.
+func testSuite(ordinary []string) []phase {
+	return []phase{
+		// Lanes that start together would each compile the same packages.
+		{{{name: "build", shell: "go list -test -export ./... >/dev/null"}}},
+		{
+			{{name: "format", shell: "make -s format"}, {name: "vet", shell: "go vet ./..."}},
+			{{name: "core", packages: strings.Join(core, " ")}},
+		},
+		{{
+			{name: "unit", flags: "-short -p 4 -parallel 4", packages: strings.Join(ordinary, " ")},
+			{name: "cluster-sample", flags: "-parallel 4", packages: cluster, tests: clusterSample},
+		}},
+	}
+}
+
+// restSuite is what make test-all runs after make test.
+func restSuite(ordinary []string) []phase {
+	return []phase{
+		{{
+			{name: "setup", shell: "tools/setup.sh"},
+			{name: "build-race", shell: "go list -race -test -export ./... >/dev/null"},
+		}},
+		{
+			{
+				{name: "race", flags: "-race -p 3 -parallel 4", packages: strings.Join(ordinary, " ")},
+				{name: "cluster", flags: "-race -parallel 4", packages: cluster},
+				{name: "compat", flags: "-race -parallel 6", packages: compat},
+				{name: "cancels", packages: cluster, tests: []string{"TestCancelsLeaveNothing"}, args: "-cancels 100000"},
+				{name: "redis-locks", module: "internal/test/e2e/redislocks", packages: "./..."},
+				{name: "bench", module: "bench", packages: "./..."},
+			},
+			{
+				{name: "tools", background: true, shell: "make -s tools"},
+				{name: "check", background: true, shell: "make -sk vet lint workflows tidy todo vulnerabilities"},
+				{name: "simulations", background: true, packages: sim, tests: []string{"TestSimulation", "TestRaftSimulation"}, args: "-seeds 5000 -raft-seeds 1000"},
+				{name: "belief-race", background: true, flags: "-race", packages: belief, tests: []string{"TestBeliefs"}, args: "-histories 10"},
+				{name: "codegen", background: true, module: "internal/web/codegen", packages: "./..."},
+			},
+		},
+		{{ // stages that depend on timing, or rewrite files that others read
+			{name: "deploy", module: "deploy/check", flags: "-parallel 8", packages: "./..."},
+			{name: "conformance", flags: "-tags faults", packages: conformance,
+				tests: []string{"TestFaultyClients", "TestEveryRuleIsBrokenByAFault", "TestGoClient", "TestOtherLanguages"}},
+			{name: "timed", env: harness.AloneEnv + "=1", flags: "-p 1", timed: true},
+			{name: "fuzz", shell: "FUZZTIME=5 FUZZTARGETS='" + fuzzed + "' tools/fuzz.sh"},
+			{name: "generated", shell: "make -s generated"},
+		}},
+	}
+}
