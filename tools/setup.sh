@@ -28,7 +28,8 @@ needed=( # command:package
     shellcheck:shellcheck
     systemd-analyze:systemd # the service is tested under it
     pgrep:procps
-    docker:docker.io # the image, and a cluster of containers
+    dockerd:docker.io # the image, and a cluster of containers
+    iptables:iptables # dockerd does not start without it
     docker-compose:docker-compose
     busybox:busybox-static # goes into the image that builds the image, where none can be pulled
 )
