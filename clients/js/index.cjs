@@ -1225,7 +1225,7 @@ function isService({ op, status, code }) {
 var CONNECT_TIMEOUT_MS = 5e3;
 var IDLE_DIAL_MS = 1500;
 var HTTP_PORT = "HTTP_PORT";
-var SOFTWARE = "holdfast-js/0.2.1";
+var SOFTWARE = "holdfast-js/0.2.2";
 function dial(address, settings, onSocket, isIdle) {
   return new Promise((resolve, reject) => {
     const socket = open(address, settings);

@@ -14,7 +14,7 @@ const IDLE_DIAL_MS = 1500;
 /** The code of the error where HTTP is spoken. */
 export const HTTP_PORT = "HTTP_PORT";
 
-const SOFTWARE = "holdfast-js/0.2.1"; // tools/version.sh writes the version
+const SOFTWARE = "holdfast-js/0.2.2"; // tools/version.sh writes the version
 
 /**
  * Opens a socket and says hello.

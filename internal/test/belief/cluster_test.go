@@ -40,7 +40,7 @@ func (w *world) startNode(rank int) {
 	if *trace {
 		log = p
 	}
-	d := must(daemon.New(settings, logging.New(log, "text", nodeNames[rank]), "v0.2.1", p.host()))
+	d := must(daemon.New(settings, logging.New(log, "text", nodeNames[rank]), "v0.2.2", p.host()))
 	p.node = d.Node()
 	w.withLock(func() { w.procs[rank] = p })
 	d.Start()
