@@ -107,6 +107,10 @@ func (c *conn) handleRequest(r *request) {
 				return
 			}
 		}
+		if isProbe(&r.Request) {
+			c.replyLocked(r, c.node.probeReplyLocked())
+			return
+		}
 		w.inbox = append(w.inbox, r)
 	}
 }

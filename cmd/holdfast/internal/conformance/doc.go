@@ -14,8 +14,9 @@
 // process, so rules run concurrently and a failure does not affect the others. The rules are in the
 // rules_*.go files.
 //
-// A node responds to hellos and pings automatically. All other requests go to an inbox, from which
-// the script takes them in any order, unless the script has given the node an auto-reply function.
+// A node responds to hellos, pings and probes for the active node automatically. All other requests
+// go to an inbox, from which the script takes them in any order, unless the script has given the
+// node an auto-reply function.
 //
 // Where possible, timing checks rely only on causality: a request was sent before it arrived. Where
 // a client must act by a deadline, the limit has slack for a machine that runs several rules on few

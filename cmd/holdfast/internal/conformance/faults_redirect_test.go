@@ -130,6 +130,28 @@ var redirectFaults = map[string]fault{
 			return true
 		},
 	},
+	"sends no acquire behind an unanswered probe, which is correct": {
+		mustHold: []int{4},
+		onRequest: func(p *proxy, r *wire.Request) bool {
+			if isProbe(r) {
+				p.probes++
+			}
+			if r.Op != opAcquire || p.probes == 0 {
+				return true
+			}
+			p.withheldRequests = append(p.withheldRequests, *r)
+			return false
+		},
+		onReply: func(p *proxy, r *wire.Reply) bool {
+			if sent := p.sentByID[r.ID]; isProbe(&sent.Request) {
+				p.probes--
+			}
+			for ; p.probes == 0 && len(p.withheldRequests) > 0; p.withheldRequests = p.withheldRequests[1:] {
+				p.forward(&p.withheldRequests[0])
+			}
+			return true
+		},
+	},
 	"follows everybody": {
 		mustFail: []string{"4 follow configured"},
 		options:  []client.Option{client.WithFollow(client.FollowAny)},

@@ -25,6 +25,7 @@ type fault struct {
 	mayFail  []string // title prefixes of rules that may pass or fail
 
 	mustSkip []string // title prefixes of the rules that must not apply
+	mustHold []int    // further behaviours to test, for a variant of the client that is not a fault
 
 	options  []client.Option
 	exitCode int
@@ -143,6 +144,7 @@ type proxy struct {
 	sentByID         map[uint32]sentRequest
 	acquireIDs       []uint32 // IDs of acquires in the order sent; hooks may remove them
 	withheldRequests []wire.Request
+	probes           int // unanswered probes, if a hook counts them
 	nodeName         string
 	closed           bool
 }

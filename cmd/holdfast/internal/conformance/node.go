@@ -16,6 +16,7 @@ type network struct {
 
 	mu            sync.Mutex // guards the fields below, and the marked fields of node and conn
 	nodes         []*node
+	active        *node         // the node that became active last; nil before the first
 	inbox         []*request    // requests that got no automatic response and that the script has not taken
 	changedSignal chan struct{} // closed and replaced whenever anything changes
 }
@@ -120,6 +121,9 @@ func (n *node) setRole(role wire.Role, active *node) {
 	n.net.mu.Lock()
 	defer n.net.mu.Unlock()
 	n.role, n.activeAddr, n.activeName = role, "", ""
+	if role == wire.RoleActive {
+		n.net.active = n
+	}
 	if active != nil {
 		n.activeAddr, n.activeName = active.addr, active.name
 	}
@@ -180,7 +184,8 @@ func (n *node) restart() error {
 }
 
 // setAutoReply sets a function that responds to all requests except hellos and pings. The read
-// goroutines call f under the mutex. If f is nil or returns nil, the request is left to the script.
+// goroutines call f under the mutex. If f is nil or returns nil, a probe gets its usual response and
+// any other request is left to the script.
 func (n *node) setAutoReply(f func(r *request) *wire.Reply) {
 	n.net.mu.Lock()
 	defer n.net.mu.Unlock()

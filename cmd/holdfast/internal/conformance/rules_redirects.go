@@ -155,8 +155,8 @@ var redirectRules = []Rule{
 	{4, "an M that is pushed moves a client that asks nothing", "", func(b *testbed) {
 		n := b.startNodes(2)
 		b.connectClient(defaultOptions, n...)
-		n[0].openConns()[0].push(wire.Reply{Op: wire.OpMoved, Addr: []byte(n[1].addr), Node: []byte(n[1].name)})
 		n[1].becomeActive()
+		n[0].openConns()[0].push(wire.Reply{Op: wire.OpMoved, Addr: []byte(n[1].addr), Node: []byte(n[1].name)})
 		b.sleep(settleDelay)
 		_, _, r := b.acquireAndGrant("jobs", longLease)
 		b.check(r.conn.node == n[1], "the acquire at n2 and nowhere else", "%v", r)

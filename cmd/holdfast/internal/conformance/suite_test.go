@@ -110,7 +110,7 @@ func TestEveryRuleIsBrokenByAFault(t *testing.T) {
 	}
 }
 
-// relatedRules returns all rules of the behaviours in which f must fail or skip a rule.
+// relatedRules returns all rules of the behaviours in which f must fail, skip or pass a rule.
 func (f *fault) relatedRules(t *testing.T) (rules []Rule) {
 	t.Helper()
 	behaviours := map[int]bool{}
@@ -127,7 +127,7 @@ func (f *fault) relatedRules(t *testing.T) (rules []Rule) {
 		}
 	}
 	for _, r := range Rules() {
-		if behaviours[r.Behaviour] {
+		if behaviours[r.Behaviour] || slices.Contains(f.mustHold, r.Behaviour) {
 			rules = append(rules, r)
 		}
 	}
