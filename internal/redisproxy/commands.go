@@ -2,7 +2,9 @@ package redisproxy
 
 import (
 	"cmp"
+	"maps"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -34,6 +36,11 @@ var keyCommands = map[string]keyCommand{
 	"expireat":  {2, maxArgs, 0, false, cmdExpire},
 	"pttl":      {1, 1, 0, false, cmdTTL},
 	"ttl":       {1, 1, 0, false, cmdTTL},
+}
+
+// KeyCommands returns the names of the commands that use keys, in lower case.
+func KeyCommands() []string {
+	return append(slices.Sorted(maps.Keys(keyCommands)), "eval", "evalsha")
 }
 
 // keyUse returns the keys among the command's arguments.

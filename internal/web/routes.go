@@ -61,6 +61,15 @@ func (s *Server) newRouter() http.Handler {
 	return r
 }
 
+// Routes returns the routes that s serves to clients, each as a method and a path pattern.
+func (s *Server) Routes() (routes []string) {
+	_ = chi.Walk(s.newRouter().(chi.Routes), func(method, path string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
+		routes = append(routes, method+" "+path)
+		return nil
+	})
+	return routes
+}
+
 // addPublicRoutes registers the routes that need no authentication.
 func (s *Server) addPublicRoutes(r chi.Router) {
 	routeGet(r, "/livez", jsonHandler(healthSchema, s.healthHandler(checkAlive)))

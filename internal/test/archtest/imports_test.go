@@ -94,6 +94,7 @@ var allowedImports = map[string][]string{
 	"internal/test/archtest":   {},
 	"internal/test/belief":     {},
 	"internal/test/faulty":     {},
+	"internal/test/filetrace":  {},
 	"internal/test/fakeserver": {"wire"},
 	"internal/test/pgtest":     {"internal/test/harness"},
 	"internal/test/harness":    {"wire"},
@@ -125,7 +126,7 @@ var allowedInTests = map[string][]string{
 	"client":              {"client/holdfasttest", "internal/test/fakeserver"},
 	"client/fence":        {"client", "client/holdfasttest", "internal/test/pgtest"},
 	"examples":            {"client/holdfasttest/rafttest", "internal/test/pgtest", "internal/web/browsertest"},
-	"internal/test/e2e":   {"internal/test/belief", "internal/certs", "internal/connenv", "internal/test/pgtest", "internal/web/webtest", "internal/replica", "internal/replica/link", "internal/web/browsertest"},
+	"internal/test/e2e":   {"internal/auth", "internal/redisproxy", "internal/web/ui", "internal/web/ws", "internal/test/belief", "internal/certs", "internal/connenv", "internal/test/pgtest", "internal/web/webtest", "internal/replica", "internal/replica/link", "internal/web/browsertest"},
 }
 
 func TestImports(t *testing.T) {
@@ -211,7 +212,7 @@ func checkImports(dir string, files []string) []string {
 func checkFile(dir, file, rule string) []string {
 	permitted, suffix := allowedImports[rule], ""
 	if strings.HasSuffix(file, "_test.go") {
-		permitted, suffix = slices.Concat(permitted, allowedInTests[rule], []string{"internal/test/harness", "internal/test/testseed", "internal/test/faulty"}), " in its tests"
+		permitted, suffix = slices.Concat(permitted, allowedInTests[rule], []string{"internal/test/harness", "internal/test/testseed", "internal/test/faulty", "internal/test/filetrace"}), " in its tests"
 	}
 	fset := token.NewFileSet()
 	parsed, err := parser.ParseFile(fset, filepath.Join(dir, file), nil, parser.ImportsOnly)

@@ -1,0 +1,133 @@
+package access
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"html"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"holdfast/internal/test/harness"
+)
+
+// credential names an auth token. Tokens with the same name are one identity, so two credentials
+// can differ in nothing but their scope or their prefixes.
+type credential struct {
+	name   string
+	scopes string // joined by "+"
+	keys   string // a key of prefixLists
+}
+
+var (
+	noToken    = credential{}
+	wrongToken = credential{name: "unknown"}
+	operator   = credential{"alice", "operate", "all"}
+)
+
+// prefixLists holds the prefixes of tokens. All keys of the tests start with "app/", which the other
+// prefixes narrowly miss.
+var prefixLists = map[string]string{"all": `[]`, "app": `["x/","app/"]`, "other": `["APP/","pp/","app//"]`}
+
+const (
+	secretPrefix  = "auth-token-of-"
+	clusterSecret = "the-cluster-secret"
+)
+
+func (c credential) secret() string {
+	if c == noToken {
+		return ""
+	}
+	return secretPrefix + c.name + "." + c.scopes + "." + c.keys
+}
+
+// tokensFile writes a token for every combination of identity, scopes and prefixes.
+func tokensFile(t *testing.T) string {
+	var text strings.Builder
+	for _, name := range []string{"alice", "bob"} {
+		for _, scopes := range []string{"lock", "read", "lock+read", "operate"} {
+			for keys, prefixes := range prefixLists {
+				fmt.Fprintf(&text, `{"name":%q,"scopes":["%s"],"prefixes":%s,"sha256":"%x"}`+"\n",
+					name, strings.ReplaceAll(scopes, "+", `","`), prefixes, sha256.Sum256([]byte(credential{name, scopes, keys}.secret())))
+			}
+		}
+	}
+	return writeFile(t, text.String())
+}
+
+// cluster is an active node and a standby that forwards both protocols to it.
+type cluster struct {
+	active, standby *harness.Server
+	ownerOnly       bool
+	http            *http.Client // follows no redirect
+	fixtures        atomic.Int64 // the number made so far
+}
+
+func startCluster(t *testing.T, ownerOnly bool, env ...string) *cluster {
+	addrs := []string{harness.ReserveAddr(t), harness.ReserveAddr(t)}
+	env = append([]string{
+		"HOLDFAST_PEERS=n1=http://" + addrs[0] + ",n2=http://" + addrs[1], "HOLDFAST_CLUSTER_SECRET=" + clusterSecret,
+		"HOLDFAST_SUSPICION=30s", "HOLDFAST_REPLICATION=ack", "HOLDFAST_HTTP_STANDBY=forward", "HOLDFAST_NATIVE_STANDBY=forward",
+		"HOLDFAST_TOKENS_FILE=" + tokensFile(t), fmt.Sprint("HOLDFAST_OWNER_ONLY=", ownerOnly),
+	}, env...)
+	c := &cluster{ownerOnly: ownerOnly, http: &http.Client{
+		Transport: &http.Transport{MaxIdleConnsPerHost: 8}, Timeout: harness.Timeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}
+	t.Cleanup(c.http.CloseIdleConnections)
+	c.active = harness.StartServer(t, harness.Holdfastd, append(env, "HOLDFAST_NODE=n1", "HOLDFAST_HTTP_ADDR="+addrs[0], "HOLDFAST_NATIVE_ADDR="+harness.ReserveAddr(t))...)
+	c.standby = harness.StartServer(t, harness.Holdfastd, append(env, "HOLDFAST_NODE=n2", "HOLDFAST_HTTP_ADDR="+addrs[1], "HOLDFAST_NATIVE_ADDR="+harness.ReserveAddr(t))...)
+	harness.Poll(t, "a standby in sync, and the current cluster version", func() bool {
+		return c.do(t, c.standby, "GET /readyz", nil).status == http.StatusOK &&
+			c.do(t, c.standby, "POST /v1/acquire?key=first&shared=1&value=v", tokenHeader(operator)).status == http.StatusOK
+	})
+	return c
+}
+
+func tokenHeader(who credential) http.Header { return http.Header{"X-Holdfast-Auth": {who.secret()}} }
+
+type httpResponse struct {
+	status int
+	header http.Header
+	body   string // without the escapes of JSON and HTML
+}
+
+func (r httpResponse) String() string {
+	return fmt.Sprintf("%d %s%s", r.status, r.header.Get("Location"), r.body)
+}
+
+// do sends a request of the form "METHOD TARGET [FORM]".
+func (c *cluster) do(t *testing.T, to *harness.Server, request string, header http.Header) httpResponse {
+	t.Helper()
+	method, rest, _ := strings.Cut(request, " ")
+	target, form, hasForm := strings.Cut(rest, " ")
+	r, err := http.NewRequest(method, "http://"+to.HTTPAddr+target, strings.NewReader(form))
+	check(t, err)
+	for name, values := range header {
+		r.Header[name] = values
+	}
+	if hasForm {
+		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	}
+	response, err := c.http.Do(r)
+	check(t, err)
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	check(t, err)
+	return httpResponse{response.StatusCode, response.Header, unescape(string(body))}
+}
+
+func unescape(text string) string { return html.UnescapeString(strings.ReplaceAll(text, `\"`, `"`)) }
+
+// signIn submits the dashboard's form, and returns a header with the session cookie, if it got one.
+func (c *cluster) signIn(t *testing.T, at *harness.Server, who credential) (http.Header, httpResponse) {
+	t.Helper()
+	response := c.do(t, at, "POST /ui/login token="+strings.ReplaceAll(who.secret(), "+", "%2B"), nil)
+	cookie, _, found := strings.Cut(response.header.Get("Set-Cookie"), ";")
+	if !found {
+		return nil, response
+	}
+	return http.Header{"Cookie": {cookie}}, response
+}
