@@ -36,9 +36,10 @@ each rule. The suite runs its own servers on loopback and ignores the connection
 flags.
 
 A failure is reported with the expected and actual behaviour and a full trace. A
-run takes less than a minute.
+recommended rule that is not met shows as "warn" and does not change the exit
+code. A run takes less than a minute.
 
-Exit codes: 0 all rules pass; 1 a rule fails; 125 usage.`,
+Exit codes: 0 all required rules pass; 1 a required rule fails; 125 usage.`,
 		Example: `  holdfast conformance -- python3 driver.py
   holdfast conformance --only 6 --only mid-acquire -o json -- ./driver
   holdfast conformance --list`,
@@ -86,7 +87,9 @@ func (a *app) ruleProgressFunc() func(r *conformance.Result) {
 	}
 	return func(r *conformance.Result) {
 		verdict := "holds"
-		if !r.Holds {
+		if !r.Holds && r.Recommended {
+			verdict = "warn"
+		} else if !r.Holds {
 			verdict = "fails"
 		} else if r.Untested != "" {
 			verdict = "n/a"
@@ -98,13 +101,14 @@ func (a *app) ruleProgressFunc() func(r *conformance.Result) {
 func listRules(w io.Writer, rules []conformance.Rule, output outputFormat) error {
 	if output == outputJSON {
 		type row struct {
-			Behaviour int    `json:"behaviour"`
-			Rule      string `json:"rule"`
-			Limits    string `json:"limits,omitempty"`
+			Behaviour   int    `json:"behaviour"`
+			Rule        string `json:"rule"`
+			Limits      string `json:"limits,omitempty"`
+			Recommended bool   `json:"recommended,omitempty"`
 		}
 		rows := make([]row, len(rules))
 		for i := range rules {
-			rows[i] = row{rules[i].Behaviour, rules[i].Name, rules[i].Limits}
+			rows[i] = row{rules[i].Behaviour, rules[i].Name, rules[i].Limits, rules[i].Recommended}
 		}
 		return writeJSON(w, rows)
 	}

@@ -48,6 +48,32 @@ func TestConformanceWithBrokenDriver(t *testing.T) {
 	}
 }
 
+// A recommended rule that is not met shows in every output, and does not change the exit code.
+func TestConformanceWithRecommendedRule(t *testing.T) {
+	const recommended = "the hello asks for the list of nodes"
+	run := func(args ...string) cliResult {
+		return runCLI(t.Context(), nil, append(append([]string{"conformance", "--only", recommended}, args...), "--", "cat")...)
+	}
+	o := run("-v")
+	if o.code != 0 || !strings.Contains(o.stdout, "\nwarn ") || !strings.Contains(o.stderr, "warn: 14 "+recommended) {
+		t.Errorf("%+v", o)
+	}
+	o = run("-o", "json")
+	var results []conformance.Result
+	if err := json.Unmarshal([]byte(o.stdout), &results); err != nil || o.code != 0 || len(results) != 1 || results[0].Holds || !results[0].Recommended {
+		t.Errorf("%v: %+v", err, o)
+	}
+	if o = run("--only", "0"); o.code != exitProblemFound {
+		t.Errorf("with a required rule: %+v", o)
+	}
+	if o = run("--list"); o.stdout != "14 "+recommended+" (recommended)\n" {
+		t.Errorf("%+v", o)
+	}
+	if o = run("--list", "-o", "json"); !strings.Contains(o.stdout, `"recommended": true`) {
+		t.Errorf("%+v", o)
+	}
+}
+
 func TestConformanceList(t *testing.T) {
 	o := runCLI(t.Context(), nil, "conformance", "--list", "--only", "8")
 	if o.code != 0 || !strings.HasPrefix(o.stdout, "8 silence: every connection is pinged at the interval\n") {

@@ -10,6 +10,9 @@ let client;
 /** Acquires by their ids: how to cancel them, and what became of them. */
 const acquires = new Map();
 
+/** Followers by their keys. */
+const followers = new Map();
+
 const OPTIONS = {
   owner: "owner", auth_token: "authToken", ping_ms: "pingIntervalMs", ping_timeout_ms: "pingTimeoutMs",
   patience: "patience", reconnect_ms: "reconnectMs", release_retry_ms: "releaseRetryMs", follow: "follow",
@@ -18,6 +21,7 @@ const OPTIONS = {
 const WORDS = {
   NOT_ACQUIRED: "not-acquired", LOST: "not-held", RELEASED: "not-held", NO_ACTIVE: "no-active", CLOSED: "closed",
   UNAUTHORIZED: "unauthorized", MISMATCH: "mismatch", SERVER: "server", INVALID_ARGUMENT: "unsupported",
+  UPGRADE_NEEDED: "server",
 };
 
 const say = (answer) => process.stdout.write(`${JSON.stringify(answer)}\n`);
@@ -28,10 +32,15 @@ function fail(id, error) {
   say({ id, ok: false, error: word ?? "server", code: error.serverCode, message: error.message });
 }
 
+const listed = (holders) => ({
+  holders: holders.map(({ owner, value, token }) => ({ owner, value, token: token ?? 0 })), total: holders.total,
+});
+
 const commands = {
   new({ addrs, options = {} }) {
     const given = Object.entries(options).filter(([name]) => OPTIONS[name]);
     client = new Client(addrs, Object.fromEntries(given.map(([name, value]) => [OPTIONS[name], value])));
+    return { ops: ["holders", "follow"] };
   },
 
   async acquire({ id, key, lease_ms: leaseMs, wait_ms: waitMs, mode, slots, auto_extend: autoExtend, bound, ticket }) {
@@ -56,6 +65,13 @@ const commands = {
     return { until_ms: Math.floor(lock.remainingMs) };
   },
 
+  async follow({ key }) {
+    if (!followers.has(key)) followers.set(key, client.follow(key));
+    const { value, done } = await followers.get(key).next();
+    return done ? { ok: false, error: "closed" } : listed(value);
+  },
+
+  holders: async ({ key }) => listed(await client.holders(key)),
   cancel: ({ target }) => acquires.get(target)?.controller.abort(),
   held: async ({ lock }) => ({ held: (await acquires.get(lock).lock).held }),
   ready: () => client.ready(),

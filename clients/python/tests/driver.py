@@ -88,6 +88,7 @@ class Driver:
         self.sync = sync
         self.client: Any = None
         self.acquires: dict[int, tuple[asyncio.Task[None], Any]] = {}
+        self.followers: dict[str, Any] = {}
         self.cancelled: set[int] = set()
         self.tasks: set[asyncio.Task[None]] = set()
 
@@ -112,7 +113,7 @@ class Driver:
                 self.client = holdfast.Client(command["addrs"], **options).__enter__()  # connects
             else:
                 self.client = holdfast.AsyncClient(command["addrs"], **options)
-            say(id=id, ok=True)
+            say(id=id, ok=True, ops=["holders", "follow"])
         elif self.client is None:
             fail(id, NotImplementedError("new comes first"))
         elif op == "acquire":
@@ -127,6 +128,8 @@ class Driver:
             say(id=id, ok=True)
         elif op in ("ready", "ping"):
             self.spawn(id, self.conclude(id, self.client.ready))
+        elif op in ("holders", "follow"):
+            self.spawn(id, self.holders(id, op, command["key"]))
         elif op == "close":
             self.spawn(id, self.conclude(id, self.client.close))
         else:
@@ -156,6 +159,18 @@ class Driver:
                 raise asyncio.CancelledError from None
             raise
         say(id=id, ok=True, token=lock.token, until_ms=until_ms(lock))
+
+    async def holders(self, id: int, op: str, key: str) -> None:
+        if op == "holders":
+            found = await self.call(self.client.holders, key)
+        else:
+            if key not in self.followers:
+                self.followers[key] = self.client.follow(key)
+            found = await self.call(next if self.sync else anext, self.followers[key], None)
+        if found is None:
+            raise holdfast.ClosedError("the follower has ended")
+        listed = [{"owner": holder.owner, "value": holder.value, "token": holder.token or 0} for holder in found]
+        say(id=id, ok=True, holders=listed, total=found.total)
 
     def cancel(self, id: int) -> None:
         task, lock = self.acquires[id]

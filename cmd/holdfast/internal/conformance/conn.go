@@ -23,7 +23,8 @@ type conn struct {
 	halfOpen     bool     // half-open: requests are read but get no response
 	ignorePings  bool     // pings get no response
 	pingArrivals []time.Time
-	lastAnswered time.Time // arrival time of the latest request that got a response
+	echoes       int       // pings with ECHO
+	lastAnswered time.Time // arrival time of the latest request that got a response, except for holders
 }
 
 // request is a client request with its connection and arrival time.
@@ -91,6 +92,9 @@ func (c *conn) handleRequest(r *request) {
 	switch {
 	case r.Op == wire.OpPing:
 		c.pingArrivals = append(c.pingArrivals, r.arrivedAt)
+		if r.Flags&wire.FlagEcho != 0 {
+			c.echoes++
+		}
 		if !c.halfOpen && !c.ignorePings {
 			c.replyLocked(r, &wire.Reply{Status: wire.StatusPong})
 		}
@@ -128,6 +132,7 @@ func (c *conn) sendWelcomeLocked(r *request) {
 		Addr: []byte(n.activeAddr), ActiveNode: []byte(n.activeName), MaxKey: wire.MaxKeyBytes,
 		DefaultLeaseMS: defaultLeaseMS, MaxLeaseMS: maxLeaseMS, Software: []byte("holdfast-conformance"),
 		Features: n.features, GraceMS: uint32(n.reattachGrace.Milliseconds()),
+		HTTP: []byte(n.httpField), Cluster: []byte(n.cluster),
 	})
 }
 
@@ -151,7 +156,7 @@ func (c *conn) replyLocked(r *request, a *wire.Reply) {
 	if c.closed {
 		return
 	}
-	if r.arrivedAt.After(c.lastAnswered) {
+	if r.Op != wire.OpHolders && r.arrivedAt.After(c.lastAnswered) {
 		c.lastAnswered = r.arrivedAt
 	}
 	c.writeLocked(encodeReply(r, a))
@@ -235,7 +240,8 @@ func (c *conn) stopPongs() {
 	c.ignorePings = true
 }
 
-// lastAnsweredAt returns the arrival time of the latest request that got a response.
+// lastAnsweredAt returns the arrival time of the latest request that got a response. A holders
+// request does not count, because its response may overtake a grant.
 func (c *conn) lastAnsweredAt() time.Time {
 	c.node.net.mu.Lock()
 	defer c.node.net.mu.Unlock()
@@ -247,6 +253,13 @@ func (c *conn) pingTimes() []time.Time {
 	c.node.net.mu.Lock()
 	defer c.node.net.mu.Unlock()
 	return append([]time.Time(nil), c.pingArrivals...)
+}
+
+// echoCount returns how many pings had the flag ECHO.
+func (c *conn) echoCount() int {
+	c.node.net.mu.Lock()
+	defer c.node.net.mu.Unlock()
+	return c.echoes
 }
 
 // isClosed reports whether either side has closed the connection.

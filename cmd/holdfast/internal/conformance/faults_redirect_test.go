@@ -134,9 +134,9 @@ var redirectFaults = map[string]fault{
 		mustHold: []int{4},
 		onRequest: func(p *proxy, r *wire.Request) bool {
 			if isProbe(r) {
-				p.probes++
+				p.unanswered++
 			}
-			if r.Op != opAcquire || p.probes == 0 {
+			if r.Op != opAcquire || p.unanswered == 0 {
 				return true
 			}
 			p.withheldRequests = append(p.withheldRequests, *r)
@@ -144,16 +144,16 @@ var redirectFaults = map[string]fault{
 		},
 		onReply: func(p *proxy, r *wire.Reply) bool {
 			if sent := p.sentByID[r.ID]; isProbe(&sent.Request) {
-				p.probes--
+				p.unanswered--
 			}
-			for ; p.probes == 0 && len(p.withheldRequests) > 0; p.withheldRequests = p.withheldRequests[1:] {
+			for ; p.unanswered == 0 && len(p.withheldRequests) > 0; p.withheldRequests = p.withheldRequests[1:] {
 				p.forward(&p.withheldRequests[0])
 			}
 			return true
 		},
 	},
 	"follows everybody": {
-		mustFail: []string{"4 follow configured"},
+		mustFail: []string{"4 follow configured", "14 NODES, follow configured"},
 		options:  []client.Option{client.WithFollow(client.FollowAny)},
 	},
 	"gives up when a node is unavailable": {

@@ -18,13 +18,26 @@ const (
 var errInjected = errors.New("sabotaged")
 
 // faults are all seeded client faults, keyed by a description of the misbehaviour.
-var faults = mergeFaults(connectFaults, pipeliningFaults, redirectFaults, dropFaults, releaseFaults, leaseFaults, pingFaults, extendOrderingFaults, boundFaults, cleanupFaults)
+var faults = mergeFaults(
+	connectFaults, pipeliningFaults, redirectFaults, dropFaults, releaseFaults, leaseFaults, pingFaults, extendOrderingFaults, boundFaults, cleanupFaults,
+	lateRequestFaults, failoverFaults, holdersFaults,
+)
 
 // alterWelcome returns an onReply hook that applies change to every welcome.
 func alterWelcome(change func(welcome *wire.Reply)) func(*proxy, *wire.Reply) bool {
 	return func(_ *proxy, r *wire.Reply) bool {
 		if r.Status == wire.StatusWelcome {
 			change(r)
+		}
+		return true
+	}
+}
+
+// withoutHelloOption returns an onRequest hook that removes option from every hello.
+func withoutHelloOption(option wire.Options) func(*proxy, *wire.Request) bool {
+	return func(_ *proxy, r *wire.Request) bool {
+		if r.Op == wire.OpHello {
+			r.Options &^= option
 		}
 		return true
 	}

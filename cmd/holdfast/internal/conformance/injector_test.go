@@ -58,6 +58,7 @@ type faultInjector struct {
 	flags            map[string]bool
 	firstAcquires    map[string]wire.Request // by key
 	withheldCommands []lines.Command
+	withheldHolders  []byte
 	scratch          int
 }
 
@@ -144,7 +145,7 @@ type proxy struct {
 	sentByID         map[uint32]sentRequest
 	acquireIDs       []uint32 // IDs of acquires in the order sent; hooks may remove them
 	withheldRequests []wire.Request
-	probes           int // unanswered probes, if a hook counts them
+	unanswered       int // requests of one kind, if a hook counts them
 	nodeName         string
 	closed           bool
 }

@@ -4,8 +4,8 @@ package conformance
 
 import "testing"
 
-// The Python and JavaScript clients pass the rules too. Python's threaded API shares all but its
-// call layer with the asyncio API, so it runs only some of the rules.
+// The Python and JavaScript clients pass the rules too, including the recommended ones. Python's
+// threaded API shares all but its call layer with the asyncio API, so it runs only some rules.
 func TestOtherLanguages(t *testing.T) {
 	const (
 		python     = "../../../../clients/python/tests/driver.py"
@@ -16,7 +16,7 @@ func TestOtherLanguages(t *testing.T) {
 		only   []string
 	}{
 		"Python, asyncio": {driver: []string{"python3", "-S", python}}, // -S skips site imports, for a faster start
-		"Python, threads": {driver: []string{"python3", "-S", python, "--sync"}, only: []string{"6", "11"}},
+		"Python, threads": {driver: []string{"python3", "-S", python, "--sync"}, only: []string{"6", "11", "16"}},
 		"JavaScript":      {driver: []string{"node", javascript}},
 	} {
 		t.Run(name, func(t *testing.T) {

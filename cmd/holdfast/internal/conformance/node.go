@@ -45,6 +45,8 @@ type node struct {
 	activeName    string
 	features      wire.Features
 	reattachGrace time.Duration
+	httpField     string // the welcome's http field, which ends in the instance ID
+	cluster       string // the cluster ID in the welcome
 	acceptMode    acceptMode
 	backend       *node        // receives new connections, as behind a load balancer; nil = this node
 	listener      net.Listener // nil while dials are refused
@@ -59,6 +61,7 @@ const (
 	acceptAndWelcome    acceptMode = iota
 	acceptAndReset                 // resets the connection immediately
 	acceptAndIgnore                // reads requests but responds only to pings
+	acceptAndFreeze                // reads requests and responds to none
 	acceptAndRejectAuth            // responds to the hello with "unauthenticated" and closes
 )
 
@@ -102,7 +105,7 @@ func (n *node) handleConn(nc *net.TCPConn) {
 	if n.backend != nil {
 		n = n.backend
 	}
-	c := &conn{node: n, number: len(n.conns) + 1, nc: nc, acceptedAt: time.Now()}
+	c := &conn{node: n, number: len(n.conns) + 1, nc: nc, acceptedAt: time.Now(), halfOpen: n.acceptMode == acceptAndFreeze}
 	n.conns = append(n.conns, c)
 	w.trace.add("%v connected", c)
 	w.notifyLocked()
@@ -137,6 +140,14 @@ func (n *node) setFeatures(features wire.Features, grace time.Duration) {
 	n.features, n.reattachGrace = features, grace
 }
 
+// setIDs sets the instance ID and the cluster ID, which may be empty, that n states in later
+// welcomes. By default it states neither, like an older node.
+func (n *node) setIDs(instance, cluster string) {
+	n.net.mu.Lock()
+	defer n.net.mu.Unlock()
+	n.httpField, n.cluster = n.addr+" #"+instance, cluster
+}
+
 // balanceTo hands new connections to n's address over to backend, as a load balancer would.
 func (n *node) balanceTo(backend *node) {
 	n.net.mu.Lock()
@@ -167,6 +178,18 @@ func (n *node) crashLocked() {
 	}
 	for _, c := range n.conns {
 		c.resetLocked()
+	}
+}
+
+// freeze simulates a stopped process: its connections stay open and the kernel accepts new ones,
+// but nothing gets a response.
+func (n *node) freeze() {
+	n.net.mu.Lock()
+	defer n.net.mu.Unlock()
+	n.net.trace.add("%s freezes", n.name)
+	n.acceptMode = acceptAndFreeze
+	for _, c := range n.conns {
+		c.halfOpen = true
 	}
 }
 

@@ -13,7 +13,7 @@ func WriteTable(w io.Writer, results []Result) error {
 	fmt.Fprintln(table, "RESULT\tTIME\tRULE")
 	for i := range results {
 		r := &results[i]
-		name := r.Rule
+		name := r.markedName()
 		if r.Untested != "" {
 			name += " (" + r.Untested + ")"
 		}
@@ -33,8 +33,17 @@ func WriteTable(w io.Writer, results []Result) error {
 	return err
 }
 
+func (r *Result) markedName() string {
+	if r.Recommended {
+		return r.Rule + recommendedMark
+	}
+	return r.Rule
+}
+
 func (r *Result) verdict() string {
 	switch {
+	case !r.Holds && r.Recommended:
+		return "warn"
 	case !r.Holds:
 		return "FAILS"
 	case r.Untested != "":
@@ -46,7 +55,7 @@ func (r *Result) verdict() string {
 // writeFailure prints the expected and actual behaviour, the trace and the driver's stderr.
 func (r *Result) writeFailure(w io.Writer) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "\n%d %s\n  expected: %s\n  seen:     %s\n", r.Behaviour, r.Rule, r.Expected, r.Seen)
+	fmt.Fprintf(&b, "\n%d %s\n  expected: %s\n  seen:     %s\n", r.Behaviour, r.markedName(), r.Expected, r.Seen)
 	for _, entry := range r.Record {
 		fmt.Fprintf(&b, "  %s\n", entry)
 	}
@@ -57,10 +66,14 @@ func (r *Result) writeFailure(w io.Writer) error {
 	return err
 }
 
-// CountFailed returns the number of rules that failed.
-func CountFailed(results []Result) (n int) {
+// CountFailed returns the number of required rules that failed.
+func CountFailed(results []Result) int {
+	return count(results, func(r *Result) bool { return !r.Holds && !r.Recommended })
+}
+
+func count(results []Result, matches func(r *Result) bool) (n int) {
 	for i := range results {
-		if !results[i].Holds {
+		if matches(&results[i]) {
 			n++
 		}
 	}
@@ -69,17 +82,19 @@ func CountFailed(results []Result) (n int) {
 
 // Summary returns a one-line summary of results.
 func Summary(results []Result) string {
-	if failing := CountFailed(results); failing > 0 {
-		return fmt.Sprintf("%d of %d rules fail", failing, len(results))
-	}
-	untested := 0
-	for i := range results {
-		if results[i].Untested != "" {
-			untested++
-		}
-	}
-	if untested > 0 {
-		return fmt.Sprintf("%d of %d rules hold; the others do not apply", len(results)-untested, len(results))
+	failed := CountFailed(results)
+	warned := count(results, func(r *Result) bool { return !r.Holds && r.Recommended })
+	untested := count(results, func(r *Result) bool { return r.Untested != "" })
+	held := len(results) - failed - warned - untested
+	switch {
+	case failed > 0 && warned > 0:
+		return fmt.Sprintf("%d of %d rules fail; recommended rules not met: %d", failed, len(results), warned)
+	case failed > 0:
+		return fmt.Sprintf("%d of %d rules fail", failed, len(results))
+	case warned > 0:
+		return fmt.Sprintf("%d of %d rules hold, and no required rule fails; recommended rules not met: %d", held, len(results), warned)
+	case untested > 0:
+		return fmt.Sprintf("%d of %d rules hold; the others do not apply", held, len(results))
 	}
 	return fmt.Sprintf("all %d rules hold", len(results))
 }

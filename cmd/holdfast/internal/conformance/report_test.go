@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -53,6 +54,52 @@ n/a     0.0s  11 that (the driver ignores ticket)
 `
 	if got := b.String(); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestWriteTableWithRecommendedRules(t *testing.T) {
+	results := []Result{
+		{Behaviour: 12, Rule: "this", Recommended: true, Holds: true},
+		{Behaviour: 13, Rule: "that", Recommended: true, Expected: "a release", Seen: "nothing"},
+	}
+	var b strings.Builder
+	if err := WriteTable(&b, results); err != nil {
+		t.Fatal(err)
+	}
+	const want = `RESULT  TIME  RULE
+holds   0.0s  12 this (recommended)
+warn    0.0s  13 that (recommended)
+
+13 that (recommended)
+  expected: a release
+  seen:     nothing
+
+1 of 2 rules hold, and no required rule fails; recommended rules not met: 1
+`
+	if got := b.String(); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+	results = append(results, Result{Behaviour: 1, Rule: "required"})
+	if got, want := Summary(results), "1 of 3 rules fail; recommended rules not met: 1"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// The rules of released suites stay required. A later one is required only of a client or driver
+// that announces its subject, which the rule's name begins with.
+func TestWhichRulesAreRequired(t *testing.T) {
+	const lastReleasedBehaviour = 11
+	for _, r := range Rules() {
+		subject, _, _ := strings.Cut(r.Name, ":")
+		announced := slices.Contains([]string{"CHALLENGE", "NODES", "holders", "follow"}, subject)
+		switch {
+		case r.Behaviour <= lastReleasedBehaviour && r.Recommended:
+			t.Errorf("%q is no longer required", r.Title())
+		case r.Behaviour > lastReleasedBehaviour && !r.Recommended && !announced:
+			t.Errorf("%q could fail a client that passed a released suite", r.Title())
+		case subject == "CHALLENGE" && r.Recommended:
+			t.Errorf("%q passes a client that breaks its promise", r.Title())
+		}
 	}
 }
 

@@ -3,15 +3,32 @@ package conformance
 import "slices"
 
 // Rules returns all rules, ordered by behaviour number.
+//
+// A client that passed a released suite must keep passing. So a new rule is required only if a
+// client that fails it is unsafe or breaks what it announces; any other is recommended.
 func Rules() []Rule {
-	return slices.Concat(
+	required := slices.Concat(
 		driverRules, connectionRules, connSelectionRules, pipeliningRules, redirectRules, dropRules, releaseRules, cancelRules, leaseRules, extendRules, pingRules,
-		extendOrderingRules, boundRules, replacementRules, ticketRules, replayRules,
+		extendOrderingRules, boundRules, replacementRules, ticketRules, replayRules, challengeRules, foreignNodeRules, holdersRules,
 	)
+	recommended := slices.Concat(echoRules, attemptRules, inDoubtRules, nodeListRules, frozenNodeRules)
+	var rules []Rule
+	for i, s := range slices.Concat(required, recommended) {
+		rules = append(rules, Rule{Behaviour: s.behaviour, Name: s.name, Limits: s.limits, Recommended: i >= len(required), script: s.script})
+	}
+	slices.SortStableFunc(rules, func(a, b Rule) int { return a.Behaviour - b.Behaviour })
+	return rules
+}
+
+// scenario is a row in a table of rules. See Rule for the fields.
+type scenario struct {
+	behaviour    int
+	name, limits string
+	script       func(b *testbed)
 }
 
 // driverRules test the driver itself, not the client.
-var driverRules = []Rule{
+var driverRules = []scenario{
 	{0, "the driver answers while an acquire waits, and ends with its input", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)

@@ -21,7 +21,7 @@ var frequentPingOptions = lines.Options{PingMS: 200}
 // boundRules check that a client counts a bound lock as held only while it knows that the
 // connection is open. A node may see the connection close right after its last response, and start
 // the grace period then.
-var boundRules = []Rule{
+var boundRules = []scenario{
 	{10, "a bound lock outlives the grace while its connection is pinged", "", func(b *testbed) {
 		n := b.connectToUpgradedNode(defaultOptions, reattachGrace)
 		id, token, r := b.acquireAndGrant("jobs", longLease, withBound)

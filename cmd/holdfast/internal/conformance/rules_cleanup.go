@@ -10,7 +10,7 @@ import (
 
 // replacementRules check what a client does when another request takes over its ticket. With a
 // generated ticket, that is a delayed copy of its own; with a caller's, it may be another process.
-var replacementRules = []Rule{
+var replacementRules = []scenario{
 	{11, "an acquire that is replaced by its own delayed copy is retried", "", func(b *testbed) {
 		b.connectToUpgradedNode(defaultOptions, reattachGrace)
 		id := b.startAcquire("jobs")
@@ -47,7 +47,7 @@ var replacementRules = []Rule{
 
 // ticketRules check that a client never releases the grant of a caller-supplied ticket in the
 // background, because a later call with that ticket may hold it.
-var ticketRules = []Rule{
+var ticketRules = []scenario{
 	{11, "a caller's ticket: a late grant gets one conditional release on its connection", "", func(b *testbed) {
 		b.connectToUpgradedNode(defaultOptions, reattachGrace)
 		acquire, token := b.grantAfterCancel()
@@ -99,7 +99,7 @@ var ticketRules = []Rule{
 
 // replayRules check that a client replays completed releases after a failover only if the failed
 // node's welcome did not announce lossless replication.
-var replayRules = []Rule{
+var replayRules = []scenario{
 	{11, "after a lossless node, only unanswered requests are repeated", "", func(b *testbed) {
 		n := b.startNodes(2)
 		n[0].setFeatures(wire.FeatureOptions|wire.FeatureLossless, reattachGrace)

@@ -21,7 +21,7 @@ const authToken = "conformance-only"
 
 // connectionRules check that a client keeps one persistent connection per address, or two if it has
 // a single address.
-var connectionRules = []Rule{
+var connectionRules = []scenario{
 	{1, "a single address: two connections to it", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.startClient(defaultOptions, n...)
@@ -75,7 +75,7 @@ var connectionRules = []Rule{
 
 // connSelectionRules check that a client picks usable connections round-robin, and redials a lost
 // one in the background.
-var connSelectionRules = []Rule{
+var connSelectionRules = []scenario{
 	{2, "round-robin over the usable connections", "of 8 acquires neither of two connections gets more than 5", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)

@@ -11,7 +11,7 @@ import (
 )
 
 // dropRules check that a client retries an acquire on another connection when its connection drops.
-var dropRules = []Rule{
+var dropRules = []scenario{
 	{5, "a fresh acquire has a ticket of its own, and no RETRY", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)

@@ -13,7 +13,7 @@ import (
 const shortLease = 1500 * time.Millisecond
 
 // leaseRules check that a client tracks leases on its own clock.
-var leaseRules = []Rule{
+var leaseRules = []scenario{
 	{7, "a lease that runs out: the holder is told without any packet, in time", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
@@ -135,7 +135,7 @@ func pingsAfter(r *request) (at []time.Time) {
 }
 
 // extendRules check that an extension moves the expiry of the lease.
-var extendRules = []Rule{
+var extendRules = []scenario{
 	{7, "an extension counts from its sending, and moves the end", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)

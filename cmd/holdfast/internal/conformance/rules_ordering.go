@@ -17,7 +17,7 @@ const (
 
 // extendOrderingRules check that a client never relies on a lease that a delayed extension could
 // still shorten.
-var extendOrderingRules = []Rule{
+var extendOrderingRules = []scenario{
 	{9, "manual and automatic extensions are at-least if the node has the feature", "", func(b *testbed) {
 		n := b.startNodes(2)
 		n[0].setFeatures(wire.FeatureOptions, reattachGrace) // the standby is an older node

@@ -11,7 +11,7 @@ import (
 var fastFailureOptions = lines.Options{PingMS: 400, PingTimeoutMS: 400, ReconnectMS: 500}
 
 // pingRules check that a client uses pings to detect half-open connections.
-var pingRules = []Rule{
+var pingRules = []scenario{
 	{8, "silence: every connection is pinged at the interval", "", func(b *testbed) {
 		n := b.startNodes(2)
 		b.connectClient(fastFailureOptions, n...)

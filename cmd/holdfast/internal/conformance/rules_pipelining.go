@@ -11,7 +11,7 @@ import (
 
 // pipeliningRules check that a client pipelines requests, matches responses that arrive in any
 // order, and encodes and decodes frames correctly.
-var pipeliningRules = []Rule{
+var pipeliningRules = []scenario{
 	{3, "requests are sent without waiting for answers", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)

@@ -11,7 +11,7 @@ import (
 
 // redirectRules check that a client follows a "moved" response (M) to the named address, and
 // remembers the active node.
-var redirectRules = []Rule{
+var redirectRules = []scenario{
 	{4, "M: the acquire goes to the named address, with its ticket", "", func(b *testbed) {
 		n := b.startNodes(2)
 		b.connectClient(defaultOptions, n[0])

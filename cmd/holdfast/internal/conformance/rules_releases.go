@@ -8,7 +8,7 @@ import (
 )
 
 // releaseRules check that a client retries a release until its outcome is known.
-var releaseRules = []Rule{
+var releaseRules = []scenario{
 	{6, "a release is sent with the token of its grant", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)
@@ -92,7 +92,7 @@ var releaseRules = []Rule{
 }
 
 // cancelRules check that an abandoned acquire leaves no lock behind.
-var cancelRules = []Rule{
+var cancelRules = []scenario{
 	{6, "a cancelled acquire is withdrawn", "", func(b *testbed) {
 		n := b.startNodes(1)
 		b.connectClient(defaultOptions, n...)

@@ -10,34 +10,45 @@ import (
 
 // Rule is one requirement on a client, with the script that tests it.
 type Rule struct {
-	Behaviour int    // 1 to 11, as in docs/internals/writing-a-client.md; 0 = a rule for the driver
+	Behaviour int    // 1 to 16, as in docs/internals/writing-a-client.md; 0 = a rule for the driver
 	Name      string // the requirement, in one line
 	Limits    string // what the script allows, where the name does not say
-	script    func(b *testbed)
+	// Recommended marks a rule whose failure is reported but does not fail the client.
+	Recommended bool
+	script      func(b *testbed)
 }
 
 // Title returns the behaviour number followed by the rule's name.
 func (r *Rule) Title() string { return fmt.Sprintf("%d %s", r.Behaviour, r.Name) }
 
-// Line returns the rule as a list shows it: its title, and any limits in brackets.
+// recommendedMark follows the name of a recommended rule in text output.
+const recommendedMark = " (recommended)"
+
+// Line returns the rule as a list shows it: its title, whether it is recommended, and any limits in
+// brackets.
 func (r *Rule) Line() string {
-	if r.Limits == "" {
-		return r.Title()
+	line := r.Title()
+	if r.Recommended {
+		line += recommendedMark
 	}
-	return r.Title() + " [" + r.Limits + "]"
+	if r.Limits != "" {
+		line += " [" + r.Limits + "]"
+	}
+	return line
 }
 
 // Result is the outcome of testing one rule.
 type Result struct {
-	Behaviour int      `json:"behaviour"`
-	Rule      string   `json:"rule"`
-	Holds     bool     `json:"holds"`
-	Untested  string   `json:"untested,omitempty"` // why the rule does not apply; Holds is then true
-	Seconds   float64  `json:"seconds"`
-	Expected  string   `json:"expected,omitempty"` // on failure: the expected behaviour
-	Seen      string   `json:"seen,omitempty"`     // on failure: the actual behaviour
-	Record    []string `json:"record,omitempty"`   // on failure: the trace
-	Stderr    string   `json:"stderr,omitempty"`   // on failure: the end of the driver's stderr
+	Behaviour   int      `json:"behaviour"`
+	Rule        string   `json:"rule"`
+	Recommended bool     `json:"recommended,omitempty"` // a failure does not fail the client
+	Holds       bool     `json:"holds"`
+	Untested    string   `json:"untested,omitempty"` // why the rule does not apply; Holds is then true
+	Seconds     float64  `json:"seconds"`
+	Expected    string   `json:"expected,omitempty"` // on failure: the expected behaviour
+	Seen        string   `json:"seen,omitempty"`     // on failure: the actual behaviour
+	Record      []string `json:"record,omitempty"`   // on failure: the trace
+	Stderr      string   `json:"stderr,omitempty"`   // on failure: the end of the driver's stderr
 }
 
 // Config configures a run of the suite.
@@ -97,7 +108,7 @@ func (r *Rule) run(ctx context.Context, cfg Config, starts chan struct{}) Result
 	if end := b.shutdown(cancel); f == nil {
 		f = end
 	}
-	result := Result{Behaviour: r.Behaviour, Rule: r.Name, Holds: f == nil, Seconds: time.Since(began).Seconds()}
+	result := Result{Behaviour: r.Behaviour, Rule: r.Name, Recommended: r.Recommended, Holds: f == nil, Seconds: time.Since(began).Seconds()}
 	if f != nil {
 		result.Expected, result.Seen = f.expected, f.seen
 		result.Record = b.trace.snapshot()

@@ -14,7 +14,7 @@ import (
 // parallelRules is the number of rules tested concurrently.
 const parallelRules = 12
 
-// The Go client passes every rule.
+// The Go client passes every rule, including the recommended ones.
 func TestGoClient(t *testing.T) {
 	for _, r := range Run(t.Context(), Config{Driver: []string{goDriver.Path()}, Parallel: parallelRules}, Rules(), nil) {
 		if !r.Holds {

@@ -23,6 +23,7 @@ type testbed struct {
 
 	// Owned by the script's goroutine.
 	driver        *driverProcess // nil until startClient
+	optionalOps   []string       // the optional commands that the driver supports
 	lastCommandID int
 	lastToken     uint64 // fencing token of the last grant
 
@@ -105,6 +106,7 @@ func (b *testbed) startClient(o lines.Options, nodes ...*node) {
 	id := b.sendCommand(&lines.Command{Op: lines.OpNew, Addrs: addrs, Options: &o})
 	a := b.awaitResponse(id, driverStartTimeout)
 	b.check(a.OK, "new is answered ok", "%s", a.describe())
+	b.optionalOps = a.Ops
 	b.onClientStarted()
 }
 
@@ -128,6 +130,25 @@ func (b *testbed) connectToUpgradedNode(o lines.Options, grace time.Duration) *n
 	n.setFeatures(wire.FeatureOptions, grace)
 	b.connectClient(o, n)
 	return n
+}
+
+// allFeatures are the features of a current node that can lose data in a failover.
+const allFeatures = wire.FeatureOptions | wire.FeatureHolders
+
+// startCurrentNodes is startNodes for nodes that announce allFeatures.
+func (b *testbed) startCurrentNodes(n int) []*node {
+	nodes := b.startNodes(n)
+	for _, n := range nodes {
+		n.setFeatures(allFeatures, reattachGrace)
+	}
+	return nodes
+}
+
+// needHelloOption ends the script as not applicable unless c's hello has the option.
+func (b *testbed) needHelloOption(c *conn, option wire.Options, name string) {
+	if c.hello == nil || c.hello.Options&option == 0 {
+		panic(notApplicable("the client does not announce " + name))
+	}
 }
 
 const settleDelay = 150 * time.Millisecond

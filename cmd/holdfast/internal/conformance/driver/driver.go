@@ -18,7 +18,7 @@ import (
 // Serve executes the commands from in until EOF, then closes the client and waits for the calls in
 // flight. The extra options are applied after those of the "new" command.
 func Serve(in io.Reader, out io.Writer, extra ...client.Option) error {
-	s := &session{out: json.NewEncoder(out), extraOptions: extra, acquires: make(map[int]*acquireCall)}
+	s := &session{out: json.NewEncoder(out), extraOptions: extra, acquires: make(map[int]*acquireCall), followers: make(map[string]*follower)}
 	defer s.close()
 	input := bufio.NewScanner(in)
 	input.Buffer(nil, lines.MaxBytes)
@@ -38,6 +38,7 @@ type session struct {
 	extraOptions []client.Option
 	client       *client.Client
 	acquires     map[int]*acquireCall // by the command ID of the acquire
+	followers    map[string]*follower // by key
 	wg           sync.WaitGroup
 
 	outMu sync.Mutex // guards out
@@ -73,6 +74,13 @@ func (s *session) handleCommand(cmd *lines.Command) {
 		s.writeLine(&lines.Response{ID: cmd.ID, OK: true})
 	case lines.OpReady, lines.OpPing:
 		s.wg.Go(func() { s.respond(cmd.ID, s.client.Ready(context.Background())) })
+	case lines.OpHolders:
+		s.wg.Go(func() {
+			state, err := s.client.Holders(context.Background(), cmd.Key)
+			s.respondHolders(cmd.ID, state, err)
+		})
+	case lines.OpFollow:
+		s.handleFollow(cmd)
 	case lines.OpClose:
 		s.wg.Go(func() { s.respond(cmd.ID, s.client.Close()) })
 	default:
@@ -89,6 +97,9 @@ func (s *session) close() {
 		c.cancel()
 	}
 	s.wg.Wait()
+	for _, f := range s.followers {
+		f.stop()
+	}
 }
 
 func (s *session) handleNew(cmd *lines.Command) {
@@ -102,7 +113,7 @@ func (s *session) handleNew(cmd *lines.Command) {
 		return
 	}
 	s.client = c
-	s.writeLine(&lines.Response{ID: cmd.ID, OK: true})
+	s.writeLine(&lines.Response{ID: cmd.ID, OK: true, Ops: []string{lines.OpHolders, lines.OpFollow}})
 }
 
 func (s *session) handleAcquire(cmd *lines.Command) {

@@ -14,8 +14,8 @@ type Command struct {
 	Addrs   []string `json:"addrs,omitempty"`
 	Options *Options `json:"options,omitempty"`
 
-	// For OpAcquire; OpExtend uses LeaseMS too. Durations are in milliseconds. A lease of 0 selects
-	// the server's default.
+	// For OpAcquire; OpExtend uses LeaseMS too, and OpHolders and OpFollow use Key. Durations are in
+	// milliseconds. A lease of 0 selects the server's default.
 	Key        string `json:"key,omitempty"`
 	LeaseMS    int64  `json:"lease_ms,omitempty"`
 	WaitMS     *int64 `json:"wait_ms,omitempty"` // nil: unlimited; 0: do not wait
@@ -40,6 +40,13 @@ const (
 	OpReady   = "ready"
 	OpClose   = "close"
 	OpPing    = "ping"
+)
+
+// Optional values of Command.Op. The suite sends one only if the response to OpNew lists it in Ops,
+// so that a driver never gets a command that is newer than itself.
+const (
+	OpHolders = "holders"
+	OpFollow  = "follow" // wait for the next state from the key's follower, which the first such command creates
 )
 
 // ModeShared is the Command.Mode of a shared lock.
@@ -76,9 +83,20 @@ type Response struct {
 	Code    int    `json:"code,omitempty"`  // the server's error code
 	Message string `json:"message,omitempty"`
 
+	Ops     []string `json:"ops,omitempty"`     // new: the optional commands that the driver supports
+	Holders []Holder `json:"holders,omitempty"` // holders, follow
+	Total   int      `json:"total,omitempty"`   // holders, follow: the number of holders, listed or not
+
 	Event  string `json:"event,omitempty"` // one of the Event constants
 	Lock   int    `json:"lock,omitempty"`  // the id of the acquire
 	Reason string `json:"reason,omitempty"`
+}
+
+// Holder is one grant of a key.
+type Holder struct {
+	Owner string `json:"owner"`
+	Value string `json:"value"`
+	Token uint64 `json:"token"` // 0 if the node did not disclose it
 }
 
 // The values of Response.Error.
