@@ -15,6 +15,7 @@
 package belief
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -23,20 +24,32 @@ import (
 // Hold is an interval during which a client reported a grant as held.
 type Hold struct {
 	Holder   string
+	Ticket   string // identifies the acquire; if it is empty, Holder does
 	Key      string
 	Token    uint64
 	Shared   bool
 	Slots    int       // the semaphore size that the holder asked for; 0 or 1 for a plain lock
+	Slot     int       // the holder's slot number plus one; 0 if it was told none
 	From, To time.Time // To is not included, unless it equals From
 }
 
 // Overlap returns an error that names the first instant at which a key had more holders than it
-// allows. Several holds of one grant, which a shared ticket causes, count once.
+// allows, two holders had one slot number, or a second acquire got a token. Several holds of one
+// grant, which a repeated ticket causes, count once.
 func Overlap(holds []Hold) error {
 	holds = slices.Clone(holds)
 	slices.SortFunc(holds, func(a, b Hold) int { return a.From.Compare(b.From) })
-	open := map[string][]Hold{}
+	type grant struct {
+		key   string
+		token uint64
+	}
+	open, first := map[string][]Hold{}, map[grant]Hold{}
 	for _, h := range holds {
+		if o, seen := first[grant{h.Key, h.Token}]; !seen {
+			first[grant{h.Key, h.Token}] = h
+		} else if cmp.Or(o.Ticket, o.Holder) != cmp.Or(h.Ticket, h.Holder) {
+			return fmt.Errorf("%s holds %q with token %d, which another acquire of %s got before", h.Holder, h.Key, h.Token, o.Holder)
+		}
 		others := slices.DeleteFunc(open[h.Key], func(o Hold) bool { return !o.To.After(h.From) })
 		conflicts, slots := map[uint64]bool{}, h.Slots
 		for _, o := range others {
@@ -49,6 +62,10 @@ func Overlap(holds []Hold) error {
 			if conflicts[o.Token] = true; len(conflicts) >= max(slots, 1) {
 				return fmt.Errorf("%s holds %q with token %d while %s holds it with token %d for %v more",
 					h.Holder, h.Key, h.Token, o.Holder, o.Token, o.To.Sub(h.From))
+			}
+			if h.Slot != 0 && h.Slot == o.Slot {
+				return fmt.Errorf("%s holds slot %d of %q with token %d while %s holds it with token %d for %v more",
+					h.Holder, h.Slot-1, h.Key, h.Token, o.Holder, o.Token, o.To.Sub(h.From))
 			}
 		}
 		open[h.Key] = append(others, h)
