@@ -83,6 +83,17 @@ func TestStoredForm(t *testing.T) {
 	})
 }
 
+// As in Redis, TTL rounds to the nearest second, and half a second up.
+func TestTTLIsRounded(t *testing.T) {
+	inBubble(t, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
+		c := p.connect()
+		const script = `redis.call("set", KEYS[1], "v", "px", ARGV[1]) return redis.call("ttl", KEYS[1])`
+		for millis, want := range map[string]string{"99000": ":99", "99499": ":99", "99500": ":100", "100000": ":100"} {
+			c.want(want, "eval", script, "1", "k"+millis, millis)
+		}
+	})
+}
+
 func TestDefaultTTL(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *holdfasttest.Server, _ *testProxy) {
 		c := startProxy(t, s, Config{DefaultTTL: time.Minute}).connect()

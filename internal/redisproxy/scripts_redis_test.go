@@ -13,6 +13,8 @@ import (
 
 var generatedScripts = flag.Int("scripts", 2000, "the number of generated scripts to compare with Redis")
 
+// The twins run in real time, so a TTL is compared only in units of minutes. TestTTLIsRounded checks
+// exact values.
 func TestScriptsLikeRedis(t *testing.T) {
 	tw := startTwins(t)
 	for _, protocol := range []string{"2", "3"} {
@@ -27,7 +29,7 @@ func TestScriptsLikeRedis(t *testing.T) {
 			`local t = {1} table.insert(t, 2) table.insert(t, 1, 0) return {unpack(t, 2)}`,
 			`return {redis.call("get", "free") == false, redis.call("mget", "free")[1] == false}`,
 			`return redis.call("set", KEYS[1], 1.5, "nx", "px", ARGV[2] * 10)`, `return redis.call("get", KEYS[1])`,
-			`return {redis.call("del", KEYS[1]), redis.call("setnx", KEYS[1], "1.5"), redis.call("pttl", KEYS[1]), redis.call("pexpire", KEYS[1], 99500), redis.call("ttl", KEYS[1])}`,
+			`return {redis.call("del", KEYS[1]), redis.call("setnx", KEYS[1], "1.5"), redis.call("pttl", KEYS[1]), redis.call("pexpire", KEYS[1], 900000), math.ceil(redis.call("ttl", KEYS[1]) / 300)}`,
 			`return redis.call("set", KEYS[1], "1.5", "ex", 100).ok`, `return redis.call("del", KEYS[1])`,
 			`return {redis.call("set", "brief", "v"), redis.call("del", "brief")}`,
 			`return redis.call("pexpire", KEYS[1], 1.5)`, `return redis.pcall("pexpire", KEYS[1], "x")`, `return redis.pcall("pexpire", KEYS[1], "x").err`,
