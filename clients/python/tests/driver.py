@@ -166,7 +166,8 @@ class Driver:
         else:
             if key not in self.followers:
                 self.followers[key] = self.client.follow(key)
-            found = await self.call(next if self.sync else anext, self.followers[key], None)
+            follower = self.followers[key]
+            found = await (asyncio.to_thread(lambda: next(follower, None)) if self.sync else anext(follower, None))
         if found is None:
             raise holdfast.ClosedError("the follower has ended")
         listed = [{"owner": holder.owner, "value": holder.value, "token": holder.token or 0} for holder in found]
