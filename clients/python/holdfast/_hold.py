@@ -297,6 +297,8 @@ class Hold:
         """Handles the response to an extension, however late it is."""
         if (reply := call.decision) is None:
             return
+        if self.ended is None and now() >= self.until:  # `held` has been false, and must stay so
+            self._expire()
         if reply.kind == _wire.EXTEND_NOT_HELD:
             self._denied()
         elif self.ended is None:
