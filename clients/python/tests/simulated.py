@@ -8,7 +8,7 @@ import struct
 import sys
 import time
 import unittest
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any
 from unittest import mock
@@ -32,6 +32,16 @@ class Request:
     @property
     def options(self) -> int:
         return int.from_bytes(self.fields[{"R": 8, "E": 12}[self.op]:])
+
+    @property
+    def lease_ms(self) -> int:
+        """Of an acquire or an extension."""
+        return int.from_bytes(self.fields[8:12] if self.op == "E" else self.fields[:4])
+
+    @property
+    def token(self) -> int:
+        """Of a release or an extension."""
+        return int.from_bytes(self.fields[:8])
 
     def reply(self, status: str, fields: bytes = b"") -> None:
         self.link.write(self.op + status, self.id, self.key, fields)
@@ -67,6 +77,12 @@ class Link(asyncio.Protocol):
         if not self.muted and not self._transport.is_closing():
             self._transport.write(struct.pack(">I2sHI", 8 + len(key) + len(fields), kind.encode(), len(key), id) + key + fields)
 
+    def push_loss(self, token: int, letter: str) -> None:
+        self.write("L\0", 0, b"jobs", token.to_bytes(8) + letter.encode())
+
+    def push_waiters(self, token: int, waiters: int) -> None:
+        self.write("W\0", 0, b"jobs", struct.pack(">QI", token, waiters))
+
     def cut(self) -> None:
         self._transport.abort()
 
@@ -90,6 +106,11 @@ class SimulatedNode:
 
     def requests(self, ops: str) -> list[Request]:
         return [request for request in self._requests if request.op in ops and request.key != b"holdfast-ready"]
+
+    @property
+    def released(self) -> list[int]:
+        """The tokens of all releases so far."""
+        return [request.token for request in self.requests("R")]
 
     def cut_all(self) -> None:
         for link in self.links:
@@ -123,6 +144,10 @@ class SimulatedNode:
 
         self.hook = hook
 
+    def delay(self, op: str, seconds: float, times: int = 1) -> None:
+        """Answers the next requests of `op` after so many seconds."""
+        self.intercept(op, lambda request: asyncio.get_running_loop().call_later(seconds, self.answer, request), times)
+
 
 class SimulatedTest(unittest.IsolatedAsyncioTestCase):
     """The clock advances only while the event loop has nothing to do. Adding to `now` blocks the loop."""
@@ -148,7 +173,9 @@ class SimulatedTest(unittest.IsolatedAsyncioTestCase):
             if name.startswith("holdfast.") and hasattr(module, "now"):
                 self.enterContext(mock.patch.object(module, "now", loop.time))
 
-    async def connect(self, features: int = 3, grace_ms: int = 5000) -> tuple[holdfast.AsyncClient, SimulatedNode]:
+    async def connect(
+        self, features: int = 3, grace_ms: int = 5000, **options: Any
+    ) -> tuple[holdfast.AsyncClient, SimulatedNode]:
         """Returns a client with two connections to a new node. Without features it is an older node."""
         loop, node = asyncio.get_running_loop(), SimulatedNode(features, grace_ms)
         if self._client is not None:
@@ -161,7 +188,7 @@ class SimulatedTest(unittest.IsolatedAsyncioTestCase):
             await connection.hello()
 
         self.enterContext(mock.patch.object(_member.Member, "_connect", dial))
-        self._client = holdfast.AsyncClient()
+        self._client = holdfast.AsyncClient(**options)
         self.addCleanup(node.cut_all)
         self.addAsyncCleanup(self._client.close)
         await asyncio.sleep(0.01)
@@ -176,3 +203,58 @@ class SimulatedTest(unittest.IsolatedAsyncioTestCase):
 
     def assert_about(self, seconds: float, wanted: float) -> None:
         self.assertAlmostEqual(seconds, wanted, delta=0.025)
+
+    def assert_times(self, requests: list[Request], start: float, wanted: list[float]) -> None:
+        """Checks that the requests arrived so many seconds after `start`, and that there are no others."""
+        self.assertEqual(len(requests), len(wanted), [request.at - start for request in requests])
+        for request, seconds in zip(requests, wanted):
+            self.assert_about(request.at - start, seconds)
+
+
+class WatchedTest(SimulatedTest):
+    """Records what a client reports about one lock, without reading `held`. Any logged error fails the test."""
+
+    async def asyncSetUp(self) -> None:
+        await super().asyncSetUp()
+        self.enterContext(self.assertNoLogs(level="ERROR"))
+
+    async def watch(self, features: int = 3, **options: Any) -> SimulatedNode:
+        """Connects a new client that pings only for its locks. `lock` is its lock on "jobs", not yet acquired."""
+        self.events: list[tuple[float, holdfast.Event]] = []
+        self.callbacks: list[float] = []
+        events, callbacks = self.events, self.callbacks
+        self.client, node = await self.connect(
+            features, ping_interval=3000, ping_timeout=3000, observer=lambda event: events.append((self.now, event))
+        )
+        self.lock = self.client.lock("jobs", on_lost=lambda _: callbacks.append(self.now), **options)
+        self.start = self.now
+        return node
+
+    async def hold(self, features: int = 3, **options: Any) -> SimulatedNode:
+        """Like `watch`, and acquires the lock."""
+        node = await self.watch(features, **options)
+        self.assertTrue(await self.lock.acquire())
+        return node
+
+    async def give_up(self, call: Awaitable[object]) -> None:
+        """Cancels the call after 0.1 s."""
+        with self.assertRaises(TimeoutError):
+            await asyncio.wait_for(call, 0.1)
+
+    async def assert_raises_lost(self, call: Awaitable[object], reason: str) -> None:
+        with self.assertRaises(holdfast.LockLostError) as caught:
+            await call
+        self.assertEqual(caught.exception.reason, reason)
+
+    @property
+    def reported(self) -> list[str]:
+        """The kinds of the events about the lock."""
+        return [event.kind for _, event in self.events if event.key == "jobs"]
+
+    def assert_lost(self, reason: str, after: float) -> None:
+        """Checks that the observer and the callback were told of the loss once, so many seconds after the start."""
+        losses = [(at, event.error) for at, event in self.events if isinstance(event.error, holdfast.LockLostError)]
+        self.assertEqual(([error.reason for _, error in losses], len(self.callbacks)), ([reason], 1))
+        self.assert_about(losses[0][0] - self.start, after)
+        self.assert_about(self.callbacks[0] - self.start, after)
+        self.assertFalse(self.lock.held)

@@ -1,0 +1,285 @@
+"""Manual and automatic extensions, and responses that arrive after the lock has ended."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+
+import holdfast
+from holdfast._errors import DENIED, EXPIRED, HELD_TOO_LONG, LOST_REASONS
+from simulated import Request, WatchedTest
+
+AT_LEAST = 1
+
+
+class Manual(WatchedTest):
+    async def test_counts_from_its_sending(self) -> None:
+        for asked, granted, options in (20, 20, AT_LEAST), (4, 4, 0), (None, 30, AT_LEAST), (20, 15, AT_LEAST):
+            with self.subTest(asked=asked, granted=granted):
+                node = await self.hold(lease=10)
+                await asyncio.sleep(1)
+                node.intercept("E")
+                asyncio.get_running_loop().call_later(0.6, lambda: node.requests("E")[0].reply("E", (granted * 1000).to_bytes(4)))
+                await self.lock.extend(asked)
+                self.assert_about(self.lock.remaining, granted - 0.6)
+                sent = [(request.token, request.lease_ms, request.options) for request in node.requests("E")]
+                self.assertEqual(sent, [(1, (asked or 0) * 1000, options)])
+                await asyncio.sleep(60)
+                self.assert_lost(EXPIRED, 1 + granted)
+                self.assertEqual(self.reported, ["granted", "extended", "lost"])
+
+    async def test_default_lease_can_be_a_shortening(self) -> None:
+        node = await self.hold(lease=60)
+        await self.lock.extend()
+        self.assert_about(self.lock.remaining, 30)
+        self.assertEqual(node.requests("E")[0].options, 0)
+
+    async def test_unanswered_extension_only_ever_lowers_the_end(self) -> None:
+        for features, asked, wanted in (3, 2, 2), (3, 60, 10), (0, 60, 10):
+            with self.subTest(features=features, asked=asked):
+                node = await self.hold(features, lease=10)
+                node.intercept("E", times=-1)
+                await self.give_up(self.lock.extend(asked))
+                await asyncio.sleep(60)
+                self.assert_lost(EXPIRED, wanted)
+
+    async def test_is_retried_until_the_lock_ends(self) -> None:
+        cases: list[tuple[float, int, list[float]]] = [(2.5, 0, [0, 1]), (60, AT_LEAST, [0, 1, 3])]
+        for asked, options, times in cases:
+            with self.subTest(asked=asked):
+                node = await self.hold(lease=4.5)
+                node.intercept("E", times=-1)
+                await self.assert_raises_lost(self.lock.extend(asked), EXPIRED)
+                self.assert_about(self.now - self.start, min(asked, 4.5))
+                self.assert_times(node.requests("E"), self.start, times)
+                self.assertEqual({request.options for request in node.requests("E")}, {options})
+
+    async def test_without_a_connection_it_ends_with_the_lock(self) -> None:
+        node = await self.hold(lease=20)
+        node.hook = lambda _: True
+        node.cut_all()
+        await asyncio.sleep(0.01)
+        await self.assert_raises_lost(self.lock.extend(60), EXPIRED)
+        self.assert_about(self.now - self.start, 20)
+
+    async def test_refusal_leaves_the_lock_as_it_was(self) -> None:
+        node = await self.hold(lease=3, auto_extend=True)
+        node.intercept("E", lambda request: request.refuse(4))
+        with self.assertRaises(holdfast.ServerError):
+            await self.lock.extend(60)
+        self.assert_about(self.lock.remaining, 3)
+        await asyncio.sleep(1.5)
+        self.assert_times(node.requests("E"), self.start, [0, 1])
+        self.assertEqual(node.requests("E")[1].lease_ms, 3000)
+
+    async def test_a_lock_that_has_ended_fails_at_once_even_without_a_connection(self) -> None:
+        node = await self.hold()
+        await self.lock.release()
+        node.hook = lambda _: True
+        node.cut_all()
+        await asyncio.sleep(1)
+        with self.assertRaisesRegex(holdfast.NotHeldError, "released before"):
+            await self.lock.extend()
+        self.assert_about(self.now - self.start, 1)
+        self.assertEqual(node.requests("E"), [])
+
+    async def test_is_not_retried_after_the_lock_has_ended(self) -> None:
+        node = await self.hold()
+        node.intercept("E", lambda request: request.refuse(6))
+        asyncio.get_running_loop().call_later(0.1, node.links[0].push_loss, 1, "F")
+        await self.assert_raises_lost(self.lock.extend(), LOST_REASONS["F"])
+        self.assertEqual(len(node.requests("E")), 1)
+
+    async def test_at_least_never_shortens_an_own_lock(self) -> None:
+        node = await self.hold()
+        await self.client.extend("jobs", 1, 1, at_least=True)
+        self.assert_about(self.lock.remaining, 30)
+        self.assertEqual([request.options for request in node.requests("E")], [AT_LEAST])
+
+        node = await self.hold(features=0)
+        with self.assertRaisesRegex(holdfast.HoldfastError, "too old"):
+            await self.client.extend("jobs", 1, 1, at_least=True)
+        self.assertEqual(node.requests("E"), [])
+
+    async def test_late_response_does_not_take_back_what_a_later_one_has_added(self) -> None:
+        node = await self.hold(lease=10)
+        node.intercept("E")
+        await self.give_up(self.lock.extend(20))
+        await self.lock.extend(60)
+        node.answer(node.requests("E")[0])
+        await asyncio.sleep(1)
+        self.assert_about(self.lock.remaining, 59)
+
+    async def test_shortening_in_flight_stops_limiting_once_it_is_answered(self) -> None:
+        node = await self.hold()
+        node.intercept("E")
+        await self.give_up(self.lock.extend(4))
+        await self.lock.extend(60)
+        self.assert_about(self.lock.remaining, 4)
+        node.answer(node.requests("E")[0])
+        await asyncio.sleep(0.01)
+        await self.lock.extend(60)
+        self.assert_about(self.lock.remaining, 60)
+
+
+class Automatic(WatchedTest):
+    async def test_comes_after_each_third_of_the_lease(self) -> None:
+        for lease, third in (3, 1), (None, 10), (0.3, 0.1):
+            with self.subTest(lease=lease):
+                node = await self.hold(lease=lease, auto_extend=True)
+                await asyncio.sleep(3.5 * third)
+                await self.lock.release()
+                await asyncio.sleep(60)
+                self.assert_times(node.requests("E"), self.start, [third, 2 * third, 3 * third])
+                sent = {(request.lease_ms, request.options) for request in node.requests("E")}
+                self.assertEqual(sent, {((lease or 0) * 1000, AT_LEAST)})
+
+    async def test_manual_extension_sets_its_lease_and_time(self) -> None:
+        for lease in 1.5, 9:
+            with self.subTest(lease=lease):
+                node = await self.hold(lease=3, auto_extend=True)
+                await self.lock.extend(lease)
+                await asyncio.sleep(0.8 * lease)
+                self.assert_times(node.requests("E"), self.start, [0, lease / 3, 2 * lease / 3])
+                self.assertEqual({request.lease_ms for request in node.requests("E")}, {lease * 1000})
+
+    async def test_unanswered_shortening_sets_its_time(self) -> None:
+        node = await self.hold(auto_extend=True)
+        node.intercept("E")
+        await self.give_up(self.lock.extend(3))
+        await asyncio.sleep(1.4)
+        self.assert_times(node.requests("E"), self.start, [0, 1])
+
+    async def test_is_repeated_after_a_sixth_of_the_lease_within_limits(self) -> None:
+        for lease, timeout in (0.03, 0.01), (3, 0.5), (30, 1):
+            with self.subTest(lease=lease):
+                node = await self.hold(lease=lease, auto_extend=True)
+                node.intercept("E", times=-1)
+                await asyncio.sleep(60)
+                first, second, *_ = node.requests("E")
+                self.assertAlmostEqual(second.at - first.at, timeout, delta=0.003)
+                self.assert_lost(EXPIRED, lease)
+
+    async def test_outlasts_an_outage_that_is_shorter_than_the_lease(self) -> None:
+        node = await self.hold(lease=60, auto_extend=True)
+        node.intercept("H", lambda request: request.link.cut(), times=-1)
+        node.cut_all()
+        await asyncio.sleep(50)
+        node.hook = lambda _: False
+        await asyncio.sleep(30)
+        self.assertTrue(self.lock.held)
+
+    async def test_leaves_no_task_behind_in_an_outage(self) -> None:
+        for lease, ended_after in (3, 3), (90, 40):  # by its expiry, and by a release that comes during a try
+            with self.subTest(lease=lease):
+                node = await self.hold(lease=lease, auto_extend=True)
+                node.intercept("H", lambda request: request.link.cut(), times=-1)
+                node.cut_all()
+                await asyncio.sleep(lease / 3 + 0.1)
+                self.assertEqual(len(self.renewals()), 1)
+                if lease > ended_after:
+                    await self.give_up(self.lock.release())
+                await asyncio.sleep(self.start + ended_after + 0.1 - self.now)
+                self.assertEqual(self.renewals(), [])
+
+    def renewals(self) -> list[str]:
+        return [repr(task) for task in asyncio.all_tasks() if "Hold._renew" in repr(task)]
+
+    async def test_is_not_retried_after_the_lock_has_ended(self) -> None:
+        node = await self.hold(lease=3, auto_extend=True)
+        node.intercept("E", lambda request: request.link.push_loss(1, "F"))
+        await asyncio.sleep(10)
+        self.assertEqual(len(node.requests("E")), 1)
+
+    async def test_is_not_retried_after_a_manual_extension(self) -> None:
+        node = await self.hold(lease=3, auto_extend=True)
+        node.intercept("E")
+        await asyncio.sleep(1.1)
+        await self.lock.extend(60)
+        await asyncio.sleep(5)
+        self.assertEqual([request.op for request in node.requests("AE")], ["A", "E", "E"])
+
+    async def test_goes_on_after_the_program_has_cancelled_its_task(self) -> None:
+        node = await self.hold(lease=3, auto_extend=True)
+        node.intercept("E")
+        before = asyncio.all_tasks()
+        await asyncio.sleep(1.1)
+        (renewal,) = asyncio.all_tasks() - before
+        renewal.cancel()
+        await asyncio.sleep(0.5)
+        self.assert_times(node.requests("E"), self.start, [1, 1.2])
+
+    async def test_reports_a_denial_at_once(self) -> None:
+        node = await self.hold(lease=3, auto_extend=True)
+        node.intercept("E", lambda request: request.reply("N"))
+        await asyncio.sleep(10)
+        self.assert_lost(DENIED, 1)
+        self.assertEqual([request.op for request in node.requests("ER")], ["E"])
+
+    async def test_last_one_asks_only_for_the_rest_of_the_longest_hold(self) -> None:
+        for lease in 30, None:
+            with self.subTest(lease=lease):
+                node = await self.hold(lease=lease, auto_extend=True, max_hold=45)
+                await asyncio.sleep(100)
+                self.assert_times(node.requests("E"), self.start, [10, 20])
+                first, last = node.requests("E")
+                self.assertEqual(first.lease_ms, (lease or 0) * 1000)
+                self.assert_about(last.lease_ms / 1000, 25)
+                self.assert_lost(HELD_TOO_LONG, 45)
+                self.assert_times(node.requests("R"), self.start, [45])
+
+    async def test_short_lease_is_kept_until_the_longest_hold_is_near(self) -> None:
+        node = await self.hold(lease=3, auto_extend=True, max_hold=10)
+        await asyncio.sleep(5.5)
+        self.assertEqual([request.lease_ms for request in node.requests("E")], [3000] * 5)
+
+
+class AfterTheEnd(WatchedTest):
+    async def test_extension_that_succeeds_after_the_client_gave_up_is_released(self) -> None:
+        node = await self.hold(lease=0.5)
+        node.delay("E", 0.8)
+        await self.assert_raises_lost(self.lock.extend(60), EXPIRED)
+        self.assertEqual(node.released, [])
+        await asyncio.sleep(1)
+        self.assert_lost(EXPIRED, 0.5)
+        self.assertEqual((self.client.status().held, node.released, self.reported), (0, [1], ["granted", "lost"]))
+
+    async def test_response_does_not_revive_a_lock_that_has_read_as_expired(self) -> None:
+        """The event loop reads its sockets before it runs the timers that are due."""
+        node = await self.hold(lease=0.5)
+        node.intercept("E")
+        await self.give_up(self.lock.extend(60))
+        node.answer(node.requests("E")[0])
+        self.now += 0.5
+        self.assertFalse(self.lock.held)
+        await asyncio.sleep(0.01)
+        self.assert_lost(EXPIRED, 0.6)
+        self.assertEqual(node.released, [1])
+
+    async def test_other_outcomes_change_nothing_after_the_client_gave_up(self) -> None:
+        outcomes: dict[str, Callable[[Request], None]] = {
+            "error": lambda request: request.refuse(6),
+            "denial": lambda request: request.reply("N"),
+            "dropped": lambda request: request.link.cut(),
+        }
+        for name, respond in outcomes.items():
+            with self.subTest(name):
+                node = await self.hold(lease=0.5)
+                node.intercept("E")
+                await self.assert_raises_lost(self.lock.extend(60), EXPIRED)
+                respond(node.requests("E")[0])
+                await asyncio.sleep(1)
+                self.assert_lost(EXPIRED, 0.5)
+                self.assertEqual(node.released, [])
+
+    async def test_response_changes_nothing_after_a_release(self) -> None:
+        for status in "EN":
+            with self.subTest(status):
+                node = await self.hold(auto_extend=True, max_hold=20)
+                node.intercept("E")
+                await self.give_up(self.lock.extend(60))
+                await self.lock.release()
+                await asyncio.sleep(30)
+                node.requests("E")[0].reply(status, (60_000).to_bytes(4))
+                await asyncio.sleep(100)
+                self.assertEqual((self.lock.held, node.released, self.reported), (False, [1], ["granted", "released"]))
