@@ -1,31 +1,11 @@
 // Delayed, repeated and reordered requests never leave the client counting on a lock that the server may have ended.
 
 import assert from "node:assert/strict";
-import { test } from "node:test";
-import { NOWHERE, simulate, sleep } from "./simulated.js";
+import { abort, assertAbout, heldFor, NOWHERE, simulated, sleep } from "./simulated.js";
 
 const BOUND = { leaseMs: 3_600_000, bound: true };
 const ticket = Buffer.from("0123456789abcdef");
 const CONDITIONAL = 2;
-
-const simulated = (name, how, work) => test(name, () => simulate(how, work));
-
-function assertAbout(ms, wantedMs) {
-  assert.ok(Math.abs(ms - wantedMs) < 25, `${ms} ms, want ${wantedMs}`);
-}
-
-async function heldFor(lock, limitMs = 100_000) {
-  const began = performance.now();
-  while (lock.held && performance.now() - began < limitMs) await sleep(10);
-  return performance.now() - began;
-}
-
-/** Aborts an operation after 100 ms. */
-async function abort(operation) {
-  const controller = new AbortController();
-  setTimeout(() => controller.abort(), 100);
-  await assert.rejects(operation(controller.signal), { name: "AbortError" });
-}
 
 // Extensions.
 

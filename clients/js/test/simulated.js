@@ -1,7 +1,9 @@
 // A client and a node in virtual time, connected in memory, so that timing is exact on any machine.
 
+import assert from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import net from "node:net";
+import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Client } from "../src/index.js";
 
@@ -41,6 +43,15 @@ export class Link extends EventEmitter {
     this.destroyed = true;
   }
 
+  /** Pushes the loss of the lock with `token`, for the reason `letter`. */
+  pushLoss(token, letter) {
+    this.respond("L\0", 0, "jobs", Buffer.concat([pack([8, token]), Buffer.from(letter)]));
+  }
+
+  pushWaiters(token, waiters) {
+    this.respond("W\0", 0, "jobs", pack([8, token], [4, waiters]));
+  }
+
   respond(kind, id, key, fields) {
     if (this.muted || this.destroyed) return;
     const header = [pack([4, 8 + key.length + fields.length]), Buffer.from(kind), pack([2, key.length], [4, id])];
@@ -59,6 +70,16 @@ class Request {
     this.key = frame.toString("utf8", 12, end);
     this.fields = frame.subarray(end);
     this.options = this.fields[this.op === "E" ? 12 : 8] ?? 0;
+  }
+
+  /** Of an acquire or an extension. */
+  get leaseMs() {
+    return this.fields.readUInt32BE(this.op === "E" ? 8 : 0);
+  }
+
+  /** Of a release or an extension. */
+  get token() {
+    return Number(this.fields.readBigUInt64BE());
   }
 
   reply(status, fields = Buffer.alloc(0)) {
@@ -101,6 +122,16 @@ export class SimulatedNode {
     else if (op === "A") request.reply("A", pack([8, this.token], [4, fields.readUInt32BE(0) || 30_000]));
     else if (op === "E") request.reply("E", pack([4, fields.readUInt32BE(8) || 30_000]));
     else request.reply(op);
+  }
+
+  /** The tokens of all releases so far. */
+  get released() {
+    return this.requests("R").map(({ token }) => token);
+  }
+
+  /** Answers the next requests of `op` after `ms`. */
+  delay(op, ms, times = 1) {
+    this.intercept(op, (request) => setTimeout(() => this.answer(request), ms), times);
   }
 
   /** Passes the next requests of `op` to `action` instead of answering them. */
@@ -163,4 +194,42 @@ export async function simulate({ features = 3, graceMs = 5000, ...options }, wor
     globalThis.setTimeout = real.setTimeout;
     globalThis.clearTimeout = real.clearTimeout;
   }
+}
+
+/** Defines a test that runs in `simulate`. */
+export const simulated = (name, how, work) => test(name, () => simulate(how, work));
+
+export function assertAbout(ms, wantedMs) {
+  assert.ok(Math.abs(ms - wantedMs) < 25, `${ms} ms, want ${wantedMs}`);
+}
+
+export async function heldFor(lock, limitMs = 100_000) {
+  const began = performance.now();
+  while (lock.held && performance.now() - began < limitMs) await sleep(10);
+  return performance.now() - began;
+}
+
+/** Aborts an operation after 100 ms. */
+export async function abort(operation) {
+  const controller = new AbortController();
+  setTimeout(() => controller.abort(), 100);
+  await assert.rejects(operation(controller.signal), { name: "AbortError" });
+}
+
+/** Checks that `requests` arrived at these times after `start`, and that there are no others. */
+export function assertTimes(requests, start, wantedMs) {
+  const times = requests.map(({ at }) => Math.round(at - start));
+  assert.ok(times.length === wantedMs.length && times.every((ms, i) => Math.abs(ms - wantedMs[i]) < 25), `${times}, want ${wantedMs}`);
+}
+
+/** Acquires "jobs", and records in `losses` the reason and the time of each call of onLost. It never reads `held`. */
+export async function watched(client, options) {
+  const losses = [];
+  const start = performance.now();
+  const lock = await client.acquire("jobs", { ...options, onLost: ({ reason }) => losses.push({ reason, at: performance.now() }) });
+  const assertLost = (reason, afterMs) => {
+    assert.deepEqual(losses.map((loss) => loss.reason), [reason]);
+    assertAbout(losses[0].at - start, afterMs);
+  };
+  return { lock, losses, start, assertLost };
 }
