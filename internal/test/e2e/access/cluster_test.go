@@ -1,10 +1,14 @@
 package access
 
 import (
+	"cmp"
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"html"
 	"io"
+	"maps"
+	"net"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -63,6 +67,9 @@ type cluster struct {
 	ownerOnly       bool
 	http            *http.Client // follows no redirect
 	fixtures        atomic.Int64 // the number made so far
+
+	shared      *fixture // for the operations that do not reach the lock table
+	sharedState string
 }
 
 func startCluster(t *testing.T, ownerOnly bool, env ...string) *cluster {
@@ -72,17 +79,24 @@ func startCluster(t *testing.T, ownerOnly bool, env ...string) *cluster {
 		"HOLDFAST_SUSPICION=30s", "HOLDFAST_REPLICATION=ack", "HOLDFAST_HTTP_STANDBY=forward", "HOLDFAST_NATIVE_STANDBY=forward",
 		"HOLDFAST_TOKENS_FILE=" + tokensFile(t), fmt.Sprint("HOLDFAST_OWNER_ONLY=", ownerOnly),
 	}, env...)
-	c := &cluster{ownerOnly: ownerOnly, http: &http.Client{
-		Transport: &http.Transport{MaxIdleConnsPerHost: 8}, Timeout: harness.Timeout,
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}
-	t.Cleanup(c.http.CloseIdleConnections)
+	c := &cluster{ownerOnly: ownerOnly, http: newHTTPClient(t, nil)}
 	c.active = harness.StartServer(t, harness.Holdfastd, append(env, "HOLDFAST_NODE=n1", "HOLDFAST_HTTP_ADDR="+addrs[0], "HOLDFAST_NATIVE_ADDR="+harness.ReserveAddr(t))...)
 	c.standby = harness.StartServer(t, harness.Holdfastd, append(env, "HOLDFAST_NODE=n2", "HOLDFAST_HTTP_ADDR="+addrs[1], "HOLDFAST_NATIVE_ADDR="+harness.ReserveAddr(t))...)
 	harness.Poll(t, "a standby in sync, and the current cluster version", func() bool {
 		return c.do(t, c.standby, "GET /readyz", nil).status == http.StatusOK &&
 			c.do(t, c.standby, "POST /v1/acquire?key=first&shared=1&value=v", tokenHeader(operator)).status == http.StatusOK
 	})
+	c.shared = c.newFixture(t)
+	c.sharedState = c.shared.state(t)
+	return c
+}
+
+func newHTTPClient(t *testing.T, dial func(ctx context.Context, network, addr string) (net.Conn, error)) *http.Client {
+	c := &http.Client{
+		Transport: &http.Transport{DialContext: dial}, Timeout: harness.Timeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	t.Cleanup(c.CloseIdleConnections)
 	return c
 }
 
@@ -105,15 +119,17 @@ func (c *cluster) do(t *testing.T, to *harness.Server, request string, header ht
 	target, form, hasForm := strings.Cut(rest, " ")
 	r, err := http.NewRequest(method, "http://"+to.HTTPAddr+target, strings.NewReader(form))
 	check(t, err)
-	for name, values := range header {
-		r.Header[name] = values
-	}
+	maps.Copy(r.Header, header)
+	r.Host = cmp.Or(header.Get("Host"), r.Host)
 	if hasForm {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
 	response, err := c.http.Do(r)
 	check(t, err)
 	defer response.Body.Close()
+	if response.StatusCode == http.StatusSwitchingProtocols {
+		return httpResponse{status: response.StatusCode}
+	}
 	body, err := io.ReadAll(response.Body)
 	check(t, err)
 	return httpResponse{response.StatusCode, response.Header, unescape(string(body))}

@@ -49,6 +49,22 @@ func (c *cluster) newFixture(t *testing.T) *fixture {
 	return f
 }
 
+// fixtureFor returns a new fixture if op reaches the lock table, and otherwise the shared one.
+func (c *cluster) fixtureFor(t *testing.T, op operation) *fixture {
+	if op.op == 0 {
+		return c.shared
+	}
+	return c.newFixture(t)
+}
+
+// stateFor is state, but spares the requests for the shared fixture, which is compared only once.
+func (f *fixture) stateFor(t *testing.T, op operation) string {
+	if op.op == 0 {
+		return ""
+	}
+	return f.state(t)
+}
+
 // fill replaces the placeholders in a request or an expected response.
 func (f *fixture) fill(text string) string {
 	return strings.NewReplacer(

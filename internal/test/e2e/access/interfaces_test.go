@@ -142,7 +142,7 @@ func (c *cluster) doWithHead(t *testing.T, to *harness.Server, request string, h
 // overSocket sends the request with the ID 1. For operations that are silent on success, it adds a
 // ping with the ID 2.
 func overSocket(to *harness.Server, inHello bool) sender {
-	return func(t *testing.T, _ *fixture, who credential, request string) string {
+	return func(t *testing.T, f *fixture, who credential, request string) string {
 		op, fields, _ := strings.Cut(request, " ")
 		header, messages := tokenHeader(who), []string{fmt.Sprintf(`{"op":%q,"id":1%s}`, op, fields)}
 		if inHello {
@@ -151,16 +151,16 @@ func overSocket(to *harness.Server, inHello bool) sender {
 		if strings.HasSuffix(op, "watch") {
 			messages = append(messages, `{"op":"ping","id":2}`)
 		}
-		return exchange(t, to, header, messages...)
+		return f.cluster.exchange(t, to, header, messages...)
 	}
 }
 
 // exchange opens a WebSocket and sends messages. It returns the first response, or else the reason
 // why the socket was refused or closed.
-func exchange(t *testing.T, to *harness.Server, header http.Header, messages ...string) string {
+func (c *cluster) exchange(t *testing.T, to *harness.Server, header http.Header, messages ...string) string {
 	ctx, cancel := context.WithTimeout(t.Context(), harness.Timeout)
 	defer cancel()
-	socket, response, err := websocket.Dial(ctx, "ws://"+to.HTTPAddr+"/v1/ws", &websocket.DialOptions{HTTPHeader: header})
+	socket, response, err := websocket.Dial(ctx, "ws://"+to.HTTPAddr+"/v1/ws", &websocket.DialOptions{HTTPClient: c.http, HTTPHeader: header})
 	if err != nil && response != nil {
 		body, _ := io.ReadAll(response.Body)
 		return fmt.Sprintf("%d %s", response.StatusCode, unescape(string(body)))

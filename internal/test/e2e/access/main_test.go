@@ -3,6 +3,7 @@ package access
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
 
 	"holdfast/internal/test/harness"
@@ -11,6 +12,10 @@ import (
 const repoRoot = "../../../.."
 
 func TestMain(m *testing.M) {
+	if len(os.Args) == 3 && os.Args[1] == goClientArg {
+		runGoClient(os.Args[2])
+		return
+	}
 	os.Exit(harness.WithPrograms(m, harness.Holdfastd, harness.Holdfast).Run())
 }
 
@@ -27,4 +32,11 @@ func check(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// awaitLog waits for a line in a node's log that matches pattern.
+func awaitLog(t *testing.T, n *harness.Server, pattern string) {
+	t.Helper()
+	matches := regexp.MustCompile(pattern).MatchString
+	n.Log.AwaitLine(t, pattern, 0, func(l harness.Line) bool { return matches(l.Text) })
 }

@@ -1,6 +1,8 @@
 package access
 
 import (
+	"slices"
+
 	"holdfast/internal/locks"
 	"holdfast/wire"
 )
@@ -170,6 +172,8 @@ var dashboardOperations = []operation{
 	{"POST /ui/force key=$HELD&typed=$HELD&token=$TOKEN&reason=r", operateKey, "done=forced", changes, locks.OpForce},
 	{"POST /ui/remove key=$HELD&ticket=$WAITTICKET&reason=r", operateKey, "done=removed", changes, locks.OpRemoveWaiter},
 }
+
+var httpOperations = slices.Concat(apiOperations, dashboardOperations)
 
 // signInOperation takes its auth token from the form.
 var signInOperation = operation{"POST /ui/login", readAny, "303 /", keeps, 0}

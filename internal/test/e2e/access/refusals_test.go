@@ -33,6 +33,9 @@ func TestRefusals(t *testing.T) {
 					}
 				}
 			}
+			if got := c.shared.state(t); got != c.sharedState {
+				t.Errorf("the views changed\n%sto\n%s", c.sharedState, got)
+			}
 			for _, log := range []string{c.active.Log.Text(), c.standby.Log.Text()} {
 				if leak := regexp.MustCompile(`.*(` + secretPrefix + `|` + clusterSecret + `|holdfast_session).*`).FindString(log); leak != "" {
 					t.Errorf("a secret is in the log: %s", leak)
@@ -104,8 +107,8 @@ func (r rule) variations(w wording, ownerOnly bool) []variation {
 
 func (c *cluster) testOperation(t *testing.T, via clientInterface, op operation) {
 	allowed := []variation{{what: "the control", who: op.control()}}
-	f := c.newFixture(t)
-	before := f.state(t)
+	f := c.fixtureFor(t, op)
+	before := f.stateFor(t, op)
 	for _, v := range op.variations(via.wording, c.ownerOnly) {
 		if v.status == "" {
 			allowed = append(allowed, v)
@@ -121,19 +124,19 @@ func (c *cluster) testOperation(t *testing.T, via clientInterface, op operation)
 		if strings.Contains(got, f.value) || strings.Contains(got, secretPrefix) {
 			t.Errorf("%s: the refusal reveals the value or the auth token: %q", v.what, got)
 		}
-		if after := f.state(t); after != before {
+		if after := f.stateFor(t, op); after != before {
 			t.Fatalf("%s: the refused request changed\n%sto\n%s", v.what, before, after)
 		}
 	}
 	for i, v := range allowed {
-		if i > 0 && op.op != 0 {
-			f = c.newFixture(t)
-			before = f.state(t)
+		if i > 0 {
+			f = c.fixtureFor(t, op)
+			before = f.stateFor(t, op)
 		}
 		if got := via.send(t, f, v.who, f.fill(op.request)); !strings.Contains(got, f.fill(op.success)) {
 			t.Errorf("%s: got %.500q, want %q", v.what, got, f.fill(op.success))
 		}
-		if after := f.state(t); (after != before) != op.changes {
+		if after := f.stateFor(t, op); (after != before) != op.changes {
 			t.Fatalf("%s: the state went from\n%sto\n%s", v.what, before, after)
 		}
 	}
@@ -172,15 +175,15 @@ func TestEveryOperationHasARow(t *testing.T) {
 	for _, name := range redisproxy.KeyCommands() {
 		needWord("Redis command", name, redisOperations)
 	}
-	httpOperations := slices.Concat(apiOperations, dashboardOperations, []operation{signInOperation})
+	rows := append(slices.Clone(httpOperations), signInOperation)
 	for _, route := range routes(t) {
 		pattern := regexp.MustCompile(`\{\w+\}`).ReplaceAllString(strings.Replace(route, "HEAD ", "GET ", 1), `[^/]+`)
 		matches := regexp.MustCompile(`^` + pattern + `($|[? ])`).MatchString
-		need("route", route, httpOperations, func(op operation) bool { return matches(op.request) })
+		need("route", route, rows, func(op operation) bool { return matches(op.request) })
 	}
 	for op := locks.Op(1); int(op) < locks.NumOps; op++ {
 		if !slices.Contains(nodeOperations, op) {
-			need("table operation", op.String(), slices.Concat(nativeOperations, httpOperations), func(row operation) bool { return row.op == op })
+			need("table operation", op.String(), slices.Concat(nativeOperations, rows), func(row operation) bool { return row.op == op })
 		}
 	}
 }

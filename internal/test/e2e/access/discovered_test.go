@@ -1,0 +1,108 @@
+package access
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"holdfast/internal/test/harness"
+)
+
+// frontedCluster is two plaintext nodes that advertise the addresses of fronts. The standby redirects.
+type frontedCluster struct {
+	active, standby          *harness.Server
+	activeNative, activeHTTP string // the advertised addresses, at which a test starts fronts
+}
+
+func startFrontedCluster(t *testing.T) *frontedCluster {
+	addrs := []string{harness.ReserveAddr(t), harness.ReserveAddr(t)}
+	start := func(name, addr, native, http string) *harness.Server {
+		return harness.StartServer(t, harness.Holdfastd, "HOLDFAST_PEERS=n1=http://"+addrs[0]+",n2=http://"+addrs[1], "HOLDFAST_CLUSTER_SECRET="+clusterSecret,
+			"HOLDFAST_SUSPICION=30s", "HOLDFAST_AUTH_TOKEN="+clientToken, "HOLDFAST_NODE="+name, "HOLDFAST_HTTP_ADDR="+addr,
+			"HOLDFAST_ADVERTISE_NATIVE="+native, "HOLDFAST_ADVERTISE_HTTP=https://"+http)
+	}
+	c := &frontedCluster{activeNative: harness.ReserveAddr(t), activeHTTP: harness.ReserveAddr(t)}
+	c.active = start("n1", addrs[0], c.activeNative, c.activeHTTP)
+	c.standby = start("n2", addrs[1], harness.ReserveAddr(t), harness.ReserveAddr(t))
+	awaitStatus(t, http.DefaultClient, "http://"+c.standby.HTTPAddr+"/readyz")
+	return c
+}
+
+// awaitStatus waits until a GET of url has the status 200.
+func awaitStatus(t *testing.T, client *http.Client, url string) {
+	t.Helper()
+	harness.Poll(t, url, func() bool {
+		response, err := client.Get(url)
+		return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
+	})
+}
+
+// The address that a standby redirects to is verified like one that the user gave.
+func TestCertificateOfARedirectTarget(t *testing.T) {
+	t.Parallel()
+	forEach(t, slices.Concat(libraries, commands[1:3]), func(t *testing.T, p program) {
+		cas, c := newAuthorities(t), startFrontedCluster(t)
+		given := startFront(t, "127.0.0.1:0", cas.issue(t, noDefect, "localhost"), dialPlain(p.portOf(c.standby)))
+		target := map[bool]string{false: c.activeNative, true: c.activeHTTP}[p.usesHTTP()]
+		for _, d := range defects { // the wrong names include the one that the user gave
+			t.Run(d.name, func(t *testing.T) {
+				f := startFront(t, target, cas.issue(t, d, "127.0.0.1"), dialPlain(p.portOf(c.active)))
+				s := way{source: fromEnvironment, host: "localhost"}.settings(cas, given.addr)
+				if p.name == "JavaScript" && d != noDefect { // it reports no reason for an address that it was not given
+					process := p.start(t, s)
+					harness.Poll(t, "the end of a connection", func() bool { return f.count(&f.ended, 0) > 0 })
+					process.Kill()
+				} else {
+					p.run(t, s, d.reason)
+				}
+				p.expectOutcome(t, f, d)
+			})
+		}
+	})
+}
+
+// The CLI verifies the other port of a node like the one that the user gave.
+func TestCertificateOfTheOtherPort(t *testing.T) {
+	t.Parallel()
+	programs := []program{cli("ls -o json", "--addr=", `^[{\[]`, false), cli("acquire k --shared", "--http=", `^\d+$`, false)}
+	forEach(t, programs, func(t *testing.T, p program) {
+		cas, c := newAuthorities(t), startFrontedCluster(t)
+		given := startFront(t, "127.0.0.1:0", cas.issue(t, noDefect, "localhost"), dialPlain(p.portOf(c.active)))
+		target, backend := c.activeHTTP, c.active.HTTPAddr
+		if p.usesHTTP() {
+			target, backend = c.activeNative, c.active.NativeAddr
+		}
+		for _, d := range defects {
+			t.Run(d.name, func(t *testing.T) {
+				f := startFront(t, target, cas.issue(t, d, "127.0.0.1"), dialPlain(backend))
+				p.run(t, way{source: fromOptions, host: "localhost"}.settings(cas, given.addr), d.reason)
+				p.expectOutcome(t, f, d)
+			})
+		}
+	})
+}
+
+// A client that may follow no redirect reaches the active node only at an address that it was given.
+// TestCertificateOfARedirectTarget has the control case.
+func TestOnlyConfiguredAddresses(t *testing.T) {
+	t.Parallel()
+	forEach(t, libraries, func(t *testing.T, p program) {
+		cas, c := newAuthorities(t), startFrontedCluster(t)
+		pair := cas.issue(t, noDefect, "127.0.0.1")
+		standby := startFront(t, "127.0.0.1:0", pair, dialPlain(c.standby.NativeAddr))
+		advertised := startFront(t, c.activeNative, pair, dialPlain(c.active.NativeAddr))
+		s := ways[0].settings(cas, standby.addr)
+		s.OnlyConfigured = true
+		process := p.start(t, s)
+		process.Log.Next(t, "the standby's role", func(l harness.Line) bool { return strings.Contains(l.Text, "standby") })
+		for range 4 { // the program has kept trying
+			process.Log.Next(t, "another report", func(harness.Line) bool { return true })
+		}
+		process.Kill()
+		standby.expectSecrets(t, clientToken)
+		if advertised.stop(); advertised.connections > 0 {
+			t.Errorf("%d connections to the advertised address", advertised.connections)
+		}
+	})
+}
