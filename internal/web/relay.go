@@ -31,8 +31,10 @@ func (s *Server) dialActive(ctx context.Context, r *http.Request, protocol strin
 	s.addForwardHeaders(header, r)
 	dialCtx, cancelDial := context.WithTimeout(ctx, relayHandshakeTimeout)
 	defer cancelDial()
+	// A redirect would take the signature, the cookies and then the client's hello to another address.
+	client := &http.Client{Transport: s.forwardTransport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	conn, _, err := websocket.Dial(dialCtx, target.Scheme+"://"+target.Host+r.URL.RequestURI(), &websocket.DialOptions{
-		HTTPClient: &http.Client{Transport: s.forwardTransport}, HTTPHeader: header, Subprotocols: []string{protocol},
+		HTTPClient: client, HTTPHeader: header, Subprotocols: []string{protocol},
 	})
 	if err != nil {
 		closeConn()
