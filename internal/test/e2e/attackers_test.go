@@ -49,11 +49,8 @@ type attacker struct {
 	firstDisconnect chan struct{} // closed at the first disconnect in reconnectLoop
 }
 
-// TestAttacker is the child process of TestAttacks. Without -attacker it does nothing.
-func TestAttacker(t *testing.T) {
-	if *attackName == "" {
-		return
-	}
+// runAttacker is the child process of TestAttacks.
+func runAttacker(t *testing.T) {
 	a := &attacker{t: t, firstDisconnect: make(chan struct{}), target: &daemon{t: t, nativeAddr: os.Getenv("HOLDFAST_ADDRS"), baseURL: os.Getenv("HOLDFAST_HTTP_ADDRS")}}
 	ctx, stop := context.WithCancel(t.Context())
 	for _, attack := range attacks {

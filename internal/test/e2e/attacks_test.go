@@ -23,6 +23,10 @@ var attackDuration = flag.Duration("attack", time.Second, "how long TestAttacks 
 // bounded. The attacker is a separate process. With TEST_ALONE=1 it has the lowest priority, so that
 // the test measures the server and not competition for the CPUs. Beside other tests it would starve.
 func TestAttacks(t *testing.T) {
+	if *attackName != "" {
+		runAttacker(t)
+		return
+	}
 	t.Parallel()
 	harness.Slow(t)
 	for _, attack := range attacks {
@@ -57,7 +61,7 @@ func (d *daemon) startAttack(name string) (stop func() (operations, disconnects 
 	if harness.Alone() {
 		niceness = "19"
 	}
-	cmd := exec.Command("nice", "-n", niceness, os.Args[0], "-test.run=^TestAttacker$", "-attacker="+name, "-attack="+attackDuration.String())
+	cmd := exec.Command("nice", "-n", niceness, os.Args[0], "-test.run=^TestAttacks$", "-attacker="+name, "-attack="+attackDuration.String())
 	cmd.Env = append(os.Environ(), "HOLDFAST_ADDRS="+d.nativeAddr, "HOLDFAST_HTTP_ADDRS="+d.baseURL)
 	in, err := cmd.StdinPipe()
 	if err != nil {

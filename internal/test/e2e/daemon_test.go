@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 // daemon is a running holdfastd.
 type daemon struct {
 	*harness.Process
-	t              *testing.T
+	t              testing.TB
 	nativeAddr     string // address of the TCP port
 	baseURL        string // base URL of the HTTP port
 	httpClient     *http.Client
@@ -47,7 +47,7 @@ var loadContract = sync.OnceValues(func() (*webtest.Contract, error) { return we
 
 // startDaemon runs holdfastd on free ports until the test ends. Its HTTP client validates every
 // response against the OpenAPI document.
-func startDaemon(t *testing.T, env ...string) *daemon {
+func startDaemon(t testing.TB, env ...string) *daemon {
 	t.Helper()
 	contract, err := loadContract()
 	if err != nil {

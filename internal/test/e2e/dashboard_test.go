@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -28,7 +27,7 @@ func keyName(i int) string { return fmt.Sprintf("app/%03d/job-%07d", i%997, i) }
 
 // populateLocks acquires keys from 20 clients and queues the waiters on the first keys, about 100
 // on each.
-func populateLocks(t *testing.T, addr string, keys, waiters int) {
+func populateLocks(t testing.TB, addr string, keys, waiters int) {
 	t.Helper()
 	const owners, perWrite, perConn = 20, 1000, 20_000
 	for owner := range owners {
@@ -63,7 +62,7 @@ func populateLocks(t *testing.T, addr string, keys, waiters int) {
 }
 
 // loadPage fetches a dashboard page and returns the load time and the body.
-func loadPage(t *testing.T, d *daemon, path string) (took time.Duration, body string) {
+func loadPage(t testing.TB, d *daemon, path string) (took time.Duration, body string) {
 	t.Helper()
 	r, err := http.NewRequest("GET", d.baseURL+path, nil)
 	if err != nil {
@@ -134,90 +133,6 @@ func TestDashboardWithManyKeys(t *testing.T) {
 			}
 		}
 	}
-}
-
-// Locks are served while the dashboard lists many keys. -strict runs long enough for the logged
-// latencies to be meaningful. Rounds with and without the dashboard alternate and their medians are
-// compared, so other load on the machine affects both alike.
-func TestLocksWhileTheDashboardIsOpen(t *testing.T) {
-	t.Parallel()
-	d := startDaemon(t)
-	populateLocks(t, d.nativeAddr, *dashboardKeys, *dashboardKeys/10)
-	for _, load := range []struct {
-		pause  time.Duration
-		rounds int
-	}{{time.Millisecond, 7}, {0, 2}} {
-		length := 2 * time.Second
-		if !*strictTiming {
-			load.rounds, length = 1, 100*time.Millisecond
-		}
-		var alone, watched latencyRounds
-		for range load.rounds {
-			alone.add(timeLockPairs(t, d, length, load.pause))
-			stop, stopped := make(chan struct{}), make(chan struct{})
-			go func() {
-				defer close(stopped)
-				refreshLockList(t, d, stop)
-			}()
-			watched.add(timeLockPairs(t, d, length, load.pause))
-			close(stop)
-			<-stopped
-		}
-		before, during := median(alone.p99), median(watched.p99)
-		t.Logf("an acquire and its release, %v between two: p99 %v alone, %v while the dashboard is open (%+.0f %%); medians %v and %v",
-			load.pause, before, during, 100*(float64(during)/float64(before)-1), median(alone.p50), median(watched.p50))
-	}
-}
-
-// latencyRounds holds the p50 and p99 latency of each measurement round.
-type latencyRounds struct{ p50, p99 []time.Duration }
-
-func (r *latencyRounds) add(took []time.Duration) {
-	slices.Sort(took)
-	r.p50, r.p99 = append(r.p50, took[len(took)/2]), append(r.p99, took[len(took)*99/100])
-}
-
-func median(all []time.Duration) time.Duration {
-	sorted := slices.Sorted(slices.Values(all))
-	return sorted[len(sorted)/2]
-}
-
-// refreshLockList loads the lock list once a second, as an open dashboard page does.
-func refreshLockList(t *testing.T, d *daemon, stop chan struct{}) {
-	for {
-		loadPage(t, d, "/ui/locks?sort=held_for&q=*7*")
-		select {
-		case <-stop:
-			return
-		case <-time.After(time.Second):
-		}
-	}
-}
-
-// timeLockPairs acquires and releases locks on four connections, pausing after each pair, and
-// returns the duration of every pair.
-func timeLockPairs(t *testing.T, d *daemon, length, pause time.Duration) (all []time.Duration) {
-	const conns = 4
-	var mu sync.Mutex
-	var group sync.WaitGroup
-	for i := range conns {
-		c := harness.Dial(t, d.nativeAddr, "")
-		group.Go(func() {
-			var took []time.Duration
-			for end := time.Now().Add(length); time.Now().Before(end); {
-				began := time.Now()
-				granted := c.RoundTrip(harness.Acquire(fmt.Sprint("pair/", i), time.Minute))
-				c.RoundTrip(harness.Release(fmt.Sprint("pair/", i), granted.Token))
-				took = append(took, time.Since(began))
-				time.Sleep(pause)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			all = append(all, took...)
-		})
-	}
-	group.Wait()
-	return all
 }
 
 func toMilliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
