@@ -29,6 +29,19 @@ func (v version) atVersion0() []string {
 	return nil
 }
 
+// atVersion1 returns the settings that keep v, which has a cluster version, from going above 1.
+func (v version) atVersion1() []string {
+	if v.maxClusterVersion() > 1 {
+		return []string{holdVersion1}
+	}
+	return nil
+}
+
+// supportsLatestClusterVersion reports whether a rollback to v needs no version to be held.
+func (v version) supportsLatestClusterVersion() bool {
+	return v.maxClusterVersion() == currentVersion.maxClusterVersion()
+}
+
 // A journal that was written with the version held at one that the release supports opens in the
 // release. After the version has risen above that, the release refuses to start and leaves the journal
 // intact.
@@ -53,12 +66,17 @@ func testRollbackOfJournal(t *testing.T, released version) {
 		n.populateCrowd(want)
 		n.stop(syscall.SIGKILL)
 		run("held1/", currentVersion, holdVersion1) // its snapshot has the crowd
-		run("back1/", released)
+		run("back1/", released, released.atVersion1()...)
 		failure = releaseTooOld
 	}
 	run("raised/", currentVersion)
-	n.start(released)
-	n.awaitFailure(failure)
+	if released.supportsLatestClusterVersion() {
+		run("raised-again/", currentVersion) // its snapshot splits the crowd
+		run("back-raised/", released)
+	} else {
+		n.start(released)
+		n.awaitFailure(failure)
+	}
 	n.start(currentVersion, holdVersion)
 	n.awaitFailure(versionTooHigh)
 	run("after/", currentVersion)
@@ -77,7 +95,9 @@ func testRollbackOfCluster(t *testing.T, released version) {
 		modes[raftMode] = failures{"unknown events", versionTooHigh}
 	}
 	for mode, failure := range modes {
-		if released.hasClusterVersion() {
+		if released.supportsLatestClusterVersion() {
+			failure.released = failure.held // it is refused only if its version is held
+		} else if released.hasClusterVersion() {
 			failure.released = "supports only 1"
 		}
 		runParallel(t, mode, func(t *testing.T) {
@@ -101,13 +121,20 @@ func testRollbackOfCluster(t *testing.T, released version) {
 				awaitClusterVersion(nodes, 1)
 				nodes[0].populateLocks(want, "held1/")
 			}
+			if released.supportsLatestClusterVersion() {
+				nodes[0].populateCrowd(want)
+			}
 			rollBackAndUpgrade(nil, nil)
 			awaitClusterVersion(nodes, currentVersion.maxClusterVersion())
 			nodes[0].populateLocks(want, "raised/") // in Raft mode, this also stores the commit index of the rise
 
 			nodes[1].stop(syscall.SIGTERM)
 			nodes[2].stop(syscall.SIGTERM)
-			nodes[1].start(released)
+			if released.supportsLatestClusterVersion() {
+				nodes[1].start(released, holdVersion)
+			} else {
+				nodes[1].start(released)
+			}
 			nodes[2].start(currentVersion, holdVersion)
 			nodes[1].awaitFailure(failure.released)
 			nodes[2].awaitFailure(failure.held)
@@ -118,18 +145,6 @@ func testRollbackOfCluster(t *testing.T, released version) {
 			nodes[0].drainQueues(want, currentVersion, "raised/")
 		})
 	}
-}
-
-// populateCrowd adds a key with more claims than one chunk of a snapshot takes.
-func (n *node) populateCrowd(want expectedLocks) {
-	n.t.Helper()
-	for range 1000 {
-		n.post(http.StatusOK, "/v1/acquire?key=crowd&lease=3600&shared=1")
-	}
-	for range 10 {
-		n.post(http.StatusAccepted, "/v1/acquire?key=crowd&poll=0.001&ticket=%032x", ticketCounter.Add(1))
-	}
-	want["crowd"] = n.inspectKey("crowd")
 }
 
 // clusterVersion returns the version in force, which is 0 in a release that has none, or -1 if the

@@ -28,9 +28,14 @@ func (v version) hasRaft() bool { return v.hasSource("internal/quorum") }
 // hasClusterVersion reports whether v is 0.2.0 or later, and so supports cluster version 1.
 func (v version) hasClusterVersion() bool { return v.hasSource("internal/locks/version.go") }
 
+// splitsKeys reports whether v is 0.2.1 or later, and so supports cluster version 2.
+func (v version) splitsKeys() bool { return v.hasSource("internal/locks/splitkey.go") }
+
+func (v version) hasClusterID() bool { return v.hasSource("internal/daemon/clusterid.go") }
+
 func (v version) maxClusterVersion() int {
 	switch {
-	case v.hasSource("internal/locks/splitkey.go"):
+	case v.splitsKeys():
 		return 2
 	case v.hasClusterVersion():
 		return 1

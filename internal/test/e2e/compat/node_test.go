@@ -13,8 +13,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"holdfast/internal/test/harness"
+	"holdfast/wire"
 )
 
 // node is one server, which can be restarted as either version on the same data directory.
@@ -120,6 +122,8 @@ type keyState struct {
 		Position      int
 		Owner, Ticket string
 	}
+	HoldersTotal int `json:"holders_total"` // the lists are limited
+	WaitersTotal int `json:"waiters_total"`
 }
 
 // expectedLocks maps keys to their expected state.
@@ -179,6 +183,29 @@ func (n *node) populateValuesAndSlots(want expectedLocks, prefix string) {
 	s := n.inspectKey(key)
 	if want[key] = s; s.Slots != 3 || len(s.Holders) != 2 || s.Holders[0].Slot != "1" || s.Holders[1].Slot != "2" {
 		n.t.Fatalf("%s was not set up: %+v", key, s)
+	}
+}
+
+// populateCrowd adds a key with more claims than one chunk of a snapshot takes. From cluster version 2
+// on, snapshots and checkpoints split it.
+func (n *node) populateCrowd(want expectedLocks) {
+	n.t.Helper()
+	const holders, waiters = 1000, 10
+	c, r := harness.Dial(n.t, n.nativeAddr, n.authToken), harness.Acquire("crowd", time.Hour)
+	defer c.Net.Close()
+	r.Flags = wire.FlagShared
+	for range holders {
+		c.Send(r)
+	}
+	for range holders {
+		c.ReadResponse()
+	}
+	for range waiters {
+		n.post(http.StatusAccepted, "/v1/acquire?key=crowd&poll=0.001&ticket=%032x", ticketCounter.Add(1))
+	}
+	s := n.inspectKey("crowd")
+	if want["crowd"] = s; s.HoldersTotal != holders || len(s.Waiters) != waiters {
+		n.t.Fatalf("the crowd has %d holders and %d waiters", s.HoldersTotal, len(s.Waiters))
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 )
 
 // This version loads a release's journal (snapshot and later events), token high-water mark and
-// tokens file without loss.
+// tokens file without loss. If the release splits keys, the snapshot has such a key.
 func TestStoredData(t *testing.T) { forEachRelease(t, testStoredData) }
 
 func testStoredData(t *testing.T, released version) {
@@ -32,6 +32,10 @@ func testStoredData(t *testing.T, released version) {
 				n.start(released)
 				n.awaitOK("/active")
 				n.populateLocks(want, prefix)
+				if released.splitsKeys() && prefix == "snapshot/" {
+					awaitClusterVersion([]*node{n}, released.maxClusterVersion())
+					n.populateCrowd(want)
+				}
 				n.stop(sig)
 			}
 
@@ -73,11 +77,15 @@ func testStoredRaftLog(t *testing.T, released version) {
 }
 
 // This version loads a release's Raft checkpoint that holds locks. A release writes one when it turns
-// its journals into a Raft log; otherwise that takes megabytes of entries.
+// its journals into a Raft log; otherwise that takes megabytes of entries. If the release splits keys,
+// the checkpoint has such a key.
 func TestStoredRaftCheckpoint(t *testing.T) {
 	forReleasesWhere(t, version.hasRaft, func(t *testing.T, released version) {
 		nodes, want := startCluster(t, released, "HOLDFAST_CLUSTER_MODE=priority", ackMode, "HOLDFAST_JOURNAL=always"), expectedLocks{}
 		nodes[0].populateLocks(want, "checkpoint/")
+		if released.splitsKeys() {
+			nodes[0].populateCrowd(want)
+		}
 		for _, next := range []version{released, currentVersion} {
 			for _, n := range slices.Backward(nodes) {
 				n.stop(syscall.SIGTERM)
@@ -148,6 +156,13 @@ func testRollingUpgrade(t *testing.T, released version) {
 				nodes := startCluster(t, released, setting)
 				want := expectedLocks{}
 				nodes[0].populateLocks(want, "before/")
+				if released.splitsKeys() {
+					nodes[0].populateCrowd(want)
+				}
+				var clusterID string
+				if released.hasClusterID() {
+					clusterID = awaitClusterID(nodes)
+				}
 				defer startLoad(t, nodes)()
 				for step, i := range order {
 					nodes[i].stop(syscall.SIGTERM)
@@ -168,6 +183,9 @@ func testRollingUpgrade(t *testing.T, released version) {
 					}
 				}
 				awaitClusterVersion(nodes, currentVersion.maxClusterVersion())
+				if released.hasClusterID() {
+					expectClusterID(nodes, clusterID)
+				}
 				nodes[0].drainQueues(want, released, "before/")
 				mustRun(t, ".", released.cliPath(), "run", "--addr", nodes[2].nativeAddr, "old-client", "--", "true")
 				mustRun(t, ".", currentVersion.cliPath(), "run", "--addr", nodes[2].nativeAddr, "old-server", "--", released.serverPath(), "--check-config")
