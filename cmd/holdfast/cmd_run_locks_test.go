@@ -1,0 +1,234 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/client"
+	"holdfast/client/holdfasttest"
+	"holdfast/cmd/holdfast/internal/child"
+)
+
+const shortLease = 6 * time.Second
+
+var threeKeys = []string{"a", "b", "c"}
+
+// keysFixture is a runner for threeKeys.
+type keysFixture struct {
+	*runner
+	t            *testing.T
+	server       *holdfasttest.Server
+	job          *fakeJob
+	short, other runLock // set by forEachShortKey
+}
+
+func newKeysFixture(t *testing.T, policy lostPolicy) (*keysFixture, *client.Client) {
+	f := &keysFixture{t: t, server: holdfasttest.New(t), job: new(fakeJob)}
+	f.runner = &runner{
+		app: newApp(nil, io.Discard, io.Discard), keys: threeKeys, process: f.job,
+		flags:    &runFlags{onLost: policy, killAfter: time.Second, lock: lockFlags{lease: shortLease, wait: -1}},
+		schedule: newLeaseSchedule(shortLease, policy, time.Second),
+		warnings: &warningPrinter{quiet: true}, extensionNotices: make(chan struct{}, 1),
+	}
+	f.lost, f.reportLoss = context.WithCancelCause(context.Background())
+	return f, f.server.Client(client.WithObserver(f.onClientEvent))
+}
+
+// forEachShortKey runs test on a fake clock, once for each position of the lease that ends first. That
+// one is shortLease, the others are an hour, and none is extended.
+func forEachShortKey(t *testing.T, policy lostPolicy, test func(f *keysFixture)) {
+	for i, short := range threeKeys {
+		t.Run(fmt.Sprint(policy, "/", short), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f, c := newKeysFixture(t, policy)
+				for j, key := range threeKeys {
+					lease := time.Hour
+					if j == i {
+						lease = shortLease
+					}
+					lock, err := c.Acquire(t.Context(), key, client.WithLease(lease))
+					if err != nil {
+						t.Fatal(err)
+					}
+					f.keep(lock)
+					f.locks[j].extender.stop()
+				}
+				f.short, f.other = f.locks[i], f.locks[(i+1)%len(threeKeys)]
+				test(f)
+			})
+		})
+	}
+}
+
+// lose ends l at the server, and waits until the runner has been told.
+func (f *keysFixture) lose(l runLock) {
+	f.server.Expire(l.Key())
+	<-f.lost.Done()
+}
+
+func (f *keysFixture) wantDeadline(got, want child.Deadline) {
+	if f.t.Helper(); !got.Term.Equal(want.Term) || !got.Kill.Equal(want.Kill) {
+		f.t.Errorf("deadline %v; want %v", got, want)
+	}
+}
+
+func (f *keysFixture) wantAllFree() {
+	f.t.Helper()
+	for _, key := range f.keys {
+		if len(f.server.Holders(key)) > 0 {
+			f.t.Errorf("%q is still held", key)
+		}
+	}
+}
+
+func (f *keysFixture) wantNamed(err error, l runLock) {
+	if f.t.Helper(); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("%q", l.Key())) {
+		f.t.Errorf("error %v; want one that names %q", err, l.Key())
+	}
+}
+
+func TestDeadlineFollowsTheLeaseThatEndsFirst(t *testing.T) {
+	for _, policy := range []lostPolicy{onLostTerm, onLostKill} {
+		forEachShortKey(t, policy, func(f *keysFixture) {
+			f.wantDeadline(f.deadline(), f.schedule.deadline(f.short.Until()))
+			if err := f.short.Extend(f.t.Context(), 2*time.Hour); err != nil {
+				f.t.Fatal(err)
+			}
+			f.wantDeadline(f.deadline(), f.schedule.deadline(f.other.Until()))
+		})
+	}
+}
+
+func TestDeadlineAfterALossFollowsTheRemainingLeases(t *testing.T) {
+	forEachShortKey(t, onLostTerm, func(f *keysFixture) {
+		f.lose(f.other)
+		f.onLost()
+		f.wantNamed(f.abortErr, f.other)
+		f.wantDeadline(f.job.deadline, child.Deadline{Term: time.Now(), Kill: f.schedule.deadline(f.short.Until()).Kill})
+	})
+	forEachShortKey(t, onLostKill, func(f *keysFixture) {
+		f.lose(f.other)
+		f.onLost()
+		f.wantDeadline(f.job.deadline, child.Deadline{Kill: time.Now()})
+	})
+}
+
+// The deadline of the short lease is already ending the command, and a loss must not postpone SIGKILL.
+func TestLossLeavesADeadlineThatHasPassed(t *testing.T) {
+	forEachShortKey(t, onLostTerm, func(f *keysFixture) {
+		f.job.deadline = f.schedule.deadline(f.short.Until())
+		want := f.job.deadline
+		<-f.lost.Done()
+		f.onLost()
+		f.wantDeadline(f.job.deadline, want)
+	})
+}
+
+func TestOverdueNamesTheLeaseThatEndsFirst(t *testing.T) {
+	forEachShortKey(t, onLostTerm, func(f *keysFixture) {
+		f.onOverdue()
+		f.wantNamed(f.abortErr, f.short)
+	})
+}
+
+func TestMaxHoldKillsBeforeAnyLeaseEnds(t *testing.T) {
+	forEachShortKey(t, onLostTerm, func(f *keysFixture) {
+		f.onMaxHold()
+		kill := f.schedule.deadline(f.short.Until()).Kill
+		f.wantDeadline(f.job.deadline, child.Deadline{Term: time.Now(), Kill: kill})
+		if f.onOverdue(); f.abortErr != nil {
+			f.t.Errorf("the SIGTERM of --max-hold counts as %q", f.abortErr)
+		}
+		time.Sleep(time.Until(kill))
+		f.onOverdue()
+		f.wantNamed(f.abortErr, f.short)
+	})
+}
+
+func TestFinishWaitsForAnyLeaseThatIsAboutToEnd(t *testing.T) {
+	forEachShortKey(t, onLostTerm, func(f *keysFixture) {
+		time.Sleep(shortLease - time.Second)
+		f.abortErr = errors.New("overdue")
+		f.wantNamed(f.finish(f.t.Context(), child.Status{}), f.short)
+		time.Sleep(time.Second) // the lease ends later at the server
+		f.wantAllFree()
+	})
+}
+
+// The command has succeeded, but one of its keys was lost so late that only the release shows it.
+func TestFinishReportsAnyKeyThatWasNotHeld(t *testing.T) {
+	forEachShortKey(t, onLostTerm, func(f *keysFixture) {
+		if err := f.server.Client().Release(f.t.Context(), f.short.Key(), f.short.Token()); err != nil {
+			f.t.Fatal(err)
+		}
+		err := f.finish(f.t.Context(), child.Status{})
+		if exit, _ := errors.AsType[*exitError](err); exit == nil || exit.code != exitLost {
+			f.t.Errorf("error %v; want exit code %d", err, exitLost)
+		}
+		f.wantNamed(err, f.short)
+		f.wantAllFree()
+	})
+}
+
+func TestKeysAreHandledAtTheSameTime(t *testing.T) {
+	forEachShortKey(t, onLostTerm, func(f *keysFixture) {
+		began := time.Now()
+		err := f.locks.each(func(l runLock) error {
+			if time.Sleep(time.Second); l == f.short {
+				return fmt.Errorf("%q has failed", l.Key())
+			}
+			return nil
+		})
+		if f.wantNamed(err, f.short); time.Since(began) != time.Second {
+			f.t.Errorf("three calls of a second took %v", time.Since(began))
+		}
+	})
+}
+
+func TestEveryKeyIsExtended(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startSuperviseFixture(t, shortLease, "a", "b")
+		time.Sleep(5 * shortLease)
+		for _, key := range []string{"a", "b", "job"} {
+			if len(s.server.Holders(key)) != 1 {
+				t.Errorf("%q has expired", key)
+			}
+		}
+		if s.endJob() {
+			t.Error("the job's deadline has passed")
+		}
+	})
+}
+
+// The extensions of an earlier key have stalled while run waited for the last.
+func TestEveryLeaseIsFreshAtTheStart(t *testing.T) {
+	for stalled := range len(threeKeys) - 1 {
+		synctest.Test(t, func(t *testing.T) {
+			f, c := newKeysFixture(t, onLostTerm)
+			if _, err := f.server.Client().Acquire(t.Context(), "c", client.WithLease(shortLease-time.Second/2)); err != nil {
+				t.Fatal(err)
+			}
+			acquired := make(chan error)
+			go func() { acquired <- f.acquire(t.Context(), c) }()
+			time.Sleep(time.Second / 2)
+			synctest.Wait()
+			f.locks[stalled].extender.stop()
+			if err := <-acquired; err != nil {
+				t.Error(err)
+			}
+			for _, l := range f.locks {
+				if left := time.Until(l.Until()); left < f.schedule.extendAtRemaining {
+					t.Errorf("%q has %v left", l.Key(), left)
+				}
+			}
+			f.abandon(t.Context())
+			f.wantAllFree()
+		})
+	}
+}
