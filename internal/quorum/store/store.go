@@ -131,6 +131,9 @@ func (s *Store) createWAL(id quorum.Identity) error {
 	if err == nil {
 		s.wal, err = wal.Create(nopLogger, s.dir, meta)
 	}
+	if err == nil && s.wal == nil { // the library loses the error of that step
+		return fmt.Errorf("cannot fsync %s", filepath.Dir(s.dir))
+	}
 	return err
 }
 
