@@ -149,8 +149,9 @@ func (c *checker) checkGrant(p *process, at replica.Position, e *locks.Event) {
 		return
 	}
 	if g := c.grants[e.Token]; g != nil {
-		if g.issuerRank != p.rank || g.key != string(e.Key) {
-			c.fail("token %d was issued twice: by n%d for %s and by n%d for %s", e.Token, g.issuerRank, g.key, p.rank, e.Key)
+		if g.issuerRank != p.rank || g.key != string(e.Key) || g.ticket != e.Ticket {
+			c.fail("token %d was issued twice: by n%d for %s to %s, and by n%d for %s to %s",
+				e.Token, g.issuerRank, g.key, ticketName(g.ticket), p.rank, e.Key, ticketName(e.Ticket))
 		}
 		c.checkNotRegranted(p, e) // its own token, brought back by a merge
 		return

@@ -30,6 +30,8 @@ type semaphoreStep struct {
 	permit        // the acquire and its result, or the token of a release
 	resize bool
 	listed []permit // of a read; without limits
+
+	unknown int // how many more grants the read listed, which no client received
 }
 
 type semaphoreState struct {
@@ -38,9 +40,8 @@ type semaphoreState struct {
 	highestToken uint64
 	upgraded     bool // cluster version 1 has been seen
 
-	// An acquire without a response may hold the key unknown to the clients. From then on, a refusal
-	// or a slot that is not the lowest proves nothing.
-	uncertain bool
+	// Each acquire without a response may hold one permit that is unknown to the clients.
+	lost, lowestLostLimit int
 }
 
 const maxLimit = 4
@@ -53,19 +54,19 @@ func (s semaphoreState) step(o semaphoreStep) (bool, semaphoreState) {
 	matches, hasRoom := o.resize || capacity == o.limit, s.count < min(capacity, o.limit)
 	switch o.status {
 	case "lost":
-		s.uncertain = true
+		s.lost, s.lowestLostLimit = s.lost+1, min(o.limit, cmp.Or(s.lowestLostLimit, maxLimit))
 		return true, s
 	case "granted":
-		if !hasRoom || !matches && !s.uncertain || o.token <= s.highestToken || !s.acceptsSlot(o.permit) {
+		if !hasRoom || !matches && s.lost == 0 || o.token <= s.highestToken || !s.acceptsSlot(o.permit) {
 			return false, s
 		}
 		s.held[s.count], s.highestToken, s.upgraded = o.permit, o.token, o.slot != 0
 		s.count++
 		return s.upgraded || o.value == "" && !o.resize, s
 	case "not-granted":
-		return s.uncertain || matches && !hasRoom, s
+		return matches && !hasRoom || s.lost > 0 && s.count+s.lost >= min(capacity, o.limit, s.lowestLostLimit), s
 	case "mode-mismatch":
-		return !o.resize && (s.uncertain || !matches), s
+		return !o.resize && (s.lost > 0 || !matches), s
 	case "upgrade-needed":
 		return !s.upgraded && (o.value != "" || o.resize), s
 	case "released":
@@ -75,7 +76,7 @@ func (s semaphoreState) step(o semaphoreStep) (bool, semaphoreState) {
 		}
 		return i >= 0, s
 	case "holders":
-		return slices.EqualFunc(held, o.listed, func(a, b permit) bool { a.limit = 0; return a == b }), s
+		return o.unknown <= s.lost && slices.EqualFunc(held, o.listed, func(a, b permit) bool { a.limit = 0; return a == b }), s
 	}
 	return false, s
 }
@@ -87,12 +88,13 @@ func (s semaphoreState) acceptsSlot(p permit) bool {
 	if p.slot == 0 {
 		return !s.upgraded
 	}
-	for lower := 1; lower < p.slot && !s.uncertain; lower++ {
+	skipped := 0
+	for lower := 1; lower < p.slot; lower++ {
 		if !taken(lower) {
-			return false
+			skipped++
 		}
 	}
-	return !taken(p.slot) && p.slot <= p.limit
+	return skipped <= s.lost && !taken(p.slot) && p.slot <= p.limit
 }
 
 var semaphoreModel = porcupine.Model{
@@ -100,24 +102,20 @@ var semaphoreModel = porcupine.Model{
 	Step: func(state, input, _ any) (bool, any) { return state.(semaphoreState).step(input.(semaphoreStep)) },
 }
 
-// checkSemaphore checks the history of one key. If an acquire got no response, reads may list grants
-// that no client received; those are left out.
+// checkSemaphore checks the history of one key.
 func checkSemaphore(history []porcupine.Operation) (porcupine.CheckResult, porcupine.LinearizationInfo) {
-	granted, firstLost := map[uint64]bool{}, int64(math.MaxInt64)
+	granted := map[uint64]bool{}
 	for _, op := range history {
-		switch o := op.Input.(semaphoreStep); o.status {
-		case "granted":
+		if o := op.Input.(semaphoreStep); o.status == "granted" {
 			granted[o.token] = true
-		case "lost":
-			firstLost = min(firstLost, op.Call)
 		}
 	}
 	history = slices.Clone(history)
 	for i, op := range history {
-		if o := op.Input.(semaphoreStep); op.Return >= firstLost {
-			o.listed = slices.DeleteFunc(slices.Clone(o.listed), func(p permit) bool { return !granted[p.token] })
-			history[i].Input = o
-		}
+		o := op.Input.(semaphoreStep)
+		known := slices.DeleteFunc(slices.Clone(o.listed), func(p permit) bool { return !granted[p.token] })
+		o.listed, o.unknown = known, len(o.listed)-len(known)
+		history[i].Input = o
 	}
 	return porcupine.CheckOperationsVerbose(semaphoreModel, history, harness.Timeout)
 }
@@ -154,7 +152,7 @@ func (c *recordingClient) sendToSemaphore(ctx context.Context, r lockRequest) lo
 		got, err := c.sendOnce(ctx, r)
 		if err != nil {
 			if inDoubt = true; r.Op == "acquire" {
-				c.load.recordSemaphore(r.Key, semaphoreStep{status: "lost"}, sent, sent)
+				c.load.recordSemaphore(r.Key, semaphoreStep{status: "lost", permit: permit{limit: step.limit}}, sent, sent)
 			}
 			c.disconnect()
 			continue
@@ -187,7 +185,7 @@ func TestSemaphoreModel(t *testing.T) {
 		return semaphoreStep{status: status, permit: permit{limit: limit}, resize: resize}
 	}
 	read := func(listed ...permit) semaphoreStep { return semaphoreStep{status: "holders", listed: listed} }
-	release, lost := semaphoreStep{status: "released", permit: permit{token: 1}}, semaphoreStep{status: "lost"}
+	release, lost := semaphoreStep{status: "released", permit: permit{token: 1}}, refusal("lost", 2, true)
 	for want, histories := range map[porcupine.CheckResult]map[string][]semaphoreStep{
 		porcupine.Ok: {
 			"growing":       {grant(1, 2, 1, "a"), grant(2, 4, 2, ""), refusal("not-granted", 4, true), refusal("mode-mismatch", 4, false), release, grant(3, 4, 1, ""), grant(4, 4, 3, "")},
@@ -195,19 +193,22 @@ func TestSemaphoreModel(t *testing.T) {
 			"unknown grant": {lost, grant(2, 2, 2, ""), refusal("not-granted", 2, true), read(permit{1, 0, 1, ""}, permit{2, 0, 2, ""})},
 		},
 		porcupine.Illegal: {
-			"one slot twice":        {lost, grant(1, 2, 1, ""), grant(2, 2, 1, "")},
-			"not the lowest slot":   {grant(1, 4, 2, "")},
-			"a holder's limit":      {lost, grant(1, 2, 1, ""), grant(2, 4, 2, ""), grant(3, 4, 3, "")},
-			"its own limit":         {lost, grant(1, 4, 1, ""), grant(2, 4, 3, ""), grant(3, 2, 2, "")},
-			"lost value":            {lost, grant(1, 2, 1, "a"), read(permit{1, 0, 1, ""})},
-			"changed slot":          {lost, grant(1, 2, 1, ""), read(permit{1, 0, 2, ""})},
-			"stale read":            {lost, grant(1, 2, 1, ""), release, read(permit{1, 0, 1, ""})},
-			"invented holder":       {read(permit{1, 0, 1, ""})},
-			"version falls":         {grant(1, 2, 1, ""), refusal("upgrade-needed", 2, true)},
-			"value before upgrade":  {grant(1, 2, 0, "a")},
-			"refusal despite room":  {refusal("not-granted", 2, false)},
-			"mismatch of a resize":  {lost, refusal("mode-mismatch", 2, true)},
-			"release of no holding": {release},
+			"one slot twice":                        {lost, grant(1, 2, 1, ""), grant(2, 2, 1, "")},
+			"not the lowest slot":                   {grant(1, 4, 2, "")},
+			"a holder's limit":                      {lost, grant(1, 2, 1, ""), grant(2, 4, 2, ""), grant(3, 4, 3, "")},
+			"its own limit":                         {lost, grant(1, 4, 1, ""), grant(2, 4, 3, ""), grant(3, 2, 2, "")},
+			"lost value":                            {lost, grant(1, 2, 1, "a"), read(permit{1, 0, 1, ""})},
+			"changed slot":                          {lost, grant(1, 2, 1, ""), read(permit{1, 0, 2, ""})},
+			"stale read":                            {lost, grant(1, 2, 1, ""), release, read(permit{1, 0, 1, ""})},
+			"invented holder":                       {read(permit{1, 0, 1, ""})},
+			"version falls":                         {grant(1, 2, 1, ""), refusal("upgrade-needed", 2, true)},
+			"value before upgrade":                  {grant(1, 2, 0, "a")},
+			"refusal despite room":                  {refusal("not-granted", 2, false)},
+			"mismatch of a resize":                  {lost, refusal("mode-mismatch", 2, true)},
+			"one lost acquire, two unknown holders": {lost, read(permit{1, 0, 1, ""}, permit{2, 0, 2, ""})},
+			"one lost acquire, two slots skipped":   {lost, grant(1, 4, 3, "")},
+			"one lost acquire fills two slots":      {lost, refusal("not-granted", 2, true)},
+			"release of no holding":                 {release},
 		},
 	} {
 		for name, steps := range histories {
