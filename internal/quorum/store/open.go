@@ -8,10 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
 	"os"
 	"slices"
+	"syscall"
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"go.etcd.io/etcd/server/v3/storage/wal"
@@ -66,7 +66,7 @@ func (s *Store) wrapOpenError(err error) error {
 	if err == nil {
 		return nil
 	}
-	if _, system := errors.AsType[*fs.PathError](err); system || errors.Is(err, errForeignLog) {
+	if _, system := errors.AsType[syscall.Errno](err); system || errors.Is(err, errForeignLog) {
 		return fmt.Errorf("cannot open the Raft log in %s: %w", s.dir, err)
 	}
 	return fmt.Errorf("the Raft log in %s is damaged: %w; %s", s.dir, err, quorum.RejoinAdvice)
