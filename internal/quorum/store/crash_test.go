@@ -74,3 +74,16 @@ func TestVoteSurvivesACrashWhileASnapshotIsSaved(t *testing.T) {
 		}
 	}
 }
+
+// A torn write keeps its trailer, whose number must follow that of the last write with entries, whatever
+// came between them.
+func TestTornWriteAfterWritesWithoutEntriesIsRepaired(t *testing.T) {
+	f := newFixture(t)
+	f.appendEntry(10)
+	f.save(quorum.Persist{State: hardState(1, 1)})
+	f.must(f.store.Save(&quorum.Persist{Entries: singleEntry(2, 1, 2000), State: hardState(1, 1)}))
+	path, data, used := f.closeAndReadLastSegment()
+	clear(data[(used/sectorBytes-2)*sectorBytes:][:sectorBytes])
+	f.must(os.WriteFile(path, data, 0o600))
+	f.reopen()
+}

@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"fmt"
+	"log"
 	"log/slog"
 	"math/rand/v2"
 	"os"
@@ -18,9 +19,15 @@ import (
 	"holdfast/internal/quorum"
 )
 
+// libraryLeaks excuses the goroutines that the library has left behind when a test made its I/O fail.
+var libraryLeaks []goleak.Option
+
 func TestMain(m *testing.M) {
 	wal.SegmentSizeBytes = 8 << 10
-	goleak.VerifyTestMain(m)
+	code := m.Run()
+	if err := goleak.Find(libraryLeaks...); code == 0 && err != nil {
+		log.Fatal(err)
+	}
 }
 
 // fixture pairs a Store with a quorum.Stored as the model of what it should contain.

@@ -18,7 +18,7 @@ import (
 
 // Op is a file operation that is about to be performed.
 type Op struct {
-	Name string // open, list, read, write, sync, truncate, allocate, mkdir, rename or remove
+	Name string // open, lock, list, read, write, sync, truncate, allocate, mkdir, rename or remove
 	Path string // relative to the traced directory; for rename, the old path
 }
 
@@ -133,6 +133,7 @@ var operations = map[uint32]struct {
 	unix.SYS_TRUNCATE:   {"truncate", false, true},
 	unix.SYS_FTRUNCATE:  {"truncate", true, false},
 	unix.SYS_FALLOCATE:  {"allocate", true, false},
+	unix.SYS_FLOCK:      {"lock", true, false},
 	unix.SYS_MKDIRAT:    {"mkdir", true, true},
 	unix.SYS_RENAMEAT:   {"rename", true, true},
 	unix.SYS_RENAMEAT2:  {"rename", true, true},
