@@ -1,7 +1,10 @@
 package journal
 
 import (
+	"errors"
+	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
 	"syscall"
 	"testing"
@@ -25,5 +28,49 @@ func TestDirectoryIsFsynced(t *testing.T) {
 		if durable := !o.durable.IsZero(); !synced || durable != (result == nil) {
 			t.Errorf("fsync returns %v: called after the rename %v, reported durable %v", result, synced, durable)
 		}
+	}
+}
+
+// With only a directory in its Config, the journal uses real files and the system's clocks, and leaves
+// a small file alone.
+func TestDefaults(t *testing.T) {
+	cfg := Config{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler)}
+	l, err := Open(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := newFakeOwner(l)
+	w := &writer{Log: l, owner: o}
+	for w.step() {
+	}
+	l.Append(o.now, o.position, nil, make([]byte, 10_000))
+	if o.set(1, 1); w.step() {
+		t.Error("a small file is compacted")
+	}
+	w.close()
+	if l, err = Open(cfg); err != nil {
+		t.Fatal(err)
+	}
+	if state, at := replayState(t, l); at != o.position || state[1] != 1 || l.Now() < o.now {
+		t.Errorf("replayed %v at %v, time %d", state, at, l.Now())
+	}
+}
+
+func TestSetAside(t *testing.T) {
+	dir := t.TempDir()
+	if found, err := SetAside(dir); found || err != nil {
+		t.Errorf("without a journal: %v, %v", found, err)
+	}
+	old := filepath.Join(dir, oldJournalName)
+	if err := errors.Join(os.WriteFile(filepath.Join(dir, journalName), []byte("locks"), 0o600), os.Mkdir(old, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	if found, err := SetAside(dir); found || err == nil {
+		t.Errorf("with a directory in the way: %v, %v", found, err)
+	}
+	os.Remove(old)
+	found, err := SetAside(dir)
+	if text, _ := os.ReadFile(old); !found || err != nil || string(text) != "locks" {
+		t.Errorf("with a journal: %v, %v, and %s has %q", found, err, oldJournalName, text)
 	}
 }

@@ -1,0 +1,63 @@
+//go:build linux && (amd64 || arm64)
+
+package journal
+
+import (
+	"errors"
+	"syscall"
+	"testing"
+
+	"holdfast/internal/test/filetrace"
+)
+
+// writeAndCompact fills a journal in a real directory until its second file is in use.
+func writeAndCompact(o *fakeOwner) {
+	w := &writer{Log: o.log, owner: o}
+	defer w.close()
+	for i := range 24 {
+		o.set(i%numStateKeys, i+1)
+		o.log.Append(o.now, o.position, nil, make([]byte, 50))
+		w.step()
+	}
+}
+
+func TestCrashAtEveryFileOperation(t *testing.T) {
+	dir := t.TempDir()
+	o, disk := newFakeOwner(mustOpen(t, osDir(dir))), filetrace.NewDisk(t, dir)
+	defer disk.Close()
+	renames := 0
+	filetrace.Run(t, dir, func(op filetrace.Op) syscall.Errno {
+		durable, _ := o.reports()
+		for _, crash := range disk.Crashes() {
+			m := newMemoryFS()
+			for name, content := range crash.Left {
+				m.files[name] = &memoryFile{fs: m, data: []byte(content)}
+			}
+			if _, at := replayState(t, mustOpen(t, m)); at.Less(durable) {
+				t.Fatalf("%s before %q leaves %v, but %v was durable", crash.Cause, op, at, durable)
+			}
+		}
+		if disk.Apply(op); op.Name == "rename" {
+			renames++
+		}
+		return 0
+	}, func() { writeAndCompact(o) })
+	if renames < 2 {
+		t.Error("the journal was not compacted")
+	}
+}
+
+func TestRenameReportsEveryError(t *testing.T) {
+	for n := 0; ; n++ {
+		dir := t.TempDir()
+		filetrace.Image{newJournalName: ""}.Restore(t, dir)
+		var err error
+		op, failed := filetrace.Failing(t, dir, n, func() { err = osDir(dir).Rename(newJournalName, journalName) })
+		if errors.Is(err, syscall.EIO) != failed {
+			t.Errorf("%q fails: error %v", op, err)
+		}
+		if !failed {
+			return
+		}
+	}
+}
