@@ -2,6 +2,7 @@ package web
 
 import (
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -65,5 +66,35 @@ func TestCookieAttributes(t *testing.T) {
 		if got := s.newHTTPCookie(r, s.cookieName(r), "v", 9).String(); got != want {
 			t.Errorf("%s: %s, want %s", target, got, want)
 		}
+	}
+}
+
+// A session cookie counts only under a name of its scheme, and among the first eight with such a name.
+func TestWhichCookieCounts(t *testing.T) {
+	s := newServer(t, Config{Auth: guardWithTokens(readerTokens), Secrets: testClusterSecrets}, nil)
+	value := s.newCookieValue(auth.IDOf([]byte("s3cret-a")), time.Now())
+	plain, secure := cookiePrefix+"1="+value, hostCookiePrefix+cookiePrefix+"1="+value
+	invalid := cookiePrefix + "2=" + strings.Repeat("!", len(value)) + "; "
+	for _, c := range []struct {
+		scheme, cookies string
+		counts          bool
+	}{
+		{"http", plain, true}, {"https", secure, true}, {"http", secure, false}, {"https", plain, false}, {"http", "other=" + value, false},
+		{"http", strings.Repeat("other=x; ", 20) + strings.Repeat(invalid, maxCookiesChecked-1) + plain, true},
+		{"http", strings.Repeat(invalid, maxCookiesChecked) + plain, false},
+	} {
+		r := httptest.NewRequest("GET", c.scheme+"://n1/", nil)
+		r.Header.Set("Cookie", c.cookies)
+		forwarded := c.cookies
+		if c.counts {
+			forwarded = cookiePrefix + "=" + value + "; " + hostCookiePrefix + cookiePrefix + "=" + value + "; " + forwarded
+		}
+		if counts := s.cookieCaller(r) != nil; counts != c.counts || s.forwardedCookies(r) != forwarded {
+			t.Errorf("%+v: counts %t, forwarded as %s", c, counts, s.forwardedCookies(r))
+		}
+	}
+	withoutAuth := newServer(t, Config{Secrets: testClusterSecrets}, nil)
+	if got := withoutAuth.forwardedCookies(newRequest("GET", "/", "Cookie", plain)); got != plain {
+		t.Errorf("without authentication it is forwarded as %s", got)
 	}
 }

@@ -119,3 +119,21 @@ func TestSignatureCoversEachField(t *testing.T) {
 		t.Error("accepted with another version")
 	}
 }
+
+// A signature that is malformed in one way is refused and logged, even if its MAC is right.
+func TestMalformedSignature(t *testing.T) {
+	sign := func(length int) string {
+		payload := binary.BigEndian.AppendUint64([]byte{1}, uint64(time.Now().UnixMilli()))
+		return signed(testClusterSecrets()[0], "holdfast forward 1\nGET\n/livez\n", append(payload, make([]byte, length-len(payload))...))
+	}
+	shortest, longest := sign(signaturePrefixLen), sign(signaturePrefixLen+maxClientAddrLen) // the former needs no padding
+	for _, signatures := range [][]string{{sign(signaturePrefixLen - 1)}, {sign(signaturePrefixLen + maxClientAddrLen + 1)}, {shortest + "!"}, {shortest, shortest}, {""}} {
+		s := newLoggingServer(t, Config{Secrets: testClusterSecrets})
+		s.expect(newRequest("GET", "/livez", forwardedHeader, shortest), 200, "")
+		s.expect(newRequest("GET", "/livez", forwardedHeader, longest), 200, "")
+		r := newRequest("GET", "/livez")
+		r.Header[forwardedHeader] = signatures
+		expectHeader(t, s.expect(r, 401, "has no valid signature"), "WWW-Authenticate", forwardedHeader)
+		s.expectLog(`msg="authentication failed" event=auth remote=192.0.2.1:1234 path=/livez err="invalid signature of a forwarded request"`)
+	}
+}

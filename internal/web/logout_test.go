@@ -1,8 +1,13 @@
 package web
 
 import (
+	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -148,6 +153,135 @@ func TestWatcherClosedWhenReadScopeIsLost(t *testing.T) {
 		webtest.Send(t, locker, `{"op":"ping","id":2}`)
 		if messages, err := webtest.ReadUntil(locker, `"pong"`); err != nil {
 			t.Errorf("the other heard %q, then %v", messages, err)
+		}
+	})
+}
+
+// A sign-out revokes and deletes the valid session cookies of a request, up to a limit, and no others.
+func TestWhichCookiesAreSignedOut(t *testing.T) {
+	s := newLoggingServer(t, Config{Auth: guardWithTokens(readerTokens)})
+	s.members = func() []node.Member { return []node.Member{{Name: "n2"}} } // without a cluster secret it is not told
+	names := []string{"other", hostCookiePrefix + cookiePrefix + "0"}
+	for i := range maxCookiesChecked {
+		names = append(names, fmt.Sprint(cookiePrefix, i+1))
+	}
+	r, values := newRequest("POST", logoutPath, "Cookie", cookiePrefix+"99=invalid"), map[string]string{}
+	for _, name := range names {
+		values[name] = s.newCookieValue(auth.IDOf([]byte("s3cret-a")), time.Now())
+		r.AddCookie(&http.Cookie{Name: name, Value: values[name]})
+	}
+	h := s.expect(r, 303, "")
+	expectHeader(t, h, "Location", "/ui/login")
+	var deleted, lines []string
+	for i, name := range names {
+		signedOut := i > 0 && i <= maxCookiesChecked
+		if revoked := s.verifyCookie(values[name], time.Now()) == nil; revoked != signedOut {
+			t.Errorf("%s is revoked: %t", name, revoked)
+		}
+		if signedOut {
+			deleted = append(deleted, name+"=; Path=/; Max-Age=0; HttpOnly; SameSite=Strict")
+			lines = append(lines, `msg="signed out" event=auth identity=alice remote=192.0.2.1:1234`)
+		}
+	}
+	expectHeader(t, h, "Set-Cookie", strings.Join(deleted, "\n"))
+	s.expectLog(lines...)
+}
+
+// slowPeer responds to a sign-out after a second, with the status that its host names.
+type slowPeer struct {
+	io.Reader
+	requests, openBodies int
+}
+
+func (p *slowPeer) RoundTrip(r *http.Request) (*http.Response, error) {
+	p.requests++
+	select {
+	case <-time.After(map[bool]time.Duration{false: time.Second, true: time.Hour}[r.URL.Host == "silent"]):
+	case <-r.Context().Done():
+		return nil, r.Context().Err()
+	}
+	p.openBodies++
+	status, _ := strconv.Atoi(r.URL.Host)
+	return &http.Response{StatusCode: status, Status: r.URL.Host, Body: p}, nil
+}
+
+func (p *slowPeer) Close() error {
+	p.openBodies--
+	return nil
+}
+
+// A sign-out waits up to two seconds for each peer, and logs why it did not reach one. It is not
+// passed on a second time, nor if it revokes nothing.
+func TestSignOutAtPeers(t *testing.T) {
+	for _, c := range []struct {
+		host               string // of the peer; empty if it is not listed
+		forwarded, invalid bool
+		took               time.Duration
+		problem            string
+	}{
+		{host: "303", took: time.Second},
+		{host: "303", forwarded: true},
+		{host: "303", invalid: true},
+		{host: "401", took: time.Second, problem: "it responded with 401"},
+		{host: "silent", took: logoutTimeout, problem: "context deadline exceeded"},
+		{host: "a b", problem: "invalid character"},
+		{problem: "it is not in HOLDFAST_PEERS"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			advanceToTokenClock()
+			peers := map[string]*url.URL{"n1": {Scheme: "test", Host: "303"}}
+			if c.host != "" {
+				peers["n2"] = &url.URL{Scheme: "test", Host: c.host}
+			}
+			s, peer := newLoggingServer(t, Config{Auth: guardWithTokens(readerTokens), Secrets: testClusterSecrets, Peers: peers}), new(slowPeer)
+			s.members = func() []node.Member { return []node.Member{{Name: "n1", Self: true}, {Name: "n2"}} }
+			s.forwardTransport.RegisterProtocol("test", peer)
+			cookie := s.newCookieValue(auth.IDOf([]byte("s3cret-a")), time.Now())
+			r := newRequest("POST", logoutPath, "Cookie", cookiePrefix+"1="+map[bool]string{false: cookie, true: "invalid"}[c.invalid])
+			if c.forwarded {
+				asForwarded(r)
+			}
+			start := time.Now()
+			s.expect(r, 303, "")
+			_, warning, warned := strings.Cut(s.logged.String(), "sign-out did not reach a node")
+			if time.Since(start) != c.took || peer.requests != int(min(c.took, 1)) || peer.openBodies != 0 || warned != (c.problem != "") || !strings.Contains(warning, c.problem) {
+				t.Errorf("%+v: took %v, the peer has %+v, and logged %s", c, time.Since(start), peer, s.logged.String())
+			}
+		})
+	}
+}
+
+// The list is scanned for expired entries only when it is full, and the others stay revoked.
+func TestPruningKeepsLiveRevocations(t *testing.T) {
+	var l revocationList
+	now := time.Unix(1e9, 0)
+	session := func(i int, issued time.Time) *loginSession {
+		return &loginSession{id: loginSessionID{byte(i), byte(i >> 8)}, issuedAt: issued.Unix()}
+	}
+	live := session(0, now.Add(time.Second-cookieLifetime))
+	l.add(live, now)
+	for i := 1; i < maxRevocations; i++ {
+		l.add(session(i, now.Add(-cookieLifetime)), now)
+	}
+	full := len(l.issuedAt)
+	l.add(session(maxRevocations, now), now)
+	if full != maxRevocations || len(l.issuedAt) != 2 || !l.isRevoked(live) || l.isRevoked(session(maxRevocations+1, now)) {
+		t.Errorf("%d entries, then %d; the live one is revoked: %t", full, len(l.issuedAt), l.isRevoked(live))
+	}
+}
+
+// A sign-out closes the cookie's WebSockets at once, not at their next periodic check.
+func TestSignOutClosesWebSocketsAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPipeServer(t, Config{Auth: guardWithTokens(readerTokens)})
+		defer p.shutdown()
+		cookie := cookiePrefix + "7621=" + p.server.newCookieValue(auth.IDOf([]byte("s3cret-a")), time.Now())
+		c := p.dialSocketWith(http.Header{"Cookie": {cookie}})
+		synctest.Wait()
+		start := time.Now()
+		p.server.Handler().ServeHTTP(httptest.NewRecorder(), newRequest("POST", logoutPath, "Cookie", cookie))
+		if _, err := webtest.ReadUntil(c, "nothing"); websocket.CloseStatus(err) != 4401 || time.Since(start) != 0 {
+			t.Errorf("ended after %v with %v", time.Since(start), err)
 		}
 	})
 }

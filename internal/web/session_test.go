@@ -1,0 +1,34 @@
+package web
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/internal/locks"
+	"holdfast/internal/node"
+	"holdfast/internal/node/nodetest"
+)
+
+// A command waits for a delayed reply up to replyTimeout, and closes its session in any case.
+func TestRunCommandWaitsForItsReply(t *testing.T) {
+	for delay, answered := range map[time.Duration]bool{replyTimeout - 1: true, replyTimeout + 1: false} {
+		synctest.Test(t, func(t *testing.T) {
+			advanceToTokenClock()
+			journal := new(nodetest.Gate)
+			n, err := node.New(node.Config{Name: "n1", Table: locks.DefaultConfig(), Journal: journal, JournalFirst: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.AfterFunc(delay, func() { journal.Open(n) })
+			start := time.Now()
+			r, ok := newServer(t, Config{Node: n}, nil).runCommand(nil, locks.Origin{}, locks.Command{Op: locks.OpAcquire, Key: []byte("k")})
+			if ok != answered || (r.Code == locks.Granted) != answered || time.Since(start) != min(delay, replyTimeout) {
+				t.Errorf("with a delay of %v: %v, %t after %v", delay, r.Code, ok, time.Since(start))
+			}
+			if time.Sleep(time.Second); len(n.Clients()) != 0 {
+				t.Errorf("with a delay of %v the session stays open", delay)
+			}
+		})
+	}
+}
