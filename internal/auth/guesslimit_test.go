@@ -44,7 +44,8 @@ func TestGuessesOverTime(t *testing.T) {
 	expect(0, "early", "early")
 	expect(0, "last", unknown)
 
-	g.Replace(tokens)
+	g.Replace(append(tokens, testToken("late", "0s/0", Lock)))
+	expect(time.Second/2, "0s/0", blocked(10)) // a wrong guess that has become right
 	expect(time.Second/2, "one more", blocked(10))
 	expect(9500*time.Millisecond, "new", blocked(1))
 	expect(9500*time.Millisecond, "last", unknown)

@@ -65,6 +65,7 @@ func tokensFile(t *testing.T) string {
 type cluster struct {
 	active, standby *harness.Server
 	ownerOnly       bool
+	tokensFile      string
 	http            *http.Client // follows no redirect
 	fixtures        atomic.Int64 // the number made so far
 
@@ -74,12 +75,12 @@ type cluster struct {
 
 func startCluster(t *testing.T, ownerOnly bool, env ...string) *cluster {
 	addrs := []string{harness.ReserveAddr(t), harness.ReserveAddr(t)}
+	c := &cluster{ownerOnly: ownerOnly, tokensFile: tokensFile(t), http: newHTTPClient(t, nil)}
 	env = append([]string{
 		"HOLDFAST_PEERS=n1=http://" + addrs[0] + ",n2=http://" + addrs[1], "HOLDFAST_CLUSTER_SECRET=" + clusterSecret,
 		"HOLDFAST_SUSPICION=30s", "HOLDFAST_REPLICATION=ack", "HOLDFAST_HTTP_STANDBY=forward", "HOLDFAST_NATIVE_STANDBY=forward",
-		"HOLDFAST_TOKENS_FILE=" + tokensFile(t), fmt.Sprint("HOLDFAST_OWNER_ONLY=", ownerOnly),
+		"HOLDFAST_TOKENS_FILE=" + c.tokensFile, fmt.Sprint("HOLDFAST_OWNER_ONLY=", ownerOnly),
 	}, env...)
-	c := &cluster{ownerOnly: ownerOnly, http: newHTTPClient(t, nil)}
 	c.active = harness.StartServer(t, harness.Holdfastd, append(env, "HOLDFAST_NODE=n1", "HOLDFAST_HTTP_ADDR="+addrs[0], "HOLDFAST_NATIVE_ADDR="+harness.ReserveAddr(t))...)
 	c.standby = harness.StartServer(t, harness.Holdfastd, append(env, "HOLDFAST_NODE=n2", "HOLDFAST_HTTP_ADDR="+addrs[1], "HOLDFAST_NATIVE_ADDR="+harness.ReserveAddr(t))...)
 	harness.Poll(t, "a standby in sync, and the current cluster version", func() bool {

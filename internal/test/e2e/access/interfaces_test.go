@@ -170,6 +170,10 @@ func (c *cluster) exchange(t *testing.T, to *harness.Server, header http.Header,
 	for _, message := range messages {
 		socket.Write(ctx, websocket.MessageText, []byte(message)) // if it fails, the read tells why
 	}
+	return readResponse(ctx, socket)
+}
+
+func readResponse(ctx context.Context, socket *websocket.Conn) string {
 	for {
 		_, text, err := socket.Read(ctx)
 		if err != nil {
