@@ -15,6 +15,9 @@ func (t *Table) acquire(now Time, c *Command, fx *Effects) {
 	if !c.swept {
 		c.late = t.recordAttempt(c)
 	}
+	if c.Attempt == LastAttempt {
+		t.recordAbandoned(c)
+	}
 	if eid != 0 {
 		if id := t.findTicket(eid, c.Ticket); id != 0 {
 			if !t.expireIfDue(now, id, fx) {

@@ -195,8 +195,8 @@ var faults = []fault{
 	{"whoever waits here for what holds there is not told", "merge_key.go", "if t.isConnected(w.session) {\n\t\tt.reattachClaim", "if t.isConnected(w.session) && w.flags&Contended != 0 {\n\t\tt.reattachClaim"},
 	{"what came in has no grace", "merge_key.go", "if c.needsConnectedClient() {", "if false {"},
 	{"a merge waits for those whose attempt is over", "merge_key.go", "|| m.localOutcomes.isFinished(at.keyHash, c) ||", "||"},
-	{"a merge brings back the grant of an attempt that is over", "merge_key.go", "(m.localOutcomes.isDenied(at.keyHash, token) || m.localOutcomes.isFinished(at.keyHash, c))", "m.localOutcomes.isDenied(at.keyHash, token)"},
-	{"a merge brings back a grant that was denied", "merge_key.go", "(m.localOutcomes.isDenied(at.keyHash, token) || m.localOutcomes.isFinished(at.keyHash, c))", "m.localOutcomes.isFinished(at.keyHash, c)"},
+	{"a merge brings back the grant of an attempt that is over", "merge_key.go", "|| s.isFinished(at.keyHash, c) ||", "||"},
+	{"a merge brings back a grant that was denied", "merge_key.go", "(s.isDenied(at.keyHash, token) || ", "("},
 	{"a merge ends what stands here because its ticket was used before", "merge_key.go", "heldLocally := at.entryID != 0 &&", "heldLocally := at.entryID == 0 &&"},
 	{"a merge takes in a waiter whose grant was released there", "merge.go", "m.finishRemoteAttempt(k, g.claim)", "_ = g"},
 	{"a merge keeps a waiter whose grant was released here", "merge_key.go", "m.finishLocalAttempt(m.t.findTicket(at.entryID, g.claim.ticket))", ""},
@@ -208,8 +208,8 @@ var faults = []fault{
 	{"a merge keeps a grant that was denied there", "merge.go", "m.gotNotHolderRemotely(k, hash, Token(c.refOrToken))", "m.gotNotHolderRemotely(k, hash, 0)"},
 	{"a merge ends a grant that stands there for what was said before", "merge.go", "id == 0 || !m.existsRemotely(m.other.findHolder(id, token))", "id == 0 || true"},
 	{"a merge keeps a place whose attempt is over there", "merge.go", "if m.isFinishedRemotely(k, hash, m.t.claims.at(id)) {", "if m.isFinishedRemotely(k, hash, m.t.claims.at(id)) && id == 0 {"},
-	{"a merge takes the place of a client who is connected here", "merge.go", "if m.t.isConnected(c.session) || !c.needsConnectedClient()", "if !c.needsConnectedClient()"},
-	{"a merge ends a lasting grant whose attempt is over there", "merge.go", "if m.t.isConnected(c.session) || !c.needsConnectedClient()", "if m.t.isConnected(c.session)"},
+	{"a merge takes the place of a client who is connected here", "merge.go", "finished := !m.t.isConnected(c.session) && ", "finished := "},
+	{"a merge ends a lasting grant whose attempt is over there", "merge.go", " && c.needsConnectedClient() && s.isFinished(", " && s.isFinished("},
 	{"a merge ends an attempt that goes on there", "merge.go", "id == 0 || !m.existsRemotely(m.other.findTicket(id, c.ticket))", "id == 0 || true"},
 }
 

@@ -201,10 +201,12 @@ func (m *Merger) gotNotHolderRemotely(k *keyEntry, hash uint32, token Token) boo
 }
 
 // isFinishedRemotely reports whether the attempt behind a local claim finished on the other node.
-// It is false if the client is connected here or the claim needs no client, because that is better
-// evidence.
+// Unless its ticket was given up, it is false if the client is connected here or the claim needs no
+// client, because that is better evidence.
 func (m *Merger) isFinishedRemotely(k *keyEntry, hash uint32, c *claim) bool {
-	if m.t.isConnected(c.session) || !c.needsConnectedClient() || !m.other.receivedOutcomes.isFinished(hash, c) {
+	s := &m.other.receivedOutcomes
+	finished := !m.t.isConnected(c.session) && c.needsConnectedClient() && s.isFinished(hash, c)
+	if !finished && !s.isAbandoned(hash, m.t, c) {
 		return false
 	}
 	id := m.findRemoteEntry(k)

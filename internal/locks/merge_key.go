@@ -25,7 +25,7 @@ func (m *Merger) mergeKey(theirs *keyEntry) {
 }
 
 // dropLocallyFinished adds tombstones for the key's remote grants for which this node replied
-// NotHolder, or whose attempts finished here.
+// NotHolder, or whose attempts finished or were given up here.
 func (m *Merger) dropLocallyFinished(theirs *keyEntry, at location) {
 	if len(m.localOutcomes.hashes) == 0 {
 		return
@@ -34,7 +34,8 @@ func (m *Merger) dropLocallyFinished(theirs *keyEntry, at location) {
 	m.other.eachHolder(theirs, func(id uint32, c *claim) bool {
 		token := Token(c.refOrToken)
 		heldLocally := at.entryID != 0 && m.t.findHolder(at.entryID, token) != 0
-		if (m.localOutcomes.isDenied(at.keyHash, token) || m.localOutcomes.isFinished(at.keyHash, c)) && !heldLocally && m.endedOn[token] == 0 {
+		s := &m.localOutcomes
+		if (s.isDenied(at.keyHash, token) || s.isFinished(at.keyHash, c) || s.isAbandoned(at.keyHash, m.other, c)) && !heldLocally && m.endedOn[token] == 0 {
 			m.candidates = append(m.candidates, mergeCandidate{claim: c, id: id})
 		}
 		return true

@@ -3,9 +3,9 @@ package locks
 import "encoding/binary"
 
 // outcomeLog records final outcomes that this node, or the active node that it replicated, has
-// reported to clients: attempts that have finished, and tokens that got NotHolder. A node that was
-// paused or behind may still have those claims. If a merge imported them, they would block their
-// keys until the grace period or the lease ended, because no client is left to release them.
+// reported to clients: attempts that have finished or were given up, and tokens that got NotHolder. A
+// node that was paused or behind may still have those claims. If a merge imported them, they would block
+// their keys until the grace period or the lease ended, because no client is left to release them.
 //
 // The log is a ring buffer. It is not part of an ordinary snapshot, since losing it only makes a
 // merge restore more claims than necessary, but SnapshotForMerge includes it. It is trimmed
@@ -100,6 +100,17 @@ func (s *outcomeSet) isFinished(keyHash uint32, c *claim) bool {
 	return reported || observed && !c.isDelivered()
 }
 
+// isAbandoned reports whether the client of grant c, which is in table t, has given its ticket up. Such a
+// ticket is never reused, so this holds even for a grant that was sent. A Final grant is meant to
+// outlast its client's interest.
+func (s *outcomeSet) isAbandoned(keyHash uint32, t *Table, c *claim) bool {
+	if len(s.hashes) == 0 || c.state != holding || c.flags&Final != 0 {
+		return false
+	}
+	_, abandoned := s.hashes[hashAbandoned(s.seed, keyHash, c.ticket, t.origins.at(c.origin).Identity)]
+	return abandoned
+}
+
 // SnapshotForMerge is Snapshot for a receiver that will merge the state into its own. After the
 // keys it appends the outcome log, as EventOutcomes events.
 func (t *Table) SnapshotForMerge(now Time, cursor uint64, atLeast int, fx *Effects) (next uint64) {
@@ -171,6 +182,14 @@ func (t *Table) recordFinished(keyHash uint32, ticket Ticket) {
 	}
 }
 
+// recordAbandoned records that the client of acquire c has given its ticket up. Another node may have
+// granted it, and the client will never learn that token.
+func (t *Table) recordAbandoned(c *Command) {
+	if t.cfg.KeepTombstones && !c.Ticket.IsZero() {
+		t.outcomes.add(outcome{hashAbandoned(t.cfg.Seed, c.hash, c.Ticket, t.identityOf(c)), t.tombstones.next, false})
+	}
+}
+
 // recordDenied records that a client got NotHolder for a token. Only a denied release is shared
 // with other nodes: a client that tried to extend gives up the grant only if the response reaches
 // it.
@@ -183,6 +202,11 @@ func (t *Table) recordDenied(keyHash uint32, token Token, released bool) {
 func hashAttempt(seed uint64, keyHash uint32, ticket Ticket) uint64 {
 	a, b := binary.LittleEndian.Uint64(ticket[:]), binary.LittleEndian.Uint64(ticket[8:])
 	return mixHash(mixHash(a^seed^hashConstA, b^seed^hashConstB)^uint64(keyHash), seed^hashConstA)
+}
+
+// hashAbandoned includes the identity, because only the one that used a ticket may end its claim.
+func hashAbandoned(seed uint64, keyHash uint32, ticket Ticket, identity string) uint64 {
+	return mixHash(hashAttempt(seed, keyHash, ticket)^hashConstA, uint64(hashBytes(seed, []byte(identity)))^hashConstB)
 }
 
 func hashDeniedToken(seed uint64, keyHash uint32, token Token) uint64 {

@@ -1,0 +1,48 @@
+package locks
+
+import (
+	"testing"
+	"time"
+)
+
+// One node has granted a key, but the response was lost. The client gives its ticket up at the other
+// node, which does not know it. Whichever node merges, the grant must not keep the key.
+func TestMergeEndsTheGrantOfAnAbandonedTicket(t *testing.T) {
+	key, ticket, ann := []byte("jobs"), Ticket{1}, &Origin{Identity: "ann"}
+	for name, tc := range map[string]struct {
+		change func(grant *Event, lookup *Command)
+		kept   bool
+	}{
+		"given up":                {func(*Event, *Command) {}, false},
+		"only looked up":          {func(_ *Event, c *Command) { c.Attempt = FirstAttempt }, true},
+		"another ticket":          {func(_ *Event, c *Command) { c.Ticket = Ticket{2} }, true},
+		"another key":             {func(_ *Event, c *Command) { c.Key = []byte("other") }, true},
+		"another identity":        {func(_ *Event, c *Command) { c.Origin = &Origin{Identity: "bob"} }, true},
+		"held on after a release": {func(e *Event, _ *Command) { e.Flags = Final }, true},
+	} {
+		for _, granterMerges := range []bool{false, true} {
+			cfg := DefaultConfig()
+			cfg.KeepTombstones = true
+			granter := New(cfg)
+			cfg.Seed++
+			asked := New(cfg)
+			grant := Event{Kind: EventGrant, Key: key, Ticket: ticket, Token: 8, Slots: 1, Lease: time.Hour, Origin: ann}
+			lookup := Command{Op: OpAcquire, Key: key, Ticket: ticket, Flags: Try | Retry, FindOnly: true, Attempt: LastAttempt, Origin: ann}
+			tc.change(&grant, &lookup)
+			granter.Apply(1, &Event{Kind: EventVersion, Index: uint64(VersionHolders)})
+			granter.Apply(1, &grant)
+			asked.Do(1, &lookup, new(Effects))
+
+			table, other := asked, granter
+			if granterMerges {
+				table, other = granter, asked
+			}
+			offer := New(table.cfg)
+			loadChunks(offer, other.SnapshotForMerge, 1)
+			table.Merge(2, offer, new(Effects))
+			if kept := table.Stats().Held == 1; kept != tc.kept {
+				t.Errorf("%s, merged by the granting node %v: the grant is kept: %v", name, granterMerges, kept)
+			}
+		}
+	}
+}
