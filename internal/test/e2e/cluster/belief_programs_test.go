@@ -11,28 +11,39 @@ import (
 )
 
 // sigtermIgnoringJob is a shell script that ignores SIGTERM and prints the same lines as the holders in
-// testdata. Its arguments are the number of lines, at 20 a second, and "SHARED SLOTS".
+// testdata, for each of its keys. Its arguments are the number of rounds, at 20 a second, and
+// "SHARED SLOTS".
 const sigtermIgnoringJob = `trap '' TERM
-for i in $(seq "$0"); do read -r now _ </proc/uptime; echo "$HOLDFAST_KEY $HOLDFAST_FENCING_TOKEN $now $1"; sleep 0.05; done`
+mode=$1
+for i in $(seq "$0"); do
+	read -r now _ </proc/uptime
+	set -- ${HOLDFAST_RUN_FENCES:-$HOLDFAST_FENCING_TOKEN}
+	for key in ${HOLDFAST_RUN_KEYS:-$HOLDFAST_KEY}; do echo "$key $1 $now $mode ${HOLDFAST_SLOT:--1}"; shift; done
+	sleep 0.05
+done`
 
-// startPrograms starts two programs of each kind, each behind a relay of its own.
+// startPrograms starts at least two programs of each kind, each behind a relay of its own.
 func (c *relayedCluster) startPrograms() {
 	for i := 1; i <= 2; i++ {
 		c.startHolder(fmt.Sprint("Python ", i), []string{"", "-async"}, "python3", "testdata/holder.py")
 		c.startHolder(fmt.Sprint("JavaScript ", i), []string{""}, "node", "testdata/holder.mjs")
 	}
-	switch c.draws["jobs"] {
-	case "shared":
-		c.startJob(30, "false 1")
-		c.startJob(30, "true 1", "--shared")
-		c.startJob(40, "true 1", "--shared")
-	case "semaphore":
+	switch {
+	case c.draws["jobs"] == "shared":
+		c.startJob(30, "false 1", "job")
+		c.startJob(30, "true 1", "job", "--shared")
+		c.startJob(40, "true 1", "job", "--shared")
+	case c.draws["jobs"] == "semaphore":
 		for range 3 {
-			c.startJob(40, "false 2", "--slots", "2")
+			c.startJob(40, "false 2", "job", "--slots", "2")
 		}
-	default:
-		c.startJob(30, "false 1")
-		c.startJob(60, "false 1")
+	case c.draws.on("small-limits"): // they leave no room for more keys
+		c.startJob(30, "false 1", "job")
+		c.startJob(60, "false 1", "job")
+	default: // the second job waits for two of its keys, so its leases begin at different times
+		c.startJob(30, "false 1", "job-b")
+		c.startJob(60, "false 1", "job-c", "--also-key=job-a", "--also-key=job-b")
+		c.startJob(10, "false 1", "job-c", "--also-key=job-d")
 	}
 }
 
@@ -48,12 +59,12 @@ func (c *relayedCluster) startHolder(name string, probeSuffixes []string, argv .
 	c.holds.start(name, nil, slices.Concat(argv, []string{seed, strings.Join(uses, " ")}, c.routeThrough(c.addRelay(nativePort)))...)
 }
 
-func (c *relayedCluster) startJob(lines int, sharedAndSlots string, flags ...string) {
+func (c *relayedCluster) startJob(rounds int, sharedAndSlots string, keyAndFlags ...string) {
 	name := fmt.Sprint("run ", len(c.jobs)+1)
 	c.jobs = append(c.jobs, name)
 	c.holds.start(name, []int{0, 75, 76, 125}, slices.Concat(
-		[]string{harness.Holdfast.Path(), "run", "job", "--lease", "3s", "--wait", "4s", "--addr", c.jobAddrs()}, flags,
-		[]string{"--", "sh", "-c", sigtermIgnoringJob, fmt.Sprint(lines), sharedAndSlots})...)
+		[]string{harness.Holdfast.Path(), "run", "--lease", "3s", "--wait", "4s", "--addr", c.jobAddrs()}, keyAndFlags,
+		[]string{"--", "sh", "-c", sigtermIgnoringJob, fmt.Sprint(rounds), sharedAndSlots})...)
 }
 
 // jobAddrs returns a value for --addr, with a new relay.

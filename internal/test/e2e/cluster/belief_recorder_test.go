@@ -20,8 +20,8 @@ import (
 	"holdfast/internal/test/belief"
 )
 
-// holdRecorder runs programs that print "KEY TOKEN SECONDS SHARED SLOTS" while they hold a lock, and
-// records their holds. All holders of one key use the same clock.
+// holdRecorder runs programs that print "KEY TOKEN SECONDS SHARED SLOTS SLOT" while they hold a lock,
+// and records their holds. SLOT is -1 if there is none. All holders of one key use the same clock.
 type holdRecorder struct {
 	t       *testing.T
 	ctx     context.Context
@@ -29,11 +29,17 @@ type holdRecorder struct {
 	workers sync.WaitGroup
 
 	mu    sync.Mutex
-	holds map[uint64]belief.Hold // by token
+	holds map[holdID]belief.Hold
+}
+
+// holdID tells holds apart. It has more than the token, so that a token that is granted twice shows.
+type holdID struct {
+	holder, key string
+	token       uint64
 }
 
 func newHoldRecorder(t *testing.T, authToken string) *holdRecorder {
-	w := &holdRecorder{t: t, ctx: t.Context(), holds: map[uint64]belief.Hold{}}
+	w := &holdRecorder{t: t, ctx: t.Context(), holds: map[holdID]belief.Hold{}}
 	w.env = append(os.Environ(), "PYTHONPATH=../../../../clients/python", "HOLDFAST_AUTH_TOKEN="+authToken)
 	t.Cleanup(w.workers.Wait)
 	return w
@@ -73,19 +79,20 @@ func (r *holdRecorder) start(name string, expected []int, argv ...string) {
 func (r *holdRecorder) recordLine(name, line string) {
 	var seen belief.Hold
 	var seconds float64
-	if _, err := fmt.Sscan(line, &seen.Key, &seen.Token, &seconds, &seen.Shared, &seen.Slots); err != nil {
+	if _, err := fmt.Sscan(line, &seen.Key, &seen.Token, &seconds, &seen.Shared, &seen.Slots, &seen.Slot); err != nil {
 		r.t.Errorf("%s printed %q: %v", name, line, err)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	seen.Holder, seen.To = name, time.Unix(0, int64(seconds*1e9))
+	seen.Holder, seen.To, seen.Slot = name, time.Unix(0, int64(seconds*1e9)), seen.Slot+1
 	if strings.HasPrefix(seen.Key, "probe-") {
 		seen.Holder += " " + seen.Key
 	}
-	if seen.From = r.holds[seen.Token].From; seen.From.IsZero() {
+	id := holdID{seen.Holder, seen.Key, seen.Token}
+	if seen.From = r.holds[id].From; seen.From.IsZero() {
 		seen.From = seen.To
 	}
-	r.holds[seen.Token] = seen
+	r.holds[id] = seen
 }
 
 func (r *holdRecorder) snapshot() []belief.Hold {

@@ -51,7 +51,7 @@ func testFixedCluster(t *testing.T, started func()) {
 	c := startRelayedCluster(t, testseed.Rand(t), draws{"mode": "raft", "REATTACH_GRACE": "2s", "route": "list", "bound": "on"})
 	harness.Poll(t, "every kind of program to hold a lock", func() bool {
 		n := c.holds.grants()
-		return n["Python 1"]+n["Python 2"] > 0 && n["JavaScript 1"]+n["JavaScript 2"] > 0 && n["run 1"]+n["run 2"] > 0
+		return n["Python 1"]+n["Python 2"] > 0 && n["JavaScript 1"]+n["JavaScript 2"] > 0 && n["run 2"] > 0 // that one has three keys
 	})
 	started()
 	for end, round := time.Now().Add(*relayDuration), 1; time.Now().Before(end); round++ {

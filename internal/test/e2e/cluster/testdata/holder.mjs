@@ -1,4 +1,4 @@
-// Takes locks at random and prints "KEY TOKEN SECONDS SHARED SLOTS" whenever it finds one held.
+// Takes locks at random and prints "KEY TOKEN SECONDS SHARED SLOTS SLOT" whenever it finds one held.
 // Usage: holder.mjs SEED USES ADDRESS...
 // holder.py explains USES.
 
@@ -21,7 +21,7 @@ const expected = (error) => {
 };
 
 const report = (lock, now, { shared = false, slots = 1 } = {}) =>
-  console.log(lock.key, String(lock.token), now.toFixed(6), String(shared), String(slots));
+  console.log(lock.key, String(lock.token), now.toFixed(6), String(shared), String(slots), String(lock.slot ?? -1));
 
 async function witness(lock, options, work) {
   const end = seconds() + work;

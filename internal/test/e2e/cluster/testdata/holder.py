@@ -1,4 +1,4 @@
-"""Takes locks at random and prints "KEY TOKEN SECONDS SHARED SLOTS" whenever it finds one held.
+"""Takes locks at random and prints "KEY TOKEN SECONDS SHARED SLOTS SLOT" whenever it finds one held.
 
 Usage: holder.py SEED USES ADDRESS...
 
@@ -20,14 +20,14 @@ KEYS, LEASES = ["a", "b", "c"], [1.5, 3, 8]
 PAUSE = 0.15  # a longer gap between two looks is a pause, which a bound lock does not notice
 
 
-def report(key, token, now, shared=False, slots=1):
-    os.write(1, f"{key} {token} {now:.6f} {shared} {slots}\n".encode())
+def report(key, token, now, shared=False, slots=1, slot=None):
+    os.write(1, f"{key} {token} {now:.6f} {shared} {slots} {-1 if slot is None else slot}\n".encode())
 
 
 class Witness:
     def __init__(self, key, lock, options, bound):
         self.key, self.lock, self.token, self.bound = key, lock, lock.token, bound
-        self.shared, self.slots = options.get("shared", False), options.get("slots", 1)
+        self.shared, self.slots, self.slot = options.get("shared", False), options.get("slots", 1), lock.slot
         self.last, self.paused = time.monotonic(), False
 
     def held(self):
@@ -36,7 +36,7 @@ class Witness:
         self.last = now
         held = self.lock.held
         if held and not self.paused:
-            report(self.key, self.token, now, self.shared, self.slots)
+            report(self.key, self.token, now, self.shared, self.slots, self.slot)
         return held
 
 
