@@ -1,6 +1,7 @@
 package web
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -195,6 +196,9 @@ type slowPeer struct {
 
 func (p *slowPeer) RoundTrip(r *http.Request) (*http.Response, error) {
 	p.requests++
+	if remote, ok := verifyForwardSignature(testClusterSecrets(), time.Now(), r, r.Header.Get(forwardedHeader)); !ok || remote != "192.0.2.1:1234" {
+		return nil, errors.New("not signed for the client") // a peer would pass it on again
+	}
 	select {
 	case <-time.After(map[bool]time.Duration{false: time.Second, true: time.Hour}[r.URL.Host == "silent"]):
 	case <-r.Context().Done():
