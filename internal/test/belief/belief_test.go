@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"runtime/debug"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -43,7 +42,8 @@ const (
 
 func TestBeliefs(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
-	var started, finished, safe, holds atomic.Int64
+	var started, finished atomic.Int64
+	counts := newTally()
 	var workers sync.WaitGroup
 	began := time.Now()
 	for worker := range runtime.GOMAXPROCS(0) {
@@ -54,37 +54,35 @@ func TestBeliefs(t *testing.T) {
 					if *searchFor > 0 && time.Since(began) > *searchFor || *searchFor == 0 && n > int64(*histories) {
 						return
 					}
-					w := checkHistory(worker, *firstSeed+uint64(n-1))
+					checkHistory(worker, *firstSeed+uint64(n-1), counts)
 					finished.Add(1)
-					holds.Add(int64(len(w.holds)))
-					if w.stateAtRiskAt.IsZero() {
-						safe.Add(1)
-					}
 				}
 			})
 		})
 	}
 	workers.Wait()
-	if holds.Load() < 10*finished.Load() && finished.Load() > 1 {
-		t.Errorf("only %d holds: the clients hardly got to work", holds.Load())
+	t.Logf("%d histories\n%s", finished.Load(), counts)
+	if checked, _, _ := counts.of(oneHolder); checked < 10*int(finished.Load()) && finished.Load() >= representative {
+		t.Errorf("only %d holds: the clients hardly got to work", checked)
 	}
-	t.Logf("%d histories, %d of them without a fault that may lose state; %d holds", finished.Load(), safe.Load(), holds.Load())
+	if finished.Load() >= representative && *fixed == "" {
+		for _, shortfall := range counts.shortfalls() {
+			t.Error(shortfall)
+		}
+	}
 }
 
-func checkHistory(t *testing.T, seed uint64) (w *world) {
+// representative is the number of histories from which their cases have about the usual shares.
+const representative = 100
+
+func checkHistory(t *testing.T, seed uint64, counts *tally) {
 	spin := time.AfterFunc(3*time.Minute, func() { panic(fmt.Sprintf("seed %d (a busy loop keeps virtual time from passing)", seed)) })
 	defer spin.Stop()
+	var w *world
 	synctest.Test(t, func(*testing.T) { w = runHistory(seed) })
-	promised := slices.DeleteFunc(slices.Clone(w.holds), func(h Hold) bool {
-		return !w.stateAtRiskAt.IsZero() && h.From.After(w.stateAtRiskAt)
-	})
-	if err := Overlap(promised); err != nil {
-		w.failure = "two holders: " + err.Error()
+	if failure := w.judge(counts); failure != "" {
+		t.Errorf("%sseed %d (%s): %s", strings.Join(w.traceLines, ""), seed, w.setup, failure)
 	}
-	if w.failure != "" {
-		t.Errorf("%sseed %d (%s): %s", strings.Join(w.traceLines, ""), seed, w.setup, w.failure)
-	}
-	return w
 }
 
 // world is the simulated cluster, network and clients of one history.
@@ -105,10 +103,15 @@ type world struct {
 	untapped   bool          // the ledger does not read the frames of new connections
 	sentFrames [][]byte      // requests that a proxy might send again
 	traceLines []string
-	failure    string
+	failure    string // of a promise that has no excuse
+
+	incident     *incident     // nil if the cluster has recovered
+	faultComes   chan struct{} // closed just before the next fault of a node
+	periods      []period
+	observations []observation
 	network
-	promises
 	ledger
+	usage
 }
 
 // newWorld starts the nodes. stop ends them and waits for all goroutines.
@@ -117,6 +120,7 @@ func newWorld(s setup, net *lockedRand) (w *world, stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	w = &world{
 		setup: s, nodes: maxNodes, lossOneIn: s.number("loss-one-in"), ctx: ctx, began: time.Now(), netRand: net, ledger: newLedger(),
+		faultComes: make(chan struct{}), usage: usage{rates: map[int]*requestRate{}},
 		network: network{listeners: map[endpoint]*listener{}, cutUntil: map[[2]int]time.Time{}, lastHost: balancerHost},
 	}
 	if s.is("mode", "single") {
@@ -142,6 +146,9 @@ func runHistory(seed uint64) *world {
 		w.fail("the cluster has not formed")
 		return w
 	}
+	w.wg.Go(w.watchRecovery)
+	w.wg.Go(w.watchUsage)
+	w.wg.Go(w.watchGrants)
 	w.takeCrowdKey(d)
 	w.startProbes(d)
 	time.Sleep(programsBeginAt - w.now())
@@ -157,20 +164,20 @@ func runHistory(seed uint64) *world {
 	if w.on("via-redis") {
 		w.startRedis(d)
 	}
-	for time.Sleep(faultsBeginAt - w.now()); w.now() < faultsEndAt; time.Sleep(w.clampToFaultPhase(d.durationUpTo(pick(d, sec, 8*sec)))) {
-		w.injectRandomFault(d)
-	}
+	time.Sleep(faultsBeginAt - w.now())
+	w.injectFaults(d)
 	w.spawn(d, func(d *lockedRand) {
 		if sleep(w.ctx, recoveryTime) {
 			w.checkRelays(d)
 		}
 	})
-	for time.Sleep(strictAt - w.now()); w.now() < endAt; time.Sleep(500 * ms) {
-		w.checkServer()
-	}
-	if active := w.activeProcess(); active != nil {
-		w.checkOrphans(active)
-	}
+	time.Sleep(endAt - w.now())
+	w.checkOrphans()
+	w.withLock(func() {
+		if w.judgeGrantsLocked(); w.incident != nil {
+			w.failLocked("the cluster has not recovered")
+		}
+	})
 	return w
 }
 

@@ -191,7 +191,7 @@ func (w *world) isSettled() bool {
 		for _, m := range p.node.Members() {
 			settled = settled && (p != active || m.Self || m.Alive && m.Synced)
 		}
-		w.withLock(func() { settled = settled && !p.stopping && w.now() >= w.nodeFaultUntil })
+		w.withLock(func() { settled = settled && !p.stopping && (w.incident == nil || w.now() >= w.incident.faultsEnd) })
 	}
 	return settled
 }

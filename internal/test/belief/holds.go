@@ -4,8 +4,12 @@
 // Its tests run the real Go client and whole nodes in virtual time. Each history draws its own
 // settings, routes, uses and faults (swarm testing); options_test.go lists them. Besides one holder,
 // the tests check that no key stays held for nobody, that waiters keep their order, that every client
-// is served again after the faults, and that a relay changes no answer. promises_test.go decides
-// which of these the documentation still promises after the faults of a history.
+// is served again after the faults, and that a relay changes no answer.
+//
+// promises_test.go lists what a fault can withdraw. Each excuse (excuses_test.go) quotes its passage of
+// docs/reference/guarantees.md, covers only the requests that the fault can affect, and ends at the
+// latest when the cluster has recovered (incident_test.go). With -v the search prints how many cases
+// of each promise it checked and excused. It fails if it checks much fewer than usual.
 //
 // A seed fixes a history's draws and the random choices of its faults and its programs.
 // It does not fix the order in which goroutines run, so a rare failure may need -count.

@@ -18,12 +18,52 @@ type fault struct {
 	at   *process
 	span time.Duration
 
-	settled    bool // the cluster was, before the fault or the switchover that it interrupts
-	interrupts bool // it comes during a switchover
+	cuts       [][2]int // the paths that a partition cuts, by sender and receiver
+	slowDisks  []int    // by rank
+	interrupts bool     // it comes during a switchover
 }
 
+// sparesNodes reports whether only the clients' connections have the fault.
 func (f fault) sparesNodes() bool {
-	return f.kind == "close" || f.kind == "duplicate" || f.kind == "cut-clients"
+	return f.kind == "close" || f.kind == "duplicate" || f.kind == "cut-clients" || f.kind == "partition" && f.brokenLinks() == nil
+}
+
+// isPlanned reports whether f is a switchover. An interruption is a fault of its own.
+func (f fault) isPlanned() bool { return f.kind == "switchover" || f.kind == "interrupted-switchover" }
+
+// brokenLinks returns the pairs of nodes between which f cuts at least one direction.
+func (f fault) brokenLinks() (links [][2]int) {
+	for _, path := range f.cuts {
+		if max(path[0], path[1]) < maxNodes {
+			links = append(links, [2]int{min(path[0], path[1]), max(path[0], path[1])})
+		}
+	}
+	return links
+}
+
+// victims returns the ranks of the nodes that f stops or slows down.
+func (f fault) victims(nodes int) []int {
+	switch f.kind {
+	case "partition":
+		return nil
+	case "slow-disk":
+		return f.slowDisks
+	case "power":
+		return []int{0, 1, 2}[:nodes]
+	}
+	return []int{f.at.rank}
+}
+
+// injectFaults runs the fault phase. It often leaves a calm period after the cluster has recovered, in
+// which every promise holds again.
+func (w *world) injectFaults(d *lockedRand) {
+	for w.now() < faultsEndAt {
+		w.injectRandomFault(d)
+		if d.chance(30) {
+			w.awaitCalm(faultsEndAt)
+		}
+		time.Sleep(w.clampToFaultPhase(d.durationUpTo(pick(d, sec, 8*sec))))
+	}
 }
 
 func (w *world) injectRandomFault(d *lockedRand) {
@@ -31,19 +71,33 @@ func (w *world) injectRandomFault(d *lockedRand) {
 	if len(kinds) == 0 || len(running) == 0 {
 		return
 	}
-	f := fault{pick(d, kinds...), pick(d, running...), w.clampToFaultPhase(d.durationUpTo(pick(d, sec, 3*sec, 9*sec))), w.isSettled(), false}
-	if !f.settled && !w.on("overlapping-faults") && !f.sparesNodes() {
-		return
-	}
-	if active := w.activeProcess(); active != nil && (d.chance(40) || f.kind == "switchover" || f.kind == "interrupted-switchover") {
+	f := fault{kind: pick(d, kinds...), at: pick(d, running...), span: w.clampToFaultPhase(d.durationUpTo(pick(d, sec, 3*sec, 9*sec)))}
+	if active := w.activeProcess(); active != nil && (d.chance(40) || f.isPlanned()) {
 		f.at = active
 	}
-	if f.kind == "move" {
+	switch d := d.fork(); f.kind {
+	case "move":
 		if f.at = running[0]; f.at.rank != movingRank {
 			return
 		}
+	case "cut-clients":
+		f.cuts = randomCuts(d, f.at.rank, firstProgramHost)
+	case "partition":
+		f.cuts = randomCuts(d, f.at.rank, 0)
+	case "slow-disk":
+		for rank := range w.nodes {
+			if rank == f.at.rank || d.chance(50) {
+				f.slowDisks = append(f.slowDisks, rank)
+			}
+		}
 	}
-	w.inject(f, d.fork())
+	if d := d.fork(); f.sparesNodes() {
+		w.inject(f, d)
+	} else if w.on("overlapping-faults") || w.isCalm() {
+		w.announceFault(d)
+		f.span = w.clampToFaultPhase(f.span)
+		w.inject(f, d)
+	}
 }
 
 func (w *world) inject(f fault, d *lockedRand) {
@@ -51,21 +105,28 @@ func (w *world) inject(f fault, d *lockedRand) {
 	if w.withLock(func() { stopping = p.stopping }); stopping {
 		return // its restart is already scheduled
 	}
-	w.log("fault: %s, n%d, %v", f.kind, p.rank, f.span)
-	w.limitPromises(f)
+	w.log("fault: %s, n%d, %v %v", f.kind, p.rank, f.span, f.cuts)
+	if !f.sparesNodes() {
+		w.recordFault(f)
+	}
 	switch until := time.Now().Add(f.span); f.kind {
 	case "close":
 		w.closeOneSide(d, until)
 	case "duplicate":
 		w.resendRequests(d, p.rank)
-	case "cut-clients":
-		w.partition(d, p.rank, firstProgramHost, until)
-	case "partition":
-		w.partition(d, p.rank, 0, until)
+	case "cut-clients", "partition":
+		w.withLock(func() {
+			for _, path := range f.cuts {
+				w.cutUntil[path] = until
+			}
+		})
 	case "move":
 		w.withLock(func() { w.moves[p.rank]++ })
 		w.crash(p, f.span)
 	case "crash":
+		if w.on("lost-writes") {
+			w.loseWrites(p, d)
+		}
 		w.crash(p, f.span)
 	case "power":
 		for _, p := range w.running() {
@@ -83,10 +144,8 @@ func (w *world) inject(f fault, d *lockedRand) {
 		w.withLock(func() { p.frozenUntil = until })
 	case "slow-disk":
 		w.withLock(func() {
-			for rank := range w.disks {
-				if rank == p.rank || d.chance(50) {
-					w.disks[rank].slowUntil = until
-				}
+			for _, rank := range f.slowDisks {
+				w.disks[rank].slowUntil = until
 			}
 		})
 	case "switchover":
@@ -107,19 +166,42 @@ func (w *world) interruptSwitchover(f fault, d *lockedRand) {
 	w.inject(f, d)
 }
 
-// partition cuts random paths between node at and the hosts from firstHost on. If those include its
-// peers, it may isolate the node from all of them.
-func (w *world) partition(d *lockedRand, at, firstHost int, until time.Time) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+// randomCuts returns paths between node at and the hosts from firstHost on. If those include its peers,
+// it may isolate the node from all of them.
+func randomCuts(d *lockedRand, at, firstHost int) (cuts [][2]int) {
 	isolate := d.chance(33)
 	for other := firstHost; other < balancerHost; other++ {
 		for _, path := range [][2]int{{at, other}, {other, at}} {
 			if other != at && (isolate && other < maxNodes || d.chance(33)) {
-				w.cutUntil[path] = until
+				cuts = append(cuts, path)
 			}
 		}
 	}
+	return cuts
+}
+
+// lostWritesTime is the longest time for which loseWrites lets a node go on.
+const lostWritesTime = 60 * ms
+
+// loseWrites discards what p sends to its peers for a moment, as when its machine fails with data in
+// the socket buffers. The caller must then kill p.
+func (w *world) loseWrites(p *process, d *lockedRand) {
+	var lanes []*lane
+	w.withLock(func() {
+		for _, c := range w.conns {
+			for _, l := range []*lane{&c.out, &c.peer.out} {
+				if l.sender == p && l.to < maxNodes {
+					l.stalledUntil, lanes = time.Now().Add(lostWritesTime), append(lanes, l)
+				}
+			}
+		}
+	})
+	time.Sleep(w.clampToFaultPhase(d.durationUpTo(lostWritesTime - ms)))
+	w.withLock(func() {
+		for _, l := range lanes {
+			l.discards = true
+		}
+	})
 }
 
 // closeOneSide closes half of the programs' connections at one end. The other end does not notice

@@ -1,6 +1,7 @@
 package belief
 
 import (
+	"cmp"
 	"time"
 
 	"holdfast/internal/locks"
@@ -10,17 +11,23 @@ import (
 // ledger records what clients report, and derives from it how long the server may hold each grant.
 // It is guarded by world.mu.
 type ledger struct {
-	holds   []Hold
+	holds   []recordedHold
 	grants  map[uint64]*grantRecord
 	tickets map[wire.Ticket]*ticketUse
 	traffic map[string]*keyTraffic
 
-	releasedKeys []string // acquired once and released
+	freeKeys []freeKey
+	gaveUp   map[string]bool // the keys of the cleanups that a client has given up
 
 	epoch       locks.Token   // the active node's epoch at the last check
 	epochSeenAt time.Duration // when epoch was first seen; a failback can start a new epoch after the faults have ended
 	// activeSeenAt is when a node was last found to be active.
 	activeSeenAt time.Duration
+}
+
+type recordedHold struct {
+	Hold
+	risk risk
 }
 
 type grantRecord struct {
@@ -29,8 +36,13 @@ type grantRecord struct {
 	openHolds  int
 	expired    bool          // by the client's clock; the server's lease may be longer
 	lastUsedAt time.Duration // when it was first seen, or last held or extended
-	released   bool          // a release returned success
 	crashed    bool          // the lock is bound, and its client has disconnected
+
+	acquiredAt time.Duration // when its holder sent the acquire
+	requests   []span        // of its holder
+	renews     bool          // its client also sends requests by itself
+	release    span          // zero unless a release returned success
+	outlived   string        // the key, if the active node had the grant after that
 }
 
 type ticketUse struct {
@@ -46,7 +58,8 @@ const (
 
 func newLedger() ledger {
 	return ledger{
-		activeSeenAt: strictAt, grants: map[uint64]*grantRecord{}, tickets: map[wire.Ticket]*ticketUse{}, traffic: map[string]*keyTraffic{},
+		grants: map[uint64]*grantRecord{}, tickets: map[wire.Ticket]*ticketUse{}, traffic: map[string]*keyTraffic{},
+		gaveUp: map[string]bool{},
 	}
 }
 
@@ -66,12 +79,16 @@ func (w *world) recordAcquireLocked(t wire.Ticket) {
 	}
 }
 
-// beginHold records that a client reports a grant as held, until end is called.
-func (w *world) beginHold(h Hold) (end func()) {
+// beginHold records that a client reports a grant as held, until end is called. It sent the acquire
+// at acquiredAt.
+func (w *world) beginHold(h Hold, acquiredAt time.Duration, renews bool) (end func()) {
 	h.From = time.Now()
 	w.withLock(func() {
 		w.logLocked("%s holds %q with %d", h.Holder, h.Key, h.Token)
-		w.grantRecordFor(h.Token).openHolds++
+		g := w.grantRecordFor(h.Token)
+		g.openHolds++
+		g.acquiredAt, g.renews = cmp.Or(g.acquiredAt, acquiredAt), renews
+		g.requests = append(g.requests, w.since(acquiredAt))
 	})
 	return func() {
 		w.mu.Lock()
@@ -83,68 +100,106 @@ func (w *world) beginHold(h Hold) (end func()) {
 		if h.To = time.Now(); h.To.After(w.began.Add(endAt)) {
 			h.To = w.began.Add(endAt)
 		}
-		w.holds = append(w.holds, h)
+		w.holds = append(w.holds, recordedHold{h, w.grantRisk(g)})
 	}
+}
+
+// grantRisk returns the claimRisk of g's life so far.
+func (w *world) grantRisk(g *grantRecord) risk {
+	life := w.since(g.acquiredAt)
+	if g.renews {
+		return w.claimRisk(life, life)
+	}
+	return func() excuse { return w.claimRisk(life, g.requests...)() }
+}
+
+// recordExtension records that the holder of a grant has tried to extend it since began.
+func (w *world) recordExtension(token uint64, began time.Duration) {
+	w.withLock(func() {
+		g := w.grantRecordFor(token)
+		g.requests, g.lastUsedAt = append(g.requests, w.since(began)), w.now()
+	})
 }
 
 // recordValueLocked fails if a grant has been reported with another value.
 func (w *world) recordValueLocked(token uint64, value string) {
 	g := w.grantRecordFor(token)
-	if g.value != nil && *g.value != value && w.isStateSafeLocked() {
+	if g.value != nil && *g.value != value {
 		w.failLocked("token %d has the values %q and %q", token, *g.value, value)
 	}
 	g.value = &value
 }
 
-// recordRelease records that the release of a grant has succeeded.
-func (w *world) recordRelease(token uint64) {
+// recordRelease records that the release of a grant has succeeded, which was sent at began.
+func (w *world) recordRelease(token uint64, began time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	g := w.grantRecordFor(token)
-	g.released = true
+	g.release = w.since(began)
 	if use := w.tickets[g.ticket]; use != nil {
 		use.released = true
 	}
 }
 
-// checkServer fails if the active node has a grant that should have ended.
-func (w *world) checkServer() {
-	p := w.activeProcess()
-	if p == nil {
+// watchGrants looks for grants that should have ended: for released ones whenever the cluster is calm,
+// and for all from strictAt on.
+func (w *world) watchGrants() {
+	for sleep(w.ctx, 500*ms) {
+		if p := w.activeProcess(); p != nil && (w.now() >= strictAt || w.isCalm()) {
+			w.checkGrants(p)
+		}
 		w.withLock(func() {
-			if w.now() > w.activeSeenAt+checkSlack {
+			if w.now() > max(w.activeSeenAt, strictAt)+checkSlack {
 				w.failLocked("no node is active")
 			}
 		})
-		return
 	}
+}
+
+func (w *world) checkGrants(p *process) {
 	for _, key := range lockKeys {
+		viewedAt := w.now()
 		view, epoch, _ := p.node.View([]byte(key), 100, 0)
 		w.withLock(func() {
-			if w.activeSeenAt = w.now(); epoch != w.epoch {
-				w.epoch, w.epochSeenAt = epoch, w.now()
+			if w.activeSeenAt = w.now(); epoch != w.epoch || w.now() < strictAt {
+				w.epoch, w.epochSeenAt = epoch, max(w.now(), strictAt)
 			}
 			for _, h := range view.Holders {
-				if g := w.grantRecordFor(uint64(h.Token)); g.openHolds == 0 && w.now() > w.mustEndByLocked(g, wire.Ticket(h.Ticket)) {
-					w.failLocked("%q is still held by token %d, which nobody has used since %v", key, h.Token, g.lastUsedAt)
+				g := w.grantRecordFor(uint64(h.Token))
+				if g.release.to != 0 && g.release.to < viewedAt {
+					g.outlived = key
+				}
+				if g.openHolds == 0 && w.now() >= strictAt {
+					w.checkUnusedGrantLocked(key, h, g)
 				}
 			}
 		})
 	}
 }
 
-// mustEndByLocked returns the time by which an unused grant must have ended.
-func (w *world) mustEndByLocked(g *grantRecord, t wire.Ticket) time.Duration {
-	use := w.tickets[t]
-	undisturbed := use != nil && !use.userSupplied && use.firstSentAt > w.epochSeenAt
-	switch {
-	case !w.isStateSafeLocked():
-	case g.released:
-		return 0
-	case undisturbed && g.crashed:
-		return g.lastUsedAt + w.grace() + checkSlack
-	case undisturbed && !g.expired: // the client must clean it up
-		return g.lastUsedAt + checkSlack
+// checkUnusedGrantLocked checks a grant that no client reports as held. One whose acquire was sent
+// during the faults may belong to a client that has not reconnected yet; probeCancels covers those.
+func (w *world) checkUnusedGrantLocked(key string, h locks.HolderView, g *grantRecord) {
+	endBy := max(g.lastUsedAt, faultsEndAt) + longestLease + promotionGrace + checkSlack
+	if use := w.tickets[wire.Ticket(h.Ticket)]; use != nil && !use.userSupplied && use.firstSentAt > w.epochSeenAt {
+		if g.crashed {
+			endBy = g.lastUsedAt + w.grace() + checkSlack
+		} else if !g.expired { // the client must clean it up
+			endBy = g.lastUsedAt + checkSlack
+		}
 	}
-	return max(g.lastUsedAt, faultsEndAt) + longestLease + promotionGrace + checkSlack
+	if w.now() > endBy {
+		w.failLocked("%q is still held by token %d, which nobody has used since %v", key, h.Token, g.lastUsedAt)
+	}
+}
+
+// judgeGrantsLocked records a case for each grant that was released. The programs' clients may close or
+// have their own tickets, so they need not repair a release; probeReleases covers that.
+func (w *world) judgeGrantsLocked() {
+	for token, g := range w.grants {
+		if g.release.to != 0 {
+			w.expectLocked(staysReleased, w.releaseRisk(span{g.acquiredAt, g.release.to}, g.release, false), g.outlived == "",
+				"%q was held by token %d after its release at %v", g.outlived, token, g.release.to)
+		}
+	}
 }

@@ -59,6 +59,7 @@ type lane struct {
 	sender       *process  // nil for a client
 	stalledUntil time.Time // nothing is delivered before this time
 	queue        []func()  // called with world.mu locked
+	discards     bool      // data that is still queued never arrives
 }
 
 func (l *lane) sendLocked(deliver func()) {
@@ -165,6 +166,9 @@ func (c *conn) Write(p []byte) (int, error) {
 		c.out.stalledUntil = time.Now().Add(w.netRand.durationUpTo(5 * sec))
 	}
 	c.out.sendLocked(func() {
+		if c.out.discards {
+			return
+		}
 		if c.peer.closed {
 			c.peer.out.sendLocked(func() { c.reset = true })
 			return

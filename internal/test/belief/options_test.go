@@ -66,6 +66,8 @@ var options = []option{
 
 	// Redis proxies take the place of two clients. The last two options apply to their programs.
 	{"via-redis", often}, {"shared-connections", often}, {"reused-values", often},
+
+	{"lost-writes", often}, // a crash loses what the node has just sent to its peers
 }
 
 // conflicts lists the values that cannot occur together with a value. A bare name means "name=on".
@@ -78,6 +80,7 @@ var conflicts = map[string]string{
 	"NATIVE_STANDBY=redirect": "via-standby",
 	"MAX_CLUSTER_VERSION=0":   "values resizing via-redis shared-connections reused-values",
 	"via-redis=off":           "shared-connections reused-values",
+	"crash=off":               "lost-writes",
 	"semaphores=off":          "resizing",
 	"small-limits":            "crowd",
 	// The features are removed from native frames only, and a program may not use what is missing.

@@ -2,29 +2,27 @@ package belief
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"holdfast/client"
-	"holdfast/wire"
 )
 
 // Probes are programs that each check one promise, with keys of their own.
 
-const (
-	probeLease  = 10 * time.Minute // outlasts the history
-	queueLength = 8
-)
+const probeLease = 10 * time.Minute // outlasts the history
 
 func (w *world) startProbes(d *lockedRand) {
 	w.spawn(d, w.probeFreeKeys)
-	for host := firstProgramHost; host < firstProgramHost+2; host++ {
-		w.spawn(d, func(d *lockedRand) { w.probeOrphans(host, d) })
+	w.spawn(d, w.probeKeptLocks)
+	for _, host := range []int{firstProgramHost, firstProgramHost + 1, w.newHost()} {
+		w.spawn(d, func(d *lockedRand) { w.probeReleases(host, d) })
+	}
+	for _, host := range []int{firstProgramHost, w.newHost(), w.newHost()} {
+		w.spawn(d, func(d *lockedRand) { w.probeCancels(host, d) })
 	}
 	if len(w.enabled("via-http", "via-websocket")) > 0 {
-		w.spawn(d, w.probeWebOrphans)
+		w.spawn(d, w.probeWebReleases)
 	}
 	if w.number("bound-percent") > 0 {
 		w.spawn(d, w.probeBoundLock)
@@ -42,19 +40,14 @@ func (w *world) startProbes(d *lockedRand) {
 	}
 }
 
-// isRefusedByLimit reports whether err comes from a limit that the history has set.
-func (w *world) isRefusedByLimit(err error) bool {
-	refusal, ok := errors.AsType[*client.ServerError](err)
-	return ok && refusal.Code == wire.CodeLimit && w.hasLimits()
-}
+// reconnectTime is the longest pause of a client between two connection attempts.
+const reconnectTime = 3600 * ms
 
-func (s setup) hasLimits() bool {
-	return s.on("small-limits") || !s.is("MAX_REQUESTS_PER_ADDRESS", "0")
-}
-
-// probeFreeKeys checks that a client that lists all nodes does not notice the fault of a standby.
+// probeFreeKeys checks that a client that lists all nodes does not notice the fault of a standby, and
+// is served at once when the cluster has recovered from any other.
 func (w *world) probeFreeKeys(d *lockedRand) {
-	c := w.connect(w.newHost(), "via-list", d)
+	host := w.newHost()
+	c := w.connect(host, "via-list", d)
 	defer c.Close()
 	for i := 0; sleep(w.ctx, 500*ms+d.durationUpTo(500*ms)); i++ {
 		began, wait := w.now(), 2*sec
@@ -62,58 +55,13 @@ func (w *world) probeFreeKeys(d *lockedRand) {
 			wait = 250 * ms
 		}
 		l, err := c.Acquire(w.ctx, fmt.Sprint("free-", i), client.WithWait(wait))
-		w.withLock(func() {
-			if took := w.now() - began; began > w.outageUntil && (err != nil && !w.isRefusedByLimit(err) || took > wait) {
-				w.failLocked("a free key is not granted within %v, although the active node is healthy: after %v: %v", wait, took, err)
-			}
-		})
+		took := w.now() - began
+		r := anyOf(w.during(failsOver, w.since(began)), w.during(stopsAll, w.since(began-reconnectTime)), w.limitRisk(err, host, began))
+		w.expect(servedPromptly, r, err == nil && took <= wait,
+			"a free key is not granted within %v, although the active node is healthy: after %v: %v", wait, took, err)
 		if err == nil {
 			_ = l.Release(w.ctx)
 		}
-	}
-}
-
-// probeOrphans takes and releases keys with a long lease. checkOrphans expects them to be free.
-func (w *world) probeOrphans(host int, d *lockedRand) {
-	c := w.connect(host, w.randomRoute(d), d)
-	defer c.Close()
-	for i := 0; sleep(w.ctx, d.durationUpTo(sec)) && w.now() < faultsEndAt; i++ {
-		key := fmt.Sprintf("once-%d-%d", host, i)
-		if l, err := c.Acquire(w.ctx, key, client.WithLease(probeLease)); err == nil && l.Release(w.ctx) == nil {
-			w.withLock(func() { w.releasedKeys = append(w.releasedKeys, key) })
-		}
-	}
-	<-w.ctx.Done()
-}
-
-// probeWebOrphans is probeOrphans for HTTP and WebSocket. It gives up a key after two tries.
-func (w *world) probeWebOrphans(d *lockedRand) {
-	p := w.newWebProgram(w.newHost(), d)
-	for i := 0; sleep(w.ctx, d.durationUpTo(sec)) && w.now() < faultsEndAt; i++ {
-		key := fmt.Sprint("web-once-", i)
-		acquire := func() response {
-			return p.sendRequest("acquire", jsonFields{"key": key, "lease": probeLease.Seconds(), "ticket": fmt.Sprintf("%032x", i+1)})
-		}
-		grant := acquire()
-		if grant.Status != "granted" {
-			grant = acquire()
-		}
-		if grant.Status == "granted" && p.sendRequest("release", jsonFields{"key": key, "token": grant.Token}).Status == "released" {
-			w.withLock(func() { w.releasedKeys = append(w.releasedKeys, key) })
-		}
-	}
-}
-
-func (w *world) checkOrphans(active *process) {
-	var keys []string
-	w.withLock(func() { keys = w.releasedKeys })
-	for _, key := range keys {
-		view, _, _ := active.node.View([]byte(key), 1, 0)
-		w.withLock(func() {
-			if view.HoldersTotal > 0 && w.isStateSafeLocked() {
-				w.failLocked("%q is held by token %d, although its only user has released it", key, view.Holders[0].Token)
-			}
-		})
 	}
 }
 
@@ -124,8 +72,9 @@ func (w *world) probeBoundLock(d *lockedRand) {
 	p := program{w, host, d, w.connect(host, w.randomRoute(d), d)}
 	defer p.client.Close()
 	for sleep(w.ctx, 500*ms) {
+		began := w.now()
 		if l, err := p.client.TryAcquire(w.ctx, "bound", client.WithLease(probeLease), client.BoundToConnection()); err == nil {
-			p.trackHold(l, lockJob{})
+			p.trackHold(l, lockJob{renews: true}, began)
 			select {
 			case <-l.Context().Done():
 			case <-w.ctx.Done():
@@ -153,74 +102,12 @@ func (w *world) expectServiceAfterFaults(c *client.Client, host int, route strin
 func (w *world) expectService(c *client.Client, host int, route string, by time.Duration) {
 	ctx, cancel := context.WithTimeout(w.ctx, by-w.now())
 	defer cancel()
+	began := w.now()
 	l, err := c.Acquire(ctx, fmt.Sprint("served-", host), client.WithLease(sec), client.WaitThroughOutages())
+	w.expect(servedAgain, anyOf(w.limitRisk(err, host, began), w.discoveryRisk(route)), err == nil, "c%d (%s) is not served: %v", host, route, err)
 	if err == nil {
 		_ = l.Release(w.ctx)
-		return
 	}
-	w.withLock(func() {
-		if !w.isRefusedByLimit(err) && w.canFindClusterLocked(route) {
-			w.failLocked("c%d (%s) is not served: %v", host, route, err)
-		}
-	})
-}
-
-// probeQueue lets the jobs of one host wait for a key during all faults. None may fail, and they
-// must get the key in their order.
-func (w *world) probeQueue(d *lockedRand) {
-	host, route := w.newHost(), pick(d, "via-list", w.randomRoute(d))
-	holder := w.connect(w.newHost(), "via-list", d)
-	defer holder.Close()
-	held, err := holder.Acquire(w.ctx, "queue", client.WithLease(probeLease))
-	if err != nil {
-		w.fail("the first holder of the queue: %v", err)
-		return
-	}
-	var order []int // guarded by world.mu
-	// Only a client that lists all nodes is sure to find the active node within the grace
-	// after the loss of a node.
-	isPromisedLocked := func() bool { return !w.queueAtRisk && (route == "via-list" || !w.nodeWasLost) }
-	arrived := func() (n int) {
-		w.withLock(func() { n = len(order) })
-		if active := w.activeProcess(); active != nil {
-			view, _, _ := active.node.View([]byte("queue"), 0, 0)
-			n += int(view.WaitersTotal)
-		}
-		return n
-	}
-	for i := range queueLength {
-		c := w.connect(host, route, d)
-		w.wg.Go(func() {
-			defer c.Close()
-			l, err := c.Acquire(w.ctx, "queue", client.WithLease(sec), client.WaitThroughOutages())
-			w.withLock(func() {
-				// Only after a loss of state is the key granted during the faults, which can outlast a lease.
-				lost, _ := errors.AsType[*client.LostError](err)
-				expired := lost != nil && lost.Reason == client.LostExpired && !w.isStateSafeLocked()
-				if order = append(order, i); err != nil && !expired && (isPromisedLocked() || !w.isRefusedByLimit(err)) {
-					w.failLocked("waiter %d (%s) fails: %v", i, route, err)
-				}
-			})
-			if err == nil {
-				_ = l.Release(w.ctx)
-			}
-		})
-		// The pause keeps within the rate limit. Behind a balancer, finding the active node can take longer.
-		for began := w.now(); sleep(w.ctx, 250*ms) && arrived() <= i && w.now() < faultsEndAt+recoveryTime; {
-			if w.now() > began+2*sec && w.now() < faultsBeginAt {
-				w.fail("waiter %d (%s) is not queued after 2 s without a fault", i, route)
-				return
-			}
-		}
-	}
-	sleep(w.ctx, faultsEndAt+recoveryTime-w.now())
-	_ = held.Release(w.ctx)
-	sleep(w.ctx, endAt-ms-w.now())
-	w.withLock(func() {
-		if len(order) < queueLength && w.isStateSafeLocked() || isPromisedLocked() && !slices.IsSorted(order) {
-			w.failLocked("%d waiters (%s) were served in the order %v", queueLength, route, order)
-		}
-	})
 }
 
 // probeFollower follows an exclusive key. It must see the holders in order, each with its value,
@@ -231,18 +118,20 @@ func (w *world) probeFollower(d *lockedRand) {
 	defer c.Close()
 	var latest uint64 // guarded by world.mu
 	w.wg.Go(func() {
+		// latest was read at some time after requestedAt, when the state before it arrived.
+		var requestedAt, arrivedAt time.Duration
 		for state, err := range c.Follow(w.ctx, "a") {
 			w.withLock(func() {
 				if err != nil {
 					w.failLocked("a follower (%s) fails: %v", route, err)
 				}
 				for _, h := range state.Holders {
-					if h.Token < latest && w.isStateSafeLocked() {
-						w.failLocked("a follower (%s) sees token %d after %d", route, h.Token, latest)
-					}
-					latest = h.Token
+					w.expectLocked(followsInOrder, w.during(losesAnswers|losesAll|splits|restores, w.since(requestedAt)), h.Token >= latest,
+						"a follower (%s) sees token %d after %d", route, h.Token, latest)
+					latest, requestedAt = h.Token, arrivedAt
 					w.recordValueLocked(h.Token, h.Value)
 				}
+				arrivedAt = w.now()
 			})
 		}
 	})
@@ -257,8 +146,9 @@ func (w *world) probeFollower(d *lockedRand) {
 		w.withLock(func() {
 			if token != seen {
 				seen, since = token, w.now()
-			} else if token != 0 && token != latest && w.now() > since+checkSlack && w.canFindClusterLocked(route) {
-				w.failLocked("a follower (%s) still sees token %d, but %d has held the key since %v", route, latest, token, since)
+			} else if token != 0 && w.now() > since+checkSlack {
+				w.expectLocked(followsLatest, w.discoveryRisk(route), token == latest,
+					"a follower (%s) still sees token %d, but %d has held the key since %v", route, latest, token, since)
 			}
 		})
 	}

@@ -1,6 +1,7 @@
 package belief
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,6 +63,8 @@ type lockJob struct {
 	slots              int
 	lease              time.Duration
 	shared, userTicket bool
+	ticket             string // if it is the program's own
+	renews             bool   // the client extends or reattaches the lock by itself
 	opts               []client.AcquireOption
 }
 
@@ -85,10 +88,13 @@ func (p program) randomJob() lockJob {
 	// On an old node the last extension before WithMaxHold shortens the lease, which a later holder
 	// of the ticket could not know.
 	add(auto && d.chance(25) && !(j.userTicket && p.on("old-nodes")), client.WithMaxHold(sec+d.durationUpTo(8*sec)))
-	add(d.chance(25), client.WithContended(func(*client.Lock, int) {}))
-	add(d.chance(p.number("bound-percent")), client.BoundToConnection())
+	contended, bound := d.chance(25), d.chance(p.number("bound-percent"))
+	add(contended, client.WithContended(func(*client.Lock, int) {}))
+	add(bound, client.BoundToConnection())
+	j.renews = auto || contended || bound
 	if j.userTicket {
-		ticket := wire.Ticket(fmt.Appendf(nil, "%016x", d.intN(1<<62)))
+		j.ticket = fmt.Sprintf("%016x", d.intN(1<<62))
+		ticket := wire.Ticket([]byte(j.ticket))
 		p.withLock(func() { p.tickets[ticket] = &ticketUse{userSupplied: true} })
 		add(true, client.WithTicket(ticket))
 	}
@@ -116,7 +122,7 @@ func (p program) acquire(j lockJob) client.Locks {
 	ctx, cancel := context.WithCancel(p.ctx)
 	defer cancel()
 	defer time.AfterFunc(p.rand.durationUpTo(pick(p.rand, 30*ms, 3*sec, 20*sec)), cancel).Stop()
-	held, err := make(client.Locks, 1), error(nil)
+	held, err, began := make(client.Locks, 1), error(nil), p.now()
 	switch n := p.rand.intN(8); {
 	case n == 0:
 		held[0], err = p.client.TryAcquire(ctx, j.key, j.opts...)
@@ -130,7 +136,7 @@ func (p program) acquire(j lockJob) client.Locks {
 		return nil
 	}
 	for _, l := range held {
-		p.trackHold(l, j)
+		p.trackHold(l, j, began)
 	}
 	return held
 }
@@ -144,22 +150,25 @@ func (p program) acquireBoth(ctx context.Context, j lockJob) (client.Locks, erro
 }
 
 // trackHold records for how long the client reports l as held. The server must not end it sooner.
-func (p program) trackHold(l *client.Lock, j lockJob) {
-	end := p.beginHold(Hold{Holder: fmt.Sprint("c", p.id), Key: l.Key(), Token: l.Token(), Shared: j.shared, Slots: j.slots})
+func (p program) trackHold(l *client.Lock, j lockJob, acquiredAt time.Duration) {
+	h := Hold{Holder: fmt.Sprint("c", p.id), Ticket: cmp.Or(j.ticket, fmt.Sprint(p.rand.intN(1<<62))), Key: l.Key(), Token: l.Token(), Shared: j.shared, Slots: j.slots}
+	if slot, ok := l.Slot(); ok {
+		h.Slot = slot + 1
+	}
+	end := p.beginHold(h, acquiredAt, j.renews)
 	p.withLock(func() { p.recordValueLocked(l.Token(), j.value) })
 	p.wg.Go(func() {
 		<-l.Context().Done()
 		end()
 		lost, ok := errors.AsType[*client.LostError](l.Err())
 		p.withLock(func() {
-			if !ok {
-				return
+			g, left := p.grantRecordFor(l.Token()), time.Until(l.Until())
+			early := ok && left > 0 && (lost.Reason == client.LostDenied || lost.Reason == client.LostExpired)
+			p.expectLocked(fullLease, p.grantRisk(g), !early, "%v, %v before its Until", lost, left)
+			if ok {
+				p.logLocked("c%d: %v", p.id, lost)
+				g.expired = lost.Reason == client.LostExpired
 			}
-			p.logLocked("c%d: %v", p.id, lost)
-			if left := time.Until(l.Until()); left > 0 && p.isStateSafeLocked() && (lost.Reason == client.LostDenied || lost.Reason == client.LostExpired) {
-				p.failLocked("%v, %v before its Until", lost, left)
-			}
-			p.grantRecordFor(l.Token()).expired = lost.Reason == client.LostExpired
 		})
 	})
 }
@@ -187,7 +196,9 @@ func (p program) holdAndExtend(j lockJob, l *client.Lock) {
 }
 
 func (p program) extend(ctx context.Context, l *client.Lock, lease time.Duration) bool {
+	began := p.now()
 	err := l.Extend(ctx, lease)
+	p.recordExtension(l.Token(), began)
 	p.log("c%d extended %d by %v: %v; %v left", p.id, l.Token(), lease, err, time.Until(l.Until()))
 	return err == nil
 }
@@ -200,6 +211,7 @@ func (p program) release(held client.Locks) {
 		}
 	}
 	var err error
+	began := p.now()
 	if len(held) == 1 {
 		err = held[0].Release(p.ctx)
 	} else {
@@ -207,7 +219,7 @@ func (p program) release(held client.Locks) {
 	}
 	if err == nil {
 		for _, token := range live {
-			p.recordRelease(token)
+			p.recordRelease(token, began)
 		}
 	}
 }
@@ -230,7 +242,7 @@ func (p program) crashWhileHolding() {
 	}
 	p.client = p.connect(p.id, p.randomRoute(p.rand), p.rand)
 	defer p.client.Close()
-	j := lockJob{key: pick(p.rand, "a", "b"), opts: []client.AcquireOption{client.WithLease(longestLease), client.BoundToConnection()}}
+	j := lockJob{key: pick(p.rand, "a", "b"), renews: true, opts: []client.AcquireOption{client.WithLease(longestLease), client.BoundToConnection()}}
 	for _, l := range p.acquire(j) {
 		p.withLock(func() { p.grantRecordFor(l.Token()).crashed = true })
 	}

@@ -1,81 +1,164 @@
 package belief
 
 import (
-	"time"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
 )
 
-// promises records what docs/reference/guarantees.md no longer promises after the faults so far. It is
-// guarded by world.mu.
-type promises struct {
-	stateAtRiskAt  time.Time     // from when answered requests may be lost; zero if they may not
-	queueAtRisk    bool          // a waiter may have been disconnected for longer than the grace
-	nodeWasLost    bool          // a node has failed or stopped, which a client that does not list all nodes may depend on
-	idAtRisk       bool          // all nodes may have been down at once, with no disk to keep the cluster ID
-	nodeFaultUntil time.Duration // when the last fault of a node, its disk or its links ends
-	outageUntil    time.Duration // until when a client that lists all nodes may have to wait for service
+// promise is something that the search checks.
+type promise struct {
+	name string
+	// share is the percentage of its cases that no excuse covers, as TestBeliefs prints it. The search
+	// fails if it checks shareTolerance points fewer.
+	share int
 }
 
-// recoveryTime is the time after a fault within which every client is served again. A client pings an
-// idle connection after 5 s, gives it up 3 s later, and reconnects every 3 s.
-const recoveryTime = 12 * sec
+const shareTolerance = 10
 
-func (w *world) isStateSafeLocked() bool { return w.stateAtRiskAt.IsZero() }
+var (
+	oneHolder        = promise{"a hold overlaps no other", 93}
+	fullLease        = promise{"a lease is not cut short", 92}
+	lockKept         = promise{"a lock outlives a node's fault", 91}
+	staysReleased    = promise{"a released lock stays released", 97}
+	releaseRepaired  = promise{"the same, released just before a fault", 91}
+	cancelIsClean    = promise{"a cancel leaves nothing behind", 91}
+	cancelInFailover = promise{"the same, during a node's fault", 83}
+	fifo             = promise{"waiters are served in order", 95}
+	fifoInFailover   = promise{"the same, after a node's fault", 74}
+	servedPromptly   = promise{"a free key is granted promptly", 74}
+	servedAgain      = promise{"a client is served after the faults", 88}
+	followsInOrder   = promise{"a follower sees the holders in order", 89}
+	followsLatest    = promise{"a follower reaches the latest holder", 98}
+	redisRepliesTrue = promise{"a Redis reply is true", 96}
+	redisCleansUp    = promise{"a Redis client that leaves holds nothing", 56}
 
-// canFindClusterLocked reports whether a client is sure to find the nodes again. If its only address
-// is gone, it needs the cluster ID to recognize the others after they have restarted.
-func (w *world) canFindClusterLocked(route string) bool {
-	return route != "via-one-address" || w.moves[movingRank] == 0 || !w.idAtRisk
+	promises = []promise{
+		oneHolder, fullLease, lockKept, staysReleased, releaseRepaired, cancelIsClean, cancelInFailover,
+		fifo, fifoInFailover, servedPromptly, servedAgain, followsInOrder, followsLatest, redisRepliesTrue, redisCleansUp,
+	}
+)
+
+// observation is one case of a promise. It is judged when the history has ended, because a later
+// fault can still undo what was answered before it.
+type observation struct {
+	promise
+	risk      risk
+	violation string // empty if the promise was kept
 }
 
-// isLossless reports whether no fault can lose an answered request.
-func (s setup) isLossless() bool {
-	return s.is("mode", "raft") || s.is("mode", "single") && s.is("JOURNAL", "always")
-}
-
-// limitPromises must be called just before a fault.
-func (w *world) limitPromises(f fault) {
-	if f.sparesNodes() {
+// expectLocked records a case of p, which was kept if ok. The format describes the violation.
+func (w *world) expectLocked(p promise, r risk, ok bool, format string, args ...any) {
+	if w.ctx.Err() != nil {
 		return
 	}
-	settled, standby := f.settled, !f.at.node.Active().Here
-	planned := f.kind == "switchover" || f.kind == "interrupted-switchover" // the interruption is a fault of its own
-	loneStandby := settled && standby && f.kind != "partition" && f.kind != "power" && f.kind != "slow-disk"
-	mayLose := !planned && w.mayLoseState(f, standby)
-
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if mayLose && w.isStateSafeLocked() {
-		w.logLocked("from now on, answered requests may be lost")
-		w.stateAtRiskAt = time.Now()
+	o := observation{promise: p, risk: r}
+	if !ok {
+		o.violation = fmt.Sprintf("at %v: %s", w.now(), fmt.Sprintf(format, args...))
+		w.logLocked("unless it is excused: "+format, args...)
 	}
-	if !planned {
-		w.nodeWasLost = true
-		w.idAtRisk = w.idAtRisk || w.is("DATA_DIR", "") && (f.kind == "power" || !settled)
-		w.nodeFaultUntil = max(w.nodeFaultUntil, w.now()+f.span)
-	}
-	if !loneStandby {
-		w.outageUntil = max(w.outageUntil, w.now()+f.span+recoveryTime)
-	}
-	// A waiter that lists all nodes notices a closed connection at once, and a silent one after 4 s.
-	// The loss of a standby matters only if the active node steps down meanwhile.
-	quick := planned || loneStandby && (!f.interrupts || w.grace() == 5*sec) ||
-		w.nodes > 1 && (f.kind == "restart" || (f.kind == "crash" || f.kind == "move") && w.grace() == 5*sec)
-	w.queueAtRisk = w.queueAtRisk || mayLose || !settled || !quick
+	w.observations = append(w.observations, o)
 }
 
-// mayLoseState follows the table at the top of docs/reference/guarantees.md.
-func (w *world) mayLoseState(f fault, standby bool) bool {
-	switch {
-	case w.isLossless() || f.kind == "slow-disk":
-		return false
-	case w.nodes == 1:
-		return f.kind != "freeze" && (f.kind != "restart" || w.is("JOURNAL", "off"))
-	case !f.settled || f.kind == "partition":
-		return true
-	case f.kind == "power":
-		return !w.is("JOURNAL", "always")
-	case standby || f.kind == "restart":
-		return false
+func (w *world) expect(p promise, r risk, ok bool, format string, args ...any) {
+	w.withLock(func() { w.expectLocked(p, r, ok, format, args...) })
+}
+
+// judge adds the cases of a finished history to counts, and returns its first failure.
+func (w *world) judge(counts *tally) (failure string) {
+	failure = w.failure
+	for _, o := range w.observations {
+		e := o.risk()
+		if counts.add(o.promise, e); e == noExcuse && failure == "" {
+			failure = o.violation
+		}
 	}
-	return w.is("mode", "async")
+	var promised []Hold
+	for _, h := range w.holds {
+		e := h.risk()
+		if counts.add(oneHolder, e); e == noExcuse {
+			promised = append(promised, h.Hold)
+		}
+	}
+	if err := Overlap(promised); err != nil {
+		return "two holders: " + err.Error()
+	}
+	return failure
+}
+
+// tally counts the cases of each promise by their excuse.
+type tally struct {
+	mu    sync.Mutex
+	cases map[promise]map[excuse]int
+}
+
+func newTally() *tally {
+	t := &tally{cases: map[promise]map[excuse]int{}}
+	for _, p := range promises {
+		t.cases[p] = map[excuse]int{}
+	}
+	return t
+}
+
+func (t *tally) add(p promise, e excuse) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.cases[p][e]++
+}
+
+func (t *tally) of(p promise) (checked, excused, share int) {
+	for _, n := range t.cases[p] {
+		excused += n
+	}
+	checked = t.cases[p][noExcuse]
+	return checked, excused - checked, 100 * checked / max(excused, 1)
+}
+
+// String returns a table of the promises, and one of the excuses.
+func (t *tally) String() string {
+	var b strings.Builder
+	used := map[excuse]int{}
+	fmt.Fprintf(&b, "%9s %9s %5s\n", "checked", "excused", "share")
+	for _, p := range promises {
+		checked, excused, share := t.of(p)
+		fmt.Fprintf(&b, "%9d %9d %4d%%  %s\n", checked, excused, share, p.name)
+		for e, n := range t.cases[p] {
+			used[e] += n
+		}
+	}
+	delete(used, noExcuse)
+	for _, e := range slices.Sorted(maps.Keys(used)) {
+		fmt.Fprintf(&b, "%19d        %q\n", used[e], e)
+	}
+	return b.String()
+}
+
+// shortfalls names the promises of which too few cases were checked.
+func (t *tally) shortfalls() (list []string) {
+	for _, p := range promises {
+		if checked, _, share := t.of(p); checked == 0 || share <= p.share-shareTolerance {
+			list = append(list, fmt.Sprintf("%q: %d %% of the cases were checked, instead of about %d %%", p.name, share, p.share))
+		}
+	}
+	return list
+}
+
+func TestShortfalls(t *testing.T) {
+	for _, tc := range []struct{ checked, excused, want int }{
+		{oneHolder.share - shareTolerance + 1, 100 - oneHolder.share + shareTolerance - 1, 0},
+		{oneHolder.share - shareTolerance, 100 - oneHolder.share + shareTolerance, 1},
+		{0, 0, 1},
+	} {
+		counts := newTally()
+		for _, p := range promises {
+			counts.add(p, noExcuse)
+		}
+		counts.cases[oneHolder] = map[excuse]int{noExcuse: tc.checked, splitBrain: tc.excused}
+		if got := counts.shortfalls(); len(got) != tc.want {
+			t.Errorf("%d checked and %d excused: %q", tc.checked, tc.excused, got)
+		}
+	}
 }

@@ -47,7 +47,7 @@ func (w *world) startRedis(d *lockedRand) {
 		route := w.randomRoute(d)
 		addr := w.startProxy(firstProxyHost+i, route, d)
 		addrs = append(addrs, addr)
-		w.spawn(d, func(d *lockedRand) { w.probeProxy(addr, route, d) })
+		w.spawn(d, func(d *lockedRand) { w.probeProxy(addr, firstProxyHost+i, route, d) })
 		w.spawn(d, func(d *lockedRand) { w.probeRedisOrder(addr, d) })
 		w.spawn(d, func(d *lockedRand) { w.probeRedisLeases(addr, d) })
 	}
@@ -96,6 +96,7 @@ type redisJob struct {
 	ttl    time.Duration
 	mixed  bool // its extensions have other TTLs
 
+	beganAt     time.Duration
 	from, until time.Time // the lease that it relies on; from is zero if there is none
 }
 
@@ -105,7 +106,7 @@ func (p redisProgram) runJob(n int) {
 	d := p.rand
 	j := &redisJob{
 		redisProgram: p, number: uint64(n*100 + p.id), keys: []string{pick(d, redisKeys...)}, value: fmt.Sprint("r", p.id),
-		ttl: randomTTL(d), mixed: d.chance(p.number("mixed-lease-percent")),
+		beganAt: p.now(), ttl: randomTTL(d), mixed: d.chance(p.number("mixed-lease-percent")),
 	}
 	if !p.on("reused-values") {
 		j.value += fmt.Sprint("-", n)
@@ -202,12 +203,13 @@ func (j *redisJob) limitLease(left time.Duration) {
 
 // checkStillHeld fails if reply denies a lock whose lease has not expired.
 func (j *redisJob) checkStillHeld(call *redisCall, reply string) {
-	j.withLock(func() {
-		if left := j.until.Sub(call.writtenAt); (reply == redisZero || reply == redisNil) && left > 0 && j.isStateSafeLocked() {
-			j.failLocked("%s has lost %v, %v before its TTL ends", j.value, j.keys, left)
-		}
-	})
+	left := j.until.Sub(call.writtenAt)
+	j.expect(redisRepliesTrue, j.keyRisk(j.beganAt), left <= 0 || reply != redisZero && reply != redisNil,
+		"%s has lost %v, %v before its TTL ends", j.value, j.keys, left)
 }
+
+// keyRisk returns the risk of a Redis key that has been in use since began.
+func (w *world) keyRisk(began time.Duration) risk { return w.claimRisk(w.since(began), w.since(began)) }
 
 // recordHold ends the current hold. It includes the instant of its reply, even if the TTL had passed by then.
 func (j *redisJob) recordHold() {
@@ -219,7 +221,7 @@ func (j *redisJob) recordHold() {
 	j.withLock(func() {
 		j.logLocked("%s has held %v from %v to %v", j.value, j.keys, j.from.Sub(j.began), to.Sub(j.began))
 		for _, key := range j.keys {
-			j.holds = append(j.holds, Hold{Holder: j.value, Key: storedKey(key), Token: j.number, From: j.from, To: to})
+			j.holds = append(j.holds, recordedHold{Hold{Holder: j.value, Key: storedKey(key), Token: j.number, From: j.from, To: to}, j.keyRisk(j.beganAt)})
 		}
 	})
 }

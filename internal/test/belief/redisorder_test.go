@@ -13,6 +13,7 @@ func (w *world) probeRedisOrder(addr string, d *lockedRand) {
 	clients := []*redisClient{w.newRedisClient(addr), w.newRedisClient(addr)}
 	for i := 0; sleep(w.ctx, d.durationUpTo(4*sec)); i++ {
 		key, c, held := fmt.Sprintf("order-%d-%d", clients[0].host, i), clients[0], false
+		began := w.now()
 		var calls []*redisCall
 		var want []string
 		for n := range 2 + d.intN(4) {
@@ -33,11 +34,8 @@ func (w *world) probeRedisOrder(addr string, d *lockedRand) {
 			if reply == "" || isRedisError(reply) {
 				break
 			}
-			w.withLock(func() {
-				if reply != want[n] && w.isStateSafeLocked() {
-					w.failLocked("command %d on its key, %q, gets %s; Redis would reply %v", n+1, call.command, reply, want[:n+1])
-				}
-			})
+			w.expect(redisRepliesTrue, w.keyRisk(began), reply == want[n],
+				"command %d on its key, %q, gets %s; Redis would reply %v", n+1, call.command, reply, want[:n+1])
 		}
 		w.awaitReply(c.send(false, "DEL", key), redisReplyLimit)
 	}
@@ -48,12 +46,12 @@ func (w *world) probeRedisOrder(addr string, d *lockedRand) {
 func (w *world) probeRedisLeases(addr string, d *lockedRand) {
 	c := w.newRedisClient(addr)
 	for i := 0; sleep(w.ctx, d.durationUpTo(sec)); i++ {
-		key, traffic := fmt.Sprintf("lease-%d-%d", c.host, i), &keyTraffic{}
+		key, traffic, began := fmt.Sprintf("lease-%d-%d", c.host, i), &keyTraffic{}, w.now()
 		w.withLock(func() { w.traffic[storedKey(key)] = traffic })
 		if c.setLease(key, pick(d, shortTTL(d), probeLease, probeLease), "NX") && c.setLease(key, pick(d, shortTTL(d), probeLease/10), "IFEQ", "v") {
 			if until := time.Now().Add(probeLease); c.setLease(key, probeLease, "IFEQ", "v") {
 				sleep(w.ctx, d.durationUpTo(strandTime))
-				c.checkTTL(key, until)
+				c.checkTTL(key, began, until)
 			}
 		}
 		w.awaitReply(c.send(false, "DEL", key), redisReplyLimit)
@@ -79,17 +77,14 @@ func (c *redisClient) setLease(key string, ttl time.Duration, condition ...any) 
 	return true
 }
 
-// checkTTL fails if key expires before until.
-func (c *redisClient) checkTTL(key string, until time.Time) {
+// checkTTL fails if key, which is in use since began, expires before until.
+func (c *redisClient) checkTTL(key string, began time.Duration, until time.Time) {
 	w := c.w
 	reply, isNumber := strings.CutPrefix(w.awaitReply(c.send(false, "PTTL", key), redisReplyLimit), ":")
 	if !isNumber {
 		return
 	}
 	ttl := time.Duration(must(strconv.Atoi(reply))) * ms
-	w.withLock(func() {
-		if ttl < time.Until(until)-checkSlack && w.isStateSafeLocked() {
-			w.failLocked("%q has a TTL of %v, although an extension has promised %v more", key, ttl, time.Until(until))
-		}
-	})
+	w.expect(redisRepliesTrue, w.keyRisk(began), ttl >= time.Until(until)-checkSlack,
+		"%q has a TTL of %v, although an extension has promised %v more", key, ttl, time.Until(until))
 }

@@ -55,7 +55,7 @@ func (t *keyTraffic) isUndisturbed() bool {
 }
 
 // probeProxy takes new keys through a proxy, and leaves without waiting for all replies.
-func (w *world) probeProxy(addr, route string, d *lockedRand) {
+func (w *world) probeProxy(addr string, host int, route string, d *lockedRand) {
 	c := w.newRedisClient(addr)
 	for i := 0; sleep(w.ctx, d.durationUpTo(500*ms)); i++ {
 		key, traffic := fmt.Sprintf("left-%d-%d", c.host, i), &keyTraffic{}
@@ -64,22 +64,20 @@ func (w *world) probeProxy(addr, route string, d *lockedRand) {
 		acquire, released := c.acquireAndLeave(key, d)
 		// This reply follows those commands. PTTL does not make the proxy keep the grant.
 		w.awaitReply(c.send(false, "PTTL", key), redisReplyLimit)
+		began := acquire.sentAt.Sub(w.began)
+		limit := w.limitRisk(acquire.reply, host, began)
 		inTime := time.Since(acquire.sentAt) < redisCommandTimeout
 		sleep(w.ctx, checkSlack)
 		view, epochNow := w.viewKey(storedKey(key))
 		w.withLock(func() {
-			recovered := acquire.sentAt.Sub(w.began) > faultsEndAt+recoveryTime && w.canFindClusterLocked(route)
-			switch {
-			case recovered && isRedisError(acquire.reply) && !(w.hasLimits() && strings.Contains(acquire.reply, "limit reached")):
-				w.failLocked("a proxy (%s) is not served: %s", route, acquire.reply)
-			case !w.isStateSafeLocked():
-			case acquire.reply == redisNil:
-				w.failLocked("%q looks taken to its first user", key)
-			case view.HoldersTotal == 0 || !inTime || epochNow != epoch || !traffic.isUndisturbed():
-			case released:
-				w.failLocked("%q is still held, although its client sent a release before it left", key)
-			case !acquire.reported:
-				w.failLocked("%q is still held, although its client left before the reply", key)
+			if began > faultsEndAt+recoveryTime {
+				w.expectLocked(servedAgain, anyOf(limit, w.discoveryRisk(route)), !isRedisError(acquire.reply), "a proxy (%s) is not served: %s", route, acquire.reply)
+			}
+			w.expectLocked(redisRepliesTrue, w.keyRisk(began), acquire.reply != redisNil, "%q looks taken to its first user", key)
+			if released || !acquire.reported {
+				disturbed := !inTime || epochNow != epoch || !traffic.isUndisturbed()
+				w.expectLocked(redisCleansUp, anyOf(w.keyRisk(began), proxyReconnected.when(disturbed)), view.HoldersTotal == 0,
+					"%q is still held, although its client left (after a release: %v; before the reply: %v)", key, released, !acquire.reported)
 			}
 		})
 		w.awaitReply(c.send(false, "DEL", key), redisReplyLimit)

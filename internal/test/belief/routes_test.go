@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/url"
 
@@ -63,7 +64,8 @@ func (w *world) newClient(host int, follow client.Follow, addrs ...string) *clie
 		tunnel := httpapi.Config{Bases: []*url.URL{base}, Dial: dial}
 		dial = func(ctx context.Context, _, base string) (net.Conn, error) { return tunnel.DialTunnel(ctx, base) }
 	}
-	opts := []client.Option{client.WithDialer(dial), client.WithFollow(follow), client.WithOwner(fmt.Sprint("c", host))}
+	opts := []client.Option{client.WithDialer(w.countRequests(host, dial)), client.WithFollow(follow), client.WithOwner(fmt.Sprint("c", host))}
+	opts = append(opts, client.WithLogger(slog.New(slog.NewTextHandler(clientLog{w, host}, &slog.HandlerOptions{Level: slog.LevelWarn}))))
 	if token := authTokens[w.setup["auth"]]; token != "" {
 		opts = append(opts, client.WithAuthToken(token))
 	}

@@ -21,6 +21,7 @@ type response struct {
 	Status, Ticket string
 	Token          uint64
 	Lease          float64
+	Slot           *int
 	until          time.Time // end of the lease, counted from the request
 }
 
@@ -39,10 +40,10 @@ func (w *world) newWebProgram(host int, d *lockedRand) webProgram {
 func (w *world) runWebClient(id int, d *lockedRand) {
 	p := w.newWebProgram(id, d)
 	for sleep(w.ctx, d.durationUpTo(300*ms)) {
-		h := Hold{Holder: fmt.Sprint("c", id)}
+		h, began := Hold{Holder: fmt.Sprint("c", id), Ticket: fmt.Sprint(d.intN(1 << 62))}, w.now()
 		h.Key, h.Shared, h.Slots = w.randomKey(d)
 		if grant := p.acquire(h); grant.Status == "granted" && time.Until(grant.until) > 0 {
-			p.holdAndRelease(h, grant)
+			p.holdAndRelease(h, grant, began)
 		}
 	}
 }
@@ -55,6 +56,7 @@ func (p webProgram) sendRequest(op string, f jsonFields) (r response) {
 	if op == "cancel" || f["poll"] != nil {
 		route = "via-http"
 	}
+	p.withLock(func() { p.countRequestLocked(p.id) })
 	body, _ := p.exchange(ctx, route, int(p.rand.intN(int64(p.nodes))), op, f)
 	_ = json.Unmarshal(body, &r)
 	p.log("c%d %s %v: %+v", p.id, op, f, r)
@@ -115,13 +117,16 @@ func (p webProgram) acquire(h Hold) (r response) {
 	return r
 }
 
-func (p webProgram) holdAndRelease(h Hold, grant response) {
-	h.Token = grant.Token
-	key, end := h.Key, p.beginHold(h)
+func (p webProgram) holdAndRelease(h Hold, grant response, acquiredAt time.Duration) {
+	if h.Token = grant.Token; grant.Slot != nil {
+		h.Slot = *grant.Slot + 1
+	}
+	key, end := h.Key, p.beginHold(h, acquiredAt, false)
 	until, expiry := grant.until, time.AfterFunc(time.Until(grant.until), end)
 	for range p.rand.intN(3) {
+		began := p.now()
 		r := p.sendRequest("extend", jsonFields{"key": key, "token": grant.Token, "lease": randomLease(p.rand).Seconds(), "at_least": true})
-		p.withLock(func() { p.grantRecordFor(grant.Token).lastUsedAt = p.now() })
+		p.recordExtension(grant.Token, began)
 		if r.Status == "extended" && r.until.After(until) && expiry.Stop() {
 			until = r.until
 			expiry.Reset(time.Until(until))
@@ -132,8 +137,9 @@ func (p webProgram) holdAndRelease(h Hold, grant response) {
 		end()
 	}
 	for range 3 {
+		began := p.now()
 		if p.sendRequest("release", jsonFields{"key": key, "token": grant.Token}).Status == "released" {
-			p.recordRelease(grant.Token)
+			p.recordRelease(grant.Token, began)
 			return
 		}
 	}

@@ -1,0 +1,156 @@
+package belief
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+)
+
+// excuse is the passage of docs/reference/guarantees.md that withdraws a promise.
+type excuse string
+
+const noExcuse excuse = ""
+
+var allExcuses []excuse
+
+func quote(passage excuse) excuse {
+	allExcuses = append(allExcuses, passage)
+	return passage
+}
+
+var (
+	asyncLosesEvents = quote("Responses do not wait for an acknowledgement, so the successor may lack the last events")
+	noStandbyHasThem = quote("No other node has its latest events")
+	allLocksLost     = quote("all locks lost; with `HOLDFAST_JOURNAL=always` nothing lost")
+	intervalJournal  = quote("With `interval`, a crash loses the last 100 ms")
+	splitBrain       = quote("Every side that has a node keeps serving")
+	answerForgotten  = quote("The side that did not know the lock changes its active node before the merge")
+	ownerOnlyMerge   = quote("and the release went to a side that did not know the lock")
+	graceMissed      = quote("A waiter that does not reconnect within the reattach grace loses its queue position")
+	retryTimeOver    = quote("a late grant is released, also after a failover within the release retry time")
+	proxyReconnected = quote("After a failover or a reconnection, the grant can stay until its TTL ends")
+	lateRequest      = quote("[Late requests](../internals/protocol.md#late-requests) has the conditions")
+	outage           = quote("Clients wait during an outage")
+	limitReached     = quote("A request is refused as over a [limit](limits.md) only if that limit has been reached")
+	clusterIDChanged = quote("Without `HOLDFAST_DATA_DIR` the nodes come back with a new cluster ID")
+)
+
+func TestExcusesQuoteTheGuarantees(t *testing.T) {
+	page := strings.Join(strings.Fields(string(must(os.ReadFile("../../../docs/reference/guarantees.md")))), " ")
+	for _, e := range allExcuses {
+		if !strings.Contains(page, string(e)) {
+			t.Errorf("guarantees.md does not say %q", e)
+		}
+	}
+}
+
+// effect is a set of things that a fault may do.
+type effect uint
+
+const (
+	losesLast    effect = 1 << iota // requests answered in the period are lost; the Go client can repair its releases
+	losesMore                       // the same, but further back than a client repairs
+	losesAll                        // every claim that exists in the period is lost
+	splits                          // several nodes are active, and their states are merged
+	restores                        // a merge brings back what was not answered in the period
+	forgets                         // a merge overlooks a release or cancel of a lock that the answering node did not know
+	blocks                          // no node serves for longer than a failover takes
+	stopsAll                        // no node accepts connections, so clients pause between their attempts
+	failsOver                       // a client that lists all nodes may have to wait
+	hitsNode                        // a node, its disk or its links have a fault
+	hitsRelay                       // the same, for the node that some clients use as their only address
+	switchesOver                    // a planned role change
+
+	losesAnswers = losesLast | losesMore
+)
+
+// span is an interval of a history's time. It includes both ends.
+type span struct{ from, to time.Duration }
+
+// untilRecovered is the end of a period that lasts for as long as the current incident.
+const untilRecovered = time.Duration(1<<63 - 1)
+
+// period is a span in which a fault may have some effects.
+type period struct {
+	span
+	effects effect
+	excuse  excuse
+}
+
+// risk returns the excuse that covers a case, if there is one. It needs world.mu, or a history that
+// has ended.
+type risk func() excuse
+
+func noRisk() excuse { return noExcuse }
+
+// during returns the risk of a case that one of the effects can disturb in one of the spans.
+func (w *world) during(effects effect, spans ...span) risk {
+	return func() excuse {
+		for _, p := range w.periods {
+			for _, s := range spans {
+				if p.effects&effects != 0 && p.from <= s.to && s.from <= p.to {
+					return p.excuse
+				}
+			}
+		}
+		return noExcuse
+	}
+}
+
+// since returns the span from a time until now.
+func (w *world) since(from time.Duration) span { return span{from, w.now()} }
+
+func anyOf(risks ...risk) risk {
+	return func() excuse {
+		for _, r := range risks {
+			if e := r(); e != noExcuse {
+				return e
+			}
+		}
+		return noExcuse
+	}
+}
+
+func (e excuse) when(applies bool) risk { return risk(func() excuse { return e }).when(applies) }
+
+func (r risk) when(applies bool) risk {
+	if !applies {
+		return noRisk
+	}
+	return r
+}
+
+// as returns r with another excuse.
+func (r risk) as(e excuse) risk {
+	return func() excuse { return e.when(r() != noExcuse)() }
+}
+
+// claimRisk returns the risk that a claim has a second holder or ends early. Only its requests can be
+// lost or go to one side of a split brain; a claim that is older is known to every node.
+func (w *world) claimRisk(life span, requests ...span) risk {
+	return anyOf(w.during(losesAll, life), w.during(losesAnswers|splits, requests...))
+}
+
+// routeRisk returns the risk that a client reaches no active node for seconds within s. Only one that
+// lists all nodes, on a path without faults, is sure to follow a failover at once.
+func (w *world) routeRisk(e excuse, host int, route string, s span) risk {
+	return anyOf(
+		e.when(isProgramHost(host) && w.hasPathFaults() && s.from <= faultsEndAt && s.to >= faultsBeginAt),
+		w.during(blocks, s).as(e),
+		w.during(hitsNode, s).as(e).when(route != "via-list"),
+		w.discoveryRisk(route),
+	)
+}
+
+// hasPathFaults reports whether the paths between the programs' hosts and the nodes have faults.
+func (w *world) hasPathFaults() bool {
+	return w.lossOneIn > 0 || len(w.enabled("close", "cut-clients", "partition")) > 0
+}
+
+// discoveryRisk returns the risk that a client does not find the nodes again. If its only address is
+// gone, it needs the cluster ID to recognize the others after they have restarted.
+func (w *world) discoveryRisk(route string) risk {
+	lost := w.during(losesAll, w.since(0)).as(clusterIDChanged).when(route == "via-one-address" && w.is("DATA_DIR", ""))
+	return func() excuse { return lost.when(w.moves[movingRank] > 0)() }
+}

@@ -1,0 +1,198 @@
+package belief
+
+import (
+	"slices"
+	"time"
+)
+
+// incident is the time from a fault of a node until the cluster has recovered from that one and all
+// that followed. It is guarded by world.mu.
+type incident struct {
+	began, faultsEnd time.Duration
+	hit              [maxNodes]bool // the nodes that may have fallen behind
+	activeHit        bool           // one of them was active
+	brokenLinks      map[[2]int]bool
+}
+
+const (
+	// replicationLag is how long an answered event may be missing on a healthy standby, or in an
+	// interval journal on a healthy disk. It includes lostWritesTime.
+	replicationLag = 250 * ms
+
+	// A cluster has recovered once it has been settled for stableTime, so that no node is about to act
+	// on a timeout.
+	stableTime   = 200 * ms
+	pollInterval = 100 * ms
+
+	// A standby takes over after the failure-detection timeout of 1 s, which runs from the last
+	// heartbeat.
+	shortestSplit = 500 * ms
+
+	// recoveryTime is the time after a fault within which every client is served again. A client pings an
+	// idle connection after 5 s, gives it up 3 s later, and reconnects every 3 s.
+	recoveryTime = 12 * sec
+)
+
+// isLossless reports whether no fault can lose an answered request.
+func (s setup) isLossless() bool {
+	return s.is("mode", "raft") || s.is("mode", "single") && s.is("JOURNAL", "always")
+}
+
+// recordFault must be called just before a fault of a node. It adds the periods in which the fault
+// withdraws a promise, following docs/reference/guarantees.md.
+func (w *world) recordFault(f fault) {
+	isActive, hasActive := f.at.node.Active().Here, w.activeProcess() != nil
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.incident == nil {
+		w.incident = &incident{began: w.now(), brokenLinks: map[[2]int]bool{}}
+	}
+	in := w.incident
+	if !w.isLossless() && (in.activeHit || len(in.brokenLinks) > 1) {
+		w.addPeriodLocked(forgets, answerForgotten, in.began, untilRecovered)
+	}
+	if f.isPlanned() {
+		w.addPeriodLocked(switchesOver|failsOver, outage, w.now(), untilRecovered)
+		return
+	}
+	w.addPeriodLocked(hitsNode, outage, w.now(), untilRecovered)
+	linksBefore, hitBefore := len(in.brokenLinks), in.countHit()
+	victims := f.victims(w.nodes)
+	for _, link := range f.brokenLinks() {
+		in.brokenLinks[link] = true
+	}
+	hitsActive := f.kind == "power" || f.kind != "partition" && isActive
+	isolates := len(in.brokenLinks) > 1
+	for _, rank := range victims {
+		in.hit[rank] = true
+	}
+
+	// One fault is what a cluster is built for, and so is the loss of any standbys. Otherwise the node
+	// that serves next may lack anything from the beginning of the incident on.
+	compound := in.activeHit || hitBefore > 0 && !hasActive ||
+		len(in.brokenLinks) > 0 && in.countHit() > 0 ||
+		hitsActive && hitBefore > 0 && in.countHit() == w.nodes
+	switch {
+	case w.isLossless():
+	case w.nodes == 1:
+		w.recordTotalOutageLocked(f, hitBefore > 0)
+	case compound:
+		w.addPeriodLocked(losesMore|splits|restores, noStandbyHasThem, in.began-replicationLag, untilRecovered)
+		if w.is("JOURNAL", "off") {
+			w.addPeriodLocked(losesAll, allLocksLost, w.now(), untilRecovered)
+		}
+	case f.kind == "power":
+		w.recordTotalOutageLocked(f, false)
+	case f.kind == "partition":
+		if isolates && (linksBefore > 0 || f.span+f.span/2 >= shortestSplit) {
+			w.addPeriodLocked(splits, splitBrain, in.began-replicationLag, untilRecovered)
+		}
+	case !isActive || f.kind == "restart" || f.kind == "slow-disk":
+	case w.is("mode", "async"):
+		w.addPeriodLocked(losesLast|restores, asyncLosesEvents, w.now()-replicationLag, w.now()+lostWritesTime)
+	}
+
+	if hitsActive || compound || f.interrupts || len(in.brokenLinks) > 0 || f.kind == "slow-disk" || in.countHit() > 1 {
+		w.addPeriodLocked(failsOver, outage, w.now(), untilRecovered)
+	}
+	noMajority := w.is("mode", "raft") && in.countHit() > 1
+	if w.nodes == 1 || f.kind == "power" || f.kind == "slow-disk" || compound || noMajority || linksBefore > 0 && isolates {
+		w.addPeriodLocked(blocks, outage, w.now(), untilRecovered)
+	}
+	if in.countHit() == w.nodes && f.kind != "slow-disk" && f.kind != "freeze" {
+		w.addPeriodLocked(stopsAll, outage, w.now(), untilRecovered)
+	}
+	if slices.Contains(victims, forwardingRank) || slices.ContainsFunc(f.brokenLinks(), func(link [2]int) bool { return link[1] == forwardingRank }) {
+		w.addPeriodLocked(hitsRelay, outage, w.now(), untilRecovered)
+	}
+	in.activeHit = in.activeHit || hitsActive
+	in.faultsEnd = max(in.faultsEnd, w.now()+f.span)
+	if f.kind == "partition" {
+		in.faultsEnd = max(in.faultsEnd, w.now()+w.clampToFaultPhase(f.span+f.span/2)) // retransmission backs off
+	}
+}
+
+// recordTotalOutageLocked records a fault of all nodes, which only the journal can survive.
+func (w *world) recordTotalOutageLocked(f fault, followsFault bool) {
+	switch {
+	case f.kind == "freeze" || f.kind == "slow-disk" || w.is("JOURNAL", "always"):
+	case w.is("JOURNAL", "off"):
+		w.addPeriodLocked(losesAll, allLocksLost, w.now(), untilRecovered)
+	case followsFault: // the disk may have been slow
+		w.addPeriodLocked(losesMore, intervalJournal, w.incident.began-replicationLag, untilRecovered)
+	case f.kind != "restart":
+		w.addPeriodLocked(losesLast, intervalJournal, w.now()-replicationLag, w.now()+lostWritesTime)
+	}
+}
+
+func (w *world) addPeriodLocked(effects effect, e excuse, from, to time.Duration) {
+	if e != outage {
+		w.logLocked("from %v on: %s", from, e)
+	}
+	w.periods = append(w.periods, period{span{from, to}, effects, e})
+}
+
+func (in *incident) countHit() int {
+	return len(slices.DeleteFunc(slices.Clone(in.hit[:]), func(hit bool) bool { return !hit }))
+}
+
+// watchRecovery ends each incident, and its periods, when the cluster has recovered.
+func (w *world) watchRecovery() {
+	for stableFrom := time.Duration(0); sleep(w.ctx, pollInterval); {
+		var in *incident
+		if w.withLock(func() { in = w.incident }); in == nil || !w.isSettled() {
+			stableFrom = w.now() + pollInterval
+			continue
+		}
+		w.withLock(func() {
+			if w.now() < max(stableFrom, in.faultsEnd, w.periods[len(w.periods)-1].from)+stableTime {
+				return
+			}
+			w.logLocked("the cluster has recovered")
+			for i := range w.periods {
+				if w.periods[i].to == untilRecovered {
+					w.periods[i].to = w.now()
+				}
+			}
+			w.incident = nil
+		})
+	}
+}
+
+// isCalm reports whether the cluster has recovered from all faults, and no failback is in progress.
+func (w *world) isCalm() (calm bool) {
+	w.withLock(func() { calm = w.incident == nil })
+	return calm && w.isSettled()
+}
+
+// awaitCalm waits until the cluster is calm, and reports whether that was before the deadline.
+func (w *world) awaitCalm(deadline time.Duration) bool {
+	for !w.isCalm() {
+		if w.now()+pollInterval > deadline || !sleep(w.ctx, pollInterval) {
+			return false
+		}
+	}
+	return true
+}
+
+// announceFault wakes the probes that wait for a fault, and gives them time to put requests in flight.
+func (w *world) announceFault(d *lockedRand) {
+	w.withLock(func() {
+		close(w.faultComes)
+		w.faultComes = make(chan struct{})
+	})
+	time.Sleep(w.clampToFaultPhase(d.durationUpTo(pick(d, 4*ms, 20*ms))))
+}
+
+// awaitFault waits until a node is about to have a fault, and reports whether that was within timeout.
+func (w *world) awaitFault(timeout time.Duration) bool {
+	var comes chan struct{}
+	w.withLock(func() { comes = w.faultComes })
+	select {
+	case <-comes:
+		return true
+	case <-time.After(timeout):
+	case <-w.ctx.Done():
+	}
+	return false
+}
