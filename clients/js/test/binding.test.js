@@ -74,13 +74,44 @@ simulated("every block of the event loop is excused if the node responds in betw
 });
 
 simulated("a blocked event loop is no excuse once the connection has ended", NO_KEEPALIVE, async (client, node, block) => {
-  const { link, assertLost } = await settled(client, node);
+  const { assertLost } = await settled(client, node);
   node.hook = () => true;
-  link.destroy();
+  for (const link of [...node.links]) link.destroy();
   await sleep(10);
-  block(10_000);
+  block(4000);
   await sleep(5000);
-  assertLost("disconnected", 11_510);
+  assertLost("disconnected", 5510);
+});
+
+simulated("a blocked event loop gets a new ping although an earlier one is unanswered", NO_KEEPALIVE, async (client, node, block) => {
+  const { lock } = await settled(client, node);
+  node.intercept("P");
+  await sleep(600);
+  block(10_000);
+  await sleep(10_000);
+  assert.deepEqual([lock.held, node.links.length], [true, 2]);
+});
+
+simulated("the age of a grant is no excuse", NO_KEEPALIVE, async (client, node) => {
+  node.hook = () => true;
+  setTimeout(() => node.answer(node.requests("A")[0]), 3500);
+  const { assertLost } = await watched(client, BOUND);
+  await sleep(5000);
+  assertLost("disconnected", 4000);
+});
+
+simulated("the locks of a connection that is still open end before any listener runs", NO_KEEPALIVE, async (client, node, block) => {
+  const locks = [];
+  for (node.token = 1; node.token <= 3; node.token++) locks.push(await client.acquire("jobs", BOUND));
+  assert.equal(linkOf(node, "A", 2), linkOf(node, "A", 0));
+  let seen;
+  locks[0].signal.addEventListener("abort", () => (seen = locks[2].held));
+  node.hook = () => true;
+  for (let i = 0; i < 2; i++) {
+    block(10_000);
+    await sleep(10);
+  }
+  assert.equal(seen, false);
 });
 
 simulated("a bound lock that cannot be reattached is lost with its window, and released", NO_KEEPALIVE, async (client, node) => {
@@ -113,6 +144,15 @@ simulated("a reattachment repeats the acquire once, as a try, and moves the wind
   assert.deepEqual([lock.held, more, again.flags, again.leaseMs], [true, [], TRY | RETRY | FLAG_BOUND, 7_200_000]);
   assert.deepEqual(again.fields.subarray(10, 26), first.fields.subarray(10, 26));
   assert.ok(again.link !== link && pingsOn(node, again.link).length > 10);
+});
+
+simulated("a reattachment does not extend a lock without automatic extension", {}, async (client, node) => {
+  const { assertLost } = await watched(client, { bound: true, leaseMs: 9000 });
+  await sleep(4000);
+  linkOf(node, "A").destroy();
+  await sleep(10_000);
+  assertLost("expired", 9000);
+  assert.deepEqual(node.requests("AE").map(({ op }) => op), ["A", "A"]);
 });
 
 simulated("the end of another connection does not concern a bound lock", {}, async (client, node) => {

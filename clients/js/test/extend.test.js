@@ -1,7 +1,7 @@
 // Manual and automatic extensions, and responses that arrive after the lock has ended.
 
 import assert from "node:assert/strict";
-import { abort, assertAbout, assertTimes, pack, simulated, sleep, watched } from "./simulated.js";
+import { abort, assertAbout, assertTimes, NOWHERE, pack, simulated, sleep, watched } from "./simulated.js";
 
 const AT_LEAST = 1;
 
@@ -74,11 +74,16 @@ simulated("a refused extension leaves the lock as it was", {}, async (client, no
   assert.equal(node.requests("E")[1].leaseMs, 3000);
 });
 
-simulated("a lock that has ended is not extended", {}, async (client, node) => {
+simulated("the extension of a lock that has ended fails at once, even without a connection", {}, async (client, node) => {
   const lock = await client.acquire("jobs");
   await lock.release();
-  await assert.rejects(lock.extend(), { code: "RELEASED" });
   const closed = await client.acquire("jobs");
+  node.hook = () => true;
+  for (const link of node.links) link.destroy();
+  await sleep(10);
+  const start = performance.now();
+  await assert.rejects(lock.extend(), { code: "RELEASED" });
+  assertAbout(performance.now() - start, 0);
   await client.close();
   await assert.rejects(closed.extend(), { code: "LOST", reason: "closed" });
   assert.deepEqual(node.requests("E"), []);
@@ -179,6 +184,23 @@ simulated("automatic extension outlasts an outage that is shorter than the lease
   await sleep(30_000);
   assert.ok(lock.held);
 });
+
+for (const [name, leaseMs, endMs] of [["its expiry", 3000, 3000], ["the try in which it was lost", 90_000, 40_000]]) {
+  simulated(`a lock stops looking for an active node after ${name}`, {}, async (client, node) => {
+    const { start } = await watched(client, { leaseMs, autoExtend: true });
+    let lastAt = 0;
+    node.hook = (request) => {
+      if (!"ER".includes(request.op)) return false;
+      lastAt = request.at;
+      request.reply("M", NOWHERE);
+      return true;
+    };
+    await sleep(leaseMs / 3 + 100);
+    if (endMs < leaseMs) node.links[0].pushLoss(1, "F");
+    await sleep(leaseMs + 20_000);
+    assert.ok(Math.abs(lastAt - start - endMs) < 300, `the last request came after ${lastAt - start} ms`);
+  });
+}
 
 simulated("automatic extension is not retried after the lock has ended", {}, async (client, node) => {
   node.intercept("E", (request) => request.link.pushLoss(1, "F"));

@@ -2,6 +2,8 @@
 
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
+import { mock } from "node:test";
+import { Core } from "../src/core.js";
 import { assertAbout, pack, simulated, sleep, watched } from "./simulated.js";
 
 simulated("a lease counts from the sending of its acquire", {}, async (client, node) => {
@@ -79,6 +81,38 @@ simulated("a lock has one signal, whenever it is first read", {}, async (client)
   assert.deepEqual([signal.reason.code, late.held, client.status().held], ["RELEASED", true, 1]);
   await late.release();
   assert.deepEqual([late.signal.reason.code, client.status().held], ["RELEASED", 0]);
+});
+
+simulated("a handle that a listener releases is not lost with the other handles", {}, async (client, node) => {
+  const first = await client.acquire("jobs");
+  const { lock, losses } = await watched(client);
+  first.signal.addEventListener("abort", () => lock.release());
+  node.links[0].pushLoss(1, "F");
+  await sleep(10);
+  assert.deepEqual([lock.signal.reason.code, losses], ["RELEASED", []]);
+});
+
+simulated("locks that have ended leave no timer and no unfinished operation", {}, async (client, node, _, timers) => {
+  const [began, finished] = ["began", "finished"].map((name) => mock.method(Core.prototype, name).mock);
+  try {
+    await sleep(20_000); // the timers of the first dials have rung
+    const before = timers.size;
+    for (let i = 0; i < 5; i++) {
+      const lock = await client.acquire("jobs", { leaseMs: 600_000, autoExtend: true });
+      await lock.extend(600_000);
+      await lock.release();
+    }
+    assert.equal(timers.size, before);
+
+    node.delay("E", 500);
+    const lock = await client.acquire("jobs", { autoExtend: true });
+    await sleep(10_100);
+    await lock.release(); // during its automatic extension
+    await sleep(1000);
+    assert.deepEqual([timers.size, finished.calls.length], [before, began.calls.length]);
+  } finally {
+    mock.reset();
+  }
 });
 
 simulated("the signal of withLock aborts the lock's signal, and leaves the lock held", {}, async (client) => {

@@ -147,6 +147,7 @@ export class SimulatedNode {
 /**
  * Runs `work` with a client that has two connections to a new node; without features it is an older node. The clock
  * advances only while the event loop has nothing to do. `block` advances it as a blocked event loop would.
+ * `timers` is the set of pending timers.
  */
 export async function simulate({ features = 3, graceMs = 5000, ...options }, work) {
   const node = new SimulatedNode(features, graceMs);
@@ -180,7 +181,7 @@ export async function simulate({ features = 3, graceMs = 5000, ...options }, wor
   const run = async () => {
     try {
       await sleep(10);
-      await work(client, node, (ms) => (time += ms));
+      await work(client, node, (ms) => (time += ms), timers);
     } finally {
       await client.close();
       running = false;

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from unittest import mock
 
 import holdfast
-from holdfast._errors import CONNECTION_LOST, DENIED
+from holdfast._binding import Binding
+from holdfast._errors import CONNECTION_LOST, DENIED, EXPIRED
+from holdfast._member import Member
 from simulated import NOWHERE, Link, Request, SimulatedNode, WatchedTest
 
 TICKET = b"0123456789abcdef"
@@ -68,13 +71,58 @@ class Window(BoundTest):
         self.assertEqual((self.lock.held, len(node.links)), (True, 2))
 
     async def test_block_is_no_excuse_once_the_connection_has_ended(self) -> None:
-        node, link = await self.bind()
+        node, _ = await self.bind()
         node.hook = lambda _: True
-        link.cut()
+        node.cut_all()
         await asyncio.sleep(0.01)
-        self.now += 10
+        self.now += 4
         await asyncio.sleep(5)
-        self.assert_lost(CONNECTION_LOST, 11.51)
+        self.assert_lost(CONNECTION_LOST, 5.51)
+
+    async def test_block_gets_a_new_ping_although_an_earlier_one_is_unanswered(self) -> None:
+        node, _ = await self.bind()
+        node.intercept("P")
+        await asyncio.sleep(0.6)
+        self.now += 10
+        await asyncio.sleep(10)
+        self.assertEqual((self.lock.held, len(node.links)), (True, 2))
+
+    async def test_age_of_a_grant_is_no_excuse(self) -> None:
+        node = await self.watch(bound=True)
+        node.hook = lambda _: True
+        asyncio.get_running_loop().call_later(3.5, lambda: node.answer(node.requests("A")[0]))
+        await self.lock.acquire()
+        await asyncio.sleep(5)
+        self.assert_lost(CONNECTION_LOST, 4)
+
+    async def test_locks_of_a_connection_that_is_still_open_end_before_any_callback(self) -> None:
+        """The client for threads starts its callbacks from `_lost`."""
+        node = await self.watch()
+        locks = [self.client.lock(key, lease=3600, bound=True) for key in "abc"]
+        for node.token, lock in enumerate(locks, 1):
+            await lock.acquire()
+        self.assertIs(node.requests("A")[2].link, node.requests("A")[0].link)
+        seen: list[bool] = []
+
+        def lost(lock: holdfast.AsyncLock, *_: object) -> None:
+            if lock is not locks[1]:
+                seen.extend((locks[0].held, locks[2].held))
+
+        node.hook = lambda _: True
+        with mock.patch.object(holdfast.AsyncLock, "_lost", lost):
+            for _ in range(2):
+                self.now += 10
+                await asyncio.sleep(0.01)
+        self.assertEqual(seen, [False] * 4)
+
+    async def test_only_addresses_without_a_connection_are_redialled(self) -> None:
+        node, link = await self.bind()
+        node.hook = lambda request: request.op in "AH"
+        connected: list[object] = []
+        with mock.patch.object(Member, "kick", lambda member: connected.append(member.connection)):
+            link.cut()
+            await asyncio.sleep(3)
+        self.assertEqual(set(connected), {None})
 
     async def test_lock_that_cannot_be_reattached_is_lost_with_its_window_and_released(self) -> None:
         for features, respond in (3, lambda _: None), (0, lambda request: request.link.cut()):
@@ -100,6 +148,15 @@ class Window(BoundTest):
         self.assert_lost(CONNECTION_LOST, 5.51)
         self.assertEqual(node.released, [1])
 
+    async def test_locks_of_one_connection_share_its_timer(self) -> None:
+        node, _ = await self.bind()
+        for node.token in range(2, 22):
+            await self.client.lock(str(node.token), lease=3600, bound=True).acquire()
+        await asyncio.sleep(2)
+        with mock.patch.object(Binding, "_check", autospec=True) as check:
+            await asyncio.sleep(2)
+        self.assertEqual(check.call_count, len(node.links))
+
     async def test_locks_of_one_connection_share_its_pings(self) -> None:
         node, link = await self.bind()
         for node.token in 2, 3, 4, 5:
@@ -120,11 +177,27 @@ class Reattachment(BoundTest):
         self.assertEqual(again.fields[10:26], first.fields[10:26])
         self.assertGreater(len(pings_on(node, again.link)), 10)
 
+    async def test_does_not_extend_a_lock_without_automatic_extension(self) -> None:
+        node = await self.hold(bound=True, lease=9)
+        await asyncio.sleep(4)
+        node.requests("A")[0].link.cut()
+        await asyncio.sleep(10)
+        self.assert_lost(EXPIRED, 9)
+        self.assertEqual([request.op for request in node.requests("AE")], ["A", "A"])
+
     async def test_end_of_another_connection_causes_none(self) -> None:
         node, link = await self.bind()
         next(other for other in node.links if other is not link).cut()
         await asyncio.sleep(20)
         self.assertEqual((self.lock.held, len(node.requests("A"))), (True, 1))
+
+    async def test_redirect_on_a_connection_that_the_lock_has_left_causes_none(self) -> None:
+        node, link = await self.bind()
+        for _ in range(2):
+            link.write("M\0", 0, b"", NOWHERE)
+            await asyncio.sleep(2)
+        self.assertEqual([request.link is link for request in node.requests("A")], [True, False])
+        self.assertTrue(self.lock.held)
 
     async def test_lock_that_is_not_tied_is_neither_watched_nor_reattached(self) -> None:
         node = await self.hold()
@@ -208,6 +281,18 @@ class Reattachment(BoundTest):
             node.answer(request)
         await asyncio.sleep(10)
         self.assert_lost(CONNECTION_LOST, 5)
+        self.assertEqual(node.released, [1])
+
+    async def test_confirmation_does_not_revive_a_lock_that_has_read_as_lost(self) -> None:
+        node, link = await self.bind()
+        node.intercept("A", times=-1)
+        link.cut()
+        await asyncio.sleep(3.1)
+        node.answer(node.requests("A")[-1])
+        self.now += 0.5
+        self.assertFalse(self.lock.held)
+        await asyncio.sleep(1)
+        self.assert_lost(CONNECTION_LOST, 5.1)
         self.assertEqual(node.released, [1])
 
     async def test_delayed_confirmation_counts_if_the_connection_has_ended(self) -> None:

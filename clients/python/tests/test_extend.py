@@ -209,6 +209,15 @@ class Automatic(WatchedTest):
         await asyncio.sleep(0.5)
         self.assert_times(node.requests("E"), self.start, [1, 1.2])
 
+    async def test_stops_while_the_client_closes_and_the_lease_ends_on_time(self) -> None:
+        node = await self.hold(lease=0.6, auto_extend=True)
+        node.hook = lambda request: request.op == "A"
+        waiting = asyncio.create_task(self.client.lock("other").acquire())  # keeps close waiting for a second
+        await asyncio.sleep(0.01)
+        await asyncio.gather(self.client.close(), waiting, return_exceptions=True)
+        self.assert_lost(EXPIRED, 0.6)
+        self.assertEqual(node.requests("E"), [])
+
     async def test_reports_a_denial_at_once(self) -> None:
         node = await self.hold(lease=3, auto_extend=True)
         node.intercept("E", lambda request: request.reply("N"))
