@@ -147,7 +147,6 @@ func runHistory(seed uint64) *world {
 		return w
 	}
 	w.wg.Go(w.watchRecovery)
-	w.wg.Go(w.watchUsage)
 	w.wg.Go(w.watchGrants)
 	w.takeCrowdKey(d)
 	w.startProbes(d)

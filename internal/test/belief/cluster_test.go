@@ -27,9 +27,10 @@ type process struct {
 	exited  chan struct{}
 
 	// Guarded by world.mu.
-	dead        bool // it has no network and no disk any more
-	stopping    bool
-	frozenUntil time.Time
+	dead          bool // it has no network and no disk any more
+	stopping      bool
+	frozenUntil   time.Time
+	samplePending bool
 }
 
 // startNode builds a node as the server does, and runs it until it is stopped or crashes.

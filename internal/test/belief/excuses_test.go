@@ -57,6 +57,7 @@ const (
 	forgets                         // a merge overlooks a release or cancel of a lock that the answering node did not know
 	blocks                          // no node serves for longer than a failover takes
 	stopsAll                        // no node accepts connections, so clients pause between their attempts
+	freezes                         // a node is paused, while its grace periods run on
 	failsOver                       // a client that lists all nodes may have to wait
 	hitsNode                        // a node, its disk or its links have a fault
 	hitsRelay                       // the same, for the node that some clients use as their only address

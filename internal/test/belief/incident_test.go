@@ -102,6 +102,9 @@ func (w *world) recordFault(f fault) {
 	if in.countHit() == w.nodes && f.kind != "slow-disk" && f.kind != "freeze" {
 		w.addPeriodLocked(stopsAll, outage, w.now(), untilRecovered)
 	}
+	if f.kind == "freeze" {
+		w.addPeriodLocked(freezes, outage, w.now(), w.now()+f.span)
+	}
 	if slices.Contains(victims, forwardingRank) || slices.ContainsFunc(f.brokenLinks(), func(link [2]int) bool { return link[1] == forwardingRank }) {
 		w.addPeriodLocked(hitsRelay, outage, w.now(), untilRecovered)
 	}

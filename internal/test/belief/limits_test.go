@@ -27,7 +27,7 @@ type usageSample struct {
 	locks.Stats
 }
 
-// sampleMargin is how many claims can come and go unseen between two samples.
+// sampleMargin is how many claims can end in the batch of requests that reaches a limit.
 const sampleMargin = 3
 
 var settingPattern = regexp.MustCompile(`limit reached.*HOLDFAST_(MAX_[A-Z_]+)`)
@@ -81,17 +81,18 @@ func (w *world) countRequests(host int, dial dialFunc) dialFunc {
 	}
 }
 
-func (w *world) watchUsage() {
-	for w.on("small-limits") && sleep(w.ctx, pollInterval) {
-		w.sampleUsage()
+// sampleSoonLocked samples a node's table once it has handled the input that it is reading. Virtual time
+// does not advance before that.
+func (p *process) sampleSoonLocked() {
+	w := p.w
+	if !w.on("small-limits") || p.samplePending {
+		return
 	}
-}
-
-func (w *world) sampleUsage() {
-	for _, p := range w.running() {
+	p.samplePending = true
+	time.AfterFunc(1, func() {
 		stats := p.node.Status().Stats
-		w.withLock(func() { w.samples = append(w.samples, usageSample{w.now(), stats}) })
-	}
+		w.withLock(func() { p.samplePending, w.samples = false, append(w.samples, usageSample{w.now(), stats}) })
+	})
 }
 
 // limitRisk excuses the error of a request that a host made at began, if it names a limit that has
@@ -101,7 +102,6 @@ func (w *world) limitRisk(err any, host int, began time.Duration) risk {
 	if match == nil {
 		return noRisk
 	}
-	w.sampleUsage()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	setting := match[1]
@@ -110,7 +110,7 @@ func (w *world) limitRisk(err any, host int, began time.Duration) risk {
 	}
 	peak := 0
 	for _, s := range w.samples {
-		if s.at >= began-pollInterval {
+		if s.at >= began {
 			peak = max(peak, map[string]int{"MAX_KEYS": s.Keys, "MAX_HOLDERS": s.Held, "MAX_WAITERS": s.Waiters}[setting])
 		}
 	}

@@ -123,7 +123,9 @@ func (c *conn) Read(p []byte) (int, error) {
 			return 0, os.ErrDeadlineExceeded
 		case len(c.in) > 0:
 			n := copy(p, c.in)
-			c.in = c.in[n:]
+			if c.in = c.in[n:]; c.out.sender != nil {
+				c.out.sender.sampleSoonLocked()
+			}
 			return n, nil
 		case c.eof:
 			return 0, io.EOF

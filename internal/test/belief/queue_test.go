@@ -95,7 +95,7 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 	}
 	lost := anyOf(q.during(losesLast, enqueuing), q.during(losesMore|losesAll|splits, life))
 	late := anyOf(
-		q.during(stopsAll, life).when(q.grace() < reconnectTime),
+		q.during(stopsAll, life).when(q.grace() < reconnectTime || q.during(freezes, life)() != noExcuse),
 		q.during(hitsRelay, life).when(q.route == "via-standby" || q.route == "via-tunnel" && q.is("HTTP_STANDBY", "forward")),
 	).as(graceMissed)
 	q.expectLocked(p, anyOf(lost, late, anyOf(limits...)),
