@@ -261,3 +261,144 @@ func TestLateGrantOfUserTicketIsReleasedConditionally(t *testing.T) {
 		})
 	}
 }
+
+// A connection is pinged a quarter of the window after its last answered request, however many bound
+// locks it carries, and only while it carries any.
+func TestBindingPings(t *testing.T) {
+	inBubble(t, 2, func(h *harness) {
+		h.dialReporting()
+		began := time.Now()
+		ls := Locks{h.acquireWithoutPing("a", BoundToConnection()), h.acquireWithoutPing("b", BoundToConnection())}
+		time.Sleep(2500 * time.Millisecond)
+		h.acquireWithoutPing("unbound", WithContended(func(*Lock, int) {}))
+		time.Sleep(2200 * time.Millisecond)
+		h.releaseAll(ls)
+		time.Sleep(10 * time.Second)
+		h.checkSentAt(wire.OpPing, began, 1000, 2000, 3500, 4500)
+	})
+}
+
+// Each step fires the alarm of a binding with a window of 4 s, whose node never responds. Times are
+// milliseconds after its last answered request.
+func TestBindingAlarm(t *testing.T) {
+	type step struct {
+		at, lateBy int
+		closed     bool // the binding is closed before the step
+		again      int  // 0 = the lock is lost
+		pings      uint64
+		closeErr   string
+	}
+	const silent = "nothing heard for 2s while it carries a bound lock"
+	for name, steps := range map[string][]step{
+		"on time": {
+			{at: 500, lateBy: 500, again: 1000}, {at: 1000, again: 2000, pings: 1}, {at: 1999, again: 2000, pings: 1},
+			{at: 2000, again: 2500, pings: 1, closeErr: silent}, {at: 3800, again: 4000, pings: 1, closeErr: silent},
+			{at: 4000, pings: 1, closeErr: silent},
+		},
+		"a slightly late ping": {{at: 1400, lateBy: 400, again: 2400, pings: 1}},
+		"a short pause":        {{at: 700, lateBy: 501, again: 2000, pings: 1}},
+		"only the first long pause counts": {
+			{at: 10_000, lateBy: 9000, again: 11_000, pings: 1}, {at: 10_600, lateBy: 600, again: 11_000, pings: 1}, {at: 11_000, pings: 1},
+		},
+		"closed":               {{at: 1000, lateBy: 900, closed: true, again: 1500}, {at: 3800, again: 4000}, {at: 4000}},
+		"closed after a pause": {{at: 3500, lateBy: 2500, again: 4500, pings: 1}, {at: 4000, closed: true, pings: 1}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 1, func(h *harness) {
+				r := h.dialReporting()
+				l, released := h.acquire("jobs", BoundToConnection()), h.acquire("released", BoundToConnection())
+				h.release(released)
+				c := h.client
+				proof, pingsBefore := c.clock.now(), c.counters.pings.Load()
+				at := func(ms int) instant { return proof.add(time.Duration(ms) * time.Millisecond) }
+				b := &binding{conn: c.pickConn(), locks: map[*Lock]struct{}{l: {}, released: {}}}
+				b.confirmedOpenAt.Store(int64(proof))
+				var warnings []string
+				for _, s := range steps {
+					b.at = at(s.at - s.lateBy)
+					b.closed.Store(s.closed || b.closed.Load())
+					again, want := b.fire(at(s.at)), at(s.again)
+					if s.again == 0 {
+						want, warnings = 0, []string{`msg="lock lost" key=jobs`}
+					}
+					r.checkWarnings(warnings...)
+					closeErr := ""
+					if !b.conn.isOpen() {
+						closeErr = b.conn.closeErr.Error()
+					}
+					if pings := c.counters.pings.Load() - pingsBefore; again != want || pings != s.pings || closeErr != s.closeErr {
+						h.Errorf("%+v: again after %v, %d pings, closed with %q", s, again.sub(proof), pings, closeErr)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestBindingReplacesOnlyAClosedOrComparableOne(t *testing.T) {
+	n := &conn{welcome: welcome{bindingWindow: 4 * time.Second}}
+	for _, tc := range []struct {
+		behind       time.Duration
+		closed, want bool
+	}{{-time.Second, false, true}, {time.Second, false, true}, {time.Second + 1, false, false}, {time.Minute, true, true}} {
+		b, old := &binding{conn: n}, &binding{conn: n}
+		old.confirmedOpenAt.Store(int64(time.Hour))
+		old.closed.Store(tc.closed)
+		b.confirmedOpenAt.Store(int64(time.Hour - tc.behind))
+		if b.replaces(old) != tc.want {
+			t.Errorf("%+v: got the opposite", tc)
+		}
+	}
+}
+
+// The lock leaves a healthy binding for a closed one, whose last proof may be old.
+func TestLockInAClosedBinding(t *testing.T) {
+	for age, firstAlarm := range map[time.Duration]time.Duration{0: time.Second, 3 * time.Second: 0} {
+		inBubble(t, 1, func(h *harness) {
+			h.dialReporting()
+			time.Sleep(time.Minute)
+			c, began := h.client, time.Now()
+			l := h.acquireWithoutPing("jobs", BoundToConnection())
+			synctest.Wait()
+			now := c.clock.now()
+			b := closedBinding(c.pickConn(), now.add(-age))
+			c.scheduler.mu.Lock()
+			l.bindLocked(b)
+			got := b.at.sub(now)
+			c.scheduler.mu.Unlock()
+			if got != firstAlarm {
+				h.Errorf("the first alarm is after %v, want %v", got, firstAlarm)
+			}
+			<-l.Context().Done()
+			h.checkElapsed(began, defaultBindingWindow-age, 0)
+			h.checkSentAt(wire.OpPing, began.Add(1))
+			if l.bindingExpired(c.clock.now()) {
+				h.Error("an ended lock still has its binding")
+			}
+		})
+	}
+}
+
+func TestErrWaitsForAPingWhileTheBindingIsOpen(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dialReporting()
+		l := h.acquire("jobs", BoundToConnection())
+		h.stallScheduler(&h.client.boundLockScheduler)
+		time.Sleep(2 * defaultBindingWindow)
+		h.checkErr(l.Err())
+	})
+}
+
+func TestPongInTheSameReadAsARedirectRenewsBinding(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dialReporting()
+		l, began := h.acquireWithoutPing("jobs", BoundToConnection()), time.Now()
+		h.nodes[0].SetHook(onFirstRequest(wire.OpPing, func(c *fakeserver.Conn, r *wire.Request) {
+			h.nodes[0].SetRole(wire.RoleStandby, "", "")
+			pong := wire.AppendReply(nil, &wire.Reply{Op: wire.OpPing, Status: wire.StatusPong, ID: r.ID})
+			c.WriteRaw(wire.AppendReply(pong, &wire.Reply{Op: wire.OpMoved}))
+		}))
+		<-l.Context().Done()
+		h.checkElapsed(began, defaultBindingWindow/4+defaultBindingWindow, 0)
+	})
+}

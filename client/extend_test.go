@@ -293,3 +293,92 @@ func TestExtendIgnoresStaleResponses(t *testing.T) {
 		h.release(l)
 	})
 }
+
+// A repeat has the options of the first try, although Until has changed.
+func TestOnlyAShorteningIsSentAsAPlainExtension(t *testing.T) {
+	for lease, want := range map[time.Duration]wire.Options{10 * time.Second: 0, 0: 0, time.Minute: wire.OptionAtLeast, time.Hour: wire.OptionAtLeast} {
+		inBubble(t, 1, func(h *harness) {
+			h.enableFeatures()
+			r := h.dialReporting()
+			l := h.acquire("jobs", WithLease(time.Minute))
+			h.nodes[0].SetHook(onFirstRequest(wire.OpExtend, func(c *fakeserver.Conn, r *wire.Request) { c.Reply(r, errorReply(wire.CodeUnavailable)) }))
+			h.checkErr(l.Extend(h.Context(), lease))
+			if sent := h.nodes[0].Requests(wire.OpExtend); len(sent) != 2 || sent[0].Options != want || sent[1].Options != want {
+				h.Errorf("lease %v: sent %v", lease, sent)
+			}
+			r.checkEvents(lockEvent(EventGranted, l), lockEvent(EventExtended, l))
+			if n := h.client.Status().Counters.Extensions; n != 1 {
+				h.Errorf("%d extensions were counted", n)
+			}
+		})
+	}
+}
+
+func TestOnlyASuccessfulExtendSetsTheAutomaticLease(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.enableFeatures()
+		h.dial()
+		l := h.acquire("jobs", WithLease(3*time.Second), WithAutoExtend())
+		_, err := h.client.ExtendAtLeast(h.Context(), "jobs", l.Token(), 6*time.Second)
+		h.checkErr(err)
+		h.nodes[0].SetHook(onFirstRequest(wire.OpExtend, func(c *fakeserver.Conn, r *wire.Request) { c.Reply(r, errorReply(wire.CodeNotAllowed)) }))
+		h.checkErr(l.Extend(h.Context(), time.Minute), ErrUnauthorized)
+		time.Sleep(2500 * time.Millisecond)
+		h.checkRequestedLeases(6000, 60_000, 3000)
+	})
+}
+
+func TestUnansweredShorteningEndsLockAndExtend(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial()
+		l := h.acquire("jobs", WithLease(time.Hour))
+		h.ignoreRequests(wire.OpExtend)
+		synctest.Wait()
+		began := time.Now()
+		h.checkErr(l.Extend(h.Context(), 300*time.Millisecond), ErrNotHeld)
+		h.checkElapsed(began, 300*time.Millisecond, 0)
+
+		l = h.acquire("other", WithLease(time.Hour))
+		ctx, cancel := context.WithTimeout(h.Context(), 100*time.Millisecond)
+		defer cancel()
+		synctest.Wait()
+		began = time.Now()
+		h.checkErr(l.Extend(ctx, 300*time.Millisecond), context.DeadlineExceeded)
+		<-l.Context().Done()
+		h.checkElapsed(began, 300*time.Millisecond, 0)
+	})
+}
+
+func TestReleaseStopsExtend(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial()
+		l, began := h.acquire("jobs"), time.Now()
+		h.replyToAll(wire.OpExtend, errorReply(wire.CodeUnavailable))
+		time.AfterFunc(100*time.Millisecond, func() { h.checkErr(l.Release(h.Context())) })
+		if err := l.Extend(h.Context(), time.Minute); err != ErrReleased {
+			h.Errorf("error %v", err)
+		}
+		h.checkElapsed(began, 200*time.Millisecond, 0)
+		h.checkSentAt(wire.OpExtend, began, 0)
+
+		h.startOutage(time.Minute)
+		h.checkErr(l.Extend(h.Context(), time.Minute), ErrReleased)
+		h.checkElapsed(began, 200*time.Millisecond, 0) // it does not wait for a connection
+	})
+}
+
+// The server has extended a lock that the client counts as expired, so the client releases it.
+func TestExtensionAnsweredAfterExpiry(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		r := h.dialReporting()
+		l, began := h.acquire("jobs", WithLease(500*time.Millisecond)), time.Now()
+		h.nodes[0].SetHook(onFirstRequest(wire.OpExtend, func(c *fakeserver.Conn, r *wire.Request) {
+			time.AfterFunc(time.Second, func() { c.Reply(r, wire.Reply{Status: wire.StatusExtended, LeaseMS: r.LeaseMS}) })
+		}))
+		h.checkErr(l.Extend(h.Context(), time.Minute), ErrNotHeld)
+		time.Sleep(time.Second)
+		h.checkSentAt(wire.OpRelease, began, 1000)
+		h.checkUntil(l, began, 500*time.Millisecond)
+		r.checkEvents(lockEvent(EventGranted, l), lockEvent(EventLost, l))
+	})
+}

@@ -340,3 +340,48 @@ func TestReplayLogIsBounded(t *testing.T) {
 		t.Errorf("%v: older ones are remembered", rs)
 	}
 }
+
+// A ticket is withdrawn only if it may be queued on the next active node and no other call can use it.
+func TestWhichTicketsAreWithdrawn(t *testing.T) {
+	for name, tc := range map[string]struct {
+		features wire.Features
+		acquire  func(c *Client, ctx context.Context, key string, opts ...AcquireOption) (*Lock, error)
+		options  []AcquireOption
+		want     int
+	}{
+		"Acquire":           {0, (*Client).Acquire, nil, 1},
+		"TryAcquire":        {0, (*Client).TryAcquire, nil, 0},
+		"the user's ticket": {0, (*Client).Acquire, []AcquireOption{WithTicket([16]byte{1})}, 0},
+		"a lossless node":   {wire.FeatureLossless, (*Client).Acquire, nil, 0},
+	} {
+		inBubble(t, 1, func(h *harness) {
+			h.nodes[0].Features = tc.features
+			l, err := tc.acquire(h.dial(), h.Context(), "jobs", tc.options...)
+			if err != nil {
+				h.Fatal(err)
+			}
+			h.release(l)
+			h.nodes[0].CutAll()
+			time.Sleep(10 * time.Second)
+			if got := h.nodes[0].Requests(wire.OpAcquire)[1:]; len(got) != tc.want {
+				h.Errorf("%s: withdrawals %v, want %d", name, got, tc.want)
+			}
+		})
+	}
+}
+
+// A replay would be unconditional.
+func TestConditionalReleasesAreNotReplayed(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.enableFeatures()
+		c := h.dial()
+		h.checkErr(c.Decline(h.Context(), "a", h.table().Take("a", time.Hour)))
+		c.declineGrant("b", &result{conn: c.pickConn(), token: h.table().Take("b", time.Hour)}, true)
+		h.checkAllFree("a", "b")
+		h.nodes[0].CutAll()
+		time.Sleep(10 * time.Second)
+		if got := h.nodes[0].Requests(wire.OpRelease); slices.ContainsFunc(got, func(r fakeserver.Request) bool { return r.Token != 0 && r.Options == 0 }) {
+			h.Errorf("releases %v", got)
+		}
+	})
+}

@@ -215,3 +215,62 @@ func TestAutoExtendPausesUnderLongerLease(t *testing.T) {
 		}
 	})
 }
+
+// A lock has 30 s left. The extensions of a case are sent in order and end in reverse order, except
+// that one marked first ends before the next is sent.
+func TestUntilAfterExtensions(t *testing.T) {
+	type request struct {
+		seconds      uint32
+		plain, first bool
+		res          *result // nil = unanswered
+	}
+	extended := func(seconds uint32) *result { return &result{status: wire.StatusExtended, leaseMS: seconds * 1000} }
+	dropped, minute := &result{err: errDropped}, request{seconds: 60, res: extended(60)}
+	for name, tc := range map[string]struct {
+		requests     []request
+		until, lease uint32 // seconds; the lease sets the auto-extend interval
+	}{
+		"unanswered, at least, shorter": {[]request{{seconds: 5}}, 30, 30},
+		"unanswered, plain, shorter":    {[]request{{seconds: 5, plain: true}}, 5, 5},
+		"unanswered, plain, longer":     {[]request{{seconds: 60, plain: true}}, 30, 30},
+		"less than requested":           {[]request{{seconds: 60, res: extended(40)}}, 40, 40},
+		"more than requested":           {[]request{{seconds: 60, res: extended(90)}}, 60, 60},
+		"no gain, another lease":        {[]request{{seconds: 5, res: extended(5)}}, 30, 30},
+		"no gain, the lock's own lease": {[]request{{seconds: 30, res: extended(5)}}, 30, 5},
+		"after one at least":            {[]request{{seconds: 40}, minute}, 60, 60},
+		"before one at least":           {[]request{minute, {seconds: 40}}, 60, 60},
+		"after a plain one":             {[]request{{seconds: 40, plain: true}, minute}, 40, 40},
+		"before a plain one":            {[]request{minute, {seconds: 40, plain: true}}, 40, 40},
+		"after a longer plain one":      {[]request{{seconds: 90, plain: true}, {seconds: 60, res: extended(90)}}, 60, 60},
+		"before a longer plain one":     {[]request{{seconds: 60, res: extended(90)}, {seconds: 90, plain: true}}, 60, 60},
+		"after a dropped one at least":  {[]request{{40, false, true, dropped}, minute}, 60, 60},
+		"after dropped plain ones":      {[]request{{40, true, true, dropped}, {50, true, true, dropped}, minute}, 40, 40},
+		"after a plain one in doubt":    {[]request{{40, true, true, &result{status: wire.StatusMoved, inDoubt: true}}, minute}, 40, 40},
+		"after a redirected plain one":  {[]request{{40, true, true, &result{status: wire.StatusMoved}}, minute}, 60, 60},
+		"another ends in between":       {[]request{{seconds: 40, plain: true}, {50, false, true, dropped}, minute}, 40, 40},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 1, func(h *harness) {
+				h.enableFeatures()
+				c := h.dial()
+				l, now := h.acquire("jobs", WithLease(30*time.Second)), c.clock.now()
+				var ends []func()
+				for _, r := range tc.requests {
+					x, _ := l.newExtension(c.pickConn(), now, r.seconds*1000, r.plain)
+					switch end := func() { l.extensionEnded(x, r.res, now) }; {
+					case r.first:
+						end()
+					case r.res != nil:
+						ends = append([]func(){end}, ends...)
+					}
+				}
+				for _, end := range ends {
+					end()
+				}
+				if h.checkUntil(l, time.Now(), fromMillis(tc.until*1000)); l.grantedMS != tc.lease*1000 {
+					h.Errorf("the lease is %d ms, want %d s", l.grantedMS, tc.lease)
+				}
+			})
+		})
+	}
+}

@@ -1,0 +1,210 @@
+package client
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/internal/test/fakeserver"
+	"holdfast/wire"
+)
+
+func (h *harness) checkRequestedLeases(wantMS ...uint32) {
+	h.Helper()
+	var got []uint32
+	for _, r := range h.nodes[0].Requests(wire.OpExtend) {
+		got = append(got, r.LeaseMS)
+	}
+	if !slices.Equal(got, wantMS) {
+		h.Errorf("extensions by %v ms, want %v", got, wantMS)
+	}
+}
+
+func TestAutoExtendIsSwitchedOnAndOff(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dialReporting()
+		began := time.Now()
+		l := h.acquireWithoutPing("jobs", WithLease(3*time.Second))
+		synctest.Wait()
+		l.setAutoExtend(true)
+		time.Sleep(2500 * time.Millisecond)
+		l.setAutoExtend(false)
+		<-l.Context().Done()
+		h.checkElapsed(began, 5*time.Second, 0)
+		h.checkSentAt(wire.OpExtend, began, 1000, 2000)
+		h.checkRequestedLeases(3000, 3000)
+		h.checkSentAt(wire.OpPing, began)
+		if k := h.client.Status().Counters; k.Retries != 0 || k.Redirects != 0 {
+			h.Errorf("counters %+v", k)
+		}
+	})
+}
+
+// The last extension requests only the rest of the maximum hold.
+func TestAutoExtendStopsAtTheMaximumHold(t *testing.T) {
+	for lease, want := range map[time.Duration][]uint32{30 * time.Second: {30_000, 25_000}, 0: {0, 25_000}} {
+		inBubble(t, 1, func(h *harness) {
+			h.dial()
+			began, options := time.Now(), []AcquireOption{WithAutoExtend(), WithMaxHold(45 * time.Second)}
+			if lease != 0 {
+				options = append(options, WithLease(lease))
+			}
+			<-h.acquire("jobs", options...).Context().Done()
+			h.checkSentAt(wire.OpExtend, began, 10_000, 20_000)
+			h.checkRequestedLeases(want...)
+		})
+	}
+}
+
+// An unanswered extension is repeated after a sixth of the lease, but within 10 ms to 1 s, and its
+// connection is pinged.
+func TestRenewalTimeout(t *testing.T) {
+	for lease, want := range map[time.Duration][]int64{
+		30 * time.Millisecond: {10, 20},
+		3 * time.Second:       {1000, 1500},
+		time.Minute:           {20_000, 21_000},
+	} {
+		inBubble(t, 1, func(h *harness) {
+			h.dialReporting()
+			began := time.Now()
+			h.acquireWithoutPing("jobs", WithLease(lease), WithAutoExtend())
+			h.delayNext(wire.OpExtend)
+			time.Sleep(time.Duration(want[1]+5) * time.Millisecond)
+			h.checkSentAt(wire.OpExtend, began, want...)
+			h.checkSentAt(wire.OpPing, began, want[1])
+		})
+	}
+}
+
+func TestDelayAfterFailedRenewal(t *testing.T) {
+	reply := func(reply wire.Reply) func(*fakeserver.Conn, *wire.Request) {
+		return func(c *fakeserver.Conn, r *wire.Request) {
+			time.AfterFunc(10*time.Millisecond, func() { c.Reply(r, reply) })
+		}
+	}
+	for name, tc := range map[string]struct {
+		fail    func(*fakeserver.Conn, *wire.Request)
+		againMS int64
+	}{
+		"dropped":     {func(c *fakeserver.Conn, _ *wire.Request) { time.AfterFunc(10*time.Millisecond, c.Cut) }, 10_030},
+		"unavailable": {reply(errorReply(wire.CodeUnavailable)), 10_200},
+		"not allowed": {reply(errorReply(wire.CodeNotAllowed)), 10_200},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 1, func(h *harness) {
+				h.dialReporting()
+				began := time.Now()
+				h.acquireWithoutPing("jobs", WithAutoExtend())
+				h.nodes[0].SetHook(onFirstRequest(wire.OpExtend, tc.fail))
+				time.Sleep(15 * time.Second)
+				h.checkSentAt(wire.OpExtend, began, 10_000, tc.againMS)
+				if name != "dropped" { // a connection that has responded needs no ping
+					h.checkSentAt(wire.OpPing, began)
+				}
+			})
+		})
+	}
+}
+
+func TestLockExpiresBeforeItsNextRenewal(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial()
+		began := time.Now()
+		l := h.acquire("jobs", WithLease(150*time.Millisecond), WithAutoExtend())
+		h.table().End(l.Token(), "released") // so that no push reports the expiry
+		h.replyToAll(wire.OpExtend, errorReply(wire.CodeUnavailable))
+		<-l.Context().Done()
+		h.checkElapsed(began, 150*time.Millisecond, 0)
+		h.checkSentAt(wire.OpExtend, began, 50)
+	})
+}
+
+func TestRenewalOutlastsItsWaitForAConnection(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial()
+		l := h.acquire("jobs", WithLease(time.Minute), WithAutoExtend())
+		h.startOutage(25*time.Second + noActiveTimeout)
+		time.Sleep(2 * time.Minute)
+		h.checkErr(l.Err())
+	})
+}
+
+// A renewal waits in the send queue from 1 s to 1.5 s.
+func TestQueuedRenewal(t *testing.T) {
+	for name, tc := range map[string]struct {
+		meanwhile func(h *harness, l *Lock)
+		wantMS    []int64
+	}{
+		"is queued once": {func(h *harness, l *Lock) {
+			again := l.fire(h.client.clock.now())
+			if n := len(h.client.renewals.jobs); n != 1 || again != instant(l.until.Load()) {
+				h.Errorf("%d jobs; the alarm is %v before Until", n, instant(l.until.Load()).sub(again))
+			}
+		}, []int64{1500, 2500}},
+		"is postponed by Extend": {func(h *harness, l *Lock) { h.checkErr(l.Extend(h.Context(), 3600*time.Millisecond)) }, []int64{1500, 2700}},
+		"is repeated":            {func(h *harness, _ *Lock) { h.ignoreRequests(wire.OpExtend) }, []int64{1500, 2000, 2500}},
+		"is dropped by Release":  {func(h *harness, l *Lock) { h.release(l) }, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 1, func(h *harness) {
+				h.dial()
+				began := time.Now()
+				l := h.acquire("jobs", WithLease(3*time.Second), WithAutoExtend())
+				unblock := blockSendQueue(&h.client.renewals)
+				time.Sleep(1500 * time.Millisecond)
+				tc.meanwhile(h, l)
+				unblock()
+				time.Sleep(1400 * time.Millisecond)
+				h.checkSentAt(wire.OpExtend, began, tc.wantMS...)
+			})
+		})
+	}
+}
+
+func TestLockThatExpiresInAnOutageIsNotRenewed(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial()
+		began := time.Now()
+		h.acquire("jobs", WithLease(3*time.Second), WithAutoExtend())
+		h.startOutage(3500 * time.Millisecond)
+		time.Sleep(time.Minute)
+		h.checkSentAt(wire.OpExtend, began)
+	})
+}
+
+// An alarm would keep the lock in memory, and a wait for a connection would block the send queue.
+func TestEndedLockHasNoBackgroundWork(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial()
+		l := h.acquire("jobs", WithLease(3*time.Second), WithAutoExtend())
+		h.ignoreRequests(wire.OpExtend)
+		time.Sleep(1100 * time.Millisecond)
+		h.release(l)
+		began, now := time.Now(), h.client.clock.now()
+		h.startOutage(time.Second)
+		l.setAutoExtend(false)
+		l.renewAt(now.add(time.Second), nil)
+		l.renew()
+		h.checkElapsed(began, 0, 0)
+		if again := l.fire(now); again != 0 || h.isAlarmSet(&l.alarm) {
+			h.Errorf("the alarm is set, or requested for %v", again)
+		}
+	})
+}
+
+// An extension that was never sent cannot shorten the lease later.
+func TestUnsentRenewalDoesNotLimitUntil(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial()
+		l := h.acquire("jobs", WithLease(3*time.Second), WithAutoExtend())
+		unblock := blockSendQueue(&h.client.renewals)
+		defer unblock()
+		time.Sleep(1500 * time.Millisecond)
+		if res, err := l.tryRenewal(h.closedConn(), h.client.clock.now()); res.err != errUnsent || err != nil {
+			h.Errorf("result %v, error %v", res.err, err)
+		}
+		h.checkErr(l.Extend(h.Context(), time.Minute))
+		h.checkUntil(l, time.Now(), time.Minute)
+	})
+}
