@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 
 	"holdfast/internal/journal"
 	"holdfast/internal/quorum"
@@ -77,6 +78,9 @@ func (d *osDataDir) RefuseRaftLog() error { return refuseRaftLog(d.path) }
 func refuseRaftLog(dataDir string) error {
 	if !store.Exists(dataDir) {
 		return nil
+	}
+	if _, err := os.ReadDir(store.Dir(dataDir)); err != nil && !errors.Is(err, os.ErrPermission) {
+		return fmt.Errorf("look for a Raft log: %w", err)
 	}
 	return fmt.Errorf("%s holds a Raft log: set HOLDFAST_CLUSTER_MODE=raft; to leave Raft mode, stop every node, "+
 		"wait until the longest lease has expired, and delete that directory and %s beside it", store.Dir(dataDir), memberFile)
