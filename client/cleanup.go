@@ -57,7 +57,9 @@ func lookupRequest(g grantRequest, bound wire.Flags, leaseMS uint32) wire.Reques
 // newCleanup registers and returns a cleanup of a's ticket, without starting it.
 func (a *acquisition) newCleanup() *cleanup {
 	sp := &a.spec
-	return a.c.registerCleanup(&cleanup{key: a.key, request: lookupRequest(sp.grantRequest(), sp.flags&wire.FlagBound, sp.leaseMS), userTicket: sp.othersMayHold()})
+	lookup := lookupRequest(sp.grantRequest(), sp.flags&wire.FlagBound, sp.leaseMS)
+	lookup.Options = wire.OptionUnused
+	return a.c.registerCleanup(&cleanup{key: a.key, request: lookup, userTicket: sp.othersMayHold()})
 }
 
 // releaseLater releases a grant in the background, unless its ticket came from WithTicket.

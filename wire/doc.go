@@ -33,7 +33,8 @@
 //	H   hello    no   –      version u16 = 1, auth str, owner str (at most 255 bytes), software str,
 //	                         optionally options u8
 //	A   acquire  yes  below  lease_ms u32, wait_ms u32, slots u16, ticket 16 bytes, with VALUE: value str,
-//	                         with RETRY optionally attempt u64 (see Request.Attempt)
+//	                         with RETRY optionally attempt u64 (see Request.Attempt),
+//	                         and after it optionally options u8
 //	R   release  yes  –      token u64, optionally options u8
 //	E   extend   yes  –      token u64, lease_ms u32, optionally options u8
 //	C   cancel   no   –      target u32: the id of a pending acquire of this connection, not 0

@@ -39,10 +39,6 @@ func AppendRequest(dst []byte, r *Request) []byte {
 		return appendHello(dst, r)
 	}
 	size := max(0, minRequestBytes(r.Op))
-	withOptions := r.Options != 0 && (r.Op == OpRelease || r.Op == OpExtend)
-	if withOptions {
-		size++
-	}
 	withValue := r.Op == OpAcquire && r.Flags&FlagValue != 0
 	if withValue {
 		size += 2 + len(r.Value)
@@ -50,6 +46,11 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	withAttempt := r.Op == OpAcquire && r.Flags&FlagRetry != 0 && r.Attempt != 0
 	if withAttempt {
 		size += 8
+	}
+	attemptEnd := size
+	withOptions := r.Options != 0 && (r.Op == OpRelease || r.Op == OpExtend || withAttempt)
+	if withOptions {
+		size++
 	}
 	all, f := appendFrame(dst, r.Op, byte(r.Flags), r.ID, r.Key, size)
 	if withOptions {
@@ -66,7 +67,7 @@ func AppendRequest(dst []byte, r *Request) []byte {
 			putStr(f[26:], r.Value)
 		}
 		if withAttempt {
-			binary.BigEndian.PutUint64(f[size-8:], r.Attempt)
+			binary.BigEndian.PutUint64(f[attemptEnd-8:], r.Attempt)
 		}
 	case OpHolders:
 		binary.BigEndian.PutUint64(f, r.After)
@@ -134,7 +135,9 @@ func (r *Request) Decode(b []byte) (n int, err error) {
 			}
 		}
 		if r.Flags&FlagRetry != 0 && len(f) >= 8 {
-			r.Attempt = binary.BigEndian.Uint64(f)
+			if r.Attempt = binary.BigEndian.Uint64(f); r.Attempt != 0 {
+				r.Options = decodeOptions(f[8:])
+			}
 		}
 	case OpHolders:
 		r.After = binary.BigEndian.Uint64(f)

@@ -92,7 +92,7 @@ const (
 const FlagEcho Flags = 1
 
 // Options are the bits of the optional byte after the fields of a hello, an extend or
-// a release. A node without FeatureOptions ignores them, and every node ignores unknown
+// a release, or after the attempt of an acquire. A node without FeatureOptions ignores them, and every node ignores unknown
 // bits.
 type Options byte
 
@@ -106,6 +106,10 @@ const (
 	// A node pushes it before it runs an acquire or sends a grant whose request may have been delayed,
 	// and holds back that and what follows it until then, within a limit.
 	OptionChallenge Options = 16
+
+	// OptionUnused, in an acquire with AttemptLast, says that no caller has received a grant of the
+	// ticket. A merge then ends such a grant that another node has made.
+	OptionUnused Options = 32
 )
 
 // AttemptFindOnly, as Request.Attempt, makes a repeat that only finds its ticket's grant or queue
@@ -174,7 +178,7 @@ func (t Ticket) IsZero() bool { return t == Ticket{} }
 type Request struct {
 	Op      Op
 	Flags   Flags
-	Options Options // hello, release and extend
+	Options Options // hello, release, extend, and an acquire with an Attempt
 	ID      uint32  // 0 = ordered mode
 	Key     []byte  // after Decode it points into the decoded buffer
 

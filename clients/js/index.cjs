@@ -371,6 +371,7 @@ var AT_LEAST = 1;
 var CONDITIONAL = 2;
 var FIND_ONLY = 1n;
 var LAST_ATTEMPT = 2n ** 64n - 1n;
+var UNUSED = 32;
 var LIST_NODES = 4;
 var ANSWERS_CHALLENGES = 16;
 var FEATURE_OPTIONS = 1;
@@ -392,7 +393,8 @@ function encodeRequest(request) {
     case "A": {
       const value = (request.flags ?? 0) & VALUE ? Buffer.from(request.value ?? "") : null;
       const attempt = (request.flags ?? 0) & RETRY ? request.attempt : 0n;
-      const size = (value ? 28 + value.length : 26) + (attempt ? 8 : 0);
+      const options = attempt && request.options ? 1 : 0;
+      const size = (value ? 28 + value.length : 26) + (attempt ? 8 : 0) + options;
       const frame = newFrame(request, size);
       const at = frame.length - size;
       frame.writeUInt32BE(request.leaseMs ?? 0, at);
@@ -400,7 +402,8 @@ function encodeRequest(request) {
       frame.writeUInt16BE(request.slots ?? 0, at + 8);
       frame.set(request.ticket ?? NO_TICKET, at + 10);
       value?.copy(frame, frame.writeUInt16BE(value.length, at + 26));
-      if (attempt) frame.writeBigUInt64BE(attempt, frame.length - 8);
+      if (attempt) frame.writeBigUInt64BE(attempt, frame.length - 8 - options);
+      if (options) frame.writeUInt8(request.options ?? 0, frame.length - 1);
       return frame;
     }
     case "Q": {
@@ -3308,7 +3311,7 @@ var Core = class {
         stopTimer();
         if (reply && reply.status !== "M" && !reply.replaced && !PASSING.includes(reply.code ?? 0)) return;
       }
-      if (!request.named) await this.#reclaim(trip, request, (answer) => this.refuse(request, answer));
+      if (!request.named) await this.#reclaim(trip, { ...request, options: UNUSED }, (answer) => this.refuse(request, answer));
     } finally {
       trip.end();
     }

@@ -15,7 +15,7 @@ func (t *Table) acquire(now Time, c *Command, fx *Effects) {
 	if !c.swept {
 		c.late = t.recordAttempt(c)
 	}
-	if c.Attempt == LastAttempt {
+	if c.Abandon {
 		t.recordAbandoned(c)
 	}
 	if eid != 0 {

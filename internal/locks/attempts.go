@@ -14,10 +14,6 @@ package locks
 // FirstAttempt is the lowest Command.Attempt. An unnumbered request with Retry is recorded as such.
 const FirstAttempt = 1
 
-// LastAttempt is the Command.Attempt of a client that has given its ticket up, and relies on no grant
-// of it.
-const LastAttempt = 1<<64 - 1
-
 // lateness says whether an acquire is a delayed copy.
 type lateness uint8
 

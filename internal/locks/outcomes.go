@@ -101,10 +101,9 @@ func (s *outcomeSet) isFinished(keyHash uint32, c *claim) bool {
 }
 
 // isAbandoned reports whether the client of grant c, which is in table t, has given its ticket up. Such a
-// ticket is never reused, so this holds even for a grant that was sent. A Final grant is meant to
-// outlast its client's interest.
+// ticket is never reused, so this holds even for a grant that was sent.
 func (s *outcomeSet) isAbandoned(keyHash uint32, t *Table, c *claim) bool {
-	if len(s.hashes) == 0 || c.state != holding || c.flags&Final != 0 {
+	if len(s.hashes) == 0 || c.state != holding {
 		return false
 	}
 	_, abandoned := s.hashes[hashAbandoned(s.seed, keyHash, c.ticket, t.origins.at(c.origin).Identity)]

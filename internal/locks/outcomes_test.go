@@ -10,15 +10,14 @@ import (
 func TestMergeEndsTheGrantOfAnAbandonedTicket(t *testing.T) {
 	key, ticket, ann := []byte("jobs"), Ticket{1}, &Origin{Identity: "ann"}
 	for name, tc := range map[string]struct {
-		change func(grant *Event, lookup *Command)
+		change func(lookup *Command)
 		kept   bool
 	}{
-		"given up":                {func(*Event, *Command) {}, false},
-		"only looked up":          {func(_ *Event, c *Command) { c.Attempt = FirstAttempt }, true},
-		"another ticket":          {func(_ *Event, c *Command) { c.Ticket = Ticket{2} }, true},
-		"another key":             {func(_ *Event, c *Command) { c.Key = []byte("other") }, true},
-		"another identity":        {func(_ *Event, c *Command) { c.Origin = &Origin{Identity: "bob"} }, true},
-		"held on after a release": {func(e *Event, _ *Command) { e.Flags = Final }, true},
+		"given up":         {func(*Command) {}, false},
+		"only looked up":   {func(c *Command) { c.Abandon = false }, true},
+		"another ticket":   {func(c *Command) { c.Ticket = Ticket{2} }, true},
+		"another key":      {func(c *Command) { c.Key = []byte("other") }, true},
+		"another identity": {func(c *Command) { c.Origin = &Origin{Identity: "bob"} }, true},
 	} {
 		for _, granterMerges := range []bool{false, true} {
 			cfg := DefaultConfig()
@@ -27,9 +26,8 @@ func TestMergeEndsTheGrantOfAnAbandonedTicket(t *testing.T) {
 			cfg.Seed++
 			asked := New(cfg)
 			grant := Event{Kind: EventGrant, Key: key, Ticket: ticket, Token: 8, Slots: 1, Lease: time.Hour, Origin: ann}
-			lookup := Command{Op: OpAcquire, Key: key, Ticket: ticket, Flags: Try | Retry, FindOnly: true, Attempt: LastAttempt, Origin: ann}
-			tc.change(&grant, &lookup)
-			granter.Apply(1, &Event{Kind: EventVersion, Index: uint64(VersionHolders)})
+			lookup := Command{Op: OpAcquire, Key: key, Ticket: ticket, Flags: Try | Retry, FindOnly: true, Abandon: true, Origin: ann}
+			tc.change(&lookup)
 			granter.Apply(1, &grant)
 			asked.Do(1, &lookup, new(Effects))
 

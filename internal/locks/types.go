@@ -98,6 +98,7 @@ type Command struct {
 	Resize       bool   // acquire: Slots may differ from the key's capacity
 	Conditional  bool   // release: only if the grant was sent to this session and to no other request
 	FindOnly     bool   // acquire: NotGranted unless the ticket has a claim
+	Abandon      bool   // acquire: nobody has used a grant of the ticket, or ever will; see recordAbandoned
 	WithholdLate bool   // acquire: a grant that would have Reply.Late stays unclaimed, and the reply is Cancelled
 	Slots        uint16 // acquire: 0 or 1 = one holder
 	Session      Session

@@ -2,7 +2,7 @@ import { after, now } from "./clock.js";
 import { closedError } from "./errors.js";
 import { Roster } from "./roster.js";
 import { PASSING, TRY_MS, Trip } from "./trip.js";
-import { CONDITIONAL, CONTENDED, LAST_ATTEMPT, RETRY, TRY } from "./wire.js";
+import { CONDITIONAL, CONTENDED, LAST_ATTEMPT, RETRY, TRY, UNUSED } from "./wire.js";
 
 /** @typedef {import("./hold.js").Hold} Hold */
 /** @typedef {import("./connection.js").Connection} Connection */
@@ -275,7 +275,7 @@ export class Core {
         stopTimer();
         if (reply && reply.status !== "M" && !reply.replaced && !PASSING.includes(reply.code ?? 0)) return;
       }
-      if (!request.named) await this.#reclaim(trip, request, (answer) => this.refuse(request, answer));
+      if (!request.named) await this.#reclaim(trip, { ...request, options: UNUSED }, (answer) => this.refuse(request, answer));
     } finally {
       trip.end();
     }

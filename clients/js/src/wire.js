@@ -20,6 +20,7 @@ export const AT_LEAST = 1; // never shorten the lease
 export const CONDITIONAL = 2; // release only if no other request was told of the grant
 export const FIND_ONLY = 1n; // as the attempt of a repeat: it never makes a new grant, however late it arrives
 export const LAST_ATTEMPT = 2n ** 64n - 1n; // likewise, for a ticket that is given up: every numbered request with it is late from then on
+export const UNUSED = 32; // an option beside LAST_ATTEMPT: no caller has received a grant of the ticket, so a merge may end one
 export const LIST_NODES = 4; // of a hello: push the cluster's nodes, now and when they change
 export const ANSWERS_CHALLENGES = 16; // of a hello: the node may hold back an acquire or a grant until a ping with ECHO shows that the client is still there
 
@@ -119,7 +120,8 @@ export function encodeRequest(request) {
     case "A": {
       const value = (request.flags ?? 0) & VALUE ? Buffer.from(request.value ?? "") : null;
       const attempt = (request.flags ?? 0) & RETRY ? request.attempt : 0n;
-      const size = (value ? 28 + value.length : 26) + (attempt ? 8 : 0);
+      const options = attempt && request.options ? 1 : 0;
+      const size = (value ? 28 + value.length : 26) + (attempt ? 8 : 0) + options;
       const frame = newFrame(request, size);
       const at = frame.length - size;
       frame.writeUInt32BE(request.leaseMs ?? 0, at);
@@ -127,7 +129,8 @@ export function encodeRequest(request) {
       frame.writeUInt16BE(request.slots ?? 0, at + 8);
       frame.set(request.ticket ?? NO_TICKET, at + 10);
       value?.copy(frame, frame.writeUInt16BE(value.length, at + 26));
-      if (attempt) frame.writeBigUInt64BE(attempt, frame.length - 8);
+      if (attempt) frame.writeBigUInt64BE(attempt, frame.length - 8 - options);
+      if (options) frame.writeUInt8(request.options ?? 0, frame.length - 1);
       return frame;
     }
     case "Q": {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
-import { RESIZE, RETRY, VALUE } from "../src/wire.js";
+import { RESIZE, UNUSED, VALUE } from "../src/wire.js";
 import { NOWHERE, pack, simulate, SimulatedNode, sleep } from "./simulated.js";
 
 /** A node that knows holders. */
@@ -70,9 +70,9 @@ test("every repeat has the value and resize", () => simulate(NEW, async (client,
   node.intercept("A");
   await assert.rejects(client.acquire("jobs", { ...options, waitMs: 100 }), { code: "NOT_ACQUIRED" });
   await sleep(3000);
-  // A repeat ends in its attempt number.
-  const sent = node.requests("A").map(({ flags, fields }) => [flags & (VALUE | RESIZE), fields.subarray(26, flags & RETRY ? -8 : undefined)]);
-  assert.deepEqual(sent, Array(5).fill([VALUE | RESIZE, text("v")])); // a try, its retry, a reattachment, another try and its withdrawal
+  // A repeat has its attempt number between the value and the options.
+  const sent = node.requests("A").map(({ flags, fields }) => [flags & (VALUE | RESIZE), fields.subarray(26, 29), fields[37]]);
+  assert.deepEqual(sent, [...Array(4).fill(undefined), UNUSED].map((options) => [VALUE | RESIZE, text("v"), options])); // a try, its retry, a reattachment, another try and its withdrawal
 }));
 
 // It may overtake a grant that was made before its request was sent.

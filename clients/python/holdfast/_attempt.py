@@ -139,7 +139,7 @@ class Attempt:
         assert call is not None
         call.connection.cancel(call)
         if not self._wish.is_named:
-            self.cleanup = self._core.ensure(partial(_settle, self._core, self._wish, self._ticket, self._core.last_trip(), call))
+            self.cleanup = self._core.ensure(partial(_settle, self._core, self._wish, self._ticket, self._core.last_trip(), call, _wire.UNUSED))
         elif call.done:
             self._core.refuse(self._wish, call)
         else:  # a lookup of the caller's ticket could take the grant or the queue position of a later call
@@ -154,7 +154,7 @@ async def _await_cancel(call: Call) -> None:
     await call.linger(TRY_TIME - RECANCEL_TIME)
 
 
-async def _settle(core: Core, wish: Wish, ticket: bytes, trip: Trip, call: Call | None = None) -> None:
+async def _settle(core: Core, wish: Wish, ticket: bytes, trip: Trip, call: Call | None = None, options: int = 0) -> None:
     """Clears a generated ticket from the server. Unless `call` is decided, it repeats the acquire and cancels it at once: a
     grant is answered again, and a waiter is moved and withdrawn. If there is neither, only a node older than 0.2.1
     may grant a free key, which is then released."""
@@ -168,7 +168,7 @@ async def _settle(core: Core, wish: Wish, ticket: bytes, trip: Trip, call: Call 
         return call if reply is None or reply.replaced else reply  # a replaced request leaves the ticket queued
 
     async def look_up(connection: Connection) -> Call | _wire.Reply:
-        call = connection.acquire(wish, flags, wish.lease_ms, 0, ticket, _wire.LAST_ATTEMPT)
+        call = connection.acquire(wish, flags, wish.lease_ms, 0, ticket, _wire.LAST_ATTEMPT, options)
         connection.cancel(call)
         return await outcome(call)
 

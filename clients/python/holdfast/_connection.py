@@ -220,12 +220,12 @@ class Connection(asyncio.BufferedProtocol):
         self.welcome, self.window = reply, window_of(reply)
         self._tend()
 
-    def acquire(self, wish: Wish, flags: int, lease_ms: int, wait_ms: int, ticket: bytes, attempt: int = 0) -> Call:
+    def acquire(self, wish: Wish, flags: int, lease_ms: int, wait_ms: int, ticket: bytes, attempt: int = 0, options: int = 0) -> Call:
         id, key = self._next_id(), wish.raw_key
         silence = min((lease_ms or self.welcome.default_lease_ms) / 3000, WAITING_PING)
         if flags & _wire.BOUND:
             silence = min(silence, self.window / 4)
-        frame = _wire.acquire(id, key, flags, lease_ms, wait_ms, wish.slots, ticket, wish.value, attempt or wish.next_attempt())
+        frame = _wire.acquire(id, key, flags, lease_ms, wait_ms, wish.slots, ticket, wish.value, attempt or wish.next_attempt(), options)
         call = self._send("A", id, key, frame, max(silence, MIN_PING))
         self._ping_at_least(call.silence)
         return call

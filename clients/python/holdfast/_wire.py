@@ -29,6 +29,7 @@ RESIZE, VALUE = 32, 64  # need FEATURE_HOLDERS
 
 FIND_ONLY = 1  # as the attempt of a repeat: it never makes a new grant, however late it arrives
 LAST_ATTEMPT = 2**64 - 1  # likewise, for a ticket that is given up: every numbered request with it is late from then on
+UNUSED = 32  # an option beside LAST_ATTEMPT: no caller has received a grant of the ticket, so a merge may end one
 
 # Flags of a request for holders.
 FOLLOW = 1  # answer only with a state that survives a failover
@@ -111,13 +112,14 @@ def hello(id: int, auth: bytes, owner: bytes, software: bytes, options: int = 0)
 
 
 def acquire(
-    id: int, key: bytes, flags: int, lease_ms: int, wait_ms: int, slots: int, ticket: bytes, value: bytes = b"", attempt: int = 0
+    id: int, key: bytes, flags: int, lease_ms: int, wait_ms: int, slots: int, ticket: bytes, value: bytes = b"", attempt: int = 0,
+    options: int = 0,
 ) -> bytes:
     fields = _ACQUIRE.pack(lease_ms, wait_ms, slots, ticket)
     if flags & VALUE:
         fields += _string(value)
     if flags & RETRY and attempt:
-        fields += _U64.pack(attempt)
+        fields += _U64.pack(attempt) + _options(options)
     return _frame(b"A", flags, id, key, fields)
 
 

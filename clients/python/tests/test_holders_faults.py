@@ -82,8 +82,8 @@ class Faults(SimulatedTest):
             await asyncio.wait_for(client.lock("jobs", value="v", slots=2, resize=True).acquire(), 1)
         await asyncio.sleep(3)
         both = _wire.VALUE | _wire.RESIZE  # of a try, its retry, a reattachment, another try and its withdrawal
-        sent = [(r.flags & both, r.fields[26:-8 if r.flags & _wire.RETRY else None]) for r in node.requests("A")]
-        self.assertEqual(sent, [(both, text(b"v"))] * 5)  # a repeat ends in its attempt number
+        sent = [(r.flags & both, r.fields[26:29], r.fields[37:]) for r in node.requests("A")]  # skips the attempt number
+        self.assertEqual(sent, [(both, text(b"v"), b"")] * 4 + [(both, text(b"v"), bytes([_wire.UNUSED]))])
 
     async def test_a_holders_response_does_not_date_a_grant(self) -> None:
         """It may overtake a grant that was made before its request was sent."""

@@ -96,3 +96,60 @@ func TestPausedNodeKeepsAnsweredGrants(t *testing.T) {
 		}
 	}
 }
+
+// splitAfterGrant isolates n0 for 20 s, lets a client use it, and then cuts that client off from n0, so
+// that it moves to n1. It reports whether the key k is held after the merge.
+func (w *world) splitAfterGrant(use func(c *client.Client, host int)) (held bool) {
+	host := w.newHost()
+	c := w.newClient(host, client.FollowAny, w.nativeAddr(0).String(), w.nativeAddr(1).String(), w.nativeAddr(2).String())
+	defer c.Close()
+	must(0, c.Ready(w.ctx))
+	w.cut(20*sec, 0, 1, 2)
+	w.cut(20*sec, 1, 0)
+	w.cut(20*sec, 2, 0)
+	use(c, host)
+	w.cut(15*sec, host, 0)
+	w.cut(15*sec, 0, host)
+	_, _ = c.TryAcquire(w.ctx, "other work")
+	time.Sleep(35 * sec)
+	view, _ := w.viewKey("k")
+	return view.HoldersTotal > 0
+}
+
+func TestMergeEndsACancelledGrant(t *testing.T) {
+	inAckCluster(t, func(t *testing.T, w *world) {
+		if w.splitAfterGrant(func(c *client.Client, host int) {
+			time.Sleep(3 * sec) // n0 now responds without a standby
+			must(c.TryAcquire(w.ctx, "answers the challenge"))
+			w.cut(15*sec, 0, host)
+			ctx, cancel := context.WithCancel(w.ctx)
+			time.AfterFunc(50*ms, func() {
+				w.cut(15*sec, host, 0)
+				cancel()
+			})
+			if _, err := c.Acquire(ctx, "k", client.WithLease(probeLease)); err == nil {
+				t.Error("the grant has arrived")
+			}
+			if view, _ := w.viewKey("k"); view.HoldersTotal == 0 {
+				t.Error("n0 has not granted the key")
+			}
+		}) {
+			t.Error("the key is still held")
+		}
+	})
+}
+
+// After a dropped connection, a client also looks up the tickets of its last grants, once it has stopped
+// holding them. Others may still rely on such a grant.
+func TestMergeKeepsAGrantThatWasPassedOn(t *testing.T) {
+	inAckCluster(t, func(t *testing.T, w *world) {
+		if !w.splitAfterGrant(func(c *client.Client, _ int) {
+			l := must(c.Acquire(w.ctx, "k", client.WithLease(6*sec)))
+			other := w.newClient(w.newHost(), client.FollowConfigured, w.nativeAddr(0).String())
+			defer other.Close()
+			must(other.ExtendAtLeast(w.ctx, "k", l.Token(), probeLease))
+		}) {
+			t.Error("the key is free")
+		}
+	})
+}

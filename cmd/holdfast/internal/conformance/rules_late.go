@@ -72,7 +72,7 @@ var attemptRules = []scenario{
 			b.check(r.Attempt == 0, "no attempt, because another process may use the ticket", "%d in %v", r.Attempt, r)
 		}
 	}},
-	{12, "attempts: a ticket that was given up is looked up with the last one", "", func(b *testbed) {
+	{12, "attempts: a ticket that was given up is looked up with the last one, and UNUSED", "", func(b *testbed) {
 		b.connectClient(defaultOptions, b.startCurrentNodes(1)...)
 		id := b.startAcquire("jobs")
 		first := b.expectAcquire("jobs")
@@ -80,6 +80,7 @@ var attemptRules = []scenario{
 		b.expectCancel(first).conn.reset()
 		r := b.expectAcquire("jobs")
 		b.check(r.Attempt == wire.AttemptLast, "the attempt 2^64 - 1", "%d in %v", r.Attempt, r)
+		b.check(r.Options&wire.OptionUnused != 0, "the option UNUSED, so that a merge ends a grant of it", "%v", r)
 		r.reply(wire.Reply{Status: wire.StatusNotGranted})
 		b.expectError(id, promptTimeout, lines.ErrCancelled)
 	}},

@@ -85,7 +85,8 @@ var releaseRules = []scenario{
 		n[0].crash()
 		b.expectRelease("jobs", token).reply(wire.Reply{Status: wire.StatusNone})
 		b.expectNoRequest("nothing more about the key, unless the turn is withdrawn", promptTimeout/3, func(r *request) bool {
-			withdrawn := r.Op == wire.OpAcquire && r.Ticket == acquire.Ticket && r.Flags == wire.FlagTry|wire.FlagRetry
+			withdrawn := r.Op == wire.OpAcquire && r.Ticket == acquire.Ticket && r.Flags == wire.FlagTry|wire.FlagRetry &&
+				r.Options&wire.OptionUnused == 0 // the lock was held
 			return string(r.Key) == "jobs" && !withdrawn
 		})
 	}},
