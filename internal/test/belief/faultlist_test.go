@@ -28,6 +28,15 @@ var seededFaults = []struct{ name, file, old, changed string }{
 	{"a restarted node counts as foreign", "client/nodes.go", "return sameCluster || bytes", "return sameCluster && false || bytes"},
 	{"a relay limits responses to 32 KiB", "internal/web/ws/relay.go", "conn.SetReadLimit(maxResponseBytes)", ""},
 
+	// These show only in the requests that are in flight when a node has a fault.
+	{"a lost release is not repaired", "client/endpoint.go", "e.c.startReplay(n)", ""},
+	{"a cancel is not repeated after a failover", "client/cancel.go", "if a.needsCleanup {", "if false {"},
+	{"a merge restores a cancelled grant", "internal/locks/acquire.go", "t.recordAbandoned(c)", ""},
+	{"a merge overlooks a release on the other side", "internal/locks/commands.go", "t.recordDenied(c.hash, c.Token, c.Op == OpRelease)", ""},
+	{"a repeated acquire loses its queue position", "internal/locks/acquire.go", "if !t.expireIfDue(now, id, fx) {",
+		"if t.claims.at(id).state == waiting && !t.isConnected(t.claims.at(id).session) { t.removeWaiter(now, id, ByCancel, fx) } else if !t.expireIfDue(now, id, fx) {"},
+	{"a limit applies too early", "internal/locks/acquire.go", "t.entries.count >= t.cfg.MaxKeys", "2*t.entries.count >= t.cfg.MaxKeys"},
+
 	// The Redis proxy keeps the order of commands,
 	{"a Redis command does not wait for its turn", "internal/redisproxy/order.go", "!t.tryStart()", "false"},
 	{"a Redis extension ignores a request in doubt", "internal/redisproxy/commit.go", "!t.promises.mayPromise(", "false && !t.promises.mayPromise("},

@@ -43,17 +43,11 @@ type Hold struct {
 func Overlap(holds []Hold) error {
 	holds = slices.Clone(holds)
 	slices.SortFunc(holds, func(a, b Hold) int { return a.From.Compare(b.From) })
-	type grant struct {
-		key   string
-		token uint64
+	if err := duplicateToken(holds); err != nil {
+		return err
 	}
-	open, first := map[string][]Hold{}, map[grant]Hold{}
+	open := map[string][]Hold{}
 	for _, h := range holds {
-		if o, seen := first[grant{h.Key, h.Token}]; !seen {
-			first[grant{h.Key, h.Token}] = h
-		} else if cmp.Or(o.Ticket, o.Holder) != cmp.Or(h.Ticket, h.Holder) {
-			return fmt.Errorf("%s holds %q with token %d, which another acquire of %s got before", h.Holder, h.Key, h.Token, o.Holder)
-		}
 		others := slices.DeleteFunc(open[h.Key], func(o Hold) bool { return !o.To.After(h.From) })
 		conflicts, slots := map[uint64]bool{}, h.Slots
 		for _, o := range others {
@@ -73,6 +67,22 @@ func Overlap(holds []Hold) error {
 			}
 		}
 		open[h.Key] = append(others, h)
+	}
+	return nil
+}
+
+// duplicateToken returns an error if two acquires of a key got the same token.
+func duplicateToken(holds []Hold) error {
+	type grant struct {
+		key   string
+		token uint64
+	}
+	seen := map[grant]Hold{}
+	for _, h := range holds {
+		if o, found := seen[grant{h.Key, h.Token}]; found && cmp.Or(o.Ticket, o.Holder) != cmp.Or(h.Ticket, h.Holder) {
+			return fmt.Errorf("two acquires of %q, by %s and %s, got the token %d", h.Key, o.Holder, h.Holder, h.Token)
+		}
+		seen[grant{h.Key, h.Token}] = h
 	}
 	return nil
 }

@@ -16,8 +16,8 @@ type incident struct {
 
 const (
 	// replicationLag is how long an answered event may be missing on a healthy standby, or in an
-	// interval journal on a healthy disk. It includes lostWritesTime.
-	replicationLag = 250 * ms
+	// interval journal on a healthy disk.
+	replicationLag = 120 * ms
 
 	// A cluster has recovered once it has been settled for stableTime, so that no node is about to act
 	// on a timeout.
@@ -48,7 +48,7 @@ func (w *world) recordFault(f fault) {
 		w.incident = &incident{began: w.now(), brokenLinks: map[[2]int]bool{}}
 	}
 	in := w.incident
-	if !w.isLossless() && (in.activeHit || len(in.brokenLinks) > 1) {
+	if (f.isPlanned() || f.kind == "partition") && !w.isLossless() && (in.activeHit || len(in.brokenLinks) > 1) {
 		w.addPeriodLocked(forgets, answerForgotten, in.began, untilRecovered)
 	}
 	if f.isPlanned() {
@@ -73,12 +73,12 @@ func (w *world) recordFault(f fault) {
 		len(in.brokenLinks) > 0 && in.countHit() > 0 ||
 		hitsActive && hitBefore > 0 && in.countHit() == w.nodes
 	switch {
-	case w.isLossless():
+	case w.isLossless() || f.kind == "slow-disk":
 	case w.nodes == 1:
 		w.recordTotalOutageLocked(f, hitBefore > 0)
 	case compound:
 		w.addPeriodLocked(losesMore|splits|restores, noStandbyHasThem, in.began-replicationLag, untilRecovered)
-		if w.is("JOURNAL", "off") {
+		if w.is("JOURNAL", "off") && (in.countHit() == w.nodes || len(in.brokenLinks) > 0) { // an empty node may serve
 			w.addPeriodLocked(losesAll, allLocksLost, w.now(), untilRecovered)
 		}
 	case f.kind == "power":
@@ -87,7 +87,7 @@ func (w *world) recordFault(f fault) {
 		if isolates && (linksBefore > 0 || f.span+f.span/2 >= shortestSplit) {
 			w.addPeriodLocked(splits, splitBrain, in.began-replicationLag, untilRecovered)
 		}
-	case !isActive || f.kind == "restart" || f.kind == "slow-disk":
+	case !isActive || f.kind == "restart":
 	case w.is("mode", "async"):
 		w.addPeriodLocked(losesLast|restores, asyncLosesEvents, w.now()-replicationLag, w.now()+lostWritesTime)
 	}
@@ -108,7 +108,7 @@ func (w *world) recordFault(f fault) {
 	if slices.Contains(victims, forwardingRank) || slices.ContainsFunc(f.brokenLinks(), func(link [2]int) bool { return link[1] == forwardingRank }) {
 		w.addPeriodLocked(hitsRelay, outage, w.now(), untilRecovered)
 	}
-	in.activeHit = in.activeHit || hitsActive
+	in.activeHit = in.activeHit || hitsActive && f.kind != "slow-disk"
 	in.faultsEnd = max(in.faultsEnd, w.now()+f.span)
 	if f.kind == "partition" {
 		in.faultsEnd = max(in.faultsEnd, w.now()+w.clampToFaultPhase(f.span+f.span/2)) // retransmission backs off
@@ -118,12 +118,13 @@ func (w *world) recordFault(f fault) {
 // recordTotalOutageLocked records a fault of all nodes, which only the journal can survive.
 func (w *world) recordTotalOutageLocked(f fault, followsFault bool) {
 	switch {
-	case f.kind == "freeze" || f.kind == "slow-disk" || w.is("JOURNAL", "always"):
+	case f.kind == "freeze" || w.is("JOURNAL", "always"):
 	case w.is("JOURNAL", "off"):
 		w.addPeriodLocked(losesAll, allLocksLost, w.now(), untilRecovered)
+	case f.kind == "restart":
 	case followsFault: // the disk may have been slow
 		w.addPeriodLocked(losesMore, intervalJournal, w.incident.began-replicationLag, untilRecovered)
-	case f.kind != "restart":
+	default:
 		w.addPeriodLocked(losesLast, intervalJournal, w.now()-replicationLag, w.now()+lostWritesTime)
 	}
 }

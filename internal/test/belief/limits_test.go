@@ -27,7 +27,8 @@ type usageSample struct {
 	locks.Stats
 }
 
-// sampleMargin is how many claims can end in the batch of requests that reaches a limit.
+// sampleMargin is how many claims can end in the batch of requests that reaches a limit. The exact
+// boundaries are tested in internal/locks.
 const sampleMargin = 3
 
 var settingPattern = regexp.MustCompile(`limit reached.*HOLDFAST_(MAX_[A-Z_]+)`)

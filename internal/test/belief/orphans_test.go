@@ -159,7 +159,8 @@ func (w *world) cancelOnce(c, blocker *client.Client, host int, route, key strin
 		unreachable := w.routeRisk(retryTimeOver, host, route, span{usedAt, retries.to})
 		w.expectFree(p, anyOf(
 			func() excuse { return unreachable.when(w.gaveUp[key])() },
-			w.releaseRisk(retries, retries, true),
+			w.during(losesMore|forgets, retries),
+			w.releaseRisk(retries, retries, true).when(ahead != nil),
 		), key, fmt.Sprintf("its acquire (%s) was cancelled", route))
 	}
 }

@@ -1,6 +1,7 @@
 package belief
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -76,14 +77,15 @@ func (w *world) judge(counts *tally) (failure string) {
 			failure = o.violation
 		}
 	}
-	var promised []Hold
+	var all, promised []Hold
 	for _, h := range w.holds {
+		all = append(all, h.Hold)
 		e := h.risk()
 		if counts.add(oneHolder, e); e == noExcuse {
 			promised = append(promised, h.Hold)
 		}
 	}
-	if err := Overlap(promised); err != nil {
+	if err := cmp.Or(duplicateToken(all), Overlap(promised)); err != nil {
 		return "two holders: " + err.Error()
 	}
 	return failure

@@ -101,9 +101,11 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 	q.expectLocked(p, anyOf(lost, late, anyOf(limits...)),
 		len(order) == queued && slices.IsSorted(order) && failures == nil,
 		"%d waiters (%s) were served %q in the order %v, with the errors %v", queued, q.route, key, order, failures)
-	// A waiter that has lost its position must still be served.
-	q.expectLocked(servedAgain, anyOf(q.during(losesMore|splits, life), q.discoveryRisk(q.route), anyOf(limits...)),
-		len(order) == queued && failures == nil, "of %d waiters (%s) for %q, %v returned, with the errors %v", queued, q.route, key, order, failures)
+	// A waiter that has lost its position must still be served, unless a release before it was lost.
+	unreachable := anyOf(q.discoveryRisk(q.route), anyOf(limits...))
+	q.expectLocked(servedAgain, unreachable, failures == nil, "waiters (%s) for %q fail: %v", q.route, key, failures)
+	q.expectLocked(servedAgain, anyOf(q.releaseRisk(life, life, true), unreachable), len(order) == queued,
+		"of %d waiters (%s) for %q, only %v were served", queued, q.route, key, order)
 }
 
 // awaitQueued reports whether the waiter at position i is in the queue, and the cluster still calm.
