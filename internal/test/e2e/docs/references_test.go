@@ -74,7 +74,7 @@ func TestGuaranteesHaveTests(t *testing.T) {
 			t.Errorf("the table has no row for %q", m[1])
 		}
 	}
-	namePattern, packagePattern := regexp.MustCompile("`(Test\\w+)`"), regexp.MustCompile("`((?:internal|cmd)/[\\w/]+)`")
+	namePattern, packagePattern := regexp.MustCompile("`(Test\\w+)`"), regexp.MustCompile("`((?:internal|cmd)/[\\w/]+|client)`")
 	for row := range strings.Lines(table) {
 		dirs := []string{"internal/test/e2e/cluster"}
 		for _, m := range packagePattern.FindAllStringSubmatch(row, -1) {
