@@ -91,9 +91,9 @@ const (
 // FlagEcho marks the ping that answers a challenge: see OptionChallenge.
 const FlagEcho Flags = 1
 
-// Options are the bits of the optional byte after the fields of a hello, an extend or
-// a release, or after the attempt of an acquire. A node without FeatureOptions ignores them, and every node ignores unknown
-// bits.
+// Options are the bits of the optional byte after the fields of a hello, an extend or a release, or
+// after the attempt of an acquire. A node without FeatureOptions ignores them, and every node ignores
+// the bits that it does not know.
 type Options byte
 
 const (
@@ -108,7 +108,7 @@ const (
 	OptionChallenge Options = 16
 
 	// OptionUnused, in an acquire with AttemptLast, says that no caller has received a grant of the
-	// ticket. A merge then ends such a grant that another node has made.
+	// ticket. A merge then ends such a grant that another node has made. Nodes before 0.2.2 ignore it.
 	OptionUnused Options = 32
 )
 

@@ -142,7 +142,11 @@ func (m *Merger) dropRemotelyEnded(eid uint32, k *keyEntry) {
 		m.t.commitEnd(m.now, g.id, BySupersede, m.fx)
 	}
 	for _, id := range m.waitersToDrop {
-		m.t.commitDequeue(m.now, id, BySupersede, m.fx)
+		reason := BySupersede
+		if m.t.isConnected(m.t.claims.at(id).session) { // its ticket was given up; this also responds to its request
+			reason = ByCancel
+		}
+		m.t.commitDequeue(m.now, id, reason, m.fx)
 	}
 	if id := m.findRemoteEntry(k); id != 0 {
 		m.mergeKey(m.other.entries.at(id))

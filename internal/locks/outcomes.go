@@ -100,10 +100,10 @@ func (s *outcomeSet) isFinished(keyHash uint32, c *claim) bool {
 	return reported || observed && !c.isDelivered()
 }
 
-// isAbandoned reports whether the client of grant c, which is in table t, has given its ticket up. Such a
+// isAbandoned reports whether the client of claim c, which is in table t, has given its ticket up. Such a
 // ticket is never reused, so this holds even for a grant that was sent.
 func (s *outcomeSet) isAbandoned(keyHash uint32, t *Table, c *claim) bool {
-	if len(s.hashes) == 0 || c.state != holding {
+	if len(s.hashes) == 0 {
 		return false
 	}
 	_, abandoned := s.hashes[hashAbandoned(s.seed, keyHash, c.ticket, t.origins.at(c.origin).Identity)]

@@ -44,3 +44,28 @@ func TestMergeEndsTheGrantOfAnAbandonedTicket(t *testing.T) {
 		}
 	}
 }
+
+// The waiter's connection may only seem open. If it is open, its request needs a response.
+func TestMergeCancelsTheWaiterOfAnAbandonedTicket(t *testing.T) {
+	cfg := DefaultConfig()
+	cfg.KeepTombstones = true
+	table, asked, offer := New(cfg), New(cfg), New(cfg)
+	key, ticket := []byte("jobs"), Ticket{1}
+	for _, c := range []Command{
+		{Op: OpAttach, Session: 1},
+		{Op: OpAcquire, Session: 1, Key: key},
+		{Op: OpAcquire, Session: 1, Key: key, Ticket: ticket, Ref: 7},
+	} {
+		table.Do(1, &c, new(Effects))
+	}
+	asked.Do(1, &Command{Op: OpAcquire, Key: key, Ticket: ticket, Flags: Try | Retry, FindOnly: true, Abandon: true}, new(Effects))
+	loadChunks(offer, asked.SnapshotForMerge, 1)
+	var fx Effects
+	table.Merge(2, offer, &fx)
+	if got := table.Stats(); got.Held != 1 || got.Waiters != 0 {
+		t.Errorf("want only the holder: %+v", got)
+	}
+	if len(fx.Replies) != 1 || fx.Replies[0].Code != Cancelled || fx.Replies[0].Ref != 7 {
+		t.Errorf("want the waiter's request cancelled: %+v", fx.Replies)
+	}
+}
