@@ -361,3 +361,12 @@ func TestCreateDeletesNothing(t *testing.T) {
 		f.close()
 	}
 }
+
+func TestCreateAcceptsAnEmptyDirectory(t *testing.T) {
+	f := &fixture{T: t, dir: t.TempDir()}
+	f.must(os.Mkdir(Dir(f.dir), 0o700))
+	f.reopen()
+	defer f.close()
+	f.save(quorum.Persist{Identity: quorum.Identity{Cluster: 1, Member: 2}})
+	f.reopen()
+}
