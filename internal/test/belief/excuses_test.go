@@ -30,7 +30,7 @@ var (
 	graceMissed      = quote("A waiter that does not reconnect within the reattach grace loses its queue position")
 	retryTimeOver    = quote("a late grant is released, also after a failover within the release retry time")
 	proxyReconnected = quote("After a failover or a reconnection, the grant can stay until its TTL ends")
-	lateRequest      = quote("[Late requests](../internals/protocol.md#late-requests) has the conditions")
+	grantedTwice     = quote("An acquire that a client repeats on the other side can be granted on both")
 	outage           = quote("Requests wait or fail during an outage")
 	limitReached     = quote("A request is refused as over a [limit](limits.md) only if that limit has been reached")
 	clusterIDChanged = quote("Without `HOLDFAST_DATA_DIR` the nodes come back with a new cluster ID")
@@ -49,19 +49,18 @@ func TestExcusesQuoteTheGuarantees(t *testing.T) {
 type effect uint
 
 const (
-	losesLast    effect = 1 << iota // requests answered in the period are lost; the Go client can repair its releases
-	losesMore                       // the same, but further back than a client repairs
-	losesAll                        // every claim that exists in the period is lost
-	splits                          // several nodes are active, and their states are merged
-	restores                        // a merge brings back what was not answered in the period
-	forgets                         // a merge overlooks a release or cancel of a lock that the answering node did not know
-	blocks                          // no node serves for longer than a failover takes
-	stopsAll                        // no node accepts connections, so clients pause between their attempts
-	freezes                         // a node is paused, while its grace periods run on
-	failsOver                       // a client that lists all nodes may have to wait
-	hitsNode                        // a node, its disk or its links have a fault
-	hitsRelay                       // the same, for the node that some clients use as their only address
-	switchesOver                    // a planned role change
+	losesLast effect = 1 << iota // requests answered in the period are lost; the Go client can repair its releases
+	losesMore                    // the same, but further back than a client repairs
+	losesAll                     // every claim that exists in the period is lost
+	splits                       // several nodes are active, and their states are merged
+	restores                     // a merge brings back what was not answered in the period
+	forgets                      // a merge overlooks a release or cancel of a lock that the answering node did not know
+	blocks                       // no node serves for longer than a failover takes
+	stopsAll                     // no node accepts connections, so clients pause between their attempts
+	freezes                      // a node is paused, while its grace periods run on
+	failsOver                    // a client that lists all nodes may have to wait
+	hitsNode                     // a node, its disk or its links have a fault
+	hitsRelay                    // the same, for the node that some clients use as their only address
 
 	losesAnswers = losesLast | losesMore
 )

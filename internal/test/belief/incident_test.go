@@ -52,7 +52,7 @@ func (w *world) recordFault(f fault) {
 		w.addPeriodLocked(forgets, answerForgotten, in.began, untilRecovered)
 	}
 	if f.isPlanned() {
-		w.addPeriodLocked(switchesOver|failsOver, outage, w.now(), untilRecovered)
+		w.addPeriodLocked(failsOver, outage, w.now(), untilRecovered)
 		return
 	}
 	w.addPeriodLocked(hitsNode, outage, w.now(), untilRecovered)

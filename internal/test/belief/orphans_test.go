@@ -19,10 +19,15 @@ type freeKey struct {
 	promise
 	risk     risk
 	key, why string
+
+	acquire span // of the lock that was released, if there was one
+	token   uint64
 }
 
-func (w *world) expectFree(p promise, r risk, key, why string) {
-	w.withLock(func() { w.freeKeys = append(w.freeKeys, freeKey{p, r, key, why}) })
+const onlyUserReleased = "its only user has released it"
+
+func (w *world) expectFree(k freeKey) {
+	w.withLock(func() { w.freeKeys = append(w.freeKeys, k) })
 }
 
 func (w *world) checkOrphans() {
@@ -30,7 +35,8 @@ func (w *world) checkOrphans() {
 	w.withLock(func() { keys = w.freeKeys })
 	for _, k := range keys {
 		view, _ := w.viewKey(k.key)
-		w.expect(k.promise, k.risk, view.HoldersTotal+view.WaitersTotal == 0,
+		other := k.token != 0 && view.HoldersTotal > 0 && uint64(view.Holders[0].Token) != k.token
+		w.expect(k.promise, anyOf(k.risk, w.during(splits, k.acquire).as(grantedTwice).when(other)), view.HoldersTotal+view.WaitersTotal == 0,
 			"%q has %d holders and %d waiters, although %s", k.key, view.HoldersTotal, view.WaitersTotal, k.why)
 	}
 }
@@ -55,13 +61,14 @@ func (w *world) probeReleases(host int, d *lockedRand) {
 		if err != nil {
 			continue
 		}
+		acquire := w.since(began)
 		if w.awaitFault(d.durationUpTo(pick(d, 0, 3*sec))) {
 			p = releaseRepaired
 		}
 		releasedAt := w.now()
 		err = l.Release(w.ctx)
 		if lost, _ := errors.AsType[*client.LostError](err); err == nil || lost != nil && lost.Reason == client.LostDenied {
-			w.expectFree(p, w.releaseRisk(w.since(began), w.since(releasedAt), true), key, "its only user has released it")
+			w.expectFree(freeKey{p, w.releaseRisk(w.since(began), w.since(releasedAt), true), key, onlyUserReleased, acquire, l.Token()})
 		}
 	}
 	<-w.ctx.Done()
@@ -76,14 +83,13 @@ func (w *world) probeWebReleases(d *lockedRand) {
 			return p.sendRequest("acquire", jsonFields{"key": key, "lease": probeLease.Seconds(), "ticket": fmt.Sprintf("%032x", i+1)})
 		}
 		grant := acquire()
-		repeated := grant.Status != "granted"
-		if repeated {
+		if grant.Status != "granted" {
 			grant = acquire()
 		}
 		releasedAt := w.now()
 		if grant.Status == "granted" && p.sendRequest("release", jsonFields{"key": key, "token": grant.Token}).Status == "released" {
-			late := w.during(splits|restores, w.since(began)).as(lateRequest).when(repeated)
-			w.expectFree(staysReleased, anyOf(w.releaseRisk(w.since(began), w.since(releasedAt), false), late), key, "its only user has released it")
+			r := w.releaseRisk(w.since(began), w.since(releasedAt), false)
+			w.expectFree(freeKey{staysReleased, r, key, onlyUserReleased, span{began, releasedAt}, grant.Token})
 		}
 	}
 }
@@ -133,17 +139,20 @@ func (w *world) cancelOnce(c, blocker *client.Client, host int, route, key strin
 		granted <- l
 	}
 	var ahead *client.Lock
+	k := freeKey{promise: cancelIsClean, key: key, why: fmt.Sprintf("its acquire (%s) was cancelled", route)}
 	if d.chance(50) {
 		if ahead, _ = blocker.TryAcquire(w.ctx, key, client.WithLease(probeLease)); ahead == nil {
 			return
 		}
+		k.acquire, k.token = w.since(began), ahead.Token()
 		go acquire()
 	}
-	p, delay := cancelIsClean, 12*ms
+	delay := 12 * ms
 	if w.awaitFault(d.durationUpTo(3 * sec)) {
-		p, delay = cancelInFailover, pick(d, delay, 150*ms, 1500*ms)
+		k.promise, delay = cancelInFailover, pick(d, delay, 150*ms, 1500*ms)
 	}
-	time.AfterFunc(d.durationUpTo(delay), cancel)
+	cancelAt := w.now() + d.durationUpTo(delay)
+	time.AfterFunc(cancelAt-w.now(), cancel)
 	usedAt, released := w.now(), true
 	if ahead == nil {
 		began = usedAt
@@ -157,11 +166,13 @@ func (w *world) cancelOnce(c, blocker *client.Client, host int, route, key strin
 	} else if released {
 		retries := span{began, w.now() + releaseRetryTime}
 		unreachable := w.routeRisk(retryTimeOver, host, route, span{usedAt, retries.to})
-		w.expectFree(p, anyOf(
+		k.risk = anyOf(
 			func() excuse { return unreachable.when(w.gaveUp[key])() },
 			w.during(losesMore|forgets, retries),
+			w.during(splits, span{began, cancelAt - shortestSplit - replicationLag}).as(grantedTwice), // both sides served before the cancel
 			w.releaseRisk(retries, retries, true).when(ahead != nil),
-		), key, fmt.Sprintf("its acquire (%s) was cancelled", route))
+		)
+		w.expectFree(k)
 	}
 }
 

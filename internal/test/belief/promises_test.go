@@ -28,8 +28,7 @@ var (
 	releaseRepaired  = promise{"the same, released just before a fault", 91}
 	cancelIsClean    = promise{"a cancel leaves nothing behind", 91}
 	cancelInFailover = promise{"the same, during a node's fault", 83}
-	fifo             = promise{"waiters are served in order", 95}
-	fifoInFailover   = promise{"the same, after a node's fault", 74}
+	fifo             = promise{"waiters are served in order", 78}
 	servedPromptly   = promise{"a free key is granted promptly", 74}
 	servedAgain      = promise{"a client is served after the faults", 88}
 	followsInOrder   = promise{"a follower sees the holders in order", 89}
@@ -39,7 +38,7 @@ var (
 
 	promises = []promise{
 		oneHolder, fullLease, lockKept, staysReleased, releaseRepaired, cancelIsClean, cancelInFailover,
-		fifo, fifoInFailover, servedPromptly, servedAgain, followsInOrder, followsLatest, redisRepliesTrue, redisCleansUp,
+		fifo, servedPromptly, servedAgain, followsInOrder, followsLatest, redisRepliesTrue, redisCleansUp,
 	}
 )
 

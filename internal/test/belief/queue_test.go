@@ -89,16 +89,13 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	life, p := q.since(began), fifo
-	if q.during(hitsNode|switchesOver, life)() != noExcuse {
-		p = fifoInFailover
-	}
+	life := q.since(began)
 	lost := anyOf(q.during(losesLast, enqueuing), q.during(losesMore|losesAll|splits, life))
 	late := anyOf(
 		q.during(stopsAll, life).when(q.grace() < reconnectTime || q.during(freezes, life)() != noExcuse),
 		q.during(hitsRelay, life).when(q.route == "via-standby" || q.route == "via-tunnel" && q.is("HTTP_STANDBY", "forward")),
 	).as(graceMissed)
-	q.expectLocked(p, anyOf(lost, late, anyOf(limits...)),
+	q.expectLocked(fifo, anyOf(lost, late, anyOf(limits...)),
 		len(order) == queued && slices.IsSorted(order) && failures == nil,
 		"%d waiters (%s) were served %q in the order %v, with the errors %v", queued, q.route, key, order, failures)
 	// A waiter that has lost its position must still be served, unless a release before it was lost.
