@@ -211,7 +211,8 @@ func TestEveryLeaseIsFreshAtTheStart(t *testing.T) {
 	for stalled := range len(threeKeys) - 1 {
 		synctest.Test(t, func(t *testing.T) {
 			f, c := newKeysFixture(t, onLostTerm)
-			if _, err := f.server.Client().Acquire(t.Context(), "c", client.WithLease(shortLease-time.Second/2)); err != nil {
+			last, err := f.server.Client().Acquire(t.Context(), "c")
+			if err != nil {
 				t.Fatal(err)
 			}
 			acquired := make(chan error)
@@ -219,6 +220,10 @@ func TestEveryLeaseIsFreshAtTheStart(t *testing.T) {
 			time.Sleep(time.Second / 2)
 			synctest.Wait()
 			f.locks[stalled].extender.stop()
+			time.Sleep(shortLease - time.Second)
+			if err := last.Release(t.Context()); err != nil {
+				t.Fatal(err)
+			}
 			if err := <-acquired; err != nil {
 				t.Error(err)
 			}

@@ -130,7 +130,7 @@ export function encodeRequest(request) {
       frame.set(request.ticket ?? NO_TICKET, at + 10);
       value?.copy(frame, frame.writeUInt16BE(value.length, at + 26));
       if (attempt) frame.writeBigUInt64BE(attempt, frame.length - 8 - options);
-      if (options) frame.writeUInt8(request.options ?? 0, frame.length - 1);
+      if (options) frame[frame.length - 1] = request.options ?? 0;
       return frame;
     }
     case "Q": {
