@@ -49,18 +49,19 @@ func TestExcusesQuoteTheGuarantees(t *testing.T) {
 type effect uint
 
 const (
-	losesLast effect = 1 << iota // requests answered in the period are lost; the Go client can repair its releases
-	losesMore                    // the same, but further back than a client repairs
-	losesAll                     // every claim that exists in the period is lost
-	splits                       // several nodes are active, and their states are merged
-	restores                     // a merge brings back what was not answered in the period
-	forgets                      // a merge overlooks a release or cancel of a lock that the answering node did not know
-	blocks                       // no node serves for longer than a failover takes
-	stopsAll                     // no node accepts connections, so clients pause between their attempts
-	freezes                      // a node is paused, while its grace periods run on
-	failsOver                    // a client that lists all nodes may have to wait
-	hitsNode                     // a node, its disk or its links have a fault
-	hitsRelay                    // the same, for the node that some clients use as their only address
+	losesLast  effect = 1 << iota // requests answered in the period are lost; the Go client can repair its releases
+	losesMore                     // the same, but further back than a client repairs
+	losesAll                      // every claim that exists in the period is lost
+	splits                        // several nodes are active, and their states are merged
+	restores                      // a merge brings back what was not answered in the period
+	forgets                       // a merge overlooks a release or cancel of a lock that the answering node did not know
+	blocks                        // no node serves for longer than a failover takes
+	stopsAll                      // no node accepts connections, so clients pause between their attempts
+	freezes                       // a node is paused, while its grace periods run on
+	failsOver                     // a client that lists all nodes may have to wait
+	reconnects                    // the cluster has recovered, but a client may have no connection to a node that was gone
+	hitsNode                      // a node, its disk or its links have a fault
+	hitsRelay                     // the same, for the node that some clients use as their only address
 
 	losesAnswers = losesLast | losesMore
 )

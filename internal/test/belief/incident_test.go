@@ -158,6 +158,7 @@ func (w *world) watchRecovery() {
 					w.periods[i].to = w.now()
 				}
 			}
+			w.addPeriodLocked(reconnects, outage, w.now(), w.now()+reconnectTime)
 			w.incident = nil
 		})
 	}

@@ -56,7 +56,12 @@ func (w *world) probeFreeKeys(d *lockedRand) {
 		}
 		l, err := c.Acquire(w.ctx, fmt.Sprint("free-", i), client.WithWait(wait))
 		took := w.now() - began
-		r := anyOf(w.during(failsOver, w.since(began)), w.during(stopsAll, w.since(began-reconnectTime)), w.limitRisk(err, host, began))
+		r := anyOf(
+			w.during(failsOver, w.since(began)),
+			w.during(stopsAll, w.since(began-reconnectTime)),
+			w.during(reconnects, w.since(began)).when(w.is("NATIVE_STANDBY", "forward")), // it may depend on a relay meanwhile
+			w.limitRisk(err, host, began),
+		)
 		w.expect(servedPromptly, r, err == nil && took <= wait,
 			"a free key is not granted within %v, although the active node is healthy: after %v: %v", wait, took, err)
 		if err == nil {
