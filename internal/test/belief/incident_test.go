@@ -41,9 +41,10 @@ func (s setup) isLossless() bool {
 // recordFault must be called just before a fault of a node. It adds the periods in which the fault
 // withdraws a promise, following docs/reference/guarantees.md.
 func (w *world) recordFault(f fault) {
-	isActive, hasActive := f.at.node.Active().Here, w.activeProcess() != nil
+	isActive, hasActive, settled := f.at.node.Active().Here, w.activeProcess() != nil, w.isSettled()
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	inFailback := w.incident == nil && !settled
 	if w.incident == nil {
 		w.incident = &incident{began: w.now(), brokenLinks: map[[2]int]bool{}}
 	}
@@ -92,7 +93,7 @@ func (w *world) recordFault(f fault) {
 		w.addPeriodLocked(losesLast|restores, asyncLosesEvents, w.now()-replicationLag, w.now()+lostWritesTime)
 	}
 
-	if hitsActive || compound || f.interrupts || len(in.brokenLinks) > 0 || f.kind == "slow-disk" || in.countHit() > 1 {
+	if hitsActive || compound || inFailback || f.interrupts || len(in.brokenLinks) > 0 || f.kind == "slow-disk" || in.countHit() > 1 {
 		w.addPeriodLocked(failsOver, outage, w.now(), untilRecovered)
 	}
 	noMajority := w.is("mode", "raft") && in.countHit() > 1

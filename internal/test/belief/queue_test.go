@@ -94,6 +94,7 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 	late := anyOf(
 		q.during(stopsAll, life).when(q.grace() < reconnectTime || q.during(freezes, life)() != noExcuse),
 		q.during(hitsRelay, life).when(q.route == "via-standby" || q.route == "via-tunnel" && q.is("HTTP_STANDBY", "forward")),
+		q.during(failsOver, life).when(q.route != "via-list" && q.grace() < reconnectTime),
 	).as(graceMissed)
 	q.expectLocked(fifo, anyOf(lost, late, anyOf(limits...)),
 		len(order) == queued && slices.IsSorted(order) && failures == nil,
