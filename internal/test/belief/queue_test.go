@@ -43,10 +43,12 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 		return
 	}
 	var (
-		jobs     sync.WaitGroup
-		order    []int // guarded by world.mu, like the next two
-		failures []error
-		limits   []risk
+		jobs             sync.WaitGroup
+		order            []int // guarded by world.mu, like the rest
+		confirmed        int
+		refusedOnArrival risk = noRisk
+		failures         []error
+		limits           []risk
 	)
 	queued := 0
 	for ; queued < queueLength && q.isCalm(); queued++ {
@@ -58,6 +60,9 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 			q.withLock(func() {
 				if order = append(order, i); err != nil {
 					failures, limits = append(failures, err), append(limits, limit)
+					if i >= confirmed { // no limit applies to the repeats of a waiter that is queued
+						refusedOnArrival = limit
+					}
 				}
 			})
 			if err == nil {
@@ -68,6 +73,7 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 			queued++
 			break
 		}
+		q.withLock(func() { confirmed++ })
 	}
 	enqueuing := q.since(began)
 
@@ -96,7 +102,7 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 		q.during(hitsRelay, life).when(q.route == "via-standby" || q.route == "via-tunnel" && q.is("HTTP_STANDBY", "forward")),
 		q.during(failsOver, life).when(q.route != "via-list" && q.grace() < reconnectTime),
 	).as(graceMissed)
-	q.expectLocked(fifo, anyOf(lost, late, anyOf(limits...)),
+	q.expectLocked(fifo, anyOf(lost, late, refusedOnArrival),
 		len(order) == queued && slices.IsSorted(order) && failures == nil,
 		"%d waiters (%s) were served %q in the order %v, with the errors %v", queued, q.route, key, order, failures)
 	// A waiter that has lost its position must still be served, unless a release before it was lost.
