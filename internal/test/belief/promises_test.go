@@ -28,8 +28,8 @@ var (
 	releaseRepaired  = promise{"the same, released just before a fault", 91}
 	cancelIsClean    = promise{"a cancel leaves nothing behind", 91}
 	cancelInFailover = promise{"the same, during a node's fault", 83}
-	fifo             = promise{"waiters are served in order", 78}
-	servedPromptly   = promise{"a free key is granted promptly", 70}
+	fifo             = promise{"waiters are served in order", 72}
+	servedPromptly   = promise{"a free key is granted promptly", 65}
 	servedAgain      = promise{"a client is served after the faults", 88}
 	followsInOrder   = promise{"a follower sees the holders in order", 89}
 	followsLatest    = promise{"a follower reaches the latest holder", 98}

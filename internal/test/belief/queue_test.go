@@ -97,10 +97,11 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 	defer q.mu.Unlock()
 	life := q.since(began)
 	lost := anyOf(q.during(losesLast, enqueuing), q.during(losesMore|losesAll|splits, life))
+	relayed := q.route == "via-standby" || q.route == "via-tunnel" && q.is("HTTP_STANDBY", "forward")
 	late := anyOf(
 		q.during(stopsAll, life).when(q.grace() < reconnectTime || q.during(freezes, life)() != noExcuse),
-		q.during(hitsRelay, life).when(q.route == "via-standby" || q.route == "via-tunnel" && q.is("HTTP_STANDBY", "forward")),
-		q.during(failsOver, life).when(q.route != "via-list" && q.grace() < reconnectTime),
+		q.during(hitsRelay, life).when(relayed),
+		q.during(hitsNode, life).when(relayed && q.grace() < reconnectTime), // the relay may close its connections
 	).as(graceMissed)
 	q.expectLocked(fifo, anyOf(lost, late, refusedOnArrival),
 		len(order) == queued && slices.IsSorted(order) && failures == nil,
