@@ -168,9 +168,8 @@ func (w *world) cancelOnce(c, blocker *client.Client, host int, route, key strin
 		unreachable := w.routeRisk(retryTimeOver, host, route, span{usedAt, retries.to})
 		k.risk = anyOf(
 			func() excuse { return unreachable.when(w.gaveUp[key])() },
-			w.during(losesMore|forgets, retries),
 			w.during(splits, span{began, cancelAt - shortestSplit - replicationLag}).as(grantedTwice), // both sides served before the cancel
-			w.releaseRisk(retries, retries, true).when(ahead != nil),
+			w.releaseRisk(retries, retries, true),                                                     // a grant that crosses the cancel is released
 		)
 		w.expectFree(k)
 	}
