@@ -100,3 +100,30 @@ func TestRepeatIsExemptFromTheRateLimit(t *testing.T) {
 		wantReplies(t, &sink, "0 granted a", "1 granted a", "2 granted b", fmt.Sprint("3 ", locks.LimitRequests, " c"), "4 granted a")
 	})
 }
+
+// A client looks for the active node at every failover, whatever its auth token allows.
+func TestProbeNeedsNoRights(t *testing.T) {
+	var log strings.Builder
+	n, err := node.New(node.Config{Name: "n1", Table: locks.DefaultConfig(), Log: slog.New(slog.NewTextHandler(&log, nil))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var sink recordingSink
+	s := n.OpenFor(auth.NewCaller("bob", auth.Rights{Scope: auth.Read, Prefixes: []string{"b/"}}), locks.Origin{Identity: "bob"}, &sink)
+	defer s.Close()
+	for i, c := range []locks.Command{
+		{Op: locks.OpRelease, Key: []byte("holdfast-ready")},
+		{Op: locks.OpRelease, Key: []byte("holdfast-ready"), Token: 1},
+		{Op: locks.OpAcquire, Key: []byte("holdfast-ready")},
+		{Op: locks.OpRelease, Key: []byte("a/k")},
+	} {
+		want := locks.NotAllowed
+		if i == 0 {
+			want = locks.NotHolder
+		}
+		s.Do([]locks.Command{c})
+		if got := sink.replies[i].Code; got != want || strings.Count(log.String(), "event=auth") != i {
+			t.Errorf("%v of %q with token %d: %v, want %v; the log:\n%s", c.Op, c.Key, c.Token, got, want, &log)
+		}
+	}
+}
