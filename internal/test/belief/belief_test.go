@@ -121,7 +121,7 @@ func newWorld(s setup, net *lockedRand) (w *world, stop func()) {
 	w = &world{
 		setup: s, nodes: maxNodes, lossOneIn: s.number("loss-one-in"), ctx: ctx, began: time.Now(), netRand: net, ledger: newLedger(),
 		faultComes: make(chan struct{}), usage: usage{rates: map[int]*requestRate{}},
-		network: network{listeners: map[endpoint]*listener{}, cutUntil: map[[2]int]time.Time{}, lastHost: balancerHost},
+		network: network{listeners: map[endpoint]*listener{}, cutUntil: map[[2]int]time.Time{}, backlogs: map[[2]int]span{}, lastHost: balancerHost},
 	}
 	if s.is("mode", "single") {
 		w.nodes = 1

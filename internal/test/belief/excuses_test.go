@@ -58,6 +58,7 @@ const (
 	blocks                        // no node serves for longer than a failover takes
 	stopsAll                      // no node accepts connections, so clients pause between their attempts
 	freezes                       // a node is paused, while its grace periods run on
+	lingers                       // a Raft leader may keep its clients for long after it was replaced
 	failsOver                     // a client that lists all nodes may have to wait
 	reconnects                    // the cluster has recovered, but a client may have no connection to a node that was gone
 	hitsNode                      // a node, its disk or its links have a fault

@@ -70,7 +70,7 @@ func (w *world) recordFault(f fault) {
 
 	// One fault is what a cluster is built for, and so is the loss of any standbys. Otherwise the node
 	// that serves next may lack anything from the beginning of the incident on.
-	compound := in.activeHit || hitBefore > 0 && !hasActive ||
+	compound := in.activeHit || f.backlog || hitBefore > 0 && !hasActive ||
 		len(in.brokenLinks) > 0 && in.countHit() > 0 ||
 		hitsActive && hitBefore > 0 && in.countHit() == w.nodes
 	switch {
@@ -93,15 +93,21 @@ func (w *world) recordFault(f fault) {
 		w.addPeriodLocked(losesLast|restores, asyncLosesEvents, w.now()-replicationLag, w.now()+lostWritesTime)
 	}
 
+	if hitsActive && hitBefore > 0 && w.is("PREEMPT", "true") && !w.isLossless() { // a failback can come before the merge
+		w.addPeriodLocked(forgets, answerForgotten, w.now(), untilRecovered)
+	}
 	if hitsActive || compound || inFailback || f.interrupts || len(in.brokenLinks) > 0 || f.kind == "slow-disk" || in.countHit() > 1 {
 		w.addPeriodLocked(failsOver, outage, w.now(), untilRecovered)
 	}
 	noMajority := w.is("mode", "raft") && in.countHit() > 1
-	if w.nodes == 1 || f.kind == "power" || f.kind == "slow-disk" || compound || noMajority || linksBefore > 0 && isolates {
+	if w.nodes == 1 || w.on("uneven-timeouts") || f.kind == "power" || f.kind == "slow-disk" || compound || noMajority || linksBefore > 0 && isolates {
 		w.addPeriodLocked(blocks, outage, w.now(), untilRecovered)
 	}
 	if in.countHit() == w.nodes && f.kind != "slow-disk" && f.kind != "freeze" {
 		w.addPeriodLocked(stopsAll, outage, w.now(), untilRecovered)
+	}
+	if f.backlog || w.on("uneven-timeouts") && (len(in.brokenLinks) > 0 || f.kind == "slow-disk" || f.kind == "freeze") {
+		w.addPeriodLocked(lingers, outage, w.now(), untilRecovered)
 	}
 	if f.kind == "freeze" {
 		w.addPeriodLocked(freezes, outage, w.now(), w.now()+f.span)

@@ -9,7 +9,7 @@ import (
 
 var faultKinds = []string{
 	"close", "duplicate", "cut-clients", "partition", "crash", "power", "restart", "freeze", "move", "slow-disk",
-	"switchover", "interrupted-switchover",
+	"switchover", "interrupted-switchover", "backlog",
 }
 
 // fault is something that happens to a node, or to the clients' connections.
@@ -19,6 +19,7 @@ type fault struct {
 	span time.Duration
 
 	cuts       [][2]int // the paths that a partition cuts, by sender and receiver
+	backlog    bool     // of a partition: what is sent to the node is delayed, and the cuts begin later
 	slowDisks  []int    // by rank
 	interrupts bool     // it comes during a switchover
 }
@@ -84,6 +85,13 @@ func (w *world) injectRandomFault(d *lockedRand) {
 		f.cuts = randomCuts(d, f.at.rank, firstProgramHost)
 	case "partition":
 		f.cuts = randomCuts(d, f.at.rank, 0)
+	case "backlog":
+		f.kind, f.backlog, f.span = "partition", true, w.clampToFaultPhase(d.durationUpTo(16*sec))
+		for peer := range maxNodes {
+			if peer != f.at.rank {
+				f.cuts = append(f.cuts, [2]int{f.at.rank, peer})
+			}
+		}
 	case "slow-disk":
 		for rank := range w.nodes {
 			if rank == f.at.rank || d.chance(50) {
@@ -115,6 +123,9 @@ func (w *world) inject(f fault, d *lockedRand) {
 	case "duplicate":
 		w.resendRequests(d, p.rank)
 	case "cut-clients", "partition":
+		if f.backlog {
+			w.buildBacklog(f)
+		}
 		w.withLock(func() {
 			for _, path := range f.cuts {
 				w.cutUntil[path] = until
@@ -153,6 +164,17 @@ func (w *world) inject(f fault, d *lockedRand) {
 	case "interrupted-switchover":
 		w.interruptSwitchover(f, d)
 	}
+}
+
+// buildBacklog slows down the paths opposite to f's cuts for all of its span, and waits for a quarter of it.
+func (w *world) buildBacklog(f fault) {
+	w.withLock(func() {
+		w.logLocked("fault: a backlog towards n%d", f.at.rank)
+		for _, path := range f.cuts {
+			w.backlogs[[2]int{path[1], path[0]}] = span{w.now(), w.now() + f.span}
+		}
+	})
+	time.Sleep(f.span / 4)
 }
 
 // interruptSwitchover begins a switchover, and crashes or freezes a node within its few round trips.

@@ -16,8 +16,9 @@ type ledger struct {
 	tickets map[wire.Ticket]*ticketUse
 	traffic map[string]*keyTraffic
 
-	freeKeys []freeKey
-	gaveUp   map[string]bool // the keys of the cleanups that a client has given up
+	freeKeys     []freeKey
+	releasesSent map[string]bool // by key; those through a tunnel are not seen
+	gaveUp       map[string]bool // the keys of the cleanups that a client has given up
 
 	epoch       locks.Token   // the active node's epoch at the last check
 	epochSeenAt time.Duration // when epoch was first seen; a failback can start a new epoch after the faults have ended
@@ -59,7 +60,7 @@ const (
 func newLedger() ledger {
 	return ledger{
 		grants: map[uint64]*grantRecord{}, tickets: map[wire.Ticket]*ticketUse{}, traffic: map[string]*keyTraffic{},
-		gaveUp: map[string]bool{},
+		releasesSent: map[string]bool{}, gaveUp: map[string]bool{},
 	}
 }
 

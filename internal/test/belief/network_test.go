@@ -40,6 +40,7 @@ type network struct {
 	listeners map[endpoint]*listener
 	conns     []*conn              // the dialling ends
 	cutUntil  map[[2]int]time.Time // by sender and receiver: when the partition ends
+	backlogs  map[[2]int]span      // by sender and receiver: when data is delivered at a third of its pace
 	lastHost  int
 }
 
@@ -58,12 +59,18 @@ type lane struct {
 	from, to     int
 	sender       *process  // nil for a client
 	stalledUntil time.Time // nothing is delivered before this time
-	queue        []func()  // called with world.mu locked
-	discards     bool      // data that is still queued never arrives
+	queue        []segment
+	discards     bool // data that is still queued never arrives
+}
+
+type segment struct {
+	due     time.Duration
+	deliver func() // called with world.mu locked
 }
 
 func (l *lane) sendLocked(deliver func()) {
-	if l.queue = append(l.queue, deliver); len(l.queue) == 1 {
+	now, backlog := l.w.now(), l.w.backlogs[[2]int{l.from, l.to}]
+	if l.queue = append(l.queue, segment{min(now+2*(now-backlog.from), backlog.to), deliver}); len(l.queue) == 1 {
 		time.AfterFunc(1+l.w.netRand.durationUpTo(3*ms), l.run)
 	}
 }
@@ -80,8 +87,13 @@ func (l *lane) run() {
 		time.AfterFunc(w.clampToFaultPhase(wait+w.netRand.durationUpTo(wait/2)), l.run) // retransmission backs off
 		return
 	}
-	for _, deliver := range l.queue {
-		deliver()
+	for i, s := range l.queue {
+		if s.due > w.now() {
+			l.queue = l.queue[i:]
+			time.AfterFunc(s.due-w.now(), l.run)
+			return
+		}
+		s.deliver()
 	}
 	l.queue = l.queue[:0]
 }

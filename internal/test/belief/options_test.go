@@ -68,13 +68,17 @@ var options = []option{
 	{"via-redis", often}, {"shared-connections", often}, {"reused-values", often},
 
 	{"lost-writes", often}, // a crash loses what the node has just sent to its peers
+
+	{"backlog", sometimes},         // a node hears its peers ever later, and then they no longer hear it
+	{"uneven-timeouts", sometimes}, // the nodes differ in HEARTBEAT and SUSPICION
 }
 
 // conflicts lists the values that cannot occur together with a value. A bare name means "name=on".
 var conflicts = map[string]string{
 	"mode=raft": "JOURNAL=interval JOURNAL=always DATA_DIR=",
 	"mode=single": "NATIVE_STANDBY=forward HTTP_STANDBY=forward via-standby " +
-		"partition move switchover interrupted-switchover",
+		"partition backlog move switchover interrupted-switchover",
+	"uneven-timeouts":         "mode=single mode=async mode=ack", // only Raft mode is safe with any timing
 	"DATA_DIR=":               "JOURNAL=interval JOURNAL=always slow-disk",
 	"OWNER_ONLY=true":         "auth=off auth=token",
 	"NATIVE_STANDBY=redirect": "via-standby",

@@ -169,7 +169,9 @@ func (w *world) cancelOnce(c, blocker *client.Client, host int, route, key strin
 		k.risk = anyOf(
 			func() excuse { return unreachable.when(w.gaveUp[key])() },
 			w.during(splits, span{began, cancelAt - shortestSplit - replicationLag}).as(grantedTwice), // both sides served before the cancel
-			w.releaseRisk(retries, retries, true),                                                     // a grant that crosses the cancel is released
+			func() excuse { // a grant that crosses the cancel is released
+				return anyOf(w.during(losesMore|forgets, retries), w.releaseRisk(retries, retries, true).when(w.releasesSent[key] || route == "via-tunnel"))()
+			},
 		)
 		w.expectFree(k)
 	}

@@ -71,21 +71,40 @@ func (w *world) probeFreeKeys(d *lockedRand) {
 }
 
 // probeBoundLock competes for a bound lock, and keeps it for as long as its client reports it as
-// held. It sends no extension, which would attach the lock again.
+// held. It sends no extension, which would attach the lock again, but other processes may. When all
+// clients have recovered from the faults, it exits without a release.
 func (w *world) probeBoundLock(d *lockedRand) {
+	const exitAt = faultsEndAt + recoveryTime
 	host := w.newHost()
 	p := program{w, host, d, w.connect(host, w.randomRoute(d), d)}
 	defer p.client.Close()
-	for sleep(w.ctx, 500*ms) {
+	for sleep(w.ctx, 500*ms) && w.now() < exitAt {
 		began := w.now()
-		if l, err := p.client.TryAcquire(w.ctx, "bound", client.WithLease(probeLease), client.BoundToConnection()); err == nil {
-			p.trackHold(l, lockJob{renews: true}, began)
-			select {
-			case <-l.Context().Done():
-			case <-w.ctx.Done():
+		l, err := p.client.TryAcquire(w.ctx, "bound", client.WithLease(probeLease), client.BoundToConnection())
+		if err != nil {
+			continue
+		}
+		p.trackHold(l, lockJob{renews: true}, began)
+		for w.now() < exitAt && sleep(l.Context(), min(d.durationUpTo(2*sec), exitAt-w.now())) {
+			if w.on("third-party") && !w.isCalm() {
+				w.spawn(d, func(d *lockedRand) { p.extendFromOutside(d, l) })
 			}
 		}
+		if l.Err() == nil && w.staysActive() {
+			p.client.Close()
+			sleep(w.ctx, w.grace()+checkSlack)
+			view, _ := w.viewKey("bound")
+			w.expect(boundLockEnds, noRisk, view.HoldersTotal == 0 || uint64(view.Holders[0].Token) != l.Token(),
+				"the bound lock %d has outlasted its holder's exit at %v", l.Token(), exitAt)
+		}
 	}
+}
+
+// staysActive reports whether the active node has had that role for a while, and no failback can follow.
+func (w *world) staysActive() (stays bool) {
+	active := w.activeProcess()
+	w.withLock(func() { stays = w.now() > w.epochSeenAt+checkSlack })
+	return stays && active != nil && (active.rank == 0 || w.is("PREEMPT", "false"))
 }
 
 // probeIdleClient uses a client before the faults and again after them.

@@ -28,6 +28,7 @@ var (
 	releaseRepaired  = promise{"the same, released just before a fault", 91}
 	cancelIsClean    = promise{"a cancel leaves nothing behind", 91}
 	cancelInFailover = promise{"the same, during a node's fault", 83}
+	boundLockEnds    = promise{"a bound lock ends with its holder", 100}
 	fifo             = promise{"waiters are served in order", 72}
 	servedPromptly   = promise{"a free key is granted promptly", 65}
 	servedAgain      = promise{"a client is served after the faults", 88}
@@ -38,7 +39,7 @@ var (
 
 	promises = []promise{
 		oneHolder, fullLease, lockKept, staysReleased, releaseRepaired, cancelIsClean, cancelInFailover,
-		fifo, servedPromptly, servedAgain, followsInOrder, followsLatest, redisRepliesTrue, redisCleansUp,
+		boundLockEnds, fifo, servedPromptly, servedAgain, followsInOrder, followsLatest, redisRepliesTrue, redisCleansUp,
 	}
 )
 

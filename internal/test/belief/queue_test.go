@@ -100,6 +100,7 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 	relayed := q.route == "via-standby" || q.route == "via-tunnel" && q.is("HTTP_STANDBY", "forward")
 	late := anyOf(
 		q.during(stopsAll, life).when(q.grace() < reconnectTime || q.during(freezes, life)() != noExcuse),
+		q.during(lingers, life),
 		q.during(hitsRelay, life).when(relayed),
 		q.during(hitsNode, life).when(relayed && q.grace() < reconnectTime), // the relay may close its connections
 	).as(graceMissed)

@@ -17,7 +17,7 @@ import (
 // notDrawn gives the reason why a setting keeps its default in every history.
 var notDrawn = map[string]string{
 	"ADVERTISE_NATIVE ADVERTISE_HTTP":       "they follow from PEERS and the listen addresses, which a move changes",
-	"HEARTBEAT SUSPICION START_GRACE":       "they scale time, as the lengths of the faults do; internal/test/sim varies the timing of the engines",
+	"START_GRACE":                           "it scales time, as the lengths of the faults do; internal/test/sim varies the timing of the engines",
 	"STOP_TIMEOUT":                          "a stop that times out is a crash, which is drawn",
 	"KEEPALIVE":                             "the kernel implements it; here every close reaches the other end in the end",
 	"TLS_CERT TLS_KEY TLS_CA TLS_CLIENT_CA": "TLS wraps connections and changes no message, and the ledger must read the frames",
@@ -31,6 +31,12 @@ var smallLimits = map[string]string{
 	"MAX_KEYS": "12", "MAX_KEY_BYTES": "1KiB", "MAX_HOLDERS": "16", "MAX_OWNER_BYTES": "16KiB", "MAX_LEASE": "10m",
 	"MAX_WAITERS": fmt.Sprint(queueLength + 6), "MAX_WAITERS_PER_KEY": fmt.Sprint(queueLength), "MAX_PENDING": "8",
 	"MAX_CONNECTIONS": "200", "MAX_CONNECTIONS_PER_ADDRESS": "40", "OUTPUT_LIMIT": "64KiB", "MAX_BUFFER_BYTES": "1MiB",
+}
+
+// unevenTimeouts are the settings of each node with that option. The preferred leader is the last to
+// notice a failure.
+var unevenTimeouts = [maxNodes]map[string]string{
+	{"SUSPICION": "8s"}, {}, {"HEARTBEAT": "50ms", "SUSPICION": "600ms"},
 }
 
 // Secrets have no flags, so TestMain writes them to files in secretsDir.
@@ -68,6 +74,9 @@ func (s setup) settings(rank, nativePort int) map[string]string {
 	}
 	if s.on("small-limits") {
 		maps.Copy(all, smallLimits)
+	}
+	if s.on("uneven-timeouts") {
+		maps.Copy(all, unevenTimeouts[rank])
 	}
 	switch s["auth"] {
 	case "token":

@@ -27,6 +27,9 @@ func (w *world) installTapsLocked(c *conn) {
 		}
 		traffic[r.ID] = w.traffic[string(r.Key)]
 		traffic[r.ID].recordRequest(&r)
+		if r.Op == wire.OpRelease {
+			w.releasesSent[string(r.Key)] = true
+		}
 		if canShorten(&r) && w.isProxyHost(c.out.from) {
 			w.maybeStrandLocked(c, 1)
 		}
