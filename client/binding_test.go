@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"net"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -400,5 +401,75 @@ func TestPongInTheSameReadAsARedirectRenewsBinding(t *testing.T) {
 		}))
 		<-l.Context().Done()
 		h.checkElapsed(began, defaultBindingWindow/4+defaultBindingWindow, 0)
+	})
+}
+
+// inheritLocks makes the node respond like a new Raft leader: it names an epoch until that is confirmed.
+// It returns the confirmations.
+func (h *harness) inheritLocks() (confirmations func() []fakeserver.Request) {
+	const epoch = 77
+	unconfirmed := uint64(epoch)
+	h.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
+		if r.Epoch == epoch {
+			unconfirmed = 0
+		}
+		status, isMove := map[wire.Op]wire.Status{wire.OpAcquire: wire.StatusGranted, wire.OpExtend: wire.StatusExtended}[r.Op]
+		if isMove {
+			c.Reply(r, wire.Reply{Status: status, Token: max(h.table().Holder("jobs"), 1), LeaseMS: 3_600_000, Epoch: unconfirmed})
+		}
+		return isMove
+	})
+	return func() []fakeserver.Request {
+		return slices.DeleteFunc(h.nodes[0].Requests(wire.OpAcquire), func(r fakeserver.Request) bool { return r.Epoch != epoch })
+	}
+}
+
+func TestBoundLockConfirmsTheEpoch(t *testing.T) {
+	for _, namedBy := range []string{"grant", "reattachment", "extension"} {
+		for want, ticket := range []AcquireOption{WithTicket([16]byte{1}), WithSlots(1)} {
+			inBubble(t, 1, func(h *harness) {
+				h.enableFeatures()
+				h.dial()
+				var l *Lock
+				if namedBy != "grant" {
+					l = h.acquire("jobs", BoundToConnection(), WithLease(time.Hour), ticket)
+				}
+				confirmations := h.inheritLocks()
+				switch namedBy {
+				case "grant":
+					l = h.acquire("jobs", BoundToConnection(), WithLease(time.Hour), ticket)
+				case "reattachment":
+					h.nodes[0].CutAll()
+				case "extension":
+					h.checkErr(l.Extend(h.Context(), time.Hour))
+				}
+				time.Sleep(defaultBindingWindow / 2)
+				if got := confirmations(); len(got) != want || l.Err() != nil {
+					h.Errorf("%s: %d confirmations, want %d; the lock: %v", namedBy, len(got), want, l.Err())
+				}
+				if hello := h.nodes[0].Requests(wire.OpHello)[0]; hello.Options&wire.OptionEpochs == 0 {
+					h.Errorf("%v does not ask for epochs", hello)
+				}
+			})
+		}
+	}
+}
+
+// The late response may be from the previous leader, whose pongs must no longer count.
+func TestLateResponseDoesNotMoveALockBackAfterAConfirmation(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.enableFeatures()
+		h.dial()
+		l := h.acquire("jobs", BoundToConnection(), WithLease(time.Hour))
+		conns := h.client.connsToActive()
+		old, current := conns[0], conns[1]
+		late := l.beginMove(old)
+		confirmations := h.inheritLocks()
+		l.confirmMove(&result{conn: current, binding: closedBinding(current, h.client.clock.now()), epoch: 77}, l.beginMove(current))
+		time.Sleep(100 * time.Millisecond)
+		back := closedBinding(old, h.client.clock.now())
+		if l.confirmMove(&result{conn: old, binding: back}, late); len(confirmations()) != 1 || l.attachment.binding.Load() == back {
+			h.Errorf("%d confirmations; the lock has moved back: %t", len(confirmations()), l.attachment.binding.Load() == back)
+		}
 	})
 }

@@ -77,7 +77,7 @@ func (c *Client) initLock(a *acquisition, res *result, l *Lock) error {
 	if sp.tokenOnly {
 		return nil
 	}
-	if reason := c.scheduler.addLock(l, res.binding); reason != 0 {
+	if reason := c.scheduler.addLock(l, res); reason != 0 {
 		l.lose(reason)
 	}
 	if sp.flags&wire.FlagTry == 0 && !sp.userTicket && !res.conn.hasFeature(wire.FeatureLossless) {

@@ -34,6 +34,7 @@ type attachment struct {
 	orderedThrough  moveSeq // up to here, each extension or reattachment was confirmed before the next was sent
 	staleThrough    moveSeq // requests up to here were sent before one of possibleConns ended
 	detached        bool    // the lock has to be reattached
+	epoch           uint64  // what reattachments confirm: see confirmEpochLocked
 	waiters         int     // count not yet passed to onContended; 0 = none
 	callbackRunning bool    // onContended is running or about to run
 }
@@ -82,9 +83,12 @@ func (l *Lock) detach(n *conn) {
 // newReattachment prepares a repeat of the lock's acquire that is about to be sent on n.
 func (l *Lock) newReattachment(n *conn, leaseMS uint32) (reattachment, wire.Request) {
 	flags := l.flags | wire.FlagRetry | wire.FlagTry
+	l.c.scheduler.mu.Lock()
+	epoch := l.attachment.epoch
+	l.c.scheduler.mu.Unlock()
 	return reattachment{l, l.beginMove(n)}, wire.Request{
 		Op: wire.OpAcquire, Flags: flags, LeaseMS: leaseMS, Slots: l.slots, Ticket: l.attachment.ticket, Value: l.attachment.value,
-		Attempt: wire.AttemptFindOnly,
+		Attempt: wire.AttemptFindOnly, Epoch: epoch,
 	}
 }
 
@@ -140,6 +144,23 @@ func (l *Lock) confirmMove(res *result, m moveSeq) {
 	if m == t.lastMove && m == t.orderedThrough+1 { // no other extension or reattachment can be executed after it
 		t.possibleConns, t.orderedThrough = append(t.possibleConns[:0], res.conn), m
 	}
+	if l.confirmEpochLocked(res.epoch) && s.setLocked(&l.alarm, s.clock.now()) {
+		s.wakeUp()
+	}
+}
+
+// confirmEpochLocked must be called when a response has bound l to its connection, and reports whether l
+// now has to be reattached. If the response names an epoch, a new Raft leader keeps the lock for its
+// lease, in case the holder still relies on the previous one. The reattachment tells it otherwise, so no
+// response to an earlier request may move the lock back. A caller's ticket may have other holders, for
+// which this client cannot speak.
+func (l *Lock) confirmEpochLocked(epoch uint64) bool {
+	if epoch == 0 || !l.isBound() || l.userTicket {
+		return false
+	}
+	t := l.attachment
+	t.epoch, t.staleThrough, t.detached = epoch, t.lastMove, true
+	return true
 }
 
 // isOpen reports whether n can still be written to.

@@ -77,9 +77,9 @@ func (s *scheduler) run(done <-chan struct{}) {
 	}
 }
 
-// addLock registers a lock that was granted under binding b, and sets its first alarm. It returns a
+// addLock registers a lock that res has granted, and sets its first alarm. It returns a
 // nonzero reason if the server has already pushed the lock's loss.
-func (s *scheduler) addLock(l *Lock, b *binding) (lost Reason) {
+func (s *scheduler) addLock(l *Lock, res *result) (lost Reason) {
 	s.mu.Lock()
 	if len(s.earlyLosses) > 0 {
 		lost = s.earlyLosses[l.token]
@@ -91,14 +91,18 @@ func (s *scheduler) addLock(l *Lock, b *binding) (lost Reason) {
 	s.held[l.token] = l
 	if l.isAttached() {
 		s.numAttached++
-		l.bindLocked(b)
+		l.bindLocked(res.binding)
 	}
 	notify := false
 	if waiters := s.earlyWaiters[l.token]; waiters > 0 {
 		delete(s.earlyWaiters, l.token)
 		notify = l.recordWaitersLocked(waiters)
 	}
-	wake := s.setLocked(&l.alarm, l.nextAlarm())
+	first := l.nextAlarm()
+	if l.confirmEpochLocked(res.epoch) {
+		first = res.receivedAt
+	}
+	wake := s.setLocked(&l.alarm, first)
 	s.mu.Unlock()
 	if wake {
 		s.wakeUp()

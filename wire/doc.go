@@ -34,7 +34,7 @@
 //	                         optionally options u8
 //	A   acquire  yes  below  lease_ms u32, wait_ms u32, slots u16, ticket 16 bytes, with VALUE: value str,
 //	                         with RETRY optionally attempt u64 (see Request.Attempt),
-//	                         and after it optionally options u8
+//	                         and after it optionally options u8, and then epoch u64 (see Reply.Epoch)
 //	R   release  yes  –      token u64, optionally options u8
 //	E   extend   yes  –      token u64, lease_ms u32, optionally options u8
 //	C   cancel   no   –      target u32: the id of a pending acquire of this connection, not 0
@@ -78,12 +78,13 @@
 //	                                                           then features u32 (see Features) and grace_ms u32,
 //	                                                           then cluster str (see Reply.Cluster)
 //	A      A       granted                                     token u64, lease_ms u32: what is left of it, rounded down;
-//	                                                           slot u16 if the grant has one
+//	                                                           slot u16 if the grant has one or an epoch follows (65535 = none);
+//	                                                           epoch u64 (optional, see Reply.Epoch)
 //	A      T       not granted within wait, or TRY and taken   –
 //	A      C       withdrawn by a cancel, or its ticket was    replaced u8 (optional, see Reply.Replaced)
 //	               asked for again elsewhere
 //	R      R       released; the next waiter has the key      –
-//	E      E       extended                                    lease_ms u32
+//	E      E       extended                                    lease_ms u32, epoch u64 (optional)
 //	R E    N       this token does not hold this key           –
 //	C      C       withdrawn                                   –
 //	C      N       nothing pending under that id               –

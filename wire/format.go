@@ -145,7 +145,7 @@ func (r Request) String() string {
 	if r.Options != 0 {
 		b = fmt.Appendf(b, " options=%d", r.Options)
 	}
-	return string(b)
+	return string(appendEpoch(b, r.Epoch))
 }
 
 // String describes the reply in one line for tests and logs. Its form may change.
@@ -186,7 +186,14 @@ func (r Reply) String() string {
 	case kindError:
 		b = fmt.Appendf(b, " code=%d (%v) message=%q", r.Code, r.Code, r.Message)
 	}
-	return string(b)
+	return string(appendEpoch(b, r.Epoch))
+}
+
+func appendEpoch(b []byte, epoch uint64) []byte {
+	if epoch == 0 {
+		return b
+	}
+	return fmt.Appendf(b, " epoch=%d", epoch)
 }
 
 func describeHeader(what string, id uint32, key []byte) []byte {

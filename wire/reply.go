@@ -19,9 +19,7 @@ func AppendReply(dst []byte, r *Reply) []byte {
 			return all
 		}
 	case kindExtended:
-		all, f := appendReplyFrame(dst, r, 4)
-		binary.BigEndian.PutUint32(f, r.LeaseMS)
-		return all
+		return appendExtended(dst, r)
 	case kindLost:
 		all, f := appendReplyFrame(dst, r, 9)
 		binary.BigEndian.PutUint64(f, r.Token)
@@ -51,14 +49,34 @@ func appendReplyFrame(dst []byte, r *Reply, fieldBytes int) (all, fields []byte)
 
 func appendGranted(dst []byte, r *Reply) []byte {
 	size := 12
-	if r.HasSlot {
+	switch {
+	case r.Epoch != 0:
+		size += 2 + 8
+	case r.HasSlot:
 		size += 2
 	}
 	all, f := appendReplyFrame(dst, r, size)
 	binary.BigEndian.PutUint64(f, r.Token)
 	binary.BigEndian.PutUint32(f[8:], r.LeaseMS)
+	if r.Epoch != 0 {
+		binary.BigEndian.PutUint16(f[12:], noSlot)
+		binary.BigEndian.PutUint64(f[14:], r.Epoch)
+	}
 	if r.HasSlot {
 		binary.BigEndian.PutUint16(f[12:], r.Slot)
+	}
+	return all
+}
+
+func appendExtended(dst []byte, r *Reply) []byte {
+	size := 4
+	if r.Epoch != 0 {
+		size += 8
+	}
+	all, f := appendReplyFrame(dst, r, size)
+	binary.BigEndian.PutUint32(f, r.LeaseMS)
+	if r.Epoch != 0 {
+		binary.BigEndian.PutUint64(f[4:], r.Epoch)
 	}
 	return all
 }
@@ -195,7 +213,8 @@ func (r *Reply) decodeFields(k replyKind, f []byte) (ok bool) {
 	case kindGranted:
 		r.Token = binary.BigEndian.Uint64(f)
 		r.LeaseMS = binary.BigEndian.Uint32(f[8:])
-		if len(f) >= 14 {
+		r.Epoch = decodeEpoch(f, 14)
+		if len(f) >= 14 && (r.Epoch == 0 || binary.BigEndian.Uint16(f[12:]) != noSlot) {
 			r.Slot, r.HasSlot = binary.BigEndian.Uint16(f[12:]), true
 		}
 	case kindHolders, kindMoreHolders:
@@ -203,7 +222,7 @@ func (r *Reply) decodeFields(k replyKind, f []byte) (ok bool) {
 	case kindWithdrawn:
 		r.Replaced = len(f) > 0 && f[0] == 1
 	case kindExtended:
-		r.LeaseMS = binary.BigEndian.Uint32(f)
+		r.LeaseMS, r.Epoch = binary.BigEndian.Uint32(f), decodeEpoch(f, 4)
 	case kindLost:
 		r.Token = binary.BigEndian.Uint64(f)
 		r.Reason = Reason(f[8])

@@ -48,13 +48,20 @@ func AppendRequest(dst []byte, r *Request) []byte {
 		size += 8
 	}
 	attemptEnd := size
-	withOptions := r.Options != 0 && (r.Op == OpRelease || r.Op == OpExtend || withAttempt)
+	withEpoch := withAttempt && r.Epoch != 0
+	withOptions := withEpoch || r.Options != 0 && (r.Op == OpRelease || r.Op == OpExtend || withAttempt)
 	if withOptions {
 		size++
 	}
+	if withEpoch {
+		size += 8
+	}
 	all, f := appendFrame(dst, r.Op, byte(r.Flags), r.ID, r.Key, size)
 	if withOptions {
-		f[size-1] = byte(r.Options)
+		f[attemptEnd] = byte(r.Options)
+	}
+	if withEpoch {
+		binary.BigEndian.PutUint64(f[size-8:], r.Epoch)
 	}
 	switch r.Op {
 	case OpAcquire:
@@ -136,7 +143,7 @@ func (r *Request) Decode(b []byte) (n int, err error) {
 		}
 		if r.Flags&FlagRetry != 0 && len(f) >= 8 {
 			if r.Attempt = binary.BigEndian.Uint64(f); r.Attempt != 0 {
-				r.Options = decodeOptions(f[8:])
+				r.Options, r.Epoch = decodeOptions(f[8:]), decodeEpoch(f, 8+1)
 			}
 		}
 	case OpHolders:
@@ -165,6 +172,14 @@ func decodeOptions(rest []byte) Options {
 		return 0
 	}
 	return Options(rest[0])
+}
+
+// decodeEpoch reads the optional epoch at an offset of the fields.
+func decodeEpoch(f []byte, at int) uint64 {
+	if len(f) < at+8 {
+		return 0
+	}
+	return binary.BigEndian.Uint64(f[at:])
 }
 
 // checkRequestShape validates the op, the presence of a key and the size of the fields, without

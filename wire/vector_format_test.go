@@ -51,6 +51,7 @@ type frameFields struct {
 	Value          *string         `json:"value,omitempty"`
 	Attempt        *uint64         `json:"attempt,omitempty,string"`
 	Slot           *uint16         `json:"slot,omitempty"`
+	Epoch          uint64          `json:"epoch,omitempty,string"`
 	After          *uint64         `json:"after,omitempty,string"`
 	Cursor         *uint64         `json:"cursor,omitempty,string"`
 	Total          *uint32         `json:"total,omitempty"`
@@ -139,7 +140,7 @@ func requestFields(r *Request) *frameFields {
 			f.Value = stringPtr(r.Value)
 		}
 		if r.Attempt != 0 {
-			f.Attempt = &r.Attempt
+			f.Attempt, f.Epoch = &r.Attempt, r.Epoch
 		}
 	case OpHolders:
 		f.After, f.WaitMS = &r.After, &r.WaitMS
@@ -161,7 +162,7 @@ func (f *frameFields) toRequest() *Request {
 		Op: Op([]rune(f.Op)[0]), Flags: derefOrZero(f.Flags), ID: f.ID, Key: []byte(f.Key),
 		Version: derefOrZero(f.Version), Auth: derefOrZero(f.Auth), Owner: bytesOf(f.Owner), Software: bytesOf(f.Software),
 		LeaseMS: derefOrZero(f.LeaseMS), WaitMS: derefOrZero(f.WaitMS), Slots: derefOrZero(f.Slots), Token: derefOrZero(f.Token), Target: derefOrZero(f.Target),
-		Options: derefOrZero(f.Options), Value: bytesOf(f.Value), After: derefOrZero(f.After), Attempt: derefOrZero(f.Attempt),
+		Options: derefOrZero(f.Options), Value: bytesOf(f.Value), After: derefOrZero(f.After), Attempt: derefOrZero(f.Attempt), Epoch: f.Epoch,
 	}
 	if f.Ticket != nil {
 		r.Ticket = Ticket(*f.Ticket)
@@ -170,7 +171,7 @@ func (f *frameFields) toRequest() *Request {
 }
 
 func replyFields(r *Reply) *frameFields {
-	f := &frameFields{Op: string(rune(r.Op)), Status: letterOf(r.Status), ID: r.ID, Key: string(r.Key), Cluster: string(r.Cluster)}
+	f := &frameFields{Op: string(rune(r.Op)), Status: letterOf(r.Status), ID: r.ID, Key: string(r.Key), Cluster: string(r.Cluster), Epoch: r.Epoch}
 	switch kindOf(r.Op, r.Status) {
 	case kindWelcome:
 		f.Version, f.Role, f.Node, f.Active = &r.Version, letterOf(r.Role), stringPtr(r.Node), stringPtr(r.Addr)
@@ -223,6 +224,6 @@ func (f *frameFields) toReply() *Reply {
 		Software: bytesOf(f.Software), ActiveNode: bytesOf(f.ActiveNode),
 		Nodes: nodes, Cluster: cluster, HTTP: http, Features: derefOrZero(f.Features), GraceMS: derefOrZero(f.GraceMS),
 		HasSlot: f.Slot != nil, Slot: derefOrZero(f.Slot), Cursor: derefOrZero(f.Cursor), Total: derefOrZero(f.Total),
-		Slots: derefOrZero(f.Slots), Shared: derefOrZero(f.Shared), Holders: listOf(f.Holders),
+		Slots: derefOrZero(f.Slots), Shared: derefOrZero(f.Shared), Holders: listOf(f.Holders), Epoch: f.Epoch,
 	}
 }

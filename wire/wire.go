@@ -110,6 +110,9 @@ const (
 	// OptionUnused, in an acquire with AttemptLast, says that no caller has received a grant of the
 	// ticket. A merge then ends such a grant that another node has made. Nodes before 0.2.2 ignore it.
 	OptionUnused Options = 32
+
+	// OptionEpochs, in a hello, asks for Reply.Epoch.
+	OptionEpochs Options = 64
 )
 
 // AttemptFindOnly, as Request.Attempt, makes a repeat that only finds its ticket's grant or queue
@@ -195,6 +198,7 @@ type Request struct {
 	Ticket  Ticket
 	Value   []byte // sent only with FlagValue; after Decode it points into the decoded buffer
 	Attempt uint64 // sent only with FlagRetry: at least 2, and above that of earlier requests with the ticket, or AttemptFindOnly or AttemptLast; 0 = none
+	Epoch   uint64 // sent only with an Attempt: confirms a Reply.Epoch; 0 = none
 
 	Token  uint64 // release and extend
 	Target uint32 // cancel: the id of the acquire to withdraw
@@ -215,6 +219,10 @@ type Reply struct {
 	Reason  Reason // in a lost push: why the lock ended
 	HasSlot bool   // in a grant: it has a slot number
 	Slot    uint16 // in a grant: its slot number, if HasSlot
+	// Epoch, in a grant or an extension, says that the lock is bound and older than the Raft leader. It
+	// lasts for its lease until its holder repeats the acquire with that Epoch, which says that it relies
+	// on no connection to an earlier leader. It is 0 for other locks, and without OptionEpochs.
+	Epoch uint64
 
 	// Fields of a holders reply.
 	Shared  bool   // the key is held in shared mode

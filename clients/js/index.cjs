@@ -374,6 +374,7 @@ var LAST_ATTEMPT = 2n ** 64n - 1n;
 var UNUSED = 32;
 var LIST_NODES = 4;
 var ANSWERS_CHALLENGES = 16;
+var EPOCHS = 64;
 var FEATURE_OPTIONS = 1;
 var FEATURE_LOSSLESS = 2;
 var FEATURE_HOLDERS = 4;
@@ -393,8 +394,9 @@ function encodeRequest(request) {
     case "A": {
       const value = (request.flags ?? 0) & VALUE ? Buffer.from(request.value ?? "") : null;
       const attempt = (request.flags ?? 0) & RETRY ? request.attempt : 0n;
-      const options = attempt && request.options ? 1 : 0;
-      const size = (value ? 28 + value.length : 26) + (attempt ? 8 : 0) + options;
+      const epoch = attempt && request.epoch;
+      const tail = epoch ? 9 : attempt && request.options ? 1 : 0;
+      const size = (value ? 28 + value.length : 26) + (attempt ? 8 : 0) + tail;
       const frame = newFrame(request, size);
       const at = frame.length - size;
       frame.writeUInt32BE(request.leaseMs ?? 0, at);
@@ -402,8 +404,9 @@ function encodeRequest(request) {
       frame.writeUInt16BE(request.slots ?? 0, at + 8);
       frame.set(request.ticket ?? NO_TICKET, at + 10);
       value?.copy(frame, frame.writeUInt16BE(value.length, at + 26));
-      if (attempt) frame.writeBigUInt64BE(attempt, frame.length - 8 - options);
-      if (options) frame[frame.length - 1] = request.options ?? 0;
+      if (attempt) frame.writeBigUInt64BE(attempt, frame.length - 8 - tail);
+      if (tail) frame[frame.length - tail] = request.options ?? 0;
+      if (epoch) frame.writeBigUInt64BE(epoch, frame.length - 8);
       return frame;
     }
     case "Q": {
@@ -614,10 +617,13 @@ var DECODERS = {
   AA(reply, fields) {
     reply.token = fields.u64();
     reply.leaseMs = fields.u32();
-    if (fields.has(2)) reply.slot = fields.slot();
+    const slot = fields.has(2) ? fields.slot() : null;
+    if (slot !== null) reply.slot = slot;
+    if (fields.has(8)) reply.epoch = fields.u64();
   },
   EE(reply, fields) {
     reply.leaseMs = fields.u32();
+    if (fields.has(8)) reply.epoch = fields.u64();
   },
   L(reply, fields) {
     reply.token = fields.u64();
@@ -1264,7 +1270,7 @@ function dial(address, settings, onSocket, isIdle) {
         auth: authToken,
         owner: settings.owner,
         software: SOFTWARE,
-        options: LIST_NODES | ANSWERS_CHALLENGES
+        options: LIST_NODES | ANSWERS_CHALLENGES | EPOCHS
       }));
     });
     const onClose = () => fail(new Error("the node closed the connection before its welcome"));
@@ -2418,8 +2424,10 @@ var Hold = class {
    */
   #carriers;
   #drops = 0;
-  // how many of them have ended
+  // rises when one of them ends, and whenever else responses to earlier requests must not move the lock
   #detached = false;
+  #epoch = 0n;
+  // what reattachments confirm
   /** @type {Promise<void> | null} */
   #release = null;
   #unsure = false;
@@ -2448,7 +2456,7 @@ var Hold = class {
     this.#lease = new Lease(since, leaseMs, heard + order.maxHoldMs);
     this.#grantedOn = connection;
     this.#carriers = this.#tied ? /* @__PURE__ */ new Set([connection]) : null;
-    if (order.bound) this.#bind(connection.binding);
+    if (order.bound) this.#bind(connection.binding, reply.epoch);
     const { onContended } = order;
     if (onContended) this.#hints = new Hints((waiters) => this.ended ?? onContended(new Lock(this), waiters));
     core.holds.set(token, [...core.handles(token), this]);
@@ -2691,7 +2699,7 @@ var Hold = class {
   #extended({ connection, reply }, drops) {
     if (reply?.status === "N") this.#denied();
     if (reply?.status !== "E") return;
-    if (!this.#over) this.#confirmMove(connection, drops);
+    if (!this.#over) this.#confirmMove(connection, drops, reply.epoch);
     else if (this.ended?.code === "LOST") this.#core.giveBack(this.#request, this.#token);
   }
   // Its connection.
@@ -2723,13 +2731,13 @@ var Hold = class {
   #sendReattachment(connection) {
     const drops = this.#beginMove(connection);
     const flags = (this.#request.flags ?? 0) | TRY | RETRY;
-    return connection.send({ ...this.#request, flags, waitMs: 0, attempt: FIND_ONLY }, (answer) => {
+    return connection.send({ ...this.#request, flags, waitMs: 0, attempt: FIND_ONLY, epoch: this.#epoch }, (answer) => {
       const reply = decision(answer);
       if (reply && reply.token !== this.#token) {
         this.#core.refuse(this.#request, answer);
         this.#denied();
       } else if (reply && !this.#over) {
-        this.#confirmMove(connection, drops);
+        this.#confirmMove(connection, drops, reply.epoch);
       }
     });
   }
@@ -2746,19 +2754,31 @@ var Hold = class {
   /**
    * @param {Connection} connection on which the response has just arrived
    * @param {number} drops #drops when the request was sent: the lock may be on a carrier that has ended since
+   * @param {bigint | undefined} epoch of the response
    */
-  #confirmMove({ binding }, drops) {
+  #confirmMove({ binding }, drops, epoch) {
     if (drops === this.#drops) {
       this.#detached = false;
-      if (this.#binding && binding.replaces(this.#binding)) this.#bind(binding);
+      if (this.#binding && binding.replaces(this.#binding)) this.#bind(binding, epoch);
     }
     this.#arm();
   }
-  /** @param {Binding} binding */
-  #bind(binding) {
+  /**
+   * With an epoch, a new Raft leader keeps the lock for its lease, in case the holder still relies on the previous one. A
+   * reattachment tells it otherwise, so no response to an earlier request may move the lock back. A caller's ticket may have
+   * other holders, for which this client cannot speak.
+   *
+   * @param {Binding} binding
+   * @param {bigint} [epoch]
+   */
+  #bind(binding, epoch) {
     this.#binding?.remove(this);
     this.#binding = binding;
     binding.add(this);
+    if (!epoch || this.#request.named) return;
+    this.#epoch = epoch;
+    this.#drops++;
+    this.#detached = true;
   }
 };
 

@@ -316,9 +316,11 @@ func (t *Table) repeatAcquire(now Time, c *Command, id uint32, fx *Effects) {
 		// promises this node's, so the others have to adopt it.
 		t.replicateLease(now, id, 0, fx)
 		moved := t.reattachClaim(id, c.Session)
+		t.confirmEpoch(id, c.Epoch)
 		r := c.reply(Granted, fx)
 		r.Token, r.Lease = Token(cl.refOrToken), max(cl.deadline.Sub(now), 0)
 		r.Slot = t.permitOf(id).slot
+		r.Epoch = t.epochToConfirm(id)
 		if moved {
 			t.notifyContended(id, fx)
 		}

@@ -267,6 +267,7 @@ func (t *Table) freeClaim(id uint32) {
 	}
 	if c.flags&Bound != 0 {
 		delete(t.fallbacks, id)
+		delete(t.confirmed, id)
 	}
 	c.state = unusedClaim // so that scans skip the record
 	t.origins.release(c.origin)

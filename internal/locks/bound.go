@@ -40,20 +40,40 @@ func (t *Table) moveToFallback(id uint32, fx *Effects) bool {
 	return false
 }
 
+// With Config.KeepInheritedBound, the holder of a grant from an earlier epoch may also rely on a
+// connection to an earlier active node, which can answer pings for any length of time. That connection
+// is a fallback whose end this node never sees. So the replies about such a grant name the epoch, and
+// the grant lasts for its lease until a repeat names it too: its holder does that once it relies on
+// this node alone. No other process does, and a request that was sent before the epoch cannot.
+
+// epochToConfirm returns the epoch that a grant's holder has yet to confirm, or 0.
+func (t *Table) epochToConfirm(id uint32) Token {
+	c := t.claims.at(id)
+	if !t.cfg.KeepInheritedBound || c.flags&Bound == 0 || Token(c.refOrToken) > t.epoch.token || t.confirmed[id] {
+		return 0
+	}
+	return t.epoch.token
+}
+
+// confirmEpoch binds an inherited grant to this node's sessions, if epoch is the current one.
+func (t *Table) confirmEpoch(id uint32, epoch Token) {
+	if epoch != 0 && epoch == t.epochToConfirm(id) {
+		t.confirmed[id] = true
+	}
+}
+
 // boundGraceEnd returns the end of the grace period for a Bound grant whose last session is being
 // detached.
 func (t *Table) boundGraceEnd(now Time, id uint32) Time {
-	c := t.claims.at(id)
-	start := t.findSession(c.session).detachedAt
+	start := t.findSession(t.claims.at(id).session).detachedAt
 	switch n := len(t.fallbacks[id]); {
 	case n == maxFallbacks:
 		return Never
 	case n > 0: // a detach takes several calls, and a fallback session may have ended since the first
 		start = now
 	}
-	delete(t.fallbacks, id)
-	if c.since <= t.epoch.startedAt {
-		start = max(start, t.epoch.startedAt.Add(t.cfg.InheritedGraceDelay))
+	if delete(t.fallbacks, id); t.epochToConfirm(id) != 0 {
+		return Never
 	}
 	return start.Add(t.cfg.ReattachGrace)
 }

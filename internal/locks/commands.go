@@ -123,7 +123,7 @@ func (t *Table) extendLease(now Time, c *Command, id uint32, fx *Effects) {
 	}
 	moved := c.Flags&Stay == 0 && t.reattachClaim(id, c.Session)
 	r := c.reply(Extended, fx)
-	r.Token, r.Lease = c.Token, lease
+	r.Token, r.Lease, r.Epoch = c.Token, lease, t.epochToConfirm(id)
 	if moved {
 		t.notifyContended(id, fx)
 	}

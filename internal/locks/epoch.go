@@ -6,6 +6,7 @@ import "time"
 // number if it was created or activated in that epoch.
 type epochState struct {
 	number           uint16
+	token            Token // identifies the epoch; inherited grants have lower ones
 	startedAt        Time
 	graceEnd         Time   // end of the post-promotion grace period; 0 = none
 	activationCursor uint32 // where ContinueActivation resumes; 0 = it has finished
@@ -25,7 +26,8 @@ const maxPostponement = promotionGrace
 // ContinueActivation starts their grace periods.
 func (t *Table) Activate(now Time, floor Token, fx *Effects) (first Token) {
 	first = t.NewEpoch(now, floor, fx)
-	t.epoch = epochState{number: t.epoch.number + 1, startedAt: now}
+	t.epoch = epochState{number: t.epoch.number + 1, token: first, startedAt: now}
+	clear(t.confirmed)
 	if t.entries.count > 0 { // an empty table needs no grace period
 		t.epoch.graceEnd, t.epoch.activationCursor = now.Add(promotionGrace), 1
 	}

@@ -65,7 +65,9 @@ var faults = []fault{
 	{"an at-least extension shortens", "commands.go", "if c.AtLeast {", "if false {"},
 	{"a conditional release is unconditional", "commands.go", "case c.Conditional &&", "case false &&"},
 	{"a bound grant forgets its earlier connections", "sessions.go", "if t.moveToFallback(id, fx) {", "if false {"},
-	{"an inherited grace is not delayed", "bound.go", "if c.since <= t.epoch.startedAt {", "if false {"},
+	{"an inherited bound grant needs no confirmation", "bound.go", "t.epochToConfirm(id) != 0 {", "false {"},
+	{"any epoch confirms a bound grant", "bound.go", "epoch == t.epochToConfirm(id)", "true"},
+	{"a confirmation outlasts its epoch", "epoch.go", "clear(t.confirmed)", ""},
 
 	// Faults in fencing tokens.
 	{"a hand-over keeps the token", "handoff.go", "Token: t.nextToken(now), Lease: c.leaseDuration()", "Token: t.makeToken(t.tokenCounter), Lease: c.leaseDuration()"},

@@ -17,6 +17,7 @@ var localFields = map[string]string{
 	"sessionPrev":        "a link in the session's list",
 	"inSessionList":      "describes the session's list",
 	"fallbacks":          "a list of sessions",
+	"confirmed":          "holds for one epoch",
 	"graceEnd":           "starts when a session ends, and again after a promotion",
 	"delivery":           "describes this node's responses; the flag Unclaimed is its replicated part",
 	"next":               "a link in the queue or the holder heap, which Apply rebuilds",

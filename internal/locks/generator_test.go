@@ -177,7 +177,9 @@ func (gen *generator) randomCommand(s Session) Command {
 	c := Command{Session: s, Ref: uint64(gen.pick(gen.profile.numRefs)), Key: pickFrom(gen, gen.keyNames)}
 	switch n := gen.pick(100); {
 	case n < 50:
-		gen.fillAcquire(&c)
+		if gen.fillAcquire(&c); gen.model.cfg.KeepInheritedBound && gen.chance(50) {
+			c.Epoch = gen.model.epochToken - Token(gen.pick(2))
+		}
 	case n < 75:
 		c.Op, c.Conditional = OpRelease, gen.chance(10)
 		gen.targetGrant(&c)

@@ -39,8 +39,19 @@ func (m *model) repeatGrant(now Time, h *modelClaim, c *Command) {
 	h.flags &^= Unclaimed
 	m.recordEvent(Event{Kind: EventExtend, Flags: h.flags & Final, Key: h.key.name, Token: h.token, Lease: max(h.deadline.Sub(now), 0), Overdue: max(now.Sub(h.deadline), 0)})
 	moved := m.moveGrant(h, c.Session)
-	m.replyWith(c, Reply{Code: Granted, Token: h.token, Slot: h.slot, Lease: max(h.deadline.Sub(now), 0)})
+	if c.Epoch == m.epochToken {
+		h.confirmed = c.Epoch
+	}
+	m.replyWith(c, Reply{Code: Granted, Token: h.token, Epoch: m.unconfirmedEpoch(h), Slot: h.slot, Lease: max(h.deadline.Sub(now), 0)})
 	m.notifyIfMoved(h, moved)
+}
+
+// unconfirmedEpoch returns the current epoch if h's client may rely on an earlier one.
+func (m *model) unconfirmedEpoch(h *modelClaim) Token {
+	if m.cfg.KeepInheritedBound && h.flags&Bound != 0 && h.token <= m.epochToken && h.confirmed != m.epochToken {
+		return m.epochToken
+	}
+	return 0
 }
 
 // moveGrant assigns a grant to a session that presented its ticket or token, and reports whether

@@ -78,7 +78,7 @@ func (m *model) extend(now Time, k *modelKey, c *Command) {
 		}
 	})
 	m.recordEvent(Event{Kind: EventExtend, Flags: h.flags & Final, Key: k.name, Token: h.token, Lease: limit.Sub(now)})
-	m.replyWith(c, Reply{Code: Extended, Token: h.token, Lease: lease})
+	m.replyWith(c, Reply{Code: Extended, Token: h.token, Epoch: m.unconfirmedEpoch(h), Lease: lease})
 	m.notifyIfMoved(h, moved)
 }
 
@@ -231,8 +231,8 @@ func (m *model) disconnect(now Time, c *modelClaim) {
 			m.notifyIfMoved(c, m.moveGrant(c, c.fallbacks[len(c.fallbacks)-1]))
 			return
 		}
-		if c.since <= m.epochStart {
-			until = max(until, m.epochStart.Add(m.cfg.InheritedGraceDelay+m.cfg.ReattachGrace))
+		if m.unconfirmedEpoch(c) != 0 {
+			until = Never
 		}
 	}
 	m.updateClaim(c, func() {

@@ -56,7 +56,7 @@ func (m *model) dropLocalState() {
 // beginEpoch models Activate: grace periods count from now, and each key must be activated before
 // its queue is served.
 func (m *model) beginEpoch(now Time) {
-	m.issueEpochToken(now, 0)
+	m.epochToken = m.issueEpochToken(now, 0)
 	m.epochStart, m.promotionGraceEnd, m.activating = now, 0, false
 	m.sweptAt = 0
 	for _, k := range m.keys {

@@ -16,6 +16,7 @@ type model struct {
 	cfg                Config
 	version            Version
 	epochStart         Time
+	epochToken         Token
 	sweptAt            Time                     // the last sweep for a limit
 	promotionGraceEnd  Time                     // end of the post-promotion grace period
 	nextKeysToActivate func(limit int) []string // returns the next limit keys (0 = all) in the table's activation order
@@ -49,6 +50,7 @@ type modelKey struct {
 type modelClaim struct {
 	key                    *modelKey
 	session                Session
+	confirmed              Token     // Bound holder: the last epoch that its client has confirmed
 	fallbacks              []Session // Bound holder: its previous sessions, the latest last
 	ref                    uint64
 	origin                 Origin

@@ -156,8 +156,8 @@ var profiles = []profile{
 	newProfile("inherited bound grants are kept", func(p *profile) {
 		p.cfg.KeepInheritedBound, p.restartEvery, p.boundPercent = true, 60, 60
 	}),
-	newProfile("the grace of inherited bound grants starts late", func(p *profile) {
-		p.cfg.KeepInheritedBound, p.cfg.InheritedGraceDelay, p.cfg.MaxLease = true, 2*time.Second, time.Minute
+	newProfile("inherited bound grants are confirmed", func(p *profile) {
+		p.cfg.KeepInheritedBound, p.cfg.MaxLease = true, time.Minute
 		p.restartEvery, p.boundPercent, p.detachPercent, p.numKeys = 60, 80, 15, 3
 		p.timeSteps, p.leases = []time.Duration{0, 0, ms, 50 * ms, 400 * ms}, []time.Duration{5 * time.Second}
 	}),

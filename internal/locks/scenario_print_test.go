@@ -56,6 +56,9 @@ func (s *scenario) printReply(r *Reply) {
 	if r.Held {
 		l.words = append(l.words, "taken")
 	}
+	if r.Epoch != 0 {
+		l.words = append(l.words, "unconfirmed")
+	}
 	if r.Replaced {
 		l.words = append(l.words, "replaced")
 	}

@@ -163,7 +163,6 @@ func (s *scenario) startTable(a stepArgs) error {
 		s.cfg.ReattachGrace = d
 	}
 	s.cfg.KeepInheritedBound = a.flags["keep-inherited-bound"]
-	s.cfg.InheritedGraceDelay = a.durations["inherited-grace-delay"]
 	s.cfg.OwnerOnly = a.flags["owner-only"]
 	s.rawTokens = a.flags["raw-tokens"]
 	s.harness = newHarness(s.cfg, &coverage{})
@@ -199,6 +198,11 @@ func (s *scenario) runCommand(clientName, op string, a stepArgs) error {
 		Token: s.parseToken(a.values["token"]), Lease: a.durations["lease"], Wait: a.durations["wait"], Ticket: ticketOf(a.values["ticket"])}
 	c.Operator, c.AtLeast, c.Conditional = a.flags["operator"], a.flags["at-least"], a.flags["conditional"]
 	c.Resize, c.Final, c.Value = a.flags["resize"], a.flags["final"], []byte(a.values["value"])
+	if a.flags["confirm"] {
+		c.Epoch = s.model.epochToken
+	} else if a.flags["confirm-other"] {
+		c.Epoch = s.model.epochToken - 1
+	}
 	if as, ok := a.values["as"]; ok {
 		c.Origin = &Origin{Owner: clientName, Identity: as}
 	}

@@ -18,6 +18,7 @@ type Table struct {
 
 	sessions  []sessionState       // indexed by Session.slot
 	fallbacks map[uint32][]Session // previous sessions of Bound grants, by claim ID: see bound.go
+	confirmed map[uint32]bool      // inherited Bound grants whose holders have confirmed the epoch, by claim ID
 	deadlines deadlineQueue
 	handoffs  unfinishedHandoffs
 
@@ -67,6 +68,7 @@ func New(cfg Config) *Table {
 		byToken:    newIndex(),
 		byRef:      newIndex(),
 		fallbacks:  map[uint32][]Session{},
+		confirmed:  map[uint32]bool{},
 		permits:    map[uint32]permit{},
 		semaphores: map[uint32]semaphore{},
 		tombstones: newTombstoneLog(),

@@ -110,6 +110,7 @@ type Command struct {
 	Wait         time.Duration // longest time in the queue; 0 = unlimited; negative = BadWait
 	Ticket       Ticket
 	Attempt      uint64  // acquire: orders the requests with one ticket; 0 = never late. See attempts.go
+	Epoch        Token   // acquire: the holder relies on no connection to a node of an earlier epoch than this
 	Origin       *Origin // attach: required; acquire: overrides the session's origin unless nil
 
 	hash   uint32 // hash of Key, valid if hashed is set
@@ -207,6 +208,7 @@ type Reply struct {
 	Position uint32 // Queued: queue position, 1 = head
 	Key      []byte
 	Token    Token
+	Epoch    Token         // Granted, Extended: the epoch that the holder has yet to confirm, or 0
 	Lease    time.Duration // Granted, Extended: the remaining lease
 	Waited   time.Duration // Granted, NotGranted by timeout: time in the queue
 	Ticket   Ticket        // Granted, Queued: the attempt's ticket
@@ -316,12 +318,8 @@ type Config struct {
 
 	// KeepInheritedBound exempts Bound grants of an earlier epoch from the grace period, because
 	// their clients may still be connected to the previous active node. Such a grant lasts until
-	// its lease ends, or is bound again when its client returns.
+	// its lease ends, unless its holder confirms the new epoch: see bound.go.
 	KeepInheritedBound bool
-
-	// InheritedGraceDelay is how long after a promotion the previous active node may still answer
-	// pings. The grace period of an inherited Bound grant starts no earlier.
-	InheritedGraceDelay time.Duration
 
 	// OwnerOnly lets only the acquiring identity or an operator release or extend a grant.
 	OwnerOnly bool

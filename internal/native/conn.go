@@ -50,6 +50,7 @@ type conn struct {
 
 	answersChallenges bool           // the hello had wire.OptionChallenge; set before the session opens
 	wantsNodes        bool           // the hello had wire.OptionNodes
+	wantsEpochs       bool           // the hello had wire.OptionEpochs
 	sentNodeList      *node.NodeList // the node list that was last sent to the client
 
 	// Set by any goroutine.

@@ -83,7 +83,7 @@ func (c *conn) openSession(r *wire.Request, caller *auth.Caller) {
 		hello.HTTP = []byte(strings.Replace(c.srv.cfg.HTTP, " #", " "+wire.TunnelMark+" #", 1))
 	}
 	c.sendNow(hello)
-	c.wantsNodes = r.Options&wire.OptionNodes != 0
+	c.wantsNodes, c.wantsEpochs = r.Options&wire.OptionNodes != 0, r.Options&wire.OptionEpochs != 0
 	c.acquireBudget = c.srv.cfg.MaxPending
 	c.clientSoftware = unique.Make(string(r.Software))
 	c.sess = c.srv.cfg.Node.OpenFor(caller, locks.Origin{

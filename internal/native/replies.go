@@ -25,6 +25,9 @@ func (c *conn) Push(r *locks.Reply) {
 	if r.Code == locks.UpgradeNeeded {
 		frame.Message = []byte(c.srv.cfg.Node.UpgradeNeeded())
 	}
+	if c.wantsEpochs {
+		frame.Epoch = uint64(r.Epoch)
+	}
 	frame.ID = requestRef(r.Ref).id()
 	c.srv.fillRedirect(&frame)
 	switch r.Op {

@@ -210,6 +210,7 @@ func fillCommand(r *wire.Request, cmd *locks.Command) {
 			cmd.Attempt = locks.FirstAttempt
 		} else {
 			cmd.FindOnly = r.Attempt == wire.AttemptFindOnly || r.Attempt == wire.AttemptLast
+			cmd.Epoch = locks.Token(r.Epoch)
 			cmd.Abandon = r.Attempt == wire.AttemptLast && r.Options&wire.OptionUnused != 0
 		}
 	case wire.OpRelease:

@@ -70,7 +70,6 @@ func (n *Node) startEngine(cfg replica.Config) (err error) {
 	n.cfg.Table.MaxStep = cmp.Or(n.cfg.Table.MaxStep, handoffChunk)
 	if n.cluster != nil && n.cluster.Raft != nil {
 		n.waitForAck, n.linearizable, n.cfg.Table.KeepInheritedBound = true, true, true
-		n.cfg.Table.InheritedGraceDelay = 2 * cfg.FailureTimeout // a leader without a quorum has stepped down by then
 		n.startTable()
 		n.engine, err = n.cluster.Raft.Start(cfg, (*raftState)(n), engineTime(n.clock.now()))
 		return err

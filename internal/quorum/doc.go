@@ -42,7 +42,8 @@
 //     clock, so that delay can only lengthen a lease (peers.go). Every lease in a
 //     reply is also in the log, even that of a repeated acquire (package locks).
 //  10. The grace after a failover extends a lease by at most 2 s (package locks).
-//  11. An inherited bound grant lasts until its lease ends (package locks).
+//  11. An inherited bound grant lasts until its lease ends, unless its holder confirms the new epoch
+//     (package locks).
 //  12. An epoch's tokens start above the log's, the clock and the high-water marks
 //     (leader.go).
 //  13. A member ID is created with the log and lost with it (bootstrap.go). A node

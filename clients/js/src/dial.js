@@ -3,7 +3,7 @@ import tls from "node:tls";
 import { after, now } from "./clock.js";
 import { Connection } from "./connection.js";
 import { serverError } from "./errors.js";
-import { ANSWERS_CHALLENGES, encodeRequest, HELLO_ID, LIST_NODES, ReplyReader, VERSION } from "./wire.js";
+import { ANSWERS_CHALLENGES, encodeRequest, EPOCHS, HELLO_ID, LIST_NODES, ReplyReader, VERSION } from "./wire.js";
 
 /** Bounds dialling, the TLS handshake and the hello together. */
 export const CONNECT_TIMEOUT_MS = 5000;
@@ -57,7 +57,7 @@ export function dial(address, settings, onSocket, isIdle) {
       sent = now();
       socket.write(encodeRequest({
         op: "H", id: HELLO_ID, version: VERSION, auth: authToken, owner: settings.owner, software: SOFTWARE,
-        options: LIST_NODES | ANSWERS_CHALLENGES,
+        options: LIST_NODES | ANSWERS_CHALLENGES | EPOCHS,
       }));
     });
     const onClose = () => fail(new Error("the node closed the connection before its welcome"));

@@ -42,8 +42,9 @@ export class Hold {
    * @type {Set<Connection> | null}
    */
   #carriers;
-  #drops = 0; // how many of them have ended
+  #drops = 0; // rises when one of them ends, and whenever else responses to earlier requests must not move the lock
   #detached = false;
+  #epoch = 0n; // what reattachments confirm
   /** @type {Promise<void> | null} */
   #release = null;
   #unsure = false;
@@ -72,7 +73,7 @@ export class Hold {
     this.#lease = new Lease(since, leaseMs, heard + order.maxHoldMs);
     this.#grantedOn = connection;
     this.#carriers = this.#tied ? new Set([connection]) : null;
-    if (order.bound) this.#bind(connection.binding);
+    if (order.bound) this.#bind(connection.binding, reply.epoch);
     const { onContended } = order;
     if (onContended) this.#hints = new Hints((waiters) => this.ended ?? onContended(new Lock(this), waiters));
     core.holds.set(token, [...core.handles(token), this]);
@@ -348,7 +349,7 @@ export class Hold {
   #extended({ connection, reply }, drops) {
     if (reply?.status === "N") this.#denied();
     if (reply?.status !== "E") return;
-    if (!this.#over) this.#confirmMove(connection, drops);
+    if (!this.#over) this.#confirmMove(connection, drops, reply.epoch);
     else if (this.ended?.code === "LOST") this.#core.giveBack(this.#request, this.#token); // the server has extended it
   }
 
@@ -386,13 +387,13 @@ export class Hold {
   #sendReattachment(connection) {
     const drops = this.#beginMove(connection);
     const flags = (this.#request.flags ?? 0) | TRY | RETRY;
-    return connection.send({ ...this.#request, flags, waitMs: 0, attempt: FIND_ONLY }, (answer) => {
+    return connection.send({ ...this.#request, flags, waitMs: 0, attempt: FIND_ONLY, epoch: this.#epoch }, (answer) => {
       const reply = decision(answer);
       if (reply && reply.token !== this.#token) {
         this.#core.refuse(this.#request, answer); // the old grant had ended, so any other is new
         this.#denied();
       } else if (reply && !this.#over) {
-        this.#confirmMove(connection, drops);
+        this.#confirmMove(connection, drops, reply.epoch);
       }
     });
   }
@@ -411,19 +412,31 @@ export class Hold {
   /**
    * @param {Connection} connection on which the response has just arrived
    * @param {number} drops #drops when the request was sent: the lock may be on a carrier that has ended since
+   * @param {bigint | undefined} epoch of the response
    */
-  #confirmMove({ binding }, drops) {
+  #confirmMove({ binding }, drops, epoch) {
     if (drops === this.#drops) {
       this.#detached = false;
-      if (this.#binding && binding.replaces(this.#binding)) this.#bind(binding);
+      if (this.#binding && binding.replaces(this.#binding)) this.#bind(binding, epoch);
     }
     this.#arm();
   }
 
-  /** @param {Binding} binding */
-  #bind(binding) {
+  /**
+   * With an epoch, a new Raft leader keeps the lock for its lease, in case the holder still relies on the previous one. A
+   * reattachment tells it otherwise, so no response to an earlier request may move the lock back. A caller's ticket may have
+   * other holders, for which this client cannot speak.
+   *
+   * @param {Binding} binding
+   * @param {bigint} [epoch]
+   */
+  #bind(binding, epoch) {
     this.#binding?.remove(this);
     this.#binding = binding;
     binding.add(this);
+    if (!epoch || this.#request.named) return;
+    this.#epoch = epoch;
+    this.#drops++;
+    this.#detached = true;
   }
 }

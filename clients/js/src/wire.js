@@ -23,6 +23,7 @@ export const LAST_ATTEMPT = 2n ** 64n - 1n; // likewise, for a ticket that is gi
 export const UNUSED = 32; // an option beside LAST_ATTEMPT: no caller has received a grant of the ticket, so a merge may end one
 export const LIST_NODES = 4; // of a hello: push the cluster's nodes, now and when they change
 export const ANSWERS_CHALLENGES = 16; // of a hello: the node may hold back an acquire or a grant until a ping with ECHO shows that the client is still there
+export const EPOCHS = 64; // of a hello: name the epoch in replies about a bound lock that is older than the Raft leader
 
 /** Features in a welcome. They describe one node, so they count only for requests on that connection. */
 export const FEATURE_OPTIONS = 1; // it honours options, states its grace, and keeps a bound grant while any of its connections is open
@@ -58,6 +59,7 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * @property {Uint8Array} [ticket]
  * @property {string} [value]
  * @property {bigint} [attempt] sent only with RETRY
+ * @property {bigint} [epoch] sent only with an attempt
  * @property {bigint} [after]
  * @property {bigint} [token]
  * @property {number} [options]
@@ -81,6 +83,7 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * @property {bigint} [token]
  * @property {number} [leaseMs]
  * @property {number | null} [slot]
+ * @property {bigint} [epoch] of a grant or an extension: what the holder has yet to confirm
  * @property {bigint} [cursor]
  * @property {number} [total]
  * @property {number} [slots]
@@ -120,8 +123,9 @@ export function encodeRequest(request) {
     case "A": {
       const value = (request.flags ?? 0) & VALUE ? Buffer.from(request.value ?? "") : null;
       const attempt = (request.flags ?? 0) & RETRY ? request.attempt : 0n;
-      const options = attempt && request.options ? 1 : 0;
-      const size = (value ? 28 + value.length : 26) + (attempt ? 8 : 0) + options;
+      const epoch = attempt && request.epoch;
+      const tail = epoch ? 9 : attempt && request.options ? 1 : 0; // options and epoch
+      const size = (value ? 28 + value.length : 26) + (attempt ? 8 : 0) + tail;
       const frame = newFrame(request, size);
       const at = frame.length - size;
       frame.writeUInt32BE(request.leaseMs ?? 0, at);
@@ -129,8 +133,9 @@ export function encodeRequest(request) {
       frame.writeUInt16BE(request.slots ?? 0, at + 8);
       frame.set(request.ticket ?? NO_TICKET, at + 10);
       value?.copy(frame, frame.writeUInt16BE(value.length, at + 26));
-      if (attempt) frame.writeBigUInt64BE(attempt, frame.length - 8 - options);
-      if (options) frame[frame.length - 1] = request.options ?? 0;
+      if (attempt) frame.writeBigUInt64BE(attempt, frame.length - 8 - tail);
+      if (tail) frame[frame.length - tail] = request.options ?? 0;
+      if (epoch) frame.writeBigUInt64BE(epoch, frame.length - 8);
       return frame;
     }
     case "Q": {
@@ -395,10 +400,13 @@ const DECODERS = {
   AA(reply, fields) {
     reply.token = fields.u64();
     reply.leaseMs = fields.u32();
-    if (fields.has(2)) reply.slot = fields.slot();
+    const slot = fields.has(2) ? fields.slot() : null;
+    if (slot !== null) reply.slot = slot;
+    if (fields.has(8)) reply.epoch = fields.u64();
   },
   EE(reply, fields) {
     reply.leaseMs = fields.u32();
+    if (fields.has(8)) reply.epoch = fields.u64();
   },
   L(reply, fields) {
     reply.token = fields.u64();

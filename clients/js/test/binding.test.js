@@ -1,6 +1,8 @@
 // Locks that are tied to a connection: bound to it, or told over it that others wait.
 
 import assert from "node:assert/strict";
+import { mock } from "node:test";
+import { Binding } from "../src/binding.js";
 import { abort, assertAbout, assertTimes, NOWHERE, pack, simulated, sleep, watched } from "./simulated.js";
 
 const BOUND = { leaseMs: 3_600_000, bound: true }; // the window is 4 s
@@ -345,4 +347,49 @@ simulated("every challenge is answered on its connection, also behind an unanswe
   assert.deepEqual(node.requests("P").map((ping) => [ping.link === link, ping.flags]), [[true, 0], [true, 1], [true, 1]]);
   node.answer(node.requests("A")[0]);
   await waiting;
+});
+
+/** Makes the node respond like a new Raft leader: it names an epoch until that is confirmed. Returns the confirmations. */
+function inherit(node) {
+  const [epoch, lease, confirmations] = [pack([8, 77]), pack([4, BOUND.leaseMs]), []];
+  node.hook = (request) => {
+    if (request.op === "A" && request.fields.subarray(-8).equals(epoch)) confirmations.push(request);
+    if (confirmations.length > 0 || !"AE".includes(request.op)) return false;
+    request.reply(request.op, Buffer.concat(request.op === "E" ? [lease, epoch] : [pack([8, node.token]), lease, pack([2, 0xffff]), epoch]));
+    return true;
+  };
+  return confirmations;
+}
+
+for (const namedBy of ["grant", "reattachment", "extension"]) {
+  for (const [ticket, want] of [[undefined, 1], [Buffer.alloc(16, 1), 0]]) {
+    simulated(`the epoch in a ${namedBy} is ${want ? "confirmed" : "not confirmed for a caller's ticket"}`, {}, async (client, node) => {
+      const acquire = () => client.acquire("jobs", { ...BOUND, ticket });
+      let lock = namedBy === "grant" ? null : await acquire();
+      const confirmations = inherit(node);
+      lock ??= await acquire();
+      if (namedBy === "extension") await lock.extend(BOUND.leaseMs);
+      if (namedBy === "reattachment") for (const link of [...node.links]) link.destroy();
+      await sleep(1000);
+      assert.deepEqual([confirmations.length, lock.held, lock.slot], [want, true, null]);
+      assert.ok(node.requests("H")[0].fields.at(-1) & 64);
+    });
+  }
+}
+
+// It may be from the previous leader, whose pongs must no longer count.
+simulated("a late response does not move a lock back after it has confirmed an epoch", NO_KEEPALIVE, async (client, node) => {
+  const { lock } = await settled(client, node);
+  node.intercept("E");
+  const extending = lock.extend(BOUND.leaseMs);
+  await sleep(10);
+  const [late] = node.requests("E");
+  const confirmations = inherit(node);
+  await extending;
+  await sleep(10);
+  const add = mock.method(Binding.prototype, "add");
+  node.answer(late);
+  await sleep(10);
+  add.mock.restore();
+  assert.deepEqual([confirmations.length, add.mock.callCount()], [1, 0]);
 });

@@ -13,7 +13,7 @@ const bytes = (hex) => Buffer.from(hex, "hex");
 function translate(frame) {
   const fields = Object.entries(frame).map(([name, value]) => {
     const ours = name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
-    if (["token", "after", "cursor", "attempt"].includes(name)) return [ours, BigInt(value)];
+    if (["token", "after", "cursor", "attempt", "epoch"].includes(name)) return [ours, BigInt(value)];
     if (name === "holders") return [ours, value.map((record) => ({ slot: null, ...translate(record) }))];
     if (name === "ticket" || name === "auth") return [ours, bytes(value)];
     return [ours, value];

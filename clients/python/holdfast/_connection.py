@@ -205,7 +205,7 @@ class Connection(asyncio.BufferedProtocol):
         """Says who we are and hears who the node is."""
         id = _wire.HELLO_ID
         owner = default_owner() if self._config.owner is None else self._config.owner
-        options = _wire.LIST_NODES | _wire.ANSWERS_CHALLENGES
+        options = _wire.LIST_NODES | _wire.ANSWERS_CHALLENGES | _wire.EPOCHS
         self._auth_token = self._config.current_auth_token()
         frame = _wire.hello(id, self._auth_token.encode(), owner.encode(), SOFTWARE.encode(), options)
         call = self._send("H", id, b"", frame)
@@ -220,12 +220,15 @@ class Connection(asyncio.BufferedProtocol):
         self.welcome, self.window = reply, window_of(reply)
         self._tend()
 
-    def acquire(self, wish: Wish, flags: int, lease_ms: int, wait_ms: int, ticket: bytes, attempt: int = 0, options: int = 0) -> Call:
+    def acquire(
+        self, wish: Wish, flags: int, lease_ms: int, wait_ms: int, ticket: bytes, attempt: int = 0, options: int = 0, epoch: int = 0
+    ) -> Call:
         id, key = self._next_id(), wish.raw_key
         silence = min((lease_ms or self.welcome.default_lease_ms) / 3000, WAITING_PING)
         if flags & _wire.BOUND:
             silence = min(silence, self.window / 4)
-        frame = _wire.acquire(id, key, flags, lease_ms, wait_ms, wish.slots, ticket, wish.value, attempt or wish.next_attempt(), options)
+        attempt = attempt or wish.next_attempt()
+        frame = _wire.acquire(id, key, flags, lease_ms, wait_ms, wish.slots, ticket, wish.value, attempt, options, epoch)
         call = self._send("A", id, key, frame, max(silence, MIN_PING))
         self._ping_at_least(call.silence)
         return call

@@ -55,8 +55,9 @@ class Hold:
         self._timer: Timer | None = None
         self._binding: Binding | None = None  # of a bound lock
         self._carriers: set[Connection] = set()  # the connections that a tied lock may be on
-        self._drops = 0  # how many of them have ended
+        self._drops = 0  # rises when one of them ends, and whenever else responses to earlier requests must not move it
         self._detached = False  # a tied lock that has to be reattached
+        self._epoch = 0  # what reattachments confirm
         self._owed = False  # released in vain: the next release tries again
         self._unsure = False  # a release was sent whose outcome nobody knows
 
@@ -65,7 +66,7 @@ class Hold:
         self._arm()
         if self.is_tied:
             self._carriers.add(call.connection)
-            self._bind(call.binding)
+            self._bind(call.binding, reply.epoch)
             if call.binding.closed:  # since the grant was read
                 self.cast_off(call.connection)
 
@@ -303,7 +304,7 @@ class Hold:
             self._denied()
         elif self.ended is None:
             self._lease.extended(extension, reply.lease_ms / 1000)
-            self._confirm_move(call, drops)
+            self._confirm_move(call, reply, drops)
             self._report("extended")
         elif isinstance(self.ended, _errors.LockLostError):  # it was lost here before the server heard of the extension
             self.core.give_back(self._wish, self.token)
@@ -321,21 +322,28 @@ class Hold:
             self._carriers.add(connection)
         return self._drops
 
-    def _confirm_move(self, call: Call, drops: int) -> None:
+    def _confirm_move(self, call: Call, reply: _wire.Reply, drops: int) -> None:
         if self._lapsed:  # `held` has been false, and must stay so
             self.lose_and_release(_errors.CONNECTION_LOST)
         elif drops == self._drops:  # otherwise the lock may have moved on to the carrier that ended
             self._detached = False
             if self._binding is not None and call.binding.replaces(self._binding):
-                self._bind(call.binding)
+                self._bind(call.binding, reply.epoch)
         self._arm()
 
-    def _bind(self, binding: Binding) -> None:
+    def _bind(self, binding: Binding, epoch: int = 0) -> None:
+        """With an epoch, a new Raft leader keeps the lock for its lease, in case the holder still relies on the previous
+        one. A reattachment tells it otherwise, so no response to an earlier request may move the lock back. A caller's
+        ticket may have other holders, for which this client cannot speak."""
         if self._wish.flags & _wire.BOUND:
             if self._binding is not None:
                 self._binding.remove(self)
             self._binding = binding
             binding.add(self)
+            if epoch and not self._wish.is_named:
+                self._epoch, self._detached = epoch, True
+                self._drops += 1
+                self._arm()
 
     def cast_off(self, connection: Connection) -> None:
         """Has the lock reattached if it may be on a connection that has ended or no longer leads to the active node."""
@@ -352,7 +360,7 @@ class Hold:
     def _send_reattachment(self, connection: Connection) -> Call:
         wish = self._wish
         flags = wish.flags | _wire.TRY | _wire.RETRY
-        call = connection.acquire(wish, flags, self._lease_ms, 0, self._ticket, _wire.FIND_ONLY)
+        call = connection.acquire(wish, flags, self._lease_ms, 0, self._ticket, _wire.FIND_ONLY, epoch=self._epoch)
         call.on_answer = partial(self._reattached, self._begin_move(connection))
         return call
 
@@ -364,4 +372,4 @@ class Hold:
             self.core.refuse(self._wish, call)  # the old grant had ended, so this one is new
             self._denied()
         elif self.ended is None:
-            self._confirm_move(call, drops)
+            self._confirm_move(call, reply, drops)

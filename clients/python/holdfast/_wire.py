@@ -42,6 +42,7 @@ AT_LEAST = 1  # never shorten the lease
 CONDITIONAL = 2  # release only if no other request was told of the grant
 LIST_NODES = 4  # push the cluster's nodes, now and when they change
 ANSWERS_CHALLENGES = 16  # the node may hold back an acquire or a grant until it gets a ping with ECHO
+EPOCHS = 64  # name the epoch in replies about a bound lock that is older than the Raft leader
 
 # Features in a welcome. They describe one node, so they count only for requests on that connection.
 FEATURE_OPTIONS = 1  # it honours options, states its grace, and keeps a bound grant while any of its connections is open
@@ -113,13 +114,13 @@ def hello(id: int, auth: bytes, owner: bytes, software: bytes, options: int = 0)
 
 def acquire(
     id: int, key: bytes, flags: int, lease_ms: int, wait_ms: int, slots: int, ticket: bytes, value: bytes = b"", attempt: int = 0,
-    options: int = 0,
+    options: int = 0, epoch: int = 0,
 ) -> bytes:
     fields = _ACQUIRE.pack(lease_ms, wait_ms, slots, ticket)
     if flags & VALUE:
         fields += _string(value)
     if flags & RETRY and attempt:
-        fields += _U64.pack(attempt) + _options(options)
+        fields += _U64.pack(attempt) + (bytes([options]) + _U64.pack(epoch) if epoch else _options(options))
     return _frame(b"A", flags, id, key, fields)
 
 
@@ -154,6 +155,7 @@ class Reply:
     token: int = 0
     lease_ms: int = 0
     slot: int | None = None
+    epoch: int = 0  # of a grant or an extension: what the holder has yet to confirm
     cursor: int = 0
     holders: Holders | None = None
     waiters: int = 0
@@ -234,10 +236,12 @@ def _read_fields(reply: Reply, raw: bytes) -> None:
         reply.token, reply.lease_ms = _GRANT.unpack_from(raw)
         if len(raw) >= _GRANT.size + _U16.size:
             reply.slot = _slot(*_U16.unpack_from(raw, _GRANT.size))
+        reply.epoch = _epoch(raw, _GRANT.size + _U16.size)
     elif kind == WITHDRAWN:
         reply.replaced = raw[:1] == b"\1"
     elif kind == EXTENDED:
         (reply.lease_ms,) = _U32.unpack_from(raw)
+        reply.epoch = _epoch(raw, _U32.size)
     elif kind in _MOVED:
         reply.address, at = _text(raw, 0)
         reply.node, at = _text(raw, at)
@@ -302,6 +306,10 @@ def join_holders(earlier: Reply | None, reply: Reply) -> None:
 
 def _slot(number: int) -> int | None:
     return None if number == NO_SLOT else number
+
+
+def _epoch(raw: bytes, at: int) -> int:
+    return int.from_bytes(raw[at : at + _U64.size], "big") if len(raw) >= at + _U64.size else 0
 
 
 def _text(raw: bytes, at: int) -> tuple[str, int]:

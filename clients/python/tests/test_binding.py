@@ -382,3 +382,56 @@ class Challenge(WatchedTest):
         self.assertEqual([(ping.link, ping.flags) for ping in node.requests("P")], [(acquire.link, flags) for flags in (0, 1, 1)])
         node.answer(acquire)
         await acquiring
+
+
+class NewLeader(BoundTest):
+    EPOCH = (77).to_bytes(8)
+
+    def inherit(self, node: SimulatedNode) -> list[Request]:
+        """Makes the node name an epoch until that is confirmed. Returns the confirmations."""
+        confirmations: list[Request] = []
+
+        def hook(request: Request) -> bool:
+            if request.op == "A" and request.fields.endswith(self.EPOCH):
+                confirmations.append(request)
+            if confirmations or request.op not in "AE":
+                return False
+            lease = (3_600_000).to_bytes(4)
+            request.reply(request.op, (lease if request.op == "E" else node.token.to_bytes(8) + lease + b"\xff\xff") + self.EPOCH)
+            return True
+
+        node.hook = hook
+        return confirmations
+
+    async def test_epoch_is_confirmed_unless_the_ticket_is_the_callers(self) -> None:
+        for named_by in "grant", "reattachment", "extension":
+            for ticket, want in (None, 1), (TICKET, 0):
+                with self.subTest(named_by=named_by, ticket=ticket):
+                    client, node = await self.connect()
+                    lock = client.lock("jobs", lease=3600, bound=True, ticket=ticket)
+                    if named_by != "grant":
+                        await lock.acquire()
+                    confirmations = self.inherit(node)
+                    if named_by == "grant":
+                        await lock.acquire()
+                    elif named_by == "extension":
+                        await lock.extend(3600)
+                    else:
+                        node.cut_all()
+                    await asyncio.sleep(1)
+                    self.assertEqual((len(confirmations), lock.held, lock.slot), (want, True, None))
+                    self.assertTrue(node.requests("H")[0].fields[-1] & 64)
+
+    async def test_late_response_does_not_move_the_lock_back(self) -> None:
+        """It may be from the previous leader, whose pongs must no longer count."""
+        node, _ = await self.bind()
+        node.intercept("E")
+        extending = asyncio.create_task(self.lock.extend(3600))
+        await asyncio.sleep(0.01)
+        (late,), confirmations = node.requests("E"), self.inherit(node)
+        await extending
+        await asyncio.sleep(0.01)
+        node.answer(late)
+        with mock.patch.object(Binding, "replaces", return_value=True), mock.patch.object(Binding, "add") as add:
+            await asyncio.sleep(0.01)
+        self.assertEqual((len(confirmations), add.call_count), (1, 0))

@@ -25,7 +25,7 @@ ENCODERS: dict[str, Callable[[Any], bytes]] = {
     ),
     "A": lambda f: _wire.acquire(
         f["id"], f["key"].encode(), f["flags"], f["lease_ms"], f["wait_ms"], f["slots"], bytes.fromhex(f["ticket"]),
-        f.get("value", "").encode(), int(f.get("attempt", 0)), f.get("options", 0),
+        f.get("value", "").encode(), int(f.get("attempt", 0)), f.get("options", 0), int(f.get("epoch", 0)),
     ),
     "Q": lambda f: _wire.holders(f["id"], f["key"].encode(), f["flags"], int(f["after"]), f["wait_ms"]),
     "R": lambda f: _wire.release(f["id"], f["key"].encode(), int(f["token"]), f.get("options", 0)),
@@ -59,7 +59,7 @@ class Golden(unittest.TestCase):
                     self.assertEqual(reply.holders, [holder(record) for record in frame.pop("holders")])
                     self.assertEqual(vars(reply.holders), {name: frame.pop(name) for name in ("total", "slots", "shared")})
                 for name, value in frame.items():
-                    self.assertEqual(getattr(reply, name), int(value) if name in ("token", "cursor") else value, name)
+                    self.assertEqual(getattr(reply, name), int(value) if name in ("token", "cursor", "epoch") else value, name)
                 for cut in range(len(raw)):
                     self.assertIsNone(_wire.decode(raw[:cut]))
 
