@@ -56,7 +56,7 @@ const (
 	freshHeartbeatTimeout = time.Second             // election rule 4: the wait for fresh heartbeats
 	fetchTimeout          = time.Second             // election rule 5: the time allowed to fetch a newer state
 	prepareTimeout        = 500 * time.Millisecond  // how long a switchover target may take to get in sync
-	shutdownWaitTimeout   = 5 * time.Second         // how long a shutdown waits for a standby to sync or for a merge
+	shutdownWaitTimeout   = 5 * time.Second         // how long a shutdown waits for standbys to sync or for a merge
 	maxFreeze             = 4500 * time.Millisecond // the longest that requests stay parked
 	offerStallTimeout     = 2500 * time.Millisecond // aborts a stalled offer; fits in maxFreeze even after pause recovery (2 × FailureTimeout)
 	retryInterval         = 200 * time.Millisecond  // before retrying a refused offer or a failed switchover

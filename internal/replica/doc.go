@@ -76,6 +76,7 @@
 //	Async replies that wait for a write to the link        flush.go
 //	Switchover on the active node                          switchover.go
 //	Switchover on the target                               switchover_target.go
+//	What a graceful shutdown waits for                     shutdown.go
 //	Failback                                               failback.go
 //	Recovery after the process was paused                  pause.go
 //	Split brain: which node steps down                     splitbrain.go

@@ -866,8 +866,8 @@ func TestStopDuringSwitchover(t *testing.T) {
 	p.expect("Activate{ID:2", "Why:hand-off, stopping", "!OffFor:1")
 }
 
-// A shutdown waits a limited time for a joining standby, and not at all for one that is stopping or
-// ineligible.
+// A shutdown waits a limited time for a joining standby, and not for one that answers that it is
+// stopping or ineligible.
 func TestStopWaitsForAStandby(t *testing.T) {
 	for name, c := range map[string]struct {
 		heartbeat Heartbeat
@@ -880,9 +880,15 @@ func TestStopWaitsForAStandby(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := newHarness(t, 0, nil)
 			p.advance(2 * time.Second)
-			p.addPeer(1, c.heartbeat)
+			id := p.addPeer(1, c.heartbeat)
 			p.takeOutput()
 			p.feed(StopRequested{})
+			for range refusalsOfStoppedPeer {
+				p.expect("Redial{Peer:2}", "!Exit")
+				p.feed(DialFailed{Peer: 2, Refused: true})
+			}
+			p.expect("!Exit") // the peer's last heartbeat may be from a process that has been replaced
+			p.deliverHeartbeat(id)
 			if c.waits > 0 {
 				p.advance(c.waits - tickInterval)
 				if p.expect("!Exit", "!Freeze"); !p.machine.MayServe(p.now) {

@@ -26,14 +26,15 @@ type peer struct {
 
 	retiredLink LinkID // the link that RetiredLinks named last; 0 = none
 
-	lastHeardAt Time // when it last echoed a new nonce
-	everHeard   bool
-	dead        bool // its port refused a connection, which overrides lastHeardAt
-	deadAt      Time // when dead was last set
-	wasAlive    bool // the liveness last reported in a Note
-	heartbeat   Heartbeat
-	heartbeatAt Time
-	roleSince   Time // when it first reported its current role
+	lastHeardAt  Time // when it last echoed a new nonce
+	everHeard    bool
+	dead         bool // its port refused a connection, which overrides lastHeardAt
+	deadAt       Time // when dead was last set
+	refusedDials int  // since the stop request; see refusalsOfStoppedPeer
+	wasAlive     bool // the liveness last reported in a Note
+	heartbeat    Heartbeat
+	heartbeatAt  Time
+	roleSince    Time // when it first reported its current role
 
 	sentNonce     uint64 // nonce of the last heartbeat sent to it
 	echoedNonce   uint64 // the highest local nonce that it has echoed

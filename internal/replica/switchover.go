@@ -1,7 +1,5 @@
 package replica
 
-import "slices"
-
 // switchover is the active node's state while it transfers its role to a standby.
 type switchover struct {
 	inProgress      bool
@@ -17,17 +15,6 @@ type switchover struct {
 	prepareID   uint64
 	startedAt   Time
 	prepareSent bool
-}
-
-// handleStop begins a graceful shutdown. An active node switches over first, and a node that has
-// just stepped down first redirects its parked requests.
-func (m *Machine) handleStop() {
-	if !m.stopping {
-		m.stopping, m.stopRequestedAt = true, m.now
-	}
-	if m.role != Active && !m.redirect.pending {
-		m.exit(false, "stopped")
-	}
 }
 
 // handleSwitchoverRequest starts a switchover for an operator, or because clients cannot reach this
@@ -110,20 +97,6 @@ func (m *Machine) tryNextCandidate() {
 	m.actions.emit(HashState{For: HashPrepare})
 }
 
-// shouldWaitForStandby reports whether a stopping node should keep serving until a peer is in sync.
-// In a rolling restart the previous node may have only just returned, and exiting now would leave
-// it with a partial or empty state.
-func (m *Machine) shouldWaitForStandby() bool {
-	if !m.stopping || m.now.Sub(m.stopRequestedAt) >= shutdownWaitTimeout {
-		return false
-	}
-	joining := slices.ContainsFunc(m.links, func(l link) bool { return l.peer == Nobody }) // a link without a Hello yet may be a standby
-	m.forEachPeer(func(r Rank, p *peer) {
-		joining = joining || (m.isAlive(r) || p.link != 0) && !p.heartbeat.Stopping && !p.heartbeat.Barred
-	})
-	return joining
-}
-
 func (m *Machine) sendPrepare(hash uint64) {
 	h := &m.switchover
 	if h.target == Nobody || h.prepareSent {
@@ -192,6 +165,7 @@ func (m *Machine) handlePrepared(r Rank, msg *Prepared) {
 		m.actions.emit(ReleaseGate{Position: m.pos, Durable: true})
 	}
 	m.sendControl(r, a)
+	m.recordLaggingStandbys()
 	m.becomeStandby(h.reason)
 }
 
@@ -237,7 +211,4 @@ func (m *Machine) checkPendingRedirect() {
 	}
 	m.redirect = pendingRedirect{}
 	m.actions.emit(Moved{To: to})
-	if m.stopping {
-		m.exit(false, "stopped")
-	}
 }
