@@ -177,12 +177,11 @@ func (s *simulation) isCrashSurvivable(p *process) bool {
 	return slices.ContainsFunc(others, func(o *process) bool { return o.machine.Whole() && o.machine.Covers(s.checker.singleCopyUpTo) })
 }
 
-// hasSuccessor reports whether p may shut down without loss: no other node is stopping, and p is
-// linked to one, in sync or not.
+// hasSuccessor reports whether p may shut down without loss: another node is running, linked to p
+// or not, and none is stopping.
 func (s *simulation) hasSuccessor(p *process) bool {
 	others := s.world.runningPeers(p)
-	return slices.ContainsFunc(others, p.isLinkedTo) &&
-		!slices.ContainsFunc(others, func(o *process) bool { return o.machine.Status().Stopping })
+	return len(others) > 0 && !slices.ContainsFunc(others, func(o *process) bool { return o.machine.Status().Stopping })
 }
 
 // runningPeers returns the running processes except p.
