@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"holdfast/internal/httpapi"
+	"holdfast/internal/test/harness"
 )
 
 func TestClosedPipes(t *testing.T) {
@@ -47,6 +48,18 @@ func TestLostLockSignalsEveryProcess(t *testing.T) {
 	s.mustRunCLI("force-release", "job", "--reason", "test", "--yes")
 	p.wantLine("term")
 	p.wantExit(exitLost)
+}
+
+func TestRunWarnsWithoutProc(t *testing.T) {
+	t.Parallel()
+	harness.NeedRoot(t, "a mount over /proc")
+	s := startServer(t)
+	for mount, warns := range map[string]bool{"true": false, "mount -t tmpfs none /proc": true} {
+		p := s.startCLI(`exec unshare --mount sh -c '`+mount+` && exec "$@"' sh "$@"`, "run", "job", "--", "true")
+		if o := p.wantExit(exitOK); strings.Contains(o.stderr, "/proc is not mounted") != warns {
+			t.Errorf("after %q: %+v", mount, o)
+		}
+	}
 }
 
 func TestLostLockWhileStderrIsFull(t *testing.T) {

@@ -121,6 +121,9 @@ func (r *runner) start(path string, argv []string) (err error) {
 		r.warnings.warn("--kill-after %s does not fit into a lease of %s, so the command can outlast its lock: give at most %s, or a longer --lease",
 			shortDuration(f.killAfter), shortDuration(r.schedule.lease), shortDuration(r.schedule.killGrace().Truncate(time.Millisecond)))
 	}
+	if err := child.CheckTracking(); err != nil {
+		r.warnings.warn("%v, so processes that the command starts may not be found in time, and can outlast its lock", err)
+	}
 	r.process, err = child.Start(&child.Command{
 		Path: path, Args: argv, Env: r.commandEnv(),
 		KillAfter: f.killAfter, FullKillAfter: r.mayOutlastLease(), DeathSignal: f.onLost.deathSignal(),

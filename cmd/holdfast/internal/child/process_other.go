@@ -12,6 +12,9 @@ import (
 // RunGuardian does nothing: only Linux has a guardian process.
 func RunGuardian() {}
 
+// CheckTracking returns nil: this system never tracks descendants, so there is no fault to report.
+func CheckTracking() error { return nil }
+
 // singleProcess is the command without its descendants. This system has no subreapers, so they can
 // be neither found nor waited for.
 type singleProcess struct {

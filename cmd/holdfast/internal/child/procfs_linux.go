@@ -2,38 +2,112 @@ package child
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"syscall"
 
 	"github.com/prometheus/procfs"
 )
 
-// processTable is a snapshot of the system's processes.
+// processTable is a snapshot of some processes and their descendants.
 type processTable struct {
 	children   map[int][]int // by parent PID
 	isGuardian map[int]bool
 }
 
-// readProcesses reads the process table from /proc. The table is empty if /proc is unusable.
-func readProcesses() processTable {
+// readSubtrees returns a snapshot of pids and their descendants.
+func readSubtrees(childrenOf childLister, pids []int) processTable {
 	t := processTable{children: map[int][]int{}, isGuardian: map[int]bool{}}
-	if !procUsable() {
-		return t
-	}
-	all, _ := procfs.AllProcs()
-	for _, p := range all {
-		if stat, err := p.Stat(); err == nil {
-			t.children[stat.PPID] = append(t.children[stat.PPID], p.PID)
-			t.isGuardian[p.PID] = stat.Comm == guardianComm
-		}
-	}
+	walk(childrenOf, pids, func(pid int, children []int) {
+		comm, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
+		t.children[pid], t.isGuardian[pid] = children, string(comm) == guardianComm+"\n"
+	})
 	return t
 }
 
+// walk visits pids and their descendants, parents first. It lists a process's children before the
+// visit, because they move to another parent if the visit kills it.
+func walk(childrenOf childLister, pids []int, visit func(pid int, children []int)) {
+	for _, pid := range pids {
+		children := childrenOf(pid)
+		visit(pid, children)
+		walk(childrenOf, children, visit)
+	}
+}
+
+// childLister returns the children of a process.
+type childLister func(pid int) []int
+
+// newChildLister returns the best childLister that this system allows. Use it for one walk only.
+func newChildLister() childLister {
+	switch {
+	case !procUsable():
+		return func(int) []int { return nil }
+	case hasChildrenFiles():
+		return readChildren
+	}
+	return scanAllProcesses()
+}
+
+// hasChildrenFiles reports whether the kernel was built with CONFIG_PROC_CHILDREN.
+func hasChildrenFiles() bool {
+	return fileExists(fmt.Sprintf("/proc/self/task/%d/children", os.Getpid()))
+}
+
+// readChildren lists the children of pid, including those that hidepid hides. The children of a
+// hidden process are unknown until it exits and this process adopts them.
+func readChildren(pid int) []int {
+	children := appendChildren(nil, pid)
+	if len(children) > 0 { // the kernel can skip a child if a sibling is reaped during the read
+		children = appendChildren(children, pid)
+	}
+	slices.Sort(children)
+	return slices.Compact(children)
+}
+
+// appendChildren appends the children of each thread of pid.
+func appendChildren(children []int, pid int) []int {
+	dir := fmt.Sprintf("/proc/%d/task/", pid)
+	threads, _ := os.ReadDir(dir)
+	for _, thread := range threads {
+		list, _ := os.ReadFile(dir + thread.Name() + "/children")
+		for field := range bytes.FieldsSeq(list) {
+			if child, err := strconv.Atoi(string(field)); err == nil && child > 0 {
+				children = append(children, child)
+			}
+		}
+	}
+	return children
+}
+
+// scanAllProcesses reads the parent of every process that /proc shows. That is slow on a large host.
+func scanAllProcesses() childLister {
+	children := map[int][]int{}
+	all, _ := procfs.AllProcs()
+	for _, p := range all {
+		if stat, err := p.Stat(); err == nil {
+			children[stat.PPID] = append(children[stat.PPID], p.PID)
+		}
+	}
+	return func(pid int) []int { return children[pid] }
+}
+
 // processesWithParent lists the children of ppid.
-func processesWithParent(ppid int) []int { return readProcesses().children[ppid] }
+func processesWithParent(ppid int) []int { return newChildLister()(ppid) }
+
+// CheckTracking returns an error if the descendants of a command cannot be found reliably.
+func CheckTracking() error {
+	switch {
+	case !procUsable():
+		return errors.New("/proc is not mounted for this PID namespace")
+	case !hasChildrenFiles():
+		return errors.New("the kernel lacks CONFIG_PROC_CHILDREN")
+	}
+	return nil
+}
 
 // procUsable reports whether /proc is mounted and shows this PID namespace.
 func procUsable() bool {

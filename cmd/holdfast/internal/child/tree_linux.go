@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -102,8 +103,7 @@ func (p *processTree) reap() {
 		}
 	}
 	if p.endSignal != 0 {
-		table := readProcesses()
-		p.signalPIDsLocked(table, p.childrenLocked(table), false) // signal the newly adopted orphans of the reaped processes
+		p.signalOrphansLocked()
 	}
 }
 
@@ -144,17 +144,37 @@ func (p *processTree) signalAll(sig syscall.Signal, delegated bool) {
 		p.endSignal = sig
 		clear(p.signalled)
 	}
-	table := readProcesses()
-	p.signalPIDsLocked(table, p.childrenLocked(table), true)
+	childrenOf := newChildLister()
+	p.signalSubtreesLocked(childrenOf, p.childrenLocked(childrenOf), true)
+}
+
+// signalOrphansLocked sends endSignal to the newly adopted orphans of the reaped processes.
+func (p *processTree) signalOrphansLocked() {
+	childrenOf := newChildLister()
+	orphans := slices.DeleteFunc(p.childrenLocked(childrenOf), func(pid int) bool { return p.signalled[pid] })
+	p.signalSubtreesLocked(childrenOf, orphans, false)
+}
+
+// signalSubtreesLocked sends endSignal to pids and, if it is SIGKILL or recursive is set, to their
+// descendants. SIGKILL goes to each process as soon as it is found. Any other signal waits for a
+// snapshot, so that it spares the processes that a cleanup handler starts.
+func (p *processTree) signalSubtreesLocked(childrenOf childLister, pids []int, recursive bool) {
+	if p.endSignal != unix.SIGKILL {
+		p.signalPIDsLocked(readSubtrees(childrenOf, pids), pids, recursive)
+		return
+	}
+	walk(childrenOf, pids, func(pid int, _ []int) {
+		p.signalled[pid] = true
+		unix.Kill(pid, unix.SIGKILL)
+	})
 }
 
 // signalPIDsLocked sends endSignal to each of pids that has not had it and, if recursive is set, to
 // their descendants. For a nested run it delegates the signal: see nested_linux.go.
 func (p *processTree) signalPIDsLocked(table processTable, pids []int, recursive bool) {
-	delegate := p.endSignal != unix.SIGKILL
 	for _, pid := range pids {
 		if p.signalled[pid] {
-			if recursive && !(delegate && table.isGuardian[pid]) {
+			if recursive && !table.isGuardian[pid] {
 				p.signalPIDsLocked(table, table.children[pid], recursive)
 			}
 			continue
@@ -162,10 +182,10 @@ func (p *processTree) signalPIDsLocked(table processTable, pids []int, recursive
 		p.signalled[pid] = true
 		descend := recursive
 		switch {
-		case delegate && table.isGuardian[pid]:
+		case table.isGuardian[pid]:
 			unix.Kill(pid, delegatedSignalBase+p.endSignal)
 			descend = false
-		case delegate && table.isNestedRun(pid):
+		case table.isNestedRun(pid):
 			descend = true
 		default:
 			unix.Kill(pid, p.endSignal) // fails for a child that has switched user, which is still waited for
@@ -190,13 +210,13 @@ func (p *processTree) Detach() {
 func (p *processTree) Children() []int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.childrenLocked(readProcesses())
+	return p.childrenLocked(newChildLister())
 }
 
-func (p *processTree) childrenLocked(table processTable) []int {
-	pids := table.children[unix.Getpid()]
-	if len(pids) == 0 && p.commandAlive { // no usable /proc
-		pids = append(pids, p.pid)
+func (p *processTree) childrenLocked(childrenOf childLister) []int {
+	pids := childrenOf(unix.Getpid())
+	if p.commandAlive && !slices.Contains(pids, p.pid) { // /proc does not show it
+		pids = slices.Insert(pids, 0, p.pid)
 	}
 	return pids
 }

@@ -1,0 +1,78 @@
+//go:build linux
+
+package child
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"holdfast/internal/test/harness"
+)
+
+// runConfined runs a shell script in namespaces of its own, in which it may mount /proc. $0 is the
+// test binary.
+func runConfined(t *testing.T, script string, env ...string) string {
+	t.Helper()
+	harness.NeedRoot(t, "a mount of /proc")
+	harness.Need(t, "unshare", "setpriv")
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-ec", script, os.Args[0])
+	cmd.Env = append(os.Environ(), env...)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v, after\n%s", err, out)
+	}
+	return string(out)
+}
+
+// With hidepid, /proc hides a process that is not dumpable, such as one whose program is unreadable.
+// The job has two of them in a row, and kills its run. The pipe closes when the whole job has ended.
+func TestHiddenProcessesAreKilled(t *testing.T) {
+	const script = `
+		mount -t proc -o hidepid=ptraceable proc /proc
+		install -m 111 /bin/sh "$HIDDEN"
+		setpriv --bounding-set=-all --inh-caps=-all sh -c 'export RUN=$$; exec "$@"' sh "$0" ` + parentArg + ` '"$HIDDEN" -c "$OUTER" & wait' 2>/dev/null | cat`
+	out := runConfined(t, script, "HIDDEN="+filepath.Join(t.TempDir(), "sh"), `OUTER="$HIDDEN" -c "$INNER" & wait`,
+		`INNER=sleep 1000 & sh -c 'test -e /proc/$PPID || echo hidden'; kill -KILL $RUN; wait`)
+	if !slices.Contains(strings.Fields(out), "hidden") {
+		t.Errorf("the worker was not hidden: %q", out)
+	}
+}
+
+// Both ways to list children find the same ones. Only old or minimal kernels need the scan.
+func TestChildListersAgree(t *testing.T) {
+	s := startScript(t, `echo $$ >&9; for i in 1 2 3; do sleep 1000 & echo $! >&9; done; wait`)
+	shell, want := s.readPID(), []int{s.readPID(), s.readPID(), s.readPID()}
+	slices.Sort(want)
+	for name, childrenOf := range map[string]childLister{"best": newChildLister(), "scan": scanAllProcesses()} {
+		if got := slices.Sorted(slices.Values(childrenOf(shell))); !slices.Equal(got, want) {
+			t.Errorf("%s: %v; want %v", name, got, want)
+		}
+	}
+}
+
+// BenchmarkFindJob finds a job of one process on a host with 2,000 others.
+func BenchmarkFindJob(b *testing.B) {
+	var job int
+	for range 2001 {
+		cmd := exec.Command("sleep", "1000")
+		if err := cmd.Start(); err != nil {
+			b.Fatal(err)
+		}
+		b.Cleanup(func() { cmd.Process.Kill(); cmd.Wait() })
+		job = cmd.Process.Pid
+	}
+	for name, lister := range map[string]func() childLister{"walk": newChildLister, "scan": scanAllProcesses} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				readSubtrees(lister(), []int{job})
+			}
+		})
+	}
+}
