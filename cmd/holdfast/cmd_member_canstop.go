@@ -108,7 +108,7 @@ func observeCluster(survey *httpapi.Survey) *membership.Cluster {
 		}
 	}
 	for _, seen := range view.Nodes {
-		n := membership.Node{Name: seen.Name, Alive: seen.Alive, InSync: seen.Synced, Refused: seen.Refused != ""}
+		n := membership.Node{Name: seen.Name, Alive: seen.Alive, Running: isReached(survey, seen.Name), InSync: seen.Synced, Refused: seen.Refused != ""}
 		if at := survey.ViewOf(n.Name); at != nil {
 			addSelfReport(&n, at)
 		} else {
@@ -116,13 +116,15 @@ func observeCluster(survey *httpapi.Survey) *membership.Cluster {
 		}
 		c.Nodes = append(c.Nodes, n)
 	}
-	for i := range c.Nodes {
-		n := &c.Nodes[i]
-		n.Running = slices.ContainsFunc(c.Nodes, func(observer membership.Node) bool {
-			return survey.ViewOf(observer.Name) != nil && !slices.Contains(observer.CutOff, n.Name)
-		})
-	}
 	return c
+}
+
+// isReached reports whether any node sees the named one alive. The nodes' peer lists may differ.
+func isReached(survey *httpapi.Survey, name string) bool {
+	return slices.ContainsFunc(survey.Best.View.Nodes, func(observer httpapi.Member) bool {
+		at := survey.ViewOf(observer.Name)
+		return at != nil && slices.ContainsFunc(at.View.Nodes, func(n httpapi.Member) bool { return n.Name == name && n.Alive })
+	})
 }
 
 func addSelfReport(n *membership.Node, at *httpapi.NodeView) {

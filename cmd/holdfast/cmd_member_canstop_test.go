@@ -83,6 +83,22 @@ func TestMemberCanStop(t *testing.T) {
 	}
 }
 
+// While a node is added or removed, the lists differ. One that lacks the node says nothing about it.
+func TestMemberCanStopWhileListsDiffer(t *testing.T) {
+	for running, want := range map[bool]int{false: exitOK, true: exitProblemFound} {
+		addr := serveRaftViews(t, func(views []*httpapi.Cluster) {
+			for _, v := range views {
+				v.Raft = nil
+			}
+			views[0].Nodes = append(views[0].Nodes, httpapi.Member{Name: "n3"})
+			views[1].Nodes = append(views[1].Nodes, httpapi.Member{Name: "n3", Alive: running})
+		})
+		if o := runCLI(t.Context(), nil, "member", "can-stop", "n1", "--http", addr); o.code != want {
+			t.Errorf("n3 is running: %v; %+v", running, o)
+		}
+	}
+}
+
 func TestMemberList(t *testing.T) {
 	addr := serveRaftViews(t, func(v []*httpapi.Cluster) {
 		v[0].Nodes[1].Lag, v[1].Nodes[1].Disk = 0.25, "slow"
