@@ -3,6 +3,8 @@
 // with the servers of the other. The releases are built from the git history, so the tests need a
 // full clone. They stay in holdfast-compat in the user's cache directory, which is safe to delete.
 //
+// The package also follows the manual's procedures for operating a cluster, some of which need a release.
+//
 // testdata has a directory for each release, with one program per client that uses the API added in
 // that release. These programs represent users' code: add new ones for a new release, and never
 // adapt them to a change.

@@ -1,0 +1,200 @@
+//go:build linux
+
+package compat
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"holdfast/internal/test/harness"
+)
+
+// These tests follow docs/running/cluster.md and raft.md. TestInstall in deploy/check runs the commands
+// that set up the service, and package cluster causes the faults of "Recover" that need a running node.
+
+func forEachMode(t *testing.T, test func(t *testing.T, settings []string)) {
+	t.Parallel()
+	runParallel(t, "priority", func(t *testing.T) { test(t, nil) })
+	runParallel(t, "raft", func(t *testing.T) { test(t, raftSettings(t)) })
+}
+
+// rollingRestart restarts the machines with changed settings, as "Restart" says.
+func rollingRestart(t *testing.T, machines []*machine, settings ...string) {
+	harness.Need(t, "curl")
+	p := readProcedure(t, "cluster.md", "**Restart.**", "\n**")
+	p.says("Restart one node at a time. Before each", "can-stop", "Afterwards", "readyz")
+	for _, m := range machines {
+		m.set(settings...)
+		m.run(p.code("holdfast member can-stop"))
+		m.restartService()
+		m.run(p.code("readyz"))
+	}
+}
+
+func TestProcedureEverydayOperations(t *testing.T) {
+	forEachMode(t, func(t *testing.T, settings []string) {
+		s := newSite(t, 3, currentVersion, settings...)
+		s.startWithLocks()
+		n1, n2 := s.machines[0], s.machines[1]
+		status := readProcedure(t, "cluster.md", "**Check the state.**", "\n**").code("holdfast status")
+		n1.runUntil(status, "n1 is active")
+
+		rollingRestart(t, s.machines)
+		s.expectLocksKept()
+
+		readProcedure(t, "cluster.md", "**Take a node out.**", "\n**").says("Stop it", "When it returns it catches up", "takes over")
+		n1.stopService()
+		n2.awaitOK("/active")
+		n1.startService()
+		s.expectLocksKept()
+
+		p := readProcedure(t, "cluster.md", "**Switch over.**", "\n**")
+		n2.run(p.code("handoff n2") + " --yes")
+		n2.runUntil(p.code("holdfast status"), `(?is)n2 is active.*failback`)
+		n1.awaitOK("/standby")
+		n1.run(p.code("handoff n1") + " --yes")
+		s.expectLocksKept()
+	})
+}
+
+// The manual leaves the order of the restarts open, and the lists differ in another way in each.
+func TestProcedureAddAndRemoveANode(t *testing.T) {
+	t.Parallel()
+	for name, order := range map[string]func([]*machine){"active first": func([]*machine) {}, "active last": slices.Reverse[[]*machine]} {
+		runParallel(t, name, func(t *testing.T) {
+			readProcedure(t, "cluster.md", "**Add a node.**", "").says(
+				"append it to the list, restart the existing nodes one at a time, then start it",
+				"To remove the last node of the list, reverse these steps")
+			s := newSite(t, 3, currentVersion)
+			s.startWithLocks()
+			existing := slices.Clone(s.machines)
+			order(existing)
+
+			added := s.addMachine()
+			rollingRestart(t, existing, s.peers())
+			added.startService()
+			s.expectLocksKept()
+
+			added.stopService()
+			s.machines = s.machines[:3]
+			rollingRestart(t, existing, s.peers())
+			s.expectLocksKept()
+		})
+	}
+}
+
+func TestProcedureChangeTheMembers(t *testing.T) {
+	t.Parallel()
+	for name, removed := range map[string]int{"last": 3, "other": 1} {
+		runParallel(t, name, func(t *testing.T) {
+			p := readProcedure(t, "raft.md", "## Change the members", "")
+			s := newSite(t, 3, currentVersion, raftSettings(t)...)
+			s.startWithLocks()
+
+			p.says("Append it to `HOLDFAST_PEERS` with a rolling restart, then start it with an empty data directory")
+			added := s.addMachine(raftSettings(t)...)
+			rollingRestart(t, s.machines[:3], s.peers())
+			added.startService()
+			s.awaitVoters()
+
+			p.says("Start it under the same name with an empty data directory")
+			replaced := s.machines[2]
+			replaced.stop(syscall.SIGKILL)
+			replaced.moveAway(".")
+			replaced.startService()
+			s.awaitVoters()
+
+			p.says("Stop it, run", "member remove", "then shorten the list",
+				"A rolling restart can shorten the list only at its end. To drop another entry, stop all nodes at once; no lock is lost")
+			s.machines[removed].stopService()
+			s.machines[removed].run(p.code("member remove") + " --yes")
+			if s.machines = slices.Delete(s.machines, removed, removed+1); removed == len(s.machines) {
+				rollingRestart(t, s.machines, s.peers())
+			} else {
+				s.stopAll()
+				s.setEverywhere(s.peers())
+				s.startAll()
+			}
+			s.awaitVoters()
+		})
+	}
+}
+
+// awaitVoters waits until the machines are the voters, and checks the locks.
+func (s *site) awaitVoters() {
+	s.t.Helper()
+	var names []string
+	for _, m := range s.machines {
+		names = append(names, m.name)
+	}
+	awaitSync(s.nodes())
+	s.machines[0].runUntil("holdfast member list", fmt.Sprintf(`(?m)%d of %[1]d voters reachable.*members: %s$`, len(names), strings.Join(names, ", ")))
+	s.expectLocksKept()
+}
+
+func (s *site) setEverywhere(settings ...string) {
+	for _, m := range s.machines {
+		m.set(settings...)
+	}
+}
+
+// discardRaftLogs stops the cluster and deletes what the row for a lost majority names. No client
+// works under the test's locks, so it does not wait for their leases.
+func (s *site) discardRaftLogs() {
+	p := readProcedure(s.t, "raft.md", "| A majority of disks is gone", "\n")
+	p.says("Stop every node, wait until the longest lease has expired, delete `raft/` and `raft-member` everywhere but keep `token-mark`, and start all nodes")
+	s.stopAll()
+	for _, m := range s.machines {
+		m.moveAway(p.code("raft/"), p.code("raft-member"))
+	}
+}
+
+func TestProcedureRecover(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 3, currentVersion, raftSettings(t)...)
+	s.startWithLocks()
+
+	readProcedure(t, "raft.md", "| Damaged log", "\n").says("Move `raft/` away and start it, as a replacement")
+	s.machines[2].stop(syscall.SIGKILL)
+	s.machines[2].moveAway("raft")
+	s.machines[2].startService()
+	s.awaitVoters()
+
+	for _, m := range s.machines[1:] {
+		m.stop(syscall.SIGKILL)
+	}
+	for _, m := range s.machines[1:] {
+		m.moveAway(".")
+		m.startService()
+	}
+	s.discardRaftLogs()
+	s.startAll()
+	s.expectLocksLost()
+}
+
+func TestProcedureSwitchModes(t *testing.T) {
+	t.Parallel()
+	p := readProcedure(t, "raft.md", "## Switch modes", "")
+	p.says("1. Run priority mode with", "and the first listed node active", "2. Stop the standbys, then the active node", "3. Change the settings", "and start all nodes")
+	s := newSite(t, 3, currentVersion, p.code("HOLDFAST_JOURNAL="))
+	s.startWithLocks()
+	for _, m := range slices.Backward(s.machines) {
+		m.stopService()
+	}
+	s.setEverywhere(raftSettings(t)...)
+	s.startAll()
+	s.machines[0].run(p.code("holdfast status"))
+	s.awaitVoters()
+
+	p.says("To return to priority mode, stop, wait and delete as for a lost majority")
+	s.discardRaftLogs()
+	for _, m := range s.machines {
+		m.unset("HOLDFAST_CLUSTER_MODE")
+		m.unset("HOLDFAST_JOURNAL")
+	}
+	s.startAll()
+	s.expectLocksLost()
+}

@@ -1,0 +1,150 @@
+//go:build linux
+
+package compat
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// These tests follow docs/running/upgrade.md. deploy/check covers its section on Kubernetes, and
+// TestOversizedEntryFaults the cluster that is stuck on a large key.
+
+const versionSetting = "HOLDFAST_MAX_CLUSTER_VERSION"
+
+// newOldSite starts a site with the newest release whose cluster version is below the current one.
+func newOldSite(t *testing.T, size int, settings ...string) *site {
+	i := slices.IndexFunc(releases, version.supportsLatestClusterVersion)
+	if i < 0 {
+		i = len(releases)
+	}
+	s := newSite(t, size, releases[i-1], settings...)
+	s.startWithLocks()
+	return s
+}
+
+// holdingSetting follows "Before you start", and returns p's setting with the cluster version in force.
+func (s *site) holdingSetting(p *procedure) string {
+	before := readProcedure(s.t, "upgrade.md", "## Before you start", "To see what clients experience")
+	before.says("Note the cluster version", "use the number that you noted")
+	status := s.machines[0].run(before.code("holdfast status"))
+	noted := regexp.MustCompile(`(?i)cluster version (\d+)`).FindStringSubmatch(status)
+	if noted == nil || strings.Contains(status, before.code("WRONG")) {
+		s.t.Fatalf("holdfast status:\n%s", status)
+	}
+	return strings.Replace(p.code(versionSetting+"=0"), "0", noted[1], 1)
+}
+
+// restartWhenSafe runs the last three steps of an upgrade or a rollback.
+func (m *machine) restartWhenSafe(p *procedure) {
+	m.t.Helper()
+	if output := m.run(p.code("holdfast member can-stop")); !strings.Contains(output, m.name+" can stop") {
+		m.t.Fatalf("can-stop: %s", output)
+	}
+	m.run(p.code("systemctl restart"))
+	installed := strings.Fields(m.run("holdfastd --version"))[1]
+	m.runUntil(p.code("holdfast member list"), `(?m)^`+m.name+` +(active|standby) .* `+regexp.QuoteMeta(installed)+` `)
+}
+
+func (m *machine) checkEnv(p *procedure) {
+	m.t.Helper()
+	if output := m.run(p.code("check-env")); output != "" {
+		m.t.Fatalf("check-env: %s", output)
+	}
+}
+
+func TestProcedureUpgradeACluster(t *testing.T) {
+	forEachMode(t, func(t *testing.T, settings []string) {
+		s := newOldSite(t, 3, settings...)
+		p := readProcedure(t, "upgrade.md", "## Upgrade a cluster", "")
+		hold := s.holdingSetting(p)
+		upgrade := func() {
+			p.says("from the last node in `HOLDFAST_PEERS` to the first", "1. Install", "2. Add the line", "3. Check that file", "4. Wait", "5. Restart", "6. Run")
+			for _, m := range slices.Backward(s.machines) {
+				m.run(p.code("apt install"))
+				m.set(hold)
+				m.checkEnv(p)
+				m.restartWhenSafe(p)
+			}
+			s.expectLocksKept()
+		}
+		upgrade()
+
+		back := readProcedure(t, "upgrade.md", "## Roll back a cluster", "")
+		back.says("for each upgraded node in turn", "1. Install", "2. Remove `"+versionSetting+"`", "3. Wait", "4. Restart", "5. Run")
+		s.machines[0].runUntil(back.code("holdfast status"), versionPattern(s.old))
+		for _, m := range s.machines {
+			m.run(back.code("apt install"))
+			m.unset(versionSetting)
+			m.restartWhenSafe(back)
+		}
+		s.expectLocksKept()
+
+		upgrade()
+		p.says("On each node in turn, remove `" + versionSetting + "` and repeat steps 4 to 6")
+		for _, m := range s.machines {
+			m.unset(versionSetting)
+			m.restartWhenSafe(p)
+		}
+		s.machines[0].runUntil(p.code("holdfast status"), versionPattern(currentVersion))
+		s.expectLocksKept()
+
+		s.rollBackAfterTheRise()
+	})
+}
+
+func versionPattern(v version) string {
+	return fmt.Sprintf(`(?i)cluster version %d\b`, v.maxClusterVersion())
+}
+
+func TestProcedureUpgradeASingleNode(t *testing.T) {
+	t.Parallel()
+	s := newOldSite(t, 1)
+	m, p := s.machines[0], readProcedure(t, "upgrade.md", "## Upgrade a single node", "")
+	hold := s.holdingSetting(p)
+	restart := func() {
+		m.run(p.code("systemctl restart"))
+		m.runUntil(p.code("holdfast status"), "n1 is active")
+		s.expectLocksKept()
+	}
+	upgrade := func() {
+		p.says("2. Install", "3. Add", "4. Run", "5. Check")
+		m.run(p.code("apt install"))
+		m.set(hold)
+		m.checkEnv(p)
+		restart()
+	}
+	upgrade()
+
+	p.says("To roll back before step 6, install the old release with `--allow-downgrades`, remove the setting and restart")
+	m.installed = s.old
+	m.unset(versionSetting)
+	restart()
+
+	upgrade()
+	p.says("6. When you trust the release, remove the setting and restart again")
+	m.unset(versionSetting)
+	restart()
+	awaitClusterVersion(s.nodes(), currentVersion.maxClusterVersion())
+
+	s.rollBackAfterTheRise()
+}
+
+// rollBackAfterTheRise does not wait for the leases, because no client works under the test's locks.
+func (s *site) rollBackAfterTheRise() {
+	p := readProcedure(s.t, "upgrade.md", "## Roll back after the version has risen", "")
+	p.says("1. Stop all nodes", "2. Wait", "3. On every node, move `journal`, `raft/` and `raft-member` out of", "4. Install the old release", "5. Start all nodes")
+	for _, m := range s.machines {
+		m.run(p.code("systemctl stop"))
+	}
+	for _, m := range s.machines {
+		m.moveAway(p.code("journal"), p.code("raft/"), p.code("raft-member"))
+		m.installed = s.old
+	}
+	s.startAll()
+	s.machines[0].run(p.code("holdfast status"))
+	s.expectLocksLost()
+}
