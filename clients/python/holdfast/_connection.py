@@ -15,10 +15,10 @@ from typing import TYPE_CHECKING, Protocol, cast
 from . import _errors, _wire
 from ._binding import DEFAULT_WINDOW, Binding, window_of
 from ._config import SOFTWARE, Config, Wish, default_owner
+from ._identity import Identity
 from ._waiting import Timers, now, wait_until, wake
 
 if TYPE_CHECKING:
-    from ._scouts import Node
     from ._trip import Trip
 
 MAX_UNSENT = 8 << 20  # bytes that wait for a socket that takes nothing; requests beyond it are refused
@@ -144,8 +144,10 @@ class TokenReplacedError(ConnectionError):
 class Connection(asyncio.BufferedProtocol):
     """A connection from its socket on; `hello` comes first."""
 
-    def __init__(self, address: str, config: Config, listener: Listener, reported: Node | None) -> None:
+    def __init__(self, address: str, config: Config, listener: Listener, refusal: Callable[[Identity], str]) -> None:
         self.address = address
+        self.ip = ""  # that the address led to
+        self.identity = Identity()  # as the node last reported it on this connection
         self.welcome = _wire.Reply(_wire.WELCOME, 0, b"")
         self.window = DEFAULT_WINDOW  # for how long a response proves that a bound lock is held
         self.answered = 0.0  # sending of the latest request that was answered, except those for holders
@@ -160,7 +162,7 @@ class Connection(asyncio.BufferedProtocol):
         self._config = config
         self._auth_token = ""  # as sent in the hello
         self._listener = listener
-        self._reported = reported  # what the welcome must match; None = accept any node
+        self._refusal = refusal  # returns why the node that sent the welcome is refused, or ""
         self._transport: asyncio.Transport | None = None
         self._read_buffer = memoryview(bytearray(READ_SIZE))  # a plain Protocol gets a new, large one for every read
         self._received = bytearray()
@@ -336,8 +338,12 @@ class Connection(asyncio.BufferedProtocol):
 
     def _take(self, reply: _wire.Reply) -> None:
         # Checked here and not in `hello`, which resumes only after the pushes that arrive with the welcome are handled.
-        if self._reported and reply.kind == _wire.WELCOME and not self._reported.matches(reply):
-            raise _wire.FrameError("not a node of the cluster that reported this address")
+        if reply.kind == _wire.WELCOME:
+            self.identity = Identity.of(reply)
+            if reason := self._refusal(self.identity):
+                raise _wire.FrameError(reason)
+        elif reply.kind == _wire.NODES:
+            self.identity.cluster = reply.cluster
         # A node refuses the requests of a revoked token before it closes the connection.
         refused = reply.is_error and reply.code in (_wire.UNAUTHENTICATED, _wire.NOT_ALLOWED)
         if refused and self._config.current_auth_token() != self._auth_token:

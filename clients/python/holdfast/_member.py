@@ -3,24 +3,29 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 import os
 import random
 import socket
 import ssl
-from typing import TYPE_CHECKING, Protocol
+from collections.abc import Awaitable, Callable
+from functools import partial
+from typing import Protocol
 
 from ._config import Config, split_address
 from ._connection import Connection, Listener
 from ._errors import ClosedError
+from ._identity import Identity
 from ._observe import ConnectionStatus
-from ._resolve import resolve
+from ._remembered import LastAddress, Remembered
+from ._resolve import Resolved, resolve, until_resolved
 from ._waiting import Bell, now
 
-if TYPE_CHECKING:
-    from ._scouts import Node
+log = logging.getLogger("holdfast")
 
 CONNECT_TIMEOUT = 5.0  # of dialling, the TLS handshake and the hello together
 ADDRESS_TIMEOUT = 2.0  # of dialling one address of a name that has more
+SLOW_LOOKUP = 0.25  # after which the IP address that last worked is tried
 
 USER_TIMEOUT: int = getattr(socket, "TCP_USER_TIMEOUT", 0)  # 0 = this system has none
 
@@ -34,6 +39,7 @@ class Host(Protocol):
     """Who keeps the members."""
 
     config: Config
+    remembered: Remembered
 
     def joined(self, member: Member, connection: Connection) -> None: ...
 
@@ -50,7 +56,8 @@ class Member:
         self.followed = followed  # named by a node, not configured: not dialled again once it ends
         self.scout = False  # see _scouts.py; implies followed
         self.target = ""  # the IP address to dial; empty = any of the host's
-        self.reported: Node | None = None  # what the welcome must match; None = accept any node
+        self.reported: Identity | None = None  # what the welcome must match; None = accept any node
+        self.redirector: Identity | None = None  # of the node whose redirect leads here
         self.dialled = 0.0  # when the address was last dialled, by this member or a scout
         self.connection: Connection | None = None
         self.node = ""  # who answered there last
@@ -112,32 +119,69 @@ class Member:
         return True
 
     async def _dial(self) -> Connection | None:
-        connection = Connection(self.address, self._config, self._listener, self.reported)
+        last = None if self.target else self._host.remembered.get(self.address)
         self._kicked, self.dialled = False, now()
         try:
             async with asyncio.timeout(CONNECT_TIMEOUT):
-                await self._connect(connection)
-        except asyncio.CancelledError:
-            connection.close(ClosedError("the client was closed"))
-            raise
+                connection = await (self._reopen(last) if last else self._open(self._connect))
         except Exception as error:  # of any kind: callers wait for the outcome of this attempt
-            connection.close(error)
             self._host.failed(self, _explained(error))
             return None
         self._kicked = False
         self._host.joined(self, connection)
         return connection
 
-    async def _connect(self, connection: Connection) -> None:
+    async def _reopen(self, last: LastAddress) -> Connection:
+        """Opens a connection to a name that has worked before. While its lookup fails or is slow, it tries `last`."""
+        host, port = split_address(self.address)
+        lookup = asyncio.create_task(resolve(host, port))
+        try:
+            await asyncio.wait([lookup], timeout=SLOW_LOOKUP)
+            if not lookup.done() or lookup.exception():
+                try:
+                    async with until_resolved(lookup):
+                        return await self._open(partial(self._connect, found=await resolve(last.ip, port)), last.identity)
+                except Exception as error:  # it may come from another server, so the lookup decides
+                    log.debug("cannot reuse %s for %s: %r", last.ip, self.address, error)
+            return await self._open(partial(self._connect, found=await lookup))
+        finally:
+            if not lookup.cancel() and not lookup.cancelled():
+                lookup.exception()  # or asyncio would log it
+
+    async def _open(self, connect: Callable[[Connection], Awaitable[None]], earlier: Identity | None = None) -> Connection:
+        """Returns a connection with an accepted welcome, which must also match `earlier`."""
+        connection = Connection(self.address, self._config, self._listener, partial(self._refusal, earlier))
+        try:
+            await connect(connection)
+        except asyncio.CancelledError:
+            connection.close(ClosedError("the client was closed"))
+            raise
+        except Exception as error:
+            connection.close(error)
+            raise
+        self._host.remembered.add(self.address, connection.ip, connection.identity)
+        return connection
+
+    def _refusal(self, earlier: Identity | None, found: Identity) -> str:
+        if self.redirector and (reason := self.redirector.redirect_refusal(found)):
+            return reason
+        if self.reported and not self.reported.matches(found):
+            return "not a node of the cluster that reported this address"
+        if earlier and not earlier.matches(found):
+            return "not a node of the cluster that was last seen at this address"
+        return ""
+
+    async def _connect(self, connection: Connection, found: Resolved | None = None) -> None:
         host, port = split_address(self.address)
         loop = asyncio.get_running_loop()
-        found = await resolve(self.target or host, port)
+        found = found or await resolve(self.target or host, port)
         for last, (family, kind, protocol, _, address) in enumerate(found, 1 - len(found)):
             self.socket = socket.socket(family, kind, protocol)
             try:
                 self._set_up(self.socket)
                 async with asyncio.timeout(ADDRESS_TIMEOUT if last else None):
                     await loop.sock_connect(self.socket, address)
+                connection.ip = f"{address[0]}%{address[3]}" if family == socket.AF_INET6 and address[3] else address[0]
                 break
             except BaseException as error:
                 self.socket.close()

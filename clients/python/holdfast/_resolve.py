@@ -10,7 +10,9 @@ import asyncio
 import ipaddress
 import socket
 import threading
+from collections.abc import AsyncIterator
 from concurrent.futures import Future
+from contextlib import asynccontextmanager
 from typing import Any
 
 Resolved = list[tuple[Any, ...]]  # as from socket.getaddrinfo
@@ -43,3 +45,20 @@ async def resolve(host: str, port: int) -> Resolved:
         except RuntimeError:  # Python 3.12 starts no thread during shutdown
             look_up()
     return await asyncio.wrap_future(found)
+
+
+@asynccontextmanager
+async def until_resolved(lookup: asyncio.Task[Resolved]) -> AsyncIterator[None]:
+    """Interrupts its block with a TimeoutError if the lookup succeeds."""
+
+    async def watch() -> None:
+        await asyncio.wait([lookup])
+        if not lookup.cancelled() and lookup.exception() is None:
+            limit.reschedule(0)
+
+    async with asyncio.timeout(None) as limit:
+        watcher = asyncio.create_task(watch())
+        try:
+            yield
+        finally:
+            watcher.cancel()

@@ -11,6 +11,7 @@ from ._config import Config, split_address
 from ._connection import Connection, Listener, PortError, TokenReplacedError
 from ._member import MIN_KICK, Member
 from ._observe import report
+from ._remembered import Remembered
 from ._scouts import Scouts
 from ._search import Search
 from ._waiting import Bell, now
@@ -38,6 +39,7 @@ class Roster:
         self.active = ""  # Connection.name of the active; empty = none known
         self.failures = 0  # attempts to connect that failed
         self.changed = Bell()  # rings when another connection may be usable, or fewer can become so
+        self.remembered = Remembered()
         self.search = Search(self)
         self.scouts = Scouts(self, listener)
         self.closed = Bell()  # rings when closing becomes true
@@ -55,6 +57,7 @@ class Roster:
         self._turn = 0
         self._hops = 0  # redirects followed since a node has served
         self._redirect: tuple[str, str] | None = None  # address and node of the last one, until a node is active
+        self._redirect_failure = "", ""  # the target that last failed and why, until a node is active
         self._active_lost = 0.0  # when; 0 = none was yet
         self._unreachable: dict[str, float] = {}  # addresses named by nodes that are not to be dialled until then
 
@@ -153,9 +156,11 @@ class Roster:
         address, node = self._redirect
         if (member := self._find(address, node)) and member.connection:
             return ""
+        failed, reason = self._redirect_failure
+        why = f" ({reason})" if failed == address else ""
         return (
-            f'; redirected to node "{node}" at {address}, which was not reached: if that node is running, add an address of it'
-            " that this machine can reach, or set HOLDFAST_NATIVE_STANDBY=forward on the nodes"
+            f'; redirected to node "{node}" at {address}, which was not reached{why}: if that node is running, add an address'
+            " of it that this machine can reach, or set HOLDFAST_NATIVE_STANDBY=forward on the nodes"
         )
 
     def refusal(self) -> _errors.UnauthorizedError | PortError | None:
@@ -189,7 +194,7 @@ class Roster:
             self._hops = 0
             self._set_active(connection.name)
         elif not self.active and welcome.active:
-            self._lead_to(welcome.active, welcome.active_node)
+            self._lead_to(connection, welcome.active, welcome.active_node)
         self._relist()
         self.changed.ring()
 
@@ -203,12 +208,19 @@ class Roster:
         return [other for other in self.connections() if other.name == self.active]
 
     def failed(self, member: Member, error: Exception) -> None:
-        if str(error) != str(member.error) and not self.closing and not member.scout:
+        if member.redirector:
+            self._redirect_failed(member.address, str(error))
+        elif str(error) != str(member.error) and not self.closing and not member.scout:
             log.warning("cannot connect to %s: %s", member.address, error)
         member.error = error
         if not member.scout:
             self.failures += 1
         self.changed.ring()
+
+    def _redirect_failed(self, address: str, reason: str) -> None:
+        if self._redirect_failure != (address, reason) and not self.closing:
+            log.warning("cannot connect to %s: %s", address, reason)
+        self._redirect_failure = address, reason
 
     def removed(self, member: Member, served: bool) -> None:
         """Forgets a followed member. An address dialled in vain is not dialled again at once, whoever names it."""
@@ -255,7 +267,7 @@ class Roster:
         self.scouts.record_named_active(node, self._active_lost)
         self._redirect = None
         if not self.active and address:
-            self._lead_to(address, node)
+            self._lead_to(connection, address, node)
         self._relist()
 
     def set_nodes(self, listed: str, cluster: str) -> None:
@@ -273,7 +285,7 @@ class Roster:
         self.active, self._active_lost = "", now()
 
     def _set_active(self, name: str) -> None:
-        self._redirect = None
+        self._redirect, self._redirect_failure = None, ("", "")
         if self.active != name:
             self.active = name
             log.info("%s is the active node", name)
@@ -292,31 +304,50 @@ class Roster:
         if self._usable != before:
             self.changed.ring()
 
-    def _lead_to(self, address: str, node: str) -> None:
+    def _lead_to(self, source: Connection, address: str, node: str) -> None:
         """Makes the node at address the active if it is connected. Otherwise dials both that address and the one where the
         node was last seen: the first may be meant for another network, or the node may have moved."""
         self._redirect = address, node
+        self._check_targets(source, address, node)
         member = self._find(address, node)
         if member is None:
-            self._follow(address)
+            self._follow(source, address)
         elif member.connection is None:
             member.kick()
-            self._follow(address)
+            self._follow(source, address)
         elif self._hops < MAX_HOPS:
             self._hops += 1
             self.search.lost = False
             self._set_active(member.connection.name)
 
+    def _check_targets(self, source: Connection, address: str, node: str) -> None:
+        """Refuses another cluster on the connections that a redirect would reuse, open or being dialled. Configured
+        addresses are the user's choice."""
+        for member in self._leading_to(address, node):
+            if member.address in self.config.addresses:
+                continue
+            if member.connection is None:
+                if source.identity.cluster:
+                    member.redirector = source.identity
+            elif reason := source.identity.redirect_refusal(member.connection.identity):
+                self._redirect_failed(member.address, reason)
+                member.connection.close(ConnectionError(reason))
+
+    def _leading_to(self, address: str, node: str) -> list[Member]:
+        return [m for m in self.members if m.address == address or node and m.node == node]
+
     def _find(self, address: str, node: str) -> Member | None:
         """Returns the member that leads to a node: connected rather than not, configured rather than followed, as the
         address may be meant for another network."""
-        found = [m for m in self.members if m.address == address or node and m.node == node]
+        found = self._leading_to(address, node)
         return max(found, key=lambda m: (m.connection is not None, not m.followed)) if found else None
 
-    def _follow(self, address: str) -> None:
+    def _follow(self, source: Connection, address: str) -> None:
         followed = sum(member.followed and not member.scout for member in self.members)
         if self.may_dial(address) and followed < MAX_FOLLOWED and self._unreachable.get(address, 0) <= now():
-            self.add(Member(self, self._listener, address, followed=True))
+            member = Member(self, self._listener, address, followed=True)
+            member.redirector = source.identity
+            self.add(member)
 
 
 def _state(member: Member) -> str:

@@ -14,13 +14,13 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from ._config import split_address
 from ._connection import Listener
+from ._identity import Identity
 from ._member import CONNECT_TIMEOUT, MIN_KICK, Member
 from ._resolve import is_ip, resolve
 from ._waiting import now
 
 if TYPE_CHECKING:
     from ._roster import Roster
-    from ._wire import Reply
 
 MAX_SCOUTS = 24  # eight dual-stack nodes, and eight more behind a balancer
 MAX_NODES = 8
@@ -33,12 +33,7 @@ class Node(NamedTuple):
 
     name: str
     address: str
-    instance: str  # identifies the process
-    cluster: str  # identifies its cluster; empty if the reporting node stated none
-
-    def matches(self, welcome: Reply) -> bool:
-        """Whether the welcome comes from the reported process, or from another of its cluster."""
-        return bool(self.cluster) and welcome.cluster == self.cluster or welcome.http.endswith("#" + self.instance)
+    identity: Identity
 
 
 class Scouts:
@@ -93,7 +88,7 @@ class Scouts:
     def set_nodes(self, listed: str, cluster: str) -> None:
         """Takes the list of a nodes push."""
         entries = re.findall(r"([^ =]+)=([^ #]+)#(\S+)", listed)[:MAX_NODES]
-        self._nodes = [Node(name, address, instance, cluster) for name, address, instance in entries]
+        self._nodes = [Node(name, address, Identity(cluster, instance)) for name, address, instance in entries]
 
     def dial_nodes(self) -> None:
         """Dials the reported nodes that have no connection."""
@@ -103,7 +98,7 @@ class Scouts:
         connected = {connection.name for connection in self._roster.connections()}
         for node in self._nodes:
             if node.name not in connected and self._roster.may_dial(node.address):
-                self._start(node.address, reported=node)
+                self._start(node.address, reported=node.identity)
 
     def record_named_active(self, node: str, active_lost: float) -> None:
         """Records the node that a redirect names as active, if any."""
@@ -141,7 +136,7 @@ class Scouts:
         missing = {node.name for node in self._nodes} - {member.node for member in members}
         return len(missing) > sum(not member.node for member in members[:self._roster.configured])
 
-    def _start(self, address: str, target: str = "", initial: bool = False, reported: Node | None = None) -> None:
+    def _start(self, address: str, target: str = "", initial: bool = False, reported: Identity | None = None) -> None:
         if self._roster.closing or sum(member.scout for member in self._roster.members) >= MAX_SCOUTS:
             return
         scout = Member(self._roster, self._listener, address, followed=True)

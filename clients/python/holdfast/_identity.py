@@ -1,0 +1,28 @@
+"""The IDs that tell a node of the cluster from another server at its address."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from ._wire import Reply
+
+
+@dataclass
+class Identity:
+    cluster: str = ""  # as last reported; empty = not stated
+    instance: str = ""  # identifies the process; empty from older nodes
+
+    @classmethod
+    def of(cls, welcome: Reply) -> Identity:
+        _, mark, instance = welcome.http.rpartition("#")
+        return cls(welcome.cluster, instance if mark else "")
+
+    def matches(self, other: Identity) -> bool:
+        """Whether `other` is the same process, or another of its cluster."""
+        return bool(self.cluster) and other.cluster == self.cluster or bool(self.instance) and other.instance == self.instance
+
+    def redirect_refusal(self, target: Identity) -> str:
+        """Returns why a redirect from this node must not lead to `target`, or "" if it may."""
+        if not self.cluster or target.cluster in ("", self.cluster):
+            return ""
+        return f"it belongs to another cluster: its cluster ID is {target.cluster}, and the redirecting node's is {self.cluster}"

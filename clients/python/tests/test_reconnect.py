@@ -1,0 +1,189 @@
+"""Which servers a client accepts after a redirect, and at an address that it reuses while DNS fails."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+import struct
+import unittest
+from typing import Any
+from unittest import mock
+
+import holdfast
+from holdfast import _member, _resolve, _scouts
+from holdfast._identity import Identity
+from holdfast._remembered import MAX_REMEMBERED, Remembered
+from simulated import Link, Request, SimulatedNode, SimulatedTest
+
+
+def text(value: str) -> bytes:
+    return struct.pack(">H", len(value)) + value.encode()
+
+
+class Server(SimulatedNode):
+    """An active node, or a standby if `redirect` has the address of n2."""
+
+    def __init__(self, name: str, instance: str, cluster: str, redirect: str | None = None) -> None:
+        super().__init__(3, 5000, name)
+        self.name, self.instance, self.cluster, self.redirect = name, instance, cluster, redirect
+
+    def answer(self, request: Request) -> None:
+        if request.op == "H":
+            role = "A" if self.redirect is None else "S"
+            SimulatedNode(3, 5000, self.name, role, self.instance, self.cluster).answer(request)
+        elif request.op in "ARE" and self.redirect is not None:
+            request.reply("M", text(self.redirect) + text(self.redirect and "n2"))
+        else:
+            super().answer(request)
+
+    def report(self, cluster: str, nodes: str = "") -> None:
+        self.cluster = cluster
+        for link in self.links:
+            link.write("N\0", 0, b"", text(nodes) + text(cluster))
+
+
+class NetworkTest(SimulatedTest):
+    """Simulates DNS and TCP. A connection to an IP address without a server hangs."""
+
+    async def asyncSetUp(self) -> None:
+        await super().asyncSetUp()
+        self.servers: dict[str, Server] = {}
+        self.names = {"n1.test": "10.0.0.1", "n2.test": "10.0.0.2"}
+        self.lookup_time = 0.0
+        loop = asyncio.get_running_loop()
+        create_connection = loop.create_connection
+        dialled: dict[socket.socket, str] = {}
+
+        async def resolve(host: str, port: int) -> _resolve.Resolved:
+            if not _resolve.is_ip(host):
+                await asyncio.sleep(self.lookup_time)
+                if host not in self.names:
+                    raise socket.gaierror(socket.EAI_AGAIN, "no name server")
+            return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", (self.names.get(host, host), port))]
+
+        async def connect(sock: socket.socket, address: tuple[str, int]) -> None:
+            if address[0] not in self.servers:
+                await asyncio.Future()
+            dialled[sock] = address[0]
+
+        async def attach(protocol: Any, sock: socket.socket, **_: object) -> object:
+            server = self.servers[dialled.pop(sock)]
+            sock.close()
+            self.addCleanup(server.cut_all)
+            near, far = socket.socketpair()
+            await loop.connect_accepted_socket(lambda: Link(server), far)
+            return await create_connection(protocol, sock=near)
+
+        self.enterContext(mock.patch.object(_member, "resolve", resolve))
+        self.enterContext(mock.patch.object(_scouts, "resolve", resolve))
+        self.enterContext(mock.patch.object(loop, "sock_connect", connect))
+        self.enterContext(mock.patch.object(loop, "create_connection", attach))
+
+    def start(self, *addresses: str) -> holdfast.AsyncClient:
+        client = holdfast.AsyncClient(list(addresses))
+        self.addAsyncCleanup(client.close)
+        return client
+
+
+class Redirect(NetworkTest):
+    def cluster(self, ours: str, theirs: str) -> tuple[Server, Server]:
+        self.servers = {"10.0.0.1": Server("n1", "a", ours, "n2.test:7620"), "10.0.0.2": Server("n2", "b", theirs)}
+        return self.servers["10.0.0.1"], self.servers["10.0.0.2"]
+
+    async def assert_refused(self, client: holdfast.AsyncClient, target: Server) -> None:
+        reason = "n2.test:7620.* cluster ID is theirs.* ours"
+        with self.assertLogs("holdfast", "WARNING") as logs, self.assertRaisesRegex(holdfast.NoActiveError, reason):
+            await client.lock("jobs").acquire(wait=1)
+        self.assertEqual(len(logs.output), 1, logs.output)
+        self.assertRegex(logs.output[0], reason)
+        self.assertEqual(target.requests("ARE"), [])
+
+    async def test_another_cluster_is_refused_until_the_ids_agree(self) -> None:
+        standby, target = self.cluster("ours", "theirs")
+        client = self.start("n1.test:7620")
+        await self.assert_refused(client, target)
+        standby.report("theirs")
+        self.assertTrue(await client.lock("jobs").acquire(wait=1))
+
+    async def test_equal_or_missing_ids_are_accepted(self) -> None:
+        for ids in (("ours", "ours"), ("", "theirs"), ("ours", ""), ("", "")):
+            with self.subTest(ids=ids):
+                self.cluster(*ids)
+                self.assertTrue(await self.start("n1.test:7620").lock("jobs").acquire(wait=1))
+
+    async def test_a_configured_address_is_accepted(self) -> None:
+        _, target = self.cluster("ours", "theirs")
+        target.redirect = ""
+        client = self.start("n1.test:7620", "n2.test:7620")
+        asyncio.get_running_loop().call_later(1, setattr, target, "redirect", None)
+        self.assertTrue(await client.lock("jobs").acquire(wait=2))
+        self.assertEqual(len(target.links), 1)
+
+    async def test_an_open_connection_is_checked_too(self) -> None:
+        for how, redirect, nodes in (("followed", "n2.test:7620", ""), ("discovered", "", "n2=n2.test:7620#b")):
+            with self.subTest(how):
+                standby, target = self.cluster("theirs", "theirs")
+                standby.redirect, target.redirect = redirect, ""
+                client = self.start("n1.test:7620")
+                ready = asyncio.create_task(client.ready())
+                await asyncio.sleep(0.01)
+                standby.report("theirs", nodes)
+                await asyncio.sleep(1)
+                ready.cancel()
+                await asyncio.sleep(1)
+                self.assertEqual(len(target.links), 1)
+                standby.report("ours")
+                standby.redirect, target.redirect = "n2.test:7620", None
+                standby.links[0].write("M\0", 0, b"", text("n2.test:7620") + text("n2"))
+                await self.assert_refused(client, target)
+
+
+class DNSOutage(NetworkTest):
+    async def drop(self, first: Server, then: Server | None, cluster: str = "") -> holdfast.AsyncLock:
+        """Takes a lock from `first`, which reports `cluster`. Then DNS fails, and `then` has its IP address."""
+        self.names, self.servers, self.lookup_time = {"n1.test": "10.0.0.1"}, {"10.0.0.1": first}, 0
+        lock = self.start("n1.test:7620").lock("jobs", lease=9, auto_extend=True)
+        self.assertTrue(await lock.acquire())
+        if cluster:
+            first.report(cluster)
+        await asyncio.sleep(0.1)
+        self.names, self.servers = {}, {"10.0.0.1": then} if then else {}
+        first.cut_all()
+        return lock
+
+    async def test_the_last_address_is_reused(self) -> None:
+        for lookup_time in (0, 60):
+            for instance, cluster in (("a", ""), ("restarted", "ours")):
+                with self.subTest(lookup_time=lookup_time, instance=instance):
+                    lock = await self.drop(Server("n1", "a", "earlier"), Server("n1", instance, cluster), "ours")
+                    self.lookup_time = lookup_time
+                    await asyncio.sleep(20)
+                    self.assertTrue(lock.held)
+
+    async def test_another_server_there_is_refused(self) -> None:
+        for instance, ours, theirs in (("a", "ours", "theirs"), ("a", "", ""), ("", "", "")):
+            with self.subTest(instance=instance, ours=ours):
+                stranger = Server("n1", instance and "b", theirs)
+                lock = await self.drop(Server("n1", instance, ours), stranger)
+                await asyncio.sleep(20)
+                self.assertFalse(lock.held)
+                self.assertEqual(stranger.requests("ARE"), [])
+
+    async def test_a_slow_lookup_is_still_used(self) -> None:
+        for old in (None, Server("n1", "b", "theirs")):
+            with self.subTest(hangs=old is None):
+                lock = await self.drop(Server("n1", "a", "ours"), old)
+                self.names, self.lookup_time = {"n1.test": "10.0.0.9"}, 1
+                self.servers["10.0.0.9"] = Server("n1", "c", "rebuilt")
+                await asyncio.sleep(20)
+                self.assertTrue(lock.held)
+
+    async def test_the_memory_is_limited(self) -> None:
+        remembered = Remembered()
+        for n in (*range(MAX_REMEMBERED), 0, MAX_REMEMBERED):
+            remembered.add(f"n{n}.test:7620", "10.0.0.1", Identity("ours", "a"))
+        self.assertEqual([n for n in range(MAX_REMEMBERED + 1) if not remembered.get(f"n{n}.test:7620")], [1])
+
+
+if __name__ == "__main__":
+    unittest.main()
