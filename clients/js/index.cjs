@@ -989,18 +989,21 @@ var Connection = class {
    * @param {import("node:net").Socket} made.socket
    * @param {import("./wire.js").ReplyReader} made.reader
    * @param {Reply} made.welcome
+   * @param {import("./identity.js").Identity} made.identity
    * @param {number} made.sent when the hello was
    * @param {string} made.authToken as sent in the hello
    * @param {string} made.address
    * @param {import("./options.js").Settings} settings
    */
-  constructor({ socket, reader, welcome, sent, authToken, address }, settings) {
+  constructor({ socket, reader, welcome, identity, sent, authToken, address }, settings) {
     this.#socket = socket;
     this.#reader = reader;
     this.#settings = settings;
     this.#authToken = authToken;
     this.welcome = welcome;
+    this.identity = identity;
     this.address = address;
+    this.ip = socket.remoteAddress;
     this.name = welcome.node || address;
     const { features = 0, graceMs = 0 } = welcome;
     this.hasOptions = (features & FEATURE_OPTIONS) !== 0;
@@ -1052,6 +1055,7 @@ var Connection = class {
       this.binding = new Binding(this);
     }
     if (reply.status === "") {
+      if (reply.op === "N") this.identity.cluster = reply.cluster;
       if (reply.op === "P") this.send({ op: "P", flags: ECHO }, () => {
       });
       else this.#events.pushed(reply);
@@ -1230,12 +1234,24 @@ function isService({ op, status, code }) {
   return "ARE".includes(op) && (status === "X" ? code === NOT_ALLOWED : status !== "M");
 }
 
+// clients/js/src/identity.js
+function identityOf({ cluster, http = "" }) {
+  return { cluster, instance: /#([^#]+)$/.exec(http)?.[1] };
+}
+function matches({ cluster, instance }, found) {
+  return !!cluster && found.cluster === cluster || !!instance && found.instance === instance;
+}
+function redirectRefusal(source, target) {
+  if (!source.cluster || !target.cluster || source.cluster === target.cluster) return "";
+  return `it belongs to another cluster: its cluster ID is ${target.cluster}, and the redirecting node's is ${source.cluster}`;
+}
+
 // clients/js/src/dial.js
 var CONNECT_TIMEOUT_MS = 5e3;
 var IDLE_DIAL_MS = 1500;
 var HTTP_PORT = "HTTP_PORT";
 var SOFTWARE = "holdfast-js/0.2.2";
-function dial(address, settings, onSocket, isIdle) {
+function dial(address, settings, { onSocket, onResolved, isIdle, refusal }) {
   return new Promise((resolve, reject) => {
     const socket = open(address, settings);
     const reader = new ReplyReader();
@@ -1258,6 +1274,7 @@ function dial(address, settings, onSocket, isIdle) {
     after(IDLE_DIAL_MS, giveUpIfIdle);
     socket.unref();
     socket.once("connect", () => socket.unref());
+    socket.once("lookup", (error) => error || onResolved?.());
     socket.setNoDelay(true);
     socket.setKeepAlive(true, settings.pingIntervalMs);
     socket.once(settings.tls ? "secureConnect" : "connect", () => {
@@ -1279,10 +1296,13 @@ function dial(address, settings, onSocket, isIdle) {
         reader.push(chunk);
         const welcome = reader.next();
         if (!welcome) return;
-        checkWelcome(welcome, address);
+        checkWelcome(welcome);
+        const identity = identityOf(welcome);
+        const reason = refusal(identity);
+        if (reason) throw new Error(reason);
         stopWaiting();
         socket.off("data", onData).off("close", onClose);
-        resolve(new Connection({ socket, reader, welcome, sent, authToken, address: address.name }, settings));
+        resolve(new Connection({ socket, reader, welcome, identity, sent, authToken, address: address.name }, settings));
       } catch (error) {
         fail(httpError(chunk.toString()) ?? error);
       }
@@ -1305,16 +1325,52 @@ function explained(error) {
   if (error.code !== "ERR_SSL_WRONG_VERSION_NUMBER") return error;
   return new Error("this port does not speak TLS", { cause: error });
 }
-function checkWelcome(reply, { instance, cluster }) {
+function checkWelcome(reply) {
   if (reply.status === "X") throw serverError(reply);
   if (reply.op !== "H") throw new Error(`answered ${reply.op}${reply.status} before its welcome`);
   if (reply.version !== VERSION) {
     throw new Error(`the node speaks protocol version ${reply.version}, this client ${VERSION}`);
   }
-  const sameCluster = cluster && reply.cluster === cluster;
-  if (instance && !sameCluster && !reply.http?.endsWith(`#${instance}`)) {
-    throw new Error("not a node of the cluster that reported this address");
-  }
+}
+
+// clients/js/src/redial.js
+var SLOW_LOOKUP_MS = 250;
+async function redial(address, last, settings, hooks) {
+  const abort = { name() {
+  }, last() {
+  } };
+  let wanted = true;
+  const dropLast = (reason) => {
+    wanted = false;
+    abort.last(reason);
+  };
+  const resolved = () => dropLast(new Error("the name was resolved"));
+  hooks.onSocket((reason) => {
+    dropLast(reason);
+    abort.name(reason);
+  });
+  const byName = dial(address, settings, {
+    ...hooks,
+    onSocket: (end) => abort.name = end,
+    onResolved: resolved
+  });
+  let cancel = () => {
+  };
+  const due = new Promise((resolve) => {
+    cancel = after(SLOW_LOOKUP_MS, () => resolve(void 0));
+    byName.then(resolved, resolve);
+  });
+  const byLast = due.then(() => !wanted ? byName : dial({ ...address, ip: last.ip }, settings, {
+    ...hooks,
+    onSocket: (end) => abort.last = end,
+    refusal: (found) => hooks.refusal(found) || (matches(last.identity, found) ? "" : "not a node of the cluster that was last seen here")
+  }).then((connection) => {
+    abort.last = () => {
+    };
+    abort.name(new Error("the last address has answered"));
+    return connection;
+  }));
+  return Promise.any([byName, byLast]).catch(() => byName).finally(cancel);
 }
 
 // clients/js/src/succession.js
@@ -1346,6 +1402,12 @@ var Member = class {
   error = null;
   /** When the address was last dialled, by this member or a scout. */
   dialledAt = 0;
+  /**
+   * Of the node whose redirect leads here.
+   *
+   * @type {import("./identity.js").Identity | null}
+   */
+  redirector = null;
   #roster;
   #settings;
   #wanted = false;
@@ -1387,7 +1449,8 @@ var Member = class {
     this.#wanted = false;
     this.dialledAt = now();
     try {
-      const connection = await dial(this.address, this.#settings, (abort) => this.#abort = abort, this.#roster.isIdle);
+      const connection = await this.#dial();
+      this.#roster.remembered.add(this.address, connection.ip, connection.identity);
       if (this.scout && !this.address.ip && this.#roster.connections().some(({ name }) => name === connection.name)) {
         const duplicate = new Error("this node is connected already");
         connection.end(duplicate);
@@ -1416,6 +1479,17 @@ var Member = class {
       );
       return false;
     }
+  }
+  #dial() {
+    const hooks = { onSocket: (abort) => this.#abort = abort, isIdle: this.#roster.isIdle, refusal: (found) => this.#refusal(found) };
+    const last = this.address.ip ? void 0 : this.#roster.remembered.get(this.address);
+    return last ? redial(this.address, last, this.#settings, hooks) : dial(this.address, this.#settings, hooks);
+  }
+  /** @param {import("./identity.js").Identity} found */
+  #refusal(found) {
+    const reason = this.redirector && redirectRefusal(this.redirector, found);
+    if (reason) return reason;
+    return this.address.instance && !matches(this.address, found) ? "not a node of the cluster that reported this address" : "";
   }
   /**
    * Pauses so that the clients that lost a node at one moment do not come back at one moment: a random part of half the
@@ -1463,9 +1537,37 @@ var Member = class {
   }
 };
 
+// clients/js/src/remembered.js
+var import_node_net2 = __toESM(require("node:net"), 1);
+var MAX_REMEMBERED = 128;
+var Remembered = class {
+  /** @type {Map<string, LastAddress>} */
+  #entries = /* @__PURE__ */ new Map();
+  /**
+   * @param {Address} address
+   * @param {string | undefined} ip
+   * @param {Identity} identity
+   */
+  add({ host, name }, ip, identity) {
+    if (!ip || import_node_net2.default.isIP(host)) return;
+    this.#entries.delete(name);
+    this.#entries.set(name, { ip, identity });
+    if (this.#entries.size > MAX_REMEMBERED) this.#entries.delete([...this.#entries.keys()][0]);
+  }
+  /**
+   * Returns nothing for a node without IDs, which could not be told from another server.
+   *
+   * @param {Address} address
+   */
+  get({ name }) {
+    const last = this.#entries.get(name);
+    return last?.identity.cluster || last?.identity.instance ? last : void 0;
+  }
+};
+
 // clients/js/src/scouts.js
 var import_node_dns = __toESM(require("node:dns"), 1);
-var import_node_net2 = __toESM(require("node:net"), 1);
+var import_node_net3 = __toESM(require("node:net"), 1);
 var MAX_SCOUTS = 24;
 var MAX_NODES = 8;
 var LOOKUP_EVERY_MS = 1e3;
@@ -1509,7 +1611,7 @@ var Scouts = class {
     const initial = this.#lookedUpAt === -Infinity;
     this.#lookedUpAt = now();
     for (const address of this.#settings.addresses) {
-      if (!import_node_net2.default.isIP(address.host) && !this.#resolving.has(address)) this.#dialName(address, initial);
+      if (!import_node_net3.default.isIP(address.host) && !this.#resolving.has(address)) this.#dialName(address, initial);
     }
   }
   /**
@@ -1727,6 +1829,7 @@ var Roster = class {
   active = "";
   /** Attempts to connect that failed. */
   failures = 0;
+  remembered = new Remembered();
   search = new Search(this);
   #settings;
   #events;
@@ -1746,6 +1849,12 @@ var Roster = class {
    * @type {{address: string, node: string} | null}
    */
   #redirect = null;
+  /**
+   * The redirect target that last failed and why, until a node is active.
+   *
+   * @type {{address: string, reason: string} | null}
+   */
+  #redirectFailure = null;
   /** @type {Set<() => void>} */
   #watchers = /* @__PURE__ */ new Set();
   /**
@@ -1869,7 +1978,8 @@ var Roster = class {
     });
     const to = this.#redirect;
     if (to && !this.#find(to.address, to.node)?.connection) {
-      texts.push(`redirected to node "${to.node}" at ${to.address}, which was not reached: if that node is running, add an address of it that this machine can reach, or set HOLDFAST_NATIVE_STANDBY=forward on the nodes`);
+      const why = this.#redirectFailure?.address === to.address ? ` (${this.#redirectFailure.reason})` : "";
+      texts.push(`redirected to node "${to.node}" at ${to.address}, which was not reached${why}: if that node is running, add an address of it that this machine can reach, or set HOLDFAST_NATIVE_STANDBY=forward on the nodes`);
     }
     return [...new Set(texts)].join("; ");
   }
@@ -1899,7 +2009,7 @@ var Roster = class {
       this.#hops = 0;
       this.#setActive(name);
     } else if (this.active === "" && welcome.active) {
-      this.#leadTo(welcome.active, welcome.activeNode ?? "");
+      this.#leadTo(connection, welcome.active, welcome.activeNode ?? "");
     }
     this.#relist();
     this.tellChange();
@@ -1947,7 +2057,17 @@ var Roster = class {
       this.#remove(member);
       if (!member.scout) this.#shunned.set(member.address.name, now() + MIN_REDIAL_MS);
     }
+    if (member.redirector) this.#redirectFailed(member.address.name, messageOf(error));
     this.tellChange();
+  }
+  /**
+   * @param {string} address
+   * @param {string} reason
+   */
+  #redirectFailed(address, reason) {
+    if (this.closed || this.#redirectFailure?.address === address && this.#redirectFailure.reason === reason) return;
+    this.#redirectFailure = { address, reason };
+    this.#events.tell("warning", new HoldfastError("NO_ACTIVE", `cannot follow a redirect to ${address}: ${reason}`));
   }
   /**
    * @param {Connection} connection
@@ -1978,7 +2098,7 @@ var Roster = class {
     }
     this.scouts.recordNamedActive(node, this.#configured().every((member) => member.node !== node), this.#lostActiveAt);
     this.#redirect = null;
-    if (this.active === "" && address !== "") this.#leadTo(address, node);
+    if (this.active === "" && address !== "") this.#leadTo(connection, address, node);
     this.#relist();
     this.#events.adrift(connection);
   }
@@ -2006,7 +2126,7 @@ var Roster = class {
   #setActive(name) {
     const changed = name !== this.active;
     this.active = name;
-    this.#redirect = null;
+    this.#redirect = this.#redirectFailure = null;
     for (const connection of this.connections()) if (connection.name === name) connection.standby = false;
     if (changed) this.#events.tell("active", { node: name });
   }
@@ -2022,20 +2142,48 @@ var Roster = class {
    * Makes the node at `address`, called `node`, the active if it is connected. Otherwise dials both that address and the one
    * where the node was last seen: the first may be meant for another network, or the node may have moved.
    *
+   * @param {Connection} source of the redirect
    * @param {string} address
    * @param {string} node
    */
-  #leadTo(address, node) {
+  #leadTo(source, address, node) {
     this.#redirect = { address, node };
+    this.#checkTargets(source, address, node);
     const member = this.#find(address, node);
     if (!member?.connection) {
       member?.want();
-      return this.#follow(address);
+      return this.#follow(source, address);
     }
     if (this.#hops === MAX_HOPS) return;
     this.#hops++;
     this.search.lost = false;
     this.#setActive(member.connection.name);
+  }
+  /**
+   * Refuses another cluster on the connections that a redirect would reuse, open or being dialled. Configured addresses are
+   * the user's choice.
+   *
+   * @param {Connection} source
+   * @param {string} address
+   * @param {string} node
+   */
+  #checkTargets({ identity }, address, node) {
+    for (const member of this.#leadingTo(address, node)) {
+      if (this.#settings.addresses.some(({ name }) => name === member.address.name)) continue;
+      const { connection } = member;
+      if (!connection && identity.cluster) member.redirector = identity;
+      const reason = connection && redirectRefusal(identity, connection.identity);
+      if (!reason) continue;
+      connection.end(new Error(reason));
+      this.#redirectFailed(member.address.name, reason);
+    }
+  }
+  /**
+   * @param {string} address
+   * @param {string} node
+   */
+  #leadingTo(address, node) {
+    return this.#members.filter((member) => node !== "" && member.node === node || member.address.name === address);
   }
   /**
    * Of several ways to a node one that is connected is the best, then a configured one: the address that a node names may
@@ -2046,15 +2194,20 @@ var Roster = class {
    */
   #find(address, node) {
     const rank = (member) => (member.connection ? 2 : 0) + (member.followed ? 0 : 1);
-    return this.#members.filter((member) => node !== "" && member.node === node || member.address.name === address).sort((a, b) => rank(b) - rank(a))[0];
+    return this.#leadingTo(address, node).sort((a, b) => rank(b) - rank(a))[0];
   }
-  /** @param {string} name */
-  #follow(name) {
+  /**
+   * @param {Connection} source
+   * @param {string} name
+   */
+  #follow(source, name) {
     const address = parseAddress(name);
     const full = this.#members.filter(({ followed, scout }) => followed && !scout).length >= MAX_FOLLOWED;
     if (!address || full || !this.mayDial(address)) return;
     if ((this.#shunned.get(address.name) ?? 0) > now()) return;
-    this.add(new Member(this, address, this.#settings, { followed: true }));
+    const member = new Member(this, address, this.#settings, { followed: true });
+    member.redirector = source.identity;
+    this.add(member);
   }
   /** @param {Member} member */
   #remove(member) {
@@ -3420,7 +3573,7 @@ function linger(call, ms) {
 
 // clients/js/src/env.js
 var import_node_fs = require("node:fs");
-var import_node_net3 = __toESM(require("node:net"), 1);
+var import_node_net4 = __toESM(require("node:net"), 1);
 var import_node_path2 = require("node:path");
 var import_node_tls2 = __toESM(require("node:tls"), 1);
 var LOOPBACK = "127.0.0.1";
@@ -3445,12 +3598,12 @@ function readAddresses2(env) {
 function readAddress(entry) {
   const bad = (problem) => invalid("HOLDFAST_ADDRS", `${JSON.stringify(entry)} ${problem}`);
   let text = entry.replace(/^tcp:\/\//, "").replace(/^:?(\d+)$/, `${LOOPBACK}:$1`);
-  if (import_node_net3.default.isIP(text) === 6) {
-    if (import_node_net3.default.isIP(text.replace(/:\d+$/, "")) && /:\d+$/.test(text)) throw bad("is ambiguous: write [IPv6]:PORT");
+  if (import_node_net4.default.isIP(text) === 6) {
+    if (import_node_net4.default.isIP(text.replace(/:\d+$/, "")) && /:\d+$/.test(text)) throw bad("is ambiguous: write [IPv6]:PORT");
     text = `[${text}]`;
   }
   const address = parseAddress(text, DEFAULT_PORT);
-  if (!address || !(import_node_net3.default.isIP(address.host) || /^[\w.-]+$/.test(address.host))) throw bad("is not HOST:PORT, HOST or PORT");
+  if (!address || !(import_node_net4.default.isIP(address.host) || /^[\w.-]+$/.test(address.host))) throw bad("is not HOST:PORT, HOST or PORT");
   return address.name;
 }
 function readAuthOptions(env) {
@@ -3487,7 +3640,7 @@ function readTls(env, given) {
   if (caFile) options.ca ??= readCa(caFile);
   if (!options.cert && !options.key && !options.pfx) Object.assign(options, readKeyPair(env));
   if (name && options.servername === void 0) {
-    if (!import_node_net3.default.isIP(name)) options.servername = name;
+    if (!import_node_net4.default.isIP(name)) options.servername = name;
     else options.checkServerIdentity ??= (_, cert) => import_node_tls2.default.checkServerIdentity(name, cert);
   }
   return given || readSwitch(env.HOLDFAST_TLS) || Object.keys(options).length > 0 ? options : false;

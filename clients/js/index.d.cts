@@ -269,7 +269,7 @@ export interface ClientEvents {
   lost: HoldfastError;
   /** A lock that nobody wants any more could not be given back: its lease will end it. */
   abandoned: Error;
-  /** A follower waits because the active node is too old for it. */
+  /** A follower waits because the active node is too old for it, or the target of a redirect failed or was refused. */
   warning: HoldfastError;
 }
 

@@ -109,18 +109,22 @@ export class Connection {
    * @param {import("node:net").Socket} made.socket
    * @param {import("./wire.js").ReplyReader} made.reader
    * @param {Reply} made.welcome
+   * @param {import("./identity.js").Identity} made.identity
    * @param {number} made.sent when the hello was
    * @param {string} made.authToken as sent in the hello
    * @param {string} made.address
    * @param {import("./options.js").Settings} settings
    */
-  constructor({ socket, reader, welcome, sent, authToken, address }, settings) {
+  constructor({ socket, reader, welcome, identity, sent, authToken, address }, settings) {
     this.#socket = socket;
     this.#reader = reader;
     this.#settings = settings;
     this.#authToken = authToken;
     this.welcome = welcome;
+    /** As the node last reported it on this connection. */
+    this.identity = identity;
     this.address = address;
+    this.ip = socket.remoteAddress;
     /** What tells nodes apart: a node may have several addresses. */
     this.name = welcome.node || address;
     const { features = 0, graceMs = 0 } = welcome;
@@ -175,6 +179,7 @@ export class Connection {
       this.binding = new Binding(this);
     }
     if (reply.status === "") {
+      if (reply.op === "N") this.identity.cluster = reply.cluster;
       if (reply.op === "P") this.send({ op: "P", flags: ECHO }, () => {});
       else this.#events.pushed(reply);
       return;

@@ -3,6 +3,7 @@ import tls from "node:tls";
 import { after, now } from "./clock.js";
 import { Connection } from "./connection.js";
 import { serverError } from "./errors.js";
+import { identityOf } from "./identity.js";
 import { ANSWERS_CHALLENGES, encodeRequest, EPOCHS, HELLO_ID, LIST_NODES, ReplyReader, VERSION } from "./wire.js";
 
 /** Bounds dialling, the TLS handshake and the hello together. */
@@ -17,15 +18,22 @@ export const HTTP_PORT = "HTTP_PORT";
 const SOFTWARE = "holdfast-js/0.2.2"; // tools/version.sh writes the version
 
 /**
+ * @typedef {object} Hooks
+ * @property {(abort: (reason: Error) => void) => void} onSocket is given what ends the attempt
+ * @property {() => void} [onResolved] the lookup of the name has succeeded
+ * @property {() => boolean} isIdle
+ * @property {(found: import("./identity.js").Identity) => string} refusal why the node that sent the welcome is refused, or ""
+ */
+
+/**
  * Opens a socket and says hello.
  *
  * @param {import("./options.js").Address} address
  * @param {import("./options.js").Settings} settings
- * @param {(abort: (reason: Error) => void) => void} onSocket is given what ends the attempt
- * @param {() => boolean} isIdle
+ * @param {Hooks} hooks
  * @returns {Promise<Connection>}
  */
-export function dial(address, settings, onSocket, isIdle) {
+export function dial(address, settings, { onSocket, onResolved, isIdle, refusal }) {
   return new Promise((resolve, reject) => {
     const socket = open(address, settings);
     const reader = new ReplyReader();
@@ -50,6 +58,7 @@ export function dial(address, settings, onSocket, isIdle) {
 
     socket.unref(); // what keeps the process alive is a call under way: see core.js
     socket.once("connect", () => socket.unref()); // for each further address of a name Node makes a new, referenced handle
+    socket.once("lookup", (error) => error || onResolved?.());
     socket.setNoDelay(true);
     socket.setKeepAlive(true, settings.pingIntervalMs);
     socket.once(settings.tls ? "secureConnect" : "connect", () => {
@@ -67,10 +76,13 @@ export function dial(address, settings, onSocket, isIdle) {
         reader.push(chunk);
         const welcome = reader.next();
         if (!welcome) return;
-        checkWelcome(welcome, address);
+        checkWelcome(welcome);
+        const identity = identityOf(welcome);
+        const reason = refusal(identity);
+        if (reason) throw new Error(reason);
         stopWaiting();
         socket.off("data", onData).off("close", onClose); // a late error is followed by a close, which counts then
-        resolve(new Connection({ socket, reader, welcome, sent, authToken, address: address.name }, settings));
+        resolve(new Connection({ socket, reader, welcome, identity, sent, authToken, address: address.name }, settings));
       } catch (error) {
         fail(httpError(chunk.toString()) ?? error);
       }
@@ -109,18 +121,11 @@ function explained(error) {
   return new Error("this port does not speak TLS", { cause: error }); // OpenSSL names the line of its source
 }
 
-/**
- * @param {import("./wire.js").Reply} reply
- * @param {import("./options.js").Address} address
- */
-function checkWelcome(reply, { instance, cluster }) {
+/** @param {import("./wire.js").Reply} reply */
+function checkWelcome(reply) {
   if (reply.status === "X") throw serverError(reply);
   if (reply.op !== "H") throw new Error(`answered ${reply.op}${reply.status} before its welcome`);
   if (reply.version !== VERSION) {
     throw new Error(`the node speaks protocol version ${reply.version}, this client ${VERSION}`);
-  }
-  const sameCluster = cluster && reply.cluster === cluster;
-  if (instance && !sameCluster && !reply.http?.endsWith(`#${instance}`)) {
-    throw new Error("not a node of the cluster that reported this address");
   }
 }

@@ -1,5 +1,7 @@
 import { after, now } from "./clock.js";
 import { dial } from "./dial.js";
+import { matches, redirectRefusal } from "./identity.js";
+import { redial } from "./redial.js";
 import { seekSuccessor } from "./succession.js";
 
 /**
@@ -22,6 +24,12 @@ export class Member {
   error = null;
   /** When the address was last dialled, by this member or a scout. */
   dialledAt = 0;
+  /**
+   * Of the node whose redirect leads here.
+   *
+   * @type {import("./identity.js").Identity | null}
+   */
+  redirector = null;
 
   #roster;
   #settings;
@@ -64,7 +72,8 @@ export class Member {
     this.#wanted = false;
     this.dialledAt = now();
     try {
-      const connection = await dial(this.address, this.#settings, (abort) => (this.#abort = abort), this.#roster.isIdle);
+      const connection = await this.#dial();
+      this.#roster.remembered.add(this.address, connection.ip, connection.identity);
       if (this.scout && !this.address.ip && this.#roster.connections().some(({ name }) => name === connection.name)) {
         const duplicate = new Error("this node is connected already");
         connection.end(duplicate);
@@ -89,6 +98,20 @@ export class Member {
       this.#roster.unreachable(this, /** @type {Error} */ (error));
       return false;
     }
+  }
+
+  #dial() {
+    /** @type {import("./dial.js").Hooks} */
+    const hooks = { onSocket: (abort) => (this.#abort = abort), isIdle: this.#roster.isIdle, refusal: (found) => this.#refusal(found) };
+    const last = this.address.ip ? undefined : this.#roster.remembered.get(this.address);
+    return last ? redial(this.address, last, this.#settings, hooks) : dial(this.address, this.#settings, hooks);
+  }
+
+  /** @param {import("./identity.js").Identity} found */
+  #refusal(found) {
+    const reason = this.redirector && redirectRefusal(this.redirector, found);
+    if (reason) return reason;
+    return this.address.instance && !matches(this.address, found) ? "not a node of the cluster that reported this address" : "";
   }
 
   /**

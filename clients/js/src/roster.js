@@ -1,7 +1,10 @@
 import { now } from "./clock.js";
 import { HTTP_PORT } from "./dial.js";
+import { HoldfastError } from "./errors.js";
+import { redirectRefusal } from "./identity.js";
 import { Member, MIN_REDIAL_MS } from "./member.js";
 import { parseAddress } from "./options.js";
+import { Remembered } from "./remembered.js";
 import { Scouts } from "./scouts.js";
 import { Search } from "./search.js";
 
@@ -27,6 +30,7 @@ export class Roster {
   active = "";
   /** Attempts to connect that failed. */
   failures = 0;
+  remembered = new Remembered();
   search = new Search(this);
 
   #settings;
@@ -46,6 +50,12 @@ export class Roster {
    * @type {{address: string, node: string} | null}
    */
   #redirect = null;
+  /**
+   * The redirect target that last failed and why, until a node is active.
+   *
+   * @type {{address: string, reason: string} | null}
+   */
+  #redirectFailure = null;
   /** @type {Set<() => void>} */
   #watchers = new Set();
   /**
@@ -181,8 +191,9 @@ export class Roster {
     });
     const to = this.#redirect;
     if (to && !this.#find(to.address, to.node)?.connection) {
-      texts.push(`redirected to node "${to.node}" at ${to.address}, which was not reached: if that node is running, add an address ` +
-        "of it that this machine can reach, or set HOLDFAST_NATIVE_STANDBY=forward on the nodes");
+      const why = this.#redirectFailure?.address === to.address ? ` (${this.#redirectFailure.reason})` : "";
+      texts.push(`redirected to node "${to.node}" at ${to.address}, which was not reached${why}: if that node is running, add an ` +
+        "address of it that this machine can reach, or set HOLDFAST_NATIVE_STANDBY=forward on the nodes");
     }
     return [...new Set(texts)].join("; ");
   }
@@ -216,7 +227,7 @@ export class Roster {
       this.#hops = 0;
       this.#setActive(name);
     } else if (this.active === "" && welcome.active) {
-      this.#leadTo(welcome.active, welcome.activeNode ?? "");
+      this.#leadTo(connection, welcome.active, welcome.activeNode ?? "");
     }
     this.#relist();
     this.tellChange();
@@ -264,7 +275,18 @@ export class Roster {
       this.#remove(member);
       if (!member.scout) this.#shunned.set(member.address.name, now() + MIN_REDIAL_MS);
     }
+    if (member.redirector) this.#redirectFailed(member.address.name, messageOf(error));
     this.tellChange();
+  }
+
+  /**
+   * @param {string} address
+   * @param {string} reason
+   */
+  #redirectFailed(address, reason) {
+    if (this.closed || (this.#redirectFailure?.address === address && this.#redirectFailure.reason === reason)) return;
+    this.#redirectFailure = { address, reason };
+    this.#events.tell("warning", new HoldfastError("NO_ACTIVE", `cannot follow a redirect to ${address}: ${reason}`));
   }
 
   /**
@@ -298,7 +320,7 @@ export class Roster {
     }
     this.scouts.recordNamedActive(node, this.#configured().every((member) => member.node !== node), this.#lostActiveAt);
     this.#redirect = null;
-    if (this.active === "" && address !== "") this.#leadTo(address, node);
+    if (this.active === "" && address !== "") this.#leadTo(connection, address, node);
     this.#relist();
     this.#events.adrift(connection);
   }
@@ -329,7 +351,7 @@ export class Roster {
   #setActive(name) {
     const changed = name !== this.active;
     this.active = name;
-    this.#redirect = null;
+    this.#redirect = this.#redirectFailure = null;
     for (const connection of this.connections()) if (connection.name === name) connection.standby = false;
     if (changed) this.#events.tell("active", { node: name });
   }
@@ -348,20 +370,50 @@ export class Roster {
    * Makes the node at `address`, called `node`, the active if it is connected. Otherwise dials both that address and the one
    * where the node was last seen: the first may be meant for another network, or the node may have moved.
    *
+   * @param {Connection} source of the redirect
    * @param {string} address
    * @param {string} node
    */
-  #leadTo(address, node) {
+  #leadTo(source, address, node) {
     this.#redirect = { address, node };
+    this.#checkTargets(source, address, node);
     const member = this.#find(address, node);
     if (!member?.connection) {
       member?.want();
-      return this.#follow(address);
+      return this.#follow(source, address);
     }
     if (this.#hops === MAX_HOPS) return;
     this.#hops++;
     this.search.lost = false;
     this.#setActive(member.connection.name);
+  }
+
+  /**
+   * Refuses another cluster on the connections that a redirect would reuse, open or being dialled. Configured addresses are
+   * the user's choice.
+   *
+   * @param {Connection} source
+   * @param {string} address
+   * @param {string} node
+   */
+  #checkTargets({ identity }, address, node) {
+    for (const member of this.#leadingTo(address, node)) {
+      if (this.#settings.addresses.some(({ name }) => name === member.address.name)) continue;
+      const { connection } = member;
+      if (!connection && identity.cluster) member.redirector = identity;
+      const reason = connection && redirectRefusal(identity, connection.identity);
+      if (!reason) continue;
+      connection.end(new Error(reason));
+      this.#redirectFailed(member.address.name, reason);
+    }
+  }
+
+  /**
+   * @param {string} address
+   * @param {string} node
+   */
+  #leadingTo(address, node) {
+    return this.#members.filter((member) => (node !== "" && member.node === node) || member.address.name === address);
   }
 
   /**
@@ -374,18 +426,21 @@ export class Roster {
   #find(address, node) {
     /** @param {Member} member */
     const rank = (member) => (member.connection ? 2 : 0) + (member.followed ? 0 : 1);
-    return this.#members
-      .filter((member) => (node !== "" && member.node === node) || member.address.name === address)
-      .sort((a, b) => rank(b) - rank(a))[0];
+    return this.#leadingTo(address, node).sort((a, b) => rank(b) - rank(a))[0];
   }
 
-  /** @param {string} name */
-  #follow(name) {
+  /**
+   * @param {Connection} source
+   * @param {string} name
+   */
+  #follow(source, name) {
     const address = parseAddress(name);
     const full = this.#members.filter(({ followed, scout }) => followed && !scout).length >= MAX_FOLLOWED;
     if (!address || full || !this.mayDial(address)) return;
     if ((this.#shunned.get(address.name) ?? 0) > now()) return;
-    this.add(new Member(this, address, this.#settings, { followed: true }));
+    const member = new Member(this, address, this.#settings, { followed: true });
+    member.redirector = source.identity;
+    this.add(member);
   }
 
   /** @param {Member} member */

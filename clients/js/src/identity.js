@@ -1,0 +1,36 @@
+// The IDs that tell a node of the cluster from another server at its address.
+
+/**
+ * @typedef {object} Identity
+ * @property {string} [cluster] as last reported; absent or empty = not stated
+ * @property {string} [instance] identifies the process; absent from older nodes
+ */
+
+/**
+ * @param {import("./wire.js").Reply} welcome
+ * @returns {Identity}
+ */
+export function identityOf({ cluster, http = "" }) {
+  return { cluster, instance: /#([^#]+)$/.exec(http)?.[1] };
+}
+
+/**
+ * Whether `found` is the known process, or another of its cluster.
+ *
+ * @param {Identity} known
+ * @param {Identity} found
+ */
+export function matches({ cluster, instance }, found) {
+  return (!!cluster && found.cluster === cluster) || (!!instance && found.instance === instance);
+}
+
+/**
+ * Why a redirect from `source` must not lead to `target`, or "" if it may.
+ *
+ * @param {Identity} source
+ * @param {Identity} target
+ */
+export function redirectRefusal(source, target) {
+  if (!source.cluster || !target.cluster || source.cluster === target.cluster) return "";
+  return `it belongs to another cluster: its cluster ID is ${target.cluster}, and the redirecting node's is ${source.cluster}`;
+}

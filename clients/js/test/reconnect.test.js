@@ -1,0 +1,184 @@
+// Which servers a client accepts after a redirect, and at an address that it reuses while DNS fails.
+
+import assert from "node:assert/strict";
+import dns from "node:dns";
+import net from "node:net";
+import { test } from "node:test";
+import { Client } from "../src/index.js";
+import { MAX_REMEMBERED, Remembered } from "../src/remembered.js";
+import { Link, SimulatedNode, simulate, sleep } from "./simulated.js";
+
+const texts = (...values) => Buffer.concat(values.flatMap((value) => [Buffer.from([0, value.length]), Buffer.from(value)]));
+
+/** An active node, or a standby if `redirect` has the address of n2. */
+class Server extends SimulatedNode {
+  constructor(name, instance, cluster, redirect = null) {
+    super(3, 5000, name);
+    Object.assign(this, { name, instance, cluster, redirect });
+  }
+
+  answer(request) {
+    const { name, instance, cluster, redirect } = this;
+    if (request.op === "H") new SimulatedNode(3, 5000, name, redirect === null ? "A" : "S", instance, cluster).answer(request);
+    else if ("ARE".includes(request.op) && redirect !== null) request.reply("M", texts(redirect, redirect && "n2"));
+    else super.answer(request);
+  }
+
+  report(cluster, nodes = "") {
+    this.cluster = cluster;
+    for (const link of this.links) link.respond("N\0", 0, "", texts(nodes, cluster));
+  }
+}
+
+/** A socket that connects only when it is told to. */
+class Socket extends Link {
+  emit(name, ...details) {
+    return name === "connect" && !this.node ? false : super.emit(name, ...details);
+  }
+}
+
+/** Simulates DNS and TCP. A connection to an IP address without a server hangs. */
+class Network {
+  names = { "n1.test": "10.0.0.1", "n2.test": "10.0.0.2" };
+  servers = {};
+  lookupMs = 1;
+  clients = [];
+
+  connect({ host }) {
+    const socket = new Socket(null);
+    const named = !net.isIP(host);
+    setTimeout(() => {
+      const ip = named ? this.names[host] : host;
+      if (socket.destroyed) return;
+      if (!ip) return socket.emit("error", new Error("no name server"));
+      if (named) socket.emit("lookup", null, ip);
+      if (!this.servers[ip]) return;
+      Object.assign(socket, { node: this.servers[ip], remoteAddress: ip });
+      socket.node.links.push(socket);
+      socket.emit("connect");
+    }, named ? this.lookupMs : 1);
+    return socket;
+  }
+
+  start(...addresses) {
+    return this.clients[this.clients.push(new Client(addresses)) - 1];
+  }
+
+  /** Starts a standby with the cluster ID `ours` that redirects to a server with the ID `theirs`. */
+  cluster(ours, theirs) {
+    this.servers = { "10.0.0.1": new Server("n1", "a", ours, "n2.test:7620"), "10.0.0.2": new Server("n2", "b", theirs) };
+    return Object.values(this.servers);
+  }
+
+  /** Takes a lock from `first`, which reports `cluster`. Then DNS fails, and `then` has its IP address. */
+  async drop(first, then, cluster) {
+    this.servers = { "10.0.0.1": first };
+    const lock = await this.start("n1.test").acquire("jobs", { leaseMs: 9000, autoExtend: true });
+    if (cluster) first.report(cluster);
+    await sleep(100);
+    this.names = {};
+    this.servers = { "10.0.0.1": then };
+    for (const link of first.links) link.destroy();
+    return lock;
+  }
+}
+
+const networkTest = (name, work) => test(name, (t) => simulate({}, async () => {
+  const network = new Network();
+  net.connect = (options) => network.connect(options);
+  t.mock.method(dns, "lookup", (host, options, done) => process.nextTick(done, null, [])); // for scouts
+  try {
+    await work(network);
+  } finally {
+    await Promise.all(network.clients.map((client) => client.close()));
+  }
+}));
+
+async function assertRefused(client, target) {
+  const message = /n2\.test:7620.* cluster ID is theirs.* ours/;
+  const warnings = [];
+  client.on("warning", (warning) => warnings.push(warning.message));
+  await assert.rejects(client.tryAcquire("jobs"), { code: "NO_ACTIVE", message });
+  assert.equal(warnings.length, 1);
+  assert.match(warnings[0], message);
+  assert.deepEqual(target.requests("ARE"), []);
+}
+
+networkTest("a redirect to another cluster is refused until the IDs agree", async (network) => {
+  const [standby, target] = network.cluster("ours", "theirs");
+  const client = network.start("n1.test");
+  await assertRefused(client, target);
+  standby.report("theirs");
+  assert.ok(await client.tryAcquire("jobs"));
+});
+
+for (const ids of [["ours", "ours"], ["", "theirs"], ["ours", ""], ["", ""]]) {
+  networkTest(`a redirect with the IDs ${JSON.stringify(ids)} is followed`, async (network) => {
+    network.cluster(...ids);
+    assert.ok(await network.start("n1.test").tryAcquire("jobs"));
+  });
+}
+
+networkTest("a redirect to a configured address is followed", async (network) => {
+  const [, target] = network.cluster("ours", "theirs");
+  target.redirect = "";
+  setTimeout(() => (target.redirect = null), 1000);
+  assert.ok(await network.start("n1.test", "n2.test").tryAcquire("jobs"));
+  assert.equal(target.links.length, 1);
+});
+
+for (const [how, redirect, nodes] of [["followed", "n2.test:7620", ""], ["discovered", "", "n2=n2.test:7620#b"]]) {
+  networkTest(`a redirect to an open connection that was ${how} is checked too`, async (network) => {
+    const [standby, target] = network.cluster("theirs", "theirs");
+    [standby.redirect, target.redirect] = [redirect, ""];
+    const client = network.start("n1.test");
+    await sleep(10);
+    standby.report("theirs", nodes);
+    await assert.rejects(client.tryAcquire("other"), { code: "NO_ACTIVE" });
+    await sleep(1000);
+    assert.equal(target.links.length, 1);
+    standby.report("ours");
+    [standby.redirect, target.redirect] = ["n2.test:7620", null];
+    standby.links[0].respond("M\0", 0, "", texts("n2.test:7620", "n2"));
+    const before = target.requests("ARE").length;
+    await assertRefused(client, { requests: (ops) => target.requests(ops).slice(before) });
+  });
+}
+
+for (const lookupMs of [1, 60_000]) {
+  for (const [instance, cluster] of [["a", ""], ["restarted", "ours"]]) {
+    networkTest(`the last address is reused if a lookup fails after ${lookupMs} ms, with instance ${instance}`, async (network) => {
+      const lock = await network.drop(new Server("n1", "a", "earlier"), new Server("n1", instance, cluster), "ours");
+      network.lookupMs = lookupMs;
+      await sleep(20_000);
+      assert.ok(lock.held);
+    });
+  }
+}
+
+for (const [instance, ours, theirs] of [["a", "ours", "theirs"], ["a", "", ""], ["", "", ""]]) {
+  networkTest(`another server at the last address is refused, with the IDs ${JSON.stringify([instance, ours])}`, async (network) => {
+    const stranger = new Server("n1", instance && "b", theirs);
+    const lock = await network.drop(new Server("n1", instance, ours), stranger);
+    await sleep(20_000);
+    assert.ok(!lock.held);
+    assert.deepEqual(stranger.requests("ARE"), []);
+  });
+}
+
+for (const [what, old] of [["hangs", undefined], ["is refused", new Server("n1", "b", "theirs")]]) {
+  networkTest(`a slow lookup is still used if the last address ${what}`, async (network) => {
+    const lock = await network.drop(new Server("n1", "a", "ours"), old);
+    Object.assign(network, { names: { "n1.test": "10.0.0.9" }, lookupMs: 1000 });
+    network.servers["10.0.0.9"] = new Server("n1", "c", "rebuilt");
+    await sleep(20_000);
+    assert.ok(lock.held);
+  });
+}
+
+test("the memory of addresses is limited", () => {
+  const remembered = new Remembered();
+  const addresses = Array.from({ length: MAX_REMEMBERED + 1 }, (_, n) => ({ host: "n1.test", name: `n1.test:${n}` }));
+  for (const address of [...addresses.slice(0, -1), addresses[0], addresses.at(-1)]) remembered.add(address, "10.0.0.1", { cluster: "ours" });
+  assert.deepEqual(addresses.filter((address) => !remembered.get(address)), [addresses[1]]);
+});
