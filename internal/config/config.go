@@ -93,7 +93,7 @@ type Config struct {
 	// Lowered to fit the file descriptor limit (ulimit -n).
 	MaxConnections count `split_words:"true" default:"50000" range:"1..1000000" desc:"Maximum number of connections on both ports together"`
 
-	// An IPv6 /64 counts as one address, as do all clients behind a proxy.
+	// An IPv6 /64 counts as one address, as do all clients behind a proxy that is not trusted.
 	MaxConnectionsPerAddress count `split_words:"true" default:"0" range:"0..1000000" desc:"Maximum number of connections from one IP address; 0 is unlimited"`
 
 	// Acquire, release, extend and cancel count; only acquires are refused. A repeat whose ticket holds or waits for the key is exempt. An IPv6 /64 counts as one address.

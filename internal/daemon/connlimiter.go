@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"net"
 	"net/netip"
 	"sync"
 
@@ -28,39 +27,50 @@ func newConnLimiter(limit, perAddress int) *connLimiter {
 // admit counts a new connection from remote, or returns the limit that it would exceed. The caller
 // must call release once, when the connection has closed.
 func (l *connLimiter) admit(remote netip.Addr) (release func(), reached node.Limit) {
-	remote = node.Network(remote)
+	releaseAddress, reached := l.admitAddress(remote)
+	if reached != 0 {
+		return nil, reached
+	}
+	releaseTotal, reached := l.admitTotal()
+	if reached != 0 {
+		releaseAddress()
+		return nil, reached
+	}
+	return func() { releaseAddress(); releaseTotal() }, 0
+}
+
+// admitTotal is admit for the limit on all connections only.
+func (l *connLimiter) admitTotal() (release func(), reached node.Limit) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch {
-	case l.maxPerAddress > 0 && l.openByAddress[remote] >= l.maxPerAddress:
-		return nil, node.LimitAddressConnections
-	case l.openTotal >= l.maxTotal:
+	if l.openTotal >= l.maxTotal {
 		return nil, node.LimitConnections
 	}
 	l.openTotal++
-	if l.maxPerAddress > 0 {
-		l.openByAddress[remote]++
-	}
-	return func() { l.release(remote) }, 0
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.openTotal--
+	}, 0
 }
 
-func (l *connLimiter) release(remote netip.Addr) {
+// admitAddress is admit for the limit per address only.
+func (l *connLimiter) admitAddress(remote netip.Addr) (release func(), reached node.Limit) {
+	if l.maxPerAddress == 0 {
+		return func() {}, 0
+	}
+	remote = node.Network(remote)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.openTotal--
-	if l.maxPerAddress == 0 {
-		return
+	if l.openByAddress[remote] >= l.maxPerAddress {
+		return nil, node.LimitAddressConnections
 	}
-	if l.openByAddress[remote]--; l.openByAddress[remote] == 0 {
-		delete(l.openByAddress, remote) // otherwise the map would grow with every address ever seen
-	}
-}
-
-// admitHTTP is admit for the HTTP port's listener.
-func (l *connLimiter) admitHTTP(remote net.Addr) (release func(), reached node.Limit) {
-	var addr netip.Addr
-	if tcp, isTCP := remote.(*net.TCPAddr); isTCP {
-		addr = tcp.AddrPort().Addr()
-	}
-	return l.admit(addr)
+	l.openByAddress[remote]++
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.openByAddress[remote]--; l.openByAddress[remote] == 0 {
+			delete(l.openByAddress, remote) // otherwise the map would grow with every address ever seen
+		}
+	}, 0
 }

@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"net"
 	"net/netip"
 	"sync"
 	"testing"
@@ -51,7 +50,7 @@ func TestConnLimiterConcurrentUse(t *testing.T) {
 	for range 8 {
 		wg.Go(func() {
 			for range 1000 {
-				if release, reached := limiter.admitHTTP(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}); reached == 0 {
+				if release, reached := limiter.admit(netip.IPv6Loopback()); reached == 0 {
 					release()
 				}
 			}

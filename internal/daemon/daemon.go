@@ -148,9 +148,13 @@ func (d *Daemon) buildServers() (err error) {
 
 	webCfg := d.cfg.WebConfig()
 	webCfg.NativePort, webCfg.HTTPPort = d.nativeListener.Addr().(*net.TCPAddr).Port, d.httpListener.Addr().(*net.TCPAddr).Port
-	webCfg.Node, webCfg.Admit, webCfg.Log = d.node, limiter.admitHTTP, d.rootLogger.Component("web")
+	webCfg.Node, webCfg.Admit, webCfg.Log = d.node, limiter.admitTotal, d.rootLogger.Component("web")
+	if d.cfg.MaxConnectionsPerAddress > 0 {
+		webCfg.AdmitAddress = limiter.admitAddress
+	}
 	if d.links != nil {
 		webCfg.Replica, webCfg.ReplicaPath = d.links, link.Path
+		webCfg.IsPeer = d.links.IsLinkedFrom
 		webCfg.PeerHistory, webCfg.PeerHistoryPath = d.newBackfillService(), backfill.Path
 		webCfg.Secrets, webCfg.Peers, webCfg.DialPeer = d.clusterSecrets, d.cfg.PeerURLs(), d.host.Dial
 	}

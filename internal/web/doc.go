@@ -5,7 +5,7 @@
 // steps (routes.go):
 //
 //  1. logging, panic recovery, the body deadline and security headers;
-//  2. checks of the forwarding signature, Host, Origin and auth token;
+//  2. checks of the forwarding signature, the limit per address, Host, Origin and auth token;
 //  3. on a standby, a redirect or forward to the active node (standby.go);
 //  4. parsing, by the endpoint's schema (package params);
 //  5. the handler, which opens a node session for the request;

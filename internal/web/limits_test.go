@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -68,7 +67,7 @@ func TestRequestsCountTowardsTheBufferLimit(t *testing.T) {
 				var closed atomic.Bool
 				p := newPipeServer(t, Config{
 					UI:    ui.Config{Mode: ui.ReadOnly},
-					Admit: func(net.Addr) (func(), node.Limit) { return func() { closed.Store(true) }, 0 },
+					Admit: func() (func(), node.Limit) { return func() { closed.Store(true) }, 0 },
 				})
 				p.server.httpServer.Handler = p.server.Handler() // skip the OpenAPI check, which does not cover the dashboard
 				defer p.shutdown()
@@ -257,7 +256,7 @@ func TestSignInBodyIsLimited(t *testing.T) {
 func TestForwardedRequestKeepsItsConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var open atomic.Int32
-		p := newForwardingPair(t, Config{Admit: func(net.Addr) (func(), node.Limit) {
+		p := newForwardingPair(t, Config{Admit: func() (func(), node.Limit) {
 			open.Add(1)
 			return func() { open.Add(-1) }, 0
 		}}, Config{})
@@ -285,7 +284,7 @@ func TestTLSHandshakeDoesNotCountAsAHeader(t *testing.T) {
 	site := httptest.NewTLSServer(nil) // only for its certificate
 	site.Close()
 	synctest.Test(t, func(t *testing.T) {
-		p := newPipeServer(t, Config{TLS: site.TLS, Admit: func(net.Addr) (func(), node.Limit) { return func() {}, 0 }})
+		p := newPipeServer(t, Config{TLS: site.TLS, Admit: func() (func(), node.Limit) { return func() {}, 0 }})
 		defer p.shutdown()
 		evictions := func() uint64 {
 			synctest.Wait()

@@ -14,7 +14,7 @@ import (
 	"holdfast/internal/web/reply"
 )
 
-// limitListener enforces the connection limits by calling Config.Admit for each connection.
+// limitListener enforces the connection limits on each new connection.
 type limitListener struct {
 	net.Listener
 	server *Server
@@ -52,10 +52,9 @@ func (l *limitListener) Accept() (net.Conn, error) {
 		if err != nil || l.server.cfg.Admit == nil {
 			return nc, err
 		}
-		release, reached := l.server.cfg.Admit(nc.RemoteAddr())
+		c := &trackedConn{Conn: nc, limiter: &l.server.pipelineLimiter, wrongPortResponse: l.server.wrongPortResponse, usesTLS: l.server.cfg.TLS != nil}
+		reached := l.server.admitConn(c)
 		if reached == 0 {
-			c := &trackedConn{Conn: nc, limiter: &l.server.pipelineLimiter, wrongPortResponse: l.server.wrongPortResponse, usesTLS: l.server.cfg.TLS != nil}
-			c.onRelease.Store(&release)
 			c.turnstile.Store(l.server.turnstile)
 			c.header.buffer = l.server.node.NewBuffer(nc.RemoteAddr().String(), func() { nc.SetDeadline(expiredDeadline) })
 			c.header.inTLSHello.Store(c.usesTLS)
@@ -78,24 +77,6 @@ func (l *limitListener) Accept() (net.Conn, error) {
 	}
 }
 
-// recountConn counts r's connection toward the limit of its client's address instead of that of the
-// trusted proxy or standby that opened it. It is for WebSockets, which serve only one client. It
-// returns an error response if a limit is reached.
-func (s *Server) recountConn(r *http.Request) *reply.Response {
-	c, ok := r.Context().Value(connContextKey{}).(*trackedConn)
-	if !ok || s.clientAddr(r) == r.RemoteAddr {
-		return nil
-	}
-	c.releaseSlot()
-	release, reached := s.cfg.Admit(s.clientTCPAddr(r))
-	if reached != 0 {
-		s.logConnLimit(s.clientAddr(r), reached)
-		return connLimitResponse(reached).With("Connection", "close")
-	}
-	c.onRelease.Store(&release)
-	return nil
-}
-
 func (s *Server) logConnLimit(remote string, reached node.Limit) {
 	s.node.NoteLimit(reached, remote)
 	if skipped, ok := s.logLimiter.Allow("limit", time.Now()); ok {
@@ -107,7 +88,7 @@ func (s *Server) logConnLimit(remote string, reached node.Limit) {
 // reserve.
 type trackedConn struct {
 	net.Conn
-	exceededLimit node.Limit // if not 0, it is in the peer reserve and may only become a peer link
+	exceededLimit node.Limit // if not 0, it was put in the peer reserve, and serves only a peer
 
 	limiter            *pipelineLimiter // shared by the server; nil in the peer reserve, which serves one request
 	responsesSinceRead atomic.Int32
@@ -121,7 +102,20 @@ type trackedConn struct {
 	admitted    atomic.Bool                        // it has passed the turnstile
 	established atomic.Bool                        // its first request has ended
 
-	onRelease atomic.Pointer[func()] // nil once the slot is released
+	slot        slot // of Config.Admit, or in the peer reserve
+	addressSlot slot // of Config.AdmitAddress
+}
+
+// slot is a share of a limit that is released at most once.
+type slot struct{ onRelease atomic.Pointer[func()] }
+
+func (s *slot) hold(release func()) { s.onRelease.Store(&release) }
+func (s *slot) isHeld() bool        { return s.onRelease.Load() != nil }
+
+func (s *slot) release() {
+	if release := s.onRelease.Swap(nil); release != nil {
+		(*release)()
+	}
 }
 
 // passTurnstile precedes the work on a client's input. A new connection passes only once for its
@@ -172,11 +166,10 @@ func (c *trackedConn) Close() error {
 	return err
 }
 
-// releaseSlot releases the connection's slot. It is idempotent.
+// releaseSlot stops counting the connection toward any limit. It is idempotent.
 func (c *trackedConn) releaseSlot() {
-	if release := c.onRelease.Swap(nil); release != nil {
-		(*release)()
-	}
+	c.slot.release()
+	c.addressSlot.release()
 }
 
 // NetConn returns the underlying connection, for setting socket options.

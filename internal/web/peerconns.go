@@ -6,14 +6,15 @@ import (
 	"net"
 	"net/http"
 
+	"holdfast/internal/node"
 	"holdfast/internal/web/fatal"
-	"holdfast/internal/web/reply"
 )
 
 // Peer connections are exempt from the connection limits: the peer list bounds their number, and a
 // node that is full of clients must stay in its cluster. In a cluster, a connection that
-// Config.Admit rejects therefore goes into a small reserve, where it can become a peer link but
-// gets a 503 for any other request. An established peer link holds no slot.
+// exceeds a limit therefore goes into a small reserve, where it can become a peer link but gets a
+// 503 for any other request. An established peer link holds no slot. A forwarded request is judged by
+// its client's address instead: a standby's connections need not come from the address of its link.
 
 // routePeers is middleware that passes peer requests to Config.Replica and Config.PeerHistory
 // before the Host, Origin and auth checks, because peers authenticate themselves. The server's
@@ -28,10 +29,11 @@ func (s *Server) routePeers(next http.Handler) http.Handler {
 		case r.URL.Path == s.cfg.ReplicaPath:
 			defer fatal.OnPanic() // the handler calls into the node and takes its mutex
 			s.cfg.Replica.ServeHTTP(&peerResponseWriter{w, c}, r)
-		case c != nil && c.exceededLimit != 0:
-			s.logConnLimit(r.RemoteAddr, c.exceededLimit)
+		case c != nil && c.exceededLimit == node.LimitAddressConnections && r.Header.Get(forwardedHeader) != "":
 			w.Header().Set("Connection", "close")
-			reply.Send(w, r, connLimitResponse(c.exceededLimit))
+			next.ServeHTTP(w, r) // which verifies the header
+		case c != nil && c.exceededLimit != 0:
+			s.refuseConn(w, r, r.RemoteAddr, c.exceededLimit)
 		case s.cfg.PeerHistory != nil && r.URL.Path == s.cfg.PeerHistoryPath:
 			s.cfg.PeerHistory.ServeHTTP(w, r)
 		default:

@@ -38,7 +38,7 @@ func echoReplicaHandler(t *testing.T) http.Handler {
 // connCounter implements Config.Admit with a limit on open connections.
 type connCounter struct{ open, limit atomic.Int32 }
 
-func (c *connCounter) admit(net.Addr) (func(), node.Limit) {
+func (c *connCounter) admit() (func(), node.Limit) {
 	if c.open.Load() >= c.limit.Load() {
 		return nil, node.LimitConnections
 	}

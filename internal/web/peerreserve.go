@@ -12,7 +12,7 @@ import (
 // per peer, doubled for headroom.
 const peerReserveSize = 32
 
-// peerReserve holds connections that Config.Admit rejected but that may come from a peer. When it
+// peerReserve holds connections that exceed a limit but may come from a peer. When it
 // is full, the oldest is closed. A peer needs its slot only until its first request is read, so
 // idle clients cannot lock it out.
 type peerReserve struct {
@@ -23,7 +23,7 @@ type peerReserve struct {
 // admit adds a connection to the reserve, and closes the oldest one if the reserve is full.
 func (r *peerReserve) admit(nc net.Conn, reached node.Limit) *trackedConn {
 	c := &trackedConn{Conn: nc, exceededLimit: reached}
-	c.onRelease.Store(new(func() { r.remove(c) }))
+	c.slot.hold(func() { r.remove(c) })
 	r.mu.Lock()
 	var oldest *trackedConn
 	if len(r.conns) == peerReserveSize {

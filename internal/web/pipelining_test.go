@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"crypto/tls"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -20,7 +19,7 @@ import (
 // pipeline is never delayed.
 func TestPipelinedRequestsWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPipeServer(t, Config{Admit: func(net.Addr) (func(), node.Limit) { return func() {}, 0 }})
+		p := newPipeServer(t, Config{Admit: func() (func(), node.Limit) { return func() {}, 0 }})
 		defer p.shutdown()
 		const many, request = 400, "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"
 		begin := time.Now()
@@ -66,7 +65,7 @@ func TestPipelinedRequestsWaitUnderTLS(t *testing.T) {
 	site := httptest.NewTLSServer(nil) // only for its certificate
 	site.Close()
 	synctest.Test(t, func(t *testing.T) {
-		p := newPipeServer(t, Config{TLS: site.TLS, Admit: func(net.Addr) (func(), node.Limit) { return func() {}, 0 }})
+		p := newPipeServer(t, Config{TLS: site.TLS, Admit: func() (func(), node.Limit) { return func() {}, 0 }})
 		defer p.shutdown()
 		c := tls.Client(p.dial(""), &tls.Config{InsecureSkipVerify: true})
 		responses, begin := bufio.NewReader(c), time.Now()
@@ -93,7 +92,7 @@ func TestPipelinedRequestsWaitUnderTLS(t *testing.T) {
 // a delay, so that reconnecting is no faster than waiting.
 func TestPipelinedRequestsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPipeServer(t, Config{Admit: func(net.Addr) (func(), node.Limit) { return func() {}, 0 }})
+		p := newPipeServer(t, Config{Admit: func() (func(), node.Limit) { return func() {}, 0 }})
 		defer p.shutdown()
 		p.server.pipelineLimiter.waiterCount.Store(maxPipelineWaiters)
 		nc, err := p.dialPipe()

@@ -17,7 +17,8 @@ import (
 // validation, so that a validation error reveals nothing to an unauthorized caller.
 func (s *Server) newRouter() http.Handler {
 	r := chi.NewRouter()
-	r.Use(s.logAndRecover, setBodyDeadline, s.chargeRequestMemory, secureHeaders, s.checkForwardSignature, s.checkHost, s.handleCORS, s.checkOrigin)
+	r.Use(s.logAndRecover, setBodyDeadline, s.chargeRequestMemory, secureHeaders, s.checkForwardSignature, s.limitClientAddress,
+		s.checkHost, s.handleCORS, s.checkOrigin)
 	r.NotFound(s.notFound)
 	r.MethodNotAllowed(s.methodNotAllowed(r))
 

@@ -68,14 +68,20 @@ type Config struct {
 	// Admit is called on the accepting goroutine for each new connection and must not block. It
 	// returns a function to call when the connection closes, or the limit that rejects it. nil
 	// means no limit.
-	Admit func(remote net.Addr) (gone func(), reached node.Limit)
+	Admit func() (gone func(), reached node.Limit)
+
+	// AdmitAddress is like Admit, for the limit on one client's connections. It requires Admit.
+	AdmitAddress func(client netip.Addr) (gone func(), reached node.Limit)
+
+	// IsPeer reports whether a peer is known to be at an address. It must not block, and may be nil.
+	IsPeer func(netip.Addr) bool
 
 	// ServeNative starts to serve the native protocol on a connection from /v1/native, and closes it
 	// when done. If nil, the path responds 404.
 	ServeNative func(net.Conn)
 
 	// Replica serves peers at ReplicaPath. It hijacks a connection only after authenticating the
-	// peer. It also gets connections that Admit rejected: see peerconns.go. It is nil on a
+	// peer. It also gets connections that exceed a limit: see peerconns.go. It is nil on a
 	// standalone node.
 	Replica     http.Handler
 	ReplicaPath string

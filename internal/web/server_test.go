@@ -371,7 +371,7 @@ func TestConnectionLimit(t *testing.T) {
 		var log strings.Builder
 		p := newPipeServer(t, Config{
 			Log: slog.New(slog.NewTextHandler(&log, nil)),
-			Admit: func(net.Addr) (func(), node.Limit) {
+			Admit: func() (func(), node.Limit) {
 				mu.Lock()
 				defer mu.Unlock()
 				if open == 1 {
@@ -410,7 +410,7 @@ func TestDoubleCloseReleasesSlotOnce(t *testing.T) {
 	defer clientEnd.Close()
 	n := 0
 	c := &trackedConn{Conn: serverEnd}
-	c.onRelease.Store(new(func() { n++ }))
+	c.slot.hold(func() { n++ })
 	c.Close()
 	c.Close()
 	if n != 1 {
@@ -423,7 +423,7 @@ func TestDoubleCloseReleasesSlotOnce(t *testing.T) {
 func TestWrongProtocolIsExplained(t *testing.T) {
 	const hello, clientHello = "\x00\x00\x00\x12H\x00\x00\x00\x00\x00\x00\x01\x00\x01\x00\x00\x00\x00\x00\x00", "\x16\x03\x01\x02\x00\x01"
 	synctest.Test(t, func(t *testing.T) {
-		admit := func(net.Addr) (func(), node.Limit) { return func() {}, 0 }
+		admit := func() (func(), node.Limit) { return func() {}, 0 }
 		plain, secure := newPipeServer(t, Config{Admit: admit}), newPipeServer(t, Config{Admit: admit, TLS: new(tls.Config)})
 		defer plain.shutdown()
 		defer secure.shutdown()

@@ -37,7 +37,7 @@ func newTCPServerAtLimit(t *testing.T, reached node.Limit) *tcpServer {
 }
 
 func newTCPServerWithListener(t *testing.T, reached node.Limit, wrap func(net.Listener) net.Listener) *tcpServer {
-	return newTCPServerWithConfig(t, Config{Admit: func(net.Addr) (func(), node.Limit) { return func() {}, reached }}, wrap)
+	return newTCPServerWithConfig(t, Config{Admit: func() (func(), node.Limit) { return func() {}, reached }}, wrap)
 }
 
 func newTCPServerWithConfig(t *testing.T, cfg Config, wrap func(net.Listener) net.Listener) *tcpServer {
@@ -232,7 +232,7 @@ func (p *tcpServer) wantCleanClose(request, status string) {
 // newForwardingTCPPair starts an active node and a standby that forwards to it.
 func newForwardingTCPPair(t *testing.T) (active, standby *tcpServer) {
 	plain := func(ln net.Listener) net.Listener { return ln }
-	cfg := Config{Standby: Forward, Secrets: testClusterSecrets, Admit: func(net.Addr) (func(), node.Limit) { return func() {}, 0 }}
+	cfg := Config{Standby: Forward, Secrets: testClusterSecrets, Admit: func() (func(), node.Limit) { return func() {}, 0 }}
 	active = newTCPServerWithConfig(t, cfg, plain)
 	cfg.Peers = map[string]*url.URL{"n2": {Scheme: "http", Host: active.addr}}
 	standby = newTCPServerWithConfig(t, cfg, plain)

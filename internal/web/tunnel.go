@@ -63,7 +63,7 @@ func (s *Server) checkTunnelHandshake(r *http.Request) *reply.Response {
 	if s.pollCtx.Err() != nil {
 		return reply.Stopping()
 	}
-	return s.recountConn(r)
+	return nil
 }
 
 // tunnelReadBytes is the size of a tunnel's read buffer: about 80 requests.

@@ -252,19 +252,7 @@ func TestTunnelCountsAFailedWriteAsSent(t *testing.T) {
 // A relayed connection counts toward the limit of its client's address, not the standby's.
 func TestRelayedConnectionsCountForTheirClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var mu sync.Mutex
-		open := map[string]int{}
-		onePerAddress := func(remote net.Addr) (func(), node.Limit) {
-			host, _, _ := net.SplitHostPort(remote.String()) // "" for the standby's pipes
-			mu.Lock()
-			defer mu.Unlock()
-			if open[host] > 0 {
-				return nil, node.LimitAddressConnections
-			}
-			open[host]++
-			return func() { mu.Lock(); open[host]--; mu.Unlock() }, 0
-		}
-		p := newForwardingPair(t, Config{}, Config{Admit: onePerAddress})
+		p := newForwardingPair(t, Config{}, new(addressCounter).config())
 		defer p.shutdown()
 		p.active.serveTunnels()
 		admitted := func(remote string, want bool) io.Closer {

@@ -16,9 +16,6 @@ import (
 // headers, so a client without credentials is accepted and must authenticate in its hello message.
 func (s *Server) handleWebSocket(w http.ResponseWriter, r *http.Request) {
 	caller, errResp := s.checkSocketHandshake(r)
-	if errResp == nil {
-		errResp = s.recountConn(r)
-	}
 	if errResp != nil {
 		reply.Send(w, r, errResp)
 		return

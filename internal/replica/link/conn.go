@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"sync/atomic"
 	"time"
 
@@ -62,6 +63,12 @@ func (c *conn) run() {
 }
 
 func (c *conn) remoteAddr() string { return c.raw.RemoteAddr().String() }
+
+// remoteIP returns the peer's IP address, or the zero value if the link is not TCP.
+func (c *conn) remoteIP() netip.Addr {
+	tcp, _ := c.raw.RemoteAddr().(*net.TCPAddr)
+	return tcp.AddrPort().Addr().Unmap()
+}
 
 // reportDown sends LinkDown to the owner, unless it already knows, and then removes the link.
 // Removal lets the dialer redial and must come second, because the owner ignores a refused dial

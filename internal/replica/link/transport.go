@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -186,6 +187,18 @@ func (t *Transport) rankOf(name string) replica.Rank {
 func (t *Transport) isLinked(r replica.Rank) bool {
 	current, _ := t.linksTo(r)
 	return current
+}
+
+// IsLinkedFrom reports whether the other end of some link has the IP address a.
+func (t *Transport) IsLinkedFrom(a netip.Addr) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, c := range t.links {
+		if c.remoteIP() == a {
+			return true
+		}
+	}
+	return false
 }
 
 func (t *Transport) countLinksLocked(r replica.Rank) (n int) {

@@ -1,0 +1,147 @@
+package web
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/internal/node"
+)
+
+// addressCounter allows one connection per address.
+type addressCounter struct {
+	total connCounter
+	open  sync.Map
+}
+
+func (a *addressCounter) config() Config {
+	a.total.limit.Store(1000)
+	return Config{Admit: a.total.admit, AdmitAddress: func(client netip.Addr) (func(), node.Limit) {
+		if _, taken := a.open.LoadOrStore(client, nil); taken {
+			return nil, node.LimitAddressConnections
+		}
+		return func() { a.open.Delete(client) }, 0
+	}}
+}
+
+type connFrom struct {
+	net.Conn
+	remote netip.Addr
+}
+
+func (c connFrom) RemoteAddr() net.Addr {
+	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(c.remote, 1000))
+}
+
+func (p *pipeServer) dialFrom(remote netip.Addr) *rawClient {
+	clientEnd, serverEnd := net.Pipe()
+	p.ln.conns <- connFrom{serverEnd, remote}
+	p.t.Cleanup(func() { clientEnd.Close() })
+	synctest.Wait()
+	return &rawClient{Conn: clientEnd, reader: bufio.NewReader(clientEnd)}
+}
+
+var relayAddr = netip.MustParseAddr("10.0.0.2")
+
+func signedBy(secret string) func(target, client string) string {
+	return func(target, client string) string {
+		return forwardedHeader + ": " + newForwardSignature(secret, time.Now(), httptest.NewRequest(http.MethodPost, target, nil), client+":1000")
+	}
+}
+
+func forwardedFor(_, client string) string { return "X-Forwarded-For: " + client }
+
+// newLimitedServer starts a cluster node that allows one connection per address. At the end of the test
+// it checks that all were released.
+func newLimitedServer(t *testing.T, adjust func(*Config)) *pipeServer {
+	counter := new(addressCounter)
+	cfg := counter.config()
+	cfg.Secrets, cfg.Replica, cfg.ReplicaPath = testClusterSecrets, echoReplicaHandler(t), "/replica"
+	adjust(&cfg)
+	p := newPipeServer(t, cfg)
+	p.server.httpServer.Handler = p.server.Handler() // skip the OpenAPI check, which covers only admitted clients
+	t.Cleanup(func() {
+		p.shutdown()
+		synctest.Wait()
+		for client := range counter.open.Range {
+			t.Errorf("%v is still counted", client)
+		}
+		if n := counter.total.open.Load(); n != 0 {
+			t.Errorf("%d connections are still counted", n)
+		}
+	})
+	return p
+}
+
+func sendClaiming(c *rawClient, claim func(target, client string) string, target, client string) *rawClient {
+	fmt.Fprintf(c, "POST %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n%s\r\n\r\n", target, claim(target, client))
+	synctest.Wait()
+	return c
+}
+
+func knowsPeer(cfg *Config) { cfg.IsPeer = func(a netip.Addr) bool { return a == relayAddr } }
+
+// A relayed request counts for its client while it lasts, and never for the relay.
+func TestRelayedRequestsCountForTheirClient(t *testing.T) {
+	signed := signedBy(testClusterSecrets()[0])
+	for _, tt := range []struct {
+		name   string
+		adjust func(*Config)
+		claim  func(target, client string) string
+		burst  int // connections that open before any sends a request
+	}{
+		{"standby", knowsPeer, signed, 2 * peerReserveSize},
+		{"standby at another address than its link", func(*Config) {}, signed, peerReserveSize},
+		{"trusted proxy", func(cfg *Config) { cfg.TrustedProxies = []netip.Prefix{netip.PrefixFrom(relayAddr, 32)} }, forwardedFor, 2 * peerReserveSize},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newLimitedServer(t, tt.adjust)
+				holder := p.dialFrom(relayAddr)
+				p.wantResponse(sendClaiming(holder, tt.claim, "/v1/acquire?key=k&lease=60", "192.0.2.200"), "200 ")
+				var waiters []*rawClient
+				for range tt.burst {
+					waiters = append(waiters, p.dialFrom(relayAddr))
+				}
+				for i, c := range waiters {
+					sendClaiming(c, tt.claim, "/v1/acquire?key=k&wait=10", fmt.Sprint("192.0.2.", i))
+				}
+				p.wantResponse(sendClaiming(p.dialFrom(relayAddr), tt.claim, "/v1/acquire?key=a", "192.0.2.200"), "200 ")
+				p.wantResponse(sendClaiming(holder, tt.claim, "/v1/acquire?key=b", "192.0.2.201"), "200 ")
+				p.wantResponse(sendClaiming(holder, tt.claim, "/v1/acquire?key=c", "192.0.2.1"), addressLimitResponse)
+				for _, c := range waiters {
+					p.wantResponse(c, "409 ")
+				}
+			})
+		})
+	}
+}
+
+const addressLimitResponse = `503 {"type":"/problems/unavailable","title":"Unavailable","status":503,"detail":"the limit on connections from one address`
+
+// A client cannot escape its limit by naming another address, not even from a peer's host.
+func TestOnlyRelaysClaimAddresses(t *testing.T) {
+	for name, adjust := range map[string]func(*Config){"any host": func(*Config) {}, "a peer's host": knowsPeer} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := newLimitedServer(t, adjust)
+				first := p.dialFrom(relayAddr)
+				for range 2 {
+					io.WriteString(first, clientRequest)
+					p.wantResponse(first, "200 ")
+				}
+				p.wantResponse(sendClaiming(p.dialFrom(relayAddr), forwardedFor, "/v1/acquire?key=k", "192.0.2.1"), addressLimitResponse)
+				forged := sendClaiming(p.dialFrom(relayAddr), signedBy("not-the-cluster-secret"), "/v1/acquire?key=k", "192.0.2.1")
+				p.wantResponse(forged, "401 ")
+			})
+		})
+	}
+}
