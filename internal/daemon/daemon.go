@@ -156,7 +156,7 @@ func (d *Daemon) buildServers() (err error) {
 		webCfg.Replica, webCfg.ReplicaPath = d.links, link.Path
 		webCfg.IsPeer = d.links.IsLinkedFrom
 		webCfg.PeerHistory, webCfg.PeerHistoryPath = d.newBackfillService(), backfill.Path
-		webCfg.Secrets, webCfg.Peers, webCfg.DialPeer = d.clusterSecrets, d.cfg.PeerURLs(), d.host.Dial
+		webCfg.Secrets, webCfg.Peers, webCfg.DialPeer = d.clusterSecrets, d.cfg.PeerURLs(), d.links.DialPeer
 	}
 	if d.certs != nil {
 		webCfg.PeerTLS = d.certs.Client

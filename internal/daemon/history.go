@@ -8,7 +8,7 @@ import (
 
 // newBackfillService returns a service that exchanges lock history with the peers.
 func (d *Daemon) newBackfillService() *backfill.Service {
-	s := &backfill.Service{Node: d.node, Peers: map[string]string{}, Secrets: d.clusterSecrets, Dial: d.host.Dial, Log: d.rootLogger.Component("history")}
+	s := &backfill.Service{Node: d.node, Peers: map[string]string{}, Secrets: d.clusterSecrets, Dial: d.links.DialPeer, Log: d.rootLogger.Component("history")}
 	for _, p := range d.cfg.LinkConfig().Peers {
 		s.Peers[p.Name] = p.URL
 	}

@@ -22,28 +22,53 @@ const (
 	forwardIdleConns   = 64 // idle connections kept for reuse
 )
 
-func newForwardTransport(tlsConfig func() *tls.Config, maxWait time.Duration) *http.Transport {
-	dialer := &net.Dialer{Timeout: forwardDialTimeout}
-	return &http.Transport{
-		Proxy:       nil, // ignore HTTP_PROXY: traffic between nodes is direct
-		DialContext: dialer.DialContext,
-		DialTLSContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			cfg := &tls.Config{}
-			if tlsConfig != nil {
-				cfg = tlsConfig() // called per dial, because certificates may have been reloaded
-			}
-			nc, err := (&tls.Dialer{NetDialer: dialer, Config: cfg}).DialContext(ctx, network, addr)
+func newForwardTransport(cfg *Config) *http.Transport {
+	dial := func(secure bool) func(context.Context, string, string) (net.Conn, error) {
+		return func(ctx context.Context, network, addr string) (net.Conn, error) {
+			nc, err := dialPeer(ctx, cfg, addr, secure)
 			if err != nil {
-				return nil, &net.OpError{Op: "dial", Net: network, Err: err} // a failed handshake is a dial error too: no request was sent
+				return nil, &net.OpError{Op: "dial", Net: network, Err: err} // also for a failed lookup or handshake: no request was sent
 			}
 			return nc, nil
-		},
+		}
+	}
+	return &http.Transport{
+		Proxy:               nil, // ignore HTTP_PROXY: traffic between nodes is direct
+		DialContext:         dial(false),
+		DialTLSContext:      dial(true),
 		DisableCompression:  true, // pass the response through unchanged
 		MaxIdleConnsPerHost: forwardIdleConns,
 		IdleConnTimeout:     idleTimeout / 2, // shorter than the peer's, which could close under a request
 		// The transport never retries a non-idempotent request: if it fails, the client gets a 503.
-		ResponseHeaderTimeout: params.BodyTimeout + maxWait + writeSlack,
+		ResponseHeaderTimeout: params.BodyTimeout + cfg.MaxWait + writeSlack,
 	}
+}
+
+// dialPeer connects to a peer's HTTP port, with TLS if secure is set.
+func dialPeer(ctx context.Context, cfg *Config, addr string, secure bool) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, forwardDialTimeout)
+	defer cancel()
+	dial := cfg.DialPeer
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	nc, err := dial(ctx, "tcp", addr)
+	if err != nil || !secure {
+		return nc, err
+	}
+	tlsConfig := &tls.Config{}
+	if cfg.PeerTLS != nil {
+		tlsConfig = cfg.PeerTLS().Clone() // called per dial, because certificates may have been reloaded
+	}
+	if tlsConfig.ServerName == "" {
+		tlsConfig.ServerName, _, _ = net.SplitHostPort(addr)
+	}
+	tlsConn := tls.Client(nc, tlsConfig)
+	if err := tlsConn.HandshakeContext(ctx); err != nil {
+		nc.Close()
+		return nil, err
+	}
+	return tlsConn, nil
 }
 
 // shouldForward reports whether a standby proxies r instead of redirecting it. Given a cluster

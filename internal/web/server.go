@@ -94,7 +94,7 @@ type Config struct {
 	// forwarded there.
 	Peers map[string]*url.URL
 
-	// DialPeer opens the plaintext connections for forwarding. nil dials TCP.
+	// DialPeer opens the connections for forwarding, beneath any TLS. nil dials TCP.
 	DialPeer func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	// Standby selects how a standby handles requests that only the active node can serve.
@@ -187,7 +187,7 @@ func New(cfg Config) (*Server, error) {
 	s := &Server{
 		cfg: cfg, log: cfg.Log, node: cfg.Node, originCheck: origins,
 		activeNode: cfg.Node.Active, members: cfg.Node.Members, startSwitchover: cfg.Node.Handoff,
-		ownEndpoints: map[string]bool{}, forwardTransport: newForwardTransport(cfg.PeerTLS, cfg.MaxWait),
+		ownEndpoints: map[string]bool{}, forwardTransport: newForwardTransport(&cfg),
 		maxLease: status.MaxLease, reattachGrace: status.ReattachGrace,
 		logLimiter:      throttle.Limiter{Limit: 1, Window: time.Second},
 		viewSlots:       make(chan struct{}, max(cfg.Node.BufferBytes()/bufferBytesPerView, minViewSlots)),
@@ -195,13 +195,6 @@ func New(cfg Config) (*Server, error) {
 		releasedTickets: ticketCache[struct{}]{maxEntries: min(cfg.Node.MaxWaiters(), maxReleasedTickets)},
 		turnstile:       throttle.NewTurnstile(),
 		pipelineLimiter: pipelineLimiter{semaphore: make(chan struct{}, 1)},
-	}
-	if cfg.DialPeer != nil {
-		s.forwardTransport.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			ctx, cancel := context.WithTimeout(ctx, forwardDialTimeout)
-			defer cancel()
-			return cfg.DialPeer(ctx, network, addr)
-		}
 	}
 	s.wrongPortResponse = s.buildWrongPortResponse()
 	s.cookieKey = rand.Text()

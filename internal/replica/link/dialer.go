@@ -26,6 +26,9 @@ const (
 	// refuses each link after the handshake would be redialed at the highest rate forever.
 	stableLinkAge = time.Second
 
+	// refreshInterval is how often a linked peer's name is resolved.
+	refreshInterval = 30 * time.Second
+
 	// unreachableWarnDelay is how long a peer must be unreachable before a warning is logged. A
 	// restart takes less.
 	unreachableWarnDelay = 5 * time.Second
@@ -65,6 +68,7 @@ func (d *dialer) run(ctx context.Context) {
 			d.failingSince, d.warned = time.Time{}, false
 			select {
 			case <-ctx.Done():
+			case <-d.refreshAddresses():
 			case <-d.linkLost:
 				d.nextDialAt = time.Now().Add(d.nextBackoff())
 			}
@@ -74,6 +78,16 @@ func (d *dialer) run(ctx context.Context) {
 			d.nextDialAt = time.Now().Add(d.delayAfter(d.dialOnce(ctx)))
 		}
 	}
+}
+
+// refreshAddresses resolves the peer's name in the background, and returns when to do so again. A node
+// that its peer has dialed would otherwise have no address of it, or an outdated one, when DNS fails.
+func (d *dialer) refreshAddresses() <-chan time.Time {
+	if d.transport.resolver == nil {
+		return nil
+	}
+	d.transport.resolver.startBackgroundLookup(d.addr.host)
+	return time.After(refreshInterval)
 }
 
 // waitForNextDial waits until the backoff expires or a Redial arrives.

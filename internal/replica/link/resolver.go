@@ -37,15 +37,15 @@ func newResolver() *resolver {
 	return n
 }
 
-// close cancels the background lookups and waits for them. No dial may be in progress.
+// close cancels the background lookups and waits for them. Later dials start none.
 func (r *resolver) close() {
+	r.mu.Lock()
 	r.cancel()
+	r.mu.Unlock()
 	r.lookups.Wait()
 }
 
-// dial connects to host:port, dividing the time among the host's addresses. It returns ECONNREFUSED
-// only if all of them refuse, because an address of the wrong family says nothing about the
-// process.
+// dial connects to host:port. The caller must authenticate the server, because the address may be a cached one.
 func (r *resolver) dial(ctx context.Context, addr string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -55,6 +55,13 @@ func (r *resolver) dial(ctx context.Context, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	return dialAny(ctx, ips, port)
+}
+
+// dialAny connects to one of a host's addresses, dividing the time among them. It returns ECONNREFUSED
+// only if all of them refuse, because an address of the wrong family says nothing about the
+// process.
+func dialAny(ctx context.Context, ips []netip.Addr, port string) (net.Conn, error) {
 	var failed error
 	for i, ip := range ips {
 		nc, err := dialWithTimeShare(ctx, net.JoinHostPort(ip.String(), port), len(ips)-i)
@@ -71,23 +78,32 @@ func (r *resolver) dial(ctx context.Context, addr string) (net.Conn, error) {
 // resolve returns a host's addresses. If some are cached, the lookup gets only half of the time,
 // leaving the rest to dial them.
 func (r *resolver) resolve(ctx context.Context, host string) ([]netip.Addr, error) {
-	r.mu.Lock()
-	cached := r.cachedAddrs[host]
-	r.mu.Unlock()
-	shares := 1
-	if cached != nil {
-		shares = 2
+	cached := r.cached(host)
+	if cached == nil {
+		return r.refresh(ctx, host)
 	}
-	lookupCtx, cancel := withTimeShare(ctx, shares)
+	ctx, cancel := withTimeShare(ctx, 2)
 	defer cancel()
-	ips, err := r.lookup(lookupCtx, host)
-	if err != nil && lookupCtx.Err() != nil {
-		r.startBackgroundLookup(host)
+	if ips, err := r.refresh(ctx, host); err == nil {
+		return ips, nil
 	}
-	if err != nil && cached != nil {
-		return cached, nil
-	}
+	return cached, nil
+}
+
+// cached returns the host's last known addresses, which the caller must not modify.
+func (r *resolver) cached(host string) []netip.Addr {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.cachedAddrs[host]
+}
+
+// refresh looks up host and caches its addresses. If ctx ends first, that continues in the background.
+func (r *resolver) refresh(ctx context.Context, host string) ([]netip.Addr, error) {
+	ips, err := r.lookup(ctx, host)
 	if err != nil {
+		if ctx.Err() != nil {
+			r.startBackgroundLookup(host)
+		}
 		return nil, err
 	}
 	r.mu.Lock()
@@ -100,7 +116,7 @@ func (r *resolver) resolve(ctx context.Context, host string) ([]netip.Addr, erro
 func (r *resolver) startBackgroundLookup(host string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.inFlight[host] {
+	if r.inFlight[host] || r.ctx.Err() != nil {
 		return
 	}
 	r.inFlight[host] = true
@@ -123,6 +139,9 @@ func lookupHost(ctx context.Context, host string) ([]netip.Addr, error) {
 		return []netip.Addr{ip}, nil
 	}
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	for i, ip := range ips {
+		ips[i] = ip.Unmap()
+	}
 	if err == nil && len(ips) == 0 {
 		err = fmt.Errorf("%s has no address", host)
 	}

@@ -40,8 +40,8 @@ type Transport struct {
 	// Immutable after construction.
 	cfg      Config
 	log      *slog.Logger
-	name     string // this node's name
-	resolver *resolver
+	name     string                    // this node's name
+	resolver *resolver                 // nil if Config.Dial was given
 	dialers  [replica.MaxNodes]*dialer // by rank; nil for this node and unused ranks
 
 	logLimiter logLimiter
@@ -67,8 +67,9 @@ func New(cfg Config) (*Transport, error) {
 	if cfg.Wall == nil {
 		cfg.Wall = time.Now
 	}
-	res := newResolver()
+	var res *resolver
 	if cfg.Dial == nil {
+		res = newResolver()
 		cfg.Dial = res.dial
 	}
 	t := &Transport{
@@ -99,7 +100,9 @@ func (t *Transport) Run(ctx context.Context, owner Owner) error {
 	<-ctx.Done()
 	t.shutdown()
 	t.goroutines.Wait()
-	t.resolver.close()
+	if t.resolver != nil {
+		t.resolver.close()
+	}
 	return nil
 }
 
@@ -191,14 +194,19 @@ func (t *Transport) isLinked(r replica.Rank) bool {
 
 // IsLinkedFrom reports whether the other end of some link has the IP address a.
 func (t *Transport) IsLinkedFrom(a netip.Addr) bool {
+	return t.findLink(func(c *conn) bool { return c.remoteIP() == a }) != nil
+}
+
+// findLink returns the newest link that matches, or nil. It calls match with t.mu held.
+func (t *Transport) findLink(match func(*conn) bool) (found *conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, c := range t.links {
-		if c.remoteIP() == a {
-			return true
+		if match(c) && (found == nil || c.id > found.id) {
+			found = c
 		}
 	}
-	return false
+	return found
 }
 
 func (t *Transport) countLinksLocked(r replica.Rank) (n int) {
