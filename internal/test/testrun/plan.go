@@ -15,6 +15,7 @@ const (
 	cluster     = "holdfast/internal/test/e2e/cluster"
 	compat      = "holdfast/internal/test/e2e/compat"
 	conformance = "holdfast/cmd/holdfast/internal/conformance"
+	e2e         = "holdfast/internal/test/e2e"
 	sim         = "holdfast/internal/test/sim"
 )
 
@@ -44,6 +45,9 @@ func plan(suites []string) (phases []phase, err error) {
 	ordinary := slices.DeleteFunc(strings.Fields(string(out)), func(pkg string) bool {
 		return slices.Contains(core, pkg) || pkg == cluster || pkg == compat
 	})
+	if i := slices.Index(ordinary, e2e); i > 0 { // it takes longest, and mostly waits, so it starts first
+		ordinary = slices.Concat([]string{e2e}, ordinary[:i], ordinary[i+1:])
+	}
 	for _, name := range suites {
 		switch name {
 		case "test":
@@ -92,15 +96,21 @@ func restSuite(ordinary []string) []phase {
 			{
 				{name: "tools", background: true, shell: "make -s tools"},
 				{name: "check", background: true, shell: "make -sk vet lint workflows tidy todo vulnerabilities"},
-				{name: "simulations", background: true, packages: sim, tests: []string{"TestSimulation", "TestRaftSimulation"}, args: "-seeds 5000 -raft-seeds 1000"},
-				{name: "belief-race", background: true, flags: "-race", packages: belief, tests: []string{"TestBeliefs"}, args: "-histories 10"},
 				{name: "codegen", background: true, module: "internal/web/codegen", packages: "./..."},
 			},
 		},
-		{{ // stages that depend on timing, or rewrite files that others read
-			{name: "deploy", module: "deploy/check", flags: "-parallel 8", packages: "./..."},
-			{name: "conformance", flags: "-tags faults", packages: conformance,
-				tests: []string{"TestFaultyClients", "TestEveryRuleIsBrokenByAFault", "TestGoClient", "TestOtherLanguages"}},
+		{ // The first lane mostly waits, but cannot share the CPUs with work of the same priority.
+			{
+				{name: "conformance", flags: "-tags faults", packages: conformance,
+					tests: []string{"TestFaultyClients", "TestEveryRuleIsBrokenByAFault", "TestGoClient", "TestOtherLanguages"}},
+				{name: "deploy", module: "deploy/check", flags: "-parallel 8", packages: "./..."},
+			},
+			{
+				{name: "simulations", background: true, packages: sim, tests: []string{"TestSimulation", "TestRaftSimulation"}, args: "-seeds 5000 -raft-seeds 1000"},
+				{name: "belief-race", background: true, flags: "-race", packages: belief, tests: []string{"TestBeliefs"}, args: "-histories 10"},
+			},
+		},
+		{{ // stages that measure time, or rewrite files that others read
 			{name: "timed", env: harness.AloneEnv + "=1", flags: "-p 1", timed: true},
 			{name: "fuzz", shell: "FUZZTIME=5 FUZZTARGETS='" + fuzzed + "' tools/fuzz.sh"},
 			{name: "generated", shell: "make -s generated"},

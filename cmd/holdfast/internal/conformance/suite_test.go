@@ -60,7 +60,7 @@ func TestFaultyClients(t *testing.T) {
 	}
 }
 
-const parallelFaults = 6
+const parallelFaults = 10
 
 // checkResults compares the results with what f expects. A rule with an unexpected result is rerun
 // alone, because testing all faults together can load the machine so much that a time limit is
