@@ -165,10 +165,7 @@ func connectThrough(ctx context.Context, proxy *url.URL, addr string) (_ net.Con
 		req.Header.Set("Proxy-Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(user.Username()+":"+password)))
 	}
 	if err = req.Write(nc); err == nil {
-		var resp *http.Response // nothing follows it, because the client speaks first
-		if resp, err = http.ReadResponse(bufio.NewReader(io.LimitReader(nc, maxProxyResponseBytes)), req); err == nil {
-			status = resp.StatusCode
-		}
+		status, err = readFinalStatus(nc, req)
 	}
 	if !stop() {
 		err = ctx.Err()
@@ -178,4 +175,19 @@ func connectThrough(ctx context.Context, proxy *url.URL, addr string) (_ net.Con
 		return nil, status, err
 	}
 	return nc, status, nil
+}
+
+// readFinalStatus reads the response to a CONNECT request, skipping interim (1xx) ones. It may read
+// ahead: nothing follows the final response, because the client speaks first.
+func readFinalStatus(nc net.Conn, req *http.Request) (int, error) {
+	in := bufio.NewReader(io.LimitReader(nc, maxProxyResponseBytes))
+	for {
+		resp, err := http.ReadResponse(in, req)
+		if err != nil {
+			return 0, err
+		}
+		if resp.StatusCode/100 != 1 || resp.StatusCode == http.StatusSwitchingProtocols { // no HTTP follows a 101
+			return resp.StatusCode, nil
+		}
+	}
 }

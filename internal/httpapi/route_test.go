@@ -123,6 +123,7 @@ func TestRequestsThroughAProxy(t *testing.T) {
 			defer far.Close()
 			near, _, _ := http.NewResponseController(w).Hijack()
 			defer near.Close()
+			io.WriteString(near, "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: </>\r\n\r\n")
 			io.WriteString(near, "HTTP/1.0 200 Connection established\r\n\r\n")
 			go io.Copy(near, far)
 			io.Copy(far, near)
