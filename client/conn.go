@@ -24,6 +24,7 @@ type conn struct {
 	nonblocking *socket.Conn // nc, or nil if it does not support non-blocking writes
 	authToken   string       // as sent in the hello
 	welcome     welcome
+	cluster     *clusterID
 	wakeWriter  chan struct{} // capacity 1: hands the writing over to the writer goroutine
 	rearm       chan struct{} // capacity 1: makes the writer goroutine recompute its timer
 	readerDone  chan struct{} // closed when the reader exits
@@ -239,6 +240,11 @@ func (n *conn) matchResponses(b []byte, now instant) (used int, more bool, err e
 		}
 		if r.Status == wire.StatusMoved || r.Op == wire.OpMoved {
 			n.closeBinding()
+		}
+		if r.Op == wire.OpNodes { // before the frames that follow it can be acted on
+			if err := n.setClusterID(string(r.Cluster)); err != nil {
+				return used, false, err
+			}
 		}
 		if r.Status == wire.StatusPush {
 			n.pushes = append(n.pushes, push{

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"holdfast/internal/socket"
@@ -25,6 +26,8 @@ type endpoint struct {
 	isExploratory bool          // opened to search for more nodes (see nodesearch.go); implies discovered
 	discovered    bool          // discovered rather than configured; never redialled
 	redialNow     chan struct{} // capacity 1: cuts the reconnect delay short
+
+	redirector atomic.Pointer[clusterID] // of the node that last redirected here; nil = none
 
 	// Guarded by Client.mu.
 	nc         net.Conn // the socket, even during setup, so that Close can close it
@@ -165,7 +168,7 @@ func (e *endpoint) setUpConn(ctx context.Context, nc net.Conn) (*conn, error) {
 	nc = socket.Wrap(nc, nc)
 	quick, _ := nc.(*socket.Conn)
 	n := &conn{
-		c: e.c, endpoint: e, nc: nc, nonblocking: quick,
+		c: e.c, endpoint: e, nc: nc, nonblocking: quick, cluster: new(clusterID),
 		wakeWriter: make(chan struct{}, 1), rearm: make(chan struct{}, 1), readerDone: make(chan struct{}),
 		in: make([]byte, readBufferBytes),
 	}
@@ -231,13 +234,13 @@ func (n *conn) handleWelcome(r *wire.Reply) error {
 	case r.Version != wire.Version:
 		return fmt.Errorf("the node speaks protocol version %d, this client %d", r.Version, wire.Version)
 	case n.endpoint.reported != nil && !n.endpoint.reported.matches(r):
-		return errors.New("not a node of the cluster that reported this address")
+		return cmp.Or(compareClusterIDs(string(r.Cluster), n.endpoint.reported.cluster), errors.New("not a node of the cluster that reported this address"))
 	}
 	n.welcome = welcome{
 		node: string(r.Node), role: r.Role, activeAddr: string(r.Addr), activeNode: string(r.ActiveNode),
 		defaultLeaseMS: r.DefaultLeaseMS, maxLeaseMS: r.MaxLeaseMS, features: r.Features, bindingWindow: bindingWindow(r),
 	}
-	return nil
+	return n.setClusterID(string(r.Cluster))
 }
 
 // nodeName identifies n's node, which may have several addresses. An unnamed node is identified by

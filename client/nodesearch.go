@@ -11,8 +11,8 @@ import (
 
 // Exploratory connections go to the nodes that the configured connections do not reach: the other
 // addresses of a DNS name, the nodes behind a TCP load balancer, and the nodes that the cluster
-// reports. They disturb no existing connection, their failures are not reported, and they are not
-// redialled: discovery starts new ones as needed.
+// reports. They disturb no existing connection, their failures are reported only for a redirect's
+// target, and they are not redialled: discovery starts new ones as needed.
 
 const (
 	maxExploratoryConns = 24 // eight dual-stack nodes, and eight more behind a balancer
@@ -141,9 +141,12 @@ func (e *endpoint) runExploratory(initial bool) {
 	c.mu.Lock()
 	// A connection to a resolved IP address is always kept, or the address would be dialled again.
 	keep := err == nil && (e.dialAddr != "" || !c.isConnectedLocked(n.nodeName()))
+	isRedirectTarget := e.reported != nil && e.addr == c.lastRedirect.addr // which is not dialled meanwhile
 	c.mu.Unlock()
 	if keep {
 		c.addConn(n)
+	} else if err != nil && isRedirectTarget {
+		c.recordDialFailure(e, err)
 	}
 	c.mu.Lock()
 	c.finishSearchAttemptLocked(initial)

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"errors"
 	"fmt"
 	"time"
 )
@@ -28,6 +29,10 @@ func (c *Client) describeDeadRedirectLocked() string {
 	if e := c.findEndpointLocked(to.addr, to.node); to.addr == "" || e != nil && e.conn != nil {
 		return ""
 	}
+	if other, ok := errors.AsType[*otherClusterError](to.dialErr); ok {
+		return fmt.Sprintf("; redirected to node %q at %s, but %v: set HOLDFAST_ADVERTISE_NATIVE on that node "+
+			"to an address that leads to it from this machine, or add such an address", to.node, to.addr, other)
+	}
 	outcome := "has not answered"
 	switch {
 	case to.dialErr != nil:
@@ -39,17 +44,18 @@ func (c *Client) describeDeadRedirectLocked() string {
 		"add an address of it that this machine can reach, or set HOLDFAST_NATIVE_STANDBY=forward on the nodes", to.node, to.addr, outcome)
 }
 
-// followRedirectLocked makes the named node the active one if it is connected. Otherwise it dials
-// both addr and the address where the node was last seen: addr may be meant for another network, or
-// the node may have moved.
-func (c *Client) followRedirectLocked(addr, node string) {
+// followRedirectLocked makes the node that from names the active one if it is connected. Otherwise
+// it dials both addr and the address where the node was last seen: addr may be meant for another
+// network, or the node may have moved.
+func (c *Client) followRedirectLocked(from *conn, addr, node string) {
 	if c.lastRedirect.addr != addr || c.lastRedirect.node != node {
 		c.lastRedirect = redirectTarget{addr: addr, node: node}
 	}
 	e := c.findEndpointLocked(addr, node)
 	switch {
 	case e == nil:
-		c.dialRedirectLocked(addr)
+		c.dialRedirectLocked(from, addr)
+	case e.setRedirectorLocked(from.cluster) != nil: // the next redirect dials again
 	case e.conn != nil && c.redirectHops < maxRedirectHops:
 		c.redirectHops++
 		c.discovery.activeLost = false
@@ -57,7 +63,7 @@ func (c *Client) followRedirectLocked(addr, node string) {
 	case e.conn != nil: // possibly a redirect loop; leave it to discovery
 	default:
 		e.dialNow()
-		c.dialRedirectLocked(addr)
+		c.dialRedirectLocked(from, addr)
 	}
 }
 
@@ -95,14 +101,16 @@ func (c *Client) findEndpointLocked(addr, node string) (best *endpoint) {
 }
 
 // dialRedirectLocked opens a connection to a redirect target, if the settings and limits allow it.
-func (c *Client) dialRedirectLocked(addr string) {
+func (c *Client) dialRedirectLocked(from *conn, addr string) {
 	if c.dialingStopped || !isDialable(addr) || !c.mayDialLocked(addr) || len(c.endpoints)-c.numConfigured-c.countExploratoryLocked() >= maxRedirectEndpoints {
 		return
 	}
 	if until, known := c.unreachableUntil[addr]; known && c.clock.now() < until {
 		return
 	}
-	c.startEndpointLocked(&endpoint{c: c, addr: addr, discovered: true, redialNow: make(chan struct{}, 1)})
+	e := &endpoint{c: c, addr: addr, discovered: true, redialNow: make(chan struct{}, 1)}
+	e.redirector.Store(from.cluster)
+	c.startEndpointLocked(e)
 }
 
 // removeDiscovered removes a discovered endpoint that has ended. If it never connected, its address
