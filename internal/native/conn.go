@@ -48,10 +48,9 @@ type conn struct {
 
 	queries *node.Queries // nil until the first holders request; the reader sets it under mu
 
-	answersChallenges bool           // the hello had wire.OptionChallenge; set before the session opens
-	wantsNodes        bool           // the hello had wire.OptionNodes
-	wantsEpochs       bool           // the hello had wire.OptionEpochs
-	sentNodeList      *node.NodeList // the node list that was last sent to the client
+	answersChallenges bool // the hello had wire.OptionChallenge; set before the session opens
+	wantsNodes        bool // the hello had wire.OptionNodes; likewise
+	wantsEpochs       bool // the hello had wire.OptionEpochs; likewise
 
 	// Set by any goroutine.
 	closeReason atomic.Uint32               // the first closeReason that was set
@@ -61,6 +60,7 @@ type conn struct {
 	mu           sync.Mutex       // guards the fields below; lock order: node.mu, then mu
 	pending      *pendingRequests // allocated on first use: see ensurePending
 	lastRedirect *string          // address in the last "moved" push; nil if none was sent
+	sentNodeList *node.NodeList   // the node list that was last sent to the client
 	challenge    challengeState
 	out          output
 }
@@ -156,9 +156,17 @@ func (c *conn) processInput(b *batch) closeReason {
 // pushNodeList sends the cluster's addresses to a client that asked for them, if they have
 // changed. An idle client gets them with the response to its next ping.
 func (c *conn) pushNodeList() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.pushNodeListLocked()
+}
+
+// pushNodeListLocked must precede every redirect, because the client checks the target against the
+// cluster ID in the list.
+func (c *conn) pushNodeListLocked() {
 	if list := c.srv.cfg.Node.NodeList(); c.wantsNodes && list != c.sentNodeList && list.Addrs != "" {
 		c.sentNodeList = list
-		c.sendNow(&wire.Reply{Op: wire.OpNodes, Nodes: []byte(list.Addrs), Cluster: []byte(list.Cluster)})
+		c.out.add(&wire.Reply{Op: wire.OpNodes, Nodes: []byte(list.Addrs), Cluster: []byte(list.Cluster)}, countAsOutput)
 	}
 }
 
@@ -243,6 +251,7 @@ func (c *conn) closeSession(flush bool) {
 func (c *conn) redirectForShutdown() {
 	frame := wire.Reply{Op: wire.OpMoved, Status: wire.StatusPush}
 	c.srv.fillRedirect(&frame)
+	c.pushNodeList()
 	if !c.wasRedirectedTo(frame.Addr) {
 		c.finalMessage = wire.AppendReply(nil, &frame)
 	}

@@ -43,6 +43,7 @@ func (c *conn) sendHolders(frame *wire.Reply, answer *node.Holders, err error) {
 	case errors.Is(err, node.ErrNotActive):
 		frame.Status = wire.StatusMoved
 		c.srv.fillRedirect(frame)
+		c.pushNodeList()
 	case errors.Is(err, node.ErrTooManyQueries), errors.Is(err, node.ErrTooManyOnConnection):
 		frame.Status, frame.Code, frame.Message = wire.StatusError, wire.CodeLimit, []byte(err.Error())
 	case err != nil:

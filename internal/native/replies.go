@@ -30,6 +30,7 @@ func (c *conn) Push(r *locks.Reply) {
 	}
 	frame.ID = requestRef(r.Ref).id()
 	c.srv.fillRedirect(&frame)
+	c.pushNodeListLocked()
 	switch r.Op {
 	case locks.OpAcquire:
 		c.pushAcquireReply(r, &frame)
