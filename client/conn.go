@@ -25,6 +25,7 @@ type conn struct {
 	authToken   string       // as sent in the hello
 	welcome     welcome
 	cluster     *clusterID
+	remoteIP    string        // where the endpoint's name has led; empty if the dialer does not tell
 	wakeWriter  chan struct{} // capacity 1: hands the writing over to the writer goroutine
 	rearm       chan struct{} // capacity 1: makes the writer goroutine recompute its timer
 	readerDone  chan struct{} // closed when the reader exits
@@ -67,6 +68,7 @@ type conn struct {
 // welcome is what the node reported about itself in response to the hello.
 type welcome struct {
 	node           string
+	instance       string
 	role           wire.Role
 	activeAddr     string // the active node's native address, as far as this node knows
 	activeNode     string

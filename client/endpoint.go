@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/internal/resolve"
 	"holdfast/internal/socket"
 	"holdfast/wire"
 )
@@ -132,25 +133,40 @@ func (e *endpoint) serve(n *conn) {
 func (e *endpoint) connect(ctx context.Context) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	e.c.recordDial(e)
-	nc, err := e.c.cfg.dial(ctx, "tcp", cmp.Or(e.dialAddr, e.addr))
-	if err != nil {
-		return nil, err // the error already names the operation and the address
+	if last := e.c.recordDial(e); last != nil && e.dialAddr == "" {
+		return e.connectWithFallback(ctx, last)
 	}
+	lookup := new(resolve.Lookup)
+	nc, err := e.dial(ctx, lookup)
+	if err != nil {
+		return nil, err
+	}
+	return e.open(ctx, nc, lookup, nil)
+}
+
+// dial opens a socket. Its error already names the operation and the address.
+func (e *endpoint) dial(ctx context.Context, lookup *resolve.Lookup) (net.Conn, error) {
+	return e.c.cfg.dial(resolve.With(ctx, lookup), "tcp", cmp.Or(e.dialAddr, e.addr))
+}
+
+// open turns the socket to which lookup has led into a connection, or closes it. last is nil unless
+// it has replaced the lookup.
+func (e *endpoint) open(ctx context.Context, nc net.Conn, lookup *resolve.Lookup, last *lastAddr) (*conn, error) {
 	if !e.c.trackSocket(e, nc) {
 		nc.Close()
 		return nil, ErrClosed
 	}
-	n, err := e.setUpConn(ctx, nc)
+	n, err := e.setUpConn(ctx, nc, last)
 	if err != nil {
 		nc.Close()
 		return nil, err
 	}
+	n.remoteIP = remoteIP(nc, lookup)
 	return n, nil
 }
 
 // setUpConn configures a new socket and performs the TLS handshake and the hello.
-func (e *endpoint) setUpConn(ctx context.Context, nc net.Conn) (*conn, error) {
+func (e *endpoint) setUpConn(ctx context.Context, nc net.Conn, last *lastAddr) (*conn, error) {
 	if tcp, ok := nc.(*net.TCPConn); ok {
 		_ = socket.SetUserTimeout(tcp, e.c.cfg.pingEvery+e.c.cfg.pingTimeout) // pings detect a dead connection without it
 	}
@@ -172,7 +188,7 @@ func (e *endpoint) setUpConn(ctx context.Context, nc net.Conn) (*conn, error) {
 		wakeWriter: make(chan struct{}, 1), rearm: make(chan struct{}, 1), readerDone: make(chan struct{}),
 		in: make([]byte, readBufferBytes),
 	}
-	if err := n.exchangeHello(); err != nil {
+	if err := n.exchangeHello(last); err != nil {
 		return nil, fmt.Errorf("hello: %w", err)
 	}
 	return n, nc.SetDeadline(time.Time{})
@@ -194,7 +210,7 @@ func (c *config) handshake(ctx context.Context, nc net.Conn, addr string) (net.C
 }
 
 // exchangeHello sends the hello and reads the node's welcome.
-func (n *conn) exchangeHello() error {
+func (n *conn) exchangeHello(last *lastAddr) error {
 	cfg := &n.c.cfg
 	if n.authToken = cfg.authToken(); len(n.authToken) > maxAuthBytes {
 		return fmt.Errorf("%w: the auth token has %d bytes; at most %d", ErrUnauthorized, len(n.authToken), maxAuthBytes)
@@ -213,7 +229,7 @@ func (n *conn) exchangeHello() error {
 		if used, decodeErr := r.Decode(n.in[:n.inLen]); decodeErr != nil {
 			return explainHelloError(n.in[:n.inLen], fmt.Errorf("decode a reply: %w", decodeErr))
 		} else if used > 0 {
-			err = n.handleWelcome(&r)
+			err = n.handleWelcome(&r, last)
 			n.inLen = copy(n.in, n.in[used:n.inLen])
 			n.lastAnsweredSentAt, n.lastReadAt, n.pingEvery = sent, n.c.clock.now(), cfg.pingEvery
 			return err
@@ -225,7 +241,7 @@ func (n *conn) exchangeHello() error {
 }
 
 // handleWelcome validates and stores the response to the hello.
-func (n *conn) handleWelcome(r *wire.Reply) error {
+func (n *conn) handleWelcome(r *wire.Reply, last *lastAddr) error {
 	switch {
 	case r.Status == wire.StatusError:
 		return &ServerError{Code: r.Code, Message: string(r.Message)}
@@ -233,11 +249,19 @@ func (n *conn) handleWelcome(r *wire.Reply) error {
 		return fmt.Errorf("answered with %v before the welcome", r.Op)
 	case r.Version != wire.Version:
 		return fmt.Errorf("the node speaks protocol version %d, this client %d", r.Version, wire.Version)
-	case n.endpoint.reported != nil && !n.endpoint.reported.matches(r):
-		return cmp.Or(compareClusterIDs(string(r.Cluster), n.endpoint.reported.cluster), errors.New("not a node of the cluster that reported this address"))
+	}
+	if reported := n.endpoint.reported; reported != nil {
+		if err := reported.check(r, "not a node of the cluster that reported this address"); err != nil {
+			return err
+		}
+	}
+	if last != nil {
+		if err := last.checkWelcome(r); err != nil {
+			return err
+		}
 	}
 	n.welcome = welcome{
-		node: string(r.Node), role: r.Role, activeAddr: string(r.Addr), activeNode: string(r.ActiveNode),
+		node: string(r.Node), instance: instanceID(r), role: r.Role, activeAddr: string(r.Addr), activeNode: string(r.ActiveNode),
 		defaultLeaseMS: r.DefaultLeaseMS, maxLeaseMS: r.MaxLeaseMS, features: r.Features, bindingWindow: bindingWindow(r),
 	}
 	return n.setClusterID(string(r.Cluster))

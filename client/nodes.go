@@ -2,6 +2,8 @@ package client
 
 import (
 	"bytes"
+	"cmp"
+	"errors"
 	"net"
 	"slices"
 	"strings"
@@ -24,6 +26,23 @@ type clusterNode struct {
 func (node *clusterNode) matches(welcome *wire.Reply) bool {
 	sameCluster := node.cluster != "" && node.cluster == string(welcome.Cluster)
 	return sameCluster || bytes.HasSuffix(welcome.HTTP, []byte("#"+node.instance))
+}
+
+// check returns an error unless welcome matches node. The error names both cluster IDs if there are
+// two, and is otherwise the given text.
+func (node *clusterNode) check(welcome *wire.Reply, text string) error {
+	if node.matches(welcome) {
+		return nil
+	}
+	return cmp.Or(compareClusterIDs(string(welcome.Cluster), node.cluster), errors.New(text))
+}
+
+// instanceID returns the ID at the end of a welcome's HTTP field, or "" if there is none.
+func instanceID(welcome *wire.Reply) string {
+	if i := bytes.LastIndexByte(welcome.HTTP, '#'); i >= 0 {
+		return string(welcome.HTTP[i+1:])
+	}
+	return ""
 }
 
 // setNodes stores the node list from a push. It skips malformed entries.

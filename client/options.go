@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/internal/resolve"
 	"holdfast/wire"
 )
 
@@ -65,7 +66,7 @@ func defaultConfig() config {
 	return config{
 		owner:           defaultOwner(),
 		authToken:       func() string { return "" },
-		dial:            (&net.Dialer{}).DialContext,
+		dial:            resolve.Dial,
 		lookup:          net.DefaultResolver.LookupNetIP,
 		reconnectEvery:  3 * time.Second,
 		releaseRetryFor: 5 * time.Second,
@@ -117,8 +118,9 @@ func WithTLS(cfg *tls.Config) Option { return func(c *config) { c.tls = cfg } }
 
 // WithDialer replaces how connections are opened, before TLS. The dialer must honour
 // its context. It also resolves names, so the client no longer connects to each
-// address of a name. With a dialer, an address may also be a URL, which is passed to it
-// unchanged; TLS for such an address is up to the dialer.
+// address of a name, or to its last address during a DNS outage. With a dialer, an
+// address may also be a URL, which is passed to it unchanged; TLS for such an address
+// is up to the dialer.
 func WithDialer(dial Dialer) Option { return func(c *config) { c.dial, c.lookup = dial, nil } }
 
 // WithReconnect sets the interval between attempts to restore a lost connection, with ±20 %

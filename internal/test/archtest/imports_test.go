@@ -79,12 +79,13 @@ var allowedImports = map[string][]string{
 		"internal/auth", "internal/locks", "internal/replica", "internal/node", "internal/native",
 		"internal/web", "internal/web/ui", "internal/replica/link", "internal/tokenmark", "internal/journal", "internal/certs", "internal/metrics"},
 	"internal/fanout":     {},
-	"internal/httpapi":    {"internal/fanout"},
+	"internal/resolve":    {},
+	"internal/httpapi":    {"internal/fanout", "internal/resolve"},
 	"internal/redisproxy": {"client", "wire", "internal/socket"},
 	"cmd/holdfast":        {"internal/redisproxy", "internal/escape", "internal/fanout", "internal/httpapi", "internal/auth", "internal/connenv", "internal/membership", "internal/parse", "client", "wire"},
 
 	// Public packages and examples.
-	"client":                       {"wire", "internal/connenv", "internal/parse", "internal/socket"},
+	"client":                       {"wire", "internal/connenv", "internal/parse", "internal/resolve", "internal/socket"},
 	"client/holdfasttest/rafttest": {"client/holdfasttest", "internal/locks", "internal/node", "internal/quorum", "internal/replica"},
 	"client/fence":                 {},
 	"client/holdfasttest":          {"client", "internal/node", "internal/native", "internal/locks", "internal/replica", "internal/replica/link"},
@@ -124,6 +125,7 @@ var allowedInTests = map[string][]string{
 	"cmd/holdfast":        {"client/holdfasttest", "client/holdfasttest/rafttest", "internal/certs", "internal/test/fakeserver"},
 	"internal/redisproxy": {"client/holdfasttest", "client/holdfasttest/rafttest"},
 	"client":              {"client/holdfasttest", "internal/test/fakeserver"},
+	"client/holdfasttest": {"wire"},
 	"client/fence":        {"client", "client/holdfasttest", "internal/test/pgtest"},
 	"examples":            {"client/holdfasttest/rafttest", "internal/test/pgtest", "internal/web/browsertest"},
 	"internal/test/e2e":   {"internal/auth", "internal/redisproxy", "internal/web/ui", "internal/web/ws", "internal/test/belief", "internal/certs", "internal/connenv", "internal/test/pgtest", "internal/web/webtest", "internal/replica", "internal/replica/link", "internal/web/browsertest"},

@@ -1,0 +1,121 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"holdfast/internal/resolve"
+	"holdfast/wire"
+)
+
+// A DNS outage must not cut the client off from a node that is still at its address. So while the
+// lookup of a name fails or is slow, the client tries the IP address that last worked. Another server
+// may have taken it, so it is accepted on the same terms as an address in the cluster's node list.
+
+const (
+	// slowLookup is how long a lookup runs alone.
+	slowLookup = 250 * time.Millisecond
+	// maxLastAddrs leaves as much room for the names that nodes advertise as for configured ones.
+	maxLastAddrs = 2 * maxAddrs
+)
+
+// lastAddr is where a name has led, and to whom. It is immutable.
+type lastAddr struct {
+	ip       string
+	instance string     // empty if the node stated none
+	cluster  *clusterID // follows the connection for as long as that lasts
+}
+
+// checkWelcome returns an error unless w comes from the same process or cluster as before.
+func (last *lastAddr) checkWelcome(w *wire.Reply) error {
+	known := clusterNode{instance: last.instance, cluster: last.cluster.get()}
+	return known.check(w, "nothing shows that the server there is the same, or in the same cluster")
+}
+
+// rememberAddrLocked makes n's IP address the one to try for its name.
+func (c *Client) rememberAddrLocked(n *conn) {
+	if n.remoteIP == "" {
+		return
+	}
+	delete(c.lastAddrs, n.endpoint.addr)
+	for addr := range c.lastAddrs {
+		if len(c.lastAddrs) >= maxLastAddrs && !slices.Contains(c.cfg.addrs, addr) {
+			delete(c.lastAddrs, addr)
+		}
+	}
+	c.lastAddrs[n.endpoint.addr] = &lastAddr{n.remoteIP, n.welcome.instance, n.cluster}
+}
+
+// remoteIP returns the IP address to which lookup has led, or "" if the dialer does not tell.
+func remoteIP(nc net.Conn, lookup *resolve.Lookup) string {
+	if !lookup.Answered() {
+		return ""
+	}
+	if remote, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
+		return remote.AddrPort().Addr().Unmap().String()
+	}
+	return ""
+}
+
+// connectWithFallback connects to e's name, or to last if the lookup fails or is slow. A slow lookup
+// continues meanwhile, and takes over as soon as it has led to a socket.
+func (e *endpoint) connectWithFallback(ctx context.Context, last *lastAddr) (*conn, error) {
+	nameCtx, stopName := context.WithCancel(ctx)
+	defer stopName()
+	lastCtx, stopLast := context.WithCancel(ctx)
+	defer stopLast()
+	var (
+		lookup  resolve.Lookup
+		nc      net.Conn // set before dialled is closed, like err
+		err     error
+		dialled = make(chan struct{})
+	)
+	go func() {
+		defer close(dialled)
+		if nc, err = e.dial(nameCtx, &lookup); err == nil {
+			stopLast()
+		}
+	}()
+	select {
+	case <-dialled:
+	case <-time.After(slowLookup):
+	}
+	var n *conn
+	var lastErr error
+	if !lookup.Answered() {
+		if n, lastErr = e.connectToLast(lastCtx, last); lastErr == nil {
+			stopName()
+		}
+	}
+	<-dialled
+	switch {
+	case n != nil && err == nil:
+		nc.Close()
+		return n, nil
+	case n != nil:
+		return n, nil
+	case err == nil:
+		return e.open(ctx, nc, &lookup, nil)
+	case lastErr != nil: // not wrapped: a refusal by some other server is not permanent
+		return nil, fmt.Errorf("%w; at its last address, %s: %v", err, last.ip, lastErr)
+	}
+	return nil, err
+}
+
+// connectToLast connects to last. It is interrupted when ctx ends.
+func (e *endpoint) connectToLast(ctx context.Context, last *lastAddr) (*conn, error) {
+	lookup := &resolve.Lookup{IP: last.ip}
+	nc, err := e.dial(ctx, lookup)
+	if err != nil {
+		return nil, err
+	}
+	stop := context.AfterFunc(ctx, func() { nc.Close() })
+	n, err := e.open(ctx, nc, lookup, last)
+	if !stop() {
+		return nil, ctx.Err()
+	}
+	return n, err
+}
