@@ -8,10 +8,11 @@ import (
 )
 
 // discoveryBody lets a client that knows only the HTTP port find the native one,
-// and check that both belong to the same cluster.
+// and check that both belong to the same cluster, or that a redirect stays within it.
 type discoveryBody struct {
 	Node       string   `json:"node"`
 	Instances  []string `json:"instances"`
+	ClusterID  string   `json:"cluster_id"`
 	Native     string   `json:"native"`
 	NativePort int      `json:"native_port"`
 	HTTPPort   int      `json:"http_port"`
@@ -24,8 +25,8 @@ type discoveryBody struct {
 func (s *Server) discoveryView(r *http.Request, _ struct{}) *reply.Response {
 	st := s.node.Status()
 	body := discoveryBody{
-		Node: st.Name, Instances: s.node.Instances(), Native: st.Native, NativePort: s.cfg.NativePort, HTTPPort: s.cfg.HTTPPort,
-		TLS: s.cfg.TLS != nil, MayRead: callerOf(r).Has(auth.Read),
+		Node: st.Name, Instances: s.node.Instances(), ClusterID: s.node.NodeList().Cluster,
+		Native: st.Native, NativePort: s.cfg.NativePort, HTTPPort: s.cfg.HTTPPort, TLS: s.cfg.TLS != nil, MayRead: callerOf(r).Has(auth.Read),
 	}
 	return reply.OK(body, st.Name)
 }
