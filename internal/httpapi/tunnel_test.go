@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+
+	"holdfast/internal/resolve"
 )
 
 // acceptAfter accepts a WebSocket on nc after a delay, or responds at once: with 502 if that is 0, and
@@ -104,5 +106,37 @@ func TestTunnelToANameWithSeveralAddresses(t *testing.T) {
 	nc.Close()
 	if requests, _ := node.recorded(); !strings.HasPrefix(requests, "GET /v1/native") {
 		t.Errorf("the node got %s", requests)
+	}
+}
+
+// The client of the native protocol remembers where a name has led, and has that dialled during a DNS
+// outage.
+func TestTunnelReportsAndSkipsItsLookup(t *testing.T) {
+	node := startFakeNode(t, "127.0.0.1", func(w http.ResponseWriter, r *http.Request) {
+		if socket, err := websocket.Accept(w, r, nil); err == nil {
+			socket.Read(context.Background())
+			socket.CloseNow()
+		}
+	})
+	defer func(real func(context.Context, string) ([]string, error)) { lookupHost = real }(lookupHost)
+	lookupHost = func(context.Context, string) ([]string, error) {
+		return nil, &net.DNSError{Err: "the resolver is down"}
+	}
+	_, port, _ := net.SplitHostPort(node.Listener.Addr().String())
+	base := &url.URL{Scheme: "http", Host: "locks.invalid:" + port}
+	cfg := Config{Bases: []*url.URL{base}}
+
+	failing := new(resolve.Lookup)
+	if _, err := cfg.DialTunnel(resolve.With(t.Context(), failing), base.String()); err == nil || failing.Answered() {
+		t.Errorf("with a failing lookup: %v, and Answered is %v", err, failing.Answered())
+	}
+	replaced := &resolve.Lookup{IP: "127.0.0.1"}
+	nc, err := cfg.DialTunnel(resolve.With(t.Context(), replaced), base.String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nc.Close()
+	if remote, ok := nc.RemoteAddr().(*net.TCPAddr); !ok || remote.String() != node.Listener.Addr().String() || !replaced.Answered() {
+		t.Errorf("connected to %v, and Answered is %v", nc.RemoteAddr(), replaced.Answered())
 	}
 }
