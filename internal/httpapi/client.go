@@ -43,6 +43,7 @@ type Client struct {
 	mu         sync.Mutex // guards the fields below
 	bases      []url.URL  // in the order to try: the last to respond, then configured ones, then learned ones
 	advertised []url.URL  // addresses that the cluster lists
+	clusterID  string     // what an address that is not configured must state; empty = unknown
 }
 
 // New returns a client. It connects on the first request.

@@ -39,7 +39,7 @@ func (p *Problem) Is(target error) bool {
 
 // IsRetryable reports whether the request may succeed at another node, or at this one later.
 func (p *Problem) IsRetryable() bool {
-	return p.Code == "no-active" || p.Code == "unavailable" || p.Code == "" && p.Status >= 500
+	return p.Code == "no-active" || p.Code == "unavailable" || p.Code == codeOtherCluster || p.Code == "" && p.Status >= 500
 }
 
 // NoActiveError means that no address led to an active node.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/url"
+	"slices"
 	"time"
 )
 
@@ -26,19 +27,20 @@ func (v *NodeView) IsActive() bool {
 }
 
 // Locate finds the active node, for requests that each node answers about itself instead of
-// redirecting. If no active node is reachable, it returns another node that responded.
+// redirecting. If no active node is reachable, it returns another node that responded, unless
+// the active node's address leads to another cluster.
 func (c *Client) Locate(ctx context.Context) (*NodeView, error) {
 	var other *NodeView
 	noActive := &NoActiveError{}
-	tried := map[url.URL]bool{}
+	failed := map[url.URL]error{} // has every address that was tried
 	for next := c.basesInOrder(); len(next) > 0; {
 		base := next[0]
 		next = next[1:]
-		if tried[base] {
+		if _, tried := failed[base]; tried {
 			continue
 		}
-		tried[base] = true
 		nv, err := c.FetchView(ctx, base)
+		failed[base] = err
 		switch {
 		case err != nil:
 			var refused *Problem
@@ -61,6 +63,10 @@ func (c *Client) Locate(ctx context.Context) (*NodeView, error) {
 		}
 	}
 	if other == nil {
+		return nil, noActive
+	}
+	if active := other.View.Active; active != nil && slices.ContainsFunc(active.Addresses.baseURLs(), func(base url.URL) bool { return isOtherCluster(failed[base]) }) {
+		noActive.AnyResponded = true
 		return nil, noActive
 	}
 	return other, nil
@@ -93,7 +99,9 @@ func (c *Client) fetchViewOf(ctx context.Context, base url.URL, name string) (*N
 	if err := c.GetFrom(ctx, &NodeView{Base: base, Name: name}, "/v1/cluster", &nv.View); err != nil {
 		return nil, err
 	}
-	c.LearnAddresses(&nv.View)
+	if c.refreshClusterID(ctx, base) == nil { // otherwise the addresses could not be checked
+		c.LearnAddresses(&nv.View)
+	}
 	for _, node := range nv.View.Nodes {
 		if node.Self {
 			nv.Name, nv.Role = node.Name, node.Role

@@ -29,7 +29,7 @@ func TestRedirects(t *testing.T) {
 			var got struct{ Key string }
 			err := newTestClient(t, 0, first.URL).Post(t.Context(), "/v1/admin/handoff", map[string]string{"to": "n2"}, &got)
 			requests, tokens := target.recorded()
-			if c.follows && (err != nil || got.Key != "job" || requests != "POST /v1/admin/handoff" || tokens != "secret") {
+			if c.follows && (err != nil || got.Key != "job" || requests != "GET /v1/discovery, POST /v1/admin/handoff" || tokens != "secret, secret") {
 				t.Errorf("%v; asked %q with %q", err, requests, tokens)
 			}
 			if !c.follows && (err == nil || !strings.Contains(err.Error(), "redirects to "+target.URL+": not followed") || requests != "") {

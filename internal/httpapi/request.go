@@ -129,11 +129,15 @@ func redirectBase(location *url.URL) url.URL {
 	return to
 }
 
-// checkRedirect returns an error if a redirect must not be followed. Before it rejects an unknown
-// address, it fetches the cluster's addresses from the redirecting node.
+// checkRedirect returns an error if a redirect must not be followed, and learns the cluster ID to
+// expect at its target. Before it rejects an unknown address, it fetches the cluster's addresses from
+// the redirecting node.
 func (c *Client) checkRedirect(ctx context.Context, from, to url.URL) error {
-	if c.isAllowed(to) {
+	if c.isConfigured(to) {
 		return nil
+	}
+	if err := c.refreshClusterID(ctx, from); err != nil || c.isAllowed(to) {
+		return err
 	}
 	var view Cluster
 	if err := c.GetAt(ctx, from, "/v1/cluster", &view); err != nil {
@@ -170,8 +174,16 @@ func (r *response) decodeInto(out any) error {
 	return nil
 }
 
-// send sends r to one node, without retries or redirects.
+// send sends r to one node, without retries or redirects, unless that is in another cluster.
 func (c *Client) send(ctx context.Context, base url.URL, r request) (*response, error) {
+	if err := c.checkClusterID(ctx, base); err != nil {
+		return nil, err
+	}
+	return c.exchange(ctx, base, r)
+}
+
+// exchange makes one HTTP request.
+func (c *Client) exchange(ctx context.Context, base url.URL, r request) (*response, error) {
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, r.method, base.String()+r.path, bytes.NewReader(r.body))

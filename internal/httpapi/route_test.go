@@ -46,7 +46,7 @@ func TestHeadersGoOnlyToGivenURLs(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, atStandby := standby.recorded()
-	if _, atActive := active.recorded(); atStandby != "token+login" || atActive != "token" {
+	if _, atActive := active.recorded(); atStandby != "token+login, token+login" || atActive != "token, token" { // each is also asked for its cluster ID
 		t.Errorf("the given URL got %q, and the redirect's target %q", atStandby, atActive)
 	}
 }

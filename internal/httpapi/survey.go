@@ -10,7 +10,7 @@ import (
 // Survey holds the cluster views of all nodes that responded.
 type Survey struct {
 	Best     *NodeView // the active node's view or, without one, the most up-to-date node's
-	Failures []error   // errors of the addresses tried first, except for nodes known to be down
+	Failures []error   // errors of the addresses that were tried first or lead to another cluster, except for nodes known to be down
 
 	views []*NodeView
 }
@@ -42,7 +42,11 @@ func (c *Client) Survey(ctx context.Context) (*Survey, error) {
 		return nil, noActive
 	}
 	s.fetchForwardedViews(ctx, c, s.views[0])
-	s.fetchViews(ctx, c, s.untriedAddresses(failed))
+	for base, err := range s.fetchViews(ctx, c, s.untriedAddresses(failed)) {
+		if isOtherCluster(err) {
+			failed[base] = err
+		}
+	}
 	for _, nv := range s.views {
 		if s.Best == nil || nv.isMoreAuthoritativeThan(s.Best) {
 			s.Best = nv

@@ -34,6 +34,9 @@ func (c *Client) Watch(ctx context.Context, at *NodeView, filter WatchFilter) (*
 	if !c.isAllowed(base) {
 		return nil, fmt.Errorf("%s: not asked, %w", base.String(), c.whyNotAllowed(base))
 	}
+	if err := c.checkClusterID(ctx, base); err != nil {
+		return nil, err
+	}
 	dialing, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	ws, resp, err := websocket.Dial(dialing, base.String()+"/v1/ws", &websocket.DialOptions{

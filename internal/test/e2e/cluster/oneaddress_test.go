@@ -138,6 +138,7 @@ func TestClusterIDSurvivesRestarts(t *testing.T) {
 			}
 			s, want := start()
 			for _, n := range s.nodes {
+				n.awaitBody("/v1/discovery", `"cluster_id":"`+want+`"`)
 				n.stop()
 				s.startStoppedNodes()
 				if got := n.clusterID(); got != want || got == "" {

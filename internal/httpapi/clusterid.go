@@ -1,0 +1,87 @@
+package httpapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+)
+
+// An address that a node advertises may lead to another cluster from where the CLI runs. So before
+// each request to an address that the user did not give, its cluster ID is compared with that of the
+// cluster which named it. That ID can change, so it is fetched again with each redirect or cluster
+// view from a configured address.
+
+// codeOtherCluster is the code of the Problem with which the client refuses such an address.
+const codeOtherCluster = "other-cluster"
+
+func (c *Client) isConfigured(base url.URL) bool {
+	return slices.ContainsFunc(c.cfg.Bases, func(configured *url.URL) bool { return baseURL(configured) == baseURL(&base) })
+}
+
+// fetchClusterID returns the cluster ID of the node at base, or "" if it states none. An older node,
+// or an ingress in front of it, may not offer the route.
+func (c *Client) fetchClusterID(ctx context.Context, base url.URL) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
+	defer cancel()
+	var node struct {
+		ClusterID string `json:"cluster_id"`
+	}
+	res, err := c.exchange(ctx, base, request{method: http.MethodGet, path: "/v1/discovery"})
+	if err == nil && res.location == nil {
+		err = res.decodeInto(&node)
+	}
+	problem, answered := errors.AsType[*Problem](err)
+	switch {
+	case answered && problem.Status < 500 && problem.Status != http.StatusUnauthorized && problem.Status != http.StatusTooManyRequests:
+		return "", nil
+	case err != nil && !answered:
+		return "", dialError{err} // the request that it precedes is not sent
+	}
+	return node.ClusterID, err
+}
+
+// refreshClusterID fetches the ID to expect at the addresses that base has just named. If base is not
+// configured, checkClusterID has done that.
+func (c *Client) refreshClusterID(ctx context.Context, base url.URL) error {
+	if !c.isConfigured(base) {
+		return nil
+	}
+	id, err := c.fetchClusterID(ctx, base)
+	if err == nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.clusterID = id
+	}
+	return err
+}
+
+// checkClusterID returns an error if base is not configured, and belongs to another cluster or cannot
+// be asked.
+func (c *Client) checkClusterID(ctx context.Context, base url.URL) error {
+	if c.isConfigured(base) {
+		return nil
+	}
+	id, err := c.fetchClusterID(ctx, base)
+	if err != nil || id == "" {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.clusterID != "" && c.clusterID != id {
+		return &Problem{Code: codeOtherCluster, From: base.String(), Detail: fmt.Sprintf(
+			"the node there belongs to another cluster: its cluster ID is %q, not %q (%s)", id, c.clusterID, adviceOtherCluster)}
+	}
+	c.clusterID = id
+	return nil
+}
+
+const adviceOtherCluster = "set HOLDFAST_ADVERTISE_HTTP on each node to an address that leads to it from this machine, or give such addresses"
+
+// isOtherCluster reports whether err is a refusal by checkClusterID.
+func isOtherCluster(err error) bool {
+	problem, ok := errors.AsType[*Problem](err)
+	return ok && problem.Code == codeOtherCluster
+}
