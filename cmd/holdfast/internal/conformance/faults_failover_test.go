@@ -22,11 +22,12 @@ var failoverFaults = map[string]fault{
 		mustFail: []string{"14 the hello asks"},
 		mustSkip: []string{
 			"14 NODES: a server", "14 NODES: without", "14 NODES: a listed node with", "14 NODES: a listed node that", "14 NODES, follow",
+			"14 a redirect's target is compared",
 		},
 		onRequest: withoutHelloOption(wire.OptionNodes),
 	},
 	"ignores the list of nodes": {
-		mustFail: []string{"14 NODES: a listed node with", "14 NODES: a listed node that"},
+		mustFail: []string{"14 NODES: a listed node with", "14 NODES: a listed node that", "14 a redirect's target is compared"},
 		onReply:  func(_ *proxy, r *wire.Reply) bool { return r.Op != wire.OpNodes },
 	},
 	"trusts every listed address": {
@@ -36,13 +37,17 @@ var failoverFaults = map[string]fault{
 		}),
 	},
 	"takes two missing cluster IDs for the same": {
-		mustFail: []string{"14 NODES: without"},
+		mustFail: []string{"14 NODES: without", "14 a redirect's target without"},
 		onReply: func(_ *proxy, r *wire.Reply) bool {
 			if len(r.Cluster) == 0 {
 				r.Cluster = []byte("none")
 			}
 			return true
 		},
+	},
+	"ignores cluster IDs": {
+		mustFail: []string{"14 a redirect's target in another", "14 NODES: a listed node that"},
+		onReply:  func(_ *proxy, r *wire.Reply) bool { r.Cluster = nil; return true },
 	},
 	"waits for the ping timeout at a frozen node": {
 		mustFail:  []string{"15 a frozen active node", "15 a waiting acquire"},

@@ -10,6 +10,7 @@ import (
 
 // IDs that nodes state in their welcomes and in the push N.
 const (
+	ownInstance    = "e17b46c09a8f52d3" // of n1
 	listedInstance = "9d41c7a2e05b3f68" // of n2, as the list has it
 	otherInstance  = "52e8b0f6a7139cd4"
 	listedCluster  = "c3a1f09e7b2d4865"
@@ -55,7 +56,6 @@ var nodeListRules = []scenario{
 // cluster ID and then crashes during an acquire of "jobs". The server at n2's address is active,
 // and states instance and cluster. It returns the ID of the acquire, and that server.
 func (b *testbed) loseConfiguredNode(follow, listCluster, instance, cluster string) (acquire int, listed *node) {
-	const ownInstance = "e17b46c09a8f52d3"
 	n := b.startCurrentNodes(2)
 	n[0].setIDs(ownInstance, listCluster)
 	n[1].setIDs(instance, cluster)

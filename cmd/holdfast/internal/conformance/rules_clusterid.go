@@ -1,0 +1,57 @@
+package conformance
+
+import (
+	"fmt"
+
+	"holdfast/cmd/holdfast/internal/conformance/lines"
+	"holdfast/wire"
+)
+
+// foreignRedirectRules check that a client takes no lock from another cluster to which a redirect has
+// led. They are recommended: no released protocol asked for the check, so no client announces it.
+var foreignRedirectRules = []scenario{
+	{14, "a redirect's target in another cluster is not used, and the acquire goes on", "", func(b *testbed) {
+		id, n := b.redirectBetweenClusters(listedCluster, otherCluster, "")
+		b.expectListedNodeUnused(id, n[1])
+		n[1].setIDs(listedInstance, listedCluster)
+		b.waitUntil("the lock from n2, now that the IDs agree", 2*promptTimeout, func() bool {
+			for r := b.takeFromInbox(matchOp(wire.OpAcquire)); r != nil; r = b.takeFromInbox(matchOp(wire.OpAcquire)) {
+				b.grant(r, longLease) // some may have followed the hello on a refused connection
+			}
+			return b.response(id) != nil
+		})
+		b.expectOK(id)
+	}},
+	{14, "a redirect's target is compared with the latest cluster ID", "", func(b *testbed) {
+		id, _ := b.redirectBetweenClusters(otherCluster, listedCluster, listedCluster)
+		b.expectGranted(id, b.grant(b.expectAcquire("jobs"), longLease))
+	}},
+	{14, "a redirect's target without a cluster ID is used", "", func(b *testbed) {
+		id, _ := b.redirectBetweenClusters(listedCluster, "", "")
+		b.expectGranted(id, b.grant(b.expectAcquire("jobs"), longLease))
+	}},
+}
+
+// redirectBetweenClusters connects the client to n1, which redirects an acquire of "jobs" and all
+// later requests to n2. Their welcomes state the cluster IDs own and target. Unless changed is empty,
+// n1 first reports that as its new ID. It returns the ID of the acquire, and the nodes.
+func (b *testbed) redirectBetweenClusters(own, target, changed string) (acquire int, n []*node) {
+	n = b.startCurrentNodes(2)
+	n[0].setIDs(ownInstance, own)
+	n[1].setIDs(listedInstance, target)
+	b.connectClient(lines.Options{Patience: true}, n[0])
+	if changed != "" {
+		n[0].setIDs(ownInstance, changed)
+		for _, c := range n[0].openConns() {
+			b.needHelloOption(c, wire.OptionNodes, "NODES")
+			c.push(wire.Reply{Op: wire.OpNodes, Nodes: fmt.Appendf(nil, "n1=%s#%s", n[0].addr, ownInstance), Cluster: []byte(changed)})
+		}
+	}
+	acquire = b.startAcquire("jobs")
+	first := b.expectAcquire("jobs")
+	n[1].becomeActive()
+	n[0].setRole(wire.RoleStandby, n[1])
+	n[0].setAutoReply(func(*request) *wire.Reply { return new(movedReply(n[1])) })
+	first.reply(movedReply(n[1]))
+	return acquire, n
+}
