@@ -164,7 +164,10 @@ func (c *conn) pushNodeList() {
 // pushNodeListLocked must precede every redirect, because the client checks the target against the
 // cluster ID in the list.
 func (c *conn) pushNodeListLocked() {
-	if list := c.srv.cfg.Node.NodeList(); c.wantsNodes && list != c.sentNodeList && list.Addrs != "" {
+	if !c.wantsNodes {
+		return
+	}
+	if list := c.srv.cfg.Node.NodeList(); list != c.sentNodeList && list.Addrs != "" {
 		c.sentNodeList = list
 		c.out.add(&wire.Reply{Op: wire.OpNodes, Nodes: []byte(list.Addrs), Cluster: []byte(list.Cluster)}, countAsOutput)
 	}
