@@ -67,6 +67,7 @@ func TestAnotherClusterGetsNoRequest(t *testing.T) {
 	_, err = c.Watch(t.Context(), &NodeView{Base: *mustParseURL(t, target.URL)}, WatchFilter{})
 	checkRefusal("a watch", err)
 	standby.Close()
+	c.Close() // or the request could be sent on an idle connection to the standby
 	checkRefusal("a listed address", c.Post(t.Context(), "/v1/release", nil, nil))
 
 	if requests, _ := target.recorded(); strings.Trim(strings.ReplaceAll(requests, "GET /v1/discovery", ""), ", ") != "" {
