@@ -50,14 +50,18 @@ func TestLostLockSignalsEveryProcess(t *testing.T) {
 	p.wantExit(exitLost)
 }
 
-func TestRunWarnsWithoutProc(t *testing.T) {
+func TestRunWarnsIfProcHidesProcesses(t *testing.T) {
 	t.Parallel()
 	harness.NeedRoot(t, "a mount over /proc")
 	s := startServer(t)
-	for mount, warns := range map[string]bool{"true": false, "mount -t tmpfs none /proc": true} {
-		p := s.startCLI(`exec unshare --mount sh -c '`+mount+` && exec "$@"' sh "$@"`, "run", "job", "--", "true")
-		if o := p.wantExit(exitOK); strings.Contains(o.stderr, "/proc is not mounted") != warns {
-			t.Errorf("after %q: %+v", mount, o)
+	for confine, want := range map[string]string{
+		"true":                      "",
+		"mount -t tmpfs none /proc": "/proc is not mounted",
+		`mount -t proc -o hidepid=ptraceable proc /proc && set -- setpriv --bounding-set=-all --inh-caps=-all "$@"`: "hidepid",
+	} {
+		p := s.startCLI(`exec unshare --mount sh -c '`+confine+` && exec "$@"' sh "$@"`, "run", "job", "--", "true")
+		if o := p.wantExit(exitOK); !strings.Contains(o.stderr, want) || (o.stderr == "") != (want == "") {
+			t.Errorf("after %q: %+v", confine, o)
 		}
 	}
 }

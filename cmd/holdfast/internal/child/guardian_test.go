@@ -25,7 +25,11 @@ func runParent() {
 	if len(os.Args) != 3 || os.Args[1] != parentArg {
 		return
 	}
-	p, err := Start(&Command{Path: "/bin/sh", Args: []string{"sh", "-c", os.Args[2]}, Env: os.Environ(), DeathSignal: unix.SIGKILL}, Deadline{})
+	c := &Command{Path: "/bin/sh", Args: []string{"sh", "-c", os.Args[2]}, Env: os.Environ(), DeathSignal: unix.SIGKILL}
+	if os.Getenv("DEATH_SIGNAL") == "TERM" {
+		c.DeathSignal, c.KillAfter = unix.SIGTERM, time.Hour
+	}
+	p, err := Start(c, Deadline{})
 	if err != nil {
 		panic(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"sync"
 	"syscall"
 
 	"github.com/prometheus/procfs"
@@ -41,7 +42,7 @@ func walk(childrenOf childLister, pids []int, visit func(pid int, children []int
 // childLister returns the children of a process.
 type childLister func(pid int) []int
 
-// newChildLister returns the best childLister that this system allows. Use it for one walk only.
+// newChildLister returns the fastest childLister that this system allows. Use it for one walk only.
 func newChildLister() childLister {
 	switch {
 	case !procUsable():
@@ -52,13 +53,31 @@ func newChildLister() childLister {
 	return scanAllProcesses()
 }
 
+// orScan returns a childLister that also finds the children of a hidden process, unless they are hidden
+// too. That takes a scan of all processes.
+func (childrenOf childLister) orScan() childLister {
+	scan := sync.OnceValue(scanAllProcesses)
+	return func(pid int) []int {
+		if isHidden(pid) && procUsable() {
+			return scan()(pid)
+		}
+		return childrenOf(pid)
+	}
+}
+
+// isHidden reports whether a process exists, but /proc does not let this one read about it.
+func isHidden(pid int) bool {
+	_, err := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
+	return err != nil && syscall.Kill(pid, 0) != syscall.ESRCH
+}
+
 // hasChildrenFiles reports whether the kernel was built with CONFIG_PROC_CHILDREN.
 func hasChildrenFiles() bool {
 	return fileExists(fmt.Sprintf("/proc/self/task/%d/children", os.Getpid()))
 }
 
-// readChildren lists the children of pid, including those that hidepid hides. The children of a
-// hidden process are unknown until it exits and this process adopts them.
+// readChildren lists the children of pid, including those that hidepid hides. It finds none if pid
+// itself is hidden.
 func readChildren(pid int) []int {
 	children := appendChildren(nil, pid)
 	if len(children) > 0 { // the kernel can skip a child if a sibling is reaped during the read
@@ -105,6 +124,8 @@ func CheckTracking() error {
 		return errors.New("/proc is not mounted for this PID namespace")
 	case !hasChildrenFiles():
 		return errors.New("the kernel lacks CONFIG_PROC_CHILDREN")
+	case isHidden(1):
+		return errors.New("/proc hides processes (hidepid)")
 	}
 	return nil
 }

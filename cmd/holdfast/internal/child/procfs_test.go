@@ -45,6 +45,21 @@ func TestHiddenProcessesAreKilled(t *testing.T) {
 	}
 }
 
+// A wrapper of another user, such as sudo, is hidden and cannot be killed. Its worker can, and the pipe then closes.
+func TestChildOfAHiddenWrapperIsSignalled(t *testing.T) {
+	const script = `
+		mount -t proc -o hidepid=ptraceable proc /proc
+		setpriv --bounding-set=-all,+setuid --inh-caps=-all sh -c 'export RUN=$$; exec "$@"' sh "$0" ` + parentArg + ` "$WRAPPER" 2>/dev/null | cat`
+	for _, signal := range []string{"KILL", "TERM"} {
+		out := runConfined(t, script, "DEATH_SIGNAL="+signal,
+			`WRAPPER=exec setpriv --reuid=1000 --inh-caps=+setuid --ambient-caps=+setuid sh -c 'setpriv --reuid=0 sh -c "$WORKER" & wait'`,
+			`WORKER=test -e /proc/$PPID || echo hidden; kill -KILL $RUN; exec sleep 1000`)
+		if !slices.Contains(strings.Fields(out), "hidden") {
+			t.Errorf("the wrapper was not hidden: %q", out)
+		}
+	}
+}
+
 // Both ways to list children find the same ones. Only old or minimal kernels need the scan.
 func TestChildListersAgree(t *testing.T) {
 	s := startScript(t, `echo $$ >&9; for i in 1 2 3; do sleep 1000 & echo $! >&9; done; wait`)

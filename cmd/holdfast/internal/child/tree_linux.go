@@ -160,13 +160,17 @@ func (p *processTree) signalOrphansLocked() {
 // snapshot, so that it spares the processes that a cleanup handler starts.
 func (p *processTree) signalSubtreesLocked(childrenOf childLister, pids []int, recursive bool) {
 	if p.endSignal != unix.SIGKILL {
-		p.signalPIDsLocked(readSubtrees(childrenOf, pids), pids, recursive)
+		p.signalPIDsLocked(readSubtrees(childrenOf.orScan(), pids), pids, recursive)
 		return
 	}
-	walk(childrenOf, pids, func(pid int, _ []int) {
-		p.signalled[pid] = true
-		unix.Kill(pid, unix.SIGKILL)
-	})
+	var survivors []int
+	kill := func(pid int, _ []int) {
+		if p.signalled[pid] = true; unix.Kill(pid, unix.SIGKILL) == unix.EPERM {
+			survivors = append(survivors, pid)
+		}
+	}
+	walk(childrenOf, pids, kill)
+	walk(childrenOf.orScan(), survivors, kill) // only the children of a process that dies are adopted
 }
 
 // signalPIDsLocked sends endSignal to each of pids that has not had it and, if recursive is set, to
