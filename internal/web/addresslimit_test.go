@@ -125,6 +125,23 @@ func TestRelayedRequestsCountForTheirClient(t *testing.T) {
 	}
 }
 
+// A standby whose address is unknown exceeds its limit with each new connection, which therefore starts in the
+// peer reserve. It must leave that, or later ones would evict it.
+func TestRelayedRequestLeavesThePeerReserve(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, signed := newLimitedServer(t, func(*Config) {}), signedBy(testClusterSecrets()[0])
+		io.WriteString(p.dialFrom(relayAddr), clientRequest) // takes the standby's allowance
+		p.wantResponse(sendClaiming(p.dialFrom(relayAddr), signed, "/v1/acquire?key=k&lease=60", "192.0.2.200"), "200 ")
+		var waiters []*rawClient
+		for i := range 2 * peerReserveSize {
+			waiters = append(waiters, sendClaiming(p.dialFrom(relayAddr), signed, "/v1/acquire?key=k&wait=4", fmt.Sprint("192.0.2.", i)))
+		}
+		for _, c := range waiters {
+			p.wantResponse(c, "409 ")
+		}
+	})
+}
+
 const addressLimitResponse = `503 {"type":"/problems/unavailable","title":"Unavailable","status":503,"detail":"the limit on connections from one address`
 
 // A client cannot escape its limit by naming another address, not even from a peer's host.
@@ -141,6 +158,10 @@ func TestOnlyRelaysClaimAddresses(t *testing.T) {
 				p.wantResponse(sendClaiming(p.dialFrom(relayAddr), forwardedFor, "/v1/acquire?key=k", "192.0.2.1"), addressLimitResponse)
 				forged := sendClaiming(p.dialFrom(relayAddr), signedBy("not-the-cluster-secret"), "/v1/acquire?key=k", "192.0.2.1")
 				p.wantResponse(forged, "401 ")
+				forged.SetReadDeadline(time.Now().Add(time.Second))
+				if _, err := io.ReadAll(forged.reader); err != nil {
+					t.Errorf("a connection that counts for no address stays open: %v", err)
+				}
 			})
 		})
 	}

@@ -98,7 +98,7 @@ func (s *Server) checkForwardSignature(next http.Handler) http.Handler {
 		if !ok || len(signatures) > 1 {
 			s.recordDenial(r, node.Denial{Kind: node.Unauthenticated, Reason: "invalid signature of a forwarded request"})
 			reply.Send(w, r, reply.Fail(reply.Unauthenticated, "the header "+forwardedHeader+" has no valid signature: the cluster secrets differ, or the clocks are too far apart").
-				With("WWW-Authenticate", forwardedHeader))
+				With("WWW-Authenticate", forwardedHeader).With("Connection", "close")) // it counts for no address yet
 			return
 		}
 		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), forwardedContextKey{}, remote)))
