@@ -52,11 +52,7 @@ func (d *dialer) connect(ctx context.Context) (net.Conn, error) {
 		return nil, err
 	}
 	socket.SetNotSentLowat(nc, notSentBytes) // best effort: it only makes heartbeats more prompt
-	return d.secure(ctx, bypassWrappers(nc))
-}
-
-// secure performs the TLS handshake on nc if the peer's URL is https. It closes nc on failure.
-func (d *dialer) secure(ctx context.Context, nc net.Conn) (net.Conn, error) {
+	nc = bypassWrappers(nc)
 	if !d.addr.useTLS {
 		return nc, nil
 	}
@@ -123,7 +119,7 @@ func (d *dialer) exchangeProofs(c *conn, resp *http.Response, q handshakeRequest
 	if err := c.readProof(secrets, acceptorLabel, q.raw, a.raw); err != nil {
 		return err
 	}
-	c.peerName, c.peerRank, c.tag = a.name, d.transport.rankOf(a.name), newLinkTag(q, a)
+	c.peerName, c.peerRank = a.name, d.transport.rankOf(a.name)
 	return nil
 }
 
