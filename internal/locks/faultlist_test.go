@@ -196,7 +196,7 @@ var faults = []fault{
 	{"a merge forgets that a ticket was told there", "merge_key.go", "t.markTicketSent(m.now, id, m.fx)\n", ""},
 	{"whoever waits here for what holds there is not told", "merge_key.go", "if t.isConnected(w.session) {\n\t\tt.reattachClaim", "if t.isConnected(w.session) && w.flags&Contended != 0 {\n\t\tt.reattachClaim"},
 	{"what came in has no grace", "merge_key.go", "if c.needsConnectedClient() {", "if false {"},
-	{"a merge waits for those whose attempt is over", "merge_key.go", "|| m.localOutcomes.isFinished(at.keyHash, c) ||", "||"},
+	{"a merge waits for those whose attempt is over", "merge_key.go", ":= m.localOutcomes.isFinished(at.keyHash, c) ||", ":="},
 	{"a merge brings back the grant of an attempt that is over", "merge_key.go", "|| s.isFinished(at.keyHash, c) ||", "||"},
 	{"a merge brings back a grant that was denied", "merge_key.go", "(s.isDenied(at.keyHash, token) || ", "("},
 	{"a merge ends what stands here because its ticket was used before", "merge_key.go", "heldLocally := at.entryID != 0 &&", "heldLocally := at.entryID == 0 &&"},

@@ -289,7 +289,8 @@ func (m *Merger) markDisconnected(id uint32) {
 // evidently knows the ticket.
 func (m *Merger) importWaiter(at *location, theirs *keyEntry, remoteID uint32) bool {
 	t, c, limit := m.t, m.other.claims.at(remoteID), m.other.permitOf(remoteID).limit
-	if !c.canReattach() || c.deadline <= m.now || m.localOutcomes.isFinished(at.keyHash, c) || at.entryID != 0 && !t.acceptsLimit(t.entries.at(at.entryID).slots, limit) {
+	finished := m.localOutcomes.isFinished(at.keyHash, c) || m.localOutcomes.isAbandoned(at.keyHash, m.other, c)
+	if !c.canReattach() || c.deadline <= m.now || finished || at.entryID != 0 && !t.acceptsLimit(t.entries.at(at.entryID).slots, limit) {
 		return false
 	}
 	if at.entryID != 0 {

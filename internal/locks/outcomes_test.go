@@ -45,6 +45,22 @@ func TestMergeEndsTheGrantOfAnAbandonedTicket(t *testing.T) {
 	}
 }
 
+func TestMergeDoesNotImportTheWaiterOfAnAbandonedTicket(t *testing.T) {
+	cfg := DefaultConfig()
+	cfg.KeepTombstones = true
+	table, queued, offer := New(cfg), New(cfg), New(cfg)
+	key := []byte("jobs")
+	for _, ticket := range []Ticket{{1}, {2}, {3}} {
+		queued.Do(1, &Command{Op: OpAcquire, Key: key, Ticket: ticket}, new(Effects))
+	}
+	table.Do(1, &Command{Op: OpAcquire, Key: key, Ticket: Ticket{2}, Flags: Try | Retry, FindOnly: true, Abandon: true}, new(Effects))
+	loadChunks(offer, queued.SnapshotForMerge, 1)
+	table.Merge(2, offer, new(Effects))
+	if got := table.Stats(); got.Held != 1 || got.Waiters != 1 {
+		t.Errorf("want the holder and one waiter: %+v", got)
+	}
+}
+
 // The waiter's connection may only seem open. If it is open, its request needs a response.
 func TestMergeCancelsTheWaiterOfAnAbandonedTicket(t *testing.T) {
 	cfg := DefaultConfig()
