@@ -3,6 +3,8 @@ package belief
 import (
 	"slices"
 	"time"
+
+	"holdfast/internal/locks"
 )
 
 // incident is the time from a fault of a node until the cluster has recovered from that one and all
@@ -11,6 +13,9 @@ type incident struct {
 	began, faultsEnd time.Duration
 	hit              [maxNodes]bool // the nodes that may have fallen behind
 	activeHit        bool           // one of them was active
+	stopped          bool           // a node has ended, and lost its state unless it has a journal
+	slowToStepDown   bool           // a leader that is replaced may not notice for seconds
+	epoch            locks.Token    // when it began
 	brokenLinks      map[[2]int]bool
 }
 
@@ -28,6 +33,9 @@ const (
 	// heartbeat.
 	shortestSplit = 500 * ms
 
+	// failoverTime allows for the failure-detection timeout and a second election.
+	failoverTime = 2500 * ms
+
 	// recoveryTime is the time after a fault within which every client is served again. A client pings an
 	// idle connection after 5 s, gives it up 3 s later, and reconnects every 3 s.
 	recoveryTime = 12 * sec
@@ -41,12 +49,13 @@ func (s setup) isLossless() bool {
 // recordFault must be called just before a fault of a node. It adds the periods in which the fault
 // withdraws a promise, following docs/reference/guarantees.md.
 func (w *world) recordFault(f fault) {
-	isActive, hasActive, settled := f.at.node.Active().Here, w.activeProcess() != nil, w.isSettled()
+	isActive, epoch, settled := f.at.node.Active().Here, w.activeEpoch(), w.isSettled()
+	hasActive := epoch != 0
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	inFailback := w.incident == nil && !settled
 	if w.incident == nil {
-		w.incident = &incident{began: w.now(), brokenLinks: map[[2]int]bool{}}
+		w.incident = &incident{began: w.now(), epoch: epoch, brokenLinks: map[[2]int]bool{}}
 	}
 	in := w.incident
 	if (f.isPlanned() || f.kind == "partition") && !w.isLossless() && (in.activeHit || len(in.brokenLinks) > 1) {
@@ -63,6 +72,8 @@ func (w *world) recordFault(f fault) {
 		in.brokenLinks[link] = true
 	}
 	hitsActive := f.kind == "power" || f.kind != "partition" && isActive
+	in.stopped = in.stopped || !slices.Contains([]string{"partition", "freeze", "slow-disk"}, f.kind)
+	in.slowToStepDown = in.slowToStepDown || f.backlog || w.on("uneven-timeouts") && (len(in.brokenLinks) > 0 || f.kind == "freeze" || f.kind == "slow-disk")
 	isolates := len(in.brokenLinks) > 1
 	for _, rank := range victims {
 		in.hit[rank] = true
@@ -70,7 +81,7 @@ func (w *world) recordFault(f fault) {
 
 	// One fault is what a cluster is built for, and so is the loss of any standbys. Otherwise the node
 	// that serves next may lack anything from the beginning of the incident on.
-	compound := in.activeHit || f.backlog || hitBefore > 0 && !hasActive ||
+	compound := in.activeHit || hitBefore > 0 && !hasActive ||
 		len(in.brokenLinks) > 0 && in.countHit() > 0 ||
 		hitsActive && hitBefore > 0 && in.countHit() == w.nodes
 	switch {
@@ -79,7 +90,7 @@ func (w *world) recordFault(f fault) {
 		w.recordTotalOutageLocked(f, hitBefore > 0)
 	case compound:
 		w.addPeriodLocked(losesMore|splits|restores, noStandbyHasThem, in.began-replicationLag, untilRecovered)
-		if w.is("JOURNAL", "off") && (in.countHit() == w.nodes || len(in.brokenLinks) > 0) { // an empty node may serve
+		if w.is("JOURNAL", "off") && in.stopped && (in.countHit() == w.nodes || len(in.brokenLinks) > 0) { // an empty node may serve
 			w.addPeriodLocked(losesAll, allLocksLost, w.now(), untilRecovered)
 		}
 	case f.kind == "power":
@@ -93,21 +104,23 @@ func (w *world) recordFault(f fault) {
 		w.addPeriodLocked(losesLast|restores, asyncLosesEvents, w.now()-replicationLag, w.now()+lostWritesTime)
 	}
 
-	if hitsActive && hitBefore > 0 && w.is("PREEMPT", "true") && !w.isLossless() { // a failback can come before the merge
+	if hitsActive && f.kind != "slow-disk" && hitBefore > 0 && w.is("PREEMPT", "true") && !w.isLossless() { // a failback can come before the merge
 		w.addPeriodLocked(forgets, answerForgotten, w.now(), untilRecovered)
 	}
-	if hitsActive || compound || inFailback || f.interrupts || len(in.brokenLinks) > 0 || f.kind == "slow-disk" || in.countHit() > 1 {
+	switch {
+	case compound || inFailback || f.interrupts || len(in.brokenLinks) > 0 || f.kind == "slow-disk" || in.countHit() > 1,
+		hitsActive && (w.nodes == 1 || f.kind == "freeze" || f.kind == "move" || w.on("uneven-timeouts")):
 		w.addPeriodLocked(failsOver, outage, w.now(), untilRecovered)
+	case hitsActive:
+		w.addPeriodLocked(failsOver, outage, w.now(), w.now()+failoverTime)
+		w.addPeriodLocked(reconnects, outage, w.now(), untilRecovered)
 	}
 	noMajority := w.is("mode", "raft") && in.countHit() > 1
-	if w.nodes == 1 || w.on("uneven-timeouts") || f.kind == "power" || f.kind == "slow-disk" || compound || noMajority || linksBefore > 0 && isolates {
+	if w.nodes == 1 || w.on("uneven-timeouts") || f.backlog || f.kind == "power" || f.kind == "slow-disk" || compound || noMajority || linksBefore > 0 && isolates {
 		w.addPeriodLocked(blocks, outage, w.now(), untilRecovered)
 	}
 	if in.countHit() == w.nodes && f.kind != "slow-disk" && f.kind != "freeze" {
 		w.addPeriodLocked(stopsAll, outage, w.now(), untilRecovered)
-	}
-	if f.backlog || w.on("uneven-timeouts") && (len(in.brokenLinks) > 0 || f.kind == "slow-disk" || f.kind == "freeze") {
-		w.addPeriodLocked(lingers, outage, w.now(), untilRecovered)
 	}
 	if f.kind == "freeze" {
 		w.addPeriodLocked(freezes, outage, w.now(), w.now()+f.span)
@@ -155,6 +168,7 @@ func (w *world) watchRecovery() {
 			stableFrom = w.now() + pollInterval
 			continue
 		}
+		epoch := w.activeEpoch()
 		w.withLock(func() {
 			if w.now() < max(stableFrom, in.faultsEnd, w.periods[len(w.periods)-1].from)+stableTime {
 				return
@@ -165,10 +179,21 @@ func (w *world) watchRecovery() {
 					w.periods[i].to = w.now()
 				}
 			}
+			if in.slowToStepDown && epoch != in.epoch {
+				w.addPeriodLocked(lingers, outage, in.began, w.now())
+			}
 			w.addPeriodLocked(reconnects, outage, w.now(), w.now()+reconnectTime)
 			w.incident = nil
 		})
 	}
+}
+
+// activeEpoch returns the epoch of an active node, or 0 if there is none.
+func (w *world) activeEpoch() (epoch locks.Token) {
+	if active := w.activeProcess(); active != nil {
+		_, epoch, _ = active.node.View([]byte("a"), 0, 0)
+	}
+	return epoch
 }
 
 // isCalm reports whether the cluster has recovered from all faults, and no failback is in progress.

@@ -16,9 +16,12 @@ type ledger struct {
 	tickets map[wire.Ticket]*ticketUse
 	traffic map[string]*keyTraffic
 
-	freeKeys     []freeKey
-	releasesSent map[string]bool // by key; those through a tunnel are not seen
-	gaveUp       map[string]bool // the keys of the cleanups that a client has given up
+	freeKeys []freeKey
+	gaveUp   map[string]bool // the keys of the cleanups that a client has given up
+
+	// What native connections show; tunnels are not seen.
+	answeredNotHeld map[any]bool    // by key and by token: a node did not know a lock that it was to release
+	repeated        map[string]bool // by key: an acquire was sent again
 
 	epoch       locks.Token   // the active node's epoch at the last check
 	epochSeenAt time.Duration // when epoch was first seen; a failback can start a new epoch after the faults have ended
@@ -60,7 +63,7 @@ const (
 func newLedger() ledger {
 	return ledger{
 		grants: map[uint64]*grantRecord{}, tickets: map[wire.Ticket]*ticketUse{}, traffic: map[string]*keyTraffic{},
-		releasesSent: map[string]bool{}, gaveUp: map[string]bool{},
+		answeredNotHeld: map[any]bool{}, repeated: map[string]bool{}, gaveUp: map[string]bool{},
 	}
 }
 
@@ -199,7 +202,7 @@ func (w *world) checkUnusedGrantLocked(key string, h locks.HolderView, g *grantR
 func (w *world) judgeGrantsLocked() {
 	for token, g := range w.grants {
 		if g.release.to != 0 {
-			w.expectLocked(staysReleased, w.releaseRisk(span{g.acquiredAt, g.release.to}, g.release, false), g.outlived == "",
+			w.expectLocked(staysReleased, w.releaseRisk(span{g.acquiredAt, g.release.to}, g.release, false, token), g.outlived == "",
 				"%q was held by token %d after its release at %v", g.outlived, token, g.release.to)
 		}
 	}

@@ -42,12 +42,13 @@ func (w *world) checkOrphans() {
 }
 
 // releaseRisk returns the risk that a lock is held after its release was answered. The lock's life
-// ends with that release.
-func (w *world) releaseRisk(life, release span, repaired bool) risk {
+// ends with that release. lock is its key or token.
+func (w *world) releaseRisk(life, release span, repaired bool, lock any) risk {
+	unknown := anyOf(w.during(forgets, release), w.during(splits|restores, life).as(ownerOnlyMerge).when(w.is("OWNER_ONLY", "true")))
 	return anyOf(
-		w.during(losesMore|forgets, release),
+		w.during(losesMore, release),
 		w.during(losesLast, release).when(!repaired),
-		w.during(splits|restores, life).as(ownerOnlyMerge).when(w.is("OWNER_ONLY", "true")),
+		func() excuse { return unknown.when(w.answeredNotHeld[lock] || lock != nil && w.on("via-tunnel"))() },
 	)
 }
 
@@ -68,7 +69,7 @@ func (w *world) probeReleases(host int, d *lockedRand) {
 		releasedAt := w.now()
 		err = l.Release(w.ctx)
 		if lost, _ := errors.AsType[*client.LostError](err); err == nil || lost != nil && lost.Reason == client.LostDenied {
-			w.expectFree(freeKey{p, w.releaseRisk(w.since(began), w.since(releasedAt), true), key, onlyUserReleased, acquire, l.Token()})
+			w.expectFree(freeKey{p, w.releaseRisk(w.since(began), w.since(releasedAt), true, key), key, onlyUserReleased, acquire, l.Token()})
 		}
 	}
 	<-w.ctx.Done()
@@ -88,7 +89,7 @@ func (w *world) probeWebReleases(d *lockedRand) {
 		}
 		releasedAt := w.now()
 		if grant.Status == "granted" && p.sendRequest("release", jsonFields{"key": key, "token": grant.Token}).Status == "released" {
-			r := w.releaseRisk(w.since(began), w.since(releasedAt), false)
+			r := w.releaseRisk(w.since(began), w.since(releasedAt), false, nil)
 			w.expectFree(freeKey{staysReleased, r, key, onlyUserReleased, span{began, releasedAt}, grant.Token})
 		}
 	}
@@ -168,10 +169,12 @@ func (w *world) cancelOnce(c, blocker *client.Client, host int, route, key strin
 		unreachable := w.routeRisk(retryTimeOver, host, route, span{usedAt, retries.to})
 		k.risk = anyOf(
 			func() excuse { return unreachable.when(w.gaveUp[key])() },
-			w.during(splits, span{began, cancelAt - shortestSplit - replicationLag}).as(grantedTwice), // both sides served before the cancel
-			func() excuse { // a grant that crosses the cancel is released
-				return anyOf(w.during(losesMore|forgets, retries), w.releaseRisk(retries, retries, true).when(w.releasesSent[key] || route == "via-tunnel"))()
+			func() excuse { // both sides served before the cancel
+				bothServed := w.during(splits, span{began, cancelAt - shortestSplit - replicationLag})
+				return bothServed.as(grantedTwice).when(w.repeated[key] || route == "via-tunnel")()
 			},
+			w.during(forgets, retries),
+			w.releaseRisk(retries, retries, true, key), // a grant that crosses the cancel is released
 		)
 		w.expectFree(k)
 	}

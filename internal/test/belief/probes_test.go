@@ -60,6 +60,7 @@ func (w *world) probeFreeKeys(d *lockedRand) {
 			w.during(failsOver, w.since(began)),
 			w.during(stopsAll, w.since(began-reconnectTime)),
 			w.during(reconnects, w.since(began)).when(w.is("NATIVE_STANDBY", "forward")), // it may depend on a relay meanwhile
+			w.during(hitsNode, w.since(began)).when(w.is("NATIVE_STANDBY", "forward") && w.nativeAddr(movingRank).port != firstNativePort), // or for good
 			w.limitRisk(err, host, began),
 		)
 		w.expect(servedPromptly, r, err == nil && took <= wait,

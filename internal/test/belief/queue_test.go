@@ -110,7 +110,7 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 	// A waiter that has lost its position must still be served, unless a release before it was lost.
 	unreachable := anyOf(q.discoveryRisk(q.route), anyOf(limits...))
 	q.expectLocked(servedAgain, unreachable, failures == nil, "waiters (%s) for %q fail: %v", q.route, key, failures)
-	q.expectLocked(servedAgain, anyOf(q.releaseRisk(life, life, true), unreachable), len(order) == queued,
+	q.expectLocked(servedAgain, anyOf(q.releaseRisk(life, life, true, key), unreachable), len(order) == queued,
 		"of %d waiters (%s) for %q, only %v were served", queued, q.route, key, order)
 }
 

@@ -15,7 +15,7 @@ func (w *world) installTapsLocked(c *conn) {
 	if w.untapped {
 		return
 	}
-	tickets, traffic := map[uint32]wire.Ticket{}, map[uint32]*keyTraffic{} // by request id
+	tickets, tokens, traffic := map[uint32]wire.Ticket{}, map[uint32]uint64{}, map[uint32]*keyTraffic{} // by request id
 	c.tap = eachFrame(func(out []byte, data []byte) ([]byte, int) {
 		var r wire.Request
 		n, err := r.Decode(data)
@@ -28,7 +28,9 @@ func (w *world) installTapsLocked(c *conn) {
 		traffic[r.ID] = w.traffic[string(r.Key)]
 		traffic[r.ID].recordRequest(&r)
 		if r.Op == wire.OpRelease {
-			w.releasesSent[string(r.Key)] = true
+			tokens[r.ID] = r.Token
+		} else if r.Op == wire.OpAcquire && r.Flags&wire.FlagRetry != 0 && r.Attempt != wire.AttemptLast {
+			w.repeated[string(r.Key)] = true
 		}
 		if canShorten(&r) && w.isProxyHost(c.out.from) {
 			w.maybeStrandLocked(c, 1)
@@ -55,6 +57,9 @@ func (w *world) installTapsLocked(c *conn) {
 			w.logLocked("c%d < n%d %p: %v", c.out.from, c.out.to, c, r)
 		}
 		traffic[r.ID].recordReply(c, &r)
+		if r.Op == wire.OpRelease && r.Status == wire.StatusNone {
+			w.answeredNotHeld[string(r.Key)], w.answeredNotHeld[tokens[r.ID]] = true, true
+		}
 		if r.Op == wire.OpAcquire && r.Status == wire.StatusGranted {
 			w.grantRecordFor(r.Token).ticket = tickets[r.ID]
 			w.maybeStrandLocked(c.peer, 2)
