@@ -26,7 +26,7 @@ func TestCrashAtEveryFileOperation(t *testing.T) {
 	o, disk := newFakeOwner(mustOpen(t, osDir(dir))), filetrace.NewDisk(t, dir)
 	defer disk.Close()
 	renames := 0
-	filetrace.Run(t, dir, func(op filetrace.Op) syscall.Errno {
+	checkCrashes := func(op any) {
 		durable, _ := o.reports()
 		for _, crash := range disk.Crashes() {
 			m := newMemoryFS()
@@ -37,13 +37,17 @@ func TestCrashAtEveryFileOperation(t *testing.T) {
 				t.Fatalf("%s before %q leaves %v, but %v was durable", crash.Cause, op, at, durable)
 			}
 		}
+	}
+	filetrace.Run(t, dir, func(op filetrace.Op) syscall.Errno {
+		checkCrashes(op)
 		if disk.Apply(op); op.Name == "rename" {
 			renames++
 		}
 		return 0
 	}, func() { writeAndCompact(o) })
-	if renames < 2 {
-		t.Error("the journal was not compacted")
+	checkCrashes("the end")
+	if durable, _ := o.reports(); renames < 2 || durable != o.position {
+		t.Errorf("%d renames, and %v of %v is durable; want a compaction and everything", renames, durable, o.position)
 	}
 }
 
