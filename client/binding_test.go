@@ -473,3 +473,20 @@ func TestLateResponseDoesNotMoveALockBackAfterAConfirmation(t *testing.T) {
 		}
 	})
 }
+
+// The lock stays with its healthy connection, which may lead to the previous leader.
+func TestDelayedResponseConfirmsNoEpoch(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.enableFeatures()
+		h.dial()
+		l := h.acquire("jobs", BoundToConnection(), WithLease(time.Hour))
+		other := h.client.connsToActive()[0]
+		delayed, move := closedBinding(other, h.client.clock.now()), l.beginMove(other)
+		time.Sleep(defaultBindingWindow)
+		confirmations := h.inheritLocks()
+		l.confirmMove(&result{conn: other, binding: delayed, epoch: 77}, move)
+		if time.Sleep(time.Second); len(confirmations()) != 0 || l.Err() != nil {
+			h.Errorf("%d confirmations; the lock: %v", len(confirmations()), l.Err())
+		}
+	})
+}

@@ -393,3 +393,14 @@ simulated("a late response does not move a lock back after it has confirmed an e
   add.mock.restore();
   assert.deepEqual([confirmations.length, add.mock.callCount()], [1, 0]);
 });
+
+// The lock stays with its healthy connection, which may lead to the previous leader.
+simulated("a response that is too old to move a lock confirms no epoch", NO_KEEPALIVE, async (client, node) => {
+  const { lock } = await settled(client, node);
+  const confirmations = inherit(node);
+  const replaces = mock.method(Binding.prototype, "replaces", () => false);
+  await lock.extend(BOUND.leaseMs);
+  await sleep(1000);
+  replaces.mock.restore();
+  assert.deepEqual([confirmations.length, lock.held], [0, true]);
+});
