@@ -36,6 +36,9 @@ const (
 	// failoverTime allows for the failure-detection timeout and a second election.
 	failoverTime = 2500 * ms
 
+	// relayCloseTime is how long a node that has become active may go on relaying connections.
+	relayCloseTime = 2 * sec
+
 	// recoveryTime is the time after a fault within which every client is served again. A client pings an
 	// idle connection after 5 s, gives it up 3 s later, and reconnects every 3 s.
 	recoveryTime = 12 * sec
@@ -162,13 +165,16 @@ func (in *incident) countHit() int {
 
 // watchRecovery ends each incident, and its periods, when the cluster has recovered.
 func (w *world) watchRecovery() {
-	for stableFrom := time.Duration(0); sleep(w.ctx, pollInterval); {
+	for stableFrom, epoch := time.Duration(0), w.activeEpoch(); sleep(w.ctx, pollInterval); {
+		if current := w.activeEpoch(); current != epoch && current != 0 { // this includes a failback after the recovery
+			epoch = current
+			w.withLock(func() { w.addPeriodLocked(reconnects, outage, w.now(), w.now()+relayCloseTime+reconnectTime) })
+		}
 		var in *incident
 		if w.withLock(func() { in = w.incident }); in == nil || !w.isSettled() {
 			stableFrom = w.now() + pollInterval
 			continue
 		}
-		epoch := w.activeEpoch()
 		w.withLock(func() {
 			if w.now() < max(stableFrom, in.faultsEnd, w.periods[len(w.periods)-1].from)+stableTime {
 				return

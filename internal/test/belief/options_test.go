@@ -78,7 +78,7 @@ var conflicts = map[string]string{
 	"mode=raft": "JOURNAL=interval JOURNAL=always DATA_DIR=",
 	"mode=single": "NATIVE_STANDBY=forward HTTP_STANDBY=forward via-standby " +
 		"partition backlog move switchover interrupted-switchover",
-	"uneven-timeouts":         "mode=single mode=async mode=ack", // only Raft mode is safe with any timing
+	"uneven-timeouts":         "mode=single mode=async mode=ack JOURNAL=interval JOURNAL=always DATA_DIR=", // only Raft mode is safe with any timing
 	"DATA_DIR=":               "JOURNAL=interval JOURNAL=always slow-disk",
 	"OWNER_ONLY=true":         "auth=off auth=token",
 	"NATIVE_STANDBY=redirect": "via-standby",

@@ -120,7 +120,7 @@ func TestEverySettingIsDrawnOrExcused(t *testing.T) {
 	covered := map[string]bool{"config": true}
 	cover := func(setting string) { covered[strings.TrimSuffix(flagName(setting), "-file")] = true }
 	for seed := range uint64(100) {
-		for name := range randomSetup(newLockedRand(seed), "").settings(0, firstNativePort) {
+		for name := range randomSetup(newLockedRand(seed), "").settings(int(seed%maxNodes), firstNativePort) {
 			cover(name)
 		}
 	}
