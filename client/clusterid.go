@@ -1,9 +1,12 @@
 package client
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
+
+	"holdfast/wire"
 )
 
 // A redirect names an advertised address, which may lead to another cluster from where this client
@@ -37,8 +40,21 @@ func compareClusterIDs(found, expected string) error {
 	return &otherClusterError{found, expected}
 }
 
+var errTargetStarting = errors.New("the node there is not active and states no cluster ID")
+
+// checkRedirectTarget returns an error if a redirect from a node with the ID expected must not lead
+// to n. A node that is still starting has no ID yet, and may turn out to be in another cluster. An
+// active node without an ID is an older one.
+func (n *conn) checkRedirectTarget(expected string) error {
+	found := n.cluster.get()
+	if expected != "" && found == "" && n.welcome.role != wire.RoleActive {
+		return errTargetStarting
+	}
+	return compareClusterIDs(found, expected)
+}
+
 // setRedirectorLocked records that a node with that ID has redirected to e, and closes e's connection
-// if that leads to another cluster. Should the connection's ID only be out of date, the next one gets
+// if that may lead to another cluster. Should the connection's ID only be out of date, the next one gets
 // the current ID. A configured address is exempt, because the user vouches for it.
 func (e *endpoint) setRedirectorLocked(id *clusterID) error {
 	if slices.Contains(e.c.cfg.addrs, e.addr) {
@@ -50,22 +66,9 @@ func (e *endpoint) setRedirectorLocked(id *clusterID) error {
 	if e.conn == nil {
 		return nil
 	}
-	err := compareClusterIDs(e.conn.cluster.get(), id.get())
+	err := e.conn.checkRedirectTarget(id.get())
 	if err != nil {
 		e.conn.close(err)
 	}
 	return err
-}
-
-// setClusterID stores an ID that n's node reports, in its welcome or later. It fails if the first
-// one shows that a redirect has led to another cluster. A later change is that of the cluster itself,
-// which the redirecting node may not have reported yet.
-func (n *conn) setClusterID(id string) error {
-	if n.cluster.get() == "" {
-		if err := compareClusterIDs(id, n.endpoint.redirector.Load().get()); err != nil {
-			return err
-		}
-	}
-	n.cluster.latest.Store(id)
-	return nil
 }

@@ -87,32 +87,39 @@ func TestRedirectIsFollowedOnceTheIDsAgree(t *testing.T) {
 	})
 }
 
-// The connection to n1 is accepted while one of the two nodes has yet to learn its ID.
-func TestOpenConnectionToAnotherClusterIsClosed(t *testing.T) {
-	t.Run("the target learns its ID", func(t *testing.T) {
+// A node that is still starting has no ID yet, and may turn out to be in another cluster.
+func TestStartingTargetIsNotUsed(t *testing.T) {
+	for _, standbyID := range []string{"ours", ""} { // without an ID, the connection is accepted at first
 		inBubble(t, 2, func(h *harness) {
 			h.nodes[0].Role = wire.RoleJoining
-			h.dialStandby("ours", "")
-			h.nodes[0].Cluster = "theirs"
-			h.nodes[0].SetRole(wire.RoleActive, "", "")
-			h.pushClusterID(0, "theirs")
-			if h.nodes[0].Conns()[0].Alive() {
-				h.Error("the connection is still open")
-			}
-			h.checkRefusesFirst()
-		})
-	})
-	t.Run("the standby learns its ID", func(t *testing.T) {
-		inBubble(t, 2, func(h *harness) {
-			h.dialStandby("", "theirs")
+			h.dialStandby(standbyID, "")
 			h.nodes[0].Demote("", "")
 			h.nodes[1].Cluster = "ours"
 			h.pushClusterID(1, "ours")
-			h.nodes[0].SetRole(wire.RoleActive, "", "")
 			h.nodes[1].Demote("n1:7620", "n1")
 			synctest.Wait()
-			h.checkRefusesFirst()
+			for _, c := range h.nodes[0].Conns() {
+				if c.Alive() {
+					h.Error("the connection is still open")
+				}
+			}
+			h.nodes[0].SetRole(wire.RoleActive, "", "") // an older node, which never states an ID
+			h.acquire("jobs")
 		})
+	}
+}
+
+// The connection to n1 is accepted while the standby has yet to learn its ID.
+func TestOpenConnectionToAnotherClusterIsClosed(t *testing.T) {
+	inBubble(t, 2, func(h *harness) {
+		h.dialStandby("", "theirs")
+		h.nodes[0].Demote("", "")
+		h.nodes[1].Cluster = "ours"
+		h.pushClusterID(1, "ours")
+		h.nodes[0].SetRole(wire.RoleActive, "", "")
+		h.nodes[1].Demote("n1:7620", "n1")
+		synctest.Wait()
+		h.checkRefusesFirst()
 	})
 }
 

@@ -244,9 +244,7 @@ func (n *conn) matchResponses(b []byte, now instant) (used int, more bool, err e
 			n.closeBinding()
 		}
 		if r.Op == wire.OpNodes { // before the frames that follow it can be acted on
-			if err := n.setClusterID(string(r.Cluster)); err != nil {
-				return used, false, err
-			}
+			n.cluster.latest.Store(string(r.Cluster))
 		}
 		if r.Status == wire.StatusPush {
 			n.pushes = append(n.pushes, push{

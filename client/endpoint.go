@@ -264,7 +264,8 @@ func (n *conn) handleWelcome(r *wire.Reply, last *lastAddr) error {
 		node: string(r.Node), instance: instanceID(r), role: r.Role, activeAddr: string(r.Addr), activeNode: string(r.ActiveNode),
 		defaultLeaseMS: r.DefaultLeaseMS, maxLeaseMS: r.MaxLeaseMS, features: r.Features, bindingWindow: bindingWindow(r),
 	}
-	return n.setClusterID(string(r.Cluster))
+	n.cluster.latest.Store(string(r.Cluster))
+	return n.checkRedirectTarget(n.endpoint.redirector.Load().get())
 }
 
 // nodeName identifies n's node, which may have several addresses. An unnamed node is identified by

@@ -1235,13 +1235,14 @@ function isService({ op, status, code }) {
 }
 
 // clients/js/src/identity.js
-function identityOf({ cluster, http = "" }) {
-  return { cluster, instance: /#([^#]+)$/.exec(http)?.[1] };
+function identityOf({ cluster, http = "", role }) {
+  return { cluster, instance: /#([^#]+)$/.exec(http)?.[1], active: role === "A" };
 }
 function matches({ cluster, instance }, found) {
   return !!cluster && found.cluster === cluster || !!instance && found.instance === instance;
 }
 function redirectRefusal(source, target) {
+  if (source.cluster && !target.cluster && !target.active) return "it is not active and states no cluster ID";
   if (!source.cluster || !target.cluster || source.cluster === target.cluster) return "";
   return `it belongs to another cluster: its cluster ID is ${target.cluster}, and the redirecting node's is ${source.cluster}`;
 }

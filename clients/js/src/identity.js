@@ -4,14 +4,15 @@
  * @typedef {object} Identity
  * @property {string} [cluster] as last reported; absent or empty = not stated
  * @property {string} [instance] identifies the process; absent from older nodes
+ * @property {boolean} [active] according to the welcome
  */
 
 /**
  * @param {import("./wire.js").Reply} welcome
  * @returns {Identity}
  */
-export function identityOf({ cluster, http = "" }) {
-  return { cluster, instance: /#([^#]+)$/.exec(http)?.[1] };
+export function identityOf({ cluster, http = "", role }) {
+  return { cluster, instance: /#([^#]+)$/.exec(http)?.[1], active: role === "A" };
 }
 
 /**
@@ -25,12 +26,14 @@ export function matches({ cluster, instance }, found) {
 }
 
 /**
- * Why a redirect from `source` must not lead to `target`, or "" if it may.
+ * Why a redirect from `source` must not lead to `target`, or "" if it may. A node that is still starting has no ID yet, and
+ * may turn out to be in another cluster. An active node without an ID is an older one.
  *
  * @param {Identity} source
  * @param {Identity} target
  */
 export function redirectRefusal(source, target) {
+  if (source.cluster && !target.cluster && !target.active) return "it is not active and states no cluster ID";
   if (!source.cluster || !target.cluster || source.cluster === target.cluster) return "";
   return `it belongs to another cluster: its cluster ID is ${target.cluster}, and the redirecting node's is ${source.cluster}`;
 }

@@ -119,6 +119,20 @@ for (const ids of [["ours", "ours"], ["", "theirs"], ["ours", ""], ["", ""]]) {
   });
 }
 
+for (const atFirst of ["ours", ""]) { // without an ID, the connection is accepted
+  networkTest(`a starting target is not used, if the standby's first ID is "${atFirst}"`, async (network) => {
+    const [standby, target] = network.cluster(atFirst, "");
+    target.redirect = "";
+    const refused = assert.rejects(network.start("n1.test").tryAcquire("jobs"), { code: "NO_ACTIVE", message: /another cluster/ });
+    await sleep(500);
+    standby.report("ours");
+    standby.links[0].respond("M\0", 0, "", texts("n2.test:7620", "n2"));
+    await sleep(500);
+    Object.assign(target, { cluster: "theirs", redirect: null });
+    await refused;
+  });
+}
+
 networkTest("a redirect to a configured address is followed", async (network) => {
   const [, target] = network.cluster("ours", "theirs");
   target.redirect = "";

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from ._wire import Reply
 
@@ -11,18 +11,24 @@ from ._wire import Reply
 class Identity:
     cluster: str = ""  # as last reported; empty = not stated
     instance: str = ""  # identifies the process; empty from older nodes
+    active: bool = field(default=False, compare=False)  # according to the welcome
 
     @classmethod
     def of(cls, welcome: Reply) -> Identity:
         _, mark, instance = welcome.http.rpartition("#")
-        return cls(welcome.cluster, instance if mark else "")
+        return cls(welcome.cluster, instance if mark else "", welcome.role == "A")
 
     def matches(self, other: Identity) -> bool:
         """Whether `other` is the same process, or another of its cluster."""
         return bool(self.cluster) and other.cluster == self.cluster or bool(self.instance) and other.instance == self.instance
 
     def redirect_refusal(self, target: Identity) -> str:
-        """Returns why a redirect from this node must not lead to `target`, or "" if it may."""
+        """Returns why a redirect from this node must not lead to `target`, or "" if it may.
+
+        A node that is still starting has no ID yet, and may turn out to be in another cluster. An active node without an
+        ID is an older one."""
+        if self.cluster and not target.cluster and not target.active:
+            return "it is not active and states no cluster ID"
         if not self.cluster or target.cluster in ("", self.cluster):
             return ""
         return f"it belongs to another cluster: its cluster ID is {target.cluster}, and the redirecting node's is {self.cluster}"

@@ -111,6 +111,20 @@ class Redirect(NetworkTest):
                 self.cluster(*ids)
                 self.assertTrue(await self.start("n1.test:7620").lock("jobs").acquire(wait=1))
 
+    async def test_a_starting_target_is_not_used(self) -> None:
+        for at_first in ("ours", ""):  # without an ID, the connection is accepted
+            with self.subTest(at_first=at_first):
+                standby, target = self.cluster(at_first, "")
+                target.redirect = ""
+                acquire = asyncio.create_task(self.start("n1.test:7620").lock("jobs").acquire(wait=3))
+                await asyncio.sleep(0.5)
+                standby.report("ours")
+                standby.links[0].write("M\0", 0, b"", text("n2.test:7620") + text("n2"))
+                await asyncio.sleep(0.5)
+                target.cluster, target.redirect = "theirs", None
+                with self.assertRaisesRegex(holdfast.NoActiveError, "another cluster"):
+                    await acquire
+
     async def test_a_configured_address_is_accepted(self) -> None:
         _, target = self.cluster("ours", "theirs")
         target.redirect = ""
