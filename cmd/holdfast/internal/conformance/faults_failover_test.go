@@ -46,8 +46,17 @@ var failoverFaults = map[string]fault{
 		},
 	},
 	"ignores cluster IDs": {
-		mustFail: []string{"14 a redirect's target in another", "14 NODES: a listed node that"},
+		mustFail: []string{"14 a redirect's target in another", "14 a redirect's target that", "14 NODES: a listed node that"},
 		onReply:  func(_ *proxy, r *wire.Reply) bool { r.Cluster = nil; return true },
+	},
+	"takes a starting node for an older active one": {
+		mustFail: []string{"14 a redirect's target that"},
+		onReply: func(_ *proxy, r *wire.Reply) bool {
+			if r.Role == wire.RoleJoining && len(r.Cluster) == 0 {
+				r.Role = wire.RoleActive
+			}
+			return true
+		},
 	},
 	"waits for the ping timeout at a frozen node": {
 		mustFail:  []string{"15 a frozen active node", "15 a waiting acquire"},

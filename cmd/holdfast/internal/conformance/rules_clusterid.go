@@ -30,6 +30,15 @@ var foreignRedirectRules = []scenario{
 		id, _ := b.redirectBetweenClusters(listedCluster, "", "")
 		b.expectGranted(id, b.grant(b.expectAcquire("jobs"), longLease))
 	}},
+	{14, "a redirect's target that is still starting is not used", "", func(b *testbed) {
+		n := b.startCurrentNodes(2)
+		n[0].setIDs(ownInstance, listedCluster)
+		n[1].setIDs(otherInstance, "")
+		n[1].becomeActive()
+		n[1].setRole(wire.RoleJoining, nil) // in every welcome, but it grants as if it had become active since
+		b.connectClient(lines.Options{Patience: true}, n[0])
+		b.expectListedNodeUnused(b.redirectAcquire(n[0], n[1]), n[1])
+	}},
 }
 
 // redirectBetweenClusters connects the client to n1, which redirects an acquire of "jobs" and all
@@ -47,11 +56,17 @@ func (b *testbed) redirectBetweenClusters(own, target, changed string) (acquire 
 			c.push(wire.Reply{Op: wire.OpNodes, Nodes: fmt.Appendf(nil, "n1=%s#%s", n[0].addr, ownInstance), Cluster: []byte(changed)})
 		}
 	}
-	acquire = b.startAcquire("jobs")
-	first := b.expectAcquire("jobs")
 	n[1].becomeActive()
-	n[0].setRole(wire.RoleStandby, n[1])
-	n[0].setAutoReply(func(*request) *wire.Reply { return new(movedReply(n[1])) })
-	first.reply(movedReply(n[1]))
-	return acquire, n
+	return b.redirectAcquire(n[0], n[1]), n
+}
+
+// redirectAcquire starts an acquire of "jobs" and returns its ID. from redirects it, and all later
+// requests.
+func (b *testbed) redirectAcquire(from, to *node) int {
+	acquire := b.startAcquire("jobs")
+	first := b.expectAcquire("jobs")
+	from.setRole(wire.RoleStandby, to)
+	from.setAutoReply(func(*request) *wire.Reply { return new(movedReply(to)) })
+	first.reply(movedReply(to))
+	return acquire
 }
