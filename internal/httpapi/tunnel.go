@@ -72,8 +72,15 @@ func (cfg Config) DialTunnel(ctx context.Context, addr string) (net.Conn, error)
 	}
 }
 
-// lookupHost resolves a host name. Tests replace it.
-var lookupHost = net.DefaultResolver.LookupHost
+// lookupHost resolves a host name. Unlike net.Resolver.LookupHost, it returns as soon as ctx ends.
+// Tests replace it.
+var lookupHost = func(ctx context.Context, host string) (ips []string, err error) {
+	found, err := net.DefaultResolver.LookupIPAddr(ctx, host)
+	for _, ip := range found {
+		ips = append(ips, ip.String())
+	}
+	return ips, err
+}
 
 // resolveHost returns the IP addresses to dial for host, as the resolve.Lookup in ctx asks.
 func resolveHost(ctx context.Context, host string) (ips []string, err error) {

@@ -140,3 +140,20 @@ func TestTunnelReportsAndSkipsItsLookup(t *testing.T) {
 		t.Errorf("connected to %v, and Answered is %v", nc.RemoteAddr(), replaced.Answered())
 	}
 }
+
+// The client cancels a slow lookup once the last address has answered, and waits for it to return.
+func TestTunnelLookupEndsWithItsContext(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	hang, stopHanging := context.WithTimeout(t.Context(), 10*time.Second)
+	defer stopHanging()
+	defer func(real *net.Resolver) { net.DefaultResolver = real }(net.DefaultResolver)
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		cancel()
+		<-hang.Done()
+		return nil, hang.Err()
+	}}
+	if _, err := resolveHost(ctx, "locks.invalid"); err == nil || hang.Err() != nil {
+		t.Errorf("the lookup returned %v, and the name server %v", err, hang.Err())
+	}
+}
