@@ -61,7 +61,7 @@ func (a *app) reportCanStop(survey *httpapi.Survey, name string, output outputFo
 	if v.CanStop {
 		v.Reason = describeRemaining(survey, remaining)
 	} else {
-		v.Reason = obstacle.Error()
+		v.Reason = survey.Explain(obstacle).Error()
 	}
 	var err error
 	reason := escapeUnprintable([]byte(v.Reason))

@@ -45,7 +45,7 @@ nodes respond; 125 no node responds, or refused.`,
 				err = a.writeMemberList(list, survey.Best.View.Raft)
 			}
 			if err == nil && !survey.Best.IsActive() {
-				return exitWith(exitNoActive, membership.ErrNoActive)
+				return exitWith(exitNoActive, survey.Explain(membership.ErrNoActive))
 			}
 			return err
 		},

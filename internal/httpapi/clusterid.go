@@ -21,6 +21,13 @@ func (c *Client) isConfigured(base url.URL) bool {
 	return slices.ContainsFunc(c.cfg.Bases, func(configured *url.URL) bool { return baseURL(configured) == baseURL(&base) })
 }
 
+// listsUnconfigured reports whether view has an address that the user did not give.
+func (c *Client) listsUnconfigured(view *Cluster) bool {
+	return slices.ContainsFunc(view.Nodes, func(node Member) bool {
+		return slices.ContainsFunc(node.Addresses.baseURLs(), func(base url.URL) bool { return !c.isConfigured(base) })
+	})
+}
+
 // fetchClusterID returns the cluster ID of the node at base, or "" if it states none. An older node,
 // or an ingress in front of it, may not offer the route.
 func (c *Client) fetchClusterID(ctx context.Context, base url.URL) (string, error) {

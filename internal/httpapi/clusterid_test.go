@@ -47,7 +47,7 @@ func TestAnotherClusterGetsNoRequest(t *testing.T) {
 	checkRefusal := func(what string, err error) {
 		t.Helper()
 		for _, want := range []string{target.URL, "another cluster", "ours", "theirs"} {
-			if !strings.Contains(fmt.Sprint(err), want) || errors.As(err, new(*UnknownOutcomeError)) {
+			if strings.Count(fmt.Sprint(err), want) != 1 || errors.As(err, new(*UnknownOutcomeError)) {
 				t.Fatalf("%s: %v", what, err)
 			}
 		}
@@ -63,9 +63,10 @@ func TestAnotherClusterGetsNoRequest(t *testing.T) {
 	}
 	checkRefusal("a survey", errors.Join(survey.Failures...))
 	survey, _ = newTestClient(t, 0, standby.URL).Survey(t.Context())
-	checkRefusal("a first survey", errors.Join(survey.Failures...))
+	checkRefusal("a first survey", survey.Explain(errors.New("no active node")))
 	_, err = c.Watch(t.Context(), &NodeView{Base: *mustParseURL(t, target.URL)}, WatchFilter{})
 	checkRefusal("a watch", err)
+	checkRefusal("a redirect to a listed address", c.Post(t.Context(), "/v1/release", nil, nil))
 	standby.Close()
 	c.Close() // or the request could be sent on an idle connection to the standby
 	checkRefusal("a listed address", c.Post(t.Context(), "/v1/release", nil, nil))
@@ -98,5 +99,15 @@ func TestConfiguredAddressMayHaveAnotherID(t *testing.T) {
 	standby, target := startStandbyAndTarget(t, fixed("old"), fixed("new"))
 	if err := newTestClient(t, 0, standby.URL, target.URL).Post(t.Context(), "/v1/release", nil, nil); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestViewOfConfiguredAddressesNeedsNoClusterID(t *testing.T) {
+	standby, target := startStandbyAndTarget(t, fixed("ours"), fixed("ours"))
+	if _, err := newTestClient(t, 0, standby.URL, target.URL).Survey(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if requests, _ := standby.recorded(); strings.Contains(requests, "/v1/discovery") {
+		t.Errorf("the standby got %s", requests)
 	}
 }

@@ -99,7 +99,7 @@ func (c *Client) fetchViewOf(ctx context.Context, base url.URL, name string) (*N
 	if err := c.GetFrom(ctx, &NodeView{Base: base, Name: name}, "/v1/cluster", &nv.View); err != nil {
 		return nil, err
 	}
-	if c.refreshClusterID(ctx, base) == nil { // otherwise the addresses could not be checked
+	if !c.listsUnconfigured(&nv.View) || c.refreshClusterID(ctx, base) == nil { // otherwise the addresses could not be checked
 		c.LearnAddresses(&nv.View)
 	}
 	for _, node := range nv.View.Nodes {

@@ -10,6 +10,7 @@ import (
 	"mime"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 )
@@ -89,7 +90,10 @@ func (c *Client) sendToActive(ctx context.Context, r request, out any) error {
 			default:
 				noActive.AnyResponded = noActive.AnyResponded || answered
 			}
-			noActive.Errs = append(noActive.Errs, err)
+			// A redirect and a listed address may lead to the same node.
+			if !slices.ContainsFunc(noActive.Errs, func(other error) bool { return other.Error() == err.Error() }) {
+				noActive.Errs = append(noActive.Errs, err)
+			}
 		}
 		if !noActive.AnyResponded || time.Now().After(deadline) || !sleep(ctx, retryPause) {
 			return noActive

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/url"
 	"sync"
 )
@@ -23,6 +24,16 @@ func (s *Survey) ViewOf(name string) *NodeView {
 		}
 	}
 	return nil
+}
+
+// Explain adds to err the failures at addresses that lead to another cluster.
+func (s *Survey) Explain(err error) error {
+	for _, failure := range s.Failures {
+		if isOtherCluster(failure) {
+			err = fmt.Errorf("%w; %v", err, failure)
+		}
+	}
+	return err
 }
 
 // Survey queries the configured addresses, and then the other nodes that their views list: through
