@@ -69,6 +69,7 @@ type conn struct {
 type welcome struct {
 	node           string
 	instance       string
+	tunnelled      bool // the connection has arrived over a WebSocket, as a relayed one does
 	role           wire.Role
 	activeAddr     string // the active node's native address, as far as this node knows
 	activeNode     string

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -263,6 +265,7 @@ func (n *conn) handleWelcome(r *wire.Reply, last *lastAddr) error {
 	n.welcome = welcome{
 		node: string(r.Node), instance: instanceID(r), role: r.Role, activeAddr: string(r.Addr), activeNode: string(r.ActiveNode),
 		defaultLeaseMS: r.DefaultLeaseMS, maxLeaseMS: r.MaxLeaseMS, features: r.Features, bindingWindow: bindingWindow(r),
+		tunnelled: slices.Contains(strings.Fields(string(r.HTTP)), wire.TunnelMark),
 	}
 	n.cluster.latest.Store(string(r.Cluster))
 	return n.checkRedirectTarget(n.endpoint.redirector.Load().get())

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"holdfast/internal/resolve"
@@ -16,7 +17,7 @@ import (
 // may have taken it, so it is accepted on the same terms as an address in the cluster's node list.
 
 const (
-	// slowLookup is how long a lookup runs alone.
+	// slowLookup is how long a lookup runs alone, and the pause between dials beside it.
 	slowLookup = 250 * time.Millisecond
 	// maxLastAddrs leaves as much room for the names that nodes advertise as for configured ones.
 	maxLastAddrs = 2 * maxAddrs
@@ -35,18 +36,37 @@ func (last *lastAddr) checkWelcome(w *wire.Reply) error {
 	return known.check(w, "nothing shows that the server there is the same, or in the same cluster")
 }
 
-// rememberAddrLocked makes n's IP address the one to try for its name.
-func (c *Client) rememberAddrLocked(n *conn) {
+// rememberAdvertisedLocked makes n's IP address the one to try for the name that its node advertises.
+// The client may have reached the node by another name, and would need DNS to follow a redirect to it.
+func (c *Client) rememberAdvertisedLocked(n *conn) {
+	if n.welcome.tunnelled { // the IP address may be that of a standby that relays
+		return
+	}
+	for _, node := range c.nodeSearch.nodes {
+		if node.instance != n.welcome.instance || portOf(node.addr) != portOf(n.endpoint.addr) {
+			continue
+		}
+		// Keep another IP address of the same process: n may pass through a load balancer.
+		if last := c.lastAddrs[node.addr]; last == nil || last.instance != node.instance || last.ip == n.remoteIP {
+			c.rememberAddrLocked(node.addr, n)
+		}
+	}
+}
+
+func portOf(addr string) string { return addr[strings.LastIndexByte(addr, ':')+1:] }
+
+// rememberAddrLocked makes n's IP address the one to try for name, which includes a port.
+func (c *Client) rememberAddrLocked(name string, n *conn) {
 	if n.remoteIP == "" {
 		return
 	}
-	delete(c.lastAddrs, n.endpoint.addr)
+	delete(c.lastAddrs, name)
 	for addr := range c.lastAddrs {
 		if len(c.lastAddrs) >= maxLastAddrs && !slices.Contains(c.cfg.addrs, addr) {
 			delete(c.lastAddrs, addr)
 		}
 	}
-	c.lastAddrs[n.endpoint.addr] = &lastAddr{n.remoteIP, n.welcome.instance, n.cluster}
+	c.lastAddrs[name] = &lastAddr{n.remoteIP, n.welcome.instance, n.cluster}
 }
 
 // remoteIP returns the IP address to which lookup has led, or "" if the dialer does not tell.
@@ -61,7 +81,8 @@ func remoteIP(nc net.Conn, lookup *resolve.Lookup) string {
 }
 
 // connectWithFallback connects to e's name, or to last if the lookup fails or is slow. A slow lookup
-// continues meanwhile, and takes over as soon as it has led to a socket.
+// continues meanwhile, and takes over as soon as it has led to a socket. Until it ends, last is
+// dialled again after a dial error, but not after its server was refused.
 func (e *endpoint) connectWithFallback(ctx context.Context, last *lastAddr) (*conn, error) {
 	nameCtx, stopName := context.WithCancel(ctx)
 	defer stopName()
@@ -79,16 +100,26 @@ func (e *endpoint) connectWithFallback(ctx context.Context, last *lastAddr) (*co
 			stopLast()
 		}
 	}()
-	select {
-	case <-dialled:
-	case <-time.After(slowLookup):
-	}
 	var n *conn
 	var lastErr error
-	if !lookup.Answered() {
-		if n, lastErr = e.connectToLast(lastCtx, last); lastErr == nil {
+	for again := true; again; {
+		select {
+		case <-dialled:
+			again = false
+		case <-time.After(slowLookup):
+		}
+		if lookup.Answered() || lastErr != nil && !again {
+			break
+		}
+		fallback := &resolve.Lookup{IP: last.ip}
+		var socket net.Conn
+		if socket, lastErr = e.dial(lastCtx, fallback); lastErr != nil {
+			continue
+		}
+		if n, lastErr = e.openLast(lastCtx, socket, fallback, last); lastErr == nil {
 			stopName()
 		}
+		break
 	}
 	<-dialled
 	switch {
@@ -105,13 +136,8 @@ func (e *endpoint) connectWithFallback(ctx context.Context, last *lastAddr) (*co
 	return nil, err
 }
 
-// connectToLast connects to last. It is interrupted when ctx ends.
-func (e *endpoint) connectToLast(ctx context.Context, last *lastAddr) (*conn, error) {
-	lookup := &resolve.Lookup{IP: last.ip}
-	nc, err := e.dial(ctx, lookup)
-	if err != nil {
-		return nil, err
-	}
+// openLast is open for a socket to last. It is interrupted when ctx ends.
+func (e *endpoint) openLast(ctx context.Context, nc net.Conn, lookup *resolve.Lookup, last *lastAddr) (*conn, error) {
 	stop := context.AfterFunc(ctx, func() { nc.Close() })
 	n, err := e.open(ctx, nc, lookup, last)
 	if !stop() {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -132,6 +133,40 @@ func TestLastAddressOfANameWithSeveral(t *testing.T) {
 	})
 }
 
+// The client has reached every node through one name, and none by the name that it advertises.
+func TestAdvertisedNameNeedsNoLookupOnceItsNodeWasReached(t *testing.T) {
+	inBubble(t, 3, func(h *harness) {
+		for _, s := range h.nodes {
+			s.Nodes = "n1=n1:7620#in1 n2=n2:7620#in2 n3=n3:7620#in3"
+		}
+		dns := h.dialByName("all", "ours")
+		l := h.acquire("jobs", WithLease(9*time.Second), WithAutoExtend())
+		dns.change(func() { dns.down = true })
+		h.net.SetMode(nodeIPAddr(0), fakeserver.Refusing)
+		for _, s := range slices.Backward(h.nodes) {
+			s.CutAll()
+			synctest.Wait()
+		}
+		h.promote(1)
+		time.Sleep(time.Minute)
+		h.release(l)
+	})
+}
+
+func TestLastAddressIsRetriedWhileTheLookupHangs(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		dns := h.dialByName("n1", "ours", WithReconnect(10*time.Millisecond))
+		dns.change(func() { dns.delay = time.Hour })
+		h.net.SetMode(nodeIPAddr(0), fakeserver.Refusing)
+		h.nodes[0].CutAll()
+		time.Sleep(2 * time.Second)
+		h.net.SetMode(nodeIPAddr(0), fakeserver.Serving)
+		began := time.Now()
+		h.acquire("jobs")
+		h.checkElapsed(began, 0, 300*time.Millisecond)
+	})
+}
+
 func TestWhoIsAcceptedAtTheLastAddress(t *testing.T) {
 	for _, c := range []struct {
 		name, before, pushed, after string // cluster IDs
@@ -216,9 +251,30 @@ func TestLastAddressIsNotTriedOnceTheLookupAnswers(t *testing.T) {
 func TestLastAddressesAreLimited(t *testing.T) {
 	c := &Client{cfg: config{addrs: []string{"0"}}, lastAddrs: map[string]*lastAddr{}}
 	for i := range 10 * maxLastAddrs {
-		c.rememberAddrLocked(&conn{endpoint: &endpoint{addr: fmt.Sprint(i)}, remoteIP: "192.0.2.1"})
+		c.rememberAddrLocked(fmt.Sprint(i), &conn{remoteIP: "192.0.2.1"})
 	}
 	if len(c.lastAddrs) != maxLastAddrs || c.lastAddrs["0"] == nil {
 		t.Errorf("%d addresses; the configured one is %v", len(c.lastAddrs), c.lastAddrs["0"])
+	}
+}
+
+func TestWhichAddressIsRememberedForAnAdvertisedName(t *testing.T) {
+	for _, c := range []struct {
+		name, addr, earlier string // earlier is the instance that the name last led to
+		tunnelled, replaced bool
+	}{
+		{"a restarted node", "all:7620", "old", false, true},
+		{"a relayed connection", "all:7620", "old", true, false},
+		{"another port", "all:8620", "old", false, false},
+		{"a second route to the same process", "all:7620", "in1", false, false},
+	} {
+		client := &Client{lastAddrs: map[string]*lastAddr{"n1:7620": {ip: "192.0.2.1", instance: c.earlier}}}
+		client.nodeSearch.nodes = []clusterNode{{addr: "n1:7620", instance: "in1"}}
+		client.rememberAdvertisedLocked(&conn{
+			endpoint: &endpoint{addr: c.addr}, remoteIP: "192.0.2.9", welcome: welcome{instance: "in1", tunnelled: c.tunnelled},
+		})
+		if ip := client.lastAddrs["n1:7620"].ip; (ip == "192.0.2.9") != c.replaced {
+			t.Errorf("%s: the address is %s", c.name, ip)
+		}
 	}
 }

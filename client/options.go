@@ -32,8 +32,8 @@ const (
 	// FollowAny dials any address that a node names, in a redirect or as a member of
 	// the cluster (the default).
 	FollowAny Follow = iota
-	// FollowConfigured dials only configured addresses, so that the auth token is never sent
-	// anywhere else.
+	// FollowConfigured dials only configured addresses, and during a DNS outage the IP addresses to
+	// which they last led. Without TLS, a server that has taken such an IP address sees the auth token.
 	FollowConfigured
 )
 
