@@ -25,7 +25,7 @@ log = logging.getLogger("holdfast")
 
 CONNECT_TIMEOUT = 5.0  # of dialling, the TLS handshake and the hello together
 ADDRESS_TIMEOUT = 2.0  # of dialling one address of a name that has more
-SLOW_LOOKUP = 0.25  # after which the IP address that last worked is tried
+SLOW_LOOKUP = 0.25  # after which the IP address that last worked is tried; also the pause between such tries
 
 USER_TIMEOUT: int = getattr(socket, "TCP_USER_TIMEOUT", 0)  # 0 = this system has none
 
@@ -67,6 +67,7 @@ class Member:
         self._host = host
         self._config = host.config
         self._listener = listener
+        self._last_refused = ""  # why this attempt refused the server at the last address, unless the lookup then succeeded
         self._kicked = False
         self._kick = Bell()
 
@@ -120,30 +121,48 @@ class Member:
 
     async def _dial(self) -> Connection | None:
         last = None if self.target else self._host.remembered.get(self.address)
-        self._kicked, self.dialled = False, now()
+        self._kicked, self.dialled, self._last_refused = False, now(), ""
         try:
             async with asyncio.timeout(CONNECT_TIMEOUT):
                 connection = await (self._reopen(last) if last else self._open(self._connect))
         except Exception as error:  # of any kind: callers wait for the outcome of this attempt
-            self._host.failed(self, _explained(error))
+            failure = _explained(error)
+            if last and self._last_refused:
+                failure = ConnectionError(f"{failure}; at its last address, {last.ip}: {self._last_refused}")
+            self._host.failed(self, failure)
             return None
         self._kicked = False
         self._host.joined(self, connection)
         return connection
 
     async def _reopen(self, last: LastAddress) -> Connection:
-        """Opens a connection to a name that has worked before. While its lookup fails or is slow, it tries `last`."""
+        """Opens a connection to a name that has worked before. While its lookup fails or is slow, it tries `last`, and
+        does so again after a dial error."""
         host, port = split_address(self.address)
         lookup = asyncio.create_task(resolve(host, port))
+        reached = False  # a server at `last` has accepted a socket
+
+        async def connect_to_last(connection: Connection) -> None:
+            nonlocal reached
+            try:
+                await self._connect(connection, await resolve(last.ip, port))
+            finally:
+                reached = bool(connection.ip)
+
         try:
             await asyncio.wait([lookup], timeout=SLOW_LOOKUP)
-            if not lookup.done() or lookup.exception():
+            again = not lookup.done() or lookup.exception() is not None
+            while again:
                 try:
                     async with until_resolved(lookup):
-                        return await self._open(partial(self._connect, found=await resolve(last.ip, port)), last.identity)
+                        return await self._open(connect_to_last, last.identity)
                 except Exception as error:  # it may come from another server, so the lookup decides
                     log.debug("cannot reuse %s for %s: %r", last.ip, self.address, error)
-            return await self._open(partial(self._connect, found=await lookup))
+                await asyncio.wait([lookup], timeout=SLOW_LOOKUP)
+                again = not reached and not lookup.done()
+            found = await lookup
+            self._last_refused = ""
+            return await self._open(partial(self._connect, found=found))
         finally:
             if not lookup.cancel() and not lookup.cancelled():
                 lookup.exception()  # or asyncio would log it
@@ -163,13 +182,13 @@ class Member:
         return connection
 
     def _refusal(self, earlier: Identity | None, found: Identity) -> str:
+        if earlier and not earlier.matches(found):
+            self._last_refused = "not a node of the cluster that was last seen there"
         if self.redirector and (reason := self.redirector.redirect_refusal(found)):
             return reason
         if self.reported and not self.reported.matches(found):
             return "not a node of the cluster that reported this address"
-        if earlier and not earlier.matches(found):
-            return "not a node of the cluster that was last seen at this address"
-        return ""
+        return self._last_refused if earlier else ""
 
     async def _connect(self, connection: Connection, found: Resolved | None = None) -> None:
         host, port = split_address(self.address)

@@ -185,6 +185,7 @@ class Roster:
         welcome = connection.welcome
         member.connection, member.node, member.error = connection, welcome.node, None
         connection.standby = welcome.role != "A"
+        self.scouts.remember_advertised()  # its list may have arrived with the welcome
         log.info("connected to %s (node %s, role %s)", member.address, welcome.node, welcome.role)
         report(self.config.observer, "connected", address=member.address, node=welcome.node)
         if rivals := self._rivals(connection):
@@ -243,6 +244,7 @@ class Roster:
             log.info("disconnected from %s: %s", member.address, connection.error)
         report(self.config.observer, "disconnected", address=member.address, node=member.node, error=connection.error)
         if connection.name == self.active and all(other.name != self.active for other in self.connections()):
+            self.remembered.add(member.address, connection.ip, connection.identity)  # the name may also lead to standbys
             self._lose_active()
             self.search.forget()
         self._relist()
@@ -273,6 +275,7 @@ class Roster:
     def set_nodes(self, listed: str, cluster: str) -> None:
         """Takes the list of a nodes push, which shows the connections that are direct."""
         self.scouts.set_nodes(listed, cluster)
+        self.scouts.remember_advertised()
         self._relist()
 
     def trust(self, connection: Connection) -> None:

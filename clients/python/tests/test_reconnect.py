@@ -50,6 +50,7 @@ class NetworkTest(SimulatedTest):
         self.servers: dict[str, Server] = {}
         self.names = {"n1.test": "10.0.0.1", "n2.test": "10.0.0.2"}
         self.lookup_time = 0.0
+        self.refusing: set[str] = set()
         loop = asyncio.get_running_loop()
         create_connection = loop.create_connection
         dialled: dict[socket.socket, str] = {}
@@ -59,9 +60,11 @@ class NetworkTest(SimulatedTest):
                 await asyncio.sleep(self.lookup_time)
                 if host not in self.names:
                     raise socket.gaierror(socket.EAI_AGAIN, "no name server")
-            return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", (self.names.get(host, host), port))]
+            return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", (ip, port)) for ip in self.names.get(host, host).split()]
 
         async def connect(sock: socket.socket, address: tuple[str, int]) -> None:
+            if address[0] in self.refusing:
+                raise ConnectionRefusedError
             if address[0] not in self.servers:
                 await asyncio.Future()
             dialled[sock] = address[0]
@@ -173,6 +176,41 @@ class DNSOutage(NetworkTest):
                     self.lookup_time = lookup_time
                     await asyncio.sleep(20)
                     self.assertTrue(lock.held)
+
+    async def test_the_last_address_is_retried_while_the_lookup_hangs(self) -> None:
+        server = Server("n1", "a", "ours")
+        await self.drop(Server("n1", "a", "ours"), server)
+        self.lookup_time, self.refusing = 60, {"10.0.0.1"}
+        await asyncio.sleep(3)
+        self.refusing = set()
+        await asyncio.sleep(0.3)
+        self.assertTrue(server.links)
+
+    async def test_a_name_with_several_addresses(self) -> None:
+        for failover in (False, True):  # without one, no node lists or names another
+            with self.subTest(failover=failover):
+                servers = [Server(f"n{n}", f"i{n}", "ours", None if n == 1 else "") for n in (1, 2, 3)]
+                self.servers, self.refusing = {f"10.0.0.{n}": server for n, server in enumerate(servers, 1)}, set()
+                self.names = {"all.test": " ".join(self.servers)}
+                lock = self.start("all.test:7620").lock("jobs", lease=9, auto_extend=True)
+                self.assertTrue(await lock.acquire())
+                await asyncio.sleep(0.1)
+                if failover:
+                    for server in servers:
+                        server.report("ours", " ".join(f"n{n}=n{n}.test:7620#i{n}" for n in (1, 2, 3)))
+                    await asyncio.sleep(0.1)
+                    self.refusing, servers[1].redirect = {"10.0.0.1"}, None
+                self.names = {}
+                for server in servers:
+                    server.cut_all()
+                await asyncio.sleep(20)
+                self.assertTrue(lock.held)
+
+    async def test_the_error_names_a_refused_address(self) -> None:
+        await self.drop(Server("n1", "a", "ours"), Server("n1", "b", "theirs"))
+        with self.assertLogs("holdfast", "WARNING") as logs:
+            await asyncio.sleep(5)
+        self.assertRegex(logs.output[0], "no name server; at its last address, 10.0.0.1: not a node of the cluster")
 
     async def test_another_server_there_is_refused(self) -> None:
         for instance, ours, theirs in (("a", "ours", "theirs"), ("a", "", ""), ("", "", "")):
