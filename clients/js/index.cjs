@@ -1355,23 +1355,54 @@ async function redial(address, last, settings, hooks) {
     onSocket: (end) => abort.name = end,
     onResolved: resolved
   });
-  let cancel = () => {
+  let pending = true;
+  let wake = () => {
   };
-  const due = new Promise((resolve) => {
-    cancel = after(SLOW_LOOKUP_MS, () => resolve(void 0));
-    byName.then(resolved, resolve);
-  });
-  const byLast = due.then(() => !wanted ? byName : dial({ ...address, ip: last.ip }, settings, {
-    ...hooks,
-    onSocket: (end) => abort.last = end,
-    refusal: (found) => hooks.refusal(found) || (matches(last.identity, found) ? "" : "not a node of the cluster that was last seen here")
-  }).then((connection) => {
-    abort.last = () => {
+  const settled = () => {
+    pending = false;
+    wake();
+  };
+  byName.then(resolved, () => {
+  }).then(settled);
+  const pause = () => new Promise((resolve) => {
+    const cancel = after(SLOW_LOOKUP_MS, resolve);
+    wake = () => {
+      cancel();
+      resolve();
     };
-    abort.name(new Error("the last address has answered"));
-    return connection;
-  }));
-  return Promise.any([byName, byLast]).catch(() => byName).finally(cancel);
+    if (!pending) wake();
+  });
+  let refused = "";
+  const dialLast = async () => {
+    await pause();
+    while (wanted) {
+      try {
+        const connection = await dial({ ...address, ip: last.ip }, settings, {
+          ...hooks,
+          onSocket: (end) => abort.last = end,
+          refusal: (found) => {
+            if (!matches(last.identity, found)) refused = "not a node of the cluster that was last seen there";
+            return hooks.refusal(found) || refused;
+          }
+        });
+        abort.last = () => {
+        };
+        abort.name(new Error("the last address has answered"));
+        return connection;
+      } catch (error) {
+        if (
+          /** @type {{ syscall?: string }} */
+          error.syscall !== "connect"
+        ) break;
+      }
+      await pause();
+      if (!pending) break;
+    }
+    return byName;
+  };
+  return Promise.any([byName, dialLast()]).catch(() => byName).catch((error) => {
+    throw wanted && refused ? new Error(`${error.message}; at its last address, ${last.ip}: ${refused}`, { cause: error }) : error;
+  });
 }
 
 // clients/js/src/succession.js
@@ -1556,6 +1587,19 @@ var Remembered = class {
     if (this.#entries.size > MAX_REMEMBERED) this.#entries.delete([...this.#entries.keys()][0]);
   }
   /**
+   * Remembers a connection under the address that its node advertises. The client may have reached the node by another name,
+   * and would need DNS to follow a redirect to it.
+   *
+   * @param {Address} advertised
+   * @param {import("./connection.js").Connection} connection
+   */
+  addAdvertised(advertised, { address, ip, identity, welcome }) {
+    if (welcome.http?.split(" ").includes("tunnel")) return;
+    const last = this.#entries.get(advertised.name);
+    if (last && last.identity.instance === identity.instance && last.ip !== ip) return;
+    if (address.endsWith(`:${advertised.port}`)) this.add(advertised, ip, identity);
+  }
+  /**
    * Returns nothing for a node without IDs, which could not be told from another server.
    *
    * @param {Address} address
@@ -1653,6 +1697,16 @@ var Scouts = class {
     for (const [, name, text, instance] of listed.matchAll(/([^ =]+)=([^ #]+)#(\S+)/g)) {
       const address = parseAddress(text);
       if (address && this.#nodes.size < MAX_NODES) this.#nodes.set(name, { ...address, instance, cluster });
+    }
+  }
+  /**
+   * Remembers the IP address of a connection under the address that the list has for its node.
+   *
+   * @param {import("./connection.js").Connection} connection
+   */
+  rememberAdvertised(connection) {
+    for (const address of this.#nodes.values()) {
+      if (address.instance === connection.identity.instance) this.#roster.remembered.addAdvertised(address, connection);
     }
   }
   /** Dials the reported nodes that have no connection. */
@@ -2038,6 +2092,7 @@ var Roster = class {
     member.connection = null;
     member.error = reason;
     if (connection.name === this.active && !this.connections().some(({ name }) => name === this.active)) {
+      this.remembered.add(member.address, connection.ip, connection.identity);
       this.#forgetActive();
       this.search.forget();
     }
@@ -2079,6 +2134,7 @@ var Roster = class {
       this.moved(connection, push.address, push.node);
     } else if (push.op === "N") {
       this.scouts.setNodes(push.nodes ?? "", push.cluster);
+      this.scouts.rememberAdvertised(connection);
       this.#relist();
     } else {
       this.#events.pushed(connection, push);

@@ -2,12 +2,13 @@ import { after } from "./clock.js";
 import { dial } from "./dial.js";
 import { matches } from "./identity.js";
 
-/** After this the IP address that last worked is tried. */
+/** After this the IP address that last worked is tried. It is also the pause between such tries. */
 const SLOW_LOOKUP_MS = 250;
 
 /**
  * Dials a name that has worked before. While its lookup fails or is slow, it tries `last`, and gives that up if the lookup
- * succeeds. A failure at `last` may come from another server, so the error is always that of the name.
+ * succeeds. After a dial error it tries `last` again for as long as the lookup is pending. A failure at `last` may come from
+ * another server, so the error is that of the name, and only mentions a server that was refused there.
  *
  * @param {import("./options.js").Address} address
  * @param {import("./remembered.js").LastAddress} last
@@ -35,19 +36,48 @@ export async function redial(address, last, settings, hooks) {
     onSocket: (end) => (abort.name = end),
     onResolved: resolved,
   });
-  let cancel = () => {};
-  const due = new Promise((resolve) => {
-    cancel = after(SLOW_LOOKUP_MS, () => resolve(undefined));
-    byName.then(resolved, resolve); // a lookup that calls back at once is not reported
+  let pending = true;
+  let wake = () => {};
+  const settled = () => {
+    pending = false;
+    wake();
+  };
+  byName.then(resolved, () => {}).then(settled); // a lookup that calls back at once is not reported
+  /** @returns {Promise<void>} */
+  const pause = () => new Promise((resolve) => {
+    const cancel = after(SLOW_LOOKUP_MS, resolve);
+    wake = () => {
+      cancel();
+      resolve();
+    };
+    if (!pending) wake();
   });
-  const byLast = due.then(() => !wanted ? byName : dial({ ...address, ip: last.ip }, settings, {
-    ...hooks,
-    onSocket: (end) => (abort.last = end),
-    refusal: (found) => hooks.refusal(found) || (matches(last.identity, found) ? "" : "not a node of the cluster that was last seen here"),
-  }).then((connection) => {
-    abort.last = () => {};
-    abort.name(new Error("the last address has answered"));
-    return connection;
-  }));
-  return Promise.any([byName, byLast]).catch(() => byName).finally(cancel);
+
+  let refused = "";
+  const dialLast = async () => {
+    await pause();
+    while (wanted) {
+      try {
+        const connection = await dial({ ...address, ip: last.ip }, settings, {
+          ...hooks,
+          onSocket: (end) => (abort.last = end),
+          refusal: (found) => {
+            if (!matches(last.identity, found)) refused = "not a node of the cluster that was last seen there";
+            return hooks.refusal(found) || refused;
+          },
+        });
+        abort.last = () => {};
+        abort.name(new Error("the last address has answered"));
+        return connection;
+      } catch (error) {
+        if (/** @type {{ syscall?: string }} */ (error).syscall !== "connect") break;
+      }
+      await pause();
+      if (!pending) break;
+    }
+    return byName;
+  };
+  return Promise.any([byName, dialLast()]).catch(() => byName).catch((error) => {
+    throw wanted && refused ? new Error(`${error.message}; at its last address, ${last.ip}: ${refused}`, { cause: error }) : error;
+  });
 }

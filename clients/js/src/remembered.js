@@ -29,6 +29,20 @@ export class Remembered {
   }
 
   /**
+   * Remembers a connection under the address that its node advertises. The client may have reached the node by another name,
+   * and would need DNS to follow a redirect to it.
+   *
+   * @param {Address} advertised
+   * @param {import("./connection.js").Connection} connection
+   */
+  addAdvertised(advertised, { address, ip, identity, welcome }) {
+    if (welcome.http?.split(" ").includes("tunnel")) return; // the IP address may be that of a standby that relays
+    const last = this.#entries.get(advertised.name);
+    if (last && last.identity.instance === identity.instance && last.ip !== ip) return; // it may pass through a load balancer
+    if (address.endsWith(`:${advertised.port}`)) this.add(advertised, ip, identity);
+  }
+
+  /**
    * Returns nothing for a node without IDs, which could not be told from another server.
    *
    * @param {Address} address

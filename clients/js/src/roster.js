@@ -254,6 +254,7 @@ export class Roster {
     member.connection = null;
     member.error = reason;
     if (connection.name === this.active && !this.connections().some(({ name }) => name === this.active)) {
+      this.remembered.add(member.address, connection.ip, connection.identity); // the name may also lead to standbys
       this.#forgetActive();
       this.search.forget();
     }
@@ -298,6 +299,7 @@ export class Roster {
       this.moved(connection, push.address, push.node);
     } else if (push.op === "N") {
       this.scouts.setNodes(push.nodes ?? "", push.cluster);
+      this.scouts.rememberAdvertised(connection);
       this.#relist();
     } else {
       this.#events.pushed(connection, push);

@@ -104,6 +104,17 @@ export class Scouts {
     }
   }
 
+  /**
+   * Remembers the IP address of a connection under the address that the list has for its node.
+   *
+   * @param {import("./connection.js").Connection} connection
+   */
+  rememberAdvertised(connection) {
+    for (const address of this.#nodes.values()) {
+      if (address.instance === connection.identity.instance) this.#roster.remembered.addAdvertised(address, connection);
+    }
+  }
+
   /** Dials the reported nodes that have no connection. */
   dialNodes() {
     if (now() - this.#nodesDialledAt < MIN_REDIAL_MS) return;

@@ -42,16 +42,18 @@ class Network {
   names = { "n1.test": "10.0.0.1", "n2.test": "10.0.0.2" };
   servers = {};
   lookupMs = 1;
+  refusing = [];
   clients = [];
 
   connect({ host }) {
     const socket = new Socket(null);
     const named = !net.isIP(host);
     setTimeout(() => {
-      const ip = named ? this.names[host] : host;
+      const ip = named ? this.names[host]?.split(" ")[0] : host;
       if (socket.destroyed) return;
       if (!ip) return socket.emit("error", new Error("no name server"));
       if (named) socket.emit("lookup", null, ip);
+      if (this.refusing.includes(ip)) return socket.emit("error", Object.assign(new Error("refused"), { syscall: "connect" }));
       if (!this.servers[ip]) return;
       Object.assign(socket, { node: this.servers[ip], remoteAddress: ip });
       socket.node.links.push(socket);
@@ -86,7 +88,8 @@ class Network {
 const networkTest = (name, work) => test(name, (t) => simulate({}, async () => {
   const network = new Network();
   net.connect = (options) => network.connect(options);
-  t.mock.method(dns, "lookup", (host, options, done) => process.nextTick(done, null, [])); // for scouts
+  const addressesOf = (host) => network.names[host]?.split(" ").map((address) => ({ address, family: 4 })) ?? [];
+  t.mock.method(dns, "lookup", (host, options, done) => process.nextTick(done, null, addressesOf(host))); // for scouts
   try {
     await work(network);
   } finally {
@@ -169,6 +172,41 @@ for (const lookupMs of [1, 60_000]) {
     });
   }
 }
+
+networkTest("the last address is retried while the lookup hangs", async (network) => {
+  const server = new Server("n1", "a", "ours");
+  await network.drop(new Server("n1", "a", "ours"), server);
+  Object.assign(network, { lookupMs: 60_000, refusing: ["10.0.0.1"] });
+  await sleep(3000);
+  network.refusing = [];
+  await sleep(300);
+  assert.ok(server.links.length > 0);
+});
+
+for (const failover of [false, true]) { // without one, no node lists or names another
+  networkTest(`a name with several addresses keeps its lock ${failover ? "with" : "without"} a failover`, async (network) => {
+    const servers = [1, 2, 3].map((n) => new Server(`n${n}`, `i${n}`, "ours", n === 1 ? null : ""));
+    network.servers = Object.fromEntries(servers.map((server, i) => [`10.0.0.${i + 1}`, server]));
+    network.names = { "all.test": Object.keys(network.servers).join(" ") };
+    const lock = await network.start("all.test").acquire("jobs", { leaseMs: 9000, autoExtend: true });
+    await sleep(100);
+    if (failover) {
+      for (const server of servers) server.report("ours", [1, 2, 3].map((n) => `n${n}=n${n}.test:7620#i${n}`).join(" "));
+      await sleep(100);
+      [network.refusing, servers[1].redirect] = [["10.0.0.1"], null];
+    }
+    network.names = {};
+    for (const link of servers.flatMap(({ links }) => links)) link.destroy();
+    await sleep(20_000);
+    assert.ok(lock.held);
+  });
+}
+
+networkTest("the error names a refused address", async (network) => {
+  await network.drop(new Server("n1", "a", "ours"), new Server("n1", "b", "theirs"));
+  const message = /no name server; at its last address, 10\.0\.0\.1: not a node of the cluster/;
+  await assert.rejects(network.clients[0].tryAcquire("other"), { code: "NO_ACTIVE", message });
+});
 
 for (const [instance, ours, theirs] of [["a", "ours", "theirs"], ["a", "", ""], ["", "", ""]]) {
   networkTest(`another server at the last address is refused, with the IDs ${JSON.stringify([instance, ours])}`, async (network) => {
