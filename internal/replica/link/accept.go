@@ -28,6 +28,9 @@ func (t *Transport) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer t.goroutines.Done()
+	if t.proveLink(w, r) {
+		return
+	}
 	q, rejection := t.authenticate(r)
 	if rejection != nil {
 		t.reject(w, r, q, rejection)
@@ -86,6 +89,7 @@ func (t *Transport) upgradeAndServe(w http.ResponseWriter, r *http.Request, q ha
 	raw, _ := unwrapConn(h.conn)
 	socket.SetNotSentLowat(raw, notSentBytes) // best effort: it only makes heartbeats more prompt
 	c := t.newConn(ws, h.conn, raw, q.from, t.rankOf(q.from), false)
+	c.tag = newLinkTag(q, a)
 	if !t.finishAccept(c, q, a) {
 		return
 	}

@@ -31,8 +31,11 @@ type conn struct {
 	timeout   time.Duration
 	openedAt  time.Time
 	secret    string // the secret that the peer proved in the handshake
+	tag       linkTag
 
 	retiredAt time.Time // when secret stopped being accepted, or zero; guarded by Transport.mu
+
+	listensAt atomic.Pointer[netip.Addr] // where the peer has proved to have this link, if anywhere
 
 	outbox     outbox
 	removed    atomic.Bool   // the owner has closed the link or been sent LinkDown

@@ -52,7 +52,11 @@ func (d *dialer) connect(ctx context.Context) (net.Conn, error) {
 		return nil, err
 	}
 	socket.SetNotSentLowat(nc, notSentBytes) // best effort: it only makes heartbeats more prompt
-	nc = bypassWrappers(nc)
+	return d.secure(ctx, bypassWrappers(nc))
+}
+
+// secure performs the TLS handshake on nc if the peer's URL is https. It closes nc on failure.
+func (d *dialer) secure(ctx context.Context, nc net.Conn) (net.Conn, error) {
 	if !d.addr.useTLS {
 		return nc, nil
 	}
@@ -119,7 +123,7 @@ func (d *dialer) exchangeProofs(c *conn, resp *http.Response, q handshakeRequest
 	if err := c.readProof(secrets, acceptorLabel, q.raw, a.raw); err != nil {
 		return err
 	}
-	c.peerName, c.peerRank = a.name, d.transport.rankOf(a.name)
+	c.peerName, c.peerRank, c.tag = a.name, d.transport.rankOf(a.name), newLinkTag(q, a)
 	return nil
 }
 

@@ -49,6 +49,13 @@
 // A connection from this node itself, or from another with its name, is accepted. The machine tells
 // the two cases apart by the incarnation.
 //
+// # Finding a linked peer without DNS
+//
+// Before a node forwards requests to an address that neither DNS nor its own dial of the link vouches
+// for, it asks whether the process there has the link: GET /internal/v1/replica with the header
+// Holdfast-Link, base64 of the first half of SHA-256(bytes of 1 | bytes of 2). That process responds
+// 204 with the second half in the same header. Any other, and an older node, responds 401.
+//
 // # Messages
 //
 // Two lanes share the connection: control and bulk. Each is a byte stream of messages, prefixed

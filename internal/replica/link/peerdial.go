@@ -2,14 +2,23 @@ package link
 
 import (
 	"context"
+	"crypto/sha256"
+	"crypto/subtle"
+	"errors"
 	"net"
+	"net/http"
 	"net/netip"
 	"slices"
 	"time"
 )
 
-// slowLookup is how long DialPeer waits for a lookup if it has another address to try.
-const slowLookup = 250 * time.Millisecond
+const (
+	// linkHeader carries the first half of a link's tag in a request, and the second in the response.
+	linkHeader = "Holdfast-Link"
+
+	slowLookup        = 250 * time.Millisecond // after which DialPeer tries the linked process's address
+	linkedDialTimeout = time.Second            // for finding that address and connecting to it
+)
 
 // DialPeer connects to host:port of a peer, for requests outside the link. While the name's lookup
 // fails or is slow, it connects to the process at the other end of the link. Such requests carry
@@ -23,37 +32,109 @@ func (t *Transport) DialPeer(ctx context.Context, _, addr string) (net.Conn, err
 	if err != nil {
 		return nil, err
 	}
-	linked, lookupCtx := t.linkedAddrs(addr, host), ctx
-	if linked != nil {
-		var cancel context.CancelFunc
-		lookupCtx, cancel = context.WithTimeout(ctx, slowLookup)
-		defer cancel()
+	quick, cancel := context.WithTimeout(ctx, slowLookup)
+	defer cancel()
+	ips, err := t.resolver.refresh(quick, host)
+	if err != nil {
+		if nc, err := t.dialLinked(ctx, addr, port); err == nil {
+			return nc, nil
+		}
+		if ips, err = t.resolver.refresh(ctx, host); err != nil {
+			return nil, err
+		}
 	}
-	ips, err := t.resolver.refresh(lookupCtx, host)
-	switch {
-	case err != nil && linked == nil:
-		return nil, err
-	case err != nil:
-		ips = linked
-	case len(linked) == 1 && slices.Contains(ips, linked[0]): // it is known to be reachable
-		ips = slices.Concat(linked, ips)
+	if i := slices.IndexFunc(ips, t.IsLinkedFrom); i > 0 { // the first may be of a family that is not routed
+		ips = slices.Concat(ips[i:], ips[:i])
 	}
 	return dialAny(ctx, ips, port)
 }
 
-// linkedAddrs returns where the process listens that has a link as the peer at addr, or nil if that is
-// unknown. A link that the peer has dialed may come from another of its addresses.
-func (t *Transport) linkedAddrs(addr, host string) []netip.Addr {
+// dialLinked connects to the peer that is listed at addr, without a lookup. It needs a link to that peer.
+func (t *Transport) dialLinked(ctx context.Context, addr, port string) (net.Conn, error) {
 	c := t.findLink(func(c *conn) bool {
 		d := t.dialerFor(c.peerRank)
 		return d != nil && d.addr.hostPort == addr
 	})
-	switch last := t.resolver.cached(host); {
-	case c == nil:
-	case c.dialled || slices.Contains(last.ips, c.remoteIP()):
-		return []netip.Addr{c.remoteIP()}
-	case last.at.After(c.openedAt): // the process has been running since
-		return last.ips
+	if c == nil {
+		return nil, errors.New("no link")
 	}
-	return nil
+	ctx, cancel := context.WithTimeout(ctx, linkedDialTimeout)
+	defer cancel()
+	ip, err := t.dialerFor(c.peerRank).locate(ctx, c, port)
+	if err != nil {
+		return nil, err
+	}
+	return dialAny(ctx, []netip.Addr{ip}, port)
+}
+
+// locate returns the IP address at which the process at the other end of c listens. An accepted link
+// may come from another address, and the cached ones may be stale, so each is asked.
+func (d *dialer) locate(ctx context.Context, c *conn, port string) (netip.Addr, error) {
+	if c.dialled {
+		return c.remoteIP(), nil
+	}
+	if ip := c.listensAt.Load(); ip != nil {
+		return *ip, nil
+	}
+	ips := slices.Clone(d.transport.resolver.cached(d.addr.host))
+	if !slices.Contains(ips, c.remoteIP()) {
+		ips = append(ips, c.remoteIP())
+	}
+	for i, ip := range ips {
+		if d.hasLink(ctx, net.JoinHostPort(ip.String(), port), c.tag, len(ips)-i) {
+			c.listensAt.Store(&ip)
+			return ip, nil
+		}
+	}
+	return netip.Addr{}, errors.New("the linked process is at none of its known addresses")
+}
+
+// hasLink reports whether the server at addr proves, within 1/shares of the time remaining in ctx, that
+// it has the link with this tag.
+func (d *dialer) hasLink(ctx context.Context, addr string, tag linkTag, shares int) bool {
+	ctx, cancel := withTimeShare(ctx, shares)
+	defer cancel()
+	raw, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return false
+	}
+	defer raw.Close()
+	nc, err := d.secure(ctx, raw)
+	if err != nil {
+		return false
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, d.addr.url, nil)
+	if err != nil {
+		return false
+	}
+	req.Header.Set(linkHeader, tag.question)
+	resp, err := singleConnClient(nc).Do(req)
+	if err != nil {
+		return false
+	}
+	resp.Body.Close()
+	return resp.Header.Get(linkHeader) == tag.answer
+}
+
+// proveLink answers hasLink. It returns false, without a response, unless r names a link of this node.
+func (t *Transport) proveLink(w http.ResponseWriter, r *http.Request) bool {
+	question := []byte(r.Header.Get(linkHeader))
+	c := t.findLink(func(c *conn) bool {
+		return c.dialled && subtle.ConstantTimeCompare([]byte(c.tag.question), question) == 1 // else a node could answer itself
+	})
+	if c == nil {
+		return false
+	}
+	w.Header().Set(linkHeader, c.tag.answer)
+	w.Header().Set("Connection", "close")
+	w.WriteHeader(http.StatusNoContent)
+	return true
+}
+
+// linkTag is known only to the two ends of a link, because it covers both nonces of the handshake.
+type linkTag struct{ question, answer string }
+
+func newLinkTag(q handshakeRequest, a handshakeResponse) linkTag {
+	sum := sha256.Sum256(slices.Concat(q.raw, a.raw))
+	return linkTag{headerEncoding.EncodeToString(sum[:16]), headerEncoding.EncodeToString(sum[16:])}
 }

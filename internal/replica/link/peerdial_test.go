@@ -2,9 +2,11 @@ package link
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"runtime"
 	"sync"
@@ -41,7 +43,7 @@ type namedPair struct {
 
 // newNamedPair starts n0, whose lookups fail, and n1 at ip. It returns once n1 has dialed the link or, if
 // n0Dials, once n0 has resolved the name and dialed it.
-func newNamedPair(t *testing.T, ip string, n0Dials bool) *namedPair {
+func newNamedPair(t *testing.T, ip string, n0Dials, useTLS bool) *namedPair {
 	p := &namedPair{t: t, inputs: make(inputChan, 100)}
 	p.lookup.Store(lookupFunc(failingLookup))
 	ln0 := p.listen("127.0.0.1:0")
@@ -53,6 +55,11 @@ func newNamedPair(t *testing.T, ip string, n0Dials bool) *namedPair {
 	cfg := Config{
 		Peers:   []Peer{{"n0", "http://" + ln0.Addr().String()}, {"n1", "http://" + p.addr}},
 		Secrets: func() []string { return []string{testSecret} }, Timeout: 10 * time.Second,
+	}
+	if useTLS {
+		cert, pool := selfSignedCert(t)
+		cfg.Peers[1].URL, cfg.TLS = "https://"+p.addr, func() *tls.Config { return &tls.Config{RootCAs: pool, ServerName: "127.0.0.1"} }
+		ln1 = tls.NewListener(ln1, &tls.Config{Certificates: []tls.Certificate{cert}})
 	}
 	p.n0, _ = New(cfg)
 	p.n0.resolver.lookup = func(ctx context.Context, host string) ([]netip.Addr, error) {
@@ -100,11 +107,16 @@ func (p *namedPair) run(tr *Transport, ln net.Listener, step ownerFunc) (stop fu
 	return cancel
 }
 
-// setCached makes ip the address that n0 has cached for n1.
-func (p *namedPair) setCached(ip string) {
+// startStranger starts a node of another installation with the same names and secret, and makes it the
+// address that n0 has cached.
+func (p *namedPair) startStranger(ip string) {
+	cfg := p.n1.cfg
+	cfg.Dial = func(context.Context, string) (net.Conn, error) { return nil, errors.New("no route") }
+	stranger, _ := New(cfg)
+	p.run(stranger, p.listeners[ip], func(replica.Input) {})
 	p.n0.resolver.mu.Lock()
 	defer p.n0.resolver.mu.Unlock()
-	p.n0.resolver.cachedAddrs["n1.test"] = lookupResult{ips: []netip.Addr{netip.MustParseAddr(ip)}} // older than the link
+	p.n0.resolver.cachedAddrs["n1.test"] = []netip.Addr{netip.MustParseAddr(ip)}
 }
 
 // wantDial checks which IP address DialPeer reaches with this lookup; "" means none.
@@ -126,33 +138,37 @@ func (p *namedPair) wantDial(lookup lookupFunc, want string) {
 
 // While DNS fails or hangs, DialPeer reaches the linked process, and not a server at the cached address.
 func TestDialPeerWithoutNameServer(t *testing.T) {
-	for name, tt := range map[string]struct {
-		n0Dials      bool
-		cached, want string
-	}{
-		"dialled":                          {true, "127.0.0.2", "127.0.0.1"},
-		"accepted from the cached address": {false, "127.0.0.1", "127.0.0.1"},
-		"accepted from another address":    {false, "127.0.0.2", ""},
-	} {
+	for name, tt := range map[string]struct{ n0Dials, useTLS bool }{"dialled": {true, false}, "accepted": {}, "accepted, TLS": {false, true}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := newNamedPair(t, "127.0.0.1", tt.n0Dials)
+			p := newNamedPair(t, "127.0.0.1", tt.n0Dials, tt.useTLS)
 			p.lookup.Store(lookupFunc(failingLookup))
-			p.setCached(tt.cached)
-			if p.wantDial(failingLookup, tt.want); tt.want != "" {
-				p.wantDial(hangingLookup, tt.want)
-			}
-			if !p.n0.IsLinkedFrom(netip.MustParseAddr("127.0.0.1")) || p.n0.IsLinkedFrom(netip.MustParseAddr("127.0.0.2")) {
-				t.Error("want a link from 127.0.0.1 only")
-			}
+			p.startStranger("127.0.0.2")
+			p.wantDial(failingLookup, "127.0.0.1")
+			p.wantDial(hangingLookup, "127.0.0.1")
 		})
+	}
+}
+
+// A stale address may lead back to the node that asks.
+func TestOnlyTheDialingEndProvesALink(t *testing.T) {
+	t.Parallel()
+	p := newNamedPair(t, "127.0.0.1", false, false)
+	if !p.n0.IsLinkedFrom(netip.MustParseAddr("127.0.0.1")) || p.n0.IsLinkedFrom(netip.MustParseAddr("127.0.0.2")) {
+		t.Error("want a link from 127.0.0.1 only")
+	}
+	r := httptest.NewRequest(http.MethodGet, Path, nil)
+	r.Header.Set(linkHeader, p.n0.findLink(func(*conn) bool { return true }).tag.question)
+	if asker, peer := p.n0.proveLink(httptest.NewRecorder(), r), p.n1.proveLink(httptest.NewRecorder(), r); asker || !peer {
+		t.Errorf("the node that asks answers: %t; its peer: %t", asker, peer)
 	}
 }
 
 // The link comes from 127.0.0.1, where n1 does not listen.
 func TestDialPeerThatListensElsewhere(t *testing.T) {
 	t.Parallel()
-	p := newNamedPair(t, "127.0.0.2", false)
+	p := newNamedPair(t, "127.0.0.2", false, false)
+	p.startStranger("127.0.0.1")
 	p.wantDial(failingLookup, "")
 	p.wantDial(func(ctx context.Context, host string) ([]netip.Addr, error) {
 		if sleep(ctx, 2*slowLookup, nil); ctx.Err() != nil {
@@ -165,7 +181,7 @@ func TestDialPeerThatListensElsewhere(t *testing.T) {
 
 func TestDialPeerNeedsALinkOrALookup(t *testing.T) {
 	t.Parallel()
-	p := newNamedPair(t, "127.0.0.2", true)
+	p := newNamedPair(t, "127.0.0.2", true, false)
 	p.lookup.Store(lookupFunc(failingLookup))
 	p.stopN1()
 	p.inputs.expectNext(t, "down 1")
@@ -192,7 +208,7 @@ func TestLinkedPeerIsResolved(t *testing.T) {
 			synctest.Wait()
 			lookup.Store(resolvesTo(ip))
 			time.Sleep(time.Minute)
-			if got := tr.resolver.cached("n1.test").ips; len(got) != 1 || got[0].String() != ip {
+			if got := tr.resolver.cached("n1.test"); len(got) != 1 || got[0].String() != ip {
 				t.Errorf("cached %v, want %s", got, ip)
 			}
 		}

@@ -23,13 +23,8 @@ type resolver struct {
 	lookups sync.WaitGroup
 
 	mu          sync.Mutex // guards what follows
-	cachedAddrs map[string]lookupResult
+	cachedAddrs map[string][]netip.Addr
 	inFlight    map[string]bool // hosts with a background lookup in flight
-}
-
-type lookupResult struct {
-	ips []netip.Addr // never modified
-	at  time.Time
 }
 
 // lookupTimeout limits a background lookup. It allows for a dead DNS server, which costs five
@@ -37,7 +32,7 @@ type lookupResult struct {
 const lookupTimeout = 30 * time.Second
 
 func newResolver() *resolver {
-	n := &resolver{lookup: lookupHost, cachedAddrs: map[string]lookupResult{}, inFlight: map[string]bool{}}
+	n := &resolver{lookup: lookupHost, cachedAddrs: map[string][]netip.Addr{}, inFlight: map[string]bool{}}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	return n
 }
@@ -83,7 +78,7 @@ func dialAny(ctx context.Context, ips []netip.Addr, port string) (net.Conn, erro
 // resolve returns a host's addresses. If some are cached, the lookup gets only half of the time,
 // leaving the rest to dial them.
 func (r *resolver) resolve(ctx context.Context, host string) ([]netip.Addr, error) {
-	cached := r.cached(host).ips
+	cached := r.cached(host)
 	if cached == nil {
 		return r.refresh(ctx, host)
 	}
@@ -95,8 +90,8 @@ func (r *resolver) resolve(ctx context.Context, host string) ([]netip.Addr, erro
 	return cached, nil
 }
 
-// cached returns the host's last known addresses.
-func (r *resolver) cached(host string) lookupResult {
+// cached returns the host's last known addresses, which the caller must not modify.
+func (r *resolver) cached(host string) []netip.Addr {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.cachedAddrs[host]
@@ -113,7 +108,7 @@ func (r *resolver) refresh(ctx context.Context, host string) ([]netip.Addr, erro
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.cachedAddrs[host] = lookupResult{ips, time.Now()}
+	r.cachedAddrs[host] = ips
 	return ips, nil
 }
 
@@ -134,7 +129,7 @@ func (r *resolver) startBackgroundLookup(host string) {
 		defer r.mu.Unlock()
 		delete(r.inFlight, host)
 		if err == nil {
-			r.cachedAddrs[host] = lookupResult{ips, time.Now()}
+			r.cachedAddrs[host] = ips
 		}
 	})
 }
