@@ -7,7 +7,6 @@ import (
 	"os"
 	"slices"
 	"strconv"
-	"sync"
 	"syscall"
 
 	"github.com/prometheus/procfs"
@@ -51,18 +50,6 @@ func newChildLister() childLister {
 		return readChildren
 	}
 	return scanAllProcesses()
-}
-
-// orScan returns a childLister that also finds the children of a hidden process, unless they are hidden
-// too. That takes a scan of all processes.
-func (childrenOf childLister) orScan() childLister {
-	scan := sync.OnceValue(scanAllProcesses)
-	return func(pid int) []int {
-		if isHidden(pid) && procUsable() {
-			return scan()(pid)
-		}
-		return childrenOf(pid)
-	}
 }
 
 // isHidden reports whether a process exists, but /proc does not let this one read about it.

@@ -26,6 +26,8 @@ type processTree struct {
 	commandAlive bool           // the command has not been reaped
 	endSignal    syscall.Signal // the signal of the last SignalAll; 0 if there was none
 	signalled    map[int]bool   // PIDs that have been sent endSignal
+	hidden       []int          // those of them whose children scanBelowHidden has yet to find
+	scanning     bool           // scanBelowHidden is running
 }
 
 // startTree starts the command with this process's standard input, output and error, unless
@@ -160,17 +162,14 @@ func (p *processTree) signalOrphansLocked() {
 // snapshot, so that it spares the processes that a cleanup handler starts.
 func (p *processTree) signalSubtreesLocked(childrenOf childLister, pids []int, recursive bool) {
 	if p.endSignal != unix.SIGKILL {
-		p.signalPIDsLocked(readSubtrees(childrenOf.orScan(), pids), pids, recursive)
+		p.signalPIDsLocked(readSubtrees(childrenOf, pids), pids, recursive)
 		return
 	}
-	var survivors []int
-	kill := func(pid int, _ []int) {
-		if p.signalled[pid] = true; unix.Kill(pid, unix.SIGKILL) == unix.EPERM {
-			survivors = append(survivors, pid)
-		}
-	}
-	walk(childrenOf, pids, kill)
-	walk(childrenOf.orScan(), survivors, kill) // only the children of a process that dies are adopted
+	walk(childrenOf, pids, func(pid int, _ []int) {
+		p.signalled[pid] = true
+		p.noteIfHiddenLocked(pid)
+		unix.Kill(pid, unix.SIGKILL)
+	})
 }
 
 // signalPIDsLocked sends endSignal to each of pids that has not had it and, if recursive is set, to
@@ -192,6 +191,9 @@ func (p *processTree) signalPIDsLocked(table processTable, pids []int, recursive
 		case table.isNestedRun(pid):
 			descend = true
 		default:
+			if recursive {
+				p.noteIfHiddenLocked(pid)
+			}
 			unix.Kill(pid, p.endSignal) // fails for a child that has switched user, which is still waited for
 		}
 		unix.Kill(pid, unix.SIGCONT) // a stopped process must resume in order to exit
