@@ -1,35 +1,74 @@
 package child
 
-// With hidepid, /proc does not list the children of a process that it hides. This process adopts them
-// when their parent has exited, but that can take long, or the parent may be another user's. So it also
-// looks for them in a scan of all processes. That is slow on a large host, and must delay no signal to a
-// process that is known.
+import (
+	"slices"
 
-// noteIfHiddenLocked has endSignal sent to the children of pid later, if the walk cannot find them.
-func (p *processTree) noteIfHiddenLocked(pid int) {
-	if !isHidden(pid) || !procUsable() {
-		return
-	}
-	if p.hidden = append(p.hidden, pid); !p.scanning {
-		p.scanning = true
-		go p.scanBelowHidden()
+	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
+)
+
+// With hidepid, /proc does not list the children of a process that it hides. This process adopts them
+// when their parent has exited, but that can take long, or the parent may be another user's. So a walk
+// that meets a hidden process is repeated after a scan of all processes. The scan is slow on a large
+// host, and runs without the mutex so that it delays no signal.
+
+// scanState is guarded by processTree.mu.
+type scanState struct{ wanted, running bool }
+
+// watchForHidden returns a childLister that requests a scan if it meets a hidden process. Call it with p.mu held.
+func (p *processTree) watchForHidden(childrenOf childLister) childLister {
+	return func(pid int) []int {
+		if !p.scan.wanted && isHidden(pid) && procUsable() && hasChildrenFiles() {
+			if p.scan.wanted = true; !p.scan.running {
+				p.scan.running = true
+				go p.scanAndSignal()
+			}
+		}
+		return childrenOf(pid)
 	}
 }
 
-// scanBelowHidden signals the children of the hidden processes, and returns when none is left to look at.
-func (p *processTree) scanBelowHidden() {
+// scanAndSignal sends endSignal to the processes that only a scan finds, until no further scan is wanted.
+func (p *processTree) scanAndSignal() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for len(p.hidden) > 0 {
-		parents := p.hidden
-		p.hidden = nil
+	for p.scan.wanted {
+		p.scan.wanted = false
 		p.mu.Unlock()
 		scanned := scanAllProcesses()
 		p.mu.Lock()
-		for _, parent := range parents {
-			p.signalSubtreesLocked(newChildLister(), scanned(parent), true)
-		}
-		p.signalOrphansLocked() // a parent may have exited meanwhile
+		childrenOf := p.listerAfterScan(scanned)
+		p.signalSubtreesLocked(childrenOf, p.childrenLocked(childrenOf), true)
 	}
-	p.scanning = false
+	p.scan.running = false
+}
+
+// listerAfterScan returns the childLister for the repeated walk. Like the first, it spares what a cleanup
+// handler has started. Call it with p.mu held.
+func (p *processTree) listerAfterScan(scanned childLister) childLister {
+	return func(pid int) []int {
+		children := readChildren(pid)
+		if isHidden(pid) {
+			children = slices.DeleteFunc(scanned(pid), func(child int) bool { return statOf(child).PPID != pid }) // its PID may be reused
+		}
+		return slices.DeleteFunc(children, func(child int) bool {
+			return p.endSignal != unix.SIGKILL && statOf(child).Starttime >= p.signalledAt
+		})
+	}
+}
+
+// statOf returns the status of a process, or the zero value if it is hidden or gone.
+func statOf(pid int) (stat procfs.ProcStat) {
+	if p, err := procfs.NewProc(pid); err == nil {
+		stat, _ = p.Stat()
+	}
+	return stat
+}
+
+// ticksSinceBoot returns the time in the unit of ProcStat.Starttime.
+func ticksSinceBoot() uint64 {
+	const ticksPerSecond = 100 // USER_HZ
+	var now unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &now)
+	return uint64(now.Nano() / (1e9 / ticksPerSecond))
 }

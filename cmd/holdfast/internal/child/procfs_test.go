@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"holdfast/internal/test/harness"
@@ -53,9 +54,25 @@ func TestChildOfAHiddenWrapperIsSignalled(t *testing.T) {
 	for _, signal := range []string{"KILL", "TERM"} {
 		out := runConfined(t, script, "DEATH_SIGNAL="+signal,
 			`WRAPPER=exec setpriv --reuid=1000 --inh-caps=+setuid --ambient-caps=+setuid sh -c 'setpriv --reuid=0 sh -c "$WORKER" & wait'`,
-			`WORKER=test -e /proc/$PPID || echo hidden; kill -KILL $RUN; exec sleep 1000`)
+			`WORKER=test -e /proc/$PPID || echo hidden; sleep 0.02; kill -KILL $RUN; exec sleep 1000`)
 		if !slices.Contains(strings.Fields(out), "hidden") {
 			t.Errorf("the wrapper was not hidden: %q", out)
+		}
+	}
+}
+
+// The scan comes after the signal, when a cleanup handler may already have started processes.
+func TestScanSparesLaterProcessesUnlessItKills(t *testing.T) {
+	s := startScript(t, `echo $$ >&9; sleep 1000 & echo $! >&9; sleep 0.02; sleep 1000 & echo $! >&9; wait`)
+	shell, earlier, later := s.readPID(), s.readPID(), s.readPID()
+	signalledAt := statOf(later).Starttime
+	if now := ticksSinceBoot(); now < signalledAt || now > signalledAt+uint64(testTimeout.Seconds()*100) {
+		t.Errorf("a process that has just started did so at tick %d, but now is %d", signalledAt, now)
+	}
+	for signal, want := range map[syscall.Signal][]int{syscall.SIGTERM: {earlier}, syscall.SIGKILL: {earlier, later}} {
+		p := &processTree{endSignal: signal, signalledAt: signalledAt}
+		if got := p.listerAfterScan(nil)(shell); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+			t.Errorf("%v goes to %v; want %v", signal, got, want)
 		}
 	}
 }

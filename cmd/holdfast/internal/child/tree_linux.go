@@ -26,8 +26,8 @@ type processTree struct {
 	commandAlive bool           // the command has not been reaped
 	endSignal    syscall.Signal // the signal of the last SignalAll; 0 if there was none
 	signalled    map[int]bool   // PIDs that have been sent endSignal
-	hidden       []int          // those of them whose children scanBelowHidden has yet to find
-	scanning     bool           // scanBelowHidden is running
+	signalledAt  uint64         // when SignalAll last sent it, in clock ticks since the boot
+	scan         scanState
 }
 
 // startTree starts the command with this process's standard input, output and error, unless
@@ -146,13 +146,17 @@ func (p *processTree) signalAll(sig syscall.Signal, delegated bool) {
 		p.endSignal = sig
 		clear(p.signalled)
 	}
-	childrenOf := newChildLister()
+	p.signalledAt = ticksSinceBoot()
+	childrenOf := p.watchForHidden(newChildLister())
 	p.signalSubtreesLocked(childrenOf, p.childrenLocked(childrenOf), true)
 }
 
 // signalOrphansLocked sends endSignal to the newly adopted orphans of the reaped processes.
 func (p *processTree) signalOrphansLocked() {
 	childrenOf := newChildLister()
+	if p.endSignal == unix.SIGKILL { // other signals go to the orphans alone
+		childrenOf = p.watchForHidden(childrenOf)
+	}
 	orphans := slices.DeleteFunc(p.childrenLocked(childrenOf), func(pid int) bool { return p.signalled[pid] })
 	p.signalSubtreesLocked(childrenOf, orphans, false)
 }
@@ -167,7 +171,6 @@ func (p *processTree) signalSubtreesLocked(childrenOf childLister, pids []int, r
 	}
 	walk(childrenOf, pids, func(pid int, _ []int) {
 		p.signalled[pid] = true
-		p.noteIfHiddenLocked(pid)
 		unix.Kill(pid, unix.SIGKILL)
 	})
 }
@@ -191,9 +194,6 @@ func (p *processTree) signalPIDsLocked(table processTable, pids []int, recursive
 		case table.isNestedRun(pid):
 			descend = true
 		default:
-			if recursive {
-				p.noteIfHiddenLocked(pid)
-			}
 			unix.Kill(pid, p.endSignal) // fails for a child that has switched user, which is still waited for
 		}
 		unix.Kill(pid, unix.SIGCONT) // a stopped process must resume in order to exit
