@@ -52,6 +52,13 @@ func (w *world) releaseRisk(life, release span, repaired bool, lock any) risk {
 	)
 }
 
+// secondGrantRisk returns the risk that an acquire of key was repeated on the other side of a split brain within s.
+func (w *world) secondGrantRisk(key, route string, s span) risk {
+	return func() excuse {
+		return w.during(splits, s).as(grantedTwice).when(w.repeated[key] || route == "via-tunnel")()
+	}
+}
+
 // probeReleases takes and releases keys, often just before a fault.
 func (w *world) probeReleases(host int, d *lockedRand) {
 	c := w.connect(host, w.randomRoute(d), d)
@@ -169,10 +176,7 @@ func (w *world) cancelOnce(c, blocker *client.Client, host int, route, key strin
 		unreachable := w.routeRisk(retryTimeOver, host, route, span{usedAt, retries.to})
 		k.risk = anyOf(
 			func() excuse { return unreachable.when(w.gaveUp[key])() },
-			func() excuse { // both sides served before the cancel
-				bothServed := w.during(splits, span{began, cancelAt - shortestSplit - replicationLag})
-				return bothServed.as(grantedTwice).when(w.repeated[key] || route == "via-tunnel")()
-			},
+			w.secondGrantRisk(key, route, span{began, cancelAt - shortestSplit - replicationLag}), // both sides served before the cancel
 			w.during(forgets, retries),
 			w.releaseRisk(retries, retries, true, key), // a grant that crosses the cancel is released
 		)

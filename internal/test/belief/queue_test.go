@@ -107,10 +107,11 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 	q.expectLocked(fifo, anyOf(lost, late, refusedOnArrival),
 		len(order) == queued && slices.IsSorted(order) && failures == nil,
 		"%d waiters (%s) were served %q in the order %v, with the errors %v", queued, q.route, key, order, failures)
-	// A waiter that has lost its position must still be served, unless a release before it was lost.
+	// A waiter that has lost its position must still be served, unless a release before it was lost, or
+	// a waiter before it was granted the key twice.
 	unreachable := anyOf(q.discoveryRisk(q.route), anyOf(limits...))
 	q.expectLocked(servedAgain, unreachable, failures == nil, "waiters (%s) for %q fail: %v", q.route, key, failures)
-	q.expectLocked(servedAgain, anyOf(q.releaseRisk(life, life, true, key), unreachable), len(order) == queued,
+	q.expectLocked(servedAgain, anyOf(q.releaseRisk(life, life, true, key), q.secondGrantRisk(key, q.route, life), unreachable), len(order) == queued,
 		"of %d waiters (%s) for %q, only %v were served", queued, q.route, key, order)
 }
 
