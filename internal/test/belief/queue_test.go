@@ -99,7 +99,8 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 	lost := anyOf(q.during(losesLast, enqueuing), q.during(losesMore|losesAll|splits, life))
 	relayed := q.route == "via-standby" || q.route == "via-tunnel" && q.is("HTTP_STANDBY", "forward")
 	late := anyOf(
-		q.during(stopsAll, life).when(q.grace() < reconnectTime || q.during(freezes, life)() != noExcuse),
+		q.during(stopsAll, q.since(began-reconnectTime)).when(q.grace() < reconnectTime), // a client may not have reached every node again
+		q.during(stopsAll, life).when(q.during(freezes, life)() != noExcuse),
 		q.during(lingers, life),
 		q.during(hitsRelay, life).when(relayed),
 		q.during(hitsNode, life).when(relayed && q.grace() < reconnectTime), // the relay may close its connections
