@@ -370,7 +370,7 @@ for (const namedBy of ["grant", "reattachment", "extension"]) {
       lock ??= await acquire();
       if (namedBy === "extension") await lock.extend(BOUND.leaseMs);
       if (namedBy === "reattachment") for (const link of [...node.links]) link.destroy();
-      await sleep(1000);
+      await sleep(2000); // the client redials after a quarter of the window at the latest
       assert.deepEqual([confirmations.length, lock.held, lock.slot], [want, true, null]);
       assert.ok(node.requests("H")[0].fields.at(-1) & 64);
     });

@@ -418,7 +418,7 @@ class NewLeader(BoundTest):
                         await lock.extend(3600)
                     else:
                         node.cut_all()
-                    await asyncio.sleep(1)
+                    await asyncio.sleep(2)  # the client redials after a quarter of the window at the latest
                     self.assertEqual((len(confirmations), lock.held, lock.slot), (want, True, None))
                     self.assertTrue(node.requests("H")[0].fields[-1] & 64)
 
