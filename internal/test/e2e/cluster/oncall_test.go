@@ -162,7 +162,9 @@ func TestHistorySurvivesTheLossOfEveryNode(t *testing.T) {
 		j.Close() // after a crash it would withdraw its last tickets, which can add a real hold
 		active.expectStatus(active.mustDial(), harness.Try("last", time.Second), wire.StatusGranted)
 		expectRecords := func(n *node) {
-			if body := n.awaitBody("/v1/history?local=1", `"expired"`); strings.Count(body, `"outcome"`) != holds+1 {
+			const path = "/v1/history?local=1"
+			n.awaitBody(path, `"released"`) // a peer's history is imported one class of records at a time
+			if body := n.awaitBody(path, `"expired"`); strings.Count(body, `"outcome"`) != holds+1 {
 				t.Errorf("%s does not have %d records: %s", n.name, holds+1, body)
 			}
 		}
