@@ -59,7 +59,8 @@ func (w *world) probeFreeKeys(d *lockedRand) {
 		r := anyOf(
 			w.during(failsOver, w.since(began)),
 			w.during(stopsAll, w.since(began-reconnectTime)),
-			w.during(reconnects, w.since(began)).when(w.is("NATIVE_STANDBY", "forward")), // it may depend on a relay meanwhile
+			w.during(freezes, w.since(began-reconnectTime)).when(w.nodes == 1),                                                             // the client may have given up all its connections
+			w.during(reconnects, w.since(began)).when(w.is("NATIVE_STANDBY", "forward")),                                                   // it may depend on a relay meanwhile
 			w.during(hitsNode, w.since(began)).when(w.is("NATIVE_STANDBY", "forward") && w.nativeAddr(movingRank).port != firstNativePort), // or for good
 			w.limitRisk(err, host, began),
 		)

@@ -98,13 +98,12 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 	life := q.since(began)
 	lost := anyOf(q.during(losesLast, enqueuing), q.during(losesMore|losesAll|splits, life))
 	relayed := q.route == "via-standby" || q.route == "via-tunnel" && q.is("HTTP_STANDBY", "forward")
-	listsAll := (q.route == "via-list" || q.route == "via-tunnel") && !relayed && q.moves[movingRank] == 0
 	late := anyOf(
 		q.during(stopsAll, q.since(began-reconnectTime)).when(q.grace() < reconnectTime), // a client may not have reached every node again
 		q.during(stopsAll, life).when(q.during(freezes, life)() != noExcuse),
 		q.during(lingers, life),
 		q.during(hitsRelay, life).when(relayed),
-		q.during(hitsNode|reconnects, life).when(!listsAll && q.grace() < reconnectTime),
+		q.during(hitsNode|reconnects, life).when((relayed || q.route == "via-balancer") && q.grace() < reconnectTime), // its next connection may come late
 	).as(graceMissed)
 	q.expectLocked(fifo, anyOf(lost, late, refusedOnArrival),
 		len(order) == queued && slices.IsSorted(order) && failures == nil,
