@@ -49,12 +49,20 @@ func (p *processTree) listerAfterScan(scanned childLister) childLister {
 	return func(pid int) []int {
 		children := readChildren(pid)
 		if isHidden(pid) {
-			children = slices.DeleteFunc(scanned(pid), func(child int) bool { return statOf(child).PPID != pid }) // its PID may be reused
+			children = slices.DeleteFunc(slices.Clone(scanned(pid)), func(child int) bool { return statOf(child).PPID != pid }) // its PID may be reused
 		}
-		return slices.DeleteFunc(children, func(child int) bool {
-			return p.endSignal != unix.SIGKILL && statOf(child).Starttime >= p.signalledAt
-		})
+		return slices.DeleteFunc(children, func(child int) bool { return p.mayBeCleanup(pid, child) })
 	}
+}
+
+// mayBeCleanup reports whether parent may have started child in response to endSignal. A hidden child
+// has no start time, but the first walk would have signalled it if it had existed then.
+func (p *processTree) mayBeCleanup(parent, child int) bool {
+	if p.endSignal == unix.SIGKILL || p.signalled[child] || !p.signalled[parent] && parent != unix.Getpid() {
+		return false
+	}
+	start := statOf(child).Starttime
+	return start == 0 || start >= p.signalledAt
 }
 
 // statOf returns the status of a process, or the zero value if it is hidden or gone.

@@ -70,10 +70,18 @@ func TestScanSparesLaterProcessesUnlessItKills(t *testing.T) {
 		t.Errorf("a process that has just started did so at tick %d, but now is %d", signalledAt, now)
 	}
 	for signal, want := range map[syscall.Signal][]int{syscall.SIGTERM: {earlier}, syscall.SIGKILL: {earlier, later}} {
-		p := &processTree{endSignal: signal, signalledAt: signalledAt}
+		p := &processTree{endSignal: signal, signalledAt: signalledAt, signalled: map[int]bool{shell: true}}
 		if got := p.listerAfterScan(nil)(shell); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
 			t.Errorf("%v goes to %v; want %v", signal, got, want)
 		}
+	}
+	p := &processTree{endSignal: syscall.SIGTERM, signalledAt: signalledAt}
+	if got := p.listerAfterScan(nil)(shell); len(got) != 2 {
+		t.Errorf("of the children of a process that has not been signalled, only %v are", got)
+	}
+	const hidden = 1 << 30 // no such process, so /proc shows no start time
+	if p.signalled = (map[int]bool{shell: true}); !p.mayBeCleanup(shell, hidden) {
+		t.Error("a hidden process that a cleanup handler may have started is signalled")
 	}
 }
 
