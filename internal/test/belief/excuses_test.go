@@ -32,6 +32,7 @@ var (
 	proxyReconnected = quote("After a failover or a reconnection, the grant can stay until its TTL ends")
 	grantedTwice     = quote("An acquire that a client repeats on the other side can be granted on both")
 	outage           = quote("Requests wait or fail during an outage")
+	notReconnected   = quote("A client may need one more [reconnect interval](clients.md#client-options) if it has lost all its connections, or its direct one to the active node")
 	limitReached     = quote("A request is refused as over a [limit](limits.md) only if that limit has been reached")
 	clusterIDChanged = quote("Without `HOLDFAST_DATA_DIR` the nodes come back with a new cluster ID")
 )
@@ -60,7 +61,9 @@ const (
 	freezes                       // a node is paused, while its grace periods run on
 	lingers                       // a Raft leader may keep its clients for long after it was replaced
 	failsOver                     // a client that lists all nodes may have to wait
-	reconnects                    // the cluster has recovered, but a client may have no connection to a node that was gone
+	reconnects                    // the cluster serves again, but a client may have no direct connection to the active node
+	failsBack                     // a node of higher priority has just taken over, perhaps after the recovery
+	timesOut                      // the only node is paused for so long that clients give up their connections
 	hitsNode                      // a node, its disk or its links have a fault
 	hitsRelay                     // the same, for the node that some clients use as their only address
 

@@ -39,6 +39,9 @@ const (
 	// relayCloseTime is how long a node that has become active may go on relaying connections.
 	relayCloseTime = 2 * sec
 
+	// pingTimeout is how long a client keeps a connection on which a ping is unanswered.
+	pingTimeout = 3 * sec
+
 	// recoveryTime is the time after a fault within which every client is served again. A client pings an
 	// idle connection after 5 s, gives it up 3 s later, and reconnects every 3 s.
 	recoveryTime = 12 * sec
@@ -127,6 +130,9 @@ func (w *world) recordFault(f fault) {
 	}
 	if f.kind == "freeze" {
 		w.addPeriodLocked(freezes, outage, w.now(), w.now()+f.span)
+		if w.nodes == 1 && w.now()+f.span-in.began > pingTimeout-pollInterval {
+			w.addPeriodLocked(timesOut, notReconnected, w.now(), w.now()+f.span)
+		}
 	}
 	if slices.Contains(victims, forwardingRank) || slices.ContainsFunc(f.brokenLinks(), func(link [2]int) bool { return link[1] == forwardingRank }) {
 		w.addPeriodLocked(hitsRelay, outage, w.now(), untilRecovered)
@@ -153,7 +159,7 @@ func (w *world) recordTotalOutageLocked(f fault, followsFault bool) {
 }
 
 func (w *world) addPeriodLocked(effects effect, e excuse, from, to time.Duration) {
-	if e != outage {
+	if e != outage && e != notReconnected {
 		w.logLocked("from %v on: %s", from, e)
 	}
 	w.periods = append(w.periods, period{span{from, to}, effects, e})
@@ -165,13 +171,19 @@ func (in *incident) countHit() int {
 
 // watchRecovery ends each incident, and its periods, when the cluster has recovered.
 func (w *world) watchRecovery() {
-	for stableFrom, epoch := time.Duration(0), w.activeEpoch(); sleep(w.ctx, pollInterval); {
-		if current := w.activeEpoch(); current != epoch && current != 0 { // this includes a failback after the recovery
-			epoch = current
-			w.withLock(func() { w.addPeriodLocked(reconnects, outage, w.now(), w.now()+relayCloseTime+reconnectTime) })
-		}
+	for stableFrom, epoch, rank := time.Duration(0), w.activeEpoch(), 0; sleep(w.ctx, pollInterval); {
 		var in *incident
-		if w.withLock(func() { in = w.incident }); in == nil || !w.isSettled() {
+		w.withLock(func() { in = w.incident })
+		if current, active := w.activeEpoch(), w.activeProcess(); current != epoch && current != 0 && active != nil {
+			effects := reconnects
+			if active.rank < rank && w.is("PREEMPT", "true") {
+				effects |= failsBack
+			}
+			if epoch, rank = current, active.rank; in != nil || effects&failsBack != 0 {
+				w.withLock(func() { w.addPeriodLocked(effects, notReconnected, w.now(), w.now()+relayCloseTime+reconnectTime) })
+			}
+		}
+		if in == nil || !w.isSettled() {
 			stableFrom = w.now() + pollInterval
 			continue
 		}
@@ -188,7 +200,7 @@ func (w *world) watchRecovery() {
 			if in.slowToStepDown && epoch != in.epoch {
 				w.addPeriodLocked(lingers, outage, in.began, w.now())
 			}
-			w.addPeriodLocked(reconnects, outage, w.now(), w.now()+reconnectTime)
+			w.addPeriodLocked(reconnects, notReconnected, w.now(), w.now()+reconnectTime)
 			w.incident = nil
 		})
 	}

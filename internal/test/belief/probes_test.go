@@ -58,8 +58,7 @@ func (w *world) probeFreeKeys(d *lockedRand) {
 		took := w.now() - began
 		r := anyOf(
 			w.during(failsOver, w.since(began)),
-			w.during(stopsAll, w.since(began-reconnectTime)),
-			w.during(freezes, w.since(began-reconnectTime)).when(w.nodes == 1),                                                             // the client may have given up all its connections
+			w.during(stopsAll|timesOut, w.since(began-reconnectTime)).as(notReconnected),
 			w.during(reconnects, w.since(began)).when(w.is("NATIVE_STANDBY", "forward")),                                                   // it may depend on a relay meanwhile
 			w.during(hitsNode, w.since(began)).when(w.is("NATIVE_STANDBY", "forward") && w.nativeAddr(movingRank).port != firstNativePort), // or for good
 			w.limitRisk(err, host, began),

@@ -93,17 +93,20 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 	if queued < 2 {
 		return
 	}
+	last, _ := q.viewKey(key)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	life := q.since(began)
 	lost := anyOf(q.during(losesLast, enqueuing), q.during(losesMore|losesAll|splits, life))
 	relayed := q.route == "via-standby" || q.route == "via-tunnel" && q.is("HTTP_STANDBY", "forward")
+	failsEarly := q.during(hitsNode|failsOver|failsBack, span{began, began + reconnectTime})() != noExcuse
 	late := anyOf(
-		q.during(stopsAll, q.since(began-reconnectTime)).when(q.grace() < reconnectTime), // a client may not have reached every node again
+		q.during(stopsAll, life).when(q.grace() < reconnectTime),
+		q.during(stopsAll, q.since(began-reconnectTime)).when(q.grace() < reconnectTime && failsEarly), // a client may not have reached every node again
 		q.during(stopsAll, life).when(q.during(freezes, life)() != noExcuse),
 		q.during(lingers, life),
 		q.during(hitsRelay, life).when(relayed),
-		q.during(hitsNode|reconnects, life).when((relayed || q.route == "via-balancer") && q.grace() < reconnectTime), // its next connection may come late
+		q.during(hitsNode|failsOver|failsBack, life).when((relayed || q.route == "via-balancer") && q.grace() < reconnectTime), // its next connection may come late
 	).as(graceMissed)
 	q.expectLocked(fifo, anyOf(lost, late, refusedOnArrival),
 		len(order) == queued && slices.IsSorted(order) && failures == nil,
@@ -112,7 +115,7 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 	// a waiter before it was granted the key twice.
 	unreachable := anyOf(q.discoveryRisk(q.route), anyOf(limits...))
 	q.expectLocked(servedAgain, unreachable, failures == nil, "waiters (%s) for %q fail: %v", q.route, key, failures)
-	q.expectLocked(servedAgain, anyOf(q.releaseRisk(life, life, true, key), q.secondGrantRisk(key, q.route, life), unreachable), len(order) == queued,
+	q.expectLocked(servedAgain, anyOf(q.releaseRisk(life, life, true, key), q.secondGrantRisk(key, q.route, life).when(last.HoldersTotal > 0), unreachable), len(order) == queued,
 		"of %d waiters (%s) for %q, only %v were served", queued, q.route, key, order)
 }
 
