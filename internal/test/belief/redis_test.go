@@ -59,7 +59,7 @@ func (w *world) startRedis(d *lockedRand) {
 				clients = append(clients, w.newRedisClient(addr))
 			}
 		}
-		p := redisProgram{w, id, d.fork(), clients}
+		p := redisProgram{w, id, d.fork(), clients, map[string]span{}}
 		w.wg.Go(func() {
 			for n := 1; sleep(w.ctx, p.rand.durationUpTo(pick(p.rand, 0, 2*sec))); n++ {
 				p.runJob(n)
@@ -82,9 +82,10 @@ func (w *world) startProxy(host int, route string, d *lockedRand) (addr string) 
 // redisProgram is one goroutine that takes locks as a Redis library does.
 type redisProgram struct {
 	*world
-	id      int
-	rand    *lockedRand
-	clients []*redisClient // one for each proxy
+	id       int
+	rand     *lockedRand
+	clients  []*redisClient  // one for each proxy
+	releases map[string]span // by key: from the last release that succeeded to the last that was sent
 }
 
 // redisJob is one use of a lock.
@@ -97,6 +98,7 @@ type redisJob struct {
 	mixed  bool // its extensions have other TTLs
 
 	beganAt     time.Duration
+	adopted     []span    // the releases of earlier jobs, if it may have taken over the grant of one
 	from, until time.Time // the lease that it relies on; from is zero if there is none
 }
 
@@ -165,6 +167,11 @@ func (j *redisJob) acquire() {
 		call, reply := j.doEither(takeScript, j.ttl, "SET", j.keys[0], j.value, "NX", "PX", j.ttl.Milliseconds())
 		if isRedisSuccess(reply) {
 			j.from, j.until = call.writtenAt, call.sentAt.Add(j.ttl)
+			for _, key := range j.keys {
+				if reply == redisOne && j.on("reused-values") {
+					j.adopted = append(j.adopted, j.releases[key])
+				}
+			}
 			return
 		}
 		if (reply == "" || isRedisError(reply)) && len(j.keys) == 1 && !j.on("reused-values") && j.rand.chance(50) {
@@ -193,7 +200,15 @@ func (j *redisJob) extend() {
 // release also follows an acquire that has failed, as in most libraries.
 func (j *redisJob) release() {
 	j.recordHold()
-	j.doEither(releaseScript, 0, "DELIFEQ", j.keys[0], j.value)
+	began := j.now()
+	_, reply := j.doEither(releaseScript, 0, "DELIFEQ", j.keys[0], j.value)
+	for _, key := range j.keys {
+		s := j.since(began)
+		if reply == "" || isRedisError(reply) {
+			s.from = j.releases[key].from
+		}
+		j.releases[key] = s
+	}
 }
 
 // limitLease allows for a command that may shorten the lease as soon as it is sent.
@@ -204,8 +219,13 @@ func (j *redisJob) limitLease(left time.Duration) {
 // checkStillHeld fails if reply denies a lock whose lease has not expired.
 func (j *redisJob) checkStillHeld(call *redisCall, reply string) {
 	left := j.until.Sub(call.writtenAt)
-	j.expect(redisRepliesTrue, j.keyRisk(j.beganAt), left <= 0 || reply != redisZero && reply != redisNil,
+	j.expect(redisRepliesTrue, j.risk(), left <= 0 || reply != redisZero && reply != redisNil,
 		"%s has lost %v, %v before its TTL ends", j.value, j.keys, left)
+}
+
+// risk is that of the job's grants. If an earlier release was lost, so may have been the next holder's grant.
+func (j *redisJob) risk() risk {
+	return anyOf(j.keyRisk(j.beganAt), j.during(losesAnswers, j.adopted...))
 }
 
 // keyRisk returns the risk of a Redis key that has been in use since began.
@@ -221,7 +241,7 @@ func (j *redisJob) recordHold() {
 	j.withLock(func() {
 		j.logLocked("%s has held %v from %v to %v", j.value, j.keys, j.from.Sub(j.began), to.Sub(j.began))
 		for _, key := range j.keys {
-			j.holds = append(j.holds, recordedHold{Hold{Holder: j.value, Key: storedKey(key), Token: j.number, From: j.from, To: to}, j.keyRisk(j.beganAt)})
+			j.holds = append(j.holds, recordedHold{Hold{Holder: j.value, Key: storedKey(key), Token: j.number, From: j.from, To: to}, j.risk()})
 		}
 	})
 }
