@@ -99,6 +99,7 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 	life := q.since(began)
 	lost := anyOf(q.during(losesLast, enqueuing), q.during(losesMore|losesAll|splits, life))
 	relayed := q.route == "via-standby" || q.route == "via-tunnel" && q.is("HTTP_STANDBY", "forward")
+	mayBeRelayed := relayed || q.route != "via-tunnel" && q.is("NATIVE_STANDBY", "forward")
 	failsEarly := q.during(hitsNode|failsOver|failsBack, span{began, began + reconnectTime})() != noExcuse
 	late := anyOf(
 		q.during(stopsAll, life).when(q.grace() < reconnectTime),
@@ -106,7 +107,7 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 		q.during(stopsAll, life).when(q.during(freezes, life)() != noExcuse),
 		q.during(lingers, life),
 		q.during(hitsRelay, life).when(relayed),
-		q.during(hitsNode|failsOver|failsBack, life).when((relayed || q.route == "via-balancer") && q.grace() < reconnectTime), // its next connection may come late
+		q.during(hitsNode|failsOver|failsBack, life).when((mayBeRelayed || q.route == "via-balancer") && q.grace() < reconnectTime), // its next connection may come late
 	).as(graceMissed)
 	q.expectLocked(fifo, anyOf(lost, late, refusedOnArrival),
 		len(order) == queued && slices.IsSorted(order) && failures == nil,
