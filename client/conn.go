@@ -287,7 +287,7 @@ func (n *conn) completeCallLocked(r *wire.Reply) error {
 		}
 	case wire.StatusReleased:
 		if !cl.userTicket && !n.hasFeature(wire.FeatureLossless) {
-			appendReplay(&n.recentReleases, cl.key, cl.token, grantRequest{}, n.lastReadAt)
+			appendReplay(&n.recentReleases, cl.key, cl.token, grantRequest{}, n.lastReadAt, n.lastAnsweredSentAt)
 		}
 	case wire.StatusCancelled:
 		res.replaced = r.Replaced

@@ -81,7 +81,7 @@ func (c *Client) initLock(a *acquisition, res *result, l *Lock) error {
 		l.lose(reason)
 	}
 	if sp.flags&wire.FlagTry == 0 && !sp.userTicket && !res.conn.hasFeature(wire.FeatureLossless) {
-		res.conn.recentGrants.add(l.key, l.token, sp.grantRequest(), res.receivedAt)
+		res.conn.recentGrants.add(l.key, l.token, sp.grantRequest(), res.receivedAt, res.notBefore)
 	}
 	if l.isAttached() && res.binding.closed.Load() {
 		l.detach(res.conn) // the connection ended or redirected before the lock was registered

@@ -25,6 +25,9 @@ import (
 // another process, would get the old grant from a node that missed the release, and the replay
 // would take it away.
 //
+// An entry is safe once the node has answered a request that was sent replayWindow after it. The
+// arrival of a response shows nothing: it may have been in flight since before the crash.
+//
 // Nothing is logged for a node with wire.FeatureLossless.
 
 const (
@@ -45,18 +48,18 @@ const (
 	heldKeyPollDelay = 10 * time.Millisecond
 )
 
-// replayLog records the recent releases, or grants, answered on a connection. It keeps all of the
-// last second, up to its size limit, and none older than four seconds.
+// replayLog records the recent releases, or grants, answered on a connection. It keeps all that
+// are not safe yet, up to its size limit.
 type replayLog struct {
 	newer, older []byte  // encoded entries: token, grantRequest, key; a length precedes the value and the key
 	rotateAt     instant // when newer becomes older, unless it fills up first
 	lastAddedAt  instant
 }
 
-// appendReplay adds an entry to g. For a release, t is zero.
-func appendReplay[K string | []byte](g *replayLog, key K, token uint64, t grantRequest, now instant) {
-	if now >= g.rotateAt || len(g.newer) >= replayLogBytes {
-		g.rotate(now)
+// appendReplay adds an entry to g. For a release, t is zero. aliveAt is conn.lastAnsweredSentAt.
+func appendReplay[K string | []byte](g *replayLog, key K, token uint64, t grantRequest, now, aliveAt instant) {
+	if aliveAt >= g.rotateAt || len(g.newer) >= replayLogBytes {
+		g.rotate(now, aliveAt)
 	}
 	b := binary.BigEndian.AppendUint64(g.newer, token)
 	b = append(b, t.ticket[:]...)
@@ -69,8 +72,8 @@ func appendReplay[K string | []byte](g *replayLog, key K, token uint64, t grantR
 	g.newer, g.lastAddedAt = append(b, key...), now
 }
 
-func (g *replayLog) rotate(now instant) {
-	if now.sub(g.lastAddedAt) > replayWindow {
+func (g *replayLog) rotate(now, aliveAt instant) {
+	if aliveAt.sub(g.lastAddedAt) > replayWindow {
 		g.clear()
 	}
 	g.newer, g.older, g.rotateAt = g.older[:0], g.newer, now.add(replayWindow)
@@ -93,10 +96,10 @@ type grantLog struct {
 	log replayLog
 }
 
-func (g *grantLog) add(key string, token uint64, t grantRequest, now instant) {
+func (g *grantLog) add(key string, token uint64, t grantRequest, now, aliveAt instant) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	appendReplay(&g.log, key, token, t, now)
+	appendReplay(&g.log, key, token, t, now, aliveAt)
 }
 
 func (g *grantLog) clear() {
@@ -105,10 +108,10 @@ func (g *grantLog) clear() {
 	g.log.clear()
 }
 
-func (g *grantLog) unreplicated(heard instant) []replayEntry {
+func (g *grantLog) unreplicated(aliveAt instant) []replayEntry {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.log.unreplicated(heard)
+	return g.log.unreplicated(aliveAt)
 }
 
 // grantRequest identifies an acquire that may have been queued. It is replayed with its original
@@ -126,9 +129,9 @@ func (s *acquireSpec) grantRequest() grantRequest {
 }
 
 // unreplicated returns the entries that the next active node may lack, given that the old one was
-// last heard from at heard.
-func (g *replayLog) unreplicated(heard instant) (rs []replayEntry) {
-	if heard.sub(g.lastAddedAt) > replayWindow {
+// still alive at aliveAt.
+func (g *replayLog) unreplicated(aliveAt instant) (rs []replayEntry) {
+	if aliveAt.sub(g.lastAddedAt) > replayWindow {
 		return nil
 	}
 	for _, b := range [][]byte{g.older, g.newer} {
@@ -163,15 +166,15 @@ func (n *conn) clearReplayLogs() {
 // tickets, in the background.
 func (c *Client) startReplay(n *conn) {
 	n.mu.Lock()
-	closed, heard := errors.Is(n.closeErr, ErrClosed), n.lastReadAt
+	closed, aliveAt := errors.Is(n.closeErr, ErrClosed), n.lastAnsweredSentAt
 	n.mu.Unlock()
 	if closed {
 		return
 	}
-	if rs := n.recentReleases.unreplicated(heard); len(rs) > 0 {
+	if rs := n.recentReleases.unreplicated(aliveAt); len(rs) > 0 {
 		c.wg.Go(func() { c.replayEntries(rs, releaseReplayTimeout, (*conn).resendReleases) })
 	}
-	if rs := n.recentGrants.unreplicated(heard); len(rs) > 0 {
+	if rs := n.recentGrants.unreplicated(aliveAt); len(rs) > 0 {
 		c.wg.Go(func() { c.replayEntries(rs, grantReplayTimeout, (*conn).withdrawTickets) })
 	}
 }

@@ -39,6 +39,23 @@ func TestReleasesAreReplayed(t *testing.T) {
 			time.Sleep(time.Second)
 			h.promote(1)
 		},
+		"crash with a response in flight": func(h *harness) {
+			h.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
+				if string(r.Key) == "delayed" {
+					late := *r
+					late.Key = []byte("delayed")
+					time.AfterFunc(2*replayWindow, func() { c.Reply(&late, wire.Reply{Status: wire.StatusNone}) })
+				}
+				return true
+			})
+			ctx, cancel := context.WithTimeout(h.Context(), time.Millisecond)
+			defer cancel()
+			h.client.Extend(ctx, "delayed", 1, time.Second)
+			time.Sleep(2*replayWindow + time.Millisecond)
+			h.crash(0)
+			h.promote(1)
+			time.Sleep(time.Second)
+		},
 		"cut off": func(h *harness) {
 			h.partition(0)
 			h.failOverFrom(0, 1)
@@ -319,7 +336,7 @@ func TestReplayLogIsBounded(t *testing.T) {
 	now := instant(time.Hour)
 	for i := range uint64(100_000) {
 		now = now.add(time.Microsecond)
-		appendReplay(&g, []byte("0123456789"), i, grantRequest{}, now)
+		appendReplay(&g, []byte("0123456789"), i, grantRequest{}, now, now)
 	}
 	rs := g.unreplicated(now)
 	if n := len(rs); n < 3000 || n > 7000 || rs[n-1] != (replayEntry{key: "0123456789", token: 99_999}) || rs[0].token != 100_000-uint64(n) {
@@ -327,7 +344,7 @@ func TestReplayLogIsBounded(t *testing.T) {
 	}
 	for i := range uint64(10) {
 		now = now.add(900 * time.Millisecond)
-		appendReplay(&g, "", i, grantRequest{}, now)
+		appendReplay(&g, "", i, grantRequest{}, now, now)
 	}
 	if rs := g.unreplicated(now.add(replayWindow)); len(rs) < 2 || len(rs) > 4 {
 		t.Errorf("of one each 900 ms %d are remembered", len(rs))
@@ -335,7 +352,7 @@ func TestReplayLogIsBounded(t *testing.T) {
 	if rs := g.unreplicated(now.add(replayWindow + 1)); rs != nil {
 		t.Errorf("%v are unknown, though the connection lived on", rs)
 	}
-	appendReplay(&g, "", 10, grantRequest{}, now.add(replayWindow+1))
+	appendReplay(&g, "", 10, grantRequest{}, now.add(replayWindow+1), now.add(replayWindow+1))
 	if rs := g.unreplicated(now.add(replayWindow + 1)); len(rs) != 1 {
 		t.Errorf("%v: older ones are remembered", rs)
 	}

@@ -909,9 +909,12 @@ var Latest = class {
   #newer = [];
   /** @type {Done[]} */
   #older = [];
-  /** @param {Done} done */
-  add(done) {
-    if (this.#newer.length >= MAX_HALF || done.at - this.#newer[0]?.at > REMEMBER_MS) this.#turn();
+  /**
+   * @param {Done} done
+   * @param {number} aliveAt see `unknown`
+   */
+  add(done, aliveAt) {
+    if (this.#newer.length >= MAX_HALF || aliveAt - this.#newer[0]?.at > REMEMBER_MS) this.#turn();
     this.#newer.push(done);
   }
   #turn() {
@@ -925,10 +928,10 @@ var Latest = class {
   /**
    * Those that may be unknown to the next active: the last one, which most probably is, first.
    *
-   * @param {number} heard when anything came last from the one that was lost
+   * @param {number} aliveAt when the latest answered request was sent; a response may arrive long after a crash
    */
-  unknown(heard) {
-    return [...this.#older, ...this.#newer].filter(({ at }) => at >= heard - REMEMBER_MS).reverse();
+  unknown(aliveAt) {
+    return [...this.#older, ...this.#newer].filter(({ at }) => at >= aliveAt - REMEMBER_MS).reverse();
   }
 };
 
@@ -1074,7 +1077,7 @@ var Connection = class {
     this.#calls.delete(reply.id);
     if (call.op !== "Q") this.answered = Math.max(this.answered, call.sent);
     if (isService(reply)) this.#events.served();
-    if (isRepeatable(call.request, reply)) this.#latest?.add({ key: call.key, request: call.request, at: this.#heard });
+    if (isRepeatable(call.request, reply)) this.#latest?.add({ key: call.key, request: call.request, at: this.#heard }, this.answered);
     call.settle({ connection: this, reply, sent: call.sent, since: this.answered, heard: this.#heard });
   }
   /**
@@ -1220,7 +1223,7 @@ var Connection = class {
   }
   /** The releases and turns that may be unknown to the next active. */
   get unknown() {
-    return this.#latest?.unknown(this.#heard) ?? [];
+    return this.#latest?.unknown(this.answered) ?? [];
   }
   get pending() {
     return this.#calls.size;

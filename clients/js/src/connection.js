@@ -198,7 +198,7 @@ export class Connection {
     // A holders response may overtake a grant, so it does not date the next one.
     if (call.op !== "Q") this.answered = Math.max(this.answered, call.sent);
     if (isService(reply)) this.#events.served();
-    if (isRepeatable(call.request, reply)) this.#latest?.add({ key: call.key, request: call.request, at: this.#heard });
+    if (isRepeatable(call.request, reply)) this.#latest?.add({ key: call.key, request: call.request, at: this.#heard }, this.answered);
     call.settle({ connection: this, reply, sent: call.sent, since: this.answered, heard: this.#heard });
   }
 
@@ -362,7 +362,7 @@ export class Connection {
 
   /** The releases and turns that may be unknown to the next active. */
   get unknown() {
-    return this.#latest?.unknown(this.#heard) ?? [];
+    return this.#latest?.unknown(this.answered) ?? [];
   }
 
   get pending() {

@@ -22,9 +22,12 @@ export class Latest {
   /** @type {Done[]} */
   #older = [];
 
-  /** @param {Done} done */
-  add(done) {
-    if (this.#newer.length >= MAX_HALF || done.at - this.#newer[0]?.at > REMEMBER_MS) this.#turn();
+  /**
+   * @param {Done} done
+   * @param {number} aliveAt see `unknown`
+   */
+  add(done, aliveAt) {
+    if (this.#newer.length >= MAX_HALF || aliveAt - this.#newer[0]?.at > REMEMBER_MS) this.#turn();
     this.#newer.push(done);
   }
 
@@ -41,9 +44,9 @@ export class Latest {
   /**
    * Those that may be unknown to the next active: the last one, which most probably is, first.
    *
-   * @param {number} heard when anything came last from the one that was lost
+   * @param {number} aliveAt when the latest answered request was sent; a response may arrive long after a crash
    */
-  unknown(heard) {
-    return [...this.#older, ...this.#newer].filter(({ at }) => at >= heard - REMEMBER_MS).reverse();
+  unknown(aliveAt) {
+    return [...this.#older, ...this.#newer].filter(({ at }) => at >= aliveAt - REMEMBER_MS).reverse();
   }
 }

@@ -55,6 +55,22 @@ test("releases that only the lost active knew of are repeated, and turns withdra
   assert.deepEqual(second.withdrawn.sort(), first.granted.sort());
 }));
 
+test("a response that was delayed does not show that the active node outlived a release", (t) => withTwo(async (client, first, second) => {
+  let time = performance.now();
+  const { mock } = t.mock.method(performance, "now", () => time);
+  const lock = await client.acquire("jobs");
+  await client.withLock("earlier", () => {});
+  first.replies = [null];
+  const released = lock.release();
+  while (first.unanswered.length === 0) await sleep(1);
+  time += 1001;
+  first.unanswered[0].send(["R", Buffer.alloc(0)]);
+  await released;
+  mock.restore();
+  await takeOver(first, second);
+  await until("the repeat", () => keysOf(second.released).includes("earlier"));
+}));
+
 test("those of a key which the client holds anew wait", () => withTwo(async (client, first, second) => {
   for (const key of ["jobs", "other"]) await client.withLock(key, () => {});
   await client.withLock("jobs", async () => {

@@ -249,14 +249,14 @@ class Connection(asyncio.BufferedProtocol):
         """Logs a release or a grant that was just answered, for `latest`."""
         if self.welcome.features & _wire.FEATURE_LOSSLESS:
             return  # there will be nothing to replay
-        while self._latest and self._latest[0][0] < self._heard - REMEMBER_FOR:
+        while self._latest and self._latest[0][0] < self.answered - REMEMBER_FOR:
             self._latest.popleft()
         self._latest.append((self._heard, key, again))
 
     def latest(self) -> list[tuple[bytes, Again]]:
         """Returns the releases and turns that may be unknown to the next active, with their keys: the last one, which most
         probably is, first. It returns each only once."""
-        latest = [(key, again) for when, key, again in reversed(self._latest) if when >= self._heard - REMEMBER_FOR]
+        latest = [(key, again) for when, key, again in reversed(self._latest) if when >= self.answered - REMEMBER_FOR]
         self._latest.clear()
         return latest
 

@@ -24,6 +24,26 @@ class Release(WatchedTest):
         await asyncio.sleep(60)
         self.assertEqual((node.released, self.reported), ([1], ["granted", "released"]))
 
+    async def test_delayed_response_does_not_prevent_the_repair_of_a_release(self) -> None:
+        node = await self.hold(features=1)
+        later = self.client.lock("later")
+        await later.acquire()
+        await self.lock.release()
+        await later.extend()  # the client alternates between its two connections
+        node.hook = lambda _: True  # the node has crashed, with one response in flight
+        releasing = asyncio.create_task(later.release())
+        await asyncio.sleep(1.5)
+        answered, delayed = node.requests("R")[:2]
+        self.assertIs(answered.link, delayed.link)
+        delayed.reply("R")
+        await asyncio.sleep(0.01)
+        node.hook = lambda _: False
+        delayed.link.cut()
+        await asyncio.wait([releasing])
+        releasing.exception()
+        await asyncio.sleep(5)
+        self.assertEqual([request.key for request in node.requests("R")].count(b"jobs"), 2)
+
     async def test_not_held_means_released_only_after_an_unknown_outcome(self) -> None:
         cases: list[tuple[str, Callable[[Request], None], bool]] = [
             ("at once", lambda request: request.reply("N"), False),
