@@ -83,6 +83,9 @@ func TestScanSparesLaterProcessesUnlessItKills(t *testing.T) {
 	if p.signalled = (map[int]bool{shell: true}); !p.mayBeCleanup(shell, hidden) {
 		t.Error("a hidden process that a cleanup handler may have started is signalled")
 	}
+	if p.mayBeCleanup(os.Getpid(), hidden) {
+		t.Error("a hidden orphan is spared")
+	}
 }
 
 // Both ways to list children find the same ones. Only old or minimal kernels need the scan.
