@@ -37,7 +37,7 @@ func (w *world) probeQueue(d *lockedRand) {
 // runRound queues waiters one by one until a fault comes, and releases the key during the incident or
 // after it. None of them may fail, and they must get the key in their order.
 func (q queueProbe) runRound(key string, d *lockedRand) {
-	began := q.now()
+	began, firstEpoch := q.now(), q.activeEpoch()
 	held, err := q.holder.TryAcquire(q.ctx, key, client.WithLease(probeLease))
 	if err != nil {
 		return
@@ -93,21 +93,24 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 	if queued < 2 {
 		return
 	}
-	last, _ := q.viewKey(key)
+	last, lastEpoch := q.viewKey(key)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	life := q.since(began)
 	lost := anyOf(q.during(losesLast, enqueuing), q.during(losesMore|losesAll|splits, life))
 	relayed := q.route == "via-standby" || q.route == "via-tunnel" && q.is("HTTP_STANDBY", "forward")
-	mayBeRelayed := relayed || q.route != "via-tunnel" && q.is("NATIVE_STANDBY", "forward")
 	failsEarly := q.during(hitsNode|failsOver|failsBack, span{began, began + reconnectTime})() != noExcuse
+	// Any native client relies on a relay until it has a direct connection to the active node.
+	needsRelay := q.route != "via-tunnel" && q.is("NATIVE_STANDBY", "forward") &&
+		(lastEpoch != firstEpoch || q.moves[movingRank] > 0 || failsEarly && q.during(reconnects, span{began, began})() != noExcuse)
 	late := anyOf(
+		q.during(hitsNode, life).when(needsRelay && q.grace() < reconnectTime),
 		q.during(stopsAll, life).when(q.grace() < reconnectTime),
 		q.during(stopsAll, q.since(began-reconnectTime)).when(q.grace() < reconnectTime && failsEarly), // a client may not have reached every node again
 		q.during(stopsAll, life).when(q.during(freezes, life)() != noExcuse),
 		q.during(lingers, life),
 		q.during(hitsRelay, life).when(relayed),
-		q.during(hitsNode|failsOver|failsBack, life).when((mayBeRelayed || q.route == "via-balancer") && q.grace() < reconnectTime), // its next connection may come late
+		q.during(hitsNode|failsOver|failsBack, life).when((relayed || q.route == "via-balancer") && q.grace() < reconnectTime), // its next connection may come late
 	).as(graceMissed)
 	q.expectLocked(fifo, anyOf(lost, late, refusedOnArrival),
 		len(order) == queued && slices.IsSorted(order) && failures == nil,

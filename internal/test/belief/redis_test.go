@@ -59,7 +59,7 @@ func (w *world) startRedis(d *lockedRand) {
 				clients = append(clients, w.newRedisClient(addr))
 			}
 		}
-		p := redisProgram{w, id, d.fork(), clients, map[string]span{}}
+		p := redisProgram{w, id, d.fork(), clients, map[string]redisRelease{}}
 		w.wg.Go(func() {
 			for n := 1; sleep(w.ctx, p.rand.durationUpTo(pick(p.rand, 0, 2*sec))); n++ {
 				p.runJob(n)
@@ -84,18 +84,25 @@ type redisProgram struct {
 	*world
 	id       int
 	rand     *lockedRand
-	clients  []*redisClient  // one for each proxy
-	releases map[string]span // by key: from the last release that succeeded to the last that was sent
+	clients  []*redisClient          // one for each proxy
+	releases map[string]redisRelease // by key
+}
+
+// redisRelease lasts from the last release of a key that succeeded to the last that was sent.
+type redisRelease struct {
+	span
+	expiresAt time.Duration // the grant has ended by then, even if the release was lost
 }
 
 // redisJob is one use of a lock.
 type redisJob struct {
 	redisProgram
-	number uint64 // unique in the history; it stands in for the token, which Redis replies lack
-	keys   []string
-	value  string
-	ttl    time.Duration
-	mixed  bool // its extensions have other TTLs
+	number  uint64 // unique in the history; it stands in for the token, which Redis replies lack
+	keys    []string
+	value   string
+	ttl     time.Duration
+	longest time.Duration // of its TTLs
+	mixed   bool          // its extensions have other TTLs
 
 	beganAt     time.Duration
 	adopted     []span    // the releases of earlier jobs, if it may have taken over the grant of one
@@ -168,8 +175,8 @@ func (j *redisJob) acquire() {
 		if isRedisSuccess(reply) {
 			j.from, j.until = call.writtenAt, call.sentAt.Add(j.ttl)
 			for _, key := range j.keys {
-				if reply == redisOne && j.on("reused-values") {
-					j.adopted = append(j.adopted, j.releases[key])
+				if r := j.releases[key]; reply == redisOne && j.on("reused-values") && call.sentAt.Sub(j.began) < r.expiresAt {
+					j.adopted = append(j.adopted, r.span)
 				}
 			}
 			return
@@ -188,6 +195,7 @@ func (j *redisJob) extend() {
 	ttl := j.ttl
 	if j.mixed {
 		ttl = randomTTL(j.rand)
+		j.longest = max(j.longest, ttl)
 	}
 	j.limitLease(ttl)
 	call, reply := j.doEither(extendScript, ttl, "SET", j.keys[0], j.value, "IFEQ", j.value, "PX", ttl.Milliseconds())
@@ -207,7 +215,8 @@ func (j *redisJob) release() {
 		if reply == "" || isRedisError(reply) {
 			s.from = j.releases[key].from
 		}
-		j.releases[key] = s
+		const expiryDelay = 2 * sec // after a promotion
+		j.releases[key] = redisRelease{s, max(j.releases[key].expiresAt, s.to+max(j.ttl, j.longest)+failoverTime+expiryDelay)}
 	}
 }
 
