@@ -76,7 +76,10 @@ func TestBeliefs(t *testing.T) {
 const representative = 100
 
 func checkHistory(t *testing.T, seed uint64, counts *tally) {
-	spin := time.AfterFunc(3*time.Minute, func() { panic(fmt.Sprintf("seed %d (a busy loop keeps virtual time from passing)", seed)) })
+	spin := time.AfterFunc(3*time.Minute, func() {
+		debug.SetTraceback("all")
+		panic(fmt.Sprintf("seed %d (a busy loop or a wait for a mutex keeps virtual time from passing)", seed))
+	})
 	defer spin.Stop()
 	var w *world
 	synctest.Test(t, func(*testing.T) { w = runHistory(seed) })

@@ -2,7 +2,6 @@ package ws
 
 import (
 	"slices"
-	"sync"
 	"time"
 
 	"holdfast/internal/locks"
@@ -16,9 +15,16 @@ const maxBatch = 128
 // commandBatch holds commands that are parsed but not yet run. It needs a mutex because the writer
 // also reads from the connection, during the closing handshake, and for runLater.
 type commandBatch struct {
-	mu       sync.Mutex
+	mu       channelMutex
 	commands []locks.Command
 }
+
+// channelMutex is a mutex that may be held during a wait for the node. A goroutine that waits for a
+// sync.Mutex would stop the virtual clock of a test. Its capacity is 1.
+type channelMutex chan struct{}
+
+func (m channelMutex) Lock()   { m <- struct{}{} }
+func (m channelMutex) Unlock() { <-m }
 
 // addToBatch queues a command for runBatch. The first command opens the session.
 func (c *socket) addToBatch(id uint64, cmd locks.Command) {

@@ -89,6 +89,7 @@ type delayedClaim struct {
 
 func newSocket(s *Server, client Client) *socket {
 	c := &socket{srv: s, node: s.cfg.Node, client: client, authToken: client.AuthToken, pendingAcquires: map[uint64]pendingAcquire{}}
+	c.batch.mu = make(channelMutex, 1)
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.wakeWriter, c.writeProgress = make(chan struct{}, 1), make(chan struct{}, 1)
 	buffer := func() *node.Buffer { return c.node.NewBuffer(client.Remote, c.evict) }
