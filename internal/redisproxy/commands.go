@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"holdfast/internal/redisproxy/resp"
 )
 
 // keyCommand is a command that uses keys. Scripts can call only these.
@@ -18,22 +20,22 @@ type keyCommand struct {
 }
 
 var keyCommands = map[string]keyCommand{
-	"set":       {2, maxArgs, 0, true, cmdSet},
+	"set":       {2, resp.MaxArgs, 0, true, cmdSet},
 	"setnx":     {2, 2, 0, true, cmdMSet},
-	"mset":      {2, maxArgs, 2, true, cmdMSet},
-	"msetnx":    {2, maxArgs, 2, true, cmdMSet},
+	"mset":      {2, resp.MaxArgs, 2, true, cmdMSet},
+	"msetnx":    {2, resp.MaxArgs, 2, true, cmdMSet},
 	"get":       {1, 1, 0, false, cmdGet},
-	"mget":      {1, maxArgs, 1, false, cmdMGet},
+	"mget":      {1, resp.MaxArgs, 1, false, cmdMGet},
 	"getrange":  {3, 3, 0, false, cmdGetRange},
-	"exists":    {1, maxArgs, 1, false, cmdExists},
-	"del":       {1, maxArgs, 1, false, cmdDel},
-	"unlink":    {1, maxArgs, 1, false, cmdDel},
+	"exists":    {1, resp.MaxArgs, 1, false, cmdExists},
+	"del":       {1, resp.MaxArgs, 1, false, cmdDel},
+	"unlink":    {1, resp.MaxArgs, 1, false, cmdDel},
 	"delex":     {1, 3, 0, false, cmdDelEx},
 	"delifeq":   {2, 2, 0, false, cmdDelIfEq},
-	"pexpire":   {2, maxArgs, 0, false, cmdExpire},
-	"expire":    {2, maxArgs, 0, false, cmdExpire},
-	"pexpireat": {2, maxArgs, 0, false, cmdExpire},
-	"expireat":  {2, maxArgs, 0, false, cmdExpire},
+	"pexpire":   {2, resp.MaxArgs, 0, false, cmdExpire},
+	"expire":    {2, resp.MaxArgs, 0, false, cmdExpire},
+	"pexpireat": {2, resp.MaxArgs, 0, false, cmdExpire},
+	"expireat":  {2, resp.MaxArgs, 0, false, cmdExpire},
 	"pttl":      {1, 1, 0, false, cmdTTL},
 	"ttl":       {1, 1, 0, false, cmdTTL},
 }
@@ -56,7 +58,7 @@ func (cmd keyCommand) keyUse(args []string) keyUse {
 func (v *view) call(args []string) any {
 	name := strings.ToLower(args[0])
 	if name == "select" && len(args) == 2 && args[1] == strconv.FormatInt(v.db, 10) { // some scripts begin with it
-		return replyOK
+		return resp.OK
 	}
 	cmd, ok := keyCommands[name]
 	if !ok {
@@ -115,7 +117,7 @@ func cmdSet(v *view, name string, args []string) any {
 	} else {
 		e.setOrExpire(args[1], expiryForms[o.unit].toTTL(expiry, v.now))
 	}
-	return replyOK
+	return resp.OK
 }
 
 // cmdMSet runs MSET, MSETNX and SETNX.
@@ -132,7 +134,7 @@ func cmdMSet(v *view, name string, args []string) any {
 		v.get(args[i]).set(args[i+1], noExpiry)
 	}
 	if name == "mset" {
-		return replyOK
+		return resp.OK
 	}
 	return int64(1)
 }
@@ -153,8 +155,8 @@ func cmdMGet(v *view, name string, keys []string) any {
 }
 
 func cmdGetRange(v *view, _ string, args []string) any {
-	start, startOK := parseInt(args[1])
-	end, endOK := parseInt(args[2])
+	start, startOK := resp.ParseInt(args[1])
+	end, endOK := resp.ParseInt(args[2])
 	if !startOK || !endOK {
 		return errNotInteger
 	}
@@ -258,7 +260,7 @@ var expiryForms = map[string]expiryForm{
 
 // parse returns an expiry in milliseconds. Like Redis, it refuses one whose end would overflow.
 func (f expiryForm) parse(command, text string, now int64) (int64, error) {
-	n, ok := parseInt(text)
+	n, ok := resp.ParseInt(text)
 	if !ok {
 		return 0, errNotInteger
 	}
@@ -281,9 +283,9 @@ func (f expiryForm) toTTL(expiry, now int64) int64 {
 }
 
 func invalidExpiry(command string) error {
-	return errorf("ERR invalid expire time in '%s' command", command)
+	return resp.Errorf("ERR invalid expire time in '%s' command", command)
 }
 
-func unsupportedOption(name string) errorReply {
-	return unsupported("the option '%.64s' is not supported", name)
+func unsupportedOption(name string) resp.Error {
+	return resp.Unsupported("the option '%.64s' is not supported", name)
 }

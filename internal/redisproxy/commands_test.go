@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/client/holdfasttest"
+	"holdfast/internal/redisproxy/resp"
 )
 
 // Debian's redis-server is too old for these. The replies are from the documentation of Redis 8.4
@@ -49,8 +50,8 @@ func TestRefusals(t *testing.T) {
 			{"set", "k", strings.Repeat("v", 257), "px", "1000"},
 			{"set", "k", strings.Repeat("\xff", maxBinaryValueBytes+1), "px", "1000"},
 		} {
-			c.want("-"+purpose, args...)
-			c.want("-"+codeRefused, args...)
+			c.want("-"+resp.Purpose, args...)
+			c.want("-"+resp.CodeRefused, args...)
 		}
 		c.want("-key is too long", "set", strings.Repeat("k", 1024), "v", "px", "1000")
 		for _, ttl := range []string{"86400001", "4294968296", "288230376151712744"} { // the last two wrap around to 1 s
@@ -110,7 +111,7 @@ func TestScriptMaySelectOnlyItsOwnDatabase(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
 		const script = `redis.pcall("SELECT", tonumber(ARGV[1])) return redis.call("set", KEYS[1], "v", "nx", "px", 5000)`
 		c := p.connect()
-		c.want("-"+codeRefused, "eval", script, "1", "k", "2")
+		c.want("-"+resp.CodeRefused, "eval", script, "1", "k", "2")
 		c.want("+OK", "select", "2")
 		c.want("+OK", "eval", script, "1", "k", "2")
 	})

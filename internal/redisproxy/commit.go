@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/client"
+	"holdfast/internal/redisproxy/resp"
 )
 
 // maxTTL is the longest lease that the protocol can express. The cluster has a lower limit.
@@ -142,15 +143,15 @@ func (t *transaction) planChange(s *step) (err error) {
 	}
 	switch {
 	case s.before.held && s.token == 0:
-		return errorReply("NOPERM the key is held by another Holdfast client")
+		return resp.Error("NOPERM the key is held by another Holdfast client")
 	case !s.held:
 		s.action = release
 	case s.before.held && s.value != s.before.value:
-		return unsupported("the value of a held lock cannot be overwritten")
+		return resp.Unsupported("the value of a held lock cannot be overwritten")
 	case s.ttl > maxTTL:
-		return errorReply(codeRefused + " the expiry is above the cluster's maximum lease")
+		return resp.Error(resp.CodeRefused + " the expiry is above the cluster's maximum lease")
 	case s.lease == 0:
-		return unsupported("a lock needs an expiry, or the proxy needs --default-ttl")
+		return resp.Unsupported("a lock needs an expiry, or the proxy needs --default-ttl")
 	case !s.before.held:
 		s.action = acquire
 		s.stored, err = encodeValue(s.value)

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/internal/redisproxy/resp"
 	"holdfast/internal/socket"
 )
 
@@ -60,7 +61,7 @@ type conn struct {
 func newConn(p *Proxy, nc net.Conn, id int64) *conn {
 	c := &conn{proxy: p, nc: nc, id: id, room: make(chan struct{}, 1), toIdleWorker: make(chan *request), protocol: 2}
 	c.in.nc, c.in.raw, c.in.reads = nc, socket.RawConn(nc), &p.reads
-	c.r = bufio.NewReaderSize(&c.in, maxLineBytes)
+	c.r = bufio.NewReaderSize(&c.in, resp.MaxLineBytes)
 	if p.cfg.Password != "" {
 		c.authDeadline = time.Now().Add(ioTimeout)
 	}
@@ -92,8 +93,8 @@ func (c *conn) readRequest(ctx context.Context) bool {
 	if c.authDeadline.IsZero() {
 		c.setReadDeadline(time.Now().Add(ioTimeout))
 	}
-	args, err := readCommand(c.r)
-	malformed, isMalformed := err.(errorReply)
+	args, err := resp.ReadCommand(c.r)
+	malformed, isMalformed := err.(resp.Error)
 	var r *request
 	switch {
 	case isMalformed:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/client/holdfasttest"
+	"holdfast/internal/redisproxy/resp"
 )
 
 func TestPassword(t *testing.T) {
@@ -42,7 +43,7 @@ func TestInputThatEndsTheConnection(t *testing.T) {
 	s := holdfasttest.New(t)
 	addr := startProxy(t, s, Config{MaxConnections: 100}).listen(t.Context())
 	dial(t, addr).want("+OK", "set", "k", "v", "ex", "600")
-	large := strings.Repeat("x", maxArgBytes)
+	large := strings.Repeat("x", resp.MaxArgBytes)
 	for input, want := range map[string]string{
 		"POST / HTTP/1.1\r\n":                   "closed",
 		"PUT / HTTP/1.1\r\nhOsT: localhost\r\n": "-unknown command",

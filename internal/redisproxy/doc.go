@@ -25,5 +25,5 @@
 // Replies are true (replies.go, errors.go). Leases are checked just before their reply is written, and
 // a failure never looks like a key that is taken.
 //
-// A script does what it does in Redis, or is refused (scripts.go).
+// A script does what it does in Redis, or is refused (scripts.go, package script).
 package redisproxy

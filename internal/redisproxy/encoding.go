@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"holdfast/internal/redisproxy/resp"
 	"holdfast/wire"
 )
 
@@ -39,7 +40,7 @@ func CheckPrefix(prefix string) error {
 func encodeKey(prefix string, db int64, key string) (string, error) {
 	name := prefix + strconv.FormatInt(db, 10) + "/" + encode(key, wire.CheckKey([]byte(key)) == nil)
 	if len(name) > wire.MaxKeyBytes {
-		return "", errorf(codeRefused+" the key is too long: with its prefix it may have %d bytes", wire.MaxKeyBytes)
+		return "", resp.Errorf(resp.CodeRefused+" the key is too long: with its prefix it may have %d bytes", wire.MaxKeyBytes)
 	}
 	return name, nil
 }
@@ -48,7 +49,7 @@ func encodeKey(prefix string, db int64, key string) (string, error) {
 func encodeValue(value string) (string, error) {
 	stored := encode(value, utf8.ValidString(value))
 	if len(stored) > wire.MaxValueBytes {
-		return "", unsupported("a value may have %d bytes of text or %d of binary data", wire.MaxValueBytes, maxBinaryValueBytes)
+		return "", resp.Unsupported("a value may have %d bytes of text or %d of binary data", wire.MaxValueBytes, maxBinaryValueBytes)
 	}
 	return stored, nil
 }

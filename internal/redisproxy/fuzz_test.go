@@ -7,13 +7,14 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"holdfast/internal/redisproxy/resp"
 	"holdfast/wire"
 )
 
 // checkReply checks that a reply, whatever text it contains, is read as exactly one.
 func checkReply(t *testing.T, reply any) {
 	for _, protocol := range []int64{2, 3} {
-		encoded := appendReply(nil, reply, protocol)
+		encoded := resp.AppendReply(nil, reply, protocol)
 		r := bufio.NewReader(bytes.NewReader(append(encoded, "+end\r\n"...)))
 		readReply(r)
 		if next, _ := readReply(r); next != "+end" {
@@ -29,12 +30,12 @@ func FuzzRedisCommands(f *testing.F) {
 	p := &Proxy{cfg: Config{Prefix: "redis/"}, scripts: newScripts()}
 	f.Fuzz(func(t *testing.T, input []byte) {
 		c := &conn{proxy: p}
-		for r := bufio.NewReaderSize(bytes.NewReader(input), maxLineBytes); ; {
-			args, err := readCommand(r)
+		for r := bufio.NewReaderSize(bytes.NewReader(input), resp.MaxLineBytes); ; {
+			args, err := resp.ReadCommand(r)
 			if err != nil {
 				return
 			}
-			if again, err := readCommand(bufio.NewReader(bytes.NewReader(encodeCommand(args...)))); err != nil || !slices.Equal(args, again) {
+			if again, err := resp.ReadCommand(bufio.NewReader(bytes.NewReader(encodeCommand(args...)))); err != nil || !slices.Equal(args, again) {
 				t.Fatalf("%q is read back as %q, %v", args, again, err)
 			}
 			if len(args) == 0 {

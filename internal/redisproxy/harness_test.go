@@ -18,6 +18,7 @@ import (
 	"holdfast/client"
 	"holdfast/client/holdfasttest"
 	"holdfast/client/holdfasttest/rafttest"
+	"holdfast/internal/redisproxy/resp"
 )
 
 const (
@@ -120,7 +121,7 @@ func (p *testProxy) interrupted(meanwhile func(), args ...string) string {
 	if err := r.execute(ctx); err != nil {
 		r.reply = toErrorReply(err)
 	}
-	text, _ := readReply(bufio.NewReader(bytes.NewReader(appendReply(nil, r.reply, 2))))
+	text, _ := readReply(bufio.NewReader(bytes.NewReader(resp.AppendReply(nil, r.reply, 2))))
 	return text
 }
 

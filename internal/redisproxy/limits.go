@@ -3,6 +3,8 @@ package redisproxy
 import (
 	"sync"
 	"sync/atomic"
+
+	"holdfast/internal/redisproxy/resp"
 )
 
 // A connection may always have one unanswered command. Further ones need memory from a budget that
@@ -25,7 +27,7 @@ const (
 	commandCost  = 12 << 10 // mostly its goroutine's stack
 	argumentCost = 512      // what is known about a key
 	scriptCost   = 16 << 10 // its reply
-	maxCost      = commandCost + maxArgs*argumentCost + 2*maxCommandBytes + scriptCost
+	maxCost      = commandCost + resp.MaxArgs*argumentCost + 2*resp.MaxCommandBytes + scriptCost
 )
 
 func cost(args []string, isScript bool) (bytes int64) {

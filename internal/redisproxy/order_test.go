@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"holdfast/client/holdfasttest"
+	"holdfast/internal/redisproxy/resp"
+	"holdfast/internal/redisproxy/script"
 	"holdfast/internal/test/harness"
 )
 
@@ -155,7 +157,7 @@ func TestDeadlinesCountFromArrival(t *testing.T) {
 		for _, command := range commands {
 			c.pipeline(command, "ping")
 		}
-		c.wantReplies(slices.Repeat([]string{"-" + codeUnavailable, "+PONG"}, len(commands))...)
+		c.wantReplies(slices.Repeat([]string{"-" + resp.CodeUnavailable, "+PONG"}, len(commands))...)
 		wantWithin(t, began, commandTimeout+time.Second)
 		s.SetDelay(0)
 		time.Sleep(5 * time.Second)
@@ -214,7 +216,7 @@ func TestReleaseInDoubtLimitsExtensions(t *testing.T) {
 	withDelay(t, 0, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
 		c := p.connect()
 		c.want("+OK", "set", "k", "v", "ex", "600")
-		wantReply(t, "DEL", p.interrupted(func() { p.link.losing.Store(true) }, "del", "k"), "-"+codeUnavailable)
+		wantReply(t, "DEL", p.interrupted(func() { p.link.losing.Store(true) }, "del", "k"), "-"+resp.CodeUnavailable)
 		p.link.losing.Store(false)
 		time.Sleep(10 * time.Second)
 		c.want("-"+string(errInDoubt), "expire", "k", "900")
@@ -278,7 +280,7 @@ func TestBacklogOfARealSocket(t *testing.T) {
 // The reader is slow to parse what it has read at once, because a script waits for an interpreter.
 func TestCommandsOfOneReadArriveTogether(t *testing.T) {
 	withDelay(t, 10*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
-		old, interpreters := p.connectLikeTCP(), []*vm{<-p.scripts.vms, <-p.scripts.vms}
+		old, interpreters := p.connectLikeTCP(), []*script.VM{<-p.scripts.vms, <-p.scripts.vms}
 		old.pipeline("eval return 0", "del k")
 		synctest.Wait()
 		p.connectLikeTCP().want("+OK", "set", "k", "v", "nx", "ex", "60")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/client"
+	"holdfast/internal/redisproxy/resp"
 )
 
 // acceptRetryDelay is the pause after a failed accept, which usually lacked a file descriptor.
@@ -81,7 +82,7 @@ func (p *Proxy) Serve(ctx context.Context, ln net.Listener) {
 				<-slots
 			})
 		default:
-			c.write(appendReply(nil, errTooManyClients, c.protocol)) // fits in an empty socket buffer
+			c.write(resp.AppendReply(nil, errTooManyClients, c.protocol)) // fits in an empty socket buffer
 			nc.Close()
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/client/holdfasttest"
+	"holdfast/internal/redisproxy/resp"
 	"holdfast/internal/test/harness"
 	"holdfast/internal/test/testseed"
 )
@@ -37,7 +38,7 @@ func startTwins(t *testing.T) twins {
 
 // ignoredDetail matches what may differ: explanations after an error's gist, and in HELLO the version
 // and the connection's ID.
-var ignoredDetail = regexp.MustCompile(`( script: [0-9a-f]{40}|: ` + purpose + `).*|\$version \S+|\$id \S+`)
+var ignoredDetail = regexp.MustCompile(`( script: [0-9a-f]{40}|: ` + resp.Purpose + `).*|\$version \S+|\$id \S+`)
 
 func (tw twins) compare(args ...string) {
 	tw.redis.t.Helper()

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"holdfast/internal/redisproxy/resp"
 )
 
 // A check for a client that has left waits for a tenth of the time for which the client has been
@@ -152,7 +154,7 @@ func (r *request) appendReply(b []byte) []byte {
 			r.reply = errExpiredInFlight
 		}
 	}
-	return appendReply(b, r.reply, r.protocol)
+	return resp.AppendReply(b, r.reply, r.protocol)
 }
 
 // decline releases the grants of the acquire steps among steps. Their client may have tried again at

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/client/holdfasttest"
+	"holdfast/internal/redisproxy/resp"
 	"holdfast/internal/test/harness"
 )
 
@@ -96,8 +97,8 @@ func TestNothingRunsAfterMulti(t *testing.T) {
 		c.want("+OK", "set", "k", "v", "ex", "60")
 		for end, want := range map[string]string{"exec": "-EXECABORT", "discard": "+OK"} {
 			c.want("+OK", "multi")
-			c.want("-"+codeRefused, "del", "k")
-			c.want("-"+codeRefused, "eval", releaseScript, "1", "k", "v")
+			c.want("-"+resp.CodeRefused, "del", "k")
+			c.want("-"+resp.CodeRefused, "eval", releaseScript, "1", "k", "v")
 			c.want(want, end)
 			c.want("$v", "get", "k")
 		}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"holdfast/internal/redisproxy/resp"
 )
 
 // commandTimeout limits a command: see withDeadline. A release that has been sent may take 5 s more.
@@ -37,7 +39,7 @@ func (c *conn) newRequest(args []string) *request {
 	r := &request{args: args, db: c.db, arrived: c.in.arrival(), received: c.in.readAt}
 	switch cmd := keyCommands[name]; {
 	case !c.authDeadline.IsZero() && name != "auth" && name != "hello" && name != "quit":
-		r.reply = errorReply("NOAUTH Authentication required.")
+		r.reply = resp.Error("NOAUTH Authentication required.")
 	case c.inMulti && name != "quit":
 		r.reply = c.multiCommand(name)
 	case name == "eval" || name == "evalsha":
@@ -105,7 +107,7 @@ func (r *request) withDeadline() (ctx context.Context, stop func()) {
 }
 
 func (r *request) hasFailed() bool {
-	_, failed := r.reply.(errorReply)
+	_, failed := r.reply.(resp.Error)
 	return failed
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"holdfast/client"
 	"holdfast/client/holdfasttest"
+	"holdfast/internal/redisproxy/resp"
 )
 
 // failOver loses the responses to whatever send has caused, with the node that served it.
@@ -133,7 +134,7 @@ func TestFailedScriptReleasesWhatItTook(t *testing.T) {
 		c.want("-refused", "eval", takeA+`return redis.error_reply("refused")`, "0")
 		c.want("-needs an expiry", "eval", takeA+`redis.call("set", "c", "v")`, "0")
 		c.want(":0", "exists", "a", "c")
-		c.want("-"+codeRefused, "eval", `redis.call("del", "b") return redis.error_reply("X gone")`, "0")
+		c.want("-"+resp.CodeRefused, "eval", `redis.call("del", "b") return redis.error_reply("X gone")`, "0")
 		c.want("$other", "get", "b")
 	})
 }

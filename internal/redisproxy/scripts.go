@@ -6,7 +6,8 @@ import (
 	"strings"
 	"sync"
 
-	lua "github.com/yuin/gopher-lua"
+	"holdfast/internal/redisproxy/resp"
+	"holdfast/internal/redisproxy/script"
 )
 
 const (
@@ -17,24 +18,23 @@ const (
 	numVMs = 2
 )
 
-type script struct {
+type cachedScript struct {
 	sha, source string
-	code        *lua.FunctionProto
-	use         keyUse // without keys
+	*script.Program
 }
 
 // scripts is the script cache and the pool of interpreters.
 type scripts struct {
-	vms chan *vm
+	vms chan *script.VM
 
 	mu    sync.Mutex
-	bySHA map[string]*script
+	bySHA map[string]*cachedScript
 }
 
 func newScripts() *scripts {
-	s := &scripts{vms: make(chan *vm, numVMs), bySHA: map[string]*script{}}
+	s := &scripts{vms: make(chan *script.VM, numVMs), bySHA: map[string]*cachedScript{}}
 	for range numVMs {
-		s.vms <- newVM()
+		s.vms <- script.NewVM()
 	}
 	return s
 }
@@ -45,29 +45,29 @@ func (s *scripts) prepare(name string, args []string) (operation, keyUse, error)
 	if len(args) < 2 {
 		return nil, keyUse{}, arityError(name)
 	}
-	numKeys, ok := parseInt(args[1])
+	numKeys, ok := resp.ParseInt(args[1])
 	switch {
 	case !ok:
 		return nil, keyUse{}, errNotInteger
 	case numKeys < 0:
-		return nil, keyUse{}, errorReply("ERR Number of keys can't be negative")
+		return nil, keyUse{}, resp.Error("ERR Number of keys can't be negative")
 	case numKeys > int64(len(args)-2):
-		return nil, keyUse{}, errorReply("ERR Number of keys can't be greater than number of args")
+		return nil, keyUse{}, resp.Error("ERR Number of keys can't be greater than number of args")
 	}
-	var loaded *script
+	var loaded *cachedScript
 	var err error
 	if name == "eval" {
 		loaded, err = s.load(args[0])
 	} else if loaded = s.find(args[0]); loaded == nil {
-		err = errorReply("NOSCRIPT No matching script. Please use EVAL.")
+		err = resp.Error("NOSCRIPT No matching script. Please use EVAL.")
 	}
 	if err != nil {
 		return nil, keyUse{}, err
 	}
 	// A command that waits for the cluster keeps only the source, which is much smaller than the code.
-	sha, source, use := loaded.sha, loaded.source, loaded.use
+	sha, source := loaded.sha, loaded.source
 	keys, values := args[2:2+numKeys], args[2+numKeys:]
-	use.keys = keys
+	use := keyUse{keys: keys, mayUseOthers: loaded.Use.MayUseOthers, mayAcquire: loaded.Use.MayAcquire}
 	return func(v *view) any { return s.run(sha, source, v, keys, values) }, use, nil
 }
 
@@ -78,11 +78,11 @@ func (s *scripts) run(sha, source string, v *view, keys, args []string) any {
 	if err != nil {
 		return err
 	}
-	if len(loaded.code.FunctionPrototypes) == 0 { // it cannot recurse
-		return m.run(loaded.code, v, keys, args)
+	if !loaded.CanRecurse() {
+		return m.Run(loaded.Program, keys, args, v.call)
 	}
 	var reply any
-	onOwnStack(func() { reply = m.run(loaded.code, v, keys, args) })
+	onOwnStack(func() { reply = m.Run(loaded.Program, keys, args, v.call) })
 	return reply
 }
 
@@ -115,19 +115,19 @@ func (s *scripts) command(subcommand string, args []string) any {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		clear(s.bySHA)
-		return replyOK
+		return resp.OK
 	}
 	return unknownSubcommand(subcommand)
 }
 
-func (s *scripts) find(sha string) *script {
+func (s *scripts) find(sha string) *cachedScript {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.bySHA[strings.ToLower(sha)]
 }
 
 // load returns a script from the cache, or adds it.
-func (s *scripts) load(source string) (*script, error) {
+func (s *scripts) load(source string) (*cachedScript, error) {
 	sum := sha1.Sum([]byte(source))
 	sha := hex.EncodeToString(sum[:])
 	if cached := s.find(sha); cached != nil {
@@ -139,21 +139,26 @@ func (s *scripts) load(source string) (*script, error) {
 }
 
 // findOrCompile is load for a caller that has taken an interpreter, which limits the compilations.
-func (s *scripts) findOrCompile(sha, source string) (*script, error) {
+func (s *scripts) findOrCompile(sha, source string) (*cachedScript, error) {
 	if cached := s.find(sha); cached != nil {
 		return cached, nil
 	}
-	compiled := &script{sha: sha, source: source}
+	compiled := &cachedScript{sha: sha, source: source}
 	var err error
-	if onOwnStack(func() { compiled.code, compiled.use, err = compile(source) }); err != nil {
+	if onOwnStack(func() { compiled.Program, err = script.Compile(source, describeCommand) }); err != nil {
 		return nil, err
 	}
 	s.add(compiled)
 	return compiled, nil
 }
 
+func describeCommand(name string) (script.Command, bool) {
+	cmd, ok := keyCommands[name]
+	return script.Command{KeyEvery: cmd.keyEvery, MayAcquire: cmd.mayAcquire}, ok
+}
+
 // add caches a script. A full cache drops random ones, which their clients load again after NOSCRIPT.
-func (s *scripts) add(added *script) {
+func (s *scripts) add(added *cachedScript) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	count, bytes := 1, len(added.source)

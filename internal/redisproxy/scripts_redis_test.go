@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/internal/redisproxy/resp"
 	"holdfast/internal/test/testseed"
 )
 
@@ -63,7 +64,7 @@ func TestGeneratedScriptsLikeRedis(t *testing.T) {
 			form = `local s, f, note = "s", function(v) return v end, type <keyStmt> <keyStmt> return {<command>}`
 		}
 		source := luaPrelude + generateLua(r, form, 4+r.IntN(5))
-		if len(source) > maxArgBytes {
+		if len(source) > resp.MaxArgBytes {
 			continue
 		}
 		args := []string{source, "2", "k1", "k2", "word", "600"}
@@ -77,9 +78,9 @@ func TestGeneratedScriptsLikeRedis(t *testing.T) {
 		if err == nil {
 			reply = op(v)
 		}
-		got, _ := readReply(bufio.NewReader(bytes.NewReader(appendReply(nil, reply, 2))))
+		got, _ := readReply(bufio.NewReader(bytes.NewReader(resp.AppendReply(nil, reply, 2))))
 		switch {
-		case strings.HasPrefix(got, "-"+codeRefused):
+		case strings.HasPrefix(got, "-"+resp.CodeRefused):
 			refused++
 		case strings.HasPrefix(got, "-ERR") && strings.HasPrefix(want, "-ERR"): // the wording differs
 			failed++

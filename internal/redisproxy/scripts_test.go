@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"holdfast/internal/redisproxy/resp"
 )
 
 // evaluate runs a script for which every key is free.
@@ -20,7 +22,7 @@ func evaluate(s *scripts, source string, args ...string) any {
 
 func wantScriptError(t *testing.T, s *scripts, source, code, text string) {
 	t.Helper()
-	if got, _ := evaluate(s, source).(errorReply); !strings.HasPrefix(string(got), code+" ") || !strings.Contains(string(got), text) {
+	if got, _ := evaluate(s, source).(resp.Error); !strings.HasPrefix(string(got), code+" ") || !strings.Contains(string(got), text) {
 		t.Errorf("%.100s: got %q, want %s and %q", source, got, code, text)
 	}
 }
@@ -57,10 +59,10 @@ func TestScriptRefusals(t *testing.T) {
 		`redis.pcall("incr", "k") return 1`:                       "unknown command",
 		`redis.pcall("set", "k", "v", "get") return 1`:            "option",
 	} {
-		wantScriptError(t, s, source, codeRefused, want)
+		wantScriptError(t, s, source, resp.CodeRefused, want)
 	}
 	for _, name := range strings.Fields("_G os io debug package coroutine require load loadstring loadfile dofile print pcall setfenv getfenv setmetatable getmetatable rawset newproxy collectgarbage") {
-		wantScriptError(t, s, "return type("+name+")", codeRefused, "is not available")
+		wantScriptError(t, s, "return type("+name+")", resp.CodeRefused, "is not available")
 	}
 }
 
@@ -184,8 +186,8 @@ var greedyScripts = []string{
 }
 
 func greedyArgs() []string {
-	args := []string{strings.Repeat("X\xff", maxArgBytes/2)}
-	for len(args) < maxArgs-3 {
+	args := []string{strings.Repeat("X\xff", resp.MaxArgBytes/2)}
+	for len(args) < resp.MaxArgs-3 {
 		args = append(args, fmt.Sprint(len(args)))
 	}
 	return args
@@ -212,11 +214,11 @@ func TestScriptCacheIsBounded(t *testing.T) {
 		t.Errorf("%d scripts are cached", len(s.bySHA))
 	}
 	for i := range maxScripts {
-		s.load(fmt.Sprintf("return %*d", maxArgBytes-len("return "), i))
+		s.load(fmt.Sprintf("return %*d", resp.MaxArgBytes-len("return "), i))
 	}
 	large := 0
 	for _, cached := range s.bySHA {
-		large += len(cached.source) / maxArgBytes
+		large += len(cached.source) / resp.MaxArgBytes
 	}
 	if large > 32 {
 		t.Errorf("%d scripts of the largest size are cached", large)
@@ -239,7 +241,7 @@ func TestWaitingScriptsKeepNoCode(t *testing.T) {
 		ops[i](newView(nil))
 	}
 	s.command("flush", nil)
-	if each := (heap() - before) / int64(len(ops)); each > 3*maxArgBytes {
+	if each := (heap() - before) / int64(len(ops)); each > 3*resp.MaxArgBytes {
 		t.Errorf("each keeps %d bytes", each)
 	}
 	if got := ops[7](newView(nil)); got != int64(7) {
@@ -254,7 +256,7 @@ func FuzzRedisScript(f *testing.F) {
 	s, args := newScripts(), greedyArgs()
 	f.Fuzz(func(t *testing.T, source string) {
 		var reply any
-		if n := allocated(func() { reply = evaluate(s, source[:min(len(source), maxArgBytes)], args...) }); n > maxScriptAllocation {
+		if n := allocated(func() { reply = evaluate(s, source[:min(len(source), resp.MaxArgBytes)], args...) }); n > maxScriptAllocation {
 			t.Fatalf("allocated %d bytes", n)
 		}
 		checkReply(t, reply)

@@ -5,6 +5,8 @@ import (
 	"crypto/subtle"
 	"strings"
 	"time"
+
+	"holdfast/internal/redisproxy/resp"
 )
 
 const (
@@ -22,11 +24,11 @@ const (
 func (c *conn) sessionCommand(name string, args []string) any {
 	switch n := len(args) - 1; {
 	case name == "ping" && n == 0:
-		return statusReply("PONG")
+		return resp.Status("PONG")
 	case (name == "ping" || name == "echo") && n == 1:
 		return args[1]
 	case name == "auth" && n == 1 && c.proxy.cfg.Password == "":
-		return errorReply("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
+		return resp.Error("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
 	case name == "auth" && n == 1:
 		return c.authenticate("default", args[1])
 	case name == "auth" && n == 2:
@@ -43,14 +45,14 @@ func (c *conn) sessionCommand(name string, args []string) any {
 		return infoReply
 	case name == "quit":
 		c.closing = true
-		return replyOK
+		return resp.OK
 	case name == "ping", name == "echo", name == "auth", name == "select", name == "client", name == "script":
 		return arityError(name)
 	case name == "multi":
 		c.inMulti = true
-		return replyOK
+		return resp.OK
 	case name == "exec", name == "discard":
-		return errorf("ERR %s without MULTI", strings.ToUpper(name))
+		return resp.Errorf("ERR %s without MULTI", strings.ToUpper(name))
 	}
 	return unknownCommand(args[0])
 }
@@ -63,21 +65,21 @@ func (c *conn) multiCommand(name string) any {
 	switch name {
 	case "discard":
 		c.inMulti = false
-		return replyOK
+		return resp.OK
 	case "exec":
 		c.inMulti = false
-		return errorReply("EXECABORT Transaction discarded because of previous errors.")
+		return resp.Error("EXECABORT Transaction discarded because of previous errors.")
 	}
-	return unsupported("no command can run in a transaction (MULTI)")
+	return resp.Unsupported("no command can run in a transaction (MULTI)")
 }
 
 func (c *conn) authenticate(user, password string) any {
 	got, want := sha256.Sum256([]byte(password)), sha256.Sum256([]byte(c.proxy.cfg.Password))
 	if user != "default" || c.proxy.cfg.Password != "" && subtle.ConstantTimeCompare(got[:], want[:]) != 1 {
-		return errorReply("WRONGPASS invalid username-password pair or user is disabled.")
+		return resp.Error("WRONGPASS invalid username-password pair or user is disabled.")
 	}
 	c.authDeadline = time.Time{}
-	return replyOK
+	return resp.OK
 }
 
 // hello runs HELLO [protocol [AUTH user password] [SETNAME name]].
@@ -85,42 +87,42 @@ func (c *conn) hello(args []string) any {
 	protocol, name := c.protocol, c.name
 	if len(args) > 0 {
 		var ok bool
-		if protocol, ok = parseInt(args[0]); !ok {
-			return errorReply("ERR Protocol version is not an integer or out of range")
+		if protocol, ok = resp.ParseInt(args[0]); !ok {
+			return resp.Error("ERR Protocol version is not an integer or out of range")
 		} else if protocol != 2 && protocol != 3 {
-			return errorReply("NOPROTO unsupported protocol version")
+			return resp.Error("NOPROTO unsupported protocol version")
 		}
 		args = args[1:]
 	}
 	for len(args) > 0 {
 		switch option := strings.ToLower(args[0]); {
 		case option == "auth" && len(args) >= 3:
-			if reply := c.authenticate(args[1], args[2]); reply != replyOK {
+			if reply := c.authenticate(args[1], args[2]); reply != resp.OK {
 				return reply
 			}
 			args = args[3:]
 		case option == "setname" && len(args) >= 2:
 			name, args = args[1], args[2:]
 		default:
-			return errorf("ERR Syntax error in HELLO option '%.64s'", args[0])
+			return resp.Errorf("ERR Syntax error in HELLO option '%.64s'", args[0])
 		}
 	}
 	if !c.authDeadline.IsZero() {
-		return errorReply("NOAUTH HELLO must be called with the client already authenticated, or with the AUTH option")
+		return resp.Error("NOAUTH HELLO must be called with the client already authenticated, or with the AUTH option")
 	}
 	c.protocol, c.name = protocol, name
-	return mapReply{"server", "redis", "version", redisVersion, "proto", protocol, "id", c.id, "mode", "standalone", "role", "master", "modules", []any{}}
+	return resp.Map{"server", "redis", "version", redisVersion, "proto", protocol, "id", c.id, "mode", "standalone", "role", "master", "modules", []any{}}
 }
 
 func (c *conn) selectDatabase(index string) any {
-	db, ok := parseInt(index)
+	db, ok := resp.ParseInt(index)
 	if !ok {
 		return errNotInteger
 	} else if db < 0 || db > maxDatabase {
-		return errorReply("ERR DB index is out of range")
+		return resp.Error("ERR DB index is out of range")
 	}
 	c.db = db
-	return replyOK
+	return resp.OK
 }
 
 func (c *conn) client(subcommand string, args []string) any {
@@ -133,15 +135,15 @@ func (c *conn) client(subcommand string, args []string) any {
 		return c.name
 	case subcommand == "setname" && n == 1:
 		c.name = args[0]
-		return replyOK
+		return resp.OK
 	case subcommand == "setinfo" && n == 2:
-		return replyOK
+		return resp.OK
 	}
 	return unknownSubcommand(subcommand)
 }
 
-func unknownCommand(name string) errorReply { return unsupported("unknown command '%.64s'", name) }
+func unknownCommand(name string) resp.Error { return resp.Unsupported("unknown command '%.64s'", name) }
 
-func unknownSubcommand(name string) errorReply {
-	return unsupported("unknown subcommand or wrong number of arguments for '%.64s'", name)
+func unknownSubcommand(name string) resp.Error {
+	return resp.Unsupported("unknown subcommand or wrong number of arguments for '%.64s'", name)
 }

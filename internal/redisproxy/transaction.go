@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"holdfast/internal/redisproxy/resp"
 )
 
 const (
@@ -42,9 +44,9 @@ func (t *transaction) run(ctx context.Context) error {
 	for conflicts := 0; conflicts < maxConflicts; {
 		v := t.newView(t.known)
 		t.reply = t.op(v)
-		failure, failed := t.reply.(errorReply)
+		failure, failed := t.reply.(resp.Error)
 		if len(v.entries) > maxKeys || len(t.known) > maxKeys {
-			return unsupported("a command or script may use %d keys", maxKeys)
+			return resp.Unsupported("a command or script may use %d keys", maxKeys)
 		}
 		if err := t.joinQueues(ctx, v); err != nil {
 			return err
@@ -54,8 +56,8 @@ func (t *transaction) run(ctx context.Context) error {
 				return err
 			}
 			continue
-		} else if failed && v.changesAGrant() && !strings.HasPrefix(string(failure), codeRefused) {
-			return errorf(codeRefused+" a script that fails cannot release or extend a lock, as it would in Redis: %s", failure)
+		} else if failed && v.changesAGrant() && !strings.HasPrefix(string(failure), resp.CodeRefused) {
+			return resp.Errorf(resp.CodeRefused+" a script that fails cannot release or extend a lock, as it would in Redis: %s", failure)
 		} else if failed {
 			return nil
 		}

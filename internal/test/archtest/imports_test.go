@@ -81,7 +81,7 @@ var allowedImports = map[string][]string{
 	"internal/fanout":     {},
 	"internal/resolve":    {},
 	"internal/httpapi":    {"internal/fanout", "internal/resolve"},
-	"internal/redisproxy": {"client", "wire", "internal/socket"},
+	"internal/redisproxy": {"client", "wire", "internal/socket", "internal/throttle"},
 	"cmd/holdfast":        {"internal/redisproxy", "internal/escape", "internal/fanout", "internal/httpapi", "internal/auth", "internal/connenv", "internal/membership", "internal/parse", "client", "wire"},
 
 	// Public packages and examples.

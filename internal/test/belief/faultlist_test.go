@@ -50,7 +50,7 @@ var seededFaults = []struct{ name, file, old, changed string }{
 	// and gives true replies.
 	{"an expired Redis lease is reported", "internal/redisproxy/replies.go", "r.reply = errExpiredInFlight", ""},
 	{"an outage looks like a Redis key that is taken", "internal/redisproxy/cluster.go", "return token, err", "if errors.Is(err, client.ErrNoActive) || ctx.Err() != nil { err = nil }; return token, err"},
-	{"an outage is a Redis ERR", "internal/redisproxy/errors.go", `"UNAVAILABLE"`, `"ERR"`},
+	{"an outage is a Redis ERR", "internal/redisproxy/resp/errors.go", `"UNAVAILABLE"`, `"ERR"`},
 }
 
 // TestFaults takes minutes, so this test reports sooner that a fault no longer applies to the code.

@@ -1,4 +1,4 @@
-package redisproxy
+package script
 
 import (
 	"slices"
@@ -7,23 +7,43 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// analysis finds out what a script can do to keys. It ignores scopes: a name counts as a declared key
-// only if every variable of that name is initialised with one and never assigned. Outside their
-// scopes the name is a global, and no global is a string.
+// KeyUse is what a script can do to keys. If the analysis cannot tell, a field is true.
+type KeyUse struct {
+	MayUseOthers bool // it can use a key that is not in KEYS
+	MayAcquire   bool // it can call a command with Command.MayAcquire
+}
+
+// Command describes a Redis command that uses keys.
+type Command struct {
+	KeyEvery   int // the distance between its keys; 0 = only the first argument is one
+	MayAcquire bool
+}
+
+// Commands looks up a command by its name in lower case. ok is false if it uses no keys.
+type Commands func(name string) (cmd Command, ok bool)
+
+// analysis computes a script's KeyUse. It checks that each key argument of redis.call comes from KEYS:
+// directly, as KEYS[1], or through a variable, as in "for _, k in ipairs(KEYS)".
+//
+// It tracks names, not scopes. A name counts as a declared key only if every variable of that name
+// is initialised from KEYS and never assigned. Outside their scopes the name is a global, and no
+// global is a string, so it cannot be a key.
 type analysis struct {
-	use keyUse
-	// tainted has the names that may not be a declared key or, if they are globals, not the original.
+	commands Commands
+	use      KeyUse
+	// tainted has the names that may hold something other than a declared key or, if they are globals
+	// such as ipairs, other than their original value.
 	tainted map[string]bool
 	// trusted has the names that a conclusion relies on. A later statement can still taint them.
 	trusted map[string]bool
 }
 
-// analyse returns the keyUse of a script, without keys.
-func analyse(chunk []ast.Stmt) keyUse {
-	a := &analysis{tainted: map[string]bool{"self": true, "arg": true}, trusted: map[string]bool{}} // implicit parameters
+func analyse(chunk []ast.Stmt, commands Commands) KeyUse {
+	implicitParameters := map[string]bool{"self": true, "arg": true}
+	a := &analysis{commands: commands, tainted: implicitParameters, trusted: map[string]bool{}}
 	a.block(&chunk)
 	for name := range a.trusted {
-		a.use.mayUseOthers = a.use.mayUseOthers || a.tainted[name]
+		a.use.MayUseOthers = a.use.MayUseOthers || a.tainted[name]
 	}
 	return a.use
 }
@@ -61,7 +81,8 @@ func (a *analysis) block(stmts *[]ast.Stmt) {
 		case *ast.NumberForStmt:
 			a.taint(s.Name)
 		case *ast.GenericForStmt:
-			// Only here are these calls harmless: their second result is KEYS itself.
+			// ipairs(KEYS) also returns KEYS itself, through which a script could change it. Only a for loop
+			// hides that result. The loop's second variable is then a declared key.
 			if len(s.Exprs) == 1 && a.passesKeys(s.Exprs[0], "ipairs", "pairs") {
 				for i, name := range s.Names {
 					if i != 1 || slices.Contains(analysedGlobals, name) {
@@ -88,13 +109,14 @@ func (a *analysis) assign(target ast.Expr) {
 	a.taint(nameOf(target))
 }
 
-// expr skips the harmless uses of redis and KEYS, so that any use that it reaches may be an alias.
+// expr analyses an expression. It does not descend into the known uses of redis and KEYS, such as
+// redis.call(…) and KEYS[1]. So if it reaches a bare redis or KEYS, that may be stored under another name.
 func (a *analysis) expr(p *ast.Expr) {
 	switch name := nameOf(*p); {
 	case name == "KEYS":
 		a.taint(name)
 	case name == "redis", name == "redis.call", name == "redis.pcall":
-		a.use.mayUseOthers, a.use.mayAcquire = true, true
+		a.use.MayUseOthers, a.use.MayAcquire = true, true
 	case strings.HasPrefix(name, "redis."):
 		return
 	}
@@ -133,7 +155,7 @@ func (a *analysis) passesKeys(e ast.Expr, functions ...string) bool {
 	return a.trust(global) && a.trust("KEYS")
 }
 
-// isKey reports whether each value of e is a declared key, or nothing that a command accepts.
+// isKey reports whether each value of e is a declared key or nil.
 func (a *analysis) isKey(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.IdentExpr:
@@ -147,15 +169,16 @@ func (a *analysis) isKey(e ast.Expr) bool {
 // command analyses the arguments of redis.call or redis.pcall.
 func (a *analysis) command(args []ast.Expr) {
 	if len(args) == 0 || !is[*ast.StringExpr](args[0]) {
-		a.use.mayUseOthers, a.use.mayAcquire = true, true
+		a.use.MayUseOthers, a.use.MayAcquire = true, true
 		return
 	}
-	cmd, args := keyCommands[strings.ToLower(args[0].(*ast.StringExpr).Value)], args[1:]
-	a.use.mayAcquire = a.use.mayAcquire || cmd.mayAcquire
+	cmd, hasKeys := a.commands(strings.ToLower(args[0].(*ast.StringExpr).Value))
+	args = args[1:]
+	a.use.MayAcquire = a.use.MayAcquire || cmd.MayAcquire
 	for i, arg := range args {
-		mayBeKey := i == 0 || cmd.keyEvery > 0 && (i%cmd.keyEvery == 0 || i == len(args)-1 && isMultiple(arg))
-		if cmd.run != nil && mayBeKey && !a.isKey(arg) {
-			a.use.mayUseOthers = true
+		mayBeKey := i == 0 || cmd.KeyEvery > 0 && (i%cmd.KeyEvery == 0 || i == len(args)-1 && isMultiple(arg))
+		if hasKeys && mayBeKey && !a.isKey(arg) {
+			a.use.MayUseOthers = true
 		}
 	}
 }

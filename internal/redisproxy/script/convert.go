@@ -1,9 +1,11 @@
-package redisproxy
+package script
 
 import (
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
+
+	"holdfast/internal/redisproxy/resp"
 )
 
 // This file converts between replies and Lua values, by the rules that Redis has for RESP2.
@@ -31,9 +33,9 @@ func toLua(L *lua.LState, reply any) lua.LValue {
 		return lua.LNumber(r)
 	case string:
 		return lua.LString(r)
-	case statusReply:
+	case resp.Status:
 		return toRecord(L, "ok", string(r))
-	case errorReply:
+	case resp.Error:
 		return toRecord(L, "err", string(r))
 	case []any:
 		return toList(L, r)
@@ -67,12 +69,12 @@ func toReply(result lua.LValue) any {
 // conversion stops at the first refusal, because a table can contain itself.
 type conversion struct {
 	bytes   int
-	refusal errorReply
+	refusal resp.Error
 }
 
 func (c *conversion) count(bytes int) {
 	if c.bytes += bytes; c.bytes > maxReplyBytes {
-		c.refusal = unsupported("the script's reply is too large")
+		c.refusal = resp.Unsupported("the script's reply is too large")
 	}
 }
 
@@ -106,21 +108,21 @@ func (c *conversion) value(value lua.LValue, depth int) any {
 	return nil
 }
 
-var errReplyTooDeep = unsupported("the script's reply is nested too deeply")
+var errReplyTooDeep = resp.Unsupported("the script's reply is nested too deeply")
 
 // record returns the reply for a table that is not a list, or nil.
 func (c *conversion) record(table *lua.LTable) any {
 	if text, ok := table.RawGetString("err").(lua.LString); ok {
 		c.count(len(text))
-		return errorReply(strings.TrimRight(cString(string(text)), "\r\n"))
+		return resp.Error(strings.TrimRight(cString(string(text)), "\r\n"))
 	}
 	if text, ok := table.RawGetString("ok").(lua.LString); ok {
 		c.count(len(text))
-		return statusReply(cString(string(text)))
+		return resp.Status(cString(string(text)))
 	}
 	for _, typed := range typedReplies {
 		if table.RawGetString(typed.field).Type() == typed.typ {
-			c.refusal = unsupported("a reply with the field '%s' is not supported", typed.field)
+			c.refusal = resp.Unsupported("a reply with the field '%s' is not supported", typed.field)
 			return c.refusal
 		}
 	}

@@ -1,10 +1,12 @@
-package redisproxy
+package script
 
 import (
 	"math"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
+
+	"holdfast/internal/redisproxy/resp"
 )
 
 // This file is the part of Lua's library that scripts may use. Most of gopher-lua's own functions
@@ -171,11 +173,13 @@ func luaSub(L *lua.LState) int {
 	return push(L, text[first-1:last])
 }
 
-func refuseLongList(L *lua.LState) { raise(L, unsupported("a list may have %d elements", maxArgs)) }
+func refuseLongList(L *lua.LState) {
+	raise(L, resp.Unsupported("a list may have %d elements", resp.MaxArgs))
+}
 
 // listLength is the operator #. Len counts only the indexes below lua.MaxArrayIndex.
 func listLength(L *lua.LState, table *lua.LTable) int {
-	if table.Len() == maxArgs && table.RawGet(lua.LNumber(maxArgs+1)) != lua.LNil {
+	if table.Len() == resp.MaxArgs && table.RawGet(lua.LNumber(resp.MaxArgs+1)) != lua.LNil {
 		refuseLongList(L)
 	}
 	return table.Len()
@@ -214,7 +218,7 @@ func luaUnpack(L *lua.LState) int {
 		last = int64(listLength(L, table))
 	}
 	n := max(last-first+1, 0)
-	if n > maxArgs {
+	if n > resp.MaxArgs {
 		refuseLongList(L)
 	}
 	for i := range n {
@@ -232,7 +236,7 @@ func luaInsert(L *lua.LState) int {
 	} else if L.GetTop() != 2 {
 		L.RaiseError("wrong number of arguments to 'insert'")
 	}
-	if end > maxArgs || end-position > maxArgs {
+	if end > resp.MaxArgs || end-position > resp.MaxArgs {
 		refuseLongList(L)
 	}
 	for i := end; i > position; i-- {
@@ -242,14 +246,14 @@ func luaInsert(L *lua.LState) int {
 	return 0
 }
 
-const errReplyArguments = errorReply("ERR wrong number or type of arguments")
+const errReplyArguments = resp.Error("ERR wrong number or type of arguments")
 
 func luaStatusReply(L *lua.LState) int {
 	text, ok := L.Get(1).(lua.LString)
 	if !ok || L.GetTop() != 1 {
 		return push(L, errReplyArguments)
 	}
-	return push(L, statusReply(text))
+	return push(L, resp.Status(text))
 }
 
 func luaErrorReply(L *lua.LState) int {
@@ -261,5 +265,5 @@ func luaErrorReply(L *lua.LState) int {
 	if !hasCode {
 		code, message = "ERR", code
 	}
-	return push(L, errorReply(code+" "+strings.Trim(message, "\r\n")))
+	return push(L, resp.Error(code+" "+strings.Trim(message, "\r\n")))
 }

@@ -1,4 +1,4 @@
-package redisproxy
+package script
 
 import (
 	"cmp"
@@ -10,6 +10,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 	"github.com/yuin/gopher-lua/ast"
 	"github.com/yuin/gopher-lua/parse"
+
+	"holdfast/internal/redisproxy/resp"
 )
 
 const (
@@ -20,38 +22,47 @@ const (
 // unparsedSyntax matches what Redis may accept although gopher-lua cannot parse it.
 var unparsedSyntax = regexp.MustCompile(`^#!|\bgoto\b|[\f\v]|--\[=|\b0[xX]\w+[pP]`)
 
-func compileError(format string, args ...any) errorReply {
-	return errorReply("ERR Error compiling script: " + strings.TrimSpace(fmt.Sprintf(format, args...)))
+func compileError(format string, args ...any) resp.Error {
+	return resp.Error("ERR Error compiling script: " + strings.TrimSpace(fmt.Sprintf(format, args...)))
 }
 
-// compile returns a script's code, and its keyUse without keys. It may need megabytes of stack.
-func compile(source string) (code *lua.FunctionProto, use keyUse, err error) {
+// Program is a compiled script.
+type Program struct {
+	Use  KeyUse
+	code *lua.FunctionProto
+}
+
+// CanRecurse reports whether a run may need a large stack.
+func (p *Program) CanRecurse() bool { return len(p.code.FunctionPrototypes) > 0 }
+
+// Compile compiles a script. The error is a resp.Error. It may need megabytes of stack.
+func Compile(source string, commands Commands) (_ *Program, err error) {
 	defer func() {
 		switch p := recover().(type) {
 		case nil:
-		case errorReply: // from a pass over the syntax tree
+		case resp.Error: // from a pass over the syntax tree
 			err = p
-		default: // the compiler passes on panics other than its own
-			err = unsupported("the script cannot be compiled (%v)", p)
+		default: // a bug in the compiler, which recovers only from its own errors
+			err = resp.Unsupported("the script cannot be compiled (%v)", p)
 		}
 	}()
 	chunk, err := parse.Parse(strings.NewReader(source), "user_script")
 	if err != nil && unparsedSyntax.MatchString(source) {
-		return nil, use, unsupported("the script's syntax is not supported (%.200s)", strings.TrimSpace(err.Error()))
+		return nil, resp.Unsupported("the script's syntax is not supported (%.200s)", strings.TrimSpace(err.Error()))
 	} else if err != nil {
-		return nil, use, compileError("%v", err)
+		return nil, compileError("%v", err)
 	}
 	(&checker{functions: 1}).block(&chunk)
-	use = analyse(chunk)
+	use := analyse(chunk, commands)
 	new(rewriter).block(&chunk)
-	code, err = lua.Compile(chunk, "user_script")
+	code, err := lua.Compile(chunk, "user_script")
 	if err != nil && strings.Contains(err.Error(), "too many") { // Redis has more registers
-		return nil, use, unsupported("%v", err)
+		return nil, resp.Unsupported("%v", err)
 	} else if err != nil {
-		return nil, use, compileError("%v", err)
+		return nil, compileError("%v", err)
 	}
 	shrink(code)
-	return code, use, nil
+	return &Program{use, code}, nil
 }
 
 // shrink frees the 15 KB of spare capacity that the compiler leaves in each function, and the names
@@ -65,7 +76,7 @@ func shrink(f *lua.FunctionProto) {
 	}
 }
 
-// checker panics with an errorReply for a script that must not be compiled.
+// checker panics with an resp.Error for a script that must not be compiled.
 type checker struct{ levels, functions int }
 
 func (c *checker) nested(visit func()) {
@@ -77,7 +88,7 @@ func (c *checker) nested(visit func()) {
 }
 
 func (c *checker) block(stmts *[]ast.Stmt) {
-	if len(*stmts) == 1 && is[*ast.IfStmt]((*stmts)[0]) && (*stmts)[0].LastLine() == 0 { // an elseif
+	if len(*stmts) == 1 && is[*ast.IfStmt]((*stmts)[0]) && (*stmts)[0].LastLine() == 0 { // an elseif, which Lua does not count as a level
 		c.node((*stmts)[0])
 		return
 	}
@@ -102,10 +113,10 @@ func (c *checker) node(node ast.PositionHolder) {
 	case *ast.GotoStmt, *ast.LabelStmt:
 		panic(compileError("line %d: Lua 5.1 has no goto", n.Line()))
 	case *ast.StringConcatOpExpr: // each can double a string, and the interpreter has no memory limit
-		panic(unsupported("concatenation (..) is not supported"))
+		panic(resp.Unsupported("concatenation (..) is not supported"))
 	case *ast.FunctionExpr:
 		if c.functions++; c.functions > maxFunctions {
-			panic(unsupported("a script may have %d functions", maxFunctions))
+			panic(resp.Unsupported("a script may have %d functions", maxFunctions))
 		}
 	case *ast.TableExpr:
 		checkConstructor(n)
@@ -119,8 +130,9 @@ func (c *checker) node(node ast.PositionHolder) {
 	}}.children(node)
 }
 
-// checkConstructor refuses the fields that overwrite elements. The compiler stores elements in
-// batches, and stores a full batch again unless a single element follows it.
+// checkConstructor refuses a table constructor that gopher-lua compiles wrongly. It stores list elements
+// in batches of 50. If a computed field or a final call follows a full batch, it stores that batch again,
+// from registers that it has reused.
 func checkConstructor(table *ast.TableExpr) {
 	elements := 0
 	for i, field := range table.Fields {
@@ -129,7 +141,7 @@ func checkConstructor(table *ast.TableExpr) {
 			overwrites = !isLiteral(field.Key) || !isLiteral(field.Value)
 		}
 		if overwrites && elements > 0 && elements%lua.FieldsPerFlush == 0 {
-			panic(unsupported("a table constructor cannot have this field after exactly %d elements", elements))
+			panic(resp.Unsupported("a table constructor cannot have this field after exactly %d elements", elements))
 		}
 		if field.Key == nil {
 			elements++

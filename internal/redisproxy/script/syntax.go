@@ -1,4 +1,4 @@
-package redisproxy
+package script
 
 import "github.com/yuin/gopher-lua/ast"
 

@@ -1,4 +1,4 @@
-package redisproxy
+package script
 
 import (
 	"slices"
@@ -17,7 +17,7 @@ const (
 // rewriter replaces what gopher-lua compiles or runs differently from Lua 5.1 with equivalent code that
 // it gets right. TestGeneratedScriptsLikeRedis is the evidence.
 type rewriter struct {
-	line              int      // of the node that is being replaced
+	line              int      // of the node that is being replaced, for error messages
 	functions, breaks int      // seen so far
 	locals            []string // in scope, without those of enclosing functions
 }
@@ -63,24 +63,25 @@ func (r *rewriter) stmt(stmt ast.Stmt) ast.Stmt {
 	case *ast.AssignStmt:
 		return r.assignment(s)
 	case *ast.LocalAssignStmt:
-		// "local f = function" would see itself, like "local function f". Only the latter has a last line.
+		// In "local f = function", f must not be visible in the body, but the compiler treats it like
+		// "local function f". A second expression prevents that. The parser sets LastLine only for the latter form.
 		if len(s.Exprs) == 1 && is[*ast.FunctionExpr](s.Exprs[0]) && s.LastLine() == 0 {
 			s.Exprs = append(s.Exprs, &ast.NilExpr{})
 		}
 	case *ast.BreakStmt:
 		r.breaks++
-	case *ast.WhileStmt: // see padded
+	case *ast.WhileStmt: // "while 0 == 0 and c" cannot begin with a jump: see padded
 		zero := &ast.NumberExpr{Value: "0"}
 		s.Condition = &ast.LogicalOpExpr{Operator: "and", Lhs: &ast.RelationalOpExpr{Operator: "==", Lhs: zero, Rhs: zero}, Rhs: s.Condition}
 	case *ast.RepeatStmt:
 		s.Stmts = padded(s.Stmts)
-	case *ast.NumberForStmt: // it would not convert strings
+	case *ast.NumberForStmt: // Lua converts a string bound to a number, and gopher-lua only in arithmetic
 		for _, bound := range []*ast.Expr{&s.Init, &s.Limit, &s.Step} {
 			if *bound != nil {
 				*bound = at(r.line, &ast.ArithmeticOpExpr{Operator: "*", Lhs: *bound, Rhs: &ast.NumberExpr{Value: "1"}})
 			}
 		}
-	case *ast.GenericForStmt: // it would adjust its expressions to the number of its variables, not to three
+	case *ast.GenericForStmt: // Lua takes three values after "in"; gopher-lua takes as many as the loop has variables
 		declaration, values := r.temporaries("iterator", 3, s.Exprs)
 		s.Exprs, s.Stmts = values, padded(s.Stmts)
 		return &ast.DoBlockStmt{Stmts: []ast.Stmt{declaration, s}}
@@ -88,8 +89,8 @@ func (r *rewriter) stmt(stmt ast.Stmt) ast.Stmt {
 	return stmt
 }
 
-// padded keeps a loop from beginning with a jump, as for "if false". The compiler would give the jump
-// back to it a wrong target.
+// padded puts an unused declaration before a loop's body. If the loop's first instruction is a jump, as
+// for "if false", the compiler merges it with the jump from the loop's end and gets a wrong target.
 func padded(body []ast.Stmt) []ast.Stmt {
 	return append([]ast.Stmt{&ast.LocalAssignStmt{Names: []string{"(unused)"}}}, body...)
 }
@@ -122,6 +123,7 @@ func (r *rewriter) assignment(s *ast.AssignStmt) ast.Stmt {
 	return &ast.DoBlockStmt{Stmts: stmts}
 }
 
+// isSafeAssignment reports whether a single assignment needs no rewriting.
 func (r *rewriter) isSafeAssignment(target, value ast.Expr) bool {
 	if field, ok := target.(*ast.AttrGetExpr); ok {
 		return is[*ast.IdentExpr](field.Object) && !r.isLocal(field.Key)
@@ -139,8 +141,9 @@ func (r *rewriter) temporaries(prefix string, n int, exprs []ast.Expr) (declarat
 	return declaration, variables
 }
 
-// closeUpvalues puts a loop in a block with a captured variable, whose end detaches all closures from
-// the stack. A break does not, so they would see the variables that reuse those registers.
+// closeUpvalues wraps a loop that has both a closure and a break. A closure refers to the loop's variables
+// on the stack until they are closed, that is, copied out. gopher-lua's break omits that, so the closure
+// would see whatever reuses those stack slots. The end of a block with a captured variable closes them all.
 func (r *rewriter) closeUpvalues(loop ast.Stmt) ast.Stmt {
 	declaration, variables := r.temporaries("captured", 1, nil)
 	declaration.Exprs = []ast.Expr{&ast.FunctionExpr{ParList: &ast.ParList{}, Stmts: []ast.Stmt{&ast.ReturnStmt{Exprs: variables}}}}
@@ -156,7 +159,7 @@ func (r *rewriter) expr(p *ast.Expr) {
 	visitor{r.expr, r.block}.children(*p)
 	r.locals = outer
 	switch e := (*p).(type) {
-	case *ast.NumberExpr: // it would be read by Go's rules, in which 010 is 8
+	case *ast.NumberExpr: // gopher-lua parses numbers by Go's rules, in which 010 is 8
 		n, ok := parseNumber(e.Value)
 		if !ok {
 			panic(compileError("line %d: malformed number", e.Line()))
@@ -170,7 +173,7 @@ func (r *rewriter) expr(p *ast.Expr) {
 		}
 	case *ast.TableExpr:
 		for _, field := range e.Fields {
-			if field.Key != nil { // a call in the last field would also become an element
+			if field.Key != nil { // in {a = f()}, gopher-lua would also append the results of f to the list
 				truncate(field.Value)
 			}
 		}

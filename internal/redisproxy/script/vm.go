@@ -1,4 +1,4 @@
-package redisproxy
+package script
 
 import (
 	"context"
@@ -7,35 +7,38 @@ import (
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
+
+	"holdfast/internal/redisproxy/resp"
 )
 
 // The interpreter has no memory limit. Instead, no instruction or allowed function can allocate more
-// than a table of about maxArgs elements, and the instructions are counted.
+// than a table of about resp.MaxArgs elements, and the instructions are counted.
 const (
 	maxInstructions     = 6000
 	bytesPerInstruction = 512
 	maxCallDepth        = 32
-	maxStackValues      = 2 * maxArgs
+	maxStackValues      = 2 * resp.MaxArgs
 )
 
-// An assignment to a higher index would allocate all elements below it.
-func init() { lua.MaxArrayIndex = maxArgs + 1 }
+// Below MaxArrayIndex, an assignment to t[i] allocates i elements. Higher indexes go into a hash table.
+func init() { lua.MaxArrayIndex = resp.MaxArgs + 1 }
 
-// vm is a Lua interpreter. Scripts cannot change its globals or libraries, so it can be reused.
-type vm struct {
+// VM is a Lua interpreter. Scripts cannot change its globals or libraries, so it can be reused.
+type VM struct {
 	state   *lua.LState
 	globals *lua.LTable
-	view    *view // of the running script
+	command func(args []string) any // runs the redis.call of the current script
 	budget  budget
 }
 
-func newVM() *vm {
-	m := new(vm)
+// NewVM returns an interpreter. It runs one script at a time.
+func NewVM() *VM {
+	m := new(VM)
 	m.newLua()
 	return m
 }
 
-func (m *vm) newLua() {
+func (m *VM) newLua() {
 	L := lua.NewState(lua.Options{SkipOpenLibs: true, CallStackSize: maxCallDepth, RegistrySize: maxStackValues})
 	L.Pop(lua.OpenBase(L))
 	tables := map[string]*lua.LTable{}
@@ -71,7 +74,7 @@ func (m *vm) newLua() {
 }
 
 // charged makes f count long string arguments as instructions, because it may copy them.
-func (m *vm) charged(f lua.LGFunction) lua.LGFunction {
+func (m *VM) charged(f lua.LGFunction) lua.LGFunction {
 	return func(L *lua.LState) int {
 		for i := range L.GetTop() {
 			text, _ := L.Get(i + 1).(lua.LString)
@@ -89,7 +92,7 @@ func readOnly(L *lua.LState, table *lua.LTable) *lua.LTable {
 }
 
 func luaMissing(L *lua.LState) int {
-	raise(L, unsupported("'%.64s' is not available", L.Get(2).String()))
+	raise(L, resp.Unsupported("'%.64s' is not available", L.Get(2).String()))
 	return 0
 }
 
@@ -99,7 +102,7 @@ func luaReadOnly(L *lua.LState) int {
 }
 
 // raise ends the script with a reply. Scripts cannot catch it, because they lack Lua's pcall.
-func raise(L *lua.LState, reply errorReply) { L.Error(toLua(L, reply), 0) }
+func raise(L *lua.LState, reply resp.Error) { L.Error(toLua(L, reply), 0) }
 
 // budget is a context that ends after maxInstructions: the interpreter calls Done before each.
 type budget struct {
@@ -118,14 +121,14 @@ func (b *budget) Done() <-chan struct{} {
 
 func (b *budget) Err() error { return errors.New("too many instructions") }
 
-// run runs a script on v and returns its reply.
-func (m *vm) run(script *lua.FunctionProto, v *view, keys, args []string) any {
+// Run runs a script and returns its reply. command must return the reply to a Redis command.
+func (m *VM) Run(p *Program, keys, args []string, command func(args []string) any) any {
 	L := m.state
-	m.view, m.budget = v, budget{Context: context.Background()}
+	m.command, m.budget = command, budget{Context: context.Background()}
 	m.globals.RawSetString("KEYS", toList(L, keys))
 	m.globals.RawSetString("ARGV", toList(L, args))
 	L.SetContext(&m.budget)
-	L.Push(L.NewFunctionFromProto(script))
+	L.Push(L.NewFunctionFromProto(p.code))
 	if err := L.PCall(0, 1, nil); err != nil {
 		m.newLua() // an error can leave upvalues open and the stack enlarged
 		return m.failure(err.(*lua.ApiError))
@@ -139,30 +142,30 @@ func (m *vm) run(script *lua.FunctionProto, v *view, keys, args []string) any {
 var ownFailure = regexp.MustCompile(`(stack|registry) overflow|userdata`)
 
 // failure returns the reply of a script that has raised err.
-func (m *vm) failure(err *lua.ApiError) errorReply {
+func (m *VM) failure(err *lua.ApiError) resp.Error {
 	if table, ok := err.Object.(*lua.LTable); ok && table.RawGetString("err").Type() == lua.LTString {
-		return errorReply(cString(table.RawGetString("err").String()))
+		return resp.Error(cString(table.RawGetString("err").String()))
 	}
 	switch text := err.Object.String(); {
 	case m.budget.used > maxInstructions:
-		return unsupported("a script may run %d instructions", maxInstructions)
+		return resp.Unsupported("a script may run %d instructions", maxInstructions)
 	case err.Type == lua.ApiErrorPanic || ownFailure.MatchString(text):
-		return unsupported("%.200s", text)
+		return resp.Unsupported("%.200s", text)
 	default:
-		return errorReply("ERR " + text)
+		return resp.Error("ERR " + text)
 	}
 }
 
 // call is redis.call, which raises an error reply, or redis.pcall, which returns it. Both raise a
-// refusal, because the script would go on as it never does in Redis.
-func (m *vm) call(L *lua.LState, protected bool) int {
-	var reply any = errorReply("ERR Please specify at least one argument for this redis lib call")
+// refusal: Redis would have run that command, so the script cannot be expected to handle the error.
+func (m *VM) call(L *lua.LState, protected bool) int {
+	var reply any = resp.Error("ERR Please specify at least one argument for this redis lib call")
 	if args, ok := commandArgs(L); !ok {
-		reply = errorReply("ERR Lua redis lib command arguments must be strings or integers")
+		reply = resp.Error("ERR Lua redis lib command arguments must be strings or integers")
 	} else if len(args) > 0 {
-		reply = m.view.call(args)
+		reply = m.command(args)
 	}
-	if err, failed := reply.(errorReply); failed && (!protected || strings.HasPrefix(string(err), codeRefused)) {
+	if err, failed := reply.(resp.Error); failed && (!protected || strings.HasPrefix(string(err), resp.CodeRefused)) {
 		raise(L, err)
 	}
 	return push(L, reply)
