@@ -107,6 +107,7 @@ func (a *app) runRedisProxy(ctx context.Context, cfg redisproxy.Config, listen s
 		debug.SetMemoryLimit(cfg.MemoryLimit())
 	}
 	a.warn("serving Redis clients on %s", ln.Addr())
+	cfg.Logf = a.warn
 	redisproxy.New(cfg, c).Serve(ctx, ln)
 	return nil
 }

@@ -57,7 +57,10 @@ func (cmd keyCommand) keyUse(args []string) keyUse {
 // call runs the key command args[0] on v.
 func (v *view) call(args []string) any {
 	name := strings.ToLower(args[0])
-	if name == "select" && len(args) == 2 && args[1] == strconv.FormatInt(v.db, 10) { // some scripts begin with it
+	if name == "select" && len(args) == 2 { // some scripts begin with it
+		if args[1] != strconv.FormatInt(v.db, 10) {
+			return resp.Unsupported("a script can SELECT only the database of its connection")
+		}
 		return resp.OK
 	}
 	cmd, ok := keyCommands[name]

@@ -143,13 +143,13 @@ func (t *transaction) planChange(s *step) (err error) {
 	}
 	switch {
 	case s.before.held && s.token == 0:
-		return resp.Error("NOPERM the key is held by another Holdfast client")
+		return resp.Refusal("NOPERM the key is held by another Holdfast client")
 	case !s.held:
 		s.action = release
 	case s.before.held && s.value != s.before.value:
 		return resp.Unsupported("the value of a held lock cannot be overwritten")
 	case s.ttl > maxTTL:
-		return resp.Error(resp.CodeRefused + " the expiry is above the cluster's maximum lease")
+		return resp.Refusal(resp.CodeRefused + " the expiry is above the cluster's maximum lease")
 	case s.lease == 0:
 		return resp.Unsupported("a lock needs an expiry, or the proxy needs --default-ttl")
 	case !s.before.held:

@@ -47,6 +47,10 @@ func TestInputThatEndsTheConnection(t *testing.T) {
 	for input, want := range map[string]string{
 		"POST / HTTP/1.1\r\n":                   "closed",
 		"PUT / HTTP/1.1\r\nhOsT: localhost\r\n": "-unknown command",
+		"SUBSCRIBE a\r\n":                       "-REFUSED",
+		"psubscribe a*\r\n":                     "-REFUSED",
+		"SSUBSCRIBE a\r\n":                      "-REFUSED",
+		"MONITOR\r\n":                           "-REFUSED",
 		"QUIT\r\n":                              "+OK",
 		"*1\r\n$60000000\r\n":                   "-an argument may have",
 		"*1000000\r\n":                          "-more than 256 arguments",

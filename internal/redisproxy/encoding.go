@@ -40,7 +40,7 @@ func CheckPrefix(prefix string) error {
 func encodeKey(prefix string, db int64, key string) (string, error) {
 	name := prefix + strconv.FormatInt(db, 10) + "/" + encode(key, wire.CheckKey([]byte(key)) == nil)
 	if len(name) > wire.MaxKeyBytes {
-		return "", resp.Errorf(resp.CodeRefused+" the key is too long: with its prefix it may have %d bytes", wire.MaxKeyBytes)
+		return "", resp.Refusal(resp.CodeRefused+" the key is too long: with its prefix it may have %d bytes", wire.MaxKeyBytes)
 	}
 	return name, nil
 }

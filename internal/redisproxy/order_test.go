@@ -194,7 +194,7 @@ func TestUndeclaredKeysKeepTheirOrder(t *testing.T) {
 		c.send("eval", releaseHidden, "1", "name")
 		synctest.Wait()
 		other.want("+OK", "set", "k", "v", "nx", "ex", "60")
-		c.wantReplies("-" + string(errOvertaken))
+		c.wantReplies("-" + errOvertaken.Text)
 		wantHolders(t, s, "k", 1)
 	})
 }
@@ -206,7 +206,7 @@ func TestReleaseBehindABacklogSparesTheNextGrant(t *testing.T) {
 		old.pipeline(append(numbered(4*maxUnanswered, "exists other%d"), "expire k 90", "del k")...)
 		synctest.Wait()
 		p.connectLikeTCP().want("+OK", "set", "k", "v", "nx", "ex", "60")
-		old.wantReplies(append(repeated(4*maxUnanswered, ":0"), ":1", "-"+string(errOvertaken))...)
+		old.wantReplies(append(repeated(4*maxUnanswered, ":0"), ":1", "-"+errOvertaken.Text)...)
 		time.Sleep(ms)
 		old.want(":1", "del", "k")
 	})
@@ -219,7 +219,7 @@ func TestReleaseInDoubtLimitsExtensions(t *testing.T) {
 		wantReply(t, "DEL", p.interrupted(func() { p.link.losing.Store(true) }, "del", "k"), "-"+resp.CodeUnavailable)
 		p.link.losing.Store(false)
 		time.Sleep(10 * time.Second)
-		c.want("-"+string(errInDoubt), "expire", "k", "900")
+		c.want("-"+errInDoubt.Text, "expire", "k", "900")
 		c.want(":1", "del", "k")
 	})
 }
@@ -287,7 +287,7 @@ func TestCommandsOfOneReadArriveTogether(t *testing.T) {
 		for _, m := range interpreters {
 			p.scripts.vms <- m
 		}
-		old.wantReplies("nil", "-"+string(errOvertaken))
+		old.wantReplies("nil", "-"+errOvertaken.Text)
 		wantHolders(t, s, "k", 1)
 	})
 }

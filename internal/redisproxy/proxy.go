@@ -11,6 +11,7 @@ import (
 
 	"holdfast/client"
 	"holdfast/internal/redisproxy/resp"
+	"holdfast/internal/throttle"
 )
 
 // acceptRetryDelay is the pause after a failed accept, which usually lacked a file descriptor.
@@ -22,6 +23,7 @@ type Config struct {
 	Password       string        // empty = none
 	DefaultTTL     time.Duration // for locks without an expiry; 0 = refuse them
 	MaxConnections int
+	Logf           func(format string, args ...any) // gets refusals; nil = none
 }
 
 // Proxy serves the Redis protocol.
@@ -33,6 +35,7 @@ type Proxy struct {
 	reads    atomic.Uint64 // see moment
 	promises promises
 	memory   memoryBudget
+	refusals throttle.Limiter
 	helpers  chan struct{} // holds a value for each goroutine of spawn
 }
 
@@ -41,6 +44,7 @@ func New(cfg Config, c *client.Client) *Proxy {
 	return &Proxy{
 		cfg: cfg, cluster: cluster{c}, scripts: newScripts(),
 		order: newKeyOrder(), helpers: make(chan struct{}, maxHelpers),
+		refusals: throttle.Limiter{Limit: 1, Window: logInterval},
 	}
 }
 
@@ -84,6 +88,7 @@ func (p *Proxy) Serve(ctx context.Context, ln net.Listener) {
 		default:
 			c.write(resp.AppendReply(nil, errTooManyClients, c.protocol)) // fits in an empty socket buffer
 			nc.Close()
+			p.logRefusal(errTooManyClients)
 		}
 	}
 }

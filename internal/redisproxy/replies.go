@@ -64,8 +64,9 @@ func (r *request) hasAcquired() bool {
 	return slices.ContainsFunc(r.leases, func(s *step) bool { return s.action == acquire })
 }
 
-// settle declines r's grants unless its reply was written and reports them.
+// settle logs a refusal, and declines r's grants unless its reply was written and reports them.
 func (r *request) settle(written bool) {
+	r.conn.proxy.logRefusal(r.reply)
 	if r.hasFailed() || !written {
 		r.conn.proxy.decline(&r.conn.requests, r.leases)
 	}

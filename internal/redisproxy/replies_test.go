@@ -40,7 +40,7 @@ func TestSlowRepliesToAHalfClosedClient(t *testing.T) {
 		c := p.connectLikeTCP()
 		c.pipeline("set first v nx px 2000", "set brief v nx px 400", "set k v nx ex 60", "ping")
 		c.Conn.(*fakeTCP).CloseWrite()
-		c.wantReplies("-" + string(errTooSlow))
+		c.wantReplies("-" + errTooSlow.Text)
 		c.receive()
 		c.wantReplies("+OK", "+PONG", "closed")
 		wantHolders(t, s, "first", 0)
@@ -75,7 +75,7 @@ func TestLeaseBehindASlowCommand(t *testing.T) {
 		p.connectLikeTCP().pipeline(slices.Repeat([]string{"set busy v ex 60", "del busy"}, 7)...)
 		synctest.Wait()
 		c.pipeline("exists busy", "set brief v nx ex 1", "set long v nx ex 10", "set done v nx ex 10", "del done", "set cut v nx ex 10", "expire cut 5")
-		c.wantReplies(":0", "-"+string(errExpiredInFlight), "+OK", "+OK", ":1", "+OK", ":1")
+		c.wantReplies(":0", "-"+errExpiredInFlight.Text, "+OK", "+OK", ":1", "+OK", ":1")
 		p.link.latency.Store(0)
 		c.wantTTL("long", 10000)
 		c.wantTTL("cut", 5000)
@@ -87,7 +87,7 @@ func TestShorterLeaseThatHasEndedIsNotReported(t *testing.T) {
 	withDelay(t, 300*ms, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
 		c := p.connect()
 		c.want("+OK", "set", "k", "v", "ex", "60")
-		c.want("-"+string(errExpiredInFlight), "pexpire", "k", "200")
+		c.want("-"+errExpiredInFlight.Text, "pexpire", "k", "200")
 	})
 }
 

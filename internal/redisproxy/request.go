@@ -39,7 +39,10 @@ func (c *conn) newRequest(args []string) *request {
 	r := &request{args: args, db: c.db, arrived: c.in.arrival(), received: c.in.readAt}
 	switch cmd := keyCommands[name]; {
 	case !c.authDeadline.IsZero() && name != "auth" && name != "hello" && name != "quit":
-		r.reply = resp.Error("NOAUTH Authentication required.")
+		r.reply = resp.Refusal("NOAUTH Authentication required.")
+	case name == "subscribe", name == "psubscribe", name == "ssubscribe", name == "monitor":
+		// A client may unsubscribe without reading the reply, and then take each reply for the next command's.
+		r.reply, c.closing = unknownCommand(args[0]), true
 	case c.inMulti && name != "quit":
 		r.reply = c.multiCommand(name)
 	case name == "eval" || name == "evalsha":

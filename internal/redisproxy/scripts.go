@@ -50,16 +50,16 @@ func (s *scripts) prepare(name string, args []string) (operation, keyUse, error)
 	case !ok:
 		return nil, keyUse{}, errNotInteger
 	case numKeys < 0:
-		return nil, keyUse{}, resp.Error("ERR Number of keys can't be negative")
+		return nil, keyUse{}, resp.Errorf("ERR Number of keys can't be negative")
 	case numKeys > int64(len(args)-2):
-		return nil, keyUse{}, resp.Error("ERR Number of keys can't be greater than number of args")
+		return nil, keyUse{}, resp.Errorf("ERR Number of keys can't be greater than number of args")
 	}
 	var loaded *cachedScript
 	var err error
 	if name == "eval" {
 		loaded, err = s.load(args[0])
 	} else if loaded = s.find(args[0]); loaded == nil {
-		err = resp.Error("NOSCRIPT No matching script. Please use EVAL.")
+		err = resp.Errorf("NOSCRIPT No matching script. Please use EVAL.")
 	}
 	if err != nil {
 		return nil, keyUse{}, err

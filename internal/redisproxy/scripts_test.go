@@ -22,7 +22,7 @@ func evaluate(s *scripts, source string, args ...string) any {
 
 func wantScriptError(t *testing.T, s *scripts, source, code, text string) {
 	t.Helper()
-	if got, _ := evaluate(s, source).(resp.Error); !strings.HasPrefix(string(got), code+" ") || !strings.Contains(string(got), text) {
+	if got, _ := evaluate(s, source).(resp.Error); !strings.HasPrefix(got.Text, code+" ") || !strings.Contains(got.Text, text) {
 		t.Errorf("%.100s: got %q, want %s and %q", source, got, code, text)
 	}
 }

@@ -28,7 +28,7 @@ func (c *conn) sessionCommand(name string, args []string) any {
 	case (name == "ping" || name == "echo") && n == 1:
 		return args[1]
 	case name == "auth" && n == 1 && c.proxy.cfg.Password == "":
-		return resp.Error("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
+		return resp.Errorf("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
 	case name == "auth" && n == 1:
 		return c.authenticate("default", args[1])
 	case name == "auth" && n == 2:
@@ -68,7 +68,7 @@ func (c *conn) multiCommand(name string) any {
 		return resp.OK
 	case "exec":
 		c.inMulti = false
-		return resp.Error("EXECABORT Transaction discarded because of previous errors.")
+		return resp.Errorf("EXECABORT Transaction discarded because of previous errors.")
 	}
 	return resp.Unsupported("no command can run in a transaction (MULTI)")
 }
@@ -76,7 +76,7 @@ func (c *conn) multiCommand(name string) any {
 func (c *conn) authenticate(user, password string) any {
 	got, want := sha256.Sum256([]byte(password)), sha256.Sum256([]byte(c.proxy.cfg.Password))
 	if user != "default" || c.proxy.cfg.Password != "" && subtle.ConstantTimeCompare(got[:], want[:]) != 1 {
-		return resp.Error("WRONGPASS invalid username-password pair or user is disabled.")
+		return resp.Refusal("WRONGPASS invalid username-password pair or user is disabled.")
 	}
 	c.authDeadline = time.Time{}
 	return resp.OK
@@ -88,9 +88,9 @@ func (c *conn) hello(args []string) any {
 	if len(args) > 0 {
 		var ok bool
 		if protocol, ok = resp.ParseInt(args[0]); !ok {
-			return resp.Error("ERR Protocol version is not an integer or out of range")
+			return resp.Errorf("ERR Protocol version is not an integer or out of range")
 		} else if protocol != 2 && protocol != 3 {
-			return resp.Error("NOPROTO unsupported protocol version")
+			return resp.Errorf("NOPROTO unsupported protocol version")
 		}
 		args = args[1:]
 	}
@@ -108,7 +108,7 @@ func (c *conn) hello(args []string) any {
 		}
 	}
 	if !c.authDeadline.IsZero() {
-		return resp.Error("NOAUTH HELLO must be called with the client already authenticated, or with the AUTH option")
+		return resp.Refusal("NOAUTH HELLO must be called with the client already authenticated, or with the AUTH option")
 	}
 	c.protocol, c.name = protocol, name
 	return resp.Map{"server", "redis", "version", redisVersion, "proto", protocol, "id", c.id, "mode", "standalone", "role", "master", "modules", []any{}}
@@ -119,7 +119,7 @@ func (c *conn) selectDatabase(index string) any {
 	if !ok {
 		return errNotInteger
 	} else if db < 0 || db > maxDatabase {
-		return resp.Error("ERR DB index is out of range")
+		return resp.Errorf("ERR DB index is out of range")
 	}
 	c.db = db
 	return resp.OK

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"strings"
 	"sync"
 	"time"
 
@@ -56,8 +55,8 @@ func (t *transaction) run(ctx context.Context) error {
 				return err
 			}
 			continue
-		} else if failed && v.changesAGrant() && !strings.HasPrefix(string(failure), resp.CodeRefused) {
-			return resp.Errorf(resp.CodeRefused+" a script that fails cannot release or extend a lock, as it would in Redis: %s", failure)
+		} else if failed && v.changesAGrant() && failure.Kind == "" {
+			return resp.Refusal(resp.CodeRefused+" a script that fails cannot release or extend a lock, as it would in Redis: %s", failure)
 		} else if failed {
 			return nil
 		}

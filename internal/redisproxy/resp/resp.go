@@ -51,7 +51,7 @@ func ReadCommand(r *bufio.Reader) ([]string, error) {
 	}
 	n, ok := ParseInt(count)
 	if !ok {
-		return nil, Error("ERR Protocol error: invalid multibulk length")
+		return nil, Errorf("ERR Protocol error: invalid multibulk length")
 	} else if n > MaxArgs {
 		return nil, Unsupported("Protocol error: more than %d arguments", MaxArgs)
 	}
@@ -91,7 +91,7 @@ func readBulk(r *bufio.Reader, limit int) (string, error) {
 	length, isBulk := strings.CutPrefix(line, "$")
 	n, ok := ParseInt(length)
 	if !isBulk || !ok || n < 0 {
-		return "", Error("ERR Protocol error: invalid bulk length")
+		return "", Errorf("ERR Protocol error: invalid bulk length")
 	} else if n > int64(limit) {
 		return "", Unsupported("Protocol error: an argument may have %d bytes and a command %d", MaxArgBytes, MaxCommandBytes)
 	}
@@ -100,7 +100,7 @@ func readBulk(r *bufio.Reader, limit int) (string, error) {
 		return "", err
 	}
 	if string(b[n:]) != "\r\n" {
-		return "", Error("ERR Protocol error: expected CRLF after an argument")
+		return "", Errorf("ERR Protocol error: expected CRLF after an argument")
 	}
 	return string(b[:n]), nil
 }
@@ -124,7 +124,7 @@ func AppendReply(b []byte, reply any, protocol int64) []byte {
 	case Status:
 		return fmt.Appendf(b, "+%s\r\n", lineBreaks.Replace(string(r)))
 	case Error:
-		return fmt.Appendf(b, "-%s\r\n", lineBreaks.Replace(string(r[:min(len(r), maxErrorBytes)])))
+		return fmt.Appendf(b, "-%s\r\n", lineBreaks.Replace(r.Text[:min(len(r.Text), maxErrorBytes)]))
 	case Map:
 		if protocol != 3 {
 			return AppendReply(b, []any(r), protocol)

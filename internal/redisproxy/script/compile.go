@@ -23,7 +23,7 @@ const (
 var unparsedSyntax = regexp.MustCompile(`^#!|\bgoto\b|[\f\v]|--\[=|\b0[xX]\w+[pP]`)
 
 func compileError(format string, args ...any) resp.Error {
-	return resp.Error("ERR Error compiling script: " + strings.TrimSpace(fmt.Sprintf(format, args...)))
+	return resp.Errorf("ERR Error compiling script: %s", strings.TrimSpace(fmt.Sprintf(format, args...)))
 }
 
 // Program is a compiled script.
@@ -57,7 +57,7 @@ func Compile(source string, commands Commands) (_ *Program, err error) {
 	new(rewriter).block(&chunk)
 	code, err := lua.Compile(chunk, "user_script")
 	if err != nil && strings.Contains(err.Error(), "too many") { // Redis has more registers
-		return nil, resp.Unsupported("%v", err)
+		return nil, resp.Unsupported("the script cannot be compiled (%v)", err)
 	} else if err != nil {
 		return nil, compileError("%v", err)
 	}

@@ -36,7 +36,7 @@ func toLua(L *lua.LState, reply any) lua.LValue {
 	case resp.Status:
 		return toRecord(L, "ok", string(r))
 	case resp.Error:
-		return toRecord(L, "err", string(r))
+		return toRecord(L, "err", r.Text)
 	case []any:
 		return toList(L, r)
 	}
@@ -60,7 +60,7 @@ func toList[T any](L *lua.LState, elements []T) *lua.LTable {
 // toReply converts a script's result.
 func toReply(result lua.LValue) any {
 	var c conversion
-	if reply := c.value(result, 0); c.refusal == "" {
+	if reply := c.value(result, 0); c.refusal.Text == "" {
 		return reply
 	}
 	return c.refusal
@@ -100,7 +100,7 @@ func (c *conversion) value(value lua.LValue, depth int) any {
 			c.refusal = errReplyTooDeep
 		}
 		list := []any{}
-		for i := 1; c.refusal == "" && v.RawGet(lua.LNumber(i)) != lua.LNil; i++ {
+		for i := 1; c.refusal.Text == "" && v.RawGet(lua.LNumber(i)) != lua.LNil; i++ {
 			list = append(list, c.value(v.RawGet(lua.LNumber(i)), depth+1))
 		}
 		return list
@@ -114,7 +114,7 @@ var errReplyTooDeep = resp.Unsupported("the script's reply is nested too deeply"
 func (c *conversion) record(table *lua.LTable) any {
 	if text, ok := table.RawGetString("err").(lua.LString); ok {
 		c.count(len(text))
-		return resp.Error(strings.TrimRight(cString(string(text)), "\r\n"))
+		return resp.Error{Text: strings.TrimRight(cString(string(text)), "\r\n")}
 	}
 	if text, ok := table.RawGetString("ok").(lua.LString); ok {
 		c.count(len(text))

@@ -246,7 +246,7 @@ func luaInsert(L *lua.LState) int {
 	return 0
 }
 
-const errReplyArguments = resp.Error("ERR wrong number or type of arguments")
+var errReplyArguments = resp.Errorf("ERR wrong number or type of arguments")
 
 func luaStatusReply(L *lua.LState) int {
 	text, ok := L.Get(1).(lua.LString)
@@ -265,5 +265,5 @@ func luaErrorReply(L *lua.LState) int {
 	if !hasCode {
 		code, message = "ERR", code
 	}
-	return push(L, resp.Error(code+" "+strings.Trim(message, "\r\n")))
+	return push(L, resp.Errorf("%s %s", code, strings.Trim(message, "\r\n")))
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"regexp"
-	"strings"
 
 	lua "github.com/yuin/gopher-lua"
 
@@ -102,7 +101,7 @@ func luaReadOnly(L *lua.LState) int {
 }
 
 // raise ends the script with a reply. Scripts cannot catch it, because they lack Lua's pcall.
-func raise(L *lua.LState, reply resp.Error) { L.Error(toLua(L, reply), 0) }
+func raise(L *lua.LState, reply resp.Error) { L.Error(&lua.LUserData{Value: reply}, 0) }
 
 // budget is a context that ends after maxInstructions: the interpreter calls Done before each.
 type budget struct {
@@ -143,29 +142,32 @@ var ownFailure = regexp.MustCompile(`(stack|registry) overflow|userdata`)
 
 // failure returns the reply of a script that has raised err.
 func (m *VM) failure(err *lua.ApiError) resp.Error {
+	if data, ok := err.Object.(*lua.LUserData); ok && data.Value != nil { // from raise
+		return data.Value.(resp.Error)
+	}
 	if table, ok := err.Object.(*lua.LTable); ok && table.RawGetString("err").Type() == lua.LTString {
-		return resp.Error(cString(table.RawGetString("err").String()))
+		return resp.Error{Text: cString(table.RawGetString("err").String())}
 	}
 	switch text := err.Object.String(); {
 	case m.budget.used > maxInstructions:
 		return resp.Unsupported("a script may run %d instructions", maxInstructions)
 	case err.Type == lua.ApiErrorPanic || ownFailure.MatchString(text):
-		return resp.Unsupported("%.200s", text)
+		return resp.Unsupported("the interpreter cannot run the script (%.200s)", text)
 	default:
-		return resp.Error("ERR " + text)
+		return resp.Errorf("ERR %s", text)
 	}
 }
 
 // call is redis.call, which raises an error reply, or redis.pcall, which returns it. Both raise a
 // refusal: Redis would have run that command, so the script cannot be expected to handle the error.
 func (m *VM) call(L *lua.LState, protected bool) int {
-	var reply any = resp.Error("ERR Please specify at least one argument for this redis lib call")
+	var reply any = resp.Errorf("ERR Please specify at least one argument for this redis lib call")
 	if args, ok := commandArgs(L); !ok {
-		reply = resp.Error("ERR Lua redis lib command arguments must be strings or integers")
+		reply = resp.Errorf("ERR Lua redis lib command arguments must be strings or integers")
 	} else if len(args) > 0 {
 		reply = m.command(args)
 	}
-	if err, failed := reply.(resp.Error); failed && (!protected || strings.HasPrefix(string(err), resp.CodeRefused)) {
+	if err, failed := reply.(resp.Error); failed && (!protected || err.Kind != "") {
 		raise(L, err)
 	}
 	return push(L, reply)
