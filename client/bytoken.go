@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"holdfast/wire"
@@ -22,20 +23,32 @@ func (c *Client) TryAcquireToken(ctx context.Context, key string, opts ...Acquir
 // Release releases the grant of key that has the given fencing token, whichever
 // process acquired it. Like [Lock.Release], it retries for 5 s and ignores the
 // end of its context. The error is [ErrNotHeld] if the token does not hold key.
-func (c *Client) Release(ctx context.Context, key string, token uint64) error {
+func (c *Client) Release(_ context.Context, key string, token uint64) error {
+	inDoubt, err := c.TryRelease(context.Background(), key, token)
+	if inDoubt && errors.Is(err, ErrNotHeld) {
+		return nil
+	}
+	return err
+}
+
+// TryRelease is like [Client.Release], but also gives up when ctx ends, unless the grant is a [Lock]
+// of this Client. inDoubt reports that a try went unanswered. That try may have released the grant,
+// whatever the error is, or may yet do so.
+func (c *Client) TryRelease(ctx context.Context, key string, token uint64) (inDoubt bool, err error) {
 	if l := c.findLock(key, token); l != nil {
-		return l.Release(ctx)
+		err := l.Release(ctx)
+		return errors.Is(err, ErrNoActive), err
 	}
 	if err := wire.CheckKey([]byte(key)); err != nil {
-		return newOpError("release", key, "", err)
+		return false, newOpError("release", key, "", err)
 	}
 	// The grant may have a user-supplied ticket that will be sent again: see replay.go.
 	const userTicket = true
-	res, inDoubt, err := c.roundTrip(context.Background(), key, userTicket, &wire.Request{Op: wire.OpRelease, Token: token}, c.clock.now())
+	res, inDoubt, err := c.roundTrip(ctx, key, userTicket, &wire.Request{Op: wire.OpRelease, Token: token}, c.clock.now())
 	if err != nil {
-		return newOpError("release", key, "", err)
+		return inDoubt, newOpError("release", key, "", err)
 	}
-	return notHeldError(&res, key, token, inDoubt)
+	return inDoubt, notHeldError(&res, key, token, false)
 }
 
 // Extend sets the lease of the grant of key that has the given fencing token,

@@ -29,6 +29,9 @@ type Holder struct {
 	Lease   time.Duration // what was left of the lease when the node responded
 	Slot    int           // see Lock.Slot
 	HasSlot bool
+	// Age is how long the grant had existed at least when the node responded. A failover or restart
+	// can lower it. It is 0 from a node before 0.2.2.
+	Age time.Duration
 }
 
 // Holders returns the holders of key. In Raft mode the result is linearizable. It needs the read
@@ -131,6 +134,7 @@ func (s *KeyState) addFrame(r *wire.Reply) error {
 		}
 		s.Holders = append(s.Holders, Holder{
 			Owner: string(h.Owner), Value: string(h.Value), Token: h.Token, Lease: fromMillis(h.LeaseMS), Slot: int(h.Slot), HasSlot: h.HasSlot,
+			Age: time.Duration(h.AgeMicros) * time.Microsecond,
 		})
 	}
 	return nil

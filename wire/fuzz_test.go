@@ -151,7 +151,7 @@ func FuzzReplyRoundTrip(f *testing.F) {
 			}
 		case kindHolders, kindMoreHolders:
 			p.Cursor, p.Total, p.Slots, p.Shared = token, number, code, letter%2 == 1
-			p.Holders = AppendHolder(nil, &Holder{Token: token, LeaseMS: lease, Slot: code, HasSlot: true, Owner: text1, Value: text2})
+			p.Holders = AppendHolder(nil, &Holder{Token: token, LeaseMS: lease, Slot: code, HasSlot: true, Owner: text1, Value: text2, AgeMicros: uint64(lease)})
 		case kindExtended:
 			p.LeaseMS = lease
 		case kindMoved, kindMovedPush:

@@ -10,6 +10,8 @@ type Holder struct {
 	HasSlot bool
 	Owner   []byte // after NextHolder it points into the list, as does Value
 	Value   []byte
+	// AgeMicros is how long the grant has existed at least, in microseconds. 0 means unknown.
+	AgeMicros uint64
 }
 
 const (
@@ -28,12 +30,20 @@ func AppendHolder(list []byte, h *Holder) []byte {
 	if !h.HasSlot {
 		slot = noSlot
 	}
-	list = binary.BigEndian.AppendUint16(list, uint16(holderFixedBytes+2+len(owner)+2+len(value)))
+	length := holderFixedBytes + 2 + len(owner) + 2 + len(value)
+	if h.AgeMicros != 0 {
+		length += 8
+	}
+	list = binary.BigEndian.AppendUint16(list, uint16(length))
 	list = binary.BigEndian.AppendUint64(list, h.Token)
 	list = binary.BigEndian.AppendUint32(list, h.LeaseMS)
 	list = binary.BigEndian.AppendUint16(list, slot)
 	list = append(binary.BigEndian.AppendUint16(list, uint16(len(owner))), owner...)
-	return append(binary.BigEndian.AppendUint16(list, uint16(len(value))), value...)
+	list = append(binary.BigEndian.AppendUint16(list, uint16(len(value))), value...)
+	if h.AgeMicros != 0 {
+		list = binary.BigEndian.AppendUint64(list, h.AgeMicros)
+	}
+	return list
 }
 
 // NextHolder reads the first record of a list. ok is false if the list is empty or the record is
@@ -48,7 +58,10 @@ func NextHolder(list []byte) (h Holder, rest []byte, ok bool) {
 		h.Slot, h.HasSlot = slot, true
 	}
 	if h.Owner, f, ok = readStr(f[holderFixedBytes:]); ok {
-		h.Value, _, ok = readStr(f)
+		h.Value, f, ok = readStr(f)
+	}
+	if ok && len(f) >= 8 {
+		h.AgeMicros = binary.BigEndian.Uint64(f)
 	}
 	return h, rest, ok
 }

@@ -60,11 +60,12 @@ type frameFields struct {
 }
 
 type holderFields struct {
-	Token   uint64  `json:"token,string"`
-	LeaseMS uint32  `json:"lease_ms"`
-	Slot    *uint16 `json:"slot,omitempty"`
-	Owner   string  `json:"owner"`
-	Value   string  `json:"value"`
+	Token     uint64  `json:"token,string"`
+	LeaseMS   uint32  `json:"lease_ms"`
+	Slot      *uint16 `json:"slot,omitempty"`
+	Owner     string  `json:"owner"`
+	Value     string  `json:"value"`
+	AgeMicros uint64  `json:"age_us,omitempty"`
 }
 
 func slotIf(has bool, slot uint16) *uint16 {
@@ -77,7 +78,7 @@ func slotIf(has bool, slot uint16) *uint16 {
 func holdersOf(list []byte) *[]holderFields {
 	all := []holderFields{}
 	for h, rest, ok := NextHolder(list); ok; h, rest, ok = NextHolder(rest) {
-		all = append(all, holderFields{h.Token, h.LeaseMS, slotIf(h.HasSlot, h.Slot), string(h.Owner), string(h.Value)})
+		all = append(all, holderFields{h.Token, h.LeaseMS, slotIf(h.HasSlot, h.Slot), string(h.Owner), string(h.Value), h.AgeMicros})
 	}
 	return &all
 }
@@ -88,7 +89,7 @@ func listOf(holders *[]holderFields) []byte {
 	}
 	list := []byte{}
 	for _, h := range *holders {
-		list = AppendHolder(list, &Holder{h.Token, h.LeaseMS, derefOrZero(h.Slot), h.Slot != nil, []byte(h.Owner), []byte(h.Value)})
+		list = AppendHolder(list, &Holder{h.Token, h.LeaseMS, derefOrZero(h.Slot), h.Slot != nil, []byte(h.Owner), []byte(h.Value), h.AgeMicros})
 	}
 	return list
 }

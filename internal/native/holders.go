@@ -56,6 +56,7 @@ func (c *conn) sendHolders(frame *wire.Reply, answer *node.Holders, err error) {
 	defer c.mu.Unlock()
 	for _, from := range answer.List {
 		h := wire.Holder{Token: uint64(from.Token), LeaseMS: toMillis(from.Lease), Owner: []byte(from.Owner), Value: []byte(from.Value)}
+		h.AgeMicros = uint64(max(from.Age.Microseconds(), 1))
 		h.Slot, h.HasSlot = slotNumber(from.Slot)
 		before := len(frame.Holders)
 		if frame.Holders = wire.AppendHolder(frame.Holders, &h); len(frame.Holders) > wire.MaxHoldersBytes {

@@ -57,6 +57,7 @@ type Holder struct {
 	Owner, Value string
 	Token        locks.Token // 0 if the caller may not see it
 	Lease        time.Duration
+	Age          time.Duration // a lower bound: a node counts a replicated grant from when it applied it
 	Slot         locks.Slot
 }
 
@@ -96,7 +97,7 @@ func (n *Node) Holders(ctx context.Context, q HoldersQuery) (Holders, error) {
 	if err != nil {
 		return Holders{}, err
 	}
-	return q.answer(view, n.clock.now().Sub(viewedAt)), nil
+	return q.answer(view, viewedAt, n.clock.now()), nil
 }
 
 func (n *Node) authorizeQuery(q *HoldersQuery) error {
@@ -112,9 +113,9 @@ func (n *Node) authorizeQuery(q *HoldersQuery) error {
 	return RefusedError(reason)
 }
 
-// answer returns the part of a view of that age that the caller may see. A fencing token is enough
+// answer returns the part of a view that the caller may see. A fencing token is enough
 // to release a lock, so it is shown only to operators and to the holder's own identity.
-func (q *HoldersQuery) answer(v *locks.KeyView, age time.Duration) Holders {
+func (q *HoldersQuery) answer(v *locks.KeyView, viewedAt, now locks.Time) Holders {
 	all := Holders{Mode: v.Mode, Slots: v.Slots, Total: v.HoldersTotal, Cursor: v.Cursor, List: make([]Holder, 0, len(v.Holders))}
 	isOperator, mayLock := q.Caller.Has(auth.Operate), q.Caller.Has(auth.Lock)
 	for i := range v.Holders {
@@ -123,7 +124,7 @@ func (q *HoldersQuery) answer(v *locks.KeyView, age time.Duration) Holders {
 		if q.Own && !own {
 			continue
 		}
-		h := Holder{Owner: from.Origin.Owner, Value: from.Origin.Value, Lease: max(from.Lease-age, 0), Slot: from.Slot}
+		h := Holder{Owner: from.Origin.Owner, Value: from.Origin.Value, Lease: max(from.Lease-now.Sub(viewedAt), 0), Age: now.Sub(from.Since), Slot: from.Slot}
 		if isOperator || own && mayLock {
 			h.Token = from.Token
 		}

@@ -87,7 +87,7 @@ func (w *world) askNatively(c *client.Client) string {
 	defer cancel()
 	state, err := c.Holders(ctx, crowdKey)
 	for i := range state.Holders {
-		state.Holders[i].Lease = 0
+		state.Holders[i].Lease, state.Holders[i].Age = 0, 0
 	}
 	_, mismatch := c.TryAcquire(ctx, crowdKey, client.WithSlots(2), client.WithLease(ms))
 	_, tooLong := c.TryAcquire(ctx, crowdKey, client.WithLease(1000*probeLease))
