@@ -239,6 +239,7 @@ func cmdExpire(v *view, name string, args []string) any {
 }
 
 func cmdTTL(v *view, name string, args []string) any {
+	v.usesTTL = true
 	switch e := v.get(args[0]); {
 	case !e.held:
 		return int64(-2)

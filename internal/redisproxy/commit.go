@@ -3,13 +3,11 @@ package redisproxy
 import (
 	"cmp"
 	"context"
-	"errors"
 	"math"
 	"slices"
 	"sync/atomic"
 	"time"
 
-	"holdfast/client"
 	"holdfast/internal/redisproxy/resp"
 )
 
@@ -40,8 +38,9 @@ const (
 type step struct {
 	*entry
 	action    action
-	key, name string // in Redis and in Holdfast
-	stored    string // the encoded value
+	key, name string    // in Redis and in Holdfast
+	queue     *keyQueue // nil if the request has stepped aside there
+	stored    string    // the encoded value
 	token     uint64
 	lease     time.Duration
 	sentAt    time.Time // the lease began no earlier
@@ -55,8 +54,15 @@ type step struct {
 // must run again.
 func (t *transaction) commit(ctx context.Context, v *view) error {
 	steps, err := t.plan(v)
-	if err != nil || len(steps) == 0 {
+	if err != nil {
 		return err
+	}
+	steps = slices.DeleteFunc(steps, func(s *step) bool {
+		s.queue = t.turn.queue(s.key)
+		return s.queue == nil && s.action == verify
+	})
+	if len(steps) == 0 {
+		return nil
 	}
 	if steps[len(steps)-1].action == release {
 		if err := t.awaitEarlierAcquires(ctx); err != nil {
@@ -68,38 +74,54 @@ func (t *transaction) commit(ctx context.Context, v *view) error {
 	}
 	var leases []*step
 	changedAny := false
-	for i, s := range steps {
-		if s.action == release {
-			if err := t.releaseAll(ctx, steps[i:], changedAny); err != nil {
-				return err
-			}
-			break
+	for len(steps) > 0 && steps[0].action != release {
+		// The first acquire goes alone, so that of two scripts that want the same keys one gets them all.
+		n := 1
+		for n < len(steps) && steps[n].action == steps[0].action && (steps[0].action != acquire || changedAny) {
+			n++
 		}
-		s.sentAt = time.Now()
-		if err := t.apply(ctx, s); err != nil {
+		batch := steps[:n]
+		if err := t.concurrently(n, func(i int) error { return t.apply(ctx, batch[i]) }); err != nil {
 			return err
 		}
-		if s.action != verify && s.action != confirm {
-			leases, s.entry = append(leases, s), nil
+		if a := batch[0].action; a != verify && a != confirm {
+			leases = append(leases, batch...)
 		}
-		changedAny = changedAny || s.action != confirm
+		steps, changedAny = steps[n:], changedAny || batch[0].action != confirm
+	}
+	if len(steps) > 0 {
+		if err := t.releaseAll(ctx, steps, changedAny); err != nil {
+			return err
+		}
+	}
+	for _, s := range leases {
+		s.entry, s.queue = nil, nil // the reply may wait for long
 	}
 	t.leases = leases
 	return nil
 }
 
 // checkOrder returns an error if a step could contradict a command that has not finished, or has
-// arrived later: see promises.
-func (t *transaction) checkOrder(steps []*step) error {
+// arrived later: see promises and checkAge.
+func (t *transaction) checkOrder(steps []*step) (conflict error) {
 	for _, s := range steps {
 		switch {
+		case s.queue == nil:
+			return errOvertaken
 		case (s.action == lengthen || s.action == shorten) && !t.promises.mayPromise(s.token, s.lease):
 			return errInDoubt
 		case (s.action == shorten || s.action == release) && !t.promises.mayRevoke(s.token, t.request):
 			return errOvertaken
+		case s.action >= lengthen:
+			if err := t.checkAge(s); err == errConflict {
+				conflict = err
+			} else if err != nil {
+				return err
+			}
 		}
 	}
-	return nil
+	t.hasReadAgain = t.hasReadAgain || conflict != nil
+	return conflict
 }
 
 // plan returns the steps for v in order, or an error if one of them is not allowed.
@@ -117,7 +139,7 @@ func (t *transaction) plan(v *view) ([]*step, error) {
 				return nil, err
 			}
 			grantsTime = grantsTime || e.held
-		} else if s.token != 0 && e.ttl >= minConfirmedTTL && (slices.Contains(t.args, e.value) || contains(t.reply, e.value)) {
+		} else if s.token != 0 && e.ttl >= minConfirmedTTL && t.revealsValue(t.reply, e.value) {
 			s.action, s.lease = confirm, confirmLease
 		}
 		steps = append(steps, s)
@@ -127,6 +149,11 @@ func (t *transaction) plan(v *view) ([]*step, error) {
 	}
 	slices.SortFunc(steps, func(a, b *step) int { return cmp.Or(cmp.Compare(a.action, b.action), cmp.Compare(a.key, b.key)) })
 	return steps, nil
+}
+
+// revealsValue reports whether the client may learn from reply that a key has that value.
+func (r *request) revealsValue(reply any, value string) bool {
+	return slices.Contains(r.args, value) || contains(reply, value)
 }
 
 // contains reports whether value is reply or one of its elements.
@@ -161,111 +188,4 @@ func (t *transaction) planChange(s *step) (err error) {
 		s.action = lengthen
 	}
 	return err
-}
-
-func (t *transaction) apply(ctx context.Context, s *step) (err error) {
-	switch s.action {
-	case acquire:
-		return t.acquire(ctx, s)
-	case verify:
-		return t.verify(ctx, s)
-	case confirm:
-		err = t.confirm(ctx, s)
-	case lengthen:
-		err = t.lengthen(ctx, s)
-	case shorten:
-		err = t.shorten(ctx, s)
-	}
-	if errors.Is(err, client.ErrNotHeld) {
-		t.turn.forget(s.key)
-		t.markEnded(s.key)
-		return errConflict
-	}
-	return err
-}
-
-// takenGrant is what a refused acquire shows of a key.
-var takenGrant = grant{held: true, partial: true}
-
-func (t *transaction) acquire(ctx context.Context, s *step) (err error) {
-	if t.conn.broken.Load() {
-		return errClientLeft
-	}
-	if g, ok := t.turn.observed(s.key); !ok || !g.held {
-		_, err = t.turn.observe(s.key, func() (_ grant, err error) {
-			s.token, err = t.cluster.acquire(ctx, s.name, s.stored, s.lease)
-			return takenGrant, err
-		})
-	}
-	if err == nil && s.token == 0 {
-		t.known[s.key] = takenGrant
-		return errConflict
-	}
-	if t.turn.forget(s.key); err == nil {
-		t.promises.addLease(s.token, t.request)
-		t.taken = append(t.taken, s)
-	}
-	return err
-}
-
-// verify reads a key again, after the acquires. Of two scripts that each take one key only if the
-// other is free, at least one then notices the other.
-func (t *transaction) verify(ctx context.Context, s *step) error {
-	now, err := t.read(ctx, s.key)
-	if now = t.hideNewer(s.key, now); err == nil && (now.held != s.before.held || now.token != s.token && !s.before.partial) {
-		delete(t.known, s.key)
-		return errConflict
-	}
-	return err
-}
-
-func (t *transaction) confirm(ctx context.Context, s *step) (err error) {
-	if q := t.turn.queue(s.key); q.confirmed != s.token {
-		if err = t.cluster.lengthen(ctx, s.name, s.token, s.lease); err == nil {
-			q.confirmed = s.token
-		}
-	}
-	return err
-}
-
-func (t *transaction) lengthen(ctx context.Context, s *step) error {
-	t.turn.forget(s.key)
-	t.promises.addLease(s.token, t.request)
-	return t.cluster.lengthen(ctx, s.name, s.token, s.lease)
-}
-
-func (t *transaction) shorten(ctx context.Context, s *step) error {
-	t.turn.forget(s.key)
-	t.supersede(s.token)
-	t.promises.addLease(s.token, t.request)
-	inDoubt, err := t.cluster.shorten(ctx, s.name, s.token, s.lease)
-	if inDoubt {
-		t.promises.addDoubt(s.token, s.lease)
-	}
-	return err
-}
-
-// releaseAll runs the release steps. A grant that has already ended is a conflict only if the commit
-// has changed nothing. Otherwise the reply stands, as if it had been deleted when it was read.
-func (t *transaction) releaseAll(ctx context.Context, steps []*step, changedAny bool) error {
-	for _, s := range steps {
-		if ctx.Err() != nil { // Release would ignore it
-			return context.Cause(ctx)
-		}
-		t.turn.forget(s.key)
-		t.supersede(s.token)
-		switch err := t.cluster.release(ctx, s.name, s.token); {
-		case err == nil:
-			changedAny = true
-		case errors.Is(err, client.ErrNotHeld):
-			t.markEnded(s.key)
-		default:
-			t.promises.addDoubt(s.token, 0)
-			return err
-		}
-	}
-	if !changedAny {
-		return errConflict
-	}
-	return nil
 }

@@ -37,6 +37,7 @@ func TestRefusalsAreLoggedWithoutValues(t *testing.T) {
 		wantLine("REFUSED holdfast: bad argument", "expire", secret, "900000")
 		wantLine("", "eval", `return redis.error_reply(ARGV[1])`, "0", "REFUSED "+secret)
 		wantLine("", "expire", secret, secret) // Redis rejects it too
+		wantLine("", "client", "maint_notifications", "on")
 		wantLine("", "hset")
 		wantLine("", "another-"+secret)
 		time.Sleep(logInterval)

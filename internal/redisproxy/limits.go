@@ -12,7 +12,8 @@ import (
 const (
 	maxUnanswered = 512 // commands of one connection
 	sharedBudget  = 16 << 20
-	maxHelpers    = 1024 // goroutines that renew and decline grants
+	maxHelpers    = 1024 // goroutines that make requests beside those of the commands
+	maxReaders    = 512  // the same, for reads ahead of the turn
 )
 
 // Of the commands with more than fewKeys keys, only maxLarge run at a time.
@@ -53,15 +54,43 @@ func (b *memoryBudget) take(bytes int64) bool {
 
 func (b *memoryBudget) release(bytes int64) { b.used.Add(-bytes) }
 
-// spawn runs f in a goroutine of wg or, if maxHelpers are running, at once.
-func (p *Proxy) spawn(wg *sync.WaitGroup, f func()) {
+// trySpawn runs f in a goroutine of wg, unless maxHelpers are running.
+func (p *Proxy) trySpawn(wg *sync.WaitGroup, f func()) bool {
 	select {
 	case p.helpers <- struct{}{}:
 		wg.Go(func() {
 			f()
 			<-p.helpers
 		})
+		return true
 	default:
+		return false
+	}
+}
+
+// spawn runs f in a goroutine of wg or, if maxHelpers are running, at once.
+func (p *Proxy) spawn(wg *sync.WaitGroup, f func()) {
+	if !p.trySpawn(wg, f) {
 		f()
 	}
+}
+
+// concurrently calls f with 0 to n-1, and waits for the calls. It returns errConflict only if there is no
+// other error.
+func (p *Proxy) concurrently(n int, f func(i int) error) (err error) {
+	if n == 1 {
+		return f(0)
+	}
+	var calls sync.WaitGroup
+	errs := make([]error, n)
+	for i := range errs {
+		p.spawn(&calls, func() { errs[i] = f(i) })
+	}
+	calls.Wait()
+	for _, next := range errs {
+		if next != nil && (err == nil || err == errConflict) {
+			err = next
+		}
+	}
+	return err
 }

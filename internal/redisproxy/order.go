@@ -87,6 +87,9 @@ func (t *turn) joinLocked(keys []string) {
 		}
 		if i, found := q.find(t); !found {
 			q.turns, t.queues = slices.Insert(q.turns, i, t), append(t.queues, q)
+			if i == 1 {
+				signal(q.turns[0].wake) // it may step aside
+			}
 		}
 	}
 }
@@ -135,13 +138,44 @@ func (t *turn) uncount() {
 func (t *turn) tryStart() bool {
 	t.order.mu.Lock()
 	defer t.order.mu.Unlock()
-	if slices.ContainsFunc(t.queues, func(q *keyQueue) bool { return q.turns[0] != t || q.running != nil }) {
+	if slices.ContainsFunc(t.queues, func(q *keyQueue) bool { return !q.admits(t) }) {
 		return false
 	}
 	for _, q := range t.queues {
 		q.running = t
 	}
 	return true
+}
+
+func (q *keyQueue) admits(t *turn) bool { return q.turns[0] == t && q.running == nil }
+
+// startEach marks t as running in those of queues where it is first, and returns them and the others.
+// With onlyIfAwaited, another command must also be waiting there.
+func (t *turn) startEach(queues []*keyQueue, onlyIfAwaited bool) (started, others []*keyQueue) {
+	t.order.mu.Lock()
+	defer t.order.mu.Unlock()
+	others = slices.DeleteFunc(queues, func(q *keyQueue) bool {
+		if !q.admits(t) || onlyIfAwaited && len(q.turns) == 1 {
+			return false
+		}
+		q.running, started = t, append(started, q)
+		return true
+	})
+	return started, others
+}
+
+// longest returns the index of the queue with the most commands.
+func (o *keyOrder) longest(queues []*keyQueue) int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Index(queues, slices.MaxFunc(queues, func(a, b *keyQueue) int { return cmp.Compare(len(a.turns), len(b.turns)) }))
+}
+
+// pauseIn is pause for one queue.
+func (t *turn) pauseIn(q *keyQueue) {
+	t.order.mu.Lock()
+	defer t.order.mu.Unlock()
+	q.passOn(t)
 }
 
 // pause ends t's running but keeps its position.
@@ -160,14 +194,26 @@ func (t *turn) leave() {
 	t.order.mu.Lock()
 	defer t.order.mu.Unlock()
 	for _, q := range t.queues {
-		i, _ := q.find(t)
-		if q.turns = slices.Delete(q.turns, i, i+1); len(q.turns) == 0 {
-			delete(t.order.queues, q.queueKey)
-		} else {
-			q.passOn(t)
-		}
+		t.removeLocked(q)
 	}
 	t.queues = nil
+}
+
+// leaveQueue is leave for one queue.
+func (t *turn) leaveQueue(q *keyQueue) {
+	t.order.mu.Lock()
+	defer t.order.mu.Unlock()
+	t.removeLocked(q)
+	t.queues = slices.DeleteFunc(t.queues, func(other *keyQueue) bool { return other == q })
+}
+
+func (t *turn) removeLocked(q *keyQueue) {
+	i, _ := q.find(t)
+	if q.turns = slices.Delete(q.turns, i, i+1); len(q.turns) == 0 {
+		delete(t.order.queues, q.queueKey)
+	} else {
+		q.passOn(t)
+	}
 }
 
 // passOn wakes the first command, now that t does not run.
@@ -175,7 +221,9 @@ func (q *keyQueue) passOn(t *turn) {
 	if q.running == t {
 		q.running = nil
 	}
-	signal(q.turns[0].wake)
+	if q.turns[0] != t {
+		signal(q.turns[0].wake)
+	}
 }
 
 // signal fills a channel of capacity 1.
@@ -186,19 +234,19 @@ func signal(c chan struct{}) {
 	}
 }
 
-// observe calls ask, and records its response for the commands that are waiting for key.
-func (t *turn) observe(key string, ask func() (grant, error)) (grant, error) {
+// observe calls ask, and records its response for the commands that are waiting in q.
+func (t *turn) observe(q *keyQueue, ask func() (grant, error)) (grant, error) {
 	arrived := t.order.lastSeq.Load()
 	g, err := ask()
 	if err == nil {
-		t.queue(key).seen = observation{g, arrived, time.Now()}
+		q.seen = observation{g, arrived, time.Now()}
 	}
 	return g, err
 }
 
-// observed returns the observation of key, if it can answer t.
-func (t *turn) observed(key string) (g grant, ok bool) {
-	seen := &t.queue(key).seen
+// observed returns the observation of q, if it can answer t.
+func (t *turn) observed(q *keyQueue) (g grant, ok bool) {
+	seen := &q.seen
 	if g, ok = seen.grant, t.seq <= seen.upToSeq; ok && g.token != 0 {
 		age := time.Since(seen.answeredAt)
 		g.ttl, g.askedAt = g.ttl-age.Milliseconds(), g.askedAt.Add(age)
@@ -207,5 +255,5 @@ func (t *turn) observed(key string) (g grant, ok bool) {
 	return g, ok
 }
 
-// forget drops the observation of key.
-func (t *turn) forget(key string) { t.queue(key).seen = observation{} }
+// forget drops the observation.
+func (q *keyQueue) forget() { q.seen = observation{} }

@@ -165,6 +165,36 @@ func TestDeadlinesCountFromArrival(t *testing.T) {
 	})
 }
 
+// redis-py gives a command up after 5 s, and repeats it.
+func TestEveryCommandIsAnsweredInTime(t *testing.T) {
+	for _, command := range []string{"set free v nx ex 60", "del k", "del k other", "expire k 30", "get k", "mset a v b v"} {
+		for _, delay := range []time.Duration{0, 50 * ms, 150 * ms, 250 * ms} {
+			withDelay(t, 100*ms, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
+				c := p.connectLikeTCP()
+				p.cfg.DefaultTTL = time.Minute
+				c.want("+OK", "mset", "k", "v", "other", "v")
+				p.link.losing.Store(delay == 0)
+				time.AfterFunc(delay, func() { p.link.losing.Store(true) })
+				began := time.Now()
+				c.do(strings.Fields(command)...)
+				wantWithin(t, began, 4800*ms)
+			})
+		}
+	}
+}
+
+func TestReleaseGoesOnAfterItsError(t *testing.T) {
+	withDelay(t, 0, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+		c := p.connect()
+		c.want("+OK", "set", "k", "v", "ex", "600")
+		p.link.losing.Store(true)
+		c.want("-"+resp.CodeUnavailable, "del", "k")
+		p.link.losing.Store(false)
+		time.Sleep(5 * time.Second)
+		wantHolders(t, s, "k", 0)
+	})
+}
+
 func TestLongPipelineHasNoDeadline(t *testing.T) {
 	withDelay(t, time.Second, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
 		c, n := p.connectLikeTCP(), 15*maxUnanswered
@@ -217,6 +247,7 @@ func TestReleaseInDoubtLimitsExtensions(t *testing.T) {
 		c := p.connect()
 		c.want("+OK", "set", "k", "v", "ex", "600")
 		wantReply(t, "DEL", p.interrupted(func() { p.link.losing.Store(true) }, "del", "k"), "-"+resp.CodeUnavailable)
+		time.Sleep(6 * time.Second) // the proxy goes on trying for a while
 		p.link.losing.Store(false)
 		time.Sleep(10 * time.Second)
 		c.want("-"+errInDoubt.Text, "expire", "k", "900")
@@ -305,17 +336,17 @@ func TestLeaseOfUncertainOrderCannotBeRevoked(t *testing.T) {
 	}
 }
 
-// The client gives up a request after 5 s, which is before the command's deadline.
 func TestCommandsAreRetriedUntilTheirDeadline(t *testing.T) {
 	for command, wantTTL := range map[string]string{"del k": ":-2", "expire k 900": ":900", "expire k 300": ":300"} {
 		for _, unanswered := range []string{"read", "change"} {
 			t.Run(command+"/"+unanswered, func(t *testing.T) {
-				withDelay(t, 0, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
+				withDelay(t, 0, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
 					c := p.connect()
-					c.want("+OK", "set", "k", "v", "ex", "600")
+					startProxy(t, s, Config{}).connect().want("+OK", "set", "k", "v", "ex", "600")
+					time.Sleep(ms)
 					outage := func() {
 						p.link.losing.Store(true)
-						time.AfterFunc(6*time.Second, func() { p.link.losing.Store(false) })
+						time.AfterFunc(2500*ms, func() { p.link.losing.Store(false) })
 					}
 					if unanswered == "read" {
 						outage()

@@ -53,6 +53,14 @@ func (p *promises) addLease(token uint64, r *request) {
 	p.leases.put(token, id)
 }
 
+// hasLease reports whether a command has lately acquired or extended a grant here.
+func (p *promises) hasLease(token uint64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	_, ok := p.leases.lookup(token)
+	return ok
+}
+
 // mayRevoke reports whether r can shorten or release a grant.
 func (p *promises) mayRevoke(token uint64, r *request) bool {
 	p.mu.Lock()

@@ -34,16 +34,19 @@ type Proxy struct {
 	order    *keyOrder
 	reads    atomic.Uint64 // see moment
 	promises promises
+	own      ownGrants
 	memory   memoryBudget
 	refusals throttle.Limiter
 	helpers  chan struct{} // holds a value for each goroutine of spawn
+	readers  chan struct{} // the same for readAhead
 }
 
 // New returns a Proxy that keeps its locks in the cluster of c.
 func New(cfg Config, c *client.Client) *Proxy {
 	return &Proxy{
 		cfg: cfg, cluster: cluster{c}, scripts: newScripts(),
-		order: newKeyOrder(), helpers: make(chan struct{}, maxHelpers),
+		order: newKeyOrder(), helpers: make(chan struct{}, maxHelpers), readers: make(chan struct{}, maxReaders),
+		own:      ownGrants{byKey: map[queueKey]ownGrant{}},
 		refusals: throttle.Limiter{Limit: 1, Window: logInterval},
 	}
 }

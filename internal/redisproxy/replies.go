@@ -141,6 +141,7 @@ func (r *request) renew(s *step) {
 	sentAt := time.Now()
 	if err := r.conn.proxy.cluster.lengthen(ctx, s.name, s.token, s.lease); err == nil {
 		s.sentAt = sentAt
+		r.conn.proxy.own.lengthen(queueKey{r.db, s.key}, s.token, sentAt.Add(s.lease))
 	} else if !s.superseded.Load() {
 		s.renewalErr = err
 	}

@@ -10,8 +10,9 @@ import (
 	"holdfast/internal/redisproxy/resp"
 )
 
-// commandTimeout limits a command: see withDeadline. A release that has been sent may take 5 s more.
-const commandTimeout = 10 * time.Second
+// commandTimeout limits a command: see withDeadline. It outlasts an ordinary failover, and ends before
+// redis-py gives a command up after 5 s and repeats it.
+const commandTimeout = 4500 * time.Millisecond
 
 // request is one command, from its arrival to its reply.
 type request struct {
@@ -129,14 +130,26 @@ func (r *request) run() {
 }
 
 func (r *request) execute(ctx context.Context) error {
-	if err := r.awaitEarlier(ctx, func(earlier *request) bool { return r.mayUseOthers || earlier.mayUseOthers }); err != nil {
+	t := newTransaction(r)
+	if len(r.turn.queues) > 1 {
+		if err := t.readAhead(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.awaitEarlier(ctx, r.runsAfter); err != nil {
 		return err
 	}
 	if err := r.turn.wait(ctx); err != nil {
 		return err
 	}
-	return newTransaction(r).run(ctx)
+	if err := t.runOnOwnGrant(ctx); err != errConflict {
+		return err
+	}
+	return t.run(ctx)
 }
+
+// runsAfter reports whether r must wait for an earlier request of its connection, whatever their keys are.
+func (r *request) runsAfter(earlier *request) bool { return r.mayUseOthers || earlier.mayUseOthers }
 
 func (r *request) isFinished() bool {
 	select {

@@ -80,9 +80,10 @@ func TestNewerGrantIsNotChanged(t *testing.T) {
 		{"nil", []string{"eval", obtainScript, "1", "k", "v", "90000"}},
 	} {
 		inBubble(t, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
-			c := p.connect()
+			c := startProxy(t, s, Config{}).connect()
 			c.want("+OK", "set", "k", "v", "px", "5000")
 			c.want("+OK", "set", "other", "v", "px", "5000")
+			time.Sleep(ms)
 			wantReply(t, test.args[0], p.interrupted(func() {
 				s.Expire("redis/0/k")
 				c.want("+OK", "set", "k", "v", "nx", "px", "60000")

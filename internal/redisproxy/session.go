@@ -138,6 +138,8 @@ func (c *conn) client(subcommand string, args []string) any {
 		return resp.OK
 	case subcommand == "setinfo" && n == 2:
 		return resp.OK
+	case subcommand == "maint_notifications": // current drivers try it on every connection, so it is not worth a log line
+		return resp.Error{Text: unknownSubcommand(subcommand).Text}
 	}
 	return unknownSubcommand(subcommand)
 }

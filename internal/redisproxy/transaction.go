@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"holdfast/internal/redisproxy/resp"
@@ -28,7 +29,11 @@ type transaction struct {
 	*Proxy
 	*request
 
-	known map[string]grant // by Redis key
+	hasReadAgain       bool        // see checkAge
+	unconfirmedRelease atomic.Bool // a release got "not held" after a try that went unanswered
+
+	mu    sync.Mutex       // guards the fields below while steps or reads run concurrently
+	known map[string]grant // by Redis key; it has the keys at which the request has stepped aside
 	ended map[string]bool  // keys whose grant ended before it could be changed
 	taken []*step          // the acquires of the current run
 }
@@ -65,7 +70,7 @@ func (t *transaction) run(ctx context.Context) error {
 			return nil
 		}
 		tookAny := len(t.taken) > 0
-		if t.undo(); err != errConflict {
+		if t.undo(ctx); err != errConflict {
 			return err
 		}
 		if conflicts++; tookAny {
@@ -75,19 +80,30 @@ func (t *transaction) run(ctx context.Context) error {
 	return errKeptChanging
 }
 
-// undo declines the grants of a run that has failed.
-func (t *transaction) undo() {
-	var declines sync.WaitGroup
-	t.decline(&declines, t.taken)
-	declines.Wait()
-	t.taken = nil
+// undo declines the grants of a run that has failed. It waits for that until ctx ends.
+func (t *transaction) undo(ctx context.Context) {
+	taken := t.taken
+	if t.taken = nil; len(taken) == 0 {
+		return
+	}
+	done := make(chan struct{})
+	t.conn.requests.Go(func() {
+		defer close(done)
+		var declines sync.WaitGroup
+		t.decline(&declines, taken)
+		declines.Wait()
+	})
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
 }
 
 // joinQueues waits for the turn on the keys of v that the request did not name.
 func (t *transaction) joinQueues(ctx context.Context, v *view) error {
 	var others []string
 	for key := range v.entries {
-		if t.turn.queue(key) == nil {
+		if _, isKnown := t.known[key]; !isKnown && t.turn.queue(key) == nil {
 			others = append(others, key)
 		}
 	}
@@ -100,35 +116,53 @@ func (t *transaction) joinQueues(ctx context.Context, v *view) error {
 }
 
 // load puts keys into t.known.
-func (t *transaction) load(ctx context.Context, keys map[string]bool) (err error) {
+func (t *transaction) load(ctx context.Context, keys map[string]bool) error {
+	var unobserved []*keyQueue
 	for key := range keys {
-		g, ok := t.turn.observed(key)
-		if !ok || g.partial {
-			if g, err = t.read(ctx, key); err != nil {
-				return err
-			}
+		q := t.turn.queue(key)
+		if g, ok := t.turn.observed(q); ok && !g.partial {
+			t.setKnown(key, g)
+		} else {
+			unobserved = append(unobserved, q)
 		}
-		t.known[key] = t.hideNewer(key, g)
 	}
-	return nil
+	return t.concurrently(len(unobserved), func(i int) error {
+		g, err := t.read(ctx, unobserved[i])
+		if err == nil {
+			t.setKnown(unobserved[i].key, g)
+		}
+		return err
+	})
 }
 
-// read asks the cluster for the grant of a Redis key.
-func (t *transaction) read(ctx context.Context, key string) (grant, error) {
-	name, err := encodeKey(t.cfg.Prefix, t.db, key)
+// read asks the cluster for the grant of a key, in whose queue the request must be running.
+func (t *transaction) read(ctx context.Context, q *keyQueue) (grant, error) {
+	name, err := encodeKey(t.cfg.Prefix, t.db, q.key)
 	if err != nil {
 		return grant{}, err
 	}
-	return t.turn.observe(key, func() (grant, error) { return t.cluster.read(ctx, name) })
+	return t.turn.observe(q, func() (grant, error) { return t.cluster.read(ctx, name) })
 }
 
-// markEnded records that the grant of key ended while the operation ran. The next run sees the key
-// as it was at that moment, free.
-func (t *transaction) markEnded(key string) { t.known[key], t.ended[key] = grant{}, true }
+func (t *transaction) setKnown(key string, g grant) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.known[key] = t.hideNewerLocked(key, g)
+}
 
-// hideNewer keeps the operation from changing a grant that has followed the one that it first read.
-func (t *transaction) hideNewer(key string, g grant) grant {
-	if g.held && t.ended[key] {
+// markEnded records that the grant of a step ended while the operation ran. The next run sees the key
+// as it was at that moment, free.
+func (t *transaction) markEnded(s *step) {
+	s.queue.forget()
+	t.own.markEnded(s.queue.queueKey, s.token)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.known[s.key], t.ended[s.key] = grant{}, true
+}
+
+// hideNewerLocked keeps the operation from changing a grant that has followed the one that it first read.
+func (t *transaction) hideNewerLocked(key string, g grant) grant {
+	if g.held && !g.partial && t.ended[key] {
 		return foreignGrant
 	}
 	return g

@@ -13,6 +13,11 @@ type grant struct {
 	value   string
 	ttl     int64     // milliseconds left when the cluster responded
 	askedAt time.Time // before that response
+
+	// Of a grant that was read, for checkAge.
+	madeBy    time.Time     // it was made no later
+	hasAge    bool          // the node has reported its age; otherwise madeBy is the time of the response
+	roundTrip time.Duration // of the read
 }
 
 // foreignGrant stands for a grant that is not the proxy's to read or change.
@@ -61,6 +66,7 @@ type view struct {
 	db      int64
 	entries map[string]*entry
 	unread  map[string]bool
+	usesTTL bool // the operation has asked for a TTL
 }
 
 func newView(known map[string]grant) *view {

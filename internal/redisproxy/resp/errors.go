@@ -58,7 +58,7 @@ var knownNames = strings.Fields(`
 	hset hsetnx hget hgetall hdel hexists hincrby hlen sadd srem smembers scard
 	lpush rpush lpop rpop blpop brpop lindex lrem llen zadd zrem zcard zcount zrange zrank zscore zremrangebyscore
 	time wait command config cluster sentinel role readonly fcall function eval evalsha eval_ro evalsha_ro flushdb dbsize
-	tracking caching maint_notifications no-evict list
+	tracking caching no-evict list
 	get keepttl ifeq ifne ifdeq ifdne nx xx gt lt
 	cjson cmsgpack struct bit pcall xpcall format find match gsub concat remove sort random
 	log setresp sha1hex replicate_commands`)

@@ -1,0 +1,78 @@
+package redisproxy
+
+import (
+	"testing"
+	"time"
+
+	"holdfast/client/holdfasttest"
+)
+
+// The command arrives in time, but its proxy is cut off until the next holder has the key.
+func TestLateCommandSparesTheNextHolder(t *testing.T) {
+	for _, command := range []string{"del k", "del k other", "delifeq k v", "pexpire k 1", "expire k 900", "set k v xx px 100"} {
+		for _, takenHere := range []bool{false, true} {
+			for _, leaseLeft := range []time.Duration{5 * ms, 500 * ms} {
+				withDelay(t, 2*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+					late, next := p.connectLikeTCP(), startProxy(t, s, Config{}).connect()
+					began := time.Now()
+					map[bool]*redisConn{false: next, true: late}[takenHere].want("+OK", "set", "k", "v", "nx", "ex", "3")
+					time.Sleep(3*time.Second - leaseLeft - time.Since(began))
+					p.link.losing.Store(true)
+					late.pipeline(command)
+					time.Sleep(leaseLeft + ms)
+					next.want("+OK", "set", "k", "v", "nx", "ex", "600")
+					p.link.losing.Store(false)
+					if takenHere && (command == "del k" || command == "delifeq k v") {
+						late.wantReplies(":1") // the lost request for the old grant may have succeeded
+					} else {
+						late.wantReplies("-" + errOvertaken.Text)
+					}
+					next.want(":599", "eval", `return math.min(redis.call("ttl", KEYS[1]), 599)`, "1", "k")
+				})
+			}
+		}
+	}
+}
+
+func TestGrantOfAnotherProxyCanBeReleased(t *testing.T) {
+	t.Run("at once, from further away", func(t *testing.T) {
+		withDelay(t, 50*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+			startProxy(t, s, Config{}).connect().want("+OK", "set", "k", "v", "ex", "600")
+			p.connect().want(":1", "del", "k")
+		})
+	})
+	t.Run("in a failover", func(t *testing.T) {
+		inBubble(t, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+			startProxy(t, s, Config{}).connect().want("+OK", "set", "k", "v", "ex", "600")
+			time.Sleep(100 * ms)
+			c := p.connect()
+			failOver(s, 1500*ms, func() { c.send("del", "k") })
+			c.wantReplies(":1")
+		})
+	})
+}
+
+func TestGrantOfUncertainAge(t *testing.T) {
+	arrived := time.Now()
+	for name, test := range map[string]struct {
+		lateBy, roundTrip time.Duration // a round trip of 0 stands for a node that reports no age
+		ownLeaseLeft      time.Duration
+		want              error
+	}{
+		"within the round trip":        {10 * ms, 10 * ms, 0, nil},
+		"after it":                     {11 * ms, 10 * ms, 0, errOvertaken},
+		"within a slow round trip":     {maxAgeError + 1, time.Second, 0, errOvertaken},
+		"after the own grant's lease":  {5 * ms, 10 * ms, 5 * ms, errOvertaken},
+		"within the own grant's lease": {5 * ms, 10 * ms, time.Minute, nil},
+		"no age, answered at once":     {maxAgeError, 0, 0, nil},
+		"no age, answered late":        {maxAgeError + 1, 0, 0, errOvertaken},
+	} {
+		tx := newTransaction(&request{conn: &conn{proxy: New(Config{}, nil)}, arrived: moment{at: arrived}})
+		tx.hasReadAgain = test.roundTrip > 0
+		tx.own.put(queueKey{}, ownGrant{until: arrived.Add(test.ownLeaseLeft)})
+		g := grant{token: 8, madeBy: arrived.Add(test.lateBy), hasAge: test.roundTrip > 0, roundTrip: test.roundTrip}
+		if err := tx.checkAge(&step{entry: &entry{before: g}, queue: new(keyQueue)}); err != test.want {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package redisproxy
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"holdfast/internal/redisproxy/resp"
+)
+
+// maxOwnGrants limits the memory of ownGrants to about 15 MB.
+const maxOwnGrants = 10_000
+
+// ownGrants remembers the grants that this proxy has acquired or extended, so that their next change
+// needs no read. An entry may be out of date, because other proxies can change the grant.
+type ownGrants struct {
+	mu    sync.Mutex
+	byKey map[queueKey]ownGrant
+}
+
+type ownGrant struct {
+	token uint64 // 0 if there is none, or it has ended
+	value string
+	until time.Time // its lease lasts at least that long, unless it is shortened elsewhere
+}
+
+func (o *ownGrants) lookup(key queueKey) ownGrant {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.byKey[key]
+}
+
+// put adds a grant. If there is no room, it drops a random one.
+func (o *ownGrants) put(key queueKey, g ownGrant) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if delete(o.byKey, key); len(o.byKey) == maxOwnGrants {
+		for other := range o.byKey {
+			delete(o.byKey, other)
+			break
+		}
+	}
+	o.byKey[key] = g
+}
+
+// lengthen records that the grant lasts at least until then. It reports whether the grant is remembered.
+func (o *ownGrants) lengthen(key queueKey, token uint64, until time.Time) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	g := o.byKey[key]
+	if g.token == token {
+		g.until = later(g.until, until)
+		o.byKey[key] = g
+	}
+	return g.token == token
+}
+
+// markEnded records that a grant has ended by itself. checkAge still needs the end of its lease.
+func (o *ownGrants) markEnded(key queueKey, token uint64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if g := o.byKey[key]; g.token == token {
+		o.byKey[key] = ownGrant{until: g.until}
+	}
+}
+
+func (o *ownGrants) remove(key queueKey) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	delete(o.byKey, key)
+}
+
+// runOnOwnGrant extends or releases a remembered grant in one request, whose success shows that the
+// grant was current. It returns errConflict, and has then changed no current grant, if the operation
+// does anything else or the grant has ended.
+//
+// It serves only operations on one key, because a change could not be undone if another key turned out
+// to be out of date. Nor can the request confirm a TTL that the operation has read.
+func (t *transaction) runOnOwnGrant(ctx context.Context) error {
+	if len(t.turn.queues) != 1 || len(t.known) > 0 {
+		return errConflict
+	}
+	q, now := t.turn.queues[0], time.Now()
+	own := t.own.lookup(q.queueKey)
+	ttl := own.until.Sub(now).Milliseconds()
+	if own.token == 0 || ttl <= 0 {
+		return errConflict
+	}
+	v := t.newView(map[string]grant{q.key: {held: true, token: own.token, value: own.value, ttl: ttl, askedAt: now}})
+	if t.reply = t.op(v); t.hasFailed() || len(v.entries) != 1 || v.usesTTL || !v.changesAGrant() {
+		return errConflict
+	}
+	err := t.commit(ctx, v)
+	clear(t.known) // the grant may have ended long before the request arrived
+	clear(t.ended)
+	if _, isOwnRefusal := err.(resp.Error); isOwnRefusal && ctx.Err() == nil { // nothing was sent
+		return errConflict
+	}
+	if err == nil && t.unconfirmedRelease.Load() { // the command may have been meant for a grant that had replaced it
+		if g, err := t.read(ctx, q); err == nil && g.token != 0 && !g.madeBy.After(t.arrived.at) {
+			return errConflict
+		}
+	}
+	return err
+}

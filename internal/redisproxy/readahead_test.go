@@ -1,0 +1,90 @@
+package redisproxy
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/client/holdfasttest"
+)
+
+// takeAllScript, extendAllScript and releaseAllScript are like those of node-redlock.
+const (
+	takeAllScript = `for _, k in ipairs(KEYS) do if redis.call("exists", k) == 1 then return 0 end end
+		for _, k in ipairs(KEYS) do redis.call("set", k, ARGV[1], "px", 600000) end return 1`
+	extendAllScript = `for _, k in ipairs(KEYS) do if redis.call("get", k) ~= ARGV[1] then return 0 end end
+		for _, k in ipairs(KEYS) do redis.call("set", k, ARGV[1], "px", 900000) end return 1`
+	releaseAllScript = `for _, k in ipairs(KEYS) do if redis.call("get", k) == ARGV[1] then redis.call("del", k) end end return 1`
+)
+
+func eval(script, value string, keys ...string) []string {
+	return slices.Concat([]string{"eval", script, fmt.Sprint(len(keys))}, keys, []string{value})
+}
+
+func TestMultiKeyPollersDoNotStarveTheHolder(t *testing.T) {
+	const roundTrip, callers = 10 * ms, 150
+	ownKeys := func(i, n int) []string { return numbered(n, fmt.Sprint("item/", i, "/%d")) }
+	for name, test := range map[string]struct {
+		poll       func(i int) []string
+		sharedConn bool
+	}{
+		"held key first":     {poll: func(i int) []string { return eval(takeAllScript, "w", append([]string{"held0"}, ownKeys(i, 9)...)...) }},
+		"held key last":      {poll: func(i int) []string { return eval(takeAllScript, "w", append(ownKeys(i, 63), "held0")...) }},
+		"failed releases":    {poll: func(i int) []string { return eval(releaseAllScript, "w", append(ownKeys(i, 9), "held0")...) }},
+		"a busy key":         {poll: func(int) []string { return eval(takeAllScript, "w", "busy", "held0") }},
+		"the holder's value": {poll: func(i int) []string { return eval(takeAllScript, "v", append(ownKeys(i, 3), "held0")...) }},
+		"overlapping keys on the holder's connection": {
+			func(i int) []string {
+				return eval(takeAllScript, "w", fmt.Sprint("item/", i), fmt.Sprint("item/", i+1), "held0")
+			}, true,
+		},
+	} {
+		for _, script := range []string{extendAllScript, releaseAllScript} {
+			t.Run(name, func(t *testing.T) {
+				withDelay(t, roundTrip, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
+					holder, held := p.connectLikeTCP(), numbered(maxKeys, "held%d")
+					holder.want(":1", eval(takeAllScript, "v", held...)...)
+					p.connectLikeTCP().pipeline(slices.Repeat([]string{"set busy v ex 60", "del busy"}, 100)...)
+					var pollers []*redisConn
+					for i := range callers {
+						c := holder
+						if !test.sharedConn {
+							c = p.connectLikeTCP()
+						}
+						pollers = append(pollers, c)
+						c.send(test.poll(i)...)
+					}
+					synctest.Wait()
+					began := time.Now()
+					holder.send(eval(script, "v", held...)...)
+					if test.sharedConn {
+						holder.wantReplies(repeated(callers, ":0")...)
+						pollers = nil
+					}
+					holder.wantReplies(":1")
+					wantWithin(t, began, 6*roundTrip)
+					for _, c := range pollers { // they arrived before the release, and see the key held
+						c.wantReplies(map[bool]string{false: ":0", true: ":1"}[name == "failed releases"])
+					}
+				})
+			})
+		}
+	}
+}
+
+// The script changes a key only because of another, which its trial run cannot foresee.
+func TestScriptThatSteppedAsideChangesNothing(t *testing.T) {
+	const script = `if redis.call("exists", KEYS[1]) == 1 and redis.call("exists", KEYS[2]) == 1 then return redis.call("del", KEYS[1]) end`
+	withDelay(t, 10*ms, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
+		c := p.connectLikeTCP()
+		c.want("+OK", "set", "k", "v", "ex", "60")
+		c.pipeline("set busy v ex 60", "del busy", "set busy v ex 60")
+		c.send("eval", script, "2", "k", "busy")
+		c.pipeline("expire k 90")
+		c.wantReplies("+OK", ":1", "+OK", "-"+errOvertaken.Text, ":1")
+		c.want(":90", "ttl", "k")
+		c.want(":1", "eval", script, "2", "k", "busy")
+	})
+}
