@@ -71,6 +71,9 @@ var options = []option{
 
 	{"backlog", sometimes},         // a node hears its peers ever later, and then they no longer hear it
 	{"uneven-timeouts", sometimes}, // the nodes differ in HEARTBEAT and SUSPICION
+
+	{"redis-pollers", often}, // many callers want a held key together with keys of their own
+	{"plain-del", often},     // Redis programs release without comparing the value, if no answer can be lost
 }
 
 // conflicts lists the values that cannot occur together with a value. A bare name means "name=on".
@@ -82,14 +85,14 @@ var conflicts = map[string]string{
 	"DATA_DIR=":               "JOURNAL=interval JOURNAL=always slow-disk",
 	"OWNER_ONLY=true":         "auth=off auth=token",
 	"NATIVE_STANDBY=redirect": "via-standby",
-	"MAX_CLUSTER_VERSION=0":   "values resizing via-redis shared-connections reused-values",
-	"via-redis=off":           "shared-connections reused-values",
+	"MAX_CLUSTER_VERSION=0":   "values resizing via-redis shared-connections reused-values redis-pollers plain-del",
+	"via-redis=off":           "shared-connections reused-values redis-pollers plain-del",
 	"crash=off":               "lost-writes",
 	"semaphores=off":          "resizing",
-	"small-limits":            "crowd",
+	"small-limits":            "crowd redis-pollers",
 	// The features are removed from native frames only, and a program may not use what is missing.
 	"old-nodes": "mode=async mode=ack REATTACH_GRACE=1s REATTACH_GRACE=2s via-tunnel " +
-		"bound-percent=30 bound-percent=100 values resizing followers third-party crowd via-redis shared-connections reused-values",
+		"bound-percent=30 bound-percent=100 values resizing followers third-party crowd via-redis shared-connections reused-values redis-pollers plain-del",
 }
 
 // conflicting has both orders of each pair in conflicts.

@@ -21,25 +21,26 @@ type promise struct {
 const shareTolerance = 10
 
 var (
-	oneHolder        = promise{"a hold overlaps no other", 91}
-	fullLease        = promise{"a lease is not cut short", 88}
-	lockKept         = promise{"a lock outlives a node's fault", 92}
-	staysReleased    = promise{"a released lock stays released", 96}
-	releaseRepaired  = promise{"the same, released just before a fault", 91}
-	cancelIsClean    = promise{"a cancel leaves nothing behind", 90}
-	cancelInFailover = promise{"the same, during a node's fault", 83}
-	boundLockEnds    = promise{"a bound lock ends with its holder", 100}
-	fifo             = promise{"waiters are served in order", 69}
-	servedPromptly   = promise{"a free key is granted promptly", 62}
-	servedAgain      = promise{"a client is served after the faults", 90}
-	followsInOrder   = promise{"a follower sees the holders in order", 86}
-	followsLatest    = promise{"a follower reaches the latest holder", 99}
-	redisRepliesTrue = promise{"a Redis reply is true", 93}
-	redisCleansUp    = promise{"a Redis client that leaves holds nothing", 53}
+	oneHolder         = promise{"a hold overlaps no other", 91}
+	fullLease         = promise{"a lease is not cut short", 88}
+	lockKept          = promise{"a lock outlives a node's fault", 92}
+	staysReleased     = promise{"a released lock stays released", 96}
+	releaseRepaired   = promise{"the same, released just before a fault", 91}
+	cancelIsClean     = promise{"a cancel leaves nothing behind", 90}
+	cancelInFailover  = promise{"the same, during a node's fault", 83}
+	boundLockEnds     = promise{"a bound lock ends with its holder", 100}
+	fifo              = promise{"waiters are served in order", 69}
+	servedPromptly    = promise{"a free key is granted promptly", 62}
+	servedAgain       = promise{"a client is served after the faults", 90}
+	followsInOrder    = promise{"a follower sees the holders in order", 86}
+	followsLatest     = promise{"a follower reaches the latest holder", 99}
+	redisRepliesTrue  = promise{"a Redis reply is true", 93}
+	redisCleansUp     = promise{"a Redis client that leaves holds nothing", 53}
+	redisHolderServed = promise{"Redis pollers do not delay the holder", 0}
 
 	promises = []promise{
 		oneHolder, fullLease, lockKept, staysReleased, releaseRepaired, cancelIsClean, cancelInFailover,
-		boundLockEnds, fifo, servedPromptly, servedAgain, followsInOrder, followsLatest, redisRepliesTrue, redisCleansUp,
+		boundLockEnds, fifo, servedPromptly, servedAgain, followsInOrder, followsLatest, redisRepliesTrue, redisCleansUp, redisHolderServed,
 	}
 )
 

@@ -50,6 +50,9 @@ func (w *world) startRedis(d *lockedRand) {
 		w.spawn(d, func(d *lockedRand) { w.probeProxy(addr, firstProxyHost+i, route, d) })
 		w.spawn(d, func(d *lockedRand) { w.probeRedisOrder(addr, d) })
 		w.spawn(d, func(d *lockedRand) { w.probeRedisLeases(addr, d) })
+		if w.on("redis-pollers") {
+			w.spawn(d, func(d *lockedRand) { w.probeRedisPollers(addr, firstProxyHost+i, route, d) })
+		}
 	}
 	var clients []*redisClient
 	for id := range numProxies * programsEach {
@@ -125,6 +128,11 @@ func (p redisProgram) runJob(n int) {
 	}
 	for j.acquire(); !j.from.IsZero() && j.work(500*ms) && d.chance(60); {
 		j.extend()
+	}
+	if p.on("plain-del") && p.isLossless() && !j.from.IsZero() && time.Until(j.until) > plainDelMargin && d.chance(70) {
+		sleep(j.ctx, min(pick(d, 0, 4*sec), time.Until(j.until)-plainDelMargin-d.durationUpTo(sec)))
+		j.releaseUnconditionally()
+		return
 	}
 	j.work(pick(d, 0, 100*ms, sec, 6*sec))
 	j.release()
@@ -218,6 +226,19 @@ func (j *redisJob) release() {
 		const expiryDelay = 2 * sec // after a promotion
 		j.releases[key] = redisRelease{s, max(j.releases[key].expiresAt, s.to+max(j.ttl, j.longest)+failoverTime+expiryDelay)}
 	}
+}
+
+// plainDelMargin is the least that is left of a lease when a program sends a plain DEL. It covers the way
+// to the proxy, and the doubt about the age of a grant that the manual states.
+const plainDelMargin = 280 * ms
+
+func (j *redisJob) releaseUnconditionally() {
+	j.recordHold()
+	args := []any{"DEL"}
+	for _, key := range j.keys {
+		args = append(args, key)
+	}
+	j.do(args...)
 }
 
 // limitLease allows for a command that may shorten the lease as soon as it is sent.

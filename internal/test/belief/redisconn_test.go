@@ -13,10 +13,9 @@ import (
 const redisOK, redisNil, redisZero, redisOne = "+OK", "$-1", ":0", ":1"
 
 const (
-	// redisReplyLimit is how long a reply may take. A command fails 10 s after it arrived or an earlier
-	// one of its connection was served, a release is retried for 5 s more, and a reply also waits for
-	// the earlier ones.
-	redisReplyLimit = 20 * sec
+	// redisReplyLimit is how long a reply may take after its command was sent, or an earlier one of its
+	// connection was served. It is the timeout of redis-py.
+	redisReplyLimit = 5 * sec
 	// redisDialDelay exceeds the network's delay, so a proxy has read what was sent on a connection
 	// before the next one is made.
 	redisDialDelay = 4 * ms

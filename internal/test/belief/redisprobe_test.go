@@ -10,7 +10,7 @@ import (
 )
 
 // redisCommandTimeout is how long after its arrival a command fails.
-const redisCommandTimeout = 10 * sec
+const redisCommandTimeout = 4500 * ms
 
 // keyTraffic is what a proxy and the cluster have exchanged about a key of a probe. It is guarded
 // by world.mu. All methods accept nil, for any other key.
