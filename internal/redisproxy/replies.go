@@ -48,7 +48,15 @@ func (c *conn) deliver(batch []*request) {
 	if (c.inputEnded.Load() || c.in.hasBacklog.Load()) && slices.ContainsFunc(batch, (*request).hasAcquired) && c.probe(batch[0]) {
 		batch = batch[1:]
 	}
-	c.renew(batch)
+	if i := slices.IndexFunc(batch, (*request).needsRenewal); i >= 0 {
+		c.writeBatch(batch[:i]) // their deadlines are earlier than the renewal's
+		batch = batch[i:]
+		c.renew(batch)
+	}
+	c.writeBatch(batch)
+}
+
+func (c *conn) writeBatch(batch []*request) {
 	var out []byte
 	starts := make([]int, len(batch))
 	for i, r := range batch {
@@ -80,7 +88,7 @@ func (c *conn) probe(r *request) bool {
 	switch {
 	case !r.hasAcquired():
 		c.renew([]*request{r})
-	case !slices.ContainsFunc(r.leases, (*step).needsRenewal):
+	case !r.needsRenewal():
 	case silence < maxProbeWait: // few clients give up so soon
 		return false
 	default: // a renewed grant could not be declined, and a reply that has begun cannot become an error
@@ -120,13 +128,16 @@ func (c *conn) write(b []byte) int {
 }
 
 // renew restarts each lease of which a tenth may have passed, as in a failover or behind a slow
-// command. Redis replies at once, so many clients count a TTL from the reply.
+// command. Redis replies at once, so many clients count a TTL from the reply. The replies wait for
+// all renewals, so the first one's deadline applies.
 func (c *conn) renew(batch []*request) {
+	ctx, stop := batch[0].withDeadline()
+	defer stop()
 	var renewals sync.WaitGroup
 	for _, r := range batch {
 		for _, s := range r.leases {
 			if s.needsRenewal() && !c.broken.Load() {
-				c.proxy.spawn(&renewals, func() { r.renew(s) })
+				c.proxy.spawn(&renewals, func() { r.renew(ctx, s) })
 			}
 		}
 	}
@@ -135,9 +146,9 @@ func (c *conn) renew(batch []*request) {
 
 func (s *step) needsRenewal() bool { return time.Since(s.sentAt) > s.lease/10 && !s.superseded.Load() }
 
-func (r *request) renew(s *step) {
-	ctx, stop := r.withDeadline()
-	defer stop()
+func (r *request) needsRenewal() bool { return slices.ContainsFunc(r.leases, (*step).needsRenewal) }
+
+func (r *request) renew(ctx context.Context, s *step) {
 	sentAt := time.Now()
 	if err := r.conn.proxy.cluster.lengthen(ctx, s.name, s.token, s.lease); err == nil {
 		s.sentAt = sentAt

@@ -83,6 +83,23 @@ func TestLeaseBehindASlowCommand(t *testing.T) {
 	})
 }
 
+// A later command has a later deadline, which its renewal must not impose on the replies before it.
+func TestRenewalDoesNotDelayEarlierReplies(t *testing.T) {
+	withDelay(t, 10*ms, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
+		c, began := p.connectLikeTCP(), time.Now()
+		p.connectLikeTCP().pipeline(slices.Repeat([]string{"set busy v ex 60", "del busy"}, 200)...)
+		synctest.Wait()
+		c.pipeline("exists busy")
+		time.Sleep(3 * time.Second)
+		c.pipeline("set k v nx ex 5")
+		time.Sleep(100 * ms)
+		p.link.losing.Store(true)
+		c.wantReplies("-" + resp.CodeUnavailable)
+		wantWithin(t, began, 4800*ms)
+		c.wantReplies("-" + resp.CodeUnavailable)
+	})
+}
+
 func TestShorterLeaseThatHasEndedIsNotReported(t *testing.T) {
 	withDelay(t, 300*ms, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
 		c := p.connect()
