@@ -59,7 +59,7 @@ func (t *transaction) commit(ctx context.Context, v *view) error {
 	}
 	steps = slices.DeleteFunc(steps, func(s *step) bool {
 		s.queue = t.turn.queue(s.key)
-		return s.queue == nil && s.action == verify
+		return s.queue == nil && (s.action == verify || s.action == confirm && slices.Contains(t.confirmedAhead, s.key))
 	})
 	if len(steps) == 0 {
 		return nil
@@ -139,7 +139,7 @@ func (t *transaction) plan(v *view) ([]*step, error) {
 				return nil, err
 			}
 			grantsTime = grantsTime || e.held
-		} else if s.token != 0 && e.ttl >= minConfirmedTTL && t.revealsValue(t.reply, e.value) {
+		} else if t.needsConfirmation(t.reply, e.before) {
 			s.action, s.lease = confirm, confirmLease
 		}
 		steps = append(steps, s)
@@ -151,9 +151,9 @@ func (t *transaction) plan(v *view) ([]*step, error) {
 	return steps, nil
 }
 
-// revealsValue reports whether the client may learn from reply that a key has that value.
-func (r *request) revealsValue(reply any, value string) bool {
-	return slices.Contains(r.args, value) || contains(reply, value)
+// needsConfirmation reports whether the client may conclude from reply that g is its own.
+func (r *request) needsConfirmation(reply any, g grant) bool {
+	return g.token != 0 && g.ttl >= minConfirmedTTL && (slices.Contains(r.args, g.value) || contains(reply, g.value))
 }
 
 // contains reports whether value is reply or one of its elements.

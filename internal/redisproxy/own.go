@@ -70,6 +70,18 @@ func (o *ownGrants) remove(key queueKey) {
 	delete(o.byKey, key)
 }
 
+// ownGrantsOfKeys returns the remembered grants of the request's keys whose leases are running.
+func (t *transaction) ownGrantsOfKeys() map[string]grant {
+	grants, now := map[string]grant{}, time.Now()
+	for _, key := range t.keys {
+		own := t.own.lookup(queueKey{t.db, key})
+		if ttl := own.until.Sub(now).Milliseconds(); own.token != 0 && ttl > 0 {
+			grants[key] = grant{held: true, token: own.token, value: own.value, ttl: ttl, askedAt: now}
+		}
+	}
+	return grants
+}
+
 // runOnOwnGrant extends or releases a remembered grant in one request, whose success shows that the
 // grant was current. It returns errConflict, and has then changed no current grant, if the operation
 // does anything else or the grant has ended.
@@ -80,13 +92,11 @@ func (t *transaction) runOnOwnGrant(ctx context.Context) error {
 	if len(t.turn.queues) != 1 || len(t.known) > 0 {
 		return errConflict
 	}
-	q, now := t.turn.queues[0], time.Now()
-	own := t.own.lookup(q.queueKey)
-	ttl := own.until.Sub(now).Milliseconds()
-	if own.token == 0 || ttl <= 0 {
+	own := t.ownGrantsOfKeys()
+	if len(own) == 0 {
 		return errConflict
 	}
-	v := t.newView(map[string]grant{q.key: {held: true, token: own.token, value: own.value, ttl: ttl, askedAt: now}})
+	v := t.newView(own)
 	if t.reply = t.op(v); t.hasFailed() || len(v.entries) != 1 || v.usesTTL || !v.changesAGrant() {
 		return errConflict
 	}
@@ -96,10 +106,12 @@ func (t *transaction) runOnOwnGrant(ctx context.Context) error {
 	if _, isOwnRefusal := err.(resp.Error); isOwnRefusal && ctx.Err() == nil { // nothing was sent
 		return errConflict
 	}
-	if err == nil && t.unconfirmedRelease.Load() { // the command may have been meant for a grant that had replaced it
-		if g, err := t.read(ctx, q); err == nil && g.token != 0 && !g.madeBy.After(t.arrived.at) {
-			return errConflict
-		}
+	if err != nil || !t.unconfirmedRelease.Load() {
+		return err
+	}
+	g, err := t.read(ctx, t.turn.queues[0]) // the command may be meant for a grant that had replaced this one
+	if err == nil && g.token != 0 && !g.madeBy.After(t.arrived.at) {
+		return errConflict
 	}
 	return err
 }

@@ -9,7 +9,7 @@ import (
 // callers that want one held key and others of their own would take turns at the held key, and its holder
 // would wait for all of them. So such a command reads each key as soon as it is first in that key's queue.
 //
-// It may still wait long for another key. If it has found a key held, and a trial run only looks at that
+// It may still wait long for another key. If it has found a key held, and trial runs do not change that
 // key, it steps aside: it leaves that queue and keeps what it has read. That is the key's state at the
 // command's position, so its reply is the same. In the rare case that it does change the key in the end,
 // it fails: see checkOrder.
@@ -42,7 +42,7 @@ func (t *transaction) readAhead(ctx context.Context) error {
 		if len(waiting)+len(unread)+reading == 0 {
 			return nil
 		}
-		held = t.stepAside(held)
+		held = t.stepAside(ctx, held)
 		var roomIfNeeded chan struct{}
 		if len(unread) > 0 {
 			roomIfNeeded = room
@@ -65,16 +65,20 @@ func (t *transaction) readAhead(ctx context.Context) error {
 			for range reading {
 				<-results
 			}
+			if reading > 0 {
+				return context.Cause(ctx)
+			}
 			return errWaitedTooLong
 		}
 	}
 }
 
 // roomForReads returns the limit on goroutines that the request's reads count toward. Pollers can fill
-// theirs without delaying a holder, which names the value of its grant.
+// theirs without delaying a holder.
 func (t *transaction) roomForReads() chan struct{} {
-	for _, q := range t.turn.queues {
-		if own := t.own.lookup(q.queueKey); own.token != 0 && slices.Contains(t.args, own.value) {
+	if own := t.ownGrantsOfKeys(); len(own) > 0 {
+		v := t.newView(own)
+		if t.op(v); v.changesAGrant() {
 			return t.helpers
 		}
 	}
@@ -83,13 +87,13 @@ func (t *transaction) roomForReads() chan struct{} {
 
 // stepAside leaves those of the held keys that others wait for, if it can. It returns the queues that
 // nobody waits in yet.
-func (t *transaction) stepAside(held []*keyQueue) (rest []*keyQueue) {
+func (t *transaction) stepAside(ctx context.Context, held []*keyQueue) (rest []*keyQueue) {
 	if len(held) == 0 || t.findEarlier(func(e *request) bool { return t.runsAfter(e) && !e.isFinished() }) != nil {
 		return held
 	}
 	awaited, rest := t.turn.startEach(held, true)
 	for _, q := range awaited {
-		if g, ok := t.turn.observed(q); ok && g.held && !g.partial && t.onlyLooksAt(q.key, g) {
+		if g, ok := t.turn.observed(q); ok && g.held && !g.partial && t.isDoneWith(ctx, q, g) {
 			t.known[q.key] = g
 			t.turn.leaveQueue(q)
 		} else {
@@ -99,10 +103,30 @@ func (t *transaction) stepAside(held []*keyQueue) (rest []*keyQueue) {
 	return rest
 }
 
-// onlyLooksAt reports whether the operation, with its other keys free, reads key and needs no step for it.
-func (t *transaction) onlyLooksAt(key string, g grant) bool {
-	v := t.newView(map[string]grant{key: g})
-	reply := t.op(v)
-	e := v.entries[key]
-	return e != nil && !e.changed && !t.revealsValue(reply, g.value)
+// isDoneWith reports whether the operation is likely to leave the grant in q alone. It tries that with the
+// other keys free, with them held by the same holder, and with them as the proxy remembers them. If the
+// reply may reveal the value, it first confirms the grant.
+func (t *transaction) isDoneWith(ctx context.Context, q *keyQueue, g grant) bool {
+	sameHolder, remembered, reveals := map[string]grant{}, t.ownGrantsOfKeys(), false
+	for _, key := range t.keys {
+		sameHolder[key] = g
+	}
+	for _, known := range []map[string]grant{{}, sameHolder, remembered} {
+		known[q.key] = g
+		v := t.newView(known)
+		reply := t.op(v)
+		if e := v.entries[q.key]; e != nil && e.changed {
+			return false
+		}
+		reveals = reveals || t.needsConfirmation(reply, g)
+	}
+	if reveals {
+		name, _ := encodeKey(t.cfg.Prefix, t.db, q.key) // it has been read
+		if t.confirm(ctx, &step{queue: q, name: name, token: g.token, lease: confirmLease}) != nil {
+			q.forget()
+			return false
+		}
+		t.confirmedAhead = append(t.confirmedAhead, q.key)
+	}
+	return true
 }

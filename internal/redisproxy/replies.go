@@ -34,9 +34,7 @@ func (c *conn) writeReplies() {
 		c.deliver(batch)
 		c.mu.Lock()
 		for _, r := range batch {
-			if c.proxy.memory.release(r.reserved); len(r.keys) > 0 && !r.hasFailed() {
-				c.servedAt = time.Now()
-			}
+			c.proxy.memory.release(r.reserved)
 		}
 		c.writing, c.unanswered = false, slices.Delete(c.unanswered, 0, n)
 		signal(c.room)
@@ -72,8 +70,13 @@ func (r *request) hasAcquired() bool {
 	return slices.ContainsFunc(r.leases, func(s *step) bool { return s.action == acquire })
 }
 
-// settle logs a refusal, and declines r's grants unless its reply was written and reports them.
+// settle follows the write of r's reply. It declines r's grants unless that was written and reports them.
 func (r *request) settle(written bool) {
+	if len(r.keys) > 0 && !r.hasFailed() {
+		r.conn.mu.Lock()
+		r.conn.servedAt = time.Now()
+		r.conn.mu.Unlock()
+	}
 	r.conn.proxy.logRefusal(r.reply)
 	if r.hasFailed() || !written {
 		r.conn.proxy.decline(&r.conn.requests, r.leases)

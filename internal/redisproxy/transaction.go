@@ -29,6 +29,7 @@ type transaction struct {
 	*Proxy
 	*request
 
+	confirmedAhead     []string    // keys whose grant was confirmed before the request stepped aside
 	hasReadAgain       bool        // see checkAge
 	unconfirmedRelease atomic.Bool // a release got "not held" after a try that went unanswered
 
