@@ -16,6 +16,8 @@ needed=( # command:package
     tinyproxy:tinyproxy-bin # the CLI is tested through it
     redis-server:redis-server # make compare, and the Redis proxy is compared with it
     php:php-cli # Laravel is tested with the Redis proxy
+    javac:default-jdk-headless # and so are Java libraries
+    mvn:maven # fetches them
     psql:postgresql-client # the SQL of the fencing guide
     curl:curl # an example
     python3:python3 # the Python client
@@ -58,11 +60,11 @@ modules=(
     pip setuptools wheel # the Python package
     gevent eventlet uvloop uvicorn celery # the Python client is tested with them
     redis # Celery's broker, and make compare
-    django_redis # tested with the Redis proxy
 )
 for module in "${modules[@]}"; do
     /usr/bin/python3 -c "import $module" 2>/dev/null || missing+=("python3-${module//_/-}")
 done
+/usr/bin/python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv) # for the libraries that are tested with the Redis proxy
 for pair in Illuminate/Cache:php-illuminate-cache Illuminate/Redis:php-illuminate-redis Predis:php-predis; do
     [[ -d /usr/share/php/${pair%%:*} ]] || missing+=("${pair#*:}")
 done

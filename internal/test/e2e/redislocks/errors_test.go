@@ -88,7 +88,7 @@ func wantCode(t *testing.T, what string, err error, code string) {
 }
 
 // Each library raises the proxy's error codes, does not take them for a held key, and does not repeat
-// the command.
+// the command. The exception is node-redlock, which repeats it and reports the codes only as events.
 func TestErrorCodes(t *testing.T) {
 	t.Parallel()
 	harness.Slow(t)
@@ -104,12 +104,8 @@ func TestErrorCodes(t *testing.T) {
 				}
 			})
 		}
-		for library := range programs {
-			want := map[string]int{"acquire": 1, "extend": 1, "release": 1}
-			if strings.HasPrefix(library, "laravel") { // cannot extend, but can force a release
-				want = map[string]int{"acquire": 1, "release": 1, "force": 1}
-			}
-			run(library, want, func(t *testing.T, addr string) { runProgram(t, library, addr, "errors", code) })
+		for library, p := range programs {
+			run(library, p.failing, func(t *testing.T, addr string) { runProgram(t, library, addr, "errors", code) })
 		}
 
 		// Both Go libraries follow a failed acquire with a release.
@@ -141,8 +137,10 @@ func TestMulti(t *testing.T) {
 			check(t, startProxy(t, holdfasttest.New(t)))
 		})
 	}
-	for library := range programs {
-		run(library, func(t *testing.T, addr string) { runProgram(t, library, addr, "multi") })
+	for library, p := range programs {
+		if p.multi {
+			run(library, func(t *testing.T, addr string) { runProgram(t, library, addr, "multi") })
+		}
 	}
 	run("go-redis", func(t *testing.T, addr string) {
 		ctx, c := t.Context(), connect(t, addr)

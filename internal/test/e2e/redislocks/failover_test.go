@@ -32,7 +32,8 @@ type pool struct {
 }
 
 func startPool(t *testing.T, addr string) *pool {
-	cmd := exec.Command(python, "testdata/pool.py", redisURL(addr))
+	command := inPython("pool.py", redisURL(addr))(t)
+	cmd := exec.Command(command[0], command[1:]...)
 	stdout, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -91,7 +92,7 @@ func countOverlaps(t *testing.T, pools ...*pool) (n int) {
 // connected to it. Another node takes over, and a second pool starts there.
 func TestFailover(t *testing.T) {
 	t.Parallel()
-	harness.Need(t, python)
+	pythonLibraries(t)
 	t.Run("redis", func(t *testing.T) {
 		primary, replicaAddr := startRedis(t), startRedis(t)
 		link, cut := startRelay(t, primary)

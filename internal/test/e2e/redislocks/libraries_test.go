@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -22,27 +23,82 @@ import (
 	"holdfast/internal/test/harness"
 )
 
-// python is Debian's, which has the packages of tools/setup.sh.
-const python = "/usr/bin/python3"
+// program runs checks with a library that is not written in Go.
+type program struct {
+	// command's further arguments are the server's URL and the name of a check.
+	command func(*testing.T) []string
+	// failing is the number of commands that the check "errors" sends for each operation.
+	failing map[string]int
+	// multi is whether the program has the check "multi". One program for each client is enough.
+	multi bool
+}
 
-// programs has the command for each library that is not written in Go. Its further arguments are the
-// server's URL and the name of a check.
-var programs = map[string][]string{
-	"redis-py":         {python, "testdata/locks.py", "redis-py"},
-	"django-redis":     {python, "testdata/locks.py", "django-redis"},
-	"laravel-phpredis": {"php", "testdata/laravel.php", "phpredis"},
-	"laravel-predis":   {"php", "testdata/laravel.php", "predis"},
-	"node-redis":       {"node", "testdata/shared.cjs"},
+var (
+	eachOnce = map[string]int{"acquire": 1, "extend": 1, "release": 1}
+	// These libraries extend and release only a lock that they have acquired.
+	acquireOnce = map[string]int{"acquire": 1}
+	// Laravel cannot extend, but can force a release.
+	laravelOnce = map[string]int{"acquire": 1, "release": 1, "force": 1}
+)
+
+var programs = map[string]program{
+	"redis-py":         {inPython("locks.py", "redis-py"), eachOnce, true},
+	"django-redis":     {inPython("locks.py", "django-redis"), eachOnce, true},
+	"laravel-phpredis": {inPHP("phpredis"), laravelOnce, true},
+	"laravel-predis":   {inPHP("predis"), laravelOnce, true},
+	"node-redis":       {withNodeRedis, eachOnce, true},
+	"redis-semaphore":  {withIoredis("redis-semaphore"), eachOnce, true},
+	// node-redlock tries 11 times after any error. Version 4 follows each failed acquire or extension
+	// with a release, and version 5 the last acquire.
+	"redlock4":                   {withIoredis("redlock4"), map[string]int{"acquire": 22, "extend": 22, "release": 1}, false},
+	"redlock5":                   {withIoredis("redlock5"), map[string]int{"acquire": 12, "extend": 11, "release": 11}, false},
+	"jedis":                      {inJava("jedis"), eachOnce, true},
+	"lettuce":                    {inJava("lettuce"), eachOnce, true},
+	"shedlock-jedis":             {inJava("shedlock-jedis"), acquireOnce, false},
+	"shedlock-lettuce":           {inJava("shedlock-lettuce"), acquireOnce, false},
+	"spring-integration-jedis":   {inJava("spring-integration-jedis"), acquireOnce, false},
+	"spring-integration-lettuce": {inJava("spring-integration-lettuce"), acquireOnce, false},
+}
+
+func inPython(file string, args ...string) func(*testing.T) []string {
+	return func(t *testing.T) []string {
+		return append([]string{filepath.Join(pythonLibraries(t), "venv/bin/python"), "testdata/" + file}, args...)
+	}
+}
+
+func inPHP(client string) func(*testing.T) []string {
+	return func(t *testing.T) []string {
+		harness.Need(t, "php")
+		return []string{"php", "testdata/laravel.php", client}
+	}
+}
+
+// withNodeRedis sets NODE_PATH for a Node.js that is not Debian's.
+func withNodeRedis(t *testing.T) []string {
+	harness.Need(t, "node")
+	return []string{"env", "NODE_PATH=/usr/share/nodejs", "node", "testdata/shared.cjs"}
+}
+
+func withIoredis(library string) func(*testing.T) []string {
+	return func(t *testing.T) []string {
+		return []string{"env", "NODE_PATH=" + filepath.Join(nodeLibraries(t), "node_modules"), "node", "testdata/ioredis.cjs", library}
+	}
+}
+
+// inJava's flags save CPU time in a JVM that runs for seconds.
+func inJava(library string) func(*testing.T) []string {
+	return func(t *testing.T) []string {
+		dir := jvmLibraries(t)
+		return []string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", dir + "/classes:" + dir + "/lib/*", "Locks", library}
+	}
 }
 
 func runProgram(t *testing.T, library, addr string, check ...string) {
 	t.Helper()
-	command := slices.Concat(programs[library], []string{redisURL(addr)}, check)
-	harness.Need(t, command[0])
+	command := slices.Concat(programs[library].command(t), []string{redisURL(addr)}, check)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
-	cmd.Env = append(cmd.Environ(), "NODE_PATH=/usr/share/nodejs") // for a Node.js that is not Debian's
 	if out, err := cmd.CombinedOutput(); err != nil || !strings.HasSuffix(string(out), "passed\n") {
 		t.Errorf("%v\n%s", err, out)
 	}

@@ -81,7 +81,10 @@ func startFilter(t *testing.T, target string, forward func(server io.Writer, cli
 			conns = append(conns, in)
 			if out, err := net.Dial("tcp", target); err == nil {
 				conns = append(conns, out)
-				copying.Go(func() { io.Copy(in, out) })
+				copying.Go(func() {
+					io.Copy(in, out)
+					in.Close() // ioredis waits for this after QUIT
+				})
 				copying.Go(func() { forward(out, in) })
 			}
 		}

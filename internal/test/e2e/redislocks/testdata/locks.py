@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Callable
 
 import redis
+from redis.connection import parse_url
 from redis.exceptions import LockNotOwnedError, ResponseError
 from redis.lock import Lock
 
@@ -81,7 +82,8 @@ def check_multi(client: redis.Redis) -> None:
 
 library, url, check, *args = sys.argv[1:]
 if library == "redis-py":
-    locks = client = redis.Redis.from_url(url, client_name="test", health_check_interval=1)
+    # The constructor enables retries. A client from a URL, as in django-redis and pool.py, has none.
+    locks = client = redis.Redis(**parse_url(url))
 else:
     from django.conf import settings
     from django.core.cache import caches
