@@ -20,6 +20,9 @@ import (
 // proxyStartTimeout is how long the proxy waits for the cluster before it serves anyway.
 const proxyStartTimeout = 2 * time.Second
 
+// proxyReconnectInterval is short, because a command fails if it has to wait for 4.5 s.
+const proxyReconnectInterval = 500 * time.Millisecond
+
 func newRedisProxyCmd(a *app) *cobra.Command {
 	var cfg redisproxy.Config
 	var listen, passwordFile string
@@ -91,7 +94,7 @@ func (a *app) runRedisProxy(ctx context.Context, cfg redisproxy.Config, listen s
 		return fmt.Errorf("--listen: %w", err)
 	}
 	defer ln.Close()
-	c, err := a.connect("")
+	c, err := a.connect("", client.WithReconnect(proxyReconnectInterval))
 	if err != nil {
 		return err
 	}
