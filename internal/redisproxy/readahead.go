@@ -42,7 +42,9 @@ func (t *transaction) readAhead(ctx context.Context) error {
 		if len(waiting)+len(unread)+reading == 0 {
 			return nil
 		}
-		held = t.stepAside(ctx, held)
+		var unconfirmed []*keyQueue
+		held, unconfirmed = t.stepAside(held)
+		unread = append(unread, unconfirmed...)
 		var roomIfNeeded chan struct{}
 		if len(unread) > 0 {
 			roomIfNeeded = room
@@ -53,9 +55,9 @@ func (t *transaction) readAhead(ctx context.Context) error {
 			q := unread[i]
 			unread, reading = slices.Delete(unread, i, i+1), reading+1
 			go func() {
-				g, _ := t.read(ctx, q)
+				isHeld := t.readOrConfirm(ctx, q)
 				<-room
-				results <- readResult{q, g.held}
+				results <- readResult{q, isHeld}
 			}()
 		case r := <-results:
 			reading--
@@ -73,6 +75,21 @@ func (t *transaction) readAhead(ctx context.Context) error {
 	}
 }
 
+// readOrConfirm reads a key or, if that has been done, confirms its grant. It reports whether the key is held.
+func (t *transaction) readOrConfirm(ctx context.Context, q *keyQueue) bool {
+	g, ok := t.turn.observed(q)
+	if !ok || g.partial {
+		g, _ = t.read(ctx, q)
+		return g.held
+	}
+	name, _ := encodeKey(t.cfg.Prefix, t.db, q.key) // it has been read
+	if t.confirm(ctx, &step{queue: q, name: name, token: g.token, lease: confirmLease}) != nil {
+		q.forget()
+		return false
+	}
+	return true
+}
+
 // roomForReads returns the limit on goroutines that the request's reads count toward. Pollers can fill
 // theirs without delaying a holder.
 func (t *transaction) roomForReads() chan struct{} {
@@ -86,47 +103,52 @@ func (t *transaction) roomForReads() chan struct{} {
 }
 
 // stepAside leaves those of the held keys that others wait for, if it can. It returns the queues that
-// nobody waits in yet.
-func (t *transaction) stepAside(ctx context.Context, held []*keyQueue) (rest []*keyQueue) {
+// nobody waits in yet, and those whose grant must be confirmed first. The request runs in the latter.
+func (t *transaction) stepAside(held []*keyQueue) (rest, unconfirmed []*keyQueue) {
 	if len(held) == 0 || t.findEarlier(func(e *request) bool { return t.runsAfter(e) && !e.isFinished() }) != nil {
-		return held
+		return held, nil
 	}
 	awaited, rest := t.turn.startEach(held, true)
 	for _, q := range awaited {
-		if g, ok := t.turn.observed(q); ok && g.held && !g.partial && t.isDoneWith(ctx, q, g) {
-			t.known[q.key] = g
-			t.turn.leaveQueue(q)
-		} else {
+		g, ok := t.turn.observed(q)
+		var leavesAlone, reveals bool
+		if ok && g.held && !g.partial {
+			leavesAlone, reveals = t.predict(q.key, g)
+		}
+		switch {
+		case !leavesAlone:
 			t.turn.pauseIn(q)
+		case reveals && q.confirmed != g.token:
+			unconfirmed = append(unconfirmed, q)
+		default:
+			if t.known[q.key] = g; q.confirmed == g.token {
+				t.confirmedAhead = append(t.confirmedAhead, q.key)
+			}
+			t.turn.leaveQueue(q)
 		}
 	}
-	return rest
+	return rest, unconfirmed
 }
 
-// isDoneWith reports whether the operation is likely to leave the grant in q alone. It tries that with the
-// other keys free, with them held by the same holder, and with them as the proxy remembers them. If the
-// reply may reveal the value, it first confirms the grant.
-func (t *transaction) isDoneWith(ctx context.Context, q *keyQueue, g grant) bool {
-	sameHolder, remembered, reveals := map[string]grant{}, t.ownGrantsOfKeys(), false
-	for _, key := range t.keys {
-		sameHolder[key] = g
+// predict reports whether the operation is likely to leave the grant of key alone, and to reveal its value.
+// It tries that with the other keys free, with them held by the same holder, and with them as the proxy
+// remembers them. A command that names the value may be the holder's, whatever the trials show.
+func (t *transaction) predict(key string, g grant) (leavesAlone, reveals bool) {
+	if slices.Contains(t.args, g.value) {
+		return false, false
 	}
-	for _, known := range []map[string]grant{{}, sameHolder, remembered} {
-		known[q.key] = g
+	sameHolder := map[string]grant{}
+	for _, other := range t.keys {
+		sameHolder[other] = g
+	}
+	for _, known := range []map[string]grant{{}, sameHolder, t.ownGrantsOfKeys()} {
+		known[key] = g
 		v := t.newView(known)
 		reply := t.op(v)
-		if e := v.entries[q.key]; e != nil && e.changed {
-			return false
+		if e := v.entries[key]; e != nil && e.changed {
+			return false, false
 		}
 		reveals = reveals || t.needsConfirmation(reply, g)
 	}
-	if reveals {
-		name, _ := encodeKey(t.cfg.Prefix, t.db, q.key) // it has been read
-		if t.confirm(ctx, &step{queue: q, name: name, token: g.token, lease: confirmLease}) != nil {
-			q.forget()
-			return false
-		}
-		t.confirmedAhead = append(t.confirmedAhead, q.key)
-	}
-	return true
+	return true, reveals
 }

@@ -33,14 +33,14 @@ func TestMultiKeyPollersDoNotStarveTheHolder(t *testing.T) {
 		sharedConn bool
 		want       string // by default :0
 	}{
-		"held key first":                    {poll: func(i int) []string { return eval(takeAllScript, "w", append([]string{"held0"}, ownKeys(i, 9)...)...) }},
-		"held key last":                     {poll: func(i int) []string { return eval(takeAllScript, "w", append(ownKeys(i, 63), "held0")...) }},
-		"failed releases":                   {poll: func(i int) []string { return eval(releaseAllScript, "w", append(ownKeys(i, 9), "held0")...) }, want: ":1"},
-		"a busy key":                        {poll: func(int) []string { return eval(takeAllScript, "w", "busy", "held0") }},
-		"the holder's value":                {poll: func(i int) []string { return eval(takeAllScript, "v", append(ownKeys(i, 3), "held0")...) }},
-		"MGET and a busy key":               {poll: func(int) []string { return []string{"mget", "held0", "busy"} }, want: "*2 $v nil"},
-		"the holder's value and a busy key": {poll: func(int) []string { return eval(takeAllScript, "v", "held0", "busy") }},
-		"failed extensions and a busy key":  {poll: func(int) []string { return eval(extendAllScript, "w", "busy", "held0") }},
+		"held key first":                   {poll: func(i int) []string { return eval(takeAllScript, "w", append([]string{"held0"}, ownKeys(i, 9)...)...) }},
+		"held key last":                    {poll: func(i int) []string { return eval(takeAllScript, "w", append(ownKeys(i, 63), "held0")...) }},
+		"failed releases":                  {poll: func(i int) []string { return eval(releaseAllScript, "w", append(ownKeys(i, 9), "held0")...) }, want: ":1"},
+		"a busy key":                       {poll: func(int) []string { return eval(takeAllScript, "w", "busy", "held0") }},
+		"the holder's value":               {poll: func(i int) []string { return eval(takeAllScript, "v", append(ownKeys(i, 3), "held0")...) }},
+		"MGET and a busy key":              {poll: func(int) []string { return []string{"mget", "held0", "busy"} }, want: "*2 $v nil"},
+		"MGET of all keys":                 {poll: func(int) []string { return append([]string{"mget"}, numbered(maxKeys, "held%d")...) }, want: "*64" + strings.Repeat(" $v", 64)},
+		"failed extensions and a busy key": {poll: func(int) []string { return eval(extendAllScript, "w", "busy", "held0") }},
 		"overlapping keys on the holder's connection": {
 			poll: func(i int) []string {
 				return eval(takeAllScript, "w", fmt.Sprint("item/", i), fmt.Sprint("item/", i+1), "held0")
@@ -100,6 +100,23 @@ func TestHolderDoesNotStepAside(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The script relies on its own lock, which passes to another holder while the script waits for a busy key.
+func TestCommandThatNamesTheValueKeepsItsPosition(t *testing.T) {
+	const script = `if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("set", KEYS[2], ARGV[1], "nx", "ex", 60) end return 0`
+	withDelay(t, 10*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+		c := p.connectLikeTCP()
+		c.want("+OK", "set", "parent", "me", "px", "500")
+		p.connectLikeTCP().pipeline(slices.Repeat([]string{"set child v ex 60", "del child"}, 100)...)
+		synctest.Wait()
+		c.send(eval(script, "me", "parent", "child")...)
+		synctest.Wait()
+		p.connectLikeTCP().pipeline("exists parent")
+		time.Sleep(time.Second)
+		startProxy(t, s, Config{}).connect().want("+OK", "set", "parent", "next", "nx", "ex", "60")
+		c.wantReplies(":0")
+	})
 }
 
 // The script changes a key only because of another, which its trial run cannot foresee.

@@ -46,10 +46,16 @@ func (c *conn) deliver(batch []*request) {
 	if (c.inputEnded.Load() || c.in.hasBacklog.Load()) && slices.ContainsFunc(batch, (*request).hasAcquired) && c.probe(batch[0]) {
 		batch = batch[1:]
 	}
-	if i := slices.IndexFunc(batch, (*request).needsRenewal); i >= 0 {
-		c.writeBatch(batch[:i]) // their deadlines are earlier than the renewal's
-		batch = batch[i:]
-		c.renew(batch)
+	// No reply waits for a renewal beyond its own deadline.
+	for i := slices.IndexFunc(batch, (*request).needsRenewal); i >= 0; i = slices.IndexFunc(batch, (*request).needsRenewal) {
+		deadline := batch[i].deadline()
+		c.writeBatch(batch[:i])
+		if batch = batch[i:]; time.Now().Before(deadline) && c.renew(batch, deadline) {
+			break
+		}
+		c.renew(batch[:1], deadline) // records the error
+		c.writeBatch(batch[:1])
+		batch = batch[1:]
 	}
 	c.writeBatch(batch)
 }
@@ -90,7 +96,7 @@ func (c *conn) probe(r *request) bool {
 	silence := time.Since(later(c.wroteAt, r.arrived.at))
 	switch {
 	case !r.hasAcquired():
-		c.renew([]*request{r})
+		c.renew([]*request{r}, r.deadline())
 	case !r.needsRenewal():
 	case silence < maxProbeWait: // few clients give up so soon
 		return false
@@ -131,10 +137,9 @@ func (c *conn) write(b []byte) int {
 }
 
 // renew restarts each lease of which a tenth may have passed, as in a failover or behind a slow
-// command. Redis replies at once, so many clients count a TTL from the reply. The replies wait for
-// all renewals, so the first one's deadline applies.
-func (c *conn) renew(batch []*request) {
-	ctx, stop := batch[0].withDeadline()
+// command. Redis replies at once, so many clients count a TTL from the reply.
+func (c *conn) renew(batch []*request, deadline time.Time) (inTime bool) {
+	ctx, stop := context.WithDeadline(context.Background(), deadline)
 	defer stop()
 	var renewals sync.WaitGroup
 	for _, r := range batch {
@@ -145,6 +150,7 @@ func (c *conn) renew(batch []*request) {
 		}
 	}
 	renewals.Wait()
+	return ctx.Err() == nil
 }
 
 func (s *step) needsRenewal() bool { return time.Since(s.sentAt) > s.lease/10 && !s.superseded.Load() }
@@ -154,7 +160,7 @@ func (r *request) needsRenewal() bool { return slices.ContainsFunc(r.leases, (*s
 func (r *request) renew(ctx context.Context, s *step) {
 	sentAt := time.Now()
 	if err := r.conn.proxy.cluster.lengthen(ctx, s.name, s.token, s.lease); err == nil {
-		s.sentAt = sentAt
+		s.sentAt, s.renewalErr = sentAt, nil
 		r.conn.proxy.own.lengthen(queueKey{r.db, s.key}, s.token, sentAt.Add(s.lease))
 	} else if !s.superseded.Load() {
 		s.renewalErr = err

@@ -100,6 +100,27 @@ func TestRenewalDoesNotDelayEarlierReplies(t *testing.T) {
 	})
 }
 
+// The first command times out in an overloaded queue. The leases behind it each have their own deadline.
+func TestRenewalsHaveTheirOwnDeadlines(t *testing.T) {
+	for outage, want := range map[bool]string{false: "+OK", true: "-" + resp.CodeUnavailable} {
+		withDelay(t, 20*ms, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
+			c := p.connectLikeTCP()
+			p.connectLikeTCP().pipeline(slices.Repeat([]string{"set busy v ex 60", "del busy"}, 200)...)
+			synctest.Wait()
+			began := time.Now()
+			c.pipeline("exists busy", "set early v nx ex 10", "exists other")
+			time.Sleep(2 * time.Second)
+			c.pipeline("set late v nx ex 10")
+			time.Sleep(100 * ms)
+			p.link.losing.Store(outage)
+			c.wantReplies("-"+resp.CodeUnavailable, "-"+resp.CodeUnavailable, ":0")
+			wantWithin(t, began, 4800*ms)
+			c.wantReplies(want)
+			wantWithin(t, began, 6800*ms)
+		})
+	}
+}
+
 func TestShorterLeaseThatHasEndedIsNotReported(t *testing.T) {
 	withDelay(t, 300*ms, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
 		c := p.connect()

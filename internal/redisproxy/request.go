@@ -10,7 +10,7 @@ import (
 	"holdfast/internal/redisproxy/resp"
 )
 
-// commandTimeout limits a command: see withDeadline. It outlasts an ordinary failover, and ends before
+// commandTimeout limits a command: see deadline. It outlasts an ordinary failover, and ends before
 // redis-py gives a command up after 5 s and repeats it.
 const commandTimeout = 4500 * time.Millisecond
 
@@ -82,13 +82,24 @@ func (r *request) newView(known map[string]grant) *view {
 	return v
 }
 
-// withDeadline returns a context that ends commandTimeout after r's arrival or, if that is later, after
-// the cluster last served an earlier command of the connection. So in an outage a whole pipeline fails at
-// once, while one that is being served may take any time.
+// deadline is commandTimeout after r's arrival or, if that is later, after the last reply to an earlier
+// command of the connection that the cluster has served. So in an outage a whole pipeline fails at once,
+// while one that is being served may take any time.
+func (r *request) deadline() time.Time {
+	r.conn.mu.Lock()
+	defer r.conn.mu.Unlock()
+	return r.deadlineLocked()
+}
+
+func (r *request) deadlineLocked() time.Time {
+	return later(r.arrived.at, r.conn.servedAt).Add(commandTimeout)
+}
+
+// withDeadline returns a context that ends at the deadline, which may move meanwhile.
 func (r *request) withDeadline() (ctx context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	c := r.conn
-	left := func() time.Duration { return time.Until(later(r.arrived.at, c.servedAt).Add(commandTimeout)) }
+	left := func() time.Duration { return time.Until(r.deadlineLocked()) }
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if left() <= 0 {
