@@ -2,6 +2,7 @@ package redisproxy
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/client/holdfasttest"
@@ -31,6 +32,40 @@ func TestLateCommandSparesTheNextHolder(t *testing.T) {
 				})
 			}
 		}
+	}
+}
+
+// The next holder's acquire is ahead of the release in the same proxy's queue, and Redis would have refused it.
+func TestLateCommandSparesAnEarlierAcquire(t *testing.T) {
+	for name, test := range map[string]struct {
+		takenHere, sharedConn bool
+		poll, release, want   string
+	}{
+		"plain":                    {true, false, "set k w nx ex 600", "del k", "-" + errOvertaken.Text},
+		"on one connection":        {true, true, "set k w nx ex 600", "del k", "-" + errOvertaken.Text},
+		"taken elsewhere":          {false, false, "set k w nx ex 600", "del k", "-" + errOvertaken.Text},
+		"the same value":           {true, true, "set k v nx ex 600", "delifeq k v", "-" + errOvertaken.Text},
+		"the poller's own release": {true, false, "set k w nx ex 600", "delifeq k w", ":1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withDelay(t, 2*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+				poller, late := p.connectLikeTCP(), p.connectLikeTCP()
+				if test.sharedConn {
+					late = poller
+				}
+				map[bool]*testProxy{false: startProxy(t, s, Config{}), true: p}[test.takenHere].connect().want("+OK", "set", "k", "v", "px", "500")
+				p.link.losing.Store(true)
+				p.connectLikeTCP().pipeline("exists k")
+				synctest.Wait()
+				poller.pipeline(test.poll)
+				synctest.Wait()
+				late.pipeline(test.release)
+				time.Sleep(600 * ms)
+				p.link.losing.Store(false)
+				poller.wantReplies("+OK")
+				late.wantReplies(test.want)
+			})
+		})
 	}
 }
 
@@ -67,7 +102,7 @@ func TestGrantOfUncertainAge(t *testing.T) {
 		"no age, answered at once":     {maxAgeError, 0, 0, nil},
 		"no age, answered late":        {maxAgeError + 1, 0, 0, errOvertaken},
 	} {
-		tx := newTransaction(&request{conn: &conn{proxy: New(Config{}, nil)}, arrived: moment{at: arrived}})
+		tx := newTransaction(&request{conn: &conn{proxy: New(Config{}, nil)}, arrived: moment{at: arrived}, turn: new(turn)})
 		tx.hasReadAgain = test.roundTrip > 0
 		tx.own.put(queueKey{}, ownGrant{until: arrived.Add(test.ownLeaseLeft)})
 		g := grant{token: 8, madeBy: arrived.Add(test.lateBy), hasAge: test.roundTrip > 0, roundTrip: test.roundTrip}

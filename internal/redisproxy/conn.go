@@ -136,7 +136,7 @@ func (c *conn) waitForRoom() (reserved int64) {
 func (c *conn) start(r *request) {
 	r.conn, r.protocol, r.finished = c, c.protocol, make(chan struct{})
 	if r.op != nil {
-		r.turn = c.proxy.order.enqueue(r.db, r.keys)
+		r.turn = c.proxy.order.enqueue(r)
 	}
 	c.mu.Lock()
 	c.unanswered = append(c.unanswered, r)

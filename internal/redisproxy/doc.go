@@ -14,7 +14,7 @@
 // command takes away time that a later one has reported: a grant gets no longer extension while a
 // shortening or release of it is in doubt, and a command that was queued late cannot shorten or
 // release a grant that a later one has acquired or extended (promises.go). Nor does a command change
-// a grant that was made elsewhere after its arrival (age.go).
+// a grant that has followed the one that it was meant for (age.go).
 //
 // Concurrency (conn.go, request.go). A connection's reader queues each command for its keys and reads
 // on, so commands on different keys run concurrently. A release waits for the connection's earlier

@@ -107,7 +107,7 @@ func (p *testProxy) interrupted(meanwhile func(), args ...string) string {
 	r := newConn(p.Proxy, nil, 0).newRequest(args)
 	r.conn, r.received = newConn(p.Proxy, nil, 0), moment{at: time.Now()}
 	r.arrived = moment{time.Now(), math.MaxUint64}
-	r.turn = newKeyOrder().enqueue(0, r.keys)
+	r.turn = newKeyOrder().enqueue(r)
 	op, once := r.op, sync.OnceFunc(meanwhile)
 	r.op = func(v *view) any {
 		reply := op(v)

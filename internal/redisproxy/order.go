@@ -34,8 +34,9 @@ type keyQueue struct {
 	queueKey
 
 	// Guarded by keyOrder.mu.
-	turns   []*turn // by seq
-	running *turn   // the first of turns, unless an earlier one has joined late
+	turns      []*turn // by seq
+	settledSeq uint64  // the last command that had arrived at the last acquire or release: see settle
+	running    *turn   // the first of turns, unless an earlier one has joined late
 
 	// Owned by the running command.
 	seen      observation
@@ -55,19 +56,23 @@ type observation struct {
 type turn struct {
 	order   *keyOrder
 	seq     uint64
-	db      int64
+	request *request
 	queues  []*keyQueue
 	wake    chan struct{} // capacity 1: it may be able to run
 	isLarge bool          // it counts in keyOrder.large
+
+	// Set by markLate, with keyOrder.mu held, before the command has its turn.
+	isLate  bool
+	expired ownGrant // the grant that it may be meant for, if that is known
 }
 
-// enqueue gives a command the next sequence number, and adds it to the queues of keys.
-func (o *keyOrder) enqueue(db int64, keys []string) *turn {
-	t := &turn{order: o, db: db, wake: make(chan struct{}, 1)}
+// enqueue gives a command the next sequence number, and adds it to the queues of its keys.
+func (o *keyOrder) enqueue(r *request) *turn {
+	t := &turn{order: o, request: r, wake: make(chan struct{}, 1)}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	t.seq = o.lastSeq.Add(1)
-	t.joinLocked(keys)
+	t.joinLocked(r.keys)
 	return t
 }
 
@@ -80,9 +85,9 @@ func (t *turn) join(keys []string) {
 
 func (t *turn) joinLocked(keys []string) {
 	for _, key := range keys {
-		q := t.order.queues[queueKey{t.db, key}]
+		q := t.order.queues[queueKey{t.request.db, key}]
 		if q == nil {
-			q = &keyQueue{queueKey: queueKey{t.db, key}}
+			q = &keyQueue{queueKey: queueKey{t.request.db, key}}
 			t.order.queues[q.queueKey] = q
 		}
 		if i, found := q.find(t); !found {
@@ -224,6 +229,16 @@ func (q *keyQueue) passOn(t *turn) {
 	if q.turns[0] != t {
 		signal(q.turns[0].wake)
 	}
+}
+
+// settle calls f for each command behind t that has arrived since the last call for q.
+func (t *turn) settle(q *keyQueue, f func(waiting *turn)) {
+	t.order.mu.Lock()
+	defer t.order.mu.Unlock()
+	for i := len(q.turns) - 1; q.turns[i].seq > max(q.settledSeq, t.seq); i-- {
+		f(q.turns[i])
+	}
+	q.settledSeq = t.order.lastSeq.Load()
 }
 
 // signal fills a channel of capacity 1.

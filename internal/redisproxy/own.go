@@ -55,12 +55,13 @@ func (o *ownGrants) lengthen(key queueKey, token uint64, until time.Time) bool {
 	return g.token == token
 }
 
-// markEnded records that a grant has ended by itself. checkAge still needs the end of its lease.
+// markEnded records that a grant has ended by itself. age.go still needs its value and lease.
 func (o *ownGrants) markEnded(key queueKey, token uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if g := o.byKey[key]; g.token == token {
-		o.byKey[key] = ownGrant{until: g.until}
+		g.token = 0
+		o.byKey[key] = g
 	}
 }
 

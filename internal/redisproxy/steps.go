@@ -51,6 +51,7 @@ func (t *transaction) acquire(ctx context.Context, s *step) (err error) {
 	}
 	if s.queue.forget(); err == nil {
 		t.promises.addLease(s.token, t.request)
+		t.markLate(s.queue)
 		t.remember(s)
 		t.mu.Lock()
 		defer t.mu.Unlock()
@@ -144,6 +145,7 @@ func (t *transaction) release(ctx context.Context, s *step) error {
 		}
 		return err
 	}
+	t.turn.settle(s.queue, func(*turn) {}) // the grant that they found has not expired
 	t.own.remove(s.queue.queueKey)
 	return nil
 }

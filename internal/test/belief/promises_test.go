@@ -36,7 +36,7 @@ var (
 	followsLatest     = promise{"a follower reaches the latest holder", 99}
 	redisRepliesTrue  = promise{"a Redis reply is true", 93}
 	redisCleansUp     = promise{"a Redis client that leaves holds nothing", 53}
-	redisHolderServed = promise{"Redis pollers do not delay the holder", 0}
+	redisHolderServed = promise{"Redis pollers do not delay the holder", 39}
 
 	promises = []promise{
 		oneHolder, fullLease, lockKept, staysReleased, releaseRepaired, cancelIsClean, cancelInFailover,

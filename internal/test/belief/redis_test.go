@@ -54,6 +54,9 @@ func (w *world) startRedis(d *lockedRand) {
 			w.spawn(d, func(d *lockedRand) { w.probeRedisPollers(addr, firstProxyHost+i, route, d) })
 		}
 	}
+	if w.on("plain-del") && w.isLossless() {
+		w.spawn(d, func(d *lockedRand) { w.probeLateDel(addrs, d) })
+	}
 	var clients []*redisClient
 	for id := range numProxies * programsEach {
 		if clients == nil || !w.on("shared-connections") {
@@ -129,7 +132,7 @@ func (p redisProgram) runJob(n int) {
 	for j.acquire(); !j.from.IsZero() && j.work(500*ms) && d.chance(60); {
 		j.extend()
 	}
-	if p.on("plain-del") && p.isLossless() && !j.from.IsZero() && time.Until(j.until) > plainDelMargin && d.chance(70) {
+	if j.mayUsePlainDel() && !j.from.IsZero() && time.Until(j.until) > plainDelMargin && d.chance(70) {
 		sleep(j.ctx, min(pick(d, 0, 4*sec), time.Until(j.until)-plainDelMargin-d.durationUpTo(sec)))
 		j.releaseUnconditionally()
 		return
@@ -147,8 +150,7 @@ func (j *redisJob) work(limit time.Duration) bool {
 // and so pipelines its next command.
 func (j *redisJob) do(args ...any) (call *redisCall, reply string) {
 	d, proxy := j.rand, j.id%numProxies
-	// Proxies share no order, so a command that is late at one must not be able to undo one at the other.
-	if !j.mixed && !j.on("reused-values") {
+	if !j.staysAtOneProxy() {
 		proxy = int(d.intN(numProxies))
 	}
 	halfClose := d.chance(5)
@@ -159,6 +161,10 @@ func (j *redisJob) do(args ...any) (call *redisCall, reply string) {
 	}
 	return call, reply
 }
+
+// staysAtOneProxy reports whether a command that is late at one proxy could undo one at the other, since
+// they share no order.
+func (j *redisJob) staysAtOneProxy() bool { return j.mixed || j.on("reused-values") }
 
 // doEither runs a script, or sometimes a command that does the same for one key.
 func (j *redisJob) doEither(script string, ttl time.Duration, command ...any) (*redisCall, string) {
@@ -231,6 +237,10 @@ func (j *redisJob) release() {
 // plainDelMargin is the least that is left of a lease when a program sends a plain DEL. It covers the way
 // to the proxy, and the doubt about the age of a grant that the manual states.
 const plainDelMargin = 280 * ms
+
+func (j *redisJob) mayUsePlainDel() bool {
+	return j.on("plain-del") && j.isLossless() && (!j.on("shared-connections") || j.staysAtOneProxy())
+}
 
 func (j *redisJob) releaseUnconditionally() {
 	j.recordHold()

@@ -88,3 +88,38 @@ func (c *redisClient) checkTTL(key string, began time.Duration, until time.Time)
 	w.expect(redisRepliesTrue, w.keyRisk(began), ttl >= time.Until(until)-checkSlack,
 		"%q has a TTL of %v, although an extension has promised %v more", key, ttl, time.Until(until))
 }
+
+// probeLateDel releases a short lock with a plain DEL, in good time, at any proxy. If the reply is late,
+// the lock expires, and its next holder must keep it.
+func (w *world) probeLateDel(addrs []string, d *lockedRand) {
+	const ttl = 2 * plainDelMargin
+	var holders, others []*redisClient
+	for _, addr := range addrs {
+		holders, others = append(holders, w.newRedisClient(addr)), append(others, w.newRedisClient(addr))
+	}
+	for i := 0; sleep(w.ctx, d.durationUpTo(500*ms)) && w.now() < faultsEndAt; i++ {
+		key, began, next := fmt.Sprint("late-del-", i), w.now(), pick(d, others...)
+		if w.awaitReply(pick(d, holders...).send(false, "SET", key, "first", "NX", "PX", ttl.Milliseconds()), ttl-plainDelMargin) != redisOK {
+			continue
+		}
+		take := func() *redisCall { return next.send(false, "SET", key, "next", "NX", "PX", probeLease.Milliseconds()) }
+		var taking *redisCall
+		if d.chance(30) {
+			taking = take()
+			time.Sleep(redisDialDelay)
+		}
+		del := pick(d, holders...).send(false, "DEL", key)
+		if w.awaitReply(del, ttl) != "" {
+			next.send(false, "DEL", key)
+			continue
+		}
+		if taking == nil {
+			taking = take()
+		}
+		if granted := w.awaitReply(taking, redisReplyLimit) == redisOK; w.awaitReply(del, redisReplyLimit) != "" && granted {
+			reply := w.awaitReply(next.send(false, "EXISTS", key), redisReplyLimit)
+			w.expect(redisRepliesTrue, w.keyRisk(began), reply != redisZero, "a late DEL has freed the next holder of %q", key)
+		}
+		next.send(false, "DEL", key)
+	}
+}
