@@ -17,7 +17,7 @@ const maxAgeError = 250 * time.Millisecond
 // it can have followed a grant of this proxy whose lease was running when the command arrived.
 func (t *transaction) checkAge(s *step) error {
 	g, own := s.before, t.own.lookup(s.queue.queueKey)
-	if expired := t.turn.expired; t.turn.isLate && (!slices.Contains(t.args, g.value) || !expired.until.IsZero() && g.value == expired.value) {
+	if t.mayMeanExpiredGrant(g, own.expired) {
 		return errOvertaken
 	}
 	lateBy := g.madeBy.Sub(t.arrived.at)
@@ -39,17 +39,22 @@ func (t *transaction) checkAge(s *step) error {
 	return nil
 }
 
-// markLate follows an acquire. If that succeeded only because a lock expired while it waited, a command
-// behind it may come from that lock's holder. checkAge then lets it change only a grant that it names.
-//
-// The proxy knows of such an expiry if it remembers the lock. Otherwise it assumes one for the commands
-// that have waited for long, except on the acquire's own connection, which may pipeline SET and DEL.
+// mayMeanExpiredGrant covers a grant that was made here: its acquire may have arrived before the command,
+// and succeeded only because the lock of the command's client expired while both waited. The command may
+// then change g only if it names g's value, and that differs from the expired one's.
+func (t *transaction) mayMeanExpiredGrant(g grant, expired ownLease) bool {
+	if expired.until.After(t.arrived.at) {
+		return g.value == expired.value || !slices.Contains(t.args, g.value)
+	}
+	return t.turn.isLate && !slices.Contains(t.args, g.value)
+}
+
+// markLate follows an acquire. The proxy does not know of the expiry of another proxy's lock, so it assumes
+// one for the commands that have waited for long. It spares those of the acquire's own connection, which
+// may pipeline SET and DEL.
 func (t *transaction) markLate(q *keyQueue) {
-	previous, now := t.own.lookup(q.queueKey), time.Now()
 	t.turn.settle(q, func(waiting *turn) {
-		if arrived := waiting.request.arrived.at; previous.until.After(arrived) && !previous.until.After(now) {
-			waiting.isLate, waiting.expired = true, previous
-		} else if waiting.request.conn != t.conn && now.Sub(arrived) > maxAgeError {
+		if waiting.request.conn != t.conn && time.Since(waiting.request.arrived.at) > maxAgeError {
 			waiting.isLate = true
 		}
 	})

@@ -69,6 +69,37 @@ func TestLateCommandSparesAnEarlierAcquire(t *testing.T) {
 	}
 }
 
+// The release is not yet in the key's queue when the lock expires, or it was there before the lock was taken.
+func TestLateCommandInAPipeline(t *testing.T) {
+	t.Run("behind a backlog", func(t *testing.T) {
+		withDelay(t, 2*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+			late, poller, n := p.connectLikeTCP(), p.connectLikeTCP(), 3*maxUnanswered
+			late.want("+OK", "set", "k", "v", "px", "500")
+			p.link.losing.Store(true)
+			p.connectLikeTCP().pipeline("exists k")
+			synctest.Wait()
+			poller.pipeline("set k w nx ex 600")
+			synctest.Wait()
+			late.pipeline(append(numbered(n, "exists other%d"), "del k")...)
+			time.Sleep(600 * ms)
+			p.link.losing.Store(false)
+			poller.wantReplies("+OK")
+			late.wantReplies(append(repeated(n, ":0"), "-"+errOvertaken.Text)...)
+		})
+	})
+	t.Run("behind its own acquire", func(t *testing.T) {
+		withDelay(t, 20*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+			c := p.connectLikeTCP()
+			c.pipeline("set k v nx px 500", "exists k", "set k w nx ex 600", "del k")
+			time.Sleep(10 * ms)
+			p.link.losing.Store(true)
+			time.Sleep(600 * ms)
+			p.link.losing.Store(false)
+			c.wantReplies("+OK", ":0", "+OK", "-"+errOvertaken.Text)
+		})
+	})
+}
+
 func TestGrantOfAnotherProxyCanBeReleased(t *testing.T) {
 	t.Run("at once, from further away", func(t *testing.T) {
 		withDelay(t, 50*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
@@ -104,7 +135,7 @@ func TestGrantOfUncertainAge(t *testing.T) {
 	} {
 		tx := newTransaction(&request{conn: &conn{proxy: New(Config{}, nil)}, arrived: moment{at: arrived}, turn: new(turn)})
 		tx.hasReadAgain = test.roundTrip > 0
-		tx.own.put(queueKey{}, ownGrant{until: arrived.Add(test.ownLeaseLeft)})
+		tx.own.put(queueKey{}, 0, ownLease{until: arrived.Add(test.ownLeaseLeft)})
 		g := grant{token: 8, madeBy: arrived.Add(test.lateBy), hasAge: test.roundTrip > 0, roundTrip: test.roundTrip}
 		if err := tx.checkAge(&step{entry: &entry{before: g}, queue: new(keyQueue)}); err != test.want {
 			t.Errorf("%s: %v", name, err)

@@ -60,10 +60,7 @@ type turn struct {
 	queues  []*keyQueue
 	wake    chan struct{} // capacity 1: it may be able to run
 	isLarge bool          // it counts in keyOrder.large
-
-	// Set by markLate, with keyOrder.mu held, before the command has its turn.
-	isLate  bool
-	expired ownGrant // the grant that it may be meant for, if that is known
+	isLate  bool          // set by markLate, with keyOrder.mu held, before the command has its turn
 }
 
 // enqueue gives a command the next sequence number, and adds it to the queues of its keys.

@@ -8,7 +8,7 @@ import (
 	"holdfast/internal/redisproxy/resp"
 )
 
-// maxOwnGrants limits the memory of ownGrants to about 15 MB.
+// maxOwnGrants limits the memory of ownGrants to about 17 MB.
 const maxOwnGrants = 10_000
 
 // ownGrants remembers the grants that this proxy has acquired or extended, so that their next change
@@ -20,8 +20,13 @@ type ownGrants struct {
 
 type ownGrant struct {
 	token uint64 // 0 if there is none, or it has ended
+	ownLease
+	expired ownLease // the last one on this key that ran out before the proxy acquired the key again
+}
+
+type ownLease struct {
 	value string
-	until time.Time // its lease lasts at least that long, unless it is shortened elsewhere
+	until time.Time // it lasts at least that long, unless it is shortened elsewhere
 }
 
 func (o *ownGrants) lookup(key queueKey) ownGrant {
@@ -30,10 +35,15 @@ func (o *ownGrants) lookup(key queueKey) ownGrant {
 	return o.byKey[key]
 }
 
-// put adds a grant. If there is no room, it drops a random one.
-func (o *ownGrants) put(key queueKey, g ownGrant) {
+// put sets the grant of key. If there is no room, it drops a random one.
+func (o *ownGrants) put(key queueKey, token uint64, lease ownLease) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	previous := o.byKey[key]
+	g := ownGrant{token, lease, previous.expired}
+	if previous.token != token && !previous.until.IsZero() && time.Until(previous.until) <= 0 {
+		g.expired = previous.ownLease
+	}
 	if delete(o.byKey, key); len(o.byKey) == maxOwnGrants {
 		for other := range o.byKey {
 			delete(o.byKey, other)
@@ -65,10 +75,15 @@ func (o *ownGrants) markEnded(key queueKey, token uint64) {
 	}
 }
 
+// remove forgets a released grant. It keeps a recent expiry, whose holder's command may still be waiting.
 func (o *ownGrants) remove(key queueKey) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	delete(o.byKey, key)
+	if expired := o.byKey[key].expired; !expired.until.IsZero() && time.Since(expired.until) < memoryPeriod {
+		o.byKey[key] = ownGrant{expired: expired}
+	} else {
+		delete(o.byKey, key)
+	}
 }
 
 // ownGrantsOfKeys returns the remembered grants of the request's keys whose leases are running.

@@ -77,7 +77,7 @@ func TestOutdatedOwnGrantInAFailover(t *testing.T) {
 func TestOwnGrantsAreLimited(t *testing.T) {
 	o := &New(Config{}, nil).own
 	for i := range int64(2 * maxOwnGrants) {
-		o.put(queueKey{db: i}, ownGrant{token: 1})
+		o.put(queueKey{db: i}, 1, ownLease{})
 	}
 	if n := len(o.byKey); n != maxOwnGrants || o.lookup(queueKey{db: 2*maxOwnGrants - 1}).token == 0 {
 		t.Errorf("%d grants are remembered, or not the last", n)

@@ -48,8 +48,9 @@ func (c *conn) deliver(batch []*request) {
 	}
 	// No reply waits for a renewal beyond its own deadline.
 	for i := slices.IndexFunc(batch, (*request).needsRenewal); i >= 0; i = slices.IndexFunc(batch, (*request).needsRenewal) {
-		deadline := batch[i].deadline()
-		c.writeBatch(batch[:i])
+		left := time.Until(batch[i].deadline())
+		c.writeBatch(batch[:i]) // the time for which a slow client blocks this does not count
+		deadline := time.Now().Add(left)
 		if batch = batch[i:]; time.Now().Before(deadline) && c.renew(batch, deadline) {
 			break
 		}

@@ -62,7 +62,7 @@ func (t *transaction) acquire(ctx context.Context, s *step) (err error) {
 
 // remember records the lease that a step has set.
 func (t *transaction) remember(s *step) {
-	t.own.put(s.queue.queueKey, ownGrant{s.token, s.value, s.sentAt.Add(s.lease)})
+	t.own.put(s.queue.queueKey, s.token, ownLease{s.value, s.sentAt.Add(s.lease)})
 }
 
 // verify reads a key again, after the acquires. Of two scripts that each take one key only if the

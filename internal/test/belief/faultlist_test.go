@@ -45,7 +45,7 @@ var seededFaults = []struct{ name, file, old, changed string }{
 	{"a Redis extension ignores a request in doubt", "internal/redisproxy/commit.go", "!t.promises.mayPromise(", "false && !t.promises.mayPromise("},
 	{"Redis pollers read their keys only in their turn", "internal/redisproxy/request.go", "len(r.turn.queues) > 1", "false"},
 	{"a late Redis command changes the next holder's grant", "internal/redisproxy/age.go", "lateBy <= 0 ||", "true ||"},
-	{"a late Redis command changes the grant of an earlier acquire", "internal/redisproxy/steps.go", "t.markLate(s.queue)", ""},
+	{"a late Redis command changes the grant of an earlier acquire", "internal/redisproxy/age.go", "if t.mayMeanExpiredGrant(", "if false && t.mayMeanExpiredGrant("},
 	// cleans up after a client that leaves,
 	{"an unreported Redis grant is kept", "internal/redisproxy/replies.go", "r.hasFailed() || !written", "r.hasFailed()"},
 	{"a grant is declined on one connection only", "client/decline.go", "c.connsToActive()", "c.connsToActive(); conns = conns[:min(len(conns), 1)]"},
