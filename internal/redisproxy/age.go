@@ -41,10 +41,11 @@ func (t *transaction) checkAge(s *step) error {
 
 // mayMeanExpiredGrant covers a grant that was made here: its acquire may have arrived before the command,
 // and succeeded only because the lock of the command's client expired while both waited. The command may
-// then change g only if it names g's value, and that differs from the expired one's.
-func (t *transaction) mayMeanExpiredGrant(g grant, expired ownLease) bool {
+// then change g only if it names g's value, and that differs from the expired one's. After two
+// expiries, the first one's value is no longer known.
+func (t *transaction) mayMeanExpiredGrant(g grant, expired expiry) bool {
 	if expired.until.After(t.arrived.at) {
-		return g.value == expired.value || !slices.Contains(t.args, g.value)
+		return g.value == expired.value || expired.previousAt.After(t.arrived.at) || !slices.Contains(t.args, g.value)
 	}
 	return t.turn.isLate && !slices.Contains(t.args, g.value)
 }

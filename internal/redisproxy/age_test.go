@@ -100,6 +100,19 @@ func TestLateCommandInAPipeline(t *testing.T) {
 	})
 }
 
+// The command names the value of the first lease that expired, which the third holder has too.
+func TestLateCommandAfterTwoExpiries(t *testing.T) {
+	tx := newTransaction(&request{conn: &conn{proxy: New(Config{}, nil)}, args: []string{"delifeq", "k", "v"}, turn: new(turn)})
+	now := time.Now()
+	tx.arrived.at = now.Add(-3 * time.Second)
+	tx.own.put(queueKey{}, 8, ownLease{"v", now.Add(-2 * time.Second)})
+	tx.own.put(queueKey{}, 16, ownLease{"w", now.Add(-time.Second)})
+	tx.own.put(queueKey{}, 24, ownLease{"v", now.Add(time.Minute)})
+	if err := tx.checkAge(&step{entry: &entry{before: grant{token: 24, value: "v"}}, queue: new(keyQueue)}); err != errOvertaken {
+		t.Error(err)
+	}
+}
+
 func TestGrantOfAnotherProxyCanBeReleased(t *testing.T) {
 	t.Run("at once, from further away", func(t *testing.T) {
 		withDelay(t, 50*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {

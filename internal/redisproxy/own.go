@@ -21,7 +21,13 @@ type ownGrants struct {
 type ownGrant struct {
 	token uint64 // 0 if there is none, or it has ended
 	ownLease
-	expired ownLease // the last one on this key that ran out before the proxy acquired the key again
+	expired expiry
+}
+
+// expiry is the last lease on a key that ran out before the proxy acquired the key again.
+type expiry struct {
+	ownLease
+	previousAt time.Time // of the expiry before it
 }
 
 type ownLease struct {
@@ -42,7 +48,7 @@ func (o *ownGrants) put(key queueKey, token uint64, lease ownLease) {
 	previous := o.byKey[key]
 	g := ownGrant{token, lease, previous.expired}
 	if previous.token != token && !previous.until.IsZero() && time.Until(previous.until) <= 0 {
-		g.expired = previous.ownLease
+		g.expired = expiry{previous.ownLease, previous.expired.until}
 	}
 	if delete(o.byKey, key); len(o.byKey) == maxOwnGrants {
 		for other := range o.byKey {
