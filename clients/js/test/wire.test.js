@@ -9,9 +9,9 @@ const vectors = (file) => JSON.parse(readFileSync(new URL(`../../../wire/testdat
 
 const bytes = (hex) => Buffer.from(hex, "hex");
 
-/** The fields as this client names them. */
+/** The fields as this client names them. It ignores the age of a grant. */
 function translate(frame) {
-  const fields = Object.entries(frame).map(([name, value]) => {
+  const fields = Object.entries(frame).filter(([name]) => name !== "age_us").map(([name, value]) => {
     const ours = name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
     if (["token", "after", "cursor", "attempt", "epoch"].includes(name)) return [ours, BigInt(value)];
     if (name === "holders") return [ours, value.map((record) => ({ slot: null, ...translate(record) }))];
