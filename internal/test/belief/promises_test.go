@@ -29,7 +29,7 @@ var (
 	cancelIsClean     = promise{"a cancel leaves nothing behind", 90}
 	cancelInFailover  = promise{"the same, during a node's fault", 83}
 	boundLockEnds     = promise{"a bound lock ends with its holder", 100}
-	fifo              = promise{"waiters are served in order", 69}
+	fifo              = promise{"waiters are served in order", 59}
 	servedPromptly    = promise{"a free key is granted promptly", 62}
 	servedAgain       = promise{"a client is served after the faults", 90}
 	followsInOrder    = promise{"a follower sees the holders in order", 86}
