@@ -54,14 +54,21 @@ func TestRunWarnsIfProcHidesProcesses(t *testing.T) {
 	t.Parallel()
 	harness.NeedRoot(t, "a mount over /proc")
 	s := startServer(t)
-	for confine, want := range map[string]string{
-		"true":                      "",
-		"mount -t tmpfs none /proc": "/proc is not mounted",
-		`mount -t proc -o hidepid=ptraceable proc /proc && set -- setpriv --bounding-set=-all --inh-caps=-all "$@"`: "hidepid",
+	const (
+		hide     = "mount -t proc -o hidepid=ptraceable proc /proc"
+		dropCaps = ` && set -- setpriv --bounding-set=-all --inh-caps=-all "$@"`
+	)
+	for _, c := range []struct{ flags, confine, want string }{
+		{"", "true", ""},
+		{"", "mount -t tmpfs none /proc", "/proc is not mounted"},
+		{"", hide + dropCaps, "hidepid"},
+		{"--pid --fork", hide + dropCaps, "hidepid"}, // as in a container, PID 1 is visible
+		{"--pid --fork", hide, ""},                   // root sees every process
+		{"--pid --fork", hide + " && mount -t proc proc /proc" + dropCaps, ""},
 	} {
-		p := s.startCLI(`exec unshare --mount sh -c '`+confine+` && exec "$@"' sh "$@"`, "run", "job", "--", "true")
-		if o := p.wantExit(exitOK); !strings.Contains(o.stderr, want) || (o.stderr == "") != (want == "") {
-			t.Errorf("after %q: %+v", confine, o)
+		p := s.startCLI(`exec unshare --mount `+c.flags+` sh -c '`+c.confine+` && exec "$@"' sh "$@"`, "run", "job", "--", "true")
+		if o := p.wantExit(exitOK); !strings.Contains(o.stderr, c.want) || (o.stderr == "") != (c.want == "") {
+			t.Errorf("%+v: %+v", c, o)
 		}
 	}
 }

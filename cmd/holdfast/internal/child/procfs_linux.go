@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
 )
 
 // processTable is a snapshot of some processes and their descendants.
@@ -111,10 +112,28 @@ func CheckTracking() error {
 		return errors.New("/proc is not mounted for this PID namespace")
 	case !hasChildrenFiles():
 		return errors.New("the kernel lacks CONFIG_PROC_CHILDREN")
-	case isHidden(1):
+	case isHidden(1), hasHidepid() && !mayTraceAll(): // in a container, PID 1 may be visible
 		return errors.New("/proc hides processes (hidepid)")
 	}
 	return nil
+}
+
+// hasHidepid reports whether the last mount on /proc has the hidepid option.
+func hasHidepid() (has bool) {
+	mounts, _ := procfs.GetMounts()
+	for _, m := range mounts {
+		if m.MountPoint == "/proc" {
+			_, has = m.SuperOptions["hidepid"]
+		}
+	}
+	return has
+}
+
+// mayTraceAll reports whether this process has CAP_SYS_PTRACE, which exempts it from hidepid.
+func mayTraceAll() bool {
+	var caps [2]unix.CapUserData
+	err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &caps[0])
+	return err == nil && caps[0].Effective&(1<<unix.CAP_SYS_PTRACE) != 0
 }
 
 // procUsable reports whether /proc is mounted and shows this PID namespace.
