@@ -59,9 +59,11 @@ const (
 	blocks                        // no node serves for longer than a failover takes
 	stopsAll                      // no node accepts connections, so clients pause between their attempts
 	freezes                       // a node is paused, while its grace periods run on
+	goesSilent                    // a node may stop answering without closing its connections, so relays to it stay open
 	lingers                       // a Raft leader may keep its clients for long after it was replaced
 	failsOver                     // a client that lists all nodes may have to wait
 	reconnects                    // the cluster serves again, but a client may have no direct connection to the active node
+	comesBack                     // a node has become active so soon after its own fault that a client may not have reconnected to it
 	failsBack                     // a node of higher priority has just taken over, perhaps after the recovery
 	timesOut                      // the only node is paused for so long that clients give up their connections
 	hitsNode                      // a node, its disk or its links have a fault

@@ -128,6 +128,9 @@ func (w *world) recordFault(f fault) {
 	if in.countHit() == w.nodes && f.kind != "slow-disk" && f.kind != "freeze" {
 		w.addPeriodLocked(stopsAll, outage, w.now(), untilRecovered)
 	}
+	if slices.Contains([]string{"freeze", "partition", "slow-disk"}, f.kind) || f.kind == "crash" && w.on("lost-writes") {
+		w.addPeriodLocked(goesSilent, outage, w.now(), untilRecovered)
+	}
 	if f.kind == "freeze" {
 		w.addPeriodLocked(freezes, outage, w.now(), w.now()+f.span)
 		if w.nodes == 1 && w.now()+f.span-in.began > pingTimeout-pollInterval {
@@ -171,6 +174,7 @@ func (in *incident) countHit() int {
 
 // watchRecovery ends each incident, and its periods, when the cluster has recovered.
 func (w *world) watchRecovery() {
+	var reconnectedAt [maxNodes]time.Duration // by then every client has reconnected to the node
 	for stableFrom, epoch, rank := time.Duration(0), w.activeEpoch(), 0; sleep(w.ctx, pollInterval); {
 		var in *incident
 		w.withLock(func() { in = w.incident })
@@ -179,9 +183,15 @@ func (w *world) watchRecovery() {
 			if active.rank < rank && w.is("PREEMPT", "true") {
 				effects |= failsBack
 			}
-			if epoch, rank = current, active.rank; in != nil || effects&failsBack != 0 {
-				w.withLock(func() { w.addPeriodLocked(effects, notReconnected, w.now(), w.now()+relayCloseTime+reconnectTime) })
-			}
+			epoch, rank = current, active.rank
+			w.withLock(func() {
+				if in != nil || effects&failsBack != 0 {
+					w.addPeriodLocked(effects, notReconnected, w.now(), w.now()+relayCloseTime+reconnectTime)
+				}
+				if in != nil && in.hit[rank] || w.now() < reconnectedAt[rank] {
+					w.addPeriodLocked(comesBack, notReconnected, w.now(), w.now()+reconnectTime)
+				}
+			})
 		}
 		if in == nil || !w.isSettled() {
 			stableFrom = w.now() + pollInterval
@@ -201,6 +211,11 @@ func (w *world) watchRecovery() {
 				w.addPeriodLocked(lingers, outage, in.began, w.now())
 			}
 			w.addPeriodLocked(reconnects, notReconnected, w.now(), w.now()+reconnectTime)
+			for rank, hit := range in.hit {
+				if hit {
+					reconnectedAt[rank] = w.now() + reconnectTime
+				}
+			}
 			w.incident = nil
 		})
 	}

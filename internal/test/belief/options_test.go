@@ -73,7 +73,7 @@ var options = []option{
 	{"uneven-timeouts", sometimes}, // the nodes differ in HEARTBEAT and SUSPICION
 
 	{"redis-pollers", often}, // many callers want a held key together with keys of their own
-	{"plain-del", often},     // Redis programs release without comparing the value, if no answer can be lost
+	{"plain-del", often},     // Redis programs release without comparing the value; if an answer can be lost, only a probe does
 }
 
 // conflicts lists the values that cannot occur together with a value. A bare name means "name=on".

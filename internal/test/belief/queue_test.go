@@ -37,7 +37,7 @@ func (w *world) probeQueue(d *lockedRand) {
 // runRound queues waiters one by one until a fault comes, and releases the key during the incident or
 // after it. None of them may fail, and they must get the key in their order.
 func (q queueProbe) runRound(key string, d *lockedRand) {
-	began, firstEpoch := q.now(), q.activeEpoch()
+	began, firstEpoch, unlisted := q.now(), q.activeEpoch(), q.activeHasMoved()
 	held, err := q.holder.TryAcquire(q.ctx, key, client.WithLease(probeLease))
 	if err != nil {
 		return
@@ -101,10 +101,14 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 	relayed := q.route == "via-standby" || q.route == "via-tunnel" && q.is("HTTP_STANDBY", "forward")
 	failsEarly := q.during(hitsNode|failsOver|failsBack, span{began, began + reconnectTime})() != noExcuse
 	// Any native client relies on a relay until it has a direct connection to the active node.
-	needsRelay := q.route != "via-tunnel" && q.is("NATIVE_STANDBY", "forward") &&
-		(lastEpoch != firstEpoch || q.moves[movingRank] > 0 || failsEarly && q.during(reconnects, span{began, began})() != noExcuse)
+	needsRelay := q.route != "via-tunnel" && q.is("NATIVE_STANDBY", "forward") && q.grace() < reconnectTime
+	reconnecting := failsEarly && q.during(reconnects, span{began, began})() != noExcuse &&
+		q.during(failsOver|failsBack, span{began - relayCloseTime - reconnectTime, began})() != noExcuse
+	unlisted = unlisted || lastEpoch != firstEpoch && q.moves[movingRank] > 0
 	late := anyOf(
-		q.during(hitsNode, life).when(needsRelay && q.grace() < reconnectTime),
+		q.during(goesSilent, life).when(needsRelay && lastEpoch != firstEpoch),
+		q.during(comesBack, life).when(needsRelay && lastEpoch != firstEpoch),
+		q.during(hitsNode, life).when(needsRelay && (unlisted || reconnecting)),
 		q.during(stopsAll, life).when(q.grace() < reconnectTime),
 		q.during(stopsAll, q.since(began-reconnectTime)).when(q.grace() < reconnectTime && failsEarly), // a client may not have reached every node again
 		q.during(stopsAll, life).when(q.during(freezes, life)() != noExcuse),
@@ -121,6 +125,14 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 	q.expectLocked(servedAgain, unreachable, failures == nil, "waiters (%s) for %q fail: %v", q.route, key, failures)
 	q.expectLocked(servedAgain, anyOf(q.releaseRisk(life, life, true, key), q.secondGrantRisk(key, q.route, life).when(last.HoldersTotal > 0), unreachable), len(order) == queued,
 		"of %d waiters (%s) for %q, only %v were served", queued, q.route, key, order)
+}
+
+// activeHasMoved reports whether the active node has left the address that clients list.
+func (q queueProbe) activeHasMoved() (moved bool) {
+	if active := q.activeProcess(); active != nil {
+		q.withLock(func() { moved = q.moves[active.rank] > 0 })
+	}
+	return moved
 }
 
 // awaitQueued reports whether the waiter at position i is in the queue, and the cluster still calm.

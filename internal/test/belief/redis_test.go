@@ -54,7 +54,7 @@ func (w *world) startRedis(d *lockedRand) {
 			w.spawn(d, func(d *lockedRand) { w.probeRedisPollers(addr, firstProxyHost+i, route, d) })
 		}
 	}
-	if w.on("plain-del") && w.isLossless() {
+	if w.on("plain-del") {
 		w.spawn(d, func(d *lockedRand) { w.probeLateDel(addrs, d) })
 	}
 	var clients []*redisClient
@@ -227,7 +227,9 @@ func (j *redisJob) release() {
 	for _, key := range j.keys {
 		s := j.since(began)
 		if reply == "" || isRedisError(reply) {
-			s.from = j.releases[key].from
+			if s.from = j.beganAt; j.beganAt < j.releases[key].expiresAt {
+				s.from = j.releases[key].from
+			}
 		}
 		const expiryDelay = 2 * sec // after a promotion
 		j.releases[key] = redisRelease{s, max(j.releases[key].expiresAt, s.to+max(j.ttl, j.longest)+failoverTime+expiryDelay)}
