@@ -44,8 +44,11 @@ func (t *transaction) checkAge(s *step) error {
 // then change g only if it names g's value, and that differs from the expired one's. After two
 // expiries, the first one's value is no longer known.
 func (t *transaction) mayMeanExpiredGrant(g grant, expired expiry) bool {
-	if expired.until.After(t.arrived.at) {
-		return g.value == expired.value || expired.previousAt.After(t.arrived.at) || !slices.Contains(t.args, g.value)
+	switch arrived := t.arrived.at; {
+	case expired.previousAt.After(arrived):
+		return true
+	case expired.until.After(arrived):
+		return g.value == expired.value || !slices.Contains(t.args, g.value)
 	}
 	return t.turn.isLate && !slices.Contains(t.args, g.value)
 }

@@ -102,14 +102,54 @@ func TestLateCommandInAPipeline(t *testing.T) {
 
 // The command names the value of the first lease that expired, which the third holder has too.
 func TestLateCommandAfterTwoExpiries(t *testing.T) {
-	tx := newTransaction(&request{conn: &conn{proxy: New(Config{}, nil)}, args: []string{"delifeq", "k", "v"}, turn: new(turn)})
 	now := time.Now()
-	tx.arrived.at = now.Add(-3 * time.Second)
-	tx.own.put(queueKey{}, 8, ownLease{"v", now.Add(-2 * time.Second)})
-	tx.own.put(queueKey{}, 16, ownLease{"w", now.Add(-time.Second)})
-	tx.own.put(queueKey{}, 24, ownLease{"v", now.Add(time.Minute)})
-	if err := tx.checkAge(&step{entry: &entry{before: grant{token: 24, value: "v"}}, queue: new(keyQueue)}); err != errOvertaken {
-		t.Error(err)
+	// A lease counts from its acquire, which may have waited, so it can end before the one that it follows.
+	for _, between := range [][]time.Duration{{-time.Second}, {-4 * time.Second}, {-4 * time.Second, -5 * time.Second}} {
+		tx := newTransaction(&request{conn: &conn{proxy: New(Config{}, nil)}, args: []string{"delifeq", "k", "v"}, turn: new(turn)})
+		tx.arrived.at = now.Add(-3 * time.Second)
+		tx.own.put(queueKey{}, 8, ownLease{"v", now.Add(-2 * time.Second)})
+		for i, end := range between {
+			tx.own.put(queueKey{}, uint64(16+i), ownLease{"w", now.Add(end)})
+		}
+		tx.own.put(queueKey{}, 24, ownLease{"v", now.Add(time.Minute)})
+		if err := tx.checkAge(&step{entry: &entry{before: grant{token: 24, value: "v"}}, queue: new(keyQueue)}); err != errOvertaken {
+			t.Errorf("leases that end at %v: %v", between, err)
+		}
+	}
+}
+
+func TestLateCommandAfterAnUnansweredShortening(t *testing.T) {
+	for name, c := range map[string]struct {
+		shared        bool
+		poll, release string
+	}{
+		"one connection": {true, "set k w nx ex 600", "del k"},
+		"same value":     {false, "set k v nx ex 600", "delifeq k v"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withDelay(t, 2*ms, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
+				late, poller := p.connectLikeTCP(), p.connectLikeTCP()
+				if c.shared {
+					poller = late
+				}
+				late.want("+OK", "set", "k", "v", "ex", "60")
+				p.link.latency.Store(int64(20 * time.Second)) // the response is lost
+				late.pipeline("pexpire k 500")
+				time.Sleep(10 * ms)
+				p.link.losing.Store(true)
+				p.link.latency.Store(int64(2 * ms))
+				poller.pipeline(c.poll)
+				synctest.Wait()
+				late.pipeline(c.release)
+				time.Sleep(600 * ms)
+				p.link.losing.Store(false)
+				late.receive()
+				if taken, released := poller.receive(), late.receive(); taken != "+OK" {
+					t.Fatalf("the acquire gets %q, and the release %q", taken, released)
+				}
+				poller.want(":1", "exists", "k")
+			})
+		})
 	}
 }
 

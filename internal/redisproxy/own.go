@@ -27,7 +27,7 @@ type ownGrant struct {
 // expiry is the last lease on a key that ran out before the proxy acquired the key again.
 type expiry struct {
 	ownLease
-	previousAt time.Time // of the expiry before it
+	previousAt time.Time // the latest end of those before it; it can be later than this one's, whose acquire may have waited
 }
 
 type ownLease struct {
@@ -48,7 +48,7 @@ func (o *ownGrants) put(key queueKey, token uint64, lease ownLease) {
 	previous := o.byKey[key]
 	g := ownGrant{token, lease, previous.expired}
 	if previous.token != token && !previous.until.IsZero() && time.Until(previous.until) <= 0 {
-		g.expired = expiry{previous.ownLease, previous.expired.until}
+		g.expired = expiry{previous.ownLease, later(previous.expired.until, previous.expired.previousAt)}
 	}
 	if delete(o.byKey, key); len(o.byKey) == maxOwnGrants {
 		for other := range o.byKey {

@@ -105,9 +105,7 @@ func (t *transaction) shorten(ctx context.Context, s *step) error {
 	if inDoubt {
 		t.promises.addDoubt(s.token, s.lease)
 	}
-	if err == nil {
-		t.remember(s)
-	}
+	t.remember(s) // after an error too, the lease may have been shortened
 	return err
 }
 
