@@ -62,8 +62,10 @@ func TestRunWarnsIfProcHidesProcesses(t *testing.T) {
 		{"", "true", ""},
 		{"", "mount -t tmpfs none /proc", "/proc is not mounted"},
 		{"", hide + dropCaps, "hidepid"},
-		{"--pid --fork", hide + dropCaps, "hidepid"}, // as in a container, PID 1 is visible
-		{"--pid --fork", hide, ""},                   // root sees every process
+		{"--pid --fork", hide + dropCaps, "hidepid"},                                     // as in a container, PID 1 is visible
+		{"--pid --fork", hide, ""},                                                       // root sees every process
+		{"--pid --fork", "mount -t proc -o hidepid=invisible proc /proc" + dropCaps, ""}, // so does group 0
+		{"--pid --fork", "mount -t proc -o hidepid=invisible,gid=77 proc /proc" + dropCaps, "hidepid"},
 		{"--pid --fork", hide + " && mount -t proc proc /proc" + dropCaps, ""},
 	} {
 		p := s.startCLI(`exec unshare --mount `+c.flags+` sh -c '`+c.confine+` && exec "$@"' sh "$@"`, "run", "job", "--", "true")

@@ -112,21 +112,25 @@ func CheckTracking() error {
 		return errors.New("/proc is not mounted for this PID namespace")
 	case !hasChildrenFiles():
 		return errors.New("the kernel lacks CONFIG_PROC_CHILDREN")
-	case isHidden(1), hasHidepid() && !mayTraceAll(): // in a container, PID 1 may be visible
+	case isHidden(1), hidepidApplies(): // in a container, PID 1 may be visible
 		return errors.New("/proc hides processes (hidepid)")
 	}
 	return nil
 }
 
-// hasHidepid reports whether the last mount on /proc has the hidepid option.
-func hasHidepid() (has bool) {
+// hidepidApplies reports whether /proc is mounted with hidepid, and this process is not exempt.
+func hidepidApplies() bool {
+	var options map[string]string
 	mounts, _ := procfs.GetMounts()
 	for _, m := range mounts {
-		if m.MountPoint == "/proc" {
-			_, has = m.SuperOptions["hidepid"]
+		if m.MountPoint == "/proc" { // the last one covers the others
+			options = m.SuperOptions
 		}
 	}
-	return has
+	exempt, _ := strconv.Atoi(options["gid"])
+	groups, _ := os.Getgroups()
+	isExempt := options["hidepid"] != "ptraceable" && (os.Getegid() == exempt || slices.Contains(groups, exempt))
+	return options["hidepid"] != "" && !isExempt && !mayTraceAll()
 }
 
 // mayTraceAll reports whether this process has CAP_SYS_PTRACE, which exempts it from hidepid.
