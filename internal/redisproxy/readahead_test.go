@@ -53,6 +53,9 @@ func TestMultiKeyPollersDoNotStarveTheHolder(t *testing.T) {
 					holder, held := p.connectLikeTCP(), numbered(maxKeys, "held%d")
 					holder.want(":1", eval(takeAllScript, "v", held...)...)
 					p.connectLikeTCP().pipeline(slices.Repeat([]string{"set busy v ex 60", "del busy"}, 100)...)
+					if test.sharedConn { // lets all pollers arrive before they read, so that scheduling does not decide which reads they share
+						p.connectLikeTCP().pipeline(numbered(callers+1, "exists item/%d")...)
+					}
 					synctest.Wait()
 					var pollers []*redisConn
 					for i := range callers {

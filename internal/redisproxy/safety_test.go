@@ -115,12 +115,11 @@ func TestExpiredLeaseIsNeverReported(t *testing.T) {
 
 // The first key's lease has been running while the others were taken.
 func TestSlowCommitRenewsItsLeases(t *testing.T) {
-	inBubble(t, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+	withDelay(t, 300*ms, func(t *testing.T, _ *holdfasttest.Server, p *testProxy) {
 		c := p.connect()
-		s.SetDelay(60 * time.Millisecond)
-		c.want("+OK", "eval", obtainScript, "8", "a", "b", "c", "d", "e", "f", "g", "h", "v", "4000")
-		s.SetDelay(0)
-		c.wantTTL("a", 4000)
+		c.want("+OK", "eval", obtainScript, "2", "a", "b", "v", "4000")
+		p.link.latency.Store(0)
+		c.wantTTL("a", 4000-300) // less the response to the renewal
 	})
 }
 
