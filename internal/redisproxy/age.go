@@ -14,7 +14,7 @@ const maxAgeError = 250 * time.Millisecond
 // A read dates a grant only to within its round trip. Refusing every grant in that doubt would fail the
 // program that takes a lock at one proxy and releases it at another right away. So the grant is read once
 // more, because the first read may have spanned an outage, and then has the benefit of the doubt, unless
-// it can have followed a grant of this proxy whose lease was running when the command arrived.
+// it can have followed a grant of this proxy whose lease may have been running when the command arrived.
 func (t *transaction) checkAge(s *step) error {
 	g, own := s.before, t.own.lookup(s.queue.queueKey)
 	if t.mayMeanExpiredGrant(g, own.expired) {
@@ -33,7 +33,7 @@ func (t *transaction) checkAge(s *step) error {
 		}
 		tolerance = min(tolerance, g.roundTrip)
 	}
-	if lateBy > tolerance || own.until.After(t.arrived.at) && !g.madeBy.Before(own.until) {
+	if lateBy > tolerance || own.latest.After(t.arrived.at) && !g.madeBy.Before(own.until) {
 		return errOvertaken
 	}
 	return nil
@@ -44,11 +44,8 @@ func (t *transaction) checkAge(s *step) error {
 // then change g only if it names g's value, and that differs from the expired one's. After two
 // expiries, the first one's value is no longer known.
 func (t *transaction) mayMeanExpiredGrant(g grant, expired expiry) bool {
-	switch arrived := t.arrived.at; {
-	case expired.previousAt.After(arrived):
-		return true
-	case expired.until.After(arrived):
-		return g.value == expired.value || !slices.Contains(t.args, g.value)
+	if expired.at.After(t.arrived.at) {
+		return g.value == expired.value || expired.previousAt.After(t.arrived.at) || !slices.Contains(t.args, g.value)
 	}
 	return t.turn.isLate && !slices.Contains(t.args, g.value)
 }

@@ -103,20 +103,20 @@ func TestLateCommandInAPipeline(t *testing.T) {
 // The command names the value of the first lease that expired, which the third holder has too.
 func TestLateCommandAfterTwoExpiries(t *testing.T) {
 	now := time.Now()
-	// A lease counts from its acquire, which may have waited, so it can end before the one that it follows.
-	for _, between := range [][]time.Duration{{-time.Second}, {-4 * time.Second}, {-4 * time.Second, -5 * time.Second}} {
+	// A lease counts from its acquire, which may have waited, so its earliest end can precede the arrival.
+	for _, until := range []time.Duration{-time.Second, -4 * time.Second} {
 		tx := newTransaction(&request{conn: &conn{proxy: New(Config{}, nil)}, args: []string{"delifeq", "k", "v"}, turn: new(turn)})
 		tx.arrived.at = now.Add(-3 * time.Second)
-		tx.own.put(queueKey{}, 8, ownLease{"v", now.Add(-2 * time.Second)})
-		for i, end := range between {
-			tx.own.put(queueKey{}, uint64(16+i), ownLease{"w", now.Add(end)})
-		}
-		tx.own.put(queueKey{}, 24, ownLease{"v", now.Add(time.Minute)})
+		tx.own.put(queueKey{}, 8, exactLease("v", now.Add(-2*time.Second)))
+		tx.own.put(queueKey{}, 16, ownLease{"w", now.Add(until), now.Add(-time.Second)})
+		tx.own.put(queueKey{}, 24, exactLease("v", now.Add(time.Minute)))
 		if err := tx.checkAge(&step{entry: &entry{before: grant{token: 24, value: "v"}}, queue: new(keyQueue)}); err != errOvertaken {
-			t.Errorf("leases that end at %v: %v", between, err)
+			t.Errorf("a second lease that may end at %v: %v", until, err)
 		}
 	}
 }
+
+func exactLease(value string, end time.Time) ownLease { return ownLease{value, end, end} }
 
 func TestLateCommandAfterAnUnansweredShortening(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -188,10 +188,75 @@ func TestGrantOfUncertainAge(t *testing.T) {
 	} {
 		tx := newTransaction(&request{conn: &conn{proxy: New(Config{}, nil)}, arrived: moment{at: arrived}, turn: new(turn)})
 		tx.hasReadAgain = test.roundTrip > 0
-		tx.own.put(queueKey{}, 0, ownLease{until: arrived.Add(test.ownLeaseLeft)})
+		tx.own.put(queueKey{}, 0, exactLease("", arrived.Add(test.ownLeaseLeft)))
 		g := grant{token: 8, madeBy: arrived.Add(test.lateBy), hasAge: test.roundTrip > 0, roundTrip: test.roundTrip}
 		if err := tx.checkAge(&step{entry: &entry{before: g}, queue: new(keyQueue)}); err != test.want {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+}
+
+// The lease lasts longer than the proxy can be sure of, and is running when the release arrives.
+func TestLateCommandInALeaseOfUncertainEnd(t *testing.T) {
+	// Each leaves a lease that ends in about 150 ms, and a link that loses requests.
+	for name, prepare := range map[string]func(*testProxy){
+		"a shortening that comes too late": func(p *testProxy) {
+			p.connect().want("+OK", "set", "k", "v", "px", "500")
+			p.link.losing.Store(true)
+			p.connectLikeTCP().pipeline("pexpire k 100")
+			time.Sleep(350 * ms)
+		},
+		"a shortening that is lost": func(p *testProxy) {
+			p.connect().want("+OK", "set", "k", "v", "px", "5000")
+			p.link.losing.Store(true)
+			p.connectLikeTCP().pipeline("pexpire k 100")
+			time.Sleep(4850 * ms)
+		},
+		"a slow acquire": func(p *testProxy) {
+			c := p.connectLikeTCP()
+			p.link.stall.Store(int64(500 * ms))
+			c.want("+OK", "set", "k", "v", "ex", "60")
+			time.Sleep(time.Minute - 150*ms)
+			c.want(":1", "exists", "k")
+			p.link.losing.Store(true)
+			p.connectLikeTCP().pipeline("exists k")
+			synctest.Wait()
+		},
+		"an unanswered extension": func(p *testProxy) {
+			p.connect().want("+OK", "set", "k", "v", "px", "200")
+			p.link.latency.Store(int64(20 * time.Second))
+			p.connectLikeTCP().pipeline("pexpire k 5000")
+			time.Sleep(10 * ms)
+			p.link.losing.Store(true)
+			p.link.latency.Store(int64(2 * ms))
+			time.Sleep(4840 * ms)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withDelay(t, 2*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+				prepare(p)
+				c := p.connectLikeTCP()
+				c.pipeline("set k w nx ex 600", "del k")
+				synctest.Wait()
+				wantHolders(t, s, "k", 1)
+				time.Sleep(600 * ms)
+				p.link.losing.Store(false)
+				c.wantReplies("+OK", "-"+errOvertaken.Text)
+				c.want(":1", "exists", "k")
+				c.want(":1", "del", "k")
+			})
+		})
+	}
+}
+
+func TestRefusedShorteningLeavesNoLease(t *testing.T) {
+	withDelay(t, 2*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+		c := p.connectLikeTCP()
+		c.want("+OK", "set", "k", "v", "ex", "60")
+		startProxy(t, s, Config{}).connect().want(":1", "del", "k")
+		c.want(":0", "pexpire", "k", "100")
+		time.Sleep(200 * ms)
+		c.pipeline("set k v nx ex 60", "del k")
+		c.wantReplies("+OK", ":1")
+	})
 }

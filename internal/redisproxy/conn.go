@@ -166,6 +166,13 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
+func earlier(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
+}
+
 // setReadDeadline sets the socket's read deadline to t (zero = none), or to readUntil if that is earlier.
 func (c *conn) setReadDeadline(t time.Time) {
 	c.mu.Lock()

@@ -97,6 +97,7 @@ func (c *fakeTCP) SetWriteDeadline(time.Time) error { return nil }
 type link struct {
 	latency atomic.Int64 // of responses, in nanoseconds
 	losing  atomic.Bool  // requests are dropped
+	stall   atomic.Int64 // of the next request, in nanoseconds
 }
 
 func (l *link) dialer(s *holdfasttest.Server) client.Option {
@@ -143,6 +144,7 @@ func (c *linkConn) Write(p []byte) (int, error) {
 	if c.link.losing.Load() {
 		return len(p), nil
 	}
+	time.Sleep(time.Duration(c.link.stall.Swap(0)))
 	return c.Conn.Write(p)
 }
 

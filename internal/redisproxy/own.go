@@ -8,8 +8,10 @@ import (
 	"holdfast/internal/redisproxy/resp"
 )
 
-// maxOwnGrants limits the memory of ownGrants to about 17 MB.
-const maxOwnGrants = 10_000
+const (
+	maxOwnGrants   = 10_000 // limits the memory of ownGrants to about 17 MB
+	evictionSample = 16
+)
 
 // ownGrants remembers the grants that this proxy has acquired or extended, so that their next change
 // needs no read. An entry may be out of date, because other proxies can change the grant.
@@ -24,15 +26,18 @@ type ownGrant struct {
 	expired expiry
 }
 
-// expiry is the last lease on a key that ran out before the proxy acquired the key again.
-type expiry struct {
-	ownLease
-	previousAt time.Time // the latest end of those before it; it can be later than this one's, whose acquire may have waited
+// ownLease ends between until and latest, unless it is changed elsewhere. They differ by the duration of
+// its request, and by more after a request that failed and may have taken effect.
+type ownLease struct {
+	value         string
+	until, latest time.Time
 }
 
-type ownLease struct {
-	value string
-	until time.Time // it lasts at least that long, unless it is shortened elsewhere
+// expiry is the last lease on a key that may have run out before the proxy acquired the key again.
+type expiry struct {
+	value      string
+	at         time.Time // at the latest
+	previousAt time.Time // of the expiry before it
 }
 
 func (o *ownGrants) lookup(key queueKey) ownGrant {
@@ -41,51 +46,77 @@ func (o *ownGrants) lookup(key queueKey) ownGrant {
 	return o.byKey[key]
 }
 
-// put sets the grant of key. If there is no room, it drops a random one.
+// put sets the grant of key.
 func (o *ownGrants) put(key queueKey, token uint64, lease ownLease) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	previous := o.byKey[key]
+	previous, now := o.byKey[key], time.Now()
 	g := ownGrant{token, lease, previous.expired}
-	if previous.token != token && !previous.until.IsZero() && time.Until(previous.until) <= 0 {
-		g.expired = expiry{previous.ownLease, later(previous.expired.until, previous.expired.previousAt)}
+	if previous.token != token && !previous.until.IsZero() && !previous.until.After(now) {
+		g.expired = expiry{previous.value, earlier(previous.latest, now), previous.expired.at}
 	}
 	if delete(o.byKey, key); len(o.byKey) == maxOwnGrants {
-		for other := range o.byKey {
-			delete(o.byKey, other)
-			break
-		}
+		o.evictLocked()
 	}
 	o.byKey[key] = g
 }
 
-// lengthen records that the grant lasts at least until then. It reports whether the grant is remembered.
-func (o *ownGrants) lengthen(key queueKey, token uint64, until time.Time) bool {
+// evictLocked drops the entry that ends first in a random sample, because those of expired leases accumulate.
+func (o *ownGrants) evictLocked() {
+	var victim queueKey
+	var victimEnd time.Time
+	sampled := 0
+	for key, g := range o.byKey {
+		if end := later(g.latest, g.expired.at); sampled == 0 || end.Before(victimEnd) {
+			victim, victimEnd = key, end
+		}
+		if sampled++; sampled == evictionSample {
+			break
+		}
+	}
+	delete(o.byKey, victim)
+}
+
+// update changes a grant, and reports whether it is remembered.
+func (o *ownGrants) update(key queueKey, token uint64, change func(*ownGrant)) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	g := o.byKey[key]
-	if g.token == token {
-		g.until = later(g.until, until)
-		o.byKey[key] = g
+	if g.token != token {
+		return false
 	}
-	return g.token == token
+	change(&g)
+	o.byKey[key] = g
+	return true
+}
+
+// lengthen records an extension that was sent at sentAt and has just returned err. It reports whether
+// the grant is remembered.
+func (o *ownGrants) lengthen(key queueKey, s *step, sentAt time.Time, err error) bool {
+	return o.update(key, s.token, func(g *ownGrant) {
+		if g.latest = later(g.latest, time.Now().Add(s.lease)); err == nil {
+			g.until = later(g.until, sentAt.Add(s.lease))
+		}
+	})
+}
+
+// mayShorten records a shortening that has just failed, and may have taken effect.
+func (o *ownGrants) mayShorten(key queueKey, s *step) {
+	o.update(key, s.token, func(g *ownGrant) {
+		g.until, g.latest = earlier(g.until, s.sentAt.Add(s.lease)), later(g.latest, time.Now().Add(s.lease))
+	})
 }
 
 // markEnded records that a grant has ended by itself. age.go still needs its value and lease.
 func (o *ownGrants) markEnded(key queueKey, token uint64) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if g := o.byKey[key]; g.token == token {
-		g.token = 0
-		o.byKey[key] = g
-	}
+	o.update(key, token, func(g *ownGrant) { g.token, g.latest = 0, earlier(g.latest, time.Now()) })
 }
 
 // remove forgets a released grant. It keeps a recent expiry, whose holder's command may still be waiting.
 func (o *ownGrants) remove(key queueKey) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if expired := o.byKey[key].expired; !expired.until.IsZero() && time.Since(expired.until) < memoryPeriod {
+	if expired := o.byKey[key].expired; !expired.at.IsZero() && time.Since(expired.at) < memoryPeriod {
 		o.byKey[key] = ownGrant{expired: expired}
 	} else {
 		delete(o.byKey, key)

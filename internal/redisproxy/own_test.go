@@ -76,10 +76,16 @@ func TestOutdatedOwnGrantInAFailover(t *testing.T) {
 
 func TestOwnGrantsAreLimited(t *testing.T) {
 	o := &New(Config{}, nil).own
-	for i := range int64(2 * maxOwnGrants) {
-		o.put(queueKey{db: i}, 1, ownLease{})
+	running := queueKey{key: "running"}
+	o.put(running, 1, exactLease("v", time.Now().Add(time.Hour)))
+	const last = 10 * maxOwnGrants
+	for i := range int64(last + 1) {
+		o.put(queueKey{db: i}, 1, exactLease("v", time.Now()))
 	}
-	if n := len(o.byKey); n != maxOwnGrants || o.lookup(queueKey{db: 2*maxOwnGrants - 1}).token == 0 {
+	if o.lookup(running).token == 0 {
+		t.Error("expired leases have displaced a running one")
+	}
+	if n := len(o.byKey); n != maxOwnGrants || o.lookup(queueKey{db: last}).token == 0 {
 		t.Errorf("%d grants are remembered, or not the last", n)
 	}
 }

@@ -160,9 +160,10 @@ func (r *request) needsRenewal() bool { return slices.ContainsFunc(r.leases, (*s
 
 func (r *request) renew(ctx context.Context, s *step) {
 	sentAt := time.Now()
-	if err := r.conn.proxy.cluster.lengthen(ctx, s.name, s.token, s.lease); err == nil {
+	err := r.conn.proxy.cluster.lengthen(ctx, s.name, s.token, s.lease)
+	r.conn.proxy.own.lengthen(queueKey{r.db, s.key}, s, sentAt, err)
+	if err == nil {
 		s.sentAt, s.renewalErr = sentAt, nil
-		r.conn.proxy.own.lengthen(queueKey{r.db, s.key}, s.token, sentAt.Add(s.lease))
 	} else if !s.superseded.Load() {
 		s.renewalErr = err
 	}

@@ -60,9 +60,9 @@ func (t *transaction) acquire(ctx context.Context, s *step) (err error) {
 	return err
 }
 
-// remember records the lease that a step has set.
+// remember records the lease that a step has just set.
 func (t *transaction) remember(s *step) {
-	t.own.put(s.queue.queueKey, s.token, ownLease{s.value, s.sentAt.Add(s.lease)})
+	t.own.put(s.queue.queueKey, s.token, ownLease{s.value, s.sentAt.Add(s.lease), time.Now().Add(s.lease)})
 }
 
 // verify reads a key again, after the acquires. Of two scripts that each take one key only if the
@@ -91,7 +91,7 @@ func (t *transaction) lengthen(ctx context.Context, s *step) error {
 	s.queue.forget()
 	t.promises.addLease(s.token, t.request)
 	err := t.cluster.lengthen(ctx, s.name, s.token, s.lease)
-	if err == nil && !t.own.lengthen(s.queue.queueKey, s.token, s.sentAt.Add(s.lease)) {
+	if !t.own.lengthen(s.queue.queueKey, s, s.sentAt, err) && err == nil {
 		t.remember(s)
 	}
 	return err
@@ -105,7 +105,11 @@ func (t *transaction) shorten(ctx context.Context, s *step) error {
 	if inDoubt {
 		t.promises.addDoubt(s.token, s.lease)
 	}
-	t.remember(s) // after an error too, the lease may have been shortened
+	if err == nil {
+		t.remember(s)
+	} else {
+		t.own.mayShorten(s.queue.queueKey, s)
+	}
 	return err
 }
 
