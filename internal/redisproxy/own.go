@@ -2,10 +2,13 @@ package redisproxy
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
+	"holdfast/client"
 	"holdfast/internal/redisproxy/resp"
+	"holdfast/wire"
 )
 
 const (
@@ -94,6 +97,9 @@ func (o *ownGrants) update(key queueKey, token uint64, change func(*ownGrant)) b
 // the grant is remembered.
 func (o *ownGrants) lengthen(key queueKey, s *step, sentAt time.Time, err error) bool {
 	return o.update(key, s.token, func(g *ownGrant) {
+		if refusal, ok := errors.AsType[*client.ServerError](err); ok && refusal.Code == wire.CodeBadArgument {
+			return // the lease is above the cluster's maximum
+		}
 		if g.latest = later(g.latest, time.Now().Add(s.lease)); err == nil {
 			g.until = later(g.until, sentAt.Add(s.lease))
 		}

@@ -92,7 +92,9 @@ func (t *transaction) lengthen(ctx context.Context, s *step) error {
 	t.promises.addLease(s.token, t.request)
 	err := t.cluster.lengthen(ctx, s.name, s.token, s.lease)
 	if !t.own.lengthen(s.queue.queueKey, s, s.sentAt, err) && err == nil {
-		t.remember(s)
+		// The lease that was read may be the longer one.
+		readEnd := s.before.askedAt.Add(s.before.roundTrip + time.Duration(s.before.ttl)*time.Millisecond)
+		t.own.put(s.queue.queueKey, s.token, ownLease{s.value, s.sentAt.Add(s.lease), later(readEnd, time.Now().Add(s.lease))})
 	}
 	return err
 }
