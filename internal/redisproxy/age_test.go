@@ -261,48 +261,65 @@ func TestRefusedShorteningLeavesNoLease(t *testing.T) {
 	})
 }
 
-func TestRefusedExtensionLeavesNoLease(t *testing.T) {
-	for name, then := range map[string]func(c, other *redisConn){
-		"pipeline": func(c, _ *redisConn) {
-			c.pipeline("set k w nx ex 60", "del k")
-			c.wantReplies("+OK", ":1")
+// A lease that the proxy wrongly takes for an expired one would make these releases fail.
+func TestReleaseAfterAnExtensionWithoutEffect(t *testing.T) {
+	for extension, prepare := range map[string]func(c, other *redisConn){
+		"above the maximum": func(c, _ *redisConn) {
+			c.want("+OK", "set", "k", "v", "px", "200")
+			c.want("-REFUSED", "pexpire", "k", "4000000000")
 		},
-		"taken elsewhere": func(c, other *redisConn) {
-			other.want("+OK", "set", "k", "w", "nx", "ex", "60")
-			c.want(":1", "delifeq", "k", "w")
+		"to the default TTL": func(c, other *redisConn) {
+			other.want("+OK", "set", "k", "v", "ex", "600")
+			time.Sleep(100 * ms)
+			c.want("+OK", "set", "k", "v", "xx")
+			other.want(":1", "del", "k")
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			withDelay(t, 2*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
-				c, other := p.connectLikeTCP(), startProxy(t, s, Config{}).connect()
-				c.want("+OK", "set", "k", "v", "px", "200")
-				c.want("-REFUSED", "pexpire", "k", "4000000000")
-				time.Sleep(10 * time.Second)
-				then(c, other)
+		for name, release := range map[string]func(c, other *redisConn){
+			"pipeline": func(c, _ *redisConn) {
+				c.pipeline("set k w nx ex 60", "del k")
+				c.wantReplies("+OK", ":1")
+			},
+			"taken elsewhere": func(c, other *redisConn) {
+				other.want("+OK", "set", "k", "w", "nx", "ex", "60")
+				c.want(":1", "delifeq", "k", "w")
+			},
+		} {
+			t.Run(extension+", "+name, func(t *testing.T) {
+				withDelay(t, 2*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+					p.cfg.DefaultTTL = 5 * time.Second
+					c, other := p.connectLikeTCP(), startProxy(t, s, Config{}).connect()
+					prepare(c, other)
+					time.Sleep(10 * time.Second)
+					release(c, other)
+				})
 			})
-		})
+		}
 	}
 }
 
 // The read is slow, so a shortening is sent as an extension, which leaves the longer lease.
 func TestLateCommandAfterAnExtensionWithoutEffect(t *testing.T) {
-	withDelay(t, 2*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
-		c := p.connectLikeTCP()
-		startProxy(t, s, Config{}).connect().want("+OK", "set", "k", "v", "ex", "10")
-		end := time.Now().Add(10 * time.Second)
-		time.Sleep(100 * ms)
-		p.link.stall.Store(int64(500 * ms))
-		c.want(":1", "pexpire", "k", "9000")
-		time.Sleep(time.Until(end) - 150*ms)
-		p.link.losing.Store(true)
-		p.connectLikeTCP().pipeline("exists k")
-		synctest.Wait()
-		c.pipeline("set k w nx ex 600", "del k")
-		synctest.Wait()
-		wantHolders(t, s, "k", 1)
-		time.Sleep(600 * ms)
-		p.link.losing.Store(false)
-		c.wantReplies("+OK", "-"+errOvertaken.Text)
-		c.want(":1", "exists", "k")
-	})
+	for _, takenHere := range []bool{false, true} {
+		withDelay(t, 2*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+			c, other := p.connectLikeTCP(), startProxy(t, s, Config{}).connect()
+			map[bool]*redisConn{false: other, true: c}[takenHere].want("+OK", "set", "k", "v", "px", "50")
+			other.want(":1", "pexpire", "k", "10000")
+			end := time.Now().Add(10 * time.Second)
+			time.Sleep(100 * ms)
+			p.link.stall.Store(int64(500 * ms))
+			c.want(":1", "pexpire", "k", "9000")
+			time.Sleep(time.Until(end) - 150*ms)
+			p.link.losing.Store(true)
+			p.connectLikeTCP().pipeline("exists k")
+			synctest.Wait()
+			c.pipeline("set k w nx ex 600", "del k")
+			synctest.Wait()
+			wantHolders(t, s, "k", 1)
+			time.Sleep(600 * ms)
+			p.link.losing.Store(false)
+			c.wantReplies("+OK", "-"+errOvertaken.Text)
+			c.want(":1", "exists", "k")
+		})
+	}
 }

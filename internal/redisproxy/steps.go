@@ -91,12 +91,18 @@ func (t *transaction) lengthen(ctx context.Context, s *step) error {
 	s.queue.forget()
 	t.promises.addLease(s.token, t.request)
 	err := t.cluster.lengthen(ctx, s.name, s.token, s.lease)
-	if !t.own.lengthen(s.queue.queueKey, s, s.sentAt, err) && err == nil {
-		// The lease that was read may be the longer one.
-		readEnd := s.before.askedAt.Add(s.before.roundTrip + time.Duration(s.before.ttl)*time.Millisecond)
-		t.own.put(s.queue.queueKey, s.token, ownLease{s.value, s.sentAt.Add(s.lease), later(readEnd, time.Now().Add(s.lease))})
+	isRemembered := t.own.lengthen(s.queue.queueKey, s, s.sentAt, err)
+	if err != nil {
+		return err
 	}
-	return err
+	if !isRemembered {
+		t.remember(s)
+	}
+	t.own.update(s.queue.queueKey, s.token, func(g *ownGrant) { // the lease that was read may be the longer one
+		end := s.before.askedAt.Add(time.Duration(s.before.ttl) * time.Millisecond)
+		g.until, g.latest = later(g.until, end), later(g.latest, end.Add(s.before.roundTrip))
+	})
+	return nil
 }
 
 func (t *transaction) shorten(ctx context.Context, s *step) error {
