@@ -323,3 +323,34 @@ func TestLateCommandAfterAnExtensionWithoutEffect(t *testing.T) {
 		})
 	}
 }
+
+// The cluster reports a TTL in whole milliseconds.
+func TestLateCommandAtTheEndOfALeaseThatWasRead(t *testing.T) {
+	const us = time.Microsecond
+	for name, test := range map[string]struct{ readAt, lead, stall time.Duration }{
+		"the acquire succeeds just after the end": {100 * ms, 100 * ms, 100*ms + 50*us},
+		"the release arrives just before it":      {100*ms + 200*us, 300 * us, 100 * ms},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withDelay(t, 0, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+				p.cfg.DefaultTTL = 5 * time.Second
+				late, poller := p.connectLikeTCP(), p.connectLikeTCP()
+				late.want(":0", "exists", "k")
+				startProxy(t, s, Config{}).connect().want("+OK", "set", "k", "v", "ex", "10")
+				end := time.Now().Add(10 * time.Second)
+				time.Sleep(test.readAt)
+				p.link.latency.Store(int64(100 * us))
+				late.pipeline("exists k", "get k", "set k v xx") // they share a read
+				late.wantReplies(":1", "$v", "+OK")
+				p.link.latency.Store(0)
+				time.Sleep(time.Until(end) - test.lead)
+				p.link.stall.Store(int64(test.stall))
+				poller.pipeline("set k w nx ex 600")
+				synctest.Wait()
+				late.pipeline("del k")
+				poller.wantReplies("+OK")
+				late.wantReplies("-" + errOvertaken.Text)
+			})
+		})
+	}
+}

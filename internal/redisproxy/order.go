@@ -260,7 +260,7 @@ func (t *turn) observe(q *keyQueue, ask func() (grant, error)) (grant, error) {
 func (t *turn) observed(q *keyQueue) (g grant, ok bool) {
 	seen := &q.seen
 	if g, ok = seen.grant, t.seq <= seen.upToSeq; ok && g.token != 0 {
-		age := time.Since(seen.answeredAt)
+		age := time.Since(seen.answeredAt).Truncate(time.Millisecond) // askedAt + ttl must not grow
 		g.ttl, g.askedAt = g.ttl-age.Milliseconds(), g.askedAt.Add(age)
 		ok = g.ttl > 0
 	}

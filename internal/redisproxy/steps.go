@@ -100,7 +100,7 @@ func (t *transaction) lengthen(ctx context.Context, s *step) error {
 	}
 	t.own.update(s.queue.queueKey, s.token, func(g *ownGrant) { // the lease that was read may be the longer one
 		end := s.before.askedAt.Add(time.Duration(s.before.ttl) * time.Millisecond)
-		g.until, g.latest = later(g.until, end), later(g.latest, end.Add(s.before.roundTrip))
+		g.until, g.latest = later(g.until, end), later(g.latest, end.Add(s.before.roundTrip+time.Millisecond)) // ttl is rounded down
 	})
 	return nil
 }
