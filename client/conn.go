@@ -285,8 +285,8 @@ func (n *conn) completeCallLocked(r *wire.Reply) error {
 		if r.HasSlot {
 			res.slot = r.Slot + 1
 		}
-	case wire.StatusReleased:
-		if !cl.userTicket && !n.hasFeature(wire.FeatureLossless) {
+	case wire.StatusReleased, wire.StatusNone:
+		if cl.op == wire.OpRelease && cl.token != 0 && !cl.userTicket && !n.hasFeature(wire.FeatureLossless) {
 			appendReplay(&n.recentReleases, cl.key, cl.token, grantRequest{}, n.lastReadAt, n.lastAnsweredSentAt)
 		}
 	case wire.StatusCancelled:

@@ -56,6 +56,16 @@ func TestReleasesAreReplayed(t *testing.T) {
 			h.promote(1)
 			time.Sleep(time.Second)
 		},
+		"crash after a replay at the same node": func(h *harness) {
+			h.nodes[0].CutAll()
+			time.Sleep(500 * time.Millisecond)
+			if releases := h.nodes[0].Requests(wire.OpRelease); len(releases) < 2*3000 {
+				h.Fatalf("only %d releases were sent", len(releases))
+			}
+			h.crash(0)
+			h.promote(1)
+			time.Sleep(time.Second)
+		},
 		"cut off": func(h *harness) {
 			h.partition(0)
 			h.failOverFrom(0, 1)

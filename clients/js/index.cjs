@@ -1229,8 +1229,9 @@ var Connection = class {
     return this.#calls.size;
   }
 };
-function isRepeatable({ token, flags = 0, named }, { status }) {
-  return !named && (status === "R" && !!token || status === "A" && (flags & TRY) === 0);
+function isRepeatable({ op, token, flags = 0, named }, { status }) {
+  const isReleased = op === "R" && !!token && (status === "R" || status === "N");
+  return !named && (isReleased || status === "A" && (flags & TRY) === 0);
 }
 function isService({ op, status, code }) {
   if (op === "Q") return status === "Q";

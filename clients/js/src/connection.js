@@ -378,8 +378,9 @@ export class Connection {
  * @param {Request} request
  * @param {Reply} reply
  */
-function isRepeatable({ token, flags = 0, named }, { status }) {
-  return !named && ((status === "R" && !!token) || (status === "A" && (flags & TRY) === 0));
+function isRepeatable({ op, token, flags = 0, named }, { status }) {
+  const isReleased = op === "R" && !!token && (status === "R" || status === "N"); // the node may yet lose an earlier try
+  return !named && (isReleased || (status === "A" && (flags & TRY) === 0));
 }
 
 /** @param {Reply} reply */

@@ -55,6 +55,16 @@ test("releases that only the lost active knew of are repeated, and turns withdra
   assert.deepEqual(second.withdrawn.sort(), first.granted.sort());
 }));
 
+test("a release that got \"not held\" is repeated too, since the node may lose an earlier try", (t) => withTwo(async (client, first, second) => {
+  const goOn = stopClock(t);
+  const lock = await client.acquire("jobs");
+  first.replies = [["N", Buffer.alloc(0)]];
+  await assert.rejects(lock.release(), /not held/);
+  goOn();
+  await takeOver(first, second);
+  await until("the repeat", () => keysOf(second.released).includes("jobs"));
+}));
+
 test("a response that was delayed does not show that the active node outlived a release", (t) => withTwo(async (client, first, second) => {
   let time = performance.now();
   const { mock } = t.mock.method(performance, "now", () => time);

@@ -371,8 +371,8 @@ class Connection(asyncio.BufferedProtocol):
             self.answered = max(self.answered, call.sent)
         if reply.kind == _wire.PONG:
             self._pinged = 0.0
-        elif reply.kind == _wire.RELEASED and call.again is not None:
-            self.remember(call.key, call.again)
+        elif reply.kind in (_wire.RELEASED, _wire.RELEASE_NOT_HELD) and call.again is not None:
+            self.remember(call.key, call.again)  # after "not held", the node may yet lose an earlier try
         call.binding = self._binding
         call.finish(reply, self.answered, self._heard)
         self._listener.answered(call)

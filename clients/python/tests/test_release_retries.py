@@ -44,6 +44,15 @@ class Release(WatchedTest):
         await asyncio.sleep(5)
         self.assertEqual([request.key for request in node.requests("R")].count(b"jobs"), 2)
 
+    async def test_repaired_release_is_repaired_again(self) -> None:
+        node = await self.hold(features=1, wait=0)  # a try, whose ticket is not withdrawn
+        await self.lock.release()
+        node.intercept("R", lambda request: request.reply("N"), times=-1)  # the node may yet lose the release
+        for sent in 2, 3:
+            [request for request in node.requests("R") if request.token == 1][-1].link.cut()
+            await asyncio.sleep(0.5)
+            self.assertEqual(node.released.count(1), sent)
+
     async def test_not_held_means_released_only_after_an_unknown_outcome(self) -> None:
         cases: list[tuple[str, Callable[[Request], None], bool]] = [
             ("at once", lambda request: request.reply("N"), False),
