@@ -203,7 +203,7 @@ func (a *acquisition) recordTry(res *result) {
 		a.needsCleanup = a.inDoubt
 	case res.err == errDropped:
 		a.inDoubt = true
-		if res.conn.endedInSilence() {
+		if res.conn.isSilent() {
 			a.stalledTries++
 		}
 	case res.err == errBusy || refused && se.Code == wire.CodeUnavailable:

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"errors"
 	"slices"
 	"time"
 )
@@ -10,7 +11,8 @@ import (
 // connection times out. So while a ping to the active node is unanswered, the client probes the
 // other nodes over its existing connections. When one of them serves, the silent connection is
 // closed and its requests are retried there. The same goes for other addresses of the same node,
-// because only the route may have stalled, as it does when a forwarding standby freezes.
+// because only the route may have stalled, as it does when a forwarding standby freezes. Behind a load
+// balancer, each connection can have a route of its own.
 
 const (
 	// silenceBeforeProbing is how long a ping may be unanswered before the other nodes are probed.
@@ -20,7 +22,9 @@ const (
 	successorProbeInterval = 250 * time.Millisecond
 )
 
-// seekSuccessor probes every other node and address to find out whether it serves in place of n.
+var errSuperseded = errors.New("another node or address serves")
+
+// seekSuccessor probes every other route to find out whether it serves in place of n.
 func (n *conn) seekSuccessor() {
 	c := n.c
 	others, found := c.successorCandidates(n, n.hasWaitingCall())
@@ -41,7 +45,7 @@ func (n *conn) hasWaitingCall() bool {
 	return slices.ContainsFunc(n.table.calls, func(cl *call) bool { return cl != nil && cl.pingEvery != 0 })
 }
 
-// successorCandidates returns the connections to other nodes or addresses, or found if another node
+// successorCandidates returns the connections on other routes, or found if another node
 // is already known to be active. If n leads to a standby it returns neither, unless a call still
 // waits there for its redirect.
 func (c *Client) successorCandidates(n *conn, waiting bool) (others []*conn, found bool) {
@@ -55,8 +59,13 @@ func (c *Client) successorCandidates(n *conn, waiting bool) (others []*conn, fou
 	}
 	c.searchForNodesLocked(c.clock.now(), successorProbeInterval)
 	for _, e := range c.endpoints {
-		if e.conn != nil && (e.conn.nodeName() != n.nodeName() || e.addr != n.endpoint.addr) {
+		switch {
+		case e.conn == nil || e.conn == n:
+		case e.conn.nodeName() != n.nodeName() || e.addr != n.endpoint.addr:
 			others = append(others, e.conn)
+		case c.suspectsBalancerLocked(e):
+			others = append(others, e.conn)
+			e.conn.pingSoon() // if it has stalled too, a new connection is kept
 		}
 	}
 	return others, false
@@ -80,4 +89,11 @@ func (n *conn) markSuperseded() {
 	defer n.mu.Unlock()
 	n.supersededPing = n.pingedAt
 	n.rearmWriter()
+}
+
+// endedForSuccessor reports whether n was closed because another route serves.
+func (n *conn) endedForSuccessor() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return errors.Is(n.closeErr, errSuperseded)
 }

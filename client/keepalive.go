@@ -138,8 +138,8 @@ func (n *conn) checkPing() time.Duration {
 // isSilentLocked reports whether nothing has been received since the unanswered ping.
 func (n *conn) isSilentLocked() bool { return n.pingedAt != 0 && n.lastReadAt < n.pingedAt }
 
-// endedInSilence reports whether n, which has ended, had stalled. Its requests may yet arrive.
-func (n *conn) endedInSilence() bool {
+// isSilent reports whether n has stalled. If it has ended since, its requests may yet arrive.
+func (n *conn) isSilent() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.isSilentLocked()
@@ -152,7 +152,7 @@ func (n *conn) checkSilence(silent time.Duration, superseded bool) time.Duration
 	left := n.c.cfg.pingTimeout - silent
 	switch {
 	case superseded:
-		n.close(fmt.Errorf("nothing heard for %v after a ping, and another node or address serves", silent))
+		n.close(fmt.Errorf("nothing heard for %v after a ping, and %w", silent, errSuperseded))
 		return time.Hour
 	case left <= 0:
 		n.close(fmt.Errorf("nothing heard for %v after a ping", n.c.cfg.pingTimeout))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -396,6 +397,44 @@ func TestSilentRouteIsLeftForAnother(t *testing.T) {
 				time.Sleep(time.Minute)
 				h.release(bound)
 			})
+		})
+	}
+}
+
+// Behind a load balancer, connections to the same node at the same address can have different relays.
+func TestFrozenRelayBehindABalancerIsLeft(t *testing.T) {
+	for numFrozen := 1; numFrozen <= 2; numFrozen++ {
+		inBubble(t, 3, func(h *harness) {
+			h.enableNodeList("private-")
+			var frozen atomic.Bool
+			var dials atomic.Int32
+			h.client = h.newClient([]string{"balancer"}, WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+				if addr != "balancer:7620" {
+					return h.net.Dial(ctx, network, addr)
+				}
+				nc, err := h.net.Dial(ctx, network, "n1:7620")
+				if int(dials.Add(1)) <= numFrozen {
+					nc = freezableConn{nc, &frozen}
+				}
+				return nc, err
+			}))
+			bound := h.acquire("bound", WithLease(time.Hour), BoundToConnection())
+			time.Sleep(100 * time.Millisecond)
+			frozen.Store(true)
+			began := time.Now()
+			var callers sync.WaitGroup
+			for i := range 40 { // some meet each connection just before it is closed
+				callers.Go(func() {
+					time.Sleep(time.Duration(i) * 30 * time.Millisecond)
+					if _, err := h.client.Acquire(h.Context(), fmt.Sprint("jobs/", i)); err != nil {
+						h.Error(err)
+					}
+				})
+			}
+			callers.Wait()
+			h.checkElapsed(began, 0, 2500*time.Millisecond) // below the ping timeout
+			time.Sleep(time.Minute)
+			h.release(bound)
 		})
 	}
 }

@@ -47,10 +47,9 @@ func (c *Client) recordNamedActiveLocked(node string) {
 func (c *Client) searchForNodesLocked(now instant, every time.Duration) (nextRedial instant) {
 	c.resolveNamesLocked(now)
 	c.dialReportedNodesLocked(now)
-	suspected := c.nodeSearch.activeUnlisted || c.hasUnreachedNodesLocked()
 	for _, e := range c.endpoints[:len(c.cfg.addrs)] {
 		due := e.node != "" && now.sub(e.dialledAt) >= every
-		if !suspected || c.isOneNodeLocked(e) { // it may still be a balancer, but wait out a failover before adding load to a standby
+		if !c.suspectsBalancerLocked(e) { // it may still be a balancer, but wait out a failover before adding load to a standby
 			at := max(e.dialledAt, c.activeLostAt).add(c.cfg.reconnectEvery)
 			if s := &c.nodeSearch; s.activeUnlisted && e.dialledAt < s.namedAt { // the standby may forward a new connection
 				at = min(at, s.namedAt.add(minRedialInterval))
@@ -66,6 +65,11 @@ func (c *Client) searchForNodesLocked(now instant, every time.Duration) (nextRed
 		}
 	}
 	return nextRedial
+}
+
+// suspectsBalancerLocked reports whether e's address is likely that of a load balancer.
+func (c *Client) suspectsBalancerLocked(e *endpoint) bool {
+	return (c.nodeSearch.activeUnlisted || c.hasUnreachedNodesLocked()) && !c.isOneNodeLocked(e)
 }
 
 // dialReportedNodesLocked dials the reported nodes that have no connection.
@@ -140,7 +144,7 @@ func (e *endpoint) runExploratory(initial bool) {
 	n, err := e.connect(c.ctx)
 	c.mu.Lock()
 	// A connection to a resolved IP address is always kept, or the address would be dialled again.
-	keep := err == nil && (e.dialAddr != "" || !c.isConnectedLocked(n.nodeName()))
+	keep := err == nil && (e.dialAddr != "" || !c.isReachableLocked(n.nodeName()))
 	isRedirectTarget := e.reported != nil && e.addr == c.lastRedirect.addr // which is not dialled meanwhile
 	c.mu.Unlock()
 	if keep {
@@ -157,6 +161,11 @@ func (e *endpoint) runExploratory(initial bool) {
 		n.nc.Close()
 	}
 	c.removeDiscovered(e, true)
+}
+
+// isReachableLocked reports whether the named node has a connection that is not silent.
+func (c *Client) isReachableLocked(name string) bool {
+	return slices.ContainsFunc(c.endpoints, func(e *endpoint) bool { return e.conn != nil && e.conn.nodeName() == name && !e.conn.isSilent() })
 }
 
 func (c *Client) finishSearchAttemptLocked(initial bool) {

@@ -103,7 +103,7 @@ func (c *Client) prepareRetry(t *retry, res *result, sent instant) error {
 	switch {
 	case err != nil || next == 0:
 		return err
-	case res.err == errDropped && !res.conn.endedForNewToken():
+	case res.err == errDropped && !res.conn.endedForNewToken() && !res.conn.endedForSuccessor():
 		return c.handleDrop(t)
 	case res.err == errLate:
 		t.timeouts++

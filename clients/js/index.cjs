@@ -957,6 +957,8 @@ var Connection = class {
    * requests are repeated and its locks are reattached under the usual time limits.
    */
   tokenReplaced = false;
+  /** It was ended because it was silent, and another route serves. */
+  superseded = false;
   /** The sending of the latest request that was answered, except those for holders. */
   answered;
   /** For the bound locks that it confirms from now on. */
@@ -1192,7 +1194,9 @@ var Connection = class {
   }
   /** Another node or address serves in the place of this one: the connection ends unless something is heard of it. */
   succeed() {
-    if (this.silent) this.end(new Error("a ping is not answered, and another node or address serves"));
+    if (!this.silent || this.ended) return;
+    this.superseded = true;
+    this.end(new Error("a ping is not answered, and another node or address serves"));
   }
   #ping() {
     this.#silenceMs = this.#settings.pingIntervalMs;
@@ -1416,7 +1420,10 @@ function seekSuccessor(roster, silent) {
   if (roster.active !== "" && silent.name !== roster.active) return silent.succeed();
   roster.explore(SEEK_EVERY_MS);
   for (const other of roster.connections()) {
-    if (other.name === silent.name && other.address === silent.address) continue;
+    if (other.name === silent.name && other.address === silent.address) {
+      if (other === silent || !roster.scouts.suspectsBalancer(other.address, other.name)) continue;
+      other.pingNow();
+    }
     other.send({ op: "R", key: PROBE_KEY }, ({ reply }) => {
       if (reply && isService(reply)) setImmediate(() => silent.succeed());
     });
@@ -1487,7 +1494,8 @@ var Member = class {
     try {
       const connection = await this.#dial();
       this.#roster.remembered.add(this.address, connection.ip, connection.identity);
-      if (this.scout && !this.address.ip && this.#roster.connections().some(({ name }) => name === connection.name)) {
+      const isReachable = this.#roster.connections().some(({ name, silent }) => name === connection.name && !silent);
+      if (this.scout && !this.address.ip && isReachable) {
         const duplicate = new Error("this node is connected already");
         connection.end(duplicate);
         throw duplicate;
@@ -1732,11 +1740,10 @@ var Scouts = class {
    */
   dialBalancers(everyMs, lostActiveAt) {
     const { active, members } = this.#roster;
-    const suspected = this.#unlisted || this.#missesNodes();
     for (const member of members.slice(0, this.#settings.addresses.length)) {
       const mayForward = this.#unlisted && member.dialledAt < this.#named.at && now() - this.#named.at >= MIN_REDIAL_MS;
       const waited = now() - Math.max(member.dialledAt, lostActiveAt);
-      const due = suspected && !this.isOneNode(member.address.name, member.node) ? member.node !== "" && now() - member.dialledAt >= everyMs : active === "" && member.connection && (mayForward || waited >= this.#settings.reconnectMs);
+      const due = this.suspectsBalancer(member.address.name, member.node) ? member.node !== "" && now() - member.dialledAt >= everyMs : active === "" && member.connection && (mayForward || waited >= this.#settings.reconnectMs);
       if (!due) continue;
       member.dialledAt = now();
       this.#start(member.address, false);
@@ -1752,6 +1759,15 @@ var Scouts = class {
   recordNamedActive(node, unlisted, lostActiveAt) {
     this.#unlisted = node !== "" && unlisted;
     if (node !== this.#named.node || this.#named.at < lostActiveAt) this.#named = { node, at: now() };
+  }
+  /**
+   * Whether `address`, which has led to `node`, is likely that of a load balancer.
+   *
+   * @param {string} address
+   * @param {string} node
+   */
+  suspectsBalancer(address, node) {
+    return (this.#unlisted || this.#missesNodes()) && !this.isOneNode(address, node);
   }
   /**
    * Whether `node`, and no other, advertises `address`. That rules out a balancer and a standby that relays.
@@ -2557,7 +2573,7 @@ var Trip = class {
       if (now() >= this.until) throw this.noActive();
       this.#late++;
       connection.doubt();
-    } else if (!reply && connection.tokenReplaced) {
+    } else if (!reply && (connection.tokenReplaced || connection.superseded)) {
       this.#forgive(sent, STEADY_DROPPED_MS);
       await this.#sleep(DROP_PAUSE_MS);
     } else if (!reply) {

@@ -80,6 +80,8 @@ export class Connection {
    * requests are repeated and its locks are reattached under the usual time limits.
    */
   tokenReplaced = false;
+  /** It was ended because it was silent, and another route serves. */
+  superseded = false;
   /** The sending of the latest request that was answered, except those for holders. */
   answered;
   /** For the bound locks that it confirms from now on. */
@@ -328,7 +330,9 @@ export class Connection {
 
   /** Another node or address serves in the place of this one: the connection ends unless something is heard of it. */
   succeed() {
-    if (this.silent) this.end(new Error("a ping is not answered, and another node or address serves"));
+    if (!this.silent || this.ended) return;
+    this.superseded = true;
+    this.end(new Error("a ping is not answered, and another node or address serves"));
   }
 
   #ping() {

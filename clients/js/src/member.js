@@ -74,7 +74,8 @@ export class Member {
     try {
       const connection = await this.#dial();
       this.#roster.remembered.add(this.address, connection.ip, connection.identity);
-      if (this.scout && !this.address.ip && this.#roster.connections().some(({ name }) => name === connection.name)) {
+      const isReachable = this.#roster.connections().some(({ name, silent }) => name === connection.name && !silent);
+      if (this.scout && !this.address.ip && isReachable) {
         const duplicate = new Error("this node is connected already");
         connection.end(duplicate);
         throw duplicate;

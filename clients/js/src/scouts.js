@@ -135,11 +135,10 @@ export class Scouts {
    */
   dialBalancers(everyMs, lostActiveAt) {
     const { active, members } = this.#roster;
-    const suspected = this.#unlisted || this.#missesNodes();
     for (const member of members.slice(0, this.#settings.addresses.length)) {
       const mayForward = this.#unlisted && member.dialledAt < this.#named.at && now() - this.#named.at >= MIN_REDIAL_MS;
       const waited = now() - Math.max(member.dialledAt, lostActiveAt);
-      const due = suspected && !this.isOneNode(member.address.name, member.node)
+      const due = this.suspectsBalancer(member.address.name, member.node)
         ? member.node !== "" && now() - member.dialledAt >= everyMs
         : active === "" && member.connection && (mayForward || waited >= this.#settings.reconnectMs);
       if (!due) continue;
@@ -158,6 +157,16 @@ export class Scouts {
   recordNamedActive(node, unlisted, lostActiveAt) {
     this.#unlisted = node !== "" && unlisted;
     if (node !== this.#named.node || this.#named.at < lostActiveAt) this.#named = { node, at: now() };
+  }
+
+  /**
+   * Whether `address`, which has led to `node`, is likely that of a load balancer.
+   *
+   * @param {string} address
+   * @param {string} node
+   */
+  suspectsBalancer(address, node) {
+    return (this.#unlisted || this.#missesNodes()) && !this.isOneNode(address, node);
   }
 
   /**

@@ -8,7 +8,7 @@ export const PROBE_KEY = "holdfast-ready";
  * is cut off says nothing, and the cluster replaces it after a second, long before its connection can be given up for dead.
  * So the others are asked whether they serve by now; when one does, all that was under way on the silent connection goes on
  * there. The same goes for other addresses of the same node, because only the route may have stalled, as it does when a
- * forwarding standby freezes.
+ * forwarding standby freezes. Behind a load balancer, each connection can have a route of its own.
  *
  * @param {import("./roster.js").Roster} roster
  * @param {import("./connection.js").Connection} silent
@@ -18,7 +18,10 @@ export function seekSuccessor(roster, silent) {
   if (roster.active !== "" && silent.name !== roster.active) return silent.succeed();
   roster.explore(SEEK_EVERY_MS);
   for (const other of roster.connections()) {
-    if (other.name === silent.name && other.address === silent.address) continue;
+    if (other.name === silent.name && other.address === silent.address) {
+      if (other === silent || !roster.scouts.suspectsBalancer(other.address, other.name)) continue;
+      other.pingNow(); // if it has stalled too, a new connection is kept
+    }
     other.send({ op: "R", key: PROBE_KEY }, ({ reply }) => {
       // Deferred, so that what has arrived on the silent connection meanwhile is read first.
       if (reply && isService(reply)) setImmediate(() => silent.succeed());

@@ -305,7 +305,7 @@ export class Trip {
       if (now() >= this.until) throw this.noActive();
       this.#late++;
       connection.doubt();
-    } else if (!reply && connection.tokenReplaced) {
+    } else if (!reply && (connection.tokenReplaced || connection.superseded)) {
       this.#forgive(sent, STEADY_DROPPED_MS);
       await this.#sleep(DROP_PAUSE_MS); // it does not count as a failure
     } else if (!reply) {

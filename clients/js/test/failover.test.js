@@ -191,6 +191,21 @@ for (const [name, network, frozen, limitMs] of [
   }));
 }
 
+test("a frozen relay behind a balancer is left", () => simulate({}, async () => {
+  const cluster = new Cluster((host) => (host === "192.0.2.100" ? "n1" : undefined));
+  const client = new Client(["192.0.2.100"]);
+  try {
+    await sleep(10);
+    cluster.freeze("192.0.2.100"); // the connections so far
+    const began = performance.now(); // virtual time
+    // Some callers meet each connection just before it is closed.
+    await Promise.all(Array.from({ length: 40 }, (_, i) => sleep(30 * i).then(() => client.acquire(`jobs/${i}`))));
+    assert.ok(performance.now() - began < 2500, `took ${performance.now() - began} ms`); // below the ping timeout
+  } finally {
+    await client.close();
+  }
+}));
+
 test("a waiter leaves a frozen relay after a step-down", () => simulate({}, async () => {
   const routes = { "192.0.2.1": "n1", "192.0.2.2": "n1", "192.0.2.3": "n3" };
   const cluster = new Cluster((host) => routes[host]);

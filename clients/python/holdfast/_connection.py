@@ -136,6 +136,10 @@ class Listener(Protocol):
     def ended(self, connection: Connection) -> None: ...
 
 
+class SupersededError(TimeoutError):
+    """A connection was silent, and another route serves."""
+
+
 class TokenReplacedError(ConnectionError):
     """A node has refused an auth token that the client no longer uses. The connection is dropped like any other, so its
     requests are repeated and its locks are reattached under the usual time limits."""
@@ -477,7 +481,7 @@ class Connection(asyncio.BufferedProtocol):
     def succeeded(self) -> None:
         """Ends the connection because another node or address serves in its place, unless it was heard of meanwhile."""
         if self.is_silent:
-            self.close(TimeoutError(f"nothing heard for {now() - self._pinged:.1f} s after a ping, and another node or address serves"))
+            self.close(SupersededError(f"nothing heard for {now() - self._pinged:.1f} s after a ping, and another node or address serves"))
 
     def _ping(self, time: float) -> None:
         every = self._config.ping_interval

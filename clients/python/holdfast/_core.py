@@ -245,14 +245,19 @@ class Core:
         self._early.setdefault(push.token, []).append(push)
 
     def silent(self, connection: Connection) -> None:
-        """Probes the other nodes and addresses: the silent connection's node may be replaced, or only its route stalled."""
+        """Probes the other routes: the silent connection's node may be replaced, or only its route stalled."""
         if (not self.roster.active or connection.standby) and not connection.has_waiting_call:
             return
         if self.roster.active and connection.name != self.roster.active:
             connection.succeeded()
             return
         self.roster.explore(SEEK_EVERY)
-        for other in self.roster.others(connection):
+        behind_balancer = self.roster.scouts.suspects_balancer(connection.address, connection.name)
+        for other in list(self.roster.connections()):
+            if (other.name, other.address) == (connection.name, connection.address):
+                if other is connection or not behind_balancer:  # there, each connection can have a route of its own
+                    continue
+                other.ping_now()  # if it has stalled too, a new connection is kept
             other.release(PROBE_KEY, 0).on_answer = partial(self._succeed, connection)
 
     def _succeed(self, silent: Connection, call: Call) -> None:

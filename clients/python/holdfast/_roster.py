@@ -117,10 +117,6 @@ class Roster:
                 return connection
         return None
 
-    def others(self, connection: Connection) -> list[Connection]:
-        """Returns the connections to other nodes or addresses than that one's."""
-        return [other for other in self.connections() if (other.name, other.address) != (connection.name, connection.address)]
-
     @property
     def sure(self) -> bool:
         """Whether the active has said so itself, or served."""
@@ -177,7 +173,8 @@ class Roster:
     # What members tell.
 
     def joined(self, member: Member, connection: Connection) -> None:
-        if member.scout and not member.target and any(other.name == connection.name for other in self.connections()):
+        is_reachable = any(other.name == connection.name and not other.is_silent for other in self.connections())
+        if member.scout and not member.target and is_reachable:
             connection.close(_errors.ClosedError("this node is connected already"))
         if connection.error is not None:  # it did not outlive its welcome
             self.failed(member, connection.error)

@@ -120,9 +120,8 @@ class Scouts:
         longer than a failover takes, to spare the standby. It does not wait if a named active node stays out of reach,
         because the standby may forward a new connection."""
         roster = self._roster
-        suspected = self._unlisted or self._misses_nodes()
         for member in roster.members[:len(roster.config.addresses)]:
-            if suspected and not self.is_one_node(member.address, member.node):
+            if self.suspects_balancer(member.address, member.node):
                 due = bool(member.node) and now() - member.dialled >= every
             else:
                 waited = now() - max(member.dialled, active_lost)
@@ -131,6 +130,10 @@ class Scouts:
             if due:
                 member.dialled = now()
                 self._start(member.address)
+
+    def suspects_balancer(self, address: str, name: str) -> bool:
+        """Whether address, which has led to the named node, is likely that of a load balancer."""
+        return (self._unlisted or self._misses_nodes()) and not self.is_one_node(address, name)
 
     def is_one_node(self, address: str, name: str) -> bool:
         """Whether the named node, and no other, advertises address. That rules out a balancer and a standby that relays."""

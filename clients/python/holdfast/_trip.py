@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
 from . import _wire
-from ._connection import Call, Connection, TokenReplacedError
+from ._connection import Call, Connection, SupersededError, TokenReplacedError
 from ._errors import ClosedError, HoldfastError, NoActiveError, UnauthorizedError, server_error
 from ._roster import FAILOVER_TIME, Roster
 from ._waiting import Bell, Pauses, now
@@ -88,7 +88,7 @@ class Trip:
             pause = min(pause, self._try_time)
             self._late += 1
             call.connection.doubt()
-        elif reply is None and isinstance(call.connection.error, TokenReplacedError):
+        elif reply is None and isinstance(call.connection.error, (SupersededError, TokenReplacedError)):
             pause = DROP_PAUSE  # it does not count as a failure
         elif reply is None:
             return await self._dropped()

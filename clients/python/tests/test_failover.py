@@ -218,6 +218,16 @@ class Failover(SimulatedTest):
             with self.subTest(host):
                 self.assertLess(await self.time_six_locks(await self.freeze_route(host, frozen)), 1.5)
 
+    async def test_a_frozen_relay_behind_a_balancer_is_left(self) -> None:
+        for frozen in 1, 2:
+            with self.subTest(frozen):
+                client = self.start(["192.0.2.100:7620"], {"192.0.2.100:7620": "n1"}.get)
+                await client.ready()
+                await asyncio.sleep(0.01)
+                for link in self.nodes["n1"].links[:frozen]:
+                    link.muted = True
+                self.assertLess(await self.time_six_locks(client), 2.5)  # below the ping timeout
+
     async def test_a_waiter_leaves_a_frozen_relay_after_a_step_down(self) -> None:
         routes = {"192.0.2.1:7620": "n1", "192.0.2.2:7620": "n1", "192.0.2.3:7620": "n3"}
         client = self.start(list(routes), routes.get)
