@@ -25,9 +25,9 @@ const (
 var errSuperseded = errors.New("another node or address serves")
 
 // seekSuccessor probes every other route to find out whether it serves in place of n.
-func (n *conn) seekSuccessor() {
+func (n *conn) seekSuccessor(pingedAt instant) {
 	c := n.c
-	others, found := c.successorCandidates(n, n.hasWaitingCall())
+	others, found := c.successorCandidates(n, pingedAt, n.hasWaitingCall())
 	if found {
 		n.markSuperseded()
 		return
@@ -48,7 +48,7 @@ func (n *conn) hasWaitingCall() bool {
 // successorCandidates returns the connections on other routes, or found if another node
 // is already known to be active. If n leads to a standby it returns neither, unless a call still
 // waits there for its redirect.
-func (c *Client) successorCandidates(n *conn, waiting bool) (others []*conn, found bool) {
+func (c *Client) successorCandidates(n *conn, pingedAt instant, waiting bool) (others []*conn, found bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if (n.standby || c.active == "") && !waiting {
@@ -63,8 +63,10 @@ func (c *Client) successorCandidates(n *conn, waiting bool) (others []*conn, fou
 		case e.conn == nil || e.conn == n:
 		case e.conn.nodeName() != n.nodeName() || e.addr != n.endpoint.addr:
 			others = append(others, e.conn)
-		case c.suspectsBalancerLocked(e):
+		case !c.suspectsBalancerLocked(e):
+		case e.conn.answeredSince(pingedAt): // so the node is not just paused
 			others = append(others, e.conn)
+		default:
 			e.conn.pingSoon() // if it has stalled too, a new connection is kept
 		}
 	}

@@ -119,7 +119,7 @@ func (n *conn) checkPing() time.Duration {
 	if n.isSilentLocked() {
 		pinged, superseded := n.pingedAt, n.supersededPing == n.pingedAt
 		n.mu.Unlock()
-		return n.checkSilence(now.sub(pinged), superseded)
+		return n.checkSilence(pinged, now, superseded)
 	}
 	due := max(n.lastAnsweredSentAt, n.pingedAt).add(n.pingEvery)
 	if now < due {
@@ -145,10 +145,11 @@ func (n *conn) isSilent() bool {
 	return n.isSilentLocked()
 }
 
-// checkSilence handles a ping that has been unanswered for silent. It closes the connection at the
+// checkSilence handles a ping that is still unanswered. It closes the connection at the
 // ping timeout, or as soon as another node or address is found to serve, and returns the delay
 // until the next check.
-func (n *conn) checkSilence(silent time.Duration, superseded bool) time.Duration {
+func (n *conn) checkSilence(pingedAt, now instant, superseded bool) time.Duration {
+	silent := now.sub(pingedAt)
 	left := n.c.cfg.pingTimeout - silent
 	switch {
 	case superseded:
@@ -160,7 +161,7 @@ func (n *conn) checkSilence(silent time.Duration, superseded bool) time.Duration
 	case silent < silenceBeforeProbing:
 		return min(left, silenceBeforeProbing-silent)
 	}
-	n.seekSuccessor()
+	n.seekSuccessor(pingedAt)
 	return min(left, successorProbeInterval)
 }
 

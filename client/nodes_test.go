@@ -438,3 +438,48 @@ func TestFrozenRelayBehindABalancerIsLeft(t *testing.T) {
 		})
 	}
 }
+
+// A node that resumes answers its connections one by one, and new ones perhaps first.
+func TestPausedNodeBehindABalancerKeepsItsConnections(t *testing.T) {
+	inBubble(t, 3, func(h *harness) {
+		h.enableNodeList("private-")
+		var resumesAt atomic.Pointer[time.Time]
+		resumesAt.Store(new(time.Time))
+		var dials atomic.Int64
+		h.client = h.newClient([]string{"balancer"}, WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if addr != "balancer:7620" {
+				return h.net.Dial(ctx, network, addr)
+			}
+			nc, err := h.net.Dial(ctx, network, "n1:7620")
+			return pausedConn{nc, &resumesAt, time.Microsecond - time.Duration(dials.Add(1))}, err
+		}))
+		holder := h.acquire("jobs", WithLease(time.Hour))
+		waiter := h.startAcquire(h.Context(), "jobs")
+		time.Sleep(1500 * time.Millisecond)
+		first := h.client.Status().Counters.Connects
+		for range 8 {
+			resumesAt.Store(new(time.Now().Add(2007 * time.Millisecond))) // between two rounds of probes
+			time.Sleep(7 * time.Second)
+		}
+		if connects := h.client.Status().Counters.Connects - first; connects > 1 {
+			h.Errorf("%d new connections", connects)
+		}
+		h.release(holder)
+		h.awaitNextGrant(waiter)
+	})
+}
+
+// pausedConn holds back what arrives before resumesAt, until lag after that.
+type pausedConn struct {
+	net.Conn
+	resumesAt *atomic.Pointer[time.Time]
+	lag       time.Duration
+}
+
+func (c pausedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if left := time.Until(*c.resumesAt.Load()); left > 0 {
+		time.Sleep(left + c.lag)
+	}
+	return n, err
+}

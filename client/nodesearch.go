@@ -144,7 +144,7 @@ func (e *endpoint) runExploratory(initial bool) {
 	n, err := e.connect(c.ctx)
 	c.mu.Lock()
 	// A connection to a resolved IP address is always kept, or the address would be dialled again.
-	keep := err == nil && (e.dialAddr != "" || !c.isReachableLocked(n.nodeName()))
+	keep := err == nil && (e.dialAddr != "" || !c.isDuplicateLocked(n))
 	isRedirectTarget := e.reported != nil && e.addr == c.lastRedirect.addr // which is not dialled meanwhile
 	c.mu.Unlock()
 	if keep {
@@ -163,9 +163,12 @@ func (e *endpoint) runExploratory(initial bool) {
 	c.removeDiscovered(e, true)
 }
 
-// isReachableLocked reports whether the named node has a connection that is not silent.
-func (c *Client) isReachableLocked(name string) bool {
-	return slices.ContainsFunc(c.endpoints, func(e *endpoint) bool { return e.conn != nil && e.conn.nodeName() == name && !e.conn.isSilent() })
+// isDuplicateLocked reports whether n's node needs no further connection. One whose connections are all
+// silent gets a single exploratory one, so that they do not accumulate when it is only paused.
+func (c *Client) isDuplicateLocked(n *conn) bool {
+	return slices.ContainsFunc(c.endpoints, func(e *endpoint) bool {
+		return e.conn != nil && e.conn.nodeName() == n.nodeName() && (e.isExploratory || !e.conn.isSilent())
+	})
 }
 
 func (c *Client) finishSearchAttemptLocked(initial bool) {

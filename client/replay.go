@@ -15,6 +15,7 @@ import (
 // without a redirect, the client sends them again to the new active node. A release names its grant
 // by a token that is never reused, so a repeat at worst gets "not held" and cannot affect another
 // holder. A release that gets "not held" is logged too, because the node may yet lose an earlier try.
+// So the replay recurs until a connection has lasted long enough to make its entries safe.
 //
 // Grants have the same problem. A waiter that was granted the lock just before the crash is still
 // queued on the next active node, which reserves the key for it until the reattach grace period

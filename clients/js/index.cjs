@@ -1167,6 +1167,14 @@ var Connection = class {
   get silent() {
     return this.#pinged > this.#heard;
   }
+  /**
+   * Whether a request was answered that was sent after the latest ping on another connection.
+   *
+   * @param {Connection} other
+   */
+  hasAnsweredSincePingOf(other) {
+    return this.answered > other.#pinged;
+  }
   /** Whether an acquire or a holders request waits for a response here, if only for a redirect. */
   get hasWaitingCall() {
     return [...this.#calls.values()].some(({ silenceMs }) => silenceMs < Infinity);
@@ -1422,7 +1430,10 @@ function seekSuccessor(roster, silent) {
   for (const other of roster.connections()) {
     if (other.name === silent.name && other.address === silent.address) {
       if (other === silent || !roster.scouts.suspectsBalancer(other.address, other.name)) continue;
-      other.pingNow();
+      if (!other.hasAnsweredSincePingOf(silent)) {
+        other.pingNow();
+        continue;
+      }
     }
     other.send({ op: "R", key: PROBE_KEY }, ({ reply }) => {
       if (reply && isService(reply)) setImmediate(() => silent.succeed());
@@ -1494,8 +1505,10 @@ var Member = class {
     try {
       const connection = await this.#dial();
       this.#roster.remembered.add(this.address, connection.ip, connection.identity);
-      const isReachable = this.#roster.connections().some(({ name, silent }) => name === connection.name && !silent);
-      if (this.scout && !this.address.ip && isReachable) {
+      const isDuplicate = this.#roster.members.some(
+        ({ scout, connection: other }) => other?.name === connection.name && (scout || !other.silent)
+      );
+      if (this.scout && !this.address.ip && isDuplicate) {
         const duplicate = new Error("this node is connected already");
         connection.end(duplicate);
         throw duplicate;

@@ -299,6 +299,15 @@ export class Connection {
     return this.#pinged > this.#heard;
   }
 
+  /**
+   * Whether a request was answered that was sent after the latest ping on another connection.
+   *
+   * @param {Connection} other
+   */
+  hasAnsweredSincePingOf(other) {
+    return this.answered > other.#pinged;
+  }
+
   /** Whether an acquire or a holders request waits for a response here, if only for a redirect. */
   get hasWaitingCall() {
     return [...this.#calls.values()].some(({ silenceMs }) => silenceMs < Infinity);

@@ -74,8 +74,11 @@ export class Member {
     try {
       const connection = await this.#dial();
       this.#roster.remembered.add(this.address, connection.ip, connection.identity);
-      const isReachable = this.#roster.connections().some(({ name, silent }) => name === connection.name && !silent);
-      if (this.scout && !this.address.ip && isReachable) {
+      // A node whose connections are all silent gets one scout, so that they do not accumulate when it is only paused.
+      const isDuplicate = this.#roster.members.some(
+        ({ scout, connection: other }) => other?.name === connection.name && (scout || !other.silent),
+      );
+      if (this.scout && !this.address.ip && isDuplicate) {
         const duplicate = new Error("this node is connected already");
         connection.end(duplicate);
         throw duplicate;

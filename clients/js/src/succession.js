@@ -20,7 +20,10 @@ export function seekSuccessor(roster, silent) {
   for (const other of roster.connections()) {
     if (other.name === silent.name && other.address === silent.address) {
       if (other === silent || !roster.scouts.suspectsBalancer(other.address, other.name)) continue;
-      other.pingNow(); // if it has stalled too, a new connection is kept
+      if (!other.hasAnsweredSincePingOf(silent)) { // the node may just be paused
+        other.pingNow(); // if it has stalled too, a new connection is kept
+        continue;
+      }
     }
     other.send({ op: "R", key: PROBE_KEY }, ({ reply }) => {
       // Deferred, so that what has arrived on the silent connection meanwhile is read first.

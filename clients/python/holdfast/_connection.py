@@ -461,6 +461,10 @@ class Connection(asyncio.BufferedProtocol):
         """Whether nothing was heard since the latest ping."""
         return self._pinged > 0 and self._heard < self._pinged
 
+    def has_answered_since_ping_of(self, other: Connection) -> bool:
+        """Whether a request was answered that was sent after the latest ping on another connection."""
+        return self.answered > other._pinged
+
     @property
     def has_waiting_call(self) -> bool:
         """Whether an acquire or a holders request waits for a response here, if only for a redirect."""

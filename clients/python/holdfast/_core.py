@@ -257,7 +257,9 @@ class Core:
             if (other.name, other.address) == (connection.name, connection.address):
                 if other is connection or not behind_balancer:  # there, each connection can have a route of its own
                     continue
-                other.ping_now()  # if it has stalled too, a new connection is kept
+                if not other.has_answered_since_ping_of(connection):  # the node may just be paused
+                    other.ping_now()  # if it has stalled too, a new connection is kept
+                    continue
             other.release(PROBE_KEY, 0).on_answer = partial(self._succeed, connection)
 
     def _succeed(self, silent: Connection, call: Call) -> None:

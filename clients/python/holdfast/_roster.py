@@ -173,8 +173,12 @@ class Roster:
     # What members tell.
 
     def joined(self, member: Member, connection: Connection) -> None:
-        is_reachable = any(other.name == connection.name and not other.is_silent for other in self.connections())
-        if member.scout and not member.target and is_reachable:
+        # A node whose connections are all silent gets one scout, so that they do not accumulate when it is only paused.
+        is_duplicate = any(
+            other.connection is not None and other.connection.name == connection.name and (other.scout or not other.connection.is_silent)
+            for other in self.members
+        )
+        if member.scout and not member.target and is_duplicate:
             connection.close(_errors.ClosedError("this node is connected already"))
         if connection.error is not None:  # it did not outlive its welcome
             self.failed(member, connection.error)
