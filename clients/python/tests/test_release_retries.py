@@ -48,9 +48,9 @@ class Release(WatchedTest):
         node = await self.hold(features=1, wait=0)  # a try, whose ticket is not withdrawn
         await self.lock.release()
         node.intercept("R", lambda request: request.reply("N"), times=-1)  # the node may yet lose the release
-        for sent in 2, 3:
+        for sent, pause in (2, 0.5), (3, 5):  # the second time, the client has to reconnect
             [request for request in node.requests("R") if request.token == 1][-1].link.cut()
-            await asyncio.sleep(0.5)
+            await asyncio.sleep(pause)
             self.assertEqual(node.released.count(1), sent)
 
     async def test_not_held_means_released_only_after_an_unknown_outcome(self) -> None:
