@@ -293,7 +293,7 @@ func (n *conn) completeCallLocked(r *wire.Reply) error {
 		res.replaced = r.Replaced
 	case wire.StatusMoved:
 		res.addr, res.node, res.inDoubt = string(r.Addr), string(r.Node), r.InDoubt
-		n.clearReplayLogs()
+		n.recentGrants.clear()
 	case wire.StatusError:
 		res.err = &ServerError{Code: r.Code, Message: string(r.Message)}
 	case wire.StatusPong:

@@ -30,7 +30,7 @@ func (c *Client) handlePush(n *conn, p *push) {
 			l.startCallback()
 		}
 	case wire.OpMoved:
-		n.clearReplayLogs()
+		n.recentGrants.clear()
 		c.handleRedirect(n, p.addr, p.node)
 	case wire.OpNodes:
 		c.setNodes(n, p.nodes, p.cluster)

@@ -11,8 +11,9 @@ import (
 
 // Replay after a failover. If the active node responds without waiting for a standby and then
 // crashes, its last changes are lost: the next active node counts released locks as held until
-// their leases expire. So each connection logs its recently answered releases, and if it ends
-// without a redirect, the client sends them again to the new active node. A release names its grant
+// their leases expire. So each connection logs its recently answered releases, and if it ends,
+// the client sends them again to the new active node. It does so even after a redirect, because all
+// nodes may have crashed before their journals had them. A release names its grant
 // by a token that is never reused, so a repeat at worst gets "not held" and cannot affect another
 // holder. A release that gets "not held" is logged too, because the node may yet lose an earlier try.
 // So the replay recurs until a connection has lasted long enough to make its entries safe.
@@ -20,7 +21,7 @@ import (
 // Grants have the same problem. A waiter that was granted the lock just before the crash is still
 // queued on the next active node, which reserves the key for it until the reattach grace period
 // ends. So the client also logs the tickets of its recent grants, and withdraws them from the new
-// active node once it no longer holds the key.
+// active node once it no longer holds the key. A redirect clears that log.
 //
 // Locks with a user-supplied ticket are not logged. Another acquire with that ticket, perhaps in
 // another process, would get the old grant from a node that missed the release, and the replay
@@ -154,13 +155,6 @@ func (g *replayLog) unreplicated(aliveAt instant) (rs []replayEntry) {
 func cutString(b []byte) (s string, rest []byte) {
 	end := 2 + int(binary.BigEndian.Uint16(b))
 	return string(b[2:end]), b[end:]
-}
-
-// clearReplayLogs is called after a switchover, which leaves the next active node with the complete
-// state.
-func (n *conn) clearReplayLogs() {
-	n.recentReleases.clear()
-	n.recentGrants.clear()
 }
 
 // startReplay resends the recent releases of n, which has ended, and withdraws its recent grants'

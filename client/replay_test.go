@@ -66,6 +66,13 @@ func TestReleasesAreReplayed(t *testing.T) {
 			h.promote(1)
 			time.Sleep(time.Second)
 		},
+		"all nodes crash just after a switchover": func(h *harness) {
+			h.nodes[0].Demote("n2:7620", "n2")
+			synctest.Wait()
+			h.crash(0)
+			time.Sleep(time.Second)
+			h.promote(1)
+		},
 		"cut off": func(h *harness) {
 			h.partition(0)
 			h.failOverFrom(0, 1)
@@ -226,12 +233,6 @@ func TestTicketWithdrawalDuringRelease(t *testing.T) {
 // again.
 func TestReleasesAreNotReplayed(t *testing.T) {
 	for name, do := range map[string]func(h *harness){
-		"handed off": func(h *harness) {
-			h.release(h.acquire("jobs"))
-			h.switchOver(0, 1)
-			h.crash(0)
-			h.promote(1)
-		},
 		"a node that loses nothing": func(h *harness) {
 			h.nodes[0].Features |= wire.FeatureLossless
 			h.nodes[0].CutAll()

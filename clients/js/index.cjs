@@ -921,9 +921,10 @@ var Latest = class {
     this.#older = this.#newer;
     this.#newer = [];
   }
-  clear() {
-    this.#newer = [];
-    this.#older = [];
+  /** Follows a redirect. The releases stay, because all nodes may crash before their journals have them. */
+  dropGrants() {
+    this.#newer = this.#newer.filter(({ request }) => request.op === "R");
+    this.#older = this.#older.filter(({ request }) => request.op === "R");
   }
   /**
    * Those that may be unknown to the next active: the last one, which most probably is, first.
@@ -1055,7 +1056,7 @@ var Connection = class {
       throw new Error("the auth token was replaced");
     }
     if (reply.status === "M" || reply.op === "M") {
-      this.#latest?.clear();
+      this.#latest?.dropGrants();
       this.binding.close();
       this.binding = new Binding(this);
     }

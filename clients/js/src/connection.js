@@ -176,7 +176,7 @@ export class Connection {
       throw new Error("the auth token was replaced");
     }
     if (reply.status === "M" || reply.op === "M") {
-      this.#latest?.clear(); // a node that steps down has replicated everything
+      this.#latest?.dropGrants();
       this.binding.close();
       this.binding = new Binding(this);
     }

@@ -36,9 +36,10 @@ export class Latest {
     this.#newer = [];
   }
 
-  clear() {
-    this.#newer = [];
-    this.#older = [];
+  /** Follows a redirect. The releases stay, because all nodes may crash before their journals have them. */
+  dropGrants() {
+    this.#newer = this.#newer.filter(({ request }) => request.op === "R");
+    this.#older = this.#older.filter(({ request }) => request.op === "R");
   }
 
   /**

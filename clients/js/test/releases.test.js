@@ -116,7 +116,7 @@ test("a lock that is being released is left to that", () => withTwo(async (clien
   assert.deepEqual(first.released, ["jobs 1"]);
 }));
 
-// Not what was handed over, nor a lock with a ticket of the user's: somebody may have taken that up again. Who would not wait
+// Not a ticket from before a switchover, nor a lock with a ticket of the user's: somebody may have taken that up again. Who would not wait
 // has no turn.
 test("nothing else is repeated or withdrawn", () => withTwo(async (client, first, second) => {
   await client.withLock("handed over", () => {});
@@ -127,9 +127,9 @@ test("nothing else is repeated or withdrawn", () => withTwo(async (client, first
   await client.withLock("last", () => {});
   assert.deepEqual(keysOf(first.released), ["handed over", "named", "last", "last"]);
   await takeOver(first, second);
-  await until("the repeats", () => second.released.length > 1 && second.withdrawn.length > 0);
+  await until("the repeats", () => second.released.length > 2 && second.withdrawn.length > 0);
   await client.withLock("fresh", () => {});
-  assert.deepEqual(keysOf(second.released), ["last", "last", "fresh"]);
+  assert.deepEqual(keysOf(second.released).sort(), ["fresh", "handed over", "last", "last"]);
   assert.deepEqual(second.withdrawn, first.granted.slice(-1));
 }));
 

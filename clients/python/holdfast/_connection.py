@@ -174,7 +174,7 @@ class Connection(asyncio.BufferedProtocol):
         self._calls: dict[int, Call] = {}
         self._unfinished: dict[int, _wire.Reply] = {}  # by id: the holders so far of an answer in several frames
         self._last_id = 0
-        self._latest: deque[tuple[float, bytes, Again]] = deque(maxlen=MAX_REMEMBERED)  # releases and turns: when, and the key
+        self._latest: deque[tuple[float, bytes, Again, bool]] = deque(maxlen=MAX_REMEMBERED)  # when, the key, is it a release
 
         self._binding = Binding(self)
         self._heard = 0.0
@@ -249,18 +249,18 @@ class Connection(asyncio.BufferedProtocol):
         id = self._next_id()
         return self._send("R", id, key, _wire.release(id, key, token, options))
 
-    def remember(self, key: bytes, again: Again) -> None:
+    def remember(self, key: bytes, again: Again, is_release: bool = False) -> None:
         """Logs a release or a grant that was just answered, for `latest`."""
         if self.welcome.features & _wire.FEATURE_LOSSLESS:
             return  # there will be nothing to replay
         while self._latest and self._latest[0][0] < self.answered - REMEMBER_FOR:
             self._latest.popleft()
-        self._latest.append((self._heard, key, again))
+        self._latest.append((self._heard, key, again, is_release))
 
     def latest(self) -> list[tuple[bytes, Again]]:
         """Returns the releases and turns that may be unknown to the next active, with their keys: the last one, which most
         probably is, first. It returns each only once."""
-        latest = [(key, again) for when, key, again in reversed(self._latest) if when >= self.answered - REMEMBER_FOR]
+        latest = [(key, again) for when, key, again, _ in reversed(self._latest) if when >= self.answered - REMEMBER_FOR]
         self._latest.clear()
         return latest
 
@@ -352,8 +352,9 @@ class Connection(asyncio.BufferedProtocol):
         refused = reply.is_error and reply.code in (_wire.UNAUTHENTICATED, _wire.NOT_ALLOWED)
         if refused and self._config.current_auth_token() != self._auth_token:
             raise TokenReplacedError("the auth token was replaced")
-        if reply.is_moved or reply.kind == _wire.NODE_MOVED:  # whoever hands over has told everything
-            self._latest.clear()
+        if reply.is_moved or reply.kind == _wire.NODE_MOVED:
+            # The releases stay, because all nodes may crash before their journals have them.
+            self._latest = deque((entry for entry in self._latest if entry[3]), MAX_REMEMBERED)
             self._binding.close()
             self._binding = Binding(self)
         if reply.kind == _wire.CHALLENGE:
@@ -376,7 +377,7 @@ class Connection(asyncio.BufferedProtocol):
         if reply.kind == _wire.PONG:
             self._pinged = 0.0
         elif reply.kind in (_wire.RELEASED, _wire.RELEASE_NOT_HELD) and call.again is not None:
-            self.remember(call.key, call.again)  # after "not held", the node may yet lose an earlier try
+            self.remember(call.key, call.again, is_release=True)  # after "not held", the node may yet lose an earlier try
         call.binding = self._binding
         call.finish(reply, self.answered, self._heard)
         self._listener.answered(call)

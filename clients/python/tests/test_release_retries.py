@@ -53,6 +53,17 @@ class Release(WatchedTest):
             await asyncio.sleep(pause)
             self.assertEqual(node.released.count(1), sent)
 
+    async def test_release_is_repaired_after_a_redirect(self) -> None:
+        """All nodes may crash before their journals have the release."""
+        node = await self.hold(features=1, wait=0)
+        await self.lock.release()
+        link = node.requests("R")[0].link
+        link.write("M\0", 0, b"", NOWHERE)
+        await asyncio.sleep(0.01)
+        link.cut()
+        await asyncio.sleep(5)
+        self.assertEqual(node.released.count(1), 2)
+
     async def test_not_held_means_released_only_after_an_unknown_outcome(self) -> None:
         cases: list[tuple[str, Callable[[Request], None], bool]] = [
             ("at once", lambda request: request.reply("N"), False),

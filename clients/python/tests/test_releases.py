@@ -87,7 +87,7 @@ class LostReleases(unittest.IsolatedAsyncioTestCase):
         self.assertEqual(self.first.released, [(b"jobs", 1)])
 
     async def test_only_they_are(self) -> None:
-        """Not what was handed over, nor a lock with a ticket of the user's: somebody may have taken that up again. Who would
+        """Not a ticket from before a switchover, nor a lock with a ticket of the user's: somebody may have taken that up again. Who would
         not wait has no turn."""
         async with self.client.lock("handed over"):
             pass
@@ -101,10 +101,10 @@ class LostReleases(unittest.IsolatedAsyncioTestCase):
             pass
         self.assertEqual([key for key, _ in self.first.released], [b"handed over", b"named", b"last", b"last"])
         await self.take_over()
-        await self.told(2, self.second, turns=1)
+        await self.told(3, self.second, turns=1)
         async with self.client.lock("fresh"):
             pass
-        self.assertEqual([key for key, _ in self.second.released], [b"last", b"last", b"fresh"])
+        self.assertEqual(sorted(key for key, _ in self.second.released), [b"fresh", b"handed over", b"last", b"last"])
         self.assertEqual(self.second.withdrawn, self.first.granted[-1:])
 
     async def test_a_process_that_stood_still_does_not_blame_the_node(self) -> None:
