@@ -909,6 +909,7 @@ var Latest = class {
   #newer = [];
   /** @type {Done[]} */
   #older = [];
+  #hasGrants = false;
   /**
    * @param {Done} done
    * @param {number} aliveAt see `unknown`
@@ -916,6 +917,7 @@ var Latest = class {
   add(done, aliveAt) {
     if (this.#newer.length >= MAX_HALF || aliveAt - this.#newer[0]?.at > REMEMBER_MS) this.#turn();
     this.#newer.push(done);
+    if (done.request.op !== "R") this.#hasGrants = true;
   }
   #turn() {
     this.#older = this.#newer;
@@ -923,6 +925,8 @@ var Latest = class {
   }
   /** Follows a redirect. The releases stay, because all nodes may crash before their journals have them. */
   dropGrants() {
+    if (!this.#hasGrants) return;
+    this.#hasGrants = false;
     this.#newer = this.#newer.filter(({ request }) => request.op === "R");
     this.#older = this.#older.filter(({ request }) => request.op === "R");
   }

@@ -21,6 +21,7 @@ export class Latest {
   #newer = [];
   /** @type {Done[]} */
   #older = [];
+  #hasGrants = false;
 
   /**
    * @param {Done} done
@@ -29,6 +30,7 @@ export class Latest {
   add(done, aliveAt) {
     if (this.#newer.length >= MAX_HALF || aliveAt - this.#newer[0]?.at > REMEMBER_MS) this.#turn();
     this.#newer.push(done);
+    if (done.request.op !== "R") this.#hasGrants = true;
   }
 
   #turn() {
@@ -38,6 +40,8 @@ export class Latest {
 
   /** Follows a redirect. The releases stay, because all nodes may crash before their journals have them. */
   dropGrants() {
+    if (!this.#hasGrants) return; // every request in flight gets its own redirect
+    this.#hasGrants = false;
     this.#newer = this.#newer.filter(({ request }) => request.op === "R");
     this.#older = this.#older.filter(({ request }) => request.op === "R");
   }

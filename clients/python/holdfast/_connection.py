@@ -175,6 +175,7 @@ class Connection(asyncio.BufferedProtocol):
         self._unfinished: dict[int, _wire.Reply] = {}  # by id: the holders so far of an answer in several frames
         self._last_id = 0
         self._latest: deque[tuple[float, bytes, Again, bool]] = deque(maxlen=MAX_REMEMBERED)  # when, the key, is it a release
+        self._has_grants = False  # whether _latest may contain any
 
         self._binding = Binding(self)
         self._heard = 0.0
@@ -256,6 +257,7 @@ class Connection(asyncio.BufferedProtocol):
         while self._latest and self._latest[0][0] < self.answered - REMEMBER_FOR:
             self._latest.popleft()
         self._latest.append((self._heard, key, again, is_release))
+        self._has_grants |= not is_release
 
     def latest(self) -> list[tuple[bytes, Again]]:
         """Returns the releases and turns that may be unknown to the next active, with their keys: the last one, which most
@@ -354,7 +356,9 @@ class Connection(asyncio.BufferedProtocol):
             raise TokenReplacedError("the auth token was replaced")
         if reply.is_moved or reply.kind == _wire.NODE_MOVED:
             # The releases stay, because all nodes may crash before their journals have them.
-            self._latest = deque((entry for entry in self._latest if entry[3]), MAX_REMEMBERED)
+            if self._has_grants:  # every request in flight gets its own redirect
+                self._latest = deque((entry for entry in self._latest if entry[3]), MAX_REMEMBERED)
+                self._has_grants = False
             self._binding.close()
             self._binding = Binding(self)
         if reply.kind == _wire.CHALLENGE:
