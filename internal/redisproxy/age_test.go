@@ -235,18 +235,25 @@ func TestLateCommandInALeaseOfUncertainEnd(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withDelay(t, 2*ms, func(t *testing.T, s *holdfasttest.Server, p *testProxy) {
 				prepare(p)
-				c := p.connectLikeTCP()
-				c.pipeline("set k w nx ex 600", "del k")
-				synctest.Wait()
-				wantHolders(t, s, "k", 1)
-				time.Sleep(600 * ms)
-				p.link.losing.Store(false)
-				c.wantReplies("+OK", "-"+errOvertaken.Text)
-				c.want(":1", "exists", "k")
-				c.want(":1", "del", "k")
+				wantLateDelRefused(t, s, p)
 			})
 		})
 	}
+}
+
+// wantLateDelRefused sends an acquire and a plain DEL while k is held and the link loses requests. The
+// link recovers after k has expired.
+func wantLateDelRefused(t *testing.T, s *holdfasttest.Server, p *testProxy) {
+	t.Helper()
+	c := p.connectLikeTCP()
+	c.pipeline("set k w nx ex 600", "del k")
+	synctest.Wait()
+	wantHolders(t, s, "k", 1)
+	time.Sleep(600 * ms)
+	p.link.losing.Store(false)
+	c.wantReplies("+OK", "-"+errOvertaken.Text)
+	c.want(":1", "exists", "k")
+	c.want(":1", "del", "k")
 }
 
 func TestRefusedShorteningLeavesNoLease(t *testing.T) {
@@ -313,13 +320,7 @@ func TestLateCommandAfterAnExtensionWithoutEffect(t *testing.T) {
 			p.link.losing.Store(true)
 			p.connectLikeTCP().pipeline("exists k")
 			synctest.Wait()
-			c.pipeline("set k w nx ex 600", "del k")
-			synctest.Wait()
-			wantHolders(t, s, "k", 1)
-			time.Sleep(600 * ms)
-			p.link.losing.Store(false)
-			c.wantReplies("+OK", "-"+errOvertaken.Text)
-			c.want(":1", "exists", "k")
+			wantLateDelRefused(t, s, p)
 		})
 	}
 }
