@@ -14,7 +14,8 @@ const sampleTimeout = 6 * time.Second
 // topScreen is the interactive display of top.
 type topScreen struct {
 	screen         tcell.Screen
-	view           topView
+	view           *topView
+	suspended      bool              // the user has pressed Ctrl-Z
 	sampleRequests chan string       // requests an immediate sample with this sort column
 	sampleResults  chan sampleResult // from the sampling goroutine
 }
@@ -26,19 +27,32 @@ type sampleResult struct {
 	err        error
 }
 
-// runTopScreen draws frames until the user quits or ctx ends. It restores the terminal when it
-// returns or panics.
+// runTopScreen draws frames until the user quits or ctx ends.
 func runTopScreen(ctx context.Context, sampler *topSampler, f *topFlags, first *topSample) error {
+	view := &topView{sample: first, sortColumn: f.sort, prefix: f.prefix, interactive: true}
+	for {
+		suspended, err := showTopScreen(ctx, sampler, f.interval, view)
+		if !suspended {
+			return err
+		}
+		stopUntilContinued()
+	}
+}
+
+// showTopScreen takes over the terminal until the user quits or presses Ctrl-Z, or ctx ends. It
+// restores the terminal when it returns or panics. Each call has a new screen, because tcell's
+// Resume races with the goroutine that read the terminal before Suspend.
+func showTopScreen(ctx context.Context, sampler *topSampler, interval time.Duration, view *topView) (suspended bool, err error) {
 	screen, err := tcell.NewScreen()
 	if err != nil {
-		return err
+		return false, err
 	}
 	if err := screen.Init(); err != nil {
-		return err
+		return false, err
 	}
 	defer screen.Fini()
-	t := &topScreen{screen: screen, sampleRequests: make(chan string, 1), sampleResults: make(chan sampleResult)}
-	t.view = topView{sample: first, sortColumn: f.sort, prefix: f.prefix, interactive: true}
+	t := &topScreen{screen: screen, view: view, sampleRequests: make(chan string, 1), sampleResults: make(chan sampleResult)}
+	sort := view.sortColumn
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	go func() {
@@ -49,20 +63,19 @@ func runTopScreen(ctx context.Context, sampler *topSampler, f *topFlags, first *
 				panic(cause)
 			}
 		}()
-		t.takeSamples(ctx, sampler, f)
+		t.takeSamples(ctx, sampler, sort, interval)
 	}()
 	defer func() {
 		cancel()
 		<-ended
 	}()
 	t.run(ctx)
-	return nil
+	return t.suspended, nil
 }
 
 // takeSamples takes a sample at each interval and on each request.
-func (t *topScreen) takeSamples(ctx context.Context, sampler *topSampler, f *topFlags) {
-	sort := f.sort
-	tick := time.NewTicker(f.interval)
+func (t *topScreen) takeSamples(ctx context.Context, sampler *topSampler, sort string, interval time.Duration) {
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
 		requested := false
@@ -115,7 +128,7 @@ func (t *topScreen) applySample(got sampleResult) {
 	}
 }
 
-// handleEvent handles a terminal event and reports whether to quit.
+// handleEvent handles a terminal event and reports whether to close the screen.
 func (t *topScreen) handleEvent(event tcell.Event) bool {
 	switch e := event.(type) {
 	case *tcell.EventResize:
@@ -125,7 +138,8 @@ func (t *topScreen) handleEvent(event tcell.Event) bool {
 		case tcell.KeyCtrlC, tcell.KeyEscape:
 			return true
 		case tcell.KeyCtrlZ:
-			t.suspend()
+			t.suspended = true
+			return true
 		case tcell.KeyCtrlL:
 			t.screen.Sync()
 		case tcell.KeyRune:
@@ -160,14 +174,6 @@ func (t *topScreen) requestSample() {
 	default:
 	}
 	t.sampleRequests <- t.view.sortColumn
-}
-
-// suspend returns the terminal to the shell until the job is resumed with fg.
-func (t *topScreen) suspend() {
-	if t.screen.Suspend() == nil {
-		stopUntilContinued()
-		t.screen.Resume()
-	}
 }
 
 func (t *topScreen) draw() {

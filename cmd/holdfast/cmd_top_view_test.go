@@ -66,7 +66,7 @@ func TestApplySample(t *testing.T) {
 		"paused, and asked for":         {true, sampleResult{sortColumn: "waiters", requested: true}, true},
 		"paused, in an order of before": {true, sampleResult{sortColumn: "key", requested: true}, false},
 	} {
-		screen := topScreen{view: topView{sortColumn: "waiters", paused: c.paused, sample: new(topSample)}}
+		screen := topScreen{view: &topView{sortColumn: "waiters", paused: c.paused, sample: new(topSample)}}
 		c.got.sample = new(topSample)
 		screen.applySample(c.got)
 		if shown := screen.view.sample == c.got.sample; shown != c.shown {
