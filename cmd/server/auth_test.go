@@ -316,6 +316,22 @@ func TestRevokedTokenLosesAccess(t *testing.T) {
 	ann.MustAcquire("hers", time.Minute)
 }
 
+// With HOLDFAST_AUTO_RELOAD a revocation needs no signal, and without it nothing changes.
+func TestAutoReload(t *testing.T) {
+	t.Parallel()
+	f := newTokensFile(t)
+	off := startProcess(t, "HOLDFAST_TOKENS_FILE="+f.path) // starts first, so it would reload first
+	on := startProcess(t, "HOLDFAST_TOKENS_FILE="+f.path, "HOLDFAST_AUTO_RELOAD=true")
+	old := harness.Dial(t, on.nativeAddr, f.secrets["old"])
+	delete(f.lines, "old")
+	f.write(t)
+	on.awaitLog(t, "tokens reloaded")
+	if r := old.Read(); r.Code != wire.CodeUnauthenticated || !strings.Contains(string(r.Message), "revoked") {
+		t.Errorf("the native connection got %+v", r)
+	}
+	harness.Dial(t, off.nativeAddr, f.secrets["old"]).MustAcquire("k", time.Minute)
+}
+
 // An address that tries many wrong tokens is locked out on every transport, except for tokens that
 // it has already used successfully.
 func TestTokenGuessingIsLockedOut(t *testing.T) {

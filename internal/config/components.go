@@ -5,7 +5,6 @@ import (
 	"net/url"
 	"time"
 
-	"holdfast/internal/auth"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
 	"holdfast/internal/replica"
@@ -101,25 +100,4 @@ func (c *Config) PeerURLs() map[string]*url.URL {
 		urls[string(p.name)] = p.url.parsed()
 	}
 	return urls
-}
-
-// AuthEnabled reports whether clients must present an auth token.
-func (c *Config) AuthEnabled() bool { return c.AuthToken != "" || c.TokensFile != "" }
-
-// Tokens returns the valid auth tokens: the named ones in HOLDFAST_TOKENS_FILE, and
-// HOLDFAST_AUTH_TOKEN, which grants full access.
-func (c *Config) Tokens() (all []auth.Token, err error) {
-	if c.TokensFile != "" {
-		if all, err = auth.ReadFile(string(c.TokensFile)); err != nil {
-			return nil, err
-		}
-	}
-	if c.AuthToken != "" {
-		// Replacing this token keeps existing connections open. Otherwise a single shared token
-		// could not be rotated without an outage.
-		all = append(all, auth.Token{
-			Name: auth.SharedTokenName, Hash: auth.HashOf([]byte(c.AuthToken)), Rights: auth.Rights{Scope: auth.Operate}, KeepsCallers: true,
-		})
-	}
-	return all, nil
 }

@@ -51,6 +51,7 @@ var validValues = map[string][2]string{
 	"HOLDFAST_SUSPICION":                   {"2s", "2s"},
 	"HOLDFAST_START_GRACE":                 {"3s", "3s"},
 	"HOLDFAST_TAKEBACK_DELAY":              {"1m", "1m"},
+	"HOLDFAST_AUTO_RELOAD":                 {"on", "true"},
 	"HOLDFAST_OWNER_ONLY":                  {"true", "true"},
 	"HOLDFAST_PREEMPT":                     {"false", "false"},
 	"HOLDFAST_CLUSTER_MODE":                {"Priority", "priority"}, // raft conflicts with other examples; see TestClusterRelations
@@ -209,7 +210,7 @@ var validationCases = []struct {
 	{[]string{"CLUSTER_SECRET"}, "aaaaaaaaaaaa,bbbbbbbbbbbb,cccccccccccc", `its value holds 3 secrets`},
 	{[]string{"CLUSTER_SECRET"}, "aaaaaaaaaaaa,aaaaaaaaaaaa", `its value holds the same secret twice`},
 
-	{[]string{"PREEMPT", "OWNER_ONLY"}, "maybe", `"maybe" is not one of true, false`},
+	{[]string{"PREEMPT", "AUTO_RELOAD", "OWNER_ONLY"}, "maybe", `"maybe" is not one of true, false`},
 	{[]string{"CLUSTER_MODE"}, "paxos", `"paxos" is not one of priority, raft`},
 	{[]string{"REPLICATION"}, "sync", `"sync" is not one of async, ack`},
 	{[]string{"HTTP_STANDBY", "NATIVE_STANDBY"}, "proxy", `"proxy" is not one of redirect, forward`},
@@ -349,6 +350,7 @@ func TestGuessedNames(t *testing.T) {
 		{"MODE", "", "HOLDFAST_CLUSTER_MODE"},
 		{"", "PORT LISTEN_ADDR BIND_ADDRESS", "listens on HOLDFAST_NATIVE_ADDR"},
 		{"DELAY", "", "did you mean HOLDFAST_DRAIN_DELAY? (How long a stopping node"},
+		{"", "RELOAD AUTORELOAD", "did you mean HOLDFAST_AUTO_RELOAD?"},
 		{"", "VERSION", "did you mean HOLDFAST_MAX_CLUSTER_VERSION? (Highest cluster version"},
 	} {
 		for _, name := range strings.Fields(c.refused + " " + c.ignored) {

@@ -22,6 +22,7 @@ type setting struct {
 	value   reflect.Value
 	rawText string // the value as given; empty for a default
 	source  string // such as "default", "flag" or "file PATH"
+	file    string // the value of NAME_FILE, if the setting was read from there
 	valid   bool
 }
 
@@ -76,7 +77,7 @@ func (s *setting) load(layers []sourceLayer) error {
 }
 
 func (s *setting) loadFile(file string) error {
-	s.source = "file " + file
+	s.source, s.file = "file "+file, file
 	data, err := parse.ReadFile(file, maxValueBytes)
 	if err != nil {
 		return fmt.Errorf("read %s_FILE: %w", s.name, err)

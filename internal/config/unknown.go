@@ -32,9 +32,9 @@ func (s *Settings) checkUnknownNames(l sourceLayer) {
 			s.addWarning(name, "ignored; %s", adviceListen)
 		case name == "HOLDFAST_CONFIG" || name == "HOLDFAST_CONFIG_FILE":
 			s.addProblem(name, "unknown setting; use --config FILE")
-		case suggestion == "HOLDFAST_MAX_CLUSTER_VERSION" && editDistance(name, suggestion) > 2:
-			// Earlier releases start with names such as HOLDFAST_VERSION. A typo stays an error, because
-			// the version would rise for good.
+		case suggestion == "HOLDFAST_AUTO_RELOAD", suggestion == "HOLDFAST_MAX_CLUSTER_VERSION" && editDistance(name, suggestion) > 2:
+			// Earlier releases start with names such as HOLDFAST_RELOAD and HOLDFAST_VERSION. A typo in the
+			// cluster version stays an error, because the version would rise for good.
 			s.addWarning(name, "unknown setting, ignored; %s", s.advise(name, suggestion))
 		case suggestion != "":
 			s.addProblem(name, "unknown setting; %s", s.advise(name, suggestion))

@@ -54,6 +54,7 @@ type Daemon struct {
 	raftWrites raftnode.Writes // nil unless in Raft mode
 
 	secrets atomic.Pointer[[]string] // the cluster secrets, which authenticate peers
+	tokens  tokenState
 
 	goroutines     sync.WaitGroup     // all goroutines launched by Start
 	stopBackground context.CancelFunc // stops the node's timers and the background loops
@@ -189,6 +190,9 @@ func (d *Daemon) Start() {
 	d.startObservers(ctx)
 	if d.certs != nil {
 		d.goroutines.Go(func() { d.certs.Run(ctx) })
+	}
+	if d.auth != nil && d.cfg.AutoReload == "true" {
+		d.goroutines.Go(func() { d.watchTokenFiles(ctx) })
 	}
 	if d.dataDir != nil {
 		d.goroutines.Go(func() {

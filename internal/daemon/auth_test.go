@@ -1,0 +1,149 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/internal/auth"
+	"holdfast/internal/config"
+	"holdfast/internal/logging"
+	"holdfast/internal/test/testenv"
+)
+
+// watchedTokens is a daemon that watches the files "single" and "tokens" in the working directory.
+type watchedTokens struct {
+	*Daemon
+	t      *testing.T
+	logged strings.Builder
+}
+
+const secretPrefix = "a-secret-of-"
+
+func tokenLine(name string) string {
+	return fmt.Sprintf(`{"name":%q,"scopes":["lock"],"sha256":"%x"}`+"\n", name, auth.HashOf([]byte(secretPrefix+name)))
+}
+
+// withWatchedTokens runs test in virtual time. The single token is "first", and the named one "ann".
+func withWatchedTokens(t *testing.T, test func(*watchedTokens)) {
+	t.Chdir(t.TempDir())
+	w := &watchedTokens{t: t}
+	w.write("single", secretPrefix+"first")
+	w.write("tokens", tokenLine("ann"))
+	testenv.Set(t, "HOLDFAST_NATIVE_ADDR=127.0.0.1:0", "HOLDFAST_HTTP_ADDR=127.0.0.1:0", "HOLDFAST_AUTH_TOKEN_FILE=single", "HOLDFAST_TOKENS_FILE=tokens")
+	var err error
+	if w.Daemon, err = New(config.Load(config.Sources{}), logging.New(&w.logged, "text", "n1"), "test", Host{}); err != nil {
+		t.Fatal(err)
+	}
+	defer w.closeAll()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		w.t = t
+		go w.watchTokenFiles(ctx)
+		test(w)
+	})
+}
+
+func (w *watchedTokens) write(file, text string) {
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// wantAfter waits, and checks whose tokens are accepted.
+func (w *watchedTokens) wantAfter(wait time.Duration, want ...string) {
+	w.t.Helper()
+	time.Sleep(wait)
+	synctest.Wait()
+	accepted := slices.DeleteFunc([]string{"ann", "bob", "first", "second"}, func(name string) bool {
+		_, err := w.auth.Identify([]byte(secretPrefix+name), netip.IPv6Loopback(), time.Now())
+		return err != nil
+	})
+	if !slices.Equal(accepted, want) {
+		w.t.Fatalf("accepted %q, want %q; log:\n%s", accepted, want, &w.logged)
+	}
+}
+
+func (w *watchedTokens) wantLogged(text string, count int) {
+	w.t.Helper()
+	if log := w.logged.String(); strings.Count(log, text) != count || strings.Contains(log, secretPrefix) {
+		w.t.Errorf("want %q %d times, and no secret, in the log:\n%s", text, count, log)
+	}
+}
+
+func TestChangedTokenFilesApply(t *testing.T) {
+	withWatchedTokens(t, func(w *watchedTokens) {
+		w.wantAfter(time.Minute, "ann", "first")
+		w.write("tokens", tokenLine("bob"))
+		w.wantAfter(10*time.Second, "bob", "first")
+		w.write("single", secretPrefix+"second")
+		w.wantAfter(10*time.Second, "bob", "second")
+		w.wantLogged(`"tokens reloaded"`, 2)
+		w.wantLogged(`"tokens revoked"`, 1)
+	})
+}
+
+// Each state of the file is valid, but lacks a token that the final state has.
+func TestTokenFilesThatKeepChangingDoNotApply(t *testing.T) {
+	withWatchedTokens(t, func(w *watchedTokens) {
+		w.write("single", secretPrefix+"second")
+		text := tokenLine("bob")
+		for i := range 10 {
+			text += tokenLine(fmt.Sprint("other", i))
+			w.write("tokens", text)
+			w.wantAfter(4*time.Second, "ann", "first")
+		}
+		w.write("tokens", text+tokenLine("ann"))
+		w.wantAfter(10*time.Second, "ann", "bob", "second")
+	})
+}
+
+func TestUnusableTokenFileKeepsItsTokens(t *testing.T) {
+	for _, c := range []struct{ file, text, reason string }{
+		{"tokens", "", "has no tokens"},
+		{"tokens", "# a comment\n\n", "has no tokens"},
+		{"tokens", tokenLine("bob") + `{"name":`, "line 2"},
+		{"tokens", "missing", "no such file"},
+		{"single", "\n", "is empty"},
+		{"single", secretPrefix + "second with spaces", "no spaces"},
+		{"single", "missing", "no such file"},
+	} {
+		t.Run(c.file+" "+c.reason, func(t *testing.T) {
+			withWatchedTokens(t, func(w *watchedTokens) {
+				if w.write(c.file, c.text); c.text == "missing" {
+					os.Remove(c.file)
+				}
+				w.wantAfter(time.Minute, "ann", "first")
+				w.wantLogged(c.reason, 1)
+
+				if c.file == "tokens" { // the other file still applies
+					w.write("single", secretPrefix+"second")
+					w.wantAfter(10*time.Second, "ann", "second")
+				} else {
+					w.write("tokens", tokenLine("bob"))
+					w.wantAfter(10*time.Second, "bob", "first")
+				}
+			})
+		})
+	}
+}
+
+// After SIGHUP, the files of the new configuration count, and an unusable one keeps what SIGHUP applied.
+func TestWatchingFollowsAReload(t *testing.T) {
+	withWatchedTokens(t, func(w *watchedTokens) {
+		w.wantAfter(time.Minute, "ann", "first")
+		w.write("other", tokenLine("bob"))
+		os.Setenv("HOLDFAST_TOKENS_FILE", "other")
+		w.reload()
+		w.write("other", "")
+		w.write("single", secretPrefix+"second")
+		w.wantAfter(time.Minute, "bob", "second")
+	})
+}
