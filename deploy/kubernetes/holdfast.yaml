@@ -9,10 +9,13 @@
 #
 # Put your registry's name before `image: holdfast`. Programs in the cluster use
 #
-#   native   holdfast-0.holdfast-nodes:7620,holdfast-1.holdfast-nodes:7620,holdfast-2.holdfast-nodes:7620
-#   HTTP     http://holdfast:7621
+#   native   holdfast-0.holdfast-nodes.NAMESPACE.svc,holdfast-1.holdfast-nodes.NAMESPACE.svc,holdfast-2.holdfast-nodes.NAMESPACE.svc
+#   HTTP     http://holdfast.NAMESPACE.svc:7621
 #
-# with the auth token of the secret above. See docs/running/containers.md.
+# with the auth token of the secret above.
+#
+# Pods may share a machine, and after a drain they do. If you have three machines or more, forbid that with
+# one-pod-per-machine.patch: see docs/running/kubernetes.md.
 #
 # A new pod has a new IP address, which its peers may not see until their DNS cache expires (30 s in CoreDNS by default).
 # Nodes that cannot reach each other all become active, so keep the values marked "DNS" above that time.
@@ -61,24 +64,25 @@ metadata:
   labels: {app.kubernetes.io/name: "holdfast"}
 spec:
   replicas: 3 # never change this and HOLDFAST_PEERS in one step
-  minReadySeconds: 45 # DNS
   serviceName: holdfast-nodes
   podManagementPolicy: Parallel # no node waits for another to be ready before it starts
   selector:
     matchLabels: {app.kubernetes.io/name: "holdfast"}
   template:
     metadata:
-      labels: {app.kubernetes.io/name: "holdfast"}
+      labels:
+        app.kubernetes.io/name: holdfast
     spec:
       enableServiceLinks: false # they would set variables that begin with HOLDFAST_
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 30 # above HOLDFAST_STOP_TIMEOUT
       securityContext:
+        fsGroup: 65532
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
+        seccompProfile:
+          type: RuntimeDefault
       affinity:
         podAntiAffinity: # spread the nodes over machines
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -96,11 +100,17 @@ spec:
           env:
             - name: HOLDFAST_NODE
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # Redirects must work from every namespace. With TLS, the certificate needs these names.
+            - name: POD_NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - {name: HOLDFAST_ADVERTISE_NATIVE, value: "$(HOLDFAST_NODE).holdfast-nodes.$(POD_NAMESPACE).svc:7620"}
+            - {name: HOLDFAST_ADVERTISE_HTTP, value: "http://$(HOLDFAST_NODE).holdfast-nodes.$(POD_NAMESPACE).svc:7621"}
             - name: HOLDFAST_PEERS
               value: >-
                 holdfast-0=http://holdfast-0.holdfast-nodes:7621,holdfast-1=http://holdfast-1.holdfast-nodes:7621,holdfast-2=http://holdfast-2.holdfast-nodes:7621
             - {name: HOLDFAST_CLUSTER_SECRET_FILE, value: /etc/holdfast/cluster-secret}
             - {name: HOLDFAST_AUTH_TOKEN_FILE, value: /etc/holdfast/auth-token}
+            - {name: HOLDFAST_AUTO_RELOAD, value: "true"} # the image cannot send SIGHUP
             - {name: HOLDFAST_DATA_DIR, value: /data/holdfast}
             - {name: HOLDFAST_JOURNAL, value: interval} # locks outlive a restart of all nodes
             - {name: HOLDFAST_START_GRACE, value: 45s} # DNS
@@ -120,7 +130,7 @@ spec:
             timeoutSeconds: 5
           readinessProbe: # the active, and a standby in sync
             httpGet: {path: /readyz, port: http}
-            initialDelaySeconds: 45 # DNS; unlike minReadySeconds, it also paces evictions
+            initialDelaySeconds: 45 # DNS; paces rolling updates and evictions
             periodSeconds: 2
             timeoutSeconds: 2
           resources: # default limits follow the memory limit; a CPU limit would pause the process
@@ -131,8 +141,10 @@ spec:
               memory: 256Mi
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: secrets, mountPath: /etc/holdfast, readOnly: true}

@@ -1,6 +1,11 @@
-# The objects are named after the release. See docs/running/containers.md.
+# See docs/running/kubernetes.md.
 
-# raft or priority. A change needs a full stop in several steps: see Helm in docs/running/containers.md.
+# NAME, the name of the objects, is that of the release. In a subchart it is RELEASE-holdfast, unless the release's
+# name contains "holdfast". It has at most 52 characters, and cannot change after the installation.
+nameOverride: "" # makes it RELEASE-nameOverride, unless the release's name contains that
+fullnameOverride: "" # the whole name
+
+# raft or priority. A change needs a full stop in several steps.
 mode: raft
 
 # The number of pods, and the number of entries in HOLDFAST_PEERS. They are equal except during a resize,
@@ -9,20 +14,45 @@ replicas: 3
 peers: 3
 
 image: holdfast
+imagePullPolicy: "" # Kubernetes' default
 imagePullSecrets: [] # names of Secrets
 
 # A Secret with the keys cluster-secret and auth-token.
 existingSecret: holdfast
 
-tls:
-  # A Secret with the keys tls.crt, tls.key and ca.crt; it turns TLS on. The certificate must be valid for RELEASE,
-  # *.RELEASE-nodes and any other name that clients use. Turning TLS on or off needs a full stop.
+tokens:
+  # A Secret with the key tokens: a tokens file, which gives each client an auth token with its own rights.
   existingSecret: ""
+
+tls:
+  # A Secret with the keys tls.crt, tls.key and ca.crt; it turns TLS on. Turning TLS on or off needs a full stop.
+  # The certificate must be valid for NAME, NAME.NAMESPACE.svc, *.NAME-nodes.NAMESPACE.svc and each pod's short name:
+  # NAME-0.NAME-nodes, NAME-1.NAME-nodes and so on. Python, JavaScript and curl reject a wildcard for the short names.
+  existingSecret: ""
+  # Redirect clients to the names with the namespace, which clients in other namespaces need. Set it once the
+  # certificate has those names. Without TLS they are always used.
+  namespacedNames: false
 
 # required: a pod stays pending rather than share a machine with another. preferred: pods may share one.
 antiAffinity: required
 # The node label that antiAffinity keeps apart. With topology.kubernetes.io/zone, each pod gets its own zone.
 topologyKey: kubernetes.io/hostname
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+
+podLabels: {}
+podAnnotations: {}
+
+# These fields replace those of the defaults, and "" removes one. The pod's defaults are runAsNonRoot, the seccomp
+# profile RuntimeDefault, and 65532 for the three IDs. OpenShift assigns the IDs itself, so there use
+# {runAsUser: "", runAsGroup: "", fsGroup: ""}.
+podSecurityContext: {}
+# The container's defaults are a read-only root file system, no capabilities and no privilege escalation.
+securityContext: {}
+
+extraVolumes: []
+extraVolumeMounts: []
 
 # Seconds that a new pod waits for its peers to see its address. Keep it above the DNS cache time (30 s in CoreDNS).
 dnsDelaySeconds: 45
@@ -38,8 +68,8 @@ storage:
   className: "" # the default class
 
 # More settings from docs/reference/configuration.md, as NAME: "value" or with --set-string. An empty value removes one.
-# Those that the chart sets are refused, except HOLDFAST_JOURNAL in priority mode. An empty value turns the journal
-# off: to return to the chart's default, set it to interval.
+# Those that the chart sets are refused, except HOLDFAST_ADVERTISE_*, HOLDFAST_AUTO_RELOAD, and HOLDFAST_JOURNAL in
+# priority mode. An empty value turns the last two off: to return to the chart's defaults, set true and interval.
 env: {}
 
 # For the Prometheus Operator.

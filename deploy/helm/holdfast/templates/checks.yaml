@@ -1,8 +1,14 @@
 {{- /* Renders nothing. It refuses values and upgrades that would cause an outage or a split brain. */}}
-{{- $name := .Release.Name }}
+{{- $name := include "holdfast.name" . }}
 {{- $replicas := int .Values.replicas }}
 {{- $peers := int .Values.peers }}
 {{- $raft := eq .Values.mode "raft" }}
+{{- if gt (len $name) 52 }}
+  {{- fail (printf "the name %s is too long for a StatefulSet, which would get no pods: use a release name or fullnameOverride of at most 52 characters" $name) }}
+{{- end }}
+{{- if and (.Values.tokens).existingSecret (.Values.env).HOLDFAST_TOKENS_FILE }}
+  {{- fail "tokens.existingSecret sets HOLDFAST_TOKENS_FILE: leave that empty in env" }}
+{{- end }}
 {{- if gt $replicas $peers }}
   {{- fail "replicas exceeds peers: for a new cluster set both to the same number; to grow one, raise peers, wait for the rollout, then raise replicas" }}
 {{- end }}
@@ -13,13 +19,40 @@
   {{- fail "HOLDFAST_JOURNAL and HOLDFAST_REPLICATION belong to priority mode: leave them empty in env" }}
 {{- end }}
 
-{{- /* The lookup finds nothing on a first installation, or without access to the cluster. A full stop is always allowed. */}}
-{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-{{- if and $live $replicas (not .Values.skipUpgradeChecks) }}
-  {{- $env := dict }}
+{{- /* Without access to the cluster, as in helm template, the list is empty and has no items field. */}}
+{{- $sets := dict }}
+{{- if not .Values.skipUpgradeChecks }}
+  {{- $sets = lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}
+{{- end }}
+{{- $live := dict }}
+{{- $otherName := "" }}
+{{- range $sets.items }}
+  {{- if not (include "holdfast.isCluster" .) }}
+  {{- else if eq .metadata.name $name }}
+    {{- $live = . }}
+  {{- else if eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" .) $.Release.Name }}
+    {{- $otherName = .metadata.name }}
+  {{- end }}
+{{- end }}
+{{- if and $otherName (not $live) }}
+  {{- fail (printf "renaming %s to %s would replace the cluster with an empty one: set fullnameOverride=%s, or skipUpgradeChecks if you want a new cluster" $otherName $name $otherName) }}
+{{- end }}
+{{- $env := dict }}
+{{- if $live }}
   {{- range (first $live.spec.template.spec.containers).env }}
     {{- $_ := set $env .name .value }}
   {{- end }}
+{{- end }}
+{{- $wasRaft := eq (get $env "HOLDFAST_CLUSTER_MODE") "raft" }}
+
+{{- if and $sets $raft $replicas (lt $replicas $peers) }}
+  {{- if or (and $live (not $wasRaft)) (not (lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name))) }}
+    {{- fail "a new Raft cluster forms only when all its peers run: set peers and replicas to the same number" }}
+  {{- end }}
+{{- end }}
+
+{{- /* A full stop is always allowed. */}}
+{{- if and $live $replicas }}
   {{- $oldReplicas := int $live.spec.replicas }}
   {{- $oldPeers := len (splitList "," (get $env "HOLDFAST_PEERS")) }}
   {{- $status := $live.status }}
@@ -28,8 +61,8 @@
     {{- fail "not every pod is up to date and ready: wait for the rollout, or set skipUpgradeChecks to repair the cluster" }}
   {{- end }}
   {{- if $oldReplicas }}
-    {{- if or (ne $raft (eq (get $env "HOLDFAST_CLUSTER_MODE") "raft")) (ne (hasKey $env "HOLDFAST_TLS_CERT") (not (empty .Values.tls.existingSecret))) }}
-      {{- fail "a rolling update cannot change the mode or turn TLS on or off: set replicas to 0 first, and for the mode see Helm in docs/running/containers.md" }}
+    {{- if or (ne $raft $wasRaft) (ne (hasKey $env "HOLDFAST_TLS_CERT") (not (empty .Values.tls.existingSecret))) }}
+      {{- fail "a rolling update cannot change the mode or turn TLS on or off: set replicas to 0 first, and for the mode see docs/running/kubernetes.md" }}
     {{- end }}
     {{- if and (ne $peers $oldPeers) (ne $replicas $oldReplicas) }}
       {{- fail "peers and replicas cannot change in one upgrade: to grow, raise peers first; to shrink, lower replicas first" }}
@@ -37,8 +70,11 @@
     {{- if and $raft (lt $replicas (sub $oldReplicas 1)) }}
       {{- fail "lower replicas by one at a time, and run 'holdfast member remove' after each step" }}
     {{- end }}
-    {{- if and $raft (lt $replicas $oldReplicas) (ne .Values.image (first $live.spec.template.spec.containers).image) }}
-      {{- fail "the stopped pod is still a voter, so a rollout could lose the majority: lower replicas in an upgrade of its own" }}
+    {{- /* The hash misses a change by kubectl set image, which the upgrade would undo. */}}
+    {{- $replacesPods := or (ne (include "holdfast.podHash" .) (dig "metadata" "annotations" "holdfast/pod-template-hash" "" $live))
+      (ne .Values.image (first $live.spec.template.spec.containers).image) }}
+    {{- if and $raft (lt $replicas $oldReplicas) $replacesPods }}
+      {{- fail "the stopped pod is still a voter, so replacing the others could lose the majority: lower replicas in an upgrade of its own, with the same chart and other values" }}
     {{- end }}
   {{- end }}
   {{- /* A template cannot ask for the voters. The volume claim of a stopped node shows that its removal is unfinished. */}}

@@ -1,7 +1,8 @@
+{{- $name := include "holdfast.name" . -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
   labels: {{ include "holdfast.labels" . }}
 spec:
   # Nodes are drained one at a time: each switches over first, and the next waits until it is back in sync.

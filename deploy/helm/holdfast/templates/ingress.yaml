@@ -1,9 +1,10 @@
+{{- $name := include "holdfast.name" . -}}
 {{- if .Values.ingress.enabled }}
 {{- $host := required "ingress.host is required" .Values.ingress.host }}
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
   labels: {{ include "holdfast.labels" . }}
   {{- with .Values.ingress.annotations }}
   annotations: {{ toJson . }}
@@ -24,6 +25,6 @@ spec:
             pathType: Prefix
             backend:
               service:
-                name: {{ .Release.Name }}
+                name: {{ $name }}
                 port: {name: http}
 {{- end }}

@@ -1,7 +1,8 @@
+{{- $name := include "holdfast.name" . -}}
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-nodes
+  name: {{ $name }}-nodes
   labels: {{ include "holdfast.labels" . }}
 spec:
   # Each node under its own name. Also while it is not ready: it becomes so only with its peers' help.
@@ -15,7 +16,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $name }}
   labels: {{ include "holdfast.labels" . }}
 spec:
   # Any node that is ready: those that are not active pass HTTP requests on, and tell native clients where to go.
