@@ -74,23 +74,22 @@ func TestTopRestoresTheTerminal(t *testing.T) {
 	}
 }
 
-// Ctrl-Z returns the terminal to the shell, and fg redraws the frame. Many rounds give the race
+// Ctrl-Z returns the terminal to the shell, and fg draws a new frame. Many rounds give the race
 // detector a chance to see a reader of the terminal that outlives its round.
 func TestTopStopsAndContinues(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
 	x, cmd := startAtTerminal(t, append(s.env(), "TERM=xterm", "LANG=C.UTF-8", "HF="+holdfast.Path()), "/bin/sh", "-m", "-c",
-		`"$HF" top; for i in $(seq 20); do echo "stopped $i."; read line; fg >/dev/null; status=$?; done; echo "done $status"`)
+		`"$HF" top --interval 1h; for i in $(seq 20); do echo "stopped $i."; read line; fg >/dev/null; status=$?; done; echo "done $status"`)
 	screen := x.startEmulator()
 	screen.awaitText("q quit")
-	screen.typeKeys("p")
 	for i := range 20 {
-		screen.awaitText("q quit", "PAUSED")
 		screen.typeKeys("\x1a")
 		screen.awaitText(fmt.Sprintf("stopped %d.", i+1))
+		s.acquireKeys(fmt.Sprint("k", i))
 		screen.typeKeys("\n")
+		screen.awaitText("q quit", fmt.Sprintf("%d keys held", i+1))
 	}
-	screen.awaitText("q quit")
 	screen.typeKeys("q")
 	screen.awaitText("done 0")
 	cmd.Wait()

@@ -30,8 +30,8 @@ type sampleResult struct {
 // runTopScreen draws frames until the user quits or ctx ends.
 func runTopScreen(ctx context.Context, sampler *topSampler, f *topFlags, first *topSample) error {
 	view := &topView{sample: first, sortColumn: f.sort, prefix: f.prefix, interactive: true}
-	for {
-		suspended, err := showTopScreen(ctx, sampler, f.interval, view)
+	for resumed := false; ; resumed = true {
+		suspended, err := showTopScreen(ctx, sampler, f.interval, view, resumed)
 		if !suspended {
 			return err
 		}
@@ -42,7 +42,7 @@ func runTopScreen(ctx context.Context, sampler *topSampler, f *topFlags, first *
 // showTopScreen takes over the terminal until the user quits or presses Ctrl-Z, or ctx ends. It
 // restores the terminal when it returns or panics. Each call has a new screen, because tcell's
 // Resume races with the goroutine that read the terminal before Suspend.
-func showTopScreen(ctx context.Context, sampler *topSampler, interval time.Duration, view *topView) (suspended bool, err error) {
+func showTopScreen(ctx context.Context, sampler *topSampler, interval time.Duration, view *topView, resumed bool) (suspended bool, err error) {
 	screen, err := tcell.NewScreen()
 	if err != nil {
 		return false, err
@@ -52,6 +52,9 @@ func showTopScreen(ctx context.Context, sampler *topSampler, interval time.Durat
 	}
 	defer screen.Fini()
 	t := &topScreen{screen: screen, view: view, sampleRequests: make(chan string, 1), sampleResults: make(chan sampleResult)}
+	if resumed && !view.paused {
+		t.requestSample()
+	}
 	sort := view.sortColumn
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
