@@ -116,7 +116,7 @@ type Config struct {
 	// Written by "holdfast token". Can be combined with HOLDFAST_AUTH_TOKEN.
 	TokensFile path `split_words:"true" form:"a path" desc:"File of named auth tokens with scopes and key prefixes"`
 
-	// A change applies within ten seconds, as after SIGHUP. A file that is invalid, has no token or is still changing is not applied.
+	// A file applies within ten seconds of its last change, unless it is invalid or has no token.
 	AutoReload choice `split_words:"true" default:"false" oneof:"true, false" desc:"Reload HOLDFAST_AUTH_TOKEN_FILE and HOLDFAST_TOKENS_FILE when they change"`
 
 	// Requires HOLDFAST_TOKENS_FILE. Set it on all nodes of a cluster.

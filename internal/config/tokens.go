@@ -1,8 +1,9 @@
 package config
 
 import (
-	"fmt"
+	"os"
 	"reflect"
+	"time"
 
 	"holdfast/internal/auth"
 )
@@ -30,34 +31,35 @@ func (c *Config) Tokens() (all []auth.Token, err error) {
 
 // TokenFile is the result of reading a file with auth tokens.
 type TokenFile struct {
-	Shared  bool // it is HOLDFAST_AUTH_TOKEN_FILE, not HOLDFAST_TOKENS_FILE
-	Tokens  []auth.Token
-	Problem string // why the file must not be applied; empty if it can be
+	Setting  string // names the file; empty if there is none
+	Tokens   []auth.Token
+	Problem  string // empty if the file is valid
+	Modified time.Time
 }
 
-// ReadTokenFiles reads the files with auth tokens again. Unlike at the start, a tokens file without
-// a token is a problem, because a writer may just have truncated it.
-func (s *Settings) ReadTokenFiles() (files []TokenFile) {
-	add := func(name string, shared bool, tokens []auth.Token, err error) {
-		file := TokenFile{Shared: shared, Tokens: tokens}
-		if err != nil {
-			file.Problem = name + ": " + err.Error()
-		}
-		files = append(files, file)
-	}
-	if s.TokensFile != "" {
-		tokens, err := auth.ReadFile(string(s.TokensFile))
-		if err == nil && len(tokens) == 0 {
-			err = fmt.Errorf("%s has no tokens", s.TokensFile)
-		}
-		add("HOLDFAST_TOKENS_FILE", false, tokens, err)
+// ReadTokenFiles reads the tokens file and the file of the single token again.
+func (s *Settings) ReadTokenFiles() (named, single TokenFile) {
+	if path := string(s.TokensFile); path != "" {
+		tokens, err := auth.ReadFile(path)
+		named = newTokenFile("HOLDFAST_TOKENS_FILE", path, tokens, err)
 	}
 	if st := *s.lookup("HOLDFAST_AUTH_TOKEN"); st.file != "" {
 		var fresh Config
 		st.value = reflect.ValueOf(&fresh.AuthToken).Elem()
 		err := st.loadFile(st.file)
 		tokens, _ := fresh.Tokens() // fails only for a tokens file
-		add(st.name, true, tokens, err)
+		single = newTokenFile("HOLDFAST_AUTH_TOKEN_FILE", st.file, tokens, err)
 	}
-	return files
+	return named, single
+}
+
+func newTokenFile(setting, path string, tokens []auth.Token, err error) TokenFile {
+	file := TokenFile{Setting: setting, Tokens: tokens}
+	if err != nil {
+		file.Problem = err.Error()
+	}
+	if info, err := os.Stat(path); err == nil {
+		file.Modified = info.ModTime()
+	}
+	return file
 }

@@ -1,7 +1,9 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
+	"log/slog"
 	"reflect"
 	"slices"
 	"sync"
@@ -11,17 +13,34 @@ import (
 	"holdfast/internal/config"
 )
 
-// tokenPollInterval is how often HOLDFAST_AUTO_RELOAD reads the token files, and so also how long they
+// tokenPollInterval is how often HOLDFAST_AUTO_RELOAD reads the token files, and so also how long one
 // must stay unchanged.
 const tokenPollInterval = 5 * time.Second
 
 // tokenState is what SIGHUP and HOLDFAST_AUTO_RELOAD share.
 type tokenState struct {
-	mu       sync.Mutex       // guards the fields below, and serializes calls of Guard.Replace
-	settings *config.Settings // names the token files, which SIGHUP can change
+	mu            sync.Mutex       // guards the fields below, and serializes calls of Guard.Replace
+	settings      *config.Settings // names the token files, which SIGHUP can change
+	named, single tokenSource
+}
+
+// tokenSource is the tokens file, or the single token.
+type tokenSource struct {
 	inForce  []auth.Token
-	lastRead []config.TokenFile // the result of the last poll
-	handled  bool               // lastRead has been applied or reported
+	lastRead config.TokenFile // the result of the last poll
+	handled  bool             // lastRead has been applied or reported
+}
+
+// reset records the tokens of a whole configuration as those in force.
+func (s *tokenState) reset(settings *config.Settings, tokens []auth.Token) {
+	s.settings, s.named, s.single = settings, tokenSource{}, tokenSource{}
+	for _, token := range tokens {
+		source := &s.named
+		if token.Name == auth.SharedTokenName {
+			source = &s.single
+		}
+		source.inForce = append(source.inForce, token)
+	}
 }
 
 // openAuth creates the auth token checker that both ports share, if authentication is enabled.
@@ -31,7 +50,8 @@ func (d *Daemon) openAuth() error {
 	}
 	tokens, err := d.cfg.Tokens()
 	if err == nil {
-		d.auth, d.tokens.settings, d.tokens.inForce = auth.NewGuard(tokens), d.cfg, tokens
+		d.auth = auth.NewGuard(tokens)
+		d.tokens.reset(d.cfg, tokens)
 	}
 	return err
 }
@@ -48,7 +68,7 @@ func (d *Daemon) reloadAuth(fresh *config.Settings) (changed bool) {
 		d.log.Error("tokens not reloaded: keeping the previous ones", "event", "reload", "setting", "HOLDFAST_TOKENS_FILE", "err", err)
 		return false
 	}
-	d.tokens.settings, d.tokens.lastRead = fresh, nil
+	d.tokens.reset(fresh, tokens)
 	return d.replaceTokensLocked(tokens)
 }
 
@@ -59,48 +79,39 @@ func (d *Daemon) watchTokenFiles(ctx context.Context) {
 	}
 }
 
-// pollTokenFiles applies the token files once two polls in a row have read the same. It compares their
-// contents, because Kubernetes swaps a symlink, which may leave times and sizes unchanged. A file with
-// a problem keeps its previous tokens, and does not hold back the other file.
 func (d *Daemon) pollTokenFiles() {
 	s := &d.tokens
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	files := s.settings.ReadTokenFiles()
-	if !reflect.DeepEqual(files, s.lastRead) {
-		s.lastRead, s.handled = files, false
-		return
+	named, single := s.settings.ReadTokenFiles()
+	tookNamed, tookSingle := s.named.take(named, d.log), s.single.take(single, d.log)
+	if (tookNamed || tookSingle) && d.replaceTokensLocked(slices.Concat(s.named.inForce, s.single.inForce)) {
+		d.log.Info("tokens reloaded", "event", "reload")
 	}
-	if s.handled {
-		return
+}
+
+// take adopts a file's tokens once two polls in a row have read the same, and reports whether it did. The
+// contents alone would miss a writer that both polls catch at the same point, and the modification time
+// alone a swapped symlink.
+func (s *tokenSource) take(file config.TokenFile, log *slog.Logger) bool {
+	if !reflect.DeepEqual(file, s.lastRead) {
+		s.lastRead, s.handled = file, false
+		return false
+	}
+	if s.handled || file.Setting == "" {
+		return false
 	}
 	s.handled = true
-	var named, shared []auth.Token
-	for _, token := range s.inForce {
-		if token.Name == auth.SharedTokenName {
-			shared = append(shared, token)
-		} else {
-			named = append(named, token)
-		}
+	if file.Problem != "" || len(file.Tokens) == 0 && len(s.inForce) > 0 { // a writer may just have truncated it
+		log.Error("tokens not reloaded: keeping the previous ones", "event", "reload", "setting", file.Setting, "err", cmp.Or(file.Problem, "the file has no tokens"))
+		return false
 	}
-	for _, file := range files {
-		switch {
-		case file.Problem != "":
-			d.log.Error("tokens not reloaded: keeping the previous ones", "event", "reload", "err", file.Problem)
-		case file.Shared:
-			shared = file.Tokens
-		default:
-			named = file.Tokens
-		}
-	}
-	if d.replaceTokensLocked(slices.Concat(named, shared)) {
-		d.log.Info("tokens reloaded", "event", "reload", "tokens", len(s.inForce))
-	}
+	s.inForce = file.Tokens
+	return true
 }
 
 // replaceTokensLocked replaces the auth tokens, and closes the connections that use a revoked one.
 func (d *Daemon) replaceTokensLocked(tokens []auth.Token) (changed bool) {
-	d.tokens.inForce = tokens
 	changed, revoked := d.auth.Replace(tokens)
 	if changed {
 		d.nativeServer.RevokeCallers()

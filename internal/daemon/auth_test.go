@@ -55,6 +55,7 @@ func (w *watchedTokens) write(file, text string) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		w.t.Fatal(err)
 	}
+	os.Chtimes(file, time.Time{}, time.Now()) // in virtual time
 }
 
 // wantAfter waits, and checks whose tokens are accepted.
@@ -90,18 +91,19 @@ func TestChangedTokenFilesApply(t *testing.T) {
 	})
 }
 
-// Each state of the file is valid, but lacks a token that the final state has.
-func TestTokenFilesThatKeepChangingDoNotApply(t *testing.T) {
+// Every poll catches the writer after the first of two lines.
+func TestTokenFileThatKeepsChangingDoesNotApply(t *testing.T) {
 	withWatchedTokens(t, func(w *watchedTokens) {
 		w.write("single", secretPrefix+"second")
-		text := tokenLine("bob")
-		for i := range 10 {
-			text += tokenLine(fmt.Sprint("other", i))
-			w.write("tokens", text)
-			w.wantAfter(4*time.Second, "ann", "first")
+		w.wantAfter(time.Second, "ann", "first")
+		for range 5 {
+			w.write("tokens", tokenLine("bob"))
+			time.Sleep(5 * time.Second)
+			w.write("tokens", tokenLine("bob")+tokenLine("ann"))
 		}
-		w.write("tokens", text+tokenLine("ann"))
+		w.wantAfter(0, "ann", "second")
 		w.wantAfter(10*time.Second, "ann", "bob", "second")
+		w.wantLogged(`"tokens revoked"`, 0)
 	})
 }
 
@@ -145,5 +147,29 @@ func TestWatchingFollowsAReload(t *testing.T) {
 		w.write("other", "")
 		w.write("single", secretPrefix+"second")
 		w.wantAfter(time.Minute, "bob", "second")
+	})
+}
+
+// The file that a poll has applied is applied again if SIGHUP has seen another in between.
+func TestWatchingUndoesAReload(t *testing.T) {
+	withWatchedTokens(t, func(w *watchedTokens) {
+		w.wantAfter(time.Minute, "ann", "first")
+		os.Rename("tokens", "saved")
+		w.write("tokens", tokenLine("bob"))
+		w.reload()
+		os.Rename("saved", "tokens")
+		w.wantAfter(time.Minute, "ann", "first")
+	})
+}
+
+// SIGHUP applies a file without tokens, which is then no error. A single token without a file stays.
+func TestWatchingAfterEveryNamedTokenIsRevoked(t *testing.T) {
+	withWatchedTokens(t, func(w *watchedTokens) {
+		w.write("tokens", "")
+		os.Unsetenv("HOLDFAST_AUTH_TOKEN_FILE")
+		os.Setenv("HOLDFAST_AUTH_TOKEN", secretPrefix+"second")
+		w.reload()
+		w.wantAfter(time.Minute, "second")
+		w.wantLogged("not reloaded", 0)
 	})
 }
