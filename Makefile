@@ -20,7 +20,7 @@ export RAPID_SEED = $(TEST_SEED)
 
 .PHONY: help
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: build
 build: ## build bin/holdfastd and bin/holdfast
@@ -97,6 +97,12 @@ test-all: ## make test, then the rest of CI: linters, the race detector, all cli
 test-rest:
 	@$(TESTRUN) rest
 
+.PHONY: test-kubernetes
+test-kubernetes: export TEST_KUBERNETES_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/holdfast/kubernetes-1.34
+test-kubernetes: ## the chart, the manifests and their manual on a real cluster, about 20 minutes; see CONTRIBUTING.md
+	@tools/setup.sh
+	go -C deploy/check test -tags kubernetes -run '^TestKubernetes$$/$(SCENARIOS)' -parallel 8 -count=1 -v -timeout 1h
+
 .PHONY: fuzz
 fuzz: ## fuzz each target for FUZZTIME seconds (5)
 	FUZZTIME=$(FUZZTIME) tools/fuzz.sh
@@ -137,7 +143,7 @@ figures: compare bench-raft bench-redis-proxy bench-crowds ## the benchmarks of 
 
 .PHONY: soak
 soak: TEST_SEED := $(shell echo $$((RANDOM << 15 | RANDOM | 1 << 30)))
-soak: setup ## long runs with a fresh seed, hours: every test, ten million model steps, every seeded fault, 300,000 simulated histories, an hour of histories with real clients and random settings, a thousand kills with a journal, gaps in service, partitions that heal, the examples under every fault, attacks, a release, the demo with Compose v2, a minute of each fuzz target
+soak: setup ## long runs with a fresh seed, hours: every test, ten million model steps, every seeded fault, 300,000 simulated histories, an hour of histories with real clients and random settings, a thousand kills with a journal, gaps in service, partitions that heal, the examples under every fault, attacks, a release, the demo with Compose v2, Kubernetes, a minute of each fuzz target
 	@echo 'to repeat this run: make soak TEST_SEED=$(TEST_SEED)'
 	$(TESTRUN) test
 	MODEL_STEPS=10000000 go test ./internal/locks -run '^TestModel$$' -count=1 -v -timeout 2h
@@ -158,6 +164,7 @@ soak: setup ## long runs with a fresh seed, hours: every test, ten million model
 	TEST_ALONE=1 go test ./internal/test/e2e -run '^TestAttacks$$' -attack 30s -count=1 -v -timeout 1h
 	go test -race ./internal/test/e2e -run '^TestSixtyFourClientsOnEightKeys$$' -stress 1m -count=1 -v
 	go -C deploy/check test -tags release -run '^(TestRelease|TestDemoWithComposeV2)$$' -count=1 -v
+	$(MAKE) test-kubernetes
 	FUZZTIME=60 tools/fuzz.sh
 	$(TESTRUN) rest
 
@@ -185,7 +192,8 @@ vet:
 	go vet ./...
 	go vet -tags faults ./...
 	$(TOOL) staticcheck ./...
-	go -C deploy/check vet ./...
+	go -C deploy/check vet -tags kubernetes ./...
+	go vet deploy/check/testdata/kubernetes/observer/main.go
 	go -C internal/test/e2e/redislocks vet ./...
 	go -C internal/web/codegen vet ./...
 	go -C bench vet ./...

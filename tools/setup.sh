@@ -50,6 +50,12 @@ extract() (
 )
 extract promtool prometheus
 
+# Only make test-kubernetes sets this variable, because the programs take 900 MB. They use docker.io's containerd.
+if [[ -n ${TEST_KUBERNETES_DIR:-} && -z ${TEST_KUBECONFIG:-} && ! -x $TEST_KUBERNETES_DIR/bin/kubelet ]] && command -v micromamba >/dev/null; then
+    echo "setup: installing Kubernetes in $TEST_KUBERNETES_DIR"
+    micromamba create -qy -p "$TEST_KUBERNETES_DIR" -c conda-forge kubernetes-{server,node,client}=1.34 etcd=3.4 cni-plugins=1.3 coredns=1.8 </dev/null
+fi
+
 missing=()
 for pair in "${needed[@]}"; do
     command -v "${pair%%:*}" >/dev/null || missing+=("${pair#*:}")

@@ -11,7 +11,10 @@ import (
 
 const allChartOptions = "topologyKey=zone,replicas=5,peers=5,existingSecret=keys,tls.existingSecret=certs,imagePullSecrets={registry}," +
 	"resources.limits.memory=2Gi,storage.className=fast,env.HOLDFAST_LOG_LEVEL=debug,serviceMonitor.enabled=true," +
-	"ingress.enabled=true,ingress.host=locks.example,ingress.className=nginx,ingress.tlsSecret=public"
+	"ingress.enabled=true,ingress.host=locks.example,ingress.className=nginx,ingress.tlsSecret=public," +
+	"tokens.existingSecret=clients,imagePullPolicy=Never,podLabels.team=a,podAnnotations.note=b,nodeSelector.disk=ssd,tolerations[0].key=c," +
+	"priorityClassName=high,extraVolumes[0].name=more,extraVolumeMounts[0].name=more,extraVolumeMounts[0].mountPath=/more," +
+	"podSecurityContext.runAsUser=,podSecurityContext.runAsGroup=null,podSecurityContext.fsGroup=7,securityContext.readOnlyRootFilesystem=false"
 
 func TestChartLint(t *testing.T) {
 	t.Parallel()
@@ -31,7 +34,7 @@ func TestChartDefaults(t *testing.T) {
 	if len(apart) != 1 || apart[0].TopologyKey != corev1.LabelHostname || !selectorMatches(apart[0].LabelSelector.MatchLabels, pod.Labels) {
 		t.Errorf("voters may share a machine: %v", apart)
 	}
-	if mode := podEnv(t, m, 0)["HOLDFAST_CLUSTER_MODE"]; mode != "raft" || m.ingress != nil || m.serviceMonitor != nil {
+	if mode := podEnv(t, m)["HOLDFAST_CLUSTER_MODE"]; mode != "raft" || m.ingress != nil || m.serviceMonitor != nil {
 		t.Errorf("mode %q, ingress %v, service monitor %v", mode, m.ingress, m.serviceMonitor)
 	}
 }
@@ -50,6 +53,9 @@ func TestChartOptions(t *testing.T) {
 	}
 	expectJSON(m.statefulSet, `"secretName":"keys"`, `"secretName":"certs"`, `"imagePullSecrets":[{"name":"registry"}]`, `"memory":"2Gi"`,
 		`"storageClassName":"fast"`, `"topologyKey":"zone"`, `"HOLDFAST_LOG_LEVEL","value":"debug"`, "locks-4=https://locks-4.locks-nodes:7621")
+	expectJSON(m.statefulSet.Spec.Template, `"secretName":"clients"`, `"HOLDFAST_TOKENS_FILE"`, `"imagePullPolicy":"Never"`, `"team":"a"`, `"note":"b"`,
+		`"nodeSelector":{"disk":"ssd"}`, `"tolerations":[{"key":"c"}]`, `"priorityClassName":"high"`, `{"name":"more"}`, `"mountPath":"/more"`,
+		`"securityContext":{"runAsNonRoot":true,"fsGroup":7,"seccompProfile"`, `"readOnlyRootFilesystem":false,"allowPrivilegeEscalation":false`)
 	c := m.statefulSet.Spec.Template.Spec.Containers[0]
 	for _, probe := range []*corev1.Probe{c.StartupProbe, c.LivenessProbe, c.ReadinessProbe} {
 		expectJSON(probe, `"scheme":"HTTPS"`)
@@ -58,17 +64,50 @@ func TestChartOptions(t *testing.T) {
 	expectJSON(m.serviceMonitor, `"scheme":"https"`, `{"key":"auth-token","name":"keys"}`, `{"key":"ca.crt","name":"certs"}`, `"regex":"locks-nodes"`)
 }
 
-// Switching to Raft mode needs HOLDFAST_JOURNAL=always, and Kubernetes may reject a repeated variable.
-func TestChartJournalOverride(t *testing.T) {
+func TestChartSettings(t *testing.T) {
 	t.Parallel()
-	var values []string
-	for _, v := range renderChart(t, "holdfast", "mode=priority,env.HOLDFAST_JOURNAL=always").statefulSet.Spec.Template.Spec.Containers[0].Env {
-		if v.Name == "HOLDFAST_JOURNAL" {
-			values = append(values, v.Value)
+	const host = "holdfast-0.holdfast-nodes.locks.svc"
+	for _, c := range []struct{ values, setting, want string }{
+		{"", "ADVERTISE_HTTP", "http://" + host + ":7621"},
+		{"tls.existingSecret=certs", "ADVERTISE_NATIVE", ""}, // a released certificate has only the short names
+		{"tls.existingSecret=certs", "ADVERTISE_HTTP", ""},
+		{"tls.existingSecret=certs,tls.namespacedNames=true", "ADVERTISE_HTTP", "https://" + host + ":7621"},
+		{"env.HOLDFAST_NATIVE_ADDR=[::]:7000", "ADVERTISE_NATIVE", host + ":7000"},
+		{"env.HOLDFAST_ADVERTISE_NATIVE=mine", "ADVERTISE_NATIVE", "mine"},
+		{"env.HOLDFAST_ADVERTISE_HTTP=mine", "ADVERTISE_HTTP", "mine"},
+		{"", "AUTO_RELOAD", "true"},
+		{"env.HOLDFAST_AUTO_RELOAD=", "AUTO_RELOAD", ""},
+		{"mode=priority,env.HOLDFAST_JOURNAL=always", "JOURNAL", "always"},
+		// Another value would discard the stored cluster ID.
+		{"mode=priority,peers=2,replicas=2", "PEERS", "holdfast-0=http://holdfast-0.holdfast-nodes:7621,holdfast-1=http://holdfast-1.holdfast-nodes:7621"},
+	} {
+		if got := podEnv(t, renderChart(t, "holdfast", c.values))["HOLDFAST_"+c.setting]; got != c.want {
+			t.Errorf("%s: %s is %q, want %q", c.values, c.setting, got, c.want)
 		}
 	}
-	if len(values) != 1 || values[0] != "always" {
-		t.Errorf("HOLDFAST_JOURNAL: %q", values)
+}
+
+func TestChartNames(t *testing.T) {
+	t.Parallel()
+	parent := t.TempDir()
+	runShell(t, ".", "mkdir "+parent+"/charts && cp -r "+chartDir+" "+parent+"/charts/")
+	writeFile(t, parent+"/Chart.yaml", "{apiVersion: v2, name: shop, version: 1.0.0}")
+	for _, c := range []struct{ chart, release, values, want string }{
+		{chartDir, "locks", "", "locks"},
+		{chartDir, "locks", "nameOverride=eu", "locks-eu"},
+		{chartDir, "locks", "fullnameOverride=mine", "mine"},
+		{parent, "shop", "holdfast.enabled=true", "shop-holdfast"},
+		{parent, "holdfast-eu", "", "holdfast-eu"},
+		{parent, "shop", "holdfast.fullnameOverride=shop", "shop"},
+	} {
+		out, err := helm(t, "template", c.release, c.chart, "--set", c.values)
+		if err != nil {
+			t.Fatal(err)
+		}
+		m := decodeManifests(t, out)
+		if checkManifestReferences(t, m); m.statefulSet.Name != c.want || m.disruptionBudget.Name != c.want || m.services[c.want] == nil {
+			t.Errorf("%s with %q: the StatefulSet is %s; want all objects named %s", c.release, c.values, m.statefulSet.Name, c.want)
+		}
 	}
 }
 
@@ -84,7 +123,10 @@ func TestChartRefusesBadValues(t *testing.T) {
 		"env.HOLDFAST_JOURNAL=always":  "belong to priority mode",
 		"replicas=5":                   "replicas exceeds peers",
 		"replicas=2":                   "at least 3",
-		"ingress.enabled=true":         "ingress.host is required",
+		"fullnameOverride=" + strings.Repeat("a", 53):        "at most 52 characters",
+		`podLabels.app\.kubernetes\.io/name=mine`:            "/podLabels",
+		"tokens.existingSecret=a,env.HOLDFAST_TOKENS_FILE=b": "sets HOLDFAST_TOKENS_FILE",
+		"ingress.enabled=true":                               "ingress.host is required",
 	} {
 		if _, err := helm(t, "template", "holdfast", chartDir, "--set", values); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: want an error with %q, got %v", values, want, err)
@@ -101,6 +143,9 @@ func TestChartUpgradeChecks(t *testing.T) {
 	notReady.statefulSet.Status.ReadyReplicas--
 	rolling.statefulSet.Status.UpdatedReplicas--
 	unobserved.statefulSet.Generation++
+	four, released, edited := installed("peers=4,replicas=4", 4), installed("peers=4,replicas=4", 4), installed("peers=4,replicas=4", 4)
+	delete(released.statefulSet.Annotations, "holdfast/pod-template-hash")
+	edited.statefulSet.Spec.Template.Spec.Containers[0].Image = "set-by-kubectl"
 	for _, c := range []struct {
 		live         liveRelease
 		values, want string // want is empty if the upgrade is allowed
@@ -114,7 +159,15 @@ func TestChartUpgradeChecks(t *testing.T) {
 		{installed("peers=5", 4), "peers=3", "finish removing holdfast-3"},
 		{installed("peers=4", 4), "peers=4,image=newer", "finish removing holdfast-3"},
 		{installed("peers=4", 4), "peers=4,replicas=4", ""},
-		{installed("peers=4,replicas=4", 4), "peers=4,image=newer", "an upgrade of its own"},
+		{four, "peers=4", ""},
+		{four, "peers=4,image=newer", "an upgrade of its own"},
+		{four, "peers=4,resources.limits.memory=512Mi", "an upgrade of its own"},
+		{released, "peers=4", "an upgrade of its own"},
+		{edited, "peers=4", "an upgrade of its own"},
+		{installed("", 3), "peers=5", ""},
+		{installed("replicas=0", 0), "peers=5", "a new Raft cluster"},
+		{installed("replicas=0,mode=priority", 3), "peers=5", "a new Raft cluster"},
+		{installed("", 3), "fullnameOverride=other", "would replace the cluster"},
 		{installed("peers=5,replicas=0", 5), "peers=5", "finish removing holdfast-3"},
 		{rolling, "peers=5,replicas=5", "wait for the rollout"},
 		{unobserved, "peers=5,replicas=5", "wait for the rollout"},

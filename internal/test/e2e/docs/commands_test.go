@@ -35,11 +35,9 @@ var testedElsewhere = map[string]string{
 	"make demo":    "deploy/check, TestDemo",
 	"make image":   "deploy/check, TestImageWithoutConfiguration",
 	"make install": "deploy/check, TestInstall and TestSystemdUnit",
-	"install -d -o holdfast -g holdfast -m 700 /var/lib/holdfast":                      "deploy/check, TestInstall/systemd",
-	"systemctl stop holdfastd && rm -f /var/lib/holdfast/journal":                      "deploy/check, TestInstall/systemd",
-	"docker compose -f deploy/docker-compose.yml up -d --build":                        "deploy/check, TestComposeNeedsNoEnvironment",
-	"kubectl create secret generic holdfast \\":                                        "deploy/check, TestManifestsRun",
-	"helm install holdfast deploy/helm/holdfast --set image=registry.example/holdfast": "deploy/check, TestChartDefaults and TestChartResize",
+	"install -d -o holdfast -g holdfast -m 700 /var/lib/holdfast": "deploy/check, TestInstall/systemd",
+	"systemctl stop holdfastd && rm -f /var/lib/holdfast/journal": "deploy/check, TestInstall/systemd",
+	"docker compose -f deploy/docker-compose.yml up -d --build":   "deploy/check, TestComposeNeedsNoEnvironment",
 }
 
 // codeBlock is one fenced code block of a page.
@@ -84,7 +82,10 @@ func testedPages(t *testing.T) []string {
 		t.Fatal(err)
 	}
 	// The walkthrough needs four machines and a package: TestInstall/walkthrough in deploy/check runs it.
-	found = slices.DeleteFunc(found, func(page string) bool { return filepath.Base(page) == "production.md" })
+	// TestKubernetes there runs the page on Kubernetes.
+	found = slices.DeleteFunc(found, func(page string) bool {
+		return slices.Contains([]string{"production.md", "kubernetes.md"}, filepath.Base(page))
+	})
 	return append(found, repoRoot+"/README.md", repoRoot+"/CONTRIBUTING.md")
 }
 

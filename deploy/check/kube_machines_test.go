@@ -1,0 +1,105 @@
+//go:build kubernetes
+
+package check
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// sharedMachines is in the manual's command that prints each machine with several pods.
+const sharedMachines = "uniq -d"
+
+// installManifest applies a manifest below root, which is "released" or the current directory.
+func (ns *namespace) installManifest(root, file, image string) {
+	ns.run(fmt.Sprintf("sed 's|image: holdfast$|image: %s|' %s/deploy/kubernetes/%s | kubectl apply -f -", image, root, file))
+}
+
+// On three machines, the chart in priority mode and the patched manifest in Raft mode get through a drain of
+// each machine, and through the loss of one with its volumes. The clients have a fourth machine.
+func testMachines(t *testing.T, images string) {
+	needOwnCluster(t, "drains and stops machines")
+	c := startCluster(t, images, 4)
+	c.admin("kubectl cordon node4")
+	raft, priority := c.newNamespace(t), c.newNamespace(t)
+	raft.installManifest(".", "holdfast-raft.yaml", currentImage)
+	priority.install("mode=priority")
+	raft.awaitRollout()
+	raft.runManual("one-pod-per-machine.patch")
+	raft.installManifest(".", "holdfast-raft.yaml", currentImage) // keeps the patch
+	both := []*namespace{raft, priority}
+	for _, ns := range both {
+		ns.startClient(clientOptions{machine: "node4"})
+	}
+
+	finishRaft, finishPriority := raft.observe("drains, Raft"), priority.observe("drains, priority")
+	for n := 1; n <= 3; n++ {
+		c.admin(fmt.Sprintf("kubectl drain node%[1]d --timeout 4m && sleep 5 && kubectl uncordon node%[1]d", n))
+	}
+	for _, ns := range both {
+		ns.awaitRollout()
+		ns.wantOutput(ns.manual(sharedMachines), "")
+	}
+	finishRaft()
+	finishPriority()
+
+	for _, ns := range both {
+		checkDeadMachine(ns, ns == raft)
+		raft.awaitRollout()
+		priority.awaitRollout()
+	}
+}
+
+// checkDeadMachine stops the active node's machine, and follows the manual's steps for a lost volume.
+func checkDeadMachine(ns *namespace, raft bool) {
+	finish := ns.observe(fmt.Sprint("loss of the active node's machine, Raft ", raft))
+	pod := ns.activePod()
+	var n int
+	fmt.Sscanf(ns.run("kubectl get pod -o jsonpath={.spec.nodeName} "+pod), "node%d", &n)
+	ns.cluster.powerOff(n)
+	ns.run("kubectl wait --for condition=Ready=false --timeout 3m pod/" + pod)
+	ns.run("kubectl exec client -- holdfast run k --wait 20s -- sh -c true")
+	ns.run(strings.ReplaceAll(`kubectl delete pod POD --force --grace-period 0
+		kubectl wait --for create pod/POD
+		kubectl delete pvc data-POD --wait=false
+		kubectl delete pod POD`, "POD", pod))
+	ns.cluster.powerOn(n)
+	ns.await("kubectl wait --for condition=Ready pod/" + pod)
+	if raft {
+		finish(httpFailed)
+	} else {
+		finish(httpFailed, nativeFailed) // with async replication, a crash can lose the contended key's last grant
+	}
+}
+
+// A released manifest on two machines, beside a tainted one such as a control plane, takes the new manifest.
+// With a third machine, the manual's patch moves the pods apart. Finally, a DNS outage has the effect
+// that the manual warns of.
+func testSmallCluster(t *testing.T, images string) {
+	needOwnCluster(t, "taints a machine and stops DNS")
+	c := startCluster(t, images, 3)
+	c.admin("kubectl taint node node3 node-role.kubernetes.io/control-plane:NoSchedule")
+	ns := c.newNamespace(t)
+	ns.installManifest("released", "holdfast.yaml", releasedImage)
+	ns.awaitRollout()
+	ns.startClient(clientOptions{})
+	finish := ns.observe("new manifest on two machines, and the patch on three")
+	ns.installManifest(".", "holdfast.yaml", currentImage)
+	ns.awaitRollout()
+	if ns.runManual(sharedMachines) == "" {
+		t.Error("the manual's command finds no shared machine")
+	}
+	c.admin("kubectl taint node node3 node-role.kubernetes.io/control-plane-")
+	ns.runManual("one-pod-per-machine.patch")
+	ns.wantOutput(ns.manual(sharedMachines), "")
+	finish()
+
+	ns.await(`kubectl exec client -- holdfast member list | grep -E '^holdfast-0 +active'`)
+	ns.run("kubectl exec client -- holdfast acquire taken --lease 1h")
+	dns := runShell(t, ".", "pgrep -x coredns -P "+c.pid(0))
+	runShell(t, ".", "kill -STOP "+dns)
+	ns.run("kubectl delete pod holdfast-2")
+	ns.await("kubectl wait --for condition=Ready pod/holdfast-2")
+	ns.run("kubectl exec holdfast-2 -- holdfast acquire taken --try")
+}

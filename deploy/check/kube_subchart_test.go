@@ -1,0 +1,55 @@
+//go:build kubernetes
+
+package check
+
+import "strings"
+
+// As a subchart it leaves its parent's objects alone, runs with the usual values and a user ID like
+// OpenShift's, and refuses at once what could never start.
+func testSubchart(ns *namespace) {
+	ns.wantRefusal("helm install "+strings.Repeat("a", 53)+" deploy/helm/holdfast", "at most 52 characters")
+	ns.wantRefusal("helm install five deploy/helm/holdfast --set peers=5", "a new Raft cluster")
+
+	ns.release = strings.Repeat("a", 52-len("-holdfast")) + "-holdfast" // the longest name
+	parent := strings.TrimSuffix(ns.release, "-holdfast")
+	writeFile(ns.t, ns.dir+"/values.yaml", `
+replicaCount: 0
+fullnameOverride: `+parent+`
+holdfast:
+  enabled: true
+  image: `+currentImage+`
+  imagePullPolicy: Never
+  resources: {requests: {cpu: 20m}}
+  podSecurityContext: {runAsUser: 1000680000, runAsGroup: "", fsGroup: 1000680000}
+  podLabels: {team: shop}
+  podAnnotations: {owner: shop}
+  nodeSelector: {kubernetes.io/os: linux}
+  tolerations: [{key: dedicated, operator: Exists}]
+  extraVolumes: [{name: extra, secret: {secretName: holdfast}}]
+  extraVolumeMounts: [{name: extra, mountPath: /extra}]
+`)
+	ns.run(`helm create shop && cp -r deploy/helm/holdfast shop/charts/
+		echo 'dependencies: [{name: holdfast, version: 0.1.0, condition: holdfast.enabled}]' >>shop/Chart.yaml
+		helm install ` + parent + ` ./shop -f values.yaml`)
+	ns.awaitRollout()
+	ns.wantOutput("kubectl get service "+parent+" -o 'jsonpath={.spec.ports[*].port}'", "80")
+	ns.run("kubectl exec " + ns.release + "-0 -- holdfast --auth-token-file /extra/auth-token acquire k")
+	ns.wantRefusal("helm upgrade "+parent+" ./shop -f values.yaml --set holdfast.nameOverride=locks", "would replace the cluster")
+}
+
+// A released installation as a subchart has its parent's name, and keeps it.
+func testUpgradeAsSubchart(ns *namespace) {
+	ns.release = "shop"
+	const values = " --set holdfast." + smallRequests + ",holdfast.image="
+	ns.run(`mkdir -p shop/charts && cp -r released/deploy/helm/holdfast shop/charts/
+		echo '{apiVersion: v2, name: shop, version: 1.0.0}' >shop/Chart.yaml
+		helm install shop ./shop` + values + releasedImage)
+	ns.awaitRollout()
+	ns.startClient(clientOptions{addresses: ns.addresses("")})
+	finish := ns.observe("upgrade as a subchart")
+	// The new chart also works with the old image.
+	ns.run("rm -r shop/charts/holdfast && cp -r deploy/helm/holdfast shop/charts/ && helm upgrade shop ./shop" + values + releasedImage)
+	ns.awaitRollout()
+	finish()
+	ns.wantOutput("kubectl get statefulsets -o name", "statefulset.apps/shop")
+}
