@@ -101,7 +101,7 @@ test-rest:
 test-kubernetes: export TEST_KUBERNETES_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/holdfast/kubernetes-1.34
 test-kubernetes: ## the chart, the manifests and their manual on a real cluster, about 20 minutes; see CONTRIBUTING.md
 	@tools/setup.sh
-	go -C deploy/check test -tags kubernetes -run '^TestKubernetes$$/$(SCENARIOS)' -parallel 8 -count=1 -v -timeout 1h
+	go -C deploy/check test -tags kubernetes -run '^TestKubernetes$$/$(SCENARIOS)' -parallel 6 -count=1 -v -timeout 1h
 
 .PHONY: fuzz
 fuzz: ## fuzz each target for FUZZTIME seconds (5)

@@ -5,7 +5,6 @@ package check
 import (
 	"fmt"
 	"strings"
-	"testing"
 )
 
 // sharedMachines is in the manual's command that prints each machine with several pods.
@@ -18,9 +17,8 @@ func (ns *namespace) installManifest(root, file, image string) {
 
 // On three machines, the chart in priority mode and the patched manifest in Raft mode get through a drain of
 // each machine, and through the loss of one with its volumes. The clients have a fourth machine.
-func testMachines(t *testing.T, images string) {
-	needOwnCluster(t, "drains and stops machines")
-	c := startCluster(t, images, 4)
+func testMachines(c *kubeCluster) {
+	t := c.t
 	c.admin("kubectl cordon node4")
 	raft, priority := c.newNamespace(t), c.newNamespace(t)
 	raft.installManifest(".", "holdfast-raft.yaml", currentImage)
@@ -44,16 +42,16 @@ func testMachines(t *testing.T, images string) {
 	finishRaft()
 	finishPriority()
 
-	for _, ns := range both {
-		checkDeadMachine(ns, ns == raft)
+	for i, mode := range []string{"raft", "priority"} {
+		checkDeadMachine(both[i], mode)
 		raft.awaitRollout()
 		priority.awaitRollout()
 	}
 }
 
 // checkDeadMachine stops the active node's machine, and follows the manual's steps for a lost volume.
-func checkDeadMachine(ns *namespace, raft bool) {
-	finish := ns.observe(fmt.Sprint("loss of the active node's machine, Raft ", raft))
+func checkDeadMachine(ns *namespace, mode string) {
+	finish := ns.observe("loss of the active node's machine, " + mode)
 	pod := ns.activePod()
 	var n int
 	fmt.Sscanf(ns.run("kubectl get pod -o jsonpath={.spec.nodeName} "+pod), "node%d", &n)
@@ -66,7 +64,7 @@ func checkDeadMachine(ns *namespace, raft bool) {
 		kubectl delete pod POD`, "POD", pod))
 	ns.cluster.powerOn(n)
 	ns.await("kubectl wait --for condition=Ready pod/" + pod)
-	if raft {
+	if mode == "raft" {
 		finish(httpFailed)
 	} else {
 		finish(httpFailed, nativeFailed) // with async replication, a crash can lose the contended key's last grant
@@ -76,9 +74,8 @@ func checkDeadMachine(ns *namespace, raft bool) {
 // A released manifest on two machines, beside a tainted one such as a control plane, takes the new manifest.
 // With a third machine, the manual's patch moves the pods apart. Finally, a DNS outage has the effect
 // that the manual warns of.
-func testSmallCluster(t *testing.T, images string) {
-	needOwnCluster(t, "taints a machine and stops DNS")
-	c := startCluster(t, images, 3)
+func testSmallCluster(c *kubeCluster) {
+	t := c.t
 	c.admin("kubectl taint node node3 node-role.kubernetes.io/control-plane:NoSchedule")
 	ns := c.newNamespace(t)
 	ns.installManifest("released", "holdfast.yaml", releasedImage)
@@ -96,10 +93,9 @@ func testSmallCluster(t *testing.T, images string) {
 	finish()
 
 	ns.await(`kubectl exec client -- holdfast member list | grep -E '^holdfast-0 +active'`)
-	ns.run("kubectl exec client -- holdfast acquire taken --lease 1h")
 	dns := runShell(t, ".", "pgrep -x coredns -P "+c.pid(0))
 	runShell(t, ".", "kill -STOP "+dns)
 	ns.run("kubectl delete pod holdfast-2")
 	ns.await("kubectl wait --for condition=Ready pod/holdfast-2")
-	ns.run("kubectl exec holdfast-2 -- holdfast acquire taken --try")
+	ns.run("for pod in holdfast-0 holdfast-2; do kubectl exec $pod -- holdfast acquire twice --lease 1h --try; done")
 }

@@ -5,21 +5,26 @@ package check
 import "testing"
 
 // TestKubernetes runs the chart, the manifests and docs/running/kubernetes.md on a real cluster.
-// "make test-kubernetes" runs it. The scenarios mostly wait, so the longest ones come first.
+// "make test-kubernetes" runs it.
 func TestKubernetes(t *testing.T) {
 	images := buildClusterImages(t)
 	c := openCluster(t, images)
-	run := func(name string, test func(*testing.T)) {
+	inNamespace := func(name string, test func(*namespace)) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(t)
+			test(c.newNamespace(t))
 		})
 	}
-	inNamespace := func(name string, test func(*namespace)) {
-		run(name, func(t *testing.T) { test(c.newNamespace(t)) })
+	onOwnCluster := func(name string, workers int, test func(*kubeCluster)) {
+		t.Run(name, func(t *testing.T) {
+			needOwnCluster(t, "changes the machines")
+			own := startCluster(t, images, workers) // before the scenarios run, because it would starve their pods
+			t.Parallel()
+			test(own)
+		})
 	}
-	run("machines", func(t *testing.T) { testMachines(t, images) })
-	run("small-cluster", func(t *testing.T) { testSmallCluster(t, images) })
+	onOwnCluster("machines", 4, testMachines)
+	onOwnCluster("small-cluster", 3, testSmallCluster)
 	inNamespace("manual", testManual)
 	inNamespace("five-pods", testFivePods)
 	for _, mode := range []string{"raft", "priority"} {

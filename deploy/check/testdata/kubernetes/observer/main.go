@@ -142,7 +142,7 @@ func (o *observer) tryHeldKey(ctx context.Context, url, key string) {
 		roots.AppendCertsFromPEM(ca)
 	}
 	web := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots}}}
-	for ; ctx.Err() == nil; time.Sleep(pause) {
+	for retried := false; ctx.Err() == nil; time.Sleep(pause) {
 		token, _ := os.ReadFile(os.Getenv("HOLDFAST_AUTH_TOKEN_FILE")) // a failure shows as 401
 		req, _ := http.NewRequest("POST", url+"/v1/acquire?try=1&lease=0.1&key="+key, nil)
 		req.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
@@ -153,7 +153,11 @@ func (o *observer) tryHeldKey(ctx context.Context, url, key string) {
 		}
 		body, _ := io.ReadAll(resp.Body)
 		resp.Body.Close()
-		switch status := resp.StatusCode; {
+		status := resp.StatusCode
+		if retried = status == http.StatusServiceUnavailable && !retried; retried {
+			continue // a switchover can answer so, and the manual says to retry
+		}
+		switch {
 		case status == http.StatusConflict:
 			o.served("HTTP")
 		case status == http.StatusOK:
