@@ -119,6 +119,7 @@ var allowedInTests = map[string][]string{
 	"cmd/server": {"internal/web/webtest", "client", "internal/test/testenv", "internal/auth", "internal/certs", "internal/locks", "internal/replica",
 		"internal/replica/link", "internal/tokenmark", "internal/web", "wire"},
 	"internal/config": {"internal/test/testenv"},
+	"internal/daemon": {"internal/test/testenv"},
 
 	"internal/web/ui":     {"internal/web", "internal/auth", "internal/web/browsertest"},
 	"internal/metrics":    {"internal/replica", "internal/node/feed"},
