@@ -34,6 +34,10 @@ func TestChartDefaults(t *testing.T) {
 	if len(apart) != 1 || apart[0].TopologyKey != corev1.LabelHostname || !selectorMatches(apart[0].LabelSelector.MatchLabels, pod.Labels) {
 		t.Errorf("voters may share a machine: %v", apart)
 	}
+	// The readiness delay covers a DNS cache of 30 s. minReadySeconds would add to it.
+	if delay, more := pod.Spec.Containers[0].ReadinessProbe.InitialDelaySeconds, m.statefulSet.Spec.MinReadySeconds; delay <= 30 || delay+more > 50 {
+		t.Errorf("a rollout waits %d + %d s for each pod", delay, more)
+	}
 	if mode := podEnv(t, m)["HOLDFAST_CLUSTER_MODE"]; mode != "raft" || m.ingress != nil || m.serviceMonitor != nil {
 		t.Errorf("mode %q, ingress %v, service monitor %v", mode, m.ingress, m.serviceMonitor)
 	}
@@ -97,6 +101,7 @@ func TestChartNames(t *testing.T) {
 		{chartDir, "locks", "nameOverride=eu", "locks-eu"},
 		{chartDir, "locks", "fullnameOverride=mine", "mine"},
 		{parent, "shop", "holdfast.enabled=true", "shop-holdfast"},
+		{parent, "shop-holdfast", "", "shop-holdfast-holdfast"},
 		{parent, "holdfast-eu", "", "holdfast-eu"},
 		{parent, "shop", "holdfast.fullnameOverride=shop", "shop"},
 	} {
@@ -167,7 +172,6 @@ func TestChartUpgradeChecks(t *testing.T) {
 		{installed("", 3), "peers=5", ""},
 		{installed("replicas=0", 0), "peers=5", "a new Raft cluster"},
 		{installed("replicas=0,mode=priority", 3), "peers=5", "a new Raft cluster"},
-		{installed("", 3), "fullnameOverride=other", "would replace the cluster"},
 		{installed("peers=5,replicas=0", 5), "peers=5", "finish removing holdfast-3"},
 		{rolling, "peers=5,replicas=5", "wait for the rollout"},
 		{unobserved, "peers=5,replicas=5", "wait for the rollout"},

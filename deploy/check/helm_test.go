@@ -61,7 +61,7 @@ type liveRelease struct {
 func rolledOut(m manifests, claims int) liveRelease {
 	set := m.statefulSet.DeepCopy()
 	n := *set.Spec.Replicas
-	set.Generation, set.Annotations["meta.helm.sh/release-name"] = 2, set.Name
+	set.Generation = 2
 	set.Status = appsv1.StatefulSetStatus{ObservedGeneration: 2, Replicas: n, UpdatedReplicas: n, ReadyReplicas: n}
 	return liveRelease{set, claims}
 }
@@ -108,10 +108,7 @@ func (r liveRelease) apiResponses() map[string]any {
 		"/apis/apps/v1":   resources("apps/v1", "StatefulSet"),
 		"/apis/policy/v1": resources("policy/v1", "PodDisruptionBudget"),
 	}
-	responses["/apis/apps/v1/namespaces/default/statefulsets"] = appsv1.StatefulSetList{
-		TypeMeta: metav1.TypeMeta{APIVersion: "apps/v1", Kind: "StatefulSetList"},
-		Items:    []appsv1.StatefulSet{*r.statefulSet},
-	}
+	responses["/apis/apps/v1/namespaces/default/statefulsets/"+r.statefulSet.Name] = r.statefulSet
 	for n := range r.claims {
 		path := fmt.Sprintf("/api/v1/namespaces/default/persistentvolumeclaims/data-%s-%d", r.statefulSet.Name, n)
 		responses[path] = metav1.TypeMeta{APIVersion: "v1", Kind: "PersistentVolumeClaim"}

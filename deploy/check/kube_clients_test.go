@@ -36,7 +36,9 @@ func testManual(ns *namespace) {
 	ns.runManual("token=new.token")
 	ns.await(`for pod in client $(kubectl get pods -l app=worker -o name); do
 		[[ $(kubectl exec $pod -- sh -c 'read token <$HOLDFAST_AUTH_TOKEN_FILE; echo $token') == $(<new.token) ]]; done`)
+	ns.run("cp worker.token revoked.token")
 	ns.runManual("sed -i")
+	ns.run(`grep "$(tr -d '\n' <worker.token | sha256sum | cut -c1-64)" tokens`) // the next rotation needs that
 	ns.run(`kubectl get secret holdfast -o 'jsonpath={.data.auth-token}' | base64 -d >old.token
 		echo a-new-token-with-full-access >full.token
 		kubectl patch secret holdfast -p "{\"stringData\": {\"auth-token\": \"$(<full.token)\"}}"`)
@@ -45,7 +47,7 @@ func testManual(ns *namespace) {
 		ns.await(fmt.Sprintf("kubectl logs holdfast-%d | grep 'tokens revoked'", n))
 		ns.await(fmt.Sprintf(ping, "full.token"))
 		ns.wantRefusal(fmt.Sprintf(ping, "old.token"), "unknown auth token")
-		ns.wantRefusal(fmt.Sprintf(ping, "worker.token"), "unknown auth token")
+		ns.wantRefusal(fmt.Sprintf(ping, "revoked.token"), "unknown auth token")
 	}
 	finish()
 	ns.wantOutput(leaders, leader)

@@ -189,9 +189,9 @@ const (
 	httpFailed    = "HTTP request failed"
 )
 
-// observe starts the observer in the client's pod. The returned function stops it, fails the test
-// for any kind of failure that is not allowed, and returns how often each happened.
-func (ns *namespace) observe(what string) (finish func(allowed ...string) map[string]int) {
+// observe starts the observer in the client's pod. The returned function stops it, and fails the
+// test for any kind of failure that is not allowed.
+func (ns *namespace) observe(what string) (finish func(allowed ...string)) {
 	t := ns.t
 	t.Helper()
 	url := "://" + ns.release + ":7621"
@@ -209,7 +209,7 @@ func (ns *namespace) observe(what string) (finish func(allowed ...string) map[st
 	if lines.Scan(); lines.Text() != "ready" {
 		t.Fatalf("the observer did not start: %s", lines.Text())
 	}
-	return func(allowed ...string) map[string]int {
+	return func(allowed ...string) {
 		t.Helper()
 		stdin.Close()
 		defer time.AfterFunc(3*time.Minute, func() { cmd.Process.Kill() }).Stop()
@@ -227,6 +227,5 @@ func (ns *namespace) observe(what string) (finish func(allowed ...string) map[st
 				t.Errorf("%s: %s, %d times; first at %s", what, kind, count, report.Examples[kind])
 			}
 		}
-		return report.Counts
 	}
 }

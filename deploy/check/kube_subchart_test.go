@@ -34,7 +34,7 @@ holdfast:
 	ns.awaitRollout()
 	ns.wantOutput("kubectl get service "+parent+" -o 'jsonpath={.spec.ports[*].port}'", "80")
 	ns.run("kubectl exec " + ns.release + "-0 -- holdfast --auth-token-file /extra/auth-token acquire k")
-	ns.wantRefusal("helm upgrade "+parent+" ./shop -f values.yaml --set holdfast.nameOverride=locks", "would replace the cluster")
+	ns.wantRefusal("helm upgrade "+parent+" ./shop -f values.yaml --set holdfast.nameOverride=locks", "would replace it")
 }
 
 // A released installation as a subchart has its parent's name, and keeps it.
@@ -49,6 +49,8 @@ func testUpgradeAsSubchart(ns *namespace) {
 	finish := ns.observe("upgrade as a subchart")
 	// The new chart also works with the old image.
 	ns.run("rm -r shop/charts/holdfast && cp -r deploy/helm/holdfast shop/charts/ && helm upgrade shop ./shop" + values + releasedImage)
+	ns.awaitRollout()
+	ns.run("kubectl delete statefulset shop --cascade=orphan && helm upgrade shop ./shop --reuse-values") // as for larger volumes
 	ns.awaitRollout()
 	finish()
 	ns.wantOutput("kubectl get statefulsets -o name", "statefulset.apps/shop")

@@ -101,10 +101,10 @@ spec:
             - name: HOLDFAST_NODE
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             # Redirects must work from every namespace. With TLS, the certificate needs these names.
-            - name: POD_NAMESPACE
+            - name: _HOLDFAST_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
-            - {name: HOLDFAST_ADVERTISE_NATIVE, value: "$(HOLDFAST_NODE).holdfast-nodes.$(POD_NAMESPACE).svc:7620"}
-            - {name: HOLDFAST_ADVERTISE_HTTP, value: "http://$(HOLDFAST_NODE).holdfast-nodes.$(POD_NAMESPACE).svc:7621"}
+            - {name: HOLDFAST_ADVERTISE_NATIVE, value: "$(HOLDFAST_NODE).holdfast-nodes.$(_HOLDFAST_NAMESPACE).svc:7620"}
+            - {name: HOLDFAST_ADVERTISE_HTTP, value: "http://$(HOLDFAST_NODE).holdfast-nodes.$(_HOLDFAST_NAMESPACE).svc:7621"}
             - name: HOLDFAST_PEERS
               value: >-
                 holdfast-0=http://holdfast-0.holdfast-nodes:7621,holdfast-1=http://holdfast-1.holdfast-nodes:7621,holdfast-2=http://holdfast-2.holdfast-nodes:7621

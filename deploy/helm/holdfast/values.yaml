@@ -1,8 +1,8 @@
 # See docs/running/kubernetes.md.
 
 # NAME, the name of the objects, is that of the release. In a subchart it is RELEASE-holdfast, unless the release's
-# name contains "holdfast". It has at most 52 characters, and cannot change after the installation.
-nameOverride: "" # makes it RELEASE-nameOverride, unless the release's name contains that
+# name begins with "holdfast". It has at most 52 characters, and cannot change after the installation.
+nameOverride: "" # makes it RELEASE-nameOverride
 fullnameOverride: "" # the whole name
 
 # raft or priority. A change needs a full stop in several steps.

@@ -2,19 +2,24 @@
 
 {{/* The name of the StatefulSet, from which all other names follow. */}}
 {{- define "holdfast.name" -}}
-{{- $name := .Release.Name }}
-{{- $suffix := .Values.nameOverride }}
-{{- if not (or $suffix .Values.fullnameOverride .Chart.IsRoot) }}
-  {{- /* A subchart must leave the release's name to its parent, unless an earlier version of the chart has taken it. */}}
-  {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-  {{- if not (and $live (include "holdfast.isCluster" $live)) }}
-    {{- $suffix = .Chart.Name }}
-  {{- end }}
+{{- $release := .Release.Name }}
+{{- if .Values.fullnameOverride }}
+  {{- .Values.fullnameOverride }}
+{{- else if .Values.nameOverride }}
+  {{- $release }}-{{ .Values.nameOverride }}
+{{- else if or .Chart.IsRoot (and (eq .Chart.Name "holdfast") (hasPrefix "holdfast" $release)) (include "holdfast.hasReleaseName" .) }}
+  {{- $release }}
+{{- else }}
+  {{- /* A subchart leaves the release's name to its parent. */}}
+  {{- $release }}-{{ .Chart.Name }}
 {{- end }}
-{{- if and $suffix (not (contains $suffix $name)) }}
-  {{- $name = printf "%s-%s" $name $suffix }}
 {{- end }}
-{{- .Values.fullnameOverride | default $name }}
+
+{{/* Not empty if a cluster or its data already has the release's name, which earlier charts gave to subcharts too. */}}
+{{- define "holdfast.hasReleaseName" -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- $claim := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" .Release.Name) }}
+{{- if or (and $set (include "holdfast.isCluster" $set)) (deepEqual ($claim.metadata).labels (dict "app.kubernetes.io/name" .Release.Name)) }}true{{ end }}
 {{- end }}
 
 {{/* Not empty if the given StatefulSet is one of this chart. */}}

@@ -57,9 +57,9 @@ spec:
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
         {{- if include "holdfast.namespacedNames" . }}
         # Redirects must work from every namespace. With TLS, the certificate needs these names.
-        - name: POD_NAMESPACE
+        - name: _HOLDFAST_NAMESPACE
           valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
-        {{- $host := printf "$(HOLDFAST_NODE).%s-nodes.$(POD_NAMESPACE).svc" $name }}
+        {{- $host := printf "$(HOLDFAST_NODE).%s-nodes.$(_HOLDFAST_NAMESPACE).svc" $name }}
         {{- if not $env.HOLDFAST_ADVERTISE_NATIVE }}
         {{- $port := get $env "HOLDFAST_NATIVE_ADDR" | regexFind "(^|:)[0-9]+$" | trimPrefix ":" | default "7620" }}
         - {name: HOLDFAST_ADVERTISE_NATIVE, value: "{{ $host }}:{{ $port }}"}

@@ -19,23 +19,15 @@
   {{- fail "HOLDFAST_JOURNAL and HOLDFAST_REPLICATION belong to priority mode: leave them empty in env" }}
 {{- end }}
 
-{{- /* Without access to the cluster, as in helm template, the list is empty and has no items field. */}}
-{{- $sets := dict }}
-{{- if not .Values.skipUpgradeChecks }}
-  {{- $sets = lookup "apps/v1" "StatefulSet" .Release.Namespace "" }}
-{{- end }}
-{{- $live := dict }}
-{{- $otherName := "" }}
-{{- range $sets.items }}
-  {{- if not (include "holdfast.isCluster" .) }}
-  {{- else if eq .metadata.name $name }}
-    {{- $live = . }}
-  {{- else if eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" .) $.Release.Name }}
-    {{- $otherName = .metadata.name }}
+{{- /* A lookup finds nothing without access to the cluster, as in helm template. A list needs a further permission, so it comes last. */}}
+{{- $checking := not .Values.skipUpgradeChecks }}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- if and $checking .Release.IsUpgrade (not $live) }}
+  {{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+    {{- if and (include "holdfast.isCluster" .) (eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" .) $.Release.Name) }}
+      {{- fail (printf "this release has the cluster %s, and renaming it to %s would replace it with an empty one: keep its name, or set skipUpgradeChecks if you are adding a second cluster" .metadata.name $name) }}
+    {{- end }}
   {{- end }}
-{{- end }}
-{{- if and $otherName (not $live) }}
-  {{- fail (printf "renaming %s to %s would replace the cluster with an empty one: set fullnameOverride=%s, or skipUpgradeChecks if you want a new cluster" $otherName $name $otherName) }}
 {{- end }}
 {{- $env := dict }}
 {{- if $live }}
@@ -45,14 +37,16 @@
 {{- end }}
 {{- $wasRaft := eq (get $env "HOLDFAST_CLUSTER_MODE") "raft" }}
 
-{{- if and $sets $raft $replicas (lt $replicas $peers) }}
-  {{- if or (and $live (not $wasRaft)) (not (lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name))) }}
+{{- if and $checking $raft $replicas (lt $replicas $peers) }}
+  {{- $hasLog := and (or $wasRaft (not $live)) (lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name)) }}
+  {{- /* With access to the cluster, even a list without items is not empty. */}}
+  {{- if and (not $hasLog) (or $live (lookup "apps/v1" "StatefulSet" .Release.Namespace "")) }}
     {{- fail "a new Raft cluster forms only when all its peers run: set peers and replicas to the same number" }}
   {{- end }}
 {{- end }}
 
 {{- /* A full stop is always allowed. */}}
-{{- if and $live $replicas }}
+{{- if and $checking $live $replicas }}
   {{- $oldReplicas := int $live.spec.replicas }}
   {{- $oldPeers := len (splitList "," (get $env "HOLDFAST_PEERS")) }}
   {{- $status := $live.status }}
