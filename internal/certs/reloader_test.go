@@ -3,8 +3,14 @@ package certs_test
 import (
 	"bytes"
 	"context"
+	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -32,6 +38,20 @@ func writeFile(t *testing.T, name, text string) string {
 	return name
 }
 
+// concatFiles returns a new file that holds the contents of the named ones.
+func concatFiles(t *testing.T, names ...string) string {
+	t.Helper()
+	var all []byte
+	for _, name := range names {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, text...)
+	}
+	return writeFile(t, t.TempDir()+"/all", string(all))
+}
+
 // Each error identifies the file at fault and what is wrong with it.
 func TestFileErrors(t *testing.T) {
 	ca, other, dir := certstest.New(t, "ca"), certstest.New(t, "other"), t.TempDir()
@@ -39,24 +59,35 @@ func TestFileErrors(t *testing.T) {
 	text := writeFile(t, dir+"/text", "no PEM here")
 	locked := writeFile(t, dir+"/locked", "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n")
 	garbled := writeFile(t, dir+"/garbled", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")
+	legacy := writeFile(t, dir+"/legacy", "-----BEGIN EC PRIVATE KEY-----\nDEK-Info: AES-128-CBC,00\n\nAAAA\n-----END EC PRIVATE KEY-----\n")
+	both, expired := concatFiles(t, n1.Key, n1.Cert), ca.Issue(t, certstest.Expired, "expired")
+	const maxBytes = 4 << 20
+	longest, tooLong := writeFile(t, dir+"/longest", strings.Repeat(" ", maxBytes)), writeFile(t, dir+"/long", strings.Repeat(" ", maxBytes+1))
 	for name, c := range map[string]struct {
 		files certs.Files
 		part  certs.Part
 		want  string
 	}{
-		"sound":                  {certs.Files{Cert: n1.Cert, Key: n1.Key, CA: ca.File, ClientCA: ca.File, Peers: true}, 0, ""},
-		"no certificate file":    {certs.Files{Cert: dir + "/none", Key: n1.Key}, certs.Cert, "no such file"},
-		"a folder":               {certs.Files{Cert: dir, Key: n1.Key}, certs.Cert, "is not a file"},
-		"no certificate in it":   {certs.Files{Cert: text, Key: n1.Key}, certs.Cert, "holds no certificate in PEM"},
-		"swapped files":          {certs.Files{Cert: n1.Key, Key: n1.Cert}, certs.Cert, "holds no certificate in PEM"},
-		"no key in it":           {certs.Files{Cert: n1.Cert, Key: text}, certs.Key, "holds no private key in PEM"},
-		"a key with a password":  {certs.Files{Cert: n1.Cert, Key: locked}, certs.Key, "without a password"},
-		"another one's key":      {certs.Files{Cert: n1.Cert, Key: n2.Key}, certs.Key, "is not the key of the certificate in " + n1.Cert},
-		"a garbled certificate":  {certs.Files{Cert: garbled, Key: n1.Key}, certs.Cert, garbled},
-		"no authority":           {certs.Files{CA: text}, certs.CA, "holds no certificate in PEM"},
-		"a garbled authority":    {certs.Files{CA: garbled}, certs.CA, "certificate 1: "},
-		"peers would be refused": {certs.Files{Cert: n1.Cert, Key: n1.Key, ClientCA: other.File, Peers: true}, certs.ClientCA, "does not accept the node's own certificate"},
-		"without peers":          {certs.Files{Cert: n1.Cert, Key: n1.Key, ClientCA: other.File}, 0, ""},
+		"sound":                      {certs.Files{Cert: n1.Cert, Key: n1.Key, CA: ca.File, ClientCA: ca.File, Peers: true}, 0, ""},
+		"no certificate file":        {certs.Files{Cert: dir + "/none", Key: n1.Key}, certs.Cert, "no such file"},
+		"a folder":                   {certs.Files{Cert: dir, Key: n1.Key}, certs.Cert, "is not a file"},
+		"no certificate in it":       {certs.Files{Cert: text, Key: n1.Key}, certs.Cert, "holds no certificate in PEM"},
+		"the longest file":           {certs.Files{CA: longest}, certs.CA, "holds no certificate in PEM"},
+		"a longer file":              {certs.Files{CA: tooLong}, certs.CA, "has more than 4194304 bytes"},
+		"swapped files":              {certs.Files{Cert: n1.Key, Key: n1.Cert}, certs.Cert, "holds no certificate in PEM"},
+		"no key in it":               {certs.Files{Cert: n1.Cert, Key: text}, certs.Key, "holds no private key in PEM"},
+		"a key with a password":      {certs.Files{Cert: n1.Cert, Key: locked}, certs.Key, "without a password"},
+		"another one's key":          {certs.Files{Cert: n1.Cert, Key: n2.Key}, certs.Key, "is not the key of the certificate in " + n1.Cert},
+		"a garbled certificate":      {certs.Files{Cert: garbled, Key: n1.Key}, certs.Cert, garbled},
+		"no authority":               {certs.Files{CA: text}, certs.CA, "holds no certificate in PEM"},
+		"no client authority":        {certs.Files{ClientCA: text}, certs.ClientCA, "holds no certificate in PEM"},
+		"a garbled intermediate":     {certs.Files{Cert: concatFiles(t, n1.Cert, garbled), Key: n1.Key}, certs.Cert, "certificate 2: "},
+		"key and certificate in one": {certs.Files{Cert: both, Key: both}, 0, ""},
+		"an expired certificate":     {certs.Files{Cert: expired.Cert, Key: expired.Key, ClientCA: ca.File, Peers: true}, 0, ""},
+		"a key with an old password": {certs.Files{Cert: n1.Cert, Key: legacy}, certs.Key, "without a password"},
+		"a garbled authority":        {certs.Files{CA: garbled}, certs.CA, "certificate 1: "},
+		"peers would be refused":     {certs.Files{Cert: n1.Cert, Key: n1.Key, ClientCA: other.File, Peers: true}, certs.ClientCA, "does not accept the node's own certificate"},
+		"without peers":              {certs.Files{Cert: n1.Cert, Key: n1.Key, ClientCA: other.File}, 0, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := certs.Open(c.files, discardLogger)
@@ -97,10 +128,7 @@ func (l *logBuffer) count(text string) int { return strings.Count(l.take(), text
 func runReloader(t *testing.T, files certs.Files) (*certs.Reloader, *logBuffer) {
 	t.Helper()
 	l := new(logBuffer)
-	k, err := certs.Open(files, slog.New(slog.NewTextHandler(l, nil)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	k := mustOpen(t, files, l)
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() { k.Run(ctx); close(done) }()
@@ -182,11 +210,7 @@ func TestWarnsOfExpiry(t *testing.T) {
 	ca, l := certstest.New(t, "ca"), new(logBuffer)
 	open := func(valid certstest.Period) *certs.Reloader {
 		n1 := ca.Issue(t, valid, "n1")
-		k, err := certs.Open(certs.Files{Cert: n1.Cert, Key: n1.Key}, slog.New(slog.NewTextHandler(l, nil)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return k
+		return mustOpen(t, certs.Files{Cert: n1.Cert, Key: n1.Key}, l)
 	}
 	k, begin := open(certstest.Period{Until: 100 * day}), time.Now()
 	for _, c := range []struct {
@@ -205,4 +229,124 @@ func TestWarnsOfExpiry(t *testing.T) {
 	if certs.Warn(k, time.Now()); l.take() != "" {
 		t.Error("a certificate for a day is warned of from its beginning")
 	}
+}
+
+// An expiry is warned of from the first moment of the warning period, and reported from the moment
+// at which it happens.
+func TestExpiryBoundaries(t *testing.T) {
+	const day = 24 * time.Hour
+	n1, l := certstest.New(t, "ca").Issue(t, certstest.Period{Until: 100 * day}, "n1"), new(logBuffer)
+	k := mustOpen(t, certs.Files{Cert: n1.Cert, Key: n1.Key}, l)
+	for _, c := range []struct {
+		left time.Duration
+		want string
+	}{
+		{14*day + 1, ""}, {14 * day, "expires soon"}, {13*day + 1, ""}, {13 * day, "expires soon"}, {1, "expires soon"}, {0, "has expired"}, {0, ""},
+	} {
+		certs.Warn(k, k.Expires().Add(-c.left))
+		if got := l.take(); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("with %v left: %q, want %q", c.left, got, c.want)
+		}
+	}
+}
+
+func mustOpen(t *testing.T, files certs.Files, log io.Writer) *certs.Reloader {
+	t.Helper()
+	k, err := certs.Open(files, slog.New(slog.NewTextHandler(log, nil)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return k
+}
+
+// A node that only verifies its peers has nothing to present, and nothing that expires.
+func TestNodeWithoutACertificate(t *testing.T) {
+	l := new(logBuffer)
+	k := mustOpen(t, certs.Files{CA: certstest.New(t, "ca").File}, l)
+	if c := k.Client(); c.RootCAs == nil || c.Certificates != nil || k.RequiresClientCert() {
+		t.Errorf("dials with %+v; requires a client certificate: %v", c, k.RequiresClientCert())
+	}
+	if certs.Warn(k, time.Now()); l.take() != "" || !k.Expires().IsZero() {
+		t.Errorf("warned of an expiry at %v", k.Expires())
+	}
+}
+
+// issueChain returns the files of a certificate without a subject, of the intermediate that has
+// signed it, and of their root.
+func issueChain(t *testing.T, leafExpires, intermediateExpires time.Time) certs.Files {
+	t.Helper()
+	public, key, _ := ed25519.GenerateKey(nil)
+	dir := t.TempDir()
+	encode := func(kind string, der []byte, err error) string {
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
+	}
+	sign := func(c, parent *x509.Certificate) string {
+		der, err := x509.CreateCertificate(rand.Reader, c, parent, public, key)
+		return encode("CERTIFICATE", der, err)
+	}
+	authority := func(name string, expires time.Time) *x509.Certificate {
+		return &x509.Certificate{Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true, NotAfter: expires}
+	}
+	root, intermediate := authority("root", leafExpires), authority("intermediate", intermediateExpires)
+	leaf := &x509.Certificate{DNSNames: []string{"n1"}, IPAddresses: []net.IP{{127, 0, 0, 1}}, NotAfter: leafExpires}
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	return certs.Files{
+		Cert: writeFile(t, dir+"/chain", sign(leaf, intermediate)+sign(intermediate, root)), Key: writeFile(t, dir+"/key", encode("PRIVATE KEY", der, err)),
+		ClientCA: writeFile(t, dir+"/root", sign(root, root)), Peers: true,
+	}
+}
+
+// A chain is verified through its intermediates, and expires with the first of its certificates.
+func TestChainWithAnIntermediate(t *testing.T) {
+	early := time.Now().Add(time.Hour).Truncate(time.Second)
+	late := early.Add(time.Hour)
+	for _, files := range []certs.Files{issueChain(t, early, late), issueChain(t, late, early)} {
+		k := mustOpen(t, files, io.Discard)
+		if subject, issuer := k.Names(); subject != "n1, 127.0.0.1" || issuer != "CN=intermediate" || !k.Expires().Equal(early) {
+			t.Errorf("%q by %q expires at %v, want %v", subject, issuer, k.Expires(), early)
+		}
+	}
+}
+
+// The native port demands a client certificate. The HTTP port leaves that to its handler.
+func TestClientCertificatePolicy(t *testing.T) {
+	ca := certstest.New(t, "ca")
+	n1 := ca.Issue(t, certstest.Valid, "n1")
+	for clientCA, want := range map[string][2]tls.ClientAuthType{"": {}, ca.File: {tls.RequireAndVerifyClientCert, tls.VerifyClientCertIfGiven}} {
+		k := mustOpen(t, certs.Files{Cert: n1.Cert, Key: n1.Key, ClientCA: clientCA}, io.Discard)
+		for i, port := range []*tls.Config{k.Native(), k.HTTP()} {
+			if c, _ := port.GetConfigForClient(nil); c.ClientAuth != want[i] || k.RequiresClientCert() != (clientCA != "") {
+				t.Errorf("client CA %q, port %d: %v, want %v", clientCA, i, c.ClientAuth, want[i])
+			}
+		}
+		if subject, _ := k.Names(); subject != "CN=n1" {
+			t.Errorf("the subject is %q", subject)
+		}
+	}
+}
+
+// Reload returns the error about a missing file, so the polls that follow do not log it again.
+func TestReloadOfAMissingFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n1 := certstest.New(t, "ca").Issue(t, certstest.Valid, "n1")
+		k, l := runReloader(t, certs.Files{Cert: n1.Cert, Key: n1.Key})
+		os.Remove(n1.Key)
+		if changed, err := k.Reload(); changed || !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("reload: %v, %v", changed, err)
+		}
+		waitForPoll()
+		waitForPoll()
+		if got := l.take(); got != "" {
+			t.Errorf("logged %q", got)
+		}
+		writeFile(t, n1.Key, "no key") // another fault is news
+		waitForPoll()
+		waitForPoll()
+		if n := l.count("holds no private key"); n != 1 || !servedExpiry(t, k.Native()).Equal(k.Expires()) {
+			t.Errorf("%d lines about the second fault", n)
+		}
+	})
 }

@@ -3,6 +3,8 @@ package web
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"net"
@@ -417,4 +419,52 @@ func (b *denialFixture) nativeDenied(caller string, op wire.Op, then func()) boo
 		}
 	}
 	return false
+}
+
+// A failed TLS handshake is a denial, unless the client only disconnected, as a TCP health check
+// does. Other errors of net/http are warnings.
+func TestHandshakeErrorsAreDenials(t *testing.T) {
+	const handshake = "http: TLS handshake error from 192.0.2.1:4444: "
+	const denial = `level=WARN msg="TLS handshake failed" event=auth remote=192.0.2.1:4444 err="on the HTTP port: tls: bad certificate"`
+	for line, want := range map[string]string{
+		handshake + "tls: bad certificate":                       denial,
+		handshake + "EOF":                                        "",
+		handshake + "read tcp: i/o timeout":                      "",
+		handshake + "read: connection reset by peer":             "",
+		handshake + "read tcp: use of closed network connection": "",
+		"http: Accept error":                                     `level=WARN msg="http: Accept error" event=http`,
+	} {
+		withDenialFixture(t, func(b *denialFixture) {
+			b.log.drain()
+			b.active.server.httpServer.ErrorLog.Print(line)
+			if _, got, _ := strings.Cut(strings.TrimSpace(b.log.drain()), " "); got != want {
+				b.t.Errorf("%s: logged %q, want %q", line, got, want)
+			}
+		})
+	}
+}
+
+// With mutual TLS, only the probes are served without a verified certificate.
+func TestMissingClientCertificateIsADenial(t *testing.T) {
+	s := newServer(t, Config{ClientCertificates: true}, nil)
+	for name, c := range map[string]struct {
+		path   string
+		state  *tls.ConnectionState
+		denied bool
+	}{
+		"verified":       {"/v1/node", &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{}}}, false},
+		"no certificate": {"/v1/node", &tls.ConnectionState{}, true},
+		"no TLS":         {"/v1/node", nil, true},
+		"a probe":        {"/livez", &tls.ConnectionState{}, false},
+	} {
+		r, rec := httptest.NewRequest("GET", "http://localhost"+c.path, nil), httptest.NewRecorder()
+		r.TLS = c.state
+		before := s.node.Metrics().Transports.AuthRefused
+		s.Handler().ServeHTTP(rec, r)
+		counted, asked := s.node.Metrics().Transports.AuthRefused > before, rec.Header().Get("WWW-Authenticate") == "TLS-Client-Certificate"
+		if (rec.Code == http.StatusUnauthorized) != c.denied || counted != c.denied || asked != c.denied ||
+			rec.Header().Get("X-Content-Type-Options") != "nosniff" || rec.Body.Len() == 0 {
+			t.Errorf("%s: %d %v %s; counted %v", name, rec.Code, rec.Header(), rec.Body, counted)
+		}
+	}
 }

@@ -3,6 +3,9 @@ package web
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -276,6 +279,49 @@ func TestForwardFails(t *testing.T) {
 			conn.Close()
 		}
 	})
+}
+
+// A peer's certificate must be trusted and match the dialled name, unless the configuration gives
+// another. A failed or silent handshake closes the connection, and counts as a failed dial.
+func TestForwardDialsWithTLS(t *testing.T) {
+	site := httptest.NewTLSServer(nil) // only for its certificate, which is for example.com
+	site.Close()
+	roots := x509.NewCertPool()
+	roots.AddCert(site.Certificate())
+	for name, c := range map[string]struct {
+		addr   string
+		config *tls.Config
+		want   string
+	}{
+		"the dialled name":    {"example.com:7621", &tls.Config{RootCAs: roots}, "<nil>"},
+		"a configured name":   {"n2:7621", &tls.Config{RootCAs: roots, ServerName: "example.com"}, "<nil>"},
+		"another name":        {"n2:7621", &tls.Config{RootCAs: roots}, "not n2"},
+		"no configuration":    {"example.com:7621", nil, "failed to verify certificate"},
+		"a peer that is mute": {"mute:7621", nil, "deadline exceeded"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			near, far := net.Pipe()
+			defer far.Close()
+			if c.addr != "mute:7621" {
+				go func() { tls.Server(far, site.TLS).Handshake(); io.Copy(io.Discard, far) }()
+			}
+			var dialCtx context.Context
+			cfg := &Config{DialPeer: func(ctx context.Context, _, _ string) (net.Conn, error) { dialCtx = ctx; return near, nil }}
+			if c.config != nil {
+				cfg.PeerTLS = func() *tls.Config { return c.config }
+			}
+			nc, err := newForwardTransport(cfg).DialTLSContext(t.Context(), "tcp", c.addr)
+			_, secure := nc.(*tls.Conn)
+			op, isOp := errors.AsType[*net.OpError](err)
+			closed := near.SetDeadline(time.Time{}) != nil
+			if !strings.Contains(fmt.Sprint(err), c.want) || secure != (err == nil) || closed != (isOp && op.Op == "dial") || closed == secure {
+				t.Errorf("%s: a %T, closed %v, error %v; want %q", name, nc, closed, err, c.want)
+			}
+			if dialCtx.Err() == nil {
+				t.Errorf("%s: the context outlives the dial", name)
+			}
+		})
+	}
 }
 
 // If the active node goes silent, a forwarded request fails within seconds of its detection, not
