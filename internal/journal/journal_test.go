@@ -291,12 +291,27 @@ func TestDowntime(t *testing.T) {
 		{"nor does it, but its time of day is synchronised", clockStamp{uptime: 1000 * time.Hour, wall: wall.Add(time.Minute), wallSynced: true}, 59 * time.Second},
 		{"nothing is known", clockStamp{wall: wall.Add(time.Minute)}, 0},
 	} {
+		stamp := Clock{func() clockStamp { return then }}.AppendStamp([]byte("x"), 7)[1:]
+		if got := (Clock{func() clockStamp { return c.now }}).Resume(stamp); got != replica.Time(7).Add(c.want) || len(stamp) != StampBytes {
+			t.Errorf("%s: a stamp of %d bytes resumes at %v, want %v later", c.name, len(stamp), got, c.want)
+		}
 		if got := downtime(then, c.now); got != c.want {
 			t.Errorf("%s: away for %v, want %v", c.name, got, c.want)
 		}
 	}
 	if got := downtime(clockStamp{wall: wall}, clockStamp{wall: wall.Add(time.Hour)}); got != 0 {
 		t.Errorf("a system without clocks to trust: away for %v, want 0", got)
+	}
+}
+
+// A stamp of an unsynchronised clock proves no downtime across a reboot.
+func TestStampOfAnUnsynchronisedClock(t *testing.T) {
+	now := clockStamp{bootID: [16]byte{1}, wall: time.Now()}
+	clock := Clock{func() clockStamp { return now }}
+	stamp := clock.AppendStamp(nil, 7)
+	now = clockStamp{[16]byte{2}, time.Minute, now.wall.Add(time.Hour), true}
+	if got := clock.Resume(stamp); got != 7 || len(stamp) != StampBytes {
+		t.Errorf("a stamp of %d bytes resumes at %v, want 7", len(stamp), got)
 	}
 }
 

@@ -81,6 +81,11 @@ func TestWritingInOrder(t *testing.T) {
 			s.append(10) // shares a sync with the previous one
 			s.wait(2 * time.Hour)
 		}},
+		scenario{"An entry that arrives during the rename of the first file does not wait for another", 0, func(s *transcript) {
+			s.on("rename", func() error { s.add(10); return nil })
+			s.start()
+			s.wait(time.Second)
+		}},
 		scenario{"The Owner is asked until it has a state, and entries do not hasten that", 0, func(s *transcript) {
 			s.incomplete = true
 			s.start()

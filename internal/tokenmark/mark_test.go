@@ -170,6 +170,14 @@ func TestFullDiskKeepsTheOldMark(t *testing.T) {
 	}
 }
 
+// A mark that is already durable needs no write, so a full disk cannot refuse it.
+func TestStoredMarkIsNotWrittenAgain(t *testing.T) {
+	d, _ := mustOpen(t, t.TempDir())
+	mustStore(t, d, 100)
+	d.openFile = openOnFullDisk
+	mustStore(t, d, 100)
+}
+
 // A partial temporary file left by a crash is ignored, and later overwritten.
 func TestCrashBeforeRename(t *testing.T) {
 	d, _ := mustOpen(t, t.TempDir())

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -137,6 +138,23 @@ func TestEachRefusalHasItsReason(t *testing.T) {
 }
 
 func segmentOf(segment []byte, _ uint32) []byte { return segment }
+
+type panickingWriter struct{}
+
+func (panickingWriter) Write([]byte) (int, error) { panic("out of range") }
+
+// A panic while the log is read is reported as damage. The logger stands in for the library, because
+// the known causes of its panics are refused earlier.
+func TestPanicDuringOpenIsARefusal(t *testing.T) {
+	f := &fixture{T: t, dir: t.TempDir()}
+	segment, _ := frameRecords(0, metaRecord(testMeta), entryRecord(1, trailerOfWrite(1)))
+	f.must(os.Mkdir(Dir(f.dir), 0o700))
+	f.must(os.WriteFile(filepath.Join(Dir(f.dir), fmt.Sprintf("%016x-%016x.wal", 0, 0)), segment[:len(segment)-frameAlign], 0o600))
+	_, _, err := Open(f.dir, "n1", slog.New(slog.NewTextHandler(panickingWriter{}, nil)))
+	if want := "is damaged: unreadable record: out of range"; !strings.Contains(fmt.Sprint(err), want) {
+		t.Errorf("error %v; want %q", err, want)
+	}
+}
 
 // A running node's log may look damaged in the middle of a write.
 func TestCheckPassesALogInUse(t *testing.T) {
