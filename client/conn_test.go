@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -73,5 +75,34 @@ func TestUnansweredReleaseIsRetried(t *testing.T) {
 		began := time.Now()
 		h.release(l)
 		h.checkElapsed(began, tryTimeout, minSweepInterval)
+	})
+}
+
+// Each unanswered request is retried at its own deadline, in whatever order the connection stores them.
+func TestUnansweredReleasesAreRetriedInTurn(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial()
+		var waiting []chan acquireOutcome
+		for i := range 8 { // granted in turn, so the releases reuse their IDs in reverse
+			key := fmt.Sprint("job", i)
+			h.table().Take(key, time.Duration(i+1)*time.Millisecond)
+			waiting = append(waiting, h.startAcquire(h.Context(), key))
+		}
+		time.Sleep(10 * time.Millisecond)
+		var seen sync.Map
+		h.nodes[0].SetHook(func(_ *fakeserver.Conn, r *wire.Request) bool {
+			_, repeated := seen.LoadOrStore(r.Token, true)
+			return r.Op == wire.OpRelease && !repeated
+		})
+		var wg sync.WaitGroup
+		for _, granted := range waiting {
+			wg.Go(func() {
+				began := time.Now()
+				h.checkErr((<-granted).lock.Release(h.Context()))
+				h.checkElapsed(began, tryTimeout, minSweepInterval)
+			})
+			time.Sleep(tryTimeout / 10)
+		}
+		wg.Wait()
 	})
 }

@@ -64,3 +64,40 @@ func TestIdleConnectionPingInterval(t *testing.T) {
 		}
 	})
 }
+
+// A ping from the node is a challenge, which is echoed at once on the same connection.
+func TestChallengeIsEchoed(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial()
+		h.nodes[0].Conns()[0].Send(wire.Reply{Op: wire.OpPing})
+		synctest.Wait()
+		if pings := h.nodes[0].Requests(wire.OpPing); len(pings) != 1 || pings[0].Flags != wire.FlagEcho {
+			h.Errorf("pings: %v, want one echo", pings)
+		}
+		time.Sleep(time.Second)
+		if n := len(h.net.Dials()); n != 2 {
+			h.Errorf("%d connections were made", n)
+		}
+	})
+}
+
+// A silent connection is closed exactly at the ping timeout, whether that is shorter or longer than
+// the silence after which other nodes are probed.
+func TestPingTimeoutIsExact(t *testing.T) {
+	const interval = 5 * time.Second
+	for _, timeout := range []time.Duration{silenceBeforeProbing / 2, silenceBeforeProbing, 3*silenceBeforeProbing + time.Millisecond} {
+		inBubble(t, 1, func(h *harness) {
+			h.dial(WithPing(interval, timeout))
+			silent := h.nodes[0].Conns()[0]
+			silent.Mute()
+			time.Sleep(interval + timeout - time.Nanosecond)
+			synctest.Wait()
+			before := silent.Alive()
+			time.Sleep(time.Nanosecond)
+			synctest.Wait()
+			if !before || silent.Alive() {
+				h.Errorf("timeout %v: open just before it: %v, and at it: %v", timeout, before, silent.Alive())
+			}
+		})
+	}
+}

@@ -1,6 +1,8 @@
 // Manual and automatic extensions, and responses that arrive after the lock has ended.
 
 import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Lease } from "../src/lease.js";
 import { abort, assertAbout, assertTimes, NOWHERE, pack, simulated, sleep, watched } from "./simulated.js";
 
 const AT_LEAST = 1;
@@ -300,3 +302,19 @@ for (const status of ["E", "N"]) {
     assert.deepEqual([lock.held, losses, node.released], [false, [], [1]]);
   });
 }
+
+test("a response sets the renewal margin if it reaches the end of the lease, or if renewal was due", () => {
+  for (const [sent, leaseMs, wantedMs] of [[5, 24, 30], [5, 25, 25], [9, 6, 30], [10, 6, 6]]) {
+    const lease = new Lease(0, 30, Infinity);
+    lease.finish(lease.begin(sent, leaseMs, false), { sent, reply: { status: "E", leaseMs } });
+    assert.deepEqual([lease.until, lease.lengthMs], [30, wantedMs]);
+  }
+});
+
+test("a plain request sets the renewal margin only if it shortens the lease", () => {
+  for (const [leaseMs, wanted] of [[9, [29, 9]], [10, [30, 30]]]) {
+    const lease = new Lease(0, 30, Infinity);
+    lease.begin(20, leaseMs, true);
+    assert.deepEqual([lease.until, lease.lengthMs], wanted);
+  }
+});

@@ -34,6 +34,29 @@ class Manual(WatchedTest):
         self.assert_about(self.lock.remaining, 30)
         self.assertEqual(node.requests("E")[0].options, 0)
 
+    async def test_extension_to_the_present_end_is_not_a_shortening(self) -> None:
+        node = await self.hold(lease=10)
+        self.assertEqual(self.now, self.start)
+        await self.lock.extend(10)
+        self.assertEqual(node.requests("E")[0].options, AT_LEAST)
+
+    async def test_is_refused_from_the_very_end_of_the_lease(self) -> None:
+        node = await self.hold(lease=10)
+        self.now = self.start + 10
+        self.assertFalse(self.lock.held)
+        await self.assert_raises_lost(self.lock.extend(), EXPIRED)
+        self.assertEqual(node.requests("E"), [])
+
+    async def test_response_at_the_very_end_of_the_lease_is_too_late(self) -> None:
+        node = await self.hold(lease=10)
+
+        def answer_at_the_end(request: Request) -> None:
+            self.now = self.start + 10
+            node.answer(request)
+
+        node.intercept("E", answer_at_the_end)
+        await self.assert_raises_lost(self.lock.extend(60), EXPIRED)
+
     async def test_unanswered_extension_only_ever_lowers_the_end(self) -> None:
         for features, asked, wanted in (3, 2, 2), (3, 60, 10), (0, 60, 10):
             with self.subTest(features=features, asked=asked):
