@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -206,5 +207,21 @@ func TestUnsentRenewalDoesNotLimitUntil(t *testing.T) {
 		}
 		h.checkErr(l.Extend(h.Context(), time.Minute))
 		h.checkUntil(l, time.Now(), time.Minute)
+	})
+}
+
+// An unanswered plain extension moves the next automatic one only if it shortens the lease.
+func TestExtensionToThePresentEndKeepsTheRenewalTime(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial()
+		began := time.Now()
+		l := h.acquire("jobs", WithLease(30*time.Second), WithAutoExtend())
+		time.Sleep(5 * time.Second)
+		h.delayNext(wire.OpExtend)
+		ctx, cancel := context.WithTimeout(h.Context(), time.Millisecond)
+		defer cancel()
+		h.checkErr(l.Extend(ctx, 25*time.Second), context.DeadlineExceeded)
+		time.Sleep(6 * time.Second)
+		h.checkSentAt(wire.OpExtend, began, 5000, 10000)
 	})
 }

@@ -404,3 +404,14 @@ simulated("a response that is too old to move a lock confirms no epoch", NO_KEEP
   replaces.mock.restore();
   assert.deepEqual([confirmations.length, lock.held], [0, true]);
 });
+
+simulated("an expiry is reported by the earliest timer while a reattachment is unanswered", NO_KEEPALIVE, async (client, node, block) => {
+  const { lock, losses } = await watched(client, { leaseMs: 3000, onContended() {} });
+  const until = performance.now() + lock.remainingMs;
+  node.intercept("A", () => {}, Infinity);
+  linkOf(node, "A").destroy();
+  block(0.5); // timers count whole milliseconds, so the earliest one is now half a millisecond late
+  await sleep(4000);
+  assert.equal(losses[0].reason, "expired");
+  assert.ok(losses[0].at - until < 1, `${losses[0].at - until} ms late`);
+});

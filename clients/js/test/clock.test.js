@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { Binding } from "../src/binding.js";
 import { after, Alarm } from "../src/clock.js";
 
 /** Runs `work` with the pending timers, and with a function that sets the clock and fires the oldest of them. */
@@ -77,4 +78,13 @@ test("an alarm rings once, at the last time that was set", () => withClock((time
   assert.deepEqual(delays(timers), [200]);
   fire(201);
   assert.deepEqual([rung, delays(timers)], [[200], []]);
+}));
+
+test("a binding pings at exactly a quarter of its window, and closes at exactly half", () => withClock((_, fire) => {
+  const calls = [];
+  const record = (name) => () => calls.push([name, performance.now()]);
+  new Binding({ answered: 0, windowMs: 4000, pingNow: record("ping"), end: record("close") }).add({});
+  fire(1000);
+  fire(2000);
+  assert.deepEqual(calls, [["ping", 1000], ["close", 2000]]);
 }));

@@ -76,3 +76,16 @@ class Rollback(SimulatedTest):
             await asyncio.wait([task])
         self.assertLess(self.now - began, 6)  # the time for a failover, and no more
         self.assertIsInstance(task.exception(), holdfast.NoActiveError)
+
+    async def test_the_next_acquire_releases_what_is_left_after_a_loss(self) -> None:
+        client, node = await self.connect()
+        node.intercept("A", lambda request: request.grant(len(node.requests("A"))), times=-1)
+        lock = client.lock_all(["jobs", "mail"])
+        await lock.acquire()
+        before = lock.tokens
+        node.links[0].push_loss(before["jobs"], "F")
+        await asyncio.sleep(0.01)
+        self.assertEqual((lock.held, node.released), (False, []))
+        await lock.acquire()
+        await asyncio.sleep(0.01)
+        self.assertEqual((lock.held, node.released), (True, [before["mail"]]))
