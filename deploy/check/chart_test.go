@@ -114,6 +114,13 @@ func TestChartNames(t *testing.T) {
 			t.Errorf("%s with %q: the StatefulSet is %s; want all objects named %s", c.release, c.values, m.statefulSet.Name, c.want)
 		}
 	}
+	writeFile(t, parent+"/Chart.yaml", "{apiVersion: v2, name: shop, version: 1.0.0, dependencies: [{name: holdfast, version: 0.1.0}, {name: holdfast, version: 0.1.0, alias: eu}]}")
+	if _, err := helm(t, "template", "shop", parent); err != nil {
+		t.Error(err)
+	}
+	if _, err := helm(t, "template", "shop", parent, "--set", "eu.nameOverride=holdfast"); err == nil || !strings.Contains(err.Error(), "two subcharts") {
+		t.Errorf("two subcharts with one name: %v", err)
+	}
 }
 
 func TestChartRefusesBadValues(t *testing.T) {

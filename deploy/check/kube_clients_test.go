@@ -29,24 +29,23 @@ func testManual(ns *namespace) {
 	leader := ns.run(leaders)
 	checkCronJob(ns)
 
-	ns.runManual("> new.token")
+	ns.runManual("mv -n worker.token")
 	for n := range 3 {
 		ns.await(fmt.Sprintf("kubectl logs holdfast-%d | grep 'tokens reloaded'", n))
 	}
-	ns.runManual("token=new.token")
+	ns.runManual("token=worker.token --dry-run")
 	ns.await(`for pod in client $(kubectl get pods -l app=worker -o name); do
-		[[ $(kubectl exec $pod -- sh -c 'read token <$HOLDFAST_AUTH_TOKEN_FILE; echo $token') == $(<new.token) ]]; done`)
-	ns.run("cp worker.token revoked.token")
+		[[ $(kubectl exec $pod -- sh -c 'read token <$HOLDFAST_AUTH_TOKEN_FILE; echo $token') == $(<worker.token) ]]; done`)
+	ns.run("cp old.token revoked.token")
 	ns.runManual("sed -i")
-	ns.run(`grep "$(tr -d '\n' <worker.token | sha256sum | cut -c1-64)" tokens`) // the next rotation needs that
-	ns.run(`kubectl get secret holdfast -o 'jsonpath={.data.auth-token}' | base64 -d >old.token
+	ns.run(`kubectl get secret holdfast -o 'jsonpath={.data.auth-token}' | base64 -d >replaced.token
 		echo a-new-token-with-full-access >full.token
 		kubectl patch secret holdfast -p "{\"stringData\": {\"auth-token\": \"$(<full.token)\"}}"`)
 	for n := range 3 {
 		ping := fmt.Sprintf("kubectl exec client -- sh -c \"HOLDFAST_AUTH_TOKEN_FILE= HOLDFAST_AUTH_TOKEN=$(<%%s) holdfast ping -c 1 --addr holdfast-%d.holdfast-nodes\"", n)
 		ns.await(fmt.Sprintf("kubectl logs holdfast-%d | grep 'tokens revoked'", n))
 		ns.await(fmt.Sprintf(ping, "full.token"))
-		ns.wantRefusal(fmt.Sprintf(ping, "old.token"), "unknown auth token")
+		ns.wantRefusal(fmt.Sprintf(ping, "replaced.token"), "unknown auth token")
 		ns.wantRefusal(fmt.Sprintf(ping, "revoked.token"), "unknown auth token")
 	}
 	finish()

@@ -50,8 +50,18 @@ func testUpgradeAsSubchart(ns *namespace) {
 	// The new chart also works with the old image.
 	ns.run("rm -r shop/charts/holdfast && cp -r deploy/helm/holdfast shop/charts/ && helm upgrade shop ./shop" + values + releasedImage)
 	ns.awaitRollout()
+	ns.run("kubectl label pvc --all backup=daily")
 	ns.run("kubectl delete statefulset shop --cascade=orphan && helm upgrade shop ./shop --reuse-values") // as for larger volumes
 	ns.awaitRollout()
 	finish()
 	ns.wantOutput("kubectl get statefulsets -o name", "statefulset.apps/shop")
+
+	// A second cluster in the release takes neither the name nor the objects of the first.
+	const addSecond = "helm upgrade shop ./shop --set second.replicas=0,second.skipUpgradeChecks=true" + values + releasedImage
+	writeFile(ns.t, ns.dir+"/shop/Chart.yaml", `{apiVersion: v2, name: shop, version: 1.0.0,
+		dependencies: [{name: holdfast, version: 0.1.0}, {name: holdfast, version: 0.1.0, alias: second}]}`)
+	ns.wantRefusal(addSecond, "two subcharts would be named shop")
+	ns.run(addSecond + ",second.fullnameOverride=shop-second")
+	ns.run(addSecond)
+	ns.wantOutput("kubectl get statefulsets -o 'jsonpath={range .items[*]}{.metadata.name}={.spec.replicas} {end}'", "shop=3 shop-second=0")
 }

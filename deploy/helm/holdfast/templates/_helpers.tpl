@@ -7,19 +7,28 @@
   {{- .Values.fullnameOverride }}
 {{- else if .Values.nameOverride }}
   {{- $release }}-{{ .Values.nameOverride }}
-{{- else if or .Chart.IsRoot (and (eq .Chart.Name "holdfast") (hasPrefix "holdfast" $release)) (include "holdfast.hasReleaseName" .) }}
+{{- else if or .Chart.IsRoot (and (eq .Chart.Name "holdfast") (hasPrefix "holdfast" $release)) }}
   {{- $release }}
 {{- else }}
-  {{- /* A subchart leaves the release's name to its parent. */}}
-  {{- $release }}-{{ .Chart.Name }}
+  {{- include "holdfast.subchartName" . }}
 {{- end }}
 {{- end }}
 
-{{/* Not empty if a cluster or its data already has the release's name, which earlier charts gave to subcharts too. */}}
-{{- define "holdfast.hasReleaseName" -}}
-{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
-{{- $claim := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" .Release.Name) }}
-{{- if or (and $set (include "holdfast.isCluster" $set)) (deepEqual ($claim.metadata).labels (dict "app.kubernetes.io/name" .Release.Name)) }}true{{ end }}
+{{/* A subchart leaves the release's name to its parent. Earlier charts took it, so a cluster that has it keeps it, as do its volumes. */}}
+{{- define "holdfast.subchartName" -}}
+{{- $namespace := .Release.Namespace }}
+{{- $old := .Release.Name }}
+{{- $new := printf "%s-%s" $old .Chart.Name }}
+{{- $set := lookup "apps/v1" "StatefulSet" $namespace $old }}
+{{- $isOld := false }}
+{{- if lookup "apps/v1" "StatefulSet" $namespace $new }}
+{{- else if $set }}
+  {{- $isOld = include "holdfast.isCluster" $set }}
+{{- else if not (lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s-0" $new)) }}
+  {{- $claim := lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s-0" $old) }}
+  {{- $isOld = eq (dig "metadata" "labels" "app.kubernetes.io/name" "" $claim) $old }}
+{{- end }}
+{{- if $isOld }}{{ $old }}{{ else }}{{ $new }}{{ end }}
 {{- end }}
 
 {{/* Not empty if the given StatefulSet is one of this chart. */}}

@@ -6,6 +6,12 @@
 {{- if gt (len $name) 52 }}
   {{- fail (printf "the name %s is too long for a StatefulSet, which would get no pods: use a release name or fullnameOverride of at most 52 characters" $name) }}
 {{- end }}
+{{- /* Helm would let one subchart overwrite another's objects. All charts of a release share the map .Release. */}}
+{{- $nameKey := print "holdfast/" $name }}
+{{- if hasKey .Release $nameKey }}
+  {{- fail (printf "two subcharts would be named %s: give the one that does not have that name yet a fullnameOverride" $name) }}
+{{- end }}
+{{- $_ := set .Release $nameKey true }}
 {{- if and (.Values.tokens).existingSecret (.Values.env).HOLDFAST_TOKENS_FILE }}
   {{- fail "tokens.existingSecret sets HOLDFAST_TOKENS_FILE: leave that empty in env" }}
 {{- end }}
