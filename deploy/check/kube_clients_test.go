@@ -29,7 +29,7 @@ func testManual(ns *namespace) {
 	leader := ns.run(leaders)
 	checkCronJob(ns)
 
-	ns.runManual("mv -n worker.token")
+	ns.runManual("mv worker.token")
 	for n := range 3 {
 		ns.await(fmt.Sprintf("kubectl logs holdfast-%d | grep 'tokens reloaded'", n))
 	}

@@ -50,8 +50,10 @@ func testUpgradeAsSubchart(ns *namespace) {
 	// The new chart also works with the old image.
 	ns.run("rm -r shop/charts/holdfast && cp -r deploy/helm/holdfast shop/charts/ && helm upgrade shop ./shop" + values + releasedImage)
 	ns.awaitRollout()
-	ns.run("kubectl label pvc --all backup=daily")
-	ns.run("kubectl delete statefulset shop --cascade=orphan && helm upgrade shop ./shop --reuse-values") // as for larger volumes
+	// Without the StatefulSet, as when its volumes are enlarged, only the claims show the name.
+	ns.run("kubectl delete statefulset shop --cascade=orphan && kubectl label pvc --all backup=daily")
+	ns.wantRefusal("helm upgrade shop ./shop --reuse-values", "cannot tell whether")
+	ns.run("kubectl label pvc --all backup- && helm upgrade shop ./shop --reuse-values")
 	ns.awaitRollout()
 	finish()
 	ns.wantOutput("kubectl get statefulsets -o name", "statefulset.apps/shop")

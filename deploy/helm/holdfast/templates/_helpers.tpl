@@ -21,12 +21,14 @@
 {{- $new := printf "%s-%s" $old .Chart.Name }}
 {{- $set := lookup "apps/v1" "StatefulSet" $namespace $old }}
 {{- $isOld := false }}
-{{- if lookup "apps/v1" "StatefulSet" $namespace $new }}
+{{- if eq (lookup "apps/v1" "StatefulSet" $namespace $new | dig "metadata" "annotations" "meta.helm.sh/release-name" "") $old }}
 {{- else if $set }}
   {{- $isOld = include "holdfast.isCluster" $set }}
-{{- else if not (lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s-0" $new)) }}
-  {{- $claim := lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s-0" $old) }}
-  {{- $isOld = eq (dig "metadata" "labels" "app.kubernetes.io/name" "" $claim) $old }}
+{{- else if $claim := lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s-0" $old) }}
+  {{- $isOld = deepEqual $claim.metadata.labels (dict "app.kubernetes.io/name" $old) }}
+  {{- if or (not $isOld) (lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s-0" $new)) }}
+    {{- fail (printf "cannot tell whether the volume claim data-%s-0 is Holdfast's: set this subchart's fullnameOverride to %s if so, and else to %s" $old $old $new) }}
+  {{- end }}
 {{- end }}
 {{- if $isOld }}{{ $old }}{{ else }}{{ $new }}{{ end }}
 {{- end }}
