@@ -260,9 +260,11 @@ func (j *redisJob) limitLease(left time.Duration) {
 
 // checkStillHeld fails if reply denies a lock whose lease has not expired.
 func (j *redisJob) checkStillHeld(call *redisCall, reply string) {
-	left := j.until.Sub(call.writtenAt)
-	j.expect(redisRepliesTrue, j.risk(), left <= 0 || reply != redisZero && reply != redisNil,
-		"%s has lost %v, %v before its TTL ends", j.value, j.keys, left)
+	var left time.Duration
+	if reply == redisZero || reply == redisNil { // without a reply, the proxy may be setting writtenAt just now
+		left = j.until.Sub(call.writtenAt)
+	}
+	j.expect(redisRepliesTrue, j.risk(), left <= 0, "%s has lost %v, %v before its TTL ends", j.value, j.keys, left)
 }
 
 // risk is that of the job's grants. If an earlier release was lost, so may have been the next holder's grant.

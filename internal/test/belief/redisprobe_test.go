@@ -65,7 +65,9 @@ func (w *world) probeProxy(addr string, host int, route string, d *lockedRand) {
 		// This reply follows those commands. PTTL does not make the proxy keep the grant.
 		w.awaitReply(c.send(false, "PTTL", key), redisReplyLimit)
 		began := acquire.sentAt.Sub(w.began)
-		limit := w.limitRisk(acquire.reply, host, began)
+		var reply string
+		w.withLock(func() { reply = acquire.reply }) // nothing has waited for it
+		limit := w.limitRisk(reply, host, began)
 		inTime := time.Since(acquire.sentAt) < redisCommandTimeout
 		sleep(w.ctx, checkSlack)
 		view, epochNow := w.viewKey(storedKey(key))
