@@ -99,7 +99,6 @@ func TestForeignServerAtReportedAddressIsNotUsed(t *testing.T) {
 		h.net.Add("n3:7620", stranger)
 		h.client = h.newClient([]string{"n1"})
 		h.acquire("jobs")
-		synctest.Wait() // or a second connection that is being dialled would survive the cut
 		h.net.SetMode("n1:7620", fakeserver.Refusing)
 		h.nodes[0].CutAll()
 		_, err := h.client.Acquire(h.Context(), "jobs")

@@ -68,12 +68,14 @@ func (w *Network) Dial(ctx context.Context, network, addr string) (net.Conn, err
 	w.mu.Lock()
 	s, mode := w.hosts[addr], w.modes[addr]
 	w.dials = append(w.dials, DialAttempt{Addr: addr, At: time.Now()})
-	w.mu.Unlock()
-	switch {
-	case mode == Dropping:
+	if mode == Dropping {
+		w.mu.Unlock()
 		<-ctx.Done()
 		return nil, &net.OpError{Op: "dial", Net: network, Err: ctx.Err()}
-	case s == nil || mode == Refusing:
+	}
+	// Accepting under the mutex ensures that a CutAll after SetMode or Add finds every earlier dial.
+	defer w.mu.Unlock()
+	if s == nil || mode == Refusing {
 		return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
 	}
 	near, far := net.Pipe()
