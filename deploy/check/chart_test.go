@@ -101,7 +101,10 @@ func TestChartNames(t *testing.T) {
 		{chartDir, "locks", "nameOverride=eu", "locks-eu"},
 		{chartDir, "locks", "fullnameOverride=mine", "mine"},
 		{parent, "shop", "holdfast.enabled=true", "shop-holdfast"},
+		{parent, "shop", "", "shop-holdfast"},
 		{parent, "shop-holdfast", "", "shop-holdfast-holdfast"},
+		{parent, "prod", "", "prod"}, // as in earlier charts; the parent's objects are named prod-shop
+		{parent, "prod", "holdfast.enabled=true", "prod-holdfast"},
 		{parent, "holdfast-eu", "", "holdfast-eu"},
 		{parent, "shop", "holdfast.fullnameOverride=shop", "shop"},
 	} {

@@ -2,6 +2,8 @@
 
 # NAME, the name of the objects, is that of the release. In a subchart it is RELEASE-holdfast, unless the release's
 # name begins with "holdfast". It has at most 52 characters, and cannot change after the installation.
+# With helm template or Argo CD, give a subchart a fullnameOverride: they cannot see the name that it has, and so keep
+# the release's name unless "enabled" is set or that name contains the parent chart's.
 nameOverride: "" # makes it RELEASE-nameOverride
 fullnameOverride: "" # the whole name
 

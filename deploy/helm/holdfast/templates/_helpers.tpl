@@ -29,8 +29,16 @@
   {{- if or (not $isOld) (lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s-0" $new)) }}
     {{- fail (printf "cannot tell whether the volume claim data-%s-0 is Holdfast's: set this subchart's fullnameOverride to %s if so, and else to %s" $old $old $new) }}
   {{- end }}
+{{- else if not (or (hasKey .Values "enabled") (include "holdfast.parentTakesName" .)) }}
+  {{- /* Without access to the cluster, as in helm template, even a list is empty. Assume an earlier chart, which refused "enabled". */}}
+  {{- $isOld = not (lookup "apps/v1" "StatefulSet" $namespace "") }}
 {{- end }}
 {{- if $isOld }}{{ $old }}{{ else }}{{ $new }}{{ end }}
+{{- end }}
+
+{{/* Not empty if the release's name contains that of a parent chart, which by Helm's convention then gives it to its own objects. */}}
+{{- define "holdfast.parentTakesName" -}}
+{{ range initial (splitList "/charts/" .Template.BasePath) }}{{ if contains . $.Release.Name }}true{{ end }}{{ end }}
 {{- end }}
 
 {{/* Not empty if the given StatefulSet is one of this chart. */}}
