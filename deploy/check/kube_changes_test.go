@@ -56,6 +56,20 @@ func testUpgradeWithTLS(ns *namespace) {
 	}
 }
 
+// With native forwarding and limits, a rolling update does not disturb a client that knows only the Service.
+func testForwarding(ns *namespace, mode string) {
+	ns.install("mode=" + mode + ",env.HOLDFAST_NATIVE_STANDBY=forward,env.HOLDFAST_MAX_LEASE=1h" +
+		" --set-string env.HOLDFAST_MAX_CONNECTIONS_PER_ADDRESS=50,env.HOLDFAST_MAX_REQUESTS_PER_ADDRESS=100,env.HOLDFAST_MAX_KEYS=50")
+	ns.startClient(clientOptions{addresses: "holdfast"})
+	finish := ns.observe("rolling update with forwarding and limits")
+	ns.upgrade("image=" + nextImage)
+	finish()
+	for address := range strings.SplitSeq(ns.addresses(""), ",") {
+		ns.await("kubectl exec client -- holdfast ping -c 1 --addr " + address + " | grep ' active '") // a standby relays it
+		ns.wantRefusal("kubectl exec client -- holdfast acquire k --lease 2h --addr "+address, "MAX_LEASE")
+	}
+}
+
 // The manual's timeout suffices for five pods.
 func testFivePods(ns *namespace) {
 	ns.install("replicas=5,peers=5,antiAffinity=preferred")

@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// The manual from the installation to the rotation of an auth token, word for word.
-func testManual(ns *namespace) {
+// The manual from the installation to the rotation of an auth token, word for word but for the mode.
+func testManual(ns *namespace, mode string) {
 	ns.run("kubectl label namespace " + ns.name + " pod-security.kubernetes.io/enforce-") // the examples have no security context
-	notes := ns.runManual("helm install")
+	notes := ns.run(strings.Replace(ns.manual("helm install"), "--set ", "--set mode="+mode+",", 1))
 	for _, address := range []string{"HOLDFAST_ADDRS=" + ns.addresses(ns.domain()), "http://holdfast" + ns.domain() + ":7621"} {
 		if !strings.Contains(notes, address+"\n") {
 			ns.t.Errorf("the notes lack %s:\n%s", address, notes)

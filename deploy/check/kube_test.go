@@ -25,9 +25,10 @@ func TestKubernetes(t *testing.T) {
 	}
 	onOwnCluster("machines", 4, testMachines)
 	onOwnCluster("small-cluster", 3, testSmallCluster)
-	inNamespace("manual", testManual)
 	inNamespace("five-pods", testFivePods)
 	for _, mode := range []string{"raft", "priority"} {
+		inNamespace("manual-"+mode, func(ns *namespace) { testManual(ns, mode) })
+		inNamespace("forwarding-"+mode, func(ns *namespace) { testForwarding(ns, mode) })
 		inNamespace("resize-"+mode, func(ns *namespace) { testResize(ns, mode) })
 		inNamespace("upgrade-"+mode, func(ns *namespace) { testUpgradeAndRestart(ns, mode) })
 	}
