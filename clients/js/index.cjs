@@ -43,31 +43,74 @@ var import_node_events = require("node:events");
 // clients/js/src/acquire.js
 var import_node_crypto = require("node:crypto");
 
-// clients/js/src/clock.js
-var now = () => performance.now();
+// clients/js/src/runtime.js
+var import_node_timers = __toESM(require("node:timers"), 1);
+var import_promises = require("node:timers/promises");
+var uptime = process.uptime.bind(process);
+var { setTimeout, clearTimeout, setImmediate } = import_node_timers.default;
+var patched = Object.entries({ setTimeout, clearTimeout, setImmediate }).some(([name, fn]) => fn.name !== name || "clock" in fn);
+var unpatched = "wait" in Object.getPrototypeOf(import_promises.scheduler) ? Object.getPrototypeOf(import_promises.scheduler) : import_promises.scheduler;
 var LONGEST_TIMEOUT = 2 ** 31 - 1;
+function startTimer(callback, ms, ref = false) {
+  if (patched) {
+    const controller = new AbortController();
+    const { signal } = controller;
+    unpatched.wait.call(import_promises.scheduler, ms, { ref, signal }).then(() => signal.aborted || callback(), () => {
+    });
+    return () => controller.abort();
+  }
+  const timer = setTimeout(callback, ms);
+  if (!ref) timer.unref();
+  return () => clearTimeout(timer);
+}
+var runtime = { now: () => uptime() * 1e3, startTimer };
+function keepAlive() {
+  let cancel = () => {
+  };
+  const renew = () => void (cancel = startTimer(renew, LONGEST_TIMEOUT, true));
+  renew();
+  return () => cancel();
+}
+function afterPoll(callback) {
+  if (patched) unpatched.yield.call(import_promises.scheduler).then(callback);
+  else setImmediate(callback);
+}
+async function defer(callback) {
+  await null;
+  try {
+    callback();
+  } catch (error) {
+    afterPoll(() => {
+      throw error;
+    });
+  }
+}
+
+// clients/js/src/clock.js
+var now = () => runtime.now();
 var LONGEST_PAUSE_MS = 200;
 var LATE_MS = 50;
 function after(ms, ring) {
   if (ms === Infinity) return () => {
   };
   const due = now() + ms;
-  let timer;
-  let immediate;
+  let stopTimer = () => {
+  };
+  let cancelled = false;
   const wake = () => {
     const late = now() - due;
     if (late < 0) arm();
     else if (late < LATE_MS) ring();
-    else immediate = setImmediate(ring);
+    else afterPoll(() => cancelled || ring());
   };
   const arm = () => {
     const left = Math.ceil(due - now());
-    timer = setTimeout(wake, Math.min(Math.max(left, 0), LONGEST_TIMEOUT)).unref();
+    stopTimer = runtime.startTimer(wake, Math.min(Math.max(left, 0), LONGEST_TIMEOUT));
   };
   arm();
   return () => {
-    clearTimeout(timer);
-    clearImmediate(immediate);
+    cancelled = true;
+    stopTimer();
   };
 }
 var Pauses = class {
@@ -356,6 +399,7 @@ var Lease = class {
 // clients/js/src/options.js
 var import_node_os = require("node:os");
 var import_node_path = require("node:path");
+var import_node_util = require("node:util");
 
 // clients/js/src/wire.js
 var TRY = 1;
@@ -707,12 +751,12 @@ function readTyped(options, name, type, otherwise) {
   return value;
 }
 function readSignal({ signal }) {
-  if (signal === void 0 || signal instanceof AbortSignal) return signal;
+  if (signal === void 0 || signal instanceof AbortSignal || signal?.[Symbol.toStringTag] === "AbortSignal") return signal;
   throw invalid("signal", `${show(signal)}; an AbortSignal`, TypeError);
 }
 function readTicket({ ticket }) {
   if (ticket === void 0) return void 0;
-  if (!(ticket instanceof Uint8Array)) throw invalid("ticket", `${show(ticket)}; a Uint8Array`, TypeError);
+  if (!import_node_util.types.isUint8Array(ticket)) throw invalid("ticket", `${show(ticket)}; a Uint8Array`, TypeError);
   if (ticket.length !== TICKET_BYTES) throw invalid("ticket", `${ticket.length} bytes; ${TICKET_BYTES}`);
   if (ticket.every((byte) => byte === 0)) throw invalid("ticket", "all zero, which means none; random bytes");
   return Uint8Array.from(ticket);
@@ -1100,7 +1144,7 @@ var Connection = class {
     const echo = op === "P" && request.flags === ECHO;
     if (!echo && (this.#calls.size >= MAX_PENDING || this.#socket.writableLength > MAX_UNSENT_BYTES)) {
       const reply = { op, key, id: call.id, status: "X", code: 5, message: "too many requests wait on this connection" };
-      queueMicrotask(() => call.settle({ connection: this, reply, sent: call.sent, since: call.sent, heard: call.sent }));
+      defer(() => call.settle({ connection: this, reply, sent: call.sent, since: call.sent, heard: call.sent }));
       return call;
     }
     this.#calls.set(call.id, call);
@@ -1117,7 +1161,7 @@ var Connection = class {
   /** @param {Buffer} frame */
   #write(frame) {
     if (this.#unsent.push(frame) > 1) return;
-    process.nextTick(() => {
+    defer(() => {
       const frames = this.#unsent;
       this.#unsent = [];
       if (!this.ended) this.#socket.write(frames.length === 1 ? frames[0] : Buffer.concat(frames));
@@ -1441,7 +1485,7 @@ function seekSuccessor(roster, silent) {
       }
     }
     other.send({ op: "R", key: PROBE_KEY }, ({ reply }) => {
-      if (reply && isService(reply)) setImmediate(() => silent.succeed());
+      if (reply && isService(reply)) afterPoll(() => silent.succeed());
     });
   }
 }
@@ -2794,7 +2838,7 @@ var Hold = class {
     this.#end(error);
     this.#core.tell("lost", error);
     const { onLost } = this.#order;
-    if (onLost) queueMicrotask(() => onLost(error));
+    if (onLost) defer(() => onLost(error));
   }
   /** @param {HoldfastError | null} error null: released */
   #end(error) {
@@ -3286,13 +3330,13 @@ function awaitRollback(rollback, signal) {
   return new Promise((resolve) => {
     let stopTimer = () => {
     };
-    const startTimer = () => {
+    const startTimer2 = () => {
       stopTimer = after(ABORTED_MS, resolve);
     };
-    if (signal?.aborted) startTimer();
-    else signal?.addEventListener("abort", startTimer);
+    if (signal?.aborted) startTimer2();
+    else signal?.addEventListener("abort", startTimer2);
     rollback.then(() => {
-      signal?.removeEventListener("abort", startTimer);
+      signal?.removeEventListener("abort", startTimer2);
       stopTimer();
       resolve();
     });
@@ -3384,8 +3428,8 @@ var Core = class {
   #closed;
   // All sockets and timers of the client let the process end. While a call is under way this one does not.
   #busy = 0;
-  #keepAlive = setInterval(() => {
-  }, 2 ** 30).unref();
+  #stopKeepAlive = () => {
+  };
   /**
    * @param {import("./options.js").Settings} settings
    * @param {(name: string, detail: object) => void} tell reports an event to the user; it never throws
@@ -3405,10 +3449,10 @@ var Core = class {
     this.roster.start();
   }
   enter() {
-    if (this.#busy++ === 0) this.#keepAlive.ref();
+    if (this.#busy++ === 0) this.#stopKeepAlive = keepAlive();
   }
   leave() {
-    if (--this.#busy === 0) this.#keepAlive.unref();
+    if (--this.#busy === 0) this.#stopKeepAlive();
   }
   /**
    * @param {Trip} trip
@@ -3640,13 +3684,13 @@ var Core = class {
     await this.roster.close(closedError());
     for (const trip of [...this.#trips]) trip.stop();
     this.leave();
-    clearInterval(this.#keepAlive);
+    this.#stopKeepAlive();
   }
   /** Waits until nothing is left behind, for as long as CLOSE_MS. */
   #settled() {
     return new Promise((resolve) => {
       const cancel = after(CLOSE_MS, () => resolve(void 0));
-      setImmediate(async () => {
+      afterPoll(async () => {
         while (this.#leftovers.size > 0) await Promise.all(this.#leftovers.keys());
         cancel();
         resolve(void 0);
@@ -3865,7 +3909,7 @@ var Client = class extends import_node_events.EventEmitter {
   constructor(addresses = "127.0.0.1:7620", options) {
     super();
     this.#core = new Core(readClientOptions(addresses, options), (name, detail) => {
-      if (this.listenerCount(name) > 0) queueMicrotask(() => this.emit(name, detail));
+      if (this.listenerCount(name) > 0) defer(() => this.emit(name, detail));
     });
   }
   /**

@@ -10,6 +10,7 @@ import { Lock } from "./lock.js";
 import {
   CLIENT_OPTIONS, invalid, readAcquireOptions, readClientOptions, readExtension, readGrant, readKey, readOptions, readSignal,
 } from "./options.js";
+import { defer } from "./runtime.js";
 import { PROBE_KEY } from "./succession.js";
 import { Trip } from "./trip.js";
 
@@ -35,7 +36,7 @@ export class Client extends EventEmitter {
     super();
     // Listeners are called in a turn of their own: what they throw must not end a connection.
     this.#core = new Core(readClientOptions(addresses, options), (name, detail) => {
-      if (this.listenerCount(name) > 0) queueMicrotask(() => this.emit(name, detail));
+      if (this.listenerCount(name) > 0) defer(() => this.emit(name, detail));
     });
   }
 

@@ -1,9 +1,9 @@
 // Time as the client sees it: milliseconds on the monotonic clock, which no change of the date moves. Like Go's, it may
 // stand still while a machine is suspended, never while a process is stopped.
 
-export const now = () => performance.now();
+import { afterPoll, LONGEST_TIMEOUT, runtime } from "./runtime.js";
 
-const LONGEST_TIMEOUT = 2 ** 31 - 1; // beyond it setTimeout fires at once
+export const now = () => runtime.now();
 
 const LONGEST_PAUSE_MS = 200;
 
@@ -24,24 +24,22 @@ const LATE_MS = 50;
 export function after(ms, ring) {
   if (ms === Infinity) return () => {};
   const due = now() + ms;
-  /** @type {ReturnType<typeof setTimeout>} */
-  let timer;
-  /** @type {ReturnType<typeof setImmediate> | undefined} */
-  let immediate;
+  let stopTimer = () => {};
+  let cancelled = false;
   const wake = () => {
     const late = now() - due;
     if (late < 0) arm();
     else if (late < LATE_MS) ring();
-    else immediate = setImmediate(ring);
+    else afterPoll(() => cancelled || ring());
   };
   const arm = () => {
     const left = Math.ceil(due - now());
-    timer = setTimeout(wake, Math.min(Math.max(left, 0), LONGEST_TIMEOUT)).unref();
+    stopTimer = runtime.startTimer(wake, Math.min(Math.max(left, 0), LONGEST_TIMEOUT));
   };
   arm();
   return () => {
-    clearTimeout(timer);
-    clearImmediate(immediate);
+    cancelled = true;
+    stopTimer();
   };
 }
 

@@ -1,6 +1,7 @@
 import { Binding, windowOf } from "./binding.js";
 import { Alarm, now } from "./clock.js";
 import { Latest } from "./latest.js";
+import { defer } from "./runtime.js";
 import { BOUND, ECHO, encodeRequest, FEATURE_HOLDERS, FEATURE_LOSSLESS, FEATURE_OPTIONS, joinHolders, RETRY, TRY } from "./wire.js";
 
 /** @typedef {import("./wire.js").Request} Request */
@@ -217,7 +218,7 @@ export class Connection {
     const echo = op === "P" && request.flags === ECHO; // nothing is answered until it is sent
     if (!echo && (this.#calls.size >= MAX_PENDING || this.#socket.writableLength > MAX_UNSENT_BYTES)) {
       const reply = { op, key, id: call.id, status: "X", code: 5, message: "too many requests wait on this connection" };
-      queueMicrotask(() => call.settle({ connection: this, reply, sent: call.sent, since: call.sent, heard: call.sent }));
+      defer(() => call.settle({ connection: this, reply, sent: call.sent, since: call.sent, heard: call.sent }));
       return call;
     }
     this.#calls.set(call.id, call);
@@ -237,7 +238,7 @@ export class Connection {
   #write(frame) {
     if (this.#unsent.push(frame) > 1) return;
     // What is asked for in one turn of the event loop leaves in one piece.
-    process.nextTick(() => {
+    defer(() => {
       const frames = this.#unsent;
       this.#unsent = [];
       if (!this.ended) this.#socket.write(frames.length === 1 ? frames[0] : Buffer.concat(frames));

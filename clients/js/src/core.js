@@ -1,6 +1,7 @@
 import { after, now } from "./clock.js";
 import { closedError } from "./errors.js";
 import { Roster } from "./roster.js";
+import { afterPoll, keepAlive } from "./runtime.js";
 import { PASSING, TRY_MS, Trip } from "./trip.js";
 import { CONDITIONAL, CONTENDED, LAST_ATTEMPT, RETRY, TRY, UNUSED } from "./wire.js";
 
@@ -66,7 +67,7 @@ export class Core {
 
   // All sockets and timers of the client let the process end. While a call is under way this one does not.
   #busy = 0;
-  #keepAlive = setInterval(() => {}, 2 ** 30).unref();
+  #stopKeepAlive = () => {};
 
   /**
    * @param {import("./options.js").Settings} settings
@@ -88,11 +89,11 @@ export class Core {
   }
 
   enter() {
-    if (this.#busy++ === 0) this.#keepAlive.ref();
+    if (this.#busy++ === 0) this.#stopKeepAlive = keepAlive();
   }
 
   leave() {
-    if (--this.#busy === 0) this.#keepAlive.unref();
+    if (--this.#busy === 0) this.#stopKeepAlive();
   }
 
   /**
@@ -345,7 +346,7 @@ export class Core {
     await this.roster.close(closedError());
     for (const trip of [...this.#trips]) trip.stop();
     this.leave();
-    clearInterval(this.#keepAlive);
+    this.#stopKeepAlive();
   }
 
   /** Waits until nothing is left behind, for as long as CLOSE_MS. */
@@ -353,7 +354,7 @@ export class Core {
     return new Promise((resolve) => {
       const cancel = after(CLOSE_MS, () => resolve(undefined));
       // A turn later: those who were just stopped leave behind what they had under way.
-      setImmediate(async () => {
+      afterPoll(async () => {
         while (this.#leftovers.size > 0) await Promise.all(this.#leftovers.keys());
         cancel();
         resolve(undefined);

@@ -4,6 +4,7 @@ import { HoldfastError, lostError, tooOldError } from "./errors.js";
 import { Hints } from "./hints.js";
 import { Lease } from "./lease.js";
 import { Lock } from "./lock.js";
+import { defer } from "./runtime.js";
 import { decision, NO_ACTIVE_MS, RETRY_MS, TRY_MS, Trip } from "./trip.js";
 import { AT_LEAST, FIND_ONLY, RETRY, TRY } from "./wire.js";
 
@@ -178,7 +179,7 @@ export class Hold {
     this.#end(error);
     this.#core.tell("lost", error);
     const { onLost } = this.#order;
-    if (onLost) queueMicrotask(() => onLost(error));
+    if (onLost) defer(() => onLost(error));
   }
 
   /** @param {HoldfastError | null} error null: released */

@@ -2,6 +2,7 @@
 
 import { hostname } from "node:os";
 import { basename } from "node:path";
+import { types } from "node:util";
 import { CONTROLS, MAX_KEY_BYTES, MAX_OWNER_BYTES, MAX_VALUE_BYTES, TICKET_BYTES } from "./wire.js";
 
 export const DEFAULT_PORT = 7620;
@@ -113,7 +114,8 @@ function readTyped(options, name, type, otherwise) {
  * @returns {AbortSignal | undefined}
  */
 export function readSignal({ signal }) {
-  if (signal === undefined || signal instanceof AbortSignal) return signal;
+  // Under jsdom, the global AbortSignal is not Node's.
+  if (signal === undefined || signal instanceof AbortSignal || signal?.[Symbol.toStringTag] === "AbortSignal") return signal;
   throw invalid("signal", `${show(signal)}; an AbortSignal`, TypeError);
 }
 
@@ -123,7 +125,7 @@ export function readSignal({ signal }) {
  */
 function readTicket({ ticket }) {
   if (ticket === undefined) return undefined;
-  if (!(ticket instanceof Uint8Array)) throw invalid("ticket", `${show(ticket)}; a Uint8Array`, TypeError);
+  if (!types.isUint8Array(ticket)) throw invalid("ticket", `${show(ticket)}; a Uint8Array`, TypeError);
   if (ticket.length !== TICKET_BYTES) throw invalid("ticket", `${ticket.length} bytes; ${TICKET_BYTES}`);
   if (ticket.every((byte) => byte === 0)) throw invalid("ticket", "all zero, which means none; random bytes");
   return Uint8Array.from(ticket);

@@ -1,4 +1,5 @@
 import { isService, SEEK_EVERY_MS } from "./connection.js";
+import { afterPoll } from "./runtime.js";
 
 /** A key that nobody holds with token 0, which is never given: asking for its release shows who serves. */
 export const PROBE_KEY = "holdfast-ready";
@@ -27,7 +28,7 @@ export function seekSuccessor(roster, silent) {
     }
     other.send({ op: "R", key: PROBE_KEY }, ({ reply }) => {
       // Deferred, so that what has arrived on the silent connection meanwhile is read first.
-      if (reply && isService(reply)) setImmediate(() => silent.succeed());
+      if (reply && isService(reply)) afterPoll(() => silent.succeed());
     });
   }
 }

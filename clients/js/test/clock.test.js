@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Binding } from "../src/binding.js";
 import { after, Alarm } from "../src/clock.js";
+import "./mockable.js";
 
 /** Runs `work` with the pending timers, and with a function that sets the clock and fires the oldest of them. */
 async function withClock(work) {

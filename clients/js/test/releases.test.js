@@ -5,6 +5,7 @@ import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client } from "../src/index.js";
+import "./mockable.js";
 import { until } from "./nodes.js";
 import { ScriptedNode } from "./scripted.js";
 

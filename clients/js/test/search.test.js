@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client } from "../src/index.js";
+import "./mockable.js";
 import { until } from "./nodes.js";
 import { ScriptedNode } from "./scripted.js";
 

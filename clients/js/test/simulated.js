@@ -6,6 +6,7 @@ import net from "node:net";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Client } from "../src/index.js";
+import "./mockable.js";
 
 /** A redirect without an address and a name. */
 export const NOWHERE = Buffer.alloc(4);

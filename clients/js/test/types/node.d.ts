@@ -90,16 +90,26 @@ interface Timer {
   ref(): this;
   unref(): this;
 }
-declare function setTimeout(callback: () => void, ms: number): Timer;
-declare function clearTimeout(timer: Timer): void;
-declare function setInterval(callback: () => void, ms: number): Timer;
-declare function clearInterval(timer: Timer): void;
-declare function setImmediate(callback: () => void): object;
-declare function clearImmediate(immediate: object | undefined): void;
-declare function queueMicrotask(callback: () => void): void;
 
-declare const process: { argv: string[]; env: Record<string, string | undefined>; pid: number; nextTick(callback: () => void): void };
-declare const performance: { now(): number };
+// The global timers and clocks are left out, because test frameworks replace them: see src/runtime.js.
+declare module "node:timers" {
+  const timers: {
+    setTimeout(callback: () => void, ms: number): Timer;
+    clearTimeout(timer: Timer): void;
+    setImmediate(callback: () => void): object;
+  };
+  export default timers;
+}
+
+declare module "node:timers/promises" {
+  export const scheduler: { wait(ms: number, options: { ref: boolean; signal: AbortSignal }): Promise<void>; yield(): Promise<void> };
+}
+
+declare module "node:util" {
+  export const types: { isUint8Array(value: unknown): value is Uint8Array };
+}
+
+declare const process: { argv: string[]; env: Record<string, string | undefined>; pid: number; uptime(): number };
 
 declare class AbortSignal {
   readonly aborted: boolean;

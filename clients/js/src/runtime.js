@@ -1,0 +1,81 @@
+// The real clock and timers of the process. Test frameworks replace the global ones, but a lease expires in real time, and
+// a callback that a fake timer drops would stall a connection for good. No other file of the client uses those globals.
+
+import timers from "node:timers";
+import { scheduler } from "node:timers/promises";
+
+// Fake timers replace Date, performance.now and process.hrtime, but not this. It is monotonic too.
+const uptime = process.uptime.bind(process);
+
+// Jest replaces only the globals. Sinon and node:test also patch this module, perhaps before the client is loaded.
+const { setTimeout, clearTimeout, setImmediate } = timers;
+const patched = Object.entries({ setTimeout, clearTimeout, setImmediate }).some(([name, fn]) => fn.name !== name || "clock" in fn);
+
+/**
+ * Neither patches the prototype of the scheduler. Its timers cost much more to cancel, so they are only the fallback.
+ *
+ * @type {typeof scheduler}
+ */
+const unpatched = "wait" in Object.getPrototypeOf(scheduler) ? Object.getPrototypeOf(scheduler) : scheduler;
+
+/** The longest delay of a timer. Beyond it setTimeout fires at once. */
+export const LONGEST_TIMEOUT = 2 ** 31 - 1;
+
+/**
+ * @param {() => void} callback
+ * @param {number} ms
+ * @param {boolean} [ref] whether it keeps the process alive
+ * @returns {() => void} what cancels it
+ */
+function startTimer(callback, ms, ref = false) {
+  if (patched) {
+    const controller = new AbortController();
+    const { signal } = controller;
+    unpatched.wait.call(scheduler, ms, { ref, signal }).then(() => signal.aborted || callback(), () => {});
+    return () => controller.abort();
+  }
+  const timer = setTimeout(callback, ms);
+  if (!ref) timer.unref();
+  return () => clearTimeout(timer);
+}
+
+/** The client's own tests replace these two to simulate time. */
+export const runtime = { now: () => uptime() * 1000, startTimer };
+
+/**
+ * Keeps the process alive.
+ *
+ * @returns {() => void} what lets it end
+ */
+export function keepAlive() {
+  let cancel = () => {};
+  const renew = () => void (cancel = startTimer(renew, LONGEST_TIMEOUT, true));
+  renew();
+  return () => cancel();
+}
+
+/**
+ * Calls `callback` after the event loop has read its sockets.
+ *
+ * @param {() => void} callback
+ */
+export function afterPoll(callback) {
+  if (patched) unpatched.yield.call(scheduler).then(callback);
+  else setImmediate(callback);
+}
+
+/**
+ * Like queueMicrotask. What `callback` throws is an uncaught exception, not an unhandled rejection.
+ *
+ * @param {() => void} callback
+ */
+export async function defer(callback) {
+  await null;
+  try {
+    callback();
+  } catch (error) {
+    afterPoll(() => {
+      throw error;
+    });
+  }
+}
