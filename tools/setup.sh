@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Installs what the tests need beyond Go and make, where it is missing: as root, with apt. Where it cannot, it says
 # what is missing and goes on: the tests that need it skip themselves, and make test-all lists them.
+# The pinned runtimes of the clients need no root, but micromamba: see tools/runtimes.sh.
 set -euo pipefail
 
 needed=( # command:package
@@ -14,7 +15,7 @@ needed=( # command:package
     haproxy:haproxy # clients are tested behind it
     nginx:nginx # examples/proxy
     tinyproxy:tinyproxy-bin # the CLI is tested through it
-    redis-server:redis-server # make compare, and the Redis proxy is compared with it
+    redis-server:redis-server # make compare, Celery's broker, and the Redis proxy is compared with it
     php:php-cli # Laravel is tested with the Redis proxy
     javac:default-jdk-headless # and so are Java libraries
     mvn:maven # fetches them
@@ -56,6 +57,9 @@ if [[ -n ${TEST_KUBERNETES_DIR:-} && -z ${TEST_KUBECONFIG:-} && ! -x $TEST_KUBER
     micromamba create -qy -p "$TEST_KUBERNETES_DIR" -c conda-forge kubernetes-{server,node,client}=1.34 etcd=3.4 cni-plugins=1.3 coredns=1.8 </dev/null
 fi
 
+status=0
+"$(dirname "$0")/runtimes.sh" install || status=1
+
 missing=()
 for pair in "${needed[@]}"; do
     command -v "${pair%%:*}" >/dev/null || missing+=("${pair#*:}")
@@ -64,8 +68,7 @@ done
 if ! command -v initdb >/dev/null && ! compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null; then missing+=(postgresql); fi
 modules=(
     pip setuptools wheel # the Python package
-    gevent eventlet uvloop uvicorn celery # the Python client is tested with them
-    redis # Celery's broker, and make compare
+    redis # make compare
 )
 for module in "${modules[@]}"; do
     /usr/bin/python3 -c "import $module" 2>/dev/null || missing+=("python3-${module//_/-}")
@@ -76,11 +79,11 @@ for pair in Illuminate/Cache:php-illuminate-cache Illuminate/Redis:php-illuminat
 done
 php --ri redis &>/dev/null || missing+=(php-redis)
 [[ -d /usr/share/nodejs/redis ]] || missing+=(node-redis) # tested with the Redis proxy
-if ((${#missing[@]} == 0)); then exit 0; fi
+if ((${#missing[@]} == 0)); then exit "$status"; fi
 
 if ((EUID != 0)) || ! command -v apt-get >/dev/null; then
     echo "setup: missing ${missing[*]}, and no root with apt to install them: what needs them is skipped" >&2
-    exit 0
+    exit "$status"
 fi
 echo "setup: installing ${missing[*]}"
 export DEBIAN_FRONTEND=noninteractive
@@ -101,3 +104,4 @@ for service in haproxy nginx redis-server; do
         invoke-rc.d "$service" stop || true
     fi
 done
+exit "$status"

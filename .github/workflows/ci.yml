@@ -22,5 +22,9 @@ jobs:
           go-version: "1.26"
           check-latest: true
           cache: false # root has its own caches
+      - uses: mamba-org/setup-micromamba@v3 # tools/setup.sh installs the clients' runtimes with it
+        with:
+          micromamba-version: 2.9.0-0
+          init-shell: none
       # The tests install packages and create namespaces, which needs root.
       - run: sudo env PATH="$PATH" CI=true .ci/run

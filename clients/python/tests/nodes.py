@@ -22,8 +22,6 @@ REPOSITORY = Path(__file__).parents[3]
 SERVER = os.environ.get("HOLDFASTD") or str(REPOSITORY / "bin/holdfastd")
 CLI = os.environ.get("HOLDFAST_CLI") or str(REPOSITORY / "bin/holdfast")
 
-DEBIAN_PYTHON = "/usr/bin/python3"  # has the libraries that tools/setup.sh installs
-
 PATIENCE = 30.0  # how long anything may take: machines that run tests may stand still for seconds
 
 logging.getLogger("asyncio").setLevel(logging.ERROR)  # it complains of slow machines

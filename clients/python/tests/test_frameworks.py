@@ -1,4 +1,4 @@
-"""The clients inside real uvicorn and Celery workers."""
+"""The clients under real frameworks. The interpreter must have the libraries of tools/runtimes/libraries.txt."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ import os
 import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
@@ -14,7 +15,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from nodes import DEBIAN_PYTHON, PATIENCE, NodeTest, await_that
+from nodes import PATIENCE, NodeTest, await_that
+from test_programs import ProgramTest
 
 HERE = Path(__file__).resolve().parent
 
@@ -45,7 +47,7 @@ class Frameworks(NodeTest):
     def test_uvicorn_with_two_workers_on_uvloop(self) -> None:
         listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
         options = f"--fd {listener.fileno()} --workers 2 --loop uvloop --lifespan off --log-level warning".split()
-        server = self.start(DEBIAN_PYTHON, "-m", "uvicorn", *options, "web:app", pass_fds=[listener.fileno()])
+        server = self.start(sys.executable, "-m", "uvicorn", *options, "web:app", pass_fds=[listener.fileno()])
 
         def get(_: int) -> Any:
             with urllib.request.urlopen(f"http://127.0.0.1:{listener.getsockname()[1]}/web", timeout=PATIENCE) as response:
@@ -63,8 +65,8 @@ class Frameworks(NodeTest):
         await_that("the broker", Path(self.env["BROKER"]).exists)
         options = f"--pool {pool} --concurrency 2 --without-mingle --without-gossip --without-heartbeat".split()
         self.env["C_FORCE_ROOT"] = "true"
-        worker = self.start(DEBIAN_PYTHON, "-m", "celery", "--quiet", "--app", "worker", "worker", *options)
-        results = sorted(json.loads(subprocess.check_output([DEBIAN_PYTHON, "-m", "worker"], env=self.env, timeout=90)))
+        worker = self.start(sys.executable, "-m", "celery", "--quiet", "--app", "worker", "worker", *options)
+        results = sorted(json.loads(subprocess.check_output([sys.executable, "-m", "worker"], env=self.env, timeout=90)))
         tokens, starts, ends, parent_held = zip(*results)
         self.assertEqual((len(set(tokens)), set(parent_held)), (8, {not forks}))
         self.assertTrue(all(end <= start for end, start in zip(ends, starts[1:])), results)
@@ -81,3 +83,54 @@ class Frameworks(NodeTest):
 
     def test_celery_eventlet(self) -> None:
         self.check_celery("eventlet", forks=False)
+
+
+class EventLoops(ProgramTest):
+    def test_green_threads(self) -> None:
+        for patch in "from gevent import monkey; monkey.patch_all()", "import eventlet; eventlet.monkey_patch()":
+            with self.subTest(patch):
+                self.check(f"""
+                    import contextlib, io
+                    with contextlib.redirect_stderr(io.StringIO()):  # eventlet complains of itself and of the standard library
+                        {patch}
+                    import holdfast, time
+                    from concurrent.futures import ThreadPoolExecutor
+                    clients = [holdfast.Client(address) for _ in range(3)]
+                    def work(client):
+                        with client.lock(key, wait=20, on_contended=lambda _: None) as lock:
+                            time.sleep(0.01)
+                            lock.extend()
+                            return lock.token
+                    with ThreadPoolExecutor(6) as pool:
+                        tokens = set(pool.map(work, clients * 2))
+                    clients[0].close()
+                    clients[1].close()
+                    print(len(tokens | {{work(clients[2])}}))""", "7")
+
+    def test_uvloop(self) -> None:
+        """Its timers fire early, and its transports are not asyncio's."""
+        self.check("""
+            import asyncio, holdfast, os, time, uvloop, warnings
+            warnings.filterwarnings("ignore", ".* is multi-threaded, use of fork", module="__main__")
+            warnings.filterwarnings("ignore", ".*(EventLoopPolicy|set_event_loop_policy)' is deprecated", module="__main__")
+            asyncio.set_event_loop_policy(uvloop.EventLoopPolicy())  # for the whole process, unlike uvloop.run
+            with holdfast.Client(address) as client, client.lock(key):
+                pass
+            client, tasks = holdfast.AsyncClient(address), []
+            async def work():
+                async with client.lock(key, lease=600):
+                    await asyncio.sleep(600)
+            async def main():
+                async with client.lock(key, bound=True) as lock:
+                    print(await client.lock(key).acquire(wait=0.01), end=" ")
+                    if os.fork() == 0:
+                        os._exit(lock.held)
+                    print(os.wait()[1], end=" ")
+                    await lock.extend()
+                time.sleep(0.05)  # the loop's own clock falls behind
+                began = time.monotonic()
+                await holdfast._waiting.Bell().wait(began + 0.0204)
+                print(time.monotonic() >= began + 0.0204)
+                tasks.extend(asyncio.create_task(work()) for _ in range(3))
+                await asyncio.sleep(0.01)
+            asyncio.run(main())""", "False 0 True")

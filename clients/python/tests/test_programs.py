@@ -7,17 +7,20 @@ import subprocess
 import sys
 import textwrap
 
-from nodes import DEBIAN_PYTHON, NodeTest
+from nodes import NodeTest
 
 
-class Programs(NodeTest):
-    def check(self, script: str, output: str, python: str = sys.executable) -> None:
+class ProgramTest(NodeTest):
+    def check(self, script: str, output: str) -> None:
         """The program prints that, warns of nothing, ends by itself and leaves no lock behind."""
         script = "import sys\naddress, key = sys.argv[1:]\n" + textwrap.dedent(script)
-        ended = subprocess.run([python, "-c", script, self.node.address, self.key], capture_output=True, text=True, timeout=60)
+        command = [sys.executable, "-c", script, self.node.address, self.key]
+        ended = subprocess.run(command, capture_output=True, text=True, timeout=60)
         self.assertEqual((ended.returncode, ended.stdout.strip(), ended.stderr), (0, output, ""), ended.stderr)
         self.assertEqual(self.node.ask("/v1/locks")["items"], [])
 
+
+class Programs(ProgramTest):
     def test_first_use_after_the_main_thread(self) -> None:
         self.check("""
             import holdfast, threading
@@ -78,51 +81,6 @@ class Programs(NodeTest):
                     if next(calls) <= target:
                         break
             print(target > 20)""", "True")
-
-    def test_green_threads(self) -> None:
-        for patch in "from gevent import monkey; monkey.patch_all()", "import eventlet; eventlet.monkey_patch()":
-            with self.subTest(patch):
-                self.check(f"""
-                    {patch}
-                    import holdfast, time
-                    from concurrent.futures import ThreadPoolExecutor
-                    clients = [holdfast.Client(address) for _ in range(3)]
-                    def work(client):
-                        with client.lock(key, wait=20, on_contended=lambda _: None) as lock:
-                            time.sleep(0.01)
-                            lock.extend()
-                            return lock.token
-                    with ThreadPoolExecutor(6) as pool:
-                        tokens = set(pool.map(work, clients * 2))
-                    clients[0].close()
-                    clients[1].close()
-                    print(len(tokens | {{work(clients[2])}}))""", "7", python=DEBIAN_PYTHON)
-
-    def test_uvloop(self) -> None:
-        """Its timers fire early, and its transports are not asyncio's."""
-        self.check("""
-            import asyncio, holdfast, os, time, uvloop
-            asyncio.set_event_loop_policy(uvloop.EventLoopPolicy())
-            with holdfast.Client(address) as client, client.lock(key):
-                pass
-            client, tasks = holdfast.AsyncClient(address), []
-            async def work():
-                async with client.lock(key, lease=600):
-                    await asyncio.sleep(600)
-            async def main():
-                async with client.lock(key, bound=True) as lock:
-                    print(await client.lock(key).acquire(wait=0.01), end=" ")
-                    if os.fork() == 0:
-                        os._exit(lock.held)
-                    print(os.wait()[1], end=" ")
-                    await lock.extend()
-                time.sleep(0.05)  # the loop's own clock falls behind
-                began = time.monotonic()
-                await holdfast._waiting.Bell().wait(began + 0.0204)
-                print(time.monotonic() >= began + 0.0204)
-                tasks.extend(asyncio.create_task(work()) for _ in range(3))
-                await asyncio.sleep(0.01)
-            asyncio.run(main())""", "False 0 True", python=DEBIAN_PYTHON)
 
     def test_a_stuck_resolver_keeps_no_program_alive(self) -> None:
         self.check("""

@@ -14,14 +14,15 @@ import (
 )
 
 // runInJSClientDir runs a command in the JavaScript client's directory and returns its output.
-func runInJSClientDir(t *testing.T, command string, args ...string) string {
+func runInJSClientDir(t *testing.T, env []string, command string, args ...string) string {
 	t.Helper()
 	harness.Need(t, "node", command)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, command, args...)
+	cmd.WaitDelay = 10 * time.Second // child processes may keep the output open
 	cmd.Dir = filepath.Join(repoRoot, "clients/js")
-	cmd.Env = append(os.Environ(), "HOLDFASTD="+harness.Holdfastd.Path())
+	cmd.Env = append(append(os.Environ(), env...), "HOLDFASTD="+harness.Holdfastd.Path())
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Errorf("%s %v: %v\n%s", command, args, err, out)
@@ -33,19 +34,36 @@ func runInJSClientDir(t *testing.T, command string, args ...string) string {
 // types.
 func TestJavaScriptTypes(t *testing.T) {
 	t.Parallel()
-	runInJSClientDir(t, "tsc", "--project", "test/types")
-	runInJSClientDir(t, "tsc", "--project", "test/types/tsconfig.usage.json")
+	runInJSClientDir(t, nil, "tsc", "--project", "test/types")
+	runInJSClientDir(t, nil, "tsc", "--project", "test/types/tsconfig.usage.json")
 }
 
 // Run the JavaScript client's own tests: golden frames, a real node, and a cluster whose nodes fail
 // and restart.
 func TestJavaScriptClient(t *testing.T) {
 	t.Parallel()
-	files, err := fs.Glob(os.DirFS(filepath.Join(repoRoot, "clients/js")), "test/*.test.js")
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no test files: %v", err)
+	for _, node := range harness.Runtimes(t, "node") {
+		t.Run(node.Name, func(t *testing.T) { runJSTests(t, node, "test/*.test.js") })
 	}
-	output := runInJSClientDir(t, "node", append([]string{"--test"}, files...)...)
+}
+
+// Run the tests that need the tools of tools/runtimes/package.json, Bun or Deno.
+func TestJavaScriptTools(t *testing.T) {
+	t.Parallel()
+	node := harness.PinnedRuntime(t, "node-newest")
+	runJSTests(t, node, "test/tools/*.test.js",
+		"TEST_JS_TOOLS="+filepath.Join(node.Dir(t), "tools"),
+		"TEST_BUN="+harness.PinnedRuntime(t, "bun").Program(t, "bun"),
+		"TEST_DENO="+harness.PinnedRuntime(t, "deno").Program(t, "deno"))
+}
+
+func runJSTests(t *testing.T, node harness.Runtime, pattern string, env ...string) {
+	t.Helper()
+	files, err := fs.Glob(os.DirFS(filepath.Join(repoRoot, "clients/js")), pattern)
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no files match %s: %v", pattern, err)
+	}
+	output := runInJSClientDir(t, append(env, node.PathEnv(t)), node.Program(t, "node"), append([]string{"--test"}, files...)...)
 	if !regexp.MustCompile(`(?m)^\S+ skipped 0$`).MatchString(output) {
 		t.Errorf("tests were skipped:\n%s", output)
 	}

@@ -89,14 +89,23 @@ func (p Program) build() error {
 		return nil
 	}
 	// The tests may belong to a nested module, which lacks the program's dependencies.
-	root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "holdfast").Output()
+	root, err := moduleRoot()
 	if err != nil {
-		return fmt.Errorf("find the module: %w", err)
+		return err
 	}
 	cmd := exec.Command("go", "build", "-buildvcs=false", fmt.Sprint("-race=", p.Race), "-ldflags=-w -X main.version="+Version, "-o", p.Path(), p.Package)
-	cmd.Dir = strings.TrimSpace(string(root))
+	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w\n%s", err, out)
 	}
 	return nil
+}
+
+// moduleRoot returns the top directory of the repository.
+func moduleRoot() (string, error) {
+	root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "holdfast").Output()
+	if err != nil {
+		return "", fmt.Errorf("find the module: %w", err)
+	}
+	return strings.TrimSpace(string(root)), nil
 }

@@ -2,35 +2,47 @@
 
 package conformance
 
-import "testing"
+import (
+	"testing"
 
-// The Python and JavaScript clients pass the rules too, including the recommended ones. Python's
-// threaded API shares all but its call layer with the asyncio API, so it runs only some rules.
+	"holdfast/internal/test/harness"
+)
+
+// The Python and JavaScript clients pass the rules too, including the recommended ones, on every
+// runtime. Python's threaded API shares all but its call layer with the asyncio API, so it runs
+// only some rules.
 func TestOtherLanguages(t *testing.T) {
 	const (
 		python     = "../../../../clients/python/tests/driver.py"
 		javascript = "../../../../clients/js/test/driver.js"
 	)
-	for name, client := range map[string]struct {
-		driver []string
-		only   []string
-	}{
-		"Python, asyncio": {driver: []string{"python3", "-S", python}}, // -S skips site imports, for a faster start
-		"Python, threads": {driver: []string{"python3", "-S", python, "--sync"}, only: []string{"6", "11", "16"}},
-		"JavaScript":      {driver: []string{"node", javascript}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			rules, err := Select(Rules(), client.only)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, r := range Run(t.Context(), Config{Driver: client.driver, Parallel: 8}, rules, nil) {
-				if !r.Holds {
-					retestAlone(t, client.driver, &r)
-				}
-				checkNotSkipped(t, &r)
-			}
+	for _, r := range harness.Runtimes(t, "python") { // -S skips site imports, for a faster start
+		t.Run(r.Name+"-asyncio", func(t *testing.T) { checkDriver(t, nil, r.Program(t, "python3"), "-S", python) })
+		t.Run(r.Name+"-threads", func(t *testing.T) {
+			checkDriver(t, []string{"6", "11", "16"}, r.Program(t, "python3"), "-S", python, "--sync")
 		})
+	}
+	for _, r := range harness.Runtimes(t, "node") {
+		t.Run(r.Name, func(t *testing.T) { checkDriver(t, nil, r.Program(t, "node"), javascript) })
+	}
+	t.Run("bun", func(t *testing.T) { checkDriver(t, nil, harness.PinnedRuntime(t, "bun").Program(t, "bun"), javascript) })
+	t.Run("deno", func(t *testing.T) {
+		checkDriver(t, nil, harness.PinnedRuntime(t, "deno").Program(t, "deno"), "run", "--allow-all", "--no-lock", javascript)
+	})
+}
+
+// checkDriver tests the rules that only selects, or all of them if it is empty.
+func checkDriver(t *testing.T, only []string, driver ...string) {
+	t.Helper()
+	rules, err := Select(Rules(), only)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range Run(t.Context(), Config{Driver: driver, Parallel: 8}, rules, nil) {
+		if !r.Holds {
+			retestAlone(t, driver, &r)
+		}
+		checkNotSkipped(t, &r)
 	}
 }
 
