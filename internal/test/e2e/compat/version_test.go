@@ -27,7 +27,7 @@ func clientSources(t *testing.T) map[string][]string {
 	}
 	return map[string][]string{
 		"Go":         goPaths,
-		"Python":     {"clients/python/holdfast", "clients/python/pyproject.toml"},
+		"Python":     {"clients/python/holdfast", "clients/python/pyproject.toml", "clients/python/setup.cfg"},
 		"JavaScript": {"clients/js/src", "clients/js/index.*", "clients/js/package.json", "package.json"},
 	}
 }
