@@ -12,6 +12,7 @@ from ._config import Duration, milliseconds
 from ._connection import Call, Connection
 from ._core import Core
 from ._hold import Hold
+from ._timeout import NodeTimeout
 from ._trip import Trip
 from ._waiting import now
 
@@ -34,7 +35,7 @@ async def extend(core: Core, key: str, token: int, lease: Duration | None, at_le
     lease_ms = 0 if lease is None else milliseconds("lease", lease)
     if holds := _own(core, key, token):
         try:
-            async with asyncio.timeout(core.config.release_retry):
+            async with NodeTimeout(core.config.release_retry):
                 await asyncio.gather(*(hold.extend(lease_ms, at_least) for hold in holds))
         except TimeoutError:
             raise trip.in_vain() from None

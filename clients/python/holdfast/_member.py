@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import math
 import os
 import random
 import socket
@@ -19,12 +20,14 @@ from ._identity import Identity
 from ._observe import ConnectionStatus
 from ._remembered import LastAddress, Remembered
 from ._resolve import Resolved, resolve, until_resolved
+from ._timeout import NodeTimeout
 from ._waiting import Bell, now
 
 log = logging.getLogger("holdfast")
 
 CONNECT_TIMEOUT = 5.0  # of dialling, the TLS handshake and the hello together
 ADDRESS_TIMEOUT = 2.0  # of dialling one address of a name that has more
+LONG_STALL = 1.0  # of this process, after which the node may have stopped waiting for the hello
 SLOW_LOOKUP = 0.25  # after which the IP address that last worked is tried; also the pause between such tries
 
 USER_TIMEOUT: int = getattr(socket, "TCP_USER_TIMEOUT", 0)  # 0 = this system has none
@@ -119,13 +122,16 @@ class Member:
         await asyncio.shield(connection.closed)
         return True
 
-    async def _dial(self) -> Connection | None:
+    async def _dial(self, again: bool = False) -> Connection | None:
         last = None if self.target else self._host.remembered.get(self.address)
         self._kicked, self.dialled, self._last_refused = False, now(), ""
+        timeout = NodeTimeout(CONNECT_TIMEOUT)
         try:
-            async with asyncio.timeout(CONNECT_TIMEOUT):
+            async with timeout:
                 connection = await (self._reopen(last) if last else self._open(self._connect))
         except Exception as error:  # of any kind: callers wait for the outcome of this attempt
+            if timeout.stalled > LONG_STALL and not again:
+                return await self._dial(again=True)
             failure = _explained(error)
             if last and self._last_refused:
                 failure = ConnectionError(f"{failure}; at its last address, {last.ip}: {self._last_refused}")
@@ -198,7 +204,7 @@ class Member:
             self.socket = socket.socket(family, kind, protocol)
             try:
                 self._set_up(self.socket)
-                async with asyncio.timeout(ADDRESS_TIMEOUT if last else None):
+                async with NodeTimeout(ADDRESS_TIMEOUT if last else math.inf):
                     await loop.sock_connect(self.socket, address)
                 connection.ip = f"{address[0]}%{address[3]}" if family == socket.AF_INET6 and address[3] else address[0]
                 break

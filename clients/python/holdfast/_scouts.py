@@ -17,6 +17,7 @@ from ._connection import Listener
 from ._identity import Identity
 from ._member import CONNECT_TIMEOUT, MIN_KICK, Member
 from ._resolve import is_ip, resolve
+from ._timeout import NodeTimeout
 from ._waiting import now
 
 if TYPE_CHECKING:
@@ -74,7 +75,7 @@ class Scouts:
     async def _dial_name(self, address: str, initial: bool) -> None:
         families: dict[str, int] = {}
         with suppress(OSError, ValueError):  # the configured member reports failures
-            async with asyncio.timeout(CONNECT_TIMEOUT):
+            async with NodeTimeout(CONNECT_TIMEOUT):
                 families = {entry[4][0]: entry[0] for entry in await resolve(*split_address(address))}
         if initial:
             self._roster.changed.ring()

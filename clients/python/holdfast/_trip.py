@@ -64,7 +64,8 @@ class Trip:
         self._drops = 0  # connections that were lost with the request
         self._late = 0  # requests that were not answered in time
         self._since = 0.0  # since when no node has served; 0 = none has been looked for in vain
-        self._anew = 0.0  # when its patience began anew because this process stood still; 0 = it has not, and may once
+        self._anew = 0.0  # when its patience began anew because this process stood still; 0 = it has not
+        self._stalls = 0  # how often it has
         self._seen = self._roster.failures
 
     async def repeat(self, attempt: Callable[[Connection], Awaitable[Call | T]]) -> T:
@@ -135,10 +136,12 @@ class Trip:
         answering = self._roster.answering
         self._judge(answering)
         pause = max(self._since + self._search - now(), 0) if answering else self._roster.failover_left(self._anew)
+        pause = min(pause, TRY_TIME)  # a stall that ends before a longer pause does would go unnoticed
         due = now() + (pause or math.inf)
         with self._roster.search.waited_for():
             await self._sleep(self._roster.changed, pause or None)
-        if not self._anew and now() - due >= STOOD_STILL:  # only once: a process may always be late
+        if now() - due >= STOOD_STILL and self._stalls < MAX_EXCUSES:  # a process may always be late
+            self._stalls += 1
             self._since, self._anew = 0.0, now()
 
     def _judge(self, answering: bool) -> None:

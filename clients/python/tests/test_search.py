@@ -76,7 +76,7 @@ class Search(unittest.IsolatedAsyncioTestCase):
     async def test_the_process_is_always_late(self) -> None:
         """It gives up nevertheless."""
         _, roster, acquired = await self.lose(ScriptedNode("n1", active=True))
-        for _ in range(5):
+        for _ in range(_trip.MAX_EXCUSES + 4):
             enough = roster.failures + 5
             await self.until(lambda: roster.failures >= enough)
             self.passed += 7
