@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import copy
 import functools
 import inspect
 import logging
@@ -14,7 +15,8 @@ from types import TracebackType
 from typing import Any, ParamSpec, Self, TypeVar
 
 from . import _ask, _by_token, _errors
-from ._claims import Caller, Claim, caller_of
+from ._block import Block
+from ._claims import Caller, Claim, caller_of, current_task
 from ._config import DEFAULT_ADDRESS, DEFAULT_MAX_HOLD, Config, Duration, Wish, in_seconds, make_config, make_wish, milliseconds
 from ._core import Core
 from ._deferred import finished, refuse_generator
@@ -29,18 +31,25 @@ from ._observe import Observer, Status
 log = logging.getLogger("holdfast")
 
 T = TypeVar("T")
+F = TypeVar("F", bound=Callable[..., object])
 P = ParamSpec("P")
 
 Callback = Callable[["AsyncLock"], Awaitable[object] | object]
 
 
-def _coroutine_function(function: T) -> T:
+def _coroutine_function(function: F) -> F:
     """Makes unittest.mock and asyncio treat a function that returns a coroutine like an `async def`."""
     if sys.version_info >= (3, 12):
         inspect.markcoroutinefunction(function)
     else:
         vars(function)["_is_coroutine"] = vars(asyncio.coroutines)["_is_coroutine"]
     return function
+
+
+def _is_cancelled_consumer(error: BaseException | None) -> bool:
+    """Whether a task that is being cancelled closes a generator. An error would replace its cancellation."""
+    task = current_task()
+    return isinstance(error, GeneratorExit) and task is not None and task.cancelling() > 0
 
 
 class AsyncClient:
@@ -256,7 +265,7 @@ class AsyncClient:
         if self._core is not None and not self._core.forked and not self._core.loop.is_closed():
             await self._core.close()
 
-    async def __aenter__(self) -> AsyncClient:
+    async def __aenter__(self) -> Self:
         self._start()
         return self
 
@@ -296,10 +305,7 @@ class AsyncLock(BaseLock):
         return locked
 
     def _caller(self) -> Caller:
-        try:
-            task = asyncio.current_task()
-        except RuntimeError:  # no event loop runs in this thread
-            task = None
+        task = current_task()
         return super()._caller() if task is None else caller_of(task)
 
     @_coroutine_function
@@ -327,15 +333,27 @@ class AsyncLock(BaseLock):
 
         Raises LockLostError if the lease had run out or the lock was taken away: the work was not covered.
         """
-        with self._claims.releasing(self._caller(), self._claim) as grant:
-            await grant.release()
+        claim = self._claim
+        try:
+            with self._claims.releasing(self._caller(), claim) as grant:
+                await grant.release()
+        except _errors.LockLostError:
+            if claim.body is not None:
+                claim.body.released()
+            raise
 
     async def extend(self, lease: Duration | None = None) -> None:
         """Sets the lease to so many seconds from now, longer or shorter; None = the server's default.
 
         Raises LockLostError if the lock is lost: it is never taken anew.
         """
-        await self._granted.extend(0 if lease is None else milliseconds("lease", lease))
+        claim = self._claim
+        try:
+            await claim.granted.extend(0 if lease is None else milliseconds("lease", lease))
+        except _errors.LockLostError as error:
+            if claim.body is not None:
+                claim.body.reported(error)
+            raise
 
     async def locked(self) -> bool:
         """Asks the server whether anybody holds the key, or any of several keys. `held` says whether this lock does."""
@@ -344,9 +362,7 @@ class AsyncLock(BaseLock):
     async def __aenter__(self) -> AsyncLock:
         claim = self._claim_to_acquire(block=True)
         await self._take(self._client._start(), self._wait, claim)
-        claim.body = asyncio.current_task()
-        claim.cancelling = claim.body.cancelling() if claim.body else 0
-        claim.interrupted = False
+        claim.body = Block() if self._cancel_on_loss else None
         claim.blocks += 1
         return self
 
@@ -355,23 +371,22 @@ class AsyncLock(BaseLock):
     ) -> None:
         claim = self._claim
         body, claim.body = claim.body, None
+        loss = None if body is None else body.end()
+        if kind is not asyncio.CancelledError:
+            loss = None
         try:
             await self.release()
         except _errors.HoldfastError as failure:
-            if claim.interrupted and body is not None:
-                if body.uncancel() <= claim.cancelling and kind is asyncio.CancelledError:
-                    raise failure from None
-            if error is None and not self._is_released(failure):
+            if loss is None and self._fails_block(failure, error) and not _is_cancelled_consumer(error):
                 raise
-            if error is not None and isinstance(failure, _errors.LockLostError):
-                error.add_note(str(failure))
         finally:
             claim.leave_block()
+        if loss is not None:
+            raise copy.copy(loss) from None
 
     def _lost(self, claim: Claim, error: _errors.LockLostError) -> None:
-        if claim.body is not None and self._cancel_on_loss:
-            claim.interrupted = True
-            claim.body.cancel(str(error))
+        if claim.body is not None:
+            claim.body.cancel(error)
         if self._on_lost is not None:
             self._core.spawn(self._call(self._on_lost, claim))
 

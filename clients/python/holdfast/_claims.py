@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import sys
+import threading
 import weakref
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import TYPE_CHECKING
 
+from ._block import Block
 from ._errors import LockLostError, NotHeldError
 from ._group import Group
 from ._hold import Hold
@@ -32,10 +35,34 @@ _callers: weakref.WeakKeyDictionary[object, Caller] = weakref.WeakKeyDictionary(
 
 # The callers that have made claims in this context, innermost first. New tasks inherit it.
 _ancestors: ContextVar[tuple[Caller, ...]] = ContextVar("holdfast callers", default=())
+_probe: ContextVar[object] = ContextVar("holdfast probe")
+
+_THREADS_INHERIT = getattr(sys.flags, "thread_inherit_context", False)  # the default of free-threaded Python
 
 
 def caller_of(thread_or_task: object) -> Caller:
     return _callers.get(thread_or_task) or _callers.setdefault(thread_or_task, Caller())
+
+
+def current_task() -> asyncio.Task[object] | None:
+    try:
+        return asyncio.current_task()
+    except RuntimeError:  # no event loop runs in this thread
+        return None
+
+
+def _current_ancestors() -> tuple[Caller, ...]:
+    """Leaves out those that a thread has inherited from its starter: it is independent, and in a pool it goes on to work
+    for others. A context that was passed on purpose, as by asyncio.to_thread, counts."""
+    ancestors = _ancestors.get()
+    if not (ancestors and _THREADS_INHERIT):
+        return ancestors
+    thread = threading.current_thread()
+    initial = getattr(thread, "_context", None) or {}  # threading has no public name for it
+    if initial.get(_ancestors) is not ancestors or ancestors[0] is caller_of(thread):
+        return ancestors
+    _probe.set(marker := object())  # the same ancestors may be in both, so find out which context this is
+    return () if initial.get(_probe) is marker or current_task() is not None else ancestors
 
 
 class Claim:
@@ -47,11 +74,7 @@ class Claim:
         self.blocks = 0  # `with` or `async with` blocks that have not ended
         self.callbacks: set[Caller] = set()  # the threads or tasks that run a callback for it
         self.reported_at: int | None = None  # Claims.grants when a release reported that the grant had ended
-
-        # asyncio only.
-        self.body: asyncio.Task[object] | None = None  # runs the block
-        self.cancelling = 0  # how often that task had been cancelled before
-        self.interrupted = False  # it was cancelled because the lock is lost
+        self.body: Block | None = None  # of an `async with` that a loss cancels
 
     @property
     def granted(self) -> Grant:
@@ -129,7 +152,7 @@ class Claims:
 
     def _bind(self, caller: Caller, claim: Claim) -> None:
         self._by_caller[caller] = claim
-        if caller not in (ancestors := _ancestors.get()):
+        if caller not in (ancestors := _current_ancestors()):
             _ancestors.set((caller, *ancestors[:MAX_ANCESTORS]))
 
     def _own(self, caller: Caller) -> Claim | None:
@@ -140,7 +163,7 @@ class Claims:
 
     def _inherited(self) -> Claim | None:
         if self.grants:
-            for ancestor in _ancestors.get():
+            for ancestor in _current_ancestors():
                 if claim := self._own(ancestor):
                     return claim
         return None

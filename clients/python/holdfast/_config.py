@@ -88,7 +88,7 @@ def make_config(
         _wire.check_text("owner", owner, _wire.MAX_OWNER)
     if not isinstance(auth_token, str):
         raise TypeError(f"auth_token: {type(auth_token).__name__}; a string, empty for none")
-    if not isinstance(tls, (bool, ssl.SSLContext)):
+    if not (isinstance(tls, bool) or hasattr(tls, "wrap_bio")):  # gevent and eventlet replace the class SSLContext
         raise TypeError(f"tls: {type(tls).__name__}; True, or an ssl.SSLContext")
     if tls_server_name and not tls:
         raise ValueError("tls_server_name: needs tls")

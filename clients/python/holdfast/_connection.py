@@ -398,8 +398,8 @@ class Connection(asyncio.BufferedProtocol):
     def eof_received(self) -> None:
         self.close(ConnectionError("closed by the node"))
 
-    def connection_lost(self, error: Exception | None) -> None:
-        self.close(error or ConnectionError("connection lost"))
+    def connection_lost(self, exc: Exception | None) -> None:
+        self.close(exc or ConnectionError("connection lost"))
         wake(self.closed, True)
 
     def close(self, error: Exception) -> None:

@@ -173,7 +173,8 @@ class Core:
         await asyncio.shield(self._closing)
 
     async def _close(self, closer: asyncio.Task[Any] | None) -> None:
-        self._tasks.discard(closer)  # type: ignore[arg-type]  # a callback may close the client: it need not wait for itself
+        if closer is not None:
+            self._tasks.discard(closer)  # a callback may close the client: it need not wait for itself
         self.roster.closing = True
         self.roster.closed.ring()
         self.roster.changed.ring()

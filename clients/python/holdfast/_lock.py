@@ -126,9 +126,15 @@ class BaseLock:
         grant = self._claim.grant
         return grant is not None and isinstance(grant.ended, _errors.LockLostError) and not grant.core.gone
 
-    def _is_released(self, failure: _errors.HoldfastError) -> bool:
-        """Says whether a release failed only because the body of the `with` had released the lock."""
-        return isinstance(failure, _errors.NotHeldError) and not isinstance(failure, _errors.LockLostError)
+    def _fails_block(self, failure: _errors.HoldfastError, error: BaseException | None) -> bool:
+        """Says whether a block whose body ended with `error` raises the failure of its release. Otherwise a loss is
+        noted on that error. The GeneratorExit of a generator that is closed would take the note to nobody."""
+        lost = isinstance(failure, _errors.LockLostError)
+        if error is None:
+            return lost or not isinstance(failure, _errors.NotHeldError)  # else the body has released the lock
+        if lost:
+            error.add_note(str(failure))
+        return isinstance(error, GeneratorExit) and error.__context__ is None and self._is_lost
 
     async def _take(self, core: Core, wait: float | None, claim: Claim) -> Grant:
         if self._acquiring is not None and self._acquiring.cancelling():

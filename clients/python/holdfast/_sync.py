@@ -6,7 +6,6 @@ import functools
 import inspect
 import logging
 import math
-import os
 import ssl
 import threading
 import time
@@ -27,7 +26,7 @@ from ._group import ordered
 from ._holders import Holders
 from ._lock import BaseLock
 from ._observe import Observer, Status
-from ._thread import Cancelled, CoreThread, Job
+from ._thread import Cancelled, CoreThread, Job, Starter
 
 log = logging.getLogger("holdfast")
 
@@ -35,17 +34,6 @@ T = TypeVar("T")
 P = ParamSpec("P")
 
 Callback = Callable[["Lock"], object]
-
-_clients: weakref.WeakSet[Client] = weakref.WeakSet()
-
-
-def _after_fork() -> None:
-    for client in list(_clients):
-        client._starting = threading.Lock()  # a thread of the parent may have had it, which is not here to give it back
-
-
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_after_fork)
 
 
 def _refuse_async(function: object) -> None:
@@ -99,10 +87,8 @@ class Client:
             addresses, owner, auth_token, tls, tls_server_name,
             reconnect, release_retry, ping_interval, ping_timeout, patient, follow, observer,
         )
-        self._thread: CoreThread | None = None
-        self._closed = False
-        self._starting = threading.Lock()  # guards the change of _thread
-        _clients.add(self)
+        self._starter = Starter(self._config)
+        weakref.finalize(self, self._starter.close, wait=False).atexit = False
 
     @classmethod
     def from_env(cls, **options: Any) -> Self:
@@ -111,16 +97,7 @@ class Client:
         return cls(**with_environment(options))
 
     def _start(self) -> CoreThread:
-        thread = self._thread
-        if thread is not None and not thread.core.forked and not self._closed:
-            return thread
-        with self._starting:
-            if self._closed:
-                raise _errors.ClosedError("the client was closed")
-            if self._thread is None or self._thread.core.forked:
-                self._thread = CoreThread(self._config)
-                weakref.finalize(self, self._thread.close, wait=False).atexit = False
-            return self._thread
+        return self._starter.start()
 
     def lock(
         self,
@@ -249,7 +226,7 @@ class Client:
         It may skip states, but never goes back and always reaches the latest. It waits through failovers and outages, and
         ends when it or the client is closed. It needs the scope `read`.
         """
-        if self._closed:
+        if self._starter.closed:
             raise _errors.ClosedError("the client was closed")
         return Follower(self._start, key)
 
@@ -271,12 +248,9 @@ class Client:
     def close(self) -> None:
         """Ends all connections and the client's thread. Calls that are waiting in other threads get a ClosedError. Locks
         that are still held stay with the server until their leases end: release first, then close."""
-        with self._starting:
-            self._closed = True
-        if self._thread is not None:
-            self._thread.close()
+        self._starter.close()
 
-    def __enter__(self) -> Client:
+    def __enter__(self) -> Self:
         self._start()
         return self
 
@@ -379,10 +353,8 @@ class Lock(BaseLock):
             claim = self._claim
             self._release(claim)
         except _errors.HoldfastError as failure:
-            if error is None and not self._is_released(failure):
+            if self._fails_block(failure, error):
                 raise
-            if error is not None and isinstance(failure, _errors.LockLostError):
-                error.add_note(str(failure))
         except BaseException:
             claim = claim or self._claim
             self._abandon(claim)
@@ -410,7 +382,10 @@ class Lock(BaseLock):
 
     def _release(self, claim: Claim) -> None:
         with self._claims.releasing(self._caller(), claim) as grant:
-            self._call(claim, grant.release)
+            if self._thread_of(claim).is_current:  # a finalizer or the observer, which cannot wait
+                self._abandon(claim)
+            else:
+                self._call(claim, grant.release)
 
     def _abandon(self, claim: Claim) -> None:
         """Releases in the background after an interrupt, which may have come before the request was made."""

@@ -4,18 +4,20 @@ from __future__ import annotations
 
 import asyncio
 import atexit
+import os
 import sys
 import threading
 import weakref
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
 from contextlib import closing, suppress
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, NoReturn, TypeVar
 
 from . import _errors
 from ._config import Config
 from ._core import Core
 from ._group import CANCELLED_CLEANUP_TIME
+from ._waiting import now
 
 T = TypeVar("T")
 
@@ -111,39 +113,102 @@ def _running_loop() -> asyncio.AbstractEventLoop | None:
         return None
 
 
+class _Loop(asyncio.SelectorEventLoop):
+    def time(self) -> float:
+        return now()
+
+
+class Starter:
+    """Starts a client's thread on its first use in each process.
+
+    It has no mutex. One that was made before gevent patched the process would block all green threads, a fork could copy it
+    while it is held, and a finalizer or signal handler could need it while its own thread holds it.
+    """
+
+    def __init__(self, config: Config) -> None:
+        self.closed = False
+        self._config = config
+        self._threads: dict[int, CoreThread] = {}  # by _forks
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError("a Client cannot be pickled or passed to another process: make one there")
+
+    def start(self) -> CoreThread:
+        if not self.closed:
+            thread = self._threads.get(_forks) or self._threads.setdefault(_forks, CoreThread(self._config))
+            if error := thread.start():
+                if self._threads.get(_forks) is thread:
+                    self._threads.pop(_forks, None)
+                raise error
+            if not self.closed:
+                return thread
+            thread.close()
+        raise _errors.ClosedError("the client was closed")
+
+    def close(self, wait: bool = True) -> None:
+        self.closed = True
+        if thread := self._threads.get(_forks):
+            thread.close(wait)
+
+
 class CoreThread:
     """Runs a Core. Its thread ends with `close`, and with the program."""
+
+    core: Core  # once it is started
 
     def __init__(self, config: Config) -> None:
         if sys.is_finalizing():
             raise _errors.ClosedError("the interpreter is shutting down")
+        self._config = config
         self._jobs: set[Job[Any]] = set()
         self._ending = False  # the loop takes no more work
         self._ended = threading.Event()
-        self._made: Future[Core] = Future()
-        threading.Thread(target=self._run, args=(config,), name="holdfast", daemon=True).start()
-        self.core = self._made.result()
-        _threads.add(self)
+        self._started = False
+        self._failure: Exception | None = None  # of the start
+        self._starting = threading.Lock()  # held until either is known
+        self._starting.acquire()
+        self._runners: list[threading.Thread] = []  # concurrent first callers each start one; the first runs the core
 
-    def _run(self, config: Config) -> None:
+    @property
+    def is_current(self) -> bool:
+        return self._runners[:1] == [threading.current_thread()]
+
+    def _refuse_own_thread(self) -> None:
+        if self.is_current:
+            raise RuntimeError("called from the client's own thread")
+
+    def start(self) -> Exception | None:
+        """Returns once the core runs, or else the reason why it never will."""
+        if not self._started:
+            self._refuse_own_thread()
+            threading.Thread(target=self._run, name="holdfast", daemon=True).start()
+            with self._starting:
+                pass
+        return self._failure
+
+    def _run(self) -> None:
+        self._runners.append(threading.current_thread())
+        if not self.is_current:
+            return
         try:
             running = _running_loop()
             if running is not None and running in _guests:
-                _guests[running].append(asyncio.run_coroutine_threadsafe(self._live(config), running))
+                _guests[running].append(asyncio.run_coroutine_threadsafe(self._live(), running))
                 return
             # Not asyncio.Runner: it needs a thread more to end, and at the end of a program Python 3.12 has none to give.
             # Not the program's kind of loop either: only this one cooperates with gevent and eventlet.
-            with closing(asyncio.SelectorEventLoop()) as loop:
-                self._host(loop, config)
+            with closing(_Loop()) as loop:
+                self._host(loop)
         except Exception as error:
-            if self._made.done():
+            if self._started:
                 raise
-            self._made.set_exception(error)
+            self._failure = error
+            self._starting.release()
 
-    def _host(self, loop: asyncio.AbstractEventLoop, config: Config) -> None:
+    def _host(self, loop: asyncio.AbstractEventLoop) -> None:
         guests = _guests[loop] = []
         try:
-            with closing(self._live(config)) as life:
+            with closing(self._live()) as life:
                 loop.run_until_complete(life)
             while guests:
                 loop.run_until_complete(asyncio.wrap_future(guests[0], loop=loop))
@@ -151,11 +216,13 @@ class CoreThread:
         finally:
             del _guests[loop]
 
-    async def _live(self, config: Config) -> None:
-        self._thread = threading.current_thread()
+    async def _live(self) -> None:
+        self._runners[0] = threading.current_thread()  # another one for a guest
         self._end = asyncio.Event()
-        core = Core(config)
-        self._made.set_result(core)
+        core = self.core = Core(self._config)
+        _threads.add(self)
+        self._started = True
+        self._starting.release()
         await self._end.wait()
         await core.close()
         self._ending = True
@@ -184,8 +251,7 @@ class CoreThread:
 
     def run(self, job: Job[T]) -> T:
         """Has job done and waits for it. If the caller is interrupted (Ctrl-C), the job is abandoned."""
-        if threading.current_thread() is self._thread:
-            raise RuntimeError("called from the client's own thread")
+        self._refuse_own_thread()
         if job.undo is not None:
             _stop_daemon()
         try:
@@ -220,17 +286,28 @@ class CoreThread:
 
     def close(self, wait: bool = True) -> None:
         """Ends the thread."""
+        if not self._started:
+            return  # Starter.start closes it
         self.soon(self._end.set)
-        if wait and not self._is_frozen and threading.current_thread() is not self._thread:
+        if wait and not self._is_frozen and not self.is_current:
             self._ended.wait()
             if not _guests.get(self.core.loop):
-                self._thread.join()
+                self._runners[0].join()
 
 
 _threads: weakref.WeakSet[CoreThread] = weakref.WeakSet()
 
-
+_forks = 0  # that lie between the import and this process
 _program_ends = False
+
+
+def _after_fork() -> None:
+    global _forks
+    _forks += 1
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_after_fork)
 
 
 def _stop_daemon() -> None:

@@ -7,13 +7,19 @@ that stands still while a callback runs.
 from __future__ import annotations
 
 import asyncio
+import importlib.machinery
+import importlib.util
 import random
 from collections.abc import Callable
 from contextvars import copy_context
 from functools import partial
-from time import monotonic as now
 
 __all__ = ["Bell", "Pauses", "Timer", "Timers", "now", "wait_until", "wake"]
+
+# From a private copy of the module, because a lease must not be judged by a clock that a library such as freezegun has replaced.
+now: Callable[[], float] = importlib.util.module_from_spec(
+    importlib.machinery.ModuleSpec("time", importlib.machinery.BuiltinImporter())
+).monotonic
 
 FIRST_PAUSE = 0.05
 LONGEST_PAUSE = 0.2

@@ -167,8 +167,7 @@ class Endings(SyncTest):
         """A child has connections of its own, and its parent's locks stay its parent's."""
         lock = self.client.lock(self.key)
         lock.acquire()
-        with self.client._starting:  # as a thread may that uses the client for the first time
-            child = os.fork()
+        child = os.fork()
         if child == 0:
             code = 1
             try:

@@ -1,0 +1,79 @@
+# mypy: ignore-errors
+"""A program that gevent or eventlet patches only after it has imported the client, as under `gunicorn --preload`."""
+
+import itertools
+import socket
+import subprocess
+import sys
+import tempfile
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from nodes import PATIENCE, Node
+from test_programs import ProgramTest
+
+PATCHES = "from gevent import monkey; monkey.patch_all()", "import eventlet; eventlet.monkey_patch()"
+
+APPLICATION = """
+import holdfast, os
+client = holdfast.Client(os.environ["ADDRESS"])
+def app(environ, start_response):
+    with client.lock("web", wait=20) as lock:
+        start_response("200 OK", [])
+        return [str(lock.token).encode()]
+"""
+
+
+class Preloaded(ProgramTest):
+    def setUp(self):
+        super().setUp()
+        self.folder = self.enterContext(tempfile.TemporaryDirectory())
+
+    def test_gunicorn(self):
+        Path(self.folder, "site_app.py").write_text(APPLICATION)
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        options = f"--preload -k gevent --bind fd://{listener.fileno()} --log-level error site_app:app".split()
+        env = {"ADDRESS": self.node.address, "PYTHONPATH": str(Path(__file__).resolve().parents[1]), "HOME": self.folder}
+        command = [sys.executable, "-B", "-W", "ignore", "-m", "gunicorn", *options]
+        server = subprocess.Popen(command, env=env, cwd=self.folder, pass_fds=[listener.fileno()])
+        self.enterContext(server)
+        self.addCleanup(server.terminate)
+
+        def get(_):
+            with urllib.request.urlopen(f"http://127.0.0.1:{listener.getsockname()[1]}/", timeout=PATIENCE) as response:
+                return response.read()
+
+        with ThreadPoolExecutor(8) as pool:  # they are all queued before the worker has started
+            self.assertEqual(len(set(pool.map(get, range(8)))), 8)
+
+    def test_tls_and_a_host_name(self):
+        cert, key = f"{self.folder}/cert.pem", f"{self.folder}/key.pem"
+        options = "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=test -addext subjectAltName=DNS:localhost"
+        subprocess.run([*options.split(), "-out", cert, "-keyout", key], check=True, capture_output=True)
+        node = Node(HOLDFAST_TLS_CERT=cert, HOLDFAST_TLS_KEY=key)
+        self.addCleanup(node.kill)
+        for patch, before_fork in itertools.product(PATCHES, ("pass", "early.ready()")):
+            with self.subTest(patch, before_fork=before_fork):
+                self.check(f"""
+                    import contextlib, holdfast, io, os, signal, ssl, threading, warnings
+                    warnings.showwarning = lambda *_: None  # of the fork
+                    address = "{node.address.replace("127.0.0.1", "localhost")}"
+                    context = ssl.create_default_context(cafile="{cert}")
+                    early, tokens = holdfast.Client(address, tls=context), set()
+                    {before_fork}
+                    if os.fork():
+                        sys.exit(os.waitstatus_to_exitcode(os.wait()[1]))
+                    signal.alarm(40)
+                    with contextlib.redirect_stderr(io.StringIO()):  # it warns that it comes late
+                        {patch}
+                    os.environ.update(HOLDFAST_ADDRS=address, HOLDFAST_TLS_CA="{cert}")
+                    def work(client):
+                        with client.lock(key, wait=20) as lock:
+                            tokens.add(lock.token)
+                    clients = early, holdfast.Client(address, tls=context), holdfast.Client.from_env()
+                    threads = [threading.Thread(target=work, args=[client]) for client in clients * 2]
+                    for step in threading.Thread.start, threading.Thread.join:
+                        for thread in threads:
+                            step(thread)
+                    print(len(tokens))""", "6")

@@ -1,0 +1,77 @@
+"""Programs that work, and that type checkers must therefore accept. It is not run."""
+
+import asyncio
+import contextlib
+import os
+import ssl
+from collections.abc import Awaitable, Coroutine
+from datetime import timedelta
+from typing import Any, assert_type
+
+import holdfast
+
+
+class Mine(holdfast.Client):
+    pass
+
+
+class MyAsync(holdfast.AsyncClient):
+    pass
+
+
+def options(context: ssl.SSLContext, wait: float | None) -> None:
+    holdfast.Client(("a", "b"), owner=os.environ.get("OWNER"), tls=context, reconnect=timedelta(seconds=1), observer=print)
+    holdfast.Client.from_env(addresses="a").lock("k", lease=1, wait=wait, on_lost=lambda lock: lock.key)
+    assert_type(holdfast.__version__.upper(), str)
+
+
+def threads(client: holdfast.Client) -> int:
+    with Mine.from_env() as mine:
+        assert_type(mine, Mine)
+
+    @client.lock("k")
+    def job(number: int, *, name: str = "") -> str:
+        return name * number
+
+    class Service:
+        @client.lock("k")
+        def method(self, number: int) -> int:
+            return number
+
+    assert_type(job(1, name="a"), str)
+    assert_type(Service().method(1), int)
+    assert_type(client.lead("k", lambda lock: lock.token), int)
+    with contextlib.ExitStack() as stack:
+        assert_type(stack.enter_context(client.lock_all({"a", "b"})).tokens, dict[str, int])
+        for holders in stack.enter_context(contextlib.closing(client.follow("k"))):
+            assert_type((holders.total, holders[0].token), tuple[int, int | None])
+    manager: contextlib.AbstractContextManager[holdfast.Lock] = client.lock("k")
+    with manager, client.lock("k") as lock:
+        return lock.token  # a block swallows no exception
+
+
+async def tasks(client: holdfast.AsyncClient, plain: Awaitable[int]) -> int:
+    async with MyAsync.from_env() as mine:
+        assert_type(mine, MyAsync)
+
+    async def told(lock: holdfast.AsyncLock) -> None:
+        await lock.release()
+
+    @client.lock("k", on_lost=told, on_contended=lambda lock: lock.waiters)
+    async def job(number: int) -> int:
+        return number
+
+    call: Coroutine[Any, Any, int] = job(1)
+    assert_type(await asyncio.create_task(call), int)
+    assert_type(await asyncio.create_task(client.lock("k").acquire(wait=0)), bool)
+    assert_type(await client.lead("k", lambda _: plain), int)
+    async with contextlib.AsyncExitStack() as stack:
+        assert_type(await stack.enter_async_context(client.lock("k")), holdfast.AsyncLock)
+        async for holders in await stack.enter_async_context(contextlib.aclosing(client.follow("k"))):
+            assert_type(holders, holdfast.Holders)
+    try:
+        async with client.lock("k") as lock:
+            return lock.token
+    except holdfast.LockLostError as error:
+        assert_type(error.reason, str)
+        raise
