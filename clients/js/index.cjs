@@ -91,27 +91,58 @@ var now = () => runtime.now();
 var LONGEST_PAUSE_MS = 200;
 var LATE_MS = 50;
 function after(ms, ring) {
-  if (ms === Infinity) return () => {
-  };
   const due = now() + ms;
+  return countDown(() => due - now(), ring);
+}
+function afterRunning(ms, ring, until = Infinity) {
+  const due = runningTime() + ms;
+  return countDown(() => Math.min(due - runningTime(), until - now()), ring);
+}
+function countDown(leftMs, ring) {
+  let due = 0;
   let stopTimer = () => {
   };
   let cancelled = false;
   const wake = () => {
-    const late = now() - due;
-    if (late < 0) arm();
-    else if (late < LATE_MS) ring();
+    if (leftMs() > 0) arm();
+    else if (now() - due < LATE_MS) ring();
     else afterPoll(() => cancelled || ring());
   };
   const arm = () => {
-    const left = Math.ceil(due - now());
-    stopTimer = runtime.startTimer(wake, Math.min(Math.max(left, 0), LONGEST_TIMEOUT));
+    const left = leftMs();
+    if (left === Infinity) return;
+    due = now() + left;
+    stopTimer = runtime.startTimer(wake, Math.min(Math.max(Math.ceil(left), 0), LONGEST_TIMEOUT));
   };
   arm();
   return () => {
     cancelled = true;
     stopTimer();
   };
+}
+var TICK_MS = 100;
+var watchers = 0;
+var lastTick = 0;
+var pastStallsMs = 0;
+var stopTicking = () => {
+};
+var stallsUntil = (time) => pastStallsMs + Math.max(time - lastTick - TICK_MS - LATE_MS, 0);
+var stalledMs = () => stallsUntil(now());
+function runningTime() {
+  const time = now();
+  return time - stallsUntil(time);
+}
+function watchStalls() {
+  if (watchers++ === 0) tick();
+  return () => {
+    if (--watchers === 0) stopTicking();
+  };
+}
+function tick() {
+  const time = now();
+  pastStallsMs = stallsUntil(time);
+  lastTick = time;
+  stopTicking = runtime.startTimer(tick, TICK_MS);
 }
 var Pauses = class {
   #ms;
@@ -1033,11 +1064,11 @@ var Connection = class {
   // when anything came last
   #pinged = 0;
   // the sending of the latest ping
-  #resumed = 0;
-  // when a blocked event loop last restarted the ping timeout
+  #pingedRunning = 0;
+  // the same in running time
   #silenceMs;
   // after which a ping is due
-  #alarm = new Alarm((due) => this.#tend(due));
+  #alarm = new Alarm(() => this.#tend());
   /**
    * @param {object} made
    * @param {import("node:net").Socket} made.socket
@@ -1228,13 +1259,9 @@ var Connection = class {
   get hasWaitingCall() {
     return [...this.#calls.values()].some(({ silenceMs }) => silenceMs < Infinity);
   }
-  /** @param {number} due when the alarm was to ring */
-  #tend(due) {
+  #tend() {
     if (this.ended) return;
-    if (this.silent && now() - due > PATIENT_SILENCE_MS && this.#resumed <= this.#heard) {
-      this.#pinged = this.#resumed = now();
-    }
-    if (this.silent) this.#bearSilence(now() - this.#pinged);
+    if (this.silent) this.#bearSilence(runningTime() - this.#pingedRunning);
     else if (now() >= this.#pingDue()) this.#ping();
     else this.#alarm.set(this.#pingDue());
   }
@@ -1262,6 +1289,7 @@ var Connection = class {
       if (!this.ended) this.#alarm.set(this.#pingDue());
     };
     this.#pinged = this.send({ op: "P" }, answered).sent;
+    this.#pingedRunning = runningTime();
     this.#alarm.set(this.#pinged + Math.min(this.#settings.pingTimeoutMs, PATIENT_SILENCE_MS));
   }
   /**
@@ -1328,16 +1356,16 @@ function dial(address, settings, { onSocket, onResolved, isIdle, refusal }) {
       socket.destroy();
       reject(error);
     };
-    const stopWaiting = after(CONNECT_TIMEOUT_MS, () => {
+    const stopWaiting = afterRunning(CONNECT_TIMEOUT_MS, () => {
       fail(new Error(`${sent === 0 ? "no connection" : "no welcome"} within ${CONNECT_TIMEOUT_MS} ms`));
     });
     onSocket(fail);
     const giveUpIfIdle = () => {
       if (!socket.connecting) return;
       if (isIdle()) fail(new Error(`no connection within ${IDLE_DIAL_MS} ms`));
-      else after(IDLE_DIAL_MS / 10, giveUpIfIdle);
+      else afterRunning(IDLE_DIAL_MS / 10, giveUpIfIdle);
     };
-    after(IDLE_DIAL_MS, giveUpIfIdle);
+    afterRunning(IDLE_DIAL_MS, giveUpIfIdle);
     socket.unref();
     socket.once("connect", () => socket.unref());
     socket.once("lookup", (error) => error || onResolved?.());
@@ -1492,6 +1520,8 @@ function seekSuccessor(roster, silent) {
 
 // clients/js/src/member.js
 var MIN_REDIAL_MS = 250;
+var DIAL_STALL_MS = 500;
+var MAX_STALLED_DIALS = 5;
 var Member = class {
   /** @type {import("./connection.js").Connection | null} */
   connection = null;
@@ -1586,7 +1616,18 @@ var Member = class {
       return false;
     }
   }
-  #dial() {
+  /** Repeats a dial that a stall of this process may have ended. */
+  async #dial() {
+    for (let dials = 1; ; dials++) {
+      const before = stalledMs();
+      try {
+        return await this.#dialOnce();
+      } catch (error) {
+        if (stalledMs() - before < DIAL_STALL_MS || dials === MAX_STALLED_DIALS || this.#roster.closed) throw error;
+      }
+    }
+  }
+  #dialOnce() {
     const hooks = { onSocket: (abort) => this.#abort = abort, isIdle: this.#roster.isIdle, refusal: (found) => this.#refusal(found) };
     const last = this.address.ip ? void 0 : this.#roster.remembered.get(this.address);
     return last ? redial(this.address, last, this.#settings, hooks) : dial(this.address, this.#settings, hooks);
@@ -1743,7 +1784,7 @@ var Scouts = class {
     const tried = () => {
       if (this.#initialLookups.delete(address)) this.#roster.tellChange();
     };
-    const cancel = after(CONNECT_TIMEOUT_MS, tried);
+    const cancel = afterRunning(CONNECT_TIMEOUT_MS, tried);
     const lookup = (
       /** @type {typeof dns.lookup} */
       this.#settings.tls?.lookup ?? import_node_dns.default.lookup
@@ -1975,6 +2016,8 @@ var Roster = class {
   /** @type {Set<Promise<void>>} */
   #running = /* @__PURE__ */ new Set();
   #lostActiveAt = -Infinity;
+  #failoverEnds = -Infinity;
+  // in running time
   /** @type {Connection[]} */
   #usable = [];
   #turn = 0;
@@ -2088,13 +2131,9 @@ var Roster = class {
   get untried() {
     return this.scouts.untried || this.#configured().some(({ connection, error }) => !connection && !error);
   }
-  /**
-   * How much longer a failover may be under way, for one whose patience began anew at `anew`.
-   *
-   * @param {number} anew
-   */
-  failoverMs(anew) {
-    return Math.max(Math.max(this.#lostActiveAt, anew) + FAILOVER_MS - now(), 0);
+  /** How much longer a failover may be under way. */
+  failoverMs() {
+    return Math.max(this.#failoverEnds - runningTime(), 0);
   }
   /** The refusal, if every configured address refuses this client, or is no native port. */
   get refusal() {
@@ -2273,6 +2312,7 @@ var Roster = class {
     this.search.lost = this.#hops === 0;
     this.active = "";
     this.#lostActiveAt = now();
+    this.#failoverEnds = runningTime() + FAILOVER_MS;
   }
   connections() {
     return this.#members.flatMap(({ connection }) => connection ?? []);
@@ -2367,9 +2407,9 @@ var Roster = class {
   }
   /** Another connection may be usable, or fewer can become so. */
   tellChange() {
-    const watchers = [...this.#watchers];
+    const watchers2 = [...this.#watchers];
     this.#watchers.clear();
-    for (const watcher of watchers) watcher();
+    for (const watcher of watchers2) watcher();
   }
 };
 function messageOf(error) {
@@ -2381,8 +2421,6 @@ var LATE = /* @__PURE__ */ Symbol("late");
 var STOPPED = /* @__PURE__ */ Symbol("stopped");
 var TRY_MS = 1e3;
 var RETRY_MS = 200;
-var STOOD_STILL_MS = 250;
-var MAX_EXCUSES = 5;
 var NO_ACTIVE_MS = 1e4;
 var STEADY_DROPPED_MS = 250;
 var STEADY_MOVED_MS = 1e3;
@@ -2405,6 +2443,8 @@ var decision = ({ reply }) => reply && reply.status !== "M" && reply.status !== 
 var Trip = class {
   /** Ends it too. */
   until;
+  /** Like `until`, but in running time. */
+  deadline;
   /** Failures do not end it. */
   patient;
   /** A request was sent whose outcome nobody knows. */
@@ -2421,13 +2461,9 @@ var Trip = class {
   #wake = () => {
   };
   #searchMs;
-  #excuses;
-  // how often the end is put off because this process stood still
   #pauses = new Pauses();
   #since = Infinity;
-  // since when no node has served
-  #anew = -Infinity;
-  // when its patience began anew because this process stood still, as it may once
+  // since when no node has served, in running time
   #drops = 0;
   // connections that were lost with the request
   #late = 0;
@@ -2439,19 +2475,19 @@ var Trip = class {
    * @param {object} how
    * @param {AbortSignal} [how.signal]
    * @param {number} [how.until]
+   * @param {number} [how.deadline]
    * @param {number} [how.waitMs] what an acquire may wait in line
    * @param {boolean} [how.patient]
    * @param {boolean} [how.background] it does not keep the process alive, and goes on while the client closes
-   * @param {boolean} [how.excused] `until` is put off if this process stood still
    * @param {boolean} [how.acquiring] a limit ends it, and an unavailable node is asked again with backoff
    */
   constructor(core, {
     signal,
     until = Infinity,
+    deadline = Infinity,
     waitMs = Infinity,
     patient = false,
     background = false,
-    excused = false,
     acquiring = false
   } = {}) {
     this.#acquiring = acquiring;
@@ -2459,9 +2495,9 @@ var Trip = class {
     this.#signal = signal;
     this.#background = background;
     this.#searchMs = Math.min(Math.max(waitMs, FAILOVER_MS), NO_ACTIVE_MS);
-    this.#excuses = excused ? MAX_EXCUSES : 0;
     this.#failuresBefore = core.roster.failures;
     this.until = until;
+    this.deadline = deadline;
     this.patient = patient;
     core.began(this, background);
     signal?.addEventListener("abort", this.stop);
@@ -2487,7 +2523,8 @@ var Trip = class {
     if (this.#closed) throw closedError();
   }
   /**
-   * Waits until `begin`'s callback is called, and resolves with what that is given; with LATE after `ms`, or with STOPPED.
+   * Waits until `begin`'s callback is called, and resolves with what that is given; with LATE after `ms` of running time
+   * or at `until`, or with STOPPED.
    *
    * @template T
    * @param {number} ms
@@ -2505,20 +2542,13 @@ var Trip = class {
         callOff?.();
         resolve(value);
       };
-      const cancel = after(ms, () => done(LATE));
+      const cancel = afterRunning(ms, () => done(LATE), this.until);
       this.#wake = () => done(STOPPED);
       callOff = begin(done);
     });
   }
-  /**
-   * Puts the end off for another try if this process, rather than a node, is late.
-   *
-   * @param {number} due when it wanted to go on
-   */
-  #excuse(due) {
-    if (this.#excuses === 0 || now() - due < STOOD_STILL_MS) return;
-    this.#excuses--;
-    this.until = Math.max(this.until, now() + TRY_MS);
+  get #leftMs() {
+    return Math.min(this.until - now(), this.deadline - runningTime());
   }
   /**
    * Sleeps, or waits for the roster to change, as long as the trip lasts.
@@ -2527,14 +2557,11 @@ var Trip = class {
    * @param {{ orChange?: boolean }} how
    */
   async #sleep(ms, { orChange = false } = {}) {
-    const left = this.until - now();
-    const outcome = await this.wait(Math.max(Math.min(ms, left), 0), (done) => {
+    const outcome = await this.wait(Math.max(Math.min(ms, this.#leftMs), 0), (done) => {
       return orChange ? this.#core.roster.onChange(() => done(void 0)) : void 0;
     });
     this.check();
-    if (outcome !== LATE || left > ms) return;
-    this.#excuse(this.until);
-    if (now() >= this.until) throw this.noActive();
+    if (outcome === LATE && this.#leftMs <= 0) throw this.noActive();
   }
   noActive() {
     const { roster } = this.#core;
@@ -2554,14 +2581,10 @@ var Trip = class {
       const connection = roster.pick();
       if (connection) return connection;
       if (this.#core.closing) throw closedError();
-      this.#since = Math.min(this.#since, now());
+      this.#since = Math.min(this.#since, runningTime());
       this.#judge(roster.answering);
-      const left = (roster.answering ? Math.max(this.#since + this.#searchMs - now(), 0) : roster.failoverMs(this.#anew)) || Infinity;
-      const due = now() + left;
+      const left = (roster.answering ? Math.max(this.#since + this.#searchMs - runningTime(), 0) : roster.failoverMs()) || Infinity;
       await roster.search.during(() => this.#sleep(left, { orChange: true }));
-      if (this.#anew > 0 || now() - due < STOOD_STILL_MS) continue;
-      this.#since = Infinity;
-      this.#anew = now();
     }
   }
   /**
@@ -2574,12 +2597,12 @@ var Trip = class {
     const { roster } = this.#core;
     if (roster.refusal) throw this.noActive();
     if (this.patient) return;
-    const tried = answering ? now() - this.#since >= this.#searchMs : roster.failures - this.#failuresBefore >= roster.configured && roster.failoverMs(this.#anew) === 0 && !roster.untried;
+    const tried = answering ? runningTime() - this.#since >= this.#searchMs : roster.failures - this.#failuresBefore >= roster.configured && roster.failoverMs() === 0 && !roster.untried;
     if (tried) throw this.noActive();
   }
   /** Lets a moment pass before a node is asked again that serves nobody for now. */
   async pause() {
-    this.#since = Math.min(this.#since, now());
+    this.#since = Math.min(this.#since, runningTime());
     this.#judge(true);
     await this.#sleep(this.#pauses.next());
   }
@@ -2606,7 +2629,6 @@ var Trip = class {
     this.#pauses = new Pauses();
     this.#drops = 0;
     this.#since = Infinity;
-    this.#anew = -Infinity;
     this.#failuresBefore = this.#core.roster.failures;
   }
   /**
@@ -2632,7 +2654,7 @@ var Trip = class {
    */
   async #prepareRetry({ connection, reply, sent, late }) {
     if (late) {
-      if (now() >= this.until) throw this.noActive();
+      if (this.#leftMs <= 0) throw this.noActive();
       this.#late++;
       connection.doubt();
     } else if (!reply && (connection.tokenReplaced || connection.superseded)) {
@@ -2662,7 +2684,7 @@ var Trip = class {
    */
   async response(connection, call, waitMs = 0) {
     const { settle, sent } = call;
-    const ms = Math.min(waitMs + (this.tryMs || TRY_MS * 2 ** Math.min(this.#late, 8)), Math.max(this.until - sent, 0));
+    const ms = Math.min(waitMs + (this.tryMs || TRY_MS * 2 ** Math.min(this.#late, 8)), Math.max(this.#leftMs, 0));
     const answer = await this.wait(ms, (done) => {
       call.settle = (answer2) => {
         done(answer2);
@@ -2673,7 +2695,6 @@ var Trip = class {
     if (typeof answer === "symbol") {
       this.unsure = true;
       this.check();
-      this.#excuse(sent + ms);
       return new Retry({ connection, reply: null, sent }, true);
     }
     if (!answer.reply || answer.reply.inDoubt) this.unsure = true;
@@ -2937,11 +2958,11 @@ var Hold = class {
   /**
    * @param {number} leaseMs
    * @param {AbortSignal | undefined} signal
-   * @param {{ atLeast?: boolean, until?: number }} how atLeast: never shorten; until: when to stop retrying
+   * @param {{ atLeast?: boolean, deadline?: number }} how atLeast: never shorten; deadline: when to stop retrying, in running time
    */
-  async extend(leaseMs, signal, { atLeast = false, until = Infinity } = {}) {
+  async extend(leaseMs, signal, { atLeast = false, deadline = Infinity } = {}) {
     if (!this.held) throw this.ended;
-    const trip = new Trip(this.#core, { signal, until: Math.min(this.until, until), patient: true });
+    const trip = new Trip(this.#core, { signal, until: this.until, deadline, patient: true });
     let shorten;
     try {
       await trip.repeat((connection) => {
@@ -2949,7 +2970,7 @@ var Hold = class {
         if (atLeast && !connection.hasOptions) throw tooOldError(this.key, connection.name);
         shorten ??= !atLeast && now() + (leaseMs || connection.welcome.defaultLeaseMs || 0) < this.until;
         const call = this.#sendExtension(connection, leaseMs, shorten);
-        trip.until = Math.min(this.until, until);
+        trip.until = this.until;
         return trip.response(connection, call);
       });
     } catch (error) {
@@ -3101,7 +3122,7 @@ var Acquisition = class {
   #order;
   #trip;
   #until = Infinity;
-  // when the wait is over; it begins when a node is asked
+  // when the wait is over, in running time; it begins when a node is asked
   /** @type {Request} */
   #request;
   /**
@@ -3160,8 +3181,8 @@ var Acquisition = class {
    * @returns {Promise<Hold | Retry>}
    */
   async #try(connection) {
-    const began = now();
-    if (this.#until === Infinity && this.#order.waitMs > 0) this.#until = this.#trip.until = began + this.#order.waitMs;
+    const began = runningTime();
+    if (this.#until === Infinity && this.#order.waitMs > 0) this.#until = this.#trip.deadline = began + this.#order.waitMs;
     if (began >= this.#until) throw this.#notGranted();
     if (!connection.hasHolders && (this.#order.value || this.#order.resize)) {
       return refuseOldNode(this.#trip, connection, this.#order.key, "accept value or resize");
@@ -3268,7 +3289,7 @@ var Acquisition = class {
    * @param {HoldfastError} error
    */
   #explain(error) {
-    if (error.code !== "NO_ACTIVE" || !this.#asked || now() < this.#until) return error;
+    if (error.code !== "NO_ACTIVE" || !this.#asked || runningTime() < this.#until) return error;
     return Object.assign(this.#notGranted(), { cause: error });
   }
 };
@@ -3331,7 +3352,7 @@ function awaitRollback(rollback, signal) {
     let stopTimer = () => {
     };
     const startTimer2 = () => {
-      stopTimer = after(ABORTED_MS, resolve);
+      stopTimer = afterRunning(ABORTED_MS, resolve);
     };
     if (signal?.aborted) startTimer2();
     else signal?.addEventListener("abort", startTimer2);
@@ -3368,13 +3389,13 @@ async function release(core, grant) {
 async function extend(core, grant, { leaseMs, atLeast, signal }) {
   const { key, token } = grant;
   const began = now();
-  const until = began + core.settings.releaseRetryMs;
+  const deadline = runningTime() + core.settings.releaseRetryMs;
   const handles = handlesOf(core, grant);
   if (handles.length > 0) {
-    await Promise.all(handles.map((hold) => hold.extend(leaseMs, signal, { atLeast, until })));
+    await Promise.all(handles.map((hold) => hold.extend(leaseMs, signal, { atLeast, deadline })));
     return Math.floor(Math.min(...handles.map((hold) => hold.until)) - began);
   }
-  const trip = new Trip(core, { signal, until, patient: true });
+  const trip = new Trip(core, { signal, deadline, patient: true });
   try {
     const reply = await trip.repeat((connection) => {
       if (atLeast && !connection.hasOptions) throw tooOldError(key, connection.name);
@@ -3430,6 +3451,7 @@ var Core = class {
   #busy = 0;
   #stopKeepAlive = () => {
   };
+  #unwatchStalls = watchStalls();
   /**
    * @param {import("./options.js").Settings} settings
    * @param {(name: string, detail: object) => void} tell reports an event to the user; it never throws
@@ -3498,9 +3520,9 @@ var Core = class {
    * @param {import("./latest.js").Done[]} latest
    */
   async #repeat(latest) {
-    const until = now() + REPEAT_MS;
+    const until = runningTime() + REPEAT_MS;
     let pauseMs = HELD_PAUSE_MS;
-    while (latest.length > 0 && now() < until && !this.closing) {
+    while (latest.length > 0 && runningTime() < until && !this.closing) {
       const held = new Set(this.#allHolds().map(({ key }) => key));
       const free = latest.filter(({ key }) => !held.has(key));
       latest = latest.filter(({ key }) => held.has(key));
@@ -3521,13 +3543,13 @@ var Core = class {
    * Releases what `request` released, or withdraws what it acquired.
    *
    * @param {import("./wire.js").Request} request
-   * @param {number} until
+   * @param {number} until in running time
    * @param {() => void} guard see Trip
    */
   async #undo(request, until, guard) {
     const { key, token, repeated } = request;
     if (repeated) return;
-    const trip = new Trip(this, { until, patient: true, background: true, excused: !!token });
+    const trip = new Trip(this, { deadline: until, patient: true, background: true });
     trip.guard = guard;
     try {
       const found = token ?? (await this.#reclaim(trip, request, () => {
@@ -3548,7 +3570,7 @@ var Core = class {
    * @returns {Promise<{ held: boolean }>} held: the lock was held until now, as far as anybody can tell
    */
   async release({ key, named }, token, { unsure = false, background = false } = {}) {
-    const trip = new Trip(this, { until: now() + this.settings.releaseRetryMs, patient: true, background, excused: true });
+    const trip = new Trip(this, { deadline: runningTime() + this.settings.releaseRetryMs, patient: true, background });
     trip.unsure = unsure;
     try {
       const reply = await trip.ask({ op: "R", key, token, named });
@@ -3613,7 +3635,7 @@ var Core = class {
    * @param {import("./wire.js").Request} request
    */
   async #withdraw(connection, call, request) {
-    const trip = new Trip(this, { until: now() + this.settings.releaseRetryMs, patient: true, background: true, excused: true });
+    const trip = new Trip(this, { deadline: runningTime() + this.settings.releaseRetryMs, patient: true, background: true });
     try {
       if (call) {
         call.settle = (answer) => this.refuse(request, answer);
@@ -3685,11 +3707,12 @@ var Core = class {
     for (const trip of [...this.#trips]) trip.stop();
     this.leave();
     this.#stopKeepAlive();
+    this.#unwatchStalls();
   }
   /** Waits until nothing is left behind, for as long as CLOSE_MS. */
   #settled() {
     return new Promise((resolve) => {
-      const cancel = after(CLOSE_MS, () => resolve(void 0));
+      const cancel = afterRunning(CLOSE_MS, () => resolve(void 0));
       afterPoll(async () => {
         while (this.#leftovers.size > 0) await Promise.all(this.#leftovers.keys());
         cancel();
@@ -3701,7 +3724,7 @@ var Core = class {
 function linger(call, ms) {
   return new Promise((resolve) => {
     const { settle } = call;
-    const stopTimer = after(ms, () => resolve(null));
+    const stopTimer = afterRunning(ms, () => resolve(null));
     call.settle = (answer) => {
       stopTimer();
       settle(answer);
@@ -3824,7 +3847,7 @@ function readText(variable, file) {
 var POLL_MS = 25e3;
 var TRY_EVERY_MS = 1e3;
 async function holders(core, key, signal) {
-  const trip = new Trip(core, { signal, until: now() + NO_ACTIVE_MS, excused: true });
+  const trip = new Trip(core, { signal, deadline: runningTime() + NO_ACTIVE_MS });
   try {
     return present(await ask(trip, { op: "Q", key }));
   } finally {

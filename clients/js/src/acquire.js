@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { now } from "./clock.js";
+import { runningTime } from "./clock.js";
 import { closedError, HoldfastError, lostError, serverError } from "./errors.js";
 import { Hold } from "./hold.js";
 import { refuseOldNode } from "./oldnode.js";
@@ -39,7 +39,7 @@ class Acquisition {
   #core;
   #order;
   #trip;
-  #until = Infinity; // when the wait is over; it begins when a node is asked
+  #until = Infinity; // when the wait is over, in running time; it begins when a node is asked
   /** @type {Request} */
   #request;
   /**
@@ -92,9 +92,9 @@ class Acquisition {
    * @returns {Promise<Hold | Retry>}
    */
   async #try(connection) {
-    const began = now();
+    const began = runningTime();
     // It is for the queue: however short it is, a client that has just been made may connect.
-    if (this.#until === Infinity && this.#order.waitMs > 0) this.#until = this.#trip.until = began + this.#order.waitMs;
+    if (this.#until === Infinity && this.#order.waitMs > 0) this.#until = this.#trip.deadline = began + this.#order.waitMs;
     if (began >= this.#until) throw this.#notGranted();
     if (!connection.hasHolders && (this.#order.value || this.#order.resize)) {
       return refuseOldNode(this.#trip, connection, this.#order.key, "accept value or resize");
@@ -213,7 +213,7 @@ class Acquisition {
    * @param {HoldfastError} error
    */
   #explain(error) {
-    if (error.code !== "NO_ACTIVE" || !this.#asked || now() < this.#until) return error;
+    if (error.code !== "NO_ACTIVE" || !this.#asked || runningTime() < this.#until) return error;
     return Object.assign(this.#notGranted(), { cause: error });
   }
 }

@@ -1,7 +1,7 @@
 // Locks on several keys, acquired and released as one.
 
 import { acquire } from "./acquire.js";
-import { after, now } from "./clock.js";
+import { afterRunning, now } from "./clock.js";
 import { HoldfastError } from "./errors.js";
 import { Lock } from "./lock.js";
 import { invalid, readAcquireOptions } from "./options.js";
@@ -93,7 +93,7 @@ function awaitRollback(rollback, signal) {
   return new Promise((resolve) => {
     let stopTimer = () => {};
     const startTimer = () => {
-      stopTimer = after(ABORTED_MS, resolve);
+      stopTimer = afterRunning(ABORTED_MS, resolve);
     };
     if (signal?.aborted) startTimer();
     else signal?.addEventListener("abort", startTimer);

@@ -1,7 +1,7 @@
 // Release and extension of a grant by key and token, whichever process acquired it. A grant that this client holds is
 // changed through its handles, so that their `held`, `remainingMs` and `signal` stay correct.
 
-import { now } from "./clock.js";
+import { now, runningTime } from "./clock.js";
 import { lostError, tooOldError } from "./errors.js";
 import { Trip } from "./trip.js";
 import { AT_LEAST } from "./wire.js";
@@ -38,13 +38,13 @@ export async function release(core, grant) {
 export async function extend(core, grant, { leaseMs, atLeast, signal }) {
   const { key, token } = grant;
   const began = now();
-  const until = began + core.settings.releaseRetryMs;
+  const deadline = runningTime() + core.settings.releaseRetryMs;
   const handles = handlesOf(core, grant);
   if (handles.length > 0) {
-    await Promise.all(handles.map((hold) => hold.extend(leaseMs, signal, { atLeast, until })));
+    await Promise.all(handles.map((hold) => hold.extend(leaseMs, signal, { atLeast, deadline })));
     return Math.floor(Math.min(...handles.map((hold) => hold.until)) - began);
   }
-  const trip = new Trip(core, { signal, until, patient: true });
+  const trip = new Trip(core, { signal, deadline, patient: true });
   try {
     const reply = await trip.repeat((connection) => {
       if (atLeast && !connection.hasOptions) throw tooOldError(key, connection.name);

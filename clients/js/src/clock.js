@@ -22,25 +22,88 @@ const LATE_MS = 50;
  * @returns {() => void}
  */
 export function after(ms, ring) {
-  if (ms === Infinity) return () => {};
   const due = now() + ms;
+  return countDown(() => due - now(), ring);
+}
+
+/**
+ * Like `after`, but counts only running time. This is the timer for whatever a node is given time for.
+ *
+ * @param {number} ms
+ * @param {() => void} ring
+ * @param {number} [until] on the clock of now(): it rings then at the latest
+ */
+export function afterRunning(ms, ring, until = Infinity) {
+  const due = runningTime() + ms;
+  return countDown(() => Math.min(due - runningTime(), until - now()), ring);
+}
+
+/**
+ * @param {() => number} leftMs falls no faster than real time
+ * @param {() => void} ring
+ * @returns {() => void} what cancels it
+ */
+function countDown(leftMs, ring) {
+  let due = 0;
   let stopTimer = () => {};
   let cancelled = false;
   const wake = () => {
-    const late = now() - due;
-    if (late < 0) arm();
-    else if (late < LATE_MS) ring();
+    if (leftMs() > 0) arm();
+    else if (now() - due < LATE_MS) ring();
     else afterPoll(() => cancelled || ring());
   };
   const arm = () => {
-    const left = Math.ceil(due - now());
-    stopTimer = runtime.startTimer(wake, Math.min(Math.max(left, 0), LONGEST_TIMEOUT));
+    const left = leftMs();
+    if (left === Infinity) return;
+    due = now() + left;
+    stopTimer = runtime.startTimer(wake, Math.min(Math.max(Math.ceil(left), 0), LONGEST_TIMEOUT));
   };
   arm();
   return () => {
     cancelled = true;
     stopTimer();
   };
+}
+
+// A stall is time in which the process is stopped or its event loop is blocked. Only a periodic timer can measure it: a
+// timeout that fires on time may still have been blocked for nearly all of its length.
+
+const TICK_MS = 100;
+
+let watchers = 0;
+let lastTick = 0;
+let pastStallsMs = 0;
+let stopTicking = () => {};
+
+/** @param {number} time */
+const stallsUntil = (time) => pastStallsMs + Math.max(time - lastTick - TICK_MS - LATE_MS, 0);
+
+/** The length of all stalls so far. The first 150 ms of each may be missing. */
+export const stalledMs = () => stallsUntil(now());
+
+/** A clock that stops during stalls. Timeouts for nodes use it; leases never do. It runs only during `watchStalls`. */
+export function runningTime() {
+  const time = now();
+  return time - stallsUntil(time);
+}
+
+/**
+ * Measures stalls, with one timer for all clients.
+ *
+ * @returns {() => void} to be called once, when they are no longer needed
+ */
+export function watchStalls() {
+  if (watchers++ === 0) tick();
+  return () => {
+    if (--watchers === 0) stopTicking();
+  };
+}
+
+function tick() {
+  const time = now();
+  pastStallsMs = stallsUntil(time);
+  lastTick = time;
+  stopTicking = runtime.startTimer(tick, TICK_MS);
 }
 
 /** How long to wait before each next try: longer each time, and no two clients' are the same. */

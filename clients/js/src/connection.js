@@ -1,5 +1,5 @@
 import { Binding, windowOf } from "./binding.js";
-import { Alarm, now } from "./clock.js";
+import { Alarm, now, runningTime } from "./clock.js";
 import { Latest } from "./latest.js";
 import { defer } from "./runtime.js";
 import { BOUND, ECHO, encodeRequest, FEATURE_HOLDERS, FEATURE_LOSSLESS, FEATURE_OPTIONS, joinHolders, RETRY, TRY } from "./wire.js";
@@ -103,9 +103,9 @@ export class Connection {
 
   #heard; // when anything came last
   #pinged = 0; // the sending of the latest ping
-  #resumed = 0; // when a blocked event loop last restarted the ping timeout
+  #pingedRunning = 0; // the same in running time
   #silenceMs; // after which a ping is due
-  #alarm = new Alarm((due) => this.#tend(due));
+  #alarm = new Alarm(() => this.#tend());
 
   /**
    * @param {object} made
@@ -314,14 +314,9 @@ export class Connection {
     return [...this.#calls.values()].some(({ silenceMs }) => silenceMs < Infinity);
   }
 
-  /** @param {number} due when the alarm was to ring */
-  #tend(due) {
+  #tend() {
     if (this.ended) return;
-    if (this.silent && now() - due > PATIENT_SILENCE_MS && this.#resumed <= this.#heard) {
-      // The event loop was blocked, so the node may have had no chance to respond. The timeout restarts once.
-      this.#pinged = this.#resumed = now();
-    }
-    if (this.silent) this.#bearSilence(now() - this.#pinged);
+    if (this.silent) this.#bearSilence(runningTime() - this.#pingedRunning);
     else if (now() >= this.#pingDue()) this.#ping();
     else this.#alarm.set(this.#pingDue());
   }
@@ -352,6 +347,7 @@ export class Connection {
       if (!this.ended) this.#alarm.set(this.#pingDue());
     };
     this.#pinged = this.send({ op: "P" }, answered).sent;
+    this.#pingedRunning = runningTime();
     this.#alarm.set(this.#pinged + Math.min(this.#settings.pingTimeoutMs, PATIENT_SILENCE_MS));
   }
 

@@ -1,4 +1,4 @@
-import { after, now } from "./clock.js";
+import { after, afterRunning, runningTime, watchStalls } from "./clock.js";
 import { closedError } from "./errors.js";
 import { Roster } from "./roster.js";
 import { afterPoll, keepAlive } from "./runtime.js";
@@ -68,6 +68,8 @@ export class Core {
   // All sockets and timers of the client let the process end. While a call is under way this one does not.
   #busy = 0;
   #stopKeepAlive = () => {};
+
+  #unwatchStalls = watchStalls();
 
   /**
    * @param {import("./options.js").Settings} settings
@@ -145,9 +147,9 @@ export class Core {
    * @param {import("./latest.js").Done[]} latest
    */
   async #repeat(latest) {
-    const until = now() + REPEAT_MS;
+    const until = runningTime() + REPEAT_MS;
     let pauseMs = HELD_PAUSE_MS;
-    while (latest.length > 0 && now() < until && !this.closing) {
+    while (latest.length > 0 && runningTime() < until && !this.closing) {
       const held = new Set(this.#allHolds().map(({ key }) => key));
       const free = latest.filter(({ key }) => !held.has(key));
       latest = latest.filter(({ key }) => held.has(key));
@@ -169,13 +171,13 @@ export class Core {
    * Releases what `request` released, or withdraws what it acquired.
    *
    * @param {import("./wire.js").Request} request
-   * @param {number} until
+   * @param {number} until in running time
    * @param {() => void} guard see Trip
    */
   async #undo(request, until, guard) {
     const { key, token, repeated } = request;
     if (repeated) return; // its ticket may hold the key now
-    const trip = new Trip(this, { until, patient: true, background: true, excused: !!token });
+    const trip = new Trip(this, { deadline: until, patient: true, background: true });
     trip.guard = guard;
     try {
       const found = token ?? (await this.#reclaim(trip, request, () => {})).token; // released here, so that the guard applies
@@ -196,7 +198,7 @@ export class Core {
    * @returns {Promise<{ held: boolean }>} held: the lock was held until now, as far as anybody can tell
    */
   async release({ key, named }, token, { unsure = false, background = false } = {}) {
-    const trip = new Trip(this, { until: now() + this.settings.releaseRetryMs, patient: true, background, excused: true });
+    const trip = new Trip(this, { deadline: runningTime() + this.settings.releaseRetryMs, patient: true, background });
     trip.unsure = unsure;
     try {
       const reply = await trip.ask({ op: "R", key, token, named });
@@ -266,7 +268,7 @@ export class Core {
    * @param {import("./wire.js").Request} request
    */
   async #withdraw(connection, call, request) {
-    const trip = new Trip(this, { until: now() + this.settings.releaseRetryMs, patient: true, background: true, excused: true });
+    const trip = new Trip(this, { deadline: runningTime() + this.settings.releaseRetryMs, patient: true, background: true });
     try {
       if (call) {
         call.settle = (answer) => this.refuse(request, answer);
@@ -347,12 +349,13 @@ export class Core {
     for (const trip of [...this.#trips]) trip.stop();
     this.leave();
     this.#stopKeepAlive();
+    this.#unwatchStalls();
   }
 
   /** Waits until nothing is left behind, for as long as CLOSE_MS. */
   #settled() {
     return new Promise((resolve) => {
-      const cancel = after(CLOSE_MS, () => resolve(undefined));
+      const cancel = afterRunning(CLOSE_MS, () => resolve(undefined));
       // A turn later: those who were just stopped leave behind what they had under way.
       afterPoll(async () => {
         while (this.#leftovers.size > 0) await Promise.all(this.#leftovers.keys());
@@ -373,7 +376,7 @@ export class Core {
 function linger(call, ms) {
   return new Promise((resolve) => {
     const { settle } = call;
-    const stopTimer = after(ms, () => resolve(null));
+    const stopTimer = afterRunning(ms, () => resolve(null));
     call.settle = (answer) => {
       stopTimer();
       settle(answer);

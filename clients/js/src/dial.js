@@ -1,6 +1,6 @@
 import net from "node:net";
 import tls from "node:tls";
-import { after, now } from "./clock.js";
+import { afterRunning, now } from "./clock.js";
 import { Connection } from "./connection.js";
 import { serverError } from "./errors.js";
 import { identityOf } from "./identity.js";
@@ -45,16 +45,16 @@ export function dial(address, settings, { onSocket, onResolved, isIdle, refusal 
       socket.destroy();
       reject(error);
     };
-    const stopWaiting = after(CONNECT_TIMEOUT_MS, () => {
+    const stopWaiting = afterRunning(CONNECT_TIMEOUT_MS, () => {
       fail(new Error(`${sent === 0 ? "no connection" : "no welcome"} within ${CONNECT_TIMEOUT_MS} ms`));
     });
     onSocket(fail);
     const giveUpIfIdle = () => {
       if (!socket.connecting) return;
       if (isIdle()) fail(new Error(`no connection within ${IDLE_DIAL_MS} ms`));
-      else after(IDLE_DIAL_MS / 10, giveUpIfIdle);
+      else afterRunning(IDLE_DIAL_MS / 10, giveUpIfIdle);
     };
-    after(IDLE_DIAL_MS, giveUpIfIdle);
+    afterRunning(IDLE_DIAL_MS, giveUpIfIdle);
 
     socket.unref(); // what keeps the process alive is a call under way: see core.js
     socket.once("connect", () => socket.unref()); // for each further address of a name Node makes a new, referenced handle

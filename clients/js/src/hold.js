@@ -293,11 +293,11 @@ export class Hold {
   /**
    * @param {number} leaseMs
    * @param {AbortSignal | undefined} signal
-   * @param {{ atLeast?: boolean, until?: number }} how atLeast: never shorten; until: when to stop retrying
+   * @param {{ atLeast?: boolean, deadline?: number }} how atLeast: never shorten; deadline: when to stop retrying, in running time
    */
-  async extend(leaseMs, signal, { atLeast = false, until = Infinity } = {}) {
+  async extend(leaseMs, signal, { atLeast = false, deadline = Infinity } = {}) {
     if (!this.held) throw this.ended;
-    const trip = new Trip(this.#core, { signal, until: Math.min(this.until, until), patient: true });
+    const trip = new Trip(this.#core, { signal, until: this.until, deadline, patient: true });
     /** @type {boolean | undefined} */
     let shorten; // decided once, because the first try caps `until`
     try {
@@ -306,7 +306,7 @@ export class Hold {
         if (atLeast && !connection.hasOptions) throw tooOldError(this.key, connection.name);
         shorten ??= !atLeast && now() + (leaseMs || connection.welcome.defaultLeaseMs || 0) < this.until;
         const call = this.#sendExtension(connection, leaseMs, shorten);
-        trip.until = Math.min(this.until, until);
+        trip.until = this.until;
         return trip.response(connection, call);
       });
     } catch (error) {

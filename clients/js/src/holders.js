@@ -1,6 +1,6 @@
 // Asks the active node who holds a key, at once or when that changes.
 
-import { now } from "./clock.js";
+import { now, runningTime } from "./clock.js";
 import { closedError } from "./errors.js";
 import { refuseOldNode } from "./oldnode.js";
 import { NO_ACTIVE_MS, Trip } from "./trip.js";
@@ -23,7 +23,7 @@ const TRY_EVERY_MS = 1000;
  * @returns {Promise<Holders>}
  */
 export async function holders(core, key, signal) {
-  const trip = new Trip(core, { signal, until: now() + NO_ACTIVE_MS, excused: true });
+  const trip = new Trip(core, { signal, deadline: runningTime() + NO_ACTIVE_MS });
   try {
     return present(await ask(trip, { op: "Q", key }));
   } finally {

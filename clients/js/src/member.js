@@ -1,4 +1,4 @@
-import { after, now } from "./clock.js";
+import { after, now, stalledMs } from "./clock.js";
 import { dial } from "./dial.js";
 import { matches, redirectRefusal } from "./identity.js";
 import { redial } from "./redial.js";
@@ -9,6 +9,10 @@ import { seekSuccessor } from "./succession.js";
  * client may miss a node that has just restarted and was made the active at once.
  */
 export const MIN_REDIAL_MS = 250;
+
+/** A stall this long can exceed Node's time limit for one address of a name, or the node's for the hello. */
+const DIAL_STALL_MS = 500;
+const MAX_STALLED_DIALS = 5;
 
 /** Keeps one connection to one address: dials, waits for its end, pauses, and dials again. */
 export class Member {
@@ -104,7 +108,19 @@ export class Member {
     }
   }
 
-  #dial() {
+  /** Repeats a dial that a stall of this process may have ended. */
+  async #dial() {
+    for (let dials = 1; ; dials++) {
+      const before = stalledMs();
+      try {
+        return await this.#dialOnce();
+      } catch (error) {
+        if (stalledMs() - before < DIAL_STALL_MS || dials === MAX_STALLED_DIALS || this.#roster.closed) throw error;
+      }
+    }
+  }
+
+  #dialOnce() {
     /** @type {import("./dial.js").Hooks} */
     const hooks = { onSocket: (abort) => (this.#abort = abort), isIdle: this.#roster.isIdle, refusal: (found) => this.#refusal(found) };
     const last = this.address.ip ? undefined : this.#roster.remembered.get(this.address);

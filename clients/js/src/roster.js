@@ -1,4 +1,4 @@
-import { now } from "./clock.js";
+import { now, runningTime } from "./clock.js";
 import { HTTP_PORT } from "./dial.js";
 import { HoldfastError } from "./errors.js";
 import { redirectRefusal } from "./identity.js";
@@ -40,6 +40,7 @@ export class Roster {
   /** @type {Set<Promise<void>>} */
   #running = new Set();
   #lostActiveAt = -Infinity;
+  #failoverEnds = -Infinity; // in running time
   /** @type {Connection[]} */
   #usable = [];
   #turn = 0;
@@ -164,13 +165,9 @@ export class Roster {
     return this.scouts.untried || this.#configured().some(({ connection, error }) => !connection && !error);
   }
 
-  /**
-   * How much longer a failover may be under way, for one whose patience began anew at `anew`.
-   *
-   * @param {number} anew
-   */
-  failoverMs(anew) {
-    return Math.max(Math.max(this.#lostActiveAt, anew) + FAILOVER_MS - now(), 0);
+  /** How much longer a failover may be under way. */
+  failoverMs() {
+    return Math.max(this.#failoverEnds - runningTime(), 0);
   }
 
   /** The refusal, if every configured address refuses this client, or is no native port. */
@@ -362,6 +359,7 @@ export class Roster {
     this.search.lost = this.#hops === 0;
     this.active = "";
     this.#lostActiveAt = now();
+    this.#failoverEnds = runningTime() + FAILOVER_MS;
   }
 
   connections() {

@@ -1,6 +1,6 @@
 import dns from "node:dns";
 import net from "node:net";
-import { after, now } from "./clock.js";
+import { afterRunning, now } from "./clock.js";
 import { CONNECT_TIMEOUT_MS } from "./dial.js";
 import { Member, MIN_REDIAL_MS } from "./member.js";
 import { parseAddress } from "./options.js";
@@ -75,7 +75,7 @@ export class Scouts {
     const tried = () => {
       if (this.#initialLookups.delete(address)) this.#roster.tellChange();
     };
-    const cancel = after(CONNECT_TIMEOUT_MS, tried);
+    const cancel = afterRunning(CONNECT_TIMEOUT_MS, tried);
     const lookup = /** @type {typeof dns.lookup} */ (this.#settings.tls?.lookup ?? dns.lookup);
     lookup(address.host, { all: true }, (error, found) => {
       cancel();

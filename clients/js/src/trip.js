@@ -1,4 +1,4 @@
-import { after, now, Pauses } from "./clock.js";
+import { afterRunning, now, Pauses, runningTime } from "./clock.js";
 import { closedError, HoldfastError, serverError } from "./errors.js";
 import { FAILOVER_MS } from "./roster.js";
 
@@ -14,10 +14,6 @@ export const STOPPED = Symbol("stopped");
 export const TRY_MS = 1000;
 
 export const RETRY_MS = 200;
-
-/** A process that comes to itself so much later than it wanted to has given no node the chance to answer. */
-const STOOD_STILL_MS = 250;
-const MAX_EXCUSES = 5;
 
 /**
  * How long nodes may answer without serving before an operation gives up: several times what a failover takes. An acquire
@@ -67,6 +63,8 @@ export const decision = ({ reply }) => (reply && reply.status !== "M" && reply.s
 export class Trip {
   /** Ends it too. */
   until;
+  /** Like `until`, but in running time. */
+  deadline;
   /** Failures do not end it. */
   patient;
   /** A request was sent whose outcome nobody knows. */
@@ -82,11 +80,9 @@ export class Trip {
   #acquiring;
   #wake = () => {};
   #searchMs;
-  #excuses; // how often the end is put off because this process stood still
 
   #pauses = new Pauses();
-  #since = Infinity; // since when no node has served
-  #anew = -Infinity; // when its patience began anew because this process stood still, as it may once
+  #since = Infinity; // since when no node has served, in running time
   #drops = 0; // connections that were lost with the request
   #late = 0; // requests that were not answered in time
   #failuresBefore; // Roster.failures when they began to count
@@ -96,23 +92,23 @@ export class Trip {
    * @param {object} how
    * @param {AbortSignal} [how.signal]
    * @param {number} [how.until]
+   * @param {number} [how.deadline]
    * @param {number} [how.waitMs] what an acquire may wait in line
    * @param {boolean} [how.patient]
    * @param {boolean} [how.background] it does not keep the process alive, and goes on while the client closes
-   * @param {boolean} [how.excused] `until` is put off if this process stood still
    * @param {boolean} [how.acquiring] a limit ends it, and an unavailable node is asked again with backoff
    */
   constructor(core, {
-    signal, until = Infinity, waitMs = Infinity, patient = false, background = false, excused = false, acquiring = false,
+    signal, until = Infinity, deadline = Infinity, waitMs = Infinity, patient = false, background = false, acquiring = false,
   } = {}) {
     this.#acquiring = acquiring;
     this.#core = core;
     this.#signal = signal;
     this.#background = background;
     this.#searchMs = Math.min(Math.max(waitMs, FAILOVER_MS), NO_ACTIVE_MS);
-    this.#excuses = excused ? MAX_EXCUSES : 0;
     this.#failuresBefore = core.roster.failures;
     this.until = until;
+    this.deadline = deadline;
     this.patient = patient;
     core.began(this, background);
     signal?.addEventListener("abort", this.stop);
@@ -144,7 +140,8 @@ export class Trip {
   }
 
   /**
-   * Waits until `begin`'s callback is called, and resolves with what that is given; with LATE after `ms`, or with STOPPED.
+   * Waits until `begin`'s callback is called, and resolves with what that is given; with LATE after `ms` of running time
+   * or at `until`, or with STOPPED.
    *
    * @template T
    * @param {number} ms
@@ -163,21 +160,14 @@ export class Trip {
         callOff?.();
         resolve(value);
       };
-      const cancel = after(ms, () => done(LATE));
+      const cancel = afterRunning(ms, () => done(LATE), this.until);
       this.#wake = () => done(STOPPED);
       callOff = begin(done);
     });
   }
 
-  /**
-   * Puts the end off for another try if this process, rather than a node, is late.
-   *
-   * @param {number} due when it wanted to go on
-   */
-  #excuse(due) {
-    if (this.#excuses === 0 || now() - due < STOOD_STILL_MS) return;
-    this.#excuses--;
-    this.until = Math.max(this.until, now() + TRY_MS);
+  get #leftMs() {
+    return Math.min(this.until - now(), this.deadline - runningTime());
   }
 
   /**
@@ -187,14 +177,11 @@ export class Trip {
    * @param {{ orChange?: boolean }} how
    */
   async #sleep(ms, { orChange = false } = {}) {
-    const left = this.until - now();
-    const outcome = await this.wait(Math.max(Math.min(ms, left), 0), (done) => {
+    const outcome = await this.wait(Math.max(Math.min(ms, this.#leftMs), 0), (done) => {
       return orChange ? this.#core.roster.onChange(() => done(undefined)) : undefined;
     });
     this.check();
-    if (outcome !== LATE || left > ms) return;
-    this.#excuse(this.until);
-    if (now() >= this.until) throw this.noActive();
+    if (outcome === LATE && this.#leftMs <= 0) throw this.noActive();
   }
 
   noActive() {
@@ -216,14 +203,10 @@ export class Trip {
       const connection = roster.pick();
       if (connection) return connection;
       if (this.#core.closing) throw closedError(); // what works on in the background has nobody left to ask
-      this.#since = Math.min(this.#since, now());
+      this.#since = Math.min(this.#since, runningTime());
       this.#judge(roster.answering);
-      const left = (roster.answering ? Math.max(this.#since + this.#searchMs - now(), 0) : roster.failoverMs(this.#anew)) || Infinity;
-      const due = now() + left;
+      const left = (roster.answering ? Math.max(this.#since + this.#searchMs - runningTime(), 0) : roster.failoverMs()) || Infinity;
       await roster.search.during(() => this.#sleep(left, { orChange: true }));
-      if (this.#anew > 0 || now() - due < STOOD_STILL_MS) continue; // only once: a process may always be late
-      this.#since = Infinity;
-      this.#anew = now();
     }
   }
 
@@ -238,14 +221,14 @@ export class Trip {
     if (roster.refusal) throw this.noActive();
     if (this.patient) return;
     const tried = answering
-      ? now() - this.#since >= this.#searchMs
-      : roster.failures - this.#failuresBefore >= roster.configured && roster.failoverMs(this.#anew) === 0 && !roster.untried;
+      ? runningTime() - this.#since >= this.#searchMs
+      : roster.failures - this.#failuresBefore >= roster.configured && roster.failoverMs() === 0 && !roster.untried;
     if (tried) throw this.noActive();
   }
 
   /** Lets a moment pass before a node is asked again that serves nobody for now. */
   async pause() {
-    this.#since = Math.min(this.#since, now());
+    this.#since = Math.min(this.#since, runningTime());
     this.#judge(true);
     await this.#sleep(this.#pauses.next());
   }
@@ -274,7 +257,6 @@ export class Trip {
     this.#pauses = new Pauses();
     this.#drops = 0;
     this.#since = Infinity;
-    this.#anew = -Infinity;
     this.#failuresBefore = this.#core.roster.failures;
   }
 
@@ -302,7 +284,7 @@ export class Trip {
    */
   async #prepareRetry({ connection, reply, sent, late }) {
     if (late) {
-      if (now() >= this.until) throw this.noActive();
+      if (this.#leftMs <= 0) throw this.noActive();
       this.#late++;
       connection.doubt();
     } else if (!reply && (connection.tokenReplaced || connection.superseded)) {
@@ -333,7 +315,7 @@ export class Trip {
    */
   async response(connection, call, waitMs = 0) {
     const { settle, sent } = call;
-    const ms = Math.min(waitMs + (this.tryMs || TRY_MS * 2 ** Math.min(this.#late, 8)), Math.max(this.until - sent, 0));
+    const ms = Math.min(waitMs + (this.tryMs || TRY_MS * 2 ** Math.min(this.#late, 8)), Math.max(this.#leftMs, 0));
     /** @type {Answer | symbol} */
     const answer = await this.wait(ms, (done) => {
       call.settle = (answer) => {
@@ -345,7 +327,6 @@ export class Trip {
     if (typeof answer === "symbol") {
       this.unsure = true;
       this.check();
-      this.#excuse(sent + ms);
       return new Retry({ connection, reply: null, sent }, true);
     }
     if (!answer.reply || answer.reply.inDoubt) this.unsure = true;

@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client } from "../src/index.js";
-import "./mockable.js";
 import { until } from "./nodes.js";
 import { ScriptedNode } from "./scripted.js";
+import { simulated } from "./simulated.js";
 
 const MOVED = ["M", Buffer.alloc(4)];
 const IN_DOUBT = ["M", Buffer.from([0, 0, 0, 0, 1])];
@@ -75,12 +75,11 @@ test("a bound lock survives an abandoned extension", () => withNode(async (clien
   await lock.release();
 }));
 
-test("a replacement after a long wait restarts the search for an active node", (t) => withNode(async (client, node) => {
-  node.replies = [MOVED, null, MOVED];
-  const result = client.acquire("jobs");
-  await until("the request", () => node.unanswered.length > 0);
-  const realNow = performance.now.bind(performance);
-  t.mock.method(performance, "now", () => realNow() + 11000);
-  node.unanswered[0].send(["C", Buffer.from([1])]);
-  await (await result).release();
-}));
+simulated("a replacement after a long wait restarts the search for an active node", {}, async (client, node) => {
+  const redirect = (request) => request.reply(...MOVED);
+  const replace = (request) => setTimeout(() => request.reply("C", Buffer.from([1])), 11_000);
+  const steps = [redirect, replace, redirect];
+  node.intercept("A", (request) => steps.shift()(request), steps.length);
+  await client.acquire("jobs");
+  assert.equal(node.requests("A").length, 4);
+});

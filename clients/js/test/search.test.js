@@ -6,37 +6,13 @@ import { Client } from "../src/index.js";
 import "./mockable.js";
 import { until } from "./nodes.js";
 import { ScriptedNode } from "./scripted.js";
+import { NOWHERE, simulated } from "./simulated.js";
 
 // When the active then goes, the time to find the next begins anew.
-test("whoever waits in line is served", async (t) => {
-  let passed = 0;
-  const real = performance.now.bind(performance);
-  t.mock.method(performance, "now", () => real() + passed);
-  const node = new ScriptedNode("n1", { active: false });
-  const other = new ScriptedNode("n2", { active: false });
-  const client = new Client([await node.start(), await other.start()]);
-  try {
-    let failed = false;
-    const acquired = client.acquire("jobs");
-    acquired.catch(() => (failed = true));
-    node.busy = true;
-    for (let i = 0; i < 4; i++) {
-      const { refused } = node;
-      await until("a refusal", () => node.refused > refused || failed);
-      node.active = true;
-      await until("a place in line", () => node.waiting.length > 0 || failed);
-      passed += 4000;
-      node.handOver();
-    }
-    node.active = true;
-    node.busy = false;
-    const lock = await acquired;
-    await lock.release();
-  } finally {
-    await client.close();
-    node.kill();
-    other.kill();
-  }
+simulated("whoever waits in line is served", {}, async (client, node) => {
+  node.intercept("A", (request) => setTimeout(() => request.reply("M", NOWHERE), 4000), 4);
+  await client.acquire("jobs");
+  assert.equal(node.requests("A").length, 5);
 });
 
 /**
@@ -76,27 +52,6 @@ test("a process that stands still in a failover goes on", async (t) => {
   } finally {
     await client.close();
     node.kill();
-  }
-});
-
-test("a process that is always late gives up", async (t) => {
-  let passed = 0;
-  const real = performance.now.bind(performance);
-  t.mock.method(performance, "now", () => real() + passed);
-  const node = new ScriptedNode("n1", { active: true });
-  const client = new Client(await node.start(), { reconnectMs: 100 });
-  try {
-    await bothConnected(client);
-    node.kill();
-    let code;
-    client.acquire("jobs").catch((error) => ({ code } = error));
-    for (let i = 0; i < 5; i++) {
-      await attempts(client);
-      passed += 7000;
-    }
-    assert.equal(code, "NO_ACTIVE");
-  } finally {
-    await client.close();
   }
 });
 
