@@ -2875,6 +2875,7 @@ var Hold = class {
   }
   /** @returns {Promise<void>} the same one for each call, unless the first could not reach anybody */
   release() {
+    if (this.held) this.#end(null);
     this.#release ??= this.#giveUp();
     return this.#release;
   }
@@ -2886,11 +2887,10 @@ var Hold = class {
   }
   async #giveUp() {
     const { key, token } = this;
-    if (!this.held && this.ended?.code === "LOST") {
-      if (this.ended.reason === "expired") this.#core.giveBack(this.#request, this.#token);
-      throw this.ended;
+    if (this.#error?.code === "LOST") {
+      if (this.#error.reason === "expired") this.#core.giveBack(this.#request, this.#token);
+      throw this.#error;
     }
-    if (!this.#over) this.#end(null);
     const { releasing } = this.#core;
     releasing.add(this.#token);
     const { held } = await this.#core.release(this.#request, this.#token, { unsure: this.#unsure }).catch((error) => {

@@ -197,6 +197,7 @@ export class Hold {
 
   /** @returns {Promise<void>} the same one for each call, unless the first could not reach anybody */
   release() {
+    if (this.held) this.#end(null); // first, because a listener of the signal may call this method too
     this.#release ??= this.#giveUp();
     return this.#release;
   }
@@ -210,12 +211,11 @@ export class Hold {
 
   async #giveUp() {
     const { key, token } = this;
-    if (!this.held && this.ended?.code === "LOST") {
+    if (this.#error?.code === "LOST") {
       // By the server's clock it may be held for a little longer.
-      if (this.ended.reason === "expired") this.#core.giveBack(this.#request, this.#token);
-      throw this.ended;
+      if (this.#error.reason === "expired") this.#core.giveBack(this.#request, this.#token);
+      throw this.#error;
     }
-    if (!this.#over) this.#end(null);
     const { releasing } = this.#core;
     releasing.add(this.#token);
     const { held } = await this.#core.release(this.#request, this.#token, { unsure: this.#unsure }).catch((error) => {

@@ -120,3 +120,13 @@ simulated("close releases a grant that is in flight", {}, async (client, node) =
   await Promise.all([client.close(), closed]);
   assert.deepEqual(node.released, [1]);
 });
+
+simulated("a release from a listener of the lock's signal joins the one in progress", {}, async (client, node) => {
+  const lock = await client.acquire("jobs");
+  node.hook = (request) => node.released.length > 1 && (request.reply("N"), true);
+  let inner;
+  lock.signal.addEventListener("abort", () => (inner = lock.release()));
+  await lock.release();
+  await inner;
+  assert.deepEqual(node.released, [1]);
+});
