@@ -110,6 +110,13 @@ func TestInputsAreDocumented(t *testing.T) {
 			}
 			for kind, media := range op.RequestBody.Value.Content {
 				body := media.Schema.Value
+				if kind == "multipart/form-data" {
+					// With one schema for both kinds of form, openapi-python-client would send every field twice.
+					if len(body.AllOf) != 2 {
+						t.Fatalf("%s %s: the schema must wrap that of JSON in allOf", op.OperationID, kind)
+					}
+					body = body.AllOf[0].Value
+				}
 				checkSameSet(t, op.OperationID+" "+kind, slices.Collect(maps.Keys(body.Properties)), want.all)
 				checkSameSet(t, op.OperationID+" "+kind+" required", body.Required, want.required)
 				if body.AdditionalProperties.Has == nil || *body.AdditionalProperties.Has {

@@ -30,7 +30,7 @@ func TestGeneratedClient(t *testing.T) {
 	}
 	runCommand(t, "go", "tool", "oapi-codegen", "-generate", "types,client", "-package", "main", "-o", dir+"/client.go", "../openapi.json")
 	runCommand(t, "go", "build", "-o", dir+"/client", dir+"/client.go", dir+"/main.go")
-	const want = "granted int64\nextended true\nlisted true int64 int64\nreleased\nnot-holder\n"
+	const want = "granted int64\nextended true\nlisted true int64 int64\nreleased\nnot-holder\ngranted\ntrue\n"
 	if got := runCommand(t, dir+"/client", "http://"+harness.StartServer(t, harness.Holdfastd).HTTPAddr); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
