@@ -972,8 +972,7 @@ if (Symbol.asyncDispose) {
 }
 
 // clients/js/src/dial.js
-var import_node_net = __toESM(require("node:net"), 1);
-var import_node_tls = __toESM(require("node:tls"), 1);
+var import_node_net2 = __toESM(require("node:net"), 1);
 
 // clients/js/src/latest.js
 var REMEMBER_MS = 1e3;
@@ -1340,6 +1339,30 @@ function redirectRefusal(source, target) {
   return `it belongs to another cluster: its cluster ID is ${target.cluster}, and the redirecting node's is ${source.cluster}`;
 }
 
+// clients/js/src/tls.js
+var import_node_net = __toESM(require("node:net"), 1);
+var import_node_tls = __toESM(require("node:tls"), 1);
+function connectTls(host, given, target) {
+  const options = { ...import_node_net.default.isIP(host) ? {} : { servername: host }, ...given, ...target };
+  const { rejectUnauthorized, servername, session } = options;
+  const enforced = "rejectUnauthorized" in options ? rejectUnauthorized !== false : process.env.NODE_TLS_REJECT_UNAUTHORIZED !== "0";
+  let result;
+  const check = (certificate) => {
+    try {
+      result ??= { error: (options.checkServerIdentity ?? import_node_tls.default.checkServerIdentity)(servername || target.host, certificate) };
+    } catch (error) {
+      result = { error: error || new Error("checkServerIdentity failed") };
+    }
+    return result.error;
+  };
+  const socket = import_node_tls.default.connect({ ...options, checkServerIdentity: (_, certificate) => check(certificate) });
+  const verify = () => {
+    if (!enforced || session && socket.isSessionReused()) return void 0;
+    return result ? result.error : check(socket.getPeerCertificate(true));
+  };
+  return { socket, verify };
+}
+
 // clients/js/src/dial.js
 var CONNECT_TIMEOUT_MS = 5e3;
 var IDLE_DIAL_MS = 1500;
@@ -1347,7 +1370,7 @@ var HTTP_PORT = "HTTP_PORT";
 var SOFTWARE = "holdfast-js/0.2.2";
 function dial(address, settings, { onSocket, onResolved, isIdle, refusal }) {
   return new Promise((resolve, reject) => {
-    const socket = open(address, settings);
+    const { socket, verify } = open(address, settings);
     const reader = new ReplyReader();
     let sent = 0;
     let authToken = "";
@@ -1372,6 +1395,8 @@ function dial(address, settings, { onSocket, onResolved, isIdle, refusal }) {
     socket.setNoDelay(true);
     socket.setKeepAlive(true, settings.pingIntervalMs);
     socket.once(settings.tls ? "secureConnect" : "connect", () => {
+      const error = verify?.();
+      if (error) return fail(error);
       authToken = settings.authToken();
       sent = now();
       socket.write(encodeRequest({
@@ -1406,8 +1431,7 @@ function dial(address, settings, { onSocket, onResolved, isIdle, refusal }) {
 }
 function open({ host, port, ip }, settings) {
   const options = { host: ip ?? host, port, autoSelectFamily: true, autoSelectFamilyAttemptTimeout: 1e3 };
-  if (!settings.tls) return import_node_net.default.connect(options);
-  return import_node_tls.default.connect({ ...import_node_net.default.isIP(host) ? {} : { servername: host }, ...settings.tls, ...options });
+  return settings.tls ? connectTls(host, settings.tls, options) : { socket: import_node_net2.default.connect(options) };
 }
 function httpError(answer) {
   if (!/^(HTTP|<)/.test(answer)) return void 0;
@@ -1685,7 +1709,7 @@ var Member = class {
 };
 
 // clients/js/src/remembered.js
-var import_node_net2 = __toESM(require("node:net"), 1);
+var import_node_net3 = __toESM(require("node:net"), 1);
 var MAX_REMEMBERED = 128;
 var Remembered = class {
   /** @type {Map<string, LastAddress>} */
@@ -1696,7 +1720,7 @@ var Remembered = class {
    * @param {Identity} identity
    */
   add({ host, name }, ip, identity) {
-    if (!ip || import_node_net2.default.isIP(host)) return;
+    if (!ip || import_node_net3.default.isIP(host)) return;
     this.#entries.delete(name);
     this.#entries.set(name, { ip, identity });
     if (this.#entries.size > MAX_REMEMBERED) this.#entries.delete([...this.#entries.keys()][0]);
@@ -1727,7 +1751,7 @@ var Remembered = class {
 
 // clients/js/src/scouts.js
 var import_node_dns = __toESM(require("node:dns"), 1);
-var import_node_net3 = __toESM(require("node:net"), 1);
+var import_node_net4 = __toESM(require("node:net"), 1);
 var MAX_SCOUTS = 24;
 var MAX_NODES = 8;
 var LOOKUP_EVERY_MS = 1e3;
@@ -1771,7 +1795,7 @@ var Scouts = class {
     const initial = this.#lookedUpAt === -Infinity;
     this.#lookedUpAt = now();
     for (const address of this.#settings.addresses) {
-      if (!import_node_net3.default.isIP(address.host) && !this.#resolving.has(address)) this.#dialName(address, initial);
+      if (!import_node_net4.default.isIP(address.host) && !this.#resolving.has(address)) this.#dialName(address, initial);
     }
   }
   /**
@@ -3735,7 +3759,7 @@ function linger(call, ms) {
 
 // clients/js/src/env.js
 var import_node_fs = require("node:fs");
-var import_node_net4 = __toESM(require("node:net"), 1);
+var import_node_net5 = __toESM(require("node:net"), 1);
 var import_node_path2 = require("node:path");
 var import_node_tls2 = __toESM(require("node:tls"), 1);
 var LOOPBACK = "127.0.0.1";
@@ -3760,12 +3784,12 @@ function readAddresses2(env) {
 function readAddress(entry) {
   const bad = (problem) => invalid("HOLDFAST_ADDRS", `${JSON.stringify(entry)} ${problem}`);
   let text = entry.replace(/^tcp:\/\//, "").replace(/^:?(\d+)$/, `${LOOPBACK}:$1`);
-  if (import_node_net4.default.isIP(text) === 6) {
-    if (import_node_net4.default.isIP(text.replace(/:\d+$/, "")) && /:\d+$/.test(text)) throw bad("is ambiguous: write [IPv6]:PORT");
+  if (import_node_net5.default.isIP(text) === 6) {
+    if (import_node_net5.default.isIP(text.replace(/:\d+$/, "")) && /:\d+$/.test(text)) throw bad("is ambiguous: write [IPv6]:PORT");
     text = `[${text}]`;
   }
   const address = parseAddress(text, DEFAULT_PORT);
-  if (!address || !(import_node_net4.default.isIP(address.host) || /^[\w.-]+$/.test(address.host))) throw bad("is not HOST:PORT, HOST or PORT");
+  if (!address || !(import_node_net5.default.isIP(address.host) || /^[\w.-]+$/.test(address.host))) throw bad("is not HOST:PORT, HOST or PORT");
   return address.name;
 }
 function readAuthOptions(env) {
@@ -3802,7 +3826,7 @@ function readTls(env, given) {
   if (caFile) options.ca ??= readCa(caFile);
   if (!options.cert && !options.key && !options.pfx) Object.assign(options, readKeyPair(env));
   if (name && options.servername === void 0) {
-    if (!import_node_net4.default.isIP(name)) options.servername = name;
+    if (!import_node_net5.default.isIP(name)) options.servername = name;
     else options.checkServerIdentity ??= (_, cert) => import_node_tls2.default.checkServerIdentity(name, cert);
   }
   return given || readSwitch(env.HOLDFAST_TLS) || Object.keys(options).length > 0 ? options : false;

@@ -1,9 +1,9 @@
 import net from "node:net";
-import tls from "node:tls";
 import { afterRunning, now } from "./clock.js";
 import { Connection } from "./connection.js";
 import { serverError } from "./errors.js";
 import { identityOf } from "./identity.js";
+import { connectTls } from "./tls.js";
 import { ANSWERS_CHALLENGES, encodeRequest, EPOCHS, HELLO_ID, LIST_NODES, ReplyReader, VERSION } from "./wire.js";
 
 /** Bounds dialling, the TLS handshake and the hello together. */
@@ -35,7 +35,7 @@ const SOFTWARE = "holdfast-js/0.2.2"; // tools/version.sh writes the version
  */
 export function dial(address, settings, { onSocket, onResolved, isIdle, refusal }) {
   return new Promise((resolve, reject) => {
-    const socket = open(address, settings);
+    const { socket, verify } = open(address, settings);
     const reader = new ReplyReader();
     let sent = 0;
     let authToken = "";
@@ -62,6 +62,8 @@ export function dial(address, settings, { onSocket, onResolved, isIdle, refusal 
     socket.setNoDelay(true);
     socket.setKeepAlive(true, settings.pingIntervalMs);
     socket.once(settings.tls ? "secureConnect" : "connect", () => {
+      const error = verify?.();
+      if (error) return fail(error);
       authToken = settings.authToken();
       sent = now();
       socket.write(encodeRequest({
@@ -94,13 +96,12 @@ export function dial(address, settings, { onSocket, onResolved, isIdle, refusal 
 /**
  * @param {import("./options.js").Address} address
  * @param {import("./options.js").Settings} settings
- * @returns {import("node:net").Socket}
+ * @returns {{ socket: import("node:net").Socket, verify?: () => unknown }}
  */
 function open({ host, port, ip }, settings) {
   // Node 18 would only try the first address of a name: "localhost" may be ::1 there, and the node on 127.0.0.1.
   const options = { host: ip ?? host, port, autoSelectFamily: true, autoSelectFamilyAttemptTimeout: 1000 };
-  if (!settings.tls) return net.connect(options);
-  return tls.connect({ ...(net.isIP(host) ? {} : { servername: host }), ...settings.tls, ...options });
+  return settings.tls ? connectTls(host, settings.tls, options) : { socket: net.connect(options) };
 }
 
 /**

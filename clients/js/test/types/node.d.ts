@@ -28,7 +28,9 @@ declare module "node:dns" {
 declare module "node:tls" {
   import { Socket } from "node:net";
   const tls: {
-    connect(options: object): Socket;
+    connect(options: {
+      checkServerIdentity(name: string, cert: object): unknown;
+    }): Socket & { getPeerCertificate(detailed: boolean): object; isSessionReused(): boolean };
     createSecureContext(options: object): object;
     checkServerIdentity(name: string, cert: object): Error | undefined;
   };
