@@ -26,7 +26,7 @@ export class Client {
    * Creates a client from the variables that the CLI reads: HOLDFAST_ADDRS, HOLDFAST_AUTH_TOKEN, HOLDFAST_AUTH_TOKEN_FILE
    * and HOLDFAST_TLS*. Options override them. Throws if a variable is invalid. The constructor ignores the environment.
    */
-  static fromEnv(options?: ClientOptions & { addresses?: string | readonly string[] }): Client;
+  static fromEnv(options?: ClientOptions & { addresses?: string | readonly string[] | undefined }): Client;
 
   /** Takes the lock on `key`, waiting in line for it. Rejects with NOT_ACQUIRED after `waitMs`. */
   acquire(key: string, options?: AcquireOptions): Promise<Lock>;
@@ -55,13 +55,13 @@ export class Client {
    *
    * @param leaseMs default: the server's
    */
-  extend(key: string, token: number, leaseMs?: number, options?: { signal?: AbortSignal }): Promise<number>;
+  extend(key: string, token: number, leaseMs?: number, options?: { signal?: AbortSignal | undefined }): Promise<number>;
 
   /**
    * Like `extend`, but never shortens the lease. Resolves with a time in ms: the lease lasts at least this long, counted from
    * the call. Rejects with SERVER if the active node is too old for that.
    */
-  extendAtLeast(key: string, token: number, leaseMs?: number, options?: { signal?: AbortSignal }): Promise<number>;
+  extendAtLeast(key: string, token: number, leaseMs?: number, options?: { signal?: AbortSignal | undefined }): Promise<number>;
 
   /**
    * Runs `work` while it holds the lock on `key`, and releases it afterwards, also if `work` throws. Resolves with what
@@ -81,17 +81,17 @@ export class Client {
   lead<T>(key: string, options: AcquireOptions | undefined, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
 
   /** The holders of `key`, with their owners and values. It needs the scope `read`, and is retried for 10 s. */
-  holders(key: string, options?: { signal?: AbortSignal }): Promise<Holders>;
+  holders(key: string, options?: { signal?: AbortSignal | undefined }): Promise<Holders>;
 
   /**
    * Yields the holders of `key` now, and again when they change. It may skip states, but never goes back and always reaches
    * the latest. It waits through failovers and outages, ends when the client is closed, and rejects with the reason of
    * `signal`. It needs the scope `read`.
    */
-  follow(key: string, options?: { signal?: AbortSignal }): AsyncIterableIterator<Holders>;
+  follow(key: string, options?: { signal?: AbortSignal | undefined }): AsyncIterableIterator<Holders>;
 
   /** Waits until the active node is connected. */
-  ready(options?: { signal?: AbortSignal }): Promise<void>;
+  ready(options?: { signal?: AbortSignal | undefined }): Promise<void>;
 
   /** What the client is connected to, and how many locks it holds. */
   status(): ClientStatus;
@@ -104,10 +104,27 @@ export class Client {
   [Symbol.asyncDispose](): Promise<void>;
 
   /** Client is an EventEmitter of Node: listeners may be added and removed in all of its ways. */
-  on<Name extends keyof ClientEvents>(name: Name, listener: (detail: ClientEvents[Name]) => void): this;
-  once<Name extends keyof ClientEvents>(name: Name, listener: (detail: ClientEvents[Name]) => void): this;
-  off<Name extends keyof ClientEvents>(name: Name, listener: (detail: ClientEvents[Name]) => void): this;
+  on<Name extends keyof Events>(name: Name, listener: Listener<Events[Name]>): this;
+  once<Name extends keyof Events>(name: Name, listener: Listener<Events[Name]>): this;
+  off<Name extends keyof Events>(name: Name, listener: Listener<Events[Name]>): this;
+  addListener<Name extends keyof Events>(name: Name, listener: Listener<Events[Name]>): this;
+  prependListener<Name extends keyof Events>(name: Name, listener: Listener<Events[Name]>): this;
+  prependOnceListener<Name extends keyof Events>(name: Name, listener: Listener<Events[Name]>): this;
+  removeListener<Name extends keyof Events>(name: Name, listener: Listener<Events[Name]>): this;
+  removeAllListeners(name?: string | symbol): this;
+  emit(name: string | symbol, ...details: any[]): boolean;
+  listeners(name: string | symbol): Listener<any>[];
+  rawListeners(name: string | symbol): Listener<any>[];
+  listenerCount(name: string | symbol, listener?: Function): number;
+  eventNames(): (string | symbol)[];
+  getMaxListeners(): number;
+  setMaxListeners(count: number): this;
 }
+
+// The methods above are written out so that a program does not need the types of Node.
+interface Events extends ClientEvents, Record<"error" | "newListener" | "removeListener" | symbol, any> {}
+type Listener<Detail> = (detail: Detail, ...rest: any[]) => void;
+export {}; // keeps those two private
 
 /** A lock that was granted. */
 export class Lock {
@@ -136,7 +153,7 @@ export class Lock {
    *
    * @param leaseMs default: the server's
    */
-  extend(leaseMs?: number, options?: { signal?: AbortSignal }): Promise<void>;
+  extend(leaseMs?: number, options?: { signal?: AbortSignal | undefined }): Promise<void>;
 
   /**
    * Gives the lock back; the next in line gets it at once. Retried for `releaseRetryMs`. Rejects with LOST if the lock had
@@ -178,35 +195,35 @@ export interface Holders extends ReadonlyArray<Holder> {
 
 export interface AcquireOptions {
   /** After it the server takes the key back by itself. Default: the server's, 30,000 if it is not set there. */
-  leaseMs?: number;
+  leaseMs?: number | undefined;
   /** The longest wait in line; 0 = take it now or not at all. Default: no bound. */
-  waitMs?: number;
+  waitMs?: number | undefined;
   /** Extends the lock in the background at each third of its lease. Default: false; `lead`: true. */
-  autoExtend?: boolean;
+  autoExtend?: boolean | undefined;
   /** The longest hold with `autoExtend`; then the lock is lost and released. Default: 24 hours; `lead`: no bound. */
-  maxHoldMs?: number;
+  maxHoldMs?: number | undefined;
   /** A read lock: any number of shared holders, never beside an exclusive one. Default: false. */
-  shared?: boolean;
+  shared?: boolean | undefined;
   /** A semaphore: up to so many holders. All who use the key at one time must name the same number. Default: 1. */
-  slots?: number;
+  slots?: number | undefined;
   /** Accepts holders that named other `slots`, and waits until neither their limits nor this one would be exceeded. Default: false. */
-  resize?: boolean;
+  resize?: boolean | undefined;
   /** Up to 256 bytes of text that others see with `holders` and `follow`, such as this program's address. Default: none. */
-  value?: string;
+  value?: string | undefined;
   /**
    * The server frees the key when its reattach grace has passed after the connection ends, instead of at the end of the
    * lease. The lock is lost when its node has not responded for 4/5 of that grace. Default: false.
    */
-  bound?: boolean;
+  bound?: boolean | undefined;
   /** Ends the wait; the promise is rejected with its reason. */
-  signal?: AbortSignal;
+  signal?: AbortSignal | undefined;
   /** Called once if the lock ends without having been released. */
-  onLost?: (error: HoldfastError) => void;
+  onLost?: ((error: HoldfastError) => void) | undefined;
   /**
    * Called when others wait for the key, so that a long holder can give way; not again before a promise that it returns has
    * settled. It is advice: a call may be left out, and who waited may have given up since.
    */
-  onContended?: (lock: Lock, waiters: number) => unknown;
+  onContended?: ((lock: Lock, waiters: number) => unknown) | undefined;
   /**
    * 16 random bytes that name the attempt: whoever repeats an acquire of the key with the same ticket gets the same grant, or
    * keeps the same place in line, in another process too. Default: fresh ones for each call.
@@ -214,33 +231,33 @@ export interface AcquireOptions {
    * Such a grant is never released in the background, because a later call may hold it. After a failed acquire, a loss or
    * `maxHoldMs`, the key can stay held until its lease ends.
    */
-  ticket?: Uint8Array;
+  ticket?: Uint8Array | undefined;
 }
 
 export interface ClientOptions {
   /** The label under which people see the client's locks, up to 255 bytes. Default: host/program:pid. */
-  owner?: string;
+  owner?: string | undefined;
   /** The secret that the nodes ask for. */
-  authToken?: string;
+  authToken?: string | undefined;
   /** TLS with the certificates that Node trusts, or the options of Node's `tls.connect`, such as `ca`, `cert` and `key`. */
-  tls?: boolean | object;
+  tls?: boolean | object | undefined;
   /** Between two attempts to connect, give or take 20 %; the first after a random 0 to half of it. Default: 3,000. */
-  reconnectMs?: number;
+  reconnectMs?: number | undefined;
   /** For how long a release is retried. Default: 5,000. */
-  releaseRetryMs?: number;
+  releaseRetryMs?: number | undefined;
   /** Silence after which a connection is pinged. Default: 5,000. */
-  pingIntervalMs?: number;
+  pingIntervalMs?: number | undefined;
   /** Further silence after which a connection is given up. Default: 3,000. */
-  pingTimeoutMs?: number;
+  pingTimeoutMs?: number | undefined;
   /**
    * For older servers, which do not state their grace: how long a bound lock counts as held without a response. Keep it
    * below their HOLDFAST_REATTACH_GRACE. Default: 4,000.
    */
-  boundGraceMs?: number;
+  boundGraceMs?: number | undefined;
   /** "configured": never connect to other addresses that nodes name, so that the auth token goes nowhere else. Default: "any". */
-  follow?: "any" | "configured";
+  follow?: "any" | "configured" | undefined;
   /** An acquire without a bound on its wait never rejects with NO_ACTIVE. Default: false. */
-  patience?: boolean;
+  patience?: boolean | undefined;
 }
 
 export interface ClientStatus {

@@ -39,11 +39,21 @@ declare module "node:tls" {
 
 declare module "node:events" {
   export class EventEmitter {
-    on(name: string, listener: (detail: any) => void): this;
-    once(name: string, listener: (detail: any) => void): this;
-    off(name: string, listener: (detail: any) => void): this;
-    emit(name: string, detail: unknown): boolean;
-    listenerCount(name: string): number;
+    on(name: string | symbol, listener: (detail: any) => void): this;
+    once(name: string | symbol, listener: (detail: any) => void): this;
+    off(name: string | symbol, listener: (detail: any) => void): this;
+    addListener(name: string | symbol, listener: (detail: any) => void): this;
+    prependListener(name: string | symbol, listener: (detail: any) => void): this;
+    prependOnceListener(name: string | symbol, listener: (detail: any) => void): this;
+    removeListener(name: string | symbol, listener: (detail: any) => void): this;
+    removeAllListeners(name?: string | symbol): this;
+    emit(name: string | symbol, detail: unknown): boolean;
+    listeners(name: string | symbol): (() => void)[];
+    rawListeners(name: string | symbol): (() => void)[];
+    listenerCount(name: string | symbol): number;
+    eventNames(): (string | symbol)[];
+    getMaxListeners(): number;
+    setMaxListeners(count: number): this;
   }
 }
 
