@@ -44,9 +44,11 @@ var import_node_events = require("node:events");
 var import_node_crypto = require("node:crypto");
 
 // clients/js/src/runtime.js
+var import_node_perf_hooks = require("node:perf_hooks");
 var import_node_timers = __toESM(require("node:timers"), 1);
 var import_promises = require("node:timers/promises");
 var uptime = process.uptime.bind(process);
+var now = process.versions.deno ? Object.getPrototypeOf(import_node_perf_hooks.performance).now.bind(import_node_perf_hooks.performance) : () => uptime() * 1e3;
 var { setTimeout, clearTimeout, setImmediate } = import_node_timers.default;
 var patched = Object.entries({ setTimeout, clearTimeout, setImmediate }).some(([name, fn]) => fn.name !== name || "clock" in fn);
 var unpatched = "wait" in Object.getPrototypeOf(import_promises.scheduler) ? Object.getPrototypeOf(import_promises.scheduler) : import_promises.scheduler;
@@ -63,7 +65,7 @@ function startTimer(callback, ms, ref = false) {
   if (!ref) timer.unref();
   return () => clearTimeout(timer);
 }
-var runtime = { now: () => uptime() * 1e3, startTimer };
+var runtime = { now, startTimer };
 function keepAlive() {
   let cancel = () => {
   };
@@ -87,16 +89,16 @@ async function defer(callback) {
 }
 
 // clients/js/src/clock.js
-var now = () => runtime.now();
+var now2 = () => runtime.now();
 var LONGEST_PAUSE_MS = 200;
 var LATE_MS = 50;
 function after(ms, ring) {
-  const due = now() + ms;
-  return countDown(() => due - now(), ring);
+  const due = now2() + ms;
+  return countDown(() => due - now2(), ring);
 }
 function afterRunning(ms, ring, until = Infinity) {
   const due = runningTime() + ms;
-  return countDown(() => Math.min(due - runningTime(), until - now()), ring);
+  return countDown(() => Math.min(due - runningTime(), until - now2()), ring);
 }
 function countDown(leftMs, ring) {
   let due = 0;
@@ -105,13 +107,13 @@ function countDown(leftMs, ring) {
   let cancelled = false;
   const wake = () => {
     if (leftMs() > 0) arm();
-    else if (now() - due < LATE_MS) ring();
+    else if (now2() - due < LATE_MS) ring();
     else afterPoll(() => cancelled || ring());
   };
   const arm = () => {
     const left = leftMs();
     if (left === Infinity) return;
-    due = now() + left;
+    due = now2() + left;
     stopTimer = runtime.startTimer(wake, Math.min(Math.max(Math.ceil(left), 0), LONGEST_TIMEOUT));
   };
   arm();
@@ -127,9 +129,9 @@ var pastStallsMs = 0;
 var stopTicking = () => {
 };
 var stallsUntil = (time) => pastStallsMs + Math.max(time - lastTick - TICK_MS - LATE_MS, 0);
-var stalledMs = () => stallsUntil(now());
+var stalledMs = () => stallsUntil(now2());
 function runningTime() {
-  const time = now();
+  const time = now2();
   return time - stallsUntil(time);
 }
 function watchStalls() {
@@ -139,7 +141,7 @@ function watchStalls() {
   };
 }
 function tick() {
-  const time = now();
+  const time = now2();
   pastStallsMs = stallsUntil(time);
   lastTick = time;
   stopTicking = runtime.startTimer(tick, TICK_MS);
@@ -170,7 +172,7 @@ var Alarm = class {
     if (at === this.#at) return;
     this.#cancel();
     this.#at = at;
-    this.#cancel = after(at - now(), () => {
+    this.#cancel = after(at - now2(), () => {
       this.#at = Infinity;
       this.#ring(at);
     });
@@ -252,7 +254,7 @@ var Binding = class {
   }
   /** Whether its locks are lost, even if they have not all been told yet. */
   get lapsed() {
-    return this.#losing || this.closed && now() >= this.proof + this.connection.windowMs;
+    return this.#losing || this.closed && now2() >= this.proof + this.connection.windowMs;
   }
   /** Stops the window from moving, and has the locks reattached. */
   close() {
@@ -271,7 +273,7 @@ var Binding = class {
   /** @param {Hold} hold */
   add(hold) {
     this.#holds.add(hold);
-    this.#alarm.setEarlier(Math.max(this.proof + this.connection.windowMs / 4, now()));
+    this.#alarm.setEarlier(Math.max(this.proof + this.connection.windowMs / 4, now2()));
   }
   /** @param {Hold} hold */
   remove(hold) {
@@ -280,7 +282,7 @@ var Binding = class {
   /** @param {number} due */
   #check(due) {
     if (this.#holds.size === 0) return;
-    const time = now();
+    const time = now2();
     const { windowMs } = this.connection;
     let end = this.proof + windowMs;
     if (!this.closed) {
@@ -939,7 +941,7 @@ var Lock = class {
   }
   /** For how long the lock is surely held if nothing is done, in ms; 0 once it has ended. */
   get remainingMs() {
-    return this.held ? Math.max(this.#hold.until - now(), 0) : 0;
+    return this.held ? Math.max(this.#hold.until - now2(), 0) : 0;
   }
   /** Aborts when the lock is released or lost; `signal.reason` is the HoldfastError that says which. */
   get signal() {
@@ -1095,7 +1097,7 @@ var Connection = class {
     this.windowMs = this.hasOptions ? windowOf(graceMs) : settings.boundGraceMs;
     this.#latest = features & FEATURE_LOSSLESS ? null : new Latest();
     this.answered = sent;
-    this.#heard = now();
+    this.#heard = now2();
     this.#silenceMs = settings.pingIntervalMs;
   }
   /**
@@ -1116,7 +1118,7 @@ var Connection = class {
     if (this.#socket.destroyed) this.end(new Error("the node closed the connection"));
   }
   #read() {
-    this.#heard = now();
+    this.#heard = now2();
     try {
       for (let reply = this.#reader.next(); reply && !this.ended; reply = this.#reader.next()) this.#take(reply);
     } catch (error) {
@@ -1170,7 +1172,7 @@ var Connection = class {
    */
   send(request, settle) {
     const { op, key = "" } = request;
-    const call = { op, key, id: this.#nextId(), sent: now(), silenceMs: this.#silenceOf(request), request, settle };
+    const call = { op, key, id: this.#nextId(), sent: now2(), silenceMs: this.#silenceOf(request), request, settle };
     const echo = op === "P" && request.flags === ECHO;
     if (!echo && (this.#calls.size >= MAX_PENDING || this.#socket.writableLength > MAX_UNSENT_BYTES)) {
       const reply = { op, key, id: call.id, status: "X", code: 5, message: "too many requests wait on this connection" };
@@ -1261,7 +1263,7 @@ var Connection = class {
   #tend() {
     if (this.ended) return;
     if (this.silent) this.#bearSilence(runningTime() - this.#pingedRunning);
-    else if (now() >= this.#pingDue()) this.#ping();
+    else if (now2() >= this.#pingDue()) this.#ping();
     else this.#alarm.set(this.#pingDue());
   }
   /** @param {number} silentMs since the latest ping */
@@ -1273,7 +1275,7 @@ var Connection = class {
     }
     const early = PATIENT_SILENCE_MS - silentMs;
     if (early <= 0) this.#events.silent();
-    if (!this.ended) this.#alarm.set(now() + Math.min(left, early > 0 ? early : SEEK_EVERY_MS));
+    if (!this.ended) this.#alarm.set(now2() + Math.min(left, early > 0 ? early : SEEK_EVERY_MS));
   }
   /** Another node or address serves in the place of this one: the connection ends unless something is heard of it. */
   succeed() {
@@ -1398,7 +1400,7 @@ function dial(address, settings, { onSocket, onResolved, isIdle, refusal }) {
       const error = verify?.();
       if (error) return fail(error);
       authToken = settings.authToken();
-      sent = now();
+      sent = now2();
       socket.write(encodeRequest({
         op: "H",
         id: HELLO_ID,
@@ -1595,7 +1597,7 @@ var Member = class {
   /** Returns once the roster is closed or, for a followed address, when its connection has ended. */
   async run() {
     for (let first = true; !this.#roster.closed; first = false) {
-      const began = now();
+      const began = now2();
       const served = await this.#session();
       if (this.followed || this.#roster.closed) return;
       await this.#rest(began, first || served);
@@ -1604,7 +1606,7 @@ var Member = class {
   /** One attempt and, where it succeeds, the life of the connection. */
   async #session() {
     this.#wanted = false;
-    this.dialledAt = now();
+    this.dialledAt = now2();
     try {
       const connection = await this.#dial();
       this.#roster.remembered.add(this.address, connection.ip, connection.identity);
@@ -1672,12 +1674,12 @@ var Member = class {
   #rest(began, fresh) {
     const { reconnectMs } = this.#settings;
     const whole = fresh ? Math.random() * reconnectMs / 2 : (0.8 + 0.4 * Math.random()) * reconnectMs;
-    const pause = fresh ? whole : Math.max(whole - (now() - began), whole / 8);
+    const pause = fresh ? whole : Math.max(whole - (now2() - began), whole / 8);
     return new Promise((resolve) => {
       let cancel = after(pause, () => resolve(void 0));
       this.#wake = () => {
         cancel();
-        const earliest = this.#roster.closed ? 0 : began + MIN_REDIAL_MS - now();
+        const earliest = this.#roster.closed ? 0 : began + MIN_REDIAL_MS - now2();
         cancel = after(earliest, () => resolve(void 0));
       };
       if (this.#wanted) this.#wake();
@@ -1791,9 +1793,9 @@ var Scouts = class {
   }
   /** Resolves the configured names and dials each of their addresses. */
   dialNames() {
-    if (now() - this.#lookedUpAt < LOOKUP_EVERY_MS) return;
+    if (now2() - this.#lookedUpAt < LOOKUP_EVERY_MS) return;
     const initial = this.#lookedUpAt === -Infinity;
-    this.#lookedUpAt = now();
+    this.#lookedUpAt = now2();
     for (const address of this.#settings.addresses) {
       if (!import_node_net4.default.isIP(address.host) && !this.#resolving.has(address)) this.#dialName(address, initial);
     }
@@ -1850,8 +1852,8 @@ var Scouts = class {
   }
   /** Dials the reported nodes that have no connection. */
   dialNodes() {
-    if (now() - this.#nodesDialledAt < MIN_REDIAL_MS) return;
-    this.#nodesDialledAt = now();
+    if (now2() - this.#nodesDialledAt < MIN_REDIAL_MS) return;
+    this.#nodesDialledAt = now2();
     const connected = this.#roster.connections().map(({ name }) => name);
     for (const [name, address] of this.#nodes) {
       if (!connected.includes(name) && this.#roster.mayDial(address)) this.#start(address, false);
@@ -1868,11 +1870,11 @@ var Scouts = class {
   dialBalancers(everyMs, lostActiveAt) {
     const { active, members } = this.#roster;
     for (const member of members.slice(0, this.#settings.addresses.length)) {
-      const mayForward = this.#unlisted && member.dialledAt < this.#named.at && now() - this.#named.at >= MIN_REDIAL_MS;
-      const waited = now() - Math.max(member.dialledAt, lostActiveAt);
-      const due = this.suspectsBalancer(member.address.name, member.node) ? member.node !== "" && now() - member.dialledAt >= everyMs : active === "" && member.connection && (mayForward || waited >= this.#settings.reconnectMs);
+      const mayForward = this.#unlisted && member.dialledAt < this.#named.at && now2() - this.#named.at >= MIN_REDIAL_MS;
+      const waited = now2() - Math.max(member.dialledAt, lostActiveAt);
+      const due = this.suspectsBalancer(member.address.name, member.node) ? member.node !== "" && now2() - member.dialledAt >= everyMs : active === "" && member.connection && (mayForward || waited >= this.#settings.reconnectMs);
       if (!due) continue;
-      member.dialledAt = now();
+      member.dialledAt = now2();
       this.#start(member.address, false);
     }
   }
@@ -1885,7 +1887,7 @@ var Scouts = class {
    */
   recordNamedActive(node, unlisted, lostActiveAt) {
     this.#unlisted = node !== "" && unlisted;
-    if (node !== this.#named.node || this.#named.at < lostActiveAt) this.#named = { node, at: now() };
+    if (node !== this.#named.node || this.#named.at < lostActiveAt) this.#named = { node, at: now2() };
   }
   /**
    * Whether `address`, which has led to `node`, is likely that of a load balancer.
@@ -1978,7 +1980,7 @@ var Search = class {
   }
   #begin() {
     this.#running = true;
-    if (now() - this.#endedAt < STEADY_MS) return this.#rest();
+    if (now2() - this.#endedAt < STEADY_MS) return this.#rest();
     this.#pauses = new Pauses(this.lost ? FIRST_PAUSE_AFTER_LOSS_MS : void 0);
     if (!this.lost) return this.#rest();
     this.lost = false;
@@ -1992,7 +1994,7 @@ var Search = class {
     const roster = this.#roster;
     if (this.#callers === 0 || roster.closed || roster.pick()) {
       this.#running = false;
-      this.#endedAt = now();
+      this.#endedAt = now2();
       return;
     }
     roster.explore();
@@ -2256,7 +2258,7 @@ var Roster = class {
     if (!member.scout) this.failures++;
     if (member.followed) {
       this.#remove(member);
-      if (!member.scout) this.#shunned.set(member.address.name, now() + MIN_REDIAL_MS);
+      if (!member.scout) this.#shunned.set(member.address.name, now2() + MIN_REDIAL_MS);
     }
     if (member.redirector) this.#redirectFailed(member.address.name, messageOf(error));
     this.tellChange();
@@ -2335,7 +2337,7 @@ var Roster = class {
   #forgetActive() {
     this.search.lost = this.#hops === 0;
     this.active = "";
-    this.#lostActiveAt = now();
+    this.#lostActiveAt = now2();
     this.#failoverEnds = runningTime() + FAILOVER_MS;
   }
   connections() {
@@ -2407,7 +2409,7 @@ var Roster = class {
     const address = parseAddress(name);
     const full = this.#members.filter(({ followed, scout }) => followed && !scout).length >= MAX_FOLLOWED;
     if (!address || full || !this.mayDial(address)) return;
-    if ((this.#shunned.get(address.name) ?? 0) > now()) return;
+    if ((this.#shunned.get(address.name) ?? 0) > now2()) return;
     const member = new Member(this, address, this.#settings, { followed: true });
     member.redirector = source.identity;
     this.add(member);
@@ -2415,7 +2417,7 @@ var Roster = class {
   /** @param {Member} member */
   #remove(member) {
     this.#members = this.#members.filter((other) => other !== member);
-    for (const [name, until] of this.#shunned) if (until <= now()) this.#shunned.delete(name);
+    for (const [name, until] of this.#shunned) if (until <= now2()) this.#shunned.delete(name);
   }
   /**
    * Finds the usable connections. They are the first of these that exist: the direct connections to the active node, which
@@ -2572,7 +2574,7 @@ var Trip = class {
     });
   }
   get #leftMs() {
-    return Math.min(this.until - now(), this.deadline - runningTime());
+    return Math.min(this.until - now2(), this.deadline - runningTime());
   }
   /**
    * Sleeps, or waits for the roster to change, as long as the trip lasts.
@@ -2649,7 +2651,7 @@ var Trip = class {
    * @param {number} longMs
    */
   #forgive(sent, longMs) {
-    if (now() - sent < longMs) return;
+    if (now2() - sent < longMs) return;
     this.#pauses = new Pauses();
     this.#drops = 0;
     this.#since = Infinity;
@@ -2694,7 +2696,7 @@ var Trip = class {
     } else if (reply.status === "X") {
       if (this.#acquiring && reply.code === UNAVAILABLE) return this.pause();
       if (this.#acquiring || !PASSING.includes(reply.code ?? 0)) throw serverError(reply, reply.key);
-      await this.#sleep(sent + RETRY_MS - now());
+      await this.#sleep(sent + RETRY_MS - now2());
     }
   }
   /**
@@ -2830,7 +2832,7 @@ var Hold = class {
   /** Looks at the clock itself, which tells the truth also after a turn of the event loop that took too long. */
   get held() {
     if (this.#over) return false;
-    if (now() >= this.until) this.#expire();
+    if (now2() >= this.until) this.#expire();
     else if (this.#core.drained) this.lose("closed");
     else if (this.#binding?.lapsed) this.loseAndRelease("disconnected");
     return !this.#over;
@@ -2945,12 +2947,12 @@ var Hold = class {
   }
   #tend() {
     if (!this.held) return;
-    if (now() >= this.#renewAt) this.#renew();
+    if (now2() >= this.#renewAt) this.#renew();
     this.#arm();
   }
   /** Tries for a limited time, so that nothing is left of a lock that ends during an outage. */
   async #renew() {
-    const began = now();
+    const began = now2();
     const trip = new Trip(this.#core, { until: Math.min(this.until, began + NO_ACTIVE_MS), patient: true, background: true });
     trip.tryMs = Math.min(Math.max(this.#lease.lengthMs / 6, LEAST_TRY_MS), TRY_MS);
     this.#renewing = true;
@@ -2975,7 +2977,7 @@ var Hold = class {
    */
   #sendRenewal(connection) {
     if (!this.held) return null;
-    if (now() >= this.#extendAt) return this.#sendExtension(connection, this.#request.leaseMs ?? 0, false);
+    if (now2() >= this.#extendAt) return this.#sendExtension(connection, this.#request.leaseMs ?? 0, false);
     return this.#detached ? this.#sendReattachment(connection) : null;
   }
   // Extensions.
@@ -2992,7 +2994,7 @@ var Hold = class {
       await trip.repeat((connection) => {
         if (!this.held) throw this.ended;
         if (atLeast && !connection.hasOptions) throw tooOldError(this.key, connection.name);
-        shorten ??= !atLeast && now() + (leaseMs || connection.welcome.defaultLeaseMs || 0) < this.until;
+        shorten ??= !atLeast && now2() + (leaseMs || connection.welcome.defaultLeaseMs || 0) < this.until;
         const call = this.#sendExtension(connection, leaseMs, shorten);
         trip.until = this.until;
         return trip.response(connection, call);
@@ -3012,7 +3014,7 @@ var Hold = class {
    * @returns {Call}
    */
   #sendExtension(connection, leaseMs, shorten) {
-    const time = now();
+    const time = now2();
     const wantedMs = leaseMs || connection.welcome.defaultLeaseMs || 0;
     const leftMs = Math.max(Math.ceil(this.#lease.maxUntil - time), 1);
     const plain = shorten || !connection.hasOptions;
@@ -3058,7 +3060,7 @@ var Hold = class {
     this.#drops++;
     this.#detached = true;
     const binding = this.#binding;
-    if (binding && !binding.closed && !binding.connection.hasOptions) this.#bind(new Binding(binding.connection, now()));
+    if (binding && !binding.closed && !binding.connection.hasOptions) this.#bind(new Binding(binding.connection, now2()));
     this.#arm();
   }
   /**
@@ -3323,14 +3325,14 @@ var ABORTED_MS = 1e3;
 async function acquireAll(core, keys, options) {
   const orders = readOrders(keys, options);
   const sorted = [...orders].sort((a, b) => Buffer.compare(Buffer.from(a.key), Buffer.from(b.key)));
-  const deadline = now() + (orders[0]?.waitMs ?? 0);
+  const deadline = now2() + (orders[0]?.waitMs ?? 0);
   do {
     const holds = await gather(core, sorted, deadline);
     if (holds) return bundle(orders.map((order) => new Lock(
       /** @type {Hold} */
       holds.get(order)
     )));
-  } while (now() < deadline);
+  } while (now2() < deadline);
   throw new HoldfastError("NOT_ACQUIRED", "keys not acquired: one was lost before the last was granted");
 }
 function readOrders(keys, options) {
@@ -3356,7 +3358,7 @@ async function gather(core, orders, deadline) {
   };
   try {
     for (const order of orders) {
-      const waitMs = Math.max(Math.ceil(deadline - now()), 0);
+      const waitMs = Math.max(Math.ceil(deadline - now2()), 0);
       holds.set(order, await acquire(core, { ...order, waitMs, autoExtend: true, onLost: void 0 }));
     }
   } catch (error) {
@@ -3412,7 +3414,7 @@ async function release(core, grant) {
 }
 async function extend(core, grant, { leaseMs, atLeast, signal }) {
   const { key, token } = grant;
-  const began = now();
+  const began = now2();
   const deadline = runningTime() + core.settings.releaseRetryMs;
   const handles = handlesOf(core, grant);
   if (handles.length > 0) {
@@ -3910,7 +3912,7 @@ function follow(core, key, signal) {
 }
 async function change(core, key, after2, signal) {
   for (let warned = false; ; ) {
-    const due = now() + TRY_EVERY_MS;
+    const due = now2() + TRY_EVERY_MS;
     const trip = new Trip(core, { signal, patient: true });
     try {
       const reply = await ask(trip, { op: "Q", key, flags: FOLLOW, after: after2, waitMs: after2 ? POLL_MS : 0 }).catch((error) => {
@@ -3919,7 +3921,7 @@ async function change(core, key, after2, signal) {
         warned = true;
       });
       if (reply && reply.cursor !== after2) return reply;
-      await trip.wait(due - now(), () => {
+      await trip.wait(due - now2(), () => {
       });
     } finally {
       trip.end();

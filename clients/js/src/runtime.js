@@ -1,11 +1,16 @@
 // The real clock and timers of the process. Test frameworks replace the global ones, but a lease expires in real time, and
 // a callback that a fake timer drops would stall a connection for good. No other file of the client uses those globals.
 
+import { performance } from "node:perf_hooks";
 import timers from "node:timers";
 import { scheduler } from "node:timers/promises";
 
-// Fake timers replace Date, performance.now and process.hrtime, but not this. It is monotonic too.
+// Fake timers replace Date, performance.now and process.hrtime, but not process.uptime, which is monotonic too. Deno
+// computes that from the global performance.now, so there the prototype's method is the real one.
 const uptime = process.uptime.bind(process);
+
+/** @type {() => number} */
+const now = process.versions.deno ? Object.getPrototypeOf(performance).now.bind(performance) : () => uptime() * 1000;
 
 // Jest replaces only the globals. Sinon and node:test also patch this module, perhaps before the client is loaded.
 const { setTimeout, clearTimeout, setImmediate } = timers;
@@ -40,7 +45,7 @@ function startTimer(callback, ms, ref = false) {
 }
 
 /** The client's own tests replace these two to simulate time. */
-export const runtime = { now: () => uptime() * 1000, startTimer };
+export const runtime = { now, startTimer };
 
 /**
  * Keeps the process alive.

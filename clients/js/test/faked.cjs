@@ -10,7 +10,7 @@ const assert = require("node:assert/strict");
  * @param {() => () => void} fake
  * @param {() => any} load
  */
-module.exports = async function useWithFakeTimers(when, fake, load) {
+exports.useWithFakeTimers = async (when, fake, load) => {
   const key = `faked/${Math.random()}`;
   let restore;
   if (when === "load") restore = fake();
@@ -28,6 +28,20 @@ module.exports = async function useWithFakeTimers(when, fake, load) {
   } finally {
     await client.close().finally(restore);
   }
+};
+
+/** Stops the clocks, and drops every callback. Returns what restores them. */
+exports.stopGlobals = () => {
+  const timers = require("node:timers");
+  const restores = [
+    ...[globalThis, timers].flatMap((owner) => ["setTimeout", "setInterval", "setImmediate"].map((name) => [owner, name])),
+    [globalThis, "queueMicrotask"], [performance, "now"], [Date, "now"], [process, "hrtime"],
+  ].map(([owner, name]) => {
+    const value = owner[name];
+    Object.defineProperty(owner, name, { value: () => 0, configurable: true, writable: true });
+    return () => (owner[name] = value);
+  });
+  return () => restores.forEach((restore) => restore());
 };
 
 /** The lease ends while the event loop is blocked, so only the client's own clock can tell. */

@@ -19,18 +19,7 @@ function run(t, main, ...flags) {
 }
 
 const FAKES = {
-  "stopped globals": `() => {
-    const timers = require("node:timers");
-    const restores = [
-      ...[globalThis, timers].flatMap((owner) => ["setTimeout", "setInterval", "setImmediate"].map((name) => [owner, name])),
-      [globalThis, "queueMicrotask"], [performance, "now"], [Date, "now"], [process, "hrtime"],
-    ].map(([owner, name]) => {
-      const value = owner[name];
-      Object.defineProperty(owner, name, { value: () => 0, configurable: true, writable: true });
-      return () => (owner[name] = value);
-    });
-    return () => restores.forEach((restore) => restore());
-  }`,
+  "stopped globals": `require("./faked.cjs").stopGlobals`,
   ...(mock.timers && {
     "the mock timers of node:test": `() => {
       const { timers } = require("node:test").mock;
@@ -43,7 +32,7 @@ const FAKES = {
 for (const [name, fake] of Object.entries(FAKES)) {
   for (const when of ["load", "create", "use"]) {
     test(`${name}, installed before the step "${when}"`, async (t) => {
-      const main = `require("./faked.cjs")("${when}", ${fake}, () => require("holdfast")).then(() => console.log("done"))`;
+      const main = `require("./faked.cjs").useWithFakeTimers("${when}", ${fake}, () => require("holdfast")).then(() => console.log("done"))`;
       assert.equal(await run(t, main), "done");
     });
   }
@@ -51,7 +40,7 @@ for (const [name, fake] of Object.entries(FAKES)) {
 
 test("a client that was loaded under fake timers reconnects, and lets the process end", async (t) => {
   const main = `
-    (${FAKES["stopped globals"]})();
+    ${FAKES["stopped globals"]}();
     const net = require("node:net");
     const { connect } = net;
     let failures = 2;

@@ -6,7 +6,7 @@ import { Node } from "../nodes.js";
 import { needs, Project, tool } from "../project.js";
 
 const TESTS = `
-  const useWithFakeTimers = require("./faked.cjs");
+  const { useWithFakeTimers } = require("./faked.cjs");
   for (const legacyFakeTimers of [false, true]) {
     for (const when of ["load", "create", "use"]) {
       test(\`legacy: \${legacyFakeTimers}, installed before the step "\${when}"\`, () => {

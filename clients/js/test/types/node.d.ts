@@ -117,11 +117,15 @@ declare module "node:timers/promises" {
   export const scheduler: { wait(ms: number, options: { ref: boolean; signal: AbortSignal }): Promise<void>; yield(): Promise<void> };
 }
 
+declare module "node:perf_hooks" {
+  export const performance: object;
+}
+
 declare module "node:util" {
   export const types: { isUint8Array(value: unknown): value is Uint8Array };
 }
 
-declare const process: { argv: string[]; env: Record<string, string | undefined>; pid: number; uptime(): number };
+declare const process: { argv: string[]; env: Record<string, string | undefined>; pid: number; uptime(): number; versions: { deno?: string } };
 
 declare class AbortSignal {
   readonly aborted: boolean;
