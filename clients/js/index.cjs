@@ -123,11 +123,8 @@ function countDown(leftMs, ring) {
   };
 }
 var TICK_MS = 100;
-var watchers = 0;
 var lastTick = 0;
 var pastStallsMs = 0;
-var stopTicking = () => {
-};
 var stallsUntil = (time) => pastStallsMs + Math.max(time - lastTick - TICK_MS - LATE_MS, 0);
 var stalledMs = () => stallsUntil(now2());
 function runningTime() {
@@ -135,16 +132,16 @@ function runningTime() {
   return time - stallsUntil(time);
 }
 function watchStalls() {
-  if (watchers++ === 0) tick();
-  return () => {
-    if (--watchers === 0) stopTicking();
+  let stopTimer = () => {
   };
-}
-function tick() {
-  const time = now2();
-  pastStallsMs = stallsUntil(time);
-  lastTick = time;
-  stopTicking = runtime.startTimer(tick, TICK_MS);
+  const tick = () => {
+    const time = now2();
+    pastStallsMs = stallsUntil(time);
+    lastTick = time;
+    stopTimer = runtime.startTimer(tick, TICK_MS);
+  };
+  tick();
+  return () => stopTimer();
 }
 var Pauses = class {
   #ms;
@@ -2433,9 +2430,9 @@ var Roster = class {
   }
   /** Another connection may be usable, or fewer can become so. */
   tellChange() {
-    const watchers2 = [...this.#watchers];
+    const watchers = [...this.#watchers];
     this.#watchers.clear();
-    for (const watcher of watchers2) watcher();
+    for (const watcher of watchers) watcher();
   }
 };
 function messageOf(error) {

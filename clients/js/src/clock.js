@@ -70,10 +70,8 @@ function countDown(leftMs, ring) {
 
 const TICK_MS = 100;
 
-let watchers = 0;
 let lastTick = 0;
 let pastStallsMs = 0;
-let stopTicking = () => {};
 
 /** @param {number} time */
 const stallsUntil = (time) => pastStallsMs + Math.max(time - lastTick - TICK_MS - LATE_MS, 0);
@@ -88,22 +86,20 @@ export function runningTime() {
 }
 
 /**
- * Measures stalls, with one timer for all clients.
+ * Measures stalls. It does not keep the process alive.
  *
- * @returns {() => void} to be called once, when they are no longer needed
+ * @returns {() => void} what ends it
  */
 export function watchStalls() {
-  if (watchers++ === 0) tick();
-  return () => {
-    if (--watchers === 0) stopTicking();
+  let stopTimer = () => {};
+  const tick = () => {
+    const time = now();
+    pastStallsMs = stallsUntil(time);
+    lastTick = time;
+    stopTimer = runtime.startTimer(tick, TICK_MS);
   };
-}
-
-function tick() {
-  const time = now();
-  pastStallsMs = stallsUntil(time);
-  lastTick = time;
-  stopTicking = runtime.startTimer(tick, TICK_MS);
+  tick();
+  return () => stopTimer();
 }
 
 /** How long to wait before each next try: longer each time, and no two clients' are the same. */
