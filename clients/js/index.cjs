@@ -123,7 +123,8 @@ function countDown(leftMs, ring) {
   };
 }
 var TICK_MS = 100;
-var lastTick = 0;
+var watchers = 0;
+var lastTick = Infinity;
 var pastStallsMs = 0;
 var stallsUntil = (time) => pastStallsMs + Math.max(time - lastTick - TICK_MS - LATE_MS, 0);
 var stalledMs = () => stallsUntil(now2());
@@ -140,8 +141,12 @@ function watchStalls() {
     lastTick = time;
     stopTimer = runtime.startTimer(tick, TICK_MS);
   };
+  watchers++;
   tick();
-  return () => stopTimer();
+  return () => {
+    stopTimer();
+    if (--watchers === 0) lastTick = Infinity;
+  };
 }
 var Pauses = class {
   #ms;
@@ -2430,9 +2435,9 @@ var Roster = class {
   }
   /** Another connection may be usable, or fewer can become so. */
   tellChange() {
-    const watchers = [...this.#watchers];
+    const watchers2 = [...this.#watchers];
     this.#watchers.clear();
-    for (const watcher of watchers) watcher();
+    for (const watcher of watchers2) watcher();
   }
 };
 function messageOf(error) {

@@ -70,7 +70,8 @@ function countDown(leftMs, ring) {
 
 const TICK_MS = 100;
 
-let lastTick = 0;
+let watchers = 0;
+let lastTick = Infinity; // without watchers, no time counts as a stall
 let pastStallsMs = 0;
 
 /** @param {number} time */
@@ -79,7 +80,7 @@ const stallsUntil = (time) => pastStallsMs + Math.max(time - lastTick - TICK_MS 
 /** The length of all stalls so far. The first 150 ms of each may be missing. */
 export const stalledMs = () => stallsUntil(now());
 
-/** A clock that stops during stalls. Timeouts for nodes use it; leases never do. It runs only during `watchStalls`. */
+/** A clock that stops during stalls. Timeouts for nodes use it; leases never do. */
 export function runningTime() {
   const time = now();
   return time - stallsUntil(time);
@@ -88,7 +89,7 @@ export function runningTime() {
 /**
  * Measures stalls. It does not keep the process alive.
  *
- * @returns {() => void} what ends it
+ * @returns {() => void} what ends it, to be called once
  */
 export function watchStalls() {
   let stopTimer = () => {};
@@ -98,8 +99,12 @@ export function watchStalls() {
     lastTick = time;
     stopTimer = runtime.startTimer(tick, TICK_MS);
   };
+  watchers++;
   tick();
-  return () => stopTimer();
+  return () => {
+    stopTimer();
+    if (--watchers === 0) lastTick = Infinity;
+  };
 }
 
 /** How long to wait before each next try: longer each time, and no two clients' are the same. */

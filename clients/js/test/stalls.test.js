@@ -138,3 +138,9 @@ simulated("an extension ends with its lease, however long the process has stalle
   await rejected;
   assertAbout(performance.now() - start, 6200);
 });
+
+simulated("a closed client leaves no timer running", {}, async (client, node, _, timers) => {
+  await client.close();
+  await sleep(10_000);
+  assert.equal(timers.size, 0);
+});
