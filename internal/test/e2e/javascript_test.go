@@ -17,7 +17,7 @@ import (
 func runInJSClientDir(t *testing.T, env []string, command string, args ...string) string {
 	t.Helper()
 	harness.Need(t, "node", command)
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, command, args...)
 	cmd.WaitDelay = 10 * time.Second // child processes may keep the output open

@@ -30,6 +30,10 @@ var clusterSample = []string{
 	"TestRaftLockFeatures", "TestRaftGracefulStopAndFailback", "TestRaftWithoutMajority", "TestRaftMembership",
 }
 
+// clientSuites lists the tests of e2e that run a client's own tests on each runtime. They mostly
+// wait, and would keep the other tests of their package waiting too.
+var clientSuites = []string{"TestPythonClient", "TestPythonFrameworks", "TestJavaScriptClient", "TestJavaScriptTools"}
+
 // fuzzed lists the fuzz targets for input from clients, peers and disks. The others only replay their corpus.
 const fuzzed = "FuzzRequestDecode FuzzConnection FuzzRequest FuzzMessage FuzzMachine FuzzBatch FuzzRead FuzzTable FuzzRedisCommands FuzzRedisScript"
 
@@ -79,6 +83,7 @@ func testSuite(ordinary []string) []phase {
 
 // restSuite is what make test-all runs after make test.
 func restSuite(ordinary []string) []phase {
+	clients := stage{name: "clients", flags: "-parallel 3", packages: e2e, tests: clientSuites}
 	return []phase{
 		{{
 			{name: "setup", shell: "tools/setup.sh"},
@@ -86,13 +91,14 @@ func restSuite(ordinary []string) []phase {
 		}},
 		{
 			{
-				{name: "race", flags: "-race -p 3 -parallel 4", packages: strings.Join(ordinary, " ")},
+				{name: "race", flags: "-race -p 3 -parallel 4 -skip '" + clients.pattern() + "'", packages: strings.Join(ordinary, " ")},
 				{name: "cluster", flags: "-race -parallel 4", packages: cluster},
 				{name: "compat", flags: "-race -parallel 6", packages: compat},
 				{name: "cancels", packages: cluster, tests: []string{"TestCancelsLeaveNothing"}, args: "-cancels 100000"},
 				{name: "redis-locks", module: "internal/test/e2e/redislocks", packages: "./..."},
 				{name: "bench", module: "bench", packages: "./..."},
 			},
+			{clients},
 			{
 				{name: "tools", background: true, shell: "make -s tools"},
 				{name: "check", background: true, shell: "make -sk vet lint workflows tidy todo vulnerabilities"},
@@ -101,7 +107,7 @@ func restSuite(ordinary []string) []phase {
 		},
 		{ // The first lane mostly waits, but cannot share the CPUs with work of the same priority.
 			{
-				{name: "conformance", flags: "-tags faults", packages: conformance,
+				{name: "conformance", flags: "-tags faults -parallel 2", packages: conformance,
 					tests: []string{"TestFaultyClients", "TestEveryRuleIsBrokenByAFault", "TestGoClient", "TestOtherLanguages"}},
 				{name: "deploy", module: "deploy/check", flags: "-parallel 8", packages: "./..."},
 			},

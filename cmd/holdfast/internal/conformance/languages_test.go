@@ -3,6 +3,7 @@
 package conformance
 
 import (
+	"sync"
 	"testing"
 
 	"holdfast/internal/test/harness"
@@ -31,14 +32,21 @@ func TestOtherLanguages(t *testing.T) {
 	})
 }
 
+// machine is shared by the drivers that are tested side by side, except while one is retested.
+var machine sync.RWMutex
+
 // checkDriver tests the rules that only selects, or all of them if it is empty.
 func checkDriver(t *testing.T, only []string, driver ...string) {
 	t.Helper()
+	t.Parallel()
 	rules, err := Select(Rules(), only)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, r := range Run(t.Context(), Config{Driver: driver, Parallel: 8}, rules, nil) {
+	machine.RLock()
+	results := Run(t.Context(), Config{Driver: driver, Parallel: 8}, rules, nil)
+	machine.RUnlock()
+	for _, r := range results {
 		if !r.Holds {
 			retestAlone(t, driver, &r)
 		}
@@ -50,6 +58,8 @@ func checkDriver(t *testing.T, only []string, driver ...string) {
 // load the machine so much that a time limit is missed.
 func retestAlone(t *testing.T, driver []string, failed *Result) {
 	t.Helper()
+	machine.Lock()
+	defer machine.Unlock()
 	rules, err := Select(Rules(), []string{failed.title()})
 	if err != nil || len(rules) != 1 {
 		t.Fatalf("%d rules, error %v", len(rules), err)
