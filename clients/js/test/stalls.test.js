@@ -134,6 +134,7 @@ simulated("an extension ends with its lease, however long the process has stalle
   const lock = await client.acquire("jobs", { leaseMs: 6200 });
   node.intercept("E", () => {}, Infinity);
   const rejected = assert.rejects(lock.extend(60_000), { code: "LOST", reason: "expired" });
+  await sleep(10);
   await stall(block, 1);
   await rejected;
   assertAbout(performance.now() - start, 6200);
