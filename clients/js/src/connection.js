@@ -237,7 +237,7 @@ export class Connection {
   /** @param {Buffer} frame */
   #write(frame) {
     if (this.#unsent.push(frame) > 1) return;
-    // What is asked for in one turn of the event loop leaves in one piece.
+    // Requests that are made together leave in one write.
     defer(() => {
       const frames = this.#unsent;
       this.#unsent = [];
