@@ -46,12 +46,6 @@ def _coroutine_function(function: F) -> F:
     return function
 
 
-def _is_cancelled_consumer(error: BaseException | None) -> bool:
-    """Whether a task that is being cancelled closes a generator. An error would replace its cancellation."""
-    task = current_task()
-    return isinstance(error, GeneratorExit) and task is not None and task.cancelling() > 0
-
-
 class AsyncClient:
     """Takes locks from a Holdfast server or cluster, for asyncio.
 
@@ -333,13 +327,15 @@ class AsyncLock(BaseLock):
 
         Raises LockLostError if the lease had run out or the lock was taken away: the work was not covered.
         """
-        claim = self._claim
+        await self._release(self._claim)
+
+    async def _release(self, claim: Claim) -> None:
         try:
             with self._claims.releasing(self._caller(), claim) as grant:
                 await grant.release()
         except _errors.LockLostError:
-            if claim.body is not None:
-                claim.body.released()
+            for body in claim.bodies:
+                body.released()
             raise
 
     async def extend(self, lease: Duration | None = None) -> None:
@@ -351,8 +347,8 @@ class AsyncLock(BaseLock):
         try:
             await claim.granted.extend(0 if lease is None else milliseconds("lease", lease))
         except _errors.LockLostError as error:
-            if claim.body is not None:
-                claim.body.reported(error)
+            for body in claim.bodies:
+                body.reported(error)
             raise
 
     async def locked(self) -> bool:
@@ -362,22 +358,23 @@ class AsyncLock(BaseLock):
     async def __aenter__(self) -> AsyncLock:
         claim = self._claim_to_acquire(block=True)
         await self._take(self._client._start(), self._wait, claim)
-        claim.body = Block() if self._cancel_on_loss else None
-        claim.blocks += 1
+        if self._cancel_on_loss:
+            claim.bodies.append(Block())
+        self._claims.enter_block(claim, sys._getframe(1))
         return self
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        claim = self._claim
-        body, claim.body = claim.body, None
-        loss = None if body is None else body.end()
+        claim = self._claims.of_generator(sys._getframe(1)) or self._claim
+        loss = claim.bodies.pop().end() if claim.bodies else None
         if kind is not asyncio.CancelledError:
             loss = None
         try:
-            await self.release()
+            await self._release(claim)
         except _errors.HoldfastError as failure:
-            if loss is None and self._fails_block(failure, error) and not _is_cancelled_consumer(error):
+            # Unlike close(), aclose() does not show whether an error would replace one of the consumer's.
+            if loss is None and self._fails_block(claim, failure, error, closing_may=False):
                 raise
         finally:
             claim.leave_block()
@@ -385,8 +382,8 @@ class AsyncLock(BaseLock):
             raise copy.copy(loss) from None
 
     def _lost(self, claim: Claim, error: _errors.LockLostError) -> None:
-        if claim.body is not None:
-            claim.body.cancel(error)
+        if claim.bodies:
+            claim.bodies[-1].cancel(error)
         if self._on_lost is not None:
             self._core.spawn(self._call(self._on_lost, claim))
 

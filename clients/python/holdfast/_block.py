@@ -8,17 +8,19 @@ runs the consumer.
 from __future__ import annotations
 
 import asyncio
+import dis
+import functools
 import gc
 import inspect
 import weakref
-from types import AsyncGeneratorType, CoroutineType, FrameType, GeneratorType
+from types import AsyncGeneratorType, CodeType, CoroutineType, FrameType, GeneratorType
 from typing import Any
 
 from ._errors import LockLostError
 from ._waiting import now
 
 CHECK_EVERY = 0.05  # how often a cancellation that had to be postponed is tried again
-CLEANUP_TIME = 5.0  # for how long it is postponed while the body handles the error
+CLEANUP_TIME = 1.0  # for how long it is postponed while the body handles the error
 
 _AWAITS = inspect.CO_COROUTINE | inspect.CO_ITERABLE_COROUTINE | inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
 
@@ -34,7 +36,6 @@ class Block:
         self._task = asyncio.current_task()
         self._cancelling = self._task.cancelling() if self._task else 0
         self._generator = _enclosing_generator(inspect.currentframe())
-        self._yields: set[int] = set()  # instructions at which no task was waiting in the generator
         self._pending: asyncio.Handle | None = None
         self._reported: tuple[asyncio.Task[Any] | None, weakref.ref[LockLostError], float] | None = None
         self._cancelled: list[tuple[asyncio.Task[Any], LockLostError]] = []
@@ -70,7 +71,7 @@ class Block:
         self._pending = self._reported = None
 
     def _try_cancel(self, loss: LockLostError) -> None:
-        task = self._task if self._generator is None else self._task_in(self._generator)
+        task = self._task_inside()
         if task is None or self._cleans_up(task):
             self._pending = self._loop.call_later(CHECK_EVERY, self._try_cancel, loss)
         elif task.cancel(str(loss)):
@@ -82,27 +83,39 @@ class Block:
         told, error, until = self._reported
         return told is task and error() is not None and now() < until
 
-    def _task_in(self, generator: FrameType) -> asyncio.Task[Any] | None:
-        """Returns the task that waits in the generator, if any. Each step may be run by another one."""
-        if generator.f_lasti not in self._yields:
-            for task in asyncio.all_tasks():
-                if _waits_in(task.get_coro(), generator):
-                    return task
-            self._yields.add(generator.f_lasti)
-        return None
+    def _task_inside(self) -> asyncio.Task[Any] | None:
+        """Returns the task that is suspended in the block, if any. Each step of a generator may be run by another one."""
+        generator = self._generator
+        if generator is None:
+            return self._task
+        if generator.f_lasti in _yields(generator.f_code):
+            return None
+        return next((task for task in asyncio.all_tasks() if _waits_in(task.get_coro(), generator)), self._task)
 
 
 def _enclosing_generator(frame: FrameType | None) -> FrameType | None:
-    """Returns the innermost asynchronous generator among the awaiting callers. One that implements a context manager does
-    not count: its `yield` is the body, whose exceptions it gets."""
+    """Returns the innermost asynchronous generator among the awaiting callers. One that an `__aenter__` runs does not count:
+    its `yield` is the body, whose exceptions it gets."""
     while frame is not None and not frame.f_code.co_flags & _AWAITS:
         frame = frame.f_back
+    found = None
     while frame is not None and frame.f_code.co_flags & _AWAITS:
-        caller = frame.f_back
-        if frame.f_code.co_flags & inspect.CO_ASYNC_GENERATOR and (caller is None or caller.f_code.co_name != "__aenter__"):
-            return frame
-        frame = caller
-    return None
+        if frame.f_code.co_name == "__aenter__":
+            found = None
+        elif frame.f_code.co_flags & inspect.CO_ASYNC_GENERATOR:
+            if found is not None:
+                break
+            found = frame
+        frame = frame.f_back
+    return found
+
+
+@functools.lru_cache
+def _yields(code: CodeType) -> set[int]:
+    """Returns the offsets at which a frame stands while it is suspended at a `yield`, as opposed to an `await`. The argument
+    of RESUME tells them apart, and the frame stands at that instruction or the one before, depending on Python's version."""
+    resumes = (step.offset for step in dis.get_instructions(code) if step.opname == "RESUME" and (step.arg or 0) & 3 == 1)
+    return {offset - before for offset in resumes for before in (0, 2)}
 
 
 def _waits_in(awaitable: object, generator: FrameType) -> bool:

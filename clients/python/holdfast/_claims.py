@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 import logging
 import sys
 import threading
@@ -10,6 +11,7 @@ import weakref
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from types import FrameType
 from typing import TYPE_CHECKING
 
 from ._block import Block
@@ -74,7 +76,8 @@ class Claim:
         self.blocks = 0  # `with` or `async with` blocks that have not ended
         self.callbacks: set[Caller] = set()  # the threads or tasks that run a callback for it
         self.reported_at: int | None = None  # Claims.grants when a release reported that the grant had ended
-        self.body: Block | None = None  # of an `async with` that a loss cancels
+        self.in_generator = False  # its outermost block is a generator's, so a later one is not nested in it
+        self.bodies: list[Block] = []  # of the `async with` blocks that a loss cancels, innermost last
 
     @property
     def granted(self) -> Grant:
@@ -106,6 +109,7 @@ class Claims:
     def __init__(self) -> None:
         self.grants = 0  # how often the object has been acquired
         self._by_caller: weakref.WeakKeyDictionary[Caller, Claim] = weakref.WeakKeyDictionary()
+        self._by_generator: dict[FrameType, list[Claim]] = {}  # of the blocks that each generator is in
 
     def find(self, caller: Caller) -> Claim | None:
         """Returns the caller's own claim, or that of the task that created it."""
@@ -117,9 +121,25 @@ class Claims:
         if claim is None and not block:
             parent = self._inherited()
             claim = parent if parent is not None and parent.blocks and parent.released else None
-        claim = claim or Claim(lock)
+        if claim is None or block and claim.in_generator and not claim.released:
+            claim = Claim(lock)
         self._bind(caller, claim)
         return claim
+
+    def enter_block(self, claim: Claim, frame: FrameType) -> None:
+        is_generator = bool(frame.f_code.co_flags & (inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR))
+        if not claim.blocks:
+            claim.in_generator = is_generator
+        if is_generator:
+            self._by_generator.setdefault(frame, []).append(claim)
+        claim.blocks += 1
+
+    def of_generator(self, frame: FrameType) -> Claim | None:
+        """Returns the claim of the block that `frame` leaves, if it is a generator's: any thread or task may run that."""
+        claims = self._by_generator.pop(frame, None)
+        if claims and claims[:-1]:
+            self._by_generator[frame] = claims[:-1]
+        return claims[-1] if claims else None
 
     def assign(self, claim: Claim, lock: BaseLock, grant: Grant) -> None:
         self.grants += 1
@@ -130,7 +150,7 @@ class Claims:
         """Surrounds the caller's release of the claim's grant."""
         grant, grants = claim.granted, self.grants
         superseded = claim.lock._latest is not claim and claim.lock._latest.held
-        if claim.blocks and self.find(caller) is not claim:
+        if claim.blocks and self.find(caller) is None:
             self._bind(caller, claim)  # it may acquire the block a new grant
         try:
             yield grant

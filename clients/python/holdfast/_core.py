@@ -151,7 +151,7 @@ class Core:
     async def ready(self, timeout: float | None) -> None:
         """Waits until the active is connected. A node tells whether it is that only in its hello, and to those who want
         something: so it is asked to release what nobody holds."""
-        trip = Trip(self.roster, None if timeout is None else now() + timeout, patient=True)
+        trip = Trip(self.roster, None if timeout is None else now() + timeout, patient=True, excused=True)
 
         async def probe(connection: Connection) -> Call | None:
             if connection.name == self.roster.active:

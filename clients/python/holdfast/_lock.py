@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import copy
+import logging
 import threading
 from collections.abc import Sequence
 from typing import Any, Self
@@ -17,6 +18,7 @@ from ._deferred import refuse_generator
 from ._group import CANCELLED_CLEANUP_TIME, Group
 from ._waiting import Bell, now
 
+log = logging.getLogger("holdfast")
 
 MAX_WAIT = _wire.U32 // 1000
 
@@ -126,15 +128,20 @@ class BaseLock:
         grant = self._claim.grant
         return grant is not None and isinstance(grant.ended, _errors.LockLostError) and not grant.core.gone
 
-    def _fails_block(self, failure: _errors.HoldfastError, error: BaseException | None) -> bool:
-        """Says whether a block whose body ended with `error` raises the failure of its release. Otherwise a loss is
-        noted on that error. The GeneratorExit of a generator that is closed would take the note to nobody."""
+    def _fails_block(self, claim: Claim, failure: _errors.HoldfastError, error: BaseException | None, closing_may: bool) -> bool:
+        """Says whether a block whose body ended with `error` raises the failure of its release. Otherwise a loss is noted
+        on that error. Nobody would read a note on the GeneratorExit of a generator that is closed, so there the loss is
+        raised if `closing_may`, and else logged."""
         lost = isinstance(failure, _errors.LockLostError)
         if error is None:
             return lost or not isinstance(failure, _errors.NotHeldError)  # else the body has released the lock
-        if lost:
+        if lost and isinstance(error, GeneratorExit) and not claim.granted.core.gone:
+            if closing_may:
+                return True
+            log.warning("a generator was closed after the loss of its lock: %s", failure)
+        elif lost:
             error.add_note(str(failure))
-        return isinstance(error, GeneratorExit) and error.__context__ is None and self._is_lost
+        return False
 
     async def _take(self, core: Core, wait: float | None, claim: Claim) -> Grant:
         if self._acquiring is not None and self._acquiring.cancelling():

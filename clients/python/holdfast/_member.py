@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import math
 import os
 import random
 import socket
 import ssl
 from collections.abc import Awaitable, Callable
+from contextlib import nullcontext
 from functools import partial
 from typing import Protocol
 
@@ -204,7 +204,7 @@ class Member:
             self.socket = socket.socket(family, kind, protocol)
             try:
                 self._set_up(self.socket)
-                async with NodeTimeout(ADDRESS_TIMEOUT if last else math.inf):
+                async with NodeTimeout(ADDRESS_TIMEOUT) if last else nullcontext():
                     await loop.sock_connect(self.socket, address)
                 connection.ip = f"{address[0]}%{address[3]}" if family == socket.AF_INET6 and address[3] else address[0]
                 break

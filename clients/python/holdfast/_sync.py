@@ -7,11 +7,12 @@ import inspect
 import logging
 import math
 import ssl
+import sys
 import threading
 import time
 import weakref
 from collections.abc import Callable, Coroutine, Iterable, Sequence
-from types import TracebackType
+from types import FrameType, TracebackType
 from typing import Any, ParamSpec, Self, TypeVar
 
 from . import _ask, _by_token, _errors
@@ -299,7 +300,7 @@ class Lock(BaseLock):
         """
         wait = self._wait_for(wait)
         try:
-            self._enter(wait, block=False)
+            self._enter(wait, block=None)
         except _errors.NotAcquiredError:
             if wait is None:
                 raise
@@ -341,7 +342,7 @@ class Lock(BaseLock):
         return thread.run(Job(lambda: _ask.locked(thread.core, (wish.key for wish in self._wishes))))
 
     def __enter__(self) -> Lock:
-        self._enter(self._wait, block=True)
+        self._enter(self._wait, block=sys._getframe(1))
         return self
 
     def __exit__(
@@ -350,10 +351,11 @@ class Lock(BaseLock):
         """An interrupt on entry, before the `try`, leaves the lock held, as with threading.Lock."""
         claim = None
         try:
-            claim = self._claim
+            claim = self._claims.of_generator(sys._getframe(1)) or self._claim
             self._release(claim)
         except _errors.HoldfastError as failure:
-            if self._fails_block(failure, error):
+            alone = error is not None and error.__context__ is None  # the closer handles no exception that this would replace
+            if claim is None or self._fails_block(claim, failure, error, closing_may=alone):
                 raise
         except BaseException:
             claim = claim or self._claim
@@ -363,16 +365,17 @@ class Lock(BaseLock):
             if claim is not None:
                 claim.leave_block()
 
-    def _enter(self, wait: float | None, block: bool) -> None:
+    def _enter(self, wait: float | None, block: FrameType | None) -> None:
+        """`block` is the frame of the `with` statement, if there is one."""
         thread = self._thread = self._client._start()
-        claim = self._claim_to_acquire(block)
+        claim = self._claim_to_acquire(block is not None)
         job: Job[Grant] = Job(lambda: self._take(thread.core, wait, claim), lambda grant: grant.abandon())
         try:
             self._acquires[job] = thread
             thread.run(job)
             del self._acquires[job]
-            if block:
-                claim.blocks += 1
+            if block is not None:
+                self._claims.enter_block(claim, block)
         except BaseException as error:
             self._acquires.pop(job, None)
             if isinstance(error, Cancelled):

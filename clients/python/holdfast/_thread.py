@@ -114,7 +114,14 @@ def _running_loop() -> asyncio.AbstractEventLoop | None:
 
 
 class _Loop(asyncio.SelectorEventLoop):
+    def __init__(self) -> None:
+        super().__init__()
+        self._forks = _forks
+
     def time(self) -> float:
+        """The loop asks before it runs any callback."""
+        if self._forks != _forks:  # a green thread survives a fork, but must leave its work to the parent
+            threading.Event().wait()
         return now()
 
 

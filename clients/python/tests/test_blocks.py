@@ -78,7 +78,53 @@ async def called_by_generator(lock, body):
         pass
 
 
-FORMS = block, decorated, exit_stack, wrapped, generator, generator_in_other_tasks, wrapped_in_generators, called_by_generator
+class Proxy:
+    """Hides what it awaits, as compiled coroutines and tracing libraries do."""
+
+    def __init__(self, coroutine):
+        self.send, self.throw = coroutine.send, coroutine.throw
+
+    def __await__(self):
+        return self
+
+    def __next__(self):
+        return self.send(None)
+
+
+async def generator_behind_proxy(lock, body):
+    await Proxy(generator(lock, body))
+
+
+async def stack_filled_by_generator(lock, body):
+    async def fill(stack):
+        yield await stack.enter_async_context(lock)
+
+    async with contextlib.AsyncExitStack() as stack:
+        async for _ in fill(stack):
+            pass
+        await body(lock)
+
+
+async def wrapped_twice(lock, body):
+    class Wrapper:
+        async def __aenter__(self):
+            await self.advance()
+
+        async def advance(self):
+            self.steps = wrapper.__wrapped__(lock)
+            await anext(self.steps)
+
+        async def __aexit__(self, kind, error, trace):
+            await self.steps.athrow(error)
+
+    async with Wrapper():
+        await body(lock)
+
+
+FORMS = (
+    block, decorated, exit_stack, wrapped, wrapped_twice, generator, generator_in_other_tasks, wrapped_in_generators,
+    called_by_generator, generator_behind_proxy, stack_filled_by_generator,
+)
 
 
 # What surrounds the lock, or the work under it.
@@ -127,7 +173,7 @@ class Blocks(SimulatedTest):
                 await work
             except* holdfast.LockLostError as group:
                 errors.extend(group.exceptions)
-            await asyncio.sleep(1)
+            await asyncio.sleep(2)
 
         task = asyncio.create_task(program())
         await asyncio.wait([task])
@@ -243,19 +289,36 @@ class Blocks(SimulatedTest):
             await self.check_loss(consume())
             self.assertEqual(steps[:1], ["finished"])
 
-    async def test_closing_a_generator_reports_the_loss(self):
-        async def consume():
+    async def test_a_block_inside_one_of_the_same_lock(self):
+        async def body(lock):
+            try:
+                await self.extend_late(lock)
+            except holdfast.LockLostError:
+                self.node.token += 1
+                await block(lock, lambda _: asyncio.sleep(0))
+                raise
+
+        await self.check_loss(block(self.client.lock("a", lease=1), body))
+
+    async def test_closing_a_generator_logs_the_loss_and_keeps_the_consumers_error(self):
+        with self.assertLogs("holdfast", "WARNING") as logged, self.assertRaises(KeyError):
             async with contextlib.aclosing(rows(self.client.lock("a", lease=1), self.wait)) as source:
                 await anext(source)
                 await asyncio.sleep(2)
+                raise KeyError
+        self.assertIn("its lease ran out", logged.output[0])
 
-        await self.check_loss(consume())
-
-    async def test_closing_a_generator_does_not_hide_a_cancellation(self):
-        with self.assertRaises(TimeoutError):
-            async with asyncio.timeout(2), contextlib.aclosing(rows(self.client.lock("a", lease=1), self.wait)) as source:
-                await anext(source)
-                await asyncio.sleep(50)
+    async def test_a_generator_releases_no_later_grant_of_its_lock(self):
+        for run in lambda step: step, asyncio.ensure_future:
+            lock = self.client.lock("a", lease=1)
+            source = rows(lock, self.wait)
+            await run(anext(source))
+            await asyncio.sleep(2)
+            self.node.token += 1
+            async with lock:
+                with self.assertLogs("holdfast", "WARNING"):
+                    await run(source.aclose())
+                self.assertTrue(lock.held)
 
     async def test_a_dropped_generator_releases_its_lock(self):
         gc.disable()

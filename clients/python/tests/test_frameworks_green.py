@@ -47,6 +47,25 @@ class Preloaded(ProgramTest):
         with ThreadPoolExecutor(8) as pool:  # they are all queued before the worker has started
             self.assertEqual(len(set(pool.map(get, range(8)))), 8)
 
+    def test_a_fork_after_the_patch_and_the_first_use(self):
+        for patch in PATCHES:
+            with self.subTest(patch):
+                self.check(f"""
+                    import contextlib, io, warnings
+                    warnings.showwarning = lambda *_: None
+                    with contextlib.redirect_stderr(io.StringIO()):
+                        {patch}
+                    import holdfast, os, signal, time
+                    client = holdfast.Client(address)
+                    with client.lock(key) as parents:
+                        if os.fork() == 0:
+                            signal.alarm(40)
+                            time.sleep(0.1)  # the parent's green threads run here too
+                            with client.lock(key + " child", wait=20):
+                                print(parents.held, flush=True)
+                            os._exit(0)
+                        os.wait()""", "False")
+
     def test_tls_and_a_host_name(self):
         cert, key = f"{self.folder}/cert.pem", f"{self.folder}/key.pem"
         options = "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=test -addext subjectAltName=DNS:localhost"

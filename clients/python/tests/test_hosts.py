@@ -3,9 +3,11 @@
 
 import os
 import pickle
+from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import holdfast
+from nodes import await_that
 from test_programs import ProgramTest
 
 
@@ -119,16 +121,20 @@ class Finalizers(ProgramTest):
                     for thread in threading.enumerate()[1:]:
                         thread.join()""", "")
 
-    def test_closing_a_generator_reports_the_loss(self):
+    def test_closing_a_generator_reports_its_loss_and_leaves_a_later_grant_alone(self):
         with holdfast.Client(self.node.address) as client:
             def rows():
-                with client.lock(self.key, lease=0.5):
+                with lock:
                     yield
 
-            source = rows()
-            next(source)
-            self.node.await_lock(self.key, state="free")
-            self.assertRaises(holdfast.LockLostError, source.close)
+            lock, source = client.lock(self.key, lease=600), rows()
+            with ThreadPoolExecutor(1) as pool:
+                pool.submit(next, source).result()
+            self.node.ask("/v1/admin/force-release", key=self.key, token=str(lock.token), reason="a test")
+            await_that("the loss", lambda: not lock.held)
+            with lock:
+                self.assertRaises(holdfast.LockLostError, source.close)
+                self.assertTrue(lock.held)
 
 
 class Globals(ProgramTest):

@@ -26,6 +26,14 @@ class Stalls(SimulatedTest):
                 self.now += 6
                 self.assertTrue(await client.lock("a").acquire(wait=30))
 
+    async def test_a_stall_while_it_waits_to_be_ready(self):
+        client, _ = await self.new_client()
+        ready = asyncio.create_task(client.ready(5))
+        await asyncio.sleep(0)
+        self.now += 6
+        await ready
+        self.assertEqual(client.status().active, "n1")
+
     async def test_a_node_that_gives_up_on_a_stalled_hello_is_dialled_again(self):
         client, node = await self.new_client()
 
