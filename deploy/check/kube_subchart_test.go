@@ -32,6 +32,7 @@ holdfast:
 		echo 'dependencies: [{name: holdfast, version: 0.1.0, condition: holdfast.enabled}]' >>shop/Chart.yaml
 		helm install ` + parent + ` ./shop -f values.yaml`)
 	ns.awaitRollout()
+	ns.run("helm install prod ./shop --dry-run=server | grep 'name: prod-holdfast-nodes'") // unlike helm template, it sees that this is new
 	ns.wantOutput("kubectl get service "+parent+" -o 'jsonpath={.spec.ports[*].port}'", "80")
 	ns.run("kubectl exec " + ns.release + "-0 -- holdfast --auth-token-file /extra/auth-token acquire k")
 	ns.wantRefusal("helm upgrade "+parent+" ./shop -f values.yaml --set holdfast.nameOverride=locks", "would replace it")
