@@ -1396,6 +1396,7 @@ function dial(address, settings, { onSocket, onResolved, isIdle, refusal }) {
     socket.unref();
     socket.once("connect", () => socket.unref());
     socket.once("lookup", (error) => error || onResolved?.());
+    socket.once("end", () => socket.destroy());
     socket.setNoDelay(true);
     socket.setKeepAlive(true, settings.pingIntervalMs);
     socket.once(settings.tls ? "secureConnect" : "connect", () => {

@@ -59,6 +59,7 @@ export function dial(address, settings, { onSocket, onResolved, isIdle, refusal 
     socket.unref(); // what keeps the process alive is a call under way: see core.js
     socket.once("connect", () => socket.unref()); // for each further address of a name Node makes a new, referenced handle
     socket.once("lookup", (error) => error || onResolved?.());
+    socket.once("end", () => socket.destroy()); // after a reset, Bun may never emit "close"
     socket.setNoDelay(true);
     socket.setKeepAlive(true, settings.pingIntervalMs);
     socket.once(settings.tls ? "secureConnect" : "connect", () => {
