@@ -49,8 +49,16 @@ var import_node_timers = __toESM(require("node:timers"), 1);
 var import_promises = require("node:timers/promises");
 var uptime = process.uptime.bind(process);
 var now = process.versions.deno ? Object.getPrototypeOf(import_node_perf_hooks.performance).now.bind(import_node_perf_hooks.performance) : () => uptime() * 1e3;
-var { setTimeout, clearTimeout, setImmediate } = import_node_timers.default;
-var patched = Object.entries({ setTimeout, clearTimeout, setImmediate }).some(([name, fn]) => fn.name !== name || "clock" in fn);
+var { setTimeout, clearTimeout, setImmediate, clearImmediate } = import_node_timers.default;
+var patched = !isReal(setTimeout, clearTimeout, "setTimeout", "_onTimeout") || !isReal(setImmediate, clearImmediate, "setImmediate", "_onImmediate");
+function isReal(start, cancel, name, field) {
+  if ("clock" in start) return false;
+  if (start.name === name) return true;
+  const handle = start(() => {
+  }, 0);
+  cancel(handle);
+  return field in Object(handle);
+}
 var unpatched = "wait" in Object.getPrototypeOf(import_promises.scheduler) ? Object.getPrototypeOf(import_promises.scheduler) : import_promises.scheduler;
 var LONGEST_TIMEOUT = 2 ** 31 - 1;
 function startTimer(callback, ms, ref = false) {
@@ -69,7 +77,7 @@ var runtime = { now, startTimer };
 function keepAlive() {
   let cancel = () => {
   };
-  const renew = () => void (cancel = startTimer(renew, LONGEST_TIMEOUT, true));
+  const renew = () => void (cancel = startTimer(renew, 1e3, true));
   renew();
   return () => cancel();
 }
@@ -1349,7 +1357,7 @@ var import_node_tls = __toESM(require("node:tls"), 1);
 function connectTls(host, given, target) {
   const options = { ...import_node_net.default.isIP(host) ? {} : { servername: host }, ...given, ...target };
   const { rejectUnauthorized, servername, session } = options;
-  const enforced = "rejectUnauthorized" in options ? rejectUnauthorized !== false : process.env.NODE_TLS_REJECT_UNAUTHORIZED !== "0";
+  const isEnforced = () => "rejectUnauthorized" in options ? rejectUnauthorized !== false : process.env.NODE_TLS_REJECT_UNAUTHORIZED !== "0";
   let result;
   const check = (certificate) => {
     try {
@@ -1361,8 +1369,10 @@ function connectTls(host, given, target) {
   };
   const socket = import_node_tls.default.connect({ ...options, checkServerIdentity: (_, certificate) => check(certificate) });
   const verify = () => {
-    if (!enforced || session && socket.isSessionReused()) return void 0;
-    return result ? result.error : check(socket.getPeerCertificate(true));
+    if (session && socket.isSessionReused()) return void 0;
+    if (!socket.authorized) return isEnforced() ? new Error(String(socket.authorizationError)) : void 0;
+    const error = result ? result.error : check(socket.getPeerCertificate(true));
+    return error && isEnforced() ? error : void 0;
   };
   return { socket, verify };
 }
@@ -3328,14 +3338,14 @@ var ABORTED_MS = 1e3;
 async function acquireAll(core, keys, options) {
   const orders = readOrders(keys, options);
   const sorted = [...orders].sort((a, b) => Buffer.compare(Buffer.from(a.key), Buffer.from(b.key)));
-  const deadline = now2() + (orders[0]?.waitMs ?? 0);
+  const deadline = runningTime() + (orders[0]?.waitMs ?? 0);
   do {
     const holds = await gather(core, sorted, deadline);
     if (holds) return bundle(orders.map((order) => new Lock(
       /** @type {Hold} */
       holds.get(order)
     )));
-  } while (now2() < deadline);
+  } while (runningTime() < deadline);
   throw new HoldfastError("NOT_ACQUIRED", "keys not acquired: one was lost before the last was granted");
 }
 function readOrders(keys, options) {
@@ -3361,7 +3371,7 @@ async function gather(core, orders, deadline) {
   };
   try {
     for (const order of orders) {
-      const waitMs = Math.max(Math.ceil(deadline - now2()), 0);
+      const waitMs = Math.max(Math.ceil(deadline - runningTime()), 0);
       holds.set(order, await acquire(core, { ...order, waitMs, autoExtend: true, onLost: void 0 }));
     }
   } catch (error) {

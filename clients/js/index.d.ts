@@ -104,8 +104,11 @@ export class Client {
 
   /** Client is an EventEmitter of Node: listeners may be added and removed in all of its ways. */
   on<Name extends keyof Events>(name: Name, listener: Listener<Events[Name]>): this;
+  on<Name extends keyof ClientEvents>(name: Name, listener: (detail: ClientEvents[Name]) => void): this;
   once<Name extends keyof Events>(name: Name, listener: Listener<Events[Name]>): this;
+  once<Name extends keyof ClientEvents>(name: Name, listener: (detail: ClientEvents[Name]) => void): this;
   off<Name extends keyof Events>(name: Name, listener: Listener<Events[Name]>): this;
+  off<Name extends keyof ClientEvents>(name: Name, listener: (detail: ClientEvents[Name]) => void): this;
   addListener<Name extends keyof Events>(name: Name, listener: Listener<Events[Name]>): this;
   prependListener<Name extends keyof Events>(name: Name, listener: Listener<Events[Name]>): this;
   prependOnceListener<Name extends keyof Events>(name: Name, listener: Listener<Events[Name]>): this;

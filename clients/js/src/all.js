@@ -1,7 +1,7 @@
 // Locks on several keys, acquired and released as one.
 
 import { acquire } from "./acquire.js";
-import { afterRunning, now } from "./clock.js";
+import { afterRunning, runningTime } from "./clock.js";
 import { HoldfastError } from "./errors.js";
 import { Lock } from "./lock.js";
 import { invalid, readAcquireOptions } from "./options.js";
@@ -24,11 +24,11 @@ export async function acquireAll(core, keys, options) {
   const orders = readOrders(keys, options);
   // By UTF-8 bytes, as in the other clients. JavaScript's own order differs above U+FFFF.
   const sorted = [...orders].sort((a, b) => Buffer.compare(Buffer.from(a.key), Buffer.from(b.key)));
-  const deadline = now() + (orders[0]?.waitMs ?? 0);
+  const deadline = runningTime() + (orders[0]?.waitMs ?? 0);
   do {
     const holds = await gather(core, sorted, deadline);
     if (holds) return bundle(orders.map((order) => new Lock(/** @type {Hold} */ (holds.get(order)))));
-  } while (now() < deadline);
+  } while (runningTime() < deadline);
   throw new HoldfastError("NOT_ACQUIRED", "keys not acquired: one was lost before the last was granted");
 }
 
@@ -66,7 +66,7 @@ async function gather(core, orders, deadline) {
   };
   try {
     for (const order of orders) {
-      const waitMs = Math.max(Math.ceil(deadline - now()), 0);
+      const waitMs = Math.max(Math.ceil(deadline - runningTime()), 0);
       holds.set(order, await acquire(core, { ...order, waitMs, autoExtend: true, onLost: undefined }));
     }
   } catch (error) {

@@ -13,8 +13,25 @@ const uptime = process.uptime.bind(process);
 const now = process.versions.deno ? Object.getPrototypeOf(performance).now.bind(performance) : () => uptime() * 1000;
 
 // Jest replaces only the globals. Sinon and node:test also patch this module, perhaps before the client is loaded.
-const { setTimeout, clearTimeout, setImmediate } = timers;
-const patched = Object.entries({ setTimeout, clearTimeout, setImmediate }).some(([name, fn]) => fn.name !== name || "clock" in fn);
+const { setTimeout, clearTimeout, setImmediate, clearImmediate } = timers;
+const patched = !isReal(setTimeout, clearTimeout, "setTimeout", "_onTimeout") ||
+  !isReal(setImmediate, clearImmediate, "setImmediate", "_onImmediate");
+
+/**
+ * A function with another name may only wrap the real one, as instrumentation does. It then returns Node's own handle.
+ *
+ * @param {Function} start
+ * @param {Function} cancel
+ * @param {string} name of `start`
+ * @param {string} field that only a real handle has
+ */
+function isReal(start, cancel, name, field) {
+  if ("clock" in start) return false;
+  if (start.name === name) return true;
+  const handle = start(() => {}, 0);
+  cancel(handle);
+  return field in Object(handle);
+}
 
 /**
  * Neither patches the prototype of the scheduler. Its timers cost much more to cancel, so they are only the fallback.
@@ -54,7 +71,7 @@ export const runtime = { now, startTimer };
  */
 export function keepAlive() {
   let cancel = () => {};
-  const renew = () => void (cancel = startTimer(renew, LONGEST_TIMEOUT, true));
+  const renew = () => void (cancel = startTimer(renew, 1000, true)); // short: under fake timers Bun cannot cancel it
   renew();
   return () => cancel();
 }

@@ -14,7 +14,9 @@ export function connectTls(host, given, target) {
   /** @type {Record<string, any>} */
   const options = { ...(net.isIP(host) ? {} : { servername: host }), ...given, ...target };
   const { rejectUnauthorized, servername, session } = options;
-  const enforced = "rejectUnauthorized" in options ? rejectUnauthorized !== false : process.env.NODE_TLS_REJECT_UNAUTHORIZED !== "0";
+  // Asked only after an error, because Deno may forbid reading the environment.
+  const isEnforced = () =>
+    "rejectUnauthorized" in options ? rejectUnauthorized !== false : process.env.NODE_TLS_REJECT_UNAUTHORIZED !== "0";
   /** @type {{ error: unknown } | undefined} */
   let result;
   /** @param {object} certificate */
@@ -28,8 +30,11 @@ export function connectTls(host, given, target) {
   };
   const socket = tls.connect({ ...options, checkServerIdentity: (_, certificate) => check(certificate) });
   const verify = () => {
-    if (!enforced || (session && socket.isSessionReused())) return undefined;
-    return result ? result.error : check(socket.getPeerCertificate(true));
+    if (session && socket.isSessionReused()) return undefined;
+    // Bun skips the check of the chain for any falsy rejectUnauthorized.
+    if (!socket.authorized) return isEnforced() ? new Error(String(socket.authorizationError)) : undefined;
+    const error = result ? result.error : check(socket.getPeerCertificate(true));
+    return error && isEnforced() ? error : undefined;
   };
   return { socket, verify };
 }

@@ -24,6 +24,7 @@ const CASES = [
   ["other", "localhost", "{ checkServerIdentity: acceptOnce('localhost') }", true],
   ["right", "127.0.0.1", "{ checkServerIdentity: () => new Error('pinned') }", false],
   ["right", "127.0.0.1", "{ ca: read('other.crt') }", false],
+  ["right", "127.0.0.1", "{ ca: read('other.crt'), rejectUnauthorized: null }", false],
   ["right", "127.0.0.1", "{ ca: read('other.crt'), checkServerIdentity: () => {} }", false],
 ];
 

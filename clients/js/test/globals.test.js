@@ -50,6 +50,14 @@ test("a client that was loaded under fake timers reconnects, and lets the proces
   assert.equal(await run(t, main), "granted");
 });
 
+test("a wrapper around the real timers lets the process end", async (t) => {
+  const main = `
+    const timers = require("node:timers");
+    for (const [name, real] of Object.entries(timers)) if (/^(set|clear)/.test(name)) timers[name] = (...given) => real(...given);
+    new (require("holdfast").Client)(process.env.ADDRESS).withLock("wrapped", () => console.log("granted"));`;
+  assert.equal(await run(t, main), "granted");
+});
+
 test("a ticket and a signal may come from another realm", async (t) => {
   const client = new Client(node.address);
   t.after(() => client.close());

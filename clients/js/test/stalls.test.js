@@ -145,3 +145,12 @@ simulated("a closed client leaves no timer running", {}, async (client, node, _,
   await sleep(10_000);
   assert.equal(timers.size, 0);
 });
+
+simulated("a stall does not use up the wait for several keys", {}, async (client, node, block) => {
+  node.intercept("A", (request) => {
+    block(4000);
+    node.answer(request);
+  });
+  await client.acquireAll(["a", "b"], { waitMs: 3000 });
+  assert.ok(node.requests("A")[1].fields.readUInt32BE(4) > 2500, "the second key's wait");
+});

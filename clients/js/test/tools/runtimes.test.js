@@ -11,7 +11,7 @@ const FAKED = `
   const { stopGlobals, useWithFakeTimers } = require("./faked.cjs");
   useWithFakeTimers("use", stopGlobals, () => require("holdfast")).then(() => console.log("done"));`;
 
-for (const [name, variable, ...args] of [["Bun", "TEST_BUN"], ["Deno", "TEST_DENO", "run", "--allow-all"]]) {
+for (const [name, variable, ...args] of [["Bun", "TEST_BUN"], ["Deno", "TEST_DENO", "run", "--no-prompt", "--allow-net", "--allow-read", "--allow-sys", "--allow-env=ADDRESS"]]) {
   const command = [process.env[variable], ...args];
 
   test(`certificates on ${name}`, needs(variable), (t) => checkCertificates(t, command));

@@ -41,3 +41,11 @@ export function listen<Name extends keyof ClientEvents>(client: Client, name: Na
   // @ts-expect-error: that is not what the event has
   client.on("lost", (detail: string) => detail);
 }
+
+export class Logged extends Client {
+  override on<Name extends keyof ClientEvents>(name: Name, listener: (detail: ClientEvents[Name]) => void): this {
+    return super.on(name, listener);
+  }
+}
+
+export const eventName = (name: Parameters<Client["on"]>[0]): keyof ClientEvents => name;

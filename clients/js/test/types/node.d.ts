@@ -30,7 +30,7 @@ declare module "node:tls" {
   const tls: {
     connect(options: {
       checkServerIdentity(name: string, cert: object): unknown;
-    }): Socket & { getPeerCertificate(detailed: boolean): object; isSessionReused(): boolean };
+    }): Socket & { getPeerCertificate(detailed: boolean): object; isSessionReused(): boolean; authorized: boolean; authorizationError: unknown };
     createSecureContext(options: object): object;
     checkServerIdentity(name: string, cert: object): Error | undefined;
   };
@@ -109,6 +109,7 @@ declare module "node:timers" {
     setTimeout(callback: () => void, ms: number): Timer;
     clearTimeout(timer: Timer): void;
     setImmediate(callback: () => void): object;
+    clearImmediate(handle: object): void;
   };
   export default timers;
 }
