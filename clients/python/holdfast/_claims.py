@@ -77,6 +77,7 @@ class Claim:
         self.callbacks: set[Caller] = set()  # the threads or tasks that run a callback for it
         self.reported_at: int | None = None  # Claims.grants when a release reported that the grant had ended
         self.in_generator = False  # its outermost block is a generator's, so a later one is not nested in it
+        self.outer: Claim | None = None  # a generator's, which its caller owns again after this one's block
         self.bodies: list[Block] = []  # of the `async with` blocks that a loss cancels, innermost last
 
     @property
@@ -109,7 +110,7 @@ class Claims:
     def __init__(self) -> None:
         self.grants = 0  # how often the object has been acquired
         self._by_caller: weakref.WeakKeyDictionary[Caller, Claim] = weakref.WeakKeyDictionary()
-        self._by_generator: dict[FrameType, list[Claim]] = {}  # of the blocks that each generator is in
+        self._by_generator: dict[FrameType | None, list[Claim]] = {}  # of the blocks that each generator is in
 
     def find(self, caller: Caller) -> Claim | None:
         """Returns the caller's own claim, or that of the task that created it."""
@@ -121,8 +122,9 @@ class Claims:
         if claim is None and not block:
             parent = self._inherited()
             claim = parent if parent is not None and parent.blocks and parent.released else None
-        if claim is None or block and claim.in_generator and not claim.released:
-            claim = Claim(lock)
+        if claim is None or block and claim.in_generator and claim.blocks and not (claim.released or claim.held):
+            outer, claim = claim, Claim(lock)
+            claim.outer = outer
         self._bind(caller, claim)
         return claim
 
@@ -131,10 +133,13 @@ class Claims:
         if not claim.blocks:
             claim.in_generator = is_generator
         if is_generator:
+            for other, claims in self._by_generator.copy().items():
+                if not claims[0].blocks:  # its block has ended in another frame, as by ExitStack.push
+                    self._by_generator.pop(other, None)
             self._by_generator.setdefault(frame, []).append(claim)
         claim.blocks += 1
 
-    def of_generator(self, frame: FrameType) -> Claim | None:
+    def of_generator(self, frame: FrameType | None) -> Claim | None:
         """Returns the claim of the block that `frame` leaves, if it is a generator's: any thread or task may run that."""
         claims = self._by_generator.pop(frame, None)
         if claims and claims[:-1]:
@@ -179,6 +184,8 @@ class Claims:
         claim = self._by_caller.get(caller)
         if claim is None or claim.blocks or caller in claim.callbacks:
             return claim
+        if claim.outer is not None and claim.outer.blocks and not claim.held:
+            return claim.outer
         return claim if not claim.released and claim.reported_at in (None, self.grants) else None
 
     def _inherited(self) -> Claim | None:

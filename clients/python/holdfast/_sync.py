@@ -342,7 +342,7 @@ class Lock(BaseLock):
         return thread.run(Job(lambda: _ask.locked(thread.core, (wish.key for wish in self._wishes))))
 
     def __enter__(self) -> Lock:
-        self._enter(self._wait, block=sys._getframe(1))
+        self._enter(self._wait, block=sys._getframe().f_back or sys._getframe())
         return self
 
     def __exit__(
@@ -351,7 +351,7 @@ class Lock(BaseLock):
         """An interrupt on entry, before the `try`, leaves the lock held, as with threading.Lock."""
         claim = None
         try:
-            claim = self._claims.of_generator(sys._getframe(1)) or self._claim
+            claim = self._claims.of_generator(sys._getframe().f_back) or self._claim
             self._release(claim)
         except _errors.HoldfastError as failure:
             alone = error is not None and error.__context__ is None  # the closer handles no exception that this would replace

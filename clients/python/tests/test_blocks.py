@@ -3,6 +3,7 @@
 
 import asyncio
 import contextlib
+import contextvars
 import gc
 import itertools
 
@@ -319,6 +320,22 @@ class Blocks(SimulatedTest):
                 with self.assertLogs("holdfast", "WARNING"):
                     await run(source.aclose())
                 self.assertTrue(lock.held)
+
+    async def test_a_wrapper_owns_its_grant_again_after_a_nested_block(self):
+        lock = self.client.lock("a", lease=1, cancel_on_loss=False)
+
+        async def acquire():
+            await lock.acquire()
+
+        with self.assertRaises(holdfast.LockLostError):
+            async with wrapper(lock):
+                await asyncio.sleep(2)
+                self.node.token += 1
+                await block(lock, lambda _: asyncio.sleep(0))
+                self.node.token += 1
+                await contextvars.Context().run(asyncio.create_task, acquire())
+                self.assertEqual((lock.held, lock.token), (False, 1))
+        self.assertNotIn(3, self.node.released)
 
     async def test_a_dropped_generator_releases_its_lock(self):
         gc.disable()

@@ -96,6 +96,11 @@ class Finalizers(ProgramTest):
                 with client.lock(key + other, wait=10):
                     pass""", "")
 
+    def test_a_block_that_an_exit_handler_ends(self):
+        self.check("""
+            import atexit, holdfast
+            atexit.register(holdfast.Client(address).lock(key).__enter__().__exit__, None, None, None)""", "")
+
     def test_calls_while_the_client_starts(self):
         """A finalizer or signal handler can run at any line, in any thread."""
         for call in "close", "ready":
@@ -141,18 +146,19 @@ class Globals(ProgramTest):
     def test_a_frozen_clock(self):
         """Like freezegun, it replaces the function in every module."""
         self.check("""
-            import holdfast, time
+            import holdfast, socket, time
             real, frozen = time.monotonic, time.monotonic() - 1000
             for module in list(sys.modules.values()):
                 for name, value in list(vars(module).items()):
                     if value is real:
                         setattr(module, name, lambda: frozen)
-            lock = holdfast.Client(address).lock(key, lease=2, auto_extend=True)
-            with lock:
-                first = lock.until
-                print(first > real())
-                while lock.held and lock.until == first:
-                    time.sleep(0.01)""", "True")
+            with holdfast.Client(address).lock(key, lease=600) as lock:
+                print(lock.until > real(), end=" ")
+            silent = socket.create_server(("127.0.0.1", 0))
+            try:
+                holdfast.Client("%s:%d" % silent.getsockname()).ready(0.1)
+            except holdfast.NoActiveError:
+                print("timed out")""", "True timed out")
 
     def test_a_client_is_not_passed_to_another_process(self):
         self.assertRaisesRegex(TypeError, "another process", pickle.dumps, holdfast.Client())
