@@ -9,7 +9,7 @@ import random
 import socket
 import ssl
 from collections.abc import Awaitable, Callable
-from contextlib import nullcontext
+from contextlib import AbstractAsyncContextManager, nullcontext
 from functools import partial
 from typing import Protocol
 
@@ -204,7 +204,10 @@ class Member:
             self.socket = socket.socket(family, kind, protocol)
             try:
                 self._set_up(self.socket)
-                async with NodeTimeout(ADDRESS_TIMEOUT) if last else nullcontext():
+                timeout: AbstractAsyncContextManager[None] = nullcontext()
+                if last:
+                    timeout = NodeTimeout(ADDRESS_TIMEOUT)
+                async with timeout:
                     await loop.sock_connect(self.socket, address)
                 connection.ip = f"{address[0]}%{address[3]}" if family == socket.AF_INET6 and address[3] else address[0]
                 break
