@@ -8,7 +8,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/runtimes"
 
-cache=${XDG_CACHE_HOME:-$HOME/.cache}/holdfast/runtimes
+cache=${XDG_CACHE_HOME:-~/.cache}/holdfast/runtimes
 
 # create DIR PACKAGE... installs one runtime. An environment cannot be renamed into place, so a file marks it complete.
 create() {
@@ -22,7 +22,7 @@ create() {
         esac
     done
     rm -rf "$dir"
-    micromamba create -qy -p "$dir" --override-channels -c conda-forge "${conda[@]}"
+    micromamba create -y -p "$dir" --override-channels -c conda-forge "${conda[@]}" >/dev/null # -q would hide its errors too
     if ((${#pip[@]})); then
         "$dir/bin/python" -I -m pip install -q --root-user-action ignore --no-deps --only-binary :all: "${pip[@]}"
         "$dir/bin/python" -I -m pip check
@@ -39,7 +39,7 @@ create() {
 # with different pins can share the cache.
 each() {
     local row package sum
-    while read -ra row; do
+    while read -ra row || ((${#row[@]})); do
         [[ ${row[0]:-#} != '#'* && (${row[1]} == ci || ${TEST_RUNTIMES:-} == all) ]] || continue
         sum=$(for package in "${row[@]:2}"; do
             case $package in

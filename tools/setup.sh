@@ -54,11 +54,10 @@ extract promtool prometheus
 # Only make test-kubernetes sets this variable, because the programs take 900 MB. They use docker.io's containerd.
 if [[ -n ${TEST_KUBERNETES_DIR:-} && -z ${TEST_KUBECONFIG:-} && ! -x $TEST_KUBERNETES_DIR/bin/kubelet ]] && command -v micromamba >/dev/null; then
     echo "setup: installing Kubernetes in $TEST_KUBERNETES_DIR"
-    micromamba create -qy -p "$TEST_KUBERNETES_DIR" -c conda-forge kubernetes-{server,node,client}=1.34 etcd=3.4 cni-plugins=1.3 coredns=1.8 </dev/null
+    micromamba create -y -p "$TEST_KUBERNETES_DIR" -c conda-forge kubernetes-{server,node,client}=1.34 etcd=3.4 cni-plugins=1.3 coredns=1.8 </dev/null >/dev/null
 fi
 
-status=0
-"$(dirname "$0")/runtimes.sh" install || status=1
+"$(dirname "$0")/runtimes.sh" install || echo "setup: a runtime could not be installed: what needs it is skipped" >&2
 
 missing=()
 for pair in "${needed[@]}"; do
@@ -79,11 +78,11 @@ for pair in Illuminate/Cache:php-illuminate-cache Illuminate/Redis:php-illuminat
 done
 php --ri redis &>/dev/null || missing+=(php-redis)
 [[ -d /usr/share/nodejs/redis ]] || missing+=(node-redis) # tested with the Redis proxy
-if ((${#missing[@]} == 0)); then exit "$status"; fi
+if ((${#missing[@]} == 0)); then exit 0; fi
 
 if ((EUID != 0)) || ! command -v apt-get >/dev/null; then
     echo "setup: missing ${missing[*]}, and no root with apt to install them: what needs them is skipped" >&2
-    exit "$status"
+    exit 0
 fi
 echo "setup: installing ${missing[*]}"
 export DEBIAN_FRONTEND=noninteractive
@@ -104,4 +103,3 @@ for service in haproxy nginx redis-server; do
         invoke-rc.d "$service" stop || true
     fi
 done
-exit "$status"

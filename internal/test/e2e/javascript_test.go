@@ -16,7 +16,7 @@ import (
 // runInJSClientDir runs a command in the JavaScript client's directory and returns its output.
 func runInJSClientDir(t *testing.T, env []string, command string, args ...string) string {
 	t.Helper()
-	harness.Need(t, "node", command)
+	harness.Need(t, command)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, command, args...)
@@ -34,6 +34,7 @@ func runInJSClientDir(t *testing.T, env []string, command string, args ...string
 // types.
 func TestJavaScriptTypes(t *testing.T) {
 	t.Parallel()
+	harness.Need(t, "node")
 	runInJSClientDir(t, nil, "tsc", "--project", "test/types")
 	runInJSClientDir(t, nil, "tsc", "--project", "test/types/tsconfig.usage.json")
 }
