@@ -184,8 +184,11 @@ class Claims:
         claim = self._by_caller.get(caller)
         if claim is None or claim.blocks or caller in claim.callbacks:
             return claim
-        if claim.outer is not None and claim.outer.blocks and not claim.held:
-            return claim.outer
+        outer = claim.outer
+        while outer is not None and not outer.blocks:
+            outer = outer.outer
+        if outer is not None and not claim.held:
+            return outer
         return claim if not claim.released and claim.reported_at in (None, self.grants) else None
 
     def _inherited(self) -> Claim | None:

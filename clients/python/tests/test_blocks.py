@@ -321,7 +321,7 @@ class Blocks(SimulatedTest):
                     await run(source.aclose())
                 self.assertTrue(lock.held)
 
-    async def test_a_wrapper_owns_its_grant_again_after_a_nested_block(self):
+    async def test_a_wrapper_owns_its_grant_again_after_nested_blocks(self):
         lock = self.client.lock("a", lease=1, cancel_on_loss=False)
 
         async def acquire():
@@ -331,11 +331,16 @@ class Blocks(SimulatedTest):
             async with wrapper(lock):
                 await asyncio.sleep(2)
                 self.node.token += 1
-                await block(lock, lambda _: asyncio.sleep(0))
+                with self.assertRaises(holdfast.LockLostError):
+                    async with wrapper(lock):
+                        await asyncio.sleep(2)
+                        self.node.token += 1
+                        await block(lock, lambda _: asyncio.sleep(0))
+                        self.assertEqual(lock.token, 2)
                 self.node.token += 1
                 await contextvars.Context().run(asyncio.create_task, acquire())
                 self.assertEqual((lock.held, lock.token), (False, 1))
-        self.assertNotIn(3, self.node.released)
+        self.assertNotIn(4, self.node.released)
 
     async def test_a_dropped_generator_releases_its_lock(self):
         gc.disable()
