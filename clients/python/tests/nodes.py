@@ -15,6 +15,7 @@ import time
 import unittest
 import urllib.parse
 import urllib.request
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any, ClassVar
 
@@ -113,6 +114,24 @@ class NodeTest(unittest.TestCase):
 
     def setUp(self) -> None:
         self.key = f"{self.id()} {secrets.token_hex(4)}"
+
+    def ctrl_c(self) -> Callable[[], None]:
+        """Returns a function for another thread, which interrupts this one once. It repeats the signal, because Python
+        overlooks one that comes just before a thread blocks."""
+        main, interrupted = threading.get_ident(), list[bool]()
+
+        def handle(*_: object) -> None:
+            if not interrupted:
+                interrupted.append(True)
+                raise KeyboardInterrupt
+
+        def press() -> None:
+            while not interrupted:
+                signal.pthread_kill(main, signal.SIGINT)
+                time.sleep(0.05)
+
+        self.addCleanup(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, handle))
+        return press
 
 
 def await_that(what: str, is_so: Any) -> None:

@@ -182,11 +182,15 @@ class Elections(AsyncTest):
         async def reign(lock: holdfast.AsyncLock) -> str:
             terms.append(lock.token)
             if len(terms) < 4:
-                await self.force_release(lock)
-                if len(terms) == 1:
-                    raise KeyError("the loss broke it")
-                if len(terms) == 2:
-                    await asyncio.sleep(60)  # is cut short
+                try:
+                    await self.force_release(lock)
+                    await asyncio.sleep(60)  # the node's push may come after its HTTP response
+                    self.fail("the loss did not cut it short")
+                except asyncio.CancelledError:
+                    if len(terms) == 1:
+                        raise KeyError("the loss broke it") from None
+                    if len(terms) == 2:
+                        raise
             return "done"
 
         self.assertEqual(await self.client.lead(self.key, reign), "done")

@@ -169,7 +169,7 @@ class Threads(SharingTest):
         self.assertRaises(ValueError, self.client.lock_all, ["d", "d"])
 
     def test_a_cancelled_or_interrupted_acquire_has_released_its_keys(self) -> None:
-        lock, main = self.client.lock_all(["j", "k"], lease=600), threading.get_ident()
+        lock, press = self.client.lock_all(["j", "k"], lease=600), self.ctrl_c()
 
         def when_queued(action: Callable[[], object]) -> None:
             self.node.await_lock("k", waiters_total=1)
@@ -180,7 +180,7 @@ class Threads(SharingTest):
             self.assertFalse(lock.acquire(wait=600))
             with self.client.lock("j", wait=0):
                 pass
-            self.other.submit(when_queued, lambda: signal.pthread_kill(main, signal.SIGINT))
+            self.other.submit(when_queued, press)
             self.assertRaises(KeyboardInterrupt, lock.acquire)
             with self.client.lock("j", wait=0):
                 pass

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import queue
-import signal
 import ssl
 import subprocess
 import sys
@@ -123,11 +122,11 @@ class Elections(SyncTest):
 class Endings(SyncTest):
     def test_interrupt(self) -> None:
         """Ctrl-C ends the wait and leaves nothing behind."""
-        main = threading.get_ident()
+        press = self.ctrl_c()
 
         def interrupt() -> None:
             self.node.await_lock(self.key, waiters_total=1)
-            signal.pthread_kill(main, signal.SIGINT)
+            press()
 
         with self.client.lock(self.key):
             thread = threading.Thread(target=interrupt)
@@ -151,7 +150,8 @@ class Endings(SyncTest):
 
     def test_a_program_may_end_without_closing(self) -> None:
         script = """if True:
-            import sys, threading, holdfast
+            import logging, sys, threading, holdfast
+            logging.getLogger("asyncio").setLevel(logging.ERROR)  # it complains of slow machines
             client, waits = holdfast.Client(sys.argv[1]), threading.Event()
             lock = client.lock(sys.argv[2], on_lost=lambda lock: lock.held, on_contended=lambda lock: waits.set())
             print(lock.acquire())
