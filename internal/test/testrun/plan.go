@@ -83,7 +83,7 @@ func testSuite(ordinary []string) []phase {
 
 // restSuite is what make test-all runs after make test.
 func restSuite(ordinary []string) []phase {
-	clients := stage{name: "clients", flags: "-parallel 3 -timeout 1h", packages: e2e, tests: clientSuites}
+	clients := stage{name: "clients", flags: "-parallel 2 -timeout 1h", packages: e2e, tests: clientSuites}
 	return []phase{
 		{{
 			{name: "setup", shell: "tools/setup.sh"},
