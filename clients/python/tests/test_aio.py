@@ -178,6 +178,7 @@ class Losses(AsyncTest):
 class Elections(AsyncTest):
     async def test_stands_again_after_a_loss(self) -> None:
         terms: list[int] = []
+        cancelled: list[int] = []
 
         async def reign(lock: holdfast.AsyncLock) -> str:
             terms.append(lock.token)
@@ -185,8 +186,8 @@ class Elections(AsyncTest):
                 try:
                     await self.force_release(lock)
                     await asyncio.sleep(60)  # the node's push may come after its HTTP response
-                    self.fail("the loss did not cut it short")
                 except asyncio.CancelledError:
+                    cancelled.append(lock.token)
                     if len(terms) == 1:
                         raise KeyError("the loss broke it") from None
                     if len(terms) == 2:
@@ -194,7 +195,7 @@ class Elections(AsyncTest):
             return "done"
 
         self.assertEqual(await self.client.lead(self.key, reign), "done")
-        self.assertEqual(len(terms), 4)
+        self.assertEqual((len(terms), cancelled), (4, terms[:3]))
         self.assertEqual(terms, sorted(set(terms)))
         await self.waiting(0)
         self.assertTrue(await self.client.lock(self.key).acquire(wait=0))
