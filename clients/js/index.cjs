@@ -2170,7 +2170,7 @@ var Roster = class {
   get untried() {
     return this.scouts.untried || this.#configured().some(({ connection, error }) => !connection && !error);
   }
-  /** How much longer a failover may be under way. */
+  /** How much longer a failover may take. */
   failoverMs() {
     return Math.max(this.#failoverEnds - runningTime(), 0);
   }

@@ -64,8 +64,8 @@ class Trip:
         self._drops = 0  # connections that were lost with the request
         self._late = 0  # requests that were not answered in time
         self._since = 0.0  # since when no node has served; 0 = none has been looked for in vain
-        self._anew = 0.0  # when its patience began anew because this process stood still; 0 = it has not
-        self._stalls = 0  # how often it has
+        self._anew = 0.0  # when a stall of this process last restarted the timeout; 0 = never
+        self._stalls = 0  # how many stalls have restarted it
         self._seen = self._roster.failures
 
     async def repeat(self, attempt: Callable[[Connection], Awaitable[Call | T]]) -> T:
