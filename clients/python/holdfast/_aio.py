@@ -123,6 +123,7 @@ class AsyncClient:
         wait: Duration | None = None,
         shared: bool = False,
         slots: int = 1,
+        weight: int = 1,
         resize: bool = False,
         value: str = "",
         auto_extend: bool = False,
@@ -139,6 +140,7 @@ class AsyncClient:
         wait: for how many seconds to wait in line at most; 0 = do not wait. Default: as long as it takes.
         shared: a shared (read) lock: any number of shared holders, never beside an exclusive one.
         slots: a semaphore: up to so many holders. All who use the key at one time must name the same number.
+        weight: how many of the slots to take, all at once: at most `slots`, and at most 256.
         resize: accept holders that named other `slots`, and wait until neither their limits nor this one would be exceeded.
         value: up to 256 bytes of text that others see with `holders` and `follow`, such as this program's address.
         auto_extend: extend the lock in the background, for max_hold seconds at most (24 hours).
@@ -148,7 +150,9 @@ class AsyncClient:
         on_lost: called with the lock when it ends without having been released. May be a coroutine function.
         on_contended: called with the lock when somebody starts to wait for its key, so that a long holder can give way.
         """
-        wish = make_wish(key, lease, shared, slots, auto_extend, max_hold, bound, on_contended is not None, ticket, value, resize)
+        wish = make_wish(
+            key, lease, shared, slots, auto_extend, max_hold, bound, on_contended is not None, ticket, value, resize, weight
+        )
         return AsyncLock(self, [wish], wait, cancel_on_loss, on_lost, on_contended)
 
     def lock_all(
@@ -159,6 +163,7 @@ class AsyncClient:
         wait: Duration | None = None,
         shared: bool = False,
         slots: int = 1,
+        weight: int = 1,
         resize: bool = False,
         value: str = "",
         auto_extend: bool = False,
@@ -170,7 +175,8 @@ class AsyncClient:
         """Like `lock`, for all of the keys or none. They are acquired in sorted order, so callers cannot deadlock, and
         `wait` covers all of them. The lock is lost when any key is. `lock.tokens` has the fencing tokens."""
         wishes = [
-            make_wish(key, lease, shared, slots, auto_extend, max_hold, bound, False, None, value, resize) for key in ordered(keys)
+            make_wish(key, lease, shared, slots, auto_extend, max_hold, bound, False, None, value, resize, weight)
+            for key in ordered(keys)
         ]
         return AsyncLock(self, wishes, wait, cancel_on_loss, on_lost, None)
 
@@ -182,6 +188,7 @@ class AsyncClient:
         lease: Duration | None = None,
         wait: Duration | None = None,
         slots: int = 1,
+        weight: int = 1,
         resize: bool = False,
         value: str = "",
         max_hold: Duration = math.inf,
@@ -194,11 +201,11 @@ class AsyncClient:
         stands for election again, whatever `work` makes of that. It waits for as long as it takes, also while no node can
         be reached, unless `wait` is given: then NotAcquiredError ends it, as any refusal does that would not pass.
 
-        lease, wait, slots, resize, value, bound, on_contended: as for `lock`.
+        lease, wait, slots, weight, resize, value, bound, on_contended: as for `lock`.
         max_hold: the longest time as leader, in seconds. Default: no limit.
         """
         refuse_generator(work)
-        wish = make_wish(key, lease, False, slots, True, max_hold, bound, on_contended is not None, None, value, resize)
+        wish = make_wish(key, lease, False, slots, True, max_hold, bound, on_contended is not None, None, value, resize, weight)
         lock = AsyncLock(self, [wish._replace(patient=True)], wait, True, None, on_contended)
         candidacy = Candidacy(lock)
         while True:

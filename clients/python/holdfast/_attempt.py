@@ -72,7 +72,9 @@ class Attempt:
         wish = self._wish
         if wish.flags & (_wire.VALUE | _wire.RESIZE) and not connection.has_holders:
             return await refuse_old_node(self._trip, connection, "accept value or resize")
-        flags = wish.flags | (self._wait == 0) * _wire.TRY | self._repeat * _wire.RETRY
+        if wish.weight > 1 and not connection.has_weights:
+            return await refuse_old_node(self._trip, connection, "accept a weight")
+        flags = wish.flags | (self._wait == 0) * _wire.TRY | self._repeat * _wire.RETRY | (wish.weight > 1) * _wire.WEIGHT
         call = connection.acquire(wish, flags, wish.lease_ms, wait_ms, self._ticket)
         self._call, self._repeat, self._open = call, True, True
         if not await call.wait(None if self._until is None else self._until + ANSWER_TIME):

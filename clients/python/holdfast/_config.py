@@ -162,6 +162,7 @@ class Wish(NamedTuple):
     max_hold: float = 0.0  # with auto_extend only
     patient: bool = False  # goes on although no node can be reached
     value: bytes = b""
+    weight: int = 1  # `flags` omits WEIGHT: a request that only finds the ticket must suit any node
 
     @property
     def is_named(self) -> bool:
@@ -186,6 +187,7 @@ def make_wish(
     ticket: bytes | None,
     value: str,
     resize: bool,
+    weight: int,
 ) -> Wish:
     """Checks the arguments of a lock. The ValueError says which is wrong."""
     raw_key = _wire.check_text("key", key, _wire.MAX_KEY, least=1)
@@ -195,6 +197,14 @@ def make_wish(
         raise ValueError(f"slots: {slots}; 1 to 65535")
     if shared and slots > 1:
         raise ValueError(f"slots: {slots} together with shared: a semaphore has no shared mode")
+    if not isinstance(weight, int):
+        raise TypeError(f"weight: {weight!r}; a whole number")
+    if not 1 <= weight <= _wire.MAX_WEIGHT:
+        raise ValueError(f"weight: {weight}; 1 to {_wire.MAX_WEIGHT}")
+    if shared and weight > 1:
+        raise ValueError(f"weight: {weight} together with shared: only a semaphore has slots")
+    if weight > slots:
+        raise ValueError(f"weight: {weight} is more than slots, which is {slots}")
     if shared and resize:
         raise ValueError("resize: not together with shared; only a semaphore has a size")
     raw_value = b"" if value == "" else _wire.check_text("value", value, _wire.MAX_VALUE, controls=True)
@@ -211,7 +221,7 @@ def make_wish(
     if raw_value:
         flags |= _wire.VALUE
     lease_ms = 0 if lease is None else milliseconds("lease", lease)
-    return Wish(key, raw_key, lease_ms, flags, slots, ticket or b"", auto_extend, max_hold, False, raw_value)
+    return Wish(key, raw_key, lease_ms, flags, slots, ticket or b"", auto_extend, max_hold, False, raw_value, weight)
 
 
 def milliseconds(name: str, duration: Duration) -> int:

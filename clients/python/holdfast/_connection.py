@@ -202,6 +202,10 @@ class Connection(asyncio.BufferedProtocol):
     def has_holders(self) -> bool:
         return bool(self.welcome.features & _wire.FEATURE_HOLDERS)
 
+    @property
+    def has_weights(self) -> bool:
+        return bool(self.welcome.features & _wire.FEATURE_WEIGHTS)
+
     def require_at_least(self) -> None:
         if not self.has_options:
             raise _errors.HoldfastError(f"node {self.name} is too old for an at-least extension")
@@ -235,7 +239,7 @@ class Connection(asyncio.BufferedProtocol):
         if flags & _wire.BOUND:
             silence = min(silence, self.window / 4)
         attempt = attempt or wish.next_attempt()
-        frame = _wire.acquire(id, key, flags, lease_ms, wait_ms, wish.slots, ticket, wish.value, attempt, options, epoch)
+        frame = _wire.acquire(id, key, flags, lease_ms, wait_ms, wish.slots, ticket, wish.value, attempt, options, epoch, wish.weight)
         call = self._send("A", id, key, frame, max(silence, MIN_PING))
         self._ping_at_least(call.silence)
         return call

@@ -94,6 +94,16 @@ class Group:
         return {hold.key: hold.slot for hold in self._holds}
 
     @property
+    def slot_numbers(self) -> tuple[int, ...]:
+        if any(hold.slot_numbers for hold in self._holds):
+            raise AttributeError("a lock on several semaphores has slot numbers for each: use lock.slot_numbers_by_key[key]")
+        return ()
+
+    @property
+    def slot_numbers_by_key(self) -> dict[str, tuple[int, ...]]:
+        return {hold.key: hold.slot_numbers for hold in self._holds}
+
+    @property
     def held(self) -> bool:
         return all(hold.held for hold in self._holds)
 

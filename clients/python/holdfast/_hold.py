@@ -39,6 +39,7 @@ class Hold:
         self.key = wish.key
         self.token = reply.token
         self.slot = reply.slot
+        self.slot_numbers = reply.slot_numbers
         self.ended: _errors.NotHeldError | None = None
         self.released = False  # the server has confirmed the release, or the client retries it in the background
 
@@ -94,6 +95,10 @@ class Hold:
     @property
     def slots(self) -> dict[str, int | None]:
         return {self.key: self.slot}
+
+    @property
+    def slot_numbers_by_key(self) -> dict[str, tuple[int, ...]]:
+        return {self.key: self.slot_numbers}
 
     def check(self) -> None:
         """Raises if the lock is not held."""

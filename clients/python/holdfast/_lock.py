@@ -83,6 +83,16 @@ class BaseLock:
         return self._granted.slots
 
     @property
+    def slot_numbers(self) -> tuple[int, ...]:
+        """All of the grant's numbers in ascending order, one for each unit of its weight. Empty if `slot` is None."""
+        return self._granted.slot_numbers
+
+    @property
+    def slot_numbers_by_key(self) -> dict[str, tuple[int, ...]]:
+        """The slot numbers of each key, for a lock made by `lock_all`."""
+        return self._granted.slot_numbers_by_key
+
+    @property
     def held(self) -> bool:
         """Whether the lock is surely held: acquired, not released, not lost, and its lease not over."""
         return self._claim.held

@@ -19,6 +19,7 @@ MAX_FRAME = 8192  # what the length field may say
 MAX_KEY = 1024
 MAX_OWNER = 255
 MAX_VALUE = 256
+MAX_WEIGHT = 256
 MAX_HOLDERS = 1000  # in one answer
 NO_SLOT = 0xFFFF
 U32 = 0xFFFF_FFFF
@@ -26,6 +27,7 @@ U32 = 0xFFFF_FFFF
 # Flags of an acquire.
 TRY, RETRY, SHARED, BOUND, CONTENDED = 1, 2, 4, 8, 16
 RESIZE, VALUE = 32, 64  # need FEATURE_HOLDERS
+WEIGHT = 128  # needs FEATURE_WEIGHTS
 
 FIND_ONLY = 1  # as the attempt of a repeat: it never makes a new grant, however late it arrives
 LAST_ATTEMPT = 2**64 - 1  # likewise, for a ticket that is given up: every numbered request with it is late from then on
@@ -48,6 +50,7 @@ EPOCHS = 64  # name the epoch in replies about a bound lock that is older than t
 FEATURE_OPTIONS = 1  # it honours options, states its grace, and keeps a bound grant while any of its connections is open
 FEATURE_LOSSLESS = 2  # no failover or restart undoes an answered release
 FEATURE_HOLDERS = 4  # it knows values, resizing and the request for holders, which ends a connection to any other node
+FEATURE_WEIGHTS = 8  # it knows the flag WEIGHT
 
 # What a reply is: its op and its status. A push has no status.
 WELCOME = "HA"
@@ -114,11 +117,13 @@ def hello(id: int, auth: bytes, owner: bytes, software: bytes, options: int = 0)
 
 def acquire(
     id: int, key: bytes, flags: int, lease_ms: int, wait_ms: int, slots: int, ticket: bytes, value: bytes = b"", attempt: int = 0,
-    options: int = 0, epoch: int = 0,
+    options: int = 0, epoch: int = 0, weight: int = 1,
 ) -> bytes:
     fields = _ACQUIRE.pack(lease_ms, wait_ms, slots, ticket)
     if flags & VALUE:
         fields += _string(value)
+    if flags & WEIGHT:
+        fields += _U16.pack(weight)
     if flags & RETRY and attempt:
         fields += _U64.pack(attempt) + (bytes([options]) + _U64.pack(epoch) if epoch else _options(options))
     return _frame(b"A", flags, id, key, fields)
@@ -155,6 +160,7 @@ class Reply:
     token: int = 0
     lease_ms: int = 0
     slot: int | None = None
+    slot_numbers: tuple[int, ...] = ()
     epoch: int = 0  # of a grant or an extension: what the holder has yet to confirm
     cursor: int = 0
     holders: Holders | None = None
@@ -237,6 +243,7 @@ def _read_fields(reply: Reply, raw: bytes) -> None:
         if len(raw) >= _GRANT.size + _U16.size:
             reply.slot = _slot(*_U16.unpack_from(raw, _GRANT.size))
         reply.epoch = _epoch(raw, _GRANT.size + _U16.size)
+        reply.slot_numbers = _slot_numbers(reply.slot, raw, _GRANT.size + _U16.size + _U64.size)
     elif kind == WITHDRAWN:
         reply.replaced = raw[:1] == b"\1"
     elif kind == EXTENDED:
@@ -282,15 +289,17 @@ def _read_welcome(reply: Reply, raw: bytes) -> None:
 
 def _read_holders(reply: Reply, raw: bytes) -> None:
     reply.cursor, total, slots, shared = _HOLDERS.unpack_from(raw)
-    reply.holders = Holders((), total, slots, bool(shared))
-    records, _ = _bytes(raw, _HOLDERS.size)
+    records, end = _bytes(raw, _HOLDERS.size)
+    (used,) = _U16.unpack_from(raw, end) if len(raw) >= end + _U16.size else (0,)
+    reply.holders = Holders((), total, slots, bool(shared), used)
     at = 0
     while at < len(records):
         record, at = _bytes(records, at)
         token, lease_ms, slot = _HOLDER.unpack_from(record)
         owner, end = _text(record, _HOLDER.size)
-        value, _ = _text(record, end)
-        reply.holders.append(Holder(owner, value, _slot(slot), token or None, lease_ms / 1000))
+        value, end = _text(record, end)
+        numbers = _slot_numbers(_slot(slot), record, end + _U64.size)  # after the grant's age
+        reply.holders.append(Holder(owner, value, _slot(slot), token or None, lease_ms / 1000, len(numbers) or 1, numbers))
 
 
 def join_holders(earlier: Reply | None, reply: Reply) -> None:
@@ -306,6 +315,17 @@ def join_holders(earlier: Reply | None, reply: Reply) -> None:
 
 def _slot(number: int) -> int | None:
     return None if number == NO_SLOT else number
+
+
+def _slot_numbers(lowest: int | None, raw: bytes, at: int) -> tuple[int, ...]:
+    """Returns a grant's lowest slot number, followed by those in the optional list at `at`."""
+    if lowest is None:
+        return ()
+    if len(raw) > at:
+        with suppress(struct.error, FrameError):  # other trailing bytes are ignored
+            more, _ = _bytes(raw, at)
+            return lowest, *struct.unpack(f">{len(more) // 2}H", more)
+    return (lowest,)
 
 
 def _epoch(raw: bytes, at: int) -> int:

@@ -74,7 +74,7 @@ def lock_options(command: Command) -> dict[str, Any]:
         found["wait"] = command["wait_ms"] / 1000
     if command.get("ticket"):
         found["ticket"] = bytes.fromhex(command["ticket"])
-    return found | {name: command[name] for name in ("slots", "auto_extend", "bound") if command.get(name)}
+    return found | {name: command[name] for name in ("slots", "weight", "auto_extend", "bound") if command.get(name)}
 
 
 def until_ms(lock: holdfast.Lock | holdfast.AsyncLock) -> int:
@@ -113,7 +113,7 @@ class Driver:
                 self.client = holdfast.Client(command["addrs"], **options).__enter__()  # connects
             else:
                 self.client = holdfast.AsyncClient(command["addrs"], **options)
-            say(id=id, ok=True, ops=["holders", "follow"])
+            say(id=id, ok=True, ops=["holders", "follow", "weight"])
         elif self.client is None:
             fail(id, NotImplementedError("new comes first"))
         elif op == "acquire":
@@ -158,7 +158,7 @@ class Driver:
             if id in self.cancelled:
                 raise asyncio.CancelledError from None
             raise
-        say(id=id, ok=True, token=lock.token, until_ms=until_ms(lock))
+        say(id=id, ok=True, token=lock.token, until_ms=until_ms(lock), slot_numbers=lock.slot_numbers)
 
     async def holders(self, id: int, op: str, key: str) -> None:
         if op == "holders":
@@ -170,8 +170,11 @@ class Driver:
             found = await (asyncio.to_thread(lambda: next(follower, None)) if self.sync else anext(follower, None))
         if found is None:
             raise holdfast.ClosedError("the follower has ended")
-        listed = [{"owner": holder.owner, "value": holder.value, "token": holder.token or 0} for holder in found]
-        say(id=id, ok=True, holders=listed, total=found.total)
+        listed = [
+            {"owner": h.owner, "value": h.value, "token": h.token or 0, "weight": h.weight, "slot_numbers": h.slot_numbers}
+            for h in found
+        ]
+        say(id=id, ok=True, holders=listed, total=found.total, slots_used=found.slots_used)
 
     def cancel(self, id: int) -> None:
         task, lock = self.acquires[id]

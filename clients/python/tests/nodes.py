@@ -88,7 +88,9 @@ class Node:
     def ask(self, path: str, **fields: str) -> Any:
         """Returns what it answers to a GET, or to a POST if there are fields."""
         body = urllib.parse.urlencode(fields).encode() if fields else None
-        with urllib.request.urlopen(f"http://{self.http}{path}", body, timeout=PATIENCE) as answer:
+        token = self._settings.get("HOLDFAST_AUTH_TOKEN")
+        request = urllib.request.Request(f"http://{self.http}{path}", body, {"Authorization": f"Bearer {token}"} if token else {})
+        with urllib.request.urlopen(request, timeout=PATIENCE) as answer:
             return json.load(answer)
 
     def remove_waiter(self, key: str) -> None:
@@ -149,8 +151,8 @@ _hosts = itertools.count(1)
 class Cluster:
     """Three nodes in order of priority, each with an address of its own out of a network that belongs to this process."""
 
-    def __init__(self, raft_dir: str = "") -> None:
-        """With a directory for their data, the nodes run in Raft mode."""
+    def __init__(self, raft_dir: str = "", **settings: str) -> None:
+        """With a directory for their data, the nodes run in Raft mode. Each node also gets the settings."""
         pid = os.getpid()
         hosts = [f"127.{1 + (pid >> 8) % 254}.{pid & 0xFF}.{next(_hosts)}" for _ in range(3)]
         peers = ",".join(f"n{i}=http://{host}:7621" for i, host in enumerate(hosts, 1))
@@ -167,6 +169,7 @@ class Cluster:
                         HOLDFAST_TAKEBACK_DELAY="200ms",
                         HOLDFAST_REATTACH_GRACE="30s",  # for slow machines
                         **({"HOLDFAST_CLUSTER_MODE": "raft", "HOLDFAST_DATA_DIR": f"{raft_dir}/n{i}"} if raft_dir else {}),
+                        **settings,
                     )
                 )
             self.settled()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import unittest
 from collections.abc import Callable
+from dataclasses import astuple
 from typing import Any
 
 from holdfast import Holder, _wire
@@ -15,8 +16,13 @@ def vectors(name: str) -> Any:
     return json.loads((REPOSITORY / "wire/testdata" / name).read_text(encoding="utf-8"))
 
 
+def slot_numbers(grant: Any) -> tuple[int, ...]:
+    return (grant["slot"], *grant.get("more_slots", ())) if "slot" in grant else ()
+
+
 def holder(record: Any) -> Holder:
-    return Holder(record["owner"], record["value"], record.get("slot"), int(record["token"]) or None, record["lease_ms"] / 1000)
+    token, weight = int(record["token"]) or None, 1 + len(record.get("more_slots", ()))
+    return Holder(record["owner"], record["value"], record.get("slot"), token, record["lease_ms"] / 1000, weight, slot_numbers(record))
 
 
 ENCODERS: dict[str, Callable[[Any], bytes]] = {
@@ -26,6 +32,7 @@ ENCODERS: dict[str, Callable[[Any], bytes]] = {
     "A": lambda f: _wire.acquire(
         f["id"], f["key"].encode(), f["flags"], f["lease_ms"], f["wait_ms"], f["slots"], bytes.fromhex(f["ticket"]),
         f.get("value", "").encode(), int(f.get("attempt", 0)), f.get("options", 0), int(f.get("epoch", 0)),
+        f.get("weight", 1),
     ),
     "Q": lambda f: _wire.holders(f["id"], f["key"].encode(), f["flags"], int(f["after"]), f["wait_ms"]),
     "R": lambda f: _wire.release(f["id"], f["key"].encode(), int(f["token"]), f.get("options", 0)),
@@ -56,8 +63,12 @@ class Golden(unittest.TestCase):
                 self.assertEqual(reply.kind, frame.pop("op") + (frame.pop("status") or "\0"))
                 self.assertEqual(reply.key.decode(), frame.pop("key"))
                 if "holders" in frame:
-                    self.assertEqual(reply.holders, [holder(record) for record in frame.pop("holders")])
-                    self.assertEqual(vars(reply.holders), {name: frame.pop(name) for name in ("total", "slots", "shared")})
+                    assert reply.holders is not None
+                    self.assertEqual([astuple(h) for h in reply.holders], [astuple(holder(record)) for record in frame.pop("holders")])
+                    frame["slots_used"] = frame.pop("used", frame["total"])
+                    self.assertEqual(vars(reply.holders), {name: frame.pop(name) for name in ("total", "slots", "slots_used", "shared")})
+                self.assertEqual(reply.slot_numbers, slot_numbers(frame))
+                frame.pop("more_slots", None)
                 for name, value in frame.items():
                     self.assertEqual(getattr(reply, name), int(value) if name in ("token", "cursor", "epoch") else value, name)
                 for cut in range(len(raw)):
