@@ -452,6 +452,7 @@ var BOUND = 8;
 var CONTENDED = 16;
 var RESIZE = 32;
 var VALUE = 64;
+var WEIGHT = 128;
 var FOLLOW = 1;
 var ECHO = 1;
 var AT_LEAST = 1;
@@ -465,11 +466,13 @@ var EPOCHS = 64;
 var FEATURE_OPTIONS = 1;
 var FEATURE_LOSSLESS = 2;
 var FEATURE_HOLDERS = 4;
+var FEATURE_WEIGHTS = 8;
 var VERSION = 1;
 var HELLO_ID = 218762506;
 var MAX_KEY_BYTES = 1024;
 var MAX_OWNER_BYTES = 255;
 var MAX_VALUE_BYTES = 256;
+var MAX_WEIGHT = 256;
 var TICKET_BYTES = 16;
 var HEADER_BYTES = 12;
 var MAX_LENGTH = 8192;
@@ -483,7 +486,9 @@ function encodeRequest(request) {
       const attempt = (request.flags ?? 0) & RETRY ? request.attempt : 0n;
       const epoch = attempt && request.epoch;
       const tail = epoch ? 9 : attempt && request.options ? 1 : 0;
-      const size = (value ? 28 + value.length : 26) + (attempt ? 8 : 0) + tail;
+      const weighted = (request.flags ?? 0) & WEIGHT;
+      const valueEnd = value ? 28 + value.length : 26;
+      const size = valueEnd + (weighted ? 2 : 0) + (attempt ? 8 : 0) + tail;
       const frame = newFrame(request, size);
       const at = frame.length - size;
       frame.writeUInt32BE(request.leaseMs ?? 0, at);
@@ -491,6 +496,7 @@ function encodeRequest(request) {
       frame.writeUInt16BE(request.slots ?? 0, at + 8);
       frame.set(request.ticket ?? NO_TICKET, at + 10);
       value?.copy(frame, frame.writeUInt16BE(value.length, at + 26));
+      if (weighted) frame.writeUInt16BE(request.weight ?? 0, at + valueEnd);
       if (attempt) frame.writeBigUInt64BE(attempt, frame.length - 8 - tail);
       if (tail) frame[frame.length - tail] = request.options ?? 0;
       if (epoch) frame.writeBigUInt64BE(epoch, frame.length - 8);
@@ -673,9 +679,25 @@ var decodeHolders = (reply, fields) => {
   reply.holders = [];
   for (const records = fields.nested(); records.has(1); ) {
     const record = records.nested();
-    reply.holders.push({ token: record.u64(), leaseMs: record.u32(), slot: record.slot(), owner: record.text(), value: record.text() });
+    const holder = { token: record.u64(), leaseMs: record.u32(), slot: record.slot(), owner: record.text(), value: record.text() };
+    if (record.has(8)) {
+      record.u64();
+      decodeMoreSlots(holder, record);
+    }
+    reply.holders.push(holder);
   }
+  if (fields.has(2)) reply.used = fields.u16();
 };
+function decodeMoreSlots(grant, fields) {
+  if (!fields.hasText()) return;
+  const list = fields.nested();
+  const numbers = [];
+  while (list.has(2)) numbers.push(list.u16());
+  if (numbers.length > 0 && !list.has(1)) grant.moreSlots = numbers;
+}
+function slotNumbersOf({ slot = null, moreSlots = [] }) {
+  return Object.freeze(slot === null ? [] : [slot, ...moreSlots]);
+}
 function joinHolders(earlier, reply) {
   if (!reply.cursor || earlier && earlier.cursor !== reply.cursor) throw new ProtocolError("holders without a cursor, or with several");
   reply.holders = [...earlier?.holders ?? [], ...reply.holders ?? []];
@@ -706,7 +728,10 @@ var DECODERS = {
     reply.leaseMs = fields.u32();
     const slot = fields.has(2) ? fields.slot() : null;
     if (slot !== null) reply.slot = slot;
-    if (fields.has(8)) reply.epoch = fields.u64();
+    if (!fields.has(8)) return;
+    const epoch = fields.u64();
+    if (epoch) reply.epoch = epoch;
+    decodeMoreSlots(reply, fields);
   },
   EE(reply, fields) {
     reply.leaseMs = fields.u32();
@@ -904,14 +929,19 @@ function readAcquireOptions(key, given, { leading = false } = {}) {
     "onContended",
     "onLost",
     "resize",
-    "value"
+    "value",
+    "weight"
   ]);
   const shared = readTyped(options, "shared", "boolean", false);
   const slots = readNumber(options, "slots", 1, 65535, 1);
+  const weight = readNumber(options, "weight", 1, MAX_WEIGHT, 1);
   const resize = readTyped(options, "resize", "boolean", false);
   const autoExtend = readTyped(options, "autoExtend", "boolean", leading);
   if (!Number.isInteger(slots)) throw invalid("slots", `${slots}; a whole number`);
   if (shared && slots > 1) throw invalid("slots", `${slots} together with shared: a semaphore has no shared mode`);
+  if (!Number.isInteger(weight)) throw invalid("weight", `${weight}; a whole number`);
+  if (shared && weight > 1) throw invalid("weight", `${weight} together with shared: only a semaphore has slots`);
+  if (weight > slots) throw invalid("weight", `${weight} is more than slots, which is ${slots}`);
   if (shared && resize) throw invalid("resize", "not together with shared; only a semaphore has a size");
   if (options.maxHoldMs !== void 0 && !autoExtend) {
     throw invalid("maxHoldMs", "needs autoExtend; without it the lease ends the lock");
@@ -920,6 +950,7 @@ function readAcquireOptions(key, given, { leading = false } = {}) {
     key,
     shared,
     slots,
+    weight,
     resize,
     autoExtend,
     value: readValue(options),
@@ -944,6 +975,7 @@ var Lock = class {
     this.key = hold.key;
     this.token = hold.token;
     this.slot = hold.slot;
+    this.slotNumbers = hold.slotNumbers;
   }
   /** Whether the lock is surely held, by this machine's monotonic clock. */
   get held() {
@@ -1104,6 +1136,7 @@ var Connection = class {
     const { features = 0, graceMs = 0 } = welcome;
     this.hasOptions = (features & FEATURE_OPTIONS) !== 0;
     this.hasHolders = (features & FEATURE_HOLDERS) !== 0;
+    this.hasWeights = (features & FEATURE_WEIGHTS) !== 0;
     this.windowMs = this.hasOptions ? windowOf(graceMs) : settings.boundGraceMs;
     this.#latest = features & FEATURE_LOSSLESS ? null : new Latest();
     this.answered = sent;
@@ -2805,6 +2838,7 @@ var Hold = class {
     this.#request = request;
     this.#token = token;
     this.slot = reply.slot ?? null;
+    this.slotNumbers = slotNumbersOf(reply);
     this.#lease = new Lease(since, leaseMs, heard + order.maxHoldMs);
     this.#grantedOn = connection;
     this.#carriers = this.#tied ? /* @__PURE__ */ new Set([connection]) : null;
@@ -3082,7 +3116,7 @@ var Hold = class {
    */
   #sendReattachment(connection) {
     const drops = this.#beginMove(connection);
-    const flags = (this.#request.flags ?? 0) | TRY | RETRY;
+    const flags = (this.#request.flags ?? 0) & ~WEIGHT | TRY | RETRY;
     return connection.send({ ...this.#request, flags, waitMs: 0, attempt: FIND_ONLY, epoch: this.#epoch }, (answer) => {
       const reply = decision(answer);
       if (reply && reply.token !== this.#token) {
@@ -3184,7 +3218,7 @@ var Acquisition = class {
    * @param {boolean} patient
    */
   constructor(core, order, patient) {
-    const { key, leaseMs, waitMs, slots, resize, value, shared, bound, ticket, onContended, signal } = order;
+    const { key, leaseMs, waitMs, slots, weight, resize, value, shared, bound, ticket, onContended, signal } = order;
     this.#core = core;
     this.#order = order;
     this.#trip = new Trip(core, { signal, waitMs, patient: patient && waitMs === Infinity, acquiring: true });
@@ -3193,8 +3227,9 @@ var Acquisition = class {
       key,
       leaseMs,
       value,
+      weight,
       slots: slots === 1 ? 0 : slots,
-      flags: (waitMs === 0 ? TRY : 0) | (shared ? SHARED : 0) | (bound ? BOUND : 0) | (onContended ? CONTENDED : 0) | (resize ? RESIZE : 0) | (value ? VALUE : 0) | (ticket ? RETRY : 0),
+      flags: (waitMs === 0 ? TRY : 0) | (shared ? SHARED : 0) | (bound ? BOUND : 0) | (onContended ? CONTENDED : 0) | (resize ? RESIZE : 0) | (value ? VALUE : 0) | (weight > 1 ? WEIGHT : 0) | (ticket ? RETRY : 0),
       // it may have been sent by somebody else
       named: ticket !== void 0,
       ticket: ticket ?? (0, import_node_crypto.randomBytes)(TICKET_BYTES)
@@ -3225,6 +3260,9 @@ var Acquisition = class {
     if (began >= this.#until) throw this.#notGranted();
     if (!connection.hasHolders && (this.#order.value || this.#order.resize)) {
       return refuseOldNode(this.#trip, connection, this.#order.key, "accept value or resize");
+    }
+    if (!connection.hasWeights && this.#order.weight > 1) {
+      return refuseOldNode(this.#trip, connection, this.#order.key, "accept a weight");
     }
     const waitMs = this.#until === Infinity ? 0 : Math.ceil(this.#until - began);
     const request = { ...this.#request, waitMs };
@@ -3698,7 +3736,7 @@ var Core = class {
    * @param {(answer: import("./connection.js").Answer) => void} settle gets every response, however late
    */
   #reclaim(trip, request, settle) {
-    const again = { ...request, flags: (request.flags ?? 0) & ~CONTENDED | TRY | RETRY, waitMs: 0, attempt: LAST_ATTEMPT };
+    const again = { ...request, flags: (request.flags ?? 0) & ~(CONTENDED | WEIGHT) | TRY | RETRY, waitMs: 0, attempt: LAST_ATTEMPT };
     return trip.repeat((connection) => {
       const call = connection.send(again, settle);
       connection.cancel(call);
@@ -3948,15 +3986,17 @@ function ask(trip, request) {
     }), request.waitMs);
   });
 }
-function present({ holders: holders2 = [], total = 0, slots = 0, shared = false }) {
-  const list = holders2.map(({ owner, value, slot, token, leaseMs }) => ({
+function present({ holders: holders2 = [], total = 0, slots = 0, used = 0, shared = false }) {
+  const list = holders2.map(({ owner, value, slot, moreSlots = [], token, leaseMs }) => ({
     owner,
     value,
     slot,
     token: token > 0n && token <= Number.MAX_SAFE_INTEGER ? Number(token) : null,
-    remainingMs: leaseMs
+    remainingMs: leaseMs,
+    weight: 1 + moreSlots.length,
+    slotNumbers: slotNumbersOf({ slot, moreSlots })
   }));
-  return Object.assign(list, { total, slots, shared });
+  return Object.assign(list, { total, slots, slotsUsed: used || total, shared });
 }
 
 // clients/js/src/client.js

@@ -140,6 +140,9 @@ export class Lock {
   /** Its number in a semaphore: the lowest from 0 that was free. Null for other locks, and until all nodes are upgraded. */
   readonly slot: number | null;
 
+  /** All its numbers in ascending order, one for each unit of its weight. Empty if `slot` is null. */
+  readonly slotNumbers: readonly number[];
+
   /** Whether the lock is surely held, by this machine's monotonic clock. */
   get held(): boolean;
 
@@ -177,8 +180,12 @@ export interface Holder {
   readonly owner: string;
   /** What it was acquired with; empty if none. */
   readonly value: string;
-  /** Its number in a semaphore; null if it has none. */
+  /** How many slots it holds. The client always sets it; it is optional for holders that you construct. */
+  readonly weight?: number;
+  /** Its lowest number in a semaphore; null if it has none. */
   readonly slot: number | null;
+  /** All its numbers in ascending order; empty if it has none. Always set, like `weight`. */
+  readonly slotNumbers?: readonly number[];
   /** The fencing token; null if this client may not see it. */
   readonly token: number | null;
   /** What was left of its lease when the node responded. */
@@ -191,6 +198,8 @@ export interface Holders extends ReadonlyArray<Holder> {
   readonly total: number;
   /** The lowest `slots` that any of them asked for. */
   readonly slots: number;
+  /** The sum of their weights, including those that are not listed. Always set, like a holder's `weight`. */
+  readonly slotsUsed?: number;
   /** Whether they hold a shared lock. */
   readonly shared: boolean;
 }
@@ -208,6 +217,8 @@ export interface AcquireOptions {
   shared?: boolean | undefined;
   /** A semaphore: up to so many holders. All who use the key at one time must name the same number. Default: 1. */
   slots?: number | undefined;
+  /** How many of the slots to take, all at once: at most `slots`, and at most 256. Default: 1. */
+  weight?: number | undefined;
   /** Accepts holders that named other `slots`, and waits until neither their limits nor this one would be exceeded. Default: false. */
   resize?: boolean | undefined;
   /** Up to 256 bytes of text that others see with `holders` and `follow`, such as this program's address. Default: none. */

@@ -4,7 +4,7 @@ import { closedError, HoldfastError, lostError, serverError } from "./errors.js"
 import { Hold } from "./hold.js";
 import { refuseOldNode } from "./oldnode.js";
 import { Retry, Trip, UNAVAILABLE } from "./trip.js";
-import { BOUND, CONTENDED, RESIZE, RETRY, SHARED, TICKET_BYTES, TRY, VALUE } from "./wire.js";
+import { BOUND, CONTENDED, RESIZE, RETRY, SHARED, TICKET_BYTES, TRY, VALUE, WEIGHT } from "./wire.js";
 
 /** @typedef {import("./connection.js").Answer} Answer */
 /** @typedef {import("./connection.js").Call} Call */
@@ -59,15 +59,15 @@ class Acquisition {
    * @param {boolean} patient
    */
   constructor(core, order, patient) {
-    const { key, leaseMs, waitMs, slots, resize, value, shared, bound, ticket, onContended, signal } = order;
+    const { key, leaseMs, waitMs, slots, weight, resize, value, shared, bound, ticket, onContended, signal } = order;
     this.#core = core;
     this.#order = order;
     this.#trip = new Trip(core, { signal, waitMs, patient: patient && waitMs === Infinity, acquiring: true });
     this.#request = {
-      op: "A", key, leaseMs, value, slots: slots === 1 ? 0 : slots,
+      op: "A", key, leaseMs, value, weight, slots: slots === 1 ? 0 : slots,
       flags:
         (waitMs === 0 ? TRY : 0) | (shared ? SHARED : 0) | (bound ? BOUND : 0) | (onContended ? CONTENDED : 0) |
-        (resize ? RESIZE : 0) | (value ? VALUE : 0) |
+        (resize ? RESIZE : 0) | (value ? VALUE : 0) | (weight > 1 ? WEIGHT : 0) |
         (ticket ? RETRY : 0), // it may have been sent by somebody else
       named: ticket !== undefined,
       ticket: ticket ?? randomBytes(TICKET_BYTES), // names the attempt: a repeat never queues twice, nor takes a second grant
@@ -98,6 +98,9 @@ class Acquisition {
     if (began >= this.#until) throw this.#notGranted();
     if (!connection.hasHolders && (this.#order.value || this.#order.resize)) {
       return refuseOldNode(this.#trip, connection, this.#order.key, "accept value or resize");
+    }
+    if (!connection.hasWeights && this.#order.weight > 1) {
+      return refuseOldNode(this.#trip, connection, this.#order.key, "accept a weight");
     }
     // Rounded up, as 0 would mean for ever.
     const waitMs = this.#until === Infinity ? 0 : Math.ceil(this.#until - began);

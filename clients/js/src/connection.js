@@ -2,7 +2,7 @@ import { Binding, windowOf } from "./binding.js";
 import { Alarm, now, runningTime } from "./clock.js";
 import { Latest } from "./latest.js";
 import { defer } from "./runtime.js";
-import { BOUND, ECHO, encodeRequest, FEATURE_HOLDERS, FEATURE_LOSSLESS, FEATURE_OPTIONS, joinHolders, RETRY, TRY } from "./wire.js";
+import { BOUND, ECHO, encodeRequest, FEATURE_HOLDERS, FEATURE_LOSSLESS, FEATURE_OPTIONS, FEATURE_WEIGHTS, joinHolders, RETRY, TRY } from "./wire.js";
 
 /** @typedef {import("./wire.js").Request} Request */
 /** @typedef {import("./wire.js").Reply} Reply */
@@ -133,6 +133,7 @@ export class Connection {
     const { features = 0, graceMs = 0 } = welcome;
     this.hasOptions = (features & FEATURE_OPTIONS) !== 0;
     this.hasHolders = (features & FEATURE_HOLDERS) !== 0;
+    this.hasWeights = (features & FEATURE_WEIGHTS) !== 0;
     /** For how long a response proves that a bound lock is held. */
     this.windowMs = this.hasOptions ? windowOf(graceMs) : settings.boundGraceMs;
     this.#latest = features & FEATURE_LOSSLESS ? null : new Latest();

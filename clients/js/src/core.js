@@ -3,7 +3,7 @@ import { closedError } from "./errors.js";
 import { Roster } from "./roster.js";
 import { afterPoll, keepAlive } from "./runtime.js";
 import { PASSING, TRY_MS, Trip } from "./trip.js";
-import { CONDITIONAL, CONTENDED, LAST_ATTEMPT, RETRY, TRY, UNUSED } from "./wire.js";
+import { CONDITIONAL, CONTENDED, LAST_ATTEMPT, RETRY, TRY, UNUSED, WEIGHT } from "./wire.js";
 
 /** @typedef {import("./hold.js").Hold} Hold */
 /** @typedef {import("./connection.js").Connection} Connection */
@@ -293,7 +293,8 @@ export class Core {
    * @param {(answer: import("./connection.js").Answer) => void} settle gets every response, however late
    */
   #reclaim(trip, request, settle) {
-    const again = { ...request, flags: ((request.flags ?? 0) & ~CONTENDED) | TRY | RETRY, waitMs: 0, attempt: LAST_ATTEMPT };
+    // It only finds the ticket, so it needs no weight, which an older node would refuse.
+    const again = { ...request, flags: ((request.flags ?? 0) & ~(CONTENDED | WEIGHT)) | TRY | RETRY, waitMs: 0, attempt: LAST_ATTEMPT };
     return trip.repeat((connection) => {
       const call = connection.send(again, settle);
       connection.cancel(call);

@@ -6,7 +6,7 @@ import { Lease } from "./lease.js";
 import { Lock } from "./lock.js";
 import { defer } from "./runtime.js";
 import { decision, NO_ACTIVE_MS, RETRY_MS, TRY_MS, Trip } from "./trip.js";
-import { AT_LEAST, FIND_ONLY, RETRY, TRY } from "./wire.js";
+import { AT_LEAST, FIND_ONLY, RETRY, slotNumbersOf, TRY, WEIGHT } from "./wire.js";
 
 /** @typedef {import("./connection.js").Answer} Answer */
 /** @typedef {import("./connection.js").Call} Call */
@@ -71,6 +71,7 @@ export class Hold {
     this.#request = request;
     this.#token = token;
     this.slot = reply.slot ?? null;
+    this.slotNumbers = slotNumbersOf(reply);
     this.#lease = new Lease(since, leaseMs, heard + order.maxHoldMs);
     this.#grantedOn = connection;
     this.#carriers = this.#tied ? new Set([connection]) : null;
@@ -387,7 +388,7 @@ export class Hold {
    */
   #sendReattachment(connection) {
     const drops = this.#beginMove(connection);
-    const flags = (this.#request.flags ?? 0) | TRY | RETRY;
+    const flags = ((this.#request.flags ?? 0) & ~WEIGHT) | TRY | RETRY; // an older node would refuse the weight
     return connection.send({ ...this.#request, flags, waitMs: 0, attempt: FIND_ONLY, epoch: this.#epoch }, (answer) => {
       const reply = decision(answer);
       if (reply && reply.token !== this.#token) {

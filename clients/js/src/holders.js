@@ -4,7 +4,7 @@ import { now, runningTime } from "./clock.js";
 import { closedError } from "./errors.js";
 import { refuseOldNode } from "./oldnode.js";
 import { NO_ACTIVE_MS, Trip } from "./trip.js";
-import { FOLLOW } from "./wire.js";
+import { FOLLOW, slotNumbersOf } from "./wire.js";
 
 /** @typedef {import("./core.js").Core} Core */
 /** @typedef {import("./wire.js").Reply} Reply */
@@ -117,9 +117,10 @@ function ask(trip, request) {
  * @param {Reply} reply
  * @returns {Holders}
  */
-function present({ holders = [], total = 0, slots = 0, shared = false }) {
-  const list = holders.map(({ owner, value, slot, token, leaseMs }) => ({
+function present({ holders = [], total = 0, slots = 0, used = 0, shared = false }) {
+  const list = holders.map(({ owner, value, slot, moreSlots = [], token, leaseMs }) => ({
     owner, value, slot, token: token > 0n && token <= Number.MAX_SAFE_INTEGER ? Number(token) : null, remainingMs: leaseMs,
+    weight: 1 + moreSlots.length, slotNumbers: slotNumbersOf({ slot, moreSlots }),
   }));
-  return Object.assign(list, { total, slots, shared });
+  return Object.assign(list, { total, slots, slotsUsed: used || total, shared });
 }

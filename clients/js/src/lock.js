@@ -11,8 +11,10 @@ export class Lock {
     this.key = hold.key;
     /** The fencing token: larger for each later grant of the key. */
     this.token = hold.token;
-    /** Its number in a semaphore; null if it has none. */
+    /** Its lowest number in a semaphore; null if it has none. */
     this.slot = hold.slot;
+    /** All its numbers in a semaphore, in ascending order; empty if it has none. */
+    this.slotNumbers = hold.slotNumbers;
   }
 
   /** Whether the lock is surely held, by this machine's monotonic clock. */

@@ -3,7 +3,7 @@
 import { hostname } from "node:os";
 import { basename } from "node:path";
 import { types } from "node:util";
-import { CONTROLS, MAX_KEY_BYTES, MAX_OWNER_BYTES, MAX_VALUE_BYTES, TICKET_BYTES } from "./wire.js";
+import { CONTROLS, MAX_KEY_BYTES, MAX_OWNER_BYTES, MAX_VALUE_BYTES, MAX_WEIGHT, TICKET_BYTES } from "./wire.js";
 
 export const DEFAULT_PORT = 7620;
 export const MAX_ADDRESSES = 64;
@@ -267,6 +267,7 @@ export function readExtension(leaseMs, options) {
  * @property {number} waitMs 0 = take it now or not at all; Infinity = no bound
  * @property {boolean} shared
  * @property {number} slots
+ * @property {number} weight
  * @property {boolean} resize
  * @property {string} value empty = none
  * @property {boolean} autoExtend
@@ -288,20 +289,24 @@ export function readAcquireOptions(key, given, { leading = false } = {}) {
   readKey(key);
   const options = checkNames(given, [
     "leaseMs", "waitMs", "shared", "slots", "autoExtend", "maxHoldMs", "bound", "ticket", "signal", "onContended", "onLost",
-    "resize", "value",
+    "resize", "value", "weight",
   ]);
   const shared = readTyped(options, "shared", "boolean", false);
   const slots = readNumber(options, "slots", 1, 65535, 1);
+  const weight = readNumber(options, "weight", 1, MAX_WEIGHT, 1);
   const resize = readTyped(options, "resize", "boolean", false);
   const autoExtend = readTyped(options, "autoExtend", "boolean", leading);
   if (!Number.isInteger(slots)) throw invalid("slots", `${slots}; a whole number`);
   if (shared && slots > 1) throw invalid("slots", `${slots} together with shared: a semaphore has no shared mode`);
+  if (!Number.isInteger(weight)) throw invalid("weight", `${weight}; a whole number`);
+  if (shared && weight > 1) throw invalid("weight", `${weight} together with shared: only a semaphore has slots`);
+  if (weight > slots) throw invalid("weight", `${weight} is more than slots, which is ${slots}`);
   if (shared && resize) throw invalid("resize", "not together with shared; only a semaphore has a size");
   if (options.maxHoldMs !== undefined && !autoExtend) {
     throw invalid("maxHoldMs", "needs autoExtend; without it the lease ends the lock");
   }
   return {
-    key, shared, slots, resize, autoExtend,
+    key, shared, slots, weight, resize, autoExtend,
     value: readValue(options),
     leaseMs: readMs(options, "leaseMs", 0),
     waitMs: options.waitMs === Infinity ? Infinity : readMs(options, "waitMs", Infinity),

@@ -8,6 +8,7 @@ export const BOUND = 8;
 export const CONTENDED = 16;
 export const RESIZE = 32; // needs FEATURE_HOLDERS
 export const VALUE = 64; // likewise
+export const WEIGHT = 128; // needs FEATURE_WEIGHTS
 
 /** A flag of a request for holders: answer only with a state that survives a failover. */
 export const FOLLOW = 1;
@@ -29,6 +30,7 @@ export const EPOCHS = 64; // of a hello: name the epoch in replies about a bound
 export const FEATURE_OPTIONS = 1; // it honours options, states its grace, and keeps a bound grant while any of its connections is open
 export const FEATURE_LOSSLESS = 2; // no failover or restart undoes an answered release
 export const FEATURE_HOLDERS = 4; // it knows values, resizing and the request for holders, which ends a connection to any other node
+export const FEATURE_WEIGHTS = 8; // it knows the flag WEIGHT
 
 export const VERSION = 1;
 
@@ -37,6 +39,7 @@ export const HELLO_ID = 0x0d0a0d0a;
 export const MAX_KEY_BYTES = 1024;
 export const MAX_OWNER_BYTES = 255;
 export const MAX_VALUE_BYTES = 256;
+export const MAX_WEIGHT = 256;
 export const TICKET_BYTES = 16;
 
 const HEADER_BYTES = 12;
@@ -58,6 +61,7 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * @property {number} [slots]
  * @property {Uint8Array} [ticket]
  * @property {string} [value]
+ * @property {number} [weight] sent only with WEIGHT
  * @property {bigint} [attempt] sent only with RETRY
  * @property {bigint} [epoch] sent only with an attempt
  * @property {bigint} [after]
@@ -83,12 +87,14 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * @property {bigint} [token]
  * @property {number} [leaseMs]
  * @property {number | null} [slot]
+ * @property {number[]} [moreSlots] of a grant with a weight above 1: its numbers after `slot`
  * @property {bigint} [epoch] of a grant or an extension: what the holder has yet to confirm
  * @property {bigint} [cursor]
  * @property {number} [total]
  * @property {number} [slots]
+ * @property {number} [used] the sum of the holders' weights, if it differs from `total`
  * @property {boolean} [shared]
- * @property {{ token: bigint, leaseMs: number, slot: number | null, owner: string, value: string }[]} [holders]
+ * @property {{ token: bigint, leaseMs: number, slot: number | null, owner: string, value: string, moreSlots?: number[] }[]} [holders]
  * @property {string} [reason]
  * @property {number} [waiters]
  * @property {string} [nodes] the cluster, as NAME=HOST:PORT#INSTANCE separated by spaces
@@ -125,7 +131,9 @@ export function encodeRequest(request) {
       const attempt = (request.flags ?? 0) & RETRY ? request.attempt : 0n;
       const epoch = attempt && request.epoch;
       const tail = epoch ? 9 : attempt && request.options ? 1 : 0; // options and epoch
-      const size = (value ? 28 + value.length : 26) + (attempt ? 8 : 0) + tail;
+      const weighted = (request.flags ?? 0) & WEIGHT;
+      const valueEnd = value ? 28 + value.length : 26;
+      const size = valueEnd + (weighted ? 2 : 0) + (attempt ? 8 : 0) + tail;
       const frame = newFrame(request, size);
       const at = frame.length - size;
       frame.writeUInt32BE(request.leaseMs ?? 0, at);
@@ -133,6 +141,7 @@ export function encodeRequest(request) {
       frame.writeUInt16BE(request.slots ?? 0, at + 8);
       frame.set(request.ticket ?? NO_TICKET, at + 10);
       value?.copy(frame, frame.writeUInt16BE(value.length, at + 26));
+      if (weighted) frame.writeUInt16BE(request.weight ?? 0, at + valueEnd);
       if (attempt) frame.writeBigUInt64BE(attempt, frame.length - 8 - tail);
       if (tail) frame[frame.length - tail] = request.options ?? 0;
       if (epoch) frame.writeBigUInt64BE(epoch, frame.length - 8);
@@ -355,9 +364,39 @@ const decodeHolders = (reply, fields) => {
   reply.holders = [];
   for (const records = fields.nested(); records.has(1); ) {
     const record = records.nested();
-    reply.holders.push({ token: record.u64(), leaseMs: record.u32(), slot: record.slot(), owner: record.text(), value: record.text() });
+    const holder = { token: record.u64(), leaseMs: record.u32(), slot: record.slot(), owner: record.text(), value: record.text() };
+    if (record.has(8)) {
+      record.u64(); // the grant's age
+      decodeMoreSlots(holder, record);
+    }
+    reply.holders.push(holder);
   }
+  if (fields.has(2)) reply.used = fields.u16();
 };
+
+/**
+ * Reads the optional list of a grant's further slot numbers. Other trailing bytes are ignored.
+ *
+ * @param {{ slot?: number | null, moreSlots?: number[] }} grant
+ * @param {Fields} fields
+ */
+function decodeMoreSlots(grant, fields) {
+  if (!fields.hasText()) return;
+  const list = fields.nested();
+  const numbers = [];
+  while (list.has(2)) numbers.push(list.u16());
+  if (numbers.length > 0 && !list.has(1)) grant.moreSlots = numbers;
+}
+
+/**
+ * Returns all slot numbers of a grant or a holder, in ascending order.
+ *
+ * @param {{ slot?: number | null, moreSlots?: number[] }} grant
+ * @returns {readonly number[]}
+ */
+export function slotNumbersOf({ slot = null, moreSlots = [] }) {
+  return Object.freeze(slot === null ? [] : [slot, ...moreSlots]);
+}
 
 /**
  * Puts the holders from the earlier frames of an answer before those of the next frame.
@@ -402,7 +441,10 @@ const DECODERS = {
     reply.leaseMs = fields.u32();
     const slot = fields.has(2) ? fields.slot() : null;
     if (slot !== null) reply.slot = slot;
-    if (fields.has(8)) reply.epoch = fields.u64();
+    if (!fields.has(8)) return;
+    const epoch = fields.u64();
+    if (epoch) reply.epoch = epoch;
+    decodeMoreSlots(reply, fields);
   },
   EE(reply, fields) {
     reply.leaseMs = fields.u32();

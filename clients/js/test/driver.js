@@ -33,26 +33,27 @@ function fail(id, error) {
 }
 
 const listed = (holders) => ({
-  holders: holders.map(({ owner, value, token }) => ({ owner, value, token: token ?? 0 })), total: holders.total,
+  holders: holders.map(({ owner, value, token, weight, slotNumbers }) => ({ owner, value, token: token ?? 0, weight, slot_numbers: slotNumbers })),
+  total: holders.total, slots_used: holders.slotsUsed,
 });
 
 const commands = {
   new({ addrs, options = {} }) {
     const given = Object.entries(options).filter(([name]) => OPTIONS[name]);
     client = new Client(addrs, Object.fromEntries(given.map(([name, value]) => [OPTIONS[name], value])));
-    return { ops: ["holders", "follow"] };
+    return { ops: ["holders", "follow", "weight"] };
   },
 
-  async acquire({ id, key, lease_ms: leaseMs, wait_ms: waitMs, mode, slots, auto_extend: autoExtend, bound, ticket }) {
+  async acquire({ id, key, lease_ms: leaseMs, wait_ms: waitMs, mode, slots, weight, auto_extend: autoExtend, bound, ticket }) {
     const controller = new AbortController();
     const lock = client.acquire(key, {
       leaseMs, waitMs, slots: slots || undefined, autoExtend, bound, shared: mode === "shared", signal: controller.signal,
-      ticket: ticket ? Buffer.from(ticket, "hex") : undefined,
+      weight, ticket: ticket ? Buffer.from(ticket, "hex") : undefined,
       onLost: ({ reason }) => say({ event: "lost", lock: id, reason }),
     });
     acquires.set(id, { controller, lock });
-    const { token, remainingMs } = await lock;
-    return { token, until_ms: Math.floor(remainingMs) };
+    const { token, remainingMs, slotNumbers } = await lock;
+    return { token, until_ms: Math.floor(remainingMs), slot_numbers: slotNumbers };
   },
 
   async release({ lock }) {

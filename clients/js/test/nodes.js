@@ -78,8 +78,10 @@ export class Node {
   ask(path, fields) {
     const url = new URL(path, `http://${this.http}`);
     for (const [name, value] of Object.entries(fields ?? {})) url.searchParams.set(name, value);
+    const token = this.#settings.HOLDFAST_AUTH_TOKEN;
+    const headers = token ? { authorization: `Bearer ${token}` } : {};
     return new Promise((resolve, reject) => {
-      const asked = request(url, { method: fields ? "POST" : "GET", agent: false, timeout: PATIENCE_MS }, (answer) => {
+      const asked = request(url, { method: fields ? "POST" : "GET", headers, agent: false, timeout: PATIENCE_MS }, (answer) => {
         let text = "";
         answer.setEncoding("utf8").on("data", (more) => (text += more));
         answer.on("error", reject).on("end", () => {
@@ -112,8 +114,11 @@ let clusters = 0;
 
 /** Three nodes in order of priority, each with an address of its own out of a network that belongs to this process. */
 export class Cluster {
-  /** @param {string} [raftDir] with a directory for their data, the nodes run in Raft mode */
-  constructor(raftDir) {
+  /**
+   * @param {string} [raftDir] with a directory for their data, the nodes run in Raft mode
+   * @param {Record<string, string>} [settings] further settings for each node
+   */
+  constructor(raftDir, settings) {
     const network = `127.${1 + ((process.pid >> 8) % 254)}.${process.pid & 0xff}`;
     const hosts = [1, 2, 3].map((i) => `${network}.${3 * clusters + i}`);
     clusters++;
@@ -126,6 +131,7 @@ export class Cluster {
       HOLDFAST_TAKEBACK_DELAY: "200ms",
       HOLDFAST_REATTACH_GRACE: "30s", // for slow machines
       ...(raftDir && { HOLDFAST_CLUSTER_MODE: "raft", HOLDFAST_DATA_DIR: `${raftDir}/n${i + 1}` }),
+      ...settings,
     }));
   }
 

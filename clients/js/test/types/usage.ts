@@ -1,6 +1,6 @@
 // Compiled without the types of Node: whoever uses the client need not have them.
 
-import { Client, HoldfastError, type AcquireOptions, type Lock } from "../../index.js";
+import { Client, HoldfastError, type AcquireOptions, type Holders, type Lock } from "../../index.js";
 
 const options: AcquireOptions = { leaseMs: 30_000, waitMs: 10_000, onLost: ({ reason }) => reason === "expired" };
 
@@ -30,6 +30,17 @@ export async function findLeader(client: Client, signal: AbortSignal): Promise<s
   for await (const [leader] of client.follow("jobs", { signal })) if (leader) return leader.value;
   return "";
 }
+
+export async function weigh(client: Client): Promise<readonly number[]> {
+  const { slotNumbers } = await client.acquire("gpu", { slots: 4, weight: 2 });
+  // @ts-expect-error: it is frozen
+  slotNumbers.push(3);
+  return slotNumbers;
+}
+
+/** A test double that was written before there were weights. */
+export const fakeHolders: Client["holders"] = async (): Promise<Holders> =>
+  Object.assign([{ owner: "me", value: "", slot: 0, token: 1, remainingMs: 1 }], { total: 1, slots: 2, shared: false });
 
 export function explain(error: unknown): string {
   if (!(error instanceof HoldfastError)) return String(error);
