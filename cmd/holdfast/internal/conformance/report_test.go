@@ -91,7 +91,7 @@ func TestWhichRulesAreRequired(t *testing.T) {
 	const lastReleasedBehaviour = 11
 	for _, r := range Rules() {
 		subject, _, _ := strings.Cut(r.Name, ":")
-		announced := slices.Contains([]string{"CHALLENGE", "NODES", "holders", "follow"}, subject)
+		announced := slices.Contains([]string{"CHALLENGE", "NODES", "holders", "follow", "weight"}, subject)
 		switch {
 		case r.Behaviour <= lastReleasedBehaviour && r.Recommended:
 			t.Errorf("%q is no longer required", r.Title())

@@ -9,7 +9,7 @@ import "slices"
 func Rules() []Rule {
 	required := slices.Concat(
 		driverRules, connectionRules, connSelectionRules, pipeliningRules, redirectRules, dropRules, releaseRules, cancelRules, leaseRules, extendRules, pingRules,
-		extendOrderingRules, boundRules, replacementRules, ticketRules, replayRules, challengeRules, foreignNodeRules, holdersRules,
+		extendOrderingRules, boundRules, replacementRules, ticketRules, replayRules, challengeRules, foreignNodeRules, holdersRules, weightRules,
 	)
 	recommended := slices.Concat(echoRules, attemptRules, inDoubtRules, nodeListRules, foreignRedirectRules, frozenNodeRules)
 	var rules []Rule

@@ -73,9 +73,7 @@ var holdersRules = []scenario{
 // startOptional sends the driver an optional command for key, and returns its ID. If the driver has
 // not announced the command, the script ends as not applicable.
 func (b *testbed) startOptional(op, key string) int {
-	if !slices.Contains(b.optionalOps, op) {
-		panic(notApplicable("the driver does not announce " + op))
-	}
+	b.needAnnounced(op)
 	return b.sendCommand(&lines.Command{Op: op, Key: key})
 }
 
@@ -95,15 +93,21 @@ func (b *testbed) expectFollowRequest(key string, cursor uint64) *request {
 func holdersReply(status wire.Status, cursor uint64, total uint32, holders []lines.Holder) wire.Reply {
 	a := wire.Reply{Status: status, Cursor: cursor, Total: total, Slots: 2000}
 	for _, h := range holders {
-		a.Holders = wire.AppendHolder(a.Holders, &wire.Holder{
-			Token: h.Token, LeaseMS: 9000, Owner: []byte(h.Owner), Value: []byte(h.Value),
-		})
+		record := wire.Holder{Token: h.Token, LeaseMS: 9000, Owner: []byte(h.Owner), Value: []byte(h.Value)}
+		if len(h.SlotNumbers) > 0 {
+			record.HasSlot = true
+			record.Slot, record.MoreSlots = encodeSlots(h.SlotNumbers)
+		}
+		a.Holders = wire.AppendHolder(a.Holders, &record)
 	}
 	return a
 }
 
-// expectHolders waits for command id to succeed with these holders.
+// expectHolders waits for command id to succeed with these holders. It ignores their weights.
 func (b *testbed) expectHolders(id, total int, holders []lines.Holder) {
 	a := b.expectOK(id)
-	b.check(a.Total == total && slices.Equal(a.Holders, holders), fmt.Sprintf("the holders %+v, of %d in all", holders, total), "%s", a.describe())
+	same := slices.EqualFunc(a.Holders, holders, func(x, y lines.Holder) bool {
+		return x.Owner == y.Owner && x.Value == y.Value && x.Token == y.Token
+	})
+	b.check(a.Total == total && same, fmt.Sprintf("the holders %+v, of %d in all", holders, total), "%s", a.describe())
 }

@@ -3,6 +3,7 @@ package conformance
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,7 +24,7 @@ type testbed struct {
 
 	// Owned by the script's goroutine.
 	driver        *driverProcess // nil until startClient
-	optionalOps   []string       // the optional commands that the driver supports
+	optionalOps   []string       // the optional commands and capabilities that the driver supports
 	lastCommandID int
 	lastToken     uint64 // fencing token of the last grant
 
@@ -133,7 +134,7 @@ func (b *testbed) connectToUpgradedNode(o lines.Options, grace time.Duration) *n
 }
 
 // allFeatures are the features of a current node that can lose data in a failover.
-const allFeatures = wire.FeatureOptions | wire.FeatureHolders
+const allFeatures = wire.FeatureOptions | wire.FeatureHolders | wire.FeatureWeights
 
 // startCurrentNodes is startNodes for nodes that announce allFeatures.
 func (b *testbed) startCurrentNodes(n int) []*node {
@@ -142,6 +143,14 @@ func (b *testbed) startCurrentNodes(n int) []*node {
 		n.setFeatures(allFeatures, reattachGrace)
 	}
 	return nodes
+}
+
+// needAnnounced ends the script as not applicable unless the driver has announced the optional
+// command or capability.
+func (b *testbed) needAnnounced(name string) {
+	if !slices.Contains(b.optionalOps, name) {
+		panic(notApplicable("the driver does not announce " + name))
+	}
 }
 
 // needHelloOption ends the script as not applicable unless c's hello has the option.

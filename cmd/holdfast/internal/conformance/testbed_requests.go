@@ -65,9 +65,14 @@ func (b *testbed) expectNoRequest(expected string, d time.Duration, m requestMat
 
 // grant responds to an acquire with a new fencing token, which it returns.
 func (b *testbed) grant(r *request, lease time.Duration) uint64 {
-	b.lastToken += 8
-	r.reply(wire.Reply{Status: wire.StatusGranted, Token: b.lastToken, LeaseMS: uint32(lease.Milliseconds())})
+	r.reply(b.nextGrant(lease))
 	return b.lastToken
+}
+
+// nextGrant returns a grant with a new fencing token.
+func (b *testbed) nextGrant(lease time.Duration) wire.Reply {
+	b.lastToken += 8
+	return wire.Reply{Status: wire.StatusGranted, Token: b.lastToken, LeaseMS: uint32(lease.Milliseconds())}
 }
 
 // replyReleased responds to a release with success.

@@ -113,7 +113,7 @@ func (s *session) handleNew(cmd *lines.Command) {
 		return
 	}
 	s.client = c
-	s.writeLine(&lines.Response{ID: cmd.ID, OK: true, Ops: []string{lines.OpHolders, lines.OpFollow}})
+	s.writeLine(&lines.Response{ID: cmd.ID, OK: true, Ops: []string{lines.OpHolders, lines.OpFollow, lines.CapabilityWeight}})
 }
 
 func (s *session) handleAcquire(cmd *lines.Command) {
@@ -137,7 +137,7 @@ func (s *session) handleAcquire(cmd *lines.Command) {
 			s.respondError(cmd.ID, err)
 			return
 		}
-		s.writeLine(&lines.Response{ID: cmd.ID, OK: true, Token: lock.Token(), UntilMS: untilMS(lock)})
+		s.writeLine(&lines.Response{ID: cmd.ID, OK: true, Token: lock.Token(), UntilMS: untilMS(lock), SlotNumbers: lock.SlotNumbers()})
 		s.reportLoss(c)
 	})
 }

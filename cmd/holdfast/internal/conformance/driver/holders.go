@@ -40,9 +40,9 @@ func (s *session) respondHolders(id int, state client.KeyState, err error) {
 		s.respondError(id, err)
 		return
 	}
-	resp := &lines.Response{ID: id, OK: true, Total: state.Total}
+	resp := &lines.Response{ID: id, OK: true, Total: state.Total, SlotsUsed: state.SlotsUsed}
 	for _, h := range state.Holders {
-		resp.Holders = append(resp.Holders, lines.Holder{Owner: h.Owner, Value: h.Value, Token: h.Token})
+		resp.Holders = append(resp.Holders, lines.Holder{Owner: h.Owner, Value: h.Value, Token: h.Token, Weight: h.Weight, SlotNumbers: h.SlotNumbers()})
 	}
 	s.writeLine(resp)
 }

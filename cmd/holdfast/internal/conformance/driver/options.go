@@ -65,6 +65,9 @@ func acquireOptions(cmd *lines.Command) (opts []client.AcquireOption, err error)
 	if cmd.Slots != 0 {
 		opts = append(opts, client.WithSlots(cmd.Slots))
 	}
+	if cmd.Weight != 0 {
+		opts = append(opts, client.WithWeight(cmd.Weight))
+	}
 	if cmd.AutoExtend {
 		opts = append(opts, client.WithAutoExtend())
 	}

@@ -21,6 +21,7 @@ type Command struct {
 	WaitMS     *int64 `json:"wait_ms,omitempty"` // nil: unlimited; 0: do not wait
 	Mode       string `json:"mode,omitempty"`    // exclusive (also if empty) or shared
 	Slots      int    `json:"slots,omitempty"`
+	Weight     int    `json:"weight,omitempty"` // only if the driver lists CapabilityWeight
 	AutoExtend bool   `json:"auto_extend,omitempty"`
 	Bound      bool   `json:"bound,omitempty"`
 	Ticket     string `json:"ticket,omitempty"` // 32 hex digits; empty: the client generates one
@@ -48,6 +49,10 @@ const (
 	OpHolders = "holders"
 	OpFollow  = "follow" // wait for the next state from the key's follower, which the first such command creates
 )
+
+// CapabilityWeight, in Response.Ops, says that the driver passes on Command.Weight, and reports
+// slot numbers and weights.
+const CapabilityWeight = "weight"
 
 // ModeShared is the Command.Mode of a shared lock.
 const ModeShared = "shared"
@@ -83,9 +88,13 @@ type Response struct {
 	Code    int    `json:"code,omitempty"`  // the server's error code
 	Message string `json:"message,omitempty"`
 
-	Ops     []string `json:"ops,omitempty"`     // new: the optional commands that the driver supports
+	Ops     []string `json:"ops,omitempty"`     // new: the optional commands and capabilities that the driver supports
 	Holders []Holder `json:"holders,omitempty"` // holders, follow
 	Total   int      `json:"total,omitempty"`   // holders, follow: the number of holders, listed or not
+
+	// With CapabilityWeight.
+	SlotNumbers []int `json:"slot_numbers,omitempty"` // acquire
+	SlotsUsed   int   `json:"slots_used,omitempty"`   // holders, follow
 
 	Event  string `json:"event,omitempty"` // one of the Event constants
 	Lock   int    `json:"lock,omitempty"`  // the id of the acquire
@@ -97,6 +106,10 @@ type Holder struct {
 	Owner string `json:"owner"`
 	Value string `json:"value"`
 	Token uint64 `json:"token"` // 0 if the node did not disclose it
+
+	// With CapabilityWeight.
+	Weight      int   `json:"weight,omitempty"`
+	SlotNumbers []int `json:"slot_numbers,omitempty"`
 }
 
 // The values of Response.Error.
