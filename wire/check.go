@@ -47,7 +47,7 @@ func (r *Request) checkKeyless() error {
 func (o Op) knownFlags() Flags {
 	switch o {
 	case OpAcquire:
-		return flagsKnown
+		return 0xFF
 	case OpHolders:
 		return FlagFollow | FlagOwn
 	case OpPing:
@@ -66,6 +66,9 @@ func (r *Request) checkAcquire() error {
 	if r.Flags&(FlagShared|FlagResize) == FlagShared|FlagResize {
 		return argumentErrorf("flags: RESIZE with SHARED; only a semaphore or an exclusive lock can be resized")
 	}
+	if err := r.checkWeight(); err != nil {
+		return err
+	}
 	if len(r.Value) == 0 {
 		return nil
 	}
@@ -73,6 +76,30 @@ func (r *Request) checkAcquire() error {
 		return argumentErrorf("value: without the flag VALUE it would not be sent")
 	}
 	return CheckValue(r.Value)
+}
+
+func (r *Request) checkWeight() error {
+	switch {
+	case r.Flags&FlagWeight != 0:
+		return CheckWeight(int(r.Weight), int(r.Slots), r.Flags&FlagShared != 0)
+	case r.Weight > 1:
+		return argumentErrorf("weight: without the flag WEIGHT it would not be sent")
+	}
+	return nil
+}
+
+// CheckWeight returns an *ArgumentError unless an acquire with that many slots and that mode can
+// have that weight.
+func CheckWeight(weight, slots int, shared bool) error {
+	switch {
+	case weight < 1 || weight > MaxWeight:
+		return argumentErrorf("weight: must be 1 to %d, not %d", MaxWeight, weight)
+	case weight > 1 && shared:
+		return argumentErrorf("weight: a shared lock has no slots to take; use a semaphore")
+	case weight > max(slots, 1):
+		return argumentErrorf("weight: %d is more than slots, which is %d, so it could never be granted", weight, max(slots, 1))
+	}
+	return nil
 }
 
 // CheckValue returns an *ArgumentError unless value is at most MaxValueBytes of valid UTF-8. The

@@ -33,7 +33,7 @@
 //	H   hello    no   –      version u16 = 1, auth str, owner str (at most 255 bytes), software str,
 //	                         optionally options u8
 //	A   acquire  yes  below  lease_ms u32, wait_ms u32, slots u16, ticket 16 bytes, with VALUE: value str,
-//	                         with RETRY optionally attempt u64 (see Request.Attempt),
+//	                         with WEIGHT: weight u16, with RETRY optionally attempt u64 (see Request.Attempt),
 //	                         and after it optionally options u8, and then epoch u64 (see Reply.Epoch)
 //	R   release  yes  –      token u64, optionally options u8
 //	E   extend   yes  –      token u64, lease_ms u32, optionally options u8
@@ -58,6 +58,7 @@
 //	16  CONTENDED  push W to the holder when someone starts to wait for its key
 //	32  RESIZE     slots may differ from the key's; not with SHARED
 //	64  VALUE      a value of at most 256 bytes of UTF-8 is published with the grant
+//	128 WEIGHT     take several slots at once: 1 to 256, and at most slots; only with FeatureWeights
 //
 // A holders request has the flags [FlagFollow] and [FlagOwn]. With after other than 0 it is
 // answered when the key's cursor differs from that, or when wait_ms ends.
@@ -79,7 +80,8 @@
 //	                                                           then cluster str (see Reply.Cluster)
 //	A      A       granted                                     token u64, lease_ms u32: what is left of it, rounded down;
 //	                                                           slot u16 if the grant has one or an epoch follows (65535 = none);
-//	                                                           epoch u64 (optional, see Reply.Epoch)
+//	                                                           epoch u64 (optional, 0 = none, see Reply.Epoch);
+//	                                                           more_slots str with a weight above 1 (see SlotNumbers)
 //	A      T       not granted within wait, or TRY and taken   –
 //	A      C       withdrawn by a cancel, or its ticket was    replaced u8 (optional, see Reply.Replaced)
 //	               asked for again elsewhere
@@ -90,7 +92,7 @@
 //	C      N       nothing pending under that id               –
 //	P      P       pong                                        –
 //	Q      Q H     holders; after H, another frame follows     cursor u64, total u32, slots u16, shared u8,
-//	                                                           holders str (see NextHolder)
+//	                                                           holders str (see NextHolder), used u16 (optional, see Reply.Used)
 //	Q      M       moved, as below
 //	A R E  M       moved: this node is not the active          address str (empty = none known), node str,
 //	                                                           in_doubt u8 (optional, see Reply.InDoubt)
@@ -144,7 +146,7 @@
 // with RETRY on any connection then never queues twice and never takes a second
 // grant. If the ticket holds the key, the same grant is answered again. If it
 // is queued, it keeps its position and deadline. Otherwise the acquire is
-// a fresh one. Lease, wait, flags, slots and value of the first request apply. The
+// a fresh one. Lease, wait, flags, slots, weight and value of the first request apply. The
 // attempt moves to the connection that asked last; what waits on another one is
 // answered A C. RETRY with a zero ticket is error 4.
 //

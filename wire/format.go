@@ -43,13 +43,10 @@ func (f Flags) String() string {
 		return "0"
 	}
 	var names []string
-	for i, name := range [...]string{"TRY", "RETRY", "SHARED", "BOUND", "CONTENDED", "RESIZE", "VALUE"} {
+	for i, name := range [...]string{"TRY", "RETRY", "SHARED", "BOUND", "CONTENDED", "RESIZE", "VALUE", "WEIGHT"} {
 		if f&(1<<i) != 0 {
 			names = append(names, name)
 		}
-	}
-	if unknown := f &^ flagsKnown; unknown != 0 {
-		names = append(names, fmt.Sprintf("0x%02x", byte(unknown)))
 	}
 	return strings.Join(names, "|")
 }
@@ -127,6 +124,9 @@ func (r Request) String() string {
 		if r.Flags&FlagValue != 0 {
 			b = fmt.Appendf(b, " value=%d bytes", len(r.Value))
 		}
+		if r.Flags&FlagWeight != 0 {
+			b = fmt.Appendf(b, " weight=%d", r.Weight)
+		}
 		if r.Attempt != 0 {
 			b = fmt.Appendf(b, " attempt=%d", r.Attempt)
 		}
@@ -164,8 +164,14 @@ func (r Reply) String() string {
 		if r.HasSlot {
 			b = fmt.Appendf(b, " slot=%d", r.Slot)
 		}
+		if len(r.MoreSlots) > 0 {
+			b = fmt.Appendf(b, " more_slots=%v", SlotNumbers(r.Slot, r.MoreSlots)[1:])
+		}
 	case kindHolders, kindMoreHolders:
 		b = fmt.Appendf(b, " cursor=%d total=%d slots=%d shared=%t holders=%d bytes", r.Cursor, r.Total, r.Slots, r.Shared, len(r.Holders))
+		if r.Used != 0 {
+			b = fmt.Appendf(b, " used=%d", r.Used)
+		}
 	case kindWithdrawn:
 		if r.Replaced {
 			b = append(b, " replaced"...)

@@ -29,7 +29,7 @@ func TestNames(t *testing.T) {
 		want string
 	}{
 		{Op('Z'), "op 0x5a"}, {Code(99), "code 99"}, {Reason(0), "reason 0x00"}, {Role('Q'), "role 0x51"},
-		{Flags(0), "0"}, {FlagTry | FlagShared, "TRY|SHARED"}, {flagsKnown | 0xC0, "TRY|RETRY|SHARED|BOUND|CONTENDED|RESIZE|VALUE|0x80"},
+		{Flags(0), "0"}, {FlagTry | FlagShared, "TRY|SHARED"}, {Flags(0xFF), "TRY|RETRY|SHARED|BOUND|CONTENDED|RESIZE|VALUE|WEIGHT"},
 	} {
 		if got := c.got.String(); got != c.want {
 			t.Errorf("%q, want %q", got, c.want)
@@ -61,7 +61,7 @@ func TestDescriptions(t *testing.T) {
 		{Request{Op: OpExtend, ID: 7, Key: []byte("jobs"), Token: 8, LeaseMS: 1}, `extend #7 "jobs" token=8 lease=1ms`},
 		{Request{Op: OpCancel, ID: 7, Target: 5}, `cancel #7 target=5`},
 		{Request{Op: OpPing, ID: 7}, `ping #7`},
-		{Request{Op: 'Z', ID: 7, Flags: 128}, `op 0x5a #7 flags=0x80`},
+		{Request{Op: 'Z', ID: 7, Flags: 128}, `op 0x5a #7 flags=WEIGHT`},
 		{Reply{Op: OpHello, Status: StatusWelcome, ID: 1, Version: 1, Role: RoleActive, Node: []byte("n1"), Addr: []byte("a:1"), MaxKey: 2, DefaultLeaseMS: 3, MaxLeaseMS: 4, Software: []byte("s"), ActiveNode: []byte("n2")},
 			`hello welcome #1 version=1 role=active node="n1" active="a:1" max_key=2 default_lease=3ms max_lease=4ms software="s" active_node="n2"`},
 		{Reply{Op: OpAcquire, Status: StatusGranted, ID: 7, Key: []byte("jobs"), Token: 8, LeaseMS: 1}, `acquire granted #7 "jobs" token=8 lease=1ms`},

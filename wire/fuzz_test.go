@@ -112,6 +112,9 @@ func FuzzRequestRoundTrip(f *testing.F) {
 			if q.Flags&FlagValue != 0 {
 				q.Value = owner
 			}
+			if q.Flags&FlagWeight != 0 {
+				q.Weight = uint16(target)
+			}
 		case OpHolders:
 			q.After, q.WaitMS = token, wait
 		case OpRelease:

@@ -12,6 +12,8 @@ type Holder struct {
 	Value   []byte
 	// AgeMicros is how long the grant has existed at least, in microseconds. 0 means unknown.
 	AgeMicros uint64
+	// MoreSlots has the slot numbers after Slot, if the weight is above 1: see SlotNumbers.
+	MoreSlots []byte
 }
 
 const (
@@ -20,7 +22,7 @@ const (
 	holdersHeadBytes = 8 + 4 + 2 + 1 // cursor, total, slots, shared
 
 	// MaxHoldersBytes is the longest Reply.Holders that fits in a frame with any key.
-	MaxHoldersBytes = maxBodyBytes - MaxKeyBytes - holdersHeadBytes - 2
+	MaxHoldersBytes = maxBodyBytes - MaxKeyBytes - holdersHeadBytes - 2 - 2
 )
 
 // AppendHolder appends the record of h to a list. An owner or a value above its limit is truncated.
@@ -31,8 +33,12 @@ func AppendHolder(list []byte, h *Holder) []byte {
 		slot = noSlot
 	}
 	length := holderFixedBytes + 2 + len(owner) + 2 + len(value)
-	if h.AgeMicros != 0 {
+	withAge := h.AgeMicros != 0 || len(h.MoreSlots) > 0
+	if withAge {
 		length += 8
+	}
+	if len(h.MoreSlots) > 0 {
+		length += 2 + len(h.MoreSlots)
 	}
 	list = binary.BigEndian.AppendUint16(list, uint16(length))
 	list = binary.BigEndian.AppendUint64(list, h.Token)
@@ -40,8 +46,11 @@ func AppendHolder(list []byte, h *Holder) []byte {
 	list = binary.BigEndian.AppendUint16(list, slot)
 	list = append(binary.BigEndian.AppendUint16(list, uint16(len(owner))), owner...)
 	list = append(binary.BigEndian.AppendUint16(list, uint16(len(value))), value...)
-	if h.AgeMicros != 0 {
+	if withAge {
 		list = binary.BigEndian.AppendUint64(list, h.AgeMicros)
+	}
+	if len(h.MoreSlots) > 0 {
+		list = append(binary.BigEndian.AppendUint16(list, uint16(len(h.MoreSlots))), h.MoreSlots...)
 	}
 	return list
 }
@@ -61,29 +70,38 @@ func NextHolder(list []byte) (h Holder, rest []byte, ok bool) {
 		h.Value, f, ok = readStr(f)
 	}
 	if ok && len(f) >= 8 {
-		h.AgeMicros = binary.BigEndian.Uint64(f)
+		h.AgeMicros, h.MoreSlots = binary.BigEndian.Uint64(f), readMoreSlots(f[8:])
 	}
 	return h, rest, ok
 }
 
 // appendHolders appends a holders reply. It panics if the list does not fit in the frame.
 func appendHolders(dst []byte, r *Reply) []byte {
-	all, f := appendReplyFrame(dst, r, holdersHeadBytes+2+len(r.Holders))
+	size := holdersHeadBytes + 2 + len(r.Holders)
+	if r.Used != 0 {
+		size += 2
+	}
+	all, f := appendReplyFrame(dst, r, size)
 	binary.BigEndian.PutUint64(f, r.Cursor)
 	binary.BigEndian.PutUint32(f[8:], r.Total)
 	binary.BigEndian.PutUint16(f[12:], r.Slots)
 	if f[14] = 0; r.Shared {
 		f[14] = 1
 	}
-	putStr(f[holdersHeadBytes:], r.Holders)
+	if f = putStr(f[holdersHeadBytes:], r.Holders); r.Used != 0 {
+		binary.BigEndian.PutUint16(f, r.Used)
+	}
 	return all
 }
 
 func (r *Reply) decodeHolders(f []byte) (ok bool) {
 	r.Cursor, r.Total = binary.BigEndian.Uint64(f), binary.BigEndian.Uint32(f[8:])
 	r.Slots, r.Shared = binary.BigEndian.Uint16(f[12:]), f[14] == 1
-	if r.Holders, _, ok = readStr(f[holdersHeadBytes:]); f[14] > 1 {
+	if f[14] > 1 {
 		return false
+	}
+	if r.Holders, f, ok = readStr(f[holdersHeadBytes:]); len(f) >= 2 {
+		r.Used = binary.BigEndian.Uint16(f)
 	}
 	for list := r.Holders; ok && len(list) > 0; {
 		_, list, ok = NextHolder(list)

@@ -50,6 +50,8 @@ func appendReplyFrame(dst []byte, r *Reply, fieldBytes int) (all, fields []byte)
 func appendGranted(dst []byte, r *Reply) []byte {
 	size := 12
 	switch {
+	case len(r.MoreSlots) > 0:
+		size += 2 + 8 + 2 + len(r.MoreSlots)
 	case r.Epoch != 0:
 		size += 2 + 8
 	case r.HasSlot:
@@ -58,15 +60,21 @@ func appendGranted(dst []byte, r *Reply) []byte {
 	all, f := appendReplyFrame(dst, r, size)
 	binary.BigEndian.PutUint64(f, r.Token)
 	binary.BigEndian.PutUint32(f[8:], r.LeaseMS)
-	if r.Epoch != 0 {
+	if size >= grantEpochEnd {
 		binary.BigEndian.PutUint16(f[12:], noSlot)
 		binary.BigEndian.PutUint64(f[14:], r.Epoch)
 	}
 	if r.HasSlot {
 		binary.BigEndian.PutUint16(f[12:], r.Slot)
 	}
+	if size > grantEpochEnd {
+		putStr(f[grantEpochEnd:], r.MoreSlots)
+	}
 	return all
 }
+
+// grantEpochEnd is the size of a grant's fields up to and including the epoch.
+const grantEpochEnd = 8 + 4 + 2 + 8
 
 func appendExtended(dst []byte, r *Reply) []byte {
 	size := 4
@@ -216,6 +224,9 @@ func (r *Reply) decodeFields(k replyKind, f []byte) (ok bool) {
 		r.Epoch = decodeEpoch(f, 14)
 		if len(f) >= 14 && (r.Epoch == 0 || binary.BigEndian.Uint16(f[12:]) != noSlot) {
 			r.Slot, r.HasSlot = binary.BigEndian.Uint16(f[12:]), true
+		}
+		if len(f) > grantEpochEnd {
+			r.MoreSlots = readMoreSlots(f[grantEpochEnd:])
 		}
 	case kindHolders, kindMoreHolders:
 		return r.decodeHolders(f)

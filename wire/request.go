@@ -44,6 +44,11 @@ func AppendRequest(dst []byte, r *Request) []byte {
 		size += 2 + len(r.Value)
 	}
 	withAttempt := r.Op == OpAcquire && r.Flags&FlagRetry != 0 && r.Attempt != 0
+	withWeight := r.Op == OpAcquire && r.Flags&FlagWeight != 0 && (r.Weight != 0 || withAttempt)
+	if withWeight {
+		size += 2
+	}
+	weightEnd := size
 	if withAttempt {
 		size += 8
 	}
@@ -72,6 +77,9 @@ func AppendRequest(dst []byte, r *Request) []byte {
 		copy(f[10:], r.Ticket[:])
 		if withValue {
 			putStr(f[26:], r.Value)
+		}
+		if withWeight {
+			binary.BigEndian.PutUint16(f[weightEnd-2:], r.Weight)
 		}
 		if withAttempt {
 			binary.BigEndian.PutUint64(f[attemptEnd-8:], r.Attempt)
@@ -140,6 +148,9 @@ func (r *Request) Decode(b []byte) (n int, err error) {
 			if r.Value, f, ok = readStr(f); !ok {
 				return 0, newFrameError(b, key, "value: the frame ends before it does")
 			}
+		}
+		if r.Flags&FlagWeight != 0 && len(f) >= 2 { // Check refuses a missing weight as 0
+			r.Weight, f = binary.BigEndian.Uint16(f), f[2:]
 		}
 		if r.Flags&FlagRetry != 0 && len(f) >= 8 {
 			if r.Attempt = binary.BigEndian.Uint64(f); r.Attempt != 0 {

@@ -30,6 +30,7 @@ type frameFields struct {
 	LeaseMS        *uint32         `json:"lease_ms,omitempty"`
 	WaitMS         *uint32         `json:"wait_ms,omitempty"`
 	Slots          *uint16         `json:"slots,omitempty"`
+	Weight         *uint16         `json:"weight,omitempty"`
 	Ticket         *hexBytes       `json:"ticket,omitempty"`
 	Options        *Options        `json:"options,omitempty"`
 	Target         *uint32         `json:"target,omitempty"`
@@ -52,11 +53,13 @@ type frameFields struct {
 	Attempt        *uint64         `json:"attempt,omitempty,string"`
 	Slot           *uint16         `json:"slot,omitempty"`
 	Epoch          uint64          `json:"epoch,omitempty,string"`
+	MoreSlots      []int           `json:"more_slots,omitempty"`
 	After          *uint64         `json:"after,omitempty,string"`
 	Cursor         *uint64         `json:"cursor,omitempty,string"`
 	Total          *uint32         `json:"total,omitempty"`
 	Shared         *bool           `json:"shared,omitempty"`
 	Holders        *[]holderFields `json:"holders,omitempty"`
+	Used           uint16          `json:"used,omitempty"`
 }
 
 type holderFields struct {
@@ -66,6 +69,16 @@ type holderFields struct {
 	Owner     string  `json:"owner"`
 	Value     string  `json:"value"`
 	AgeMicros uint64  `json:"age_us,omitempty"`
+	MoreSlots []int   `json:"more_slots,omitempty"`
+}
+
+func unpackSlots(more []byte) []int { return append([]int(nil), SlotNumbers(0, more)[1:]...) }
+
+func packSlots(numbers []int) (more []byte) {
+	for _, n := range numbers {
+		more = append(more, byte(n>>8), byte(n))
+	}
+	return more
 }
 
 func slotIf(has bool, slot uint16) *uint16 {
@@ -78,7 +91,7 @@ func slotIf(has bool, slot uint16) *uint16 {
 func holdersOf(list []byte) *[]holderFields {
 	all := []holderFields{}
 	for h, rest, ok := NextHolder(list); ok; h, rest, ok = NextHolder(rest) {
-		all = append(all, holderFields{h.Token, h.LeaseMS, slotIf(h.HasSlot, h.Slot), string(h.Owner), string(h.Value), h.AgeMicros})
+		all = append(all, holderFields{h.Token, h.LeaseMS, slotIf(h.HasSlot, h.Slot), string(h.Owner), string(h.Value), h.AgeMicros, unpackSlots(h.MoreSlots)})
 	}
 	return &all
 }
@@ -89,7 +102,7 @@ func listOf(holders *[]holderFields) []byte {
 	}
 	list := []byte{}
 	for _, h := range *holders {
-		list = AppendHolder(list, &Holder{h.Token, h.LeaseMS, derefOrZero(h.Slot), h.Slot != nil, []byte(h.Owner), []byte(h.Value), h.AgeMicros})
+		list = AppendHolder(list, &Holder{h.Token, h.LeaseMS, derefOrZero(h.Slot), h.Slot != nil, []byte(h.Owner), []byte(h.Value), h.AgeMicros, packSlots(h.MoreSlots)})
 	}
 	return list
 }
@@ -140,6 +153,9 @@ func requestFields(r *Request) *frameFields {
 		if r.Flags&FlagValue != 0 {
 			f.Value = stringPtr(r.Value)
 		}
+		if r.Flags&FlagWeight != 0 {
+			f.Weight = &r.Weight
+		}
 		if r.Attempt != 0 {
 			f.Attempt, f.Epoch = &r.Attempt, r.Epoch
 		}
@@ -164,6 +180,7 @@ func (f *frameFields) toRequest() *Request {
 		Version: derefOrZero(f.Version), Auth: derefOrZero(f.Auth), Owner: bytesOf(f.Owner), Software: bytesOf(f.Software),
 		LeaseMS: derefOrZero(f.LeaseMS), WaitMS: derefOrZero(f.WaitMS), Slots: derefOrZero(f.Slots), Token: derefOrZero(f.Token), Target: derefOrZero(f.Target),
 		Options: derefOrZero(f.Options), Value: bytesOf(f.Value), After: derefOrZero(f.After), Attempt: derefOrZero(f.Attempt), Epoch: f.Epoch,
+		Weight: derefOrZero(f.Weight),
 	}
 	if f.Ticket != nil {
 		r.Ticket = Ticket(*f.Ticket)
@@ -172,7 +189,8 @@ func (f *frameFields) toRequest() *Request {
 }
 
 func replyFields(r *Reply) *frameFields {
-	f := &frameFields{Op: string(rune(r.Op)), Status: letterOf(r.Status), ID: r.ID, Key: string(r.Key), Cluster: string(r.Cluster), Epoch: r.Epoch}
+	f := &frameFields{Op: string(rune(r.Op)), Status: letterOf(r.Status), ID: r.ID, Key: string(r.Key), Cluster: string(r.Cluster), Epoch: r.Epoch,
+		MoreSlots: unpackSlots(r.MoreSlots), Used: r.Used}
 	switch kindOf(r.Op, r.Status) {
 	case kindWelcome:
 		f.Version, f.Role, f.Node, f.Active = &r.Version, letterOf(r.Role), stringPtr(r.Node), stringPtr(r.Addr)
@@ -226,5 +244,6 @@ func (f *frameFields) toReply() *Reply {
 		Nodes: nodes, Cluster: cluster, HTTP: http, Features: derefOrZero(f.Features), GraceMS: derefOrZero(f.GraceMS),
 		HasSlot: f.Slot != nil, Slot: derefOrZero(f.Slot), Cursor: derefOrZero(f.Cursor), Total: derefOrZero(f.Total),
 		Slots: derefOrZero(f.Slots), Shared: derefOrZero(f.Shared), Holders: listOf(f.Holders), Epoch: f.Epoch,
+		MoreSlots: packSlots(f.MoreSlots), Used: f.Used,
 	}
 }

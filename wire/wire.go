@@ -26,6 +26,9 @@ const (
 	TicketBytes   = 16
 )
 
+// MaxWeight is the most slots that one grant can take.
+const MaxWeight = 256
+
 // Op is the operation of a frame. A reply echoes the op of its request.
 type Op byte
 
@@ -72,14 +75,14 @@ const (
 type Flags byte
 
 const (
-	FlagTry       Flags = 1  // do not queue
-	FlagRetry     Flags = 2  // may have been sent before: look the ticket up
-	FlagShared    Flags = 4  // a shared (read) lock
-	FlagBound     Flags = 8  // the grant ends with the connection
-	FlagContended Flags = 16 // notify the holder when someone starts to wait
-	FlagResize    Flags = 32 // Slots may differ from the key's
-	FlagValue     Flags = 64 // the frame has a value
-	flagsKnown    Flags = 127
+	FlagTry       Flags = 1   // do not queue
+	FlagRetry     Flags = 2   // may have been sent before: look the ticket up
+	FlagShared    Flags = 4   // a shared (read) lock
+	FlagBound     Flags = 8   // the grant ends with the connection
+	FlagContended Flags = 16  // notify the holder when someone starts to wait
+	FlagResize    Flags = 32  // Slots may differ from the key's
+	FlagValue     Flags = 64  // the frame has a value
+	FlagWeight    Flags = 128 // the frame has a weight
 )
 
 // The flags of a holders request.
@@ -136,6 +139,8 @@ const (
 	FeatureLossless Features = 2
 	// FeatureHolders means that the node knows OpHolders, FlagResize, FlagValue and OptionFinal.
 	FeatureHolders Features = 4
+	// FeatureWeights means that the node knows FlagWeight.
+	FeatureWeights Features = 8
 )
 
 // Role is a node's role, as reported in the welcome.
@@ -195,6 +200,7 @@ type Request struct {
 	LeaseMS uint32 // acquire and extend; milliseconds, 0 = the server's default
 	WaitMS  uint32 // milliseconds, 0 = no limit; holders: the longest wait for a change, 0 = none
 	Slots   uint16 // 0 or 1 = exclusive
+	Weight  uint16 // sent only with FlagWeight: the number of slots to take
 	Ticket  Ticket
 	Value   []byte // sent only with FlagValue; after Decode it points into the decoded buffer
 	Attempt uint64 // sent only with FlagRetry: at least 2, and above that of earlier requests with the ticket, or AttemptFindOnly or AttemptLast; 0 = none
@@ -218,7 +224,9 @@ type Reply struct {
 	Waiters uint32 // in a contended push: the number of waiters
 	Reason  Reason // in a lost push: why the lock ended
 	HasSlot bool   // in a grant: it has a slot number
-	Slot    uint16 // in a grant: its slot number, if HasSlot
+	Slot    uint16 // in a grant: its lowest slot number, if HasSlot
+	// MoreSlots, in a grant with a weight above 1, has its other slot numbers: see SlotNumbers.
+	MoreSlots []byte
 	// Epoch, in a grant or an extension, says that the lock is bound and older than the Raft leader. It
 	// lasts for its lease until its holder repeats the acquire with that Epoch, which says that it relies
 	// on no connection to an earlier leader. It is 0 for other locks, and without OptionEpochs.
@@ -227,6 +235,7 @@ type Reply struct {
 	// Fields of a holders reply.
 	Shared  bool   // the key is held in shared mode
 	Slots   uint16 // the key's capacity
+	Used    uint16 // the sum of the holders' weights; 0 = equal to Total
 	Total   uint32 // the number of holders, listed or not
 	Cursor  uint64 // identifies the set of holders; never 0
 	Holders []byte // records: see NextHolder and MaxHoldersBytes
