@@ -56,7 +56,7 @@ type Config struct {
 
 	// Set it to the version in force during an upgrade to keep a rollback possible; what later versions add then stays off. A node
 	// whose data or cluster is above it does not start.
-	MaxClusterVersion count `split_words:"true" default:"2" range:"0..2" desc:"Highest cluster version that this node allows"`
+	MaxClusterVersion count `split_words:"true" default:"3" range:"0..3" desc:"Highest cluster version that this node allows"`
 
 	// A grant made meanwhile is kept as well. 0 drops both at once. Below 1s, locks that are bound to a connection need fencing,
 	// because clients count on at least 1s.
@@ -82,9 +82,9 @@ type Config struct {
 	// Each holder of a shared lock or semaphore counts. Default: at least HOLDFAST_MAX_KEYS.
 	MaxHolders count `split_words:"true" default:"10000000" range:"1..1000000000" desc:"Maximum number of holders of all keys together"`
 
-	// Each distinct combination of owner label, value and client address counts once, with its length plus 200 bytes. Default: at least
+	// Each distinct combination of owner label, value and client address counts once, with its length plus 200 bytes, and each weight above 1 with 62 bytes plus 2 per slot. Default: at least
 	// 128 bytes for each of HOLDFAST_MAX_HOLDERS.
-	MaxOwnerBytes size `split_words:"true" default:"4GiB" range:"1KiB..1TiB" desc:"Memory limit for the owner labels and values of holders, waiters and connections"`
+	MaxOwnerBytes size `split_words:"true" default:"4GiB" range:"1KiB..1TiB" desc:"Memory limit for the owner labels, values and weights of holders, waiters and connections"`
 
 	MaxWaiters count `split_words:"true" default:"1000000" range:"1..1000000000" desc:"Maximum number of waiters"`
 

@@ -86,6 +86,9 @@ func auditLine(r Record) slog.Record {
 	line := slog.NewRecord(r.Ended, slog.LevelInfo, "wait ended", 0)
 	line.Add("event", "audit", "key", r.Key, "owner", r.Owner, "remote", r.Remote, "identity", r.Identity,
 		"outcome", r.Outcome.String(), "waited", toSeconds(r.Waited))
+	if r.Weight > 1 {
+		line.Add("weight", r.Weight)
+	}
 	if r.Token != 0 {
 		line.Message = "hold ended"
 		line.Add("token", uint64(r.Token), "granted_at", r.Granted().UTC(), "held_for", toSeconds(r.Held))

@@ -67,8 +67,10 @@ func TestPagesAgreeWithAList(t *testing.T) {
 	for i := range locks.Time(3000) {
 		end, key := exampleEndings[r.IntN(len(exampleEndings))], pick("a/1", "a/2", "b", strings.Repeat("k", locks.MaxKeyLength))
 		end.At, end.Origin = i/3*second, &locks.Origin{Owner: pick("", "x", "y")}
+		end.Weight = uint16(1 + i%locks.MaxWeight)
 		s.Add(batchOf(key, end))
-		all = append(all, Record{Key: key, Owner: end.Origin.Owner, Token: end.Token, Ended: testWallClock(end.At + i%3), Waited: end.Waited, Held: end.Held, Outcome: end.Reason})
+		all = append(all, Record{Key: key, Owner: end.Origin.Owner, Token: end.Token, Ended: testWallClock(end.At + i%3), Waited: end.Waited, Held: end.Held,
+			Outcome: end.Reason, Weight: int(end.Weight)})
 	}
 	slices.Reverse(all)
 	for range 100 {

@@ -23,6 +23,7 @@ type Record struct {
 	Ended            time.Time   // unique within a Store
 	Waited, Held     time.Duration
 	Outcome          locks.Reason
+	Weight           int // the slots that it took or asked for; at least 1
 }
 
 // Granted is when the hold began. For a wait it is the same as Ended.
@@ -47,13 +48,15 @@ type packedRecord []byte
 const (
 	offsetEnded    = 0  // 8 bytes: a locks.Time
 	offsetID       = 8  // 8 bytes: the token or, for a wait, an ID that is the same on every node
-	offsetWaited   = 16 // 8 bytes: a time.Duration
+	offsetWaited   = 16 // 7 bytes: a time.Duration, at most maxWaited
+	offsetWeight   = 23 // 1 byte: the weight minus 1, so 0 from a node without weights
 	offsetHeld     = 24 // 8 bytes: a time.Duration
 	offsetOutcome  = 32 // 1 byte: a locks.Reason
 	offsetClass    = 33 // 1 byte: a Class
 	offsetTextEnds = 34 // 2 bytes per text field: its end offset
 	headerBytes    = offsetTextEnds + 2*numTexts
 
+	maxWaited      = 1<<56 - 1 // two years
 	maxRecordBytes = headerBytes + numTexts*locks.MaxKeyLength
 )
 
@@ -71,7 +74,7 @@ func (e packedRecord) endTime() locks.Time     { return locks.Time(littleEndian.
 func (e packedRecord) setEndTime(t locks.Time) { littleEndian.PutUint64(e[offsetEnded:], uint64(t)) }
 func (e packedRecord) id() uint64              { return littleEndian.Uint64(e[offsetID:]) }
 func (e packedRecord) waited() time.Duration {
-	return time.Duration(littleEndian.Uint64(e[offsetWaited:]))
+	return time.Duration(littleEndian.Uint64(e[offsetWaited:]) & maxWaited)
 }
 func (e packedRecord) held() time.Duration   { return time.Duration(littleEndian.Uint64(e[offsetHeld:])) }
 func (e packedRecord) outcome() locks.Reason { return locks.Reason(e[offsetOutcome]) }
@@ -94,7 +97,7 @@ type WallClock func(locks.Time) time.Time
 func (e packedRecord) unpack(wall WallClock) Record {
 	r := Record{
 		Key: string(e.key()), Owner: string(e.textField(textOwner)), Remote: string(e.textField(textRemote)), Identity: string(e.textField(textIdentity)),
-		Ended: wall(e.endTime()), Waited: e.waited(), Held: e.held(), Outcome: e.outcome(),
+		Ended: wall(e.endTime()), Waited: e.waited(), Held: e.held(), Outcome: e.outcome(), Weight: 1 + int(e[offsetWeight]),
 	}
 	if e.class() != Ungranted {
 		r.Token = locks.Token(e.id())
@@ -118,9 +121,9 @@ func (b *Batch) Add(end *locks.Ending) {
 	ended := truncateToMillis(end.At)
 	e.setEndTime(ended)
 	littleEndian.PutUint64(e[offsetID:], recordID(end))
-	littleEndian.PutUint64(e[offsetWaited:], uint64(end.Waited.Truncate(time.Millisecond)))
+	littleEndian.PutUint64(e[offsetWaited:], uint64(min(end.Waited, maxWaited).Truncate(time.Millisecond)))
 	littleEndian.PutUint64(e[offsetHeld:], uint64(ended-truncateToMillis(end.At-locks.Time(end.Held))))
-	e[offsetOutcome], e[offsetClass] = byte(end.Reason), byte(classOf(end))
+	e[offsetWeight], e[offsetOutcome], e[offsetClass] = byte(max(end.Weight, 1)-1), byte(end.Reason), byte(classOf(end))
 	littleEndian.PutUint64(e[offsetTextEnds:], uint64(ownerAt)|uint64(remoteAt)<<16|uint64(identityAt)<<32|uint64(size)<<48)
 	copy(e[headerBytes:], end.Key)
 	copy(e[ownerAt:], owner)

@@ -11,6 +11,10 @@ func (t *Table) acquire(now Time, c *Command, fx *Effects) {
 		c.reply(code, fx)
 		return
 	}
+	if needs := c.neededVersion(); needs > t.version {
+		c.reply(UpgradeNeeded, fx).Needs = needs
+		return
+	}
 	eid := t.findAndSettle(now, c, fx)
 	if !c.swept {
 		c.late = t.recordAttempt(c)
@@ -68,7 +72,7 @@ func (t *Table) acquireExistingKey(now Time, c *Command, eid uint32, fx *Effects
 	switch {
 	case k.slots != c.limit() && !c.Resize:
 		c.reply(Mismatch, fx).Slots = k.slots
-	case k.queueHead == 0 && t.hasRoom(k, c.Flags&Shared, c.limit()):
+	case k.queueHead == 0 && t.hasRoom(eid, c.Flags&Shared, c.permit()):
 		if code := t.checkHolderLimits(); code != 0 {
 			t.rejectOverLimit(now, c, code, fx)
 			return
@@ -99,13 +103,24 @@ func (t *Table) validateAcquire(c *Command) Code {
 		return BadRetry
 	case len(c.Value) > MaxValueLength:
 		return BadValue
-	case (len(c.Value) > 0 || c.Resize) && t.version < VersionHolders:
-		return UpgradeNeeded
+	case c.Weight > min(c.limit(), MaxWeight):
+		return BadWeight
 	}
 	return 0
 }
 
-// limit returns the most holders, itself included, that an acquire accepts unless it is Shared.
+// neededVersion returns the lowest cluster version that can serve an acquire.
+func (c *Command) neededVersion() Version {
+	switch {
+	case c.Weight > 1:
+		return VersionWeights
+	case len(c.Value) > 0 || c.Resize:
+		return VersionHolders
+	}
+	return 0
+}
+
+// limit returns the most slots in use, its own included, that an acquire accepts unless it is Shared.
 func (c *Command) limit() uint16 { return max(c.Slots, 1) }
 
 // anyHolder returns the origin of one of the key's holders, or nil.
@@ -116,13 +131,14 @@ func (t *Table) anyHolder(k *keyEntry) *Origin {
 	return t.origins.at(t.claims.at(k.rootHolder).origin)
 }
 
-// hasRoom reports whether the key can take one more holder with that limit. shared is Shared or 0.
-func (t *Table) hasRoom(k *keyEntry, shared Flags, limit uint16) bool {
+// hasRoom reports whether key eid can take one more holder with that permit. shared is Shared or 0.
+func (t *Table) hasRoom(eid uint32, shared Flags, p permit) bool {
+	k := t.entries.at(eid)
 	switch {
 	case k.rootHolder == 0:
 		return true
 	case k.slots > 1:
-		return k.numHolders < min(k.slots, limit)
+		return t.slotsUsed(eid)+p.weight() <= int(min(k.slots, p.limit))
 	}
 	return shared != 0 && k.numHolders < MaxHolders && t.isHeldShared(k)
 }
@@ -144,11 +160,11 @@ func (t *Table) effectiveLease(c *Command) time.Duration {
 // claimFlags are the flags of an acquire that are stored in its claim.
 const claimFlags = Shared | Bound | Contended
 
-// prepareEvent fills t.event from an acquire command. If the command uses its session's origin
+// prepareEvent fills t.event from an acquire command, except for the permit. If the command uses its session's origin
 // unchanged, it also sets at.originID.
 func (t *Table) prepareEvent(kind EventKind, c *Command, at *location) *Event {
 	t.event = Event{
-		Kind: kind, Key: c.Key, Flags: c.Flags & claimFlags, Slots: c.limit(),
+		Kind: kind, Key: c.Key, Flags: c.Flags & claimFlags,
 		Lease: t.effectiveLease(c), Ticket: c.Ticket, Origin: c.Origin,
 	}
 	if c.Origin == nil {
@@ -167,7 +183,8 @@ func (t *Table) prepareEvent(kind EventKind, c *Command, at *location) *Event {
 // grantImmediately grants an acquire that did not have to wait.
 func (t *Table) grantImmediately(now Time, c *Command, at location, fx *Effects) {
 	e := t.prepareEvent(EventGrant, c, &at)
-	e.Token, e.Slot = t.nextToken(now), t.nextSlot(at.entryID, e.Slots)
+	e.Token = t.nextToken(now)
+	e.setPermit(t.withFreeSlots(at.entryID, c.permit()))
 	at = t.commit(now, at, fx)
 	late := c.late == maybeLate && e.Lease > t.cfg.ReattachGrace // a withdrawal would not end a shorter lease sooner
 	if late && c.WithholdLate {
@@ -176,7 +193,7 @@ func (t *Table) grantImmediately(now Time, c *Command, at location, fx *Effects)
 	}
 	t.moveToSession(at.claimID, c.Session)
 	r := c.reply(Granted, fx)
-	r.Token, r.Lease, r.Slot, r.Late = e.Token, e.Lease, e.Slot, late
+	r.Token, r.Lease, r.Slot, r.MoreSlots, r.Late = e.Token, e.Lease, e.Slot, e.MoreSlots, late
 	t.notifyContended(at.claimID, fx)
 }
 
@@ -214,6 +231,7 @@ func (t *Table) enqueue(now Time, c *Command, eid uint32, fx *Effects) {
 	}
 	at := location{entryID: eid}
 	e := t.prepareEvent(EventEnqueue, c, &at)
+	e.setPermit(c.permit())
 	e.Wait, e.Flags = c.Wait, e.Flags|c.Flags&TicketUnsent
 	at = t.commit(now, at, fx)
 	t.claims.at(at.claimID).refOrToken = c.Ref
@@ -238,12 +256,12 @@ func (t *Table) notifyHolders(k *keyEntry, fx *Effects) {
 // and queueing a waiter must not take time proportional to the number of holders.
 const maxNotified = 16
 
-// notifyMoreHolders notifies another batch of shared holders after one of them has left. All must
-// leave before the first waiter gets the key, and only some were notified when it arrived. One
+// notifyMoreHolders notifies another batch of holders after one of them has left, if the first waiter
+// may need more to leave than were notified when it arrived: they are shared, or it has a weight. One
 // batch per maxNotified departures is enough to reach them all.
 func (t *Table) notifyMoreHolders(eid uint32, fx *Effects) {
 	k := t.entries.at(eid)
-	if k.numHolders%maxNotified == 0 && k.queueHead != 0 && t.isHeldShared(k) {
+	if k.numHolders%maxNotified == 0 && k.queueHead != 0 && (t.isHeldShared(k) || t.permitOf(k.queueHead).extra > 0) {
 		t.notifyHolders(k, fx)
 	}
 }
@@ -278,7 +296,7 @@ func (t *Table) checkHolderLimits() Code {
 }
 
 func (t *Table) checkOwnerLimit() Code {
-	if t.origins.bytes >= t.cfg.MaxOwnerBytes {
+	if t.origins.bytes+t.weightBytes >= t.cfg.MaxOwnerBytes {
 		return LimitOwnerBytes
 	}
 	return 0
@@ -293,7 +311,7 @@ func (t *Table) checkWaiterLimits(c *Command, eid uint32) Code {
 		return LimitKeyWaiters
 	case t.numWaiters >= t.cfg.MaxWaiters:
 		return LimitWaiters
-	case c.Flags&Shared != 0: // a handoff never checks limits, and only shared waiters can replace one holder with many
+	case c.Flags&Shared != 0: // a handoff never checks limits, and shared waiters can replace one holder with many
 		return t.checkHolderLimits()
 	}
 	return t.checkOwnerLimit()
@@ -319,7 +337,8 @@ func (t *Table) repeatAcquire(now Time, c *Command, id uint32, fx *Effects) {
 		t.confirmEpoch(id, c.Epoch)
 		r := c.reply(Granted, fx)
 		r.Token, r.Lease = Token(cl.refOrToken), max(cl.deadline.Sub(now), 0)
-		r.Slot = t.permitOf(id).slot
+		p := t.permitOf(id)
+		r.Slot, r.MoreSlots = p.slot, p.more
 		r.Epoch = t.epochToConfirm(id)
 		if moved {
 			t.notifyContended(id, fx)

@@ -123,22 +123,22 @@ func (t *Table) Apply(now Time, e *Event) bool {
 // wellFormed reports whether e has valid fields for a new claim.
 func (e *Event) wellFormed() bool {
 	return len(e.Key) > 0 && len(e.Key) <= MaxKeyLength && e.Slots > 0 && (e.Slots == 1 || e.Flags&Shared == 0) &&
-		e.Lease >= 0 && e.Wait >= 0 && (e.Slot == 0 || e.Slots > 1 && uint16(e.Slot) <= e.Slots)
+		e.Lease >= 0 && e.Wait >= 0 && e.permit().wellFormed(e.Kind == EventGrant)
 }
 
 // canApplyGrant reports whether the key has room for the grant e. It sets at.claimID to the waiter
 // with e's ticket, if any.
 func (t *Table) canApplyGrant(at *location, e *Event) bool {
-	k, flags := t.entries.at(at.entryID), e.Flags
+	k, flags, p := t.entries.at(at.entryID), e.Flags, e.permit()
 	if at.claimID = t.findTicket(at.entryID, e.Ticket); at.claimID != 0 {
 		c := t.claims.at(at.claimID)
-		if c.state == holding || t.permitOf(at.claimID).limit != e.Slots {
+		if c.state == holding || !t.permitOf(at.claimID).sameRequest(p) {
 			return false
 		}
 		flags = c.flags
 	}
-	return t.acceptsLimit(k.slots, e.Slots) && t.hasRoom(k, flags&Shared, e.Slots) && t.findHolder(at.entryID, e.Token) == 0 &&
-		(e.Slot == 0 || !t.semaphores[at.entryID].taken.has(e.Slot))
+	return t.acceptsLimit(k.slots, e.Slots) && t.hasRoom(at.entryID, flags&Shared, p) && t.findHolder(at.entryID, e.Token) == 0 &&
+		(p.slot == 0 || !t.semaphores[at.entryID].taken.hasAny(p))
 }
 
 // acceptsLimit reports whether a key with that capacity can have a claim with that limit.
@@ -286,7 +286,7 @@ func (t *Table) startHolding(now Time, e *Event, at location, waited time.Durati
 	c.deadline = e.leaseEnd(now)
 	t.setDeadline(at.claimID)
 	t.addHolder(k, at.claimID)
-	p := permit{e.Slots, e.Slot}
+	p := e.permit()
 	if k.slots = 1; p.limit > 1 {
 		t.addPermit(at, p)
 	}
@@ -340,10 +340,11 @@ func (t *Table) addToQueue(now Time, e *Event, at location) {
 	k.numWaiters++
 	t.numWaiters++
 	t.setDeadline(at.claimID)
-	if e.Slots > 1 {
-		t.permits[at.claimID] = permit{limit: e.Slots}
+	p := newPermit(e.Slots, e.Weight)
+	if p.limit > 1 {
+		t.storePermit(at.claimID, p)
 	}
-	t.checksum += k.waiterChecksum(c, e.Slots)
+	t.checksum += k.waiterChecksum(c, p)
 	if !c.ticket.IsZero() {
 		t.byTicket.insert(at.claimID, t.hashTicket(at.entryID, c.ticket))
 	}
@@ -356,8 +357,9 @@ func (t *Table) removeFromQueue(id uint32) {
 	k := t.entries.at(c.entry)
 	t.unlinkSession(id)
 	t.skipInSnapshots(id)
-	t.checksum -= k.waiterChecksum(c, t.permitOf(id).limit)
-	delete(t.permits, id)
+	p := t.permitOf(id)
+	t.checksum -= k.waiterChecksum(c, p)
+	t.deletePermit(id, p)
 	if !c.ticket.IsZero() {
 		t.byTicket.remove(id)
 	}

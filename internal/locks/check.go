@@ -1,6 +1,9 @@
 package locks
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Check verifies the table's invariants and returns the first violation. It visits every record, so
 // it is meant for tests.
@@ -24,7 +27,8 @@ type invariantChecker struct {
 	seenClaims                                  map[uint32]bool
 	keys, waiters                               int
 	keyBytes                                    int64
-	semaphores, permits                         int
+	weightBytes                                 int64
+	semaphores, permits, weightedKeys           int
 	withDeadline, indexedTickets, indexedTokens int
 	err                                         error
 }
@@ -48,7 +52,7 @@ func (ck *invariantChecker) checkEntry(id uint32, k *keyEntry) {
 	ck.checkHolders(id, k)
 	ck.checkPermits(id, k)
 	ck.checkQueue(id, k)
-	if _, unfinished := t.handoffs.freedAt[id]; !unfinished && k.queueHead != 0 && t.hasRoom(k, t.claims.at(k.queueHead).flags&Shared, t.permitOf(k.queueHead).limit) && t.claims.at(k.queueHead).session != 0 {
+	if _, unfinished := t.handoffs.freedAt[id]; !unfinished && k.queueHead != 0 && t.hasRoom(id, t.claims.at(k.queueHead).flags&Shared, t.permitOf(k.queueHead)) && t.claims.at(k.queueHead).session != 0 {
 		ck.failf("key %q has room for its first waiter", key)
 	}
 }
@@ -84,7 +88,7 @@ func (ck *invariantChecker) checkHolders(id uint32, k *keyEntry) {
 		}
 		return true
 	})
-	if n != int(k.numHolders) || k.slots > 1 && n > int(k.slots) || exclusive > 0 && n > 1 {
+	if n != int(k.numHolders) || exclusive > 0 && n > 1 {
 		ck.failf("key %q: %d holders (%d exclusive), counted %d, slots %d", t.keyOf(k), n, exclusive, k.numHolders, k.slots)
 	}
 }
@@ -94,23 +98,37 @@ func (ck *invariantChecker) checkPermits(id uint32, k *keyEntry) {
 	if k.rootHolder == 0 {
 		return
 	}
-	t, lowest := ck.t, uint16(MaxHolders)
+	t, lowest, used := ck.t, uint16(MaxHolders), 0
 	var taken slotSet
 	t.eachHolder(k, func(cid uint32, _ *claim) bool {
 		p := t.permitOf(cid)
-		if taken.has(p.slot) || uint16(p.slot) > p.limit {
-			ck.failf("key %q has a slot that is taken twice or above its holder's limit", t.keyOf(k))
+		if taken.hasAny(p) {
+			ck.failf("key %q has a slot that is taken twice", t.keyOf(k))
 		}
-		taken.add(p.slot)
-		lowest = min(lowest, p.limit)
+		taken.add(p)
+		lowest, used = min(lowest, p.limit), used+p.weight()
 		return true
 	})
-	if k.slots != lowest || taken.lowestFree() != t.semaphores[id].taken.lowestFree() {
+	if lowest > 1 && used > int(lowest) {
+		ck.failf("the holders of key %q take %d of %d slots", t.keyOf(k), used, lowest)
+	}
+	if k.slots != lowest || used != t.slotsUsed(id) || !slices.Equal(taken.trimmed(), t.semaphores[id].taken.trimmed()) {
 		ck.failf("the capacity or the free slots of key %q do not match its holders", t.keyOf(k))
+	}
+	if used > int(k.numHolders) {
+		ck.weightedKeys++
 	}
 	if lowest > 1 {
 		ck.semaphores++
 	}
+}
+
+// trimmed returns the set without its trailing empty words.
+func (set slotSet) trimmed() slotSet {
+	for len(set) > 0 && set[len(set)-1] == 0 {
+		set = set[:len(set)-1]
+	}
+	return set
 }
 
 func (ck *invariantChecker) checkQueue(id uint32, k *keyEntry) {
@@ -141,8 +159,15 @@ func (ck *invariantChecker) checkClaim(id uint32, c *claim, eid uint32, want cla
 		ck.failf("a claim stands twice, here on key %q", key)
 	}
 	ck.seenClaims[id] = true
-	if t.permitOf(id).limit > 1 {
+	p := t.permitOf(id)
+	if !p.wellFormed(want == holding) {
+		ck.failf("a claim of key %q has limit %d, weight %d and slots %v", key, p.limit, p.weight(), p.slot.Numbers(p.more))
+	}
+	if p.limit > 1 {
 		ck.permits++
+	}
+	if p.extra > 0 {
+		ck.weightBytes += p.bytes()
 	}
 	if c.state != want || c.entry != eid {
 		ck.failf("claim of key %q has state %d and key number %d", key, c.state, c.entry)
@@ -255,6 +280,8 @@ func (ck *invariantChecker) checkTotals() {
 		{"claims", t.claims.count, len(ck.seenClaims)},
 		{"semaphores", len(t.semaphores), ck.semaphores},
 		{"permits", len(t.permits), ck.permits},
+		{"keys with weights", len(t.extraHeld), ck.weightedKeys},
+		{"bytes of weights", int(t.weightBytes), int(ck.weightBytes)},
 		{"waiters", t.numWaiters, ck.waiters},
 		{"key bytes", int(t.keyBytes), int(ck.keyBytes)},
 		{"indexed tickets", int(t.byTicket.numRecords), ck.indexedTickets},

@@ -160,7 +160,8 @@ func (t *Table) markTicketSent(now Time, id uint32, fx *Effects) {
 	}
 	k := t.entries.at(c.entry)
 	t.event = Event{Kind: EventEnqueue, Flags: c.flags &^ TicketUnsent, Key: t.keyOf(k), Ticket: c.ticket, Lease: c.leaseDuration(),
-		Slots: t.permitOf(id).limit, Origin: t.origins.at(c.origin)}
+		Origin: t.origins.at(c.origin)}
+	t.event.setPermit(t.permitOf(id))
 	t.commit(now, location{entryID: c.entry, claimID: id}, fx)
 }
 

@@ -19,6 +19,7 @@ type coverage struct {
 	failedTries    int      // NotGranted replies to Try
 	timeouts       int      // NotGranted replies after a wait
 	steps          int
+	weightedGrants int
 
 	promotions int
 	merges     int
@@ -48,6 +49,8 @@ func (c *coverage) countEffects(fx *Effects) {
 		e := &fx.Events[i]
 		c.eventKinds[e.Kind]++
 		switch e.Kind {
+		case EventGrant:
+			c.weightedGrants += min(int(e.Weight), 1)
 		case EventEnd:
 			c.endReasons[e.Reason]++
 		case EventDequeue:
@@ -87,6 +90,7 @@ func (c *coverage) report() (list, missing string) {
 	for _, r := range []Reason{ByExpiry, ByForce} {
 		add("lost "+r.String(), c.lostReasons[r])
 	}
+	add("grant with a weight", c.weightedGrants)
 	add("event version", c.eventKinds[EventVersion])
 	add("event prepend", c.prepends)
 	add("event trim", c.eventKinds[EventTrim])

@@ -6,9 +6,10 @@
 // # Locking rules
 //
 // A key is free, held exclusively, held by any number of shared holders (up to MaxHolders), or held
-// as a semaphore by up to n holders. An acquire that cannot be granted waits in the key's queue,
-// which is strictly FIFO: a shared acquire waits behind an exclusive one even if it could join the
-// holders. When a grant ends, the same step hands the key to as many waiters at the head of the
+// as a semaphore by holders whose weights add up to at most n. An acquire that cannot be granted
+// waits in the key's queue, which is strictly FIFO: a shared acquire waits behind an exclusive one,
+// and a light one behind a heavy one, even if it could join the holders.
+// When a grant ends, the same step hands the key to as many waiters at the head of the
 // queue as fit, each with a new fencing token, so a newcomer cannot overtake them.
 //
 // A deadline has passed if it is not after now. Results do not depend on when Advance runs, because

@@ -25,10 +25,10 @@ var faults = []fault{
 	{"the second in line is served first", "handoff.go", "id := k.queueHead\n", "id := k.queueHead\n" +
 		"if n := t.claims.at(id).next; n != 0 {\nid = n\n}\n"},
 	{"a shared acquire passes an exclusive one that waits", "acquire.go",
-		"case k.queueHead == 0 && t.hasRoom(k, c.Flags&Shared, c.limit()):", "case t.hasRoom(k, c.Flags&Shared, c.limit()):"},
+		"case k.queueHead == 0 && t.hasRoom(eid, c.Flags&Shared, c.permit()):", "case t.hasRoom(eid, c.Flags&Shared, c.permit()):"},
 	{"an exclusive acquire joins shared holders", "acquire.go", "return shared != 0 && k.numHolders", "return k.numHolders"},
 	{"a shared acquire joins an exclusive holder", "acquire.go", "k.numHolders < MaxHolders && t.isHeldShared(k)", "k.numHolders < MaxHolders"},
-	{"a semaphore has a slot too many", "acquire.go", "return k.numHolders < min(", "return k.numHolders <= min("},
+	{"a semaphore has a slot too many", "acquire.go", "p.weight() <= int(min(", "p.weight()-1 <= int(min("},
 	{"a slot leaks", "holders.go", "e.numHolders--\n", "if e.slots < 3 {\ne.numHolders--\n}\n"},
 	{"slots are not compared", "acquire.go", "case k.slots != c.limit()", "case k.slots > c.limit()"},
 	{"TRY waits", "acquire.go", "case c.Flags&Try != 0:", "case c.Flags&Try != 0 && c.Wait == 0:"},
@@ -44,20 +44,20 @@ var faults = []fault{
 	{"a prepended waiter has the head's arrival number", "apply.go", "head.child-1", "head.child"},
 
 	// Faults in values, slots, resizing and the cluster version.
-	{"a resize ignores its own limit", "acquire.go", "min(k.slots, limit)", "k.slots"},
-	{"a resize ignores the holders' limits", "acquire.go", "min(k.slots, limit)", "limit"},
+	{"a resize ignores its own limit", "acquire.go", "min(k.slots, p.limit)", "k.slots"},
+	{"a resize ignores the holders' limits", "acquire.go", "min(k.slots, p.limit)", "p.limit"},
 	{"every request resizes", "acquire.go", " && !c.Resize:", " && false:"},
 	{"the capacity stays when its holder leaves", "semaphore.go", "return\n\t}\n\tt.semaphores[at.entryID], t.entries.at(at.entryID).slots = s, s.limits[0].limit", "return\n}\nt.semaphores[at.entryID] = s"},
-	{"a slot is never freed", "semaphore.go", "s.taken.remove(p.slot)\n", ""},
-	{"slots above 63 are given twice", "semaphore.go", "return Slot(len(set)*64 + 1)", "return Slot(min(len(set), 0) + 1)"},
-	{"a repeat forgets the slot", "acquire.go", "r.Slot = t.permitOf(id).slot\n", ""},
-	{"a snapshot drops the slot", "snapshot.go", " Slot: p.slot,", ""},
+	{"a slot is never freed", "semaphore.go", "s.taken.remove(p)\n", ""},
+	{"slots above 63 are given twice", "slots.go", "\treturn from\n", "return from % 64\n"},
+	{"a repeat forgets the slot", "acquire.go", "r.Slot, r.MoreSlots = p.slot, p.more", "r.MoreSlots = p.more"},
+	{"a snapshot drops the slot", "snapshot.go", "(t.holderPermit(t.entries.at(c.entry), id))", "(newPermit(t.permitOf(id).limit, 1))"},
 	{"a snapshot drops the version", "snapshot.go", "if t.version > 0 {", "if false {"},
-	{"a merge keeps two grants with one slot", "merge_key.go", " || m.keptSlots.has(g.slot)", ""},
+	{"a merge keeps two grants with one slot", "merge_key.go", " || m.keptSlots.hasAny(g.permit)", ""},
 	{"a merge keeps the lower version", "merge.go", "t.RaiseVersion(now, other.version, fx)\n", ""},
 	{"a value is dropped", "acquire.go", "at.originID, t.event.Origin = 0, &t.origin\n", ""},
 	{"values are not counted", "origins.go", " + len(o.Value)", ""},
-	{"slots are numbered at version 0", "semaphore.go", " || t.version < VersionHolders", ""},
+	{"slots are numbered at version 0", "semaphore.go", " && t.version >= VersionHolders", ""},
 	{"a final lease expires", "handoff.go", "c.flags&Final != 0:", "false:"},
 	{"a repeat undoes a final extension", "commands.go", "unclaimed | c.flags&Final", "unclaimed"},
 
@@ -128,6 +128,20 @@ var faults = []fault{
 	{"Contended gets lost in the queue", "handoff.go", "t.moveToSession(id, session)\n", "c.flags &^= Contended\nt.moveToSession(id, session)\n"},
 	{"the place in line is one too high", "acquire.go", ".Position = k.numWaiters", ".Position = k.numWaiters + 1"},
 
+	// Faults in weights.
+	{"the weights held count as one each", "semaphore.go", " + int(t.extraHeld[eid])", ""},
+	{"a heavy request needs one free slot", "acquire.go", "t.slotsUsed(eid)+p.weight() <=", "t.slotsUsed(eid)+1 <="},
+	{"a weight stays counted", "semaphore.go", "t.extraHeld[at.entryID] -= p.extra;", "t.extraHeld[at.entryID]--;"},
+	{"a heavy grant takes the numbers after its lowest", "slots.go", "n = set.nextFree(n + 1)", "n++"},
+	{"slot numbers above 255 are cut", "slots.go", "byte(n>>8), byte(n)", "0, byte(n)"},
+	{"a repeat has only the lowest slot", "acquire.go", "r.Slot, r.MoreSlots = p.slot, p.more", "r.Slot = p.slot"},
+	{"a weight is served at version 2", "acquire.go", "return VersionWeights", "return VersionSplitKeys"},
+	{"a snapshot drops a waiter's weight", "snapshot.go", "e.setPermit(t.permitOf(id))", "e.Slots = t.permitOf(id).limit"},
+	{"a merge counts holders, not weights", "merge_key.go", "used+g.weight() > roomWith", "kept >= roomWith"},
+	{"a merge compares only the lowest slots", "merge_key.go", "hasAny(g.permit)", "hasAny(permit{basePermit: g.basePermit})"},
+	{"a merge gives a waiter a grant of another weight", "semaphore.go", " && p.extra == q.extra", ""},
+	{"weights cost no memory", "acquire.go", "+t.weightBytes", ""},
+
 	// Faults in limits and counts.
 	{"one key too many", "acquire.go", "t.entries.count >= t.cfg.MaxKeys", "t.entries.count > t.cfg.MaxKeys"},
 	{"one byte too many", "acquire.go", "> t.cfg.MaxKeyBytes", "> t.cfg.MaxKeyBytes+1"},
@@ -177,7 +191,7 @@ var faults = []fault{
 	{"what ended is forgotten", "tombstones.go", "e.Kind == EventEnd && e.Reason != ByExpiry,", "e.Kind == EventEnd && e.Reason == ByForce,"},
 	{"what ran out is recorded", "tombstones.go", "e.Kind == EventEnd && e.Reason != ByExpiry,", "e.Kind == EventEnd,"},
 	{"a snapshot leaves out where the tombstone set begins", "snapshot.go", ", Event{Kind: EventTrim, Index: t.tombstones.first})", ")"},
-	{"the sum forgets waiters", "apply.go", "t.checksum -= k.waiterChecksum(c, t.permitOf(id).limit)\n", ""},
+	{"the sum forgets waiters", "apply.go", "t.checksum -= k.waiterChecksum(c, p)\n", ""},
 
 	// Faults in merging.
 	{"a merge drops the loser's grants", "merge_key.go", "if !g.isLocal {\n\t\t\tat.entryID", "if !g.isLocal && g.claim.ticket.IsZero() {\n\t\t\tat.entryID"},

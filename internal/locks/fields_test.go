@@ -28,11 +28,13 @@ var localFields = map[string]string{
 	"chainPrev":          "a link in a deadline chain, which Apply rebuilds",
 	"deadlineSeq":        "orders this node's equal deadlines",
 	"semaphores":         "indexed by key, not by claim; Apply rebuilds it from the permits",
+	"extraHeld":          "indexed by key, not by claim; Apply rebuilds it from the weights",
 	"waiter.refOrToken":  "the Ref of a request in one session",
 	"holder.leaseMillis": "only dates the last extension for display; events carry it, snapshots do not",
 
 	"waiter.waitedMillis": "only holders have it",
 	"waiter.permits.slot": "only holders have it",
+	"waiter.weights.more": "only holders have it",
 }
 
 // resetByMerge lists the replicated fields that a merge does not import.
@@ -135,6 +137,7 @@ func tableWithEveryField(t *testing.T) (table *Table, events []timedEvent, now T
 		{Key: []byte("exclusive"), Flags: Bound | Contended},
 		{Key: []byte("shared"), Flags: Shared},
 		{Key: []byte("semaphore"), Slots: 2},
+		{Key: []byte("weighted"), Slots: 3, Weight: 2},
 	} {
 		var tickets byte
 		name := string(kind.Key)
@@ -150,7 +153,7 @@ func tableWithEveryField(t *testing.T) (table *Table, events []timedEvent, now T
 			return do(want, c)
 		}
 		release := func(token Token) { do(Released, Command{Op: OpRelease, Key: kind.Key, Token: token}) }
-		alone := func(c *Command) { c.Flags, c.Slots, c.Resize = 0, 1, true } // makes later requests wait
+		alone := func(c *Command) { c.Flags, c.Slots, c.Weight, c.Resize = 0, 1, 1, true } // makes later requests wait
 
 		// A holder that is granted from the queue, and waiters behind it.
 		first := acquire(Granted, alone)

@@ -135,8 +135,8 @@ func (gen *generator) step() error {
 	case 5, 6:
 		return gen.merge(gen.randomRemoteState())
 	}
-	if gen.profile.upgradeEvery > 0 && gen.model.version == 0 && gen.pick(gen.profile.upgradeEvery) == 0 {
-		return gen.raiseVersion(MaxVersion)
+	if gen.profile.upgradeEvery > 0 && gen.model.version < MaxVersion && gen.pick(gen.profile.upgradeEvery) == 0 {
+		return gen.raiseVersion(MaxVersion - Version(gen.pick(2)))
 	}
 	if gen.pick(100) == 0 {
 		return gen.trimTombstones(uint64(gen.pick(10)))
@@ -275,6 +275,7 @@ func (gen *generator) fillAcquire(c *Command) {
 	if c.Flags&Shared != 0 && !gen.chance(gen.profile.invalidPercent) {
 		c.Slots = 0
 	}
+	c.Weight = gen.randomWeight(c.Slots)
 	c.Resize = gen.chance(gen.profile.resizePercent) && (c.Flags&Shared == 0 || gen.chance(gen.profile.invalidPercent))
 	if gen.chance(15) {
 		c.Value = pickFrom(gen, testValues)
@@ -289,7 +290,9 @@ func (gen *generator) fillAcquire(c *Command) {
 		c.Wait = pickFrom(gen, []time.Duration{1 << 61, 1 << 62, 1<<63 - 1}) // decades
 	}
 	if gen.chance(gen.profile.invalidPercent) {
-		switch gen.pick(4) {
+		switch gen.pick(5) {
+		case 4:
+			c.Weight = min(max(c.Slots, 1), MaxWeight) + 1
 		case 0:
 			c.Key = [][]byte{nil, {}, make([]byte, MaxKeyLength+1)}[gen.pick(3)]
 		case 1:
@@ -301,6 +304,14 @@ func (gen *generator) fillAcquire(c *Command) {
 			c.Ticket = Ticket{}
 		}
 	}
+}
+
+// randomWeight returns 0, or a valid weight for that limit.
+func (gen *generator) randomWeight(limit uint16) uint16 {
+	if limit < 2 || !gen.chance(gen.profile.weightPercent) {
+		return 0
+	}
+	return uint16(1 + gen.pick(int(min(limit, MaxWeight))))
 }
 
 // addTicket gives an acquire a random ticket, or makes it a retry of a recent attempt.

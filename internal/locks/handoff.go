@@ -156,7 +156,7 @@ func (t *Table) serveQueue(now Time, eid uint32, freedAt Time, fx *Effects) bool
 		expired := c.expiresAt() < freedAt
 		gone := !c.canReattach() && !t.isConnected(c.session) // its session is being detached, or was on another node
 		switch {
-		case !expired && !gone && !t.hasRoom(k, c.flags&Shared, t.permitOf(id).limit):
+		case !expired && !gone && !t.hasRoom(eid, c.flags&Shared, t.permitOf(id)):
 			return true
 		case !t.mayContinue(done, fx):
 			t.handoffs.add(eid, freedAt)
@@ -189,12 +189,12 @@ func (t *Table) grantWaiter(now Time, id uint32, fx *Effects) {
 	}
 	k := t.entries.at(c.entry)
 	session, ref, waited := c.session, c.refOrToken, now.Sub(c.since)
-	limit := t.permitOf(id).limit
-	slot := t.nextSlot(c.entry, limit)
+	p := t.withFreeSlots(c.entry, t.permitOf(id))
 	t.event = Event{
 		Kind: EventGrant, Key: t.keyOf(k), Token: t.nextToken(now), Lease: c.leaseDuration(),
-		Slots: limit, Slot: slot, Flags: c.flags &^ TicketUnsent, Ticket: c.ticket, Origin: t.origins.at(c.origin),
+		Flags: c.flags &^ TicketUnsent, Ticket: c.ticket, Origin: t.origins.at(c.origin),
 	}
+	t.event.setPermit(p)
 	if session == 0 {
 		t.event.Flags |= Unclaimed // so that a newly active node also withdraws it
 	}
@@ -208,7 +208,7 @@ func (t *Table) grantWaiter(now Time, id uint32, fx *Effects) {
 	t.moveToSession(id, session)
 	r := fx.appendReply()
 	r.To, r.Ref, r.Op, r.Code, r.Ticket = session, ref, OpAcquire, Granted, c.ticket
-	r.Key, r.Token, r.Lease, r.Waited, r.Slot = fx.copyKey(t.keyOf(k)), token, lease, waited, slot
+	r.Key, r.Token, r.Lease, r.Waited, r.Slot, r.MoreSlots = fx.copyKey(t.keyOf(k)), token, lease, waited, p.slot, p.more
 	t.notifyContended(id, fx)
 }
 

@@ -131,6 +131,9 @@ func (gen *generator) randomRemoteState() (events []Event) {
 				e.Flags |= Unclaimed
 			}
 		}
+		if weight := gen.randomWeight(e.Slots); weight > 1 && upgraded {
+			e.Weight = weight
+		}
 		if e.Kind == EventGrant && upgraded {
 			gen.addNewFields(&e)
 		}
@@ -139,10 +142,16 @@ func (gen *generator) randomRemoteState() (events []Event) {
 	return events
 }
 
-// addNewFields may give a remote grant a slot, a value and Final.
+// addNewFields may give a remote grant slot numbers, a value and Final.
 func (gen *generator) addNewFields(e *Event) {
-	if e.Slots > 1 && gen.chance(90) {
-		e.Slot = Slot(1 + gen.pick(int(e.Slots)))
+	if e.Weight > 1 || e.Slots > 1 && gen.chance(90) {
+		var numbers []int
+		for n, weight := 0, max(int(e.Weight), 1); len(numbers) < weight; n++ {
+			if gen.pick(int(e.Slots)-n) < weight-len(numbers) {
+				numbers = append(numbers, n)
+			}
+		}
+		e.Slot, e.MoreSlots = packSlots(numbers)
 	}
 	if gen.chance(20) {
 		e.Flags |= Final

@@ -9,6 +9,7 @@ type Ending struct {
 	Token  Token // 0 for a wait that was never granted
 	Ticket Ticket
 	Reason Reason
+	Weight uint16 // at least 1
 	At     Time
 	Waited time.Duration // for a hold, rounded up to a millisecond
 	Held   time.Duration
@@ -26,7 +27,7 @@ func (t *Table) reportEnd(now Time, from *Table, id uint32, reason Reason) {
 	}
 	c, e := from.claims.at(id), &t.endingScratch
 	e.Key, e.Origin = from.keyOf(from.entries.at(c.entry)), from.origins.at(c.origin)
-	e.Ticket, e.Reason, e.At = c.ticket, reason, now
+	e.Ticket, e.Reason, e.At, e.Weight = c.ticket, reason, now, 1+from.weights[id].extra
 	if age := max(now.Sub(c.since), 0); c.state == holding {
 		e.Token, e.Waited, e.Held = Token(c.refOrToken), c.waitedDuration(), age
 	} else {
@@ -71,6 +72,7 @@ type Claim struct {
 	Since     Time
 	Slots     uint16 // the key's
 	Limit     uint16 // the claim's own slot count
+	Weight    uint16 // at least 1
 	Shared    bool
 	Contended bool   // the key has a queue
 	Arrival   uint32 // waiters only: increases along the queue, and may wrap around
@@ -78,13 +80,15 @@ type Claim struct {
 	// Holders only.
 	Token     Token // 0 for a waiter
 	Slot      Slot
+	MoreSlots MoreSlots
 	LeaseEnds Time
 	Liveness
 }
 
 // Holder converts a holder's Claim to a HolderView, leaving Session, Ticket and Waited zero.
 func (c *Claim) Holder(now Time) HolderView {
-	return HolderView{Origin: *c.Origin, Token: c.Token, Shared: c.Shared, Slots: c.Limit, Slot: c.Slot, Since: c.Since, Lease: max(c.LeaseEnds.Sub(now), 0), Liveness: c.Liveness}
+	return HolderView{Origin: *c.Origin, Token: c.Token, Shared: c.Shared, Slots: c.Limit, Slot: c.Slot, MoreSlots: c.MoreSlots,
+		Since: c.Since, Lease: max(c.LeaseEnds.Sub(now), 0), Liveness: c.Liveness}
 }
 
 // ScanClaims visits the next ScanChunkSize claim records and returns the next cursor, or 0 at the
@@ -112,12 +116,13 @@ func (t *Table) ScanClaims(cursor uint32, owner string, fn func(key []byte, c Cl
 func (t *Table) viewClaim(k *keyEntry, id uint32) Claim {
 	c := t.claims.at(id)
 	v := Claim{Origin: t.origins.at(c.origin), Since: c.since, Slots: k.slots, Shared: c.flags&Shared != 0, Contended: k.numWaiters > 0}
+	p := t.permitOf(id)
+	v.Limit, v.Weight = p.limit, 1+p.extra
 	if c.state == waiting {
-		v.Arrival, v.Limit = c.child, t.permitOf(id).limit
+		v.Arrival = c.child
 	} else {
 		v.Token, v.LeaseEnds, v.Liveness = Token(c.refOrToken), c.deadline, t.liveness(c)
-		p := t.holderPermit(k, id)
-		v.Limit, v.Slot = p.limit, p.slot
+		v.Slot, v.MoreSlots = p.slot, p.more
 	}
 	return v
 }

@@ -7,7 +7,7 @@ import (
 
 // Merge combines another node's state with this table after a split brain. other must be built from
 // that node's snapshot, on this node's clock. The result has the grants of both sides, except those
-// that ended on either. If a key has too many holders, or two have one slot, the highest tokens win. The other node's
+// that ended on either. If a key has too many holders, or two have the same slot, the highest tokens win. The other node's
 // waiters queue behind the local ones. All changes are made through events, so standbys replicate
 // them, and merging the same state again produces none.
 //

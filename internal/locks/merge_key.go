@@ -180,15 +180,15 @@ func (m *Merger) mergeLeases(ours, theirs mergeCandidate) {
 }
 
 // chooseWinners moves the grants to keep to the front of m.candidates, and returns their number. The
-// highest token determines the mode. A lower one is kept if that exceeds no kept grant's limit, nor
-// its own. Of several grants with one ticket or one slot, only the highest is kept.
+// highest token determines the mode. A lower one is kept if the weights then exceed no kept grant's
+// limit, nor its own. Of several grants with one ticket or one slot, only the highest is kept.
 func (m *Merger) chooseWinners() (kept int) {
 	if len(m.candidates) < 2 {
 		return len(m.candidates)
 	}
 	clear(m.keptTickets)
 	top := m.candidates[0]
-	shared, room := top.claim.flags&Shared, MaxHolders
+	shared, room, used := top.claim.flags&Shared, MaxHolders, 0
 	m.keptSlots = m.keptSlots[:0]
 	var rest []mergeCandidate
 	for _, g := range m.candidates {
@@ -197,12 +197,12 @@ func (m *Merger) chooseWinners() (kept int) {
 		if shared == 0 {
 			roomWith = min(room, int(g.limit))
 		}
-		if kept >= roomWith || duplicate || m.keptSlots.has(g.slot) || !m.t.acceptsLimit(top.limit, g.limit) || g.claim.flags&Shared != shared {
+		if used+g.weight() > roomWith || duplicate || m.keptSlots.hasAny(g.permit) || !m.t.acceptsLimit(top.limit, g.limit) || g.claim.flags&Shared != shared {
 			rest = append(rest, g)
 			continue
 		}
-		room = roomWith
-		m.keptSlots.add(g.slot)
+		room, used = roomWith, used+g.weight()
+		m.keptSlots.add(g.permit)
 		if !g.claim.ticket.IsZero() {
 			m.keptTickets[g.claim.ticket] = struct{}{}
 		}
@@ -249,12 +249,13 @@ func (m *Merger) importGrant(at location, theirs *keyEntry, g mergeCandidate) ui
 		flags &^= Unclaimed
 	}
 	t.event = Event{Kind: EventGrant, Key: m.other.keyOf(theirs), Token: Token(c.refOrToken), Lease: lease,
-		Slots: g.limit, Slot: g.slot, Flags: flags, Ticket: c.ticket, Origin: m.other.origins.at(c.origin)}
+		Flags: flags, Ticket: c.ticket, Origin: m.other.origins.at(c.origin)}
+	t.event.setPermit(g.permit)
 	at = t.commit(m.now, at, m.fx)
 	if t.isConnected(w.session) {
 		t.reattachClaim(at.claimID, w.session)
 		r := t.replyToWaiter(&w, Granted, m.fx)
-		r.Token, r.Lease, r.Waited, r.Slot = Token(c.refOrToken), lease, m.now.Sub(w.since), g.slot
+		r.Token, r.Lease, r.Waited, r.Slot, r.MoreSlots = Token(c.refOrToken), lease, m.now.Sub(w.since), g.slot, g.more
 		return at.entryID
 	}
 	t.moveToSession(at.claimID, 0)
@@ -263,10 +264,10 @@ func (m *Merger) importGrant(at location, theirs *keyEntry, g mergeCandidate) ui
 }
 
 // matchingWaiter returns the local waiter with the ticket of remote grant g, or 0. If that waiter
-// asked for another mode or limit, it is rejected instead.
+// asked for another mode, limit or weight, it is rejected instead.
 func (m *Merger) matchingWaiter(eid uint32, g mergeCandidate) uint32 {
 	id := m.t.findTicket(eid, g.claim.ticket)
-	if id != 0 && (m.t.claims.at(id).flags&Shared != g.claim.flags&Shared || m.t.permitOf(id).limit != g.limit) {
+	if id != 0 && (m.t.claims.at(id).flags&Shared != g.claim.flags&Shared || !m.t.permitOf(id).sameRequest(g.permit)) {
 		m.rejectWaiter(id, g.limit)
 		return 0
 	}
@@ -288,9 +289,9 @@ func (m *Merger) markDisconnected(id uint32) {
 // claim has the same ticket, it only clears that claim's TicketUnsent flag, since the client
 // evidently knows the ticket.
 func (m *Merger) importWaiter(at *location, theirs *keyEntry, remoteID uint32) bool {
-	t, c, limit := m.t, m.other.claims.at(remoteID), m.other.permitOf(remoteID).limit
+	t, c, p := m.t, m.other.claims.at(remoteID), m.other.permitOf(remoteID)
 	finished := m.localOutcomes.isFinished(at.keyHash, c) || m.localOutcomes.isAbandoned(at.keyHash, m.other, c)
-	if !c.canReattach() || c.deadline <= m.now || finished || at.entryID != 0 && !t.acceptsLimit(t.entries.at(at.entryID).slots, limit) {
+	if !c.canReattach() || c.deadline <= m.now || finished || at.entryID != 0 && !t.acceptsLimit(t.entries.at(at.entryID).slots, p.limit) {
 		return false
 	}
 	if at.entryID != 0 {
@@ -299,8 +300,9 @@ func (m *Merger) importWaiter(at *location, theirs *keyEntry, remoteID uint32) b
 			return false
 		}
 	}
-	t.event = Event{Kind: EventEnqueue, Key: m.other.keyOf(theirs), Lease: c.leaseDuration(), Slots: limit,
+	t.event = Event{Kind: EventEnqueue, Key: m.other.keyOf(theirs), Lease: c.leaseDuration(),
 		Flags: c.flags, Ticket: c.ticket, Origin: m.other.origins.at(c.origin)}
+	t.event.setPermit(p)
 	if c.deadline != Never {
 		t.event.Wait = c.deadline.Sub(m.now)
 	}

@@ -42,7 +42,7 @@ func (m *model) repeatGrant(now Time, h *modelClaim, c *Command) {
 	if c.Epoch == m.epochToken {
 		h.confirmed = c.Epoch
 	}
-	m.replyWith(c, Reply{Code: Granted, Token: h.token, Epoch: m.unconfirmedEpoch(h), Slot: h.slot, Lease: max(h.deadline.Sub(now), 0)})
+	m.replyWith(c, h.granted(Reply{Epoch: m.unconfirmedEpoch(h), Lease: max(h.deadline.Sub(now), 0)}))
 	m.notifyIfMoved(h, moved)
 }
 
@@ -91,7 +91,7 @@ func (m *model) repeatWait(w *modelClaim, c *Command) {
 func (m *model) markTicketSent(w *modelClaim) {
 	if w.flags&TicketUnsent != 0 {
 		w.flags &^= TicketUnsent
-		m.recordEvent(Event{Kind: EventEnqueue, Key: w.key.name, Ticket: w.ticket, Lease: w.lease, Slots: w.limit, Flags: w.flags, Origin: &w.origin})
+		m.recordEvent(w.withSlots(Event{Kind: EventEnqueue, Key: w.key.name, Ticket: w.ticket, Lease: w.lease, Flags: w.flags, Origin: &w.origin}))
 	}
 }
 
@@ -100,7 +100,7 @@ func (m *model) replyQueued(w *modelClaim, c *Command) {
 }
 
 func (m *model) acquireNew(now Time, k *modelKey, c *Command, slots uint16) {
-	immediate := len(k.queue) == 0 && k.hasRoom(c.Flags, slots)
+	immediate := len(k.queue) == 0 && k.hasRoom(c.Flags, slots, max(int(c.Weight), 1))
 	full := len(k.queue) == 0 && len(k.holders) == MaxHolders && c.Flags&Shared != 0 && k.holders[0].flags&Shared != 0
 	if !immediate && !full && c.Flags&Try != 0 {
 		m.replyWith(c, Reply{Code: NotGranted, Held: true, Holder: k.anyOrigin()})
@@ -158,7 +158,7 @@ func (m *model) exceededLimit(k *modelKey, c *Command, immediate, full bool) Cod
 	return 0
 }
 
-// ownerBytes sums the sizes of the distinct origins of all sessions and claims.
+// ownerBytes sums the sizes of the distinct origins of all sessions and claims, and of the weights.
 func (m *model) ownerBytes() (sum int64) {
 	seen := map[Origin]bool{{}: true}
 	add := func(o Origin) {
@@ -171,7 +171,9 @@ func (m *model) ownerBytes() (sum int64) {
 	}
 	for _, k := range m.keys {
 		for _, c := range slices.Concat(k.holders, k.queue) {
-			add(c.origin)
+			if add(c.origin); c.weight > 1 {
+				sum += int64(62 + 2*c.weight)
+			}
 		}
 	}
 	return sum
@@ -193,7 +195,7 @@ func (m *model) newClaim(now Time, k *modelKey, c *Command) *modelClaim {
 	w := &modelClaim{key: k, session: c.Session, ref: c.Ref, origin: m.originOf(c), ticket: c.Ticket,
 		flags: c.Flags & (Shared | Bound | Contended), lease: cmp.Or(c.Lease, m.cfg.DefaultLease),
 		since: now, deadline: Never, graceEnd: Never, boundGraceEnd: Never}
-	w.limit, w.origin.Value = max(c.Slots, 1), string(c.Value)
+	w.limit, w.weight, w.origin.Value = max(c.Slots, 1), max(int(c.Weight), 1), string(c.Value)
 	if c.Wait > 0 {
 		w.deadline = now.Add(c.Wait)
 	}
@@ -207,8 +209,8 @@ func (m *model) enqueue(now Time, w *modelClaim, c *Command) {
 	w.key.queue = append(w.key.queue, w)
 	w.flags |= c.Flags & TicketUnsent
 	if !w.ticket.IsZero() {
-		m.recordEvent(Event{Kind: EventEnqueue, Key: w.key.name, Ticket: w.ticket, Lease: w.lease, Wait: c.Wait,
-			Slots: w.limit, Flags: w.flags, Origin: &w.origin})
+		m.recordEvent(w.withSlots(Event{Kind: EventEnqueue, Key: w.key.name, Ticket: w.ticket, Lease: w.lease, Wait: c.Wait,
+			Flags: w.flags, Origin: &w.origin}))
 	}
 	m.replyQueued(w, c)
 	for _, h := range w.key.holders {

@@ -138,7 +138,8 @@ func modelFromSnapshot(cfg Config, now Time, events []Event) *model {
 			continue
 		}
 		k := remote.findOrAddKey(e.Key)
-		c := &modelClaim{key: k, ticket: e.Ticket, flags: e.Flags, limit: e.Slots, slot: e.Slot, lease: e.Lease, token: e.Token, origin: *e.Origin, since: now,
+		c := &modelClaim{key: k, ticket: e.Ticket, flags: e.Flags, limit: e.Slots, lease: e.Lease, token: e.Token, origin: *e.Origin, since: now,
+			weight: max(int(e.Weight), 1), numbers: e.Slot.Numbers(e.MoreSlots),
 			deadline: now.Add(e.Lease), graceEnd: Never, boundGraceEnd: Never}
 		switch {
 		case e.Kind == EventGrant:
@@ -261,7 +262,7 @@ func (m *model) chooseWinners(grants map[Token]*modelClaim) (kept []*modelClaim)
 	for _, token := range tokensDescending(grants) {
 		c, k := grants[token], &modelKey{holders: kept}
 		same := len(kept) == 0 || (m.version > 0 || kept[0].limit == c.limit) && kept[0].flags&Shared == c.flags&Shared
-		if same && k.hasRoom(c.flags, c.limit) && !k.hasSlot(c.slot) && findByTicket(kept, c.ticket) == nil {
+		if same && k.hasRoom(c.flags, c.limit, c.weight) && !slices.ContainsFunc(c.numbers, k.hasSlot) && findByTicket(kept, c.ticket) == nil {
 			kept = append(kept, c)
 		}
 	}
@@ -285,7 +286,7 @@ func (m *model) rejectMismatch(now Time, w *modelClaim, slots uint16) {
 // one.
 func (m *model) importGrant(now Time, k *modelKey, c *modelClaim) {
 	w := findByTicket(k.queue, c.ticket)
-	if w != nil && (w.flags&Shared != c.flags&Shared || w.limit != c.limit) {
+	if w != nil && (w.flags&Shared != c.flags&Shared || w.limit != c.limit || w.weight != c.weight) {
 		m.rejectMismatch(now, w, c.limit)
 		w = nil
 	}
@@ -295,7 +296,7 @@ func (m *model) importGrant(now Time, k *modelKey, c *modelClaim) {
 		h = w
 		h.flags &^= TicketUnsent
 	}
-	h.limit, h.slot, h.flags = c.limit, c.slot, h.flags|c.flags&Final
+	h.limit, h.weight, h.numbers, h.flags = c.limit, c.weight, c.numbers, h.flags|c.flags&Final
 	waited := now.Sub(h.since)
 	if m.sessionIfAttached(h.session) == 0 {
 		h.flags |= c.flags & Unclaimed
@@ -318,10 +319,9 @@ func (m *model) importGrant(now Time, k *modelKey, c *modelClaim) {
 	slices.SortFunc(k.holders, func(a, b *modelClaim) int { return cmp.Compare(a.token, b.token) })
 	m.keys[string(k.name)] = k
 	m.tokenCounter = max(m.tokenCounter, uint64(c.token)/8)
-	m.recordEvent(Event{Kind: EventGrant, Key: k.name, Token: c.token, Lease: c.deadline.Sub(now), Slots: c.limit, Slot: c.slot,
-		Flags: c.flags&^Unclaimed | h.flags&Unclaimed, Ticket: c.ticket, Origin: &h.origin})
-	m.sendReply(Reply{To: h.session, Ref: h.ref, Op: OpAcquire, Code: Granted, Key: k.name, Token: c.token,
-		Lease: c.deadline.Sub(now), Slot: c.slot, Waited: waited, Ticket: c.ticket})
+	m.recordEvent(c.withSlots(Event{Kind: EventGrant, Key: k.name, Token: c.token, Lease: c.deadline.Sub(now),
+		Flags: c.flags&^Unclaimed | h.flags&Unclaimed, Ticket: c.ticket, Origin: &h.origin}))
+	m.sendReply(c.granted(Reply{To: h.session, Ref: h.ref, Op: OpAcquire, Key: k.name, Lease: c.deadline.Sub(now), Waited: waited, Ticket: c.ticket}))
 }
 
 // importWaiters appends the eligible remote waiters to the queue, and reports whether there were
@@ -341,14 +341,13 @@ func (m *model) importWaiters(now Time, k, theirs *modelKey) (imported bool) {
 			left = 0
 		}
 		m.keys[string(k.name)] = k
-		w := &modelClaim{key: k, origin: c.origin, ticket: c.ticket, flags: c.flags, limit: c.limit, lease: c.lease,
+		w := &modelClaim{key: k, origin: c.origin, ticket: c.ticket, flags: c.flags, limit: c.limit, weight: c.weight, lease: c.lease,
 			since: now, deadline: c.deadline, graceEnd: now.Add(m.cfg.ReattachGrace), boundGraceEnd: Never}
 		m.lastDeadlineSeq++
 		w.deadlineSeq = m.lastDeadlineSeq
 		m.markRequested(w)
 		k.queue = append(k.queue, w)
-		m.recordEvent(Event{Kind: EventEnqueue, Key: k.name, Ticket: c.ticket, Lease: c.lease, Wait: left,
-			Slots: c.limit, Flags: c.flags, Origin: &w.origin})
+		m.recordEvent(c.withSlots(Event{Kind: EventEnqueue, Key: k.name, Ticket: c.ticket, Lease: c.lease, Wait: left, Flags: c.flags, Origin: &w.origin}))
 		imported = true
 	}
 	return imported

@@ -57,7 +57,8 @@ type modelClaim struct {
 	ticket                 Ticket
 	flags                  Flags
 	limit                  uint16
-	slot                   Slot
+	weight                 int
+	numbers                []int // its slots, in ascending order
 	lease                  time.Duration
 	token                  Token // 0 for a waiter
 	since                  Time
@@ -147,6 +148,10 @@ func (m *model) do(now Time, c *Command) {
 			m.reply(c, code)
 			return
 		}
+		if needs := neededVersion(c); m.version < needs {
+			m.replyWith(c, Reply{Code: UpgradeNeeded, Needs: needs})
+			return
+		}
 		k := m.findOrAddKey(c.Key)
 		m.settleKey(now, k)
 		k = m.findOrAddKey(c.Key) // settling may have deleted the key
@@ -171,8 +176,18 @@ func (m *model) validateArguments(c *Command) Code {
 		return BadRetry
 	case acquire && len(c.Value) > MaxValueLength:
 		return BadValue
-	case acquire && m.version == 0 && (len(c.Value) > 0 || c.Resize):
-		return UpgradeNeeded
+	case acquire && c.Weight > 1 && (c.Weight > c.Slots || c.Weight > 256):
+		return BadWeight
+	}
+	return 0
+}
+
+func neededVersion(c *Command) Version {
+	switch {
+	case c.Op == OpAcquire && c.Weight > 1:
+		return 3
+	case c.Op == OpAcquire && (len(c.Value) > 0 || c.Resize):
+		return 1
 	}
 	return 0
 }
@@ -244,8 +259,44 @@ func (k *modelKey) capacity() (lowest uint16) {
 	return lowest
 }
 
-func (k *modelKey) hasSlot(s Slot) bool {
-	return s != 0 && slices.ContainsFunc(k.holders, func(h *modelClaim) bool { return h.slot == s })
+func (k *modelKey) hasSlot(n int) bool {
+	return slices.ContainsFunc(k.holders, func(h *modelClaim) bool { return slices.Contains(h.numbers, n) })
+}
+
+// used returns the sum of the holders' weights.
+func (k *modelKey) used() (sum int) {
+	for _, h := range k.holders {
+		sum += h.weight
+	}
+	return sum
+}
+
+// packSlots returns slot numbers as the table reports them.
+func packSlots(numbers []int) (lowest Slot, more MoreSlots) {
+	for i, n := range numbers {
+		if i == 0 {
+			lowest = Slot(n + 1)
+		} else {
+			more += MoreSlots([]byte{byte(n / 256), byte(n)})
+		}
+	}
+	return lowest, more
+}
+
+// withSlots returns e with the limit, weight and slot numbers of c.
+func (c *modelClaim) withSlots(e Event) Event {
+	if e.Slots = c.limit; c.weight > 1 {
+		e.Weight = uint16(c.weight)
+	}
+	e.Slot, e.MoreSlots = packSlots(c.numbers)
+	return e
+}
+
+// granted returns r as a grant with the token and slot numbers of c.
+func (c *modelClaim) granted(r Reply) Reply {
+	r.Code, r.Token = Granted, c.token
+	r.Slot, r.MoreSlots = packSlots(c.numbers)
+	return r
 }
 
 // anyOrigin returns a holder's origin, or nil. Which holder a reply names is not specified.

@@ -231,7 +231,7 @@ func (m *model) serveQueue(now Time, k *modelKey, from Time) {
 			m.dequeue(now, c, c.expiryReason())
 		case m.isAbandoned(c):
 			m.dequeue(now, c, ByDetach)
-		case k.hasRoom(c.flags, c.limit):
+		case k.hasRoom(c.flags, c.limit, c.weight):
 			k.queue = k.queue[1:]
 			m.grant(now, c)
 		default:
@@ -249,12 +249,12 @@ func (m *model) isAbandoned(c *modelClaim) bool {
 func (c *modelClaim) canReattach() bool { return !c.ticket.IsZero() && c.flags&TicketUnsent == 0 }
 
 // hasRoom reports whether the key can take one more such holder, ignoring the queue.
-func (k *modelKey) hasRoom(flags Flags, slots uint16) bool {
+func (k *modelKey) hasRoom(flags Flags, slots uint16, weight int) bool {
 	switch {
 	case len(k.holders) == 0:
 		return true
 	case slots > 1:
-		return len(k.holders) < int(min(slots, k.capacity()))
+		return k.used()+weight <= int(min(slots, k.capacity()))
 	}
 	return flags&Shared != 0 && k.holders[0].flags&Shared != 0 && len(k.holders) < MaxHolders
 }
@@ -274,14 +274,15 @@ func (m *model) grant(now Time, c *modelClaim) {
 	m.lastDeadlineSeq++
 	c.deadlineSeq = m.lastDeadlineSeq
 	if c.limit > 1 && m.version > 0 {
-		for c.slot = 1; c.key.hasSlot(c.slot); c.slot++ {
+		for n := 0; len(c.numbers) < c.weight; n++ {
+			if !c.key.hasSlot(n) {
+				c.numbers = append(c.numbers, n)
+			}
 		}
 	}
 	c.key.holders = append(c.key.holders, c)
-	m.recordEvent(Event{Kind: EventGrant, Key: c.key.name, Token: c.token, Lease: c.lease, Slots: c.limit, Slot: c.slot,
-		Flags: c.flags, Ticket: c.ticket, Origin: &c.origin})
-	m.sendReply(Reply{To: c.session, Ref: c.ref, Op: OpAcquire, Code: Granted, Key: c.key.name, Token: c.token,
-		Lease: c.lease, Slot: c.slot, Waited: waited, Ticket: c.ticket})
+	m.recordEvent(c.withSlots(Event{Kind: EventGrant, Key: c.key.name, Token: c.token, Lease: c.lease, Flags: c.flags, Ticket: c.ticket, Origin: &c.origin}))
+	m.sendReply(c.granted(Reply{To: c.session, Ref: c.ref, Op: OpAcquire, Key: c.key.name, Lease: c.lease, Waited: waited, Ticket: c.ticket}))
 	if c.flags&Contended != 0 && len(c.key.queue) > 0 {
 		m.pushContended(c)
 	}

@@ -20,15 +20,16 @@ func (k *modelKey) mode() Mode {
 
 // view returns the expected Table.View of a key that has claims, without limits.
 func (m *model) view(now Time, k *modelKey) KeyView {
-	v := KeyView{Key: string(k.name), Mode: k.mode(), Slots: k.capacity(),
+	v := KeyView{Key: string(k.name), Mode: k.mode(), Slots: k.capacity(), Used: k.used(),
 		HoldersTotal: len(k.holders), WaitersTotal: len(k.queue)}
 	for _, h := range k.holders {
+		slot, more := packSlots(h.numbers)
 		v.Holders = append(v.Holders, HolderView{Origin: h.origin, Session: m.sessionIfAttached(h.session), Token: h.token,
-			Ticket: h.ticket, Shared: h.flags&Shared != 0, Slots: h.limit, Slot: h.slot, Since: h.since, Lease: max(h.deadline.Sub(now), 0)})
+			Ticket: h.ticket, Shared: h.flags&Shared != 0, Slots: h.limit, Slot: slot, MoreSlots: more, Since: h.since, Lease: max(h.deadline.Sub(now), 0)})
 	}
 	for i, w := range k.queue {
 		v.Waiters = append(v.Waiters, WaiterView{Origin: w.origin, Session: m.sessionIfAttached(w.session), Ticket: w.ticket,
-			Shared: w.flags&Shared != 0, Slots: w.limit, Position: i + 1, Since: w.since, Wait: w.remainingWait(now),
+			Shared: w.flags&Shared != 0, Slots: w.limit, Weight: uint16(w.weight), Position: i + 1, Since: w.since, Wait: w.remainingWait(now),
 			Connected: m.sessionIfAttached(w.session) != 0})
 	}
 	return v
@@ -51,7 +52,7 @@ func (m *model) sessionIfAttached(s Session) Session {
 
 // scanRow returns the Row that Table.Scan should report for k.
 func (m *model) scanRow(k *modelKey) Row {
-	r := Row{Key: string(k.name), Mode: k.mode(), Slots: k.capacity(),
+	r := Row{Key: string(k.name), Mode: k.mode(), Slots: k.capacity(), Used: uint16(k.used()),
 		Holders: uint32(len(k.holders)), Waiters: uint32(len(k.queue))}
 	if len(k.holders) > 0 {
 		h := k.holders[0]

@@ -19,7 +19,8 @@ type profile struct {
 	leases           []time.Duration
 	waits            []time.Duration
 	slots            []uint16
-	sharedPercent    int // of acquires, like the next six
+	sharedPercent    int // of acquires, like the next seven
+	weightPercent    int // of those with several slots
 	resizePercent    int
 	tryPercent       int
 	retryPercent     int
@@ -50,7 +51,7 @@ func baseProfile() profile {
 		slots:         []uint16{0, 0, 0, 1, 1, 1, 2, 3},
 		sharedPercent: 30, tryPercent: 10, retryPercent: 30, boundPercent: 25, contendedPercent: 30, ticketPercent: 60, invalidPercent: 2,
 		detachPercent: 4, advancePercent: 10, advanceLimits: []int{0, 0, 1, 2, 5}, restartEvery: 3000,
-		resizePercent: 10, upgradeEvery: 100,
+		resizePercent: 10, weightPercent: 25, upgradeEvery: 100,
 	}
 }
 
@@ -101,7 +102,16 @@ var profiles = []profile{
 	}),
 	newProfile("large semaphores", func(p *profile) {
 		p.numKeys, p.slots, p.sharedPercent, p.resizePercent, p.numTickets = 1, []uint16{70, 130}, 0, 90, 5000
+		p.weightPercent = 0 // or a few holders would fill it
 		p.timeSteps, p.leases, p.boundPercent = []time.Duration{0, 0, 1, ms / 4}, []time.Duration{30 * ms, 100 * ms}, 0
+	}),
+	newProfile("weights", func(p *profile) {
+		p.numKeys, p.slots, p.sharedPercent, p.resizePercent, p.weightPercent = 2, []uint16{3, 5, 8, 8, 8, 8}, 3, 70, 60
+		p.numTickets, p.ticketPercent, p.restartEvery, p.upgradeEvery = 200, 85, 40, 20
+	}),
+	newProfile("large weights", func(p *profile) {
+		p.numKeys, p.slots, p.sharedPercent, p.resizePercent, p.weightPercent = 1, []uint16{300, 700}, 0, 90, 60
+		p.restartEvery, p.upgradeEvery = 100, 20
 	}),
 	newProfile("cluster version 0", func(p *profile) {
 		p.numKeys, p.slots, p.upgradeEvery, p.restartEvery = 4, []uint16{0, 2, 3, 3}, 0, 40

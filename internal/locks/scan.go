@@ -88,6 +88,7 @@ func (t *Table) fillRow(k *keyEntry, r *Row) {
 	*r = Row{Waiters: k.numWaiters, Holders: uint32(k.numHolders), Slots: k.slots, Mode: t.modeOf(k)}
 	if id := t.representativeHolder(k); id != 0 {
 		c := t.claims.at(id)
+		r.Used = uint16(t.slotsUsed(c.entry))
 		r.Owner, r.Token, r.HeldSince, r.LeaseEnds = t.origins.at(c.origin).Owner, Token(c.refOrToken), c.since, c.deadline
 	}
 	if k.queueHead != 0 {

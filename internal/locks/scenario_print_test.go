@@ -27,7 +27,8 @@ func (s *scenario) printEffects(fx *Effects) {
 		if e.Slots > 1 {
 			l.addPair("slots", fmt.Sprint(e.Slots))
 		}
-		l.addSlot(e.Slot)
+		l.addNumber("weight", uint64(e.Weight))
+		l.addSlots(e.Slot, e.MoreSlots)
 		if e.Flags&Final != 0 {
 			l.words = append(l.words, "final")
 		}
@@ -51,7 +52,7 @@ func (s *scenario) printReply(r *Reply) {
 	l.addDuration("waited", r.Waited)
 	l.addNumber("position", uint64(r.Position))
 	l.addNumber("slots", uint64(r.Slots))
-	l.addSlot(r.Slot)
+	l.addSlots(r.Slot, r.MoreSlots)
 	l.addNumber("waiters", uint64(r.Waiters))
 	if r.Held {
 		l.words = append(l.words, "taken")
@@ -114,7 +115,7 @@ func (s *scenario) printView(key []byte) {
 		l.addPair("session", s.sessionName(h.Session))
 		l.addPair("ticket", ticketName(h.Ticket))
 		l.addPair("value", h.Origin.Value)
-		l.addSlot(h.Slot)
+		l.addSlots(h.Slot, h.MoreSlots)
 		l.addDuration("lease", h.Lease)
 		l.addDuration("held-for", s.now.Sub(h.Since))
 		fmt.Fprintln(&s.out, l)
@@ -191,8 +192,6 @@ func (l *outputLine) addFlags(f Flags) {
 	}
 }
 
-func (l *outputLine) addSlot(s Slot) {
-	if n, ok := s.Number(); ok {
-		l.addPair("slot", fmt.Sprint(n))
-	}
+func (l *outputLine) addSlots(s Slot, more MoreSlots) {
+	l.addPair("slot", strings.Join(strings.Fields(strings.Trim(fmt.Sprint(s.Numbers(more)), "[]")), ","))
 }

@@ -197,6 +197,7 @@ func (s *scenario) runCommand(clientName, op string, a stepArgs) error {
 	c := Command{Session: s.sessions[clientName], Ref: a.numbers["ref"], Key: a.keyAt(2), Slots: uint16(a.numbers["slots"]),
 		Token: s.parseToken(a.values["token"]), Lease: a.durations["lease"], Wait: a.durations["wait"], Ticket: ticketOf(a.values["ticket"])}
 	c.Operator, c.AtLeast, c.Conditional = a.flags["operator"], a.flags["at-least"], a.flags["conditional"]
+	c.Weight = uint16(a.numbers["weight"])
 	c.Resize, c.Final, c.Value = a.flags["resize"], a.flags["final"], []byte(a.values["value"])
 	if a.flags["confirm"] {
 		c.Epoch = s.model.epochToken

@@ -88,11 +88,11 @@ func (t *Table) snapshotKey(now Time, k *keyEntry, fx *Effects) {
 
 func (t *Table) snapshotHolder(now Time, key []byte, id uint32, fx *Effects) {
 	c := t.claims.at(id)
-	p := t.holderPermit(t.entries.at(c.entry), id)
 	fx.Events = append(fx.Events, Event{
 		Kind: EventGrant, Key: key, Token: Token(c.refOrToken), Lease: max(c.deadline.Sub(now), 0), Overdue: c.overdue(now),
-		Slots: p.limit, Slot: p.slot, Flags: c.flags, Ticket: c.ticket, Origin: t.origins.at(c.origin), Age: now.Sub(c.since), Waited: c.waitedDuration(),
+		Flags: c.flags, Ticket: c.ticket, Origin: t.origins.at(c.origin), Age: now.Sub(c.since), Waited: c.waitedDuration(),
 	})
+	fx.Events[len(fx.Events)-1].setPermit(t.holderPermit(t.entries.at(c.entry), id))
 }
 
 func (t *Table) snapshotWaiter(now Time, kind EventKind, key []byte, id uint32, fx *Effects) {
@@ -102,8 +102,9 @@ func (t *Table) snapshotWaiter(now Time, kind EventKind, key []byte, id uint32, 
 	}
 	e := Event{
 		Kind: kind, Key: key, Lease: c.leaseDuration(),
-		Slots: t.permitOf(id).limit, Flags: c.flags, Ticket: c.ticket, Origin: t.origins.at(c.origin), Age: now.Sub(c.since),
+		Flags: c.flags, Ticket: c.ticket, Origin: t.origins.at(c.origin), Age: now.Sub(c.since),
 	}
+	e.setPermit(t.permitOf(id))
 	if c.deadline != Never {
 		e.Wait = max(c.deadline.Sub(now), 1) // at least 1, because 0 means no timeout
 	}

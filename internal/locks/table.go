@@ -22,9 +22,12 @@ type Table struct {
 	deadlines deadlineQueue
 	handoffs  unfinishedHandoffs
 
-	permits        map[uint32]permit    // of claims with a limit above 1, by claim ID
-	semaphores     map[uint32]semaphore // of keys that such claims hold, by entry ID
-	spareSemaphore semaphore            // the last one emptied, kept so that acquiring and releasing does not allocate
+	permits        map[uint32]basePermit // of claims with a limit above 1, by claim ID
+	semaphores     map[uint32]semaphore  // of keys that such claims hold, by entry ID
+	spareSemaphore semaphore             // the last one emptied, kept so that acquiring and releasing does not allocate
+	weights        map[uint32]weighting  // of claims with a weight above 1, by claim ID
+	extraHeld      map[uint32]uint16     // the sum of weighting.extra over a key's holders, by entry ID; never 0
+	weightBytes    int64                 // the memory of weights: see weighting.bytes
 
 	version          Version
 	tokenCounter     uint64 // highest token issued or observed, without its rank bits
@@ -69,7 +72,9 @@ func New(cfg Config) *Table {
 		byRef:      newIndex(),
 		fallbacks:  map[uint32][]Session{},
 		confirmed:  map[uint32]bool{},
-		permits:    map[uint32]permit{},
+		permits:    map[uint32]basePermit{},
+		weights:    map[uint32]weighting{},
+		extraHeld:  map[uint32]uint16{},
 		semaphores: map[uint32]semaphore{},
 		tombstones: newTombstoneLog(),
 	}

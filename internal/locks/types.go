@@ -52,7 +52,7 @@ type Op uint8
 const (
 	OpAttach       Op = iota + 1 // Session, Origin: open the session
 	OpDetach                     // Session: close it; its waiters leave or start their grace periods
-	OpAcquire                    // Key, Flags, Lease, Wait, Slots, Ticket, Value: take the key or queue for it
+	OpAcquire                    // Key, Flags, Lease, Wait, Slots, Weight, Ticket, Value: take the key or queue for it
 	OpRelease                    // Key, Token: end that grant
 	OpExtend                     // Key, Token, Lease: renew that grant's lease
 	OpCancel                     // Ref: cancel this session's oldest waiter with that Ref
@@ -101,6 +101,7 @@ type Command struct {
 	Abandon      bool   // acquire: nobody has used a grant of the ticket, or ever will; see recordAbandoned
 	WithholdLate bool   // acquire: a grant that would have Reply.Late stays unclaimed, and the reply is Cancelled
 	Slots        uint16 // acquire: 0 or 1 = one holder
+	Weight       uint16 // acquire: the slots to take; 0 or 1 = one
 	Session      Session
 	Ref          uint64 // chosen by the front end, echoed in the replies to this command
 	Key          []byte
@@ -156,7 +157,8 @@ const (
 	BadSlots             // Shared with Slots > 1 or with Resize
 	BadRetry             // Retry without a ticket
 	BadValue             // the value is too long (the front ends check the characters)
-	UpgradeNeeded        // a value or Resize needs a higher cluster version
+	BadWeight            // the weight is above Slots or MaxWeight
+	UpgradeNeeded        // a value, Resize or a weight needs the cluster version Reply.Needs
 	Mismatch             // the key is in use with another slot count, given in Reply.Slots
 	NotAllowed           // the ticket, or with Config.OwnerOnly the grant, belongs to another identity
 	LimitKeys            // the key limit is reached
@@ -202,10 +204,11 @@ type Reply struct {
 	Late     bool // Cancelled, Granted: the request is or may be a delayed copy
 	InDoubt  bool // Moved: the command succeeded here and may still commit
 	Reason   Reason
-	Slots    uint16 // Mismatch: the key's current slot count
-	Slot     Slot   // Granted
-	Waiters  uint32 // ContendedPush: the length of the queue
-	Position uint32 // Queued: queue position, 1 = head
+	Needs    Version // UpgradeNeeded
+	Slots    uint16  // Mismatch: the key's current slot count
+	Slot     Slot    // Granted
+	Waiters  uint32  // ContendedPush: the length of the queue
+	Position uint32  // Queued: queue position, 1 = head
 	Key      []byte
 	Token    Token
 	Epoch    Token         // Granted, Extended: the epoch that the holder has yet to confirm, or 0
@@ -213,6 +216,8 @@ type Reply struct {
 	Waited   time.Duration // Granted, NotGranted by timeout: time in the queue
 	Ticket   Ticket        // Granted, Queued: the attempt's ticket
 	Holder   *Origin       // NotGranted: one of the key's holders, if it has any; immutable
+
+	MoreSlots MoreSlots // Granted
 }
 
 // EventKind is the type of an Event. The comment on each constant names the Event fields that it
@@ -221,10 +226,10 @@ type EventKind uint8
 
 const (
 	EventEpoch     EventKind = iota + 1 // Token is the first of a new epoch
-	EventGrant                          // Key, Token, Lease, Slots, Slot, Flags, Ticket, Origin; a waiter with that ticket becomes the holder
+	EventGrant                          // Key, Token, Lease, Slots, Weight, Slot, MoreSlots, Flags, Ticket, Origin; a waiter with that ticket becomes the holder
 	EventExtend                         // Key, Token, Lease, Flags; also sets or clears the grant's Unclaimed and Final flags
 	EventEnd                            // Key, Token, Reason; Origin unless released (not replicated: Apply fills it in)
-	EventEnqueue                        // Key, Ticket, Lease, Wait, Slots, Flags, Origin; for an existing waiter, clears TicketUnsent
+	EventEnqueue                        // Key, Ticket, Lease, Wait, Slots, Weight, Flags, Origin; for an existing waiter, clears TicketUnsent
 	EventDequeue                        // Key, Ticket, Reason: a waiter leaves without a grant
 	EventClear                          // a snapshot begins: clear the table; Index is the next tombstone index
 	EventReset                          // a snapshot's next key: clear Key, whose grants and waiters follow
@@ -243,6 +248,7 @@ type Event struct {
 	Flags  Flags // Shared, Bound, Contended; grant or extension: Unclaimed, Final; waiter: TicketUnsent
 	Reason Reason
 	Slots  uint16 // the claim's own limit
+	Weight uint16 // 0 for a claim of one slot
 	Slot   Slot
 	Key    []byte
 	Token  Token
@@ -251,6 +257,8 @@ type Event struct {
 	Ticket Ticket
 	Origin *Origin // shared and immutable
 	Index  uint64  // a tombstone index, the seed of EventOutcomes, or a Version
+
+	MoreSlots MoreSlots
 
 	// Overdue is how long ago the lease of a grant or an extension ended; Lease is 0 then. Without
 	// it, each copy of the table would restart the post-promotion grace period.
@@ -301,8 +309,8 @@ type Config struct {
 	ReattachGrace    time.Duration // grace period: how long a disconnected claim waits for its client; >= 0
 	MaxKeys          int           // keys held or waited for
 	MaxKeyBytes      int64         // total length of all keys
-	MaxAllHolders    int           // holders over all keys; shared waiters that are already queued may exceed it
-	MaxOwnerBytes    int64         // memory of the distinct origins of all sessions and claims
+	MaxAllHolders    int           // holders over all keys; waiters that are already queued may exceed it
+	MaxOwnerBytes    int64         // memory of the distinct origins of all sessions and claims, and of weights
 	MaxWaiters       int           // waiters over all keys
 	MaxWaitersPerKey int
 	MaxPending       int  // waiters of one session
@@ -374,6 +382,7 @@ type KeyView struct {
 	Key          string
 	Mode         Mode
 	Slots        uint16       // a semaphore's capacity, otherwise 1
+	Used         int          // the sum of the holders' weights
 	Holders      []HolderView // sorted by token
 	HoldersTotal int
 	Cursor       uint64       // digest of the holders' tokens, equal on all nodes and never 0; needs maxHolders > 0
@@ -383,16 +392,17 @@ type KeyView struct {
 
 // HolderView describes one holder in a KeyView.
 type HolderView struct {
-	Origin  Origin
-	Session Session // 0 or a detached session if the client is not connected
-	Token   Token
-	Ticket  Ticket
-	Shared  bool
-	Slots   uint16 // the holder's own limit
-	Slot    Slot
-	Since   Time          // when the grant was made
-	Lease   time.Duration // remaining lease
-	Waited  time.Duration // time spent in the queue, rounded up to a millisecond
+	Origin    Origin
+	Session   Session // 0 or a detached session if the client is not connected
+	Token     Token
+	Ticket    Ticket
+	Shared    bool
+	Slots     uint16 // the holder's own limit
+	Slot      Slot
+	MoreSlots MoreSlots
+	Since     Time          // when the grant was made
+	Lease     time.Duration // remaining lease
+	Waited    time.Duration // time spent in the queue, rounded up to a millisecond
 	Liveness
 }
 
@@ -403,6 +413,7 @@ type WaiterView struct {
 	Ticket    Ticket
 	Shared    bool
 	Slots     uint16 // the waiter's own limit
+	Weight    uint16 // at least 1
 	Position  int    // 1 = head of the queue
 	Since     Time
 	Wait      time.Duration // remaining wait; 0 = no timeout
@@ -421,5 +432,6 @@ type Row struct {
 	Waiters    uint32
 	Holders    uint32
 	Slots      uint16
+	Used       uint16 // the sum of the holders' weights
 	Mode       Mode
 }

@@ -11,8 +11,11 @@ const (
 	// VersionSplitKeys lets a snapshot spread one key over several chunks, with EventPrepend.
 	VersionSplitKeys Version = 2
 
+	// VersionWeights lets one grant take several slots of a semaphore.
+	VersionWeights Version = 3
+
 	// MaxVersion is the highest version that this code supports.
-	MaxVersion = VersionSplitKeys
+	MaxVersion = VersionWeights
 )
 
 // Version returns the cluster version in force.

@@ -15,7 +15,7 @@ func (t *Table) View(now Time, key []byte, maxHolders, maxWaiters int) KeyView {
 		return v
 	}
 	k := t.entries.at(eid)
-	v.Mode, v.Slots = t.modeOf(k), k.slots
+	v.Mode, v.Slots, v.Used = t.modeOf(k), k.slots, t.slotsUsed(eid)
 	v.HoldersTotal, v.WaitersTotal = int(k.numHolders), int(k.numWaiters)
 	holders, cutoff := make([]heldToken, 0, min(v.HoldersTotal, 2*maxHolders)), uint64(math.MaxUint64)
 	t.eachHolder(k, func(id uint32, c *claim) bool {
@@ -32,7 +32,7 @@ func (t *Table) View(now Time, key []byte, maxHolders, maxWaiters int) KeyView {
 	for _, h := range lowestTokens(holders, maxHolders) {
 		c, p := t.claims.at(h.id), t.holderPermit(k, h.id)
 		v.Holders = append(v.Holders, HolderView{
-			Origin: *t.origins.at(c.origin), Session: c.session, Token: Token(c.refOrToken), Ticket: c.ticket, Slots: p.limit, Slot: p.slot,
+			Origin: *t.origins.at(c.origin), Session: c.session, Token: Token(c.refOrToken), Ticket: c.ticket, Slots: p.limit, Slot: p.slot, MoreSlots: p.more,
 			Shared: c.flags&Shared != 0, Since: c.since, Lease: max(c.deadline.Sub(now), 0), Waited: c.waitedDuration(), Liveness: t.liveness(c),
 		})
 	}
@@ -54,9 +54,9 @@ func lowestTokens(holders []heldToken, n int) []heldToken {
 }
 
 func (t *Table) viewWaiter(now Time, id uint32, position int) WaiterView {
-	c := t.claims.at(id)
+	c, p := t.claims.at(id), t.permitOf(id)
 	w := WaiterView{
-		Origin: *t.origins.at(c.origin), Session: c.session, Ticket: c.ticket, Slots: t.permitOf(id).limit,
+		Origin: *t.origins.at(c.origin), Session: c.session, Ticket: c.ticket, Slots: p.limit, Weight: 1 + p.extra,
 		Shared: c.flags&Shared != 0, Position: position, Since: c.since, Connected: t.isConnected(c.session),
 	}
 	if c.deadline != Never {

@@ -51,12 +51,15 @@ func (c *conn) sendHolders(frame *wire.Reply, answer *node.Holders, err error) {
 	default:
 		frame.Status, frame.Cursor, frame.Total = wire.StatusHolders, answer.Cursor, uint32(answer.Total)
 		frame.Slots, frame.Shared = answer.Slots, answer.Mode == locks.ModeShared
+		if answer.Used != answer.Total {
+			frame.Used = uint16(answer.Used)
+		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, from := range answer.List {
 		h := wire.Holder{Token: uint64(from.Token), LeaseMS: toMillis(from.Lease), Owner: []byte(from.Owner), Value: []byte(from.Value)}
-		h.AgeMicros = uint64(max(from.Age.Microseconds(), 1))
+		h.AgeMicros, h.MoreSlots = uint64(max(from.Age.Microseconds(), 1)), []byte(from.MoreSlots)
 		h.Slot, h.HasSlot = slotNumber(from.Slot)
 		before := len(frame.Holders)
 		if frame.Holders = wire.AppendHolder(frame.Holders, &h); len(frame.Holders) > wire.MaxHoldersBytes {

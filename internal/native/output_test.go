@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -337,5 +338,19 @@ func TestOutputBuffers(t *testing.T) {
 			t.Fatalf("frame %d: %v %v", i, r, err)
 		}
 		stream = stream[n:]
+	}
+}
+
+// A frame that exceeds its bound would overrun a small buffer.
+func TestFrameSizeBoundCoversEveryField(t *testing.T) {
+	for field := range reflect.TypeFor[wire.Reply]().Fields() {
+		if field.Type != reflect.TypeFor[[]byte]() {
+			continue
+		}
+		var r wire.Reply
+		reflect.ValueOf(&r).Elem().FieldByIndex(field.Index).SetBytes(make([]byte, 510))
+		if got := frameSizeBound(&r); got < wire.HeaderBytes+510 {
+			t.Errorf("the bound is %d with 510 bytes in %s", got, field.Name)
+		}
 	}
 }

@@ -33,10 +33,13 @@ type heldReply struct {
 	inDoubt  bool
 	replaced bool
 	code     wire.Code
+	hasSlot  bool
+	slot     uint16
 	token    uint64
+	epoch    uint64
 	leaseEnd time.Time // for a grant: when the lease expires
-	message  []byte
-	repeats  int // for a refusal at MaxPending: how many acquires it answers
+	text     []byte    // an error's message, or a grant's MoreSlots
+	repeats  int       // for a refusal at MaxPending: how many acquires it answers
 }
 
 // hasQueue reports whether a new reply for key would have to wait behind earlier ones.
@@ -171,18 +174,21 @@ func (rb *reorderBuffer) forEachGrant(f func(key []byte, token uint64)) {
 }
 
 func newHeldReply(r *wire.Reply) heldReply {
-	h := heldReply{status: r.Status, inDoubt: r.InDoubt, replaced: r.Replaced, code: r.Code, token: r.Token, message: r.Message}
+	h := heldReply{status: r.Status, inDoubt: r.InDoubt, replaced: r.Replaced, code: r.Code, token: r.Token, text: r.Message}
 	if r.Status == wire.StatusGranted {
 		h.leaseEnd = time.Now().Add(time.Duration(r.LeaseMS) * time.Millisecond)
+		h.hasSlot, h.slot, h.text, h.epoch = r.HasSlot, r.Slot, r.MoreSlots, r.Epoch
 	}
 	return h
 }
 
 // toFrame returns the frame to send now. A grant carries what remains of its lease.
 func (h *heldReply) toFrame(key []byte) *wire.Reply {
-	r := &wire.Reply{Op: wire.OpAcquire, Status: h.status, InDoubt: h.inDoubt, Replaced: h.replaced, Key: key, Token: h.token, Code: h.code, Message: h.message}
-	if h.status == wire.StatusGranted {
-		r.LeaseMS = toMillis(time.Until(h.leaseEnd))
+	r := &wire.Reply{Op: wire.OpAcquire, Status: h.status, InDoubt: h.inDoubt, Replaced: h.replaced, Key: key, Token: h.token, Code: h.code}
+	if h.status != wire.StatusGranted {
+		r.Message = h.text
+		return r
 	}
+	r.LeaseMS, r.HasSlot, r.Slot, r.MoreSlots, r.Epoch = toMillis(time.Until(h.leaseEnd)), h.hasSlot, h.slot, h.text, h.epoch
 	return r
 }

@@ -23,7 +23,7 @@ func (c *conn) Push(r *locks.Reply) {
 		}
 	}
 	if r.Code == locks.UpgradeNeeded {
-		frame.Message = []byte(c.srv.cfg.Node.UpgradeNeeded())
+		frame.Message = []byte(c.srv.cfg.Node.UpgradeNeeded(r.Needs))
 	}
 	if c.wantsEpochs {
 		frame.Epoch = uint64(r.Epoch)

@@ -254,6 +254,9 @@ func (sr *scriptRunner) buildRequest(a commandArgs) wire.Request {
 				"BOUND": wire.FlagBound, "CONTENDED": wire.FlagContended, "RESIZE": wire.FlagResize,
 			}[word]
 		}
+		if _, ok := a.named["weight"]; ok {
+			r.Flags, r.Weight = r.Flags|wire.FlagWeight, uint16(a.number("weight"))
+		}
 		if value, ok := a.named["value"]; ok {
 			r.Flags, r.Value = r.Flags|wire.FlagValue, []byte(value)
 		}

@@ -51,6 +51,7 @@ var frameForCode = [...]struct {
 	locks.BadSlots:        {kindError, wire.StatusError, wire.CodeBadArgument},
 	locks.BadRetry:        {kindError, wire.StatusError, wire.CodeBadArgument},
 	locks.BadValue:        {kindError, wire.StatusError, wire.CodeBadArgument},
+	locks.BadWeight:       {kindError, wire.StatusError, wire.CodeBadArgument},
 	locks.UpgradeNeeded:   {kindError, wire.StatusError, wire.CodeUpgradeNeeded},
 	locks.Mismatch:        {kindError, wire.StatusError, wire.CodeMismatch},
 	locks.NotAllowed:      {kindError, wire.StatusError, wire.CodeNotAllowed},
@@ -99,7 +100,8 @@ func newErrorMessages(maxLease time.Duration, maxPending int) *errorMessages {
 		locks.BadSlots:        "slots: 0 or 1 with SHARED",
 		locks.BadRetry:        "ticket: must not be zero with RETRY; send the ticket of the original request",
 		locks.BadValue:        fmt.Sprintf("value: at most %d bytes", wire.MaxValueBytes),
-		locks.UpgradeNeeded:   "value and RESIZE need a higher cluster version", // conn.Push names the nodes
+		locks.BadWeight:       fmt.Sprintf("weight: at most slots, and at most %d", wire.MaxWeight),
+		locks.UpgradeNeeded:   "the request needs a higher cluster version", // conn.Push names the nodes
 		locks.NotAllowed:      "auth: this ticket or lock belongs to another identity",
 		locks.LimitKeys:       "keys: the node has reached its limit (HOLDFAST_MAX_KEYS)",
 		locks.LimitKeyBytes:   "key bytes: the node has reached its limit (HOLDFAST_MAX_KEY_BYTES)",
@@ -134,7 +136,7 @@ func (m *errorMessages) fillFrame(r *locks.Reply, to *wire.Reply) bool {
 	case kindOutcome:
 		to.Token, to.LeaseMS = uint64(r.Token), toMillis(r.Lease)
 		to.Slot, to.HasSlot = slotNumber(r.Slot)
-		to.Replaced = r.Replaced
+		to.MoreSlots, to.Replaced = []byte(r.MoreSlots), r.Replaced
 	case kindError:
 		to.Code, to.Message = s.code, m[r.Code]
 		if r.Code == locks.Mismatch {
@@ -202,8 +204,8 @@ func fillCommand(r *wire.Request, cmd *locks.Command) {
 	switch r.Op {
 	case wire.OpAcquire:
 		cmd.Op = locks.OpAcquire
-		cmd.Flags = locks.Flags(r.Flags &^ (wire.FlagResize | wire.FlagValue)) // the same bits: see TestFlags
-		cmd.Slots, cmd.Resize, cmd.Value = r.Slots, r.Flags&wire.FlagResize != 0, r.Value
+		cmd.Flags = locks.Flags(r.Flags &^ (wire.FlagResize | wire.FlagValue | wire.FlagWeight)) // the same bits: see TestFlags
+		cmd.Slots, cmd.Weight, cmd.Resize, cmd.Value = r.Slots, r.Weight, r.Flags&wire.FlagResize != 0, r.Value
 		cmd.Wait = time.Duration(r.WaitMS) * time.Millisecond
 		cmd.Ticket, cmd.Attempt = locks.Ticket(r.Ticket), r.Attempt
 		if r.Flags&wire.FlagRetry == 0 {
@@ -234,7 +236,7 @@ func welcomeReply(st *node.Status, active node.ActiveNode, software string, id u
 	case st.Role == node.Joining:
 		role = wire.RoleJoining
 	}
-	features := wire.FeatureOptions | wire.FeatureHolders
+	features := wire.FeatureOptions | wire.FeatureHolders | wire.FeatureWeights
 	if st.Lossless {
 		features |= wire.FeatureLossless
 	}

@@ -63,7 +63,7 @@ func (n *Node) feedReplicatedLocked(now locks.Time, t *locks.Table, ev *locks.Ev
 }
 
 func (n *Node) feedGrantLocked(now locks.Time, ev *locks.Event) {
-	notice := feed.Notice{Type: feed.Grant, Token: ev.Token}
+	notice := feed.Notice{Type: feed.Grant, Token: ev.Token, Weight: ev.Weight}
 	if ev.Origin != nil {
 		notice.Owner = ev.Origin.Owner
 	}

@@ -41,7 +41,7 @@ const (
 func (g *gate) add(batch gatedBatch) {
 	batch.bytes = batchOverheadBytes
 	for i := range batch.fx.Replies {
-		batch.bytes += int64(replyOverheadBytes + len(batch.fx.Replies[i].Key))
+		batch.bytes += int64(replyOverheadBytes + len(batch.fx.Replies[i].Key) + len(batch.fx.Replies[i].MoreSlots))
 	}
 	g.queue, g.bytes = append(g.queue, batch), g.bytes+batch.bytes
 }

@@ -47,6 +47,7 @@ type HoldersQuery struct {
 type Holders struct {
 	Mode   locks.Mode
 	Slots  uint16
+	Used   int // the sum of all holders' weights
 	Total  int
 	Cursor uint64
 	List   []Holder // sorted by token
@@ -59,6 +60,7 @@ type Holder struct {
 	Lease        time.Duration
 	Age          time.Duration // a lower bound: a node counts a replicated grant from when it applied it
 	Slot         locks.Slot
+	MoreSlots    locks.MoreSlots
 }
 
 // ErrTooManyQueries is the error of a query that would exceed the limit on pending ones.
@@ -116,7 +118,7 @@ func (n *Node) authorizeQuery(q *HoldersQuery) error {
 // answer returns the part of a view that the caller may see. A fencing token is enough
 // to release a lock, so it is shown only to operators and to the holder's own identity.
 func (q *HoldersQuery) answer(v *locks.KeyView, viewedAt, now locks.Time) Holders {
-	all := Holders{Mode: v.Mode, Slots: v.Slots, Total: v.HoldersTotal, Cursor: v.Cursor, List: make([]Holder, 0, len(v.Holders))}
+	all := Holders{Mode: v.Mode, Slots: v.Slots, Used: v.Used, Total: v.HoldersTotal, Cursor: v.Cursor, List: make([]Holder, 0, len(v.Holders))}
 	isOperator, mayLock := q.Caller.Has(auth.Operate), q.Caller.Has(auth.Lock)
 	for i := range v.Holders {
 		from := &v.Holders[i]
@@ -124,7 +126,7 @@ func (q *HoldersQuery) answer(v *locks.KeyView, viewedAt, now locks.Time) Holder
 		if q.Own && !own {
 			continue
 		}
-		h := Holder{Owner: from.Origin.Owner, Value: from.Origin.Value, Lease: max(from.Lease-now.Sub(viewedAt), 0), Age: now.Sub(from.Since), Slot: from.Slot}
+		h := Holder{Owner: from.Origin.Owner, Value: from.Origin.Value, Lease: max(from.Lease-now.Sub(viewedAt), 0), Age: now.Sub(from.Since), Slot: from.Slot, MoreSlots: from.MoreSlots}
 		if isOperator || own && mayLock {
 			h.Token = from.Token
 		}

@@ -36,9 +36,9 @@ func (v ClusterVersion) DescribeHoldouts() string {
 
 // versionState is the node's bookkeeping for the cluster version, which the table stores.
 type versionState struct {
-	holdouts      []replica.Holdout      // reused buffer
-	unsupported   error                  // set when an event has a version above the node's maximum
-	upgradeNeeded atomic.Pointer[string] // see Node.UpgradeNeeded
+	holdouts      []replica.Holdout                            // reused buffer
+	unsupported   error                                        // set when an event has a version above the node's maximum
+	upgradeNeeded [locks.MaxVersion + 1]atomic.Pointer[string] // the holdouts of each version: see Node.UpgradeNeeded
 }
 
 // maxClusterVersion returns the highest cluster version that the node accepts.
@@ -111,16 +111,22 @@ func (n *Node) progressTowardLocked(latest locks.Version) ClusterVersion {
 // publishHoldoutsLocked updates the text of UpgradeNeeded. The last text stays once no node holds
 // the version back, because refusals may still be on their way to clients.
 func (n *Node) publishHoldoutsLocked() {
-	if cv := n.progressTowardLocked(locks.VersionHolders); len(cv.HeldBackBy) > 0 {
-		n.version.upgradeNeeded.Store(new(cv.DescribeHoldouts()))
+	for _, v := range [...]locks.Version{locks.VersionHolders, locks.VersionWeights} {
+		if cv := n.progressTowardLocked(v); len(cv.HeldBackBy) > 0 {
+			n.version.upgradeNeeded[v].Store(new(cv.DescribeHoldouts()))
+		}
 	}
 }
 
-// UpgradeNeeded returns the message for a request that was refused with locks.UpgradeNeeded. It may
+// UpgradeNeeded returns the message for a request that was refused because it needs version v. It may
 // be called with or without the node's mutex.
-func (n *Node) UpgradeNeeded() string {
-	text := fmt.Sprintf("value and resize need cluster version %d, which every node must support", locks.VersionHolders)
-	if holdouts := n.version.upgradeNeeded.Load(); holdouts != nil {
+func (n *Node) UpgradeNeeded(v locks.Version) string {
+	subject := "value and resize need"
+	if v == locks.VersionWeights {
+		subject = "a weight above 1 needs"
+	}
+	text := fmt.Sprintf("%s cluster version %d, which every node must support", subject, v)
+	if holdouts := n.version.upgradeNeeded[v].Load(); holdouts != nil {
 		return text + ": " + *holdouts
 	}
 	return text

@@ -26,8 +26,8 @@ type Step struct{ Owner, Key string }
 // Deadlocks returns the suspected deadlocks, oldest first.
 //
 // An owner is stuck if any of its waits is. A wait for a lock is stuck if another owner that
-// blocks it is stuck; a wait for a semaphore, if stuck holders alone fill it. A deadlock is a strongly
-// connected component of stuck waits with at least two owners.
+// blocks it is stuck; a wait for a semaphore, if stuck holders alone leave no room for its first
+// waiter. A deadlock is a strongly connected component of stuck waits with at least two owners.
 func (g *Graph) Deadlocks() []Deadlock {
 	owners, resources := g.waitForGraph()
 	pruneUnstuck(resources)
@@ -49,9 +49,13 @@ type vertex struct {
 	name        string  // the owner label, or the key
 	out, in     []*edge // an owner points to what it waits for, a resource to its blockers
 	uncutEdges  int     // number of edges in out that are not cut
-	excess      int     // for a resource: how many more blockers may progress while it stays stuck
 	isOwner     bool
 	canProgress bool // it is not stuck
+
+	// Resources only. Their edges are sorted by limit.
+	slots      int    // the first waiter's weight, plus those of the edges that are not cut
+	limit      uint16 // the first waiter's
+	firstUncut int    // index in out
 
 	visitOrder, lowLink, component int // Tarjan's index, lowlink and component ID; 0 = unset
 }
@@ -59,23 +63,35 @@ type vertex struct {
 type edge struct {
 	from, to *vertex
 	since    locks.Time
-	claims   int
+	weight   int    // the sum over its claims
+	limit    uint16 // the lowest among its claims
 	isCut    bool
 }
 
-// addEdge adds an edge for the resource being built. If the edge already exists, it keeps the older
-// time.
-func addEdge(from, to *vertex, since locks.Time) {
+// hasRoom reports whether a resource could be granted once only its uncut blockers remain.
+func (r *vertex) hasRoom() bool {
+	if r.uncutEdges == 0 {
+		return true
+	}
+	for r.out[r.firstUncut].isCut {
+		r.firstUncut++
+	}
+	return r.slots <= int(min(r.limit, r.out[r.firstUncut].limit))
+}
+
+// addEdge adds an edge for claim c of the resource being built. If the edge already exists, it keeps
+// the older time.
+func addEdge(from, to *vertex, c *locks.Claim) {
 	recent := to.in
 	if from.isOwner {
 		recent = from.out
 	}
 	if n := len(recent); n > 0 && recent[n-1].from == from && recent[n-1].to == to {
-		recent[n-1].since = min(recent[n-1].since, since)
-		recent[n-1].claims++
+		e := recent[n-1]
+		e.since, e.weight, e.limit = min(e.since, c.Since), e.weight+int(c.Weight), min(e.limit, c.Limit)
 		return
 	}
-	e := &edge{from: from, to: to, since: since, claims: 1}
+	e := &edge{from: from, to: to, since: c.Since, weight: int(c.Weight), limit: c.Limit}
 	from.out, to.in = append(from.out, e), append(to.in, e)
 	from.uncutEdges++
 }
@@ -123,7 +139,7 @@ func (g *Graph) waitForGraph() (owners, resources []*vertex) {
 					r = g.newResource(k, w, byName)
 					resources = append(resources, r)
 				}
-				addEdge(byName[w.Origin.Owner], r, w.Since)
+				addEdge(byName[w.Origin.Owner], r, w)
 			}
 		}
 	}
@@ -131,18 +147,18 @@ func (g *Graph) waitForGraph() (owners, resources []*vertex) {
 }
 
 func (g *Graph) newResource(k *contendedKey, waiter *locks.Claim, byName map[string]*vertex) *vertex {
-	capacity := waiter.Slots
-	if head := k.waiters[0]; g.scanTime.Sub(head.Since) >= MinAge { // a resize to fewer slots holds up the whole queue
-		capacity = min(capacity, head.Limit)
+	r := &vertex{name: k.name, slots: 1, limit: locks.MaxHolders}
+	if head := k.waiters[0]; g.scanTime.Sub(head.Since) >= MinAge { // a weight, or a resize to fewer slots, holds up the whole queue
+		r.slots, r.limit = int(head.Weight), head.Limit
 	}
-	r := &vertex{name: k.name, excess: -int(capacity)}
 	for _, c := range k.blockers(waiter) {
 		if owner := byName[c.Origin.Owner]; owner != nil && g.isEligible(c) {
-			addEdge(r, owner, c.Since)
-			r.excess++
+			addEdge(r, owner, c)
+			r.slots += int(c.Weight)
 		}
 	}
-	r.canProgress = r.excess < 0
+	slices.SortStableFunc(r.out, func(a, b *edge) int { return cmp.Compare(a.limit, b.limit) })
+	r.canProgress = r.hasRoom()
 	return r
 }
 
@@ -167,8 +183,8 @@ func pruneUnstuck(resources []*vertex) {
 		e.isCut = true
 		if v := e.from; !v.canProgress {
 			v.uncutEdges--
-			v.excess -= e.claims
-			v.canProgress = v.uncutEdges == 0 || !v.isOwner && v.excess < 0
+			v.slots -= e.weight
+			v.canProgress = v.uncutEdges == 0 || !v.isOwner && v.hasRoom()
 			examine(v)
 		}
 	}

@@ -16,6 +16,7 @@ type request struct {
 	owner, key string
 	shared     bool
 	resize     uint16 // if not 0, the request's own limit
+	weight     uint16
 }
 
 // tableOf returns a table that has received the requests, one per second, and the time of the last.
@@ -26,7 +27,7 @@ func tableOf(requests []request) (t *locks.Table, now locks.Time) {
 	t.RaiseVersion(0, locks.MaxVersion, &fx)
 	t.Do(0, &locks.Command{Op: locks.OpAttach, Session: 1, Origin: new(locks.Origin)}, &fx)
 	for _, r := range requests {
-		c := locks.Command{Op: locks.OpAcquire, Session: 1, Key: []byte(r.key), Lease: 24 * time.Hour, Origin: &locks.Origin{Owner: r.owner}}
+		c := locks.Command{Op: locks.OpAcquire, Session: 1, Key: []byte(r.key), Lease: 24 * time.Hour, Weight: r.weight, Origin: &locks.Origin{Owner: r.owner}}
 		if r.resize > 0 {
 			c.Slots, c.Resize = r.resize, true
 		} else if r.key[0] == 's' {
@@ -49,14 +50,16 @@ func scanGraph(t *locks.Table, now locks.Time, owner string) *Graph {
 }
 
 // parseRequests parses requests written as OWNER:KEY, with a trailing * for a shared one and
-// /LIMIT for a resize.
+// /LIMIT for a resize, or /LIMIT#WEIGHT.
 func parseRequests(text string) (requests []request) {
 	for word := range strings.FieldsSeq(text) {
 		word, shared := strings.CutSuffix(word, "*")
+		word, weightText, _ := strings.Cut(word, "#")
+		weight, _ := strconv.Atoi(weightText)
 		word, limit, _ := strings.Cut(word, "/")
 		resize, _ := strconv.Atoi(limit)
 		owner, key, _ := strings.Cut(word, ":")
-		requests = append(requests, request{owner, key, shared, uint16(resize)})
+		requests = append(requests, request{owner, key, shared, uint16(resize), uint16(weight)})
 	}
 	return requests
 }
@@ -83,6 +86,14 @@ func TestDeadlocks(t *testing.T) {
 		{"behind a lower limit", "A:s/4 B:y C:s/1 B:s/4 A:y", "[A B] [s y] [{A y} {B s}]"},
 		{"ahead of a lower limit", "A:s D:s B:y B:s C:s/1 A:y", ""},
 		{"a higher limit than the holders'", "A:s C:s B:y B:s/8 A:y C:y", "[A B C] [s y] [{A y} {B s}]"},
+		{"a heavy holder fills the semaphore", "A:s/4#4 B:y B:s/4 A:y", "[A B] [s y] [{A y} {B s}]"},
+		{"a heavy waiter", "A:s/4 B:y B:s/4#4 A:y", "[A B] [s y] [{A y} {B s}]"},
+		{"a heavy waiter that running holders can make room for", "A:s/4 C:s/4#2 B:y B:s/4#3 A:y", ""},
+		{"a heavy holder that waits for a running owner", "D:z A:s/4 C:s/4#2 C:z B:y B:s/4#3 A:y", ""},
+		{"behind a heavy waiter", "A:s/4 B:y C:s/4#4 B:s/4 A:y", "[A B] [s y] [{A y} {B s}]"},
+		{"a weight above a stuck holder's limit", "C:s/8 A:s/4 B:y B:s/8#5 A:y", "[A B] [s y] [{A y} {B s}]"},
+		{"a weight above a running holder's limit", "C:s/4 A:s/8 B:y B:s/8#5 A:y", ""},
+		{"a weight above the limit of a holder that waits for a running owner", "D:z A:s/8 C:s/4 C:z B:y B:s/8#5 A:y", ""},
 	} {
 		table, last := tableOf(parseRequests(c.script))
 		got := ""

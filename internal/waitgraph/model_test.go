@@ -98,7 +98,7 @@ func TestDeadlocksAgreeWithANaiveModel(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		requests := make([]request, 8+r.IntN(20))
 		for i := range requests {
-			requests[i] = request{modelOwners[r.IntN(len(modelOwners))], modelKeys[r.IntN(len(modelKeys))], r.IntN(2) == 0, 0}
+			requests[i] = request{modelOwners[r.IntN(len(modelOwners))], modelKeys[r.IntN(len(modelKeys))], r.IntN(2) == 0, 0, 0}
 		}
 		table, now := tableOf(requests)
 		now = now.Add(time.Duration(r.IntN(8)) * time.Second)

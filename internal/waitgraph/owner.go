@@ -35,6 +35,7 @@ type Wait struct {
 	Key, Owner string
 	Position   int // 1 = head of the queue
 	Since      locks.Time
+	Weight     uint16
 
 	blockers []*locks.Claim
 }
@@ -137,7 +138,7 @@ func (cb *chainBuilder) waitsOf(owner string) (waits []Wait) {
 		return cmp.Or(cmp.Compare(a.claim().Since, b.claim().Since), a.index-b.index)
 	})
 	for _, q := range all[:min(len(all), MaxListed)] {
-		waits = append(waits, Wait{q.key.name, owner, q.index + 1, q.claim().Since, q.key.blockers(q.claim())})
+		waits = append(waits, Wait{q.key.name, owner, q.index + 1, q.claim().Since, q.claim().Weight, q.key.blockers(q.claim())})
 	}
 	return waits
 }

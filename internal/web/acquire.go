@@ -264,7 +264,8 @@ func (a *attempt) buildResponse(r *http.Request, outcome waitOutcome) *reply.Res
 	case outcome == waitClientGone, outcome == waitDecided && a.clientDisconnected(r):
 		return halfClosedResponse()
 	case outcome == waitDecided:
-		return reply.OK(&reply.Result{Status: "granted", Key: key, Token: result.Token, Lease: result.Lease, Slot: result.Slot, Ticket: a.ticket, Waited: result.Waited},
+		return reply.OK(&reply.Result{Status: "granted", Key: key, Token: result.Token, Lease: result.Lease, Slot: result.Slot, MoreSlots: result.MoreSlots,
+			Ticket: a.ticket, Waited: result.Waited},
 			strconv.FormatUint(uint64(result.Token), 10))
 	case outcome == waitShutdown:
 		return reply.Stopping()

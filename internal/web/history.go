@@ -75,6 +75,7 @@ type historyRecordBody struct {
 	EndedAt   time.Time      `json:"ended_at"`
 	Remote    string         `json:"remote"`
 	Identity  string         `json:"identity"`
+	Weight    int            `json:"weight"`
 }
 
 func (s *Server) historyView(r *http.Request, in historyInput) *reply.Response {
@@ -103,7 +104,7 @@ func (s *Server) historyView(r *http.Request, in historyInput) *reply.Response {
 func newRecordBody(r *history.Record, showToken bool) historyRecordBody {
 	b := historyRecordBody{
 		Key: r.Key, Owner: r.Owner, Waited: reply.Seconds(r.Waited), Outcome: r.Outcome.String(),
-		EndedAt: toUTCMillis(r.Ended), Remote: r.Remote, Identity: r.Identity,
+		EndedAt: toUTCMillis(r.Ended), Remote: r.Remote, Identity: r.Identity, Weight: r.Weight,
 	}
 	if r.Token != 0 {
 		b.GrantedAt, b.HeldFor = new(toUTCMillis(r.Granted())), new(reply.Seconds(r.Held))

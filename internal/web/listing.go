@@ -54,6 +54,7 @@ type listItemBody struct {
 	State      string         `json:"state"`
 	Mode       *string        `json:"mode"`
 	Slots      uint16         `json:"slots"`
+	Used       uint16         `json:"slots_used"`
 	Holders    uint32         `json:"holders"`
 	Owner      *string        `json:"owner"`
 	Token      *locks.Token   `json:"token"` // also null without the operate scope
@@ -123,7 +124,7 @@ func cursorAfter(q *order.Query, r *locks.Row, epoch locks.Token) cursor {
 
 func newListItemBody(r *locks.Row, rows *node.Rows, showToken bool) listItemBody {
 	b := listItemBody{
-		Key: r.Key, State: stateName(r.Mode), Mode: reply.ModeName(r.Mode), Slots: r.Slots, Holders: r.Holders, Waiters: r.Waiters,
+		Key: r.Key, State: stateName(r.Mode), Mode: reply.ModeName(r.Mode), Slots: r.Slots, Used: r.Used, Holders: r.Holders, Waiters: r.Waiters,
 	}
 	if r.Holders > 0 {
 		held, lease := reply.Seconds(max(rows.At.Sub(order.TruncateToMillis(r.HeldSince)), 0)), reply.Seconds(max(order.TruncateToMillis(r.LeaseEnds).Sub(rows.At), 0))

@@ -34,6 +34,7 @@ type lockBody struct {
 	State        string       `json:"state"`
 	Mode         *string      `json:"mode"` // null if there is no holder
 	Slots        uint16       `json:"slots"`
+	Used         int          `json:"slots_used"`
 	Holders      []holderBody `json:"holders"`
 	HoldersTotal int          `json:"holders_total"`
 	Waiters      []waiterBody `json:"waiters"`
@@ -48,8 +49,8 @@ type holderBody struct {
 	HeldFor reply.Seconds `json:"held_for"`
 	Shared  bool          `json:"shared"`
 	Value   *string       `json:"value"` // null if there is none
-	Slot    *int          `json:"slot"`  // null if there is none
-	Slots   uint16        `json:"slots"` // the holder's own limit
+	reply.HeldSlots
+	Slots uint16 `json:"slots"` // the holder's own limit
 
 	ExtendedAgo *reply.Seconds `json:"extended_ago"` // null: no extension seen
 	Connected   *bool          `json:"connected"`    // null: acquired over HTTP or at another node
@@ -64,6 +65,7 @@ type waiterBody struct {
 	Ticket     *reply.Ticket  `json:"ticket"` // null if there is none, or without the operate scope
 	Connected  bool           `json:"connected"`
 	Slots      uint16         `json:"slots"` // the waiter's own limit
+	Weight     uint16         `json:"weight"`
 }
 
 func (s *Server) lockView(r *http.Request, in lockInput) *reply.Response {
@@ -78,7 +80,7 @@ func (s *Server) lockView(r *http.Request, in lockInput) *reply.Response {
 	now := s.node.Now()
 	isOperator := callerOf(r).Has(auth.Operate)
 	body := lockBody{
-		Key: in.key, State: stateName(v.Mode), Mode: reply.ModeName(v.Mode), Slots: v.Slots,
+		Key: in.key, State: stateName(v.Mode), Mode: reply.ModeName(v.Mode), Slots: v.Slots, Used: v.Used,
 		Holders: make([]holderBody, len(v.Holders)), HoldersTotal: v.HoldersTotal,
 		Waiters: make([]waiterBody, len(v.Waiters)), WaitersTotal: v.WaitersTotal,
 	}
@@ -104,7 +106,7 @@ func newHolderBody(h *locks.HolderView, now locks.Time, showToken bool) holderBo
 	b := holderBody{
 		Owner: h.Origin.Owner, Remote: h.Origin.Remote, Lease: reply.Seconds(h.Lease),
 		HeldFor: reply.Seconds(now.Sub(h.Since)), Shared: h.Shared,
-		Value: reply.NullIfZero(h.Origin.Value), Slot: reply.SlotNumber(h.Slot), Slots: h.Slots,
+		Value: reply.NullIfZero(h.Origin.Value), HeldSlots: reply.NewHeldSlots(h.Slot, h.MoreSlots), Slots: h.Slots,
 	}
 	if h.Extended != locks.Never {
 		b.ExtendedAgo = new(reply.Seconds(now.Sub(h.Extended)))
@@ -121,7 +123,7 @@ func newHolderBody(h *locks.HolderView, now locks.Time, showToken bool) holderBo
 func newWaiterBody(w *locks.WaiterView, now locks.Time, showTicket bool) waiterBody {
 	b := waiterBody{
 		Position: w.Position, Owner: w.Origin.Owner, Remote: w.Origin.Remote,
-		WaitingFor: reply.Seconds(now.Sub(w.Since)), Connected: w.Connected, Slots: w.Slots,
+		WaitingFor: reply.Seconds(now.Sub(w.Since)), Connected: w.Connected, Slots: w.Slots, Weight: w.Weight,
 	}
 	if w.Wait != 0 {
 		left := reply.Seconds(w.Wait)

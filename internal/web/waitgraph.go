@@ -58,6 +58,7 @@ type queuePositionBody struct {
 	Key        string        `json:"key"`
 	Position   int           `json:"position"`
 	WaitingFor reply.Seconds `json:"waiting_for"`
+	Weight     uint16        `json:"weight"`
 }
 
 type waitBody struct {
@@ -84,7 +85,7 @@ func (s *Server) ownerView(r *http.Request, in waitGraphInput) *reply.Response {
 	now, isOperator := s.node.Now(), callerOf(r).Has(auth.Operate)
 	holder := func(c *locks.Claim) holderBody { return newHolderBody(new(c.Holder(now)), now, isOperator) }
 	queued := func(w *waitgraph.Wait) queuePositionBody {
-		return queuePositionBody{w.Key, w.Position, reply.Seconds(now.Sub(w.Since))}
+		return queuePositionBody{w.Key, w.Position, reply.Seconds(now.Sub(w.Since)), w.Weight}
 	}
 	body := ownerBody{Name: in.name, HoldsTotal: o.HoldsTotal, WaitsTotal: o.WaitsTotal, ChainTruncated: o.ChainTruncated}
 	body.Holds = mapSlice(o.Holds, func(h *waitgraph.Hold) holdBody { return holdBody{h.Key, h.Waiters, holder(&h.Claim)} })

@@ -35,8 +35,8 @@ import (
 // event of the same kind. This halves the size of a batch; an enqueue takes 30 bytes. Events refer
 // only to others in their group of up to maxGroupEvents, and the log is split only between groups.
 //
-// Bytes after the known fields are ignored, as are events of an unknown kind. A later version may
-// send both, but no other event may refer to them.
+// Events of an unknown kind are ignored, as are bytes after the known fields, except in a trailer. A
+// later version may send both, but no other event may refer to them.
 const (
 	noTicket        = 1 << 0 // reuses the bit of locks.Try, which is not stored
 	sameLease       = 1 << 1 // reuses the bit of locks.Retry
@@ -46,12 +46,15 @@ const (
 	persistentFlags = byte(locks.Shared | locks.Bound | locks.Contended)
 )
 
-// A trailer is a byte with these bits, the slot if it has trailerHasSlot, Overdue (only if the lease
-// is 0), and then Age and Waited. If a later field is present, Overdue is too, as 0.
+// A trailer is a byte with these bits, the slot if it has trailerHasSlot, the weight and the string
+// MoreSlots if it has trailerHasWeight, Overdue (only if the lease is 0), and then Age and Waited. If a
+// later field is present, Overdue is too, as 0. Any further bytes are read as those durations, so a new
+// field needs a bit.
 const (
-	trailerFlagSet = 1 << 0 // a grant or extension is locks.Unclaimed, or a waiter locks.TicketUnsent
-	trailerFinal   = 1 << 1 // a grant or extension is locks.Final; from locks.VersionHolders on
-	trailerHasSlot = 1 << 2 // from locks.VersionHolders on
+	trailerFlagSet   = 1 << 0 // a grant or extension is locks.Unclaimed, or a waiter locks.TicketUnsent
+	trailerFinal     = 1 << 1 // a grant or extension is locks.Final; from locks.VersionHolders on
+	trailerHasSlot   = 1 << 2 // from locks.VersionHolders on
+	trailerHasWeight = 1 << 3 // from locks.VersionWeights on
 )
 
 // originHasValue is a bit in an origin's transport byte, from locks.VersionHolders on.

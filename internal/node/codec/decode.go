@@ -166,6 +166,9 @@ func (f *fieldReader) readTrailer(ev *locks.Event, mark locks.Flags) {
 	if bits&trailerHasSlot != 0 {
 		ev.Slot = locks.Slot(f.readUint16())
 	}
+	if bits&trailerHasWeight != 0 {
+		ev.Weight, ev.MoreSlots = f.readUint16(), locks.MoreSlots(f.readString())
+	}
 	if len(f.rest) > 0 && ev.Lease == 0 {
 		ev.Overdue = f.readDuration()
 	}

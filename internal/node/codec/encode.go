@@ -149,11 +149,17 @@ func appendTrailer(b []byte, ev *locks.Event, mark locks.Flags) []byte {
 	if ev.Flags&locks.Final != 0 {
 		bits |= trailerFinal
 	}
+	if ev.Weight != 0 {
+		bits |= trailerHasWeight
+	}
 	switch {
 	case ev.Slot != 0:
 		b = appendUvarint(append(b, bits|trailerHasSlot), uint64(ev.Slot))
 	case bits != 0 || ev.Overdue > 0 || aged:
 		b = append(b, bits)
+	}
+	if ev.Weight != 0 {
+		b = appendString(appendUvarint(b, uint64(ev.Weight)), string(ev.MoreSlots))
 	}
 	if ev.Overdue > 0 || aged && ev.Lease < time.Microsecond {
 		b = appendDuration(b, ev.Overdue)

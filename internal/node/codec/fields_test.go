@@ -19,23 +19,26 @@ var unusedFields = map[locks.EventKind]map[string]string{
 		"Index":  "not about a claim",
 	},
 	locks.EventEnqueue: {
-		"Token":   "only holders have it",
-		"Slot":    "only holders have it",
-		"Overdue": "only holders have it",
-		"Waited":  "only holders have it",
-		"Reason":  "only for the end of a claim",
-		"Index":   "not about a claim",
+		"Token":     "only holders have it",
+		"Slot":      "only holders have it",
+		"MoreSlots": "only holders have it",
+		"Overdue":   "only holders have it",
+		"Waited":    "only holders have it",
+		"Reason":    "only for the end of a claim",
+		"Index":     "not about a claim",
 	},
 	locks.EventExtend: {
-		"Slots":  "set by the grant",
-		"Slot":   "set by the grant",
-		"Ticket": "set by the grant",
-		"Origin": "set by the grant",
-		"Age":    "set by the grant",
-		"Waited": "set by the grant",
-		"Wait":   "only waiters have it",
-		"Reason": "only for the end of a claim",
-		"Index":  "not about a claim",
+		"Slots":     "set by the grant",
+		"Slot":      "set by the grant",
+		"Weight":    "set by the grant",
+		"MoreSlots": "set by the grant",
+		"Ticket":    "set by the grant",
+		"Origin":    "set by the grant",
+		"Age":       "set by the grant",
+		"Waited":    "set by the grant",
+		"Wait":      "only waiters have it",
+		"Reason":    "only for the end of a claim",
+		"Index":     "not about a claim",
 	},
 }
 
@@ -52,12 +55,16 @@ func TestEventFieldsAreStored(t *testing.T) {
 		kind   locks.EventKind
 		adjust func(*locks.Event)
 	}{
-		"semaphore holder":      {locks.EventGrant, func(e *locks.Event) { e.Flags, e.Slots, e.Slot, e.Overdue = holder&^locks.Shared, 3, 2, 0 }},
-		"overdue shared holder": {locks.EventGrant, func(e *locks.Event) { e.Flags, e.Slots, e.Slot, e.Lease = holder, 1, 0, 0 }},
-		"semaphore waiter":      {locks.EventEnqueue, func(e *locks.Event) { e.Flags = waiter &^ locks.Shared }},
-		"shared waiter":         {locks.EventEnqueue, func(e *locks.Event) { e.Flags, e.Slots = waiter, 1 }},
-		"extension":             {locks.EventExtend, func(e *locks.Event) { e.Flags, e.Overdue = holder, 0 }},
-		"overdue extension":     {locks.EventExtend, func(e *locks.Event) { e.Flags, e.Lease = holder, 0 }},
+		"semaphore holder": {locks.EventGrant, func(e *locks.Event) {
+			e.Flags, e.Slots, e.Weight, e.Slot, e.MoreSlots, e.Overdue = holder&^locks.Shared, 300, 3, 2, "\x00\x05\x01\x00", 0
+		}},
+		"overdue shared holder": {locks.EventGrant, func(e *locks.Event) {
+			e.Flags, e.Slots, e.Weight, e.Slot, e.MoreSlots, e.Lease = holder, 1, 0, 0, "", 0
+		}},
+		"semaphore waiter":  {locks.EventEnqueue, func(e *locks.Event) { e.Flags, e.Weight = waiter&^locks.Shared, 2 }},
+		"shared waiter":     {locks.EventEnqueue, func(e *locks.Event) { e.Flags, e.Slots, e.Weight = waiter, 1, 0 }},
+		"extension":         {locks.EventExtend, func(e *locks.Event) { e.Flags, e.Overdue = holder, 0 }},
+		"overdue extension": {locks.EventExtend, func(e *locks.Event) { e.Flags, e.Lease = holder, 0 }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var want locks.Event

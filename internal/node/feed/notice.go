@@ -25,7 +25,7 @@ const (
 	Deadlock                   // a new suspected deadlock: Key and Owner of one of its waits, Text
 	Auth                       // a request or connection was denied: Who, From, Key, Text
 	Limit                      // a limit was reached: Key or From, Text
-	Grant                      // a watched key was granted: Key, Token, Owner
+	Grant                      // a watched key was granted: Key, Token, Owner, Weight
 	Release                    // a watched key was released: Key, Token, and Text if the grant was withdrawn
 	numTypes
 )
@@ -68,6 +68,7 @@ type Notice struct {
 	Seq     uint64    // set by the feed; strictly increasing
 	At      time.Time // set by the feed
 	Type    Type
+	Weight  uint16 // 0 for a grant of one slot
 	Key     string
 	Token   locks.Token
 	Owner   string

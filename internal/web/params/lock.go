@@ -16,7 +16,7 @@ type Lock struct {
 	Try, Shared    bool
 	AtLeast, Final bool
 	Resize         bool
-	Slots          uint16
+	Slots, Weight  uint16
 	Owner, Value   string
 
 	HasToken         bool           // ReleaseByTokenOrTicket only: Token was given, even if it is 0
@@ -67,6 +67,7 @@ func Acquire(more ...Param[Lock]) Schema[Lock] {
 		Optional("try", func(in *Lock) *bool { return &in.Try }, Bool),
 		Optional("shared", func(in *Lock) *bool { return &in.Shared }, Bool),
 		Optional("slots", func(in *Lock) *uint16 { return &in.Slots }, Int[uint16](0, math.MaxUint16)),
+		Optional("weight", func(in *Lock) *uint16 { return &in.Weight }, Int[uint16](1, locks.MaxWeight)),
 		Optional("resize", func(in *Lock) *bool { return &in.Resize }, Bool),
 		optionalTicketParam,
 		Optional("owner", func(in *Lock) *string { return &in.Owner }, Label),
@@ -79,7 +80,7 @@ func Acquire(more ...Param[Lock]) Schema[Lock] {
 func (in *Lock) Command(op locks.Op) locks.Command {
 	return locks.Command{
 		Op: op, Key: []byte(in.Key), Token: in.Token, Ticket: in.Ticket, Lease: in.Lease, Wait: in.Wait, Slots: in.Slots,
-		AtLeast: in.AtLeast, Final: in.Final, Resize: in.Resize, Value: []byte(in.Value),
+		Weight: in.Weight, AtLeast: in.AtLeast, Final: in.Final, Resize: in.Resize, Value: []byte(in.Value),
 		Flags: flagIf(in.Try, locks.Try) | flagIf(in.Shared, locks.Shared) | flagIf(in.Bound, locks.Bound) |
 			flagIf(in.Contended, locks.Contended) | flagIf(op == locks.OpAcquire && !in.Ticket.IsZero(), locks.Retry),
 	}

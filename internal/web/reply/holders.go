@@ -3,6 +3,7 @@ package reply
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
@@ -13,6 +14,7 @@ type Holders struct {
 	Key     string   `json:"key"`
 	Mode    *string  `json:"mode"` // null if there is no holder
 	Slots   uint16   `json:"slots"`
+	Used    int      `json:"slots_used"`
 	Holders []holder `json:"holders"`
 	Total   int      `json:"holders_total"`
 	Cursor  string   `json:"cursor"`
@@ -20,7 +22,7 @@ type Holders struct {
 
 type holder struct {
 	HolderName
-	Slot  *int         `json:"slot"`
+	HeldSlots
 	Token *locks.Token `json:"token"`
 	Lease Seconds      `json:"lease"`
 }
@@ -34,11 +36,11 @@ type HolderName struct {
 // NewHolders converts the answer to a query for JSON.
 func NewHolders(key string, answer *node.Holders) Holders {
 	body := Holders{
-		Key: key, Mode: ModeName(answer.Mode), Slots: answer.Slots, Holders: make([]holder, len(answer.List)),
+		Key: key, Mode: ModeName(answer.Mode), Slots: answer.Slots, Used: answer.Used, Holders: make([]holder, len(answer.List)),
 		Total: answer.Total, Cursor: fmt.Sprintf("%016x", answer.Cursor),
 	}
 	for i, h := range answer.List {
-		body.Holders[i] = holder{HolderName{h.Owner, NullIfZero(h.Value)}, SlotNumber(h.Slot), NullIfZero(h.Token), Seconds(h.Lease)}
+		body.Holders[i] = holder{HolderName{h.Owner, NullIfZero(h.Value)}, NewHeldSlots(h.Slot, h.MoreSlots), NullIfZero(h.Token), Seconds(h.Lease)}
 	}
 	return body
 }
@@ -65,12 +67,20 @@ func ModeName(m locks.Mode) *string {
 	return new(m.String())
 }
 
-// SlotNumber returns a grant's slot number, or nil if it has none.
-func SlotNumber(s locks.Slot) *int {
-	if n, ok := s.Number(); ok {
-		return &n
+// HeldSlots describes the slots of a grant.
+type HeldSlots struct {
+	Slot    *int  `json:"slot"`         // the lowest number; null if there is none
+	Numbers []int `json:"slot_numbers"` // never null
+	Weight  int   `json:"weight"`
+}
+
+// NewHeldSlots converts a grant's slots for JSON.
+func NewHeldSlots(lowest locks.Slot, more locks.MoreSlots) HeldSlots {
+	held := HeldSlots{Numbers: slices.AppendSeq([]int{}, lowest.All(more)), Weight: more.Weight()}
+	if len(held.Numbers) > 0 {
+		held.Slot = &held.Numbers[0]
 	}
-	return nil
+	return held
 }
 
 // NullIfZero returns a pointer to v, or nil if v is the zero value.

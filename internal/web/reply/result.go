@@ -16,12 +16,13 @@ type Result struct {
 	Status string
 	Key    string // omitted if empty
 
-	Token  locks.Token    // grants only
-	Lease  time.Duration  // grants and extensions only
-	Ticket locks.Ticket   // grants only; omitted if zero
-	Slot   locks.Slot     // grants only; omitted if there is none
-	Waited time.Duration  // grants only
-	Grace  *time.Duration // the reattach grace period, in WebSocket grants; omitted if nil
+	Token     locks.Token   // grants only
+	Lease     time.Duration // grants and extensions only
+	Ticket    locks.Ticket  // grants only; omitted if zero
+	Slot      locks.Slot    // grants only; omitted if there is none
+	MoreSlots locks.MoreSlots
+	Waited    time.Duration  // grants only
+	Grace     *time.Duration // the reattach grace period, in WebSocket grants; omitted if nil
 }
 
 // Append appends r as a JSON object.
@@ -42,6 +43,11 @@ func (r *Result) Append(b []byte) []byte {
 		b = Seconds(r.Lease).appendTo(append(b, `,"lease":`...))
 		if n, ok := r.Slot.Number(); ok {
 			b = strconv.AppendInt(append(b, `,"slot":`...), int64(n), 10)
+			b = append(b, `,"slot_numbers":[`...)
+			for n := range r.Slot.All(r.MoreSlots) {
+				b = append(strconv.AppendInt(b, int64(n), 10), ',')
+			}
+			b[len(b)-1] = ']'
 		}
 		if !r.Ticket.IsZero() {
 			b = append(hex.AppendEncode(append(b, `,"ticket":"`...), r.Ticket[:]), '"')

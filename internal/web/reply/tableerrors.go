@@ -11,7 +11,7 @@ import (
 
 // ErrorFor converts the table's reply to a command on key into an error response. It returns nil
 // for a success. upgradeNeeded is node.Node.UpgradeNeeded.
-func ErrorFor(r *locks.Reply, key string, caller *auth.Caller, maxLease time.Duration, upgradeNeeded func() string) *Response {
+func ErrorFor(r *locks.Reply, key string, caller *auth.Caller, maxLease time.Duration, upgradeNeeded func(locks.Version) string) *Response {
 	failForKey := func(code, format string, f Extensions) *Response {
 		f.Key = key
 		return FailWith(code, fmt.Sprintf(format, key), f)
@@ -52,10 +52,12 @@ func ErrorFor(r *locks.Reply, key string, caller *auth.Caller, maxLease time.Dur
 		return Invalid("wait", "must not be negative")
 	case locks.BadSlots:
 		return Invalid("slots", "must not be above 1, or be resized, for a shared lock")
+	case locks.BadWeight:
+		return Invalid("weight", "must not be above slots, or above 1 for a shared lock")
 	case locks.BadValue:
 		return Invalid("value", fmt.Sprintf("must be at most %d bytes", locks.MaxValueLength))
 	case locks.UpgradeNeeded:
-		return FailWith(UpgradeNeeded, upgradeNeeded(), Extensions{Key: key})
+		return FailWith(UpgradeNeeded, upgradeNeeded(r.Needs), Extensions{Key: key})
 	case locks.BadRetry:
 		return Invalid("ticket", "must not be all zero")
 	case locks.Moved:
@@ -83,7 +85,7 @@ var limitDescriptions = map[locks.Code]struct{ name, what, setting string }{
 	locks.LimitKeys:       {"keys", "too many keys", "HOLDFAST_MAX_KEYS"},
 	locks.LimitKeyBytes:   {"key-bytes", "the keys take too many bytes in total", "HOLDFAST_MAX_KEY_BYTES"},
 	locks.LimitAllHolders: {"all-holders", "too many holders", "HOLDFAST_MAX_HOLDERS"},
-	locks.LimitOwnerBytes: {"owner-bytes", "the owner labels and values take too much memory in total", "HOLDFAST_MAX_OWNER_BYTES"},
+	locks.LimitOwnerBytes: {"owner-bytes", "the owner labels, values and slot numbers take too much memory in total", "HOLDFAST_MAX_OWNER_BYTES"},
 	locks.LimitWaiters:    {"waiters", "too many waiters", "HOLDFAST_MAX_WAITERS"},
 	locks.LimitKeyWaiters: {"key-waiters", "too many waiters for this key", "HOLDFAST_MAX_WAITERS_PER_KEY"},
 	locks.LimitPending:    {"pending", "too many pending requests from this client", "HOLDFAST_MAX_PENDING"},

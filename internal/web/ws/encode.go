@@ -54,7 +54,8 @@ func (c *socket) appendMessage(b []byte, i *outMessage, now locks.Time) []byte {
 	case locks.Granted, locks.Extended, locks.Released, locks.NotHolder:
 		// Subtract whole milliseconds, so that a new lease of 30 s is not reported as 29.999.
 		lease := r.Lease - now.Sub(i.repliedAt).Truncate(time.Millisecond)
-		result := reply.Result{ID: r.Ref, Status: r.Code.String(), Key: string(r.Key), Token: r.Token, Lease: lease, Slot: r.Slot, Ticket: r.Ticket, Waited: r.Waited, Grace: &c.srv.reattachGrace}
+		result := reply.Result{ID: r.Ref, Status: r.Code.String(), Key: string(r.Key), Token: r.Token, Lease: lease, Slot: r.Slot, MoreSlots: r.MoreSlots,
+			Ticket: r.Ticket, Waited: r.Waited, Grace: &c.srv.reattachGrace}
 		return result.Append(b)
 	case locks.NotGranted, locks.Cancelled:
 		body = response{ID: r.Ref, Status: reply.NotGranted, Extensions: c.errorFor(r).Problem().Extensions}

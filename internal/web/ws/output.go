@@ -40,7 +40,7 @@ type outputQueue struct {
 
 // adjustTotals adds a message to the totals (sign 1) or subtracts it (sign -1).
 func (o *outputQueue) adjustTotals(i *outMessage, sign int) {
-	size := sign * (len(i.text) + len(i.result.Key) + messageOverhead)
+	size := sign * (len(i.text) + len(i.result.Key) + len(i.result.MoreSlots) + messageOverhead)
 	if o.totalBytes += size; i.deferred {
 		o.deferredCount += sign
 	} else {

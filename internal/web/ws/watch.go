@@ -141,6 +141,7 @@ type eventPush struct {
 	Key     string      `json:"key,omitempty"`
 	Token   locks.Token `json:"token,omitempty"`
 	Owner   string      `json:"owner,omitempty"`
+	Weight  uint16      `json:"weight,omitempty"`
 	Node    string      `json:"node,omitempty"`
 	Role    string      `json:"role,omitempty"`
 	Text    string      `json:"text,omitempty"`
@@ -176,7 +177,7 @@ func newEventPush(n *feed.Notice, isOperator bool) eventPush {
 	e := eventPush{
 		Push: "event", Seq: n.Seq, Type: n.Type.String(), At: &at, Key: n.Key, Token: n.Token, Owner: n.Owner,
 		Node: n.Node, Text: n.Text, Action: n.Action, Who: n.Who, From: n.From, Why: n.Why, Result: n.Result,
-		Skipped: n.Skipped,
+		Skipped: n.Skipped, Weight: n.Weight,
 	}
 	if n.Type == feed.Role {
 		e.Role = n.Role
