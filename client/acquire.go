@@ -166,7 +166,7 @@ func (a *acquisition) try(n *conn, now instant) (res result, err error) {
 	}
 	r := wire.Request{
 		Op: wire.OpAcquire, Flags: flags, LeaseMS: a.spec.leaseMS, WaitMS: waitMS,
-		Slots: a.spec.slots, Ticket: a.spec.ticket, Value: a.spec.value,
+		Slots: a.spec.slots, Weight: a.spec.weight, Ticket: a.spec.ticket, Value: a.spec.value,
 	}
 	if a.isRepeat {
 		r.Attempt = c.tickets.nextAttempt(a.spec.userTicket)

@@ -37,6 +37,7 @@ const (
 	optionValue
 	optionResize
 	optionDeclineOnly
+	optionWeight
 )
 
 // maxWireDuration is the longest lease or wait that the protocol can encode.
@@ -83,6 +84,11 @@ func Shared() AcquireOption { return AcquireOption{kind: optionShared} }
 // concurrent users of the key must pass the same n, or the error is ErrMismatch; but see WithResize.
 // Lock.Slot returns the number of the slot.
 func WithSlots(n int) AcquireOption { return AcquireOption{kind: optionSlots, value: int64(n)} }
+
+// WithWeight takes n slots of a semaphore at once, under one token and one lease: 1 to 256, and at
+// most WithSlots. The request waits in FIFO order until all are free, and later ones wait behind it.
+// Lock.SlotNumbers returns the slots. Default: 1. See also ErrUpgradeNeeded.
+func WithWeight(n int) AcquireOption { return AcquireOption{kind: optionWeight, value: int64(n)} }
 
 // WithResize lets WithSlots differ from that of the key's other users, so that a busy semaphore can
 // change its size. The request is granted, in FIFO order, when neither its own limit nor that of any
@@ -132,6 +138,7 @@ type acquireSpec struct {
 	flags            wire.Flags
 	leaseMS          uint32
 	slots            uint16
+	weight           uint16 // set if flags has wire.FlagWeight
 	value            []byte // set if flags has wire.FlagValue
 	ticket           wire.Ticket
 	userTicket       bool          // the ticket came from WithTicket
@@ -166,6 +173,10 @@ func (s *acquireSpec) applyOptions(opts []AcquireOption) error {
 		return fmt.Errorf("WithSlots: %d together with Shared: a semaphore has no shared mode", s.slots)
 	case s.flags&wire.FlagShared != 0 && s.flags&wire.FlagResize != 0:
 		return errors.New("WithResize: together with Shared: a semaphore has no shared mode")
+	case s.weight > 0 && s.flags&wire.FlagShared != 0:
+		return errors.New("WithWeight: not allowed with Shared, because a shared lock has no slots")
+	case s.weight > s.slots:
+		return fmt.Errorf("WithWeight: %d is more than WithSlots, which is %d, so it could never be granted", s.weight, max(s.slots, 1))
 	case s.flags&wire.FlagTry != 0 && s.wait != 0:
 		return errors.New("WithWait: TryAcquire does not wait; use Acquire")
 	case s.flags&wire.FlagTry != 0 && s.throughOutages:
@@ -210,6 +221,8 @@ func (s *acquireSpec) applyOption(o *AcquireOption) (err error) {
 		s.slots = uint16(o.value)
 	case optionResize:
 		s.flags |= wire.FlagResize
+	case optionWeight:
+		return s.setWeight(o.value)
 	case optionValue:
 		return s.setValue(o.text)
 	case optionBound:
@@ -231,6 +244,16 @@ func (s *acquireSpec) applyOption(o *AcquireOption) (err error) {
 	return err
 }
 
+func (s *acquireSpec) setWeight(weight int64) error {
+	if weight < 1 || weight > wire.MaxWeight {
+		return fmt.Errorf("WithWeight: must be 1 to %d, not %d", wire.MaxWeight, weight)
+	}
+	if s.flags, s.weight = s.flags&^wire.FlagWeight, 0; weight > 1 {
+		s.flags, s.weight = s.flags|wire.FlagWeight, uint16(weight)
+	}
+	return nil
+}
+
 func (s *acquireSpec) setValue(value string) error {
 	if s.flags, s.value = s.flags&^wire.FlagValue, nil; value != "" {
 		s.flags, s.value = s.flags|wire.FlagValue, []byte(value)
@@ -243,7 +266,8 @@ func (s *acquireSpec) othersMayHold() bool { return s.userTicket || s.declineOnl
 
 // isTooNewFor reports whether n's node would not understand the acquire.
 func (s *acquireSpec) isTooNewFor(n *conn) bool {
-	return s.flags&(wire.FlagValue|wire.FlagResize) != 0 && !n.hasFeature(wire.FeatureHolders)
+	return s.flags&(wire.FlagValue|wire.FlagResize) != 0 && !n.hasFeature(wire.FeatureHolders) ||
+		s.weight > 0 && !n.hasFeature(wire.FeatureWeights)
 }
 
 // toMillis converts d for the protocol. It rounds up, because 0 has a special meaning. name labels

@@ -41,7 +41,7 @@ var (
 	// (wire.CodeMismatch).
 	ErrMismatch = errors.New("slots or mode differ")
 
-	// ErrUpgradeNeeded means that WithValue or WithResize was used before all nodes were upgraded
+	// ErrUpgradeNeeded means that WithValue, WithResize or WithWeight was used before all nodes were upgraded
 	// (wire.CodeUpgradeNeeded), or Holders with an active node that is too old for it. The message
 	// names the nodes. It matches errors.ErrUnsupported.
 	ErrUpgradeNeeded = fmt.Errorf("upgrade needed: %w", errors.ErrUnsupported)

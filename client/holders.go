@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,10 +14,11 @@ import (
 
 // KeyState tells who holds a key.
 type KeyState struct {
-	Holders []Holder // oldest grant first, at most 1,000; empty if the key is free
-	Total   int      // the number of holders, including those that are not listed
-	Slots   int      // the lowest limit among the holders of a semaphore
-	Shared  bool     // the holders have shared locks
+	Holders   []Holder // oldest grant first, at most 1,000; empty if the key is free
+	Total     int      // the number of holders, including those that are not listed
+	Slots     int      // the lowest limit among the holders of a semaphore
+	SlotsUsed int      // the sum of the weights of all holders, listed or not
+	Shared    bool     // the holders have shared locks
 
 	cursor uint64 // identifies the set of holders on every node
 }
@@ -32,6 +34,18 @@ type Holder struct {
 	// Age is how long the grant had existed at least when the node responded. A failover or restart
 	// can lower it. It is 0 from a node before 0.2.2.
 	Age time.Duration
+	// Weight is the number of slots that the grant takes: see WithWeight.
+	Weight int
+
+	moreSlots string // not a slice, so that holders can be compared
+}
+
+// SlotNumbers returns the grant's slots as Lock.SlotNumbers does.
+func (h Holder) SlotNumbers() []int {
+	if !h.HasSlot {
+		return nil
+	}
+	return wire.SlotNumbers(uint16(h.Slot), []byte(h.moreSlots))
 }
 
 // Holders returns the holders of key. In Raft mode the result is linearizable. It needs the read
@@ -126,6 +140,7 @@ func (c *Client) askHolders(t *retry, key string, r *wire.Request) (KeyState, er
 // addFrame adds one frame of a node's response to s.
 func (s *KeyState) addFrame(r *wire.Reply) error {
 	s.cursor, s.Total, s.Slots, s.Shared = r.Cursor, int(r.Total), int(r.Slots), r.Shared
+	s.SlotsUsed = cmp.Or(int(r.Used), s.Total)
 	for rest := r.Holders; len(rest) > 0; {
 		var h wire.Holder
 		var ok bool
@@ -134,7 +149,7 @@ func (s *KeyState) addFrame(r *wire.Reply) error {
 		}
 		s.Holders = append(s.Holders, Holder{
 			Owner: string(h.Owner), Value: string(h.Value), Token: h.Token, Lease: fromMillis(h.LeaseMS), Slot: int(h.Slot), HasSlot: h.HasSlot,
-			Age: time.Duration(h.AgeMicros) * time.Microsecond,
+			Age: time.Duration(h.AgeMicros) * time.Microsecond, Weight: 1 + len(h.MoreSlots)/2, moreSlots: string(h.MoreSlots),
 		})
 	}
 	return nil

@@ -33,7 +33,7 @@ type Lock struct {
 	extensions   *pendingExtensions // nil until the first extension
 	renewal      *renewal           // nil until the first background request
 	holdDeadline instant            // end of the maximum hold; 0 = none; immutable
-	attachment   *attachment        // nil unless isAttached; immutable
+	attachment   *attachment        // nil unless isAttached or the weight is above 1; immutable
 	lockCtx      *lockContext       // nil until the context is needed
 }
 
@@ -68,7 +68,9 @@ func (c *Client) initLock(a *acquisition, res *result, l *Lock) error {
 	}
 	l.setUntil(res.notBefore.add(lease), lease)
 	if l.isAttached() {
-		l.attachment = &attachment{ticket: sp.ticket, value: sp.value, onContended: sp.onContended, possibleConns: []*conn{res.conn}}
+		l.attachment = &attachment{ticket: sp.ticket, value: sp.value, moreSlots: res.moreSlots, onContended: sp.onContended, possibleConns: []*conn{res.conn}}
+	} else if res.moreSlots != nil {
+		l.attachment = &attachment{moreSlots: res.moreSlots}
 	}
 	if sp.parent != nil {
 		l.lockCtx = newLockContext(sp.parent)
@@ -104,6 +106,18 @@ func (l *Lock) Slot() (slot int, ok bool) {
 		return 0, false
 	}
 	return int(l.slot) - 1, true
+}
+
+// SlotNumbers returns all of the lock's slots in ascending order: one for each unit of its weight,
+// starting with Slot. It returns nil if Slot has none.
+func (l *Lock) SlotNumbers() []int {
+	switch {
+	case l.slot == 0:
+		return nil
+	case l.attachment == nil:
+		return wire.SlotNumbers(l.slot-1, nil)
+	}
+	return wire.SlotNumbers(l.slot-1, l.attachment.moreSlots)
 }
 
 // Until returns the time up to which the lease is known to run, by the local monotonic

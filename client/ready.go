@@ -62,7 +62,7 @@ func (c *Client) probeActive(t *retry, n *conn) error {
 	return c.backOff(t)
 }
 
-// tryOldNode replaces the try of a request that needs wire.FeatureHolders, which n's node lacks. It
+// tryOldNode replaces the try of a request that needs a feature which n's node lacks. It
 // fails if that node is the active one. Otherwise its result leads the retry loop to another node.
 func (c *Client) tryOldNode(t *retry, n *conn, now instant) (result, error) {
 	res, err := c.sendAndWait(t, n, c.calls.get(probeKey), &wire.Request{Op: wire.OpRelease}, ignoreResult{}, now)

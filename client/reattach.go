@@ -19,11 +19,13 @@ import (
 // moveSeq numbers the moves (extensions and reattachments) of a lock, from 1.
 type moveSeq uint64
 
-// attachment is the extra state of a lock that is attached to a connection.
+// attachment is the extra state of a lock that is attached to a connection. It also has the slots of
+// a weight above 1, so that other locks need no memory for them.
 type attachment struct {
 	// Immutable.
 	ticket      wire.Ticket
 	value       []byte
+	moreSlots   []byte                     // see wire.Reply.MoreSlots
 	onContended func(l *Lock, waiters int) // nil without WithContended
 
 	binding atomic.Pointer[binding] // for a bound lock; changes under Client.scheduler.mu
@@ -82,7 +84,7 @@ func (l *Lock) detach(n *conn) {
 
 // newReattachment prepares a repeat of the lock's acquire that is about to be sent on n.
 func (l *Lock) newReattachment(n *conn, leaseMS uint32) (reattachment, wire.Request) {
-	flags := l.flags | wire.FlagRetry | wire.FlagTry
+	flags := l.flags&^wire.FlagWeight | wire.FlagRetry | wire.FlagTry // a lookup needs no weight
 	l.c.scheduler.mu.Lock()
 	epoch := l.attachment.epoch
 	l.c.scheduler.mu.Unlock()

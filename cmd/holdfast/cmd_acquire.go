@@ -41,7 +41,7 @@ does not release a grant for its ticket, because a repeat may be using it: the
 key can stay held until its lease expires, or until you repeat and release.
 
 --format env prints lines for eval; json prints key, token and lease in seconds.
-With --slots, both include the slot number.
+With --slots, both include the slot numbers.
 
 Exit codes: 0 granted; 75 not acquired; 125 no server, or refused; 128+n the
 wait was cancelled by signal n.`,
@@ -138,17 +138,17 @@ func (a *app) explainOutage(ctx context.Context, c *client.Client, key string) (
 }
 
 func (f *lockFlags) writeGranted(w io.Writer, format scriptFormat, lock *client.Lock) (err error) {
-	slot, hasSlot := f.slotOf(lock)
+	slots := f.slotsOf(lock)
 	switch format {
 	case formatJSON:
 		grant := map[string]any{"status": "granted", "key": lock.Key(), "token": lock.Token(), "lease": leaseSecondsLeft(lock)}
-		if hasSlot {
-			grant["slot"] = slot
+		if slots != nil {
+			grant["slot"], grant["slot_numbers"] = slots[0], slots
 		}
 		return writeJSON(w, grant)
 	case formatEnv:
-		if err = writeEnv(w, lock.Key(), fmt.Sprint(lock.Token())); err == nil && hasSlot {
-			_, err = fmt.Fprintf(w, "%s='%d'\n", envSlot, slot)
+		if err = writeEnv(w, lock.Key(), fmt.Sprint(lock.Token())); err == nil && slots != nil {
+			_, err = fmt.Fprintf(w, "%s='%s'\n", envSlot, joinSlots(slots))
 		}
 	default:
 		_, err = fmt.Fprintln(w, lock.Token())

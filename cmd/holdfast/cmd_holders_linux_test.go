@@ -17,7 +17,7 @@ func TestRunExportsItsSlot(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
 	s.mustRunCLI("acquire", "gpu", "--slots", "4")
-	for flags, want := range map[string]string{"gpu --slots 4": "1", "gpu --slots 8 --resize": "1", "one --slots 1": "0", "plain": "7", "read --shared": "7"} {
+	for flags, want := range map[string]string{"gpu --slots 4": "1", "gpu --slots 8 --resize": "1", "gpu --slots 4 --weight 3": "1,2,3", "one --slots 1": "0", "plain": "7", "read --shared": "7"} {
 		args := append(append([]string{"run"}, strings.Fields(flags)...), shellArgs(`echo "${HOLDFAST_SLOT-unset}"`)...)
 		if o := s.startCLI(`HOLDFAST_SLOT=7 exec "$@"`, args...).wantExit(0); o.stdout != want+"\n" {
 			t.Errorf("run %s: %+v; want %s", flags, o, want)
@@ -25,6 +25,12 @@ func TestRunExportsItsSlot(t *testing.T) {
 	}
 	for _, c := range [][2]string{{"env", "HOLDFAST_SLOT='1'"}, {"json", `"slot": 2`}} {
 		if out := s.mustRunCLI("acquire", "gpu", "--slots", "4", "--format", c[0]); !strings.Contains(out, c[1]) {
+			t.Errorf("%s; want %s", out, c[1])
+		}
+	}
+	for _, c := range [][2]string{{"env", "HOLDFAST_SLOT='0,1'"}, {"json", `"slot":2,"slot_numbers":[2,3]`}} {
+		out := s.mustRunCLI("acquire", "heavy", "--slots", "4", "--weight", "2", "--format", c[0])
+		if !strings.Contains(strings.Join(strings.Fields(out), ""), c[1]) {
 			t.Errorf("%s; want %s", out, c[1])
 		}
 	}
@@ -42,10 +48,13 @@ func TestShowExplainsAWaitForFewerSlots(t *testing.T) {
 
 func TestValueAndResizeFlagsAreChecked(t *testing.T) {
 	for want, args := range map[string][]string{
-		"--value: 257 bytes; at most 256": {"acquire", "k", "--value", strings.Repeat("x", 257)},
-		"--value: not valid UTF-8":        {"acquire", "k", "--value", "\xff"},
-		"--resize needs --slots":          {"acquire", "k", "--resize"},
-		"neither --local nor --waiters":   {"show", "k", "--follow", "--local"},
+		"--value: 257 bytes; at most 256":   {"acquire", "k", "--value", strings.Repeat("x", 257)},
+		"--value: not valid UTF-8":          {"acquire", "k", "--value", "\xff"},
+		"--resize needs --slots":            {"acquire", "k", "--resize"},
+		"--weight: must be 1 to 256, not 0": {"acquire", "k", "--slots", "4", "--weight", "0"},
+		"--weight: 2 is more than slots":    {"acquire", "k", "--weight", "2"},
+		"--weight: a shared lock":           {"acquire", "k", "--shared", "--weight", "2"},
+		"neither --local nor --waiters":     {"show", "k", "--follow", "--local"},
 	} {
 		if o := runCLI(t.Context(), nil, args...); o.code != exitFailure || !strings.Contains(o.stderr, want) {
 			t.Errorf("%+v; want %q", o, want)

@@ -55,6 +55,7 @@ holdfast commands inside CMD need. A run or acquire there inherits the owner
 label through _HOLDFAST_RUN_OWNER, so that deadlocks between jobs are reported.
 
 With --slots, CMD gets the lowest free slot number, from 0, in HOLDFAST_SLOT.
+With --weight it gets that many at once, separated by commas, such as 0,3.
 It is unset until all nodes have been upgraded to a version with slot numbers.
 A run without --slots passes on that of an enclosing run.
 

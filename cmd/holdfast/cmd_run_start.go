@@ -183,8 +183,8 @@ func (r *runner) commandEnv() []string {
 		tokens[slices.Index(r.keys, l.Key())] = strconv.FormatUint(l.Token(), 10)
 	}
 	env = append(env, envRunOwner+"="+r.flags.lock.owner, envKey+"="+r.keys[0], envFencingToken+"="+tokens[0])
-	if slot, ok := r.flags.lock.slotOf(r.locks[0].Lock); ok {
-		env = append(env, envSlot+"="+strconv.Itoa(slot))
+	if slots := r.flags.lock.slotsOf(r.locks[0].Lock); slots != nil {
+		env = append(env, envSlot+"="+joinSlots(slots))
 	}
 	if len(r.keys) > 1 {
 		env = append(env, envRunKeys+"="+strings.Join(r.keys, "\n"), envRunFences+"="+strings.Join(tokens, " "))

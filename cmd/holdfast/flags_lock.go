@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,6 +22,7 @@ type lockFlags struct {
 	wait   time.Duration // -1 = unlimited, 0 = do not wait
 	try    bool
 	slots  int
+	weight int
 	resize bool
 	shared bool
 	value  string
@@ -36,6 +39,7 @@ func (f *lockFlags) register(cmd *cobra.Command, leaseUsage string) {
 	flags.DurationVar(&f.wait, "wait", -1, "longest wait in the queue; 0 = do not wait (default unlimited)")
 	flags.BoolVar(&f.try, "try", false, "do not wait: the same as --wait 0")
 	flags.IntVar(&f.slots, "slots", 0, "semaphore size; all users of the key must give the same number, unless\nthey give --resize (default 1)")
+	flags.IntVar(&f.weight, "weight", 1, "number of slots to take at once; at most --slots and 256")
 	flags.BoolVar(&f.resize, "resize", false, "let --slots differ from the other users'; no holder's limit is exceeded")
 	flags.StringVar(&f.value, "value", "", "`text` that others can read with the lock, such as an address; at most 256 bytes")
 	flags.BoolVar(&f.shared, "shared", false, "take a shared (read) lock")
@@ -76,6 +80,9 @@ func (f *lockFlags) validate(cmd *cobra.Command, keys ...string) error {
 	if given("slots") && (f.slots < 1 || f.slots > math.MaxUint16) {
 		return usageError(cmd, fmt.Errorf("--slots: %d; 1 to %d", f.slots, math.MaxUint16))
 	}
+	if err := wire.CheckWeight(f.weight, f.slots, f.shared); err != nil {
+		return usageError(cmd, fmt.Errorf("--%w", err))
+	}
 	return nil
 }
 
@@ -99,7 +106,7 @@ func (f *lockFlags) resolveOwner(a *app) error {
 func (f *lockFlags) options() []client.AcquireOption {
 	options := []client.AcquireOption{client.WithLease(f.lease), client.WithValue(f.value)}
 	if f.slots > 0 {
-		options = append(options, client.WithSlots(f.slots))
+		options = append(options, client.WithSlots(f.slots), client.WithWeight(f.weight))
 	}
 	if f.resize {
 		options = append(options, client.WithResize())
@@ -113,13 +120,22 @@ func (f *lockFlags) options() []client.AcquireOption {
 	return options
 }
 
-// slotOf returns the slot number of a lock that was acquired with these flags. To the server,
+// slotsOf returns the slot numbers of a lock that was acquired with these flags. To the server,
 // --slots 1 is an exclusive lock without a number; but a script must work with any size.
-func (f *lockFlags) slotOf(lock *client.Lock) (slot int, ok bool) {
+func (f *lockFlags) slotsOf(lock *client.Lock) []int {
 	if f.slots == 1 {
-		return 0, true
+		return []int{0}
 	}
-	return lock.Slot()
+	return lock.SlotNumbers()
+}
+
+// joinSlots lists slot numbers with commas, as CUDA_VISIBLE_DEVICES and taskset take them.
+func joinSlots(numbers []int) string {
+	texts := make([]string, len(numbers))
+	for i, n := range numbers {
+		texts[i] = strconv.Itoa(n)
+	}
+	return strings.Join(texts, ",")
 }
 
 // waitResponseTimeout is how long after the end of a wait package client gives up on the server's
