@@ -31,6 +31,10 @@ var seededFaults = []struct{ name, file, old, changed string }{
 	{"a restarted node counts as foreign", "client/nodes.go", "return sameCluster || bytes", "return sameCluster && false || bytes"},
 	{"a relay limits responses to 32 KiB", "internal/web/ws/relay.go", "conn.SetReadLimit(maxResponseBytes)", ""},
 
+	{"the weights held count as one each", "internal/locks/semaphore.go", " + int(t.extraHeld[eid])", ""},
+	{"a heavy grant takes the numbers after its lowest", "internal/locks/slots.go", "n = set.nextFree(n + 1)", "n++"},
+	{"the client sends no weight", "client/acquire.go", "Weight: a.spec.weight", "Weight: min(a.spec.weight, 1)"},
+
 	// These show only in the requests that are in flight when a node has a fault.
 	{"a lost release is not repaired", "client/endpoint.go", "e.c.startReplay(n)", ""},
 	{"a cancel is not repeated after a failover", "client/cancel.go", "if a.needsCleanup {", "if false {"},

@@ -33,13 +33,14 @@ type Hold struct {
 	Token    uint64
 	Shared   bool
 	Slots    int       // the semaphore size that the holder asked for; 0 or 1 for a plain lock
-	Slot     int       // the holder's slot number plus one; 0 if it was told none
+	Weight   int       // the slots that it asked for; 0 or 1 for one
+	Numbers  []int     // the slot numbers that it was told
 	From, To time.Time // To is not included, unless it equals From
 }
 
-// Overlap returns an error that names the first instant at which a key had more holders than it
-// allows, two holders had one slot number, or a second acquire got a token. Several holds of one
-// grant, which a repeated ticket causes, count once.
+// Overlap returns an error that names the first instant at which a key had more holders or weight
+// than it allows, two holders had one slot number, a holder lacked some, or a second acquire got a
+// token. Several holds of one grant, which a repeated ticket causes, count once.
 func Overlap(holds []Hold) error {
 	holds = slices.Clone(holds)
 	slices.SortFunc(holds, func(a, b Hold) int { return a.From.Compare(b.From) })
@@ -49,21 +50,24 @@ func Overlap(holds []Hold) error {
 	open := map[string][]Hold{}
 	for _, h := range holds {
 		others := slices.DeleteFunc(open[h.Key], func(o Hold) bool { return !o.To.After(h.From) })
-		conflicts, slots := map[uint64]bool{}, h.Slots
+		conflicts, slots, used := map[uint64]bool{}, h.Slots, max(h.Weight, 1)
+		if max(len(h.Numbers), 1) != used {
+			return fmt.Errorf("%s holds %q with token %d and weight %d, but has the slots %v", h.Holder, h.Key, h.Token, h.Weight, h.Numbers)
+		}
 		for _, o := range others {
 			slots = min(slots, o.Slots)
 		}
 		for _, o := range others {
-			if o.Token == h.Token || o.Shared && h.Shared {
+			if o.Token == h.Token || conflicts[o.Token] || o.Shared && h.Shared {
 				continue
 			}
-			if conflicts[o.Token] = true; len(conflicts) >= max(slots, 1) {
+			if conflicts[o.Token], used = true, used+max(o.Weight, 1); used > max(slots, 1) {
 				return fmt.Errorf("%s holds %q with token %d while %s holds it with token %d for %v more",
 					h.Holder, h.Key, h.Token, o.Holder, o.Token, o.To.Sub(h.From))
 			}
-			if h.Slot != 0 && h.Slot == o.Slot {
+			if i := slices.IndexFunc(h.Numbers, func(n int) bool { return slices.Contains(o.Numbers, n) }); i >= 0 {
 				return fmt.Errorf("%s holds slot %d of %q with token %d while %s holds it with token %d for %v more",
-					h.Holder, h.Slot-1, h.Key, h.Token, o.Holder, o.Token, o.To.Sub(h.From))
+					h.Holder, h.Numbers[i], h.Key, h.Token, o.Holder, o.Token, o.To.Sub(h.From))
 			}
 		}
 		open[h.Key] = append(others, h)

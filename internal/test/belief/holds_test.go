@@ -14,7 +14,12 @@ func TestOverlap(t *testing.T) {
 		return h
 	}
 	inSlot := func(slot int, h Hold) Hold {
-		h.Slot = slot + 1
+		h.Numbers = []int{slot}
+		return h
+	}
+	weighted := func(token uint64, weight int, numbers ...int) Hold {
+		h := hold("gpu", token, int64(token), 9)
+		h.Slots, h.Weight, h.Numbers = 4, weight, numbers
 		return h
 	}
 	for name, tc := range map[string]struct {
@@ -31,6 +36,10 @@ func TestOverlap(t *testing.T) {
 		"two slot numbers":         {[]Hold{inSlot(0, hold("sem", 1, 0, 5)), inSlot(1, hold("sem", 2, 1, 6))}, false},
 		"one slot number":          {[]Hold{inSlot(0, hold("sem", 1, 0, 5)), inSlot(0, hold("sem", 2, 1, 6))}, true},
 		"one slot number in turn":  {[]Hold{inSlot(0, hold("sem", 1, 0, 5)), inSlot(0, hold("sem", 2, 5, 6))}, false},
+		"weights that fit":         {[]Hold{weighted(1, 2, 0, 3), weighted(2, 2, 1, 2)}, false},
+		"too much weight":          {[]Hold{weighted(1, 2, 0, 3), weighted(2, 3, 1, 2, 4)}, true},
+		"a shared higher number":   {[]Hold{weighted(1, 2, 0, 3), weighted(2, 2, 1, 3)}, true},
+		"a weight served as 1":     {[]Hold{weighted(1, 2, 0)}, true},
 		"readers":                  {[]Hold{hold("rw", 1, 0, 5), hold("rw", 2, 1, 6)}, false},
 		"a writer beside a reader": {[]Hold{hold("rw", 1, 0, 5), hold("rw", 9, 1, 6)}, true},
 		"a full semaphore":         {[]Hold{hold("sem", 1, 0, 5), hold("sem", 2, 1, 6), hold("sem", 3, 5, 6)}, false},

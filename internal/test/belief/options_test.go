@@ -36,7 +36,7 @@ var options = []option{
 	{"small-limits", sometimes},
 	{"DRAIN_DELAY", []string{"0s", "1s"}},
 	{"REATTACH_GRACE", []string{"5s", "5s", "2s", "1s"}},
-	{"MAX_CLUSTER_VERSION", []string{"2", "2", "1", "0"}},
+	{"MAX_CLUSTER_VERSION", []string{"3", "3", "3", "3", "2", "1", "0", "0"}},
 	{"PREEMPT", []string{"true", "false"}},
 	{"TAKEBACK_DELAY", []string{"5s", "1s"}},
 	{"BASE_PATH", []string{"", "/locks"}},
@@ -74,6 +74,8 @@ var options = []option{
 
 	{"redis-pollers", often}, // many callers want a held key together with keys of their own
 	{"plain-del", often},     // Redis programs release without comparing the value; if an answer can be lost, only a probe does
+
+	{"weights", []string{"off", "on", "on"}},
 }
 
 // conflicts lists the values that cannot occur together with a value. A bare name means "name=on".
@@ -85,14 +87,16 @@ var conflicts = map[string]string{
 	"DATA_DIR=":               "JOURNAL=interval JOURNAL=always slow-disk",
 	"OWNER_ONLY=true":         "auth=off auth=token",
 	"NATIVE_STANDBY=redirect": "via-standby",
-	"MAX_CLUSTER_VERSION=0":   "values resizing via-redis shared-connections reused-values redis-pollers plain-del",
+	"MAX_CLUSTER_VERSION=0":   "values resizing weights via-redis shared-connections reused-values redis-pollers plain-del",
+	"MAX_CLUSTER_VERSION=1":   "weights",
+	"MAX_CLUSTER_VERSION=2":   "weights",
 	"via-redis=off":           "shared-connections reused-values redis-pollers plain-del",
 	"crash=off":               "lost-writes",
-	"semaphores=off":          "resizing",
+	"semaphores=off":          "resizing weights",
 	"small-limits":            "crowd redis-pollers",
 	// The features are removed from native frames only, and a program may not use what is missing.
 	"old-nodes": "mode=async mode=ack REATTACH_GRACE=1s REATTACH_GRACE=2s via-tunnel " +
-		"bound-percent=30 bound-percent=100 values resizing followers third-party crowd via-redis shared-connections reused-values redis-pollers plain-del",
+		"bound-percent=30 bound-percent=100 values resizing weights followers third-party crowd via-redis shared-connections reused-values redis-pollers plain-del",
 }
 
 // conflicting has both orders of each pair in conflicts.

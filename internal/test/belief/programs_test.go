@@ -15,15 +15,18 @@ import (
 var lockKeys = []string{"a", "b", "rw", "sem"}
 
 // randomKey returns a key, and how to lock it.
-func (w *world) randomKey(d *lockedRand) (key string, shared bool, slots int) {
-	key, slots = pick(d, lockKeys...), 1
+func (w *world) randomKey(d *lockedRand) (key string, shared bool, slots, weight int) {
+	key, slots, weight = pick(d, lockKeys...), 1, 1
 	if key == "sem" && w.on("semaphores") {
 		slots = 2
 	}
 	if key == "sem" && w.on("resizing") {
 		slots = pick(d, 2, 3)
 	}
-	return key, key == "rw" && w.on("shared") && d.chance(50), slots
+	if key == "sem" && w.on("weights") {
+		slots, weight = 2*slots, pick(d, 1, 2, 2, 3)
+	}
+	return key, key == "rw" && w.on("shared") && d.chance(50), slots, weight
 }
 
 func randomLease(d *lockedRand) time.Duration { return pick(d, 2*sec, 4*sec, longestLease) }
@@ -60,7 +63,7 @@ func (w *world) runClient(id int, d *lockedRand) {
 // lockJob describes how a program uses one lock.
 type lockJob struct {
 	key, value         string
-	slots              int
+	slots, weight      int
 	lease              time.Duration
 	shared, userTicket bool
 	ticket             string // if it is the program's own
@@ -71,11 +74,11 @@ type lockJob struct {
 func (p program) randomJob() lockJob {
 	d := p.rand
 	j := lockJob{lease: randomLease(d), userTicket: d.chance(p.number("user-ticket-percent"))}
-	j.key, j.shared, j.slots = p.randomKey(d)
+	j.key, j.shared, j.slots, j.weight = p.randomKey(d)
 	if p.on("values") {
 		j.value = fmt.Sprint("value-", d.intN(1000))
 	}
-	j.opts = []client.AcquireOption{client.WithLease(j.lease), client.WithSlots(j.slots), client.WithValue(j.value)}
+	j.opts = []client.AcquireOption{client.WithLease(j.lease), client.WithSlots(j.slots), client.WithWeight(j.weight), client.WithValue(j.value)}
 	add := func(on bool, o client.AcquireOption) {
 		if on {
 			j.opts = append(j.opts, o)
@@ -151,10 +154,8 @@ func (p program) acquireBoth(ctx context.Context, j lockJob) (client.Locks, erro
 
 // trackHold records for how long the client reports l as held. The server must not end it sooner.
 func (p program) trackHold(l *client.Lock, j lockJob, acquiredAt time.Duration) {
-	h := Hold{Holder: fmt.Sprint("c", p.id), Ticket: cmp.Or(j.ticket, fmt.Sprint(p.rand.intN(1<<62))), Key: l.Key(), Token: l.Token(), Shared: j.shared, Slots: j.slots}
-	if slot, ok := l.Slot(); ok {
-		h.Slot = slot + 1
-	}
+	h := Hold{Holder: fmt.Sprint("c", p.id), Ticket: cmp.Or(j.ticket, fmt.Sprint(p.rand.intN(1<<62))), Key: l.Key(), Token: l.Token(),
+		Shared: j.shared, Slots: j.slots, Weight: j.weight, Numbers: l.SlotNumbers()}
 	end := p.beginHold(h, acquiredAt, j.renews)
 	p.withLock(func() { p.recordValueLocked(l.Token(), j.value) })
 	p.wg.Go(func() {

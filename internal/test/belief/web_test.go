@@ -21,7 +21,7 @@ type response struct {
 	Status, Ticket string
 	Token          uint64
 	Lease          float64
-	Slot           *int
+	Numbers        []int     `json:"slot_numbers"`
 	until          time.Time // end of the lease, counted from the request
 }
 
@@ -41,7 +41,7 @@ func (w *world) runWebClient(id int, d *lockedRand) {
 	p := w.newWebProgram(id, d)
 	for sleep(w.ctx, d.durationUpTo(300*ms)) {
 		h, began := Hold{Holder: fmt.Sprint("c", id), Ticket: fmt.Sprint(d.intN(1 << 62))}, w.now()
-		h.Key, h.Shared, h.Slots = w.randomKey(d)
+		h.Key, h.Shared, h.Slots, h.Weight = w.randomKey(d)
 		if grant := p.acquire(h); grant.Status == "granted" && time.Until(grant.until) > 0 {
 			p.holdAndRelease(h, grant, began)
 		}
@@ -100,7 +100,7 @@ func (p webProgram) exchange(ctx context.Context, route string, rank int, op str
 func (p webProgram) acquire(h Hold) (r response) {
 	lease, ticket := randomLease(p.rand), pick(p.rand, "", fmt.Sprintf("%032x", 1+p.rand.intN(1<<62)))
 	for tries := 0; tries < 6 && r.Status != "granted" && sleep(p.ctx, p.rand.durationUpTo(400*ms)); tries++ {
-		f := jsonFields{"key": h.Key, "lease": lease.Seconds(), "shared": h.Shared, "slots": h.Slots, "ticket": ticket}
+		f := jsonFields{"key": h.Key, "lease": lease.Seconds(), "shared": h.Shared, "slots": h.Slots, "weight": h.Weight, "ticket": ticket}
 		if h.Slots > 1 && p.on("resizing") {
 			f["resize"] = true
 		}
@@ -118,9 +118,7 @@ func (p webProgram) acquire(h Hold) (r response) {
 }
 
 func (p webProgram) holdAndRelease(h Hold, grant response, acquiredAt time.Duration) {
-	if h.Token = grant.Token; grant.Slot != nil {
-		h.Slot = *grant.Slot + 1
-	}
+	h.Token, h.Numbers = grant.Token, grant.Numbers
 	key, end := h.Key, p.beginHold(h, acquiredAt, false)
 	until, expiry := grant.until, time.AfterFunc(time.Until(grant.until), end)
 	for range p.rand.intN(3) {

@@ -32,7 +32,7 @@ func (c *checker) checkReply(p *process, r *locks.Reply) {
 			return
 		}
 		g.acknowledged = true
-		c.checkSlot(p, r.Token, r.Slot)
+		c.checkSlots(p, r.Token, r.Slot.Numbers(r.MoreSlots))
 	case locks.Released:
 		if g != nil {
 			g.releaseAcked = true
@@ -85,7 +85,7 @@ func (c *checker) checkMutualExclusion(x *client, r *locks.Reply) {
 	if c.noLoss && keyUsages[x.keyIndex].slots > 1 {
 		var permits []permit
 		for _, o := range c.holders[x.keyIndex] {
-			permits = append(permits, permit{o.token, o.limit, o.slot})
+			permits = append(permits, o.permit)
 		}
 		c.checkPermits(string(r.Key), permits)
 	}

@@ -2,19 +2,24 @@ package sim
 
 import (
 	"fmt"
+	"hash/crc32"
+	"slices"
 
 	"holdfast/internal/locks"
 )
 
 // This file checks invariant 8, in both modes.
 
-// shapeAcquire sets the limit and the value of an acquire. They follow from the ticket, so that a
+// shapeAcquire sets the limit, the weight and the value of an acquire. They follow from the ticket, so that a
 // check can tell what any claim must have.
 func (k keyUsage) shapeAcquire(cmd *locks.Command) {
 	round := cmd.Ticket[15]
 	cmd.Slots = k.slots
 	if k.resize {
 		cmd.Resize, cmd.Slots = true, 1+uint16(round)%k.slots
+	}
+	if k.weights {
+		cmd.Weight = 1 + uint16(crc32.ChecksumIEEE(cmd.Ticket[:]))%min(cmd.Slots, 3)
 	}
 	if k.values && round%2 == 0 {
 		cmd.Value = fmt.Appendf(nil, "%x", cmd.Ticket)
@@ -23,36 +28,48 @@ func (k keyUsage) shapeAcquire(cmd *locks.Command) {
 
 // permit is what a holder of a semaphore may rely on.
 type permit struct {
-	token locks.Token
-	limit uint16
-	slot  locks.Slot
+	token         locks.Token
+	limit, weight uint16 // as requested
+	numbers       []int
+}
+
+func newPermit(token locks.Token, asked *locks.Command, lowest locks.Slot, more locks.MoreSlots) permit {
+	return permit{token, max(asked.Slots, 1), max(asked.Weight, 1), lowest.Numbers(more)}
 }
 
 // checkPermits checks the simultaneous holders of a semaphore.
 func (c *checker) checkPermits(key string, holders []permit) {
-	for i, h := range holders {
-		if len(holders) > int(h.limit) || uint16(h.slot) > h.limit {
-			c.fail("semaphore %s exceeds a holder's limit: it has %d holders, and token %d has limit %d and slot %d", key, len(holders), h.token, h.limit, int(h.slot)-1)
+	used, holderOf := 0, map[int]locks.Token{}
+	for _, h := range holders {
+		used += int(h.weight)
+	}
+	for _, h := range holders {
+		if used > int(h.limit) || len(h.numbers) > 0 && slices.Max(h.numbers) >= int(h.limit) {
+			c.fail("semaphore %s exceeds a holder's limit: %d slots are held, and token %d has limit %d and slots %v", key, used, h.token, h.limit, h.numbers)
 		}
-		for _, other := range holders[:i] {
-			if h.slot != 0 && h.slot == other.slot {
-				c.fail("tokens %d and %d both have slot %d of %s", other.token, h.token, h.slot-1, key)
+		if max(len(h.numbers), 1) != int(h.weight) {
+			c.fail("token %d of %s has weight %d, but slots %v", h.token, key, h.weight, h.numbers)
+		}
+		for _, n := range h.numbers {
+			if other, taken := holderOf[n]; taken {
+				c.fail("tokens %d and %d both have slot %d of %s", other, h.token, n, key)
 			}
+			holderOf[n] = h.token
 		}
 	}
 }
 
-// recordSlot records the slot of a new grant, and checks that of a grant that a merge brings in.
-func (c *checker) recordSlot(p *process, e *locks.Event) {
+// recordSlots records the slots of a new grant, and checks those of a grant that a merge brings in.
+func (c *checker) recordSlots(p *process, e *locks.Event) {
 	if _, known := c.slots[e.Token]; !known {
-		c.slots[e.Token] = e.Slot
+		c.slots[e.Token] = e.Slot.Numbers(e.MoreSlots)
 	}
-	c.checkSlot(p, e.Token, e.Slot)
+	c.checkSlots(p, e.Token, e.Slot.Numbers(e.MoreSlots))
 }
 
-func (c *checker) checkSlot(p *process, token locks.Token, slot locks.Slot) {
-	if granted, known := c.slots[token]; known && slot != granted {
-		c.fail("n%d has slot %d for token %d, which was granted slot %d", p.rank, int(slot)-1, token, int(granted)-1)
+func (c *checker) checkSlots(p *process, token locks.Token, numbers []int) {
+	if granted, known := c.slots[token]; known && !slices.Equal(numbers, granted) {
+		c.fail("n%d has slots %v for token %d, which was granted slots %v", p.rank, numbers, token, granted)
 	}
 }
 
@@ -77,8 +94,8 @@ func (c *checker) checkHolders(p *process) {
 			if asked.Resize && asked.Slots > 1 && h.Slot == 0 {
 				c.fail("n%d has no slot for token %d", p.rank, h.Token)
 			}
-			c.checkSlot(p, h.Token, h.Slot)
-			permits = append(permits, permit{h.Token, h.Slots, h.Slot})
+			c.checkSlots(p, h.Token, h.Slot.Numbers(h.MoreSlots))
+			permits = append(permits, newPermit(h.Token, &asked, h.Slot, h.MoreSlots))
 		}
 		c.checkPermits(keyName(i), permits)
 	}

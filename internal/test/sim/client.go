@@ -14,6 +14,7 @@ type keyUsage struct {
 	sharedOneIn int // one in this many acquires is shared; 0 = none
 	slots       uint16
 	resize      bool // each acquire has a limit of its own, up to slots
+	weights     bool // each acquire takes up to three slots
 	values      bool // half of the acquires have a value
 	flags       locks.Flags
 	lease       time.Duration
@@ -39,7 +40,7 @@ var keyUsages = [...]keyUsage{
 	{lease: longLease, slots: 2, values: true},
 	{lease: 3 * time.Second, wait: 2 * time.Second},
 	{lease: longLease, flags: locks.Bound | locks.Contended},
-	{lease: longLease, slots: 3, resize: true},
+	{lease: longLease, slots: 4, resize: true, weights: true},
 }
 
 func keyName(i int) string { return fmt.Sprintf("k%d", i) }
@@ -57,8 +58,8 @@ type client struct {
 	ticket          locks.Ticket
 	flags           locks.Flags
 	token           locks.Token
-	limit           uint16
-	slot            locks.Slot
+	asked           locks.Command // its latest acquire
+	permit          permit        // of its grant
 	leaving         bool          // it ends the round with a final extension
 	confirmedAt     time.Duration // when the grant or its last extension was answered
 	acquireAttempts int
@@ -158,7 +159,7 @@ func (c *client) sendRequest(op locks.Op) {
 	case locks.OpAcquire:
 		cmd.Ticket, cmd.Flags, cmd.Lease, cmd.Wait = c.ticket, c.flags, k.lease, k.wait
 		k.shapeAcquire(&cmd)
-		c.limit = cmd.Slots
+		c.asked = cmd
 		if c.acquireAttempts++; c.acquireAttempts > 1 {
 			cmd.Flags |= locks.Retry
 		}
@@ -203,7 +204,7 @@ func (c *client) handleReply(r *locks.Reply) {
 		c.targetRank = c.redirectTarget()
 		c.retrySoon(r.Op)
 	case locks.Granted:
-		c.token, c.slot = r.Token, r.Slot
+		c.token, c.permit = r.Token, newPermit(r.Token, &c.asked, r.Slot, r.MoreSlots)
 		c.sim.checker.checkMutualExclusion(c, r)
 		c.useLock()
 	case locks.Extended:

@@ -12,8 +12,8 @@
 //  5. Each request gets exactly one reply, unless its connection closes.
 //  6. No node stays frozen for longer than a fixed limit.
 //  7. A grant whose release was acknowledged never returns.
-//  8. A grant keeps its value, limit and slot on every node. The holders of a key have different
-//     slots and exceed no holder's limit: on one node always, and among clients if nothing may be
+//  8. A grant keeps its value, limit and slots on every node. The holders of a key have different
+//     slots, and their weights exceed no holder's limit: on one node always, and among clients if nothing may be
 //     lost. The end of a final extension counts as a release.
 //  9. The cluster version rises once every member has been upgraded, and not before. Until then no
 //     event has a new field, and afterwards no old node receives events.

@@ -65,10 +65,14 @@ var holderMutations = []mutation{
 	{"raise the version although a member is down", "replica/mesh_version.go", "return h, h.MaxVersion < v", "return h, h.Linked && h.MaxVersion < v", 200},
 	{"never raise the version", "node/version.go", "len(n.holdoutsLocked(v)) > 0", "true", 200},
 	{"accept an outdated peer", "replica/mesh_version.go", "{ m.version = v }", "{}", 200},
-	{"use slots before the version has risen", "locks/semaphore.go", "limit == 1 || t.version < VersionHolders", "limit == 1", 200},
-	{"use values before the version has risen", "locks/acquire.go", "(len(c.Value) > 0 || c.Resize) &&", "c.Resize &&", 200},
+	{"use slots before the version has risen", "locks/semaphore.go", " && t.version >= VersionHolders", "", 200},
+	{"use values before the version has risen", "locks/acquire.go", "case len(c.Value) > 0 || c.Resize:", "case c.Resize:", 200},
 	{"a snapshot drops the version", "locks/snapshot.go", "if t.version > 0 {", "if false {", 200},
-	{"a snapshot drops the slot", "locks/snapshot.go", " Slot: p.slot,", "", 200},
+	{"a snapshot drops the slot", "locks/snapshot.go", "(t.holderPermit(t.entries.at(c.entry), id))", "(newPermit(t.permitOf(id).limit, 1))", 200},
+	{"the weights held count as one each", "locks/semaphore.go", " + int(t.extraHeld[eid])", "", 200},
+	{"a heavy grant takes the numbers after its lowest", "locks/slots.go", "n = set.nextFree(n + 1)", "n++", 1000},
+	{"use weights before the version has risen", "locks/acquire.go", "return VersionWeights", "return 0", 200},
+	{"the codec drops a waiter's weight", "node/codec/decode.go", "f.readTrailer(ev, locks.TicketUnsent)", "f.readTrailer(ev, locks.TicketUnsent); ev.Weight = 0", 200},
 	{"a snapshot drops the value", "locks/snapshot.go", "Origin: t.origins.at(c.origin), Age: now.Sub(c.since), Waited:", "Origin: &Origin{}, Age: now.Sub(c.since), Waited:", 200},
 	{"a split key lacks a holder", "locks/splitkey.go", "return true\n\t})", "return false\n})", 1000},
 	{"a split key lacks its first waiter", "locks/splitkey.go", "queueHead == id {", "queueHead == id || t.entries.at(c.entry).queueHead == c.prev {", 1000},
@@ -76,13 +80,14 @@ var holderMutations = []mutation{
 	{"the codec drops the slot", "node/codec/encode.go", "case ev.Slot != 0:", "case false:", 200},
 	{"the codec drops the value", "node/codec/encode.go", `if o.Value != "" {`, "if false {", 200},
 	{"the codec drops the end of a final extension", "node/codec/encode.go", "bits |= trailerFinal", "", 1000},
-	{"a slot is given twice", "locks/semaphore.go", "\ts.taken.add(p.slot)\n", "", 200},
+	{"a slot is given twice", "locks/semaphore.go", "\ts.taken.add(p)\n", "", 200},
 	{"the highest limit counts", "locks/semaphore.go", "holders++\n\tt.semaphores[at.entryID], t.entries.at(at.entryID).slots = s, s.limits[0]",
 		"holders++\n\tt.semaphores[at.entryID], t.entries.at(at.entryID).slots = s, s.limits[len(s.limits)-1]", 1000},
 }
 
 var mergeMutations = []mutation{
-	{"a merge keeps two grants with one slot", "locks/merge_key.go", " || m.keptSlots.has(g.slot)", "", 40},
+	{"a merge keeps two grants with one slot", "locks/merge_key.go", " || m.keptSlots.hasAny(g.permit)", "", 40},
+	{"a merge compares only the lowest slots", "locks/merge_key.go", "m.keptSlots.add(g.permit)", "m.keptSlots.add(permit{basePermit: g.basePermit})", 40},
 	{"keep an outdated peer's link when the version rises", "replica/machine.go", "\tm.closeOutdatedLinks()\n", "", 40},
 }
 

@@ -21,10 +21,35 @@ func forThreeNodes(t *testing.T, play func(*simulation)) {
 
 // Both sides of a split brain grant slot 0. Only the higher token keeps it, although the key has
 // room for both.
-func TestMergeOfOneSlot(t *testing.T) { forThreeNodes(t, (*simulation).grantOneSlotTwice) }
+func TestMergeOfOneSlot(t *testing.T) {
+	forThreeNodes(t, func(s *simulation) {
+		s.grantOneSlotTwice(keyName(3), func(side int, submit submitter) {
+			cmd := locks.Command{Op: locks.OpAcquire, Ticket: locks.Ticket{byte(side + 1)}}
+			keyUsages[3].shapeAcquire(&cmd)
+			submit(cmd)
+		})
+	})
+}
 
-func (s *simulation) grantOneSlotTwice() {
-	w, key := s.world, []byte(keyName(3))
+// The same holds for slot 1, which one side grants as the second of two.
+func TestMergeOfAHigherSlot(t *testing.T) {
+	forThreeNodes(t, func(s *simulation) {
+		s.grantOneSlotTwice("weighted", func(side int, submit submitter) {
+			first := submit(locks.Command{Op: locks.OpAcquire, Slots: 8, Weight: uint16(1 + side)})
+			if side == 0 {
+				submit(locks.Command{Op: locks.OpAcquire, Slots: 8})
+				submit(locks.Command{Op: locks.OpRelease, Token: first})
+			}
+		})
+	})
+}
+
+// submitter runs a command on the key under test, and returns the token of its reply.
+type submitter func(locks.Command) locks.Token
+
+// grantOneSlotTwice calls grant for each side of a split brain. It must leave one holder there.
+func (s *simulation) grantOneSlotTwice(name string, grant func(side int, submit submitter)) {
+	w, key := s.world, []byte(name)
 	for _, p := range w.nodes {
 		p.start()
 	}
@@ -34,13 +59,16 @@ func (s *simulation) grantOneSlotTwice() {
 	w.run(3 * time.Second)
 	var highest locks.Token
 	for i, p := range w.nodes[:2] {
-		sink, cmd := new(replySink), locks.Command{Op: locks.OpAcquire, Key: key, Ticket: locks.Ticket{byte(i + 1)}}
-		keyUsages[3].shapeAcquire(&cmd)
-		p.runRequest(func() { p.node.Open(locks.Origin{}, sink).Submit([]locks.Command{cmd}, func() {}) })
-		if w.run(time.Second); sink.last.Slot != 1 {
-			s.checker.fail("n%d responds with %+v, want a grant of the first slot", p.rank, sink.last)
-		}
-		highest = max(highest, sink.last.Token)
+		grant(i, func(cmd locks.Command) locks.Token {
+			sink := new(replySink)
+			cmd.Key = key
+			p.runRequest(func() { p.node.Open(locks.Origin{}, sink).Submit([]locks.Command{cmd}, func() {}) })
+			if w.run(time.Second); sink.last.Code != locks.Granted && sink.last.Code != locks.Released {
+				s.checker.fail("n%d responds with %+v, want a success", p.rank, sink.last)
+			}
+			highest = max(highest, sink.last.Token)
+			return sink.last.Token
+		})
 	}
 	w.healAll()
 	w.run(3 * time.Second)

@@ -18,7 +18,7 @@ var raftKeyUsages = [...]keyUsage{
 	{lease: time.Second, wait: time.Second},
 	{lease: 3 * time.Second, flags: locks.Try},
 	{lease: 6 * time.Second, flags: locks.Bound | locks.Contended},
-	{lease: 3 * time.Second, slots: 3, resize: true},
+	{lease: 3 * time.Second, slots: 4, resize: true, weights: true},
 }
 
 // raftClient acquires, extends and releases, and repeats each request at any node

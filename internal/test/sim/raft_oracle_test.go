@@ -24,8 +24,7 @@ type clientHold struct {
 	client       *raftClient
 	keyIndex     int
 	token        locks.Token
-	limit        uint16
-	slot         locks.Slot
+	permit       permit
 	shared       bool
 	expiresAt    time.Duration
 	released     bool // the release or a final extension was sent
@@ -52,7 +51,7 @@ func (o *oracle) checkReply(x *raftConn, r *locks.Reply) {
 		o.releasedTokens = append(o.releasedTokens, r.Token)
 	}
 	if r.Code == locks.Granted {
-		o.cluster.checker.checkSlot(x.proc, r.Token, r.Slot)
+		o.cluster.checker.checkSlots(x.proc, r.Token, r.Slot.Numbers(r.MoreSlots))
 	}
 	if r.Code == locks.Moved {
 		return
@@ -75,7 +74,8 @@ func (o *oracle) checkHold(cl *raftClient, r *locks.Reply, sentAt time.Duration)
 			c.fail("token %d was granted twice, or is not above token %d, which was granted before this acquire began", r.Token, cl.tokenFloor)
 		}
 		o.ticketByToken[r.Token], o.highestToken = r.Ticket, max(o.highestToken, r.Token)
-		cl.hold = &clientHold{client: cl, keyIndex: cl.keyIndex, token: r.Token, limit: cl.acquireCmd.Slots, slot: r.Slot, shared: cl.acquireCmd.Flags&locks.Shared != 0}
+		cl.hold = &clientHold{client: cl, keyIndex: cl.keyIndex, token: r.Token, shared: cl.acquireCmd.Flags&locks.Shared != 0,
+			permit: newPermit(r.Token, &cl.acquireCmd, r.Slot, r.MoreSlots)}
 	}
 	current := cl.hold
 	current.expiresAt = sentAt + r.Lease.Truncate(time.Millisecond) - time.Millisecond // clients count whole milliseconds, from before the response
@@ -89,11 +89,11 @@ func (o *oracle) checkHold(cl *raftClient, r *locks.Reply, sentAt time.Duration)
 		}
 	}
 	o.holds = append(o.holds, current)
-	if current.limit > 0 {
+	if raftKeyUsages[current.keyIndex].slots > 0 {
 		var permits []permit
 		for _, h := range o.holds {
 			if h.keyIndex == current.keyIndex && h.isValid(c.now) {
-				permits = append(permits, permit{h.token, h.limit, h.slot})
+				permits = append(permits, h.permit)
 			}
 		}
 		c.checker.checkPermits(keyName(current.keyIndex), permits)

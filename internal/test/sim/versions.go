@@ -67,10 +67,13 @@ func (p *process) configureRelease(cfg *node.Config) {
 // checkFields checks that an event that p decides has only the fields of the version in force.
 func (c *checker) checkFields(p *process, e *locks.Event) {
 	if e.Kind == locks.EventGrant {
-		c.recordSlot(p, e)
+		c.recordSlots(p, e)
 	}
 	c.versionRose = c.versionRose || e.Kind == locks.EventVersion
 	isNew := e.Slot != 0 || e.Origin != nil && e.Origin.Value != "" || e.Kind == locks.EventExtend && e.Flags&locks.Final != 0
+	if e.Weight != 0 && p.table.Version() < locks.VersionWeights {
+		c.fail("n%d uses a weight at cluster version %d: %+v", p.rank, p.table.Version(), e)
+	}
 	if isNew && p.table.Version() == 0 {
 		c.fail("n%d uses a field of cluster version 1 at version 0: %+v", p.rank, e)
 	}

@@ -79,12 +79,15 @@ func (r *holdRecorder) start(name string, expected []int, argv ...string) {
 func (r *holdRecorder) recordLine(name, line string) {
 	var seen belief.Hold
 	var seconds float64
-	if _, err := fmt.Sscan(line, &seen.Key, &seen.Token, &seconds, &seen.Shared, &seen.Slots, &seen.Slot); err != nil {
+	var slot int
+	if _, err := fmt.Sscan(line, &seen.Key, &seen.Token, &seconds, &seen.Shared, &seen.Slots, &slot); err != nil {
 		r.t.Errorf("%s printed %q: %v", name, line, err)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	seen.Holder, seen.To, seen.Slot = name, time.Unix(0, int64(seconds*1e9)), seen.Slot+1
+	if seen.Holder, seen.To = name, time.Unix(0, int64(seconds*1e9)); slot >= 0 {
+		seen.Numbers = []int{slot}
+	}
 	if strings.HasPrefix(seen.Key, "probe-") {
 		seen.Holder += " " + seen.Key
 	}

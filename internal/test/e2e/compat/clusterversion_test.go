@@ -15,24 +15,14 @@ import (
 
 const (
 	holdVersion    = "HOLDFAST_MAX_CLUSTER_VERSION=0"
-	holdVersion1   = "HOLDFAST_MAX_CLUSTER_VERSION=1"
 	versionTooHigh = ", but HOLDFAST_MAX_CLUSTER_VERSION is 0"
-	releaseTooOld  = "the data has cluster version 2, but this release supports only 1"
 )
 
-// atVersion0 returns the settings that keep v at cluster version 0. A release that has no cluster
-// version needs none, and would refuse the setting.
-func (v version) atVersion0() []string {
-	if v.hasClusterVersion() {
-		return []string{holdVersion}
-	}
-	return nil
-}
-
-// atVersion1 returns the settings that keep v, which has a cluster version, from going above 1.
-func (v version) atVersion1() []string {
-	if v.maxClusterVersion() > 1 {
-		return []string{holdVersion1}
+// heldAt returns the settings that keep v at or below a cluster version. A release that supports no
+// higher one needs none, and may refuse the setting.
+func (v version) heldAt(clusterVersion int) []string {
+	if v.maxClusterVersion() > clusterVersion {
+		return []string{fmt.Sprint("HOLDFAST_MAX_CLUSTER_VERSION=", clusterVersion)}
 	}
 	return nil
 }
@@ -56,22 +46,24 @@ func testRollbackOfJournal(t *testing.T, released version) {
 		n.populateLocks(want, prefix)
 		n.stop(syscall.SIGKILL)
 	}
-	run("before/", released, released.atVersion0()...)
+	run("before/", released, released.heldAt(0)...)
 	run("held/", currentVersion, holdVersion)
-	run("back/", released, released.atVersion0()...)
+	run("back/", released, released.heldAt(0)...)
 	failure := "events that this version does not know"
-	if released.hasClusterVersion() {
-		n.start(currentVersion, holdVersion1)
-		n.awaitOK("/active")
-		n.populateCrowd(want)
-		n.stop(syscall.SIGKILL)
-		run("held1/", currentVersion, holdVersion1) // its snapshot has the crowd
-		run("back1/", released, released.atVersion1()...)
-		failure = releaseTooOld
+	for held := 1; held <= released.maxClusterVersion(); held++ {
+		if held == 1 {
+			n.start(currentVersion, currentVersion.heldAt(held)...)
+			n.awaitOK("/active")
+			n.populateCrowd(want)
+			n.stop(syscall.SIGKILL)
+		}
+		run(fmt.Sprint("held", held, "/"), currentVersion, currentVersion.heldAt(held)...)
+		run(fmt.Sprint("again", held, "/"), currentVersion, currentVersion.heldAt(held)...) // its snapshot has the crowd at that version
+		run(fmt.Sprint("back", held, "/"), released, released.heldAt(held)...)
+		failure = fmt.Sprintf("the data has cluster version %d, but this release supports only %d", currentVersion.maxClusterVersion(), held)
 	}
 	run("raised/", currentVersion)
 	if released.supportsLatestClusterVersion() {
-		run("raised-again/", currentVersion) // its snapshot splits the crowd
 		run("back-raised/", released)
 	} else {
 		n.start(released)
@@ -98,7 +90,7 @@ func testRollbackOfCluster(t *testing.T, released version) {
 		if released.supportsLatestClusterVersion() {
 			failure.released = failure.held // it is refused only if its version is held
 		} else if released.hasClusterVersion() {
-			failure.released = "supports only 1"
+			failure.released = fmt.Sprint("supports only ", released.maxClusterVersion())
 		}
 		runParallel(t, mode, func(t *testing.T) {
 			nodes, want := startCluster(t, currentVersion, mode, holdVersion), expectedLocks{}
@@ -116,12 +108,12 @@ func testRollbackOfCluster(t *testing.T, released version) {
 				roll(released, releasedEnv...)
 				roll(currentVersion, upgradedEnv...)
 			}
-			if released.hasClusterVersion() {
-				rollBackAndUpgrade([]string{holdVersion}, []string{holdVersion1})
-				awaitClusterVersion(nodes, 1)
-				nodes[0].populateLocks(want, "held1/")
+			for held := 1; held <= released.maxClusterVersion(); held++ {
+				rollBackAndUpgrade(released.heldAt(held-1), currentVersion.heldAt(held))
+				awaitClusterVersion(nodes, held)
+				nodes[0].populateLocks(want, fmt.Sprint("held", held, "/"))
 			}
-			if released.supportsLatestClusterVersion() {
+			if released.splitsKeys() {
 				nodes[0].populateCrowd(want)
 			}
 			rollBackAndUpgrade(nil, nil)

@@ -35,6 +35,8 @@ func (v version) hasClusterID() bool { return v.hasSource("internal/daemon/clust
 
 func (v version) maxClusterVersion() int {
 	switch {
+	case v.hasSource("internal/locks/slots.go"): // weights
+		return 3
 	case v.splitsKeys():
 		return 2
 	case v.hasClusterVersion():

@@ -113,14 +113,16 @@ type keyState struct {
 	Mode    string
 	Slots   int
 	Holders []struct {
-		Owner string
-		Token uint64
-		Value string
-		Slot  json.Number // "" if it has none
+		Owner   string
+		Token   uint64
+		Value   string
+		Slot    json.Number // "" if it has none
+		Numbers []int       `json:"slot_numbers"` // only with a weight above 1
 	}
 	Waiters []struct {
 		Position      int
 		Owner, Ticket string
+		Weight        int // only if above 1
 	}
 	HoldersTotal int `json:"holders_total"` // the lists are limited
 	WaitersTotal int `json:"waiters_total"`
@@ -132,15 +134,18 @@ type expectedLocks map[string]keyState
 var ticketCounter atomic.Int32
 
 // populateLocks adds an exclusive lock, a shared lock and a semaphore, each with three waiters, and a released key.
-// From cluster version 1 on, it also calls populateValuesAndSlots.
+// From cluster version 1 on, it also calls populateValuesAndSlots, and from 3 on populateWeights.
 func (n *node) populateLocks(want expectedLocks, prefix string) {
 	n.t.Helper()
 	switch n.clusterVersion() {
 	case -1:
 		n.t.Fatalf("%s does not report its cluster version", n.httpAddr)
 	case 0:
+	case 1, 2:
+		n.populateValuesAndSlots(want, prefix)
 	default:
 		n.populateValuesAndSlots(want, prefix)
+		n.populateWeights(want, prefix)
 	}
 	for _, kind := range []struct {
 		key, holder, waiter string
@@ -186,6 +191,24 @@ func (n *node) populateValuesAndSlots(want expectedLocks, prefix string) {
 	}
 }
 
+// populateWeights adds a semaphore with a grant whose slot numbers have a gap, and a heavy waiter that
+// keeps a light one from the free slot.
+func (n *node) populateWeights(want expectedLocks, prefix string) {
+	n.t.Helper()
+	key := prefix + "weights"
+	first := n.post(http.StatusOK, "/v1/acquire?key=%s&slots=4", key)
+	n.post(http.StatusOK, "/v1/acquire?key=%s&lease=3600&slots=4", key)
+	n.post(http.StatusOK, "/v1/release?key=%s&token=%d", key, first)
+	n.post(http.StatusOK, "/v1/acquire?key=%s&lease=3600&slots=4&weight=2", key)
+	for _, weight := range []int{3, 1} {
+		n.post(http.StatusAccepted, "/v1/acquire?key=%s&slots=4&weight=%d&poll=0.001&ticket=%032x", key, weight, ticketCounter.Add(1))
+	}
+	s := n.inspectKey(key)
+	if want[key] = s; len(s.Holders) != 2 || !slices.Equal(s.Holders[1].Numbers, []int{0, 2}) || len(s.Waiters) != 2 || s.Waiters[0].Weight != 3 {
+		n.t.Fatalf("%s was not set up: %+v", key, s)
+	}
+}
+
 // populateCrowd adds a key with more claims than one chunk of a snapshot takes. From cluster version 2
 // on, snapshots and checkpoints split it.
 func (n *node) populateCrowd(want expectedLocks) {
@@ -213,6 +236,16 @@ func (n *node) inspectKey(key string) (s keyState) {
 	n.t.Helper()
 	if status := n.request("GET", "/v1/lock?key="+key, &s); status != http.StatusOK {
 		n.t.Fatalf("inspect %s: status %d", key, status)
+	}
+	for i, h := range s.Holders { // releases without weights omit these fields
+		if len(h.Numbers) < 2 {
+			s.Holders[i].Numbers = nil
+		}
+	}
+	for i, w := range s.Waiters {
+		if w.Weight == 1 {
+			s.Waiters[i].Weight = 0
+		}
 	}
 	return s
 }

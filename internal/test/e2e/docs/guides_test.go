@@ -152,13 +152,40 @@ func followGPUPool(_ *testing.T, r *reader) {
 	jobs[2].finish()
 	jobs[2] = fifth.expect("^working 2")
 
-	r.start(r.block("--slots 8", " --resize", "")).expectExit(125)
+	resize := r.block("--resize")
+	r.start(r.block("--resize", " --resize", "")).expectExit(125)
 	for gpu, old := range jobs {
-		resized := r.startWaiter(r.block("--slots 8"), 1)
+		resized := r.startWaiter(resize, 1)
 		old.finish()
 		resized.expect(fmt.Sprint("^working ", gpu))
 	}
-	r.start(r.block("--slots 8")).expect("^working 4")
+	r.start(resize).expect("^working 4")
+	r.start(r.block("--weight 2")).expect("^working 5,6$")
+}
+
+// Jobs of mixed sizes keep their GPUs and their order when the leader is killed.
+func TestGPUGuideWithWeights(t *testing.T) {
+	t.Parallel()
+	harness.Slow(t)
+	r := newReader(t, filepath.Join(guidesDir, "gpu-pool.md"))
+	r.startCluster("--scope lock,read --prefix jobs/", "HOLDFAST_NATIVE_STANDBY=forward", "HOLDFAST_HTTP_STANDBY=forward",
+		"HOLDFAST_OWNER_ONLY=true", "HOLDFAST_MAX_HOLDERS=6", "HOLDFAST_MAX_WAITERS=4")
+	r.installJobs("python")
+	r.awaitOutput(asAdmin+"status", "cluster version 3")
+	job := func(weight int) string { return r.block("--weight 2", "--weight 2", fmt.Sprint("--weight ", weight)) }
+	one := r.start(job(1)).expect("^working 0$")
+	two := r.start(job(2)).expect("^working 1,2$")
+	four := r.start(job(4)).expect("^working 3,4,5,6$")
+	heavy, light := r.startWaiter(job(4), 1), r.startWaiter(job(1), 2) // the light job would fit
+	r.killActiveNode()
+	one.finish()
+	r.awaitOutput(r.block("holdfast show"), `(?s)6 of 8.*\n2 `) // both still wait
+	two.finish()
+	heavy.expect("^working 0,1,2,7$")
+	four.finish()
+	light.expect("^working 3$")
+	heavy.finish()
+	r.start(job(9)).expect("--weight: 9 is more than slots").expectExit(125)
 }
 
 func followReadersAndWriter(_ *testing.T, r *reader) {
