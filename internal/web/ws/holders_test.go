@@ -26,7 +26,7 @@ func TestFollowOverWebSocket(t *testing.T) {
 			}
 		}
 		webtest.Send(t, ws, `{"op":"holders","id":1,"key":"k"}`)
-		expect("cursor", `{"id":1,"status":"holders","key":"k","mode":null,"slots":1,"holders":[],"holders_total":0,"cursor":"0000000000000001"}`)
+		expect("cursor", `{"id":1,"status":"holders","key":"k","mode":null,"slots":1,"slots_used":0,"holders":[],"holders_total":0,"cursor":"0000000000000001"}`)
 		webtest.Send(t, ws, `{"op":"holders","id":2,"key":"k","after":"0000000000000001"}`)
 		synctest.Wait()
 		webtest.Send(t, ws, `{"op":"acquire","id":3,"key":"k","slots":2,"owner":"ann","value":"here"}`)
