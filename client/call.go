@@ -59,7 +59,7 @@ type result struct {
 	inDoubt    bool   // for a redirect: see wire.Reply.InDoubt
 	replaced   bool   // for a cancelled acquire: see wire.Reply.Replaced
 	slot       uint16 // for a grant: the slot number plus 1; 0 = none
-	moreSlots  []byte // for a grant: see wire.Reply.MoreSlots; nil = none
+	moreSlots  string // for a grant: see wire.Reply.MoreSlots
 	epoch      uint64 // for a grant or extension: see wire.Reply.Epoch
 	token      uint64
 	leaseMS    uint32

@@ -281,7 +281,7 @@ func (n *conn) completeCallLocked(r *wire.Reply) error {
 	res.notBefore, res.receivedAt = n.lastAnsweredSentAt, n.lastReadAt
 	switch r.Status {
 	case wire.StatusGranted, wire.StatusExtended:
-		res.binding, res.slot, res.moreSlots, res.epoch = n.openBinding(), 0, bytes.Clone(r.MoreSlots), r.Epoch
+		res.binding, res.slot, res.moreSlots, res.epoch = n.openBinding(), 0, string(r.MoreSlots), r.Epoch
 		if r.HasSlot {
 			res.slot = r.Slot + 1
 		}

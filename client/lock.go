@@ -69,7 +69,7 @@ func (c *Client) initLock(a *acquisition, res *result, l *Lock) error {
 	l.setUntil(res.notBefore.add(lease), lease)
 	if l.isAttached() {
 		l.attachment = &attachment{ticket: sp.ticket, value: sp.value, moreSlots: res.moreSlots, onContended: sp.onContended, possibleConns: []*conn{res.conn}}
-	} else if res.moreSlots != nil {
+	} else if res.moreSlots != "" {
 		l.attachment = &attachment{moreSlots: res.moreSlots}
 	}
 	if sp.parent != nil {
@@ -117,7 +117,7 @@ func (l *Lock) SlotNumbers() []int {
 	case l.attachment == nil:
 		return wire.SlotNumbers(l.slot-1, nil)
 	}
-	return wire.SlotNumbers(l.slot-1, l.attachment.moreSlots)
+	return wire.SlotNumbers(l.slot-1, []byte(l.attachment.moreSlots))
 }
 
 // Until returns the time up to which the lease is known to run, by the local monotonic

@@ -25,7 +25,7 @@ type attachment struct {
 	// Immutable.
 	ticket      wire.Ticket
 	value       []byte
-	moreSlots   []byte                     // see wire.Reply.MoreSlots
+	moreSlots   string                     // see wire.Reply.MoreSlots
 	onContended func(l *Lock, waiters int) // nil without WithContended
 
 	binding atomic.Pointer[binding] // for a bound lock; changes under Client.scheduler.mu
@@ -35,9 +35,9 @@ type attachment struct {
 	lastMove        moveSeq // the latest extension or reattachment sent
 	orderedThrough  moveSeq // up to here, each extension or reattachment was confirmed before the next was sent
 	staleThrough    moveSeq // requests up to here were sent before one of possibleConns ended
-	detached        bool    // the lock has to be reattached
 	epoch           uint64  // what reattachments confirm: see confirmEpochLocked
 	waiters         int     // count not yet passed to onContended; 0 = none
+	detached        bool    // the lock has to be reattached
 	callbackRunning bool    // onContended is running or about to run
 }
 

@@ -22,7 +22,7 @@ const (
 	holdersHeadBytes = 8 + 4 + 2 + 1 // cursor, total, slots, shared
 
 	// MaxHoldersBytes is the longest Reply.Holders that fits in a frame with any key.
-	MaxHoldersBytes = maxBodyBytes - MaxKeyBytes - holdersHeadBytes - 2 - 2
+	MaxHoldersBytes = maxBodyBytes - MaxKeyBytes - holdersHeadBytes - 2 - 2 // the list's length, and used
 )
 
 // AppendHolder appends the record of h to a list. An owner or a value above its limit is truncated.

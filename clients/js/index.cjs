@@ -695,8 +695,9 @@ function decodeMoreSlots(grant, fields) {
   while (list.has(2)) numbers.push(list.u16());
   if (numbers.length > 0 && !list.has(1)) grant.moreSlots = numbers;
 }
+var NO_SLOT_NUMBERS = Object.freeze([]);
 function slotNumbersOf({ slot = null, moreSlots = [] }) {
-  return Object.freeze(slot === null ? [] : [slot, ...moreSlots]);
+  return slot === null ? NO_SLOT_NUMBERS : Object.freeze([slot, ...moreSlots]);
 }
 function joinHolders(earlier, reply) {
   if (!reply.cursor || earlier && earlier.cursor !== reply.cursor) throw new ProtocolError("holders without a cursor, or with several");

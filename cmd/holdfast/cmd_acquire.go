@@ -99,6 +99,9 @@ func (a *app) runAcquire(ctx context.Context, f *lockFlags, key string, format s
 	if err != nil {
 		return err
 	}
+	if got := max(len(lock.SlotNumbers()), 1); got != f.weight {
+		a.warn("this ticket was first used with --weight %d, so its grant has that weight, not %d", got, f.weight)
+	}
 	if endedBySignal(waitCtx) { // the signal arrived together with the grant
 		err = f.explainError(waitCtx, key, context.Cause(waitCtx))
 	} else if err = f.writeGranted(a.stdout, format, lock); err != nil {

@@ -144,3 +144,13 @@ func TestHoldAtLeastEndsAsARelease(t *testing.T) {
 		t.Errorf("%v: %s", err, metrics)
 	}
 }
+
+func TestTicketWithAnotherWeightIsReported(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	args := []string{"acquire", "gpu", "--slots", "8", "--ticket", strings.Repeat("a", 32)}
+	s.mustRunCLI(args...)
+	if o := s.runCLI(append(args, "--weight", "4")...); o.code != 0 || !strings.Contains(o.stderr, "first used with --weight 1") {
+		t.Errorf("%+v", o)
+	}
+}

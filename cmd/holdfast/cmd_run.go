@@ -55,9 +55,9 @@ holdfast commands inside CMD need. A run or acquire there inherits the owner
 label through _HOLDFAST_RUN_OWNER, so that deadlocks between jobs are reported.
 
 With --slots, CMD gets the lowest free slot number, from 0, in HOLDFAST_SLOT.
-With --weight it gets that many at once, separated by commas, such as 0,3.
 It is unset until all nodes have been upgraded to a version with slot numbers.
-A run without --slots passes on that of an enclosing run.
+A run without --slots passes on that of an enclosing run. With --weight, CMD
+gets that many numbers at once, separated by commas, such as 0,3.
 
 With --also-key, run takes all keys in ascending order, so two such runs cannot
 deadlock. It gets all or none, --wait covers all of them, and losing one counts

@@ -303,15 +303,15 @@ func (t *Table) checkOwnerLimit() Code {
 }
 
 func (t *Table) checkWaiterLimits(c *Command, eid uint32) Code {
-	s := t.findSession(c.Session)
+	s, k := t.findSession(c.Session), t.entries.at(eid)
 	switch {
 	case s != nil && int(s.numWaiters) >= t.cfg.MaxPending:
 		return LimitPending
-	case int(t.entries.at(eid).numWaiters) >= t.cfg.MaxWaitersPerKey:
+	case int(k.numWaiters) >= t.cfg.MaxWaitersPerKey:
 		return LimitKeyWaiters
 	case t.numWaiters >= t.cfg.MaxWaiters:
 		return LimitWaiters
-	case c.Flags&Shared != 0: // a handoff never checks limits, and shared waiters can replace one holder with many
+	case c.Flags&Shared != 0, c.Slots > 1 && k.numHolders < c.Slots: // a handoff never checks limits, and for these it can add holders
 		return t.checkHolderLimits()
 	}
 	return t.checkOwnerLimit()

@@ -140,6 +140,7 @@ var faults = []fault{
 	{"a merge counts holders, not weights", "merge_key.go", "used+g.weight() > roomWith", "kept >= roomWith"},
 	{"a merge compares only the lowest slots", "merge_key.go", "hasAny(g.permit)", "hasAny(permit{basePermit: g.basePermit})"},
 	{"a merge gives a waiter a grant of another weight", "semaphore.go", " && p.extra == q.extra", ""},
+	{"the waiters behind a heavy holder escape the limit on holders", "acquire.go", ", c.Slots > 1 && k.numHolders < c.Slots:", ":"},
 	{"weights cost no memory", "acquire.go", "+t.weightBytes", ""},
 
 	// Faults in limits and counts.

@@ -150,7 +150,7 @@ func (m *model) exceededLimit(k *modelKey, c *Command, immediate, full bool) Cod
 		return LimitKeyWaiters
 	case !immediate && s.Waiters >= m.cfg.MaxWaiters:
 		return LimitWaiters
-	case (immediate || c.Flags&Shared != 0) && s.Held >= m.cfg.MaxAllHolders:
+	case (immediate || c.Flags&Shared != 0 || c.Slots > 1 && len(k.holders) < int(c.Slots)) && s.Held >= m.cfg.MaxAllHolders:
 		return LimitAllHolders
 	case m.ownerBytes() >= m.cfg.MaxOwnerBytes:
 		return LimitOwnerBytes

@@ -149,7 +149,7 @@ func (s *scenario) runLine(words []string) error {
 }
 
 func (s *scenario) startTable(a stepArgs) error {
-	for name, field := range map[string]*int{"max-keys": &s.cfg.MaxKeys, "max-waiters": &s.cfg.MaxWaiters,
+	for name, field := range map[string]*int{"max-holders": &s.cfg.MaxAllHolders, "max-keys": &s.cfg.MaxKeys, "max-waiters": &s.cfg.MaxWaiters,
 		"max-key-waiters": &s.cfg.MaxWaitersPerKey, "max-pending": &s.cfg.MaxPending, "max-sweep": &s.cfg.MaxSweep} {
 		if n, ok := a.numbers[name]; ok {
 			*field = int(n)

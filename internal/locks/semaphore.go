@@ -8,7 +8,7 @@ import (
 // Every claim has a limit, which is the slot count that it asked for, and a weight, which is how many
 // of those slots it takes. A key's capacity is the lowest limit among its holders, and their weights
 // never add up to more. Limits above 1 and slot numbers are kept outside the claim and key records,
-// so that other locks need no memory for them. Weights above 1 are kept apart from those in turn.
+// so that other locks need no memory for them. Weights above 1 have a map of their own.
 
 // MaxWeight is the most slots that one claim can take.
 const MaxWeight = 256

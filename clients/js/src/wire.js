@@ -388,6 +388,9 @@ function decodeMoreSlots(grant, fields) {
   if (numbers.length > 0 && !list.has(1)) grant.moreSlots = numbers;
 }
 
+/** @type {readonly number[]} */
+const NO_SLOT_NUMBERS = Object.freeze([]);
+
 /**
  * Returns all slot numbers of a grant or a holder, in ascending order.
  *
@@ -395,7 +398,7 @@ function decodeMoreSlots(grant, fields) {
  * @returns {readonly number[]}
  */
 export function slotNumbersOf({ slot = null, moreSlots = [] }) {
-  return Object.freeze(slot === null ? [] : [slot, ...moreSlots]);
+  return slot === null ? NO_SLOT_NUMBERS : Object.freeze([slot, ...moreSlots]);
 }
 
 /**

@@ -53,7 +53,7 @@ func ErrorFor(r *locks.Reply, key string, caller *auth.Caller, maxLease time.Dur
 	case locks.BadSlots:
 		return Invalid("slots", "must not be above 1, or be resized, for a shared lock")
 	case locks.BadWeight:
-		return Invalid("weight", "must not be above slots, or above 1 for a shared lock")
+		return Invalid("weight", "must not be above slots, which is 1 by default and for a shared lock")
 	case locks.BadValue:
 		return Invalid("value", fmt.Sprintf("must be at most %d bytes", locks.MaxValueLength))
 	case locks.UpgradeNeeded:
@@ -85,7 +85,7 @@ var limitDescriptions = map[locks.Code]struct{ name, what, setting string }{
 	locks.LimitKeys:       {"keys", "too many keys", "HOLDFAST_MAX_KEYS"},
 	locks.LimitKeyBytes:   {"key-bytes", "the keys take too many bytes in total", "HOLDFAST_MAX_KEY_BYTES"},
 	locks.LimitAllHolders: {"all-holders", "too many holders", "HOLDFAST_MAX_HOLDERS"},
-	locks.LimitOwnerBytes: {"owner-bytes", "the owner labels, values and slot numbers take too much memory in total", "HOLDFAST_MAX_OWNER_BYTES"},
+	locks.LimitOwnerBytes: {"owner-bytes", "the owner labels, values and weights take too much memory in total", "HOLDFAST_MAX_OWNER_BYTES"},
 	locks.LimitWaiters:    {"waiters", "too many waiters", "HOLDFAST_MAX_WAITERS"},
 	locks.LimitKeyWaiters: {"key-waiters", "too many waiters for this key", "HOLDFAST_MAX_WAITERS_PER_KEY"},
 	locks.LimitPending:    {"pending", "too many pending requests from this client", "HOLDFAST_MAX_PENDING"},

@@ -21,7 +21,8 @@ type relay struct {
 }
 
 // maxResponseBytes limits a message from the active node. The largest lists 1,000 holders, each with
-// an owner and a value of about 256 bytes that JSON escapes can make six times as long.
+// an owner and a value of about 256 bytes that JSON escapes can make six times as long, and with
+// 65,535 slot numbers among them.
 const maxResponseBytes = 4 << 20
 
 // relayMessage passes a client's message to the active node, if that is where it belongs, and
