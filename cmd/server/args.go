@@ -95,7 +95,11 @@ func parseArgs(args []string) (command string, sources config.Sources, err error
 		command, rest = rest[0], rest[1:]
 	}
 	if len(rest) > 0 {
-		err = fmt.Errorf("unexpected argument %q", rest[0])
+		name, _, assigns := strings.Cut(rest[0], "=")
+		if assigns {
+			name += "=…" // the value may be a secret
+		}
+		err = fmt.Errorf("unexpected argument %q", name)
 	}
 	return command, sources, err
 }

@@ -20,6 +20,7 @@ func TestFlags(t *testing.T) {
 		"--default-lease 45 --preempt no": {exitOK, `(?s)PREEMPT +false +flag.*DEFAULT_LEASE +45s +flag`},
 		"--preempt --max-keys 1":          {exitOK, `(?s)PREEMPT +true +flag.*MAX_KEYS +1 +flag`},
 		"--auth-token=hunter2-hunter2":    {exitUsage, `^holdfastd: unknown flag: --auth-token; use --auth-token-file`},
+		"HOLDFAST_AUTH_TOKEN=hunter2":     {exitUsage, `unexpected argument "HOLDFAST_AUTH_TOKEN=…"`},
 		"--port 7000":                     {exitUsage, `^holdfastd: unknown flag: --port; the server listens on HOLDFAST_NATIVE_ADDR`},
 		"--tls":                           {exitUsage, `--tls; the files in HOLDFAST_TLS_CERT`},
 		"--password=x":                    {exitUsage, `--password; clients authenticate with`},

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/hex"
@@ -29,10 +30,12 @@ type fileEntry struct {
 // tokenPrefix makes an auth token recognizable to people and to secret scanners.
 const tokenPrefix = "holdfast_"
 
+const secretBytes = 32
+
 // New generates an auth token with the given rights. It returns the secret for the client, and the
 // entry for the tokens file, which holds only its hash.
 func New(name string, scopes, prefixes []string) (token, entry string, err error) {
-	var secret [32]byte
+	var secret [secretBytes]byte
 	rand.Read(secret[:]) // never fails
 	token = tokenPrefix + base64.RawURLEncoding.EncodeToString(secret[:])
 	hash := HashOf([]byte(token))
@@ -42,6 +45,12 @@ func New(name string, scopes, prefixes []string) (token, entry string, err error
 	}
 	text, err := json.Marshal(l)
 	return token, string(text), err
+}
+
+// LooksGenerated reports whether token has the form of those that New generates.
+func LooksGenerated(token string) bool {
+	secret, found := strings.CutPrefix(token, tokenPrefix)
+	return found && len(secret) == base64.RawURLEncoding.EncodedLen(secretBytes)
 }
 
 // maxFileBytes is room for MaxTokens with dozens of prefixes each.
@@ -55,7 +64,7 @@ func ReadFile(name string) ([]Token, error) {
 	}
 	tokens, err := Parse(text)
 	if err != nil {
-		return nil, fmt.Errorf("%s, %w", name, err)
+		return nil, cmp.Or(parse.TokensFile.Mismatch(name, text), fmt.Errorf("%s, %w", name, err))
 	}
 	return tokens, nil
 }
@@ -136,6 +145,9 @@ func (e *fileEntry) toToken() (t Token, err error) {
 		return t, errors.New("sha256: must be 64 hex digits")
 	}
 	copy(t.Hash[:], hash)
+	if t.Hash == HashOf(nil) || t.Hash == HashOf([]byte("\n")) { // from a script that hashed an unset variable
+		return t, errors.New("sha256: this is the hash of an empty token, which anyone can send; create the line with 'holdfast token'")
+	}
 	return t, nil
 }
 

@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -9,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"holdfast/internal/parse"
 )
 
 // parsedFiles holds the certificates and CA pools parsed from the files.
@@ -79,13 +82,17 @@ func subjectOf(c *x509.Certificate) string {
 func (f *Files) explainKeyPairError(c *fileContents, err error) error {
 	switch {
 	case !containsPEMBlock(c[Cert], isCertificate):
-		return &FileError{Cert, fmt.Errorf("%s holds no certificate in PEM", f.Cert)}
+		return &FileError{Cert, errNoCertificate(f.Cert, c[Cert])}
 	case !containsPEMBlock(c[Key], isKey):
-		return &FileError{Key, fmt.Errorf("%s holds no private key in PEM without a password", f.Key)}
+		return &FileError{Key, cmp.Or(parse.KeyFile.Mismatch(f.Key, c[Key]), fmt.Errorf("%s holds no private key in PEM without a password", f.Key))}
 	case strings.Contains(err.Error(), "does not match"): // crypto/tls has no error type for this
 		return &FileError{Key, fmt.Errorf("%s is not the key of the certificate in %s", f.Key, f.Cert)}
 	}
 	return &FileError{Cert, fmt.Errorf("%s with %s: %w", f.Cert, f.Key, err)}
+}
+
+func errNoCertificate(name string, text []byte) error {
+	return cmp.Or(parse.CertificateFile.Mismatch(name, text), fmt.Errorf("%s holds no certificate in PEM", name))
 }
 
 func isCertificate(b *pem.Block) bool { return b.Type == "CERTIFICATE" }
@@ -116,7 +123,7 @@ func parseCertificates(name string, text []byte) (all []*x509.Certificate, err e
 		all = append(all, cert)
 	}
 	if len(all) == 0 {
-		return nil, fmt.Errorf("%s holds no certificate in PEM", name)
+		return nil, errNoCertificate(name, text)
 	}
 	return all, nil
 }

@@ -74,7 +74,7 @@ func TestFileErrors(t *testing.T) {
 		"no certificate in it":       {certs.Files{Cert: text, Key: n1.Key}, certs.Cert, "holds no certificate in PEM"},
 		"the longest file":           {certs.Files{CA: longest}, certs.CA, "holds no certificate in PEM"},
 		"a longer file":              {certs.Files{CA: tooLong}, certs.CA, "has more than 4194304 bytes"},
-		"swapped files":              {certs.Files{Cert: n1.Key, Key: n1.Cert}, certs.Cert, "holds no certificate in PEM"},
+		"swapped files":              {certs.Files{Cert: n1.Key, Key: n1.Cert}, certs.Cert, "looks like a private key, not a certificate"},
 		"no key in it":               {certs.Files{Cert: n1.Cert, Key: text}, certs.Key, "holds no private key in PEM"},
 		"a key with a password":      {certs.Files{Cert: n1.Cert, Key: locked}, certs.Key, "without a password"},
 		"another one's key":          {certs.Files{Cert: n1.Cert, Key: n2.Key}, certs.Key, "is not the key of the certificate in " + n1.Cert},

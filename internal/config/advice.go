@@ -22,7 +22,7 @@ var adviceByTopic = []struct {
 	{regexp.MustCompile(`\b(TTL|LEASE)\b|^((DEFAULT|LOCK|MAX|WAIT) )?(TIMEOUT|WAIT)$`),
 		"a lock expires after HOLDFAST_DEFAULT_LEASE unless its client requests another lease, up to HOLDFAST_MAX_LEASE; each client chooses how long it waits"},
 	{regexp.MustCompile(`\b(AUTH|PASS|PASSWORD|SECRET|TOKEN|API KEY|USERNAME)\b|^USER$`),
-		"clients authenticate with HOLDFAST_AUTH_TOKEN, HOLDFAST_AUTH_TOKEN_FILE or HOLDFAST_TOKENS_FILE, and peers with HOLDFAST_CLUSTER_SECRET or HOLDFAST_CLUSTER_SECRET_FILE"},
+		"clients authenticate with HOLDFAST_AUTH_TOKEN or HOLDFAST_AUTH_TOKEN_FILE (full access) or HOLDFAST_TOKENS_FILE (limited tokens), and peers with HOLDFAST_CLUSTER_SECRET or HOLDFAST_CLUSTER_SECRET_FILE"},
 	{regexp.MustCompile(`\b(NODES|SERVERS|MEMBERS|JOIN)\b|^(HOSTS|CLUSTER)$`),
 		"HOLDFAST_PEERS lists the nodes of a cluster, HOLDFAST_NODE names this one, and HOLDFAST_CLUSTER_MODE is priority or raft"},
 	{regexp.MustCompile(`^PROXY$`), "HOLDFAST_TRUSTED_PROXIES lists the proxies in front of the node"},
@@ -46,9 +46,15 @@ func adviceFor(name string) string {
 	return ""
 }
 
+// limitedTokenPattern matches guessed names for several tokens, or for one with limited rights.
+var limitedTokenPattern = regexp.MustCompile(`(?i)TOKENS|(READ|VIEW|METRICS|MONITOR|SCOPE|LIMITED).*TOKEN|TOKEN.*(READ|SCOPE|PREFIX)`)
+
 // advise returns what to set instead of an unknown variable that resembles suggestion. Unless it
 // is a plain typo, the suggestion comes with its description, because it may do something else.
 func (s *Settings) advise(name, suggestion string) string {
+	if limitedTokenPattern.MatchString(name) { // before spelling: HOLDFAST_AUTH_TOKEN_FILE is close, but grants full access
+		return "did you mean HOLDFAST_TOKENS_FILE? It names the file of limited tokens that 'holdfast token' writes"
+	}
 	question := fmt.Sprintf("did you mean %s?", suggestion)
 	distance := editDistance(strings.ToUpper(name), suggestion)
 	if distance == 0 || distance == 1 && suggestion != "HOLDFAST_NODE" { // NODES and MODE are words of their own

@@ -185,7 +185,7 @@ var validationCases = []struct {
 	{urlSettings, "ftp://n1", `has "ftp://n1", which is not http://HOST[:PORT] or https://HOST[:PORT]`},
 	{urlSettings, "http://", `has "http://", which is not http://HOST[:PORT] or https://HOST[:PORT]`},
 	{urlSettings, "http://n1/path", `has "http://n1/path", which has more than a scheme, a host and a port`},
-	{urlSettings, "http://me@n1", `has "http://me@n1", which has more than a scheme, a host and a port`},
+	{urlSettings, "http://me@n1", "its value has a login"},
 	{urlSettings, ",", "has no entries"},
 
 	{[]string{"NODE"}, "a b", `"a b" is not a valid node name; allowed: 1 to 63 letters, digits, dots, hyphens, underscores`},
@@ -451,7 +451,8 @@ func TestSecretFromFile(t *testing.T) {
 	}
 
 	missing := loadEnv(t, set+".missing").Problems
-	want := "HOLDFAST_AUTH_TOKEN: read HOLDFAST_AUTH_TOKEN_FILE: stat " + file + ".missing: no such file or directory"
+	want := "HOLDFAST_AUTH_TOKEN: read HOLDFAST_AUTH_TOKEN_FILE: open the given file: no such file or directory; " +
+		"check its name and directory, and that you did not give its content"
 	if len(missing) != 1 || missing[0] != want {
 		t.Errorf("got %q, want %q", missing, want)
 	}

@@ -43,6 +43,7 @@ func (s *Settings) readConfigFile(name string) sourceLayer {
 	if parse.Secret(data) == "" {
 		s.addWarning(name, "the file is empty")
 	}
+	earlierProblems := len(s.Problems)
 	all, err := parseEnvFile(parse.Text(data))
 	if err != nil {
 		s.addProblem(name, "%w", err)
@@ -64,6 +65,10 @@ func (s *Settings) readConfigFile(name string) sourceLayer {
 		default:
 			s.addProblem(name, "line %d: %w", a.line, errNotAssignment)
 		}
+	}
+	if err := parse.ConfigFile.Mismatch(name, data); err != nil && len(s.Problems) > earlierProblems {
+		s.Problems = s.Problems[:earlierProblems]
+		s.addProblem("--config", "%w", err)
 	}
 	return l
 }

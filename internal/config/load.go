@@ -37,6 +37,7 @@ func Load(sources Sources) *Settings {
 	for _, l := range layers {
 		s.checkClientSettings(l)
 	}
+	s.checkOverrides(layers[1], layers[2])
 	s.deriveDefaults()
 	s.checkRelations()
 	return s

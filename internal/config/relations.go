@@ -3,6 +3,7 @@ package config
 import (
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -72,7 +73,7 @@ func (s *Settings) checkDefaultPort(name, listen string, defaultPort int) {
 }
 
 // checkSecretsAreNotPaths warns if NAME has what was meant for NAME_FILE, which makes a secret that
-// is easy to guess.
+// is easy to guess, or if NAME_FILE has what was meant for --config.
 func (s *Settings) checkSecretsAreNotPaths() {
 	for _, st := range s.settings {
 		if !st.isSecret() {
@@ -81,18 +82,27 @@ func (s *Settings) checkSecretsAreNotPaths() {
 		if _, err := os.Stat(st.rawText); err == nil {
 			s.addWarning(st.name, "is the path of a file, and that path itself is used as the secret; to read the file, set %s_FILE", st.name)
 		}
+		if st.valid && st.file != "" && parse.KindOf([]byte(st.rawText)) == parse.ConfigFile {
+			s.addWarning(st.name, "%s looks like %s, and its whole line is used as the secret", st.file, parse.ConfigFile)
+		}
 	}
 }
 
 func (s *Settings) checkTokens() {
-	if s.TokensFile == "" {
+	if !s.Valid("HOLDFAST_TOKENS_FILE") {
 		return
 	}
 	tokens, err := s.Tokens()
 	if err != nil {
 		s.addProblem("HOLDFAST_TOKENS_FILE", "%w", err)
-	} else if len(tokens) == 0 {
+	} else if len(tokens) == 0 && s.TokensFile != "" {
 		s.addWarning("HOLDFAST_TOKENS_FILE", "%s has no tokens, so every client is denied", s.TokensFile)
+	}
+	shared := auth.HashOf([]byte(s.AuthToken))
+	listed := slices.ContainsFunc(tokens, func(t auth.Token) bool { return t.Hash == shared && t.Name != auth.SharedTokenName })
+	if err == nil && auth.LooksGenerated(string(s.AuthToken)) && !listed {
+		s.addWarning("HOLDFAST_AUTH_TOKEN", "looks like a client's token from 'holdfast token', but has full access here; "+
+			"unset it for the node, and list such tokens in HOLDFAST_TOKENS_FILE")
 	}
 	for _, t := range tokens {
 		for _, warning := range auth.PrefixWarnings(t.Prefixes) {

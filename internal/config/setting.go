@@ -1,9 +1,11 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
+	"regexp"
 	"strings"
 
 	"github.com/kelseyhightower/envconfig"
@@ -77,6 +79,10 @@ func (s *setting) load(layers []sourceLayer) error {
 }
 
 func (s *setting) loadFile(file string) error {
+	if err := parse.CheckSecretPath(file); err != nil && s.isSecret() {
+		s.source, s.file = "file", file
+		return fmt.Errorf("read %s_FILE: %w", s.name, err)
+	}
 	s.source, s.file = "file "+file, file
 	data, err := parse.ReadFile(file, maxValueBytes)
 	if err != nil {
@@ -85,20 +91,29 @@ func (s *setting) loadFile(file string) error {
 	if s.rawText = parse.Secret(data); s.rawText == "" {
 		return fmt.Errorf("read %s_FILE: %s is empty", s.name, file)
 	}
-	if err := s.validate(decodeValue(s.value.Addr().Interface(), s.rawText)); err != nil {
-		return fmt.Errorf("in %s: %w", file, err)
+	if err = s.validate(decodeValue(s.value.Addr().Interface(), s.rawText)); err != nil {
+		err = fmt.Errorf("in %s: %w", file, err)
 	}
-	return nil
+	// A tokens file of one line is a valid secret, but is not kept secret.
+	if s.isSecret() && (err != nil || parse.KindOf(data) == parse.TokensFile) {
+		return cmp.Or(parse.SecretFile.Mismatch(file, data), err)
+	}
+	return err
 }
 
 // decodeValue parses text into target, which points to one of this package's value types.
 func decodeValue(target any, text string) error { return target.(envconfig.Decoder).Decode(text) }
+
+var addressFormPattern = regexp.MustCompile(`(?i)host|address|URL`)
 
 // validate checks the decoded value against the field's tags; err is the result of decoding. The
 // returned error lists the allowed values, and never contains a secret.
 func (s *setting) validate(err error) error {
 	if strings.HasPrefix(s.name, "HOLDFAST_TLS_") && strings.Contains(s.rawText, "-----BEGIN ") { // it may be a private key
 		return errors.New("holds PEM text; put that in a file, and give the file's path")
+	}
+	if s.rawText != "" && (s.name == "HOLDFAST_TOKENS_FILE" || s.name == "HOLDFAST_TLS_KEY") {
+		return cmp.Or(err, parse.CheckSecretPath(s.rawText))
 	}
 	if choices := s.field.Tag.Get("oneof"); choices != "" {
 		word, err := parse.Choice(s.value.String(), parse.List(choices)...)
@@ -117,6 +132,8 @@ func (s *setting) validate(err error) error {
 		return nil
 	case s.isSecret():
 		return fmt.Errorf("its value %w; allowed: %s", err, s.allowedValues())
+	case strings.Contains(s.rawText, "@") && addressFormPattern.MatchString(s.allowedValues()):
+		return fmt.Errorf("its value %w; allowed: %s", parse.ErrLogin, s.allowedValues())
 	}
 	return fmt.Errorf("%q %w; allowed: %s", s.rawText, err, s.allowedValues())
 }

@@ -134,6 +134,21 @@ func (s *Settings) readEnvironment() sourceLayer {
 	return sourceLayer{sourceEnvironment, values}
 }
 
+// checkOverrides warns if the environment replaces a credential of the configuration file. Clients
+// read most of these variables too, so the value may be meant for one of them.
+func (s *Settings) checkOverrides(env, file sourceLayer) {
+	for _, st := range s.settings {
+		if !st.isSecret() && st.name != "HOLDFAST_TOKENS_FILE" && !strings.HasPrefix(st.name, "HOLDFAST_TLS_") {
+			continue
+		}
+		in := func(l sourceLayer) [2]string { return [2]string{l.values[st.name], l.values[st.name+"_FILE"]} }
+		var unset [2]string
+		if in(sourceLayer{values: s.sources.flags}) == unset && in(env) != unset && in(file) != unset && in(env) != in(file) {
+			s.addWarning(st.name, "the environment overrides the value in %s; unset the variable to use that value", s.sources.configFile)
+		}
+	}
+}
+
 // assignedVariableName returns the name on the left side of an assignment.
 func assignedVariableName(text string) string {
 	return parse.Trim(strings.TrimPrefix(parse.Trim(text), "export "))

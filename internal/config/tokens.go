@@ -1,8 +1,10 @@
 package config
 
 import (
+	"fmt"
 	"os"
 	"reflect"
+	"slices"
 	"time"
 
 	"holdfast/internal/auth"
@@ -26,7 +28,20 @@ func (c *Config) Tokens() (all []auth.Token, err error) {
 			Name: auth.SharedTokenName, Hash: auth.HashOf([]byte(c.AuthToken)), Rights: auth.Rights{Scope: auth.Operate}, KeepsCallers: true,
 		})
 	}
-	return all, nil
+	return all, CheckSharedToken(all)
+}
+
+// CheckSharedToken returns an error if HOLDFAST_AUTH_TOKEN would give full access to a token that
+// the tokens file limits. Clients read the same variable, so a node can inherit a client's token.
+func CheckSharedToken(tokens []auth.Token) error {
+	shared := slices.IndexFunc(tokens, func(t auth.Token) bool { return t.Name == auth.SharedTokenName })
+	for _, t := range tokens {
+		if shared >= 0 && t.Hash == tokens[shared].Hash && (t.Scope != auth.Operate || len(t.Prefixes) > 0) {
+			return fmt.Errorf("the token that it limits to %q is also in HOLDFAST_AUTH_TOKEN or HOLDFAST_AUTH_TOKEN_FILE, "+
+				"where it would have full access; unset that variable for the node", t.Name)
+		}
+	}
+	return nil
 }
 
 // TokenFile is the result of reading a file with auth tokens.

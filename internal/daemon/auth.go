@@ -85,7 +85,13 @@ func (d *Daemon) pollTokenFiles() {
 	defer s.mu.Unlock()
 	named, single := s.settings.ReadTokenFiles()
 	tookNamed, tookSingle := s.named.take(named, d.log), s.single.take(single, d.log)
-	if (tookNamed || tookSingle) && d.replaceTokensLocked(slices.Concat(s.named.inForce, s.single.inForce)) {
+	if !tookNamed && !tookSingle {
+		return
+	}
+	tokens := slices.Concat(s.named.inForce, s.single.inForce)
+	if err := config.CheckSharedToken(tokens); err != nil { // both files apply once either is fixed
+		d.log.Error("tokens not reloaded: keeping the previous ones", "event", "reload", "setting", named.Setting, "err", err)
+	} else if d.replaceTokensLocked(tokens) {
 		d.log.Info("tokens reloaded", "event", "reload")
 	}
 }

@@ -91,6 +91,16 @@ func TestChangedTokenFilesApply(t *testing.T) {
 	})
 }
 
+func TestLimitedTokenIsNotReloadedAsTheSingleOne(t *testing.T) {
+	withWatchedTokens(t, func(w *watchedTokens) {
+		w.write("single", secretPrefix+"ann")
+		w.wantAfter(time.Minute, "ann", "first")
+		w.wantLogged("would have full access", 1)
+		w.write("single", secretPrefix+"second")
+		w.wantAfter(10*time.Second, "ann", "second")
+	})
+}
+
 // Every poll catches the writer after the first of two lines.
 func TestTokenFileThatKeepsChangingDoesNotApply(t *testing.T) {
 	withWatchedTokens(t, func(w *watchedTokens) {

@@ -27,6 +27,10 @@ var (
 	errPort    = errors.New("has no port from 0 to 65535")
 )
 
+// ErrLogin is for an address or a list of addresses that contains an @. A message must not quote
+// any part of it, because a password can contain separators.
+var ErrLogin = errors.New("has a login (the part before @)")
+
 // IsHost reports whether text is a host name or an IP address without brackets.
 func IsHost(text string) bool { return isIP(text) || hostNamePattern.MatchString(text) }
 

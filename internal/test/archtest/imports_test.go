@@ -63,7 +63,7 @@ var allowedImports = map[string][]string{
 	"internal/quorum/store": {"internal/quorum", "internal/journal", "internal/replica"},
 	"internal/tokenmark":    {},
 	"internal/journal":      {"internal/replica"},
-	"internal/certs":        {},
+	"internal/certs":        {"internal/parse"},
 	"internal/connenv":      {"internal/parse"},
 	"internal/metrics":      {"internal/node", "internal/locks", "internal/journal"},
 	"web/static":            {},
