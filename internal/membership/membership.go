@@ -1,5 +1,5 @@
-// Package membership decides whether a cluster keeps serving without one of its nodes. The CLI and
-// the dashboard share this rule, and each supplies the facts that it can observe.
+// Package membership judges a cluster's health, and whether it keeps serving without one of its nodes.
+// The CLI and the dashboard share these rules, and each supplies the facts that it can observe.
 package membership
 
 import "slices"
@@ -9,6 +9,9 @@ type Cluster struct {
 	Nodes   []Node // the peer list
 	Raft    bool
 	Members []Member // according to the Raft log
+
+	Observer       string // the node whose view this is
+	ReportedActive string // the active node according to Observer, even if it is not Active here
 }
 
 // Node is an entry of the peer list.
@@ -21,6 +24,7 @@ type Node struct {
 	SlowDisk bool
 	Refused  bool     // it and another node refuse each other
 	Problem  string   // any other reason not to rely on it; follows its name in a sentence
+	Trouble  string   // its own report; completes "it is active, but" or "it cannot serve while"
 	CutOff   []string // the nodes that it cannot reach, if known
 }
 

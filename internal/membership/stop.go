@@ -39,12 +39,7 @@ func (c *Cluster) checkCluster(name string) error {
 	if c.node(name).Name == "" && !slices.Contains(c.Unlisted(), name) {
 		return ErrUnknownNode
 	}
-	var actives []string
-	for _, n := range c.Nodes {
-		if n.Active {
-			actives = append(actives, n.Name)
-		}
-	}
+	actives := c.names(func(n Node) bool { return n.Active })
 	switch {
 	case len(actives) == 0:
 		return ErrNoActive

@@ -90,7 +90,8 @@ type Member struct {
 	Refused string        // why the link between it and this node is refused; empty if it is not
 	Disk    DiskHealth
 
-	RetiredSecret bool // its link was authenticated with a secret that this node no longer accepts
+	ReportedActive bool // this node is active and cannot reach it, but a third node says that it is active too
+	RetiredSecret  bool // its link was authenticated with a secret that this node no longer accepts
 }
 
 // Members lists the cluster by rank, this node included.
@@ -126,6 +127,7 @@ func (n *Node) memberLocked(p replica.PeerStatus, local replica.Position) Member
 		Rank: int(p.Rank), Name: n.nodeNameLocked(p.Rank), Alive: p.Alive, Role: roleOf(p.Role), Version: info.software,
 		Native: info.nativeAddr, HTTP: info.httpAddrs, Epoch: locks.Token(p.Position.Epoch), Seq: uint64(p.Position.Seq),
 		Synced: p.Synced, Lag: p.Lag, Skew: n.clockWatch.peerSkew[p.Rank], Refused: p.Refused, RetiredSecret: p.RetiredSecret,
+		ReportedActive: p.ReportedActive,
 	}
 	if p.Role != 0 {
 		m.Since = n.clock.wallTime(locks.Time(p.Since))

@@ -1305,3 +1305,16 @@ func TestFollowAfterAMergeAsksForASnapshot(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusNamesAnActiveNodeBeyondReach(t *testing.T) {
+	p := newHarness(t, 0, nil)
+	p.advance(5 * time.Second)
+	id := p.addPeer(2, Heartbeat{Role: Standby, Complete: true, Active: 0, ActiveEpoch: p.epoch})
+	for _, active := range []Rank{0, 1, 0} {
+		p.setHeartbeat(id, Heartbeat{Role: Standby, Complete: true, Active: active, ActiveEpoch: p.epoch})
+		p.advance(100 * time.Millisecond)
+		if peers := p.machine.Status().Peers; peers[0].ReportedActive != (active == 1) || peers[1].ReportedActive {
+			t.Errorf("n2 follows n%d: %+v", active, peers)
+		}
+	}
+}

@@ -30,7 +30,8 @@ type PeerStatus struct {
 	Lag      time.Duration // on the active node, how long a sampled event has been unacknowledged; 0 if caught up
 	Refused  string        // why either side refuses the link; empty if neither does
 
-	RetiredSecret bool // its link was authenticated with a secret that this node no longer accepts
+	ReportedActive bool // this node is active and cannot reach it, but a third node says that it is active too
+	RetiredSecret  bool // its link was authenticated with a secret that this node no longer accepts
 }
 
 // status returns the state of this node, and of its peers according to their heartbeats.

@@ -1,0 +1,156 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Health is the line that the dashboard and the CLI show before anything else. The zero value means
+// that nothing is wrong.
+type Health struct {
+	State  State
+	Detail string // the facts, worst first
+}
+
+// State names the worst fact about a cluster.
+type State string
+
+const (
+	NoService          State = "No service"
+	SplitBrain         State = "Split brain"
+	PossibleSplitBrain State = "Possible split brain"
+	Degraded           State = "Degraded" // locks are granted safely, as far as is known
+)
+
+// String returns the line, or "" for a healthy cluster.
+func (h Health) String() string {
+	if h.State == "" {
+		return ""
+	}
+	return string(h.State) + ": " + h.Detail
+}
+
+// Health summarizes what is wrong with the cluster.
+func (c *Cluster) Health() Health {
+	state, facts := c.serviceHealth()
+	facts = append(facts, c.absentNodes(state)...)
+	if names := c.names(func(n Node) bool { return n.SlowDisk }); len(names) > 0 {
+		facts = append(facts, subject(names, "has a slow disk", "have slow disks"))
+	}
+	for _, n := range c.Nodes {
+		switch {
+		case state == NoService || !n.Alive || n.Active:
+		case n.Trouble != "":
+			facts = append(facts, n.Name+" cannot serve while "+n.Trouble)
+		case !n.InSync:
+			facts = append(facts, n.Name+" is not in sync")
+		case c.StatusOf(n.Name) == Learner || c.StatusOf(n.Name) == NonMember:
+			facts = append(facts, n.Name+" is not a voter")
+		}
+	}
+	if live, voters := c.countVoters(); state != NoService && live < voters && live == voters/2+1 {
+		facts = append(facts, fmt.Sprintf("%d of %d voters are left, so one more failure stops the service", live, voters))
+	}
+	if len(facts) == 0 {
+		return Health{}
+	}
+	return Health{state, strings.Join(facts, "; ") + "."}
+}
+
+// serviceHealth reports whether exactly one node grants locks. If so, the state is Degraded, which
+// applies only if there are any facts.
+func (c *Cluster) serviceHealth() (State, []string) {
+	actives := c.names(func(n Node) bool { return n.Active })
+	live, voters := c.countVoters()
+	refusals := slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.Refused })
+	switch {
+	case len(actives) > 1 && (!c.Raft || refusals):
+		return SplitBrain, []string{list(actives) + " are active at the same time, so two clients can hold one lock"}
+	case len(actives) > 1:
+		return Degraded, []string{list(actives) + " each claim to be active, but only the one with a quorum grants locks"}
+	case voters > 0 && live <= voters/2 && (c.ReportedActive == "" || c.ReportedActive == c.Observer):
+		return NoService, []string{fmt.Sprintf("there is no quorum: %d of %d voters reachable, %d more needed", live, voters, voters/2+1-live)}
+	case len(actives) == 1:
+		active := c.node(actives[0])
+		if active.Trouble == "" {
+			return Degraded, nil
+		}
+		if c.Raft {
+			return Degraded, []string{active.Name + " is active, but " + active.Trouble}
+		}
+		return PossibleSplitBrain, []string{active.Name + " is active, but " + active.Trouble}
+	case c.ReportedActive != "":
+		return Degraded, []string{c.ReportedActive + " is active according to " + c.Observer + ", but does not respond"}
+	}
+	if names := c.names(func(n Node) bool { return n.Trouble != "" }); len(names) > 0 {
+		return NoService, []string{names[0] + " cannot serve while " + c.node(names[0]).Trouble}
+	}
+	return NoService, []string{"no node is active, so no lock is granted"}
+}
+
+// absentNodes describes the nodes that the observer does not reach.
+func (c *Cluster) absentNodes(state State) (facts []string) {
+	add := func(names []string, singular, plural string) {
+		if len(names) == 0 {
+			return
+		}
+		noun := "voters "
+		if slices.ContainsFunc(names, func(name string) bool { return c.StatusOf(name) != Voter }) {
+			noun = ""
+		} else if len(names) == 1 {
+			noun = "voter "
+		}
+		facts = append(facts, noun+subject(names, singular, plural))
+	}
+	down := c.names(func(n Node) bool { return !n.Alive && !n.Refused && !n.Running && !n.Active })
+	add(down, "is down or cut off from "+c.Observer, "are down or cut off from "+c.Observer)
+	if len(down) > 0 && !c.Raft && state == Degraded && !slices.Contains(down, c.ReportedActive) {
+		facts = append(facts, "a node that is only cut off may be active too (split brain)")
+	}
+	add(c.names(func(n Node) bool { return !n.Alive && !n.Refused && (n.Running || n.Active) }),
+		"is running, but cut off from "+c.Observer, "are running, but cut off from "+c.Observer)
+	if refused := c.names(func(n Node) bool { return n.Refused }); len(refused) > 0 && state != PossibleSplitBrain {
+		facts = append(facts, c.Observer+" has no link to "+list(refused)+", because one side refuses it")
+	}
+	add(c.Unlisted(), "is a Raft member but not in HOLDFAST_PEERS", "are Raft members but not in HOLDFAST_PEERS")
+	return facts
+}
+
+func (c *Cluster) countVoters() (live, all int) {
+	for _, m := range c.Members {
+		if m.Voter {
+			if all++; m.Alive {
+				live++
+			}
+		}
+	}
+	return live, all
+}
+
+// names returns the names of the nodes that match.
+func (c *Cluster) names(match func(Node) bool) (names []string) {
+	for _, n := range c.Nodes {
+		if match(n) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// subject returns the names followed by the predicate that fits their number.
+func subject(names []string, singular, plural string) string {
+	if len(names) == 1 {
+		return names[0] + " " + singular
+	}
+	return list(names) + " " + plural
+}
+
+// list returns "a", "a and b" or "a, b and c".
+func list(names []string) string {
+	last := len(names) - 1
+	if last == 0 {
+		return names[0]
+	}
+	return strings.Join(names[:last], ", ") + " and " + names[last]
+}

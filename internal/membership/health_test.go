@@ -1,0 +1,50 @@
+package membership
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestHealth(t *testing.T) {
+	down := func(c *Cluster, i int) {
+		if c.Nodes[i] = (Node{Name: c.Nodes[i].Name}); c.Raft {
+			c.Members[i].Alive = false
+		}
+	}
+	noActive := func(c *Cluster) { c.Nodes[0].Active, c.ReportedActive = false, "" }
+	for _, tt := range []struct {
+		raft   bool
+		change func(*Cluster)
+		want   string
+	}{
+		{true, func(*Cluster) {}, ""},
+		{false, func(c *Cluster) { c.Nodes[1].Problem = "is stopping" }, ""},
+		{true, func(c *Cluster) { down(c, 2) },
+			"Degraded: voter n2 is down or cut off from n0; 2 of 3 voters are left, so one more failure stops the service."},
+		{false, func(c *Cluster) { down(c, 2) },
+			"Degraded: n2 is down or cut off from n0; a node that is only cut off may be active too (split brain)."},
+		{true, func(c *Cluster) { down(c, 1); down(c, 2) }, // before the leader steps down
+			"No service: there is no quorum: 1 of 3 voters reachable, 1 more needed; voters n1 and n2 are down or cut off from n0."},
+		{true, func(c *Cluster) { noActive(c); c.Nodes[1].InSync = false }, "No service: no node is active, so no lock is granted."},
+		{true, func(c *Cluster) { noActive(c); c.Members, c.Nodes[0].Trouble = nil, "it waits for n1" }, "No service: n0 cannot serve while it waits for n1."},
+		{true, func(c *Cluster) { c.Members[1].Voter, c.Nodes[2].SlowDisk = false, true }, "Degraded: n2 has a slow disk; n1 is not a voter."},
+		{true, func(c *Cluster) { c.Members = append(c.Members, Member{Name: "old"}) }, "Degraded: old is a Raft member but not in HOLDFAST_PEERS."},
+		{false, func(c *Cluster) { down(c, 1); c.Nodes[1].Active = true },
+			"Split brain: n0 and n1 are active at the same time, so two clients can hold one lock; n1 is running, but cut off from n0."},
+		{false, func(c *Cluster) { down(c, 1); c.Nodes[1].Refused, c.Nodes[0].Trouble = true, "n1 may serve as well" },
+			"Possible split brain: n0 is active, but n1 may serve as well."},
+		{true, func(c *Cluster) { c.Nodes[1].Alive, c.Nodes[1].Refused = false, true }, "Degraded: n0 has no link to n1, because one side refuses it."},
+	} {
+		c := &Cluster{Raft: tt.raft, Observer: "n0", ReportedActive: "n0"}
+		for i := range 3 {
+			name := fmt.Sprint("n", i)
+			if c.Nodes = append(c.Nodes, Node{Name: name, Alive: true, Active: i == 0, InSync: true}); tt.raft {
+				c.Members = append(c.Members, Member{Name: name, Voter: true, Alive: true})
+			}
+		}
+		tt.change(c)
+		if got := c.Health().String(); got != tt.want {
+			t.Errorf("got  %s\nwant %s", got, tt.want)
+		}
+	}
+}
