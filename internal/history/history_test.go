@@ -104,10 +104,14 @@ func TestHotRanksKeys(t *testing.T) {
 			s.Add(batchOf(key, end))
 		}
 	}
-	hot := s.Hot(Query{Since: testWallClock(second), Limit: 2})
+	hot := s.Hot(Query{Since: testWallClock(second), Limit: 2}, nil)
 	const want = "[{a {2m0s 0 2}} {b {1m0s 1 1}}] [{b {1m0s 1 1}}] [{a {2m0s 0 2}} {b {1m0s 1 1}}]"
 	if got := fmt.Sprint(hot.Waited, hot.Expiries, hot.Timeouts); got != want || !hot.Complete.Equal(testWallClock(second)) {
 		t.Errorf("got %s since %v, want %s", got, hot.Complete, want)
+	}
+	hot = s.Hot(Query{Since: testWallClock(second), Limit: 3}, map[string]time.Duration{"b": 2 * time.Minute, "new": time.Hour})
+	if got, want := fmt.Sprint(hot.Waited), "[{new {1h0m0s 0 0}} {b {3m0s 1 1}} {a {2m0s 0 2}}]"; got != want {
+		t.Errorf("with waits in progress: got %s, want %s", got, want)
 	}
 }
 

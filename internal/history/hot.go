@@ -2,8 +2,10 @@ package history
 
 import (
 	"hash/maphash"
+	"maps"
 	"slices"
 	"sort"
+	"strings"
 	"time"
 
 	"holdfast/internal/locks"
@@ -33,10 +35,10 @@ type HotKeys struct {
 	Complete time.Time
 }
 
-// Hot ranks the keys by the records that match q's Since, Prefix and Visible. Every record may have
-// a different key, so to save memory it sums by key hash, and finds the names of the top keys in a
-// second pass.
-func (s *Store) Hot(q Query) HotKeys {
+// Hot ranks the keys by the records that match q's Since, Prefix and Visible, and by waiting: the
+// time that each key's current waiters have waited. Every record may have a different key, so to
+// save memory it sums by key hash, and finds the names of the top keys in a second pass.
+func (s *Store) Hot(q Query, waiting map[string]time.Duration) HotKeys {
 	s.hotMu.Lock()
 	defer s.hotMu.Unlock()
 	seed, sums := maphash.MakeSeed(), map[uint64]Totals{}
@@ -45,14 +47,21 @@ func (s *Store) Hot(q Query) HotKeys {
 		sums[hash] = sums[hash].withRecord(e)
 	})
 	var hot HotKeys
-	s.eachRecordWithTotals(&q, func(e packedRecord) {
-		hash := maphash.Bytes(seed, e.key())
+	rank := func(key []byte, inProgress time.Duration) {
+		hash := maphash.Bytes(seed, key)
 		t := sums[hash]
 		delete(sums, hash) // so that each key is ranked only once
-		hot.Waited = insertRanked(hot.Waited, q.Limit, e.key(), t, func(t Totals) int64 { return int64(t.Waited) })
-		hot.Expiries = insertRanked(hot.Expiries, q.Limit, e.key(), t, func(t Totals) int64 { return int64(t.Expiries) })
-		hot.Timeouts = insertRanked(hot.Timeouts, q.Limit, e.key(), t, func(t Totals) int64 { return int64(t.Timeouts) })
-	})
+		t.Waited += inProgress
+		hot.Waited = insertRanked(hot.Waited, q.Limit, key, t, func(t Totals) int64 { return int64(t.Waited) })
+		hot.Expiries = insertRanked(hot.Expiries, q.Limit, key, t, func(t Totals) int64 { return int64(t.Expiries) })
+		hot.Timeouts = insertRanked(hot.Timeouts, q.Limit, key, t, func(t Totals) int64 { return int64(t.Timeouts) })
+	}
+	for _, key := range slices.Sorted(maps.Keys(waiting)) { // sorted, so that ties keep their order between calls
+		if strings.HasPrefix(key, q.Prefix) && (q.Visible == nil || q.Visible([]byte(key))) {
+			rank([]byte(key), waiting[key])
+		}
+	}
+	s.eachRecordWithTotals(&q, func(e packedRecord) { rank(e.key(), 0) })
 	retention := s.Retention()
 	hot.Complete = slices.MaxFunc(append(retention[:Short], q.Since), time.Time.Compare)
 	return hot

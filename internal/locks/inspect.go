@@ -39,6 +39,7 @@ func (t *Table) reportEnd(now Time, from *Table, id uint32, reason Reason) {
 type Liveness struct {
 	Extended   Time // the last extension or repeated acquire that this node saw, to the millisecond; Never = none
 	Connection Connection
+	Finished   bool // the holder is done, and has left the key held: see Final
 }
 
 // Connection is the state of the connection that last acquired or extended a lock.
@@ -51,7 +52,7 @@ const (
 )
 
 func (t *Table) liveness(c *claim) Liveness {
-	l := Liveness{Extended: Never}
+	l := Liveness{Extended: Never, Finished: c.flags&Final != 0}
 	if c.leaseMillis != 0 {
 		l.Extended = c.deadline.Add(-c.leaseDuration())
 	}

@@ -17,16 +17,16 @@ func TestLiveness(t *testing.T) {
 		}
 	}
 	token := c.expectCode(Granted, Command{Op: OpAcquire, Session: clientSession(0), Key: key}).Token
-	expect(Liveness{Never, Connected})
+	expect(Liveness{Extended: Never, Connection: Connected})
 	c.do(Command{Op: OpDetach, Session: clientSession(0)})
-	expect(Liveness{Never, Disconnected})
+	expect(Liveness{Extended: Never, Connection: Disconnected})
 	c.now = c.now.Add(3 * time.Second)
 	c.expectCode(Extended, Command{Op: OpExtend, Session: clientSession(1), Key: key, Token: token, Lease: time.Hour})
-	expect(Liveness{c.now, Connected})
+	expect(Liveness{Extended: c.now, Connection: Connected})
 
 	key = []byte("by-http")
 	c.expectCode(Granted, Command{Op: OpAcquire, Session: clientSession(1), Key: key, Origin: &Origin{Transport: "http"}})
-	expect(Liveness{Never, NoConnection})
+	expect(Liveness{Extended: Never, Connection: NoConnection})
 }
 
 func TestSnapshotKeepsWaitAndHoldTimes(t *testing.T) {

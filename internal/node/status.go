@@ -67,3 +67,19 @@ func (n *Node) View(key []byte, maxHolders, maxWaiters int) (v locks.KeyView, ep
 	epoch, seq = n.positionLocked()
 	return n.table.View(n.clock.now(), key, maxHolders, maxWaiters), epoch, seq
 }
+
+// maxHoldersForDetails limits the work per row of a listing, because View visits all holders of a key.
+const maxHoldersForDetails = 256
+
+// HolderOf returns the details of the holder that r shows. It returns nil if that holder has gone,
+// or the key has too many.
+func (n *Node) HolderOf(r *locks.Row) *locks.HolderView {
+	if r.Holders > maxHoldersForDetails {
+		return nil
+	}
+	v, _, _ := n.View([]byte(r.Key), 1, 0)
+	if len(v.Holders) == 0 || v.Holders[0].Token != r.Token {
+		return nil
+	}
+	return &v.Holders[0]
+}

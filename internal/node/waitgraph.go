@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holdfast/internal/auth"
+	"holdfast/internal/history"
 	"holdfast/internal/locks"
 	"holdfast/internal/node/feed"
 	"holdfast/internal/waitgraph"
@@ -23,15 +24,29 @@ func (n *Node) Owner(name string, caller *auth.Caller) waitgraph.Owner {
 
 // FindDeadlocks searches the keys that caller may read for suspected deadlocks.
 func (n *Node) FindDeadlocks(caller *auth.Caller) []waitgraph.Deadlock {
-	n.mu.Lock()
-	waiters := n.table.Stats().Waiters
-	n.mu.Unlock()
-	if waiters < 2 {
+	if n.waiterCount() < 2 {
 		return nil
 	}
 	n.scanMu.Lock()
 	defer n.scanMu.Unlock()
 	return n.buildWaitGraph("", caller).Deadlocks()
+}
+
+// HotKeys ranks the keys that match q by their history and by the waits in progress.
+func (n *Node) HotKeys(q history.Query) history.HotKeys {
+	var waiting map[string]time.Duration
+	if n.History().Enabled() && n.waiterCount() > 0 {
+		n.scanMu.Lock()
+		waiting = n.buildWaitGraph("", nil).TimeWaited()
+		n.scanMu.Unlock()
+	}
+	return n.History().Hot(q, waiting)
+}
+
+func (n *Node) waiterCount() int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.table.Stats().Waiters
 }
 
 // buildWaitGraph copies the contended keys and the holds of one owner into a graph. Under the mutex

@@ -80,9 +80,10 @@ func addEdge(from, to *vertex, since locks.Time) {
 	from.uncutEdges++
 }
 
-// isEligible reports whether a claim has an owner label and is at least MinAge old.
+// isEligible reports whether a claim has an owner label and is at least MinAge old. A finished
+// hold ends whatever its owner waits for, so it is not.
 func (g *Graph) isEligible(c *locks.Claim) bool {
-	return c.Origin.Owner != "" && g.scanTime.Sub(c.Since) >= MinAge
+	return c.Origin.Owner != "" && !c.Finished && g.scanTime.Sub(c.Since) >= MinAge
 }
 
 // suspectOwners returns a vertex for each owner that both blocks and waits. Usually there are few.

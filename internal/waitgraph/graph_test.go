@@ -155,3 +155,16 @@ func TestManyHoldsOfOneOwnerAreTruncated(t *testing.T) {
 		t.Errorf("the chain omits C and has %d links, truncated: %v", len(o.Chain), o.ChainTruncated)
 	}
 }
+
+// The next run of a job has the label of the run that finished, but does not keep that hold from ending.
+func TestFinishedHoldIsNoDeadlock(t *testing.T) {
+	table, now := tableOf(parseRequests("a:x b:y a:y b:x"))
+	token := table.View(now, []byte("x"), 1, 0).Holders[0].Token
+	table.Do(now, &locks.Command{Op: locks.OpExtend, Session: 1, Key: []byte("x"), Token: token, Lease: time.Hour, Final: true}, new(locks.Effects))
+	if found := scanGraph(table, now.Add(time.Minute), "").Deadlocks(); len(found) > 0 {
+		t.Errorf("deadlocks: %+v", found)
+	}
+	if chain := scanGraph(table, now, "b").Owner("b").Chain; len(chain) != 1 || chain[0].State != Root {
+		t.Errorf("chain: %+v", chain)
+	}
+}

@@ -35,6 +35,11 @@ type Wait struct {
 	Key, Owner string
 	Position   int // 1 = head of the queue
 	Since      locks.Time
+	Shared     bool
+	Limit      int // the request's own slot limit
+
+	Capacity, InUse int // the key's slots, and how many of them are taken
+	Readers         int // the key's shared holders
 
 	blockers []*locks.Claim
 }
@@ -51,11 +56,14 @@ func (w *Wait) BlockedBy() []string {
 // BlockersTruncated reports whether BlockedBy considers only some of the holders.
 func (w *Wait) BlockersTruncated() bool { return len(w.blockers) > maxBlockers }
 
+// distinctBlockers returns one claim of each blocking owner: if possible, one that is not finished.
 func (w *Wait) distinctBlockers() (claims []*locks.Claim) {
-	seen := map[string]bool{}
+	index := map[string]int{}
 	for _, c := range w.blockers[:min(len(w.blockers), maxBlockers)] {
-		if !seen[c.Origin.Owner] {
-			seen[c.Origin.Owner], claims = true, append(claims, c)
+		if i, seen := index[c.Origin.Owner]; !seen {
+			index[c.Origin.Owner], claims = len(claims), append(claims, c)
+		} else if claims[i].Finished && !c.Finished {
+			claims[i] = c
 		}
 	}
 	return claims
@@ -74,7 +82,7 @@ type Link struct {
 type State string
 
 const (
-	Root    State = "root"    // the blocker waits for nothing, or has no owner label
+	Root    State = "root"    // the blocker waits for nothing, has finished, or has no owner label
 	Waiting State = "waiting" // the blocker's own waits are in the chain
 	Self    State = "self"    // the blocker has the waiter's owner label
 	Cycle   State = "cycle"   // the blocker waits, directly or indirectly, for this waiter
@@ -137,7 +145,15 @@ func (cb *chainBuilder) waitsOf(owner string) (waits []Wait) {
 		return cmp.Or(cmp.Compare(a.claim().Since, b.claim().Since), a.index-b.index)
 	})
 	for _, q := range all[:min(len(all), MaxListed)] {
-		waits = append(waits, Wait{q.key.name, owner, q.index + 1, q.claim().Since, q.key.blockers(q.claim())})
+		c, holders := q.claim(), q.key.holders
+		w := Wait{
+			Key: q.key.name, Owner: owner, Position: q.index + 1, Since: c.Since, Shared: c.Shared, Limit: int(c.Limit),
+			Capacity: int(c.Slots), InUse: len(holders), blockers: q.key.blockers(c),
+		}
+		if len(holders) > 0 && holders[0].Shared {
+			w.Readers, w.InUse = len(holders), 1
+		}
+		waits = append(waits, w)
 	}
 	return waits
 }
@@ -157,8 +173,8 @@ func (cb *chainBuilder) followWaits(owner string, depth int) {
 				cb.truncated = true
 				return
 			}
-			cb.chain = append(cb.chain, Link{w, depth, c, cb.blockerState(owner, c.Origin.Owner)})
-			if _, followed := cb.onPath[c.Origin.Owner]; !followed {
+			cb.chain = append(cb.chain, Link{w, depth, c, cb.blockerState(owner, c)})
+			if _, followed := cb.onPath[c.Origin.Owner]; !followed && !c.Finished {
 				cb.followWaits(c.Origin.Owner, depth+1)
 			}
 		}
@@ -166,8 +182,10 @@ func (cb *chainBuilder) followWaits(owner string, depth int) {
 	cb.onPath[owner] = false
 }
 
-func (cb *chainBuilder) blockerState(waiter, blocker string) State {
-	switch {
+func (cb *chainBuilder) blockerState(waiter string, c *locks.Claim) State {
+	switch blocker := c.Origin.Owner; {
+	case c.Finished:
+		return Root
 	case blocker == waiter:
 		return Self
 	case cb.onPath[blocker]:

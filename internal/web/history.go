@@ -133,7 +133,7 @@ func (s *Server) hotKeysView(r *http.Request, in historyInput) *reply.Response {
 		in.Since = s.node.WallTime(s.node.Now()).Add(-history.HotWindow)
 	}
 	_, epoch := s.node.RoleAndEpoch()
-	hot := s.node.History().Hot(in.buildQuery(callerOf(r), defaultHotKeys))
+	hot := s.node.HotKeys(in.buildQuery(callerOf(r), defaultHotKeys))
 	item := func(t *history.KeyTotals) hotKeyBody {
 		return hotKeyBody{t.Key, reply.Seconds(t.Waited), t.Expiries, t.Timeouts}
 	}

@@ -61,6 +61,8 @@ type listItemBody struct {
 	Lease      *reply.Seconds `json:"lease"`
 	Waiters    uint32         `json:"waiters"`
 	OldestWait *reply.Seconds `json:"oldest_wait"` // null if there are no waiters
+	Connected  *bool          `json:"connected"`   // of that holder; null if unknown
+	Finished   bool           `json:"finished"`
 }
 
 func columnNames() []string {
@@ -90,6 +92,9 @@ func (s *Server) listView(r *http.Request, in listInput) *reply.Response {
 	body := listBody{Items: make([]listItemBody, len(page.Rows)), Total: page.Total, AsOf: positionBody{rows.Epoch, rows.Seq}}
 	for i := range page.Rows {
 		body.Items[i] = newListItemBody(&page.Rows[i], rows, isOperator)
+		if h := s.node.HolderOf(&page.Rows[i]); h != nil {
+			body.Items[i].Connected, body.Items[i].Finished = connectedOrNull(h.Connection), h.Finished
+		}
 	}
 	if page.HasMore() && len(page.Rows) > 0 {
 		next := cursorAfter(q, &page.Rows[len(page.Rows)-1], rows.Epoch).String()

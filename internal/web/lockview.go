@@ -53,6 +53,7 @@ type holderBody struct {
 
 	ExtendedAgo *reply.Seconds `json:"extended_ago"` // null: no extension seen
 	Connected   *bool          `json:"connected"`    // null: acquired over HTTP or at another node
+	Finished    bool           `json:"finished"`
 }
 
 type waiterBody struct {
@@ -64,6 +65,7 @@ type waiterBody struct {
 	Ticket     *reply.Ticket  `json:"ticket"` // null if there is none, or without the operate scope
 	Connected  bool           `json:"connected"`
 	Slots      uint16         `json:"slots"` // the waiter's own limit
+	Shared     bool           `json:"shared"`
 }
 
 func (s *Server) lockView(r *http.Request, in lockInput) *reply.Response {
@@ -105,12 +107,10 @@ func newHolderBody(h *locks.HolderView, now locks.Time, showToken bool) holderBo
 		Owner: h.Origin.Owner, Remote: h.Origin.Remote, Lease: reply.Seconds(h.Lease),
 		HeldFor: reply.Seconds(now.Sub(h.Since)), Shared: h.Shared,
 		Value: reply.NullIfZero(h.Origin.Value), Slot: reply.SlotNumber(h.Slot), Slots: h.Slots,
+		Connected: connectedOrNull(h.Connection), Finished: h.Finished,
 	}
 	if h.Extended != locks.Never {
 		b.ExtendedAgo = new(reply.Seconds(now.Sub(h.Extended)))
-	}
-	if h.Connection != locks.NoConnection {
-		b.Connected = new(h.Connection == locks.Connected)
 	}
 	if showToken {
 		b.Token = &h.Token
@@ -118,10 +118,17 @@ func newHolderBody(h *locks.HolderView, now locks.Time, showToken bool) holderBo
 	return b
 }
 
+func connectedOrNull(c locks.Connection) *bool {
+	if c == locks.NoConnection {
+		return nil
+	}
+	return new(c == locks.Connected)
+}
+
 func newWaiterBody(w *locks.WaiterView, now locks.Time, showTicket bool) waiterBody {
 	b := waiterBody{
 		Position: w.Position, Owner: w.Origin.Owner, Remote: w.Origin.Remote,
-		WaitingFor: reply.Seconds(now.Sub(w.Since)), Connected: w.Connected, Slots: w.Slots,
+		WaitingFor: reply.Seconds(now.Sub(w.Since)), Connected: w.Connected, Slots: w.Slots, Shared: w.Shared,
 	}
 	if w.Wait != 0 {
 		left := reply.Seconds(w.Wait)

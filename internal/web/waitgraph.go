@@ -73,6 +73,12 @@ type chainLinkBody struct {
 	Blocker string          `json:"blocker"`
 	State   waitgraph.State `json:"state"`
 	Holder  *holderBody     `json:"holder"` // null if the blocker is an exclusive waiter ahead in the queue
+
+	Shared     bool `json:"shared"`
+	Slots      int  `json:"slots"` // the waiter's own limit
+	KeySlots   int  `json:"key_slots"`
+	SlotsInUse int  `json:"slots_in_use"`
+	Readers    int  `json:"readers"`
 }
 
 func (s *Server) ownerView(r *http.Request, in waitGraphInput) *reply.Response {
@@ -97,7 +103,10 @@ func (s *Server) ownerView(r *http.Request, in waitGraphInput) *reply.Response {
 		return waitBody{queued(w), blockers, truncated}
 	})
 	body.Chain = mapSlice(o.Chain, func(l *waitgraph.Link) chainLinkBody {
-		b := chainLinkBody{Depth: l.Depth, Owner: l.Owner, queuePositionBody: queued(&l.Wait), Blocker: l.Blocker.Origin.Owner, State: l.State}
+		b := chainLinkBody{
+			Depth: l.Depth, Owner: l.Owner, queuePositionBody: queued(&l.Wait), Blocker: l.Blocker.Origin.Owner, State: l.State,
+			Shared: l.Shared, Slots: l.Limit, KeySlots: l.Capacity, SlotsInUse: l.InUse, Readers: l.Readers,
+		}
 		if l.Blocker.Token != 0 {
 			b.Holder = new(holder(l.Blocker))
 		}

@@ -36,6 +36,7 @@ var allowedImports = map[string][]string{
 
 	"internal/parse":      {},
 	"internal/membership": {},
+	"internal/explain":    {},
 
 	"internal/history":   {"internal/locks"},
 	"internal/waitgraph": {"internal/locks"},
@@ -58,7 +59,7 @@ var allowedImports = map[string][]string{
 		"internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/web/order", "internal/web/owners", "internal/web/ui", "web/static"},
 	"internal/web/owners":   {"internal/auth", "internal/locks", "internal/node"},
 	"internal/web/order":    {"internal/locks"},
-	"internal/web/ui":       {"internal/membership", "internal/parse", "internal/history", "internal/waitgraph", "internal/web/basepath", "internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/web/order", "internal/web/owners", "web/static"},
+	"internal/web/ui":       {"internal/explain", "internal/membership", "internal/parse", "internal/history", "internal/waitgraph", "internal/web/basepath", "internal/auth", "internal/node", "internal/node/feed", "internal/locks", "internal/web/order", "internal/web/owners", "web/static"},
 	"internal/replica/link": {"internal/replica", "internal/socket"},
 	"internal/quorum/store": {"internal/quorum", "internal/journal", "internal/replica"},
 	"internal/tokenmark":    {},
@@ -82,7 +83,7 @@ var allowedImports = map[string][]string{
 	"internal/resolve":    {},
 	"internal/httpapi":    {"internal/fanout", "internal/resolve"},
 	"internal/redisproxy": {"client", "wire", "internal/socket", "internal/throttle"},
-	"cmd/holdfast":        {"internal/redisproxy", "internal/escape", "internal/fanout", "internal/httpapi", "internal/auth", "internal/connenv", "internal/membership", "internal/parse", "client", "wire"},
+	"cmd/holdfast":        {"internal/redisproxy", "internal/escape", "internal/fanout", "internal/httpapi", "internal/auth", "internal/connenv", "internal/explain", "internal/membership", "internal/parse", "client", "wire"},
 
 	// Public packages and examples.
 	"client":                       {"wire", "internal/connenv", "internal/parse", "internal/resolve", "internal/socket"},

@@ -2,6 +2,7 @@ package ui
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -14,10 +15,11 @@ type chart struct {
 	ID       string
 	Title    string
 	MaxLabel string // label of the top of the y axis
+	MidLabel string // label of the middle of a logarithmic axis; otherwise ""
 	Summary  string
 	Lines    []chartLine
 	Marks    []roleChangeMark
-	Empty    bool // there are no samples yet
+	Empty    string // why there are no lines; "" if there are
 }
 
 // chartLine is one drawn series. The first is solid and the second dashed, so that they can be told
@@ -46,29 +48,59 @@ type chartSeries struct {
 	value func(*node.Sample) float64
 }
 
-// newChart plots the series over samples, with the newest at the right edge. format renders a value
-// as text.
-func newChart(id, title string, samples []node.Sample, format func(float64) string, all ...chartSeries) chart {
-	c := chart{ID: id, Title: title, Empty: len(samples) == 0, Marks: roleChangeMarks(samples)}
-	if c.Empty {
-		c.Summary = title + ": no data yet."
+// chartKind says how a chart's values are written and scaled, and in which roles a node measures them.
+type chartKind struct {
+	format   func(float64) string
+	measured func(node.Role) bool
+	log      bool // the values are seconds, on a logarithmic axis
+}
+
+// serves reports whether a node in that role may be granting locks.
+func serves(r node.Role) bool { return r == node.Active || r == node.Stopping }
+
+// logAxisUnit is the time in seconds below which a logarithmic axis is nearly linear, so that it can
+// show zero.
+const logAxisUnit = 0.001
+
+// height returns the position of v on an axis that ends at top, from 0 to 1.
+func (k chartKind) height(v, top float64) float64 {
+	if k.log {
+		return math.Log1p(v/logAxisUnit) / math.Log1p(top/logAxisUnit)
+	}
+	return v / top
+}
+
+// newChart plots the series over samples, with the newest at the right edge.
+func newChart(id, title string, samples []node.Sample, kind chartKind, all ...chartSeries) chart {
+	c := chart{ID: id, Title: title, Marks: roleChangeMarks(samples)}
+	if !slices.ContainsFunc(samples, func(s node.Sample) bool { return kind.measured(s.Role) }) {
+		if c.Empty = "no data yet"; len(samples) > 0 {
+			c.Empty = "see the active node"
+		}
+		c.Summary = title + ": " + c.Empty + "."
 		return c
 	}
 	highest := make([]float64, len(all))
-	top := 0.0
 	for i, s := range all {
 		for j := range samples {
-			highest[i] = max(highest[i], s.value(&samples[j]))
+			if kind.measured(samples[j].Role) {
+				highest[i] = max(highest[i], s.value(&samples[j]))
+			}
 		}
-		top = max(top, highest[i])
 	}
-	top = roundUpAxis(top)
-	c.MaxLabel = format(top)
+	top := roundUpAxis(slices.Max(highest))
+	if c.MaxLabel = kind.format(top); kind.log {
+		c.MaxLabel += ", log scale"
+		c.MidLabel = kind.format(logAxisUnit * (math.Sqrt(1+top/logAxisUnit) - 1))
+	}
 	var words []string
 	for i, s := range all {
-		now := format(s.value(&samples[len(samples)-1]))
-		c.Lines = append(c.Lines, chartLine{Name: s.name, Latest: now, Path: svgPath(samples, s.value, top), Dashed: i > 0})
-		words = append(words, s.name+" "+now+" now, at most "+format(highest[i]))
+		now := "–"
+		if last := &samples[len(samples)-1]; kind.measured(last.Role) {
+			now = kind.format(s.value(last))
+		}
+		c.Lines = append(c.Lines, chartLine{Name: s.name, Latest: now, Path: svgPath(samples, kind, s.value, top), Dashed: i > 0})
+		words = append(words, s.name+" "+now+" now, at most "+kind.format(highest[i]))
 	}
 	c.Summary = title + " in the last " + formatDuration(time.Duration(len(samples))*time.Second) + ": " + strings.Join(words, "; ") + "."
 	return c
@@ -88,13 +120,18 @@ func roundUpAxis(v float64) float64 {
 	return 10 * power
 }
 
-// svgPath returns the SVG path data of one series, with one point per second.
-func svgPath(samples []node.Sample, value func(*node.Sample) float64, top float64) string {
+// svgPath returns the SVG path data of one series, with one point per second and a gap where the
+// node did not measure it.
+func svgPath(samples []node.Sample, kind chartKind, value func(*node.Sample) float64, top float64) string {
 	b := make([]byte, 0, 8*len(samples))
 	command := byte('M')
 	for i := range samples {
+		if !kind.measured(samples[i].Role) {
+			command = 'M'
+			continue
+		}
 		x := chartSeconds - (len(samples) - 1 - i)
-		y := chartHeight - int(math.Round(value(&samples[i])/top*chartHeight))
+		y := chartHeight - int(math.Round(kind.height(value(&samples[i]), top)*chartHeight))
 		b = append(b, command)
 		b = strconv.AppendInt(b, int64(x), 10)
 		b = append(b, ' ')
@@ -125,17 +162,19 @@ func overviewCharts(samples []node.Sample) []chart {
 	seconds := func(name string, value func(*node.Sample) time.Duration) chartSeries {
 		return chartSeries{name, func(s *node.Sample) float64 { return value(s).Seconds() }}
 	}
+	rates, times := chartKind{format: formatRate, measured: serves}, chartKind{format: formatSeconds, measured: serves, log: true}
+	counts := chartKind{format: formatCount, measured: func(r node.Role) bool { return r != node.Joining }}
 	return []chart{
-		newChart("rates", "Grants and releases", samples, formatRate,
+		newChart("rates", "Grants and releases", samples, rates,
 			count("grants", func(s *node.Sample) float64 { return float64(s.Grants) }),
 			count("releases", func(s *node.Sample) float64 { return float64(s.Releases) })),
-		newChart("standing", "Held and waiting", samples, formatCount,
+		newChart("standing", "Held and waiting", samples, counts,
 			count("held", func(s *node.Sample) float64 { return float64(s.Held) }),
 			count("waiting", func(s *node.Sample) float64 { return float64(s.Waiting) })),
-		newChart("waits", "Wait time", samples, formatSeconds,
+		newChart("waits", "Wait time", samples, times,
 			seconds("p50", func(s *node.Sample) time.Duration { return s.WaitP50 }),
 			seconds("p99", func(s *node.Sample) time.Duration { return s.WaitP99 })),
-		newChart("lag", "Replication lag", samples, formatSeconds,
+		newChart("lag", "Replication lag", samples, times,
 			seconds("slowest peer", func(s *node.Sample) time.Duration { return s.Lag })),
 	}
 }

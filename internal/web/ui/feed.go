@@ -1,6 +1,9 @@
 package ui
 
-import "holdfast/internal/node/feed"
+import (
+	"holdfast/internal/explain"
+	"holdfast/internal/node/feed"
+)
 
 // eventCategory is a group of event types that the events page can filter by.
 type eventCategory struct {
@@ -82,13 +85,13 @@ func newEvent(n *feed.Notice) Event {
 	}
 	switch {
 	case n.Type == feed.Role:
-		e.Text = "became " + n.Role + ": " + translatePhrase(n.Text)
+		e.Text = "became " + n.Role + ": " + explain.Phrase(n.Text)
 	case n.Type == feed.Operator:
 		e.Text = n.Action
 	case m.text != "" && n.Text != "":
 		e.Text += ": " + n.Text
 	case n.Text != "":
-		e.Text = translatePhrase(n.Text)
+		e.Text = explain.Phrase(n.Text)
 	}
 	if n.Node != "" {
 		e.Text = n.Node + ": " + e.Text

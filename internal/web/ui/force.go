@@ -20,7 +20,9 @@ type forcePage struct {
 	Remote        string
 	HeldFor       string
 	Lease         string
+	Holder        holderRow
 	NextOwner     string
+	NextNeed      string // what that waiter needs; "" if that is obvious
 	WaiterCount   int
 	Reason        string // as submitted, to refill the form
 	TypedKey      string
@@ -75,7 +77,7 @@ func (u *UI) newForcePage(r *http.Request, key, token string) forcePage {
 	p := forcePage{layout: u.newLayout(r, "locks", "Force release"), Key: splitInvisible(key), RawKey: key, KeyURL: keyURL(key), WaiterCount: v.WaitersTotal}
 	p.Live = false
 	if len(v.Waiters) > 0 {
-		p.NextOwner = v.Waiters[0].Origin.Owner
+		p.NextOwner, p.NextNeed = v.Waiters[0].Origin.Owner, firstWaiterNeed(&v)
 	}
 	if len(v.Holders) == 0 {
 		p.NoHolder = true
@@ -89,6 +91,7 @@ func (u *UI) newForcePage(r *http.Request, key, token string) forcePage {
 		}
 	}
 	p.Token, p.Owner, p.Remote = formatToken(h.Token), h.Origin.Owner, orDefault(h.Origin.Remote, "–")
+	p.Holder = newHolderRow(key, h, now, true, false)
 	p.HeldFor, p.Lease = formatWholeSeconds(now.Sub(h.Since)), formatWholeSeconds(h.Lease)
 	return p
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/a-h/templ"
+
 	"holdfast/internal/locks"
 )
 
@@ -147,6 +149,18 @@ func splitBeforeNumbers(text string) (parts []string) {
 		}
 	}
 	return append(parts, text[start:])
+}
+
+// maxUnbrokenPart is the length up to which a part of a path moves to the next line as a whole. The
+// browser counts such a part as one line, so a long one would defeat the limit on a cell's lines.
+const maxUnbrokenPart = 32
+
+// figurePattern matches a number with the words that belong to it.
+var figurePattern = regexp.MustCompile(`[\d.]+ (µs|ms|s|min|h|d)\b( \d+ (s|min|h)\b)?|\d+ of \d+|(term|quorum) \d+`)
+
+// sentence renders the dashboard's own text so that no line breaks inside a figure.
+func sentence(text string) templ.Component {
+	return templ.Raw(figurePattern.ReplaceAllString(templ.EscapeString(text), `<span class="nowrap">$0</span>`))
 }
 
 // isBlankGraphic reports whether r renders as nothing or as unusual whitespace, although Unicode

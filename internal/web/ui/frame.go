@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/internal/membership"
 	"holdfast/internal/node"
 	"holdfast/internal/web/basepath"
 )
@@ -16,7 +17,7 @@ type layout struct {
 	Page        string // the menu entry to highlight
 	Node        string
 	Role        badge
-	Epoch       string
+	Health      membership.Health
 	Theme       string // "system", "light" or "dark"
 	ReturnURL   string // URL to return to after a theme change
 	Now         displayTime
@@ -70,15 +71,17 @@ func (u *UI) newLayout(r *http.Request, page, title string) layout {
 	now, caller := u.cfg.Node.WallTime(u.cfg.Node.Now()), u.cfg.Caller(r)
 	f := layout{
 		Title: title, Page: page, Node: st.Name, Role: roleBadge(st.Role, u.cfg.Node.Frozen()),
-		Epoch: formatToken(st.Epoch), Theme: themeOf(r), ReturnURL: r.URL.RequestURI(), Now: newDisplayTime(now), Version: st.Version,
+		Theme: themeOf(r), ReturnURL: r.URL.RequestURI(), Now: newDisplayTime(now), Version: st.Version,
 		Identity: caller.Name(), KeyPrefixes: caller.DescribePrefixes(), ReadOnly: u.cfg.Mode != Full, Live: true, now: now,
 		Deadlocks: len(u.newViewer(r).deadlocks()),
 	}
 	if r.Method == http.MethodPost {
 		f.ReturnURL = "/"
 	}
-	f.OtherNodes = linksToOtherNodes(u.membersForBrowser(r), f.ReturnURL)
-	if !u.cfg.Active().Here {
+	members, active := u.membersForBrowser(r), u.cfg.Active()
+	f.Health = observeCluster(members, st.Quorum, active).Health()
+	f.OtherNodes = linksToOtherNodes(members, f.ReturnURL)
+	if !active.Here {
 		f.Replica = u.newReplicaNote(r)
 	}
 	return f

@@ -14,6 +14,7 @@ import (
 
 	"holdfast/internal/history"
 	"holdfast/internal/locks"
+	"holdfast/internal/membership"
 	"holdfast/internal/node"
 )
 
@@ -23,7 +24,7 @@ var testNow = time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
 
 func testLayout(page, title string) layout {
 	return layout{
-		Title: title, Page: page, Node: "n1", Role: badge{"active", "active"}, Epoch: "4096", Theme: "system", ReturnURL: "/ui/x?a=1&b=<2>",
+		Title: title, Page: page, Node: "n1", Role: badge{"active", "active"}, Theme: "system", ReturnURL: "/ui/x?a=1&b=<2>",
 		Now: newDisplayTime(testNow), Version: "v0.2.0", Live: true, now: testNow,
 	}
 }
@@ -67,6 +68,7 @@ func TestGolden(t *testing.T) {
 			f := testLayout("", "Replica")
 			f.Live, f.ReadOnly, f.Identity, f.Theme = false, true, "<olga>", "dark"
 			f.Role = badge{"standby", "standby"}
+			f.Health = membership.Health{State: membership.Degraded, Detail: "<b> is down; 2 of 3 voters are left."}
 			f.Replica = &replicaNote{"3 events behind", "n2", "http://10.0.0.2:7621/ui/x?a=1&b=2"}
 			return f
 		}()),
@@ -77,16 +79,16 @@ func TestGolden(t *testing.T) {
 		"nodes": nodesTable(nodeRows([]node.Member{
 			{Rank: 0, Name: "n1", Self: true, Alive: true, Role: node.Active, Synced: true, Epoch: 8, Seq: 1200, Since: testNow.Add(-time.Hour), Reason: "hand-off, take-back"},
 			{Rank: 1, Name: "n2", Refused: "another secret", HTTP: []string{"http://10.0.0.2:7621"}},
-		}, nil, testNow, false)),
+		}, nil, node.ActiveNode{}, testNow, false)),
 		"raft-nodes": nodesTable(nodeRows([]node.Member{
 			{Rank: 0, Name: "n1", Self: true, Alive: true, Role: node.Active, Synced: true, Version: "v0.2.0", Disk: node.DiskOK},
 			{Rank: 1, Name: "n2", Alive: true, Role: node.Standby, Synced: true, Version: "v0.2.0", Disk: node.DiskSlow},
 			{Rank: 2, Name: "n3", Alive: true, Role: node.Standby, Synced: true, Version: "v0.1.0"},
 		}, &node.Quorum{Members: []node.RaftMember{
 			{Name: "n1", Voter: true, Alive: true}, {Name: "n2", Voter: true, Alive: true}, {Name: "n3", Voter: true, Alive: true}, {Name: "n4"},
-		}}, testNow, false)),
+		}}, node.ActiveNode{}, testNow, false)),
 		"take-back": failbackSuspendedNote("n2", "n1"),
-		"standout":  topListView(topList{"Held longest", "", []topListRow{{hostileText, hostileText, "3 s"}}, "/ui/locks", "held by"}),
+		"standout":  topListView(topList{"Held longest", "", []topListRow{{Key: hostileText, Owner: hostileText, Value: "3 s"}}, "/ui/locks", "held by"}),
 		"key-row": keyRowView(newKeyRow(&locks.Row{
 			Key: hostileText, Owner: hostileText, Token: 4104, Holders: 3, Slots: 4, Mode: locks.ModeSemaphore, LeaseEnds: locks.Time(12 * time.Second), Waiters: 2,
 		}, locks.Time(9*time.Second), true)),

@@ -24,7 +24,7 @@ func (vw viewer) rankHotKeys(previous hotKeys) hotKeys {
 	if !store.Enabled() || began.Before(previous.freshUntil) {
 		return previous
 	}
-	hot := store.Hot(history.Query{Since: since, Visible: vw.canRead, Limit: topListSize})
+	hot := vw.ui.cfg.Node.HotKeys(history.Query{Since: since, Visible: vw.canRead, Limit: topListSize})
 	list := func(title, empty, outcome string, keys []history.KeyTotals, figure func(history.KeyTotals) string) topList {
 		l := topList{Title: title, EmptyText: empty, URL: "/ui/history?outcome=" + outcome}
 		for _, k := range keys {
@@ -32,7 +32,7 @@ func (vw viewer) rankHotKeys(previous hotKeys) hotKeys {
 		}
 		return l
 	}
-	h := hotKeys{Period: "in the last hour", freshUntil: began.Add(hotKeysCacheFactor * time.Since(began)), Lists: []topList{
+	h := hotKeys{Period: "in the last hour, with waits in progress", freshUntil: began.Add(hotKeysCacheFactor * time.Since(began)), Lists: []topList{
 		list("Most time waited", "No waits.", "", hot.Waited, func(k history.KeyTotals) string { return formatDuration(k.Waited) }),
 		list("Most expiries", "No expiries.", "expired", hot.Expiries, func(k history.KeyTotals) string { return formatInt(k.Expiries) }),
 		list("Most timeouts", "No timeouts.", "timeout", hot.Timeouts, func(k history.KeyTotals) string { return formatInt(k.Timeouts) }),

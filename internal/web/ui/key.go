@@ -7,8 +7,10 @@ import (
 	"net/url"
 	"time"
 
+	"holdfast/internal/explain"
 	"holdfast/internal/history"
 	"holdfast/internal/locks"
+	"holdfast/internal/membership"
 )
 
 // keyPage is the view model of one key's details.
@@ -47,6 +49,7 @@ type holderRow struct {
 	Slot         string // "" if the grant has none
 	Extended     string
 	Connection   locks.Connection
+	Finished     bool
 	ForceURL     string // "" if the viewer may not force-release
 }
 
@@ -78,6 +81,9 @@ func (u *UI) serveKey(w http.ResponseWriter, r *http.Request) {
 	canAct := viewer.isOperator && u.canAct(r)
 	p := newKeyPage(&v, now, viewer.isOperator, canAct)
 	p.layout = u.newLayout(r, "locks", "Key")
+	if p.Health.State == membership.NoService {
+		p.Forecast = "Nothing is granted until the service is back."
+	}
 	p.Flash = flashFromQuery(r.URL.Query(), key)
 	p.History = viewer.findHistory(history.Query{Key: key, Limit: maxRecentRecords}, url.Values{"key": {key}})
 	p.Timeline = newTimeline(append(currentRecords(&v, now, u.cfg.Node.WallTime(now)), p.History.records...))
@@ -108,8 +114,8 @@ func newHolderRow(key string, h *locks.HolderView, now locks.Time, isOperator, c
 	row := holderRow{
 		Owner: h.Origin.Owner, Remote: orDefault(h.Origin.Remote, "–"), Transport: orDefault(h.Origin.Transport, "–"),
 		Identity: h.Origin.Identity, Token: "hidden", HeldFor: formatDuration(held), Lease: formatDuration(h.Lease),
-		LeasePercent: percent, LeaseLow: percent < lowLeasePercent, Shared: h.Shared,
-		Extended: "no extension seen", Connection: h.Connection, Value: h.Origin.Value,
+		LeasePercent: percent, LeaseLow: percent < lowLeasePercent && !h.Finished, Shared: h.Shared,
+		Extended: "no extension seen", Connection: h.Connection, Finished: h.Finished, Value: h.Origin.Value,
 	}
 	if n, ok := h.Slot.Number(); ok {
 		row.Slot = fmt.Sprintf("slot %d of %d", n, h.Slots)
@@ -166,17 +172,29 @@ func describeNextEvent(v *locks.KeyView) string {
 	if v.HoldersTotal > 1 {
 		ends = "If its holders do nothing, the first lease expires in " + formatDuration(soonest)
 	}
+	if v.HoldersTotal == 1 && v.Holders[0].Finished {
+		ends = "Its holder has finished, and the hold ends by itself in " + formatDuration(soonest)
+	}
 	if v.WaitersTotal == 0 {
 		return ends + "."
 	}
 	text := ends + ". The first waiter is next"
-	if limit := v.Waiters[0].Slots; limit < v.Slots {
-		text = fmt.Sprintf("%s. The first waiter asks for a limit of %d, so it is next once there are fewer holders than that", ends, limit)
+	if need := firstWaiterNeed(v); need != "" {
+		text = ends + ". The first waiter " + need
 	}
 	if w := v.Waiters[0].Wait; w > 0 && w < soonest {
 		text += ", but it times out sooner, in " + formatDuration(w)
 	}
 	return text + "."
+}
+
+// firstWaiterNeed says what the first waiter needs, or returns "" if that is obvious.
+func firstWaiterNeed(v *locks.KeyView) string {
+	w := explain.Wait{Shared: v.Waiters[0].Shared, Limit: int(v.Waiters[0].Slots), Capacity: int(v.Slots), InUse: v.HoldersTotal}
+	if v.Mode == locks.ModeShared {
+		w.Readers = v.HoldersTotal
+	}
+	return w.Need()
 }
 
 // flashFromQuery returns the confirmation that the "done" parameter of a form's redirect selects,

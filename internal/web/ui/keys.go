@@ -57,6 +57,7 @@ type keyRow struct {
 	Mode         string
 	Owner        string
 	MoreHolders  string // such as "+2", or "(3 of 4 slots)" for a semaphore
+	Liveness     locks.Liveness
 	Value        string
 	Token        string
 	HeldFor      string
@@ -155,21 +156,13 @@ func (u *UI) serveKeys(w http.ResponseWriter, r *http.Request) {
 	writePage(w, r, http.StatusOK, keysView(page))
 }
 
-// maxHoldersForDetails limits the work per row, because Node.View visits all holders of a key.
-const maxHoldersForDetails = 256
-
-// addHolderDetails looks up r's holder, because r lacks its value and its last extension. It does
-// nothing if that holder has gone or the key has too many.
+// addHolderDetails adds what r lacks about its holder, if that can be looked up.
 func (u *UI) addHolderDetails(row *keyRow, r *locks.Row) {
-	if r.Holders > maxHoldersForDetails {
-		return
+	if h := u.cfg.Node.HolderOf(r); h != nil {
+		percent := leasePercent(h, u.cfg.Node.Now())
+		row.Value, row.Liveness = h.Origin.Value, h.Liveness
+		row.LeasePercent, row.LeaseLow = &percent, percent < lowLeasePercent && !h.Finished
 	}
-	v, _, _ := u.cfg.Node.View([]byte(r.Key), 1, 0)
-	if len(v.Holders) == 0 || v.Holders[0].Token != r.Token {
-		return
-	}
-	percent := leasePercent(&v.Holders[0], u.cfg.Node.Now())
-	row.Value, row.LeasePercent, row.LeaseLow = v.Holders[0].Origin.Value, &percent, percent < lowLeasePercent
 }
 
 func newKeysPage(q *keysQuery, found order.Page, at locks.Time, isOperator bool) keysPage {

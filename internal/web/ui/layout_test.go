@@ -63,7 +63,7 @@ func TestLagDoesNotResizeTheNodeTable(t *testing.T) {
 // jsBrokenNumbers evaluates to the users' texts that have a line break inside a number.
 const jsBrokenNumbers = `(() => {
 	const found = [], range = document.createRange();
-	for (const { firstChild: text } of document.querySelectorAll(".theirs span")) {
+	for (const { firstChild: text } of document.querySelectorAll(".theirs span:not(:has(*))")) {
 		for (const number of text.data.matchAll(/\d+/g)) {
 			range.setStart(text, number.index);
 			range.setEnd(text, number.index + number[0].length);

@@ -64,7 +64,7 @@ func TestSplitInvisible(t *testing.T) {
 
 func TestDescribeResizeToFewerSlots(t *testing.T) {
 	v := locks.KeyView{Mode: locks.ModeSemaphore, Slots: 4, HoldersTotal: 3, WaitersTotal: 1, Holders: make([]locks.HolderView, 3), Waiters: []locks.WaiterView{{Slots: 2}}}
-	if got := describeNextEvent(&v); !strings.HasSuffix(got, "The first waiter asks for a limit of 2, so it is next once there are fewer holders than that.") {
+	if got := describeNextEvent(&v); !strings.HasSuffix(got, "The first waiter needs 1 slot under its own limit of 2, and 3 are in use: any 2 must be released.") {
 		t.Error(got)
 	}
 }
@@ -98,7 +98,7 @@ func TestDescribeNextEvent(t *testing.T) {
 }
 
 func TestCharts(t *testing.T) {
-	if c := overviewCharts(nil)[0]; !c.Empty || c.Summary != "Grants and releases: no data yet." {
+	if c := overviewCharts(nil)[0]; c.Empty == "" || c.Summary != "Grants and releases: no data yet." {
 		t.Errorf("of nothing: %+v", c)
 	}
 	at := time.Date(2026, 12, 1, 16, 0, 0, 0, time.UTC)
@@ -110,7 +110,7 @@ func TestCharts(t *testing.T) {
 	if want := "Grants and releases in the last 3 s: grants 12/s now, at most 30/s; releases 0/s now, at most 7/s."; c[0].Summary != want {
 		t.Errorf("it says %q", c[0].Summary)
 	}
-	if c[0].Lines[0].Path != "M598 100L599 40L600 76" || c[0].MaxLabel != "50/s" {
+	if c[0].Lines[0].Path != "M599 40L600 76" || c[0].MaxLabel != "50/s" {
 		t.Errorf("under %s it draws %s", c[0].MaxLabel, c[0].Lines[0].Path)
 	}
 	if len(c[0].Marks) != 1 || c[0].Marks[0] != (roleChangeMark{"599", "active at 16:00:01"}) {
@@ -255,5 +255,23 @@ func TestDeadlockCardCountsTheOwnersItOmits(t *testing.T) {
 	}
 	if got := html.String(); strings.Count(got, "name=worker") != maxCycleSteps || !strings.Contains(got, ">3 more are not shown") {
 		t.Error(got)
+	}
+}
+
+func TestChartsOmitTheTimeAsAStandby(t *testing.T) {
+	c := overviewCharts([]node.Sample{{Role: node.Joining}, {Role: node.Active, Grants: 1}, {Role: node.Standby}, {Role: node.Active}, {Role: node.Standby}})
+	if grants := c[0].Lines[0]; grants.Path != "M597 0M599 100" || grants.Latest != "–" {
+		t.Errorf("grants: %+v", grants)
+	}
+	if held := c[1].Lines[0]; held.Path != "M597 100L598 100L599 100L600 100" {
+		t.Errorf("held: %+v", held)
+	}
+}
+
+func TestOneLongWaitDoesNotFlattenTheChart(t *testing.T) {
+	c := overviewCharts([]node.Sample{{Role: node.Active, WaitP99: 10 * time.Minute}, {Role: node.Active, WaitP99: 50 * time.Millisecond}})[2]
+	var y int
+	if _, err := fmt.Sscanf(c.Lines[1].Path, "M599 %dL600 %d", new(int), &y); err != nil || y > 80 {
+		t.Errorf("%s: %v", c.Lines[1].Path, err)
 	}
 }

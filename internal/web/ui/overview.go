@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/internal/explain"
+	"holdfast/internal/locks"
 	"holdfast/internal/membership"
 	"holdfast/internal/node"
 )
@@ -16,7 +18,6 @@ type overviewPage struct {
 	Tiles        []tile
 	Nodes        []nodeRow
 	PinnedActive string // the active node's name if failback is suspended; otherwise ""
-	Problem      string // a fault that needs an operator; "" if none is known
 	HeldBack     string // why the cluster version does not rise; "" if nothing holds it back
 	Charts       []chart
 	TopLists     []topList
@@ -41,8 +42,7 @@ type nodeRow struct {
 	SinceAt      displayTime
 	Version      string
 	Addresses    []string
-	Epoch        string
-	Seq          string
+	Position     string // epoch and sequence number; "" if unknown
 	Lag          string
 	LagTime      string // "" unless the node is behind
 	Synced       bool
@@ -66,9 +66,10 @@ type topList struct {
 }
 
 type topListRow struct {
-	Key   string
-	Owner string
-	Value string
+	Key      string
+	Owner    string
+	Value    string
+	Liveness locks.Liveness // of the holder, if Owner is one
 }
 
 func (u *UI) serveOverview(w http.ResponseWriter, r *http.Request) {
@@ -81,18 +82,11 @@ func (u *UI) serveOverview(w http.ResponseWriter, r *http.Request) {
 	p := overviewPage{layout: u.newLayout(r, "overview", "Overview"), Charts: overviewCharts(samples)}
 	p.Tiles = append(keyTiles(viewer.countKeys(), top), activityTiles(&st, n.Clients(), samples, p.KeyPrefixes != "")...)
 	p.Tiles = append(p.Tiles, modeTile(st.Quorum, u.cfg.Replication))
-	p.Nodes = nodeRows(u.membersForBrowser(r), st.Quorum, p.now, n.Frozen())
-	p.HeldBack = heldBackNote(st.ClusterVersion)
 	at := u.cfg.Active()
+	p.Nodes = nodeRows(u.membersForBrowser(r), st.Quorum, at, p.now, n.Frozen())
+	p.HeldBack = heldBackNote(st.ClusterVersion)
 	if at.FailbackSuspended {
 		p.PinnedActive = at.Name
-	}
-	switch {
-	case at.Problem == "":
-	case at.Here:
-		p.Problem = "This node is active, but " + at.Problem
-	default:
-		p.Problem = "This node cannot serve while " + at.Problem
 	}
 	p.TopLists, p.Hot = append(viewer.topLists(top), viewer.recentExpiries(p.now)), top.hot
 	writePage(w, r, http.StatusOK, overviewView(p))
@@ -139,6 +133,9 @@ func activityTiles(st *node.Status, clients []node.Client, samples []node.Sample
 		all[0].Note, all[1].Note, all[2].Note = "across all keys", "across all keys", "in 10 min, across all keys"
 		all[3].URL = ""
 	}
+	if !serves(st.Role) {
+		all[0].Value, all[0].Note, all[1].Value, all[1].Note = "–", "not active", "–", "not active"
+	}
 	return all
 }
 
@@ -158,18 +155,22 @@ func summarizeTransports(clients []node.Client) string {
 
 // nodeRows returns a row for each listed node, and for each Raft member that is not listed. q is nil
 // except in Raft mode.
-func nodeRows(members []node.Member, q *node.Quorum, now time.Time, frozen bool) []nodeRow {
+func nodeRows(members []node.Member, q *node.Quorum, at node.ActiveNode, now time.Time, frozen bool) []nodeRow {
 	var all []nodeRow
 	for i := range members {
 		all = append(all, newNodeRow(&members[i], now, frozen && members[i].Self))
 	}
-	cluster := observeCluster(members, q)
+	cluster := observeCluster(members, q, at)
 	for _, name := range cluster.Unlisted() {
 		row := newNodeRow(&node.Member{Name: name, Reason: "not in HOLDFAST_PEERS"}, now, false)
 		row.Rank = "–"
 		all = append(all, row)
 	}
+	noService := cluster.Health().State == membership.NoService
 	for i := range all {
+		if noService { // there is nothing to be in sync with
+			all[i].Lag, all[i].LagTime = "–", ""
+		}
 		if all[i].Membership = string(cluster.StatusOf(all[i].Name)); all[i].Membership == string(membership.NonMember) {
 			all[i].Membership = "not a member"
 		}
@@ -180,13 +181,21 @@ func nodeRows(members []node.Member, q *node.Quorum, now time.Time, frozen bool)
 	return all
 }
 
-func observeCluster(members []node.Member, q *node.Quorum) *membership.Cluster {
-	c := &membership.Cluster{Raft: q != nil}
+func observeCluster(members []node.Member, q *node.Quorum, at node.ActiveNode) *membership.Cluster {
+	c := &membership.Cluster{Raft: q != nil, ReportedActive: at.Name}
 	for _, m := range members {
-		c.Nodes = append(c.Nodes, membership.Node{
-			Name: m.Name, Alive: m.Alive, Active: m.Alive && m.Role == node.Active, Refused: m.Refused != "",
-			InSync: m.Synced && (m.Role == node.Active || m.Role == node.Standby), SlowDisk: m.Disk == node.DiskSlow,
-		})
+		n := membership.Node{
+			Name: m.Name, Alive: m.Alive, Refused: m.Refused != "", SlowDisk: m.Disk == node.DiskSlow,
+			Active: m.ReportedActive || m.Alive && (m.Role == node.Active || m.Role == node.Stopping && m.Name == at.Name),
+			InSync: m.Synced && m.Role != node.Joining,
+		}
+		if m.Role == node.Stopping {
+			n.Problem = "is stopping"
+		}
+		if m.Self {
+			c.Observer, n.Trouble = m.Name, at.Problem
+		}
+		c.Nodes = append(c.Nodes, n)
 	}
 	if c.Raft {
 		for _, m := range q.Members {
@@ -199,12 +208,15 @@ func observeCluster(members []node.Member, q *node.Quorum) *membership.Cluster {
 func newNodeRow(m *node.Member, now time.Time, frozen bool) nodeRow {
 	row := nodeRow{
 		Rank: formatInt(m.Rank + 1), Name: m.Name, Self: m.Self, Role: roleBadge(m.Role, frozen), Version: orDefault(m.Version, "–"),
-		Since: formatAge(now, m.Since), SinceAt: newDisplayTime(m.Since), Epoch: "–", Seq: "–", Lag: "–",
-		Synced: m.Synced, Reason: orDefault(translatePhrase(m.Reason), "–"), Refused: m.Refused,
+		Since: formatAge(now, m.Since), SinceAt: newDisplayTime(m.Since), Lag: "–",
+		Synced: m.Synced, Reason: orDefault(explain.Phrase(m.Reason), "–"), Refused: m.Refused,
 		Disk: orDefault(string(m.Disk), "unknown"), SlowDisk: m.Disk == node.DiskSlow,
 	}
 	if !m.Alive {
 		row.Role = badge{"unreachable", "gone"}
+		if !m.Since.IsZero() {
+			row.Since = "last seen " + row.Since + " ago"
+		}
 	}
 	if m.Native != "" {
 		row.Addresses = append(row.Addresses, m.Native)
@@ -214,9 +226,10 @@ func newNodeRow(m *node.Member, now time.Time, frozen bool) nodeRow {
 		row.URL = m.HTTP[0] + "/"
 	}
 	if m.Epoch != 0 {
-		row.Epoch, row.Seq = formatToken(m.Epoch), formatInt(m.Seq)
+		row.Position = "epoch " + formatToken(m.Epoch) + ", seq " + formatInt(m.Seq)
 	}
 	switch {
+	case m.Role == node.Active: // lag is measured against it
 	case m.Alive && m.Behind > 0:
 		row.Lag, row.LagTime = pluralize(int(m.Behind), "event"), formatDuration(m.Lag)
 	case m.Alive && m.Synced:

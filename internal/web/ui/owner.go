@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"holdfast/internal/explain"
 	"holdfast/internal/history"
 	"holdfast/internal/locks"
 	"holdfast/internal/waitgraph"
@@ -30,6 +31,7 @@ type ownerPage struct {
 type chainRow struct {
 	waitgraph.Link
 	Waited string
+	Need   string     // what the waiter needs; "" if that is obvious
 	Holder *holderRow // nil if the blocker is a waiter
 }
 
@@ -54,6 +56,7 @@ func (u *UI) serveOwner(w http.ResponseWriter, r *http.Request) {
 	}
 	for _, l := range o.Chain {
 		row := chainRow{Link: l, Waited: formatDuration(now.Sub(l.Since))}
+		row.Need = explain.Wait{Shared: l.Shared, Limit: l.Limit, Ahead: l.Position - 1, Readers: l.Readers, Capacity: l.Capacity, InUse: l.InUse}.Need()
 		if l.Blocker.Token != 0 {
 			row.Holder = new(holder(l.Key, l.Blocker))
 		}

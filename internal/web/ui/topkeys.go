@@ -91,18 +91,26 @@ func (vw viewer) topLists(top *topKeys) []topList {
 	waiting := topList{Title: "Waiting longest", Relation: "wanted by", EmptyText: "No waiters.", URL: "/ui/locks?min_waiters=1&sort=oldest_wait"}
 	for _, r := range top.waitedLongest {
 		if v, _, _ := vw.ui.cfg.Node.View([]byte(r.Key), 0, 1); len(v.Waiters) > 0 {
-			waiting.Rows = append(waiting.Rows, topListRow{r.Key, v.Waiters[0].Origin.Owner, formatDuration(top.at.Sub(v.Waiters[0].Since))})
+			waiting.Rows = append(waiting.Rows, topListRow{Key: r.Key, Owner: v.Waiters[0].Origin.Owner, Value: formatDuration(top.at.Sub(v.Waiters[0].Since))})
 		}
 	}
 	held := topList{Title: "Held longest", Relation: "held by", EmptyText: "No locks are held.", URL: "/ui/locks?sort=held_for"}
 	for _, r := range top.heldLongest {
-		held.Rows = append(held.Rows, topListRow{r.Key, r.Owner, formatDuration(top.at.Sub(r.HeldSince))})
+		held.Rows = append(held.Rows, vw.heldKeyRow(&r, formatDuration(top.at.Sub(r.HeldSince))))
 	}
 	crowded := topList{Title: "Most waiters", Relation: "held by", EmptyText: "No waiters.", URL: "/ui/locks?sort=waiters"}
 	for _, r := range top.mostWaiters {
-		crowded.Rows = append(crowded.Rows, topListRow{r.Key, r.Owner, formatInt(r.Waiters)})
+		crowded.Rows = append(crowded.Rows, vw.heldKeyRow(&r, formatInt(r.Waiters)))
 	}
 	return []topList{waiting, held, crowded}
+}
+
+func (vw viewer) heldKeyRow(r *locks.Row, value string) topListRow {
+	row := topListRow{Key: r.Key, Owner: r.Owner, Value: value}
+	if h := vw.ui.cfg.Node.HolderOf(r); h != nil {
+		row.Liveness = h.Liveness
+	}
+	return row
 }
 
 // recentExpiries lists the leases that expired in the last hour.
@@ -110,7 +118,7 @@ func (vw viewer) recentExpiries(now time.Time) topList {
 	list := topList{Title: "Expired in the last hour", Relation: "lost by", EmptyText: "No expiries.", URL: "/ui/events?kind=expired"}
 	for _, e := range vw.recentEvents(EventFilter{Kind: "expired"}, topListSize) {
 		if age := now.Sub(e.At); age < time.Hour {
-			list.Rows = append(list.Rows, topListRow{e.Key, e.Owner, formatDuration(age) + " ago"})
+			list.Rows = append(list.Rows, topListRow{Key: e.Key, Owner: e.Owner, Value: formatDuration(age) + " ago"})
 		}
 	}
 	return list

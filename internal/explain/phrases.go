@@ -1,11 +1,14 @@
-package ui
+package explain
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 // displayPhrases maps the cluster's reason and event names to standard terms. Logs, metrics and the
 // API publish the originals, so those cannot be changed.
 var displayPhrases = map[string]string{
-	"in step":                            "in sync",
+	"in step":                            "finished joining",
 	"loss of the active":                 "failover",
 	"hand-off, stopping":                 "switchover for shutdown",
 	"hand-off, take-back":                "failback",
@@ -29,8 +32,8 @@ var displayPhrases = map[string]string{
 	"acknowledging alone":                "responding without a standby",
 }
 
-// translatePhrase looks up a name in displayPhrases, and keeps any details that follow a colon.
-func translatePhrase(text string) string {
+// Phrase looks up a name in displayPhrases, and keeps any details that follow a colon.
+func Phrase(text string) string {
 	name, _, _ := strings.Cut(text, ": ")
-	return orDefault(displayPhrases[name], name) + text[len(name):]
+	return cmp.Or(displayPhrases[name], name) + text[len(name):]
 }

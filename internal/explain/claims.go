@@ -1,0 +1,70 @@
+// Package explain has the wording that the dashboard and the CLI share.
+package explain
+
+import (
+	"fmt"
+	"strconv"
+)
+
+// Texts about a holder that has finished its work and left the key held, as run --hold-at-least
+// does.
+const (
+	Finished        = "finished, kept on purpose until its lease ends"
+	FinishedWarning = "This holder has finished, and keeps the key on purpose. Releasing it early lets the job run again."
+)
+
+// Wait describes a waiter and the key that it waits for.
+type Wait struct {
+	Shared bool // the waiter is a reader
+	Limit  int  // the waiter's own slot limit; 0 if unknown
+	Ahead  int  // waiters before it in the queue
+
+	Readers  int // the key's shared holders
+	Capacity int // the key's slots
+	InUse    int // those of them that are taken
+}
+
+// Need says what the waiter needs, as the predicate of a sentence about it. It returns "" for an
+// exclusive request that waits for an exclusive holder.
+func (w Wait) Need() string {
+	switch {
+	case w.Capacity > 1:
+		return w.slotsNeeded()
+	case w.Shared:
+		return "is a reader, and waits for a writer"
+	case w.Readers == 1:
+		return "is a writer, and needs the reader to release the key"
+	case w.Readers > 1:
+		return fmt.Sprintf("is a writer, and needs all %d readers to release the key", w.Readers)
+	}
+	return ""
+}
+
+// slotsNeeded follows the lock table's rule: a grant must fit under both the key's capacity and the
+// waiter's own limit, and nobody overtakes in the queue.
+func (w Wait) slotsNeeded() string {
+	const wanted = 1
+	limit, text := w.Capacity, "needs "+count(wanted, "slot", "slots")
+	if w.Limit > 0 && w.Limit < limit {
+		limit = w.Limit
+		text += fmt.Sprintf(" under its own limit of %d, and %s in use", limit, count(w.InUse, "is", "are"))
+	} else {
+		text += fmt.Sprintf(", and %d of %d are in use", w.InUse, limit)
+	}
+	switch excess := w.InUse + wanted - limit; {
+	case w.Ahead > 0:
+		return text + ": " + count(w.Ahead, "waiter comes", "waiters come") + " first"
+	case excess >= w.InUse:
+		return text + ": all must be released"
+	case excess > 0:
+		return fmt.Sprintf("%s: any %d must be released", text, excess)
+	}
+	return text
+}
+
+func count(n int, singular, plural string) string {
+	if n == 1 {
+		return "1 " + singular
+	}
+	return strconv.Itoa(n) + " " + plural
+}
