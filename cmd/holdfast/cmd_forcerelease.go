@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"holdfast/internal/explain"
 	"holdfast/internal/httpapi"
 )
 
@@ -65,6 +66,11 @@ func (a *app) runForceRelease(cmd *cobra.Command, f *operatorFlags, key string, 
 	if holder.Lease > 0 { // the holder was listed, so its details are known
 		fmt.Fprintf(a.stderr, "%s is held by %s at %s for %s, with token %d; its lease has %s left.\n", displayText(key),
 			displayOwner(holder.Owner), displayText(holder.Remote), formatSeconds(holder.HeldFor), holder.Token, formatSeconds(holder.Lease))
+		if holder.Finished {
+			fmt.Fprintln(a.stderr, explain.FinishedWarning)
+		} else {
+			fmt.Fprintf(a.stderr, "Its client: %s.\n", describeLiveness(holder))
+		}
 	}
 	fmt.Fprintln(a.stderr, describeNextWaiter(&lock))
 	if err := a.confirm(f, "Force its release?"); err != nil {
@@ -90,7 +96,12 @@ func describeNextWaiter(l *httpapi.Lock) string {
 	if len(l.Waiters) == 0 {
 		return "Nobody waits for it."
 	}
-	return fmt.Sprintf("Next in the queue is %s (%d waiting).", displayOwner(l.Waiters[0].Owner), l.WaitersTotal)
+	next := displayOwner(l.Waiters[0].Owner)
+	text := fmt.Sprintf("Next in the queue is %s (%d waiting).", next, l.WaitersTotal)
+	if need := firstWaiterNeed(l); need != "" {
+		text += " " + next + " " + need + "."
+	}
+	return text
 }
 
 // pickHolder returns the holder with the given token or, if token is 0, the only holder.

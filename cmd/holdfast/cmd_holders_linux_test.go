@@ -37,7 +37,7 @@ func TestShowExplainsAWaitForFewerSlots(t *testing.T) {
 		s.mustRunCLI("acquire", "gpu", "--slots", "4")
 	}
 	s.startCLI("", "acquire", "gpu", "--slots", "2", "--resize", "--owner", "small")
-	s.awaitOutput(`Next: small gets it when the key has fewer holders than the 2 slots that it asks for\.`, "show", "gpu")
+	s.awaitOutput(`Next: small needs 1 slot under its own limit of 2, and 3 are in use: any 2 must be released\.`, "show", "gpu")
 }
 
 func TestValueAndResizeFlagsAreChecked(t *testing.T) {

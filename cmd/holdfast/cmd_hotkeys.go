@@ -17,7 +17,7 @@ func newHotKeysCmd(a *app) *cobra.Command {
 		Use:   "hot-keys",
 		Short: "Rank keys by time waited, expiries and timeouts",
 		Long: `Rank keys by total time waited, by expired leases and by timeouts, according to
-the history.
+the history. The time waited includes the waits in progress.
 
 Exit codes: 0 listed; 69 no active node; 125 no server, or refused.`,
 		Example: `  holdfast hot-keys --since 12h`,

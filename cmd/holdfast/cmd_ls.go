@@ -186,6 +186,11 @@ func keyTableRow(i *httpapi.Item) []string {
 	if i.Owner != nil {
 		owner = displayOrDash(*i.Owner)
 	}
+	if i.Finished {
+		owner += " (finished)"
+	} else if i.Connected != nil && !*i.Connected {
+		owner += " (disconnected)"
+	}
 	return []string{displayText(i.Key), describeItemState(i), owner, secondsOrDash(i.HeldFor), secondsOrDash(i.Lease), strconv.Itoa(i.Waiters), secondsOrDash(i.OldestWait), formatToken(i.Token)}
 }
 

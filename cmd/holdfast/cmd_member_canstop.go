@@ -101,14 +101,19 @@ func describeRemaining(survey *httpapi.Survey, remaining []string) string {
 // both, because the active node notices a hung peer only after the failure-detection timeout.
 func observeCluster(survey *httpapi.Survey) *membership.Cluster {
 	view := &survey.Best.View
-	c := &membership.Cluster{Raft: view.Raft != nil}
+	c := &membership.Cluster{Raft: view.Raft != nil, Observer: survey.Best.Name}
+	if view.Active != nil {
+		c.ReportedActive = view.Active.Name
+	}
 	if c.Raft {
 		for _, m := range view.Raft.Members {
 			c.Members = append(c.Members, membership.Member(m))
 		}
 	}
 	for _, seen := range view.Nodes {
-		n := membership.Node{Name: seen.Name, Alive: seen.Alive, Running: isReached(survey, seen.Name), InSync: seen.Synced, Refused: seen.Refused != ""}
+		n := membership.Node{
+			Name: seen.Name, Alive: seen.Alive, Running: isReached(survey, seen.Name), InSync: seen.Synced, Refused: seen.Refused != "", SlowDisk: seen.Disk == "slow",
+		}
 		if at := survey.ViewOf(n.Name); at != nil {
 			addSelfReport(&n, at)
 		} else {
@@ -130,6 +135,7 @@ func isReached(survey *httpapi.Survey, name string) bool {
 func addSelfReport(n *membership.Node, at *httpapi.NodeView) {
 	self := at.Self()
 	n.Active, n.InSync, n.SlowDisk = at.IsActive(), n.InSync && self.Synced, self.Disk == "slow"
+	n.Trouble = at.View.Trouble
 	switch {
 	case self.Role == "stopping":
 		n.Problem = "is stopping"

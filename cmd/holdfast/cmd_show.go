@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"holdfast/internal/explain"
 	"holdfast/internal/httpapi"
 	"holdfast/wire"
 )
@@ -74,7 +75,7 @@ func (a *app) writeLock(l *httpapi.Lock) error {
 	if l.WaitersTotal > 0 {
 		fmt.Fprintln(a.stdout)
 		t = tableWriter{out: a.stdout}
-		rows := [][]string{{"#", "WAITER", "FROM", "WAITS FOR", "GIVES UP IN", "TICKET"}}
+		rows := [][]string{{"#", "WAITER", "MODE", "FROM", "WAITS FOR", "GIVES UP IN", "TICKET"}}
 		for _, w := range l.Waiters {
 			rows = append(rows, waiterRow(&w))
 		}
@@ -83,7 +84,7 @@ func (a *app) writeLock(l *httpapi.Lock) error {
 	}
 	fmt.Fprintln(a.stdout)
 	for _, h := range l.Holders {
-		if h.Connected != nil || h.ExtendedAgo != nil {
+		if h.Connected != nil || h.ExtendedAgo != nil || h.Finished {
 			fmt.Fprintf(a.stdout, "%s: %s\n", displayOwner(h.Owner), describeLiveness(&h))
 		}
 	}
@@ -127,10 +128,38 @@ func waiterRow(w *httpapi.Waiter) []string {
 	if !w.Connected {
 		owner += " (disconnected)"
 	}
+	mode := "-"
+	if w.Shared != nil {
+		mode = describeMode(*w.Shared, w.Slots)
+	}
 	if w.Wait != nil {
 		waitLeft = formatSeconds(*w.Wait)
 	}
-	return []string{strconv.Itoa(w.Position), owner, displayText(w.Remote), formatSeconds(w.WaitingFor), waitLeft, cmp.Or(w.Ticket, "-")}
+	return []string{strconv.Itoa(w.Position), owner, mode, displayText(w.Remote), formatSeconds(w.WaitingFor), waitLeft, cmp.Or(w.Ticket, "-")}
+}
+
+// describeMode names the kind of a hold or a wait whose own limit is slots.
+func describeMode(shared bool, slots int) string {
+	switch {
+	case shared:
+		return "shared"
+	case slots > 1:
+		return fmt.Sprintf("1 of %d slots", slots)
+	}
+	return "exclusive"
+}
+
+// firstWaiterNeed says what the first waiter needs, or returns "" if that is obvious or unknown.
+func firstWaiterNeed(l *httpapi.Lock) string {
+	if len(l.Waiters) == 0 || len(l.Holders) == 0 {
+		return ""
+	}
+	first := &l.Waiters[0]
+	w := explain.Wait{Shared: first.Shared != nil && *first.Shared, Limit: first.Slots, Capacity: l.Slots, InUse: l.HoldersTotal}
+	if l.Holders[0].Shared {
+		w.Readers = l.HoldersTotal
+	}
+	return w.Need()
 }
 
 func formatToken(token uint64) string {
@@ -176,11 +205,20 @@ func describeNextGrant(l *httpapi.Lock) string {
 	} else if l.WaitersTotal > 0 {
 		next = "the first waiter gets it"
 	}
-	if len(l.Waiters) > 0 && l.Waiters[0].Slots > 0 && l.Waiters[0].Slots < l.Slots {
-		return fmt.Sprintf("Next: %s when the key has fewer holders than the %s that it asks for.", next, pluralize(l.Waiters[0].Slots, "slot"))
+	if len(l.Waiters) > 0 && l.Slots > 1 {
+		return fmt.Sprintf("Next: %s %s. The first lease ends in %s unless it is extended.", displayOwner(l.Waiters[0].Owner), firstWaiterNeed(l), formatSeconds(first.Lease))
+	}
+	if l.WaitersTotal == 0 && l.Slots > 1 {
+		next = "nobody waits; a slot is free"
 	}
 	if shared && l.HoldersTotal > 1 {
 		return fmt.Sprintf("Next: %s when all %d holders have released it, or in %s unless a lease is extended.", next, l.HoldersTotal, formatSeconds(last.Lease))
+	}
+	if l.Slots > 1 {
+		return fmt.Sprintf("Next: %s when any holder releases one, or in %s unless that lease is extended.", next, formatSeconds(first.Lease))
+	}
+	if first.Finished {
+		return fmt.Sprintf("Next: %s in %s, when the hold that %s left ends.", next, formatSeconds(first.Lease), displayOwner(first.Owner))
 	}
 	return fmt.Sprintf("Next: %s when %s releases it, or in %s unless the lease is extended.", next, displayOwner(first.Owner), formatSeconds(first.Lease))
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"holdfast/internal/explain"
 	"holdfast/internal/httpapi"
 )
 
@@ -20,8 +21,9 @@ func newStatusCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the cluster's problems and nodes",
-		Long: `Show the cluster's problems, if any, and each node's role, the time and reason
-of its last role change, its log position and its replication lag.
+		Long: `Show the cluster's health in one line and its problems, if there are any. Then
+show each node's role, the time and reason of its last role change, its log
+position and its replication lag.
 
 One reachable node is enough. The nodes that it reports are queried too.
 
@@ -62,6 +64,7 @@ nodes respond; 125 no node responds, or refused.`,
 type clusterStatus struct {
 	Active      string        `json:"active"`        // empty if no node is active
 	TakeBackOff bool          `json:"take_back_off"` // failback is off after a manual switchover
+	Health      string        `json:"health"`        // the first line of the text; empty if nothing is wrong
 	Problems    []string      `json:"problems"`
 	*activeLoad               // nil if the active node does not respond
 	Nodes       []nodeStatus  `json:"nodes"`
@@ -84,6 +87,7 @@ type nodeStatus struct {
 	Answers bool `json:"answers"` // the node responded to this command
 
 	reportsActive bool // by its own account, which includes a drain
+	cutOff        bool // it responds, but the most authoritative node does not reach it
 }
 
 func (n *nodeStatus) isActive() bool { return n.Role == "active" || n.reportsActive }
@@ -95,6 +99,7 @@ func newClusterStatus(ctx context.Context, c *httpapi.Client, survey *httpapi.Su
 		node := nodeStatus{Member: member}
 		node.Self = false
 		if at := survey.ViewOf(member.Name); at != nil {
+			node.cutOff = !member.Alive
 			node.applySelfReport(at)
 			s.Version = cmp.Or(s.Version, at.View.Version) // the active node may be the last to be upgraded
 			if at.IsActive() && (s.Active == "" || at == survey.Best) {
@@ -129,8 +134,13 @@ func (s *clusterStatus) fetchLoad(ctx context.Context, c *httpapi.Client, at *ht
 	}
 }
 
-// findProblems fills in s.Problems.
+// findProblems fills in s.Health and s.Problems.
 func (s *clusterStatus) findProblems(survey *httpapi.Survey) {
+	cluster := observeCluster(survey)
+	for i := range s.Nodes { // an active node's report of another one counts, even if that does not respond
+		cluster.Nodes[i].Active = s.Nodes[i].isActive() && survey.Best.IsActive()
+	}
+	s.Health = cluster.Health().String()
 	addProblem := func(format string, args ...any) { s.Problems = append(s.Problems, fmt.Sprintf(format, args...)) }
 	var actives []string
 	for _, n := range s.Nodes {
@@ -146,6 +156,9 @@ func (s *clusterStatus) findProblems(survey *httpapi.Survey) {
 	}
 	if len(actives) > 1 {
 		reason := "split brain caused by a network partition"
+		if s.Raft != nil {
+			reason = "only the one with a quorum grants locks"
+		}
 		if slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.isActive() && n.Refused != "" }) {
 			reason = "they refuse each other, and two clients can hold one lock (split brain)"
 		}
@@ -168,7 +181,12 @@ func (s *clusterStatus) findProblems(survey *httpapi.Survey) {
 			addProblem("%s and %s refuse each other: %s", displayText(survey.Best.Name), name, displayText(n.Refused))
 		case !n.Alive:
 			addProblem("%s is down or partitioned: unreachable from %s", name, displayText(survey.Best.Name))
-		case !n.isActive() && !n.Synced:
+		case n.cutOff:
+			addProblem("%s responds, but is unreachable from %s: check the network between them", name, displayText(survey.Best.Name))
+		case n.isActive() || n.Synced || s.Active == "":
+		case s.Raft != nil:
+			addProblem("%s is not in sync yet", name)
+		default:
 			addProblem("%s is not in sync yet: it could not take over without loss", name)
 		}
 	}
@@ -193,6 +211,9 @@ func (s *clusterStatus) nodesRetiringSecretOf(survey *httpapi.Survey, name strin
 }
 
 func (a *app) writeStatus(s *clusterStatus) error {
+	if s.Health != "" {
+		fmt.Fprintf(a.stdout, "%s\n\n", escapeUnprintable([]byte(s.Health)))
+	}
 	for _, problem := range s.Problems {
 		fmt.Fprintf(a.stdout, "WRONG  %s\n", escapeUnprintable([]byte(problem)))
 	}
@@ -214,7 +235,7 @@ func (a *app) writeStatus(s *clusterStatus) error {
 	}
 	rows := [][]string{{"#", "NODE", "ROLE", "FOR", "LAG", "REASON", "HTTP", "NATIVE", "EPOCH", "SEQ"}}
 	for _, n := range s.Nodes {
-		rows = append(rows, statusRow(&n))
+		rows = append(rows, statusRow(&n, s.Active != ""))
 	}
 	t := tableWriter{out: a.stdout}
 	return t.write(rows...)
@@ -231,18 +252,23 @@ func describeClusterVersion(v *httpapi.ClusterVersion) string {
 	return text
 }
 
-func statusRow(n *nodeStatus) []string {
+func statusRow(n *nodeStatus, hasActive bool) []string {
 	row := []string{fmt.Sprint(n.Rank + 1), displayText(n.Name), "down", "-", "-", "-"}
 	if n.Refused != "" {
 		row[2] = "refused"
 	}
 	if n.Alive {
-		row = []string{row[0], row[1], displayOrDash(n.Role), "-", formatSeconds(n.Lag), displayOrDash(n.Reason)}
+		row = []string{row[0], row[1], displayOrDash(n.Role), "-", formatSeconds(n.Lag), displayOrDash(explain.Phrase(n.Reason))}
 		if n.Since != nil {
 			row[3] = formatSeconds(max(time.Since(*n.Since).Seconds(), 0))
 		}
-		if n.isActive() {
+		if n.cutOff && n.Refused == "" {
+			row[2] += " (cut off)"
+		}
+		if n.isActive() || n.cutOff || !hasActive {
 			row[4] = "-"
+		} else if !n.Synced {
+			row[4] = "out of sync"
 		}
 	}
 	return append(row, displayOrDash(strings.Join(n.Addresses.HTTP, ",")), displayOrDash(n.Addresses.Native), fmt.Sprint(n.Epoch), fmt.Sprint(n.Seq))

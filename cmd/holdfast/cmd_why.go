@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"holdfast/internal/explain"
 	"holdfast/internal/httpapi"
 )
 
@@ -63,9 +64,12 @@ func (a *app) writeOwner(o *httpapi.Owner) error {
 	if len(o.Chain) == 0 {
 		fmt.Fprintf(a.stdout, "%s is not waiting for a lock.\n", displayText(o.Name))
 	}
-	for _, l := range o.Chain {
+	for i, l := range o.Chain {
 		indent := strings.Repeat("  ", min(l.Depth, 10))
-		fmt.Fprintln(a.stdout, indent+strings.Join(describeWaitLink(&l), "\n  "+indent))
+		if i == 0 || o.Chain[i-1].Owner != l.Owner || o.Chain[i-1].Key != l.Key { // not just another holder of the same key
+			fmt.Fprintln(a.stdout, indent+strings.Join(describeWait(&l), "\n  "+indent))
+		}
+		fmt.Fprintln(a.stdout, indent+"  "+strings.Join(describeBlocker(&l), "\n  "+indent))
 	}
 	if o.ChainTruncated {
 		fmt.Fprintln(a.stdout, "… the chain is longer: run 'holdfast why' for a blocking owner")
@@ -74,22 +78,37 @@ func (a *app) writeOwner(o *httpapi.Owner) error {
 		_, err := fmt.Fprintf(a.stdout, "\n%s holds no locks.\n", displayText(o.Name))
 		return err
 	}
-	rows := [][]string{{}, {"HOLDS", "HELD FOR", "LEASE LEFT", "WAITERS", "CLIENT"}}
+	rows := [][]string{{}, {"HOLDS", "MODE", "HELD FOR", "LEASE LEFT", "WAITERS", "CLIENT"}}
 	for _, h := range o.Holds {
-		rows = append(rows, []string{displayText(h.Key), formatSeconds(h.HeldFor), formatSeconds(h.Lease), strconv.Itoa(h.Waiters), describeLiveness(&h.Holder)})
+		rows = append(rows, []string{displayText(h.Key), describeMode(h.Shared, h.Slots), formatSeconds(h.HeldFor), formatSeconds(h.Lease), strconv.Itoa(h.Waiters), describeLiveness(&h.Holder)})
 	}
 	err := (&tableWriter{out: a.stdout}).write(rows...)
 	a.printOmittedCount(o.HoldsTotal-len(o.Holds), "locks: 'holdfast ls --owner' lists all")
 	return err
 }
 
-func describeWaitLink(l *httpapi.Link) []string {
+func describeWait(l *httpapi.Link) []string {
+	lines := []string{fmt.Sprintf("%s has waited %s for %s (queue position %d)", displayText(l.Owner), formatSeconds(l.WaitingFor), displayText(l.Key), l.Position)}
+	w := explain.Wait{Shared: l.Shared, Limit: l.Slots, Ahead: l.Position - 1, Readers: l.Readers, Capacity: l.KeySlots, InUse: l.SlotsInUse}
+	if need := w.Need(); need != "" {
+		lines = append(lines, displayText(l.Owner)+" "+need)
+	}
+	return lines
+}
+
+func describeBlocker(l *httpapi.Link) []string {
 	blocker := "behind an exclusive request by " + displayOwner(l.Blocker)
 	if h := l.Holder; h != nil {
-		blocker = fmt.Sprintf("held by %s (%s) for %s: %s, lease expires in %s", displayOwner(l.Blocker), displayOrDash(h.Remote), formatSeconds(h.HeldFor), describeLiveness(h), formatSeconds(h.Lease))
+		held := "held"
+		if h.Shared {
+			held = "held shared"
+		}
+		blocker = fmt.Sprintf("%s by %s (%s) for %s: %s, lease expires in %s", held, displayOwner(l.Blocker), displayOrDash(h.Remote), formatSeconds(h.HeldFor), describeLiveness(h), formatSeconds(h.Lease))
 	}
-	lines := []string{fmt.Sprintf("%s has waited %s for %s (queue position %d)", displayText(l.Owner), formatSeconds(l.WaitingFor), displayText(l.Key), l.Position), blocker}
+	lines := []string{blocker}
 	switch {
+	case l.Holder != nil && l.Holder.Finished:
+		return append(lines, "root: "+displayOwner(l.Blocker)+" has finished, and its hold ends by itself")
 	case l.State == "cycle":
 		return append(lines, "cycle: these owners wait for each other, a possible deadlock")
 	case l.State == "self":
@@ -110,6 +129,8 @@ func describeLiveness(h *httpapi.Holder) string {
 		extended = "extended " + formatSeconds(*h.ExtendedAgo) + " ago"
 	}
 	switch {
+	case h.Finished:
+		return explain.Finished
 	case h.Connected == nil:
 		return extended
 	case *h.Connected:

@@ -50,6 +50,13 @@ type Link struct {
 	Blocker    string  `json:"blocker"`
 	State      string  `json:"state"`
 	Holder     *Holder `json:"holder"` // nil: the blocker is a waiter
+
+	// Zero from an older node.
+	Shared     bool `json:"shared"`
+	Slots      int  `json:"slots"` // the waiter's own limit
+	KeySlots   int  `json:"key_slots"`
+	SlotsInUse int  `json:"slots_in_use"`
+	Readers    int  `json:"readers"`
 }
 
 // Deadlocks is the response of GET /v1/deadlocks.

@@ -121,10 +121,12 @@ type Holder struct {
 	HeldFor float64 `json:"held_for"`
 	Shared  bool    `json:"shared"`
 	Value   string  `json:"value"`
-	Slot    *int    `json:"slot"` // nil: none
+	Slot    *int    `json:"slot"`  // nil: none
+	Slots   int     `json:"slots"` // its own limit; 0 from a release without resizing
 
 	ExtendedAgo *float64 `json:"extended_ago"` // nil: no extension seen
 	Connected   *bool    `json:"connected"`    // nil: unknown
+	Finished    bool     `json:"finished"`     // it is done, and has left the key held
 }
 
 // Waiter is a client in a key's queue.
@@ -136,7 +138,8 @@ type Waiter struct {
 	Wait       *float64 `json:"wait"`   // remaining wait; nil if unlimited
 	Ticket     string   `json:"ticket"` // empty if there is none, or this auth token may not see it
 	Connected  bool     `json:"connected"`
-	Slots      int      `json:"slots"` // its own limit; 0 from a release without resizing
+	Slots      int      `json:"slots"`  // its own limit; 0 from a release without resizing
+	Shared     *bool    `json:"shared"` // nil from an older node
 }
 
 // Item is one key in the response of GET /v1/locks. A nil field does not apply to the key.
@@ -152,4 +155,6 @@ type Item struct {
 	Lease      *float64 `json:"lease"`
 	Waiters    int      `json:"waiters"`
 	OldestWait *float64 `json:"oldest_wait"`
+	Connected  *bool    `json:"connected"`
+	Finished   bool     `json:"finished"`
 }
