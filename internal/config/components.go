@@ -83,7 +83,7 @@ func (c *Config) clusterConfig() *node.Cluster {
 func (c *Config) LinkConfig() link.Config {
 	// Pace is the minimum interval between event batches, and so a standby's lag under load. With ack a batch
 	// leaves earlier if everything before it is acknowledged.
-	cfg := link.Config{Rank: replica.Rank(c.Peers.rank(c.Node)), Timeout: c.Suspicion.Duration(), Pace: 2 * time.Millisecond}
+	cfg := link.Config{Rank: replica.Rank(c.Peers.rank(c.Node)), Timeout: c.Suspicion.Duration(), Pace: 2 * time.Millisecond, Raft: c.Raft()}
 	if c.Replication == "ack" {
 		cfg.Pace = 200 * time.Microsecond
 	}

@@ -44,6 +44,9 @@ type Config struct {
 	// load but saves most of the work. Use less if replies wait for acknowledgements.
 	Pace time.Duration
 
+	// Raft means that only a majority serves, so the log does not warn of a split brain.
+	Raft bool
+
 	// Log receives link changes at info level, refusals at warn and failed dials at debug. It may
 	// be nil.
 	Log *slog.Logger

@@ -356,3 +356,15 @@ func hangingLookup(ctx context.Context, _ string) ([]netip.Addr, error) {
 	<-ctx.Done()
 	return nil, ctx.Err()
 }
+
+func TestSplitBrainIsMentionedOnlyInPriorityMode(t *testing.T) {
+	for _, raft := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			a := newMemNetwork().startNode(t, 0, 2, func(c *Config) { c.Raft = raft })
+			time.Sleep(time.Minute)
+			if got := a.log.String(); !strings.Contains(got, "peer not reached") || strings.Contains(got, "both may serve") == raft {
+				t.Errorf("raft=%v: %s", raft, got)
+			}
+		})
+	}
+}

@@ -148,8 +148,11 @@ func (d *dialer) warnIfUnreachable(err error) {
 		return
 	}
 	d.warned = true
-	d.transport.log.Warn("peer not reached: if it runs, its entry in the peers list or the network is wrong, and both may serve",
-		"event", "peer-not-reached", "peer", d.peerName, "remote", d.addr.hostPort, "err", err)
+	message := "peer not reached: if it runs, its entry in the peers list or the network is wrong"
+	if !d.transport.cfg.Raft {
+		message += ", and both may serve"
+	}
+	d.transport.log.Warn(message, "event", "peer-not-reached", "peer", d.peerName, "remote", d.addr.hostPort, "err", err)
 }
 
 // delayAfter returns how long to wait after a dial. A dying process may still accept a connection
