@@ -18,7 +18,7 @@ const usageFormat = `holdfastd runs one Holdfast node.
 
 Usage:
   holdfastd [flags]                  Start the node
-  holdfastd [flags] --check-config   Print the effective configuration and every problem in it
+  holdfastd [flags] --check-config   Print the effective configuration, and what a start would report
   holdfastd [flags] healthcheck      Exit with 0 if the local node is ready, otherwise with 1
   holdfastd init --config FILE       Create FILE with a random cluster secret, unless it exists
   holdfastd check-env --config FILE  Exit with 2 if systemd's EnvironmentFile= would drop a line of FILE

@@ -3,17 +3,26 @@ package main
 import (
 	"fmt"
 	"io"
+	"strings"
 
 	"holdfast/internal/config"
 	"holdfast/internal/daemon"
+	"holdfast/internal/logging"
 )
 
-// checkConfig prints the effective configuration and every problem that would prevent startup. It
-// returns the exit code.
+// checkConfig prints the effective configuration, and every warning and problem that a start would
+// report. It returns the exit code.
 func checkConfig(s *config.Settings, stdout, stderr io.Writer) int {
 	s.Print(stdout)
-	if err := daemon.CheckDataDir(s); err != nil {
-		s.Problems = append(s.Problems, "HOLDFAST_DATA_DIR: "+err.Error())
+	var logged strings.Builder
+	logs := logging.New(&logged, "text", string(s.Node))
+	logs.SetLevel("warn")
+	if err := daemon.Check(s, logs); err != nil {
+		s.Problems = append(s.Problems, err.Error())
+	}
+	for line := range strings.Lines(logged.String()) {
+		_, message, _ := strings.Cut(line, " msg=")
+		s.Warnings = append(s.Warnings, "a start would log "+strings.TrimSpace(message))
 	}
 	s.PrintProblems(stderr)
 	if len(s.Problems) > 0 {

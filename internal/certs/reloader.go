@@ -145,7 +145,7 @@ func (r *Reloader) Run(ctx context.Context) {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	for {
-		r.warnOfExpiry(time.Now())
+		r.WarnOfExpiry(time.Now())
 		select {
 		case <-ctx.Done():
 			return
@@ -185,8 +185,8 @@ func (p *parsedFiles) warningPeriod() time.Duration {
 	return min(maxWarningPeriod, p.expires.Sub(p.issued)/5)
 }
 
-// warnOfExpiry logs, once a day, that the certificate will expire soon or has expired.
-func (r *Reloader) warnOfExpiry(now time.Time) {
+// WarnOfExpiry logs, once a day, that the certificate will expire soon or has expired.
+func (r *Reloader) WarnOfExpiry(now time.Time) {
 	m := r.current.Load().parsedFiles
 	left := m.expires.Sub(now)
 	r.mu.Lock()

@@ -220,13 +220,13 @@ func TestWarnsOfExpiry(t *testing.T) {
 		{0, ""}, {85 * day, ""}, {87 * day, "expires soon"}, {87*day + time.Hour, ""}, {88 * day, "expires soon"},
 		{100*day + time.Hour, "has expired"}, {100*day + 2*time.Hour, ""}, {102 * day, "has expired"},
 	} {
-		certs.Warn(k, begin.Add(c.at))
+		k.WarnOfExpiry(begin.Add(c.at))
 		if got := l.take(); c.want == "" && got != "" || !strings.Contains(got, c.want) {
 			t.Errorf("after %v: %q, want %q", c.at, got, c.want)
 		}
 	}
 	k = open(certstest.Period{Until: day}) // some CAs issue certificates this short-lived
-	if certs.Warn(k, time.Now()); l.take() != "" {
+	if k.WarnOfExpiry(time.Now()); l.take() != "" {
 		t.Error("a certificate for a day is warned of from its beginning")
 	}
 }
@@ -243,7 +243,7 @@ func TestExpiryBoundaries(t *testing.T) {
 	}{
 		{14*day + 1, ""}, {14 * day, "expires soon"}, {13*day + 1, ""}, {13 * day, "expires soon"}, {1, "expires soon"}, {0, "has expired"}, {0, ""},
 	} {
-		certs.Warn(k, k.Expires().Add(-c.left))
+		k.WarnOfExpiry(k.Expires().Add(-c.left))
 		if got := l.take(); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("with %v left: %q, want %q", c.left, got, c.want)
 		}
@@ -266,7 +266,7 @@ func TestNodeWithoutACertificate(t *testing.T) {
 	if c := k.Client(); c.RootCAs == nil || c.Certificates != nil || k.RequiresClientCert() {
 		t.Errorf("dials with %+v; requires a client certificate: %v", c, k.RequiresClientCert())
 	}
-	if certs.Warn(k, time.Now()); l.take() != "" || !k.Expires().IsZero() {
+	if k.WarnOfExpiry(time.Now()); l.take() != "" || !k.Expires().IsZero() {
 		t.Errorf("warned of an expiry at %v", k.Expires())
 	}
 }

@@ -80,22 +80,30 @@ func New(s *config.Settings, logs *logging.Logger, version string, host Host) (*
 	return d, nil
 }
 
+// openDataDir opens the data directory, if there is one, and returns the node's configuration with
+// the storage in it.
+func (d *Daemon) openDataDir() (cfg node.Config, err error) {
+	var storedMark uint64
+	if d.cfg.DataDir != "" {
+		if d.dataDir, storedMark, err = d.host.OpenDataDir(string(d.cfg.DataDir)); err != nil {
+			return cfg, d.dataDirError(err)
+		}
+	}
+	cfg = d.cfg.NodeConfig()
+	cfg.Version, cfg.TokenMark, cfg.Log = d.version, locks.Token(storedMark), d.rootLogger.Component("node")
+	if err := d.openStorage(&cfg); err != nil {
+		return cfg, d.dataDirError(err)
+	}
+	return cfg, nil
+}
+
 // openNode creates the node, whose fencing tokens continue above the high-water mark in the data
 // directory. It advances the mark before the ports open: otherwise a crash within the first second
 // could leave granted tokens above the stored mark.
 func (d *Daemon) openNode() error {
-	var storedMark uint64
-	if d.cfg.DataDir != "" {
-		var err error
-		if d.dataDir, storedMark, err = d.host.OpenDataDir(string(d.cfg.DataDir)); err != nil {
-			return d.dataDirError(err)
-		}
-	}
-	cfg := d.cfg.NodeConfig()
-	cfg.Version, cfg.TokenMark, cfg.Log = d.version, locks.Token(storedMark), d.rootLogger.Component("node")
-	err := d.openStorage(&cfg)
+	cfg, err := d.openDataDir()
 	if err != nil {
-		return d.dataDirError(err)
+		return err
 	}
 	if d.storesClusterID() {
 		cfg.Cluster.Machine.Founding = d.loadFounding()
@@ -249,19 +257,7 @@ func (d *Daemon) logStartup() {
 	if len(d.cfg.Lowered) > 0 {
 		d.log.Info("default limits lowered to fit the memory limit", "event", "limit", "memory", d.cfg.MemoryLimit(), "settings", d.cfg.Lowered)
 	}
-	d.warnIfLoopbackOnly()
-	if d.auth == nil && d.cfg.TLSClientCa == "" && !(isLoopback(d.nativeListener) && isLoopback(d.httpListener)) {
-		d.log.Warn("NO AUTH: anyone who can reach these ports can take and release every lock; set HOLDFAST_AUTH_TOKEN or listen on loopback",
-			"event", "auth", "native", d.nativeListener.Addr().String(), "http", d.httpListener.Addr().String())
-	}
-	if wanted := int(d.cfg.MaxConnections); d.cfg.ConnectionLimit() < wanted {
-		level := slog.LevelInfo
-		if d.cfg.IsSet("HOLDFAST_MAX_CONNECTIONS") {
-			level = slog.LevelWarn
-		}
-		d.log.Log(context.Background(), level, "the limit on file descriptors allows fewer connections than HOLDFAST_MAX_CONNECTIONS: raise ulimit -n",
-			"event", "limit", "connections", d.cfg.ConnectionLimit(), "wanted", wanted)
-	}
+	d.warnAboutSettings(d.nativeListener.Addr(), d.httpListener.Addr())
 }
 
 func onOff(on bool) string {

@@ -57,21 +57,3 @@ func (d *Daemon) closeLinks() {
 	d.stopLinks()
 	<-d.linksDone
 }
-
-// warnIfLoopbackOnly warns about each port that listens only on loopback although HOLDFAST_PEERS
-// lists this node at a remote address.
-func (d *Daemon) warnIfLoopbackOnly() {
-	entry, remote := d.cfg.RemoteEntry()
-	if !remote {
-		return
-	}
-	for _, port := range []struct {
-		setting string
-		ln      net.Listener
-	}{{"HOLDFAST_NATIVE_ADDR", d.nativeListener}, {"HOLDFAST_HTTP_ADDR", d.httpListener}} {
-		if isLoopback(port.ln) {
-			d.log.Warn("listening on loopback only, but HOLDFAST_PEERS lists this node at another address",
-				"event", "hidden", "setting", port.setting, "address", port.ln.Addr().String(), "peers_entry", entry)
-		}
-	}
-}

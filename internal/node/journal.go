@@ -48,7 +48,30 @@ func (n *Node) restoreFromJournal(from Replayer, m *replica.Config) error {
 	if from == nil {
 		return nil
 	}
-	err := from.Replay(func(now replica.Time, at replica.Position, entry []byte) error {
+	err := n.cfg.replayJournal(from, &n.decoder, m, func(now locks.Time, ev *locks.Event) {
+		n.table.Apply(now, ev) // ignore events that do not apply: their keys come in a later snapshot chunk
+	}, n.recordRestoredLocked)
+	m.Highest = max(m.Highest, replica.Token(m.Position.Epoch), n.highestTokenLocked())
+	return err
+}
+
+// CheckJournal returns the error that New or a migration to Raft mode would find in the journal. It
+// builds no table.
+func (c *Config) CheckJournal() error {
+	var from Replayer = c.Journal
+	if c.Cluster != nil && c.Cluster.Raft != nil {
+		from = c.Cluster.Raft.Import
+	}
+	if from == nil {
+		return nil
+	}
+	return c.replayJournal(from, new(codec.Decoder), new(replica.Config), func(locks.Time, *locks.Event) {}, func() {})
+}
+
+// replayJournal validates a journal and sets the position and lineage in m. It calls apply for each
+// event, and afterEntry after each entry.
+func (c *Config) replayJournal(from Replayer, decoder *codec.Decoder, m *replica.Config, apply func(locks.Time, *locks.Event), afterEntry func()) error {
+	return from.Replay(func(now replica.Time, at replica.Position, entry []byte) error {
 		if uint64(at.Epoch) >= replica.MaxPeerValue || uint64(at.Seq) >= replica.MaxPeerValue {
 			return fmt.Errorf("entry at %v: position out of range", at)
 		}
@@ -60,12 +83,11 @@ func (n *Node) restoreFromJournal(from Replayer, m *replica.Config) error {
 			m.Lineage = lineage
 		}
 		m.Position = at
-		// Ignore events that do not apply: their keys come in a later snapshot chunk.
-		unread := n.decoder.Each(run, func(ev *locks.Event) {
-			err = cmp.Or(err, n.cfg.checkVersionEvent(ev))
-			n.table.Apply(locks.Time(now), ev)
+		unread := decoder.Each(run, func(ev *locks.Event) {
+			err = cmp.Or(err, c.checkVersionEvent(ev))
+			apply(locks.Time(now), ev)
 		})
-		n.recordRestoredLocked()
+		afterEntry()
 		if err != nil {
 			return err
 		}
@@ -74,7 +96,14 @@ func (n *Node) restoreFromJournal(from Replayer, m *replica.Config) error {
 		}
 		return nil
 	})
-	m.Highest = max(m.Highest, replica.Token(m.Position.Epoch), n.highestTokenLocked())
+}
+
+// CheckEvents returns an error if the node would stop at these encoded events from its Raft log.
+func (c *Config) CheckEvents(run []byte) (err error) {
+	unread := new(codec.Decoder).Each(run, func(ev *locks.Event) { err = cmp.Or(err, c.checkVersionEvent(ev)) })
+	if err == nil && unread > 0 {
+		return fmt.Errorf("%d events that this version does not know", unread)
+	}
 	return err
 }
 

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -68,6 +69,18 @@ func decodeBatch(data []byte) (batch, error) {
 // entry of a new leader.
 func holdsBatch(entry *pb.Entry) bool {
 	return entry.GetType() == pb.EntryNormal && len(entry.Data) > 0
+}
+
+// CheckEntry decodes an entry of the log, and passes its encoded events to check.
+func CheckEntry(entry *pb.Entry, check func(run []byte) error) error {
+	if !holdsBatch(entry) {
+		return nil
+	}
+	b, err := decodeBatch(entry.Data)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(check(b.events), check(b.chunk))
 }
 
 // shiftTime moves an entry's timestamp to a clock that is ahead by offset.

@@ -38,6 +38,8 @@ func checkWritable(path string, wantDir bool) error {
 		return err
 	case wantDir && !info.IsDir():
 		err = unix.ENOTDIR
+	case wantDir && unix.Access(filepath.Join(path, lockFileName), unix.F_OK) == nil: // a node has written here, and may be running
+		err = unix.Access(path, unix.W_OK|unix.X_OK)
 	case wantDir:
 		// Try to create something: for root, access(2) succeeds even if nothing can be created.
 		var probe string

@@ -3,6 +3,7 @@
 package tokenmark
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -59,7 +60,7 @@ func TestEveryIOErrorIsReported(t *testing.T) {
 				err = errors.Join(d.Store(8), d.Close())
 			}
 			if err == nil {
-				err = Check(path)
+				err = cmp.Or(Check(path), Check(parent+"/new")) // only a directory that no node has used is probed
 			}
 		})
 		if !failed {
@@ -83,9 +84,9 @@ func TestEveryIOErrorIsReported(t *testing.T) {
 		"truncate data/token-mark.new: store token mark", "sync data/token-mark.new: store token mark",
 		"rename data/token-mark.new: <nil>", "rename data/token-mark.new: store token mark", // the first is the exchange
 		"open data: store token mark", "sync data: store token mark",
-		"mkdir data/.holdfast: data is not writable",
-		"remove data/.holdfast: <nil>", "remove data/.holdfast: data is not writable", // first as a file
 		"open data/token-mark: read token mark", "read data/token-mark: read token mark", "read data/token-mark: read token mark",
+		"mkdir .holdfast: cannot create new",
+		"remove .holdfast: <nil>", "remove .holdfast: cannot create new", // first as a file
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))

@@ -21,7 +21,7 @@ func (f *fixture) wantLostSectorRefused(path string) {
 	sector := (bytes.LastIndex(data, bytes.Repeat([]byte("x"), 2*sectorBytes))/sectorBytes + 1) * sectorBytes
 	clear(data[sector : sector+sectorBytes])
 	f.must(os.WriteFile(path, data, 0o600))
-	checking := Check(f.dir, "n1")
+	checking := checkLog(f.dir, "n1")
 	_, opening := f.open()
 	for name, err := range map[string]error{"Check": checking, "Open": opening} {
 		if err == nil || !strings.Contains(err.Error(), quorum.RejoinAdvice) {

@@ -124,7 +124,7 @@ func TestCheckReportsEveryIOError(t *testing.T) {
 	for n, failed := 0, true; failed; n++ {
 		var op filetrace.Op
 		var err error
-		op, failed = filetrace.Failing(t, f.dir, n, func() { err = Check(f.dir, "n1") })
+		op, failed = filetrace.Failing(t, f.dir, n, func() { err = checkLog(f.dir, "n1") })
 		f.checkIOError(op, failed && n >= probeOps, err)
 	}
 	if !maps.Equal(f.image(), torn) {

@@ -172,7 +172,7 @@ func recoverFrom(t *testing.T, c crashCase, next *crashRecorder) {
 		}
 	}()
 	c.left.Restore(t, f.dir)
-	f.must(Check(f.dir, "n1"))
+	f.must(checkLog(f.dir, "n1"))
 	disk := filetrace.NewDisk(t, f.dir)
 	defer disk.Close()
 	var err error

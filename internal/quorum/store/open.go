@@ -40,26 +40,54 @@ func Open(dataDir, node string, log *slog.Logger) (*Store, quorum.Stored, error)
 	return nil, stored, s.wrapOpenError(err)
 }
 
-// Check looks for damage as Open does, but changes nothing. A log in use passes.
-func Check(dataDir, node string) error {
+// Check logs and returns what Open would, but changes nothing and keeps no entries. It also fails if
+// checkEvents, unless it is nil, refuses the events of an entry. found reports whether the
+// log has entries. In a log that is in use, a write in progress looks like damage, so damage passes.
+func Check(dataDir, node string, log *slog.Logger, checkEvents func(run []byte) error) (found bool, err error) {
 	if !Exists(dataDir) {
-		return nil
+		return false, nil
 	}
 	s := &Store{dir: Dir(dataDir), meta: metadata{Node: node}}
-	if all, _ := s.segmentPaths(); len(all) > 0 { // verifySegments reports the errors
-		f, err := fileutil.TryLockFile(all[len(all)-1], os.O_WRONLY, fileutil.PrivateFileMode)
-		if errors.Is(err, fileutil.ErrLocked) {
-			return nil
-		}
-		if err == nil {
-			_ = f.Close()
+	var refusal error
+	var refusedIndex uint64
+	s.onEntry = func(entry *pb.Entry) {
+		if checkEvents != nil && (refusal == nil || entry.GetIndex() <= refusedIndex) { // a later write replaces an entry
+			refusal, refusedIndex = quorum.CheckEntry(entry, checkEvents), entry.GetIndex()
 		}
 	}
-	err := s.verifySegments(func(string, int64) error { return nil })
+	inUse := s.isInUse()
+	err = s.verifySegments(func(path string, end int64) error {
+		if !inUse {
+			logTornWrite(log, path, end)
+		}
+		return nil
+	})
 	if err == nil {
 		_, err = s.latestSnapshot()
 	}
-	return s.wrapOpenError(err)
+	switch {
+	case refusal != nil: // even if it is not committed: the commit index on disk lags
+		return true, fmt.Errorf("the Raft log in %s: %w", s.dir, refusal)
+	case inUse && err != nil && !errors.Is(err, errForeignLog):
+		return true, nil
+	}
+	return s.lastIndex > 0, s.wrapOpenError(err)
+}
+
+func (s *Store) isInUse() bool {
+	all, _ := s.segmentPaths() // verifySegments reports the errors
+	if len(all) == 0 {
+		return false
+	}
+	f, err := fileutil.TryLockFile(all[len(all)-1], os.O_WRONLY, fileutil.PrivateFileMode)
+	if err == nil {
+		_ = f.Close()
+	}
+	return errors.Is(err, fileutil.ErrLocked)
+}
+
+func logTornWrite(log *slog.Logger, path string, end int64) {
+	log.Warn("dropped an incomplete write at the end of the Raft log", "event", "raft-log", "file", path, "offset", end)
 }
 
 func (s *Store) wrapOpenError(err error) error {
@@ -80,7 +108,7 @@ func (s *Store) readLog(log *slog.Logger) (stored quorum.Stored, err error) {
 		}
 	}()
 	err = s.verifySegments(func(path string, end int64) error {
-		log.Warn("dropped an incomplete write at the end of the Raft log", "event", "raft-log", "file", path, "offset", end)
+		logTornWrite(log, path, end)
 		return os.Truncate(path, end)
 	})
 	if err != nil {
@@ -227,6 +255,10 @@ func (s *Store) inspectRecord(decoder wal.Decoder, rec *walpb.Record) error {
 			return errors.New("an entry has no trailer")
 		}
 		s.writeNumber, s.lastStamp = binary.BigEndian.Uint64(trailer[8:]), slices.Clone(trailer[16:])
+		if s.onEntry != nil {
+			entry.Data = data[:len(data)-trailerBytes]
+			s.onEntry(entry)
+		}
 	default:
 		return fmt.Errorf("a record has the unknown type %d", rec.GetType())
 	}

@@ -116,7 +116,7 @@ func TestEachRefusalHasItsReason(t *testing.T) {
 			for i, segment := range c.segments {
 				f.must(os.WriteFile(filepath.Join(Dir(f.dir), fmt.Sprintf("%016x-%016x.wal", i, 2*i)), segment, 0o600))
 			}
-			checking := Check(f.dir, "n1")
+			checking := checkLog(f.dir, "n1")
 			_, opening := f.open()
 			_, again := f.open()
 			errs := []error{opening, again, checking}
@@ -159,8 +159,13 @@ func TestPanicDuringOpenIsARefusal(t *testing.T) {
 // A running node's log may look damaged in the middle of a write.
 func TestCheckPassesALogInUse(t *testing.T) {
 	f := newFixture(t)
-	f.must(Check(f.dir, "n2"))
-	f.must(Check(t.TempDir(), "n1"))
+	f.must(os.WriteFile(filepath.Join(Dir(f.dir), fmt.Sprintf("%016x-%016x.wal", 0, 0)), []byte("half a record"), 0o600))
+	f.must(checkLog(f.dir, "n1"))
+	f.close()
+	if checkLog(f.dir, "n1") == nil {
+		t.Error("the same log passes when it is not in use")
+	}
+	f.must(checkLog(t.TempDir(), "n1"))
 }
 
 func TestHasWrongLength(t *testing.T) {

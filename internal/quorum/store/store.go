@@ -73,6 +73,7 @@ type Store struct {
 	crc                    uint32 // checksum at the end of the previous segment
 
 	snapshots []*walpb.Snapshot // all that were read; one counts once the commit index covers it
+	onEntry   func(*pb.Entry)   // called for each entry read; set only by Check
 }
 
 // Dir returns the directory of the log.

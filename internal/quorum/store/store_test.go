@@ -290,10 +290,10 @@ func TestMissingSegmentIsRefused(t *testing.T) {
 		segments, err := f.store.segmentPaths()
 		f.must(err)
 		f.close()
-		f.must(Check(f.dir, "n1"))
+		f.must(checkLog(f.dir, "n1"))
 		f.must(os.Remove(segments[missing]))
 		_, opening := f.open()
-		for _, err := range []error{opening, Check(f.dir, "n1")} {
+		for _, err := range []error{opening, checkLog(f.dir, "n1")} {
 			if err == nil || !strings.Contains(err.Error(), quorum.RejoinAdvice) {
 				t.Errorf("without segment %d: got %v", missing, err)
 			}
@@ -318,10 +318,10 @@ func TestConsecutiveTornWritesAreRepaired(t *testing.T) {
 
 func TestCopyOfAnotherNodeIsRefused(t *testing.T) {
 	f := newFixture(t)
-	f.must(Check(f.dir, "n1"))
+	f.must(checkLog(f.dir, "n1"))
 	f.close()
-	f.must(Check(f.dir, "n1"))
-	if Check(f.dir, "n2") == nil {
+	f.must(checkLog(f.dir, "n1"))
+	if checkLog(f.dir, "n2") == nil {
 		t.Error("Check accepts it")
 	}
 	if _, _, err := Open(f.dir, "n2", slog.Default()); err == nil || !strings.Contains(err.Error(), `written by node "n1"`) {
@@ -369,4 +369,10 @@ func TestCreateAcceptsAnEmptyDirectory(t *testing.T) {
 	defer f.close()
 	f.save(quorum.Persist{Identity: quorum.Identity{Cluster: 1, Member: 2}})
 	f.reopen()
+}
+
+// checkLog is Check for logs whose entries hold arbitrary bytes.
+func checkLog(dataDir, node string) error {
+	_, err := Check(dataDir, node, slog.New(slog.DiscardHandler), nil)
+	return err
 }

@@ -1,0 +1,134 @@
+package main
+
+import (
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"holdfast/internal/certs/certstest"
+	"holdfast/internal/test/harness"
+)
+
+// startRaftCluster starts three nodes, and returns them with the settings of n1.
+func startRaftCluster(t *testing.T, n1Dir string) (nodes []*testDaemon, n1Vars []string) {
+	addrs := []string{harness.ReserveAddr(t), harness.ReserveAddr(t), harness.ReserveAddr(t)}
+	shared := []string{"HOLDFAST_CLUSTER_MODE=raft", clusterSecretEnv, "HOLDFAST_ADVERTISE_NATIVE=127.0.0.1:7620",
+		fmt.Sprintf("HOLDFAST_PEERS=n1=%s,n2=%s,n3=%s", addrs[0], addrs[1], addrs[2])}
+	for i, dir := range []string{n1Dir, t.TempDir(), t.TempDir()} {
+		own := []string{fmt.Sprint("HOLDFAST_NODE=n", i+1), "HOLDFAST_HTTP_ADDR=" + addrs[i], "HOLDFAST_DATA_DIR=" + dir}
+		nodes = append(nodes, startProcess(t, slices.Concat(shared, own)...))
+	}
+	return nodes, append(shared, "HOLDFAST_HTTP_ADDR="+addrs[0])
+}
+
+// describeTree lists the files below dir with their sizes and modification times.
+func describeTree(dir string) (text string) {
+	_ = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, _ error) error {
+		if info, err := entry.Info(); err == nil {
+			text += fmt.Sprintln(path, info.Size(), info.ModTime())
+		}
+		return nil
+	})
+	return text
+}
+
+func TestCheckConfigSaysWhatAStartSays(t *testing.T) {
+	must := func(err error) {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	const versionRefusal = "but HOLDFAST_MAX_CLUSTER_VERSION is 0"
+	journalDir, raftDir := t.TempDir(), t.TempDir()
+	nodes, raft := startRaftCluster(t, raftDir)
+	nodes = append(nodes, startProcess(t, "HOLDFAST_JOURNAL=always", "HOLDFAST_DATA_DIR="+journalDir))
+	journal := []string{"HOLDFAST_JOURNAL=always"}
+	with := func(vars []string, more ...string) []string { return slices.Concat(vars, more) }
+	check := func(dir string, vars []string) (int, string) {
+		code, _, stderr := runCommand(t, []string{"--check-config"}, daemonEnv(with(vars, "HOLDFAST_DATA_DIR="+dir)...)...)
+		return code, stderr
+	}
+
+	for dir, vars := range map[string][]string{journalDir: journal, raftDir: raft} {
+		harness.Poll(t, "a refusal beside the running node", func() bool { // the cluster version rises soon after the start
+			code, stderr := check(dir, with(vars, "HOLDFAST_MAX_CLUSTER_VERSION=0"))
+			return code == exitUsage && strings.Contains(stderr, versionRefusal)
+		})
+		if code, stderr := check(dir, vars); code != exitOK {
+			t.Errorf("beside the running node: %s", stderr)
+		}
+	}
+	if code, stderr := check(raftDir, with(raft, "HOLDFAST_NODE=n2")); code != exitUsage || !strings.Contains(stderr, `written by node "n1"`) {
+		t.Errorf("another name beside the running node: exit code %d, %s", code, stderr)
+	}
+	for _, key := range []string{"a", "b"} { // these writes store a commit index that covers the cluster version
+		harness.Poll(t, "a grant", func() bool {
+			status, _, _ := tryHTTPRequest(t, http.MethodPost, "http://"+nodes[0].httpAddr+"/v1/acquire?key="+key)
+			return status == http.StatusOK
+		})
+	}
+	for _, n := range nodes {
+		n.process.Kill()
+	}
+
+	expired := certstest.New(t, "ca").Issue(t, certstest.Expired, "n1")
+	for _, c := range []struct {
+		want    string // empty if there is nothing to say
+		refused bool
+		data    string // the data directory to copy
+		change  func(dir string)
+		vars    []string
+	}{
+		{},
+		{data: journalDir, vars: journal},
+		{data: raftDir, vars: raft},
+		{want: "NO AUTH", vars: []string{"HOLDFAST_HTTP_ADDR=:0"}},
+		{want: "listening on loopback only", vars: clusterEnv("HOLDFAST_PEERS=n1=192.0.2.1:7621", "HOLDFAST_ADVERTISE_NATIVE=192.0.2.1:7620")},
+		{want: "the certificate has expired", vars: []string{"HOLDFAST_TLS_CERT=" + expired.Cert, "HOLDFAST_TLS_KEY=" + expired.Key}},
+		{want: "unknown setting, ignored", vars: []string{"HOLDFAST_COLOUR=red"}},
+		{want: "HOLDFAST_JOURNAL is off", data: journalDir},
+		{want: "discarding the journal's last record", data: journalDir, vars: journal, change: func(dir string) {
+			text, err := os.ReadFile(dir + "/journal")
+			must(err)
+			must(os.WriteFile(dir+"/journal", append(text, "torn"...), 0o600))
+		}},
+		{want: "has lost its Raft log", data: raftDir, vars: raft, change: func(dir string) { must(os.RemoveAll(dir + "/raft")) }},
+		{want: versionRefusal, refused: true, data: journalDir, vars: with(journal, "HOLDFAST_MAX_CLUSTER_VERSION=0")},
+		{want: versionRefusal, refused: true, data: raftDir, vars: with(raft, "HOLDFAST_MAX_CLUSTER_VERSION=0")},
+		{want: "holds a Raft log", refused: true, data: raftDir},
+		{want: "give each node a data directory of its own", refused: true, data: raftDir, vars: with(raft, "HOLDFAST_NODE=n2")},
+		{want: "lacks entries", refused: true, data: raftDir, vars: raft, change: func(dir string) { must(os.WriteFile(dir+"/raft/incomplete", nil, 0o600)) }},
+	} {
+		dir := t.TempDir()
+		if c.data != "" {
+			must(os.CopyFS(dir, os.DirFS(c.data)))
+		}
+		if c.change != nil {
+			c.change(dir)
+		}
+		before := describeTree(dir)
+		code, checked := check(dir, c.vars)
+		if (code == exitUsage) != c.refused || !strings.Contains(checked, c.want) || c.want == "" && checked != "" {
+			t.Errorf("%q: the check exits with %d: %s", c.want, code, checked)
+		}
+		if after := describeTree(dir); c.data != "" && after != before {
+			t.Errorf("%q: the check changed\n%sto\n%s", c.want, before, after)
+		}
+
+		d := launchProcess(t, with(c.vars, "HOLDFAST_DATA_DIR="+dir)...)
+		if c.refused {
+			if code := d.waitForExit(t); code != exitFailed {
+				t.Errorf("%q: the start exits with %d", c.want, code)
+			}
+		} else {
+			d.awaitLog(t, "started")
+		}
+		harness.Poll(t, fmt.Sprintf("%q in the log", c.want), func() bool { return strings.Contains(d.log.Text(), c.want) })
+		d.process.Kill()
+	}
+}
