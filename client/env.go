@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"fmt"
+	"log/slog"
 	"os"
 
 	"holdfast/internal/connenv"
@@ -17,6 +18,9 @@ import (
 //
 // The token file is read again for each connection, so that the token can be rotated.
 // WithAuthToken, WithAuthTokenFunc and WithTLS override their variables.
+//
+// If it uses the default address although HOLDFAST_ADDRS is set but empty, or a variable such as
+// HOLDFAST_URL is set, it logs a warning to the logger of WithLogger, or else to slog.Default.
 func NewFromEnv(opts ...Option) (*Client, error) {
 	addrs, fromEnv, err := readEnv(opts)
 	if err != nil {
@@ -39,6 +43,11 @@ func readEnv(opts []Option) (addrs []string, fromEnv []Option, err error) {
 	var cfg config
 	for _, opt := range opts {
 		opt(&cfg)
+	}
+	if getenv(connenv.Addrs) == "" {
+		for _, warning := range connenv.FallbackWarnings(os.LookupEnv) {
+			cmp.Or(cfg.log, slog.Default()).Warn("holdfast client: " + warning)
+		}
 	}
 	if cfg.authToken == nil {
 		cfg.authToken, err = connenv.Token(getenv)

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"log/slog"
 	"context"
 	"crypto/tls"
 	"net"
@@ -15,7 +16,8 @@ import (
 func configFromEnv(t *testing.T, env []string, opts ...Option) (*config, error) {
 	for _, entry := range os.Environ() {
 		if name, _, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "HOLDFAST_") {
-			t.Setenv(name, "")
+			t.Setenv(name, "") // restores it after the test
+			os.Unsetenv(name)
 		}
 	}
 	for _, entry := range env {
@@ -71,6 +73,34 @@ func TestNewFromEnvNamesTheBadVariable(t *testing.T) {
 		name, _, _ := strings.Cut(env[0], "=")
 		if _, err := configFromEnv(t, env); err == nil || !strings.Contains(err.Error(), "HOLDFAST_"+name) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%q: %v", env, err)
+		}
+	}
+}
+
+func TestNewFromEnvWarnsOfAFallbackToLocalhost(t *testing.T) {
+	for env, want := range map[string]string{
+		"ADDRS=": "HOLDFAST_ADDRS is set but empty", "SERVERS=n1": "HOLDFAST_SERVERS is ignored",
+		"URL=n1 ADDRS=n2": "", "NATIVE_ADDR=:7620": "", "": "",
+	} {
+		t.Run(env, func(t *testing.T) {
+			var logged strings.Builder
+			_, err := configFromEnv(t, strings.Fields(env), WithLogger(slog.New(slog.NewTextHandler(&logged, nil))))
+			if got := logged.String(); err != nil || !strings.Contains(got, want) || (got == "") != (want == "") {
+				t.Errorf("error %v, logged %q", err, got)
+			}
+		})
+	}
+}
+
+func TestLoginInAnAddressIsNotQuoted(t *testing.T) {
+	for _, addr := range []string{"me:s3cret@n1:7620", "s3cret@n1:7620", "http://me:s3cret,s3cret@n1"} {
+		_, fromEnv := configFromEnv(t, []string{"ADDRS=" + addr})
+		cfg := defaultConfig()
+		cfg.addrs = strings.Split(addr, ",")
+		for _, err := range []error{fromEnv, cfg.validate()} {
+			if err == nil || strings.Contains(err.Error(), "s3cret") {
+				t.Errorf("%s: %v", addr, err)
+			}
 		}
 	}
 }

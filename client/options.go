@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/internal/parse"
 	"holdfast/internal/resolve"
 	"holdfast/wire"
 )
@@ -202,6 +203,9 @@ const maxDuration = 24 * time.Hour
 func (c *config) addressProblems() (problems []error) {
 	if len(c.addrs) == 0 || len(c.addrs) > maxAddrs {
 		problems = append(problems, fmt.Errorf("addresses: %d; 1 to %d (NewFromEnv reads them from HOLDFAST_ADDRS)", len(c.addrs), maxAddrs))
+	}
+	if c.lookup != nil && strings.Contains(strings.Join(c.addrs, ","), "@") { // a dialer may have its own syntax
+		return append(problems, fmt.Errorf("an address %w: write it as host:port, and use WithAuthToken", parse.ErrLogin))
 	}
 	seen := make(map[string]bool)
 	for _, addr := range c.addrs {

@@ -831,9 +831,13 @@ function readClientOptions(addresses, given) {
     patience: readTyped(options, "patience", "boolean", false)
   };
 }
+function refuseLogin(name, list) {
+  if (list.includes("@")) throw invalid(name, "an address has a login (the part before @): write it as host:port, and give an auth token separately");
+}
 function readAddresses(given) {
   const names = typeof given === "string" ? given.split(",") : given;
   if (!Array.isArray(names)) throw invalid("addresses", `${show(given)}; "host:port", or several in an array`, TypeError);
+  refuseLogin("addresses", names.join());
   if (names.length < 1 || names.length > MAX_ADDRESSES) {
     throw invalid("addresses", `${names.length}; 1 to ${MAX_ADDRESSES}`);
   }
@@ -3779,6 +3783,8 @@ var import_node_path2 = require("node:path");
 var import_node_tls2 = __toESM(require("node:tls"), 1);
 var LOOPBACK = "127.0.0.1";
 var MAX_TOKEN_FILE_BYTES = 2 ** 20;
+var GUESSES = "ADDRESS ADDRESSES ENDPOINT ENDPOINTS HOST HOSTS NODES PORT SERVER SERVERS URI URL URLS NATIVE_ADDR NATIVE_ADDRS HTTP_ADDR";
+var DEFAULT_LISTENER = /^(|0\.0\.0\.0|\[::\]|127\.0\.0\.1|localhost):762[01]$/;
 var trim = (text = "") => text.replace(/^[\s\u0085\u200b]+|[\s\u0085\u200b]+$/g, "");
 function withEnv(env, given) {
   const { addresses = readAddresses2(env) } = given;
@@ -3790,11 +3796,26 @@ function readAddresses2(env) {
   if (!list) {
     const other = ["HOLDFAST_HTTP_ADDRS", "HOLDFAST_ADDR"].find((name) => trim(env[name]));
     if (other) throw invalid("HOLDFAST_ADDRS", `not set, and this client does not read ${other}`);
+    warnOfFallback(env);
     return void 0;
   }
+  refuseLogin("HOLDFAST_ADDRS", list);
   const names = new Set(list.split(/[,\s\u0085\u200b]/).filter(Boolean).map(readAddress));
   if (names.size < 1 || names.size > MAX_ADDRESSES) throw invalid("HOLDFAST_ADDRS", `${names.size} addresses; 1 to ${MAX_ADDRESSES}`);
   return [...names];
+}
+function warnOfFallback(env) {
+  const warn = (problem) => process.emitWarning(`${problem}, so this machine (${LOOPBACK}:${DEFAULT_PORT}) is used: list the nodes in HOLDFAST_ADDRS`, "HoldfastWarning");
+  for (const name of ["HOLDFAST_ADDRS", "HOLDFAST_HTTP_ADDRS", "HOLDFAST_ADDR"]) {
+    if (env[name] !== void 0) warn(`${name} is set but empty`);
+  }
+  for (const guess of GUESSES.split(" ")) {
+    try {
+      const value = trim(env[`HOLDFAST_${guess}`]);
+      if (value && !DEFAULT_LISTENER.test(value)) warn(`HOLDFAST_${guess} is ignored`);
+    } catch {
+    }
+  }
 }
 function readAddress(entry) {
   const bad = (problem) => invalid("HOLDFAST_ADDRS", `${JSON.stringify(entry)} ${problem}`);

@@ -50,6 +50,9 @@ func IsURL(entry string) bool {
 
 // ParseAddrs reads a list of native addresses.
 func ParseAddrs(list string) ([]string, error) {
+	if strings.Contains(list, "@") {
+		return nil, fmt.Errorf("an address %w: write it as HOST:PORT, and give an auth token separately", parse.ErrLogin)
+	}
 	var addrs []string
 	for _, entry := range parse.List(list) {
 		addr, err := parse.Addr(entry, parse.NativePort)

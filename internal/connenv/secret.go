@@ -1,12 +1,9 @@
 package connenv
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 
 	"holdfast/internal/parse"
@@ -46,14 +43,21 @@ func TokenFile(file string) (func() string, error) {
 	return token, nil
 }
 
+// ReadSecretFile reads a file or a pipe. If there is none, its error omits the name, which may be the
+// secret itself.
+func ReadSecretFile(file string) ([]byte, error) {
+	if err := parse.CheckSecretPath(file); err != nil {
+		return nil, err
+	}
+	return os.ReadFile(file)
+}
+
 // Reloading decodes a file, and returns a function that decodes it again at each call, so that a
 // secret can be rotated. That function returns the last valid value if the file is missing or invalid,
 // as it may be while it is replaced, or if it is a pipe. It is safe for concurrent use.
 func Reloading[T any](file string, decode func([]byte) (T, error)) (func() T, error) {
-	content, err := os.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) && (filepath.Base(file) == file || strings.Contains(file, ": ")) { // perhaps the secret itself
-		return nil, fmt.Errorf("%w; check its name and directory, and that you did not give its content", &fs.PathError{Op: "open", Path: "the given file", Err: errors.Unwrap(err)})
-	} else if err != nil {
+	content, err := ReadSecretFile(file)
+	if err != nil {
 		return nil, err
 	}
 	last, err := decode(content)

@@ -68,7 +68,7 @@ func loadCAs(file string) (*x509.CertPool, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM([]byte(parse.Text(pem))) {
-		return nil, fmt.Errorf("%s holds no PEM certificate", file)
+		return nil, cmp.Or(parse.CertificateFile.Mismatch(file, pem), fmt.Errorf("%s holds no PEM certificate", file))
 	}
 	return pool, nil
 }
@@ -81,10 +81,16 @@ func loadKeyPair(certFile, keyFile string) ([]tls.Certificate, error) {
 		return nil, errors.New("give both or neither")
 	}
 	cert, certErr := os.ReadFile(certFile)
-	key, keyErr := os.ReadFile(keyFile)
+	key, keyErr := ReadSecretFile(keyFile)
 	if err := cmp.Or(certErr, keyErr); err != nil {
 		return nil, err
 	}
 	pair, err := tls.X509KeyPair([]byte(parse.Text(cert)), []byte(parse.Text(key)))
-	return []tls.Certificate{pair}, err
+	if err != nil && certFile != keyFile { // one file for both is of either kind
+		err = cmp.Or(parse.CertificateFile.Mismatch(certFile, cert), err)
+	}
+	if err != nil {
+		return nil, cmp.Or(parse.KeyFile.Mismatch(keyFile, key), err)
+	}
+	return []tls.Certificate{pair}, nil
 }

@@ -4,12 +4,15 @@ import { readFileSync, statSync } from "node:fs";
 import net from "node:net";
 import { resolve as resolvePath } from "node:path";
 import tls from "node:tls";
-import { DEFAULT_PORT, invalid, MAX_ADDRESSES, MAX_AUTH_BYTES, parseAddress, RELOAD_TOKEN } from "./options.js";
+import { DEFAULT_PORT, invalid, MAX_ADDRESSES, MAX_AUTH_BYTES, parseAddress, refuseLogin, RELOAD_TOKEN } from "./options.js";
 
 /** @typedef {Record<string, string | undefined>} Env */
 
 const LOOPBACK = "127.0.0.1";
 const MAX_TOKEN_FILE_BYTES = 2 ** 20; // a larger file is not read again
+// Variables that users may set to select a server, but that no client reads.
+const GUESSES = "ADDRESS ADDRESSES ENDPOINT ENDPOINTS HOST HOSTS NODES PORT SERVER SERVERS URI URL URLS NATIVE_ADDR NATIVE_ADDRS HTTP_ADDR";
+const DEFAULT_LISTENER = /^(|0\.0\.0\.0|\[::\]|127\.0\.0\.1|localhost):762[01]$/; // as in the server's container
 
 /** Removes surrounding white space, byte order marks and zero-width spaces. */
 const trim = (text = "") => text.replace(/^[\s\u0085\u200b]+|[\s\u0085\u200b]+$/g, "");
@@ -37,11 +40,35 @@ function readAddresses(env) {
     // The CLI would use these, and its locks would be on another server than the default one.
     const other = ["HOLDFAST_HTTP_ADDRS", "HOLDFAST_ADDR"].find((name) => trim(env[name]));
     if (other) throw invalid("HOLDFAST_ADDRS", `not set, and this client does not read ${other}`);
+    warnOfFallback(env);
     return undefined;
   }
+  refuseLogin("HOLDFAST_ADDRS", list);
   const names = new Set(list.split(/[,\s\u0085\u200b]/).filter(Boolean).map(readAddress));
   if (names.size < 1 || names.size > MAX_ADDRESSES) throw invalid("HOLDFAST_ADDRS", `${names.size} addresses; 1 to ${MAX_ADDRESSES}`);
   return [...names];
+}
+
+/**
+ * Warns about each variable that suggests that another server than the default one was meant.
+ *
+ * @param {Env} env
+ */
+function warnOfFallback(env) {
+  /** @param {string} problem */
+  const warn = (problem) =>
+    process.emitWarning(`${problem}, so this machine (${LOOPBACK}:${DEFAULT_PORT}) is used: list the nodes in HOLDFAST_ADDRS`, "HoldfastWarning");
+  for (const name of ["HOLDFAST_ADDRS", "HOLDFAST_HTTP_ADDRS", "HOLDFAST_ADDR"]) {
+    if (env[name] !== undefined) warn(`${name} is set but empty`);
+  }
+  for (const guess of GUESSES.split(" ")) {
+    try {
+      const value = trim(env[`HOLDFAST_${guess}`]);
+      if (value && !DEFAULT_LISTENER.test(value)) warn(`HOLDFAST_${guess} is ignored`);
+    } catch {
+      // Deno throws for a variable that --allow-env does not list.
+    }
+  }
 }
 
 /**

@@ -160,10 +160,21 @@ export function readClientOptions(addresses, given) {
   };
 }
 
+/**
+ * Call it before quoting any address of a list: a password with a comma spans two of them.
+ *
+ * @param {string} name of the option or variable
+ * @param {string} list
+ */
+export function refuseLogin(name, list) {
+  if (list.includes("@")) throw invalid(name, "an address has a login (the part before @): write it as host:port, and give an auth token separately");
+}
+
 /** @param {string | readonly string[]} given */
 function readAddresses(given) {
   const names = typeof given === "string" ? given.split(",") : given;
   if (!Array.isArray(names)) throw invalid("addresses", `${show(given)}; "host:port", or several in an array`, TypeError);
+  refuseLogin("addresses", names.join());
   if (names.length < 1 || names.length > MAX_ADDRESSES) {
     throw invalid("addresses", `${names.length}; 1 to ${MAX_ADDRESSES}`);
   }

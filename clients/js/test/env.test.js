@@ -110,3 +110,24 @@ test("errors name the variable and never show the token", async () => {
     for (const options of [node.address, { token: "" }, { tls: null }]) assert.throws(() => Client.fromEnv(options), TypeError);
   });
 });
+
+test("a fallback to localhost warns", (t) => {
+  const { mock } = t.mock.method(process, "emitWarning", () => {});
+  for (const [name, value] of [["ADDRS", ""], ["SERVERS", "n1"], ["ENDPOINTS", "n1"], ["URL", `http://me:${TOKEN}@n1`]]) {
+    withEnv({ [`HOLDFAST_${name}`]: value }, {});
+    const message = mock.calls.at(-1)?.arguments[0] ?? "";
+    assert.ok(message.startsWith(`HOLDFAST_${name} is `) && !message.includes(TOKEN), message);
+  }
+  for (const env of [{}, { HOLDFAST_NATIVE_ADDR: ":7620" }, { HOLDFAST_ADDRS: "n1", HOLDFAST_URL: "n2" }]) withEnv(env, {});
+  withEnv({ HOLDFAST_ADDRS: "" }, { addresses: "n1" });
+  withEnv({ get HOLDFAST_URL() { throw new Error("not allowed, as in Deno"); } }, {});
+  assert.equal(mock.callCount(), 4);
+});
+
+test("a login in an address is not quoted", () => {
+  const unquoted = ({ message }) => message.includes("login") && !message.includes(TOKEN);
+  for (const address of [`me:${TOKEN}@n1:7620`, `${TOKEN}@n1`, `me:${TOKEN},${TOKEN}@n1`]) {
+    assert.throws(() => withEnv({ HOLDFAST_ADDRS: address }, {}), unquoted);
+    assert.throws(() => new Client(address), unquoted);
+  }
+});

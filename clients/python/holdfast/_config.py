@@ -75,6 +75,7 @@ def make_config(
 ) -> Config:
     """Checks the arguments of a client. The ValueError says which is wrong."""
     listed = tuple(address.strip() for address in addresses.split(",")) if isinstance(addresses, str) else tuple(addresses)
+    refuse_login(listed)
     listed = tuple(map(_with_default_port, listed))
     reconnect, release_retry = in_seconds(reconnect), in_seconds(release_retry)
     ping_interval, ping_timeout = in_seconds(ping_interval), in_seconds(ping_timeout)
@@ -117,6 +118,12 @@ def make_config(
         follow,
         observer,
     )
+
+
+def refuse_login(addresses: Iterable[str]) -> None:
+    """Call it before quoting any of the addresses: a password with a comma spans two of them."""
+    if any("@" in address for address in addresses):
+        raise ValueError("an address has a login (the part before @): write it as host:port, and give an auth token separately")
 
 
 def _with_default_port(address: str) -> str:

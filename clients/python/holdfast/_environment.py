@@ -4,18 +4,26 @@ from __future__ import annotations
 
 import codecs
 import ipaddress
+import logging
 import os
 import re
 import ssl
 from contextlib import suppress
 from typing import Any
 
-from ._config import DEFAULT_ADDRESS, DEFAULT_PORT, MAX_ADDRESSES, MAX_AUTH, FileToken, split_address
+from ._config import DEFAULT_ADDRESS, DEFAULT_PORT, MAX_ADDRESSES, MAX_AUTH, FileToken, refuse_login, split_address
+
+log = logging.getLogger("holdfast")
 
 _MAX_TOKEN_FILE = 1 << 20  # bytes; a larger file is not read again
 _BLANK = r"\s\ufeff\u200b"  # white space, byte order marks and zero-width spaces
 _TRUE = ("true", "yes", "on", "1", "t", "y")
 _FALSE = ("false", "no", "off", "0", "f", "n", "")
+# Variables that users may set to select a server, but that no client reads.
+_GUESSES = (
+    "ADDRESS ADDRESSES ENDPOINT ENDPOINTS HOST HOSTS NODES PORT SERVER SERVERS URI URL URLS NATIVE_ADDR NATIVE_ADDRS HTTP_ADDR"
+)
+_DEFAULT_LISTENER = r"(|0\.0\.0\.0|\[::\]|127\.0\.0\.1|localhost):762[01]"  # as in the server's container
 
 
 def with_environment(explicit: dict[str, Any]) -> dict[str, Any]:
@@ -37,8 +45,11 @@ def _addresses() -> list[str]:
     for other in "HOLDFAST_HTTP_ADDRS", "HOLDFAST_ADDR":  # the CLI would use these, and the default could be another cluster
         if _variable(other) and not _variable("HOLDFAST_ADDRS"):
             raise ValueError(f"HOLDFAST_ADDRS: not set, and this client does not read {other}")
+    if not _variable("HOLDFAST_ADDRS"):
+        _warn_of_fallback()
     entries = re.findall(f"[^,{_BLANK}]+", _variable("HOLDFAST_ADDRS") or DEFAULT_ADDRESS)
     try:
+        refuse_login(entries)
         addresses = list(dict.fromkeys(map(_address, entries)))
     except ValueError as error:
         raise ValueError(f"HOLDFAST_ADDRS: {error}") from None
@@ -47,10 +58,22 @@ def _addresses() -> list[str]:
     return addresses
 
 
+def _warn_of_fallback() -> None:
+    """Warns about each variable that suggests that another server than the default one was meant."""
+    advice = f"so this machine ({DEFAULT_ADDRESS}) is used: list the nodes in HOLDFAST_ADDRS"
+    for name in "HOLDFAST_ADDRS", "HOLDFAST_HTTP_ADDRS", "HOLDFAST_ADDR":
+        if name in os.environ:
+            log.warning("%s is set but empty, %s", name, advice)
+    for guess in _GUESSES.split():
+        value = _variable(f"HOLDFAST_{guess}")
+        if value and not re.fullmatch(_DEFAULT_LISTENER, value):
+            log.warning("HOLDFAST_%s is ignored, %s", guess, advice)
+
+
 def _address(entry: str) -> str:
     """Returns host:port. A host alone gets the default port, and a port alone means this machine."""
     address = entry.removeprefix("tcp://")
-    if "://" in address or "@" in address:  # not quoted, because it may contain a secret
+    if "://" in address:  # not quoted, because it may contain a secret
         raise ValueError("an address is a URL; write it as host:port")
     if _is_ipv6(address):
         head, _, tail = address.rpartition(":")

@@ -35,6 +35,26 @@ class Environment(unittest.TestCase):
         (self.folder / name).write_bytes(content)
         return self.folder / name
 
+    def test_a_fallback_to_localhost_warns(self) -> None:
+        for name, value in ("ADDRS", ""), ("SERVERS", "n1"), ("ENDPOINTS", "n1"), ("URL", f"http://me:{SECRET}@n1"):
+            with self.assertLogs("holdfast", "WARNING") as logged:
+                config({}, **{name: value})
+            self.assertIn(f"HOLDFAST_{name} is ", logged.output[0])
+            self.assertNotIn(SECRET, logged.output[0])
+        with self.assertNoLogs("holdfast"):
+            config()
+            config(NATIVE_ADDR=":7620")
+            config(ADDRS="n1", URL="n2")
+            config({"addresses": "n1"}, ADDRS="")
+
+    def test_a_login_in_an_address_is_not_quoted(self) -> None:
+        for address in f"me:{SECRET}@n1:7620", f"{SECRET}@n1", f"me:{SECRET},{SECRET}@n1":
+            with self.assertRaises(ValueError) as from_env:
+                config(ADDRS=address)
+            with self.assertRaises(ValueError) as explicit:
+                holdfast.Client(address)
+            self.assertNotIn(SECRET, f"{from_env.exception} {explicit.exception}")
+
     def test_the_constructor_ignores_it(self) -> None:
         with environment(ADDRS="n1", AUTH_TOKEN=SECRET, TLS="true"):
             for found in holdfast.Client()._config, holdfast.AsyncClient()._config:

@@ -1,0 +1,40 @@
+package connenv
+
+import (
+	"net"
+	"slices"
+
+	"holdfast/internal/parse"
+)
+
+// guessedVars are variables that users may set to select a server, but that no client reads. The
+// Python and JavaScript clients have the same list.
+var guessedVars = []string{
+	"HOLDFAST_ADDRESS", "HOLDFAST_ADDRESSES", "HOLDFAST_ENDPOINT", "HOLDFAST_ENDPOINTS", "HOLDFAST_HOST", "HOLDFAST_HOSTS",
+	"HOLDFAST_NODES", "HOLDFAST_PORT", "HOLDFAST_SERVER", "HOLDFAST_SERVERS", "HOLDFAST_URI", "HOLDFAST_URL", "HOLDFAST_URLS",
+	"HOLDFAST_NATIVE_ADDR", "HOLDFAST_NATIVE_ADDRS", "HOLDFAST_HTTP_ADDR",
+}
+
+// FallbackWarnings is for a client that uses DefaultAddr. It returns a warning for each variable
+// that suggests that another server was meant. No warning quotes a value, which may have a login.
+func FallbackWarnings(lookupEnv func(name string) (string, bool)) (warnings []string) {
+	const consequence = ", so this machine (" + DefaultAddr + ") is used: list the nodes in " + Addrs
+	for _, name := range []string{Addrs, HTTPAddrs, Addr} {
+		if _, set := lookupEnv(name); set {
+			warnings = append(warnings, name+" is set but empty"+consequence)
+		}
+	}
+	for _, name := range guessedVars {
+		if value, _ := lookupEnv(name); parse.Trim(value) != "" && !isDefaultListener(parse.Trim(value)) {
+			warnings = append(warnings, name+" is ignored"+consequence)
+		}
+	}
+	return warnings
+}
+
+// isDefaultListener reports whether the default addresses reach a server that listens at addr. That
+// is the case inside the server's container.
+func isDefaultListener(addr string) bool {
+	host, port, _ := net.SplitHostPort(addr)
+	return slices.Contains([]string{"", "0.0.0.0", "::", "127.0.0.1", "localhost"}, host) && (port == "7620" || port == "7621")
+}
