@@ -4,16 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/url"
 	"slices"
 	"time"
+
+	"github.com/spf13/cobra"
 
 	"holdfast/cmd/holdfast/internal/discover"
 	"holdfast/cmd/holdfast/internal/session"
 	"holdfast/internal/connenv"
 	"holdfast/internal/fanout"
 	"holdfast/internal/httpapi"
+	"holdfast/internal/parse"
 )
 
 // Every command accepts the addresses of either port, native or HTTP, and discovers the other port
@@ -30,11 +32,6 @@ const (
 
 	adviceNativePort = "This command needs the native port: set --addr or " + envAddrs + " to its address, or to the URL to tunnel through HTTP"
 )
-
-// mistakenAddrVars are environment variables that users may set to select a server, but that this
-// program ignores.
-var mistakenAddrVars = []string{"HOLDFAST_ADDRESS", "HOLDFAST_ADDRESSES", "HOLDFAST_HOST", "HOLDFAST_PORT", "HOLDFAST_SERVER",
-	"HOLDFAST_URL", "HOLDFAST_NATIVE_ADDRS", "HOLDFAST_NATIVE_ADDR", "HOLDFAST_HTTP_ADDR"}
 
 // addressLists returns the native and HTTP address lists from the flags if either is given, else
 // from the environment, else the defaults. The sources are never mixed, because they may name
@@ -62,19 +59,21 @@ func (a *app) warnAboutAddrVars(hasAddrs, hasSingularAddr bool) {
 	case hasSingularAddr:
 		a.warn("using %s, but the variable is called %s", envAddr, envAddrs)
 	case !hasAddrs:
-		for _, name := range mistakenAddrVars {
-			if value := a.getenv(name); value != "" && !isDefaultListener(value) {
-				a.warn("%s is ignored and this machine is used: set %s or %s", name, envAddrs, envHTTPAddrs)
-			}
+		for _, warning := range connenv.FallbackWarnings(a.lookupEnv) {
+			a.printStderr("holdfast: %s\n", warning) // also with -q, because a job may run under the wrong server's lock
 		}
 	}
 }
 
-// isDefaultListener reports whether the default addresses reach a server that listens at addr. That
-// is the case inside the server's container.
-func isDefaultListener(addr string) bool {
-	host, port, _ := net.SplitHostPort(addr)
-	return slices.Contains([]string{"", "0.0.0.0", "::", "127.0.0.1", "localhost"}, host) && (port == "7620" || port == "7621")
+// checkAddressFlags refuses an empty --addr or --http. It comes from an unset shell variable, and
+// the environment or the default may name another cluster.
+func checkAddressFlags(cmd *cobra.Command, _ []string) error {
+	for _, name := range []string{"addr", "http"} {
+		if f := cmd.Flag(name); f != nil && f.Changed && parse.Trim(f.Value.String()) == "" {
+			return usageError(cmd, fmt.Errorf("--%s is empty: give the addresses of the nodes, or omit the flag", name))
+		}
+	}
+	return nil
 }
 
 // discoverHTTP returns the HTTP base URLs of the nodes in a list of native addresses.

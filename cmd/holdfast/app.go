@@ -41,12 +41,18 @@ func newApp(environ []string, stdout, stderr io.Writer) *app {
 // getenv returns the value of an environment variable, or "" if it is unset. Holdfast treats an
 // empty variable as unset.
 func (a *app) getenv(name string) string {
+	value, _ := a.lookupEnv(name)
+	return value
+}
+
+// lookupEnv is getenv, but also reports whether the variable is set.
+func (a *app) lookupEnv(name string) (string, bool) {
 	for _, entry := range a.environ {
 		if key, value, _ := strings.Cut(entry, "="); parse.Trim(key) == name {
-			return value
+			return value, true
 		}
 	}
-	return ""
+	return "", false
 }
 
 // trimmedEnv is getenv without the surrounding spaces and line endings that env files can add.

@@ -125,7 +125,7 @@ func (a *app) explainOutage(ctx context.Context, c *client.Client, key string) (
 	explainer.Go(func() {
 		select {
 		case <-time.After(waitMessageDelay):
-			if detail := describeOutage(ctx, c); detail != "" && ctx.Err() == nil {
+			if detail := a.describeOutage(ctx, c); detail != "" && ctx.Err() == nil {
 				a.warn("waiting for %q%s", key, detail)
 			}
 		case <-ctx.Done():

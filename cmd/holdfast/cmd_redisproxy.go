@@ -8,11 +8,13 @@ import (
 	"os/signal"
 	"runtime/debug"
 	"syscall"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"holdfast/client"
+	"holdfast/internal/connenv"
 	"holdfast/internal/parse"
 	"holdfast/internal/redisproxy"
 )
@@ -76,7 +78,7 @@ func checkProxyConfig(cfg redisproxy.Config) error {
 }
 
 func readPassword(file string) (string, error) {
-	content, err := os.ReadFile(file)
+	content, err := connenv.ReadSecretFile(file)
 	password := parse.Secret(content)
 	if err == nil && password == "" {
 		err = fmt.Errorf("%s is empty", file)
@@ -87,6 +89,9 @@ func readPassword(file string) (string, error) {
 func (a *app) runRedisProxy(ctx context.Context, cfg redisproxy.Config, listen string) error {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
+	if strings.Contains(listen, "@") {
+		return fmt.Errorf("--listen: the address %w: give the password with --password-file", parse.ErrLogin)
+	}
 	ln, err := cfg.Listen(listen)
 	if errors.Is(err, redisproxy.ErrPasswordNeeded) {
 		return fmt.Errorf("--listen: %w: add --password-file", err)
@@ -99,12 +104,10 @@ func (a *app) runRedisProxy(ctx context.Context, cfg redisproxy.Config, listen s
 		return err
 	}
 	defer c.Close()
-	starting, cancel := context.WithTimeout(ctx, proxyStartTimeout)
-	defer cancel()
-	if err := c.Ready(starting); errors.Is(err, client.ErrUnauthorized) {
+	if err := probeReady(ctx, c, proxyStartTimeout); errors.Is(err, client.ErrUnauthorized) {
 		return err
 	} else if err != nil && ctx.Err() == nil {
-		a.warn("commands will fail until the cluster is reachable: %v", err)
+		a.warn("commands will fail until the cluster is reachable: %v", a.explainNoActive(ctx, err))
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(cfg.MemoryLimit())

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"syscall"
 	"time"
 
@@ -145,11 +146,19 @@ func withAdvice(err error) error {
 	case errors.As(err, &refused) && refused.Code == wire.CodeUnauthenticated:
 		return fmt.Errorf("%w\n%s", err, adviceAuth)
 	case errors.As(err, &refused) && refused.Code == wire.CodeNotAllowed:
-		return fmt.Errorf("%w\n%s", err, adviceScope)
+		return adviseOnDenial(err)
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return fmt.Errorf("%w\n%s", err, adviceNoServer)
 	}
 	return err
+}
+
+// adviseOnDenial appends a hint to a "not allowed" error. Only its text tells the cases apart.
+func adviseOnDenial(err error) error {
+	if strings.Contains(err.Error(), "belongs to another identity") {
+		return fmt.Errorf("%w\n%s", err, adviceIdentity)
+	}
+	return fmt.Errorf("%w\n%s", err, adviceScope)
 }
 
 const (
@@ -157,6 +166,6 @@ const (
 	adviceScope    = "This needs an auth token with that scope and key prefix: 'holdfast token' creates one."
 	adviceMismatch = "Concurrent users of a key must agree on --slots and --shared. --resize changes the size of a busy semaphore."
 	adviceAtLeast  = "Upgrade the server, or omit --at-least and give the same --lease each time."
-	adviceNoActive = "'holdfast status' shows whether a node is active. With HOLDFAST_HTTP_STANDBY=forward on the nodes, the URL of any one is enough for --addr."
+	adviceIdentity = "Use the auth token that acquired it, or another with the same name."
 	adviceNoServer = "Check the address (the native port is 7620 by default). In a cluster another node may be active: list all nodes in --addr or " + envAddrs + "."
 )

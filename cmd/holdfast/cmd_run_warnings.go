@@ -78,7 +78,7 @@ func (p *warningPrinter) explainWait(waitCtx context.Context, c *client.Client, 
 		case <-waitCtx.Done():
 			return
 		}
-		detail := describeOutage(waitCtx, c)
+		detail := p.app.describeOutage(waitCtx, c)
 		if detail == "" {
 			detail = p.app.describeHolder(waitCtx, key)
 		}
@@ -86,17 +86,6 @@ func (p *warningPrinter) explainWait(waitCtx context.Context, c *client.Client, 
 			p.warn("waiting for %q%s", key, detail)
 		}
 	})
-}
-
-// describeOutage says why c reaches no active node. It returns "" if c reaches one.
-func describeOutage(ctx context.Context, c *client.Client) string {
-	ctx, cancel := context.WithTimeout(ctx, retryPause)
-	defer cancel()
-	err := c.Ready(ctx)
-	if err == nil {
-		return ""
-	}
-	return ": " + strings.TrimSuffix(err.Error(), ": "+context.DeadlineExceeded.Error())
 }
 
 // describeHolder describes the holder of key. It returns "" if the HTTP port is unreachable or the

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"holdfast/internal/auth"
+	"holdfast/internal/parse"
 )
 
 const envTokensFile = "HOLDFAST_TOKENS_FILE"
@@ -56,7 +57,20 @@ line and send the node SIGHUP.`,
 	return cmd
 }
 
-// appendLine appends a line to a file, after a newline if the file does not end with one.
+// checkTokensFile returns an error unless text is a valid tokens file. A configuration file whose
+// settings are all comments would be one, so it is recognized without them.
+func checkTokensFile(name string, text []byte) error {
+	tokens, err := auth.Parse(text)
+	if err != nil {
+		return cmp.Or(parse.TokensFile.Mismatch(name, text), fmt.Errorf("%s is not a valid tokens file: %w", name, err))
+	}
+	if uncommented := bytes.ReplaceAll(text, []byte("#"), nil); len(tokens) == 0 && parse.KindOf(uncommented) == parse.ConfigFile {
+		return parse.TokensFile.Mismatch(name, uncommented)
+	}
+	return nil
+}
+
+// appendLine appends a line to a tokens file, after a newline if the file does not end with one.
 func appendLine(name, line string) error {
 	text, err := os.ReadFile(name)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -64,6 +78,9 @@ func appendLine(name, line string) error {
 	}
 	if bytes.IndexByte(text, 0) >= 0 {
 		return fmt.Errorf("%s is UTF-16 or binary; save it as UTF-8 first", name)
+	}
+	if err := checkTokensFile(name, text); err != nil {
+		return err
 	}
 	if len(text) > 0 && text[len(text)-1] != '\n' {
 		line = "\n" + line

@@ -52,9 +52,7 @@ const (
 // speaks another protocol. With anyNode, a node that is not active is enough.
 func (a *app) awaitReachable(ctx context.Context, c *client.Client, anyNode bool) error {
 	for deadline := time.Now().Add(reachTimeout); ; {
-		step, cancel := context.WithTimeout(ctx, reachProbeInterval)
-		err := c.Ready(step)
-		cancel()
+		err := probeReady(ctx, c, reachProbeInterval)
 		if refused, ok := errors.AsType[*client.ServerError](err); ok && errors.Is(refused, client.ErrUnauthorized) {
 			return fmt.Errorf("%s: %w", strings.Join(a.clientTarget.addrs, ", "), refused) // without "no active node"
 		}

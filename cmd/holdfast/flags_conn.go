@@ -111,6 +111,10 @@ type credentials struct {
 
 func (a *app) readCredentials() (c credentials, err error) {
 	if c.authToken, err = a.authToken(); err == nil {
+		// Only a warning, because a node without authentication accepts any token.
+		if err := parse.SecretFile.Mismatch("the auth token", []byte(c.authToken())); err != nil {
+			a.warn("%v", err)
+		}
 		c.tls, err = a.conn.tls.Config(a.trimmedEnv)
 	}
 	return c, err

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -121,8 +122,11 @@ func leaseFlagError(message string, lease time.Duration) error {
 // parseToken parses a fencing token.
 func parseToken(s string) (uint64, error) {
 	token, err := strconv.ParseUint(parse.Trim(s), 10, 64)
-	if err != nil || token == 0 {
-		return 0, fmt.Errorf("token %q: a number from 1 on, as acquire printed it", s)
+	switch {
+	case err != nil && parse.KindOf([]byte(s)) == parse.SecretFile && !errors.Is(err, strconv.ErrRange):
+		return 0, errors.New("the token must be the number that acquire printed, not an auth token")
+	case err != nil || token == 0:
+		return 0, fmt.Errorf("token %q: must be a number from 1 on, as acquire printed it", s)
 	}
 	return token, nil
 }

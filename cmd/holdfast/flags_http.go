@@ -135,7 +135,7 @@ func explainHTTPError(err error) error {
 	case errors.As(err, &refused) && refused.Code == "unauthenticated" && !refused.NeedsCertificate:
 		return fmt.Errorf("%w\n%s", err, adviceAuth)
 	case errors.As(err, &refused) && refused.Code == "not-allowed":
-		return fmt.Errorf("%w\n%s", err, adviceScope)
+		return adviseOnDenial(err)
 	}
 	return explainHTTPSError(err)
 }

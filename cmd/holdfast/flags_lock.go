@@ -190,13 +190,11 @@ func adviseOnClientError(err error) error {
 	var refused *client.ServerError
 	switch {
 	case errors.As(err, &refused) && refused.Code == wire.CodeNotAllowed:
-		return fmt.Errorf("%w\n%s", err, adviceScope)
+		return adviseOnDenial(err)
 	case errors.Is(err, client.ErrUnauthorized):
 		return fmt.Errorf("%w\n%s", err, adviceAuth)
 	case errors.Is(err, client.ErrMismatch):
 		return fmt.Errorf("%w\n%s", err, adviceMismatch)
-	case errors.Is(err, client.ErrNoActive):
-		return fmt.Errorf("%w\n%s", err, adviceNoActive)
 	}
 	return err
 }

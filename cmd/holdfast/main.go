@@ -26,5 +26,5 @@ func run(ctx context.Context, args, environ []string, stdout, stderr io.Writer) 
 	a := newApp(environ, stdout, stderr)
 	root := newRootCmd(a)
 	root.SetArgs(args)
-	return a.reportError(root.ExecuteContext(ctx))
+	return a.reportError(a.explainNoActive(ctx, root.ExecuteContext(ctx)))
 }

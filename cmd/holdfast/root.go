@@ -36,8 +36,9 @@ Each command's help lists its own.`,
 			// it had succeeded.
 			return errors.Join(cmd.Help(), exitWith(exitFailure, nil))
 		},
-		SilenceErrors: true,
-		SilenceUsage:  true,
+		PersistentPreRunE: checkAddressFlags,
+		SilenceErrors:     true,
+		SilenceUsage:      true,
 	}
 	root.SetOut(a.stdout)
 	root.SetErr(a.stderr)
