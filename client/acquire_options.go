@@ -188,7 +188,7 @@ func (s *acquireSpec) applyOption(o *AcquireOption) (err error) {
 		s.leaseMS, err = toMillis("WithLease", time.Duration(o.value))
 	case optionWait:
 		if o.value <= 0 {
-			return fmt.Errorf("WithWait: %v; more than 0: TryAcquire does not wait, and Acquire without WithWait waits without bound", time.Duration(o.value))
+			return fmt.Errorf("WithWait: %v; must be more than 0: TryAcquire does not wait, and Acquire without WithWait waits without bound", time.Duration(o.value))
 		}
 		_, err = toMillis("WithWait", time.Duration(o.value))
 		s.wait = time.Duration(o.value)
@@ -198,14 +198,14 @@ func (s *acquireSpec) applyOption(o *AcquireOption) (err error) {
 		s.autoExtend = true
 	case optionMaxHold:
 		if o.value <= 0 {
-			return fmt.Errorf("WithMaxHold: %v; more than 0", time.Duration(o.value))
+			return fmt.Errorf("WithMaxHold: %v; must be more than 0", time.Duration(o.value))
 		}
 		s.maxHold = time.Duration(o.value)
 	case optionShared:
 		s.flags |= wire.FlagShared
 	case optionSlots:
 		if o.value < 1 || o.value > math.MaxUint16 {
-			return fmt.Errorf("WithSlots: %d; 1 to %d", o.value, math.MaxUint16)
+			return fmt.Errorf("WithSlots: %d; must be 1 to %d", o.value, math.MaxUint16)
 		}
 		s.slots = uint16(o.value)
 	case optionResize:
@@ -222,7 +222,7 @@ func (s *acquireSpec) applyOption(o *AcquireOption) (err error) {
 		s.onContended = o.onContended
 	case optionTicket:
 		if o.ticket.IsZero() {
-			return errors.New("WithTicket: all zero; 16 bytes from a cryptographic random source")
+			return errors.New("WithTicket: all zero; must be 16 bytes from a cryptographic random source")
 		}
 		s.ticket, s.userTicket = o.ticket, true
 	case optionDeclineOnly:
@@ -250,7 +250,7 @@ func (s *acquireSpec) isTooNewFor(n *conn) bool {
 // the error.
 func toMillis(name string, d time.Duration) (uint32, error) {
 	if d < 0 || d > maxWireDuration {
-		return 0, fmt.Errorf("%s: %v; 0 to %v", name, d, maxWireDuration)
+		return 0, fmt.Errorf("%s: %v; must be 0 to %v", name, d, maxWireDuration)
 	}
 	return uint32((d + time.Millisecond - 1) / time.Millisecond), nil
 }

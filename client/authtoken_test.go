@@ -59,7 +59,7 @@ func TestRequestRefusedForReplacedTokenIsRepeated(t *testing.T) {
 }
 
 func TestRevocationEndsWaitsUnlessTokenWasReplaced(t *testing.T) {
-	for token, want := range map[string]string{"old": "revoked", "new": "", strings.Repeat("x", 1<<16): "at most 4096"} {
+	for token, want := range map[string]string{"old": "revoked", "new": "", strings.Repeat("x", 1<<16): "the limit is 4096"} {
 		inBubble(t, 1, func(h *harness) {
 			replace := h.dialWithRotation()
 			held := h.acquire("k")

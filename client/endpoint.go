@@ -215,7 +215,7 @@ func (c *config) handshake(ctx context.Context, nc net.Conn, addr string) (net.C
 func (n *conn) exchangeHello(last *lastAddr) error {
 	cfg := &n.c.cfg
 	if n.authToken = cfg.authToken(); len(n.authToken) > maxAuthBytes {
-		return fmt.Errorf("%w: the auth token has %d bytes; at most %d", ErrUnauthorized, len(n.authToken), maxAuthBytes)
+		return fmt.Errorf("%w: the auth token has %d bytes; the limit is %d", ErrUnauthorized, len(n.authToken), maxAuthBytes)
 	}
 	sent := n.c.clock.now()
 	if _, err := n.nc.Write(wire.AppendRequest(nil, &wire.Request{

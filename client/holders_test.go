@@ -64,7 +64,7 @@ func TestInvalidValueOrResizeIsNotSent(t *testing.T) {
 		upgrade(h.nodes...)
 		c := h.dial()
 		for want, opts := range map[string][]AcquireOption{
-			"257 bytes; at most 256": {WithValue(strings.Repeat("x", 257))},
+			"257 bytes; must be at most 256": {WithValue(strings.Repeat("x", 257))},
 			"not valid UTF-8":        {WithValue("\xff")},
 			"together with Shared":   {WithResize(), Shared()},
 		} {

@@ -171,7 +171,7 @@ func (c *config) validate() error {
 	if c.authToken == nil {
 		bad("WithAuthTokenFunc: nil; leave the option out for no token")
 	} else if size := len(c.authToken()); size > maxAuthBytes {
-		bad("WithAuthToken: %d bytes; at most %d", size, maxAuthBytes)
+		bad("WithAuthToken: %d bytes; must be at most %d", size, maxAuthBytes)
 	}
 	if c.dial == nil {
 		bad("WithDialer: nil; leave the option out for TCP")
@@ -180,7 +180,7 @@ func (c *config) validate() error {
 		bad("WithLogger: nil; leave the option out for no log")
 	}
 	if c.follow > FollowConfigured {
-		bad("WithFollow: %d; FollowAny or FollowConfigured", c.follow)
+		bad("WithFollow: %d; must be FollowAny or FollowConfigured", c.follow)
 	}
 	for _, d := range [...]struct {
 		name string
@@ -191,7 +191,7 @@ func (c *config) validate() error {
 		{"WithPing: every", c.pingEvery}, {"WithPing: timeout", c.pingTimeout},
 	} {
 		if d.d < time.Millisecond || d.d > maxDuration {
-			bad("%s: %v; 1ms to %v", d.name, d.d, maxDuration)
+			bad("%s: %v; must be 1ms to %v", d.name, d.d, maxDuration)
 		}
 	}
 	return errors.Join(problems...)
@@ -202,7 +202,7 @@ const maxDuration = 24 * time.Hour
 
 func (c *config) addressProblems() (problems []error) {
 	if len(c.addrs) == 0 || len(c.addrs) > maxAddrs {
-		problems = append(problems, fmt.Errorf("addresses: %d; 1 to %d (NewFromEnv reads them from HOLDFAST_ADDRS)", len(c.addrs), maxAddrs))
+		problems = append(problems, fmt.Errorf("addresses: %d; must be 1 to %d (NewFromEnv reads them from HOLDFAST_ADDRS)", len(c.addrs), maxAddrs))
 	}
 	if c.lookup != nil && strings.Contains(strings.Join(c.addrs, ","), "@") { // a dialer may have its own syntax
 		return append(problems, fmt.Errorf("an address %w: write it as host:port, and use WithAuthToken", parse.ErrLogin))

@@ -14,7 +14,7 @@ func (r *Request) Check() error {
 		return r.checkKeyless()
 	}
 	if len(r.Key) == 0 || len(r.Key) > MaxKeyBytes {
-		return argumentErrorf("key: %d bytes; 1 to %d", len(r.Key), MaxKeyBytes)
+		return argumentErrorf("key: %d bytes; must be 1 to %d", len(r.Key), MaxKeyBytes)
 	}
 	if r.Op == OpAcquire {
 		return r.checkAcquire()
@@ -34,13 +34,13 @@ func (r *Request) checkKeyless() error {
 		return nil
 	case OpCancel:
 		if r.Target == 0 {
-			return argumentErrorf("target: 0; the id of a pending acquire, 1 to 4294967295")
+			return argumentErrorf("target: 0; must be the id of a pending acquire, 1 to 4294967295")
 		}
 		return nil
 	case OpHello:
 		return r.checkHello()
 	}
-	return argumentErrorf("op: 0x%02x; H, A, R, E, C, P or Q", byte(r.Op))
+	return argumentErrorf("op: 0x%02x; must be H, A, R, E, C, P or Q", byte(r.Op))
 }
 
 // knownFlags returns the flags that are valid for requests of this op.
@@ -58,10 +58,10 @@ func (o Op) knownFlags() Flags {
 
 func (r *Request) checkAcquire() error {
 	if r.Flags&FlagShared != 0 && r.Slots > 1 {
-		return argumentErrorf("slots: %d with SHARED; 0 or 1", r.Slots)
+		return argumentErrorf("slots: %d with SHARED; must be 0 or 1", r.Slots)
 	}
 	if r.Flags&FlagRetry != 0 && r.Ticket.IsZero() {
-		return argumentErrorf("ticket: zero with RETRY; the %d random bytes of the attempt that is repeated", TicketBytes)
+		return argumentErrorf("ticket: zero with RETRY; must be the %d random bytes of the attempt that is repeated", TicketBytes)
 	}
 	if r.Flags&(FlagShared|FlagResize) == FlagShared|FlagResize {
 		return argumentErrorf("flags: RESIZE with SHARED; only a semaphore or an exclusive lock can be resized")
@@ -79,7 +79,7 @@ func (r *Request) checkAcquire() error {
 // error does not contain the value.
 func CheckValue(value []byte) error {
 	if len(value) > MaxValueBytes {
-		return argumentErrorf("value: %d bytes; at most %d", len(value), MaxValueBytes)
+		return argumentErrorf("value: %d bytes; must be at most %d", len(value), MaxValueBytes)
 	}
 	if !utf8.Valid(value) {
 		return argumentErrorf("value: not valid UTF-8")
@@ -92,16 +92,16 @@ func (r *Request) checkHello() error {
 		return argumentErrorf("version: %d; must be %d", r.Version, Version)
 	}
 	if len(r.Owner) > MaxOwnerBytes {
-		return argumentErrorf("owner: %d bytes; at most %d", len(r.Owner), MaxOwnerBytes)
+		return argumentErrorf("owner: %d bytes; must be at most %d", len(r.Owner), MaxOwnerBytes)
 	}
 	if !isText(r.Owner) {
-		return argumentErrorf("owner: %s; valid UTF-8 without control characters", describeBadText(r.Owner))
+		return argumentErrorf("owner: %s; must be valid UTF-8 without control characters", describeBadText(r.Owner))
 	}
 	if !isText(r.Software) {
-		return argumentErrorf("software: %s; valid UTF-8 without control characters", describeBadText(r.Software))
+		return argumentErrorf("software: %s; must be valid UTF-8 without control characters", describeBadText(r.Software))
 	}
 	if n := r.helloBytes(); n > maxBodyBytes {
-		return argumentErrorf("auth and software: %d and %d bytes; all fields of a hello at most %d together, these are %d",
+		return argumentErrorf("auth and software: %d and %d bytes; all fields of a hello must be at most %d together, and these are %d",
 			len(r.Auth), len(r.Software), maxBodyBytes, n)
 	}
 	return nil
@@ -112,10 +112,10 @@ func (r *Request) checkHello() error {
 // does not copy s.
 func CheckKey(key []byte) error {
 	if len(key) == 0 || len(key) > MaxKeyBytes {
-		return argumentErrorf("key: %d bytes; 1 to %d", len(key), MaxKeyBytes)
+		return argumentErrorf("key: %d bytes; must be 1 to %d", len(key), MaxKeyBytes)
 	}
 	if !isText(key) {
-		return argumentErrorf("key: %s; valid UTF-8 without control characters", describeBadText(key))
+		return argumentErrorf("key: %s; must be valid UTF-8 without control characters", describeBadText(key))
 	}
 	return nil
 }

@@ -51,5 +51,5 @@ func ExampleRequest_Check() {
 	r := wire.Request{Op: wire.OpAcquire, Flags: wire.FlagShared, Key: []byte("jobs"), Slots: 3}
 	fmt.Println(r.Check())
 	// Output:
-	// slots: 3 with SHARED; 0 or 1
+	// slots: 3 with SHARED; must be 0 or 1
 }

@@ -38,7 +38,7 @@ func checkHeader(b []byte) (keyLen int, err error) {
 		return needMore, nil
 	}
 	if key := b[HeaderBytes : HeaderBytes+k]; !isText(key) {
-		return 0, newFrameError(b, nil, "key: %s; valid UTF-8 without control characters is asked for", describeBadText(key))
+		return 0, newFrameError(b, nil, "key: %s; must be valid UTF-8 without control characters", describeBadText(key))
 	}
 	return k, nil
 }

@@ -58,11 +58,11 @@ func TestCheckKey(t *testing.T) {
 		{"k", ""},
 		{strings.Repeat("k", MaxKeyBytes), ""},
 		{"aufträge/№7", ""},
-		{"", "key: 0 bytes; 1 to 1024"},
-		{strings.Repeat("k", MaxKeyBytes+1), "key: 1025 bytes; 1 to 1024"},
-		{"jobs/daily\n", "key: control character U+000A at byte 10; valid UTF-8 without control characters"},
-		{"ä\x7f", "key: control character U+007F at byte 2; valid UTF-8 without control characters"},
-		{"ä\xc3", "key: invalid UTF-8 at byte 2; valid UTF-8 without control characters"},
+		{"", "key: 0 bytes; must be 1 to 1024"},
+		{strings.Repeat("k", MaxKeyBytes+1), "key: 1025 bytes; must be 1 to 1024"},
+		{"jobs/daily\n", "key: control character U+000A at byte 10; must be valid UTF-8 without control characters"},
+		{"ä\x7f", "key: control character U+007F at byte 2; must be valid UTF-8 without control characters"},
+		{"ä\xc3", "key: invalid UTF-8 at byte 2; must be valid UTF-8 without control characters"},
 	} {
 		err := CheckKey([]byte(c.key))
 		if c.want == "" {

@@ -769,7 +769,7 @@ function invalid(what, problem, Kind = RangeError) {
 function checkNames(options, known) {
   if (options === void 0) return {};
   if (typeof options !== "object" || options === null) {
-    throw invalid("options", `${show(options)}; an object`, TypeError);
+    throw invalid("options", `${show(options)}; must be an object`, TypeError);
   }
   for (const name of Object.keys(options)) {
     if (!known.includes(name)) throw invalid(name, `no such option; there are ${known.join(", ")}`, TypeError);
@@ -782,35 +782,35 @@ function show(value) {
 function readNumber(options, name, least, most, otherwise) {
   const value = options[name];
   if (value === void 0) return otherwise;
-  if (typeof value !== "number") throw invalid(name, `${show(value)}; a number`, TypeError);
-  if (!(value >= least && value <= most)) throw invalid(name, `${value}; ${least} to ${most}`);
+  if (typeof value !== "number") throw invalid(name, `${show(value)}; must be a number`, TypeError);
+  if (!(value >= least && value <= most)) throw invalid(name, `${value}; must be ${least} to ${most}`);
   return value;
 }
 var readMs = (options, name, otherwise) => Math.ceil(readNumber(options, name, 0, U32, otherwise));
 function readTyped(options, name, type, otherwise) {
   const value = options[name];
   if (value === void 0) return otherwise;
-  if (typeof value !== type) throw invalid(name, `${show(value)}; a ${type}`, TypeError);
+  if (typeof value !== type) throw invalid(name, `${show(value)}; must be a ${type}`, TypeError);
   return value;
 }
 function readSignal({ signal }) {
   if (signal === void 0 || signal instanceof AbortSignal || signal?.[Symbol.toStringTag] === "AbortSignal") return signal;
-  throw invalid("signal", `${show(signal)}; an AbortSignal`, TypeError);
+  throw invalid("signal", `${show(signal)}; must be an AbortSignal`, TypeError);
 }
 function readTicket({ ticket }) {
   if (ticket === void 0) return void 0;
-  if (!import_node_util.types.isUint8Array(ticket)) throw invalid("ticket", `${show(ticket)}; a Uint8Array`, TypeError);
-  if (ticket.length !== TICKET_BYTES) throw invalid("ticket", `${ticket.length} bytes; ${TICKET_BYTES}`);
-  if (ticket.every((byte) => byte === 0)) throw invalid("ticket", "all zero, which means none; random bytes");
+  if (!import_node_util.types.isUint8Array(ticket)) throw invalid("ticket", `${show(ticket)}; must be a Uint8Array`, TypeError);
+  if (ticket.length !== TICKET_BYTES) throw invalid("ticket", `${ticket.length} bytes; must be ${TICKET_BYTES}`);
+  if (ticket.every((byte) => byte === 0)) throw invalid("ticket", "all zero, which means none; must be random bytes");
   return Uint8Array.from(ticket);
 }
 function readClientOptions(addresses, given) {
   const options = checkNames(given, CLIENT_OPTIONS);
   const { tls: tls3 = false, follow: follow2 = "any" } = options;
   if (typeof tls3 !== "boolean" && (typeof tls3 !== "object" || tls3 === null)) {
-    throw invalid("tls", `${show(tls3)}; true, or the options of tls.connect`, TypeError);
+    throw invalid("tls", `${show(tls3)}; must be true, or the options of tls.connect`, TypeError);
   }
-  if (follow2 !== "any" && follow2 !== "configured") throw invalid("follow", `${show(follow2)}; "any" or "configured"`);
+  if (follow2 !== "any" && follow2 !== "configured") throw invalid("follow", `${show(follow2)}; must be "any" or "configured"`);
   const authToken = readTyped(options, "authToken", "string", "");
   if (Buffer.byteLength(authToken) > MAX_AUTH_BYTES) throw invalid("authToken", `at most ${MAX_AUTH_BYTES} bytes`);
   return {
@@ -836,14 +836,14 @@ function refuseLogin(name, list) {
 }
 function readAddresses(given) {
   const names = typeof given === "string" ? given.split(",") : given;
-  if (!Array.isArray(names)) throw invalid("addresses", `${show(given)}; "host:port", or several in an array`, TypeError);
+  if (!Array.isArray(names)) throw invalid("addresses", `${show(given)}; must be "host:port", or several in an array`, TypeError);
   refuseLogin("addresses", names.join());
   if (names.length < 1 || names.length > MAX_ADDRESSES) {
-    throw invalid("addresses", `${names.length}; 1 to ${MAX_ADDRESSES}`);
+    throw invalid("addresses", `${names.length}; must be 1 to ${MAX_ADDRESSES}`);
   }
   const addresses = names.map((name) => {
     const address = typeof name === "string" ? parseAddress(name.trim(), DEFAULT_PORT) : null;
-    if (!address) throw invalid("addresses", `${show(name)}; host:port, such as "10.0.0.1:${DEFAULT_PORT}"`);
+    if (!address) throw invalid("addresses", `${show(name)}; must be host:port, such as "10.0.0.1:${DEFAULT_PORT}"`);
     return address;
   });
   const twice = addresses.find(({ name }, i) => addresses.findIndex((other) => other.name === name) !== i);
@@ -867,27 +867,27 @@ function defaultOwner() {
 }
 function checkText(what, text, least, most) {
   const bytes = Buffer.byteLength(text);
-  if (bytes < least || bytes > most) throw invalid(what, `${bytes} bytes; ${least} to ${most}`);
+  if (bytes < least || bytes > most) throw invalid(what, `${bytes} bytes; must be ${least} to ${most}`);
   if (CONTROLS.test(text) || new RegExp("\\p{Surrogate}", "u").test(text)) {
-    throw invalid(what, `${JSON.stringify(text)}; no control characters and no halves of surrogate pairs`);
+    throw invalid(what, `${JSON.stringify(text)}; must have no control characters and no halves of surrogate pairs`);
   }
   return text;
 }
 function readValue({ value = "" }) {
   if (value === "") return value;
-  if (typeof value !== "string") throw invalid("value", `of type ${value === null ? "null" : typeof value}; a string`, TypeError);
+  if (typeof value !== "string") throw invalid("value", `of type ${value === null ? "null" : typeof value}; must be a string`, TypeError);
   const bytes = Buffer.byteLength(value);
-  if (bytes > MAX_VALUE_BYTES) throw invalid("value", `${bytes} bytes; 0 to ${MAX_VALUE_BYTES}`);
-  if (new RegExp("\\p{Surrogate}", "u").test(value)) throw invalid("value", "half of a surrogate pair; valid text");
+  if (bytes > MAX_VALUE_BYTES) throw invalid("value", `${bytes} bytes; must be 0 to ${MAX_VALUE_BYTES}`);
+  if (new RegExp("\\p{Surrogate}", "u").test(value)) throw invalid("value", "half of a surrogate pair; must be valid text");
   return value;
 }
 function readKey(key) {
-  if (typeof key !== "string") throw invalid("key", `${show(key)}; a string`, TypeError);
+  if (typeof key !== "string") throw invalid("key", `${show(key)}; must be a string`, TypeError);
   return checkText("key", key, 1, MAX_KEY_BYTES);
 }
 function readGrant(key, token) {
-  if (typeof token !== "number") throw invalid("token", `${show(token)}; a number`, TypeError);
-  if (!Number.isSafeInteger(token) || token < 1) throw invalid("token", `${token}; the token of a lock`);
+  if (typeof token !== "number") throw invalid("token", `${show(token)}; must be a number`, TypeError);
+  if (!Number.isSafeInteger(token) || token < 1) throw invalid("token", `${token}; must be the token of a lock`);
   return { key: readKey(key), token: BigInt(token) };
 }
 function readExtension(leaseMs, options) {
@@ -914,7 +914,7 @@ function readAcquireOptions(key, given, { leading = false } = {}) {
   const slots = readNumber(options, "slots", 1, 65535, 1);
   const resize = readTyped(options, "resize", "boolean", false);
   const autoExtend = readTyped(options, "autoExtend", "boolean", leading);
-  if (!Number.isInteger(slots)) throw invalid("slots", `${slots}; a whole number`);
+  if (!Number.isInteger(slots)) throw invalid("slots", `${slots}; must be a whole number`);
   if (shared && slots > 1) throw invalid("slots", `${slots} together with shared: a semaphore has no shared mode`);
   if (shared && resize) throw invalid("resize", "not together with shared; only a semaphore has a size");
   if (options.maxHoldMs !== void 0 && !autoExtend) {
@@ -3353,7 +3353,7 @@ async function acquireAll(core, keys, options) {
   throw new HoldfastError("NOT_ACQUIRED", "keys not acquired: one was lost before the last was granted");
 }
 function readOrders(keys, options) {
-  if (!Array.isArray(keys)) throw invalid("keys", `a ${typeof keys}; an array of strings`, TypeError);
+  if (!Array.isArray(keys)) throw invalid("keys", `a ${typeof keys}; must be an array of strings`, TypeError);
   const orders = keys.map((key) => readAcquireOptions(key, options));
   if (new Set(keys).size < keys.length) throw invalid("keys", "a key is listed twice");
   for (
@@ -3801,7 +3801,7 @@ function readAddresses2(env) {
   }
   refuseLogin("HOLDFAST_ADDRS", list);
   const names = new Set(list.split(/[,\s\u0085\u200b]/).filter(Boolean).map(readAddress));
-  if (names.size < 1 || names.size > MAX_ADDRESSES) throw invalid("HOLDFAST_ADDRS", `${names.size} addresses; 1 to ${MAX_ADDRESSES}`);
+  if (names.size < 1 || names.size > MAX_ADDRESSES) throw invalid("HOLDFAST_ADDRS", `${names.size} addresses; must be 1 to ${MAX_ADDRESSES}`);
   return [...names];
 }
 function warnOfFallback(env) {
@@ -3870,7 +3870,7 @@ function readTls(env, given) {
 function readSwitch(value) {
   if (/^(true|yes|on|1|t|y)$/i.test(trim(value))) return true;
   if (!value || /^(false|no|off|0|f|n)$/i.test(trim(value))) return false;
-  throw invalid("HOLDFAST_TLS", `${JSON.stringify(value)}; true or false`);
+  throw invalid("HOLDFAST_TLS", `${JSON.stringify(value)}; must be true or false`);
 }
 function readCa(file) {
   const pem = readText("HOLDFAST_TLS_CA", file);
@@ -4215,7 +4215,7 @@ function splitWork(rest) {
     throw invalid("work", "a generator function, whose body would run after the release; iterate it inside the work", TypeError);
   }
   if (typeof work === "function") return [options, work];
-  throw Object.assign(new TypeError(`work: ${String(work)}; a function that is given the lock`), { code: "INVALID_ARGUMENT" });
+  throw Object.assign(new TypeError(`work: ${String(work)}; must be a function that is given the lock`), { code: "INVALID_ARGUMENT" });
 }
 // Annotate the CommonJS export names for ESM import in node:
 0 && (module.exports = {

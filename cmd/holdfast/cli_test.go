@@ -9,6 +9,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
+	"io"
 	"math/big"
 	"net"
 	"os"
@@ -123,13 +124,13 @@ func TestCommandErrors(t *testing.T) {
 		{[]string{"status", "--addr", "n1,http://n2"}, "list either URLs or native addresses"},
 		{[]string{"status", "--http", "http://n1", "--tls"}, "the --tls flags ask for https"},
 		{[]string{"ls", "a", "b"}, `unexpected argument "b"`},
-		{[]string{"ls", "--limit", "-1"}, "holdfast: --limit: -1; at least 0\n"},
-		{[]string{"ping", "-c", "0"}, "holdfast: --count: 0; at least 1\n"},
-		{[]string{"canary", "--every", "0s"}, "holdfast: --every: 0s; at least 1ms\n"},
+		{[]string{"ls", "--limit", "-1"}, "holdfast: --limit: -1; must be at least 0\n"},
+		{[]string{"ping", "-c", "0"}, "holdfast: --count: 0; must be at least 1\n"},
+		{[]string{"canary", "--every", "0s"}, "holdfast: --every: 0s; must be at least 1ms\n"},
 		{[]string{"ls", "--sort", "age"}, "one of key, owner"},
 		{[]string{"show"}, "KEY is missing"},
 		{[]string{"show", "a\nb"}, "key"},
-		{[]string{"top", "--interval", "1ms"}, "--interval: 1ms; at least 200ms"},
+		{[]string{"top", "--interval", "1ms"}, "--interval: 1ms; must be at least 200ms"},
 		{[]string{"force-release", "job"}, "--reason is missing"},
 		{[]string{"remove-waiter", "job", "--reason", "x", "--ticket", "1"}, "a random UUID"},
 		{[]string{"handoff", "a", "b"}, `unexpected argument "b"`},
@@ -219,7 +220,7 @@ func TestAddressPrecedence(t *testing.T) {
 		"empty variable":       {[]string{"HOLDFAST_ADDRS="}, nil, "127.0.0.1:7620"},
 		"flag before variable": {[]string{"HOLDFAST_ADDRS=n1"}, []string{"--addr", "n3"}, "n3:7620"},
 	} {
-		a := newApp(c.env, nil, nil)
+		a := newApp(c.env, nil, io.Discard)
 		if err := newRootCmd(a).ParseFlags(c.args); err != nil {
 			t.Fatal(err)
 		}

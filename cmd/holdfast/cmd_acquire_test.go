@@ -81,22 +81,22 @@ func TestAcquireRejectsBadArguments(t *testing.T) {
 		args   []string
 		stderr string
 	}{
-		{[]string{"job", "--lease", "2h"}, "holdfast: --lease: 2h; at most 1h, the server's maximum (HOLDFAST_MAX_LEASE)\n"},
+		{[]string{"job", "--lease", "2h"}, "holdfast: --lease: 2h; must be at most 1h, the server's maximum (HOLDFAST_MAX_LEASE)\n"},
 		{[]string{"job", "--lease", "soon"}, `--lease: "soon"; it is not a duration`},
-		{[]string{"job", "--slots", "many"}, "--slots: \"many\"; a whole number\n"},
+		{[]string{"job", "--slots", "many"}, "--slots: \"many\"; must be a whole number\n"},
 		{[]string{"exclusive", "--slots", "2"}, "Concurrent users of a key must agree on --slots and --shared."},
-		{[]string{""}, "key: 0 bytes; 1 to 1024"},
+		{[]string{""}, "key: 0 bytes; must be 1 to 1024"},
 		{[]string{"a\nb"}, "control character"},
-		{[]string{strings.Repeat("x", 1025)}, "key: 1025 bytes; 1 to 1024"},
-		{[]string{"job", "--lease", "1us"}, "--lease: 1µs; 1ms to 1193h\n"},
-		{[]string{"job", "--lease", "0"}, "--lease: 0s; 1ms to 1193h\n"},
-		{[]string{"job", "--wait", "-1s"}, "--wait: -1s; 0, or 1ms"},
+		{[]string{strings.Repeat("x", 1025)}, "key: 1025 bytes; must be 1 to 1024"},
+		{[]string{"job", "--lease", "1us"}, "--lease: 1µs; must be 1ms to 1193h\n"},
+		{[]string{"job", "--lease", "0"}, "--lease: 0s; must be 1ms to 1193h\n"},
+		{[]string{"job", "--wait", "-1s"}, "--wait: -1s; must be 0, or 1ms"},
 		{[]string{"job", "--wait", "1s", "--try"}, "--try and --wait: give one of them"},
 		{[]string{"job", "--shared", "--slots", "2"}, "--shared and --slots: give one of them"},
-		{[]string{"job", "--slots", "0"}, "--slots: 0; 1 to 65535"},
-		{[]string{"job", "--ticket", "123"}, `--ticket "123": a random UUID or 32 hexadecimal digits`},
+		{[]string{"job", "--slots", "0"}, "--slots: 0; must be 1 to 65535"},
+		{[]string{"job", "--ticket", "123"}, `--ticket "123": must be a random UUID or 32 hexadecimal digits`},
 		{[]string{"job", "--format", "xml"}, "one of text, json, env"},
-		{[]string{"job", "--owner", strings.Repeat("x", 256)}, "--owner: 256 bytes; at most 255\n"},
+		{[]string{"job", "--owner", strings.Repeat("x", 256)}, "--owner: 256 bytes; must be at most 255\n"},
 		{[]string{}, "KEY is missing\nSee 'holdfast acquire --help'"},
 		{[]string{"job", "job2"}, `unexpected argument "job2"`},
 	} {
@@ -107,7 +107,7 @@ func TestAcquireRejectsBadArguments(t *testing.T) {
 	}
 	token := s.mustRunCLI("acquire", "job")
 	for _, args := range [][]string{{"extend", "job", token, "--lease", "90m"}, {"run", "free", "--lease", "90m", "--", "true"}, {"canary", "--lease", "90m"}} {
-		if o := s.runCLI(args...); o.code != exitFailure || !strings.HasPrefix(o.stderr, "holdfast: --lease: 1h30m; at most 1h, ") {
+		if o := s.runCLI(args...); o.code != exitFailure || !strings.HasPrefix(o.stderr, "holdfast: --lease: 1h30m; must be at most 1h, ") {
 			t.Errorf("%q: %+v", args, o)
 		}
 	}

@@ -68,9 +68,9 @@ func TestBenchTargets(t *testing.T) {
 		{[]string{"--addr", "127.0.0.1:1"}, "127.0.0.1:1: connect: connection refused"},
 		{[]string{"--addr", standby.Start(t)}, "node n2 is standby: name the active, " + s.nativeAddr},
 		{[]string{"--addr", s.nativeAddr, "-w", "closed,fast"}, `--workload "fast": one or more of [closed pipelined handoff held]`},
-		{[]string{"--addr", s.nativeAddr, "-c", "-1"}, "connections: -1; 1 to 10000"},
-		{[]string{"--addr", s.nativeAddr, "-t", "0s"}, "duration: 0s; more than 0"},
-		{[]string{"--addr", s.nativeAddr, "-w", "pipelined", "--keys", "10"}, "keys: 10; at least one for each of the 1024 outstanding requests"},
+		{[]string{"--addr", s.nativeAddr, "-c", "-1"}, "connections: -1; must be 1 to 10000"},
+		{[]string{"--addr", s.nativeAddr, "-t", "0s"}, "duration: 0s; must be more than 0"},
+		{[]string{"--addr", s.nativeAddr, "-w", "pipelined", "--keys", "10"}, "keys: 10; must be at least one for each of the 1024 outstanding requests"},
 	} {
 		if o := s.runCLI(append([]string{"bench"}, c.args...)...); o.code != exitFailure || o.stdout != "" || !strings.Contains(o.stderr, c.stderr) {
 			t.Errorf("%v: %+v; want %q", c.args, o, c.stderr)

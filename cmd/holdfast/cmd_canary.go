@@ -38,7 +38,7 @@ token decreased; 125 no server, or refused.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			err := cmp.Or(checkAtLeast("every", cfg.Interval, time.Millisecond), checkAtLeast("lease", cfg.Lease, time.Second), checkAtLeast("duration", duration, 0))
 			if err == nil && (cfg.Hold < 0 || cfg.Hold > maxCanaryHold) {
-				err = fmt.Errorf("--hold: %d; 0 to %d", cfg.Hold, maxCanaryHold)
+				err = fmt.Errorf("--hold: %d; must be 0 to %d", cfg.Hold, maxCanaryHold)
 			}
 			if err != nil {
 				return usageError(cmd, err)

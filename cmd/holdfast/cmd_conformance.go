@@ -56,7 +56,7 @@ Exit codes: 0 all required rules pass; 1 a required rule fails; 125 usage.`,
 
 func (a *app) runConformance(cmd *cobra.Command, f *conformanceFlags, driver []string) error {
 	if f.parallel < 1 || f.parallel > 64 {
-		return usageError(cmd, fmt.Errorf("--parallel: %d; 1 to 64", f.parallel))
+		return usageError(cmd, fmt.Errorf("--parallel: %d; must be 1 to 64", f.parallel))
 	}
 	rules, err := conformance.Select(conformance.Rules(), f.only)
 	if err != nil {

@@ -119,7 +119,7 @@ func TestConformanceUsage(t *testing.T) {
 	}{
 		{nil, "DRIVER is missing"},
 		{[]string{"--only", "nonsense", "--", "x"}, `--only: no rule is named by "nonsense"`},
-		{[]string{"--parallel", "0", "--", "x"}, "--parallel: 0; 1 to 64"},
+		{[]string{"--parallel", "0", "--", "x"}, "--parallel: 0; must be 1 to 64"},
 	} {
 		o := runCLI(t.Context(), nil, append([]string{"conformance"}, c.args...)...)
 		if o.code != exitFailure || !strings.Contains(o.stderr, c.stderr) || !strings.Contains(o.stderr, "See 'holdfast conformance --help'") {

@@ -72,7 +72,7 @@ func checkProxyConfig(cfg redisproxy.Config) error {
 		return fmt.Errorf("--prefix: %w", err)
 	}
 	if cfg.MaxConnections < 1 {
-		return fmt.Errorf("--max-connections: %d; at least 1", cfg.MaxConnections)
+		return fmt.Errorf("--max-connections: %d; must be at least 1", cfg.MaxConnections)
 	}
 	return checkAtLeast("default-ttl", cfg.DefaultTTL, 0)
 }

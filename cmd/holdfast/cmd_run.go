@@ -145,7 +145,7 @@ func (f *runFlags) validate(cmd *cobra.Command, keys []string) error {
 	}
 	f.killAfterGiven = cmd.Flags().Changed("kill-after")
 	if f.holdAtLeast < 0 || f.holdAtLeast > maxDuration {
-		return usageError(cmd, fmt.Errorf("--hold-at-least: %s; 0 to %s", shortDuration(f.holdAtLeast), shortDuration(maxDuration)))
+		return usageError(cmd, fmt.Errorf("--hold-at-least: %s; must be 0 to %s", shortDuration(f.holdAtLeast), shortDuration(maxDuration)))
 	}
 	if err := checkAtLeast("max-hold", f.maxHold, 0); err != nil {
 		return usageError(cmd, err)

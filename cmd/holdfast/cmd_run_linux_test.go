@@ -170,7 +170,7 @@ func TestHoldAtLeast(t *testing.T) {
 	s.startRun("long", "--hold-at-least", "10ms", "--", "sleep", "0.1").wantExit(0)
 	s.wantFree("long")
 	o := s.startRun("long", "--hold-at-least", "1d", "--", "echo", "ran").wantExit(exitFailure)
-	if o.stdout != "" || !strings.Contains(o.stderr, "--hold-at-least: 24h; at most 1h") {
+	if o.stdout != "" || !strings.Contains(o.stderr, "--hold-at-least: 24h; must be at most 1h") {
 		t.Errorf("%+v", o)
 	}
 	s.wantFree("long")

@@ -108,7 +108,7 @@ func (r *runner) prepareLease(ctx context.Context, c *client.Client, lock *clien
 	}
 	f := r.flags
 	if f.holdAtLeast > maxLease {
-		return fmt.Errorf("--hold-at-least: %s; at most %s, the server's maximum (HOLDFAST_MAX_LEASE)", shortDuration(f.holdAtLeast), shortDuration(maxLease))
+		return fmt.Errorf("--hold-at-least: %s; must be at most %s, the server's maximum (HOLDFAST_MAX_LEASE)", shortDuration(f.holdAtLeast), shortDuration(maxLease))
 	}
 	r.schedule = newLeaseSchedule(cmp.Or(f.lock.lease, defaultLease), f.onLost, f.killAfter)
 	return extendBeforeStart(ctx, lock, r.schedule)

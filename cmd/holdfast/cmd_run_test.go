@@ -56,7 +56,7 @@ func TestRunExitCodes(t *testing.T) {
 		"bad policy":     {[]string{"--on-lost", "panic", "--", "true"}, 125, "one of term, kill, ignore"},
 		"bad hint":       {[]string{"--on-contended", "kill", "--", "true"}, 125, "one of term, usr1, usr2"},
 		"bad lease":      {[]string{"--lease", "25h", "--", "true"}, 125, "lease"},
-		"bad kill-after": {[]string{"--kill-after", "-1s", "--", "true"}, 125, "--kill-after: -1s; at least 0s"},
+		"bad kill-after": {[]string{"--kill-after", "-1s", "--", "true"}, 125, "--kill-after: -1s; must be at least 0s"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := s.startRun("job", c.args...).wantExit(c.code)

@@ -33,7 +33,7 @@ func (f enumFlag) Type() string { return strings.Join(f.allowed, "|") }
 func (f enumFlag) Set(s string) error {
 	s, err := parse.Choice(s, f.allowed...)
 	if err != nil {
-		return fmt.Errorf("one of %s", strings.Join(f.allowed, ", "))
+		return fmt.Errorf("must be one of %s", strings.Join(f.allowed, ", "))
 	}
 	*f.value = s
 	return nil
@@ -92,7 +92,7 @@ const maxDuration = math.MaxUint32 * time.Millisecond / time.Hour * time.Hour
 // default although users mean "forever" or, with extend, "now".
 func checkLease(cmd *cobra.Command, d time.Duration) error {
 	if cmd.Flags().Changed("lease") && (d < time.Millisecond || d > maxDuration) {
-		return usageError(cmd, fmt.Errorf("--lease: %s; 1ms to %s", shortDuration(d), shortDuration(maxDuration)))
+		return usageError(cmd, fmt.Errorf("--lease: %s; must be 1ms to %s", shortDuration(d), shortDuration(maxDuration)))
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func checkLease(cmd *cobra.Command, d time.Duration) error {
 // checkAtLeast returns an error if a flag's value is below its minimum.
 func checkAtLeast[N int | time.Duration](flag string, value, minimum N) error {
 	if value < minimum {
-		return fmt.Errorf("--%s: %v; at least %v", flag, value, minimum)
+		return fmt.Errorf("--%s: %v; must be at least %v", flag, value, minimum)
 	}
 	return nil
 }
@@ -137,7 +137,7 @@ func parseTicket(s string) (wire.Ticket, error) {
 	digits := strings.ReplaceAll(parse.Trim(s), "-", "")
 	n, err := hex.Decode(t[:], []byte(digits[:min(len(digits), 2*len(t))]))
 	if err != nil || n != len(t) || len(digits) != 2*len(t) || t.IsZero() {
-		return t, fmt.Errorf("--ticket %q: a random UUID or 32 hexadecimal digits, not all zero", s)
+		return t, fmt.Errorf("--ticket %q: must be a random UUID or 32 hexadecimal digits, not all zero", s)
 	}
 	return t, nil
 }

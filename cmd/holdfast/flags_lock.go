@@ -62,7 +62,7 @@ func (f *lockFlags) validate(cmd *cobra.Command, keys ...string) error {
 		}
 	}
 	if given("wait") && (f.wait < 0 || f.wait > maxDuration || f.wait > 0 && f.wait < time.Millisecond) {
-		return usageError(cmd, fmt.Errorf("--wait: %s; 0, or 1ms to %s", shortDuration(f.wait), shortDuration(maxDuration)))
+		return usageError(cmd, fmt.Errorf("--wait: %s; must be 0, or 1ms to %s", shortDuration(f.wait), shortDuration(maxDuration)))
 	}
 	if err := checkLease(cmd, f.lease); err != nil {
 		return err
@@ -74,7 +74,7 @@ func (f *lockFlags) validate(cmd *cobra.Command, keys ...string) error {
 		return usageError(cmd, fmt.Errorf("--%w", err))
 	}
 	if given("slots") && (f.slots < 1 || f.slots > math.MaxUint16) {
-		return usageError(cmd, fmt.Errorf("--slots: %d; 1 to %d", f.slots, math.MaxUint16))
+		return usageError(cmd, fmt.Errorf("--slots: %d; must be 1 to %d", f.slots, math.MaxUint16))
 	}
 	return nil
 }

@@ -78,7 +78,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	if errors.As(err, &invalid) {
 		want := errors.Unwrap(invalid).Error()
 		if invalid.GetFlag().Value.Type() == "int" {
-			want = "a whole number"
+			want = "must be a whole number"
 		}
 		err = fmt.Errorf("--%s: %q; %s", invalid.GetFlag().Name, invalid.GetValue(), want)
 	}

@@ -89,7 +89,7 @@ func Parse(text []byte) (tokens []Token, err error) {
 		tokens = append(tokens, t)
 	}
 	if len(tokens) > MaxTokens {
-		return nil, fmt.Errorf("line %d: %d tokens; at most %d", number, len(tokens), MaxTokens)
+		return nil, fmt.Errorf("line %d: %d tokens; the limit is %d", number, len(tokens), MaxTokens)
 	}
 	return tokens, nil
 }
@@ -125,19 +125,19 @@ func (e *fileEntry) toToken() (t Token, err error) {
 	for _, name := range e.Scopes {
 		s, known := ParseScope(strings.ToLower(parse.Trim(name)))
 		if !known {
-			return t, fmt.Errorf("scope %q: lock, read or operate", name)
+			return t, fmt.Errorf("scope %q: must be lock, read or operate", name)
 		}
 		t.Scope |= s
 	}
 	if t.Scope == 0 {
-		return t, errors.New("no scope: lock, read or operate")
+		return t, errors.New("no scope: give lock, read or operate")
 	}
 	if len(e.Prefixes) > maxPrefixes {
-		return t, fmt.Errorf("%d prefixes; at most %d", len(e.Prefixes), maxPrefixes)
+		return t, fmt.Errorf("%d prefixes; the limit is %d", len(e.Prefixes), maxPrefixes)
 	}
 	for _, p := range e.Prefixes {
 		if p == "" || len(p) > maxPrefixBytes || !utf8.ValidString(p) {
-			return t, fmt.Errorf("prefix %q: 1 to %d bytes of UTF-8; leave it out for all keys", p, maxPrefixBytes)
+			return t, fmt.Errorf("prefix %q: must be 1 to %d bytes of UTF-8; leave it out for all keys", p, maxPrefixBytes)
 		}
 	}
 	hash, err := hex.DecodeString(e.SHA256)
@@ -156,7 +156,7 @@ var namePattern = regexp.MustCompile(`^[\pL\pM\p{Nd}._@/-]+$`)
 func checkName(name string) error {
 	switch {
 	case len(name) > maxNameBytes || !namePattern.MatchString(name):
-		return fmt.Errorf("name %q: 1 to %d bytes of letters, digits or any of .-_@/", name, maxNameBytes)
+		return fmt.Errorf("name %q: must be 1 to %d bytes of letters, digits or any of .-_@/", name, maxNameBytes)
 	case name == SharedTokenName:
 		return fmt.Errorf("name %q: reserved for HOLDFAST_AUTH_TOKEN", name)
 	}

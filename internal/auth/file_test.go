@@ -32,13 +32,13 @@ func TestEachRuleOfTheFile(t *testing.T) {
 	}
 	for _, c := range []struct{ accepted, refused, reason string }{
 		{named(strings.Repeat("é", 32)), named(strings.Repeat("é", 32) + "a"), "1 to 64 bytes of letters"},
-		{named("a.-_@/1"), named("a b"), `line 1: name "a b": 1 to 64 bytes of letters`},
-		{named(" a "), named(" "), `line 1: name "": 1 to 64 bytes`},
+		{named("a.-_@/1"), named("a b"), `line 1: name "a b": must be 1 to 64 bytes of letters`},
+		{named(" a "), named(" "), `line 1: name "": must be 1 to 64 bytes`},
 		{named("tokens"), named("token"), `line 1: name "token": reserved`},
 		{entryLine("a", `" Lock ","read"`, "", "s"), entryLine("a", `"lock","reads"`, "", "s"), `line 1: scope "reads"`},
 		{good, entryLine("a", "", "", "s"), "line 1: no scope"},
-		{limited(strings.Repeat(`"p",`, 99) + `"p"`), limited(strings.Repeat(`"p",`, 100) + `"p"`), "line 1: 101 prefixes; at most 100"},
-		{limited(`"p",` + quoted(1)), limited(`"p",` + quoted(0)), `line 1: prefix "": 1 to 1024 bytes`},
+		{limited(strings.Repeat(`"p",`, 99) + `"p"`), limited(strings.Repeat(`"p",`, 100) + `"p"`), "line 1: 101 prefixes; the limit is 100"},
+		{limited(`"p",` + quoted(1)), limited(`"p",` + quoted(0)), `line 1: prefix "": must be 1 to 1024 bytes`},
 		{limited(quoted(1024)), limited(quoted(1025)), "1 to 1024 bytes"},
 		{good, strings.Replace(good, `"}`, `00"}`, 1), "line 1: sha256: must be 64 hex digits"},
 		{good, strings.Replace(good, `"}`, `x"}`, 1), "line 1: sha256: must be 64 hex digits"},
@@ -46,7 +46,7 @@ func TestEachRuleOfTheFile(t *testing.T) {
 		{good, strings.Replace(good, "}", "}{}", 1), "line 1: more than one object"},
 		{"\n # a comment\n" + good, "\n a comment\n" + good, "line 2: not an object"},
 		{good + entryLine("a", `"lock"`, "", "other"), "\n" + good + named("b"), "line 3: duplicate of the token on line 2"},
-		{tokens(MaxTokens), tokens(MaxTokens + 1), "line 1001: 1001 tokens; at most 1000"},
+		{tokens(MaxTokens), tokens(MaxTokens + 1), "line 1001: 1001 tokens; the limit is 1000"},
 	} {
 		if got, err := Parse([]byte(c.accepted)); err != nil || len(got) != strings.Count(c.accepted, "sha256") {
 			t.Errorf("%.200s: %d tokens, %v", c.accepted, len(got), err)

@@ -93,12 +93,12 @@ var trimZeroUnits = strings.NewReplacer("h0m0s", "h", "m0s", "m")
 func newErrorMessages(maxLease time.Duration, maxPending int) *errorMessages {
 	m := new(errorMessages)
 	for code, text := range map[locks.Code]string{
-		locks.BadKey:          fmt.Sprintf("key: 1 to %d bytes", wire.MaxKeyBytes),
-		locks.BadLease:        fmt.Sprintf("lease: at most %s, the server's maximum (HOLDFAST_MAX_LEASE)", trimZeroUnits.Replace(maxLease.String())),
-		locks.BadWait:         "wait_ms: 0 to 4294967295",
-		locks.BadSlots:        "slots: 0 or 1 with SHARED",
+		locks.BadKey:          fmt.Sprintf("key: must be 1 to %d bytes", wire.MaxKeyBytes),
+		locks.BadLease:        fmt.Sprintf("lease: must be at most %s, the server's maximum (HOLDFAST_MAX_LEASE)", trimZeroUnits.Replace(maxLease.String())),
+		locks.BadWait:         "wait_ms: must be 0 to 4294967295",
+		locks.BadSlots:        "slots: must be 0 or 1 with SHARED",
 		locks.BadRetry:        "ticket: must not be zero with RETRY; send the ticket of the original request",
-		locks.BadValue:        fmt.Sprintf("value: at most %d bytes", wire.MaxValueBytes),
+		locks.BadValue:        fmt.Sprintf("value: must be at most %d bytes", wire.MaxValueBytes),
 		locks.UpgradeNeeded:   "value and RESIZE need a higher cluster version", // conn.Push names the nodes
 		locks.NotAllowed:      "auth: this ticket or lock belongs to another identity",
 		locks.LimitKeys:       "keys: the node has reached its limit (HOLDFAST_MAX_KEYS)",

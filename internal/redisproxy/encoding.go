@@ -31,7 +31,7 @@ func encode(s string, isText bool) string {
 // CheckPrefix returns an error unless prefix can be Config.Prefix.
 func CheckPrefix(prefix string) error {
 	if wire.CheckKey([]byte(prefix)) != nil {
-		return fmt.Errorf("%q; 1 to %d bytes of UTF-8 without control characters", prefix, wire.MaxKeyBytes)
+		return fmt.Errorf("%q; must be 1 to %d bytes of UTF-8 without control characters", prefix, wire.MaxKeyBytes)
 	}
 	return nil
 }

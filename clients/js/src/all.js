@@ -38,7 +38,7 @@ export async function acquireAll(core, keys, options) {
  * @returns {Order[]}
  */
 function readOrders(keys, options) {
-  if (!Array.isArray(keys)) throw invalid("keys", `a ${typeof keys}; an array of strings`, TypeError);
+  if (!Array.isArray(keys)) throw invalid("keys", `a ${typeof keys}; must be an array of strings`, TypeError);
   const orders = keys.map((key) => readAcquireOptions(key, options));
   if (new Set(keys).size < keys.length) throw invalid("keys", "a key is listed twice");
   for (const name of /** @type {const} */ (["ticket", "onContended"])) {

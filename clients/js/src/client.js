@@ -276,5 +276,5 @@ function splitWork(rest) {
     throw invalid("work", "a generator function, whose body would run after the release; iterate it inside the work", TypeError);
   }
   if (typeof work === "function") return [options, work];
-  throw Object.assign(new TypeError(`work: ${String(work)}; a function that is given the lock`), { code: "INVALID_ARGUMENT" });
+  throw Object.assign(new TypeError(`work: ${String(work)}; must be a function that is given the lock`), { code: "INVALID_ARGUMENT" });
 }

@@ -45,7 +45,7 @@ function readAddresses(env) {
   }
   refuseLogin("HOLDFAST_ADDRS", list);
   const names = new Set(list.split(/[,\s\u0085\u200b]/).filter(Boolean).map(readAddress));
-  if (names.size < 1 || names.size > MAX_ADDRESSES) throw invalid("HOLDFAST_ADDRS", `${names.size} addresses; 1 to ${MAX_ADDRESSES}`);
+  if (names.size < 1 || names.size > MAX_ADDRESSES) throw invalid("HOLDFAST_ADDRS", `${names.size} addresses; must be 1 to ${MAX_ADDRESSES}`);
   return [...names];
 }
 
@@ -154,7 +154,7 @@ function readTls(env, given) {
 function readSwitch(value) {
   if (/^(true|yes|on|1|t|y)$/i.test(trim(value))) return true;
   if (!value || /^(false|no|off|0|f|n)$/i.test(trim(value))) return false;
-  throw invalid("HOLDFAST_TLS", `${JSON.stringify(value)}; true or false`);
+  throw invalid("HOLDFAST_TLS", `${JSON.stringify(value)}; must be true or false`);
 }
 
 /** @param {string} file */

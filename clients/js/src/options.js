@@ -56,7 +56,7 @@ export function invalid(what, problem, Kind = RangeError) {
 function checkNames(options, known) {
   if (options === undefined) return {};
   if (typeof options !== "object" || options === null) {
-    throw invalid("options", `${show(options)}; an object`, TypeError);
+    throw invalid("options", `${show(options)}; must be an object`, TypeError);
   }
   for (const name of Object.keys(options)) {
     if (!known.includes(name)) throw invalid(name, `no such option; there are ${known.join(", ")}`, TypeError);
@@ -80,8 +80,8 @@ function show(value) {
 function readNumber(options, name, least, most, otherwise) {
   const value = options[name];
   if (value === undefined) return otherwise;
-  if (typeof value !== "number") throw invalid(name, `${show(value)}; a number`, TypeError);
-  if (!(value >= least && value <= most)) throw invalid(name, `${value}; ${least} to ${most}`);
+  if (typeof value !== "number") throw invalid(name, `${show(value)}; must be a number`, TypeError);
+  if (!(value >= least && value <= most)) throw invalid(name, `${value}; must be ${least} to ${most}`);
   return value;
 }
 
@@ -105,7 +105,7 @@ const readMs = (options, name, otherwise) => Math.ceil(readNumber(options, name,
 function readTyped(options, name, type, otherwise) {
   const value = options[name];
   if (value === undefined) return otherwise;
-  if (typeof value !== type) throw invalid(name, `${show(value)}; a ${type}`, TypeError);
+  if (typeof value !== type) throw invalid(name, `${show(value)}; must be a ${type}`, TypeError);
   return value;
 }
 
@@ -116,7 +116,7 @@ function readTyped(options, name, type, otherwise) {
 export function readSignal({ signal }) {
   // Under jsdom, the global AbortSignal is not Node's.
   if (signal === undefined || signal instanceof AbortSignal || signal?.[Symbol.toStringTag] === "AbortSignal") return signal;
-  throw invalid("signal", `${show(signal)}; an AbortSignal`, TypeError);
+  throw invalid("signal", `${show(signal)}; must be an AbortSignal`, TypeError);
 }
 
 /**
@@ -125,9 +125,9 @@ export function readSignal({ signal }) {
  */
 function readTicket({ ticket }) {
   if (ticket === undefined) return undefined;
-  if (!types.isUint8Array(ticket)) throw invalid("ticket", `${show(ticket)}; a Uint8Array`, TypeError);
-  if (ticket.length !== TICKET_BYTES) throw invalid("ticket", `${ticket.length} bytes; ${TICKET_BYTES}`);
-  if (ticket.every((byte) => byte === 0)) throw invalid("ticket", "all zero, which means none; random bytes");
+  if (!types.isUint8Array(ticket)) throw invalid("ticket", `${show(ticket)}; must be a Uint8Array`, TypeError);
+  if (ticket.length !== TICKET_BYTES) throw invalid("ticket", `${ticket.length} bytes; must be ${TICKET_BYTES}`);
+  if (ticket.every((byte) => byte === 0)) throw invalid("ticket", "all zero, which means none; must be random bytes");
   return Uint8Array.from(ticket);
 }
 
@@ -140,9 +140,9 @@ export function readClientOptions(addresses, given) {
   const options = checkNames(given, CLIENT_OPTIONS);
   const { tls = false, follow = "any" } = options;
   if (typeof tls !== "boolean" && (typeof tls !== "object" || tls === null)) {
-    throw invalid("tls", `${show(tls)}; true, or the options of tls.connect`, TypeError);
+    throw invalid("tls", `${show(tls)}; must be true, or the options of tls.connect`, TypeError);
   }
-  if (follow !== "any" && follow !== "configured") throw invalid("follow", `${show(follow)}; "any" or "configured"`);
+  if (follow !== "any" && follow !== "configured") throw invalid("follow", `${show(follow)}; must be "any" or "configured"`);
   const authToken = readTyped(options, "authToken", "string", "");
   if (Buffer.byteLength(authToken) > MAX_AUTH_BYTES) throw invalid("authToken", `at most ${MAX_AUTH_BYTES} bytes`);
   return {
@@ -173,14 +173,14 @@ export function refuseLogin(name, list) {
 /** @param {string | readonly string[]} given */
 function readAddresses(given) {
   const names = typeof given === "string" ? given.split(",") : given;
-  if (!Array.isArray(names)) throw invalid("addresses", `${show(given)}; "host:port", or several in an array`, TypeError);
+  if (!Array.isArray(names)) throw invalid("addresses", `${show(given)}; must be "host:port", or several in an array`, TypeError);
   refuseLogin("addresses", names.join());
   if (names.length < 1 || names.length > MAX_ADDRESSES) {
-    throw invalid("addresses", `${names.length}; 1 to ${MAX_ADDRESSES}`);
+    throw invalid("addresses", `${names.length}; must be 1 to ${MAX_ADDRESSES}`);
   }
   const addresses = names.map((name) => {
     const address = typeof name === "string" ? parseAddress(name.trim(), DEFAULT_PORT) : null;
-    if (!address) throw invalid("addresses", `${show(name)}; host:port, such as "10.0.0.1:${DEFAULT_PORT}"`);
+    if (!address) throw invalid("addresses", `${show(name)}; must be host:port, such as "10.0.0.1:${DEFAULT_PORT}"`);
     return address;
   });
   const twice = addresses.find(({ name }, i) => addresses.findIndex((other) => other.name === name) !== i);
@@ -219,9 +219,9 @@ function defaultOwner() {
  */
 function checkText(what, text, least, most) {
   const bytes = Buffer.byteLength(text);
-  if (bytes < least || bytes > most) throw invalid(what, `${bytes} bytes; ${least} to ${most}`);
+  if (bytes < least || bytes > most) throw invalid(what, `${bytes} bytes; must be ${least} to ${most}`);
   if (CONTROLS.test(text) || /\p{Surrogate}/u.test(text)) {
-    throw invalid(what, `${JSON.stringify(text)}; no control characters and no halves of surrogate pairs`);
+    throw invalid(what, `${JSON.stringify(text)}; must have no control characters and no halves of surrogate pairs`);
   }
   return text;
 }
@@ -234,10 +234,10 @@ function checkText(what, text, least, most) {
  */
 function readValue({ value = "" }) {
   if (value === "") return value;
-  if (typeof value !== "string") throw invalid("value", `of type ${value === null ? "null" : typeof value}; a string`, TypeError);
+  if (typeof value !== "string") throw invalid("value", `of type ${value === null ? "null" : typeof value}; must be a string`, TypeError);
   const bytes = Buffer.byteLength(value);
-  if (bytes > MAX_VALUE_BYTES) throw invalid("value", `${bytes} bytes; 0 to ${MAX_VALUE_BYTES}`);
-  if (/\p{Surrogate}/u.test(value)) throw invalid("value", "half of a surrogate pair; valid text");
+  if (bytes > MAX_VALUE_BYTES) throw invalid("value", `${bytes} bytes; must be 0 to ${MAX_VALUE_BYTES}`);
+  if (/\p{Surrogate}/u.test(value)) throw invalid("value", "half of a surrogate pair; must be valid text");
   return value;
 }
 
@@ -246,7 +246,7 @@ function readValue({ value = "" }) {
  * @returns {string}
  */
 export function readKey(key) {
-  if (typeof key !== "string") throw invalid("key", `${show(key)}; a string`, TypeError);
+  if (typeof key !== "string") throw invalid("key", `${show(key)}; must be a string`, TypeError);
   return checkText("key", key, 1, MAX_KEY_BYTES);
 }
 
@@ -256,8 +256,8 @@ export function readKey(key) {
  * @returns {import("./bytoken.js").Grant}
  */
 export function readGrant(key, token) {
-  if (typeof token !== "number") throw invalid("token", `${show(token)}; a number`, TypeError);
-  if (!Number.isSafeInteger(token) || token < 1) throw invalid("token", `${token}; the token of a lock`);
+  if (typeof token !== "number") throw invalid("token", `${show(token)}; must be a number`, TypeError);
+  if (!Number.isSafeInteger(token) || token < 1) throw invalid("token", `${token}; must be the token of a lock`);
   return { key: readKey(key), token: BigInt(token) };
 }
 
@@ -305,7 +305,7 @@ export function readAcquireOptions(key, given, { leading = false } = {}) {
   const slots = readNumber(options, "slots", 1, 65535, 1);
   const resize = readTyped(options, "resize", "boolean", false);
   const autoExtend = readTyped(options, "autoExtend", "boolean", leading);
-  if (!Number.isInteger(slots)) throw invalid("slots", `${slots}; a whole number`);
+  if (!Number.isInteger(slots)) throw invalid("slots", `${slots}; must be a whole number`);
   if (shared && slots > 1) throw invalid("slots", `${slots} together with shared: a semaphore has no shared mode`);
   if (shared && resize) throw invalid("resize", "not together with shared; only a semaphore has a size");
   if (options.maxHoldMs !== undefined && !autoExtend) {

@@ -57,9 +57,9 @@ async def extend(core: Core, key: str, token: int, lease: Duration | None, at_le
 
 def _check(key: str, token: int) -> bytes:
     if not isinstance(token, int):
-        raise TypeError(f"token: {type(token).__name__}; a whole number")
+        raise TypeError(f"token: {type(token).__name__}; must be a whole number")
     if not 0 <= token < 1 << 64:
-        raise ValueError(f"token: {token}; an unsigned 64-bit number")
+        raise ValueError(f"token: {token}; must be an unsigned 64-bit number")
     return _wire.check_text("key", key, _wire.MAX_KEY, least=1)
 
 

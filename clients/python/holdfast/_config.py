@@ -80,7 +80,7 @@ def make_config(
     reconnect, release_retry = in_seconds(reconnect), in_seconds(release_retry)
     ping_interval, ping_timeout = in_seconds(ping_interval), in_seconds(ping_timeout)
     if not 1 <= len(listed) <= MAX_ADDRESSES:
-        raise ValueError(f"addresses: {len(listed)}; 1 to {MAX_ADDRESSES}")
+        raise ValueError(f"addresses: {len(listed)}; must be 1 to {MAX_ADDRESSES}")
     for address in listed:
         split_address(address)
     if len(set(listed)) < len(listed):
@@ -88,9 +88,9 @@ def make_config(
     if owner is not None:
         _wire.check_text("owner", owner, _wire.MAX_OWNER)
     if not isinstance(auth_token, str):
-        raise TypeError(f"auth_token: {type(auth_token).__name__}; a string, empty for none")
+        raise TypeError(f"auth_token: {type(auth_token).__name__}; must be a string, empty for none")
     if not (isinstance(tls, bool) or hasattr(tls, "wrap_bio")):  # gevent and eventlet replace the class SSLContext
-        raise TypeError(f"tls: {type(tls).__name__}; True, or an ssl.SSLContext")
+        raise TypeError(f"tls: {type(tls).__name__}; must be True, or an ssl.SSLContext")
     if tls_server_name and not tls:
         raise ValueError("tls_server_name: needs tls")
     if len(auth_token.encode()) > MAX_AUTH:
@@ -102,7 +102,7 @@ def make_config(
         ("ping_timeout", ping_timeout),
     ):
         if not 0.001 <= value <= MAX_SETTING:
-            raise ValueError(f"{name}: {value}; 0.001 to {MAX_SETTING:.0f} seconds")
+            raise ValueError(f"{name}: {value}; must be 0.001 to {MAX_SETTING:.0f} seconds")
     context = ssl.create_default_context() if tls is True else tls or None
     return Config(
         listed,
@@ -197,9 +197,9 @@ def make_wish(
     """Checks the arguments of a lock. The ValueError says which is wrong."""
     raw_key = _wire.check_text("key", key, _wire.MAX_KEY, least=1)
     if not isinstance(slots, int):
-        raise TypeError(f"slots: {slots!r}; a whole number")
+        raise TypeError(f"slots: {slots!r}; must be a whole number")
     if not 1 <= slots <= 0xFFFF:
-        raise ValueError(f"slots: {slots}; 1 to 65535")
+        raise ValueError(f"slots: {slots}; must be 1 to 65535")
     if shared and slots > 1:
         raise ValueError(f"slots: {slots} together with shared: a semaphore has no shared mode")
     if shared and resize:
@@ -207,7 +207,7 @@ def make_wish(
     raw_value = b"" if value == "" else _wire.check_text("value", value, _wire.MAX_VALUE, controls=True)
     max_hold = in_seconds(max_hold)
     if not max_hold > 0:
-        raise ValueError(f"max_hold: {max_hold}; more than 0 seconds")
+        raise ValueError(f"max_hold: {max_hold}; must be more than 0 seconds")
     if max_hold != DEFAULT_MAX_HOLD and not auto_extend:
         raise ValueError("max_hold: needs auto_extend; without it the lease ends the lock")
     if ticket is not None and not (isinstance(ticket, bytes) and len(ticket) == 16 and any(ticket)):
@@ -225,5 +225,5 @@ def milliseconds(name: str, duration: Duration) -> int:
     """Rounds up: nothing positive may become 0, which has another meaning."""
     seconds, most = in_seconds(duration), _wire.U32 // 1000
     if not 0 < seconds <= most:
-        raise ValueError(f"{name}: {seconds}; more than 0 and at most {most} seconds")
+        raise ValueError(f"{name}: {seconds}; must be more than 0 and at most {most} seconds")
     return max(1, -int(-seconds * 1000 // 1))

@@ -54,7 +54,7 @@ def _addresses() -> list[str]:
     except ValueError as error:
         raise ValueError(f"HOLDFAST_ADDRS: {error}") from None
     if not 1 <= len(addresses) <= MAX_ADDRESSES:
-        raise ValueError(f"HOLDFAST_ADDRS: {len(addresses)} addresses; 1 to {MAX_ADDRESSES}")
+        raise ValueError(f"HOLDFAST_ADDRS: {len(addresses)} addresses; must be 1 to {MAX_ADDRESSES}")
     return addresses
 
 

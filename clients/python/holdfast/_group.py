@@ -18,10 +18,10 @@ CANCELLED_CLEANUP_TIME = 1.0  # how long a cancelled acquire waits for its relea
 def ordered(keys: Iterable[str]) -> list[str]:
     """Returns the keys in the order in which all Holdfast clients acquire them: by code point, which is by UTF-8 bytes."""
     if isinstance(keys, str):
-        raise TypeError("keys: a string; a list of keys, or use lock() for one")
+        raise TypeError("keys: a string; must be a list of keys, or use lock() for one")
     result = sorted(keys)
     if not result:
-        raise ValueError("keys: none; at least one")
+        raise ValueError("keys: none; give at least one")
     for key, following in zip(result, result[1:]):
         if key == following:
             raise ValueError(f"keys: {key!r} is listed twice")

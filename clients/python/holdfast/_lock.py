@@ -206,5 +206,5 @@ class News:
 def _checked_wait(duration: Duration | None) -> float | None:
     wait = None if duration is None else in_seconds(duration)
     if wait is not None and not 0 <= wait <= MAX_WAIT:
-        raise ValueError(f"wait: {wait}; 0 (do not wait) to {MAX_WAIT} seconds, or None for no bound")
+        raise ValueError(f"wait: {wait}; must be 0 (do not wait) to {MAX_WAIT} seconds, or None for no bound")
     return wait

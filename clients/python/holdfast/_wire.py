@@ -84,13 +84,13 @@ class FrameError(ValueError):
 def check_text(name: str, text: str, most: int, least: int = 0, controls: bool = False) -> bytes:
     """Returns text as the protocol carries it, or says what is wrong with it."""
     if not isinstance(text, str):
-        raise TypeError(f"{name}: {type(text).__name__}; a string")
+        raise TypeError(f"{name}: {type(text).__name__}; must be a string")
     try:
         raw = text.encode()
     except UnicodeEncodeError as error:
         raise ValueError(f"{name}: no valid text: {error.reason} at character {error.start}") from None
     if not least <= len(raw) <= most:
-        raise ValueError(f"{name}: {len(raw)} bytes; {least} to {most}")
+        raise ValueError(f"{name}: {len(raw)} bytes; must be {least} to {most}")
     if not controls and _CONTROL.search(raw):
         raise ValueError(f"{name}: {text!r} has a control character")
     return raw

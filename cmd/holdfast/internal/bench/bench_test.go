@@ -323,7 +323,7 @@ func TestValidateReportsEveryProblem(t *testing.T) {
 	if err == nil {
 		t.Fatal("no error")
 	}
-	for _, name := range []string{"connections: 0; 1 to 10000", "depth: 70000; 1 to 65536", "keys: -1", "duration: 0s", "warmup: -1ns"} {
+	for _, name := range []string{"connections: 0; must be 1 to 10000", "depth: 70000; must be 1 to 65536", "keys: -1", "duration: 0s", "warmup: -1ns"} {
 		if !strings.Contains(err.Error(), name) {
 			t.Errorf("%v: does not mention %q", err, name)
 		}

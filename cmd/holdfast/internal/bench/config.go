@@ -83,16 +83,16 @@ func (c *Config) Validate() error {
 			problems = append(problems, fmt.Sprintf(format, args...))
 		}
 	}
-	check(c.Connections >= 1 && c.Connections <= MaxConnections, "connections: %d; 1 to %d", c.Connections, MaxConnections)
-	check(c.Depth >= 1 && c.Depth <= MaxDepth, "depth: %d; 1 to %d", c.Depth, MaxDepth)
-	check(c.Keys >= 1 && c.Keys <= MaxKeys, "keys: %d; 1 to %d", c.Keys, MaxKeys)
+	check(c.Connections >= 1 && c.Connections <= MaxConnections, "connections: %d; must be 1 to %d", c.Connections, MaxConnections)
+	check(c.Depth >= 1 && c.Depth <= MaxDepth, "depth: %d; must be 1 to %d", c.Depth, MaxDepth)
+	check(c.Keys >= 1 && c.Keys <= MaxKeys, "keys: %d; must be 1 to %d", c.Keys, MaxKeys)
 	if c.Workload == Closed || c.Workload == Pipelined {
-		check(c.Keys >= c.Connections*c.Depth, "keys: %d; at least one for each of the %d outstanding requests", c.Keys, c.Connections*c.Depth)
+		check(c.Keys >= c.Connections*c.Depth, "keys: %d; must be at least one for each of the %d outstanding requests", c.Keys, c.Connections*c.Depth)
 	}
-	check(c.Duration > 0 && c.Duration <= time.Hour, "duration: %v; more than 0, at most 1h", c.Duration)
-	check(c.Warmup >= 0 && c.Warmup <= time.Hour, "warmup: %v; 0 to 1h", c.Warmup)
+	check(c.Duration > 0 && c.Duration <= time.Hour, "duration: %v; must be more than 0, at most 1h", c.Duration)
+	check(c.Warmup >= 0 && c.Warmup <= time.Hour, "warmup: %v; must be 0 to 1h", c.Warmup)
 	check(c.Transport != HTTP || c.Depth == 1 && c.Workload != Handoff, "HTTP supports the workloads closed and held, at depth 1")
-	check(c.Transport != WebSocket || c.Depth <= maxWebSocketDepth, "depth: %d; at most %d over a WebSocket", c.Depth, maxWebSocketDepth)
+	check(c.Transport != WebSocket || c.Depth <= maxWebSocketDepth, "depth: %d; must be at most %d over a WebSocket", c.Depth, maxWebSocketDepth)
 	if problems != nil {
 		return fmt.Errorf("%s: %s", c.Workload, strings.Join(problems, "; "))
 	}
