@@ -1,9 +1,9 @@
 package client
 
 import (
-	"log/slog"
 	"context"
 	"crypto/tls"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"

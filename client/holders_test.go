@@ -65,8 +65,8 @@ func TestInvalidValueOrResizeIsNotSent(t *testing.T) {
 		c := h.dial()
 		for want, opts := range map[string][]AcquireOption{
 			"257 bytes; must be at most 256": {WithValue(strings.Repeat("x", 257))},
-			"not valid UTF-8":        {WithValue("\xff")},
-			"together with Shared":   {WithResize(), Shared()},
+			"not valid UTF-8":                {WithValue("\xff")},
+			"together with Shared":           {WithResize(), Shared()},
 		} {
 			if _, err := c.Acquire(h.Context(), "k", opts...); err == nil || !strings.Contains(err.Error(), want) {
 				h.Errorf("%v, want %q", err, want)

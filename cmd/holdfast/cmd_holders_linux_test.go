@@ -43,9 +43,9 @@ func TestShowExplainsAWaitForFewerSlots(t *testing.T) {
 func TestValueAndResizeFlagsAreChecked(t *testing.T) {
 	for want, args := range map[string][]string{
 		"--value: 257 bytes; must be at most 256": {"acquire", "k", "--value", strings.Repeat("x", 257)},
-		"--value: not valid UTF-8":        {"acquire", "k", "--value", "\xff"},
-		"--resize needs --slots":          {"acquire", "k", "--resize"},
-		"neither --local nor --waiters":   {"show", "k", "--follow", "--local"},
+		"--value: not valid UTF-8":                {"acquire", "k", "--value", "\xff"},
+		"--resize needs --slots":                  {"acquire", "k", "--resize"},
+		"neither --local nor --waiters":           {"show", "k", "--follow", "--local"},
 	} {
 		if o := runCLI(t.Context(), nil, args...); o.code != exitFailure || !strings.Contains(o.stderr, want) {
 			t.Errorf("%+v; want %q", o, want)

@@ -7,8 +7,8 @@ import (
 	"os"
 	"os/signal"
 	"runtime/debug"
-	"syscall"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
