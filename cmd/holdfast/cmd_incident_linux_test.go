@@ -20,7 +20,7 @@ func TestStatusLeadsWithHealth(t *testing.T) {
 		mustLack string
 	}{
 		"healthy":                            {func(views) {}, `^n0 is active`, "WRONG"},
-		"dead voter":                         {func(v views) { lose(v[0], 2); v[2] = nil }, `^Degraded: voter n2 is down or cut off from n0; 2 of 3 voters`, "split brain"},
+		"dead voter":                         {func(v views) { lose(v[0], 2); lose(v[1], 2); v[2] = nil }, `^Degraded: voter n2 is down or cut off from n0; 2 of 3 voters`, "split brain"},
 		"slow disk":                          {func(v views) { v[2].Nodes[2].Disk = "slow" }, `^Degraded: n2 has a slow disk\.\n`, "down"},
 		"cut off":                            {func(v views) { lose(v[0], 2) }, `(?s)^Degraded: voter n2 is running, but cut off from n0;.*n2 +standby \(cut off\) +- +- `, "down"},
 		"older node":                         {func(v views) { v[0].Nodes[2].Disk, v[2].Nodes[2].Disk, v[2].Nodes[2].Version = "", "", "" }, `^n0 is active`, "WRONG"},
@@ -59,7 +59,7 @@ func TestStatusLeadsWithHealth(t *testing.T) {
 func TestFinishedJobDoesNotLookCrashed(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
-	s.mustRunCLI("run", "job", "--hold-at-least", "10m", "--owner", "cron", "--", "true")
+	s.startCLI("", "run", "job", "--hold-at-least", "10m", "--owner", "cron", "--", "true").wantExit(0)
 	s.acquireKeys("other")
 	s.awaitOutput(`job +held +cron \(finished\) .*\nother +held +owner-of-other \(disconnected\)`, "ls")
 	s.awaitOutput(`\ncron: finished, kept on purpose.*\nNext: nobody waits; it is free in \w+, when the hold that cron left ends\.$`, "show", "job")
