@@ -72,14 +72,7 @@ func (c *Cluster) serviceHealth() (State, []string) {
 	case voters > 0 && live <= voters/2 && (c.ReportedActive == "" || c.ReportedActive == c.Observer):
 		return NoService, []string{fmt.Sprintf("there is no quorum: %d of %d voters reachable, %d more needed", live, voters, voters/2+1-live)}
 	case len(actives) == 1:
-		active := c.node(actives[0])
-		if active.Trouble == "" {
-			return Degraded, nil
-		}
-		if c.Raft {
-			return Degraded, []string{active.Name + " is active, but " + active.Trouble}
-		}
-		return PossibleSplitBrain, []string{active.Name + " is active, but " + active.Trouble}
+		return c.soleActiveHealth(c.node(actives[0]))
 	case c.ReportedActive != "":
 		return Degraded, []string{c.ReportedActive + " is active according to " + c.Observer + ", but does not respond"}
 	}
@@ -88,6 +81,22 @@ func (c *Cluster) serviceHealth() (State, []string) {
 	}
 	return NoService, []string{"no node is active, so no lock is granted"}
 }
+
+// soleActiveHealth looks for signs of a second active node that the observer cannot see.
+func (c *Cluster) soleActiveHealth(active Node) (State, []string) {
+	switch {
+	case active.Trouble != "" && c.Raft:
+		return Degraded, []string{active.Name + " is active, but " + active.Trouble}
+	case active.Trouble != "":
+		return PossibleSplitBrain, []string{active.Name + " is active, but " + active.Trouble}
+	case !c.Raft && len(c.names(isDown)) > len(c.Nodes)/2: // a partition is likelier than so many crashes
+		return PossibleSplitBrain, []string{active.Name + " is active without most of the nodes, and if those are running, one of them is active too"}
+	}
+	return Degraded, nil
+}
+
+// isDown reports whether there is no sign that n is running.
+func isDown(n Node) bool { return !n.Alive && !n.Refused && !n.Running && !n.Active }
 
 // absentNodes describes the nodes that the observer does not reach.
 func (c *Cluster) absentNodes(state State) (facts []string) {
@@ -103,7 +112,7 @@ func (c *Cluster) absentNodes(state State) (facts []string) {
 		}
 		facts = append(facts, noun+subject(names, singular, plural))
 	}
-	down := c.names(func(n Node) bool { return !n.Alive && !n.Refused && !n.Running && !n.Active })
+	down := c.names(isDown)
 	add(down, "is down or cut off from "+c.Observer, "are down or cut off from "+c.Observer)
 	if len(down) > 0 && !c.Raft && state == Degraded && !slices.Contains(down, c.ReportedActive) {
 		facts = append(facts, "a node that is only cut off may be active too (split brain)")

@@ -23,6 +23,8 @@ func TestHealth(t *testing.T) {
 			"Degraded: voter n2 is down or cut off from n0; 2 of 3 voters are left, so one more failure stops the service."},
 		{false, func(c *Cluster) { down(c, 2) },
 			"Degraded: n2 is down or cut off from n0; a node that is only cut off may be active too (split brain)."},
+		{false, func(c *Cluster) { down(c, 1); down(c, 2) },
+			"Possible split brain: n0 is active without most of the nodes, and if those are running, one of them is active too; n1 and n2 are down or cut off from n0."},
 		{true, func(c *Cluster) { down(c, 1); down(c, 2) }, // before the leader steps down
 			"No service: there is no quorum: 1 of 3 voters reachable, 1 more needed; voters n1 and n2 are down or cut off from n0."},
 		{true, func(c *Cluster) { noActive(c); c.Nodes[1].InSync = false }, "No service: no node is active, so no lock is granted."},

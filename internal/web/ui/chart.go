@@ -75,7 +75,7 @@ func newChart(id, title string, samples []node.Sample, kind chartKind, all ...ch
 	c := chart{ID: id, Title: title, Marks: roleChangeMarks(samples)}
 	if !slices.ContainsFunc(samples, func(s node.Sample) bool { return kind.measured(s.Role) }) {
 		if c.Empty = "no data yet"; len(samples) > 0 {
-			c.Empty = "see the active node"
+			c.Empty = "this node was not active"
 		}
 		c.Summary = title + ": " + c.Empty + "."
 		return c
@@ -171,7 +171,7 @@ func overviewCharts(samples []node.Sample) []chart {
 		newChart("standing", "Held and waiting", samples, counts,
 			count("held", func(s *node.Sample) float64 { return float64(s.Held) }),
 			count("waiting", func(s *node.Sample) float64 { return float64(s.Waiting) })),
-		newChart("waits", "Wait time", samples, times,
+		newChart("waits", "Wait before a grant", samples, times,
 			seconds("p50", func(s *node.Sample) time.Duration { return s.WaitP50 }),
 			seconds("p99", func(s *node.Sample) time.Duration { return s.WaitP99 })),
 		newChart("lag", "Replication lag", samples, times,

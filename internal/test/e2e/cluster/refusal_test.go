@@ -224,7 +224,7 @@ func TestSeparateClusterIsReported(t *testing.T) {
 		if _, body, err := n.get("/v1/cluster"); err != nil || !strings.Contains(body, `"trouble":"nodes that refuse it, or that it refuses, may serve as well`) {
 			t.Errorf("%s says of the cluster: %s, %v", n.name, body, err)
 		}
-		if _, body, err := n.get("/"); err != nil || !strings.Contains(body, "This node is active, but nodes that refuse it") {
+		if _, body, err := n.get("/"); err != nil || !strings.Contains(body, "Possible split brain:</strong> "+n.name+" is active, but nodes that refuse it") {
 			t.Errorf("%s: its dashboard does not say so (%v)", n.name, err)
 		}
 	}
