@@ -64,9 +64,9 @@ func TestInvalidValueOrResizeIsNotSent(t *testing.T) {
 		upgrade(h.nodes...)
 		c := h.dial()
 		for want, opts := range map[string][]AcquireOption{
-			"257 bytes; at most 256": {WithValue(strings.Repeat("x", 257))},
-			"not valid UTF-8":        {WithValue("\xff")},
-			"together with Shared":   {WithResize(), Shared()},
+			"257 bytes; must be at most 256": {WithValue(strings.Repeat("x", 257))},
+			"not valid UTF-8":                {WithValue("\xff")},
+			"together with Shared":           {WithResize(), Shared()},
 		} {
 			if _, err := c.Acquire(h.Context(), "k", opts...); err == nil || !strings.Contains(err.Error(), want) {
 				h.Errorf("%v, want %q", err, want)

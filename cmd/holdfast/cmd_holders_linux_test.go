@@ -43,18 +43,18 @@ func TestShowExplainsAWaitForFewerSlots(t *testing.T) {
 		s.mustRunCLI("acquire", "gpu", "--slots", "4")
 	}
 	s.startCLI("", "acquire", "gpu", "--slots", "2", "--resize", "--owner", "small")
-	s.awaitOutput(`Next: small gets it when the key has fewer holders than the 2 slots that it asks for\.`, "show", "gpu")
+	s.awaitOutput(`Next: small needs 1 slot under its own limit of 2, and 3 are in use: any 2 must be released\.`, "show", "gpu")
 }
 
 func TestValueAndResizeFlagsAreChecked(t *testing.T) {
 	for want, args := range map[string][]string{
-		"--value: 257 bytes; at most 256":   {"acquire", "k", "--value", strings.Repeat("x", 257)},
-		"--value: not valid UTF-8":          {"acquire", "k", "--value", "\xff"},
-		"--resize needs --slots":            {"acquire", "k", "--resize"},
-		"--weight: must be 1 to 256, not 0": {"acquire", "k", "--slots", "4", "--weight", "0"},
-		"--weight: 2 is more than slots":    {"acquire", "k", "--weight", "2"},
-		"--weight: a shared lock":           {"acquire", "k", "--shared", "--weight", "2"},
-		"neither --local nor --waiters":     {"show", "k", "--follow", "--local"},
+		"--value: 257 bytes; must be at most 256": {"acquire", "k", "--value", strings.Repeat("x", 257)},
+		"--value: not valid UTF-8":                {"acquire", "k", "--value", "\xff"},
+		"--resize needs --slots":                  {"acquire", "k", "--resize"},
+		"--weight: must be 1 to 256, not 0":       {"acquire", "k", "--slots", "4", "--weight", "0"},
+		"--weight: 2 is more than slots":          {"acquire", "k", "--weight", "2"},
+		"--weight: a shared lock":                 {"acquire", "k", "--shared", "--weight", "2"},
+		"neither --local nor --waiters":           {"show", "k", "--follow", "--local"},
 	} {
 		if o := runCLI(t.Context(), nil, args...); o.code != exitFailure || !strings.Contains(o.stderr, want) {
 			t.Errorf("%+v; want %q", o, want)

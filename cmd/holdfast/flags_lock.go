@@ -66,7 +66,7 @@ func (f *lockFlags) validate(cmd *cobra.Command, keys ...string) error {
 		}
 	}
 	if given("wait") && (f.wait < 0 || f.wait > maxDuration || f.wait > 0 && f.wait < time.Millisecond) {
-		return usageError(cmd, fmt.Errorf("--wait: %s; 0, or 1ms to %s", shortDuration(f.wait), shortDuration(maxDuration)))
+		return usageError(cmd, fmt.Errorf("--wait: %s; must be 0, or 1ms to %s", shortDuration(f.wait), shortDuration(maxDuration)))
 	}
 	if err := checkLease(cmd, f.lease); err != nil {
 		return err
@@ -78,7 +78,7 @@ func (f *lockFlags) validate(cmd *cobra.Command, keys ...string) error {
 		return usageError(cmd, fmt.Errorf("--%w", err))
 	}
 	if given("slots") && (f.slots < 1 || f.slots > math.MaxUint16) {
-		return usageError(cmd, fmt.Errorf("--slots: %d; 1 to %d", f.slots, math.MaxUint16))
+		return usageError(cmd, fmt.Errorf("--slots: %d; must be 1 to %d", f.slots, math.MaxUint16))
 	}
 	if err := wire.CheckWeight(f.weight, f.slots, f.shared); err != nil {
 		return usageError(cmd, fmt.Errorf("--%w", err))
@@ -206,13 +206,11 @@ func adviseOnClientError(err error) error {
 	var refused *client.ServerError
 	switch {
 	case errors.As(err, &refused) && refused.Code == wire.CodeNotAllowed:
-		return fmt.Errorf("%w\n%s", err, adviceScope)
+		return adviseOnDenial(err)
 	case errors.Is(err, client.ErrUnauthorized):
 		return fmt.Errorf("%w\n%s", err, adviceAuth)
 	case errors.Is(err, client.ErrMismatch):
 		return fmt.Errorf("%w\n%s", err, adviceMismatch)
-	case errors.Is(err, client.ErrNoActive):
-		return fmt.Errorf("%w\n%s", err, adviceNoActive)
 	}
 	return err
 }

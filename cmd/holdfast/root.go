@@ -36,8 +36,9 @@ Each command's help lists its own.`,
 			// it had succeeded.
 			return errors.Join(cmd.Help(), exitWith(exitFailure, nil))
 		},
-		SilenceErrors: true,
-		SilenceUsage:  true,
+		PersistentPreRunE: checkAddressFlags,
+		SilenceErrors:     true,
+		SilenceUsage:      true,
 	}
 	root.SetOut(a.stdout)
 	root.SetErr(a.stderr)
@@ -77,7 +78,7 @@ func flagError(cmd *cobra.Command, err error) error {
 	if errors.As(err, &invalid) {
 		want := errors.Unwrap(invalid).Error()
 		if invalid.GetFlag().Value.Type() == "int" {
-			want = "a whole number"
+			want = "must be a whole number"
 		}
 		err = fmt.Errorf("--%s: %q; %s", invalid.GetFlag().Name, invalid.GetValue(), want)
 	}

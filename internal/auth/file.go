@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/hex"
@@ -29,10 +30,12 @@ type fileEntry struct {
 // tokenPrefix makes an auth token recognizable to people and to secret scanners.
 const tokenPrefix = "holdfast_"
 
+const secretBytes = 32
+
 // New generates an auth token with the given rights. It returns the secret for the client, and the
 // entry for the tokens file, which holds only its hash.
 func New(name string, scopes, prefixes []string) (token, entry string, err error) {
-	var secret [32]byte
+	var secret [secretBytes]byte
 	rand.Read(secret[:]) // never fails
 	token = tokenPrefix + base64.RawURLEncoding.EncodeToString(secret[:])
 	hash := HashOf([]byte(token))
@@ -42,6 +45,12 @@ func New(name string, scopes, prefixes []string) (token, entry string, err error
 	}
 	text, err := json.Marshal(l)
 	return token, string(text), err
+}
+
+// LooksGenerated reports whether token has the form of those that New generates.
+func LooksGenerated(token string) bool {
+	secret, found := strings.CutPrefix(token, tokenPrefix)
+	return found && len(secret) == base64.RawURLEncoding.EncodedLen(secretBytes)
 }
 
 // maxFileBytes is room for MaxTokens with dozens of prefixes each.
@@ -55,7 +64,7 @@ func ReadFile(name string) ([]Token, error) {
 	}
 	tokens, err := Parse(text)
 	if err != nil {
-		return nil, fmt.Errorf("%s, %w", name, err)
+		return nil, cmp.Or(parse.TokensFile.Mismatch(name, text), fmt.Errorf("%s, %w", name, err))
 	}
 	return tokens, nil
 }
@@ -80,7 +89,7 @@ func Parse(text []byte) (tokens []Token, err error) {
 		tokens = append(tokens, t)
 	}
 	if len(tokens) > MaxTokens {
-		return nil, fmt.Errorf("line %d: %d tokens; at most %d", number, len(tokens), MaxTokens)
+		return nil, fmt.Errorf("line %d: %d tokens; the limit is %d", number, len(tokens), MaxTokens)
 	}
 	return tokens, nil
 }
@@ -116,19 +125,19 @@ func (e *fileEntry) toToken() (t Token, err error) {
 	for _, name := range e.Scopes {
 		s, known := ParseScope(strings.ToLower(parse.Trim(name)))
 		if !known {
-			return t, fmt.Errorf("scope %q: lock, read or operate", name)
+			return t, fmt.Errorf("scope %q: must be lock, read or operate", name)
 		}
 		t.Scope |= s
 	}
 	if t.Scope == 0 {
-		return t, errors.New("no scope: lock, read or operate")
+		return t, errors.New("no scope: give lock, read or operate")
 	}
 	if len(e.Prefixes) > maxPrefixes {
-		return t, fmt.Errorf("%d prefixes; at most %d", len(e.Prefixes), maxPrefixes)
+		return t, fmt.Errorf("%d prefixes; the limit is %d", len(e.Prefixes), maxPrefixes)
 	}
 	for _, p := range e.Prefixes {
 		if p == "" || len(p) > maxPrefixBytes || !utf8.ValidString(p) {
-			return t, fmt.Errorf("prefix %q: 1 to %d bytes of UTF-8; leave it out for all keys", p, maxPrefixBytes)
+			return t, fmt.Errorf("prefix %q: must be 1 to %d bytes of UTF-8; leave it out for all keys", p, maxPrefixBytes)
 		}
 	}
 	hash, err := hex.DecodeString(e.SHA256)
@@ -136,6 +145,9 @@ func (e *fileEntry) toToken() (t Token, err error) {
 		return t, errors.New("sha256: must be 64 hex digits")
 	}
 	copy(t.Hash[:], hash)
+	if t.Hash == HashOf(nil) || t.Hash == HashOf([]byte("\n")) { // from a script that hashed an unset variable
+		return t, errors.New("sha256: this is the hash of an empty token, which anyone can send; create the line with 'holdfast token'")
+	}
 	return t, nil
 }
 
@@ -144,7 +156,7 @@ var namePattern = regexp.MustCompile(`^[\pL\pM\p{Nd}._@/-]+$`)
 func checkName(name string) error {
 	switch {
 	case len(name) > maxNameBytes || !namePattern.MatchString(name):
-		return fmt.Errorf("name %q: 1 to %d bytes of letters, digits or any of .-_@/", name, maxNameBytes)
+		return fmt.Errorf("name %q: must be 1 to %d bytes of letters, digits or any of .-_@/", name, maxNameBytes)
 	case name == SharedTokenName:
 		return fmt.Errorf("name %q: reserved for HOLDFAST_AUTH_TOKEN", name)
 	}

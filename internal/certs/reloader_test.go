@@ -74,7 +74,7 @@ func TestFileErrors(t *testing.T) {
 		"no certificate in it":       {certs.Files{Cert: text, Key: n1.Key}, certs.Cert, "holds no certificate in PEM"},
 		"the longest file":           {certs.Files{CA: longest}, certs.CA, "holds no certificate in PEM"},
 		"a longer file":              {certs.Files{CA: tooLong}, certs.CA, "has more than 4194304 bytes"},
-		"swapped files":              {certs.Files{Cert: n1.Key, Key: n1.Cert}, certs.Cert, "holds no certificate in PEM"},
+		"swapped files":              {certs.Files{Cert: n1.Key, Key: n1.Cert}, certs.Cert, "looks like a private key, not a certificate"},
 		"no key in it":               {certs.Files{Cert: n1.Cert, Key: text}, certs.Key, "holds no private key in PEM"},
 		"a key with a password":      {certs.Files{Cert: n1.Cert, Key: locked}, certs.Key, "without a password"},
 		"another one's key":          {certs.Files{Cert: n1.Cert, Key: n2.Key}, certs.Key, "is not the key of the certificate in " + n1.Cert},
@@ -220,13 +220,13 @@ func TestWarnsOfExpiry(t *testing.T) {
 		{0, ""}, {85 * day, ""}, {87 * day, "expires soon"}, {87*day + time.Hour, ""}, {88 * day, "expires soon"},
 		{100*day + time.Hour, "has expired"}, {100*day + 2*time.Hour, ""}, {102 * day, "has expired"},
 	} {
-		certs.Warn(k, begin.Add(c.at))
+		k.WarnOfExpiry(begin.Add(c.at))
 		if got := l.take(); c.want == "" && got != "" || !strings.Contains(got, c.want) {
 			t.Errorf("after %v: %q, want %q", c.at, got, c.want)
 		}
 	}
 	k = open(certstest.Period{Until: day}) // some CAs issue certificates this short-lived
-	if certs.Warn(k, time.Now()); l.take() != "" {
+	if k.WarnOfExpiry(time.Now()); l.take() != "" {
 		t.Error("a certificate for a day is warned of from its beginning")
 	}
 }
@@ -243,7 +243,7 @@ func TestExpiryBoundaries(t *testing.T) {
 	}{
 		{14*day + 1, ""}, {14 * day, "expires soon"}, {13*day + 1, ""}, {13 * day, "expires soon"}, {1, "expires soon"}, {0, "has expired"}, {0, ""},
 	} {
-		certs.Warn(k, k.Expires().Add(-c.left))
+		k.WarnOfExpiry(k.Expires().Add(-c.left))
 		if got := l.take(); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("with %v left: %q, want %q", c.left, got, c.want)
 		}
@@ -266,7 +266,7 @@ func TestNodeWithoutACertificate(t *testing.T) {
 	if c := k.Client(); c.RootCAs == nil || c.Certificates != nil || k.RequiresClientCert() {
 		t.Errorf("dials with %+v; requires a client certificate: %v", c, k.RequiresClientCert())
 	}
-	if certs.Warn(k, time.Now()); l.take() != "" || !k.Expires().IsZero() {
+	if k.WarnOfExpiry(time.Now()); l.take() != "" || !k.Expires().IsZero() {
 		t.Errorf("warned of an expiry at %v", k.Expires())
 	}
 }

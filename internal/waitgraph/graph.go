@@ -9,6 +9,7 @@ package waitgraph
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"holdfast/internal/locks"
 )
@@ -30,6 +31,7 @@ type Graph struct {
 type contendedKey struct {
 	name             string
 	holders, waiters []*locks.Claim
+	slotsUsed        int // the sum of the holders' weights
 }
 
 // New returns an empty graph for a scan that begins at the given time.
@@ -58,10 +60,21 @@ func (g *Graph) findOrAddKey(name []byte) *contendedKey {
 
 func (k *contendedKey) add(c locks.Claim) {
 	if c.Token != 0 {
-		k.holders = append(k.holders, &c)
+		k.holders, k.slotsUsed = append(k.holders, &c), k.slotsUsed+int(c.Weight)
 	} else {
 		k.waiters = append(k.waiters, &c)
 	}
+}
+
+// TimeWaited returns how long the waiters of each key have waited so far, in total.
+func (g *Graph) TimeWaited() map[string]time.Duration {
+	sums := make(map[string]time.Duration, len(g.keys))
+	for _, k := range g.keys {
+		for _, c := range k.waiters {
+			sums[k.name] += max(g.scanTime.Sub(c.Since), 0)
+		}
+	}
+	return sums
 }
 
 // sortClaims orders the holders by token and the waiters by queue position.

@@ -54,6 +54,7 @@ type holderBody struct {
 
 	ExtendedAgo *reply.Seconds `json:"extended_ago"` // null: no extension seen
 	Connected   *bool          `json:"connected"`    // null: acquired over HTTP or at another node
+	Finished    bool           `json:"finished"`
 }
 
 type waiterBody struct {
@@ -65,6 +66,7 @@ type waiterBody struct {
 	Ticket     *reply.Ticket  `json:"ticket"` // null if there is none, or without the operate scope
 	Connected  bool           `json:"connected"`
 	Slots      uint16         `json:"slots"` // the waiter's own limit
+	Shared     bool           `json:"shared"`
 	Weight     uint16         `json:"weight"`
 }
 
@@ -107,12 +109,10 @@ func newHolderBody(h *locks.HolderView, now locks.Time, showToken bool) holderBo
 		Owner: h.Origin.Owner, Remote: h.Origin.Remote, Lease: reply.Seconds(h.Lease),
 		HeldFor: reply.Seconds(now.Sub(h.Since)), Shared: h.Shared,
 		Value: reply.NullIfZero(h.Origin.Value), HeldSlots: reply.NewHeldSlots(h.Slot, h.MoreSlots), Slots: h.Slots,
+		Connected: connectedOrNull(h.Connection), Finished: h.Finished,
 	}
 	if h.Extended != locks.Never {
 		b.ExtendedAgo = new(reply.Seconds(now.Sub(h.Extended)))
-	}
-	if h.Connection != locks.NoConnection {
-		b.Connected = new(h.Connection == locks.Connected)
 	}
 	if showToken {
 		b.Token = &h.Token
@@ -120,10 +120,17 @@ func newHolderBody(h *locks.HolderView, now locks.Time, showToken bool) holderBo
 	return b
 }
 
+func connectedOrNull(c locks.Connection) *bool {
+	if c == locks.NoConnection {
+		return nil
+	}
+	return new(c == locks.Connected)
+}
+
 func newWaiterBody(w *locks.WaiterView, now locks.Time, showTicket bool) waiterBody {
 	b := waiterBody{
 		Position: w.Position, Owner: w.Origin.Owner, Remote: w.Origin.Remote,
-		WaitingFor: reply.Seconds(now.Sub(w.Since)), Connected: w.Connected, Slots: w.Slots, Weight: w.Weight,
+		WaitingFor: reply.Seconds(now.Sub(w.Since)), Connected: w.Connected, Slots: w.Slots, Shared: w.Shared, Weight: w.Weight,
 	}
 	if w.Wait != 0 {
 		left := reply.Seconds(w.Wait)
