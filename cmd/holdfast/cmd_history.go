@@ -120,6 +120,12 @@ func (a *app) writeHistory(h *httpapi.History[httpapi.Record]) error {
 			formatLocalTime(r.EndedAt), displayText(r.Key), displayOrDash(r.Owner), displayText(r.Outcome), formatSeconds(r.Waited), secondsOrDash(r.HeldFor), displayOrDash(r.Remote), formatToken(r.Token),
 		})
 	}
+	if slices.ContainsFunc(h.Items, func(r httpapi.Record) bool { return r.Weight > 1 }) {
+		rows[0] = append(rows[0], "WEIGHT")
+		for i, r := range h.Items {
+			rows[i+1] = append(rows[i+1], strconv.Itoa(r.Weight))
+		}
+	}
 	err := (&tableWriter{out: a.stdout}).write(rows...)
 	all, long := formatLocalTime(slices.MaxFunc(slices.Collect(maps.Values(h.KeptSince)), time.Time.Compare)), formatLocalTime(h.KeptSince["long"])
 	switch {

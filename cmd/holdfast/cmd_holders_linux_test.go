@@ -154,3 +154,29 @@ func TestTicketWithAnotherWeightIsReported(t *testing.T) {
 		t.Errorf("%+v", o)
 	}
 }
+
+func TestViewsShowWeights(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	take := func(owner, weight string) []string {
+		return []string{"acquire", "gpu", "--slots", "8", "--owner", owner, "--weight", weight}
+	}
+	s.mustRunCLI("release", "gpu", s.mustRunCLI(take("done", "3")...))
+	s.mustRunCLI(take("ann", "2")...)
+	s.mustRunCLI(take("bob", "4")...)
+	s.startCLI("", take("heavy", "5")...)
+	s.awaitOutput(`heavy +5 of 8 slots`, "show", "gpu")
+	s.startCLI("", take("light", "1")...)
+	s.awaitOutput(`(?s)gpu: 6 of 8 slots taken.* 0,1\n.* 2-5\n.*light +1 of 8 slots.*heavy needs 5 slots, and 6 of 8 are in use: any 3 must be released`, "show", "gpu")
+	s.awaitOutput(`gpu +6 of 8`, "ls")
+	s.awaitOutput(`(?s)behind a request that does not fit yet, by heavy.*heavy needs 5 slots.*4 slots held by bob`, "why", "light")
+	s.awaitOutput(`gpu +4 of 8 slots`, "why", "bob")
+	s.awaitOutput(`WEIGHT\n.* done .* 3\b`, "history", "gpu")
+	text := s.startCLI("", "show", "gpu", "--follow")
+	if got := text.nextLine() + text.nextLine(); !strings.Contains(got, "6 of 8 slots taken") || !strings.Contains(got, "slot=0,1") {
+		t.Errorf("show --follow: %s", got)
+	}
+	if got := s.startCLI("", "show", "gpu", "--follow", "-o", "json").nextLine(); !strings.Contains(got, `"slot_numbers":[2,3,4,5]`) || !strings.Contains(got, `"slots_used":6`) {
+		t.Errorf("show --follow -o json: %s", got)
+	}
+}

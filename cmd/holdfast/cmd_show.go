@@ -65,7 +65,7 @@ func registerLocalFlag(cmd *cobra.Command, local *bool) {
 }
 
 func (a *app) writeLock(l *httpapi.Lock) error {
-	fmt.Fprintf(a.stdout, "%s: %s\n", displayText(l.Key), describeLockState(l.HoldersTotal, l.Slots, len(l.Holders) > 0 && l.Holders[0].Shared))
+	fmt.Fprintf(a.stdout, "%s: %s\n", displayText(l.Key), describeLockState(l.InUse(), l.Slots, len(l.Holders) > 0 && l.Holders[0].Shared))
 	t := tableWriter{out: a.stdout}
 	if len(l.Holders) > 0 {
 		fmt.Fprintln(a.stdout)
@@ -102,7 +102,9 @@ func holderRows(holders []httpapi.Holder) [][]string {
 		rows[0] = append(rows[0], "SLOT")
 		for i, h := range holders {
 			slot := "-"
-			if h.Slot != nil {
+			if len(h.SlotNumbers) > 0 {
+				slot = explain.SlotRanges(h.SlotNumbers)
+			} else if h.Slot != nil {
 				slot = strconv.Itoa(*h.Slot)
 			}
 			rows[i+1] = append(rows[i+1], slot)
@@ -130,7 +132,7 @@ func waiterRow(w *httpapi.Waiter) []string {
 	}
 	mode := "-"
 	if w.Shared != nil {
-		mode = describeMode(*w.Shared, w.Slots)
+		mode = describeMode(*w.Shared, w.Weight, w.Slots)
 	}
 	if w.Wait != nil {
 		waitLeft = formatSeconds(*w.Wait)
@@ -139,12 +141,12 @@ func waiterRow(w *httpapi.Waiter) []string {
 }
 
 // describeMode names the kind of a hold or a wait whose own limit is slots.
-func describeMode(shared bool, slots int) string {
+func describeMode(shared bool, weight, slots int) string {
 	switch {
 	case shared:
 		return "shared"
 	case slots > 1:
-		return fmt.Sprintf("1 of %d slots", slots)
+		return fmt.Sprintf("%d of %d slots", max(weight, 1), slots)
 	}
 	return "exclusive"
 }
@@ -155,7 +157,7 @@ func firstWaiterNeed(l *httpapi.Lock) string {
 		return ""
 	}
 	first := &l.Waiters[0]
-	w := explain.Wait{Shared: first.Shared != nil && *first.Shared, Limit: first.Slots, Capacity: l.Slots, InUse: l.HoldersTotal}
+	w := explain.Wait{Shared: first.Shared != nil && *first.Shared, Limit: first.Slots, Weight: first.Weight, Capacity: l.Slots, InUse: l.InUse()}
 	if l.Holders[0].Shared {
 		w.Readers = l.HoldersTotal
 	}
@@ -169,15 +171,15 @@ func formatToken(token uint64) string {
 	return strconv.FormatUint(token, 10)
 }
 
-// describeLockState returns a few words on how a key is held.
-func describeLockState(holders, slots int, shared bool) string {
+// describeLockState returns a few words on how a key is held. used is the sum of its holders' weights.
+func describeLockState(used, slots int, shared bool) string {
 	switch {
-	case holders == 0:
+	case used == 0:
 		return "free"
 	case shared:
-		return fmt.Sprintf("shared by %s", pluralize(holders, "holder"))
+		return fmt.Sprintf("shared by %s", pluralize(used, "holder"))
 	case slots > 1:
-		return fmt.Sprintf("%d of %d slots taken", holders, slots)
+		return fmt.Sprintf("%d of %d slots taken", used, slots)
 	}
 	return "held"
 }
@@ -196,7 +198,7 @@ func describeNextGrant(l *httpapi.Lock) string {
 	}
 	first, last := firstAndLastToExpire(l.Holders)
 	shared := l.Holders[0].Shared
-	if l.WaitersTotal == 0 && (shared || l.HoldersTotal < l.Slots) {
+	if l.WaitersTotal == 0 && (shared || l.InUse() < l.Slots) {
 		return "Next: nobody waits; a matching request gets it at once."
 	}
 	next := "nobody waits; it is free"

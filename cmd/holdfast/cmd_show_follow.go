@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/client"
+	"holdfast/internal/explain"
 )
 
 // followHolders prints the holders of key, and each change, until a signal ends it.
@@ -64,14 +65,14 @@ func writeChanges(ctx context.Context, c *client.Client, key string, write func(
 // writeKeyState prints a line for the key and an indented one for each holder.
 func (a *app) writeKeyState(key string, s *client.KeyState) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s  %s: %s\n", time.Now().Format(eventTimeLayout), displayText(key), describeLockState(s.Total, s.Slots, s.Shared))
+	fmt.Fprintf(&b, "%s  %s: %s\n", time.Now().Format(eventTimeLayout), displayText(key), describeLockState(s.SlotsUsed, s.Slots, s.Shared))
 	for _, h := range s.Holders {
 		fmt.Fprintf(&b, "  %s", displayOrDash(h.Owner))
 		if h.Token != 0 {
 			fmt.Fprintf(&b, "  token=%d", h.Token)
 		}
 		if h.HasSlot {
-			fmt.Fprintf(&b, "  slot=%d", h.Slot)
+			fmt.Fprintf(&b, "  slot=%s", explain.SlotRanges(h.SlotNumbers()))
 		}
 		if h.Value != "" {
 			fmt.Fprintf(&b, "  value=%s", displayQuoted(h.Value))
@@ -87,7 +88,8 @@ func (a *app) writeKeyState(key string, s *client.KeyState) error {
 func (a *app) writeKeyStateJSON(key string, s *client.KeyState) error {
 	holders := make([]map[string]any, len(s.Holders))
 	for i, h := range s.Holders {
-		holders[i] = map[string]any{"owner": h.Owner, "value": nil, "slot": nil, "token": nil, "lease": h.Lease.Seconds()}
+		holders[i] = map[string]any{"owner": h.Owner, "value": nil, "slot": nil, "token": nil, "lease": h.Lease.Seconds(),
+			"weight": h.Weight, "slot_numbers": append([]int{}, h.SlotNumbers()...)}
 		if h.Value != "" {
 			holders[i]["value"] = h.Value
 		}
@@ -108,7 +110,7 @@ func (a *app) writeKeyStateJSON(key string, s *client.KeyState) error {
 	default:
 		mode = "exclusive"
 	}
-	line, err := json.Marshal(map[string]any{"key": key, "mode": mode, "slots": s.Slots, "holders": holders, "holders_total": s.Total})
+	line, err := json.Marshal(map[string]any{"key": key, "mode": mode, "slots": s.Slots, "slots_used": s.SlotsUsed, "holders": holders, "holders_total": s.Total})
 	if err != nil {
 		return err
 	}

@@ -80,7 +80,7 @@ func (a *app) writeOwner(o *httpapi.Owner) error {
 	}
 	rows := [][]string{{}, {"HOLDS", "MODE", "HELD FOR", "LEASE LEFT", "WAITERS", "CLIENT"}}
 	for _, h := range o.Holds {
-		rows = append(rows, []string{displayText(h.Key), describeMode(h.Shared, h.Slots), formatSeconds(h.HeldFor), formatSeconds(h.Lease), strconv.Itoa(h.Waiters), describeLiveness(&h.Holder)})
+		rows = append(rows, []string{displayText(h.Key), describeMode(h.Shared, len(h.SlotNumbers), h.Slots), formatSeconds(h.HeldFor), formatSeconds(h.Lease), strconv.Itoa(h.Waiters), describeLiveness(&h.Holder)})
 	}
 	err := (&tableWriter{out: a.stdout}).write(rows...)
 	a.printOmittedCount(o.HoldsTotal-len(o.Holds), "locks: 'holdfast ls --owner' lists all")
@@ -89,7 +89,7 @@ func (a *app) writeOwner(o *httpapi.Owner) error {
 
 func describeWait(l *httpapi.Link) []string {
 	lines := []string{fmt.Sprintf("%s has waited %s for %s (queue position %d)", displayText(l.Owner), formatSeconds(l.WaitingFor), displayText(l.Key), l.Position)}
-	w := explain.Wait{Shared: l.Shared, Limit: l.Slots, Ahead: l.Position - 1, Readers: l.Readers, Capacity: l.KeySlots, InUse: l.SlotsInUse}
+	w := explain.Wait{Shared: l.Shared, Limit: l.Slots, Weight: l.Weight, Ahead: l.Position - 1, Readers: l.Readers, Capacity: l.KeySlots, InUse: l.SlotsUsed}
 	if need := w.Need(); need != "" {
 		lines = append(lines, displayText(l.Owner)+" "+need)
 	}
@@ -97,11 +97,13 @@ func describeWait(l *httpapi.Link) []string {
 }
 
 func describeBlocker(l *httpapi.Link) []string {
-	blocker := "behind an exclusive request by " + displayOwner(l.Blocker)
+	blocker := explain.Behind(l.KeySlots) + " " + displayOwner(l.Blocker)
 	if h := l.Holder; h != nil {
 		held := "held"
 		if h.Shared {
 			held = "held shared"
+		} else if weight := len(h.SlotNumbers); weight > 1 {
+			held = fmt.Sprintf("%d slots held", weight)
 		}
 		blocker = fmt.Sprintf("%s by %s (%s) for %s: %s, lease expires in %s", held, displayOwner(l.Blocker), displayOrDash(h.Remote), formatSeconds(h.HeldFor), describeLiveness(h), formatSeconds(h.Lease))
 	}

@@ -4,6 +4,7 @@ package explain
 import (
 	"fmt"
 	"strconv"
+	"strings"
 )
 
 // Texts about a holder that has finished its work and left the key held, as run --hold-at-least
@@ -17,6 +18,7 @@ const (
 type Wait struct {
 	Shared bool // the waiter is a reader
 	Limit  int  // the waiter's own slot limit; 0 if unknown
+	Weight int  // the slots that it asks for; 0 means 1
 	Ahead  int  // waiters before it in the queue
 
 	Readers  int // the key's shared holders
@@ -43,7 +45,7 @@ func (w Wait) Need() string {
 // slotsNeeded follows the lock table's rule: a grant must fit under both the key's capacity and the
 // waiter's own limit, and nobody overtakes in the queue.
 func (w Wait) slotsNeeded() string {
-	const wanted = 1
+	wanted := max(w.Weight, 1)
 	limit, text := w.Capacity, "needs "+count(wanted, "slot", "slots")
 	if w.Limit > 0 && w.Limit < limit {
 		limit = w.Limit
@@ -60,6 +62,41 @@ func (w Wait) slotsNeeded() string {
 		return fmt.Sprintf("%s: any %d must be released", text, excess)
 	}
 	return text
+}
+
+// Behind introduces the owner of the first waiter, for a request that waits only because of it.
+func Behind(capacity int) string {
+	if capacity > 1 {
+		return "behind a request that does not fit yet, by"
+	}
+	return "behind an exclusive request by"
+}
+
+// SlotNumbers lists slot numbers with commas, as CUDA_VISIBLE_DEVICES and taskset take them.
+func SlotNumbers(numbers []int) string {
+	texts := make([]string, len(numbers))
+	for i, n := range numbers {
+		texts[i] = strconv.Itoa(n)
+	}
+	return strings.Join(texts, ",")
+}
+
+// SlotRanges is SlotNumbers for people: it shortens three or more consecutive numbers, as in 0-3,7.
+func SlotRanges(numbers []int) string {
+	var texts []string
+	for len(numbers) > 0 {
+		n := 1
+		for n < len(numbers) && numbers[n] == numbers[0]+n {
+			n++
+		}
+		if n < 3 {
+			texts = append(texts, SlotNumbers(numbers[:n]))
+		} else {
+			texts = append(texts, fmt.Sprintf("%d-%d", numbers[0], numbers[n-1]))
+		}
+		numbers = numbers[n:]
+	}
+	return strings.Join(texts, ",")
 }
 
 func count(n int, singular, plural string) string {

@@ -12,9 +12,17 @@ func TestNeed(t *testing.T) {
 		"needs 1 slot under its own limit of 2, and 3 are in use: any 2 must be released": {Capacity: 4, InUse: 3, Limit: 2},
 		"needs 1 slot under its own limit of 1, and 3 are in use: all must be released":   {Capacity: 4, InUse: 3, Limit: 1},
 		"needs 1 slot, and 3 of 4 are in use: 1 waiter comes first":                       {Capacity: 4, InUse: 3, Limit: 4, Ahead: 1},
+		"needs 4 slots, and 6 of 8 are in use: any 2 must be released":                    {Capacity: 8, InUse: 6, Limit: 8, Weight: 4},
+		"needs 6 slots, and 1 of 4 are in use: all must be released":                      {Capacity: 4, InUse: 1, Limit: 8, Weight: 6},
 	} {
 		if got := w.Need(); got != want {
 			t.Errorf("%+v: %q, want %q", w, got, want)
 		}
+	}
+}
+
+func TestSlotRanges(t *testing.T) {
+	if got := SlotRanges([]int{0, 1, 3, 4, 5, 7, 9, 10, 11, 12}); got != "0,1,3-5,7,9-12" {
+		t.Error(got)
 	}
 }

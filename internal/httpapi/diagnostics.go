@@ -19,6 +19,7 @@ type Record struct {
 	Waited  float64   `json:"waited"`
 	HeldFor *float64  `json:"held_for"`
 	Outcome string    `json:"outcome"`
+	Weight  int       `json:"weight"` // 0 from a release without weights
 }
 
 // Owner is the response of GET /v1/owner.
@@ -52,11 +53,12 @@ type Link struct {
 	Holder     *Holder `json:"holder"` // nil: the blocker is a waiter
 
 	// Zero from an older node.
-	Shared     bool `json:"shared"`
-	Slots      int  `json:"slots"` // the waiter's own limit
-	KeySlots   int  `json:"key_slots"`
-	SlotsInUse int  `json:"slots_in_use"`
-	Readers    int  `json:"readers"`
+	Shared    bool `json:"shared"`
+	Slots     int  `json:"slots"` // the waiter's own limit
+	Weight    int  `json:"weight"`
+	KeySlots  int  `json:"key_slots"`
+	SlotsUsed int  `json:"slots_used"`
+	Readers   int  `json:"readers"`
 }
 
 // Deadlocks is the response of GET /v1/deadlocks.

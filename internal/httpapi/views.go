@@ -106,11 +106,15 @@ type Lock struct {
 	State        string   `json:"state"`
 	Mode         string   `json:"mode"`
 	Slots        int      `json:"slots"`
+	SlotsUsed    int      `json:"slots_used"` // 0 from a release without weights
 	Holders      []Holder `json:"holders"`
 	HoldersTotal int      `json:"holders_total"`
 	Waiters      []Waiter `json:"waiters"`
 	WaitersTotal int      `json:"waiters_total"`
 }
+
+// InUse returns how many of the key's slots are taken.
+func (l *Lock) InUse() int { return max(l.SlotsUsed, l.HoldersTotal) }
 
 // Holder is a client that holds a key.
 type Holder struct {
@@ -124,6 +128,7 @@ type Holder struct {
 	Slot    *int    `json:"slot"`  // nil: none
 	Slots   int     `json:"slots"` // its own limit; 0 from a release without resizing
 
+	SlotNumbers []int    `json:"slot_numbers"` // nil from a release without weights
 	ExtendedAgo *float64 `json:"extended_ago"` // nil: no extension seen
 	Connected   *bool    `json:"connected"`    // nil: unknown
 	Finished    bool     `json:"finished"`     // it is done, and has left the key held
@@ -140,6 +145,7 @@ type Waiter struct {
 	Connected  bool     `json:"connected"`
 	Slots      int      `json:"slots"`  // its own limit; 0 from a release without resizing
 	Shared     *bool    `json:"shared"` // nil from an older node
+	Weight     int      `json:"weight"` // 0 from a release without weights
 }
 
 // Item is one key in the response of GET /v1/locks. A nil field does not apply to the key.
@@ -148,6 +154,7 @@ type Item struct {
 	State      string   `json:"state"`
 	Mode       string   `json:"mode"`
 	Slots      int      `json:"slots"`
+	SlotsUsed  int      `json:"slots_used"` // 0 from a release without weights
 	Holders    int      `json:"holders"`
 	Owner      *string  `json:"owner"`
 	Token      uint64   `json:"token"`

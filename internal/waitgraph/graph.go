@@ -83,18 +83,22 @@ func (k *contendedKey) sortClaims() {
 	slices.SortFunc(k.waiters, func(a, b *locks.Claim) int { return int(int32(a.Arrival - b.Arrival)) })
 }
 
-// behindWriter reports whether a waiter could share the key with its holders, and waits only
-// because another owner's exclusive request heads the queue.
-func (k *contendedKey) behindWriter(w *locks.Claim) bool {
+// behindHead reports whether a waiter could hold the key beside its holders, and waits only because
+// another owner's request, which cannot, heads the queue.
+func (k *contendedKey) behindHead(w *locks.Claim) bool {
 	head := k.waiters[0]
-	return w.Shared && !head.Shared && len(k.holders) > 0 && k.holders[0].Shared &&
-		head.Origin.Owner != "" && head.Origin.Owner != w.Origin.Owner
+	return k.fits(w) && !k.fits(head) && head.Origin.Owner != "" && head.Origin.Owner != w.Origin.Owner
+}
+
+// fits reports whether the key has holders, and room for w beside them.
+func (k *contendedKey) fits(w *locks.Claim) bool {
+	return len(k.holders) > 0 && (w.Shared && k.holders[0].Shared || k.slotsUsed+int(w.Weight) <= int(min(w.Slots, w.Limit)))
 }
 
 // blockers returns the claims that a waiter waits for. Other waiters ahead of it delay it too,
 // but they wait for the same holders.
 func (k *contendedKey) blockers(w *locks.Claim) []*locks.Claim {
-	if k.behindWriter(w) {
+	if k.behindHead(w) {
 		return k.waiters[:1]
 	}
 	return k.holders

@@ -70,8 +70,8 @@ func (w *Wait) distinctBlockers() (claims []*locks.Claim) {
 	return claims
 }
 
-// Link pairs a wait with a claim that blocks it: a holder, or an exclusive waiter ahead of a shared
-// one.
+// Link pairs a wait with a claim that blocks it: a holder, or a first waiter that keeps it from
+// joining the holders.
 type Link struct {
 	Wait
 	Depth   int // 0 for the waits of the requested owner

@@ -73,13 +73,13 @@ type chainLinkBody struct {
 	queuePositionBody
 	Blocker string          `json:"blocker"`
 	State   waitgraph.State `json:"state"`
-	Holder  *holderBody     `json:"holder"` // null if the blocker is an exclusive waiter ahead in the queue
+	Holder  *holderBody     `json:"holder"` // null if the blocker is the first waiter
 
-	Shared     bool `json:"shared"`
-	Slots      int  `json:"slots"` // the waiter's own limit
-	KeySlots   int  `json:"key_slots"`
-	SlotsInUse int  `json:"slots_in_use"`
-	Readers    int  `json:"readers"`
+	Shared    bool `json:"shared"`
+	Slots     int  `json:"slots"` // the waiter's own limit
+	KeySlots  int  `json:"key_slots"`
+	SlotsUsed int  `json:"slots_used"`
+	Readers   int  `json:"readers"`
 }
 
 func (s *Server) ownerView(r *http.Request, in waitGraphInput) *reply.Response {
@@ -106,7 +106,7 @@ func (s *Server) ownerView(r *http.Request, in waitGraphInput) *reply.Response {
 	body.Chain = mapSlice(o.Chain, func(l *waitgraph.Link) chainLinkBody {
 		b := chainLinkBody{
 			Depth: l.Depth, Owner: l.Owner, queuePositionBody: queued(&l.Wait), Blocker: l.Blocker.Origin.Owner, State: l.State,
-			Shared: l.Shared, Slots: l.Limit, KeySlots: l.Capacity, SlotsInUse: l.InUse, Readers: l.Readers,
+			Shared: l.Shared, Slots: l.Limit, KeySlots: l.Capacity, SlotsUsed: l.InUse, Readers: l.Readers,
 		}
 		if l.Blocker.Token != 0 {
 			b.Holder = new(holder(l.Blocker))

@@ -86,6 +86,8 @@ func newEvent(n *feed.Notice) Event {
 	switch {
 	case n.Type == feed.Role:
 		e.Text = "became " + n.Role + ": " + explain.Phrase(n.Text)
+	case n.Weight > 1:
+		e.Text += " " + pluralize(int(n.Weight), "slot")
 	case n.Type == feed.Operator:
 		e.Text = n.Action
 	case m.text != "" && n.Text != "":

@@ -90,7 +90,7 @@ func TestGolden(t *testing.T) {
 		"take-back": failbackSuspendedNote("n2", "n1"),
 		"standout":  topListView(topList{"Held longest", "", []topListRow{{Key: hostileText, Owner: hostileText, Value: "3 s"}}, "/ui/locks", "held by"}),
 		"key-row": keyRowView(newKeyRow(&locks.Row{
-			Key: hostileText, Owner: hostileText, Token: 4104, Holders: 3, Slots: 4, Mode: locks.ModeSemaphore, LeaseEnds: locks.Time(12 * time.Second), Waiters: 2,
+			Key: hostileText, Owner: hostileText, Token: 4104, Holders: 3, Used: 3, Slots: 4, Mode: locks.ModeSemaphore, LeaseEnds: locks.Time(12 * time.Second), Waiters: 2,
 		}, locks.Time(9*time.Second), true)),
 		"heads":   headerRow(keyHeaders(parseKeysQuery(map[string][]string{"sort": {"lease"}, "q": {"a&b"}}, false), false)),
 		"key":     keyView(key),

@@ -47,6 +47,7 @@ type historyRow struct {
 	Waited, HeldFor    string
 	Outcome            string
 	Abnormal           bool
+	Weight             int
 }
 
 var classTitles = [...]string{
@@ -118,7 +119,7 @@ func (vw viewer) findHistory(q history.Query, filter url.Values) historyList {
 func newHistoryRow(r *history.Record, isOperator bool) historyRow {
 	row := historyRow{
 		Key: r.Key, Owner: r.Owner, Remote: r.Remote, Ended: newDisplayTime(r.Ended), Granted: "–", Token: "–",
-		Waited: formatDuration(r.Waited), HeldFor: "–", Outcome: r.Outcome.String(), Abnormal: r.Outcome != locks.ByRelease,
+		Waited: formatDuration(r.Waited), HeldFor: "–", Outcome: r.Outcome.String(), Abnormal: r.Outcome != locks.ByRelease, Weight: r.Weight,
 	}
 	if r.Token != 0 {
 		row.Granted, row.HeldFor, row.Token = r.Granted().UTC().Format(time.DateTime), formatDuration(r.Held), "hidden"

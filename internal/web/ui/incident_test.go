@@ -168,3 +168,31 @@ func TestKeysAndFiguresBreakWellOnAPhone(t *testing.T) {
 		}
 	}
 }
+
+func TestPagesShowWeights(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	for _, r := range []struct {
+		owner  string
+		weight uint16
+	}{{"ann", 2}, {"bob", 4}, {"heavy", 5}, {"light", 1}, {"gone", 7}} {
+		s.holderSession.Do([]locks.Command{{
+			Op: locks.OpAcquire, Key: []byte("cards"), Ref: uint64(r.weight), Slots: 8, Weight: r.weight, Lease: time.Hour, Origin: &locks.Origin{Owner: r.owner},
+		}})
+	}
+	s.holderSession.Do([]locks.Command{{Op: locks.OpCancel, Ref: 7}})
+	for path, wants := range map[string][]string{
+		"/ui/lock?key=cards":     {"6 of 8 slots in use", "2 slots of 8: 0, 1", "4 slots of 8: 2-5", "heavy 5 slots", "needs 5 slots, and 6 of 8 are in use"},
+		"/ui/locks?prefix=cards": {"(6 of 8 slots)"},
+		"/ui/owner?name=light":   {"behind a request that does not fit yet, by heavy"},
+		"/ui/owner?name=bob":     {"4 slots of 8: 2-5"},
+		"/ui/history?key=cards":  {"cancelled 7 slots"},
+	} {
+		text := s.textOf(t, path)
+		for _, want := range wants {
+			if !strings.Contains(text, want) {
+				t.Errorf("%s lacks %q: %s", path, want, text)
+			}
+		}
+	}
+}

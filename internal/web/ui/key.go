@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"holdfast/internal/explain"
@@ -20,7 +21,6 @@ type keyPage struct {
 	RawKey      string // the key verbatim, unlike Key
 	State       string // "held" or "free"
 	Mode        string
-	Slots       string
 	Holders     []holderRow
 	HolderCount string
 	Waiters     []waiterRow
@@ -59,6 +59,7 @@ type waiterRow struct {
 	Remote    string
 	Waited    string
 	TimeLeft  string
+	Weight    int
 	Shared    bool
 	Connected bool
 	RemoveURL string // "" if the viewer cannot remove this waiter
@@ -93,12 +94,14 @@ func (u *UI) serveKey(w http.ResponseWriter, r *http.Request) {
 
 func newKeyPage(v *locks.KeyView, now locks.Time, isOperator, canAct bool) keyPage {
 	p := keyPage{
-		Key: splitInvisible(v.Key), RawKey: v.Key, State: "held", Mode: formatMode(v.Mode, v.Slots), Slots: formatInt(v.Slots),
+		Key: splitInvisible(v.Key), RawKey: v.Key, State: "held", Mode: formatMode(v.Mode, v.Slots),
 		HolderCount: formatInt(v.HoldersTotal), WaiterCount: formatInt(v.WaitersTotal), Forecast: describeNextEvent(v), CanAct: canAct,
 		MoreHolders: v.HoldersTotal - len(v.Holders), MoreWaiters: v.WaitersTotal - len(v.Waiters),
 	}
 	if v.Mode == locks.ModeFree {
 		p.State = "free"
+	} else if v.Mode == locks.ModeSemaphore {
+		p.Mode = fmt.Sprintf("semaphore, %s of %s slots in use", formatInt(v.Used), formatInt(v.Slots))
 	}
 	for i := range v.Holders {
 		p.Holders = append(p.Holders, newHolderRow(v.Key, &v.Holders[i], now, isOperator, canAct))
@@ -117,8 +120,10 @@ func newHolderRow(key string, h *locks.HolderView, now locks.Time, isOperator, c
 		LeasePercent: percent, LeaseLow: percent < lowLeasePercent && !h.Finished, Shared: h.Shared,
 		Extended: "no extension seen", Connection: h.Connection, Finished: h.Finished, Value: h.Origin.Value,
 	}
-	if n, ok := h.Slot.Number(); ok {
-		row.Slot = fmt.Sprintf("slot %d of %d", n, h.Slots)
+	if numbers := h.Slot.Numbers(h.MoreSlots); len(numbers) == 1 {
+		row.Slot = fmt.Sprintf("slot %d of %d", numbers[0], h.Slots)
+	} else if len(numbers) > 1 {
+		row.Slot = fmt.Sprintf("%d slots of %d: %s", len(numbers), h.Slots, strings.ReplaceAll(explain.SlotRanges(numbers), ",", ", "))
 	}
 	if h.Extended != locks.Never {
 		row.Extended = "extended " + formatDuration(now.Sub(h.Extended)) + " ago"
@@ -145,7 +150,7 @@ func leasePercent(h *locks.HolderView, now locks.Time) int {
 func newWaiterRow(key string, w *locks.WaiterView, now locks.Time, canAct bool) waiterRow {
 	row := waiterRow{
 		Position: formatInt(w.Position), Owner: w.Origin.Owner, Remote: orDefault(w.Origin.Remote, "–"),
-		Waited: formatDuration(now.Sub(w.Since)), TimeLeft: "no limit", Shared: w.Shared, Connected: w.Connected,
+		Waited: formatDuration(now.Sub(w.Since)), TimeLeft: "no limit", Weight: int(w.Weight), Shared: w.Shared, Connected: w.Connected,
 	}
 	if w.Wait > 0 {
 		row.TimeLeft = formatDuration(w.Wait)
@@ -190,7 +195,7 @@ func describeNextEvent(v *locks.KeyView) string {
 
 // firstWaiterNeed says what the first waiter needs, or returns "" if that is obvious.
 func firstWaiterNeed(v *locks.KeyView) string {
-	w := explain.Wait{Shared: v.Waiters[0].Shared, Limit: int(v.Waiters[0].Slots), Capacity: int(v.Slots), InUse: v.HoldersTotal}
+	w := explain.Wait{Shared: v.Waiters[0].Shared, Limit: int(v.Waiters[0].Slots), Weight: int(v.Waiters[0].Weight), Capacity: int(v.Slots), InUse: v.Used}
 	if v.Mode == locks.ModeShared {
 		w.Readers = v.HoldersTotal
 	}

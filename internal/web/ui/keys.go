@@ -259,7 +259,7 @@ func newKeyRow(r *locks.Row, at locks.Time, isOperator bool) keyRow {
 			row.Token = formatToken(r.Token)
 		}
 		if r.Mode == locks.ModeSemaphore {
-			row.MoreHolders = "(" + formatInt(r.Holders) + " of " + formatInt(r.Slots) + " slots)"
+			row.MoreHolders = "(" + formatInt(r.Used) + " of " + formatInt(r.Slots) + " slots)"
 		} else if r.Holders > 1 {
 			row.MoreHolders = "+" + formatInt(r.Holders-1)
 		}

@@ -92,7 +92,7 @@ func TestLeaseIsLowRelativeToItsLength(t *testing.T) {
 	}
 }
 
-func TestKeysShowValuesAndSlotsInUse(t *testing.T) {
+func TestKeysShowValuesAndSlotsUsed(t *testing.T) {
 	inBubble(t, func(t *testing.T, n *node.Node, get func(string) string) {
 		session := n.Open(locks.Origin{}, tokenSink{})
 		for used := 1; used <= 4; used++ {

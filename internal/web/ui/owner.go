@@ -56,7 +56,7 @@ func (u *UI) serveOwner(w http.ResponseWriter, r *http.Request) {
 	}
 	for _, l := range o.Chain {
 		row := chainRow{Link: l, Waited: formatDuration(now.Sub(l.Since))}
-		row.Need = explain.Wait{Shared: l.Shared, Limit: l.Limit, Ahead: l.Position - 1, Readers: l.Readers, Capacity: l.Capacity, InUse: l.InUse}.Need()
+		row.Need = explain.Wait{Shared: l.Shared, Limit: l.Limit, Weight: int(l.Weight), Ahead: l.Position - 1, Readers: l.Readers, Capacity: l.Capacity, InUse: l.InUse}.Need()
 		if l.Blocker.Token != 0 {
 			row.Holder = new(holder(l.Key, l.Blocker))
 		}
