@@ -45,7 +45,9 @@ func Load(sources Sources) *Settings {
 
 // Reload reads the same sources again. It also returns the changed settings that take effect only after a restart.
 func (s *Settings) Reload() (fresh *Settings, needRestart []string) {
-	fresh = Load(s.sources)
+	sources := s.sources
+	sources.reloading = true
+	fresh = Load(sources)
 	for i, st := range s.settings {
 		reloadable := st.allowsFile()
 		if st.name == "HOLDFAST_AUTH_TOKEN" || st.name == "HOLDFAST_TOKENS_FILE" {

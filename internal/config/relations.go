@@ -93,6 +93,11 @@ func (s *Settings) checkTokens() {
 		return
 	}
 	tokens, err := s.Tokens()
+	if err == nil && !s.sources.reloading { // a running node refuses only the single token, so that revocations still apply
+		limited := LimitedTokens{}
+		limited.Add(tokens)
+		err = limited.Check(tokens)
+	}
 	if err != nil {
 		s.addProblem("HOLDFAST_TOKENS_FILE", "%w", err)
 	} else if len(tokens) == 0 && s.TokensFile != "" {
@@ -101,8 +106,7 @@ func (s *Settings) checkTokens() {
 	shared := auth.HashOf([]byte(s.AuthToken))
 	listed := slices.ContainsFunc(tokens, func(t auth.Token) bool { return t.Hash == shared && t.Name != auth.SharedTokenName })
 	if err == nil && auth.LooksGenerated(string(s.AuthToken)) && !listed {
-		s.addWarning("HOLDFAST_AUTH_TOKEN", "looks like a client's token from 'holdfast token', but has full access here; "+
-			"unset it for the node, and list such tokens in HOLDFAST_TOKENS_FILE")
+		s.addWarning("HOLDFAST_AUTH_TOKEN", GeneratedTokenWarning)
 	}
 	for _, t := range tokens {
 		for _, warning := range auth.PrefixWarnings(t.Prefixes) {

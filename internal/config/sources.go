@@ -17,6 +17,7 @@ import (
 type Sources struct {
 	Memory int64 // the process's memory limit in bytes; 0 if there is none
 
+	reloading  bool // for a node that is already running
 	configFile string
 	flags      map[string]string // flag values by variable name
 }

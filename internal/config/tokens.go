@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"reflect"
-	"slices"
 	"time"
 
 	"holdfast/internal/auth"
@@ -28,21 +27,36 @@ func (c *Config) Tokens() (all []auth.Token, err error) {
 			Name: auth.SharedTokenName, Hash: auth.HashOf([]byte(c.AuthToken)), Rights: auth.Rights{Scope: auth.Operate}, KeepsCallers: true,
 		})
 	}
-	return all, CheckSharedToken(all)
+	return all, nil
 }
 
-// CheckSharedToken returns an error if HOLDFAST_AUTH_TOKEN would give full access to a token that
-// the tokens file limits. Clients read the same variable, so a node can inherit a client's token.
-func CheckSharedToken(tokens []auth.Token) error {
-	shared := slices.IndexFunc(tokens, func(t auth.Token) bool { return t.Name == auth.SharedTokenName })
+// LimitedTokens maps the hashes of tokens that have had less than full access to their names.
+type LimitedTokens map[auth.Hash]string
+
+// Add records those of the tokens that are limited.
+func (l LimitedTokens) Add(tokens []auth.Token) {
 	for _, t := range tokens {
-		if shared >= 0 && t.Hash == tokens[shared].Hash && (t.Scope != auth.Operate || len(t.Prefixes) > 0) {
+		if t.Scope != auth.Operate || len(t.Prefixes) > 0 {
+			l[t.Hash] = t.Name
+		}
+	}
+}
+
+// Check returns an error if HOLDFAST_AUTH_TOKEN is among the tokens, and would give full access to a
+// limited one. Clients read the same variable, so a node can inherit a client's token.
+func (l LimitedTokens) Check(tokens []auth.Token) error {
+	for _, t := range tokens {
+		if name, limited := l[t.Hash]; limited && t.Name == auth.SharedTokenName {
 			return fmt.Errorf("the token that it limits to %q is also in HOLDFAST_AUTH_TOKEN or HOLDFAST_AUTH_TOKEN_FILE, "+
-				"where it would have full access; unset that variable for the node", t.Name)
+				"where it would have full access; unset that variable for the node", name)
 		}
 	}
 	return nil
 }
+
+// GeneratedTokenWarning is about a single token that 'holdfast token' seems to have generated.
+const GeneratedTokenWarning = "looks like a client's token from 'holdfast token', but has full access here; " +
+	"unset it for the node, and list such tokens in HOLDFAST_TOKENS_FILE"
 
 // TokenFile is the result of reading a file with auth tokens.
 type TokenFile struct {
@@ -50,6 +64,8 @@ type TokenFile struct {
 	Tokens   []auth.Token
 	Problem  string // empty if the file is valid
 	Modified time.Time
+
+	LooksGenerated bool // for the file of the single token
 }
 
 // ReadTokenFiles reads the tokens file and the file of the single token again.
@@ -64,6 +80,7 @@ func (s *Settings) ReadTokenFiles() (named, single TokenFile) {
 		err := st.loadFile(st.file)
 		tokens, _ := fresh.Tokens() // fails only for a tokens file
 		single = newTokenFile("HOLDFAST_AUTH_TOKEN_FILE", st.file, tokens, err)
+		single.LooksGenerated = auth.LooksGenerated(string(fresh.AuthToken))
 	}
 	return named, single
 }

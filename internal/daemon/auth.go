@@ -22,6 +22,7 @@ type tokenState struct {
 	mu            sync.Mutex       // guards the fields below, and serializes calls of Guard.Replace
 	settings      *config.Settings // names the token files, which SIGHUP can change
 	named, single tokenSource
+	limited       config.LimitedTokens // all that this process has read; none can become the single token
 }
 
 // tokenSource is the tokens file, or the single token.
@@ -41,7 +42,24 @@ func (s *tokenState) reset(settings *config.Settings, tokens []auth.Token) {
 		}
 		source.inForce = append(source.inForce, token)
 	}
+	s.limited.Add(tokens)
 }
+
+// refuseLimitedSingle replaces a single token that is or was a limited one by the previous single
+// token, or by none if that is limited too.
+func (s *tokenState) refuseLimitedSingle(previous []auth.Token, log *slog.Logger) {
+	err := s.limited.Check(s.single.inForce)
+	if err == nil {
+		return
+	}
+	outcome := "keeping the previous one"
+	if s.single.inForce = previous; len(previous) == 0 || s.limited.Check(previous) != nil {
+		s.single.inForce, outcome = nil, "none is in force"
+	}
+	log.Error("single token refused: "+outcome, "event", "reload", "setting", "HOLDFAST_TOKENS_FILE", "err", err)
+}
+
+func (s *tokenState) inForce() []auth.Token { return slices.Concat(s.named.inForce, s.single.inForce) }
 
 // openAuth creates the auth token checker that both ports share, if authentication is enabled.
 func (d *Daemon) openAuth() error {
@@ -49,11 +67,12 @@ func (d *Daemon) openAuth() error {
 		return nil
 	}
 	tokens, err := d.cfg.Tokens()
-	if err == nil {
-		d.auth = auth.NewGuard(tokens)
-		d.tokens.reset(d.cfg, tokens)
+	if err != nil {
+		return err
 	}
-	return err
+	d.auth, d.tokens.limited = auth.NewGuard(tokens), config.LimitedTokens{}
+	d.tokens.reset(d.cfg, tokens)
+	return d.tokens.limited.Check(tokens)
 }
 
 // reloadAuth applies the auth tokens of a reloaded configuration.
@@ -68,8 +87,10 @@ func (d *Daemon) reloadAuth(fresh *config.Settings) (changed bool) {
 		d.log.Error("tokens not reloaded: keeping the previous ones", "event", "reload", "setting", "HOLDFAST_TOKENS_FILE", "err", err)
 		return false
 	}
+	previous := d.tokens.single.inForce
 	d.tokens.reset(fresh, tokens)
-	return d.replaceTokensLocked(tokens)
+	d.tokens.refuseLimitedSingle(previous, d.log)
+	return d.replaceTokensLocked(d.tokens.inForce())
 }
 
 // watchTokenFiles applies changes of the token files until ctx is done.
@@ -84,16 +105,23 @@ func (d *Daemon) pollTokenFiles() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	named, single := s.settings.ReadTokenFiles()
+	s.limited.Add(named.Tokens) // even before the file applies, because the other file may apply first
+	previous := s.single.inForce
 	tookNamed, tookSingle := s.named.take(named, d.log), s.single.take(single, d.log)
 	if !tookNamed && !tookSingle {
 		return
 	}
-	tokens := slices.Concat(s.named.inForce, s.single.inForce)
-	if err := config.CheckSharedToken(tokens); err != nil { // both files apply once either is fixed
-		d.log.Error("tokens not reloaded: keeping the previous ones", "event", "reload", "setting", named.Setting, "err", err)
-	} else if d.replaceTokensLocked(tokens) {
+	s.refuseLimitedSingle(previous, d.log)
+	if now := s.single.inForce; single.LooksGenerated && len(now) > 0 && !hasToken(previous, now[0]) && !hasToken(s.named.inForce, now[0]) {
+		d.log.Warn("check the configuration", "event", "config", "detail", "HOLDFAST_AUTH_TOKEN: "+config.GeneratedTokenWarning)
+	}
+	if d.replaceTokensLocked(s.inForce()) {
 		d.log.Info("tokens reloaded", "event", "reload")
 	}
+}
+
+func hasToken(tokens []auth.Token, token auth.Token) bool {
+	return slices.ContainsFunc(tokens, func(t auth.Token) bool { return t.Hash == token.Hash })
 }
 
 // take adopts a file's tokens once two polls in a row have read the same, and reports whether it did. The

@@ -101,6 +101,66 @@ func TestLimitedTokenIsNotReloadedAsTheSingleOne(t *testing.T) {
 	})
 }
 
+// wantFullAccess checks whose tokens have the operate scope.
+func (w *watchedTokens) wantFullAccess(want ...string) {
+	w.t.Helper()
+	full := slices.DeleteFunc([]string{"ann", "bob", "first", "second"}, func(name string) bool {
+		caller, err := w.auth.Identify([]byte(secretPrefix+name), netip.IPv6Loopback(), time.Now())
+		return err != nil || !caller.Has(auth.Operate)
+	})
+	if !slices.Equal(full, want) {
+		w.t.Fatalf("%q have full access, want %q; log:\n%s", full, want, &w.logged)
+	}
+}
+
+func TestConflictNeitherWidensAccessNorBlocksRevocation(t *testing.T) {
+	type step struct {
+		file, text     string
+		accepted, full []string
+	}
+	first := []string{"first"}
+	for name, steps := range map[string][]step{
+		"a limited token becomes the single one": {
+			{"single", secretPrefix + "ann", []string{"ann", "first"}, first},
+			{"tokens", tokenLine("ann") + tokenLine("bob"), []string{"ann", "bob", "first"}, first},
+			{"tokens", tokenLine("ann"), []string{"ann", "first"}, first},
+			{"tokens", tokenLine("bob"), []string{"bob", "first"}, first},
+			{"single", secretPrefix + "ann\n", []string{"bob", "first"}, first},
+		},
+		"the single token becomes a limited one": {
+			{"tokens", tokenLine("first"), first, nil},
+			{"tokens", tokenLine("bob"), []string{"bob"}, nil},
+			{"single", secretPrefix + "second", []string{"bob", "second"}, []string{"second"}},
+		},
+	} {
+		for _, sighup := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, ", SIGHUP ", sighup), func(t *testing.T) {
+				withWatchedTokens(t, func(w *watchedTokens) {
+					for _, s := range steps {
+						if w.write(s.file, s.text); sighup {
+							w.reload()
+							w.wantAfter(0, s.accepted...)
+							w.wantFullAccess(s.full...)
+						}
+						w.wantAfter(time.Minute, s.accepted...)
+						w.wantFullAccess(s.full...)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestPollWarnsOfAGeneratedSingleToken(t *testing.T) {
+	withWatchedTokens(t, func(w *watchedTokens) {
+		w.write("single", "holdfast_"+strings.Repeat("a", 43))
+		w.wantAfter(time.Minute, "ann")
+		w.write("tokens", tokenLine("bob"))
+		w.wantAfter(time.Minute, "bob")
+		w.wantLogged("looks like a client's token", 1)
+	})
+}
+
 // Every poll catches the writer after the first of two lines.
 func TestTokenFileThatKeepsChangingDoesNotApply(t *testing.T) {
 	withWatchedTokens(t, func(w *watchedTokens) {
