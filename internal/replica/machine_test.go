@@ -1318,3 +1318,34 @@ func TestStatusNamesAnActiveNodeBeyondReach(t *testing.T) {
 		}
 	}
 }
+
+// A refused Raft node has no quorum, unless it is in another cluster or in priority mode.
+func TestSplitBrainWarningInRaftMode(t *testing.T) {
+	for code, want := range map[Refusal]bool{RefusedHandshake: false, RefusedRank: false, RefusedUnlisted: false, RefusedMode: true, RefusedCluster: true} {
+		for _, from := range []Rank{2, Nobody} {
+			m, err := NewMesh(newHarness(t, 0, nil).machine.cfg, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			m.Begin(0, new(Actions))
+			m.SetRole(Active, WhyStart)
+			m.recordRefusal(from, code, "a reason")
+			m.End(Report{Leader: Nobody})
+			if got := m.SplitBrainWarning(); (got != "") != want {
+				t.Errorf("%v from %d: %q", code, from, got)
+			}
+		}
+	}
+}
+
+func TestStatusTellsAStoppedPeerFromALostOne(t *testing.T) {
+	p := newHarness(t, 0, nil)
+	for _, r := range []Rank{1, 2} {
+		p.deliver(p.connect(newHello(r, Incarnation(r))), &Heartbeat{Nonce: 1, Role: Standby, Stopping: r == 1})
+	}
+	p.now = p.now.Add(time.Minute)
+	p.feed(DialFailed{Peer: 1})
+	if peers := p.machine.status().Peers; !peers[0].Stopped || peers[1].Stopped {
+		t.Errorf("%+v", peers)
+	}
+}

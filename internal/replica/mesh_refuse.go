@@ -91,7 +91,7 @@ func (m *peerMesh) handleDuplicateName(l *link, h *Hello) {
 // same reason.
 func (m *peerMesh) recordRefusal(r Rank, code Refusal, text string) {
 	if r == Nobody {
-		m.recordUnlistedRefusal(text)
+		m.recordUnlistedRefusal(code, text)
 		return
 	}
 	p := &m.peers[r]
@@ -105,6 +105,7 @@ func (m *peerMesh) recordRefusal(r Rank, code Refusal, text string) {
 // unlistedRefusal records the refusal of a node that is not one of the listed peers.
 type unlistedRefusal struct {
 	text                   string // empty if the slot is unused
+	code                   Refusal
 	lastSeenAt, reportedAt Time
 }
 
@@ -113,7 +114,7 @@ const unlistedReportInterval = time.Minute
 
 // recordUnlistedRefusal reports the refusal of an unlisted node, rate-limited separately for each
 // text.
-func (m *peerMesh) recordUnlistedRefusal(text string) {
+func (m *peerMesh) recordUnlistedRefusal(code Refusal, text string) {
 	i := slices.IndexFunc(m.unlistedRefusals[:], func(s unlistedRefusal) bool { return s.text == text })
 	if i < 0 {
 		i = m.oldestUnlistedRefusal()
@@ -123,7 +124,7 @@ func (m *peerMesh) recordUnlistedRefusal(text string) {
 		s.text, s.reportedAt = text, m.now
 		m.emitNote(FactRefused, Nobody, text)
 	}
-	s.lastSeenAt = m.now
+	s.code, s.lastSeenAt = code, m.now
 }
 
 func (m *peerMesh) oldestUnlistedRefusal() (oldest int) {
@@ -185,7 +186,7 @@ func (m *peerMesh) IneligibleReason() string {
 	}
 	if m.isOutvoted() {
 		return "at least as many nodes refuse it as accept it, itself included; give all nodes the same settings, or stop the one that has others. Refused: " +
-			strings.Join(m.currentRefusals(), "; ")
+			strings.Join(m.currentRefusals(func(Refusal) bool { return true }), "; ")
 	}
 	if r := m.unlistedBy(); r != Nobody {
 		return fmt.Sprintf("it is missing from HOLDFAST_PEERS of %s; add it there and restart that node, or restart this one if that node is gone for good", m.cfg.Names[r])
@@ -193,14 +194,20 @@ func (m *peerMesh) IneligibleReason() string {
 	return ""
 }
 
-// currentRefusals describes each peer that is down because its links are refused, and may serve.
-func (m *peerMesh) currentRefusals() (all []string) {
+// currentRefusals describes each peer that is down because its links are refused for an included reason.
+func (m *peerMesh) currentRefusals(include func(Refusal) bool) (all []string) {
 	m.forEachPeer(func(r Rank, p *peer) {
-		if !m.isAlive(r) && m.isRefused(r) && m.outdatedStateOf(r) != outdatedHarmless {
+		if !m.isAlive(r) && m.isRefused(r) && m.outdatedStateOf(r) != outdatedHarmless && include(p.refusalCode) {
 			all = append(all, fmt.Sprintf("%s (%s)", m.cfg.Names[r], p.refusalText))
 		}
 	})
 	return all
+}
+
+// mayServeApart reports whether a node that is refused for this reason can serve beside this one.
+// In Raft mode it lacks a quorum, unless it runs in priority mode or belongs to another cluster.
+func (m *peerMesh) mayServeApart(code Refusal) bool {
+	return !m.raftMode || code == RefusedMode || code == RefusedCluster
 }
 
 // updateSplitBrainWarning warns while this node is active and refuses, or is refused by, other
@@ -209,9 +216,9 @@ func (m *peerMesh) currentRefusals() (all []string) {
 func (m *peerMesh) updateSplitBrainWarning() {
 	var all []string
 	if m.role == Active {
-		all = m.currentRefusals()
+		all = m.currentRefusals(m.mayServeApart)
 		for _, s := range m.unlistedRefusals {
-			if s.text != "" && m.now.Sub(s.lastSeenAt) < 2*m.cfg.FailureTimeout {
+			if s.text != "" && m.mayServeApart(s.code) && m.now.Sub(s.lastSeenAt) < 2*m.cfg.FailureTimeout {
 				all = append(all, s.text)
 			}
 		}

@@ -31,6 +31,7 @@ type PeerStatus struct {
 	Refused  string        // why either side refuses the link; empty if neither does
 
 	ReportedActive bool // this node is active and cannot reach it, but a third node says that it is active too
+	Stopped        bool // it is down, and its last heartbeat announced a graceful shutdown
 	RetiredSecret  bool // its link was authenticated with a secret that this node no longer accepts
 }
 
@@ -51,7 +52,7 @@ func (m *peerMesh) peerStatus(r Rank, p *peer) PeerStatus {
 		Position: p.heartbeat.Position, Synced: p.heartbeat.Synced || p.heartbeat.Role == Active}
 	s.RetiredSecret = p.usesRetiredSecret()
 	if !s.Alive {
-		s.Since = p.lastHeardAt
+		s.Since, s.Stopped = p.lastHeardAt, p.heartbeat.Stopping
 	}
 	if m.isRefused(r) {
 		s.Refused = p.refusalText
