@@ -63,7 +63,7 @@ func (l *Log) validateFile() error {
 	case err != nil:
 		return fmt.Errorf("journal %s is damaged: %w; restore the file, or move it away to start without its locks "+
 			"(a cluster node copies them from its peers)", l.path(), err)
-	case torn > 0:
+	case torn > 0 && !isGrowing(l.cfg.Disk):
 		l.cfg.Log.Warn("discarding the journal's last record, which is incomplete or damaged; this is normal after a crash",
 			"event", "journal", "file", l.path(), "offset", l.recovered.endOffset, "bytes", torn)
 	}

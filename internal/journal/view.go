@@ -28,6 +28,17 @@ func (v *View) Open(string) (io.ReadCloser, error) {
 	return io.NopCloser(io.NewSectionReader(v.file, 0, v.size)), v.err
 }
 
+// isGrowing reports whether disk is a View of a journal that has grown since. Such a view can end in
+// the middle of a write.
+func isGrowing(disk FileSystem) bool {
+	v, ok := disk.(*View)
+	if !ok {
+		return false
+	}
+	info, err := v.file.Stat()
+	return err == nil && info.Size() > v.size
+}
+
 // Close closes the journal.
 func (v *View) Close() error {
 	if v.file == nil {
