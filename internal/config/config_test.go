@@ -450,7 +450,7 @@ func TestSecretFromFile(t *testing.T) {
 		})
 	}
 
-	missing := loadEnv(t, set+".missing").Problems
+	missing := loadEnv(t, set+".missing/token").Problems
 	want := "HOLDFAST_AUTH_TOKEN: read HOLDFAST_AUTH_TOKEN_FILE: open the given file: no such file or directory; " +
 		"check its name and directory, and that you did not give its content"
 	if len(missing) != 1 || missing[0] != want {

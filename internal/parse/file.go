@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"regexp"
 )
 
@@ -51,11 +52,16 @@ func (k FileKind) Mismatch(name string, data []byte) error {
 }
 
 // CheckSecretPath returns an error if the path of a secret's file leads nowhere. The error omits the
-// path, which may be the secret itself.
+// path, which may be the secret itself, unless it is absolute and in a directory other than the root.
 func CheckSecretPath(name string) error {
 	_, err := os.Stat(name)
 	if err == nil || errors.Is(err, fs.ErrPermission) { // a directory in it exists, so it is a path
 		return nil
+	}
+	if dir := filepath.Dir(filepath.Clean(name)); filepath.IsAbs(name) && dir != filepath.Dir(dir) {
+		if info, dirErr := os.Stat(dir); dirErr == nil && info.IsDir() {
+			return &fs.PathError{Op: "open", Path: name, Err: errors.Unwrap(err)}
+		}
 	}
 	return fmt.Errorf("%w; check its name and directory, and that you did not give its content",
 		&fs.PathError{Op: "open", Path: "the given file", Err: errors.Unwrap(err)})
