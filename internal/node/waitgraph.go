@@ -36,11 +36,22 @@ func (n *Node) FindDeadlocks(caller *auth.Caller) []waitgraph.Deadlock {
 func (n *Node) HotKeys(q history.Query) history.HotKeys {
 	var waiting map[string]time.Duration
 	if n.History().Enabled() && n.waiterCount() > 0 {
-		n.scanMu.Lock()
-		waiting = n.buildWaitGraph("", nil).TimeWaited()
-		n.scanMu.Unlock()
+		waiting = n.timeWaited()
 	}
 	return n.History().Hot(q, waiting)
+}
+
+// timeWaited returns how long the waiters of each key have waited so far, in total.
+func (n *Node) timeWaited() map[string]time.Duration {
+	n.scanMu.Lock()
+	defer n.scanMu.Unlock()
+	now, sums := n.clock.now(), map[string]time.Duration{}
+	n.scanClaims("", func(key []byte, c *locks.Claim) {
+		if c.Token == 0 {
+			sums[string(key)] += max(now.Sub(c.Since), 0)
+		}
+	})
+	return sums
 }
 
 func (n *Node) waiterCount() int {
@@ -49,10 +60,21 @@ func (n *Node) waiterCount() int {
 	return n.table.Stats().Waiters
 }
 
-// buildWaitGraph copies the contended keys and the holds of one owner into a graph. Under the mutex
-// it only fills reused buffers, one chunk at a time. n.scanMu must be held, so only one graph
-// exists at a time.
+// buildWaitGraph copies the contended keys and the holds of one owner into a graph. n.scanMu must
+// be held, so only one graph exists at a time.
 func (n *Node) buildWaitGraph(owner string, caller *auth.Caller) *waitgraph.Graph {
+	g := waitgraph.New(n.clock.now())
+	n.scanClaims(owner, func(key []byte, c *locks.Claim) {
+		if caller.May(auth.Read, key) {
+			g.Add(key, *c)
+		}
+	})
+	return g
+}
+
+// scanClaims calls visit for the claims on contended keys and those of one owner. Under the mutex it
+// only fills reused buffers, one chunk at a time, so visit must not keep its arguments.
+func (n *Node) scanClaims(owner string, visit func(key []byte, c *locks.Claim)) {
 	type copied struct {
 		key   []byte
 		claim locks.Claim
@@ -63,21 +85,17 @@ func (n *Node) buildWaitGraph(owner string, caller *auth.Caller) *waitgraph.Grap
 		keys = append(keys, key...)
 		chunk = append(chunk, copied{keys[len(keys)-len(key):], c})
 	}
-	g := waitgraph.New(n.clock.now())
 	for cursor, more := uint32(0), true; more; more = cursor != 0 {
 		keys, chunk = keys[:0], chunk[:0]
 		n.mu.Lock()
 		cursor = n.table.ScanClaims(cursor, owner, collect)
 		n.mu.Unlock()
 		runtime.Gosched()
-		for _, entry := range chunk {
-			if caller.May(auth.Read, entry.key) {
-				g.Add(entry.key, entry.claim)
-			}
+		for i := range chunk {
+			visit(chunk[i].key, &chunk[i].claim)
 		}
 		n.yieldToWaiters()
 	}
-	return g
 }
 
 // Deadlocks returns the latest result of WatchDeadlocks. The caller must not modify it.

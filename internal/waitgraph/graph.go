@@ -9,7 +9,6 @@ package waitgraph
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"holdfast/internal/locks"
 )
@@ -64,17 +63,6 @@ func (k *contendedKey) add(c locks.Claim) {
 	} else {
 		k.waiters = append(k.waiters, &c)
 	}
-}
-
-// TimeWaited returns how long the waiters of each key have waited so far, in total.
-func (g *Graph) TimeWaited() map[string]time.Duration {
-	sums := make(map[string]time.Duration, len(g.keys))
-	for _, k := range g.keys {
-		for _, c := range k.waiters {
-			sums[k.name] += max(g.scanTime.Sub(c.Since), 0)
-		}
-	}
-	return sums
 }
 
 // sortClaims orders the holders by token and the waiters by queue position.
