@@ -93,7 +93,7 @@ func TestNewFromEnvWarnsOfAFallbackToLocalhost(t *testing.T) {
 }
 
 func TestLoginInAnAddressIsNotQuoted(t *testing.T) {
-	for _, addr := range []string{"me:s3cret@n1:7620", "s3cret@n1:7620", "http://me:s3cret,s3cret@n1"} {
+	for _, addr := range []string{"me:s3cret@n1:7620", "s3cret@n1:7620", "n2:7620,me:s3cret@n1:7620", "http://me:s3cret,s3cret@n1"} {
 		_, fromEnv := configFromEnv(t, []string{"ADDRS=" + addr})
 		cfg := defaultConfig()
 		cfg.addrs = strings.Split(addr, ",")
@@ -102,5 +102,18 @@ func TestLoginInAnAddressIsNotQuoted(t *testing.T) {
 				t.Errorf("%s: %v", addr, err)
 			}
 		}
+	}
+}
+
+// Released versions accepted such a list, and never connected to the entry with the login.
+func TestLoginBesideGoodAddressesIsLeftOut(t *testing.T) {
+	var logged strings.Builder
+	cfg := defaultConfig()
+	cfg.addrs, cfg.log = []string{"s3cret@n1:7620", "n2:7620"}, slog.New(slog.NewTextHandler(&logged, nil))
+	if err := cfg.validate(); err != nil {
+		t.Fatal(err)
+	}
+	if !slices.Equal(cfg.addrs, []string{"n2:7620"}) || !strings.Contains(logged.String(), "login") || strings.Contains(logged.String(), "s3cret") {
+		t.Errorf("addresses %q, log %q", cfg.addrs, &logged)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -162,6 +163,9 @@ func WithPatience() Option { return func(c *config) { c.patient = true } }
 // validate returns all configuration errors, joined.
 func (c *config) validate() error {
 	problems := c.addressProblems()
+	if c.lookup != nil && slices.ContainsFunc(c.addrs, hasLogin) { // a dialer may have its own syntax
+		problems = c.dropLogins(len(problems) == 0)
+	}
 	bad := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
 
 	hello := wire.Request{Op: wire.OpHello, Version: wire.Version, Owner: []byte(c.owner), Software: []byte(softwareName)}
@@ -200,12 +204,26 @@ func (c *config) validate() error {
 // maxDuration limits the settings that are added to instants, so that they cannot overflow.
 const maxDuration = 24 * time.Hour
 
+func hasLogin(addr string) bool { return strings.Contains(addr, "@") }
+
+// dropLogins leaves out the addresses that have a login, which can never connect. It refuses a list
+// that is malformed or has no other address. Its messages quote no address.
+func (c *config) dropLogins(wellFormed bool) []error {
+	err := fmt.Errorf("an address %w: write it as host:port, and use WithAuthToken", parse.ErrLogin)
+	if c.addrs = slices.DeleteFunc(c.addrs, hasLogin); !wellFormed || len(c.addrs) == 0 {
+		return []error{err}
+	}
+	log := c.log
+	if log == nil || log.Handler() == slog.DiscardHandler {
+		log = slog.Default()
+	}
+	log.Warn("holdfast client: ignoring an address", "err", err)
+	return nil
+}
+
 func (c *config) addressProblems() (problems []error) {
 	if len(c.addrs) == 0 || len(c.addrs) > maxAddrs {
 		problems = append(problems, fmt.Errorf("addresses: %d; must be 1 to %d (NewFromEnv reads them from HOLDFAST_ADDRS)", len(c.addrs), maxAddrs))
-	}
-	if c.lookup != nil && strings.Contains(strings.Join(c.addrs, ","), "@") { // a dialer may have its own syntax
-		return append(problems, fmt.Errorf("an address %w: write it as host:port, and use WithAuthToken", parse.ErrLogin))
 	}
 	seen := make(map[string]bool)
 	for _, addr := range c.addrs {

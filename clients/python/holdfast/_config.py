@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import itertools
+import logging
 import os
 import socket
 import ssl
 import sys
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import NamedTuple
@@ -17,6 +19,8 @@ from ._observe import Observer
 from ._version import __version__
 
 SOFTWARE = f"holdfast-python/{__version__}"
+
+_LOGIN_PROBLEM = "an address has a login (the part before @): write it as host:port, and give an auth token separately"
 
 MAX_ADDRESSES = 64  # far above the 8 nodes of a cluster: a node may have several
 MAX_AUTH = 4096  # keeps a hello with the longest owner well within one frame
@@ -75,8 +79,7 @@ def make_config(
 ) -> Config:
     """Checks the arguments of a client. The ValueError says which is wrong."""
     listed = tuple(address.strip() for address in addresses.split(",")) if isinstance(addresses, str) else tuple(addresses)
-    refuse_login(listed)
-    listed = tuple(map(_with_default_port, listed))
+    listed = _without_logins(tuple(map(_with_default_port, listed)))
     reconnect, release_retry = in_seconds(reconnect), in_seconds(release_retry)
     ping_interval, ping_timeout = in_seconds(ping_interval), in_seconds(ping_timeout)
     if not 1 <= len(listed) <= MAX_ADDRESSES:
@@ -123,7 +126,21 @@ def make_config(
 def refuse_login(addresses: Iterable[str]) -> None:
     """Call it before quoting any of the addresses: a password with a comma spans two of them."""
     if any("@" in address for address in addresses):
-        raise ValueError("an address has a login (the part before @): write it as host:port, and give an auth token separately")
+        raise ValueError(_LOGIN_PROBLEM)
+
+
+def _without_logins(addresses: tuple[str, ...]) -> tuple[str, ...]:
+    """Leaves out the addresses with a login, which can never connect. Refuses a malformed list that has one, unquoted."""
+    usable = tuple(address for address in addresses if "@" not in address)
+    if usable == addresses:
+        return addresses
+    with suppress(ValueError):
+        for address in addresses:
+            split_address(address)
+        if usable and len(set(addresses)) == len(addresses) <= MAX_ADDRESSES:
+            logging.getLogger("holdfast").warning("ignoring an address: %s", _LOGIN_PROBLEM)
+            return usable
+    raise ValueError(_LOGIN_PROBLEM)
 
 
 def _with_default_port(address: str) -> str:
@@ -205,9 +222,9 @@ def make_wish(
     if shared and slots > 1:
         raise ValueError(f"slots: {slots} together with shared: a semaphore has no shared mode")
     if not isinstance(weight, int):
-        raise TypeError(f"weight: {weight!r}; a whole number")
+        raise TypeError(f"weight: {weight!r}; must be a whole number")
     if not 1 <= weight <= _wire.MAX_WEIGHT:
-        raise ValueError(f"weight: {weight}; 1 to {_wire.MAX_WEIGHT}")
+        raise ValueError(f"weight: {weight}; must be 1 to {_wire.MAX_WEIGHT}")
     if shared and weight > 1:
         raise ValueError(f"weight: {weight} together with shared: only a semaphore has slots")
     if weight > slots:

@@ -55,6 +55,11 @@ class Environment(unittest.TestCase):
                 holdfast.Client(address)
             self.assertNotIn(SECRET, f"{from_env.exception} {explicit.exception}")
 
+    def test_the_constructor_leaves_out_a_login_beside_good_addresses(self) -> None:
+        with self.assertLogs("holdfast", "WARNING") as logged:
+            self.assertEqual(holdfast.Client(f"{SECRET}@n1:7620,n2")._config.addresses, ("n2:7620",))
+        self.assertNotIn(SECRET, str(logged.output))
+
     def test_the_constructor_ignores_it(self) -> None:
         with environment(ADDRS="n1", AUTH_TOKEN=SECRET, TLS="true"):
             for found in holdfast.Client()._config, holdfast.AsyncClient()._config:
