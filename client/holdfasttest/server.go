@@ -60,7 +60,7 @@ func init() {
 
 func start(t testing.TB, nodes int, raft mode.Raft) (*Server, error) {
 	if nodes < 1 || nodes > replica.MaxNodes {
-		return nil, fmt.Errorf("holdfasttest: a cluster of %d nodes; 1 to %d", nodes, replica.MaxNodes)
+		return nil, fmt.Errorf("holdfasttest: a cluster of %d nodes; must be 1 to %d", nodes, replica.MaxNodes)
 	}
 	s := &Server{t: t, raft: raft, clock: clock{began: time.Now()}, nodes: make([]*process, nodes)}
 	s.network = newNetwork(nodes, s.changes.notify)

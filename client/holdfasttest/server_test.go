@@ -210,7 +210,7 @@ func TestAddrs(t *testing.T) {
 }
 
 func TestStartRejectsTooManyNodes(t *testing.T) {
-	if _, err := holdfasttest.Start(9); err == nil || err.Error() != "holdfasttest: a cluster of 9 nodes; 1 to 8" {
+	if _, err := holdfasttest.Start(9); err == nil || err.Error() != "holdfasttest: a cluster of 9 nodes; must be 1 to 8" {
 		t.Errorf("got %v", err)
 	}
 }

@@ -144,7 +144,7 @@ export function readClientOptions(addresses, given) {
   }
   if (follow !== "any" && follow !== "configured") throw invalid("follow", `${show(follow)}; must be "any" or "configured"`);
   const authToken = readTyped(options, "authToken", "string", "");
-  if (Buffer.byteLength(authToken) > MAX_AUTH_BYTES) throw invalid("authToken", `at most ${MAX_AUTH_BYTES} bytes`);
+  if (Buffer.byteLength(authToken) > MAX_AUTH_BYTES) throw invalid("authToken", `must be at most ${MAX_AUTH_BYTES} bytes`);
   return {
     addresses: readAddresses(addresses),
     owner: checkText("owner", readTyped(options, "owner", "string", defaultOwner()), 0, MAX_OWNER_BYTES),
@@ -309,7 +309,7 @@ export function readAcquireOptions(key, given, { leading = false } = {}) {
   const autoExtend = readTyped(options, "autoExtend", "boolean", leading);
   if (!Number.isInteger(slots)) throw invalid("slots", `${slots}; must be a whole number`);
   if (shared && slots > 1) throw invalid("slots", `${slots} together with shared: a semaphore has no shared mode`);
-  if (!Number.isInteger(weight)) throw invalid("weight", `${weight}; a whole number`);
+  if (!Number.isInteger(weight)) throw invalid("weight", `${weight}; must be a whole number`);
   if (shared && weight > 1) throw invalid("weight", `${weight} together with shared: only a semaphore has slots`);
   if (weight > slots) throw invalid("weight", `${weight} is more than slots, which is ${slots}`);
   if (shared && resize) throw invalid("resize", "not together with shared; only a semaphore has a size");

@@ -62,7 +62,7 @@ test("several keys and a leader", async () => {
 test("bad weights", async () => {
   for (const [options, reason] of [
     [{ slots: 2, weight: 0 }, "1 to 256"], [{ slots: 300, weight: 257 }, "1 to 256"], [{ slots: 2, weight: 3 }, "more than slots"],
-    [{ slots: 2, weight: 1.5 }, "a whole number"], [{ slots: 2, weight: "2" }, "a number"], [{ shared: true, weight: 2 }, "shared"],
+    [{ slots: 2, weight: 1.5 }, "must be a whole number"], [{ slots: 2, weight: "2" }, "a number"], [{ shared: true, weight: 2 }, "shared"],
   ]) {
     await assert.rejects(client.acquire("bad", options), { code: "INVALID_ARGUMENT", message: new RegExp(`^weight: .*${reason}`) });
   }

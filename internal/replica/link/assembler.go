@@ -41,7 +41,7 @@ func (a *assembler) feed(fragment []byte, deliver func(msg []byte)) error {
 		}
 		n := uint64(binary.BigEndian.Uint32(head[:]))
 		if n > uint64(a.maxMessageBytes) {
-			return fmt.Errorf("a message of %d bytes; at most %d", n, a.maxMessageBytes)
+			return fmt.Errorf("a message of %d bytes; must be at most %d", n, a.maxMessageBytes)
 		}
 		fragment = a.consumeMessage(int(n)+lengthPrefixBytes, fragment, deliver)
 	}

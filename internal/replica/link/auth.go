@@ -173,7 +173,7 @@ func decodeHeader(values []string, max int) ([]byte, error) {
 		return nil, fmt.Errorf("header %s stands %d times; it must once", handshakeHeader, len(values))
 	}
 	if len(values[0]) > headerEncoding.EncodedLen(max) {
-		return nil, fmt.Errorf("header %s has %d bytes; at most %d", handshakeHeader, len(values[0]), headerEncoding.EncodedLen(max))
+		return nil, fmt.Errorf("header %s has %d bytes; must be at most %d", handshakeHeader, len(values[0]), headerEncoding.EncodedLen(max))
 	}
 	b, err := headerEncoding.DecodeString(values[0])
 	if err != nil {

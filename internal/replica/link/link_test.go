@@ -354,7 +354,7 @@ func TestProtocolViolationClosesLink(t *testing.T) {
 		{"empty", func(g *fakePeer) { g.write(websocket.MessageBinary, nil) }, "1000 not a peer's message", "holds nothing"},
 		{"no stream", func(g *fakePeer) { g.writeFragment(3, hello) }, "1000 not a peer's message: it begins with 3", "begins with 3"},
 		{"zero", func(g *fakePeer) { g.writeFragment(0, hello) }, "1000 not a peer's message", "begins with 0"},
-		{"long control", func(g *fakePeer) { g.writeFragment(controlFragment, []byte{0, 1, 0, 1}) }, "1000 a message of 65537 bytes; at most 65536", "65537"},
+		{"long control", func(g *fakePeer) { g.writeFragment(controlFragment, []byte{0, 1, 0, 1}) }, "1000 a message of 65537 bytes; must be at most 65536", "65537"},
 		{"endless bulk", func(g *fakePeer) { g.writeFragment(bulkFragment, []byte{0xff, 0xff, 0xff, 0xff}) }, "1000 a message of 4294967295 bytes", "4294967295"},
 		{"oversized", func(g *fakePeer) { g.writeFragment(bulkFragment, make([]byte, maxFragmentBytes+1)) }, "1009 read limited", "message too big"},
 		{"compressed", func(g *fakePeer) { g.raw.Write([]byte{0xc2, 0x81, 0, 0, 0, 0, 1}) }, "1002 received header with unexpected rsv bits", "rsv"},

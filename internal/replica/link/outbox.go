@@ -84,7 +84,7 @@ func (o *outbox) enqueue(a replica.Send) {
 	binary.BigEndian.PutUint32(l.filling[start:], uint32(size))
 	switch {
 	case size > limit:
-		o.failLocked(fmt.Errorf("a message of kind %d has %d bytes; at most %d", a.Msg.Kind(), size, limit))
+		o.failLocked(fmt.Errorf("a message of kind %d has %d bytes; must be at most %d", a.Msg.Kind(), size, limit))
 	case a.Lane == replica.Control && len(l.filling) > maxQueuedControlBytes:
 		o.failLocked(errControlFull)
 	case a.Lane == replica.Bulk && start > maxQueuedBulkBytes:
