@@ -70,6 +70,9 @@ func (a *app) runForceRelease(cmd *cobra.Command, f *operatorFlags, key string, 
 			fmt.Fprintln(a.stderr, explain.FinishedWarning)
 		} else {
 			fmt.Fprintf(a.stderr, "Its client: %s.\n", describeLiveness(holder))
+			if holder.Connected != nil && !*holder.Connected && holder.ExtendedAgo == nil {
+				fmt.Fprintln(a.stderr, "That is normal after 'holdfast acquire', so its job may still be running.")
+			}
 		}
 	}
 	fmt.Fprintln(a.stderr, describeNextWaiter(&lock))

@@ -61,13 +61,26 @@ func TestFinishedJobDoesNotLookCrashed(t *testing.T) {
 	s := startServer(t)
 	s.startCLI("", "run", "job", "--hold-at-least", "10m", "--owner", "cron", "--", "true").wantExit(0)
 	s.acquireKeys("other")
-	s.awaitOutput(`job +held +cron \(finished\) .*\nother +held +owner-of-other \(disconnected\)`, "ls")
+	s.awaitOutput(`job +held +cron \(finished\) .*\nother +held +owner-of-other +\d`, "ls")
 	s.awaitOutput(`\ncron: finished, kept on purpose.*\nNext: nobody waits; it is free in \w+, when the hold that cron left ends\.$`, "show", "job")
 	s.startCLI("", "acquire", "job", "--owner", "cron")
 	s.awaitOutput(`held by cron .*: finished, kept on purpose.*\n  root: cron has finished`, "why", "cron")
 	if o := s.runCLI("force-release", "job", "--reason", "test"); !strings.Contains(o.stderr, "lets the job run again") {
 		t.Errorf("force-release does not warn: %+v", o)
 	}
+}
+
+func TestOnlyAHolderThatStoppedExtendingLooksCrashed(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	token := strings.TrimSpace(s.runCLI("acquire", "job", "--owner", "script", "--lease", "10m").stdout)
+	s.awaitOutput(`script: disconnected`, "show", "job")
+	s.awaitOutput(`job +held +script +\d`, "ls")
+	if o := s.runCLI("force-release", "job", "--reason", "test"); !strings.Contains(o.stderr, "may still be running") {
+		t.Errorf("force-release does not warn: %+v", o)
+	}
+	s.runCLI("extend", "job", token, "--lease", "10m")
+	s.awaitOutput(`job +held +script \(disconnected\)`, "ls")
 }
 
 func TestViewsTellReadersFromWriters(t *testing.T) {

@@ -188,7 +188,7 @@ func keyTableRow(i *httpapi.Item) []string {
 	}
 	if i.Finished {
 		owner += " (finished)"
-	} else if i.Connected != nil && !*i.Connected {
+	} else if i.ClientLost {
 		owner += " (disconnected)"
 	}
 	return []string{displayText(i.Key), describeItemState(i), owner, secondsOrDash(i.HeldFor), secondsOrDash(i.Lease), strconv.Itoa(i.Waiters), secondsOrDash(i.OldestWait), formatToken(i.Token)}

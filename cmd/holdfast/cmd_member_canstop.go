@@ -112,7 +112,7 @@ func observeCluster(survey *httpapi.Survey) *membership.Cluster {
 	}
 	for _, seen := range view.Nodes {
 		n := membership.Node{
-			Name: seen.Name, Alive: seen.Alive, Running: isReached(survey, seen.Name), InSync: seen.Synced, Refused: seen.Refused != "", SlowDisk: seen.Disk == "slow",
+			Name: seen.Name, Alive: seen.Alive, Stopped: seen.Stopped, Running: isReached(survey, seen.Name), InSync: seen.Synced, Refused: seen.Refused != "", SlowDisk: seen.Disk == "slow",
 		}
 		if at := survey.ViewOf(n.Name); at != nil {
 			addSelfReport(&n, at)

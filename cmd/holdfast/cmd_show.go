@@ -39,7 +39,7 @@ active node; 125 no server, or refused.`,
 		ValidArgsFunction: a.completeKeys(&f.http),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if waiters < 0 || waiters > 1000 {
-				return usageError(cmd, fmt.Errorf("--waiters: %d; 0 to 1000", waiters))
+				return usageError(cmd, fmt.Errorf("--waiters: %d; must be 0 to 1000", waiters))
 			}
 			if err := wire.CheckKey([]byte(args[0])); err != nil {
 				return err
@@ -207,11 +207,21 @@ func describeNextGrant(l *httpapi.Lock) string {
 	} else if l.WaitersTotal > 0 {
 		next = "the first waiter gets it"
 	}
+	finished := len(l.Holders) == l.HoldersTotal && !slices.ContainsFunc(l.Holders, func(h httpapi.Holder) bool { return !h.Finished })
+	if len(l.Waiters) > 0 && l.Slots > 1 && finished {
+		return fmt.Sprintf("Next: %s %s. All holders have finished, and the first hold ends in %s.", displayOwner(l.Waiters[0].Owner), firstWaiterNeed(l), formatSeconds(first.Lease))
+	}
 	if len(l.Waiters) > 0 && l.Slots > 1 {
 		return fmt.Sprintf("Next: %s %s. The first lease ends in %s unless it is extended.", displayOwner(l.Waiters[0].Owner), firstWaiterNeed(l), formatSeconds(first.Lease))
 	}
 	if l.WaitersTotal == 0 && l.Slots > 1 {
 		next = "nobody waits; a slot is free"
+	}
+	if finished && shared && l.HoldersTotal > 1 {
+		return fmt.Sprintf("Next: %s in %s, when the last hold ends; all holders have finished.", next, formatSeconds(last.Lease))
+	}
+	if finished && l.Slots > 1 {
+		return fmt.Sprintf("Next: %s in %s, when the first hold ends; all holders have finished.", next, formatSeconds(first.Lease))
 	}
 	if shared && l.HoldersTotal > 1 {
 		return fmt.Sprintf("Next: %s when all %d holders have released it, or in %s unless a lease is extended.", next, l.HoldersTotal, formatSeconds(last.Lease))

@@ -179,6 +179,8 @@ func (s *clusterStatus) findProblems(survey *httpapi.Survey) {
 		switch name := displayText(n.Name); {
 		case n.Refused != "":
 			addProblem("%s and %s refuse each other: %s", displayText(survey.Best.Name), name, displayText(n.Refused))
+		case !n.Alive && n.Stopped:
+			addProblem("%s was shut down", name)
 		case !n.Alive:
 			addProblem("%s is down or partitioned: unreachable from %s", name, displayText(survey.Best.Name))
 		case n.cutOff:

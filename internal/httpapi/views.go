@@ -82,6 +82,7 @@ type Member struct {
 	Since     *time.Time `json:"since"`
 	Reason    string     `json:"reason"`
 	Refused   string     `json:"refused"`
+	Stopped   bool       `json:"stopped,omitempty"`
 
 	RetiredSecret bool   `json:"retired_secret,omitempty"`
 	Version       string `json:"version,omitempty"` // empty if unknown
@@ -164,4 +165,5 @@ type Item struct {
 	OldestWait *float64 `json:"oldest_wait"`
 	Connected  *bool    `json:"connected"`
 	Finished   bool     `json:"finished"`
+	ClientLost bool     `json:"client_lost"`
 }

@@ -40,7 +40,14 @@ func (t *Table) reportEnd(now Time, from *Table, id uint32, reason Reason) {
 type Liveness struct {
 	Extended   Time // the last extension or repeated acquire that this node saw, to the millisecond; Never = none
 	Connection Connection
+	Bound      bool // the lock is bound to that connection
 	Finished   bool // the holder is done, and has left the key held: see Final
+}
+
+// ClientLost reports whether a client that kept the lock alive has disconnected. One that has never
+// extended an unbound lock may have left on purpose, as 'holdfast acquire' does.
+func (l Liveness) ClientLost() bool {
+	return !l.Finished && l.Connection == Disconnected && (l.Bound || l.Extended != Never)
 }
 
 // Connection is the state of the connection that last acquired or extended a lock.
@@ -53,7 +60,7 @@ const (
 )
 
 func (t *Table) liveness(c *claim) Liveness {
-	l := Liveness{Extended: Never, Finished: c.flags&Final != 0}
+	l := Liveness{Extended: Never, Bound: c.flags&Bound != 0, Finished: c.flags&Final != 0}
 	if c.leaseMillis != 0 {
 		l.Extended = c.deadline.Add(-c.leaseDuration())
 	}

@@ -89,14 +89,20 @@ func (c *Cluster) soleActiveHealth(active Node) (State, []string) {
 		return Degraded, []string{active.Name + " is active, but " + active.Trouble}
 	case active.Trouble != "":
 		return PossibleSplitBrain, []string{active.Name + " is active, but " + active.Trouble}
-	case !c.Raft && len(c.names(isDown)) > len(c.Nodes)/2: // a partition is likelier than so many crashes
-		return PossibleSplitBrain, []string{active.Name + " is active without most of the nodes, and if those are running, one of them is active too"}
+	case !c.Raft && 2*len(c.names(isLost)) >= len(c.Nodes)-len(c.names(isStopped)): // a partition is as likely as so many crashes
+		return PossibleSplitBrain, []string{active.Name + " is active without a majority, and if the unreachable nodes are running, one of them is active too"}
 	}
 	return Degraded, nil
 }
 
 // isDown reports whether there is no sign that n is running.
 func isDown(n Node) bool { return !n.Alive && !n.Refused && !n.Running && !n.Active }
+
+// isStopped reports whether n is down after a graceful shutdown.
+func isStopped(n Node) bool { return isDown(n) && n.Stopped }
+
+// isLost reports whether n is down without notice, so that it may only be cut off.
+func isLost(n Node) bool { return isDown(n) && !n.Stopped }
 
 // absentNodes describes the nodes that the observer does not reach.
 func (c *Cluster) absentNodes(state State) (facts []string) {
@@ -112,15 +118,16 @@ func (c *Cluster) absentNodes(state State) (facts []string) {
 		}
 		facts = append(facts, noun+subject(names, singular, plural))
 	}
-	down := c.names(isDown)
+	down := c.names(isLost)
 	add(down, "is down or cut off from "+c.Observer, "are down or cut off from "+c.Observer)
 	if len(down) > 0 && !c.Raft && state == Degraded && !slices.Contains(down, c.ReportedActive) {
 		facts = append(facts, "a node that is only cut off may be active too (split brain)")
 	}
 	add(c.names(func(n Node) bool { return !n.Alive && !n.Refused && (n.Running || n.Active) }),
 		"is running, but cut off from "+c.Observer, "are running, but cut off from "+c.Observer)
-	if refused := c.names(func(n Node) bool { return n.Refused }); len(refused) > 0 && state != PossibleSplitBrain {
-		facts = append(facts, c.Observer+" has no link to "+list(refused)+", because one side refuses it")
+	add(c.names(isStopped), "was shut down", "were shut down")
+	if state != PossibleSplitBrain {
+		add(c.names(func(n Node) bool { return n.Refused }), "is refused by "+c.Observer+", or refuses it", "are refused by "+c.Observer+", or refuse it")
 	}
 	add(c.Unlisted(), "is a Raft member but not in HOLDFAST_PEERS", "are Raft members but not in HOLDFAST_PEERS")
 	return facts

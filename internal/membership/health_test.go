@@ -24,7 +24,7 @@ func TestHealth(t *testing.T) {
 		{false, func(c *Cluster) { down(c, 2) },
 			"Degraded: n2 is down or cut off from n0; a node that is only cut off may be active too (split brain)."},
 		{false, func(c *Cluster) { down(c, 1); down(c, 2) },
-			"Possible split brain: n0 is active without most of the nodes, and if those are running, one of them is active too; n1 and n2 are down or cut off from n0."},
+			"Possible split brain: n0 is active without a majority, and if the unreachable nodes are running, one of them is active too; n1 and n2 are down or cut off from n0."},
 		{true, func(c *Cluster) { down(c, 1); down(c, 2) }, // before the leader steps down
 			"No service: there is no quorum: 1 of 3 voters reachable, 1 more needed; voters n1 and n2 are down or cut off from n0."},
 		{true, func(c *Cluster) { noActive(c); c.Nodes[1].InSync = false }, "No service: no node is active, so no lock is granted."},
@@ -35,7 +35,11 @@ func TestHealth(t *testing.T) {
 			"Split brain: n0 and n1 are active at the same time, so two clients can hold one lock; n1 is running, but cut off from n0."},
 		{false, func(c *Cluster) { down(c, 1); c.Nodes[1].Refused, c.Nodes[0].Trouble = true, "n1 may serve as well" },
 			"Possible split brain: n0 is active, but n1 may serve as well."},
-		{true, func(c *Cluster) { c.Nodes[1].Alive, c.Nodes[1].Refused = false, true }, "Degraded: n0 has no link to n1, because one side refuses it."},
+		{true, func(c *Cluster) { c.Nodes[1].Alive, c.Nodes[1].Refused = false, true }, "Degraded: voter n1 is refused by n0, or refuses it."},
+		{false, func(c *Cluster) { down(c, 1); c.Nodes = c.Nodes[:2] },
+			"Possible split brain: n0 is active without a majority, and if the unreachable nodes are running, one of them is active too; n1 is down or cut off from n0."},
+		{false, func(c *Cluster) { down(c, 1); c.Nodes = c.Nodes[:2]; c.Nodes[1].Stopped = true }, "Degraded: n1 was shut down."},
+		{false, func(c *Cluster) { down(c, 1); c.Nodes[1].Stopped, c.Nodes[1].Running = true, true }, "Degraded: n1 is running, but cut off from n0."},
 	} {
 		c := &Cluster{Raft: tt.raft, Observer: "n0", ReportedActive: "n0"}
 		for i := range 3 {

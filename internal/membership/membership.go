@@ -19,6 +19,7 @@ type Node struct {
 	Name     string
 	Alive    bool
 	Running  bool // it responds or some node reaches it, even if it is not Alive for the active node
+	Stopped  bool // it is not Alive, and had announced a graceful shutdown
 	Active   bool
 	InSync   bool
 	SlowDisk bool

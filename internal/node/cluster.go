@@ -91,6 +91,7 @@ type Member struct {
 	Disk    DiskHealth
 
 	ReportedActive bool // this node is active and cannot reach it, but a third node says that it is active too
+	Stopped        bool // it is not Alive, and had announced a graceful shutdown
 	RetiredSecret  bool // its link was authenticated with a secret that this node no longer accepts
 }
 
@@ -126,7 +127,7 @@ func (n *Node) memberLocked(p replica.PeerStatus, local replica.Position) Member
 	m := Member{
 		Rank: int(p.Rank), Name: n.nodeNameLocked(p.Rank), Alive: p.Alive, Role: roleOf(p.Role), Version: info.software,
 		Native: info.nativeAddr, HTTP: info.httpAddrs, Epoch: locks.Token(p.Position.Epoch), Seq: uint64(p.Position.Seq),
-		Synced: p.Synced, Lag: p.Lag, Skew: n.clockWatch.peerSkew[p.Rank], Refused: p.Refused, RetiredSecret: p.RetiredSecret,
+		Synced: p.Synced, Lag: p.Lag, Skew: n.clockWatch.peerSkew[p.Rank], Refused: p.Refused, RetiredSecret: p.RetiredSecret, Stopped: p.Stopped,
 		ReportedActive: p.ReportedActive,
 	}
 	if p.Role != 0 {

@@ -56,6 +56,7 @@ type memberBody struct {
 	Reason    string        `json:"reason"`
 	Refused   *string       `json:"refused"` // why the peer link is rejected; null if it is not
 
+	Stopped       bool            `json:"stopped,omitempty"`
 	RetiredSecret bool            `json:"retired_secret,omitempty"`
 	Version       string          `json:"version,omitempty"`
 	Disk          node.DiskHealth `json:"disk,omitempty"`
@@ -86,7 +87,7 @@ func (s *Server) newMemberBody(m *node.Member) memberBody {
 	b := memberBody{
 		Rank: m.Rank, Name: m.Name, Self: m.Self, Alive: m.Alive, Addresses: s.newAddressesBody(m.Native, m.HTTP),
 		Epoch: m.Epoch, Seq: m.Seq, Synced: m.Synced, Behind: m.Behind, Lag: reply.Seconds(m.Lag), Reason: m.Reason,
-		RetiredSecret: m.RetiredSecret, Version: m.Version, Disk: m.Disk,
+		Stopped: m.Stopped, RetiredSecret: m.RetiredSecret, Version: m.Version, Disk: m.Disk,
 	}
 	if m.Role != 0 && m.Alive { // the last known role of an unreachable node is stale
 		role := m.Role.String()

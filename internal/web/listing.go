@@ -64,6 +64,7 @@ type listItemBody struct {
 	OldestWait *reply.Seconds `json:"oldest_wait"` // null if there are no waiters
 	Connected  *bool          `json:"connected"`   // of that holder; null if unknown
 	Finished   bool           `json:"finished"`
+	ClientLost bool           `json:"client_lost,omitempty"`
 }
 
 func columnNames() []string {
@@ -95,6 +96,7 @@ func (s *Server) listView(r *http.Request, in listInput) *reply.Response {
 		body.Items[i] = newListItemBody(&page.Rows[i], rows, isOperator)
 		if h := s.node.HolderOf(&page.Rows[i]); h != nil {
 			body.Items[i].Connected, body.Items[i].Finished = connectedOrNull(h.Connection), h.Finished
+			body.Items[i].ClientLost = h.ClientLost()
 		}
 	}
 	if page.HasMore() && len(page.Rows) > 0 {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -50,6 +51,7 @@ type holderRow struct {
 	Extended     string
 	Connection   locks.Connection
 	Finished     bool
+	ClientLost   bool
 	ForceURL     string // "" if the viewer may not force-release
 }
 
@@ -118,7 +120,7 @@ func newHolderRow(key string, h *locks.HolderView, now locks.Time, isOperator, c
 		Owner: h.Origin.Owner, Remote: orDefault(h.Origin.Remote, "–"), Transport: orDefault(h.Origin.Transport, "–"),
 		Identity: h.Origin.Identity, Token: "hidden", HeldFor: formatDuration(held), Lease: formatDuration(h.Lease),
 		LeasePercent: percent, LeaseLow: percent < lowLeasePercent && !h.Finished, Shared: h.Shared,
-		Extended: "no extension seen", Connection: h.Connection, Finished: h.Finished, Value: h.Origin.Value,
+		Extended: "no extension seen", Connection: h.Connection, Finished: h.Finished, ClientLost: h.ClientLost(), Value: h.Origin.Value,
 	}
 	if numbers := h.Slot.Numbers(h.MoreSlots); len(numbers) == 1 {
 		row.Slot = fmt.Sprintf("slot %d of %d", numbers[0], h.Slots)
@@ -179,6 +181,8 @@ func describeNextEvent(v *locks.KeyView) string {
 	}
 	if v.HoldersTotal == 1 && v.Holders[0].Finished {
 		ends = "Its holder has finished, and the hold ends by itself in " + formatDuration(soonest)
+	} else if len(v.Holders) == v.HoldersTotal && !slices.ContainsFunc(v.Holders, func(h locks.HolderView) bool { return !h.Finished }) {
+		ends = "Its holders have finished, and the first hold ends by itself in " + formatDuration(soonest)
 	}
 	if v.WaitersTotal == 0 {
 		return ends + "."

@@ -71,6 +71,7 @@ func TestDescribeResizeToFewerSlots(t *testing.T) {
 
 func TestDescribeNextEvent(t *testing.T) {
 	holder := func(lease time.Duration) locks.HolderView { return locks.HolderView{Lease: lease} }
+	finished := locks.HolderView{Lease: time.Minute, Liveness: locks.Liveness{Finished: true}}
 	waiter := func(owner string, wait time.Duration) locks.WaiterView {
 		return locks.WaiterView{Origin: locks.Origin{Owner: owner}, Wait: wait}
 	}
@@ -82,6 +83,10 @@ func TestDescribeNextEvent(t *testing.T) {
 		{locks.KeyView{WaitersTotal: 1, Waiters: []locks.WaiterView{waiter("w", 0)}}, "It is about to be granted to the first waiter."},
 		{locks.KeyView{HoldersTotal: 1, Holders: []locks.HolderView{holder(time.Minute)}},
 			"If its holder does nothing, the lease expires in 1 min."},
+		{locks.KeyView{HoldersTotal: 2, Holders: []locks.HolderView{finished, finished}},
+			"Its holders have finished, and the first hold ends by itself in 1 min."},
+		{locks.KeyView{HoldersTotal: 2, Holders: []locks.HolderView{finished, holder(time.Hour)}},
+			"If its holders do nothing, the first lease expires in 1 min."},
 		{locks.KeyView{HoldersTotal: 2, Holders: []locks.HolderView{holder(time.Hour), holder(time.Minute)}},
 			"If its holders do nothing, the first lease expires in 1 min."},
 		{locks.KeyView{HoldersTotal: 1, Holders: []locks.HolderView{holder(time.Minute)}, WaitersTotal: 1, Waiters: []locks.WaiterView{waiter("w", 0)}},
@@ -93,6 +98,20 @@ func TestDescribeNextEvent(t *testing.T) {
 	} {
 		if got := describeNextEvent(&c.view); got != c.want {
 			t.Errorf("got  %s\nwant %s", got, c.want)
+		}
+	}
+}
+
+func TestListsMarkOnlyALostClient(t *testing.T) {
+	for l, want := range map[locks.Liveness]bool{
+		{Connection: locks.Disconnected, Extended: locks.Never}:              false,
+		{Connection: locks.Disconnected, Extended: locks.Never, Bound: true}: true,
+		{Connection: locks.Disconnected, Extended: 1}:                        true,
+		{Connection: locks.Connected, Extended: 1}:                           false,
+	} {
+		var html strings.Builder
+		if err := holderMark(l).Render(t.Context(), &html); err != nil || strings.Contains(html.String(), "disconnected") != want {
+			t.Errorf("%+v: %q, %v", l, &html, err)
 		}
 	}
 }

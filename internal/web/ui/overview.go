@@ -185,7 +185,7 @@ func observeCluster(members []node.Member, q *node.Quorum, at node.ActiveNode) *
 	c := &membership.Cluster{Raft: q != nil, ReportedActive: at.Name}
 	for _, m := range members {
 		n := membership.Node{
-			Name: m.Name, Alive: m.Alive, Refused: m.Refused != "", SlowDisk: m.Disk == node.DiskSlow,
+			Name: m.Name, Alive: m.Alive, Stopped: m.Stopped, Refused: m.Refused != "", SlowDisk: m.Disk == node.DiskSlow,
 			Active: m.ReportedActive || m.Alive && (m.Role == node.Active || m.Role == node.Stopping && m.Name == at.Name),
 			InSync: m.Synced && m.Role != node.Joining,
 		}
