@@ -65,15 +65,18 @@ func (a *app) warnAboutAddrVars(hasAddrs, hasSingularAddr bool) {
 	}
 }
 
-// checkAddressFlags refuses an empty --addr or --http. It comes from an unset shell variable, and
-// the environment or the default may name another cluster.
-func checkAddressFlags(cmd *cobra.Command, _ []string) error {
-	for _, name := range []string{"addr", "http"} {
-		if f := cmd.Flag(name); f != nil && f.Changed && parse.Trim(f.Value.String()) == "" {
-			return usageError(cmd, fmt.Errorf("--%s is empty: give the addresses of the nodes, or omit the flag", name))
+// checkAddressFlags refuses an empty --addr or --http, unless the other one names the nodes. It comes
+// from an unset shell variable, and the environment or the default may name another cluster.
+func checkAddressFlags(cmd *cobra.Command, _ []string) (err error) {
+	for _, name := range []string{"http", "addr"} {
+		if f := cmd.Flag(name); f != nil && f.Changed {
+			if parse.Trim(f.Value.String()) != "" {
+				return nil
+			}
+			err = usageError(cmd, fmt.Errorf("--%s is empty: give the addresses of the nodes, or omit the flag", name))
 		}
 	}
-	return nil
+	return err
 }
 
 // discoverHTTP returns the HTTP base URLs of the nodes in a list of native addresses.

@@ -3,8 +3,11 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 	"sync"
 	"text/tabwriter"
 	"time"
@@ -66,7 +69,7 @@ Exit codes: 0 all responded; 1 a node is unreachable; 125 usage.`,
 			if err != nil {
 				return err
 			}
-			return a.reportPingFailures(results)
+			return a.reportPingFailures(cmd.Context(), results)
 		},
 	}
 	flags := cmd.Flags()
@@ -77,18 +80,33 @@ Exit codes: 0 all responded; 1 a node is unreachable; 125 usage.`,
 	return cmd
 }
 
-// reportPingFailures prints a line for each address that failed, and returns an exit error if any
-// did.
-func (a *app) reportPingFailures(results []*pingResult) error {
+// reportPingFailures prints a line for each address that failed, then each hint once, and returns an
+// exit error if any address failed.
+func (a *app) reportPingFailures(ctx context.Context, results []*pingResult) error {
+	responded := slices.ContainsFunc(results, func(r *pingResult) bool { return r.Node != "" })
 	code := exitOK
+	var hints []string
 	for _, r := range results {
-		if r.err != nil {
-			a.reportError(fmt.Errorf("%s: %w", r.Addr, withAdvice(r.err)))
-			code = exitProblemFound
+		if r.err == nil {
+			continue
+		}
+		a.reportError(fmt.Errorf("%s: %w", r.Addr, r.err))
+		code = exitProblemFound
+		hint := strings.TrimSpace(strings.TrimPrefix(withAdvice(r.err).Error(), r.err.Error()))
+		if hint != "" && !slices.Contains(hints, hint) && (hint != adviceNoServer || !responded) {
+			hints = append(hints, hint)
 		}
 	}
 	if code == exitOK {
 		return nil
+	}
+	if responded && !slices.ContainsFunc(results, func(r *pingResult) bool { return r.Role == wire.RoleActive.String() }) {
+		if reason := a.outageReason(ctx); reason != "" {
+			a.reportError(errors.New(reason))
+		}
+	}
+	for _, hint := range hints {
+		a.printStderr("%s\n", hint)
 	}
 	return exitWith(code, nil)
 }

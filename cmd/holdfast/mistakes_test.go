@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"holdfast/internal/certs/certstest"
+	"holdfast/internal/httpapi"
 	"holdfast/internal/test/harness"
 )
 
@@ -75,8 +76,18 @@ func TestErrorsQuoteNoSecret(t *testing.T) {
 func TestEmptyAddressFlagIsAUsageError(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
-	for _, args := range [][]string{{"--addr", "", "acquire", "job"}, {"acquire", "job", "--http="}, {"status", "--http", " "}} {
+	for _, args := range [][]string{{"--addr", "", "acquire", "job"}, {"acquire", "job", "--http="}, {"status", "--http", " "}, {"status", "--addr=", "--http="}} {
 		if o := s.runCLI(args...); o.code != exitFailure || !strings.Contains(o.stderr, "is empty") || !strings.Contains(o.stderr, "--help") {
+			t.Errorf("%q: %+v", args, o)
+		}
+	}
+}
+
+func TestEmptyAddressFlagBesideTheOtherIsIgnored(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	for _, args := range [][]string{{"ls", "--addr", s.nativeAddr, "--http", ""}, {"acquire", "job", "--addr", "", "--http", s.httpAddr}} {
+		if o := runCLI(t.Context(), nil, args...); o.code != exitOK {
 			t.Errorf("%q: %+v", args, o)
 		}
 	}
@@ -125,6 +136,13 @@ func TestLockCommandsSayWhyNoNodeServes(t *testing.T) {
 	harness.Poll(t, "the lost quorum", func() bool {
 		return strings.Contains(nodes[0].runCLI("extend", "job", "8", "--auth-token-file", token).stderr, "there is no quorum")
 	})
+	list := nodes[0].nativeAddr + "," + nodes[1].nativeAddr + "," + nodes[2].nativeAddr
+	if o := nodes[0].runCLI("ping", "-c1", "--addr", list, "--auth-token-file", token); !strings.Contains(o.stderr, "there is no quorum") || strings.Contains(o.stderr, adviceNoServer) {
+		t.Errorf("ping: %+v", o)
+	}
+	if o := nodes[0].runCLI("ping", "--addr", nodes[1].nativeAddr+","+nodes[2].nativeAddr); strings.Count(o.stderr, adviceNoServer) != 1 {
+		t.Errorf("ping of dead nodes: %+v", o)
+	}
 	for _, command := range []string{"acquire job --try", "acquire job --wait 6s", "release job 8", "canary", "show job --follow"} {
 		t.Run(command, func(t *testing.T) {
 			t.Parallel()
@@ -133,5 +151,19 @@ func TestLockCommandsSayWhyNoNodeServes(t *testing.T) {
 				t.Errorf("%+v", o)
 			}
 		})
+	}
+}
+
+func TestNextGrantWhenAllHoldersHaveFinished(t *testing.T) {
+	for _, l := range []httpapi.Lock{{Slots: 2}, {Slots: 2, WaitersTotal: 1, Waiters: make([]httpapi.Waiter, 1)}, {Slots: 1, WaitersTotal: 1}} {
+		holder := httpapi.Holder{Finished: true, Shared: l.Slots == 1, Lease: 60}
+		l.Holders, l.HoldersTotal = []httpapi.Holder{holder, holder}, 2
+		if got := describeNextGrant(&l); !strings.Contains(got, "have finished") || strings.Contains(got, "extended") {
+			t.Error(got)
+		}
+		l.Holders[1].Finished = false
+		if got := describeNextGrant(&l); strings.Contains(got, "have finished") {
+			t.Error(got)
+		}
 	}
 }
