@@ -21,8 +21,9 @@ const (
 	holderFixedBytes = 8 + 4 + 2     // token, lease_ms, slot
 	holdersHeadBytes = 8 + 4 + 2 + 1 // cursor, total, slots, shared
 
-	// MaxHoldersBytes is the longest Reply.Holders that fits in a frame with any key.
-	MaxHoldersBytes = maxBodyBytes - MaxKeyBytes - holdersHeadBytes - 2 - 2 // the list's length, and used
+	// MaxHoldersBytes is the longest Reply.Holders that fits in a frame with any key. Reply.Used takes
+	// two of these bytes if it is set.
+	MaxHoldersBytes = maxBodyBytes - MaxKeyBytes - holdersHeadBytes - 2
 )
 
 // AppendHolder appends the record of h to a list. An owner or a value above its limit is truncated.

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"holdfast/client"
-	"holdfast/internal/explain"
 )
 
 // Environment variables that run sets for its command, and that acquire prints with --format env.
@@ -152,7 +151,7 @@ func (f *lockFlags) writeGranted(w io.Writer, format scriptFormat, lock *client.
 		return writeJSON(w, grant)
 	case formatEnv:
 		if err = writeEnv(w, lock.Key(), fmt.Sprint(lock.Token())); err == nil && slots != nil {
-			_, err = fmt.Fprintf(w, "%s='%s'\n", envSlot, explain.SlotNumbers(slots))
+			_, err = fmt.Fprintf(w, "%s='%s'\n", envSlot, joinSlots(slots))
 		}
 	default:
 		_, err = fmt.Fprintln(w, lock.Token())

@@ -66,6 +66,9 @@ func (a *app) runForceRelease(cmd *cobra.Command, f *operatorFlags, key string, 
 	if holder.Lease > 0 { // the holder was listed, so its details are known
 		fmt.Fprintf(a.stderr, "%s is held by %s at %s for %s, with token %d; its lease has %s left.\n", displayText(key),
 			displayOwner(holder.Owner), displayText(holder.Remote), formatSeconds(holder.HeldFor), holder.Token, formatSeconds(holder.Lease))
+		if holder.Slots > 1 {
+			fmt.Fprintf(a.stderr, "It holds %s.\n", describeMode(false, len(holder.SlotNumbers), holder.Slots))
+		}
 		if holder.Finished {
 			fmt.Fprintln(a.stderr, explain.FinishedWarning)
 		} else {

@@ -43,7 +43,7 @@ func TestShowExplainsAWaitForFewerSlots(t *testing.T) {
 		s.mustRunCLI("acquire", "gpu", "--slots", "4")
 	}
 	s.startCLI("", "acquire", "gpu", "--slots", "2", "--resize", "--owner", "small")
-	s.awaitOutput(`Next: small needs 1 slot under its own limit of 2, and 3 are in use: any 2 must be released\.`, "show", "gpu")
+	s.awaitOutput(`Next: small needs 1 slot under its own limit of 2, and 3 are in use: 2 slots must be released\.`, "show", "gpu")
 }
 
 func TestValueAndResizeFlagsAreChecked(t *testing.T) {
@@ -167,9 +167,9 @@ func TestViewsShowWeights(t *testing.T) {
 	s.startCLI("", take("heavy", "5")...)
 	s.awaitOutput(`heavy +5 of 8 slots`, "show", "gpu")
 	s.startCLI("", take("light", "1")...)
-	s.awaitOutput(`(?s)gpu: 6 of 8 slots taken.* 0,1\n.* 2-5\n.*light +1 of 8 slots.*heavy needs 5 slots, and 6 of 8 are in use: any 3 must be released`, "show", "gpu")
+	s.awaitOutput(`(?s)gpu: 6 of 8 slots taken.* 0-1\n.* 2-5\n.*light +1 of 8 slots.*heavy needs 5 slots, and 6 of 8 are in use: 3 slots must be released`, "show", "gpu")
 	s.awaitOutput(`gpu +6 of 8`, "ls")
-	s.awaitOutput(`(?s)behind a request that does not fit yet, by heavy.*heavy needs 5 slots.*4 slots held by bob`, "why", "light")
+	s.awaitOutput(`(?s)behind heavy, whose request does not fit yet.*heavy needs 5 slots.*4 slots held by bob`, "why", "light")
 	s.awaitOutput(`gpu +4 of 8 slots`, "why", "bob")
 	s.awaitOutput(`WEIGHT\n.* done .* 3\b`, "history", "gpu")
 	text := s.startCLI("", "show", "gpu", "--follow")

@@ -91,7 +91,7 @@ func TestViewsSayWhatASemaphoreWaiterNeeds(t *testing.T) {
 		token = s.mustRunCLI("acquire", "gpu", "--slots", "3", "--lease", "10m")
 	}
 	s.startCLI("", "acquire", "gpu", "--slots", "3", "--owner", "job")
-	const need = "job needs 1 slot, and 3 of 3 are in use: any 1 must be released"
+	const need = "job needs 1 slot, and 3 of 3 are in use: 1 slot must be released"
 	s.awaitOutput("Next: "+need, "show", "gpu")
 	s.awaitOutput(need, "why", "job")
 	if o := s.runCLI("force-release", "gpu", "--token", token, "--reason", "test"); !strings.Contains(o.stderr, need) {

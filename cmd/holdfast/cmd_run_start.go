@@ -13,7 +13,6 @@ import (
 
 	"holdfast/client"
 	"holdfast/cmd/holdfast/internal/child"
-	"holdfast/internal/explain"
 )
 
 // acquire waits for all locks. It takes them in ascending order, like client.AcquireAll, so that it
@@ -185,7 +184,7 @@ func (r *runner) commandEnv() []string {
 	}
 	env = append(env, envRunOwner+"="+r.flags.lock.owner, envKey+"="+r.keys[0], envFencingToken+"="+tokens[0])
 	if slots := r.flags.lock.slotsOf(r.locks[0].Lock); slots != nil {
-		env = append(env, envSlot+"="+explain.SlotNumbers(slots))
+		env = append(env, envSlot+"="+joinSlots(slots))
 	}
 	if len(r.keys) > 1 {
 		env = append(env, envRunKeys+"="+strings.Join(r.keys, "\n"), envRunFences+"="+strings.Join(tokens, " "))

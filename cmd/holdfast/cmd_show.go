@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -103,7 +104,7 @@ func holderRows(holders []httpapi.Holder) [][]string {
 		for i, h := range holders {
 			slot := "-"
 			if len(h.SlotNumbers) > 0 {
-				slot = explain.SlotRanges(h.SlotNumbers)
+				slot = strings.Join(explain.SlotRanges(h.SlotNumbers), ",")
 			} else if h.Slot != nil {
 				slot = strconv.Itoa(*h.Slot)
 			}
@@ -145,6 +146,8 @@ func describeMode(shared bool, weight, slots int) string {
 	switch {
 	case shared:
 		return "shared"
+	case slots == 0: // a node before 0.2.0
+		return "-"
 	case slots > 1:
 		return fmt.Sprintf("%d of %d slots", max(weight, 1), slots)
 	}

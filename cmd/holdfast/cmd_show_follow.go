@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"holdfast/client"
-	"holdfast/internal/explain"
 )
 
 // followHolders prints the holders of key, and each change, until a signal ends it.
@@ -72,7 +71,7 @@ func (a *app) writeKeyState(key string, s *client.KeyState) error {
 			fmt.Fprintf(&b, "  token=%d", h.Token)
 		}
 		if h.HasSlot {
-			fmt.Fprintf(&b, "  slot=%s", explain.SlotRanges(h.SlotNumbers()))
+			fmt.Fprintf(&b, "  slot=%s", joinSlots(h.SlotNumbers()))
 		}
 		if h.Value != "" {
 			fmt.Fprintf(&b, "  value=%s", displayQuoted(h.Value))

@@ -97,7 +97,7 @@ func describeWait(l *httpapi.Link) []string {
 }
 
 func describeBlocker(l *httpapi.Link) []string {
-	blocker := explain.Behind(l.KeySlots) + " " + displayOwner(l.Blocker)
+	blocker := "behind " + displayOwner(l.Blocker) + ", " + explain.HeadRequest(l.KeySlots)
 	if h := l.Holder; h != nil {
 		held := "held"
 		if h.Shared {

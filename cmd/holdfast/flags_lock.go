@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -125,6 +127,15 @@ func (f *lockFlags) slotsOf(lock *client.Lock) []int {
 		return []int{0}
 	}
 	return lock.SlotNumbers()
+}
+
+// joinSlots lists slot numbers with commas, as CUDA_VISIBLE_DEVICES and taskset take them.
+func joinSlots(numbers []int) string {
+	texts := make([]string, len(numbers))
+	for i, n := range numbers {
+		texts[i] = strconv.Itoa(n)
+	}
+	return strings.Join(texts, ",")
 }
 
 // waitResponseTimeout is how long after the end of a wait package client gives up on the server's

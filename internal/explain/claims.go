@@ -4,7 +4,6 @@ package explain
 import (
 	"fmt"
 	"strconv"
-	"strings"
 )
 
 // Texts about a holder that has finished its work and left the key held, as run --hold-at-least
@@ -56,47 +55,44 @@ func (w Wait) slotsNeeded() string {
 	switch excess := w.InUse + wanted - limit; {
 	case w.Ahead > 0:
 		return text + ": " + count(w.Ahead, "waiter comes", "waiters come") + " first"
+	case wanted > limit:
+		return fmt.Sprintf("%s: the holders that limit the key to %d must release theirs", text, limit)
 	case excess >= w.InUse:
 		return text + ": all must be released"
 	case excess > 0:
-		return fmt.Sprintf("%s: any %d must be released", text, excess)
+		return text + ": " + count(excess, "slot", "slots") + " must be released"
 	}
 	return text
 }
 
-// Behind introduces the owner of the first waiter, for a request that waits only because of it.
-func Behind(capacity int) string {
+// HeadRequest describes the first waiter's request to one that waits only because of it.
+func HeadRequest(capacity int) string {
 	if capacity > 1 {
-		return "behind a request that does not fit yet, by"
+		return "whose request does not fit yet"
 	}
-	return "behind an exclusive request by"
+	return "whose request is exclusive"
 }
 
-// SlotNumbers lists slot numbers with commas, as CUDA_VISIBLE_DEVICES and taskset take them.
-func SlotNumbers(numbers []int) string {
-	texts := make([]string, len(numbers))
-	for i, n := range numbers {
-		texts[i] = strconv.Itoa(n)
-	}
-	return strings.Join(texts, ",")
-}
+// maxSlotRanges limits what SlotRanges lists, since a grant can have 256 scattered slots.
+const maxSlotRanges = 8
 
-// SlotRanges is SlotNumbers for people: it shortens three or more consecutive numbers, as in 0-3,7.
-func SlotRanges(numbers []int) string {
-	var texts []string
+// SlotRanges shortens a grant's slot numbers for display, as in "0-3", "7" and "9".
+func SlotRanges(numbers []int) (ranges []string) {
 	for len(numbers) > 0 {
+		if len(ranges) == maxSlotRanges {
+			return append(ranges, fmt.Sprintf("+%d more", len(numbers)))
+		}
 		n := 1
 		for n < len(numbers) && numbers[n] == numbers[0]+n {
 			n++
 		}
-		if n < 3 {
-			texts = append(texts, SlotNumbers(numbers[:n]))
-		} else {
-			texts = append(texts, fmt.Sprintf("%d-%d", numbers[0], numbers[n-1]))
+		text := strconv.Itoa(numbers[0])
+		if n > 1 {
+			text += "-" + strconv.Itoa(numbers[n-1])
 		}
-		numbers = numbers[n:]
+		ranges, numbers = append(ranges, text), numbers[n:]
 	}
-	return strings.Join(texts, ",")
+	return ranges
 }
 
 func count(n int, singular, plural string) string {

@@ -62,7 +62,7 @@ func (c *conn) sendHolders(frame *wire.Reply, answer *node.Holders, err error) {
 		h.AgeMicros, h.MoreSlots = uint64(max(from.Age.Microseconds(), 1)), []byte(from.MoreSlots)
 		h.Slot, h.HasSlot = slotNumber(from.Slot)
 		before := len(frame.Holders)
-		if frame.Holders = wire.AppendHolder(frame.Holders, &h); len(frame.Holders) > wire.MaxHoldersBytes {
+		if frame.Holders = wire.AppendHolder(frame.Holders, &h); len(frame.Holders) > wire.MaxHoldersBytes-2 { // Used takes two
 			full := *frame
 			full.Status, full.Holders = wire.StatusMoreHolders, frame.Holders[:before]
 			c.out.add(&full, uncounted)

@@ -110,7 +110,7 @@ func (g *Graph) suspectOwners() (owners []*vertex, byName map[string]*vertex) {
 		for _, c := range k.holders {
 			byName[c.Origin.Owner] = nil
 		}
-		if slices.ContainsFunc(k.waiters, k.behindHead) {
+		if slices.ContainsFunc(k.waiters, k.behindWriter) {
 			byName[k.waiters[0].Origin.Owner] = nil
 		}
 	}
@@ -125,15 +125,19 @@ func (g *Graph) suspectOwners() (owners []*vertex, byName map[string]*vertex) {
 	return owners, byName
 }
 
+// behindWriter is behindHead for a reader. A semaphore's waiter may be granted together with the head,
+// so it does not depend on the head's owner.
+func (k *contendedKey) behindWriter(w *locks.Claim) bool { return w.Shared && k.behindHead(w) }
+
 // waitForGraph builds the graph. Each key yields up to two resources: its holders, and the
-// waiter at the head of its queue.
+// exclusive waiter at the head of its queue.
 func (g *Graph) waitForGraph() (owners, resources []*vertex) {
 	owners, byName := g.suspectOwners()
 	for _, k := range g.keys {
-		for _, behindHead := range []bool{false, true} {
+		for _, behindWriter := range []bool{false, true} {
 			var r *vertex
 			for _, w := range k.waiters {
-				if k.behindHead(w) != behindHead || !g.isEligible(w) || byName[w.Origin.Owner] == nil {
+				if k.behindWriter(w) != behindWriter || !g.isEligible(w) || byName[w.Origin.Owner] == nil {
 					continue
 				}
 				if r == nil {
@@ -149,12 +153,14 @@ func (g *Graph) waitForGraph() (owners, resources []*vertex) {
 
 func (g *Graph) newResource(k *contendedKey, waiter *locks.Claim, byName map[string]*vertex) *vertex {
 	r := &vertex{name: k.name, slots: 1, limit: locks.MaxHolders}
-	if head := k.waiters[0]; k.behindHead(waiter) {
-		r.limit = 0 // it is stuck for as long as the head is
-	} else if g.scanTime.Sub(head.Since) >= MinAge { // a weight, or a resize to fewer slots, holds up the whole queue
+	blockers := k.holders
+	if k.behindWriter(waiter) {
+		blockers = k.waiters[:1]
+	}
+	if head := k.waiters[0]; g.scanTime.Sub(head.Since) >= MinAge { // a weight, or a resize to fewer slots, holds up the whole queue
 		r.slots, r.limit = int(head.Weight), head.Limit
 	}
-	for _, c := range k.blockers(waiter) {
+	for _, c := range blockers {
 		if owner := byName[c.Origin.Owner]; owner != nil && g.isEligible(c) {
 			addEdge(r, owner, c)
 			r.slots += int(c.Weight)

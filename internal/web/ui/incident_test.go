@@ -92,7 +92,7 @@ func TestPagesExplainHoldsAndWaits(t *testing.T) {
 	s.acquireAs("r1", "doc", 0, locks.Shared)
 	s.acquireAs("r2", "doc", 0, locks.Shared)
 	s.acquireAs("writer", "doc", 0, 0)
-	const slot, readers = "needs 1 slot, and 2 of 2 are in use: any 1 must be released", "is a writer, and needs all 2 readers to release the key"
+	const slot, readers = "needs 1 slot, and 2 of 2 are in use: 1 slot must be released", "is a writer, and needs all 2 readers to release the key"
 	for path, want := range map[string]string{
 		"/":                      "cron finished",
 		"/ui/locks":              "cron finished",
@@ -182,10 +182,10 @@ func TestPagesShowWeights(t *testing.T) {
 	}
 	s.holderSession.Do([]locks.Command{{Op: locks.OpCancel, Ref: 7}})
 	for path, wants := range map[string][]string{
-		"/ui/lock?key=cards":     {"6 of 8 slots in use", "2 slots of 8: 0, 1", "4 slots of 8: 2-5", "heavy 5 slots", "needs 5 slots, and 6 of 8 are in use"},
-		"/ui/locks?prefix=cards": {"(6 of 8 slots)"},
-		"/ui/owner?name=light":   {"behind a request that does not fit yet, by heavy"},
-		"/ui/owner?name=bob":     {"4 slots of 8: 2-5"},
+		"/ui/lock?key=cards":     {"6 of 8 slots in use", "2 of 8 slots: 0-1", "4 of 8 slots: 2-5", "heavy 5 slots", "needs 5 slots, and 6 of 8 are in use"},
+		"/ui/locks?prefix=cards": {"ann +1 (6 of 8 slots)"},
+		"/ui/owner?name=light":   {"behind heavy (whose request does not fit yet)", "bob 4 slots"},
+		"/ui/owner?name=bob":     {"4 of 8 slots: 2-5"},
 		"/ui/history?key=cards":  {"cancelled 7 slots"},
 	} {
 		text := s.textOf(t, path)

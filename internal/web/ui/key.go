@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	"holdfast/internal/explain"
@@ -46,7 +45,8 @@ type holderRow struct {
 	LeaseLow     bool
 	Shared       bool
 	Value        string
-	Slot         string // "" if the grant has none
+	Slot         string   // "" if the grant has none
+	SlotRanges   []string // only for several slots
 	Extended     string
 	Connection   locks.Connection
 	Finished     bool
@@ -123,7 +123,7 @@ func newHolderRow(key string, h *locks.HolderView, now locks.Time, isOperator, c
 	if numbers := h.Slot.Numbers(h.MoreSlots); len(numbers) == 1 {
 		row.Slot = fmt.Sprintf("slot %d of %d", numbers[0], h.Slots)
 	} else if len(numbers) > 1 {
-		row.Slot = fmt.Sprintf("%d slots of %d: %s", len(numbers), h.Slots, strings.ReplaceAll(explain.SlotRanges(numbers), ",", ", "))
+		row.Slot, row.SlotRanges = fmt.Sprintf("%d of %d slots:", len(numbers), h.Slots), explain.SlotRanges(numbers)
 	}
 	if h.Extended != locks.Never {
 		row.Extended = "extended " + formatDuration(now.Sub(h.Extended)) + " ago"

@@ -56,7 +56,7 @@ type keyRow struct {
 	URL          string
 	Mode         string
 	Owner        string
-	MoreHolders  string // such as "+2", or "(3 of 4 slots)" for a semaphore
+	MoreHolders  string // such as "+2", or "+2 (3 of 4 slots)" for a semaphore
 	Liveness     locks.Liveness
 	Value        string
 	Token        string
@@ -258,10 +258,11 @@ func newKeyRow(r *locks.Row, at locks.Time, isOperator bool) keyRow {
 		if isOperator {
 			row.Token = formatToken(r.Token)
 		}
-		if r.Mode == locks.ModeSemaphore {
-			row.MoreHolders = "(" + formatInt(r.Used) + " of " + formatInt(r.Slots) + " slots)"
-		} else if r.Holders > 1 {
+		if r.Holders > 1 {
 			row.MoreHolders = "+" + formatInt(r.Holders-1)
+		}
+		if r.Mode == locks.ModeSemaphore {
+			row.MoreHolders = strings.TrimSpace(row.MoreHolders + " (" + formatInt(r.Used) + " of " + formatInt(r.Slots) + " slots)")
 		}
 		left, held := max(r.LeaseEnds.Sub(at), 0), at.Sub(r.HeldSince)
 		row.HeldFor, row.Lease = formatDuration(held), formatDuration(left)

@@ -64,7 +64,7 @@ func TestSplitInvisible(t *testing.T) {
 
 func TestDescribeResizeToFewerSlots(t *testing.T) {
 	v := locks.KeyView{Mode: locks.ModeSemaphore, Slots: 4, HoldersTotal: 3, Used: 3, WaitersTotal: 1, Holders: make([]locks.HolderView, 3), Waiters: []locks.WaiterView{{Slots: 2}}}
-	if got := describeNextEvent(&v); !strings.HasSuffix(got, "The first waiter needs 1 slot under its own limit of 2, and 3 are in use: any 2 must be released.") {
+	if got := describeNextEvent(&v); !strings.HasSuffix(got, "The first waiter needs 1 slot under its own limit of 2, and 3 are in use: 2 slots must be released.") {
 		t.Error(got)
 	}
 }

@@ -24,7 +24,7 @@ func TestStoredClusterID(t *testing.T) {
 						n.stop(syscall.SIGTERM)
 					}
 					for _, n := range nodes {
-						n.start(next)
+						n.start(next, next.heldAt(released.maxClusterVersion())...)
 					}
 					awaitSync(nodes)
 					expectClusterID(nodes, id)
