@@ -24,8 +24,14 @@ type Token struct {
 	Rights
 
 	// KeepsCallers lets connected callers keep their rights when the token is removed from the
-	// list, which then counts as a rotation rather than a revocation.
+	// list, which then counts as a rotation rather than a revocation. That does not apply if the list
+	// then has the same secret with limited rights.
 	KeepsCallers bool
+}
+
+// Limits reports whether t gives the secret with that hash less than full access.
+func (t Token) Limits(hash Hash) bool {
+	return t.Hash == hash && (t.Scope != Operate || len(t.Prefixes) > 0)
 }
 
 // MaxTokens limits the list, because each attempt is compared with every token.
@@ -77,7 +83,8 @@ func (g *Guard) Replace(tokens []Token) (changed bool, revoked int) {
 			continue
 		}
 		changed = true
-		if !o.KeepsCallers && o.caller.rights.Swap(nil) != nil {
+		rotated := o.KeepsCallers && !slices.ContainsFunc(tokens, func(t Token) bool { return t.Limits(o.Hash) })
+		if !rotated && o.caller.rights.Swap(nil) != nil {
 			close(o.caller.done)
 			revoked++
 		}

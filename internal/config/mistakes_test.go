@@ -26,7 +26,7 @@ func TestFullAccessTokenIsNotALimitedOne(t *testing.T) {
 	}{{"read", nil, true}, {"operate", []string{"a/"}, true}, {"operate", nil, false}} {
 		token, entry, _ := auth.New("viewer", []string{c.scope}, c.prefixes)
 		s := loadEnv(t, "HOLDFAST_TOKENS_FILE="+writeTempFile(t, entry), "HOLDFAST_AUTH_TOKEN_FILE="+writeTempFile(t, token))
-		if got := report(s); (len(s.Problems) > 0) != c.refused || strings.Contains(got, `limits to "viewer"`) != c.refused || len(s.Warnings) > 0 {
+		if got := report(s); (len(s.Problems) > 0) != c.refused || strings.Contains(got, `limited token "viewer"`) != c.refused || len(s.Warnings) > 0 {
 			t.Errorf("%+v: %q, %q", c, s.Problems, s.Warnings)
 		}
 	}
@@ -35,7 +35,7 @@ func TestFullAccessTokenIsNotALimitedOne(t *testing.T) {
 // The tokens file may be unset, or the client's token may have been revoked.
 func TestClientTokenAsFullAccessTokenWarns(t *testing.T) {
 	token, _, _ := auth.New("viewer", []string{"read"}, nil)
-	if s := loadEnv(t, "HOLDFAST_AUTH_TOKEN="+token); len(s.Problems) > 0 || !strings.Contains(fmt.Sprint(s.Warnings), "has full access") {
+	if s := loadEnv(t, "HOLDFAST_AUTH_TOKEN="+token); len(s.Problems) > 0 || !strings.Contains(fmt.Sprint(s.Warnings), "gives full access") {
 		t.Errorf("%q, %q", s.Problems, s.Warnings)
 	}
 }

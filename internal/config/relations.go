@@ -94,9 +94,7 @@ func (s *Settings) checkTokens() {
 	}
 	tokens, err := s.Tokens()
 	if err == nil && !s.sources.reloading { // a running node refuses only the single token, so that revocations still apply
-		limited := LimitedTokens{}
-		limited.Add(tokens)
-		err = limited.Check(tokens)
+		err = CheckSingleToken(tokens)
 	}
 	if err != nil {
 		s.addProblem("HOLDFAST_TOKENS_FILE", "%w", err)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"reflect"
+	"slices"
 	"time"
 
 	"holdfast/internal/auth"
@@ -30,32 +31,21 @@ func (c *Config) Tokens() (all []auth.Token, err error) {
 	return all, nil
 }
 
-// LimitedTokens maps the hashes of tokens that have had less than full access to their names.
-type LimitedTokens map[auth.Hash]string
-
-// Add records those of the tokens that are limited.
-func (l LimitedTokens) Add(tokens []auth.Token) {
+// CheckSingleToken returns an error if HOLDFAST_AUTH_TOKEN is among the tokens, and would give full
+// access to a limited one. Clients read the same variable, so a node can inherit a client's token.
+func CheckSingleToken(tokens []auth.Token) error {
+	i := slices.IndexFunc(tokens, func(t auth.Token) bool { return t.Name == auth.SharedTokenName })
 	for _, t := range tokens {
-		if t.Scope != auth.Operate || len(t.Prefixes) > 0 {
-			l[t.Hash] = t.Name
-		}
-	}
-}
-
-// Check returns an error if HOLDFAST_AUTH_TOKEN is among the tokens, and would give full access to a
-// limited one. Clients read the same variable, so a node can inherit a client's token.
-func (l LimitedTokens) Check(tokens []auth.Token) error {
-	for _, t := range tokens {
-		if name, limited := l[t.Hash]; limited && t.Name == auth.SharedTokenName {
-			return fmt.Errorf("the token that it limits to %q is also in HOLDFAST_AUTH_TOKEN or HOLDFAST_AUTH_TOKEN_FILE, "+
-				"where it would have full access; unset that variable for the node", name)
+		if i >= 0 && t.Limits(tokens[i].Hash) {
+			return fmt.Errorf("the limited token %q is also in HOLDFAST_AUTH_TOKEN or HOLDFAST_AUTH_TOKEN_FILE, "+
+				"where it would have full access; unset that variable for the node", t.Name)
 		}
 	}
 	return nil
 }
 
 // GeneratedTokenWarning is about a single token that 'holdfast token' seems to have generated.
-const GeneratedTokenWarning = "looks like a client's token from 'holdfast token', but has full access here; " +
+const GeneratedTokenWarning = "looks like a client's token from 'holdfast token', but this setting gives full access; " +
 	"unset it for the node, and list such tokens in HOLDFAST_TOKENS_FILE"
 
 // TokenFile is the result of reading a file with auth tokens.

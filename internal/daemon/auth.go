@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"reflect"
 	"slices"
@@ -22,7 +23,8 @@ type tokenState struct {
 	mu            sync.Mutex       // guards the fields below, and serializes calls of Guard.Replace
 	settings      *config.Settings // names the token files, which SIGHUP can change
 	named, single tokenSource
-	limited       config.LimitedTokens // all that this process has read; none can become the single token
+	accepted      []auth.Token       // the single token that clients can use: that of single, unless it is refused
+	refused       map[auth.Hash]bool // single tokens that were also limited ones; revoking those must not promote them
 }
 
 // tokenSource is the tokens file, or the single token.
@@ -42,24 +44,43 @@ func (s *tokenState) reset(settings *config.Settings, tokens []auth.Token) {
 		}
 		source.inForce = append(source.inForce, token)
 	}
-	s.limited.Add(tokens)
 }
 
-// refuseLimitedSingle replaces a single token that is or was a limited one by the previous single
-// token, or by none if that is limited too.
-func (s *tokenState) refuseLimitedSingle(previous []auth.Token, log *slog.Logger) {
-	err := s.limited.Check(s.single.inForce)
-	if err == nil {
-		return
+// validTokens returns the tokens for the guard. If the single token is or was a limited one, the
+// previous single token stays, unless that is now limited too.
+func (s *tokenState) validTokens(log *slog.Logger) []auth.Token {
+	if s.checkSingle(s.accepted, s.named.inForce) != nil {
+		s.accepted = nil
 	}
-	outcome := "keeping the previous one"
-	if s.single.inForce = previous; len(previous) == 0 || s.limited.Check(previous) != nil {
-		s.single.inForce, outcome = nil, "none is in force"
+	named := s.named.inForce
+	if !reflect.DeepEqual(s.single.inForce, s.accepted) { // the file of a new single token may apply before the tokens file
+		named = slices.Concat(named, s.named.lastRead.Tokens)
 	}
-	log.Error("single token refused: "+outcome, "event", "reload", "setting", "HOLDFAST_TOKENS_FILE", "err", err)
+	switch err := s.checkSingle(s.single.inForce, named); {
+	case err == nil:
+		s.accepted = s.single.inForce
+	case s.accepted == nil:
+		log.Error("single token refused: none is in force", "event", "reload", "setting", "HOLDFAST_AUTH_TOKEN", "err", err)
+	default:
+		log.Error("single token refused: keeping the previous one", "event", "reload", "setting", "HOLDFAST_AUTH_TOKEN", "err", err)
+	}
+	return slices.Concat(s.named.inForce, s.accepted)
 }
 
-func (s *tokenState) inForce() []auth.Token { return slices.Concat(s.named.inForce, s.single.inForce) }
+// checkSingle returns an error if single has a token that named limits, or that was refused before.
+func (s *tokenState) checkSingle(single, named []auth.Token) error {
+	if len(single) == 0 {
+		return nil
+	}
+	err := config.CheckSingleToken(slices.Concat(named, single))
+	if err == nil && s.refused[single[0].Hash] {
+		err = errors.New("it was a limited token, and a restart would give it full access: replace it with a new one")
+	}
+	if err != nil {
+		s.refused[single[0].Hash] = true
+	}
+	return err
+}
 
 // openAuth creates the auth token checker that both ports share, if authentication is enabled.
 func (d *Daemon) openAuth() error {
@@ -70,9 +91,9 @@ func (d *Daemon) openAuth() error {
 	if err != nil {
 		return err
 	}
-	d.auth, d.tokens.limited = auth.NewGuard(tokens), config.LimitedTokens{}
 	d.tokens.reset(d.cfg, tokens)
-	return d.tokens.limited.Check(tokens)
+	d.auth, d.tokens.accepted, d.tokens.refused = auth.NewGuard(tokens), d.tokens.single.inForce, map[auth.Hash]bool{}
+	return config.CheckSingleToken(tokens)
 }
 
 // reloadAuth applies the auth tokens of a reloaded configuration.
@@ -87,10 +108,8 @@ func (d *Daemon) reloadAuth(fresh *config.Settings) (changed bool) {
 		d.log.Error("tokens not reloaded: keeping the previous ones", "event", "reload", "setting", "HOLDFAST_TOKENS_FILE", "err", err)
 		return false
 	}
-	previous := d.tokens.single.inForce
 	d.tokens.reset(fresh, tokens)
-	d.tokens.refuseLimitedSingle(previous, d.log)
-	return d.replaceTokensLocked(d.tokens.inForce())
+	return d.replaceTokensLocked(d.tokens.validTokens(d.log))
 }
 
 // watchTokenFiles applies changes of the token files until ctx is done.
@@ -105,17 +124,16 @@ func (d *Daemon) pollTokenFiles() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	named, single := s.settings.ReadTokenFiles()
-	s.limited.Add(named.Tokens) // even before the file applies, because the other file may apply first
-	previous := s.single.inForce
 	tookNamed, tookSingle := s.named.take(named, d.log), s.single.take(single, d.log)
 	if !tookNamed && !tookSingle {
 		return
 	}
-	s.refuseLimitedSingle(previous, d.log)
-	if now := s.single.inForce; single.LooksGenerated && len(now) > 0 && !hasToken(previous, now[0]) && !hasToken(s.named.inForce, now[0]) {
+	previous := s.accepted
+	tokens := s.validTokens(d.log)
+	if now := s.accepted; single.LooksGenerated && len(now) > 0 && !hasToken(previous, now[0]) && !hasToken(s.named.inForce, now[0]) {
 		d.log.Warn("check the configuration", "event", "config", "detail", "HOLDFAST_AUTH_TOKEN: "+config.GeneratedTokenWarning)
 	}
-	if d.replaceTokensLocked(s.inForce()) {
+	if d.replaceTokensLocked(tokens) {
 		d.log.Info("tokens reloaded", "event", "reload")
 	}
 }

@@ -151,6 +151,39 @@ func TestConflictNeitherWidensAccessNorBlocksRevocation(t *testing.T) {
 	}
 }
 
+// A connection that has the single token must not keep full access once that token is limited.
+func TestLimitingTheSingleTokenRevokesItsCallers(t *testing.T) {
+	withWatchedTokens(t, func(w *watchedTokens) {
+		connected, _ := w.auth.Identify([]byte(secretPrefix+"first"), netip.IPv6Loopback(), time.Now())
+		w.write("tokens", tokenLine("first"))
+		if w.wantAfter(time.Minute, "first"); !connected.Revoked() {
+			t.Error("the caller keeps its rights")
+		}
+	})
+}
+
+func TestEditThatNeverAppliedKeepsTheSingleToken(t *testing.T) {
+	withWatchedTokens(t, func(w *watchedTokens) {
+		w.wantAfter(time.Second, "ann", "first")
+		w.write("tokens", tokenLine("first"))
+		time.Sleep(5 * time.Second)
+		w.write("tokens", tokenLine("bob"))
+		w.wantAfter(time.Minute, "bob", "first")
+		w.wantFullAccess("first")
+	})
+}
+
+// A restart would accept the token, so the log must say that the mistake is still there.
+func TestRefusalIsRepeatedAfterARevocation(t *testing.T) {
+	withWatchedTokens(t, func(w *watchedTokens) {
+		w.write("single", secretPrefix+"ann")
+		w.wantAfter(time.Minute, "ann", "first")
+		w.write("tokens", tokenLine("bob"))
+		w.wantAfter(time.Minute, "bob", "first")
+		w.wantLogged("a restart would give it full access", 1)
+	})
+}
+
 func TestPollWarnsOfAGeneratedSingleToken(t *testing.T) {
 	withWatchedTokens(t, func(w *watchedTokens) {
 		w.write("single", "holdfast_"+strings.Repeat("a", 43))
