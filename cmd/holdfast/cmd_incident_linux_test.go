@@ -83,6 +83,15 @@ func TestOnlyAHolderThatStoppedExtendingLooksCrashed(t *testing.T) {
 	s.awaitOutput(`job +held +script \(disconnected\)`, "ls")
 }
 
+// A job with a long lease can crash before its first extension.
+func TestDisconnectedHolderWithWaitersIsMarked(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.mustRunCLI("acquire", "job", "--owner", "crashed", "--lease", "10m")
+	s.startCLI("", "acquire", "job")
+	s.awaitOutput(`job +held +crashed \(disconnected\)`, "ls")
+}
+
 func TestViewsTellReadersFromWriters(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)

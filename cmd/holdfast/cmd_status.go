@@ -155,14 +155,14 @@ func (s *clusterStatus) findProblems(survey *httpapi.Survey) {
 		addProblem("%s is active according to %s, but does not respond: it has just failed, or is unreachable from this machine", displayText(s.Active), displayText(survey.Best.Name))
 	}
 	if len(actives) > 1 {
-		reason := "split brain caused by a network partition"
+		reason := "a split brain, because they are cut off from or refuse each other"
 		if s.Raft != nil {
 			reason = "only the one with a quorum grants locks"
 		}
 		if slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.isActive() && n.Refused != "" }) {
 			reason = "they refuse each other, and two clients can hold one lock (split brain)"
 		}
-		addProblem("%s are all active: %s", strings.Join(actives, " and "), reason)
+		addProblem("%s are active at the same time: %s", strings.Join(actives, " and "), reason)
 	}
 	for _, n := range s.Nodes {
 		if at := survey.ViewOf(n.Name); at != nil && at.View.Trouble != "" {
@@ -183,6 +183,7 @@ func (s *clusterStatus) findProblems(survey *httpapi.Survey) {
 			addProblem("%s was shut down", name)
 		case !n.Alive:
 			addProblem("%s is down or partitioned: unreachable from %s", name, displayText(survey.Best.Name))
+		case n.cutOff && survey.ViewOf(n.Name) != nil && survey.ViewOf(n.Name).View.Trouble != "": // reported above, with its cause
 		case n.cutOff:
 			addProblem("%s responds, but is unreachable from %s: check the network between them", name, displayText(survey.Best.Name))
 		case n.isActive() || n.Synced || s.Active == "":

@@ -41,13 +41,15 @@ type Liveness struct {
 	Extended   Time // the last extension or repeated acquire that this node saw, to the millisecond; Never = none
 	Connection Connection
 	Bound      bool // the lock is bound to that connection
+	Awaited    bool // the key has waiters
 	Finished   bool // the holder is done, and has left the key held: see Final
 }
 
-// ClientLost reports whether a client that kept the lock alive has disconnected. One that has never
-// extended an unbound lock may have left on purpose, as 'holdfast acquire' does.
+// ClientLost reports whether the holder has disconnected, and someone should look at it. One that has
+// never extended an unbound lock may have left on purpose, as 'holdfast acquire' does, so it counts
+// only while others wait for it.
 func (l Liveness) ClientLost() bool {
-	return !l.Finished && l.Connection == Disconnected && (l.Bound || l.Extended != Never)
+	return !l.Finished && l.Connection == Disconnected && (l.Bound || l.Extended != Never || l.Awaited)
 }
 
 // Connection is the state of the connection that last acquired or extended a lock.
@@ -60,7 +62,7 @@ const (
 )
 
 func (t *Table) liveness(c *claim) Liveness {
-	l := Liveness{Extended: Never, Bound: c.flags&Bound != 0, Finished: c.flags&Final != 0}
+	l := Liveness{Extended: Never, Bound: c.flags&Bound != 0, Finished: c.flags&Final != 0, Awaited: t.entries.at(c.entry).numWaiters > 0}
 	if c.leaseMillis != 0 {
 		l.Extended = c.deadline.Add(-c.leaseDuration())
 	}

@@ -125,7 +125,11 @@ func (c *Cluster) absentNodes(state State) (facts []string) {
 	}
 	add(c.names(func(n Node) bool { return !n.Alive && !n.Refused && (n.Running || n.Active) }),
 		"is running, but cut off from "+c.Observer, "are running, but cut off from "+c.Observer)
-	add(c.names(isStopped), "was shut down", "were shut down")
+	stopped := c.names(isStopped)
+	add(stopped, "was shut down", "were shut down")
+	if len(stopped) > 0 && len(down) == 0 && !c.Raft && state == Degraded {
+		facts = append(facts, "a node that runs again but is cut off may be active too (split brain)")
+	}
 	if state != PossibleSplitBrain {
 		add(c.names(func(n Node) bool { return n.Refused }), "is refused by "+c.Observer+", or refuses it", "are refused by "+c.Observer+", or refuse it")
 	}

@@ -38,7 +38,7 @@ func TestHealth(t *testing.T) {
 		{true, func(c *Cluster) { c.Nodes[1].Alive, c.Nodes[1].Refused = false, true }, "Degraded: voter n1 is refused by n0, or refuses it."},
 		{false, func(c *Cluster) { down(c, 1); c.Nodes = c.Nodes[:2] },
 			"Possible split brain: n0 is active without a majority, and if the unreachable nodes are running, one of them is active too; n1 is down or cut off from n0."},
-		{false, func(c *Cluster) { down(c, 1); c.Nodes = c.Nodes[:2]; c.Nodes[1].Stopped = true }, "Degraded: n1 was shut down."},
+		{false, func(c *Cluster) { down(c, 1); c.Nodes = c.Nodes[:2]; c.Nodes[1].Stopped = true }, "Degraded: n1 was shut down; a node that runs again but is cut off may be active too (split brain)."},
 		{false, func(c *Cluster) { down(c, 1); c.Nodes[1].Stopped, c.Nodes[1].Running = true, true }, "Degraded: n1 is running, but cut off from n0."},
 	} {
 		c := &Cluster{Raft: tt.raft, Observer: "n0", ReportedActive: "n0"}

@@ -36,6 +36,9 @@ func (c *conn) hasRoomForHolders() bool {
 	return c.out.size <= c.srv.cfg.OutputLimit/4
 }
 
+// maxListBytes limits the list of holders in one frame, and leaves room for wire.Reply.Used.
+const maxListBytes = wire.MaxHoldersBytes - 2
+
 // sendHolders completes frame with the result of a query, and buffers it. A long list takes several
 // frames.
 func (c *conn) sendHolders(frame *wire.Reply, answer *node.Holders, err error) {
@@ -62,7 +65,7 @@ func (c *conn) sendHolders(frame *wire.Reply, answer *node.Holders, err error) {
 		h.AgeMicros, h.MoreSlots = uint64(max(from.Age.Microseconds(), 1)), []byte(from.MoreSlots)
 		h.Slot, h.HasSlot = slotNumber(from.Slot)
 		before := len(frame.Holders)
-		if frame.Holders = wire.AppendHolder(frame.Holders, &h); len(frame.Holders) > wire.MaxHoldersBytes-2 { // Used takes two
+		if frame.Holders = wire.AppendHolder(frame.Holders, &h); len(frame.Holders) > maxListBytes {
 			full := *frame
 			full.Status, full.Holders = wire.StatusMoreHolders, frame.Holders[:before]
 			c.out.add(&full, uncounted)

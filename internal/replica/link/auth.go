@@ -170,7 +170,7 @@ var headerEncoding = base64.RawURLEncoding.Strict()
 // decoded bytes.
 func decodeHeader(values []string, max int) ([]byte, error) {
 	if len(values) != 1 {
-		return nil, fmt.Errorf("header %s stands %d times; it must once", handshakeHeader, len(values))
+		return nil, fmt.Errorf("header %s appears %d times; must appear once", handshakeHeader, len(values))
 	}
 	if len(values[0]) > headerEncoding.EncodedLen(max) {
 		return nil, fmt.Errorf("header %s has %d bytes; must be at most %d", handshakeHeader, len(values[0]), headerEncoding.EncodedLen(max))

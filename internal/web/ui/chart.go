@@ -175,6 +175,6 @@ func overviewCharts(samples []node.Sample) []chart {
 			seconds("p50", func(s *node.Sample) time.Duration { return s.WaitP50 }),
 			seconds("p99", func(s *node.Sample) time.Duration { return s.WaitP99 })),
 		newChart("lag", "Replication lag", samples, times,
-			seconds("slowest peer", func(s *node.Sample) time.Duration { return s.Lag })),
+			seconds("slowest live peer", func(s *node.Sample) time.Duration { return s.Lag })),
 	}
 }

@@ -104,10 +104,11 @@ func TestDescribeNextEvent(t *testing.T) {
 
 func TestListsMarkOnlyALostClient(t *testing.T) {
 	for l, want := range map[locks.Liveness]bool{
-		{Connection: locks.Disconnected, Extended: locks.Never}:              false,
-		{Connection: locks.Disconnected, Extended: locks.Never, Bound: true}: true,
-		{Connection: locks.Disconnected, Extended: 1}:                        true,
-		{Connection: locks.Connected, Extended: 1}:                           false,
+		{Connection: locks.Disconnected, Extended: locks.Never}:                false,
+		{Connection: locks.Disconnected, Extended: locks.Never, Bound: true}:   true,
+		{Connection: locks.Disconnected, Extended: locks.Never, Awaited: true}: true,
+		{Connection: locks.Disconnected, Extended: 1}:                          true,
+		{Connection: locks.Connected, Extended: 1}:                             false,
 	} {
 		var html strings.Builder
 		if err := holderMark(l).Render(t.Context(), &html); err != nil || strings.Contains(html.String(), "disconnected") != want {
