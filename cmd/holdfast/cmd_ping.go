@@ -80,7 +80,7 @@ Exit codes: 0 all responded; 1 a node is unreachable; 125 usage.`,
 	return cmd
 }
 
-// reportPingFailures prints a line for each address that failed, then each hint once, and returns an
+// reportPingFailures prints a line for each address that failed, with each hint once, and returns an
 // exit error if any address failed.
 func (a *app) reportPingFailures(ctx context.Context, results []*pingResult) error {
 	responded := slices.ContainsFunc(results, func(r *pingResult) bool { return r.Node != "" })
@@ -90,12 +90,13 @@ func (a *app) reportPingFailures(ctx context.Context, results []*pingResult) err
 		if r.err == nil {
 			continue
 		}
-		a.reportError(fmt.Errorf("%s: %w", r.Addr, r.err))
+		err := r.err
 		code = exitProblemFound
 		hint := strings.TrimSpace(strings.TrimPrefix(withAdvice(r.err).Error(), r.err.Error()))
 		if hint != "" && !slices.Contains(hints, hint) && (hint != adviceNoServer || !responded) {
-			hints = append(hints, hint)
+			hints, err = append(hints, hint), withAdvice(err)
 		}
+		a.reportError(fmt.Errorf("%s: %w", r.Addr, err))
 	}
 	if code == exitOK {
 		return nil
@@ -104,9 +105,6 @@ func (a *app) reportPingFailures(ctx context.Context, results []*pingResult) err
 		if reason := a.outageReason(ctx); reason != "" {
 			a.reportError(errors.New(reason))
 		}
-	}
-	for _, hint := range hints {
-		a.printStderr("%s\n", hint)
 	}
 	return exitWith(code, nil)
 }

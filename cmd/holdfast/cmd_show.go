@@ -146,8 +146,6 @@ func describeMode(shared bool, weight, slots int) string {
 	switch {
 	case shared:
 		return "shared"
-	case slots == 0: // a node before 0.2.0
-		return "-"
 	case slots > 1:
 		return fmt.Sprintf("%d of %d slots", max(weight, 1), slots)
 	}

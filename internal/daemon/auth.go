@@ -24,7 +24,7 @@ type tokenState struct {
 	settings      *config.Settings // names the token files, which SIGHUP can change
 	named, single tokenSource
 	accepted      []auth.Token       // the single token that clients can use: that of single, unless it is refused
-	refused       map[auth.Hash]bool // single tokens that were also limited ones; revoking those must not promote them
+	refused       map[auth.Hash]bool // tokens that have been limited ones; revoking those must not promote them
 }
 
 // tokenSource is the tokens file, or the single token.
@@ -64,7 +64,17 @@ func (s *tokenState) validTokens(log *slog.Logger) []auth.Token {
 	default:
 		log.Error("single token refused: keeping the previous one", "event", "reload", "setting", "HOLDFAST_AUTH_TOKEN", "err", err)
 	}
+	s.rememberLimited()
 	return slices.Concat(s.named.inForce, s.accepted)
+}
+
+// rememberLimited keeps the limited tokens in force from ever becoming the single token.
+func (s *tokenState) rememberLimited() {
+	for _, t := range s.named.inForce {
+		if t.Limits(t.Hash) {
+			s.refused[t.Hash] = true
+		}
+	}
 }
 
 // checkSingle returns an error if single has a token that named limits, or that was refused before.
@@ -93,6 +103,7 @@ func (d *Daemon) openAuth() error {
 	}
 	d.tokens.reset(d.cfg, tokens)
 	d.auth, d.tokens.accepted, d.tokens.refused = auth.NewGuard(tokens), d.tokens.single.inForce, map[auth.Hash]bool{}
+	d.tokens.rememberLimited()
 	return config.CheckSingleToken(tokens)
 }
 

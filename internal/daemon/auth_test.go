@@ -127,6 +127,10 @@ func TestConflictNeitherWidensAccessNorBlocksRevocation(t *testing.T) {
 			{"tokens", tokenLine("bob"), []string{"bob", "first"}, first},
 			{"single", secretPrefix + "ann\n", []string{"bob", "first"}, first},
 		},
+		"a revoked token becomes the single one": {
+			{"tokens", tokenLine("bob"), []string{"bob", "first"}, first},
+			{"single", secretPrefix + "ann", []string{"bob", "first"}, first},
+		},
 		"the single token becomes a limited one": {
 			{"tokens", tokenLine("first"), first, nil},
 			{"tokens", tokenLine("bob"), []string{"bob"}, nil},

@@ -108,7 +108,7 @@ func TestInvalidRequestIsRejected(t *testing.T) {
 	}{
 		{"no proof", func() http.Header { return nil }, 401, "no proof of the cluster secret"},
 		{"empty", func() http.Header { return http.Header{handshakeHeader: {""}} }, 401, "is cut off"},
-		{"two", func() http.Header { return http.Header{handshakeHeader: {"a", "b"}} }, 401, "stands 2 times"},
+		{"two", func() http.Header { return http.Header{handshakeHeader: {"a", "b"}} }, 401, "appears 2 times"},
 		{"not base64", func() http.Header { return http.Header{handshakeHeader: {"%%%"}} }, 401, "illegal base64"},
 		{"huge", func() http.Header { return http.Header{handshakeHeader: {strings.Repeat("A", 4000)}} }, 401, "at most"},
 		{"cut off", func() http.Header { b := good(); return proofHeader(b[:len(b)-1]) }, 401, "is cut off"},
@@ -376,7 +376,7 @@ func TestDialerRejectsInvalidAcceptor(t *testing.T) {
 		handler http.HandlerFunc
 		log     []string
 	}{
-		{"any WebSocket server", upgrade("", doNothing), []string{"level=WARN", "peer refused", "Holdfast-Peer stands 0 times"}},
+		{"any WebSocket server", upgrade("", doNothing), []string{"level=WARN", "peer refused", "Holdfast-Peer appears 0 times"}},
 		{"another node", upgrade("n7", doNothing), []string{"level=WARN", "peer refused", "that is node", "n7", "not", "n1"}},
 		{"proves nothing", upgrade("n1", func(_, _ []byte, ws *websocket.Conn) { ws.Read(context.Background()) }), []string{"level=DEBUG", "no link", "read the second proof", "timeout"}},
 		{"reflects the proof", upgrade("n1", func(_, _ []byte, ws *websocket.Conn) {
