@@ -51,7 +51,7 @@ func TestOversizedEntryFaults(t *testing.T) {
 		return strings.Contains(nodes[0].process.Log.Text(), "at most 134217728")
 	})
 
-	restartAll(append(patient, holdVersion1)...)
+	restartAll(append(patient, currentVersion.heldAt(1)...)...)
 	awaitRecovery(nodes, 1)
 
 	restartAll(patient...)
