@@ -61,7 +61,7 @@ func TestFinishedJobDoesNotLookCrashed(t *testing.T) {
 	s := startServer(t)
 	s.startCLI("", "run", "job", "--hold-at-least", "10m", "--owner", "cron", "--", "true").wantExit(0)
 	s.acquireKeys("other")
-	s.awaitOutput(`job +held +cron \(finished\) .*\nother +held +owner-of-other +\d`, "ls")
+	s.awaitOutput(`job +held +cron \(finished, kept\) .*\nother +held +owner-of-other +\d`, "ls")
 	s.awaitOutput(`\ncron: finished, kept on purpose.*\nNext: nobody waits; it is free in \w+, when the hold that cron left ends\.$`, "show", "job")
 	s.startCLI("", "acquire", "job", "--owner", "cron")
 	s.awaitOutput(`held by cron .*: finished, kept on purpose.*\n  root: cron has finished`, "why", "cron")

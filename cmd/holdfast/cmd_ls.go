@@ -187,7 +187,7 @@ func keyTableRow(i *httpapi.Item) []string {
 		owner = displayOrDash(*i.Owner)
 	}
 	if i.Finished {
-		owner += " (finished)"
+		owner += " (finished, kept)"
 	} else if i.ClientLost {
 		owner += " (disconnected)"
 	}

@@ -80,6 +80,26 @@ func TestNodeRowsDoNotContradictThemselves(t *testing.T) {
 	}
 }
 
+// To a node that is cut off in priority mode, the rest of the cluster looks down although it serves.
+func TestUnreachableNodeIsNotOfferedForStopping(t *testing.T) {
+	t.Parallel()
+	for want, peer := range map[string]node.Member{
+		"unknown": {Name: "n2"},
+		"yes":     {Name: "n2", Stopped: true},
+	} {
+		s := newFixture(t, func(c *web.Config) {
+			c.UI.Members = func() []node.Member {
+				return []node.Member{{Name: "n1", Self: true, Alive: true, Role: node.Active, Synced: true}, peer}
+			}
+		})
+		_, table, _ := strings.Cut(s.textOf(t, "/"), "Last change")
+		_, row, _ := strings.Cut(table, "n2")
+		if !strings.Contains(row, " "+want+" ") {
+			t.Errorf("want %q in the row: %s", want, row)
+		}
+	}
+}
+
 func TestPagesExplainHoldsAndWaits(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)

@@ -51,7 +51,8 @@ type nodeRow struct {
 	Membership   string // empty in priority mode
 	Disk         string
 	SlowDisk     bool
-	StopObstacle string // why the cluster would not keep serving without it; empty if it would
+	CanStop      string // "no" or "unknown", if there is a StopObstacle
+	StopObstacle string // why the cluster might not keep serving without it; empty if it would
 	URL          string // that node's dashboard
 }
 
@@ -175,7 +176,9 @@ func nodeRows(members []node.Member, q *node.Quorum, at node.ActiveNode, now tim
 			all[i].Membership = "not a member"
 		}
 		if _, err := cluster.CheckStop(all[i].Name); err != nil {
-			all[i].StopObstacle = err.Error()
+			all[i].CanStop, all[i].StopObstacle = "no", err.Error()
+		} else if q == nil && !members[i].Alive && !members[i].Stopped {
+			all[i].CanStop, all[i].StopObstacle = "unknown", "this node cannot reach it, so it may be serving clients beyond a partition"
 		}
 	}
 	return all
