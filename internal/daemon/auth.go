@@ -135,6 +135,9 @@ func (d *Daemon) pollTokenFiles() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	named, single := s.settings.ReadTokenFiles()
+	if named.Problem != "" && len(single.Tokens) > 0 && !hasToken(s.accepted, single.Tokens[0]) {
+		single.Problem = "a new single token waits until the tokens file is valid, because that file may limit it"
+	}
 	tookNamed, tookSingle := s.named.take(named, d.log), s.single.take(single, d.log)
 	if !tookNamed && !tookSingle {
 		return

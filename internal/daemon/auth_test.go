@@ -131,6 +131,11 @@ func TestConflictNeitherWidensAccessNorBlocksRevocation(t *testing.T) {
 			{"tokens", tokenLine("bob"), []string{"bob", "first"}, first},
 			{"single", secretPrefix + "ann", []string{"bob", "first"}, first},
 		},
+		"a token of an invalid tokens file becomes the single one": {
+			{"tokens", tokenLine("bob") + "junk", []string{"ann", "first"}, first},
+			{"single", secretPrefix + "bob", []string{"ann", "first"}, first},
+			{"tokens", tokenLine("bob"), []string{"bob", "first"}, first},
+		},
 		"the single token becomes a limited one": {
 			{"tokens", tokenLine("first"), first, nil},
 			{"tokens", tokenLine("bob"), []string{"bob"}, nil},
@@ -232,13 +237,18 @@ func TestUnusableTokenFileKeepsItsTokens(t *testing.T) {
 				w.wantAfter(time.Minute, "ann", "first")
 				w.wantLogged(c.reason, 1)
 
-				if c.file == "tokens" { // the other file still applies
-					w.write("single", secretPrefix+"second")
-					w.wantAfter(10*time.Second, "ann", "second")
-				} else {
+				if c.file == "single" { // the other file still applies
 					w.write("tokens", tokenLine("bob"))
 					w.wantAfter(10*time.Second, "bob", "first")
+					return
 				}
+				w.write("single", secretPrefix+"second")
+				if c.reason != "has no tokens" { // an invalid file may limit the new token
+					w.wantAfter(time.Minute, "ann", "first")
+					w.wantLogged("until the tokens file is valid", 1)
+					w.write("tokens", tokenLine("ann"))
+				}
+				w.wantAfter(10*time.Second, "ann", "second")
 			})
 		})
 	}
