@@ -56,10 +56,14 @@ type stopVerdict struct {
 }
 
 func (a *app) reportCanStop(survey *httpapi.Survey, name string, output outputFormat) error {
-	remaining, obstacle := observeCluster(survey).CheckStop(name)
+	cluster := observeCluster(survey)
+	remaining, obstacle := cluster.CheckStop(name)
 	v := stopVerdict{Name: name, CanStop: obstacle == nil}
 	if v.CanStop {
 		v.Reason = describeRemaining(survey, remaining)
+		if cluster.MayServeUnseen(name) {
+			v.Reason += "; but " + name + " " + membership.PartitionCaveat
+		}
 	} else {
 		v.Reason = survey.Explain(obstacle).Error()
 	}

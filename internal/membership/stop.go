@@ -34,6 +34,16 @@ func (c *Cluster) CheckStop(name string) (remaining []string, err error) {
 	return nil, errors.New(reason)
 }
 
+// PartitionCaveat completes a statement about a node for which MayServeUnseen is true.
+const PartitionCaveat = "cannot be reached, so it may be serving clients beyond a partition"
+
+// MayServeUnseen reports whether the named node looks down, but could be active on the other side
+// of a partition. That is possible only in priority mode.
+func (c *Cluster) MayServeUnseen(name string) bool {
+	n := c.node(name)
+	return !c.Raft && !n.Alive && !n.Running && !n.Stopped
+}
+
 // checkCluster returns the obstacles that no number of healthy nodes removes.
 func (c *Cluster) checkCluster(name string) error {
 	if c.node(name).Name == "" && !slices.Contains(c.Unlisted(), name) {

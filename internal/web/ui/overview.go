@@ -177,8 +177,8 @@ func nodeRows(members []node.Member, q *node.Quorum, at node.ActiveNode, now tim
 		}
 		if _, err := cluster.CheckStop(all[i].Name); err != nil {
 			all[i].CanStop, all[i].StopObstacle = "no", err.Error()
-		} else if q == nil && !members[i].Alive && !members[i].Stopped {
-			all[i].CanStop, all[i].StopObstacle = "unknown", "this node cannot reach it, so it may be serving clients beyond a partition"
+		} else if cluster.MayServeUnseen(all[i].Name) {
+			all[i].CanStop, all[i].StopObstacle = "unknown", "it "+membership.PartitionCaveat
 		}
 	}
 	return all
