@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -135,7 +134,7 @@ func (d *Daemon) pollTokenFiles() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	named, single := s.settings.ReadTokenFiles()
-	if named.Problem != "" && len(single.Tokens) > 0 && !hasToken(s.accepted, single.Tokens[0]) {
+	if s.named.problemOf(named) != "" && len(single.Tokens) > 0 && !hasToken(s.accepted, single.Tokens[0]) {
 		single.Problem = "a new single token waits until the tokens file is valid, because that file may limit it"
 	}
 	tookNamed, tookSingle := s.named.take(named, d.log), s.single.take(single, d.log)
@@ -168,12 +167,20 @@ func (s *tokenSource) take(file config.TokenFile, log *slog.Logger) bool {
 		return false
 	}
 	s.handled = true
-	if file.Problem != "" || len(file.Tokens) == 0 && len(s.inForce) > 0 { // a writer may just have truncated it
-		log.Error("tokens not reloaded: keeping the previous ones", "event", "reload", "setting", file.Setting, "err", cmp.Or(file.Problem, "the file has no tokens"))
+	if problem := s.problemOf(file); problem != "" {
+		log.Error("tokens not reloaded: keeping the previous ones", "event", "reload", "setting", file.Setting, "err", problem)
 		return false
 	}
 	s.inForce = file.Tokens
 	return true
+}
+
+// problemOf returns why file cannot replace the tokens in force, or "".
+func (s *tokenSource) problemOf(file config.TokenFile) string {
+	if file.Problem == "" && len(file.Tokens) == 0 && len(s.inForce) > 0 { // a writer may just have truncated it
+		return "the file has no tokens"
+	}
+	return file.Problem
 }
 
 // replaceTokensLocked replaces the auth tokens, and closes the connections that use a revoked one.

@@ -243,11 +243,9 @@ func TestUnusableTokenFileKeepsItsTokens(t *testing.T) {
 					return
 				}
 				w.write("single", secretPrefix+"second")
-				if c.reason != "has no tokens" { // an invalid file may limit the new token
-					w.wantAfter(time.Minute, "ann", "first")
-					w.wantLogged("until the tokens file is valid", 1)
-					w.write("tokens", tokenLine("ann"))
-				}
+				w.wantAfter(time.Minute, "ann", "first") // the unusable file may limit the new token
+				w.wantLogged("until the tokens file is valid", 1)
+				w.write("tokens", tokenLine("ann"))
 				w.wantAfter(10*time.Second, "ann", "second")
 			})
 		})
@@ -262,6 +260,8 @@ func TestWatchingFollowsAReload(t *testing.T) {
 		os.Setenv("HOLDFAST_TOKENS_FILE", "other")
 		w.reload()
 		w.write("other", "")
+		w.wantAfter(time.Minute, "bob", "first")
+		w.write("other", tokenLine("bob"))
 		w.write("single", secretPrefix+"second")
 		w.wantAfter(time.Minute, "bob", "second")
 	})
