@@ -1,0 +1,12 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <parent>
+    <groupId>holdfast</groupId>
+    <artifactId>holdfast-parent</artifactId>
+    <version>0.2.2</version>
+  </parent>
+  <artifactId>holdfast-spring-integration</artifactId>
+  <name>Holdfast client</name>
+  <description>A client of the Holdfast lock server, without dependencies.</description>
+</project>

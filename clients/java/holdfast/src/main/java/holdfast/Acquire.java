@@ -1,0 +1,139 @@
+package holdfast;
+
+import static holdfast.Time.FOREVER;
+import static holdfast.Time.MILLI;
+import static holdfast.Time.SECOND;
+
+/** Acquires a key. However it fails, it leaves neither a grant nor a queue position behind. */
+final class Acquire extends Call<Grant> {
+    private static final long WAIT_SLACK = SECOND; // for the node's own timeout to arrive
+    private static final long CRASH_LOOP = 250 * MILLI;
+
+    private final Ticket ticket;
+    private final Spec spec;
+    private final long began;
+    private final long deadline;
+    private int quickDrops;
+
+    Acquire(Core core, String key, Spec spec) {
+        super(core);
+        this.spec = spec;
+        ticket = new Ticket(key, spec);
+        began = core.loop.now();
+        deadline = began + (spec.maxWait == Spec.UNSET ? FOREVER : spec.maxWait);
+    }
+
+    @Override
+    String name() {
+        return "acquire \"" + ticket.key + "\"";
+    }
+
+    private boolean isPatient() {
+        return deadline >= FOREVER && (spec.patient || core.config.patient());
+    }
+
+    private long remainingWait() {
+        return Math.max(0, deadline - core.loop.now());
+    }
+
+    @Override
+    long outageLimit() {
+        return isPatient() ? FOREVER : Math.max(Pool.FAILOVER, Math.min(remainingWait(), OUTAGE_LIMIT));
+    }
+
+    @Override
+    void sendTo(Connection connection) {
+        Welcome welcome = connection.welcome;
+        if (!welcome.has(ticket.features())) {
+            fail(UpgradeNeededException.of(name(), welcome, spec.weight > 1 ? "weights" : "values and resizing"));
+            return;
+        }
+        long wait = remainingWait();
+        Frame frame = ticket.acquire(wait, core.random());
+        if (wait == 0) {
+            send(connection, frame);
+        } else { // the lease will count from the last ping
+            sendWaiting(connection, frame, Math.min(SECOND, leaseAt(connection) / 3), wait + WAIT_SLACK,
+                    () -> fail(notAcquired("not granted in time")));
+        }
+    }
+
+    private long leaseAt(Connection connection) {
+        return spec.lease != 0 ? spec.lease : connection.welcome.defaultLease();
+    }
+
+    @Override
+    void handle(Request answered, Reply reply) {
+        if (reply.status == 'X') {
+            fail(HoldfastException.of(name(), reply));
+        } else if (reply.replaced && ticket.generated) { // by a delayed copy of an earlier request
+            uncertain = true;
+            retry(answered, false);
+        } else {
+            Repair.record(answered, ticket, 0);
+            if (reply.status == 'A') {
+                onGrant(answered, reply);
+            } else if (reply.status == 'T') {
+                fail(notAcquired("not granted in time"));
+            } else {
+                fail(notAcquired(reply.replaced ? "replaced by another request with its ticket" : "removed from the queue"));
+            }
+        }
+    }
+
+    private void onGrant(Request answered, Reply reply) {
+        Connection connection = answered.connection();
+        long now = core.loop.now();
+        long start = connection.answered; // the node buffered the grant after it had read that request
+        if (start + reply.lease <= now) {
+            Release.decline(core, ticket, reply.token, connection);
+            fail(new NotAcquiredException(name() + ": the grant arrived after its lease had ended", true));
+        } else if (spec.bound && !connection.binding.confirms(answered, now)) {
+            uncertain = true;
+            retry(answered, false);
+        } else {
+            Lease lease = new Lease(start, reply.lease, leaseAt(connection), spec.maxHold());
+            Hold hold = new Hold(core, ticket, reply, lease, connection);
+            core.events.observe(Event.Kind.ACQUIRED, ticket.key, now - began, "");
+            hold.start(answered, reply);
+            succeed(hold.grant);
+        }
+    }
+
+    private NotAcquiredException notAcquired(String reason) {
+        return new NotAcquiredException(name() + ": " + reason, false);
+    }
+
+    @Override
+    public void onDrop(Request dropped) {
+        boolean quick = dropped.connection().opened > began && core.loop.now() - dropped.sent() < CRASH_LOOP;
+        quickDrops = quick ? quickDrops + 1 : 0;
+        if (quickDrops >= core.pool.endpoints.size() && !isPatient()) {
+            request = null;
+            uncertain = true;
+            giveUp();
+        } else {
+            super.onDrop(dropped);
+        }
+    }
+
+    @Override
+    void onUnreachable(boolean refused) {
+        if (refused || !isPatient()) {
+            giveUp();
+        }
+    }
+
+    @Override
+    void onFinish(boolean succeeded) {
+        if (!succeeded) {
+            core.events.observe(Event.Kind.NOT_ACQUIRED, ticket.key, core.loop.now() - began, "");
+            Withdrawal.abandon(core, ticket, request, uncertain);
+        }
+    }
+
+    @Override
+    void discard(Grant grant) {
+        grant.hold.decline();
+    }
+}

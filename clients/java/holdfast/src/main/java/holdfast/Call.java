@@ -1,0 +1,252 @@
+package holdfast;
+
+import static holdfast.Time.FOREVER;
+import static holdfast.Time.MILLI;
+import static holdfast.Time.SECOND;
+
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One operation, which is sent to the active node and repeated until it has an outcome or its time is over.
+ *
+ * <p>{@link #submit}, {@link #cancel} and the methods that wait are for the program's threads. The rest runs on the I/O thread.
+ */
+abstract class Call<T> implements Request.Receiver {
+    /** How long a call looks for an active node, unless it has another limit. */
+    static final long OUTAGE_LIMIT = 10 * SECOND;
+
+    static final long RETRY_PAUSE = 200 * MILLI;
+
+    private static final int RETRIES_WITHOUT_PAUSE = 3;
+
+    /** It completes on the I/O thread, so the program never gets it. */
+    final CompletableFuture<T> result = new CompletableFuture<>();
+    final Core core;
+
+    /** The request that is in flight. */
+    @Nullable Request request;
+
+    /** Whether a node may have executed a request without the client learning the outcome. */
+    boolean uncertain;
+
+    private boolean finished;
+    private boolean waiting; // the request in flight may wait at the node
+    private int retries;
+    private long giveUpAt;
+    private String lastError = "";
+    private Loop.@Nullable Timer timeout;
+    private Loop.@Nullable Timer pause;
+
+    Call(Core core) {
+        this.core = core;
+    }
+
+    /** Names the call in messages. */
+    abstract String name();
+
+    /** How long the call may take. For one that waits at the node, it is the limit for each outage. */
+    abstract long outageLimit();
+
+    /** Sends the next request with {@link #send}, or ends the call. */
+    abstract void sendTo(Connection connection);
+
+    /** Handles a reply other than a redirect or "unavailable". */
+    abstract void handle(Request answered, Reply reply);
+
+    /** Returns the connection for the next request, or null to wait for one. */
+    @Nullable Connection choose() {
+        return core.pool.pick();
+    }
+
+    /** Runs once, however the call ends. A request may still be in flight. */
+    void onFinish(boolean succeeded) {}
+
+    /** Disposes of a result that its caller does not want any more. Any thread may call this. */
+    void discard(T value) {}
+
+    /** Every address has failed; {@code refused} if that is because of the auth token. */
+    void onUnreachable(boolean refused) {}
+
+    /** How long {@link Holdfast#close} waits for the call. */
+    long closeDelay() {
+        return 0;
+    }
+
+    final Call<T> submit() {
+        if (!core.loop.execute(this::start)) {
+            result.completeExceptionally(new ClosedException(name()));
+        }
+        return this;
+    }
+
+    final void cancel() {
+        if (result.cancel(false)) {
+            core.loop.execute(() -> finish(false));
+        } else if (!result.isCompletedExceptionally()) {
+            discard(result.join());
+        }
+    }
+
+    /** Submits the call and waits. An interrupt cancels it. */
+    final T run() throws InterruptedException {
+        if (Thread.interrupted()) {
+            throw new InterruptedException();
+        }
+        try {
+            return Futures.await(submit().result);
+        } catch (InterruptedException e) {
+            cancel();
+            throw e;
+        }
+    }
+
+    /** Submits the call, and returns a future for the program. Completing that in any way cancels the call. */
+    final CompletableFuture<T> runAsync() {
+        CompletableFuture<T> exposed = new CompletableFuture<>();
+        AtomicBoolean claimed = new AtomicBoolean(); // by delivery or by cancellation, whichever is first
+        Futures.whenDone(exposed, (value, error) -> {
+            if (claimed.compareAndSet(false, true)) {
+                cancel();
+            }
+        });
+        Futures.whenDone(submit().result, (value, error) -> core.workers.callbacks.execute(() -> {
+            if (claimed.compareAndSet(false, true) && !Futures.settle(exposed, value, error) && error == null) {
+                discard(value);
+            }
+        }));
+        return exposed;
+    }
+
+    final void start() {
+        if (admit()) {
+            dispatch();
+        }
+    }
+
+    /** Registers the call. Returns false if it has already ended. */
+    final boolean admit() {
+        HoldfastException refusal = result.isDone() ? null : core.register(this);
+        if (refusal != null) {
+            fail(refusal);
+        }
+        giveUpAt = core.loop.running() + outageLimit();
+        return !result.isDone();
+    }
+
+    final void dispatch() {
+        if (finished || request != null) {
+            return;
+        }
+        Connection connection = choose();
+        if (connection == null) {
+            core.pool.park(this);
+            limitTo(giveUpAt - core.loop.running(), this::giveUp);
+        } else {
+            core.pool.unpark(this);
+            sendTo(connection);
+        }
+    }
+
+    /** Sends a request to which the node responds at once. */
+    final Request send(Connection connection, Frame frame) {
+        waiting = false;
+        limitTo(giveUpAt - core.loop.running(), this::giveUp);
+        request = connection.send(frame, Connection.PROMPT, this);
+        return request;
+    }
+
+    /** Sends a request that may wait at the node. {@code overdue} runs if there is no reply within {@code limit}. */
+    final Request sendWaiting(Connection connection, Frame frame, long pingInterval, long limit, Runnable overdue) {
+        waiting = true;
+        limitTo(limit, overdue);
+        request = connection.send(frame, pingInterval, this);
+        return request;
+    }
+
+    /** Takes over a request that another call has in flight. */
+    final void adopt(Request inFlight) {
+        waiting = true;
+        request = inFlight;
+        inFlight.connection().redirect(inFlight, this);
+    }
+
+    private void limitTo(long delay, Runnable action) {
+        Loop.cancel(timeout);
+        timeout = delay > FOREVER / 2 ? null : core.loop.after(delay, action);
+    }
+
+    @Override
+    public void onReply(Request answered, Reply reply) {
+        if (reply.status != 'H') {
+            request = null;
+        }
+        if (finished) {
+            return;
+        }
+        if (reply.status == 'M') {
+            uncertain |= reply.inDoubt || waiting; // a redirected waiter may still be queued
+            retry(answered, false);
+        } else if (reply.isError(Reply.UNAVAILABLE)) {
+            lastError = reply.message;
+            core.pool.onUnavailable(answered.connection());
+            retry(answered, true);
+        } else {
+            handle(answered, reply);
+        }
+    }
+
+    @Override
+    public void onDrop(Request dropped) {
+        request = null;
+        if (!finished) {
+            uncertain = true;
+            retry(dropped, false);
+        }
+    }
+
+    /** Sends the call again, after a pause if asked to or if the last tries have all failed quickly. */
+    void retry(Request failed, boolean withPause) {
+        long now = core.loop.running();
+        if (waiting && core.loop.now() - failed.sent() > SECOND) { // it was being served, so this is a new outage
+            giveUpAt = now + outageLimit();
+            retries = 0;
+        }
+        if (now >= giveUpAt) {
+            giveUp();
+        } else if (withPause || ++retries > RETRIES_WITHOUT_PAUSE) {
+            limitTo(giveUpAt - now, this::giveUp);
+            pause = core.loop.after(RETRY_PAUSE, this::dispatch);
+        } else {
+            dispatch();
+        }
+    }
+
+    final void giveUp() {
+        fail(core.pool.noActive(name(), lastError));
+    }
+
+    final void succeed(T value) {
+        finish(true);
+        if (!result.complete(value)) {
+            discard(value);
+        }
+    }
+
+    final void fail(HoldfastException error) {
+        finish(false);
+        result.completeExceptionally(error);
+    }
+
+    private void finish(boolean succeeded) {
+        if (!finished) {
+            finished = true;
+            Loop.cancel(timeout);
+            Loop.cancel(pause);
+            core.pool.unpark(this);
+            core.unregister(this);
+            onFinish(succeeded);
+        }
+    }
+}

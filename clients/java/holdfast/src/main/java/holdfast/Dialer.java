@@ -1,0 +1,113 @@
+package holdfast;
+
+import static holdfast.Time.MILLI;
+
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.UnknownHostException;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/** Looks up a connection's address and auth token on worker threads, and then connects it. */
+final class Dialer {
+    private static final long SLOW_LOOKUP = 250 * MILLI;
+    private static final int MAX_REMEMBERED = 256;
+
+    private record LastSeen(InetAddress ip, Expectation expectation) {}
+
+    private final Core core;
+    private final Map<String, CompletableFuture<InetAddress[]>> lookups = new ConcurrentHashMap<>();
+    private final Map<Address, LastSeen> remembered = new LinkedHashMap<>();
+    private @Nullable CompletableFuture<Frame> hello;
+
+    Dialer(Core core) {
+        this.core = core;
+    }
+
+    /** Dials the connection's name. {@code turn} selects among several IP addresses. */
+    void dial(Connection connection, int turn) {
+        Loop.Timer slow = core.loop.after(SLOW_LOOKUP, () -> dialRemembered(connection.address));
+        CompletableFuture<Frame> greeting = readHello();
+        then(lookUp(connection.address.host()), connection, ips -> {
+            Loop.cancel(slow);
+            InetAddress chosen = ips[Math.floorMod(turn, ips.length)];
+            connection.ip = chosen;
+            then(greeting, connection, frame -> connection.connect(chosen, frame));
+            for (InetAddress other : ips) { // a name may have an address for each node
+                if (!other.equals(chosen) && !core.pool.isHealthy()) {
+                    core.pool.dialExtra(connection.address, other, connection.expectation);
+                }
+            }
+        });
+    }
+
+    void dial(Connection connection, InetAddress ip) {
+        connection.ip = ip;
+        then(readHello(), connection, frame -> connection.connect(ip, frame));
+    }
+
+    /** Notes where a name has worked, for use during a DNS outage. */
+    void remember(Connection connection) {
+        remembered.remove(connection.address);
+        remembered.put(connection.address, new LastSeen(Objects.requireNonNull(connection.ip),
+                Expectation.lastSeen(connection.cluster, connection.welcome.instance())));
+        if (remembered.size() > MAX_REMEMBERED) {
+            remembered.remove(remembered.keySet().iterator().next());
+        }
+    }
+
+    private void dialRemembered(Address address) {
+        LastSeen last = remembered.get(address);
+        if (last != null) {
+            core.pool.dialExtra(address, last.ip, last.expectation);
+        }
+    }
+
+    /** Dials share a lookup that is in progress, so that one that hangs takes a single thread. */
+    private CompletableFuture<InetAddress[]> lookUp(String host) {
+        lookups.values().removeIf(CompletableFuture::isDone);
+        return lookups.computeIfAbsent(host, name -> inWorker(() -> InetAddress.getAllByName(name)));
+    }
+
+    private CompletableFuture<Frame> readHello() {
+        if (hello == null || hello.isDone()) {
+            hello = inWorker(core.config::hello);
+        }
+        return hello;
+    }
+
+    private <T> CompletableFuture<T> inWorker(Callable<T> task) {
+        CompletableFuture<T> result = new CompletableFuture<>();
+        core.workers.blocking.execute(() -> {
+            try {
+                result.complete(task.call());
+            } catch (Exception | Error e) {
+                result.completeExceptionally(e);
+            }
+        });
+        return result;
+    }
+
+    /** Continues a dial on the I/O thread, or fails it. */
+    private <T> void then(CompletableFuture<T> step, Connection connection, Consumer<T> next) {
+        Futures.whenDone(step, (value, error) -> core.loop.execute(() -> {
+            if (connection.isClosed()) {
+                return;
+            }
+            if (error == null) {
+                next.accept(value);
+                return;
+            }
+            if (error instanceof UnknownHostException) {
+                dialRemembered(connection.address);
+            }
+            connection.close(error instanceof Exception e ? e : new IOException(error));
+        }));
+    }
+}

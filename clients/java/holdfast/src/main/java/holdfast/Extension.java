@@ -1,0 +1,77 @@
+package holdfast;
+
+import static holdfast.Time.FOREVER;
+
+/** Extends or shortens a lease. */
+final class Extension extends HoldCall {
+    private static final int AT_LEAST = 1;
+
+    private final long length;
+    private final boolean automatic;
+    private boolean shortens;
+    private boolean plain; // whether the last request replaces the lease
+
+    Extension(Hold hold, long length, boolean automatic) {
+        super(hold);
+        this.length = length;
+        this.automatic = automatic;
+    }
+
+    @Override
+    String name() {
+        return "extend \"" + hold.ticket.key + "\"";
+    }
+
+    @Override
+    long outageLimit() {
+        return automatic ? FOREVER : OUTAGE_LIMIT; // the end of the lease ends it too
+    }
+
+    @Override
+    void sendTo(Connection connection) {
+        long now = core.loop.now();
+        shortens |= !automatic && now + length < hold.lease.until();
+        plain = shortens || !connection.welcome.has(Welcome.OPTIONS);
+        Frame frame = Frame.extend(hold.ticket.keyBytes, hold.token, length);
+        if (plain) {
+            hold.lease.onPlainSent(now, length);
+        }
+        send(connection, plain ? frame : frame.u8(AT_LEAST));
+        hold.advance();
+    }
+
+    @Override
+    void retry(Request failed, boolean withPause) {
+        noteUnanswered();
+        super.retry(failed, withPause);
+    }
+
+    @Override
+    void handle(Request answered, Reply reply) {
+        if (reply.status == 'X') {
+            fail(HoldfastException.of(name(), reply));
+        } else if (reply.status == 'N') {
+            hold.lose(LossReason.DENIED);
+        } else if (hold.isHeld()) { // a late reply does not revive it
+            hold.lease.onExtended(answered.sent(), Math.min(length, reply.lease));
+            hold.confirm(answered, reply);
+            if (hold.isHeld()) {
+                succeed(true);
+            }
+        }
+    }
+
+    @Override
+    void onFinish(boolean succeeded) {
+        uncertain = request != null;
+        noteUnanswered();
+        super.onFinish(succeeded);
+    }
+
+    private void noteUnanswered() {
+        if (plain && uncertain) {
+            hold.lease.onPlainUnanswered(length);
+        }
+        uncertain = false;
+    }
+}

@@ -1,0 +1,236 @@
+package holdfast;
+
+import static holdfast.Time.FOREVER;
+
+import java.lang.ref.WeakReference;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.Condition;
+import java.util.concurrent.locks.Lock;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A key as a reentrant {@link Lock}, with a fencing token. Its lease is extended for as long as the holding thread lives, up to
+ * {@link LockOptions#maxHold}.
+ *
+ * <p>A thread can reenter it through any instance with the same client and key. Every waiting thread queues at the server, so the
+ * order is fair among all threads of all processes.
+ *
+ * <p>Unlike a local lock, it can be lost. Reentering it then throws {@link LockLostException} and leaves the hold count unchanged.
+ * {@link #unlock} lowers the count and then throws that exception. At zero, the thread can lock again.
+ */
+public final class FencedLock implements Lock {
+    private static final int LATE_GRANT_RETRIES = 3;
+
+    /** One thread's hold of a key. */
+    static final class Entry {
+        final Grant grant;
+        final int[] counts = new int[2]; // of write and read locks
+
+        Entry(Grant grant) {
+            this.grant = grant;
+        }
+    }
+
+    /** One way to wait for an acquire. */
+    private interface Waiter<E extends Exception> {
+        Grant await(Acquire acquire) throws E;
+    }
+
+    private static final Waiter<RuntimeException> UNINTERRUPTIBLY = acquire -> Futures.join(acquire.submit().result);
+
+    private final Core core;
+    private final String key;
+    private final Spec spec;
+    private final int mode;
+
+    FencedLock(Core core, String key, Spec spec) {
+        Checks.key(key);
+        if (spec.ticket != null) {
+            throw Checks.invalid("ticket", "is not for a Lock, because all threads would share one grant");
+        }
+        if (spec.maxWait != Spec.UNSET) {
+            throw Checks.invalid("maxWait", "is not for a Lock; use tryLock with a timeout");
+        }
+        spec.extendWhile = Spec.ALWAYS;
+        spec.patient = true;
+        this.core = core;
+        this.key = key;
+        this.spec = spec.checked();
+        mode = spec.shared ? 1 : 0;
+    }
+
+    /** Waits for the lock, also through outages and interrupts. */
+    @Override
+    public void lock() {
+        enter(Spec.UNSET, UNINTERRUPTIBLY);
+    }
+
+    /** Waits for the lock, also through outages. */
+    @Override
+    public void lockInterruptibly() throws InterruptedException {
+        enterInterruptibly(Spec.UNSET);
+    }
+
+    /**
+     * Takes the lock if it is free and nobody waits for it.
+     *
+     * @throws NoActiveException if no active node can be reached
+     */
+    @Override
+    public boolean tryLock() {
+        return enter(0, UNINTERRUPTIBLY);
+    }
+
+    /**
+     * Waits for the lock for at most that time. A failover can add some seconds.
+     *
+     * @throws NoActiveException if no active node can be reached
+     */
+    @Override
+    public boolean tryLock(long time, TimeUnit unit) throws InterruptedException {
+        return enterInterruptibly(Math.max(0, Math.min(Checks.notNull("unit", unit).toNanos(time), FOREVER)));
+    }
+
+    /**
+     * Lowers the hold count, and releases the key at zero.
+     *
+     * @throws IllegalMonitorStateException if the thread has not locked it
+     * @throws LockLostException if the lock was lost
+     */
+    @Override
+    public void unlock() {
+        Entry entry = ownEntry();
+        entry.counts[mode]--;
+        if (entry.counts[0] + entry.counts[1] == 0) {
+            core.thread().locks.remove(key);
+            entry.grant.close();
+        } else {
+            throwIfLost(entry.grant);
+        }
+    }
+
+    /** Not supported. */
+    @Override
+    public Condition newCondition() {
+        throw new UnsupportedOperationException("a distributed lock has no conditions");
+    }
+
+    /**
+     * Returns the calling thread's fencing token.
+     *
+     * @throws IllegalMonitorStateException if the thread has not locked it
+     * @throws LockLostException if the lock was lost
+     */
+    public long token() {
+        Grant grant = grant();
+        throwIfLost(grant);
+        return grant.token();
+    }
+
+    /**
+     * Returns the calling thread's grant, for {@link Grant#onLost} or {@link Grant#slot}. Leave its release to {@link #unlock}.
+     *
+     * @throws IllegalMonitorStateException if the thread has not locked it
+     */
+    public Grant grant() {
+        return ownEntry().grant;
+    }
+
+    /** Returns whether the calling thread has locked it, and has not lost it. */
+    public boolean isHeldByCurrentThread() {
+        return getHoldCount() > 0 && grant().isHeld();
+    }
+
+    /** Returns how often the calling thread has yet to unlock it, even if it is lost. */
+    public int getHoldCount() {
+        Entry entry = core.thread().locks.get(key);
+        return entry == null ? 0 : entry.counts[mode];
+    }
+
+    @Override
+    public String toString() {
+        return "FencedLock[key=" + key + (spec.shared ? ", shared]" : "]");
+    }
+
+    private Entry ownEntry() {
+        Entry entry = core.thread().locks.get(key);
+        if (entry == null || entry.counts[mode] == 0) {
+            throw new IllegalMonitorStateException("this thread has not locked \"" + key + "\"");
+        }
+        return entry;
+    }
+
+    private boolean enterInterruptibly(long maxWait) throws InterruptedException {
+        if (Thread.interrupted()) {
+            throw new InterruptedException();
+        }
+        return enter(maxWait, Acquire::run);
+    }
+
+    private <E extends Exception> boolean enter(long maxWait, Waiter<E> waiter) throws E {
+        Map<String, Entry> locks = core.thread().locks;
+        Entry entry = locks.get(key);
+        if (entry == null) {
+            Grant grant = acquire(maxWait, waiter);
+            if (grant == null) {
+                return false;
+            }
+            entry = new Entry(grant);
+            locks.put(key, entry);
+        } else {
+            checkReentry(entry.grant);
+        }
+        entry.counts[mode] = Math.incrementExact(entry.counts[mode]);
+        return true;
+    }
+
+    private void checkReentry(Grant grant) {
+        Spec held = grant.hold.ticket.spec;
+        if (held.shared && !spec.shared) {
+            throw new IllegalMonitorStateException("a read lock cannot be upgraded: unlock \"" + key + "\" first");
+        }
+        if (Math.max(held.slots, 1) != Math.max(spec.slots, 1) || held.weight != spec.weight) {
+            throw new IllegalMonitorStateException("this thread holds \"" + key + "\" with other slots or another weight");
+        }
+        throwIfLost(grant);
+        if (!grant.isHeld()) {
+            throw new ReleasedException(key);
+        }
+    }
+
+    private <E extends Exception> @Nullable Grant acquire(long maxWait, Waiter<E> waiter) throws E {
+        Spec own = spec.copy();
+        own.maxWait = maxWait;
+        own.extendWhile = whileAlive(Thread.currentThread());
+        for (int retries = 0;; retries++) {
+            try {
+                return waiter.await(new Acquire(core, key, own));
+            } catch (NotAcquiredException e) {
+                if (maxWait != Spec.UNSET) {
+                    return null;
+                }
+                if (!e.late || retries == LATE_GRANT_RETRIES) {
+                    throw e;
+                }
+            }
+        }
+    }
+
+    /** The reference is weak, because the grant belongs to the thread's {@link ThreadState}. */
+    private static BooleanSupplier whileAlive(Thread thread) {
+        WeakReference<Thread> reference = new WeakReference<>(thread);
+        return () -> {
+            Thread owner = reference.get();
+            return owner != null && owner.isAlive();
+        };
+    }
+
+    private static void throwIfLost(Grant grant) {
+        LockLostException loss = grant.hold.loss();
+        if (loss != null) {
+            throw loss;
+        }
+    }
+}

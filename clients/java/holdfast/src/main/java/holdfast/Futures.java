@@ -1,0 +1,64 @@
+package holdfast;
+
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.ExecutionException;
+import org.jspecify.annotations.Nullable;
+
+/** Passes the results of the I/O thread on to the program. */
+final class Futures {
+    /** Gets a future's value, or else its error. */
+    interface Outcome<T> {
+        void accept(T value, @Nullable Throwable error);
+    }
+
+    private Futures() {}
+
+    /** Like {@code whenComplete}, for an action that does not throw. The error is not wrapped. */
+    @SuppressWarnings("FutureReturnValueIgnored")
+    static <T> void whenDone(CompletionStage<T> stage, Outcome<T> action) {
+        stage.whenComplete((value, error) ->
+                action.accept(value, error instanceof CompletionException && error.getCause() != null ? error.getCause() : error));
+    }
+
+    static <T> boolean settle(CompletableFuture<T> future, T value, @Nullable Throwable error) {
+        return error == null ? future.complete(value) : future.completeExceptionally(error);
+    }
+
+    /** Returns a future that completes on a callback thread. Cancelling it has no effect on {@code internal}. */
+    static CompletableFuture<Void> expose(Core core, CompletableFuture<?> internal) {
+        CompletableFuture<Void> exposed = new CompletableFuture<>();
+        whenDone(internal, (value, error) -> core.workers.callbacks.execute(() -> {
+            if (error == null) {
+                exposed.complete(null);
+            } else {
+                exposed.completeExceptionally(error);
+            }
+        }));
+        return exposed;
+    }
+
+    static <T> T await(CompletableFuture<T> internal) throws InterruptedException {
+        try {
+            return internal.get();
+        } catch (ExecutionException e) {
+            throw rethrow(e);
+        }
+    }
+
+    /** Waits in spite of interrupts, and preserves the thread's interrupt status. */
+    static <T> T join(CompletableFuture<T> internal) {
+        try {
+            return internal.join();
+        } catch (CompletionException e) {
+            throw rethrow(e);
+        }
+    }
+
+    /** Each call has an exception of its own, which gets the caller's stack trace in place of the I/O thread's. */
+    private static HoldfastException rethrow(Exception wrapper) {
+        return (HoldfastException) Objects.requireNonNull(wrapper.getCause()).fillInStackTrace();
+    }
+}

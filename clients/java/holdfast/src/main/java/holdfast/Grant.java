@@ -1,0 +1,104 @@
+package holdfast;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.OptionalInt;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
+
+/**
+ * One successful acquire. It is not reentrant and belongs to no thread, so any thread may extend or release it.
+ *
+ * <p>Nothing can stop a program that has lost its lock from acting. Pass {@link #token} to the resource if that would do harm.
+ */
+public final class Grant implements AutoCloseable {
+    final Hold hold;
+
+    Grant(Hold hold) {
+        this.hold = hold;
+    }
+
+    /** Returns the key. */
+    public String key() {
+        return hold.ticket.key;
+    }
+
+    /** Returns the fencing token. A later grant of the key has a higher one. */
+    public long token() {
+        return hold.token;
+    }
+
+    /** Returns the lowest of the {@link #slotNumbers}. */
+    public OptionalInt slot() {
+        return hold.slotNumbers.isEmpty() ? OptionalInt.empty() : OptionalInt.of(hold.slotNumbers.get(0));
+    }
+
+    /** Returns the numbers of a semaphore's slots that the grant has, in ascending order from 0. Other locks have none. */
+    public List<Integer> slotNumbers() {
+        return hold.slotNumbers;
+    }
+
+    /** Returns whether the lock is held, by the client's own clock. It is correct right after a pause, and false is final. */
+    public boolean isHeld() {
+        return hold.isHeld();
+    }
+
+    /** Returns how much of the lease the client can count on, or zero if the lock is not held. */
+    public Duration remaining() {
+        return isHeld() ? Duration.ofNanos(Math.max(0, hold.lease.until() - hold.core.loop.now())) : Duration.ZERO;
+    }
+
+    /** Adds a callback that runs once, on another thread, if the lock is lost before its release or has already been lost. */
+    public void onLost(Consumer<LockLostException> callback) {
+        Checks.notNull("callback", callback);
+        Futures.whenDone(hold.ended, (reason, error) -> {
+            if (reason.isPresent()) {
+                hold.core.callBack(() -> callback.accept(new LockLostException(key(), token(), reason.get())));
+            }
+        });
+    }
+
+    /**
+     * Sets the lease to that length from now, which may shorten it. It ignores interrupts, and tries for at most ten seconds.
+     *
+     * @throws LockLostException if the lock is lost
+     * @throws ReleasedException if it has been released
+     */
+    public void extend(Duration lease) {
+        Futures.join(hold.extend(Checks.lease("lease", lease)));
+    }
+
+    /** Like {@link #extend}, without blocking. */
+    public CompletableFuture<Void> extendAsync(Duration lease) {
+        return Futures.expose(hold.core, hold.extend(Checks.lease("lease", lease)));
+    }
+
+    /**
+     * Like {@link #close}, but the server keeps the key held for that long, so that no other host repeats a finished job. It does
+     * not wait for that time, and the process may exit unless the lock is bound. A delay of zero or less releases at once.
+     */
+    public void releaseAfter(Duration delay) {
+        Futures.join(hold.release(Checks.nanos("delay", delay) <= 0 ? 0 : Checks.lease("delay", delay)));
+    }
+
+    /** Like {@link #close}, without blocking. Cancelling the future does not stop the release. */
+    public CompletableFuture<Void> releaseAsync() {
+        return Futures.expose(hold.core, hold.release(0));
+    }
+
+    /**
+     * Releases the lock. It ignores interrupts. A second call does nothing, unless the first could not release a held lock.
+     *
+     * @throws LockLostException if the lock was lost before, so that the work was not protected
+     * @throws NoActiveException if no node has confirmed the release; the key is then free at the end of the lease at the latest
+     */
+    @Override
+    public void close() {
+        Futures.join(hold.release(0));
+    }
+
+    @Override
+    public String toString() {
+        return "Grant[key=" + key() + "]"; // without the token, which lets its reader release the lock
+    }
+}

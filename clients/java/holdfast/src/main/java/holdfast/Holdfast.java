@@ -1,0 +1,237 @@
+package holdfast;
+
+import static holdfast.Time.FOREVER;
+
+import java.time.Duration;
+import java.util.Collection;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A client of a Holdfast node or cluster. It is thread-safe; use one per program. It reconnects, follows the active node and
+ * repeats requests by itself, so a short failover shows only as a delay.
+ *
+ * <pre>{@code
+ * try (Holdfast holdfast = Holdfast.builder().fromEnv().build()) {
+ *     holdfast.withLock("report", grant -> writeReport(grant.token()));
+ * }
+ * }</pre>
+ *
+ * <p>An acquire that fails, is interrupted or is cancelled leaves nothing held, unless it had {@linkplain LockOptions#ticket your
+ * own ticket}. Futures complete on the client's callback threads. Cancelling a future cancels its acquire, and so does a timeout
+ * from {@code orTimeout}; cancelling a stage that you have derived from it does not.
+ */
+public final class Holdfast implements AutoCloseable {
+    /**
+     * Work that runs under a lock.
+     *
+     * @param <E> the checked exception that it may throw
+     */
+    @FunctionalInterface
+    public interface Task<E extends Exception> {
+        /** Does the work. */
+        void run(Grant grant) throws E;
+    }
+
+    /**
+     * Work that runs under a lock and has a result.
+     *
+     * @param <T> the result
+     * @param <E> the checked exception that it may throw
+     */
+    @FunctionalInterface
+    public interface Computation<T extends @Nullable Object, E extends Exception> {
+        /** Does the work. */
+        T call(Grant grant) throws E;
+    }
+
+    private final Core core;
+
+    Holdfast(Config config) {
+        core = new Core(config);
+        core.start();
+    }
+
+    /** Returns a builder whose defaults lead to a node on this machine. */
+    public static HoldfastBuilder builder() {
+        return new HoldfastBuilder();
+    }
+
+    /** Calls {@link #withLock(String, LockOptions, Task)} with the default options. */
+    public <E extends Exception> void withLock(String key, Task<E> work) throws E, InterruptedException {
+        withLock(key, LockOptions.defaults(), work);
+    }
+
+    /**
+     * Acquires the key, runs the work on this thread while the lease is extended automatically, and releases the key. If the lock
+     * is lost, the thread is interrupted; that interrupt ends with this call.
+     *
+     * @throws LockLostException if the lock was lost. An exception of the work is attached to it as suppressed
+     * @throws NotAcquiredException if {@link LockOptions#maxWait} has passed
+     */
+    public <E extends Exception> void withLock(String key, LockOptions options, Task<E> work) throws E, InterruptedException {
+        Checks.notNull("work", work);
+        callWithLock(key, options, grant -> {
+            work.run(grant);
+            return true;
+        });
+    }
+
+    /** Calls {@link #callWithLock(String, LockOptions, Computation)} with the default options. */
+    public <T extends @Nullable Object, E extends Exception> T callWithLock(String key, Computation<T, E> work)
+            throws E, InterruptedException {
+        return callWithLock(key, LockOptions.defaults(), work);
+    }
+
+    /** Like {@link #withLock(String, LockOptions, Task)}, and returns the work's result. */
+    public <T extends @Nullable Object, E extends Exception> T callWithLock(String key, LockOptions options, Computation<T, E> work)
+            throws E, InterruptedException {
+        Checks.notNull("work", work);
+        return Scopes.run(new Acquire(core, key, extended(options)).run(), work);
+    }
+
+    /** Calls {@link #withLockAsync(String, LockOptions, Function)} with the default options. */
+    public <T extends @Nullable Object> CompletableFuture<T> withLockAsync(String key, Function<Grant, ? extends CompletionStage<T>> work) {
+        return withLockAsync(key, LockOptions.defaults(), work);
+    }
+
+    /**
+     * Acquires the key, starts the work, and extends the lease until the work's stage completes. Once the work has started,
+     * cancelling the future neither stops it nor releases the lock early. A loss does not stop it either, so use
+     * {@link Grant#onLost}; the future then fails with {@link LockLostException}.
+     */
+    public <T extends @Nullable Object> CompletableFuture<T> withLockAsync(String key, LockOptions options,
+            Function<Grant, ? extends CompletionStage<T>> work) {
+        return Scopes.runAsync(new Acquire(core, key, extended(options)), Checks.notNull("work", work));
+    }
+
+    /** Calls {@link #acquire(String, LockOptions)} with the default options. */
+    public Grant acquire(String key) throws InterruptedException {
+        return acquire(key, LockOptions.defaults());
+    }
+
+    /**
+     * Waits for the key. The lease is extended only with {@link LockOptions#autoExtend}, because a forgotten grant would stay held.
+     *
+     * @throws NotAcquiredException if {@link LockOptions#maxWait} has passed
+     * @throws NoActiveException if no active node can be reached
+     */
+    public Grant acquire(String key, LockOptions options) throws InterruptedException {
+        return new Acquire(core, key, LockOptions.specOf(options).checked()).run();
+    }
+
+    /** Calls {@link #acquireAsync(String, LockOptions)} with the default options. */
+    public CompletableFuture<Grant> acquireAsync(String key) {
+        return acquireAsync(key, LockOptions.defaults());
+    }
+
+    /** Like {@link #acquire(String, LockOptions)}, without blocking. */
+    public CompletableFuture<Grant> acquireAsync(String key, LockOptions options) {
+        return new Acquire(core, key, LockOptions.specOf(options).checked()).runAsync();
+    }
+
+    /** Acquires the key if it is free. */
+    public Optional<Grant> tryAcquire(String key) throws InterruptedException {
+        return tryAcquire(key, LockOptions.defaults());
+    }
+
+    /** Acquires the key if it is free, or becomes free within {@link LockOptions#maxWait} if that is set. */
+    public Optional<Grant> tryAcquire(String key, LockOptions options) throws InterruptedException {
+        Spec spec = LockOptions.specOf(options).checked();
+        spec.maxWait = Math.max(spec.maxWait, 0);
+        try {
+            return Optional.of(new Acquire(core, key, spec).run());
+        } catch (NotAcquiredException e) {
+            return Optional.empty();
+        }
+    }
+
+    /** Calls {@link #acquireAll(Collection, LockOptions)} with the default options. */
+    public Grants acquireAll(Collection<String> keys) throws InterruptedException {
+        return acquireAll(keys, LockOptions.defaults());
+    }
+
+    /** Acquires all of the keys or none, without deadlock. {@link LockOptions#maxWait} is for all of them together. */
+    public Grants acquireAll(Collection<String> keys, LockOptions options) throws InterruptedException {
+        return Grants.acquire(core, keys, LockOptions.specOf(options).checked());
+    }
+
+    /** Calls {@link #lock(String, LockOptions)} with the default options. */
+    public FencedLock lock(String key) {
+        return lock(key, LockOptions.defaults());
+    }
+
+    /** Returns the key as a {@code Lock}, without acquiring it. The options may have neither a wait nor a ticket. */
+    public FencedLock lock(String key, LockOptions options) {
+        return new FencedLock(core, key, LockOptions.specOf(options));
+    }
+
+    /** Calls {@link #readWriteLock(String, LockOptions)} with the default options. */
+    public FencedReadWriteLock readWriteLock(String key) {
+        return readWriteLock(key, LockOptions.defaults());
+    }
+
+    /** Returns the key as a {@code ReadWriteLock}, without acquiring it. */
+    public FencedReadWriteLock readWriteLock(String key, LockOptions options) {
+        return new FencedReadWriteLock(core, key, LockOptions.specOf(options));
+    }
+
+    /** Calls {@link #lead(String, LockOptions, Task)} with the default options. */
+    public <E extends Exception> void lead(String key, Task<E> work) throws E, InterruptedException {
+        lead(key, LockOptions.defaults(), work);
+    }
+
+    /**
+     * Leader election: runs the work whenever this client holds the key. It waits through outages, and extends the lease without
+     * a default limit. A loss interrupts the work, which must then return promptly, and the call campaigns again. Otherwise the
+     * call ends as the work does.
+     */
+    public <E extends Exception> void lead(String key, LockOptions options, Task<E> work) throws E, InterruptedException {
+        Spec spec = extended(options);
+        if (spec.ticket != null) {
+            throw Checks.invalid("ticket", "is not for a leader, because each term needs a new one");
+        }
+        spec.patient = true;
+        spec.maxHold = spec.maxHold == Spec.UNSET ? FOREVER : spec.maxHold;
+        Scopes.lead(core, key, spec, Checks.notNull("work", work));
+    }
+
+    /** Returns who holds the key. It needs the {@code read} scope. */
+    public Holders holders(String key) throws InterruptedException {
+        return new Query(core, key, false, 0).run().holders();
+    }
+
+    /** Returns a follower of the key's holders. It needs the {@code read} scope. */
+    public Follower follow(String key) {
+        return new Follower(core, key);
+    }
+
+    /**
+     * Waits until the client is connected to the active node. Other calls do that by themselves; use this one to find wrong
+     * settings when the program starts.
+     *
+     * @throws NoActiveException after the timeout
+     * @throws UnauthorizedException if the nodes refuse the auth token
+     */
+    public void awaitReady(Duration timeout) throws InterruptedException {
+        new Ready(core, Checks.positive("timeout", timeout)).run();
+    }
+
+    /**
+     * Fails the calls that wait, finishes pending releases, and ends the client's threads. Locks that are still held count as lost,
+     * and stay on the server until they expire, so release them first.
+     */
+    @Override
+    public void close() {
+        core.close();
+    }
+
+    private static Spec extended(LockOptions options) {
+        Spec spec = LockOptions.specOf(options);
+        spec.extendWhile = Spec.ALWAYS;
+        return spec.checked();
+    }
+}

@@ -1,0 +1,74 @@
+package holdfast;
+
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+
+/** The client's grants, by key. */
+final class Holds {
+    private static final int MAX_DEFERRED = 4096; // per key
+
+    private static final class Entry {
+        final Set<Hold> holds = new HashSet<>(2);
+        final List<Runnable> deferred = new ArrayList<>();
+    }
+
+    private final Map<String, Entry> byKey = new HashMap<>();
+
+    void add(Hold hold) {
+        byKey.computeIfAbsent(hold.ticket.key, key -> new Entry()).holds.add(hold);
+    }
+
+    void remove(Hold hold) {
+        Entry entry = byKey.get(hold.ticket.key);
+        if (entry != null && entry.holds.remove(hold) && entry.holds.isEmpty()) {
+            byKey.remove(hold.ticket.key);
+            entry.deferred.forEach(Runnable::run);
+        }
+    }
+
+    boolean isHeld(String key) {
+        return byKey.containsKey(key);
+    }
+
+    /** Runs a task now, or when the client has stopped holding the key. */
+    void whenNotHeld(String key, Runnable task) {
+        Entry entry = byKey.get(key);
+        if (entry == null) {
+            task.run();
+        } else if (entry.deferred.size() < MAX_DEFERRED) {
+            entry.deferred.add(task);
+        }
+    }
+
+    /** Handles a notice of a loss, or of waiters. */
+    void onPush(Reply push) {
+        Entry entry = byKey.get(push.key);
+        if (entry == null) {
+            return;
+        }
+        for (Hold hold : entry.holds.stream().filter(h -> h.token == push.token).toList()) {
+            if (push.op == 'W') {
+                hold.onContended(push.waiters);
+            } else {
+                hold.lose(switch (push.reason) {
+                    case 'X' -> LossReason.EXPIRED;
+                    case 'F' -> LossReason.FORCED;
+                    case 'S' -> LossReason.SUPERSEDED;
+                    default -> LossReason.DENIED;
+                });
+            }
+        }
+    }
+
+    void loseAll() {
+        List<Entry> entries = List.copyOf(byKey.values());
+        byKey.clear();
+        for (Entry entry : entries) {
+            entry.holds.forEach(hold -> hold.lose(LossReason.CLOSED));
+        }
+    }
+}

@@ -1,0 +1,54 @@
+package holdfast;
+
+import static holdfast.Time.FOREVER;
+
+/**
+ * Computes until when a grant is known to be held. The caller sends one extension at a time.
+ *
+ * <p>An at-least extension does no harm whenever it arrives. A plain one replaces the lease, and one that never got a reply may
+ * still arrive after any later request. So no later extension counts for more than the shortest of those.
+ */
+final class Lease {
+    /** The length that automatic extension asks for. */
+    final long length;
+
+    private final long maxUntil;
+    private volatile long until;
+    private long effectiveLength;
+    private long cap = FOREVER;
+
+    /** The lease has {@code remaining} left at some time after {@code start}. */
+    Lease(long start, long remaining, long length, long maxHold) {
+        this.length = length;
+        maxUntil = start + maxHold;
+        until = Math.min(start + remaining, maxUntil);
+        effectiveLength = length;
+    }
+
+    /** Any thread may read this. */
+    long until() {
+        return until;
+    }
+
+    boolean hasReachedMaxHold() {
+        return until >= maxUntil;
+    }
+
+    long renewAt() {
+        return hasReachedMaxHold() ? FOREVER : until - effectiveLength / 3 * 2;
+    }
+
+    void onPlainSent(long now, long requested) {
+        until = Math.min(until, now + requested);
+    }
+
+    void onPlainUnanswered(long requested) {
+        cap = Math.min(cap, requested);
+    }
+
+    void onExtended(long sent, long granted) {
+        long counted = Math.min(granted, cap);
+        effectiveLength = Math.min(length, counted);
+        until = Math.min(Math.max(until, sent + counted), maxUntil);
+    }
+}

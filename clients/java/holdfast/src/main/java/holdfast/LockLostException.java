@@ -1,0 +1,36 @@
+package holdfast;
+
+/** A lock expired or was revoked before its release, so the work was not protected. */
+public final class LockLostException extends HoldfastException {
+    private static final long serialVersionUID = 1;
+
+    private final String key;
+    private final long token;
+    private final LossReason reason;
+
+    LockLostException(String key, long token, LossReason reason) {
+        super("lost the lock \"" + key + "\": " + reason.description);
+        this.key = key;
+        this.token = token;
+        this.reason = reason;
+    }
+
+    /** Returns the key. */
+    public String key() {
+        return key;
+    }
+
+    /** Returns the fencing token of the lost grant. */
+    public long token() {
+        return token;
+    }
+
+    /** Returns why the lock was lost. */
+    public LossReason reason() {
+        return reason;
+    }
+
+    boolean isOf(Grant grant) {
+        return token == grant.token() && key.equals(grant.key());
+    }
+}

@@ -1,0 +1,119 @@
+package holdfast;
+
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.function.Consumer;
+import java.util.function.ObjIntConsumer;
+
+/**
+ * The options of an acquire. They are immutable: each method returns a changed copy.
+ *
+ * <pre>{@code
+ * LockOptions options = LockOptions.defaults().lease(Duration.ofSeconds(10)).maxWait(Duration.ofMinutes(1));
+ * }</pre>
+ */
+public final class LockOptions {
+    private static final LockOptions DEFAULTS = new LockOptions(new Spec());
+    private static final int MAX_SLOTS = 0xFFFF;
+    private static final int MAX_WEIGHT = 256;
+    private static final int MAX_VALUE = 256;
+
+    private final Spec spec;
+
+    private LockOptions(Spec spec) {
+        this.spec = spec;
+    }
+
+    /** Returns the options for an exclusive lock with the server's default lease, and a wait without limit. */
+    public static LockOptions defaults() {
+        return DEFAULTS;
+    }
+
+    /** Sets the time from the grant until the lock expires. It is rounded up to milliseconds. */
+    public LockOptions lease(Duration lease) {
+        return with(s -> s.lease = Checks.lease("lease", lease));
+    }
+
+    /** Limits the wait in the queue. Zero means that the key is acquired only if it is free. */
+    public LockOptions maxWait(Duration maxWait) {
+        long nanos = Checks.nanos("maxWait", maxWait);
+        if (nanos < 0) {
+            throw Checks.invalid("maxWait", "is " + maxWait + "; must not be negative");
+        }
+        return with(s -> s.maxWait = nanos);
+    }
+
+    /** Extends the lease in the background after each third of it, until the release or {@link #maxHold}. */
+    public LockOptions autoExtend() {
+        return with(s -> s.extendWhile = Spec.ALWAYS);
+    }
+
+    /**
+     * Limits automatic extension; the lock is then lost and released. The default is 24 hours, and no limit for a leader. Use
+     * {@code ChronoUnit.FOREVER.getDuration()} for no limit.
+     */
+    public LockOptions maxHold(Duration maxHold) {
+        return with(s -> s.maxHold = Checks.positive("maxHold", maxHold));
+    }
+
+    /** Asks for a read lock, which excludes only exclusive holders. */
+    public LockOptions shared() {
+        return with(s -> s.shared = true);
+    }
+
+    /** Makes the key a semaphore with that many slots. All of its users must give the same number, unless they {@link #resize}. */
+    public LockOptions slots(int slots) {
+        return with(s -> s.slots = Checks.range("slots", slots, MAX_SLOTS));
+    }
+
+    /** Takes several of a semaphore's slots, all at once: at most 256. */
+    public LockOptions weight(int weight) {
+        return with(s -> s.weight = Checks.range("weight", weight, MAX_WEIGHT));
+    }
+
+    /** Allows the number of slots to differ from that of the key's other users. */
+    public LockOptions resize() {
+        return with(s -> s.resize = true);
+    }
+
+    /** Sets up to 256 bytes of text that others can read with {@link Holdfast#holders}. */
+    public LockOptions value(String value) {
+        return with(s -> s.value = Checks.utf8("value", value, 0, MAX_VALUE));
+    }
+
+    /** Has the server free the lock soon after this client's connection has ended, even if more of the lease is left. */
+    public LockOptions bound() {
+        return with(s -> s.bound = true);
+    }
+
+    /**
+     * Sets a callback that gets the grant and the number of waiters when others wait for the key. It is a hint: a notice may be
+     * dropped, and the waiters may have left.
+     */
+    public LockOptions onContended(ObjIntConsumer<Grant> callback) {
+        return with(s -> s.onContended = Checks.notNull("onContended", callback));
+    }
+
+    /**
+     * Sets the ticket, an idempotency key of 16 random bytes. An acquire with the same ticket gets the same grant, even in another
+     * process. The client therefore never releases that grant in the background.
+     */
+    public LockOptions ticket(byte[] ticket) {
+        byte[] copy = Checks.notNull("ticket", ticket).clone();
+        if (copy.length != Ticket.BYTES || Arrays.equals(copy, new byte[Ticket.BYTES])) {
+            throw Checks.invalid("ticket", "must have 16 bytes, not all of them zero");
+        }
+        return with(s -> s.ticket = copy);
+    }
+
+    /** Returns a copy of the arguments, for the caller to change. */
+    static Spec specOf(LockOptions options) {
+        return Checks.notNull("options", options).spec.copy();
+    }
+
+    private LockOptions with(Consumer<Spec> change) {
+        Spec copy = spec.copy();
+        change.accept(copy);
+        return new LockOptions(copy);
+    }
+}

@@ -1,0 +1,10 @@
+package holdfast;
+
+/** The key is in use with other slots or in another mode. */
+public final class MismatchException extends ServerException {
+    private static final long serialVersionUID = 1;
+
+    MismatchException(String message) {
+        super(message, Reply.MISMATCH);
+    }
+}

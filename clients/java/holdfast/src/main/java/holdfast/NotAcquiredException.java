@@ -1,0 +1,14 @@
+package holdfast;
+
+/** The key was not granted in time, or an operator has removed the request from the queue. */
+public final class NotAcquiredException extends HoldfastException {
+    private static final long serialVersionUID = 1;
+
+    /** The key was granted, but its lease had ended by the time the client could run. */
+    final boolean late;
+
+    NotAcquiredException(String message, boolean late) {
+        super(message);
+        this.late = late;
+    }
+}

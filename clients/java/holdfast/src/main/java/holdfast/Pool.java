@@ -1,0 +1,365 @@
+package holdfast;
+
+import static holdfast.Time.FOREVER;
+import static holdfast.Time.MILLI;
+import static holdfast.Time.SECOND;
+
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.UnknownHostException;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.CopyOnWriteArrayList;
+import org.jspecify.annotations.Nullable;
+
+/** Owns the connections, knows which of them lead to the active node, and holds back calls while none does. */
+final class Pool {
+    /** The shortest time between two dials of one address. */
+    static final long REDIAL = 250 * MILLI;
+
+    /** How long a failover may take before a call fails because no node can be reached. */
+    static final long FAILOVER = 5500 * MILLI;
+
+    private static final int MAX_EXTRAS = 24;
+    private static final long IDLE_EXTRA = 10 * SECOND;
+    private static final long MIN_TICK = 2 * MILLI;
+    private static final long MAX_TICK = 100 * MILLI;
+    private static final long WAKE_UP = 50 * MILLI; // for the other connections of a node that has just resumed
+
+    final List<Connection> connections = new CopyOnWriteArrayList<>();
+    final List<Endpoint> endpoints = new ArrayList<>();
+    final Discovery discovery;
+    final Dialer dialer;
+
+    private final Core core;
+    private final Loop loop;
+    private final Set<Connection> serving = new LinkedHashSet<>(); // whose node has said that it is active
+    private final Map<Call<?>, Long> parked = new LinkedHashMap<>(); // and since when
+    private List<Connection> route = List.of(); // those of serving that get new requests
+    private int turn;
+    private String activeNode = "";
+    private long activeLostAt = -FOREVER;
+    private String unavailableNode = "";
+    private long unavailableUntil;
+    private boolean doubtful; // a connection that is needed is silent, or its node is unavailable
+    private @Nullable Request proof; // the latest request that has shown a node to be active
+    private long proofAt;
+    private String extraFailure = "";
+    private long lastTick;
+    private boolean closed;
+
+    Pool(Core core) {
+        this.core = core;
+        loop = core.loop;
+        discovery = new Discovery(core, this);
+        dialer = new Dialer(core);
+        List<Address> addresses = core.config.addresses();
+        for (int i = 0; i < Math.max(addresses.size(), 2); i++) {
+            endpoints.add(new Endpoint(core, addresses.get(i % addresses.size()), i / addresses.size()));
+        }
+    }
+
+    /** Whether it has the active node, and no reason to look for another. */
+    boolean isHealthy() {
+        return !route.isEmpty() && !doubtful;
+    }
+
+    boolean hasRoute() {
+        return !route.isEmpty();
+    }
+
+    /** Whether the connection's node has recently responded that it is unavailable. */
+    boolean isUnavailable(Connection connection) {
+        return connection.welcome.node().equals(unavailableNode) && loop.running() < unavailableUntil;
+    }
+
+    /** Returns a connection to the active node, round-robin, except that concurrent requests share a write. */
+    @Nullable Connection pick() {
+        for (int i = 0; i <= route.size() && !route.isEmpty(); i++) {
+            Connection connection = route.get(Math.floorMod(turn, route.size()));
+            if ((i > 0 || connection.isUnflushed()) && !connection.isCongested()) {
+                return connection;
+            }
+            turn++;
+        }
+        return null;
+    }
+
+    void park(Call<?> call) {
+        parked.putIfAbsent(call, loop.running());
+    }
+
+    void unpark(Call<?> call) {
+        parked.remove(call);
+    }
+
+    Connection add(Address address, Expectation expectation) {
+        Connection connection = new Connection(core, address, expectation);
+        connections.add(connection);
+        return connection;
+    }
+
+    /** Dials once, beyond the configured connections, unless that would repeat a recent dial or an open connection to {@code ip}. */
+    void dialExtra(Address address, @Nullable InetAddress ip, Expectation expectation) {
+        List<Connection> extras = new ArrayList<>();
+        for (Connection c : connections) {
+            boolean duplicate = c.isOpen() ? ip != null && !c.isSilent() : loop.running() - c.dialled < REDIAL;
+            if (duplicate && c.address.equals(address) && (ip == null || ip.equals(c.ip))) {
+                return;
+            }
+            if (endpointOf(c) == null) {
+                extras.add(c);
+            }
+        }
+        if (closed || (extras.size() >= MAX_EXTRAS && !evict(extras))) {
+            return;
+        }
+        if (ip == null) {
+            dialer.dial(add(address, expectation), 0);
+        } else {
+            dialer.dial(add(address, expectation), ip);
+        }
+    }
+
+    private boolean evict(List<Connection> extras) {
+        for (Connection oldest : extras) {
+            if (!oldest.isOpen() || !(serving.contains(oldest) || oldest.isInUse())) {
+                oldest.close(null);
+                return true;
+            }
+        }
+        return false;
+    }
+
+    void onOpen(Connection connection, Request hello) {
+        dialer.remember(connection);
+        Endpoint endpoint = endpointOf(connection);
+        boolean active = connection.welcome.active();
+        if (endpoint != null) {
+            endpoint.onOpen(connection.welcome);
+        } else if (isRedundant(connection, active)) {
+            connection.close(null);
+            return;
+        }
+        core.events.observe(Event.Kind.CONNECTED, connection.address, 0, connection.welcome.node());
+        if (active) {
+            onActive(hello);
+        } else if (needsDiscovery()) {
+            discovery.probe(connection);
+        }
+    }
+
+    private boolean isRedundant(Connection extra, boolean active) {
+        for (Connection other : connections) {
+            if (other != extra && other.isOpen() && !other.isSilent() && other.welcome.node().equals(extra.welcome.node())
+                    && (!active || serving.contains(other))) {
+                return true;
+            }
+        }
+        return false;
+    }
+
+    /** The reply to {@code request} has shown that its node is active. */
+    void onActive(Request request) {
+        serving.add(request.connection());
+        if (proof == null || loop.running() - proofAt >= WAKE_UP) {
+            closeReplaced();
+            proof = request;
+            proofAt = loop.running();
+        }
+        reroute();
+    }
+
+    void onUnavailable(Connection connection) {
+        unavailableNode = connection.welcome.node();
+        unavailableUntil = loop.running() + SECOND;
+        reroute();
+    }
+
+    void onMoved(Connection from, Reply redirect) {
+        if (serving.removeIf(c -> c.welcome.node().equals(from.welcome.node()))) {
+            reroute();
+        }
+        discovery.onRedirect(from, redirect);
+    }
+
+    void onClose(Connection connection, boolean wasOpen, @Nullable Exception cause) {
+        connections.remove(connection);
+        serving.remove(connection);
+        Endpoint endpoint = endpointOf(connection);
+        if (cause != null && wasOpen) {
+            dialer.remember(connection); // it may have learned its cluster ID since the welcome
+            core.events.warn("lost the connection to " + connection.address + ": " + describe(cause));
+            core.events.observe(Event.Kind.DISCONNECTED, connection.address, loop.now() - connection.opened, describe(cause));
+        }
+        if (cause != null && endpoint != null) {
+            endpoint.onClose(wasOpen, cause);
+        } else if (cause != null) {
+            extraFailure = connection.address + ": " + describe(cause);
+        }
+        reroute();
+    }
+
+    private @Nullable Endpoint endpointOf(Connection connection) {
+        for (Endpoint endpoint : endpoints) {
+            if (endpoint.connection == connection) {
+                return endpoint;
+            }
+        }
+        return null;
+    }
+
+    /** Chooses the connections for new requests, and resumes parked calls. In a split brain it stays with one node. */
+    private void reroute() {
+        doubtful = false;
+        for (Connection c : connections) {
+            doubtful |= serving.contains(c) ? c.isSilent() || isUnavailable(c) : c.isSilent() && c.isInUse();
+        }
+        List<Connection> best = new ArrayList<>();
+        int bestRank = -1;
+        for (Connection c : serving) {
+            int rank = (c.isSilent() ? 0 : 8) + (isUnavailable(c) ? 0 : 4) + (c.welcome.node().equals(activeNode) ? 2 : 0)
+                    + (discovery.isDirect(c) ? 1 : 0);
+            if (rank > bestRank) {
+                best.clear();
+                bestRank = rank;
+            }
+            if (rank == bestRank && (best.isEmpty() || best.get(0).welcome.node().equals(c.welcome.node()))) {
+                best.add(c);
+            }
+        }
+        if (!best.isEmpty()) {
+            activeNode = best.get(0).welcome.node();
+            extraFailure = "";
+        } else if (!route.isEmpty()) {
+            activeLostAt = loop.running();
+        }
+        route = best;
+        if (!route.isEmpty() && !parked.isEmpty()) {
+            List.copyOf(parked.keySet()).forEach(Call::dispatch);
+        }
+    }
+
+    private boolean needsDiscovery() {
+        return doubtful || (route.isEmpty() && !parked.isEmpty());
+    }
+
+    /** Does the periodic work that is due, and writes. Returns how long the loop may sleep. */
+    long poll() {
+        long now = loop.running();
+        if (now - lastTick >= tickInterval()) {
+            lastTick = now;
+            tick();
+        }
+        long sleep = discovery.poll(needsDiscovery());
+        for (Connection connection : connections) {
+            connection.flush();
+        }
+        for (Connection connection : connections) {
+            if (connection.isUnflushed()) { // a write has failed, and its requests have moved here
+                return 0;
+            }
+        }
+        return Math.max(0, Math.min(sleep, lastTick + tickInterval() - now));
+    }
+
+    private long tickInterval() {
+        long interval = isHealthy() || !needsDiscovery() ? MAX_TICK : WAKE_UP / 2;
+        for (Connection connection : connections) {
+            interval = Math.min(interval, connection.pingInterval() / 4);
+        }
+        return Math.max(interval, MIN_TICK);
+    }
+
+    private void tick() {
+        for (Connection c : connections) {
+            c.tick();
+            if (isHealthy() && !serving.contains(c) && !c.isInUse() && loop.running() - c.dialled >= IDLE_EXTRA && endpointOf(c) == null) {
+                c.close(null);
+            }
+        }
+        closeReplaced();
+        reroute();
+        failUnreachable();
+    }
+
+    /** Closes silent connections once another has shown that the cluster serves, which is sooner than the ping timeout. */
+    private void closeReplaced() {
+        Request request = proof;
+        if (request == null || loop.running() - proofAt < WAKE_UP) {
+            return;
+        }
+        proof = null;
+        for (Connection c : connections) {
+            if (c != request.connection() && c.isSilent() && c.wasPingedBefore(request) && (serving.contains(c) || c.isInUse())) {
+                c.close(new IOException("it is silent, and another connection leads to an active node"));
+            }
+        }
+    }
+
+    /** Tells each parked call if every address has failed since it was parked. */
+    private void failUnreachable() {
+        if (parked.isEmpty()) {
+            return;
+        }
+        long failedAt = FOREVER;
+        for (Endpoint endpoint : endpoints) {
+            failedAt = Math.min(failedAt, endpoint.failedAt);
+        }
+        for (Connection connection : connections) {
+            if (connection.isOpen() || endpointOf(connection) == null) {
+                return;
+            }
+        }
+        boolean refused = refusal() != null;
+        if (refused || loop.running() - activeLostAt >= FAILOVER) {
+            for (Map.Entry<Call<?>, Long> entry : new LinkedHashMap<>(parked).entrySet()) {
+                if (entry.getValue() <= failedAt) {
+                    entry.getKey().onUnreachable(refused);
+                }
+            }
+        }
+    }
+
+    private @Nullable UnauthorizedException refusal() {
+        for (Endpoint endpoint : endpoints) {
+            if (endpoint.failure instanceof UnauthorizedException refusal) {
+                return refusal;
+            }
+        }
+        return null;
+    }
+
+    /** Returns the error of a call that has found no active node. {@code lastError} is what a node last responded, or empty. */
+    HoldfastException noActive(String call, String lastError) {
+        UnauthorizedException refusal = refusal();
+        if (refusal != null && route.isEmpty()) {
+            return new UnauthorizedException(call + ": " + refusal.getMessage(), refusal.code());
+        }
+        Set<String> details = new LinkedHashSet<>(List.of(lastError));
+        for (Endpoint e : endpoints) {
+            Connection c = e.connection;
+            boolean standby = c != null && c.isOpen() && !c.isSilent() && !serving.contains(c);
+            details.add(e.address + ": " + (e.failure != null ? describe(e.failure) : standby ? "not active" : "does not serve"));
+        }
+        details.add(extraFailure);
+        details.remove("");
+        return new NoActiveException(call + ": no active node (" + String.join("; ", details) + ")");
+    }
+
+    static String describe(Exception cause) {
+        return cause instanceof UnknownHostException ? "unknown host" : Objects.requireNonNullElse(cause.getMessage(), cause.toString());
+    }
+
+    void close() {
+        closed = true;
+        for (Connection connection : connections) {
+            connection.close(null);
+        }
+    }
+}

@@ -1,0 +1,105 @@
+package holdfast;
+
+import static holdfast.Time.SECOND;
+
+import org.jspecify.annotations.Nullable;
+
+/** Releases a grant, at once or by a final extension. */
+final class Release extends Call<Boolean> {
+    private static final int CONDITIONAL = 2;
+    private static final int FINAL = 8;
+
+    private final Ticket ticket;
+    private final long token;
+    private final long keepUntil;
+    private long limit;
+    private long closeDelay;
+    private @Nullable Connection preferred;
+
+    /** The key stays held until {@code keepUntil}. */
+    Release(Core core, Ticket ticket, long token, long keepUntil) {
+        super(core);
+        this.ticket = ticket;
+        this.token = token;
+        this.keepUntil = keepUntil;
+        limit = core.config.releaseRetry();
+        closeDelay = limit;
+    }
+
+    /** Releases a grant of a generated ticket for which no caller waits. */
+    static void inBackground(Core core, Ticket ticket, long token, long limit) {
+        Release release = new Release(core, ticket, token, 0);
+        release.limit = limit;
+        release.closeDelay = SECOND;
+        release.start();
+    }
+
+    /** Gives up a grant that arrived on {@code connection}, and that the program has not received. */
+    static void decline(Core core, Ticket ticket, long token, Connection connection) {
+        if (ticket.generated) {
+            inBackground(core, ticket, token, core.config.releaseRetry());
+        } else if (connection.isOpen() && connection.welcome.has(Welcome.OPTIONS)) {
+            connection.send(Frame.release(ticket.keyBytes, token).u8(CONDITIONAL), Connection.PROMPT, Request.IGNORE);
+        }
+    }
+
+    /** Sends the first request behind an extension that is in flight, which must not overtake it. */
+    void follow(Request extension) {
+        preferred = extension.connection();
+    }
+
+    @Override
+    String name() {
+        return "release \"" + ticket.key + "\"";
+    }
+
+    @Override
+    long outageLimit() {
+        return limit;
+    }
+
+    @Override
+    long closeDelay() {
+        return closeDelay;
+    }
+
+    @Override
+    @Nullable Connection choose() {
+        Connection first = preferred;
+        preferred = null;
+        return first != null && first.isOpen() ? first : super.choose();
+    }
+
+    @Override
+    void sendTo(Connection connection) {
+        long keep = keepUntil - core.loop.now();
+        if (keep <= 0) {
+            send(connection, Frame.release(ticket.keyBytes, token));
+        } else {
+            Frame frame = Frame.extend(ticket.keyBytes, token, keep);
+            send(connection, connection.welcome.has(Welcome.HOLDERS) ? frame.u8(FINAL) : frame);
+        }
+    }
+
+    @Override
+    void handle(Request answered, Reply reply) {
+        if (reply.status == 'X') {
+            fail(HoldfastException.of(name(), reply));
+            return;
+        }
+        if (reply.op == 'R') {
+            Repair.record(answered, ticket, token);
+        }
+        // An earlier request explains "not held" only if it could have freed the key by now.
+        if (reply.status != 'N' || (uncertain && core.loop.now() >= keepUntil)) {
+            succeed(true);
+        } else {
+            fail(new LockLostException(ticket.key, token, LossReason.DENIED));
+        }
+    }
+
+    @Override
+    void onFinish(boolean succeeded) {
+        uncertain |= request != null;
+    }
+}

@@ -1,0 +1,10 @@
+package holdfast;
+
+/** The lock has already been released. */
+public final class ReleasedException extends HoldfastException {
+    private static final long serialVersionUID = 1;
+
+    ReleasedException(String key) {
+        super("the lock \"" + key + "\" has already been released");
+    }
+}

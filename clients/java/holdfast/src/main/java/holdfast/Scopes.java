@@ -1,0 +1,122 @@
+package holdfast;
+
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+
+/** Runs the program's work under a lock, and releases the lock however the work ends. */
+final class Scopes {
+    private Scopes() {}
+
+    /** A loss interrupts the work, and takes the place of its result or exception. */
+    static <T extends @Nullable Object, E extends Exception> T run(Grant grant, Holdfast.Computation<T, E> work) throws E {
+        Core core = grant.hold.core;
+        ThreadState.Block block = core.thread().enter();
+        Futures.whenDone(grant.hold.ended, (reason, error) -> {
+            if (reason.isPresent()) {
+                core.workers.blocking.execute(block::interrupt); // which blocks if it has to close a channel
+            }
+        });
+        T value;
+        try {
+            try {
+                value = work.call(grant);
+            } finally {
+                block.exit();
+            }
+        } catch (Throwable thrown) {
+            try {
+                grant.close();
+            } catch (HoldfastException releaseError) {
+                if (replaces(releaseError, thrown, grant)) {
+                    throw releaseError;
+                }
+            }
+            throw thrown;
+        }
+        grant.close();
+        return value;
+    }
+
+    /** Returns whether the release's error is reported in place of the work's. The other is attached as suppressed. */
+    private static boolean replaces(Throwable releaseError, Throwable workError, Grant grant) {
+        if (workError instanceof LockLostException loss && loss.isOf(grant)) {
+            return false;
+        }
+        if (releaseError instanceof LockLostException && !(workError instanceof Error)) {
+            releaseError.addSuppressed(workError);
+            return true;
+        }
+        workError.addSuppressed(releaseError);
+        return false;
+    }
+
+    static <T extends @Nullable Object> CompletableFuture<T> runAsync(Acquire acquire, Function<Grant, ? extends CompletionStage<T>> work) {
+        CompletableFuture<T> result = new CompletableFuture<>();
+        CompletableFuture<Grant> acquired = acquire.runAsync();
+        Futures.whenDone(result, (value, error) -> acquired.cancel(false));
+        Futures.whenDone(acquired, (grant, error) -> {
+            if (error != null) {
+                result.completeExceptionally(error);
+            } else if (result.isDone()) {
+                grant.hold.decline();
+            } else { // the grant may be there already, but the caller's thread must not run the work
+                acquire.core.workers.callbacks.execute(() -> startWork(grant, work, result));
+            }
+        });
+        return result;
+    }
+
+    private static <T extends @Nullable Object> void startWork(Grant grant, Function<Grant, ? extends CompletionStage<T>> work,
+            CompletableFuture<T> result) {
+        CompletionStage<T> stage;
+        try {
+            LockLostException loss = grant.hold.loss();
+            stage = loss != null ? CompletableFuture.failedFuture(loss) : Checks.notNull("the result of work", work.apply(grant));
+        } catch (Throwable e) {
+            stage = CompletableFuture.failedFuture(e);
+        }
+        Futures.whenDone(stage, (value, workError) -> Futures.whenDone(grant.releaseAsync(), (nothing, releaseError) -> {
+            boolean release = releaseError != null && (workError == null || replaces(releaseError, workError, grant));
+            Futures.settle(result, value, release ? releaseError : workError);
+        }));
+    }
+
+    static <E extends Exception> void lead(Core core, String key, Spec spec, Holdfast.Task<E> work) throws E, InterruptedException {
+        while (true) {
+            Grant grant = campaign(core, key, spec);
+            try {
+                run(grant, held -> {
+                    work.run(held);
+                    return true;
+                });
+                return;
+            } catch (LockLostException e) {
+                if (!e.isOf(grant)) {
+                    throw e;
+                }
+                // An interrupt from elsewhere may have ended the work just before the loss was found.
+                for (Throwable thrown : e.getSuppressed()) {
+                    if (thrown instanceof InterruptedException interrupt && grant.hold.ended.join().isEmpty()) {
+                        throw interrupt;
+                    }
+                }
+            }
+        }
+    }
+
+    private static Grant campaign(Core core, String key, Spec spec) throws InterruptedException {
+        while (true) {
+            try {
+                return new Acquire(core, key, spec).run();
+            } catch (NotAcquiredException | ServerException e) {
+                if (spec.maxWait != Spec.UNSET || (e instanceof ServerException refusal && refusal.code() != Reply.LIMIT)) {
+                    throw e;
+                }
+                TimeUnit.NANOSECONDS.sleep(Time.jitter(Call.RETRY_PAUSE));
+            }
+        }
+    }
+}

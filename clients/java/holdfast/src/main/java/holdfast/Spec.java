@@ -1,0 +1,66 @@
+package holdfast;
+
+import static holdfast.Time.FOREVER;
+import static holdfast.Time.SECOND;
+
+import java.util.function.BooleanSupplier;
+import java.util.function.ObjIntConsumer;
+import org.jspecify.annotations.Nullable;
+
+/** The arguments of an acquire. It is changed only between {@link #copy} and its first use. */
+final class Spec {
+    static final long UNSET = -1;
+    static final BooleanSupplier ALWAYS = () -> true;
+
+    private static final long DEFAULT_MAX_HOLD = 24 * 3600 * SECOND;
+
+    long lease; // 0 for the server's default
+    long maxWait = UNSET;
+    long maxHold = UNSET;
+    int slots;
+    int weight = 1;
+    boolean shared;
+    boolean resize;
+    boolean bound;
+    boolean patient;
+    byte[] value = {};
+    byte @Nullable [] ticket;
+    @Nullable BooleanSupplier extendWhile; // asked before each automatic extension; null for none
+    @Nullable ObjIntConsumer<Grant> onContended;
+
+    Spec copy() {
+        Spec copy = new Spec();
+        copy.lease = lease;
+        copy.maxWait = maxWait;
+        copy.maxHold = maxHold;
+        copy.slots = slots;
+        copy.weight = weight;
+        copy.shared = shared;
+        copy.resize = resize;
+        copy.bound = bound;
+        copy.patient = patient;
+        copy.value = value;
+        copy.ticket = ticket;
+        copy.extendWhile = extendWhile;
+        copy.onContended = onContended;
+        return copy;
+    }
+
+    long maxHold() {
+        return extendWhile == null ? FOREVER : maxHold == UNSET ? DEFAULT_MAX_HOLD : maxHold;
+    }
+
+    /** Checks the options that depend on each other. */
+    Spec checked() {
+        if (shared && (slots > 1 || weight > 1 || resize)) {
+            throw Checks.invalid("shared", "cannot be combined with slots, weight or resize: a semaphore has no shared mode");
+        }
+        if (weight > Math.max(slots, 1)) {
+            throw Checks.invalid("weight", "is " + weight + "; must be at most slots, which is " + Math.max(slots, 1));
+        }
+        if (maxHold != UNSET && extendWhile == null) {
+            throw Checks.invalid("maxHold", "needs autoExtend; without it the lease ends the lock");
+        }
+        return this;
+    }
+}

@@ -1,0 +1,82 @@
+package holdfast;
+
+import static holdfast.Time.MILLI;
+
+import java.security.SecureRandom;
+
+/** The identity and arguments of one acquire. A node gives every request with the same ticket the same grant. */
+final class Ticket {
+    static final int BYTES = 16;
+
+    private static final int TRY = 1;
+    private static final int RETRY = 2;
+    private static final int SHARED = 4;
+    private static final int BOUND = 8;
+    private static final int CONTENDED = 16;
+    private static final int RESIZE = 32;
+    private static final int VALUE = 64;
+    private static final int WEIGHT = 128;
+    private static final int UNUSED = 32;
+    private static final long FIND_ONLY = 1;
+    private static final long LAST_ATTEMPT = -1; // 2^64 - 1
+
+    final String key;
+    final byte[] keyBytes;
+    final Spec spec;
+
+    /** Whether only this call knows the ticket. Otherwise a later call may hold its grant, so the client must not release that. */
+    final boolean generated;
+
+    private final byte[] bytes;
+    private long attempt; // the number of requests that could make a grant
+
+    Ticket(String key, Spec spec) {
+        this.key = key;
+        this.spec = spec;
+        keyBytes = Checks.key(key);
+        generated = spec.ticket == null;
+        bytes = spec.ticket == null ? new byte[BYTES] : spec.ticket;
+    }
+
+    /** Returns the features that a node needs to serve the acquire. */
+    int features() {
+        return (spec.value.length > 0 || spec.resize ? Welcome.HOLDERS : 0) | (spec.weight > 1 ? Welcome.WEIGHTS : 0);
+    }
+
+    /** Returns the next request for the lock. A wait of 0 is a try. */
+    Frame acquire(long wait, SecureRandom random) {
+        if (++attempt == 1 && generated) {
+            random.nextBytes(bytes);
+        }
+        int flags = holdFlags() | (wait == 0 ? TRY : 0) | (attempt > 1 || !generated ? RETRY : 0) | (spec.resize ? RESIZE : 0)
+                | (spec.value.length > 0 ? VALUE : 0) | (spec.weight > 1 ? WEIGHT : 0);
+        Frame frame = begin(flags, wait > Checks.MAX_WIRE_DURATION ? 0 : wait);
+        if (spec.value.length > 0) {
+            frame.string(spec.value);
+        }
+        if (spec.weight > 1) {
+            frame.u16(spec.weight);
+        }
+        return attempt > 1 && generated ? frame.u64(attempt) : frame;
+    }
+
+    /** Returns a request that moves the grant to its connection, and confirms {@code epoch} unless that is 0. */
+    Frame reattach(long epoch) {
+        Frame frame = begin(holdFlags() | TRY | RETRY, 0).u64(FIND_ONLY);
+        return epoch == 0 ? frame : frame.u8(0).u64(epoch);
+    }
+
+    /** Returns a request that finds whatever the ticket still has, and makes its delayed requests void. */
+    Frame giveUp(boolean unused) {
+        Frame frame = begin((spec.shared ? SHARED : 0) | TRY | RETRY, 0).u64(LAST_ATTEMPT);
+        return unused ? frame.u8(UNUSED) : frame;
+    }
+
+    private int holdFlags() {
+        return (spec.shared ? SHARED : 0) | (spec.bound ? BOUND : 0) | (spec.onContended != null ? CONTENDED : 0);
+    }
+
+    private Frame begin(int flags, long wait) {
+        return new Frame('A', flags, keyBytes).u32(spec.lease / MILLI).u32(Time.toMillis(wait)).u16(spec.slots).bytes(bytes);
+    }
+}

@@ -1,0 +1,10 @@
+package holdfast;
+
+/** The auth token is missing or wrong, or does not allow the key. */
+public final class UnauthorizedException extends ServerException {
+    private static final long serialVersionUID = 1;
+
+    UnauthorizedException(String message, int code) {
+        super(message, code);
+    }
+}

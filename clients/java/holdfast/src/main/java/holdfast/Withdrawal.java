@@ -1,0 +1,86 @@
+package holdfast;
+
+import static holdfast.Time.FOREVER;
+import static holdfast.Time.SECOND;
+
+import org.jspecify.annotations.Nullable;
+
+/** Removes what an acquire that has been given up may have left at the node: a queue position or a grant. */
+final class Withdrawal extends Call<Boolean> {
+    private final Ticket ticket;
+    private final boolean unused;
+    private boolean lookupNeeded;
+
+    /** {@code unused} says that the program has never received a grant of the ticket. */
+    Withdrawal(Core core, Ticket ticket, boolean unused) {
+        super(core);
+        this.ticket = ticket;
+        this.unused = unused;
+    }
+
+    /**
+     * Cleans up after an acquire.
+     *
+     * @param inFlight its request that has no reply yet, if any
+     * @param uncertain whether one of its earlier requests may have had an effect
+     */
+    static void abandon(Core core, Ticket ticket, @Nullable Request inFlight, boolean uncertain) {
+        if (inFlight != null && inFlight.connection().isOpen()) {
+            Withdrawal withdrawal = new Withdrawal(core, ticket, true);
+            withdrawal.lookupNeeded = uncertain && ticket.generated;
+            if (withdrawal.admit()) {
+                withdrawal.adopt(inFlight);
+                cancel(inFlight);
+            }
+        } else if (ticket.generated && (uncertain || inFlight != null)) {
+            new Withdrawal(core, ticket, true).start();
+        }
+    }
+
+    static void cancel(Request acquire) {
+        acquire.connection().send(Frame.cancel(acquire.id()), Connection.PROMPT, Request.IGNORE);
+    }
+
+    @Override
+    String name() {
+        return "withdraw \"" + ticket.key + "\"";
+    }
+
+    @Override
+    long outageLimit() {
+        return core.config.releaseRetry();
+    }
+
+    @Override
+    long closeDelay() {
+        return SECOND;
+    }
+
+    @Override
+    void sendTo(Connection connection) {
+        lookupNeeded = false;
+        // Without a time limit, because a grant must be released however late it arrives.
+        cancel(sendWaiting(connection, ticket.giveUp(unused), Connection.PROMPT, FOREVER, this::giveUp));
+    }
+
+    @Override
+    void retry(Request failed, boolean withPause) {
+        if (ticket.generated) {
+            super.retry(failed, withPause);
+        } else {
+            succeed(false);
+        }
+    }
+
+    @Override
+    void handle(Request answered, Reply reply) {
+        if (reply.status == 'A') {
+            Release.decline(core, ticket, reply.token, answered.connection());
+        }
+        if (reply.replaced || lookupNeeded) {
+            retry(answered, false);
+        } else {
+            succeed(true);
+        }
+    }
+}
