@@ -9,4 +9,28 @@
   <artifactId>holdfast</artifactId>
   <name>Holdfast client</name>
   <description>A client of the Holdfast lock server, without dependencies.</description>
+
+  <build>
+    <plugins>
+      <!-- The adapters' tests use holdfast.testing.Cluster. This jar is not released. -->
+      <plugin>
+        <artifactId>maven-jar-plugin</artifactId>
+        <executions>
+          <execution>
+            <id>test-fixtures</id>
+            <goals>
+              <goal>test-jar</goal>
+            </goals>
+            <configuration>
+              <archive>
+                <manifestEntries>
+                  <Automatic-Module-Name>holdfast.testing</Automatic-Module-Name>
+                </manifestEntries>
+              </archive>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+    </plugins>
+  </build>
 </project>
