@@ -129,8 +129,12 @@ bench-crowds: setup build ## 1,000 and 10,000 connections at once, beside Redis 
 	go -C bench/etcd build -o ../../bin/bench-etcd .
 	go -C bench run ./raft -parts=crowds -rounds=3 $(RAFTFLAGS)
 
+.PHONY: bench-java
+bench-java: setup build ## the Java client beside Redisson on Redis and Curator on ZooKeeper, about six minutes
+	bench/java/run.sh
+
 .PHONY: figures
-figures: compare bench-raft bench-redis-proxy bench-crowds ## the benchmarks of docs/internals/performance.md; needs an idle machine
+figures: compare bench-raft bench-redis-proxy bench-crowds bench-java ## the benchmarks of docs/internals/performance.md; needs an idle machine
 	go test ./cmd/holdfast/internal/bench -run '^$$' -bench Gateway -benchtime 2s -count 3
 	go -C bench run ./raft -parts=memory,endurance
 	TEST_ALONE=1 go test ./internal/test/e2e -run '^TestAttacks$$' -count=1 -v
@@ -171,7 +175,7 @@ soak: setup ## long runs with a fresh seed, hours: every test, the clients on ev
 
 .PHONY: clean
 clean: ## remove what was built
-	rm -rf bin
+	rm -rf bin clients/java/target clients/java/*/target
 
 # The steps of check, each on its own.
 
@@ -226,7 +230,7 @@ tidy:
 
 # The pattern is split so as not to find itself.
 todo:
-	@if grep -rnIwE 'TO''DO|FIX''ME|X''XX' --exclude-dir=.git --exclude-dir=bin --exclude=go.sum .; then \
+	@if grep -rnIwE 'TO''DO|FIX''ME|X''XX' --exclude-dir=.git --exclude-dir=bin --exclude-dir=target --exclude=go.sum .; then \
 		echo "finish it or file it: no such notes in the tree"; exit 1; fi
 
 # A report, not a gate: its database is on the network, and a new entry there must not break an old commit.

@@ -1,0 +1,117 @@
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * Measures the Java client beside Redisson on Redis and Curator on ZooKeeper, and prints a Markdown table.
+ * docs/internals/performance.md describes the method. Run it with make bench-java.
+ */
+public final class Compare {
+    private static final List<String> LIBRARIES = List.of("Holdfast", "Redisson", "Curator");
+    private static final List<String> FIGURES = List.of("First lock, ms after the JVM's start", "Locks/s, 1 thread",
+            "Locks/s, 50 threads", "Locks/s, 50 threads on one key", "Handoffs/s among them");
+    private static final String JAVA = Path.of(System.getProperty("java.home"), "bin", "java").toString();
+    private static final String CLASS_PATH = System.getProperty("java.class.path");
+
+    private Compare() {}
+
+    /** Arguments: holdfastd, a directory on a real disk, the number of rounds, and the seconds of one measurement. */
+    public static void main(String[] args) throws Exception {
+        Runtime.getRuntime().addShutdownHook(new Thread(() -> ProcessHandle.current().children().forEach(ProcessHandle::destroyForcibly)));
+        System.out.printf("%d CPUs, Java %s%n%n", Runtime.getRuntime().availableProcessors(), Runtime.version());
+        System.out.println("| Durability | Figure | Holdfast | Redisson | Curator | Holdfast / Redisson | Holdfast / Curator |");
+        System.out.println("|---|---|---|---|---|---|---|");
+        for (boolean fsync : List.of(false, true)) {
+            Map<String, List<double[]>> rounds = new LinkedHashMap<>();
+            for (int round = 0; round < Integer.parseInt(args[2]); round++) {
+                for (String library : LIBRARIES) {
+                    Path data = Files.createTempDirectory(Path.of(args[1]), "data-");
+                    rounds.computeIfAbsent(library, name -> new ArrayList<>()).add(measure(library, fsync, args[0], data, args[3]));
+                }
+            }
+            for (int i = 0; i < FIGURES.size(); i++) {
+                int figure = i;
+                double[] medians = rounds.values().stream().mapToDouble(all -> median(all, figure)).toArray();
+                System.out.printf(Locale.ROOT, "| %s | %s | %,.0f | %,.0f | %,.0f | %.2f | %.2f |%n", fsync ? "fsync" : "no fsync",
+                        FIGURES.get(i), medians[0], medians[1], medians[2], medians[0] / medians[1], medians[0] / medians[2]);
+            }
+        }
+    }
+
+    private static double median(List<double[]> rounds, int figure) {
+        return rounds.stream().mapToDouble(round -> round[figure]).sorted().toArray()[rounds.size() / 2];
+    }
+
+    private static double[] measure(String library, boolean fsync, String holdfastd, Path data, String seconds) throws Exception {
+        int port = freePort();
+        Path log = data.resolve("log");
+        Process server = server(library, fsync, holdfastd, data, port).directory(data.toFile())
+                .redirectErrorStream(true).redirectOutput(log.toFile()).start();
+        try {
+            awaitPort(server, port, log);
+            long began = System.nanoTime();
+            Process load = new ProcessBuilder(JAVA, "-cp", CLASS_PATH, "Load", library, String.valueOf(port), seconds)
+                    .redirectError(ProcessBuilder.Redirect.INHERIT).start();
+            double[] figures = new double[FIGURES.size()];
+            try (BufferedReader lines = load.inputReader()) {
+                for (int i = 0; i < figures.length; i++) {
+                    String line = lines.readLine();
+                    if (line == null) {
+                        throw new IOException("the load on " + library + " has failed");
+                    }
+                    figures[i] = i == 0 ? (System.nanoTime() - began) / 1e6 : Double.parseDouble(line);
+                }
+            }
+            load.waitFor();
+            return figures;
+        } finally {
+            server.destroyForcibly().waitFor();
+        }
+    }
+
+    private static ProcessBuilder server(String library, boolean fsync, String holdfastd, Path data, int port) throws IOException {
+        if (library.equals("Redisson")) {
+            return new ProcessBuilder("redis-server", "--bind", "127.0.0.1", "--port", String.valueOf(port), "--save", "",
+                    "--appendonly", fsync ? "yes" : "no", "--appendfsync", "always");
+        }
+        if (library.equals("Curator")) {
+            Files.write(data.resolve("zoo.cfg"), List.of("dataDir=" + data, "clientPortAddress=127.0.0.1", "clientPort=" + port,
+                    "admin.enableServer=false", "forceSync=" + (fsync ? "yes" : "no")));
+            return new ProcessBuilder(JAVA, "-cp", CLASS_PATH, "org.apache.zookeeper.server.ZooKeeperServerMain", "./zoo.cfg");
+        }
+        ProcessBuilder node = new ProcessBuilder(holdfastd);
+        node.environment().clear();
+        node.environment().putAll(Map.of("HOLDFAST_NATIVE_ADDR", "127.0.0.1:" + port, "HOLDFAST_HTTP_ADDR", "127.0.0.1:" + freePort(),
+                "HOLDFAST_DATA_DIR", "data", "HOLDFAST_JOURNAL", fsync ? "always" : "off"));
+        return node;
+    }
+
+    private static int freePort() throws IOException {
+        try (ServerSocket socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
+            return socket.getLocalPort();
+        }
+    }
+
+    private static void awaitPort(Process server, int port, Path log) throws IOException, InterruptedException {
+        for (int tries = 0; tries < 300 && !server.waitFor(100, TimeUnit.MILLISECONDS); tries++) {
+            try {
+                new Socket(InetAddress.getLoopbackAddress(), port).close();
+                TimeUnit.SECONDS.sleep(1); // ZooKeeper listens before it has finished starting
+                return;
+            } catch (IOException ignored) {
+                // It does not listen yet.
+            }
+        }
+        throw new IOException("a server did not start:\n" + Files.readString(log));
+    }
+}
