@@ -104,8 +104,12 @@ func (w *world) probeBoundLock(d *lockedRand) {
 // staysActive reports whether the active node has had that role for a while, and no failback can follow.
 func (w *world) staysActive() (stays bool) {
 	active := w.activeProcess()
-	w.withLock(func() { stays = w.now() > w.epochSeenAt+checkSlack })
-	return stays && active != nil && (active.rank == 0 || w.is("PREEMPT", "false"))
+	if active == nil {
+		return false
+	}
+	_, epoch, _ := active.node.View([]byte("bound"), 0, 0) // the ledger polls, so it may not have seen a new one yet
+	w.withLock(func() { stays = epoch == w.epoch && w.now() > w.epochSeenAt+checkSlack })
+	return stays && (active.rank == 0 || w.is("PREEMPT", "false"))
 }
 
 // probeIdleClient uses a client before the faults and again after them.
