@@ -7,6 +7,20 @@
     <version>0.2.2</version>
   </parent>
   <artifactId>holdfast-shedlock</artifactId>
-  <name>Holdfast client</name>
-  <description>A client of the Holdfast lock server, without dependencies.</description>
+  <name>Holdfast for ShedLock</name>
+  <description>A lock provider for ShedLock 5, 6 and 7.</description>
+
+  <dependencies>
+    <dependency>
+      <groupId>holdfast</groupId>
+      <artifactId>holdfast</artifactId>
+      <version>${project.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>net.javacrumbs.shedlock</groupId>
+      <artifactId>shedlock-core</artifactId>
+      <version>6.6.1</version>
+      <scope>provided</scope>
+    </dependency>
+  </dependencies>
 </project>

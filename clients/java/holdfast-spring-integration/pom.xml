@@ -7,6 +7,20 @@
     <version>0.2.2</version>
   </parent>
   <artifactId>holdfast-spring-integration</artifactId>
-  <name>Holdfast client</name>
-  <description>A client of the Holdfast lock server, without dependencies.</description>
+  <name>Holdfast for Spring Integration</name>
+  <description>A lock registry for Spring Integration 6.5 and 7.</description>
+
+  <dependencies>
+    <dependency>
+      <groupId>holdfast</groupId>
+      <artifactId>holdfast</artifactId>
+      <version>${project.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.integration</groupId>
+      <artifactId>spring-integration-core</artifactId>
+      <version>6.5.10</version>
+      <scope>provided</scope>
+    </dependency>
+  </dependencies>
 </project>

@@ -1,0 +1,117 @@
+package holdfast.shedlock;
+
+import holdfast.Grant;
+import holdfast.Holdfast;
+import holdfast.HoldfastException;
+import holdfast.LockLostException;
+import holdfast.LockOptions;
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.Objects;
+import java.util.Optional;
+import net.javacrumbs.shedlock.core.AbstractSimpleLock;
+import net.javacrumbs.shedlock.core.ClockProvider;
+import net.javacrumbs.shedlock.core.ExtensibleLockProvider;
+import net.javacrumbs.shedlock.core.LockConfiguration;
+import net.javacrumbs.shedlock.core.SimpleLock;
+import net.javacrumbs.shedlock.support.LockException;
+
+/**
+ * A ShedLock provider that keeps its locks in Holdfast.
+ *
+ * <pre>
+ * &#64;Bean
+ * LockProvider lockProvider(Holdfast holdfast) {
+ *     return new HoldfastLockProvider(holdfast, "jobs/");
+ * }
+ * </pre>
+ *
+ * <p>The lease is the job's {@code lockAtMostFor}, which must not exceed the server's {@code HOLDFAST_MAX_LEASE}. It is not extended
+ * automatically: ShedLock cannot tell a job that its lock is lost, so with a short lease one long pause would let a second host run
+ * the job too. To free a crashed job's lock sooner, wrap this provider in ShedLock's {@code KeepAliveLockProvider}.
+ *
+ * <p>Extending a lock sets its lease to the new {@code lockAtMostFor}, even if that is shorter, and returns an empty result if the
+ * lock is lost. Unlocking only logs a loss or an outage, because an exception would hide the job's result.
+ */
+public final class HoldfastLockProvider implements ExtensibleLockProvider {
+    private static final System.Logger LOG = System.getLogger(HoldfastLockProvider.class.getName());
+    private static final Duration MIN_LEASE = Duration.ofMillis(1);
+
+    private final Holdfast holdfast;
+    private final String keyPrefix;
+
+    /** Creates a provider whose keys are the locks' names. The caller closes the client. */
+    public HoldfastLockProvider(Holdfast holdfast) {
+        this(holdfast, "");
+    }
+
+    /** Creates a provider whose keys are the prefix, such as {@code "jobs/"}, followed by the locks' names. */
+    public HoldfastLockProvider(Holdfast holdfast, String keyPrefix) {
+        this.holdfast = Objects.requireNonNull(holdfast, "holdfast: must not be null");
+        this.keyPrefix = Objects.requireNonNull(keyPrefix, "keyPrefix: must not be null");
+    }
+
+    /**
+     * Takes the lock if it is free.
+     *
+     * @throws LockException if no active node can be reached, the name or the lease is refused, or the thread is interrupted
+     */
+    @Override
+    public Optional<SimpleLock> lock(LockConfiguration configuration) {
+        try {
+            LockOptions options = LockOptions.defaults().lease(lease(configuration));
+            return holdfast.tryAcquire(keyPrefix + configuration.getName(), options).map(grant -> new HeldLock(configuration, grant));
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw failure("take", configuration, "the thread was interrupted", e);
+        } catch (HoldfastException | IllegalArgumentException e) {
+            throw failure("take", configuration, String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    private static Duration lease(LockConfiguration configuration) {
+        Duration lease = configuration.getLockAtMostFor();
+        return lease.compareTo(MIN_LEASE) < 0 ? MIN_LEASE : lease;
+    }
+
+    private static LockException failure(String verb, LockConfiguration configuration, String reason, Exception cause) {
+        return new LockException("cannot " + verb + " the lock \"" + configuration.getName() + "\" with lockAtMostFor "
+                + configuration.getLockAtMostFor() + ": " + reason, cause);
+    }
+
+    private static final class HeldLock extends AbstractSimpleLock {
+        private final Grant grant;
+
+        HeldLock(LockConfiguration configuration, Grant grant) {
+            super(configuration);
+            this.grant = grant;
+        }
+
+        @Override
+        protected Optional<SimpleLock> doExtend(LockConfiguration next) {
+            try {
+                grant.extend(lease(next));
+                return Optional.of(new HeldLock(next, grant));
+            } catch (LockLostException e) {
+                return Optional.empty();
+            } catch (HoldfastException | IllegalArgumentException e) {
+                throw failure("extend", next, String.valueOf(e.getMessage()), e);
+            }
+        }
+
+        @Override
+        protected void doUnlock() {
+            Duration atLeast = lockConfiguration.getLockAtLeastFor();
+            Duration remaining = Duration.between(ClockProvider.now(), lockConfiguration.getLockAtLeastUntil());
+            try {
+                grant.releaseAfter(remaining.compareTo(atLeast) < 0 ? remaining : atLeast); // the wall clock may have been set back
+            } catch (LockLostException e) {
+                LOG.log(Level.WARNING, "the job \"" + lockConfiguration.getName() + "\" may have run on another host at the same time: "
+                        + e.getMessage());
+            } catch (HoldfastException e) {
+                LOG.log(Level.WARNING, "the lock \"" + lockConfiguration.getName() + "\" may stay held until lockAtMostFor has passed: "
+                        + e.getMessage());
+            }
+        }
+    }
+}

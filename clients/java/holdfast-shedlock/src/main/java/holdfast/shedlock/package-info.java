@@ -1,0 +1,5 @@
+/** Holdfast as a lock provider for ShedLock 5, 6 and 7. Start with {@link holdfast.shedlock.HoldfastLockProvider}. */
+@NullMarked
+package holdfast.shedlock;
+
+import org.jspecify.annotations.NullMarked;
