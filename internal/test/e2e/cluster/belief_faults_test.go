@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"holdfast/internal/test/faulty"
+	"holdfast/internal/test/harness"
 )
 
 // TestRelayFaults checks that TestOneHolderThroughRelays detects each of relayFaults.
@@ -18,7 +19,8 @@ func TestRelayFaults(t *testing.T) {
 	for _, f := range relayFaults {
 		t.Run(f.name, func(t *testing.T) {
 			test := exec.Command("go", "test", "-run", "^TestOneHolderThroughRelays$", "-count=10", "-failfast", "-timeout=1h", ".", "-relay-for", f.length)
-			test.Env = append(os.Environ(), "GOFLAGS=-overlay="+faulty.Overlay(t, filepath.Join("../../../..", f.file), f.old, f.changed))
+			overlay := faulty.Overlay(t, filepath.Join("../../../..", f.file), f.old, f.changed)
+			test.Env = append(os.Environ(), "GOFLAGS=-overlay="+overlay, harness.JavaOverlayEnv+"="+overlay)
 			out, _ := test.CombinedOutput()
 			if !found.Match(out) {
 				t.Fatalf("not noticed:\n%s", out)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"testing"
 
 	"holdfast/internal/test/harness"
 )
@@ -24,9 +25,11 @@ done`
 
 // startPrograms starts at least two programs of each kind, each behind a relay of its own.
 func (c *relayedCluster) startPrograms() {
+	java := javaHolder(c.t)
 	for i := 1; i <= 2; i++ {
 		c.startHolder(fmt.Sprint("Python ", i), []string{"", "-async"}, "python3", "testdata/holder.py")
 		c.startHolder(fmt.Sprint("JavaScript ", i), []string{""}, "node", "testdata/holder.mjs")
+		c.startHolder(fmt.Sprint("Java ", i), []string{""}, java...)
 	}
 	switch {
 	case c.draws["jobs"] == "shared":
@@ -45,6 +48,11 @@ func (c *relayedCluster) startPrograms() {
 		c.startJob(60, "false 1", "job-c", "--also-key=job-a", "--also-key=job-b")
 		c.startJob(10, "false 1", "job-c", "--also-key=job-d")
 	}
+}
+
+// javaHolder returns the command of the holder in Java, which it compiles if necessary.
+func javaHolder(t *testing.T) []string {
+	return harness.JavaCommand(t, "RelayHolder", "testdata/RelayHolder.java")
 }
 
 // startHolder starts a program from testdata. It has one client for each suffix of its probe's key.

@@ -24,7 +24,7 @@ const (
 var relayDuration = flag.Duration("relay-for", timePerDraw, "how long TestOneHolderThroughRelays injects faults")
 
 // No two clients believe that they hold a key at the same time. This is the check of
-// internal/test/belief, in real time, for the Python and JavaScript clients and holdfast run.
+// internal/test/belief, in real time, for the Python, JavaScript and Java clients and holdfast run.
 //
 // One Raft cluster with fixed settings runs throughout. Beside it, short-lived clusters draw their
 // settings, route, uses and faults, each from the next seed. To repeat one of those:
@@ -33,6 +33,7 @@ var relayDuration = flag.Duration("relay-for", timePerDraw, "how long TestOneHol
 func TestOneHolderThroughRelays(t *testing.T) {
 	t.Parallel()
 	harness.Need(t, "python3", "node")
+	javaHolder(t) // before any cluster runs
 	var fixed sync.WaitGroup // t.Parallel would make the two parts wait for other tests
 	defer fixed.Wait()
 	starting, started := context.WithCancel(t.Context())
@@ -51,7 +52,8 @@ func testFixedCluster(t *testing.T, started func()) {
 	c := startRelayedCluster(t, testseed.Rand(t), draws{"mode": "raft", "REATTACH_GRACE": "2s", "route": "list", "bound": "on"})
 	harness.Poll(t, "every kind of program to hold a lock", func() bool {
 		n := c.holds.grants()
-		return n["Python 1"]+n["Python 2"] > 0 && n["JavaScript 1"]+n["JavaScript 2"] > 0 && n["run 2"] > 0 // that one has three keys
+		return n["Python 1"]+n["Python 2"] > 0 && n["JavaScript 1"]+n["JavaScript 2"] > 0 && n["Java 1"]+n["Java 2"] > 0 &&
+			n["run 2"] > 0 // that one has three keys
 	})
 	started()
 	for end, round := time.Now().Add(*relayDuration), 1; time.Now().Before(end); round++ {
