@@ -33,7 +33,7 @@ var relayDuration = flag.Duration("relay-for", timePerDraw, "how long TestOneHol
 func TestOneHolderThroughRelays(t *testing.T) {
 	t.Parallel()
 	harness.Need(t, "python3", "node")
-	javaHolder(t) // before any cluster runs
+	javaHolder(t)            // before any cluster runs
 	var fixed sync.WaitGroup // t.Parallel would make the two parts wait for other tests
 	defer fixed.Wait()
 	starting, started := context.WithCancel(t.Context())
