@@ -9,13 +9,14 @@ import (
 	"holdfast/internal/test/harness"
 )
 
-// The Python and JavaScript clients pass the rules too, including the recommended ones, on every
-// runtime. Python's threaded API shares all but its call layer with the asyncio API, so it runs
-// only some rules.
+// The Python, JavaScript and Java clients pass the rules too, including the recommended ones, the
+// first two on every runtime. Python's threaded API shares all but its call layer with the asyncio
+// API, so it runs only some rules.
 func TestOtherLanguages(t *testing.T) {
 	const (
 		python     = "../../../../clients/python/tests/driver.py"
 		javascript = "../../../../clients/js/test/driver.js"
+		javaTests  = "../../../../clients/java/holdfast/src/test/java/holdfast/"
 	)
 	for _, r := range harness.Runtimes(t, "python") { // -S skips site imports, for a faster start
 		t.Run(r.Name+"-asyncio", func(t *testing.T) { checkDriver(t, nil, r.Program(t, "python3"), "-S", python) })
@@ -29,6 +30,9 @@ func TestOtherLanguages(t *testing.T) {
 	t.Run("bun", func(t *testing.T) { checkDriver(t, nil, harness.PinnedRuntime(t, "bun").Program(t, "bun"), javascript) })
 	t.Run("deno", func(t *testing.T) {
 		checkDriver(t, nil, harness.PinnedRuntime(t, "deno").Program(t, "deno"), "run", "--allow-all", "--no-lock", javascript)
+	})
+	t.Run("java", func(t *testing.T) {
+		checkDriver(t, nil, harness.JavaCommand(t, "holdfast.Driver", javaTests+"Driver.java", javaTests+"Json.java")...)
 	})
 }
 
