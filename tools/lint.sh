@@ -1,18 +1,37 @@
 #!/usr/bin/env bash
-# Lints Python, JavaScript and shell files, tests included. Files that predate the linters are exempt.
+# Lints Python, JavaScript, Java and shell files, tests included. Files that predate the linters are exempt.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 baseline=95ec05d
 exempt=$(git ls-tree -r --name-only "$baseline")
+java_baseline=df294f4f
+exempt+=$'\n'$(git ls-tree -r --name-only "$java_baseline" | grep '\.java$')
 
-python=() javascript=() shell=()
+# lint_java FILE... runs Checkstyle on the files, and Error Prone with NullAway on the main sources of clients/java.
+# It works on a copy, because Maven does not compile classes again that are up to date.
+lint_java() (
+    copy=$(mktemp -d)
+    trap 'rm -rf "$copy"' EXIT
+    tar -c --exclude=target clients/java | tar -x -C "$copy" || exit
+    mkdir "$copy/checked"
+    tar -c "$@" | tar -x -C "$copy/checked" || exit
+    export MAVEN_OPTS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC ${MAVEN_OPTS:-}"
+    cd "$copy/clients/java" || exit
+    maven=(mvn -B -Plint -Dorg.slf4j.simpleLogger.defaultLogLevel=warn) failed=0 # -q would hide the findings
+    "${maven[@]}" --non-recursive checkstyle:check -Dcheckstyle.root="$copy/checked" || failed=1
+    "${maven[@]}" compile || failed=1
+    exit "$failed"
+)
+
+python=() javascript=() java=() shell=()
 while IFS= read -r file; do
     [[ -f $file ]] || continue
     case $file in
     clients/js/index.cjs) ;; # generated
     *.py) python+=("$file") ;;
     *.js | *.mjs | *.cjs) javascript+=("$file") ;;
+    *.java) java+=("$file") ;;
     *.sh) shell+=("$file") ;;
     *) if head -n1 "$file" | grep -aqE '^#!.*\b(ba)?sh\b'; then shell+=("$file"); fi ;;
     esac
@@ -25,5 +44,6 @@ if ((${#javascript[@]})); then
     # NODE_PATH lets Debian's eslint find its modules under a Node.js that is not Debian's.
     NODE_PATH=/usr/share/nodejs eslint --format unix --max-warnings 0 "${javascript[@]}" || status=1
 fi
-echo "lint: ${#python[@]} Python, ${#javascript[@]} JavaScript and ${#shell[@]} shell files"
+if ((${#java[@]})); then lint_java "${java[@]}" || status=1; fi
+echo "lint: ${#python[@]} Python, ${#javascript[@]} JavaScript, ${#java[@]} Java and ${#shell[@]} shell files"
 exit "$status"

@@ -177,11 +177,37 @@
       </build>
     </profile>
 
-    <!-- make lint compiles the main sources with this profile. Later Error Prone releases need Java 21. -->
+    <!--
+      tools/lint.sh uses this profile. Later releases of Checkstyle and Error Prone need Java 21.
+      .mvn/jvm.config opens the compiler's internals to Error Prone.
+    -->
     <profile>
       <id>lint</id>
+      <properties>
+        <checkstyle.root>${project.basedir}</checkstyle.root>
+      </properties>
       <build>
         <plugins>
+          <plugin>
+            <artifactId>maven-checkstyle-plugin</artifactId>
+            <version>3.6.0</version>
+            <inherited>false</inherited>
+            <configuration>
+              <configLocation>checkstyle.xml</configLocation>
+              <sourceDirectories>
+                <sourceDirectory>${checkstyle.root}</sourceDirectory>
+              </sourceDirectories>
+              <includeResources>false</includeResources>
+              <includeTestResources>false</includeTestResources>
+            </configuration>
+            <dependencies>
+              <dependency>
+                <groupId>com.puppycrawl.tools</groupId>
+                <artifactId>checkstyle</artifactId>
+                <version>12.3.1</version>
+              </dependency>
+            </dependencies>
+          </plugin>
           <plugin>
             <artifactId>maven-compiler-plugin</artifactId>
             <executions>

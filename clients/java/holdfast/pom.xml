@@ -22,6 +22,8 @@
               <goal>test-jar</goal>
             </goals>
             <configuration>
+              <!-- With -Dmaven.test.skip the jar is empty, but the adapters can still resolve it. -->
+              <skip>false</skip>
               <archive>
                 <manifestEntries>
                   <Automatic-Module-Name>holdfast.testing</Automatic-Module-Name>

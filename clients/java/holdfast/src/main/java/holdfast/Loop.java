@@ -7,6 +7,7 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.channels.SelectionKey;
 import java.nio.channels.Selector;
+import java.util.NavigableSet;
 import java.util.Objects;
 import java.util.Queue;
 import java.util.TreeSet;
@@ -35,7 +36,7 @@ final class Loop {
     }
 
     /** A scheduled task. */
-    record Timer(TreeSet<Timer> queue, long due, long sequence, Runnable task) implements Comparable<Timer> {
+    record Timer(NavigableSet<Timer> queue, long due, long sequence, Runnable task) implements Comparable<Timer> {
         @Override
         public int compareTo(Timer other) {
             return due != other.due ? Long.compare(due, other.due) : Long.compare(sequence, other.sequence);
@@ -46,8 +47,8 @@ final class Loop {
     private final long origin = System.nanoTime();
     private final Queue<Runnable> tasks = new ConcurrentLinkedQueue<>();
     private final AtomicBoolean sleeping = new AtomicBoolean();
-    private final TreeSet<Timer> leaseTimers = new TreeSet<>();
-    private final TreeSet<Timer> timeouts = new TreeSet<>();
+    private final NavigableSet<Timer> leaseTimers = new TreeSet<>();
+    private final NavigableSet<Timer> timeouts = new TreeSet<>();
     private volatile @Nullable Thread thread;
     private volatile boolean stopped;
     private long sequence;
@@ -112,7 +113,7 @@ final class Loop {
         }
     }
 
-    private Timer schedule(TreeSet<Timer> queue, long due, Runnable task) {
+    private Timer schedule(NavigableSet<Timer> queue, long due, Runnable task) {
         Timer timer = new Timer(queue, due, sequence++, task);
         queue.add(timer);
         return timer;
@@ -162,11 +163,11 @@ final class Loop {
         }
     }
 
-    private static long untilFirst(TreeSet<Timer> queue, long time) {
+    private static long untilFirst(NavigableSet<Timer> queue, long time) {
         return queue.isEmpty() ? FOREVER : queue.first().due - time;
     }
 
-    private static void fire(TreeSet<Timer> queue, long time) {
+    private static void fire(NavigableSet<Timer> queue, long time) {
         while (untilFirst(queue, time) <= 0) {
             Objects.requireNonNull(queue.pollFirst()).task.run();
         }
