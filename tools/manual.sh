@@ -26,4 +26,4 @@ while [[ ${files[*]} != "$previous" ]]; do
     found=$({ printf '%s\n' "${files[@]}" && links "${pages[@]}"; } | xargs realpath -es --relative-to=. | sort -u)
     mapfile -t files <<<"$found"
 done
-find "${files[@]}" -name __pycache__ -prune -o -type f -print | sort -u | xargs cp --parents -t "$out"
+find "${files[@]}" \( -name __pycache__ -o -name target \) -prune -o -type f -print | sort -u | xargs cp --parents -t "$out"

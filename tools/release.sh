@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Builds a release: an archive of static programs for each system, a .deb and an .rpm for Linux, the Python and JavaScript
-# packages, a CycloneDX bill of materials for each program, and checksums. The same commit gives the same archives.
+# packages, a Maven repository, a CycloneDX bill of materials for each program, and checksums. The same commit gives the same
+# archives.
 #
 #   REPOSITORY=HOST/OWNER/NAME   also tag the Go modules (tools/gomodules.sh)
 #   SYSTEMS="linux/amd64 …"      build only these
@@ -68,6 +69,7 @@ done
 cp -r clients/python "$stage/python" # setuptools builds in place
 "${PYTHON:-/usr/bin/python3}" -m pip wheel --quiet --no-index --no-build-isolation --wheel-dir "$out" "$stage/python"
 npm pack --silent --offline --pack-destination "$out" ./clients/js
+tools/maven.sh "$out/holdfast-maven_$version.tar.gz"
 
 if [[ ${SBOM:-1} != 0 ]]; then
     for program in holdfast holdfastd; do

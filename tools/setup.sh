@@ -17,8 +17,8 @@ needed=( # command:package
     tinyproxy:tinyproxy-bin # the CLI is tested through it
     redis-server:redis-server # make compare, Celery's broker, and the Redis proxy is compared with it
     php:php-cli # Laravel is tested with the Redis proxy
-    javac:default-jdk-headless # and so are Java libraries
-    mvn:maven # fetches them
+    javac:default-jdk-headless # the Java client, and the Java libraries that are tested with the Redis proxy
+    mvn:maven # builds the client and fetches the libraries
     psql:postgresql-client # the SQL of the fencing guide
     curl:curl # an example
     python3:python3 # the Python client

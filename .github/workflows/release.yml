@@ -23,7 +23,11 @@ jobs:
           go-version: "1.26"
           check-latest: true
           cache: false
-      - run: sudo apt-get update -q && sudo apt-get install -qy python3-pip python3-setuptools python3-wheel
+      - run: sudo apt-get update -q && sudo apt-get install -qy python3-pip python3-setuptools python3-wheel maven
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: "17"
       - name: Build the packages and the Go modules
         run: |
           git config user.name 'github-actions[bot]'

@@ -25,7 +25,8 @@ func TestInstall(t *testing.T) {
 		git commit -qm source
 		go mod download
 		SBOM=0 SYSTEMS=linux/`+runtime.GOARCH+` make release
-		test -s bin/release/*.rpm`)
+		test -s bin/release/*.rpm
+		tar -tzf "bin/release/holdfast-maven_$VERSION.tar.gz" "holdfast-maven/holdfast/holdfast/${VERSION#v}/holdfast-${VERSION#v}.jar"`)
 	if state := runShell(t, repo, `git status --porcelain; git log --format=%s`); state != "source" {
 		t.Errorf("the release changed the work tree or the branch:\n%s", state)
 	}
