@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// Runtime is an installation of Python, Node, Bun or Deno from tools/runtimes/versions, or the
+// Runtime is an installation of Python, Node, Bun, Deno or Java from tools/runtimes/versions, or the
 // system's own.
 type Runtime struct {
 	Name string

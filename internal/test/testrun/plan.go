@@ -32,7 +32,7 @@ var clusterSample = []string{
 
 // clientSuites lists the tests of e2e that run a client's own tests on each runtime. They mostly
 // wait, and would keep the other tests of their package waiting too.
-var clientSuites = []string{"TestPythonClient", "TestPythonFrameworks", "TestJavaScriptClient", "TestJavaScriptTools"}
+var clientSuites = []string{"TestPythonClient", "TestPythonFrameworks", "TestJavaScriptClient", "TestJavaScriptTools", "TestJavaClient", "TestJavaRelease"}
 
 // fuzzed lists the fuzz targets for input from clients, peers and disks. The others only replay their corpus.
 const fuzzed = "FuzzRequestDecode FuzzConnection FuzzRequest FuzzMessage FuzzMachine FuzzBatch FuzzRead FuzzTable FuzzRedisCommands FuzzRedisScript"

@@ -1,0 +1,97 @@
+package e2e
+
+import (
+	"context"
+	"encoding/xml"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/internal/test/harness"
+)
+
+var javaModules = []string{"holdfast", "holdfast-shedlock", "holdfast-spring-integration"}
+
+// Run the JUnit tests of the Java client and its adapters on the system's Java, and those of the
+// client on the newest Java too, which has virtual threads.
+func TestJavaClient(t *testing.T) {
+	t.Parallel()
+	harness.Need(t, "java", "javac", "mvn")
+	root := t.TempDir()
+	runJavaTool(t, repoRoot, "bash", "-o", "pipefail", "-c", `tar -c --exclude=target LICENSE clients/java wire/testdata | tar -x -C "$0"`, root)
+	dir := filepath.Join(root, "clients/java")
+
+	t.Run("java-system", func(t *testing.T) {
+		runMaven(t, dir, "verify", "--fail-at-end", "-DargLine="+harness.LightJVM)
+		for _, module := range javaModules {
+			checkJUnitReports(t, filepath.Join(dir, module))
+		}
+	})
+	t.Run("java-newest", func(t *testing.T) {
+		java := harness.PinnedRuntime(t, "java-newest").Program(t, "java")
+		if err := os.RemoveAll(filepath.Join(dir, "holdfast/target/surefire-reports")); err != nil {
+			t.Fatal(err)
+		}
+		runMaven(t, dir, "test", "--projects=holdfast", "-Djvm="+java, "-DargLine="+harness.LightJVM)
+		checkJUnitReports(t, filepath.Join(dir, "holdfast"))
+	})
+}
+
+// checkJUnitReports fails the test if the module has run no test or has skipped one.
+func checkJUnitReports(t *testing.T, module string) {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(module, "target/surefire-reports*/TEST-*.xml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	total := 0
+	for _, file := range files {
+		var suite struct {
+			Name    string `xml:"name,attr"`
+			Tests   int    `xml:"tests,attr"`
+			Skipped int    `xml:"skipped,attr"`
+		}
+		text, err := os.ReadFile(file)
+		if err == nil {
+			err = xml.Unmarshal(text, &suite)
+		}
+		if err != nil {
+			t.Fatalf("%s: %v", file, err)
+		}
+		if suite.Skipped > 0 {
+			t.Errorf("%s skipped %d tests", suite.Name, suite.Skipped)
+		}
+		total += suite.Tests
+	}
+	if total == 0 {
+		t.Errorf("%s ran no tests", filepath.Base(module))
+	}
+	t.Logf("%s: %d tests", filepath.Base(module), total)
+}
+
+func runMaven(t *testing.T, dir string, args ...string) {
+	t.Helper()
+	runJavaTool(t, dir, "mvn", append([]string{"--batch-mode", "--no-transfer-progress"}, args...)...)
+}
+
+// runJavaTool runs a command in dir with the settings for Maven and the JUnit tests, and returns
+// its output.
+func runJavaTool(t *testing.T, dir, command string, args ...string) string {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, command, args...)
+	cmd.WaitDelay = 10 * time.Second // child processes may keep the output open
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(),
+		"HOLDFAST_TEST_BIN="+filepath.Dir(harness.Holdfastd.Path()),
+		"MAVEN_OPTS="+harness.LightJVM+" "+os.Getenv("MAVEN_OPTS"))
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s %s: %v\n%s", command, strings.Join(args, " "), err, out)
+	}
+	return string(out)
+}
