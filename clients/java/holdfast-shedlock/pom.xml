@@ -10,6 +10,10 @@
   <name>Holdfast for ShedLock</name>
   <description>A lock provider for ShedLock 5, 6 and 7.</description>
 
+  <properties>
+    <module.name>holdfast.shedlock</module.name>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>holdfast</groupId>
@@ -22,5 +26,83 @@
       <version>6.6.1</version>
       <scope>provided</scope>
     </dependency>
+    <dependency>
+      <groupId>holdfast</groupId>
+      <artifactId>holdfast</artifactId>
+      <version>${project.version}</version>
+      <type>test-jar</type>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>net.javacrumbs.shedlock</groupId>
+      <artifactId>shedlock-test-support</artifactId>
+      <version>6.6.1</version>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
+
+  <build>
+    <plugins>
+      <plugin>
+        <artifactId>maven-surefire-plugin</artifactId>
+        <!-- One jar serves several versions of the framework, so the same compiled classes are tested with each. -->
+        <executions>
+          <execution>
+            <id>shedlock-5</id>
+            <goals>
+              <goal>test</goal>
+            </goals>
+            <configuration>
+              <includes>
+                <include>**/CompatibilityTest.java</include>
+              </includes>
+              <reportNameSuffix>shedlock-5</reportNameSuffix>
+              <systemPropertyVariables>
+                <shedlock.major>5</shedlock.major>
+              </systemPropertyVariables>
+              <classpathDependencyExcludes>
+                <exclude>net.javacrumbs.shedlock:shedlock-core</exclude>
+                <exclude>net.javacrumbs.shedlock:shedlock-test-support</exclude>
+                <exclude>org.slf4j:slf4j-api</exclude>
+              </classpathDependencyExcludes>
+              <additionalClasspathDependencies>
+                <dependency>
+                  <groupId>net.javacrumbs.shedlock</groupId>
+                  <artifactId>shedlock-core</artifactId>
+                  <version>5.16.0</version>
+                </dependency>
+              </additionalClasspathDependencies>
+            </configuration>
+          </execution>
+          <execution>
+            <id>shedlock-7</id>
+            <goals>
+              <goal>test</goal>
+            </goals>
+            <configuration>
+              <includes>
+                <include>**/CompatibilityTest.java</include>
+              </includes>
+              <reportNameSuffix>shedlock-7</reportNameSuffix>
+              <systemPropertyVariables>
+                <shedlock.major>7</shedlock.major>
+              </systemPropertyVariables>
+              <classpathDependencyExcludes>
+                <exclude>net.javacrumbs.shedlock:shedlock-core</exclude>
+                <exclude>net.javacrumbs.shedlock:shedlock-test-support</exclude>
+                <exclude>org.slf4j:slf4j-api</exclude>
+              </classpathDependencyExcludes>
+              <additionalClasspathDependencies>
+                <dependency>
+                  <groupId>net.javacrumbs.shedlock</groupId>
+                  <artifactId>shedlock-core</artifactId>
+                  <version>7.10.1</version>
+                </dependency>
+              </additionalClasspathDependencies>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+    </plugins>
+  </build>
 </project>

@@ -10,6 +10,10 @@
   <name>Holdfast for Spring Integration</name>
   <description>A lock registry for Spring Integration 6.5 and 7.</description>
 
+  <properties>
+    <module.name>holdfast.spring.integration</module.name>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>holdfast</groupId>
@@ -22,5 +26,47 @@
       <version>6.5.10</version>
       <scope>provided</scope>
     </dependency>
+    <dependency>
+      <groupId>holdfast</groupId>
+      <artifactId>holdfast</artifactId>
+      <version>${project.version}</version>
+      <type>test-jar</type>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
+
+  <build>
+    <plugins>
+      <plugin>
+        <artifactId>maven-surefire-plugin</artifactId>
+        <!-- One jar serves several versions of the framework, so the same compiled classes are tested with each. -->
+        <executions>
+          <execution>
+            <id>spring-integration-7</id>
+            <goals>
+              <goal>test</goal>
+            </goals>
+            <configuration>
+              <reportNameSuffix>spring-integration-7</reportNameSuffix>
+              <systemPropertyVariables>
+                <integration.major>7</integration.major>
+              </systemPropertyVariables>
+              <classpathDependencyExcludes>
+                <exclude>org.springframework*:*</exclude>
+                <exclude>io.projectreactor:*</exclude>
+                <exclude>io.micrometer:*</exclude>
+              </classpathDependencyExcludes>
+              <additionalClasspathDependencies>
+                <dependency>
+                  <groupId>org.springframework.integration</groupId>
+                  <artifactId>spring-integration-core</artifactId>
+                  <version>7.2.0</version>
+                </dependency>
+              </additionalClasspathDependencies>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+    </plugins>
+  </build>
 </project>

@@ -1,0 +1,121 @@
+package holdfast.shedlock;
+
+import static java.time.Duration.ZERO;
+import static java.time.Duration.ofMillis;
+import static java.time.Duration.ofMinutes;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import holdfast.Holdfast;
+import holdfast.testing.Cluster;
+import java.time.Duration;
+import java.time.Instant;
+import net.javacrumbs.shedlock.core.ClockProvider;
+import net.javacrumbs.shedlock.core.DefaultLockingTaskExecutor;
+import net.javacrumbs.shedlock.core.LockConfiguration;
+import net.javacrumbs.shedlock.core.LockProvider;
+import net.javacrumbs.shedlock.core.SimpleLock;
+import net.javacrumbs.shedlock.support.LockException;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+
+/** The POM runs these tests with each major version of ShedLock. */
+class CompatibilityTest {
+    private static Cluster cluster;
+    private static Holdfast holdfast;
+    private static LockProvider provider;
+
+    @BeforeAll
+    static void start() throws InterruptedException {
+        cluster = Cluster.single("HOLDFAST_MAX_LEASE=1h");
+        holdfast = cluster.builder().build();
+        holdfast.awaitReady(ofMinutes(1));
+        provider = new HoldfastLockProvider(holdfast, "jobs/");
+    }
+
+    @AfterAll
+    static void stop() {
+        if (cluster != null) {
+            holdfast.close();
+            cluster.close();
+        }
+    }
+
+    static LockConfiguration config(String name, Duration atMost) {
+        return new LockConfiguration(ClockProvider.now(), name, atMost, ZERO);
+    }
+
+    @Test
+    void runsWithTheIntendedVersion() {
+        String jar = LockProvider.class.getProtectionDomain().getCodeSource().getLocation().getPath();
+        assertTrue(jar.contains("shedlock-core-" + System.getProperty("shedlock.major", "6") + "."), jar);
+    }
+
+    @Test
+    void locksExtendsAndUnlocksThePrefixedKey() throws InterruptedException {
+        SimpleLock lock = provider.lock(config("basic", ofMinutes(1))).orElseThrow();
+        assertTrue(provider.lock(config("basic", ofMinutes(1))).isEmpty());
+        lock = lock.extend(ofMinutes(2), ZERO).orElseThrow();
+        assertTrue(holdfast.tryAcquire("jobs/basic").isEmpty());
+        lock.unlock();
+        holdfast.tryAcquire("jobs/basic").orElseThrow().close();
+    }
+
+    @Test
+    void anExtensionCanShortenTheLease() {
+        provider.lock(config("shorter", ofMinutes(10))).orElseThrow().extend(ofMillis(1), ZERO);
+        Cluster.await("the shorter lease to expire", () -> provider.lock(config("shorter", ofMinutes(1))).isPresent());
+    }
+
+    @Test
+    void unlockKeepsOnlyTheRestOfLockAtLeastFor() {
+        Instant began = ClockProvider.now().minus(ofMinutes(10)).plusSeconds(1);
+        provider.lock(new LockConfiguration(began, "rest", ofMinutes(20), ofMinutes(10))).orElseThrow().unlock();
+        Cluster.await("lockAtLeastFor to pass", () -> provider.lock(config("rest", ofMinutes(1))).isPresent());
+        assertTrue(Instant.now().isAfter(began.plus(ofMinutes(10)).minusMillis(50)));
+    }
+
+    @Test
+    void aClockThatIsSetBackDoesNotKeepTheLock() {
+        provider.lock(new LockConfiguration(ClockProvider.now().plus(ofMinutes(10)), "clock", ofMinutes(1), ZERO)).orElseThrow().unlock();
+        assertTrue(provider.lock(config("clock", ofMinutes(1))).isPresent());
+    }
+
+    @Test
+    void aLeaseOfZeroIsRoundedUp() {
+        provider.lock(config("zero", ZERO)).ifPresent(SimpleLock::unlock);
+    }
+
+    @Test
+    void aLeaseThatIsTooLongNamesTheSetting() {
+        SimpleLock held = provider.lock(config("held", ofMinutes(1))).orElseThrow();
+        for (Duration lease : new Duration[] {Duration.ofHours(2), Duration.ofDays(100)}) { // above the server's and the protocol's limit
+            String message = assertThrows(LockException.class, () -> provider.lock(config("long", lease))).getMessage();
+            assertTrue(message.contains("HOLDFAST_MAX_LEASE") && message.contains("lockAtMostFor"), message);
+            message = assertThrows(LockException.class, () -> held.extend(lease, ZERO)).getMessage();
+            assertTrue(message.contains("HOLDFAST_MAX_LEASE"), message);
+        }
+        held.unlock();
+    }
+
+    @Test
+    void aLossDoesNotHideTheResultOfTheJob() throws Throwable {
+        String result = new DefaultLockingTaskExecutor(provider).executeWithLock(() -> {
+            cluster.forceRelease("jobs/lost");
+            return "done";
+        }, config("lost", ofMinutes(1))).getResult();
+        assertEquals("done", result);
+    }
+
+    @Test
+    void anInterruptIsKept() {
+        Thread.currentThread().interrupt();
+        try {
+            assertThrows(LockException.class, () -> provider.lock(config("interrupted", ofMinutes(1))));
+        } finally {
+            assertTrue(Thread.interrupted());
+        }
+    }
+}

@@ -1,0 +1,96 @@
+package holdfast.shedlock;
+
+import static holdfast.shedlock.CompatibilityTest.config;
+import static java.time.Duration.ZERO;
+import static java.time.Duration.ofMillis;
+import static java.time.Duration.ofMinutes;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import holdfast.Holdfast;
+import holdfast.NoActiveException;
+import holdfast.testing.Cluster;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import net.javacrumbs.shedlock.core.LockProvider;
+import net.javacrumbs.shedlock.core.SimpleLock;
+import net.javacrumbs.shedlock.support.LockException;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+/** Crashes, pauses and outages, which ShedLock's suite does not cover. */
+@Timeout(value = 60, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+class FaultTest {
+    private static final Duration LONG = ofMinutes(5);
+
+    /** Another host. It takes the lock and, at the end of its input, tries to extend it. */
+    static final class Host {
+        private Host() {}
+
+        public static void main(String[] args) throws InterruptedException, IOException {
+            try (Holdfast holdfast = Holdfast.builder().addresses(args[0]).build()) {
+                holdfast.awaitReady(LONG);
+                SimpleLock lock = new HoldfastLockProvider(holdfast).lock(config("job", Duration.parse(args[1]))).orElseThrow();
+                System.out.println("locked");
+                System.in.readAllBytes();
+                System.out.println(lock.extend(LONG, ZERO).isPresent() ? "extended" : "lost");
+            }
+        }
+    }
+
+    @Test
+    void aCrashedHostKeepsItsLockUntilLockAtMostFor() throws Exception {
+        try (Cluster cluster = Cluster.single(); Holdfast holdfast = cluster.builder().build()) {
+            LockProvider provider = new HoldfastLockProvider(holdfast);
+            Process host = startHost(cluster, Duration.ofSeconds(3));
+            long locked = System.nanoTime();
+            host.destroyForcibly().waitFor();
+            Cluster.await("the lease to expire", () -> provider.lock(config("job", LONG)).isPresent());
+            assertTrue(System.nanoTime() - locked > ofMillis(2000).toNanos());
+        }
+    }
+
+    @Test
+    void aPausedHostCannotExtendTheLockOfItsSuccessor() throws Exception {
+        try (Cluster cluster = Cluster.single(); Holdfast holdfast = cluster.builder().build()) {
+            LockProvider provider = new HoldfastLockProvider(holdfast);
+            Process host = startHost(cluster, Duration.ofSeconds(1));
+            try {
+                Cluster.signal(host, "STOP");
+                Cluster.await("the lease to expire", () -> provider.lock(config("job", LONG)).isPresent());
+                Cluster.signal(host, "CONT");
+                host.getOutputStream().close();
+                assertEquals("lost", host.inputReader().readLine());
+                assertEquals(0, host.waitFor());
+                assertTrue(provider.lock(config("job", LONG)).isEmpty());
+            } finally {
+                host.destroyForcibly();
+            }
+        }
+    }
+
+    @Test
+    void anOutageFailsLockButNotUnlock() {
+        try (Cluster cluster = Cluster.single(); Holdfast holdfast = cluster.builder().patient(true).releaseRetry(ofMillis(100)).build()) {
+            LockProvider provider = new HoldfastLockProvider(holdfast);
+            SimpleLock held = provider.lock(config("held", LONG)).orElseThrow();
+            cluster.killAll();
+            LockException error = assertThrows(LockException.class, () -> provider.lock(config("job", LONG)));
+            assertInstanceOf(NoActiveException.class, error.getCause());
+            held.unlock();
+            cluster.restartAll();
+            provider.lock(config("job", LONG)).orElseThrow().unlock();
+        }
+    }
+
+    private static Process startHost(Cluster cluster, Duration lease) throws IOException {
+        String java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
+        Process host = new ProcessBuilder(java, "-cp", System.getProperty("java.class.path"), Host.class.getName(), cluster.address(0),
+                lease.toString()).redirectError(ProcessBuilder.Redirect.DISCARD).start();
+        assertEquals("locked", host.inputReader().readLine());
+        return host;
+    }
+}

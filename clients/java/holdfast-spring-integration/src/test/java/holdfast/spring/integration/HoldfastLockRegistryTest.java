@@ -1,0 +1,67 @@
+package holdfast.spring.integration;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import holdfast.Holdfast;
+import holdfast.LockOptions;
+import holdfast.testing.Cluster;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
+import org.springframework.integration.support.locks.ExpirableLockRegistry;
+import org.springframework.integration.support.locks.LockRegistry;
+
+/** The POM runs the tests of this package with Spring Integration 6.5 and 7. */
+class HoldfastLockRegistryTest {
+    @Test
+    void runsWithTheIntendedVersion() {
+        String version = LockRegistry.class.getPackage().getImplementationVersion();
+        assertTrue(version.startsWith(System.getProperty("integration.major", "6") + "."), version);
+    }
+
+    @Test
+    void executeLockedHoldsThePrefixedKeyAndIsReentrant() throws Exception {
+        try (Cluster cluster = Cluster.single(); Holdfast holdfast = cluster.builder().build()) {
+            ExpirableLockRegistry registry = new HoldfastLockRegistry(holdfast, "orders/");
+            String result = registry.executeLocked("7", () -> {
+                registry.expireUnusedOlderThan(0);
+                assertTrue(holdfast.tryAcquire("orders/7").isEmpty());
+                assertFalse(CompletableFuture.supplyAsync(() -> registry.obtain("7").tryLock()).join());
+                return registry.executeLocked("7", Duration.ZERO, () -> "done");
+            });
+            assertEquals("done", result);
+            holdfast.tryAcquire("orders/7").orElseThrow().close();
+        }
+    }
+
+    @Test
+    void aLockOutlivesItsLeaseAndHasNoMaximumHold() throws InterruptedException {
+        try (Cluster cluster = Cluster.single(); Holdfast holdfast = cluster.builder().build()) {
+            LockOptions options = LockOptions.defaults().lease(Duration.ofSeconds(1)).maxHold(Duration.ofMillis(100));
+            HoldfastLockRegistry registry = new HoldfastLockRegistry(holdfast, "", options);
+            registry.executeLocked("long", () -> {
+                assertTrue(registry.obtain("long").grant().remaining().toMillis() <= 1000);
+                Thread.sleep(1200);
+                assertTrue(registry.obtain("long").isHeldByCurrentThread());
+            });
+        }
+    }
+
+    @Test
+    void badArgumentsAreNamed() {
+        try (Cluster cluster = Cluster.single(); Holdfast holdfast = cluster.builder().build()) {
+            assertRefused("lockKey", () -> new HoldfastLockRegistry(holdfast).obtain(7));
+            assertRefused("key", () -> new HoldfastLockRegistry(holdfast, "a\n"));
+            assertRefused("maxWait", () -> new HoldfastLockRegistry(holdfast, "", LockOptions.defaults().maxWait(Duration.ZERO)));
+        }
+    }
+
+    private static void assertRefused(String argument, Executable call) {
+        String message = assertThrows(IllegalArgumentException.class, call).getMessage();
+        assertTrue(message.startsWith(argument + ": "), message);
+    }
+}
