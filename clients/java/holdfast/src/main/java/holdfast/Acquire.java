@@ -69,11 +69,11 @@ final class Acquire extends Call<Grant> {
         } else if (reply.replaced && ticket.generated) { // by a delayed copy of an earlier request
             uncertain = true;
             retry(answered, false);
+        } else if (reply.status == 'A') {
+            onGrant(answered, reply);
         } else {
             Repair.record(answered, ticket, 0);
-            if (reply.status == 'A') {
-                onGrant(answered, reply);
-            } else if (reply.status == 'T') {
+            if (reply.status == 'T') {
                 fail(notAcquired("not granted in time"));
             } else {
                 fail(notAcquired(reply.replaced ? "replaced by another request with its ticket" : "removed from the queue"));
@@ -86,12 +86,14 @@ final class Acquire extends Call<Grant> {
         long now = core.loop.now();
         long start = connection.answered; // the node buffered the grant after it had read that request
         if (start + reply.lease <= now) {
+            Repair.record(answered, ticket, 0);
             Release.decline(core, ticket, reply.token, connection);
             fail(new NotAcquiredException(name() + ": the grant arrived after its lease had ended", true));
         } else if (spec.bound && !connection.binding.confirms(answered, now)) {
             uncertain = true;
-            retry(answered, false);
+            retry(answered, false); // without a record for repair, which would release the grant that the repeat gets
         } else {
+            Repair.record(answered, ticket, 0);
             Lease lease = new Lease(start, reply.lease, leaseAt(connection), spec.maxHold());
             Hold hold = new Hold(core, ticket, reply, lease, connection);
             core.events.observe(Event.Kind.ACQUIRED, ticket.key, now - began, "");

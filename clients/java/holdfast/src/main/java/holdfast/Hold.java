@@ -101,7 +101,9 @@ final class Hold {
 
     /** For any thread. Only the first call reports a loss, and only one that has failed can be repeated. */
     CompletableFuture<Boolean> release(long keep) {
-        isHeld();
+        if (isHeld() && keep > 0) {
+            ticket.kept = true;
+        }
         boolean first = ended.complete(Optional.empty());
         if (!releasing.compareAndSet(false, true)) {
             return CompletableFuture.completedFuture(false);

@@ -114,8 +114,10 @@ final class Pem {
             default -> key.getAlgorithm();
         });
         signature.initSign(key);
+        signature.update((byte) 0); // Java 17 cannot verify an Ed25519 signature of nothing
         byte[] signed = signature.sign();
         signature.initVerify(publicKey);
+        signature.update((byte) 0);
         return signature.verify(signed);
     }
 

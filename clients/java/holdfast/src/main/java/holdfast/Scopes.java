@@ -60,8 +60,6 @@ final class Scopes {
         Futures.whenDone(acquired, (grant, error) -> {
             if (error != null) {
                 result.completeExceptionally(error);
-            } else if (result.isDone()) {
-                grant.hold.decline();
             } else { // the grant may be there already, but the caller's thread must not run the work
                 acquire.core.workers.callbacks.execute(() -> startWork(grant, work, result));
             }
@@ -71,6 +69,10 @@ final class Scopes {
 
     private static <T extends @Nullable Object> void startWork(Grant grant, Function<Grant, ? extends CompletionStage<T>> work,
             CompletableFuture<T> result) {
+        if (result.isDone()) {
+            grant.hold.decline();
+            return;
+        }
         CompletionStage<T> stage;
         try {
             LockLostException loss = grant.hold.loss();

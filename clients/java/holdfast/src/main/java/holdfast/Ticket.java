@@ -26,6 +26,8 @@ final class Ticket {
 
     /** Whether only this call knows the ticket. Otherwise a later call may hold its grant, so the client must not release that. */
     final boolean generated;
+    /** Whether its grant is meant to outlast the hold, so that a repair must not release it. */
+    volatile boolean kept;
 
     private final byte[] bytes;
     private long attempt; // the number of requests that could make a grant

@@ -1,0 +1,94 @@
+package holdfast;
+
+import static holdfast.testing.Cluster.await;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+
+import holdfast.testing.Cluster;
+import java.util.Optional;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.TestInfo;
+import org.junit.jupiter.api.Timeout;
+
+/** Gives each test two clients of one node, and a key of its own. */
+@Timeout(value = 90, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+abstract class ServerTestBase {
+    static final LockOptions DEFAULTS = LockOptions.defaults();
+    static Cluster server;
+
+    Holdfast client;
+    Holdfast other;
+    String key;
+
+    @BeforeAll
+    static void startServer() {
+        server = Cluster.single();
+    }
+
+    @AfterAll
+    static void stopServer() {
+        if (server != null) {
+            server.close();
+        }
+    }
+
+    @BeforeEach
+    void connect(TestInfo test) {
+        client = server.builder().owner("client").build();
+        other = server.builder().owner("other").build();
+        key = test.getTestMethod().orElseThrow().getName();
+    }
+
+    @AfterEach
+    void disconnect() {
+        client.close();
+        other.close();
+    }
+
+    /** Returns whether the other client can take the key. */
+    boolean isFree() throws InterruptedException {
+        Optional<Grant> grant = other.tryAcquire(key);
+        grant.ifPresent(Grant::close);
+        return grant.isPresent();
+    }
+
+    void awaitWaiters(int count) {
+        await(count + " waiters", () -> count(server, key, "waiters_total") == count);
+    }
+
+    /** Revokes the grant, and waits until its client knows. */
+    static void revoke(Grant grant) {
+        server.forceRelease(grant.key());
+        await("the loss", () -> !grant.isHeld());
+    }
+
+    /** Returns a number from the active node's description of a key. */
+    static long count(Cluster cluster, String key, String field) {
+        String state = cluster.get("/v1/lock?key=" + key);
+        return state == null ? -1 : Long.parseLong(state.replaceFirst("(?s).*\"" + field + "\":(\\d+).*", "$1"));
+    }
+
+    static <T> Future<T> inThread(Callable<T> work) {
+        FutureTask<T> task = new FutureTask<>(work);
+        start(task);
+        return task;
+    }
+
+    static Thread start(Runnable work) {
+        Thread thread = new Thread(work);
+        thread.setDaemon(true);
+        thread.start();
+        return thread;
+    }
+
+    static <T extends Throwable> T assertFails(Class<T> type, Future<?> future) {
+        return assertInstanceOf(type, assertThrows(ExecutionException.class, future::get).getCause());
+    }
+}

@@ -1,0 +1,155 @@
+package holdfast;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import holdfast.testing.Cluster;
+import java.io.InputStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.security.KeyStore;
+import java.security.cert.CertificateFactory;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.TrustManagerFactory;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** TLS and mutual TLS, with keys from openssl. */
+@Timeout(value = 90, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+class TlsTest {
+    private static final String EC = "ec -pkeyopt ec_paramgen_curve:P-256";
+    @TempDir
+    private static Path files;
+    private static Cluster named; // its certificate has only the name localhost
+    private static Cluster mutual; // its certificate has only the address 127.0.0.1
+
+    @BeforeAll
+    static void start() {
+        for (String ca : List.of("ca", "stranger")) {
+            openssl("req -x509 -nodes -newkey " + EC + " -subj /CN=" + ca + " -keyout " + ca + ".key -out " + ca + ".pem");
+        }
+        issue("named", EC, "DNS:localhost");
+        issue("mutual", EC, "IP:127.0.0.1");
+        issue("ec", EC, "DNS:client");
+        issue("rsa", "rsa:2048", "DNS:client");
+        issue("ed25519", "ed25519", "DNS:client");
+        openssl("ec -in ec.key -out sec1.key");
+        openssl("rsa -traditional -in rsa.key -out pkcs1.key");
+        openssl("pkcs8 -topk8 -in ec.key -passout pass:password -out encrypted.key");
+        named = Cluster.single("HOLDFAST_TLS_CERT=" + file("named.pem"), "HOLDFAST_TLS_KEY=" + file("named.key"));
+        mutual = Cluster.single("HOLDFAST_TLS_CERT=" + file("mutual.pem"), "HOLDFAST_TLS_KEY=" + file("mutual.key"),
+                "HOLDFAST_TLS_CLIENT_CA=" + file("ca.pem"));
+    }
+
+    @AfterAll
+    static void stop() {
+        Stream.of(named, mutual).filter(Objects::nonNull).forEach(Cluster::close);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"ec.pem, ec.key", "ec.pem, sec1.key", "rsa.pem, rsa.key", "rsa.pem, pkcs1.key", "ed25519.pem, ed25519.key"})
+    void readsEachKindOfKey(String certificate, String key) throws Exception {
+        assertWorks(mutual.builder().fromEnv(Map.of("HOLDFAST_TLS_CA", file("ca.pem").toString(),
+                "HOLDFAST_TLS_CERT", file(certificate).toString(), "HOLDFAST_TLS_KEY", file(key).toString())));
+    }
+
+    @Test
+    void verifiesTheName() throws Exception {
+        assertWorks(byName(named).tlsCa(file("ca.pem")));
+        assertWorks(named.builder().tlsCa(file("ca.pem")).tlsServerName("localhost"));
+        assertRefused("subject alternative", named.builder().tlsCa(file("ca.pem")));
+        assertRefused("wrong.example", named.builder().tlsCa(file("ca.pem")).tlsServerName("wrong.example"));
+        assertRefused("localhost", withCertificate(mutual.builder()).tlsServerName("localhost"));
+        assertRefused("127.0.0.2", withCertificate(mutual.builder()).tlsServerName("127.0.0.2"));
+    }
+
+    @Test
+    void verifiesTheNameWithTheProgramsContext() throws Exception {
+        KeyStore store = KeyStore.getInstance("PKCS12");
+        store.load(null, null);
+        try (InputStream in = Files.newInputStream(file("ca.pem"))) {
+            store.setCertificateEntry("ca", CertificateFactory.getInstance("X.509").generateCertificate(in));
+        }
+        TrustManagerFactory trust = TrustManagerFactory.getInstance("PKIX");
+        trust.init(store);
+        for (String protocol : List.of("TLSv1.2", "TLSv1.3")) {
+            SSLContext context = SSLContext.getInstance(protocol);
+            context.init(null, trust.getTrustManagers(), null);
+            assertWorks(byName(named).tlsContext(context));
+            assertRefused("subject alternative", named.builder().tlsContext(context));
+        }
+    }
+
+    @Test
+    void explainsOtherFailures() {
+        assertRefused("certification path", byName(named).tlsCa(file("stranger.pem")));
+        assertRefused("no active node", mutual.builder().tlsCa(file("ca.pem")));
+        assertRefused("TLS", named.builder());
+    }
+
+    @Test
+    void refusesUnusableKeysAtOnce() {
+        for (String key : List.of("encrypted.key", "stranger.key", "rsa.key", "ec.pem", "missing.key")) {
+            HoldfastBuilder builder = mutual.builder().tlsClientCertificate(file("ec.pem"), file(key));
+            String message = assertThrows(IllegalArgumentException.class, () -> builder.build().close(), key).getMessage();
+            assertTrue(message.contains("key"), message);
+        }
+    }
+
+    @Test
+    void carriesMoreThanItsBuffersHold() throws Exception {
+        try (Holdfast client = withCertificate(mutual.builder()).build()) {
+            LockOptions options = LockOptions.defaults().shared().value("v".repeat(256));
+            String key = "k".repeat(1000);
+            List<Grant> grants = Stream.generate(() -> client.acquireAsync(key, options)).limit(1000).toList()
+                    .stream().map(CompletableFuture::join).toList();
+            assertEquals(1000, client.holders(key).list().size());
+            grants.stream().map(Grant::releaseAsync).toList().forEach(CompletableFuture::join);
+        }
+    }
+
+    private static void assertWorks(HoldfastBuilder builder) throws InterruptedException {
+        try (Holdfast client = builder.patient(true).build()) {
+            client.acquire("key").close();
+        }
+    }
+
+    private static void assertRefused(String reason, HoldfastBuilder builder) {
+        try (Logs logs = new Logs(); Holdfast client = builder.build()) {
+            String message = assertThrows(NoActiveException.class, () -> client.acquire("key")).getMessage();
+            assertTrue(message.contains(reason), message + "\n" + logs.text());
+        }
+    }
+
+    private static HoldfastBuilder byName(Cluster cluster) {
+        return cluster.builder().addresses(cluster.address(0).replace("127.0.0.1", "localhost"));
+    }
+
+    private static HoldfastBuilder withCertificate(HoldfastBuilder builder) {
+        return builder.tlsCa(file("ca.pem")).tlsClientCertificate(file("ec.pem"), file("ec.key"));
+    }
+
+    private static void issue(String name, String keyType, String subjectAltName) {
+        openssl("req -x509 -nodes -CA ca.pem -CAkey ca.key -addext basicConstraints=CA:FALSE -newkey " + keyType + " -subj /CN=" + name
+                + " -addext subjectAltName=" + subjectAltName + " -keyout " + name + ".key -out " + name + ".pem");
+    }
+
+    private static void openssl(String arguments) {
+        Cluster.run(new ProcessBuilder(("openssl " + arguments).split(" ")).directory(files.toFile()));
+    }
+
+    private static Path file(String name) {
+        return files.resolve(name);
+    }
+}
