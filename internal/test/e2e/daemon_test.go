@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 	if *strictTiming {
 		os.Setenv(harness.AloneEnv, "1")
 	}
-	goleak.VerifyTestMain(harness.WithPrograms(m, harness.Holdfastd))
+	goleak.VerifyTestMain(harness.WithPrograms(m, harness.Holdfast, harness.Holdfastd))
 }
 
 // daemon is a running holdfastd.

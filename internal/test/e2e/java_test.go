@@ -21,7 +21,7 @@ func TestJavaClient(t *testing.T) {
 	t.Parallel()
 	harness.Need(t, "java", "javac", "mvn")
 	root := t.TempDir()
-	runJavaTool(t, repoRoot, "bash", "-o", "pipefail", "-c", `tar -c --exclude=target LICENSE clients/java wire/testdata | tar -x -C "$0"`, root)
+	runJavaTool(t, repoRoot, "bash", "-o", "pipefail", "-c", `tar -c --exclude=target go.mod LICENSE clients/java wire/testdata | tar -x -C "$0"`, root)
 	dir := filepath.Join(root, "clients/java")
 
 	t.Run("java-system", func(t *testing.T) {
