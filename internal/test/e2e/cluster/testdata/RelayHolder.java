@@ -90,10 +90,11 @@ public final class RelayHolder {
         options = slots > 1 ? options.slots(slots) : options;
         options = mode.shared ? options.shared() : options;
         options = bound ? options.bound() : options;
-        switch (random.nextInt(6)) {
+        switch (random.nextInt(8)) {
             case 0 -> client.withLock(key, options.maxWait(pick(WAITS)), grant -> witnessUntilInterrupted(grant, mode));
             case 1 -> useLockView(client.lock(key, options), mode);
             case 2 -> useGrant(key, options.autoExtend(), mode);
+            case 3, 4, 5 -> holdUntilExpiry(key, options, mode);
             default -> useGrant(key, options, mode);
         }
     }
@@ -127,6 +128,13 @@ public final class RelayHolder {
         }
     }
 
+    /** A lease that the client counts wrongly only shows at its end. */
+    private void holdUntilExpiry(String key, LockOptions options, Mode mode) throws InterruptedException {
+        try (Grant grant = acquire(key, options.lease(LEASES.get(0)))) {
+            witness(grant, mode, LEASES.get(0).toMillis());
+        }
+    }
+
     /** Retries with the same options, so that a ticket is used again. */
     private Grant acquire(String key, LockOptions options) throws InterruptedException {
         for (int tries = 1; ; tries++) {
@@ -141,8 +149,12 @@ public final class RelayHolder {
     }
 
     private void witness(Grant grant, Mode mode) throws InterruptedException {
+        witness(grant, mode, random.nextInt(pick(LONGEST_WORK_MILLIS)));
+    }
+
+    private void witness(Grant grant, Mode mode, long millis) throws InterruptedException {
         long last = System.nanoTime();
-        long end = last + TimeUnit.MILLISECONDS.toNanos(random.nextInt(pick(LONGEST_WORK_MILLIS)));
+        long end = last + TimeUnit.MILLISECONDS.toNanos(millis);
         boolean paused = false;
         do {
             long now = System.nanoTime();
