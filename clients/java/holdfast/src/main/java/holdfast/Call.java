@@ -31,6 +31,7 @@ abstract class Call<T> implements Request.Receiver {
     /** Whether a node may have executed a request without the client learning the outcome. */
     boolean uncertain;
 
+    private boolean admitted;
     private boolean finished;
     private boolean waiting; // the request in flight may wait at the node
     private int retries;
@@ -120,13 +121,22 @@ abstract class Call<T> implements Request.Receiver {
     }
 
     final void start() {
-        if (admit()) {
+        if (admitted || admit()) {
             dispatch();
         }
     }
 
+    /** Registers a call that will start later, and counts that delay against its time limit. Returns false if it has ended. */
+    final boolean admitEarly() {
+        if (admit()) {
+            limitTo(outageLimit(), this::giveUp);
+        }
+        return !result.isDone();
+    }
+
     /** Registers the call. Returns false if it has already ended. */
     final boolean admit() {
+        admitted = true;
         HoldfastException refusal = result.isDone() ? null : core.register(this);
         if (refusal != null) {
             fail(refusal);

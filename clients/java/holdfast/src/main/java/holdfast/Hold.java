@@ -35,7 +35,7 @@ final class Hold {
     private final long granted;
     private final AtomicBoolean releasing = new AtomicBoolean();
     private final AtomicBoolean notifying = new AtomicBoolean(); // the callback for waiters is running
-    private final Deque<Extension> queued = new ArrayDeque<>(0);
+    private final Deque<HoldCall> queued = new ArrayDeque<>(0);
     private volatile @Nullable Binding binding;
     private volatile @Nullable BooleanSupplier extendWhile;
     private volatile boolean releaseUncertain;
@@ -59,6 +59,7 @@ final class Hold {
     }
 
     void start(Request answered, Reply reply) {
+        ticket.heldToken = token;
         core.holds.add(this);
         if (ticket.spec.bound) {
             bind(answered.connection().binding, reply.epoch);
@@ -101,9 +102,7 @@ final class Hold {
 
     /** For any thread. Only the first call reports a loss, and only one that has failed can be repeated. */
     CompletableFuture<Boolean> release(long keep) {
-        if (isHeld() && keep > 0) {
-            ticket.kept = true;
-        }
+        isHeld();
         boolean first = ended.complete(Optional.empty());
         if (!releasing.compareAndSet(false, true)) {
             return CompletableFuture.completedFuture(false);
@@ -150,17 +149,19 @@ final class Hold {
     /** For any thread. */
     CompletableFuture<Boolean> extend(long length) {
         Extension extension = new Extension(this, length, false);
-        boolean accepted = core.loop.execute(() -> {
-            if (!isHeld()) {
-                extension.fail(endError());
-            } else if (queued.size() >= MAX_QUEUED_EXTENSIONS) {
-                extension.fail(new ServerException(extension.name() + ": too many extensions are pending", Reply.LIMIT));
-            } else {
-                queued.add(extension);
-                advance();
-            }
-        });
+        boolean accepted = core.loop.execute(() -> enqueue(extension));
         return accepted ? extension.result : CompletableFuture.failedFuture(ended.isDone() ? endError() : closed("extend"));
+    }
+
+    void enqueue(Extension extension) {
+        if (!isHeld()) {
+            extension.fail(endError());
+        } else if (queued.size() >= MAX_QUEUED_EXTENSIONS) {
+            extension.fail(new ServerException(extension.name() + ": too many extensions are pending", Reply.LIMIT));
+        } else if (extension.admitEarly()) {
+            queued.add(extension);
+            advance();
+        }
     }
 
     /** For any thread. */
@@ -224,6 +225,8 @@ final class Hold {
             call = null;
             notBefore = succeeded ? 0 : core.loop.now() + Call.RETRY_PAUSE;
             advance();
+        } else {
+            queued.remove(finished);
         }
     }
 

@@ -22,7 +22,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>An acquire that fails, is interrupted or is cancelled leaves nothing held, unless it had {@linkplain LockOptions#ticket your
  * own ticket}. Futures complete on the client's callback threads. Cancelling a future cancels its acquire, and so does a timeout
- * from {@code orTimeout}; cancelling a stage that you have derived from it does not.
+ * from {@code orTimeout}; cancelling a stage that you have derived from it does not. A callback may call the blocking methods, but
+ * must not wait for one of the client's futures, which needs another of those 256 threads to complete.
  */
 public final class Holdfast implements AutoCloseable {
     /**
@@ -188,6 +189,9 @@ public final class Holdfast implements AutoCloseable {
      * Leader election: runs the work whenever this client holds the key. It waits through outages, and extends the lease without
      * a default limit. A loss interrupts the work, which must then return promptly, and the call campaigns again. Otherwise the
      * call ends as the work does.
+     *
+     * <p>If your own interrupt ends the work and the lock is lost before the work returns, that looks like a loss alone, and the
+     * call campaigns again. To stop it for certain, close the client, or have the work return when it sees a flag of yours.
      */
     public <E extends Exception> void lead(String key, LockOptions options, Task<E> work) throws E, InterruptedException {
         Spec spec = extended(options);

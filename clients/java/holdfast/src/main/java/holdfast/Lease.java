@@ -18,9 +18,9 @@ final class Lease {
     private long cap = FOREVER;
 
     /** The lease has {@code remaining} left at some time after {@code start}. */
-    Lease(long start, long remaining, long length, long maxHold) {
+    Lease(long start, long remaining, long length, long maxUntil) {
         this.length = length;
-        maxUntil = start + maxHold;
+        this.maxUntil = maxUntil;
         until = Math.min(start + remaining, maxUntil);
         effectiveLength = length;
     }

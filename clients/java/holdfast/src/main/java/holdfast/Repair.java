@@ -54,7 +54,7 @@ final class Repair {
             if (entry.token != 0) {
                 // If the node has lost a later grant of ours too, the old one is all that keeps others out.
                 core.holds.whenNotHeld(ticket.key, () -> Release.inBackground(core, ticket, entry.token, RELEASE_RETRY));
-            } else if (entry.time > forgotten && !ticket.kept && !core.holds.isHeld(ticket.key)) {
+            } else if (entry.time > forgotten && !core.holds.isHeld(ticket.key)) {
                 new Withdrawal(core, ticket, false).start();
             }
         }

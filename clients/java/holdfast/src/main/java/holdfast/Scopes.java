@@ -12,6 +12,9 @@ final class Scopes {
 
     /** A loss interrupts the work, and takes the place of its result or exception. */
     static <T extends @Nullable Object, E extends Exception> T run(Grant grant, Holdfast.Computation<T, E> work) throws E {
+        if (!grant.isHeld()) {
+            grant.close(); // reports the loss
+        }
         Core core = grant.hold.core;
         ThreadState.Block block = core.thread().enter();
         Futures.whenDone(grant.hold.ended, (reason, error) -> {

@@ -26,8 +26,8 @@ final class Ticket {
 
     /** Whether only this call knows the ticket. Otherwise a later call may hold its grant, so the client must not release that. */
     final boolean generated;
-    /** Whether its grant is meant to outlast the hold, so that a repair must not release it. */
-    volatile boolean kept;
+    /** The token of its hold, or 0. Only the hold may release that grant, because it may be meant to last. */
+    long heldToken;
 
     private final byte[] bytes;
     private long attempt; // the number of requests that could make a grant

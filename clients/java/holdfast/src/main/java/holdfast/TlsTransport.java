@@ -42,7 +42,7 @@ final class TlsTransport extends Transport {
         ended |= channel.read(netInput) < 0;
         netInput.flip();
         while (advanceHandshake() && netInput.hasRemaining()) {
-            SSLEngineResult.Status status = engine.unwrap(netInput, input).getStatus();
+            SSLEngineResult.Status status = step(false, netInput, input);
             if (status != SSLEngineResult.Status.OK) {
                 ended |= status == SSLEngineResult.Status.CLOSED;
                 break;
@@ -99,11 +99,19 @@ final class TlsTransport extends Transport {
     }
 
     private void wrap(ByteBuffer output) throws IOException {
-        SSLEngineResult.Status status = engine.wrap(output, netOutput.compact()).getStatus();
+        SSLEngineResult.Status status = step(true, output, netOutput.compact());
         netOutput.flip();
         flush();
         if (status != SSLEngineResult.Status.OK) {
             throw new SSLException("the TLS session has ended");
+        }
+    }
+
+    private SSLEngineResult.Status step(boolean wrap, ByteBuffer from, ByteBuffer to) throws SSLException {
+        try {
+            return (wrap ? engine.wrap(from, to) : engine.unwrap(from, to)).getStatus();
+        } catch (RuntimeException e) { // such as that of a trust manager; it must end only this connection
+            throw new SSLException(e);
         }
     }
 

@@ -150,7 +150,8 @@ public final class Driver {
     private static Map<String, Object> listed(Holders holders) {
         List<Object> list = new ArrayList<>();
         for (Holder h : holders.list()) {
-            list.add(Map.of("owner", h.owner(), "value", h.value(), "token", h.token(), "weight", h.weight(), "slot_numbers", h.slotNumbers()));
+            list.add(Map.of("owner", h.owner(), "value", h.value(), "token", h.token(), "weight", h.weight(),
+                    "slot_numbers", h.slotNumbers()));
         }
         return Map.of("holders", list, "total", holders.total(), "slots_used", holders.slotsUsed());
     }

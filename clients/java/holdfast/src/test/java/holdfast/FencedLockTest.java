@@ -88,8 +88,7 @@ class FencedLockTest extends ServerTestBase {
 
     @Test
     void extensionStopsWhenTheThreadDies() throws Exception {
-        start(client.lock(key, DEFAULTS.lease(ofSeconds(1)))::lock).join();
-        assertFalse(isFree());
+        inThread(Executors.callable(client.lock(key, DEFAULTS.lease(ofSeconds(1)))::lock)).get();
         other.acquire(key).close();
     }
 

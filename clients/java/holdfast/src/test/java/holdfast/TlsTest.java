@@ -92,6 +92,17 @@ class TlsTest {
     }
 
     @Test
+    void survivesAnUncheckedExceptionOfTheTrustManager() throws Exception {
+        KeyStore empty = KeyStore.getInstance("PKCS12");
+        empty.load(null, null);
+        TrustManagerFactory trust = TrustManagerFactory.getInstance("PKIX");
+        trust.init(empty);
+        SSLContext context = SSLContext.getInstance("TLS");
+        context.init(null, trust.getTrustManagers(), null);
+        assertRefused("trustAnchors", byName(named).tlsContext(context));
+    }
+
+    @Test
     void explainsOtherFailures() {
         assertRefused("certification path", byName(named).tlsCa(file("stranger.pem")));
         assertRefused("no active node", mutual.builder().tlsCa(file("ca.pem")));
@@ -127,7 +138,7 @@ class TlsTest {
 
     private static void assertRefused(String reason, HoldfastBuilder builder) {
         try (Logs logs = new Logs(); Holdfast client = builder.build()) {
-            String message = assertThrows(NoActiveException.class, () -> client.acquire("key")).getMessage();
+            String message = assertThrows(NoActiveException.class, () -> client.acquire("key").close()).getMessage();
             assertTrue(message.contains(reason), message + "\n" + logs.text());
         }
     }
