@@ -10,6 +10,7 @@ record Address(String host, int port) {
 
     private static final int MAX_HOST = 253;
     private static final int MAX_CONFIGURED = 64;
+    private static final String IPV6 = "(?=.*::|([^:]*:){6})[\\p{XDigit}:.]+(%[\\w.-]+)?";
 
     /** Parses HOST:PORT, HOST, [IPv6]:PORT or [IPv6]. Returns null for anything else. */
     static @Nullable Address parse(String text) {
@@ -17,11 +18,11 @@ record Address(String host, int port) {
         boolean hasPort = colon > text.lastIndexOf(']');
         String host = hasPort ? text.substring(0, colon) : text;
         String digits = hasPort ? text.substring(colon + 1) : String.valueOf(DEFAULT.port);
-        boolean bracketed = host.startsWith("[") && host.endsWith("]") && host.indexOf(':') > 0;
+        boolean bracketed = host.startsWith("[") && host.endsWith("]");
         if (bracketed) {
             host = host.substring(1, host.length() - 1);
         }
-        if (host.length() > MAX_HOST || !isAlphanumeric(host, bracketed ? ":.%" : "._-") || !isPort(digits)) {
+        if (host.length() > MAX_HOST || !(bracketed ? host.matches(IPV6) : isHostName(host)) || !isPort(digits)) {
             return null;
         }
         return new Address(host, Integer.parseInt(digits));
@@ -60,10 +61,10 @@ record Address(String host, int port) {
         return !text.isEmpty() && text.length() <= 5 && Integer.parseInt(text) >= 1 && Integer.parseInt(text) <= 0xFFFF;
     }
 
-    private static boolean isAlphanumeric(String text, String punctuation) {
+    private static boolean isHostName(String text) {
         for (int i = 0; i < text.length(); i++) {
             char c = text.charAt(i);
-            if (!(c < 0x80 && Character.isLetterOrDigit(c)) && punctuation.indexOf(c) < 0) {
+            if (!(c < 0x80 && Character.isLetterOrDigit(c)) && "._-".indexOf(c) < 0) {
                 return false;
             }
         }

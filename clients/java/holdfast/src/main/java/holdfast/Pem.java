@@ -6,6 +6,7 @@ import java.io.IOException;
 import java.security.GeneralSecurityException;
 import java.security.KeyFactory;
 import java.security.KeyStore;
+import java.security.KeyStoreException;
 import java.security.PrivateKey;
 import java.security.PublicKey;
 import java.security.Signature;
@@ -60,7 +61,11 @@ final class Pem {
         List<Certificate> chain = certificates(certificate);
         char[] password = {}; // the store never leaves memory
         KeyStore store = emptyStore();
-        store.setKeyEntry("client", privateKey(key, chain.get(0).getPublicKey()), password, chain.toArray(new Certificate[0]));
+        try {
+            store.setKeyEntry("client", privateKey(key, chain.get(0).getPublicKey()), password, chain.toArray(new Certificate[0]));
+        } catch (KeyStoreException e) {
+            throw certificate.invalid("the file must have the certificate and then only its issuers, in order");
+        }
         KeyManagerFactory factory = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
         factory.init(store, password);
         return factory.getKeyManagers();

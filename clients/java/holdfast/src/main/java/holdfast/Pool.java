@@ -353,7 +353,13 @@ final class Pool {
     }
 
     static String describe(Exception cause) {
-        return cause instanceof UnknownHostException ? "unknown host" : Objects.requireNonNullElse(cause.getMessage(), cause.toString());
+        if (cause instanceof UnknownHostException) {
+            return "unknown host";
+        }
+        String text = Objects.requireNonNullElse(cause.getMessage(), cause.toString());
+        Throwable inner = cause.getCause(); // TLS may give the reason only there
+        String reason = inner == null ? null : inner.getMessage();
+        return reason == null || text.contains(reason) ? text : text + ": " + reason;
     }
 
     void close() {

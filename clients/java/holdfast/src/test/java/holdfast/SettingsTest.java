@@ -35,6 +35,15 @@ class SettingsTest {
     private Path files;
 
     @Test
+    void onlyIpv6AddressesHaveSeveralColons() {
+        for (String entry : List.of("10.0.0.1:7620:7621", "tcp:db1:7620", "[db1]:7620")) {
+            assertThrows(IllegalArgumentException.class, () -> new Environment(Map.of("HOLDFAST_ADDRS", entry)).addresses(), entry);
+        }
+        assertEquals("[[::1]:7620, [fe80::1%eth0]:7630, [1:2:3:4:5:6:7:8]:7620]",
+                new Environment(Map.of("HOLDFAST_ADDRS", "::1,[fe80::1%eth0]:7630,1:2:3:4:5:6:7:8")).addresses().toString());
+    }
+
+    @Test
     void badArgumentsAreNamed() throws Exception {
         try (Cluster node = Cluster.single(); Holdfast client = node.builder().build(); Grant grant = client.acquire("held")) {
             for (String key : Arrays.asList(null, "", "a\nb", "\uD83D", "é".repeat(513))) {

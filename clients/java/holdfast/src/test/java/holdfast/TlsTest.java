@@ -119,6 +119,13 @@ class TlsTest {
     }
 
     @Test
+    void namesACertificateFileThatIsNoChain() throws Exception {
+        Files.writeString(file("mixed.pem"), Files.readString(file("ec.pem")) + Files.readString(file("stranger.pem")));
+        HoldfastBuilder builder = mutual.builder().tlsClientCertificate(file("mixed.pem"), file("ec.key"));
+        assertTrue(assertThrows(IllegalArgumentException.class, () -> builder.build().close()).getMessage().startsWith("certificate:"));
+    }
+
+    @Test
     void carriesMoreThanItsBuffersHold() throws Exception {
         try (Holdfast client = withCertificate(mutual.builder()).build()) {
             LockOptions options = LockOptions.defaults().shared().value("v".repeat(256));

@@ -28,7 +28,8 @@ import net.javacrumbs.shedlock.support.LockException;
  *
  * <p>The lease is the job's {@code lockAtMostFor}, which must not exceed the server's {@code HOLDFAST_MAX_LEASE}. It is not extended
  * automatically: ShedLock cannot tell a job that its lock is lost, so with a short lease one long pause would let a second host run
- * the job too. To free a crashed job's lock sooner, wrap this provider in ShedLock's {@code KeepAliveLockProvider}.
+ * the job too. To free a crashed job's lock sooner, wrap this provider in ShedLock's {@code KeepAliveLockProvider}, which needs
+ * a {@code lockAtMostFor} of at least 30 s.
  *
  * <p>Extending a lock sets its lease to the new {@code lockAtMostFor}, even if that is shorter, and returns an empty result if the
  * lock is lost. Unlocking only logs a loss or an outage, because an exception would hide the job's result.
