@@ -54,7 +54,10 @@ func TestMemberCanStop(t *testing.T) {
 	}{
 		{func(views) {}, "n0", exitOK, "keeps serving with n1, n2"},
 		{func(v views) { v[2].Nodes[2].Disk = "" }, "n0", exitOK, "too old to report disk health: n2"},
-		{func(v views) { v[0].Raft, v[1].Raft, v[2] = nil, nil, nil; v[0].Nodes[2].Alive, v[1].Nodes[2].Alive = false, false }, "n2", exitOK, "beyond a partition"},
+		{func(v views) {
+			v[0].Raft, v[1].Raft, v[2] = nil, nil, nil
+			v[0].Nodes[2].Alive, v[1].Nodes[2].Alive = false, false
+		}, "n2", exitOK, "beyond a partition"},
 		{func(views) {}, "n7", exitFailure, "no node of that name"},
 		{func(v views) { v[0] = nil }, "n0", exitNoActive, "no node responds as the active node"},
 		{func(v views) { v[2] = nil }, "n1", exitProblemFound, "n2 does not respond"},
