@@ -38,7 +38,7 @@ const (
 func (l loadSpec) run(s *server, newProtocol func() protocol) (sample, error) {
 	workers := make([]*worker, l.conns)
 	for i := range workers {
-		nc, err := net.DialTimeout("tcp", s.addr, ioTimeout)
+		nc, err := s.dial()
 		if err != nil {
 			return sample{}, err
 		}

@@ -66,7 +66,7 @@ func serverWorkloads(o options) []workload {
 	single, pipelined := loadSpec{conns: 1, pipelineDepth: 1, duration: o.duration}, loadSpec{conns: 8, pipelineDepth: 128, duration: o.duration}
 	fifty, socket := loadSpec{conns: 50, pipelineDepth: 1, duration: o.duration}, loadSpec{conns: 1, pipelineDepth: 128, duration: o.duration}
 	hold := loadSpec{conns: 8, pipelineDepth: 128, heldKeys: o.heldKeys}
-	node := holdfastStarter(o.holdfastdPath)
+	node, tlsNode := holdfastStarter(o.holdfastdPath), holdfastTLSStarter(o.holdfastdPath)
 	on := func(name string, s serverStarter, p func() protocol, l loadSpec) *row {
 		return &row{name: name, start: s, protocol: p, load: l}
 	}
@@ -77,17 +77,20 @@ func serverWorkloads(o options) []workload {
 			on("Holdfast WebSocket, 1 × 128", viaHTTPPort(node), newWebSocket, socket),
 		}},
 		{"Native, 1 × 1", []*row{
-			on("TCP echo floor", floorStarter("echo"), newEcho, single),
 			on("Holdfast", node, newNative, single),
+			on("Holdfast, TLS", tlsNode, newNative, single),
+			on("TCP echo floor", floorStarter("echo"), newEcho, single),
 			on("Redis", startRedis, newRedis, single),
 		}},
 		{"Native, 50 × 1", []*row{
-			on("Redis", startRedis, newRedis, fifty),
 			on("Holdfast", node, newNative, fifty),
+			on("Holdfast, TLS", tlsNode, newNative, fifty),
+			on("Redis", startRedis, newRedis, fifty),
 		}},
 		{"Native, 8 × 128", []*row{
-			on("TCP echo floor", floorStarter("echo"), newEcho, pipelined),
 			on("Holdfast", node, newNative, pipelined),
+			on("Holdfast, TLS", tlsNode, newNative, pipelined),
+			on("TCP echo floor", floorStarter("echo"), newEcho, pipelined),
 			on("Holdfast, journal interval", holdfastStarter(o.holdfastdPath, "HOLDFAST_JOURNAL=interval"), newNative, pipelined),
 			on("Holdfast, journal always", holdfastStarter(o.holdfastdPath, "HOLDFAST_JOURNAL=always"), newNative, pipelined),
 			on("Redis", startRedis, newRedis, pipelined),

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"crypto/tls"
 	"fmt"
 	"log"
 	"net"
@@ -21,7 +22,9 @@ import (
 // server is the process that receives the load of one run.
 type server struct {
 	addr, httpAddr string
-	cmd            *exec.Cmd // nil until it is spawned
+	cmd            *exec.Cmd   // nil until it is spawned
+	tls            *tls.Config // for its clients; nil without TLS
+	certificateDir string      // empty without TLS
 }
 
 // serverStarter starts a server and returns when it is ready.
@@ -59,7 +62,7 @@ func holdfastStarter(program string, settings ...string) serverStarter {
 		if err := s.spawn(append(env, settings...), program); err != nil {
 			return err
 		}
-		return retryUntilReady(func() error { return checkHTTPOK(s.httpAddr + "/readyz") })
+		return retryUntilReady(s.checkReady)
 	}
 }
 
@@ -85,6 +88,7 @@ func (s *server) spawn(env []string, program string, args ...string) (err error)
 }
 
 func (s *server) stop() {
+	defer os.RemoveAll(s.certificateDir)
 	if cmd := s.cmd; cmd != nil {
 		if cmd.Process != nil {
 			cmd.Process.Kill()
@@ -102,16 +106,29 @@ func (s *server) procStat() (procfs.ProcStat, error) {
 	return p.Stat()
 }
 
+func (s *server) dial() (net.Conn, error) {
+	dialer := &net.Dialer{Timeout: ioTimeout}
+	if s.tls != nil {
+		return tls.DialWithDialer(dialer, "tcp", s.addr, s.tls)
+	}
+	return dialer.Dial("tcp", s.addr)
+}
+
 func (s *server) checkListening() error {
-	nc, err := net.DialTimeout("tcp", s.addr, ioTimeout)
+	nc, err := s.dial()
 	if err != nil {
 		return err
 	}
 	return nc.Close()
 }
 
-func checkHTTPOK(target string) error {
-	res, err := (&http.Client{Timeout: ioTimeout}).Get("http://" + target)
+func (s *server) checkReady() error {
+	target := "http://" + s.httpAddr + "/readyz"
+	if s.tls != nil {
+		target = "https://" + s.httpAddr + "/readyz"
+	}
+	transport := &http.Transport{TLSClientConfig: s.tls, DisableKeepAlives: true}
+	res, err := (&http.Client{Timeout: ioTimeout, Transport: transport}).Get(target)
 	if err != nil {
 		return err
 	}

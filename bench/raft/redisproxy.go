@@ -38,7 +38,7 @@ func measureRedisProxy(ctx context.Context) error {
 			return err
 		}
 		printHeader("connections × depth", "native, locks/s", "proxy, locks/s", "Redis, locks/s", "proxy ÷ native (range)", "proxy ÷ Redis")
-		for _, load := range []loadShape{{1, 1}, {50, 1}, {1, 50}} {
+		for _, load := range []loadShape{{clients: 1, depth: 1}, {clients: 50, depth: 1}, {clients: 1, depth: 50}} {
 			if err := compareProxyRates(ctx, native, proxy, redis, load); err != nil {
 				return err
 			}

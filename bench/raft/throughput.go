@@ -13,10 +13,25 @@ import (
 	"time"
 )
 
-// loadShape is a closed-loop load: each client has depth workers, each with its own key.
-type loadShape struct{ clients, depth int }
+// loadShape is a closed-loop load: each client has depth workers. Each worker has its own key,
+// unless the load is contended: then all queue for one key, and every lock is a handoff.
+type loadShape struct {
+	clients, depth int
+	contended      bool
+}
 
-var pipelinedLoad = loadShape{8, 128}
+var (
+	pipelinedLoad = loadShape{clients: 8, depth: 128}
+	// The depth is 1 because etcd's Mutex does not exclude the users of one session from each other.
+	handoffLoad = loadShape{clients: 100, depth: 1, contended: true}
+)
+
+func (s loadShape) String() string {
+	if s.contended {
+		return fmt.Sprintf("%d × %d on one key", s.clients, s.depth)
+	}
+	return fmt.Sprintf("%d × %d", s.clients, s.depth)
+}
 
 // measureThroughput compares the lock rates of Holdfast and etcd at several distances between nodes.
 func measureThroughput(ctx context.Context) error {
@@ -26,9 +41,9 @@ func measureThroughput(ctx context.Context) error {
 		roundTrip time.Duration
 		loads     []loadShape
 	}{
-		{"loopback", 0, []loadShape{{1, 1}, {50, 1}, pipelinedLoad}},
-		{"2 ms", 2 * time.Millisecond, []loadShape{{8, 1}}},
-		{"20 ms", 20 * time.Millisecond, []loadShape{{50, 1}}},
+		{"loopback", 0, []loadShape{{clients: 1, depth: 1}, {clients: 50, depth: 1}, pipelinedLoad, handoffLoad}},
+		{"2 ms", 2 * time.Millisecond, []loadShape{{clients: 8, depth: 1}, handoffLoad}},
+		{"20 ms", 20 * time.Millisecond, []loadShape{{clients: 50, depth: 1}}},
 	} {
 		err := withCluster(ctx, holdfast{}, network.roundTrip, func(ours *cluster, _ *member) error {
 			return withCluster(ctx, etcd{}, network.roundTrip, func(theirs *cluster, _ *member) error {
@@ -59,7 +74,7 @@ func compareRates(ctx context.Context, ours, theirs *cluster, network string, lo
 		}
 		ourRates, theirRates, ratios = append(ourRates, a), append(theirRates, b), append(ratios, a/b)
 	}
-	fmt.Printf("| %s | %d × %d | %.0f | %.0f | %.2f (%.2f–%.2f) |\n", network, load.clients, load.depth,
+	fmt.Printf("| %s | %s | %.0f | %.0f | %.2f (%.2f–%.2f) |\n", network, load,
 		median(ourRates), median(theirRates), median(ratios), slices.Min(ratios), slices.Max(ratios))
 	return nil
 }
@@ -103,11 +118,15 @@ func (c *cluster) underLoad(ctx context.Context, s loadShape, addrs []string, ob
 	)
 	start := make(chan struct{})
 	for _, client := range slices.Repeat(clients, s.depth) {
+		key := rand.Text()[:16]
+		if s.contended {
+			key = crowdedKey
+		}
 		workers.Go(func() {
 			ctx, cancel := context.WithCancel(ctx) // the workers would contend for a shared Done channel
 			defer cancel()
 			<-start
-			for key := rand.Text()[:16]; !done.Load(); cycles.Add(1) {
+			for ; !done.Load(); cycles.Add(1) {
 				if err := client.lockAndUnlock(ctx, key); err != nil {
 					fail(err)
 					return
