@@ -116,7 +116,7 @@ compare: setup build ## measure the server and the clients against Redis (5 minu
 	go -C bench run ./compare -holdfastd ../bin/holdfastd -svg ../docs/images/throughput.svg $(COMPAREFLAGS)
 
 .PHONY: bench-raft
-bench-raft: setup build ## Raft mode beside etcd, about seven minutes; RAFTFLAGS=-parts=endurance for ten minutes with a follower down
+bench-raft: setup build ## Raft mode beside etcd, about nine minutes; RAFTFLAGS=-parts=endurance for ten minutes with a follower down
 	go -C bench/etcd build -o ../../bin/bench-etcd .
 	go -C bench run ./raft $(RAFTFLAGS)
 

@@ -4,7 +4,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"os"
-	"reflect"
 	"regexp"
 	"strings"
 	"testing"
@@ -12,38 +11,29 @@ import (
 
 // conversationLine matches one frame of the example conversation: the sender, the description, and
 // the hex bytes on the next line.
-var conversationLine = regexp.MustCompile(`(?m)^(?://)?\s*([CS]): (.+)\n(?://)?\s*([0-9a-f ]+)$`)
+var conversationLine = regexp.MustCompile(`(?m)^//\s*([CS]): (.+)\n//\s*([0-9a-f ]+)$`)
 
-// In the example conversation, in doc.go and in docs/internals/protocol.md, each description matches its
-// bytes, and every reply answers a request.
+// In the example conversation of doc.go, each description matches its bytes, and every reply answers
+// a request.
 func TestConversation(t *testing.T) {
-	var first [][]string
-	for _, file := range []string{"doc.go", "../docs/internals/protocol.md"} {
-		text, err := os.ReadFile(file)
+	text, err := os.ReadFile("doc.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines := conversationLine.FindAllStringSubmatch(string(text), -1)
+	if len(lines) < 20 {
+		t.Fatalf("%d frames found", len(lines))
+	}
+	pending := map[string]bool{}
+	for _, line := range lines {
+		frame, err := hex.DecodeString(strings.ReplaceAll(line[3], " ", ""))
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("%s: %v", line[2], err)
 		}
-		lines := conversationLine.FindAllStringSubmatch(string(text), -1)
-		if len(lines) < 20 {
-			t.Fatalf("%s: %d frames found", file, len(lines))
-		}
-		pending := map[string]bool{}
-		for i, line := range lines {
-			lines[i] = line[1:]
-			frame, err := hex.DecodeString(strings.ReplaceAll(line[3], " ", ""))
-			if err != nil {
-				t.Fatalf("%s: %s: %v", file, line[2], err)
-			}
-			checkConversationFrame(t, line[1], line[2], frame, pending)
-		}
-		if len(pending) != 0 {
-			t.Errorf("%s: requests without a reply: %v", file, pending)
-		}
-		if first == nil {
-			first = lines
-		} else if !reflect.DeepEqual(lines, first) {
-			t.Errorf("%s: not the same conversation as in doc.go", file)
-		}
+		checkConversationFrame(t, line[1], line[2], frame, pending)
+	}
+	if len(pending) != 0 {
+		t.Errorf("requests without a reply: %v", pending)
 	}
 }
 

@@ -66,7 +66,7 @@ func TestProcedureAddAndRemoveANode(t *testing.T) {
 	for name, order := range map[string]func([]*machine){"active first": func([]*machine) {}, "active last": slices.Reverse[[]*machine]} {
 		runParallel(t, name, func(t *testing.T) {
 			readProcedure(t, "cluster.md", "**Add a node.**", "").says(
-				"append it to the list, restart the existing nodes one at a time, then start it",
+				"append it to `HOLDFAST_PEERS`, restart the existing nodes one at a time, then start it",
 				"To remove the last node of the list, reverse these steps")
 			s := newSite(t, 3, currentVersion)
 			s.startWithLocks()

@@ -26,16 +26,31 @@ func newOldSite(t *testing.T, size int, settings ...string) *site {
 	return s
 }
 
-// holdingSetting follows "Before you start", and returns p's setting with the cluster version in force.
-func (s *site) holdingSetting(p *procedure) string {
+// prepareUpgrade follows "Before you start".
+func (s *site) prepareUpgrade() {
 	before := readProcedure(s.t, "upgrade.md", "## Before you start", "To see what clients experience")
-	before.says("Note the cluster version", "use the number that you noted")
+	before.says("Note the cluster version", "set `CLUSTER_VERSION` to that number, and `NODE` to the node's name")
 	status := s.machines[0].run(before.code("holdfast status"))
 	noted := regexp.MustCompile(`(?i)cluster version (\d+)`).FindStringSubmatch(status)
 	if noted == nil || strings.Contains(status, before.code("WRONG")) {
 		s.t.Fatalf("holdfast status:\n%s", status)
 	}
-	return strings.Replace(p.code(versionSetting+"=0"), "0", noted[1], 1)
+	for _, m := range s.machines {
+		m.variables = []string{"CLUSTER_VERSION=" + noted[1], "NODE=" + m.name}
+	}
+}
+
+// holdVersion runs p's command that adds the setting. Pasted into a shell that was not prepared, the
+// command must fail and leave the file alone.
+func (m *machine) holdVersion(p *procedure) {
+	m.t.Helper()
+	command, unprepared := p.code(versionSetting+"="), *m
+	unprepared.variables = nil
+	if output, err := unprepared.shell(command); err == nil || !slices.Equal(m.readSettings(), m.settings) {
+		m.t.Fatalf("without the variables, %s gives %v, %q and the file %q", command, err, output, m.readSettings())
+	}
+	m.run(command)
+	m.settings = m.readSettings()
 }
 
 // restartWhenSafe runs the last three steps of an upgrade or a rollback.
@@ -60,12 +75,12 @@ func TestProcedureUpgradeACluster(t *testing.T) {
 	forEachMode(t, func(t *testing.T, settings []string) {
 		s := newOldSite(t, 3, settings...)
 		p := readProcedure(t, "upgrade.md", "## Upgrade a cluster", "")
-		hold := s.holdingSetting(p)
+		s.prepareUpgrade()
 		upgrade := func() {
-			p.says("from the last node in `HOLDFAST_PEERS` to the first", "1. Install", "2. Add the line", "3. Check that file", "4. Wait", "5. Restart", "6. Run")
+			p.says("from the last node in `HOLDFAST_PEERS` to the first", "1. Install", "2. Hold the version", "3. Check that file", "4. Wait", "5. Restart", "6. Run")
 			for _, m := range slices.Backward(s.machines) {
 				m.run(p.code("apt install"))
-				m.set(hold)
+				m.holdVersion(p)
 				m.checkEnv(p)
 				m.restartWhenSafe(p)
 			}
@@ -84,7 +99,7 @@ func TestProcedureUpgradeACluster(t *testing.T) {
 		s.expectLocksKept()
 
 		upgrade()
-		p.says("On each node in turn, remove `" + versionSetting + "` and repeat steps 4 to 6")
+		p.says("on each node in turn, remove `" + versionSetting + "` and repeat steps 4 to 6")
 		for _, m := range s.machines {
 			m.unset(versionSetting)
 			m.restartWhenSafe(p)
@@ -104,16 +119,16 @@ func TestProcedureUpgradeASingleNode(t *testing.T) {
 	t.Parallel()
 	s := newOldSite(t, 1)
 	m, p := s.machines[0], readProcedure(t, "upgrade.md", "## Upgrade a single node", "")
-	hold := s.holdingSetting(p)
+	s.prepareUpgrade()
 	restart := func() {
 		m.run(p.code("systemctl restart"))
 		m.runUntil(p.code("holdfast status"), "n1 is active")
 		s.expectLocksKept()
 	}
 	upgrade := func() {
-		p.says("2. Install", "3. Add", "4. Run", "5. Check")
+		p.says("2. Install", "3. Hold the version", "4. Run", "5. Check")
 		m.run(p.code("apt install"))
-		m.set(hold)
+		m.holdVersion(p)
 		m.checkEnv(p)
 		restart()
 	}

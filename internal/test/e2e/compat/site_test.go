@@ -35,6 +35,7 @@ type machine struct {
 	installed version
 	envFile   string   // stands for /etc/holdfast/env
 	settings  []string // its lines
+	variables []string // what the operator has set in the shell
 }
 
 const siteAuthToken = "a-token-for-tests"
@@ -157,6 +158,15 @@ func (m *machine) writeFile(name, text string) {
 	}
 }
 
+// readSettings returns the lines of the configuration file, which a command may have changed.
+func (m *machine) readSettings() []string {
+	text, err := os.ReadFile(m.envFile)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return settingPattern.FindAllString(string(text), -1)
+}
+
 // moveAway takes files out of the data directory, if they exist.
 func (m *machine) moveAway(names ...string) {
 	for _, name := range names {
@@ -231,6 +241,7 @@ func (m *machine) shell(command string) (string, error) {
 		"PATH=" + os.Getenv("PATH"), "CLI=" + currentVersion.cliPath(), "SERVER=" + m.installed.serverPath(),
 		"HOLDFAST_ADDRS=" + strings.Join(addrs, ","), "HOLDFAST_AUTH_TOKEN=" + siteAuthToken,
 	}
+	cmd.Env = append(cmd.Env, m.variables...)
 	output, err := cmd.CombinedOutput()
 	return string(output), err
 }

@@ -24,9 +24,7 @@ const pageTimeout = 2 * time.Minute
 // testedElsewhere maps the first line of each code block that this test cannot run to the tests
 // that cover it.
 var testedElsewhere = map[string]string{
-	"make run        # builds, and starts a node: TCP on 127.0.0.1:7620, HTTP on 127.0.0.1:7621":               "the nodes of this test",
-	"make run        # a node to try things with":                                                              "the nodes of this test",
-	"make cluster    # three nodes on this machine, after make run was stopped; Ctrl-C stops them":             "internal/test/e2e/cluster",
+	"make run        # a node to try things with":                                                              "TestReadmeCommands",
 	"holdfast conformance -- python3 driver.py":                                                                "the clients' own tests",
 	"holdfast --tls-ca ca.crt --tls-cert ann.crt --tls-key ann.key --addr localhost:7620 ping":                 "cmd/server, with the certificates of that page",
 	"HOLDFAST_NATIVE_ADDR=127.0.0.1:0 HOLDFAST_HTTP_ADDR=127.0.0.1:0 holdfastd":                                "every test of cmd/server",
@@ -87,7 +85,7 @@ func testedPages(t *testing.T) []string {
 	found = slices.DeleteFunc(found, func(page string) bool {
 		return slices.Contains([]string{"production.md", "kubernetes.md"}, filepath.Base(page))
 	})
-	return append(found, repoRoot+"/README.md", repoRoot+"/CONTRIBUTING.md")
+	return append(found, readme, repoRoot+"/CONTRIBUTING.md")
 }
 
 // Every entry of testedElsewhere is still the first line of a code block on some page.
@@ -142,7 +140,7 @@ func TestDocs(t *testing.T) {
 	harness.NeedRoot(t, "a network namespace for each page")
 	for _, page := range testedPages(t) {
 		commands := pageScript(t, page)
-		if commands == "" || filepath.Dir(page) == guidesDir { // TestGuides runs those
+		if commands == "" || filepath.Dir(page) == guidesDir || page == readme { // TestGuides and TestReadmeCommands run those
 			continue
 		}
 		t.Run(filepath.Base(page), func(t *testing.T) {

@@ -31,8 +31,6 @@ var (
 	writeReport func(context.Context, uint64) error
 	schedule    func(context.Context, uint64) error
 	connectTo   func(string)
-	more        func() bool
-	step        func(context.Context) error
 	NewReport   func(*client.Client) interface{ Write(context.Context, func(int)) error }
 )
 `

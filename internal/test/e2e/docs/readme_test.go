@@ -1,0 +1,90 @@
+//go:build linux
+
+package docs
+
+import (
+	"context"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"holdfast/internal/test/harness"
+)
+
+const readme = repoRoot + "/README.md"
+
+// readmePrelude stands in for the reader's terminals: a server runs in the background until the next
+// one is started. make test is only resolved, because CI runs it and this test is a part of it.
+const readmePrelude = `
+set -euo pipefail -m
+ip link set lo up
+make() {
+    [[ $1 != test ]] || { command make -n "$@"; return; }
+    if [[ -v server ]]; then
+        kill -INT -- -$server
+        wait $server || true
+    fi
+    command make "$@" &
+    server=$!
+    curl -fs --retry 100 --retry-delay 1 --retry-all-errors localhost:7621/active
+}
+`
+
+var (
+	jobLinePattern       = regexp.MustCompile(`(?m)^(\d\d:\d\d:\d\d) job \d, fencing token (\d+)$`)
+	inlineCommandPattern = regexp.MustCompile("`((?:go test|make) [^`]+)`")
+)
+
+// The README's code blocks work in a fresh copy of the repository, and its jobs take turns.
+func TestReadmeCommands(t *testing.T) {
+	t.Parallel()
+	harness.NeedRoot(t, "a network namespace for the default ports")
+	harness.Need(t, "git", "make", "curl")
+	clone := t.TempDir()
+	// The first build can take longer than pageTimeout on a busy machine.
+	prepare := exec.Command("sh", "-ec", `git ls-files -z | xargs -0 cp --parents -t "$0"; make -C "$0" build`, clone)
+	prepare.Dir = repoRoot
+	if out, err := prepare.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), pageTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-c", readmePrelude+pageScript(t, readme))
+	cmd.Dir = clone
+	out, err := cmd.CombinedOutput()
+	jobs, shown := jobLinePattern.FindAllStringSubmatch(string(out), -1), jobLinePattern.FindAllString(readFile(t, readme), -1)
+	if err != nil || len(jobs) < 2 || len(jobs) != len(shown) || !strings.Contains(string(out), "Raft mode") {
+		t.Fatalf("%v, with %d of %d jobs, after\n%s", err, len(jobs), len(shown), out)
+	}
+	for i, job := range jobs[1:] {
+		if previous := jobs[i]; job[1] == previous[1] || job[2] <= previous[2] {
+			t.Errorf("%q did not wait for %q", job[0], previous[0])
+		}
+	}
+}
+
+// The commands in the README's text take minutes to hours, and other stages of CI or make soak run
+// their tests. Each must still select a test or a target: go test succeeds if -run matches nothing.
+func TestReadmeNamesExistingChecks(t *testing.T) {
+	t.Parallel()
+	harness.Slow(t)
+	commands := inlineCommandPattern.FindAllStringSubmatch(readFile(t, readme), -1)
+	if len(commands) == 0 {
+		t.Fatal("the README names no command")
+	}
+	for _, m := range commands {
+		args := strings.Fields(m[1])
+		if args[0] == "make" {
+			if !strings.Contains(readFile(t, repoRoot+"/Makefile"), "\n.PHONY: "+args[1]+"\n") {
+				t.Errorf("%s: no such target", m[1])
+			}
+			continue
+		}
+		list := exec.Command("sh", "-c", strings.NewReplacer("go test", "go test -list .", "-run", "-list").Replace(m[1]))
+		list.Dir = repoRoot
+		if out, err := list.CombinedOutput(); err != nil || !strings.Contains("\n"+string(out), "\nTest") {
+			t.Errorf("%s selects no test: %v\n%s", m[1], err, out)
+		}
+	}
+}
