@@ -5,7 +5,9 @@ package docs
 import (
 	"context"
 	"os/exec"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -43,7 +45,7 @@ func TestReadmeCommands(t *testing.T) {
 	harness.Need(t, "git", "make", "curl")
 	clone := t.TempDir()
 	// The first build can take longer than pageTimeout on a busy machine.
-	prepare := exec.Command("sh", "-ec", `git ls-files -z | xargs -0 cp --parents -t "$0"; make -C "$0" build`, clone)
+	prepare := exec.Command("sh", "-ec", `git ls-files -zco --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -xC "$0"; make -C "$0" build`, clone)
 	prepare.Dir = repoRoot
 	if out, err := prepare.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -75,16 +77,21 @@ func TestReadmeNamesExistingChecks(t *testing.T) {
 	}
 	for _, m := range commands {
 		args := strings.Fields(m[1])
-		if args[0] == "make" {
+		switch {
+		case args[0] == "make":
 			if !strings.Contains(readFile(t, repoRoot+"/Makefile"), "\n.PHONY: "+args[1]+"\n") {
 				t.Errorf("%s: no such target", m[1])
 			}
-			continue
-		}
-		list := exec.Command("sh", "-c", strings.NewReplacer("go test", "go test -list .", "-run", "-list").Replace(m[1]))
-		list.Dir = repoRoot
-		if out, err := list.CombinedOutput(); err != nil || !strings.Contains("\n"+string(out), "\nTest") {
-			t.Errorf("%s selects no test: %v\n%s", m[1], err, out)
+		case slices.Contains(args, "-run"):
+			list := exec.Command("sh", "-c", strings.Replace(m[1], "-run", "-list", 1))
+			list.Dir = repoRoot
+			if out, err := list.CombinedOutput(); err != nil || !strings.Contains("\n"+string(out), "\nTest") {
+				t.Errorf("%s selects no test: %v\n%s", m[1], err, out)
+			}
+		default:
+			if files, _ := filepath.Glob(filepath.Join(repoRoot, args[len(args)-1], "*_test.go")); len(files) == 0 {
+				t.Errorf("%s: the package has no tests", m[1])
+			}
 		}
 	}
 }
