@@ -24,7 +24,11 @@ func configFromEnv(t *testing.T, env []string, opts ...Option) (*config, error) 
 		name, value, _ := strings.Cut(entry, "=")
 		t.Setenv("HOLDFAST_"+name, value)
 	}
-	c, err := NewFromEnv(append(opts, WithDialer(func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }))...)
+	// A dial that failed before Close would add a warning to the log that the caller checks.
+	c, err := NewFromEnv(append(opts, WithDialer(func(ctx context.Context, _, _ string) (net.Conn, error) {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}))...)
 	if err != nil {
 		return nil, err
 	}

@@ -147,13 +147,12 @@ func TestTunnelLookupEndsWithItsContext(t *testing.T) {
 	defer cancel()
 	hang, stopHanging := context.WithTimeout(t.Context(), 10*time.Second)
 	defer stopHanging()
-	defer func(real *net.Resolver) { net.DefaultResolver = real }(net.DefaultResolver)
-	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+	resolver := &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		cancel()
 		<-hang.Done()
 		return nil, hang.Err()
 	}}
-	if _, err := resolveHost(ctx, "locks.invalid"); err == nil || hang.Err() != nil {
+	if _, err := lookupIPs(ctx, resolver, "locks.invalid"); err == nil || hang.Err() != nil {
 		t.Errorf("the lookup returned %v, and the name server %v", err, hang.Err())
 	}
 }
