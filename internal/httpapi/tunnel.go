@@ -72,14 +72,14 @@ func (cfg Config) DialTunnel(ctx context.Context, addr string) (net.Conn, error)
 	}
 }
 
-// lookupHost resolves a host name. Tests replace it.
-var lookupHost = func(ctx context.Context, host string) ([]string, error) {
-	return lookupIPs(ctx, net.DefaultResolver, host)
-}
+// resolver is a variable for tests. They cannot replace net.DefaultResolver, because net/http may still
+// be dialling for an earlier test.
+var resolver = net.DefaultResolver
 
-// lookupIPs is like r.LookupHost, but returns as soon as ctx ends.
-func lookupIPs(ctx context.Context, r *net.Resolver, host string) (ips []string, err error) {
-	found, err := r.LookupIPAddr(ctx, host)
+// lookupHost resolves a host name. Unlike net.Resolver.LookupHost, it returns as soon as ctx ends.
+// Tests replace it.
+var lookupHost = func(ctx context.Context, host string) (ips []string, err error) {
+	found, err := resolver.LookupIPAddr(ctx, host)
 	for _, ip := range found {
 		ips = append(ips, ip.String())
 	}

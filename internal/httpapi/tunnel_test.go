@@ -147,12 +147,13 @@ func TestTunnelLookupEndsWithItsContext(t *testing.T) {
 	defer cancel()
 	hang, stopHanging := context.WithTimeout(t.Context(), 10*time.Second)
 	defer stopHanging()
-	resolver := &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+	defer func(real *net.Resolver) { resolver = real }(resolver)
+	resolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		cancel()
 		<-hang.Done()
 		return nil, hang.Err()
 	}}
-	if _, err := lookupIPs(ctx, resolver, "locks.invalid"); err == nil || hang.Err() != nil {
+	if _, err := resolveHost(ctx, "locks.invalid"); err == nil || hang.Err() != nil {
 		t.Errorf("the lookup returned %v, and the name server %v", err, hang.Err())
 	}
 }
