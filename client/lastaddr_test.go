@@ -41,12 +41,15 @@ func (d *fakeDNS) lookup(ctx context.Context, _, host string) ([]netip.Addr, err
 	d.mu.Lock()
 	ips, delay, down := d.records[host], d.delay, d.down
 	d.mu.Unlock()
-	select {
-	case <-time.After(delay):
-	case <-ctx.Done():
-		down = true
+	// Goroutines of a synctest bubble that receive from expired timers at the same moment crash the race
+	// detector of Go 1.26, whose timers share one race context per bubble.
+	if delay > 0 {
+		select {
+		case <-time.After(delay):
+		case <-ctx.Done():
+		}
 	}
-	if down {
+	if down || ctx.Err() != nil {
 		return nil, &net.DNSError{Name: host, Err: "the resolver is down"}
 	}
 	return ips, nil
