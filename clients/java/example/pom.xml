@@ -25,7 +25,7 @@
     <dependency>
       <groupId>holdfast</groupId>
       <artifactId>holdfast-shedlock</artifactId>
-      <version>0.2.2</version>
+      <version>0.2.3</version>
     </dependency>
   </dependencies>
 

@@ -15,7 +15,7 @@ const IDLE_DIAL_MS = 1500;
 /** The code of the error where HTTP is spoken. */
 export const HTTP_PORT = "HTTP_PORT";
 
-const SOFTWARE = "holdfast-js/0.2.2"; // tools/version.sh writes the version
+const SOFTWARE = "holdfast-js/0.2.3"; // tools/version.sh writes the version
 
 /**
  * @typedef {object} Hooks
