@@ -79,7 +79,8 @@ func (s *scheduler) removeLocked(a *alarm) {
 		return
 	}
 	a.cancelled = true
-	if s.numCancelled++; s.numCancelled > 32+len(s.heap)/2 {
+	s.numCancelled++
+	if s.numCancelled > 32+len(s.heap)/2 {
 		s.compactLocked()
 	}
 }

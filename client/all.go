@@ -46,7 +46,8 @@ func checkDistinct(keys []string) error {
 	}
 	seen := make(map[string]struct{}, len(keys))
 	for i, key := range keys {
-		if seen[key] = struct{}{}; len(seen) == i {
+		seen[key] = struct{}{}
+		if len(seen) == i {
 			return newOpError("acquire", key, "", errors.New("it is among the keys twice"))
 		}
 	}

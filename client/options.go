@@ -210,7 +210,8 @@ func hasLogin(addr string) bool { return strings.Contains(addr, "@") }
 // that is malformed or has no other address. Its messages quote no address.
 func (c *config) dropLogins(wellFormed bool) []error {
 	err := fmt.Errorf("an address %w: write it as host:port, and use WithAuthToken", parse.ErrLogin)
-	if c.addrs = slices.DeleteFunc(c.addrs, hasLogin); !wellFormed || len(c.addrs) == 0 {
+	c.addrs = slices.DeleteFunc(c.addrs, hasLogin)
+	if !wellFormed || len(c.addrs) == 0 {
 		return []error{err}
 	}
 	log := c.log

@@ -25,7 +25,8 @@ func (q *sendQueue) submit(job func()) {
 	if q.closed {
 		return
 	}
-	if q.jobs = append(q.jobs, job); !q.running {
+	q.jobs = append(q.jobs, job)
+	if !q.running {
 		q.running = true
 		q.wg.Go(q.run)
 	}

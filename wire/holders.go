@@ -86,10 +86,12 @@ func appendHolders(dst []byte, r *Reply) []byte {
 	binary.BigEndian.PutUint64(f, r.Cursor)
 	binary.BigEndian.PutUint32(f[8:], r.Total)
 	binary.BigEndian.PutUint16(f[12:], r.Slots)
-	if f[14] = 0; r.Shared {
+	f[14] = 0
+	if r.Shared {
 		f[14] = 1
 	}
-	if f = putStr(f[holdersHeadBytes:], r.Holders); r.Used != 0 {
+	f = putStr(f[holdersHeadBytes:], r.Holders)
+	if r.Used != 0 {
 		binary.BigEndian.PutUint16(f, r.Used)
 	}
 	return all

@@ -154,7 +154,8 @@ func (w *worker) receive(r *request) error {
 	if r.id == 1 {
 		w.latencies = append(w.latencies, time.Since(r.sentAt).Seconds()*1e6)
 	}
-	if r.id, r.isRelease = 0, w.heldKeys == 0 && !r.isRelease; !r.isRelease {
+	r.id, r.isRelease = 0, w.heldKeys == 0 && !r.isRelease
+	if !r.isRelease {
 		w.operations++
 	}
 	return err

@@ -186,7 +186,8 @@ func summarize(samples []crowdSample) (sum crowdSummary) {
 		sum.longestRequests = append(sum.longestRequests, s.longestRequest)
 		sum.leaderChanges, sum.peakMB = max(sum.leaderChanges, s.leaderChanges), max(sum.peakMB, s.peakMB)
 	}
-	if sum.failures = len(samples) - len(times); len(times) > 0 {
+	sum.failures = len(samples) - len(times)
+	if len(times) > 0 {
 		sum.elapsed = median(times)
 	}
 	return sum

@@ -78,7 +78,8 @@ func timeChanges(ctx context.Context, addr string) (answered, seen []time.Durati
 		} else {
 			err = lock.Release(ctx)
 		}
-		if answered = append(answered, time.Since(began)); err == nil {
+		answered = append(answered, time.Since(began))
+		if err == nil {
 			err = awaitReports(ctx, reports)
 		}
 		seen = append(seen, time.Since(began))

@@ -98,7 +98,8 @@ func (g *Guard) raiseAndPin(resource string, token uint64) (*resourceFence, erro
 func (g *Guard) unpin(m *resourceFence) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if m.users--; m.users > 0 {
+	m.users--
+	if m.users > 0 {
 		return
 	}
 	heap.Push(&g.idle, m)

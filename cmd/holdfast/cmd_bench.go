@@ -140,7 +140,8 @@ func (a *app) benchServer(cmd *cobra.Command, f *benchFlags) (c bench.Config, er
 			return c, usageError(cmd, fmt.Errorf("%s: %d addresses; a benchmark loads one", flag, n))
 		}
 	}
-	if c.Transport = bench.Transport(transport); c.Transport == bench.Native {
+	c.Transport = bench.Transport(transport)
+	if c.Transport == bench.Native {
 		t, err := a.resolveTarget("")
 		if err == nil {
 			c.Addr, c.Session = t.addrs[0], t.session

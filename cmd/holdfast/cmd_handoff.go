@@ -150,7 +150,8 @@ func awaitActive(ctx context.Context, c *httpapi.Client, name string) error {
 	last := ""
 	for {
 		if at, err := c.Locate(ctx); err == nil {
-			if last = cmp.Or(activeSeenBy(at), last); last == name {
+			last = cmp.Or(activeSeenBy(at), last)
+			if last == name {
 				return nil
 			}
 		}

@@ -99,7 +99,8 @@ func printHistory[T any](ctx context.Context, a *app, f *historyFlags, write fun
 		if err := c.Get(ctx, "/v1/history", query, &page); err != nil {
 			return explainHTTPError(err)
 		}
-		if items = append(items, page.Items...); page.NextCursor == nil || len(items) == f.limit {
+		items = append(items, page.Items...)
+		if page.NextCursor == nil || len(items) == f.limit {
 			if len(items) == 0 && f.output != outputJSON {
 				a.warnIfUnknownOwner(ctx, c, f.owner, f.http.local)
 			}

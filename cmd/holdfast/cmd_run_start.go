@@ -30,7 +30,8 @@ func (r *runner) acquire(ctx context.Context, c *client.Client) error {
 				r.app.releaseLock(ctx, lock)
 				return r.flags.lock.explainError(waitCtx, key, err)
 			}
-			if r.keep(lock); len(r.locks) == len(r.keys) {
+			r.keep(lock)
+			if len(r.locks) == len(r.keys) {
 				r.recheckContention(waitCtx, key)
 			}
 		}

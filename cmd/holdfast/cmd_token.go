@@ -33,7 +33,8 @@ line and send the node SIGHUP.`,
   holdfast token grafana --scope read --file tokens`,
 		Args: exactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if file = cmp.Or(file, a.getenv(envTokensFile)); file == "" {
+			file = cmp.Or(file, a.getenv(envTokensFile))
+			if file == "" {
 				return usageError(cmd, errors.New("--file: name the tokens file that the node reads"))
 			}
 			token, line, err := auth.New(args[0], scopes, prefixes)

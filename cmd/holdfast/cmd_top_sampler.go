@@ -67,7 +67,8 @@ func (s *topSample) computeRates(last *topSample) {
 	if last == nil {
 		return
 	}
-	if s.grantRates = last.grantRates; last.node.Name != s.node.Name {
+	s.grantRates = last.grantRates
+	if last.node.Name != s.node.Name {
 		return
 	}
 	seconds := s.takenAt.Sub(last.takenAt).Seconds()

@@ -76,7 +76,8 @@ func (a *app) probeUntilReady(ctx context.Context, c *client.Client) (ready bool
 	defer cancel()
 	var waiting sync.WaitGroup
 	waiting.Go(func() {
-		if ready = c.Ready(ctx) == nil; ready {
+		ready = c.Ready(ctx) == nil
+		if ready {
 			cancel()
 		}
 	})

@@ -91,7 +91,8 @@ func (l *guessLimiter) evict(now time.Time) {
 // limiterKey returns what the limiter treats as one address: an IPv4 address, or an IPv6 /64, which
 // usually belongs to one customer.
 func limiterKey(a netip.Addr) netip.Addr {
-	if a = a.Unmap(); a.Is6() {
+	a = a.Unmap()
+	if a.Is6() {
 		p, err := a.WithZone("").Prefix(64)
 		if err == nil {
 			return p.Addr()

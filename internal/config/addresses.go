@@ -84,7 +84,8 @@ func (u *advertisedURL) Decode(text string) error {
 	if !strings.Contains(text, "://") {
 		full = strings.TrimPrefix(full, "http:")
 	}
-	if *u = advertisedURL(full); isWildcard(u.parsed().Hostname()) || u.parsed().Port() == "0" {
+	*u = advertisedURL(full)
+	if isWildcard(u.parsed().Hostname()) || u.parsed().Port() == "0" {
 		return errUnreachable
 	}
 	return nil

@@ -104,7 +104,8 @@ func parseEnvFile(text string) (all []assignment, err error) {
 }
 
 func openingQuote(text string) string {
-	if text = parse.Trim(text); text != "" && (text[0] == '"' || text[0] == '\'') {
+	text = parse.Trim(text)
+	if text != "" && (text[0] == '"' || text[0] == '\'') {
 		return text[:1]
 	}
 	return ""

@@ -11,7 +11,8 @@ import (
 type keyPrefix string
 
 func (p *keyPrefix) Decode(text string) error {
-	if *p = keyPrefix(text); strings.Contains(p.literal(), "*") {
+	*p = keyPrefix(text)
+	if strings.Contains(p.literal(), "*") {
 		return errors.New("has a * before its end")
 	}
 	return nil

@@ -30,7 +30,8 @@ func Load(sources Sources) *Settings {
 	}
 	for _, st := range s.settings {
 		err := st.load(layers)
-		if st.valid = err == nil; err != nil {
+		st.valid = err == nil
+		if err != nil {
 			s.addProblem(st.name, "%w", err)
 		}
 	}

@@ -88,7 +88,8 @@ func (s *setting) loadFile(file string) error {
 	if err != nil {
 		return fmt.Errorf("read %s_FILE: %w", s.name, err)
 	}
-	if s.rawText = parse.Secret(data); s.rawText == "" {
+	s.rawText = parse.Secret(data)
+	if s.rawText == "" {
 		return fmt.Errorf("read %s_FILE: %s is empty", s.name, file)
 	}
 	if err = s.validate(decodeValue(s.value.Addr().Interface(), s.rawText)); err != nil {

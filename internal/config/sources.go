@@ -102,7 +102,8 @@ func (v flagValue) String() string { return "" }
 
 // Set rejects an empty value or the next flag as a value. Both result from an unset shell variable.
 func (v flagValue) Set(text string) error {
-	if text = parse.Trim(text); text == "" || strings.HasPrefix(text, "--") {
+	text = parse.Trim(text)
+	if text == "" || strings.HasPrefix(text, "--") {
 		return errors.New("the value is missing")
 	}
 	return v.store(text)

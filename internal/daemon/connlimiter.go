@@ -69,7 +69,8 @@ func (l *connLimiter) admitAddress(remote netip.Addr) (release func(), reached n
 	return func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if l.openByAddress[remote]--; l.openByAddress[remote] == 0 {
+		l.openByAddress[remote]--
+		if l.openByAddress[remote] == 0 {
 			delete(l.openByAddress, remote) // otherwise the map would grow with every address ever seen
 		}
 	}, 0

@@ -30,7 +30,8 @@ func (s *Store) Find(q Query) (records []Record, more bool) {
 			if !q.matches(e) || e.endTime().Add(-e.held()-e.waited()) > until {
 				continue
 			}
-			if records = append(records, e.unpack(s.wallClock)); len(records) == enough {
+			records = append(records, e.unpack(s.wallClock))
+			if len(records) == enough {
 				break
 			}
 		}

@@ -37,7 +37,8 @@ var errCorrupt = errors.New("malformed history record")
 func (s *Store) Export(to io.Writer, now locks.Time) error {
 	header := exportHeader{Format: exportFormat, Now: now}
 	for c, since := range s.Retention() {
-		if header.Since[c] = now; s.enabled {
+		header.Since[c] = now
+		if s.enabled {
 			header.Since[c] = s.toNodeTime(since, now)
 		}
 	}
@@ -118,7 +119,8 @@ func (m *importMerge) readClass(r io.Reader, c Class) error {
 		if known && !late || e.endTime() >= m.cutoff || len(m.imported[c]) > m.maxSegments[c]*segmentBytes {
 			continue
 		}
-		if m.imported[c] = append(m.imported[c], e...); late {
+		m.imported[c] = append(m.imported[c], e...)
+		if late {
 			m.replacedIDs[e.id()] = true
 		}
 	}

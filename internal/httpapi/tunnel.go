@@ -116,7 +116,8 @@ func (cfg Config) openAnyTunnel(ctx context.Context, base url.URL) (net.Conn, er
 		}
 		return direct.openTunnel(ctx, base)
 	})
-	if conns = slices.DeleteFunc(conns, func(nc net.Conn) bool { return nc == nil }); len(conns) == 0 {
+	conns = slices.DeleteFunc(conns, func(nc net.Conn) bool { return nc == nil })
+	if len(conns) == 0 {
 		connected := slices.IndexFunc(errs, func(err error) bool { return !isDialError(err) && !errors.Is(err, errNoAnswer) })
 		return nil, errs[max(connected, 0)]
 	}
@@ -142,7 +143,8 @@ func (cfg Config) openTunnel(ctx context.Context, base url.URL) (net.Conn, error
 	if problem == nil {
 		return nil, cfg.explainNoResponse(base, err)
 	}
-	if problem.From = ""; problem.Code == "not-found" && problem.Setting == "" {
+	problem.From = ""
+	if problem.Code == "not-found" && problem.Setting == "" {
 		problem.Detail = "there is no /v1/native here: check the base path, or upgrade the nodes"
 	}
 	return nil, problem

@@ -72,7 +72,8 @@ func (t *Table) boundGraceEnd(now Time, id uint32) Time {
 	case n > 0: // a detach takes several calls, and a fallback session may have ended since the first
 		start = now
 	}
-	if delete(t.fallbacks, id); t.epochToConfirm(id) != 0 {
+	delete(t.fallbacks, id)
+	if t.epochToConfirm(id) != 0 {
 		return Never
 	}
 	return start.Add(t.cfg.ReattachGrace)

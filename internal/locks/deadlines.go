@@ -140,7 +140,8 @@ func (t *Table) replaceChainTail(id, last uint32) {
 		if d.claimID != id {
 			continue
 		}
-		if *d = (deadline{}); last != 0 {
+		*d = (deadline{})
+		if last != 0 {
 			*d = t.deadlineOf(last)
 		}
 	}

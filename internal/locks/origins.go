@@ -87,7 +87,8 @@ func (p *originPool) release(id uint32) {
 		return
 	}
 	u := &p.byID[id]
-	if u.refCount--; u.refCount == 0 {
+	u.refCount--
+	if u.refCount == 0 {
 		delete(p.byValue, *u.origin)
 		p.bytes -= u.origin.size()
 		*u = internedOrigin{}

@@ -73,7 +73,8 @@ func (t *Table) Scan(cursor uint32, limit int, fn func(g *KeySummary)) uint32 {
 			}
 			g.Key, g.Waiters, g.Holders, g.entry, g.rowLoaded = t.keyOf(k), k.numWaiters, uint32(k.numHolders), k, false
 			fn(&g)
-			if n++; n == limit {
+			n++
+			if n == limit {
 				return chunk<<chunkBits + i + 1
 			}
 		}

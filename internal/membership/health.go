@@ -140,7 +140,8 @@ func (c *Cluster) absentNodes(state State) (facts []string) {
 func (c *Cluster) countVoters() (live, all int) {
 	for _, m := range c.Members {
 		if m.Voter {
-			if all++; m.Alive {
+			all++
+			if m.Alive {
 				live++
 			}
 		}

@@ -31,7 +31,8 @@ func (m *inputMeter) recordPause() { m.bytes /= 2 }
 // addInput counts new input and reports whether the connection is busy, so that the pool should
 // process it.
 func (m *inputMeter) addInput(bytes int) bool {
-	if m.bytes += bytes; m.bytes <= busyBytes {
+	m.bytes += bytes
+	if m.bytes <= busyBytes {
 		return false
 	}
 	if now := time.Now(); now.Sub(m.windowStart) > tlsBusyWindow {

@@ -65,7 +65,8 @@ func (c *conn) sendHolders(frame *wire.Reply, answer *node.Holders, err error) {
 		h.AgeMicros, h.MoreSlots = uint64(max(from.Age.Microseconds(), 1)), []byte(from.MoreSlots)
 		h.Slot, h.HasSlot = slotNumber(from.Slot)
 		before := len(frame.Holders)
-		if frame.Holders = wire.AppendHolder(frame.Holders, &h); len(frame.Holders) > maxListBytes {
+		frame.Holders = wire.AppendHolder(frame.Holders, &h)
+		if len(frame.Holders) > maxListBytes {
 			full := *frame
 			full.Status, full.Holders = wire.StatusMoreHolders, frame.Holders[:before]
 			c.out.add(&full, uncounted)

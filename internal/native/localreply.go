@@ -52,7 +52,8 @@ func errorReply(r *wire.Request, code wire.Code, message string) wire.Reply {
 func (c *conn) sendLocalReply() {
 	p := c.pending
 	local := p.localReplies[0]
-	if p.localReplies = p.localReplies[1:]; len(p.localReplies) == 0 {
+	p.localReplies = p.localReplies[1:]
+	if len(p.localReplies) == 0 {
 		p.localReplies = nil
 	}
 	if !local.ordered || !c.holdLocalReply(&local) {

@@ -82,7 +82,8 @@ func (l *laterAcquires) remove(r requestRef) bool {
 		return false
 	}
 	s.done = true
-	if l.doneCount++; l.doneCount > 16 && l.doneCount > len(l.items)/2 {
+	l.doneCount++
+	if l.doneCount > 16 && l.doneCount > len(l.items)/2 {
 		l.items = slices.Clone(slices.DeleteFunc(l.items[l.head:], func(s sentAcquire) bool { return s.done }))
 		l.head, l.doneCount = 0, 0
 	}
@@ -124,7 +125,8 @@ func (p *pendingRequests) removeQueued(r requestRef, key []byte) bool {
 	}
 	p.queuedCount--
 	h := maphash.Bytes(keyHashSeed, key)
-	if p.countByKey[h]--; p.countByKey[h] == 0 {
+	p.countByKey[h]--
+	if p.countByKey[h] == 0 {
 		delete(p.countByKey, h)
 	}
 	p.byID, p.countByKey = node.Compact(p.byID, &p.peakIDs), node.Compact(p.countByKey, &p.peakKeys)

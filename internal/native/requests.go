@@ -46,7 +46,8 @@ func (c *conn) runBatch(b *batch) {
 		return
 	}
 	c.batchRefused = false
-	if c.sess.Do(b.commands[:b.n]); c.batchRefused {
+	c.sess.Do(b.commands[:b.n])
+	if c.batchRefused {
 		c.deferBatch(b)
 	}
 	b.n, b.frames = 0, b.frames[:0]

@@ -93,7 +93,8 @@ func (w *waitHistogram) quantile(grants uint64, percent int) time.Duration {
 		return 0
 	}
 	for b, n := range w {
-		if seen += uint64(n); rank <= seen {
+		seen += uint64(n)
+		if rank <= seen {
 			return bucketUpperBound(b)
 		}
 	}

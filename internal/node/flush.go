@@ -62,7 +62,8 @@ func (q *flushQueue) endSection(dst []*flushTarget, skip *Session) []*flushTarge
 			t.listed[q.index] = false
 			dst = append(dst, t)
 		default:
-			if q.backlog = append(q.backlog, t); len(q.backlog) == 1 {
+			q.backlog = append(q.backlog, t)
+			if len(q.backlog) == 1 {
 				trySignal(q.wake)
 			}
 		}
@@ -78,7 +79,8 @@ func (q *flushQueue) resume(limit int) (more bool) {
 	taken := q.backlog[:min(limit, len(q.backlog))]
 	q.section = append(q.section, taken...)
 	clear(taken)
-	if q.backlog = q.backlog[len(taken):]; len(q.backlog) == 0 {
+	q.backlog = q.backlog[len(taken):]
+	if len(q.backlog) == 0 {
 		q.backlog = nil
 	}
 	return q.backlog != nil

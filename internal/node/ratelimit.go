@@ -46,7 +46,8 @@ func (r *rateLimiter) bucketFor(now locks.Time, a netip.Addr) *rateBucket {
 	}
 	bucket := r.current[a]
 	if bucket == nil {
-		if bucket = r.previous[a]; bucket == nil {
+		bucket = r.previous[a]
+		if bucket == nil {
 			bucket = new(rateBucket)
 		}
 		r.current[a] = bucket

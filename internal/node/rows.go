@@ -54,7 +54,8 @@ func (r *Rows) Each(prefetch bool, visit func(g *locks.KeySummary)) {
 // it.
 func (n *Node) scanChunk(from uint32, prefetch bool, visit func(g *locks.KeySummary)) (more bool) {
 	for at := from; ; {
-		if at = n.scanRows(at, prefetch, visit); at == 0 || at >= from+locks.ScanChunkSize {
+		at = n.scanRows(at, prefetch, visit)
+		if at == 0 || at >= from+locks.ScanChunkSize {
 			return at != 0
 		}
 		n.yieldToWaiters()

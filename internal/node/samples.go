@@ -89,7 +89,8 @@ func (p *Sampler) takeSample() {
 	if seconds == 0 { // a late tick has already covered this second
 		return
 	}
-	if p.sampledUntil = p.sampledUntil.Add(time.Duration(seconds) * sampleInterval); seconds == maxSamples {
+	p.sampledUntil = p.sampledUntil.Add(time.Duration(seconds) * sampleInterval)
+	if seconds == maxSamples {
 		p.sampledUntil = s.At // older seconds do not fit in the ring
 	}
 	last := p.lastTotals

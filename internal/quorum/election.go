@@ -95,7 +95,8 @@ func (e *Engine) driveElection() {
 // noteIfRemoved logs a hint if this node seems to have been removed, which its own log never shows.
 func (e *Engine) noteIfRemoved() {
 	if active, linked := e.RedirectTarget(); linked {
-		if e.election.ignoredCampaigns++; e.election.ignoredCampaigns == 8 {
+		e.election.ignoredCampaigns++
+		if e.election.ignoredCampaigns == 8 {
 			e.mesh.Note(replica.FactNotReplicated, active, "this node seems to have been removed from the cluster; "+RejoinAdvice)
 		}
 	}

@@ -174,7 +174,8 @@ func cmdGetRange(v *view, _ string, args []string) any {
 	if end < 0 {
 		end = max(n+end, 0)
 	}
-	if end = min(end, n-1); start > end {
+	end = min(end, n-1)
+	if start > end {
 		return ""
 	}
 	return value[start : end+1]
@@ -280,7 +281,8 @@ func (f expiryForm) parse(command, text string, now int64) (int64, error) {
 
 // toTTL returns the milliseconds until an expiry; 0 if it has passed.
 func (f expiryForm) toTTL(expiry, now int64) int64 {
-	if expiry = max(expiry, 0); f.isTime {
+	expiry = max(expiry, 0)
+	if f.isTime {
 		expiry -= now
 	}
 	return max(expiry, 0)

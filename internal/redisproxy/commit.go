@@ -165,7 +165,8 @@ func contains(reply any, value string) bool {
 }
 
 func (t *transaction) planChange(s *step) (err error) {
-	if s.lease = time.Duration(s.ttl) * time.Millisecond; s.ttl == noExpiry {
+	s.lease = time.Duration(s.ttl) * time.Millisecond
+	if s.ttl == noExpiry {
 		s.lease = t.cfg.DefaultTTL
 	}
 	switch {

@@ -151,7 +151,8 @@ func (c *conn) start(r *request) {
 // work runs r. One such goroutine stays for the next request, which saves growing a new stack.
 func (c *conn) work(r *request) {
 	for r != nil {
-		if r.run(); c.hasIdleWorker.Swap(true) {
+		r.run()
+		if c.hasIdleWorker.Swap(true) {
 			return
 		}
 		r = <-c.toIdleWorker

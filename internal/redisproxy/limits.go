@@ -32,7 +32,8 @@ const (
 )
 
 func cost(args []string, isScript bool) (bytes int64) {
-	if bytes = commandCost; isScript {
+	bytes = commandCost
+	if isScript {
 		bytes += scriptCost
 	}
 	for _, arg := range args {

@@ -211,7 +211,8 @@ func (t *turn) leaveQueue(q *keyQueue) {
 
 func (t *turn) removeLocked(q *keyQueue) {
 	i, _ := q.find(t)
-	if q.turns = slices.Delete(q.turns, i, i+1); len(q.turns) == 0 {
+	q.turns = slices.Delete(q.turns, i, i+1)
+	if len(q.turns) == 0 {
 		delete(t.order.queues, q.queueKey)
 	} else {
 		q.passOn(t)
@@ -259,7 +260,8 @@ func (t *turn) observe(q *keyQueue, ask func() (grant, error)) (grant, error) {
 // observed returns the observation of q, if it can answer t.
 func (t *turn) observed(q *keyQueue) (g grant, ok bool) {
 	seen := &q.seen
-	if g, ok = seen.grant, t.seq <= seen.upToSeq; ok && g.token != 0 {
+	g, ok = seen.grant, t.seq <= seen.upToSeq
+	if ok && g.token != 0 {
 		age := time.Since(seen.answeredAt).Truncate(time.Millisecond) // askedAt + ttl must not grow
 		g.ttl, g.askedAt = g.ttl-age.Milliseconds(), g.askedAt.Add(age)
 		ok = g.ttl > 0

@@ -58,7 +58,8 @@ func (o *ownGrants) put(key queueKey, token uint64, lease ownLease) {
 	if previous.token != token && !previous.until.IsZero() && !previous.until.After(now) {
 		g.expired = expiry{previous.value, earlier(previous.latest, now), previous.expired.at}
 	}
-	if delete(o.byKey, key); len(o.byKey) == maxOwnGrants {
+	delete(o.byKey, key)
+	if len(o.byKey) == maxOwnGrants {
 		o.evictLocked()
 	}
 	o.byKey[key] = g
@@ -73,7 +74,8 @@ func (o *ownGrants) evictLocked() {
 		if end := later(g.latest, g.expired.at); sampled == 0 || end.Before(victimEnd) {
 			victim, victimEnd = key, end
 		}
-		if sampled++; sampled == evictionSample {
+		sampled++
+		if sampled == evictionSample {
 			break
 		}
 	}
@@ -100,7 +102,8 @@ func (o *ownGrants) lengthen(key queueKey, s *step, sentAt time.Time, err error)
 		if refusal, ok := errors.AsType[*client.ServerError](err); ok && refusal.Code == wire.CodeBadArgument {
 			return // the lease is above the cluster's maximum
 		}
-		if g.latest = later(g.latest, time.Now().Add(s.lease)); err == nil {
+		g.latest = later(g.latest, time.Now().Add(s.lease))
+		if err == nil {
 			g.until = later(g.until, sentAt.Add(s.lease))
 		}
 	})
@@ -156,7 +159,8 @@ func (t *transaction) runOnOwnGrant(ctx context.Context) error {
 		return errConflict
 	}
 	v := t.newView(own)
-	if t.reply = t.op(v); t.hasFailed() || len(v.entries) != 1 || v.usesTTL || !v.changesAGrant() {
+	t.reply = t.op(v)
+	if t.hasFailed() || len(v.entries) != 1 || v.usesTTL || !v.changesAGrant() {
 		return errConflict
 	}
 	err := t.commit(ctx, v)

@@ -26,7 +26,8 @@ func (t *transaction) readAhead(ctx context.Context) error {
 	waiting, room := slices.Clone(t.turn.queues), t.roomForReads()
 	results, reading := make(chan readResult, len(waiting)), 0
 	finish := func(r readResult) {
-		if t.turn.pauseIn(r.queue); r.held {
+		t.turn.pauseIn(r.queue)
+		if r.held {
 			held = append(held, r.queue)
 		}
 	}
@@ -95,7 +96,8 @@ func (t *transaction) readOrConfirm(ctx context.Context, q *keyQueue) bool {
 func (t *transaction) roomForReads() chan struct{} {
 	if own := t.ownGrantsOfKeys(); len(own) > 0 {
 		v := t.newView(own)
-		if t.op(v); v.changesAGrant() {
+		t.op(v)
+		if v.changesAGrant() {
 			return t.helpers
 		}
 	}
@@ -121,7 +123,8 @@ func (t *transaction) stepAside(held []*keyQueue) (rest, unconfirmed []*keyQueue
 		case reveals && q.confirmed != g.token:
 			unconfirmed = append(unconfirmed, q)
 		default:
-			if t.known[q.key] = g; q.confirmed == g.token {
+			t.known[q.key] = g
+			if q.confirmed == g.token {
 				t.confirmedAhead = append(t.confirmedAhead, q.key)
 			}
 			t.turn.leaveQueue(q)

@@ -51,7 +51,8 @@ func (c *conn) deliver(batch []*request) {
 		left := time.Until(batch[i].deadline())
 		c.writeBatch(batch[:i]) // the time for which a slow client blocks this does not count
 		deadline := time.Now().Add(left)
-		if batch = batch[i:]; time.Now().Before(deadline) && c.renew(batch, deadline) {
+		batch = batch[i:]
+		if time.Now().Before(deadline) && c.renew(batch, deadline) {
 			break
 		}
 		c.renew(batch[:1], deadline) // records the error

@@ -132,7 +132,8 @@ func (r *request) run() {
 		ctx, stop := r.withDeadline()
 		err := r.execute(ctx)
 		stop()
-		if r.turn.leave(); err != nil {
+		r.turn.leave()
+		if err != nil {
 			r.reply = toErrorReply(err)
 		}
 	}

@@ -49,7 +49,8 @@ func (t *transaction) acquire(ctx context.Context, s *step) (err error) {
 		t.setKnown(s.key, takenGrant)
 		return errConflict
 	}
-	if s.queue.forget(); err == nil {
+	s.queue.forget()
+	if err == nil {
 		t.promises.addLease(s.token, t.request)
 		t.markLate(s.queue)
 		t.remember(s)
@@ -71,7 +72,8 @@ func (t *transaction) verify(ctx context.Context, s *step) error {
 	now, err := t.read(ctx, s.queue)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if now = t.hideNewerLocked(s.key, now); err == nil && (now.held != s.before.held || now.token != s.token && !s.before.partial) {
+	now = t.hideNewerLocked(s.key, now)
+	if err == nil && (now.held != s.before.held || now.token != s.token && !s.before.partial) {
 		delete(t.known, s.key)
 		return errConflict
 	}

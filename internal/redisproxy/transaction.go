@@ -71,10 +71,12 @@ func (t *transaction) run(ctx context.Context) error {
 			return nil
 		}
 		tookAny := len(t.taken) > 0
-		if t.undo(ctx); err != errConflict {
+		t.undo(ctx)
+		if err != errConflict {
 			return err
 		}
-		if conflicts++; tookAny {
+		conflicts++
+		if tookAny {
 			time.Sleep(rand.N(time.Duration(conflicts) * conflictBackoff))
 		}
 	}
@@ -84,7 +86,8 @@ func (t *transaction) run(ctx context.Context) error {
 // undo declines the grants of a run that has failed. It waits for that until ctx ends.
 func (t *transaction) undo(ctx context.Context) {
 	taken := t.taken
-	if t.taken = nil; len(taken) == 0 {
+	t.taken = nil
+	if len(taken) == 0 {
 		return
 	}
 	done := make(chan struct{})

@@ -120,7 +120,8 @@ func (m *Machine) markInSync() {
 func (m *Machine) sendAck() {
 	f, at := &m.follow, m.pos
 	if m.cfg.Journal {
-		if at = m.journal.durable; at.Less(f.syncedFrom) || at == f.acked {
+		at = m.journal.durable
+		if at.Less(f.syncedFrom) || at == f.acked {
 			return
 		}
 		f.acked = at

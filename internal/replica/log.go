@@ -310,7 +310,8 @@ func (l *eventLog) segmentEnd(c logCursor, upto int64, max int) logCursor {
 	}
 	next := c
 	for at := c; at.index < upto; {
-		if at = l.nextCursor(at); next != c && at.offset-c.offset > uint64(max) {
+		at = l.nextCursor(at)
+		if next != c && at.offset-c.offset > uint64(max) {
 			break
 		}
 		if at.index == upto || !l.isJoined(at) {

@@ -186,7 +186,8 @@ func (m *peerMesh) handleHello(l *link, h *Hello) {
 		m.peers[listed].omitsSelf = true
 	}
 	if code, text := m.validateHello(h); code != 0 {
-		if l.peer = listed; listed != Nobody {
+		l.peer = listed
+		if listed != Nobody {
 			m.peers[listed].outdated = notOutdated
 		}
 		m.refuseLink(l, code, text)

@@ -224,7 +224,8 @@ func (m *peerMesh) updateSplitBrainWarning() {
 		}
 	}
 	was := m.splitBrainWarning
-	if m.splitBrainWarning = ""; len(all) > 0 {
+	m.splitBrainWarning = ""
+	if len(all) > 0 {
 		m.splitBrainWarning = "nodes that refuse it, or that it refuses, may serve as well, so that two clients can hold one lock; " +
 			"give all nodes the same settings, and restart those that had others. Refused: " + strings.Join(all, "; ")
 	}

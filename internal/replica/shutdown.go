@@ -19,7 +19,8 @@ func (m *Machine) handleStop() {
 		return
 	}
 	m.stopping, m.stopRequestedAt = true, m.now
-	if m.checkExit(); m.exiting {
+	m.checkExit()
+	if m.exiting {
 		return
 	}
 	m.probePeers()

@@ -35,7 +35,8 @@ func (l *Limiter) Allow(key string, now time.Time) (skipped int, ok bool) {
 	if now.Sub(w.start) >= l.Window {
 		skipped, w = w.skipped, window{start: now}
 	}
-	if ok = w.allowed < l.Limit; ok {
+	ok = w.allowed < l.Limit
+	if ok {
 		w.allowed++
 	} else {
 		w.skipped++

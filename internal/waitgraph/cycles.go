@@ -44,7 +44,8 @@ func cyclicComponents(roots []*vertex) (found [][]*vertex) {
 				for _, v := range members {
 					v.component = f.v.visitOrder
 				}
-				if open = open[:f.base]; len(members) > 1 {
+				open = open[:f.base]
+				if len(members) > 1 {
 					found = append(found, slices.Clone(members))
 				}
 			}
@@ -63,7 +64,8 @@ func newDeadlock(members []*vertex) Deadlock {
 	var first *vertex
 	for _, v := range members {
 		if v.isOwner {
-			if d.Owners = append(d.Owners, v.name); first == nil || v.name < first.name {
+			d.Owners = append(d.Owners, v.name)
+			if first == nil || v.name < first.name {
 				first = v
 			}
 			continue

@@ -99,7 +99,8 @@ func (g *Graph) Owner(name string) Owner {
 		for _, c := range k.holders {
 			if c.Origin.Owner == name {
 				total++
-				if holds = append(holds, Hold{k.name, len(k.waiters), *c}); len(holds) == 2*MaxListed {
+				holds = append(holds, Hold{k.name, len(k.waiters), *c})
+				if len(holds) == 2*MaxListed {
 					holds = oldestHolds(holds)
 				}
 			}

@@ -31,7 +31,8 @@ var acquireSchema = params.Acquire(
 // position that cannot be delivered to the client is withdrawn.
 func (s *Server) handleAcquire(w http.ResponseWriter, r *http.Request) {
 	in, errResp := acquireSchema.Read(w, r)
-	if errResp = cmp.Or(errResp, s.checkPoll(in.Poll)); errResp != nil {
+	errResp = cmp.Or(errResp, s.checkPoll(in.Poll))
+	if errResp != nil {
 		reply.Send(w, r, errResp)
 		return
 	}
@@ -127,7 +128,8 @@ const noPoll = -1
 // queued.
 func (a *attempt) buildCommand() (c locks.Command, poll time.Duration) {
 	c = a.input.Command(locks.OpAcquire)
-	if c.Ticket = a.ticket; !a.isResumable() {
+	c.Ticket = a.ticket
+	if !a.isResumable() {
 		c.Flags |= locks.TicketUnsent
 	}
 	limit := a.server.cfg.MaxWait

@@ -112,7 +112,8 @@ func (s *Server) verifyCookie(text string, now time.Time) *loginSession {
 	if macMatches != 1 || now.Unix() >= v.issuedAt+int64(cookieLifetime/time.Second) || s.revocations.isRevoked(v) {
 		return nil
 	}
-	if v.caller = s.cfg.Auth.CallerByID(auth.ID(b[25:cookiePayloadLen])); v.caller == nil {
+	v.caller = s.cfg.Auth.CallerByID(auth.ID(b[25:cookiePayloadLen]))
+	if v.caller == nil {
 		return nil
 	}
 	return v
@@ -130,7 +131,8 @@ func (s *Server) findSessionCookie(r *http.Request) (_ *auth.Caller, value strin
 		if !strings.HasPrefix(c.Name, s.cookieNamePrefix(r)) {
 			continue
 		}
-		if checked++; checked > maxCookiesChecked {
+		checked++
+		if checked > maxCookiesChecked {
 			break
 		}
 		if v := s.verifyCookie(c.Value, time.Now()); v != nil {

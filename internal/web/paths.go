@@ -32,7 +32,8 @@ func (s *Server) normalizePath(next http.Handler) http.Handler {
 			reply.Send(w, r, reply.FailWith(reply.NotFound, "this node serves under "+base+"/", reply.Extensions{Setting: "HOLDFAST_BASE_PATH"}))
 			return
 		}
-		if path = cmp.Or(path, "/"); path != r.URL.Path {
+		path = cmp.Or(path, "/")
+		if path != r.URL.Path {
 			r = r.WithContext(r.Context()) // a shallow copy
 			r.URL = &url.URL{Path: path, RawQuery: r.URL.RawQuery}
 		}

@@ -88,7 +88,8 @@ func (c *trackedConn) Read(p []byte) (int, error) {
 		p = p[:min(len(p), pipelineReadBytes)]
 	}
 	n, err := c.Conn.Read(p)
-	if c.header.add(n); n > 1 {
+	c.header.add(n)
+	if n > 1 {
 		c.responsesSinceRead.Store(0)
 	}
 	if !errors.Is(err, os.ErrDeadlineExceeded) { // net/http ends a read that way after each request

@@ -98,7 +98,8 @@ func (s *Server) ownerView(r *http.Request, in waitGraphInput) *reply.Response {
 	budget := maxNestedBytes
 	body.Waits = mapSlice(o.Waits, func(w *waitgraph.Wait) waitBody {
 		blockers, truncated := w.BlockedBy(), w.BlockersTruncated()
-		if budget -= jsonStringsSize(blockers...); budget < 0 && len(blockers) > 1 {
+		budget -= jsonStringsSize(blockers...)
+		if budget < 0 && len(blockers) > 1 {
 			blockers, truncated = []string{blockers[0]}, true
 		}
 		return waitBody{queued(w), blockers, truncated}

@@ -212,7 +212,8 @@ func (f *Feed) watchLocked(text string) (*watchedPrefix, error) {
 }
 
 func (f *Feed) unwatchLocked(p *watchedPrefix) {
-	if p.subscribers--; p.subscribers > 0 {
+	p.subscribers--
+	if p.subscribers > 0 {
 		return
 	}
 	f.prefixes = slices.DeleteFunc(f.prefixes, func(other *watchedPrefix) bool { return other == p })

@@ -151,7 +151,8 @@ func (s *Subscription) pollBatch() (b Batch, changed <-chan struct{}) {
 	b.GapFrom, b.GapTo = s.takeGapLocked()
 	end, looked := f.lastSeq, 0
 	f.scanForwardLocked(s.lastSeenSeq, func(notice *Notice) bool {
-		if looked++; looked > maxNoticesPerLock {
+		looked++
+		if looked > maxNoticesPerLock {
 			end, changed = notice.Seq-1, closedChan
 			return false
 		}

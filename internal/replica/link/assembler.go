@@ -35,7 +35,8 @@ func (a *assembler) feed(fragment []byte, deliver func(msg []byte)) error {
 	for len(fragment) > 0 {
 		var head [lengthPrefixBytes]byte
 		have := copy(head[:], a.partial)
-		if have += copy(head[have:], fragment); have < lengthPrefixBytes {
+		have += copy(head[have:], fragment)
+		if have < lengthPrefixBytes {
 			a.partial = append(a.partial, fragment...)
 			return nil
 		}

@@ -177,10 +177,12 @@ func (o *outbox) nextTask(wantBulk, due bool) (w writerTask) {
 		return writerTask{failed: true}
 	}
 	w.deadline = o.closeDeadline
-	if w.control = o.control.take(); w.control != nil || !wantBulk || !due && !o.allAcked {
+	w.control = o.control.take()
+	if w.control != nil || !wantBulk || !due && !o.allAcked {
 		return w
 	}
-	if w.bulk = o.bulk.take(); w.bulk != nil {
+	w.bulk = o.bulk.take()
+	if w.bulk != nil {
 		w.noBulkPending, w.pauseAfterBulk, o.allAcked = o.noBulkPending, o.pauseAfterBulk, false
 		return w
 	}

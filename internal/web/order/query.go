@@ -86,7 +86,8 @@ func (s *pageSelector) offer(summary *locks.KeySummary) {
 	c := &s.candidates[s.indexes[s.numCandidates]]
 	c.sortKey, c.row = m, summary.CopyRow()
 	c.key = []byte(c.row.Key)
-	if s.numCandidates++; s.numCandidates == len(s.indexes) {
+	s.numCandidates++
+	if s.numCandidates == len(s.indexes) {
 		s.prune()
 	}
 }

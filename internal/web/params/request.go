@@ -30,7 +30,8 @@ func (s Schema[T]) Read(w http.ResponseWriter, r *http.Request) (in T, errResp *
 	body := bodyBufferPool.Get().(*bytes.Buffer)
 	defer bodyBufferPool.Put(body)
 	body.Reset()
-	if errResp = readBody(body, w, r); errResp != nil {
+	errResp = readBody(body, w, r)
+	if errResp != nil {
 		return in, errResp
 	}
 	fields, errResp := appendRequestFields(make([]Field, 0, 8), r, body.Bytes())

@@ -155,14 +155,16 @@ func Ticket(v Value) (t locks.Ticket, err error) {
 	if err != nil {
 		return t, err
 	}
-	if s = strings.TrimSpace(s); len(s) == 36 && s[8] == '-' && s[13] == '-' && s[18] == '-' && s[23] == '-' {
+	s = strings.TrimSpace(s)
+	if len(s) == 36 && s[8] == '-' && s[13] == '-' && s[18] == '-' && s[23] == '-' {
 		s = s[:8] + s[9:13] + s[14:18] + s[19:23] + s[24:]
 	}
 	b, err := hex.DecodeString(s)
 	if err != nil || len(b) != len(t) {
 		return t, errors.New("must be a UUID or 32 hex digits")
 	}
-	if t = locks.Ticket(b); t.IsZero() {
+	t = locks.Ticket(b)
+	if t.IsZero() {
 		return t, errors.New("must not be all zero: use random bytes")
 	}
 	return t, nil

@@ -74,7 +74,8 @@ func (k chartKind) height(v, top float64) float64 {
 func newChart(id, title string, samples []node.Sample, kind chartKind, all ...chartSeries) chart {
 	c := chart{ID: id, Title: title, Marks: roleChangeMarks(samples)}
 	if !slices.ContainsFunc(samples, func(s node.Sample) bool { return kind.measured(s.Role) }) {
-		if c.Empty = "no data yet"; len(samples) > 0 {
+		c.Empty = "no data yet"
+		if len(samples) > 0 {
 			c.Empty = "this node was not active"
 		}
 		c.Summary = title + ": " + c.Empty + "."
@@ -89,7 +90,8 @@ func newChart(id, title string, samples []node.Sample, kind chartKind, all ...ch
 		}
 	}
 	top := roundUpAxis(slices.Max(highest))
-	if c.MaxLabel = kind.format(top); kind.log {
+	c.MaxLabel = kind.format(top)
+	if kind.log {
 		c.MaxLabel += ", log scale"
 		c.MidLabel = kind.format(logAxisUnit * (math.Sqrt(1+top/logAxisUnit) - 1))
 	}

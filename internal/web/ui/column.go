@@ -24,7 +24,8 @@ func (c *column) buildHeader(by string, desc bool, url func(order string) string
 	next := c.descByDefault
 	if c.name == by {
 		next = !desc
-		if h.Sort = "ascending"; desc {
+		h.Sort = "ascending"
+		if desc {
 			h.Sort = "descending"
 		}
 	}

@@ -152,7 +152,8 @@ func invalidReasonMessage(reasonErr error) string {
 // timed out may still have taken effect.
 func (u *UI) runAndAudit(r *http.Request, action Action, c locks.Command) (reply locks.Reply, ok bool) {
 	reply, ok = u.cfg.RunCommand(r, c)
-	if action.Result = "unavailable"; ok {
+	action.Result = "unavailable"
+	if ok {
 		action.Result = reply.Code.String()
 	}
 	if u.cfg.Audit != nil {

@@ -63,7 +63,8 @@ func (u *UI) serveHistory(w http.ResponseWriter, r *http.Request) {
 	p := historyPage{layout: u.newLayout(r, "history", "History"), Filter: v}
 	p.Live = false // a refresh would move rows while the user reads them
 	q, problem := parseHistoryQuery(v, p.now)
-	if p.Problem = problem; problem != "" {
+	p.Problem = problem
+	if problem != "" {
 		status = http.StatusBadRequest
 	} else if p.List = u.newViewer(r).findHistory(q, v); q.Key != "" {
 		p.Timeline = newTimeline(p.List.records)

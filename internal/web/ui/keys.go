@@ -127,7 +127,8 @@ func (q *keysQuery) urlWith(pairs ...string) string {
 		v[name] = texts
 	}
 	for i := 0; i < len(pairs); i += 2 {
-		if v.Set(pairs[i], pairs[i+1]); pairs[i+1] == "" {
+		v.Set(pairs[i], pairs[i+1])
+		if pairs[i+1] == "" {
 			v.Del(pairs[i])
 		}
 	}

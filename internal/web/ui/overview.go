@@ -172,7 +172,8 @@ func nodeRows(members []node.Member, q *node.Quorum, at node.ActiveNode, now tim
 		if noService { // there is nothing to be in sync with
 			all[i].Lag, all[i].LagTime = "–", ""
 		}
-		if all[i].Membership = string(cluster.StatusOf(all[i].Name)); all[i].Membership == string(membership.NonMember) {
+		all[i].Membership = string(cluster.StatusOf(all[i].Name))
+		if all[i].Membership == string(membership.NonMember) {
 			all[i].Membership = "not a member"
 		}
 		if _, err := cluster.CheckStop(all[i].Name); err != nil {

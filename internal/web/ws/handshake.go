@@ -35,7 +35,8 @@ func upgradeRequired(detail string) *reply.Response {
 // headerTokens returns the elements of a comma-separated header, in lower case.
 func headerTokens(h http.Header, name string) (all []string) {
 	for element := range strings.SplitSeq(strings.Join(h.Values(name), ","), ",") {
-		if element = strings.ToLower(strings.TrimSpace(element)); element != "" {
+		element = strings.ToLower(strings.TrimSpace(element))
+		if element != "" {
 			all = append(all, element)
 		}
 	}

@@ -59,10 +59,12 @@ func (c *socket) bufferMessage(text []byte) error {
 	if err := c.ws.Write(context.Background(), websocket.MessageText, text); err != nil {
 		return err
 	}
-	if p.messagesSincePing++; p.messagesSincePing < messagesPerPing || c.closeReason.Load() != nil {
+	p.messagesSincePing++
+	if p.messagesSincePing < messagesPerPing || c.closeReason.Load() != nil {
 		return nil
 	}
-	if p.messagesSincePing = 0; c.transport.moreInput.Load() {
+	p.messagesSincePing = 0
+	if c.transport.moreInput.Load() {
 		p.skipped.Add(1)
 	} else {
 		c.transport.buffer(binary.BigEndian.AppendUint32([]byte{pingFrameFirstByte, 4}, p.skipped.Load()))

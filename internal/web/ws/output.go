@@ -41,7 +41,8 @@ type outputQueue struct {
 // adjustTotals adds a message to the totals (sign 1) or subtracts it (sign -1).
 func (o *outputQueue) adjustTotals(i *outMessage, sign int) {
 	size := sign * (len(i.text) + len(i.result.Key) + len(i.result.MoreSlots) + messageOverhead)
-	if o.totalBytes += size; i.deferred {
+	o.totalBytes += size
+	if i.deferred {
 		o.deferredCount += sign
 	} else {
 		o.limitedBytes += size
@@ -125,7 +126,8 @@ func (c *socket) sendMessage(m outMessage) {
 
 func (c *socket) enqueueLocked(i outMessage) {
 	c.out.queued = append(c.out.queued, i)
-	if c.out.adjustTotals(&i, 1); c.out.limitedBytes > c.srv.cfg.OutputLimit {
+	c.out.adjustTotals(&i, 1)
+	if c.out.limitedBytes > c.srv.cfg.OutputLimit {
 		c.closeLocked(closeSlowClient)
 	}
 	c.outputMemory.Set(c.out.totalBytes)
@@ -182,7 +184,8 @@ func (c *socket) writeQueued() bool {
 			trySignal(c.writeProgress)
 			c.queries.Wrote()
 		}
-		if o.writing = nil; len(taken) <= maxBatch {
+		o.writing = nil
+		if len(taken) <= maxBatch {
 			o.spare = slices.Delete(taken, 0, len(taken))
 		}
 	}

@@ -40,7 +40,8 @@ func (p *pacer) waitForRate(c *socket) bool {
 // yieldPeriodically lets other connections and c's writer run after every yieldEvery messages, and
 // pauses while c has a backlog.
 func (p *pacer) yieldPeriodically(c *socket) {
-	if p.messageCount++; p.messageCount%p.yieldEvery != 0 {
+	p.messageCount++
+	if p.messageCount%p.yieldEvery != 0 {
 		return
 	}
 	c.runBatch()

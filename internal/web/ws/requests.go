@@ -98,7 +98,8 @@ func (c *socket) handleAcquire(m message) *reply.Response {
 		pending.delayed = &delayedClaim{command: cmd}
 		cmd.Attempt, cmd.WithholdLate = locks.FirstAttempt, true // see delayedClaim
 	}
-	if errResp = c.registerAcquire(m.id, in.Key, pending); errResp != nil {
+	errResp = c.registerAcquire(m.id, in.Key, pending)
+	if errResp != nil {
 		c.runBatch() // the batch's replies may free the id or a MaxPending slot
 		errResp = c.registerAcquire(m.id, in.Key, pending)
 	}

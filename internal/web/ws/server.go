@@ -97,7 +97,8 @@ func (s *Server) Serve(w http.ResponseWriter, r *http.Request, client Client) {
 	}
 	defer conn.CloseNow() // otherwise its finalizer keeps it in memory forever
 	defer c.abort()
-	if c.ws = conn; s.register(c) {
+	c.ws = conn
+	if s.register(c) {
 		defer s.unregister(c)
 		c.readLoop()
 	}

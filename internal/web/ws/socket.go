@@ -132,7 +132,8 @@ func (c *socket) readLoop() {
 
 // readMessage reads the next message into text, replacing its contents.
 func (c *socket) readMessage(text *bytes.Buffer) (websocket.MessageType, error) {
-	if text.Reset(); text.Cap() > maxReusedReadBuffer {
+	text.Reset()
+	if text.Cap() > maxReusedReadBuffer {
 		*text, c.scratchFields = bytes.Buffer{}, nil // the fields retain a copy of the large message
 	}
 	c.inputMemory.Set(0)

@@ -52,7 +52,8 @@ func (res *jsonResponse) toReply() wire.Reply {
 	}
 	status, _ := res.Status.(string)
 	r := wire.Reply{ID: res.ID, Token: res.Token, Code: errorCodeByName[res.Code], Message: []byte(res.Detail)}
-	if r.Status = cmp.Or(statusByName[cmp.Or(res.Code, status)], wire.StatusError); r.Status == wire.StatusPong {
+	r.Status = cmp.Or(statusByName[cmp.Or(res.Code, status)], wire.StatusError)
+	if r.Status == wire.StatusPong {
 		r.Op = wire.OpPing
 	}
 	return r

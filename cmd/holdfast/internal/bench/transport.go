@@ -94,7 +94,8 @@ func dialWebConn(ctx context.Context, c *Config) (g webConn, err error) {
 	config := cmp.Or(c.Session.TLS, &tls.Config{}).Clone()
 	config.ServerName = cmp.Or(config.ServerName, c.URL.Hostname())
 	secure := tls.Client(g.nc, config)
-	if g.nc, err = secure, secure.HandshakeContext(ctx); err != nil {
+	g.nc, err = secure, secure.HandshakeContext(ctx)
+	if err != nil {
 		secure.Close()
 	}
 	return g, err

@@ -91,7 +91,8 @@ func (w *watchdog) enforceLocked() {
 			w.timer = time.AfterFunc(wait, w.enforce)
 			return
 		}
-		if w.killSent = sig == syscall.SIGKILL; !w.killSent {
+		w.killSent = sig == syscall.SIGKILL
+		if !w.killSent {
 			w.termSentAt = time.Now()
 		}
 		w.overdueSignals <- sig // report first, so that the signal is queued before Gone is closed

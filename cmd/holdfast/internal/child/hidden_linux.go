@@ -19,7 +19,8 @@ type scanState struct{ wanted, running bool }
 func (p *processTree) watchForHidden(childrenOf childLister) childLister {
 	return func(pid int) []int {
 		if !p.scan.wanted && isHidden(pid) && procUsable() && hasChildrenFiles() {
-			if p.scan.wanted = true; !p.scan.running {
+			p.scan.wanted = true
+			if !p.scan.running {
 				p.scan.running = true
 				go p.scanAndSignal()
 			}

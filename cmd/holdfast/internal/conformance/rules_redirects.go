@@ -75,7 +75,8 @@ var redirectRules = []scenario{
 		}
 		inRow := 1
 		for i, gap := range intervals(at) {
-			if inRow++; gap >= 20*time.Millisecond {
+			inRow++
+			if gap >= 20*time.Millisecond {
 				inRow = 1
 			}
 			b.check(inRow <= 4, "at most 4 requests without a pause of 20 ms", "%d; gaps: %v", inRow, intervals(at[:min(i+8, len(at))]))
