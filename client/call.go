@@ -103,8 +103,13 @@ func (p *callPool) put(cl *call) {
 	if cl.interrupted || cl.group != nil {
 		return
 	}
-	cl.handler, cl.pingEvery, cl.deadline, cl.res = nil, 0, 0, result{}
-	cl.userTicket, cl.cancelAfterSend, cl.keyState = false, false, nil
+	cl.handler = nil
+	cl.pingEvery = 0
+	cl.deadline = 0
+	cl.res = result{}
+	cl.userTicket = false
+	cl.cancelAfterSend = false
+	cl.keyState = nil
 	p.pool.Put(cl)
 }
 

@@ -36,7 +36,9 @@ func (c *Client) newGroup(n int, key func(i int) string) *callGroup {
 			g.calls[i] = cl
 		}
 		cl.key = append(cl.key[:0], key(i)...)
-		cl.pingEvery, cl.deadline, cl.userTicket = 0, 0, false
+		cl.pingEvery = 0
+		cl.deadline = 0
+		cl.userTicket = false
 	}
 	g.remaining.Store(int32(n))
 	return g

@@ -113,7 +113,9 @@ func (c *Client) Status() Status {
 	for _, e := range c.endpoints {
 		cs := ConnStatus{Addr: cmp.Or(e.dialAddr, e.addr), Node: e.node, Followed: e.discovered, Since: e.stateSince, Err: e.err}
 		if n := e.conn; n != nil {
-			cs.Connected, cs.Standby, cs.Err = true, n.standby, nil
+			cs.Connected = true
+			cs.Standby = n.standby
+			cs.Err = nil
 			cs.Pending = n.pendingCount()
 			if s.MaxLease == 0 || n.nodeName() == c.active {
 				s.DefaultLease, s.MaxLease = fromMillis(n.welcome.defaultLeaseMS), fromMillis(n.welcome.maxLeaseMS)

@@ -217,7 +217,10 @@ func (c *Client) resetIfLongPending(t *retry, res *result, sent instant) {
 	}
 	if c.clock.now().sub(sent) >= long {
 		fresh := c.newRetry(t.ctx)
-		fresh.until, fresh.neverGiveUp, fresh.searchTimeout, fresh.acquiring = t.until, t.neverGiveUp, t.searchTimeout, t.acquiring
+		fresh.until = t.until
+		fresh.neverGiveUp = t.neverGiveUp
+		fresh.searchTimeout = t.searchTimeout
+		fresh.acquiring = t.acquiring
 		*t = fresh
 	}
 }

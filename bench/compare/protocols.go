@@ -55,9 +55,15 @@ func (p *nativeProtocol) handshake(w io.Writer, in *bufio.Reader) error {
 
 func (p *nativeProtocol) encode(b []byte, r *request) []byte {
 	q := &p.request
-	q.Op, q.Flags, q.ID, q.Key, q.LeaseMS = wire.OpAcquire, wire.FlagTry, r.id, r.key, 600_000
+	q.Op = wire.OpAcquire
+	q.Flags = wire.FlagTry
+	q.ID = r.id
+	q.Key = r.key
+	q.LeaseMS = 600_000
 	if r.isRelease {
-		q.Op, q.Flags, q.Token = wire.OpRelease, 0, r.token
+		q.Op = wire.OpRelease
+		q.Flags = 0
+		q.Token = r.token
 	}
 	return wire.AppendRequest(b, q)
 }

@@ -89,7 +89,9 @@ func compareProxyRates(ctx context.Context, native *cluster, proxy, redis *membe
 		if err := cmp.Or(errN, errP, errR); err != nil {
 			return err
 		}
-		nativeRates, proxyRates, redisRates = append(nativeRates, n), append(proxyRates, p), append(redisRates, r)
+		nativeRates = append(nativeRates, n)
+		proxyRates = append(proxyRates, p)
+		redisRates = append(redisRates, r)
 		toNative, toRedis = append(toNative, p/n), append(toRedis, p/r)
 	}
 	fmt.Printf("| %d × %d | %.0f | %.0f | %.0f | %.2f (%.2f–%.2f) | %.2f |\n", load.clients, load.depth, median(nativeRates), median(proxyRates),

@@ -72,7 +72,9 @@ func compareRates(ctx context.Context, ours, theirs *cluster, network string, lo
 		if err := cmp.Or(errA, errB); err != nil {
 			return err
 		}
-		ourRates, theirRates, ratios = append(ourRates, a), append(theirRates, b), append(ratios, a/b)
+		ourRates = append(ourRates, a)
+		theirRates = append(theirRates, b)
+		ratios = append(ratios, a/b)
 	}
 	fmt.Printf("| %s | %s | %.0f | %.0f | %.2f (%.2f–%.2f) |\n", network, load,
 		median(ourRates), median(theirRates), median(ratios), slices.Min(ratios), slices.Max(ratios))

@@ -42,7 +42,9 @@ func (s *Server) startNode(rank int) error {
 	for i := range s.proxies {
 		m.Names = append(m.Names, nodeName(i))
 	}
-	m.Heartbeat, m.FailureTimeout, m.StartGrace = heartbeat, failureTimeout, 2*failureTimeout
+	m.Heartbeat = heartbeat
+	m.FailureTimeout = failureTimeout
+	m.StartGrace = 2 * failureTimeout
 	m.Preempt = false // no failback unless the test asks for a switchover
 	m.Ack = true      // answered requests survive any crash, so tests do not depend on timing
 	m.LogBytes = 1 << 20

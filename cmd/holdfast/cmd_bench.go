@@ -95,11 +95,17 @@ func (f *benchFlags) configs(server bench.Config) ([]bench.Config, error) {
 			return nil, fmt.Errorf("--workload %q: one or more of %v", name, bench.Workloads)
 		}
 		c := bench.Defaults(w)
-		c.Transport, c.Addr, c.URL, c.Route, c.Session = server.Transport, server.Addr, server.URL, server.Route, server.Session
+		c.Transport = server.Transport
+		c.Addr = server.Addr
+		c.URL = server.URL
+		c.Route = server.Route
+		c.Session = server.Session
 		if c.Transport == bench.HTTP && w == bench.Held {
 			c.Depth = 1
 		}
-		c.Duration, c.SendTickets, c.LeaveKeysHeld = f.duration, f.sendTickets, f.leaveKeysHeld
+		c.Duration = f.duration
+		c.SendTickets = f.sendTickets
+		c.LeaveKeysHeld = f.leaveKeysHeld
 		overrideIfSet(&c.Connections, f.connections)
 		if w == bench.Closed || w == bench.Pipelined {
 			c.Warmup = f.warmup

@@ -138,7 +138,9 @@ func isReached(survey *httpapi.Survey, name string) bool {
 
 func addSelfReport(n *membership.Node, at *httpapi.NodeView) {
 	self := at.Self()
-	n.Active, n.InSync, n.SlowDisk = at.IsActive(), n.InSync && self.Synced, self.Disk == "slow"
+	n.Active = at.IsActive()
+	n.InSync = n.InSync && self.Synced
+	n.SlowDisk = self.Disk == "slow"
 	n.Trouble = at.View.Trouble
 	switch {
 	case self.Role == "stopping":

@@ -90,7 +90,10 @@ func newMemberList(survey *httpapi.Survey) *memberList {
 		}
 		if at := survey.ViewOf(seen.Name); at != nil {
 			self := at.Self()
-			m.Answers, m.Role, m.Synced, m.Addresses = true, self.Role, m.Synced && self.Synced, self.Addresses
+			m.Answers = true
+			m.Role = self.Role
+			m.Synced = m.Synced && self.Synced
+			m.Addresses = self.Addresses
 			m.Version, m.Disk = cmp.Or(self.Version, m.Version), self.Disk
 		}
 		list.Members = append(list.Members, m)
@@ -120,7 +123,9 @@ func (a *app) writeMemberList(list *memberList, raft *httpapi.Raft) error {
 	fmt.Fprintf(a.stdout, "%s\n\n", heading)
 	rows := [][]string{{"NODE", "ROLE", "MEMBERSHIP", "LAG", "DISK", "VERSION", "HTTP", "NATIVE"}}
 	for _, m := range list.Members {
-		role, lag, disk := cmp.Or(m.Role, "down"), secondsOrDash(m.Lag), m.Disk
+		role := cmp.Or(m.Role, "down")
+		lag := secondsOrDash(m.Lag)
+		disk := m.Disk
 		switch {
 		case m.Answers && !m.Alive:
 			role += " (cut off)"

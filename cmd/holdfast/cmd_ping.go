@@ -134,7 +134,10 @@ func (r *pingResult) ping(ctx context.Context, cfg session.Config, count int, in
 	}
 	defer c.Close()
 	w := &c.Welcome
-	r.Node, r.Role, r.Software, r.Active = w.Node, w.Role.String(), w.Software, w.Active
+	r.Node = w.Node
+	r.Role = w.Role.String()
+	r.Software = w.Software
+	r.Active = w.Active
 	for r.Sent < count {
 		if r.Sent > 0 {
 			select {
@@ -178,7 +181,9 @@ func (r *pingResult) computeStats() {
 	r.Min = r.roundTrips[0]
 	var total float64
 	for _, t := range r.roundTrips {
-		r.Min, r.Max, total = min(r.Min, t), max(r.Max, t), total+t
+		r.Min = min(r.Min, t)
+		r.Max = max(r.Max, t)
+		total = total + t
 	}
 	r.Avg = total / float64(r.Answered)
 }

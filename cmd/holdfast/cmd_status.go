@@ -121,8 +121,15 @@ func newClusterStatus(ctx context.Context, c *httpapi.Client, survey *httpapi.Su
 func (n *nodeStatus) applySelfReport(at *httpapi.NodeView) {
 	for _, self := range at.View.Nodes {
 		if self.Self {
-			n.Answers, n.Alive, n.reportsActive = true, true, at.IsActive()
-			n.Role, n.Since, n.Reason, n.Epoch, n.Seq, n.Synced = self.Role, self.Since, self.Reason, self.Epoch, self.Seq, self.Synced
+			n.Answers = true
+			n.Alive = true
+			n.reportsActive = at.IsActive()
+			n.Role = self.Role
+			n.Since = self.Since
+			n.Reason = self.Reason
+			n.Epoch = self.Epoch
+			n.Seq = self.Seq
+			n.Synced = self.Synced
 		}
 	}
 }

@@ -155,7 +155,9 @@ func (f *lockFlags) acquire(ctx context.Context, a *app, c *client.Client, key s
 		}
 		f.waitStarted, f.waitDeadline = true, time.Now().Add(f.wait)
 	}
-	acquire, options, limited := c.Acquire, append(f.options(), extra...), false
+	acquire := c.Acquire
+	options := append(f.options(), extra...)
+	limited := false
 	// Rounding up keeps the wait from ending before waitDeadline.
 	switch left := (time.Until(f.waitDeadline) + time.Millisecond - 1).Truncate(time.Millisecond); {
 	case f.wait < 0:

@@ -71,7 +71,9 @@ func helpText() string {
 // parseArgs returns the command: "serve", "check-config", "healthcheck", "init", "check-env", "version" or "help".
 func parseArgs(args []string) (command string, sources config.Sources, err error) {
 	fs := settingFlags(&sources)
-	check, showVersion, showHelp := fs.Bool("check-config", false, ""), fs.Bool("version", false, ""), fs.BoolP("help", "h", false, "")
+	check := fs.Bool("check-config", false, "")
+	showVersion := fs.Bool("version", false, "")
+	showHelp := fs.BoolP("help", "h", false, "")
 	if err := fs.Parse(joinBooleanArgs(fs, args)); err != nil {
 		if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 			name := unknown.GetSpecifiedName()

@@ -50,7 +50,9 @@ func (f *Files) parse(c *fileContents) (m *parsedFiles, err error) {
 	if err != nil {
 		return nil, &FileError{Cert, err}
 	}
-	m.cert, m.issued, m.expires = &own, chain[0].NotBefore, chain[0].NotAfter
+	m.cert = &own
+	m.issued = chain[0].NotBefore
+	m.expires = chain[0].NotAfter
 	m.subject, m.issuer = subjectOf(chain[0]), chain[0].Issuer.String()
 	for _, cert := range chain[1:] {
 		if cert.NotAfter.Before(m.expires) {

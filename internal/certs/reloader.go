@@ -129,7 +129,10 @@ func (r *Reloader) loadLocked() (read fileContents, changed bool, err error) {
 		if err != nil {
 			return read, false, err
 		}
-		r.loaded, r.lastWarning, r.warnedExpired, changed = read, time.Time{}, false, true
+		r.loaded = read
+		r.lastWarning = time.Time{}
+		r.warnedExpired = false
+		changed = true
 		r.current.Store(newTLSConfigs(m))
 	}
 	r.rejected, r.rejectionLogged = nil, false

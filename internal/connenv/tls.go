@@ -33,7 +33,9 @@ func (f TLSFlags) Config(getenv Getenv) (*tls.Config, error) {
 		f.CA, caSource = getenv(TLSCA), TLSCA
 	}
 	if f.Cert == "" && f.Key == "" { // never mix a flag and a variable for the pair
-		f.Cert, f.Key, pairSource = getenv(TLSCert), getenv(TLSKey), TLSCert+" and "+TLSKey
+		f.Cert = getenv(TLSCert)
+		f.Key = getenv(TLSKey)
+		pairSource = TLSCert + " and " + TLSKey
 	}
 	f.ServerName = cmp.Or(f.ServerName, getenv(TLSServerName))
 	if f == (TLSFlags{}) {

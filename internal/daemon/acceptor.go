@@ -81,7 +81,9 @@ func (a *acceptor) updateShortage() {
 		_ = a.SetDeadline(time.Now().Add(shortageProbeInterval))
 	default:
 		a.log.Info("connections can be accepted again", "event", "accept", "port", a.portName)
-		a.firstFailureAt, a.lastFailureAt, a.lastSwitchoverAt = time.Time{}, time.Time{}, time.Time{}
+		a.firstFailureAt = time.Time{}
+		a.lastFailureAt = time.Time{}
+		a.lastSwitchoverAt = time.Time{}
 		_ = a.SetDeadline(time.Time{})
 	}
 }

@@ -110,7 +110,9 @@ type Batch []byte
 
 // Add appends a record of the ended hold or wait.
 func (b *Batch) Add(end *locks.Ending) {
-	owner, remote, identity := clipText(end.Origin.Owner), clipText(end.Origin.Remote), clipText(end.Origin.Identity)
+	owner := clipText(end.Origin.Owner)
+	remote := clipText(end.Origin.Remote)
+	identity := clipText(end.Origin.Identity)
 	ownerAt := headerBytes + len(end.Key)
 	remoteAt := ownerAt + len(owner)
 	identityAt := remoteAt + len(remote)
@@ -123,7 +125,9 @@ func (b *Batch) Add(end *locks.Ending) {
 	littleEndian.PutUint64(e[offsetID:], recordID(end))
 	littleEndian.PutUint64(e[offsetWaited:], uint64(min(end.Waited, maxWaited).Truncate(time.Millisecond)))
 	littleEndian.PutUint64(e[offsetHeld:], uint64(ended-truncateToMillis(end.At-locks.Time(end.Held))))
-	e[offsetWeight], e[offsetOutcome], e[offsetClass] = byte(max(end.Weight, 1)-1), byte(end.Reason), byte(classOf(end))
+	e[offsetWeight] = byte(max(end.Weight, 1) - 1)
+	e[offsetOutcome] = byte(end.Reason)
+	e[offsetClass] = byte(classOf(end))
 	littleEndian.PutUint64(e[offsetTextEnds:], uint64(ownerAt)|uint64(remoteAt)<<16|uint64(identityAt)<<32|uint64(size)<<48)
 	copy(e[headerBytes:], end.Key)
 	copy(e[ownerAt:], owner)

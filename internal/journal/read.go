@@ -86,7 +86,9 @@ func (p *recoveredFile) scanIntactRecords(f io.Reader) error {
 		if r.number != p.numRecords+1 {
 			return false, nil
 		}
-		p.numRecords, p.lastStamp, p.snapshotComplete = r.number, r.stamp, r.flags&flagSnapshotComplete != 0
+		p.numRecords = r.number
+		p.lastStamp = r.stamp
+		p.snapshotComplete = r.flags&flagSnapshotComplete != 0
 		p.endOffset = recordEnd(p.endOffset, int64(r.size))
 		return true, eachEntry(r.entries, func(now replica.Time, _ replica.Position, _ []byte) error {
 			p.lastEntryTime = max(p.lastEntryTime, now)

@@ -130,7 +130,9 @@ func (t *Table) clearDeadline(id uint32) {
 	default:
 		t.heapRemove(c.heapPos - 1)
 	}
-	c.heapPos, c.chainPrev, c.chainNext = 0, 0, 0
+	c.heapPos = 0
+	c.chainPrev = 0
+	c.chainNext = 0
 }
 
 // replaceChainTail makes claim last (0 = none) the tail of the open chain that ended with claim id.

@@ -32,7 +32,9 @@ func (t *Table) meldHeaps(a, b uint32) uint32 {
 
 func (t *Table) addHolder(e *keyEntry, id uint32) {
 	c := t.claims.at(id)
-	c.next, c.prev, c.child = 0, 0, 0
+	c.next = 0
+	c.prev = 0
+	c.child = 0
 	e.rootHolder = t.meldHeaps(e.rootHolder, id)
 	e.numHolders++
 }
@@ -46,7 +48,9 @@ func (t *Table) removeHolder(e *keyEntry, id uint32) {
 		t.cutSubtree(c, id)
 		e.rootHolder = t.meldHeaps(e.rootHolder, t.meldSiblings(c.child))
 	}
-	c.next, c.prev, c.child = 0, 0, 0
+	c.next = 0
+	c.prev = 0
+	c.child = 0
 }
 
 // reorderHolder restores the heap order after the expiry time of holder id has changed.

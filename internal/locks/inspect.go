@@ -27,11 +27,18 @@ func (t *Table) reportEnd(now Time, from *Table, id uint32, reason Reason) {
 	}
 	c, e := from.claims.at(id), &t.endingScratch
 	e.Key, e.Origin = from.keyOf(from.entries.at(c.entry)), from.origins.at(c.origin)
-	e.Ticket, e.Reason, e.At, e.Weight = c.ticket, reason, now, 1+from.weights[id].extra
+	e.Ticket = c.ticket
+	e.Reason = reason
+	e.At = now
+	e.Weight = 1 + from.weights[id].extra
 	if age := max(now.Sub(c.since), 0); c.state == holding {
-		e.Token, e.Waited, e.Held = Token(c.refOrToken), c.waitedDuration(), age
+		e.Token = Token(c.refOrToken)
+		e.Waited = c.waitedDuration()
+		e.Held = age
 	} else {
-		e.Token, e.Waited, e.Held = 0, age, 0
+		e.Token = 0
+		e.Waited = age
+		e.Held = 0
 	}
 	t.onEnd(e)
 }
@@ -131,7 +138,9 @@ func (t *Table) viewClaim(k *keyEntry, id uint32) Claim {
 	if c.state == waiting {
 		v.Arrival = c.child
 	} else {
-		v.Token, v.LeaseEnds, v.Liveness = Token(c.refOrToken), c.deadline, t.liveness(c)
+		v.Token = Token(c.refOrToken)
+		v.LeaseEnds = c.deadline
+		v.Liveness = t.liveness(c)
 		v.Slot, v.MoreSlots = p.slot, p.more
 	}
 	return v

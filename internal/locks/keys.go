@@ -90,7 +90,9 @@ func (t *Table) findEntry(key []byte, hash uint32) uint32 {
 func (t *Table) newEntry(key []byte, hash uint32, slots uint16) uint32 {
 	id := t.entries.alloc()
 	e := t.entries.at(id)
-	e.keyLen, e.slots, e.epoch = uint16(len(key)), slots, t.epoch.number
+	e.keyLen = uint16(len(key))
+	e.slots = slots
+	e.epoch = t.epoch.number
 	copy(e.inlineKey[:], key)
 	if len(key) > maxInlineKey {
 		e.setLongKeyID(t.longKeys.alloc(len(key)))

@@ -71,7 +71,9 @@ func (p *originPool) cachedID(o *Origin) uint32 {
 
 // cacheID remembers the ID of an event's origin for cachedID.
 func (p *originPool) cacheID(o *Origin, id uint32) {
-	p.lastEventOrigin, p.lastInterned, p.lastID = o, p.byID[id].origin, id
+	p.lastEventOrigin = o
+	p.lastInterned = p.byID[id].origin
+	p.lastID = id
 }
 
 // retain increments the reference count of origin id, and returns id.

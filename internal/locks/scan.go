@@ -71,7 +71,11 @@ func (t *Table) Scan(cursor uint32, limit int, fn func(g *KeySummary)) uint32 {
 			if k.keyLen == 0 {
 				continue
 			}
-			g.Key, g.Waiters, g.Holders, g.entry, g.rowLoaded = t.keyOf(k), k.numWaiters, uint32(k.numHolders), k, false
+			g.Key = t.keyOf(k)
+			g.Waiters = k.numWaiters
+			g.Holders = uint32(k.numHolders)
+			g.entry = k
+			g.rowLoaded = false
 			fn(&g)
 			n++
 			if n == limit {
@@ -90,7 +94,10 @@ func (t *Table) fillRow(k *keyEntry, r *Row) {
 	if id := t.representativeHolder(k); id != 0 {
 		c := t.claims.at(id)
 		r.Used = uint16(t.slotsUsed(c.entry))
-		r.Owner, r.Token, r.HeldSince, r.LeaseEnds = t.origins.at(c.origin).Owner, Token(c.refOrToken), c.since, c.deadline
+		r.Owner = t.origins.at(c.origin).Owner
+		r.Token = Token(c.refOrToken)
+		r.HeldSince = c.since
+		r.LeaseEnds = c.deadline
 	}
 	if k.queueHead != 0 {
 		r.OldestWait = t.claims.at(k.queueHead).since

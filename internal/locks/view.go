@@ -15,7 +15,9 @@ func (t *Table) View(now Time, key []byte, maxHolders, maxWaiters int) KeyView {
 		return v
 	}
 	k := t.entries.at(eid)
-	v.Mode, v.Slots, v.Used = t.modeOf(k), k.slots, t.slotsUsed(eid)
+	v.Mode = t.modeOf(k)
+	v.Slots = k.slots
+	v.Used = t.slotsUsed(eid)
 	v.HoldersTotal, v.WaitersTotal = int(k.numHolders), int(k.numWaiters)
 	holders, cutoff := make([]heldToken, 0, min(v.HoldersTotal, 2*maxHolders)), uint64(math.MaxUint64)
 	t.eachHolder(k, func(id uint32, c *claim) bool {

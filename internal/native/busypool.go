@@ -95,7 +95,9 @@ func (p *busyPool) nextJob(unfinished busyJob) (j busyJob) {
 	}
 	p.idleWorkers--
 	if len(p.queue) > 0 {
-		j, p.queue[0], p.queue = p.queue[0], busyJob{}, p.queue[1:]
+		j = p.queue[0]
+		p.queue[0] = busyJob{}
+		p.queue = p.queue[1:]
 	}
 	return j
 }

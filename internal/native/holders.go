@@ -48,11 +48,17 @@ func (c *conn) sendHolders(frame *wire.Reply, answer *node.Holders, err error) {
 		c.srv.fillRedirect(frame)
 		c.pushNodeList()
 	case errors.Is(err, node.ErrTooManyQueries), errors.Is(err, node.ErrTooManyOnConnection):
-		frame.Status, frame.Code, frame.Message = wire.StatusError, wire.CodeLimit, []byte(err.Error())
+		frame.Status = wire.StatusError
+		frame.Code = wire.CodeLimit
+		frame.Message = []byte(err.Error())
 	case err != nil:
-		frame.Status, frame.Code, frame.Message = wire.StatusError, wire.CodeNotAllowed, []byte("auth: "+err.Error())
+		frame.Status = wire.StatusError
+		frame.Code = wire.CodeNotAllowed
+		frame.Message = []byte("auth: " + err.Error())
 	default:
-		frame.Status, frame.Cursor, frame.Total = wire.StatusHolders, answer.Cursor, uint32(answer.Total)
+		frame.Status = wire.StatusHolders
+		frame.Cursor = answer.Cursor
+		frame.Total = uint32(answer.Total)
 		frame.Slots, frame.Shared = answer.Slots, answer.Mode == locks.ModeShared
 		if answer.Used != answer.Total {
 			frame.Used = uint16(answer.Used)

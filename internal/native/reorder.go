@@ -177,7 +177,10 @@ func newHeldReply(r *wire.Reply) heldReply {
 	h := heldReply{status: r.Status, inDoubt: r.InDoubt, replaced: r.Replaced, code: r.Code, token: r.Token, text: r.Message}
 	if r.Status == wire.StatusGranted {
 		h.leaseEnd = time.Now().Add(time.Duration(r.LeaseMS) * time.Millisecond)
-		h.hasSlot, h.slot, h.text, h.epoch = r.HasSlot, r.Slot, r.MoreSlots, r.Epoch
+		h.hasSlot = r.HasSlot
+		h.slot = r.Slot
+		h.text = r.MoreSlots
+		h.epoch = r.Epoch
 	}
 	return h
 }
@@ -189,6 +192,10 @@ func (h *heldReply) toFrame(key []byte) *wire.Reply {
 		r.Message = h.text
 		return r
 	}
-	r.LeaseMS, r.HasSlot, r.Slot, r.MoreSlots, r.Epoch = toMillis(time.Until(h.leaseEnd)), h.hasSlot, h.slot, h.text, h.epoch
+	r.LeaseMS = toMillis(time.Until(h.leaseEnd))
+	r.HasSlot = h.hasSlot
+	r.Slot = h.slot
+	r.MoreSlots = h.text
+	r.Epoch = h.epoch
 	return r
 }

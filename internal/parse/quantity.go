@@ -36,7 +36,9 @@ func Duration(text string) (time.Duration, error) {
 			return 0, errDuration
 		}
 		rest = rest[len(m[0]):]
-		number, name, alone := m[1], m[2], first && rest == ""
+		number := m[1]
+		name := m[2]
+		alone := first && rest == ""
 		unit := durationUnit(name)
 		switch {
 		case name == "" && alone:

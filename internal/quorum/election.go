@@ -75,7 +75,9 @@ func (e *Engine) outranksCandidate(m *pb.Message) bool {
 func (e *Engine) driveElection() {
 	el := &e.election
 	if e.softState.Lead != raft.None {
-		el.backoff, el.ignoredCampaigns, el.awaitingVotes = 0, 0, false
+		el.backoff = 0
+		el.ignoredCampaigns = 0
+		el.awaitingVotes = false
 		r := e.rankOf(e.softState.Lead)
 		if !e.isLeader() && (e.now.Sub(el.leaderHeardAt) >= e.nodeCfg.FailureTimeout || r != replica.Nobody && e.mesh.Dead(r)) {
 			e.forgetLeader()

@@ -28,7 +28,10 @@ func (e *Engine) Quorum() *replica.Quorum {
 // Status describes the node and its peers as of the last step.
 func (e *Engine) Status() replica.Status {
 	s := e.mesh.Status()
-	s.Position, s.Frozen, s.SwitchingOver, s.SwitchoverTarget = e.Position(), e.epoch.frozen, e.transfer.inProgress(), replica.Nobody
+	s.Position = e.Position()
+	s.Frozen = e.epoch.frozen
+	s.SwitchingOver = e.transfer.inProgress()
+	s.SwitchoverTarget = replica.Nobody
 	if s.SwitchingOver {
 		s.SwitchoverTarget = e.transfer.target
 	}

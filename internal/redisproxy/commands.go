@@ -85,9 +85,13 @@ func parseSetOptions(args []string) (o setOptions, err error) {
 		case (option == "nx" || option == "xx") && (o.condition == "" || o.condition == option):
 			o.condition = option
 		case option == "ifeq" && o.condition == "" && len(args) > 1:
-			o.condition, o.expected, args = option, args[1], args[1:]
+			o.condition = option
+			o.expected = args[1]
+			args = args[1:]
 		case (option == "px" || option == "ex" || option == "pxat" || option == "exat") && (o.unit == "" || o.unit == option) && len(args) > 1:
-			o.unit, o.expiry, args = option, args[1], args[1:]
+			o.unit = option
+			o.expiry = args[1]
+			args = args[1:]
 		case option == "get", option == "keepttl", option == "ifne", option == "ifdeq", option == "ifdne":
 			return o, unsupportedOption(args[0])
 		default:

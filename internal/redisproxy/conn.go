@@ -60,7 +60,9 @@ type conn struct {
 
 func newConn(p *Proxy, nc net.Conn, id int64) *conn {
 	c := &conn{proxy: p, nc: nc, id: id, room: make(chan struct{}, 1), toIdleWorker: make(chan *request), protocol: 2}
-	c.in.nc, c.in.raw, c.in.reads = nc, socket.RawConn(nc), &p.reads
+	c.in.nc = nc
+	c.in.raw = socket.RawConn(nc)
+	c.in.reads = &p.reads
 	c.r = bufio.NewReaderSize(&c.in, resp.MaxLineBytes)
 	if p.cfg.Password != "" {
 		c.authDeadline = time.Now().Add(ioTimeout)
@@ -134,7 +136,9 @@ func (c *conn) waitForRoom() (reserved int64) {
 
 // start queues r for its keys and for its reply, and runs it in the background.
 func (c *conn) start(r *request) {
-	r.conn, r.protocol, r.finished = c, c.protocol, make(chan struct{})
+	r.conn = c
+	r.protocol = c.protocol
+	r.finished = make(chan struct{})
 	if r.op != nil {
 		r.turn = c.proxy.order.enqueue(r)
 	}

@@ -53,7 +53,9 @@ func (in *input) Read(p []byte) (int, error) {
 		in.setBacklog(moment{})
 	}
 	n, err := in.read(p)
-	in.readAt, in.wasDrained, in.hasStalled = moment{time.Now(), in.reads.Add(1)}, n < len(p), false
+	in.readAt = moment{time.Now(), in.reads.Add(1)}
+	in.wasDrained = n < len(p)
+	in.hasStalled = false
 	if !in.wasDrained {
 		in.setBacklog(in.arrival())
 	}

@@ -73,7 +73,9 @@ func (r *request) prepareScript(s *scripts, name string) {
 		}
 		use.keys = slices.Collect(maps.Keys(v.entries))
 	}
-	r.op, r.keyUse, r.isScript = op, use, true
+	r.op = op
+	r.keyUse = use
+	r.isScript = true
 }
 
 func (r *request) newView(known map[string]grant) *view {

@@ -33,7 +33,10 @@ type entry struct {
 }
 
 func (e *entry) set(value string, ttl int64) {
-	e.changed, e.held, e.value, e.ttl = true, true, value, ttl
+	e.changed = true
+	e.held = true
+	e.value = value
+	e.ttl = ttl
 }
 
 // setOrExpire is set for an expiry that may have passed.
@@ -45,7 +48,11 @@ func (e *entry) setOrExpire(value string, ttl int64) {
 	}
 }
 
-func (e *entry) delete() { e.changed, e.held, e.value = true, false, "" }
+func (e *entry) delete() {
+	e.changed = true
+	e.held = false
+	e.value = ""
+}
 
 // An operation is a command or script. It must have no effect outside the view, because it may run
 // several times.

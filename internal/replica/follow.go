@@ -106,7 +106,9 @@ func (m *Machine) handleResume(r Rank, msg *Resume) {
 // markInSync records that the state equals the active node's at the current position, and
 // acknowledges it.
 func (m *Machine) markInSync() {
-	m.follow.phase, m.follow.phaseSince, m.follow.needSnapshot = phaseInSync, m.now, false
+	m.follow.phase = phaseInSync
+	m.follow.phaseSince = m.now
+	m.follow.needSnapshot = false
 	m.follow.syncedFrom = m.pos
 	m.stateComplete = true
 	if m.role == Joining {

@@ -115,7 +115,9 @@ func (m *peerMesh) removeLink(id LinkID) {
 		}
 		if p.link == id {
 			worked := p.everHeard && p.lastHeardAt >= p.linkSince
-			p.link, p.receivedNonce, p.responseDue = 0, 0, false
+			p.link = 0
+			p.receivedNonce = 0
+			p.responseDue = false
 			m.engine.resetPeer(r)
 			if worked { // a link that never worked, such as a refused one, waits for the backoff
 				m.actions.emit(Redial{Peer: r})
@@ -253,7 +255,11 @@ func (m *peerMesh) chooseLink(l *link, h *Hello) {
 
 func (m *peerMesh) attachLink(r Rank, id LinkID, dialled bool, h *Hello) {
 	p := &m.peers[r]
-	p.hello, p.link, p.dialled, p.linkSince, p.closedDuplicate = *h, id, dialled, m.now, false
+	p.hello = *h
+	p.link = id
+	p.dialled = dialled
+	p.linkSince = m.now
+	p.closedDuplicate = false
 	if !m.hasAnsweredProbe(r) {
 		p.probeNonce = p.sentNonce + 1
 	}
@@ -266,7 +272,9 @@ func (m *peerMesh) attachLink(r Rank, id LinkID, dialled bool, h *Hello) {
 // replacePeer accepts a new process under a peer's name and discards what was known about the old
 // one.
 func (m *peerMesh) replacePeer(l *link, h *Hello) {
-	p, id, dialled := &m.peers[l.peer], l.id, l.dialled
+	p := &m.peers[l.peer]
+	id := l.id
+	dialled := l.dialled
 	m.damping.handleRestart(p.hello.Incarnation)
 	if p.link != 0 {
 		m.closeLink(p.link, "another process took its name")

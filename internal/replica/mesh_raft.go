@@ -72,7 +72,9 @@ type Report struct {
 
 // End closes silent links and sends the heartbeats that are due.
 func (m *Mesh) End(r Report) {
-	m.pos, m.stateComplete, m.stopping = r.Position, r.Whole, r.Stopping
+	m.pos = r.Position
+	m.stateComplete = r.Whole
+	m.stopping = r.Stopping
 	m.reportedState = engineState{following: r.Leader, synced: r.Synced && r.Leader != Nobody}
 	m.checkLinks()
 	m.checkLiveness()

@@ -33,7 +33,9 @@ func (m *Machine) detectPause(hidden time.Duration) {
 	if !m.pause.recovering { // after a pause during recovery, keep waiting for the same peers
 		m.pause.awaitedPeers = 0
 	}
-	m.pause.recovering, m.pause.detectedAt, m.pause.linkDeadline = true, m.now, 0
+	m.pause.recovering = true
+	m.pause.detectedAt = m.now
+	m.pause.linkDeadline = 0
 	m.frozenAt = min(m.frozenAt.Add(gap), m.now) // time spent paused does not count toward maxFreeze
 	m.forEachPeer(func(r Rank, p *peer) {
 		p.refusedAt = min(p.refusedAt.Add(gap), m.now) // refusals do not expire during the pause

@@ -72,7 +72,9 @@ func (m *Machine) checkSwitchover() {
 func (m *Machine) tryNextCandidate() {
 	h := &m.switchover
 	if m.stopping { // a shutdown overrides the original reason: any node will do, and failback stays enabled
-		h.reason, h.maxRank, h.requestedTarget = WhyStop, MaxNodes, Nobody
+		h.reason = WhyStop
+		h.maxRank = MaxNodes
+		h.requestedTarget = Nobody
 	}
 	m.forEachPeer(func(r Rank, p *peer) {
 		allowed := !h.tried.has(r) && r <= h.maxRank && (h.requestedTarget == Nobody || h.requestedTarget == r)
@@ -91,7 +93,10 @@ func (m *Machine) tryNextCandidate() {
 		return
 	}
 	h.tried.add(h.target)
-	h.link, h.prepareID, h.startedAt, h.prepareSent = m.peers[h.target].link, m.nextID(), m.now, false
+	h.link = m.peers[h.target].link
+	h.prepareID = m.nextID()
+	h.startedAt = m.now
+	h.prepareSent = false
 	m.emitNote(FactSwitchover, h.target, h.reason.String())
 	m.freeze(freezeSwitchover)
 	m.actions.emit(HashState{For: HashPrepare})

@@ -26,7 +26,9 @@ type ioCall struct {
 }
 
 func (op *ioCall) run(call func(func(fd uintptr) bool) error, p []byte) error {
-	op.buf, op.n, op.err = p, 0, nil
+	op.buf = p
+	op.n = 0
+	op.err = nil
 	err := call(op.callback)
 	op.buf = nil
 	return err

@@ -252,7 +252,9 @@ type queuedBody struct {
 }
 
 func (a *attempt) buildResponse(r *http.Request, outcome waitOutcome) *reply.Response {
-	s, key, result := a.server, a.input.Key, &a.result
+	s := a.server
+	key := a.input.Key
+	result := &a.result
 	switch {
 	case outcome == waitReleased:
 		s.releaseTicket(r, key, a.ticket) // if this fails, the claim ends with its grace period or lease

@@ -15,7 +15,9 @@ import (
 
 // audit records an operator action, successful or not, in the log and the event feed.
 func (s *Server) audit(r *http.Request, notice feed.Notice) {
-	notice.Type, notice.Who, notice.From = feed.Operator, callerOf(r).Name(), s.clientAddr(r)
+	notice.Type = feed.Operator
+	notice.Who = callerOf(r).Name()
+	notice.From = s.clientAddr(r)
 	s.node.Note(notice)
 	attrs := []any{"event", "operator", "result", notice.Result, "remote", notice.From, "identity", notice.Who}
 	for _, attr := range [][2]string{{"key", notice.Key}, {"to", notice.Node}, {"reason", notice.Why}} {

@@ -135,7 +135,9 @@ func newListItemBody(r *locks.Row, rows *node.Rows, showToken bool) listItemBody
 	}
 	if r.Holders > 0 {
 		held, lease := reply.Seconds(max(rows.At.Sub(order.TruncateToMillis(r.HeldSince)), 0)), reply.Seconds(max(order.TruncateToMillis(r.LeaseEnds).Sub(rows.At), 0))
-		b.Owner, b.HeldFor, b.Lease = &r.Owner, &held, &lease
+		b.Owner = &r.Owner
+		b.HeldFor = &held
+		b.Lease = &lease
 		if showToken {
 			b.Token = &r.Token
 		}

@@ -45,7 +45,9 @@ func (l *logLimiter) allow(now time.Time, kind logKind, r replica.Rank, text str
 		return 0, false
 	}
 	skipped = s.skipped
-	s.lastLoggedAt, s.lastText, s.skipped = now, text, 0
+	s.lastLoggedAt = now
+	s.lastText = text
+	s.skipped = 0
 	return skipped, true
 }
 
@@ -69,7 +71,9 @@ func (t *Transport) logLinkUp(c *conn) (stop func() bool) {
 // logLinkDown logs a closed link. Short-lived links are rate-limited, because they recur for as
 // long as the handshake succeeds and the machines refuse each other.
 func (t *Transport) logLinkDown(c *conn) {
-	lasted, skipped, ok := time.Since(c.openedAt), 0, true
+	lasted := time.Since(c.openedAt)
+	skipped := 0
+	ok := true
 	short := lasted < stableLinkAge
 	t.flapping[c.peerRank-replica.Nobody].Store(short)
 	if short {

@@ -72,7 +72,10 @@ func (o *outbox) enqueue(a replica.Send) {
 	}
 	l, limit := &o.control, maxControlBytes
 	if a.Lane == replica.Bulk {
-		l, limit, o.noBulkPending, o.pauseAfterBulk = &o.bulk, maxBulkBytes, a.Drained, a.Throttle
+		l = &o.bulk
+		limit = maxBulkBytes
+		o.noBulkPending = a.Drained
+		o.pauseAfterBulk = a.Throttle
 	}
 	if len(l.filling) == 0 {
 		l.filling = append(l.filling, 0)
@@ -124,7 +127,9 @@ func (o *outbox) afterPull() {
 func (o *outbox) close(reason string, deadline time.Time) {
 	o.mu.Lock()
 	if !o.closing {
-		o.closing, o.closeReason, o.closeDeadline = true, reason, deadline
+		o.closing = true
+		o.closeReason = reason
+		o.closeDeadline = deadline
 	}
 	o.mu.Unlock()
 	o.wakeWriter()
@@ -183,7 +188,9 @@ func (o *outbox) nextTask(wantBulk, due bool) (w writerTask) {
 	}
 	w.bulk = o.bulk.take()
 	if w.bulk != nil {
-		w.noBulkPending, w.pauseAfterBulk, o.allAcked = o.noBulkPending, o.pauseAfterBulk, false
+		w.noBulkPending = o.noBulkPending
+		w.pauseAfterBulk = o.pauseAfterBulk
+		o.allAcked = false
 		return w
 	}
 	if o.closing {

@@ -24,8 +24,12 @@ func (f *Filter) matcher() func(summary *locks.KeySummary) bool {
 	if f.MatchesAll() {
 		return nil
 	}
-	least, either, held := int64(f.MinWaiters), f.State == "", f.State == "held"
-	prefix, part, owner := []byte(f.Prefix), []byte(f.Contains), f.Owner
+	least := int64(f.MinWaiters)
+	either := f.State == ""
+	held := f.State == "held"
+	prefix := []byte(f.Prefix)
+	part := []byte(f.Contains)
+	owner := f.Owner
 	return func(summary *locks.KeySummary) bool {
 		return int64(summary.Waiters) >= least &&
 			(either || held == (summary.Holders > 0)) &&

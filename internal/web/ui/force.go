@@ -90,7 +90,9 @@ func (u *UI) newForcePage(r *http.Request, key, token string) forcePage {
 			h, p.HolderChanged = &v.Holders[i], false
 		}
 	}
-	p.Token, p.Owner, p.Remote = formatToken(h.Token), h.Origin.Owner, orDefault(h.Origin.Remote, "–")
+	p.Token = formatToken(h.Token)
+	p.Owner = h.Origin.Owner
+	p.Remote = orDefault(h.Origin.Remote, "–")
 	p.Holder = newHolderRow(key, h, now, true, false)
 	p.HeldFor, p.Lease = formatWholeSeconds(now.Sub(h.Since)), formatWholeSeconds(h.Lease)
 	return p
@@ -106,7 +108,9 @@ func (u *UI) handleForceRelease(w http.ResponseWriter, r *http.Request) {
 	reason, typed := strings.TrimSpace(in.Get("reason")), in.Get("typed")
 	refuse := func(status int, problem string) {
 		p := u.newForcePage(r, key, in.Get("token"))
-		p.Problem, p.Reason, p.TypedKey = problem, reason, typed
+		p.Problem = problem
+		p.Reason = reason
+		p.TypedKey = typed
 		if p.HolderChanged || p.NoHolder {
 			p.TypedKey = "" // a different holder needs a new confirmation
 			if status != http.StatusConflict {

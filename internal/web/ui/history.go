@@ -123,7 +123,9 @@ func newHistoryRow(r *history.Record, isOperator bool) historyRow {
 		Waited: formatDuration(r.Waited), HeldFor: "–", Outcome: r.Outcome.String(), Abnormal: r.Outcome != locks.ByRelease, Weight: r.Weight,
 	}
 	if r.Token != 0 {
-		row.Granted, row.HeldFor, row.Token = r.Granted().UTC().Format(time.DateTime), formatDuration(r.Held), "hidden"
+		row.Granted = r.Granted().UTC().Format(time.DateTime)
+		row.HeldFor = formatDuration(r.Held)
+		row.Token = "hidden"
 		if isOperator {
 			row.Token = formatToken(r.Token)
 		}

@@ -131,11 +131,16 @@ func activityTiles(st *node.Status, clients []node.Client, samples []node.Sample
 		{"Connections", formatInt(st.Sessions), summarizeTransports(clients), "/ui/clients"},
 	}
 	if limited {
-		all[0].Note, all[1].Note, all[2].Note = "across all keys", "across all keys", "in 10 min, across all keys"
+		all[0].Note = "across all keys"
+		all[1].Note = "across all keys"
+		all[2].Note = "in 10 min, across all keys"
 		all[3].URL = ""
 	}
 	if !serves(st.Role) {
-		all[0].Value, all[0].Note, all[1].Value, all[1].Note = "–", "not active", "–", "not active"
+		all[0].Value = "–"
+		all[0].Note = "not active"
+		all[1].Value = "–"
+		all[1].Note = "not active"
 	}
 	return all
 }

@@ -47,7 +47,9 @@ func (u *UI) newRemovePage(r *http.Request, key, ticket string) removePage {
 	for i := range v.Waiters {
 		if w := &v.Waiters[i]; !w.Ticket.IsZero() && hex.EncodeToString(w.Ticket[:]) == ticket {
 			p.NoWaiter, p.Position = false, formatInt(w.Position)
-			p.Owner, p.Remote, p.Waited = w.Origin.Owner, orDefault(w.Origin.Remote, "–"), formatWholeSeconds(now.Sub(w.Since))
+			p.Owner = w.Origin.Owner
+			p.Remote = orDefault(w.Origin.Remote, "–")
+			p.Waited = formatWholeSeconds(now.Sub(w.Since))
 		}
 	}
 	return p

@@ -167,7 +167,9 @@ func (c *socket) writeQueued() bool {
 	defer c.mu.Unlock()
 	for o := &c.out; len(o.queued) > 0; {
 		taken := o.queued
-		o.writing, o.queued, o.spare = taken, o.spare, nil
+		o.writing = taken
+		o.queued = o.spare
+		o.spare = nil
 		for items := range slices.Chunk(taken, maxBatch) {
 			c.mu.Unlock()
 			err := c.writeMessages(items)

@@ -93,8 +93,12 @@ func newSocket(s *Server, client Client) *socket {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.wakeWriter, c.writeProgress = make(chan struct{}, 1), make(chan struct{}, 1)
 	buffer := func() *node.Buffer { return c.node.NewBuffer(client.Remote, c.evict) }
-	c.outputMemory, c.inputMemory, c.eventMemory = buffer(), buffer(), buffer()
-	c.transport.beforeRead, c.transport.wakeWriter, c.transport.flushSlot = c.runBatch, c.Flush, make(chan struct{}, 1)
+	c.outputMemory = buffer()
+	c.inputMemory = buffer()
+	c.eventMemory = buffer()
+	c.transport.beforeRead = c.runBatch
+	c.transport.wakeWriter = c.Flush
+	c.transport.flushSlot = make(chan struct{}, 1)
 	c.caller.Store(client.Caller)
 	return c
 }

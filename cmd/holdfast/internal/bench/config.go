@@ -64,13 +64,23 @@ func Defaults(w Workload) Config {
 	c := Config{Workload: w, Duration: 10 * time.Second, Warmup: time.Second}
 	switch w {
 	case Closed:
-		c.Connections, c.Depth, c.Keys = 50, 1, 65_536
+		c.Connections = 50
+		c.Depth = 1
+		c.Keys = 65_536
 	case Pipelined:
-		c.Connections, c.Depth, c.Keys = 8, 128, 65_536
+		c.Connections = 8
+		c.Depth = 128
+		c.Keys = 65_536
 	case Handoff:
-		c.Connections, c.Depth, c.Keys, c.Warmup = 100, 1, 1, 0
+		c.Connections = 100
+		c.Depth = 1
+		c.Keys = 1
+		c.Warmup = 0
 	case Held:
-		c.Connections, c.Depth, c.Keys, c.Warmup = 8, 128, 1_000_000, 0
+		c.Connections = 8
+		c.Depth = 128
+		c.Keys = 1_000_000
+		c.Warmup = 0
 	}
 	return c
 }

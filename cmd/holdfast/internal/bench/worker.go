@@ -150,5 +150,7 @@ func (w *worker) prepareAcquire(s *slot, n int) {
 
 // prepareRelease sets the slot's next request to the release of its key.
 func (s *slot) prepareRelease(token uint64) {
-	s.req.Op, s.req.Flags, s.req.Token = wire.OpRelease, 0, token
+	s.req.Op = wire.OpRelease
+	s.req.Flags = 0
+	s.req.Token = token
 }

@@ -165,7 +165,9 @@ func (c *conn) replyLocked(r *request, a *wire.Reply) {
 
 // encodeReply encodes a as the response frame for r.
 func encodeReply(r *request, a *wire.Reply) []byte {
-	a.Op, a.ID, a.Key = r.Op, r.ID, r.Key
+	a.Op = r.Op
+	a.ID = r.ID
+	a.Key = r.Key
 	return wire.AppendReply(nil, a)
 }
 
