@@ -17,7 +17,7 @@ var errTokenReplaced = errors.New("the auth token was replaced")
 // It releases n.mu while it gets the token: a stalled file system must not block the goroutine that
 // reports lost locks.
 func (n *conn) refusesReplacedTokenLocked(r *wire.Reply) bool {
-	if r.Status != wire.StatusError || r.Code != wire.CodeUnauthenticated && r.Code != wire.CodeNotAllowed {
+	if r.Status != wire.StatusError || (r.Code != wire.CodeUnauthenticated && r.Code != wire.CodeNotAllowed) {
 		return false
 	}
 	n.mu.Unlock()

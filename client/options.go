@@ -232,7 +232,7 @@ func (c *config) addressProblems() (problems []error) {
 		// would not point that out.
 		host, port, err := net.SplitHostPort(addr)
 		isDialerURL := c.lookup == nil && strings.Contains(addr, "://")
-		if !isDialerURL && (err != nil || host == "" || !isPort(port)) || strings.ContainsAny(addr, " \t\r\n") {
+		if (!isDialerURL && (err != nil || host == "" || !isPort(port))) || strings.ContainsAny(addr, " \t\r\n") {
 			problems = append(problems, fmt.Errorf("address %q: write it as host:port, such as 127.0.0.1:7620", addr))
 		}
 		if seen[addr] {
@@ -247,7 +247,7 @@ func (c *config) addressProblems() (problems []error) {
 // its brackets: "::1:7620" would be ambiguous.
 func withDefaultPort(addr string) string {
 	isName := !strings.ContainsAny(addr, ":[]/,") && strings.Trim(addr, "0123456789") != ""
-	if isName || strings.HasSuffix(addr, "]") && !strings.Contains(addr, "://") {
+	if isName || (strings.HasSuffix(addr, "]") && !strings.Contains(addr, "://")) {
 		return addr + ":7620"
 	}
 	return addr
@@ -256,7 +256,7 @@ func withDefaultPort(addr string) string {
 // isPort reports whether port is a valid port number or may be a service name.
 func isPort(port string) bool {
 	n, err := strconv.Atoi(port)
-	return port != "" && (err != nil || n > 0 && n <= math.MaxUint16)
+	return port != "" && (err != nil || (n > 0 && n <= math.MaxUint16))
 }
 
 // maxAddrs is far above the 8 nodes of a cluster: a node may have several addresses.

@@ -26,7 +26,7 @@ type redirectTarget struct {
 // nowhere. It returns "" if there was none, or if its target is connected.
 func (c *Client) describeDeadRedirectLocked() string {
 	to := c.lastRedirect
-	if e := c.findEndpointLocked(to.addr, to.node); to.addr == "" || e != nil && e.conn != nil {
+	if e := c.findEndpointLocked(to.addr, to.node); to.addr == "" || (e != nil && e.conn != nil) {
 		return ""
 	}
 	if other, ok := errors.AsType[*otherClusterError](to.dialErr); ok {

@@ -108,7 +108,7 @@ func (c *Client) prepareRetry(t *retry, res *result, sent instant) error {
 	case res.err == errLate:
 		t.timeouts++
 	}
-	if now := c.clock.now(); t.until != 0 && now >= t.until || next > now && !c.sleep(t, nil, next.sub(now)) {
+	if now := c.clock.now(); (t.until != 0 && now >= t.until) || (next > now && !c.sleep(t, nil, next.sub(now))) {
 		return c.noActiveErr()
 	}
 	return nil
@@ -202,7 +202,7 @@ func (c *Client) backOff(t *retry) error {
 // avoid one whose end has not been noticed yet.
 func (c *Client) handleDrop(t *retry) error {
 	t.drops++
-	if !t.neverGiveUp && t.drops >= c.numConfigured || c.pickConn() != nil && !c.sleep(t, nil, delayAfterDrop) {
+	if (!t.neverGiveUp && t.drops >= c.numConfigured) || (c.pickConn() != nil && !c.sleep(t, nil, delayAfterDrop)) {
 		return c.noActiveErr()
 	}
 	return nil

@@ -132,7 +132,7 @@ func (w *worker) run(d time.Duration) error {
 					return err
 				}
 			}
-			if r.isRelease || !over && w.nextKey(r) {
+			if r.isRelease || (!over && w.nextKey(r)) {
 				r.id, more = uint32(i+1), true
 				w.send(r)
 			}

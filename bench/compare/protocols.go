@@ -74,7 +74,7 @@ func (p *nativeProtocol) decode(in *bufio.Reader, r *request) error {
 		return err
 	}
 	_, err = p.reply.Decode(frame)
-	if s := p.reply.Status; err == nil && (p.reply.ID != r.id || s != wire.StatusGranted && s != wire.StatusReleased && s != wire.StatusWelcome) {
+	if s := p.reply.Status; err == nil && (p.reply.ID != r.id || (s != wire.StatusGranted && s != wire.StatusReleased && s != wire.StatusWelcome)) {
 		err = fmt.Errorf("unexpected response: %v", p.reply)
 	}
 	r.token = p.reply.Token
@@ -202,7 +202,7 @@ func (*webSocketProtocol) decode(in *bufio.Reader, r *request) error {
 		}
 		isText := header[0] == textFrame
 		body, err := readBytes(in, int(header[1]))
-		if err != nil || isText && !bytes.HasPrefix(body, []byte(`{"push"`)) {
+		if err != nil || (isText && !bytes.HasPrefix(body, []byte(`{"push"`))) {
 			return cmp.Or(err, r.readResult(body))
 		}
 	}

@@ -128,7 +128,7 @@ func (t *connTarget) discoverNative(list string, route httpapi.Route, warn func(
 			return nil
 		case errors.Is(err, discover.ErrOtherPort):
 			return fmt.Errorf("%w\n%s", err, adviceNativePort)
-		case refused != nil && !refused.IsRetryable() || time.Now().After(deadline):
+		case (refused != nil && !refused.IsRetryable()) || time.Now().After(deadline):
 			return explainHTTPError(err)
 		}
 	}

@@ -91,7 +91,7 @@ func (a *app) reportError(err error) int {
 		code = coded.code
 		// With -q, a lock that is taken is not reported, so that a frequent cron job can exit
 		// silently.
-		if coded.err == nil || coded.taken && a.quiet {
+		if coded.err == nil || (coded.taken && a.quiet) {
 			return code
 		}
 	}

@@ -33,7 +33,7 @@ confirmed, no server, or refused (needs the operate scope).`,
 			if err := checkReason(cmd, reason); err != nil {
 				return err
 			}
-			if position < 0 || position > 0 && ticket != "" {
+			if position < 0 || (position > 0 && ticket != "") {
 				return usageError(cmd, errors.New("--position: from 1 on, and not beside --ticket"))
 			}
 			if ticket != "" {
@@ -100,7 +100,7 @@ func pickWaiter(l *httpapi.Lock, position int, ticket string) (*httpapi.Waiter, 
 	for i := range l.Waiters {
 		w := &l.Waiters[i]
 		switch {
-		case position > 0 && w.Position != position || ticket != "" && w.Ticket != ticket:
+		case (position > 0 && w.Position != position) || (ticket != "" && w.Ticket != ticket):
 		case w.Ticket == "":
 			return nil, fmt.Errorf("the ticket of %s is not known: either its client sent none, and it leaves when its connection ends, or your auth token may not see it and lacks the scope operate", displayOwner(w.Owner))
 		default:

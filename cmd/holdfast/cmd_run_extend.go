@@ -29,7 +29,7 @@ func extendBeforeStart(ctx context.Context, lock *client.Lock, s leaseSchedule) 
 		return nil
 	}
 	err := lock.Extend(ctx, s.lease)
-	if lock.Err() != nil || err == nil && s.deadline(lock.Until()).Passed(time.Now()) {
+	if lock.Err() != nil || (err == nil && s.deadline(lock.Until()).Passed(time.Now())) {
 		return exitWith(exitNotAcquired, fmt.Errorf("%q was granted, but too little of its lease of %s was left to start the command", lock.Key(), shortDuration(s.lease)))
 	}
 	return err

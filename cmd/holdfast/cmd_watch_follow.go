@@ -44,7 +44,7 @@ func (w *watcher) run(ctx context.Context) error {
 			stream.Close()
 		}
 		var refused *httpapi.Problem
-		if ctx.Err() != nil || !w.hasConnected || errors.Is(err, errOutput) || errors.As(err, &refused) && !refused.IsRetryable() {
+		if ctx.Err() != nil || !w.hasConnected || errors.Is(err, errOutput) || (errors.As(err, &refused) && !refused.IsRetryable()) {
 			return err
 		}
 		if stream != nil {

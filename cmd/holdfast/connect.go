@@ -59,7 +59,7 @@ func (a *app) awaitReachable(ctx context.Context, c *client.Client, anyNode bool
 		if !errors.Is(err, client.ErrNoActive) || errors.Is(err, client.ErrUnauthorized) || ctx.Err() != nil {
 			return err
 		}
-		if ready, probeErr := a.probeUntilReady(ctx, c); ready || probeErr == nil && anyNode {
+		if ready, probeErr := a.probeUntilReady(ctx, c); ready || (probeErr == nil && anyNode) {
 			return nil
 		} else if probeErr != nil {
 			err = probeErr

@@ -57,7 +57,7 @@ func (s *Settings) advise(name, suggestion string) string {
 	}
 	question := fmt.Sprintf("did you mean %s?", suggestion)
 	distance := editDistance(strings.ToUpper(name), suggestion)
-	if distance == 0 || distance == 1 && suggestion != "HOLDFAST_NODE" { // NODES and MODE are words of their own
+	if distance == 0 || (distance == 1 && suggestion != "HOLDFAST_NODE") { // NODES and MODE are words of their own
 		return question
 	}
 	if advice := adviceFor(name); advice != "" {

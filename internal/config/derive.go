@@ -70,7 +70,7 @@ func (c *Config) knownHosts() []string {
 func (c *Config) LocalURL() string {
 	host, port := splitAddr(c.HTTPAddr)
 	switch ip, err := netip.ParseAddr(host); {
-	case host == "" || err == nil && ip.Unmap() == netip.IPv4Unspecified():
+	case host == "" || (err == nil && ip.Unmap() == netip.IPv4Unspecified()):
 		host = "127.0.0.1"
 	case err == nil && ip == netip.IPv6Unspecified():
 		host = "::1"

@@ -123,7 +123,7 @@ func unquote(name, text string) (string, error) {
 		value = inside
 	case strings.IndexAny(parse.Trim(value), "“”„‘’") == 0:
 		return "", errors.New("typographic quotes; use plain ones")
-	case value != text && (name == "HOLDFAST_CLUSTER_SECRET" || name == "HOLDFAST_AUTH_TOKEN" && parse.Trim(value) == ""):
+	case value != text && (name == "HOLDFAST_CLUSTER_SECRET" || (name == "HOLDFAST_AUTH_TOKEN" && parse.Trim(value) == "")):
 		return "", errors.New("# could start a comment or be part of the secret; put the secret in quotes")
 	}
 	if embeddedSettingPattern.MatchString(value) {

@@ -34,7 +34,7 @@ var (
 func CheckSystemdFile(name string) error {
 	target, _ := os.Readlink(name)
 	data, err := parse.ReadFile(name, maxFileBytes)
-	if target == os.DevNull || target == "" && errors.Is(err, os.ErrNotExist) {
+	if target == os.DevNull || (target == "" && errors.Is(err, os.ErrNotExist)) {
 		return nil
 	} else if err != nil {
 		return err
@@ -57,13 +57,13 @@ func checkSystemdEntry(comment, name, value string) error {
 		return fmt.Errorf("unknown setting; did you mean %s_%s?", envPrefix, m[2])
 	}
 	switch {
-	case strings.Contains(comment+name+value, "\x00") || value != "" && !isSystemdUTF8(name+value):
+	case strings.Contains(comment+name+value, "\x00") || (value != "" && !isSystemdUTF8(name+value)):
 		return errors.New("systemd would ignore the file; save it as UTF-8")
 	case settingOnNextLinePattern.MatchString(comment):
 		return errors.New("systemd would continue this comment over the next setting; remove the backslash at its end")
 	case settingInValuePattern.MatchString(value):
 		return errors.New("systemd would read another setting as part of this value; check quotes, backslashes and line ends")
-	case name+value == "" || bomCommentPattern.MatchString(name) || value != "" && systemdNamePattern.MatchString(name):
+	case name+value == "" || bomCommentPattern.MatchString(name) || (value != "" && systemdNamePattern.MatchString(name)):
 		return nil
 	case strings.HasPrefix(name, "\ufeff"):
 		return errors.New("systemd would ignore this line; save the file as UTF-8 without a byte order mark")

@@ -40,7 +40,7 @@ type count int64
 
 func (c *count) Decode(text string) error {
 	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil && !errors.Is(err, strconv.ErrRange) || strings.HasPrefix(text, "+") {
+	if (err != nil && !errors.Is(err, strconv.ErrRange)) || strings.HasPrefix(text, "+") {
 		return errors.New("is not a whole number")
 	}
 	*c = count(n) // on overflow n is clamped, and the setting's range rejects it

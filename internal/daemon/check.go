@@ -27,7 +27,7 @@ func Check(s *config.Settings, logs *logging.Logger) error {
 		}
 		d.warnAboutSettings(resolve(string(s.NativeAddr)), resolve(string(s.HTTPAddr)))
 	}
-	if s.Raft() && len(s.Peers) == 0 ||
+	if (s.Raft() && len(s.Peers) == 0) ||
 		!s.Valid("HOLDFAST_DATA_DIR", "HOLDFAST_JOURNAL", "HOLDFAST_CLUSTER_MODE", "HOLDFAST_NODE", "HOLDFAST_MAX_CLUSTER_VERSION") {
 		return nil // s.Problems says why
 	}

@@ -116,7 +116,7 @@ func (s *Store) scan(c Class, since, before locks.Time) iter.Seq[packedRecord] {
 		for buf := s.copySegment(nil, c, before); len(buf) > 0; buf = s.copySegment(buf[:0], c, packedRecord(buf).endTime()) {
 			entries = slices.AppendSeq(entries[:0], buf.records())
 			for _, e := range slices.Backward(entries) {
-				if e.endTime() < since || e.endTime() < before && !yield(e) {
+				if e.endTime() < since || (e.endTime() < before && !yield(e)) {
 					return
 				}
 			}

@@ -116,7 +116,7 @@ func (m *importMerge) readClass(r io.Reader, c Class) error {
 		e.setEndTime(e.endTime() + m.clockShift)
 		localEnd, known := m.localEndTimes[e.id()]
 		late := known && localEnd < m.cutoff && localEnd.Sub(e.endTime()) > ImportMargin && c != Ungranted // a ticket may be reused
-		if known && !late || e.endTime() >= m.cutoff || len(m.imported[c]) > m.maxSegments[c]*segmentBytes {
+		if (known && !late) || e.endTime() >= m.cutoff || len(m.imported[c]) > m.maxSegments[c]*segmentBytes {
 			continue
 		}
 		m.imported[c] = append(m.imported[c], e...)

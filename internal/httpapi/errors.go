@@ -39,7 +39,7 @@ func (p *Problem) Is(target error) bool {
 
 // IsRetryable reports whether the request may succeed at another node, or at this one later.
 func (p *Problem) IsRetryable() bool {
-	return p.Code == "no-active" || p.Code == "unavailable" || p.Code == codeOtherCluster || p.Code == "" && p.Status >= 500
+	return p.Code == "no-active" || p.Code == "unavailable" || p.Code == codeOtherCluster || (p.Code == "" && p.Status >= 500)
 }
 
 // NoActiveError means that no address led to an active node.
@@ -87,7 +87,7 @@ const maxProxyAttempts = 3
 // isProxyFailure reports whether err is how a proxy fails when it has picked a dead node.
 func isProxyFailure(err error) bool {
 	problem, _ := errors.AsType[*Problem](err)
-	return problem != nil && problem.Code == "" && problem.IsRetryable() || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+	return (problem != nil && problem.Code == "" && problem.IsRetryable()) || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
 }
 
 // wrapWithAddress prefixes err with base.

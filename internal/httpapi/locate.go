@@ -23,7 +23,7 @@ type NodeView struct {
 // IsActive reports whether the node is the active one. During its drain delay, the active node has
 // the role "stopping" and still serves.
 func (v *NodeView) IsActive() bool {
-	return v.Role == "active" || v.Role == "stopping" && v.View.Active != nil && v.View.Active.Name == v.Name
+	return v.Role == "active" || (v.Role == "stopping" && v.View.Active != nil && v.View.Active.Name == v.Name)
 }
 
 // Locate finds the active node, for requests that each node answers about itself instead of

@@ -83,7 +83,7 @@ func parseProxyURL(text string) (*url.URL, error) {
 	}
 	u, err := url.Parse(text)
 	switch {
-	case err != nil || u.Hostname() == "" || len(u.Path) > 1 || u.RawQuery+u.Fragment != "" || !hasScheme && u.Port() == "":
+	case err != nil || u.Hostname() == "" || len(u.Path) > 1 || u.RawQuery+u.Fragment != "" || (!hasScheme && u.Port() == ""):
 		return nil, fmt.Errorf("give http://[USER:PASSWORD@]HOST:PORT, with special characters percent-encoded, or %q for HTTPS_PROXY and NO_PROXY", ProxyFromEnv)
 	case defaultPorts[u.Scheme] == "":
 		return nil, errors.New("only http:// and https:// proxies are supported")

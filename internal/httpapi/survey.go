@@ -143,7 +143,7 @@ func (v *NodeView) isMoreAuthoritativeThan(other *NodeView) bool {
 		return v.IsActive()
 	}
 	a, b := v.Self(), other.Self()
-	return a.Epoch > b.Epoch || a.Epoch == b.Epoch && a.Seq > b.Seq
+	return a.Epoch > b.Epoch || (a.Epoch == b.Epoch && a.Seq > b.Seq)
 }
 
 // Self returns what the node reports about itself.

@@ -63,7 +63,7 @@ func (p *recoveredFile) checkTail(f io.Reader) (int64, error) {
 
 // startsLaterRecord reports whether b, the rest of a block from offset on, starts a record after the first unreadable one.
 func (p *recoveredFile) startsLaterRecord(b []byte, offset int64) bool {
-	if len(b) < chunkHeaderBytes || b[6] != chunkTypeFull && b[6] != chunkTypeFirst {
+	if len(b) < chunkHeaderBytes || (b[6] != chunkTypeFull && b[6] != chunkTypeFirst) {
 		return false
 	}
 	end := chunkHeaderBytes + int(binary.LittleEndian.Uint16(b[4:]))

@@ -65,7 +65,7 @@ func (h *deadlineQueue) chainTailFor(sortKey int64) *deadline {
 		d := &h.chainTails[i+1]
 		switch {
 		case d.sortKey > sortKey && best.sortKey <= sortKey: // best can be appended to, and d cannot
-		case d.sortKey > best.sortKey || d.sortKey <= sortKey && best.sortKey > sortKey:
+		case d.sortKey > best.sortKey || (d.sortKey <= sortKey && best.sortKey > sortKey):
 			best = d
 		}
 	}

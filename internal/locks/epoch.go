@@ -53,7 +53,7 @@ func (t *Table) ContinueActivation(now Time, limit int, fx *Effects) (more bool)
 			t.activateKey(now, id, fx)
 		}
 		n++
-		return limit == 0 || n < limit && !t.isStepFull(fx)
+		return limit == 0 || (n < limit && !t.isStepFull(fx))
 	})
 	return t.epoch.activationCursor != 0
 }
@@ -102,7 +102,7 @@ func (t *Table) holdersWithoutSession(k *keyEntry) []uint32 {
 // earlier epoch is replaced, because the client may have reconnected to another node since.
 func (t *Table) startGrace(id uint32) {
 	c, until := t.claims.at(id), t.epoch.startedAt.Add(t.cfg.ReattachGrace)
-	if c.inSessionList || c.graceEnd != Never && c.graceEnd >= until { // already attached or detached in this epoch
+	if c.inSessionList || (c.graceEnd != Never && c.graceEnd >= until) { // already attached or detached in this epoch
 		return
 	}
 	if c.flags&Bound != 0 && t.cfg.KeepInheritedBound {
@@ -111,7 +111,7 @@ func (t *Table) startGrace(id uint32) {
 	if c.isDelivered() { // another node may have delivered it, even if this node's response was not sent
 		c.delivery = maybeKnown
 	}
-	if !c.needsConnectedClient() || t.cfg.KeepInheritedBound && c.isDelivered() {
+	if !c.needsConnectedClient() || (t.cfg.KeepInheritedBound && c.isDelivered()) {
 		until = Never
 	}
 	c.setUndelivered(c.flags&Unclaimed != 0)

@@ -122,7 +122,7 @@ func (t *Table) ScanClaims(cursor uint32, owner string, fn func(key []byte, c Cl
 			if c.state == unusedClaim {
 				continue
 			}
-			if k := t.entries.at(c.entry); k.numWaiters > 0 || owner != "" && t.origins.at(c.origin).Owner == owner {
+			if k := t.entries.at(c.entry); k.numWaiters > 0 || (owner != "" && t.origins.at(c.origin).Owner == owner) {
 				fn(t.keyOf(k), t.viewClaim(k, uint32(chunk<<chunkBits+i)))
 			}
 		}

@@ -115,7 +115,7 @@ func (c *conn) endChallenge(b *batch) closeReason {
 // large. The answer to a challenge may be behind any number of pipelined requests.
 func (c *conn) limitWait(b *batch) closeReason {
 	c.mu.Lock()
-	tooLarge := c.out.pausedAt != nil && c.hasBacklog() || len(c.challenge.deferred) > c.backlogBytes()
+	tooLarge := (c.out.pausedAt != nil && c.hasBacklog()) || len(c.challenge.deferred) > c.backlogBytes()
 	if tooLarge {
 		c.challenge.sentAt = c.srv.possibleTakeovers() // so that no further challenge follows
 	}

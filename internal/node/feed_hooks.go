@@ -22,8 +22,8 @@ func (n *Node) recordExpiriesLocked(now locks.Time, fx *locks.Effects) {
 
 // feedEventLocked reports an event that this node has decided, once it has committed.
 func (n *Node) feedEventLocked(ev *locks.Event) {
-	routine := ev.Kind == locks.EventGrant || ev.Kind == locks.EventEnd && ev.Reason == locks.ByRelease
-	ends := ev.Kind == locks.EventEnd || ev.Kind == locks.EventTombstone && ev.Reason == locks.BySupersede
+	routine := ev.Kind == locks.EventGrant || (ev.Kind == locks.EventEnd && ev.Reason == locks.ByRelease)
+	ends := ev.Kind == locks.EventEnd || (ev.Kind == locks.EventTombstone && ev.Reason == locks.BySupersede)
 	switch {
 	case routine && !n.feed.Watched(), !routine && !ends:
 	case !n.linearizable:

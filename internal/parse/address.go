@@ -76,7 +76,7 @@ func parseAddress(text, emptyHost string, defaultPort int) (string, error) {
 	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
 		return "", errPort
 	}
-	if host != "" && !IsHost(host) || strings.ContainsAny(host, "[]/") {
+	if (host != "" && !IsHost(host)) || strings.ContainsAny(host, "[]/") {
 		return "", errors.New("has a host that is neither an IP address nor a name")
 	}
 	return net.JoinHostPort(cmp.Or(host, emptyHost), port), nil
@@ -94,7 +94,7 @@ func URL(text, defaultScheme string) (string, error) {
 		text = (&url.URL{Scheme: defaultScheme, Host: addr}).String()
 	}
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || !IsHost(u.Hostname()) {
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || !IsHost(u.Hostname()) {
 		return "", errors.New("is not http://HOST[:PORT] or https://HOST[:PORT]")
 	}
 	if u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "" {

@@ -79,7 +79,7 @@ func (e *Engine) driveElection() {
 		el.ignoredCampaigns = 0
 		el.awaitingVotes = false
 		r := e.rankOf(e.softState.Lead)
-		if !e.isLeader() && (e.now.Sub(el.leaderHeardAt) >= e.nodeCfg.FailureTimeout || r != replica.Nobody && e.mesh.Dead(r)) {
+		if !e.isLeader() && (e.now.Sub(el.leaderHeardAt) >= e.nodeCfg.FailureTimeout || (r != replica.Nobody && e.mesh.Dead(r))) {
 			e.forgetLeader()
 		}
 	}

@@ -162,7 +162,7 @@ func (e *Engine) CheckRemoval(name string) error {
 		return fmt.Errorf("%w: %q", replica.ErrNoMember, name)
 	case remaining < MinVoters:
 		return fmt.Errorf("removing %q would leave %d voters, and at least %d are required: add a node first", name, remaining, MinVoters)
-	case r == e.nodeCfg.Rank || r != replica.Nobody && e.mesh.Alive(r):
+	case r == e.nodeCfg.Rank || (r != replica.Nobody && e.mesh.Alive(r)):
 		return fmt.Errorf("%q is running: stop it first", name)
 	}
 	return nil

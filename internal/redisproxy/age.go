@@ -33,7 +33,7 @@ func (t *transaction) checkAge(s *step) error {
 		}
 		tolerance = min(tolerance, g.roundTrip)
 	}
-	if lateBy > tolerance || own.latest.After(t.arrived.at) && !g.madeBy.Before(own.until) {
+	if lateBy > tolerance || (own.latest.After(t.arrived.at) && !g.madeBy.Before(own.until)) {
 		return errOvertaken
 	}
 	return nil

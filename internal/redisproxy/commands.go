@@ -116,7 +116,7 @@ func cmdSet(v *view, name string, args []string) any {
 		return nil
 	}
 	e := v.get(args[0])
-	if o.condition == "xx" && !e.held || o.condition == "ifeq" && (!e.held || e.value != o.expected) {
+	if (o.condition == "xx" && !e.held) || (o.condition == "ifeq" && (!e.held || e.value != o.expected)) {
 		return nil
 	}
 	if o.unit == "" {

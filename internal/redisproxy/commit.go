@@ -59,7 +59,7 @@ func (t *transaction) commit(ctx context.Context, v *view) error {
 	}
 	steps = slices.DeleteFunc(steps, func(s *step) bool {
 		s.queue = t.turn.queue(s.key)
-		return s.queue == nil && (s.action == verify || s.action == confirm && slices.Contains(t.confirmedAhead, s.key))
+		return s.queue == nil && (s.action == verify || (s.action == confirm && slices.Contains(t.confirmedAhead, s.key)))
 	})
 	if len(steps) == 0 {
 		return nil

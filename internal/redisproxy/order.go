@@ -157,7 +157,7 @@ func (t *turn) startEach(queues []*keyQueue, onlyIfAwaited bool) (started, other
 	t.order.mu.Lock()
 	defer t.order.mu.Unlock()
 	others = slices.DeleteFunc(queues, func(q *keyQueue) bool {
-		if !q.admits(t) || onlyIfAwaited && len(q.turns) == 1 {
+		if !q.admits(t) || (onlyIfAwaited && len(q.turns) == 1) {
 			return false
 		}
 		q.running, started = t, append(started, q)

@@ -75,7 +75,7 @@ func (c *conn) multiCommand(name string) any {
 
 func (c *conn) authenticate(user, password string) any {
 	got, want := sha256.Sum256([]byte(password)), sha256.Sum256([]byte(c.proxy.cfg.Password))
-	if user != "default" || c.proxy.cfg.Password != "" && subtle.ConstantTimeCompare(got[:], want[:]) != 1 {
+	if user != "default" || (c.proxy.cfg.Password != "" && subtle.ConstantTimeCompare(got[:], want[:]) != 1) {
 		return resp.Refusal("WRONGPASS invalid username-password pair or user is disabled.")
 	}
 	c.authDeadline = time.Time{}

@@ -73,7 +73,7 @@ func (t *transaction) verify(ctx context.Context, s *step) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now = t.hideNewerLocked(s.key, now)
-	if err == nil && (now.held != s.before.held || now.token != s.token && !s.before.partial) {
+	if err == nil && (now.held != s.before.held || (now.token != s.token && !s.before.partial)) {
 		delete(t.known, s.key)
 		return errConflict
 	}

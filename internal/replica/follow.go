@@ -76,7 +76,7 @@ func (m *Machine) sendFollow(r Rank) {
 		return
 	}
 	// The lineage does not show a merge of a partial state, nor of one that is older than all its entries.
-	merged := f.partialMerged && !m.stateComplete || f.mergedOn == m.peers[r].link
+	merged := (f.partialMerged && !m.stateComplete) || f.mergedOn == m.peers[r].link
 	*f = followState{source: r, link: m.peers[r].link, streamID: m.nextID(), phase: phaseRequested,
 		phaseSince: m.now, needSnapshot: f.needSnapshot, partialMerged: f.partialMerged}
 	if merged {
@@ -135,7 +135,7 @@ func (m *Machine) sendAck() {
 // gap, or begin an epoch whose predecessor ended at that position.
 func (m *Machine) handleStream(r Rank, msg *Stream) {
 	f := &m.follow
-	if !m.isCurrentStream(r, msg.ID) || f.phase == phaseRequested && !f.isFetch {
+	if !m.isCurrentStream(r, msg.ID) || (f.phase == phaseRequested && !f.isFetch) {
 		return
 	}
 	n, ok := countEvents(msg.Events)

@@ -78,7 +78,7 @@ func (m *peerMesh) handleRefuse(l *link, msg *Refuse) {
 // later exits.
 func (m *peerMesh) handleDuplicateName(l *link, h *Hello) {
 	text := m.duplicateNameMessage(h)
-	older := m.now.Sub(m.startedAt) > h.Uptime || m.now.Sub(m.startedAt) == h.Uptime && m.cfg.Incarnation < h.Incarnation
+	older := m.now.Sub(m.startedAt) > h.Uptime || (m.now.Sub(m.startedAt) == h.Uptime && m.cfg.Incarnation < h.Incarnation)
 	if older {
 		m.refuseLink(l, RefusedDuplicate, text)
 		return

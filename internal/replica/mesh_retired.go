@@ -36,7 +36,7 @@ func (m *peerMesh) handleRetiredLinks(in RetiredLinks) {
 	})
 	safe := m.canExcludeRetired()
 	m.forEachPeer(func(r Rank, p *peer) {
-		if p.usesRetiredSecret() && (m.raftMode || safe && p.heartbeat.Role != Active && slices.Contains(rejected, r)) {
+		if p.usesRetiredSecret() && (m.raftMode || (safe && p.heartbeat.Role != Active && slices.Contains(rejected, r))) {
 			m.closeLink(p.link, "authenticated with a retired cluster secret")
 		}
 	})

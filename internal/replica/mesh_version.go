@@ -68,7 +68,7 @@ func (m *peerMesh) refuseOutdated(id LinkID, h *Hello, role Role) {
 		p.outdated = outdatedHarmless
 	case role == Active:
 		p.outdated = outdatedActive
-	case serving || role == Joining && m.lineage.covers(m.pos, h.Position):
+	case serving || (role == Joining && m.lineage.covers(m.pos, h.Position)):
 		p.outdated = outdatedHarmless
 		if serving || !m.isIneligible() {
 			code = RefusedDuplicate

@@ -69,7 +69,7 @@ func (m *Machine) isRuledOut(r Rank) bool {
 		return m.hasAnsweredProbe(r) && (p.heartbeat.Stopping || p.heartbeat.Barred)
 	}
 	silent := !m.isAlive(r) && m.now.Sub(m.stopRequestedAt) >= m.cfg.FailureTimeout
-	return silent || p.dead && p.refusedDials >= refusalsOfStoppedPeer
+	return silent || (p.dead && p.refusedDials >= refusalsOfStoppedPeer)
 }
 
 // recordLaggingStandbys notes, at a switchover, which standbys have not acknowledged every event.
@@ -88,7 +88,7 @@ func (m *Machine) recordLaggingStandbys() {
 // does not wait for those standbys, because the slowest would then block every client.
 func (m *Machine) checkExit() {
 	m.forEachPeer(func(r Rank, p *peer) {
-		if !m.canTakeOver(r) || p.heartbeat.Complete && !p.heartbeat.Position.Less(m.lagging.need) {
+		if !m.canTakeOver(r) || (p.heartbeat.Complete && !p.heartbeat.Position.Less(m.lagging.need)) {
 			m.lagging.ranks.remove(r)
 		}
 	})

@@ -21,7 +21,7 @@ type switchover struct {
 // node. Failback is suspended afterwards; see failbackSuspendedFor.
 func (m *Machine) handleSwitchoverRequest(to Rank, why Why) {
 	if m.role != Active || m.switchover.inProgress || m.freezeCauses != 0 || m.activationReason != 0 ||
-		to != Nobody && (to < 0 || int(to) >= len(m.cfg.Names) || to == m.self) {
+		(to != Nobody && (to < 0 || int(to) >= len(m.cfg.Names) || to == m.self)) {
 		m.emitNote(FactSwitchoverFailed, to, "not active, busy, or no such node")
 		return
 	}

@@ -51,7 +51,7 @@ type Position struct {
 
 // Less reports whether p is before q.
 func (p Position) Less(q Position) bool {
-	return p.Epoch < q.Epoch || p.Epoch == q.Epoch && p.Seq < q.Seq
+	return p.Epoch < q.Epoch || (p.Epoch == q.Epoch && p.Seq < q.Seq)
 }
 
 // IsZero reports whether p is the position of an empty state.

@@ -29,7 +29,7 @@ func (l *Limiter) Allow(key string, now time.Time) (skipped int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	w, known := l.windows[key]
-	if l.windows == nil || !known && len(l.windows) >= maxKeys {
+	if l.windows == nil || (!known && len(l.windows) >= maxKeys) {
 		l.windows = map[string]window{}
 	}
 	if now.Sub(w.start) >= l.Window {

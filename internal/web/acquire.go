@@ -282,7 +282,7 @@ func (a *attempt) buildResponse(r *http.Request, outcome waitOutcome) *reply.Res
 func (a *attempt) timeoutResponse(r *http.Request) *reply.Response {
 	limit := a.server.cfg.MaxWait
 	result := locks.Reply{Code: locks.NotGranted, Holder: a.result.Holder}
-	if time.Since(a.startedAt) < limit || a.input.Wait != 0 && a.input.Wait <= limit {
+	if time.Since(a.startedAt) < limit || (a.input.Wait != 0 && a.input.Wait <= limit) {
 		return a.server.errorResponse(r, a.input.Key, &result)
 	}
 	return reply.NotGrantedResponse(&result, fmt.Sprintf("%q was not granted within %s seconds, the limit for one request: "+

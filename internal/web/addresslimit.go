@@ -34,7 +34,7 @@ func (s *Server) admitConn(c *trackedConn) node.Limit {
 }
 
 func (s *Server) isRelay(a netip.Addr) bool {
-	return s.isTrustedProxy(a) || s.cfg.IsPeer != nil && s.cfg.IsPeer(a)
+	return s.isTrustedProxy(a) || (s.cfg.IsPeer != nil && s.cfg.IsPeer(a))
 }
 
 // remoteIP returns the remote IP address of nc, or the zero value if it is not TCP.

@@ -120,7 +120,7 @@ func (s *Server) usableURLs(r *http.Request, at node.ActiveNode) (usable []*url.
 	}
 	for _, text := range at.HTTP {
 		u, err := url.Parse(text)
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || isWildcard(u.Hostname()) {
+		if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" || isWildcard(u.Hostname()) {
 			continue
 		}
 		if !s.ownEndpoints[endpointKey(u)] && !matchesHostHeader(u, r.Host) {
@@ -159,12 +159,12 @@ func matchesHostHeader(u *url.URL, host string) bool {
 // sameHost reports whether two host names are equal, treating all loopback names as equal.
 func sameHost(a, b string) bool {
 	a, b = normalizeHost(a), normalizeHost(b)
-	return a == b || isLoopback(a) && isLoopback(b)
+	return a == b || (isLoopback(a) && isLoopback(b))
 }
 
 func isLoopback(host string) bool {
 	ip, err := netip.ParseAddr(host)
-	return host == "localhost" || strings.HasSuffix(host, ".localhost") || err == nil && ip.Unmap().IsLoopback()
+	return host == "localhost" || strings.HasSuffix(host, ".localhost") || (err == nil && ip.Unmap().IsLoopback())
 }
 
 func isWildcard(host string) bool {

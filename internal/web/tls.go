@@ -29,7 +29,7 @@ func (s *Server) requireClientCert(next http.Handler) http.Handler {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if certExemptPaths[r.URL.Path] || r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {
+		if certExemptPaths[r.URL.Path] || (r.TLS != nil && len(r.TLS.VerifiedChains) > 0) {
 			next.ServeHTTP(w, r)
 			return
 		}

@@ -84,7 +84,7 @@ func (f *Feed) Subscribe(filter Filter) (*Subscription, error) {
 	s := &Subscription{feed: f, filter: filter}
 	for _, t := range Types() {
 		from := t.category()
-		s.categories[from] = s.categories[from] || filter.includesType(t) && (from != trafficCategory || filter.Traffic)
+		s.categories[from] = s.categories[from] || (filter.includesType(t) && (from != trafficCategory || filter.Traffic))
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

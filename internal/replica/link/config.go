@@ -104,7 +104,7 @@ type peerAddress struct {
 
 func parseAddress(s string) (peerAddress, error) {
 	u, err := url.Parse(s)
-	if err != nil || u.Host == "" || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
+	if err != nil || u.Host == "" || u.Hostname() == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return peerAddress{}, fmt.Errorf("address %q: give http://host:port or https://host:port", s)
 	}
 	if u.User != nil || u.RawQuery != "" || u.Fragment != "" {

@@ -40,7 +40,7 @@ func (l *logLimiter) allow(now time.Time, kind logKind, r replica.Rank, text str
 	defer l.mu.Unlock()
 	s := &l.slots[kind][r-replica.Nobody]
 	since := now.Sub(s.lastLoggedAt)
-	if !s.lastLoggedAt.IsZero() && (since < minLogInterval || since < repeatLogInterval && text == s.lastText) {
+	if !s.lastLoggedAt.IsZero() && (since < minLogInterval || (since < repeatLogInterval && text == s.lastText)) {
 		s.skipped++
 		return 0, false
 	}

@@ -183,7 +183,7 @@ func (o *outbox) nextTask(wantBulk, due bool) (w writerTask) {
 	}
 	w.deadline = o.closeDeadline
 	w.control = o.control.take()
-	if w.control != nil || !wantBulk || !due && !o.allAcked {
+	if w.control != nil || !wantBulk || (!due && !o.allAcked) {
 		return w
 	}
 	w.bulk = o.bulk.take()

@@ -71,7 +71,7 @@ func newPageSelector(q *Query) pageSelector {
 
 // offer considers one row. In a large table, most rows are rejected after one or two comparisons.
 func (s *pageSelector) offer(summary *locks.KeySummary) {
-	if s.match != nil && !s.match(summary) || s.Visible != nil && !s.Visible(summary.Key) {
+	if (s.match != nil && !s.match(summary)) || (s.Visible != nil && !s.Visible(summary.Key)) {
 		return
 	}
 	s.total++

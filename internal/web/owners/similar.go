@@ -56,6 +56,6 @@ func withinTypos(a, b []rune, n int) bool {
 		return false
 	}
 	swapped := len(a) > 1 && len(b) > 1 && a[0] == b[1] && a[1] == b[0]
-	return swapped && withinTypos(a[2:], b[2:], n-1) ||
+	return (swapped && withinTypos(a[2:], b[2:], n-1)) ||
 		withinTypos(a[1:], b[1:], n-1) || withinTypos(a[1:], b, n-1) || withinTypos(a, b[1:], n-1)
 }

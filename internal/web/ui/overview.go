@@ -195,7 +195,7 @@ func observeCluster(members []node.Member, q *node.Quorum, at node.ActiveNode) *
 	for _, m := range members {
 		n := membership.Node{
 			Name: m.Name, Alive: m.Alive, Stopped: m.Stopped, Refused: m.Refused != "", SlowDisk: m.Disk == node.DiskSlow,
-			Active: m.ReportedActive || m.Alive && (m.Role == node.Active || m.Role == node.Stopping && m.Name == at.Name),
+			Active: m.ReportedActive || (m.Alive && (m.Role == node.Active || (m.Role == node.Stopping && m.Name == at.Name))),
 			InSync: m.Synced && m.Role != node.Joining,
 		}
 		if m.Role == node.Stopping {

@@ -67,7 +67,7 @@ func (r *ranking) offer(g *locks.KeySummary, score int64) {
 	all := *r
 	if len(all) == topListSize {
 		last := &all[topListSize-1]
-		if score < last.score || score == last.score && string(g.Key) < last.row.Key {
+		if score < last.score || (score == last.score && string(g.Key) < last.row.Key) {
 			return
 		}
 	}

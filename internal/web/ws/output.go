@@ -145,7 +145,7 @@ func (c *socket) writeLoop() {
 	positions := positionTimer{interval: minPositionInterval}
 	for {
 		reason := c.closeReason.Load()
-		if reason != nil && !reason.flushFirst || !c.writeQueued() || reason != nil {
+		if (reason != nil && !reason.flushFirst) || !c.writeQueued() || reason != nil {
 			return
 		}
 		select {

@@ -101,7 +101,7 @@ func (c *Config) Validate() error {
 	}
 	check(c.Duration > 0 && c.Duration <= time.Hour, "duration: %v; must be more than 0, at most 1h", c.Duration)
 	check(c.Warmup >= 0 && c.Warmup <= time.Hour, "warmup: %v; must be 0 to 1h", c.Warmup)
-	check(c.Transport != HTTP || c.Depth == 1 && c.Workload != Handoff, "HTTP supports the workloads closed and held, at depth 1")
+	check(c.Transport != HTTP || (c.Depth == 1 && c.Workload != Handoff), "HTTP supports the workloads closed and held, at depth 1")
 	check(c.Transport != WebSocket || c.Depth <= maxWebSocketDepth, "depth: %d; must be at most %d over a WebSocket", c.Depth, maxWebSocketDepth)
 	if problems != nil {
 		return fmt.Errorf("%s: %s", c.Workload, strings.Join(problems, "; "))

@@ -20,7 +20,7 @@ func (d Deadline) Passed(now time.Time) bool {
 
 // earlier returns the earlier of two times, treating a zero time as never.
 func earlier(a, b time.Time) time.Time {
-	if a.IsZero() || !b.IsZero() && b.Before(a) {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
 		return b
 	}
 	return a

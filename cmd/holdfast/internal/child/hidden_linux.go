@@ -59,11 +59,11 @@ func (p *processTree) listerAfterScan(scanned childLister) childLister {
 // mayBeCleanup reports whether parent may have started child in response to endSignal. A hidden child
 // has no start time, but the first walk would have signalled it if it had existed then, unless it is an orphan.
 func (p *processTree) mayBeCleanup(parent, child int) bool {
-	if p.endSignal == unix.SIGKILL || p.signalled[child] || !p.signalled[parent] && parent != unix.Getpid() {
+	if p.endSignal == unix.SIGKILL || p.signalled[child] || (!p.signalled[parent] && parent != unix.Getpid()) {
 		return false
 	}
 	start := statOf(child).Starttime
-	return start == 0 && parent != unix.Getpid() || start >= p.signalledAt
+	return (start == 0 && parent != unix.Getpid()) || start >= p.signalledAt
 }
 
 // statOf returns the status of a process, or the zero value if it is hidden or gone.

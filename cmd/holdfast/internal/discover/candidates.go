@@ -22,7 +22,7 @@ func httpCandidates(scheme, host, port string, reported []string) []*url.URL {
 		switch u, err := url.Parse(text); {
 		case err == nil && u.Scheme == "tcp":
 			portMapped = u.Port() != port
-		case err != nil || u.Scheme != scheme && u.Scheme != "https":
+		case err != nil || (u.Scheme != scheme && u.Scheme != "https"):
 		case sameMachine(u.Hostname(), host):
 			sameHost = append(sameHost, u)
 		case !isLoopback(u.Hostname()):
@@ -59,7 +59,9 @@ func nativeCandidates(base *url.URL, node *Node) (addrs []string) {
 	return slices.Compact(addrs)
 }
 
-func sameMachine(a, b string) bool { return strings.EqualFold(a, b) || isLoopback(a) && isLoopback(b) }
+func sameMachine(a, b string) bool {
+	return strings.EqualFold(a, b) || (isLoopback(a) && isLoopback(b))
+}
 
 func isLoopback(host string) bool {
 	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
