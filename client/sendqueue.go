@@ -43,7 +43,9 @@ func (q *sendQueue) run() {
 func (q *sendQueue) takeJobs() (jobs []func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	jobs, q.jobs, q.running = q.jobs, nil, len(q.jobs) > 0
+	jobs = q.jobs
+	q.jobs = nil
+	q.running = len(jobs) > 0
 	return jobs
 }
 

@@ -20,7 +20,8 @@ func (t *Table) meldHeaps(a, b uint32) uint32 {
 	}
 	ca, cb := t.claims.at(a), t.claims.at(b)
 	if expiresBefore(cb, ca) {
-		a, b, ca, cb = b, a, cb, ca
+		a, b = b, a
+		ca, cb = cb, ca
 	}
 	cb.next, cb.prev = ca.child, a
 	if ca.child != 0 {

@@ -42,7 +42,9 @@ func (r *rateLimiter) bucketFor(now locks.Time, a netip.Addr) *rateBucket {
 		return nil
 	}
 	if now.Sub(r.rotatedAt) >= time.Second || len(r.current) >= maxRateBuckets {
-		r.current, r.previous, r.rotatedAt = map[netip.Addr]*rateBucket{}, r.current, now
+		r.previous = r.current
+		r.current = map[netip.Addr]*rateBucket{}
+		r.rotatedAt = now
 	}
 	bucket := r.current[a]
 	if bucket == nil {

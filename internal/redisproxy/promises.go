@@ -112,5 +112,7 @@ func (r *recent[V]) expire() {
 }
 
 func (r *recent[V]) rotate() {
-	r.newer, r.older, r.rotateAt = map[uint64]V{}, r.newer, time.Now().Add(memoryPeriod)
+	r.older = r.newer
+	r.newer = map[uint64]V{}
+	r.rotateAt = time.Now().Add(memoryPeriod)
 }

@@ -66,11 +66,14 @@ func (u *UI) serveHistory(w http.ResponseWriter, r *http.Request) {
 	p.Problem = problem
 	if problem != "" {
 		status = http.StatusBadRequest
-	} else if p.List = u.newViewer(r).findHistory(q, v); q.Key != "" {
-		p.Timeline = newTimeline(p.List.records)
-	}
-	if problem == "" && len(p.List.Rows) == 0 {
-		p.UnknownOwner = u.newViewer(r).checkOwner(q.Owner)
+	} else {
+		p.List = u.newViewer(r).findHistory(q, v)
+		if q.Key != "" {
+			p.Timeline = newTimeline(p.List.records)
+		}
+		if len(p.List.Rows) == 0 {
+			p.UnknownOwner = u.newViewer(r).checkOwner(q.Owner)
+		}
 	}
 	writePage(w, r, status, historyView(p))
 }

@@ -106,7 +106,8 @@ func parseKeysQuery(v url.Values, isOperator bool) *keysQuery {
 	}
 	if text := v.Get("before"); text == "end" {
 		q.Backward = true
-	} else if q.From = decodePosition(text); q.From != nil {
+	} else if from := decodePosition(text); from != nil {
+		q.From = from
 		q.Backward = true
 	} else {
 		q.From = decodePosition(v.Get("after"))
