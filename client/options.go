@@ -232,7 +232,8 @@ func (c *config) addressProblems() (problems []error) {
 		// would not point that out.
 		host, port, err := net.SplitHostPort(addr)
 		isDialerURL := c.lookup == nil && strings.Contains(addr, "://")
-		if (!isDialerURL && (err != nil || host == "" || !isPort(port))) || strings.ContainsAny(addr, " \t\r\n") {
+		isHostPort := err == nil && host != "" && isPort(port)
+		if (!isDialerURL && !isHostPort) || strings.ContainsAny(addr, " \t\r\n") {
 			problems = append(problems, fmt.Errorf("address %q: write it as host:port, such as 127.0.0.1:7620", addr))
 		}
 		if seen[addr] {

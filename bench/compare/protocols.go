@@ -74,7 +74,9 @@ func (p *nativeProtocol) decode(in *bufio.Reader, r *request) error {
 		return err
 	}
 	_, err = p.reply.Decode(frame)
-	if s := p.reply.Status; err == nil && (p.reply.ID != r.id || (s != wire.StatusGranted && s != wire.StatusReleased && s != wire.StatusWelcome)) {
+	s := p.reply.Status
+	succeeded := s == wire.StatusGranted || s == wire.StatusReleased || s == wire.StatusWelcome
+	if err == nil && (p.reply.ID != r.id || !succeeded) {
 		err = fmt.Errorf("unexpected response: %v", p.reply)
 	}
 	r.token = p.reply.Token

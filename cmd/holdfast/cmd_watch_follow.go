@@ -44,7 +44,8 @@ func (w *watcher) run(ctx context.Context) error {
 			stream.Close()
 		}
 		var refused *httpapi.Problem
-		if ctx.Err() != nil || !w.hasConnected || errors.Is(err, errOutput) || (errors.As(err, &refused) && !refused.IsRetryable()) {
+		isPermanent := errors.Is(err, errOutput) || (errors.As(err, &refused) && !refused.IsRetryable())
+		if ctx.Err() != nil || !w.hasConnected || isPermanent {
 			return err
 		}
 		if stream != nil {

@@ -65,7 +65,8 @@ func (f *lockFlags) validate(cmd *cobra.Command, keys ...string) error {
 			return usageError(cmd, err)
 		}
 	}
-	if given("wait") && (f.wait < 0 || f.wait > maxDuration || (f.wait > 0 && f.wait < time.Millisecond)) {
+	isValidWait := f.wait == 0 || (f.wait >= time.Millisecond && f.wait <= maxDuration)
+	if given("wait") && !isValidWait {
 		return usageError(cmd, fmt.Errorf("--wait: %s; must be 0, or 1ms to %s", shortDuration(f.wait), shortDuration(maxDuration)))
 	}
 	if err := checkLease(cmd, f.lease); err != nil {

@@ -194,7 +194,8 @@ func (r *Reloader) WarnOfExpiry(now time.Time) {
 	left := m.expires.Sub(now)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if m.cert == nil || left > m.warningPeriod() || (now.Sub(r.lastWarning) < warningInterval && r.warnedExpired == (left <= 0)) {
+	warnedRecently := now.Sub(r.lastWarning) < warningInterval && r.warnedExpired == (left <= 0)
+	if m.cert == nil || left > m.warningPeriod() || warnedRecently {
 		return
 	}
 	r.lastWarning, r.warnedExpired = now, left <= 0

@@ -87,7 +87,8 @@ const maxProxyAttempts = 3
 // isProxyFailure reports whether err is how a proxy fails when it has picked a dead node.
 func isProxyFailure(err error) bool {
 	problem, _ := errors.AsType[*Problem](err)
-	return (problem != nil && problem.Code == "" && problem.IsRetryable()) || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+	isGatewayError := problem != nil && problem.Code == "" && problem.IsRetryable()
+	return isGatewayError || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
 }
 
 // wrapWithAddress prefixes err with base.

@@ -65,7 +65,8 @@ func (cfg Config) DialTunnel(ctx context.Context, addr string) (net.Conn, error)
 			} else if !isProxyFailure(r.err) && !errors.Is(r.err, errNoAnswer) {
 				refusal = r.err
 			}
-			if (wasOldest && refusal != nil) || (len(running) == 0 && (attempt >= maxProxyAttempts || ctx.Err() != nil)) {
+			exhausted := len(running) == 0 && (attempt >= maxProxyAttempts || ctx.Err() != nil)
+			if (wasOldest && refusal != nil) || exhausted {
 				return nil, cmp.Or(refusal, r.err)
 			}
 		}

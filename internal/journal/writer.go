@@ -99,7 +99,11 @@ func (w *writer) logFailure(err error) {
 // startNext creates a new file if one is needed and the Owner can supply a snapshot, and reports
 // whether it did.
 func (w *writer) startNext() bool {
-	if (w.currentFile != nil && !w.currentFile.needsCompaction(w.cfg.minGrowthBytes)) || time.Now().Before(w.retryAt) || !w.owner.CaptureChunk(true) {
+	needsFile := w.currentFile == nil || w.currentFile.needsCompaction(w.cfg.minGrowthBytes)
+	if !needsFile || time.Now().Before(w.retryAt) {
+		return false
+	}
+	if !w.owner.CaptureChunk(true) {
 		return false
 	}
 	f, err := w.cfg.Disk.Create(newJournalName)

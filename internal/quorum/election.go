@@ -79,7 +79,9 @@ func (e *Engine) driveElection() {
 		el.ignoredCampaigns = 0
 		el.awaitingVotes = false
 		r := e.rankOf(e.softState.Lead)
-		if !e.isLeader() && (e.now.Sub(el.leaderHeardAt) >= e.nodeCfg.FailureTimeout || (r != replica.Nobody && e.mesh.Dead(r))) {
+		leaderIsSilent := e.now.Sub(el.leaderHeardAt) >= e.nodeCfg.FailureTimeout
+		leaderIsDead := r != replica.Nobody && e.mesh.Dead(r)
+		if !e.isLeader() && (leaderIsSilent || leaderIsDead) {
 			e.forgetLeader()
 		}
 	}

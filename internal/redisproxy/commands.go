@@ -116,7 +116,8 @@ func cmdSet(v *view, name string, args []string) any {
 		return nil
 	}
 	e := v.get(args[0])
-	if (o.condition == "xx" && !e.held) || (o.condition == "ifeq" && (!e.held || e.value != o.expected)) {
+	hasExpectedValue := e.held && e.value == o.expected
+	if (o.condition == "xx" && !e.held) || (o.condition == "ifeq" && !hasExpectedValue) {
 		return nil
 	}
 	if o.unit == "" {

@@ -11,7 +11,8 @@ type Founding struct {
 // adoptFounding keeps f if it is the earliest one that this node has seen.
 func (m *peerMesh) adoptFounding(f Founding) {
 	old := m.founding
-	if f.By != 0 && (old.By == 0 || f.Wall < old.Wall || (f.Wall == old.Wall && f.By < old.By)) {
+	isEarlier := f.Wall < old.Wall || (f.Wall == old.Wall && f.By < old.By)
+	if f.By != 0 && (old.By == 0 || isEarlier) {
 		m.founding = f
 	}
 }

@@ -36,7 +36,8 @@ func (m *peerMesh) handleRetiredLinks(in RetiredLinks) {
 	})
 	safe := m.canExcludeRetired()
 	m.forEachPeer(func(r Rank, p *peer) {
-		if p.usesRetiredSecret() && (m.raftMode || (safe && p.heartbeat.Role != Active && slices.Contains(rejected, r))) {
+		mayExclude := safe && p.heartbeat.Role != Active && slices.Contains(rejected, r)
+		if p.usesRetiredSecret() && (m.raftMode || mayExclude) {
 			m.closeLink(p.link, "authenticated with a retired cluster secret")
 		}
 	})

@@ -73,7 +73,10 @@ func (m *Machine) checkPauseRecovery() {
 	reportedActive := Nobody
 	m.forEachPeer(func(r Rank, p *peer) {
 		answered := p.link != 0 && m.hasAnsweredProbe(r) && m.isAlive(r)
-		waiting = waiting || (w.awaitedPeers.has(r) && !answered && !(p.dead && p.link == 0))
+		isGone := p.dead && p.link == 0
+		if w.awaitedPeers.has(r) && !answered && !isGone {
+			waiting = true
+		}
 		if !answered || m.role != Active {
 			return
 		}

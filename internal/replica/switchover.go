@@ -20,8 +20,9 @@ type switchover struct {
 // handleSwitchoverRequest starts a switchover for an operator, or because clients cannot reach this
 // node. Failback is suspended afterwards; see failbackSuspendedFor.
 func (m *Machine) handleSwitchoverRequest(to Rank, why Why) {
-	if m.role != Active || m.switchover.inProgress || m.freezeCauses != 0 || m.activationReason != 0 ||
-		(to != Nobody && (to < 0 || int(to) >= len(m.cfg.Names) || to == m.self)) {
+	isBusy := m.switchover.inProgress || m.freezeCauses != 0 || m.activationReason != 0
+	isPeer := to >= 0 && int(to) < len(m.cfg.Names) && to != m.self
+	if m.role != Active || isBusy || (to != Nobody && !isPeer) {
 		m.emitNote(FactSwitchoverFailed, to, "not active, busy, or no such node")
 		return
 	}

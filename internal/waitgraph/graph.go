@@ -80,7 +80,11 @@ func (k *contendedKey) behindHead(w *locks.Claim) bool {
 
 // fits reports whether the key has holders, and room for w beside them.
 func (k *contendedKey) fits(w *locks.Claim) bool {
-	return len(k.holders) > 0 && ((w.Shared && k.holders[0].Shared) || k.slotsUsed+int(w.Weight) <= int(min(w.Slots, w.Limit)))
+	if len(k.holders) == 0 {
+		return false
+	}
+	bothShared := w.Shared && k.holders[0].Shared
+	return bothShared || k.slotsUsed+int(w.Weight) <= int(min(w.Slots, w.Limit))
 }
 
 // blockers returns the claims that a waiter waits for. Other waiters ahead of it delay it too,

@@ -193,9 +193,10 @@ func nodeRows(members []node.Member, q *node.Quorum, at node.ActiveNode, now tim
 func observeCluster(members []node.Member, q *node.Quorum, at node.ActiveNode) *membership.Cluster {
 	c := &membership.Cluster{Raft: q != nil, ReportedActive: at.Name}
 	for _, m := range members {
+		hasActiveRole := m.Role == node.Active || (m.Role == node.Stopping && m.Name == at.Name)
 		n := membership.Node{
 			Name: m.Name, Alive: m.Alive, Stopped: m.Stopped, Refused: m.Refused != "", SlowDisk: m.Disk == node.DiskSlow,
-			Active: m.ReportedActive || (m.Alive && (m.Role == node.Active || (m.Role == node.Stopping && m.Name == at.Name))),
+			Active: m.ReportedActive || (m.Alive && hasActiveRole),
 			InSync: m.Synced && m.Role != node.Joining,
 		}
 		if m.Role == node.Stopping {

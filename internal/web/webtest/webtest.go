@@ -193,7 +193,8 @@ func checkFields(schema *openapi3.Schema, query url.Values, body []byte) error {
 			return fmt.Errorf("the server accepted the undocumented field %q", name)
 		}
 		_, isText := v.(string)
-		if (isText && !property.Value.Type.Is("string")) || ((v == nil || v == "") && !slices.Contains(schema.Required, name)) {
+		isOmitted := (v == nil || v == "") && !slices.Contains(schema.Required, name)
+		if (isText && !property.Value.Type.Is("string")) || isOmitted {
 			continue
 		}
 		if err := property.Value.VisitJSON(v, openapi3.EnableJSONSchema2020()); err != nil {
