@@ -45,8 +45,8 @@ func (c *conn) sendChallenge() {
 // Admit refuses a batch with an acquire if the connection needs a challenge. That is decided only as
 // the batch runs, because the node can learn of a takeover while the batch waits.
 func (c *conn) Admit(batch []locks.Command) bool {
-	c.batchRefused = c.needsChallenge() && slices.ContainsFunc(batch, func(cmd locks.Command) bool { return cmd.Op == locks.OpAcquire })
-	return !c.batchRefused
+	isAcquire := func(cmd locks.Command) bool { return cmd.Op == locks.OpAcquire }
+	return !c.needsChallenge() || !slices.ContainsFunc(batch, isAcquire)
 }
 
 // deferBatch keeps the requests of a refused batch until a challenge is answered. They are the first

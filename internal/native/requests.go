@@ -45,9 +45,8 @@ func (c *conn) runBatch(b *batch) {
 	if b.n == 0 {
 		return
 	}
-	c.batchRefused = false
-	c.sess.Do(b.commands[:b.n])
-	if c.batchRefused {
+	admitted := c.sess.Do(b.commands[:b.n])
+	if !admitted {
 		c.deferBatch(b)
 	}
 	b.n, b.frames = 0, b.frames[:0]

@@ -273,6 +273,22 @@ func TestParkedBatchIsAdmittedOnlyWhenItRuns(t *testing.T) {
 	}
 }
 
+func TestDoReportsWhetherTheBatchWasAdmitted(t *testing.T) {
+	for _, admits := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)))
+			n, unfreeze := newFrozenNode(t)
+			time.AfterFunc(time.Second, unfreeze)
+			s := n.Open(locks.Origin{}, &choosySink{admits: admits})
+			for _, key := range []string{"parked", "immediate"} {
+				if got := s.Do([]locks.Command{{Op: locks.OpAcquire, Key: []byte(key)}}); got != admits {
+					t.Errorf("%s batch: Do returned %v, want %v", key, got, admits)
+				}
+			}
+		})
+	}
+}
+
 // Pipelining clients could otherwise keep each other parked, and fill the gate without limit.
 func TestParkedRequestWaitsAtAFullGate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
