@@ -41,7 +41,7 @@
 // appears in the stream at the position where it was computed.
 //
 // A switchover is Prepare, Prepared, Activate. A higher-priority node requests one (a failback)
-// with TakeBack. An election candidate that sees a newer state requests it with Fetch, and receives
+// with Failback. An election candidate that sees a newer state requests it with Fetch, and receives
 // Stream messages, an Offer to adopt, or Diverged.
 //
 // Chunk, Stream, Hash and OfferChunk use the bulk lane. All other messages use the control lane and

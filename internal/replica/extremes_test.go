@@ -59,10 +59,10 @@ func TestHelloWithExtremeValues(t *testing.T) {
 // Extreme ages and flags in a heartbeat do not disturb the active node or its redirects.
 func TestHeartbeatWithExtremeValues(t *testing.T) {
 	for name, heartbeat := range map[string]Heartbeat{
-		"an age without end": {Role: Standby, Active: 2, ActiveAge: math.MaxInt64, Hears: math.MaxUint8},
-		"take-backs":         {Role: Standby, Active: Nobody, TakeBacksOff: true, TakeBacks: []time.Duration{math.MaxInt64, 0, 1, 2, 3, 4, 5, 6}},
-		"every flag": {Role: Standby, Active: Nobody, Stopping: true, Complete: true, Synced: true, Yields: true, Frozen: true,
-			Barred: true, Waking: true, Ask: true, Hears: math.MaxUint8},
+		"an age without end": {Role: Standby, Active: 2, ActiveAge: math.MaxInt64, AlivePeers: math.MaxUint8},
+		"failbacks":          {Role: Standby, Active: Nobody, FailbackSuspended: true, FailbackAges: []time.Duration{math.MaxInt64, 0, 1, 2, 3, 4, 5, 6}},
+		"every flag": {Role: Standby, Active: Nobody, Stopping: true, StateComplete: true, Synced: true, MustStepDown: true, Frozen: true,
+			Ineligible: true, RecoveringFromPause: true, Ask: true, AlivePeers: math.MaxUint8},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newHarness(t, 0, nil)

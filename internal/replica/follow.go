@@ -80,14 +80,14 @@ func (m *Machine) sendFollow(r Rank) {
 	*f = followState{source: r, link: m.peers[r].link, streamID: m.nextID(), phase: phaseRequested,
 		phaseSince: m.now, needSnapshot: f.needSnapshot, partialMerged: f.partialMerged}
 	if merged {
-		m.sendControl(r, &Follow{ID: f.streamID, Anew: true})
+		m.sendControl(r, &Follow{ID: f.streamID, NeedSnapshot: true})
 		return
 	}
 	from := m.pos
 	if from == m.unansweredTail.upTo { // a snapshot discards it
 		from = m.unansweredTail.after
 	}
-	m.sendControl(r, &Follow{ID: f.streamID, Position: from, Lineage: m.lineage, Whole: m.stateComplete, Anew: f.needSnapshot || from != m.pos})
+	m.sendControl(r, &Follow{ID: f.streamID, Position: from, Lineage: m.lineage, StateComplete: m.stateComplete, NeedSnapshot: f.needSnapshot || from != m.pos})
 }
 
 // resync abandons the stream. The next one is requested after a delay, so that a permanently faulty

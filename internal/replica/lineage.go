@@ -33,7 +33,7 @@ func (l Lineage) covers(at, p Position) bool {
 // with this lineage, at position at, includes everything before that.
 func (l Lineage) coversOrigin(at Position, o *Offer) bool {
 	lacks := func(r EpochSpan) bool { return !l.covers(at, Position{r.Epoch, r.End}) }
-	return o.Whole && o.Position.Seq == 1 && len(o.Lineage) > 0 && !slices.ContainsFunc(o.Lineage, lacks)
+	return o.StateComplete && o.Position.Seq == 1 && len(o.Lineage) > 0 && !slices.ContainsFunc(o.Lineage, lacks)
 }
 
 func (l Lineage) find(e Epoch) (int, bool) {

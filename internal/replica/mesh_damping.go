@@ -60,8 +60,8 @@ func (d *failbackDamping) adoptHistory(now Time, ages []time.Duration) {
 // switchover.
 func (d *failbackDamping) inherit(now Time, a *Activate) {
 	d.history = d.history[:0]
-	d.adoptHistory(now, a.TakeBacks)
-	d.suspended, d.suspendedFor = a.TakeBacksOff, a.OffFor
+	d.adoptHistory(now, a.FailbackAges)
+	d.suspended, d.suspendedFor = a.FailbackSuspended, a.SuspendedFor
 	if a.Why == WhyFailback {
 		d.recordFailback(now)
 	}
@@ -118,6 +118,6 @@ func (m *peerMesh) FailbackSuspended() bool {
 	case Nobody:
 		return false
 	default:
-		return m.peers[r].heartbeat.TakeBacksOff
+		return m.peers[r].heartbeat.FailbackSuspended
 	}
 }

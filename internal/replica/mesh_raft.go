@@ -63,17 +63,17 @@ func (m *Mesh) HandleInput(in Input) (from Rank, body []byte) {
 
 // Report is what a node's heartbeats say about it, apart from its role.
 type Report struct {
-	Position Position
-	Leader   Rank
-	Whole    bool
-	Synced   bool
-	Stopping bool
+	Position      Position
+	Leader        Rank
+	StateComplete bool
+	Synced        bool
+	Stopping      bool
 }
 
 // End closes silent links and sends the heartbeats that are due.
 func (m *Mesh) End(r Report) {
 	m.pos = r.Position
-	m.stateComplete = r.Whole
+	m.stateComplete = r.StateComplete
 	m.stopping = r.Stopping
 	m.reportedState = engineState{following: r.Leader, synced: r.Synced && r.Leader != Nobody}
 	m.checkLinks()
@@ -134,7 +134,7 @@ func (m *Mesh) SetRole(to Role, why Why) {
 // AnnounceSwitchover tells a peer why it is about to be promoted.
 func (m *Mesh) AnnounceSwitchover(to Rank, why Why) {
 	bypassed := m.failbackSuspendedFor(to, why)
-	m.sendControl(to, &Activate{Why: why, TakeBacksOff: bypassed != 0, OffFor: bypassed, TakeBacks: m.damping.ages(m.now)})
+	m.sendControl(to, &Activate{Why: why, FailbackSuspended: bypassed != 0, SuspendedFor: bypassed, FailbackAges: m.damping.ages(m.now)})
 }
 
 // FailbackDue reports whether the failback delay has passed since this node was ready to take over.

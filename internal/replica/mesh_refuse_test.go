@@ -59,15 +59,15 @@ func TestUnlistedStandbyIsPromotedOnceRefusalsEnd(t *testing.T) {
 // The active node would pause for a switchover that has no eligible target.
 func TestUnlistedStandbyAsksForNoFailback(t *testing.T) {
 	p := newHarness(t, 0, nil)
-	id := p.addPeer(1, Heartbeat{Role: Active, Complete: true, Active: 1, ActiveEpoch: 500, Position: Position{500, 10}})
+	id := p.addPeer(1, Heartbeat{Role: Active, StateComplete: true, Active: 1, ActiveEpoch: 500, Position: Position{500, 10}})
 	p.deliver(id, &Chunk{ID: 1, Position: Position{500, 10}, First: true, Last: true, Events: encodeRun([]string{"clear"})})
 	for range 20 {
 		p.refuseAsUnlisted(2)
 		p.advance(500 * time.Millisecond)
 	}
-	p.expect("To:standby", "!replica.TakeBack")
+	p.expect("To:standby", "!replica.Failback")
 	p.advance(3 * time.Second)
-	p.expect("replica.TakeBack")
+	p.expect("replica.Failback")
 }
 
 // The peer's hello arrives before its refusal, and must not let the node slip through.

@@ -82,7 +82,7 @@ func (m *Machine) checkPauseRecovery() {
 		}
 		if p.heartbeat.Role == Active {
 			w.mustStepDown = true
-			waiting = waiting || p.heartbeat.Waking // it was paused too; wait for its role to settle
+			waiting = waiting || p.heartbeat.RecoveringFromPause // it was paused too; wait for its role to settle
 		}
 		if a, age, ok := m.activeReportedBy(r); ok && m.isUnreachableActive(a, age) {
 			reportedActive = a

@@ -66,7 +66,7 @@ func (m *Machine) shouldWaitForStandby() bool {
 func (m *Machine) isRuledOut(r Rank) bool {
 	p := &m.peers[r]
 	if p.link != 0 {
-		return m.hasAnsweredProbe(r) && (p.heartbeat.Stopping || p.heartbeat.Barred)
+		return m.hasAnsweredProbe(r) && (p.heartbeat.Stopping || p.heartbeat.Ineligible)
 	}
 	silent := !m.isAlive(r) && m.now.Sub(m.stopRequestedAt) >= m.cfg.FailureTimeout
 	return silent || (p.dead && p.refusedDials >= refusalsOfStoppedPeer)
@@ -88,7 +88,7 @@ func (m *Machine) recordLaggingStandbys() {
 // does not wait for those standbys, because the slowest would then block every client.
 func (m *Machine) checkExit() {
 	m.forEachPeer(func(r Rank, p *peer) {
-		if !m.canTakeOver(r) || (p.heartbeat.Complete && !p.heartbeat.Position.Less(m.lagging.need)) {
+		if !m.canTakeOver(r) || (p.heartbeat.StateComplete && !p.heartbeat.Position.Less(m.lagging.need)) {
 			m.lagging.ranks.remove(r)
 		}
 	})

@@ -79,7 +79,7 @@ func (m *Machine) tryNextCandidate() {
 	}
 	m.forEachPeer(func(r Rank, p *peer) {
 		allowed := !h.tried.has(r) && r <= h.maxRank && (h.requestedTarget == Nobody || h.requestedTarget == r)
-		ready := m.isAlive(r) && m.outbound[r].synced && !p.heartbeat.Stopping && !p.heartbeat.Barred && !p.heartbeat.Waking
+		ready := m.isAlive(r) && m.outbound[r].synced && !p.heartbeat.Stopping && !p.heartbeat.Ineligible && !p.heartbeat.RecoveringFromPause
 		if h.target == Nobody && allowed && ready {
 			h.target = r
 		}
@@ -160,9 +160,9 @@ func (m *Machine) handlePrepared(r Rank, msg *Prepared) {
 		m.failCandidate("not in sync in time")
 		return
 	}
-	a := &Activate{ID: h.prepareID, Position: m.pos, Highest: m.highestToken, Why: h.reason, TakeBacks: m.damping.ages(m.now)}
-	a.OffFor = m.failbackSuspendedFor(h.target, h.reason)
-	a.TakeBacksOff = a.OffFor != 0
+	a := &Activate{ID: h.prepareID, Position: m.pos, Highest: m.highestToken, Why: h.reason, FailbackAges: m.damping.ages(m.now)}
+	a.SuspendedFor = m.failbackSuspendedFor(h.target, h.reason)
+	a.FailbackSuspended = a.SuspendedFor != 0
 	if h.reason == WhyFailback {
 		m.damping.recordFailback(m.now)
 	}

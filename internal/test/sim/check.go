@@ -232,7 +232,7 @@ func (c *checker) afterStep(p *process) {
 		p.checkedPosition = at
 		c.checkStateChecksum(p, at)
 	}
-	if c.noLoss && !slices.ContainsFunc(c.world.nodes, func(o *process) bool { return o != p && o.up && o.machine.Whole() }) {
+	if c.noLoss && !slices.ContainsFunc(c.world.nodes, func(o *process) bool { return o != p && o.up && o.machine.StateComplete() }) {
 		c.markSingleCopy(p)
 	}
 	c.checkFreeze(p)
@@ -282,7 +282,7 @@ func (c *checker) checkStateChecksum(p *process, at replica.Position) {
 				c.fail("the lock table of n%d is inconsistent: %v", p.rank, err)
 			}
 		}
-		if !m.Whole() || at.IsZero() {
+		if !m.StateComplete() || at.IsZero() {
 			return
 		}
 		sum := t.Sum()

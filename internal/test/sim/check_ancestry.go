@@ -15,7 +15,7 @@ import (
 // partial snapshot count as ends at first, because the lineage omits the original events.
 func (c *checker) recordEpochStart(p *process, first replica.Position) {
 	c.epochParents[first.Epoch] = p.machine.Position()
-	if p.machine.Whole() {
+	if p.machine.StateComplete() {
 		return
 	}
 	forEachSnapshotEvent(p.table, p.now(), func(e *locks.Event) {

@@ -125,7 +125,7 @@ func (c *checker) checkInheritedQueues(p *process, epoch replica.Epoch) {
 				now = append(now, w.Ticket)
 			}
 		}
-		if was := c.queueAt(from, key); p.machine.Whole() && !slices.Equal(now, was) {
+		if was := c.queueAt(from, key); p.machine.StateComplete() && !slices.Equal(now, was) {
 			c.fail("n%d starts epoch %d with the queue %v for %s, but the queue was %v at log position %s, from which it continues", p.rank, epoch, ticketNames(now), key, ticketNames(was), from)
 		}
 		c.setQueue(replica.Position{Epoch: epoch, Seq: 1}, key, now)

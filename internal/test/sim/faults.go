@@ -174,7 +174,7 @@ func (s *simulation) isCrashSurvivable(p *process) bool {
 			return false
 		}
 	}
-	return slices.ContainsFunc(others, func(o *process) bool { return o.machine.Whole() && o.machine.Covers(s.checker.singleCopyUpTo) })
+	return slices.ContainsFunc(others, func(o *process) bool { return o.machine.StateComplete() && o.machine.Covers(s.checker.singleCopyUpTo) })
 }
 
 // hasSuccessor reports whether p may shut down without loss: another node is running, linked to p

@@ -42,16 +42,16 @@ func TestHostilePeer(t *testing.T) {
 			"stream, epoch":     {&replica.Stream{ID: 1, Epoch: 1 << 52, First: 1, Prev: here, Events: run}},
 			"stream, broken":    {&replica.Stream{ID: 1, Epoch: here.Epoch, First: 2, Events: broken}},
 			"chunk":             {&replica.Chunk{ID: 1, Position: here, First: true, Last: true, Events: run}},
-			"follow from ahead": {&replica.Follow{ID: 9, Position: far, Whole: true}},
+			"follow from ahead": {&replica.Follow{ID: 9, Position: far, StateComplete: true}},
 			"follow nothing":    {&replica.Follow{ID: math.MaxUint64}},
-			"fetch":             {&replica.Fetch{ID: 3}, &replica.Fetch{ID: 4, Position: far, Whole: true}},
+			"fetch":             {&replica.Fetch{ID: 3}, &replica.Fetch{ID: 4, Position: far, StateComplete: true}},
 			"ack ahead":         {&replica.Follow{ID: 10}, &replica.Ack{ID: 10, Position: far}},
-			"take back":         {&replica.TakeBack{}},
+			"take back":         {&replica.Failback{}},
 			"merged":            {&replica.Merged{ID: 1}, &replica.OfferRefused{ID: 1}, &replica.Diverged{}, &replica.Resume{}, &replica.Lost{}},
 			"hash":              {&replica.Hash{ID: 1, Position: here, Hash: 1}, &replica.Hash{ID: 10, Position: far}},
 			"chunk of no offer": {&replica.OfferChunk{ID: 1, Events: run}, &replica.OfferChunk{ID: 1, Last: true, Events: run}},
 			"hello again":       {&replica.Hello{}, &replica.Hello{Name: "n1", Incarnation: 1}},
-			"rank out of range": {&replica.Heartbeat{Nonce: 1 << 40, Role: replica.Active, Active: 7, ActiveEpoch: 1 << 52, ActiveAge: math.MaxInt64, Hears: 0xFF}},
+			"rank out of range": {&replica.Heartbeat{Nonce: 1 << 40, Role: replica.Active, Active: 7, ActiveEpoch: 1 << 52, ActiveAge: math.MaxInt64, AlivePeers: 0xFF}},
 			"refuse":            {&replica.Refuse{From: 7, Code: 200, Text: strings.Repeat("\x00", 1024)}},
 		} {
 			x.send(ms...)
@@ -88,7 +88,7 @@ func TestHostileFlood(t *testing.T) {
 	}
 	expectUndisturbed(t, s.nodes[:2], marks)
 	before := n1.residentKB()
-	x.send(&replica.Offer{ID: 1, Whole: false})
+	x.send(&replica.Offer{ID: 1, StateComplete: false})
 	chunk := bytes.Repeat(replica.AppendEvent(nil, []byte{255, 0}), 8000) // an unknown event type
 	for range 200 {
 		x.send(&replica.OfferChunk{ID: 1, Events: chunk})
