@@ -125,7 +125,7 @@ func TestLeadElectsOne(t *testing.T) {
 			}
 		}
 		if n := terms.Load(); n < 11 { // the last leader's release may have elected one more
-			h.Errorf("%d reigns", n)
+			h.Errorf("%d terms", n)
 		}
 		for _, c := range clients {
 			c.Close()
@@ -161,7 +161,7 @@ func TestLeadCampaignsAgainAfterLoss(t *testing.T) {
 				return result
 			})
 			if err != nil || terms != 3 {
-				h.Errorf("%d reigns, error %v", terms, err)
+				h.Errorf("%d terms, error %v", terms, err)
 			}
 		})
 	}

@@ -138,12 +138,12 @@ func ExampleClient_Do() {
 func ExampleClient_Lead() {
 	runExample(func(ctx context.Context, _ string, c *client.Client) error {
 		return c.Lead(ctx, "scheduler/leader", func(ctx context.Context, lock *client.Lock) error {
-			fmt.Println("leading in reign", lock.Token())
+			fmt.Println("leading under token", lock.Token())
 			// A real leader works until ctx ends; returning nil ends Lead.
 			return nil
 		}, client.WithLease(10*time.Second))
 	})
-	// Output: leading in reign 1
+	// Output: leading under token 1
 }
 
 func ExampleLock_Context() {

@@ -157,7 +157,7 @@ func TestStateSurvivesRestart(t *testing.T) {
 					t.Errorf("after the restart a is %+v", v)
 				}
 				if next.Status().Epoch <= token {
-					t.Errorf("the new reign %d is not above token %d", next.Status().Epoch, token)
+					t.Errorf("the new epoch %d is not above token %d", next.Status().Epoch, token)
 				}
 				var z recordingSink
 				sz := next.Open(locks.Origin{Owner: "y"}, &z)

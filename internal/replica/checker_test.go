@@ -66,7 +66,7 @@ func (c *invariantChecker) observeToken(n *simNode, t Token) {
 
 func (c *invariantChecker) checkEpoch(n *simNode, e Token) {
 	if e>>3 <= n.machine.highestToken>>3 {
-		c.fail("n%d began reign %d, but has heard of token %d", n.rank, e, n.machine.highestToken)
+		c.fail("n%d began epoch %d, but has heard of token %d", n.rank, e, n.machine.highestToken)
 	}
 }
 

@@ -45,6 +45,6 @@ func TestLineageIsBounded(t *testing.T) {
 		l = l.forNextEpoch(Position{e, 1})
 	}
 	if len(l) != maxLineageLen || l[0].Epoch != 200-maxLineageLen {
-		t.Errorf("%d reigns from %d on", len(l), l[0].Epoch)
+		t.Errorf("%d epochs from %d on", len(l), l[0].Epoch)
 	}
 }

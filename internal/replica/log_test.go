@@ -92,7 +92,7 @@ func checkReadToHead(r *rand.Rand, l *eventLog, list []modelEvent, ends map[Epoc
 			return fmt.Errorf("lost before %v", list[i].pos)
 		}
 		if p.firstSeq == 1 && p.prevEpochEnd != ends[p.epoch] {
-			return fmt.Errorf("reign %d follows %v, want %v", p.epoch, p.prevEpochEnd, ends[p.epoch])
+			return fmt.Errorf("epoch %d follows %v, want %v", p.epoch, p.prevEpochEnd, ends[p.epoch])
 		}
 		n, err := checkSegment(p, list[i:], maxBytes)
 		if err != nil {
