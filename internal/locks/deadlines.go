@@ -142,7 +142,7 @@ func (t *Table) replaceChainTail(id, last uint32) {
 		if d.claimID != id {
 			continue
 		}
-		*d = (deadline{})
+		*d = deadline{}
 		if last != 0 {
 			*d = t.deadlineOf(last)
 		}

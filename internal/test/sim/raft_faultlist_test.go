@@ -15,7 +15,7 @@ var raftMutations = []mutation{
 	{"5: an epoch outlives its term", "quorum/leader.go", "case !e.epoch.active:", "case !e.epoch.active || e.hardState.GetTerm() != e.epoch.term:", 500},
 	{"6: keep uncommitted events", "quorum/leader.go", "if speculative {", "if speculative && false {", 500},
 	{"7: truncate at an incomplete checkpoint", "quorum/checkpoint.go", "if b.flags&lastChunk == 0 {", "if b.flags == 0 {", 500},
-	{"8: go on with a diverged table", "quorum/replay.go", "case divergent > 0 || t.complete && e.state.Sum() != b.checksum:", "case divergent < 0:", 100},
+	{"8: go on with a diverged table", "quorum/replay.go", "case divergent > 0 || (t.complete && e.state.Sum() != b.checksum):", "case divergent < 0:", 100},
 	{"9: keep the sender's timestamps", "quorum/peers.go", "shiftTime(entry, e.now-sentAt)", "shiftTime(entry, 0)", 500},
 	{"9: apply at the time of the replay", "quorum/replay.go", "e.state.Apply(b.proposedAt, b.events)", "e.state.Apply(e.now, b.events)", 100},
 	{"9: a repeated acquire promises a lease that is not in the log", "locks/acquire.go", "t.replicateLease(now, id, 0, fx)", "if cl.flags&Unclaimed != 0 { t.replicateLease(now, id, 0, fx) }", 500},

@@ -27,7 +27,7 @@ const (
 var linearFaults = []struct{ name, file, old, changed, keys string }{
 	{"the log drops values", "internal/node/codec/encode.go", `if o.Value != "" {`, "if false {", semaphoreKeyPattern},
 	{"a resize ignores the holders' limits", "internal/locks/acquire.go", "min(k.slots, p.limit)", "p.limit", semaphoreKeyPattern},
-	{"a slot is counted, not the lowest free one", "internal/locks/acquire.go", "e.Token, e.Lease, e.Slot, e.MoreSlots, late", "e.Token, e.Lease, min(e.Slot, 1) * Slot(t.entries.at(at.entryID).numHolders), e.MoreSlots, late", semaphoreKeyPattern},
+	{"a slot is counted, not the lowest free one", "internal/locks/acquire.go", "r.Slot = e.Slot", "r.Slot = min(e.Slot, 1) * Slot(t.entries.at(at.entryID).numHolders)", semaphoreKeyPattern},
 	{"a read of the holders waits for no commit", "internal/node/holders.go", "		n.afterCommitLocked(done)\n", "		done(true)\n", semaphoreKeyPattern},
 	{"a grant waits for no commit", "internal/node/deliver.go", "if len(fx.Replies) > 0 && ", "if len(fx.Replies) > 0 && fx.Replies[0].Code != locks.Granted && ", exclusiveKeyPattern},
 }
