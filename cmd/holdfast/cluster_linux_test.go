@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -12,17 +11,12 @@ import (
 	"holdfast/internal/test/harness"
 )
 
-// startPair starts an active node and a standby, and waits until they are in sync. addrs are the
-// native and HTTP addresses of n1, then those of n2.
-func startPair(t *testing.T, addrs [4]string, env ...string) (n1, n2 *testServer) {
+// startPair starts c as an active node and a standby, and waits until they are in sync.
+func startPair(t *testing.T, c *harness.Cluster) (n1, n2 *testServer) {
 	t.Helper()
-	start := func(name, native, http string) *testServer {
-		return startServer(t, append([]string{
-			"HOLDFAST_NODE=" + name, "HOLDFAST_NATIVE_ADDR=" + native, "HOLDFAST_HTTP_ADDR=" + http, "HOLDFAST_SUSPICION=30s",
-			fmt.Sprintf("HOLDFAST_PEERS=n1=http://%s,n2=http://%s", addrs[1], addrs[3]), "HOLDFAST_CLUSTER_SECRET=only-for-this-test",
-		}, env...)...)
-	}
-	n1, n2 = start("n1", addrs[0], addrs[1]), start("n2", addrs[2], addrs[3])
+	c.Env = append(c.Env, harness.SlowFailureDetection)
+	nodes := startServers(t, c)
+	n1, n2 = nodes[0], nodes[1]
 	harness.Poll(t, "a cluster without problems", func() bool {
 		o := n2.runCLI("status")
 		return o.code == 0 && !strings.Contains(o.stdout, "WRONG")
@@ -30,14 +24,10 @@ func startPair(t *testing.T, addrs [4]string, env ...string) (n1, n2 *testServer
 	return n1, n2
 }
 
-func reservePairAddrs(t *testing.T) [4]string {
-	return [4]string{harness.ReserveAddr(t), harness.ReserveAddr(t), harness.ReserveAddr(t), harness.ReserveAddr(t)}
-}
-
 // A standby that forwards native connections greets as the active node, whose ports are different here.
 func TestLocalNeverUsesTheNodeBehindAForwardingStandby(t *testing.T) {
 	t.Parallel()
-	n1, n2 := startPair(t, reservePairAddrs(t), "HOLDFAST_NATIVE_STANDBY=forward")
+	n1, n2 := startPair(t, harness.NewCluster(t, 2, "HOLDFAST_NATIVE_STANDBY=forward"))
 	for _, command := range []string{"ls", "show job", "why web-1", "history", "deadlocks", "hot-keys", "watch"} {
 		for _, addrs := range []string{n2.nativeAddr, n2.nativeAddr + "," + n1.nativeAddr} {
 			o := runCLI(t.Context(), nil, append(strings.Fields(command), "--local", "--addr", addrs)...)
@@ -55,7 +45,7 @@ func TestLocalNeverUsesTheNodeBehindAForwardingStandby(t *testing.T) {
 
 func TestLocalAtAMappedPortOfTheActiveNode(t *testing.T) {
 	t.Parallel()
-	n1, _ := startPair(t, reservePairAddrs(t), "HOLDFAST_NATIVE_STANDBY=forward")
+	n1, _ := startPair(t, harness.NewCluster(t, 2, "HOLDFAST_NATIVE_STANDBY=forward"))
 	mapped, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -80,8 +70,12 @@ func TestLocalAtAMappedPortOfTheActiveNode(t *testing.T) {
 
 func TestLocalFindsAForwardingStandbyWithTheSamePorts(t *testing.T) {
 	t.Parallel()
-	a, b := harness.ReserveHost(t), harness.ReserveHost(t)
-	_, n2 := startPair(t, [4]string{a + ":17620", a + ":17621", b + ":17620", b + ":17621"}, "HOLDFAST_NATIVE_STANDBY=forward")
+	c := harness.NewCluster(t, 2, "HOLDFAST_NATIVE_STANDBY=forward")
+	for _, n := range c.Nodes {
+		host := harness.ReserveHost(t)
+		n.NativeAddr, n.HTTPAddr = host+":17620", host+":17621"
+	}
+	_, n2 := startPair(t, c)
 	var event struct{ Node string }
 	line := n2.startCLI("", "watch", "--local", "-o", "json", "--addr", n2.nativeAddr).nextLine()
 	if err := json.Unmarshal([]byte(line), &event); err != nil || event.Node != "n2" {
@@ -91,7 +85,7 @@ func TestLocalFindsAForwardingStandbyWithTheSamePorts(t *testing.T) {
 
 func TestADrainingNodeIsActiveWhileItServes(t *testing.T) {
 	t.Parallel()
-	n1, n2 := startPair(t, reservePairAddrs(t), "HOLDFAST_DRAIN_DELAY=10m", "HOLDFAST_STOP_TIMEOUT=1h")
+	n1, n2 := startPair(t, harness.NewCluster(t, 2, "HOLDFAST_DRAIN_DELAY=10m", "HOLDFAST_STOP_TIMEOUT=1h"))
 	drain := func(s *testServer, draining int) {
 		s.process.Signal(syscall.SIGTERM)
 		harness.Poll(t, "the drain", func() bool { return strings.Count(s.runCLI("member", "list").stdout, " stopping ") == draining })

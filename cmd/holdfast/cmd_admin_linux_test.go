@@ -2,33 +2,12 @@ package main
 
 import (
 	"encoding/json"
-	"fmt"
 	"strings"
 	"syscall"
 	"testing"
 
 	"holdfast/internal/test/harness"
 )
-
-// startCluster starts three nodes and waits until the standbys are in sync. They share a reserved
-// loopback address, on which all ports are free. Each node has different ports, because
-// a node treats every loopback address as its own.
-func startCluster(t *testing.T) [3]*testServer {
-	t.Helper()
-	ip := harness.ReserveHost(t)
-	var peers []string
-	for i := range 3 {
-		peers = append(peers, fmt.Sprintf("n%d=http://%s:%d", i+1, ip, 7621+10*i))
-	}
-	var nodes [3]*testServer
-	for i := range nodes {
-		nodes[i] = startServer(t, fmt.Sprintf("HOLDFAST_NODE=n%d", i+1), "HOLDFAST_PEERS="+strings.Join(peers, ","),
-			"HOLDFAST_CLUSTER_SECRET=a-secret-for-tests",
-			fmt.Sprintf("HOLDFAST_NATIVE_ADDR=%s:%d", ip, 7620+10*i), fmt.Sprintf("HOLDFAST_HTTP_ADDR=%s:%d", ip, 7621+10*i))
-	}
-	nodes[0].awaitStatus(func(s *statusDocument) bool { return s.Active != "" && len(s.Problems) == 0 })
-	return nodes
-}
 
 // statusDocument is the output of status -o json.
 type statusDocument struct {
@@ -53,7 +32,8 @@ func (s *testServer) awaitStatus(found func(*statusDocument) bool) *statusDocume
 // Commands sent to a standby reach the active node, before and after a switchover and a crash.
 func TestOperateCluster(t *testing.T) {
 	t.Parallel()
-	nodes := startCluster(t)
+	nodes := startServers(t, harness.NewCluster(t, 3))
+	nodes[0].awaitStatus(func(s *statusDocument) bool { return s.Active != "" && len(s.Problems) == 0 })
 	from := nodes[1] // a standby
 	token := from.acquireKeys("job")[0]
 	if out := from.mustRunCLI("ls"); !strings.Contains(out, token) {

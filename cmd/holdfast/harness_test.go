@@ -57,7 +57,21 @@ type testServer struct {
 func startServer(t *testing.T, env ...string) *testServer {
 	t.Helper()
 	defaults := []string{noExitDelay, "HOLDFAST_NATIVE_ADDR=" + harness.ReserveAddr(t), "HOLDFAST_HTTP_ADDR=" + harness.ReserveAddr(t)}
-	s := harness.StartServer(t, holdfastd, append(defaults, env...)...)
+	return newTestServer(t, harness.StartServer(t, holdfastd, append(defaults, env...)...))
+}
+
+// startServers is like startServer for the nodes of c.
+func startServers(t *testing.T, c *harness.Cluster) (nodes []*testServer) {
+	t.Helper()
+	c.Program = holdfastd
+	c.Env = append(c.Env, noExitDelay)
+	for _, s := range c.Start(t) {
+		nodes = append(nodes, newTestServer(t, s))
+	}
+	return nodes
+}
+
+func newTestServer(t *testing.T, s *harness.Server) *testServer {
 	return &testServer{t: t, nativeAddr: s.NativeAddr, httpAddr: s.HTTPAddr, process: s.Process}
 }
 

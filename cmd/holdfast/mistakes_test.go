@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -123,13 +122,11 @@ func TestLockCommandsSayWhyNoNodeServes(t *testing.T) {
 	t.Parallel()
 	tokens := tempFileWith(t, "")
 	token := addToken(t, tokens, "ci")
-	addrs := []string{harness.ReserveAddr(t), harness.ReserveAddr(t), harness.ReserveAddr(t)}
-	var nodes []*testServer
-	for i, addr := range addrs {
-		nodes = append(nodes, startServer(t, "HOLDFAST_CLUSTER_MODE=raft", "HOLDFAST_CLUSTER_SECRET=a-secret-for-this-test", "HOLDFAST_TOKENS_FILE="+tokens,
-			fmt.Sprintf("HOLDFAST_PEERS=n0=%s,n1=%s,n2=%s", addrs[0], addrs[1], addrs[2]),
-			fmt.Sprint("HOLDFAST_NODE=n", i), "HOLDFAST_HTTP_ADDR="+addr, "HOLDFAST_DATA_DIR="+t.TempDir()))
+	c := harness.NewCluster(t, 3, "HOLDFAST_CLUSTER_MODE=raft", "HOLDFAST_TOKENS_FILE="+tokens)
+	for _, n := range c.Nodes {
+		n.Env = []string{"HOLDFAST_DATA_DIR=" + t.TempDir()}
 	}
+	nodes := startServers(t, c)
 	harness.Poll(t, "three voters", func() bool { return strings.Count(nodes[0].process.Log.Text(), "promoted to voter") >= 2 })
 	nodes[1].process.Kill()
 	nodes[2].process.Kill()

@@ -56,7 +56,10 @@ func startInProcess(t *testing.T, vars ...string) *testDaemon {
 // startProcess runs holdfastd as a child process and waits until it has started.
 func startProcess(t *testing.T, vars ...string) *testDaemon {
 	t.Helper()
-	s := harness.StartServer(t, harness.Holdfastd, daemonEnv(vars...)...)
+	return newTestDaemon(harness.StartServer(t, harness.Holdfastd, daemonEnv(vars...)...))
+}
+
+func newTestDaemon(s *harness.Server) *testDaemon {
 	return &testDaemon{log: s.Log, nativeAddr: s.NativeAddr, httpAddr: s.HTTPAddr, process: s.Process}
 }
 

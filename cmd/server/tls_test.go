@@ -245,19 +245,16 @@ func TestServerCertificates(t *testing.T) {
 // address.
 func TestClusterOverTLS(t *testing.T) {
 	ca := certstest.New(t, "ca")
-	vars := append(tlsEnv(ca.Issue(t, certstest.Valid, "node", "127.0.0.1")), "HOLDFAST_TLS_CA="+ca.File, "HOLDFAST_TLS_CLIENT_CA="+ca.File, clusterSecretEnv)
-	ports := []string{harness.ReserveAddr(t), harness.ReserveAddr(t)}
-	list := "HOLDFAST_PEERS=n1=https://" + ports[0] + ",n2=https://" + ports[1]
-	var nodes []*testDaemon
-	for i, name := range []string{"n1", "n2"} {
-		nodes = append(nodes, startProcess(t, append(vars, list, "HOLDFAST_NODE="+name, "HOLDFAST_HTTP_ADDR="+ports[i], "HOLDFAST_ADVERTISE_NATIVE=127.0.0.1:7620")...))
-	}
+	vars := append(tlsEnv(ca.Issue(t, certstest.Valid, "node", "127.0.0.1")), "HOLDFAST_TLS_CA="+ca.File, "HOLDFAST_TLS_CLIENT_CA="+ca.File)
+	cluster := harness.NewCluster(t, 2, vars...)
+	cluster.Scheme = "https"
+	n2 := newTestDaemon(cluster.Start(t)[1])
 	client := clientTLSConfig(t, ca, ca.Issue(t, certstest.Valid, "ann"))
 	harness.Poll(t, "n2 is the standby", func() bool {
-		_, refusal := getPage(t, nodes[1], "/standby", client, "")
+		_, refusal := getPage(t, n2, "/standby", client, "")
 		return refusal == ""
 	})
-	if _, refusal := getPage(t, nodes[1], "/v1/lock?key=job", client, ""); refusal != "" { // the client follows the redirect
+	if _, refusal := getPage(t, n2, "/v1/lock?key=job", client, ""); refusal != "" { // the client follows the redirect
 		t.Errorf("by way of the standby: %s", refusal)
 	}
 }

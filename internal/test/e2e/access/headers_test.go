@@ -162,7 +162,7 @@ func TestRoutesWithoutAClientCertificate(t *testing.T) {
 	t.Parallel()
 	cas := newAuthorities(t)
 	c, pair := newTLSCluster(t, cas), cas.issue(t, noDefect, "127.0.0.1")
-	n := c.start(t, "n1", pair, "HOLDFAST_TLS_CLIENT_CA="+cas.trusted.File, "HOLDFAST_TLS_CA="+cas.trusted.File, "HOLDFAST_BASE_PATH=/base")
+	n := c.start(t, c.n1, pair, "HOLDFAST_TLS_CLIENT_CA="+cas.trusted.File, "HOLDFAST_TLS_CA="+cas.trusted.File, "HOLDFAST_BASE_PATH=/base")
 	cert, err := tls.LoadX509KeyPair(pair.Cert, pair.Key)
 	check(t, err)
 	certified := c.clientTLS.Clone()
@@ -197,7 +197,7 @@ func TestOldTLSVersions(t *testing.T) {
 	t.Parallel()
 	cas := newAuthorities(t)
 	c := newTLSCluster(t, cas)
-	n := c.start(t, "n1", cas.issue(t, noDefect, "127.0.0.1"))
+	n := c.start(t, c.n1, cas.issue(t, noDefect, "127.0.0.1"))
 	for _, addr := range []string{n.NativeAddr, n.HTTPAddr} {
 		for _, version := range []uint16{tls.VersionTLS10, tls.VersionTLS11, tls.VersionTLS12, tls.VersionTLS13} {
 			nc, err := tls.Dial("tcp", addr, &tls.Config{RootCAs: c.clientTLS.RootCAs, MinVersion: version, MaxVersion: version})

@@ -74,20 +74,17 @@ func (r *reader) installJobs(names ...string) {
 func (r *reader) startCluster(tokenFlags string, settings ...string) {
 	r.start("holdfast token admin --scope operate --file tokens >admin.token; holdfast token jobs --file tokens " + tokenFlags + " >jobs.token").expectExit(0)
 	r.ca = certstest.New(r.t, "ca")
-	var peers []string
-	for i := range 3 {
-		r.hosts = append(r.hosts, harness.ReserveHost(r.t))
-		peers = append(peers, fmt.Sprintf("n%d=https://%s:7621", i+1, r.hosts[i]))
+	c := harness.NewCluster(r.t, 3, "HOLDFAST_CLUSTER_MODE=raft", "HOLDFAST_TOKENS_FILE="+r.dir+"/tokens", "HOLDFAST_TLS_CA="+r.ca.File)
+	c.Scheme = "https"
+	for _, n := range c.Nodes {
+		host := harness.ReserveHost(r.t)
+		r.hosts = append(r.hosts, host)
+		n.NativeAddr, n.HTTPAddr = host, host // on the default ports
+		n.PeerAddr = host + ":7621"
+		pair := r.ca.Issue(r.t, certstest.Valid, host, n.Name+".example")
+		n.Env = append([]string{"HOLDFAST_DATA_DIR=" + r.t.TempDir(), "HOLDFAST_TLS_CERT=" + pair.Cert, "HOLDFAST_TLS_KEY=" + pair.Key}, settings...)
 	}
-	for i, host := range r.hosts {
-		name := fmt.Sprint("n", i+1)
-		pair := r.ca.Issue(r.t, certstest.Valid, host, name+".example")
-		r.nodes = append(r.nodes, harness.StartServer(r.t, harness.Holdfastd, append([]string{
-			"HOLDFAST_NODE=" + name, "HOLDFAST_PEERS=" + strings.Join(peers, ","), "HOLDFAST_NATIVE_ADDR=" + host, "HOLDFAST_HTTP_ADDR=" + host,
-			"HOLDFAST_CLUSTER_MODE=raft", "HOLDFAST_CLUSTER_SECRET=between-the-nodes", "HOLDFAST_DATA_DIR=" + r.t.TempDir(),
-			"HOLDFAST_TOKENS_FILE=" + r.dir + "/tokens", "HOLDFAST_TLS_CERT=" + pair.Cert, "HOLDFAST_TLS_KEY=" + pair.Key, "HOLDFAST_TLS_CA=" + r.ca.File,
-		}, settings...)...))
-	}
+	r.nodes = c.Start(r.t)
 	r.env = append(r.env, "HOLDFAST_ADDRS="+strings.Join(r.hosts, ","), "HOLDFAST_TLS_CA="+r.ca.File, "HOLDFAST_AUTH_TOKEN_FILE="+r.dir+"/jobs.token")
 	r.awaitOutput(asAdmin+"member can-stop n1", "n1 can stop")
 }
