@@ -23,7 +23,7 @@ import (
 // While a node of a release without weights is in the cluster, a weighted acquire is refused on every
 // route, whichever node is active and whichever forwards it. Once all are upgraded, it is granted.
 func TestWeightsWithOlderNodes(t *testing.T) {
-	forReleasesWhere(t, func(v version) bool { return v.maxClusterVersion() < 3 }, func(t *testing.T, released version) {
+	forReleasesWhere(t, func(v version) bool { return !v.hasWeights() }, func(t *testing.T, released version) {
 		nodes := newCluster(t, ackMode, "HOLDFAST_CLUSTER_SECRET=a-secret-for-tests", "HOLDFAST_SUSPICION=5s",
 			"HOLDFAST_AUTH_TOKEN=a-token-for-tests", "HOLDFAST_HTTP_STANDBY=forward")
 		start := func(n *node, v version) {
