@@ -19,9 +19,10 @@ const chartDir = repoRoot + "/deploy/helm/holdfast"
 
 var helmPath = sync.OnceValues(func() (string, error) {
 	cmd := exec.Command("go", "-C", repoRoot+"/tools/helm", "tool", "-n", "helm")
-	cmd.Stderr = os.Stderr
-	out, err := cmd.Output()
-	return strings.TrimSpace(string(out)), err
+	var out strings.Builder
+	cmd.Stdout, cmd.Stderr = &out, os.Stderr
+	err := runWithin(buildTimeout, cmd)
+	return strings.TrimSpace(out.String()), err
 })
 
 // helm runs Helm without the user's configuration, and returns its standard output.

@@ -32,7 +32,7 @@ var buildImage = sync.OnceValue(func() error {
 	for _, step := range []string{"tools/builder.sh", "tools/image.sh"} {
 		cmd := exec.Command(step)
 		cmd.Dir = repoRoot
-		if out, err := cmd.CombinedOutput(); err != nil {
+		if out, err := outputWithin(buildTimeout, cmd); err != nil {
 			return fmt.Errorf("%s: %w\n%s", step, err, out)
 		}
 	}
@@ -55,12 +55,12 @@ func uniqueName() string { return "holdfast-check-" + strings.ToLower(rand.Text(
 // ensureDockerRunning reports whether the Docker engine responds. It starts the engine if
 // necessary, which a fresh installation may not have done.
 func ensureDockerRunning() bool {
-	if err := exec.Command("docker", "info").Run(); err == nil || errors.Is(err, exec.ErrNotFound) {
+	if err := runWithin(testTimeout, exec.Command("docker", "info")); err == nil || errors.Is(err, exec.ErrNotFound) {
 		return err == nil
 	}
-	_ = exec.Command("service", "docker", "start").Run() // the loop below checks the result
+	_ = runWithin(testTimeout, exec.Command("service", "docker", "start")) // the loop below checks the result
 	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); time.Sleep(time.Second) {
-		if exec.Command("docker", "info").Run() == nil {
+		if runWithin(testTimeout, exec.Command("docker", "info")) == nil {
 			return true
 		}
 	}
@@ -73,7 +73,7 @@ func docker(t *testing.T, args ...string) string {
 	var stdout, stderr bytes.Buffer
 	cmd := exec.Command("docker", args...)
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	if err := cmd.Run(); err != nil {
+	if err := runWithin(commandTimeout, cmd); err != nil {
 		t.Fatalf("docker %s: %v\n%s", strings.Join(args, " "), err, stderr.String())
 	}
 	return strings.TrimSpace(stdout.String())

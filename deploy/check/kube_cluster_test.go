@@ -3,6 +3,7 @@
 package check
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -91,11 +92,11 @@ func startCluster(t *testing.T, images string, workers int) *kubeCluster {
 // admin runs a script on a cluster that the test has started.
 func (c *kubeCluster) admin(script string) string {
 	c.t.Helper()
-	out, err := c.command(c.dir, c.kubeconfig, script).CombinedOutput()
+	out, err := outputWithin(commandTimeout, c.command(c.dir, c.kubeconfig, script))
 	if err != nil {
 		c.t.Fatalf("%s: %v\n%s", script, err, out)
 	}
-	return strings.TrimSpace(string(out))
+	return out
 }
 
 // command returns a script that reaches the cluster. In one that the test has started, it also reaches
@@ -172,10 +173,15 @@ func (c *kubeCluster) powerOff(n int) {
 		return
 	}
 	if n > 0 {
-		c.command(c.dir, "", fmt.Sprint("ip link delete node", n)).Run() // the link is gone if the machine has failed to boot
+		err := runWithin(commandTimeout, c.command(c.dir, "", fmt.Sprint("ip link delete node", n)))
+		if errors.Is(err, errDeadline) { // any other error means that the machine has failed to boot, and has no link
+			c.t.Error(err)
+		}
 	}
 	m.init.Process.Kill()
-	m.init.Wait()
+	if err := waitWithin(commandTimeout, m.init, m.init.Wait); errors.Is(err, errDeadline) {
+		c.t.Error(err)
+	}
 	m.init = nil
 	for _, cgroup := range c.cgroups(n) {
 		var dirs []string

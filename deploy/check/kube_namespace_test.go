@@ -6,8 +6,10 @@ import (
 	"bufio"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -34,21 +36,25 @@ func (c *kubeCluster) newNamespace(t *testing.T) *namespace {
 		kubectl create namespace %[4]s
 		kubectl label namespace %[4]s pod-security.kubernetes.io/enforce=restricted
 		kubectl wait --for create serviceaccount/default`, absolutePath(t, repoRoot+"/deploy"), filepath.Dir(c.images), c.kubeconfig, ns.name))
+	t.Cleanup(func() { ns.run("kubectl delete namespace --wait=false " + ns.name) })
 	t.Cleanup(func() {
 		if t.Failed() {
 			out, _ := ns.try("kubectl get pods -o wide; kubectl get events | tail -20; kubectl logs -l app.kubernetes.io/name=" + ns.release + " --prefix --tail 25 | cut -c1-400")
 			t.Log(out)
 		}
-		ns.run("kubectl delete namespace --wait=false " + ns.name)
 	})
 	ns.runManual("kubectl create secret generic holdfast ")
 	return ns
 }
 
-// try runs a script, and returns all its output.
+// try runs a script, and returns all its output. The script may fail, but one that hangs ends the test.
 func (ns *namespace) try(script string) (string, error) {
-	out, err := ns.cluster.command(ns.dir, ns.dir+"/kubeconfig", script).CombinedOutput()
-	return strings.TrimSpace(string(out)), err
+	ns.t.Helper()
+	out, err := outputWithin(commandTimeout, ns.cluster.command(ns.dir, ns.dir+"/kubeconfig", script))
+	if errors.Is(err, errDeadline) || errors.Is(err, exec.ErrWaitDelay) {
+		ns.t.Fatalf("%s: %v\n%s", script, err, out)
+	}
+	return out, err
 }
 
 // run runs a script that must succeed.
@@ -206,20 +212,31 @@ func (ns *namespace) observe(what string) (finish func(allowed ...string)) {
 		cmd.Wait()
 	})
 	lines, start := bufio.NewScanner(stdout), time.Now()
-	if lines.Scan(); lines.Text() != "ready" {
-		t.Fatalf("the observer did not start: %s", lines.Text())
+	readLine := func() string {
+		t.Helper()
+		err := waitWithin(3*time.Minute, cmd, func() error {
+			lines.Scan()
+			return lines.Err()
+		})
+		if err != nil {
+			t.Fatalf("%s: read from the observer: %v", what, err)
+		}
+		return lines.Text()
+	}
+	if line := readLine(); line != "ready" {
+		t.Fatalf("the observer did not start: %s", line)
 	}
 	return func(allowed ...string) {
 		t.Helper()
 		stdin.Close()
-		defer time.AfterFunc(3*time.Minute, func() { cmd.Process.Kill() }).Stop()
 		var report struct {
 			Counts   map[string]int
 			Examples map[string]string
 			Gaps     map[string]float64
 		}
-		if lines.Scan(); json.Unmarshal(lines.Bytes(), &report) != nil {
-			t.Fatalf("%s: the observer has no report: %s", what, lines.Text())
+		line := readLine()
+		if err := json.Unmarshal([]byte(line), &report); err != nil {
+			t.Fatalf("%s: the observer has no report: %s", what, line)
 		}
 		t.Logf("%s: %.0f s; longest gaps: native %.1f s, HTTP %.1f s; failures: %v", what, time.Since(start).Seconds(), report.Gaps["native"], report.Gaps["HTTP"], report.Counts)
 		for kind, count := range report.Counts {

@@ -10,14 +10,14 @@ import (
 // runShell runs a script that must succeed, and returns its standard output.
 func runShell(t *testing.T, dir, script string) string {
 	t.Helper()
-	var stderr strings.Builder
+	var stdout, stderr strings.Builder
 	cmd := exec.Command("bash", "-euo", "pipefail", "-c", script)
-	cmd.Dir, cmd.Stderr = dir, &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("%s: %v\n%s%s", script, err, out, &stderr)
+	cmd.Dir = dir
+	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	if err := runWithin(commandTimeout, cmd); err != nil {
+		t.Fatalf("%s: %v\n%s%s", script, err, &stdout, &stderr)
 	}
-	return strings.TrimSpace(string(out))
+	return strings.TrimSpace(stdout.String())
 }
 
 func writeFile(t *testing.T, name, content string) {
