@@ -24,7 +24,7 @@ func testUpgradeAndRestart(ns *namespace, mode string) {
 	ns.awaitRollout()
 
 	finish = ns.observe("restart of all pods")
-	ns.run("kubectl delete pods -l app.kubernetes.io/name=holdfast")
+	ns.deletePods("-l app.kubernetes.io/name=holdfast")
 	ns.awaitService()
 	finish(shortLockLost, nativeFailed, httpFailed)
 }

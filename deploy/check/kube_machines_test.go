@@ -58,10 +58,10 @@ func checkDeadMachine(ns *namespace, mode string) {
 	ns.cluster.powerOff(n)
 	ns.run("kubectl wait --for condition=Ready=false --timeout 3m pod/" + pod)
 	ns.run("kubectl exec client -- holdfast run k --wait 20s -- sh -c true")
-	ns.run(strings.ReplaceAll(`kubectl delete pod POD --force --grace-period 0
+	ns.run(strings.ReplaceAll(`kubectl delete pod POD --force --grace-period 0 --wait=false
 		kubectl wait --for create pod/POD
-		kubectl delete pvc data-POD --wait=false
-		kubectl delete pod POD`, "POD", pod))
+		kubectl delete pvc data-POD --wait=false`, "POD", pod))
+	ns.deletePods(pod)
 	ns.cluster.powerOn(n)
 	ns.await("kubectl wait --for condition=Ready pod/" + pod)
 	if mode == "raft" {
@@ -95,7 +95,7 @@ func testSmallCluster(c *kubeCluster) {
 	ns.await(`kubectl exec client -- holdfast member list | grep -E '^holdfast-0 +active'`)
 	dns := runShell(t, ".", "pgrep -x coredns -P "+c.pid(0))
 	runShell(t, ".", "kill -STOP "+dns)
-	ns.run("kubectl delete pod holdfast-2")
+	ns.deletePods("holdfast-2")
 	ns.await("kubectl wait --for condition=Ready pod/holdfast-2")
 	ns.run("for pod in holdfast-0 holdfast-2; do kubectl exec $pod -- holdfast acquire twice --lease 1h --try; done")
 }

@@ -149,6 +149,17 @@ func (ns *namespace) awaitRollout() {
 	ns.await(`read -r want have < <(kubectl get statefulset ` + ns.release + ` -o 'jsonpath={.spec.replicas} {.status.replicas}{"\n"}'); ((want == have))`)
 }
 
+// deletePods deletes the pods with a name or a label, and waits until they are gone. It goes by their
+// UIDs. kubectl compares a UID only once and then watches the name, so if a StatefulSet replaces the
+// pod in between, kubectl waits for the deletion of the new one.
+func (ns *namespace) deletePods(selection string) {
+	ns.t.Helper()
+	const listUIDs = "kubectl get pods --no-headers -o custom-columns=UID:.metadata.uid"
+	ns.run(listUIDs + " " + selection + " >deleted.uids; test -s deleted.uids")
+	ns.run("kubectl delete pods --wait=false " + selection)
+	ns.await(listUIDs + " >current.uids; ! grep -Ff deleted.uids current.uids")
+}
+
 // activePod returns the name of the active node.
 func (ns *namespace) activePod() string {
 	return ns.run(`kubectl exec client -- holdfast member list | awk '$2 == "active" { print $1 }'`)
