@@ -4,10 +4,10 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"runtime"
 	"runtime/debug"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -21,7 +21,7 @@ var (
 	firstSeed = flag.Uint64("from", 1, "seed of the first history")
 	fixed     = flag.String("with", "", "options that are not drawn, such as 'mode=raft freeze=off'")
 	keepGoing = flag.Bool("keep-going", false, "go on after a history that fails")
-	trace     = flag.Bool("trace", false, "print what happened in a history that fails")
+	traceDir  = flag.String("traces", "../../../bin/test/traces", "directory for the traces of histories that fail")
 )
 
 // The probes start when the cluster has formed, and the programs a little before the faults. From
@@ -44,6 +44,7 @@ func TestBeliefs(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	var started, finished atomic.Int64
 	counts := newTally()
+	dir := makeTraceDir()
 	var workers sync.WaitGroup
 	began := time.Now()
 	for worker := range runtime.GOMAXPROCS(0) {
@@ -51,10 +52,11 @@ func TestBeliefs(t *testing.T) {
 			t.Run(fmt.Sprint(worker), func(worker *testing.T) {
 				for *keepGoing || !t.Failed() {
 					n := started.Add(1)
-					if *searchFor > 0 && time.Since(began) > *searchFor || *searchFor == 0 && n > int64(*histories) {
+					if (*searchFor > 0 && time.Since(began) > *searchFor) || (*searchFor == 0 && n > int64(*histories)) {
 						return
 					}
-					checkHistory(worker, *firstSeed+uint64(n-1), counts)
+					seed := *firstSeed + uint64(n-1)
+					withTrace(worker, dir, seed, func(trace io.Writer) string { return checkHistory(worker, seed, counts, trace) })
 					finished.Add(1)
 				}
 			})
@@ -75,17 +77,19 @@ func TestBeliefs(t *testing.T) {
 // representative is the number of histories from which their cases have about the usual shares.
 const representative = 100
 
-func checkHistory(t *testing.T, seed uint64, counts *tally) {
+// checkHistory runs a history, and returns its failure if it has one.
+func checkHistory(t *testing.T, seed uint64, counts *tally, trace io.Writer) string {
 	spin := time.AfterFunc(3*time.Minute, func() {
 		debug.SetTraceback("all")
 		panic(fmt.Sprintf("seed %d (a busy loop or a wait for a mutex keeps virtual time from passing)", seed))
 	})
 	defer spin.Stop()
 	var w *world
-	synctest.Test(t, func(*testing.T) { w = runHistory(seed) })
+	synctest.Test(t, func(*testing.T) { w = runHistory(seed, trace) })
 	if failure := w.judge(counts); failure != "" {
-		t.Errorf("%sseed %d (%s): %s", strings.Join(w.traceLines, ""), seed, w.setup, failure)
+		return fmt.Sprintf("seed %d (%s): %s", seed, w.setup, failure)
 	}
+	return ""
 }
 
 // world is the simulated cluster, network and clients of one history.
@@ -105,7 +109,7 @@ type world struct {
 	moves      [maxNodes]int // how often each node has changed its native port
 	untapped   bool          // the ledger does not read the frames of new connections
 	sentFrames [][]byte      // requests that a proxy might send again
-	traceLines []string
+	trace      io.Writer
 	failure    string // of a promise that has no excuse
 
 	incident     *incident     // nil if the cluster has recovered
@@ -118,12 +122,12 @@ type world struct {
 }
 
 // newWorld starts the nodes. stop ends them and waits for all goroutines.
-func newWorld(s setup, net *lockedRand) (w *world, stop func()) {
+func newWorld(s setup, net *lockedRand, trace io.Writer) (w *world, stop func()) {
 	time.Sleep(time.Until(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC))) // fencing tokens need a plausible date
 	ctx, cancel := context.WithCancel(context.Background())
 	w = &world{
 		setup: s, nodes: maxNodes, lossOneIn: s.number("loss-one-in"), ctx: ctx, began: time.Now(), netRand: net, ledger: newLedger(),
-		faultComes: make(chan struct{}), usage: usage{rates: map[int]*requestRate{}},
+		faultComes: make(chan struct{}), usage: usage{rates: map[int]*requestRate{}}, trace: trace,
 		network: network{listeners: map[endpoint]*listener{}, cutUntil: map[[2]int]time.Time{}, backlogs: map[[2]int]span{}, lastHost: balancerHost},
 	}
 	if s.is("mode", "single") {
@@ -141,9 +145,11 @@ func newWorld(s setup, net *lockedRand) (w *world, stop func()) {
 	}
 }
 
-func runHistory(seed uint64) *world {
+func runHistory(seed uint64, trace io.Writer) *world {
 	d := newLockedRand(seed)
-	w, stop := newWorld(randomSetup(d, *fixed), d.fork())
+	s := randomSetup(d, *fixed)
+	fmt.Fprintf(trace, "seed %d (%s)\n", seed, s)
+	w, stop := newWorld(s, d.fork(), trace)
 	defer stop()
 	if time.Sleep(probesBeginAt - w.now()); !w.isSettled() {
 		w.fail("the cluster has not formed")
@@ -207,8 +213,8 @@ func (w *world) log(format string, args ...any) {
 }
 
 func (w *world) logLocked(format string, args ...any) {
-	if *trace && w.ctx.Err() == nil {
-		w.traceLines = append(w.traceLines, fmt.Sprintf("%7.3f %s\n", w.now().Seconds(), fmt.Sprintf(format, args...)))
+	if w.ctx.Err() == nil {
+		fmt.Fprintf(w.trace, "%7.3f %s\n", w.now().Seconds(), fmt.Sprintf(format, args...))
 	}
 }
 

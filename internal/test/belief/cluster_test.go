@@ -2,7 +2,6 @@ package belief
 
 import (
 	"context"
-	"io"
 	"net"
 	"os"
 	"strings"
@@ -37,11 +36,7 @@ type process struct {
 func (w *world) startNode(rank int) {
 	p := &process{w: w, rank: rank, signals: make(chan os.Signal, 1), exited: make(chan struct{})}
 	settings := loadSettings(w.settings(rank, w.nativeAddr(rank).port))
-	var log io.Writer = io.Discard
-	if *trace {
-		log = p
-	}
-	d := must(daemon.New(settings, logging.New(log, "text", nodeNames[rank]), "v0.2.2", p.host()))
+	d := must(daemon.New(settings, logging.New(p, "text", nodeNames[rank]), "v0.2.2", p.host()))
 	p.node = d.Node()
 	w.withLock(func() { w.procs[rank] = p })
 	d.Start()

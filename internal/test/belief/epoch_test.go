@@ -1,6 +1,7 @@
 package belief
 
 import (
+	"io"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,7 +27,7 @@ func TestEpochIsSentOnRequestAndConfirmed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := defaultSetup()
 		s["PREEMPT"] = "false"
-		w, stop := newWorld(s, newLockedRand(1))
+		w, stop := newWorld(s, newLockedRand(1), io.Discard)
 		defer stop()
 		time.Sleep(probesBeginAt)
 		r := wire.Request{Op: wire.OpAcquire, ID: 1, Key: []byte("k"), Flags: wire.FlagBound | wire.FlagTry, LeaseMS: 600_000, Ticket: wire.Ticket{1}}

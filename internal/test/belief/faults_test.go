@@ -17,7 +17,7 @@ func TestFaults(t *testing.T) {
 	for _, f := range seededFaults {
 		t.Run(f.name, func(t *testing.T) {
 			binary := faulty.BuildTest(t, filepath.Join("../../..", f.file), f.old, f.changed)
-			out, _ := exec.Command(binary, "-test.run", "^TestBeliefs$", "-test.timeout", "1h", "-histories", "20000").CombinedOutput()
+			out, _ := exec.Command(binary, "-test.run", "^TestBeliefs$", "-test.timeout", "1h", "-histories", "20000", "-traces", t.TempDir()).CombinedOutput()
 			if !found.Match(out) {
 				t.Fatalf("not noticed:\n%s", out)
 			}

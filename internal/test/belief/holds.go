@@ -12,10 +12,11 @@
 // of each promise it checked and excused. It fails if it checks much fewer than usual.
 //
 // A seed fixes a history's draws and the random choices of its faults and its programs.
-// It does not fix the order in which goroutines run, so a rare failure may need -count.
+// It does not fix the order in which goroutines run, so a rare failure may not come again even with -count.
+// Every history therefore writes a trace to bin/test/traces, which is removed only if it passes.
 // To find out which draws matter, turn some of them off:
 //
-//	go test ./internal/test/belief -run 'TestBeliefs$' -from SEED -histories 1 -count 100 -with 'freeze=off auth=off' -trace
+//	go test ./internal/test/belief -run 'TestBeliefs$' -from SEED -histories 1 -count 100 -with 'freeze=off auth=off'
 package belief
 
 import (

@@ -3,6 +3,7 @@ package belief
 import (
 	"context"
 	"fmt"
+	"io"
 	"runtime"
 	"testing"
 	"testing/synctest"
@@ -19,7 +20,7 @@ func TestManyLocksSurviveAFailover(t *testing.T) {
 		keys[i] = fmt.Sprint("key-", i)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		w, stop := newWorld(defaultSetup(), newLockedRand(1))
+		w, stop := newWorld(defaultSetup(), newLockedRand(1), io.Discard)
 		defer stop()
 		w.withLock(func() { w.untapped = true })
 		c := w.connect(w.newHost(), "via-list", newLockedRand(1))

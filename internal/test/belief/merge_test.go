@@ -2,6 +2,7 @@ package belief
 
 import (
 	"context"
+	"io"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,7 +15,7 @@ func inAckCluster(t *testing.T, play func(t *testing.T, w *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := defaultSetup()
 		s["mode"], s["JOURNAL"], s["PREEMPT"] = "ack", "always", "false"
-		w, stop := newWorld(s, newLockedRand(1))
+		w, stop := newWorld(s, newLockedRand(1), io.Discard)
 		defer stop()
 		time.Sleep(probesBeginAt)
 		play(t, w)
