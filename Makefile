@@ -149,7 +149,7 @@ figures: compare bench-raft bench-redis-proxy bench-crowds bench-java ## the ben
 soak: TEST_SEED := $(shell echo $$((RANDOM << 15 | RANDOM | 1 << 30)))
 soak: export TEST_RUNTIMES := all
 soak: setup ## long runs with a fresh seed, hours: every test, the clients on every pinned runtime, ten million model steps, every seeded fault, 300,000 simulated histories, an hour of histories with real clients and random settings, a thousand kills with a journal, gaps in service, partitions that heal, the examples under every fault, attacks, a release, the demo with Compose v2, Kubernetes, a minute of each fuzz target
-	@echo 'to repeat this run: make soak TEST_SEED=$(TEST_SEED)'
+	@echo 'to run with the same seed: make soak TEST_SEED=$(TEST_SEED)'
 	$(TESTRUN) test
 	MODEL_STEPS=10000000 go test ./internal/locks -run '^TestModel$$' -count=1 -v -timeout 2h
 	go test ./internal/locks -tags faults -run 'TestFaults|TestHarmless' -count=1 -v -timeout 2h

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -56,6 +57,20 @@ func TestSimulation(t *testing.T) {
 	}
 	if len(bad) > 0 {
 		t.Errorf("%d of %d seeds failed, including %v", len(bad), *seedCount, bad[:min(len(bad), 20)])
+	}
+}
+
+func TestSeedIsDeterministic(t *testing.T) {
+	traceOf := func(seed uint64) []string {
+		s := newSimulation(seed)
+		s.enableTrace()
+		s.run()
+		return s.trace
+	}
+	for seed := range uint64(len(profiles)) {
+		if !slices.Equal(traceOf(seed), traceOf(seed)) {
+			t.Errorf("seed %d is not deterministic: two runs gave different traces", seed)
+		}
 	}
 }
 

@@ -1,5 +1,5 @@
-// Package testseed provides seeded randomness for tests, so that a run can be repeated. The seed is
-// 1 unless the environment variable TEST_SEED gives another.
+// Package testseed provides seeded randomness for tests. The seed is 1 unless the environment variable
+// TEST_SEED gives another. It fixes a test's random numbers, but not timing or the order of goroutines.
 package testseed
 
 import (

@@ -27,7 +27,8 @@ var relayDuration = flag.Duration("relay-for", timePerDraw, "how long TestOneHol
 // internal/test/belief, in real time, for the Python, JavaScript and Java clients and holdfast run.
 //
 // One Raft cluster with fixed settings runs throughout. Beside it, short-lived clusters draw their
-// settings, route, uses and faults, each from the next seed. To repeat one of those:
+// settings, route, uses and faults, each from the next seed. To run one of those with the same draws,
+// though not the same timing:
 //
 //	TEST_SEED=N go test ./internal/test/e2e/cluster -run 'TestOneHolderThroughRelays/seed'
 func TestOneHolderThroughRelays(t *testing.T) {
