@@ -19,7 +19,7 @@ func TestBenchTable(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
 	o := s.runCLI(append([]string{"bench", "--addr", s.nativeAddr, "-w", "closed,pipelined,handoff,held"}, shortBenchArgs...)...)
-	number, latency := `\d+`, `\d+(\.\d+)?(µs|ms)`
+	number, latency := `\d+`, `\d+(\.\d+)?(µs|ms|s)`
 	row := func(name, depth string) string {
 		return name + ` +2 +` + depth + ` +` + number + strings.Repeat(` +`+latency, 5) + " +0\n"
 	}

@@ -5,8 +5,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"holdfast/cmd/holdfast/internal/canary"
+	"holdfast/internal/test/harness"
 )
 
 func parseCanaryResult(t *testing.T, o cliResult) canary.Result {
@@ -21,13 +23,29 @@ func parseCanaryResult(t *testing.T, o cliResult) canary.Result {
 func TestCanary(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
-	o := s.runCLI("canary", "--hold", "7", "--every", "1ms", "--duration", "2s", "-o", "json")
+	const duration = 2 * time.Second
+	began := time.Now()
+	o := s.runCLI("canary", "--hold", "7", "--every", "1ms", "--duration", duration.String(), "-o", "json")
+	if took := time.Since(began); took < duration {
+		t.Errorf("it ended after %v", took)
+	}
 	result := parseCanaryResult(t, o)
-	if o.code != 0 || result.Grants == 0 || result.Held != 7 || result.Lost != 0 || result.Seconds < 1.6 || result.LongestGap == 0 {
+	if o.code != 0 || result.Grants == 0 || result.Held != 7 || result.Lost != 0 || result.Seconds == 0 || result.LongestGap == 0 {
 		t.Errorf("%+v: %+v", o, result)
 	}
-	if out := s.mustRunCLI("canary", "--hold", "0", "--duration", "50ms"); !strings.Contains(out, "0 of 0 held locks lost, 0 tokens went back") {
-		t.Error(out)
+	measured := time.Duration(result.Seconds * float64(time.Second))
+	harness.AtMost(t, "the time before the measurement", duration-measured, 400*time.Millisecond)
+}
+
+func TestCanaryWithoutHeldLocks(t *testing.T) {
+	t.Parallel()
+	p := startServer(t).startCLI("", "canary", "--hold", "0")
+	for !strings.Contains(p.stderr.String(), "0 locks are held") {
+		p.awaitStderr()
+	}
+	p.signal(syscall.SIGINT)
+	if o := p.wantExit(0); !strings.Contains(o.stdout, "0 of 0 held locks lost, 0 tokens went back") {
+		t.Errorf("%+v", o)
 	}
 }
 

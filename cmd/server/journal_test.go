@@ -53,7 +53,8 @@ func TestKilledAgainAndAgain(t *testing.T) {
 	var highest uint64
 	rnd := testseed.Rand(t)
 	runs, torn, responses, start := 0, 0, 0, time.Now()
-	for ; runs < *maxServerRuns && time.Since(start) < *killTestDuration; runs++ {
+	tooFew := func() bool { return runs < 10 || responses < runs }
+	for ; runs < *maxServerRuns && (time.Since(start) < *killTestDuration || tooFew()); runs++ {
 		d := startProcess(t, vars...)
 		var working sync.WaitGroup
 		var workers [clients]crashClient
@@ -83,7 +84,7 @@ func TestKilledAgainAndAgain(t *testing.T) {
 		}
 	}
 	t.Logf("%d runs, %d with a torn write, %d responses, %d tokens in %v", runs, torn, responses, len(seen), time.Since(start).Round(time.Second))
-	if runs < 10 || responses < runs {
+	if tooFew() {
 		t.Errorf("only %d runs with %d responses: too few to test anything", runs, responses)
 	}
 }

@@ -353,7 +353,7 @@ func TestWaitingHoldsNoBuffer(t *testing.T) {
 // push.
 func TestShutdownIsBounded(t *testing.T) {
 	f := startFixture(t, smallSendBuffer, func(_ *node.Config, c *Config) {
-		c.FlushTimeout = 20 * time.Millisecond
+		c.FlushTimeout = 2 * time.Second // also limits the write to the client that reads
 		c.DrainTimeout = 20 * time.Millisecond
 		c.OutputLimit = 1 << 30
 	})

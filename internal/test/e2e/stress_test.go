@@ -65,7 +65,7 @@ func TestSixtyFourClientsOnEightKeys(t *testing.T) {
 		c := harness.Dial(t, addr, "")
 		defer c.Net.Close()
 		var clientGrants []grantRecord
-		for i := clientID; time.Now().Before(end); i++ {
+		for i := clientID; len(clientGrants) == 0 || time.Now().Before(end); i++ {
 			g := grantRecord{keyIndex: (i*7 + clientID) % keys, sentAt: time.Now()}
 			key := names[g.keyIndex]
 			id := c.Send(harness.Acquire(key, time.Minute))

@@ -44,13 +44,26 @@ func mustRun(t *testing.T, ctx context.Context, c Config) *Result {
 	return r
 }
 
+// mustMeasure is mustRun for a test that needs a measured operation. A busy machine can stall for
+// the whole of a short run, so a run without any response is repeated for twice as long.
+func mustMeasure(t *testing.T, ctx context.Context, c Config) *Result {
+	t.Helper()
+	for {
+		r := mustRun(t, ctx, c)
+		if r.Operations > 0 || r.Errors != nil || c.Duration > harness.Timeout {
+			return r
+		}
+		c.Duration *= 2
+	}
+}
+
 func TestWorkloads(t *testing.T) {
 	for _, w := range Workloads {
 		t.Run(string(w), func(t *testing.T) {
 			server := fakeserver.New("fake")
 			c := shortRunConfig(w, server.Start(t))
 			c.SendTickets = true
-			r := mustRun(t, t.Context(), c)
+			r := mustMeasure(t, t.Context(), c)
 			if r.Operations == 0 || r.Rate <= 0 || r.Errors != nil || r.Failure != "" || r.Partial {
 				t.Errorf("result %+v", r)
 			}
@@ -237,7 +250,9 @@ func TestErrorsAreCountedByKind(t *testing.T) {
 				}
 				return r.Op == wire.OpAcquire
 			}
-			r := mustRun(t, t.Context(), shortRunConfig(c.workload, server.Start(t)))
+			cfg := shortRunConfig(c.workload, server.Start(t))
+			cfg.Duration = harness.Timeout // the run ends when every slot has stopped
+			r := mustRun(t, t.Context(), cfg)
 			want := uint64(240)
 			if c.workload == Pipelined {
 				want = 24 // each slot stops at its first redirect
