@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	histories = flag.Int("histories", 100, "number of histories")
+	histories = flag.Int("histories", shortSearch, "number of histories")
 	searchFor = flag.Duration("for", 0, "run histories for this long, instead of a number of them")
 	firstSeed = flag.Uint64("from", 1, "seed of the first history")
 	fixed     = flag.String("with", "", "options that are not drawn, such as 'mode=raft freeze=off'")
@@ -42,7 +42,7 @@ const (
 
 func TestBeliefs(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
-	var started, finished atomic.Int64
+	var started atomic.Int64
 	counts := newTally()
 	dir := makeTraceDir()
 	var workers sync.WaitGroup
@@ -57,25 +57,21 @@ func TestBeliefs(t *testing.T) {
 					}
 					seed := *firstSeed + uint64(n-1)
 					withTrace(worker, dir, seed, func(trace io.Writer) string { return checkHistory(worker, seed, counts, trace) })
-					finished.Add(1)
 				}
 			})
 		})
 	}
 	workers.Wait()
-	t.Logf("%d histories\n%s", finished.Load(), counts)
-	if checked, _, _ := counts.of(oneHolder); checked < 10*int(finished.Load()) && finished.Load() >= representative {
+	t.Logf("%d histories\n%s", counts.histories, counts)
+	if checked, _, _ := counts.cases.of(oneHolder); checked < 10*counts.histories && counts.histories >= shortSearch {
 		t.Errorf("only %d holds: the clients hardly got to work", checked)
 	}
-	if finished.Load() >= representative && *fixed == "" {
+	if counts.histories >= shortSearch && *fixed == "" {
 		for _, shortfall := range counts.shortfalls() {
 			t.Error(shortfall)
 		}
 	}
 }
-
-// representative is the number of histories from which their cases have about the usual shares.
-const representative = 100
 
 // checkHistory runs a history, and returns its failure if it has one.
 func checkHistory(t *testing.T, seed uint64, counts *tally, trace io.Writer) string {

@@ -7,18 +7,15 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"testing"
 )
 
 // promise is something that the search checks.
 type promise struct {
 	name string
-	// share is the percentage of its cases that no excuse covers, as TestBeliefs prints it. The search
-	// fails if it checks shareTolerance points fewer.
+	// share is the percentage of its cases that no excuse covers, as TestBeliefs prints it. Take it
+	// from a long search: floors_test.go derives the floor from it.
 	share int
 }
-
-const shareTolerance = 10
 
 var (
 	oneHolder         = promise{"a hold overlaps no other", 91}
@@ -72,9 +69,11 @@ func (w *world) expect(p promise, r risk, ok bool, format string, args ...any) {
 // judge adds the cases of a finished history to counts, and returns its first failure.
 func (w *world) judge(counts *tally) (failure string) {
 	failure = w.failure
+	cases := caseCounts{}
 	for _, o := range w.observations {
 		e := o.risk()
-		if counts.add(o.promise, e); e == noExcuse && failure == "" {
+		cases.add(o.promise, e, 1)
+		if e == noExcuse && failure == "" {
 			failure = o.violation
 		}
 	}
@@ -82,42 +81,64 @@ func (w *world) judge(counts *tally) (failure string) {
 	for _, h := range w.holds {
 		all = append(all, h.Hold)
 		e := h.risk()
-		if counts.add(oneHolder, e); e == noExcuse {
+		cases.add(oneHolder, e, 1)
+		if e == noExcuse {
 			promised = append(promised, h.Hold)
 		}
 	}
+	counts.addHistory(cases)
 	if err := cmp.Or(duplicateToken(all), Overlap(promised)); err != nil {
 		return "two holders: " + err.Error()
 	}
 	return failure
 }
 
-// tally counts the cases of each promise by their excuse.
+// caseCounts counts the cases of each promise by their excuse.
+type caseCounts map[promise]map[excuse]int
+
+func (c caseCounts) add(p promise, e excuse, n int) {
+	if c[p] == nil {
+		c[p] = map[excuse]int{}
+	}
+	c[p][e] += n
+}
+
+func (c caseCounts) of(p promise) (checked, excused, share int) {
+	total := 0
+	for _, n := range c[p] {
+		total += n
+	}
+	checked = c[p][noExcuse]
+	return checked, total - checked, 100 * checked / max(total, 1)
+}
+
+// tally sums up the histories of a search.
 type tally struct {
-	mu    sync.Mutex
-	cases map[promise]map[excuse]int
+	mu        sync.Mutex
+	histories int
+	cases     caseCounts
+	deficits  map[promise]*deficit
 }
 
 func newTally() *tally {
-	t := &tally{cases: map[promise]map[excuse]int{}}
+	t := &tally{cases: caseCounts{}, deficits: map[promise]*deficit{}}
 	for _, p := range promises {
-		t.cases[p] = map[excuse]int{}
+		t.deficits[p] = &deficit{}
 	}
 	return t
 }
 
-func (t *tally) add(p promise, e excuse) {
+func (t *tally) addHistory(cases caseCounts) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.cases[p][e]++
-}
-
-func (t *tally) of(p promise) (checked, excused, share int) {
-	for _, n := range t.cases[p] {
-		excused += n
+	t.histories++
+	for p, byExcuse := range cases {
+		for e, n := range byExcuse {
+			t.cases.add(p, e, n)
+		}
+		checked, excused, _ := cases.of(p)
+		t.deficits[p].addHistory(p, checked, excused)
 	}
-	checked = t.cases[p][noExcuse]
-	return checked, excused - checked, 100 * checked / max(excused, 1)
 }
 
 // String returns a table of the promises, and one of the excuses.
@@ -126,7 +147,7 @@ func (t *tally) String() string {
 	used := map[excuse]int{}
 	fmt.Fprintf(&b, "%9s %9s %5s\n", "checked", "excused", "share")
 	for _, p := range promises {
-		checked, excused, share := t.of(p)
+		checked, excused, share := t.cases.of(p)
 		fmt.Fprintf(&b, "%9d %9d %4d%%  %s\n", checked, excused, share, p.name)
 		for e, n := range t.cases[p] {
 			used[e] += n
@@ -137,31 +158,4 @@ func (t *tally) String() string {
 		fmt.Fprintf(&b, "%19d        %q\n", used[e], e)
 	}
 	return b.String()
-}
-
-// shortfalls names the promises of which too few cases were checked.
-func (t *tally) shortfalls() (list []string) {
-	for _, p := range promises {
-		if checked, _, share := t.of(p); checked == 0 || share <= p.share-shareTolerance {
-			list = append(list, fmt.Sprintf("%q: %d %% of the cases were checked, instead of about %d %%", p.name, share, p.share))
-		}
-	}
-	return list
-}
-
-func TestShortfalls(t *testing.T) {
-	for _, tc := range []struct{ checked, excused, want int }{
-		{oneHolder.share - shareTolerance + 1, 100 - oneHolder.share + shareTolerance - 1, 0},
-		{oneHolder.share - shareTolerance, 100 - oneHolder.share + shareTolerance, 1},
-		{0, 0, 1},
-	} {
-		counts := newTally()
-		for _, p := range promises {
-			counts.add(p, noExcuse)
-		}
-		counts.cases[oneHolder] = map[excuse]int{noExcuse: tc.checked, splitBrain: tc.excused}
-		if got := counts.shortfalls(); len(got) != tc.want {
-			t.Errorf("%d checked and %d excused: %q", tc.checked, tc.excused, got)
-		}
-	}
 }
