@@ -26,14 +26,28 @@ func loginRoute(bases ...*url.URL) Route {
 }
 
 func TestHeadersGoOnlyToGivenURLs(t *testing.T) {
-	route := loginRoute(mustParseURL(t, "https://locks.example:443/locks"))
-	for to, want := range map[string]bool{
-		"https://LOCKS.example/locks/v1/locks": true, "https://locks.example:443/locks": true,
-		"http://locks.example:443/locks/v1/locks": false, "https://locks.example:8443/locks/v1/locks": false, "https://n2.example/locks/v1/locks": false,
-		"https://locks.example/locks2/v1/locks": false, "https://locks.example/locks/../other/v1/locks": false,
+	const base = "https://locks.example/locks"
+	for difference, tc := range map[string]struct { // each case differs from the first in one thing
+		base, to string
+		want     bool
+	}{
+		"none":                   {base, "https://locks.example/locks/v1", true},
+		"host in upper case":     {base, "https://LOCKS.example/locks/v1", true},
+		"default port":           {base, "https://locks.example:443/locks/v1", true},
+		"the base's own path":    {base, "https://locks.example/locks", true},
+		"base with default port": {"https://locks.example:443/locks", "https://locks.example/locks/v1", true},
+		"base with final slash":  {base + "/", "https://locks.example/locks/v1", true},
+		"scheme":                 {base, "http://locks.example/locks/v1", false},
+		"host":                   {base, "https://n2.example/locks/v1", false},
+		"port":                   {base, "https://locks.example:8443/locks/v1", false},
+		"default port of HTTP":   {base, "https://locks.example:80/locks/v1", false},
+		"longer path segment":    {base, "https://locks.example/locks2/v1", false},
+		"dots in the path":       {base, "https://locks.example/locks/../v1", false},
+		"dots at the end":        {base, "https://locks.example/locks/..", false},
 	} {
-		if got := route.HeaderFor(mustParseURL(t, to)) != nil; got != want {
-			t.Errorf("%s: %v", to, got)
+		route := loginRoute(mustParseURL(t, tc.base))
+		if got := route.HeaderFor(mustParseURL(t, tc.to)) != nil; got != tc.want {
+			t.Errorf("%s: headers for %s go to %s: %v, want %v", difference, tc.base, tc.to, got, tc.want)
 		}
 	}
 
