@@ -22,6 +22,7 @@ import (
 	"github.com/coder/websocket"
 
 	"holdfast/internal/replica"
+	"holdfast/internal/test/memnet"
 )
 
 const testSecret = "correct horse battery"
@@ -30,7 +31,7 @@ const testSecret = "correct horse battery"
 // a write blocks until it is read.
 type memNetwork struct {
 	mu         sync.Mutex
-	listeners  map[string]*memListener
+	listeners  map[string]*memnet.Listener
 	dialTimes  []time.Time // when each dial began
 	dialAddrs  []string    // the address of each dial
 	blackholed map[string]bool
@@ -39,10 +40,10 @@ type memNetwork struct {
 }
 
 func newMemNetwork() *memNetwork {
-	return &memNetwork{listeners: map[string]*memListener{}, blackholed: map[string]bool{}, dropsLeft: map[string]int{}}
+	return &memNetwork{listeners: map[string]*memnet.Listener{}, blackholed: map[string]bool{}, dropsLeft: map[string]int{}}
 }
 
-// dial implements Config.Dial. An address without a listener refuses the connection.
+// dial implements Config.Dial. An address without an open listener refuses the connection.
 func (n *memNetwork) dial(ctx context.Context, addr string) (net.Conn, error) {
 	n.mu.Lock()
 	n.dialTimes, n.dialAddrs = append(n.dialTimes, time.Now()), append(n.dialAddrs, addr)
@@ -69,15 +70,7 @@ func (n *memNetwork) dial(ctx context.Context, addr string) (net.Conn, error) {
 	if ln == nil {
 		return nil, syscall.ECONNREFUSED
 	}
-	here, there := net.Pipe()
-	select {
-	case ln.conns <- there:
-		return here, nil
-	case <-ln.closed:
-		return nil, syscall.ECONNREFUSED
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
+	return ln.Dial(ctx)
 }
 
 // shouldDrop reports whether this dial of addr is to be dropped, and counts it.
@@ -103,42 +96,13 @@ func (n *memNetwork) dialCount(addr string) (count int) {
 	return count
 }
 
-func (n *memNetwork) listen(addr string) *memListener {
+func (n *memNetwork) listen(addr string) *memnet.Listener {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	ln := &memListener{network: n, addr: addr, conns: make(chan net.Conn), closed: make(chan struct{})}
+	ln := memnet.NewListener()
 	n.listeners[addr] = ln
 	return ln
 }
-
-type memListener struct {
-	network   *memNetwork
-	addr      string
-	conns     chan net.Conn
-	closeOnce sync.Once
-	closed    chan struct{}
-}
-
-func (l *memListener) Accept() (net.Conn, error) {
-	select {
-	case c := <-l.conns:
-		return c, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (l *memListener) Close() error {
-	l.closeOnce.Do(func() {
-		close(l.closed)
-		l.network.mu.Lock()
-		delete(l.network.listeners, l.addr)
-		l.network.mu.Unlock()
-	})
-	return nil
-}
-
-func (l *memListener) Addr() net.Addr { return &net.UnixAddr{Name: l.addr, Net: "pipe"} }
 
 // recordingOwner is an Owner that records its inputs as text and calls an optional hook.
 type recordingOwner struct {
