@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"holdfast/internal/locks"
+	"holdfast/internal/native/translate"
 	"holdfast/internal/node"
 	"holdfast/wire"
 )
@@ -67,9 +68,9 @@ func (c *conn) sendHolders(frame *wire.Reply, answer *node.Holders, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, from := range answer.List {
-		h := wire.Holder{Token: uint64(from.Token), LeaseMS: toMillis(from.Lease), Owner: []byte(from.Owner), Value: []byte(from.Value)}
+		h := wire.Holder{Token: uint64(from.Token), LeaseMS: translate.Millis(from.Lease), Owner: []byte(from.Owner), Value: []byte(from.Value)}
 		h.AgeMicros, h.MoreSlots = uint64(max(from.Age.Microseconds(), 1)), []byte(from.MoreSlots)
-		h.Slot, h.HasSlot = slotNumber(from.Slot)
+		h.Slot, h.HasSlot = translate.SlotNumber(from.Slot)
 		before := len(frame.Holders)
 		frame.Holders = wire.AppendHolder(frame.Holders, &h)
 		if len(frame.Holders) > maxListBytes {

@@ -68,7 +68,7 @@ func (c *conn) holdLocalReply(local *localReply) bool {
 		return c.pending.reorder.holdReply(local.ref, &local.frame)
 	}
 	limited := wire.Reply{Key: local.frame.Key}
-	c.srv.errorMessages.fillPendingLimit(&limited)
+	c.srv.errorMessages.FillPendingLimit(&limited)
 	refused := c.pending.reorder.holdRefusal(local.ref, &limited)
 	if refused && !local.atLimit { // otherwise acquireAtLimit has counted it
 		c.notePendingLimit()

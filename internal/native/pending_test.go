@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"holdfast/internal/locks"
+	"holdfast/internal/native/translate"
 	"holdfast/internal/node"
 	"holdfast/wire"
 )
@@ -37,7 +38,7 @@ type pendingModel struct {
 }
 
 func newPendingModel() *pendingModel {
-	srv := &Server{cfg: DefaultConfig(nil), errorMessages: newErrorMessages(time.Hour, 10), activeNode: func() node.ActiveNode { return node.ActiveNode{Here: true} }}
+	srv := &Server{cfg: DefaultConfig(nil), errorMessages: translate.NewErrorMessages(time.Hour, 10), activeNode: func() node.ActiveNode { return node.ActiveNode{Here: true} }}
 	srv.cfg.MaxPending = 1 << 20
 	return &pendingModel{c: &conn{srv: srv}}
 }
@@ -98,12 +99,13 @@ func (m *pendingModel) openGate() {
 }
 
 func expectedReply(a *modelAcquire, r *locks.Reply) string {
-	s := frameForCode[r.Code]
+	var frame wire.Reply
+	new(translate.ErrorMessages).FillFrame(r, &frame)
 	token := uint64(0)
 	if r.Code == locks.Granted {
 		token = uint64(r.Token)
 	}
-	return formatReply(a.id, a.key, s.status, s.code, token)
+	return formatReply(a.id, a.key, frame.Status, frame.Code, token)
 }
 
 func formatReply(id uint32, key string, status wire.Status, code wire.Code, token uint64) string {

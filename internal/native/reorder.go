@@ -3,6 +3,7 @@ package native
 import (
 	"time"
 
+	"holdfast/internal/native/translate"
 	"holdfast/internal/node"
 	"holdfast/wire"
 )
@@ -192,7 +193,7 @@ func (h *heldReply) toFrame(key []byte) *wire.Reply {
 		r.Message = h.text
 		return r
 	}
-	r.LeaseMS = toMillis(time.Until(h.leaseEnd))
+	r.LeaseMS = translate.Millis(time.Until(h.leaseEnd))
 	r.HasSlot = h.hasSlot
 	r.Slot = h.slot
 	r.MoreSlots = h.text

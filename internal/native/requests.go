@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"holdfast/internal/locks"
+	"holdfast/internal/native/translate"
 	"holdfast/internal/node"
 	"holdfast/wire"
 )
@@ -70,7 +71,7 @@ func isOrderedRepeat(r *wire.Request) bool { return r.ID == 0 && r.Flags&wire.Fl
 func (c *conn) addCommand(r *wire.Request, b *batch) *locks.Command {
 	cmd := &b.commands[b.n]
 	b.n++
-	fillCommand(r, cmd)
+	translate.FillCommand(r, cmd)
 	return cmd
 }
 
@@ -127,7 +128,7 @@ func (c *conn) acquireAtLimit(r *wire.Request, b *batch, ref requestRef) {
 	if r.ID == 0 && c.hasEarlierAcquire(r.Key) {
 		local := localReply{ordered: true, ref: ref, atLimit: true}
 		local.frame.Key = r.Key
-		c.srv.errorMessages.fillPendingLimit(&local.frame)
+		c.srv.errorMessages.FillPendingLimit(&local.frame)
 		c.notePendingLimit()
 		c.queueLocalReply(local)
 		return
