@@ -69,7 +69,6 @@ func TestByTokenGivesUp(t *testing.T) {
 
 func TestTryAcquireTokenKeepsNoLock(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {
-		h.enableFeatures()
 		c, ctx := h.dial(), h.Context()
 		for _, opt := range []AcquireOption{WithAutoExtend(), BoundToConnection(), WithContended(func(*Lock, int) {})} {
 			if _, err := c.TryAcquireToken(ctx, "jobs", opt); err == nil {

@@ -46,7 +46,7 @@ func Example() {
 		fmt.Println("working under token", lock.Token())
 		return lock.Release(ctx)
 	})
-	// Output: working under token 1
+	// Output: working under token 8
 }
 
 func ExampleClient_Acquire() {
@@ -132,7 +132,7 @@ func ExampleClient_Do() {
 			return nil
 		}, client.WithLease(time.Minute))
 	})
-	// Output: writing the report under token 1
+	// Output: writing the report under token 8
 }
 
 func ExampleClient_Lead() {
@@ -143,7 +143,7 @@ func ExampleClient_Lead() {
 			return nil
 		}, client.WithLease(10*time.Second))
 	})
-	// Output: leading under token 1
+	// Output: leading under token 8
 }
 
 func ExampleLock_Context() {
@@ -158,7 +158,7 @@ func ExampleLock_Context() {
 		return nil
 	})
 	// Output:
-	// lock "jobs" (token 1) lost: its lease expired
+	// lock "jobs" (token 8) lost: its lease expired
 	// not covered: true
 }
 

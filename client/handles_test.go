@@ -12,7 +12,6 @@ import (
 
 func TestDenialEndsEveryHandle(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {
-		h.enableFeatures()
 		h.dial()
 		opts := []AcquireOption{WithLease(time.Hour), WithTicket([16]byte{1})}
 		first, second := h.acquire("jobs", opts...), h.acquire("jobs", opts...)
@@ -26,7 +25,6 @@ func TestDenialEndsEveryHandle(t *testing.T) {
 
 func TestEveryHandleIsNotifiedOfWaiters(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {
-		h.enableFeatures()
 		h.dial()
 		var notified atomic.Int32
 		opts := []AcquireOption{WithTicket([16]byte{1}), WithContended(func(*Lock, int) { notified.Add(1) })}

@@ -30,7 +30,7 @@ func TestPingsDetectHalfOpenConnections(t *testing.T) {
 func TestLongWaitKeepsConnection(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {
 		h.dial()
-		h.table().Take("jobs", 100*time.Hour)
+		h.table().Take("jobs", 4*time.Hour)
 		h.startAcquire(h.Context(), "jobs")
 		time.Sleep(3 * time.Hour)
 		if n := len(h.net.Dials()); n != 2 {

@@ -176,7 +176,7 @@ func TestLossIsReportedOnce(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, 1, func(h *harness) {
-				h.nodes[0].Features = wire.FeatureLossless // nothing is replayed
+				h.nodes[0].Features |= wire.FeatureLossless // nothing is replayed
 				r := h.dialReporting()
 				l := h.acquire("jobs", tc.options...)
 				tc.cause(h, l)
@@ -185,7 +185,7 @@ func TestLossIsReportedOnce(t *testing.T) {
 				if l.lose(LostClosed) {
 					h.Error("the lock was lost twice")
 				}
-				r.checkWarnings(fmt.Sprintf(`msg="lock lost" key=jobs token=1 reason=%q`, tc.reason))
+				r.checkWarnings(fmt.Sprintf(`msg="lock lost" key=jobs token=%d reason=%q`, l.Token(), tc.reason))
 				r.checkEvents(lockEvent(EventGranted, l), lockEvent(EventLost, l))
 				if s, n := h.client.Status(), len(h.nodes[0].Requests(wire.OpRelease)); s.Counters.Lost != 1 || s.Held != 0 || n != tc.releases {
 					h.Errorf("%d lost, %d held, %d releases; want 1, 0 and %d", s.Counters.Lost, s.Held, n, tc.releases)
@@ -271,7 +271,6 @@ func TestLockIsReattachedIfItsConnectionEndedBeforeRegistration(t *testing.T) {
 
 func TestSlotNumbers(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {
-		upgrade(h.nodes...)
 		h.dial()
 		if slot, ok := h.acquire("mutex").Slot(); slot != 0 || ok {
 			h.Errorf("a mutex has slot %d, %v", slot, ok)

@@ -22,7 +22,6 @@ func (h *harness) enableNodeList(prefix string) {
 		s.Instance = "i" + s.Node
 		list = append(list, s.Node+"="+prefix+s.Node+":7620#"+s.Instance)
 	}
-	h.enableFeatures()
 	for _, s := range h.nodes {
 		s.Nodes = strings.Join(list, " ")
 	}

@@ -117,7 +117,6 @@ func TestAcquireOptionsOnTheWire(t *testing.T) {
 			{[]AcquireOption{{}}, wire.Request{}},
 			{[]AcquireOption{WithLease(0)}, wire.Request{}},
 			{[]AcquireOption{WithLease(1)}, wire.Request{LeaseMS: 1}},
-			{[]AcquireOption{WithLease(maxWireDuration)}, wire.Request{LeaseMS: math.MaxUint32}},
 			{[]AcquireOption{WithWait(1500 * time.Microsecond)}, wire.Request{WaitMS: 2}},
 			{[]AcquireOption{WithWait(maxWireDuration)}, wire.Request{WaitMS: math.MaxUint32}},
 			{[]AcquireOption{Shared()}, wire.Request{Flags: wire.FlagShared}},
@@ -145,6 +144,13 @@ func TestAcquireOptionsOnTheWire(t *testing.T) {
 		all := h.nodes[0].Requests(wire.OpAcquire)
 		if last := all[len(all)-1]; last.Flags != wire.FlagTry || last.WaitMS != 0 {
 			h.Errorf("TryAcquire sent %v", last)
+		}
+		_, err = h.client.Acquire(h.Context(), "k", WithLease(maxWireDuration))
+		if err == nil || !strings.Contains(err.Error(), "lease: must be at most 24h") {
+			h.Errorf("the longest lease: %v, want the server's refusal", err)
+		}
+		if got := h.nodes[0].Requests(wire.OpAcquire)[len(all):]; len(got) != 1 || got[0].LeaseMS != math.MaxUint32 {
+			h.Errorf("the longest lease was sent as %v", got)
 		}
 	})
 }

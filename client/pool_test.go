@@ -159,7 +159,7 @@ func TestRequestsArePipelined(t *testing.T) {
 		}
 		for i, ch := range results {
 			got := <-ch
-			if got.err != nil || got.lock.Key() != fmt.Sprintf("key %d", i) || got.lock.Token() != uint64(callers-i) {
+			if got.err != nil || got.lock.Key() != fmt.Sprintf("key %d", i) || got.lock.Token() != uint64(callers-i)*fakeserver.TokenStep {
 				h.Errorf("caller %d: %+v", i, got)
 			}
 		}

@@ -163,7 +163,7 @@ func TestWithLogger(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		text := out.String()
-		for _, want := range []string{"msg=connected addr=n1:7620 node=n1 role=active", "msg=disconnected", `msg="lock lost" key="jobs\u2028" token=1 reason="its lease expired"`} {
+		for _, want := range []string{"msg=connected addr=n1:7620 node=n1 role=active", "msg=disconnected", `msg="lock lost" key="jobs\u2028" token=8 reason="its lease expired"`} {
 			if !strings.Contains(text, want) {
 				h.Errorf("no %q in\n%s", want, text)
 			}

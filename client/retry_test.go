@@ -43,7 +43,7 @@ func TestAcquireIsRepeatedAfterDisconnect(t *testing.T) {
 		"half of the reply is written": func(c *fakeserver.Conn, r *wire.Request) {
 			c.Mute()
 			c.Answer(r)
-			c.WriteRaw(wire.AppendReply(nil, &wire.Reply{Op: 'A', Status: 'A', ID: r.ID, Key: r.Key, Token: 1, LeaseMS: 30000})[:20])
+			c.WriteRaw(wire.AppendReply(nil, &wire.Reply{Op: 'A', Status: 'A', ID: r.ID, Key: r.Key, Token: fakeserver.TokenStep, LeaseMS: 30000})[:20])
 			c.Cut()
 		},
 	}
@@ -55,7 +55,7 @@ func TestAcquireIsRepeatedAfterDisconnect(t *testing.T) {
 				began := time.Now()
 				l := h.acquire("jobs")
 				h.checkElapsed(began, 0, time.Second)
-				if l.Token() != 1 {
+				if l.Token() != fakeserver.TokenStep {
 					h.Errorf("token %d: a second grant", l.Token())
 				}
 				h.checkRepeats(2)
@@ -103,7 +103,7 @@ func TestWaiterKeepsPositionAfterDisconnect(t *testing.T) {
 		}
 		h.table().End(other, "released")
 		one := <-first
-		if one.err != nil || one.lock.Token() != other+1 {
+		if one.err != nil || one.lock.Token() != other+fakeserver.TokenStep {
 			h.Fatalf("%+v", one)
 		}
 		h.release(one.lock)
@@ -378,7 +378,6 @@ func TestCallersTicketSurvivesItsOwnLateCopy(t *testing.T) {
 
 func TestReattachmentNeverTakesAFreeKey(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {
-		h.enableFeatures()
 		h.dial()
 		h.acquire("jobs", BoundToConnection())
 		h.nodes[0].CutAll()

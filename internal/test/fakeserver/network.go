@@ -1,6 +1,6 @@
 // Package fakeserver is a scripted lock server for client and CLI tests. It speaks the wire
-// protocol in memory or over loopback, keeps a simplified lock table, and misbehaves on request. It
-// can run in a synctest bubble.
+// protocol in memory or over loopback, runs the real lock table, and misbehaves on request. It can
+// run in a synctest bubble.
 package fakeserver
 
 import (
