@@ -6,6 +6,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"holdfast/internal/test/fakeserver"
+	"holdfast/wire"
 )
 
 // contentionRecorder records the waiter counts that WithContended reports.
@@ -185,5 +188,22 @@ func TestEarlyContendedPushesAreLimited(t *testing.T) {
 	}
 	if len(w.earlyWaiters) > maxEarlyPushes {
 		t.Errorf("%d are kept", len(w.earlyWaiters))
+	}
+}
+
+// The reader can handle a push before the caller has made a Lock of its grant.
+func TestEarlyContendedPushIsReported(t *testing.T) {
+	for _, want := range []int64{3, 0} {
+		inBubble(t, 1, func(h *harness) {
+			c := h.dial()
+			c.handlePush(c.pickConn(), &push{op: wire.OpContended, token: fakeserver.TokenStep, waiters: 3})
+			recorder := contentionRecorder{h: h}
+			var opts []AcquireOption
+			if want > 0 {
+				opts = append(opts, recorder.option())
+			}
+			h.acquire("jobs", opts...)
+			recorder.checkWaiters(want)
+		})
 	}
 }
