@@ -56,7 +56,7 @@ type Config struct {
 
 	// Set it to the version in force during an upgrade to keep a rollback possible; what later versions add then stays off. A node
 	// whose data or cluster is above it does not start.
-	MaxClusterVersion count `split_words:"true" default:"3" range:"0..3" desc:"Highest cluster version that this node allows"`
+	MaxClusterVersion count `split_words:"true" default:"4" range:"0..4" desc:"Highest cluster version that this node allows"`
 
 	// A grant made meanwhile is kept as well. 0 drops both at once. Below 1s, locks that are bound to a connection need fencing,
 	// because clients count on at least 1s.

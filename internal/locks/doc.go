@@ -76,10 +76,10 @@
 //
 // After a network partition, both sides may have granted locks. Merge combines the other node's
 // state with this one's, through events. It keeps the grants of both sides except those that ended
-// on either, the longer lease of a grant that both have, and the highest tokens if a key has too
-// many holders. The choice depends only on the tokens, so it is the same whichever side merges, and
-// merging again changes nothing. Final outcomes that either side reported to clients are respected
-// too: see outcomeLog.
+// on either, and the longer lease of a grant that both have. If a key has too many holders, delivered
+// grants beat Unclaimed ones, and then higher tokens beat lower ones. So the choice is the same whichever
+// side merges, and merging again changes nothing. Releases and cancels that left no tombstone are
+// respected too: see outcomeLog.
 //
 // # Data structures
 //

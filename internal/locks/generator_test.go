@@ -199,6 +199,7 @@ func (gen *generator) randomCommand(s Session) Command {
 		c.Key = nil
 	case n < 90:
 		c.Op = OpCancelTicket
+		c.ThenRelease = gen.chance(50)
 		gen.targetTicket(&c)
 	case n < 92:
 		c.Op = OpTicketSent

@@ -212,7 +212,7 @@ func TestMergeIgnoresTheTicketOfAnEndedGrant(t *testing.T) {
 	table.Apply(1, &Event{Kind: EventEnqueue, Key: key, Ticket: ticket, Slots: 1, Lease: time.Hour})
 	other.Apply(1, &Event{Kind: EventGrant, Key: key, Ticket: ticket, Token: 8, Slots: 1, Lease: time.Hour})
 	other.Apply(1, &Event{Kind: EventTombstone, Token: 8})
-	other.recordFinished(other.hashKey(key), ticket)
+	other.recordFinished(other.hashKey(key), &claim{ticket: ticket})
 	loadChunks(offer, other.SnapshotForMerge, 1)
 	table.Merge(2, offer, new(Effects))
 	if got := table.Stats(); got.Keys != 0 {

@@ -8,7 +8,7 @@ import (
 // One node has granted a key, but the response was lost. The client gives its ticket up at the other
 // node, which does not know it. Whichever node merges, the grant must not keep the key.
 func TestMergeEndsTheGrantOfAnAbandonedTicket(t *testing.T) {
-	key, ticket, ann := []byte("jobs"), Ticket{1}, &Origin{Identity: "ann"}
+	key, ticket := []byte("jobs"), Ticket{1}
 	for name, tc := range map[string]struct {
 		change func(lookup *Command)
 		kept   bool
@@ -17,7 +17,7 @@ func TestMergeEndsTheGrantOfAnAbandonedTicket(t *testing.T) {
 		"only looked up":   {func(c *Command) { c.Abandon = false }, true},
 		"another ticket":   {func(c *Command) { c.Ticket = Ticket{2} }, true},
 		"another key":      {func(c *Command) { c.Key = []byte("other") }, true},
-		"another identity": {func(c *Command) { c.Origin = &Origin{Identity: "bob"} }, true},
+		"another identity": {func(c *Command) { c.Origin = bob }, true},
 	} {
 		for _, granterMerges := range []bool{false, true} {
 			cfg := DefaultConfig()

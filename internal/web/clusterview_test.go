@@ -42,7 +42,7 @@ func TestClusterView(t *testing.T) {
 		`"epoch":0,"seq":0,"synced":false,"behind":0,"lag":0,"since":null,"reason":"","refused":null},` +
 		`{"rank":3,"name":"n3","self":false,"alive":false,"role":null,"addresses":{"native":"","http":[]},` +
 		`"epoch":0,"seq":0,"synced":false,"behind":0,"lag":0,"since":null,"reason":"","refused":"the clocks are two hours apart"}],` +
-		`"cluster_version":{"in_force":3,"latest":3,"held_back_by":[]}}` + "\n"
+		`"cluster_version":{"in_force":4,"latest":4,"held_back_by":[]}}` + "\n"
 	if got := send("application/json"); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}

@@ -40,7 +40,7 @@ func (s *Server) releaseToken(r *http.Request, key string, token locks.Token) *r
 // and finds the token. The two steps need not be atomic: the token names that one grant, and after
 // a failover between them the client repeats both.
 func (s *Server) releaseTicket(r *http.Request, key string, ticket locks.Ticket) *reply.Response {
-	result, errResp := s.runForRequest(r, key, locks.Command{Op: locks.OpCancelTicket, Key: []byte(key), Ticket: ticket})
+	result, errResp := s.runForRequest(r, key, locks.Command{Op: locks.OpCancelTicket, Key: []byte(key), Ticket: ticket, ThenRelease: true})
 	switch result.Code {
 	case locks.AlreadyGranted:
 		return s.releaseToken(r, key, result.Token)

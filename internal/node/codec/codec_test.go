@@ -18,6 +18,7 @@ func randomEvent(r *rand.Rand, keys []string, origins []*locks.Origin) locks.Eve
 	kinds := []locks.EventKind{
 		locks.EventEpoch, locks.EventGrant, locks.EventExtend, locks.EventEnd, locks.EventEnqueue, locks.EventDequeue,
 		locks.EventClear, locks.EventReset, locks.EventTombstone, locks.EventTrim, locks.EventOutcomes, locks.EventVersion, locks.EventPrepend,
+		locks.EventTicketOutcomes,
 	}
 	ev := locks.Event{Kind: kinds[r.IntN(len(kinds))]}
 	span := func() time.Duration { return time.Duration(r.Int64N(1<<40)) / time.Microsecond * time.Microsecond }
@@ -49,7 +50,8 @@ func randomEvent(r *rand.Rand, keys []string, origins []*locks.Origin) locks.Eve
 	case locks.EventExtend:
 		ev.Token, ev.Lease, ev.Flags = token, span(), locks.Unclaimed*locks.Flags(r.IntN(2))|locks.Final*locks.Flags(r.IntN(2))
 	case locks.EventEnd:
-		ev.Token, ev.Reason = token, locks.ByForce
+		ev.Token, ev.Reason = token, locks.ByWithdrawal
+		ev.Flags = locks.Unclaimed * locks.Flags(r.IntN(2))
 	case locks.EventEnqueue, locks.EventPrepend:
 		ev.Lease, ev.Wait, ev.Slots, ev.Ticket, ev.Origin = span(), span(), 1, ticket(), origins[r.IntN(len(origins))]
 		ev.Flags = locks.Contended | locks.TicketUnsent*locks.Flags(r.IntN(2))
@@ -59,7 +61,7 @@ func randomEvent(r *rand.Rand, keys []string, origins []*locks.Origin) locks.Eve
 		ev.Token, ev.Index = token, r.Uint64N(1<<40)
 	case locks.EventClear, locks.EventTrim, locks.EventVersion:
 		ev.Index = r.Uint64N(1 << 40)
-	case locks.EventOutcomes:
+	case locks.EventOutcomes, locks.EventTicketOutcomes:
 		ev.Index, ev.Key = r.Uint64(), []byte(strings.Repeat("hash key", r.IntN(9)))
 	}
 	return ev

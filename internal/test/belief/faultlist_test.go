@@ -39,7 +39,7 @@ var seededFaults = []struct{ name, file, old, changed string }{
 	{"a lost release is not repaired", "client/endpoint.go", "e.c.startReplay(n)", ""},
 	{"a cancel is not repeated after a failover", "client/cancel.go", "if a.needsCleanup {", "if false {"},
 	{"a merge restores a cancelled grant", "internal/locks/acquire.go", "t.recordAbandoned(c)", ""},
-	{"a merge overlooks a release on the other side", "internal/locks/commands.go", "t.recordDenied(c.hash, c.Token, c.Op == OpRelease)", ""},
+	{"a merge overlooks a release on the other side", "internal/locks/commands.go", "t.recordDenied(now, c)", ""},
 	{"a repeated acquire loses its queue position", "internal/locks/acquire.go", "if !t.expireIfDue(now, id, fx) {",
 		"if t.claims.at(id).state == waiting && !t.isConnected(t.claims.at(id).session) { t.removeWaiter(now, id, ByCancel, fx) } else if !t.expireIfDue(now, id, fx) {"},
 	{"a limit applies too early", "internal/locks/acquire.go", "t.entries.count >= t.cfg.MaxKeys", "2*t.entries.count >= t.cfg.MaxKeys"},
