@@ -59,6 +59,11 @@ func (s *Server) limitClientAddress(next http.Handler) http.Handler {
 		if _, forwarded := forwardedFrom(r); forwarded || client != r.RemoteAddr {
 			c.addressSlot.release()
 			defer c.addressSlot.release()
+			if isForExistingClaim(r) {
+				s.leavePeerReserve(c) // or is served from there
+				next.ServeHTTP(w, r)
+				return
+			}
 		}
 		if reached := s.admitClient(c, parseRemoteIP(client)); reached != 0 {
 			s.refuseConn(w, r, client, reached)
@@ -79,13 +84,33 @@ func (s *Server) admitClient(c *trackedConn, client netip.Addr) node.Limit {
 		return reached
 	}
 	c.addressSlot.hold(release)
-	if c.exceededLimit != 0 {
+	return s.leavePeerReserve(c)
+}
+
+// leavePeerReserve gives a connection in the peer reserve an ordinary slot, or returns the limit that
+// prevents it.
+func (s *Server) leavePeerReserve(c *trackedConn) node.Limit {
+	if c.exceededLimit == 0 {
+		return 0
+	}
+	release, reached := s.cfg.Admit()
+	if reached == 0 {
 		c.slot.release()
-		if release, reached = s.cfg.Admit(); reached == 0 {
-			c.slot.hold(release)
-		}
+		c.slot.hold(release)
 	}
 	return reached
+}
+
+// isForExistingClaim reports whether r extends, releases or cancels. Connection limits spare such a
+// request if it is relayed: its client has a connection already, and it neither waits nor adds a claim.
+func isForExistingClaim(r *http.Request) bool {
+	return r.URL.Path == extendPath || r.URL.Path == releasePath || r.URL.Path == cancelPath
+}
+
+// mayBypassLimit reports whether r, on a connection in the peer reserve, claims to be a standby's
+// request to which the exceeded limit does not apply.
+func (c *trackedConn) mayBypassLimit(r *http.Request) bool {
+	return r.Header.Get(forwardedHeader) != "" && (c.exceededLimit == node.LimitAddressConnections || isForExistingClaim(r))
 }
 
 // refuseConn responds that a connection limit is reached, and closes the connection.

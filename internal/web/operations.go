@@ -9,6 +9,12 @@ import (
 	"holdfast/internal/web/reply"
 )
 
+const (
+	releasePath = "/v1/release"
+	extendPath  = "/v1/extend"
+	cancelPath  = "/v1/cancel"
+)
+
 func (s *Server) handleExtend(r *http.Request, in params.Lock) *reply.Response {
 	c := in.Command(locks.OpExtend)
 	c.Flags = locks.Stay // do not attach the grant to this request's short-lived session

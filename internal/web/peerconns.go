@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 
-	"holdfast/internal/node"
 	"holdfast/internal/web/fatal"
 )
 
@@ -29,7 +28,7 @@ func (s *Server) routePeers(next http.Handler) http.Handler {
 		case r.URL.Path == s.cfg.ReplicaPath:
 			defer fatal.OnPanic() // the handler calls into the node and takes its mutex
 			s.cfg.Replica.ServeHTTP(&peerResponseWriter{w, c}, r)
-		case c != nil && c.exceededLimit == node.LimitAddressConnections && r.Header.Get(forwardedHeader) != "":
+		case c != nil && c.exceededLimit != 0 && c.mayBypassLimit(r):
 			w.Header().Set("Connection", "close")
 			next.ServeHTTP(w, r) // which verifies the header
 		case c != nil && c.exceededLimit != 0:

@@ -44,9 +44,9 @@ func (s *Server) newRouter() http.Handler {
 		r.Group(func(r chi.Router) {
 			r.Use(s.requireScope(auth.Lock), s.requireActive)
 			r.Post(acquirePath, s.handleAcquire)
-			r.Post("/v1/release", jsonHandler(params.ReleaseByTokenOrTicket, s.handleRelease))
-			r.Post("/v1/extend", jsonHandler(params.Extend, s.handleExtend))
-			r.Post("/v1/cancel", jsonHandler(params.Cancel, s.handleCancel))
+			r.Post(releasePath, jsonHandler(params.ReleaseByTokenOrTicket, s.handleRelease))
+			r.Post(extendPath, jsonHandler(params.Extend, s.handleExtend))
+			r.Post(cancelPath, jsonHandler(params.Cancel, s.handleCancel))
 		})
 		r.Group(func(r chi.Router) {
 			r.Use(s.requireScope(auth.Read), s.requireActiveUnlessLocal, s.limitViews)
