@@ -21,6 +21,7 @@ import (
 func TestMain(m *testing.M) {
 	RunGuardian()
 	runParent()
+	runLargeJob()
 	goleak.VerifyTestMain(m)
 }
 

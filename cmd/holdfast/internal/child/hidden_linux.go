@@ -39,7 +39,7 @@ func (p *processTree) scanAndSignal() {
 		scanned := scanAllProcesses()
 		p.mu.Lock()
 		childrenOf := p.listerAfterScan(scanned)
-		p.signalSubtreesLocked(childrenOf, p.childrenLocked(childrenOf), true)
+		p.signalSubtreesLocked(childrenOf, true)
 	}
 	p.scan.running = false
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"sync"
 	"syscall"
 
 	"github.com/prometheus/procfs"
@@ -22,21 +23,14 @@ type processTable struct {
 // readSubtrees returns a snapshot of pids and their descendants.
 func readSubtrees(childrenOf childLister, pids []int) processTable {
 	t := processTable{children: map[int][]int{}, isGuardian: map[int]bool{}}
-	walk(childrenOf, pids, func(pid int, children []int) {
+	for queue := slices.Clone(pids); len(queue) > 0; queue = queue[1:] {
+		pid := queue[0]
 		comm, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
-		t.children[pid], t.isGuardian[pid] = children, string(comm) == guardianComm+"\n"
-	})
-	return t
-}
-
-// walk visits pids and their descendants, parents first. It lists a process's children before the
-// visit, because they move to another parent if the visit kills it.
-func walk(childrenOf childLister, pids []int, visit func(pid int, children []int)) {
-	for _, pid := range pids {
-		children := childrenOf(pid)
-		visit(pid, children)
-		walk(childrenOf, children, visit)
+		t.isGuardian[pid] = string(comm) == guardianComm+"\n"
+		t.children[pid] = childrenOf(pid)
+		queue = append(queue, t.children[pid]...)
 	}
+	return t
 }
 
 // childLister returns the children of a process.
@@ -47,10 +41,33 @@ func newChildLister() childLister {
 	switch {
 	case !procUsable():
 		return func(int) []int { return nil }
-	case hasChildrenFiles():
-		return readChildren
+	case !hasChildrenFiles():
+		return scanAllProcesses()
 	}
-	return scanAllProcesses()
+	scan := sync.OnceValue(scanAllProcesses)
+	return func(pid int) []int {
+		if isScanFaster(pid) {
+			return scan()(pid)
+		}
+		return readChildren(pid)
+	}
+}
+
+// manyThreads is the number of threads above which reading a file for each takes milliseconds.
+const manyThreads = 128
+
+// isScanFaster reports whether pid has more threads than the host has processes, and a scan would
+// find all its children.
+func isScanFaster(pid int) bool {
+	threads := countEntries(fmt.Sprintf("/proc/%d/task", pid))
+	return threads > manyThreads && threads > countEntries("/proc") && !hidepidApplies()
+}
+
+// countEntries returns about how many subdirectories dir has, without reading it.
+func countEntries(dir string) int {
+	var stat unix.Stat_t
+	_ = unix.Stat(dir, &stat)
+	return int(stat.Nlink)
 }
 
 // isHidden reports whether a process exists, but /proc does not let this one read about it.
