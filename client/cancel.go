@@ -12,6 +12,7 @@ import (
 func (a *acquisition) abandon(n *conn, cl *call) bool {
 	d, now := a.newCleanup(), a.c.clock.now()
 	d.conn, d.callID = n, cl.id
+	d.state.AcquirePending = true
 	if !n.withdraw(cl, d, now) {
 		d.markDone()
 		return false

@@ -19,10 +19,10 @@ var seededFaults = []struct{ name, file, old, changed string }{
 		"t.epochToConfirm(id) != 0 {\n\t\tstart = max(start, t.epoch.startedAt+2e9)"},
 	{"a holder does not confirm the epoch", "client/reattach.go", "if epoch == 0 ||", "if true ||"},
 	{"a late bound grant is believed", "client/acquire.go", "return a.spec.flags&wire.FlagBound != 0 &&", "return false &&"},
-	{"a caller's ticket is released in the background", "client/cleanup.go", "userTicket: sp.othersMayHold()}", "userTicket: false}"},
+	{"a caller's ticket is released in the background", "client/cleanup.go", "OthersMayHold: sp.othersMayHold()", "OthersMayHold: false"},
 	{"a conditional release is unconditional", "internal/locks/commands.go", "case c.Conditional &&", "case false &&"},
 	{"released locks are taken again", "internal/native/translate.go", "if st.Lossless {", "if false {"},
-	{"an abandoned grant is kept", "client/cleanup.go", "d.c.declineGrant(d.key, res, d.userTicket)", ""},
+	{"an abandoned grant is kept", "client/cleanup.go", "d.c.declineGrant(d.key, res, d.state.OthersMayHold)", ""},
 
 	{"a node resumes without telling its clients", "internal/node/actions.go", "if resumed {", "if resumed && false {"},
 	{"a late acquire is granted", "internal/locks/attempts.go", "case c.Attempt == 0 || c.Attempt > highest:", "case true:"},
