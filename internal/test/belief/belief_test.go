@@ -124,7 +124,8 @@ func newWorld(s setup, net *lockedRand, trace io.Writer) (w *world, stop func())
 	w = &world{
 		setup: s, nodes: maxNodes, lossOneIn: s.number("loss-one-in"), ctx: ctx, began: time.Now(), netRand: net, ledger: newLedger(),
 		faultComes: make(chan struct{}), usage: usage{rates: map[int]*requestRate{}}, trace: trace,
-		network: network{listeners: map[endpoint]*listener{}, cutUntil: map[[2]int]time.Time{}, backlogs: map[[2]int]span{}, lastHost: balancerHost},
+		network: network{listeners: map[endpoint]*listener{}, cutUntil: map[[2]int]time.Time{}, backlogs: map[[2]int]span{}, lastHost: balancerHost,
+			isolatedUntil: map[int]time.Time{}},
 	}
 	if s.is("mode", "single") {
 		w.nodes = 1
@@ -154,19 +155,11 @@ func runHistory(seed uint64, trace io.Writer) *world {
 	w.wg.Go(w.watchRecovery)
 	w.wg.Go(w.watchGrants)
 	w.takeCrowdKey(d)
-	w.startProbes(d)
-	time.Sleep(programsBeginAt - w.now())
-	for host := firstProgramHost; host < balancerHost; host++ {
-		run := w.runClient
-		if len(w.enabled("via-http", "via-websocket")) > 0 && host%2 == 0 {
-			run = w.runWebClient
-		}
-		if !w.isProxyHost(host) {
-			w.spawn(d, func(d *lockedRand) { run(host, d) })
-		}
+	if w.is("mode", "async", "ack") {
+		w.spawn(d, w.probeSplitBrains)
 	}
-	if w.on("via-redis") {
-		w.startRedis(d)
+	if !w.on("quiet") {
+		w.startClients(d)
 	}
 	time.Sleep(faultsBeginAt - w.now())
 	w.injectFaults(d)
@@ -183,6 +176,23 @@ func runHistory(seed uint64, trace io.Writer) *world {
 		}
 	})
 	return w
+}
+
+func (w *world) startClients(d *lockedRand) {
+	w.startProbes(d)
+	time.Sleep(programsBeginAt - w.now())
+	for host := firstProgramHost; host < balancerHost; host++ {
+		run := w.runClient
+		if len(w.enabled("via-http", "via-websocket")) > 0 && host%2 == 0 {
+			run = w.runWebClient
+		}
+		if !w.isProxyHost(host) {
+			w.spawn(d, func(d *lockedRand) { run(host, d) })
+		}
+	}
+	if w.on("via-redis") {
+		w.startRedis(d)
+	}
 }
 
 // spawn runs f in a goroutine, with a random source of its own.

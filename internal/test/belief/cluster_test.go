@@ -36,7 +36,7 @@ type process struct {
 func (w *world) startNode(rank int) {
 	p := &process{w: w, rank: rank, signals: make(chan os.Signal, 1), exited: make(chan struct{})}
 	settings := loadSettings(w.settings(rank, w.nativeAddr(rank).port))
-	d := must(daemon.New(settings, logging.New(p, "text", nodeNames[rank]), "v0.2.2", p.host()))
+	d := must(daemon.New(settings, logging.New(p, "text", nodeNames[rank]), "v0.2.3", p.host()))
 	p.node = d.Node()
 	w.withLock(func() { w.procs[rank] = p })
 	d.Start()
@@ -72,6 +72,9 @@ func (p *process) host() daemon.Host {
 				cfg.Clock = node.SystemClock(0)
 			}
 			cfg.Clock.Suspended, cfg.Clock.BeforeTimers = nil, p.awaitThaw
+			if w.is("mode", "async", "ack") {
+				cfg.Observe = p.observe
+			}
 			if cfg.Cluster != nil && w.on("small-chunks") {
 				cfg.Cluster.SnapshotChunkSize = 1
 			}
@@ -85,6 +88,7 @@ func (p *process) Write(line []byte) (int, error) {
 	p.w.withLock(func() {
 		if !p.dead {
 			p.w.logLocked("%s logs %s", nodeNames[p.rank], text)
+			p.recordWarningLocked(text)
 		}
 	})
 	return len(line), nil

@@ -44,6 +44,15 @@ var seededFaults = []struct{ name, file, old, changed string }{
 		"if t.claims.at(id).state == waiting && !t.isConnected(t.claims.at(id).session) { t.removeWaiter(now, id, ByCancel, fx) } else if !t.expireIfDue(now, id, fx) {"},
 	{"a limit applies too early", "internal/locks/acquire.go", "t.entries.count >= t.cfg.MaxKeys", "2*t.entries.count >= t.cfg.MaxKeys"},
 
+	// A merge goes by what clients were told.
+	{"a merge prefers an unclaimed grant", "internal/locks/merge_key.go", "slices.SortStableFunc(m.candidates, deliveredFirst)", ""},
+	{"a merge applies a withdrawal", "internal/locks/tombstones.go", " && e.Flags&Unclaimed == 0", ""},
+	{"a merge ends a later grant of a ticket", "internal/locks/outcomeset.go", "c.refOrToken>>3 < o.grantsBefore", "found"},
+	{"a merge forgets a release by ticket", "internal/web/release.go", ", ThenRelease: true", ""},
+	{"a merge forgets a cancel by ticket", "internal/locks/commands.go", "t.recordCancelTicket(now, c)", ""},
+	{"a merge forgets a final extension", "internal/locks/outcomes.go", "case c.Final && !c.AtLeast:", "case false:"},
+	{"a merge forgets the releases of an idle node", "internal/replica/merge.go", "isAncestor && !t.offer.Active", "isAncestor"},
+
 	// The Redis proxy keeps the order of commands,
 	{"a Redis command does not wait for its turn", "internal/redisproxy/order.go", "!t.tryStart()", "false"},
 	{"a Redis extension ignores a request in doubt", "internal/redisproxy/commit.go", "!t.promises.mayPromise(", "false && !t.promises.mayPromise("},

@@ -9,7 +9,7 @@ import (
 
 var faultKinds = []string{
 	"close", "duplicate", "cut-clients", "partition", "crash", "power", "restart", "freeze", "move", "slow-disk",
-	"switchover", "interrupted-switchover", "backlog",
+	"switchover", "interrupted-switchover", "backlog", "isolate-standby", "switchover-and-back",
 }
 
 // fault is something that happens to a node, or to the clients' connections.
@@ -20,6 +20,7 @@ type fault struct {
 
 	cuts       [][2]int // the paths that a partition cuts, by sender and receiver
 	backlog    bool     // of a partition: what is sent to the node is delayed, and the cuts begin later
+	noClients  bool     // of a partition: no client reaches the node either
 	slowDisks  []int    // by rank
 	interrupts bool     // it comes during a switchover
 }
@@ -30,7 +31,9 @@ func (f fault) sparesNodes() bool {
 }
 
 // isPlanned reports whether f is a switchover. An interruption is a fault of its own.
-func (f fault) isPlanned() bool { return f.kind == "switchover" || f.kind == "interrupted-switchover" }
+func (f fault) isPlanned() bool {
+	return f.kind == "switchover" || f.kind == "interrupted-switchover" || f.kind == "switchover-and-back"
+}
 
 // brokenLinks returns the pairs of nodes between which f cuts at least one direction.
 func (f fault) brokenLinks() (links [][2]int) {
@@ -85,6 +88,19 @@ func (w *world) injectRandomFault(d *lockedRand) {
 		f.cuts = randomCuts(d, f.at.rank, firstProgramHost)
 	case "partition":
 		f.cuts = randomCuts(d, f.at.rank, 0)
+	case "isolate-standby":
+		f.at = pick(d, running...)
+		if f.at.node.Active().Here {
+			return
+		}
+		f.kind = "partition"
+		f.noClients = true
+		f.span = w.clampToFaultPhase(d.durationUpTo(9 * sec))
+		for peer := range maxNodes {
+			if peer != f.at.rank {
+				f.cuts = append(f.cuts, [2]int{f.at.rank, peer}, [2]int{peer, f.at.rank})
+			}
+		}
 	case "backlog":
 		f.kind, f.backlog, f.span = "partition", true, w.clampToFaultPhase(d.durationUpTo(16*sec))
 		for peer := range maxNodes {
@@ -102,6 +118,9 @@ func (w *world) injectRandomFault(d *lockedRand) {
 	if d := d.fork(); f.sparesNodes() {
 		w.inject(f, d)
 	} else if w.on("overlapping-faults") || w.isCalm() {
+		if f.kind == "switchover-and-back" {
+			w.delayRequests(f.at.rank)
+		}
 		w.announceFault(d)
 		f.span = w.clampToFaultPhase(f.span)
 		w.inject(f, d)
@@ -129,6 +148,9 @@ func (w *world) inject(f fault, d *lockedRand) {
 		w.withLock(func() {
 			for _, path := range f.cuts {
 				w.cutUntil[path] = until
+			}
+			if f.noClients {
+				w.isolatedUntil[p.rank] = until
 			}
 		})
 	case "move":
@@ -161,6 +183,8 @@ func (w *world) inject(f fault, d *lockedRand) {
 		})
 	case "switchover":
 		p.node.Handoff("")
+	case "switchover-and-back":
+		w.switchOverAndBack(f)
 	case "interrupted-switchover":
 		w.interruptSwitchover(f, d)
 	}
@@ -186,6 +210,31 @@ func (w *world) interruptSwitchover(f fault, d *lockedRand) {
 	f.kind, f.at = pick(d, "crash", "crash", "freeze"), pick(d, successor, successor, pick(d, running...))
 	f.span, f.interrupts = w.clampToFaultPhase(f.span), true
 	w.inject(f, d)
+}
+
+// switchBackTime is longer than a client waits before it looks for a cancelled acquire at another node.
+const switchBackTime = 1300 * ms
+
+// delayRequests stalls what the programs send to a node until it is active again, and loses the next
+// grant on each of those connections.
+func (w *world) delayRequests(rank int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, c := range w.conns {
+		if isProgramHost(c.out.from) && c.out.to == rank {
+			c.out.stalledUntil = time.Now().Add(switchBackTime + 100*ms)
+			c.losesGrant = true
+		}
+	}
+}
+
+func (w *world) switchOverAndBack(f fault) {
+	f.at.node.Handoff("")
+	time.Sleep(w.clampToFaultPhase(switchBackTime))
+	if active := w.activeProcess(); active != nil {
+		w.recordFault(fault{kind: "switchover", at: active})
+		active.node.Handoff(nodeNames[f.at.rank])
+	}
 }
 
 // randomCuts returns paths between node at and the hosts from firstHost on. If those include its peers,

@@ -42,6 +42,13 @@ type network struct {
 	cutUntil  map[[2]int]time.Time // by sender and receiver: when the partition ends
 	backlogs  map[[2]int]span      // by sender and receiver: when data is delivered at a third of its pace
 	lastHost  int
+
+	isolatedUntil map[int]time.Time // by rank: until when no host reaches the node
+}
+
+// cutForLocked returns for how much longer nothing gets from one host to another.
+func (n *network) cutForLocked(from, to int) time.Duration {
+	return max(time.Until(n.cutUntil[[2]int{from, to}]), time.Until(n.isolatedUntil[from]), time.Until(n.isolatedUntil[to]))
 }
 
 // newHost returns a host whose paths have no faults.
@@ -83,7 +90,7 @@ func (l *lane) run() {
 		time.AfterFunc(wait, l.run)
 		return
 	}
-	if wait := max(time.Until(l.stalledUntil), time.Until(w.cutUntil[[2]int{l.from, l.to}])); wait > 0 && w.now() < faultsEndAt {
+	if wait := max(time.Until(l.stalledUntil), w.cutForLocked(l.from, l.to)); wait > 0 && w.now() < faultsEndAt {
 		time.AfterFunc(w.clampToFaultPhase(wait+w.netRand.durationUpTo(wait/2)), l.run) // retransmission backs off
 		return
 	}
@@ -108,6 +115,7 @@ type conn struct {
 
 	eof, closed, closedForWriting bool
 	reset                         bool // the other end has received data after it was closed
+	losesGrant                    bool // the connection breaks instead of bringing the next grant
 
 	readDeadline, writeDeadline time.Time
 }
@@ -319,7 +327,7 @@ func (w *world) dial(ctx context.Context, from int, owner *process, addr string)
 			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: ctx.Err()}
 		}
 		w.withLock(func() {
-			wait = max(time.Until(w.cutUntil[[2]int{from, to.host}]), time.Until(w.cutUntil[[2]int{to.host, from}]))
+			wait = max(w.cutForLocked(from, to.host), w.cutForLocked(to.host, from))
 		})
 	}
 	w.mu.Lock()

@@ -23,6 +23,7 @@ var (
 	lockKept          = promise{"a lock outlives a node's fault", 92}
 	staysReleased     = promise{"a released lock stays released", 96}
 	releaseRepaired   = promise{"the same, released just before a fault", 91}
+	mergeRemembers    = promise{"the same, released on the other side", 50}
 	cancelIsClean     = promise{"a cancel leaves nothing behind", 90}
 	cancelInFailover  = promise{"the same, during a node's fault", 83}
 	boundLockEnds     = promise{"a bound lock ends with its holder", 100}
@@ -36,7 +37,7 @@ var (
 	redisHolderServed = promise{"Redis pollers do not delay the holder", 39}
 
 	promises = []promise{
-		oneHolder, fullLease, lockKept, staysReleased, releaseRepaired, cancelIsClean, cancelInFailover,
+		oneHolder, fullLease, lockKept, staysReleased, releaseRepaired, mergeRemembers, cancelIsClean, cancelInFailover,
 		boundLockEnds, fifo, servedPromptly, servedAgain, followsInOrder, followsLatest, redisRepliesTrue, redisCleansUp, redisHolderServed,
 	}
 )

@@ -97,7 +97,7 @@ func (q queueProbe) runRound(key string, d *lockedRand) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	life := q.since(began)
-	lost := anyOf(q.during(losesLast, enqueuing), q.during(losesMore|losesAll|splits, life))
+	lost := anyOf(q.during(losesLast, enqueuing), q.during(losesMore|losesAll, life), q.during(splits, life).as(queuesJoined))
 	relayed := q.route == "via-standby" || q.route == "via-tunnel" && q.is("HTTP_STANDBY", "forward")
 	failsEarly := q.during(hitsNode|failsOver|failsBack, span{began, began + reconnectTime})() != noExcuse
 	// Any native client relies on a relay until it has a direct connection to the active node.

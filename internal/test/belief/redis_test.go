@@ -267,13 +267,15 @@ func (j *redisJob) checkStillHeld(call *redisCall, reply string) {
 	j.expect(redisRepliesTrue, j.risk(), left <= 0, "%s has lost %v, %v before its TTL ends", j.value, j.keys, left)
 }
 
-// risk is that of the job's grants. If an earlier release was lost, so may have been the next holder's grant.
+// risk is that of the job's replies. If an earlier release was lost, so may have been the next holder's grant.
 func (j *redisJob) risk() risk {
 	return anyOf(j.keyRisk(j.beganAt), j.during(losesAnswers, j.adopted...))
 }
 
-// keyRisk returns the risk of a Redis key that has been in use since began.
-func (w *world) keyRisk(began time.Duration) risk { return w.claimRisk(w.since(began), w.since(began)) }
+// keyRisk returns the risk of a reply about a Redis key that has been in use since began.
+func (w *world) keyRisk(began time.Duration) risk {
+	return w.during(losesAll|losesAnswers|splits, w.since(began))
+}
 
 // recordHold ends the current hold. It includes the instant of its reply, even if the TTL had passed by then.
 func (j *redisJob) recordHold() {
@@ -285,7 +287,9 @@ func (j *redisJob) recordHold() {
 	j.withLock(func() {
 		j.logLocked("%s has held %v from %v to %v", j.value, j.keys, j.from.Sub(j.began), to.Sub(j.began))
 		for _, key := range j.keys {
-			j.holds = append(j.holds, recordedHold{Hold{Holder: j.value, Key: storedKey(key), Token: j.number, From: j.from, To: to}, j.risk()})
+			life := j.since(j.beganAt)
+			r := anyOf(j.claimRisk(storedKey(key), life, life), j.during(losesAnswers, j.adopted...))
+			j.holds = append(j.holds, recordedHold{Hold{Holder: j.value, Key: storedKey(key), Token: j.number, From: j.from, To: to}, r})
 		}
 	})
 }

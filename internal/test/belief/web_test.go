@@ -19,6 +19,7 @@ type jsonFields = map[string]any
 // response is the body of an HTTP or WebSocket response.
 type response struct {
 	Status, Ticket string
+	Code           string // of an error
 	Token          uint64
 	Lease          float64
 	Numbers        []int     `json:"slot_numbers"`
