@@ -11,10 +11,10 @@ import (
 // matters only where two features meet.
 var seededFaults = []struct{ name, file, old, changed string }{
 	{"an at-least extension shortens", "internal/locks/commands.go", "if c.AtLeast {", "if false {"},
-	{"an unanswered plain extension is forgotten", "client/until.go", "lease := min(x.safeLease, fromMillis(res.leaseMS))", "lease := fromMillis(res.leaseMS)"},
-	{"a plain extension does not cap Until", "client/until.go", "x.canShorten && int64(until) < l.until.Load()", "false"},
+	{"an unanswered plain extension is forgotten", "client/internal/hold/lease.go", "length := min(x.safeLength, granted)", "length := granted"},
+	{"a plain extension does not cap Until", "client/internal/hold/lease.go", "x.Plain && until < l.until", "false"},
 	{"a bound grant forgets its earlier connections", "internal/locks/sessions.go", "if t.moveToFallback(id, fx) {", "if false {"},
-	{"a bound lock outlasts the grace", "client/binding.go", "/ 5 * 4", "* 2"},
+	{"a bound lock outlasts the grace", "client/internal/hold/binding.go", "/ 5 * 4", "* 2"},
 	{"an inherited bound grant ends once the old leader should have stepped down", "internal/locks/bound.go", "t.epochToConfirm(id) != 0 {\n\t\treturn Never",
 		"t.epochToConfirm(id) != 0 {\n\t\tstart = max(start, t.epoch.startedAt+2e9)"},
 	{"a holder does not confirm the epoch", "client/reattach.go", "if epoch == 0 ||", "if true ||"},

@@ -1,0 +1,90 @@
+package hold
+
+import (
+	"testing"
+	"time"
+)
+
+// Three moves use any of three connections. A drop ends the move's connection at both sides.
+func TestLockIsOnAWatchedConnectionOrDetached(t *testing.T) {
+	for i := range 27 {
+		conns := [3]int{i % 3, i / 3 % 3, i / 9}
+		eachHistory(func(history []event) {
+			m, server := AttachedTo(0), 0
+			var moves [3]Move
+			var closed [3]bool
+			for _, e := range history {
+				switch c := conns[e.request]; {
+				case closed[c]:
+					return
+				case e.kind == send:
+					moves[e.request] = m.Begin(c)
+				case e.kind == execute:
+					server = c
+				case e.kind == answer:
+					m.Confirm(moves[e.request], c, true)
+				case e.kind == drop:
+					closed[c] = true
+					m.ConnEnded(c)
+				}
+			}
+			if !m.Detached() && (closed[server] || !m.MayBeOn(server)) {
+				t.Fatalf("connections %v after %v: the lock is on %d, but the client has %+v", conns, history, server, m)
+			}
+		})
+	}
+}
+
+// At any tick the server may see the connection end, the client may see it, a ping may arrive, and
+// its response may. The locks are lost before the grace period ends, but never on a prompt connection.
+func TestBindingEndsWithinTheGracePeriod(t *testing.T) {
+	const grace, tick = 5 * time.Second, 250 * time.Millisecond
+	type world struct {
+		binding    Binding[instant]
+		watch      Watch[instant]
+		now, due   instant
+		ping, pong instant // send time of the ping in flight in each direction; 0 = none
+		cutAt      instant // when the server saw the end; 0 = not yet
+		faulty     bool
+	}
+	seen := map[world]bool{}
+	var explore func(w world)
+	explore = func(w world) {
+		if seen[w] || w.now > 3*grace {
+			return
+		}
+		seen[w] = true
+		if w.now >= w.due {
+			var action Action
+			action, w.due = w.watch.Check(w.binding, w.due, w.now)
+			switch {
+			case action == Ping:
+				w.ping = w.now
+			case action != None && !w.faulty:
+				t.Fatalf("action %d on a healthy connection: %+v", action, w)
+			case action == Disconnect:
+				w.binding.Closed = true
+			case action == Lose:
+				return
+			}
+		}
+		if w.binding.Expired(w.now) || (w.cutAt != 0 && w.now >= w.cutAt+grace) {
+			t.Fatalf("the locks still count as held: %+v", w)
+		}
+		branch := func(possible bool, event func(w *world)) {
+			if possible {
+				next := w
+				event(&next)
+				explore(next)
+			}
+		}
+		branch(true, func(w *world) { w.now, w.faulty = w.now+tick, w.faulty || w.ping != 0 || w.pong != 0 })
+		branch(w.cutAt == 0, func(w *world) { w.cutAt, w.faulty = w.now, true })
+		branch(!w.binding.Closed, func(w *world) { w.binding.Closed, w.faulty = true, true })
+		branch(w.ping != 0 && w.cutAt == 0, func(w *world) { w.ping, w.pong = 0, w.ping })
+		branch(w.pong != 0 && !w.binding.Closed, func(w *world) { w.binding.OpenAt, w.pong = w.pong, 0 })
+	}
+	b := Binding[instant]{OpenAt: tick, Window: Window(grace)}
+	explore(world{binding: b, now: tick, due: b.PingAt()})
+	t.Log(len(seen), "states")
+}
