@@ -28,13 +28,13 @@ func (c *Client) listsUnconfigured(view *Cluster) bool {
 	})
 }
 
-// fetchClusterID returns the cluster ID of the node at base, or "" if it states none. An older node,
-// or an ingress in front of it, may not offer the route.
-func (c *Client) fetchClusterID(ctx context.Context, base url.URL) (string, error) {
+// fetchClusterID returns the cluster ID of the node at base, which is empty if it is standalone or
+// still starting. An older node, or an ingress in front of it, may not state one.
+func (c *Client) fetchClusterID(ctx context.Context, base url.URL) (id string, stated bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
 	defer cancel()
 	var node struct {
-		ClusterID string `json:"cluster_id"`
+		ClusterID *string `json:"cluster_id"`
 	}
 	res, err := c.exchange(ctx, base, request{method: http.MethodGet, path: "/v1/discovery"})
 	if err == nil && res.location == nil {
@@ -43,11 +43,13 @@ func (c *Client) fetchClusterID(ctx context.Context, base url.URL) (string, erro
 	problem, answered := errors.AsType[*Problem](err)
 	switch {
 	case answered && problem.Status < 500 && problem.Status != http.StatusUnauthorized && problem.Status != http.StatusTooManyRequests:
-		return "", nil
+		return "", false, nil
 	case err != nil && !answered:
-		return "", dialError{err} // the request that it precedes is not sent
+		return "", false, dialError{err} // the request that it precedes is not sent
+	case node.ClusterID == nil:
+		return "", false, err
 	}
-	return node.ClusterID, err
+	return *node.ClusterID, true, err
 }
 
 // refreshClusterID fetches the ID to expect at the addresses that base has just named. If base is not
@@ -56,7 +58,7 @@ func (c *Client) refreshClusterID(ctx context.Context, base url.URL) error {
 	if !c.isConfigured(base) {
 		return nil
 	}
-	id, err := c.fetchClusterID(ctx, base)
+	id, _, err := c.fetchClusterID(ctx, base)
 	if err == nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -65,18 +67,22 @@ func (c *Client) refreshClusterID(ctx context.Context, base url.URL) error {
 	return err
 }
 
-// checkClusterID returns an error if base is not configured, and belongs to another cluster or cannot
+// checkClusterID returns an error if base is not configured, and is outside the cluster or cannot
 // be asked.
 func (c *Client) checkClusterID(ctx context.Context, base url.URL) error {
 	if c.isConfigured(base) {
 		return nil
 	}
-	id, err := c.fetchClusterID(ctx, base)
-	if err != nil || id == "" {
+	id, stated, err := c.fetchClusterID(ctx, base)
+	if err != nil || !stated {
 		return err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.clusterID != "" && id == "" {
+		return &Problem{Code: codeOtherCluster, From: base.String(), Detail: fmt.Sprintf(
+			"the node there is standalone or still starting: it has no cluster ID, and %q is expected (%s)", c.clusterID, adviceOtherCluster)}
+	}
 	if c.clusterID != "" && c.clusterID != id {
 		return &Problem{Code: codeOtherCluster, From: base.String(), Detail: fmt.Sprintf(
 			"the node there belongs to another cluster: its cluster ID is %q, not %q (%s)", id, c.clusterID, adviceOtherCluster)}

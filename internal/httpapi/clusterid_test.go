@@ -11,13 +11,15 @@ import (
 )
 
 // withClusterID serves /v1/discovery with the ID that id returns, and all else with next. The ID
-// "404" stands for a node that lacks the route.
+// "404" stands for a node that lacks the route, and "absent" for one that lacks the field.
 func withClusterID(id func() string, next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/v1/discovery" {
 			next(w, r)
 		} else if id := id(); id == "404" {
 			writeProblem(w, http.StatusNotFound, "not-found")
+		} else if id == "absent" {
+			writeJSON(w, `{}`)
 		} else {
 			writeJSON(w, fmt.Sprintf(`{"cluster_id":%q}`, id))
 		}
@@ -77,11 +79,27 @@ func TestAnotherClusterGetsNoRequest(t *testing.T) {
 }
 
 func TestRedirectIsFollowedUnlessBothIDsDiffer(t *testing.T) {
-	for _, ids := range [][2]string{{"ours", "ours"}, {"", "ours"}, {"ours", ""}, {"404", "ours"}, {"ours", "404"}} {
+	for _, ids := range [][2]string{{"ours", "ours"}, {"", "ours"}, {"", ""}, {"ours", "absent"}, {"404", "ours"}, {"ours", "404"}} {
 		standby, _ := startStandbyAndTarget(t, fixed(ids[0]), fixed(ids[1]))
 		if err := newTestClient(t, 0, standby.URL).Post(t.Context(), "/v1/release", nil, nil); err != nil {
 			t.Errorf("%q: %v", ids, err)
 		}
+	}
+}
+
+func TestRedirectToAStandaloneNodeIsRefused(t *testing.T) {
+	var asked atomic.Int32
+	standby, _ := startStandbyAndTarget(t, fixed("ours"), func() string {
+		if asked.Add(1) > 3 { // it was a member that had only just started
+			return "ours"
+		}
+		return ""
+	})
+	if err := newTestClient(t, 0, standby.URL).Post(t.Context(), "/v1/release", nil, nil); !strings.Contains(fmt.Sprint(err), "standalone") {
+		t.Errorf("without retries: %v", err)
+	}
+	if err := newTestClient(t, time.Minute, standby.URL).Post(t.Context(), "/v1/release", nil, nil); err != nil {
+		t.Error(err)
 	}
 }
 
