@@ -96,6 +96,7 @@ type ConnStatus struct {
 type Status struct {
 	Active   string // name of the active node, or its address if it has none; empty = none known
 	Held     int    // locks held
+	Cleanups int    // cancellations and releases in progress in the background, which Close would cut short
 	Conns    []ConnStatus
 	Counters Counters
 
@@ -106,7 +107,7 @@ type Status struct {
 
 // Status returns the client's connections and counters.
 func (c *Client) Status() Status {
-	s := Status{Held: c.scheduler.heldCount(), Counters: c.counters.snapshot()}
+	s := Status{Held: c.scheduler.heldCount(), Cleanups: c.scheduler.cleanupCount(), Counters: c.counters.snapshot()}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.Active = c.active

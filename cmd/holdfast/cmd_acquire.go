@@ -97,7 +97,8 @@ func (a *app) runAcquire(ctx context.Context, f *lockFlags, key string, format s
 	lock, err := f.acquire(waitCtx, a, c, key)
 	stopExplaining()
 	if err != nil {
-		return err
+		done()
+		return withdraw(c, f, signals, err)
 	}
 	if got := max(len(lock.SlotNumbers()), 1); got != f.weight {
 		a.warn("this ticket was first used with --weight %d, so its grant has that weight, not %d", got, f.weight)
@@ -115,6 +116,9 @@ func (a *app) runAcquire(ctx context.Context, f *lockFlags, key string, format s
 	// stays held, because a repeat of the command may have the token.
 	if err != nil && f.ticket == nil {
 		a.releaseLock(ctx, lock)
+	}
+	if err != nil {
+		err = withdraw(c, f, signals, err)
 	}
 	a.logLevel.Set(math.MaxInt) // silence the logger: closing the client would log the lock as lost
 	return err

@@ -201,7 +201,7 @@ func (a *app) runWithLock(ctx context.Context, f *runFlags, keys, argv []string)
 	r.warnings, r.signals = warnings, signals
 	if err := r.acquire(ctx, c); err != nil {
 		r.abandon(ctx)
-		return err
+		return withdraw(c, &f.lock, signals, err)
 	}
 	if err := r.start(path, argv); err != nil {
 		r.abandon(ctx)

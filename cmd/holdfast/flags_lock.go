@@ -189,7 +189,7 @@ func (f *lockFlags) explainError(ctx context.Context, key string, err error) err
 	}
 	switch {
 	case errors.As(context.Cause(ctx), &sigErr):
-		return exitWith(exitSignalBase+int(sigErr.signal), fmt.Errorf("%v while waiting for %q: withdrawn", sigErr, key))
+		return exitWith(exitSignalBase+int(sigErr.signal), fmt.Errorf("%w while waiting for %q", sigErr, key))
 	case errors.Is(err, client.ErrNotAcquired) && errors.As(err, &lost): // the grant arrived after its lease had expired
 		return exitWith(exitNotAcquired, err)
 	case errors.Is(err, client.ErrNotAcquired) && (errors.Is(err, client.ErrNoActive) || errors.Is(err, errNoResponse)):
