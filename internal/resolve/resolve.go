@@ -33,8 +33,8 @@ func From(ctx context.Context) *Lookup {
 	return new(Lookup)
 }
 
-// MarkAnswered records that the dialer has the IP addresses to dial. A dialer that calls it must
-// honour IP, and return a connection whose RemoteAddr is the address that it has dialled.
+// MarkAnswered records that the dialer has the IP addresses to dial. A dialer that calls it must use
+// the system's resolver, honour IP, and return a connection whose RemoteAddr is what it has dialled.
 func (l *Lookup) MarkAnswered() { l.answered.Store(true) }
 
 // Answered reports whether MarkAnswered has been called.
