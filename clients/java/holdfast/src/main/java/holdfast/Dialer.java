@@ -32,7 +32,7 @@ final class Dialer {
 
     /** Dials the connection's name. {@code turn} selects among several IP addresses. */
     void dial(Connection connection, int turn) {
-        Loop.Timer slow = core.loop.after(SLOW_LOOKUP, () -> dialRemembered(connection.address));
+        Loop.Timer slow = core.loop.after(SLOW_LOOKUP, () -> dialRemembered(connection));
         CompletableFuture<Frame> greeting = readHello();
         then(lookUp(connection.address.host()), connection, ips -> {
             Loop.cancel(slow);
@@ -62,10 +62,10 @@ final class Dialer {
         }
     }
 
-    private void dialRemembered(Address address) {
-        LastSeen last = remembered.get(address);
+    private void dialRemembered(Connection byName) {
+        LastSeen last = remembered.get(byName.address);
         if (last != null) {
-            core.pool.dialExtra(address, last.ip, last.expectation);
+            core.pool.dialExtra(byName.address, last.ip, last.expectation.and(byName.expectation));
         }
     }
 
@@ -105,7 +105,7 @@ final class Dialer {
                 return;
             }
             if (error instanceof UnknownHostException) {
-                dialRemembered(connection.address);
+                dialRemembered(connection);
             }
             connection.close(error instanceof Exception e ? e : new IOException(error));
         }));

@@ -10,10 +10,18 @@ interface Expectation {
     /** Returns why the node must not be used, or null. */
     @Nullable String check(Welcome welcome);
 
+    default Expectation and(Expectation other) {
+        return welcome -> {
+            String refusal = check(welcome);
+            return refusal != null ? refusal : other.check(welcome);
+        };
+    }
+
     /** For the target of a redirect by a node with that cluster ID. */
     static Expectation redirectedFrom(String cluster) {
         return welcome -> {
-            boolean fits = cluster.isEmpty() || (welcome.cluster().isEmpty() ? welcome.active() : cluster.equals(welcome.cluster()));
+            boolean tooOldForId = welcome.active() && !welcome.has(Welcome.WEIGHTS); // any other is standalone or still starting
+            boolean fits = cluster.isEmpty() || (welcome.cluster().isEmpty() ? tooOldForId : cluster.equals(welcome.cluster()));
             return fits ? null : "a node of the cluster " + cluster + " redirects here, but this node's cluster ID is \""
                     + welcome.cluster() + "\": check HOLDFAST_ADVERTISE_NATIVE";
         };
