@@ -48,6 +48,13 @@ class Acquisition {
    * @type {Answer["connection"] | null}
    */
   #open = null;
+  /**
+   * The connection of a request that went unanswered, until a cleanup has taken the ticket over. Its node may have granted
+   * that request, whatever another responds.
+   *
+   * @type {Answer["connection"] | null}
+   */
+  #unanswered = null;
   #asked = 0; // how often the request was sent
   #lost = false; // a sending was lost with its connection, or redirected in doubt
   #stalledTries = 0; // requests whose connection stalled, and which may yet arrive
@@ -82,7 +89,8 @@ class Acquisition {
     try {
       return await this.#trip.repeat((connection) => this.#try(connection));
     } catch (error) {
-      if (this.#open) this.#core.abandon(this.#open, null, this.#request);
+      const connection = this.#open ?? this.#unanswered;
+      if (connection) this.#core.abandon(connection, null, this.#request);
       throw this.#explain(/** @type {HoldfastError} */ (error));
     }
   }
@@ -122,9 +130,12 @@ class Acquisition {
       this.#asked++;
     });
     if (typeof outcome === "symbol") {
-      this.#open = null;
-      if (granted instanceof Hold) granted.abandon(); // it arrived after the wait had ended, in the same turn
-      else if (call) this.#core.abandon(connection, call, this.#request);
+      if (granted instanceof Hold) {
+        granted.abandon(); // it arrived after the wait had ended, in the same turn
+      } else if (call) {
+        this.#core.abandon(connection, call, this.#request, this.#unanswered !== null);
+        this.#open = this.#unanswered = null;
+      }
       this.#trip.check();
       throw this.#notGranted();
     }
@@ -180,6 +191,7 @@ class Acquisition {
    */
   #conclude(answer) {
     const { reply } = answer;
+    if (!reply || reply.inDoubt) this.#unanswered = answer.connection;
     // Only a delayed copy of an earlier try can replace a request whose ticket was generated.
     // With a caller's ticket, each try that has stalled may do so once.
     if (!reply || reply.inDoubt || (reply.replaced && (!this.#request.named || this.#stalledTries > 0))) {
