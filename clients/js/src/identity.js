@@ -41,3 +41,15 @@ export function redirectRefusal(source, target) {
   if (!source.cluster || !target.cluster || source.cluster === target.cluster) return "";
   return `it belongs to another cluster: its cluster ID is ${target.cluster}, and the redirecting node's is ${source.cluster}`;
 }
+
+/**
+ * Why a connection to the `active` node must not be given up for one to `target`, or "" if it may. The redirect back could
+ * take longer than a bound lock lasts.
+ *
+ * @param {Identity} active
+ * @param {Identity} target
+ * @returns {string}
+ */
+export function moveRefusal(active, target) {
+  return !target.active && (!target.cluster || target.cluster === active.cluster) ? "it may be a standby of the connected node" : "";
+}

@@ -2,6 +2,7 @@ import { after, now, stalledMs } from "./clock.js";
 import { dial } from "./dial.js";
 import { matches, redirectRefusal } from "./identity.js";
 import { redial } from "./redial.js";
+import { Relocator } from "./relocate.js";
 import { seekSuccessor } from "./succession.js";
 
 /**
@@ -37,6 +38,7 @@ export class Member {
 
   #roster;
   #settings;
+  #relocator;
   #wanted = false; // somebody asked for a dial after the last one had begun
   #wake = () => {};
   /**
@@ -59,6 +61,7 @@ export class Member {
     this.scout = scout;
     this.#roster = roster;
     this.#settings = settings;
+    this.#relocator = new Relocator(address, settings, { isIdle: roster.isIdle, refusal: (found) => this.#refusal(found) });
   }
 
   /** Returns once the roster is closed or, for a followed address, when its connection has ended. */
@@ -76,36 +79,63 @@ export class Member {
     this.#wanted = false;
     this.dialledAt = now();
     try {
-      const connection = await this.#dial();
-      this.#roster.remembered.add(this.address, connection.ip, connection.identity);
-      // A node whose connections are all silent gets one scout, so that they do not accumulate when it is only paused.
-      const isDuplicate = this.#roster.members.some(
-        ({ scout, connection: other }) => other?.name === connection.name && (scout || !other.silent),
-      );
-      if (this.scout && !this.address.ip && isDuplicate) {
-        const duplicate = new Error("this node is connected already");
-        connection.end(duplicate);
-        throw duplicate;
-      }
-      await new Promise((resolve) => {
-        this.#abort = (reason) => connection.end(reason);
-        this.#roster.joined(this, connection);
-        connection.start({
-          pushed: (push) => this.#roster.pushed(connection, push),
-          served: () => this.#roster.serves(connection),
-          silent: () => seekSuccessor(this.#roster, connection),
-          ended: (reason) => {
-            this.#roster.left(this, reason);
-            if (connection.tokenReplaced) this.want();
-            resolve(undefined);
-          },
-        });
-      });
+      await this.#serve(await this.#dial());
       return true;
     } catch (error) {
+      this.#relocator.discardLookup();
       this.#roster.unreachable(this, /** @type {Error} */ (error));
       return false;
     }
+  }
+
+  /**
+   * Puts a connection to use, and returns when it and any replacement have ended.
+   *
+   * @param {import("./connection.js").Connection} connection
+   * @returns {Promise<void>}
+   */
+  async #serve(connection) {
+    this.#roster.remembered.add(this.address, connection.ip, connection.identity);
+    // A node whose connections are all silent gets one scout, so that they do not accumulate when it is only paused.
+    const isDuplicate = this.#roster.members.some(
+      ({ scout, connection: other }) => other?.name === connection.name && (scout || !other.silent),
+    );
+    if (this.scout && !this.address.ip && isDuplicate) {
+      const duplicate = new Error("this node is connected already");
+      connection.end(duplicate);
+      throw duplicate;
+    }
+    const ended = new Promise((resolve) => {
+      this.#abort = (reason) => connection.end(reason);
+      this.#roster.joined(this, connection);
+      connection.start({
+        pushed: (push) => this.#roster.pushed(connection, push),
+        served: () => this.#roster.serves(connection),
+        silent: () => seekSuccessor(this.#roster, connection),
+        ended: (reason) => {
+          this.#relocator.stop(reason);
+          this.#roster.left(this, reason);
+          if (connection.tokenReplaced) this.want();
+          resolve(undefined);
+        },
+      });
+    });
+    /** @type {Promise<void> | undefined} */
+    let replacement;
+    if (connection.isFallback) {
+      this.#relocator.findReplacement(connection).then((fresh) => {
+        if (connection.ended) {
+          fresh?.end(new Error("the connection to replace has ended"));
+        } else if (fresh) {
+          this.#roster.relocating(this, connection, fresh);
+          replacement = this.#serve(fresh);
+        }
+      });
+    } else {
+      this.#relocator.discardLookup();
+    }
+    await ended;
+    await replacement;
   }
 
   /** Repeats a dial that a stall of this process may have ended. */

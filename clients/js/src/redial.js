@@ -68,6 +68,7 @@ export async function redial(address, last, settings, hooks) {
         });
         abort.last = () => {};
         abort.name(new Error("the last address has answered"));
+        connection.isFallback = true;
         return connection;
       } catch (error) {
         if (/** @type {{ syscall?: string }} */ (error).syscall !== "connect") break;

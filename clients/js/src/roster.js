@@ -1,7 +1,7 @@
 import { now, runningTime } from "./clock.js";
 import { HTTP_PORT } from "./dial.js";
 import { HoldfastError } from "./errors.js";
-import { redirectRefusal } from "./identity.js";
+import { matches, redirectRefusal } from "./identity.js";
 import { Member, MIN_REDIAL_MS } from "./member.js";
 import { parseAddress } from "./options.js";
 import { Remembered } from "./remembered.js";
@@ -228,6 +228,25 @@ export class Roster {
     }
     this.#relist();
     this.tellChange();
+  }
+
+  /**
+   * Ends a member's connection, which `fresh` is about to replace. If a configured name has left a cluster, the client also
+   * leaves the nodes that it has found through that cluster.
+   *
+   * @param {Member} member
+   * @param {Connection} old
+   * @param {Connection} fresh
+   */
+  relocating(member, old, fresh) {
+    const leavesCluster = this.#settings.addresses.some(({ name }) => name === old.address) && !matches(old.identity, fresh.identity);
+    for (const { connection, followed } of [...this.#members]) {
+      if (connection && (connection === old || (leavesCluster && followed && matches(old.identity, connection.identity)))) {
+        connection.superseded = true;
+        connection.end(new Error(`${old.address} leads to ${fresh.ip} now`));
+      }
+    }
+    if (member.followed) this.#members.push(member); // it was removed with its connection
   }
 
   /**

@@ -89,7 +89,10 @@ const networkTest = (name, work) => test(name, (t) => simulate({}, async () => {
   const network = new Network();
   net.connect = (options) => network.connect(options);
   const addressesOf = (host) => network.names[host]?.split(" ").map((address) => ({ address, family: 4 })) ?? [];
-  t.mock.method(dns, "lookup", (host, options, done) => process.nextTick(done, null, addressesOf(host))); // for scouts
+  t.mock.method(dns, "lookup", (host, options, done) => { // for scouts and relocation
+    if (network.lookupMs > 1) setTimeout(() => done(null, addressesOf(host)), network.lookupMs);
+    else process.nextTick(done, null, addressesOf(host));
+  });
   try {
     await work(network);
   } finally {
@@ -224,6 +227,76 @@ for (const [what, old] of [["hangs", undefined], ["is refused", new Server("n1",
     Object.assign(network, { names: { "n1.test": "10.0.0.9" }, lookupMs: 1000 });
     network.servers["10.0.0.9"] = new Server("n1", "c", "rebuilt");
     await sleep(20_000);
+    assert.ok(lock.held);
+  });
+}
+
+/**
+ * Takes a bound lock through `old`. Then the connections drop, and slow lookups return `ips`.
+ *
+ * @param {Network} network
+ * @param {Server | undefined} next the server at 10.0.0.9
+ * @param {{ ips?: string, lookupMs?: number, redirect?: string | null }} how
+ */
+async function fallBack(network, next, { ips = "10.0.0.9", lookupMs = 1000, redirect = null } = {}) {
+  const old = new Server("n1", "a", "ours", redirect);
+  network.servers = { "10.0.0.1": old, "10.0.0.2": new Server("n2", "b", "ours"), "10.0.0.9": next };
+  const lock = await network.start("n1.test").acquire("jobs", { leaseMs: 600_000, bound: true });
+  await sleep(2000);
+  network.names["n1.test"] = ips || undefined;
+  network.lookupMs = lookupMs;
+  for (const link of old.links) link.destroy();
+  return { old, lock };
+}
+
+/**
+ * @param {Network} network
+ * @param {Server} server
+ */
+async function assertServedBy(network, server) {
+  await sleep(30_000);
+  const before = server.requests("A").length;
+  for (let n = 0; n < 4; n++) await network.clients[0].acquire(`key-${before + n}`);
+  assert.equal(server.requests("A").length - before, 4);
+}
+
+for (const how of [{ lookupMs: 1000 }, { lookupMs: 8000 }, { redirect: "n2.test:7620" }]) {
+  networkTest(`the client moves with its name: ${JSON.stringify(how)}`, async (network) => {
+    const next = new Server("n9", "c", "rebuilt");
+    await fallBack(network, next, how);
+    await assertServedBy(network, next);
+  });
+}
+
+networkTest("the client stays until a new address welcomes it", async (network) => {
+  const { old, lock } = await fallBack(network, undefined);
+  await assertServedBy(network, old);
+  assert.ok(lock.held);
+  network.servers["10.0.0.9"] = new Server("n1", "c", "rebuilt");
+  await assertServedBy(network, network.servers["10.0.0.9"]);
+});
+
+networkTest("the client moves although connections end before the lookup", async (network) => {
+  const next = new Server("n9", "c", "rebuilt");
+  const { old } = await fallBack(network, next, { lookupMs: 3000 });
+  for (let n = 0; n < 20; n++) {
+    await sleep(1000);
+    for (const link of old.links) link.destroy();
+  }
+  assert.ok(next.links.length > 0);
+});
+
+for (const ips of ["", "10.0.0.9 10.0.0.1"]) {
+  networkTest(`a lookup that returns "${ips}" changes nothing`, async (network) => {
+    const { old } = await fallBack(network, new Server("n9", "c", "rebuilt"), { ips, lookupMs: 3000 }); // slower than any redial
+    await assertServedBy(network, old);
+  });
+}
+
+for (const next of [new Server("n1", "a", "ours"), new Server("n3", "c", "ours", "")]) {
+  networkTest(`a name that rotates to ${next.name} keeps a bound lock`, async (network) => {
+    const { old, lock } = await fallBack(network, next);
+    await assertServedBy(network, next.redirect === null ? next : old);
     assert.ok(lock.held);
   });
 }

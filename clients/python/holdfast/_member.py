@@ -9,7 +9,7 @@ import random
 import socket
 import ssl
 from collections.abc import Awaitable, Callable
-from contextlib import AbstractAsyncContextManager, nullcontext
+from contextlib import AbstractAsyncContextManager, nullcontext, suppress
 from functools import partial
 from typing import Protocol
 
@@ -19,7 +19,7 @@ from ._errors import ClosedError
 from ._identity import Identity
 from ._observe import ConnectionStatus
 from ._remembered import LastAddress, Remembered
-from ._resolve import Resolved, resolve, until_resolved
+from ._resolve import Resolved, ip_of, resolve, until_resolved
 from ._timeout import NodeTimeout
 from ._waiting import Bell, now
 
@@ -45,6 +45,8 @@ class Host(Protocol):
     remembered: Remembered
 
     def joined(self, member: Member, connection: Connection) -> None: ...
+
+    def relocated(self, member: Member, old: Connection, fresh: Connection) -> None: ...
 
     def failed(self, member: Member, error: Exception) -> None: ...
 
@@ -73,6 +75,8 @@ class Member:
         self._last_refused = ""  # why this attempt refused the server at the last address, unless the lookup then succeeded
         self._kicked = False
         self._kick = Bell()
+        # The lookup that the remembered address has overtaken. If that connection ends first, the next dial takes it over.
+        self._lookup: asyncio.Task[Resolved] | None = None
 
     def kick(self) -> None:
         """Has the address dialled now rather than later."""
@@ -88,6 +92,12 @@ class Member:
         )
 
     async def run(self) -> None:
+        try:
+            await self._keep_connected()
+        finally:
+            self._discard_lookup()
+
+    async def _keep_connected(self) -> None:
         first = True
         while True:
             began = now()
@@ -118,18 +128,77 @@ class Member:
         connection = self.connection or await self._dial()
         if connection is None:
             return False
-        # The connection outlives this task: when asyncio.run cancels all tasks, the others still have locks to release.
-        await asyncio.shield(connection.closed)
+        relocation = asyncio.create_task(self._relocate(connection)) if self._lookup else None
+        try:
+            while connection is not None:
+                # The connection outlives this task: when asyncio.run cancels all tasks, the others still have locks to release.
+                await asyncio.shield(connection.closed)
+                connection = self.connection  # its replacement, if any
+        finally:
+            if relocation is not None:
+                relocation.cancel()
         return True
+
+    async def _relocate(self, old: Connection) -> None:
+        """Replaces a connection to the remembered address if the name leads elsewhere, once a node there welcomes the client."""
+        found: Resolved = []
+        while True:
+            lookup = self._look_up()
+            await asyncio.wait([lookup])
+            with suppress(Exception):  # a failed lookup changes nothing
+                found = lookup.result()
+            self._discard_lookup()
+            if not found or any(ip_of(entry[0], entry[4]) == old.ip for entry in found):
+                return
+            if fresh := await self._open_replacement(old, found):
+                break
+            await asyncio.sleep(self._pause(first=False))
+        if old.alive:
+            self._host.relocated(self, old, fresh)
+        else:
+            fresh.close(ClosedError("the connection to replace has ended"))
+
+    async def _open_replacement(self, old: Connection, found: Resolved) -> Connection | None:
+        def refusal(identity: Identity) -> str:
+            return self._refusal(None, identity) or ("" if old.standby else old.identity.move_refusal(identity))
+
+        for entry in found:
+            try:
+                async with NodeTimeout(CONNECT_TIMEOUT):
+                    fresh = await self._open(partial(self._connect, found=[entry]), refusal)
+                if fresh.alive:
+                    return fresh
+            except Exception as error:
+                log.debug("cannot move %s to %s: %r", self.address, entry[4][0], error)
+        return None
+
+    def _look_up(self) -> asyncio.Task[Resolved]:
+        """Returns the lookup of the name, and starts one if there is none. An empty result is a failure."""
+
+        async def addresses() -> Resolved:
+            if found := await resolve(*split_address(self.address)):
+                return found
+            raise socket.gaierror(socket.EAI_NONAME, "the name has no address")
+
+        self._lookup = self._lookup or asyncio.create_task(addresses())
+        return self._lookup
+
+    def _discard_lookup(self) -> None:
+        lookup, self._lookup = self._lookup, None
+        if lookup is not None and not lookup.cancel() and not lookup.cancelled():
+            lookup.exception()  # or asyncio would log it
 
     async def _dial(self, again: bool = False) -> Connection | None:
         last = None if self.target else self._host.remembered.get(self.address)
         self._kicked, self.dialled, self._last_refused = False, now(), ""
+        if last is None:
+            self._discard_lookup()
         timeout = NodeTimeout(CONNECT_TIMEOUT)
         try:
             async with timeout:
                 connection = await (self._reopen(last) if last else self._open(self._connect))
         except Exception as error:  # of any kind: callers wait for the outcome of this attempt
+            self._discard_lookup()
             if timeout.stalled > LONG_STALL and not again:
                 return await self._dial(again=True)
             failure = _explained(error)
@@ -144,8 +213,8 @@ class Member:
     async def _reopen(self, last: LastAddress) -> Connection:
         """Opens a connection to a name that has worked before. While its lookup fails or is slow, it tries `last`, and
         does so again after a dial error."""
-        host, port = split_address(self.address)
-        lookup = asyncio.create_task(resolve(host, port))
+        _, port = split_address(self.address)
+        lookup = self._look_up()
         reached = False  # a server at `last` has accepted a socket
 
         async def connect_to_last(connection: Connection) -> None:
@@ -155,27 +224,24 @@ class Member:
             finally:
                 reached = bool(connection.ip)
 
-        try:
+        await asyncio.wait([lookup], timeout=SLOW_LOOKUP)
+        again = not lookup.done() or lookup.exception() is not None
+        while again:
+            try:
+                async with until_resolved(lookup):
+                    return await self._open(connect_to_last, partial(self._refusal, last.identity))
+            except Exception as error:  # it may come from another server, so the lookup decides
+                log.debug("cannot reuse %s for %s: %r", last.ip, self.address, error)
             await asyncio.wait([lookup], timeout=SLOW_LOOKUP)
-            again = not lookup.done() or lookup.exception() is not None
-            while again:
-                try:
-                    async with until_resolved(lookup):
-                        return await self._open(connect_to_last, last.identity)
-                except Exception as error:  # it may come from another server, so the lookup decides
-                    log.debug("cannot reuse %s for %s: %r", last.ip, self.address, error)
-                await asyncio.wait([lookup], timeout=SLOW_LOOKUP)
-                again = not reached and not lookup.done()
-            found = await lookup
-            self._last_refused = ""
-            return await self._open(partial(self._connect, found=found))
-        finally:
-            if not lookup.cancel() and not lookup.cancelled():
-                lookup.exception()  # or asyncio would log it
+            again = not reached and not lookup.done()
+        found = await lookup
+        self._discard_lookup()
+        self._last_refused = ""
+        return await self._open(partial(self._connect, found=found))
 
-    async def _open(self, connect: Callable[[Connection], Awaitable[None]], earlier: Identity | None = None) -> Connection:
-        """Returns a connection with an accepted welcome, which must also match `earlier`."""
-        connection = Connection(self.address, self._config, self._listener, partial(self._refusal, earlier))
+    async def _open(self, connect: Callable[[Connection], Awaitable[None]], refusal: Callable[[Identity], str] | None = None) -> Connection:
+        """Returns a connection with an accepted welcome. `refusal` replaces the usual check of that."""
+        connection = Connection(self.address, self._config, self._listener, refusal or partial(self._refusal, None))
         try:
             await connect(connection)
         except asyncio.CancelledError:
@@ -209,7 +275,7 @@ class Member:
                     timeout = NodeTimeout(ADDRESS_TIMEOUT)
                 async with timeout:
                     await loop.sock_connect(self.socket, address)
-                connection.ip = f"{address[0]}%{address[3]}" if family == socket.AF_INET6 and address[3] else address[0]
+                connection.ip = ip_of(family, address)
                 break
             except BaseException as error:
                 self.socket.close()

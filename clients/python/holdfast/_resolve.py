@@ -26,6 +26,11 @@ def is_ip(host: str) -> bool:
     return True
 
 
+def ip_of(family: int, address: tuple[Any, ...]) -> str:
+    """Returns the IP address of a socket address, with its scope if it has one."""
+    return f"{address[0]}%{address[3]}" if family == socket.AF_INET6 and address[3] else str(address[0])
+
+
 async def resolve(host: str, port: int) -> Resolved:
     found: Future[Resolved] = Future()
     found.set_running_or_notify_cancel()

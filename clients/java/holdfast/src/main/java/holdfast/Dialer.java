@@ -6,6 +6,7 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.Callable;
@@ -20,6 +21,14 @@ final class Dialer {
     private static final int MAX_REMEMBERED = 256;
 
     private record LastSeen(InetAddress ip, Expectation expectation) {}
+
+    /** Looks up a name, and may block. */
+    interface Resolver {
+        InetAddress[] resolve(String host) throws IOException, InterruptedException;
+    }
+
+    /** Tests replace it, because Java 17 has no other way to simulate DNS. */
+    volatile Resolver resolver = InetAddress::getAllByName;
 
     private final Core core;
     private final Map<String, CompletableFuture<InetAddress[]>> lookups = new ConcurrentHashMap<>();
@@ -64,15 +73,32 @@ final class Dialer {
 
     private void dialRemembered(Connection byName) {
         LastSeen last = remembered.get(byName.address);
-        if (last != null) {
-            core.pool.dialExtra(byName.address, last.ip, last.expectation.and(byName.expectation));
+        Connection extra = last == null ? null : core.pool.dialExtra(byName.address, last.ip, last.expectation.and(byName.expectation));
+        if (extra != null) {
+            extra.fallback = new Fallback(core, extra, byName.expectation);
         }
     }
 
     /** Dials share a lookup that is in progress, so that one that hangs takes a single thread. */
     private CompletableFuture<InetAddress[]> lookUp(String host) {
         lookups.values().removeIf(CompletableFuture::isDone);
-        return lookups.computeIfAbsent(host, name -> inWorker(() -> InetAddress.getAllByName(name)));
+        return lookups.computeIfAbsent(host, name -> inWorker(() -> resolve(name)));
+    }
+
+    /** Runs on a worker thread. The fallbacks get the result even if the dial that asked for it has timed out. */
+    private InetAddress[] resolve(String host) throws IOException, InterruptedException {
+        InetAddress[] ips = resolver.resolve(host);
+        if (ips.length == 0) {
+            throw new UnknownHostException(host);
+        }
+        core.loop.execute(() -> {
+            for (Connection c : core.pool.connections) {
+                if (c.fallback != null && c.address.host().equals(host)) {
+                    c.fallback.onResolved(List.of(ips));
+                }
+            }
+        });
+        return ips;
     }
 
     private CompletableFuture<Frame> readHello() {

@@ -69,6 +69,10 @@ final class Pool {
         return !route.isEmpty() && !doubtful;
     }
 
+    boolean isServing(Connection connection) {
+        return serving.contains(connection);
+    }
+
     boolean hasRoute() {
         return !route.isEmpty();
     }
@@ -104,25 +108,47 @@ final class Pool {
         return connection;
     }
 
-    /** Dials once, beyond the configured connections, unless that would repeat a recent dial or an open connection to {@code ip}. */
-    void dialExtra(Address address, @Nullable InetAddress ip, Expectation expectation) {
+    /**
+     * Dials once, beyond the configured connections. Returns null instead if that would repeat a recent dial or an open connection
+     * to {@code ip}, or if there is no room.
+     */
+    @Nullable Connection dialExtra(Address address, @Nullable InetAddress ip, Expectation expectation) {
         List<Connection> extras = new ArrayList<>();
         for (Connection c : connections) {
             boolean duplicate = c.isOpen() ? ip != null && !c.isSilent() : loop.running() - c.dialled < REDIAL;
             if (duplicate && c.address.equals(address) && (ip == null || ip.equals(c.ip))) {
-                return;
+                return null;
             }
             if (endpointOf(c) == null) {
                 extras.add(c);
             }
         }
         if (closed || (extras.size() >= MAX_EXTRAS && !evict(extras))) {
-            return;
+            return null;
         }
+        Connection extra = add(address, expectation);
         if (ip == null) {
-            dialer.dial(add(address, expectation), 0);
+            dialer.dial(extra, 0);
         } else {
-            dialer.dial(add(address, expectation), ip);
+            dialer.dial(extra, ip);
+        }
+        return extra;
+    }
+
+    /** Closes the connections to a cluster, except the configured ones. */
+    void closeExtras(Expectation cluster, Exception cause) {
+        for (Connection c : connections) {
+            if (endpointOf(c) == null && cluster.check(c.welcome) == null) {
+                c.close(cause);
+            }
+        }
+    }
+
+    private void advanceFallbacks() {
+        for (Connection c : connections) {
+            if (c.fallback != null) {
+                c.fallback.advance();
+            }
         }
     }
 
@@ -137,6 +163,10 @@ final class Pool {
     }
 
     void onOpen(Connection connection, Request hello) {
+        advanceFallbacks(); // first, or a replacement would count as redundant
+        if (connection.isClosed()) {
+            return;
+        }
         dialer.remember(connection);
         Endpoint endpoint = endpointOf(connection);
         boolean active = connection.welcome.active();
@@ -283,6 +313,7 @@ final class Pool {
                 c.close(null);
             }
         }
+        advanceFallbacks();
         closeReplaced();
         reroute();
         failUnreachable();
