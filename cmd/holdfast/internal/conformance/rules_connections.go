@@ -111,13 +111,14 @@ var connSelectionRules = []scenario{
 		n := b.startNodes(2)
 		n[1].setAcceptMode(acceptAndReset)
 		b.startClient(lines.Options{ReconnectMS: 400}, n...)
-		const retries = 12
-		b.waitUntil("12 retries of n2", retries*600*time.Millisecond, func() bool { return len(n[1].acceptTimes()) > retries })
-		gaps := intervals(n[1].acceptTimes()[1:])
-		slices.Sort(gaps)
-		gaps = gaps[1 : len(gaps)-1] // drop the extremes, which a busy machine can cause
-		spread := gaps[len(gaps)-1] - gaps[0]
-		b.check(spread >= 30*time.Millisecond, "gaps that vary by tens of milliseconds around 400 ms", "%v, which vary by %v", gaps, spread)
+		const minSpread = 30 * time.Millisecond
+		gaps, spread := b.measureRetries(n[1], 11, 1)
+		if spread < minSpread {
+			// With a jitter of 20 %, chance does that in 1.5 of 10,000 runs, and to the larger sample in
+			// about one of 10^9. That drops a larger share, so noise passes for jitter less easily.
+			gaps, spread = b.measureRetries(n[1], 30, 4)
+		}
+		b.check(spread >= minSpread, "gaps that vary by tens of milliseconds around 400 ms", "%v, which vary by %v", gaps, spread)
 	}},
 	{2, "a dial that is refused does not hold up the others", "", func(b *testbed) {
 		n := b.startNodes(2)
@@ -131,6 +132,18 @@ var connSelectionRules = []scenario{
 		b.startClient(defaultOptions, n[1], n[0])
 		b.acquireAndGrant("jobs", longLease)
 	}},
+}
+
+// measureRetries waits for count gaps between retries of n. It drops that many outliers at each end,
+// which a busy machine can cause, and returns the other gaps and their range.
+func (b *testbed) measureRetries(n *node, count, outliers int) (gaps []time.Duration, spread time.Duration) {
+	retries := count + 1
+	limit := time.Duration(retries) * 600 * time.Millisecond
+	b.waitUntil(fmt.Sprintf("%d retries of %s", retries, n.name), limit, func() bool { return len(n.acceptTimes()) > retries })
+	gaps = intervals(n.acceptTimes()[1:])
+	slices.Sort(gaps)
+	gaps = gaps[outliers : len(gaps)-outliers]
+	return gaps, gaps[len(gaps)-1] - gaps[0]
 }
 
 func requestCounts(count map[*conn]int) (v []int) {
