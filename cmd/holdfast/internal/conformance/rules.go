@@ -11,7 +11,7 @@ func Rules() []Rule {
 		driverRules, connectionRules, connSelectionRules, pipeliningRules, redirectRules, dropRules, releaseRules, cancelRules, leaseRules, extendRules, pingRules,
 		extendOrderingRules, boundRules, replacementRules, ticketRules, replayRules, challengeRules, foreignNodeRules, holdersRules, weightRules,
 	)
-	recommended := slices.Concat(echoRules, attemptRules, inDoubtRules, nodeListRules, foreignRedirectRules, frozenNodeRules)
+	recommended := slices.Concat(echoRules, attemptRules, inDoubtRules, abandonedRules, nodeListRules, foreignRedirectRules, frozenNodeRules)
 	var rules []Rule
 	for i, s := range slices.Concat(required, recommended) {
 		rules = append(rules, Rule{Behaviour: s.behaviour, Name: s.name, Limits: s.limits, Recommended: i >= len(required), script: s.script})

@@ -1,0 +1,46 @@
+//go:build faults
+
+package conformance
+
+import (
+	"time"
+
+	"holdfast/client"
+	"holdfast/wire"
+)
+
+// abandonedFaults are client faults in looking up the ticket of an acquire that was given up.
+var abandonedFaults = map[string]fault{
+	"takes any final response for the end of a ticket": {
+		mustFail: []string{
+			"13 a cancelled acquire that outlives its lookup and is dropped", "13 a cancelled acquire that outlives its lookup and is redirected",
+			"13 an unanswered acquire whose repeat is cancelled", "13 an unanswered acquire whose repeat is not granted",
+		},
+		onReply:   forgetTicketAt(func(r *wire.Reply) bool { return r.Status == wire.StatusNotGranted || r.Status == wire.StatusCancelled }),
+		onRequest: dropForgottenLookup,
+	},
+	"takes a redirect for the end of a queue position": {
+		mustFail:  []string{"13 a cancel after a redirect"},
+		onReply:   forgetTicketAt(func(r *wire.Reply) bool { return r.Status == wire.StatusMoved && !r.InDoubt }),
+		onRequest: dropForgottenLookup,
+	},
+	"gives up a cancel after two seconds": {
+		mustFail: []string{"13 a cancel during an outage"},
+		options:  []client.Option{client.WithReleaseRetry(2*time.Second, 200*time.Millisecond)},
+	},
+}
+
+// forgetTicketAt returns an onReply hook that marks a key once an acquire of it gets such a response.
+func forgetTicketAt(matches func(r *wire.Reply) bool) func(*proxy, *wire.Reply) bool {
+	return func(p *proxy, r *wire.Reply) bool {
+		if r.Op == opAcquire && matches(r) {
+			p.injector.flags[string(r.Key)] = true
+		}
+		return true
+	}
+}
+
+// dropForgottenLookup is an onRequest hook that drops the lookups for keys that forgetTicketAt has marked.
+func dropForgottenLookup(p *proxy, r *wire.Request) bool {
+	return !isUnusedLookup(r) || !p.injector.flags[string(r.Key)]
+}
