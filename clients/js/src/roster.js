@@ -232,7 +232,7 @@ export class Roster {
 
   /**
    * Ends a member's connection, which `fresh` is about to replace. If a configured name has left a cluster, the client also
-   * leaves the nodes that it has found through that cluster.
+   * leaves the nodes that it has found through that name.
    *
    * @param {Member} member
    * @param {Connection} old
@@ -241,7 +241,8 @@ export class Roster {
   relocating(member, old, fresh) {
     const leavesCluster = this.#settings.addresses.some(({ name }) => name === old.address) && !matches(old.identity, fresh.identity);
     for (const { connection, followed } of [...this.#members]) {
-      if (connection && (connection === old || (leavesCluster && followed && matches(old.identity, connection.identity)))) {
+      const dependent = followed || connection?.address === old.address;
+      if (connection && (connection === old || (leavesCluster && dependent && matches(old.identity, connection.identity)))) {
         connection.superseded = true;
         connection.end(new Error(`${old.address} leads to ${fresh.ip} now`));
       }

@@ -276,6 +276,24 @@ networkTest("the client stays until a new address welcomes it", async (network) 
   await assertServedBy(network, network.servers["10.0.0.9"]);
 });
 
+networkTest("the client moves after a DNS outage", async (network) => {
+  const next = new Server("n9", "c", "rebuilt");
+  const { old } = await fallBack(network, next, { ips: "" });
+  await assertServedBy(network, old);
+  network.names["n1.test"] = "10.0.0.9";
+  await assertServedBy(network, next);
+});
+
+networkTest("a connection that never dropped moves too", async (network) => {
+  const [old, next] = [new Server("n1", "a", "ours"), new Server("n1", "c", "rebuilt")];
+  network.servers = { "10.0.0.1": old, "10.0.0.9": next };
+  network.start("n1.test");
+  await assertServedBy(network, old);
+  Object.assign(network, { names: { "n1.test": "10.0.0.9" }, lookupMs: 1000 });
+  old.links[0].destroy();
+  await assertServedBy(network, next);
+});
+
 networkTest("the client moves although connections end before the lookup", async (network) => {
   const next = new Server("n9", "c", "rebuilt");
   const { old } = await fallBack(network, next, { lookupMs: 3000 });

@@ -148,7 +148,7 @@ class Member:
             with suppress(Exception):  # a failed lookup changes nothing
                 found = lookup.result()
             self._discard_lookup()
-            if not found or any(ip_of(entry[0], entry[4]) == old.ip for entry in found):
+            if any(ip_of(entry[0], entry[4]) == old.ip for entry in found):
                 return
             if fresh := await self._open_replacement(old, found):
                 break

@@ -9,7 +9,7 @@ final class Fallback {
     private final Core core;
     private final Connection old;
     private final Expectation expectation;
-    private List<InetAddress> newAddresses = List.of(); // empty unless the name has moved
+    private List<InetAddress> newAddresses = List.of(); // empty until a lookup succeeds
     private long nextDial;
 
     /** {@code expectation} is that of the dial by name. */
@@ -17,18 +17,22 @@ final class Fallback {
         this.core = core;
         this.old = old;
         this.expectation = expectation;
+        nextDial = core.loop.running() + core.config.reconnect();
     }
 
     void onResolved(List<InetAddress> ips) {
         if (newAddresses.isEmpty()) {
             nextDial = core.loop.running() + Pool.REDIAL; // the dial by name goes first, unless it has timed out
         }
-        newAddresses = ips.contains(old.ip) ? List.of() : ips;
+        newAddresses = ips;
+        if (ips.contains(old.ip)) {
+            old.fallback = null;
+        }
     }
 
     /** Closes the connection if a new address has welcomed the client, and otherwise dials when that is due. */
     void advance() {
-        if (newAddresses.isEmpty() || old.isClosed()) {
+        if (old.isClosed()) {
             return;
         }
         for (Connection c : core.pool.connections) {
@@ -39,7 +43,7 @@ final class Fallback {
         }
         if (core.loop.running() >= nextDial) {
             nextDial = core.loop.running() + Time.jitter(core.config.reconnect());
-            core.pool.dialExtra(old.address, null, expectation); // the name may have moved again
+            core.pool.dialExtra(old.address, null, expectation); // which repeats the lookup
             newAddresses.forEach(ip -> core.pool.dialExtra(old.address, ip, expectation));
         }
     }
@@ -54,7 +58,7 @@ final class Fallback {
         Expectation oldCluster = Expectation.lastSeen(old.cluster, old.welcome.instance());
         old.close(cause);
         if (oldCluster.check(fresh.welcome) != null && core.config.addresses().contains(old.address)) {
-            core.pool.closeExtras(oldCluster, cause); // the nodes to which the old address has led
+            core.pool.leave(oldCluster, old.address, cause); // the nodes to which the old address has led
         }
         core.pool.dialer.remember(fresh);
     }

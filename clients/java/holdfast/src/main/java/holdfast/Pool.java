@@ -135,10 +135,10 @@ final class Pool {
         return extra;
     }
 
-    /** Closes the connections to a cluster, except the configured ones. */
-    void closeExtras(Expectation cluster, Exception cause) {
+    /** Closes the connections to a cluster, except those of configured addresses other than {@code moved}. */
+    void leave(Expectation cluster, Address moved, Exception cause) {
         for (Connection c : connections) {
-            if (endpointOf(c) == null && cluster.check(c.welcome) == null) {
+            if ((endpointOf(c) == null || c.address.equals(moved)) && cluster.check(c.welcome) == null) {
                 c.close(cause);
             }
         }
