@@ -57,7 +57,7 @@ func TestStatusOutput(t *testing.T) {
 		{Rank: 2, Name: "n3", Alive: true, Role: "joining", Addresses: addresses(3), Epoch: 484183098613328, Seq: 300, Lag: 0.25},
 	}
 	best := &httpapi.NodeView{Name: "n2", Role: "active", View: httpapi.Cluster{Nodes: nodes}}
-	s := &clusterStatus{Active: "n2", TakeBackOff: true, activeLoad: &activeLoad{Held: 1200, Waiters: 1}}
+	s := &clusterStatus{Active: "n2", FailbackSuspended: true, activeLoad: &activeLoad{Held: 1200, Waiters: 1}}
 	s.Version = &httpapi.ClusterVersion{Latest: 1, HeldBackBy: []httpapi.Holdout{{Name: "n1", Reason: "is not connected"}}}
 	for _, n := range nodes {
 		s.Nodes = append(s.Nodes, nodeStatus{Member: n})

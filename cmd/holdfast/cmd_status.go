@@ -62,13 +62,13 @@ nodes respond; 125 no node responds, or refused.`,
 
 // clusterStatus is the output of the status command.
 type clusterStatus struct {
-	Active      string        `json:"active"`        // empty if no node is active
-	TakeBackOff bool          `json:"take_back_off"` // failback is off after a manual switchover
-	Health      string        `json:"health"`        // the first line of the text; empty if nothing is wrong
-	Problems    []string      `json:"problems"`
-	*activeLoad               // nil if the active node does not respond
-	Nodes       []nodeStatus  `json:"nodes"`
-	Raft        *httpapi.Raft `json:"raft,omitempty"`
+	Active            string        `json:"active"`        // empty if no node is active
+	FailbackSuspended bool          `json:"take_back_off"` // failback is off after a manual switchover
+	Health            string        `json:"health"`        // the first line of the text; empty if nothing is wrong
+	Problems          []string      `json:"problems"`
+	*activeLoad                     // nil if the active node does not respond
+	Nodes             []nodeStatus  `json:"nodes"`
+	Raft              *httpapi.Raft `json:"raft,omitempty"`
 
 	Version *httpapi.ClusterVersion `json:"cluster_version,omitempty"` // nil if no node that responds reports one
 }
@@ -93,7 +93,7 @@ type nodeStatus struct {
 func (n *nodeStatus) isActive() bool { return n.Role == "active" || n.reportsActive }
 
 func newClusterStatus(ctx context.Context, c *httpapi.Client, survey *httpapi.Survey) *clusterStatus {
-	s := &clusterStatus{TakeBackOff: survey.Best.View.TakeBackOff, Raft: survey.Best.View.Raft, Problems: []string{}}
+	s := &clusterStatus{FailbackSuspended: survey.Best.View.FailbackSuspended, Raft: survey.Best.View.Raft, Problems: []string{}}
 	s.Version = survey.Best.View.Version
 	for _, member := range survey.Best.View.Nodes {
 		node := nodeStatus{Member: member}
@@ -239,7 +239,7 @@ func (a *app) writeStatus(s *clusterStatus) error {
 	if s.Version != nil {
 		fmt.Fprintf(a.stdout, "%s\n\n", describeClusterVersion(s.Version))
 	}
-	if s.TakeBackOff {
+	if s.FailbackSuspended {
 		fmt.Fprintf(a.stdout, "failback is off after a manual switchover: %s stays active until it fails, the previous\n"+
 			"active node restarts, or you switch back with 'holdfast handoff %s'\n\n", displayText(s.Active), displayText(s.Nodes[0].Name))
 	}

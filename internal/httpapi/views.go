@@ -7,11 +7,11 @@ import (
 
 // Cluster is the response of GET /v1/cluster: one node's view of all nodes.
 type Cluster struct {
-	Active      *Active  `json:"active"`        // nil if no active node is known
-	TakeBackOff bool     `json:"take_back_off"` // failback is off after a manual switchover
-	Trouble     string   `json:"trouble"`       // the node's problem, if any; completes "it does not serve while" or "it is active, but"
-	Nodes       []Member `json:"nodes"`         // in rank order
-	Raft        *Raft    `json:"raft"`          // nil in priority mode
+	Active            *Active  `json:"active"`        // nil if no active node is known
+	FailbackSuspended bool     `json:"take_back_off"` // failback is off after a manual switchover
+	Trouble           string   `json:"trouble"`       // the node's problem, if any; completes "it does not serve while" or "it is active, but"
+	Nodes             []Member `json:"nodes"`         // in rank order
+	Raft              *Raft    `json:"raft"`          // nil in priority mode
 
 	Version *ClusterVersion `json:"cluster_version"` // nil from a release without cluster versions
 }

@@ -29,7 +29,7 @@ func (m *Machine) detectPause(hidden time.Duration) {
 		return
 	}
 	m.pause.lastTickAt = m.now
-	m.emitNote(FactWaking, Nobody, (gap + hidden).String())
+	m.emitNote(FactPaused, Nobody, (gap + hidden).String())
 	if !m.pause.recovering { // after a pause during recovery, keep waiting for the same peers
 		m.pause.awaitedPeers = 0
 	}
@@ -100,7 +100,7 @@ func (m *Machine) checkPauseRecovery() {
 		}
 	}
 	w.recovering = false
-	m.emitNote(FactAwake, Nobody, "")
+	m.emitNote(FactResumed, Nobody, "")
 	if w.mustStepDown {
 		m.freeze(freezeOffering) // grant nothing until the states are merged; see checkSplitBrain
 		if m.isMerging() {       // a merge can grant keys, and the sender still has its state

@@ -21,7 +21,7 @@ var seededFaults = []struct{ name, file, old, changed string }{
 	{"a late bound grant is believed", "client/acquire.go", "return a.spec.flags&wire.FlagBound != 0 &&", "return false &&"},
 	{"a caller's ticket is released in the background", "client/cleanup.go", "OthersMayHold: sp.othersMayHold()", "OthersMayHold: false"},
 	{"a conditional release is unconditional", "internal/locks/commands.go", "case c.Conditional &&", "case false &&"},
-	{"released locks are taken again", "internal/native/translate.go", "if st.Lossless {", "if false {"},
+	{"released locks are taken again", "internal/native/welcome.go", "if st.Lossless {", "if false {"},
 	{"an abandoned grant is kept", "client/cleanup.go", "d.c.declineGrant(d.key, res, d.state.OthersMayHold)", ""},
 
 	{"a node resumes without telling its clients", "internal/node/actions.go", "if resumed {", "if resumed && false {"},

@@ -46,7 +46,7 @@ func TestHostilePeer(t *testing.T) {
 			"follow nothing":    {&replica.Follow{ID: math.MaxUint64}},
 			"fetch":             {&replica.Fetch{ID: 3}, &replica.Fetch{ID: 4, Position: far, StateComplete: true}},
 			"ack ahead":         {&replica.Follow{ID: 10}, &replica.Ack{ID: 10, Position: far}},
-			"take back":         {&replica.Failback{}},
+			"failback":          {&replica.Failback{}},
 			"merged":            {&replica.Merged{ID: 1}, &replica.OfferRefused{ID: 1}, &replica.Diverged{}, &replica.Resume{}, &replica.Lost{}},
 			"hash":              {&replica.Hash{ID: 1, Position: here, Hash: 1}, &replica.Hash{ID: 10, Position: far}},
 			"chunk of no offer": {&replica.OfferChunk{ID: 1, Events: run}, &replica.OfferChunk{ID: 1, Last: true, Events: run}},
