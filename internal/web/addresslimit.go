@@ -46,12 +46,15 @@ func remoteIP(nc net.Conn) netip.Addr {
 // limitClientAddress is middleware that counts a connection for the client of its request. It follows
 // checkForwardSignature.
 func (s *Server) limitClientAddress(next http.Handler) http.Handler {
-	if s.cfg.AdmitAddress == nil {
+	if s.cfg.Admit == nil {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c, ok := r.Context().Value(connContextKey{}).(*trackedConn)
-		if !ok {
+		if ok && c.exceededLimit != 0 && isForExistingClaim(r) {
+			c.slot.release() // or later connections could evict it from the peer reserve; the standby's own limit applies
+		}
+		if !ok || s.cfg.AdmitAddress == nil {
 			next.ServeHTTP(w, r)
 			return
 		}
@@ -60,7 +63,6 @@ func (s *Server) limitClientAddress(next http.Handler) http.Handler {
 			c.addressSlot.release()
 			defer c.addressSlot.release()
 			if isForExistingClaim(r) {
-				s.leavePeerReserve(c) // or is served from there
 				next.ServeHTTP(w, r)
 				return
 			}
@@ -84,19 +86,11 @@ func (s *Server) admitClient(c *trackedConn, client netip.Addr) node.Limit {
 		return reached
 	}
 	c.addressSlot.hold(release)
-	return s.leavePeerReserve(c)
-}
-
-// leavePeerReserve gives a connection in the peer reserve an ordinary slot, or returns the limit that
-// prevents it.
-func (s *Server) leavePeerReserve(c *trackedConn) node.Limit {
-	if c.exceededLimit == 0 {
-		return 0
-	}
-	release, reached := s.cfg.Admit()
-	if reached == 0 {
+	if c.exceededLimit != 0 {
 		c.slot.release()
-		c.slot.hold(release)
+		if release, reached = s.cfg.Admit(); reached == 0 {
+			c.slot.hold(release)
+		}
 	}
 	return reached
 }
