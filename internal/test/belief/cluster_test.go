@@ -88,7 +88,7 @@ func (p *process) Write(line []byte) (int, error) {
 	p.w.withLock(func() {
 		if !p.dead {
 			p.w.logLocked("%s logs %s", nodeNames[p.rank], text)
-			p.recordWarningLocked(text)
+			p.recordLogLineLocked(text)
 		}
 	})
 	return len(line), nil
