@@ -92,6 +92,9 @@ func (e *endpoint) retire(old, n *conn) bool {
 	if mayBeItsStandby && !old.standby {
 		return false
 	}
+	if mayBeItsStandby && !related && old.cluster.get() != "" { // its ID will tell whether to leave the other nodes too
+		return false
+	}
 	c.rememberAddrLocked(e.addr, n)
 	old.close(errNameMoved)
 	if related || mayBeItsStandby || !slices.Contains(c.cfg.addrs, e.addr) {
