@@ -319,6 +319,34 @@ for (const next of [new Server("n1", "a", "ours"), new Server("n3", "c", "ours",
   });
 }
 
+networkTest("the old node list does not lead back", async (network) => {
+  const next = new Server("n9", "c", "");
+  const { old } = await fallBack(network, next, { ips: "" });
+  await assertServedBy(network, old);
+  old.report("ours", "n2=10.0.0.2:7620#b");
+  network.names["n1.test"] = "10.0.0.9";
+  await assertServedBy(network, next);
+  for (const link of next.links) link.destroy();
+  await network.clients[0].acquire("meanwhile");
+  await assertServedBy(network, next);
+});
+
+networkTest("an old redirect does not lead back", async (network) => {
+  const next = new Server("n2", "c", "rebuilt");
+  const { old, lock } = await fallBack(network, next, { lookupMs: 3000 });
+  await lock.release();
+  await sleep(1500);
+  await network.clients[0].tryAcquire("meanwhile"); // leaves no release to repeat, which would start a search
+  old.links.at(-1).respond("M\0", 0, "", texts("n2.test:7620", "n2")); // its lookup ends after the move
+  await assertServedBy(network, next);
+});
+
+networkTest("a name that rotates to a starting node keeps a bound lock", async (network) => {
+  const { lock } = await fallBack(network, new Server("n3", "c", "", ""), { redirect: "n2.test:7620" });
+  await sleep(30_000);
+  assert.ok(lock.held);
+});
+
 test("the memory of addresses is limited", () => {
   const remembered = new Remembered();
   const addresses = Array.from({ length: MAX_REMEMBERED + 1 }, (_, n) => ({ host: "n1.test", name: `n1.test:${n}` }));

@@ -3,6 +3,7 @@ package holdfast;
 import static holdfast.testing.Cluster.await;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.testing.Cluster;
@@ -16,7 +17,6 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
@@ -32,21 +32,25 @@ class FallbackTest extends ServerTestBase {
     private Relay old;
     private Grant grant;
 
-    @BeforeEach
-    void fallBack() throws Exception {
-        old = new Relay("127.0.0.1", 0, server);
+    private void fallBack(Cluster cluster, HoldfastBuilder builder) throws Exception {
+        old = new Relay("127.0.0.1", 0, cluster.address(cluster.active()));
         client.close();
-        client = Holdfast.builder().addresses("localhost:" + old.port()).build();
+        client = builder.addresses("localhost:" + old.port()).build();
         try (Grant first = client.acquire("first")) {
             first.hold.core.pool.dialer.resolver = host -> {
+                if (!host.equals("localhost")) {
+                    return InetAddress.getAllByName(host);
+                }
                 lookups.incrementAndGet();
                 resolved.await();
                 return found;
             };
         }
         await("both connections", () -> old.sockets.size() >= 2);
+        int before = old.accepted.get();
         old.cut();
         grant = client.acquire(key, DEFAULTS.bound());
+        await("the fallback", () -> old.accepted.get() > before);
     }
 
     @AfterEach
@@ -57,9 +61,10 @@ class FallbackTest extends ServerTestBase {
 
     @Test
     void movesToAnotherServerOnceThatIsUp() throws Exception {
+        fallBack(server, server.builder());
         found = InetAddress.getAllByName(NEW_IP);
         assertStays();
-        try (Cluster next = Cluster.single(); Relay relay = new Relay(NEW_IP, old.port(), next)) {
+        try (Cluster next = Cluster.single(); Relay relay = new Relay(NEW_IP, old.port(), next.address(0))) {
             await("the move", () -> old.sockets.isEmpty() && !relay.sockets.isEmpty());
             client.acquire("next");
             assertEquals(1, count(next, "next", "holders_total"));
@@ -68,7 +73,8 @@ class FallbackTest extends ServerTestBase {
 
     @Test
     void rotationKeepsBoundLock() throws Exception {
-        try (Relay relay = new Relay(NEW_IP, old.port(), server)) {
+        fallBack(server, server.builder());
+        try (Relay relay = new Relay(NEW_IP, old.port(), server.address(0))) {
             found = InetAddress.getAllByName(NEW_IP);
             resolved.countDown();
             await("the move", () -> old.sockets.isEmpty() && !relay.sockets.isEmpty());
@@ -80,7 +86,34 @@ class FallbackTest extends ServerTestBase {
 
     @Test
     void emptyLookupChangesNothing() throws Exception {
+        fallBack(server, server.builder());
         assertStays();
+    }
+
+    @Test
+    void leavesEveryNodeOfTheOldCluster() throws Exception {
+        try (Cluster cluster = Cluster.priority(); Cluster next = Cluster.single("HOLDFAST_AUTH_TOKEN=" + Cluster.TOKEN)) {
+            fallBack(cluster, cluster.builder()); // the node list is faster than the remembered address
+            found = InetAddress.getAllByName(NEW_IP);
+            assertStays();
+            try (Relay relay = new Relay(NEW_IP, old.port(), next.address(0))) {
+                await("the move", () -> !relay.sockets.isEmpty() && !grant.isHeld());
+            }
+            assertThrows(NoActiveException.class, () -> client.tryAcquire("next"));
+        }
+    }
+
+    @Test
+    void staysWithActiveNodeIfNameLeadsToStandby() throws Exception {
+        try (Cluster cluster = Cluster.priority("HOLDFAST_NATIVE_STANDBY=redirect")) {
+            fallBack(cluster, cluster.builder().configuredAddressesOnly(true));
+            try (Relay relay = new Relay(NEW_IP, old.port(), cluster.address((cluster.active() + 1) % 3))) {
+                found = InetAddress.getAllByName(NEW_IP);
+                resolved.countDown();
+                await("the standby", () -> relay.accepted.get() > 0);
+                assertStays();
+            }
+        }
     }
 
     private void assertStays() throws InterruptedException {
@@ -94,16 +127,18 @@ class FallbackTest extends ServerTestBase {
     /** Forwards connections to a single node. Its threads end when it is closed. */
     private static final class Relay implements AutoCloseable {
         final Set<Socket> sockets = ConcurrentHashMap.newKeySet();
+        final AtomicInteger accepted = new AtomicInteger();
         private final ServerSocket listener;
 
-        Relay(String ip, int port, Cluster target) throws IOException {
+        Relay(String ip, int port, String target) throws IOException {
             listener = new ServerSocket(port, 50, InetAddress.getByName(ip));
-            Address address = Address.parse(target.address(0));
+            Address address = Address.parse(target);
             inThread(() -> {
                 while (true) {
                     Socket near = listener.accept();
                     Socket far = new Socket(address.host(), address.port());
                     sockets.add(near);
+                    accepted.incrementAndGet();
                     inThread(() -> copy(near, far));
                     inThread(() -> copy(far, near));
                 }
