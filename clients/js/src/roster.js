@@ -247,6 +247,12 @@ export class Roster {
         connection.end(new Error(`${old.address} leads to ${fresh.ip} now`));
       }
     }
+    if (leavesCluster) {
+      this.scouts.setNodes("");
+      for (const other of this.#members) { // its dial may end in the old cluster
+        if (other.followed && !other.connection) other.close(new Error(`${old.address} has moved`));
+      }
+    }
     if (member.followed) this.#members.push(member); // it was removed with its connection
   }
 

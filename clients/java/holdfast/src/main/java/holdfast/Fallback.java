@@ -58,7 +58,7 @@ final class Fallback {
         Expectation oldCluster = Expectation.lastSeen(old.cluster, old.welcome.instance());
         old.close(cause);
         if (oldCluster.check(fresh.welcome) != null && core.config.addresses().contains(old.address)) {
-            core.pool.leave(oldCluster, old.address, cause); // the nodes to which the old address has led
+            core.pool.leave(oldCluster, fresh, cause); // the nodes to which the old address has led
         }
         core.pool.dialer.remember(fresh);
     }

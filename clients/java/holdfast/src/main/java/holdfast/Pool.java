@@ -135,10 +135,12 @@ final class Pool {
         return extra;
     }
 
-    /** Closes the connections to a cluster, except those of configured addresses other than {@code moved}. */
-    void leave(Expectation cluster, Address moved, Exception cause) {
+    /** Forgets a cluster in favour of {@code fresh}, and ends the connections and dials to it, except at other configured addresses. */
+    void leave(Expectation cluster, Connection fresh, Exception cause) {
+        discovery.keepClusterOf(fresh.welcome);
         for (Connection c : connections) {
-            if ((endpointOf(c) == null || c.address.equals(moved)) && cluster.check(c.welcome) == null) {
+            boolean leadsThere = c.isOpen() ? cluster.check(c.welcome) == null : c.expectation.check(fresh.welcome) != null;
+            if ((endpointOf(c) == null || c.address.equals(fresh.address)) && leadsThere) {
                 c.close(cause);
             }
         }
