@@ -43,13 +43,15 @@ export function redirectRefusal(source, target) {
 }
 
 /**
- * Why a connection to the `active` node must not be given up for one to `target`, or "" if it may. The redirect back could
- * take longer than a bound lock lasts.
+ * Why a connection to `old` must not be given up for one to `target`, or "" if it may. A standby's redirect back could take
+ * longer than a bound lock lasts, and a starting node would pass for another cluster.
  *
- * @param {Identity} active
+ * @param {Identity} old
  * @param {Identity} target
+ * @param {boolean} serving whether `old` is the active node
  * @returns {string}
  */
-export function moveRefusal(active, target) {
-  return !target.active && (!target.cluster || target.cluster === active.cluster) ? "it may be a standby of the connected node" : "";
+export function moveRefusal(old, target, serving) {
+  const refused = !target.active && (!target.cluster || (serving && target.cluster === old.cluster));
+  return refused ? "it may be a standby of the connected cluster" : "";
 }

@@ -160,7 +160,7 @@ class Member:
 
     async def _open_replacement(self, old: Connection, found: Resolved) -> Connection | None:
         def refusal(identity: Identity) -> str:
-            return self._refusal(None, identity) or ("" if old.standby else old.identity.move_refusal(identity))
+            return self._refusal(None, identity) or old.identity.move_refusal(identity, serving=not old.standby)
 
         for entry in found:
             try:

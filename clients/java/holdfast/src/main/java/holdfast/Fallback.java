@@ -48,16 +48,17 @@ final class Fallback {
         }
     }
 
-    /** Whether {@code fresh} may be a standby of the old node. Its redirect could take longer than a bound lock lasts. */
+    /** Whether {@code fresh} is still starting, or a standby of the old node. A move there could cost a bound lock. */
     private boolean leadsBack(Connection fresh) {
-        return core.pool.isServing(old) && !fresh.welcome.active() && (fresh.cluster.isEmpty() || fresh.cluster.equals(old.cluster));
+        return !fresh.welcome.active() && (fresh.cluster.isEmpty() || (core.pool.isServing(old) && fresh.cluster.equals(old.cluster)));
     }
 
     private void moveTo(Connection fresh) {
         IOException cause = new IOException("the name " + old.address.host() + " leads to another address now");
         Expectation oldCluster = Expectation.lastSeen(old.cluster, old.welcome.instance());
         old.close(cause);
-        if (oldCluster.check(fresh.welcome) != null && core.config.addresses().contains(old.address)) {
+        boolean sameCluster = !old.cluster.isEmpty() && old.cluster.equals(fresh.cluster); // its welcome may predate its ID
+        if (!sameCluster && oldCluster.check(fresh.welcome) != null && core.config.addresses().contains(old.address)) {
             core.pool.leave(oldCluster, fresh, cause); // the nodes to which the old address has led
         }
         core.pool.dialer.remember(fresh);
