@@ -174,7 +174,7 @@ final class Pool {
         boolean active = connection.welcome.active();
         if (endpoint != null) {
             endpoint.onOpen(connection.welcome);
-        } else if (isRedundant(connection, active)) {
+        } else if (connection.fallback == null && isRedundant(connection, active)) {
             connection.close(null);
             return;
         }
@@ -311,7 +311,8 @@ final class Pool {
     private void tick() {
         for (Connection c : connections) {
             c.tick();
-            if (isHealthy() && !serving.contains(c) && !c.isInUse() && loop.running() - c.dialled >= IDLE_EXTRA && endpointOf(c) == null) {
+            boolean needed = serving.contains(c) || c.isInUse() || c.fallback != null;
+            if (isHealthy() && !needed && loop.running() - c.dialled >= IDLE_EXTRA && endpointOf(c) == null) {
                 c.close(null);
             }
         }
