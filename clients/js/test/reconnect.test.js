@@ -347,6 +347,16 @@ networkTest("a name that rotates to a starting node keeps a bound lock", async (
   assert.ok(lock.held);
 });
 
+networkTest("repeated lookups do not overlap, so that the process can exit", async (network) => {
+  for (let n = 0; n < 3; n++) network.start("n1.test");
+  await fallBack(network, undefined, { lookupMs: 5000 });
+  await sleep(10_000);
+  const before = dns.lookup.mock.callCount();
+  await sleep(60_000);
+  const lookups = dns.lookup.mock.callCount() - before;
+  assert.ok(lookups > 0 && lookups <= 12, `${lookups} lookups of 5 s in a minute`);
+});
+
 test("the memory of addresses is limited", () => {
   const remembered = new Remembered();
   const addresses = Array.from({ length: MAX_REMEMBERED + 1 }, (_, n) => ({ host: "n1.test", name: `n1.test:${n}` }));
