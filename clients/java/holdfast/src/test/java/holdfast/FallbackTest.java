@@ -15,6 +15,7 @@ import java.time.Duration;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -114,6 +115,25 @@ class FallbackTest extends ServerTestBase {
                 assertStays();
             }
         }
+    }
+
+    @Test
+    void rememberedAddressMustPassRedirectCheck() throws Exception {
+        fallBack(server, server.builder());
+        Core core = grant.hold.core;
+        Address target = Address.parse("target.test:" + old.port());
+        AtomicBoolean outage = new AtomicBoolean();
+        core.pool.dialer.resolver = host -> outage.getAndSet(true) ? found : InetAddress.getAllByName("127.0.0.1");
+        core.loop.execute(() -> core.pool.dialExtra(target, null, Expectation.ANY));
+        await("the only successful lookup", outage::get);
+        AtomicBoolean checked = new AtomicBoolean();
+        await("the check", () -> {
+            core.loop.execute(() -> core.pool.dialExtra(target, null, welcome -> {
+                checked.set(true);
+                return "refused";
+            }));
+            return checked.get();
+        });
     }
 
     private void assertStays() throws InterruptedException {
