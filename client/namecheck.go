@@ -105,6 +105,8 @@ func (e *endpoint) retire(old, n *conn) bool {
 	for _, other := range c.endpoints {
 		if other.conn != nil && (other.discovered || other.addr == e.addr) && other.conn.sharesLocksWith(old) {
 			other.conn.close(errNameMoved)
+		} else if other.conn == nil && other.discovered {
+			other.retired = old
 		}
 	}
 	return true
