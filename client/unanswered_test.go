@@ -98,3 +98,17 @@ func TestTicketIsLookedUpAfterAnEarlierTryWentUnanswered(t *testing.T) {
 		}
 	}
 }
+
+func TestTicketIsLookedUpAfterItsRepeatWasRefused(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		c := h.dial()
+		h.acquire("jobs", WithSlots(3))
+		h.nodes[0].SetHook(onFirstRequest(wire.OpAcquire, func(c *fakeserver.Conn, _ *wire.Request) { c.Cut() }))
+		_, err := c.Acquire(h.Context(), "jobs", WithSlots(2))
+		h.checkErr(err, ErrMismatch)
+		synctest.Wait()
+		if got := h.countUnusedLookups(); got != 1 {
+			h.Errorf("%d lookups, want 1", got)
+		}
+	})
+}
