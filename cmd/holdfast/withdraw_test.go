@@ -16,14 +16,17 @@ import (
 func TestInterruptedWaitReportsWhatIsKnown(t *testing.T) {
 	t.Parallel()
 	for _, command := range [][]string{{"acquire", "job"}, {"run", "job", "--", "true"}} {
-		for then, want := range map[string]string{"late grant": ": withdrawn\n", "second signal": "may stay held", "silence": "may stay held"} {
+		for then, want := range map[string]string{"late grant": ": withdrawn\n", "doubled signal": ": withdrawn\n", "second signal": "may stay held", "silence": "may stay held"} {
 			t.Run(command[0]+", "+then, func(t *testing.T) {
 				t.Parallel()
 				s := fakeserver.New("n1")
-				acquires := make(chan struct{}, 100)
+				acquires, cancels := make(chan struct{}, 100), make(chan struct{}, 100)
 				s.Hook = func(_ *fakeserver.Conn, r *wire.Request) bool {
 					if r.Op == wire.OpAcquire {
 						acquires <- struct{}{}
+					}
+					if r.Op == wire.OpCancel {
+						cancels <- struct{}{}
 					}
 					return r.Op == wire.OpAcquire
 				}
@@ -39,9 +42,13 @@ func TestInterruptedWaitReportsWhatIsKnown(t *testing.T) {
 				}
 				awaitAcquire()
 				p.signal(syscall.SIGINT)
+				if then == "doubled signal" { // as from timeout(1)
+					<-cancels
+					p.signal(syscall.SIGINT)
+				}
 				awaitAcquire()
 				switch then {
-				case "late grant":
+				case "late grant", "doubled signal":
 					awaitAcquire() // later than Client.Close would wait
 					s.SetHook(nil)
 					for _, r := range s.Requests(wire.OpAcquire) {
