@@ -61,7 +61,7 @@ func (l *limitListener) Accept() (net.Conn, error) {
 			return c, nil
 		}
 		if l.server.cfg.Replica != nil {
-			return l.server.peerReserve.admit(nc, reached), nil
+			return l.server.admitToReserve(nc, reached), nil
 		}
 		l.server.logConnLimit(nc.RemoteAddr().String(), reached)
 		if l.server.cfg.TLS != nil { // a TLS client could not read a plaintext response

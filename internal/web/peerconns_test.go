@@ -153,7 +153,7 @@ func TestPeerReserveSlots(t *testing.T) {
 	for i := range peerReserveSize + 3 {
 		clientEnd, serverEnd := net.Pipe()
 		defer clientEnd.Close()
-		conns = append(conns, v.admit(serverEnd, node.LimitConnections))
+		conns = append(conns, v.admit(serverEnd, node.LimitConnections, peerReserveSize))
 		if n := len(v.conns); n != min(i+1, peerReserveSize) {
 			t.Fatalf("%d of %d have a place", n, i+1)
 		}

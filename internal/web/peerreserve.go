@@ -12,6 +12,18 @@ import (
 // per peer, doubled for headroom.
 const peerReserveSize = 32
 
+// forwarderReserveSize is the same for the addresses of forwarding standbys, which open a connection for
+// each request of a burst. A node that forwards keeps descriptors spare, which it does not need while active.
+const forwarderReserveSize = 1024
+
+// admitToReserve accepts a connection that exceeds a limit, in case it is a peer's.
+func (s *Server) admitToReserve(nc net.Conn, reached node.Limit) *trackedConn {
+	if s.cfg.Standby == Forward && s.cfg.IsPeer != nil && s.cfg.IsPeer(remoteIP(nc)) {
+		return s.forwarderReserve.admit(nc, reached, forwarderReserveSize)
+	}
+	return s.peerReserve.admit(nc, reached, peerReserveSize)
+}
+
 // peerReserve holds connections that exceed a limit but may come from a peer. When it
 // is full, the oldest is closed. A peer needs its slot only until its first request is read, so
 // idle clients cannot lock it out.
@@ -21,12 +33,12 @@ type peerReserve struct {
 }
 
 // admit adds a connection to the reserve, and closes the oldest one if the reserve is full.
-func (r *peerReserve) admit(nc net.Conn, reached node.Limit) *trackedConn {
+func (r *peerReserve) admit(nc net.Conn, reached node.Limit, size int) *trackedConn {
 	c := &trackedConn{Conn: nc, exceededLimit: reached}
 	c.slot.hold(func() { r.remove(c) })
 	r.mu.Lock()
 	var oldest *trackedConn
-	if len(r.conns) == peerReserveSize {
+	if len(r.conns) == size {
 		oldest = r.conns[0]
 		r.conns = slices.Delete(r.conns, 0, 1)
 	}
