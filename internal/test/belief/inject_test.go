@@ -212,8 +212,11 @@ func (w *world) interruptSwitchover(f fault, d *lockedRand) {
 	w.inject(f, d)
 }
 
-// switchBackTime is longer than a client waits before it looks for a cancelled acquire at another node.
-const switchBackTime = 1300 * ms
+// A client looks up a cancelled acquire that has had no response for 1 s. Another node is active just then.
+const (
+	switchOverTime = 920 * ms
+	switchBackTime = 1100 * ms
+)
 
 // delayRequests stalls what the programs send to a node until it is active again, and loses the next
 // grant on each of those connections.
@@ -222,18 +225,23 @@ func (w *world) delayRequests(rank int) {
 	defer w.mu.Unlock()
 	for _, c := range w.conns {
 		if isProgramHost(c.out.from) && c.out.to == rank {
-			c.out.stalledUntil = time.Now().Add(switchBackTime + 100*ms)
+			c.out.heldUntil = time.Now().Add(w.clampToFaultPhase(switchBackTime + 70*ms))
 			c.losesGrant = true
 		}
 	}
 }
 
 func (w *world) switchOverAndBack(f fault) {
-	f.at.node.Handoff("")
-	time.Sleep(w.clampToFaultPhase(switchBackTime))
+	time.Sleep(w.clampToFaultPhase(switchOverTime))
+	w.switchOver("")
+	time.Sleep(w.clampToFaultPhase(switchBackTime - switchOverTime))
+	w.switchOver(nodeNames[f.at.rank])
+}
+
+func (w *world) switchOver(to string) {
 	if active := w.activeProcess(); active != nil {
 		w.recordFault(fault{kind: "switchover", at: active})
-		active.node.Handoff(nodeNames[f.at.rank])
+		active.node.Handoff(to)
 	}
 }
 

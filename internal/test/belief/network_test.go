@@ -66,6 +66,7 @@ type lane struct {
 	from, to     int
 	sender       *process  // nil for a client
 	stalledUntil time.Time // nothing is delivered before this time
+	heldUntil    time.Time // the same, without a backoff
 	queue        []segment
 	discards     bool // data that is still queued never arrives
 }
@@ -86,7 +87,7 @@ func (l *lane) run() {
 	w := l.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if wait := l.sender.frozenForLocked(); wait > 0 {
+	if wait := max(l.sender.frozenForLocked(), time.Until(l.heldUntil)); wait > 0 {
 		time.AfterFunc(wait, l.run)
 		return
 	}
