@@ -33,6 +33,12 @@ type headerMeter struct {
 	inTLSHello     atomic.Bool // the TLS ClientHello is unanswered, so the bytes read are not a header
 }
 
+// meterHeaders starts the headerMeter of a new connection.
+func (s *Server) meterHeaders(c *trackedConn) {
+	c.header.buffer = s.node.NewBuffer(c.RemoteAddr().String(), func() { c.Conn.SetDeadline(expiredDeadline) })
+	c.header.inTLSHello.Store(s.cfg.TLS != nil)
+}
+
 // add charges for n bytes read from the connection.
 func (h *headerMeter) add(n int) {
 	if h.buffer == nil || h.headerComplete.Load() {

@@ -56,8 +56,7 @@ func (l *limitListener) Accept() (net.Conn, error) {
 		reached := l.server.admitConn(c)
 		if reached == 0 {
 			c.turnstile.Store(l.server.turnstile)
-			c.header.buffer = l.server.node.NewBuffer(nc.RemoteAddr().String(), func() { nc.SetDeadline(expiredDeadline) })
-			c.header.inTLSHello.Store(c.usesTLS)
+			l.server.meterHeaders(c)
 			return c, nil
 		}
 		if l.server.cfg.Replica != nil {

@@ -12,16 +12,21 @@ import (
 // per peer, doubled for headroom.
 const peerReserveSize = 32
 
-// forwarderReserveSize is the same for the addresses of forwarding standbys, which open a connection for
-// each request of a burst. A node that forwards keeps descriptors spare, which it does not need while active.
-const forwarderReserveSize = 1024
+// maxForwarderReserve limits the reserve for the addresses of forwarding standbys, which open a connection
+// for each request of a burst.
+const maxForwarderReserve = 1024
 
-// admitToReserve accepts a connection that exceeds a limit, in case it is a peer's.
+// admitToReserve accepts a connection that exceeds a limit, in case it is a peer's. A node that can
+// forward has a descriptor for that per connection, and the larger reserve uses those while it is active.
 func (s *Server) admitToReserve(nc net.Conn, reached node.Limit) *trackedConn {
-	if s.cfg.Standby == Forward && s.cfg.IsPeer != nil && s.cfg.IsPeer(remoteIP(nc)) {
-		return s.forwarderReserve.admit(nc, reached, forwarderReserveSize)
+	isForwarder := s.cfg.Standby == Forward && s.cfg.IsPeer != nil && s.cfg.IsPeer(remoteIP(nc))
+	if !isForwarder || !s.activeNode().Here {
+		return s.peerReserve.admit(nc, reached, peerReserveSize)
 	}
-	return s.peerReserve.admit(nc, reached, peerReserveSize)
+	size := min(max(s.cfg.MaxConnections, peerReserveSize), maxForwarderReserve)
+	c := s.forwarderReserve.admit(nc, reached, size)
+	s.meterHeaders(c)
+	return c
 }
 
 // peerReserve holds connections that exceed a limit but may come from a peer. When it
