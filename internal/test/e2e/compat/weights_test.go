@@ -46,7 +46,7 @@ func TestWeightsWithOlderNodes(t *testing.T) {
 		upgrade(nodes[0])
 		expectWeightsRefused(nodes, "cluster version 3, which every node must support: n2 ")
 		upgrade(nodes[1])
-		awaitClusterVersion(nodes, 3)
+		awaitClusterVersion(nodes, currentVersion.maxClusterVersion())
 		for i, n := range nodes {
 			if got, err := n.acquireWeighted(); err != nil || !slices.Equal(got, []int{2 * i, 2*i + 1}) {
 				t.Errorf("at n%d: slots %v, %v", i+1, got, err)
