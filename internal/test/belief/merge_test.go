@@ -154,3 +154,28 @@ func TestMergeKeepsAGrantThatWasPassedOn(t *testing.T) {
 		}
 	})
 }
+
+// The active node crashes with a grant that only its journal has. The client repeats the acquire and
+// releases the second grant, all within the clocks' tolerance.
+func TestMergeEndsTheFirstGrantOfARepeatedAcquire(t *testing.T) {
+	inAckCluster(t, func(t *testing.T, w *world) {
+		c := w.newClient(w.newHost(), client.FollowAny, w.nativeAddr(0).String(), w.nativeAddr(1).String())
+		defer c.Close()
+		must(c.TryAcquire(w.ctx, "answers the challenge"))
+		active := w.activeProcess()
+		w.withLock(func() {
+			for _, c := range w.conns {
+				for _, l := range []*lane{&c.out, &c.peer.out} {
+					l.discards = l.sender == active
+				}
+			}
+		})
+		time.AfterFunc(50*ms, func() { w.crash(active, 10*sec) })
+		l := must(c.Acquire(w.ctx, "k", client.WithLease(probeLease)))
+		must(0, l.Release(w.ctx))
+		time.Sleep(15 * sec)
+		if view, _ := w.viewKey("k"); view.HoldersTotal > 0 {
+			t.Error("the first grant holds the key")
+		}
+	})
+}
