@@ -91,12 +91,18 @@ func (w *world) probeWebReleases(d *lockedRand) {
 			return p.sendRequest("acquire", jsonFields{"key": key, "lease": probeLease.Seconds(), "ticket": fmt.Sprintf("%032x", i+1)})
 		}
 		grant := acquire()
-		if grant.Status != "granted" {
+		firstTry := w.since(began)
+		repeated := grant.Status != "granted"
+		if repeated {
 			grant = acquire()
 		}
 		releasedAt := w.now()
 		if grant.Status == "granted" && p.sendRequest("release", jsonFields{"key": key, "token": grant.Token}).Status == "released" {
-			r := w.releaseRisk(w.since(began), w.since(releasedAt), false, nil)
+			r := anyOf(
+				w.releaseRisk(w.since(began), w.since(releasedAt), false, nil),
+				// The first try may have been granted too, and the ticket is the program's own.
+				w.during(hitsNode, firstTry).as(orderUnknown).when(repeated && !w.isLossless() && releasedAt < firstTry.to+2*maxClockSkew),
+			)
 			w.expectFree(freeKey{staysReleased, r, key, onlyUserReleased, span{began, releasedAt}, grant.Token})
 		}
 	}
