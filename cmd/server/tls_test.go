@@ -234,7 +234,9 @@ func TestServerCertificates(t *testing.T) {
 			}
 			peer := startProcess(t, append(tlsEnv(peerCert), "HOLDFAST_TLS_CA="+ca.File, "HOLDFAST_ADVERTISE_NATIVE=127.0.0.1:7620", clusterSecretEnv,
 				"HOLDFAST_PEERS=n1=https://127.0.0.1:1,n2=https://"+d.httpAddr)...)
-			if line := peer.awaitLog(t, "peer refused"); !strings.Contains(line["err"].(string), c.want) {
+			isRefusal := func(l harness.Line) bool { return l.Field("msg") == "peer refused" }
+			line := peer.log.AwaitLine(t, "the refusal", 0, isRefusal).Fields // it can come before "started"
+			if !strings.Contains(line["err"].(string), c.want) {
 				t.Errorf("the peer said %v, want %q", line, c.want)
 			}
 		})
