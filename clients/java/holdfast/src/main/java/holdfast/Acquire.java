@@ -64,16 +64,16 @@ final class Acquire extends Call<Grant> {
 
     @Override
     void handle(Request answered, Reply reply) {
-        if (reply.status == 'X') {
+        if (reply.status == Reply.ERROR) {
             fail(HoldfastException.of(name(), reply));
         } else if (reply.replaced && ticket.generated) { // by a delayed copy of an earlier request
             uncertain = true;
             retry(answered, false);
-        } else if (reply.status == 'A') {
+        } else if (reply.status == Reply.GRANTED) {
             onGrant(answered, reply);
         } else {
             Repair.record(answered, ticket, 0);
-            if (reply.status == 'T') {
+            if (reply.status == Reply.NOT_GRANTED) {
                 fail(notAcquired("not granted in time"));
             } else {
                 fail(notAcquired(reply.replaced ? "replaced by another request with its ticket" : "removed from the queue"));

@@ -189,13 +189,13 @@ abstract class Call<T> implements Request.Receiver {
 
     @Override
     public void onReply(Request answered, Reply reply) {
-        if (reply.status != 'H') {
+        if (reply.status != Reply.MORE_HOLDERS) {
             request = null;
         }
         if (finished) {
             return;
         }
-        if (reply.status == 'M') {
+        if (reply.status == Reply.MOVED) {
             uncertain |= reply.inDoubt || waiting; // a redirected waiter may still be queued
             retry(answered, false);
         } else if (reply.isError(Reply.UNAVAILABLE)) {

@@ -141,22 +141,22 @@ final class Connection {
             return;
         }
         Pending entry = pending.get(reply.id);
-        if (reply.isError(Reply.UNAUTHENTICATED) || (reply.status == 'X' && (entry == null || !open))) {
+        if (reply.isError(Reply.UNAUTHENTICATED) || (reply.status == Reply.ERROR && (entry == null || !open))) {
             close(HoldfastException.of("connect", reply));
             return;
         }
         if (entry == null || entry.request.op() != reply.op) {
             throw new ProtocolException("a reply matches no request");
         }
-        if (reply.status != 'H') {
+        if (reply.status != Reply.MORE_HOLDERS) {
             pending.remove(reply.id);
         }
         if (ping != null) {
             quietSince = loop.running();
         }
-        if (reply.status == 'M') {
+        if (reply.status == Reply.MOVED) {
             onMoved(reply);
-        } else if (reply.op != 'Q') {
+        } else if (reply.op != Op.HOLDERS) {
             answered = Math.max(answered, entry.request.sent());
             binding.renew(entry.request, loop.now());
         }
@@ -178,10 +178,10 @@ final class Connection {
 
     private void onPush(Reply push) {
         switch (push.op) {
-            case 'P' -> send(Frame.ping(true), FOREVER, Request.IGNORE);
-            case 'M' -> onMoved(push);
-            case 'L', 'W' -> core.holds.onPush(push);
-            case 'N' -> {
+            case Op.CHALLENGE -> send(Frame.ping(true), FOREVER, Request.IGNORE);
+            case Op.MOVED -> onMoved(push);
+            case Op.LOST, Op.CONTENDED -> core.holds.onPush(push);
+            case Op.NODES -> {
                 cluster = push.cluster;
                 core.pool.discovery.onMembers(push);
             }

@@ -48,9 +48,9 @@ final class Extension extends HoldCall {
 
     @Override
     void handle(Request answered, Reply reply) {
-        if (reply.status == 'X') {
+        if (reply.status == Reply.ERROR) {
             fail(HoldfastException.of(name(), reply));
-        } else if (reply.status == 'N') {
+        } else if (reply.status == Reply.NOT_HELD) {
             hold.lose(LossReason.DENIED);
         } else if (hold.isHeld()) { // a late reply does not revive it
             hold.lease.onExtended(answered.sent(), Math.min(length, reply.lease));

@@ -24,23 +24,23 @@ final class Frame {
     }
 
     static Frame hello(byte[] authToken, byte[] owner) {
-        return new Frame('H', 0, NO_KEY).u16(1).string(authToken).string(owner).string(SOFTWARE).u8(HELLO_OPTIONS);
+        return new Frame(Op.HELLO, 0, NO_KEY).u16(1).string(authToken).string(owner).string(SOFTWARE).u8(HELLO_OPTIONS);
     }
 
     static Frame ping(boolean echo) {
-        return new Frame('P', echo ? 1 : 0, NO_KEY);
+        return new Frame(Op.PING, echo ? 1 : 0, NO_KEY);
     }
 
     static Frame cancel(int requestId) {
-        return new Frame('C', 0, NO_KEY).u32(requestId);
+        return new Frame(Op.CANCEL, 0, NO_KEY).u32(requestId);
     }
 
     static Frame release(byte[] key, long token) {
-        return new Frame('R', 0, key).u64(token);
+        return new Frame(Op.RELEASE, 0, key).u64(token);
     }
 
     static Frame extend(byte[] key, long token, long lease) {
-        return new Frame('E', 0, key).u64(token).u32(Time.toMillis(lease));
+        return new Frame(Op.EXTEND, 0, key).u64(token).u32(Time.toMillis(lease));
     }
 
     Frame u8(int value) {

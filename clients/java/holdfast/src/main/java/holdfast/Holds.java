@@ -51,13 +51,13 @@ final class Holds {
             return;
         }
         for (Hold hold : entry.holds.stream().filter(h -> h.token == push.token).toList()) {
-            if (push.op == 'W') {
+            if (push.op == Op.CONTENDED) {
                 hold.onContended(push.waiters);
             } else {
                 hold.lose(switch (push.reason) {
-                    case 'X' -> LossReason.EXPIRED;
-                    case 'F' -> LossReason.FORCED;
-                    case 'S' -> LossReason.SUPERSEDED;
+                    case Reply.EXPIRED -> LossReason.EXPIRED;
+                    case Reply.FORCED -> LossReason.FORCED;
+                    case Reply.SUPERSEDED -> LossReason.SUPERSEDED;
                     default -> LossReason.DENIED;
                 });
             }

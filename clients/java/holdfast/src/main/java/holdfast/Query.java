@@ -46,10 +46,10 @@ final class Query extends Call<Query.State> {
         if (!connection.welcome.has(Welcome.HOLDERS)) {
             fail(UpgradeNeededException.of(name(), connection.welcome, "questions about holders"));
         } else if (follows) {
-            Frame frame = new Frame('Q', FOLLOW, keyBytes).u64(after).u32(Time.toMillis(LONG_POLL));
+            Frame frame = new Frame(Op.HOLDERS, FOLLOW, keyBytes).u64(after).u32(Time.toMillis(LONG_POLL));
             sendWaiting(connection, frame, SECOND, FOREVER, this::giveUp);
         } else {
-            send(connection, new Frame('Q', 0, keyBytes).u64(0).u32(0));
+            send(connection, new Frame(Op.HOLDERS, 0, keyBytes).u64(0).u32(0));
         }
     }
 
@@ -65,9 +65,9 @@ final class Query extends Call<Query.State> {
             return;
         }
         received.addAll(part.list().subList(0, Math.min(part.list().size(), MAX_HOLDERS - received.size())));
-        if (reply.status == 'Q' && follows && reply.cursor == after) {
+        if (reply.status == Reply.HOLDERS && follows && reply.cursor == after) {
             retry(answered, false);
-        } else if (reply.status == 'Q') {
+        } else if (reply.status == Reply.HOLDERS) {
             succeed(new State(new Holders(received, part.total(), part.slots(), part.slotsUsed(), part.shared()), reply.cursor));
         }
     }

@@ -25,10 +25,10 @@ final class Reattach extends HoldCall {
 
     @Override
     void handle(Request answered, Reply reply) {
-        if (reply.status == 'X' || reply.replaced) {
+        if (reply.status == Reply.ERROR || reply.replaced) {
             fail(HoldfastException.of(name(), reply));
-        } else if (reply.status != 'A' || reply.token != hold.token) {
-            if (reply.status == 'A') { // an older node has made a new grant
+        } else if (reply.status != Reply.GRANTED || reply.token != hold.token) {
+            if (reply.status == Reply.GRANTED) { // an older node has made a new grant
                 Release.decline(core, hold.ticket, reply.token, answered.connection());
             }
             hold.lose(LossReason.DENIED);

@@ -83,15 +83,15 @@ final class Release extends Call<Boolean> {
 
     @Override
     void handle(Request answered, Reply reply) {
-        if (reply.status == 'X') {
+        if (reply.status == Reply.ERROR) {
             fail(HoldfastException.of(name(), reply));
             return;
         }
-        if (reply.op == 'R') {
+        if (reply.op == Op.RELEASE) {
             Repair.record(answered, ticket, token);
         }
         // An earlier request explains "not held" only if it could have freed the key by now.
-        if (reply.status != 'N' || (uncertain && core.loop.now() >= keepUntil)) {
+        if (reply.status != Reply.NOT_HELD || (uncertain && core.loop.now() >= keepUntil)) {
             succeed(true);
         } else {
             fail(new LockLostException(ticket.key, token, LossReason.DENIED));

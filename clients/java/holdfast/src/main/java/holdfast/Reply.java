@@ -14,7 +14,26 @@ import org.jspecify.annotations.Nullable;
 
 /** A decoded reply or push. Fields that its op and status do not have are zero or empty. */
 final class Reply {
+    // Statuses.
     static final char PUSH = 0;
+    static final char WELCOME = 'A';
+    static final char GRANTED = 'A';
+    static final char NOT_GRANTED = 'T';
+    static final char CANCELLED = 'C';
+    static final char RELEASED = 'R';
+    static final char EXTENDED = 'E';
+    static final char NOT_HELD = 'N';
+    static final char NOT_WAITING = 'N';
+    static final char PONG = 'P';
+    static final char MOVED = 'M';
+    static final char ERROR = 'X';
+    static final char HOLDERS = 'Q';
+    static final char MORE_HOLDERS = 'H';
+
+    // Reasons for a loss.
+    static final char EXPIRED = 'X';
+    static final char FORCED = 'F';
+    static final char SUPERSEDED = 'S';
 
     // Error codes that the client acts on.
     static final int UNAUTHENTICATED = 2;
@@ -24,6 +43,7 @@ final class Reply {
     static final int MISMATCH = 7;
     static final int UPGRADE_NEEDED = 9;
 
+    private static final char ROLE_ACTIVE = 'A';
     private static final int MIN_LENGTH = 8;
     private static final int MAX_LENGTH = 8192;
     private static final int NO_SLOT = 0xFFFF;
@@ -85,10 +105,10 @@ final class Reply {
         key = readKey(take(in, keyLength));
         if (status == PUSH) {
             readPush(in);
-        } else if (status == 'X') {
+        } else if (status == ERROR) {
             code = u16(in);
             message = text(in);
-        } else if (statusesOf(op).indexOf(status) < 0) {
+        } else if (!statusFitsOp()) {
             throw new ProtocolException("a reply has an unknown op or status");
         } else {
             readFields(in);
@@ -96,58 +116,58 @@ final class Reply {
     }
 
     boolean isError(int errorCode) {
-        return status == 'X' && code == errorCode;
+        return status == ERROR && code == errorCode;
     }
 
-    private static String statusesOf(char op) {
+    private boolean statusFitsOp() {
         return switch (op) {
-            case 'H' -> "A";
-            case 'A' -> "ATCM";
-            case 'R' -> "RNM";
-            case 'E' -> "ENM";
-            case 'C' -> "CN";
-            case 'P' -> "P";
-            case 'Q' -> "QHM";
-            default -> "";
+            case Op.HELLO -> status == WELCOME;
+            case Op.ACQUIRE -> status == GRANTED || status == NOT_GRANTED || status == CANCELLED || status == MOVED;
+            case Op.RELEASE -> status == RELEASED || status == NOT_HELD || status == MOVED;
+            case Op.EXTEND -> status == EXTENDED || status == NOT_HELD || status == MOVED;
+            case Op.CANCEL -> status == CANCELLED || status == NOT_WAITING;
+            case Op.PING -> status == PONG;
+            case Op.HOLDERS -> status == HOLDERS || status == MORE_HOLDERS || status == MOVED;
+            default -> false;
         };
     }
 
     private void readFields(ByteBuffer in) {
-        if (status == 'M') {
+        if (status == MOVED) {
             readRedirect(in);
-        } else if (op == 'H') {
+        } else if (op == Op.HELLO) {
             welcome = readWelcome(in);
-        } else if (op == 'Q') {
+        } else if (op == Op.HOLDERS) {
             readHolders(in);
-        } else if (status == 'A') {
+        } else if (status == GRANTED) {
             token = in.getLong();
             lease = millis(in);
             int slot = in.remaining() >= 2 ? u16(in) : NO_SLOT;
             epoch = in.remaining() >= 8 ? in.getLong() : 0;
             slotNumbers = readSlots(slot, in);
-        } else if (status == 'E') {
+        } else if (status == EXTENDED) {
             lease = millis(in);
             epoch = in.remaining() >= 8 ? in.getLong() : 0;
-        } else if (op == 'A' && status == 'C') {
+        } else if (op == Op.ACQUIRE && status == CANCELLED) {
             replaced = in.hasRemaining() && u8(in) == 1;
         }
     }
 
     private void readPush(ByteBuffer in) {
         switch (op) {
-            case 'L' -> {
+            case Op.LOST -> {
                 token = in.getLong();
                 reason = (char) u8(in);
             }
-            case 'W' -> {
+            case Op.CONTENDED -> {
                 token = in.getLong();
                 waiters = in.getInt();
             }
-            case 'N' -> {
+            case Op.NODES -> {
                 nodes = text(in);
                 cluster = optionalText(in);
             }
-            case 'M' -> readRedirect(in);
+            case Op.MOVED -> readRedirect(in);
             default -> { } // a challenge has no fields, and unknown pushes are ignored
         }
     }
@@ -160,7 +180,7 @@ final class Reply {
 
     private static Welcome readWelcome(ByteBuffer in) {
         u16(in); // version
-        boolean active = u8(in) == 'A';
+        boolean active = u8(in) == ROLE_ACTIVE;
         String name = text(in);
         text(in); // the active node's address
         u16(in); // the longest key

@@ -79,6 +79,6 @@ final class Ticket {
     }
 
     private Frame begin(int flags, long wait) {
-        return new Frame('A', flags, keyBytes).u32(spec.lease / MILLI).u32(Time.toMillis(wait)).u16(spec.slots).bytes(bytes);
+        return new Frame(Op.ACQUIRE, flags, keyBytes).u32(spec.lease / MILLI).u32(Time.toMillis(wait)).u16(spec.slots).bytes(bytes);
     }
 }
