@@ -19,7 +19,11 @@ record Config(List<Address> addresses, boolean configuredOnly, Supplier<String> 
     static final int MAX_OWNER = 255;
     static final int MAX_AUTH_TOKEN = 4096;
 
-    Frame hello() {
+    Credentials credentials() {
+        return new Credentials(hello(), tls);
+    }
+
+    private Frame hello() {
         String token;
         try {
             token = authToken.get();

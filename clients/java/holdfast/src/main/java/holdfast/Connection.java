@@ -62,11 +62,11 @@ final class Connection {
     }
 
     /** Opens the socket. Other requests wait for the welcome, which shows the node's identity and features. */
-    void connect(InetAddress to, Frame hello) {
+    void connect(InetAddress to, Credentials credentials) {
         ip = to;
         try {
-            wire = new Wire(core, this, to);
-            send(hello, HELLO_ID, FOREVER, this::onWelcome);
+            wire = new Wire(core, this, to, credentials.tls());
+            send(credentials.hello(), HELLO_ID, FOREVER, this::onWelcome);
         } catch (IOException | RuntimeException e) {
             close(e);
         }
@@ -83,6 +83,10 @@ final class Connection {
     /** Whether a call or a bound lock depends on it. */
     boolean isInUse() {
         return pending.size() > (ping == null ? 0 : 1) || binding.hasHolds();
+    }
+
+    int pendingCount() {
+        return pending.size();
     }
 
     boolean isCongested() {
@@ -207,7 +211,7 @@ final class Connection {
     void tick() {
         if (!open) {
             if (loop.running() - dialled >= Math.max(DIAL_TIMEOUT, core.config.pingTimeout())) {
-                close(new IOException(wire == null ? "timeout in the name lookup or in reading the auth token" : "timeout"));
+                close(new IOException(wire == null ? "timeout in the name lookup or in reading the auth token or the TLS files" : "timeout"));
             }
         } else if (ping == null) {
             if (loop.now() >= nextPing()) {

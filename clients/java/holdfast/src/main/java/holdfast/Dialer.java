@@ -15,7 +15,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
-/** Looks up a connection's address and auth token on worker threads, and then connects it. */
+/** Looks up a connection's address and credentials on worker threads, and then connects it. */
 final class Dialer {
     private static final long SLOW_LOOKUP = 250 * MILLI;
     private static final int MAX_REMEMBERED = 256;
@@ -33,7 +33,7 @@ final class Dialer {
     private final Core core;
     private final Map<String, CompletableFuture<InetAddress[]>> lookups = new ConcurrentHashMap<>();
     private final Map<Address, LastSeen> remembered = new LinkedHashMap<>();
-    private @Nullable CompletableFuture<Frame> hello;
+    private @Nullable CompletableFuture<Credentials> lastRead;
 
     Dialer(Core core) {
         this.core = core;
@@ -42,12 +42,12 @@ final class Dialer {
     /** Dials the connection's name. {@code turn} selects among several IP addresses. */
     void dial(Connection connection, int turn) {
         Loop.Timer slow = core.loop.after(SLOW_LOOKUP, () -> dialRemembered(connection));
-        CompletableFuture<Frame> greeting = readHello();
+        CompletableFuture<Credentials> read = readCredentials();
         then(lookUp(connection.address.host()), connection, ips -> {
             Loop.cancel(slow);
             InetAddress chosen = ips[Math.floorMod(turn, ips.length)];
             connection.ip = chosen;
-            then(greeting, connection, frame -> connection.connect(chosen, frame));
+            then(read, connection, credentials -> connection.connect(chosen, credentials));
             for (InetAddress other : ips) { // a name may have an address for each node
                 if (!other.equals(chosen) && !core.pool.isHealthy()) {
                     core.pool.dialExtra(connection.address, other, connection.expectation);
@@ -58,7 +58,7 @@ final class Dialer {
 
     void dial(Connection connection, InetAddress ip) {
         connection.ip = ip;
-        then(readHello(), connection, frame -> connection.connect(ip, frame));
+        then(readCredentials(), connection, credentials -> connection.connect(ip, credentials));
     }
 
     /** Notes where a name has worked, for use during a DNS outage. */
@@ -101,11 +101,11 @@ final class Dialer {
         return ips;
     }
 
-    private CompletableFuture<Frame> readHello() {
-        if (hello == null || hello.isDone()) {
-            hello = inWorker(core.config::hello);
+    private CompletableFuture<Credentials> readCredentials() {
+        if (lastRead == null || lastRead.isDone()) {
+            lastRead = inWorker(core.config::credentials);
         }
-        return hello;
+        return lastRead;
     }
 
     private <T> CompletableFuture<T> inWorker(Callable<T> task) {

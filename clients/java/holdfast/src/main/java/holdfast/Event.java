@@ -24,6 +24,8 @@ public record Event(Kind kind, String subject, Duration duration, String detail)
         /** A release has begun, after the lock was held for the duration. */
         RELEASED,
         /** A lock was lost, after being held for the duration. The detail is the name of the {@link LossReason}. */
-        LOST
+        LOST,
+        /** A release that the program asked for has failed. The detail is the cause. */
+        RELEASE_FAILED
     }
 }

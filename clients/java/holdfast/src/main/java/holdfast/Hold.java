@@ -115,6 +115,9 @@ final class Hold {
         release.uncertain = releaseUncertain;
         CompletableFuture<Boolean> result = new CompletableFuture<>();
         Futures.whenDone(release.result, (value, error) -> {
+            if (error != null) {
+                core.events.observe(Event.Kind.RELEASE_FAILED, ticket.key, 0, String.valueOf(error.getMessage()));
+            }
             if (error != null && !(error instanceof LockLostException)) {
                 releaseUncertain = release.uncertain;
                 releasing.set(false);

@@ -225,6 +225,14 @@ public final class Holdfast implements AutoCloseable {
     }
 
     /**
+     * Returns what the client knows of its connections, without blocking. A frozen node counts as active until a
+     * {@linkplain HoldfastBuilder#ping ping} times out. From the first call on, the client follows a failover even while it is idle.
+     */
+    public ClientStatus status() {
+        return core.pool.status.read(core.holds.count());
+    }
+
+    /**
      * Fails the calls that wait, finishes pending releases, and ends the client's threads. Locks that are still held count as lost,
      * and stay on the server until they expire, so release them first.
      */

@@ -6,6 +6,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicInteger;
 
 /** The client's grants, by key. */
 final class Holds {
@@ -17,17 +18,28 @@ final class Holds {
     }
 
     private final Map<String, Entry> byKey = new HashMap<>();
+    private final AtomicInteger count = new AtomicInteger();
 
     void add(Hold hold) {
         byKey.computeIfAbsent(hold.ticket.key, key -> new Entry()).holds.add(hold);
+        count.incrementAndGet();
     }
 
     void remove(Hold hold) {
         Entry entry = byKey.get(hold.ticket.key);
-        if (entry != null && entry.holds.remove(hold) && entry.holds.isEmpty()) {
+        if (entry == null || !entry.holds.remove(hold)) {
+            return;
+        }
+        count.decrementAndGet();
+        if (entry.holds.isEmpty()) {
             byKey.remove(hold.ticket.key);
             entry.deferred.forEach(Runnable::run);
         }
+    }
+
+    /** For any thread. */
+    int count() {
+        return count.get();
     }
 
     boolean isHeld(String key) {
@@ -67,6 +79,7 @@ final class Holds {
     void loseAll() {
         List<Entry> entries = List.copyOf(byKey.values());
         byKey.clear();
+        count.set(0);
         for (Entry entry : entries) {
             entry.holds.forEach(hold -> hold.lose(LossReason.CLOSED));
         }

@@ -35,6 +35,7 @@ final class Pool {
     final List<Endpoint> endpoints = new ArrayList<>();
     final Discovery discovery;
     final Dialer dialer;
+    final StatusSnapshot status = new StatusSnapshot();
 
     private final Core core;
     private final Loop loop;
@@ -62,6 +63,7 @@ final class Pool {
         for (int i = 0; i < Math.max(addresses.size(), 2); i++) {
             endpoints.add(new Endpoint(core, addresses.get(i % addresses.size()), i / addresses.size()));
         }
+        status.update(this, "");
     }
 
     /** Whether it has the active node, and no reason to look for another. */
@@ -272,13 +274,14 @@ final class Pool {
             activeLostAt = loop.running();
         }
         route = best;
+        status.update(this, route.isEmpty() || isUnavailable(route.get(0)) ? "" : activeNode);
         if (!route.isEmpty() && !parked.isEmpty()) {
             List.copyOf(parked.keySet()).forEach(Call::dispatch);
         }
     }
 
     private boolean needsDiscovery() {
-        return doubtful || (route.isEmpty() && !parked.isEmpty());
+        return doubtful || (route.isEmpty() && (!parked.isEmpty() || status.isWatched()));
     }
 
     /** Does the periodic work that is due, and writes. Returns how long the loop may sleep. */

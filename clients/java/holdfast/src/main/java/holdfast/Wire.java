@@ -10,6 +10,7 @@ import java.nio.channels.SelectionKey;
 import java.nio.channels.SocketChannel;
 import java.util.Objects;
 import javax.net.ssl.SSLContext;
+import org.jspecify.annotations.Nullable;
 
 /** A socket that carries frames. Frames that are sent in one round of the loop share a write. */
 final class Wire {
@@ -24,14 +25,13 @@ final class Wire {
     private boolean unflushed;
 
     /** Starts to connect. Frames may be sent at once. */
-    Wire(Core core, Connection connection, InetAddress ip) throws IOException {
+    Wire(Core core, Connection connection, InetAddress ip, @Nullable SSLContext tls) throws IOException {
         this.connection = connection;
         SocketChannel channel = SocketChannel.open();
         try {
             channel.configureBlocking(false);
             channel.setOption(StandardSocketOptions.TCP_NODELAY, true);
             Runnable ready = this::onReady;
-            SSLContext tls = core.config.tls();
             Address address = connection.address;
             Address peer = new Address(Objects.requireNonNullElse(core.config.tlsServerName(), address.host()), address.port());
             transport = tls == null ? new Transport(channel) : new TlsTransport(channel, tls, peer, core, ready);

@@ -1,0 +1,70 @@
+package holdfast;
+
+import static holdfast.testing.Cluster.await;
+import static java.time.Duration.ofMillis;
+import static java.time.Duration.ofSeconds;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+
+import holdfast.ConnectionStatus.State;
+import holdfast.testing.Cluster;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** What a health check and metrics can learn from the client. */
+class StatusTest extends ServerTestBase {
+    @Test
+    void showsTheActiveNodeAndCountsGrants() throws Exception {
+        Grant grant = client.acquire(key);
+        client.acquire(key + "/second");
+        assertEquals("n0", client.status().active());
+        assertEquals(2, client.status().held());
+        assertEquals(server.address(0), client.status().connections().get(0).address());
+        grant.close();
+        assertEquals(1, client.status().held());
+        client.close();
+        assertEquals("", client.status().active());
+        assertEquals(0, client.status().held());
+    }
+
+    @Test
+    void idleClientNoticesAFrozenNode() throws Exception {
+        try (Cluster node = Cluster.single(); Holdfast idle = node.builder().ping(ofMillis(100), ofMillis(500)).build()) {
+            idle.awaitReady(ofSeconds(30));
+            node.freeze(0);
+            await("no active node", () -> idle.status().active().isEmpty());
+            await("the reason", () -> idle.status().connections().stream().anyMatch(c -> c.error().contains("ping")));
+            assertEquals(State.DISCONNECTED, idle.status().connections().get(0).state());
+            node.thaw(0);
+            await("the node", () -> idle.status().active().equals("n0"));
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"forward", "redirect"})
+    void idleClientNoticesALostQuorumAndItsReturn(String standby) throws Exception {
+        try (Cluster cluster = Cluster.raft("HOLDFAST_NATIVE_STANDBY=" + standby); Holdfast idle = cluster.builder().build()) {
+            idle.awaitReady(ofSeconds(30));
+            int leader = cluster.active();
+            cluster.freeze((leader + 1) % 3);
+            cluster.freeze((leader + 2) % 3);
+            await("no active node", () -> idle.status().active().isEmpty());
+            cluster.thaw((leader + 1) % 3);
+            await("the new leader", () -> idle.status().active().equals("n" + cluster.active()));
+        }
+    }
+
+    @Test
+    void observerLearnsOfAFailedRelease() throws Exception {
+        Queue<Event> events = new ConcurrentLinkedQueue<>();
+        try (Cluster node = Cluster.single(); Holdfast observed = node.builder().releaseRetry(ofMillis(50)).observer(events::add).build()) {
+            Grant grant = observed.acquire(key);
+            node.killAll();
+            assertThrows(NoActiveException.class, grant::close);
+            await("the event", () -> events.stream().anyMatch(event -> event.kind() == Event.Kind.RELEASE_FAILED));
+        }
+    }
+}
