@@ -70,12 +70,9 @@ func (l *Lease[T, C]) set(until T, length time.Duration) {
 // Sent records x, before it is written. It reports whether that has changed the lease.
 func (l *Lease[T, C]) Sent(x *Extension, now T) (changed bool) {
 	r := l.ensureRequests()
-	x.safeLength = min(x.Length, r.minDropped)
-	for _, other := range r.inFlight {
-		if other.Plain {
-			x.safeLength = min(x.safeLength, other.Length)
-		}
-		if x.Plain {
+	x.safeLength = min(x.Length, l.ShortestUnanswered())
+	if x.Plain {
+		for _, other := range r.inFlight {
 			other.safeLength = min(other.safeLength, x.Length)
 		}
 	}
@@ -105,8 +102,26 @@ func (l *Lease[T, C]) Extended(x *Extension, sent T, granted time.Duration, repe
 func (l *Lease[T, C]) Failed(x *Extension, inDoubt bool) {
 	l.requests.remove(x)
 	if x.Plain && inDoubt {
-		l.requests.minDropped = min(l.requests.minDropped, x.Length)
+		l.Dropped(x.Length)
 	}
+}
+
+// Dropped records a request that will never be answered, and may set the lease to length at any time.
+func (l *Lease[T, C]) Dropped(length time.Duration) {
+	r := l.ensureRequests()
+	r.minDropped = min(r.minDropped, length)
+}
+
+// ShortestUnanswered returns the shortest lease that the requests sent so far may still set.
+func (l *Lease[T, C]) ShortestUnanswered() time.Duration {
+	r := l.ensureRequests()
+	shortest := r.minDropped
+	for _, x := range r.inFlight {
+		if x.Plain {
+			shortest = min(shortest, x.Length)
+		}
+	}
+	return shortest
 }
 
 func (r *requests[T, C]) remove(x *Extension) {
