@@ -11,6 +11,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.WeakHashMap;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /** The parts of one client, and its life from start to close. */
@@ -28,16 +29,19 @@ final class Core implements Loop.Driver {
     private final CompletableFuture<Boolean> terminated = new CompletableFuture<>();
     private final Map<Thread, ThreadState> threads = Collections.synchronizedMap(new WeakHashMap<>());
     private @Nullable SecureRandom random;
-    private long closedAt = FOREVER;
+    private long drainUntil = FOREVER; // set by close: until when it waits for grants
+    private long drainedAt = FOREVER; // from when it waits only for cleanup
     private boolean stopped;
 
     Core(Config config) {
         this.config = config;
-        events = new Events(workers.events, config.observer());
+        events = new Events(workers, config.observer());
         pool = new Pool(this);
     }
 
     void start() {
+        workers.start();
+        events.start();
         loop.execute(() -> {
             pool.endpoints.forEach(Endpoint::hurry);
             random(); // slow at first, so it overlaps with the lookups
@@ -59,19 +63,13 @@ final class Core implements Loop.Driver {
 
     /** Runs a callback of the program. Any thread may call this. */
     void callBack(Runnable callback) {
-        workers.callbacks.execute(() -> {
-            try {
-                callback.run();
-            } catch (RuntimeException e) {
-                Events.logger().log(Level.WARNING, "a callback has thrown an exception", e);
-            }
-        });
+        workers.callbacks.execute(() -> events.call(Runnable::run, callback));
     }
 
     /** Returns why the call cannot start, or null. Releases and other cleanup are accepted for as long as possible. */
     @Nullable HoldfastException register(Call<?> call) {
         boolean cleanup = call.closeDelay() > 0;
-        if (stopped || (closedAt != FOREVER && !cleanup)) {
+        if (stopped || (drainUntil != FOREVER && !continuesInClose(call))) {
             return new ClosedException(call.name());
         }
         if (calls.size() >= (cleanup ? 2 * MAX_CALLS : MAX_CALLS)) {
@@ -85,29 +83,38 @@ final class Core implements Loop.Driver {
         calls.remove(call);
     }
 
-    /** For any thread. Returns when the connections are closed. */
-    void close() {
+    private static boolean continuesInClose(Call<?> call) {
+        return call.closeDelay() > 0 || call instanceof HoldCall; // which ends with its hold
+    }
+
+    /** For any thread. Waits up to {@code limit} for the grants that delay it, and returns when the connections are closed. */
+    void close(long limit) {
         loop.execute(() -> {
-            closedAt = Math.min(closedAt, loop.running());
-            holds.loseAll();
-            failCalls(0);
+            drainUntil = Math.min(drainUntil, loop.now() + limit);
+            holds.close(hold -> !hold.ticket.spec.delaysClose);
+            failCalls(call -> !continuesInClose(call));
         });
-        terminated.join();
+        Futures.join(terminated);
+        events.flush();
     }
 
     @Override
     public long poll() {
+        workers.poll();
         long sleep = pool.poll();
-        if (closedAt == FOREVER) {
+        if (drainUntil == FOREVER || (holds.count() > 0 && loop.now() < drainUntil)) {
             return sleep;
         }
-        failCalls(loop.running() - closedAt);
+        holds.close(hold -> true);
+        long now = loop.running();
+        drainedAt = Math.min(drainedAt, now);
+        failCalls(call -> call.closeDelay() <= now - drainedAt);
         return calls.isEmpty() ? -1 : sleep;
     }
 
-    private void failCalls(long sinceClose) {
+    private void failCalls(Predicate<Call<?>> selected) {
         for (Call<?> call : List.copyOf(calls)) {
-            if (call.closeDelay() <= sinceClose) {
+            if (selected.test(call)) {
                 call.fail(new ClosedException(call.name()));
             }
         }
@@ -117,11 +124,11 @@ final class Core implements Loop.Driver {
     public void stopped(@Nullable Throwable failure) {
         stopped = true;
         try {
-            holds.loseAll();
-            failCalls(FOREVER);
+            holds.close(hold -> true);
+            failCalls(call -> true);
             pool.close();
             if (failure != null) {
-                Events.logger().log(Level.ERROR, "the client has closed itself after an internal error", failure);
+                events.log(Level.ERROR, "the client has closed itself after an internal error", failure);
             }
         } finally {
             workers.shutdown();

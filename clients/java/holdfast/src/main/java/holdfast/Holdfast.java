@@ -1,6 +1,7 @@
 package holdfast;
 
 import static holdfast.Time.FOREVER;
+import static holdfast.Time.SECOND;
 
 import java.time.Duration;
 import java.util.Collection;
@@ -22,7 +23,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>An acquire that fails, is interrupted or is cancelled leaves nothing held, unless it had {@linkplain LockOptions#ticket your
  * own ticket}. Futures complete on the client's callback threads. Cancelling a future cancels its acquire, and so does a timeout
- * from {@code orTimeout}; cancelling a stage that you have derived from it does not. A callback may call the blocking methods, but
+ * from {@code orTimeout}. A timeout of {@code get} does not, and neither does cancelling a stage that you have derived from it.
+ * A callback may call the blocking methods, but
  * must not wait for one of the client's futures, which needs another of those 256 threads to complete.
  */
 public final class Holdfast implements AutoCloseable {
@@ -48,6 +50,8 @@ public final class Holdfast implements AutoCloseable {
         /** Does the work. */
         T call(Grant grant) throws E;
     }
+
+    private static final long CLOSE_WAIT = 30 * SECOND;
 
     private final Core core;
 
@@ -235,10 +239,13 @@ public final class Holdfast implements AutoCloseable {
     /**
      * Fails the calls that wait, finishes pending releases, and ends the client's threads. Locks that are still held count as lost,
      * and stay on the server until they expire, so release them first.
+     *
+     * <p>For locks taken through an adapter or with {@link LockOptions#delayClose}, it first waits up to 30 s, while it refuses new
+     * acquires. It ignores interrupts.
      */
     @Override
     public void close() {
-        core.close();
+        core.close(CLOSE_WAIT);
     }
 
     private static Spec extended(LockOptions options) {

@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Predicate;
 
 /** The client's grants, by key. */
 final class Holds {
@@ -76,12 +77,13 @@ final class Holds {
         }
     }
 
-    void loseAll() {
-        List<Entry> entries = List.copyOf(byKey.values());
-        byKey.clear();
-        count.set(0);
-        for (Entry entry : entries) {
-            entry.holds.forEach(hold -> hold.lose(LossReason.CLOSED));
+    /** Ends the selected holds, and leaves their keys held on the server. */
+    void close(Predicate<Hold> selected) {
+        for (Entry entry : List.copyOf(byKey.values())) {
+            for (Hold hold : entry.holds.stream().filter(selected).toList()) {
+                entry.deferred.clear();
+                hold.lose(LossReason.CLOSED);
+            }
         }
     }
 }

@@ -106,6 +106,14 @@ public final class LockOptions {
         return with(s -> s.ticket = copy);
     }
 
+    /**
+     * Has {@link Holdfast#close} wait up to 30 s for the grant's release. The adapters set it, because a framework may close the
+     * client before it has stopped the work.
+     */
+    public LockOptions delayClose() {
+        return with(s -> s.delaysClose = true);
+    }
+
     /** Returns a copy of the arguments, for the caller to change. */
     static Spec specOf(LockOptions options) {
         return Checks.notNull("options", options).spec.copy();

@@ -23,6 +23,7 @@ final class Spec {
     boolean resize;
     boolean bound;
     boolean patient;
+    boolean delaysClose;
     byte[] value = {};
     byte @Nullable [] ticket;
     @Nullable BooleanSupplier extendWhile; // asked before each automatic extension; null for none
@@ -39,6 +40,7 @@ final class Spec {
         copy.resize = resize;
         copy.bound = bound;
         copy.patient = patient;
+        copy.delaysClose = delaysClose;
         copy.value = value;
         copy.ticket = ticket;
         copy.extendWhile = extendWhile;

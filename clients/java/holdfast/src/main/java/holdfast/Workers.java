@@ -1,27 +1,22 @@
 package holdfast;
 
-import java.util.concurrent.ArrayBlockingQueue;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.LinkedTransferQueue;
 import java.util.concurrent.ThreadFactory;
-import java.util.concurrent.ThreadPoolExecutor;
-import java.util.concurrent.TimeUnit;
 
-/** The threads for whatever can block. They start on demand, and end when they are idle or the client is closed. */
+/** The threads for whatever can block. They end when the client is closed. */
 final class Workers {
-    private static final int MAX_THREADS = 256;
-    private static final int MAX_EVENTS = 10_000;
-    private static final int IDLE_SECONDS = 10;
+    private static final int THREADS = 256;
 
-    /** Runs the program's callbacks, and completes its futures. */
-    final ExecutorService callbacks = growingPool("holdfast-callback");
+    /** Runs the program's callbacks, and completes its futures. Each task belongs to a call or a grant, which limits their number. */
+    final WorkerPool callbacks = new WorkerPool("holdfast-callback", THREADS);
 
     /** Looks up names, reads files, checks certificates and interrupts threads. Blocked callbacks cannot delay it. */
-    final ExecutorService blocking = growingPool("holdfast-worker");
+    final WorkerPool blocking = new WorkerPool("holdfast-worker", THREADS);
 
-    /** Logs and calls the observer, in order. It drops what a blocked one has left no room for. */
-    final ExecutorService events = new ThreadPoolExecutor(0, 1, IDLE_SECONDS, TimeUnit.SECONDS,
-            new ArrayBlockingQueue<>(MAX_EVENTS), daemons("holdfast-events"), new ThreadPoolExecutor.DiscardPolicy());
+    /** Calls the observer, in order. */
+    final WorkerPool events = new WorkerPool("holdfast-events", 1);
+
+    /** Logs, in order. */
+    final WorkerPool log = new WorkerPool("holdfast-log", 1);
 
     static ThreadFactory daemons(String name) {
         return task -> {
@@ -31,32 +26,24 @@ final class Workers {
         };
     }
 
+    /** Starts a callback thread, in case the JVM has none to spare when a lock is lost. */
+    void start() {
+        callbacks.execute(() -> { });
+    }
+
+    /** Starts threads for tasks that are overdue. */
+    void poll() {
+        callbacks.poll();
+        blocking.poll();
+        events.poll();
+        log.poll();
+    }
+
     /** Lets the threads end once their tasks are done. */
     void shutdown() {
         callbacks.shutdown();
         blocking.shutdown();
         events.shutdown();
-    }
-
-    /** Returns a pool that prefers an idle thread, then a new one, and queues a task only at its limit. */
-    private static ExecutorService growingPool(String name) {
-        return new ThreadPoolExecutor(0, MAX_THREADS, IDLE_SECONDS, TimeUnit.SECONDS, new HandoffQueue(), daemons(name),
-                (task, pool) -> {
-                    if (pool.isShutdown()) {
-                        daemons(name).newThread(task).start();
-                    } else {
-                        pool.getQueue().add(task);
-                    }
-                });
-    }
-
-    /** Refuses the pool's offer unless a thread is idle. Each task belongs to a call or a grant, which limits the length. */
-    private static final class HandoffQueue extends LinkedTransferQueue<Runnable> {
-        private static final long serialVersionUID = 1;
-
-        @Override
-        public boolean offer(Runnable task) {
-            return tryTransfer(task);
-        }
+        log.shutdown();
     }
 }

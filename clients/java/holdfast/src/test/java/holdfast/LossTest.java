@@ -164,28 +164,19 @@ class LossTest extends ServerTestBase {
     @Test
     void workThatIsCancelledBeforeItStartsNeverRuns() throws Exception {
         Semaphore gate = new Semaphore(0);
-        Semaphore last = new Semaphore(0);
         AtomicBoolean ran = new AtomicBoolean();
         try {
-            Grant lost = client.acquire(key + "-lost");
-            for (int i = 0; i < 255; i++) {
-                lost.onLost(loss -> gate.acquireUninterruptibly());
-            }
-            lost.onLost(loss -> last.acquireUninterruptibly());
-            revoke(lost);
-            await("all callback threads", () -> gate.getQueueLength() == 255 && last.hasQueuedThreads());
+            WorkerPool callbacks = client.acquire(key + "-first").hold.core.workers.callbacks;
+            exhaust(callbacks, gate);
             Future<Boolean> result = client.withLockAsync(key, grant -> CompletableFuture.completedFuture(ran.getAndSet(true)));
-            await("the grant", () -> client.holders(key).total() == 1);
-            client.acquire(key + "-round-trip").close();
-            // The one free thread delivers the grant, and then runs this before the work.
-            lost.onLost(loss -> result.cancel(false));
-            last.release();
-            other.acquire(key).close();
-            assertTrue(result.isCancelled());
+            await("the grant", () -> client.status().held() == 2);
+            assertTrue(result.cancel(false));
+            other.acquire(key, DEFAULTS.maxWait(ofSeconds(20))).close();
+            gate.release(1000);
+            client.acquireAsync(key).get().close();
             assertFalse(ran.get());
         } finally {
-            gate.release(255);
-            last.release();
+            gate.release(1000);
         }
     }
 

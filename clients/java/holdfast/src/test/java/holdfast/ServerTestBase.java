@@ -10,6 +10,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.Semaphore;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -67,6 +68,14 @@ abstract class ServerTestBase {
     static void revoke(Grant grant) {
         server.forceRelease(grant.key());
         await("the loss", () -> !grant.isHeld());
+    }
+
+    /** Blocks the pool's threads at the gate, and lets it start no more. */
+    static void exhaust(WorkerPool pool, Semaphore gate) {
+        pool.factory = task -> {
+            throw new OutOfMemoryError("unable to create native thread");
+        };
+        await("the last thread", () -> !pool.prepare(gate::acquireUninterruptibly).submit());
     }
 
     /** Returns a number from the active node's description of a key. */

@@ -5,7 +5,6 @@ import holdfast.Holdfast;
 import holdfast.HoldfastException;
 import holdfast.LockLostException;
 import holdfast.LockOptions;
-import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;
@@ -15,6 +14,8 @@ import net.javacrumbs.shedlock.core.ExtensibleLockProvider;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.SimpleLock;
 import net.javacrumbs.shedlock.support.LockException;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * A ShedLock provider that keeps its locks in Holdfast.
@@ -33,9 +34,11 @@ import net.javacrumbs.shedlock.support.LockException;
  *
  * <p>Extending a lock sets its lease to the new {@code lockAtMostFor}, even if that is shorter, and returns an empty result if the
  * lock is lost. Unlocking only logs a loss or an outage, because an exception would hide the job's result.
+ *
+ * <p>Closing the client waits up to 30 s for running jobs to unlock.
  */
 public final class HoldfastLockProvider implements ExtensibleLockProvider {
-    private static final System.Logger LOG = System.getLogger(HoldfastLockProvider.class.getName());
+    private static final Logger LOG = LoggerFactory.getLogger(HoldfastLockProvider.class); // ShedLock's log, which outlasts a shutdown
     private static final Duration MIN_LEASE = Duration.ofMillis(1);
 
     private final Holdfast holdfast;
@@ -60,7 +63,7 @@ public final class HoldfastLockProvider implements ExtensibleLockProvider {
     @Override
     public Optional<SimpleLock> lock(LockConfiguration configuration) {
         try {
-            LockOptions options = LockOptions.defaults().lease(lease(configuration));
+            LockOptions options = LockOptions.defaults().lease(lease(configuration)).delayClose();
             return holdfast.tryAcquire(keyPrefix + configuration.getName(), options).map(grant -> new HeldLock(configuration, grant));
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
@@ -107,11 +110,9 @@ public final class HoldfastLockProvider implements ExtensibleLockProvider {
             try {
                 grant.releaseAfter(remaining.compareTo(atLeast) < 0 ? remaining : atLeast); // the wall clock may have been set back
             } catch (LockLostException e) {
-                LOG.log(Level.WARNING, "the job \"" + lockConfiguration.getName() + "\" may have run on another host at the same time: "
-                        + e.getMessage());
+                LOG.warn("the job \"{}\" may have run on another host at the same time: {}", lockConfiguration.getName(), e.getMessage());
             } catch (HoldfastException e) {
-                LOG.log(Level.WARNING, "the lock \"" + lockConfiguration.getName() + "\" may stay held until lockAtMostFor has passed: "
-                        + e.getMessage());
+                LOG.warn("the lock \"{}\" may stay held until lockAtMostFor has passed: {}", lockConfiguration.getName(), e.getMessage());
             }
         }
     }

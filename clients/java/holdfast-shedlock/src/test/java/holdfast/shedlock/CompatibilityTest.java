@@ -4,13 +4,16 @@ import static java.time.Duration.ZERO;
 import static java.time.Duration.ofMillis;
 import static java.time.Duration.ofMinutes;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import holdfast.Grant;
 import holdfast.Holdfast;
 import holdfast.testing.Cluster;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Optional;
 import net.javacrumbs.shedlock.core.ClockProvider;
 import net.javacrumbs.shedlock.core.DefaultLockingTaskExecutor;
 import net.javacrumbs.shedlock.core.LockConfiguration;
@@ -47,6 +50,12 @@ class CompatibilityTest {
         return new LockConfiguration(ClockProvider.now(), name, atMost, ZERO);
     }
 
+    private static boolean isFree(String name) {
+        Optional<SimpleLock> lock = provider.lock(config(name, ofMinutes(1)));
+        lock.ifPresent(SimpleLock::unlock);
+        return lock.isPresent();
+    }
+
     @Test
     void runsWithTheIntendedVersion() {
         String jar = LockProvider.class.getProtectionDomain().getCodeSource().getLocation().getPath();
@@ -66,21 +75,21 @@ class CompatibilityTest {
     @Test
     void anExtensionCanShortenTheLease() {
         provider.lock(config("shorter", ofMinutes(10))).orElseThrow().extend(ofMillis(1), ZERO);
-        Cluster.await("the shorter lease to expire", () -> provider.lock(config("shorter", ofMinutes(1))).isPresent());
+        Cluster.await("the shorter lease to expire", () -> isFree("shorter"));
     }
 
     @Test
     void unlockKeepsOnlyTheRestOfLockAtLeastFor() {
         Instant began = ClockProvider.now().minus(ofMinutes(10)).plusSeconds(1);
         provider.lock(new LockConfiguration(began, "rest", ofMinutes(20), ofMinutes(10))).orElseThrow().unlock();
-        Cluster.await("lockAtLeastFor to pass", () -> provider.lock(config("rest", ofMinutes(1))).isPresent());
+        Cluster.await("lockAtLeastFor to pass", () -> isFree("rest"));
         assertTrue(Instant.now().isAfter(began.plus(ofMinutes(10)).minusMillis(50)));
     }
 
     @Test
     void aClockThatIsSetBackDoesNotKeepTheLock() {
         provider.lock(new LockConfiguration(ClockProvider.now().plus(ofMinutes(10)), "clock", ofMinutes(1), ZERO)).orElseThrow().unlock();
-        assertTrue(provider.lock(config("clock", ofMinutes(1))).isPresent());
+        assertTrue(isFree("clock"));
     }
 
     @Test
@@ -107,6 +116,19 @@ class CompatibilityTest {
             return "done";
         }, config("lost", ofMinutes(1))).getResult();
         assertEquals("done", result);
+    }
+
+    @Test
+    void closingTheClientWaitsForTheJob() throws InterruptedException {
+        try (Holdfast closing = cluster.builder().build()) {
+            Grant plain = closing.acquire("plain");
+            SimpleLock lock = new HoldfastLockProvider(closing, "jobs/").lock(config("closing", ofMinutes(10))).orElseThrow();
+            new Thread(closing::close).start();
+            Cluster.await("the close to begin", () -> !plain.isHeld());
+            assertFalse(isFree("closing"));
+            lock.extend(ofMinutes(10), ZERO).orElseThrow().unlock();
+            assertTrue(isFree("closing"));
+        }
     }
 
     @Test

@@ -44,11 +44,10 @@ class FaultTest {
     @Test
     void aCrashedHostKeepsItsLockUntilLockAtMostFor() throws Exception {
         try (Cluster cluster = Cluster.single(); Holdfast holdfast = cluster.builder().build()) {
-            LockProvider provider = new HoldfastLockProvider(holdfast);
             Process host = startHost(cluster, Duration.ofSeconds(3));
             long locked = System.nanoTime();
             host.destroyForcibly().waitFor();
-            Cluster.await("the lease to expire", () -> provider.lock(config("job", LONG)).isPresent());
+            Cluster.await("the lease to expire", () -> holdfast.tryAcquire("job").isPresent());
             assertTrue(System.nanoTime() - locked > ofMillis(2000).toNanos());
         }
     }
@@ -60,7 +59,7 @@ class FaultTest {
             Process host = startHost(cluster, Duration.ofSeconds(1));
             try {
                 Cluster.signal(host, "STOP");
-                Cluster.await("the lease to expire", () -> provider.lock(config("job", LONG)).isPresent());
+                Cluster.await("the lease to expire", () -> holdfast.tryAcquire("job").isPresent());
                 Cluster.signal(host, "CONT");
                 host.getOutputStream().close();
                 assertEquals("lost", host.inputReader().readLine());

@@ -19,7 +19,7 @@ import org.springframework.integration.support.locks.ExpirableLockRegistry;
  * </pre>
  *
  * <p>A lease is extended for as long as the holding thread lives. There is no maximum hold, because the usual 24 hours would depose a
- * leader every day.
+ * leader every day. Closing the client waits up to 30 s for the locks to be unlocked.
  *
  * <p>{@code LockRegistryLeaderInitiator} notices a lost lock only at its next heartbeat, by default within 500 ms. Until then an old
  * leader can overlap its successor, so its writes need fencing. {@code Candidate.onGranted} runs on the thread that holds the lock,
@@ -48,7 +48,7 @@ public final class HoldfastLockRegistry implements ExpirableLockRegistry {
     public HoldfastLockRegistry(Holdfast holdfast, String keyPrefix, LockOptions options) {
         this.holdfast = Objects.requireNonNull(holdfast, "holdfast: must not be null");
         this.keyPrefix = Objects.requireNonNull(keyPrefix, "keyPrefix: must not be null");
-        this.options = Objects.requireNonNull(options, "options: must not be null").maxHold(ChronoUnit.FOREVER.getDuration());
+        this.options = Objects.requireNonNull(options, "options: must not be null").maxHold(ChronoUnit.FOREVER.getDuration()).delayClose();
         obtain("x"); // validates the prefix and the options when the application starts; nothing is sent
     }
 

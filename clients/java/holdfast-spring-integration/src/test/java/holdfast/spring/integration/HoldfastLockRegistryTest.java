@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import holdfast.Grant;
 import holdfast.Holdfast;
 import holdfast.LockOptions;
 import holdfast.testing.Cluster;
@@ -35,6 +36,19 @@ class HoldfastLockRegistryTest {
             });
             assertEquals("done", result);
             holdfast.tryAcquire("orders/7").orElseThrow().close();
+        }
+    }
+
+    @Test
+    void closingTheClientWaitsForTheUnlock() throws Exception {
+        try (Cluster cluster = Cluster.single(); Holdfast holdfast = cluster.builder().build(); Holdfast other = cluster.builder().build()) {
+            Grant plain = holdfast.acquire("plain");
+            new HoldfastLockRegistry(holdfast).executeLocked("work", () -> {
+                new Thread(holdfast::close).start();
+                Cluster.await("the close to begin", () -> !plain.isHeld());
+                assertTrue(other.tryAcquire("work").isEmpty());
+            });
+            assertTrue(other.tryAcquire("work").isPresent());
         }
     }
 
