@@ -35,15 +35,16 @@ func (m *model) repeatGrant(now Time, h *modelClaim, c *Command) {
 		m.reply(c, NotAllowed)
 		return
 	}
-	if !c.FindOnly {
-		m.recordOutcome(modelOutcome{key: string(c.Key), ticket: c.Ticket, identity: new(h.origin.Identity), sentAgain: new(m.wallClock(now))})
-	}
 	h.maybeKnown = h.flags&Unclaimed == 0
 	h.flags &^= Unclaimed
 	m.recordEvent(Event{Kind: EventExtend, Flags: h.flags & Final, Key: h.key.name, Token: h.token, Lease: max(h.deadline.Sub(now), 0), Overdue: max(now.Sub(h.deadline), 0)})
 	moved := m.moveGrant(h, c.Session)
 	if c.Epoch == m.epochToken {
 		h.confirmed = c.Epoch
+	}
+	if !c.FindOnly && m.cfg.KeepTombstones && m.version >= 4 {
+		h.sentAgain = now
+		m.recordEvent(Event{Kind: EventSentAgain, Key: h.key.name, Token: h.token})
 	}
 	m.replyWith(c, h.granted(Reply{Epoch: m.unconfirmedEpoch(h), Lease: max(h.deadline.Sub(now), 0)}))
 	m.notifyIfMoved(h, moved)

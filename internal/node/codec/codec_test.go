@@ -18,7 +18,7 @@ func randomEvent(r *rand.Rand, keys []string, origins []*locks.Origin) locks.Eve
 	kinds := []locks.EventKind{
 		locks.EventEpoch, locks.EventGrant, locks.EventExtend, locks.EventEnd, locks.EventEnqueue, locks.EventDequeue,
 		locks.EventClear, locks.EventReset, locks.EventTombstone, locks.EventTrim, locks.EventOutcomes, locks.EventVersion, locks.EventPrepend,
-		locks.EventTicketOutcomes,
+		locks.EventTicketOutcomes, locks.EventSentAgain,
 	}
 	ev := locks.Event{Kind: kinds[r.IntN(len(kinds))]}
 	span := func() time.Duration { return time.Duration(r.Int64N(1<<40)) / time.Microsecond * time.Microsecond }
@@ -33,6 +33,8 @@ func randomEvent(r *rand.Rand, keys []string, origins []*locks.Origin) locks.Eve
 		ev.Key = []byte(keys[r.IntN(len(keys))])
 	}
 	switch ev.Kind {
+	case locks.EventSentAgain:
+		ev.Token, ev.Age = token, span()
 	case locks.EventEpoch:
 		ev.Token = token
 	case locks.EventGrant:
@@ -118,6 +120,7 @@ func TestEventsRoundTrip(t *testing.T) {
 			if n := len(events); n > 0 && r.IntN(2) == 0 { // similar to the previous event, to exercise delta encoding
 				last := events[n-1]
 				ev.Key, ev.Lease, ev.Origin, ev.Slot = last.Key, last.Lease, last.Origin, last.Slot
+				ev.Age = last.Age
 				if ev.Token = last.Token; last.Token != 0 {
 					ev.Token += locks.Token(r.IntN(100))
 				}
