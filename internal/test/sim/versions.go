@@ -74,6 +74,9 @@ func (c *checker) checkFields(p *process, e *locks.Event) {
 	if e.Weight != 0 && p.table.Version() < locks.VersionWeights {
 		c.fail("n%d uses a weight at cluster version %d: %+v", p.rank, p.table.Version(), e)
 	}
+	if e.Kind == locks.EventSentAgain && p.table.Version() < locks.VersionDelivery {
+		c.fail("n%d records a repeated grant at cluster version %d: %+v", p.rank, p.table.Version(), e)
+	}
 	if isNew && p.table.Version() == 0 {
 		c.fail("n%d uses a field of cluster version 1 at version 0: %+v", p.rank, e)
 	}
