@@ -136,6 +136,30 @@ class FallbackTest extends ServerTestBase {
         });
     }
 
+    @Test
+    void keepsBoundLockWhileLookupsFail() throws Exception {
+        fallBack(server, server.builder());
+        resolved.countDown();
+        old.cut();
+        grant.extend(Duration.ofMinutes(1));
+        assertFalse(isFree());
+    }
+
+    @Test
+    void refusesAnotherServerAtTheRememberedAddress() throws Exception {
+        fallBack(server, server.builder());
+        resolved.countDown();
+        try (Cluster stranger = Cluster.single()) {
+            old.target = Address.parse(stranger.address(0));
+            old.cut();
+            await("the disconnection", () -> client.status().active().isEmpty());
+            await("the refusal", () -> {
+                NoActiveException error = assertThrows(NoActiveException.class, () -> client.awaitReady(Duration.ofMillis(100)));
+                return error.getMessage().contains("not known to belong to the same cluster");
+            });
+        }
+    }
+
     private void assertStays() throws InterruptedException {
         int before = lookups.get();
         resolved.countDown();
@@ -148,15 +172,16 @@ class FallbackTest extends ServerTestBase {
     private static final class Relay implements AutoCloseable {
         final Set<Socket> sockets = ConcurrentHashMap.newKeySet();
         final AtomicInteger accepted = new AtomicInteger();
+        volatile Address target;
         private final ServerSocket listener;
 
-        Relay(String ip, int port, String target) throws IOException {
+        Relay(String ip, int port, String node) throws IOException {
             listener = new ServerSocket(port, 50, InetAddress.getByName(ip));
-            Address address = Address.parse(target);
+            target = Address.parse(node);
             inThread(() -> {
                 while (true) {
                     Socket near = listener.accept();
-                    Socket far = new Socket(address.host(), address.port());
+                    Socket far = new Socket(target.host(), target.port());
                     sockets.add(near);
                     accepted.incrementAndGet();
                     inThread(() -> copy(near, far));
