@@ -9,18 +9,17 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
-import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
 
-/** A client's settings. {@code authToken} and {@code owner} may block. */
+/** A client's settings. {@code authToken}, {@code owner} and {@code tls} may block. */
 record Config(List<Address> addresses, boolean configuredOnly, Supplier<String> owner, Supplier<String> authToken,
-        @Nullable SSLContext tls, @Nullable String tlsServerName, long reconnect, long releaseRetry, long pingInterval,
+        @Nullable TlsSource tls, @Nullable String tlsServerName, long reconnect, long releaseRetry, long pingInterval,
         long pingTimeout, boolean patient, @Nullable Consumer<Event> observer) {
     static final int MAX_OWNER = 255;
     static final int MAX_AUTH_TOKEN = 4096;
 
-    Credentials credentials() {
-        return new Credentials(hello(), tls);
+    Credentials credentials(Consumer<String> warn) {
+        return new Credentials(hello(), tls == null ? null : tls.context(warn));
     }
 
     private Frame hello() {

@@ -103,7 +103,7 @@ final class Dialer {
 
     private CompletableFuture<Credentials> readCredentials() {
         if (lastRead == null || lastRead.isDone()) {
-            lastRead = inWorker(core.config::credentials);
+            lastRead = inWorker(() -> core.config.credentials(core.events::warn));
         }
         return lastRead;
     }

@@ -23,7 +23,7 @@ public final class HoldfastBuilder {
     private @Nullable String owner;
     private @Nullable Supplier<String> authToken;
     private @Nullable Boolean tls;
-    private @Nullable SSLContext tlsContext;
+    private @Nullable TlsSource tlsContext;
     private @Nullable TextFile tlsCa;
     private @Nullable TextFile tlsCertificate;
     private @Nullable TextFile tlsKey;
@@ -99,17 +99,24 @@ public final class HoldfastBuilder {
 
     /** Uses your own TLS context in place of PEM files. The client has it verify the node's name. */
     public HoldfastBuilder tlsContext(SSLContext context) {
-        tlsContext = Checks.notNull("context", context);
+        Checks.notNull("context", context);
+        return tlsContextSupplier(() -> context);
+    }
+
+    /** Like {@link #tlsContext}, for a context that is renewed. It is asked before each connection, on a thread of the client. */
+    public HoldfastBuilder tlsContextSupplier(Supplier<SSLContext> supplier) {
+        Checks.notNull("supplier", supplier);
+        tlsContext = warn -> Checks.notNull("the supplied TLS context", supplier.get());
         return this;
     }
 
-    /** Trusts only the CAs in this PEM file. */
+    /** Trusts only the CAs in this PEM file, which is read again for each connection. */
     public HoldfastBuilder tlsCa(Path file) {
         tlsCa = new TextFile("tlsCa", file);
         return this;
     }
 
-    /** Sets the PEM files for mutual TLS. The key is unencrypted PKCS#8, PKCS#1 or SEC1. */
+    /** Sets the PEM files for mutual TLS, which are read again for each connection. The key is unencrypted PKCS#8, PKCS#1 or SEC1. */
     public HoldfastBuilder tlsClientCertificate(Path certificate, Path key) {
         tlsCertificate = new TextFile("certificate", certificate);
         tlsKey = new TextFile("key", key);
@@ -174,7 +181,7 @@ public final class HoldfastBuilder {
                 buildTls(env, serverName != null), serverName, reconnect, releaseRetry, pingInterval, pingTimeout, patient, observer));
     }
 
-    private @Nullable SSLContext buildTls(Environment env, boolean hasServerName) {
+    private @Nullable TlsSource buildTls(Environment env, boolean hasServerName) {
         boolean hasFiles = tlsCa != null || tlsCertificate != null;
         if (Boolean.FALSE.equals(tls)) {
             if (hasFiles || tlsContext != null || tlsServerName != null) {
@@ -192,6 +199,6 @@ public final class HoldfastBuilder {
         TextFile certificate = tlsCertificate != null ? tlsCertificate : env.file("HOLDFAST_TLS_CERT");
         TextFile key = tlsKey != null ? tlsKey : env.file("HOLDFAST_TLS_KEY");
         boolean enabled = tls != null || env.tls() || ca != null || certificate != null || key != null || hasServerName;
-        return enabled ? Pem.context(ca, certificate, key) : null;
+        return enabled ? new PemFiles(ca, certificate, key) : null;
     }
 }

@@ -18,6 +18,8 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Base64;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import javax.net.ssl.KeyManager;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
@@ -31,13 +33,15 @@ final class Pem {
     private static final int OCTET_STRING = 0x04;
     private static final byte[] VERSION_ZERO = {0x02, 0x01, 0x00};
 
-    private Pem() {}
+    private final Map<TextFile, String> texts;
+
+    /** {@code texts} has the content of each file. */
+    Pem(Map<TextFile, String> texts) {
+        this.texts = texts;
+    }
 
     /** Without {@code ca}, the JVM's trust store applies. */
-    static SSLContext context(@Nullable TextFile ca, @Nullable TextFile certificate, @Nullable TextFile key) {
-        if ((certificate == null) != (key == null)) {
-            throw Checks.invalid("HOLDFAST_TLS_CERT and HOLDFAST_TLS_KEY", "set both or neither");
-        }
+    SSLContext context(@Nullable TextFile ca, @Nullable TextFile certificate, @Nullable TextFile key) {
         try {
             SSLContext context = SSLContext.getInstance("TLS");
             context.init(certificate == null || key == null ? null : keyManagers(certificate, key), ca == null ? null : trust(ca), null);
@@ -47,7 +51,7 @@ final class Pem {
         }
     }
 
-    private static TrustManager[] trust(TextFile ca) throws GeneralSecurityException, IOException {
+    private TrustManager[] trust(TextFile ca) throws GeneralSecurityException, IOException {
         KeyStore store = emptyStore();
         for (Certificate certificate : certificates(ca)) {
             store.setCertificateEntry("ca" + store.size(), certificate);
@@ -57,7 +61,7 @@ final class Pem {
         return factory.getTrustManagers();
     }
 
-    private static KeyManager[] keyManagers(TextFile certificate, TextFile key) throws GeneralSecurityException, IOException {
+    private KeyManager[] keyManagers(TextFile certificate, TextFile key) throws GeneralSecurityException, IOException {
         List<Certificate> chain = certificates(certificate);
         char[] password = {}; // the store never leaves memory
         KeyStore store = emptyStore();
@@ -77,8 +81,8 @@ final class Pem {
         return store;
     }
 
-    private static List<Certificate> certificates(TextFile file) {
-        String text = file.read();
+    private List<Certificate> certificates(TextFile file) {
+        String text = Objects.requireNonNull(texts.get(file));
         List<Certificate> certificates = new ArrayList<>();
         try {
             for (byte[] der : blocks(text, "CERTIFICATE")) {
@@ -93,8 +97,8 @@ final class Pem {
         return certificates;
     }
 
-    private static PrivateKey privateKey(TextFile file, PublicKey publicKey) {
-        String text = file.read();
+    private PrivateKey privateKey(TextFile file, PublicKey publicKey) {
+        String text = Objects.requireNonNull(texts.get(file));
         try {
             List<byte[]> keys = blocks(text, "PRIVATE KEY");
             for (String label : List.of("RSA PRIVATE KEY", "EC PRIVATE KEY")) {

@@ -5,11 +5,13 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.testing.Cluster;
+import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.KeyStore;
 import java.security.cert.CertificateFactory;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -126,6 +128,48 @@ class TlsTest {
     }
 
     @Test
+    void readsRenewedFilesAtTheNextConnection() throws Exception {
+        Path ca = copy("stranger.pem", "renewed-ca.pem");
+        Path certificate = copy("stranger.pem", "renewed.pem");
+        Path key = copy("stranger.key", "renewed.key");
+        try (Holdfast client = mutual.builder().tlsCa(ca).tlsClientCertificate(certificate, key).build()) {
+            assertThrows(NoActiveException.class, () -> client.acquire("key"));
+            copy("ca.pem", "renewed-ca.pem");
+            copy("ec.pem", "renewed.pem");
+            copy("ec.key", "renewed.key");
+            client.awaitReady(Duration.ofSeconds(20));
+        }
+    }
+
+    @Test
+    void keepsThePreviousFilesWhileARenewalIsIncomplete() throws Exception {
+        Path certificate = copy("ec.pem", "partial.pem");
+        HoldfastBuilder builder = mutual.builder().tlsCa(file("ca.pem")).tlsClientCertificate(certificate, file("ec.key"));
+        try (Logs logs = new Logs(); Holdfast client = builder.patient(true).build()) {
+            client.acquire("key").close();
+            copy("rsa.pem", "partial.pem");
+            mutual.killAll();
+            mutual.restartAll();
+            client.acquire("key").close();
+            Cluster.await("the warning", () -> logs.text().contains("previous TLS files"));
+        }
+    }
+
+    @Test
+    void readsAPipeOnlyOnce() throws Exception {
+        Cluster.run(new ProcessBuilder("mkfifo", file("pipe").toString()));
+        ServerTestBase.inThread(() -> copy("ca.pem", "pipe"));
+        assertWorks(byName(named).tlsCa(file("pipe")));
+    }
+
+    @Test
+    void neverConnectsInPlainTextForLackOfAContext() {
+        try (Cluster plain = Cluster.single()) {
+            assertRefused("TLS context", plain.builder().tlsContextSupplier(() -> null));
+        }
+    }
+
+    @Test
     void carriesMoreThanItsBuffersHold() throws Exception {
         try (Holdfast client = withCertificate(mutual.builder()).build()) {
             LockOptions options = LockOptions.defaults().shared().value("v".repeat(256));
@@ -165,6 +209,10 @@ class TlsTest {
 
     private static void openssl(String arguments) {
         Cluster.run(new ProcessBuilder(("openssl " + arguments).split(" ")).directory(files.toFile()));
+    }
+
+    private static Path copy(String from, String to) throws IOException {
+        return Files.write(file(to), Files.readAllBytes(file(from)));
     }
 
     private static Path file(String name) {
