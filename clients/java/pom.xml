@@ -20,6 +20,7 @@
     <module>holdfast</module>
     <module>holdfast-shedlock</module>
     <module>holdfast-spring-integration</module>
+    <module>holdfast-spring-boot-starter</module>
   </modules>
 
   <properties>
@@ -65,6 +66,9 @@
 
   <build>
     <resources>
+      <resource>
+        <directory>src/main/resources</directory>
+      </resource>
       <resource>
         <directory>${project.basedir}/../../..</directory>
         <includes>

@@ -13,7 +13,7 @@ import (
 	"holdfast/internal/test/harness"
 )
 
-var javaModules = []string{"holdfast", "holdfast-shedlock", "holdfast-spring-integration"}
+var javaModules = []string{"holdfast", "holdfast-shedlock", "holdfast-spring-integration", "holdfast-spring-boot-starter"}
 
 // Run the JUnit tests of the Java client and its adapters on the system's Java, and those of the
 // client on the newest Java too, which has virtual threads.

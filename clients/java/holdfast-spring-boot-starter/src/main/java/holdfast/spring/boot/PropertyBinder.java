@@ -1,0 +1,68 @@
+package holdfast.spring.boot;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import org.springframework.boot.context.properties.bind.BindException;
+import org.springframework.boot.context.properties.bind.BindHandler;
+import org.springframework.boot.context.properties.bind.Bindable;
+import org.springframework.boot.context.properties.bind.Binder;
+import org.springframework.boot.context.properties.bind.PropertySourcesPlaceholdersResolver;
+import org.springframework.boot.context.properties.bind.UnboundConfigurationPropertiesException;
+import org.springframework.boot.context.properties.bind.handler.NoUnboundElementsBindHandler;
+import org.springframework.boot.context.properties.source.ConfigurationPropertyName;
+import org.springframework.boot.context.properties.source.ConfigurationPropertySource;
+import org.springframework.boot.context.properties.source.ConfigurationPropertySources;
+import org.springframework.core.env.ConfigurableEnvironment;
+import org.springframework.core.env.SystemEnvironmentPropertySource;
+
+/**
+ * Reads the properties. Spring's own binding would take {@code HOLDFAST_AUTH_TOKEN} for {@code holdfast.auth-token}, so that the
+ * fallback would override the property, and it would log the value of a misspelled secret.
+ */
+final class PropertyBinder {
+    private static final Map<ConfigurationPropertyName, String> FALLBACKS = Map.of(
+            ConfigurationPropertyName.of("holdfast.auth-token"), "HOLDFAST_AUTH_TOKEN",
+            ConfigurationPropertyName.of("holdfast.auth-token-file"), "HOLDFAST_AUTH_TOKEN_FILE");
+
+    private PropertyBinder() {}
+
+    /** Refuses unknown properties: with misspelled addresses, each instance would take its locks on its own machine. */
+    static HoldfastProperties bind(ConfigurableEnvironment environment) {
+        Binder binder = new Binder(withoutFallbacks(environment), new PropertySourcesPlaceholdersResolver(environment));
+        BindHandler strict = new NoUnboundElementsBindHandler(BindHandler.DEFAULT, source -> !isVariables(source));
+        try {
+            return binder.bindOrCreate(HoldfastProperties.PREFIX, Bindable.of(HoldfastProperties.class), strict);
+        } catch (BindException e) {
+            if (e.getCause() instanceof UnboundConfigurationPropertiesException unbound) {
+                List<String> names = unbound.getUnboundProperties().stream().map(property -> property.getName().toString()).toList();
+                throw new IllegalArgumentException(String.join(", ", names) + ": unknown property");
+            }
+            throw e;
+        }
+    }
+
+    /** Ignores the other properties, because an application with its own client may define some itself. */
+    static String keyPrefix(ConfigurableEnvironment environment) {
+        return environment.getProperty("holdfast.key-prefix", "");
+    }
+
+    private static List<ConfigurationPropertySource> withoutFallbacks(ConfigurableEnvironment environment) {
+        Set<String> variables = environment.getSystemEnvironment().keySet();
+        List<ConfigurationPropertySource> sources = new ArrayList<>();
+        for (ConfigurationPropertySource source : ConfigurationPropertySources.get(environment)) {
+            sources.add(isVariables(source) ? source.filter(name -> !isFallback(name, variables)) : source);
+        }
+        return sources;
+    }
+
+    private static boolean isFallback(ConfigurationPropertyName name, Set<String> variables) {
+        String variable = FALLBACKS.get(name);
+        return variable != null && variables.contains(variable);
+    }
+
+    private static boolean isVariables(ConfigurationPropertySource source) {
+        return source.getUnderlyingSource() instanceof SystemEnvironmentPropertySource;
+    }
+}

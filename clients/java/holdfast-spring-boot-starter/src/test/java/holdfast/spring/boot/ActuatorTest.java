@@ -1,0 +1,75 @@
+package holdfast.spring.boot;
+
+import static holdfast.testing.Cluster.await;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import holdfast.Grant;
+import holdfast.Holdfast;
+import holdfast.NoActiveException;
+import holdfast.testing.Cluster;
+import io.micrometer.core.instrument.MeterRegistry;
+import org.junit.jupiter.api.Test;
+import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.expression.spel.standard.SpelExpressionParser;
+
+/** The health indicator and the metrics. */
+class ActuatorTest extends ApplicationTestBase {
+    @Test
+    void frozenNodeAffectsHealthButNotLiveness() {
+        try (var application = start(Plain.class, "holdfast.ping-interval=100ms", "holdfast.ping-timeout=500ms",
+                "management.endpoint.health.probes.enabled=true")) {
+            await("UP", () -> health(application, "holdfast", "status").equals("UP"));
+            server.freeze(0);
+            try {
+                await("DOWN", () -> health(application, "holdfast", "status").equals("DOWN"));
+                assertEquals("UP", health(application, "liveness", "status"));
+                String details = health(application, "holdfast", "details");
+                assertTrue(details.contains(server.address(0)), details);
+                assertFalse(details.contains(Cluster.TOKEN), details);
+            } finally {
+                server.thaw(0);
+            }
+            await("UP again", () -> health(application, "holdfast", "status").equals("UP"));
+        }
+    }
+
+    @Test
+    void healthIndicatorCanBeTurnedOff() {
+        try (var application = start(Plain.class, "management.health.holdfast.enabled=false")) {
+            assertFalse(application.containsBean("holdfastHealthIndicator"));
+        }
+    }
+
+    @Test
+    void recordsMetricsWithoutKeys() throws Exception {
+        try (var application = start(Plain.class, "holdfast.release-retry=100ms")) {
+            Holdfast client = application.getBean(Holdfast.class);
+            MeterRegistry registry = application.getBean(MeterRegistry.class);
+            client.acquire("orders/1");
+            client.tryAcquire("orders/1");
+            server.forceRelease("orders/1");
+            await("the loss", () -> registry.get("holdfast.lock.losses").counter().count() == 1);
+            Grant grant = client.acquire("orders/2");
+            server.freeze(0);
+            try {
+                assertThrows(NoActiveException.class, grant::close);
+            } finally {
+                server.thaw(0);
+            }
+            await("the failure", () -> registry.get("holdfast.lock.release.failures").counter().count() == 1);
+            assertEquals(2, registry.get("holdfast.lock.wait").tag("outcome", "acquired").timer().count());
+            assertEquals(1, registry.get("holdfast.lock.wait").tag("outcome", "not_acquired").timer().count());
+            assertEquals(2, registry.get("holdfast.lock.hold").timer().count());
+            registry.forEachMeter(meter -> assertFalse(meter.getId().toString().contains("orders")));
+        }
+    }
+
+    /** Uses an expression, because the endpoint's class differs between Boot 3 and 4. */
+    private static String health(ConfigurableApplicationContext application, String path, String field) {
+        var expression = new SpelExpressionParser().parseExpression("healthForPath('" + path + "')." + field);
+        return String.valueOf(expression.getValue(application.getBean("healthEndpoint")));
+    }
+}

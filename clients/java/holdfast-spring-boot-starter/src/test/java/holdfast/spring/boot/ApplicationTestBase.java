@@ -1,0 +1,53 @@
+package holdfast.spring.boot;
+
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import holdfast.testing.Cluster;
+import java.util.Map;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Timeout;
+import org.springframework.boot.SpringBootVersion;
+import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
+import org.springframework.boot.builder.SpringApplicationBuilder;
+import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.core.env.StandardEnvironment;
+
+/** Starts Spring Boot applications for a node that needs an auth token. */
+@Timeout(value = 90, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+abstract class ApplicationTestBase {
+    static Cluster server;
+
+    @EnableAutoConfiguration
+    static class Plain {}
+
+    @BeforeAll
+    static void startServer() {
+        assertTrue(SpringBootVersion.getVersion().startsWith(System.getProperty("boot.major", "3")));
+        server = Cluster.single("HOLDFAST_AUTH_TOKEN=" + Cluster.TOKEN);
+    }
+
+    @AfterAll
+    static void stopServer() {
+        if (server != null) {
+            server.close();
+        }
+    }
+
+    /** Starts an application whose environment variables lead to the node. */
+    static ConfigurableApplicationContext start(Class<?> source, String... properties) {
+        return start(source, Map.of("HOLDFAST_ADDRS", server.address(0), "HOLDFAST_AUTH_TOKEN", Cluster.TOKEN), properties);
+    }
+
+    /** The properties rank below the variables, as those in a file do. */
+    static ConfigurableApplicationContext start(Class<?> source, Map<String, Object> variables, String... properties) {
+        StandardEnvironment environment = new StandardEnvironment() {
+            @Override
+            public Map<String, Object> getSystemEnvironment() {
+                return variables;
+            }
+        };
+        return new SpringApplicationBuilder(source).environment(environment).properties(properties)
+                .properties("spring.main.banner-mode=off", "logging.level.root=off").run();
+    }
+}

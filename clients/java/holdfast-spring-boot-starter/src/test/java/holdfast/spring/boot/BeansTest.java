@@ -1,0 +1,86 @@
+package holdfast.spring.boot;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import holdfast.Holdfast;
+import io.micrometer.core.instrument.MeterRegistry;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.locks.Lock;
+import net.javacrumbs.shedlock.core.LockConfiguration;
+import net.javacrumbs.shedlock.core.LockProvider;
+import net.javacrumbs.shedlock.core.SimpleLock;
+import org.junit.jupiter.api.Test;
+import org.springframework.context.annotation.Bean;
+import org.springframework.integration.support.locks.DefaultLockRegistry;
+import org.springframework.integration.support.locks.LockRegistry;
+
+/** Which beans the starter provides. */
+class BeansTest extends ApplicationTestBase {
+    static class OwnBeans extends Plain {
+        @Bean
+        Holdfast ownClient() {
+            return server.builder().build();
+        }
+
+        @Bean
+        LockProvider ownProvider() {
+            return configuration -> Optional.empty();
+        }
+
+        @Bean
+        LockRegistry ownRegistry() {
+            return new DefaultLockRegistry();
+        }
+    }
+
+    static class TwoClients extends Plain {
+        @Bean
+        Holdfast first() {
+            return server.builder().build();
+        }
+
+        @Bean
+        Holdfast second() {
+            return server.builder().build();
+        }
+    }
+
+    @Test
+    void providesBothAdapters() throws Exception {
+        try (var application = start(Plain.class, "holdfast.keyPrefix=shop/")) {
+            Holdfast client = application.getBean(Holdfast.class);
+            LockConfiguration job = new LockConfiguration(Instant.now(), "job", Duration.ofMinutes(1), Duration.ZERO);
+            SimpleLock jobLock = application.getBean(LockProvider.class).lock(job).orElseThrow();
+            assertEquals(1, client.holders("shop/job").total());
+            jobLock.unlock();
+            Lock orderLock = application.getBean(LockRegistry.class).obtain("order");
+            orderLock.lock();
+            assertEquals(1, client.holders("shop/order").total());
+            orderLock.unlock();
+        }
+    }
+
+    @Test
+    void prefersTheApplicationsBeans() {
+        try (var application = start(OwnBeans.class, "holdfast.own-property=1")) {
+            assertEquals(Set.of("ownClient"), application.getBeansOfType(Holdfast.class).keySet());
+            assertEquals(Set.of("ownProvider"), application.getBeansOfType(LockProvider.class).keySet());
+            assertEquals(Set.of("ownRegistry"), application.getBeansOfType(LockRegistry.class).keySet());
+            assertTrue(application.containsBean("holdfastHealthIndicator"));
+            assertNull(application.getBean(MeterRegistry.class).find("holdfast.lock.losses").counter());
+        }
+    }
+
+    @Test
+    void doesNotChooseBetweenTwoClients() {
+        try (var application = start(TwoClients.class)) {
+            assertEquals(Map.of(), application.getBeansOfType(LockProvider.class));
+        }
+    }
+}
