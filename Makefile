@@ -130,7 +130,7 @@ bench-crowds: setup build ## 1,000 and 10,000 connections at once, beside Redis 
 	go -C bench run ./raft -parts=crowds -rounds=3 $(RAFTFLAGS)
 
 .PHONY: bench-java
-bench-java: setup build ## the Java client beside Redisson on Redis and Curator on ZooKeeper, about six minutes
+bench-java: setup build ## the Java client beside Redisson on Redis and Curator on ZooKeeper, or with BASELINE=COMMIT beside that commit's client; half an hour or more
 	bench/java/run.sh
 
 .PHONY: figures
@@ -168,6 +168,7 @@ soak: setup ## long runs with a fresh seed, hours: every test, the clients on ev
 	go -C internal/test/e2e/redislocks test -run '^TestFailover$$' -fault-rounds 50 -count=1 -v -timeout 1h
 	TEST_ALONE=1 go test ./internal/test/e2e -run '^TestAttacks$$' -attack 30s -count=1 -v -timeout 1h
 	go test -race ./internal/test/e2e -run '^TestSixtyFourClientsOnEightKeys$$' -stress 1m -count=1 -v
+	go test ./internal/test/e2e -run '^TestJavaRelease$$/shutdowns' -shutdowns 20 -count=1 -v -timeout 30m
 	go -C deploy/check test -tags release -run '^(TestRelease|TestDemoWithComposeV2)$$' -count=1 -v
 	$(MAKE) test-kubernetes
 	FUZZTIME=60 tools/fuzz.sh

@@ -14,17 +14,13 @@
 
   <dependencies>
     <dependency>
-      <groupId>org.springframework.boot</groupId>
-      <artifactId>spring-boot-starter</artifactId>
-    </dependency>
-    <dependency>
       <groupId>net.javacrumbs.shedlock</groupId>
       <artifactId>shedlock-spring</artifactId>
       <version>7.10.1</version>
     </dependency>
     <dependency>
       <groupId>holdfast</groupId>
-      <artifactId>holdfast-shedlock</artifactId>
+      <artifactId>holdfast-spring-boot-starter</artifactId>
       <version>0.2.3</version>
     </dependency>
   </dependencies>

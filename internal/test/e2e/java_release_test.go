@@ -4,25 +4,18 @@ import (
 	"archive/zip"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"holdfast/internal/test/harness"
 )
 
-const reportPeriod = 2 * time.Second
-
-// Build the Spring Boot example outside the checkout, against the released Maven repository. Its
-// job runs once in each period on two instances, and goes on when one is killed.
+// Build programs outside the checkout against the released Maven repository, and run them.
 func TestJavaRelease(t *testing.T) {
 	t.Parallel()
-	harness.Need(t, "java", "javac", "mvn")
+	harness.Need(t, "java", "javac", "jar", "jlink", "mvn")
 	dir := t.TempDir()
 	runJavaTool(t, repoRoot, "bash", "tools/maven.sh", filepath.Join(dir, "maven.tar.gz"))
 	runJavaTool(t, dir, "tar", "xzf", "maven.tar.gz")
@@ -30,36 +23,10 @@ func TestJavaRelease(t *testing.T) {
 	checkMavenRepository(t, repository)
 	jar := buildJavaExample(t, repository)
 
-	server := harness.StartServer(t, harness.Holdfastd)
-	instances := map[string]*harness.Process{}
-	for _, name := range []string{"a", "b"} {
-		cmd := exec.Command("java", append(strings.Fields(harness.LightJVM), "-Xmx128m", "-jar", jar,
-			"--report.instance="+name, "--report.period-ms="+strconv.FormatInt(reportPeriod.Milliseconds(), 10))...)
-		cmd.Env = []string{"HOLDFAST_ADDRS=" + server.NativeAddr}
-		instances[name] = harness.Start(t, cmd)
-		defer instances[name].Kill()
-	}
-	awaitExample(t, "both instances to start", func() bool {
-		return strings.Contains(instances["a"].Log.Text(), "Started ReportApplication") &&
-			strings.Contains(instances["b"].Log.Text(), "Started ReportApplication")
-	})
-
-	// An instance's first run prints late in its period, because it has to connect.
-	warm := time.Now().Add(reportPeriod)
-	awaitExample(t, "four runs", func() bool { return len(reportRuns(instances, warm)) >= 4 })
-	time.Sleep(reportPeriod / 4) // an instance that dies during the job keeps the lock for a minute
-	runs := reportRuns(instances, warm)
-	instances[runs[len(runs)-1].instance].Kill()
-	killed := time.Now()
-	awaitExample(t, "two runs after the kill", func() bool { return len(reportRuns(instances, killed)) >= 2 })
-
-	// Without the lock, two instances would run at most half a period apart.
-	runs = reportRuns(instances, warm)
-	for i := 1; i < len(runs); i++ {
-		if gap := runs[i].at.Sub(runs[i-1].at); gap <= reportPeriod/2 {
-			t.Errorf("the job ran on %s, and %v later on %s", runs[i-1].instance, gap, runs[i].instance)
-		}
-	}
+	t.Run("jlink", func(t *testing.T) { testJlink(t, repository) })
+	t.Run("adapter modules", func(t *testing.T) { testAdapterModules(t, repository) })
+	t.Run("period", func(t *testing.T) { testExamplePeriod(t, jar) })
+	t.Run("shutdowns", func(t *testing.T) { testExampleShutdowns(t, jar) })
 }
 
 // checkMavenRepository checks that the repository has the jars and POMs of a release, and no others.
@@ -147,35 +114,4 @@ func localRepositoryWithoutHoldfast(t *testing.T) string {
 		}
 	}
 	return local
-}
-
-type reportRun struct {
-	instance string
-	at       time.Time
-}
-
-var reportPattern = regexp.MustCompile(`report ran on (\S+) at (\d+)`)
-
-// reportRuns returns the runs that the instances have printed since a time, oldest first.
-func reportRuns(instances map[string]*harness.Process, since time.Time) (runs []reportRun) {
-	for _, p := range instances {
-		for _, match := range reportPattern.FindAllStringSubmatch(p.Log.Text(), -1) {
-			millis, _ := strconv.ParseInt(match[2], 10, 64)
-			if at := time.UnixMilli(millis); at.After(since) {
-				runs = append(runs, reportRun{match[1], at})
-			}
-		}
-	}
-	slices.SortFunc(runs, func(a, b reportRun) int { return a.at.Compare(b.at) })
-	return runs
-}
-
-// awaitExample is like harness.Poll, but allows for Spring's start on a busy machine.
-func awaitExample(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !done(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-	}
 }

@@ -9,15 +9,19 @@ import org.springframework.stereotype.Component;
 @Component
 public class ReportJob {
     private final String instance;
+    private final long workMillis;
 
-    ReportJob(@Value("${report.instance}") String instance) {
+    ReportJob(@Value("${report.instance}") String instance, @Value("${report.work-ms}") long workMillis) {
         this.instance = instance;
+        this.workMillis = workMillis;
     }
 
     /** The lock stays held for 90% of the period, so that an instance whose timer fires later does not repeat the run. */
     @Scheduled(fixedRateString = "${report.period-ms}")
     @SchedulerLock(name = "report", lockAtLeastFor = "#{${report.period-ms} * 9 / 10}")
-    public void run() {
+    public void run() throws InterruptedException {
         System.out.println("report ran on " + instance + " at " + System.currentTimeMillis());
+        Thread.sleep(workMillis);
+        System.out.println("report finished on " + instance + " at " + System.currentTimeMillis());
     }
 }
