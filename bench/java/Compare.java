@@ -6,6 +6,7 @@ import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
@@ -17,7 +18,6 @@ import java.util.concurrent.TimeUnit;
  * docs/internals/performance.md describes the method. Run it with make bench-java.
  */
 public final class Compare {
-    private static final List<String> LIBRARIES = List.of("Holdfast", "Redisson", "Curator");
     private static final List<String> FIGURES = List.of("First lock, ms after the JVM's start", "Locks/s, 1 thread",
             "Locks/s, 50 threads", "Locks/s, 50 threads on one key", "Handoffs/s among them");
     private static final String JAVA = Path.of(System.getProperty("java.home"), "bin", "java").toString();
@@ -25,49 +25,73 @@ public final class Compare {
 
     private Compare() {}
 
-    /** Arguments: holdfastd, a directory on a real disk, the number of rounds, and the seconds of one measurement. */
+    /** A column of the table. */
+    private record Subject(String name, String library, String classPath) {}
+
+    /**
+     * Arguments: holdfastd, a directory on a real disk, the number of rounds, the seconds of one measurement, the client's jar, and
+     * optionally that of an older client, which then takes the place of the other libraries.
+     */
     public static void main(String[] args) throws Exception {
         Runtime.getRuntime().addShutdownHook(new Thread(() -> ProcessHandle.current().children().forEach(ProcessHandle::destroyForcibly)));
-        System.out.printf("%d CPUs, Java %s%n%n", Runtime.getRuntime().availableProcessors(), Runtime.version());
-        System.out.println("| Durability | Figure | Holdfast | Redisson | Curator | Holdfast / Redisson | Holdfast / Curator |");
-        System.out.println("|---|---|---|---|---|---|---|");
+        Subject current = new Subject("Holdfast", "Holdfast", args[4] + ":" + CLASS_PATH);
+        List<Subject> subjects = args.length > 5
+                ? List.of(current, new Subject("Baseline", "Holdfast", args[5] + ":" + CLASS_PATH))
+                : List.of(current, new Subject("Redisson", "Redisson", CLASS_PATH), new Subject("Curator", "Curator", CLASS_PATH));
+        printHeader(subjects);
         for (boolean fsync : List.of(false, true)) {
-            Map<String, List<double[]>> rounds = new LinkedHashMap<>();
+            Map<Subject, List<double[]>> rounds = new LinkedHashMap<>();
             for (int round = 0; round < Integer.parseInt(args[2]); round++) {
-                for (String library : LIBRARIES) {
+                for (Subject subject : subjects) {
                     Path data = Files.createTempDirectory(Path.of(args[1]), "data-");
-                    rounds.computeIfAbsent(library, name -> new ArrayList<>()).add(measure(library, fsync, args[0], data, args[3]));
+                    rounds.computeIfAbsent(subject, key -> new ArrayList<>()).add(measure(subject, fsync, args[0], data, args[3]));
                 }
             }
-            for (int i = 0; i < FIGURES.size(); i++) {
-                int figure = i;
-                double[] medians = rounds.values().stream().mapToDouble(all -> median(all, figure)).toArray();
-                System.out.printf(Locale.ROOT, "| %s | %s | %,.0f | %,.0f | %,.0f | %.2f | %.2f |%n", fsync ? "fsync" : "no fsync",
-                        FIGURES.get(i), medians[0], medians[1], medians[2], medians[0] / medians[1], medians[0] / medians[2]);
+            for (int figure = 0; figure < FIGURES.size(); figure++) {
+                printRow(fsync, figure, rounds.values());
             }
         }
     }
 
-    private static double median(List<double[]> rounds, int figure) {
-        return rounds.stream().mapToDouble(round -> round[figure]).sorted().toArray()[rounds.size() / 2];
+    private static void printHeader(List<Subject> subjects) {
+        List<String> cells = new ArrayList<>(List.of("Durability", "Figure"));
+        subjects.forEach(subject -> cells.add(subject.name));
+        subjects.stream().skip(1).forEach(subject -> cells.add("Holdfast / " + subject.name));
+        System.out.printf("%d CPUs, Java %s%n%n", Runtime.getRuntime().availableProcessors(), Runtime.version());
+        System.out.println("| " + String.join(" | ", cells) + " |");
+        System.out.println("|---".repeat(cells.size()) + "|");
     }
 
-    private static double[] measure(String library, boolean fsync, String holdfastd, Path data, String seconds) throws Exception {
+    /** Prints each subject's median and range, and the ratios of the medians. */
+    private static void printRow(boolean fsync, int figure, Collection<List<double[]>> roundsBySubject) {
+        List<String> cells = new ArrayList<>(List.of(fsync ? "fsync" : "no fsync", FIGURES.get(figure)));
+        List<Double> medians = new ArrayList<>();
+        for (List<double[]> rounds : roundsBySubject) {
+            double[] sorted = rounds.stream().mapToDouble(round -> round[figure]).sorted().toArray();
+            double median = sorted[sorted.length / 2];
+            medians.add(median);
+            cells.add(String.format(Locale.ROOT, "%,.0f (%,.0f-%,.0f)", median, sorted[0], sorted[sorted.length - 1]));
+        }
+        medians.stream().skip(1).forEach(other -> cells.add(String.format(Locale.ROOT, "%.2f", medians.get(0) / other)));
+        System.out.println("| " + String.join(" | ", cells) + " |");
+    }
+
+    private static double[] measure(Subject subject, boolean fsync, String holdfastd, Path data, String seconds) throws Exception {
         int port = freePort();
         Path log = data.resolve("log");
-        Process server = server(library, fsync, holdfastd, data, port).directory(data.toFile())
+        Process server = server(subject.library, fsync, holdfastd, data, port).directory(data.toFile())
                 .redirectErrorStream(true).redirectOutput(log.toFile()).start();
         try {
             awaitPort(server, port, log);
             long began = System.nanoTime();
-            Process load = new ProcessBuilder(JAVA, "-cp", CLASS_PATH, "Load", library, String.valueOf(port), seconds)
+            Process load = new ProcessBuilder(JAVA, "-cp", subject.classPath, "Load", subject.library, String.valueOf(port), seconds)
                     .redirectError(ProcessBuilder.Redirect.INHERIT).start();
             double[] figures = new double[FIGURES.size()];
             try (BufferedReader lines = load.inputReader()) {
                 for (int i = 0; i < figures.length; i++) {
                     String line = lines.readLine();
                     if (line == null) {
-                        throw new IOException("the load on " + library + " has failed");
+                        throw new IOException("the load on " + subject.name + " has failed");
                     }
                     figures[i] = i == 0 ? (System.nanoTime() - began) / 1e6 : Double.parseDouble(line);
                 }

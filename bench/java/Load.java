@@ -43,9 +43,9 @@ public final class Load {
             };
             library.locked("first", () -> System.out.println("locked"));
             double seconds = Double.parseDouble(args[2]);
-            measure(library, THREADS, false, 3 * seconds); // for the JIT compiler
+            Rates ownKeys = warmUpAndMeasure(library, THREADS, false, seconds); // first, because it warms the code up fastest
             System.out.println(warmUpAndMeasure(library, 1, false, seconds).locks);
-            System.out.println(warmUpAndMeasure(library, THREADS, false, seconds).locks);
+            System.out.println(ownKeys.locks);
             Rates oneKey = warmUpAndMeasure(library, THREADS, true, seconds);
             System.out.println(oneKey.locks);
             System.out.println(oneKey.handoffs);
@@ -57,7 +57,9 @@ public final class Load {
     }
 
     private static Rates warmUpAndMeasure(Library library, int threads, boolean oneKey, double seconds) throws Exception {
-        measure(library, threads, oneKey, seconds / 2);
+        if (!WarmUp.untilStable(() -> measure(library, threads, oneKey, WarmUp.STEP_SECONDS).locks)) {
+            System.err.printf("%s, %d threads, one key %b: the rate did not stabilize%n", library.getClass().getSimpleName(), threads, oneKey);
+        }
         return measure(library, threads, oneKey, seconds);
     }
 
