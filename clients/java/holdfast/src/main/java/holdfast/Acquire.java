@@ -8,6 +8,7 @@ import static holdfast.Time.SECOND;
 final class Acquire extends Call<Grant> {
     private static final long WAIT_SLACK = SECOND; // for the node's own timeout to arrive
     private static final long CRASH_LOOP = 250 * MILLI;
+    private static final String NOT_REENTRANT = "this thread already holds the key, and only a FencedLock reenters a FencedLock";
 
     private final Ticket ticket;
     private final Spec spec;
@@ -26,6 +27,25 @@ final class Acquire extends Call<Grant> {
     @Override
     String name() {
         return "acquire \"" + ticket.key + "\"";
+    }
+
+    @Override
+    void checkCaller() {
+        if (deadline >= FOREVER && waitsForCaller()) {
+            throw new IllegalStateException(name() + ": " + NOT_REENTRANT);
+        }
+    }
+
+    /** Like {@link #run}, but even a limited wait for the calling thread's own lock fails at once. */
+    Grant runForBlock() throws InterruptedException {
+        if (deadline < FOREVER && waitsForCaller()) {
+            throw notAcquired(NOT_REENTRANT);
+        }
+        return run();
+    }
+
+    private boolean waitsForCaller() {
+        return Block.excludes(core, ticket) || core.thread().excludes(ticket);
     }
 
     private boolean isPatient() {

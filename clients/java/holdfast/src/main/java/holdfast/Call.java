@@ -61,6 +61,9 @@ abstract class Call<T> implements Request.Receiver {
         return core.pool.pick();
     }
 
+    /** Throws if the calling thread must not wait for the call. */
+    void checkCaller() {}
+
     /** Runs once, however the call ends. A request may still be in flight. */
     void onFinish(boolean succeeded) {}
 
@@ -95,6 +98,7 @@ abstract class Call<T> implements Request.Receiver {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
+        checkCaller();
         try {
             return Futures.await(submit().result);
         } catch (InterruptedException e) {
@@ -103,9 +107,14 @@ abstract class Call<T> implements Request.Receiver {
         }
     }
 
+    final T runUninterruptibly() {
+        checkCaller();
+        return Futures.join(submit().result);
+    }
+
     /** Submits the call, and returns a future for the program. Completing that in any way cancels the call. */
     final CompletableFuture<T> runAsync() {
-        CompletableFuture<T> exposed = new CompletableFuture<>();
+        CompletableFuture<T> exposed = new ExposedFuture<>();
         AtomicBoolean claimed = new AtomicBoolean(); // by delivery or by cancellation, whichever is first
         Futures.whenDone(exposed, (value, error) -> {
             if (claimed.compareAndSet(false, true)) {

@@ -18,7 +18,8 @@ import org.jspecify.annotations.Nullable;
  * order is fair among all threads of all processes.
  *
  * <p>Unlike a local lock, it can be lost. Reentering it then throws {@link LockLostException} and leaves the hold count unchanged.
- * {@link #unlock} lowers the count and then throws that exception. At zero, the thread can lock again.
+ * {@link #unlock} lowers the count and then throws that exception. The thread acquires the key afresh once the count is zero, or
+ * once {@link #isHeldByCurrentThread} has told it of the loss. Unlocks apply to the new grant first; those that it still owes throw.
  */
 public final class FencedLock implements Lock {
     private static final int LATE_GRANT_RETRIES = 3;
@@ -38,7 +39,7 @@ public final class FencedLock implements Lock {
         Grant await(Acquire acquire) throws E;
     }
 
-    private static final Waiter<RuntimeException> UNINTERRUPTIBLY = acquire -> Futures.join(acquire.submit().result);
+    private static final Waiter<RuntimeException> UNINTERRUPTIBLY = Acquire::runUninterruptibly;
 
     private final Core core;
     private final String key;
@@ -104,7 +105,7 @@ public final class FencedLock implements Lock {
         Entry entry = ownEntry();
         entry.counts[mode]--;
         if (entry.counts[0] + entry.counts[1] == 0) {
-            core.thread().locks.remove(key);
+            core.thread().remove(key, entry);
             entry.grant.close();
         } else {
             throwIfLost(entry.grant);
@@ -138,14 +139,22 @@ public final class FencedLock implements Lock {
         return ownEntry().grant;
     }
 
-    /** Returns whether the calling thread has locked it, and has not lost it. */
+    /** Returns whether the calling thread has locked it, and has not lost it. After false, the thread can lock it again. */
     public boolean isHeldByCurrentThread() {
-        return getHoldCount() > 0 && grant().isHeld();
+        Entry entry = core.thread().find(key, mode);
+        if (entry == null) {
+            return false;
+        }
+        boolean held = entry.grant.isHeld();
+        if (!held) {
+            core.thread().acknowledgeLoss(key, entry);
+        }
+        return held;
     }
 
-    /** Returns how often the calling thread has yet to unlock it, even if it is lost. */
+    /** Returns how often the calling thread has yet to unlock its latest grant, even if it is lost. */
     public int getHoldCount() {
-        Entry entry = core.thread().locks.get(key);
+        Entry entry = core.thread().find(key, mode);
         return entry == null ? 0 : entry.counts[mode];
     }
 
@@ -155,8 +164,8 @@ public final class FencedLock implements Lock {
     }
 
     private Entry ownEntry() {
-        Entry entry = core.thread().locks.get(key);
-        if (entry == null || entry.counts[mode] == 0) {
+        Entry entry = core.thread().find(key, mode);
+        if (entry == null) {
             throw new IllegalMonitorStateException("this thread has not locked \"" + key + "\"");
         }
         return entry;

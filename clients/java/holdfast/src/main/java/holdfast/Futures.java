@@ -1,10 +1,11 @@
 package holdfast;
 
+import static holdfast.Time.FOREVER;
+
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
-import java.util.concurrent.ExecutionException;
 import org.jspecify.annotations.Nullable;
 
 /** Passes the results of the I/O thread on to the program. */
@@ -29,7 +30,7 @@ final class Futures {
 
     /** Returns a future that completes on a callback thread. Cancelling it has no effect on {@code internal}. */
     static CompletableFuture<Void> expose(Core core, CompletableFuture<?> internal) {
-        CompletableFuture<Void> exposed = new CompletableFuture<>();
+        CompletableFuture<Void> exposed = new ExposedFuture<>();
         whenDone(internal, (value, error) -> core.workers.callbacks.execute(() -> {
             if (error == null) {
                 exposed.complete(null);
@@ -41,24 +42,22 @@ final class Futures {
     }
 
     static <T> T await(CompletableFuture<T> internal) throws InterruptedException {
-        try {
-            return internal.get();
-        } catch (ExecutionException e) {
-            throw rethrow(e);
-        }
+        Parking.interruptibly(internal);
+        return outcome(internal);
     }
 
     /** Waits in spite of interrupts, and preserves the thread's interrupt status. */
     static <T> T join(CompletableFuture<T> internal) {
-        try {
-            return internal.join();
-        } catch (CompletionException e) {
-            throw rethrow(e);
-        }
+        Parking.uninterruptibly(internal, FOREVER);
+        return outcome(internal);
     }
 
     /** Each call has an exception of its own, which gets the caller's stack trace in place of the I/O thread's. */
-    private static HoldfastException rethrow(Exception wrapper) {
-        return (HoldfastException) Objects.requireNonNull(wrapper.getCause()).fillInStackTrace();
+    private static <T> T outcome(CompletableFuture<T> done) {
+        try {
+            return done.join();
+        } catch (CompletionException e) {
+            throw (HoldfastException) Objects.requireNonNull(e.getCause()).fillInStackTrace();
+        }
     }
 }

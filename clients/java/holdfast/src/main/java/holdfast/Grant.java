@@ -2,6 +2,7 @@ package holdfast;
 
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.OptionalInt;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
@@ -51,11 +52,8 @@ public final class Grant implements AutoCloseable {
     /** Adds a callback that runs once, on another thread, if the lock is lost before its release or has already been lost. */
     public void onLost(Consumer<LockLostException> callback) {
         Checks.notNull("callback", callback);
-        Futures.whenDone(hold.ended, (reason, error) -> {
-            if (reason.isPresent()) {
-                hold.core.callBack(() -> callback.accept(new LockLostException(key(), token(), reason.get())));
-            }
-        });
+        WorkerPool.Job job = hold.core.workers.callbacks.prepare(() -> hold.core.events.call(callback, Objects.requireNonNull(hold.loss())));
+        hold.ending.onLoss(job::submit);
     }
 
     /**

@@ -6,7 +6,6 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
 import java.util.Objects;
-import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
@@ -27,9 +26,7 @@ final class Hold {
     final List<Integer> slotNumbers;
     final Lease lease;
     final Grant grant;
-
-    /** Completes when the hold ends: with the reason for a loss, or empty when a release begins. */
-    final CompletableFuture<Optional<LossReason>> ended = new CompletableFuture<>();
+    final Ending ending = new Ending();
 
     private final Connection origin;
     private final long granted;
@@ -69,7 +66,7 @@ final class Hold {
 
     /** For any thread. It reads the clock, so it is right even if the I/O thread is behind, and it never turns true again. */
     boolean isHeld() {
-        if (!ended.isDone()) {
+        if (!ending.isOver()) {
             long now = core.loop.now();
             Binding current = binding;
             if (now >= lease.until()) {
@@ -78,17 +75,23 @@ final class Hold {
                 lose(LossReason.DISCONNECTED);
             }
         }
-        return !ended.isDone();
+        return !ending.isOver();
     }
 
     /** For any thread. Returns a new exception if the lock has been lost. */
     @Nullable LockLostException loss() {
-        return isHeld() ? null : ended.join().map(reason -> new LockLostException(ticket.key, token, reason)).orElse(null);
+        LossReason reason = isHeld() ? null : ending.loss();
+        return reason == null ? null : new LockLostException(ticket.key, token, reason);
+    }
+
+    /** For any thread. Whether the other ticket has to wait for the end of this hold. */
+    boolean excludes(Ticket other) {
+        return ticket.key.equals(other.key) && ticket.spec.excludes(other.spec) && isHeld();
     }
 
     /** For any thread. */
     void lose(LossReason reason) {
-        if (ended.complete(Optional.of(reason))) {
+        if (ending.lose(reason)) {
             core.loop.execute(() -> {
                 cleanUp();
                 core.events.warn("lost the lock \"" + ticket.key + "\": " + reason.description);
@@ -103,7 +106,7 @@ final class Hold {
     /** For any thread. Only the first call reports a loss, and only one that has failed can be repeated. */
     CompletableFuture<Boolean> release(long keep) {
         isHeld();
-        boolean first = ended.complete(Optional.empty());
+        boolean first = ending.release();
         if (!releasing.compareAndSet(false, true)) {
             return CompletableFuture.completedFuture(false);
         }
@@ -141,7 +144,7 @@ final class Hold {
     /** For any thread. Gives up a grant that the program has not received. */
     void decline() {
         releasing.set(true);
-        if (ended.complete(Optional.empty())) {
+        if (ending.release()) {
             core.loop.execute(() -> {
                 cleanUp();
                 Release.decline(core, ticket, token, origin);
@@ -153,7 +156,7 @@ final class Hold {
     CompletableFuture<Boolean> extend(long length) {
         Extension extension = new Extension(this, length, false);
         boolean accepted = core.loop.execute(() -> enqueue(extension));
-        return accepted ? extension.result : CompletableFuture.failedFuture(ended.isDone() ? endError() : closed("extend"));
+        return accepted ? extension.result : CompletableFuture.failedFuture(ending.isOver() ? endError() : closed("extend"));
     }
 
     void enqueue(Extension extension) {
@@ -192,7 +195,7 @@ final class Hold {
             call = next;
             next.start();
         }
-        if (!ended.isDone()) {
+        if (!ending.isOver()) {
             Binding current = binding;
             long due = Math.min(lease.until(), current == null ? FOREVER : current.validUntil());
             Loop.cancel(timer);

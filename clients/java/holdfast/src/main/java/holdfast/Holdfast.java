@@ -24,8 +24,7 @@ import org.jspecify.annotations.Nullable;
  * <p>An acquire that fails, is interrupted or is cancelled leaves nothing held, unless it had {@linkplain LockOptions#ticket your
  * own ticket}. Futures complete on the client's callback threads. Cancelling a future cancels its acquire, and so does a timeout
  * from {@code orTimeout}. A timeout of {@code get} does not, and neither does cancelling a stage that you have derived from it.
- * A callback may call the blocking methods, but
- * must not wait for one of the client's futures, which needs another of those 256 threads to complete.
+ * A callback may block.
  */
 public final class Holdfast implements AutoCloseable {
     /**
@@ -76,6 +75,8 @@ public final class Holdfast implements AutoCloseable {
      *
      * @throws LockLostException if the lock was lost. An exception of the work is attached to it as suppressed
      * @throws NotAcquiredException if {@link LockOptions#maxWait} has passed
+     * @throws IllegalStateException if this thread already holds the key exclusively, because the call is not reentrant. With a
+     *     {@code maxWait}, it throws {@code NotAcquiredException} at once instead
      */
     public <E extends Exception> void withLock(String key, LockOptions options, Task<E> work) throws E, InterruptedException {
         Checks.notNull("work", work);
@@ -95,7 +96,7 @@ public final class Holdfast implements AutoCloseable {
     public <T extends @Nullable Object, E extends Exception> T callWithLock(String key, LockOptions options, Computation<T, E> work)
             throws E, InterruptedException {
         Checks.notNull("work", work);
-        return Scopes.run(new Acquire(core, key, extended(options)).run(), work);
+        return Scopes.run(new Acquire(core, key, extended(options)).runForBlock(), work);
     }
 
     /** Calls {@link #withLockAsync(String, LockOptions, Function)} with the default options. */

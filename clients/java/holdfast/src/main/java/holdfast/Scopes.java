@@ -15,20 +15,9 @@ final class Scopes {
         if (!grant.isHeld()) {
             grant.close(); // reports the loss
         }
-        Core core = grant.hold.core;
-        ThreadState.Block block = core.thread().enter();
-        Futures.whenDone(grant.hold.ended, (reason, error) -> {
-            if (reason.isPresent()) {
-                core.workers.blocking.execute(block::interrupt); // which blocks if it has to close a channel
-            }
-        });
         T value;
         try {
-            try {
-                value = work.call(grant);
-            } finally {
-                block.exit();
-            }
+            value = new Block(grant.hold).run(work);
         } catch (Throwable thrown) {
             try {
                 grant.close();
@@ -57,7 +46,7 @@ final class Scopes {
     }
 
     static <T extends @Nullable Object> CompletableFuture<T> runAsync(Acquire acquire, Function<Grant, ? extends CompletionStage<T>> work) {
-        CompletableFuture<T> result = new CompletableFuture<>();
+        CompletableFuture<T> result = new ExposedFuture<>();
         CompletableFuture<Grant> acquired = acquire.runAsync();
         Futures.whenDone(result, (value, error) -> acquired.cancel(false));
         Futures.whenDone(acquired, (grant, error) -> {
@@ -104,7 +93,7 @@ final class Scopes {
                 }
                 // An interrupt from elsewhere may have ended the work just before the loss was found.
                 for (Throwable thrown : e.getSuppressed()) {
-                    if (thrown instanceof InterruptedException interrupt && grant.hold.ended.join().isEmpty()) {
+                    if (thrown instanceof InterruptedException interrupt && grant.hold.ending.loss() == null) {
                         throw interrupt;
                     }
                 }
@@ -115,7 +104,7 @@ final class Scopes {
     private static Grant campaign(Core core, String key, Spec spec) throws InterruptedException {
         while (true) {
             try {
-                return new Acquire(core, key, spec).run();
+                return new Acquire(core, key, spec).runForBlock();
             } catch (NotAcquiredException | ServerException e) {
                 if (spec.maxWait != Spec.UNSET || (e instanceof ServerException refusal && refusal.code() != Reply.LIMIT)) {
                     throw e;

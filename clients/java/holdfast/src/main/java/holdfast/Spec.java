@@ -3,6 +3,7 @@ package holdfast;
 import static holdfast.Time.FOREVER;
 import static holdfast.Time.SECOND;
 
+import java.util.Arrays;
 import java.util.function.BooleanSupplier;
 import java.util.function.ObjIntConsumer;
 import org.jspecify.annotations.Nullable;
@@ -50,6 +51,12 @@ final class Spec {
 
     long maxHold() {
         return extendWhile == null ? FOREVER : maxHold == UNSET ? DEFAULT_MAX_HOLD : maxHold;
+    }
+
+    /** Whether a key cannot be granted with both. It does not judge semaphores. */
+    boolean excludes(Spec other) {
+        boolean sameGrant = ticket != null && Arrays.equals(ticket, other.ticket);
+        return slots <= 1 && other.slots <= 1 && !(shared && other.shared) && !sameGrant;
     }
 
     /** Checks the options that depend on each other. */

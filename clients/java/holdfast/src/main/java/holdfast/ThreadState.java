@@ -1,57 +1,46 @@
 package holdfast;
 
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.Map;
-import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 
-/** What a client knows about one of the program's threads. It must not refer to the thread, which is its weak key. */
+/** The reentrant locks that one thread has taken from a client. It must not refer to the thread, which is its weak key. */
 final class ThreadState {
-    /** The thread's reentrant locks by key. Only the thread itself uses this. */
+    /** The locks that the thread reenters, by key. */
     final Map<String, FencedLock.Entry> locks = new HashMap<>(2);
 
-    private final ReentrantLock mutex = new ReentrantLock();
-    private int lostBlocks; // of the nested blocks that are running
-    private boolean interruptedBefore; // by someone else, when the first of those was lost
+    /** The locks that the thread knows to be lost, and has yet to unlock. */
+    private final Map<String, FencedLock.Entry> lost = new HashMap<>(2);
 
-    /** Starts a block of the calling thread. */
-    Block enter() {
-        return new Block();
+    /** Returns the entry to which the thread's next unlock in that mode belongs, or null. */
+    FencedLock.@Nullable Entry find(String key, int mode) {
+        FencedLock.Entry entry = locks.get(key);
+        if (entry == null || entry.counts[mode] == 0) {
+            entry = lost.get(key);
+        }
+        return entry == null || entry.counts[mode] == 0 ? null : entry;
     }
 
-    /** A piece of work that a loss interrupts. No such interrupt outlasts it. */
-    final class Block {
-        private @Nullable Thread thread = Thread.currentThread(); // null after its end
-        private boolean lost;
-
-        void interrupt() {
-            mutex.lock();
-            try {
-                if (thread != null) {
-                    lost = true;
-                    if (lostBlocks++ == 0) {
-                        interruptedBefore = thread.isInterrupted();
-                    }
-                    thread.interrupt();
-                }
-            } finally {
-                mutex.unlock();
-            }
+    /** Lets the thread acquire the key afresh. The unlocks that it owes for earlier losses add up. */
+    void acknowledgeLoss(String key, FencedLock.Entry entry) {
+        if (!locks.remove(key, entry)) {
+            return;
         }
-
-        void exit() {
-            mutex.lock();
-            try {
-                thread = null;
-                if (lost) {
-                    Thread.interrupted();
-                    if (--lostBlocks > 0 || interruptedBefore) {
-                        Thread.currentThread().interrupt();
-                    }
-                }
-            } finally {
-                mutex.unlock();
-            }
+        FencedLock.Entry earlier = lost.put(key, entry);
+        if (earlier != null) {
+            Arrays.setAll(entry.counts, mode -> entry.counts[mode] + earlier.counts[mode]);
         }
+    }
+
+    void remove(String key, FencedLock.Entry entry) {
+        locks.remove(key, entry);
+        lost.remove(key, entry);
+    }
+
+    /** Whether the thread holds a lock that keeps the ticket from being granted. */
+    boolean excludes(Ticket ticket) {
+        FencedLock.Entry entry = locks.get(ticket.key);
+        return entry != null && entry.grant.hold.excludes(ticket);
     }
 }

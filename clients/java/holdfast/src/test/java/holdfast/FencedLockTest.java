@@ -1,5 +1,6 @@
 package holdfast;
 
+import static java.time.Duration.ofMillis;
 import static java.time.Duration.ofSeconds;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
@@ -61,7 +62,7 @@ class FencedLockTest extends ServerTestBase {
         lock.lock();
         lock.lock();
         revoke(lock.grant());
-        assertFalse(lock.isHeldByCurrentThread() || Thread.interrupted());
+        assertFalse(Thread.interrupted());
         for (Executable call : List.<Executable>of(lock::lock, lock::tryLock, lock::lockInterruptibly, lock::token)) {
             assertThrows(LockLostException.class, call);
         }
@@ -70,6 +71,48 @@ class FencedLockTest extends ServerTestBase {
             assertThrows(LockLostException.class, lock::unlock);
         }
         lockOnce(lock);
+    }
+
+    @Test
+    void threadThatKnowsOfALossAcquiresAfresh() throws Exception {
+        FencedLock lock = client.lock(key);
+        for (int losses = 0; losses < 2; losses++) {
+            assertTrue(lock.tryLock());
+            revoke(lock.grant());
+            assertFalse(inThread(lock::isHeldByCurrentThread).get());
+            assertThrows(LockLostException.class, lock::tryLock);
+            assertFalse(lock.isHeldByCurrentThread());
+            assertThrows(LockLostException.class, lock::token);
+        }
+        lock.lock();
+        assertTrue(lock.isHeldByCurrentThread());
+        lock.unlock();
+        assertTrue(isFree());
+        for (int owed = 2; owed > 0; owed--) {
+            assertEquals(owed, lock.getHoldCount());
+            assertThrows(LockLostException.class, lock::unlock);
+        }
+        assertThrows(IllegalMonitorStateException.class, lock::unlock);
+    }
+
+    @Test
+    void reentryWithAnotherWeightOrOtherSlotsIsRefused() throws Exception {
+        FencedLock lock = client.lock(key, DEFAULTS.slots(4).weight(2));
+        lock.lock();
+        for (LockOptions options : List.of(DEFAULTS.slots(4), DEFAULTS.slots(4).weight(3), DEFAULTS.slots(5).weight(2))) {
+            assertThrows(IllegalMonitorStateException.class, client.lock(key, options)::tryLock);
+        }
+        assertEquals(lock.token(), lockOnce(client.lock(key, DEFAULTS.slots(4).weight(2))));
+        lock.unlock();
+        assertTrue(isFree());
+    }
+
+    @Test
+    void maxHoldEndsALockThatHasBeenExtended() throws Exception {
+        FencedLock lock = client.lock(key, DEFAULTS.lease(ofSeconds(2)).maxHold(ofMillis(2100)));
+        lock.lock();
+        other.acquire(key, DEFAULTS.maxWait(ofSeconds(20))).close();
+        assertEquals(LossReason.MAX_HOLD, assertThrows(LockLostException.class, lock::unlock).reason());
     }
 
     @Test

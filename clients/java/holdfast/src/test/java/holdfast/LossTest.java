@@ -114,6 +114,19 @@ class LossTest extends ServerTestBase {
     }
 
     @Test
+    void innerCallOnAnotherClientKeepsTheInterruptOfALaterLoss() {
+        assertThrows(LockLostException.class, () -> client.withLock(key, outer -> {
+            assertThrows(LockLostException.class, () -> other.withLock(key + "-inner", inner -> {
+                loseAndKeepInterrupt(inner);
+                Thread.interrupted();
+                loseAndKeepInterrupt(outer);
+            }));
+            assertTrue(Thread.currentThread().isInterrupted());
+        }));
+        assertFalse(Thread.interrupted());
+    }
+
+    @Test
     void withLockAsyncFailsAfterALoss() {
         assertFails(LockLostException.class, client.withLockAsync(key, grant -> {
             revoke(grant);

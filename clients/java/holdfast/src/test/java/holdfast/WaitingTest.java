@@ -1,0 +1,117 @@
+package holdfast;
+
+import static holdfast.testing.Cluster.await;
+import static java.time.Duration.ofSeconds;
+import static java.util.concurrent.TimeUnit.SECONDS;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import holdfast.testing.Cluster;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.Future;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.function.Executable;
+
+/** A wait runs no other task, and no grant is kept from the code that waits for it. */
+@Timeout(value = 40, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+class WaitingTest extends ServerTestBase {
+    @Test
+    void waitInTheCommonPoolRunsNoOtherTask() {
+        Cluster.run(Jvm.command(List.of("-XX:ActiveProcessorCount=4"), InCommonPool.class, server.address(0)));
+    }
+
+    @Test
+    void waitWorksInAPoolThatCannotGrow() throws Exception {
+        ForkJoinPool pool = new ForkJoinPool(1, ForkJoinPool.defaultForkJoinWorkerThreadFactory, null, false, 1, 1, 1, null, 1, SECONDS);
+        Grant first = other.acquire(key);
+        Future<String> result = pool.submit(() -> client.callWithLock(key, Grant::key));
+        awaitWaiters(1);
+        first.close();
+        assertEquals(key, result.get());
+        pool.shutdown();
+    }
+
+    @Test
+    void blockedCallbacksDelayNeitherAGrantNorALoss() throws Exception {
+        Semaphore gate = new Semaphore(0);
+        try {
+            Grant lost = client.acquire(key + "-lost");
+            for (int i = 0; i < 600; i++) {
+                lost.onLost(loss -> gate.acquireUninterruptibly());
+            }
+            CountDownLatch told = new CountDownLatch(1);
+            lost.onLost(loss -> told.countDown());
+            revoke(lost);
+            client.withLockAsync(key, CompletableFuture::completedFuture).get(20, SECONDS);
+            client.acquireAsync(key).get().releaseAsync().get();
+            told.await();
+        } finally {
+            gate.release(600);
+        }
+    }
+
+    @Test
+    void threadDoesNotWaitForItself() throws Exception {
+        FencedLock lock = client.lock(key);
+        Executable nested = () -> client.withLock(key, inner -> { });
+        client.withLock(key, outer -> client.withLock(key + "-between", between -> {
+            for (Executable call : List.of(nested, lock::lock, () -> client.acquire(key, DEFAULTS.shared()), () -> client.lead(key, g -> { }))) {
+                assertThrows(IllegalStateException.class, call);
+            }
+            assertThrows(NotAcquiredException.class, () -> client.withLock(key, DEFAULTS.maxWait(ofSeconds(600)), inner -> { }));
+            assertFalse(lock.tryLock());
+        }));
+        lock.lock();
+        assertThrows(IllegalStateException.class, nested);
+        lock.unlock();
+        assertTrue(isFree());
+    }
+
+    @Test
+    void nestingThatCanBeGrantedIsAllowed() throws Exception {
+        for (LockOptions options : List.of(DEFAULTS.shared(), DEFAULTS.slots(2))) {
+            client.withLock(key, options, outer -> client.withLock(key, options, inner -> { }));
+        }
+        client.withLock(key, outer -> {
+            outer.close();
+            client.withLock(key, inner -> { });
+        });
+    }
+
+    /** Makes each kind of wait on a thread of the common pool that has a task in its queue. */
+    static final class InCommonPool {
+        private InCommonPool() {}
+
+        public static void main(String[] arguments) throws Exception {
+            Holdfast client = Holdfast.builder().addresses(arguments[0]).build();
+            Semaphore never = new Semaphore(0);
+            for (int i = 1; i < ForkJoinPool.getCommonPoolParallelism(); i++) { // so that no idle thread steals the task
+                ForkJoinPool.commonPool().execute(never::acquireUninterruptibly);
+            }
+            await("the busy threads", () -> never.getQueueLength() == ForkJoinPool.getCommonPoolParallelism() - 1);
+            Grant grant = client.acquire("pool/held");
+            List<Executable> waits = List.of(() -> client.acquire("pool/a"), client.lock("pool/b")::lock, () -> client.holders("pool/a"),
+                    () -> client.acquireAsync("pool/c").thenApply(Grant::key).join(), () -> grant.extend(ofSeconds(60)), grant::close, client::close);
+            for (Executable wait : waits) {
+                assertFalse(CompletableFuture.supplyAsync(() -> runsAnotherTask(wait)).get(), "wait " + waits.indexOf(wait));
+            }
+        }
+
+        private static boolean runsAnotherTask(Executable wait) {
+            Thread waiter = Thread.currentThread();
+            AtomicBoolean ranHere = new AtomicBoolean();
+            CompletableFuture.runAsync(() -> ranHere.set(Thread.currentThread() == waiter));
+            assertDoesNotThrow(wait);
+            return ranHere.get();
+        }
+    }
+}
