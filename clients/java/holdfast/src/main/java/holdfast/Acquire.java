@@ -114,7 +114,7 @@ final class Acquire extends Call<Grant> {
             retry(answered, false); // without a record for repair, which would release the grant that the repeat gets
         } else {
             Repair.record(answered, ticket, 0);
-            Lease lease = new Lease(start, reply.lease, leaseAt(connection), now + spec.maxHold());
+            Lease lease = new Lease(start, now, reply.lease, leaseAt(connection), now + spec.maxHold());
             Hold hold = new Hold(core, ticket, reply, lease, connection);
             core.events.observe(Event.Kind.ACQUIRED, ticket.key, now - began, "");
             hold.start(answered, reply);
@@ -156,6 +156,6 @@ final class Acquire extends Call<Grant> {
 
     @Override
     void discard(Grant grant) {
-        grant.hold.decline();
+        grant.hold.releases.decline();
     }
 }

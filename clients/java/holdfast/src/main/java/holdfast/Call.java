@@ -31,6 +31,9 @@ abstract class Call<T> implements Request.Receiver {
     /** Whether a node may have executed a request without the client learning the outcome. */
     boolean uncertain;
 
+    /** Why the call has failed, or null. */
+    @Nullable HoldfastException failure;
+
     private boolean admitted;
     private boolean finished;
     private boolean waiting; // the request in flight may wait at the node
@@ -242,6 +245,10 @@ abstract class Call<T> implements Request.Receiver {
         }
     }
 
+    final boolean hasSucceeded() {
+        return result.isDone() && !result.isCompletedExceptionally();
+    }
+
     final void giveUp() {
         fail(core.pool.noActive(name(), lastError));
     }
@@ -253,7 +260,8 @@ abstract class Call<T> implements Request.Receiver {
         }
     }
 
-    final void fail(HoldfastException error) {
+    void fail(HoldfastException error) {
+        failure = error;
         finish(false);
         result.completeExceptionally(error);
     }

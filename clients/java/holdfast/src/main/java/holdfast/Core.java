@@ -61,6 +61,15 @@ final class Core implements Loop.Driver {
         return threads.computeIfAbsent(Thread.currentThread(), thread -> new ThreadState());
     }
 
+    /** For any thread. */
+    ClosedException closed(String call) {
+        return new ClosedException(call);
+    }
+
+    void post(Runnable task) {
+        loop.execute(task);
+    }
+
     /** Runs a callback of the program. Any thread may call this. */
     void callBack(Runnable callback) {
         workers.callbacks.execute(() -> events.call(Runnable::run, callback));
@@ -70,7 +79,7 @@ final class Core implements Loop.Driver {
     @Nullable HoldfastException register(Call<?> call) {
         boolean cleanup = call.closeDelay() > 0;
         if (stopped || (drainUntil != FOREVER && !continuesInClose(call))) {
-            return new ClosedException(call.name());
+            return closed(call.name());
         }
         if (calls.size() >= (cleanup ? 2 * MAX_CALLS : MAX_CALLS)) {
             return new ServerException(call.name() + ": the client has too many calls in progress", Reply.LIMIT);
@@ -115,7 +124,7 @@ final class Core implements Loop.Driver {
     private void failCalls(Predicate<Call<?>> selected) {
         for (Call<?> call : List.copyOf(calls)) {
             if (selected.test(call)) {
-                call.fail(new ClosedException(call.name()));
+                call.fail(closed(call.name()));
             }
         }
     }

@@ -33,9 +33,7 @@ final class Extension extends HoldCall {
         shortens |= !automatic && now + length < hold.lease.until();
         plain = shortens || !connection.welcome.has(Welcome.OPTIONS);
         Frame frame = Frame.extend(hold.ticket.keyBytes, hold.token, length);
-        if (plain) {
-            hold.lease.onPlainSent(now, length);
-        }
+        hold.lease.onSent(now, length, plain);
         send(connection, plain ? frame : frame.u8(AT_LEAST));
         hold.advance();
     }

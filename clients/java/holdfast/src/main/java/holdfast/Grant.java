@@ -74,25 +74,29 @@ public final class Grant implements AutoCloseable {
     /**
      * Like {@link #close}, but the server keeps the key held for that long, so that no other host repeats a finished job. It does
      * not wait for that time, and the process may exit unless the lock is bound. A delay of zero or less releases at once.
+     * If it continues in the background, it keeps its deadline, even if {@link #close} follows.
+     *
+     * @throws ReleaseFailedException also if a shorter extension got no response, because that may still arrive and free the key early
      */
     public void releaseAfter(Duration delay) {
-        Futures.join(hold.release(Checks.nanos("delay", delay) <= 0 ? 0 : Checks.lease("delay", delay)));
+        Futures.join(hold.releases.release(Checks.nanos("delay", delay) <= 0 ? 0 : Checks.lease("delay", delay)));
     }
 
     /** Like {@link #close}, without blocking. Cancelling the future does not stop the release. */
     public CompletableFuture<Void> releaseAsync() {
-        return Futures.expose(hold.core, hold.release(0));
+        return Futures.expose(hold.core, hold.releases.release(0));
     }
 
     /**
      * Releases the lock. It ignores interrupts. A second call does nothing, unless the first could not release a held lock.
      *
      * @throws LockLostException if the lock was lost before, so that the work was not protected
-     * @throws NoActiveException if no node has confirmed the release; the key is then free at the end of the lease at the latest
+     * @throws ReleaseFailedException if no node has confirmed the release. Unless the ticket is your own, it continues in the
+     *     background while the client is open and the lease lasts
      */
     @Override
     public void close() {
-        Futures.join(hold.release(0));
+        Futures.join(hold.releases.release(0));
     }
 
     @Override

@@ -40,7 +40,7 @@ public final class Grants implements AutoCloseable, Iterable<Grant> {
             try {
                 grants.gather(core, sorted, spec, deadline);
             } catch (InterruptedException e) {
-                grants.byKey.values().forEach(grant -> grant.hold.decline());
+                grants.byKey.values().forEach(grant -> grant.hold.releases.decline());
                 throw e;
             } catch (HoldfastException e) {
                 grants.releaseAll();
@@ -98,7 +98,7 @@ public final class Grants implements AutoCloseable, Iterable<Grant> {
 
     private @Nullable HoldfastException releaseAll() {
         HoldfastException error = null;
-        for (CompletableFuture<Boolean> release : byKey.values().stream().map(grant -> grant.hold.release(0)).toList()) {
+        for (CompletableFuture<Boolean> release : byKey.values().stream().map(grant -> grant.hold.releases.release(0)).toList()) {
             try {
                 Futures.join(release);
             } catch (HoldfastException e) {

@@ -26,33 +26,31 @@ final class Hold {
     final List<Integer> slotNumbers;
     final Lease lease;
     final Grant grant;
+    final Releases releases;
     final Ending ending = new Ending();
 
-    private final Connection origin;
+    private final Runnable advance = this::advance;
     private final long granted;
-    private final AtomicBoolean releasing = new AtomicBoolean();
     private final AtomicBoolean notifying = new AtomicBoolean(); // the callback for waiters is running
     private final Deque<HoldCall> queued = new ArrayDeque<>(0);
     private volatile @Nullable Binding binding;
     private volatile @Nullable BooleanSupplier extendWhile;
-    private volatile boolean releaseUncertain;
     private @Nullable HoldCall call;
     private Loop.@Nullable Timer timer;
     private long notBefore; // of the next automatic call, after an error
     private long epoch; // to be confirmed
     private long lastEpoch;
-    private boolean cleanedUp;
 
     Hold(Core core, Ticket ticket, Reply reply, Lease lease, Connection origin) {
         this.core = core;
         this.ticket = ticket;
         this.lease = lease;
-        this.origin = origin;
         token = reply.token;
         slotNumbers = reply.slotNumbers;
         granted = core.loop.now();
         extendWhile = ticket.spec.extendWhile;
         grant = new Grant(this);
+        releases = new Releases(this, origin);
     }
 
     void start(Request answered, Reply reply) {
@@ -92,71 +90,28 @@ final class Hold {
     /** For any thread. */
     void lose(LossReason reason) {
         if (ending.lose(reason)) {
-            core.loop.execute(() -> {
-                cleanUp();
-                core.events.warn("lost the lock \"" + ticket.key + "\": " + reason.description);
-                core.events.observe(Event.Kind.LOST, ticket.key, core.loop.now() - granted, reason.name());
-                if (reason.releases && ticket.generated) {
-                    Release.inBackground(core, ticket, token, core.config.releaseRetry());
-                }
-            });
+            wake();
         }
     }
 
-    /** For any thread. Only the first call reports a loss, and only one that has failed can be repeated. */
-    CompletableFuture<Boolean> release(long keep) {
-        isHeld();
-        boolean first = ending.release();
-        if (!releasing.compareAndSet(false, true)) {
-            return CompletableFuture.completedFuture(false);
-        }
-        LockLostException loss = loss();
-        if (loss != null) {
-            return CompletableFuture.failedFuture(loss);
-        }
-        Release release = new Release(core, ticket, token, keep > 0 ? core.loop.now() + keep : 0);
-        release.uncertain = releaseUncertain;
-        CompletableFuture<Boolean> result = new CompletableFuture<>();
-        Futures.whenDone(release.result, (value, error) -> {
-            if (error != null) {
-                core.events.observe(Event.Kind.RELEASE_FAILED, ticket.key, 0, String.valueOf(error.getMessage()));
-            }
-            if (error != null && !(error instanceof LockLostException)) {
-                releaseUncertain = release.uncertain;
-                releasing.set(false);
-            }
-            Futures.settle(result, value, error);
-        });
-        return core.loop.execute(() -> startRelease(release, first)) ? result : CompletableFuture.failedFuture(closed("release"));
+    /** For any thread. Has the I/O thread run {@link #advance}. */
+    void wake() {
+        core.post(advance);
     }
 
-    private void startRelease(Release release, boolean first) {
-        if (call != null && call.request != null) {
-            release.follow(call.request);
-        }
-        cleanUp();
-        if (first) {
-            core.events.observe(Event.Kind.RELEASED, ticket.key, core.loop.now() - granted, "");
-        }
-        release.start();
+    long age() {
+        return core.loop.now() - granted;
     }
 
-    /** For any thread. Gives up a grant that the program has not received. */
-    void decline() {
-        releasing.set(true);
-        if (ending.release()) {
-            core.loop.execute(() -> {
-                cleanUp();
-                Release.decline(core, ticket, token, origin);
-            });
-        }
+    @Nullable Request requestInFlight() {
+        return call == null ? null : call.request;
     }
 
     /** For any thread. */
     CompletableFuture<Boolean> extend(long length) {
         Extension extension = new Extension(this, length, false);
         boolean accepted = core.loop.execute(() -> enqueue(extension));
-        return accepted ? extension.result : CompletableFuture.failedFuture(ending.isOver() ? endError() : closed("extend"));
+        return accepted ? extension.result : CompletableFuture.failedFuture(ending.isOver() ? endError() : core.closed(extension.name()));
     }
 
     void enqueue(Extension extension) {
@@ -175,10 +130,6 @@ final class Hold {
         extendWhile = null;
     }
 
-    private ClosedException closed(String verb) {
-        return new ClosedException(verb + " \"" + ticket.key + "\"");
-    }
-
     private HoldfastException endError() {
         return Objects.requireNonNullElseGet(loss(), () -> new ReleasedException(ticket.key));
     }
@@ -186,7 +137,7 @@ final class Hold {
     /** Checks the deadlines, starts the call that is due, and sets the timer for the next. */
     void advance() {
         if (!isHeld()) {
-            cleanUp();
+            releases.settle();
             return;
         }
         long now = core.loop.now();
@@ -199,7 +150,7 @@ final class Hold {
             Binding current = binding;
             long due = Math.min(lease.until(), current == null ? FOREVER : current.validUntil());
             Loop.cancel(timer);
-            timer = core.loop.at(call == null ? Math.min(due, nextAutomaticCall()) : due, this::advance);
+            timer = core.loop.at(call == null ? Math.min(due, nextAutomaticCall()) : due, advance);
         }
     }
 
@@ -282,11 +233,8 @@ final class Hold {
         }
     }
 
-    private void cleanUp() {
-        if (cleanedUp) {
-            return;
-        }
-        cleanedUp = true;
+    /** Stops whatever keeps a hold that has ended alive. */
+    void stopCalls() {
         extendWhile = null;
         Loop.cancel(timer);
         Binding current = binding;
@@ -296,9 +244,8 @@ final class Hold {
         if (call != null) {
             call.fail(endError());
         }
-        while (!queued.isEmpty()) {
-            queued.remove().fail(endError());
+        for (HoldCall waiting : List.copyOf(queued)) {
+            waiting.fail(endError());
         }
-        core.holds.remove(this);
     }
 }

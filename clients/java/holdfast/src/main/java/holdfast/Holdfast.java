@@ -75,6 +75,7 @@ public final class Holdfast implements AutoCloseable {
      *
      * @throws LockLostException if the lock was lost. An exception of the work is attached to it as suppressed
      * @throws NotAcquiredException if {@link LockOptions#maxWait} has passed
+     * @throws ReleaseFailedException if the work has run, but no node has confirmed the release
      * @throws IllegalStateException if this thread already holds the key exclusively, because the call is not reentrant. With a
      *     {@code maxWait}, it throws {@code NotAcquiredException} at once instead
      */

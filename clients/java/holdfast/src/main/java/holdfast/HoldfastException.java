@@ -4,8 +4,25 @@ package holdfast;
 public abstract class HoldfastException extends RuntimeException {
     private static final long serialVersionUID = 1;
 
+    private boolean releaseFailure;
+
     HoldfastException(String message) {
         super(message);
+    }
+
+    /**
+     * Returns whether a release has failed, which means that the work under the lock has run. That is so for every
+     * {@link ReleaseFailedException}, and if a release was refused or the client was closed during it. It is false for a loss.
+     */
+    public boolean isReleaseFailure() {
+        return releaseFailure;
+    }
+
+    /** Returns the exception that reports this error of a release. */
+    HoldfastException ofRelease() {
+        HoldfastException error = this instanceof NoActiveException ? new ReleaseFailedException(String.valueOf(getMessage())) : this;
+        error.releaseFailure = !(this instanceof LockLostException);
+        return error;
     }
 
     /** Returns the exception for a node's error reply. */

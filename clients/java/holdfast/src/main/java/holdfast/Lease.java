@@ -15,19 +15,31 @@ final class Lease {
     private final long maxUntil;
     private volatile long until;
     private long effectiveLength;
+    private long latest;
     private long cap = FOREVER;
 
-    /** The lease has {@code remaining} left at some time after {@code start}. */
-    Lease(long start, long remaining, long length, long maxUntil) {
+    /** The lease has {@code remaining} left at some time between {@code start} and {@code now}. */
+    Lease(long start, long now, long remaining, long length, long maxUntil) {
         this.length = length;
         this.maxUntil = maxUntil;
         until = Math.min(start + remaining, maxUntil);
         effectiveLength = length;
+        latest = now + remaining;
     }
 
     /** Any thread may read this. */
     long until() {
         return until;
+    }
+
+    /** Until when the server may keep the grant, if every extension has arrived promptly. */
+    long latest() {
+        return latest;
+    }
+
+    /** The shortest plain extension that may still arrive. */
+    long cap() {
+        return cap;
     }
 
     boolean hasReachedMaxHold() {
@@ -38,8 +50,11 @@ final class Lease {
         return hasReachedMaxHold() ? FOREVER : until - effectiveLength / 3 * 2;
     }
 
-    void onPlainSent(long now, long requested) {
-        until = Math.min(until, now + requested);
+    void onSent(long now, long requested, boolean plain) {
+        latest = Math.max(latest, now + requested);
+        if (plain) {
+            until = Math.min(until, now + requested);
+        }
     }
 
     void onPlainUnanswered(long requested) {

@@ -1,7 +1,7 @@
 package holdfast;
 
 /** No active node could be reached in time. */
-public final class NoActiveException extends HoldfastException {
+public class NoActiveException extends HoldfastException {
     private static final long serialVersionUID = 1;
 
     NoActiveException(String message) {

@@ -5,33 +5,43 @@ import static holdfast.Time.SECOND;
 import org.jspecify.annotations.Nullable;
 
 /** Releases a grant, at once or by a final extension. */
-final class Release extends Call<Boolean> {
+class Release extends Call<Boolean> {
     private static final int CONDITIONAL = 2;
     private static final int FINAL = 8;
 
+    /** The key stays held until this time. */
+    long keepUntil;
+
     private final Ticket ticket;
     private final long token;
-    private final long keepUntil;
     private long limit;
-    private long closeDelay;
+    private boolean background;
     private @Nullable Connection preferred;
 
-    /** The key stays held until {@code keepUntil}. */
     Release(Core core, Ticket ticket, long token, long keepUntil) {
         super(core);
         this.ticket = ticket;
         this.token = token;
         this.keepUntil = keepUntil;
         limit = core.config.releaseRetry();
-        closeDelay = limit;
     }
 
     /** Releases a grant of a generated ticket for which no caller waits. */
     static void inBackground(Core core, Ticket ticket, long token, long limit) {
-        Release release = new Release(core, ticket, token, 0);
-        release.limit = limit;
-        release.closeDelay = SECOND;
-        release.start();
+        new Release(core, ticket, token, 0).startInBackground(limit);
+    }
+
+    /** Releases a hold of a generated ticket, and keeps trying while its lease lasts. */
+    static Release whileLeased(Hold hold, long keepUntil, long atLeast) {
+        Release release = new Release(hold.core, hold.ticket, hold.token, keepUntil);
+        release.startInBackground(Math.max(atLeast, hold.lease.latest() - hold.core.loop.now()));
+        return release;
+    }
+
+    private void startInBackground(long timeLimit) {
+        limit = timeLimit;
+        background = true;
+        start();
     }
 
     /** Gives up a grant that arrived on {@code connection}, and that the program has not received. */
@@ -60,7 +70,7 @@ final class Release extends Call<Boolean> {
 
     @Override
     long closeDelay() {
-        return closeDelay;
+        return background ? SECOND : limit;
     }
 
     @Override
@@ -83,6 +93,10 @@ final class Release extends Call<Boolean> {
 
     @Override
     void handle(Request answered, Reply reply) {
+        if (background && reply.isError(Reply.LIMIT)) {
+            retry(answered, true);
+            return;
+        }
         if (reply.status == Reply.ERROR) {
             fail(HoldfastException.of(name(), reply));
             return;
@@ -92,10 +106,14 @@ final class Release extends Call<Boolean> {
         }
         // An earlier request explains "not held" only if it could have freed the key by now.
         if (reply.status != Reply.NOT_HELD || (uncertain && core.loop.now() >= keepUntil)) {
-            succeed(true);
+            onConfirmed(answered);
         } else {
             fail(new LockLostException(ticket.key, token, LossReason.DENIED));
         }
+    }
+
+    void onConfirmed(Request answered) {
+        succeed(true);
     }
 
     @Override

@@ -62,7 +62,7 @@ final class Scopes {
     private static <T extends @Nullable Object> void startWork(Grant grant, Function<Grant, ? extends CompletionStage<T>> work,
             CompletableFuture<T> result) {
         if (result.isDone()) {
-            grant.hold.decline();
+            grant.hold.releases.decline();
             return;
         }
         CompletionStage<T> stage;

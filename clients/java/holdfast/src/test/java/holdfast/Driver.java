@@ -162,7 +162,7 @@ public final class Driver {
             case "NotAcquiredException" -> "not-acquired";
             case "CancellationException" -> "cancelled";
             case "LockLostException", "ReleasedException" -> "not-held";
-            case "NoActiveException" -> "no-active";
+            case "NoActiveException", "ReleaseFailedException" -> "no-active";
             case "ClosedException" -> "closed";
             case "UnauthorizedException" -> "unauthorized";
             case "MismatchException" -> "mismatch";

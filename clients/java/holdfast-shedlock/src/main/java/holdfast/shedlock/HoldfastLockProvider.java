@@ -5,9 +5,12 @@ import holdfast.Holdfast;
 import holdfast.HoldfastException;
 import holdfast.LockLostException;
 import holdfast.LockOptions;
+import holdfast.ServerException;
+import holdfast.UnauthorizedException;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.locks.LockSupport;
 import net.javacrumbs.shedlock.core.AbstractSimpleLock;
 import net.javacrumbs.shedlock.core.ClockProvider;
 import net.javacrumbs.shedlock.core.ExtensibleLockProvider;
@@ -33,13 +36,16 @@ import org.slf4j.LoggerFactory;
  * a {@code lockAtMostFor} of at least 30 s.
  *
  * <p>Extending a lock sets its lease to the new {@code lockAtMostFor}, even if that is shorter, and returns an empty result if the
- * lock is lost. Unlocking only logs a loss or an outage, because an exception would hide the job's result.
+ * lock is lost. In an outage it keeps trying while the lease lasts.
+ * Unlocking only logs a loss or an outage, because an exception would hide the job's result.
  *
  * <p>Closing the client waits up to 30 s for running jobs to unlock.
  */
 public final class HoldfastLockProvider implements ExtensibleLockProvider {
     private static final Logger LOG = LoggerFactory.getLogger(HoldfastLockProvider.class); // ShedLock's log, which outlasts a shutdown
     private static final Duration MIN_LEASE = Duration.ofMillis(1);
+    private static final long RETRY_PAUSE_NANOS = 100_000_000;
+    private static final int LIMIT_REACHED = 5; // the error code
 
     private final Holdfast holdfast;
     private final String keyPrefix;
@@ -83,6 +89,18 @@ public final class HoldfastLockProvider implements ExtensibleLockProvider {
                 + configuration.getLockAtMostFor() + ": " + reason, cause);
     }
 
+    private static boolean isTemporary(RuntimeException refusal) {
+        return refusal instanceof UnauthorizedException || (refusal instanceof ServerException e && e.code() == LIMIT_REACHED);
+    }
+
+    private static void pause() {
+        boolean interrupted = Thread.interrupted();
+        LockSupport.parkNanos(RETRY_PAUSE_NANOS);
+        if (interrupted) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
     private static final class HeldLock extends AbstractSimpleLock {
         private final Grant grant;
 
@@ -91,14 +109,32 @@ public final class HoldfastLockProvider implements ExtensibleLockProvider {
             this.grant = grant;
         }
 
+        /** A lost lock stays valid for ShedLock, because {@code KeepAliveLockProvider} unlocks it when the job ends. */
+        @Override
+        public Optional<SimpleLock> extend(Duration lockAtMostFor, Duration lockAtLeastFor) {
+            while (true) {
+                try {
+                    return super.extend(lockAtMostFor, lockAtLeastFor);
+                } catch (LockLostException e) {
+                    return Optional.empty();
+                } catch (HoldfastException | OutOfMemoryError e) { // any exception would end KeepAliveLockProvider's task
+                    if (!grant.isHeld()) {
+                        return Optional.empty();
+                    }
+                    pause();
+                }
+            }
+        }
+
         @Override
         protected Optional<SimpleLock> doExtend(LockConfiguration next) {
             try {
                 grant.extend(lease(next));
                 return Optional.of(new HeldLock(next, grant));
-            } catch (LockLostException e) {
-                return Optional.empty();
-            } catch (HoldfastException | IllegalArgumentException e) {
+            } catch (ServerException | IllegalArgumentException e) {
+                if (isTemporary(e)) {
+                    throw e;
+                }
                 throw failure("extend", next, String.valueOf(e.getMessage()), e);
             }
         }

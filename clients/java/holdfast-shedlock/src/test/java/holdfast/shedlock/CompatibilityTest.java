@@ -132,6 +132,14 @@ class CompatibilityTest {
     }
 
     @Test
+    void aLockThatCouldNotBeExtendedCanBeUnlocked() {
+        SimpleLock lock = provider.lock(config("revoked", ofMinutes(1))).orElseThrow();
+        cluster.forceRelease("jobs/revoked");
+        assertTrue(lock.extend(ofMinutes(1), ZERO).isEmpty());
+        lock.unlock();
+    }
+
+    @Test
     void anInterruptIsKept() {
         Thread.currentThread().interrupt();
         try {

@@ -12,11 +12,17 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import holdfast.Holdfast;
 import holdfast.NoActiveException;
 import holdfast.testing.Cluster;
+import holdfast.testing.Relay;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import net.javacrumbs.shedlock.core.ExtensibleLockProvider;
 import net.javacrumbs.shedlock.core.LockProvider;
 import net.javacrumbs.shedlock.core.SimpleLock;
+import net.javacrumbs.shedlock.support.KeepAliveLockProvider;
 import net.javacrumbs.shedlock.support.LockException;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -83,6 +89,33 @@ class FaultTest {
             cluster.restartAll();
             provider.lock(config("job", LONG)).orElseThrow().unlock();
         }
+    }
+
+    /** The outage is longer than the ten seconds for which the client tries one extension. The other job runs meanwhile. */
+    @Test
+    void extendOutlastsAnOutageAndKeepsAJobForThreeLeases() throws Exception {
+        ScheduledExecutorService timer = Executors.newSingleThreadScheduledExecutor();
+        try (Cluster cluster = Cluster.single(); Relay relay = new Relay(cluster); Holdfast other = cluster.builder().build();
+                Holdfast holdfast = cluster.builder().addresses(relay.address()).build()) {
+            SimpleLock cutOff = new HoldfastLockProvider(holdfast).lock(config("outage", LONG)).orElseThrow();
+            SimpleLock job = keepAlive(new HoldfastLockProvider(other), timer).lock(config("job", ofMillis(3400))).orElseThrow();
+            relay.down();
+            timer.schedule(relay::up, 10_500, TimeUnit.MILLISECONDS);
+            cutOff.extend(LONG, ZERO).orElseThrow().unlock();
+            assertTrue(holdfast.tryAcquire("job").isEmpty());
+            job.unlock();
+            assertTrue(holdfast.tryAcquire("job").isPresent());
+        } finally {
+            timer.shutdown();
+        }
+    }
+
+    /** Only a constructor that is not public accepts leases below 30 s. */
+    private static LockProvider keepAlive(ExtensibleLockProvider provider, ScheduledExecutorService timer) throws Exception {
+        var constructor = KeepAliveLockProvider.class.getDeclaredConstructor(
+                ExtensibleLockProvider.class, ScheduledExecutorService.class, Duration.class);
+        constructor.setAccessible(true);
+        return constructor.newInstance(provider, timer, ZERO);
     }
 
     private static Process startHost(Cluster cluster, Duration lease) throws IOException {

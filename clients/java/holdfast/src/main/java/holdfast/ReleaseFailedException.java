@@ -1,0 +1,13 @@
+package holdfast;
+
+/**
+ * A release has not been confirmed, or {@link Grant#releaseAfter} cannot promise its delay. The lock was held until the release
+ * began, so work under it has run and must not be repeated.
+ */
+public final class ReleaseFailedException extends NoActiveException {
+    private static final long serialVersionUID = 1;
+
+    ReleaseFailedException(String message) {
+        super(message);
+    }
+}

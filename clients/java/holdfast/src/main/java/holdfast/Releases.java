@@ -1,0 +1,119 @@
+package holdfast;
+
+import java.util.concurrent.CompletableFuture;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Gives up one hold's grant, however the hold ends.
+ *
+ * <p>Methods that say so are for any thread. They end the hold even if that thread has no memory left. The rest runs on the I/O thread.
+ */
+final class Releases {
+    private final Hold hold;
+    private final Core core;
+    private final Connection origin;
+    private boolean claimed; // guarded by the monitor: a further release does nothing
+    private volatile boolean declined;
+    private volatile long abandonedUntil = Spec.UNSET; // until when an abandoned grant is to stay held
+    private @Nullable HoldRelease last;
+    private boolean settled;
+
+    /** The grant has arrived on {@code origin}. */
+    Releases(Hold hold, Connection origin) {
+        this.hold = hold;
+        this.origin = origin;
+        core = hold.core;
+    }
+
+    /** For any thread. Only the first call reports a loss, and only one that has failed can be repeated. */
+    CompletableFuture<Boolean> release(long delay) {
+        long keepUntil = delay > 0 ? core.loop.now() + delay : 0;
+        hold.isHeld();
+        hold.ending.release();
+        if (!claim()) {
+            return CompletableFuture.completedFuture(false);
+        }
+        try {
+            return submit(delay, keepUntil);
+        } catch (VirtualMachineError e) {
+            abandon(keepUntil);
+            allowRepeat();
+            throw e;
+        }
+    }
+
+    private CompletableFuture<Boolean> submit(long delay, long keepUntil) {
+        LockLostException loss = hold.loss();
+        if (loss != null) {
+            return CompletableFuture.failedFuture(loss);
+        }
+        HoldRelease release = new HoldRelease(hold, delay, keepUntil);
+        boolean accepted = core.loop.execute(() -> start(release));
+        return accepted ? release.result : CompletableFuture.failedFuture(core.closed(release.name()).ofRelease());
+    }
+
+    private void start(HoldRelease release) {
+        if (last == null) {
+            release.uncertain = abandonedUntil != Spec.UNSET;
+            release.prepare(hold.requestInFlight());
+            core.events.observe(Event.Kind.RELEASED, hold.ticket.key, hold.age(), "");
+        } else if (last != release) {
+            release.replace(last);
+        }
+        last = release;
+        hold.stopCalls();
+        core.holds.remove(hold);
+        release.start();
+    }
+
+    /** For any thread. Gives up a grant that the program has not received. */
+    void decline() {
+        claim();
+        if (hold.ending.release()) {
+            declined = true;
+            hold.wake();
+        }
+    }
+
+    /** For any thread. Leaves the release to the I/O thread, unless one has started. */
+    void abandon(long keepUntil) {
+        hold.ending.release();
+        abandonedUntil = Math.max(abandonedUntil, keepUntil);
+        hold.wake();
+    }
+
+    /** Cleans up after a hold that has ended, unless the program's release does that. */
+    void settle() {
+        LossReason loss = hold.ending.loss();
+        if (settled || last != null || (loss == null && !declined && abandonedUntil == Spec.UNSET)) {
+            return;
+        }
+        settled = true;
+        hold.stopCalls();
+        if (loss != null) {
+            core.events.warn("lost the lock \"" + hold.ticket.key + "\": " + loss.description);
+            core.events.observe(Event.Kind.LOST, hold.ticket.key, hold.age(), loss.name());
+        }
+        if (declined) {
+            Release.decline(core, hold.ticket, hold.token, origin);
+        } else if (hold.ticket.generated && (loss == null || loss.releases)) {
+            Release.whileLeased(hold, loss == null ? abandonedUntil : 0, core.config.releaseRetry());
+        }
+        core.holds.remove(hold);
+    }
+
+    /** Lets {@link #settle} run again, because a shortage may have cut it short. */
+    void recover() {
+        settled = false;
+    }
+
+    synchronized void allowRepeat() {
+        claimed = false;
+    }
+
+    private synchronized boolean claim() {
+        boolean first = !claimed;
+        claimed = true;
+        return first;
+    }
+}
