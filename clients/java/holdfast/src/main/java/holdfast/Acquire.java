@@ -4,6 +4,8 @@ import static holdfast.Time.FOREVER;
 import static holdfast.Time.MILLI;
 import static holdfast.Time.SECOND;
 
+import org.jspecify.annotations.Nullable;
+
 /** Acquires a key. However it fails, it leaves neither a grant nor a queue position behind. */
 final class Acquire extends Call<Grant> {
     private static final long WAIT_SLACK = SECOND; // for the node's own timeout to arrive
@@ -15,6 +17,7 @@ final class Acquire extends Call<Grant> {
     private final long began;
     private final long deadline;
     private int quickDrops;
+    private @Nullable Runnable delivery; // of the grant that has arrived
 
     Acquire(Core core, String key, Spec spec) {
         super(core);
@@ -107,8 +110,8 @@ final class Acquire extends Call<Grant> {
         long start = connection.answered; // the node buffered the grant after it had read that request
         if (start + reply.lease <= now) {
             Repair.record(answered, ticket, 0);
-            Release.decline(core, ticket, reply.token, connection);
             fail(new NotAcquiredException(name() + ": the grant arrived after its lease had ended", true));
+            Release.decline(core, ticket, reply.token, connection); // only now, when a recovery can no longer repeat the acquire
         } else if (spec.bound && !connection.binding.confirms(answered, now)) {
             uncertain = true;
             retry(answered, false); // without a record for repair, which would release the grant that the repeat gets
@@ -117,8 +120,20 @@ final class Acquire extends Call<Grant> {
             Lease lease = new Lease(start, now, reply.lease, leaseAt(connection), now + spec.maxHold());
             Hold hold = new Hold(core, ticket, reply, lease, connection);
             core.events.observe(Event.Kind.ACQUIRED, ticket.key, now - began, "");
-            hold.start(answered, reply);
-            succeed(hold.grant);
+            delivery = () -> {
+                hold.start(answered, reply);
+                succeed(hold.grant);
+            };
+            delivery.run();
+        }
+    }
+
+    @Override
+    void recover() {
+        if (delivery != null) { // a repeat would make a second hold of the same grant
+            delivery.run();
+        } else {
+            super.recover();
         }
     }
 
@@ -152,6 +167,11 @@ final class Acquire extends Call<Grant> {
             core.events.observe(Event.Kind.NOT_ACQUIRED, ticket.key, core.loop.now() - began, "");
             Withdrawal.abandon(core, ticket, request, uncertain);
         }
+    }
+
+    @Override
+    void onReceived(Grant grant) {
+        grant.hold.received = true;
     }
 
     @Override

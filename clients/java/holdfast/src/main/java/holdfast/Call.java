@@ -5,7 +5,8 @@ import static holdfast.Time.MILLI;
 import static holdfast.Time.SECOND;
 
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -21,6 +22,11 @@ abstract class Call<T> implements Request.Receiver {
 
     private static final int RETRIES_WITHOUT_PAUSE = 3;
 
+    // What the caller has done with the call.
+    private static final int AWAITED = 0;
+    private static final int RECEIVED = 1;
+    private static final int CANCELLED = 2;
+
     /** It completes on the I/O thread, so the program never gets it. */
     final CompletableFuture<T> result = new CompletableFuture<>();
     final Core core;
@@ -34,7 +40,11 @@ abstract class Call<T> implements Request.Receiver {
     /** Why the call has failed, or null. */
     @Nullable HoldfastException failure;
 
+    private final AtomicInteger claim = new AtomicInteger(AWAITED);
+    private final Runnable endIfCancelled = this::endIfCancelled;
+    private @Nullable Request lastRequest;
     private boolean admitted;
+    private boolean started;
     private boolean finished;
     private boolean waiting; // the request in flight may wait at the node
     private int retries;
@@ -67,10 +77,13 @@ abstract class Call<T> implements Request.Receiver {
     /** Throws if the calling thread must not wait for the call. */
     void checkCaller() {}
 
-    /** Runs once, however the call ends. A request may still be in flight. */
+    /** Runs however the call ends, and again if a shortage cuts it short. A request may still be in flight. */
     void onFinish(boolean succeeded) {}
 
-    /** Disposes of a result that its caller does not want any more. Any thread may call this. */
+    /** The caller has taken the result. Any thread may call this. */
+    void onReceived(T value) {}
+
+    /** Disposes of a result that its caller does not want any more. Any thread may call this, more than once. */
     void discard(T value) {}
 
     /** Every address has failed; {@code refused} if that is because of the auth token. */
@@ -83,56 +96,101 @@ abstract class Call<T> implements Request.Receiver {
 
     final Call<T> submit() {
         if (!core.loop.execute(this::start)) {
-            result.completeExceptionally(new ClosedException(name()));
+            result.completeExceptionally(core.closed(name()));
         }
         return this;
     }
 
+    /** Ends the call or discards its result, unless the caller has received that. It needs no memory. */
     final void cancel() {
-        if (result.cancel(false)) {
-            core.loop.execute(() -> finish(false));
-        } else if (!result.isCompletedExceptionally()) {
+        if (!claim.compareAndSet(AWAITED, CANCELLED)) {
+            return;
+        }
+        if (!result.isDone()) {
+            core.post(endIfCancelled);
+        } else if (hasSucceeded()) {
             discard(result.join());
         }
     }
 
-    /** Submits the call and waits. An interrupt cancels it. */
+    /** Makes the caller responsible for the result. Returns false if the call has been cancelled. */
+    final boolean receive(T value) {
+        boolean received = claim.compareAndSet(AWAITED, RECEIVED);
+        if (received) {
+            onReceived(value);
+        }
+        return received;
+    }
+
+    /** Submits the call and waits. An interrupt or an error cancels it. */
     final T run() throws InterruptedException {
+        return run(value -> value);
+    }
+
+    /** Like {@link #run()}. The result is also discarded if {@code keep} fails. */
+    final <R> R run(Function<T, R> keep) throws InterruptedException {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-        checkCaller();
-        try {
-            return Futures.await(submit().result);
-        } catch (InterruptedException e) {
-            cancel();
-            throw e;
-        }
+        return run(Futures::await, keep);
     }
 
-    final T runUninterruptibly() {
+    final <R, E extends Exception> R run(Futures.Waiter<T, E> waiter, Function<T, R> keep) throws E {
         checkCaller();
-        return Futures.join(submit().result);
+        try {
+            T value = waiter.await(submit().result);
+            R kept = keep.apply(value);
+            receive(value);
+            return kept;
+        } finally {
+            cancel();
+        }
     }
 
     /** Submits the call, and returns a future for the program. Completing that in any way cancels the call. */
     final CompletableFuture<T> runAsync() {
         CompletableFuture<T> exposed = new ExposedFuture<>();
-        AtomicBoolean claimed = new AtomicBoolean(); // by delivery or by cancellation, whichever is first
-        Futures.whenDone(exposed, (value, error) -> {
-            if (claimed.compareAndSet(false, true)) {
-                cancel();
-            }
-        });
-        Futures.whenDone(submit().result, (value, error) -> core.workers.callbacks.execute(() -> {
-            if (claimed.compareAndSet(false, true) && !Futures.settle(exposed, value, error) && error == null) {
+        Futures.whenDone(exposed, (value, error) -> cancel());
+        Futures.handOver(core, result, (value, error) -> {
+            if (error != null) {
+                exposed.completeExceptionally(error);
+            } else if (receive(value) && !exposed.complete(value)) {
                 discard(value);
             }
-        }));
+        });
+        submit();
         return exposed;
     }
 
+    final void endIfCancelled() {
+        if (claim.get() == CANCELLED) {
+            finish(false);
+            core.unregister(this);
+        }
+    }
+
+    /** Resumes after a shortage, which may have ended any step halfway. All connections have been closed. */
+    void recover() {
+        finished = false;
+        request = null;
+        uncertain |= lastRequest != null;
+        retries = 0;
+        Loop.cancel(pause);
+        if (failure != null) {
+            fail(failure);
+        } else if (claim.get() == CANCELLED) {
+            endIfCancelled();
+        } else if (lastRequest != null) {
+            retry(lastRequest, false);
+        } else if (started) {
+            dispatch();
+        } else {
+            limitTo(giveUpAt - core.loop.running(), this::giveUp);
+        }
+    }
+
     final void start() {
+        started = true;
         if (admitted || admit()) {
             dispatch();
         }
@@ -143,18 +201,19 @@ abstract class Call<T> implements Request.Receiver {
         if (admit()) {
             limitTo(outageLimit(), this::giveUp);
         }
-        return !result.isDone();
+        return !finished;
     }
 
     /** Registers the call. Returns false if it has already ended. */
     final boolean admit() {
-        admitted = true;
-        HoldfastException refusal = result.isDone() ? null : core.register(this);
+        giveUpAt = core.loop.running() + outageLimit();
+        HoldfastException refusal = failure != null ? failure : core.register(this);
         if (refusal != null) {
             fail(refusal);
         }
-        giveUpAt = core.loop.running() + outageLimit();
-        return !result.isDone();
+        admitted = true;
+        endIfCancelled();
+        return !finished;
     }
 
     final void dispatch() {
@@ -176,6 +235,7 @@ abstract class Call<T> implements Request.Receiver {
         waiting = false;
         limitTo(giveUpAt - core.loop.running(), this::giveUp);
         request = connection.send(frame, Connection.PROMPT, this);
+        lastRequest = request;
         return request;
     }
 
@@ -184,6 +244,7 @@ abstract class Call<T> implements Request.Receiver {
         waiting = true;
         limitTo(limit, overdue);
         request = connection.send(frame, pingInterval, this);
+        lastRequest = request;
         return request;
     }
 
@@ -191,6 +252,7 @@ abstract class Call<T> implements Request.Receiver {
     final void adopt(Request inFlight) {
         waiting = true;
         request = inFlight;
+        lastRequest = inFlight;
         inFlight.connection().redirect(inFlight, this);
     }
 
@@ -254,9 +316,14 @@ abstract class Call<T> implements Request.Receiver {
     }
 
     final void succeed(T value) {
-        finish(true);
-        if (!result.complete(value)) {
-            discard(value);
+        try {
+            finish(true);
+        } finally {
+            core.unregister(this);
+            result.complete(value);
+            if (claim.get() == CANCELLED) {
+                discard(value);
+            }
         }
     }
 
@@ -264,6 +331,7 @@ abstract class Call<T> implements Request.Receiver {
         failure = error;
         finish(false);
         result.completeExceptionally(error);
+        core.unregister(this); // last, so that a recovery finds a call whose caller still waits
     }
 
     private void finish(boolean succeeded) {
@@ -272,7 +340,6 @@ abstract class Call<T> implements Request.Receiver {
             Loop.cancel(timeout);
             Loop.cancel(pause);
             core.pool.unpark(this);
-            core.unregister(this);
             onFinish(succeeded);
         }
     }

@@ -1,7 +1,9 @@
 package holdfast;
 
 import static holdfast.Time.FOREVER;
+import static holdfast.Time.SECOND;
 
+import java.io.IOException;
 import java.lang.System.Logger.Level;
 import java.security.SecureRandom;
 import java.util.Collections;
@@ -17,6 +19,7 @@ import org.jspecify.annotations.Nullable;
 /** The parts of one client, and its life from start to close. */
 final class Core implements Loop.Driver {
     private static final int MAX_CALLS = 1 << 20;
+    private static final long WARNING_INTERVAL = 10 * SECOND;
 
     final Config config;
     final Loop loop = new Loop();
@@ -31,7 +34,9 @@ final class Core implements Loop.Driver {
     private @Nullable SecureRandom random;
     private long drainUntil = FOREVER; // set by close: until when it waits for grants
     private long drainedAt = FOREVER; // from when it waits only for cleanup
+    private long nextShortageWarning;
     private boolean stopped;
+    private volatile boolean sweepDue;
 
     Core(Config config) {
         this.config = config;
@@ -40,13 +45,14 @@ final class Core implements Loop.Driver {
     }
 
     void start() {
-        workers.start();
-        events.start();
         loop.execute(() -> {
             pool.endpoints.forEach(Endpoint::hurry);
             random(); // slow at first, so it overlaps with the lookups
+            Shortage.prepare();
         });
         loop.start(this);
+        workers.start();
+        events.start();
     }
 
     SecureRandom random() {
@@ -63,16 +69,27 @@ final class Core implements Loop.Driver {
 
     /** For any thread. */
     ClosedException closed(String call) {
-        return new ClosedException(call);
+        return new ClosedException(call, loop.failure());
     }
 
+    /** For any thread, even without memory. Runs a task on the I/O thread, or else has {@link #sweep} do its work. */
     void post(Runnable task) {
-        loop.execute(task);
+        if (loop.isCurrentThread()) {
+            task.run();
+            return;
+        }
+        try {
+            loop.execute(task);
+        } catch (VirtualMachineError e) {
+            sweepDue = true;
+        }
     }
 
-    /** Runs a callback of the program. Any thread may call this. */
-    void callBack(Runnable callback) {
-        workers.callbacks.execute(() -> events.call(Runnable::run, callback));
+    /** Finds the calls that were cancelled, and the holds that have ended. */
+    private void sweep() {
+        sweepDue = false;
+        List.copyOf(calls).forEach(Call::endIfCancelled);
+        holds.list().forEach(Hold::advance);
     }
 
     /** Returns why the call cannot start, or null. Releases and other cleanup are accepted for as long as possible. */
@@ -109,6 +126,9 @@ final class Core implements Loop.Driver {
 
     @Override
     public long poll() {
+        if (sweepDue) {
+            sweep();
+        }
         workers.poll();
         long sleep = pool.poll();
         if (drainUntil == FOREVER || (holds.count() > 0 && loop.now() < drainUntil)) {
@@ -130,7 +150,25 @@ final class Core implements Loop.Driver {
     }
 
     @Override
-    public void stopped(@Nullable Throwable failure) {
+    public void checkDeadlines() {
+        holds.checkDeadlines();
+    }
+
+    /** Treats the shortage as a failure of all connections, because every request is safe to repeat after that. */
+    @Override
+    public void recover(Throwable shortage) {
+        pool.reset(new IOException("the JVM was short of resources", shortage));
+        List.copyOf(calls).forEach(Call::recover);
+        holds.list().forEach(Hold::recover);
+        if (loop.now() >= nextShortageWarning) {
+            events.warn("the client reconnects after " + shortage);
+            nextShortageWarning = loop.now() + WARNING_INTERVAL;
+        }
+    }
+
+    @Override
+    public void stopped() {
+        Throwable failure = loop.failure();
         stopped = true;
         try {
             holds.close(hold -> true);

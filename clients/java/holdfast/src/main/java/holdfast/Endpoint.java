@@ -52,6 +52,14 @@ final class Endpoint {
         failure = cause;
     }
 
+    /** The client itself has ended the connection. */
+    void reset(Exception cause) {
+        connection = null;
+        failure = cause;
+        Loop.cancel(redial);
+        redial = core.loop.after(Math.max(0, dialled + Pool.REDIAL - core.loop.running()), this::dial);
+    }
+
     private void dial() {
         Loop.cancel(redial);
         dialled = core.loop.running();

@@ -10,6 +10,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class ExposedFuture<T extends @Nullable Object> extends CompletableFuture<T> {
     @Override
+    @SuppressWarnings("UnnecessaryMethodReference") // it hides the pool
     public Executor defaultExecutor() {
         return super.defaultExecutor()::execute;
     }

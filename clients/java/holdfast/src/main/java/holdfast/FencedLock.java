@@ -3,12 +3,10 @@ package holdfast;
 import static holdfast.Time.FOREVER;
 
 import java.lang.ref.WeakReference;
-import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.Lock;
 import java.util.function.BooleanSupplier;
-import org.jspecify.annotations.Nullable;
 
 /**
  * A key as a reentrant {@link Lock}, with a fencing token. Its lease is extended for as long as the holding thread lives, up to
@@ -34,13 +32,6 @@ public final class FencedLock implements Lock {
         }
     }
 
-    /** One way to wait for an acquire. */
-    private interface Waiter<E extends Exception> {
-        Grant await(Acquire acquire) throws E;
-    }
-
-    private static final Waiter<RuntimeException> UNINTERRUPTIBLY = Acquire::runUninterruptibly;
-
     private final Core core;
     private final String key;
     private final Spec spec;
@@ -65,7 +56,7 @@ public final class FencedLock implements Lock {
     /** Waits for the lock, also through outages and interrupts. */
     @Override
     public void lock() {
-        enter(Spec.UNSET, UNINTERRUPTIBLY);
+        enter(Spec.UNSET, Futures::join);
     }
 
     /** Waits for the lock, also through outages. */
@@ -81,7 +72,7 @@ public final class FencedLock implements Lock {
      */
     @Override
     public boolean tryLock() {
-        return enter(0, UNINTERRUPTIBLY);
+        return enter(0, Futures::join);
     }
 
     /**
@@ -175,22 +166,15 @@ public final class FencedLock implements Lock {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-        return enter(maxWait, Acquire::run);
+        return enter(maxWait, Futures::await);
     }
 
-    private <E extends Exception> boolean enter(long maxWait, Waiter<E> waiter) throws E {
-        Map<String, Entry> locks = core.thread().locks;
-        Entry entry = locks.get(key);
+    private <E extends Exception> boolean enter(long maxWait, Futures.Waiter<Grant, E> waiter) throws E {
+        Entry entry = core.thread().locks.get(key);
         if (entry == null) {
-            Grant grant = acquire(maxWait, waiter);
-            if (grant == null) {
-                return false;
-            }
-            entry = new Entry(grant);
-            locks.put(key, entry);
-        } else {
-            checkReentry(entry.grant);
+            return acquire(maxWait, waiter);
         }
+        checkReentry(entry.grant);
         entry.counts[mode] = Math.incrementExact(entry.counts[mode]);
         return true;
     }
@@ -209,22 +193,36 @@ public final class FencedLock implements Lock {
         }
     }
 
-    private <E extends Exception> @Nullable Grant acquire(long maxWait, Waiter<E> waiter) throws E {
+    private <E extends Exception> boolean acquire(long maxWait, Futures.Waiter<Grant, E> waiter) throws E {
         Spec own = spec.copy();
         own.maxWait = maxWait;
         own.extendWhile = whileAlive(Thread.currentThread());
         for (int retries = 0;; retries++) {
             try {
-                return waiter.await(new Acquire(core, key, own));
+                new Acquire(core, key, own).run(waiter, this::addEntry);
+                return true;
             } catch (NotAcquiredException e) {
                 if (maxWait != Spec.UNSET) {
-                    return null;
+                    return false;
                 }
                 if (!e.late || retries == LATE_GRANT_RETRIES) {
                     throw e;
                 }
             }
         }
+    }
+
+    private Entry addEntry(Grant grant) {
+        Entry entry = new Entry(grant);
+        entry.counts[mode] = 1;
+        ThreadState thread = core.thread();
+        try {
+            thread.locks.put(key, entry);
+        } catch (OutOfMemoryError e) { // a map grows after it has taken the entry
+            thread.remove(key, entry);
+            throw e;
+        }
+        return entry;
     }
 
     /** The reference is weak, because the grant belongs to the thread's {@link ThreadState}. */

@@ -15,6 +15,11 @@ final class Futures {
         void accept(T value, @Nullable Throwable error);
     }
 
+    /** One way to wait for a future. */
+    interface Waiter<T, E extends Exception> {
+        T await(CompletableFuture<T> future) throws E;
+    }
+
     private Futures() {}
 
     /** Like {@code whenComplete}, for an action that does not throw. The error is not wrapped. */
@@ -24,20 +29,29 @@ final class Futures {
                 action.accept(value, error instanceof CompletionException && error.getCause() != null ? error.getCause() : error));
     }
 
-    static <T> boolean settle(CompletableFuture<T> future, T value, @Nullable Throwable error) {
-        return error == null ? future.complete(value) : future.completeExceptionally(error);
+    /** Like {@link #whenDone}, on a callback thread. The action must be safe to repeat: see {@link WorkerPool}. */
+    @SuppressWarnings("NullAway") // a failure has no value
+    static <T> void handOver(Core core, CompletableFuture<T> internal, Outcome<T> action) {
+        WorkerPool.Job job = core.workers.callbacks.prepare(() -> {
+            if (internal.isCompletedExceptionally()) {
+                action.accept(null, internal.handle((value, error) -> error).join());
+            } else {
+                action.accept(internal.join(), null);
+            }
+        });
+        whenDone(internal, (value, error) -> job.submit());
     }
 
     /** Returns a future that completes on a callback thread. Cancelling it has no effect on {@code internal}. */
     static CompletableFuture<Void> expose(Core core, CompletableFuture<?> internal) {
         CompletableFuture<Void> exposed = new ExposedFuture<>();
-        whenDone(internal, (value, error) -> core.workers.callbacks.execute(() -> {
+        handOver(core, internal, (value, error) -> {
             if (error == null) {
                 exposed.complete(null);
             } else {
                 exposed.completeExceptionally(error);
             }
-        }));
+        });
         return exposed;
     }
 

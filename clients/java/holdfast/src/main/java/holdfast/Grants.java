@@ -7,8 +7,8 @@ import java.util.Arrays;
 import java.util.Collection;
 import java.util.Collections;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.Iterator;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -19,7 +19,8 @@ import org.jspecify.annotations.Nullable;
 public final class Grants implements AutoCloseable, Iterable<Grant> {
     private static final int RETRIES_AFTER_LOSS = 3;
 
-    private final Map<String, Grant> byKey = new LinkedHashMap<>();
+    private final Map<String, Grant> byKey = new HashMap<>();
+    private final List<Grant> inOrder = new ArrayList<>(); // which can be walked without allocation
 
     private Grants() {}
 
@@ -39,15 +40,17 @@ public final class Grants implements AutoCloseable, Iterable<Grant> {
             Grants grants = new Grants();
             try {
                 grants.gather(core, sorted, spec, deadline);
-            } catch (InterruptedException e) {
-                grants.byKey.values().forEach(grant -> grant.hold.releases.decline());
-                throw e;
+                if (grants.isHeld()) {
+                    return grants;
+                }
             } catch (HoldfastException e) {
                 grants.releaseAll();
                 throw e;
-            }
-            if (grants.isHeld()) {
-                return grants;
+            } catch (InterruptedException | RuntimeException | Error e) {
+                for (int i = 0; i < grants.inOrder.size(); i++) {
+                    grants.inOrder.get(i).hold.releases.decline();
+                }
+                throw e;
             }
             grants.releaseAll();
         }
@@ -60,10 +63,11 @@ public final class Grants implements AutoCloseable, Iterable<Grant> {
             each.maxWait = deadline >= FOREVER ? Spec.UNSET : Math.max(0, deadline - core.loop.now());
             each.maxHold = spec.maxHold();
             each.extendWhile = Spec.ALWAYS; // while it waits for later keys
-            byKey.put(key, new Acquire(core, key, each).run());
+            new Acquire(core, key, each).run(inOrder::add);
         }
+        inOrder.forEach(grant -> byKey.put(grant.key(), grant));
         if (spec.extendWhile == null) {
-            byKey.values().forEach(grant -> grant.hold.stopAutoExtend());
+            inOrder.forEach(grant -> grant.hold.stopAutoExtend());
         }
     }
 
@@ -78,13 +82,13 @@ public final class Grants implements AutoCloseable, Iterable<Grant> {
 
     /** Returns whether all of the locks are held. */
     public boolean isHeld() {
-        return byKey.values().stream().allMatch(Grant::isHeld);
+        return inOrder.stream().allMatch(Grant::isHeld);
     }
 
     /** Iterates in the order in which the keys were acquired. */
     @Override
     public Iterator<Grant> iterator() {
-        return Collections.unmodifiableCollection(byKey.values()).iterator();
+        return Collections.unmodifiableCollection(inOrder).iterator();
     }
 
     /** Releases all of the locks, and then throws like {@link Grant#close}. A loss takes precedence over other errors. */
@@ -98,7 +102,7 @@ public final class Grants implements AutoCloseable, Iterable<Grant> {
 
     private @Nullable HoldfastException releaseAll() {
         HoldfastException error = null;
-        for (CompletableFuture<Boolean> release : byKey.values().stream().map(grant -> grant.hold.releases.release(0)).toList()) {
+        for (CompletableFuture<Boolean> release : startReleases()) {
             try {
                 Futures.join(release);
             } catch (HoldfastException e) {
@@ -106,5 +110,16 @@ public final class Grants implements AutoCloseable, Iterable<Grant> {
             }
         }
         return error;
+    }
+
+    private List<CompletableFuture<Boolean>> startReleases() {
+        try {
+            return inOrder.stream().map(grant -> grant.hold.releases.release(0)).toList();
+        } catch (VirtualMachineError e) {
+            for (int i = 0; i < inOrder.size(); i++) {
+                inOrder.get(i).hold.releases.abandon(0);
+            }
+            throw e;
+        }
     }
 }

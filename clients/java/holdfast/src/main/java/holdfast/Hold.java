@@ -1,13 +1,12 @@
 package holdfast;
 
 import static holdfast.Time.FOREVER;
+import static holdfast.Time.SECOND;
 
-import java.util.ArrayDeque;
-import java.util.Deque;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.function.ObjIntConsumer;
 import org.jspecify.annotations.Nullable;
@@ -19,6 +18,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class Hold {
     private static final int MAX_QUEUED_EXTENSIONS = 1024;
+    private static final long DELIVERY_LIMIT = SECOND; // after which a grant is extended only once its caller has it
 
     final Core core;
     final Ticket ticket;
@@ -29,10 +29,16 @@ final class Hold {
     final Releases releases;
     final Ending ending = new Ending();
 
+    /** Whether the program has the grant. */
+    volatile boolean received;
+
+    /** Its position in {@link Holds}, or -1. */
+    int index = -1;
+
     private final Runnable advance = this::advance;
     private final long granted;
-    private final AtomicBoolean notifying = new AtomicBoolean(); // the callback for waiters is running
-    private final Deque<HoldCall> queued = new ArrayDeque<>(0);
+    private volatile boolean notifying; // the callback for waiters is running
+    private final List<HoldCall> queued = new ArrayList<>(0);
     private volatile @Nullable Binding binding;
     private volatile @Nullable BooleanSupplier extendWhile;
     private @Nullable HoldCall call;
@@ -40,6 +46,7 @@ final class Hold {
     private long notBefore; // of the next automatic call, after an error
     private long epoch; // to be confirmed
     private long lastEpoch;
+    private boolean unconfirmed; // a notice of its loss may have been dropped
 
     Hold(Core core, Ticket ticket, Reply reply, Lease lease, Connection origin) {
         this.core = core;
@@ -64,22 +71,33 @@ final class Hold {
 
     /** For any thread. It reads the clock, so it is right even if the I/O thread is behind, and it never turns true again. */
     boolean isHeld() {
-        if (!ending.isOver()) {
-            long now = core.loop.now();
-            Binding current = binding;
-            if (now >= lease.until()) {
-                lose(lease.hasReachedMaxHold() ? LossReason.MAX_HOLD : LossReason.EXPIRED);
-            } else if (current != null && now >= current.validUntil()) {
-                lose(LossReason.DISCONNECTED);
-            }
+        if (!ending.isOver() && loseIfDue()) {
+            wake();
         }
         return !ending.isOver();
+    }
+
+    /** For any thread, even without memory. Returns whether it has ended the hold, which then needs an {@link #advance}. */
+    boolean loseIfDue() {
+        long now = core.loop.now();
+        if (now >= lease.until()) {
+            return ending.lose(lease.hasReachedMaxHold() ? LossReason.MAX_HOLD : LossReason.EXPIRED);
+        }
+        Binding current = binding;
+        return current != null && now >= current.validUntil() && ending.lose(LossReason.DISCONNECTED);
     }
 
     /** For any thread. Returns a new exception if the lock has been lost. */
     @Nullable LockLostException loss() {
         LossReason reason = isHeld() ? null : ending.loss();
-        return reason == null ? null : new LockLostException(ticket.key, token, reason);
+        if (reason == null) {
+            return null;
+        }
+        LockLostException loss = new LockLostException(ticket.key, token, reason);
+        if (reason == LossReason.CLOSED && core.loop.failure() != null) {
+            loss.initCause(core.loop.failure());
+        }
+        return loss;
     }
 
     /** For any thread. Whether the other ticket has to wait for the end of this hold. */
@@ -115,6 +133,9 @@ final class Hold {
     }
 
     void enqueue(Extension extension) {
+        if (extension == call || queued.contains(extension) || extension.result.isDone()) { // the loop has repeated this task
+            return;
+        }
         if (!isHeld()) {
             extension.fail(endError());
         } else if (queued.size() >= MAX_QUEUED_EXTENSIONS) {
@@ -154,23 +175,41 @@ final class Hold {
         }
     }
 
+    /** Resumes after a shortage, which may have ended any step halfway. */
+    void recover() {
+        releases.recover();
+        unconfirmed = true;
+        if (call != null && call.result.isDone()) {
+            call = null;
+        } else if (call != null) {
+            call.start();
+        }
+        advance();
+    }
+
     private @Nullable HoldCall nextCall(long now) {
         if (needsReattach() && now >= notBefore) {
             return new Reattach(this);
         }
         if (!queued.isEmpty() || now < nextAutomaticCall()) {
-            return queued.poll();
+            return queued.isEmpty() ? null : queued.remove(0);
         }
         BooleanSupplier wanted = extendWhile;
         if (wanted == null || !wanted.getAsBoolean()) {
             stopAutoExtend();
             return null;
         }
+        if (!received && age() > DELIVERY_LIMIT) {
+            notBefore = now + Call.RETRY_PAUSE;
+            return null;
+        }
+        unconfirmed = false;
         return new Extension(this, lease.length, true);
     }
 
     private long nextAutomaticCall() {
-        return Math.max(notBefore, needsReattach() ? 0 : extendWhile == null ? FOREVER : lease.renewAt());
+        long renewAt = unconfirmed ? 0 : lease.renewAt();
+        return Math.max(notBefore, needsReattach() ? 0 : extendWhile == null ? FOREVER : renewAt);
     }
 
     private boolean needsReattach() {
@@ -222,14 +261,13 @@ final class Hold {
 
     void onContended(int waiters) {
         ObjIntConsumer<Grant> callback = ticket.spec.onContended;
-        if (callback != null && notifying.compareAndSet(false, true)) {
-            core.callBack(() -> {
-                try {
-                    callback.accept(grant, waiters);
-                } finally {
-                    notifying.set(false);
-                }
+        if (callback != null && !notifying) {
+            WorkerPool.Job job = core.workers.callbacks.prepare(() -> {
+                core.events.call(held -> callback.accept(held, waiters), grant);
+                notifying = false;
             });
+            notifying = true;
+            job.submit();
         }
     }
 

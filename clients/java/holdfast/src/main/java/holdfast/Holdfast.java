@@ -112,7 +112,7 @@ public final class Holdfast implements AutoCloseable {
      */
     public <T extends @Nullable Object> CompletableFuture<T> withLockAsync(String key, LockOptions options,
             Function<Grant, ? extends CompletionStage<T>> work) {
-        return Scopes.runAsync(new Acquire(core, key, extended(options)), Checks.notNull("work", work));
+        return new AsyncScope<T>(new Acquire(core, key, extended(options)), Checks.notNull("work", work)).run();
     }
 
     /** Calls {@link #acquire(String, LockOptions)} with the default options. */
@@ -150,7 +150,7 @@ public final class Holdfast implements AutoCloseable {
         Spec spec = LockOptions.specOf(options).checked();
         spec.maxWait = Math.max(spec.maxWait, 0);
         try {
-            return Optional.of(new Acquire(core, key, spec).run());
+            return new Acquire(core, key, spec).run(Optional::of);
         } catch (NotAcquiredException e) {
             return Optional.empty();
         }

@@ -6,7 +6,6 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Predicate;
 
 /** The client's grants, by key. */
@@ -19,20 +18,30 @@ final class Holds {
     }
 
     private final Map<String, Entry> byKey = new HashMap<>();
-    private final AtomicInteger count = new AtomicInteger();
+    private final List<Hold> all = new ArrayList<>(); // which can be walked without allocation
+    private volatile int count;
 
     void add(Hold hold) {
+        if (hold.index < 0) {
+            all.add(hold);
+            hold.index = all.size() - 1;
+            count = all.size();
+        }
         byKey.computeIfAbsent(hold.ticket.key, key -> new Entry()).holds.add(hold);
-        count.incrementAndGet();
     }
 
     void remove(Hold hold) {
-        Entry entry = byKey.get(hold.ticket.key);
-        if (entry == null || !entry.holds.remove(hold)) {
+        if (hold.index < 0) {
             return;
         }
-        count.decrementAndGet();
-        if (entry.holds.isEmpty()) {
+        Hold last = all.get(all.size() - 1);
+        last.index = hold.index;
+        all.set(last.index, last);
+        all.remove(all.size() - 1);
+        hold.index = -1;
+        count = all.size();
+        Entry entry = byKey.get(hold.ticket.key);
+        if (entry != null && entry.holds.remove(hold) && entry.holds.isEmpty()) {
             byKey.remove(hold.ticket.key);
             entry.deferred.forEach(Runnable::run);
         }
@@ -40,7 +49,18 @@ final class Holds {
 
     /** For any thread. */
     int count() {
-        return count.get();
+        return count;
+    }
+
+    List<Hold> list() {
+        return List.copyOf(all);
+    }
+
+    /** Reports the losses that are due, without allocation. */
+    void checkDeadlines() {
+        for (int i = 0; i < all.size(); i++) {
+            all.get(i).loseIfDue();
+        }
     }
 
     boolean isHeld(String key) {

@@ -8,6 +8,7 @@ import java.util.logging.Handler;
 import java.util.logging.Level;
 import java.util.logging.LogRecord;
 import java.util.logging.Logger;
+import java.util.logging.SimpleFormatter;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -21,6 +22,8 @@ final class LogHandlers {
     LogHandlers(String name) {
         logger = Logger.getLogger(name);
         remembered = current();
+        // The first message loads the time zones. In a shortage that fails, and leaves them unusable for the whole JVM.
+        new SimpleFormatter().format(new LogRecord(Level.WARNING, ""));
     }
 
     /** Publishes a message that has just been logged, if the logger had no handler left for it. */

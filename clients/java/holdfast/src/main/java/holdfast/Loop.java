@@ -21,18 +21,28 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>There are two clocks. Leases use {@link #now}, which includes time in which the process could not run. Timeouts for nodes
  * use {@link #running}, which leaves that time out, so that a long garbage collection is not taken for a dead node.
+ *
+ * <p>A {@link Shortage} can end any step halfway. The loop then only watches the deadlines until there is memory again, has the driver
+ * recover, and repeats the task that was running. So every task must be safe to repeat.
  */
 final class Loop {
     private static final long STALL = 100 * MILLI; // a longer delay of the thread counts as a pause
     private static final int TASKS_PER_ROUND = 1024; // so that callers cannot starve sockets and timers
+    private static final int RECOVERY_BYTES = 256 << 10;
 
     /** What the loop drives. */
     interface Driver {
         /** Runs after each round of I/O, tasks and timers. Returns how long the loop may sleep, or a negative number to stop. */
         long poll();
 
-        /** Runs once when the loop stops, before the tasks that are still queued. */
-        void stopped(@Nullable Throwable failure);
+        /** Runs often during a shortage, and must not allocate. */
+        void checkDeadlines();
+
+        /** Runs after a shortage, before anything else. */
+        void recover(Throwable shortage);
+
+        /** Runs when the loop stops, before the tasks that are still queued. */
+        void stopped();
     }
 
     /** A scheduled task. */
@@ -51,6 +61,11 @@ final class Loop {
     private final NavigableSet<Timer> timeouts = new TreeSet<>();
     private volatile @Nullable Thread thread;
     private volatile boolean stopped;
+    private volatile @Nullable Throwable failure;
+    private @Nullable Runnable unfinished; // the task that is running, or that a shortage has ended
+    private @Nullable Throwable shortage; // from which it has yet to recover
+    @SuppressWarnings("UnusedVariable") // it keeps the compiler from removing the allocation
+    private volatile byte @Nullable [] probe;
     private long sequence;
     private long paused;
     private long expectedBy; // when the thread should read the clock again at the latest
@@ -67,6 +82,15 @@ final class Loop {
         Thread started = Workers.daemons("holdfast-io").newThread(() -> run(driver));
         thread = started;
         started.start();
+    }
+
+    boolean isCurrentThread() {
+        return Thread.currentThread().equals(thread);
+    }
+
+    /** For any thread. Returns the error that has stopped the loop, or null. */
+    @Nullable Throwable failure() {
+        return failure;
     }
 
     /** The monotonic clock. Any thread may read it. */
@@ -86,8 +110,8 @@ final class Loop {
 
     /** Runs a task on the I/O thread, at once if called there. Returns false if the loop has stopped. */
     boolean execute(Runnable task) {
-        if (Thread.currentThread().equals(thread)) {
-            task.run();
+        if (isCurrentThread()) {
+            runHere(task);
             return true;
         }
         tasks.add(task);
@@ -95,6 +119,16 @@ final class Loop {
             selector.wakeup();
         }
         return !stopped || !tasks.remove(task);
+    }
+
+    /** It notes a shortage itself, because the caller may be a future, which swallows errors. */
+    private void runHere(Runnable task) {
+        try {
+            task.run();
+        } catch (OutOfMemoryError e) {
+            shortage = e;
+            throw e;
+        }
     }
 
     /** Schedules a task for a time on the clock {@link #now}. */
@@ -120,21 +154,54 @@ final class Loop {
     }
 
     private void run(Driver driver) {
-        Throwable failure = null;
+        Runnable stop = () -> {
+            driver.stopped();
+            runTasks(Integer.MAX_VALUE);
+        };
         try (selector) {
-            for (long sleep = driver.poll(); sleep >= 0; sleep = driver.poll()) {
+            serve(driver);
+        } catch (IOException | RuntimeException | Error e) {
+            failure = e;
+            unfinished = null;
+        }
+        stopped = true;
+        Shortage.outlast(stop);
+    }
+
+    private void serve(Driver driver) throws IOException {
+        while (true) {
+            try {
+                if (shortage != null) {
+                    recover(driver, shortage);
+                }
+                long sleep = driver.poll();
+                if (sleep < 0) {
+                    return;
+                }
                 select(Math.min(sleep, Math.min(untilFirst(leaseTimers, now()), untilFirst(timeouts, running()))));
                 runTasks(TASKS_PER_ROUND);
                 fire(leaseTimers, now());
                 fire(timeouts, running());
+            } catch (RuntimeException | Error e) {
+                if (!Shortage.caused(e)) {
+                    throw e;
+                }
+                shortage = e;
+                Shortage.pause();
             }
-        } catch (IOException | RuntimeException | Error e) {
-            failure = e;
-        } finally {
-            stopped = true;
         }
-        driver.stopped(failure);
-        runTasks(Integer.MAX_VALUE);
+    }
+
+    private void recover(Driver driver, Throwable cause) throws IOException {
+        driver.checkDeadlines();
+        probe = new byte[RECOVERY_BYTES]; // the old connections stay open until there is memory for new ones
+        probe = null;
+        for (SelectionKey key : selector.keys()) { // a connection may have been half opened or half closed
+            key.cancel();
+            key.channel().close();
+        }
+        shortage = null;
+        driver.recover(cause);
     }
 
     private void select(long sleep) throws IOException {
@@ -155,11 +222,13 @@ final class Loop {
 
     private void runTasks(int limit) {
         for (int i = 0; i < limit; i++) {
-            Runnable task = tasks.poll();
+            Runnable task = unfinished != null ? unfinished : tasks.poll();
             if (task == null) {
                 return;
             }
+            unfinished = task;
             task.run();
+            unfinished = null;
         }
     }
 

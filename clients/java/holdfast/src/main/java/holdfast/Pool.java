@@ -399,6 +399,21 @@ final class Pool {
         return reason == null || text.contains(reason) ? text : text + ": " + reason;
     }
 
+    /** Replaces all connections, in whatever state a shortage has left them. */
+    void reset(Exception cause) {
+        serving.clear();
+        proof = null;
+        reroute();
+        for (Connection connection : connections) {
+            connection.close(null);
+        }
+        connections.clear();
+        activeLostAt = loop.running();
+        for (Endpoint endpoint : endpoints) {
+            endpoint.reset(cause);
+        }
+    }
+
     void close() {
         closed = true;
         for (Connection connection : connections) {

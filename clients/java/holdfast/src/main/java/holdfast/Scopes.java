@@ -1,9 +1,6 @@
 package holdfast;
 
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionStage;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /** Runs the program's work under a lock, and releases the lock however the work ends. */
@@ -33,7 +30,7 @@ final class Scopes {
     }
 
     /** Returns whether the release's error is reported in place of the work's. The other is attached as suppressed. */
-    private static boolean replaces(Throwable releaseError, Throwable workError, Grant grant) {
+    static boolean replaces(Throwable releaseError, Throwable workError, Grant grant) {
         if (workError instanceof LockLostException loss && loss.isOf(grant)) {
             return false;
         }
@@ -45,47 +42,15 @@ final class Scopes {
         return false;
     }
 
-    static <T extends @Nullable Object> CompletableFuture<T> runAsync(Acquire acquire, Function<Grant, ? extends CompletionStage<T>> work) {
-        CompletableFuture<T> result = new ExposedFuture<>();
-        CompletableFuture<Grant> acquired = acquire.runAsync();
-        Futures.whenDone(result, (value, error) -> acquired.cancel(false));
-        Futures.whenDone(acquired, (grant, error) -> {
-            if (error != null) {
-                result.completeExceptionally(error);
-            } else { // the grant may be there already, but the caller's thread must not run the work
-                acquire.core.workers.callbacks.execute(() -> startWork(grant, work, result));
-            }
-        });
-        return result;
-    }
-
-    private static <T extends @Nullable Object> void startWork(Grant grant, Function<Grant, ? extends CompletionStage<T>> work,
-            CompletableFuture<T> result) {
-        if (result.isDone()) {
-            grant.hold.releases.decline();
-            return;
-        }
-        CompletionStage<T> stage;
-        try {
-            LockLostException loss = grant.hold.loss();
-            stage = loss != null ? CompletableFuture.failedFuture(loss) : Checks.notNull("the result of work", work.apply(grant));
-        } catch (Throwable e) {
-            stage = CompletableFuture.failedFuture(e);
-        }
-        Futures.whenDone(stage, (value, workError) -> Futures.whenDone(grant.releaseAsync(), (nothing, releaseError) -> {
-            boolean release = releaseError != null && (workError == null || replaces(releaseError, workError, grant));
-            Futures.settle(result, value, release ? releaseError : workError);
-        }));
-    }
-
     static <E extends Exception> void lead(Core core, String key, Spec spec, Holdfast.Task<E> work) throws E, InterruptedException {
+        Holdfast.Computation<Boolean, E> term = held -> {
+            work.run(held);
+            return true;
+        };
         while (true) {
             Grant grant = campaign(core, key, spec);
             try {
-                run(grant, held -> {
-                    work.run(held);
-                    return true;
-                });
+                run(grant, term);
                 return;
             } catch (LockLostException e) {
                 if (!e.isOf(grant)) {

@@ -2,6 +2,9 @@ package holdfast;
 
 import static holdfast.Time.MILLI;
 
+import java.util.List;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.locks.LockSupport;
 
 /** A time in which the JVM has no heap, direct memory or threads to spare. It reports each with an {@link OutOfMemoryError}. */
@@ -10,6 +13,29 @@ final class Shortage {
     private static final int MAX_CAUSES = 8;
 
     private Shortage() {}
+
+    /**
+     * Loads the classes that report a loss, because loading takes memory. It also runs the initializers that the I/O thread may need
+     * late, because a class whose initializer has failed is unusable for good.
+     */
+    static void prepare() {
+        List<Class<?>> classes = List.of(OutOfMemoryError.class, VirtualMachineError.class, InterruptedException.class,
+                CompletionException.class, LockSupport.class, ThreadLocalRandom.class, LossReason.class, Event.Kind.class, Request.class);
+        classes.stream().map(Class::getName).toList().forEach(Shortage::initialize); // and those of streams
+    }
+
+    private static void initialize(String name) {
+        try {
+            Class.forName(name);
+        } catch (ClassNotFoundException e) {
+            throw new IllegalStateException(e);
+        }
+    }
+
+    static void pause() {
+        Thread.interrupted();
+        LockSupport.parkNanos(PAUSE);
+    }
 
     /** Whether a shortage has caused the error. The JDK wraps one that occurs while it links a lambda. */
     static boolean caused(Throwable error) {
@@ -34,7 +60,7 @@ final class Shortage {
                     throw e;
                 }
             }
-            LockSupport.parkNanos(PAUSE);
+            pause();
         }
     }
 }

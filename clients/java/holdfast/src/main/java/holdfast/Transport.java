@@ -7,6 +7,9 @@ import java.nio.channels.SocketChannel;
 
 /** A non-blocking byte stream. This class is plain TCP, and {@link TlsTransport} adds TLS. */
 class Transport {
+    /** The JDK copies through a direct buffer that it keeps. With writes no larger than the first read, it never needs another. */
+    private static final int MAX_WRITE = 64 << 10;
+
     final SocketChannel channel;
 
     Transport(SocketChannel channel) {
@@ -25,8 +28,13 @@ class Transport {
 
     /** Writes as much as it can. */
     void write(ByteBuffer output) throws IOException {
-        if (output.hasRemaining()) {
+        int end = output.limit();
+        boolean full = false;
+        while (output.hasRemaining() && !full) {
+            output.limit(Math.min(end, output.position() + MAX_WRITE));
             channel.write(output);
+            full = output.hasRemaining();
+            output.limit(end);
         }
     }
 

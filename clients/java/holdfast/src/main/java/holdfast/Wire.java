@@ -37,7 +37,7 @@ final class Wire {
             transport = tls == null ? new Transport(channel) : new TlsTransport(channel, tls, peer, core, ready);
             boolean connected = channel.connect(new InetSocketAddress(ip, address.port()));
             key = channel.register(core.loop.selector, connected ? SelectionKey.OP_WRITE : SelectionKey.OP_CONNECT, ready);
-        } catch (IOException | RuntimeException e) {
+        } catch (IOException | RuntimeException | Error e) {
             channel.close();
             throw e;
         }

@@ -55,7 +55,7 @@ class CloseTest extends ServerTestBase {
             Logger root = Logger.getLogger("");
             assertEquals(1, root.getHandlers().length);
             Holdfast client = Holdfast.builder().addresses(arguments[0]).observer(event -> new Semaphore(0).acquireUninterruptibly()).build();
-            client.acquire(arguments[1]).hold.core.events.flush();
+            awaitLog(client.acquire(arguments[1]).hold.core);
             Runtime.getRuntime().addShutdownHook(new Thread(() -> {
                 await("the end of logging", () -> root.getHandlers().length == 0);
                 client.close();

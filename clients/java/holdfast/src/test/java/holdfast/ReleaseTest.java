@@ -78,10 +78,20 @@ class ReleaseTest extends ServerTestBase {
     @Test
     void releaseAfterFailsWhileAShorterExtensionMayArrive() throws Exception {
         Grant grant = client.acquire(key, LONG);
-        relay.dropNext(key);
+        relay.drop(key, 1);
         grant.extend(ofSeconds(60));
         assertThrows(NoActiveException.class, () -> grant.releaseAfter(ofSeconds(300)));
         await("the final extension", () -> remainingMillis() > 200_000);
+    }
+
+    @Test
+    void releaseAfterFailsWhileAnEarlierReleaseMayArrive() throws Exception {
+        Grant grant = client.acquire(key, LONG.ticket("fedcba9876543210".getBytes(UTF_8)));
+        relay.drop(key, Integer.MAX_VALUE);
+        assertThrows(ReleaseFailedException.class, grant::close);
+        relay.drop(key, 0);
+        client.awaitReady(ofSeconds(30));
+        assertThrows(ReleaseFailedException.class, () -> grant.releaseAfter(ofSeconds(300)));
     }
 
     @Test

@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import holdfast.testing.Cluster;
 import java.util.Optional;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
@@ -76,6 +77,11 @@ abstract class ServerTestBase {
             throw new OutOfMemoryError("unable to create native thread");
         };
         await("the last thread", () -> !pool.prepare(gate::acquireUninterruptibly).submit());
+    }
+
+    /** Waits until the log's thread has done its pending work. */
+    static void awaitLog(Core core) {
+        CompletableFuture.runAsync(() -> { }, core.workers.log).join();
     }
 
     /** Returns a number from the active node's description of a key. */

@@ -18,7 +18,8 @@ public final class Relay implements AutoCloseable {
     private final List<Socket> sockets = new ArrayList<>();
     private final int target;
     private boolean down;
-    private volatile String dropped;
+    private String droppedKey = "";
+    private int drops;
 
     /** Starts to relay. */
     public Relay(Cluster cluster) throws IOException {
@@ -49,9 +50,10 @@ public final class Relay implements AutoCloseable {
         down = false;
     }
 
-    /** Drops the next frame about the key, and ends its connection. */
-    public void dropNext(String key) {
-        dropped = key;
+    /** Drops the next frames about the key, and ends their connections. */
+    public synchronized void drop(String key, int count) {
+        droppedKey = key;
+        drops = count;
     }
 
     @Override
@@ -72,13 +74,19 @@ public final class Relay implements AutoCloseable {
         threads.submit(() -> copy(far, near));
     }
 
+    private synchronized boolean takeDrop(String frames) {
+        boolean dropped = drops > 0 && frames.contains(droppedKey);
+        if (dropped) {
+            drops--;
+        }
+        return dropped;
+    }
+
     private Void copy(Socket from, Socket to) throws IOException {
         byte[] buffer = new byte[8192];
         try (from; to) {
             for (int count = from.getInputStream().read(buffer); count > 0; count = from.getInputStream().read(buffer)) {
-                String key = dropped;
-                if (key != null && new String(buffer, 0, count, ISO_8859_1).contains(key)) {
-                    dropped = null;
+                if (takeDrop(new String(buffer, 0, count, ISO_8859_1))) {
                     break;
                 }
                 to.getOutputStream().write(buffer, 0, count);
