@@ -56,7 +56,7 @@ final class Futures {
     }
 
     static <T> T await(CompletableFuture<T> internal) throws InterruptedException {
-        Parking.interruptibly(internal);
+        Parking.interruptibly(internal, FOREVER);
         return outcome(internal);
     }
 

@@ -22,10 +22,10 @@ final class Parking implements ForkJoinPool.ManagedBlocker {
         Futures.whenDone(future, (value, error) -> LockSupport.unpark(thread));
     }
 
-    static void interruptibly(CompletableFuture<?> future) throws InterruptedException {
-        new Parking(future, FOREVER).park();
-        if (!future.isDone()) {
-            Thread.interrupted();
+    /** Waits for at most {@code limit}. */
+    static void interruptibly(CompletableFuture<?> future, long limit) throws InterruptedException {
+        new Parking(future, limit).park();
+        if (!future.isDone() && Thread.interrupted()) {
             throw new InterruptedException();
         }
     }

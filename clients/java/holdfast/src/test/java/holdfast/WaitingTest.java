@@ -2,6 +2,7 @@ package holdfast;
 
 import static holdfast.testing.Cluster.await;
 import static java.time.Duration.ofSeconds;
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static java.util.concurrent.TimeUnit.SECONDS;
 import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
@@ -16,6 +17,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.Future;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -100,7 +102,10 @@ class WaitingTest extends ServerTestBase {
             await("the busy threads", () -> never.getQueueLength() == ForkJoinPool.getCommonPoolParallelism() - 1);
             Grant grant = client.acquire("pool/held");
             List<Executable> waits = List.of(() -> client.acquire("pool/a"), client.lock("pool/b")::lock, () -> client.holders("pool/a"),
-                    () -> client.acquireAsync("pool/c").thenApply(Grant::key).join(), () -> grant.extend(ofSeconds(60)), grant::close, client::close);
+                    () -> client.acquireAsync("pool/c").thenApply(Grant::key).join(), () -> client.acquireAsync("pool/d").get(),
+                    () -> client.acquireAsync("pool/e").get(30, SECONDS),
+                    () -> assertThrows(TimeoutException.class, () -> client.acquireAsync("pool/held").get(10, MILLISECONDS)),
+                    () -> grant.extend(ofSeconds(60)), grant::close, client::close);
             for (Executable wait : waits) {
                 assertFalse(CompletableFuture.supplyAsync(() -> runsAnotherTask(wait)).get(), "wait " + waits.indexOf(wait));
             }

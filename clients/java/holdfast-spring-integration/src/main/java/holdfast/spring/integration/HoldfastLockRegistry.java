@@ -13,7 +13,7 @@ import org.springframework.integration.support.locks.ExpirableLockRegistry;
  *
  * <pre>
  * &#64;Bean
- * LockRegistry lockRegistry(Holdfast holdfast) {
+ * HoldfastLockRegistry lockRegistry(Holdfast holdfast) {
  *     return new HoldfastLockRegistry(holdfast, "orders/");
  * }
  * </pre>
