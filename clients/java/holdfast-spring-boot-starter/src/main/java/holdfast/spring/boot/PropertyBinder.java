@@ -22,6 +22,7 @@ import org.springframework.core.env.SystemEnvironmentPropertySource;
  * fallback would override the property, and it would log the value of a misspelled secret.
  */
 final class PropertyBinder {
+    private static final ConfigurationPropertyName ROOT = ConfigurationPropertyName.of(HoldfastProperties.PREFIX); // as in $HOLDFAST
     private static final Map<ConfigurationPropertyName, String> FALLBACKS = Map.of(
             ConfigurationPropertyName.of("holdfast.auth-token"), "HOLDFAST_AUTH_TOKEN",
             ConfigurationPropertyName.of("holdfast.auth-token-file"), "HOLDFAST_AUTH_TOKEN_FILE");
@@ -52,7 +53,7 @@ final class PropertyBinder {
         Set<String> variables = environment.getSystemEnvironment().keySet();
         List<ConfigurationPropertySource> sources = new ArrayList<>();
         for (ConfigurationPropertySource source : ConfigurationPropertySources.get(environment)) {
-            sources.add(isVariables(source) ? source.filter(name -> !isFallback(name, variables)) : source);
+            sources.add(isVariables(source) ? source.filter(name -> !name.equals(ROOT) && !isFallback(name, variables)) : source);
         }
         return sources;
     }

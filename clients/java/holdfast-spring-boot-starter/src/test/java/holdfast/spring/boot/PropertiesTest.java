@@ -56,6 +56,15 @@ class PropertiesTest extends ApplicationTestBase {
         }
     }
 
+    @Test
+    void ignoresVariablesThatAreNotItsOwn() throws Exception {
+        Map<String, Object> variables = Map.of("HOLDFAST_ADDRS", server.address(0), "HOLDFAST_AUTH_TOKEN", Cluster.TOKEN,
+                "HOLDFAST", "/usr/bin/holdfast", "HOLDFAST_KEY", "job", "HOLDFAST_PORT", "tcp://" + server.address(0));
+        try (var application = start(ClientOnly.class, variables)) {
+            application.getBean(Holdfast.class).awaitReady(LIMIT);
+        }
+    }
+
     @ParameterizedTest
     @CsvSource({
         "holdfast.auth-tokn=s3cret, holdfast.auth-tokn: unknown property",
@@ -65,6 +74,7 @@ class PropertiesTest extends ApplicationTestBase {
         "holdfast.auth-token=s3cret holdfast.auth-token-file=token, both are set",
         "holdfast.reconnect=0, holdfast.reconnect",
         "holdfast.ping-timeout=soon, holdfast.ping-timeout",
+        "holdfast.ssl=true, holdfast.ssl",
         "holdfast.ssl.bundle=missing, holdfast.ssl.bundle",
         "holdfast.ssl.bundle=b spring.ssl.bundle.pem.b.options.enabled-protocols=TLSv1.3, enabled-protocols"})
     void namesABadPropertyButNoSecret(String properties, String expected) {
