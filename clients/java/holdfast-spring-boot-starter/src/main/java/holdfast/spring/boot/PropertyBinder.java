@@ -38,7 +38,7 @@ final class PropertyBinder {
         } catch (BindException e) {
             if (e.getCause() instanceof UnboundConfigurationPropertiesException unbound) {
                 List<String> names = unbound.getUnboundProperties().stream().map(property -> property.getName().toString()).toList();
-                throw new IllegalArgumentException(String.join(", ", names) + ": unknown property");
+                throw new IllegalArgumentException(String.join(", ", names) + ": unknown property, or an empty value");
             }
             throw e;
         }
