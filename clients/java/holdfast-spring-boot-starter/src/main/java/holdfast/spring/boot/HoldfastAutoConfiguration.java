@@ -19,7 +19,9 @@ import org.springframework.core.env.ConfigurableEnvironment;
 public final class HoldfastAutoConfiguration {
     HoldfastAutoConfiguration() {}
 
+    /** Never lazy, so that a wrong property stops the start instead of failing each job. */
     @Bean
+    @Lazy(false)
     @ConditionalOnMissingBean
     Holdfast holdfast(ConfigurableEnvironment environment, ObjectProvider<SslBundles> bundles, ObjectProvider<HoldfastMetrics> metrics) {
         HoldfastBuilder builder = ClientSettings.builder(environment, bundles);

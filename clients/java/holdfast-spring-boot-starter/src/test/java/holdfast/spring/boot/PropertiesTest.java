@@ -68,6 +68,7 @@ class PropertiesTest extends ApplicationTestBase {
     @ParameterizedTest
     @CsvSource({
         "holdfast.auth-tokn=s3cret, holdfast.auth-tokn: unknown property",
+        "holdfast.auth-tokn=s3cret spring.main.lazy-initialization=true, holdfast.auth-tokn: unknown property",
         "holdfast.addresses=, holdfast.addresses",
         "holdfast.addresses=user:s3cret@localhost, holdfast.addresses",
         "holdfast.auth-token-file=s3cret, holdfast.auth-token-file",
