@@ -8,6 +8,7 @@ final class HoldRelease extends Release {
     private final long delay; // that the program has asked for
     private long keptFor; // the delay from which the deadline stems
     private long cap; // the shortest extension that may arrive after the request in flight
+    private boolean confirmed; // a node has set the deadline, though an earlier request may still shorten it
     private @Nullable Release continuation;
 
     HoldRelease(Hold hold, long delay, long keepUntil) {
@@ -38,7 +39,8 @@ final class HoldRelease extends Release {
         }
         cap = hold.lease.cap();
         uncertain |= pending != null && pending.hasSucceeded();
-        if (pending != null && delay == 0) {
+        if ((pending != null || failed.confirmed) && delay == 0) {
+            confirmed = failed.confirmed;
             keepUntil = failed.keepUntil;
             keptFor = failed.keptFor;
         }
@@ -53,6 +55,7 @@ final class HoldRelease extends Release {
     @Override
     void onConfirmed(Request answered) {
         if (delay > 0 && answered.sent() + cap < keepUntil) {
+            confirmed = true;
             fail(new ReleaseFailedException(name() + ": an earlier request got no response, and may still free the key too soon"));
         } else {
             super.onConfirmed(answered);

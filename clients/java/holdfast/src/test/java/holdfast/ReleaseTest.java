@@ -85,6 +85,16 @@ class ReleaseTest extends ServerTestBase {
     }
 
     @Test
+    void closeKeepsTheDeadlineOfAnOwnTicketThatANodeHasConfirmed() throws Exception {
+        try (Grant grant = client.acquire(key, LONG.ticket("0011223344556677".getBytes(UTF_8)))) {
+            relay.drop(key, 1);
+            grant.extend(ofSeconds(60));
+            assertThrows(ReleaseFailedException.class, () -> grant.releaseAfter(ofSeconds(300)));
+        }
+        assertFalse(isFree());
+    }
+
+    @Test
     void releaseAfterFailsWhileAnEarlierReleaseMayArrive() throws Exception {
         Grant grant = client.acquire(key, LONG.ticket("fedcba9876543210".getBytes(UTF_8)));
         relay.drop(key, Integer.MAX_VALUE);
