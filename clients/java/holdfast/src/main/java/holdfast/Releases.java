@@ -94,10 +94,10 @@ final class Releases {
             core.events.warn("lost the lock \"" + hold.ticket.key + "\": " + loss.description);
             core.events.observe(Event.Kind.LOST, hold.ticket.key, hold.age(), loss.name());
         }
-        if (declined) {
+        if (declined && !hold.ticket.generated) {
             Release.decline(core, hold.ticket, hold.token, origin);
         } else if (hold.ticket.generated && (loss == null || loss.releases)) {
-            Release.whileLeased(hold, loss == null ? abandonedUntil : 0, core.config.releaseRetry());
+            Release.whileLeased(hold, loss == null && !declined ? abandonedUntil : 0, core.config.releaseRetry());
         }
         core.holds.remove(hold);
     }

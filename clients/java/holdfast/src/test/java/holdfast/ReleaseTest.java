@@ -11,7 +11,9 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.testing.Relay;
 import java.io.IOException;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -41,6 +43,20 @@ class ReleaseTest extends ServerTestBase {
         await("the release", this::isFree);
         assertEquals(ReleaseFailedException.class, error.getClass());
         assertTrue(error.isReleaseFailure());
+    }
+
+    @Test
+    void interruptedAcquireAllReleasesItsKeysAfterAnOutage() throws Exception {
+        String busy = other.acquire(key + "-busy", LONG).key();
+        Grant clock = client.acquire(key + "-clock", LONG);
+        Thread waiter = start(new FutureTask<>(() -> client.acquireAll(List.of(key, busy), LONG)));
+        await("the wait for the second key", () -> count(server, busy, "waiters_total") == 1);
+        relay.down();
+        waiter.interrupt();
+        waiter.join();
+        assertThrows(ReleaseFailedException.class, clock::close); // so the release retry time has passed
+        relay.up();
+        await("the release", this::isFree);
     }
 
     @Test
