@@ -46,7 +46,7 @@ final class AsyncScope<T extends @Nullable Object> {
         try {
             workError = grant.hold.loss();
             if (workError == null) {
-                stage = work.apply(grant);
+                stage = new Block(grant.hold).runWithoutInterrupt(work);
                 Checks.notNull("the result of work", stage);
             }
         } catch (Throwable e) {

@@ -1,5 +1,6 @@
 package holdfast;
 
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -40,6 +41,16 @@ final class Block {
             return work.call(hold.grant);
         } finally {
             exit();
+        }
+    }
+
+    /** Only keeps the work from waiting for its own lock. */
+    <T> T runWithoutInterrupt(Function<Grant, T> work) {
+        try {
+            INNERMOST.set(this);
+            return work.apply(hold.grant);
+        } finally {
+            INNERMOST.set(outer);
         }
     }
 

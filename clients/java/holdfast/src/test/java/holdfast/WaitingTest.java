@@ -79,6 +79,13 @@ class WaitingTest extends ServerTestBase {
     }
 
     @Test
+    void asynchronousWorkDoesNotWaitForItself() throws Exception {
+        client.withLockAsync(key, outer -> CompletableFuture.completedFuture(
+                assertThrows(IllegalStateException.class, () -> client.withLock(key, inner -> { })))).get(20, SECONDS);
+        assertTrue(isFree());
+    }
+
+    @Test
     void nestingThatCanBeGrantedIsAllowed() throws Exception {
         for (LockOptions options : List.of(DEFAULTS.shared(), DEFAULTS.slots(2))) {
             client.withLock(key, options, outer -> client.withLock(key, options, inner -> { }));
