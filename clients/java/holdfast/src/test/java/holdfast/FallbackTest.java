@@ -183,6 +183,9 @@ class FallbackTest extends ServerTestBase {
                     Socket near = listener.accept();
                     Socket far = new Socket(target.host(), target.port());
                     sockets.add(near);
+                    if (listener.isClosed()) { // a blocked accept can still succeed after close has returned
+                        cut();
+                    }
                     accepted.incrementAndGet();
                     inThread(() -> copy(near, far));
                     inThread(() -> copy(far, near));
