@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import errno
 import logging
 import os
 import random
 import socket
 import ssl
+import sys
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, nullcontext, suppress
 from functools import partial
@@ -303,5 +305,17 @@ def _explained(error: Exception) -> Exception:
     if isinstance(error, ssl.SSLError) and error.reason == "WRONG_VERSION_NUMBER":
         return ConnectionError("this port does not speak TLS")
     if isinstance(error, OSError) and error.errno and not isinstance(error, (ssl.SSLError, socket.gaierror)):
-        return ConnectionError(os.strerror(error.errno).lower())  # asyncio's words do not say what was wrong
+        return ConnectionError(_system_message(error).lower())  # asyncio's words do not say what was wrong
     return error
+
+
+def _system_message(error: OSError) -> str:
+    code = error.errno or 0
+    if sys.platform == "win32":  # os.strerror does not know the codes of its sockets
+        import ctypes
+
+        if isinstance(error, ConnectionRefusedError):
+            return "connection refused"
+        if error.winerror or code >= errno.WSABASEERR:
+            return ctypes.FormatError(error.winerror or code).rstrip(".")
+    return os.strerror(code)

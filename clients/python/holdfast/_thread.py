@@ -21,6 +21,9 @@ from ._waiting import now
 
 T = TypeVar("T")
 
+# On Windows, Ctrl-C does not interrupt the wait for a lock, so the main thread waits only this long at a time.
+INTERRUPT_POLL = 0.1
+
 # Our loops, with the other clients that each one runs. There are none, except under gevent and eventlet: their threads
 # share one system thread, and asyncio allows one running loop in each.
 _guests: dict[asyncio.AbstractEventLoop, list[Future[None]]] = {}
@@ -95,6 +98,9 @@ class Job(Generic[T]):
             self._pending.release()
 
     def wait(self, timeout: float = -1) -> None:
+        if sys.platform == "win32" and timeout < 0 and threading.current_thread() is threading.main_thread():
+            while not self._finished:
+                self._pending.acquire(timeout=INTERRUPT_POLL)
         if not self._finished:
             self._pending.acquire(timeout=timeout)
 
