@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
+import java.util.TreeMap;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -24,7 +25,13 @@ final class Environment {
     private final Map<String, String> variables;
 
     Environment(Map<String, String> variables) {
-        this.variables = variables;
+        this(variables, System.getProperty("os.name", ""));
+    }
+
+    Environment(Map<String, String> variables, String system) {
+        boolean ignoreCase = system.startsWith("Windows"); // as System.getenv(name) does, but not its map
+        this.variables = ignoreCase ? new TreeMap<>(String.CASE_INSENSITIVE_ORDER) : new TreeMap<>();
+        this.variables.putAll(variables);
     }
 
     /** Returns the trimmed value, or null if that is empty. */

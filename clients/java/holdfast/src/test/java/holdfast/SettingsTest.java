@@ -101,6 +101,13 @@ class SettingsTest {
     }
 
     @Test
+    void variableNamesIgnoreCaseOnlyOnWindows() {
+        Map<String, String> variables = Map.of("Holdfast_Tls", "true");
+        assertEquals("true", new Environment(variables, "Windows 11").get("HOLDFAST_TLS"));
+        assertFalse(new Environment(variables, "Linux").tls());
+    }
+
+    @Test
     void warnsIfAnotherServerSeemsToBeMeant() {
         try (Logs logs = new Logs()) {
             new Environment(Map.of("HOLDFAST_ADDRS", "a", "HOLDFAST_HOST", "b")).addresses();
