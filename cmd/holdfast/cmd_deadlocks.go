@@ -15,7 +15,8 @@ func newDeadlocksCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "deadlocks",
 		Short: "List owners that wait for each other",
-		Long: `List the wait-for cycles that have been unchanged for 5 seconds. They are only
+		Long: `List the wait-for cycles that have been unchanged for 5 seconds, or for a
+minute if a program in them has its default owner label. They are only
 suspected deadlocks, because one owner label can cover many threads.
 
 Exit codes: 0 listed, even if none; 69 no active node; 125 no server, or refused.`,

@@ -183,3 +183,16 @@ func TestFinishedHoldIsNoDeadlock(t *testing.T) {
 		t.Errorf("chain: %+v", chain)
 	}
 }
+
+func TestDefaultLabelsNeedAnOlderCycle(t *testing.T) {
+	for label, minAge := range map[string]time.Duration{
+		"web-1/gunicorn:42": MinProcessAge, "web-1/-c:7": MinProcessAge, "web-1/app:main:7": MinProcessAge, "h/holdfast-shop:7": MinProcessAge,
+		"h/holdfast:42": MinAge, "h/holdfast.exe:42": MinAge, "request:42": MinAge, "shop/42": MinAge, "shop/order:": MinAge, "h/app:7/request:1": MinAge,
+	} {
+		table, last := tableOf([]request{{owner: "job", key: "x"}, {owner: label, key: "y"}, {owner: "job", key: "y"}, {owner: label, key: "x"}})
+		early, due := scanGraph(table, last.Add(minAge-1), "").Deadlocks(), scanGraph(table, last.Add(minAge), "").Deadlocks()
+		if len(early) != 0 || len(due) != 1 {
+			t.Errorf("%s: %d deadlocks just before %v and %d then; want 0 and 1", label, len(early), minAge, len(due))
+		}
+	}
+}
