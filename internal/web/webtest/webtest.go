@@ -22,8 +22,21 @@ import (
 // Contract checks HTTP exchanges against an OpenAPI document. It is safe for concurrent use.
 type Contract struct{ doc *openapi3.T }
 
-// Load parses and validates an OpenAPI document, such as web.OpenAPI.
+// Load parses and validates an OpenAPI document, such as web.OpenAPI. Its schemas are open for later
+// releases, but the Contract refuses a field that they do not list.
 func Load(document []byte) (*Contract, error) {
+	c, err := LoadAsPublished(document)
+	if err != nil {
+		return nil, err
+	}
+	for _, schema := range c.ResponseObjects() {
+		schema.AdditionalProperties.Has = new(false)
+	}
+	return c, nil
+}
+
+// LoadAsPublished is like Load, but accepts whatever a client generated from the document would.
+func LoadAsPublished(document []byte) (*Contract, error) {
 	loader := openapi3.NewLoader()
 	doc, err := loader.LoadFromData(document)
 	if err != nil {
@@ -47,6 +60,32 @@ func MustLoad(t testing.TB, document []byte) *Contract {
 
 // Document returns the parsed document. Callers must not modify it.
 func (c *Contract) Document() *openapi3.T { return c.doc }
+
+// ResponseObjects returns the schemas of the objects in responses, by names such as "Cluster" and, for
+// one that is defined inside another, "Raft.members".
+func (c *Contract) ResponseObjects() map[string]*openapi3.Schema {
+	objects := map[string]*openapi3.Schema{}
+	var collect func(name string, s *openapi3.SchemaRef)
+	collect = func(name string, s *openapi3.SchemaRef) {
+		if s == nil || s.Ref != "" {
+			return
+		}
+		for field, property := range s.Value.Properties {
+			objects[name] = s.Value
+			collect(name+"."+field, property)
+		}
+		for _, alternative := range s.Value.OneOf {
+			collect(name, alternative)
+		}
+		collect(name, s.Value.Items)
+	}
+	for name, s := range c.doc.Components.Schemas {
+		if !strings.HasSuffix(name, "Request") {
+			collect(name, s)
+		}
+	}
+	return objects
+}
 
 // Exchange is one HTTP request and its response.
 type Exchange struct {

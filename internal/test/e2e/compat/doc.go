@@ -1,7 +1,8 @@
 // Package compat tests this tree against every release whose commit is listed in tools/released,
-// oldest first: the public Go and Java APIs, stored data, rolling upgrades, and the clients of each
-// version with the servers of the other. The releases are built from the git history, so the tests
-// need a full clone, and for the clients Python, Node, a JDK and Maven. The builds stay in
+// oldest first: the public Go, Java and TypeScript APIs, the description of the HTTP API,
+// stored data, rolling upgrades, and the clients of each version with the servers of the other.
+// The releases are built from the git history, so the tests
+// need a full clone, and for the clients Python, Node, tsc, a JDK and Maven. The builds stay in
 // holdfast-compat in the user's cache directory, which is safe to delete.
 //
 // The package also follows the manual's procedures for operating a cluster, some of which need a release.

@@ -1,0 +1,151 @@
+//go:build linux
+
+package compat
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"holdfast/internal/test/harness"
+	"holdfast/internal/web/webtest"
+)
+
+// hasStableTypes reports whether v is 0.2.2 or later. That release broke the generated models and the
+// TypeScript stand-ins of earlier ones, which therefore show that a check can fail.
+func (v version) hasStableTypes() bool { return v.hasWeights() }
+
+func (v version) readSource(t *testing.T, name string) []byte {
+	text, err := os.ReadFile(filepath.Join(v.sourceDir, name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}
+
+func (v version) contract(t *testing.T) *webtest.Contract {
+	c, err := webtest.LoadAsPublished(v.readSource(t, "internal/web/openapi.json"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// A client that is generated today works with earlier and later releases. An object that a release
+// has closed gains a field only on request, which the field's description says.
+func TestOpenAPISchemas(t *testing.T) {
+	forEachRelease(t, func(t *testing.T, released version) {
+		before := released.contract(t).ResponseObjects()
+		for name, schema := range currentVersion.contract(t).ResponseObjects() {
+			if schema.AdditionalProperties.Has != nil {
+				t.Errorf("%s must not have additionalProperties", name)
+			}
+			old := before[name]
+			if old == nil {
+				continue
+			}
+			wasClosed := released.hasStableTypes() && old.AdditionalProperties.Has != nil
+			for field, property := range schema.Properties {
+				if slices.Contains(schema.Required, field) && !slices.Contains(old.Required, field) {
+					t.Errorf("%s.%s is required, but the release may omit it", name, field)
+				}
+				if wasClosed && old.Properties[field] == nil && !strings.HasPrefix(property.Value.Description, "Only with ") {
+					t.Errorf(`%s.%s is new: send it only on request, and begin its description with "Only with PARAMETER"`, name, field)
+				}
+			}
+		}
+	})
+}
+
+func TestResponsesFitReleasedDescriptions(t *testing.T) {
+	t.Parallel()
+	for name, mode := range map[string]string{"ack": ackMode, "raft": raftMode} {
+		runParallel(t, name, func(t *testing.T) {
+			exchanges := callEveryRoute(t, startCluster(t, currentVersion, mode))
+			for _, released := range releases {
+				contract := released.contract(t)
+				var violations []string
+				for _, x := range exchanges {
+					if err := contract.Check(x); err != nil {
+						violations = append(violations, err.Error())
+					}
+				}
+				report := strings.Join(violations, "\n")
+				switch {
+				case released.hasStableTypes() && report != "":
+					t.Errorf("%s:\n%s", released.name, report)
+				case !released.hasStableTypes() && !strings.Contains(report, "slot_numbers"):
+					t.Errorf("%s accepts slot_numbers, which it does not know:\n%s", released.name, report)
+				}
+			}
+		})
+	}
+}
+
+// callEveryRoute sends the requests of a program for 0.2.2 to a cluster with all kinds of locks, some
+// history and a deadlock.
+func callEveryRoute(t *testing.T, nodes []*node) (exchanges []*webtest.Exchange) {
+	active, locks := nodes[0], expectedLocks{}
+	call := func(want int, format string, args ...any) {
+		x := active.exchange(fmt.Sprintf(format, args...))
+		if x.Status != want {
+			t.Errorf("status %d, want %d: %v", x.Status, want, x)
+		}
+		exchanges = append(exchanges, x)
+	}
+	active.populateLocks(locks, "")
+	call(200, "POST /v1/acquire?key=pool&slots=2&weight=2&lease=600&owner=waiter0&value=v")
+	call(202, "POST /v1/acquire?key=pool&slots=2&owner=holder0&poll=0.001&ticket=%032x", ticketCounter.Add(1))
+	harness.Poll(t, "a deadlock", func() bool {
+		var deadlocks struct{ Total int }
+		active.request("GET", "/v1/deadlocks", &deadlocks)
+		return deadlocks.Total > 0
+	})
+	call(409, "POST /v1/acquire?key=values&wait=0.001")
+	call(409, "POST /v1/acquire?key=pool")
+	call(200, "POST /v1/extend?key=resized&token=%d", locks["resized"].Holders[0].Token)
+	call(200, "POST /v1/release?key=resized&token=%d", locks["resized"].Holders[0].Token)
+	call(200, "POST /v1/admin/force-release?key=resized&reason=test&token=%d", locks["resized"].Holders[1].Token)
+	call(200, "POST /v1/cancel?key=values&ticket=%s", locks["values"].Waiters[0].Ticket)
+	call(200, "POST /v1/admin/remove-waiter?key=values&reason=test&ticket=%s", locks["values"].Waiters[1].Ticket)
+	for key := range locks {
+		call(200, "GET /v1/lock?key=%s", key)
+		call(200, "GET /v1/holders?key=%s", key)
+	}
+	for _, owner := range []string{"holder0", "waiter1", "holder"} {
+		call(200, "GET /v1/owner?name=%s", owner)
+	}
+	first := releases[slices.IndexFunc(releases, version.hasStableTypes)]
+	for path, item := range first.contract(t).Document().Paths.Map() {
+		for method := range item.Operations() { // without parameters, which is enough for the views, and an error elsewhere
+			if path != "/v1/admin/handoff" {
+				exchanges = append(exchanges, active.exchange(method+" "+path), nodes[1].exchange(method+" "+path))
+			}
+		}
+	}
+	call(202, "POST /v1/admin/handoff?to=n2")
+	return exchanges
+}
+
+// exchange sends a request, given as "METHOD TARGET", and does not follow a redirect.
+func (n *node) exchange(request string) *webtest.Exchange {
+	method, target, _ := strings.Cut(request, " ")
+	req, _ := http.NewRequest(method, "http://"+n.httpAddr+target, nil)
+	req.Close = true
+	c := http.Client{Timeout: harness.Timeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	resp, err := c.Do(req)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	return &webtest.Exchange{Method: method, Path: req.URL.Path, Query: req.URL.RawQuery, Status: resp.StatusCode, Header: resp.Header, Body: body}
+}

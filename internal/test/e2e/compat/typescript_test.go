@@ -1,0 +1,42 @@
+//go:build linux
+
+package compat
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+var exportedType = regexp.MustCompile(`(?m)^export (?:class|interface|type) (\w+)`)
+
+// A stand-in that has only the required members of a released type still compiles as that type.
+func TestTypeScriptStandIns(t *testing.T) {
+	forReleasesWhere(t, version.splitsKeys, func(t *testing.T, released version) {
+		declarations, _ := filepath.Glob(filepath.Join(released.sourceDir, "clients/js/*.d.ts"))
+		var program []byte
+		for i, file := range declarations {
+			module := "clients/js/" + strings.TrimSuffix(filepath.Base(file), ".d.ts")
+			program = fmt.Appendf(program, "import type * as old%d from %q;\n", i, filepath.Join(released.sourceDir, module))
+			program = fmt.Appendf(program, "import type * as now%d from %q;\n", i, filepath.Join(currentVersion.sourceDir, module))
+			for _, match := range exportedType.FindAllSubmatch(released.readSource(t, module+".d.ts"), -1) {
+				program = fmt.Appendf(program, "export const as%[2]s%[1]d = (standIn: old%[1]d.%[2]s): now%[1]d.%[2]s => standIn;\n", i, match[1])
+			}
+		}
+		file := filepath.Join(t.TempDir(), "standins.ts")
+		if err := os.WriteFile(file, program, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		out, err := exec.Command("tsc", "--noEmit", "--strict", "--skipLibCheck", "--target", "es2022", "--module", "commonjs", file).CombinedOutput()
+		switch {
+		case released.hasStableTypes() && err != nil:
+			t.Errorf("%v\n%s", err, out)
+		case !released.hasStableTypes() && !strings.Contains(string(out), "slotNumbers"):
+			t.Errorf("tsc does not miss slotNumbers: %v\n%s", err, out)
+		}
+	})
+}
