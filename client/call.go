@@ -60,6 +60,7 @@ type result struct {
 	replaced   bool   // for a cancelled acquire: see wire.Reply.Replaced
 	slot       uint16 // for a grant: the slot number plus 1; 0 = none
 	moreSlots  string // for a grant: see wire.Reply.MoreSlots
+	holder     string // for an acquire that was not granted: see wire.Reply.Detail
 	epoch      uint64 // for a grant or extension: see wire.Reply.Epoch
 	token      uint64
 	leaseMS    uint32

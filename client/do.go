@@ -3,13 +3,15 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 )
 
 // Do runs fn while holding the lock on key and then releases it, even if fn panics.
 // The context of fn ends when ctx does or the lock is lost; context.Cause tells which.
 // The error joins those of fn and the release: ErrNotHeld means that fn was not
-// protected to its end. fn may release the lock itself.
+// protected to its end. fn may release the lock itself. The lease is extended only
+// with WithAutoExtend.
 func (c *Client) Do(ctx context.Context, key string, fn func(ctx context.Context, l *Lock) error, opts ...AcquireOption) error {
 	l, err := c.acquire(ctx, key, acquireSpec{patient: c.cfg.patient, parent: ctx}, opts)
 	if err != nil {
@@ -23,10 +25,20 @@ func (l *Lock) runAndRelease(fn func(ctx context.Context, l *Lock) error) (err e
 	ctx := l.Context()
 	defer func() {
 		if release := l.Release(ctx); release != nil && !errors.Is(release, ErrReleased) {
-			err = errors.Join(err, release)
+			err = errors.Join(err, l.explainExpiry(release))
 		}
 	}()
 	return fn(ctx, l)
+}
+
+// explainExpiry adds the remedy to err if the lease has expired without automatic extension.
+func (l *Lock) explainExpiry(err error) error {
+	l.c.scheduler.mu.Lock()
+	defer l.c.scheduler.mu.Unlock()
+	if lost, ok := err.(*LostError); ok && lost.Reason == LostExpired && !l.lease.AutoExtend {
+		return fmt.Errorf("%w; use WithAutoExtend to keep it while the work runs", err)
+	}
+	return err
 }
 
 // Lead is leader election: it runs fn whenever this client holds key. It waits without

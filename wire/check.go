@@ -69,6 +69,9 @@ func (r *Request) checkAcquire() error {
 	if err := r.checkWeight(); err != nil {
 		return err
 	}
+	if err := CheckOwner(r.Owner); err != nil {
+		return err
+	}
 	if len(r.Value) == 0 {
 		return nil
 	}
@@ -114,15 +117,24 @@ func CheckValue(value []byte) error {
 	return nil
 }
 
+// CheckOwner returns an *ArgumentError unless owner is at most MaxOwnerBytes of valid UTF-8 without
+// control characters.
+func CheckOwner(owner []byte) error {
+	if len(owner) > MaxOwnerBytes {
+		return argumentErrorf("owner: %d bytes; must be at most %d", len(owner), MaxOwnerBytes)
+	}
+	if !isText(owner) {
+		return argumentErrorf("owner: %s; must be valid UTF-8 without control characters", describeBadText(owner))
+	}
+	return nil
+}
+
 func (r *Request) checkHello() error {
 	if r.Version != Version {
 		return argumentErrorf("version: %d; must be %d", r.Version, Version)
 	}
-	if len(r.Owner) > MaxOwnerBytes {
-		return argumentErrorf("owner: %d bytes; must be at most %d", len(r.Owner), MaxOwnerBytes)
-	}
-	if !isText(r.Owner) {
-		return argumentErrorf("owner: %s; must be valid UTF-8 without control characters", describeBadText(r.Owner))
+	if err := CheckOwner(r.Owner); err != nil {
+		return err
 	}
 	if !isText(r.Software) {
 		return argumentErrorf("software: %s; must be valid UTF-8 without control characters", describeBadText(r.Software))

@@ -34,7 +34,8 @@
 //	                         optionally options u8
 //	A   acquire  yes  below  lease_ms u32, wait_ms u32, slots u16, ticket 16 bytes, with VALUE: value str,
 //	                         with WEIGHT: weight u16, with RETRY optionally attempt u64 (see Request.Attempt),
-//	                         and after it optionally options u8, and then epoch u64 (see Reply.Epoch)
+//	                         and after it optionally options u8, and then epoch u64 (see Reply.Epoch);
+//	                         optionally owner str, after all three, which are zero without an attempt
 //	R   release  yes  –      token u64, optionally options u8
 //	E   extend   yes  –      token u64, lease_ms u32, optionally options u8
 //	C   cancel   no   –      target u32: the id of a pending acquire of this connection, not 0
@@ -82,7 +83,7 @@
 //	                                                           slot u16 if the grant has one or an epoch follows (65535 = none);
 //	                                                           epoch u64 (optional, 0 = none, see Reply.Epoch);
 //	                                                           more_slots str with a weight above 1 (see SlotNumbers)
-//	A      T       not granted within wait, or TRY and taken   –
+//	A      T       not granted within wait, or TRY and taken   detail str (optional, see Reply.Detail)
 //	A      C       withdrawn by a cancel, or its ticket was    replaced u8 (optional, see Reply.Replaced)
 //	               asked for again elsewhere
 //	R      R       released; the next waiter has the key      –
@@ -95,7 +96,7 @@
 //	                                                           holders str (see NextHolder), used u16 (optional, see Reply.Used)
 //	Q      M       moved, as below
 //	A R E  M       moved: this node is not the active          address str (empty = none known), node str,
-//	                                                           in_doubt u8 (optional, see Reply.InDoubt)
+//	                                                           in_doubt u8 (optional, see Reply.InDoubt), then detail str (optional)
 //	any    X       error                                       code u16, message str
 //
 // The token of a grant is its fencing token: unique, and rising from grant to

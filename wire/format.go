@@ -130,6 +130,9 @@ func (r Request) String() string {
 		if r.Attempt != 0 {
 			b = fmt.Appendf(b, " attempt=%d", r.Attempt)
 		}
+		if len(r.Owner) > 0 {
+			b = fmt.Appendf(b, " owner=%q", r.Owner)
+		}
 	case OpHolders:
 		return string(fmt.Appendf(b, " after=%d wait=%dms flags=%d", r.After, r.WaitMS, r.Flags))
 	case OpRelease:
@@ -191,6 +194,9 @@ func (r Reply) String() string {
 		}
 	case kindError:
 		b = fmt.Appendf(b, " code=%d (%v) message=%q", r.Code, r.Code, r.Message)
+	}
+	if len(r.Detail) > 0 {
+		b = fmt.Appendf(b, " detail=%q", r.Detail)
 	}
 	return string(appendEpoch(b, r.Epoch))
 }

@@ -109,6 +109,7 @@ func FuzzRequestRoundTrip(f *testing.F) {
 		case OpAcquire:
 			q.LeaseMS, q.WaitMS, q.Slots = lease, wait, slots
 			copy(q.Ticket[:], ticket)
+			q.Owner = software
 			if q.Flags&FlagValue != 0 {
 				q.Value = owner
 			}

@@ -45,6 +45,7 @@ type frameFields struct {
 	Software       *string         `json:"software,omitempty"`
 	ActiveNode     *string         `json:"active_node,omitempty"`
 	Cluster        string          `json:"cluster,omitempty"`
+	Detail         string          `json:"detail,omitempty"`
 	Nodes          *string         `json:"nodes,omitempty"`
 	HTTP           *string         `json:"http,omitempty"`
 	Features       *Features       `json:"features,omitempty"`
@@ -159,6 +160,9 @@ func requestFields(r *Request) *frameFields {
 		if r.Attempt != 0 {
 			f.Attempt, f.Epoch = &r.Attempt, r.Epoch
 		}
+		if len(r.Owner) > 0 {
+			f.Owner = stringPtr(r.Owner)
+		}
 	case OpHolders:
 		f.After, f.WaitMS = &r.After, &r.WaitMS
 	case OpRelease:
@@ -190,7 +194,7 @@ func (f *frameFields) toRequest() *Request {
 
 func replyFields(r *Reply) *frameFields {
 	f := &frameFields{Op: string(rune(r.Op)), Status: letterOf(r.Status), ID: r.ID, Key: string(r.Key), Cluster: string(r.Cluster), Epoch: r.Epoch,
-		MoreSlots: unpackSlots(r.MoreSlots), Used: r.Used}
+		MoreSlots: unpackSlots(r.MoreSlots), Used: r.Used, Detail: string(r.Detail)}
 	switch kindOf(r.Op, r.Status) {
 	case kindWelcome:
 		f.Version, f.Role, f.Node, f.Active = &r.Version, letterOf(r.Role), stringPtr(r.Node), stringPtr(r.Addr)
@@ -244,6 +248,6 @@ func (f *frameFields) toReply() *Reply {
 		Nodes: nodes, Cluster: cluster, HTTP: http, Features: derefOrZero(f.Features), GraceMS: derefOrZero(f.GraceMS),
 		HasSlot: f.Slot != nil, Slot: derefOrZero(f.Slot), Cursor: derefOrZero(f.Cursor), Total: derefOrZero(f.Total),
 		Slots: derefOrZero(f.Slots), Shared: derefOrZero(f.Shared), Holders: listOf(f.Holders), Epoch: f.Epoch,
-		MoreSlots: packSlots(f.MoreSlots), Used: f.Used,
+		MoreSlots: packSlots(f.MoreSlots), Used: f.Used, Detail: append([]byte(nil), f.Detail...),
 	}
 }

@@ -116,6 +116,9 @@ const (
 
 	// OptionEpochs, in a hello, asks for Reply.Epoch.
 	OptionEpochs Options = 64
+
+	// OptionDetails, in a hello, asks for Reply.Detail.
+	OptionDetails Options = 128
 )
 
 // AttemptFindOnly, as Request.Attempt, makes a repeat that only finds its ticket's grant or queue
@@ -141,6 +144,8 @@ const (
 	FeatureHolders Features = 4
 	// FeatureWeights means that the node knows FlagWeight.
 	FeatureWeights Features = 8
+	// FeatureOwners means that the node reads the Owner of an acquire.
+	FeatureOwners Features = 16
 )
 
 // Role is a node's role, as reported in the welcome.
@@ -193,7 +198,7 @@ type Request struct {
 	// Fields of a hello. After Decode the slices point into the decoded buffer.
 	Version  uint16
 	Auth     []byte
-	Owner    []byte
+	Owner    []byte // also in an acquire, where it replaces that of the hello unless it is empty
 	Software []byte
 
 	// Fields of an acquire.
@@ -242,6 +247,10 @@ type Reply struct {
 
 	Code    Code   // in an error reply: the kind of error
 	Message []byte // in an error reply: its description
+
+	// Detail is optional text for an error message, sent only after OptionDetails. In a reply "not
+	// granted" it is a holder's owner label, and in a moved reply or push the reason why no node serves.
+	Detail []byte
 
 	Addr []byte // moved and welcome: the active node's native address; empty if unknown
 	Node []byte // moved: the active node's name; welcome: the answering node's name

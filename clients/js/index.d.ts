@@ -160,6 +160,8 @@ export class Lock {
    */
   extend(leaseMs?: number, options?: { signal?: AbortSignal | undefined }): Promise<void>;
 
+  /** Releases the lock after a delay, without waiting for it. */
+  release(options: ReleaseOptions): Promise<void>;
   /**
    * Gives the lock back; the next in line gets it at once. Retried for `releaseRetryMs`. Rejects with LOST if the lock had
    * ended before: what was done under it may not have been covered.
@@ -170,6 +172,8 @@ export class Lock {
 
 /** The locks of `acquireAll`, in the order of its keys. */
 export interface Locks extends ReadonlyArray<Lock> {
+  /** Releases all of them after a delay, without waiting for it. */
+  release(options: ReleaseOptions): Promise<void>;
   /** Releases all of them. Rejects with LOST if any had ended before. */
   release(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
@@ -223,6 +227,8 @@ export interface AcquireOptions {
   resize?: boolean | undefined;
   /** Up to 256 bytes of text that others see with `holders` and `follow`, such as this program's address. Default: none. */
   value?: string | undefined;
+  /** The label shown with this lock, such as a request ID, up to 255 bytes. Default: the client's. */
+  owner?: string | undefined;
   /**
    * The server frees the key when its reattach grace has passed after the connection ends, instead of at the end of the
    * lease. The lock is lost when its node has not responded for 4/5 of that grace. Default: false.
@@ -245,6 +251,14 @@ export interface AcquireOptions {
    * `maxHoldMs`, the key can stay held until its lease ends.
    */
   ticket?: Uint8Array | undefined;
+}
+
+export interface ReleaseOptions {
+  /**
+   * The server keeps the key for this long from now, so that nobody repeats a finished job. The program may exit meanwhile,
+   * unless the lock is bound. 0 or less releases at once. Default: 0, or the delay of a failed release that this one repeats.
+   */
+  afterMs?: number | undefined;
 }
 
 export interface ClientOptions {
@@ -305,7 +319,12 @@ export interface ClientEvents {
 
 /** Every error that the client reports by itself; wrong arguments are a TypeError or RangeError with INVALID_ARGUMENT. */
 export class HoldfastError extends Error {
-  private constructor();
+  /** For mocks. */
+  constructor(
+    code: HoldfastError["code"],
+    message: string,
+    details?: Pick<HoldfastError, "key" | "token" | "reason" | "serverCode" | "cause">,
+  );
 
   /**
    * - NOT_ACQUIRED: a node was asked and did not grant the key in time

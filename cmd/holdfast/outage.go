@@ -22,7 +22,7 @@ const (
 // explainNoActive adds the nodes' own reason, or else advice, to an error that means that the lock
 // client found no active node. It returns any other error unchanged.
 func (a *app) explainNoActive(ctx context.Context, err error) error {
-	if !errors.Is(err, client.ErrNoActive) || errors.Is(err, client.ErrUnauthorized) || a.clientTarget == nil {
+	if !errors.Is(err, client.ErrNoActive) || errors.Is(err, client.ErrUnauthorized) || a.clientTarget == nil || hasOutageReason(err) {
 		return err
 	}
 	if reason := a.outageReason(ctx); reason != "" {
@@ -34,8 +34,11 @@ func (a *app) explainNoActive(ctx context.Context, err error) error {
 	return fmt.Errorf("%w\n%s", err, adviceNoActive)
 }
 
-// outageReason returns why the nodes do not serve, or "" if none says. Only the HTTP port gives a
-// reason. /v1/holders gives it to every auth token, and without a key it does nothing else.
+// hasOutageReason reports whether an error of the lock client quotes a node's own reason.
+func hasOutageReason(err error) bool { return strings.Contains(err.Error(), "does not serve while") }
+
+// outageReason returns why the nodes do not serve, or "" if none says. Before 0.2.3 only the HTTP port
+// gives a reason. /v1/holders gives it to every auth token, and without a key it does nothing else.
 func (a *app) outageReason(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, outageLookupTimeout)
 	defer cancel()
@@ -79,6 +82,9 @@ func (a *app) describeOutage(ctx context.Context, c *client.Client) string {
 	err := probeReady(ctx, c, retryPause)
 	if err == nil {
 		return ""
+	}
+	if hasOutageReason(err) {
+		return ": " + err.Error()
 	}
 	if reason := a.outageReason(ctx); reason != "" {
 		return fmt.Sprintf(": %v; %s", err, reason)

@@ -84,6 +84,7 @@ func (c *conn) openSession(r *wire.Request, caller *auth.Caller) {
 	}
 	c.sendNow(hello)
 	c.wantsNodes, c.wantsEpochs = r.Options&wire.OptionNodes != 0, r.Options&wire.OptionEpochs != 0
+	c.wantsDetails = r.Options&wire.OptionDetails != 0
 	c.acquireBudget = c.srv.cfg.MaxPending
 	c.clientSoftware = unique.Make(string(r.Software))
 	c.sess = c.srv.cfg.Node.OpenFor(caller, locks.Origin{

@@ -46,7 +46,7 @@ func (c *conn) sendHolders(frame *wire.Reply, answer *node.Holders, err error) {
 	switch {
 	case errors.Is(err, node.ErrNotActive):
 		frame.Status = wire.StatusMoved
-		c.srv.fillRedirect(frame)
+		c.fillRedirect(frame)
 		c.pushNodeList()
 	case errors.Is(err, node.ErrTooManyQueries), errors.Is(err, node.ErrTooManyOnConnection):
 		frame.Status = wire.StatusError

@@ -39,7 +39,7 @@ type heldReply struct {
 	token    uint64
 	epoch    uint64
 	leaseEnd time.Time // for a grant: when the lease expires
-	text     []byte    // an error's message, or a grant's MoreSlots
+	text     []byte    // an error's message, a grant's MoreSlots, or the Detail of "not granted"
 	repeats  int       // for a refusal at MaxPending: how many acquires it answers
 }
 
@@ -176,6 +176,9 @@ func (rb *reorderBuffer) forEachGrant(f func(key []byte, token uint64)) {
 
 func newHeldReply(r *wire.Reply) heldReply {
 	h := heldReply{status: r.Status, inDoubt: r.InDoubt, replaced: r.Replaced, code: r.Code, token: r.Token, text: r.Message}
+	if r.Status == wire.StatusNotGranted {
+		h.text = r.Detail
+	}
 	if r.Status == wire.StatusGranted {
 		h.leaseEnd = time.Now().Add(time.Duration(r.LeaseMS) * time.Millisecond)
 		h.hasSlot = r.HasSlot
@@ -189,6 +192,10 @@ func newHeldReply(r *wire.Reply) heldReply {
 // toFrame returns the frame to send now. A grant carries what remains of its lease.
 func (h *heldReply) toFrame(key []byte) *wire.Reply {
 	r := &wire.Reply{Op: wire.OpAcquire, Status: h.status, InDoubt: h.inDoubt, Replaced: h.replaced, Key: key, Token: h.token, Code: h.code}
+	if h.status == wire.StatusNotGranted {
+		r.Detail = h.text
+		return r
+	}
 	if h.status != wire.StatusGranted {
 		r.Message = h.text
 		return r

@@ -115,7 +115,7 @@ func (c *conn) encodeReadyReplies() {
 		return
 	}
 	c.pending.reorder.sendReady(func(r *wire.Reply) bool {
-		c.srv.fillRedirect(r) // the active node may have changed while the reply was held
+		c.fillRedirect(r) // the active node may have changed while the reply was held
 		return c.out.addIfRoom(r, uncounted)
 	})
 }
@@ -125,7 +125,7 @@ func (c *conn) encodeReadyReplies() {
 // must be sent in the order of its acquires.
 func (c *conn) encodeAllReadyReplies() {
 	c.pending.reorder.sendReady(func(r *wire.Reply) bool {
-		c.srv.fillRedirect(r)
+		c.fillRedirect(r)
 		c.out.add(r, countAsPending)
 		return true
 	})

@@ -112,7 +112,7 @@ class Acquisition {
     }
     // Rounded up, as 0 would mean for ever.
     const waitMs = this.#until === Infinity ? 0 : Math.ceil(this.#until - began);
-    const request = { ...this.#request, waitMs };
+    const request = { ...this.#request, waitMs, owner: connection.hasOwners ? this.#order.owner : "" };
     this.#request.flags = (request.flags ?? 0) | RETRY; // from now on it may have been sent before
 
     /** @type {Call | undefined} */
@@ -203,7 +203,8 @@ class Acquisition {
       if (this.#order.waitMs === 0 && !this.#lost) this.#open = null;
     } else if (reply.status !== "X") {
       this.#open = null;
-      throw this.#notGranted(reply.status === "C" ? this.#withdrawn() : undefined);
+      const holder = reply.detail ? ` (holder: ${JSON.stringify(reply.detail)})` : "";
+      throw this.#notGranted(reply.status === "C" ? this.#withdrawn() : undefined, holder);
     } else if (reply.code !== UNAVAILABLE && (reply.code !== LIMIT || this.#asked === 1)) {
       this.#open = null; // a limit can apply before the ticket of an earlier sending is looked up
     }
@@ -215,11 +216,14 @@ class Acquisition {
     return `an operator took it out of the line${this.#request.named ? ", or its ticket was used anew" : ""}`;
   }
 
-  /** @param {string} [why] */
-  #notGranted(why) {
+  /**
+   * @param {string} [why]
+   * @param {string} [detail]
+   */
+  #notGranted(why, detail = "") {
     const { key, waitMs } = this.#order;
     why ??= waitMs === 0 ? "it is taken" : `not granted within ${waitMs} ms`;
-    return new HoldfastError("NOT_ACQUIRED", `"${key}" not acquired: ${why}`, { key });
+    return new HoldfastError("NOT_ACQUIRED", `"${key}" not acquired: ${why}${detail}`, { key });
   }
 
   /**
@@ -229,6 +233,6 @@ class Acquisition {
    */
   #explain(error) {
     if (error.code !== "NO_ACTIVE" || !this.#asked || runningTime() < this.#until) return error;
-    return Object.assign(this.#notGranted(), { cause: error });
+    return Object.assign(this.#notGranted(undefined, `: ${error.message}`), { cause: error });
   }
 }

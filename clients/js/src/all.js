@@ -110,8 +110,9 @@ function awaitRollback(rollback, signal) {
  * @returns {import("../index.js").Locks}
  */
 function bundle(locks) {
-  const release = async () => {
-    const results = await Promise.allSettled(locks.map((lock) => lock.release()));
+  /** @param {{ afterMs?: number }} [options] */
+  const release = async (options) => {
+    const results = await Promise.allSettled(locks.map((lock) => lock.release(options)));
     const errors = results.flatMap((result) => (result.status === "rejected" ? [result.reason] : []));
     if (errors.length > 0) throw errors.find(({ code }) => code === "LOST") ?? errors[0];
   };

@@ -4,7 +4,7 @@ import { Connection } from "./connection.js";
 import { serverError } from "./errors.js";
 import { identityOf } from "./identity.js";
 import { connectTls } from "./tls.js";
-import { ANSWERS_CHALLENGES, encodeRequest, EPOCHS, HELLO_ID, LIST_NODES, ReplyReader, VERSION } from "./wire.js";
+import { ANSWERS_CHALLENGES, encodeRequest, DETAILS, EPOCHS, HELLO_ID, LIST_NODES, ReplyReader, VERSION } from "./wire.js";
 
 /** Bounds dialling, the TLS handshake and the hello together. */
 export const CONNECT_TIMEOUT_MS = 5000;
@@ -69,7 +69,7 @@ export function dial(address, settings, { onSocket, onResolved, isIdle, refusal 
       sent = now();
       socket.write(encodeRequest({
         op: "H", id: HELLO_ID, version: VERSION, auth: authToken, owner: settings.owner, software: SOFTWARE,
-        options: LIST_NODES | ANSWERS_CHALLENGES | EPOCHS,
+        options: LIST_NODES | ANSWERS_CHALLENGES | EPOCHS | DETAILS,
       }));
     });
     const onClose = () => fail(new Error("the node closed the connection before its welcome"));

@@ -47,9 +47,10 @@ const REASONS = {
  * @param {string} key
  * @param {number} token
  * @param {LostReason} reason
+ * @param {string} [advice]
  */
-export const lostError = (key, token, reason) =>
-  new HoldfastError("LOST", `lock "${key}" (token ${token}) lost: ${REASONS[reason]}`, { key, token, reason });
+export const lostError = (key, token, reason, advice = "") =>
+  new HoldfastError("LOST", `lock "${key}" (token ${token}) lost: ${REASONS[reason]}${advice}`, { key, token, reason });
 
 /** @param {string} [what] */
 export const closedError = (what) => new HoldfastError("CLOSED", `${what ? `${what}: ` : ""}the client is closed`);

@@ -1,5 +1,5 @@
 import { Binding } from "./binding.js";
-import { Alarm, now } from "./clock.js";
+import { after, Alarm, now } from "./clock.js";
 import { HoldfastError, lostError, tooOldError } from "./errors.js";
 import { Hints } from "./hints.js";
 import { Lease } from "./lease.js";
@@ -15,6 +15,8 @@ import { AT_LEAST, FIND_ONLY, RETRY, slotNumbersOf, TRY, WEIGHT } from "./wire.j
 
 /** Keeps tiny leases from turning extensions into load. */
 const LEAST_TRY_MS = 10;
+
+const BAD_ARGUMENT = 4;
 
 /**
  * The reasons of a push `L`.
@@ -49,6 +51,7 @@ export class Hold {
   /** @type {Promise<void> | null} */
   #release = null;
   #unsure = false;
+  #delayMs = 0; // for which the server keeps the key after the release
   #hints;
   // Made when somebody asks: most locks come and go without, and these cost more than all the rest.
   /** @type {AbortController | null} */
@@ -176,7 +179,8 @@ export class Hold {
   /** @param {LostReason} reason */
   lose(reason) {
     if (this.#over) return;
-    const error = lostError(this.key, this.token, reason);
+    const advice = reason === "expired" && !this.#order.autoExtend ? "; use autoExtend: true to keep it while the work runs" : "";
+    const error = lostError(this.key, this.token, reason, advice);
     this.#end(error);
     this.#core.tell("lost", error);
     const { onLost } = this.#order;
@@ -196,9 +200,16 @@ export class Hold {
     this.#controller?.abort(this.ended);
   }
 
-  /** @returns {Promise<void>} the same one for each call, unless the first could not reach anybody */
-  release() {
-    if (this.held) this.#end(null); // first, because a listener of the signal may call this method too
+  /**
+   * @param {number} [delayMs] default: that of the failed release which this one repeats, if any
+   * @returns {Promise<void>} the same one for each call, unless the first could not reach anybody
+   */
+  release(delayMs = this.#delayMs) {
+    const { held } = this;
+    const failed = this.#unsure && !this.#release;
+    if (held || failed) this.#delayMs = delayMs;
+    if (held) this.#end(null); // first, because a listener of the signal may call this method too
+    if (delayMs > this.#delayMs) return Promise.reject(this.ended);
     this.#release ??= this.#giveUp();
     return this.#release;
   }
@@ -218,13 +229,21 @@ export class Hold {
       throw this.#error;
     }
     const { releasing } = this.#core;
+    const delayMs = this.#delayMs;
+    const mayEndEarly = this.#lease.shortestUnansweredMs < delayMs;
+    const forget = () => releasing.delete(this.#token);
     releasing.add(this.#token);
-    const { held } = await this.#core.release(this.#request, this.#token, { unsure: this.#unsure }).catch((error) => {
+    const { held } = await this.#core.release(this.#request, this.#token, { unsure: this.#unsure, delayMs }).catch((error) => {
+      this.#lease.drop(delayMs);
+      if (error.serverCode === BAD_ARGUMENT) this.#delayMs = 0; // above the maximum lease
       this.#unsure = true;
       this.#release = null;
       throw error;
-    }).finally(() => releasing.delete(this.#token));
+    }).finally(() => (delayMs ? after(delayMs, forget) : forget())); // a replay that finds the grant must not cut the delay short
     if (!held) throw lostError(key, token, "denied");
+    if (mayEndEarly) {
+      throw new HoldfastError("NO_ACTIVE", `release "${key}": an earlier, unanswered request may still free the key sooner`, { key });
+    }
   }
 
   // Renewal: automatic extension and reattachment.

@@ -45,6 +45,20 @@ export class Lease {
     return this.final ? Infinity : this.until - (this.lengthMs * 2) / 3;
   }
 
+  /** The shortest lease that a request may yet set. */
+  get shortestUnansweredMs() {
+    return this.#inFlight.reduce((ms, { capMs }) => Math.min(ms, capMs), this.#droppedMs);
+  }
+
+  /**
+   * Records a request that may yet set the lease, and will not be answered.
+   *
+   * @param {number} lengthMs 0 for a release
+   */
+  drop(lengthMs) {
+    this.#droppedMs = Math.min(this.#droppedMs, lengthMs);
+  }
+
   /**
    * Records an extension that is about to be sent.
    *
@@ -76,7 +90,7 @@ export class Lease {
   finish(extension, { reply, sent }) {
     this.#inFlight.splice(this.#inFlight.indexOf(extension), 1);
     if (!reply || reply.inDoubt) {
-      this.#droppedMs = Math.min(this.#droppedMs, extension.capMs);
+      this.drop(extension.capMs);
     } else if (reply.status === "E") {
       const lengthMs = Math.min(extension.limitMs, reply.leaseMs ?? 0);
       // A response that gains nothing keeps the renewal margin, unless renewal was due: it would be repeated at once.

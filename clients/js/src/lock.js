@@ -1,5 +1,5 @@
 import { now } from "./clock.js";
-import { readExtension } from "./options.js";
+import { readDelay, readExtension } from "./options.js";
 
 /** A lock that was granted. */
 export class Lock {
@@ -43,9 +43,17 @@ export class Lock {
     await this.#hold.extend(extension.leaseMs, extension.signal);
   }
 
-  /** Gives the lock back; the next in line gets it at once. */
-  release() {
-    return this.#hold.release();
+  /**
+   * Gives the lock back; the next in line gets it at once, or after `afterMs`.
+   *
+   * @param {{ afterMs?: number }} [options]
+   */
+  release(options) {
+    try {
+      return this.#hold.release(readDelay(options));
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 }
 

@@ -270,6 +270,18 @@ export function readExtension(leaseMs, options) {
 }
 
 /**
+ * Returns the delay of a release. It ignores all else, because `release` may be a callback that gets any argument.
+ *
+ * @param {any} options
+ * @returns {number | undefined}
+ */
+export function readDelay(options) {
+  const afterMs = options?.afterMs;
+  if (afterMs === undefined) return undefined;
+  return typeof afterMs === "number" && afterMs < 0 ? 0 : readMs({ afterMs }, "afterMs", 0);
+}
+
+/**
  * One acquire as its caller wants it.
  *
  * @typedef {object} Order
@@ -281,6 +293,7 @@ export function readExtension(leaseMs, options) {
  * @property {number} weight
  * @property {boolean} resize
  * @property {string} value empty = none
+ * @property {string} owner empty = the client's
  * @property {boolean} autoExtend
  * @property {number} maxHoldMs Infinity = no bound
  * @property {boolean} bound
@@ -300,7 +313,7 @@ export function readAcquireOptions(key, given, { leading = false } = {}) {
   readKey(key);
   const options = checkNames(given, [
     "leaseMs", "waitMs", "shared", "slots", "autoExtend", "maxHoldMs", "bound", "ticket", "signal", "onContended", "onLost",
-    "resize", "value", "weight",
+    "resize", "value", "weight", "owner",
   ]);
   const shared = readTyped(options, "shared", "boolean", false);
   const slots = readNumber(options, "slots", 1, 65535, 1);
@@ -319,6 +332,7 @@ export function readAcquireOptions(key, given, { leading = false } = {}) {
   return {
     key, shared, slots, weight, resize, autoExtend,
     value: readValue(options),
+    owner: options.owner === undefined ? "" : checkText("owner", readTyped(options, "owner", "string", ""), 0, MAX_OWNER_BYTES),
     leaseMs: readMs(options, "leaseMs", 0),
     waitMs: options.waitMs === Infinity ? Infinity : readMs(options, "waitMs", Infinity),
     maxHoldMs: readNumber(options, "maxHoldMs", 1, Infinity, autoExtend && !leading ? DAY_MS : Infinity),

@@ -182,7 +182,10 @@ export class Roster {
 
   /** The configured addresses, with what is wrong with each. */
   describe() {
-    const texts = this.#configured().map(({ address, connection, error }) => {
+    const explained = this.#members.filter(({ connection }) => connection?.standby && connection.outageReason);
+    const reasons = new Map(explained.map(({ address, connection }) => [address.name, connection?.outageReason]));
+    const texts = [...this.#configured(), ...explained].map(({ address, connection, error }) => {
+      if (reasons.has(address.name)) return `${address.name}: ${reasons.get(address.name)}`;
       if (connection) return `${address.name}: ${connection.standby ? "a standby" : "connected, but it has not answered"}`;
       return `${address.name}: ${error ? messageOf(error) : "not connected yet"}`;
     });

@@ -19,18 +19,21 @@ export const ECHO = 1;
 /** Options of an extension and a release. A node without FEATURE_OPTIONS ignores them. */
 export const AT_LEAST = 1; // never shorten the lease
 export const CONDITIONAL = 2; // release only if no other request was told of the grant
+export const FINAL = 8; // the end of this lease counts as a release
 export const FIND_ONLY = 1n; // as the attempt of a repeat: it never makes a new grant, however late it arrives
 export const LAST_ATTEMPT = 2n ** 64n - 1n; // likewise, for a ticket that is given up: every numbered request with it is late from then on
 export const UNUSED = 32; // an option beside LAST_ATTEMPT: no caller has received a grant of the ticket, so a merge may end one
 export const LIST_NODES = 4; // of a hello: push the cluster's nodes, now and when they change
 export const ANSWERS_CHALLENGES = 16; // of a hello: the node may hold back an acquire or a grant until a ping with ECHO shows that the client is still there
 export const EPOCHS = 64; // of a hello: name the epoch in replies about a bound lock that is older than the Raft leader
+export const DETAILS = 128; // of a hello: add text for error messages to "not granted" and to redirects
 
 /** Features in a welcome. They describe one node, so they count only for requests on that connection. */
 export const FEATURE_OPTIONS = 1; // it honours options, states its grace, and keeps a bound grant while any of its connections is open
 export const FEATURE_LOSSLESS = 2; // no failover or restart undoes an answered release
 export const FEATURE_HOLDERS = 4; // it knows values, resizing and the request for holders, which ends a connection to any other node
 export const FEATURE_WEIGHTS = 8; // it knows the flag WEIGHT
+export const FEATURE_OWNERS = 16; // it reads the owner of an acquire
 
 export const VERSION = 1;
 
@@ -101,6 +104,7 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * @property {string} [cluster] of a nodes push and a welcome: the cluster's ID
  * @property {number} [code]
  * @property {string} [message]
+ * @property {string} [detail] of "not granted": a holder's label; of a redirect: why no node serves
  * @property {string} [address]
  * @property {string} [node]
  * @property {boolean} [inDoubt] of a redirect: the request may still take effect
@@ -133,7 +137,10 @@ export function encodeRequest(request) {
       const tail = epoch ? 9 : attempt && request.options ? 1 : 0; // options and epoch
       const weighted = (request.flags ?? 0) & WEIGHT;
       const valueEnd = value ? 28 + value.length : 26;
-      const size = valueEnd + (weighted ? 2 : 0) + (attempt ? 8 : 0) + tail;
+      const attemptAt = valueEnd + (weighted ? 2 : 0);
+      const ownerAt = attemptAt + 17; // after attempt, options and epoch
+      const owner = request.owner ? Buffer.from(request.owner) : null;
+      const size = owner ? ownerAt + 2 + owner.length : attemptAt + (attempt ? 8 : 0) + tail;
       const frame = newFrame(request, size);
       const at = frame.length - size;
       frame.writeUInt32BE(request.leaseMs ?? 0, at);
@@ -142,9 +149,11 @@ export function encodeRequest(request) {
       frame.set(request.ticket ?? NO_TICKET, at + 10);
       value?.copy(frame, frame.writeUInt16BE(value.length, at + 26));
       if (weighted) frame.writeUInt16BE(request.weight ?? 0, at + valueEnd);
-      if (attempt) frame.writeBigUInt64BE(attempt, frame.length - 8 - tail);
-      if (tail) frame[frame.length - tail] = request.options ?? 0;
-      if (epoch) frame.writeBigUInt64BE(epoch, frame.length - 8);
+      if (owner) frame.fill(0, at + attemptAt);
+      if (attempt) frame.writeBigUInt64BE(attempt, at + attemptAt);
+      if (tail) frame[at + attemptAt + 8] = request.options ?? 0;
+      if (epoch) frame.writeBigUInt64BE(epoch, at + attemptAt + 9);
+      owner?.copy(frame, frame.writeUInt16BE(owner.length, at + ownerAt));
       return frame;
     }
     case "Q": {
@@ -353,6 +362,8 @@ const decodeMoved = (reply, fields) => {
   reply.address = fields.text();
   reply.node = fields.text();
   if (fields.frame[fields.at] === 1) reply.inDoubt = true;
+  fields.at++;
+  if (fields.hasText()) reply.detail = fields.text();
 };
 
 /** @type {(reply: Reply, fields: Fields) => void} */
@@ -472,7 +483,9 @@ const DECODERS = {
   QM: decodeMoved,
   QH: decodeHolders, // more frames follow
   QQ: decodeHolders,
-  AT: decodeNothing,
+  AT(reply, fields) {
+    if (fields.hasText()) reply.detail = fields.text();
+  },
   AC(reply, fields) {
     if (fields.frame[fields.at] === 1) reply.replaced = true;
   },

@@ -187,6 +187,7 @@ class Wish(NamedTuple):
     patient: bool = False  # goes on although no node can be reached
     value: bytes = b""
     weight: int = 1  # `flags` omits WEIGHT: a request that only finds the ticket must suit any node
+    owner: bytes = b""  # empty = the client's
 
     @property
     def is_named(self) -> bool:
@@ -212,6 +213,7 @@ def make_wish(
     value: str,
     resize: bool,
     weight: int,
+    owner: str | None,
 ) -> Wish:
     """Checks the arguments of a lock. The ValueError says which is wrong."""
     raw_key = _wire.check_text("key", key, _wire.MAX_KEY, least=1)
@@ -245,7 +247,8 @@ def make_wish(
     if raw_value:
         flags |= _wire.VALUE
     lease_ms = 0 if lease is None else milliseconds("lease", lease)
-    return Wish(key, raw_key, lease_ms, flags, slots, ticket or b"", auto_extend, max_hold, False, raw_value, weight)
+    raw_owner = b"" if owner is None else _wire.check_text("owner", owner, _wire.MAX_OWNER)
+    return Wish(key, raw_key, lease_ms, flags, slots, ticket or b"", auto_extend, max_hold, False, raw_value, weight, raw_owner)
 
 
 def milliseconds(name: str, duration: Duration) -> int:
@@ -254,3 +257,7 @@ def milliseconds(name: str, duration: Duration) -> int:
     if not 0 < seconds <= most:
         raise ValueError(f"{name}: {seconds}; must be more than 0 and at most {most} seconds")
     return max(1, -int(-seconds * 1000 // 1))
+
+
+def delay_milliseconds(delay: Duration) -> int:
+    return 0 if in_seconds(delay) <= 0 else milliseconds("delay", delay)

@@ -330,6 +330,29 @@ class Core:
 
         await trip.repeat(attempt)
 
+    async def release_after(self, key: bytes, token: int, delay_ms: int, trip: Trip, unsure: bool) -> None:
+        """Like `release`, but the server keeps the key for the delay."""
+        due = now() + delay_ms / 1000
+
+        async def attempt(connection: Connection) -> Call | None:
+            nonlocal unsure
+            call = connection.extend(key, token, delay_ms, _wire.FINAL)
+            await trip.answer(call)
+            if (reply := call.decision) is None:
+                unsure = unsure or call.outcome_unknown
+                return call
+            if reply.kind == _wire.EXTEND_NOT_HELD and not (unsure and now() >= due):
+                raise _errors.LockLostError(key.decode(), token, _errors.DENIED)
+            return None
+
+        await trip.repeat(attempt)
+
+    def spare(self, token: int, delay_ms: int) -> None:
+        """Keeps replays and cleanups that find this grant from releasing it before its delay has passed."""
+        self.releasing.add(token)
+        until = now() + self.config.release_retry + delay_ms / 1000
+        self.timers.call_at(until, partial(self.releasing.discard, token))
+
     async def _repeat(self, latest: list[tuple[bytes, Again]]) -> None:
         """Repeats releases, and withdraws turns, that were answered by an active which was then lost without a word: some
         at a time, so that callers do not wait for them. Where they were known, or the lock is another's, nothing happens.
@@ -368,11 +391,13 @@ class Core:
                 await self.roster.closed.wait(now() + pause)
                 pause = min(2 * pause, 1)
 
-    def give_back(self, wish: Wish, token: int) -> Cleanup:
+    def give_back(self, wish: Wish, token: int, delay_ms: int = 0) -> Cleanup:
         """Releases a grant in the background, unless its ticket is the caller's: a later call, in any process, may hold
         that grant. If it is not released, its lease ends it."""
         if wish.is_named:
             return None
+        if delay_ms:
+            return self.ensure(lambda: self.release_after(wish.raw_key, token, delay_ms, self.last_trip(), unsure=True))
         return self.ensure(lambda: self.release(wish.raw_key, token, self.last_trip(), unsure=True))
 
     def decline(self, wish: Wish, token: int, connection: Connection) -> Cleanup:

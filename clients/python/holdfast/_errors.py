@@ -20,6 +20,8 @@ class NotHeldError(HoldfastError):
 class LockLostError(NotHeldError):
     """The lock ended without being released: what was done under it may not have been covered to the end."""
 
+    _advice = ""
+
     def __init__(self, key: str, token: int, reason: str) -> None:
         super().__init__(key, token, reason)
         self.key = key
@@ -28,7 +30,7 @@ class LockLostError(NotHeldError):
         """Why, in a few words, such as "its lease ran out"."""
 
     def __str__(self) -> str:
-        return f"lock {self.key!r} (token {self.token}) lost: {self.reason}"
+        return f"lock {self.key!r} (token {self.token}) lost: {self.reason}{self._advice}"
 
 
 class NoActiveError(HoldfastError, ConnectionError):

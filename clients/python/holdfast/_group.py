@@ -126,6 +126,10 @@ class Group:
     async def extend(self, lease_ms: int) -> None:
         await _complete(hold.extend(lease_ms) for hold in self._holds)
 
+    def set_delay(self, delay_ms: int) -> None:
+        for hold in self._holds:
+            hold.set_delay(delay_ms)
+
     async def release(self) -> None:
         try:
             await _complete(hold.release() for hold in self._holds)

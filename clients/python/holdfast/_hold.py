@@ -61,6 +61,7 @@ class Hold:
         self._epoch = 0  # what reattachments confirm
         self._owed = False  # released in vain: the next release tries again
         self._unsure = False  # a release was sent whose outcome nobody knows
+        self._delay_ms = 0  # for which the server keeps the key after the release
 
         self._report("granted")
         core.register(self)
@@ -114,6 +115,8 @@ class Hold:
     def lose(self, reason: str) -> None:
         if self.ended is None:
             error = _errors.LockLostError(self.key, self.token, reason)
+            if reason == _errors.EXPIRED and not self._auto_extend:
+                error._advice = "; use auto_extend=True to keep it while the work runs"
             self._end(error)
             self._report("lost", error)
             self._owner._lost(error)
@@ -153,6 +156,10 @@ class Hold:
         else:
             self.lose(_errors.LOST_REASONS.get(push.reason, _errors.DENIED))
 
+    def set_delay(self, delay_ms: int) -> None:
+        """Sets the delay of the release beforehand, so that an interrupt or the end of a block cannot cut it short."""
+        self._delay_ms = delay_ms
+
     async def release(self) -> None:
         """Releases the lock. It counts as released from the start of the call. After a cancellation the release is retried
         in the background, or by the next call if the ticket is the caller's."""
@@ -166,27 +173,47 @@ class Hold:
                 raise
             self._end(_errors.NotHeldError(f"lock {self.key!r} was released before"))
         self._owed = False
-        trip = Trip(self.core.roster, now() + self.core.config.release_retry, patient=True, excused=True)
-        self.core.releasing.add(self.token)
+        delay_ms = self._delay_ms
+        may_end_early = delay_ms > 0 and self._lease.shortest_unanswered < delay_ms / 1000
         try:
-            with self.core.calling():
-                await self.core.release(self._wish.raw_key, self.token, trip, self._unsure, named=self._wish.is_named)
+            await self._send_release(delay_ms)
             self.released = True
             self._report("released")
         except asyncio.CancelledError:
             self._owed, self._unsure = self._wish.is_named, True
             self.released = not self._owed
-            self.core.give_back(self._wish, self.token)
+            self.core.give_back(self._wish, self.token, delay_ms)
             raise
         except _errors.NotHeldError:
             raise
         except _errors.HoldfastError as error:
             self._owed = self._unsure = True
+            if isinstance(error, _errors.ServerError) and error.code == _wire.BAD_ARGUMENT:
+                self._delay_ms = 0  # above the maximum lease
             if isinstance(error, _errors.ClosedError):
-                self.core.give_back(self._wish, self.token)  # close waits for it
+                self.core.give_back(self._wish, self.token, delay_ms)  # close waits for it
+            raise
+        if may_end_early:
+            raise _errors.NoActiveError(f"release {self.key!r}: an earlier, unanswered request may still free the key sooner")
+
+    async def _send_release(self, delay_ms: int) -> None:
+        core, key = self.core, self._wish.raw_key
+        trip = Trip(core.roster, now() + core.config.release_retry, patient=True, excused=True)
+        core.releasing.add(self.token)
+        try:
+            with core.calling():
+                if delay_ms:
+                    await core.release_after(key, self.token, delay_ms, trip, self._unsure)
+                else:
+                    await core.release(key, self.token, trip, self._unsure, named=self._wish.is_named)
+        except BaseException:
+            self._lease.dropped(delay_ms / 1000)
             raise
         finally:
-            self.core.releasing.discard(self.token)
+            if delay_ms:
+                core.spare(self.token, delay_ms)
+            else:
+                core.releasing.discard(self.token)
 
     def abandon(self) -> Cleanup:
         """Releases the lock in the background, if it is still held."""
@@ -195,6 +222,9 @@ class Hold:
             self._report("released")
             self._owed = self._unsure = self._wish.is_named  # the node may keep that grant, so the caller can still release it
             self.released = not self._owed
+            if self._delay_ms:
+                self.core.spare(self.token, self._delay_ms)
+                return self.core.give_back(self._wish, self.token, self._delay_ms)
             return self.core.decline(self._wish, self.token, self._granted_on)
         return None
 

@@ -49,6 +49,15 @@ class Lease:
         """When an automatic extension is due."""
         return math.inf if self.is_final else self.until - self.length * 2 / 3
 
+    @property
+    def shortest_unanswered(self) -> float:
+        """The shortest lease that a request may yet set."""
+        return min([self._dropped, *(other.cap for other in self._in_flight if other.call.outcome_unknown)])
+
+    def dropped(self, length: float) -> None:
+        """Records a failed release after `length` seconds, which may yet arrive."""
+        self._dropped = min(self._dropped, length)
+
     def sent(self, call: Call, length: float, plain: bool) -> Extension:
         """Records an extension. It must be called before the request is written."""
         unknown = (other.cap for other in self._in_flight if other.call.done and other.call.outcome_unknown)

@@ -17,7 +17,9 @@ from typing import Any, ParamSpec, Self, TypeVar
 
 from . import _ask, _by_token, _errors
 from ._claims import Claim, Grant
-from ._config import DEFAULT_ADDRESS, DEFAULT_MAX_HOLD, Duration, Wish, in_seconds, make_config, make_wish, milliseconds
+from ._config import (
+    DEFAULT_ADDRESS, DEFAULT_MAX_HOLD, Duration, Wish, delay_milliseconds, in_seconds, make_config, make_wish, milliseconds,
+)
 from ._core import Core
 from ._deferred import finished, refuse_generator
 from ._election import Candidacy
@@ -111,6 +113,7 @@ class Client:
         weight: int = 1,
         resize: bool = False,
         value: str = "",
+        owner: str | None = None,
         auto_extend: bool = False,
         max_hold: Duration = DEFAULT_MAX_HOLD,
         bound: bool = False,
@@ -127,6 +130,7 @@ class Client:
         weight: how many of the slots to take, all at once: at most `slots`, and at most 256.
         resize: accept holders that named other `slots`, and wait until neither their limits nor this one would be exceeded.
         value: up to 256 bytes of text that others see with `holders` and `follow`, such as this program's address.
+        owner: the label shown with this lock, such as a request ID. Default: the client's.
         auto_extend: extend the lock in the background, for max_hold seconds at most (24 hours).
         bound: let the server release the lock soon after this client's connections are gone, before the lease ends.
         ticket: 16 random bytes that name this acquire, for repeating it safely from another process.
@@ -134,7 +138,7 @@ class Client:
         on_contended: called in the same way when somebody starts to wait for its key, so that a long holder can give way.
         """
         wish = make_wish(
-            key, lease, shared, slots, auto_extend, max_hold, bound, on_contended is not None, ticket, value, resize, weight
+            key, lease, shared, slots, auto_extend, max_hold, bound, on_contended is not None, ticket, value, resize, weight, owner
         )
         return Lock(self, [wish], wait, on_lost, on_contended)
 
@@ -149,6 +153,7 @@ class Client:
         weight: int = 1,
         resize: bool = False,
         value: str = "",
+        owner: str | None = None,
         auto_extend: bool = False,
         max_hold: Duration = DEFAULT_MAX_HOLD,
         bound: bool = False,
@@ -157,7 +162,7 @@ class Client:
         """Like `lock`, for all of the keys or none. They are acquired in sorted order, so callers cannot deadlock, and
         `wait` covers all of them. The lock is lost when any key is. `lock.tokens` has the fencing tokens."""
         wishes = [
-            make_wish(key, lease, shared, slots, auto_extend, max_hold, bound, False, None, value, resize, weight)
+            make_wish(key, lease, shared, slots, auto_extend, max_hold, bound, False, None, value, resize, weight, owner)
             for key in ordered(keys)
         ]
         return Lock(self, wishes, wait, on_lost, None)
@@ -173,6 +178,7 @@ class Client:
         weight: int = 1,
         resize: bool = False,
         value: str = "",
+        owner: str | None = None,
         max_hold: Duration = math.inf,
         bound: bool = False,
         on_contended: Callback | None = None,
@@ -184,12 +190,12 @@ class Client:
         again, whatever `work` has returned or raised. It waits for as long as it takes, also while no node can be reached,
         unless `wait` is given: then NotAcquiredError ends it, as any refusal does that would not pass.
 
-        lease, wait, slots, weight, resize, value, bound, on_contended: as for `lock`.
+        lease, wait, slots, weight, resize, value, owner, bound, on_contended: as for `lock`.
         max_hold: the longest time as leader, in seconds. Default: no limit.
         """
         refuse_generator(work)
         _refuse_async(work)
-        wish = make_wish(key, lease, False, slots, True, max_hold, bound, on_contended is not None, None, value, resize, weight)
+        wish = make_wish(key, lease, False, slots, True, max_hold, bound, on_contended is not None, None, value, resize, weight, owner)
         lock = Lock(self, [wish._replace(patient=True)], wait, None, on_contended)
         candidacy = Candidacy(lock)
         while True:
@@ -334,6 +340,12 @@ class Lock(BaseLock):
         except BaseException:
             self._abandon(claim or self._claim)
             raise
+
+    def release_after(self, delay: Duration) -> None:
+        """Like `release`, but the server keeps the key for `delay` seconds from now, so that nobody repeats a finished job.
+        The call does not wait for that, and the program may exit unless the lock is bound. 0 or less releases at once."""
+        self._granted.set_delay(delay_milliseconds(delay))
+        self.release()
 
     def extend(self, lease: Duration | None = None) -> None:
         """Sets the lease to so many seconds from now, longer or shorter; None = the server's default.

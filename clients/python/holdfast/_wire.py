@@ -42,15 +42,18 @@ ECHO = 1  # the flag of the ping that answers a challenge
 # Options of an extension, a release and a hello. A node without FEATURE_OPTIONS ignores them.
 AT_LEAST = 1  # never shorten the lease
 CONDITIONAL = 2  # release only if no other request was told of the grant
+FINAL = 8  # the end of this lease counts as a release
 LIST_NODES = 4  # push the cluster's nodes, now and when they change
 ANSWERS_CHALLENGES = 16  # the node may hold back an acquire or a grant until it gets a ping with ECHO
 EPOCHS = 64  # name the epoch in replies about a bound lock that is older than the Raft leader
+DETAILS = 128  # add text for error messages to "not granted" and to redirects
 
 # Features in a welcome. They describe one node, so they count only for requests on that connection.
 FEATURE_OPTIONS = 1  # it honours options, states its grace, and keeps a bound grant while any of its connections is open
 FEATURE_LOSSLESS = 2  # no failover or restart undoes an answered release
 FEATURE_HOLDERS = 4  # it knows values, resizing and the request for holders, which ends a connection to any other node
 FEATURE_WEIGHTS = 8  # it knows the flag WEIGHT
+FEATURE_OWNERS = 16  # it reads the owner of an acquire
 
 # What a reply is: its op and its status. A push has no status.
 WELCOME = "HA"
@@ -63,7 +66,7 @@ HOLDERS, MORE_HOLDERS = "QQ", "QH"  # the last frame of an answer, and those bef
 LOST, NODE_MOVED, NODES, CHALLENGE, IS_CONTENDED = "L\0", "M\0", "N\0", "P\0", "W\0"
 
 # Error codes that a client acts on.
-UNAUTHENTICATED, NOT_ALLOWED, LIMIT, UNAVAILABLE, MISMATCH, UPGRADE_NEEDED = 2, 3, 5, 6, 7, 9
+UNAUTHENTICATED, NOT_ALLOWED, BAD_ARGUMENT, LIMIT, UNAVAILABLE, MISMATCH, UPGRADE_NEEDED = 2, 3, 4, 5, 6, 7, 9
 
 _CONTROL = re.compile(rb"[\x00-\x1f\x7f]")
 
@@ -117,15 +120,18 @@ def hello(id: int, auth: bytes, owner: bytes, software: bytes, options: int = 0)
 
 def acquire(
     id: int, key: bytes, flags: int, lease_ms: int, wait_ms: int, slots: int, ticket: bytes, value: bytes = b"", attempt: int = 0,
-    options: int = 0, epoch: int = 0, weight: int = 1,
+    options: int = 0, epoch: int = 0, weight: int = 1, owner: bytes = b"",
 ) -> bytes:
     fields = _ACQUIRE.pack(lease_ms, wait_ms, slots, ticket)
     if flags & VALUE:
         fields += _string(value)
     if flags & WEIGHT:
         fields += _U16.pack(weight)
+    owner_at = len(fields) + 17  # after attempt, options and epoch
     if flags & RETRY and attempt:
         fields += _U64.pack(attempt) + (bytes([options]) + _U64.pack(epoch) if epoch else _options(options))
+    if owner:
+        fields = fields.ljust(owner_at, b"\0") + _string(owner)
     return _frame(b"A", flags, id, key, fields)
 
 
@@ -168,6 +174,7 @@ class Reply:
     reason: str = ""  # of a loss: one letter
     code: int = 0
     message: str = ""
+    detail: str = ""  # of "not granted": a holder's label; of a redirect: why no node serves
     address: str = ""  # of the active
     node: str = ""
     in_doubt: bool = False  # of a redirect: the request may still take effect
@@ -229,7 +236,7 @@ def decode(buffer: bytes | bytearray, at: int = 0) -> tuple[Reply, int] | None:
 
 
 _BARE = frozenset(
-    (NOT_GRANTED, RELEASED, RELEASE_NOT_HELD, EXTEND_NOT_HELD, CANCELLED, NOTHING_PENDING, PONG)
+    (RELEASED, RELEASE_NOT_HELD, EXTEND_NOT_HELD, CANCELLED, NOTHING_PENDING, PONG)
 )
 _MOVED = frozenset(("AM", "RM", "EM", "QM", NODE_MOVED))
 
@@ -244,6 +251,9 @@ def _read_fields(reply: Reply, raw: bytes) -> None:
             reply.slot = _slot(*_U16.unpack_from(raw, _GRANT.size))
         reply.epoch = _epoch(raw, _GRANT.size + _U16.size)
         reply.slot_numbers = _slot_numbers(reply.slot, raw, _GRANT.size + _U16.size + _U64.size)
+    elif kind == NOT_GRANTED:
+        with suppress(struct.error, FrameError):  # optional
+            reply.detail, _ = _text(raw, 0)
     elif kind == WITHDRAWN:
         reply.replaced = raw[:1] == b"\1"
     elif kind == EXTENDED:
@@ -253,6 +263,8 @@ def _read_fields(reply: Reply, raw: bytes) -> None:
         reply.address, at = _text(raw, 0)
         reply.node, at = _text(raw, at)
         reply.in_doubt = raw[at : at + 1] == b"\1"
+        with suppress(struct.error, FrameError):  # optional
+            reply.detail, _ = _text(raw, at + 1)
     elif reply.is_error:
         (reply.code,) = _U16.unpack_from(raw)
         reply.message, _ = _text(raw, 2)

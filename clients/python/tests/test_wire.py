@@ -32,7 +32,7 @@ ENCODERS: dict[str, Callable[[Any], bytes]] = {
     "A": lambda f: _wire.acquire(
         f["id"], f["key"].encode(), f["flags"], f["lease_ms"], f["wait_ms"], f["slots"], bytes.fromhex(f["ticket"]),
         f.get("value", "").encode(), int(f.get("attempt", 0)), f.get("options", 0), int(f.get("epoch", 0)),
-        f.get("weight", 1),
+        f.get("weight", 1), f.get("owner", "").encode(),
     ),
     "Q": lambda f: _wire.holders(f["id"], f["key"].encode(), f["flags"], int(f["after"]), f["wait_ms"]),
     "R": lambda f: _wire.release(f["id"], f["key"].encode(), int(f["token"]), f.get("options", 0)),

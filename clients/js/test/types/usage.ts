@@ -50,3 +50,10 @@ export function explain(error: unknown): string {
 }
 
 export const clients = [new Client(), new Client("a:7620,b:7620"), new Client(["a:7620"] as const, { tls: { ca: "…" } })];
+
+export async function scheduled(client: Client): Promise<never> {
+  await client.withLock("report", { owner: "request-7" }, (lock) => lock.release({ afterMs: 60_000 }));
+  const locks = await client.acquireAll(["a", "b"]);
+  await Promise.resolve("any result").then(locks.release);
+  throw new HoldfastError("LOST", "made by a mock", { key: "a", reason: "expired" });
+}

@@ -72,7 +72,7 @@ final class Acquire extends Call<Grant> {
             return;
         }
         long wait = remainingWait();
-        Frame frame = ticket.acquire(wait, core.random());
+        Frame frame = ticket.acquire(wait, core.random(), welcome.has(Welcome.OWNERS));
         if (wait == 0) {
             send(connection, frame);
         } else { // the lease will count from the last ping
@@ -97,7 +97,8 @@ final class Acquire extends Call<Grant> {
         } else {
             Repair.record(answered, ticket, 0);
             if (reply.status == Reply.NOT_GRANTED) {
-                fail(notAcquired("not granted in time"));
+                String holder = reply.detail.isEmpty() ? "" : " (holder: \"" + reply.detail + "\")";
+                fail(notAcquired("not granted in time" + holder));
             } else {
                 fail(notAcquired(reply.replaced ? "replaced by another request with its ticket" : "removed from the queue"));
             }
@@ -138,7 +139,7 @@ final class Acquire extends Call<Grant> {
     }
 
     private NotAcquiredException notAcquired(String reason) {
-        return new NotAcquiredException(name() + ": " + reason, false);
+        return new NotAcquiredException(name() + ": " + reason);
     }
 
     @Override

@@ -6,6 +6,11 @@ import org.jspecify.annotations.Nullable;
 public final class ClosedException extends HoldfastException {
     private static final long serialVersionUID = 1;
 
+    /** Creates the exception, for example for a mock. */
+    public ClosedException(String message) {
+        super(message);
+    }
+
     ClosedException(String call, @Nullable Throwable cause) {
         super(call + (cause == null ? ": the client is closed" : ": the client has closed itself after " + cause));
         if (cause != null) {

@@ -33,6 +33,7 @@ final class Connection {
     @Nullable Fallback fallback; // if that IP address was remembered, until a lookup confirms it
     Welcome welcome = NO_WELCOME;
     String cluster = ""; // the latest cluster ID that the node has reported
+    String outageReason = ""; // why the node does not serve, if its last redirect said so
     Binding binding;
     long opened;
 
@@ -194,6 +195,7 @@ final class Connection {
     }
 
     private void onMoved(Reply redirect) {
+        outageReason = redirect.detail;
         Binding previous = binding;
         binding = new Binding(this, loop.now());
         repair.forgetAcquires();

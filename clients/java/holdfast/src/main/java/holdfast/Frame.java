@@ -11,7 +11,7 @@ final class Frame {
 
     private static final int HEADER = 12;
     private static final int FIXED_FIELDS = 64; // enough for any request's fields of fixed size
-    private static final int HELLO_OPTIONS = 4 | 16 | 64; // NODES, CHALLENGE, EPOCHS
+    private static final int HELLO_OPTIONS = 4 | 16 | 64 | 128; // NODES, CHALLENGE, EPOCHS, DETAILS
     private static final byte[] SOFTWARE = "holdfast-java/0.2.3".getBytes(UTF_8);
 
     final char op;

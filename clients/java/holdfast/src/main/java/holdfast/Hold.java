@@ -41,6 +41,7 @@ final class Hold {
     private final List<HoldCall> queued = new ArrayList<>(0);
     private volatile @Nullable Binding binding;
     private volatile @Nullable BooleanSupplier extendWhile;
+    private volatile boolean autoExtends; // unlike extendWhile, it outlasts the hold
     private @Nullable HoldCall call;
     private Loop.@Nullable Timer timer;
     private long notBefore; // of the next automatic call, after an error
@@ -56,6 +57,7 @@ final class Hold {
         slotNumbers = reply.slotNumbers;
         granted = core.loop.now();
         extendWhile = ticket.spec.extendWhile;
+        autoExtends = extendWhile != null;
         grant = new Grant(this);
         releases = new Releases(this, origin);
     }
@@ -93,7 +95,9 @@ final class Hold {
         if (reason == null) {
             return null;
         }
-        LockLostException loss = new LockLostException(ticket.key, token, reason);
+        boolean unextended = reason == LossReason.EXPIRED && !autoExtends;
+        String advice = unextended ? "; use LockOptions.autoExtend() to keep it while the work runs" : "";
+        LockLostException loss = new LockLostException(ticket.key, token, reason, advice);
         if (reason == LossReason.CLOSED && core.loop.failure() != null) {
             loss.initCause(core.loop.failure());
         }
@@ -148,6 +152,7 @@ final class Hold {
 
     /** For any thread. */
     void stopAutoExtend() {
+        autoExtends = false;
         extendWhile = null;
     }
 

@@ -15,7 +15,7 @@ public abstract class HoldfastException extends RuntimeException {
      * {@link ReleaseFailedException}, and if a release was refused or the client was closed during it. It is false for a loss.
      */
     public boolean isReleaseFailure() {
-        return releaseFailure;
+        return releaseFailure || this instanceof ReleaseFailedException;
     }
 
     /** Returns the exception that reports this error of a release. */

@@ -8,8 +8,13 @@ public final class LockLostException extends HoldfastException {
     private final long token;
     private final LossReason reason;
 
-    LockLostException(String key, long token, LossReason reason) {
-        super("lost the lock \"" + key + "\": " + reason.description);
+    /** Creates the exception, for example for a mock. */
+    public LockLostException(String key, long token, LossReason reason) {
+        this(key, token, reason, "");
+    }
+
+    LockLostException(String key, long token, LossReason reason, String advice) {
+        super("lost the lock \"" + key + "\": " + reason.description + advice);
         this.key = key;
         this.token = token;
         this.reason = reason;

@@ -81,6 +81,11 @@ public final class LockOptions {
         return with(s -> s.value = Checks.utf8("value", value, 0, MAX_VALUE));
     }
 
+    /** Sets the label shown with this lock, such as a request ID. The client's applies if it is empty, and at nodes before 0.2.3. */
+    public LockOptions owner(String label) {
+        return with(s -> s.owner = Checks.label("owner", label, 0, Config.MAX_OWNER));
+    }
+
     /** Has the server free the lock soon after this client's connection has ended, even if more of the lease is left. */
     public LockOptions bound() {
         return with(s -> s.bound = true);

@@ -4,7 +4,8 @@ package holdfast;
 public final class MismatchException extends ServerException {
     private static final long serialVersionUID = 1;
 
-    MismatchException(String message) {
+    /** Creates the exception, for example for a mock. */
+    public MismatchException(String message) {
         super(message, Reply.MISMATCH);
     }
 }

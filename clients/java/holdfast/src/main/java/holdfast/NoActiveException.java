@@ -4,7 +4,8 @@ package holdfast;
 public class NoActiveException extends HoldfastException {
     private static final long serialVersionUID = 1;
 
-    NoActiveException(String message) {
+    /** Creates the exception, for example for a mock. */
+    public NoActiveException(String message) {
         super(message);
     }
 }

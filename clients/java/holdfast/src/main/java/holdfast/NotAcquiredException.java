@@ -7,6 +7,11 @@ public final class NotAcquiredException extends HoldfastException {
     /** The key was granted, but its lease had ended by the time the client could run. */
     final boolean late;
 
+    /** Creates the exception, for example for a mock. */
+    public NotAcquiredException(String message) {
+        this(message, false);
+    }
+
     NotAcquiredException(String message, boolean late) {
         super(message);
         this.late = late;

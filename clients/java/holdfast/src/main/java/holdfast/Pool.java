@@ -379,7 +379,17 @@ final class Pool {
             return new UnauthorizedException(call + ": " + refusal.getMessage(), refusal.code());
         }
         Set<String> details = new LinkedHashSet<>(List.of(lastError));
+        Set<Address> explained = new LinkedHashSet<>();
+        for (Connection c : connections) {
+            if (c.isOpen() && !serving.contains(c) && !c.outageReason.isEmpty()) {
+                explained.add(c.address);
+                details.add(c.address + ": " + c.outageReason);
+            }
+        }
         for (Endpoint e : endpoints) {
+            if (explained.contains(e.address)) {
+                continue;
+            }
             Connection c = e.connection;
             boolean standby = c != null && c.isOpen() && !c.isSilent() && !serving.contains(c);
             details.add(e.address + ": " + (e.failure != null ? describe(e.failure) : standby ? "not active" : "does not serve"));

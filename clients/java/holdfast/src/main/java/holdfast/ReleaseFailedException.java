@@ -7,7 +7,8 @@ package holdfast;
 public final class ReleaseFailedException extends NoActiveException {
     private static final long serialVersionUID = 1;
 
-    ReleaseFailedException(String message) {
+    /** Creates the exception, for example for a mock. */
+    public ReleaseFailedException(String message) {
         super(message);
     }
 }

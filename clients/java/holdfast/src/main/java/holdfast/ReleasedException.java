@@ -4,7 +4,8 @@ package holdfast;
 public final class ReleasedException extends HoldfastException {
     private static final long serialVersionUID = 1;
 
-    ReleasedException(String key) {
+    /** Creates the exception, for example for a mock. */
+    public ReleasedException(String key) {
         super("the lock \"" + key + "\" has already been released");
     }
 }

@@ -64,6 +64,7 @@ final class Reply {
     int waiters;
     int code;
     String message = "";
+    String detail = ""; // a holder's label if not granted; in a redirect, why no node serves
     String address = "";
     String node = "";
     String nodes = "";
@@ -148,6 +149,8 @@ final class Reply {
         } else if (status == EXTENDED) {
             lease = millis(in);
             epoch = in.remaining() >= 8 ? in.getLong() : 0;
+        } else if (status == NOT_GRANTED) {
+            detail = optionalText(in);
         } else if (op == Op.ACQUIRE && status == CANCELLED) {
             replaced = in.hasRemaining() && u8(in) == 1;
         }
@@ -176,6 +179,7 @@ final class Reply {
         address = text(in);
         node = text(in);
         inDoubt = in.hasRemaining() && u8(in) == 1;
+        detail = optionalText(in);
     }
 
     private static Welcome readWelcome(ByteBuffer in) {

@@ -6,7 +6,8 @@ public class ServerException extends HoldfastException {
 
     private final int code;
 
-    ServerException(String message, int code) {
+    /** Creates the exception, for example for a mock. */
+    public ServerException(String message, int code) {
         super(message);
         this.code = code;
     }

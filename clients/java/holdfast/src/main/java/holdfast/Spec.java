@@ -26,6 +26,7 @@ final class Spec {
     boolean patient;
     boolean delaysClose;
     byte[] value = {};
+    byte[] owner = {}; // empty for the client's
     byte @Nullable [] ticket;
     @Nullable BooleanSupplier extendWhile; // asked before each automatic extension; null for none
     @Nullable ObjIntConsumer<Grant> onContended;
@@ -43,6 +44,7 @@ final class Spec {
         copy.patient = patient;
         copy.delaysClose = delaysClose;
         copy.value = value;
+        copy.owner = owner;
         copy.ticket = ticket;
         copy.extendWhile = extendWhile;
         copy.onContended = onContended;

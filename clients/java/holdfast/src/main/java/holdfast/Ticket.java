@@ -46,7 +46,7 @@ final class Ticket {
     }
 
     /** Returns the next request for the lock. A wait of 0 is a try. */
-    Frame acquire(long wait, SecureRandom random) {
+    Frame acquire(long wait, SecureRandom random, boolean withOwner) {
         if (++attempt == 1 && generated) {
             random.nextBytes(bytes);
         }
@@ -59,7 +59,11 @@ final class Ticket {
         if (spec.weight > 1) {
             frame.u16(spec.weight);
         }
-        return attempt > 1 && generated ? frame.u64(attempt) : frame;
+        long number = attempt > 1 && generated ? attempt : 0;
+        if (withOwner && spec.owner.length > 0) {
+            return frame.u64(number).u8(0).u64(0).string(spec.owner); // no options and no epoch
+        }
+        return number == 0 ? frame : frame.u64(number);
     }
 
     /** Returns a request that moves the grant to its connection, and confirms {@code epoch} unless that is 0. */

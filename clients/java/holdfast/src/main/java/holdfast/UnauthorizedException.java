@@ -4,7 +4,8 @@ package holdfast;
 public final class UnauthorizedException extends ServerException {
     private static final long serialVersionUID = 1;
 
-    UnauthorizedException(String message, int code) {
+    /** Creates the exception, for example for a mock. */
+    public UnauthorizedException(String message, int code) {
         super(message, code);
     }
 }

@@ -4,7 +4,8 @@ package holdfast;
 public final class UpgradeNeededException extends ServerException {
     private static final long serialVersionUID = 1;
 
-    UpgradeNeededException(String message) {
+    /** Creates the exception, for example for a mock. */
+    public UpgradeNeededException(String message) {
         super(message, Reply.UPGRADE_NEEDED);
     }
 

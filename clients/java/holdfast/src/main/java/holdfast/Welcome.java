@@ -6,6 +6,7 @@ record Welcome(boolean active, String node, long defaultLease, String instance, 
     static final int LOSSLESS = 2;
     static final int HOLDERS = 4;
     static final int WEIGHTS = 8;
+    static final int OWNERS = 16;
 
     boolean has(int feature) {
         return (features & feature) == feature;

@@ -99,7 +99,7 @@ class ReplyTest {
                 "id", Integer.toUnsignedLong(reply.id), "key", reply.key, "epoch", Long.toUnsignedString(reply.epoch),
                 "reason", reply.reason, "waiters", Integer.toUnsignedLong(reply.waiters), "code", reply.code, "message", reply.message));
         fields.putAll(Map.of("address", reply.address, "node", reply.node, "nodes", reply.nodes, "cluster", reply.cluster,
-                "cursor", Long.toUnsignedString(reply.cursor)));
+                "cursor", Long.toUnsignedString(reply.cursor), "detail", reply.detail));
         Welcome welcome = reply.welcome;
         if (welcome != null) {
             fields.putAll(Map.of("node", welcome.node(), "default_lease_ms", welcome.defaultLease() / Time.MILLI,

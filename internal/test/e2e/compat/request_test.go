@@ -1,0 +1,121 @@
+//go:build linux
+
+package compat
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"holdfast/client"
+	"holdfast/internal/test/harness"
+)
+
+const requestToken = "a-token-for-tests"
+
+// In all four clients, an acquire has its own label, and errors give the holder, the option that
+// extends a lease, and the cause of an outage. The clients know only a standby, which forwards.
+func TestRequestLabelsAndErrors(t *testing.T) {
+	t.Parallel()
+	for name, mode := range map[string]string{"ack": ackMode, "raft": raftMode} {
+		runParallel(t, name, func(t *testing.T) {
+			nodes := newCluster(t, mode, "HOLDFAST_CLUSTER_SECRET=a-secret-for-tests", "HOLDFAST_SUSPICION=5s", "HOLDFAST_AUTH_TOKEN="+requestToken,
+				"HOLDFAST_NATIVE_STANDBY=forward", "HOLDFAST_MAX_REQUESTS_PER_ADDRESS=1000", "HOLDFAST_MAX_WAITERS_PER_KEY=1")
+			for _, n := range nodes {
+				n.authToken = requestToken
+				n.start(currentVersion)
+			}
+			awaitSync(nodes)
+			options := map[string]string{"go": "WithAutoExtend", "python": "auto_extend=True", "js": "autoExtend: true", "java": "autoExtend()"}
+			for language, out := range runRequestPrograms(t, nodes[2]) {
+				if !strings.Contains(out, "request-7") || !strings.Contains(out, options[language]) {
+					t.Errorf("%s does not name the holder and %s:\n%s", language, options[language], out)
+				}
+			}
+			nodes[0].stop(syscall.SIGKILL)
+			successor := awaitSuccessor(nodes)
+			for language := range options {
+				successor.expectOwner(language, "request-7")
+			}
+			if mode == raftMode {
+				nodes[1].stop(syscall.SIGKILL)
+				expectNoQuorum(t, nodes[2])
+			}
+		})
+	}
+}
+
+func expectNoQuorum(t *testing.T, last *node) {
+	harness.Poll(t, "the loss of the quorum", func() bool {
+		var problem struct{ Detail string }
+		last.request("GET", "/v1/holders?key=any", &problem)
+		return strings.Contains(problem.Detail, "no quorum")
+	})
+	for language, out := range runRequestPrograms(t, last) {
+		if !strings.Contains(out, "there is no quorum") || strings.Contains(out, "standby") {
+			t.Errorf("%s does not give the node's reason:\n%s", language, out)
+		}
+	}
+}
+
+// A node without labels per acquire shows the client's, and keeps a key for the delay of its release.
+func TestRequestLabelsWithOlderNodes(t *testing.T) {
+	oldestOrLast := func(v version) bool { return !v.hasRaft() || (v.hasWeights() && !v.hasTicketOutcomes()) }
+	forReleasesWhere(t, oldestOrLast, func(t *testing.T, released version) {
+		n := newNode(t, "HOLDFAST_AUTH_TOKEN="+requestToken)
+		n.authToken = requestToken
+		n.start(released)
+		n.awaitOK("/active")
+		for language := range runRequestPrograms(t, n) {
+			n.expectOwner(language, "service")
+		}
+	})
+}
+
+func (n *node) expectOwner(key, owner string) {
+	n.t.Helper()
+	if holders := n.inspectKey(key).Holders; len(holders) != 1 || holders[0].Owner != owner {
+		n.t.Errorf("%s has the holders %+v, want %s", key, holders, owner)
+	}
+}
+
+// runRequestPrograms returns the output of each language's program, whose key is that language.
+func runRequestPrograms(t *testing.T, n *node) map[string]string {
+	processes := map[string]*harness.Process{}
+	for language, args := range map[string][]string{
+		"python": currentVersion.pythonCommand("testdata/request.py", n.nativeAddr),
+		"js":     currentVersion.javascriptCommand("testdata/request.mjs", n.nativeAddr),
+		"java":   currentVersion.javaCommand(t, currentVersion, "testdata/Request.java", n.nativeAddr),
+	} {
+		processes[language] = harness.Start(t, clientCommand(append([]string{"env", "HOLDFAST_AUTH_TOKEN=" + requestToken}, args...)))
+	}
+	outputs := map[string]string{"go": fmt.Sprint(goRequestProgram(t.Context(), n.nativeAddr))}
+	for language, p := range processes {
+		p.Wait()
+		outputs[language] = p.Log.Text()
+	}
+	return outputs
+}
+
+// goRequestProgram does what testdata/request.py does.
+func goRequestProgram(ctx context.Context, addr string) error {
+	c, err := client.New([]string{addr}, client.WithOwner("service"), client.WithAuthToken(requestToken))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	finish := func(ctx context.Context, l *client.Lock) error { return l.ReleaseAfter(ctx, 10*time.Minute) }
+	if err := c.Do(ctx, "go", finish, client.WithWait(time.Second), client.WithLockOwner("request-7")); err != nil {
+		return err
+	}
+	_, busy := c.Acquire(ctx, "go", client.WithWait(50*time.Millisecond))
+	outlast := func(ctx context.Context, _ *client.Lock) error {
+		<-ctx.Done()
+		return nil
+	}
+	return errors.Join(busy, c.Do(ctx, "go/short", outlast, client.WithLease(2*time.Second)))
+}
