@@ -22,6 +22,7 @@ Usage:
   holdfastd [flags] healthcheck      Exit with 0 if the local node is ready, otherwise with 1
   holdfastd init --config FILE       Create FILE with a random cluster secret, unless it exists
   holdfastd check-env --config FILE  Exit with 2 if systemd's EnvironmentFile= would drop a line of FILE
+  holdfastd test-server              Run a node for a client's test helper; see docs/reference/testing.md
   holdfastd --version                Print the version
   holdfastd --help                   Print this help
 
@@ -68,7 +69,7 @@ func helpText() string {
 	return fmt.Sprintf(usageFormat, &flags)
 }
 
-// parseArgs returns the command: "serve", "check-config", "healthcheck", "init", "check-env", "version" or "help".
+// parseArgs returns the command: "serve", "check-config", "healthcheck", "init", "check-env", "test-server", "version" or "help".
 func parseArgs(args []string) (command string, sources config.Sources, err error) {
 	fs := settingFlags(&sources)
 	check := fs.Bool("check-config", false, "")
@@ -93,8 +94,11 @@ func parseArgs(args []string) (command string, sources config.Sources, err error
 		command = "version"
 	case *check:
 		command = "check-config"
-	case slices.Contains([]string{"healthcheck", "init", "check-env", "version", "help"}, fs.Arg(0)):
+	case slices.Contains([]string{"healthcheck", "init", "check-env", "test-server", "version", "help"}, fs.Arg(0)):
 		command, rest = rest[0], rest[1:]
+	}
+	if command == "test-server" && fs.NFlag() > 0 {
+		err = errors.New("test-server takes no flags")
 	}
 	if len(rest) > 0 {
 		name, _, assigns := strings.Cut(rest[0], "=")

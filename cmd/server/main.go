@@ -13,6 +13,7 @@ import (
 	"holdfast/internal/config"
 	"holdfast/internal/daemon"
 	"holdfast/internal/logging"
+	"holdfast/internal/testserver"
 
 	systemd "github.com/coreos/go-systemd/v22/daemon"
 )
@@ -50,6 +51,12 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return initConfig(sources.File(), stdout, stderr)
 	case "check-env":
 		return checkEnv(sources.File(), stderr)
+	case "test-server":
+		if err := testserver.Run(version, os.Stdin, stdout, stderr); err != nil {
+			fmt.Fprintf(stderr, "holdfastd: %v\n", err)
+			return exitFailed
+		}
+		return exitOK
 	case "version":
 		fmt.Fprintln(stdout, versionLine())
 		return exitOK
