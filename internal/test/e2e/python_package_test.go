@@ -20,7 +20,7 @@ func TestPythonPackage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			python, dir := harness.PinnedRuntime(t, name).Program(t, "python3"), t.TempDir()
 			source := dir + "/source" // setuptools builds in place
-			runInPythonClientDir(t, nil, "sh", "-c", `mkdir "$0" && cp -r holdfast LICENSE README.md pyproject.toml setup.cfg "$0"`, source)
+			runInPythonClientDir(t, nil, "sh", "-c", `mkdir "$0" && cp -r holdfast pytest_holdfast.py LICENSE README.md pyproject.toml setup.cfg "$0"`, source)
 			output := runInPythonClientDir(t, nil, python, "-m", "pip", "wheel", "--verbose", "--no-index", "--no-build-isolation", "--wheel-dir", dir, source)
 			if warnings := regexp.MustCompile(`.*\wWarning: .*`).FindAllString(output, -1); warnings != nil {
 				t.Errorf("the build warned:\n%s", strings.Join(warnings, "\n"))

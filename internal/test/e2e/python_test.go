@@ -37,7 +37,7 @@ func runInPythonClientDir(t *testing.T, env []string, command ...string) string 
 // package, and the programs in tests/types.
 func TestPythonTypes(t *testing.T) {
 	t.Parallel()
-	public := append([]string{"holdfast"}, pythonFiles(t, "tests/types/*.py")...)
+	public := append([]string{"holdfast", "pytest_holdfast.py"}, pythonFiles(t, "tests/types/*.py")...)
 	t.Run("system-mypy", func(t *testing.T) {
 		runInPythonClientDir(t, nil, "mypy", "--cache-dir="+t.TempDir(), "--exclude=tests/types/", "holdfast", "tests", "../../examples/python")
 	})

@@ -1,0 +1,89 @@
+"""holdfast.testing. TestServiceTests in internal/test/e2e runs it under pytest."""
+
+import asyncio
+import os
+import subprocess
+import sys
+import threading
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
+
+from nodes import PATIENCE, SERVER
+
+import holdfast
+from holdfast.testing import Server
+
+KEY = "customers/a+b &é%"
+
+
+class ServerTest(unittest.TestCase):
+    def setUp(self) -> None:
+        settings = {"HOLDFASTD": SERVER, "HOLDFAST_TLS": "true", "HOLDFAST_MAX_LEASE": "1ms"}  # only the first may count
+        self.enterContext(mock.patch.dict(os.environ, settings))
+        self.server = self.enterContext(Server())
+
+    def test_expire_passes_the_key_to_the_waiter(self) -> None:
+        lost = threading.Event()
+        first = self.server.client(owner="a &é").lock(KEY, lease=60, auto_extend=True, on_lost=lambda _: lost.set())
+        second = self.server.client(owner="b").lock(KEY, wait=PATIENCE)
+        with ThreadPoolExecutor() as pool, self.assertRaises(holdfast.LockLostError) as raised, first:
+            self.assertEqual(self.server.holders(KEY), [("a &é", first.token)])
+            pool.submit(second.acquire)
+            self.server.wait_queued(KEY, 1)
+            self.server.expire(KEY)
+            self.assertTrue(lost.wait(PATIENCE))
+        self.assertEqual(raised.exception.reason, "its lease ran out")
+        self.assertEqual(self.server.holders(KEY), [("b", second.token)])
+
+    def test_outage(self) -> None:
+        with self.server.client().lock(KEY):
+            self.server.start_outage()
+            client = self.server.client()
+            self.assertRaises(holdfast.NoActiveError, client.lock("other", wait=0).acquire)
+            self.assertEqual(len(self.server.holders(KEY)), 1)
+            self.server.client().close()
+            self.server.end_outage()
+            self.assertTrue(client.lock("other", wait=0).acquire())
+        self.assertEqual(self.server.holders(KEY), [])
+
+    def test_asyncio(self) -> None:
+        async def work() -> None:
+            async with self.server.async_client() as client, client.lock(KEY):
+                self.server.expire(KEY)
+                await asyncio.sleep(PATIENCE)
+
+        self.assertRaises(holdfast.LockLostError, asyncio.run, work())
+
+    def test_errors(self) -> None:
+        self.assertRaisesRegex(RuntimeError, "nobody holds", self.server.expire, KEY)
+        self.assertRaisesRegex(TimeoutError, "0 callers wait", self.server.wait_queued, KEY, 1, timeout=0.01)
+
+    def test_close(self) -> None:
+        lock = self.server.client().lock(KEY)
+        self.server.close()
+        self.assertRaises(holdfast.ClosedError, lock.acquire)
+        self.assertRaisesRegex(RuntimeError, "has stopped", self.server.holders, KEY)
+
+    def test_a_second_server_from_path_shares_nothing(self) -> None:
+        os.environ.update(HOLDFASTD="", PATH=os.path.dirname(SERVER))
+        with Server() as other, other.client().lock(KEY):
+            self.assertEqual(self.server.holders(KEY), [])
+
+    def test_a_missing_or_wrong_program(self) -> None:
+        for program in ["", sys.executable]:
+            os.environ.update(HOLDFASTD=program, PATH=os.path.dirname(__file__))
+            self.assertRaisesRegex(RuntimeError, "make install.*HOLDFASTD", Server)
+
+    def test_a_killed_run_leaves_no_process(self) -> None:
+        program = "from holdfast.testing import Server; server = Server(); print('started', flush=True); input()"
+        pipe = subprocess.PIPE
+        with subprocess.Popen([sys.executable, "-c", program], stdin=pipe, stdout=pipe, stderr=pipe, text=True) as run:
+            assert run.stdout is not None
+            self.assertEqual(run.stdout.readline(), "started\n")
+            run.kill()
+            run.communicate(timeout=PATIENCE)  # the server keeps stderr open for as long as it runs
+
+    def test_the_client_does_not_import_it(self) -> None:
+        program = "import holdfast, sys; print([name for name in sys.modules if 'test' in name])"
+        self.assertEqual(subprocess.check_output([sys.executable, "-c", program], text=True), "[]\n")
