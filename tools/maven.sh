@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# maven.sh ARCHIVE: builds the Java client, its adapters and its starter, and writes them to ARCHIVE (.tar.gz) as a Maven repository with
+# maven.sh ARCHIVE: builds the Java client, its adapters, starter and JUnit extension, and writes them to ARCHIVE (.tar.gz) as a Maven repository with
 # the top directory holdfast-maven. The same sources and JDK give the same archive. It installs nothing in ~/.m2/repository/holdfast.
 set -euo pipefail
 archive=$(realpath "${1:?usage: tools/maven.sh ARCHIVE}")
@@ -38,7 +38,7 @@ XML
 }
 
 publish holdfast-parent pom.xml
-for module in holdfast holdfast-shedlock holdfast-spring-integration holdfast-spring-boot-starter; do
+for module in holdfast holdfast-junit holdfast-shedlock holdfast-spring-integration holdfast-spring-boot-starter; do
     publish "$module" "$module/pom.xml" "$module/target/$module-$version"{,-sources,-javadoc}.jar
 done
 tar -C "$stage" --sort=name --mtime="@${SOURCE_DATE_EPOCH:-315532800}" --owner=0 --group=0 --numeric-owner --mode=u+rw,go+r,go-w \

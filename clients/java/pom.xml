@@ -18,6 +18,7 @@
 
   <modules>
     <module>holdfast</module>
+    <module>holdfast-junit</module>
     <module>holdfast-shedlock</module>
     <module>holdfast-spring-integration</module>
     <module>holdfast-spring-boot-starter</module>

@@ -27,7 +27,7 @@ func testJlink(t *testing.T, repository string) {
 
 // A program that requires only an adapter's module can use the client too.
 func testAdapterModules(t *testing.T, repository string) {
-	for _, adapter := range []string{"holdfast-shedlock", "holdfast-spring-integration"} {
+	for _, adapter := range []string{"holdfast-junit", "holdfast-shedlock", "holdfast-spring-integration"} {
 		out := runJavaTool(t, ".", "jar", "--describe-module", "--file", releasedJar(t, repository, adapter))
 		if !strings.Contains(out, strings.ReplaceAll(adapter, "-", ".")+"@") || !strings.Contains(out, "requires holdfast transitive") {
 			t.Errorf("the module of %s is\n%s", adapter, out)

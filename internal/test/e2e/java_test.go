@@ -13,7 +13,7 @@ import (
 	"holdfast/internal/test/harness"
 )
 
-var javaModules = []string{"holdfast", "holdfast-shedlock", "holdfast-spring-integration", "holdfast-spring-boot-starter"}
+var javaModules = []string{"holdfast", "holdfast-junit", "holdfast-shedlock", "holdfast-spring-integration", "holdfast-spring-boot-starter"}
 
 // Run the JUnit tests of the Java client and its adapters on the system's Java, and those of the
 // client on the newest Java too, which has virtual threads.
@@ -88,6 +88,7 @@ func runJavaTool(t *testing.T, dir, command string, args ...string) string {
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(),
 		"HOLDFAST_TEST_BIN="+filepath.Dir(harness.Holdfastd.Path()),
+		"HOLDFASTD="+harness.Holdfastd.Path(),
 		"MAVEN_OPTS="+harness.LightJVM+" "+os.Getenv("MAVEN_OPTS"))
 	out, err := cmd.CombinedOutput()
 	if err != nil {

@@ -1,0 +1,78 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <parent>
+    <groupId>holdfast</groupId>
+    <artifactId>holdfast-parent</artifactId>
+    <version>0.2.3</version>
+  </parent>
+  <artifactId>holdfast-junit</artifactId>
+  <name>Holdfast for JUnit</name>
+  <description>An extension for JUnit 5 and 6 that gives a test a real Holdfast server.</description>
+
+  <properties>
+    <module.name>holdfast.junit</module.name>
+  </properties>
+
+  <dependencies>
+    <dependency>
+      <groupId>holdfast</groupId>
+      <artifactId>holdfast</artifactId>
+      <version>${project.version}</version>
+    </dependency>
+    <!-- This replaces the parent's JUnit 6, with which examples/service/java tests the extension. -->
+    <dependency>
+      <groupId>org.junit.jupiter</groupId>
+      <artifactId>junit-jupiter</artifactId>
+      <version>5.12.2</version>
+      <scope>provided</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.mockito</groupId>
+      <artifactId>mockito-core</artifactId>
+      <version>5.24.0</version>
+      <scope>test</scope>
+    </dependency>
+  </dependencies>
+
+  <build>
+    <plugins>
+      <plugin>
+        <artifactId>maven-surefire-plugin</artifactId>
+        <configuration>
+          <environmentVariables>
+            <!-- Settings that the extension must ignore. -->
+            <HOLDFAST_TLS>true</HOLDFAST_TLS>
+            <HOLDFAST_MAX_LEASE>1ms</HOLDFAST_MAX_LEASE>
+          </environmentVariables>
+          <systemPropertyVariables>
+            <junit.jupiter.execution.parallel.enabled>true</junit.jupiter.execution.parallel.enabled>
+          </systemPropertyVariables>
+        </configuration>
+      </plugin>
+    </plugins>
+  </build>
+
+  <profiles>
+    <profile>
+      <id>server-of-this-checkout</id>
+      <activation>
+        <property>
+          <name>!env.HOLDFASTD</name>
+        </property>
+      </activation>
+      <build>
+        <plugins>
+          <plugin>
+            <artifactId>maven-surefire-plugin</artifactId>
+            <configuration>
+              <environmentVariables>
+                <HOLDFASTD>${project.basedir}/../../../bin/holdfastd</HOLDFASTD>
+              </environmentVariables>
+            </configuration>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+  </profiles>
+</project>

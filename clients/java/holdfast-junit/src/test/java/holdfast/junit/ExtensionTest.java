@@ -1,0 +1,102 @@
+package holdfast.junit;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertSame;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import holdfast.ClosedException;
+import holdfast.Grant;
+import holdfast.Holdfast;
+import holdfast.LockLostException;
+import holdfast.LockOptions;
+import holdfast.NoActiveException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Nested;
+import org.junit.jupiter.api.RepeatedTest;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
+
+@ExtendWith(HoldfastExtension.class)
+@Execution(ExecutionMode.CONCURRENT)
+@Timeout(60)
+class ExtensionTest {
+    private static final String KEY = "customers/a+b &é%";
+    private static final Map<TestServer, Holdfast> USED = new ConcurrentHashMap<>();
+
+    private Holdfast client;
+
+    @BeforeEach
+    void connect(TestServer server) {
+        client = server.client(builder -> builder.owner("a &é"));
+        USED.put(server, client);
+    }
+
+    @AfterAll
+    static void everythingIsClosed() {
+        USED.forEach((server, client) -> {
+            assertEquals("the test server has stopped", assertThrows(IllegalStateException.class, () -> server.holders(KEY)).getMessage());
+            assertThrows(ClosedException.class, () -> client.acquire(KEY));
+            server.close();
+        });
+    }
+
+    @RepeatedTest(3)
+    void expirePassesTheKeyToTheWaiter(TestServer server) throws Exception {
+        Grant first = client.tryAcquire(KEY, LockOptions.defaults().lease(Duration.ofMinutes(1)).autoExtend()).orElseThrow();
+        assertEquals(List.of(new TestServer.Holder("a &é", first.token())), server.holders(KEY));
+        CompletableFuture<Grant> second = server.client(builder -> builder.owner("b")).acquireAsync(KEY);
+        server.awaitQueued(KEY, 1);
+        server.expire(KEY);
+        assertThrows(LockLostException.class, first::close);
+        assertEquals(List.of(new TestServer.Holder("b", second.get().token())), server.holders(KEY));
+    }
+
+    @Test
+    void outage(TestServer server) throws Exception {
+        client.withLock(KEY, grant -> {
+            server.startOutage();
+            Holdfast other = server.client();
+            assertThrows(NoActiveException.class, () -> other.tryAcquire("other"));
+            assertEquals(1, server.holders(KEY).size());
+            server.client().close();
+            server.endOutage();
+            assertTrue(other.tryAcquire("other").isPresent());
+        });
+        assertEquals(List.of(), server.holders(KEY));
+    }
+
+    @Test
+    void errors(TestServer server) {
+        assertEquals("nobody holds \"job\"", assertThrows(IllegalStateException.class, () -> server.expire("job")).getMessage());
+        AssertionError timeout = assertThrows(AssertionError.class, () -> server.awaitQueued("job", 1, Duration.ofMillis(10)));
+        assertEquals("0 callers wait for \"job\" after 10 ms, not 1", timeout.getMessage());
+    }
+
+    @Nested
+    @Execution(ExecutionMode.SAME_THREAD)
+    class WithOneServerForTheClass {
+        private static TestServer shared;
+
+        @BeforeAll
+        static void start(TestServer server) {
+            shared = server;
+        }
+
+        @RepeatedTest(2)
+        void everyTestGetsIt(TestServer server) {
+            assertSame(shared, server);
+            assertEquals(List.of(), server.holders(KEY));
+        }
+    }
+}
