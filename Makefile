@@ -73,6 +73,9 @@ commonjs:
 	$(TOOL) esbuild clients/js/src/index.js --outfile=clients/js/index.cjs --bundle --format=cjs --platform=node --target=node18 \
 		--banner:js='$(NOTICE)'$$'\n''$(IF_BUNDLED)' --footer:js='}' --log-level=warning
 	{ echo '$(NOTICE)'; cat clients/js/index.d.ts; } >clients/js/index.d.cts
+	$(TOOL) esbuild clients/js/src/testing.js --bundle '--external:*/index.js' --format=cjs --platform=node --target=node18 \
+		--banner:js='$(NOTICE)' --log-level=warning | sed 's,"./index.js","./index.cjs",' >clients/js/testing.cjs
+	{ echo '$(NOTICE)'; sed 's,"./index.js","./index.cjs",' clients/js/testing.d.ts; } >clients/js/testing.d.cts
 
 .PHONY: screenshots
 screenshots: setup ## pictures of every page of the dashboard, light, dark and phone, in bin/screenshots
@@ -213,7 +216,7 @@ workflows:
 
 # Compares before and after instead of asking git, so that it works on a tree with changes in it.
 generated:
-	@sums() { find . \( -name '*_templ.go' -o -path './clients/js/index.*' -o -path './deploy/kubernetes/*.yaml' \) -exec cksum {} + | sort; }; \
+	@sums() { find . \( -name '*_templ.go' -o -path './clients/js/index.*' -o -path './clients/js/testing.*' -o -path './deploy/kubernetes/*.yaml' \) -exec cksum {} + | sort; }; \
 	before=$$(sums); $(MAKE) -s templ commonjs manifests; \
 	if [[ $$before != "$$(sums)" ]]; then echo "generated files were out of date: run make generate and commit"; exit 1; fi
 

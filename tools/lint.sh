@@ -28,7 +28,7 @@ python=() javascript=() java=() shell=()
 while IFS= read -r file; do
     [[ -f $file ]] || continue
     case $file in
-    clients/js/index.cjs) ;; # generated
+    clients/js/index.cjs | clients/js/testing.cjs) ;; # generated
     *.py) python+=("$file") ;;
     *.js | *.mjs | *.cjs) javascript+=("$file") ;;
     *.java) java+=("$file") ;;

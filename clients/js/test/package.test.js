@@ -44,6 +44,8 @@ const BUNDLES = Object.keys(PROGRAMS).flatMap((program) =>
 
 const TYPED = `
   import { Client, type Lock } from "holdfast";
+  import { startServer } from "holdfast/testing";
+  export const client: Promise<Client> = startServer().then((server) => server.client());
   export const lock: Promise<Lock> = new Client().acquire("typed");
   // @ts-expect-error: a key is a string
   new Client().acquire(1);`;
@@ -82,6 +84,7 @@ for (const [name, source] of Object.entries(SOURCES)) {
       assert.equal(run(project, process.execPath, ...LIKE_NODE_18, program, node.address), "true");
     }
     assert.equal(run(project, process.execPath, "both.cjs"), String(REQUIRES_MODULES));
+    assert.equal(run(project, process.execPath, ...LIKE_NODE_18, "-p", `typeof require("holdfast/testing").startServer`), "function");
     run(project, "tsc", "--noEmit", "--strict", "--module", "node16", "--target", "es2022", "typed.cts", "typed.mts");
 
     const esbuild = run(ROOT, "go", "tool", "-modfile=tools/go.mod", "-n", "esbuild");

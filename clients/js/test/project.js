@@ -22,7 +22,7 @@ export class Project {
   constructor(t, files = {}) {
     this.path = mkdtempSync(join(tmpdir(), "holdfast-project-"));
     t.after(() => rmSync(this.path, { recursive: true }));
-    for (const name of ["src", "index.cjs", "index.d.ts", "index.d.cts", "package.json"]) {
+    for (const name of ["src", "index.cjs", "index.d.ts", "index.d.cts", "testing.cjs", "testing.d.ts", "testing.d.cts", "package.json"]) {
       cpSync(join(ROOT, "clients/js", name), join(this.path, "node_modules/holdfast", name), { recursive: true });
     }
     this.write({ "package.json": `{ "dependencies": { "holdfast": "*" } }`, ...files });

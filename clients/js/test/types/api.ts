@@ -2,6 +2,7 @@
 
 import * as declared from "../../index.js";
 import * as written from "../../src/index.js";
+import { startServer } from "../../src/testing.js";
 
 // Where Node has that symbol these are added when the client is loaded.
 declare module "../../src/client.js" {
@@ -18,6 +19,7 @@ declare module "../../src/lock.js" {
 /** What is declared is there, and takes and returns what is declared. */
 export const there: declared.Client = new written.Client();
 export const fromEnv: typeof declared.Client.fromEnv = written.Client.fromEnv;
+export const testing: typeof import("../../testing.js") = { startServer };
 
 /** What is there is declared. */
 export const complete: Record<keyof typeof written, unknown> = declared;

@@ -57,6 +57,25 @@ declare module "node:events" {
   }
 }
 
+declare module "node:child_process" {
+  import { EventEmitter } from "node:events";
+  type Pipe = EventEmitter & { write(text: string): boolean; destroy(): void; unref?(): void };
+  type Child = EventEmitter & { pid?: number; stdin: Pipe; stdout: Pipe; kill(): boolean; unref(): void };
+  export function spawn(program: string, args: string[], options: { stdio: string[]; windowsHide: boolean }): Child;
+}
+
+declare module "node:readline" {
+  export function createInterface(options: { input: object }): import("node:events").EventEmitter;
+}
+
+declare module "node:url" {
+  export class URLSearchParams {
+    constructor(fields: string | Record<string, string>);
+    get(name: string): string | null;
+    getAll(name: string): string[];
+  }
+}
+
 declare module "node:crypto" {
   export function randomBytes(size: number): Buffer;
 }

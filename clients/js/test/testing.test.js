@@ -1,0 +1,87 @@
+// "holdfast/testing" under node:test. tools/testing.test.js runs it under Jest and Vitest.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { test } from "node:test";
+import { startServer } from "../src/testing.js";
+import { Project, ROOT } from "./project.js";
+
+const KEY = "customers/a+b &é%";
+const HOLDFASTD = process.env.HOLDFASTD || join(ROOT, "bin/holdfastd");
+Object.assign(process.env, { HOLDFASTD, HOLDFAST_TLS: "true", HOLDFAST_MAX_LEASE: "1ms" }); // only the first may count
+
+async function start(t) {
+  const server = await startServer();
+  t.after(() => server.close());
+  return server;
+}
+
+/** Runs a CommonJS program. It settles only when the server has exited too, because that keeps stderr open. */
+function run(t, use, variables) {
+  const project = new Project(t, { "main.cjs": `require("holdfast/testing").startServer().then(${use});` });
+  return project.run([process.execPath, "main.cjs"], variables);
+}
+
+test("expire passes the key to the waiter", async (t) => {
+  const server = await start(t);
+  const first = await server.client({ owner: "a &é" }).acquire(KEY, { leaseMs: 60_000, autoExtend: true });
+  assert.deepEqual(await server.holders(KEY), [{ owner: "a &é", token: first.token }]);
+  const second = server.client({ owner: "b" }).acquire(KEY);
+  await server.waitQueued(KEY, 1);
+  await Promise.all([once(first.signal, "abort"), server.expire(KEY)]);
+  assert.equal(first.signal.reason.reason, "expired");
+  assert.deepEqual(await server.holders(KEY), [{ owner: "b", token: (await second).token }]);
+});
+
+test("an outage", async (t) => {
+  const server = await start(t);
+  await server.client().withLock(KEY, async () => {
+    await server.startOutage();
+    const client = server.client();
+    await assert.rejects(client.tryAcquire("other"), { code: "NO_ACTIVE" });
+    assert.equal((await server.holders(KEY)).length, 1);
+    await server.client().close();
+    await server.endOutage();
+    assert.ok(await client.tryAcquire("other"));
+  });
+  assert.deepEqual(await server.holders(KEY), []);
+});
+
+test("servers share nothing", async (t) => {
+  const servers = await Promise.all([start(t), start(t), start(t)]);
+  for (const server of servers) assert.ok(await server.client().tryAcquire(KEY));
+});
+
+test("errors", async (t) => {
+  const server = await start(t);
+  await assert.rejects(server.expire(KEY), /nobody holds/);
+  await assert.rejects(server.waitQueued(KEY), TypeError);
+  await assert.rejects(server.waitQueued(KEY, 1, { timeoutMs: 10 }), /0 callers wait/);
+  const client = server.client();
+  await server.close();
+  await assert.rejects(client.acquire(KEY), { code: "CLOSED" });
+  await assert.rejects(server.holders(KEY), /has stopped/);
+});
+
+test("a server from PATH that is never closed ends with the program", async (t) => {
+  const use = `(server) => console.log(server.client() instanceof require("holdfast").Client)`;
+  assert.equal(await run(t, use, { HOLDFASTD: "", PATH: dirname(HOLDFASTD) }), "true");
+});
+
+test("a killed run leaves no process", { timeout: 30_000 }, async (t) => {
+  await assert.rejects(run(t, `() => process.stdout.write("started", () => process.kill(process.pid, "SIGKILL"))`), /started/);
+});
+
+test("a missing or wrong program", async (t) => {
+  for (const program of ["", process.execPath]) {
+    await assert.rejects(run(t, "", { HOLDFASTD: program, PATH: ROOT }), /make install.*HOLDFASTD/);
+  }
+});
+
+test("the client does not import it", async (t) => {
+  const project = new Project(t, { "main.cjs": `import("holdfast").then(() => console.log(Object.keys(require("holdfast")).join()));` });
+  for (const file of ["src/testing.js", "testing.cjs"]) rmSync(join(project.path, "node_modules/holdfast", file));
+  assert.equal(await project.run([process.execPath, "main.cjs"]), "Client,HoldfastError,Lock");
+});
