@@ -2,7 +2,7 @@
 //
 //	c, err := client.New([]string{"10.0.0.1:7620", "10.0.0.2:7620", "10.0.0.3:7620"})
 //	…
-//	lock, err := c.Acquire(ctx, "reports/daily", client.WithLease(30*time.Second))
+//	lock, err := c.Acquire(ctx, "reports/daily", client.WithLease(30*time.Second), client.WithAutoExtend())
 //	if err != nil {
 //		return err // nothing is held
 //	}

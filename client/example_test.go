@@ -39,7 +39,7 @@ func Example() {
 		}
 		defer c.Close()
 
-		lock, err := c.Acquire(ctx, "reports/daily", client.WithLease(30*time.Second))
+		lock, err := c.Acquire(ctx, "reports/daily", client.WithLease(30*time.Second), client.WithAutoExtend())
 		if err != nil {
 			return err
 		}
@@ -130,7 +130,7 @@ func ExampleClient_Do() {
 			// ctx ends when the lock is lost, so pass it to the work.
 			fmt.Println("writing the report under token", lock.Token())
 			return nil
-		}, client.WithLease(time.Minute))
+		}, client.WithLease(time.Minute), client.WithAutoExtend())
 	})
 	// Output: writing the report under token 8
 }

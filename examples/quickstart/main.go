@@ -32,7 +32,7 @@ func run() error {
 
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second) // the longest wait
 	defer cancel()
-	lock, err := c.Acquire(ctx, "reports/daily", client.WithLease(30*time.Second))
+	lock, err := c.Acquire(ctx, "reports/daily", client.WithLease(30*time.Second), client.WithAutoExtend())
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,7 @@
     import holdfast
 
     with holdfast.Client("127.0.0.1:7620") as client:
-        with client.lock("reports/daily", lease=30) as lock:
+        with client.lock("reports/daily", lease=30, auto_extend=True) as lock:
             write_report(lock.token)
 
 `AsyncClient` does the same for asyncio. A lock is a grant for a time, its lease: after that the server takes the key back

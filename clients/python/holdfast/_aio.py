@@ -55,7 +55,7 @@ class AsyncClient:
     number of tasks of that loop at once::
 
         async with AsyncClient(["10.0.0.1:7620", "10.0.0.2:7620"]) as client:
-            async with client.lock("reports/daily", lease=30) as lock:
+            async with client.lock("reports/daily", lease=30, auto_extend=True) as lock:
                 await write_report(lock.token)
     """
 

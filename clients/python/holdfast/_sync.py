@@ -51,7 +51,7 @@ class Client:
     threads at once. A process that was forked gets connections of its own in the same way::
 
         with Client(["10.0.0.1:7620", "10.0.0.2:7620"]) as client:
-            with client.lock("reports/daily", lease=30) as lock:
+            with client.lock("reports/daily", lease=30, auto_extend=True) as lock:
                 write_report(lock.token)
     """
 
