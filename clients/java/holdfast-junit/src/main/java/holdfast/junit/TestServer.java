@@ -83,7 +83,7 @@ public final class TestServer implements AutoCloseable {
     /** Accepts connections again, and waits until the clients from {@link #client()} have reconnected. */
     public void endOutage() throws InterruptedException {
         process.request("end-outage");
-        for (Holdfast client : clients) {
+        for (Holdfast client : List.copyOf(clients)) {
             try {
                 client.awaitReady(TIMEOUT);
             } catch (ClosedException closedByTheTest) {

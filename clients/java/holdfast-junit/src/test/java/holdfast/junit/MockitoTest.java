@@ -1,6 +1,7 @@
 package holdfast.junit;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.mockito.ArgumentMatchers.any;
 import static org.mockito.ArgumentMatchers.eq;
@@ -15,6 +16,7 @@ import holdfast.Grant;
 import holdfast.Grants;
 import holdfast.Holdfast;
 import holdfast.HoldfastBuilder;
+import holdfast.NotAcquiredException;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -24,6 +26,13 @@ class MockitoTest {
     @ValueSource(classes = {FencedLock.class, FencedReadWriteLock.class, Follower.class, Grants.class, HoldfastBuilder.class})
     void typeCanBeMocked(Class<?> type) {
         assertTrue(mockingDetails(mock(type)).isMock());
+    }
+
+    @Test
+    void mockThrowsAConstructedError() throws Exception {
+        Holdfast holdfast = mock(Holdfast.class);
+        when(holdfast.acquire("job")).thenThrow(new NotAcquiredException("busy"));
+        assertThrows(NotAcquiredException.class, () -> holdfast.acquire("job"));
     }
 
     @Test
