@@ -179,7 +179,7 @@ soak: setup ## long runs with a fresh seed, hours: every test, the clients on ev
 
 .PHONY: clean
 clean: ## remove what was built
-	rm -rf bin clients/java/target clients/java/*/target
+	rm -rf bin clients/java/target clients/java/*/target examples/service/java/target
 
 # The steps of check, each on its own.
 

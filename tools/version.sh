@@ -23,7 +23,7 @@ copies=( # file, and what precedes the version there
     'deploy/docker-compose.yml VERSION:-v'
 )
 # These have other versions too. Ours is the first after each mention of the group holdfast.
-poms=(clients/java/pom.xml clients/java/*/pom.xml clients/java/README.md)
+poms=(clients/java/pom.xml clients/java/*/pom.xml clients/java/README.md examples/service/java/pom.xml)
 
 fail() { echo "version: $*" >&2; exit 1; }
 (($# == 1)) || fail "usage: tools/version.sh X.Y.Z[-rc.N] | --check"

@@ -21,8 +21,11 @@ func TestJavaRelease(t *testing.T) {
 	runJavaTool(t, dir, "tar", "xzf", "maven.tar.gz")
 	repository := filepath.Join(dir, "holdfast-maven")
 	checkMavenRepository(t, repository)
-	jar := buildJavaExample(t, repository)
+	jar := filepath.Join(buildJavaExample(t, repository, "clients/java/example", "package"), "target/report.jar")
 
+	t.Run("service", func(t *testing.T) {
+		checkJUnitReports(t, buildJavaExample(t, repository, "examples/service/java", "test"))
+	})
 	t.Run("jlink", func(t *testing.T) { testJlink(t, repository) })
 	t.Run("adapter modules", func(t *testing.T) { testAdapterModules(t, repository) })
 	t.Run("period", func(t *testing.T) { testExamplePeriod(t, jar) })
@@ -74,11 +77,12 @@ func readJarFile(t *testing.T, jar, name string) string {
 	return string(text)
 }
 
-// buildJavaExample builds a copy of the example against repository, and returns its jar.
-func buildJavaExample(t *testing.T, repository string) string {
+// buildJavaExample builds a copy of an example against repository, up to a phase of Maven, and
+// returns its directory.
+func buildJavaExample(t *testing.T, repository, example, phase string) string {
 	t.Helper()
 	dir := t.TempDir()
-	runJavaTool(t, filepath.Join(repoRoot, "clients/java/example"), "cp", "-r", "pom.xml", "src", dir)
+	runJavaTool(t, filepath.Join(repoRoot, example), "cp", "-r", "pom.xml", "src", dir)
 	pom, err := os.ReadFile(filepath.Join(dir, "pom.xml"))
 	if err != nil {
 		t.Fatal(err)
@@ -88,8 +92,8 @@ func buildJavaExample(t *testing.T, repository string) string {
 	if err := os.WriteFile(filepath.Join(dir, "pom.xml"), []byte(strings.Replace(string(pom), "</project>", declaration, 1)), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	runMaven(t, dir, "package", "-Dmaven.repo.local="+localRepositoryWithoutHoldfast(t))
-	return filepath.Join(dir, "target/report.jar")
+	runMaven(t, dir, phase, "-Dmaven.repo.local="+localRepositoryWithoutHoldfast(t))
+	return dir
 }
 
 // localRepositoryWithoutHoldfast returns a local Maven repository that shares the user's downloads,

@@ -131,6 +131,14 @@ func pageScript(t *testing.T, page string) string {
 // shellQuote quotes text as a single shell word.
 func shellQuote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
+// shellCommand quotes each word of a command.
+func shellCommand(words []string) (command string) {
+	for _, word := range words {
+		command += " " + shellQuote(word)
+	}
+	return command
+}
+
 func TestMain(m *testing.M) {
 	os.Exit(browsertest.StopAfter(harness.WithPrograms(m, harness.Holdfastd, harness.Holdfast)).Run())
 }

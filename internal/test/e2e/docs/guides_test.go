@@ -25,6 +25,7 @@ var guideScenarios = map[string]func(*testing.T, *reader){
 	"gpu-pool.md":        followGPUPool,
 	"leader-election.md": followLeaderElection,
 	"readers-writer.md":  followReadersAndWriter,
+	"service.md":         followService,
 }
 
 // Each guide has a scenario that runs all its blocks. Go samples are only compiled, by
@@ -101,12 +102,18 @@ func followCron(t *testing.T, r *reader) {
 func followLeaderElection(t *testing.T, r *reader) {
 	harness.Need(t, "python3", "node")
 	cd := enterRepository(t, r, "leader")
-	python, node := cd+"PYTHONPATH=clients/python python3 -Buc ", cd+"node --input-type=module -e "
+	python, node := cd+"PYTHONPATH=clients/python exec python3 -Buc ", cd+"exec node --input-type=module -e "
+	r.writeFile("Scheduler.java", r.block("class Scheduler", "10.0.0.7", "java", "ofSeconds(10)", "ofSeconds(600)"))
+	r.writeFile("FindLeader.java", r.block("class FindLeader"))
+	java := func(class string) string {
+		return "exec" + shellCommand(harness.JavaCommand(t, class, r.dir+"/Scheduler.java", r.dir+"/FindLeader.java"))
+	}
 	r.startCluster("--scope lock,read --prefix scheduler")
 	r.installJobs("scheduler")
 	followers := []*terminal{
 		r.start(python + shellQuote(r.block("from_env().follow"))),
 		r.start(node + shellQuote(r.block("fromEnv().follow"))),
+		r.start(java("FindLeader")),
 		r.start(r.block("--follow")),
 	}
 	expectLeader := func(leader *terminal, host string) {
@@ -119,8 +126,9 @@ func followLeaderElection(t *testing.T, r *reader) {
 	inGo := r.start(cd + r.block("go run"))
 	expectLeader(inGo, "10.0.0.7")
 	inShell := r.startWaiter(r.block("holdfast run", "10.0.0.7", "shell"), 1)
-	inPython := r.startWaiter(python+shellQuote(r.block("from_env().lead", "10.0.0.7", "python")), 2)
-	inNode := r.startWaiter(node+shellQuote(r.block("fromEnv().lead", "10.0.0.7", "node")), 3)
+	inPython := r.startWaiter(python+shellQuote(r.block("from_env().lead", "10.0.0.7", "python", "lease=10", "lease=600")), 2)
+	inNode := r.startWaiter(node+shellQuote(r.block("fromEnv().lead", "10.0.0.7", "node", "10_000", "600_000")), 3)
+	inJava := r.startWaiter(java("Scheduler"), 4)
 
 	r.killActiveNode()
 	inGo.signalGroup(syscall.SIGINT)
@@ -131,12 +139,19 @@ func followLeaderElection(t *testing.T, r *reader) {
 	}
 	depose()
 	inShell.expectExit(76)
-	for range 2 { // each campaigns again after a loss
-		expectLeader(inPython, "python")
+	hosts := []string{"python", "node", "java"}
+	candidates := []*terminal{inPython, inNode, inJava}
+	for i, candidate := range candidates { // each campaigns again after a loss
+		expectLeader(candidate, hosts[i])
 		depose()
-		expectLeader(inNode, "node")
-		depose()
+		r.awaitOutput("holdfast show scheduler", `(?m)^2 `)
 	}
+	for i, candidate := range candidates { // the leases outlast the test, so only a release passes the key on
+		expectLeader(candidate, hosts[i])
+		candidate.Signal(syscall.SIGTERM)
+		candidate.Wait()
+	}
+	r.start("holdfast acquire --try scheduler").expectExit(0)
 }
 
 func followGPUPool(_ *testing.T, r *reader) {

@@ -40,7 +40,7 @@ func TestGoSamplesCompile(t *testing.T) {
 	sources := []string{sampleSupport}
 	for _, page := range testedPages(t) {
 		for _, b := range codeBlocks(t, page) {
-			if b.language == "go" {
+			if b.language == "go" && page != serviceGuide { // that one quotes examples/service
 				sources = append(sources, sampleSource(page, b))
 			}
 		}

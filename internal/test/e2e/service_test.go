@@ -1,0 +1,43 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"holdfast/internal/test/harness"
+)
+
+// serviceDir is examples/service, from the directory of a client.
+const serviceDir = "../../examples/service"
+
+// Check the types of the services in examples/service, and run their tests. TestJavaRelease does
+// that for Java, and TestGuides in package docs runs the services together.
+func TestServiceTests(t *testing.T) {
+	t.Parallel()
+	t.Run("python", testPythonService)
+	t.Run("node", func(t *testing.T) {
+		node := harness.PinnedRuntime(t, "node-newest")
+		program, modules := node.Program(t, "node"), filepath.Join(node.Dir(t), "tools/node_modules")
+		runInJSClientDir(t, nil, program, modules+"/typescript/bin/tsc", "--noEmit", "--strict", "--allowJs", "--checkJs",
+			"--module", "nodenext", "--types", "node", "--typeRoots", modules+"/@types", serviceDir+"/node/main.mjs")
+		runInJSClientDir(t, nil, program, "--test", serviceDir+"/node/billing.test.mjs")
+	})
+}
+
+// pytest finds the fixture in the installed package, and runs the tests in parallel.
+func testPythonService(t *testing.T) {
+	runtime, source, site := harness.PinnedRuntime(t, "python-newest"), t.TempDir(), t.TempDir()
+	python := runtime.Program(t, "python3")
+	if err := os.CopyFS(source, os.DirFS(filepath.Join(repoRoot, "clients/python"))); err != nil { // setuptools builds in place
+		t.Fatal(err)
+	}
+	runInPythonClientDir(t, nil, python, "-m", "pip", "install", "--no-index", "--no-build-isolation", "--target", site, source)
+	env := []string{"PYTHONPATH=" + site, "HOLDFAST_TLS=true"}
+	runInPythonClientDir(t, env, runtime.Program(t, "pytest"), "-Werror", "-p", "no:cacheprovider", "--numprocesses=2", serviceDir+"/python")
+	if out := runInPythonClientDir(t, nil, python, "-c", "import pytest_holdfast, sys; print('holdfast' in sys.modules)"); strings.TrimSpace(out) != "False" {
+		t.Errorf("loading the plugin imports the client: %s", out)
+	}
+	runInPythonClientDir(t, nil, runtime.Program(t, "mypy"), "--strict", "--cache-dir="+t.TempDir(), serviceDir+"/python/main.py")
+}
