@@ -69,7 +69,7 @@ func TestPagesAgreeWithAList(t *testing.T) {
 		end.At, end.Origin = i/3*second, &locks.Origin{Owner: pick("", "x", "y")}
 		end.Weight = uint16(1 + i%locks.MaxWeight)
 		s.Add(batchOf(key, end))
-		all = append(all, Record{Key: key, Owner: end.Origin.Owner, Token: end.Token, Ended: testWallClock(end.At + i%3), Waited: end.Waited, Held: end.Held,
+		all = append(all, Record{Key: key, Owner: end.Origin.Owner, Token: end.Token, Ended: testWallClock(end.At + i%3), Cursor: testWallClock(end.At + i%3), Waited: end.Waited, Held: end.Held,
 			Outcome: end.Reason, Weight: int(end.Weight)})
 	}
 	slices.Reverse(all)
@@ -86,7 +86,7 @@ func TestPagesAgreeWithAList(t *testing.T) {
 		got, more := s.Find(q)
 		for more {
 			var page []Record
-			q.Before = got[len(got)-1].Ended
+			q.Before = got[len(got)-1].Cursor
 			page, more = s.Find(q)
 			got = append(got, page...)
 		}

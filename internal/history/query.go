@@ -13,7 +13,7 @@ type Query struct {
 	Key, Prefix, Owner string
 	Outcome            string                // one of the names that Outcomes returns
 	Since, Until       time.Time             // the wait or the hold overlaps this period
-	Before             time.Time             // for the next page: Ended of the last record received
+	Before             time.Time             // for the next page: Cursor of the last record received
 	Visible            func(key []byte) bool // reports whether the caller may see a key
 	Limit              int
 }
@@ -23,11 +23,11 @@ func (s *Store) Find(q Query) (records []Record, more bool) {
 	s.mu.Lock()
 	before := min(s.toNodeTime(q.Before, locks.Never), s.lastEndTime+1) // one upper bound for all classes, or concurrent additions could leave gaps in the page
 	s.mu.Unlock()
-	since, until := s.toNodeTime(q.Since, minTime), s.toNodeTime(q.Until, locks.Never)
+	since := s.toNodeTime(q.Since, minTime)
 	for c := range numClasses {
 		enough := len(records) + q.Limit + 1
 		for e := range s.scan(c, since, before) {
-			if !q.matches(e) || e.endTime().Add(-e.held()-e.waited()) > until {
+			if !q.matches(e) || !q.overlaps(e, s.wallClock) {
 				continue
 			}
 			records = append(records, e.unpack(s.wallClock))
@@ -36,7 +36,7 @@ func (s *Store) Find(q Query) (records []Record, more bool) {
 			}
 		}
 	}
-	slices.SortFunc(records, func(a, b Record) int { return b.Ended.Compare(a.Ended) })
+	slices.SortFunc(records, func(a, b Record) int { return b.Cursor.Compare(a.Cursor) })
 	return records[:min(len(records), q.Limit)], len(records) > q.Limit
 }
 
@@ -52,6 +52,12 @@ func (s *Store) Owners() iter.Seq2[[]byte, []byte] {
 			}
 		}
 	}
+}
+
+func (q *Query) overlaps(e packedRecord, wall WallClock) bool {
+	ended := wall(e.endTime())
+	requested := ended.Add(-e.held() - e.waited())
+	return !ended.Before(q.Since) && (q.Until.IsZero() || !requested.After(q.Until))
 }
 
 func (q *Query) matches(e packedRecord) bool {

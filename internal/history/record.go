@@ -20,7 +20,8 @@ type Record struct {
 	Key, Owner       string
 	Remote, Identity string
 	Token            locks.Token // 0: never granted
-	Ended            time.Time   // unique within a Store
+	Ended            time.Time
+	Cursor           time.Time // unique and rising within a Store; equal to Ended unless the clock was set back
 	Waited, Held     time.Duration
 	Outcome          locks.Reason
 	Weight           int // the slots that it took or asked for; at least 1
@@ -91,13 +92,15 @@ func (e packedRecord) keyHasPrefix(prefix string) bool {
 	return len(key) >= len(prefix) && string(key[:len(prefix)]) == prefix
 }
 
-// WallClock converts a time on the node's monotonic clock to wall time.
+// WallClock converts the time of a record, which never falls, to wall time. Both advance at the same
+// rate, except that the result falls where the system clock was set back.
 type WallClock func(locks.Time) time.Time
 
 func (e packedRecord) unpack(wall WallClock) Record {
 	r := Record{
 		Key: string(e.key()), Owner: string(e.textField(textOwner)), Remote: string(e.textField(textRemote)), Identity: string(e.textField(textIdentity)),
-		Ended: wall(e.endTime()), Waited: e.waited(), Held: e.held(), Outcome: e.outcome(), Weight: 1 + int(e[offsetWeight]),
+		Ended: wall(e.endTime()), Cursor: wall(0).Add(time.Duration(e.endTime())),
+		Waited: e.waited(), Held: e.held(), Outcome: e.outcome(), Weight: 1 + int(e[offsetWeight]),
 	}
 	if e.class() != Ungranted {
 		r.Token = locks.Token(e.id())

@@ -132,12 +132,19 @@ func (r Retention) Complete() time.Time { return slices.MaxFunc(r[:], time.Time.
 
 // Retention returns how far back the store reaches.
 func (s *Store) Retention() (r Retention) {
+	for c, since := range s.completeSince() {
+		r[c] = s.wallClock(since)
+	}
+	return r
+}
+
+func (s *Store) completeSince() (since [numClasses]locks.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.pools {
-		r[c] = s.wallClock(s.pools[c].completeSince)
+		since[c] = s.pools[c].completeSince
 	}
-	return r
+	return since
 }
 
 // Bytes returns the memory in use.
@@ -150,7 +157,8 @@ func (s *Store) Bytes() (n int64) {
 	return n
 }
 
-// toNodeTime converts a wall time to the node's clock. For the zero time it returns unset.
+// toNodeTime converts a cursor to the time of its record, and a wall time to the earliest time that
+// can have it. For the zero time it returns unset.
 func (s *Store) toNodeTime(t time.Time, unset locks.Time) locks.Time {
 	if t.IsZero() {
 		return unset

@@ -36,10 +36,10 @@ var errCorrupt = errors.New("malformed history record")
 // Export writes all records in the format that Import reads.
 func (s *Store) Export(to io.Writer, now locks.Time) error {
 	header := exportHeader{Format: exportFormat, Now: now}
-	for c, since := range s.Retention() {
+	for c, since := range s.completeSince() {
 		header.Since[c] = now
 		if s.enabled {
-			header.Since[c] = s.toNodeTime(since, now)
+			header.Since[c] = since
 		}
 	}
 	w := bufio.NewWriterSize(to, segmentBytes) // keeps its first error for Flush
@@ -151,7 +151,7 @@ func (m *importMerge) rebuildPool(c Class, since locks.Time) classPool {
 			both = append(both, e...)
 		}
 	}
-	merged := classPool{maxSegments: m.maxSegments[c], completeSince: min(since, s.toNodeTime(s.Retention()[c], since))}
+	merged := classPool{maxSegments: m.maxSegments[c], completeSince: min(since, s.completeSince()[c])}
 	for _, e := range slices.SortedFunc(both.records(), func(a, b packedRecord) int { return cmp.Compare(a.endTime(), b.endTime()) }) {
 		merged.add(e)
 	}

@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"holdfast/internal/locks"
@@ -18,7 +17,8 @@ var (
 )
 
 // Clock is a process's monotonic clock, together with the wall time of its zero point. A step of
-// the wall clock never affects leases, and affects tokens only once a peer confirms it.
+// the wall clock never affects leases, and affects tokens only once a peer confirms it. Displayed
+// times follow it at once.
 type Clock struct {
 	Zero time.Time         // Zero plus Now must be in the years 2026 to 2042 at startup
 	Now  func() locks.Time // monotonic time since Zero
@@ -55,7 +55,7 @@ func SystemClock(start locks.Time) *Clock {
 type checkedClock struct {
 	Clock
 	tokenTicksAtZero uint64
-	adoptedStep      *atomic.Int64 // nanoseconds of Stepped that wallTime includes
+	display          *displayClock
 }
 
 // newCheckedClock validates c. If c is nil, it uses the system's clock.
@@ -70,7 +70,7 @@ func newCheckedClock(c *Clock) (checkedClock, error) {
 	// The subtraction cannot overflow a Duration within these bounds. If Zero is before
 	// tokenClockStart, the unsigned result wraps around, and wraps back when the current time is
 	// added.
-	checked := checkedClock{*c, uint64(c.Zero.Round(0).Sub(tokenClockStart) / tokenTick), new(atomic.Int64)}
+	checked := checkedClock{Clock: *c, tokenTicksAtZero: uint64(c.Zero.Round(0).Sub(tokenClockStart) / tokenTick)}
 	never := func() time.Duration { return 0 }
 	if c.Stepped == nil {
 		checked.Stepped = never
@@ -78,13 +78,19 @@ func newCheckedClock(c *Clock) (checkedClock, error) {
 	if c.Suspended == nil {
 		checked.Suspended = never
 	}
+	checked.display = &displayClock{zero: c.Zero.Round(0), stepped: checked.Stepped}
 	return checked, nil
 }
 
-func (c checkedClock) now() locks.Time { return c.Now() }
+func (c checkedClock) now() locks.Time {
+	now := c.Now()
+	c.display.follow(now)
+	return now
+}
 
+// wallTime returns the time to display for t.
 func (c checkedClock) wallTime(t locks.Time) time.Time {
-	return c.Zero.Round(0).Add(time.Duration(t) + time.Duration(c.adoptedStep.Load()))
+	return c.display.historyToWall(c.display.historyTime(t))
 }
 
 // errClockOutOfRange returns New's error for a time outside the range of the token clock.

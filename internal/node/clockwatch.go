@@ -20,6 +20,7 @@ const (
 // clockWatch compares the node's clock with the system's and with its peers'.
 type clockWatch struct {
 	stepped, suspended time.Duration // last results of Clock.Stepped and Clock.Suspended
+	adopted            time.Duration // the part of stepped that a peer has confirmed
 	peerSkew           [replica.MaxNodes]time.Duration
 	skewWarned         [replica.MaxNodes]bool
 }
@@ -40,7 +41,7 @@ func (n *Node) watchClocksLocked(now locks.Time) {
 	w.stepped += step
 	w.suspended += slept
 	if step.Abs() > skewWarnThreshold {
-		n.logLocked(slog.LevelWarn, "the system clock jumped: this node keeps its own time until a peer's clock confirms the change; restart it to apply the change regardless",
+		n.logLocked(slog.LevelWarn, "the system clock jumped: fencing tokens keep this node's own time until a peer's clock confirms the change; restart the node to apply the change regardless",
 			"event", "clock-step", "step", step.Round(time.Millisecond).String())
 	}
 	if hidden := max(step, slept); hidden >= clockNoise && n.machine != nil { // Raft confirms every reply anyway
@@ -53,7 +54,7 @@ func (n *Node) watchClocksLocked(now locks.Time) {
 func (n *Node) recordPeerSkewLocked(now locks.Time, a replica.PeerClock) {
 	w := &n.clockWatch
 	w.peerSkew[a.Peer] = a.Skew
-	if step := w.stepped - time.Duration(n.clock.adoptedStep.Load()); a.Skew.Abs() > skewClearThreshold && step.Abs() > skewClearThreshold && (a.Skew-step).Abs() < skewClearThreshold {
+	if step := w.stepped - w.adopted; a.Skew.Abs() > skewClearThreshold && step.Abs() > skewClearThreshold && (a.Skew-step).Abs() < skewClearThreshold {
 		n.adoptClockLocked(now, step)
 	}
 	switch skew := w.peerSkew[a.Peer]; {
@@ -66,9 +67,12 @@ func (n *Node) recordPeerSkewLocked(now locks.Time, a replica.PeerClock) {
 	}
 }
 
-// adoptClockLocked moves the node's wall clock and token clock. Leases are not affected.
+// adoptClockLocked moves the token clock and the time that peers are told. Leases are not affected.
 func (n *Node) adoptClockLocked(now locks.Time, step time.Duration) {
-	n.clock.adoptedStep.Add(int64(step))
+	n.clockWatch.adopted += step
+	if step < 0 {
+		n.clock.display.backdate()
+	}
 	n.cfg.Table.ClockAtZero += uint64(step / tokenTick)
 	n.table.SetClock(n.cfg.Table.ClockAtZero)
 	clear(n.clockWatch.peerSkew[:]) // the skews were measured against the old clock

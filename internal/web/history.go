@@ -90,7 +90,7 @@ func (s *Server) historyView(r *http.Request, in historyInput) *reply.Response {
 	records, more := store.Find(in.buildQuery(caller, defaultListLimit))
 	body := historyBody{Items: mapSlice(records, func(x *history.Record) historyRecordBody { return newRecordBody(x, caller.Has(auth.Operate)) })}
 	if more {
-		body.NextCursor = new(strconv.FormatInt(records[len(records)-1].Ended.UnixNano(), 10))
+		body.NextCursor = new(strconv.FormatInt(records[len(records)-1].Cursor.UnixNano(), 10))
 	}
 	if store.Enabled() {
 		body.KeptSince = map[string]time.Time{}

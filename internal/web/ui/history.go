@@ -114,7 +114,7 @@ func (vw viewer) findHistory(q history.Query, filter url.Values) historyList {
 	}
 	if more {
 		next := maps.Clone(filter)
-		next.Set("cursor", strconv.FormatInt(records[len(records)-1].Ended.UnixNano(), 10))
+		next.Set("cursor", strconv.FormatInt(records[len(records)-1].Cursor.UnixNano(), 10))
 		list.OlderURL = "/ui/history?" + next.Encode()
 	}
 	return list

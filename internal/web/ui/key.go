@@ -89,7 +89,7 @@ func (u *UI) serveKey(w http.ResponseWriter, r *http.Request) {
 	}
 	p.Flash = flashFromQuery(r.URL.Query(), key)
 	p.History = viewer.findHistory(history.Query{Key: key, Limit: maxRecentRecords}, url.Values{"key": {key}})
-	p.Timeline = newTimeline(append(currentRecords(&v, now, u.cfg.Node.WallTime(now)), p.History.records...))
+	p.Timeline = newTimeline(append(currentRecords(&v, now, u.cfg.Node.WallTime(now), u.cfg.Node.HistoryTime), p.History.records...))
 	p.Events = eventRows(viewer.recentEvents(EventFilter{Key: key}, maxKeyEvents), p.now)
 	writePage(w, r, http.StatusOK, keyView(p))
 }

@@ -33,12 +33,13 @@ type timelineBar struct {
 }
 
 // currentRecords describes a key's first holders and waiters as records without an outcome.
-func currentRecords(v *locks.KeyView, now locks.Time, wall time.Time) (records []history.Record) {
+func currentRecords(v *locks.KeyView, now locks.Time, wall time.Time, historyTime func(locks.Time) locks.Time) (records []history.Record) {
+	between := func(from, to locks.Time) time.Duration { return historyTime(to).Sub(historyTime(from)) }
 	for _, h := range v.Holders[:min(len(v.Holders), maxTimelineClaims)] {
-		records = append(records, history.Record{Owner: h.Origin.Owner, Token: h.Token, Ended: wall, Waited: h.Waited, Held: now.Sub(h.Since)})
+		records = append(records, history.Record{Owner: h.Origin.Owner, Token: h.Token, Ended: wall, Waited: between(h.Since.Add(-h.Waited), h.Since), Held: between(h.Since, now)})
 	}
 	for _, w := range v.Waiters[:min(len(v.Waiters), maxTimelineClaims)] {
-		records = append(records, history.Record{Owner: w.Origin.Owner, Ended: wall, Waited: now.Sub(w.Since)})
+		records = append(records, history.Record{Owner: w.Origin.Owner, Ended: wall, Waited: between(w.Since, now)})
 	}
 	return records
 }
