@@ -35,10 +35,12 @@ func appendText(text string) func([]byte) ([]byte, error) {
 	return func(old []byte) ([]byte, error) { return append(old, text...), nil }
 }
 
+func TestUnchangedPayloadRaisesTheFence(t *testing.T) { checkUnchangedPayload(t, newFakeS3) }
+
 // A reads, B writes the same payload with a higher token, A writes.
-func TestUnchangedPayloadRaisesTheFence(t *testing.T) {
+func checkUnchangedPayload(t *testing.T, newStore func(*testing.T) fence.Store) {
 	for _, create := range []updateFunc{fence.Update, fence.UpdateEnvelope} {
-		ctx, s := t.Context(), newFakeS3(t)
+		ctx, s := t.Context(), newStore(t)
 		checkErr(t, create(ctx, s, "o", 1, appendText("a")), nil)
 		checkErr(t, fence.UpdateEnvelope(ctx, s, "o", 8, func([]byte) ([]byte, error) {
 			return []byte("stale"), fence.UpdateEnvelope(ctx, s, "o", 16, appendText(""))
@@ -64,7 +66,9 @@ func (s *retryingStore) Put(ctx context.Context, name string, o fence.Object) er
 	return s.Store.Put(ctx, name, o)
 }
 
-func TestRepeatedPutAppliesOnce(t *testing.T) {
+func TestRepeatedPutAppliesOnce(t *testing.T) { checkRepeatedPut(t, newFakeS3) }
+
+func checkRepeatedPut(t *testing.T, newStore func(*testing.T) fence.Store) {
 	for _, c := range []struct {
 		update      updateFunc
 		laterWrites int
@@ -73,7 +77,7 @@ func TestRepeatedPutAppliesOnce(t *testing.T) {
 		{fence.Update, 0, fence.ErrUncertain},
 		{fence.UpdateEnvelope, 0, nil}, {fence.UpdateEnvelope, 63, nil}, {fence.UpdateEnvelope, 64, fence.ErrUncertain},
 	} {
-		s := newFakeS3(t)
+		s := newStore(t)
 		checkErr(t, c.update(t.Context(), &retryingStore{s, func() {
 			for range c.laterWrites {
 				checkErr(t, c.update(t.Context(), s, "o", 16, appendText("")), nil)

@@ -32,8 +32,8 @@ func newResources(t *testing.T, db *sql.DB) map[string]resource {
 		"Guard":          guardResource(t),
 		"Transact":       transactResource(t, db),
 		"Updated":        updatedResource(t, db),
-		"Update":         objectResource(t, fence.Update),
-		"UpdateEnvelope": objectResource(t, fence.UpdateEnvelope),
+		"Update":         objectResource(t, newFakeS3(t), fence.Update),
+		"UpdateEnvelope": objectResource(t, newFakeS3(t), fence.UpdateEnvelope),
 	}
 }
 
@@ -88,8 +88,7 @@ func updatedResource(t *testing.T, db *sql.DB) resource {
 
 type updateFunc func(context.Context, fence.Store, string, uint64, func([]byte) ([]byte, error)) error
 
-func objectResource(t *testing.T, update updateFunc) resource {
-	store := newFakeS3(t)
+func objectResource(t *testing.T, store fence.Store, update updateFunc) resource {
 	return resource{
 		write: func(token uint64) error {
 			return update(t.Context(), store, "o", token, func(old []byte) ([]byte, error) { return appendToken(old, token) })
