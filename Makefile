@@ -1,7 +1,7 @@
 # Holdfast. `make` lists what there is; everything sets itself up.
 
-SHELL := /bin/bash
-.SHELLFLAGS := -euo pipefail -c
+# The options are part of SHELL because make 3.81, which macOS has, ignores .SHELLFLAGS.
+SHELL := /bin/bash -euo pipefail
 .DEFAULT_GOAL := help
 
 # A tag names a release; between releases, and without git, the version says so.
@@ -239,4 +239,4 @@ todo:
 
 # A report, not a gate: its database is on the network, and a new entry there must not break an old commit.
 vulnerabilities:
-	@curl -fsSo /dev/null --max-time 10 https://vuln.go.dev/index/modules.json.gz && timeout 120 $(TOOL) govulncheck ./... || echo "govulncheck: findings above, or its database is out of reach; not a failure"
+	@curl -fsSo /dev/null --max-time 10 https://vuln.go.dev/index/modules.json.gz && $$(command -v timeout && echo 120) $(TOOL) govulncheck ./... || echo "govulncheck: findings above, or its database is out of reach; not a failure"

@@ -7,6 +7,7 @@ cd "$(dirname "$0")/.."
 
 tag=$(sed -n 's/^ARG BUILDER=//p' Dockerfile)
 if docker image inspect "$tag" >/dev/null 2>&1; then exit 0; fi
+[[ $(uname) == Linux ]] || { echo "builder: $tag cannot be pulled, and only Linux can make a substitute" >&2; exit 1; }
 busybox=$(command -v busybox) || { echo "builder: install busybox first" >&2; exit 1; }
 
 root=$(mktemp -d)

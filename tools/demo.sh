@@ -20,8 +20,8 @@ if docker compose version >/dev/null 2>&1; then compose=(docker compose); else c
 command -v "${compose[0]}" >/dev/null || fail "install Docker Compose"
 
 file=${DEMO_COMPOSE_FILE:-deploy/docker-compose.yml}
-mapfile -t ports < <(sed -nE 's/.*"127\.0\.0\.1:([0-9]+):7621".*/\1/p' "$file")
-for port in "${ports[@]}"; do # the image takes minutes to build
+ports=$(sed -nE 's/.*"127\.0\.0\.1:([0-9]+):7621".*/\1/p' "$file")
+for port in $ports; do # the image takes minutes to build
     if (: <>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; then fail "port $port is in use: stop 'make run', 'make cluster' or what else listens there"; fi
 done
 
@@ -70,10 +70,11 @@ failed_over() { role_is n2 active || { raft && role_is n3 active; }; }
 # felt: what the canary has told since it was asked last.
 lines=0
 felt() {
-    local told line
-    mapfile -t told < <(docker logs "$canary" 2>&1)
-    for line in "${told[@]:lines}"; do echo "    $line"; done
-    lines=${#told[@]}
+    local line
+    while IFS= read -r line; do
+        echo "    $line"
+        lines=$((lines + 1))
+    done < <(docker logs "$canary" 2>&1 | tail -n "+$((lines + 1))")
 }
 
 # picture NAME: n2's overview as it is now.

@@ -21,7 +21,9 @@ trap 'rm -f "$log"' EXIT
 # fuzz_once NAME DIR: one run, its lines shown and kept in $log.
 fuzz_once() {
     # Building and replaying the corpus come on top of the fuzzing; a target that hangs must not hang the run.
-    timeout --kill-after=10 $((seconds + 120)) \
+    local limit=(env) # macOS has no timeout
+    if command -v timeout >/dev/null; then limit=(timeout --kill-after=10 $((seconds + 120))); fi
+    "${limit[@]}" \
         go test -run '^$' -fuzz "^$1\$" -fuzztime "${seconds}s" -fuzzminimizetime 10x "$2" </dev/null |
         tee "$log" | sed -E '/^fuzz: elapsed/d; /^PASS$/d'
 }

@@ -35,19 +35,25 @@ create() {
     touch "$dir/complete"
 }
 
+# pins PACKAGE... prints the versions that the packages stand for.
+pins() {
+    local package
+    for package; do
+        case $package in
+        *.txt) grep -v '^#' "$package" ;;
+        package-lock.json) cat package.json "$package" ;;
+        *) echo "$package" ;;
+        esac
+    done
+}
+
 # each FUNCTION calls FUNCTION NAME DIR PACKAGE... for every runtime. DIR is named after the pins, so that checkouts
 # with different pins can share the cache.
 each() {
-    local row package sum
+    local row sum
     while read -ra row || ((${#row[@]})); do
         [[ ${row[0]:-#} != '#'* && (${row[1]} == ci || ${TEST_RUNTIMES:-} == all) ]] || continue
-        sum=$(for package in "${row[@]:2}"; do
-            case $package in
-            *.txt) grep -v '^#' "$package" ;;
-            package-lock.json) cat package.json "$package" ;;
-            *) echo "$package" ;;
-            esac
-        done | cksum)
+        sum=$(pins "${row[@]:2}" | cksum)
         "$1" "${row[0]}" "$cache/${row[0]}-${sum%% *}" "${row[@]:2}" </dev/null
     done <versions
 }

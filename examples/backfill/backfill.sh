@@ -19,5 +19,6 @@ list=$1
 shift
 while [[ -z $wanted && -s $list ]]; do
     "$@" "$(head -n 1 "$list")"
-    sed -i 1d "$list"
+    sed -i".$$" 1d "$list" # the sed of macOS needs a suffix for a backup
+    rm "$list.$$"
 done

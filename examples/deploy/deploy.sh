@@ -5,6 +5,8 @@
 # machines, no more than two hosts are down at any moment. Who comes first is served first.
 set -euo pipefail
 
+(($#)) || exit 0 # bash 3.2 takes an empty array for an unset one
+
 restarts=()
 for host in "$@"; do
     holdfast run restarts --slots 2 --wait 30m -- ssh "$host" sudo systemctl restart shop &
