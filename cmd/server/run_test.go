@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -296,7 +297,7 @@ func TestStartFailures(t *testing.T) {
 			"  HOLDFAST_MAX_KEYS: \"0\" is out of range; allowed: 1 to 1000000000\n  HOLDFAST_TLS_CA: stat /none: no such file or directory\n"},
 		"native port": {[]string{"HOLDFAST_NATIVE_ADDR=" + addr}, exitFailed, "HOLDFAST_NATIVE_ADDR: listen tcp " + addr + ": bind: address already in use; stop the process that uses the port"},
 		"HTTP port":   {[]string{"HOLDFAST_HTTP_ADDR=" + addr}, exitFailed, "HOLDFAST_HTTP_ADDR: listen tcp " + addr + ": bind: address already in use; stop the process that uses the port"},
-		"foreign":     {[]string{"HOLDFAST_HTTP_ADDR=192.0.2.1:7621"}, exitFailed, "HOLDFAST_HTTP_ADDR: listen tcp 192.0.2.1:7621: bind: cannot assign requested address; use an address of this machine"},
+		"foreign":     {[]string{"HOLDFAST_HTTP_ADDR=192.0.2.1:7621"}, exitFailed, "HOLDFAST_HTTP_ADDR: listen tcp 192.0.2.1:7621: bind: " + syscall.EADDRNOTAVAIL.Error() + "; use an address of this machine"},
 		"damage":      {[]string{"HOLDFAST_DATA_DIR=" + damaged}, exitFailed, "HOLDFAST_DATA_DIR: token mark " + damaged + "/token-mark: is damaged or truncated (8 bytes)"},
 		"in use":      {[]string{"HOLDFAST_DATA_DIR=" + inUse}, exitFailed, "HOLDFAST_DATA_DIR: data directory " + inUse + ": in use by another process, PID "},
 		"no parent":   {[]string{"HOLDFAST_DATA_DIR=" + inUse + "/a/b"}, exitFailed, "HOLDFAST_DATA_DIR: create data directory: mkdir " + inUse + "/a/b: no such file or directory"},

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"holdfast/internal/test/harness"
 )
 
 // withClusterID serves /v1/discovery with the ID that id returns, and all else with next. The ID
@@ -30,6 +32,7 @@ func fixed(id string) func() string { return func() string { return id } }
 
 // startStandbyAndTarget starts a standby that lists and redirects to an active node on another host.
 func startStandbyAndTarget(t *testing.T, standbyID, targetID func() string) (standby, target *fakeNode) {
+	harness.NeedLinux(t, "a second loopback address")
 	target = startFakeNode(t, "127.0.0.2", withClusterID(targetID, func(w http.ResponseWriter, _ *http.Request) {
 		writeJSON(w, `{"nodes":[{"name":"n2","self":true,"role":"active"}]}`)
 	}))

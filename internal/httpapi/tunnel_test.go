@@ -19,6 +19,7 @@ import (
 	"github.com/coder/websocket"
 
 	"holdfast/internal/resolve"
+	"holdfast/internal/test/harness"
 )
 
 // acceptAfter accepts a WebSocket on nc after a delay, or responds at once: with 502 if that is 0, and
@@ -84,6 +85,7 @@ func TestTunnelAttempts(t *testing.T) {
 
 // A name's addresses are tried without a probe, which would double the round trips.
 func TestTunnelToANameWithSeveralAddresses(t *testing.T) {
+	harness.NeedLinux(t, "a second loopback address")
 	node := startFakeNode(t, "127.0.0.1", func(w http.ResponseWriter, r *http.Request) {
 		if socket, err := websocket.Accept(w, r, nil); err == nil {
 			socket.Read(context.Background())

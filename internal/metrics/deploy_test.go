@@ -130,6 +130,7 @@ func dashboardExpressions(t *testing.T) map[string][]string {
 }
 
 func TestDashboardNamesLiveMetrics(t *testing.T) {
+	harness.NeedLinux(t, "/proc")
 	live := liveMetrics(t)
 	rules := []string{"groups:\n- name: dashboard\n  rules:"}
 	fill := strings.NewReplacer("$__rate_interval", "1m", "$job", "holdfast", "$instance", ".*")

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"holdfast/internal/test/harness"
 )
 
 func TestMaintainStoresOnceASecond(t *testing.T) {
@@ -54,6 +56,7 @@ func TestMaintainStoresAJumpImmediately(t *testing.T) {
 
 // A write failure is reported immediately, then once a minute, and its recovery is reported too.
 func TestMaintainReportsFailures(t *testing.T) {
+	harness.NeedLinux(t, "/dev/full")
 	d, _ := mustOpen(t, t.TempDir())
 	var freed atomic.Bool
 	d.openFile = func(path string) (*os.File, error) {

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"holdfast/internal/test/harness"
 )
 
 // childDirEnv, if set, makes the test binary open that directory and exit, as the child process of
@@ -154,6 +156,7 @@ func openOnFullDisk(path string) (*os.File, error) {
 }
 
 func TestFullDiskKeepsTheOldMark(t *testing.T) {
+	harness.NeedLinux(t, "/dev/full")
 	d, _ := mustOpen(t, t.TempDir())
 	mustStore(t, d, 100)
 	d.openFile = openOnFullDisk
@@ -172,6 +175,7 @@ func TestFullDiskKeepsTheOldMark(t *testing.T) {
 
 // A mark that is already durable needs no write, so a full disk cannot refuse it.
 func TestStoredMarkIsNotWrittenAgain(t *testing.T) {
+	harness.NeedLinux(t, "/dev/full")
 	d, _ := mustOpen(t, t.TempDir())
 	mustStore(t, d, 100)
 	d.openFile = openOnFullDisk

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"holdfast/internal/replica"
+	"holdfast/internal/test/harness"
 )
 
 type lookupFunc func(context.Context, string) ([]netip.Addr, error)
@@ -44,6 +45,7 @@ type namedPair struct {
 // newNamedPair starts n0, whose lookups fail, and n1 at ip. It returns once n1 has dialed the link or, if
 // n0Dials, once n0 has resolved the name and dialed it.
 func newNamedPair(t *testing.T, ip string, n0Dials, useTLS bool) *namedPair {
+	harness.NeedLinux(t, "a second loopback address")
 	p := &namedPair{t: t, inputs: make(inputChan, 100)}
 	p.lookup.Store(lookupFunc(failingLookup))
 	ln0 := p.listen("127.0.0.1:0")

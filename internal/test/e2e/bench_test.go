@@ -160,6 +160,7 @@ func (d *daemon) connectStalledWatchers(n int) (disconnect func()) {
 // cpuTime returns the CPU time that the server has used, with a resolution of 10 ms.
 func (d *daemon) cpuTime() time.Duration {
 	d.t.Helper()
+	harness.NeedLinux(d.t, "/proc")
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", d.Cmd.Process.Pid))
 	if err != nil {
 		d.t.Fatal(err)

@@ -65,6 +65,7 @@ func startDaemon(t testing.TB, env ...string) *daemon {
 // residentKB returns the server's resident set size.
 func (d *daemon) residentKB() int {
 	d.t.Helper()
+	harness.NeedLinux(d.t, "/proc")
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", d.Cmd.Process.Pid))
 	if err != nil {
 		d.t.Fatal(err)

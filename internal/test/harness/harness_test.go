@@ -3,7 +3,6 @@ package harness
 import (
 	"net"
 	"os/exec"
-	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -13,9 +12,6 @@ import (
 
 // Another process may start at the same address. Resetting the counter has the same effect.
 func TestReserveHostNeverRepeats(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("needs Linux")
-	}
 	seen := map[string]bool{}
 	for range 2 {
 		hostsTried.Store(0)

@@ -25,6 +25,7 @@ var hostsTried atomic.Uint32
 // ends, so that servers can use fixed ports on it. It needs Linux, which routes all of 127.0.0.0/8.
 func ReserveHost(t testing.TB) string {
 	t.Helper()
+	NeedLinux(t, "a second loopback address")
 	for range hostCount {
 		// Starting at the PID only makes collisions rare; the listener excludes them.
 		n := (uint32(os.Getpid())*254 + hostsTried.Add(1)) % hostCount

@@ -46,6 +46,14 @@ func NeedRoot(t testing.TB, purpose string) {
 	}
 }
 
+// NeedLinux skips the test on other systems, which lack the given feature.
+func NeedLinux(t testing.TB, feature string) {
+	t.Helper()
+	if !OnLinux {
+		t.Skipf("needs Linux for %s", feature)
+	}
+}
+
 // Alone reports whether the test has the machine to itself.
 func Alone() bool { return os.Getenv(AloneEnv) == "1" }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -55,8 +56,11 @@ func plan(suites []string) (phases []phase, err error) {
 	for _, name := range suites {
 		switch name {
 		case "test":
-			phases = append(phases, testSuite(ordinary)...)
+			phases = append(phases, testSuite(ordinary, runtime.GOOS)...)
 		case "rest":
+			if runtime.GOOS != "linux" {
+				return nil, errors.New("make test-all needs Linux: run make test here")
+			}
 			phases = append(phases, restSuite(ordinary)...)
 		default:
 			return nil, fmt.Errorf("unknown suite %q: want test or rest", name)
@@ -66,7 +70,11 @@ func plan(suites []string) (phases []phase, err error) {
 }
 
 // testSuite is make test. ordinary lists the packages that have no stage of their own.
-func testSuite(ordinary []string) []phase {
+func testSuite(ordinary []string, system string) []phase {
+	clusters := stage{name: "cluster-sample", flags: "-parallel 4", packages: cluster, tests: clusterSample}
+	if system != "linux" {
+		clusters.leftOut = "needs Linux, as do the test files that are built only there"
+	}
 	return []phase{
 		// Lanes that start together would each compile the same packages.
 		{{{name: "build", shell: "go list -test -export ./... >/dev/null"}}},
@@ -76,7 +84,7 @@ func testSuite(ordinary []string) []phase {
 		},
 		{{
 			{name: "unit", flags: "-short -p 4 -parallel 4", packages: strings.Join(ordinary, " ")},
-			{name: "cluster-sample", flags: "-parallel 4", packages: cluster, tests: clusterSample},
+			clusters,
 		}},
 	}
 }

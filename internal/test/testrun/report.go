@@ -22,6 +22,9 @@ func (r *result) passed(noSkip bool) bool {
 
 // line returns the stage's line of progress.
 func (r *result) line(noSkip bool) string {
+	if r.stage.leftOut != "" {
+		return fmt.Sprintf("skip  %-14s %s", r.stage.name, r.stage.leftOut)
+	}
 	verdict := "ok"
 	if !r.passed(noSkip) {
 		verdict = "FAIL"

@@ -2,6 +2,7 @@ package main
 
 import (
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -50,6 +51,19 @@ func TestVerdicts(t *testing.T) {
 				t.Errorf("passed: %v, want %v and %q in:\n%s", passed, c.passes, c.want, report)
 			}
 		})
+	}
+}
+
+func TestClustersAreLeftOutOnlyOutsideLinux(t *testing.T) {
+	clusters := func(system string) stage {
+		all := slices.Concat(slices.Concat(testSuite(nil, system)...)...)
+		return all[slices.IndexFunc(all, func(s stage) bool { return s.packages == cluster })]
+	}
+	if why := clusters("linux").leftOut; why != "" {
+		t.Errorf("left out on Linux: %s", why)
+	}
+	if passed, report := runStages(t, false, clusters("darwin")); !passed || !strings.Contains(report, "skip  cluster-sample needs Linux") {
+		t.Errorf("passed: %v, with the report:\n%s", passed, report)
 	}
 }
 

@@ -19,7 +19,8 @@ import (
 // stage is one command: either a shell command, or go test.
 type stage struct {
 	name       string
-	background bool // run at a low priority, so that it leaves the CPUs to tests that use the real clock
+	background bool   // run at a low priority, so that it leaves the CPUs to tests that use the real clock
+	leftOut    string // why the stage cannot run on this system
 
 	shell string
 
@@ -82,6 +83,9 @@ func (s stage) run(ctx context.Context, logDir string, timed []testID) *result {
 		s = s.only(timed)
 	}
 	res := &result{stage: s, logFile: filepath.Join(logDir, s.name+".log")}
+	if s.leftOut != "" {
+		return res
+	}
 	if s.timed && len(timed) == 0 {
 		res.failures = []failure{{s.name, "no earlier stage ran a test with a limit on time", "make test-all"}}
 		return res

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"holdfast/internal/test/harness"
 )
 
 const repoRoot = "../../../.."
@@ -25,6 +27,7 @@ func TestLinks(t *testing.T) { checkLinks(t, repoRoot) }
 
 // The archives and packages of a release hold only what tools/manual.sh copies. Its links work too.
 func TestLinksInRelease(t *testing.T) {
+	harness.NeedLinux(t, "the release scripts")
 	dir := t.TempDir()
 	if out, err := exec.Command(repoRoot+"/tools/manual.sh", dir).CombinedOutput(); err != nil {
 		t.Fatalf("tools/manual.sh: %v\n%s", err, out)
