@@ -3,6 +3,7 @@
 package faulty
 
 import (
+	"cmp"
 	"encoding/json"
 	"os"
 	"os/exec"
@@ -15,29 +16,44 @@ import (
 // occur exactly once.
 func Overlay(t testing.TB, source, old, changed string) string {
 	t.Helper()
-	source, err := filepath.Abs(source)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err := os.ReadFile(source)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if n := strings.Count(string(text), old); n != 1 {
-		t.Fatalf("%s has this %d times, not once:\n%s", source, n, old)
-	}
-	dir := t.TempDir()
-	replacement, file := filepath.Join(dir, "changed.go"), filepath.Join(dir, "overlay.json")
-	overlay, err := json.Marshal(map[string]map[string]string{"Replace": {source: replacement}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for path, content := range map[string][]byte{replacement: []byte(strings.Replace(string(text), old, changed, 1)), file: overlay} {
-		if err := os.WriteFile(path, content, 0o644); err != nil {
+	return OverlayAll(t, []Edit{{source, old, changed}})
+}
+
+// Edit replaces Old, which must occur exactly once in the file Source, with New.
+type Edit struct{ Source, Old, New string }
+
+// OverlayAll is Overlay for several edits.
+func OverlayAll(t testing.TB, edits []Edit) string {
+	t.Helper()
+	replace := map[string]string{}
+	for _, e := range edits {
+		source, err := filepath.Abs(e.Source)
+		if err != nil {
 			t.Fatal(err)
 		}
+		text, err := os.ReadFile(cmp.Or(replace[source], source))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if n := strings.Count(string(text), e.Old); n != 1 {
+			t.Fatalf("%s has this %d times, not once:\n%s", source, n, e.Old)
+		}
+		replace[source] = writeTemp(t, "changed.go", []byte(strings.Replace(string(text), e.Old, e.New, 1)))
 	}
-	return file
+	overlay, err := json.Marshal(map[string]map[string]string{"Replace": replace})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return writeTemp(t, "overlay.json", overlay)
+}
+
+func writeTemp(t testing.TB, name string, content []byte) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), name)
+	if err := os.WriteFile(path, content, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
 
 // BuildTest builds the tests of the current directory with a fault and returns the binary.
