@@ -15,6 +15,7 @@ import (
 
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
+	"holdfast/internal/test/harness"
 )
 
 func TestRepeatedLinesAreLimited(t *testing.T) {
@@ -117,6 +118,7 @@ func TestTextLineFormat(t *testing.T) {
 
 // A stalled log reader does not block logging, and later gets the number of dropped lines.
 func TestStalledReaderDoesNotBlock(t *testing.T) {
+	harness.NeedLinux(t, "log writes that never block")
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
