@@ -106,6 +106,12 @@ test-kubernetes: ## the chart, the manifests and their manual on a real cluster,
 	@tools/setup.sh
 	go -C deploy/check test -tags kubernetes -run '^TestKubernetes$$/$(SCENARIOS)' -parallel 6 -count=1 -v -timeout 1h
 
+.PHONY: test-machines
+test-machines: export TEST_KERNEL_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/holdfast/kernel
+test-machines: ## power cuts and the arm64 server under QEMU, and the short tests as on a Mac; see CONTRIBUTING.md
+	@tools/setup.sh
+	go test -tags machines ./internal/test/e2e/machines -count=1 -v -timeout 2h $(MACHINEFLAGS)
+
 .PHONY: fuzz
 fuzz: ## fuzz each target for FUZZTIME seconds (5)
 	FUZZTIME=$(FUZZTIME) tools/fuzz.sh
@@ -151,7 +157,7 @@ figures: compare bench-raft bench-redis-proxy bench-crowds bench-java ## the ben
 .PHONY: soak
 soak: TEST_SEED := $(shell echo $$((RANDOM << 15 | RANDOM | 1 << 30)))
 soak: export TEST_RUNTIMES := all
-soak: setup ## long runs with a fresh seed, hours: every test, the clients on every pinned runtime, ten million model steps, every seeded fault, 300,000 simulated histories, an hour of histories with real clients and random settings, a thousand kills with a journal, gaps in service, partitions that heal, the examples under every fault, attacks, a release, the demo with Compose v2, Kubernetes, a minute of each fuzz target
+soak: setup ## long runs with a fresh seed, hours: every test, the clients on every pinned runtime, ten million model steps, every seeded fault, 300,000 simulated histories, an hour of histories with real clients and random settings, a thousand kills with a journal, gaps in service, partitions that heal, the examples under every fault, attacks, a release, the demo with Compose v2, power cuts, arm64, Kubernetes, a minute of each fuzz target
 	@echo 'to run with the same seed: make soak TEST_SEED=$(TEST_SEED)'
 	$(TESTRUN) test
 	MODEL_STEPS=10000000 go test ./internal/locks -run '^TestModel$$' -count=1 -v -timeout 2h
@@ -173,6 +179,7 @@ soak: setup ## long runs with a fresh seed, hours: every test, the clients on ev
 	go test -race ./internal/test/e2e -run '^TestSixtyFourClientsOnEightKeys$$' -stress 1m -count=1 -v
 	go test ./internal/test/e2e -run '^TestJavaRelease$$/shutdowns' -shutdowns 20 -count=1 -v -timeout 30m
 	go -C deploy/check test -tags release -run '^(TestRelease|TestDemoWithComposeV2)$$' -count=1 -v
+	$(MAKE) test-machines TEST_SEED=$(TEST_SEED)
 	$(MAKE) test-kubernetes
 	FUZZTIME=60 tools/fuzz.sh
 	$(TESTRUN) rest
@@ -199,7 +206,7 @@ format:
 
 vet:
 	go vet ./...
-	go vet -tags faults ./...
+	go vet -tags faults,machines ./...
 	$(TOOL) staticcheck ./...
 	go -C deploy/check vet -tags kubernetes ./...
 	go vet deploy/check/testdata/kubernetes/observer/main.go

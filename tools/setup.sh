@@ -57,6 +57,24 @@ if [[ -n ${TEST_KUBERNETES_DIR:-} && -z ${TEST_KUBECONFIG:-} && ! -x $TEST_KUBER
     micromamba create -y -p "$TEST_KUBERNETES_DIR" -c conda-forge kubernetes-{server,node,client}=1.34 etcd=3.4 cni-plugins=1.3 coredns=1.8 </dev/null >/dev/null
 fi
 
+# Unpacks a kernel for a virtual machine. Installing the package would change how this machine boots.
+extract_kernel() (
+    if [[ -d $1/boot ]] || ((EUID != 0)) || ! command -v apt-get >/dev/null; then return; fi
+    apt-get -o DPkg::Lock::Timeout=300 update -q </dev/null
+    package=$(apt-cache depends linux-image-cloud-amd64 | awk '/Depends: linux-image/ { print $2 }') || return 0 # only Debian has it
+    echo "setup: unpacking $package in $1"
+    cd "$(mktemp -d)"
+    apt-get -o APT::Sandbox::User=root download -q "$package" </dev/null
+    mkdir -p "$1"
+    dpkg-deb -x ./*.deb "$1"
+    rm -r "$PWD"
+)
+# Only make test-machines sets this variable.
+if [[ -n ${TEST_KERNEL_DIR:-} ]]; then
+    needed+=(qemu-system-x86_64:qemu-system-x86 qemu-aarch64:qemu-user mke2fs:e2fsprogs)
+    extract_kernel "$TEST_KERNEL_DIR"
+fi
+
 "$(dirname "$0")/runtimes.sh" install || echo "setup: a runtime could not be installed: what needs it is skipped" >&2
 
 missing=()

@@ -16,7 +16,7 @@ import (
 	"holdfast/internal/test/harness"
 )
 
-var macPackages = flag.String("mac-packages", "./client/... ./cmd/server/... ./internal/... ./wire/...", "packages to test as on a Mac")
+var macPackages = flag.String("mac-packages", "./client/... ./cmd/server/... ./examples/... ./internal/... ./wire/...", "packages to test as on a Mac")
 
 // The short tests pass with the files that Go selects for macOS, and without what only Linux has.
 // The CLI is left out: it cannot list processes here without /proc.
