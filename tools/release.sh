@@ -18,7 +18,6 @@ if [[ $version != "v$(<VERSION)" && (-n ${REPOSITORY:-} || $version =~ ^v?[0-9.]
     echo "release: the source is v$(<VERSION), not $version: set it with tools/version.sh and commit" >&2
     exit 2
 fi
-# The daemon needs a Unix; the CLI runs everywhere.
 systems=${SYSTEMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64}
 
 out=$PWD/bin/release
@@ -33,7 +32,7 @@ export SOURCE_DATE_EPOCH
 programs() {
     local build=(env CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags "-s -w -X main.version=$version")
     "${build[@]}" -o "$1/" ./cmd/holdfast
-    if [[ ${GOOS:-} != windows ]]; then "${build[@]}" -o "$1/holdfastd" ./cmd/server; fi
+    "${build[@]}" -o "$1/holdfastd$(go env GOEXE)" ./cmd/server
 }
 
 # packages DIR ARCH turns the content of a Linux archive into a .deb and an .rpm.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"runtime"
 	"strings"
 	"sync"
 
@@ -48,11 +49,19 @@ func (a *app) getenv(name string) string {
 // lookupEnv is getenv, but also reports whether the variable is set.
 func (a *app) lookupEnv(name string) (string, bool) {
 	for _, entry := range a.environ {
-		if key, value, _ := strings.Cut(entry, "="); parse.Trim(key) == name {
+		if key, value, _ := strings.Cut(entry, "="); isVariable(key, name) {
 			return value, true
 		}
 	}
 	return "", false
+}
+
+// isVariable reports whether the key of an environment entry stands for the variable name.
+func isVariable(key, name string) bool {
+	if runtime.GOOS == "windows" {
+		return strings.EqualFold(parse.Trim(key), name)
+	}
+	return parse.Trim(key) == name
 }
 
 // trimmedEnv is getenv without the surrounding spaces and line endings that env files can add.

@@ -23,6 +23,9 @@ type benchReport struct {
 	headerPrinted     *bool
 }
 
+// progressWidth covers a progress line. Spaces erase it, because a Windows console may print escape sequences as text.
+const progressWidth = 72
+
 const benchRowFormat = "%-10s %6s %6s %12s %8s %8s %8s %8s %8s %8s\n"
 
 func newBenchReport(a *app, f *benchFlags) benchReport {
@@ -45,7 +48,7 @@ func (r benchReport) printProgress(p bench.Progress) {
 	*r.lastProgress = p
 	line := fmt.Sprintf("%s %3.0fs  %10d operations  %10.0f/s  %d errors", p.Workload, p.Elapsed.Seconds(), p.Operations, rate, p.Errors)
 	if r.overwriteProgress {
-		fmt.Fprintf(r.progressOut, "\r%s\x1b[K", line)
+		fmt.Fprintf(r.progressOut, "\r%-*s", progressWidth, line)
 	} else {
 		fmt.Fprintln(r.progressOut, line)
 	}
@@ -54,7 +57,7 @@ func (r benchReport) printProgress(p bench.Progress) {
 // clearProgress erases the progress line.
 func (r benchReport) clearProgress() {
 	if r.progressOut != nil && r.overwriteProgress {
-		fmt.Fprint(r.progressOut, "\r\x1b[K")
+		fmt.Fprintf(r.progressOut, "\r%*s\r", progressWidth, "")
 	}
 }
 

@@ -111,8 +111,8 @@ func TestBenchProgressLine(t *testing.T) {
 	r.printProgress(bench.Progress{Workload: bench.Closed, Elapsed: 1e9, Operations: 1000})
 	r.printProgress(bench.Progress{Workload: bench.Closed, Elapsed: 3e9, Operations: 5000, Errors: 2})
 	r.clearProgress()
-	want := "\rclosed   1s        1000 operations        1000/s  0 errors\x1b[K" +
-		"\rclosed   3s        5000 operations        2000/s  2 errors\x1b[K" + "\r\x1b[K"
+	want := "\rclosed   1s        1000 operations        1000/s  0 errors" + strings.Repeat(" ", 14) +
+		"\rclosed   3s        5000 operations        2000/s  2 errors" + strings.Repeat(" ", 14) + "\r" + strings.Repeat(" ", progressWidth) + "\r"
 	if out.String() != want {
 		t.Errorf("got %q; want %q", out.String(), want)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"holdfast/client"
 	"holdfast/cmd/holdfast/internal/session"
+	"holdfast/internal/errno"
 	"holdfast/wire"
 )
 
@@ -147,7 +148,7 @@ func withAdvice(err error) error {
 		return fmt.Errorf("%w\n%s", err, adviceAuth)
 	case errors.As(err, &refused) && refused.Code == wire.CodeNotAllowed:
 		return adviseOnDenial(err)
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case errno.Is(err, syscall.ECONNREFUSED):
 		return fmt.Errorf("%w\n%s", err, adviceNoServer)
 	}
 	return err

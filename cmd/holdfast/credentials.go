@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -61,14 +62,22 @@ func (c credential) envEntry(value, source string) (string, error) {
 	if info, err := os.Stat(value); err == nil && !info.Mode().IsRegular() {
 		return "", fmt.Errorf("--pass-credentials: %s is not a regular file, so the command could not read it again: put its content in %s", value, c.valueVar)
 	}
-	if !filepath.IsAbs(value) {
-		dir, err := os.Getwd()
-		if err != nil {
-			return "", fmt.Errorf("--pass-credentials: %w", err)
-		}
-		value = dir + string(filepath.Separator) + value // filepath.Abs would misread ".." after a symbolic link
+	path, err := absolutePath(value)
+	if err != nil {
+		return "", fmt.Errorf("--pass-credentials: %w", err)
 	}
-	return c.fileVar + "=" + value, nil
+	return c.fileVar + "=" + path, nil
+}
+
+func absolutePath(path string) (string, error) {
+	switch {
+	case filepath.IsAbs(path):
+		return path, nil
+	case runtime.GOOS == "windows": // \name and C:name are relative too, but not to the working directory
+		return filepath.Abs(path)
+	}
+	dir, err := os.Getwd()
+	return dir + "/" + path, err // filepath.Abs would misread ".." after a symbolic link
 }
 
 // jobEnviron returns run's environment without the server's secrets. With pass it has the client's
@@ -104,8 +113,8 @@ func (a *app) jobEnviron(pass bool) ([]string, error) {
 // withoutVars returns a copy of env without the named variables. It matches names as app.getenv does.
 func withoutVars(env []string, names ...string) []string {
 	return slices.DeleteFunc(slices.Clone(env), func(entry string) bool {
-		name, _, _ := strings.Cut(entry, "=")
-		return name != "" && slices.Contains(names, parse.Trim(name))
+		key, _, _ := strings.Cut(entry, "=")
+		return key != "" && slices.ContainsFunc(names, func(name string) bool { return isVariable(key, name) })
 	})
 }
 

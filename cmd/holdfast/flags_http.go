@@ -18,6 +18,7 @@ import (
 
 	"holdfast/cmd/holdfast/internal/session"
 	"holdfast/internal/connenv"
+	"holdfast/internal/errno"
 	"holdfast/internal/httpapi"
 	"holdfast/internal/parse"
 )
@@ -130,7 +131,7 @@ func explainHTTPError(err error) error {
 	switch {
 	case errors.As(err, &noActive) && noActive.AnyResponded:
 		return exitWith(exitNoActive, err)
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case errno.Is(err, syscall.ECONNREFUSED):
 		return fmt.Errorf("%w\n%s", err, adviceNoHTTP)
 	case errors.As(err, &refused) && refused.Code == "unauthenticated" && !refused.NeedsCertificate:
 		return fmt.Errorf("%w\n%s", err, adviceAuth)

@@ -31,9 +31,7 @@ environment, which overrides --config. None is required. See docs/reference/conf
 
 Flags:
 %s
-Signals:
-  SIGTERM, SIGINT   Shut down gracefully; a second signal exits at once
-  SIGHUP            Reload auth tokens, cluster secrets, certificates and the log level
+` + systemHelp + `
 
 Exit codes:
   0   Graceful shutdown

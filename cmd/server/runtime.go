@@ -5,7 +5,6 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
-	"syscall"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
@@ -16,7 +15,7 @@ import (
 func abortOnCrash() {
 	debug.SetTraceback("crash")
 	if os.Getenv("GOTRACEBACK") == "" {
-		_ = syscall.Setrlimit(syscall.RLIMIT_CORE, &syscall.Rlimit{}) // best effort: a sandbox may forbid this call
+		disableCoreDumps()
 	}
 }
 

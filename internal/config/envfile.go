@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -129,7 +130,7 @@ func unquote(name, text string) (string, error) {
 	if embeddedSettingPattern.MatchString(value) {
 		return "", errors.New("two settings run together; put each on its own line")
 	}
-	if quote != "'" && hasEnvPrefix(name) && expansionPattern.MatchString(value) {
+	if quote != "'" && hasEnvPrefix(name) && expansionPattern.MatchString(filepath.ToSlash(value)) { // on Windows, a backslash escapes nothing
 		return "", errors.New("variables and backslashes are not expanded; write the value itself, or put it in single quotes")
 	}
 	return parse.Trim(value), nil

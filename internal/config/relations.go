@@ -35,7 +35,7 @@ func (s *Settings) checkRelations() {
 	if s.Valid("HOLDFAST_OWNER_ONLY", "HOLDFAST_TOKENS_FILE") && s.OwnerOnly == "true" && s.TokensFile == "" {
 		s.addProblem("HOLDFAST_OWNER_ONLY", "requires HOLDFAST_TOKENS_FILE, which gives clients their identities")
 	}
-	if s.Valid("HOLDFAST_JOURNAL", "HOLDFAST_DATA_DIR") && s.Journal != "off" && s.DataDir == "" {
+	if !onWindows && s.Valid("HOLDFAST_JOURNAL", "HOLDFAST_DATA_DIR") && s.Journal != "off" && s.DataDir == "" {
 		s.addProblem("HOLDFAST_JOURNAL", "%s requires HOLDFAST_DATA_DIR", string(s.Journal))
 	}
 	s.checkDefaultPort("HOLDFAST_ADVERTISE_NATIVE", string(s.NativeAddr), parse.NativePort)
@@ -44,7 +44,11 @@ func (s *Settings) checkRelations() {
 	s.checkHistory()
 	s.checkTLS()
 	s.checkCluster()
-	s.checkRaft()
+	if onWindows {
+		s.refuseStorage()
+	} else {
+		s.checkRaft()
+	}
 }
 
 // listenersConflict reports whether the two listen addresses overlap.

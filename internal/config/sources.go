@@ -119,6 +119,9 @@ func (s *Settings) readEnvironment() sourceLayer {
 		if !hasEnvPrefix(name) {
 			continue
 		}
+		if onWindows { // where the case of a name does not matter
+			name = strings.ToUpper(name)
+		}
 		_ = os.Unsetenv(rawName) // Unsetenv and Setenv cannot fail for names from Environ
 		switch {
 		case value == "" && name == "HOLDFAST_AUTH_TOKEN" && strings.Trim(raw, "\r") != "":

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"holdfast/internal/errno"
 	"holdfast/internal/node"
 )
 
@@ -142,7 +143,7 @@ func (s *spareDescriptor) release() bool {
 }
 
 func isOutOfDescriptors(err error) bool {
-	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+	return errno.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
 // temporaryError marks an accept error as temporary, so that net/http retries after a pause.

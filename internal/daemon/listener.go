@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"syscall"
+
+	"holdfast/internal/errno"
 )
 
 // listen opens both ports.
@@ -43,9 +45,9 @@ func (d *Daemon) listenOn(addr, portName string, spare *spareDescriptor) (net.Li
 // listenAdvice returns advice to append to a listen error, or "".
 func listenAdvice(err error) string {
 	switch {
-	case errors.Is(err, syscall.EADDRINUSE):
+	case errno.Is(err, syscall.EADDRINUSE):
 		return "; stop the process that uses the port, or choose other ports with --native-addr and --http-addr"
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
+	case errno.Is(err, syscall.EADDRNOTAVAIL):
 		return "; use an address of this machine, or :PORT for every interface"
 	case errors.Is(err, syscall.EACCES):
 		return "; use a port above 1023, or grant holdfastd CAP_NET_BIND_SERVICE"

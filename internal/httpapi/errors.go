@@ -12,6 +12,8 @@ import (
 	"os"
 	"strings"
 	"syscall"
+
+	"holdfast/internal/errno"
 )
 
 // Problem is a node's error response, in the format of RFC 9457.
@@ -88,7 +90,7 @@ const maxProxyAttempts = 3
 func isProxyFailure(err error) bool {
 	problem, _ := errors.AsType[*Problem](err)
 	isGatewayError := problem != nil && problem.Code == "" && problem.IsRetryable()
-	return isGatewayError || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+	return isGatewayError || errors.Is(err, io.EOF) || errno.Is(err, syscall.ECONNRESET)
 }
 
 // wrapWithAddress prefixes err with base.

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"holdfast/internal/errno"
 	"holdfast/internal/node"
 	"holdfast/internal/throttle"
 	"holdfast/wire"
@@ -56,7 +57,7 @@ func (c *conn) handshakeTLS() closeReason {
 // isDisconnect reports whether a handshake failed only because the peer closed the connection or
 // stayed silent, as a load balancer's port check does.
 func isDisconnect(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, net.ErrClosed)
+	return errors.Is(err, io.EOF) || errors.Is(err, os.ErrDeadlineExceeded) || errno.Is(err, syscall.ECONNRESET) || errors.Is(err, net.ErrClosed)
 }
 
 // rejectPlaintext tells a client without TLS that TLS is required: in HTTP if it sent HTTP,

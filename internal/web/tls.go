@@ -5,7 +5,9 @@ import (
 	"crypto/tls"
 	"net"
 	"net/http"
+	"syscall"
 
+	"holdfast/internal/errno"
 	"holdfast/internal/node"
 	"holdfast/internal/web/reply"
 )
@@ -66,7 +68,7 @@ func (l errorLogWriter) Write(line []byte) (int, error) {
 // isDisconnect reports whether a handshake error means only that the client closed or timed out, as
 // a load balancer's TCP health check does.
 func isDisconnect(reason []byte) bool {
-	for _, end := range []string{"EOF", "i/o timeout", "connection reset by peer", "use of closed network connection"} {
+	for _, end := range append(errno.Texts(syscall.ECONNRESET), "EOF", "i/o timeout", "use of closed network connection") {
 		if bytes.HasSuffix(reason, []byte(end)) {
 			return true
 		}

@@ -2,13 +2,14 @@ package link
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"sync"
 	"syscall"
 	"time"
+
+	"holdfast/internal/errno"
 )
 
 // resolver dials peers by host name. It resolves the name for every dial, and falls back to the
@@ -68,7 +69,7 @@ func dialAny(ctx context.Context, ips []netip.Addr, port string) (net.Conn, erro
 		if err == nil {
 			return nc, nil
 		}
-		if failed == nil || errors.Is(failed, syscall.ECONNREFUSED) {
+		if failed == nil || errno.Is(failed, syscall.ECONNREFUSED) {
 			failed = err
 		}
 	}

@@ -1,0 +1,8 @@
+package main
+
+const systemHelp = `On Windows, holdfastd is for development and tests. It keeps its locks in memory, and refuses a data
+directory. Ctrl-C shuts it down gracefully, and a second one at once. There is no SIGHUP: restart it
+to change a setting, or use --auto-reload for auth tokens.`
+
+// disableCoreDumps does nothing: Windows writes none by default.
+func disableCoreDumps() {}
