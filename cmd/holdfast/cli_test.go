@@ -24,6 +24,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"holdfast/cmd/holdfast/internal/child"
 	"holdfast/internal/test/fakeserver"
 )
 
@@ -39,6 +40,9 @@ func allCommands(cmd *cobra.Command) []*cobra.Command {
 func TestHelp(t *testing.T) {
 	for _, cmd := range allCommands(newRootCmd(newApp(nil, nil, nil))) {
 		name := cmd.Name()
+		if name == "run" && !child.AwaitsDaemons {
+			name += "-macos"
+		}
 		args := strings.Fields(cmd.CommandPath())[1:]
 		o := runCLI(t.Context(), nil, append(args, "--help")...)
 		if o.code != 0 || o.stderr != "" {

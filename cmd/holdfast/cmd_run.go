@@ -37,72 +37,17 @@ type runFlags struct {
 	onContended     string // a key of contentionSignals; empty = send no signal
 }
 
+// leavesDaemons reports whether the lock is released as soon as the command exits by itself.
+func (f *runFlags) leavesDaemons() bool { return f.releaseOnExit || !child.AwaitsDaemons }
+
 func newRunCmd(a *app) *cobra.Command {
 	var f runFlags
 	cmd := &cobra.Command{
-		Use:   "run KEY [flags] -- CMD [ARG...]",
-		Short: "Run a command while holding a lock",
-		Long: `Wait for the lock on KEY, run CMD, and release the lock when CMD and its
-descendants have ended. The lease is extended automatically.
-
-A daemon that CMD starts, such as gpg-agent, keeps the lock too; run says so,
-even with -q. --release-on-exit releases when CMD itself exits, and leaves such
-processes running.
-
-CMD gets HOLDFAST_KEY and HOLDFAST_FENCING_TOKEN. Holdfast's secrets are removed
-from its environment; --pass-credentials passes on those of the client, which
-holdfast commands inside CMD need. A run or acquire there inherits the owner
-label through _HOLDFAST_RUN_OWNER, so that deadlocks between jobs are reported.
-
-With --slots, CMD gets the lowest free slot number, from 0, in HOLDFAST_SLOT.
-It is unset until all nodes have been upgraded to a version with slot numbers.
-A run without --slots passes on that of an enclosing run. With --weight, CMD
-gets that many numbers at once, separated by commas, such as 0,3.
-
-With --also-key, run takes all keys in ascending order, so two such runs cannot
-deadlock. It gets all or none, --wait covers all of them, and losing one counts
-as losing the lock. CMD also gets HOLDFAST_RUN_KEYS (one per line) and their
-fencing tokens in HOLDFAST_RUN_FENCES (separated by spaces), in the order given;
-HOLDFAST_KEY is KEY. --slots takes only one key.
-
-Signals (HUP, INT, QUIT, TERM, USR1, USR2, ALRM, WINCH) are forwarded to CMD;
-during the wait they cancel the request. CMD stays in holdfast's process group,
-so Ctrl-C, Ctrl-Z and pipelines work as usual.
-
-If the lease cannot be extended, CMD is ended before it expires, as --on-lost
-says: term (SIGTERM, then SIGKILL), kill, or ignore. With the defaults, SIGTERM
-comes 24s and SIGKILL 29s after the last extension. A forced release has the
-same effect at once. On Linux this covers all of CMD's descendants, and holds
-when holdfast itself is stopped or killed.
-
-A --kill-after that does not fit into a third of the lease lets CMD outlast its
-lock. run warns of that, but not with -q: try the command once without -q.
-
---hold-at-least makes a cron job run once per period although hosts start it
-seconds apart: run returns when CMD ends, and the key stays held for the rest.
-
---max-hold limits a job that hangs: that long after the grant, CMD and its
-descendants get SIGTERM, and SIGKILL after --kill-after. The lock is released
-when they have ended.
-
---on-contended signals CMD when others wait for the lock, so that it can finish
-its step and exit. On Linux, usr1 and usr2 are delayed until CMD has a handler.
-With term and --release-on-exit, run waits --kill-after once CMD has exited, sends
-SIGTERM to the processes that remain, and releases when they have ended.
-
-Exit codes: CMD's own; 75 not acquired; 76 lost, or not extended in time, while
-CMD ran; 124 ended by --max-hold; 125 holdfast itself failed; 126 CMD is not
-executable; 127 CMD was not found; 128+n CMD or the wait was ended by signal n.`,
-		Example: `  holdfast run nightly-report --try -- ./report.sh
-  holdfast run deploy --wait 10m --lease 15s -- make deploy
-  holdfast run sync-orders --hold-at-least 4m -q -- ./sync.sh
-  holdfast run backup --max-hold 2h --release-on-exit -- ./backup.sh
-  holdfast run db/orders --also-key db/stock --wait 5m -- ./report.sh
-  holdfast run gpu --slots 4 -- sh -c 'CUDA_VISIBLE_DEVICES=${HOLDFAST_SLOT:?} python train.py'
-  holdfast run scheduler --value 10.0.0.7:8080 -- ./scheduler
-  holdfast run backfill --on-contended usr1 -- ./backfill.sh
-  holdfast run db-schema --on-lost kill -- sh -c './migrate --fence "$HOLDFAST_FENCING_TOKEN"'`,
-		Args: checkRunArgs,
+		Use:     "run KEY [flags] -- CMD [ARG...]",
+		Short:   "Run a command while holding a lock",
+		Long:    runHelp(),
+		Example: runExamples,
+		Args:    checkRunArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			keys := append([]string{args[0]}, f.moreKeys...)
 			if err := f.validate(cmd, keys); err != nil {
@@ -122,7 +67,7 @@ func (f *runFlags) register(cmd *cobra.Command) {
 	f.onLost = onLostTerm
 	allowed := []string{string(onLostTerm), string(onLostKill), string(onLostIgnore)}
 	enumFlag{(*string)(&f.onLost), allowed}.register(cmd, "on-lost", "", "what CMD gets when its lock is lost")
-	cmd.Flags().DurationVar(&f.killAfter, "kill-after", 5*time.Second, "with --on-lost term or --max-hold: SIGKILL that long after SIGTERM; the\ndefault is shortened if the lease would end sooner")
+	cmd.Flags().DurationVar(&f.killAfter, "kill-after", 5*time.Second, killAfterUsage)
 	cmd.Flags().DurationVar(&f.holdAtLeast, "hold-at-least", 0, "keep the key held this long after the grant, even if CMD ends sooner;\nimplies --try unless --wait is given")
 	cmd.Flags().DurationVar(&f.maxHold, "max-hold", 0, "end CMD this long after the grant, release, and exit with 124\n(default unlimited)")
 	cmd.Flags().BoolVar(&f.releaseOnExit, "release-on-exit", false, "release when CMD exits, even if processes that it started still run")
@@ -179,7 +124,7 @@ func (a *app) runWithLock(ctx context.Context, f *runFlags, keys, argv []string)
 	if err := f.lock.resolveOwner(a); err != nil {
 		return err
 	}
-	path, err := child.Find(argv[0]) // fail before waiting for the lock
+	path, err := child.Find(argv[0], argv[1:]...) // fail before waiting for the lock
 	if err != nil {
 		return startExitError(err)
 	}

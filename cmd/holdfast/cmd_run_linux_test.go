@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"holdfast/cmd/holdfast/internal/child"
 	"holdfast/internal/httpapi"
-	"holdfast/internal/test/harness"
 )
 
 func TestClosedPipes(t *testing.T) {
@@ -50,31 +50,6 @@ func TestLostLockSignalsEveryProcess(t *testing.T) {
 	p.wantExit(exitLost)
 }
 
-func TestRunWarnsIfProcHidesProcesses(t *testing.T) {
-	t.Parallel()
-	harness.NeedRoot(t, "a mount over /proc")
-	s := startServer(t)
-	const (
-		hide     = "mount -t proc -o hidepid=ptraceable proc /proc"
-		dropCaps = ` && set -- setpriv --bounding-set=-all --inh-caps=-all "$@"`
-	)
-	for _, c := range []struct{ flags, confine, want string }{
-		{"", "true", ""},
-		{"", "mount -t tmpfs none /proc", "/proc is not mounted"},
-		{"", hide + dropCaps, "hidepid"},
-		{"--pid --fork", hide + dropCaps, "hidepid"},                                     // as in a container, PID 1 is visible
-		{"--pid --fork", hide, ""},                                                       // root sees every process
-		{"--pid --fork", "mount -t proc -o hidepid=invisible proc /proc" + dropCaps, ""}, // so does group 0
-		{"--pid --fork", "mount -t proc -o hidepid=invisible,gid=77 proc /proc" + dropCaps, "hidepid"},
-		{"--pid --fork", hide + " && mount -t proc proc /proc" + dropCaps, ""},
-	} {
-		p := s.startCLI(`exec unshare --mount `+c.flags+` sh -c '`+c.confine+` && exec "$@"' sh "$@"`, "run", "job", "--", "true")
-		if o := p.wantExit(exitOK); !strings.Contains(o.stderr, c.want) || (o.stderr == "") != (c.want == "") {
-			t.Errorf("%+v: %+v", c, o)
-		}
-	}
-}
-
 func TestLostLockWhileStderrIsFull(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
@@ -89,9 +64,13 @@ func TestLostLockWhileStderrIsFull(t *testing.T) {
 func TestSIGKILLEndsGrandchildren(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
+	clearEnv := "env -i"
+	if !child.AwaitsDaemons { // polling finds this orphan by its environment
+		clearEnv = ""
+	}
 	for _, victim := range []string{"run", "guardian"} {
 		p := s.startRun(victim, append([]string{"--kill-after", "50ms"},
-			shellArgs(`echo $PPID; (env -i setsid sh -c 'trap "" TERM; echo ready; exec sleep 100' &); sleep 100`)...)...)
+			shellArgs(`echo $PPID; (`+clearEnv+` setsid sh -c 'trap "" TERM; echo ready; exec sleep 100' &); sleep 100`)...)...)
 		pid, err := strconv.Atoi(p.nextLine())
 		if err != nil {
 			t.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -123,18 +124,26 @@ func (r *runner) start(path string, argv []string) (err error) {
 			shortDuration(f.killAfter), shortDuration(r.schedule.lease), shortDuration(r.schedule.killGrace().Truncate(time.Millisecond)))
 	}
 	if err := child.CheckTracking(); err != nil {
-		r.warnings.warn("%v, so processes that the command starts may not be found in time, and can outlast its lock", err)
+		r.warnOfWeakTracking(err)
 	}
 	r.process, err = child.Start(&child.Command{
-		Path: path, Args: argv, Env: r.commandEnv(),
+		Path: path, Args: argv, Env: r.commandEnv(), OnWeakTracking: r.warnOfWeakTracking,
 		KillAfter: f.killAfter, FullKillAfter: r.mayOutlastLease(), DeathSignal: f.onLost.deathSignal(),
 	}, r.deadline())
 	return err
 }
 
+func (r *runner) warnOfWeakTracking(reason error) {
+	if errors.Is(reason, child.ErrPolling) {
+		r.warnings.warn("%v, so one that detaches from the command at once can be missed", reason)
+	} else {
+		r.warnings.warn("%v, so processes that the command starts may not be found in time, and can outlast its lock", reason)
+	}
+}
+
 // mayOutlastLease reports whether an explicit --kill-after is longer than the lease allows.
 func (r *runner) mayOutlastLease() bool {
-	return r.flags.onLost == onLostTerm && r.flags.killAfterGiven && r.flags.killAfter > r.schedule.killGrace()
+	return child.HasSignals && r.flags.onLost == onLostTerm && r.flags.killAfterGiven && r.flags.killAfter > r.schedule.killGrace()
 }
 
 // deathSignal returns the signal that the command gets if holdfast dies and so stops extending the
@@ -153,6 +162,8 @@ func startExitError(err error) error {
 	switch {
 	case errors.Is(err, child.ErrOverdue):
 		return exitWith(exitNotAcquired, errors.New("the lock was granted, but too little of its lease was left to start the command"))
+	case errors.Is(err, child.ErrNotFound) && runtime.GOOS == "windows":
+		return exitWith(exitNotFound, fmt.Errorf("%w\nPut 'cmd /c' before a built-in command such as echo", err))
 	case errors.Is(err, child.ErrNotFound):
 		return exitWith(exitNotFound, err)
 	case errors.Is(err, child.ErrNotExecutable):

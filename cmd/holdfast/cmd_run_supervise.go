@@ -45,7 +45,7 @@ type runner struct {
 	grantedAt         time.Time // of the last lock
 
 	commandExited  bool           // the command has exited; its descendants may still run
-	detached       bool           // --release-on-exit has left those descendants alone
+	detached       bool           // those descendants are left alone: see leavesDaemons
 	lastForwarded  syscall.Signal // the last termination signal that was forwarded
 	stopRequested  bool           // the command got a termination signal, from run or a terminal
 	yielding       bool           // the command got SIGTERM because others wait
@@ -97,7 +97,7 @@ func (r *runner) supervise() (status child.Status) {
 			leftoverTimer = nil
 			switch {
 			case len(r.locks.held()) == 0:
-			case r.maxHoldReached || r.flags.releaseOnExit:
+			case r.maxHoldReached || r.flags.leavesDaemons():
 				r.warnAboutLeftovers("the lock is kept until they end")
 			default:
 				r.warnAboutLeftovers("the lock is kept until they end (see --release-on-exit and --max-hold)")
@@ -114,6 +114,9 @@ func (r *runner) supervise() (status child.Status) {
 			}
 			if len(r.process.Overdue()) > 0 {
 				r.onOverdue()
+			}
+			if r.detached && !r.flags.releaseOnExit && !r.warnings.quiet {
+				r.warnAboutLeftovers("the lock is not kept for them")
 			}
 			return status
 		}
@@ -173,30 +176,36 @@ func (r *runner) onContended(key string) (retry <-chan time.Time) {
 }
 
 // onExit handles the command's exit. If a forwarded signal killed the command, its descendants get
-// that signal too, as they would from a terminal. If it has yielded under --release-on-exit, onExit
-// returns a timer for endLeftovers.
+// that signal too, as they would from a terminal. If it has yielded under --release-on-exit, or was
+// interrupted on a system where no signal could end them later, onExit returns a timer for endLeftovers.
 func (r *runner) onExit(status child.Status) (cleanupTimer <-chan time.Time) {
 	r.commandExited = true
+	interrupted := r.stopRequested || status.Interrupted || isTerminationSignal(status.Signal)
 	if status.Signal != 0 && status.Signal == r.lastForwarded {
 		r.process.SignalAll(status.Signal)
-	} else if r.yielding && r.flags.releaseOnExit {
+	} else if (r.yielding && r.flags.leavesDaemons()) || (interrupted && !child.HasSignals) {
 		cleanupTimer = time.After(r.flags.killAfter)
 	}
 	// The processes of an interrupted job may still be cleaning up.
-	if interrupted := r.stopRequested || isTerminationSignal(status.Signal); r.flags.releaseOnExit && !interrupted {
+	if r.flags.leavesDaemons() && !interrupted {
 		r.detached = true
 		r.process.Detach()
 	}
 	return cleanupTimer
 }
 
-// endLeftovers sends SIGTERM to the processes that remain after the command has yielded, unless the
+// endLeftovers sends SIGTERM to the processes that remain after the command was stopped, unless the
 // deadline is already terminating them. A daemon among them would keep the lock for ever.
 func (r *runner) endLeftovers() {
-	if r.abortErr == nil && !r.maxHoldReached {
+	switch {
+	case r.abortErr != nil || r.maxHoldReached:
+		return
+	case r.yielding:
 		r.warnAboutLeftovers("sending them SIGTERM, because others wait for the lock")
-		r.process.SignalAll(syscall.SIGTERM)
+	default:
+		r.warnAboutLeftovers("killing them, because the command was interrupted")
 	}
+	r.process.SignalAll(syscall.SIGTERM)
 }
 
 // onMaxHold starts to terminate the job. The lease is extended until the job has exited, and still
@@ -206,7 +215,7 @@ func (r *runner) onMaxHold() {
 		return
 	}
 	r.maxHoldReached = true
-	r.warnings.warn("--max-hold %s has passed: ending the command (SIGTERM, SIGKILL after %s)", shortDuration(r.flags.maxHold), shortDuration(r.flags.killAfter))
+	r.warnings.warn("--max-hold %s has passed: %s", shortDuration(r.flags.maxHold), describeEnding(shortDuration(r.flags.killAfter)))
 	deadline := r.deadline()
 	deadline.Term = time.Now()
 	r.process.SetDeadline(deadline)
@@ -252,8 +261,16 @@ func (r *runner) recordAbort(reason error, grace time.Duration) {
 	if r.flags.onLost == onLostKill {
 		r.warnings.warn("%v: killing the command", reason)
 	} else {
-		r.warnings.warn("%v: ending the command (SIGTERM, SIGKILL after %v)", reason, grace.Truncate(time.Millisecond))
+		r.warnings.warn("%v: %s", reason, describeEnding(grace.Truncate(time.Millisecond).String()))
 	}
+}
+
+// describeEnding says what the deadline's SIGTERM does on this system.
+func describeEnding(grace string) string {
+	if !child.HasSignals {
+		return "killing the command"
+	}
+	return "ending the command (SIGTERM, SIGKILL after " + grace + ")"
 }
 
 func (r *runner) warnAboutLeftovers(consequence string) {

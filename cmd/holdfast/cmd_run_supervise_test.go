@@ -32,6 +32,7 @@ func (j *fakeJob) Overdue() <-chan syscall.Signal { return j.overdue }
 func (j *fakeJob) Exited() <-chan child.Status    { return j.exited }
 func (j *fakeJob) Gone() <-chan struct{}          { return j.gone }
 func (j *fakeJob) Children() []int                { return []int{42} }
+func (j *fakeJob) Detach()                        {}
 
 func (j *fakeJob) SetDeadline(d child.Deadline) {
 	j.deadlineMissed = j.deadlineMissed || j.deadline.Passed(time.Now())

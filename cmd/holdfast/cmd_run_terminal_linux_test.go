@@ -10,9 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/test/harness"
-
 	"golang.org/x/sys/unix"
+
+	"holdfast/cmd/holdfast/internal/child"
+	"holdfast/internal/test/harness"
 )
 
 // terminal is a pseudo-terminal that the test types into and reads from.
@@ -81,6 +82,10 @@ func (tty *terminal) wantLine(want string) {
 	tty.t.Helper()
 	if !tty.lines.Scan() {
 		tty.t.Fatalf("the terminal ends: %v; want %q", tty.lines.Err(), want)
+	}
+	if !child.AwaitsDaemons && tty.lines.Text()+"\n" == pollingNotice {
+		tty.wantLine(want)
+		return
 	}
 	if got := strings.TrimSpace(tty.lines.Text()); !strings.HasSuffix(got, want) {
 		tty.t.Fatalf("the terminal shows %q; want %q", got, want)

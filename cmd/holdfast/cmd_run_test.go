@@ -14,9 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/internal/test/harness"
-
 	"golang.org/x/sys/unix"
+
+	"holdfast/cmd/holdfast/internal/child"
+	"holdfast/internal/test/harness"
 )
 
 // shellArgs returns the trailing arguments for run that execute a shell script.
@@ -230,31 +231,9 @@ func TestRunSignalTerminatesDescendants(t *testing.T) {
 	}
 	p.signal(unix.SIGTERM)
 	p.wantExit(143)
-	if err := unix.Kill(pid, 0); err != unix.ESRCH {
+	wantEOF(t, p.stdout)
+	if err := unix.Kill(pid, 0); child.AwaitsDaemons && err != unix.ESRCH { // elsewhere it is a zombie until init reaps it
 		t.Errorf("the command's child after the end: %v", err)
-	}
-	s.wantFree("job")
-}
-
-// The lock is held until all of the command's descendants have exited.
-func TestRunWaitsForLeftoverProcesses(t *testing.T) {
-	t.Parallel()
-	s := startServer(t)
-	fifo := filepath.Join(t.TempDir(), "fifo")
-	if err := unix.Mkfifo(fifo, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	p := s.startRun("job", shellArgs(fmt.Sprintf("(setsid sh -c 'echo $$; read word <%s; echo $word' &); exit 9", fifo))...)
-	pid := p.nextLine()
-	p.awaitStderr()   // the warning comes a second after the command has exited
-	s.wantHeld("job") // its descendant is still running
-	if err := os.WriteFile(fifo, []byte("on\n"), 0); err != nil {
-		t.Fatal(err)
-	}
-	p.wantLine("on")
-	o := p.wantExit(9)
-	if want := "holdfast: processes that the command left behind still run (pid " + pid + "): the lock is kept until they end (see --release-on-exit and --max-hold)\n"; o.stderr != want {
-		t.Errorf("standard error %q; want %q", o.stderr, want)
 	}
 	s.wantFree("job")
 }
@@ -328,24 +307,6 @@ func TestRunSignalsContention(t *testing.T) {
 			}
 		})
 	}
-}
-
-// If others are already waiting when the command starts, the signal is delayed until the command
-// has a handler.
-func TestRunDelaysContentionSignalUntilHandled(t *testing.T) {
-	t.Parallel()
-	s := startServer(t)
-	first := s.holdLock("job")
-	p := s.startRun("job", append([]string{"--on-contended", "usr2"}, shellArgs(`sleep 0.5; trap 'echo told; kill -KILL $PID; exit 0' USR2; `+waitForever)...)...)
-	first.awaitWaiter()
-	next := s.startRun("job", "--", "echo", "next")
-	first.awaitWaiter()
-	first.release()
-	p.wantLine("ready")
-	p.wantLine("told")
-	p.wantExit(0)
-	next.wantLine("next")
-	next.wantExit(0)
 }
 
 // While holdfast is stopped, the lease is not extended, and the next waiter gets the lock.

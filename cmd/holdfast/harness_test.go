@@ -17,6 +17,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"holdfast/cmd/holdfast/internal/child"
 	"holdfast/cmd/holdfast/internal/session"
 	"holdfast/internal/test/harness"
 	"holdfast/wire"
@@ -38,11 +39,17 @@ func withRace(p harness.Program) harness.Program {
 	return p
 }
 
+// pollingNotice begins every run on macOS. Only TestRunSaysThatItPolls sees it.
+const pollingNotice = "holdfast: this system tracks processes by polling, so one that detaches from the command at once can be missed\n"
+
 func TestMain(m *testing.M) {
+	if !child.AwaitsDaemons {
+		holdfast.Tags = "maclogic"
+	}
 	// If SIGHUP was ignored when the tests started, the programs under test would inherit that.
 	// Catching it here gives them the default handling.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
-	goleak.VerifyTestMain(harness.WithPrograms(m, holdfast, holdfastd, goDriver))
+	goleak.VerifyTestMain(harness.WithPrograms(m, holdfast, holdfastd, goDriver, harness.Holdfast))
 }
 
 // testServer is a holdfastd process started by a test.
@@ -141,13 +148,21 @@ type outputBuffer struct {
 }
 
 func (o *outputBuffer) Write(b []byte) (int, error) {
+	text := b
+	if !child.AwaitsDaemons {
+		text = bytes.ReplaceAll(b, []byte(pollingNotice), nil)
+	}
+	if len(text) == 0 {
+		return len(b), nil
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	select {
 	case o.written <- struct{}{}:
 	default:
 	}
-	return o.buf.Write(b)
+	o.buf.Write(text)
+	return len(b), nil
 }
 
 func (o *outputBuffer) String() string {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -21,7 +22,8 @@ const BinDirEnv = "TEST_BIN_DIR"
 type Program struct {
 	Name    string // of the executable
 	Package string
-	Race    bool // build it with the race detector
+	Race    bool   // build it with the race detector
+	Tags    string // build tags
 }
 
 var (
@@ -36,10 +38,14 @@ func (p Program) Path() string {
 	if binDir == "" {
 		panic("harness: TestMain does not call WithPrograms")
 	}
-	if p.Race {
-		return filepath.Join(binDir, "race", p.Name)
+	name := p.Name
+	if runtime.GOOS == "windows" {
+		name += ".exe"
 	}
-	return filepath.Join(binDir, p.Name)
+	if p.Race {
+		return filepath.Join(binDir, p.Tags, "race", name)
+	}
+	return filepath.Join(binDir, p.Tags, name)
 }
 
 // Main builds programs and then runs a package's tests. goleak.VerifyTestMain accepts it.
@@ -93,7 +99,7 @@ func (p Program) build() error {
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command("go", "build", "-buildvcs=false", fmt.Sprint("-race=", p.Race), "-ldflags=-w -X main.version="+Version, "-o", p.Path(), p.Package)
+	cmd := exec.Command("go", "build", "-buildvcs=false", fmt.Sprint("-race=", p.Race), "-tags="+p.Tags, "-ldflags=-w -X main.version="+Version, "-o", p.Path(), p.Package)
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w\n%s", err, out)

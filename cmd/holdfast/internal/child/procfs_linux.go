@@ -2,7 +2,6 @@ package child
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -13,12 +12,6 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
-
-// processTable is a snapshot of some processes and their descendants.
-type processTable struct {
-	children   map[int][]int // by parent PID
-	isGuardian map[int]bool
-}
 
 // readSubtrees returns a snapshot of pids and their descendants.
 func readSubtrees(childrenOf childLister, pids []int) processTable {
@@ -121,19 +114,6 @@ func scanAllProcesses() childLister {
 
 // processesWithParent lists the children of ppid.
 func processesWithParent(ppid int) []int { return newChildLister()(ppid) }
-
-// CheckTracking returns an error if the descendants of a command cannot be found reliably.
-func CheckTracking() error {
-	switch {
-	case !procUsable():
-		return errors.New("/proc is not mounted for this PID namespace")
-	case !hasChildrenFiles():
-		return errors.New("the kernel lacks CONFIG_PROC_CHILDREN")
-	case isHidden(1), hidepidApplies(): // in a container, PID 1 may be visible
-		return errors.New("/proc hides processes (hidepid)")
-	}
-	return nil
-}
 
 // hidepidApplies reports whether /proc is mounted with hidepid, and this process is not exempt.
 func hidepidApplies() bool {

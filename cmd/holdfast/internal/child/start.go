@@ -23,14 +23,30 @@ type Command struct {
 	FullKillAfter bool
 
 	// DeathSignal is sent to the command and its descendants as soon as this process dies, even by
-	// SIGKILL, as if the deadline had passed. 0 means none. Linux only.
+	// SIGKILL, as if the deadline had passed. 0 means none.
 	DeathSignal syscall.Signal
+
+	// OnWeakTracking is called by Start with a problem that CheckTracking could not foresee.
+	OnWeakTracking func(error)
+
+	// Marker is set by Start: it is the environment entry by which polling finds orphans.
+	Marker string
 }
 
-// Process is a running command and, on Linux, its descendants.
+// Start starts the command with this process's standard input, output and error.
+// Its error is a *StartError.
+func Start(c *Command, d Deadline) (Process, error) {
+	p, err := start(c, d)
+	if err != nil {
+		return nil, newStartError(c.Path, err)
+	}
+	return p, nil
+}
+
+// Process is a running command and its descendants.
 type Process interface {
 	job
-	// SetDeadline replaces the deadline. On Linux it is enforced even if this process is stopped or
+	// SetDeadline replaces the deadline. A guardian enforces it even if this process is stopped or
 	// killed. Once SIGTERM has been sent, SIGKILL always follows.
 	SetDeadline(Deadline)
 	// Overdue yields each signal that the deadline causes, before Gone is closed.
@@ -52,7 +68,7 @@ type job interface {
 	Detach()
 	// HasHandler reports whether the command has a handler for sig, or true if that is unknown.
 	HasHandler(sig syscall.Signal) bool
-	// Children returns the PIDs of the command and of the adopted orphans that are still running.
+	// Children returns the PIDs of the running processes: at least those of the command and the orphans.
 	Children() []int
 }
 
@@ -60,13 +76,8 @@ type job interface {
 type Status struct {
 	Code   int            // exit code, if Signal is 0
 	Signal syscall.Signal // the signal that killed the process, or 0
-}
 
-func statusFromWait(w syscall.WaitStatus) Status {
-	if w.Signaled() {
-		return Status{Signal: w.Signal()}
-	}
-	return Status{Code: w.ExitStatus()}
+	Interrupted bool // Code says that Ctrl-C ended the process; only on Windows
 }
 
 // ErrNotFound and ErrNotExecutable are reasons why a command cannot be started.
@@ -78,11 +89,17 @@ var (
 // ErrOverdue means that a command was not started because its deadline had passed.
 var ErrOverdue = errors.New("the deadline has passed")
 
+// ErrPolling is the result of CheckTracking on a system without subreapers, such as macOS.
+var ErrPolling = errors.New("this system tracks processes by polling")
+
 // Find looks up name as a shell does. It accepts a relative path found through PATH, because the
-// user's shell would run that too.
-func Find(name string) (path string, err error) {
+// user's shell would run that too. It also checks that args can be passed to the command.
+func Find(name string, args ...string) (path string, err error) {
 	path, err = exec.LookPath(name)
 	if err != nil && !errors.Is(err, exec.ErrDot) {
+		return "", newStartError(name, err)
+	}
+	if err := QuoteArguments(&exec.Cmd{Path: path, Args: append([]string{name}, args...)}); err != nil {
 		return "", newStartError(name, err)
 	}
 	return path, nil
@@ -100,7 +117,7 @@ func newStartError(name string, err error) error {
 	switch {
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 		cause = ErrNotFound
-	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.ENOEXEC), errors.Is(err, syscall.EISDIR):
+	case errors.Is(err, fs.ErrPermission), errors.Is(err, errBadFormat), errors.Is(err, syscall.EISDIR):
 		cause = ErrNotExecutable
 	default:
 		return &StartError{Name: name, Reason: err, Cause: err}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/cmd/holdfast/internal/child"
 	"holdfast/cmd/holdfast/internal/conformance/lines"
 )
 
@@ -46,6 +47,9 @@ func startDriver(ctx context.Context, command []string, r *traceLog) (*driverPro
 		trace: r, stdoutDone: make(chan struct{}), responses: make(map[int]*driverLine), changedSignal: make(chan struct{}),
 	}
 	p.cmd = exec.CommandContext(ctx, command[0], command[1:]...)
+	if err := child.QuoteArguments(p.cmd); err != nil {
+		return nil, fmt.Errorf("start the driver: %w", err)
+	}
 	p.cmd.WaitDelay = driverExitTimeout
 	p.cmd.Stderr = &p.stderr
 	stdout, err := p.cmd.StdoutPipe()

@@ -1,8 +1,9 @@
+//go:build unix
+
 package child
 
 import (
 	"encoding/gob"
-	"fmt"
 	"os"
 	"strconv"
 	"sync/atomic"
@@ -14,42 +15,18 @@ import (
 // guardedProcess is a command that runs under a guardian. If either this process or the guardian is
 // killed, the other terminates the command and its descendants.
 type guardedProcess struct {
-	guardian       *processTree
+	guardian       tree
 	pid            int // PID of the command
 	requests       *gob.Encoder
 	overdueSignals chan syscall.Signal // buffered for both SIGTERM and SIGKILL
 	exited         chan Status
 	gone           chan struct{}
 	detached       atomic.Bool
+	ending         atomic.Bool // all processes were signalled
 }
 
-// Start starts the command with this process's standard input, output and error.
-// Its error is a *StartError.
-func Start(c *Command, d Deadline) (p Process, err error) {
-	if procUsable() {
-		p, err = startGuarded(c, d)
-	} else { // without /proc, a guardian could not find the descendants
-		p, err = startWithoutGuardian(c, d)
-	}
-	if err != nil {
-		return nil, newStartError(c.Path, err)
-	}
-	return p, nil
-}
-
-func startWithoutGuardian(c *Command, d Deadline) (Process, error) {
-	t, err := startTree(c, d)
-	if err != nil {
-		return nil, err
-	}
-	return newWatchdog(t, c, d), nil
-}
-
-func startGuarded(c *Command, d Deadline) (*guardedProcess, error) {
-	guardian, socket, err := startGuardian()
-	if err != nil {
-		return nil, fmt.Errorf("start the guardian process: %v", err) // not %w: it must not be classified as the command's error
-	}
+// startGuarded has the guardian start the command.
+func startGuarded(guardian tree, socket *os.File, c *Command, d Deadline) (Process, error) {
 	g := &guardedProcess{
 		guardian: guardian, requests: gob.NewEncoder(socket),
 		overdueSignals: make(chan syscall.Signal, 2), exited: make(chan Status, 1), gone: make(chan struct{}),
@@ -72,7 +49,11 @@ func startGuarded(c *Command, d Deadline) (*guardedProcess, error) {
 	return g, nil
 }
 
-func startGuardian() (*processTree, *os.File, error) {
+func startGuardian(how tracking, marker string) (tree, *os.File, error) {
+	path, err := how.executable()
+	if err != nil {
+		return nil, nil, err
+	}
 	// The guardian inherits its end of the socket under the same descriptor number, because
 	// descriptor 3 may be meant for the command.
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
@@ -81,7 +62,9 @@ func startGuardian() (*processTree, *os.File, error) {
 	}
 	defer unix.Close(fds[1])
 	unix.CloseOnExec(fds[0])
-	guardian, err := startTree(&Command{Path: "/proc/self/exe", Args: []string{guardianName, strconv.Itoa(fds[1])}}, Deadline{})
+	guardian, err := how.start(&Command{
+		Path: path, Args: []string{guardianName, strconv.Itoa(fds[1])}, Env: []string{guardianEnv + "=" + how.mode}, Marker: marker,
+	}, Deadline{})
 	if err != nil {
 		unix.Close(fds[0])
 		return nil, nil, err
@@ -99,6 +82,7 @@ func (g *guardedProcess) wait(in *gob.Decoder, socket *os.File) {
 			break
 		}
 		if e.Overdue != 0 {
+			g.ending.Store(true)
 			g.overdueSignals <- e.Overdue
 		} else {
 			reported = true
@@ -106,14 +90,17 @@ func (g *guardedProcess) wait(in *gob.Decoder, socket *os.File) {
 		}
 	}
 	status := <-g.guardian.Exited()
-	if status != (Status{}) { // the guardian died, and its orphans are now children of this process
+	// This process tracks the job too. It takes over if the guardian has died or, with polling, has
+	// missed a process of a job that it ended.
+	_, polled := g.guardian.(*polledTree)
+	if status != (Status{}) || (polled && g.ending.Load()) {
 		g.guardian.SignalAll(unix.SIGKILL)
 	}
 	if !reported {
 		g.exited <- status
 	}
-	if g.detached.Load() {
-		g.guardian.Detach() // the guardian's orphans are now children of this process
+	if g.detached.Load() || polled {
+		g.guardian.Detach()
 	}
 	<-g.guardian.Gone()
 }
@@ -122,7 +109,7 @@ func (g *guardedProcess) Exited() <-chan Status              { return g.exited }
 func (g *guardedProcess) Overdue() <-chan syscall.Signal     { return g.overdueSignals }
 func (g *guardedProcess) Gone() <-chan struct{}              { return g.gone }
 func (g *guardedProcess) HasHandler(sig syscall.Signal) bool { return hasHandler(g.pid, sig) }
-func (g *guardedProcess) Children() []int                    { return processesWithParent(g.guardian.pid) }
+func (g *guardedProcess) Children() []int                    { return g.guardian.guardedPIDs() }
 
 // SetDeadline sends the deadline to the guardian. Like the methods below, it ignores a failed send,
 // which means that the guardian has exited, and with it the command.
@@ -132,6 +119,7 @@ func (g *guardedProcess) SetDeadline(d Deadline) {
 }
 
 func (g *guardedProcess) SignalAll(sig syscall.Signal) {
+	g.ending.Store(true)
 	g.requests.Encode(controlRequest{Signal: sig, All: true})
 }
 

@@ -1,3 +1,5 @@
+//go:build unix
+
 package child
 
 import (
@@ -13,7 +15,7 @@ type monotonicTime time.Duration
 
 func monotonicNow() monotonicTime {
 	var now unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) // cannot fail: the Go runtime depends on this clock too
+	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) // cannot fail: every Unix has this clock
 	return monotonicTime(now.Nano())
 }
 

@@ -1,3 +1,5 @@
+//go:build unix
+
 package child
 
 import (
@@ -17,6 +19,9 @@ import (
 
 // guardianName is the guardian's argv[0]; argv[1] is the socket's descriptor.
 const guardianName = "holdfast-guardian"
+
+// guardianEnv marks a process as a guardian, and holds its tracking mode. An emulator may replace argv[0].
+const guardianEnv = "_HOLDFAST_GUARDIAN"
 
 type startRequest struct {
 	Command  Command
@@ -47,7 +52,7 @@ type jobEvent struct {
 // RunGuardian never returns if this process was started as a guardian. A program
 // that uses Start must call it first in main.
 func RunGuardian() {
-	if len(os.Args) != 2 || os.Args[0] != guardianName {
+	if len(os.Args) != 2 || os.Getenv(guardianEnv) == "" {
 		return
 	}
 	fd, err := strconv.Atoi(os.Args[1])
@@ -61,13 +66,17 @@ func RunGuardian() {
 
 func serveGuardian(socket *os.File) {
 	relaySignals()
-	delegated := catchDelegatedSignals()
+	how := polling
+	if os.Getenv(guardianEnv) != pollingMode {
+		how = bestTracking()
+	}
+	delegated := catchDelegatedSignals(how)
 	in, out := gob.NewDecoder(socket), gob.NewEncoder(socket)
 	var start startRequest
 	if in.Decode(&start) != nil {
 		return
 	}
-	t, err := startTree(&start.Command, start.Deadline.toDeadline())
+	t, err := how.start(&start.Command, start.Deadline.toDeadline())
 	if err != nil {
 		resp := startResponse{Errno: unix.EINVAL, Overdue: errors.Is(err, ErrOverdue)}
 		errors.As(err, &resp.Errno)
@@ -78,9 +87,9 @@ func serveGuardian(socket *os.File) {
 	// survives a SIGKILL to the group and gets no signals from the terminal.
 	unix.Setsid()
 	w := newWatchdog(t, &start.Command, start.Deadline.toDeadline())
-	out.Encode(startResponse{PID: t.pid})
+	out.Encode(startResponse{PID: t.commandPID()})
 	go serveControlRequests(in, w, start.Command.DeathSignal)
-	go serveDelegatedSignals(delegated, t)
+	go serveDelegatedSignals(delegated, how.carriers, t)
 	sendEvents(out, w)
 }
 

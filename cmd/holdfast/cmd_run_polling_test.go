@@ -1,0 +1,68 @@
+//go:build darwin || (linux && maclogic)
+
+package main
+
+import (
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+func TestRunSaysThatItPolls(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	for flag, want := range map[string]string{"--try": pollingNotice, "-q": ""} {
+		if o := s.startCLI(`exec "$@" 2>&1`, "run", "job", flag, "--", "true").wantExit(0); o.stdout != want {
+			t.Errorf("%s: %q; want %q", flag, o.stdout, want)
+		}
+	}
+}
+
+// The daemon is a server, because macOS hides the environment of its own programs.
+func TestRunLeavesADaemonAndNamesIt(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	ready := filepath.Join(t.TempDir(), "log")
+	p := s.startRun("job", "--", "/bin/sh", "-c",
+		`("$0" --native-addr 127.0.0.1:0 --http-addr 127.0.0.1:0 >"$1" 2>&1 & echo $!); until [ -s "$1" ]; do sleep 0.01; done; exit 9`, holdfastd.Path(), ready)
+	pid, err := strconv.Atoi(p.nextLine())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Kill(pid, unix.SIGKILL)
+	if o := p.wantExit(9); !strings.Contains(o.stderr, fmt.Sprintf("(pid %d): the lock is not kept", pid)) {
+		t.Errorf("%+v", o)
+	}
+	s.wantFree("job")
+	if err := unix.Kill(pid, 0); err != nil {
+		t.Errorf("the daemon was ended: %v", err)
+	}
+}
+
+// The worker has no marker and outlives its shell. The bystander shares run's process group.
+func TestStoppedJobKeepsTheLockForItsWorker(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	const worker = `trap 'echo $$' TERM; echo ready; while :; do sleep 0.05; done`
+	p := s.startCLI(`(trap 'echo bystander' TERM; while kill -0 $$; do sleep 0.05; done) 2>/dev/null & exec "$@"`,
+		"run", "job", "--", "/bin/sh", "-c", `env -i /bin/sh -c "$0"; true`, worker)
+	p.wantLine("ready")
+	p.signal(unix.SIGTERM)
+	pid, err := strconv.Atoi(p.nextLine())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for !strings.Contains(p.stderr.String(), "the lock is kept") {
+		p.awaitStderr()
+	}
+	s.wantHeld("job")
+	unix.Kill(pid, unix.SIGKILL)
+	if o := p.wantExit(143); o.stdout != "" {
+		t.Errorf("further signals: %+v", o)
+	}
+	s.wantFree("job")
+}

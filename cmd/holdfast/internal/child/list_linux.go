@@ -1,0 +1,30 @@
+package child
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+
+	"github.com/prometheus/procfs"
+)
+
+// listProcesses returns the processes that have not exited.
+func listProcesses() (list []listedProcess, err error) {
+	if !procUsable() {
+		return nil, errNoProc
+	}
+	all, err := procfs.AllProcs()
+	for _, p := range all {
+		// A process whose main thread has exited is shown as a zombie too.
+		if stat, err := p.Stat(); err == nil && (stat.State != "Z" || stat.NumThreads > 1) {
+			list = append(list, listedProcess{processID{p.PID, int64(stat.Starttime)}, stat.PPID})
+		}
+	}
+	return list, err
+}
+
+// hasEnvEntry reports whether a process was started with entry in its environment.
+func hasEnvEntry(pid int, entry string) bool {
+	block, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
+	return bytes.Contains(append([]byte{0}, block...), []byte("\x00"+entry+"\x00"))
+}

@@ -1,0 +1,9 @@
+//go:build unix && !linux && !darwin
+
+package child
+
+import "errors"
+
+func listProcesses() ([]listedProcess, error) { return nil, errors.ErrUnsupported }
+
+func hasEnvEntry(int, string) bool { return false }

@@ -1,0 +1,97 @@
+//go:build unix
+
+package child
+
+import "crypto/rand"
+
+// processID identifies a process although PIDs are reused.
+type processID struct {
+	pid     int
+	started int64 // in the system's own unit
+}
+
+// listedProcess is an entry of the system's process list.
+type listedProcess struct {
+	processID
+	parent int
+}
+
+// members is the set of a job's processes. A process joins if a listing shows it as the child of a
+// member. If its parent exits before that, only the marker in its environment identifies it.
+type members struct {
+	marker      string
+	list        func() ([]listedProcess, error)
+	hasEnvEntry func(pid int, entry string) bool
+	older       map[processID]bool // the processes that existed before the job
+
+	byPID map[int]listedProcess
+}
+
+// newMarker returns an environment entry that is unique to one job. The name is the unique part, so
+// that the job of a nested run inherits the outer markers too.
+func newMarker() string { return "_HOLDFAST_RUN_JOB_" + rand.Text() + "=1" }
+
+// newMembers returns an empty set. Call it before the job starts.
+func newMembers(marker string, list func() ([]listedProcess, error), hasEnvEntry func(int, string) bool) *members {
+	m := &members{marker: marker, list: list, hasEnvEntry: hasEnvEntry, older: map[processID]bool{}}
+	all, _ := list() // it only shortens searches
+	for _, p := range all {
+		m.older[p.processID] = true
+	}
+	return m
+}
+
+// addRoot adds a child of this process that has not been reaped.
+func (m *members) addRoot(pid int) { m.refresh(func(p processID) bool { return p.pid == pid }) }
+
+// update adds the members' descendants, and removes the members that have exited.
+func (m *members) update() { m.refresh(func(processID) bool { return false }) }
+
+// search is update, but also adds the processes that have the marker.
+func (m *members) search() {
+	m.refresh(func(p processID) bool { return !m.older[p] && m.hasEnvEntry(p.pid, m.marker) })
+}
+
+// confirmEmpty reports whether the set is empty and stays so in two searches. One can miss a process
+// that forks and exits meanwhile.
+func (m *members) confirmEmpty() bool {
+	for i := 0; i < 2 && len(m.byPID) == 0; i++ {
+		m.search()
+	}
+	return len(m.byPID) == 0
+}
+
+// refresh keeps the set as it is if the listing fails, so that the lock is not released early.
+func (m *members) refresh(joins func(processID) bool) {
+	all, err := m.list()
+	if err != nil {
+		return
+	}
+	var queue []listedProcess
+	others := map[int][]listedProcess{} // by parent
+	for _, p := range all {
+		if known, ok := m.byPID[p.pid]; (ok && known.started == p.started) || joins(p.processID) {
+			queue = append(queue, p)
+		} else {
+			others[p.parent] = append(others[p.parent], p)
+		}
+	}
+	m.byPID = map[int]listedProcess{}
+	for ; len(queue) > 0; queue = queue[1:] {
+		m.byPID[queue[0].pid] = queue[0]
+		queue = append(queue, others[queue[0].pid]...)
+	}
+}
+
+// table returns the members as a forest. Its roots are the command and the orphans.
+func (m *members) table() (t processTable, roots []int) {
+	t = processTable{children: map[int][]int{}, isGuardian: map[int]bool{}}
+	for pid, p := range m.byPID {
+		if _, ok := m.byPID[p.parent]; ok {
+			t.children[p.parent] = append(t.children[p.parent], pid)
+		} else {
+			roots = append(roots, pid)
+		}
+	}
+	return t, roots
+}

@@ -1,0 +1,56 @@
+//go:build linux || darwin
+
+package child
+
+import (
+	"errors"
+	"maps"
+	"os"
+	"slices"
+	"testing"
+)
+
+func TestMembersFollowTheProcessList(t *testing.T) {
+	process := func(pid, parent int, started int64) listedProcess {
+		return listedProcess{processID{pid, started}, parent}
+	}
+	var listed []listedProcess
+	list := func() ([]listedProcess, error) {
+		if listed == nil {
+			return nil, errors.New("no memory")
+		}
+		return listed, nil
+	}
+	m := newMembers("JOB=1", list, func(pid int, entry string) bool { return pid == 30 && entry == "JOB=1" })
+	listed = []listedProcess{process(10, 2, 1)}
+	m.addRoot(10)
+	for _, step := range []struct {
+		name   string
+		listed []listedProcess
+		want   []int
+	}{
+		{"descendants, but no sibling", []listedProcess{process(12, 11, 1), process(11, 10, 1), process(10, 2, 1), process(20, 2, 1)}, []int{10, 11, 12}},
+		{"a known orphan, but no other", []listedProcess{process(12, 1, 1), process(20, 1, 1)}, []int{12}},
+		{"a failed listing", nil, []int{12}},
+		{"a reused PID", []listedProcess{process(12, 1, 2), process(13, 12, 2)}, nil},
+		{"an orphan with the marker", []listedProcess{process(30, 1, 3), process(31, 30, 3)}, []int{30, 31}},
+	} {
+		listed = step.listed
+		m.update()
+		empty := m.confirmEmpty()
+		if got := slices.Sorted(maps.Keys(m.byPID)); !slices.Equal(got, step.want) || empty != (step.want == nil) {
+			t.Errorf("%s: %v, empty: %t; want %v", step.name, got, empty, step.want)
+		}
+	}
+}
+
+func TestSystemListsThisProcess(t *testing.T) {
+	all, err := listProcesses()
+	if !slices.ContainsFunc(all, func(p listedProcess) bool { return p.pid == os.Getpid() && p.parent == os.Getppid() && p.started > 0 }) {
+		t.Errorf("not among %d processes: %v", len(all), err)
+	}
+	entry := "PATH=" + os.Getenv("PATH")
+	if !hasEnvEntry(os.Getpid(), entry) || hasEnvEntry(os.Getpid(), entry[1:]) {
+		t.Error("the environment is misread")
+	}
+}

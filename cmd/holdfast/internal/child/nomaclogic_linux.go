@@ -1,0 +1,5 @@
+//go:build !maclogic
+
+package child
+
+const macLogic = false

@@ -1,0 +1,16 @@
+//go:build unix && !linux
+
+package child
+
+import "syscall"
+
+// AwaitsDaemons reports whether, by default, a job lasts until the processes that outlive its command have exited.
+const AwaitsDaemons = false
+
+// CheckTracking returns an error if the descendants of a command cannot be found reliably.
+func CheckTracking() error { return checkPolling() }
+
+func bestTracking() tracking { return polling }
+
+// hasHandler reports true, which stands for unknown.
+func hasHandler(int, syscall.Signal) bool { return true }
