@@ -85,7 +85,7 @@ screenshots: setup ## pictures of every page of the dashboard, light, dark and p
 	@echo 'docs/images has copies of raft-overview-light.png and raft-key-dark.png'
 
 .PHONY: check
-check: format vet lint workflows generated tidy todo vulnerabilities ## formatting, vet, staticcheck, linters, actionlint, generated files, go.mod
+check: format vet cross lint workflows generated tidy todo vulnerabilities ## formatting, vet, staticcheck, linters, actionlint, generated files, go.mod
 
 # internal/test/testrun/plan.go lists the stages of both suites.
 .PHONY: test
@@ -190,7 +190,7 @@ clean: ## remove what was built
 
 # The steps of check, each on its own.
 
-.PHONY: setup tools format vet lint workflows generated tidy todo vulnerabilities
+.PHONY: setup tools format vet cross lint workflows generated tidy todo vulnerabilities
 setup:
 	@tools/setup.sh
 
@@ -214,6 +214,12 @@ vet:
 	go -C internal/web/codegen vet ./...
 	go -C bench vet ./...
 	go -C bench/etcd vet ./...
+
+# Type-checks everything for macOS, and what is released or tested for Windows.
+cross:
+	GOOS=darwin GOARCH=arm64 go vet -tags faults ./...
+	GOOS=windows GOARCH=amd64 go vet ./cmd/... ./client ./wire ./internal/test/e2e/windows
+	GOOS=windows GOARCH=amd64 go build ./client/... ./examples/...
 
 lint: setup
 	tools/lint.sh

@@ -18,6 +18,7 @@ create() {
         case $package in
         *.txt) pip+=(-r "$package") ;;
         package-lock.json) npm=$dir/tools ;;
+        win-64) conda+=(--platform "$package") ;;
         *) conda+=("$package") ;;
         esac
     done

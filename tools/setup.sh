@@ -31,6 +31,8 @@ needed=( # command:package
     shellcheck:shellcheck
     systemd-analyze:systemd # the service is tested under it
     pgrep:procps
+    wine:wine # the programs for Windows are tested under it; it brings wine64
+    qemu-x86_64:qemu-user # and holdfast run under this
     dockerd:docker.io # the image, and a cluster of containers
     iptables:iptables # dockerd does not start without it
     docker-compose:docker-compose

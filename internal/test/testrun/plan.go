@@ -102,6 +102,7 @@ func restSuite(ordinary []string) []phase {
 				{name: "race", flags: "-race -p 3 -parallel 4 -skip '" + clients.pattern() + "'", packages: strings.Join(ordinary, " ")},
 				{name: "cluster", flags: "-race -parallel 4", packages: cluster},
 				{name: "compat", flags: "-race -parallel 6", packages: compat},
+				{name: "run-macos", flags: "-tags maclogic -parallel 4", packages: "holdfast/cmd/holdfast"},
 				{name: "cancels", packages: cluster, tests: []string{"TestCancelsLeaveNothing"}, args: "-cancels 100000"},
 				{name: "redis-locks", module: "internal/test/e2e/redislocks", packages: "./..."},
 				{name: "bench", module: "bench", packages: "./..."},
@@ -109,7 +110,7 @@ func restSuite(ordinary []string) []phase {
 			{clients},
 			{
 				{name: "tools", background: true, shell: "make -s tools"},
-				{name: "check", background: true, shell: "make -sk vet lint workflows tidy todo vulnerabilities"},
+				{name: "check", background: true, shell: "make -sk vet cross lint workflows tidy todo vulnerabilities"},
 				{name: "codegen", background: true, module: "internal/web/codegen", packages: "./..."},
 			},
 		},

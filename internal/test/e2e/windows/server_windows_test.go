@@ -1,0 +1,86 @@
+package windows
+
+import (
+	"cmp"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"os/exec"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"holdfast/internal/test/harness"
+)
+
+func server(args ...string) *exec.Cmd {
+	cmd := exec.Command(harness.Holdfastd.Path(), args...)
+	cmd.Env = harness.ServerEnv()
+	return cmd
+}
+
+func TestStorageIsRefused(t *testing.T) {
+	t.Parallel()
+	for _, flag := range []string{"--data-dir=" + tempDir(t), "--journal=always", "--cluster-mode=raft"} {
+		if out := expect(t, server(flag), 2, "is not supported on Windows"); strings.Contains(out, "require") {
+			t.Errorf("%s: advice that cannot be followed: %s", flag, out)
+		}
+	}
+}
+
+func TestConfigFileTakesAWindowsPath(t *testing.T) {
+	t.Parallel()
+	token := writeFile(t, "token", "let-me-in-at-once\r\n")
+	expect(t, server("--check-config", "--config", writeFile(t, "env", "HOLDFAST_AUTH_TOKEN_FILE="+token+"\r\n")), 0, token)
+	expect(t, server("init", "--config", token), 0, "keeping")
+	expect(t, server("init", "--config", token+".env"), 0, "created")
+}
+
+func TestPortInUseIsExplained(t *testing.T) {
+	t.Parallel()
+	s := harness.StartServer(t, harness.Holdfastd)
+	expect(t, server("--native-addr", s.NativeAddr), 1, "choose other ports")
+}
+
+// Failure detection is slower than the test's timeout, so the standby must recognize a refused connection.
+func TestFailover(t *testing.T) {
+	nodes := harness.NewCluster(t, 2, harness.SlowFailureDetection, "HOLDFAST_REPLICATION=ack").Start(t)
+	harness.AwaitReady(t, nodes)
+	token := strings.TrimSpace(expect(t, cli(nodes[0], "acquire", "k", "--lease", "5m"), 0, ""))
+	nodes[0].Kill()
+	harness.AwaitOK(t, http.DefaultClient, "http://"+nodes[1].HTTPAddr+"/active")
+	harness.AwaitOK(t, http.DefaultClient, "http://"+nodes[1].HTTPAddr+"/")
+	expect(t, cli(nodes[1], "release", "k", token), 0, "")
+}
+
+func TestResetIsRetried(t *testing.T) {
+	t.Parallel()
+	s := harness.StartServer(t, harness.Holdfastd)
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.HTTPAddr})
+	var hasReset atomic.Bool
+	balancer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if hasReset.Swap(true) {
+			proxy.ServeHTTP(w, r)
+			return
+		}
+		conn, _, _ := http.NewResponseController(w).Hijack()
+		conn.(*net.TCPConn).SetLinger(0)
+		conn.Close()
+	}))
+	defer balancer.Close()
+	expect(t, cli(s, "--addr", balancer.URL, "status"), 0, "active")
+}
+
+func TestPythonClient(t *testing.T) {
+	t.Parallel()
+	s := harness.StartServer(t, harness.Holdfastd)
+	for _, test := range []string{"test_ctrl_c", "test_tasks", "test_server", "test_refused"} {
+		cmd := exec.Command(cmp.Or(os.Getenv("TEST_PYTHON"), "python"), "-B", "testdata/client_test.py", "-k", test)
+		cmd.Env = append(os.Environ(), "PYTHONPATH=../../../../clients/python", "SERVER="+s.NativeAddr, "HOLDFASTD="+harness.Holdfastd.Path())
+		cmd.Stdin = strings.NewReader("") // under Wine, Python accepts only pipes
+		expect(t, cmd, 0, "Ran 1 test")
+	}
+}
