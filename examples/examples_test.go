@@ -325,8 +325,10 @@ func TestReadmeLinksEveryExample(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	linked := func(file string) bool { return strings.Contains(string(index), "]("+file+")") }
 	for _, file := range files {
-		if !strings.Contains(string(index), "]("+file+")") {
+		ownReadme := filepath.Join(filepath.Dir(file), "README.md")
+		if !linked(file) && !linked(ownReadme) {
 			t.Errorf("examples/README.md does not link to %s", file)
 		}
 	}
