@@ -15,6 +15,9 @@ import (
 )
 
 const (
+	// detachDelay is how long run waits before it leaves processes behind. The command may have exited
+	// because of a Ctrl-C that has yet to reach run.
+	detachDelay = 100 * time.Millisecond
 	// leftoverWarnDelay is how long processes may outlive the command before run warns that it
 	// keeps the lock for them.
 	leftoverWarnDelay = time.Second
@@ -45,7 +48,6 @@ type runner struct {
 	grantedAt         time.Time // of the last lock
 
 	commandExited  bool           // the command has exited; its descendants may still run
-	detached       bool           // those descendants are left alone: see leavesDaemons
 	lastForwarded  syscall.Signal // the last termination signal that was forwarded
 	stopRequested  bool           // the command got a termination signal, from run or a terminal
 	yielding       bool           // the command got SIGTERM because others wait
@@ -59,7 +61,7 @@ type runner struct {
 func (r *runner) supervise() (status child.Status) {
 	lost, exited := r.lost.Done(), r.process.Exited()
 	contended, contendedKey := r.contentionNotices, ""
-	var notifyTimer, leftoverTimer, cleanupTimer, giveUp, maxHold <-chan time.Time
+	var notifyTimer, leftoverTimer, detachTimer, cleanupTimer, giveUp, maxHold <-chan time.Time
 	if r.flags.maxHold > 0 {
 		maxHold = time.After(r.flags.maxHold - time.Since(r.grantedAt))
 	}
@@ -91,6 +93,13 @@ func (r *runner) supervise() (status child.Status) {
 		case status = <-exited:
 			exited, leftoverTimer = nil, time.After(leftoverWarnDelay)
 			cleanupTimer = r.onExit(status)
+			detachTimer = time.After(detachDelay)
+		case <-detachTimer:
+			if r.detaches() {
+				r.process.Detach()
+			} else if !child.HasSignals { // the user has no signal to end them with
+				cleanupTimer = time.After(r.flags.killAfter)
+			}
 		case <-cleanupTimer:
 			r.endLeftovers()
 		case <-leftoverTimer:
@@ -115,7 +124,7 @@ func (r *runner) supervise() (status child.Status) {
 			if len(r.process.Overdue()) > 0 {
 				r.onOverdue()
 			}
-			if r.detached && !r.flags.releaseOnExit && !r.warnings.quiet {
+			if r.detaches() && !r.flags.releaseOnExit && !r.warnings.quiet {
 				r.warnAboutLeftovers("the lock is not kept for them")
 			}
 			return status
@@ -161,7 +170,7 @@ func (r *runner) forwardSignal(sig syscall.Signal) {
 func (r *runner) onContended(key string) (retry <-chan time.Time) {
 	sig := contentionSignals[r.flags.onContended]
 	switch {
-	case r.detached:
+	case r.detaches():
 		return nil
 	case isTerminationSignal(sig):
 		r.yielding = true
@@ -176,22 +185,23 @@ func (r *runner) onContended(key string) (retry <-chan time.Time) {
 }
 
 // onExit handles the command's exit. If a forwarded signal killed the command, its descendants get
-// that signal too, as they would from a terminal. If it has yielded under --release-on-exit, or was
-// interrupted on a system where no signal could end them later, onExit returns a timer for endLeftovers.
+// that signal too, as they would from a terminal. If it has yielded under --release-on-exit, onExit
+// returns a timer for endLeftovers.
 func (r *runner) onExit(status child.Status) (cleanupTimer <-chan time.Time) {
 	r.commandExited = true
-	interrupted := r.stopRequested || status.Interrupted || isTerminationSignal(status.Signal)
 	if status.Signal != 0 && status.Signal == r.lastForwarded {
 		r.process.SignalAll(status.Signal)
-	} else if (r.yielding && r.flags.leavesDaemons()) || (interrupted && !child.HasSignals) {
+	} else if r.yielding && r.flags.leavesDaemons() {
 		cleanupTimer = time.After(r.flags.killAfter)
 	}
-	// The processes of an interrupted job may still be cleaning up.
-	if r.flags.leavesDaemons() && !interrupted {
-		r.detached = true
-		r.process.Detach()
-	}
+	r.stopRequested = r.stopRequested || status.Interrupted || isTerminationSignal(status.Signal)
 	return cleanupTimer
+}
+
+// detaches reports whether the command's descendants are left alone. Those of an interrupted job are
+// not, because they may still be cleaning up.
+func (r *runner) detaches() bool {
+	return r.commandExited && r.flags.leavesDaemons() && !r.stopRequested
 }
 
 // endLeftovers sends SIGTERM to the processes that remain after the command was stopped, unless the

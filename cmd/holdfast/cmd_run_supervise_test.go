@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -26,13 +27,15 @@ type fakeJob struct {
 	gone           chan struct{}
 	deadline       child.Deadline
 	deadlineMissed bool
+	detached       bool
 }
 
 func (j *fakeJob) Overdue() <-chan syscall.Signal { return j.overdue }
 func (j *fakeJob) Exited() <-chan child.Status    { return j.exited }
 func (j *fakeJob) Gone() <-chan struct{}          { return j.gone }
 func (j *fakeJob) Children() []int                { return []int{42} }
-func (j *fakeJob) Detach()                        {}
+func (j *fakeJob) Detach()                        { j.detached = true }
+func (j *fakeJob) SignalAll(syscall.Signal)       {}
 
 func (j *fakeJob) SetDeadline(d child.Deadline) {
 	j.deadlineMissed = j.deadlineMissed || j.deadline.Passed(time.Now())
@@ -206,5 +209,27 @@ func TestOverdueStartIsNotAcquired(t *testing.T) {
 	err := startExitError(&child.StartError{Reason: child.ErrOverdue, Cause: child.ErrOverdue})
 	if exit, _ := errors.AsType[*exitError](err); exit == nil || exit.code != exitNotAcquired {
 		t.Errorf("error %v; want exit code %d", err, exitNotAcquired)
+	}
+}
+
+// Ctrl-C goes to the command and to run in no fixed order.
+func TestInterruptJustAfterTheExitKeepsTheJob(t *testing.T) {
+	for _, interrupt := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			job := &fakeJob{exited: make(chan child.Status), gone: make(chan struct{})}
+			signals := make(chan os.Signal)
+			r := &runner{flags: &runFlags{releaseOnExit: true}, warnings: &warningPrinter{}, lost: t.Context(), signals: signals, process: job}
+			go r.supervise()
+			job.exited <- child.Status{Code: 1}
+			if interrupt {
+				signals <- syscall.SIGINT
+			}
+			time.Sleep(time.Second)
+			close(job.gone)
+			synctest.Wait()
+			if job.detached == interrupt {
+				t.Errorf("interrupted: %t, detached: %t", interrupt, job.detached)
+			}
+		})
 	}
 }
