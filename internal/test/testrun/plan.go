@@ -18,6 +18,7 @@ const (
 	conformance = "holdfast/cmd/holdfast/internal/conformance"
 	e2e         = "holdfast/internal/test/e2e"
 	sim         = "holdfast/internal/test/sim"
+	windows     = "holdfast/internal/test/e2e/windows"
 )
 
 // core lists the packages whose tests need only CPU time, and no race detector: they start no
@@ -48,7 +49,7 @@ func plan(suites []string) (phases []phase, err error) {
 		return nil, fmt.Errorf("list the packages: %w", err)
 	}
 	ordinary := slices.DeleteFunc(strings.Fields(string(out)), func(pkg string) bool {
-		return slices.Contains(core, pkg) || pkg == cluster || pkg == compat
+		return slices.Contains(core, pkg) || pkg == cluster || pkg == compat || pkg == windows
 	})
 	if i := slices.Index(ordinary, e2e); i > 0 { // it takes longest, and mostly waits, so it starts first
 		ordinary = slices.Concat([]string{e2e}, ordinary[:i], ordinary[i+1:])
@@ -103,6 +104,7 @@ func restSuite(ordinary []string) []phase {
 				{name: "cluster", flags: "-race -parallel 4", packages: cluster},
 				{name: "compat", flags: "-race -parallel 6", packages: compat},
 				{name: "run-macos", flags: "-tags maclogic -parallel 4", packages: "holdfast/cmd/holdfast"},
+				{name: "wine", packages: windows},
 				{name: "cancels", packages: cluster, tests: []string{"TestCancelsLeaveNothing"}, args: "-cancels 100000"},
 				{name: "redis-locks", module: "internal/test/e2e/redislocks", packages: "./..."},
 				{name: "bench", module: "bench", packages: "./..."},

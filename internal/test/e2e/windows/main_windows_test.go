@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -47,7 +48,11 @@ func actAsJob(action string, args []string) {
 		case "exit":
 			os.Exit(9)
 		case "interrupt":
+			interrupted := make(chan os.Signal, 1)
+			signal.Notify(interrupted, os.Interrupt)
 			windows.GenerateConsoleCtrlEvent(windows.CTRL_C_EVENT, 0)
+			<-interrupted
+			os.Exit(int(windows.STATUS_CONTROL_C_EXIT)) // as Windows does by default, but not Wine
 		}
 		actAsJob("sleep", nil)
 	}

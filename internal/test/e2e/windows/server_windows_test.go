@@ -2,6 +2,7 @@ package windows
 
 import (
 	"cmp"
+	"context"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"holdfast/internal/test/harness"
 )
@@ -75,12 +77,13 @@ func TestResetIsRetried(t *testing.T) {
 }
 
 func TestPythonClient(t *testing.T) {
-	t.Parallel()
 	s := harness.StartServer(t, harness.Holdfastd)
-	for _, test := range []string{"test_ctrl_c", "test_tasks", "test_server", "test_refused"} {
-		cmd := exec.Command(cmp.Or(os.Getenv("TEST_PYTHON"), "python"), "-B", "testdata/client_test.py", "-k", test)
-		cmd.Env = append(os.Environ(), "PYTHONPATH=../../../../clients/python", "SERVER="+s.NativeAddr, "HOLDFASTD="+harness.Holdfastd.Path())
-		cmd.Stdin = strings.NewReader("") // under Wine, Python accepts only pipes
-		expect(t, cmd, 0, "Ran 1 test")
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute) // its imports are slow under Wine
+	defer cancel()
+	cmd := exec.CommandContext(ctx, cmp.Or(os.Getenv("TEST_PYTHON"), "python"), "-B", "testdata/client_test.py")
+	cmd.Env = append(os.Environ(), "PYTHONPATH=../../../../clients/python", "SERVER="+s.NativeAddr, "HOLDFASTD="+harness.Holdfastd.Path())
+	cmd.Stdin = strings.NewReader("") // under Wine, Python accepts only pipes
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
 	}
 }

@@ -53,5 +53,5 @@ class WindowsTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    faulthandler.dump_traceback_later(15)
+    faulthandler.dump_traceback_later(40, exit=True)
     unittest.main(verbosity=2)
