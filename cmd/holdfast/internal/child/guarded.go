@@ -75,6 +75,7 @@ func startGuardian(how tracking, marker string) (tree, *os.File, error) {
 func (g *guardedProcess) wait(in *gob.Decoder, socket *os.File) {
 	defer close(g.gone)
 	defer socket.Close()
+	t, polled := g.guardian.(*polledTree)
 	reported := false
 	for {
 		var e jobEvent
@@ -85,6 +86,9 @@ func (g *guardedProcess) wait(in *gob.Decoder, socket *os.File) {
 			g.ending.Store(true)
 			g.overdueSignals <- e.Overdue
 		} else {
+			if len(e.Remaining) > 0 {
+				t.adopt(e.Remaining)
+			}
 			reported = true
 			g.exited <- e.Exited
 		}
@@ -92,7 +96,6 @@ func (g *guardedProcess) wait(in *gob.Decoder, socket *os.File) {
 	status := <-g.guardian.Exited()
 	// This process tracks the job too. It takes over if the guardian has died or, with polling, has
 	// missed a process of a job that it ended.
-	_, polled := g.guardian.(*polledTree)
 	if status != (Status{}) || (polled && g.ending.Load()) {
 		g.guardian.SignalAll(unix.SIGKILL)
 	}

@@ -45,8 +45,9 @@ type controlRequest struct {
 
 // jobEvent reports a signal that the deadline caused or, if Overdue is 0, the command's exit.
 type jobEvent struct {
-	Overdue syscall.Signal
-	Exited  Status
+	Overdue   syscall.Signal
+	Exited    Status
+	Remaining map[int]int64 // with polling: see polledTree.remaining
 }
 
 // RunGuardian never returns if this process was started as a guardian. A program
@@ -100,7 +101,11 @@ func sendEvents(out *gob.Encoder, w *watchdog) {
 		case sig := <-w.Overdue():
 			out.Encode(jobEvent{Overdue: sig})
 		case status := <-w.Exited():
-			out.Encode(jobEvent{Exited: status})
+			e := jobEvent{Exited: status}
+			if t, polled := w.job.(*polledTree); polled {
+				e.Remaining = t.remaining()
+			}
+			out.Encode(e)
 		case <-w.Gone():
 		}
 	}

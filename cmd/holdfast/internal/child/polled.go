@@ -215,6 +215,27 @@ func (p *polledTree) Children() []int {
 	return slices.Sorted(maps.Keys(p.members.byPID))
 }
 
+// remaining returns the start time of each known process, by PID.
+func (p *polledTree) remaining() map[int]int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	started := map[int]int64{}
+	for pid, member := range p.members.byPID {
+		started[pid] = member.started
+	}
+	return started
+}
+
+// adopt adds the guardian's remaining processes. It polls at other times, so it may know more.
+func (p *polledTree) adopt(started map[int]int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.members.refresh(func(id processID) bool {
+		at, known := started[id.pid]
+		return known && at == id.started
+	})
+}
+
 func (p *polledTree) guardedPIDs() []int {
 	return slices.DeleteFunc(p.Children(), func(pid int) bool { return pid == p.pid })
 }
