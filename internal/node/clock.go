@@ -90,7 +90,12 @@ func (c checkedClock) now() locks.Time {
 
 // wallTime returns the time to display for t.
 func (c checkedClock) wallTime(t locks.Time) time.Time {
-	return c.display.historyToWall(c.display.historyTime(t))
+	return c.display.historyToWall(c.display.forward.apply(t))
+}
+
+// eventTime is wallTime for an event that the node has just decided or received.
+func (c checkedClock) eventTime(t locks.Time) time.Time {
+	return c.display.historyToWall(c.display.newEventTime(t))
 }
 
 // errClockOutOfRange returns New's error for a time outside the range of the token clock.

@@ -70,9 +70,7 @@ func (n *Node) recordPeerSkewLocked(now locks.Time, a replica.PeerClock) {
 // adoptClockLocked moves the token clock and the time that peers are told. Leases are not affected.
 func (n *Node) adoptClockLocked(now locks.Time, step time.Duration) {
 	n.clockWatch.adopted += step
-	if step < 0 {
-		n.clock.display.backdate()
-	}
+	n.clock.display.confirm(now, step)
 	n.cfg.Table.ClockAtZero += uint64(step / tokenTick)
 	n.table.SetClock(n.cfg.Table.ClockAtZero)
 	clear(n.clockWatch.peerSkew[:]) // the skews were measured against the old clock

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holdfast/internal/history"
 	"holdfast/internal/locks"
 	"holdfast/internal/node"
 	"holdfast/internal/replica"
@@ -29,6 +30,7 @@ func (h *fakeHost) configure(c *node.Config) {
 	c.Clock.Stepped = func() time.Duration { return time.Duration(h.stepped.Load()) }
 	c.Clock.Suspended = func() time.Duration { return time.Duration(h.suspended.Load()) }
 	c.Log = slog.New(slog.NewTextHandler(h, nil))
+	c.HistoryBytes = history.MinBytes
 }
 
 func (h *fakeHost) Write(b []byte) (int, error) {

@@ -33,6 +33,7 @@ type displayClock struct {
 
 	forward, backward shifts
 	nextCheckAt       atomic.Int64 // a locks.Time, later than all that were passed to follow
+	confirmedAt       atomic.Int64 // a locks.Time: when a peer last confirmed a forward step
 
 	mu       sync.Mutex    // guards followed, and serializes changes of the fields above
 	followed time.Duration // sum of all steps
@@ -60,14 +61,27 @@ func (d *displayClock) follow(now locks.Time) {
 	d.nextCheckAt.Store(int64(now.Add(displayCheckInterval)))
 }
 
-// backdate applies the backward steps to earlier events too, for a clock that is known to have been ahead.
-func (d *displayClock) backdate() {
+// confirm handles a step that a peer's clock did not make. A backward one applies to earlier events
+// too, because this clock was ahead. A forward one applies to current holds and waits, because the
+// ages that the peer reports for them already include it.
+func (d *displayClock) confirm(now locks.Time, step time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.backward.keepLast(1)
+	if step < 0 {
+		d.backward.keepLast(1)
+	} else {
+		d.confirmedAt.Store(int64(now.Add(displayCheckInterval))) // follow may have yet to see the step
+	}
 }
 
-func (d *displayClock) historyTime(t locks.Time) locks.Time { return d.forward.apply(t) }
+// historyTime converts the present, or the beginning of a current hold or wait.
+func (d *displayClock) historyTime(t locks.Time) locks.Time {
+	return t.Add(d.forward.at(max(t, locks.Time(d.confirmedAt.Load()))))
+}
+
+// newEventTime converts the time of an event that the node has just learned of. If that is before the
+// last sleep, it was computed from the event's age on a peer that stayed awake.
+func (d *displayClock) newEventTime(t locks.Time) locks.Time { return t.Add(d.forward.at(locks.Never)) }
 
 func (d *displayClock) historyToWall(t locks.Time) time.Time {
 	return d.zero.Add(time.Duration(d.backward.apply(t)))
@@ -77,8 +91,8 @@ func (d *displayClock) historyToWall(t locks.Time) time.Time {
 func (d *displayClock) inHistoryTime(e locks.Ending) locks.Ending {
 	granted := d.historyTime(e.At.Add(-e.Held))
 	requested := d.historyTime(e.At.Add(-e.Held - e.Waited))
-	e.At = d.historyTime(e.At)
-	e.Held, e.Waited = e.At.Sub(granted), granted.Sub(requested)
+	e.Held, e.Waited = d.historyTime(e.At).Sub(granted), granted.Sub(requested)
+	e.At = d.newEventTime(e.At)
 	return e
 }
 
@@ -91,13 +105,15 @@ type shift struct {
 	offset time.Duration
 }
 
-func (s *shifts) apply(t locks.Time) locks.Time {
+func (s *shifts) apply(t locks.Time) locks.Time { return t.Add(s.at(t)) }
+
+func (s *shifts) at(t locks.Time) time.Duration {
 	list := s.list.Load()
 	if list == nil {
-		return t
+		return 0
 	}
 	next := sort.Search(len(*list), func(i int) bool { return (*list)[i].from > t })
-	return t.Add((*list)[max(next-1, 0)].offset)
+	return (*list)[max(next-1, 0)].offset
 }
 
 func (s *shifts) add(from locks.Time, step time.Duration) {

@@ -22,7 +22,7 @@ type steppedNode struct {
 func startSteppedNode(t *testing.T) *steppedNode {
 	n := &steppedNode{clock: newBubbleClock()}
 	n.Node = startNode(t, func(c *node.Config) {
-		c.Clock, c.HistoryBytes = n.clock, history.MinBytes
+		c.Clock = n.clock
 		n.host.configure(c)
 	})
 	n.session = n.Open(locks.Origin{}, new(recordingSink))
@@ -119,5 +119,27 @@ func TestRecordsImportedAfterASleepKeepTheirTime(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.wantGrants(t, history.Query{}, missed, own)
+	})
+}
+
+// The peer's clock ran on, so the age that it reports for a hold already includes the sleep.
+func TestHoldsOfAPeerThatStayedAwakeKeepTheirLength(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		const sleep = 30 * time.Minute
+		time.Sleep(sleep)
+		hosts := [2]fakeHost{1: {initialSkew: -sleep}}
+		nodes, links := startPairOnHosts(t, &hosts)
+		connectPair(t, nodes, links)
+		s := nodes[0].Open(locks.Origin{}, new(recordingSink))
+		defer s.Close()
+		s.Submit([]locks.Command{acquireCommand("k", 1, time.Minute)}, nil)
+		time.Sleep(time.Second)
+		hosts[1].stepped.Store(int64(sleep))
+		time.Sleep(2 * time.Minute)
+		want, _ := nodes[0].History().Find(history.Query{Limit: 1})
+		got, _ := nodes[1].History().Find(history.Query{Limit: 1})
+		if len(got) != 1 || got[0].Granted().Sub(want[0].Granted()).Abs() > time.Second || got[0].Ended.Sub(want[0].Ended).Abs() > time.Second {
+			t.Errorf("the standby has\n%+v, want\n%+v", got, want)
+		}
 	})
 }

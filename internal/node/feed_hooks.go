@@ -67,7 +67,7 @@ func (n *Node) feedGrantLocked(now locks.Time, ev *locks.Event) {
 	if ev.Origin != nil {
 		notice.Owner = ev.Origin.Owner
 	}
-	n.feed.AddTraffic(n.clock.wallTime(now), notice, ev.Key)
+	n.feed.AddTraffic(n.clock.eventTime(now), notice, ev.Key)
 }
 
 // endNotices gives the notice type and log line for each abnormal end of a grant. These are
@@ -88,7 +88,7 @@ func (n *Node) feedEndLocked(now locks.Time, ev *locks.Event, watched bool) {
 	}
 	if spec, ok := endNotices[ev.Reason]; ok {
 		n.counters.countGrantEnd(ev.Reason)
-		kept := n.feed.Add(n.clock.wallTime(now), feed.Notice{Type: spec.notice, Token: ev.Token, Owner: ev.Origin.Owner}, ev.Key)
+		kept := n.feed.Add(n.clock.eventTime(now), feed.Notice{Type: spec.notice, Token: ev.Token, Owner: ev.Origin.Owner}, ev.Key)
 		if kept || spec.level == slog.LevelDebug { // the feed's rate limit also bounds logging under the mutex
 			n.logGrantLocked(spec.level, spec.msg, spec.notice.String(), ev.Key, ev.Token, ev.Origin)
 		}
@@ -101,7 +101,7 @@ func (n *Node) feedEndLocked(now locks.Time, ev *locks.Event, watched bool) {
 	if ev.Reason != locks.ByRelease {
 		notice.Text = ev.Reason.String()
 	}
-	n.feed.AddTraffic(n.clock.wallTime(now), notice, ev.Key)
+	n.feed.AddTraffic(n.clock.eventTime(now), notice, ev.Key)
 }
 
 // feedWaitLocked reports a wait that timed out or was removed.
