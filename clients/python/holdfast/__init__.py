@@ -12,6 +12,8 @@ monotonic clock from before the server's lease began, and never lies later than 
 
 A program can be stopped between looking at `lock.held` and acting on it. No lock server can prevent that; the resource
 can, if it remembers the largest token that it has seen and refuses smaller ones. That is what `lock.token` is for.
+
+PYTEST_DONT_REWRITE: this package comes with a pytest plugin, so pytest would otherwise warn if it was imported first.
 """
 
 from ._aio import AsyncClient, AsyncLock

@@ -35,7 +35,9 @@ func testPythonService(t *testing.T) {
 	}
 	runInPythonClientDir(t, nil, python, "-m", "pip", "install", "--no-index", "--no-build-isolation", "--target", site, source)
 	env := []string{"PYTHONPATH=" + site, "HOLDFAST_TLS=true"}
-	runInPythonClientDir(t, env, runtime.Program(t, "pytest"), "-Werror", "-p", "no:cacheprovider", "--numprocesses=2", serviceDir+"/python")
+	// A runner may import the client before pytest starts, and the plugin must cause no warning then.
+	const runner = "import holdfast, pytest, sys; sys.exit(pytest.main())"
+	runInPythonClientDir(t, env, python, "-c", runner, "-Werror", "-p", "no:cacheprovider", "--numprocesses=2", serviceDir+"/python")
 	if out := runInPythonClientDir(t, nil, python, "-c", "import pytest_holdfast, sys; print('holdfast' in sys.modules)"); strings.TrimSpace(out) != "False" {
 		t.Errorf("loading the plugin imports the client: %s", out)
 	}
