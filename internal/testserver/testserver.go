@@ -12,7 +12,8 @@
 //	op=end-outage       an empty line
 //
 // The node stops at the end of its input. Every operating system closes the pipe when the parent
-// dies, so even a test run that is killed leaves no process.
+// dies, so even a test run that is killed leaves no process. A forked child of the parent can keep
+// the pipe open, so the node also stops when its parent process changes.
 package testserver
 
 import (
@@ -34,12 +35,15 @@ import (
 	"holdfast/wire"
 )
 
+const parentCheckInterval = 200 * time.Millisecond
+
 type server struct {
 	node    *node.Node
 	network *network
 }
 
-// Run serves until requests ends. It logs only errors.
+// Run serves until requests ends or the parent process dies. The caller must then exit, because a
+// read of requests cannot be interrupted. It logs only errors.
 func Run(version string, requests io.Reader, responses, log io.Writer) error {
 	settings := loadSettings()
 	logs := logging.New(log, string(settings.LogFormat), string(settings.Node))
@@ -51,7 +55,7 @@ func Run(version string, requests io.Reader, responses, log io.Writer) error {
 	}
 	s.node = d.Node()
 	d.Start()
-	err = s.serve(requests, responses)
+	err = s.serveParent(requests, responses)
 	s.network.setDown(true) // so that the shutdown waits for no client
 	return errors.Join(err, d.Stop(nil))
 }
@@ -68,6 +72,20 @@ func loadSettings() *config.Settings {
 	os.Setenv("HOLDFAST_NATIVE_ADDR", "127.0.0.1:0")
 	os.Setenv("HOLDFAST_HTTP_ADDR", "127.0.0.1:0")
 	return config.Load(config.Sources{})
+}
+
+func (s *server) serveParent(requests io.Reader, responses io.Writer) error {
+	parent := os.Getppid()
+	served := make(chan error, 1)
+	go func() { served <- s.serve(requests, responses) }()
+	for os.Getppid() == parent {
+		select {
+		case err := <-served:
+			return err
+		case <-time.After(parentCheckInterval):
+		}
+	}
+	return nil
 }
 
 func (s *server) serve(requests io.Reader, responses io.Writer) error {

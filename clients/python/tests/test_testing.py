@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import select
 import subprocess
 import sys
 import threading
@@ -83,6 +84,13 @@ class ServerTest(unittest.TestCase):
             self.assertEqual(run.stdout.readline(), "started\n")
             run.kill()
             run.communicate(timeout=PATIENCE)  # the server keeps stderr open for as long as it runs
+
+    def test_a_forked_child_does_not_keep_the_server(self) -> None:
+        program = "import os, holdfast.testing as t; server = t.Server(); os.close(2); os._exit(0) if os.fork() else os.read(0, 1)"
+        with subprocess.Popen([sys.executable, "-c", program], stdin=subprocess.PIPE, stderr=subprocess.PIPE) as run:
+            self.assertEqual(run.wait(), 0)
+            closed, _, _ = select.select([run.stderr], [], [], PATIENCE)
+            self.assertTrue(closed, "the server still has stderr open")
 
     def test_the_client_does_not_import_it(self) -> None:
         program = "import holdfast, sys; print([name for name in sys.modules if 'test' in name])"
