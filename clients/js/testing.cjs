@@ -81,6 +81,7 @@ function keepAlive() {
 var ADVICE = "Install holdfastd 0.2.3 or later, from a release or with `make install` in a clone of Holdfast (docs/running/install.md). Put it in PATH, or set HOLDFASTD to its path";
 var RECONNECT_MS = 20;
 var POLL_MS = 5;
+var TIMEOUT_MS = 3e4;
 async function startServer() {
   const program = process.env.HOLDFASTD || "holdfastd";
   let child;
@@ -158,7 +159,12 @@ var TestServer = class {
   }
   async endOutage() {
     await this.#child.request({ op: "end-outage" });
-    await Promise.allSettled(this.#clients.map((client) => client.ready()));
+    const timeout = new AbortController();
+    const stopTimer = runtime.startTimer(() => timeout.abort(), TIMEOUT_MS);
+    for (const client of this.#clients) await client.ready({ signal: timeout.signal }).catch(() => {
+    });
+    stopTimer();
+    if (timeout.signal.aborted) throw new Error(`a client has not reconnected after ${TIMEOUT_MS} ms`);
   }
   /** @param {string} key */
   async holders(key) {
@@ -171,7 +177,7 @@ var TestServer = class {
    * @param {number} count
    * @param {{ timeoutMs?: number | undefined }} options
    */
-  async waitQueued(key, count, { timeoutMs = 3e4 } = {}) {
+  async waitQueued(key, count, { timeoutMs = TIMEOUT_MS } = {}) {
     if (!Number.isInteger(count)) throw new TypeError("count must be a whole number");
     const deadline = runtime.now() + timeoutMs;
     for (; ; ) {

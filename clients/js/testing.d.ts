@@ -18,7 +18,7 @@ export interface TestServer {
   /** Drops all connections, and new ones too. The server keeps its locks, and their leases go on. */
   startOutage(): Promise<void>;
 
-  /** Accepts connections again, and waits until the clients from `client` have reconnected. */
+  /** Accepts connections again, and waits until the clients from `client` have reconnected. Rejects after 30 s. */
   endOutage(): Promise<void>;
 
   /** The owner labels and fencing tokens of the key's holders, also during an outage. */

@@ -10,6 +10,7 @@ const ADVICE = "Install holdfastd 0.2.3 or later, from a release or with `make i
   "(docs/running/install.md). Put it in PATH, or set HOLDFASTD to its path";
 const RECONNECT_MS = 20;
 const POLL_MS = 5;
+const TIMEOUT_MS = 30_000;
 
 /** @returns {Promise<TestServer>} */
 export async function startServer() {
@@ -100,7 +101,11 @@ class TestServer {
 
   async endOutage() {
     await this.#child.request({ op: "end-outage" });
-    await Promise.allSettled(this.#clients.map((client) => client.ready())); // the test may have closed some
+    const timeout = new AbortController();
+    const stopTimer = runtime.startTimer(() => timeout.abort(), TIMEOUT_MS);
+    for (const client of this.#clients) await client.ready({ signal: timeout.signal }).catch(() => {}); // the test may have closed it
+    stopTimer();
+    if (timeout.signal.aborted) throw new Error(`a client has not reconnected after ${TIMEOUT_MS} ms`);
   }
 
   /** @param {string} key */
@@ -116,7 +121,7 @@ class TestServer {
    * @param {number} count
    * @param {{ timeoutMs?: number | undefined }} options
    */
-  async waitQueued(key, count, { timeoutMs = 30_000 } = {}) {
+  async waitQueued(key, count, { timeoutMs = TIMEOUT_MS } = {}) {
     if (!Number.isInteger(count)) throw new TypeError("count must be a whole number");
     const deadline = runtime.now() + timeoutMs;
     for (;;) {

@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
+import { runtime } from "../src/runtime.js";
 import { startServer } from "../src/testing.js";
 import { Project, ROOT } from "./project.js";
 
@@ -47,6 +48,14 @@ test("an outage", async (t) => {
     assert.ok(await client.tryAcquire("other"));
   });
   assert.deepEqual(await server.holders(KEY), []);
+});
+
+test("endOutage gives up on a client that cannot connect", { timeout: 20_000 }, async (t) => {
+  const server = await start(t);
+  server.client({ tls: true });
+  const { startTimer } = runtime;
+  t.mock.method(runtime, "startTimer", (ring, ms, ref) => startTimer(ring, ms === 30_000 ? 1 : ms, ref));
+  await assert.rejects(server.endOutage(), /not reconnected/);
 });
 
 test("servers share nothing", async (t) => {
