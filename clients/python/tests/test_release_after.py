@@ -55,6 +55,25 @@ class ReleaseAfter(WatchedTest):
         await asyncio.sleep(10)
         self.assertEqual((delays(node), node.released), ([60_000, 60_000], []))
 
+    async def test_a_call_that_is_cancelled_before_its_requests_keeps_its_delay(self):
+        node = await self.watch()
+        async with self.client.lock_all(["a", "b"]) as lock:
+            call = asyncio.create_task(lock.release_after(60))
+            await asyncio.sleep(0)
+            call.cancel()
+            await asyncio.sleep(1)
+        self.assertEqual((delays(node), node.released), ([60_000, 60_000], []))
+
+    async def test_close_keeps_the_delay(self):
+        node = await self.hold()
+        node.intercept("E")
+        call = asyncio.create_task(self.lock.release_after(60))
+        await asyncio.sleep(0.1)
+        await self.client.close()
+        with self.assertRaises(holdfast.ClosedError):
+            await call
+        self.assertEqual((delays(node), node.released), ([60_000, 60_000], []))
+
     async def test_a_block_repeats_a_failed_call(self):
         node = await self.watch()
         async with self.lock:
