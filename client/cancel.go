@@ -33,6 +33,15 @@ func (a *acquisition) stopReason() error {
 	return errWaitOver
 }
 
+// explainSilence is stopReason for a request to n. A node that does not end a wait is an outage:
+// the key may be free.
+func (a *acquisition) explainSilence(n *conn) error {
+	if err := a.stopReason(); err != errWaitOver {
+		return err
+	}
+	return &noActiveError{tried: n.endpoint.addr + ": no response"}
+}
+
 // giveUp builds the error of a failed acquire, and starts a cleanup if an earlier try may still be
 // granted.
 func (a *acquisition) giveUp(err error) *opError {

@@ -89,7 +89,7 @@ func TestCancelWithoutResponse(t *testing.T) {
 		})
 		began := time.Now()
 		_, err := h.client.Acquire(h.Context(), "jobs", WithWait(time.Second))
-		h.checkErr(err, ErrNotAcquired)
+		h.checkErr(err, ErrNotAcquired, ErrNoActive)
 		h.checkElapsed(began, time.Second+timeoutSlack, time.Millisecond)
 		if h.table().Holder("jobs") == 0 {
 			h.Fatal("the test is worthless")

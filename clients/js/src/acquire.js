@@ -137,7 +137,7 @@ class Acquisition {
         this.#open = this.#unanswered = null;
       }
       this.#trip.check();
-      throw this.#notGranted();
+      throw new HoldfastError("NO_ACTIVE", `no active node: ${connection.name}: no response`); // #explain makes it the cause
     }
     if (outcome instanceof Hold) return this.#handOver(outcome);
     if (outcome instanceof Error) throw outcome;

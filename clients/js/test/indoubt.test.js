@@ -83,3 +83,9 @@ simulated("a replacement after a long wait restarts the search for an active nod
   await client.acquire("jobs");
   assert.equal(node.requests("A").length, 4);
 });
+
+simulated("a wait without a response is an outage", {}, async (client, node) => {
+  node.intercept("A");
+  const error = await client.acquire("jobs", { waitMs: 1000 }).catch((failure) => failure);
+  assert.deepEqual([error.code, error.cause?.code], ["NOT_ACQUIRED", "NO_ACTIVE"]);
+});

@@ -9,6 +9,7 @@ from collections.abc import Callable
 import holdfast
 from nodes import PATIENCE
 from scripted import ScriptedNode
+from simulated import WatchedTest
 
 MOVED = "M", bytes(4)
 IN_DOUBT = "M", bytes(4) + b"\1"
@@ -19,6 +20,16 @@ async def until(condition: Callable[[], object]) -> None:
     async with asyncio.timeout(PATIENCE):
         while not condition():
             await asyncio.sleep(0.01)
+
+
+class Unanswered(WatchedTest):
+    async def test_a_wait_without_a_response_is_an_outage(self) -> None:
+        node = await self.watch(wait=1)
+        node.intercept("A")
+        with self.assertRaises(holdfast.NotAcquiredError) as raised:
+            async with self.lock:
+                self.fail("granted")
+        self.assertIsInstance(raised.exception.__cause__, holdfast.NoActiveError)
 
 
 class InDoubt(unittest.IsolatedAsyncioTestCase):

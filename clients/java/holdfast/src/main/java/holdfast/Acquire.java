@@ -77,7 +77,7 @@ final class Acquire extends Call<Grant> {
             send(connection, frame);
         } else { // the lease will count from the last ping
             sendWaiting(connection, frame, Math.min(SECOND, leaseAt(connection) / 3), wait + WAIT_SLACK,
-                    () -> fail(notAcquired("not granted in time")));
+                    () -> fail(unanswered(connection)));
         }
     }
 
@@ -136,6 +136,14 @@ final class Acquire extends Call<Grant> {
         } else {
             super.recover();
         }
+    }
+
+    /** A node that does not end a wait is an outage: the key may be free. */
+    private NotAcquiredException unanswered(Connection connection) {
+        String outage = "no active node (" + connection.address + ": no response)";
+        NotAcquiredException error = notAcquired("not granted in time: " + outage);
+        error.initCause(new NoActiveException(outage));
+        return error;
     }
 
     private NotAcquiredException notAcquired(String reason) {

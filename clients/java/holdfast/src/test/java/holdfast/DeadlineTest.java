@@ -1,6 +1,7 @@
 package holdfast;
 
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -18,6 +19,18 @@ class DeadlineTest extends ServerTestBase {
         AtomicBoolean started = new AtomicBoolean();
         assertThrows(LockLostException.class, () -> Scopes.run(grant, held -> started.getAndSet(true)));
         assertFalse(started.get());
+    }
+
+    @Test
+    void aWaitWithoutAResponseIsAnOutage() throws Exception {
+        Duration never = Duration.ofMinutes(10);
+        try (Cluster node = Cluster.single(); Holdfast waiter = node.builder().ping(never, never).build()) {
+            waiter.acquire(key).close();
+            node.freeze(0);
+            Exception error = assertThrows(NotAcquiredException.class, () -> waiter.acquire(key, DEFAULTS.maxWait(Duration.ofSeconds(1))));
+            node.thaw(0);
+            assertInstanceOf(NoActiveException.class, error.getCause());
+        }
     }
 
     @Test

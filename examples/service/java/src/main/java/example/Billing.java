@@ -33,7 +33,7 @@ record Billing(Holdfast locks, Ledger ledger, Duration maxWait) {
             if (e instanceof HoldfastException failure && failure.isReleaseFailure()) {
                 return 200;
             }
-            if (e instanceof NoActiveException) {
+            if (e instanceof NoActiveException || e.getCause() instanceof NoActiveException) {
                 return 503;
             }
             return e instanceof NotAcquiredException ? 409 : 500;
