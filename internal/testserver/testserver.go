@@ -23,6 +23,7 @@ import (
 	"io"
 	"net/url"
 	"os"
+	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -78,7 +79,7 @@ func (s *server) serveParent(requests io.Reader, responses io.Writer) error {
 	parent := os.Getppid()
 	served := make(chan error, 1)
 	go func() { served <- s.serve(requests, responses) }()
-	for os.Getppid() == parent {
+	for runtime.GOOS == "windows" || os.Getppid() == parent { // Windows has no fork, and the call can fail there
 		select {
 		case err := <-served:
 			return err
