@@ -21,7 +21,7 @@ class ReleaseAfter(WatchedTest):
             self.assertFalse(self.lock.held)
         await asyncio.sleep(100)
         self.assertEqual((delays(node), len(node.requests("ER")), self.reported), ([60_000], 1, ["granted", "released"]))
-        self.assertEqual(self.client._core.releasing, set())
+        self.assertEqual(self.client._start().releasing, set())
 
     async def test_no_delay_is_a_release(self) -> None:
         for delay in 0, -1:

@@ -86,7 +86,7 @@ class ServerTest(unittest.TestCase):
             run.communicate(timeout=PATIENCE)  # the server keeps stderr open for as long as it runs
 
     def test_a_forked_child_does_not_keep_the_server(self) -> None:
-        program = "import os, holdfast.testing as t; server = t.Server(); os.close(2); os._exit(0) if os.fork() else os.read(0, 1)"
+        program = "import os, holdfast.testing as t; s = t.Server(); os.close(2); os._exit(0) if os.fork() else os.read(0, 1)"
         with subprocess.Popen([sys.executable, "-c", program], stdin=subprocess.PIPE, stderr=subprocess.PIPE) as run:
             self.assertEqual(run.wait(), 0)
             closed, _, _ = select.select([run.stderr], [], [], PATIENCE)
