@@ -134,9 +134,9 @@ func (t *Table) NextDeadline() Time {
 	}
 	next := t.deadlines.earliest()
 	if next < t.epoch.graceEnd || t.epoch.activationCursor != 0 { // activation may still set deadlines within the grace period
-		return min(next.Add(maxPostponement), t.epoch.graceEnd)
+		next = min(next.Add(maxPostponement), t.epoch.graceEnd)
 	}
-	return next
+	return min(next, t.contention.earliest())
 }
 
 // NewEpoch begins another epoch on a table that is already active, and returns its first token,

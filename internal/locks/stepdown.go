@@ -9,6 +9,7 @@ func (t *Table) StepDown(fx *Effects) {
 	t.epoch.graceEnd, t.epoch.activationCursor = 0, 0
 	t.outcomes = outcomeLog{}
 	t.handoffs = unfinishedHandoffs{} // the next activation serves every queue
+	t.contention.endRounds()          // a holder is notified when it reattaches
 	clear(t.fallbacks)
 	fx.Replies = slices.Grow(fx.Replies, int(t.byRef.numRecords))
 	for i := range t.sessions {
