@@ -9,6 +9,7 @@ package waitgraph
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"holdfast/internal/locks"
 )
@@ -19,6 +20,7 @@ const MaxListed = 1000
 // Graph is a copy of a table's claims. Fill it with Add, then call Owner or Deadlocks.
 type Graph struct {
 	scanTime   locks.Time
+	minAge     time.Duration // of the claims of a deadlock
 	keys       []*contendedKey
 	keysByName map[string]*contendedKey
 
@@ -34,7 +36,9 @@ type contendedKey struct {
 }
 
 // New returns an empty graph for a scan that begins at the given time.
-func New(at locks.Time) *Graph { return &Graph{scanTime: at, keysByName: map[string]*contendedKey{}} }
+func New(at locks.Time) *Graph {
+	return &Graph{scanTime: at, minAge: MinAge, keysByName: map[string]*contendedKey{}}
+}
 
 // Add records a claim. Pass it as the callback of locks.Table.ScanClaims.
 func (g *Graph) Add(name []byte, c locks.Claim) {

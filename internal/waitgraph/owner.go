@@ -86,14 +86,14 @@ const (
 	Root    State = "root"    // the blocker waits for nothing, has finished, or has no owner label
 	Waiting State = "waiting" // the blocker's own waits are in the chain
 	Self    State = "self"    // the blocker has the waiter's owner label
-	Cycle   State = "cycle"   // the blocker waits, directly or indirectly, for this waiter
+	Cycle   State = "cycle"   // the blocker waits, directly or indirectly, for this waiter, and nobody else can make room
 )
 
 // Owner returns the holds, waits and blocking chain of an owner, which must be the one that was
 // passed to ScanClaims.
 func (g *Graph) Owner(name string) Owner {
 	holds, total := g.uncontendedHolds, len(g.uncontendedHolds)+g.unlistedHolds
-	t := chainBuilder{waits: make(map[string][]queueSlot, len(g.keys)), onPath: map[string]bool{}}
+	t := chainBuilder{waits: make(map[string][]queueSlot, len(g.keys)), onPath: map[string]bool{}, graph: g}
 	for _, k := range g.keys {
 		k.sortClaims()
 		for _, c := range k.holders {
@@ -135,10 +135,12 @@ func (q queueSlot) claim() *locks.Claim { return q.key.waiters[q.index] }
 
 // chainBuilder builds Owner.Chain by depth-first search.
 type chainBuilder struct {
-	waits     map[string][]queueSlot // each owner's waiters
-	onPath    map[string]bool        // has an entry for each visited owner, true while it is on the search path
-	chain     []Link
-	truncated bool
+	graph      *Graph
+	deadlockOf map[string]int         // see Graph.deadlockOf; nil until it is needed
+	waits      map[string][]queueSlot // each owner's waiters
+	onPath     map[string]bool        // has an entry for each visited owner, true while it is on the search path
+	chain      []Link
+	truncated  bool
 }
 
 func (cb *chainBuilder) waitsOf(owner string) (waits []Wait) {
@@ -163,12 +165,12 @@ func (cb *chainBuilder) waitsOf(owner string) (waits []Wait) {
 func (cb *chainBuilder) followWaits(owner string, depth int) {
 	cb.onPath[owner] = true
 	cb.truncated = cb.truncated || len(cb.waits[owner]) > MaxListed
-	keys := map[string]bool{} // a pool of workers may wait for one key many times
+	seen := map[*locks.Claim]bool{} // by first blocker: a pool of workers may wait for one key many times
 	for _, w := range cb.waitsOf(owner) {
-		if keys[w.Key] {
+		if len(w.blockers) == 0 || seen[w.blockers[0]] {
 			continue
 		}
-		keys[w.Key] = true
+		seen[w.blockers[0]] = true
 		cb.truncated = cb.truncated || w.BlockersTruncated()
 		for _, c := range w.distinctBlockers() {
 			if len(cb.chain) == maxChainLinks {
@@ -190,10 +192,17 @@ func (cb *chainBuilder) blockerState(waiter string, c *locks.Claim) State {
 		return Root
 	case blocker == waiter:
 		return Self
-	case cb.onPath[blocker]:
+	case cb.onPath[blocker] && cb.inOneDeadlock(waiter, blocker):
 		return Cycle
 	case len(cb.waits[blocker]) > 0:
 		return Waiting
 	}
 	return Root
+}
+
+func (cb *chainBuilder) inOneDeadlock(a, b string) bool {
+	if cb.deadlockOf == nil {
+		cb.deadlockOf = cb.graph.deadlockOf()
+	}
+	return cb.deadlockOf[a] != 0 && cb.deadlockOf[a] == cb.deadlockOf[b]
 }
