@@ -142,6 +142,14 @@ groups:
         annotations:
           summary: '{{ $value }} acquires wait at {{ $labels.instance }}, more than twice as many as 15 minutes ago.'
 
+      - alert: HoldfastQueueStuck
+        expr: max by (job) (holdfast_longest_wait_seconds and on (job, instance) holdfast_role{role="active"} == 1) > 900
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: An acquire in {{ $labels.job }} has waited for {{ $value | humanizeDuration }}. If it waits on purpose, as in a leader election, add its key to HOLDFAST_LONG_WAIT_PREFIXES.
+
       - alert: HoldfastLongWaits
         expr: histogram_quantile(0.99, sum by (job, le) (rate(holdfast_acquire_wait_seconds_bucket{result="granted"}[5m]))) > 60
         for: 10m

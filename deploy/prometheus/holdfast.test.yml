@@ -210,6 +210,27 @@ tests:
             exp_annotations:
               summary: 'n1 refuses requests or connections: the limit "waiters" is reached.'
 
+  - name: one waiter that is stuck, beside an election that is a day old
+    interval: 1m
+    input_series:
+      - series: holdfast_role{job="holdfast", instance="n1", role="active"}
+        values: 1x1470
+      - series: holdfast_waiters{job="holdfast", instance="n1"}
+        values: 2x1440 3x29
+      - series: holdfast_longest_wait_seconds{job="holdfast", instance="n1"}
+        values: 0x1440 60+60x29
+      - series: holdfast_longest_wait_seconds{job="holdfast", instance="cut-off"}
+        values: 0+60x1470
+    alert_rule_test:
+      - alertname: HoldfastQueueStuck
+        eval_time: 24h15m
+      - alertname: HoldfastQueueStuck
+        eval_time: 24h20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: holdfast}
+            exp_annotations:
+              summary: An acquire in holdfast has waited for 20m 0s. If it waits on purpose, as in a leader election, add its key to HOLDFAST_LONG_WAIT_PREFIXES.
+
   - name: a deadlock and a slow audit log
     interval: 1m
     input_series:

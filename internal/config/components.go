@@ -18,7 +18,8 @@ func (s *Settings) NodeConfig() node.Config {
 	return node.Config{
 		Name: string(s.Node), Native: string(s.AdvertiseNative), HTTP: toStrings(s.AdvertiseHTTP),
 		Table: s.tableConfig(), MoreLimits: s.explicitLimits(), RateLimit: int(s.MaxRequestsPerAddress), Cluster: s.clusterConfig(),
-		BufferBytes: int64(s.MaxBufferBytes), HistoryBytes: int64(s.HistoryBytes), AuditPrefixes: s.auditPrefixes(),
+		BufferBytes: int64(s.MaxBufferBytes), HistoryBytes: int64(s.HistoryBytes), AuditPrefixes: literalPrefixes(s.AuditPrefixes),
+		LongWaitPrefixes:  literalPrefixes(s.LongWaitPrefixes),
 		MaxClusterVersion: new(locks.Version(s.MaxClusterVersion)),
 	}
 }

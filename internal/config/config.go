@@ -161,6 +161,9 @@ type Config struct {
 	// The active node logs each hold or wait when it ends, with event=audit, at any log level.
 	AuditPrefixes list[keyPrefix] `split_words:"true" form:"list of key prefixes, or *" desc:"Key prefixes to write to the audit log"`
 
+	// For leader elections. Their keys are left out of holdfast_longest_wait_seconds and the dashboard's "Longest wait" and "May need attention". Set it on every node.
+	LongWaitPrefixes list[keyPrefix] `split_words:"true" form:"list of key prefixes, or *" desc:"Key prefixes whose waiters wait on purpose"`
+
 	// Does not affect the API.
 	UI choice `split_words:"true" default:"full" oneof:"full, readonly, off" desc:"Dashboard mode"`
 

@@ -87,6 +87,7 @@ var validValues = map[string][2]string{
 	"HOLDFAST_TRUSTED_PROXIES":             {"10.1.2.3/8,::1", "10.0.0.0/8,::1/128"},
 	"HOLDFAST_LOG_LEVEL":                   {"debug", "debug"},
 	"HOLDFAST_HISTORY_BYTES":               {"1MiB", "1MiB"},
+	"HOLDFAST_LONG_WAIT_PREFIXES":          {"leader/, scheduler*", "leader/,scheduler*"},
 	"HOLDFAST_AUDIT_PREFIXES":              {"billing/, deploy/*", "billing/,deploy/*"},
 	"HOLDFAST_LOG_FORMAT":                  {"json", "json"},
 	"HOLDFAST_STOP_TIMEOUT":                {"1h", "1h"},

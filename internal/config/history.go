@@ -20,8 +20,8 @@ func (p *keyPrefix) Decode(text string) error {
 
 func (p keyPrefix) literal() string { return strings.TrimSuffix(string(p), "*") }
 
-func (c *Config) auditPrefixes() (prefixes []string) {
-	for _, p := range c.AuditPrefixes {
+func literalPrefixes(setting list[keyPrefix]) (prefixes []string) {
+	for _, p := range setting {
 		prefixes = append(prefixes, p.literal())
 	}
 	return prefixes

@@ -22,7 +22,7 @@ func (d *Daemon) newBackfillService() *backfill.Service {
 // deadlock detection, the audit log and history backfill.
 func (d *Daemon) startObservers(ctx context.Context) {
 	d.goroutines.Go(func() { d.sampler.Run(ctx) })
-	d.goroutines.Go(func() { d.node.WatchDeadlocks(ctx) })
+	d.goroutines.Go(func() { d.node.WatchQueues(ctx) })
 	d.goroutines.Go(func() { d.node.Audit().Run(ctx, d.rootLogger.Unthrottled("audit")) })
 	if d.links != nil {
 		d.goroutines.Go(func() { d.newBackfillService().Run(ctx) })

@@ -43,6 +43,7 @@ var (
 	expiredDesc         = newDesc("expired_total", "Grants whose lease expired.")
 	forcedDesc          = newDesc("forced_total", "Grants that an operator ended at this node.")
 	supersededDesc      = newDesc("superseded_total", "Grants dropped in the merge after a split brain.")
+	longestWaitDesc     = newDesc("longest_wait_seconds", "Age of the oldest wait in progress, except under HOLDFAST_LONG_WAIT_PREFIXES.")
 	deadlocksDesc       = newDesc("suspected_deadlocks", "Groups of owners that have waited for each other for at least 5 s.")
 	historySizeDesc     = newDesc("history_bytes", "Memory used by the history of holds and waits.")
 	auditDropsDesc      = newDesc("audit_dropped_total", "Audit lines dropped because the log was too slow.")
@@ -87,7 +88,7 @@ func (c *collector) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range slices.Concat(raftDescs, []*prometheus.Desc{
 		buildInfoDesc, roleDesc, epochDesc, seqDesc, clusterVersionDesc, peerUpDesc, clockSkewDesc, lagSecondsDesc, lagEventsDesc, divergenceDesc, roleChangesDesc, keysDesc, heldDesc, waitersDesc, connectionsDesc,
 		requestsDesc, requestDurationDesc, acquireWaitDesc, holdTimeDesc, redirectsDesc, snapshotsDesc, switchoversDesc, slowConsumersDesc, expiredDesc, forcedDesc, supersededDesc, authFailuresDesc, limitRejectionsDesc, certExpiryDesc, tokenAheadDesc,
-		journalSizeDesc, journalSyncsDesc, journalSyncTimeDesc, journalFailuresDesc, deadlocksDesc, historySizeDesc, auditDropsDesc,
+		journalSizeDesc, journalSyncsDesc, journalSyncTimeDesc, journalFailuresDesc, longestWaitDesc, deadlocksDesc, historySizeDesc, auditDropsDesc,
 	}) {
 		to <- d
 	}
@@ -104,6 +105,7 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 		out.emitTraffic(&f.Traffic[i], f.Transports.Redirected)
 	}
 	out.emitWaitAndHoldTimes(f)
+	out.gauge(longestWaitDesc, c.node.LongestWait().Seconds())
 	out.gauge(deadlocksDesc, float64(len(c.node.Deadlocks())))
 	out.gauge(historySizeDesc, float64(c.node.History().Bytes()))
 	out.counter(auditDropsDesc, c.node.Audit().Dropped())

@@ -98,7 +98,7 @@ func (n *Node) scanClaims(owner string, visit func(key []byte, c *locks.Claim)) 
 	}
 }
 
-// Deadlocks returns the latest result of WatchDeadlocks. The caller must not modify it.
+// Deadlocks returns the latest result of WatchQueues. The caller must not modify it.
 func (n *Node) Deadlocks() []waitgraph.Deadlock {
 	if found := n.deadlocks.Load(); found != nil {
 		return *found
@@ -112,8 +112,9 @@ const (
 	deadlockPauseFactor = 50 // pause as a multiple of the search time: 2 % of a core on a large table
 )
 
-// WatchDeadlocks searches for deadlocks until ctx ends, and reports each new one to the feed and the log.
-func (n *Node) WatchDeadlocks(ctx context.Context) {
+// WatchQueues searches for the longest wait and for deadlocks until ctx ends. It reports each new
+// deadlock to the feed and the log.
+func (n *Node) WatchQueues(ctx context.Context) {
 	timer := time.NewTimer(deadlockInterval)
 	defer timer.Stop()
 	for {
@@ -123,6 +124,7 @@ func (n *Node) WatchDeadlocks(ctx context.Context) {
 			return
 		}
 		began := time.Now()
+		n.longestWait.Store(int64(n.findLongestWait()))
 		found := n.FindDeadlocks(nil)
 		timer.Reset(min(max(deadlockInterval, deadlockPauseFactor*time.Since(began)), maxDeadlockInterval))
 		known := map[string][]string{} // each deadlock's owners, keyed by the first; an owner is in at most one

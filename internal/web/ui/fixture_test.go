@@ -99,6 +99,7 @@ func newFixture(t testing.TB, change func(*web.Config)) *fixture {
 	tc := locks.DefaultConfig()
 	n, err := node.New(node.Config{
 		Name: "n1", Version: "v0.2.0", Native: "10.0.0.1:7620", HTTP: []string{"http://10.0.0.1:7621"}, Table: tc, HistoryBytes: 1 << 20,
+		LongWaitPrefixes: []string{"election/"},
 	})
 	if err != nil {
 		t.Fatal(err)

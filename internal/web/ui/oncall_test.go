@@ -52,7 +52,7 @@ func TestOnCallPagesRespectPrefixes(t *testing.T) {
 	}
 	defer events.Close()
 	var watcher sync.WaitGroup
-	watcher.Go(func() { s.node.WatchDeadlocks(t.Context()) })
+	watcher.Go(func() { s.node.WatchQueues(t.Context()) })
 	t.Cleanup(watcher.Wait)
 	if _, err := events.Next(t.Context()); err != nil {
 		t.Fatal(err)
@@ -140,5 +140,18 @@ func TestUnknownOwner(t *testing.T) {
 				t.Errorf("%s%s as %s: status %d, %q, want %q", page, c.name, c.caller, res.StatusCode, got, c.want)
 			}
 		}
+	}
+}
+
+func TestElectionsNeedNoAttention(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, nil)
+	for _, key := range []string{"election/scheduler", "election/scheduler", "stuck-deploy", "stuck-deploy"} {
+		s.waiterSession.Do([]locks.Command{{Op: locks.OpAcquire, Key: []byte(key), Lease: time.Hour}})
+	}
+	_, body := doRequest(t, s, "GET", "/", nil)
+	rankings, _, _ := strings.Cut(body, "Why is my job stuck?")
+	if strings.Contains(rankings, "scheduler") || !strings.Contains(rankings, "stuck-deploy") {
+		t.Errorf("the tiles and rankings must have only the stuck key:\n%s", rankings)
 	}
 }

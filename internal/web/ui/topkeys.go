@@ -39,7 +39,7 @@ func (vw viewer) scanTopKeys(hot hotKeys) *topKeys {
 	limited := vw.caller.Limited()
 	var held, crowded, waited ranking
 	rows.Each(true, func(g *locks.KeySummary) {
-		if limited && !vw.canRead(g.Key) {
+		if (limited && !vw.canRead(g.Key)) || vw.ui.cfg.Node.WaitsOnPurpose(g.Key) {
 			return
 		}
 		if g.Holders > 0 {
