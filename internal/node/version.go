@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -25,6 +26,14 @@ type Holdout struct {
 	Reason string // completes a sentence that starts with Name
 }
 
+// notConnected is the Reason of a node that may well support the version.
+const notConnected = "is not connected"
+
+// awaitsNodes reports whether the version may rise once all nodes are connected, without an upgrade.
+func (v ClusterVersion) awaitsNodes() bool {
+	return !slices.ContainsFunc(v.HeldBackBy, func(h Holdout) bool { return h.Reason != notConnected })
+}
+
 // DescribeHoldouts returns HeldBackBy as text.
 func (v ClusterVersion) DescribeHoldouts() string {
 	var parts []string
@@ -36,9 +45,9 @@ func (v ClusterVersion) DescribeHoldouts() string {
 
 // versionState is the node's bookkeeping for the cluster version, which the table stores.
 type versionState struct {
-	holdouts      []replica.Holdout                            // reused buffer
-	unsupported   error                                        // set when an event has a version above the node's maximum
-	upgradeNeeded [locks.MaxVersion + 1]atomic.Pointer[string] // the holdouts of each version: see Node.UpgradeNeeded
+	holdouts      []replica.Holdout                                    // reused buffer
+	unsupported   error                                                // set when an event has a version above the node's maximum
+	upgradeNeeded [locks.MaxVersion + 1]atomic.Pointer[ClusterVersion] // the holdouts of each version: see Node.UpgradeNeeded
 }
 
 // maxClusterVersion returns the highest cluster version that the node accepts.
@@ -96,7 +105,10 @@ func (n *Node) progressTowardLocked(latest locks.Version) ClusterVersion {
 		return cv
 	}
 	for _, h := range n.holdoutsLocked(cv.Latest) {
-		reason := "is not connected"
+		reason := notConnected
+		if h.WasOlder {
+			reason += ", and last ran an older release or had HOLDFAST_MAX_CLUSTER_VERSION set"
+		}
 		if h.Linked {
 			reason = "runs an older release or has HOLDFAST_MAX_CLUSTER_VERSION set"
 		}
@@ -113,21 +125,26 @@ func (n *Node) progressTowardLocked(latest locks.Version) ClusterVersion {
 func (n *Node) publishHoldoutsLocked() {
 	for _, v := range [...]locks.Version{locks.VersionHolders, locks.VersionWeights} {
 		if cv := n.progressTowardLocked(v); len(cv.HeldBackBy) > 0 {
-			n.version.upgradeNeeded[v].Store(new(cv.DescribeHoldouts()))
+			n.version.upgradeNeeded[v].Store(new(cv))
 		}
 	}
 }
 
-// UpgradeNeeded returns the message for a request that was refused because it needs version v. It may
-// be called with or without the node's mutex.
-func (n *Node) UpgradeNeeded(v locks.Version) string {
+// UpgradeNeeded returns the message for a request that was refused because it needs version v. The
+// refusal is temporary if no node is known to need an upgrade, as after a restart without a journal. It
+// may be called with or without the node's mutex.
+func (n *Node) UpgradeNeeded(v locks.Version) (message string, temporary bool) {
 	subject := "value and resize need"
 	if v == locks.VersionWeights {
 		subject = "a weight above 1 needs"
 	}
-	text := fmt.Sprintf("%s cluster version %d, which every node must support", subject, v)
-	if holdouts := n.version.upgradeNeeded[v].Load(); holdouts != nil {
-		return text + ": " + *holdouts
+	text := fmt.Sprintf("%s cluster version %d", subject, v)
+	switch cv := n.version.upgradeNeeded[v].Load(); {
+	case cv == nil:
+		return text + ", which every node must support", false
+	case cv.awaitsNodes():
+		return text + ", which takes effect once all nodes are connected: " + cv.DescribeHoldouts(), true
+	default:
+		return text + ", which every node must support: " + cv.DescribeHoldouts(), false
 	}
-	return text
 }

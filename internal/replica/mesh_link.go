@@ -48,6 +48,8 @@ type peer struct {
 	omitsSelf   bool          // its list lacks this node, and it has not accepted this node since
 	outdated    outdatedState // with RefusedVersion
 
+	unsupported ClusterVersion // the lowest version above that of its last hello; 0 = it has sent none
+
 	skew     skewWindow
 	conflict nameConflict
 }
@@ -256,6 +258,7 @@ func (m *peerMesh) chooseLink(l *link, h *Hello) {
 func (m *peerMesh) attachLink(r Rank, id LinkID, dialled bool, h *Hello) {
 	p := &m.peers[r]
 	p.hello = *h
+	p.unsupported = h.MaxVersion + 1
 	p.link = id
 	p.dialled = dialled
 	p.linkSince = m.now

@@ -11,6 +11,7 @@ type Holdout struct {
 	Name       string
 	Linked     bool           // otherwise it is unknown what it supports
 	MaxVersion ClusterVersion // the highest that it supports, if Linked
+	WasOlder   bool           // it is not Linked, and did not support the version when it was last seen
 }
 
 // SetVersion reports the version of the owner's state. It takes effect at the start of the next
@@ -25,6 +26,8 @@ func (m *peerMesh) holdout(r Rank, v ClusterVersion) (Holdout, bool) {
 		h.Linked, h.MaxVersion = true, m.cfg.MaxVersion
 	case p.link != 0 && m.isAlive(r):
 		h.Linked, h.MaxVersion = true, p.hello.MaxVersion
+	default:
+		h.WasOlder = p.unsupported != 0 && p.unsupported <= v
 	}
 	return h, h.MaxVersion < v
 }
@@ -63,6 +66,7 @@ func (m *peerMesh) refuseOutdated(id LinkID, h *Hello, role Role) {
 		m.cfg.Names[m.self], m.version, h.Name, h.MaxVersion)
 	serving := m.role == Active || m.engine.state().synced
 	p, code := &m.peers[h.Rank], RefusedVersion
+	p.unsupported = h.MaxVersion + 1
 	switch {
 	case m.raftMode: // no node can serve without a majority
 		p.outdated = outdatedHarmless

@@ -27,6 +27,21 @@ func TestHoldouts(t *testing.T) {
 	}
 }
 
+func TestHoldoutsRememberTheLastVersion(t *testing.T) {
+	p := newHarness(t, 1, supportsVersion1)
+	p.addPeer(0, Heartbeat{Role: Joining, Active: Nobody})
+	current := newHello(2, 3)
+	current.MaxVersion = 1
+	p.connect(current)
+	p.machine.SetVersion(1) // closes the link to n0
+	for range 100 {
+		p.advance(100 * time.Millisecond)
+	}
+	if got, want := p.machine.AppendHoldouts(nil, 1), []Holdout{{Name: "n0", WasOlder: true}, {Name: "n2"}}; !slices.Equal(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
 // Outdated nodes that have no state are told to exit, so they need not block a promotion.
 func TestOutdatedMajorityIsToldToExit(t *testing.T) {
 	p := newHarness(t, 1, supportsVersion1)

@@ -55,8 +55,9 @@ func TestRefusalNamesTheOldNode(t *testing.T) {
 		for _, p := range nodes {
 			p.start()
 		}
-		code, text := w.acquireWithValue(), nodes[0].node.UpgradeNeeded(locks.VersionHolders)
-		if code != locks.UpgradeNeeded || !strings.HasSuffix(text, ": n1 runs an older release or has HOLDFAST_MAX_CLUSTER_VERSION set") {
+		code := w.acquireWithValue()
+		text, temporary := nodes[0].node.UpgradeNeeded(locks.VersionHolders)
+		if code != locks.UpgradeNeeded || temporary || !strings.HasSuffix(text, ": n1 runs an older release or has HOLDFAST_MAX_CLUSTER_VERSION set") {
 			w.checker.fail("an acquire with a value got %v (%q), want UpgradeNeeded with a message that names n1", code, text)
 		}
 	})

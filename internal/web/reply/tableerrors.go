@@ -11,7 +11,7 @@ import (
 
 // ErrorFor converts the table's reply to a command on key into an error response. It returns nil
 // for a success. upgradeNeeded is node.Node.UpgradeNeeded.
-func ErrorFor(r *locks.Reply, key string, caller *auth.Caller, maxLease time.Duration, upgradeNeeded func(locks.Version) string) *Response {
+func ErrorFor(r *locks.Reply, key string, caller *auth.Caller, maxLease time.Duration, upgradeNeeded func(locks.Version) (string, bool)) *Response {
 	failForKey := func(code, format string, f Extensions) *Response {
 		f.Key = key
 		return FailWith(code, fmt.Sprintf(format, key), f)
@@ -57,7 +57,11 @@ func ErrorFor(r *locks.Reply, key string, caller *auth.Caller, maxLease time.Dur
 	case locks.BadValue:
 		return Invalid("value", fmt.Sprintf("must be at most %d bytes", locks.MaxValueLength))
 	case locks.UpgradeNeeded:
-		return FailWith(UpgradeNeeded, upgradeNeeded(r.Needs), Extensions{Key: key})
+		message, temporary := upgradeNeeded(r.Needs)
+		if temporary {
+			return FailWith(Unavailable, message, Extensions{Key: key})
+		}
+		return FailWith(UpgradeNeeded, message, Extensions{Key: key})
 	case locks.BadRetry:
 		return Invalid("ticket", "must not be all zero")
 	case locks.Moved:
