@@ -11,6 +11,7 @@ import (
 
 func TestLongestWaitLeavesOutElections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(time.Date(2026, 6, 1, 0, 0, 0, 0, time.UTC))) // tokens need a recent clock
 		n := newTestNode(t, func(c *node.Config) {
 			c.Clock, c.LongWaitPrefixes, c.Table.MaxLease = nil, []string{"leader/"}, 48*time.Hour
 		})
