@@ -5,12 +5,15 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
+	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"holdfast/internal/explain"
 	"holdfast/internal/httpapi"
 	"holdfast/internal/parse"
 	"holdfast/wire"
@@ -35,6 +38,7 @@ func formatLocalTime(t time.Time) string { return t.Local().Format(time.DateTime
 type historyFlags struct {
 	viewFlags
 	key, prefix, owner, outcome string
+	slot                        string
 	since, until                timeFlag
 	limit                       int
 }
@@ -49,6 +53,7 @@ keys. Times are local. 'holdfast show KEY' has the current holders.
 
 Exit codes: 0 listed, even if none; 69 no active node; 125 no server, or refused.`,
 		Example: `  holdfast history nightly-report
+  holdfast history gpu --slot 3 --since 12h
   holdfast history --prefix billing/ --outcome expired --since 12h`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -73,6 +78,7 @@ Exit codes: 0 listed, even if none; 69 no active node; 125 no server, or refused
 	flags.StringVar(&f.prefix, "prefix", "", "only keys that begin with this `text`")
 	flags.StringVar(&f.owner, "owner", "", "only records of this `name`")
 	flags.StringVar(&f.outcome, "outcome", "", "only this `outcome`, such as released, expired, forced or timeout")
+	flags.StringVar(&f.slot, "slot", "", "only holds that had this slot `number` of a semaphore")
 	flags.Var(&f.since, "since", "start of the period, such as 12h or '2027-01-31 03:00'")
 	flags.Var(&f.until, "until", "end of the period")
 	flags.IntVar(&f.limit, "limit", 100, "maximum number of records; 0 for all")
@@ -88,6 +94,7 @@ func printHistory[T any](ctx context.Context, a *app, f *historyFlags, write fun
 	defer c.Close()
 	query := f.query(map[string]string{
 		"key": f.key, "prefix": f.prefix, "owner": f.owner, "outcome": f.outcome, "since": string(f.since), "until": string(f.until),
+		"slot": f.slot, "slot_numbers": "true",
 	})
 	for items := []T{}; ; {
 		size := maxPageSize
@@ -96,7 +103,7 @@ func printHistory[T any](ctx context.Context, a *app, f *historyFlags, write fun
 		}
 		query.Set("limit", strconv.Itoa(size))
 		var page httpapi.History[T]
-		if err := c.Get(ctx, "/v1/history", query, &page); err != nil {
+		if err := getHistoryPage(ctx, c, query, &page); err != nil {
 			return explainHTTPError(err)
 		}
 		items = append(items, page.Items...)
@@ -111,6 +118,20 @@ func printHistory[T any](ctx context.Context, a *app, f *historyFlags, write fun
 	}
 }
 
+// getHistoryPage fetches one page. If the node is too old for slot numbers, it removes them from query.
+func getHistoryPage(ctx context.Context, c *httpapi.Client, query url.Values, page any) error {
+	err := c.Get(ctx, "/v1/history", query, page)
+	problem, _ := errors.AsType[*httpapi.Problem](err)
+	if problem == nil || !strings.HasPrefix(problem.Field, "slot") || !strings.Contains(problem.Detail, "unknown field") {
+		return err
+	}
+	if query.Has("slot") {
+		return errors.New("--slot: the node's history has no slot numbers; upgrade it to 0.2.3 or later")
+	}
+	query.Del("slot_numbers")
+	return c.Get(ctx, "/v1/history", query, page)
+}
+
 func (a *app) writeHistory(h *httpapi.History[httpapi.Record]) error {
 	if len(h.KeptSince) == 0 {
 		return errHistoryOff
@@ -120,6 +141,12 @@ func (a *app) writeHistory(h *httpapi.History[httpapi.Record]) error {
 		rows = append(rows, []string{
 			formatLocalTime(r.EndedAt), displayText(r.Key), displayOrDash(r.Owner), displayText(r.Outcome), formatSeconds(r.Waited), secondsOrDash(r.HeldFor), displayOrDash(r.Remote), formatToken(r.Token),
 		})
+	}
+	if slices.ContainsFunc(h.Items, func(r httpapi.Record) bool { return len(r.SlotNumbers) > 0 }) {
+		rows[0] = append(rows[0], "SLOT")
+		for i, r := range h.Items {
+			rows[i+1] = append(rows[i+1], displayOrDash(strings.Join(explain.SlotRanges(r.SlotNumbers), ",")))
+		}
 	}
 	if slices.ContainsFunc(h.Items, func(r httpapi.Record) bool { return r.Weight > 1 }) {
 		rows[0] = append(rows[0], "WEIGHT")

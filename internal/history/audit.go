@@ -93,6 +93,9 @@ func auditLine(r Record) slog.Record {
 		line.Message = "hold ended"
 		line.Add("token", uint64(r.Token), "granted_at", r.Granted().UTC(), "held_for", toSeconds(r.Held))
 	}
+	if r.Slot != 0 {
+		line.Add("slot_numbers", r.SlotNumbers())
+	}
 	return line
 }
 

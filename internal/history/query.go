@@ -12,6 +12,7 @@ import (
 type Query struct {
 	Key, Prefix, Owner string
 	Outcome            string                // one of the names that Outcomes returns
+	Slot               *uint16               // the hold had this slot number
 	Since, Until       time.Time             // the wait or the hold overlaps this period
 	Before             time.Time             // for the next page: Cursor of the last record received
 	Visible            func(key []byte) bool // reports whether the caller may see a key
@@ -65,5 +66,6 @@ func (q *Query) matches(e packedRecord) bool {
 		e.keyHasPrefix(q.Prefix) &&
 		(q.Owner == "" || q.Owner == string(e.textField(textOwner))) &&
 		(q.Outcome == "" || q.Outcome == e.outcome().String()) &&
+		(q.Slot == nil || e.hadSlot(*q.Slot)) &&
 		(q.Visible == nil || q.Visible(e.key()))
 }

@@ -24,8 +24,13 @@ type Record struct {
 	Cursor           time.Time // unique and rising within a Store; equal to Ended unless the clock was set back
 	Waited, Held     time.Duration
 	Outcome          locks.Reason
-	Weight           int // the slots that it took or asked for; at least 1
+	Weight           int        // the slots that it took or asked for; at least 1
+	Slot             locks.Slot // none for a wait, a lock that is no semaphore, or a record from an older node
+	MoreSlots        locks.MoreSlots
 }
+
+// SlotNumbers returns the slots that the hold had in ascending order, or nil.
+func (r *Record) SlotNumbers() []int { return r.Slot.Numbers(r.MoreSlots) }
 
 // Granted is when the hold began. For a wait it is the same as Ended.
 func (r *Record) Granted() time.Time { return r.Ended.Add(-r.Held) }
@@ -42,8 +47,8 @@ func Outcomes() (names []string) {
 }
 
 // packedRecord is an encoded Record: a little-endian header with the fields below, then the key,
-// owner, remote address and identity. Peers exchange these, so a new layout needs a new
-// exportFormat.
+// owner, remote address and identity, and with flagSlots a big-endian uint16 for each slot number.
+// Peers exchange these, so a new layout needs a new Format.
 type packedRecord []byte
 
 const (
@@ -53,12 +58,14 @@ const (
 	offsetWeight   = 23 // 1 byte: the weight minus 1, so 0 from a node without weights
 	offsetHeld     = 24 // 8 bytes: a time.Duration
 	offsetOutcome  = 32 // 1 byte: a locks.Reason
-	offsetClass    = 33 // 1 byte: a Class
+	offsetClass    = 33 // 1 byte: a Class, and flagSlots
 	offsetTextEnds = 34 // 2 bytes per text field: its end offset
 	headerBytes    = offsetTextEnds + 2*numTexts
 
+	flagSlots = 0x80
+
 	maxWaited      = 1<<56 - 1 // two years
-	maxRecordBytes = headerBytes + numTexts*locks.MaxKeyLength
+	maxRecordBytes = headerBytes + numTexts*locks.MaxKeyLength + 2*locks.MaxWeight
 )
 
 const (
@@ -79,10 +86,40 @@ func (e packedRecord) waited() time.Duration {
 }
 func (e packedRecord) held() time.Duration   { return time.Duration(littleEndian.Uint64(e[offsetHeld:])) }
 func (e packedRecord) outcome() locks.Reason { return locks.Reason(e[offsetOutcome]) }
-func (e packedRecord) class() Class          { return Class(e[offsetClass]) }
+func (e packedRecord) class() Class          { return Class(e[offsetClass] &^ flagSlots) }
+func (e packedRecord) weight() int           { return 1 + int(e[offsetWeight]) }
+func (e packedRecord) hasSlots() bool        { return e[offsetClass]&flagSlots != 0 }
 func (e packedRecord) textEnd(i int) int     { return int(littleEndian.Uint16(e[offsetTextEnds+2*i:])) }
-func (e packedRecord) size() int             { return e.textEnd(numTexts - 1) }
+func (e packedRecord) slotsOffset() int      { return e.textEnd(numTexts - 1) }
+func (e packedRecord) slots() []byte         { return e[e.slotsOffset():e.size()] }
 func (e packedRecord) key() []byte           { return e[headerBytes:e.textEnd(textKey)] }
+
+func (e packedRecord) size() int {
+	if e.hasSlots() {
+		return e.slotsOffset() + 2*e.weight()
+	}
+	return e.slotsOffset()
+}
+
+func (e packedRecord) hadSlot(number uint16) bool {
+	for rest := e.slots(); len(rest) > 0; rest = rest[2:] {
+		if binary.BigEndian.Uint16(rest) == number {
+			return true
+		}
+	}
+	return false
+}
+
+// withSlots overwrites e's slot numbers with encoded ones. It removes them unless they match the weight.
+func (e packedRecord) withSlots(slots []byte) packedRecord {
+	e = e[:e.slotsOffset()]
+	if len(slots) != 2*e.weight() {
+		e[offsetClass] &^= flagSlots
+		return e
+	}
+	e[offsetClass] |= flagSlots
+	return append(e, slots...)
+}
 
 // textField returns the owner, remote address or identity; i must be above textKey.
 func (e packedRecord) textField(i int) []byte { return e[e.textEnd(i-1):e.textEnd(i)] }
@@ -100,7 +137,10 @@ func (e packedRecord) unpack(wall WallClock) Record {
 	r := Record{
 		Key: string(e.key()), Owner: string(e.textField(textOwner)), Remote: string(e.textField(textRemote)), Identity: string(e.textField(textIdentity)),
 		Ended: wall(e.endTime()), Cursor: wall(0).Add(time.Duration(e.endTime())),
-		Waited: e.waited(), Held: e.held(), Outcome: e.outcome(), Weight: 1 + int(e[offsetWeight]),
+		Waited: e.waited(), Held: e.held(), Outcome: e.outcome(), Weight: e.weight(),
+	}
+	if slots := e.slots(); len(slots) > 0 {
+		r.Slot, r.MoreSlots = locks.Slot(binary.BigEndian.Uint16(slots)+1), locks.MoreSlots(slots[2:])
 	}
 	if e.class() != Ungranted {
 		r.Token = locks.Token(e.id())
@@ -136,6 +176,11 @@ func (b *Batch) Add(end *locks.Ending) {
 	copy(e[ownerAt:], owner)
 	copy(e[remoteAt:], remote)
 	copy(e[identityAt:], identity)
+	if lowest, ok := end.Slot.Number(); ok && end.MoreSlots.Weight() == e.weight() {
+		e[offsetClass] |= flagSlots
+		*b = binary.BigEndian.AppendUint16(*b, uint16(lowest))
+		*b = append(*b, end.MoreSlots...)
+	}
 }
 
 // truncateToMillis rounds t down to a millisecond. Tokens follow the clock, and a hold ends when

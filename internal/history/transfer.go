@@ -20,10 +20,16 @@ import (
 // all-zero record header. Times are on the exporter's clock, and the importer shifts them to its
 // own.
 
-const exportFormat = 1
+// Format is the version of an export's layout.
+type Format uint64
+
+const (
+	WithoutSlots Format = 1 // the only one that nodes before 0.2.3 read
+	WithSlots    Format = 2
+)
 
 type exportHeader struct {
-	Format uint64
+	Format Format
 	Now    locks.Time
 	Since  [numClasses]locks.Time
 }
@@ -33,9 +39,9 @@ const ImportMargin = time.Second
 
 var errCorrupt = errors.New("malformed history record")
 
-// Export writes all records in the format that Import reads.
-func (s *Store) Export(to io.Writer, now locks.Time) error {
-	header := exportHeader{Format: exportFormat, Now: now}
+// Export writes all records for Import.
+func (s *Store) Export(to io.Writer, now locks.Time, format Format) error {
+	header := exportHeader{Format: format, Now: now}
 	for c, since := range s.completeSince() {
 		header.Since[c] = now
 		if s.enabled {
@@ -46,6 +52,9 @@ func (s *Store) Export(to io.Writer, now locks.Time) error {
 	_ = binary.Write(w, littleEndian, header)
 	for c := range numClasses {
 		for e := range s.scan(c, minTime, now) {
+			if format == WithoutSlots {
+				e = e.withSlots(nil) // scan yields copies
+			}
 			_, _ = w.Write(e)
 		}
 		_, _ = w.Write(make([]byte, headerBytes))
@@ -62,7 +71,7 @@ func (s *Store) Import(from io.Reader, now locks.Time) error {
 	if err := binary.Read(r, littleEndian, &header); err != nil {
 		return fmt.Errorf("read history header: %w", err)
 	}
-	if header.Format != exportFormat {
+	if header.Format != WithoutSlots && header.Format != WithSlots {
 		return fmt.Errorf("unknown history format %d", header.Format)
 	}
 	m := s.beginMerge(now-header.Now, now.Add(-ImportMargin))
@@ -84,12 +93,13 @@ type importMerge struct {
 	clockShift, cutoff locks.Time
 	maxSegments        [numClasses]int
 	localEndTimes      map[uint64]locks.Time // end times of the local records, by ID
+	localSlots         map[uint64][]byte     // slot numbers of the local records that have any, by ID
 	replacedIDs        map[uint64]bool       // IDs of local records that the peer's versions replace
 	imported           [numClasses]Batch
 }
 
 func (s *Store) beginMerge(shift, cutoff locks.Time) *importMerge {
-	m := &importMerge{store: s, clockShift: shift, cutoff: cutoff, localEndTimes: map[uint64]locks.Time{}, replacedIDs: map[uint64]bool{}}
+	m := &importMerge{store: s, clockShift: shift, cutoff: cutoff, localEndTimes: map[uint64]locks.Time{}, localSlots: map[uint64][]byte{}, replacedIDs: map[uint64]bool{}}
 	s.mu.Lock()
 	s.lastEndTime = max(s.lastEndTime, cutoff) // from now on, Add dates no record before the cutoff
 	for c := range numClasses {
@@ -99,13 +109,17 @@ func (s *Store) beginMerge(shift, cutoff locks.Time) *importMerge {
 	for c := range numClasses { // all classes, because nodes that time a hold differently may classify it differently
 		for e := range s.scan(c, minTime, locks.Never) {
 			m.localEndTimes[e.id()] = e.endTime()
+			if e.hasSlots() {
+				m.localSlots[e.id()] = slices.Clone(e.slots())
+			}
 		}
 	}
 	return m
 }
 
 // readClass collects the peer's records of a class that the store lacks or recorded late. In
-// priority mode, a node that is catching up dates events by their arrival.
+// priority mode, a node that is catching up dates events by their arrival. Slot numbers survive if
+// either side has them, since a record that has passed through an older node has none.
 func (m *importMerge) readClass(r io.Reader, c Class) error {
 	buf := make(packedRecord, maxRecordBytes)
 	for {
@@ -116,11 +130,17 @@ func (m *importMerge) readClass(r io.Reader, c Class) error {
 		e.setEndTime(e.endTime() + m.clockShift)
 		localEnd, known := m.localEndTimes[e.id()]
 		late := known && localEnd < m.cutoff && localEnd.Sub(e.endTime()) > ImportMargin && c != Ungranted // a ticket may be reused
-		if (known && !late) || e.endTime() >= m.cutoff || len(m.imported[c]) > m.maxSegments[c]*segmentBytes {
+		addsSlots := known && localEnd < m.cutoff && e.hasSlots() && m.localSlots[e.id()] == nil
+		if addsSlots && !late {
+			e.setEndTime(localEnd)
+		} else if late && !e.hasSlots() {
+			e = e.withSlots(m.localSlots[e.id()])
+		}
+		if (known && !late && !addsSlots) || e.endTime() >= m.cutoff || len(m.imported[c]) > m.maxSegments[c]*segmentBytes {
 			continue
 		}
 		m.imported[c] = append(m.imported[c], e...)
-		if late {
+		if known {
 			m.replacedIDs[e.id()] = true
 		}
 	}
@@ -132,7 +152,7 @@ func readPackedRecord(r io.Reader, buf packedRecord, c Class) (packedRecord, err
 	if _, err := io.ReadFull(r, buf[:headerBytes]); err != nil || buf.size() == 0 {
 		return nil, err
 	}
-	offsets := []int{headerBytes, buf.textEnd(textKey), buf.textEnd(textOwner), buf.textEnd(textRemote), buf.size(), maxRecordBytes}
+	offsets := []int{headerBytes, buf.textEnd(textKey), buf.textEnd(textOwner), buf.textEnd(textRemote), buf.slotsOffset(), buf.size(), maxRecordBytes}
 	if buf.class() != c || !slices.IsSorted(offsets) {
 		return nil, errCorrupt
 	}

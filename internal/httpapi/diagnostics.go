@@ -20,6 +20,8 @@ type Record struct {
 	HeldFor *float64  `json:"held_for"`
 	Outcome string    `json:"outcome"`
 	Weight  int       `json:"weight"` // 0 from a release without weights
+
+	SlotNumbers []int `json:"slot_numbers"` // only on request
 }
 
 // Owner is the response of GET /v1/owner.

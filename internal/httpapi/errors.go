@@ -22,6 +22,7 @@ type Problem struct {
 	Code    string `json:"code"` // docs/reference/http-api.md lists them
 	Detail  string `json:"detail"`
 	Setting string `json:"setting"` // the setting that caused the error, if any
+	Field   string `json:"field"`   // the parameter that caused the error, if any
 	From    string `json:"-"`       // address of the node
 
 	NeedsCertificate bool `json:"-"` // the node requires mutual TLS

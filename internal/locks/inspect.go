@@ -13,6 +13,9 @@ type Ending struct {
 	At     Time
 	Waited time.Duration // for a hold, rounded up to a millisecond
 	Held   time.Duration
+
+	Slot      Slot // holds only
+	MoreSlots MoreSlots
 }
 
 // OnEnd registers fn to be called for every hold or wait that ends, whether through a command, an
@@ -30,7 +33,9 @@ func (t *Table) reportEnd(now Time, from *Table, id uint32, reason Reason) {
 	e.Ticket = c.ticket
 	e.Reason = reason
 	e.At = now
-	e.Weight = 1 + from.weights[id].extra
+	p := from.permitOf(id)
+	e.Weight = 1 + p.extra
+	e.Slot, e.MoreSlots = p.slot, p.more
 	if age := max(now.Sub(c.since), 0); c.state == holding {
 		e.Token = Token(c.refOrToken)
 		e.Waited = c.waitedDuration()

@@ -31,6 +31,7 @@ func (t *Table) View(now Time, key []byte, maxHolders, maxWaiters int) KeyView {
 		}
 		return maxHolders > 0
 	})
+	v.Holders = slices.Grow(v.Holders, min(v.HoldersTotal, maxHolders))
 	for _, h := range lowestTokens(holders, maxHolders) {
 		c, p := t.claims.at(h.id), t.holderPermit(k, h.id)
 		v.Holders = append(v.Holders, HolderView{

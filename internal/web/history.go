@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"strconv"
 	"time"
@@ -19,7 +20,8 @@ const defaultHotKeys = 10
 
 type historyInput struct {
 	history.Query
-	local bool
+	local       bool
+	slotNumbers bool
 }
 
 // An empty filter, as a form sends it, matches everything.
@@ -34,6 +36,8 @@ var (
 		params.Optional("key", func(in *historyInput) *string { return &in.Key }, params.Filter),
 		params.Optional("owner", func(in *historyInput) *string { return &in.Owner }, params.Label),
 		params.Optional("outcome", func(in *historyInput) *string { return &in.Outcome }, params.Choice(history.Outcomes()...)),
+		params.Optional("slot", func(in *historyInput) **uint16 { return &in.Slot }, params.Pointer(params.Int[uint16](0, math.MaxUint16-1))),
+		params.Optional("slot_numbers", func(in *historyInput) *bool { return &in.slotNumbers }, params.Bool),
 		params.Optional("until", func(in *historyInput) *time.Time { return &in.Until }, params.Instant),
 		params.Optional("cursor", func(in *historyInput) *time.Time { return &in.Before }, parseHistoryCursor),
 	}, hotKeysSchema...)
@@ -76,6 +80,8 @@ type historyRecordBody struct {
 	Remote    string         `json:"remote"`
 	Identity  string         `json:"identity"`
 	Weight    int            `json:"weight"`
+
+	SlotNumbers []int `json:"slot_numbers,omitempty"` // only on request
 }
 
 func (s *Server) historyView(r *http.Request, in historyInput) *reply.Response {
@@ -89,6 +95,11 @@ func (s *Server) historyView(r *http.Request, in historyInput) *reply.Response {
 	_, epoch := s.node.RoleAndEpoch()
 	records, more := store.Find(in.buildQuery(caller, defaultListLimit))
 	body := historyBody{Items: mapSlice(records, func(x *history.Record) historyRecordBody { return newRecordBody(x, caller.Has(auth.Operate)) })}
+	if in.slotNumbers {
+		for i := range records {
+			body.Items[i].SlotNumbers = records[i].SlotNumbers()
+		}
+	}
 	if more {
 		body.NextCursor = new(strconv.FormatInt(records[len(records)-1].Cursor.UnixNano(), 10))
 	}
