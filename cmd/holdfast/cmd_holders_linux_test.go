@@ -171,7 +171,9 @@ func TestViewsShowWeights(t *testing.T) {
 	s.awaitOutput(`gpu +6 of 8`, "ls")
 	s.awaitOutput(`(?s)behind heavy, whose request does not fit yet.*heavy needs 5 slots.*4 slots held by bob`, "why", "light")
 	s.awaitOutput(`gpu +4 of 8 slots`, "why", "bob")
-	s.awaitOutput(`WEIGHT\n.* done .* 3\b`, "history", "gpu")
+	s.awaitOutput(`SLOT +WEIGHT\n.* done .* 0-2 +3\b`, "history", "gpu")
+	s.awaitOutput(` done `, "history", "gpu", "--slot", "0")
+	s.awaitOutput(`TOKEN$`, "history", "gpu", "--slot", "3")
 	text := s.startCLI("", "show", "gpu", "--follow")
 	if got := text.nextLine() + text.nextLine(); !strings.Contains(got, "6 of 8 slots taken") || !strings.Contains(got, "slot=0,1") {
 		t.Errorf("show --follow: %s", got)
@@ -179,4 +181,13 @@ func TestViewsShowWeights(t *testing.T) {
 	if got := s.startCLI("", "show", "gpu", "--follow", "-o", "json").nextLine(); !strings.Contains(got, `"slot_numbers":[2,3,4,5]`) || !strings.Contains(got, `"slots_used":6`) {
 		t.Errorf("show --follow -o json: %s", got)
 	}
+}
+
+func TestShowTellsALiveHolderFromOneThatHasGone(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	s.startRun("live", "--lease", "3s", "--", "sleep", "600")
+	s.mustRunCLI("extend", "left", s.mustRunCLI("acquire", "left"), "--lease", "10m")
+	s.awaitOutput(`^live: held; its holder is connected and extending\n`, "show", "live")
+	s.awaitOutput(`^left: held; its holder has disconnected since its last extension\n`, "show", "left")
 }

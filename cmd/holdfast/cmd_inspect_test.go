@@ -141,7 +141,7 @@ func TestShow(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
 	s.acquireKeys("job")
-	if out := s.mustRunCLI("show", "job"); !strings.HasPrefix(out, "job: held\n") || !strings.Contains(out, "owner-of-job") {
+	if out := s.mustRunCLI("show", "job"); !strings.HasPrefix(out, "job: held; its holder ") || !strings.Contains(out, "owner-of-job") {
 		t.Errorf("%s", out)
 	}
 	var lock httpapi.Lock

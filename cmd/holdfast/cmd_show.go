@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -66,7 +67,7 @@ func registerLocalFlag(cmd *cobra.Command, local *bool) {
 }
 
 func (a *app) writeLock(l *httpapi.Lock) error {
-	fmt.Fprintf(a.stdout, "%s: %s\n", displayText(l.Key), describeLockState(l.InUse(), l.Slots, len(l.Holders) > 0 && l.Holders[0].Shared))
+	fmt.Fprintf(a.stdout, "%s: %s\n", displayText(l.Key), lockHeadline(l))
 	t := tableWriter{out: a.stdout}
 	if len(l.Holders) > 0 {
 		fmt.Fprintln(a.stdout)
@@ -91,6 +92,26 @@ func (a *app) writeLock(l *httpapi.Lock) error {
 	}
 	_, err := fmt.Fprintln(a.stdout, describeNextGrant(l))
 	return err
+}
+
+// lockHeadline says how a key is held, and whether its holders are still running.
+func lockHeadline(l *httpapi.Lock) string {
+	var activities explain.Activities
+	for _, h := range l.Holders {
+		signs := explain.Holder{Finished: h.Finished, LeaseLeft: time.Duration(h.Lease * float64(time.Second))}
+		if h.Connected != nil {
+			signs.Connected, signs.Disconnected = *h.Connected, !*h.Connected
+		}
+		if h.ExtendedAgo != nil {
+			signs.Extended, signs.ExtendedAgo = true, time.Duration(*h.ExtendedAgo*float64(time.Second))
+		}
+		activities[signs.Activity()]++
+	}
+	state := describeLockState(l.InUse(), l.Slots, len(l.Holders) > 0 && l.Holders[0].Shared)
+	if headline := activities.Headline(l.HoldersTotal); headline != "" {
+		return state + "; " + headline
+	}
+	return state
 }
 
 // holderRows returns the table of holders. It has a column for slots or values only if there are any.
