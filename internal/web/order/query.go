@@ -15,6 +15,7 @@ type Query struct {
 	From     *Position // the page starts after this; nil: the first page
 	Backward bool      // the page ends before From instead; without From, the last page
 	Size     int       // maximum rows; at least 1
+	Folders  *Folders  // if not nil, counts every matching row
 }
 
 // Page is the result of a Query.
@@ -75,6 +76,9 @@ func (s *pageSelector) offer(summary *locks.KeySummary) {
 		return
 	}
 	s.total++
+	if s.Folders != nil {
+		s.Folders.add(summary, len(s.Prefix))
+	}
 	m := s.Column.sortKeyOf(summary)
 	if s.from != nil && s.compare(&m, s.from) <= 0 {
 		s.skipped++

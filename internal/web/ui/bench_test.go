@@ -34,6 +34,7 @@ func (s tokensByRef) Push(r *locks.Reply) {
 // Each lock has been handed off once, in random order, to scatter the holders in memory.
 func BenchmarkPages(b *testing.B) {
 	const keys, waiters, owners = 1_000_000, 100_000, 20
+	const poolSlots = 10_000
 	n, err := node.New(node.Config{Name: "n1", Table: locks.DefaultConfig(), HistoryBytes: 32 << 20})
 	if err != nil {
 		b.Fatal(err)
@@ -60,6 +61,10 @@ func BenchmarkPages(b *testing.B) {
 		c := locks.Command{Op: locks.OpAcquire, Ref: uint64(i), Key: key(i), Origin: &locks.Origin{Owner: fmt.Sprint("job-", i)}}
 		sessions[i%owners].Do([]locks.Command{c})
 	}
+	for i := range poolSlots {
+		c := locks.Command{Op: locks.OpAcquire, Key: []byte("pool"), Slots: poolSlots, Lease: time.Hour}
+		sessions[i%owners].Do([]locks.Command{c})
+	}
 	fillHistory(n.History(), n.Now(), key)
 	time.Sleep(waitgraph.MinAge) // deadlock detection ignores more recent waits
 	server, err := web.New(web.Config{Node: n, UI: ui.Config{Mode: ui.Full}})
@@ -67,6 +72,7 @@ func BenchmarkPages(b *testing.B) {
 		b.Fatal(err)
 	}
 	for _, page := range []string{"/", "/ui/locks", "/ui/locks?sort=held_for", "/ui/locks?sort=owner", "/ui/locks?q=*77*",
+		"/ui/locks?prefix=app/", "/ui/lock?key=pool", "/v1/history?slot=3",
 		"/ui/lock?key=none", "/ui/owner?name=job-7", "/v1/owner?name=host-1/bench", "/v1/deadlocks", "/v1/history?owner=none", "/v1/hot-keys"} {
 		b.Run(page, func(b *testing.B) {
 			b.ReportAllocs()

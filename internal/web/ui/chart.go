@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -10,12 +11,13 @@ import (
 	"holdfast/internal/node"
 )
 
-// chart is the view model of a line chart of the last ten minutes.
+// chart is the view model of a line chart of all samples, which cover up to ten minutes.
 type chart struct {
 	ID       string
 	Title    string
 	MaxLabel string // label of the top of the y axis
 	MidLabel string // label of the middle of a logarithmic axis; otherwise ""
+	Period   time.Duration
 	Summary  string
 	Lines    []chartLine
 	Marks    []roleChangeMark
@@ -28,6 +30,7 @@ type chartLine struct {
 	Name   string
 	Latest string
 	Path   string // SVG path data
+	Dots   string // the same for the points between two gaps, which a line would not show
 	Dashed bool
 }
 
@@ -38,8 +41,8 @@ type roleChangeMark struct {
 }
 
 const (
-	chartSeconds = 600
-	chartHeight  = 100
+	chartWidth  = 600
+	chartHeight = 100
 )
 
 // chartSeries names a metric and extracts it from a sample.
@@ -48,10 +51,10 @@ type chartSeries struct {
 	value func(*node.Sample) float64
 }
 
-// chartKind says how a chart's values are written and scaled, and in which roles a node measures them.
+// chartKind says how a chart's values are written and scaled, and which samples have them.
 type chartKind struct {
 	format   func(float64) string
-	measured func(node.Role) bool
+	measured func(*node.Sample) bool
 	log      bool // the values are seconds, on a logarithmic axis
 }
 
@@ -70,12 +73,14 @@ func (k chartKind) height(v, top float64) float64 {
 	return v / top
 }
 
-// newChart plots the series over samples, with the newest at the right edge.
+// newChart plots the series over samples, which fill its width.
 func newChart(id, title string, samples []node.Sample, kind chartKind, all ...chartSeries) chart {
-	c := chart{ID: id, Title: title, Marks: roleChangeMarks(samples)}
-	if !slices.ContainsFunc(samples, func(s node.Sample) bool { return kind.measured(s.Role) }) {
+	c := chart{ID: id, Title: title, Period: time.Duration(len(samples)) * time.Second, Marks: roleChangeMarks(samples)}
+	if !slices.ContainsFunc(samples, func(s node.Sample) bool { return kind.measured(&s) }) {
 		c.Empty = "no data yet"
-		if len(samples) > 0 {
+		if slices.ContainsFunc(samples, func(s node.Sample) bool { return serves(s.Role) }) {
+			c.Empty = "no grants"
+		} else if len(samples) > 0 {
 			c.Empty = "this node was not active"
 		}
 		c.Summary = title + ": " + c.Empty + "."
@@ -84,7 +89,7 @@ func newChart(id, title string, samples []node.Sample, kind chartKind, all ...ch
 	highest := make([]float64, len(all))
 	for i, s := range all {
 		for j := range samples {
-			if kind.measured(samples[j].Role) {
+			if kind.measured(&samples[j]) {
 				highest[i] = max(highest[i], s.value(&samples[j]))
 			}
 		}
@@ -98,13 +103,14 @@ func newChart(id, title string, samples []node.Sample, kind chartKind, all ...ch
 	var words []string
 	for i, s := range all {
 		now := "–"
-		if last := &samples[len(samples)-1]; kind.measured(last.Role) {
+		if last := &samples[len(samples)-1]; kind.measured(last) {
 			now = kind.format(s.value(last))
 		}
-		c.Lines = append(c.Lines, chartLine{Name: s.name, Latest: now, Path: svgPath(samples, kind, s.value, top), Dashed: i > 0})
+		path, dots := svgPaths(samples, kind, s.value, top)
+		c.Lines = append(c.Lines, chartLine{Name: s.name, Latest: now, Path: path, Dots: dots, Dashed: i > 0})
 		words = append(words, s.name+" "+now+" now, at most "+kind.format(highest[i]))
 	}
-	c.Summary = title + " in the last " + formatDuration(time.Duration(len(samples))*time.Second) + ": " + strings.Join(words, "; ") + "."
+	c.Summary = title + " in the last " + formatDuration(c.Period) + ": " + strings.Join(words, "; ") + "."
 	return c
 }
 
@@ -122,31 +128,36 @@ func roundUpAxis(v float64) float64 {
 	return 10 * power
 }
 
-// svgPath returns the SVG path data of one series, with one point per second and a gap where the
+// sampleX returns the horizontal position of sample i of n. The newest is at the right edge.
+func sampleX(i, n int) int { return chartWidth - (n-1-i)*chartWidth/max(n-1, 1) }
+
+// svgPaths returns the SVG path data of one series, with one point per second and a gap where the
 // node did not measure it.
-func svgPath(samples []node.Sample, kind chartKind, value func(*node.Sample) float64, top float64) string {
-	b := make([]byte, 0, 8*len(samples))
-	command := byte('M')
+func svgPaths(samples []node.Sample, kind chartKind, value func(*node.Sample) float64, top float64) (line, dots string) {
+	measured := func(i int) bool { return i >= 0 && i < len(samples) && kind.measured(&samples[i]) }
+	var joined, isolated strings.Builder
 	for i := range samples {
-		if !kind.measured(samples[i].Role) {
-			command = 'M'
+		if !measured(i) {
 			continue
 		}
-		x := chartSeconds - (len(samples) - 1 - i)
+		x := sampleX(i, len(samples))
 		y := chartHeight - int(math.Round(kind.height(value(&samples[i]), top)*chartHeight))
-		b = append(b, command)
-		b = strconv.AppendInt(b, int64(x), 10)
-		b = append(b, ' ')
-		b = strconv.AppendInt(b, int64(y), 10)
-		command = 'L'
+		switch {
+		case measured(i - 1):
+			fmt.Fprintf(&joined, "L%d %d", x, y)
+		case measured(i + 1):
+			fmt.Fprintf(&joined, "M%d %d", x, y)
+		default:
+			fmt.Fprintf(&isolated, "M%d %dh0", x, y)
+		}
 	}
-	return string(b)
+	return joined.String(), isolated.String()
 }
 
 func roleChangeMarks(samples []node.Sample) (all []roleChangeMark) {
 	for i := 1; i < len(samples); i++ {
 		if samples[i].Role != samples[i-1].Role {
-			x := chartSeconds - (len(samples) - 1 - i)
+			x := sampleX(i, len(samples))
 			all = append(all, roleChangeMark{strconv.Itoa(x), samples[i].Role.String() + " at " + newDisplayTime(samples[i].At).Text})
 		}
 	}
@@ -164,8 +175,10 @@ func overviewCharts(samples []node.Sample) []chart {
 	seconds := func(name string, value func(*node.Sample) time.Duration) chartSeries {
 		return chartSeries{name, func(s *node.Sample) float64 { return value(s).Seconds() }}
 	}
-	rates, times := chartKind{format: formatRate, measured: serves}, chartKind{format: formatSeconds, measured: serves, log: true}
-	counts := chartKind{format: formatCount, measured: func(r node.Role) bool { return r != node.Joining }}
+	active := func(s *node.Sample) bool { return serves(s.Role) }
+	rates, times := chartKind{format: formatRate, measured: active}, chartKind{format: formatSeconds, measured: active, log: true}
+	waits := chartKind{format: formatSeconds, measured: func(s *node.Sample) bool { return active(s) && s.Grants > 0 }, log: true}
+	counts := chartKind{format: formatCount, measured: func(s *node.Sample) bool { return s.Role != node.Joining }}
 	return []chart{
 		newChart("rates", "Grants and releases", samples, rates,
 			count("grants", func(s *node.Sample) float64 { return float64(s.Grants) }),
@@ -173,7 +186,7 @@ func overviewCharts(samples []node.Sample) []chart {
 		newChart("standing", "Held and waiting", samples, counts,
 			count("held", func(s *node.Sample) float64 { return float64(s.Held) }),
 			count("waiting", func(s *node.Sample) float64 { return float64(s.Waiting) })),
-		newChart("waits", "Wait before a grant", samples, times,
+		newChart("waits", "Wait before a grant", samples, waits,
 			seconds("p50", func(s *node.Sample) time.Duration { return s.WaitP50 }),
 			seconds("p99", func(s *node.Sample) time.Duration { return s.WaitP99 })),
 		newChart("lag", "Replication lag", samples, times,

@@ -48,6 +48,7 @@ type historyRow struct {
 	Outcome            string
 	Abnormal           bool
 	Weight             int
+	SlotNumbers        []int
 }
 
 var classTitles = [...]string{
@@ -90,6 +91,11 @@ func parseHistoryQuery(v url.Values, now time.Time) (q history.Query, problem st
 		Key: v.Get("key"), Prefix: v.Get("prefix"), Owner: v.Get("owner"), Outcome: v.Get("outcome"),
 		Since: instant("since"), Until: instant("until"), Limit: historyPageSize,
 	}
+	if slot, err := strconv.ParseUint(v.Get("slot"), 10, 16); err == nil {
+		q.Slot = new(uint16(slot))
+	} else if v.Get("slot") != "" {
+		problem = "The value of “slot” must be a slot number, such as 3."
+	}
 	if nanos, err := strconv.ParseInt(v.Get("cursor"), 10, 64); err == nil {
 		q.Before = time.Unix(0, nanos)
 	}
@@ -124,6 +130,7 @@ func newHistoryRow(r *history.Record, isOperator bool) historyRow {
 	row := historyRow{
 		Key: r.Key, Owner: r.Owner, Remote: r.Remote, Ended: newDisplayTime(r.Ended), Granted: "–", Token: "–",
 		Waited: formatDuration(r.Waited), HeldFor: "–", Outcome: r.Outcome.String(), Abnormal: r.Outcome != locks.ByRelease, Weight: r.Weight,
+		SlotNumbers: r.SlotNumbers(),
 	}
 	if r.Token != 0 {
 		row.Granted = r.Granted().UTC().Format(time.DateTime)

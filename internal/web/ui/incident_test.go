@@ -202,10 +202,10 @@ func TestPagesShowWeights(t *testing.T) {
 	}
 	s.holderSession.Do([]locks.Command{{Op: locks.OpCancel, Ref: 7}})
 	for path, wants := range map[string][]string{
-		"/ui/lock?key=cards":     {"6 of 8 slots in use", "2 of 8 slots: 0-1", "4 of 8 slots: 2-5", "heavy 5 slots", "needs 5 slots, and 6 of 8 are in use"},
+		"/ui/lock?key=cards":     {"6 of 8 slots in use", "ann slots 0-1", "bob slots 2-5", "heavy 5 slots", "needs 5 slots, and 6 of 8 are in use"},
 		"/ui/locks?prefix=cards": {"ann +1 (6 of 8 slots)"},
 		"/ui/owner?name=light":   {"behind heavy (whose request does not fit yet)", "bob 4 slots"},
-		"/ui/owner?name=bob":     {"4 of 8 slots: 2-5"},
+		"/ui/owner?name=bob":     {"slots 2-5"},
 		"/ui/history?key=cards":  {"cancelled 7 slots"},
 	} {
 		text := s.textOf(t, path)

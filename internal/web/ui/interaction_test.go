@@ -198,7 +198,7 @@ func TestValuesAndSlots(t *testing.T) {
 	}
 	b := openTab(t, s)
 	b.Visit("/ui/lock?key=gpu")
-	b.MustShow(hostileKeys[0], "twoU+000Alines", "slot 0 of 4", "slot 1 of 4")
+	b.MustShow(hostileKeys[0], "twoU+000Alines", "/412 slot 0", "/412 slot 1")
 	if n := evalJS[int](b, "document.querySelectorAll('main script, main img, main [onerror]').length"); n != 0 {
 		t.Errorf("%d elements were made of values", n)
 	}

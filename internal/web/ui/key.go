@@ -21,6 +21,9 @@ type keyPage struct {
 	RawKey      string // the key verbatim, unlike Key
 	State       string // "held" or "free"
 	Mode        string
+	Activity    string   // whether the holders are still running; "" if unknown
+	Suspect     bool     // a holder seems to have gone
+	Slots       *slotMap // nil if the key has no slot numbers
 	Holders     []holderRow
 	HolderCount string
 	Waiters     []waiterRow
@@ -46,8 +49,8 @@ type holderRow struct {
 	LeaseLow     bool
 	Shared       bool
 	Value        string
-	Slot         string   // "" if the grant has none
-	SlotRanges   []string // only for several slots
+	SlotNumbers  []int
+	OwnLimit     string // its slot limit, if that is not the key's
 	Extended     string
 	Connection   locks.Connection
 	Finished     bool
@@ -68,9 +71,10 @@ type waiterRow struct {
 }
 
 const (
-	maxHolderRows = 100
-	maxWaiterRows = 200
-	maxKeyEvents  = 20
+	maxHoldersRead = 10_000 // for the headline and the slots; they are copied under the node's mutex
+	maxHolderRows  = 100
+	maxWaiterRows  = 200
+	maxKeyEvents   = 20
 )
 
 func (u *UI) serveKey(w http.ResponseWriter, r *http.Request) {
@@ -79,7 +83,7 @@ func (u *UI) serveKey(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	now := u.cfg.Node.Now()
-	v, _, _ := u.cfg.Node.View([]byte(key), maxHolderRows, maxWaiterRows)
+	v, _, _ := u.cfg.Node.View([]byte(key), maxHoldersRead, maxWaiterRows)
 	viewer := u.newViewer(r)
 	canAct := viewer.isOperator && u.canAct(r)
 	p := newKeyPage(&v, now, viewer.isOperator, canAct)
@@ -97,16 +101,26 @@ func (u *UI) serveKey(w http.ResponseWriter, r *http.Request) {
 func newKeyPage(v *locks.KeyView, now locks.Time, isOperator, canAct bool) keyPage {
 	p := keyPage{
 		Key: splitInvisible(v.Key), RawKey: v.Key, State: "held", Mode: formatMode(v.Mode, v.Slots),
-		HolderCount: formatInt(v.HoldersTotal), WaiterCount: formatInt(v.WaitersTotal), Forecast: describeNextEvent(v), CanAct: canAct,
-		MoreHolders: v.HoldersTotal - len(v.Holders), MoreWaiters: v.WaitersTotal - len(v.Waiters),
+		HolderCount: formatInt(v.HoldersTotal), WaiterCount: formatInt(v.WaitersTotal), Forecast: describeNextEvent(v), CanAct: canAct, Slots: newSlotMap(v, now),
+		MoreHolders: v.HoldersTotal - min(len(v.Holders), maxHolderRows), MoreWaiters: v.WaitersTotal - len(v.Waiters),
 	}
 	if v.Mode == locks.ModeFree {
 		p.State = "free"
 	} else if v.Mode == locks.ModeSemaphore {
 		p.Mode = fmt.Sprintf("semaphore, %s of %s slots in use", formatInt(v.Used), formatInt(v.Slots))
 	}
+	var activities explain.Activities
 	for i := range v.Holders {
-		p.Holders = append(p.Holders, newHolderRow(v.Key, &v.Holders[i], now, isOperator, canAct))
+		activities[activityOf(&v.Holders[i], now)]++
+		p.Suspect = p.Suspect || seemsGone(&v.Holders[i], now)
+	}
+	p.Activity = activities.Headline(v.HoldersTotal)
+	for i := range min(len(v.Holders), maxHolderRows) {
+		row := newHolderRow(v.Key, &v.Holders[i], now, isOperator, canAct)
+		if limit := v.Holders[i].Slots; limit > v.Slots {
+			row.OwnLimit = formatInt(limit)
+		}
+		p.Holders = append(p.Holders, row)
 	}
 	for i := range v.Waiters {
 		p.Waiters = append(p.Waiters, newWaiterRow(v.Key, &v.Waiters[i], now, canAct))
@@ -114,18 +128,26 @@ func newKeyPage(v *locks.KeyView, now locks.Time, isOperator, canAct bool) keyPa
 	return p
 }
 
+func activityOf(h *locks.HolderView, now locks.Time) explain.Activity {
+	signs := explain.Holder{Connected: h.Connection == locks.Connected, Disconnected: h.Connection == locks.Disconnected, Finished: h.Finished, LeaseLeft: h.Lease}
+	if h.Extended != locks.Never {
+		signs.Extended, signs.ExtendedAgo = true, now.Sub(h.Extended)
+	}
+	return signs.Activity()
+}
+
+// seemsGone reports whether someone should look at the holder.
+func seemsGone(h *locks.HolderView, now locks.Time) bool {
+	return h.ClientLost() || activityOf(h, now) == explain.Overdue
+}
+
 func newHolderRow(key string, h *locks.HolderView, now locks.Time, isOperator, canAct bool) holderRow {
 	held, percent := now.Sub(h.Since), leasePercent(h, now)
 	row := holderRow{
 		Owner: h.Origin.Owner, Remote: orDefault(h.Origin.Remote, "–"), Transport: orDefault(h.Origin.Transport, "–"),
 		Identity: h.Origin.Identity, Token: "hidden", HeldFor: formatDuration(held), Lease: formatDuration(h.Lease),
-		LeasePercent: percent, LeaseLow: percent < lowLeasePercent && !h.Finished, Shared: h.Shared,
+		LeasePercent: percent, LeaseLow: percent < explain.LowLeasePercent && !h.Finished, Shared: h.Shared, SlotNumbers: h.Slot.Numbers(h.MoreSlots),
 		Extended: "no extension seen", Connection: h.Connection, Finished: h.Finished, ClientLost: h.ClientLost(), Value: h.Origin.Value,
-	}
-	if numbers := h.Slot.Numbers(h.MoreSlots); len(numbers) == 1 {
-		row.Slot = fmt.Sprintf("slot %d of %d", numbers[0], h.Slots)
-	} else if len(numbers) > 1 {
-		row.Slot, row.SlotRanges = fmt.Sprintf("%d of %d slots:", len(numbers), h.Slots), explain.SlotRanges(numbers)
 	}
 	if h.Extended != locks.Never {
 		row.Extended = "extended " + formatDuration(now.Sub(h.Extended)) + " ago"
@@ -178,6 +200,11 @@ func describeNextEvent(v *locks.KeyView) string {
 	ends := "If its holder does nothing, the lease expires in " + formatDuration(soonest)
 	if v.HoldersTotal > 1 {
 		ends = "If its holders do nothing, the first lease expires in " + formatDuration(soonest)
+	}
+	if h := &v.Holders[0]; v.HoldersTotal == 1 && h.Connection == locks.Disconnected {
+		ends = "Unless its holder returns, the lease expires in " + formatDuration(soonest)
+	} else if v.HoldersTotal == 1 && h.Connection == locks.Connected && h.Extended != locks.Never {
+		ends = "Its holder keeps it for as long as it extends the lease, which has " + formatDuration(soonest) + " left"
 	}
 	if v.HoldersTotal == 1 && v.Holders[0].Finished {
 		ends = "Its holder has finished, and the hold ends by itself in " + formatDuration(soonest)

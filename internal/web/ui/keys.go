@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/internal/explain"
 	"holdfast/internal/locks"
 	"holdfast/internal/web/order"
 )
@@ -18,6 +19,7 @@ import (
 type keysPage struct {
 	layout
 	Filter          keysFilter
+	Folders         folderList
 	Columns         []columnHeader
 	Rows            []keyRow
 	Total           string // number of keys that match the filter
@@ -99,9 +101,11 @@ func parseKeysQuery(v url.Values, isOperator bool) *keysQuery {
 	if owner := v.Get("owner"); owner != "" {
 		q.Owner = &owner
 	}
+	q.Folders = &order.Folders{After: v.Get("folders_after"), Size: foldersPerPage}
+	q.Prefix = v.Get("prefix") // unlike q, it may begin with an asterisk
 	if text := v.Get("q"); strings.HasPrefix(text, "*") {
 		q.Contains = strings.TrimSuffix(text[1:], "*")
-	} else {
+	} else if text != "" {
 		q.Prefix = strings.TrimSuffix(text, "*")
 	}
 	if text := v.Get("before"); text == "end" {
@@ -112,7 +116,7 @@ func parseKeysQuery(v url.Values, isOperator bool) *keysQuery {
 	} else {
 		q.From = decodePosition(v.Get("after"))
 	}
-	for _, name := range []string{"q", "state", "owner", "min_waiters", "sort", "order", "size"} {
+	for _, name := range []string{"q", "prefix", "state", "owner", "min_waiters", "sort", "order", "size"} {
 		if v.Get(name) != "" {
 			q.values.Set(name, v.Get(name))
 		}
@@ -163,17 +167,17 @@ func (u *UI) addHolderDetails(row *keyRow, r *locks.Row) {
 	if h := u.cfg.Node.HolderOf(r); h != nil {
 		percent := leasePercent(h, u.cfg.Node.Now())
 		row.Value, row.Liveness = h.Origin.Value, h.Liveness
-		row.LeasePercent, row.LeaseLow = &percent, percent < lowLeasePercent && !h.Finished
+		row.LeasePercent, row.LeaseLow = &percent, percent < explain.LowLeasePercent && !h.Finished
 	}
 }
 
 func newKeysPage(q *keysQuery, found order.Page, at locks.Time, isOperator bool) keysPage {
 	p := keysPage{
 		Filter: keysFilter{
-			Text: q.values.Get("q"), State: q.State, Owner: q.values.Get("owner"), MinWaiters: q.values.Get("min_waiters"),
+			Text: orDefault(q.values.Get("q"), q.Prefix), State: q.State, Owner: q.values.Get("owner"), MinWaiters: q.values.Get("min_waiters"),
 			Sort: q.values.Get("sort"), Order: q.values.Get("order"), Size: q.values.Get("size"), Active: !q.Filter.MatchesAll(),
 		},
-		Columns: keyHeaders(q, isOperator), Total: formatInt(found.Total), Range: "none",
+		Columns: keyHeaders(q, isOperator), Total: formatInt(found.Total), Range: "none", Folders: newFolderList(q),
 	}
 	for i := range found.Rows {
 		p.Rows = append(p.Rows, newKeyRow(&found.Rows[i], at, isOperator))
@@ -274,10 +278,6 @@ func newKeyRow(r *locks.Row, at locks.Time, isOperator bool) keyRow {
 	}
 	return row
 }
-
-// lowLeasePercent is the remaining share below which a lease is highlighted. Automatic extension
-// keeps a lease well above it.
-const lowLeasePercent = 20
 
 // percentOf returns part as a percentage of whole, clamped to 0 to 100.
 func percentOf(part, whole time.Duration) int {

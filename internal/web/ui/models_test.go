@@ -130,10 +130,10 @@ func TestCharts(t *testing.T) {
 	if want := "Grants and releases in the last 3 s: grants 12/s now, at most 30/s; releases 0/s now, at most 7/s."; c[0].Summary != want {
 		t.Errorf("it says %q", c[0].Summary)
 	}
-	if c[0].Lines[0].Path != "M599 40L600 76" || c[0].MaxLabel != "50/s" {
+	if c[0].Lines[0].Path != "M300 40L600 76" || c[0].MaxLabel != "50/s" {
 		t.Errorf("under %s it draws %s", c[0].MaxLabel, c[0].Lines[0].Path)
 	}
-	if len(c[0].Marks) != 1 || c[0].Marks[0] != (roleChangeMark{"599", "active at 16:00:01"}) {
+	if len(c[0].Marks) != 1 || c[0].Marks[0] != (roleChangeMark{"300", "active at 16:00:01"}) {
 		t.Errorf("it marks %v", c[0].Marks)
 	}
 }
@@ -280,18 +280,40 @@ func TestDeadlockCardCountsTheOwnersItOmits(t *testing.T) {
 
 func TestChartsOmitTheTimeAsAStandby(t *testing.T) {
 	c := overviewCharts([]node.Sample{{Role: node.Joining}, {Role: node.Active, Grants: 1}, {Role: node.Standby}, {Role: node.Active}, {Role: node.Standby}})
-	if grants := c[0].Lines[0]; grants.Path != "M597 0M599 100" || grants.Latest != "–" {
+	if grants := c[0].Lines[0]; grants.Path != "" || grants.Dots != "M150 0h0M450 100h0" || grants.Latest != "–" {
 		t.Errorf("grants: %+v", grants)
 	}
-	if held := c[1].Lines[0]; held.Path != "M597 100L598 100L599 100L600 100" {
+	if held := c[1].Lines[0]; held.Path != "M150 100L300 100L450 100L600 100" {
 		t.Errorf("held: %+v", held)
 	}
 }
 
 func TestOneLongWaitDoesNotFlattenTheChart(t *testing.T) {
-	c := overviewCharts([]node.Sample{{Role: node.Active, WaitP99: 10 * time.Minute}, {Role: node.Active, WaitP99: 50 * time.Millisecond}})[2]
+	c := overviewCharts([]node.Sample{{Role: node.Active, Grants: 1, WaitP99: 10 * time.Minute}, {Role: node.Active, Grants: 1, WaitP99: 50 * time.Millisecond}})[2]
 	var y int
-	if _, err := fmt.Sscanf(c.Lines[1].Path, "M599 %dL600 %d", new(int), &y); err != nil || y > 80 {
+	if _, err := fmt.Sscanf(c.Lines[1].Path, "M0 %dL600 %d", new(int), &y); err != nil || y > 80 {
 		t.Errorf("%s: %v", c.Lines[1].Path, err)
+	}
+}
+
+func TestIdleSecondIsAGapInTheWaits(t *testing.T) {
+	idle, immediate := node.Sample{Role: node.Active}, node.Sample{Role: node.Active, Grants: 1}
+	c := overviewCharts([]node.Sample{immediate, immediate, idle, immediate, idle})[2]
+	if want := (chartLine{Name: "p50", Latest: "–", Path: "M0 100L150 100", Dots: "M450 100h0"}); c.Lines[0] != want {
+		t.Errorf("got %+v, want %+v", c.Lines[0], want)
+	}
+	if c := overviewCharts([]node.Sample{idle})[2]; c.Empty != "no grants" {
+		t.Errorf("an idle node: %+v", c)
+	}
+}
+
+func TestRetiredAndUnknownSlotsAreNotFree(t *testing.T) {
+	for want, v := range map[string]locks.KeyView{
+		"[{free } {free } {retired } {held }]": {Slots: 2, Used: 1, Holders: []locks.HolderView{{Slot: 4}}},
+		"[{held } {unknown } {unknown }]":      {Slots: 3, Used: 2, Holders: []locks.HolderView{{Slot: 1}}},
+	} {
+		if got, _ := slotUses(&v, 0); fmt.Sprint(got) != want {
+			t.Errorf("got %v, want %s", got, want)
+		}
 	}
 }

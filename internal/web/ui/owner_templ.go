@@ -634,7 +634,7 @@ func holdsTable(rows []holdRow) templ.Component {
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
-			templ_7745c5c3_Err = slotsNote(h.holderRow).Render(ctx, templ_7745c5c3_Buffer)
+			templ_7745c5c3_Err = slotsNote(h.SlotNumbers).Render(ctx, templ_7745c5c3_Buffer)
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}

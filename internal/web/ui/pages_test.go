@@ -23,6 +23,9 @@ func allPages(s *fixture) []struct{ name, path string } {
 		{"keys", "/ui/locks"},
 		{"keys-filtered", "/ui/locks?q=*service*&sort=lease&order=desc&min_waiters=1"},
 		{"key", "/ui/lock?key=" + url.QueryEscape("nightly/report")},
+		{"keys-folder", "/ui/locks?prefix=pools/"},
+		{"key-pool", "/ui/lock?key=pools/gpu/a100"},
+		{"key-large-pool", "/ui/lock?key=pools/licenses"},
 		{"key-free", "/ui/lock?key=nobody"},
 		{"key-hostile", "/ui/lock?key=" + url.QueryEscape(hostileKeys[4])},
 		{"force", "/ui/force?" + report},
@@ -85,6 +88,7 @@ const jsHiddenWidth = `Math.round(Math.max(0, (document.querySelector(".top nav 
 func TestPages(t *testing.T) {
 	s := newFixture(t, withFakeData)
 	s.populate()
+	s.addPools()
 	s.createDeadlock(hostileKeys[0], hostileKeys[4], "secret/")
 	s.addHistory("nightly/report", "deploy/service-03", hostileKeys[1])
 	b := openTab(t, s)
