@@ -23,9 +23,6 @@ func allPages(s *fixture) []struct{ name, path string } {
 		{"keys", "/ui/locks"},
 		{"keys-filtered", "/ui/locks?q=*service*&sort=lease&order=desc&min_waiters=1"},
 		{"key", "/ui/lock?key=" + url.QueryEscape("nightly/report")},
-		{"keys-folder", "/ui/locks?prefix=pools/"},
-		{"key-pool", "/ui/lock?key=pools/gpu/a100"},
-		{"key-large-pool", "/ui/lock?key=pools/licenses"},
 		{"key-free", "/ui/lock?key=nobody"},
 		{"key-hostile", "/ui/lock?key=" + url.QueryEscape(hostileKeys[4])},
 		{"force", "/ui/force?" + report},
@@ -40,6 +37,9 @@ func allPages(s *fixture) []struct{ name, path string } {
 		{"owner-cycle", "/ui/owner?name=" + url.QueryEscape(hostileKeys[0])},
 		{"history", "/ui/history"},
 		{"deadlocks", "/ui/deadlocks"},
+		{"keys-folder", "/ui/locks?prefix=pools/"},
+		{"key-pool", "/ui/lock?key=pools/gpu/a100"},
+		{"key-large-pool", "/ui/lock?key=pools/licenses"},
 		{"missing", "/ui/nothing"},
 	}
 }

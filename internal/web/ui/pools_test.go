@@ -38,7 +38,7 @@ func TestPagesShowPools(t *testing.T) {
 			"1 holder has disconnected since its last extension, 1 is connected and extending", "5 in use, 3 free",
 			"slot 3 train slot 4 gone? crashed slot 5 free", "train slots 0-3", "crashed slot 4", "authenticated as jobs", "released slots 5-6",
 		},
-		"/ui/lock?key=pools/licenses": {"121 are connected and extending", "slots 1800-1804: render-119", "slots 2900-2999: free", "22 more are not shown"},
+		"/ui/lock?key=pools/licenses": {"121 are connected and extending", "slot 4 gone? crashed", "slots 1800-1804: render-119", "slots 2900-2999: free", "22 more are not shown"},
 		"/ui/history?slot=6":          {"earlier released slots 5-6"},
 		"/ui/history?slot=0":          {"No records"},
 		"/ui/history?slot=x":          {"must be a slot number"},

@@ -2,6 +2,7 @@ package ui
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -15,7 +16,7 @@ const (
 )
 
 // slotMap is the drawing of a semaphore's slots. A small pool has a card for each slot. A large one
-// has a grid with a square for each, and a card for each run if those are few.
+// has a grid with a square for each, and a card for each run or, if those are many, each suspect one.
 type slotMap struct {
 	Summary       string
 	Cards         []slotRun
@@ -77,9 +78,11 @@ func newSlotMap(v *locks.KeyView, now locks.Time) *slotMap {
 		m.Cards = slotRuns(uses, 1)
 		return m
 	}
-	if runs := slotRuns(uses, len(uses)); len(runs) <= maxSlotCards {
-		m.Cards = runs
+	runs := slotRuns(uses, len(uses))
+	if len(runs) > maxSlotCards {
+		runs = slices.DeleteFunc(runs, func(r slotRun) bool { return r.State != slotSuspect })
 	}
+	m.Cards = runs[:min(len(runs), maxSlotCards)]
 	m.Columns = minGridColumns
 	for 2*len(uses) > m.Columns*m.Columns { // at least twice as wide as high
 		m.Columns *= 2
