@@ -13,23 +13,24 @@ import (
 
 // layout is the view model of what all pages share: header, menu, banners and footer.
 type layout struct {
-	Title       string
-	Page        string // the menu entry to highlight
-	Node        string
-	Role        badge
-	Health      membership.Health
-	Theme       string // "system", "light" or "dark"
-	ReturnURL   string // URL to return to after a theme change
-	Now         displayTime
-	Version     string
-	Identity    string // signed-in identity; "" if auth is off
-	KeyPrefixes string // key prefixes that the viewer is limited to; "": all keys
-	ReadOnly    bool   // the dashboard is in read-only mode
-	Live        bool   // scripts refresh the page
-	WatchPrefix string // key prefix whose grants and releases the page watches; "": none
-	Replica     *replicaNote
-	OtherNodes  []navLink // links to this page on other nodes, shown if this one becomes unreachable
-	Flash       *flash
+	Title         string
+	Page          string // the menu entry to highlight
+	Node          string
+	Role          badge
+	Health        membership.Health
+	HealthyDetail string // shown if Health has nothing to report
+	Theme         string // "system", "light" or "dark"
+	ReturnURL     string // URL to return to after a theme change
+	Now           displayTime
+	Version       string
+	Identity      string // signed-in identity; "" if auth is off
+	KeyPrefixes   string // key prefixes that the viewer is limited to; "": all keys
+	ReadOnly      bool   // the dashboard is in read-only mode
+	Live          bool   // scripts refresh the page
+	WatchPrefix   string // key prefix whose grants and releases the page watches; "": none
+	Replica       *replicaNote
+	OtherNodes    []navLink // links to this page on other nodes, shown if this one becomes unreachable
+	Flash         *flash
 
 	Deadlocks int // suspected deadlocks among the keys that the viewer may read
 
@@ -80,11 +81,19 @@ func (u *UI) newLayout(r *http.Request, page, title string) layout {
 	}
 	members, active := u.membersForBrowser(r), u.cfg.Active()
 	f.Health = observeCluster(members, st.Quorum, active).Health()
+	f.HealthyDetail = describeHealthy(active.Name, len(members)-1)
 	f.OtherNodes = linksToOtherNodes(members, f.ReturnURL)
 	if !active.Here {
 		f.Replica = u.newReplicaNote(r)
 	}
 	return f
+}
+
+func describeHealthy(active string, standbys int) string {
+	if standbys == 0 {
+		return active + " is active, as a single node."
+	}
+	return active + " is active, with " + pluralize(standbys, "standby") + " in sync."
 }
 
 // membersForBrowser returns the cluster's members, each with its HTTP addresses rotated so that the
