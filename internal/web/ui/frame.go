@@ -81,7 +81,7 @@ func (u *UI) newLayout(r *http.Request, page, title string) layout {
 	}
 	members, active := u.membersForBrowser(r), u.cfg.Active()
 	f.Health = observeCluster(members, st.Quorum, active).Health()
-	f.HealthyDetail = describeHealthy(active.Name, len(members)-1)
+	f.HealthyDetail = describeHealthy(len(members))
 	f.OtherNodes = linksToOtherNodes(members, f.ReturnURL)
 	if !active.Here {
 		f.Replica = u.newReplicaNote(r)
@@ -89,11 +89,11 @@ func (u *UI) newLayout(r *http.Request, page, title string) layout {
 	return f
 }
 
-func describeHealthy(active string, standbys int) string {
-	if standbys == 0 {
-		return active + " is active, as a single node."
+func describeHealthy(nodes int) string {
+	if nodes == 1 {
+		return "the node grants locks."
 	}
-	return active + " is active, with " + pluralize(standbys, "standby") + " in sync."
+	return fmt.Sprintf("all %d nodes are in sync.", nodes)
 }
 
 // membersForBrowser returns the cluster's members, each with its HTTP addresses rotated so that the

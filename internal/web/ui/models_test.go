@@ -79,6 +79,10 @@ func TestDescribeNextEvent(t *testing.T) {
 		view locks.KeyView
 		want string
 	}{
+		{locks.KeyView{HoldersTotal: 1, Holders: []locks.HolderView{{Lease: time.Minute, Liveness: locks.Liveness{Connection: locks.Connected}}}},
+			"Its holder keeps it for as long as it extends the lease, which has 1 min left."},
+		{locks.KeyView{HoldersTotal: 1, Holders: []locks.HolderView{{Lease: time.Minute, Liveness: locks.Liveness{Connection: locks.Disconnected}}}},
+			"Unless its holder returns, the lease expires in 1 min."},
 		{locks.KeyView{}, "The next request for this key is granted immediately."},
 		{locks.KeyView{WaitersTotal: 1, Waiters: []locks.WaiterView{waiter("w", 0)}}, "It is about to be granted to the first waiter."},
 		{locks.KeyView{HoldersTotal: 1, Holders: []locks.HolderView{holder(time.Minute)}},
