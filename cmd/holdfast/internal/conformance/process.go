@@ -47,6 +47,9 @@ func startDriver(ctx context.Context, command []string, r *traceLog) (*driverPro
 		trace: r, stdoutDone: make(chan struct{}), responses: make(map[int]*driverLine), changedSignal: make(chan struct{}),
 	}
 	p.cmd = exec.CommandContext(ctx, command[0], command[1:]...)
+	if path, err := exec.LookPath(command[0]); err == nil { // on Windows, Start would add .bat only after the quoting
+		p.cmd.Path = path
+	}
 	if err := child.QuoteArguments(p.cmd); err != nil {
 		return nil, fmt.Errorf("start the driver: %w", err)
 	}
