@@ -26,8 +26,9 @@ const runIntroLeavingDaemons = `Wait for the lock on KEY, run CMD, and release t
 lease is extended automatically.
 
 A daemon that CMD starts, such as Gradle's, goes on without the lock; run names
-it, except with -q or --release-on-exit. If CMD is stopped instead, run keeps
-the lock until its descendants have ended too.`
+it, except with -q or --release-on-exit. If CMD is stopped instead, run stops
+the descendants that remain after --kill-after, and keeps the lock until they
+have ended.`
 
 const runLocksHelp = `CMD gets HOLDFAST_KEY and HOLDFAST_FENCING_TOKEN. Holdfast's secrets are removed
 from its environment; --pass-credentials passes on those of the client, which

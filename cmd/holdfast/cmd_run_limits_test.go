@@ -49,7 +49,7 @@ func TestReleaseOnExitWaitsForTerminatingJob(t *testing.T) {
 func TestReleaseOnExitWaitsForAnInterruptedJob(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
-	p := s.startRun("job", append([]string{"--release-on-exit"},
+	p := s.startRun("job", append([]string{"--release-on-exit", "--kill-after", "1h", "-q"},
 		shellArgs(`trap 'exit 1' TERM; sh -c 'echo ready; exec sleep 100' & wait`)...)...)
 	p.wantLine("ready")
 	p.signal(unix.SIGTERM)

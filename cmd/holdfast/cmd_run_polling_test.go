@@ -66,3 +66,39 @@ func TestStoppedJobKeepsTheLockForItsWorker(t *testing.T) {
 	}
 	s.wantFree("job")
 }
+
+// The worker does not get the signal that ends its shell, as Gradle's daemon gets no Ctrl-C.
+func TestStoppedJobLeavesNoWorker(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		trap string
+		sig  unix.Signal
+		code int
+	}{
+		"handled":    {`trap 'exit 3' TERM; `, unix.SIGTERM, 3},
+		"no handler": {"", unix.SIGUSR1, exitSignalBase + int(unix.SIGUSR1)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := startServer(t)
+			const worker = `trap 'echo ended; exit' TERM; sleep 20 & echo ready; wait`
+			p := s.startRun("job", "--kill-after", "10ms", "--", "/bin/sh", "-c", c.trap+`/bin/sh -c "$0" & wait`, worker)
+			p.wantLine("ready")
+			p.signal(c.sig)
+			p.wantLine("ended")
+			p.wantExit(c.code)
+			s.wantFree("job")
+		})
+	}
+}
+
+func TestCleanupOfAStoppedJobGetsNoSecondSignal(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	const worker = `trap 'sleep 1 && echo cleaned; exit' TERM; echo ready; while :; do sleep 0.05; done`
+	p := s.startRun("job", "--kill-after", "10ms", "--", "/bin/sh", "-c", `/bin/sh -c "$0"; true`, worker)
+	p.wantLine("ready")
+	p.signal(unix.SIGTERM)
+	p.wantLine("cleaned")
+	p.wantExit(143)
+}

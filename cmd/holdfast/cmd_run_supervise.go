@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -47,13 +48,15 @@ type runner struct {
 	warnings          *warningPrinter
 	grantedAt         time.Time // of the last lock
 
-	commandExited  bool           // the command has exited; its descendants may still run
-	lastForwarded  syscall.Signal // the last termination signal that was forwarded
-	stopRequested  bool           // the command got a termination signal, from run or a terminal
-	yielding       bool           // the command got SIGTERM because others wait
-	lostErr        error          // why the first lock was lost; nil while all are held
-	abortErr       error          // why the command is being terminated; nil if it is not
-	maxHoldReached bool           // the command is being terminated because of --max-hold
+	commandExited  bool             // the command has exited; its descendants may still run
+	lastForwarded  syscall.Signal   // the last termination signal that was forwarded
+	otherForwarded []syscall.Signal // the other signals that were forwarded
+	stopRequested  bool             // the command got a termination signal, from run or a terminal
+	termSentToAll  bool             // the remaining processes have had SIGTERM
+	yielding       bool             // the command got SIGTERM because others wait
+	lostErr        error            // why the first lock was lost; nil while all are held
+	abortErr       error            // why the command is being terminated; nil if it is not
+	maxHoldReached bool             // the command is being terminated because of --max-hold
 }
 
 // supervise returns when the command and all its descendants have exited, or were detached by
@@ -97,7 +100,7 @@ func (r *runner) supervise() (status child.Status) {
 		case <-detachTimer:
 			if r.detaches() {
 				r.process.Detach()
-			} else if !child.HasSignals { // the user has no signal to end them with
+			} else if !child.AwaitsDaemons && cleanupTimer == nil && !r.termSentToAll {
 				cleanupTimer = time.After(r.flags.killAfter)
 			}
 		case <-cleanupTimer:
@@ -159,10 +162,17 @@ func (r *runner) forwardSignal(sig syscall.Signal) {
 		}
 		if isTerminationSignal(sig) {
 			r.lastForwarded = sig
+		} else if !slices.Contains(r.otherForwarded, sig) {
+			r.otherForwarded = append(r.otherForwarded, sig)
 		}
 	case isTerminationSignal(sig):
-		r.process.SignalAll(sig)
+		r.signalAll(sig)
 	}
+}
+
+func (r *runner) signalAll(sig syscall.Signal) {
+	r.termSentToAll = r.termSentToAll || sig == syscall.SIGTERM
+	r.process.SignalAll(sig)
 }
 
 // onContended sends the --on-contended signal. If the command has no handler yet, SIGUSR1 or
@@ -190,11 +200,13 @@ func (r *runner) onContended(key string) (retry <-chan time.Time) {
 func (r *runner) onExit(status child.Status) (cleanupTimer <-chan time.Time) {
 	r.commandExited = true
 	if status.Signal != 0 && status.Signal == r.lastForwarded {
-		r.process.SignalAll(status.Signal)
+		r.signalAll(status.Signal)
 	} else if r.yielding && r.flags.leavesDaemons() {
 		cleanupTimer = time.After(r.flags.killAfter)
 	}
-	r.stopRequested = r.stopRequested || status.Interrupted || isTerminationSignal(status.Signal)
+	// macOS does not tell whether the command has a handler, so --on-contended usr1 can kill it.
+	killedByRun := !child.AwaitsDaemons && slices.Contains(r.otherForwarded, status.Signal)
+	r.stopRequested = r.stopRequested || killedByRun || status.Interrupted || isTerminationSignal(status.Signal)
 	return cleanupTimer
 }
 
@@ -212,6 +224,8 @@ func (r *runner) endLeftovers() {
 		return
 	case r.yielding:
 		r.warnAboutLeftovers("sending them SIGTERM, because others wait for the lock")
+	case child.HasSignals:
+		r.warnAboutLeftovers("sending them SIGTERM, because the command was stopped")
 	default:
 		r.warnAboutLeftovers("killing them, because the command was interrupted")
 	}
