@@ -16,15 +16,15 @@ import (
 
 // notDrawn gives the reason why a setting keeps its default in every history.
 var notDrawn = map[string]string{
-	"ADVERTISE_NATIVE ADVERTISE_HTTP":       "they follow from PEERS and the listen addresses, which a move changes",
-	"START_GRACE":                           "it scales time, as the lengths of the faults do; internal/test/sim varies the timing of the engines",
-	"STOP_TIMEOUT":                          "a stop that times out is a crash, which is drawn",
-	"KEEPALIVE":                             "the kernel implements it; here every close reaches the other end in the end",
-	"TLS_CERT TLS_KEY TLS_CA TLS_CLIENT_CA": "TLS wraps connections and changes no message, and the ledger must read the frames",
-	"AUTO_RELOAD":                           "it acts only when a token file changes, which none does here; internal/daemon tests it",
-	"TRUSTED_ORIGINS":                       "it decides only whether a browser's request is accepted",
-	"TRUSTED_PROXIES":                       "it decides only which address a request counts for, and the balancer keeps the client's",
-	"UI LOG_LEVEL LOG_FORMAT":               "they change only what people see",
+	"ADVERTISE_NATIVE ADVERTISE_HTTP":            "they follow from PEERS and the listen addresses, which a move changes",
+	"START_GRACE":                                "it scales time, as the lengths of the faults do; internal/test/sim varies the timing of the engines",
+	"STOP_TIMEOUT":                               "a stop that times out is a crash, which is drawn",
+	"KEEPALIVE":                                  "the kernel implements it; here every close reaches the other end in the end",
+	"TLS_CERT TLS_KEY TLS_CA TLS_CLIENT_CA":      "TLS wraps connections and changes no message, and the ledger must read the frames",
+	"AUTO_RELOAD":                                "it acts only when a token file changes, which none does here; internal/daemon tests it",
+	"TRUSTED_ORIGINS":                            "it decides only whether a browser's request is accepted",
+	"TRUSTED_PROXIES":                            "it decides only which address a request counts for, and the balancer keeps the client's",
+	"UI LOG_LEVEL LOG_FORMAT LONG_WAIT_PREFIXES": "they change only what people see",
 }
 
 // smallLimits leave room for the probes, but the programs reach several of them.
