@@ -82,7 +82,14 @@ screenshots: setup ## pictures of every page of the dashboard, light, dark and p
 	@mkdir -p bin/screenshots
 	go test ./internal/web/ui -run '^TestPages$$' -count=1 -screenshots=$(CURDIR)/bin/screenshots
 	go test ./internal/test/e2e/cluster -run '^TestOnCallQuestions$$/raft' -count=1 -screenshots=$(CURDIR)/bin/screenshots
-	@echo 'docs/images has copies of raft-overview-light.png and raft-key-dark.png'
+
+.PHONY: pictures
+pictures: ## retake the pictures in docs/images from a busy cluster; needs Chromium
+	@mkdir -p bin/pictures
+	go build -buildvcs=false -ldflags "-X main.version=v$$(cat VERSION)" -o bin/pictures/holdfastd ./cmd/server
+	TEST_BIN_DIR=$(CURDIR)/bin/pictures go test ./internal/test/e2e/cluster -run '^TestBusyClusterIsHealthy$$' -count=1 -screenshots=$(CURDIR)/bin/pictures
+	cp bin/pictures/TestBusyClusterIsHealthy-overview-light.png docs/images/overview.png
+	cp bin/pictures/TestBusyClusterIsHealthy-key-dark.png docs/images/key.png
 
 .PHONY: check
 check: format vet cross lint workflows generated tidy todo vulnerabilities ## formatting, vet, staticcheck, linters, actionlint, generated files, go.mod

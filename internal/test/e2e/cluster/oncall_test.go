@@ -136,7 +136,7 @@ func saveScreenshots(tab *browsertest.Tab, name string) {
 		name, theme string
 		width       int64
 	}{{"phone", "light", 390}, {"dark", "dark", 1280}, {"light", "light", 1280}} {
-		tab.Run(browsertest.ColorScheme(look.theme), chromedp.EmulateViewport(look.width, 1024))
+		tab.Run(browsertest.ColorScheme(look.theme), chromedp.EmulateViewport(look.width, 1152))
 		png, err := chromedp.Run(tab.Ctx, chromedp.CaptureScreenshot())
 		if err == nil {
 			err = os.WriteFile(filepath.Join(*screenshotDir, filepath.Base(tab.T.Name())+"-"+name+"-"+look.name+".png"), png, 0o644)
