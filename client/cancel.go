@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"errors"
+
+	"holdfast/wire"
 )
 
 // This file handles acquires that end without a lock.
@@ -25,6 +27,8 @@ func (a *acquisition) abandon(n *conn, cl *call) bool {
 // stopReason returns why the caller stopped waiting for the response.
 func (a *acquisition) stopReason() error {
 	switch {
+	case a.retry.ctx.Err() != nil && a.unavailable != nil && a.spec.flags&wire.FlagTry != 0: // a wait may have been queued since
+		return a.unavailable
 	case a.retry.ctx.Err() != nil:
 		return errStopped
 	case a.c.closing.Load():

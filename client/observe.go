@@ -15,7 +15,7 @@ type Event struct {
 	Node  string // the name of that node
 	Key   string // the lock's key
 	Token uint64 // the lock's fencing token
-	Err   error  // EventDisconnected: the cause; EventLost: the *LostError
+	Err   error  // EventDisconnected: the cause; EventLost: the *LostError; EventUnavailable: the *ServerError
 }
 
 // EventKind is the type of an Event.
@@ -31,11 +31,13 @@ const (
 	EventExtended
 	EventReleased
 	EventLost
+	EventUnavailable // a node refused one try of an acquire for now
 )
 
 var eventNames = [...]string{
 	EventConnected: "connected", EventDisconnected: "disconnected", EventActive: "active", EventMoved: "moved",
 	EventGranted: "granted", EventExtended: "extended", EventReleased: "released", EventLost: "lost",
+	EventUnavailable: "unavailable",
 }
 
 // String returns the name of the kind, such as "connected".

@@ -257,7 +257,7 @@ func TestReasonTexts(t *testing.T) {
 	if got := Reason(99).String(); got != "reason 99" {
 		t.Error(got)
 	}
-	for k := EventConnected; k <= EventLost; k++ {
+	for k := EventConnected; k <= EventUnavailable; k++ {
 		if strings.HasPrefix(k.String(), "event ") {
 			t.Errorf("%d has no name", k)
 		}

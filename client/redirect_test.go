@@ -272,6 +272,20 @@ func TestUnavailableNodeIsRetried(t *testing.T) {
 	})
 }
 
+func TestRefusalExplainsATryThatEndsInFlight(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial()
+		refuse := refuseAcquires(wire.CodeUnavailable, 1)
+		h.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool { return refuse(c, r) || r.Op == wire.OpAcquire })
+		ctx, cancel := context.WithTimeout(h.Context(), 500*time.Millisecond)
+		defer cancel()
+		if _, err := h.client.TryAcquire(ctx, "jobs"); err == nil || !strings.Contains(err.Error(), "(unavailable): no") {
+			h.Errorf("error %v", err)
+		}
+		h.nodes[0].SetHook(nil)
+	})
+}
+
 // refuseAcquires returns a hook that answers the first n acquires with an error.
 func refuseAcquires(code wire.Code, n int) func(c *fakeserver.Conn, r *wire.Request) bool {
 	return func(c *fakeserver.Conn, r *wire.Request) bool {

@@ -46,7 +46,9 @@ func toErrorReply(err error) resp.Error {
 		code, kind = resp.CodeRefused, client.ErrUpgradeNeeded.Error()
 	case err == errClientLeft:
 		kind = err.Error()
-	case refused && refusal.Code != wire.CodeLimit && refusal.Code != wire.CodeUnavailable:
+	case refused && refusal.Code == wire.CodeUnavailable:
+		kind += ": " + refusal.Message // it names nodes, but no key
+	case refused && refusal.Code != wire.CodeLimit:
 		code = resp.CodeRefused
 	}
 	return resp.Error{Text: fmt.Sprintf("%s holdfast: %v", code, err), Kind: code + " holdfast: " + kind}

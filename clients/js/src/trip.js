@@ -234,6 +234,21 @@ export class Trip {
   }
 
   /**
+   * Pauses after a refusal as unavailable. If the trip ends instead, its error gives the node's reason.
+   *
+   * @param {import("./wire.js").Reply} reply
+   */
+  async #backOff(reply) {
+    try {
+      await this.pause();
+    } catch (error) {
+      if (!(error instanceof HoldfastError) || error.code !== "NO_ACTIVE") throw error;
+      const cause = serverError(reply, reply.key);
+      throw new HoldfastError("NO_ACTIVE", cause.message, { cause });
+    }
+  }
+
+  /**
    * Counts a connection that was lost with the request; it is over once as many were as are registered. Connections to one
    * node often end together: the next try comes a moment later, so as not to be wasted on one that is about to end.
    *
@@ -298,7 +313,7 @@ export class Trip {
       this.#forgive(sent, STEADY_MOVED_MS);
       this.#core.roster.moved(connection, reply.address, reply.node);
     } else if (reply.status === "X") {
-      if (this.#acquiring && reply.code === UNAVAILABLE) return this.pause();
+      if (this.#acquiring && reply.code === UNAVAILABLE) return this.#backOff(reply);
       if (this.#acquiring || !PASSING.includes(reply.code ?? 0)) throw serverError(reply, reply.key);
       await this.#sleep(sent + RETRY_MS - now());
     }

@@ -65,6 +65,11 @@ final class Acquire extends Call<Grant> {
     }
 
     @Override
+    boolean needsClusterVersion() {
+        return ticket.features() != 0;
+    }
+
+    @Override
     void sendTo(Connection connection) {
         Welcome welcome = connection.welcome;
         if (!welcome.has(ticket.features())) {

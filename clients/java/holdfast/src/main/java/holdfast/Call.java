@@ -74,6 +74,11 @@ abstract class Call<T> implements Request.Receiver {
         return core.pool.pick();
     }
 
+    /** Whether a node that serves all other calls may refuse this one as unavailable. */
+    boolean needsClusterVersion() {
+        return false;
+    }
+
     /** Throws if the calling thread must not wait for the call. */
     void checkCaller() {}
 
@@ -274,7 +279,9 @@ abstract class Call<T> implements Request.Receiver {
             retry(answered, false);
         } else if (reply.isError(Reply.UNAVAILABLE)) {
             lastError = reply.message;
-            core.pool.onUnavailable(answered.connection());
+            if (!needsClusterVersion()) {
+                core.pool.onUnavailable(answered.connection());
+            }
             retry(answered, true);
         } else {
             handle(answered, reply);
