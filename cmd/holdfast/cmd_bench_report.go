@@ -96,6 +96,9 @@ func benchNotes(b *bench.Result) (notes []string) {
 		}
 		notes = append(notes, "failed requests: "+strings.Join(kinds, ", "))
 	}
+	if b.Refusal != "" {
+		notes = append(notes, "the server's reason: "+string(escapeUnprintable([]byte(b.Refusal))))
+	}
 	if b.Failure != "" {
 		notes = append(notes, "first failure: "+b.Failure)
 	}

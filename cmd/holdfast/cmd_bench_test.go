@@ -87,7 +87,7 @@ func TestBenchReportsFailures(t *testing.T) {
 		return r.Op == wire.OpAcquire
 	}
 	o := runCLI(t.Context(), nil, append([]string{"bench", "--addr", full.Start(t), "-w", "held"}, shortBenchArgs...)...)
-	if o.code != exitProblemFound || !strings.Contains(o.stdout, "  0 of 64 keys held\n  failed requests: 64 error 5: limit reached\n") {
+	if o.code != exitProblemFound || !strings.Contains(o.stdout, "  0 of 64 keys held\n  failed requests: 64 error 5: limit reached\n  the server's reason: full\n") {
 		t.Errorf("%+v", o)
 	}
 }

@@ -22,6 +22,7 @@ type Result struct {
 	Order       *Order            `json:"order,omitempty"` // handoff only
 	Errors      map[string]uint64 `json:"errors,omitempty"`
 	Failure     string            `json:"failure,omitempty"` // error of the first failed connection
+	Refusal     string            `json:"refusal,omitempty"` // the server's reason for one of the refused requests
 	Partial     bool              `json:"partial"`           // the run was interrupted
 }
 
@@ -76,6 +77,7 @@ func (r *run) buildResult(elapsed time.Duration) *Result {
 		if w.err != nil && res.Failure == "" {
 			res.Failure = w.err.Error()
 		}
+		res.Refusal = cmp.Or(res.Refusal, w.refusal)
 		res.Operations += w.measuredOps
 		hist.Merge(w.latencyHist)
 	}

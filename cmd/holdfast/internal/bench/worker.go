@@ -41,7 +41,8 @@ type worker struct {
 	latencyHist *hdrhistogram.Histogram
 	measuredOps uint64 // operations completed in the measured time
 	failures    failureCounts
-	err         error // why the connection failed, nil if it did not
+	err         error  // why the connection failed, nil if it did not
+	refusal     string // the message of the first error response
 
 	// Read concurrently by reportProgress.
 	completedOps   atomic.Uint64 // including the warm-up
@@ -109,6 +110,9 @@ func (w *worker) recordLatency(latency time.Duration) {
 }
 
 func (w *worker) recordFailure(f failureKind, requests int) {
+	if f >= failureCodeBase && w.refusal == "" {
+		w.refusal = string(w.reply.Message)
+	}
 	w.failures[f] += uint64(requests)
 	w.failedRequests.Add(uint64(requests))
 }
