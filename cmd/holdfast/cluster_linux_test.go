@@ -19,7 +19,7 @@ func startPair(t *testing.T, c *harness.Cluster) (n1, n2 *testServer) {
 	n1, n2 = nodes[0], nodes[1]
 	harness.Poll(t, "a cluster without problems", func() bool {
 		o := n2.runCLI("status")
-		return o.code == 0 && !strings.Contains(o.stdout, "WRONG")
+		return o.code == 0 && strings.HasPrefix(o.stdout, "Healthy")
 	})
 	return n1, n2
 }
@@ -93,7 +93,7 @@ func TestADrainingNodeIsActiveWhileItServes(t *testing.T) {
 	drain(n1, 1)
 	for _, s := range []*testServer{n1, n2} {
 		for _, command := range []string{"status", "member list", "member can-stop n1", "top --once"} {
-			if o := s.runCLI(strings.Fields(command)...); o.code != 0 || strings.Contains(o.stdout, "WRONG") || strings.Contains(o.stdout, "NO ACTIVE") {
+			if o := s.runCLI(strings.Fields(command)...); o.code != 0 || strings.Contains(o.stdout, "WRONG") || strings.Contains(o.stdout, "Degraded") || strings.Contains(o.stdout, "NO ACTIVE") {
 				t.Errorf("%s: %+v", command, o)
 			}
 		}
@@ -102,7 +102,7 @@ func TestADrainingNodeIsActiveWhileItServes(t *testing.T) {
 		t.Errorf("can-stop n2: %+v", o)
 	}
 	drain(n2, 2)
-	if o := n2.runCLI("status"); o.code != 0 || !strings.HasPrefix(o.stdout, "n1 is active") {
+	if o := n2.runCLI("status"); o.code != 0 || !strings.HasPrefix(o.stdout, "Healthy") || !strings.Contains(o.stdout, "\nn1 is active") {
 		t.Errorf("with a draining standby: %+v", o)
 	}
 }

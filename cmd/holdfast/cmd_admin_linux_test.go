@@ -66,7 +66,7 @@ func TestOperateCluster(t *testing.T) {
 	from.awaitStatus(func(s *statusDocument) bool { return s.Active == "n1" && s.Held != nil && *s.Held == 1 })
 	watch.wantEvent("  interrupted  ")
 	watch.wantEvent("  watching  ", "n1")
-	if o := from.runCLI("status"); o.code != 0 || !strings.Contains(o.stdout, "WRONG  n3 is down or partitioned") {
+	if o := from.runCLI("status"); o.code != 0 || strings.Count(o.stdout, "n3 is down") != 1 {
 		t.Errorf("status without n3: %+v", o)
 	}
 	watch.signal(syscall.SIGINT)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"net/url"
 	"regexp"
 	"strings"
 	"testing"
@@ -19,12 +20,12 @@ func TestStatusLeadsWithHealth(t *testing.T) {
 		want     string
 		mustLack string
 	}{
-		"healthy":                            {func(views) {}, `^n0 is active`, "WRONG"},
+		"healthy":                            {func(views) {}, `^Healthy: .*\n\nn0 is active`, "WRONG"},
 		"dead voter":                         {func(v views) { lose(v[0], 2); lose(v[1], 2); v[2] = nil }, `^Degraded: voter n2 is down or cut off from n0; 2 of 3 voters`, "split brain"},
 		"slow disk":                          {func(v views) { v[2].Nodes[2].Disk = "slow" }, `^Degraded: n2 has a slow disk\.\n`, "down"},
 		"cut off":                            {func(v views) { lose(v[0], 2) }, `(?s)^Degraded: voter n2 is running, but cut off from n0;.*n2 +standby \(cut off\) +- +- `, "down"},
-		"older node":                         {func(v views) { v[0].Nodes[2].Disk, v[2].Nodes[2].Disk, v[2].Nodes[2].Version = "", "", "" }, `^n0 is active`, "WRONG"},
-		"standby that only the others reach": {func(v views) { v[2] = nil }, `^n0 is active`, "WRONG"},
+		"older node":                         {func(v views) { v[0].Nodes[2].Disk, v[2].Nodes[2].Disk, v[2].Nodes[2].Version = "", "", "" }, `^Healthy: .*\n\nn0 is active`, "WRONG"},
+		"standby that only the others reach": {func(v views) { v[2] = nil }, `^Healthy: .*\n\nn0 is active`, "WRONG"},
 		"active node that does not respond": {
 			func(v views) { v[0], v[1].Active = nil, &httpapi.Active{Name: "n0"} }, `^Degraded: n0 is active according to n1, but does not respond`, "No service",
 		},
@@ -48,11 +49,35 @@ func TestStatusLeadsWithHealth(t *testing.T) {
 		if !regexp.MustCompile(tt.want).MatchString(out) || strings.Contains(out, tt.mustLack) {
 			t.Errorf("%s: want %q and no %q:\n%s", name, tt.want, tt.mustLack, out)
 		}
+		if strings.Contains(out, "WRONG") {
+			t.Errorf("%s: a problem is repeated:\n%s", name, out)
+		}
 		var status struct{ Health string }
 		err := json.Unmarshal([]byte(runCLI(t.Context(), nil, "status", "--http", addr, "-o", "json").stdout), &status)
-		if err != nil || !strings.HasPrefix(out, status.Health) || (status.Health == "") != strings.HasPrefix(out, "n0 is active") {
+		if err != nil || !strings.HasPrefix(out, status.Health) || (status.Health == "") != strings.HasPrefix(out, "Healthy") {
 			t.Errorf("%s as JSON: %+v, %v", name, status, err)
 		}
+	}
+}
+
+func TestTopCallsNoNodeActiveWithoutAQuorum(t *testing.T) {
+	addr := serveRaftViews(t, func(v []*httpapi.Cluster) {
+		for _, i := range []int{0, 2} {
+			v[i] = nil
+			v[1].Nodes[i].Alive, v[1].Nodes[i].Role, v[1].Raft.Members[i].Alive = false, "", false
+		}
+		v[1].Nodes[1].Role, v[1].Raft.Missing = "active", 1
+	})
+	base, _ := url.Parse(addr)
+	c := httpapi.New(httpapi.Config{Bases: []*url.URL{base}, AuthToken: func() string { return "" }})
+	defer c.Close()
+	sample, err := (&topSampler{client: c}).takeSample(t.Context(), "key")
+	screen := topScreen{view: &topView{sample: newTestTopSample(), width: 120, height: 30}}
+	screen.applySample(sampleResult{sample: sample, err: err})
+	lines := screen.view.render()
+	health, _, _ := strings.Cut(runCLI(t.Context(), nil, "status", "--http", addr).stdout, "\n")
+	if lines[0].plainText() != "holdfast  n0 down   n1 no quorum   n2 down" || lines[1].plainText() != health {
+		t.Errorf("%v; status has %q", lines[:2], health)
 	}
 }
 

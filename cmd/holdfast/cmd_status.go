@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -21,7 +20,7 @@ func newStatusCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the cluster's problems and nodes",
-		Long: `Show the cluster's health in one line and its problems, if there are any. Then
+		Long: `Show the cluster's health in one line, and any further problem below it. Then
 show each node's role, the time and reason of its last role change, its log
 position and its replication lag.
 
@@ -71,6 +70,9 @@ type clusterStatus struct {
 	Raft              *httpapi.Raft `json:"raft,omitempty"`
 
 	Version *httpapi.ClusterVersion `json:"cluster_version,omitempty"` // nil if no node that responds reports one
+
+	noService bool     // no node grants locks, whatever role it reports
+	details   []string // lines for the problems, or parts of them, that Health does not state
 }
 
 // activeLoad counts the locks, waiters and sessions of the active node.
@@ -141,96 +143,9 @@ func (s *clusterStatus) fetchLoad(ctx context.Context, c *httpapi.Client, at *ht
 	}
 }
 
-// findProblems fills in s.Health and s.Problems.
-func (s *clusterStatus) findProblems(survey *httpapi.Survey) {
-	cluster := observeCluster(survey)
-	for i := range s.Nodes { // an active node's report of another one counts, even if that does not respond
-		cluster.Nodes[i].Active = s.Nodes[i].isActive() && survey.Best.IsActive()
-	}
-	s.Health = cluster.Health().String()
-	addProblem := func(format string, args ...any) { s.Problems = append(s.Problems, fmt.Sprintf(format, args...)) }
-	var actives []string
-	for _, n := range s.Nodes {
-		if n.isActive() {
-			actives = append(actives, displayText(n.Name))
-		}
-	}
-	switch {
-	case s.Active == "":
-		addProblem("no node is active: no lock can be taken now")
-	case s.activeLoad == nil:
-		addProblem("%s is active according to %s, but does not respond: it has just failed, or is unreachable from this machine", displayText(s.Active), displayText(survey.Best.Name))
-	}
-	if len(actives) > 1 {
-		reason := "a split brain, because they are cut off from or refuse each other"
-		if s.Raft != nil {
-			reason = "only the one with a quorum grants locks"
-		}
-		if slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.isActive() && n.Refused != "" }) {
-			reason = "they refuse each other, and two clients can hold one lock (split brain)"
-		}
-		addProblem("%s are active at the same time: %s", strings.Join(actives, " and "), reason)
-	}
-	for _, n := range s.Nodes {
-		if at := survey.ViewOf(n.Name); at != nil && at.View.Trouble != "" {
-			phrase := "does not serve while"
-			if n.isActive() {
-				phrase = "is active, but"
-			}
-			addProblem("%s %s %s", displayText(n.Name), phrase, displayText(at.View.Trouble))
-		}
-		if by := s.nodesRetiringSecretOf(survey, n.Name); len(by) > 0 {
-			addProblem("%s uses a cluster secret that is retired on %s: give it the current secret, or switch over to another node and stop it",
-				displayText(n.Name), strings.Join(by, " and "))
-		}
-		switch name := displayText(n.Name); {
-		case n.Refused != "":
-			addProblem("%s and %s refuse each other: %s", displayText(survey.Best.Name), name, displayText(n.Refused))
-		case !n.Alive && n.Stopped:
-			addProblem("%s was shut down", name)
-		case !n.Alive:
-			addProblem("%s is down or partitioned: unreachable from %s", name, displayText(survey.Best.Name))
-		case n.cutOff && survey.ViewOf(n.Name) != nil && survey.ViewOf(n.Name).View.Trouble != "": // reported above, with its cause
-		case n.cutOff:
-			addProblem("%s responds, but is unreachable from %s: check the network between them", name, displayText(survey.Best.Name))
-		case n.isActive() || n.Synced || s.Active == "":
-		case s.Raft != nil:
-			addProblem("%s is not in sync yet", name)
-		default:
-			addProblem("%s is not in sync yet: it could not take over without loss", name)
-		}
-	}
-	for _, name := range s.unlistedMembers() {
-		addProblem("%s is a Raft member but not in HOLDFAST_PEERS: run 'holdfast member remove %[1]s'", displayText(name))
-	}
-	for _, err := range survey.Failures {
-		addProblem("%v", err)
-	}
-}
-
-// nodesRetiringSecretOf lists the nodes that keep a link to the named node although they no longer accept its
-// cluster secret. That node's own view shows nothing wrong.
-func (s *clusterStatus) nodesRetiringSecretOf(survey *httpapi.Survey, name string) (by []string) {
-	for _, n := range s.Nodes {
-		at := survey.ViewOf(n.Name)
-		if at != nil && slices.ContainsFunc(at.View.Nodes, func(m httpapi.Member) bool { return m.Name == name && m.RetiredSecret }) {
-			by = append(by, displayText(n.Name))
-		}
-	}
-	return by
-}
-
 func (a *app) writeStatus(s *clusterStatus) error {
-	if s.Health != "" {
-		fmt.Fprintf(a.stdout, "%s\n\n", escapeUnprintable([]byte(s.Health)))
-	}
-	for _, problem := range s.Problems {
-		fmt.Fprintf(a.stdout, "WRONG  %s\n", escapeUnprintable([]byte(problem)))
-	}
-	if len(s.Problems) > 0 {
-		fmt.Fprintln(a.stdout)
-	}
-	if s.activeLoad != nil {
+	fmt.Fprintf(a.stdout, "%s\n\n", escapeUnprintable([]byte(strings.Join(s.healthLines(), "\n"))))
+	if s.activeLoad != nil && !s.noService {
 		fmt.Fprintf(a.stdout, "%s is active: %s held, %s, %s\n\n", displayText(s.Active), pluralize(s.Held, "lock"), pluralize(s.Waiters, "waiter"), pluralize(s.Sessions, "connection"))
 	}
 	if s.Raft != nil {
@@ -245,7 +160,7 @@ func (a *app) writeStatus(s *clusterStatus) error {
 	}
 	rows := [][]string{{"#", "NODE", "ROLE", "FOR", "LAG", "REASON", "HTTP", "NATIVE", "EPOCH", "SEQ"}}
 	for _, n := range s.Nodes {
-		rows = append(rows, statusRow(&n, s.Active != ""))
+		rows = append(rows, s.row(&n))
 	}
 	t := tableWriter{out: a.stdout}
 	return t.write(rows...)
@@ -262,20 +177,20 @@ func describeClusterVersion(v *httpapi.ClusterVersion) string {
 	return text
 }
 
-func statusRow(n *nodeStatus, hasActive bool) []string {
+func (s *clusterStatus) row(n *nodeStatus) []string {
 	row := []string{fmt.Sprint(n.Rank + 1), displayText(n.Name), "down", "-", "-", "-"}
 	if n.Refused != "" {
 		row[2] = "refused"
 	}
 	if n.Alive {
-		row = []string{row[0], row[1], displayOrDash(n.Role), "-", formatSeconds(n.Lag), displayOrDash(explain.Phrase(n.Reason))}
+		row = []string{row[0], row[1], s.displayRole(n), "-", formatSeconds(n.Lag), displayOrDash(explain.Phrase(n.Reason))}
 		if n.Since != nil {
 			row[3] = formatSeconds(max(time.Since(*n.Since).Seconds(), 0))
 		}
 		if n.cutOff && n.Refused == "" {
 			row[2] += " (cut off)"
 		}
-		if n.isActive() || n.cutOff || !hasActive {
+		if n.isActive() || n.cutOff || s.Active == "" {
 			row[4] = "-"
 		} else if !n.Synced {
 			row[4] = "out of sync"

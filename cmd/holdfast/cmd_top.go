@@ -29,8 +29,8 @@ func newTopCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "top [PREFIX]",
 		Short: "Watch the cluster live: rates, longest waits, busiest keys",
-		Long: `Show the nodes, request rates and the most contended keys, optionally only those
-with PREFIX.
+		Long: `Show the nodes, the health line of 'holdfast status', request rates and the most
+contended keys, optionally only those with PREFIX.
 
 Keys: w longest wait, b busiest (most waiters), h held longest, l next to
 expire, k by key; p or space pause, r refresh, q or Ctrl-C quit.

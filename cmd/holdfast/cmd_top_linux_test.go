@@ -26,13 +26,13 @@ func TestTop(t *testing.T) {
 	waiter := s.startCLI("", "acquire", "waited-for")
 	x, cmd := startTop(t, s, "--interval", "200ms")
 
-	lines := x.awaitText("n1 active", "4 held", "1 waiting", "/s", "waited-for")
-	if !strings.HasPrefix(lines[5], "waited-for ") || !strings.HasPrefix(lines[23], "q quit") {
+	lines := x.awaitText("n1 active", "Healthy", "4 held", "1 waiting", "/s", "waited-for")
+	if !strings.HasPrefix(lines[6], "waited-for ") || !strings.HasPrefix(lines[23], "q quit") {
 		t.Errorf("the longest wait is not on top, or the keys not at the bottom:\n%s", strings.Join(lines, "\n"))
 	}
 	x.typeKeys("k")
-	x.awaitLine(5, "alpha ")
-	x.awaitLine(6, `"beta\u202e" `)
+	x.awaitLine(6, "alpha ")
+	x.awaitLine(7, `"beta\u202e" `)
 	x.typeKeys("p")
 	x.awaitText("PAUSED")
 	x.resize(50, 10)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"net/url"
 	"slices"
 	"strconv"
@@ -14,6 +15,9 @@ import (
 const (
 	topMaxKeys      = 200 // keys to request: more than a terminal has rows
 	topChartSamples = 120 // grant rates kept for the chart
+
+	// topSurveyTimeout limits how long an unresponsive node delays a frame.
+	topSurveyTimeout = 2 * time.Second
 )
 
 // topSample is the data of one top frame.
@@ -21,7 +25,7 @@ type topSample struct {
 	takenAt    time.Time
 	node       httpapi.Node // the node that the counters come from
 	draining   bool         // that node is stopping, but still active
-	cluster    httpapi.Cluster
+	status     *clusterStatus
 	keys       []httpapi.Item
 	totalKeys  int
 	rates      *topRates // nil without an earlier sample of the same node
@@ -38,12 +42,39 @@ type topSampler struct {
 	lastSample *topSample
 }
 
+// noLocksError is the failure of a sample for which the state of the nodes is known.
+type noLocksError struct {
+	error
+	status *clusterStatus
+}
+
+func (e *noLocksError) Unwrap() error { return e.error }
+
 func (sampler *topSampler) takeSample(ctx context.Context, sort string) (*topSample, error) {
+	survey, err := sampler.client.SurveyWithin(ctx, topSurveyTimeout)
+	if err != nil { // the network may just be slow
+		survey, err = sampler.client.Survey(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	status := newClusterStatus(ctx, sampler.client, survey)
+	if status.noService {
+		return nil, &noLocksError{exitWith(exitNoActive, survey.Explain(errors.New(status.Health))), status}
+	}
+	s, err := sampler.sampleLocks(ctx, sort, status)
+	if err != nil {
+		return nil, &noLocksError{err, status}
+	}
+	return s, nil
+}
+
+func (sampler *topSampler) sampleLocks(ctx context.Context, sort string, status *clusterStatus) (*topSample, error) {
 	at, err := sampler.client.Locate(ctx)
 	if err != nil {
 		return nil, err
 	}
-	s := &topSample{cluster: at.View, draining: at.Role == "stopping" && at.IsActive()}
+	s := &topSample{status: status, draining: at.Role == "stopping" && at.IsActive()}
 	if err := sampler.client.GetFrom(ctx, at, "/v1/node", &s.node); err != nil {
 		return nil, err
 	}

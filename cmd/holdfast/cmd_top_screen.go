@@ -123,7 +123,7 @@ func (t *topScreen) run(ctx context.Context) {
 func (t *topScreen) applySample(got sampleResult) {
 	switch {
 	case got.err != nil:
-		t.view.sampleErr = string(escapeUnprintable([]byte(got.err.Error())))
+		t.view.markStale(got.err)
 	case got.sortColumn != t.view.sortColumn: // the sort column has changed, and a new sample is coming
 	case t.view.paused && !got.requested:
 	default:

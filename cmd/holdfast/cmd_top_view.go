@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -62,15 +64,16 @@ type topView struct {
 	sortColumn    string
 	prefix        string
 	paused        bool
-	sampleErr     string // why the sample is out of date; empty if it is current
-	interactive   bool   // the frame is shown on a terminal that accepts key presses
+	sampleErr     string         // why the sample is out of date; empty if it is current
+	statusNow     *clusterStatus // with sampleErr; nil if no node responds
+	interactive   bool           // the frame is shown on a terminal that accepts key presses
 	width, height int
 }
 
 // render returns the frame: at most height lines of at most width columns.
 func (v *topView) render() []styledLine {
 	s := v.sample
-	all := []styledLine{v.titleLine(), v.countsLine(), v.ratesLine()}
+	all := []styledLine{v.titleLine(), v.healthLine(), v.countsLine(), v.ratesLine()}
 	if v.sampleErr != "" {
 		all = append(all, styledLine{{truncateToWidth("NOT UP TO DATE  "+v.sampleErr, v.width), styleBad}})
 	} else {
@@ -96,15 +99,51 @@ func (v *topView) render() []styledLine {
 	return append(all[:max(v.height-1, 0)], v.footer())
 }
 
+// markStale keeps the last sample's locks on the screen, but not its roles and health.
+func (v *topView) markStale(err error) {
+	v.sampleErr, v.statusNow = string(escapeUnprintable([]byte(err.Error()))), nil
+	if partial, ok := errors.AsType[*noLocksError](err); ok {
+		v.statusNow = partial.status
+		if partial.status.noService { // the health line has the reason
+			v.sampleErr = "these are the last known locks"
+		}
+	}
+}
+
+// status returns the current state of the nodes, or nil if it is unknown.
+func (v *topView) status() *clusterStatus {
+	if v.sampleErr != "" {
+		return v.statusNow
+	}
+	return v.sample.status
+}
+
+// healthLine is the first line of the status command.
+func (v *topView) healthLine() styledLine {
+	s := v.status()
+	if s == nil {
+		return styledLine{{"The cluster's health is unknown.", styleBad}}
+	}
+	text, style := string(escapeUnprintable([]byte(s.healthLines()[0]))), styleBad
+	if s.Health == "" && len(s.Problems) == 0 {
+		style = styleGood
+	}
+	if v.interactive {
+		text = truncateToWidth(text, v.width)
+	}
+	return styledLine{{text, style}}
+}
+
 // titleLine lists the nodes and their roles in rank order.
 func (v *topView) titleLine() styledLine {
 	l := styledLine{{"holdfast  ", styleBold}}
-	for _, n := range v.sample.cluster.Nodes {
-		role, t := n.Role, stylePlain
+	s := cmp.Or(v.status(), new(clusterStatus))
+	for _, n := range s.Nodes {
+		role, t := s.displayRole(&n), stylePlain
 		switch {
 		case !n.Alive:
 			role, t = "down", styleBad
-		case n.Role == "active":
+		case role == "active":
 			t = styleGood
 		}
 		l = append(l, segment{displayText(n.Name) + " " + role, t}, segment{"   ", stylePlain})

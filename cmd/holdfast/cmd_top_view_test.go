@@ -14,8 +14,10 @@ func newTestTopSample() *topSample {
 	s := &topSample{
 		takenAt: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC),
 		node:    httpapi.Node{Name: "n2", Role: "active", Held: 1234, Waiters: 31, Sessions: 87},
-		cluster: httpapi.Cluster{Nodes: []httpapi.Member{
-			{Name: "n1"}, {Name: "n2", Alive: true, Role: "active"}, {Name: "n3", Alive: true, Role: "standby"},
+		status: &clusterStatus{Health: "Degraded: n1 was shut down.", Nodes: []nodeStatus{
+			{Member: httpapi.Member{Name: "n1"}},
+			{Member: httpapi.Member{Name: "n2", Alive: true, Role: "active"}},
+			{Member: httpapi.Member{Name: "n3", Alive: true, Role: "standby"}},
 		}},
 		totalKeys: 1240, rates: &topRates{granted: 4982.4, released: 4980, notGranted: 3.5, lost: 0.25}, grantRates: []float64{0, 1000, 2500, 4982},
 	}
@@ -45,7 +47,7 @@ func TestTopFrames(t *testing.T) {
 			return nil
 		})
 		for i, line := range lines {
-			if width := displaywidth.String(line.plainText()); width > v.width && i > 2 && i < len(lines)-1 { // the terminal truncates the other lines
+			if width := displaywidth.String(line.plainText()); width > v.width && i > 3 && i < len(lines)-1 { // the terminal truncates the other lines
 				t.Errorf("%s: %q has %d columns", name, line.plainText(), width)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"sync"
+	"time"
 )
 
 // Survey holds the cluster views of all nodes that responded.
@@ -13,7 +14,8 @@ type Survey struct {
 	Best     *NodeView // the active node's view or, without one, the most up-to-date node's
 	Failures []error   // errors of the addresses that were tried first or lead to another cluster, except for nodes known to be down
 
-	views []*NodeView
+	views   []*NodeView
+	timeout time.Duration // of each round of requests
 }
 
 // ViewOf returns the view of the named node, or nil if it did not respond.
@@ -39,7 +41,12 @@ func (s *Survey) Explain(err error) error {
 // Survey queries the configured addresses, and then the other nodes that their views list: through
 // an address that has responded, in case it forwards, and then at their own.
 func (c *Client) Survey(ctx context.Context) (*Survey, error) {
-	s := &Survey{}
+	return c.SurveyWithin(ctx, viewTimeout)
+}
+
+// SurveyWithin is Survey with a shorter timeout for each node's response.
+func (c *Client) SurveyWithin(ctx context.Context, timeout time.Duration) (*Survey, error) {
+	s := &Survey{timeout: timeout}
 	failed := s.fetchViews(ctx, c, c.basesInOrder())
 	if len(s.views) == 0 {
 		noActive := &NoActiveError{}
@@ -73,6 +80,8 @@ func (c *Client) Survey(ctx context.Context) (*Survey, error) {
 
 // fetchViews concurrently adds the views of the nodes at bases, and returns the errors by address.
 func (s *Survey) fetchViews(ctx context.Context, c *Client, bases []url.URL) map[url.URL]error {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
 	found, errs := make([]*NodeView, len(bases)), make([]error, len(bases))
 	var wg sync.WaitGroup
 	for i, base := range bases {
@@ -92,6 +101,8 @@ func (s *Survey) fetchViews(ctx context.Context, c *Client, bases []url.URL) map
 
 // fetchForwardedViews concurrently asks via for the missing views of the nodes that it reports alive.
 func (s *Survey) fetchForwardedViews(ctx context.Context, c *Client, via *NodeView) {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
 	found := make([]*NodeView, len(via.View.Nodes))
 	var wg sync.WaitGroup
 	for i, node := range via.View.Nodes {

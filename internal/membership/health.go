@@ -42,7 +42,7 @@ func (c *Cluster) Health() Health {
 		switch {
 		case state == NoService || !n.Alive || n.Active:
 		case n.Trouble != "":
-			facts = append(facts, n.Name+" cannot serve while "+n.Trouble)
+			facts = append(facts, n.Name+" does not serve while "+n.Trouble)
 		case !n.InSync:
 			facts = append(facts, n.Name+" is not in sync")
 		case c.StatusOf(n.Name) == Learner || c.StatusOf(n.Name) == NonMember:
@@ -77,7 +77,7 @@ func (c *Cluster) serviceHealth() (State, []string) {
 		return Degraded, []string{c.ReportedActive + " is active according to " + c.Observer + ", but does not respond"}
 	}
 	if names := c.names(func(n Node) bool { return n.Trouble != "" }); len(names) > 0 {
-		return NoService, []string{names[0] + " cannot serve while " + c.node(names[0]).Trouble}
+		return NoService, []string{names[0] + " does not serve while " + c.node(names[0]).Trouble}
 	}
 	return NoService, []string{"no node is active, so no lock is granted"}
 }

@@ -28,7 +28,7 @@ func TestHealth(t *testing.T) {
 		{true, func(c *Cluster) { down(c, 1); down(c, 2) }, // before the leader steps down
 			"No service: there is no quorum: 1 of 3 voters reachable, 1 more needed; voters n1 and n2 are down or cut off from n0."},
 		{true, func(c *Cluster) { noActive(c); c.Nodes[1].InSync = false }, "No service: no node is active, so no lock is granted."},
-		{true, func(c *Cluster) { noActive(c); c.Members, c.Nodes[0].Trouble = nil, "it waits for n1" }, "No service: n0 cannot serve while it waits for n1."},
+		{true, func(c *Cluster) { noActive(c); c.Members, c.Nodes[0].Trouble = nil, "it waits for n1" }, "No service: n0 does not serve while it waits for n1."},
 		{true, func(c *Cluster) { c.Members[1].Voter, c.Nodes[2].SlowDisk = false, true }, "Degraded: n2 has a slow disk; n1 is not a voter."},
 		{true, func(c *Cluster) { c.Members = append(c.Members, Member{Name: "old"}) }, "Degraded: old is a Raft member but not in HOLDFAST_PEERS."},
 		{false, func(c *Cluster) { down(c, 1); c.Nodes[1].Active = true },

@@ -25,7 +25,7 @@ type Node struct {
 	SlowDisk bool
 	Refused  bool     // it and another node refuse each other
 	Problem  string   // any other reason not to rely on it; follows its name in a sentence
-	Trouble  string   // its own report; completes "it is active, but" or "it cannot serve while"
+	Trouble  string   // its own report; completes "it is active, but" or "it does not serve while"
 	CutOff   []string // the nodes that it cannot reach, if known
 }
 

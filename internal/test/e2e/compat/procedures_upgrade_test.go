@@ -32,7 +32,7 @@ func (s *site) prepareUpgrade() {
 	before.says("Note the cluster version", "set `CLUSTER_VERSION` to that number, and `NODE` to the node's name")
 	status := s.machines[0].run(before.code("holdfast status"))
 	noted := regexp.MustCompile(`(?i)cluster version (\d+)`).FindStringSubmatch(status)
-	if noted == nil || strings.Contains(status, before.code("WRONG")) {
+	if noted == nil || (!strings.Contains(status, before.code("Healthy")) && !onlySlowDisks.MatchString(status)) {
 		s.t.Fatalf("holdfast status:\n%s", status)
 	}
 	for _, m := range s.machines {
@@ -163,3 +163,6 @@ func (s *site) rollBackAfterTheRise() {
 	s.machines[0].run(p.code("holdfast status"))
 	s.expectLocksLost()
 }
+
+// onlySlowDisks matches the health line of a sound cluster on a busy machine.
+var onlySlowDisks = regexp.MustCompile(`Degraded: [^;\n]* slow disks?\.\n\n`)
