@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"sync"
 	"syscall"
 	"time"
 
@@ -28,7 +27,8 @@ func newAcquireCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "acquire KEY",
 		Short: "Acquire a lock and print its fencing token",
-		Long: `Wait for the lock on KEY and print its fencing token.
+		Long: `Wait for the lock on KEY and print its fencing token. After 3 seconds, the
+cause of the wait is printed on stderr, except with -q.
 
 The lock is held until 'holdfast release' or until its lease expires. Nothing
 extends it, so choose a lease longer than the work, call 'holdfast extend' in
@@ -81,7 +81,8 @@ func (a *app) runAcquire(ctx context.Context, f *lockFlags, key string, format s
 	if err := f.resolveOwner(a); err != nil {
 		return err
 	}
-	c, err := a.connect(f.owner)
+	explainer := a.newWaitExplainer(f)
+	c, err := a.connect(f.owner, client.WithObserver(explainer.onClientEvent))
 	if err != nil {
 		return err
 	}
@@ -90,10 +91,7 @@ func (a *app) runAcquire(ctx context.Context, f *lockFlags, key string, format s
 	defer stop()
 	waitCtx, done := cancelOnSignal(ctx, signals)
 	defer done()
-	stopExplaining := func() {}
-	if f.wait < 0 {
-		stopExplaining = a.explainOutage(waitCtx, c, key)
-	}
+	stopExplaining := explainer.start(waitCtx, c, key, a.warn)
 	lock, err := f.acquire(waitCtx, a, c, key)
 	stopExplaining()
 	if err != nil {
@@ -122,26 +120,6 @@ func (a *app) runAcquire(ctx context.Context, f *lockFlags, key string, format s
 	}
 	a.logLevel.Set(math.MaxInt) // silence the logger: closing the client would log the lock as lost
 	return err
-}
-
-// explainOutage warns after waitMessageDelay if c reaches no active node, because a wait without a
-// limit never fails with that error.
-func (a *app) explainOutage(ctx context.Context, c *client.Client, key string) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var explainer sync.WaitGroup
-	explainer.Go(func() {
-		select {
-		case <-time.After(waitMessageDelay):
-			if detail := a.describeOutage(ctx, c); detail != "" && ctx.Err() == nil {
-				a.warn("waiting for %q%s", key, detail)
-			}
-		case <-ctx.Done():
-		}
-	})
-	return func() {
-		cancel()
-		explainer.Wait()
-	}
 }
 
 func (f *lockFlags) writeGranted(w io.Writer, format scriptFormat, lock *client.Lock) (err error) {

@@ -133,6 +133,7 @@ func (a *app) runWithLock(ctx context.Context, f *runFlags, keys, argv []string)
 		return err
 	}
 	r := runner{app: a, flags: f, environ: environ, keys: keys, contentionNotices: make(chan string, 1), extensionNotices: make(chan struct{}, 1)}
+	r.explainer = a.newWaitExplainer(&f.lock)
 	r.lost, r.reportLoss = context.WithCancelCause(context.Background())
 	c, err := a.connect(f.lock.owner, client.WithObserver(r.onClientEvent))
 	if err != nil {

@@ -38,6 +38,7 @@ func extendBeforeStart(ctx context.Context, lock *client.Lock, s leaseSchedule) 
 // onClientEvent notifies supervise of every successful extension, including one whose call has
 // timed out.
 func (r *runner) onClientEvent(e client.Event) {
+	r.explainer.onClientEvent(e)
 	if e.Kind == client.EventExtended {
 		select {
 		case r.extensionNotices <- struct{}{}:

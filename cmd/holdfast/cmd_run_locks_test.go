@@ -36,6 +36,8 @@ func newKeysFixture(t *testing.T, policy lostPolicy) (*keysFixture, *client.Clie
 		schedule: newLeaseSchedule(shortLease, policy, time.Second),
 		warnings: &warningPrinter{quiet: true}, extensionNotices: make(chan struct{}, 1),
 	}
+	f.runner.app.quiet = true
+	f.runner.explainer = f.runner.app.newWaitExplainer(&f.runner.flags.lock)
 	f.lost, f.reportLoss = context.WithCancelCause(context.Background())
 	return f, f.server.Client(client.WithObserver(f.onClientEvent))
 }

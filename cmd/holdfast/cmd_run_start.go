@@ -58,7 +58,11 @@ func (r *runner) awaitGrant(ctx context.Context, c *client.Client, key string) (
 	if r.flags.onContended != "" {
 		options = append(options, client.WithContended(func(*client.Lock, int) { r.noteContention(key) }))
 	}
-	r.warnings.explainWait(ctx, c, key)
+	if r.app.getenv(envKey) == key || slices.Contains(strings.Split(r.app.getenv(envRunKeys), "\n"), key) {
+		r.warnings.warn("nested run: a parent process already holds %q, and locks are not reentrant, so this may deadlock", key)
+	}
+	stopExplaining := r.explainer.start(ctx, c, key, r.warnings.warn)
+	defer stopExplaining()
 	return r.flags.lock.acquire(ctx, r.app, c, key, options...)
 }
 

@@ -46,6 +46,7 @@ type runner struct {
 	schedule          leaseSchedule
 	process           child.Process
 	warnings          *warningPrinter
+	explainer         *waitExplainer
 	grantedAt         time.Time // of the last lock
 
 	commandExited  bool             // the command has exited; its descendants may still run

@@ -82,7 +82,7 @@ func (a *app) writeLock(l *httpapi.Lock) error {
 			rows = append(rows, waiterRow(&w))
 		}
 		t.write(rows...)
-		a.printOmittedCount(l.WaitersTotal-len(l.Waiters), "wait: --waiters lists up to 1000")
+		a.printOmittedCount(l.WaitersTotal-len(l.Waiters), "wait: 'holdfast show --waiters' lists up to 1000")
 	}
 	fmt.Fprintln(a.stdout)
 	for _, h := range l.Holders {

@@ -16,54 +16,67 @@ import (
 func newWhyCmd(a *app) *cobra.Command {
 	var f viewFlags
 	cmd := &cobra.Command{
-		Use:   "why OWNER",
-		Short: "Explain what an owner is waiting for",
+		Use:   "why OWNER|KEY",
+		Short: "Explain what blocks an owner or a key's queue",
 		Long: `Follow OWNER's waits down to the holders that are not waiting themselves, and list
 the locks that OWNER holds. The label must match exactly; for an unknown one, similar
-labels are suggested. 'holdfast show KEY' lists the labels in a queue.
+labels are suggested.
+
+For a KEY, show its holders and its queue, and follow the first waiter's wait.
+A name that is both is explained as both. JSON describes the owner, and adds
+"lock" for a key that is in use.
 
 Exit codes: 0 shown, even if unknown; 69 no active node; 125 no server, or refused.`,
-		Example:           `  holdfast why report-job`,
-		Args:              exactArgs("OWNER"),
+		Example: `  holdfast why report-job
+  holdfast why gpus`,
+		Args:              exactArgs("OWNER or KEY"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == "" {
-				return usageError(cmd, errors.New("OWNER is empty"))
+				return usageError(cmd, errors.New("OWNER or KEY is empty"))
 			}
-			if f.output == outputJSON {
-				return printView(cmd.Context(), a, &f, "/v1/owner", map[string]string{"name": args[0]}, a.writeOwner)
+			c, err := a.newAPIClient(&f.http, findActiveTimeout)
+			if err != nil {
+				return err
 			}
-			return a.explainOwner(cmd.Context(), &f, args[0])
+			defer c.Close()
+			return explainHTTPError(a.runWhy(cmd.Context(), c, &f, args[0]))
 		},
 	}
 	f.register(cmd)
 	return cmd
 }
 
-// explainOwner prints an owner's waits and holds, or that the owner is not known.
-func (a *app) explainOwner(ctx context.Context, f *viewFlags, name string) error {
-	c, err := a.newAPIClient(&f.http, findActiveTimeout)
-	if err != nil {
+// runWhy explains name as a key, as an owner, or as both.
+func (a *app) runWhy(ctx context.Context, c *httpapi.Client, f *viewFlags, name string) error {
+	var owner rawView[httpapi.Owner]
+	ownerErr := c.Get(ctx, "/v1/owner", f.query(map[string]string{"name": name}), &owner)
+	if ownerErr != nil && checkOwner(name) == nil { // a key can be longer than a label
+		return ownerErr
+	}
+	lock, err := fetchKeyInUse(ctx, c, f, name)
+	switch isOwner := len(owner.view.Holds)+len(owner.view.Chain) > 0; {
+	case err != nil:
 		return err
-	}
-	defer c.Close()
-	var o httpapi.Owner
-	if err := c.Get(ctx, "/v1/owner", f.query(map[string]string{"name": name}), &o); err != nil {
-		return explainHTTPError(err)
-	}
-	if len(o.Holds)+len(o.Chain) == 0 {
-		if text := describeUnknownOwner(ctx, c, name, f.http.local); text != "" {
+	case lock == nil && ownerErr != nil:
+		return ownerErr
+	case f.output == outputJSON:
+		return a.writeWhyJSON(owner.raw, lock)
+	case lock != nil:
+		if err := a.explainKey(ctx, c, f, &lock.view); err != nil || !isOwner {
+			return err
+		}
+		fmt.Fprintf(a.stdout, "\n%s is also an owner.\n", displayText(name))
+	case !isOwner:
+		if text := describeUnusedName(ctx, c, f, name); text != "" {
 			_, err := fmt.Fprintln(a.stdout, text)
 			return err
 		}
 	}
-	return a.writeOwner(&o)
+	return a.writeOwner(&owner.view)
 }
 
-func (a *app) writeOwner(o *httpapi.Owner) error {
-	if len(o.Chain) == 0 {
-		fmt.Fprintf(a.stdout, "%s is not waiting for a lock.\n", displayText(o.Name))
-	}
+func (a *app) writeChain(o *httpapi.Owner) {
 	for i, l := range o.Chain {
 		indent := strings.Repeat("  ", min(l.Depth, 10))
 		if i == 0 || o.Chain[i-1].Owner != l.Owner || o.Chain[i-1].Key != l.Key { // not just another holder of the same key
@@ -74,6 +87,13 @@ func (a *app) writeOwner(o *httpapi.Owner) error {
 	if o.ChainTruncated {
 		fmt.Fprintln(a.stdout, "… the chain is longer: run 'holdfast why' for a blocking owner")
 	}
+}
+
+func (a *app) writeOwner(o *httpapi.Owner) error {
+	if len(o.Chain) == 0 {
+		fmt.Fprintf(a.stdout, "%s is not waiting for a lock.\n", displayText(o.Name))
+	}
+	a.writeChain(o)
 	if len(o.Holds) == 0 {
 		_, err := fmt.Fprintf(a.stdout, "\n%s holds no locks.\n", displayText(o.Name))
 		return err
@@ -89,12 +109,21 @@ func (a *app) writeOwner(o *httpapi.Owner) error {
 
 func describeWait(l *httpapi.Link) []string {
 	lines := []string{fmt.Sprintf("%s has waited %s for %s (queue position %d)", displayText(l.Owner), formatSeconds(l.WaitingFor), displayText(l.Key), l.Position)}
-	w := explain.Wait{Shared: l.Shared, Limit: l.Slots, Weight: l.Weight, Ahead: l.Position - 1, Readers: l.Readers, Capacity: l.KeySlots, InUse: l.SlotsUsed}
-	if need := w.Need(); need != "" {
+	if need := describeNeed(l); need != "" {
 		lines = append(lines, displayText(l.Owner)+" "+need)
 	}
 	return lines
 }
+
+func describeNeed(l *httpapi.Link) string {
+	w := explain.Wait{Shared: l.Shared, Limit: l.Slots, Weight: l.Weight, Ahead: l.Position - 1, Readers: l.Readers, Capacity: l.KeySlots, InUse: l.SlotsUsed}
+	return w.Need()
+}
+
+const (
+	cycleVerdict = "cycle: these owners wait for each other, a possible deadlock"
+	selfVerdict  = "the holder has the same owner label; locks are not reentrant"
+)
 
 func describeBlocker(l *httpapi.Link) []string {
 	blocker := "behind " + displayOwner(l.Blocker) + ", " + explain.HeadRequest(l.KeySlots)
@@ -112,9 +141,9 @@ func describeBlocker(l *httpapi.Link) []string {
 	case l.Holder != nil && l.Holder.Finished:
 		return append(lines, "root: "+displayOwner(l.Blocker)+" has finished, and its hold ends by itself")
 	case l.State == "cycle":
-		return append(lines, "cycle: these owners wait for each other, a possible deadlock")
+		return append(lines, cycleVerdict)
 	case l.State == "self":
-		return append(lines, "the holder has the same owner label; locks are not reentrant")
+		return append(lines, selfVerdict)
 	case l.State == "root" && l.Blocker == "":
 		return append(lines, "root: this holder has no label to follow")
 	case l.State == "root":

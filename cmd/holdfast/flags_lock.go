@@ -139,12 +139,6 @@ func joinSlots(numbers []int) string {
 	return strings.Join(texts, ",")
 }
 
-// waitResponseTimeout is how long after the end of a wait package client gives up on the server's
-// response. Its error is then the same as for a key that is taken.
-const waitResponseTimeout = time.Second
-
-var errNoResponse = errors.New("the server did not respond in time, so the key may be free")
-
 // acquire waits for the lock as the flags specify; several calls share one --wait. Its error
 // carries an exit code.
 func (f *lockFlags) acquire(ctx context.Context, a *app, c *client.Client, key string, extra ...client.AcquireOption) (*client.Lock, error) {
@@ -158,19 +152,15 @@ func (f *lockFlags) acquire(ctx context.Context, a *app, c *client.Client, key s
 	}
 	acquire := c.Acquire
 	options := append(f.options(), extra...)
-	limited := false
 	// Rounding up keeps the wait from ending before waitDeadline.
 	switch left := (time.Until(f.waitDeadline) + time.Millisecond - 1).Truncate(time.Millisecond); {
 	case f.wait < 0:
 	case left <= 0:
 		acquire = c.TryAcquire
 	default:
-		options, limited = append(options, client.WithWait(left), client.WaitThroughOutages()), true
+		options = append(options, client.WithWait(left), client.WaitThroughOutages())
 	}
 	lock, err := acquire(ctx, key, options...)
-	if limited && errors.Is(err, client.ErrNotAcquired) && time.Since(f.waitDeadline) >= waitResponseTimeout {
-		err = fmt.Errorf("%w: %w", err, errNoResponse)
-	}
 	if err != nil {
 		return nil, f.explainError(ctx, key, err)
 	}
@@ -192,8 +182,10 @@ func (f *lockFlags) explainError(ctx context.Context, key string, err error) err
 		return exitWith(exitSignalBase+int(sigErr.signal), fmt.Errorf("%w while waiting for %q", sigErr, key))
 	case errors.Is(err, client.ErrNotAcquired) && errors.As(err, &lost): // the grant arrived after its lease had expired
 		return exitWith(exitNotAcquired, err)
-	case errors.Is(err, client.ErrNotAcquired) && (errors.Is(err, client.ErrNoActive) || errors.Is(err, errNoResponse)):
+	case errors.Is(err, client.ErrNotAcquired) && errors.Is(err, client.ErrNoActive):
 		return exitWith(exitNotAcquired, adviseOnClientError(err))
+	case refused != nil && refused.Code == wire.CodeUnavailable && f.wait > 0: // retried until the wait ended
+		return exitWith(exitNotAcquired, fmt.Errorf("%q was not granted within %v: %s", key, f.wait, refused.Message))
 	case errors.Is(err, client.ErrNotAcquired) && f.wait == 0:
 		return exitTaken(fmt.Errorf("%q is taken", key))
 	case errors.Is(err, client.ErrNotAcquired) && f.wait > 0 && time.Until(f.waitDeadline) <= 0: // if the wait ended early, err has the reason

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"net/url"
@@ -41,16 +42,23 @@ func printView[T any](ctx context.Context, a *app, f *viewFlags, path string, va
 		return err
 	}
 	defer c.Close()
-	var raw json.RawMessage
-	if err := c.Get(ctx, path, f.query(values), &raw); err != nil {
+	var response rawView[T]
+	if err := c.Get(ctx, path, f.query(values), &response); err != nil {
 		return explainHTTPError(err)
 	}
-	view := new(T)
-	if err := json.Unmarshal(raw, view); err != nil {
-		return err
-	}
 	if f.output == outputJSON {
-		return writeJSON(a.stdout, raw)
+		return writeJSON(a.stdout, response.raw)
 	}
-	return write(view)
+	return write(&response.view)
+}
+
+// rawView is a decoded response together with its JSON, which may have more fields.
+type rawView[T any] struct {
+	view T
+	raw  json.RawMessage
+}
+
+func (v *rawView[T]) UnmarshalJSON(b []byte) error {
+	v.raw = bytes.Clone(b)
+	return json.Unmarshal(b, &v.view)
 }
