@@ -8,6 +8,8 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import holdfast.ConnectionStatus.State;
 import holdfast.testing.Cluster;
+import java.net.InetAddress;
+import java.net.ServerSocket;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import org.junit.jupiter.api.Test;
@@ -28,6 +30,19 @@ class StatusTest extends ServerTestBase {
         client.close();
         assertEquals("", client.status().active());
         assertEquals(0, client.status().held());
+    }
+
+    @Test
+    void aRefusalForALateNodeIsNoOutage() throws Exception {
+        InetAddress loopback = InetAddress.getByName("127.0.0.1");
+        try (ServerSocket self = new ServerSocket(0, 1, loopback); ServerSocket late = new ServerSocket(0, 1, loopback);
+                Cluster node = Cluster.single("HOLDFAST_CLUSTER_SECRET=only-for-this-test",
+                        "HOLDFAST_PEERS=n0=127.0.0.1:" + self.getLocalPort() + ",n1=127.0.0.1:" + late.getLocalPort());
+                Holdfast refused = node.builder().build()) {
+            refused.awaitReady(ofSeconds(30));
+            assertThrows(NoActiveException.class, () -> refused.acquire(key, DEFAULTS.value("v").maxWait(ofMillis(1))));
+            assertEquals("n0", refused.status().active());
+        }
     }
 
     @Test
