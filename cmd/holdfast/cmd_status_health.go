@@ -97,10 +97,8 @@ func (s *clusterStatus) healthLines() []string {
 		return append([]string{s.Health}, s.details...)
 	case len(s.details) > 0:
 		return s.details
-	case len(s.Nodes) == 1:
-		return []string{"Healthy: the node grants locks."}
 	}
-	return []string{fmt.Sprintf("Healthy: all %d nodes are in sync.", len(s.Nodes))}
+	return []string{"Healthy: " + membership.DescribeHealthy(len(s.Nodes))}
 }
 
 // noQuorum is also shown as the role of a Raft leader that has not stepped down yet.

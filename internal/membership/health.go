@@ -31,6 +31,14 @@ func (h Health) String() string {
 	return string(h.State) + ": " + h.Detail
 }
 
+// DescribeHealthy returns what follows "Healthy:" in the line of a cluster without problems.
+func DescribeHealthy(nodes int) string {
+	if nodes == 1 {
+		return "the node grants locks."
+	}
+	return fmt.Sprintf("all %d nodes are in sync.", nodes)
+}
+
 // Health summarizes what is wrong with the cluster.
 func (c *Cluster) Health() Health {
 	state, facts := c.serviceHealth()

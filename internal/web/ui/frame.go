@@ -81,19 +81,12 @@ func (u *UI) newLayout(r *http.Request, page, title string) layout {
 	}
 	members, active := u.membersForBrowser(r), u.cfg.Active()
 	f.Health = observeCluster(members, st.Quorum, active).Health()
-	f.HealthyDetail = describeHealthy(len(members))
+	f.HealthyDetail = membership.DescribeHealthy(len(members))
 	f.OtherNodes = linksToOtherNodes(members, f.ReturnURL)
 	if !active.Here {
 		f.Replica = u.newReplicaNote(r)
 	}
 	return f
-}
-
-func describeHealthy(nodes int) string {
-	if nodes == 1 {
-		return "the node grants locks."
-	}
-	return fmt.Sprintf("all %d nodes are in sync.", nodes)
 }
 
 // membersForBrowser returns the cluster's members, each with its HTTP addresses rotated so that the

@@ -25,7 +25,7 @@ var testNow = time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
 func testLayout(page, title string) layout {
 	return layout{
 		Title: title, Page: page, Node: "n1", Role: badge{"active", "active"}, Theme: "system", ReturnURL: "/ui/x?a=1&b=<2>",
-		Now: newDisplayTime(testNow), Version: "v0.2.0", Live: true, now: testNow, HealthyDetail: describeHealthy(1),
+		Now: newDisplayTime(testNow), Version: "v0.2.0", Live: true, now: testNow, HealthyDetail: "the node grants locks.",
 	}
 }
 
