@@ -72,7 +72,7 @@ func TestQuietWaitReportsAMissingResponse(t *testing.T) {
 	server := fakeserver.New("stalled")
 	server.Hook = func(_ *fakeserver.Conn, r *wire.Request) bool { return r.Op == wire.OpAcquire }
 	o := runCLI(t.Context(), nil, "acquire", "free", "-q", "--wait", "50ms", "--addr", server.Start(t))
-	if o.code != exitNotAcquired || !strings.Contains(o.stderr, "did not respond") {
+	if o.code != exitNotAcquired || !strings.Contains(o.stderr, ": no response") {
 		t.Errorf("%+v", o)
 	}
 }
