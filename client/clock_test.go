@@ -3,24 +3,27 @@ package client
 import (
 	"testing"
 	"time"
+	"unsafe"
 )
 
-func TestTimesFollowTheSystemClock(t *testing.T) {
-	for _, step := range []time.Duration{0, 2 * time.Hour, -2 * time.Hour} {
-		k := newClock()
-		if step != 0 {
-			k.datedBase.Store(new(k.base.Add(-step).Round(0)))
-		}
-		until := k.now().add(time.Minute)
-		got := k.toTime(until)
-		if left := time.Until(got.Round(0)); left.Abs() > time.Hour {
-			t.Errorf("after a step of %v, a minute from now is dated %v from now", step, left)
-		}
-		if moved := k.toInstant(got).sub(until); moved != 0 {
-			t.Errorf("a step of %v moved the monotonic time by %v", step, moved)
-		}
-		if again := k.toTime(until); again != got {
-			t.Errorf("after a step of %v, the same instant is %v and %v", step, got, again)
-		}
+// beforeSleep returns t as if the machine had slept since: its date is earlier, but not its monotonic
+// reading. Package time cannot separate the two, and keeps the date in the first word.
+func beforeSleep(t time.Time, sleep time.Duration) time.Time {
+	earlier := t.Add(-sleep)
+	*(*uint64)(unsafe.Pointer(&t)) = *(*uint64)(unsafe.Pointer(&earlier))
+	return t
+}
+
+// A program may store the date of Until, or compare it with the system clock to notice a suspend.
+func TestSleepDoesNotPostponeTheDateOfALease(t *testing.T) {
+	k := newClock()
+	until := k.now().add(time.Hour)
+	k.base = beforeSleep(k.base, 2*time.Hour)
+	got := k.toTime(until)
+	if left := time.Until(got); left <= 0 {
+		t.Fatalf("the sleep has moved the monotonic clock: %v is left", left)
+	}
+	if left := time.Until(got.Round(0)); left > 0 {
+		t.Errorf("a lease that expired during the sleep is dated %v from now", left)
 	}
 }
