@@ -31,12 +31,13 @@ var testedElsewhere = map[string]string{
 	"go mod edit -require holdfast@v0.0.0 -replace holdfast=$REPOSITORY@$COMMIT && go mod tidy":                "deploy/check, TestInstall/go",
 	"helm upgrade holdfast deploy/helm/holdfast --reuse-values --set-string env.HOLDFAST_MAX_CLUSTER_VERSION=": "deploy/check, TestUpgradeRemovesASetting",
 	`printf '\nallow-git=root\n' >> .npmrc`:                                                                    "clients/js/test/tools/install.test.js",
-	"make demo":                                                                                                "deploy/check, TestDemo",
-	"make image":                                                                                               "deploy/check, TestImageWithoutConfiguration",
-	"make install":                                                                                             "deploy/check, TestInstall and TestSystemdUnit",
-	"install -d -o holdfast -g holdfast -m 700 /var/lib/holdfast":                                              "deploy/check, TestInstall/systemd",
-	"systemctl stop holdfastd && rm -f /var/lib/holdfast/journal":                                              "deploy/check, TestInstall/systemd",
-	"docker compose -f deploy/docker-compose.yml up -d --build":                                                "deploy/check, TestComposeNeedsNoEnvironment",
+	"go build -o bin/holdfastd.exe ./cmd/server":                                                               "internal/test/e2e/windows, TestUnderWine",
+	"make demo":    "deploy/check, TestDemo",
+	"make image":   "deploy/check, TestImageWithoutConfiguration",
+	"make install": "deploy/check, TestInstall and TestSystemdUnit",
+	"install -d -o holdfast -g holdfast -m 700 /var/lib/holdfast": "deploy/check, TestInstall/systemd",
+	"systemctl stop holdfastd && rm -f /var/lib/holdfast/journal": "deploy/check, TestInstall/systemd",
+	"docker compose -f deploy/docker-compose.yml up -d --build":   "deploy/check, TestComposeNeedsNoEnvironment",
 }
 
 // codeBlock is one fenced code block of a page.
