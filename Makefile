@@ -222,9 +222,12 @@ vet:
 	go -C bench vet ./...
 	go -C bench/etcd vet ./...
 
-# Type-checks this module and its tests for macOS, and what is released or tested for Windows.
+# Type-checks all modules for macOS, except bench, which is only for Linux, and what is released or tested for Windows.
 cross:
 	GOOS=darwin GOARCH=arm64 go vet -tags faults ./...
+	for module in deploy/check internal/test/e2e/redislocks internal/web/codegen bench/etcd; do \
+		GOOS=darwin GOARCH=arm64 go -C $$module vet ./... || exit; \
+	done
 	GOOS=windows GOARCH=amd64 go vet ./cmd/... ./client ./wire ./internal/test/e2e/windows
 	GOOS=windows GOARCH=amd64 go build ./client/... ./examples/...
 
