@@ -128,7 +128,7 @@ bench: ## run the Go benchmarks
 	go test -run '^$$' -bench . -benchmem ./...
 
 .PHONY: compare
-compare: setup build ## measure the server and the clients against Redis (5 minutes): the tables and chart of docs/internals/performance.md
+compare: setup build ## measure the server and the clients against Redis (6 minutes): the tables and chart of docs/internals/performance.md
 	go -C bench run ./compare -holdfastd ../bin/holdfastd -svg ../docs/images/throughput.svg $(COMPAREFLAGS)
 
 .PHONY: bench-raft

@@ -87,12 +87,11 @@ done
 if ! command -v initdb >/dev/null && ! compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null; then missing+=(postgresql); fi
 modules=(
     pip setuptools wheel # the Python package
-    redis # make compare
 )
 for module in "${modules[@]}"; do
     /usr/bin/python3 -c "import $module" 2>/dev/null || missing+=("python3-${module//_/-}")
 done
-/usr/bin/python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv) # for the libraries that are tested with the Redis proxy
+/usr/bin/python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv) # for redis-py: make compare, and the tests of the Redis proxy
 for pair in Illuminate/Cache:php-illuminate-cache Illuminate/Redis:php-illuminate-redis Predis:php-predis; do
     [[ -d /usr/share/php/${pair%%:*} ]] || missing+=("${pair#*:}")
 done

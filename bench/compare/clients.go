@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -18,47 +17,82 @@ import (
 	"time"
 
 	"holdfast/client"
+	"holdfast/internal/test/redislibs"
 )
 
 // clientBenchmark acquires and releases locks through a client library, with one key per caller.
 // The CPU time in its sample is the client's.
 type clientBenchmark func(addr string, callers int, d time.Duration) (sample, error)
 
+// warmUpFactor is the length of a Node.js warm-up, as a multiple of the measured time. With one
+// caller, its JIT compiler needs seconds to reach a steady rate.
+const warmUpFactor = 2
+
 // clientWorkloads returns the workloads that measure the client libraries.
 func clientWorkloads(o options) []workload {
 	node, programs := holdfastStarter(o.holdfastdPath), filepath.Join(o.repoRoot, "bench/compare/programs")
 	python := func(library string) clientBenchmark {
-		env := []string{"PYTHONPATH=" + filepath.Join(o.repoRoot, "clients/python")}
-		return scriptBenchmark(env, o.pythonPath, "-B", filepath.Join(programs, "locks.py"), library)
+		return scriptBenchmark(o.runPython, o.duration/2, filepath.Join(programs, "locks.py"), library)
+	}
+	javaScript := func(library string) clientBenchmark {
+		return scriptBenchmark(o.runNode, warmUpFactor*o.duration, filepath.Join(programs, "locks.mjs"), library)
 	}
 	withCallers := func(title string, callers int) workload {
-		on := func(name string, s serverStarter, p clientBenchmark) *row {
-			return &row{name: name, start: s, clientBench: p, load: loadSpec{conns: callers, duration: o.duration}}
+		on := func(name string, s serverStarter, p clientBenchmark, reference *row) *row {
+			return &row{name: name, start: s, clientBench: p, reference: reference, load: loadSpec{conns: callers, duration: o.duration}}
 		}
+		redisPy := on("redis-py", startRedis, python("redis"), nil)
+		ioredis := on("ioredis", startRedis, javaScript("ioredis"), nil)
 		return workload{title, []*row{
-			on("redis-py", startRedis, python("redis")),
-			on("Python", node, python("holdfast")),
-			on("JavaScript", node, scriptBenchmark(nil, "node", filepath.Join(programs, "locks.mjs"))),
-			on("Go", node, benchmarkGoClient),
+			redisPy,
+			on("Python", node, python("holdfast"), redisPy),
+			ioredis,
+			on("JavaScript", node, javaScript("holdfast"), ioredis),
+			on("Go", node, benchmarkGoClient, nil),
 		}}
 	}
 	return []workload{withCallers("Clients, 1 caller", 1), withCallers("Clients, 50 callers", 50)}
 }
 
+// interpreter runs Python or Node.js with the pinned Redis libraries, and returns its output.
+type interpreter func(args ...string) (string, error)
+
+func (o options) runPython(args ...string) (string, error) {
+	dir, err := redislibs.Python.Install(o.repoRoot)
+	if err != nil {
+		return "", fmt.Errorf("install redis-py: %w", err)
+	}
+	env := []string{"PYTHONPATH=" + filepath.Join(o.repoRoot, "clients/python"), "PYTHONDONTWRITEBYTECODE=1"}
+	return o.runProgram(env, filepath.Join(dir, "venv/bin/python"), args)
+}
+
+func (o options) runNode(args ...string) (string, error) {
+	dir, err := redislibs.Node.Install(o.repoRoot)
+	if err != nil {
+		return "", fmt.Errorf("install ioredis: %w", err)
+	}
+	return o.runProgram([]string{"NODE_PATH=" + filepath.Join(dir, "node_modules")}, "node", args)
+}
+
+func (o options) runProgram(env []string, name string, args []string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), (warmUpFactor+1)*o.duration+ioTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, name, args...)
+	cmd.Env, cmd.Stderr = append(os.Environ(), env...), os.Stderr
+	out, err := cmd.Output()
+	return strings.TrimSpace(string(out)), err
+}
+
 // scriptBenchmark returns a benchmark that runs one of the scripts in programs/.
-func scriptBenchmark(env []string, name string, args ...string) clientBenchmark {
+func scriptBenchmark(run interpreter, warmUp time.Duration, script, library string) clientBenchmark {
 	return func(addr string, callers int, d time.Duration) (sample, error) {
-		ctx, cancel := context.WithTimeout(context.Background(), 2*d+ioTimeout)
-		defer cancel()
-		cmd := exec.CommandContext(ctx, name, slices.Concat(args, []string{addr, strconv.Itoa(callers), fmt.Sprint(d.Seconds())})...)
-		cmd.Env, cmd.Stderr = append(os.Environ(), env...), os.Stderr
-		out, err := cmd.Output()
+		out, err := run(script, library, addr, strconv.Itoa(callers), fmt.Sprint(warmUp.Seconds()), fmt.Sprint(d.Seconds()))
 		if err != nil {
-			return sample{}, fmt.Errorf("%s: %w", name, err)
+			return sample{}, fmt.Errorf("%s: %w", script, err)
 		}
 		var locks, seconds, cpu float64
-		if _, err := fmt.Sscan(string(out), &locks, &seconds, &cpu); err != nil {
-			return sample{}, fmt.Errorf("%s printed %q: %w", name, strings.TrimSpace(string(out)), err)
+		if _, err := fmt.Sscan(out, &locks, &seconds, &cpu); err != nil {
+			return sample{}, fmt.Errorf("%s printed %q: %w", script, out, err)
 		}
 		return clientSample(locks, seconds, cpu), nil
 	}
@@ -111,10 +145,10 @@ func cpuTime() time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-// runtimeVersions returns the versions of Python, redis-py and Node.js.
-func runtimeVersions(python string) string {
-	const script = `import platform, redis; print(f"Python {platform.python_version()}, redis-py {redis.__version__}")`
-	py, _ := exec.Command(python, "-c", script).Output() // errors are ignored: both programs have just run
-	node, _ := exec.Command("node", "--version").Output()
-	return strings.TrimSpace(string(py)) + ", Node.js " + strings.TrimSpace(string(node))
+// runtimeVersions returns the versions of Python, Node.js and their Redis libraries. It ignores
+// errors, because both programs have just run.
+func runtimeVersions(o options) string {
+	python, _ := o.runPython("-c", `import platform, redis; print(f"Python {platform.python_version()}, redis-py {redis.__version__}")`)
+	node, _ := o.runNode("-p", `"Node.js " + process.version + ", ioredis " + require("ioredis/package.json").version`)
+	return python + ", " + node
 }

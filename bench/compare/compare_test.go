@@ -19,9 +19,9 @@ func TestMain(m *testing.M) {
 }
 
 func TestCompare(t *testing.T) {
-	harness.Need(t, "redis-server", "/usr/bin/python3", "node")
+	harness.Need(t, "redis-server", "/usr/bin/python3", "node", "npm")
 	dir := t.TempDir()
-	o := options{holdfastdPath: harness.Holdfastd.Path(), repoRoot: "../..", pythonPath: "/usr/bin/python3", svgPath: dir + "/chart.svg", rounds: 1, duration: 20 * time.Millisecond, heldKeys: 3001}
+	o := options{holdfastdPath: harness.Holdfastd.Path(), repoRoot: "../..", baselinePath: harness.Holdfastd.Path(), svgPath: dir + "/chart.svg", rounds: 1, duration: 20 * time.Millisecond, heldKeys: 3001}
 	var table strings.Builder
 	if err := compare(o, &table); err != nil {
 		t.Fatal(err)
@@ -32,8 +32,19 @@ func TestCompare(t *testing.T) {
 	text, _ := os.ReadFile(o.svgPath)
 	measured := regexp.MustCompile(`(?m)^\|[^|]+\|[^|]+\| [1-9]`)
 	servers, clients, _ := strings.Cut(table.String(), "| Workload | Client |")
-	if got := len(measured.FindAllString(clients, -1)); got != 8 {
+	if got := len(measured.FindAllString(clients, -1)); got != 10 {
 		t.Errorf("%d client rates in\n%s", got, clients)
+	}
+	for pattern, want := range map[string]int{
+		`\| Python \|.*\) of redis-py \|`:    2,
+		`\| JavaScript \|.*\) of ioredis \|`: 2,
+		`\| Baseline \| [\d,]+ \| 1 \|`:      3,
+		`\| Baseline, TLS \|`:                3,
+		`redis-py \d.*, ioredis \d`:          1,
+	} {
+		if got := len(regexp.MustCompile(pattern).FindAllString(table.String(), -1)); got != want {
+			t.Errorf("%d matches of %s, want %d, in\n%s", got, pattern, want, &table)
+		}
 	}
 	rows := len(measured.FindAllString(servers, -1))
 	if err := xml.Unmarshal(text, &svg); err != nil || rows == 0 || len(svg.Rects) != rows+1 {

@@ -20,8 +20,8 @@ import (
 
 type options struct {
 	holdfastdPath string
+	baselinePath  string
 	repoRoot      string
-	pythonPath    string
 	rounds        int
 	duration      time.Duration
 	heldKeys      int
@@ -33,8 +33,8 @@ func main() {
 	serveBaselineIfRequested()
 	var o options
 	flag.StringVar(&o.holdfastdPath, "holdfastd", "../bin/holdfastd", "the server to measure")
+	flag.StringVar(&o.baselinePath, "baseline", "", "add the holdfastd at this `path` to the native workloads, and take their ratios against it")
 	flag.StringVar(&o.repoRoot, "root", "..", "the repository, for the Python and JavaScript clients")
-	flag.StringVar(&o.pythonPath, "python", "/usr/bin/python3", "a Python that has redis-py")
 	flag.IntVar(&o.rounds, "rounds", 5, "runs of each case")
 	flag.DurationVar(&o.duration, "duration", 1500*time.Millisecond, "measured time of one run")
 	flag.IntVar(&o.heldKeys, "keys", 1_000_000, "keys to acquire and hold")
@@ -46,7 +46,7 @@ func main() {
 	}
 }
 
-// workload is a group of rows that are compared. The first row is the baseline.
+// workload is a group of rows that are compared. The ratios of servers are taken against the first.
 type workload struct {
 	title string
 	rows  []*row
@@ -58,6 +58,7 @@ type row struct {
 	start       serverStarter
 	protocol    func() protocol
 	clientBench clientBenchmark // if set, replaces the load generator and its protocol
+	reference   *row            // for a client: the Redis library that its ratio is taken against, if any
 	load        loadSpec
 	samples     []sample // one per round
 }
@@ -70,31 +71,39 @@ func serverWorkloads(o options) []workload {
 	on := func(name string, s serverStarter, p func() protocol, l loadSpec) *row {
 		return &row{name: name, start: s, protocol: p, load: l}
 	}
+	withBaseline := func(title string, rows []*row) workload {
+		if o.baselinePath != "" {
+			rows = slices.Insert(rows, 0,
+				on("Baseline", holdfastStarter(o.baselinePath), newNative, rows[0].load),
+				on("Baseline, TLS", holdfastTLSStarter(o.baselinePath), newNative, rows[0].load))
+		}
+		return workload{title, rows}
+	}
 	return []workload{
 		{"HTTP port", []*row{
 			on("net/http floor, 50 × 1", floorStarter("http"), newHTTP, fifty),
 			on("Holdfast HTTP, 50 × 1", viaHTTPPort(node), newHTTP, fifty),
 			on("Holdfast WebSocket, 1 × 128", viaHTTPPort(node), newWebSocket, socket),
 		}},
-		{"Native, 1 × 1", []*row{
+		withBaseline("Native, 1 × 1", []*row{
 			on("Holdfast", node, newNative, single),
 			on("Holdfast, TLS", tlsNode, newNative, single),
 			on("TCP echo floor", floorStarter("echo"), newEcho, single),
 			on("Redis", startRedis, newRedis, single),
-		}},
-		{"Native, 50 × 1", []*row{
+		}),
+		withBaseline("Native, 50 × 1", []*row{
 			on("Holdfast", node, newNative, fifty),
 			on("Holdfast, TLS", tlsNode, newNative, fifty),
 			on("Redis", startRedis, newRedis, fifty),
-		}},
-		{"Native, 8 × 128", []*row{
+		}),
+		withBaseline("Native, 8 × 128", []*row{
 			on("Holdfast", node, newNative, pipelined),
 			on("Holdfast, TLS", tlsNode, newNative, pipelined),
 			on("TCP echo floor", floorStarter("echo"), newEcho, pipelined),
 			on("Holdfast, journal interval", holdfastStarter(o.holdfastdPath, "HOLDFAST_JOURNAL=interval"), newNative, pipelined),
 			on("Holdfast, journal always", holdfastStarter(o.holdfastdPath, "HOLDFAST_JOURNAL=always"), newNative, pipelined),
 			on("Redis", startRedis, newRedis, pipelined),
-		}},
+		}),
 		{"Acquire " + formatThousands(float64(o.heldKeys)) + " keys", []*row{
 			on("Redis", startRedis, newRedis, hold),
 			on("Holdfast", node, newNative, hold),
@@ -131,7 +140,7 @@ func compare(o options, out io.Writer) error {
 	}
 	if len(clients) > 0 {
 		writeClientTable(out, clients)
-		fmt.Fprintf(out, "\nMedians of %d rounds. %s, %s.\n", o.rounds, describeMachine(), runtimeVersions(o.pythonPath))
+		fmt.Fprintf(out, "\nMedians of %d rounds. %s, %s.\n", o.rounds, describeMachine(), runtimeVersions(o))
 	}
 	if o.svgPath == "" || len(servers) == 0 {
 		return nil

@@ -57,7 +57,11 @@ func writeClientTable(w io.Writer, groups []workload) {
 	for _, g := range groups {
 		title := g.title
 		for _, r := range g.rows {
-			fmt.Fprintf(w, "| %s | %s | %s | %s | %.1f |\n", title, r.name, formatThousands(r.medianRate()), r.formatRatio(g.rows[0]),
+			ratio := ""
+			if r.reference != nil {
+				ratio = r.formatRatio(r.reference) + " of " + r.reference.name
+			}
+			fmt.Fprintf(w, "| %s | %s | %s | %s | %.1f |\n", title, r.name, formatThousands(r.medianRate()), ratio,
 				r.median(func(s sample) float64 { return s.cpuMicros }))
 			title = ""
 		}

@@ -1,11 +1,46 @@
-// Takes and releases uncontended locks: node locks.mjs ADDRESS CALLERS SECONDS
+// Takes and releases uncontended locks: node locks.mjs holdfast|ioredis ADDRESS CALLERS WARM_UP_SECONDS SECONDS
 //
 // It prints the locks taken, the seconds and the CPU seconds.
 
+import { randomUUID } from "node:crypto";
+import { createRequire } from "node:module";
 import { Client } from "../../../clients/js/src/index.js";
 
-const [address, callers, seconds] = process.argv.slice(2);
-const client = new Client(address);
+const LEASE_MS = 30_000;
+const COMPARE_AND_DELETE = 'if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) else return 0 end';
+
+/** @typedef {{ cycle: (key: string) => Promise<void>, close: () => Promise<unknown> }} Locker */
+
+/** @type {Record<string, (address: string) => Locker>} */
+const LIBRARIES = {
+  holdfast(address) {
+    const client = new Client(address);
+    return {
+      async cycle(key) {
+        const lock = await client.acquire(key, { leaseMs: LEASE_MS });
+        await lock.release();
+      },
+      close: () => client.close(),
+    };
+  },
+  ioredis(address) {
+    const Redis = createRequire(process.argv[1])("ioredis"); // import ignores NODE_PATH
+    const redis = new Redis(`redis://${address}`);
+    redis.defineCommand("release", { numberOfKeys: 1, lua: COMPARE_AND_DELETE }); // sent as EVALSHA
+    return {
+      async cycle(key) {
+        const value = randomUUID();
+        const acquired = await redis.set(key, value, "NX", "PX", LEASE_MS);
+        const released = await redis.release(key, value);
+        if (!acquired || !released) throw new Error(`${key} is held by another client`);
+      },
+      close: () => redis.quit(),
+    };
+  },
+};
+
+const [library, address, callers, warmUp, seconds] = process.argv.slice(2);
+const locker = LIBRARIES[library](address);
 
 /**
  * @param {number} duration in seconds
@@ -17,8 +52,7 @@ async function run(duration) {
   /** @param {string} key */
   async function work(key) {
     do {
-      const lock = await client.acquire(key, { leaseMs: 30000 });
-      await lock.release();
+      await locker.cycle(key);
       locks++;
     } while (performance.now() < end);
   }
@@ -27,13 +61,13 @@ async function run(duration) {
 }
 
 async function main() {
-  await run(Number(seconds) / 2); // connects and warms up
+  await run(Number(warmUp)); // also connects
   const began = performance.now();
   const before = process.cpuUsage();
   const locks = await run(Number(seconds));
   const cpu = process.cpuUsage(before);
   console.log(locks, (performance.now() - began) / 1000, (cpu.user + cpu.system) / 1e6);
-  await client.close();
+  await locker.close();
 }
 
 main();

@@ -1,4 +1,4 @@
-"""Takes and releases uncontended locks: locks.py holdfast|redis ADDRESS CALLERS SECONDS
+"""Takes and releases uncontended locks: locks.py holdfast|redis ADDRESS CALLERS WARM_UP_SECONDS SECONDS
 
 One caller is a thread, several are asyncio tasks. It prints the locks taken, the seconds and the CPU seconds.
 """
@@ -45,21 +45,21 @@ async def in_tasks(make_lock: MakeLock, seconds: float, tasks: int) -> int:
     return sum(await asyncio.gather(*(work(f"bench/{i}") for i in range(tasks))))
 
 
-def measure(run: Callable[[float], int], seconds: float) -> None:
-    run(seconds / 2)  # connects and warms up
+def measure(run: Callable[[float], int], warm_up: float, seconds: float) -> None:
+    run(warm_up)  # also connects
     began, cpu = time.monotonic(), time.process_time()
     locks = run(seconds)
     print(locks, time.monotonic() - began, time.process_time() - cpu)
 
 
-def main(library: str, address: str, callers: int, seconds: float) -> None:
+def main(library: str, address: str, callers: int, warm_up: float, seconds: float) -> None:
     make_lock = connect(library, address, asynchronous=callers > 1)
     if callers == 1:
-        measure(lambda seconds: in_thread(make_lock, seconds), seconds)
+        measure(lambda seconds: in_thread(make_lock, seconds), warm_up, seconds)
     else:
         with asyncio.Runner() as runner:
-            measure(lambda seconds: runner.run(in_tasks(make_lock, seconds, callers)), seconds)
+            measure(lambda seconds: runner.run(in_tasks(make_lock, seconds, callers)), warm_up, seconds)
 
 
 if __name__ == "__main__":
-    main(sys.argv[1], sys.argv[2], int(sys.argv[3]), float(sys.argv[4]))
+    main(sys.argv[1], sys.argv[2], int(sys.argv[3]), float(sys.argv[4]), float(sys.argv[5]))
