@@ -11,7 +11,7 @@ import (
 	"holdfast/client/holdfasttest"
 )
 
-// Report is the program that the example in docs/reference/testing.md tests.
+// Report is the program that the example in docs/reference/client-go.md tests.
 type Report struct{ locks *client.Client }
 
 func NewReport(c *client.Client) *Report { return &Report{locks: c} }
@@ -40,9 +40,9 @@ func TestReportStopsWithItsLock(t *testing.T) {
 	}
 }
 
-// The example in docs/reference/testing.md must match the code in this file.
+// The example in docs/reference/client-go.md must match the code in this file.
 func TestDocumentedExamples(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/testing.md")
+	page, err := os.ReadFile("../../docs/reference/client-go.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,6 +53,6 @@ func TestDocumentedExamples(t *testing.T) {
 	_, rest, found := strings.Cut(string(page), "\nfunc Test")
 	shown, _, ends := strings.Cut(rest, "```")
 	if !found || !ends || !strings.Contains(string(code), shown) {
-		t.Errorf("docs/reference/testing.md shows a test that is not in report_test.go:\nfunc Test%s", shown)
+		t.Errorf("docs/reference/client-go.md shows a test that is not in report_test.go:\nfunc Test%s", shown)
 	}
 }

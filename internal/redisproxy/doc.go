@@ -29,4 +29,26 @@
 // a failure never looks like a key that is taken.
 //
 // A script does what it does in Redis, or is refused (scripts.go, package script).
+//
+// # When a delayed command fails
+//
+//   - It would change a newer lock than the one that it was meant for.
+//   - It would raise a TTL within a minute of a release or shortening that the cluster did not confirm.
+//   - It would release or shorten a lock that another connection acquired or extended while it was held
+//     up, behind a long pipeline or in a script that uses a key missing from KEYS. For this check the
+//     proxy remembers the last 32,000 leases, for 30 s.
+//   - It is a script with several keys, and would change one that it had found held, after the proxy has
+//     let later commands on that key go first.
+//
+// The first check is exact if this proxy took or extended the lock, still remembers it (it keeps 10,000
+// at most), the lock had not expired when the command arrived, and no other proxy, failover or delayed
+// request changed its lease. Otherwise a DEL can free a lock that was granted within a round trip of
+// its arrival, at most 250 ms. The check can also fail a valid DEL that waited behind a long pipeline,
+// or for 250 ms behind another connection's acquire.
+//
+// # Requests to the cluster
+//
+// A release or extension takes one request at the proxy that took the lock, and two at any other. Two
+// are also needed for a GET of a held key, and for a script that has several keys or asks for the TTL,
+// like redis-py's extend.
 package redisproxy

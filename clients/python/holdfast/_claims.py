@@ -1,4 +1,7 @@
-"""Which grant a thread or task means when it uses a lock object. README.md states the three rules under "Ownership"."""
+"""Which grant a thread or task means when it uses a lock object.
+
+docs/reference/client-special-cases.md states the three rules under "Sharing a lock object".
+"""
 
 from __future__ import annotations
 

@@ -71,6 +71,7 @@ class AsyncFollower:
         return self
 
     async def __anext__(self) -> Holders:
+        """Waits for the next state. A timeout around it loses no change."""
         if self._closed:
             raise StopAsyncIteration
         if self._waiting is not None:

@@ -26,23 +26,22 @@ const (
 	serviceDir   = repoRoot + "/examples/service/"
 )
 
-// serviceFiles lists the files that the guide quotes, by language.
-var serviceFiles = map[string][]string{
-	"go":     {"go/billing.go", "go/billing_test.go"},
-	"python": {"python/billing.py", "python/test_billing.py"},
-	"js":     {"node/billing.mjs", "node/billing.test.mjs"},
-	"java":   {"java/src/main/java/example/Billing.java", "java/src/test/java/example/BillingTest.java"},
+// serviceFiles has the file that the guide quotes for each language.
+var serviceFiles = map[string]string{
+	"go":     "go/billing.go",
+	"python": "python/billing.py",
+	"js":     "node/billing.mjs",
+	"java":   "java/src/main/java/example/Billing.java",
 }
 
 func TestServiceGuideQuotesTheExamples(t *testing.T) {
 	indentation := regexp.MustCompile(`(?m)^[ \t]+`)
 	for _, b := range codeBlocks(t, serviceGuide) {
-		source := ""
-		for _, file := range serviceFiles[b.language] {
-			source += readFile(t, serviceDir+file)
+		if b.language == "sh" {
+			continue
 		}
-		quoted, _, _ := strings.Cut(indentation.ReplaceAllString(b.text, ""), "// …")
-		if b.language != "sh" && !strings.Contains(indentation.ReplaceAllString(source, ""), quoted) {
+		source := readFile(t, serviceDir+serviceFiles[b.language])
+		if !strings.Contains(indentation.ReplaceAllString(source, ""), indentation.ReplaceAllString(b.text, "")) {
 			t.Errorf("the block at line %d is not in %q", b.line, serviceFiles[b.language])
 		}
 	}
@@ -54,7 +53,7 @@ func followService(t *testing.T, r *reader) {
 	for _, b := range r.blocks {
 		r.used[b.line] = b.language != "sh" // TestServiceGuideQuotesTheExamples
 	}
-	java := harness.JavaCommand(t, "example.Main", serviceDir+serviceFiles["java"][0], serviceDir+"java/src/main/java/example/Main.java")
+	java := harness.JavaCommand(t, "example.Main", serviceDir+serviceFiles["java"], serviceDir+"java/src/main/java/example/Main.java")
 	cd := enterRepository(t, r, "service/ledger")
 	enterRepository(t, r, "service/go")
 	if out, err := r.shell(cd + "go build -buildvcs=false -o " + shellQuote(r.dir+"/billing") + " ./examples/service/go").CombinedOutput(); err != nil {

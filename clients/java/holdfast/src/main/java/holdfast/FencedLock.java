@@ -10,7 +10,7 @@ import java.util.function.BooleanSupplier;
 
 /**
  * A key as a reentrant {@link Lock}, with a fencing token. Its lease is extended for as long as the holding thread lives, up to
- * {@link LockOptions#maxHold}.
+ * {@link LockOptions#maxHold}. A pooled thread that forgets to unlock keeps the key for that long.
  *
  * <p>A thread can reenter it through any instance with the same client and key. Every waiting thread queues at the server, so the
  * order is fair among all threads of all processes.

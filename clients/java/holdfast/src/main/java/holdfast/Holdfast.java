@@ -24,7 +24,17 @@ import org.jspecify.annotations.Nullable;
  * <p>An acquire that fails, is interrupted or is cancelled leaves nothing held, unless it had {@linkplain LockOptions#ticket your
  * own ticket}. Futures complete on the client's callback threads. Cancelling a future cancels its acquire, and so does a timeout
  * from {@code orTimeout}. A timeout of {@code get} does not, and neither does cancelling a stage that you have derived from it.
- * A callback may block.
+ *
+ * <p>One daemon thread does all I/O and extends the leases. Callbacks and the stages of futures may block: the client then starts
+ * more threads, without a limit. Hundreds of callbacks that compute at once can starve the thread that extends the leases, so run
+ * such work on an executor of your own. Virtual threads can wait for a lock without pinning their carrier, and waiting in a {@code
+ * ForkJoinPool} runs no other task on that thread.
+ *
+ * <p>After an {@code OutOfMemoryError} the client reconnects and keeps the locks whose leases have lasted. If a lease ends while
+ * the heap is full, {@code withLock} still interrupts its work; {@code onLost} callbacks run when there is memory again.
+ *
+ * <p>The client is the module {@code holdfast}, and works with jlink. For TLS before Java 22, add {@code jdk.crypto.ec} to the
+ * image.
  */
 public final class Holdfast implements AutoCloseable {
     /**
@@ -243,7 +253,9 @@ public final class Holdfast implements AutoCloseable {
      * and stay on the server until they expire, so release them first.
      *
      * <p>For locks taken through an adapter or with {@link LockOptions#delayClose}, it first waits up to 30 s, while it refuses new
-     * acquires. It ignores interrupts.
+     * acquires, so the order of your beans does not matter. If you call it yourself, first unlock this thread's locks and stop any
+     * {@code LockRegistryLeaderInitiator}, or it waits for them in vain. A release that has already failed gets one more second. It
+     * ignores interrupts.
      */
     @Override
     public void close() {

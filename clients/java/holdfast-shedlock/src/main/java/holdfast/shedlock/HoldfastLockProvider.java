@@ -35,9 +35,14 @@ import org.slf4j.LoggerFactory;
  * the job too. To free a crashed job's lock sooner, wrap this provider in ShedLock's {@code KeepAliveLockProvider}, which needs
  * a {@code lockAtMostFor} of at least 30 s.
  *
+ * <p>Do not make the executor of {@code KeepAliveLockProvider} a bean. Spring can stop it while a job still runs, and the job's
+ * lease then expires during the shutdown. Create it in the provider's method with {@code Executors.newScheduledThreadPool} and
+ * daemon threads. Give it a thread for each job that can run at the same time: if the auth token stops allowing one job's key, that
+ * extension occupies its thread until the lease ends.
+ *
  * <p>Extending a lock sets its lease to the new {@code lockAtMostFor}, even if that is shorter, and returns an empty result if the
  * lock is lost. In an outage it keeps trying while the lease lasts.
- * Unlocking only logs a loss or an outage, because an exception would hide the job's result.
+ * Unlocking only logs a loss or an outage, through SLF4J, because an exception would hide the job's result.
  *
  * <p>Closing the client waits up to 30 s for running jobs to unlock.
  */

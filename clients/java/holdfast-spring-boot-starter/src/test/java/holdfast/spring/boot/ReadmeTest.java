@@ -18,13 +18,31 @@ import org.junit.jupiter.api.io.TempDir;
 class ReadmeTest {
     private static final Pattern SNIPPET = Pattern.compile("```java\\R(.*?)```", Pattern.DOTALL);
 
+    /** Surrounds a snippet without imports, and declares what it leaves to the reader's program. */
+    private static final String PROGRAM = """
+        import holdfast.*;
+        import java.time.Duration;
+        import java.util.Optional;
+
+        abstract class Snippet%s {
+            abstract void writeReport(long token);
+            abstract void rebuild(long token);
+            abstract void schedule(long token);
+
+            void run(Holdfast holdfast) throws InterruptedException {
+                %s
+            }
+        }
+        """;
+
     @Test
     void snippetsCompile(@TempDir Path directory) throws Exception {
         List<String> arguments = new ArrayList<>(List.of("-proc:none", "-classpath", System.getProperty("java.class.path")));
         Matcher snippets = SNIPPET.matcher(Files.readString(Path.of("../README.md")));
         while (snippets.find()) {
             Path source = Files.createTempFile(directory, "Snippet", ".java");
-            Files.writeString(source, snippets.group(1));
+            String snippet = snippets.group(1);
+            Files.writeString(source, snippet.startsWith("import ") ? snippet : PROGRAM.formatted(snippets.start(), snippet));
             arguments.add(source.toString());
         }
         ByteArrayOutputStream errors = new ByteArrayOutputStream();
