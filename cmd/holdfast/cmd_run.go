@@ -45,7 +45,7 @@ func newRunCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "run KEY [flags] -- CMD [ARG...]",
 		Short:   "Run a command while holding a lock",
-		Long:    runHelp(),
+		Long:    runSummary,
 		Example: runExamples,
 		Args:    checkRunArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -56,6 +56,7 @@ func newRunCmd(a *app) *cobra.Command {
 			return a.runWithLock(cmd.Context(), &f, keys, args[1:])
 		},
 	}
+	cmd.SetHelpTemplate(cmd.HelpTemplate() + runDetails())
 	f.register(cmd)
 	a.conn.http.register(cmd)
 	return cmd
@@ -80,7 +81,7 @@ func (f *runFlags) register(cmd *cobra.Command) {
 func (f *runFlags) validate(cmd *cobra.Command, keys []string) error {
 	for i, key := range keys {
 		if slices.Contains(keys[:i], key) {
-			return usageError(cmd, fmt.Errorf("KEY %q is given twice; locks are not reentrant", key))
+			return usageError(cmd, fmt.Errorf("KEY %q is given twice; run is not reentrant", key))
 		}
 	}
 	if len(keys) > 1 && cmd.Flags().Changed("slots") {

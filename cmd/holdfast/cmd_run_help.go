@@ -6,25 +6,27 @@ import (
 	"holdfast/cmd/holdfast/internal/child"
 )
 
-// runHelp returns the description of run on this system.
-func runHelp() string {
-	intro := runIntroLeavingDaemons
+// runSummary is short, so that the usage and the examples fit on the first screen.
+const runSummary = `Wait for the lock on KEY, run CMD, and release the lock. The lease is extended
+automatically, and CMD is ended if the lock is lost.
+
+` + runExitHelp
+
+// runDetails returns the part of run's help that follows the flags, for this system.
+func runDetails() string {
+	daemons := runLeavingDaemonsHelp
 	if child.AwaitsDaemons {
-		intro = runIntroAwaitingDaemons
+		daemons = runAwaitingDaemonsHelp
 	}
-	return strings.Join([]string{intro, runLocksHelp, runStoppingHelp, runExitHelp}, "\n\n")
+	return "\nDetails:\n" + strings.Join([]string{daemons, runLocksHelp, runStoppingHelp}, "\n\n") + "\n"
 }
 
-const runIntroAwaitingDaemons = `Wait for the lock on KEY, run CMD, and release the lock when CMD and its
-descendants have ended. The lease is extended automatically.
-
+const runAwaitingDaemonsHelp = `The lock is released when CMD and its descendants have ended.
 A daemon that CMD starts, such as gpg-agent, keeps the lock too; run says so,
 even with -q. --release-on-exit releases when CMD itself exits, and leaves such
 processes running.`
 
-const runIntroLeavingDaemons = `Wait for the lock on KEY, run CMD, and release the lock when CMD exits. The
-lease is extended automatically.
-
+const runLeavingDaemonsHelp = `The lock is released when CMD exits.
 A daemon that CMD starts, such as Gradle's, goes on without the lock; run names
 it, except with -q or --release-on-exit. If CMD is stopped instead, run stops
 the descendants that remain after --kill-after, and keeps the lock until they
@@ -36,7 +38,6 @@ holdfast commands inside CMD need. A run or acquire there inherits the owner
 label through _HOLDFAST_RUN_OWNER, so that deadlocks between jobs are reported.
 
 With --slots, CMD gets the lowest free slot number, from 0, in HOLDFAST_SLOT.
-It is unset until all nodes have been upgraded to a version with slot numbers.
 A run without --slots passes on that of an enclosing run. With --weight, CMD
 gets that many numbers at once, separated by commas, such as 0,3.
 

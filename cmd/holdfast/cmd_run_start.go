@@ -59,7 +59,7 @@ func (r *runner) awaitGrant(ctx context.Context, c *client.Client, key string) (
 		options = append(options, client.WithContended(func(*client.Lock, int) { r.noteContention(key) }))
 	}
 	if r.app.getenv(envKey) == key || slices.Contains(strings.Split(r.app.getenv(envRunKeys), "\n"), key) {
-		r.warnings.warn("nested run: a parent process already holds %q, and locks are not reentrant, so this may deadlock", key)
+		r.warnings.warn("nested run: a parent process already holds %q, and run is not reentrant, so this may deadlock", key)
 	}
 	stopExplaining := r.explainer.start(ctx, c, key, r.warnings.warn)
 	defer stopExplaining()

@@ -122,7 +122,7 @@ func describeNeed(l *httpapi.Link) string {
 
 const (
 	cycleVerdict = "cycle: these owners wait for each other, a possible deadlock"
-	selfVerdict  = "the holder has the same owner label; locks are not reentrant"
+	selfVerdict  = "the holder has the same owner label; an acquire waits even for its own owner"
 )
 
 func describeBlocker(l *httpapi.Link) []string {

@@ -568,7 +568,7 @@ func chainLink(c chainRow) templ.Component {
 				return templ_7745c5c3_Err
 			}
 		case c.State == waitgraph.Self:
-			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 49, "<p class=\"quiet\">The holder has the same owner label. Locks are not reentrant.</p>")
+			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 49, "<p class=\"quiet\">The holder has the same owner label. An acquire waits even for its own owner.</p>")
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
