@@ -30,11 +30,9 @@ type Config struct {
 	// Includes this node, and must be identical on every node. Unset for a standalone node.
 	Peers peerList `split_words:"true" form:"1 to 8 entries NAME=http://HOST:PORT" desc:"All nodes of the cluster as NAME=HTTP-ADDRESS, in priority order"`
 
-	// With priority, service continues while one node lives, and a partition can give a key two holders. With raft, only a
-	// majority serves; it needs three peers and HOLDFAST_DATA_DIR.
+	// With priority, a partition can give a key two holders. Raft needs three peers and HOLDFAST_DATA_DIR.
 	ClusterMode choice `split_words:"true" default:"priority" oneof:"priority, raft" desc:"How a cluster chooses its active node"`
 
-	// It is never transmitted. To rotate it, give every node "old,new", then "new,old", then "new".
 	ClusterSecret secrets `split_words:"true" file:"true" form:"12 to 1024 printable ASCII characters; two may be separated by a comma" desc:"Shared secret that authenticates peers"`
 
 	// Must be below HOLDFAST_SUSPICION; above a quarter of it, one late heartbeat can cause a failover.
@@ -54,16 +52,14 @@ type Config struct {
 	// With no standby in sync, the active node continues alone.
 	Replication choice `split_words:"true" default:"async" oneof:"async, ack" desc:"Whether a response waits for a standby (ack) or not (async)"`
 
-	// Set it to the version in force during an upgrade to keep a rollback possible; what later versions add then stays off. A node
-	// whose data or cluster is above it does not start.
+	// Keeps a rollback possible during an upgrade.
 	MaxClusterVersion count `split_words:"true" default:"4" range:"0..4" desc:"Highest cluster version that this node allows"`
 
 	// A grant made meanwhile is kept as well. 0 drops both at once. Below 1s, locks that are bound to a connection need fencing,
 	// because clients count on at least 1s.
 	ReattachGrace duration `split_words:"true" default:"5s" range:"0s..1h" desc:"How long a disconnected waiter with a ticket keeps its queue position"`
 
-	// Keeps fencing tokens rising even if the clock is set back; without it they start from the clock. Created if its parent
-	// exists. One process at a time can use it.
+	// Also holds the Raft log. Created if its parent exists. One process at a time can use it.
 	DataDir path `split_words:"true" form:"a path" desc:"Directory for the token high-water mark and the journal"`
 
 	// "interval" calls fsync every 100 ms, "always" before each response.
@@ -103,8 +99,6 @@ type Config struct {
 
 	OutputLimit size `split_words:"true" default:"1MiB" range:"64KiB..1GiB" desc:"Unread response data after which a client is disconnected"`
 
-	// Above it, the clients that have had more than 16KiB buffered for longest are disconnected. It also allows one concurrent
-	// view or dashboard page per 16MiB, and at least four.
 	MaxBufferBytes size `split_words:"true" default:"512MiB" range:"64KiB..1TiB" desc:"Memory limit for unread responses and large requests of all clients together"`
 
 	// Three unanswered probes close the connection and end its waits.
@@ -116,7 +110,6 @@ type Config struct {
 	// Written by "holdfast token". Can be combined with HOLDFAST_AUTH_TOKEN.
 	TokensFile path `split_words:"true" form:"a path" desc:"File of named auth tokens with scopes and key prefixes"`
 
-	// A file applies within ten seconds of its last change, unless it is invalid or has no token.
 	AutoReload choice `split_words:"true" default:"false" oneof:"true, false" desc:"Reload HOLDFAST_AUTH_TOKEN_FILE and HOLDFAST_TOKENS_FILE when they change"`
 
 	// Requires HOLDFAST_TOKENS_FILE. Set it on all nodes of a cluster.
@@ -133,8 +126,7 @@ type Config struct {
 	// Every client and peer then needs a certificate, except for /livez and /readyz.
 	TLSClientCa path `split_words:"true" form:"a path" desc:"CA certificates for mutual TLS"`
 
-	// Protects against DNS rebinding. localhost, IP addresses, the host name, and advertised and peer names are always
-	// accepted.
+	// Protects against DNS rebinding.
 	AllowedHosts list[hostName] `split_words:"true" form:"list of host names, or *" desc:"Extra Host names accepted while authentication is off"`
 
 	TrustedOrigins list[origin] `split_words:"true" form:"list of SCHEME://HOST[:PORT]" desc:"Other browser origins that may use the API (CORS and CSRF check)"`
@@ -143,7 +135,6 @@ type Config struct {
 
 	HTTPStandby choice `split_words:"true" default:"redirect" oneof:"redirect, forward" desc:"Whether a standby redirects or forwards HTTP requests to the active node"`
 
-	// Forward if clients reach only some nodes, as through published container ports. It adds a hop, and a client then also depends on the standby.
 	NativeStandby choice `split_words:"true" default:"redirect" oneof:"redirect, forward" desc:"Whether a standby redirects or forwards native connections to the active node"`
 
 	// Health checks, /metrics and peer links also stay at the root. Use the same value on every node.
@@ -158,7 +149,6 @@ type Config struct {
 	// Allocated as needed. At least 256KiB unless it is 0.
 	HistoryBytes size `split_words:"true" default:"32MiB" range:"0..1GiB" desc:"Memory limit for the history of holds and waits; 0 disables it"`
 
-	// The active node logs each hold or wait when it ends, with event=audit, at any log level.
 	AuditPrefixes list[keyPrefix] `split_words:"true" form:"list of key prefixes, or *" desc:"Key prefixes to write to the audit log"`
 
 	// For leader elections. Their keys are left out of holdfast_longest_wait_seconds and the dashboard's "Longest wait" and "May need attention". Set it on every node.

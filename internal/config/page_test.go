@@ -14,8 +14,21 @@ import (
 
 const (
 	pageFile    = "../../docs/reference/configuration.md"
-	tableMarker = `<!-- "make generate" writes the rest of this page from internal/config/config.go. -->`
+	beginMarker = `<!-- "make generate" writes these tables from internal/config. -->`
+	endMarker   = `<!-- End of generated tables. -->`
 )
+
+// settingGroups are the sections of the page. Each setting is in exactly one, named without HOLDFAST_.
+var settingGroups = []struct{ heading, names string }{
+	{"The ten that matter most", "NATIVE_ADDR HTTP_ADDR NODE PEERS CLUSTER_MODE CLUSTER_SECRET DATA_DIR JOURNAL TOKENS_FILE MAX_LEASE"},
+	{"TLS and access", "TLS_CERT TLS_KEY TLS_CA TLS_CLIENT_CA AUTH_TOKEN AUTO_RELOAD OWNER_ONLY ALLOWED_HOSTS TRUSTED_ORIGINS"},
+	{"Leases and waits", "DEFAULT_LEASE REATTACH_GRACE HTTP_MAX_WAIT KEEPALIVE"},
+	{"Proxies and NAT", "ADVERTISE_NATIVE ADVERTISE_HTTP HTTP_STANDBY NATIVE_STANDBY TRUSTED_PROXIES BASE_PATH"},
+	{"Failover, shutdown and upgrade", "SUSPICION HEARTBEAT REPLICATION START_GRACE PREEMPT TAKEBACK_DELAY STOP_TIMEOUT DRAIN_DELAY MAX_CLUSTER_VERSION"},
+	{"Logs, history and dashboard", "LOG_LEVEL LOG_FORMAT AUDIT_PREFIXES HISTORY_BYTES LONG_WAIT_PREFIXES UI"},
+	{"Limits", `MAX_KEYS MAX_KEY_BYTES MAX_HOLDERS MAX_OWNER_BYTES MAX_WAITERS MAX_WAITERS_PER_KEY MAX_CONNECTIONS MAX_BUFFER_BYTES
+		MAX_CONNECTIONS_PER_ADDRESS MAX_REQUESTS_PER_ADDRESS WS_MESSAGE_RATE MAX_PENDING OUTPUT_LIMIT`},
+}
 
 // TestConfigurationPage checks that docs/reference/configuration.md matches Config. With -rewrite it
 // regenerates the page.
@@ -24,14 +37,42 @@ func TestConfigurationPage(t *testing.T) {
 }
 
 func renderConfigurationPage(t *testing.T) string {
-	comments := fieldComments(t)
-	var page strings.Builder
 	old, err := os.ReadFile(pageFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	intro, _, _ := strings.Cut(string(old), tableMarker)
-	page.WriteString(intro + tableMarker + "\n\n| Variable | Default | Allowed | Meaning |\n|---|---|---|---|\n")
+	before, rest, _ := strings.Cut(string(old), beginMarker)
+	_, after, found := strings.Cut(rest, endMarker)
+	if !found {
+		t.Fatalf("%s lacks %s or %s", pageFile, beginMarker, endMarker)
+	}
+	return before + beginMarker + "\n" + renderGroups(t) + "\n" + endMarker + after
+}
+
+func renderGroups(t *testing.T) string {
+	rows := settingRows(t)
+	var tables strings.Builder
+	for _, group := range settingGroups {
+		fmt.Fprintf(&tables, "\n### %s\n\n| Variable | Default | Allowed | Meaning |\n|---|---|---|---|\n", group.heading)
+		for suffix := range strings.FieldsSeq(group.names) {
+			name := "HOLDFAST_" + suffix
+			if rows[name] == "" {
+				t.Errorf("settingGroups: %s is unknown or listed twice", name)
+			}
+			tables.WriteString(rows[name])
+			delete(rows, name)
+		}
+	}
+	for name := range rows {
+		t.Errorf("add %s to settingGroups", name)
+	}
+	return tables.String()
+}
+
+// settingRows returns each setting's table row, by the name of its variable.
+func settingRows(t *testing.T) map[string]string {
+	comments := fieldComments(t)
+	rows := map[string]string{}
 	for _, st := range loadEnv(t).settings {
 		desc := st.field.Tag.Get("desc")
 		meaning := strings.TrimSpace(desc + ". " + comments[st.field.Name])
@@ -46,9 +87,9 @@ func renderConfigurationPage(t *testing.T) string {
 		if d := st.field.Tag.Get("default"); d != "" {
 			def = "`" + d + "`"
 		}
-		fmt.Fprintf(&page, "| %s | %s | %s | %s |\n", name, def, st.allowedValues(), meaning)
+		rows[st.name] = fmt.Sprintf("| %s | %s | %s | %s |\n", name, def, st.allowedValues(), meaning)
 	}
-	return page.String()
+	return rows
 }
 
 // fieldComments returns the doc comment of each field of Config, as one line.
