@@ -84,9 +84,11 @@ systemctl stop n2 n3 holdfastd
 : 'The service can read the tokens file and the TLS files, also on a reload.'
 rm -r /var/lib/holdfast
 follow security 'holdfast token ci'
+follow production 'openssl req'
+cd holdfast-setup
 follow security 'openssl req'
-follow security 'install -g holdfast'
-restart_with "HOLDFAST_TOKENS_FILE=/etc/holdfast/tokens\n$(block security HOLDFAST_TLS_KEY=)\n"
+install -g holdfast -m 640 n1/* /etc/holdfast/
+restart_with "HOLDFAST_TOKENS_FILE=/etc/holdfast/tokens\n$(block security HOLDFAST_TLS_KEY=)\nHOLDFAST_TLS_CLIENT_CA=/etc/holdfast/ca.crt\n"
 holdfast token late --scope lock --file /etc/holdfast/tokens >late.token
 systemctl reload holdfastd
-eventually holdfast --tls-ca ca.crt --tls-cert ann.crt --tls-key ann.key --addr localhost:7620 --auth-token-file late.token run job -- true
+eventually holdfast --tls-ca ca.crt --tls-cert ann.crt --tls-key ann.key --tls-server-name n1.example --addr localhost:7620 --auth-token-file late.token run job -- true

@@ -24,7 +24,7 @@ const (
 )
 
 // A release writes a crowded key into one checkpoint entry, which its own link refuses. The cluster
-// recovers as docs/running/upgrade.md describes, with its version held. It needs 4 GB of memory.
+// recovers as CHANGELOG.md describes, with its version held. It needs 4 GB of memory.
 func TestOversizedEntryFaults(t *testing.T) {
 	released := releases[2] // 0.2.0, the first with values
 	patient := []string{"HOLDFAST_SUSPICION=20s", "HOLDFAST_START_GRACE=21s"}

@@ -10,8 +10,7 @@ import (
 	"testing"
 )
 
-// These tests follow docs/running/upgrade.md. deploy/check covers its section on Kubernetes, and
-// TestOversizedEntryFaults the cluster that is stuck on a large key.
+// These tests follow docs/running/upgrade.md. deploy/check covers its section on Kubernetes.
 
 const versionSetting = "HOLDFAST_MAX_CLUSTER_VERSION"
 

@@ -7,12 +7,21 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
 	"holdfast/internal/test/harness"
 )
+
+// earlierCA creates certificates as the manual did before 0.2.2: the CA has no key usage.
+const earlierCA = `
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 3650 -subj "/CN=Holdfast authority" -keyout ca.key -out ca.crt
+printf 'subjectAltName=DNS:localhost,IP:127.0.0.1\nextendedKeyUsage=serverAuth,clientAuth\n' > leaf.ext
+for n in n1 n2 ann; do
+  openssl req -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj "/CN=$n" -keyout $n.key -out $n.csr
+  openssl x509 -req -in $n.csr -CA ca.crt -CAkey ca.key -CAcreateserial -days 365 -extfile leaf.ext -out $n.crt
+done
+`
 
 // Python 3.13 and later verify certificates strictly, and so refuse some that Go accepts.
 func TestPythonAcceptsDocumentedCertificates(t *testing.T) {
@@ -22,32 +31,31 @@ func TestPythonAcceptsDocumentedCertificates(t *testing.T) {
 	// The commands must work with the system's OpenSSL, and with the current one that comes with Python.
 	for name, path := range map[string]string{"system": "PATH=" + os.Getenv("PATH"), "current": python.PathEnv(t)} {
 		t.Run(name+" OpenSSL", func(t *testing.T) {
-			create := blockWith(t, "security.md", "openssl req")
+			create := blockWith(t, "docs/running/production.md", "openssl req") + blockWith(t, "docs/running/security.md", "openssl req")
 			newSite := func(t *testing.T, commands string) certificateSite {
 				s := certificateSite{t: t, dir: t.TempDir(), path: path, python: python.Program(t, "python3")}
 				s.run(commands)
 				return s
 			}
-			t.Run("security.md", func(t *testing.T) {
+			t.Run("production.md and security.md", func(t *testing.T) {
 				s := newSite(t, create)
-				s.expectLock(s.startNode("n1"), "localhost", "ca.crt", "ann")
-			})
-			t.Run("production.md", func(t *testing.T) {
-				s := newSite(t, blockWith(t, "production.md", "openssl req"))
 				s.dir += "/holdfast-setup"
-				s.expectLock(s.startNode("n1/node"), "n1.example", "ca.crt", "n2/node")
+				node := s.startNode("n1/node")
+				s.expectLock(node, "n1.example", "ca.crt", "n2/node")
+				s.expectLock(node, "n1.example", "ca.crt", "ann")
 			})
 			t.Run("kubernetes.md", func(t *testing.T) {
-				s := newSite(t, create+"kubectl() { :; }\n"+blockWith(t, "kubernetes.md", "openssl req"))
+				s := newSite(t, create+"kubectl() { :; }\n"+blockWith(t, "docs/running/kubernetes.md", "openssl req"))
+				s.dir += "/holdfast-setup"
 				s.expectLock(s.startNode("tls"), "holdfast.locks.svc", "ca.crt", "ann")
 			})
 			t.Run("an earlier CA", func(t *testing.T) {
-				s := newSite(t, regexp.MustCompile(`-addext keyUsage=\S+|\\nauthorityKeyIdentifier=keyid`).ReplaceAllString(create, ""))
+				s := newSite(t, earlierCA)
 				node := s.startNode("n1")
 				if out, err := s.lock(node, "localhost", "ca.crt", "ann"); err == nil || !strings.Contains(out, "CA cert does not include key usage extension") {
 					t.Fatalf("before the repair: %v\n%s", err, out)
 				}
-				s.run(blockWith(t, "security.md", "ca-new.crt"))
+				s.run(blockWith(t, "CHANGELOG.md", "ca-new.crt"))
 				s.expectLock(node, "localhost", "ca-new.crt", "ann")
 				s.run("mv ca-new.crt ca.crt")
 				s.expectLock(s.startNode("n2"), "localhost", "ca.crt", "ann")
@@ -56,10 +64,10 @@ func TestPythonAcceptsDocumentedCertificates(t *testing.T) {
 	}
 }
 
-// blockWith returns the first shell block of a page in docs/running that contains text.
+// blockWith returns the first shell block of a page that contains text.
 func blockWith(t *testing.T, page, text string) string {
 	t.Helper()
-	for _, b := range codeBlocks(t, repoRoot+"/docs/running/"+page) {
+	for _, b := range codeBlocks(t, repoRoot+"/"+page) {
 		if b.language == "sh" && strings.Contains(b.text, text) {
 			return b.text
 		}

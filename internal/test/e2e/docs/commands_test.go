@@ -26,7 +26,7 @@ const pageTimeout = 2 * time.Minute
 var testedElsewhere = map[string]string{
 	"make run        # a node to try things with":                                                              "TestReadmeCommands",
 	"holdfast conformance -- python3 driver.py":                                                                "the clients' own tests",
-	"holdfast --tls-ca ca.crt --tls-cert ann.crt --tls-key ann.key --addr localhost:7620 ping":                 "cmd/server, with the certificates of that page",
+	"# In the directory with ca.crt and ca.key":                                                                "cmd/server, TestCertificateCommands",
 	"HOLDFAST_NATIVE_ADDR=127.0.0.1:0 HOLDFAST_HTTP_ADDR=127.0.0.1:0 holdfastd":                                "every test of cmd/server",
 	"go mod edit -require holdfast@v0.0.0 -replace holdfast=$REPOSITORY@$COMMIT && go mod tidy":                "deploy/check, TestInstall/go",
 	"helm upgrade holdfast deploy/helm/holdfast --reuse-values --set-string env.HOLDFAST_MAX_CLUSTER_VERSION=": "deploy/check, TestUpgradeRemovesASetting",

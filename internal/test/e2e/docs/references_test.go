@@ -55,11 +55,14 @@ func TestNamedPagesExist(t *testing.T) {
 	}
 }
 
-// A path that a released program, client package or deployment file names has a page or a pointer.
+// A path that a released program, client package or deployment file names has a page, a pointer,
+// or a row in the index's table of moved pages.
 func TestReleasedPathsExist(t *testing.T) {
+	index := readFile(t, repoRoot+"/docs/README.md")
 	for commit := range strings.FieldsSeq(readFile(t, repoRoot+"/tools/released")) {
 		for _, page := range namedPages(t, commit, "--", "client", "clients", "cmd", "deploy", "examples/*/*", "internal", "wire", ":!*_test.go", ":!*/testdata/*") {
-			if !linkTargetExists(filepath.Join(repoRoot, page), "") {
+			listed := strings.Contains(index, "`"+strings.TrimPrefix(page, "docs/")+"`")
+			if !listed && !linkTargetExists(filepath.Join(repoRoot, page), "") {
 				t.Errorf("release %.7s names %s, which does not exist", commit, page)
 			}
 		}
@@ -69,9 +72,11 @@ func TestReleasedPathsExist(t *testing.T) {
 // Each section of the guarantees has a row in the table of tests, and each test there exists.
 func TestGuaranteesHaveTests(t *testing.T) {
 	table := readFile(t, repoRoot+"/docs/internals/guarantee-tests.md")
-	for _, m := range headingPattern.FindAllStringSubmatch(readFile(t, repoRoot+"/docs/reference/guarantees.md"), -1) {
-		if strings.HasPrefix(m[0], "## ") && !strings.Contains(table, "guarantees.md"+anchorOf(m[1])+")") {
-			t.Errorf("the table has no row for %q", m[1])
+	for _, page := range []string{"guarantees.md", "priority-mode.md"} {
+		for _, m := range headingPattern.FindAllStringSubmatch(readFile(t, repoRoot+"/docs/reference/"+page), -1) {
+			if strings.HasPrefix(m[0], "## ") && !strings.Contains(table, page+anchorOf(m[1])+")") {
+				t.Errorf("the table has no row for %q of %s", m[1], page)
+			}
 		}
 	}
 	namePattern, packagePattern := regexp.MustCompile("`(Test\\w+)`"), regexp.MustCompile("`((?:internal|cmd)/[\\w/]+|client)`")
