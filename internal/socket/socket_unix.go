@@ -28,7 +28,7 @@ func RawConn(nc net.Conn) syscall.RawConn {
 
 // Read does one non-blocking read. wouldBlock is true if no data is available.
 func Read(fd uintptr, p []byte) (n int, wouldBlock bool, err error) {
-	n, wouldBlock, err = retryOnEINTR(syscall.Read, fd, p)
+	n, wouldBlock, err = retryOnEINTR(read, fd, p)
 	if n == 0 && !wouldBlock && err == nil {
 		err = io.EOF
 	}
@@ -37,7 +37,7 @@ func Read(fd uintptr, p []byte) (n int, wouldBlock bool, err error) {
 
 // Write does one non-blocking write. wouldBlock is true if the socket's buffer is full.
 func Write(fd uintptr, p []byte) (n int, wouldBlock bool, err error) {
-	return retryOnEINTR(syscall.Write, fd, p)
+	return retryOnEINTR(write, fd, p)
 }
 
 func retryOnEINTR(call func(int, []byte) (int, error), fd uintptr, p []byte) (n int, wouldBlock bool, err error) {
