@@ -11,7 +11,7 @@ import (
 
 func TestTCPUserTimeout(t *testing.T) {
 	c := dialTCP(t, newEchoServer(t).addr(), WithPing(4*time.Second, 2*time.Second))
-	raw, err := c.pickConn().nonblocking.NetConn().(*net.TCPConn).SyscallConn() // the other connection may not be established yet
+	raw, err := c.pickConn().nc.(interface{ NetConn() net.Conn }).NetConn().(*net.TCPConn).SyscallConn() // the other connection may not be established yet
 	if err != nil {
 		t.Fatal(err)
 	}

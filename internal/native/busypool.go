@@ -13,9 +13,9 @@ import (
 const (
 	// busyBytes of input without a pause make a connection busy: about a millisecond of work.
 	busyBytes = 32 << 10
-	// tlsBusyWindow is for connections that cannot tell whether a read blocked (TLS): less than
+	// busyWindow is for connections that cannot tell whether a read blocked (tunnels): less than
 	// busyBytes in this time counts as a pause.
-	tlsBusyWindow = 100 * time.Millisecond
+	busyWindow = 100 * time.Millisecond
 )
 
 // inputMeter measures how much input one connection sends without a pause.
@@ -35,7 +35,7 @@ func (m *inputMeter) addInput(bytes int) bool {
 	if m.bytes <= busyBytes {
 		return false
 	}
-	if now := time.Now(); now.Sub(m.windowStart) > tlsBusyWindow {
+	if now := time.Now(); now.Sub(m.windowStart) > busyWindow {
 		m.windowStart, m.bytes = now, bytes
 		return false
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // A connection becomes busy above 32 KB of input, and each pause halves the count. Without pauses
-// to observe, the 32 KB must arrive within tlsBusyWindow.
+// to observe, the 32 KB must arrive within busyWindow.
 func TestInputMeter(t *testing.T) {
 	withFakeClock(t, func(t *testing.T) {
 		const paused, waited = 0, -1
@@ -30,7 +30,7 @@ func TestInputMeter(t *testing.T) {
 			case paused:
 				m.recordPause()
 			case waited:
-				time.Sleep(tlsBusyWindow + 1)
+				time.Sleep(busyWindow + 1)
 				fallthrough
 			default:
 				if got := m.addInput(max(step.bytes, 1)); got != step.busy {

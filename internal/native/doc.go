@@ -15,7 +15,7 @@
 // reader, another connection's reader, or the node's timer. Push only appends to a buffer. Flush is
 // called after the mutex is released, and uses non-blocking writes. One goroutine at a time is the
 // writer; the others leave their bytes for it. If the socket is full, a second goroutine (drain)
-// becomes the writer until everything is written.
+// becomes the writer until everything is written. TLS works the same way: see socket.TLSWriter.
 //
 // # Limits
 //

@@ -2,6 +2,7 @@ package native
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -61,6 +62,9 @@ func (c *rawClient) send(t testing.TB, reqs ...wire.Request) {
 }
 
 func resetConn(nc net.Conn) {
+	if secure, ok := nc.(*tls.Conn); ok {
+		nc = secure.NetConn()
+	}
 	nc.(*net.TCPConn).SetLinger(0)
 	nc.Close()
 }
@@ -108,9 +112,13 @@ func (f *fixture) fillSocketBuffers(nonReader, other *rawClient) {
 // A client that never reads is disconnected when its output reaches the limit, and other clients
 // are unaffected.
 func TestNonReadingClientIsDisconnected(t *testing.T) {
+	withAndWithoutTLS(t, testNonReadingClientIsDisconnected)
+}
+
+func testNonReadingClientIsDisconnected(t *testing.T, security func(*node.Config, *Config)) {
 	logged := newLogRecorder()
 	const limit = 256 << 10
-	f := startFixture(t, smallSendBuffer, func(_ *node.Config, c *Config) {
+	f := startFixture(t, smallSendBuffer, security, func(_ *node.Config, c *Config) {
 		c.OutputLimit = limit
 		c.Logger = slog.New(logged)
 	})
@@ -139,9 +147,13 @@ func TestNonReadingClientIsDisconnected(t *testing.T) {
 
 // Grants still in the output when a client is disconnected or goes away are released immediately.
 func TestUndeliveredGrantIsWithdrawn(t *testing.T) {
+	withAndWithoutTLS(t, testUndeliveredGrantIsWithdrawn)
+}
+
+func testUndeliveredGrantIsWithdrawn(t *testing.T, security func(*node.Config, *Config)) {
 	for _, end := range []string{"cut", "reset", "half-close"} {
 		t.Run(end, func(t *testing.T) {
-			f := startFixture(t, smallSendBuffer, func(n *node.Config, c *Config) {
+			f := startFixture(t, smallSendBuffer, security, func(n *node.Config, c *Config) {
 				n.Table.ReattachGrace = time.Hour
 				c.FlushTimeout = 10 * time.Millisecond
 			})
@@ -167,7 +179,7 @@ func TestUndeliveredGrantIsWithdrawn(t *testing.T) {
 			case "cut":
 				go func() {
 					for {
-						if _, err := nonReader.nc.Write(encodePings(100)); err != nil {
+						if _, err := nonReader.nc.Write(encodePings(4000)); err != nil {
 							return
 						}
 					}
@@ -175,7 +187,7 @@ func TestUndeliveredGrantIsWithdrawn(t *testing.T) {
 			case "reset":
 				resetConn(nonReader.nc)
 			case "half-close":
-				nonReader.nc.(*net.TCPConn).CloseWrite()
+				nonReader.nc.(interface{ CloseWrite() error }).CloseWrite()
 			}
 			if r := other.read(t); r.Status != wire.StatusGranted || r.Token <= token {
 				t.Errorf("after the %s: %v", end, r)
@@ -351,8 +363,10 @@ func TestWaitingHoldsNoBuffer(t *testing.T) {
 
 // A graceful shutdown finishes although one client does not read, and the others get a "moved"
 // push.
-func TestShutdownIsBounded(t *testing.T) {
-	f := startFixture(t, smallSendBuffer, func(_ *node.Config, c *Config) {
+func TestShutdownIsBounded(t *testing.T) { withAndWithoutTLS(t, testShutdownIsBounded) }
+
+func testShutdownIsBounded(t *testing.T, security func(*node.Config, *Config)) {
+	f := startFixture(t, smallSendBuffer, security, func(_ *node.Config, c *Config) {
 		c.FlushTimeout = 2 * time.Second // also limits the write to the client that reads
 		c.DrainTimeout = 20 * time.Millisecond
 		c.OutputLimit = 1 << 30
@@ -372,8 +386,10 @@ func TestShutdownIsBounded(t *testing.T) {
 
 // When its context expires, Shutdown kills connections that still wait for their client to read or
 // to close.
-func TestShutdownTimeout(t *testing.T) {
-	f := startFixture(t, smallSendBuffer, func(_ *node.Config, c *Config) {
+func TestShutdownTimeout(t *testing.T) { withAndWithoutTLS(t, testShutdownTimeout) }
+
+func testShutdownTimeout(t *testing.T, security func(*node.Config, *Config)) {
+	f := startFixture(t, smallSendBuffer, security, func(_ *node.Config, c *Config) {
 		c.FlushTimeout = time.Hour
 		c.DrainTimeout = time.Hour
 	})

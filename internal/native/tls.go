@@ -13,6 +13,7 @@ import (
 
 	"holdfast/internal/errno"
 	"holdfast/internal/node"
+	"holdfast/internal/socket"
 	"holdfast/internal/throttle"
 	"holdfast/wire"
 )
@@ -52,6 +53,15 @@ func (c *conn) handshakeTLS() closeReason {
 		c.reportDenial(node.HandshakeFailed, "on the native port: "+err.Error())
 	}
 	return handshakeFailed
+}
+
+// startInlineTLS makes the writes of a TLS connection non-blocking, and lets its reader know when it
+// has to wait for input.
+func (c *conn) startInlineTLS() {
+	c.tlsWriter = socket.NewTLSWriter(c.nc)
+	if c.tlsWriter != nil {
+		c.tlsWriter.BeforeReadBlocks(c.in.beginWait)
+	}
 }
 
 // isDisconnect reports whether a handshake failed only because the peer closed the connection or

@@ -1,6 +1,8 @@
 package native
 
 import (
+	"io"
+
 	"holdfast/wire"
 )
 
@@ -18,7 +20,8 @@ func (c *conn) Flush() {
 		return
 	}
 	c.out.hasWriter = true
-	if c.raw != nil && c.writeInline() {
+	canWriteInline := c.raw != nil || c.tlsWriter != nil
+	if canWriteInline && c.writeInline() {
 		c.out.endWriting()
 		c.mu.Unlock()
 		return
@@ -34,19 +37,25 @@ func (c *conn) writeInline() bool {
 		b := c.out.beginWrite()
 		c.mu.Unlock()
 		n, err := c.writeNonBlocking(b)
-		full := n < len(b.writing)
+		full := n < len(b.writing) || c.tlsWriter.Buffered() > 0
 		c.mu.Lock()
-		if !c.recordWrite(n, err) || !c.fillOutput() {
+		if !c.recordWrite(n, err) {
 			return true
 		}
 		if full {
 			return false
+		}
+		if !c.fillOutput() {
+			return true
 		}
 	}
 	return false
 }
 
 func (c *conn) writeNonBlocking(b *buffer) (int, error) {
+	if c.tlsWriter != nil {
+		return c.tlsWriter.WriteNow(b.writing)
+	}
 	if err := c.raw.Write(c.tryWrite); err != nil {
 		return 0, err
 	}
@@ -56,9 +65,16 @@ func (c *conn) writeNonBlocking(b *buffer) (int, error) {
 // drain does blocking writes until the output is empty, a write fails, or the reader wants to
 // become the writer. The reader waits for it in becomeFinalWriter.
 func (c *conn) drain() {
+	var err error
+	if c.tlsWriter.Buffered() > 0 {
+		_, err = c.tlsWriter.Write(nil)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer c.out.endWriting()
+	if !c.recordResult(err) {
+		return
+	}
 	for c.out.writerDone == nil && c.fillOutput() {
 		if !c.writeBlocking() {
 			return
@@ -71,15 +87,27 @@ func (c *conn) drain() {
 func (c *conn) writeBlocking() bool {
 	b := c.out.beginWrite()
 	c.mu.Unlock()
-	n, err := c.nc.Write(b.writing)
+	n, err := c.blockingWriter().Write(b.writing)
 	c.mu.Lock()
 	return c.recordWrite(n, err)
+}
+
+func (c *conn) blockingWriter() io.Writer {
+	if c.tlsWriter != nil {
+		return c.tlsWriter
+	}
+	return c.nc
 }
 
 // recordWrite accounts for a write and reports whether it succeeded. The caller holds c.mu.
 func (c *conn) recordWrite(n int, err error) bool {
 	c.out.advance(n)
 	c.queries.Wrote()
+	return c.recordResult(err)
+}
+
+// recordResult is recordWrite for a write that took nothing from the output.
+func (c *conn) recordResult(err error) bool {
 	c.updateOutputUsage()
 	if err != nil {
 		c.out.failed = true
@@ -93,12 +121,14 @@ const heldReplyBytes = 160
 
 // updateOutputUsage counts all unread replies and deferred requests toward the node's buffer limit.
 // The caller holds c.mu.
-func (c *conn) updateOutputUsage() {
-	bytes := c.out.size + len(c.challenge.deferred)
+func (c *conn) updateOutputUsage() { c.outputUsage.Set(c.usedBytes()) }
+
+func (c *conn) usedBytes() int {
+	bytes := c.out.size + c.tlsWriter.Buffered() + len(c.challenge.deferred)
 	if c.pending != nil {
 		bytes += len(c.pending.reorder.replies) * heldReplyBytes
 	}
-	c.outputUsage.Set(bytes)
+	return bytes
 }
 
 // fillOutput encodes held replies that are ready, and reports whether there is anything to write.

@@ -1,16 +1,43 @@
 package socket
 
 import (
+	"errors"
 	"io"
 	"net"
 	"os"
 	"syscall"
 )
 
-// Conn is a net.Conn that also supports non-blocking writes: see WriteNow.
+// Writer writes to a connection with or without blocking. One goroutine at a time may write.
+type Writer interface {
+	// WriteNow writes as much of p as it can without blocking.
+	WriteNow(p []byte) (n int, err error)
+
+	// Buffered returns the bytes that WriteNow has accepted but the socket has not. Only Write sends them.
+	Buffered() int
+
+	// Write writes the buffered bytes and p, which may be empty. It blocks until the write deadline at most.
+	Write(p []byte) (n int, err error)
+}
+
+// NewWriter returns the Writer for a result of Wrap, or else that of NewTLSWriter. It returns nil if
+// nc does not support non-blocking writes.
+func NewWriter(nc net.Conn) Writer {
+	if plain, ok := nc.(*Conn); ok {
+		return plain
+	}
+	if secure := NewTLSWriter(nc); secure != nil {
+		return secure
+	}
+	return nil
+}
+
+// Conn is a net.Conn that is also a Writer.
 type Conn struct {
 	net.Conn
 	raw syscall.RawConn
+
+	beforeReadBlocks func() // owned by the reader; may be nil
 
 	in  ioCall // owned by the reader
 	out ioCall // owned by the caller of WriteNow
@@ -62,11 +89,24 @@ func (c *Conn) Read(p []byte) (n int, err error) {
 func (c *Conn) tryRead(fd uintptr) bool {
 	var wouldBlock bool
 	c.in.n, wouldBlock, c.in.err = Read(fd, c.in.buf)
+	if wouldBlock && c.beforeReadBlocks != nil {
+		c.beforeReadBlocks()
+	}
 	return !wouldBlock
 }
 
-// WriteNow writes as much of p as the socket accepts without blocking. Only one goroutine may call
-// it at a time.
+// CloseWrite half-closes the connection.
+func (c *Conn) CloseWrite() error {
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return errors.ErrUnsupported
+}
+
+// Buffered implements Writer. A Conn has no buffer.
+func (c *Conn) Buffered() int { return 0 }
+
+// WriteNow implements Writer.
 func (c *Conn) WriteNow(p []byte) (n int, err error) {
 	err = c.out.run(c.raw.Write, p)
 	return c.out.n, c.opError(err, c.out.err, "write")

@@ -5,6 +5,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -73,6 +74,17 @@ func (a *Authority) Issue(t testing.TB, valid Period, hosts ...string) Pair {
 	failOnError(t, err)
 	writePEM(t, p.Key, "PRIVATE KEY", der)
 	return p
+}
+
+// Loopback returns a configuration for both ends of a TLS connection to 127.0.0.1.
+func Loopback(t testing.TB) *tls.Config {
+	a := New(t, "ca")
+	files := a.Issue(t, Valid, "127.0.0.1")
+	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
+	failOnError(t, err)
+	roots := x509.NewCertPool()
+	roots.AddCert(a.cert)
+	return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: roots, ServerName: "127.0.0.1"}
 }
 
 func newKey(t testing.TB) *ecdsa.PrivateKey {

@@ -1,0 +1,130 @@
+package native
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/internal/certs/certstest"
+	"holdfast/internal/node"
+	"holdfast/wire"
+)
+
+func withTLS(t *testing.T) func(*node.Config, *Config) {
+	cfg := certstest.Loopback(t)
+	return func(_ *node.Config, c *Config) { c.TLS = cfg }
+}
+
+func withAndWithoutTLS(t *testing.T, test func(*testing.T, func(*node.Config, *Config))) {
+	t.Run("plain", func(t *testing.T) { test(t, func(*node.Config, *Config) {}) })
+	t.Run("TLS", func(t *testing.T) { test(t, withTLS(t)) })
+}
+
+// stallTLS sends requests from a client that does not read, one at a time, until a response is
+// stuck below TLS with none behind it. It returns their number.
+func (f *fixture) stallTLS(slow *rawClient) (sent int) {
+	slow.nc.SetDeadline(time.Now().Add(time.Minute))
+	slow.nc.(*tls.Conn).NetConn().(*net.TCPConn).SetReadBuffer(128 << 10) // or it grows to megabytes
+	other := f.connectRaw()
+	defer other.nc.Close()
+	key := strings.Repeat("k", 500)
+	other.send(f.t, acquireRequest(1, key))
+	token := other.read(f.t).Token
+	for stalled := false; !stalled; sent++ {
+		other.send(f.t, acquireRequest(1, key))
+		slow.send(f.t, releaseRequest(uint32(sent+1), key, token))
+		token = other.read(f.t).Token
+		for settled := false; !settled; runtime.Gosched() {
+			settled = true
+			f.eachConn(func(c *conn) {
+				if c.remoteAddr == slow.nc.LocalAddr().String() {
+					stalled = c.tlsWriter.Buffered() > 0
+					settled = stalled || c.out.size == 0
+				}
+			})
+		}
+	}
+	return sent
+}
+
+// A slow reader gets all its responses in order: the last one that was encrypted, any behind it, and
+// those that a shutdown finds.
+func TestTLSSlowReader(t *testing.T) {
+	for name, then := range map[string]func(f *fixture, slow *rawClient) (pongs int){
+		"nothing": func(*fixture, *rawClient) int { return 0 },
+		"more requests": func(_ *fixture, slow *rawClient) int {
+			slow.nc.Write(encodePings(5000))
+			return 5000
+		},
+		"half-close": func(_ *fixture, slow *rawClient) int {
+			slow.nc.(*tls.Conn).CloseWrite()
+			return 0
+		},
+		"shutdown": func(f *fixture, _ *rawClient) int {
+			go f.srv.Shutdown(context.Background())
+			return 0
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := startFixture(t, smallSendBuffer, withTLS(t), func(_ *node.Config, c *Config) { c.FlushTimeout = time.Minute })
+			slow := f.connectRaw()
+			sent := f.stallTLS(slow)
+			pongs := then(f, slow)
+			for i := range sent {
+				if r := slow.read(t); r.ID != uint32(i+1) || r.Status != wire.StatusReleased {
+					t.Fatalf("response %d of %d: %v", i+1, sent, r)
+				}
+			}
+			for i := range pongs {
+				if r := slow.read(t); r.Status != wire.StatusPong {
+					t.Fatalf("pong %d: %v", i, r)
+				}
+			}
+		})
+	}
+}
+
+// Encrypted bytes that the socket has not accepted count toward both limits on unread responses.
+func TestTLSBufferCountsTowardLimits(t *testing.T) {
+	f := startFixture(t, smallSendBuffer, withTLS(t))
+	slow := f.connectRaw()
+	f.fillSocketBuffers(slow, f.connectRaw())
+	for checked := false; !checked; { // the kernel may still accept a little more
+		f.eachConn(func(c *conn) {
+			if checked {
+				return
+			}
+			buffered := c.tlsWriter.Buffered()
+			ofConn, ofNode := c.limitedBytes()-c.out.limitedBytes, c.usedBytes()-c.out.size
+			checked = buffered > 0 && c.tlsWriter.Buffered() == buffered
+			if checked && (ofConn == 0 || ofNode == 0) {
+				t.Errorf("of %d buffered bytes, %d count for the connection and %d for the node", buffered, ofConn, ofNode)
+			}
+		})
+	}
+}
+
+// An incomplete frame times out, even if it is one byte. A connection without one may stay idle.
+func TestTLSFrameTimeout(t *testing.T) {
+	f := startFixture(t, loopback, withTLS(t), func(_ *node.Config, c *Config) { c.FrameTimeout = 20 * time.Millisecond })
+	idle := f.connectWithHello("idle")
+	idle.sync()
+	pings := encodePings(2)
+	for _, length := range []int{1, 5, len(pings) - 1} {
+		c := f.connectWithHello("stalled")
+		gaveUp := time.AfterFunc(time.Minute, func() { c.nc.Close() })
+		c.sendBytes(pings[:length])
+		c.waitForClose()
+		if !gaveUp.Stop() {
+			t.Fatalf("no timeout after %d bytes", length)
+		}
+	}
+	idle.send(tryRequest(1, "k"))
+	if r := idle.nextReply(); r.Status != wire.StatusGranted {
+		t.Errorf("the idle connection got %v", r)
+	}
+}
