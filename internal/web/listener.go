@@ -3,6 +3,7 @@ package web
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/internal/node"
+	"holdfast/internal/socket"
 	"holdfast/internal/throttle"
 	"holdfast/internal/web/reply"
 )
@@ -52,7 +54,10 @@ func (l *limitListener) Accept() (net.Conn, error) {
 		if err != nil || l.server.cfg.Admit == nil {
 			return nc, err
 		}
-		c := &trackedConn{Conn: nc, limiter: &l.server.pipelineLimiter, wrongPortResponse: l.server.wrongPortResponse, usesTLS: l.server.cfg.TLS != nil}
+		c := &trackedConn{
+			Conn: nc, stream: socket.Wrap(nc, nc),
+			limiter: &l.server.pipelineLimiter, wrongPortResponse: l.server.wrongPortResponse, usesTLS: l.server.cfg.TLS != nil,
+		}
 		reached := l.server.admitConn(c)
 		if reached == 0 {
 			c.turnstile.Store(l.server.turnstile)
@@ -87,7 +92,8 @@ func (s *Server) logConnLimit(remote string, reached node.Limit) {
 // reserve.
 type trackedConn struct {
 	net.Conn
-	exceededLimit node.Limit // if not 0, it was put in the peer reserve, and serves only a peer
+	stream        io.ReadWriter // Conn, with cheaper system calls
+	exceededLimit node.Limit    // if not 0, it was put in the peer reserve, and serves only a peer
 
 	limiter            *pipelineLimiter // shared by the server; nil in the peer reserve, which serves one request
 	responsesSinceRead atomic.Int32
@@ -134,7 +140,7 @@ func (c *trackedConn) passTurnstile() {
 // headerMeter.
 func (c *trackedConn) Write(p []byte) (int, error) {
 	c.header.inTLSHello.Store(false)
-	return c.Conn.Write(p)
+	return c.stream.Write(p)
 }
 
 // SetWriteBuffer sets the socket's send buffer size, if it is a TCP connection.

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"holdfast/internal/node"
+	"holdfast/internal/socket"
 )
 
 // peerReserveSize is how many connections are accepted beyond the limit in case they are peers: two
@@ -39,7 +40,7 @@ type peerReserve struct {
 
 // admit adds a connection to the reserve, and closes the oldest one if the reserve is full.
 func (r *peerReserve) admit(nc net.Conn, reached node.Limit, size int) *trackedConn {
-	c := &trackedConn{Conn: nc, exceededLimit: reached}
+	c := &trackedConn{Conn: nc, stream: socket.Wrap(nc, nc), exceededLimit: reached}
 	c.slot.hold(func() { r.remove(c) })
 	r.mu.Lock()
 	var oldest *trackedConn

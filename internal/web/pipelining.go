@@ -87,7 +87,7 @@ func (c *trackedConn) Read(p []byte) (int, error) {
 		}
 		p = p[:min(len(p), pipelineReadBytes)]
 	}
-	n, err := c.Conn.Read(p)
+	n, err := c.stream.Read(p)
 	c.header.add(n)
 	if n > 1 {
 		c.responsesSinceRead.Store(0)
