@@ -59,8 +59,8 @@ type conn struct {
 }
 
 func newConn(p *Proxy, nc net.Conn, id int64) *conn {
-	c := &conn{proxy: p, nc: nc, id: id, room: make(chan struct{}, 1), toIdleWorker: make(chan *request), protocol: 2}
-	c.in.nc = nc
+	c := &conn{proxy: p, nc: socket.Wrap(nc, nc), id: id, room: make(chan struct{}, 1), toIdleWorker: make(chan *request), protocol: 2}
+	c.in.nc = c.nc
 	c.in.raw = socket.RawConn(nc)
 	c.in.reads = &p.reads
 	c.r = bufio.NewReaderSize(&c.in, resp.MaxLineBytes)
@@ -79,9 +79,9 @@ func (c *conn) serve(ctx context.Context) {
 	c.inputEnded.Store(true)
 	close(c.toIdleWorker)
 	c.requests.Wait()
-	if tcp, ok := c.nc.(*net.TCPConn); ok && (c.closing || c.in.hasBacklog.Load()) && tcp.CloseWrite() == nil {
-		tcp.SetReadDeadline(time.Now().Add(lingerTime))
-		io.Copy(io.Discard, tcp)
+	if half, ok := c.nc.(interface{ CloseWrite() error }); ok && (c.closing || c.in.hasBacklog.Load()) && half.CloseWrite() == nil {
+		c.nc.SetReadDeadline(time.Now().Add(lingerTime))
+		io.Copy(io.Discard, c.nc)
 	}
 }
 
