@@ -1,10 +1,10 @@
-import { randomBytes } from "node:crypto";
 import { runningTime } from "./clock.js";
 import { closedError, HoldfastError, lostError, serverError } from "./errors.js";
 import { Hold } from "./hold.js";
 import { refuseOldNode } from "./oldnode.js";
+import { newTicket } from "./ticket.js";
 import { Retry, Trip, UNAVAILABLE } from "./trip.js";
-import { BOUND, CONTENDED, RESIZE, RETRY, SHARED, TICKET_BYTES, TRY, VALUE, WEIGHT } from "./wire.js";
+import { BOUND, CONTENDED, RESIZE, RETRY, SHARED, TRY, VALUE, WEIGHT } from "./wire.js";
 
 /** @typedef {import("./connection.js").Answer} Answer */
 /** @typedef {import("./connection.js").Call} Call */
@@ -77,7 +77,8 @@ class Acquisition {
         (resize ? RESIZE : 0) | (value ? VALUE : 0) | (weight > 1 ? WEIGHT : 0) |
         (ticket ? RETRY : 0), // it may have been sent by somebody else
       named: ticket !== undefined,
-      ticket: ticket ?? randomBytes(TICKET_BYTES), // names the attempt: a repeat never queues twice, nor takes a second grant
+      ticket: ticket ?? newTicket(), // names the attempt: a repeat never queues twice, nor takes a second grant
+      waitMs: 0, owner: "", repeated: false, // each try sets these on its copy; adding properties to a copy is slow in V8
     };
   }
 

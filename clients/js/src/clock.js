@@ -23,7 +23,7 @@ const LATE_MS = 50;
  */
 export function after(ms, ring) {
   const due = now() + ms;
-  return countDown(() => due - now(), ring);
+  return countDown((time) => due - time, ring);
 }
 
 /**
@@ -35,11 +35,11 @@ export function after(ms, ring) {
  */
 export function afterRunning(ms, ring, until = Infinity) {
   const due = runningTime() + ms;
-  return countDown(() => Math.min(due - runningTime(), until - now()), ring);
+  return countDown((time) => Math.min(due - runningTime(time), until - time), ring);
 }
 
 /**
- * @param {() => number} leftMs falls no faster than real time
+ * @param {(time: number) => number} leftMs falls no faster than real time
  * @param {() => void} ring
  * @returns {() => void} what cancels it
  */
@@ -48,14 +48,15 @@ function countDown(leftMs, ring) {
   let stopTimer = () => {};
   let cancelled = false;
   const wake = () => {
-    if (leftMs() > 0) arm();
+    if (leftMs(now()) > 0) arm();
     else if (now() - due < LATE_MS) ring();
     else afterPoll(() => cancelled || ring());
   };
   const arm = () => {
-    const left = leftMs();
+    const time = now();
+    const left = leftMs(time);
     if (left === Infinity) return;
-    due = now() + left;
+    due = time + left;
     stopTimer = runtime.startTimer(wake, Math.min(Math.max(Math.ceil(left), 0), LONGEST_TIMEOUT));
   };
   arm();
@@ -81,8 +82,7 @@ const stallsUntil = (time) => pastStallsMs + Math.max(time - lastTick - TICK_MS 
 export const stalledMs = () => stallsUntil(now());
 
 /** A clock that stops during stalls. Timeouts for nodes use it; leases never do. */
-export function runningTime() {
-  const time = now();
+export function runningTime(time = now()) {
   return time - stallsUntil(time);
 }
 
@@ -141,7 +141,8 @@ export class Alarm {
     if (at === this.#at) return;
     this.#cancel();
     this.#at = at;
-    this.#cancel = after(at - now(), () => {
+    if (at === Infinity) return;
+    this.#cancel = countDown((time) => at - time, () => {
       this.#at = Infinity;
       this.#ring(at);
     });

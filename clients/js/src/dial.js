@@ -68,9 +68,9 @@ export function dial(address, settings, { onSocket, onResolved, isIdle, refusal 
       authToken = settings.authToken();
       sent = now();
       socket.write(encodeRequest({
-        op: "H", id: HELLO_ID, version: VERSION, auth: authToken, owner: settings.owner, software: SOFTWARE,
+        op: "H", version: VERSION, auth: authToken, owner: settings.owner, software: SOFTWARE,
         options: LIST_NODES | ANSWERS_CHALLENGES | EPOCHS | DETAILS,
-      }));
+      }, HELLO_ID));
     });
     const onClose = () => fail(new Error("the node closed the connection before its welcome"));
     /** @param {Buffer} chunk */

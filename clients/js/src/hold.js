@@ -233,14 +233,20 @@ export class Hold {
     const mayEndEarly = this.#lease.shortestUnansweredMs < delayMs;
     const forget = () => releasing.delete(this.#token);
     releasing.add(this.#token);
-    const { held } = await this.#core.release(this.#request, this.#token, { unsure: this.#unsure, delayMs }).catch((error) => {
+    let outcome;
+    try {
+      outcome = await this.#core.release(this.#request, this.#token, { unsure: this.#unsure, delayMs });
+    } catch (error) {
       this.#lease.drop(delayMs);
-      if (error.serverCode === BAD_ARGUMENT) this.#delayMs = 0; // above the maximum lease
+      if (/** @type {HoldfastError} */ (error).serverCode === BAD_ARGUMENT) this.#delayMs = 0; // above the maximum lease
       this.#unsure = true;
       this.#release = null;
       throw error;
-    }).finally(() => (delayMs ? after(delayMs, forget) : forget())); // a replay that finds the grant must not cut the delay short
-    if (!held) throw lostError(key, token, "denied");
+    } finally {
+      if (delayMs) after(delayMs, forget); // a replay that finds the grant must not cut the delay short
+      else forget();
+    }
+    if (!outcome.held) throw lostError(key, token, "denied");
     if (mayEndEarly) {
       throw new HoldfastError("NO_ACTIVE", `release "${key}": an earlier, unanswered request may still free the key sooner`, { key });
     }

@@ -56,7 +56,6 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  *
  * @typedef {object} Request
  * @property {"H" | "A" | "R" | "E" | "C" | "P" | "Q"} op
- * @property {number} [id]
  * @property {string} [key]
  * @property {number} [flags]
  * @property {number} [leaseMs]
@@ -126,13 +125,15 @@ const NO_TICKET = Buffer.alloc(TICKET_BYTES);
  * The frame of a request whose arguments are in order: options.js sees to that.
  *
  * @param {Request} request
+ * @param {number} id
+ * @param {bigint} [attemptNumber] default: the request's
  * @returns {Buffer}
  */
-export function encodeRequest(request) {
+export function encodeRequest(request, id, attemptNumber = request.attempt) {
   switch (request.op) {
     case "A": {
       const value = (request.flags ?? 0) & VALUE ? Buffer.from(request.value ?? "") : null;
-      const attempt = (request.flags ?? 0) & RETRY ? request.attempt : 0n;
+      const attempt = (request.flags ?? 0) & RETRY ? attemptNumber : 0n;
       const epoch = attempt && request.epoch;
       const tail = epoch ? 9 : attempt && request.options ? 1 : 0; // options and epoch
       const weighted = (request.flags ?? 0) & WEIGHT;
@@ -141,7 +142,7 @@ export function encodeRequest(request) {
       const ownerAt = attemptAt + 17; // after attempt, options and epoch
       const owner = request.owner ? Buffer.from(request.owner) : null;
       const size = owner ? ownerAt + 2 + owner.length : attemptAt + (attempt ? 8 : 0) + tail;
-      const frame = newFrame(request, size);
+      const frame = newFrame(request, id, size);
       const at = frame.length - size;
       frame.writeUInt32BE(request.leaseMs ?? 0, at);
       frame.writeUInt32BE(request.waitMs ?? 0, at + 4);
@@ -157,36 +158,39 @@ export function encodeRequest(request) {
       return frame;
     }
     case "Q": {
-      const frame = newFrame(request, 12);
+      const frame = newFrame(request, id, 12);
       frame.writeUInt32BE(request.waitMs ?? 0, frame.writeBigUInt64BE(request.after ?? 0n, frame.length - 12));
       return frame;
     }
     case "R":
     case "E": {
       const size = (request.op === "E" ? 12 : 8) + (request.options ? 1 : 0);
-      const frame = newFrame(request, size);
+      const frame = newFrame(request, id, size);
       let at = frame.writeBigUInt64BE(request.token ?? 0n, frame.length - size);
       if (request.op === "E") at = frame.writeUInt32BE(request.leaseMs ?? 0, at);
       if (request.options) frame[at] = request.options;
       return frame;
     }
     case "C": {
-      const frame = newFrame(request, 4);
+      const frame = newFrame(request, id, 4);
       frame.writeUInt32BE(request.target ?? 0, frame.length - 4);
       return frame;
     }
     case "P":
-      return newFrame(request, 0);
+      return newFrame(request, id, 0);
     case "H":
-      return encodeHello(request);
+      return encodeHello(request, id);
   }
 }
 
-/** @param {Request} request */
-function encodeHello(request) {
+/**
+ * @param {Request} request
+ * @param {number} id
+ */
+function encodeHello(request, id) {
   const texts = [request.auth ?? "", request.owner ?? "", request.software ?? ""].map((text) => Buffer.from(text));
   const size = texts.reduce((sum, text) => sum + 2 + text.length, request.options ? 3 : 2);
-  const frame = newFrame(request, size);
+  const frame = newFrame(request, id, size);
   let at = frame.writeUInt16BE(request.version ?? VERSION, frame.length - size);
   for (const text of texts) {
     at = frame.writeUInt16BE(text.length, at);
@@ -200,9 +204,10 @@ function encodeHello(request) {
  * A frame with header and key, and room for its fields at the end.
  *
  * @param {Request} request
+ * @param {number} id
  * @param {number} fieldBytes
  */
-function newFrame({ op, flags = 0, id = 0, key = "" }, fieldBytes) {
+function newFrame({ op, flags = 0, key = "" }, id, fieldBytes) {
   const keyBytes = Buffer.byteLength(key);
   const frame = Buffer.allocUnsafe(HEADER_BYTES + keyBytes + fieldBytes);
   frame.writeUInt32BE(frame.length - 4, 0);
@@ -224,8 +229,7 @@ export class ReplyReader {
 
   /** @param {Buffer} chunk is kept */
   push(chunk) {
-    const rest = this.#bytes.subarray(this.#at);
-    this.#bytes = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
+    this.#bytes = this.#at === this.#bytes.length ? chunk : Buffer.concat([this.#bytes.subarray(this.#at), chunk]);
     this.#at = 0;
   }
 
@@ -264,7 +268,7 @@ function decodeReply(frame) {
     op: String.fromCharCode(frame[4]),
     status: frame[5] === 0 ? "" : String.fromCharCode(frame[5]),
     id: frame.readUInt32BE(8),
-    key: decodeKey(frame.subarray(HEADER_BYTES, end)),
+    key: decodeKey(frame, end),
   };
   const decode = reply.status === "X" ? decodeError : DECODERS[reply.op + reply.status];
   if (decode) {
@@ -275,10 +279,13 @@ function decodeReply(frame) {
   return reply; // a push of a later version has no fields that we know
 }
 
-/** @param {Buffer} bytes */
-function decodeKey(bytes) {
-  const key = bytes.toString("utf8");
-  if (CONTROLS.test(key) || (key.includes("\uFFFD") && !Buffer.from(key).equals(bytes))) {
+/**
+ * @param {Buffer} frame
+ * @param {number} end of the key
+ */
+function decodeKey(frame, end) {
+  const key = frame.toString("utf8", HEADER_BYTES, end);
+  if (CONTROLS.test(key) || (key.includes("\uFFFD") && !Buffer.from(key).equals(frame.subarray(HEADER_BYTES, end)))) {
     throw new ProtocolError("a key that is not UTF-8, or has control characters");
   }
   return key;

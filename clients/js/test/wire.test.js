@@ -34,7 +34,7 @@ function read(...chunks) {
 test("requests are encoded to the byte", () => {
   const known = vectors("requests").filter(({ trailing }) => !trailing);
   assert.ok(known.length > 20);
-  for (const { name, frame, hex } of known) assert.equal(encodeRequest(translate(frame)).toString("hex"), hex, name);
+  for (const { name, frame, hex } of known) assert.equal(encodeRequest(translate(frame), frame.id ?? 0).toString("hex"), hex, name);
 });
 
 test("replies are decoded, in whatever pieces they come", () => {

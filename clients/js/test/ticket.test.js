@@ -1,0 +1,9 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { newTicket } from "../src/ticket.js";
+
+test("tickets are complete and distinct, also after later batches", () => {
+  const tickets = Array.from({ length: 1000 }, newTicket);
+  assert.ok(tickets.every(({ length }) => length === 16));
+  assert.equal(new Set(tickets.map((ticket) => ticket.join())).size, tickets.length);
+});
