@@ -12,6 +12,8 @@ export const CONNECT_TIMEOUT_MS = 5000;
 /** Node does not exit while a TCP handshake is pending, even on an unreferenced socket. An idle client gives one this long. */
 const IDLE_DIAL_MS = 1500;
 
+const READ_BYTES = 16 * 1024;
+
 /** The code of the error where HTTP is spoken. */
 export const HTTP_PORT = "HTTP_PORT";
 
@@ -76,7 +78,6 @@ export function dial(address, settings, { onSocket, onResolved, isIdle, refusal 
     /** @param {Buffer} chunk */
     const onData = (chunk) => {
       try {
-        reader.push(chunk);
         const welcome = reader.next();
         if (!welcome) return;
         checkWelcome(welcome);
@@ -90,6 +91,7 @@ export function dial(address, settings, { onSocket, onResolved, isIdle, refusal 
         fail(httpError(chunk.toString()) ?? error);
       }
     };
+    socket.on("data", (chunk) => reader.push(chunk)); // it stays, so that nothing is missed before the connection starts
     socket.on("data", onData).on("close", onClose).on("error", (error) => fail(explained(error)));
   });
 }
@@ -100,9 +102,30 @@ export function dial(address, settings, { onSocket, onResolved, isIdle, refusal 
  * @returns {{ socket: import("node:net").Socket, verify?: () => unknown }}
  */
 function open({ host, port, ip }, settings) {
+  const onread = reuseReadBuffer((chunk) => opened.socket.emit("data", chunk));
   // Node 18 would only try the first address of a name: "localhost" may be ::1 there, and the node on 127.0.0.1.
-  const options = { host: ip ?? host, port, autoSelectFamily: true, autoSelectFamilyAttemptTimeout: 1000 };
-  return settings.tls ? connectTls(host, settings.tls, options) : { socket: net.connect(options) };
+  const options = { host: ip ?? host, port, autoSelectFamily: true, autoSelectFamilyAttemptTimeout: 1000, onread };
+  const opened = settings.tls ? connectTls(host, settings.tls, options) : { socket: net.connect(options) };
+  return opened;
+}
+
+/**
+ * The socket option that spares Node an allocation of 64 KiB and a pass through its stream for each read. Bun and Deno
+ * only emulate Node's sockets, and keep their default.
+ *
+ * @param {(chunk: Buffer) => void} receive is given a copy, which it may keep
+ * @returns {object | undefined}
+ */
+function reuseReadBuffer(receive) {
+  if (process.versions.bun || process.versions.deno) return undefined;
+  const buffer = Buffer.alloc(READ_BYTES);
+  return {
+    buffer,
+    /** @param {number} length */
+    callback(length) {
+      receive(Buffer.from(buffer.subarray(0, length)));
+    },
+  };
 }
 
 /**

@@ -318,6 +318,21 @@ test("the wrong port", async () => {
   server.close();
 });
 
+/**
+ * Causes a burst of responses whose frames span the reads of a socket.
+ *
+ * @param {Client} client
+ */
+async function lockManyLongKeys(client) {
+  const dropped = [];
+  client.on("disconnect", (event) => dropped.push(event));
+  const names = Array.from({ length: 500 }, () => newKey().padEnd(1000, "x"));
+  assert.deepEqual(await Promise.all(names.map((name) => client.withLock(name, ({ key }) => key))), names);
+  assert.deepEqual(dropped, []);
+}
+
+test("responses may exceed the read buffer", () => lockManyLongKeys(client));
+
 test("TLS and auth token", async () => {
   const folder = mkdtempSync(join(tmpdir(), "holdfast-js-"));
   const [cert, key] = [join(folder, "cert.pem"), join(folder, "key.pem")];
@@ -331,6 +346,7 @@ test("TLS and auth token", async () => {
     await safe.start();
     const tls = { ca: readFileSync(cert) };
     await connect({ tls, authToken }).withLock("k", (lock) => assert.equal(lock.held, true));
+    await lockManyLongKeys(connect({ tls, authToken }));
     await assert.rejects(connect({ tls, authToken: "open-barley-open" }).ready(), (error) => {
       return error.code === "UNAUTHORIZED" && !error.message.includes("barley");
     });

@@ -145,7 +145,7 @@ declare module "node:util" {
   export const types: { isUint8Array(value: unknown): value is Uint8Array };
 }
 
-declare const process: { argv: string[]; env: Record<string, string | undefined>; pid: number; uptime(): number; emitWarning(warning: string, type?: string): void; versions: { deno?: string } };
+declare const process: { argv: string[]; env: Record<string, string | undefined>; pid: number; uptime(): number; emitWarning(warning: string, type?: string): void; versions: { bun?: string; deno?: string } };
 
 declare class AbortSignal {
   readonly aborted: boolean;
