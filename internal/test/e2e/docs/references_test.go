@@ -55,13 +55,18 @@ func TestNamedPagesExist(t *testing.T) {
 	}
 }
 
-// A path that a released program, client package or deployment file names has a page, a pointer,
-// or a row in the index's table of moved pages.
+// A path that a released program prints has a page or a pointer. For any other that a release's files
+// name, a row in the index's table of moved pages is enough.
 func TestReleasedPathsExist(t *testing.T) {
-	index := readFile(t, repoRoot+"/docs/README.md")
+	for name := range strings.FieldsSeq("cli configuration conformance guarantees http-api metrics operations protocol websocket") {
+		if !linkTargetExists(filepath.Join(repoRoot, "docs", name+".md"), "") {
+			t.Errorf("a release prints the path of %s.md, which does not exist", name)
+		}
+	}
+	_, moved, _ := strings.Cut(readFile(t, repoRoot+"/docs/README.md"), "## Moved pages")
 	for commit := range strings.FieldsSeq(readFile(t, repoRoot+"/tools/released")) {
 		for _, page := range namedPages(t, commit, "--", "client", "clients", "cmd", "deploy", "examples/*/*", "internal", "wire", ":!*_test.go", ":!*/testdata/*") {
-			listed := strings.Contains(index, "`"+strings.TrimPrefix(page, "docs/")+"`")
+			listed := strings.Contains(moved, "`"+strings.TrimPrefix(page, "docs/")+"`")
 			if !listed && !linkTargetExists(filepath.Join(repoRoot, page), "") {
 				t.Errorf("release %.7s names %s, which does not exist", commit, page)
 			}
