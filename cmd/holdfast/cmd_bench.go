@@ -57,6 +57,8 @@ Latency is that of one request: half an operation of closed and pipelined; in
 handoff from the release being sent to the next grant being read. Client and
 server on one machine compete for CPU.
 
+If requests are refused, bench prints the server's reason ("refusal" in JSON).
+
 Exit codes: 0 done; 1 requests failed, or grants came out of order; 125 the run
 could not start; 130 interrupted.`,
 		Example: `  holdfast bench --addr 127.0.0.1:7620

@@ -18,6 +18,19 @@ func newDeadlocksCmd(a *app) *cobra.Command {
 		Long: `List the wait-for cycles that have been unchanged for 5 seconds, or for a
 minute if a program in them has its default owner label. They are only
 suspected deadlocks, because one owner label can cover many threads.
+The dashboard's banner, the event and the metric follow within a second, or 15
+seconds on a large table.
+
+A waiter depends on every holder of an exclusive or shared lock. A shared request
+behind an exclusive one depends on that request's owner.
+
+A semaphore counts only if its stuck holders alone leave no room for the first
+waiter. A later request that would fit then depends on that waiter's owner, as
+when a holder's nested run queues behind a request for all slots. In a full pool,
+that cycle shows only once there is room for the later request.
+
+Finished holders, requests without an owner label, and owners that wait only for
+themselves are ignored. 'holdfast why' applies the same rules without the delay.
 
 Exit codes: 0 listed, even if none; 69 no active node; 125 no server, or refused.`,
 		Example: `  holdfast deadlocks -o json | jq -e '.total == 0'`,

@@ -36,6 +36,7 @@ const runLocksHelp = `CMD gets HOLDFAST_KEY and HOLDFAST_FENCING_TOKEN. Holdfast
 from its environment; --pass-credentials passes on those of the client, which
 holdfast commands inside CMD need. A run or acquire there inherits the owner
 label through _HOLDFAST_RUN_OWNER, so that deadlocks between jobs are reported.
+_HOLDFAST_RUN_REMOVED names the credentials that were not passed on.
 
 With --slots, CMD gets the lowest free slot number, from 0, in HOLDFAST_SLOT.
 A run without --slots passes on that of an enclosing run. With --weight, CMD

@@ -45,10 +45,10 @@ func TestPythonSamples(t *testing.T) {
 	program := func(source string) string { return cd + python + " -Buc " + shellQuote(pythonPrelude+source) }
 	withClient := func(source string) string { return program(pythonClient + source) }
 
-	r.start(program(r.block("import holdfast"))).expect("^working").finish()
+	r.start(program(r.block("holdfast.Client.from_env"))).expect("^working").finish()
 	indented := strings.ReplaceAll("\n"+r.block("AsyncClient"), "\n", "\n    ")
 	r.start(program(pythonAsyncio + indented + "\nasyncio.run(main())")).expect("^working").finish()
-	r.writeFile("test_sample.py", "import holdfast\n"+r.block("pytest"))
+	r.writeFile("test_sample.py", r.block("pytest"))
 	r.start(cd + python + " -Bm pytest -p pytest_holdfast -p no:cacheprovider " + shellQuote(r.dir)).expect("1 passed").expectExit(0)
 
 	shared := newReader(t, repoRoot+"/docs/reference/clients.md")
