@@ -27,7 +27,9 @@ func write(fd int, p []byte) (int, error) {
 	return rawCall(syscall.SYS_SENDTO, fd, p, syscall.MSG_NOSIGNAL)
 }
 
+// rawCall does not block even if a custom dialer has left the socket in blocking mode.
 func rawCall(number uintptr, fd int, p []byte, flags uintptr) (int, error) {
+	flags |= syscall.MSG_DONTWAIT
 	n, _, errno := syscall.RawSyscall6(number, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), flags, 0, 0)
 	if errno != 0 {
 		return 0, errno
