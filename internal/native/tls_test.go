@@ -20,8 +20,14 @@ func withTLS(t *testing.T) func(*node.Config, *Config) {
 }
 
 func withAndWithoutTLS(t *testing.T, test func(*testing.T, func(*node.Config, *Config))) {
-	t.Run("plain", func(t *testing.T) { test(t, func(*node.Config, *Config) {}) })
-	t.Run("TLS", func(t *testing.T) { test(t, withTLS(t)) })
+	t.Run("plain", func(t *testing.T) {
+		t.Parallel()
+		test(t, func(*node.Config, *Config) {})
+	})
+	t.Run("TLS", func(t *testing.T) {
+		t.Parallel()
+		test(t, withTLS(t))
+	})
 }
 
 // stallTLS sends requests from a client that does not read, one at a time, until a response is
