@@ -151,17 +151,23 @@ func TestDashboardNamesLiveMetrics(t *testing.T) {
 	runPromtool(t, "check", "rules", path)
 }
 
-// Every alert uses metrics that exist, and docs/running/monitoring.md says what to do about it.
-func TestAlerts(t *testing.T) {
-	live := liveMetrics(t)
+// readAlertFiles returns the alerting rules and the page that explains them.
+func readAlertFiles(t *testing.T) (rules, page []byte) {
 	rules, err := os.ReadFile(deployDir + "prometheus/holdfast.rules.yml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../docs/running/monitoring.md")
+	page, err = os.ReadFile("../../docs/running/monitoring.md")
 	if err != nil {
 		t.Fatal(err)
 	}
+	return rules, page
+}
+
+// Every alert uses metrics that exist, and docs/running/monitoring.md says what to do about it.
+func TestAlerts(t *testing.T) {
+	live := liveMetrics(t)
+	rules, page := readAlertFiles(t)
 	var alerts, explained []string
 	for _, rule := range alertRulePattern.FindAllStringSubmatch(string(rules), -1) {
 		alerts = append(alerts, rule[1])
@@ -177,14 +183,7 @@ func TestAlerts(t *testing.T) {
 
 // The first line about each alert in docs/running/monitoring.md has its rule's thresholds, times and severity.
 func TestAlertThresholdsAreDocumented(t *testing.T) {
-	rules, err := os.ReadFile(deployDir + "prometheus/holdfast.rules.yml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	page, err := os.ReadFile("../../docs/running/monitoring.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	rules, page := readAlertFiles(t)
 	for _, rule := range strings.Split(string(rules), "- alert: ")[1:] {
 		name, _, _ := strings.Cut(rule, "\n")
 		_, section, _ := strings.Cut(string(page), "### "+name+"\n\n")
