@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/coder/websocket"
@@ -57,6 +58,14 @@ type lockResult struct {
 	token   uint64
 	slot    int // the number plus one; 0 = none
 	holders []permit
+}
+
+var upgradeNeeded = lockResult{status: "upgrade-needed"}
+
+// awaitsClusterVersion recognizes the refusal that takes the place of upgrade-needed while a node is not
+// connected. Its code is "unavailable", but the outcome is known, and stays the same until that node is back.
+func awaitsClusterVersion(message string) bool {
+	return strings.Contains(message, "takes effect once all nodes are connected")
 }
 
 // pushReceiver is a transport on which the server can push.
@@ -125,12 +134,12 @@ func (c nativeTransport) do(ctx context.Context, r lockRequest) (lockResult, err
 	switch {
 	case err != nil:
 		return lockResult{}, err
+	case reply.Code == wire.CodeUpgradeNeeded || awaitsClusterVersion(string(reply.Message)):
+		return upgradeNeeded, nil
 	case reply.Status == wire.StatusMoved || reply.Code == wire.CodeUnavailable:
 		return lockResult{}, fmt.Errorf("not served: %v", reply)
 	case reply.Code == wire.CodeMismatch:
 		return lockResult{status: "mode-mismatch"}, nil
-	case reply.Code == wire.CodeUpgradeNeeded:
-		return lockResult{status: "upgrade-needed"}, nil
 	}
 	result := lockResult{status: cmp.Or(nativeStatuses[reply.Status], string(reply.Message)), token: reply.Token, slot: nativeSlot(reply.Slot, reply.HasSlot)}
 	for h, rest, ok := wire.NextHolder(reply.Holders); ok; h, rest, ok = wire.NextHolder(rest) {
@@ -167,6 +176,7 @@ type jsonReply struct {
 	ID                 int
 	Status             any // a number in an error response
 	Code, Reason, Push string
+	Detail             string
 	Token              uint64
 	Slot               *uint16
 	Cursor             string
@@ -220,6 +230,7 @@ func (c httpTransport) call(ctx context.Context, path string, body any) (reply j
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode == http.StatusTemporaryRedirect || resp.StatusCode >= 500 {
+		json.NewDecoder(resp.Body).Decode(&reply) // for the detail, if there is one
 		return reply, fmt.Errorf("not served: %s", resp.Status)
 	}
 	if path == "/active" { // its body is plain text
@@ -245,6 +256,9 @@ func (c httpTransport) do(ctx context.Context, r lockRequest) (lockResult, error
 		}()
 	}
 	reply, err := c.call(ctx, path, r)
+	if awaitsClusterVersion(reply.Detail) {
+		return upgradeNeeded, nil
+	}
 	return reply.result(), err
 }
 
@@ -271,6 +285,8 @@ func (c *webSocketTransport) do(ctx context.Context, r lockRequest) (lockResult,
 	for err == nil {
 		var m jsonReply
 		switch err = wsjson.Read(ctx, c.ws, &m); {
+		case m.ID == r.ID && awaitsClusterVersion(m.Detail):
+			return upgradeNeeded, nil
 		case m.Push == "moved" || m.Code == "no-active" || m.Code == "unavailable":
 			err = fmt.Errorf("not served: %+v", m)
 		case m.ID == r.ID && m.Push == "":
