@@ -47,12 +47,41 @@ func TestPortInUseIsExplained(t *testing.T) {
 	expect(t, server("--native-addr", s.NativeAddr), 1, "choose other ports")
 }
 
+// startBehindRelays starts a cluster with a proxy at each node's peer address. After stop, the links are
+// closed and new ones refused.
+func startBehindRelays(t *testing.T, c *harness.Cluster) (nodes []*harness.Server, stop func()) {
+	ctx, closeLinks := context.WithCancel(t.Context())
+	var relays []*httptest.Server
+	for _, n := range c.Nodes {
+		relay := httptest.NewUnstartedServer(nil)
+		relay.Config.BaseContext = func(net.Listener) context.Context { return ctx }
+		t.Cleanup(relay.Close)
+		n.PeerAddr = relay.Listener.Addr().String()
+		n.NativeAddr, n.HTTPAddr = "127.0.0.1:0", "127.0.0.1:0"     // ports cannot be reserved here
+		n.Env = []string{"HOLDFAST_ADVERTISE_NATIVE=" + n.PeerAddr} // required, but no client is redirected
+		relays = append(relays, relay)
+	}
+	nodes = c.Start(t)
+	for i, relay := range relays {
+		relay.Config.Handler = httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: nodes[i].HTTPAddr})
+		relay.Start()
+	}
+	return nodes, func() {
+		closeLinks()
+		for _, relay := range relays {
+			relay.Close()
+		}
+	}
+}
+
 // Failure detection is slower than the test's timeout, so the standby must recognize a refused connection.
 func TestFailover(t *testing.T) {
-	nodes := harness.NewCluster(t, 2, harness.SlowFailureDetection, "HOLDFAST_REPLICATION=ack").Start(t)
+	cluster := harness.NewCluster(t, 2, harness.SlowFailureDetection, "HOLDFAST_REPLICATION=ack")
+	nodes, stopRelays := startBehindRelays(t, cluster)
 	harness.AwaitReady(t, nodes)
 	token := strings.TrimSpace(expect(t, cli(nodes[0], "acquire", "k", "--lease", "5m"), 0, ""))
 	nodes[0].Kill()
+	stopRelays() // Wine sometimes leaves a killed process's socket open
 	harness.AwaitOK(t, http.DefaultClient, "http://"+nodes[1].HTTPAddr+"/active")
 	harness.AwaitOK(t, http.DefaultClient, "http://"+nodes[1].HTTPAddr+"/")
 	expect(t, cli(nodes[1], "release", "k", token), 0, "")
