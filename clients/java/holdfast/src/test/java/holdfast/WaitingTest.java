@@ -104,26 +104,28 @@ class WaitingTest extends ServerTestBase {
             Holdfast client = Holdfast.builder().addresses(arguments[0]).build();
             Semaphore never = new Semaphore(0);
             for (int i = 1; i < ForkJoinPool.getCommonPoolParallelism(); i++) { // so that no idle thread steals the task
+                int busy = i;
                 ForkJoinPool.commonPool().execute(never::acquireUninterruptibly);
+                await("a busy thread", () -> never.getQueueLength() == busy);
             }
-            await("the busy threads", () -> never.getQueueLength() == ForkJoinPool.getCommonPoolParallelism() - 1);
             Grant grant = client.acquire("pool/held");
             List<Executable> waits = List.of(() -> client.acquire("pool/a"), client.lock("pool/b")::lock, () -> client.holders("pool/a"),
                     () -> client.acquireAsync("pool/c").thenApply(Grant::key).join(), () -> client.acquireAsync("pool/d").get(),
                     () -> client.acquireAsync("pool/e").get(30, SECONDS),
                     () -> assertThrows(TimeoutException.class, () -> client.acquireAsync("pool/held").get(10, MILLISECONDS)),
                     () -> grant.extend(ofSeconds(60)), grant::close, client::close);
-            for (Executable wait : waits) {
-                assertFalse(CompletableFuture.supplyAsync(() -> runsAnotherTask(wait)).get(), "wait " + waits.indexOf(wait));
-            }
+            // Each submission starts a new thread. While others are busy, a thread of Java 17 that is becoming idle can miss one.
+            CompletableFuture.runAsync(() -> assertNoOtherTaskRuns(waits)).get(30, SECONDS);
         }
 
-        private static boolean runsAnotherTask(Executable wait) {
+        private static void assertNoOtherTaskRuns(List<Executable> waits) {
             Thread waiter = Thread.currentThread();
             AtomicBoolean ranHere = new AtomicBoolean();
-            CompletableFuture.runAsync(() -> ranHere.set(Thread.currentThread() == waiter));
-            assertDoesNotThrow(wait);
-            return ranHere.get();
+            for (Executable wait : waits) {
+                CompletableFuture.runAsync(() -> ranHere.compareAndSet(false, Thread.currentThread() == waiter));
+                assertDoesNotThrow(wait);
+                assertFalse(ranHere.get(), "wait " + waits.indexOf(wait));
+            }
         }
     }
 }
