@@ -13,6 +13,7 @@ import (
 const (
 	maxExcerpts     = 4
 	maxExcerptLines = 20
+	maxFailureLines = 6 // from the part that an excerpt omits
 	maxLineBytes    = 240
 )
 
@@ -107,7 +108,9 @@ func excerpt(output string) string {
 	}
 	lines := strings.Split(strings.TrimRight(output, "\n"), "\n")
 	if cut := len(lines) - maxExcerptLines; cut > 1 {
-		lines = slices.Replace(lines, maxExcerptLines/2, maxExcerptLines/2+cut, fmt.Sprintf("    [%d more lines]", cut))
+		const start = maxExcerptLines / 2
+		summary := summarizeOmitted(lines[start : start+cut])
+		lines = slices.Replace(lines, start, start+cut, summary...)
 	}
 	var b strings.Builder
 	for _, line := range lines {
@@ -117,4 +120,18 @@ func excerpt(output string) string {
 		b.WriteString(line + "\n")
 	}
 	return b.String()
+}
+
+// failureLine matches the lines in which Maven, unittest, pytest and Node.js name a failure.
+var failureLine = regexp.MustCompile(`^\s*(\[ERROR\]|FAIL:|ERROR:|FAILED|not ok|✖) +\S`)
+
+// summarizeOmitted returns the first lines that name a failure, and a count of the others.
+func summarizeOmitted(lines []string) []string {
+	var kept []string
+	for _, line := range lines {
+		if len(kept) < maxFailureLines && failureLine.MatchString(line) {
+			kept = append(kept, line)
+		}
+	}
+	return append(kept, fmt.Sprintf("    [%d more lines]", len(lines)-len(kept)))
 }
