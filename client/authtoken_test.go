@@ -35,8 +35,16 @@ func (h *harness) refuseOpenConns() {
 	})
 }
 
-// revoke sends the frame with which a node closes the connections of a revoked token.
+// revoke makes the node refuse the token "old" in a hello, and sends the frame with which a node closes
+// the connections of a revoked token.
 func (h *harness) revoke() {
+	h.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
+		refused := r.Op == wire.OpHello && string(r.Auth) == "old"
+		if refused {
+			c.Reply(r, wire.Reply{Status: wire.StatusError, Code: wire.CodeUnauthenticated, Message: []byte("revoked")})
+		}
+		return refused
+	})
 	for _, c := range h.nodes[0].Conns() {
 		c.Send(wire.Reply{Op: wire.OpError, Status: wire.StatusError, Code: wire.CodeUnauthenticated, Message: []byte("revoked")})
 	}
@@ -65,11 +73,13 @@ func TestRevocationEndsWaitsUnlessTokenWasReplaced(t *testing.T) {
 			held := h.acquire("k")
 			waiter := h.startAcquire(h.Context(), "k", WithWait(time.Minute))
 			replace(token)
+			began := time.Now()
 			h.revoke()
 			if want == "" {
 				h.release(held)
 			}
 			got := <-waiter
+			h.checkElapsed(began, 0, time.Second)
 			if want == "" && got.err != nil || want != "" && (!isRefusal(got.err) || !strings.Contains(got.err.Error(), want)) {
 				h.Errorf("token %.10s: got %v, want %q", token, got.err, want)
 			}
