@@ -3,6 +3,7 @@ package client
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -41,7 +42,7 @@ func (h *harness) revoke() {
 	h.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
 		refused := r.Op == wire.OpHello && string(r.Auth) == "old"
 		if refused {
-			c.Reply(r, wire.Reply{Status: wire.StatusError, Code: wire.CodeUnauthenticated, Message: []byte("revoked")})
+			c.Reply(r, wire.Reply{Status: wire.StatusError, Code: wire.CodeUnauthenticated, Message: []byte("auth: unknown auth token")})
 		}
 		return refused
 	})
@@ -67,7 +68,7 @@ func TestRequestRefusedForReplacedTokenIsRepeated(t *testing.T) {
 }
 
 func TestRevocationEndsWaitsUnlessTokenWasReplaced(t *testing.T) {
-	for token, want := range map[string]string{"old": "revoked", "new": "", strings.Repeat("x", 1<<16): "the limit is 4096"} {
+	for token, want := range map[string]string{"old": "revoked|unknown auth token", "new": "", strings.Repeat("x", 1<<16): "the limit is 4096"} {
 		inBubble(t, 1, func(h *harness) {
 			replace := h.dialWithRotation()
 			held := h.acquire("k")
@@ -80,7 +81,7 @@ func TestRevocationEndsWaitsUnlessTokenWasReplaced(t *testing.T) {
 			}
 			got := <-waiter
 			h.checkElapsed(began, 0, time.Second)
-			if want == "" && got.err != nil || want != "" && (!isRefusal(got.err) || !strings.Contains(got.err.Error(), want)) {
+			if want == "" && got.err != nil || want != "" && (!isRefusal(got.err) || !regexp.MustCompile(want).MatchString(got.err.Error())) {
 				h.Errorf("token %.10s: got %v, want %q", token, got.err, want)
 			}
 		})
