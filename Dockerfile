@@ -18,13 +18,13 @@ RUN go mod download && \
     CGO_ENABLED=0 go build -trimpath go.etcd.io/etcd/server/v3/storage/wal go.etcd.io/raft/v3 \
         github.com/prometheus/client_golang/prometheus/promhttp github.com/gdamore/tcell/v3 github.com/yuin/gopher-lua
 COPY . .
-ARG VERSION=v0.2.3-dev
+ARG VERSION=v0.2.4-dev
 RUN mkdir -p /out/bin /out/data && \
     CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/bin/holdfastd ./cmd/server && \
     CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/bin/holdfast ./cmd/holdfast
 
 FROM scratch
-ARG VERSION=v0.2.3-dev
+ARG VERSION=v0.2.4-dev
 LABEL org.opencontainers.image.title="Holdfast" \
       org.opencontainers.image.description="Distributed lock server: first come, first served, with fencing tokens" \
       org.opencontainers.image.licenses="Apache-2.0" \

@@ -13,7 +13,7 @@ x-container: &container
     context: ..
     args:
       GOPROXY: ${GOPROXY:-} # where Go's modules come from; empty: the public proxy
-      VERSION: ${VERSION:-v0.2.3-dev}
+      VERSION: ${VERSION:-v0.2.4-dev}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

@@ -21,7 +21,7 @@
     <dependency>
       <groupId>holdfast</groupId>
       <artifactId>holdfast-spring-boot-starter</artifactId>
-      <version>0.2.3</version>
+      <version>0.2.4</version>
     </dependency>
   </dependencies>
 
