@@ -119,6 +119,14 @@ test-machines: ## power cuts and the arm64 server under QEMU, and the short test
 	@tools/setup.sh
 	go test -tags machines ./internal/test/e2e/machines -count=1 -v -timeout 2h $(MACHINEFLAGS)
 
+# make must not expand the dollar signs in CMD.
+unexport CMD
+.PHONY: stress
+stress: export STRESS_COMMAND := $(value CMD)
+stress: ## repeat CMD TIMES times (20) beside a busy loop, with stalls of STALL seconds (0.4)
+	@go build -buildvcs=false -o bin/stress ./internal/test/stress
+	@exec bin/stress $(TIMES:%=-times %) $(STALL:%=-stall %) "$$STRESS_COMMAND"
+
 .PHONY: fuzz
 fuzz: ## fuzz each target for FUZZTIME seconds (5)
 	FUZZTIME=$(FUZZTIME) tools/fuzz.sh
