@@ -22,7 +22,7 @@ func (t *Table) handle(c *Conn, r *wire.Request) {
 	defer t.mu.Unlock()
 	s := t.sessionByConn[c]
 	if s == nil {
-		s = &session{id: t.attach(), conn: c}
+		s = &session{id: t.attach(string(c.hello.Load().Owner)), conn: c}
 		t.sessionByConn[c] = s
 		t.sessionByID[s.id] = s
 	}
@@ -38,14 +38,14 @@ func (t *Table) handle(c *Conn, r *wire.Request) {
 }
 
 // attach opens a session in the lock table.
-func (t *Table) attach() locks.Session {
+func (t *Table) attach(owner string) locks.Session {
 	t.lastSession++
-	t.run(locks.Command{Op: locks.OpAttach, Session: t.lastSession, Origin: new(locks.Origin)})
+	t.run(locks.Command{Op: locks.OpAttach, Session: t.lastSession, Origin: &locks.Origin{Owner: owner}})
 	return t.lastSession
 }
 
 func (s *session) send(r *locks.Reply) {
-	frame, ok := s.conn.s.frameFor(r)
+	frame, ok := s.conn.frameFor(r)
 	if !ok {
 		return
 	}
