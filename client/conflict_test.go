@@ -1,0 +1,182 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/internal/test/fakeserver"
+	"holdfast/wire"
+)
+
+// grantWith lets a moment pass, and then has n1 grant every acquire after delay, whoever holds its key.
+func (h *harness) grantWith(token uint64, delay time.Duration) {
+	time.Sleep(time.Millisecond)
+	h.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
+		if r.Op != wire.OpAcquire {
+			return false
+		}
+		acquire := wire.Request{Op: r.Op, ID: r.ID, Key: slices.Clone(r.Key)}
+		time.AfterFunc(delay, func() { c.Reply(&acquire, wire.Reply{Status: wire.StatusGranted, Token: token, LeaseMS: 30_000}) })
+		return true
+	})
+}
+
+func isDisplaced(l *Lock) bool {
+	lost, ok := errors.AsType[*LostError](l.Err())
+	return ok && lost.Reason == LostDenied && l.Context().Err() != nil
+}
+
+func TestGrantEndsTheLocksThatItExcludes(t *testing.T) {
+	exclusive, ticket := WithSlots(1), WithTicket([16]byte{1})
+	for _, c := range []struct {
+		name          string
+		first, second AcquireOption
+		key           string // of the second grant, like token
+		token         uint64
+		lost          bool
+	}{
+		{"a higher token", exclusive, exclusive, "jobs", 9, true},
+		{"a lower token", exclusive, exclusive, "jobs", 1, true},
+		{"an equal token", exclusive, exclusive, "jobs", 5, true},
+		{"a writer after a reader", Shared(), exclusive, "jobs", 9, true},
+		{"a reader after a writer", exclusive, Shared(), "jobs", 9, true},
+		{"a slot after a writer", exclusive, WithSlots(2), "jobs", 9, true},
+		{"a reader after a slot", WithSlots(2), Shared(), "jobs", 9, true},
+		{"a ticket's new grant", ticket, ticket, "jobs", 9, true},
+		{"a ticket's same grant", ticket, ticket, "jobs", 5, false},
+		{"two readers", Shared(), Shared(), "jobs", 9, false},
+		{"two slots", WithSlots(2), WithSlots(3), "jobs", 9, false},
+		{"another key", exclusive, exclusive, "other", 9, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			inBubble(t, 1, func(h *harness) {
+				h.dial()
+				h.grantWith(5, 0)
+				first := h.acquire("jobs", c.first)
+				h.grantWith(c.token, 0)
+				second := h.acquire(c.key, c.second)
+				if isDisplaced(first) != c.lost || second.Err() != nil {
+					h.Errorf("the first lock: %v; the second: %v", first.Err(), second.Err())
+				}
+				time.Sleep(time.Second)
+				if releases := h.nodes[0].Requests(wire.OpRelease); len(releases) > 0 {
+					h.Errorf("releases: %v", releases)
+				}
+			})
+		})
+	}
+}
+
+func TestEveryKindOfAcquireEndsAllReaders(t *testing.T) {
+	for name, acquire := range map[string]func(h *harness) (any, error){
+		"try":   func(h *harness) (any, error) { return h.client.TryAcquire(h.Context(), "jobs") },
+		"token": func(h *harness) (any, error) { return h.client.TryAcquireToken(h.Context(), "jobs") },
+		"all":   func(h *harness) (any, error) { return h.client.AcquireAll(h.Context(), []string{"jobs"}) },
+		"each":  func(h *harness) (any, error) { return h.client.TryAcquireEach(h.Context(), []string{"jobs"}) },
+	} {
+		for released := range 3 {
+			t.Run(fmt.Sprint(name, " ", released), func(t *testing.T) {
+				inBubble(t, 1, func(h *harness) {
+					h.dial()
+					readers := Locks{h.acquire("jobs", Shared()), h.acquire("jobs", Shared()), h.acquire("jobs", Shared())}
+					h.release(readers[released])
+					h.grantWith(1, 0)
+					if _, err := acquire(h); err != nil {
+						h.Fatal(err)
+					}
+					for i, l := range readers {
+						if isDisplaced(l) == (i == released) {
+							h.Errorf("reader %d: %v", i, l.Err())
+						}
+					}
+					h.client.Close()
+					if n := len(h.client.scheduler.byKey); n > 0 {
+						h.Errorf("%d keys are left in the index", n)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestOfTwoGrantsInFlightTheHigherTokenStays(t *testing.T) {
+	for _, observer := range []func(Event){nil, func(Event) {}} {
+		for _, slowToken := range []uint64{1, 9} {
+			inBubble(t, 1, func(h *harness) {
+				h.dial(WithObserver(observer))
+				h.grantWith(slowToken, 50*time.Millisecond)
+				waiting := h.startAcquire(h.Context(), "jobs")
+				h.grantWith(5, time.Millisecond)
+				fast := h.acquire("jobs")
+				slow := <-waiting
+				if overtaken := slowToken < 5; isDisplaced(fast) == overtaken || errors.Is(slow.err, ErrNotAcquired) != overtaken {
+					h.Errorf("the lock with token 5: %v; the acquire with token %d: %v", fast.Err(), slowToken, slow.err)
+				}
+			})
+		}
+	}
+}
+
+func TestOneOfManyConcurrentGrantsStays(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial()
+		var waiting []chan acquireOutcome
+		for i := range 50 {
+			h.grantWith(uint64(i+1), time.Duration(100-i)*time.Millisecond) // all at the same moment
+			waiting = append(waiting, h.startAcquire(h.Context(), "jobs"))
+		}
+		time.Sleep(time.Second)
+		for i, ch := range waiting {
+			got := <-ch
+			if held := got.err == nil && got.lock.Err() == nil; held != (i == 49) {
+				h.Errorf("token %d is held: %v", i+1, held)
+			}
+		}
+	})
+}
+
+// The name moves while the client both holds a key and waits for it.
+func TestOwnWaiterAfterANameHasMoved(t *testing.T) {
+	for knowsLocks, want := range map[bool][]EventKind{
+		false: {EventGranted, EventLost, EventGranted},
+		true:  {EventGranted},
+	} {
+		inBubble(t, 1, func(h *harness) {
+			var mu sync.Mutex
+			var events []EventKind
+			dns := h.dialByName("n1", "", WithObserver(func(e Event) {
+				mu.Lock()
+				defer mu.Unlock()
+				if e.Kind == EventGranted || e.Kind == EventLost {
+					events = append(events, e.Kind)
+				}
+			}))
+			successor := h.addSuccessor()
+			if knowsLocks {
+				successor.Table = h.table()
+			}
+			first := h.acquire("jobs", WithLease(time.Hour))
+			waiting := h.startAcquire(h.Context(), "jobs", WithLease(time.Hour))
+			h.repoint(dns, "n1", time.Second, nodeIP(9))
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			if !slices.Equal(events, want) {
+				h.Errorf("events %v, want %v", events, want)
+			}
+			if knowsLocks {
+				h.release(first)
+			}
+			second := <-waiting
+			if second.err != nil {
+				h.Fatal(second.err)
+			}
+			h.checkErr(second.lock.Release(context.Background()))
+		})
+	}
+}
