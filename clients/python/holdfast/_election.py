@@ -24,17 +24,17 @@ class Candidacy:
         self._leads = True
         self.pauses = Pauses()
 
-    def goes_on(self, error: Exception) -> bool:
+    def goes_on(self, error: Exception | None) -> bool:
         """Judges the error that ended an election or a reign. A lock that was lost leads to another election, whatever
         the work has said to that."""
         led, self._leads = self._leads, False
         again = self._lock._is_lost if led else self._lock._wait is None and _may_pass(error)
         if again:
-            log.info("standing for election on %r again: %s", self._lock.key, error)
+            log.info("standing for election on %r again: %s", self._lock.key, error or "the lock was lost")
         return again
 
 
-def _may_pass(error: Exception) -> bool:
+def _may_pass(error: Exception | None) -> bool:
     """Whether an acquire that failed so may succeed later."""
     if isinstance(error, _errors.ServerError):
         return error.code in (_wire.LIMIT, _wire.UNAVAILABLE)

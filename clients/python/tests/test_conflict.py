@@ -1,0 +1,167 @@
+"""A server that does not know a lock grants its key to the same client again, and a leader's work loses a second lock."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import unittest
+from contextlib import suppress
+from typing import Any
+
+import holdfast
+from holdfast import _errors
+from nodes import Node
+from simulated import SimulatedTest, WatchedTest
+
+SHARED, TICKET = {"shared": True}, {"ticket": b"t" * 16}
+
+# The options of the first grant, whose token is 5; the options, key and token of the second; whether the first is lost.
+CASES: list[tuple[dict[str, Any], dict[str, Any], str, int, bool]] = [
+    ({}, {}, "jobs", 9, True),
+    ({}, {}, "jobs", 1, True),
+    ({}, {}, "jobs", 5, True),
+    ({}, {"wait": 0}, "jobs", 9, True),
+    (SHARED, {}, "jobs", 9, True),
+    ({}, SHARED, "jobs", 9, True),
+    ({}, {"slots": 2}, "jobs", 9, True),
+    ({"slots": 2}, SHARED, "jobs", 9, True),
+    (TICKET, TICKET, "jobs", 9, True),
+    (TICKET, TICKET, "jobs", 5, False),
+    (SHARED, SHARED, "jobs", 9, False),
+    ({"slots": 2}, {"slots": 3}, "jobs", 9, False),
+    ({}, {}, "other", 9, False),
+]
+
+
+class Conflict(WatchedTest):
+    async def test_a_grant_ends_the_locks_that_it_excludes(self) -> None:
+        for first, second, key, token, lost in CASES:
+            with self.subTest(first=first, second=second, key=key, token=token):
+                node = await self.watch(**first)
+                node.token = 5
+                await self.lock.acquire()
+                await asyncio.sleep(1)
+                node.token = token
+                later = self.client.lock(key, **second)
+                await later.acquire()
+                self.assertEqual((self.lock.held, later.held), (not lost, True))
+                await asyncio.sleep(1)
+                self.assertEqual(node.released, [])
+                if lost:
+                    self.assertEqual(self.reported, ["granted", "lost", "granted"])
+                    self.assert_lost(_errors.DENIED, 1)
+
+    async def test_several_keys_end_all_readers(self) -> None:
+        client, node = await self.connect()
+        readers = [client.lock("jobs", shared=True) for _ in range(3)]
+        for reader in readers:
+            await reader.acquire()
+            node.token += 1
+        await readers[0].release()
+        async with client.lock_all(["jobs", "other"]):
+            self.assertEqual([reader.held for reader in readers], [False] * 3)
+        self.assertEqual(client._start().by_key._holds, {})
+
+    async def test_of_two_grants_in_flight_the_higher_token_stays(self) -> None:
+        for token in (1, 9):
+            with self.subTest(token=token):
+                node = await self.watch()
+                node.delay("A", 0.05)
+                slow = asyncio.create_task(self.client.lock("jobs").acquire(wait=10))
+                await asyncio.sleep(0.01)
+                node.token = 5
+                await self.lock.acquire()
+                node.token = token
+                self.assertEqual((await slow, self.lock.held), (token > 5, token < 5))
+                await asyncio.sleep(1)
+                self.assertEqual(node.released, [1] if token < 5 else [])
+
+    async def test_a_reconnection_and_a_release_in_flight_cost_no_lock(self) -> None:
+        node = await self.hold()
+        node.cut_all()
+        await asyncio.sleep(5)
+        node.delay("R", 0.05)
+        release = asyncio.create_task(self.lock.release())
+        await asyncio.sleep(0.01)
+        node.token = 9
+        await self.client.lock("jobs").acquire()
+        await release
+        self.assertEqual(self.reported, ["granted", "granted", "released"])
+
+
+class Lead(SimulatedTest):
+    async def lead(self, own_loss: str, releases: bool, swallows: bool) -> str:
+        """Returns how `lead` ends if the work of its first term loses a second lock."""
+        client, node = await self.connect()
+
+        async def work(own: holdfast.AsyncLock) -> str:
+            if own.token > 1:
+                return "second term"
+            node.token = 2
+            try:
+                async with client.lock("job"):
+                    node.token = 3
+                    if own_loss == "found by the release":
+                        node.intercept("R", lambda request: request.reply("N"))
+                    for token in {"first": (1, 2), "second": (2, 1)}.get(own_loss, (2,)):
+                        node.links[0].push_loss(token, "F")
+                    await asyncio.sleep(1)
+            except holdfast.LockLostError:
+                if not swallows:
+                    raise
+            finally:
+                if releases:
+                    with suppress(holdfast.LockLostError):
+                        await own.release()
+            return "first term"
+
+        try:
+            return await client.lead("jobs", work)
+        except holdfast.LockLostError as error:
+            return f"lost {error.key}"
+
+    async def test_it_judges_by_its_own_lock(self) -> None:
+        for own_loss, releases, swallows in itertools.product(("", "first", "second", "found by the release"), *[(False, True)] * 2):
+            with self.subTest(own_loss=own_loss, releases=releases, swallows=swallows):
+                wanted = "second term" if own_loss else "first term" if swallows else "lost job"
+                self.assertEqual(await self.lead(own_loss, releases, swallows), wanted)
+
+
+class Blocking(unittest.TestCase):
+    """Another client releases locks by token, of which their holder gets no notice."""
+
+    def setUp(self) -> None:
+        node = Node()
+        self.addCleanup(node.kill)
+        self.client = self.enterContext(holdfast.Client(node.address))
+        self.other = self.enterContext(holdfast.Client(node.address))
+
+    def test_a_grant_ends_the_earlier_lock(self) -> None:
+        first = self.client.lock("jobs")
+        first.acquire()
+        self.assertFalse(self.client.lock("jobs").acquire(wait=0))
+        self.assertTrue(first.held)
+        self.other.release("jobs", first.token)
+        with self.client.lock("jobs"):
+            self.assertFalse(first.held)
+
+    def test_lead_judges_by_its_own_lock(self) -> None:
+        terms = ["loses both", "releases its lost lock", "loses the job"]
+
+        def work(own: holdfast.Lock) -> None:
+            term = terms.pop(0)
+            if term != "loses the job":
+                self.other.release("boss", own.token)
+            if term == "releases its lost lock":
+                self.assertRaises(holdfast.LockLostError, own.release)
+                return
+            with self.client.lock("job") as job:
+                self.other.release("job", job.token)
+
+        with self.assertRaisesRegex(holdfast.LockLostError, "job"):
+            self.client.lead("boss", work)
+        self.assertEqual(terms, [])
+
+
+if __name__ == "__main__":
+    unittest.main()
