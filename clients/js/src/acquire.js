@@ -15,6 +15,11 @@ const ANSWER_MS = 1000;
 
 const LIMIT = 5;
 
+/** How a grant can be lost before it arrives. */
+const EARLY_LOSSES = {
+  denied: "the key was granted again", disconnected: "the connection was silent for too long", expired: "the lease was over",
+};
+
 /**
  * Takes a lock. After an error the request is withdrawn.
  *
@@ -161,16 +166,16 @@ class Acquisition {
       return new Retry(answer);
     }
     this.#open = null;
-    if (token <= Number.MAX_SAFE_INTEGER && !unconfirmed && heard < since + leaseMs) {
-      return new Hold(this.#core, this.#order, this.#request, { ...answer, reply });
-    }
+    const valid = token <= Number.MAX_SAFE_INTEGER && !unconfirmed && heard < since + leaseMs;
+    const admitted = valid && this.#core.byKey.displace(this.#order, Number(token), since);
+    if (admitted) return new Hold(this.#core, this.#order, this.#request, { ...answer, reply });
     this.#core.decline(this.#request, token, connection);
     if (token > Number.MAX_SAFE_INTEGER) {
       return new HoldfastError("SERVER", `"${key}": token ${token} is larger than a number can hold exactly`, { key });
     }
-    const cause = lostError(key, Number(token), unconfirmed ? "disconnected" : "expired");
-    const what = unconfirmed ? "the connection was silent for too long" : "the lease was over";
-    return new HoldfastError("NOT_ACQUIRED", `"${key}" not acquired: ${what} before the grant arrived`, { cause, key });
+    const reason = valid ? "denied" : unconfirmed ? "disconnected" : "expired";
+    const cause = lostError(key, Number(token), reason);
+    return new HoldfastError("NOT_ACQUIRED", `"${key}" not acquired: ${EARLY_LOSSES[reason]} before the grant arrived`, { cause, key });
   }
 
   /**

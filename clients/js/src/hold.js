@@ -27,6 +27,9 @@ const PUSHED_REASONS = { X: "expired", F: "forced", S: "superseded" };
 
 /** A lock that was granted: until when it is surely held, and what is done to keep it. */
 export class Hold {
+  /** Whether it was lost other than by closing the client, even if only its release has shown that. */
+  lost = false;
+
   #core;
   #order;
   #request;
@@ -73,6 +76,7 @@ export class Hold {
     this.#order = order;
     this.#request = request;
     this.#token = token;
+    this.received = heard;
     this.slot = reply.slot ?? null;
     this.slotNumbers = slotNumbersOf(reply);
     this.#lease = new Lease(since, leaseMs, heard + order.maxHoldMs);
@@ -82,6 +86,7 @@ export class Hold {
     const { onContended } = order;
     if (onContended) this.#hints = new Hints((waiters) => this.ended ?? onContended(new Lock(this), waiters));
     core.holds.set(token, [...core.handles(token), this]);
+    core.byKey.add(this);
     for (const held of core.heldDuringReplays) held.add(order.key);
     this.#arm();
   }
@@ -141,6 +146,16 @@ export class Hold {
     this.#unfollow = () => signal.removeEventListener("abort", abort);
   }
 
+  /**
+   * @param {import("./options.js").Order} order
+   * @param {number} token
+   * @returns {boolean} whether a server can hold this grant together with that one
+   */
+  canShareKeyWith({ shared, slots, ticket }, token) {
+    const sameGrant = ticket !== undefined && token === this.token;
+    return sameGrant || (shared && this.#order.shared) || (slots > 1 && this.#order.slots > 1);
+  }
+
   // Its end.
 
   #expire() {
@@ -181,6 +196,7 @@ export class Hold {
     if (this.#over) return;
     const advice = reason === "expired" && !this.#order.autoExtend ? "; use autoExtend: true to keep it while the work runs" : "";
     const error = lostError(this.key, this.token, reason, advice);
+    this.lost = reason !== "closed";
     this.#end(error);
     this.#core.tell("lost", error);
     const { onLost } = this.#order;
@@ -194,6 +210,7 @@ export class Hold {
     const others = this.#core.handles(this.#token).filter((hold) => hold !== this);
     if (others.length > 0) this.#core.holds.set(this.#token, others);
     else this.#core.holds.delete(this.#token);
+    this.#core.byKey.remove(this);
     this.#alarm.set(Infinity);
     this.#binding?.remove(this);
     this.#unfollow();
@@ -246,7 +263,8 @@ export class Hold {
       if (delayMs) after(delayMs, forget); // a replay that finds the grant must not cut the delay short
       else forget();
     }
-    if (!outcome.held) throw lostError(key, token, "denied");
+    this.lost = !outcome.held;
+    if (this.lost) throw lostError(key, token, "denied");
     if (mayEndEarly) {
       throw new HoldfastError("NO_ACTIVE", `release "${key}": an earlier, unanswered request may still free the key sooner`, { key });
     }

@@ -104,7 +104,7 @@ simulated("the age of a grant is no excuse", NO_KEEPALIVE, async (client, node) 
 
 simulated("the locks of a connection that is still open end before any listener runs", NO_KEEPALIVE, async (client, node, block) => {
   const locks = [];
-  for (node.token = 1; node.token <= 3; node.token++) locks.push(await client.acquire("jobs", BOUND));
+  for (node.token = 1; node.token <= 3; node.token++) locks.push(await client.acquire(`job-${node.token}`, BOUND));
   assert.equal(linkOf(node, "A", 2), linkOf(node, "A", 0));
   let seen;
   locks[0].signal.addEventListener("abort", () => (seen = locks[2].held));
@@ -326,8 +326,9 @@ simulated("a lock that asks about waiters is reattached, and does not depend on 
 
 simulated("waiters are not reported to a lock that did not ask, or has ended", {}, async (client, node) => {
   const told = [];
-  const plain = await client.acquire("jobs");
-  await client.acquire("jobs", { onContended: (_, waiters) => told.push(waiters) });
+  const ticket = Buffer.alloc(16, 1);
+  const plain = await client.acquire("jobs", { ticket });
+  await client.acquire("jobs", { ticket, onContended: (_, waiters) => told.push(waiters) });
   node.links[0].pushWaiters(1, 1);
   await sleep(10);
   assert.deepEqual([told, plain.held, node.links.length], [[1], true, 2]);

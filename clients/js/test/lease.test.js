@@ -74,7 +74,8 @@ simulated("the release of an expired lock fails, and frees the key early", {}, a
 });
 
 simulated("a lock has one signal, whenever it is first read", {}, async (client) => {
-  const [early, late] = [await client.acquire("jobs"), await client.acquire("jobs")];
+  const ticket = Buffer.alloc(16, 1);
+  const [early, late] = [await client.acquire("jobs", { ticket }), await client.acquire("jobs", { ticket })];
   const { signal } = early;
   assert.equal(early.signal, signal);
   await early.release();
@@ -84,8 +85,9 @@ simulated("a lock has one signal, whenever it is first read", {}, async (client)
 });
 
 simulated("a handle that a listener releases is not lost with the other handles", {}, async (client, node) => {
-  const first = await client.acquire("jobs");
-  const { lock, losses } = await watched(client);
+  const ticket = Buffer.alloc(16, 1);
+  const first = await client.acquire("jobs", { ticket });
+  const { lock, losses } = await watched(client, { ticket });
   first.signal.addEventListener("abort", () => lock.release());
   node.links[0].pushLoss(1, "F");
   await sleep(10);

@@ -1,0 +1,43 @@
+// A server that does not know a lock, such as one that has restarted without a journal, can grant its key to the same client
+// again. That proves the loss of the earlier lock. Two grants of a semaphore are not compared.
+
+/** @typedef {import("./hold.js").Hold} Hold */
+
+/** The held locks by key. Those of one key do not conflict, so a grant that fits one of them fits all. */
+export class KeyIndex {
+  /** @type {Map<string, Set<Hold>>} */
+  #holds = new Map();
+
+  /** @param {Hold} hold */
+  add(hold) {
+    const holds = this.#holds.get(hold.key) ?? new Set();
+    this.#holds.set(hold.key, holds.add(hold));
+  }
+
+  /** @param {Hold} hold */
+  remove(hold) {
+    const holds = this.#holds.get(hold.key);
+    holds?.delete(hold);
+    if (holds?.size === 0) this.#holds.delete(hold.key);
+  }
+
+  /**
+   * Ends the locks that conflict with a new grant, unless that grant is the earlier one, and was overtaken on another
+   * connection. A lower token alone does not show that, because another server's can be lower.
+   *
+   * @param {import("./options.js").Order} order
+   * @param {number} token
+   * @param {number} notBefore the earliest time at which the node can have responded
+   * @returns {boolean} whether the grant may be used
+   */
+  displace(order, token, notBefore) {
+    const conflicts = [];
+    for (const old of this.#holds.get(order.key) ?? []) {
+      if (old.canShareKeyWith(order, token)) break;
+      if (old.held) conflicts.push(old); // an expiry keeps its own reason
+    }
+    if (conflicts.some((old) => token < old.token && notBefore <= old.received)) return false;
+    for (const old of conflicts) old.lose("denied");
+    return true;
+  }
+}

@@ -1,0 +1,102 @@
+// A server that does not know a lock grants its key to the same client again, and a leader's work loses a second lock.
+
+import assert from "node:assert/strict";
+import { simulated, sleep, watched } from "./simulated.js";
+
+const shared = true;
+const ticket = Buffer.alloc(16, 1);
+
+for (const [name, first, second, token, lost, key = "jobs"] of [
+  ["a higher token", {}, {}, 9, true],
+  ["a lower token", {}, {}, 1, true],
+  ["an equal token", {}, {}, 5, true],
+  ["a try", {}, { waitMs: 0 }, 9, true],
+  ["a writer after a reader", { shared }, {}, 9, true],
+  ["a reader after a writer", {}, { shared }, 9, true],
+  ["a slot after a writer", {}, { slots: 2 }, 9, true],
+  ["a reader after a slot", { slots: 2 }, { shared }, 9, true],
+  ["a ticket's new grant", { ticket }, { ticket }, 9, true],
+  ["a ticket's same grant", { ticket }, { ticket }, 5, false],
+  ["a second reader", { shared }, { shared }, 9, false],
+  ["a second slot", { slots: 2 }, { slots: 3 }, 9, false],
+  ["another key", {}, {}, 9, false, "other"],
+]) {
+  simulated(`${name} ${lost ? "ends" : "leaves"} the earlier lock`, {}, async (client, node) => {
+    node.token = 5;
+    const { lock, assertLost } = await watched(client, first);
+    await sleep(1000);
+    node.token = token;
+    const later = await client.acquire(key, second);
+    if (lost) assertLost("denied", 1000);
+    assert.deepEqual([lock.signal.aborted, lock.held, later.held], [lost, !lost, true]);
+    await sleep(1000);
+    assert.deepEqual(node.released, []);
+  });
+}
+
+simulated("several keys end all readers", {}, async (client, node) => {
+  const readers = [];
+  for (; node.token <= 3; node.token++) readers.push(await client.acquire("jobs", { shared }));
+  await readers[0].release();
+  await client.acquireAll(["jobs", "other"]);
+  assert.deepEqual(readers.map(({ signal }) => signal.reason?.code), ["RELEASED", "LOST", "LOST"]);
+});
+
+simulated("a reader that has ended does not hide a writer", {}, async (client, node) => {
+  const locks = [];
+  for (; node.token <= 3; node.token++) locks.push(await client.acquire("jobs", { shared: node.token !== 2 }));
+  assert.deepEqual(locks.map(({ held }) => held), [false, false, true]);
+});
+
+for (const token of [1, 9]) {
+  simulated(`of the tokens 5 and ${token} in flight, the higher stays`, {}, async (client, node) => {
+    node.delay("A", 50);
+    const slow = client.acquire("jobs").then(({ held }) => held, ({ code }) => code);
+    await sleep(10);
+    node.token = 5;
+    const fast = await client.acquire("jobs");
+    node.token = token;
+    await sleep(1000);
+    assert.deepEqual([await slow, fast.held, node.released], token < 5 ? ["NOT_ACQUIRED", true, [1]] : [true, false, []]);
+  });
+}
+
+simulated("an expiry that the next grant reveals keeps its reason", {}, async (client, node, block) => {
+  const { assertLost } = await watched(client, { leaseMs: 1000 });
+  node.token = 9;
+  block(1500);
+  await client.acquire("jobs");
+  assertLost("expired", 1500);
+});
+
+simulated("a reconnection and a release in flight cost no lock", {}, async (client, node) => {
+  const { lock, losses } = await watched(client);
+  for (const link of node.links) link.destroy();
+  await sleep(5000);
+  node.delay("R", 50);
+  node.token = 9;
+  await Promise.all([lock.release(), client.acquire("jobs")]);
+  assert.deepEqual(losses, []);
+});
+
+for (const ownLoss of ["none", "pushed", "found by the release"]) {
+  for (const [releases, swallows] of [[false, false], [false, true], [true, false], [true, true]]) {
+    simulated(`lead judges by its own lock: ${JSON.stringify({ ownLoss, releases, swallows })}`, {}, async (client, node) => {
+      const outcome = await client.lead("jobs", async (own) => {
+        if (own.token > 1) return "second term";
+        node.token = 2;
+        const loss = await client.withLock("job", async () => {
+          node.token = 3;
+          node.links[0].pushLoss(2, "F");
+          if (ownLoss === "pushed") node.links[0].pushLoss(1, "F");
+          if (ownLoss === "found by the release") node.intercept("R", (request) => request.reply("N"));
+          await sleep(10);
+        }).catch((error) => error);
+        if (releases) await own.release().catch(() => {});
+        if (swallows) return "first term";
+        throw loss;
+      }).catch(({ code, key }) => `${code} ${key}`);
+      assert.equal(outcome, ownLoss !== "none" ? "second term" : swallows ? "first term" : "LOST job");
+    });
+  }
+}
