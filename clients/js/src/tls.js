@@ -22,7 +22,7 @@ export function connectTls(host, given, target) {
   /** @param {object} certificate */
   const check = (certificate) => {
     try {
-      result ??= { error: (options.checkServerIdentity ?? tls.checkServerIdentity)(servername || target.host, certificate) };
+      result ??= { error: (options.checkServerIdentity ?? tls.checkServerIdentity)(servername || host, certificate) };
     } catch (error) {
       result = { error: error || new Error("checkServerIdentity failed") };
     }
