@@ -4,6 +4,7 @@ import static holdfast.Time.FOREVER;
 import static holdfast.Time.MILLI;
 import static holdfast.Time.SECOND;
 
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /** Acquires a key. However it fails, it leaves neither a grant nor a queue position behind. */
@@ -114,24 +115,35 @@ final class Acquire extends Call<Grant> {
         Connection connection = answered.connection();
         long now = core.loop.now();
         long start = connection.answered; // the node buffered the grant after it had read that request
+        List<Hold> conflicts = core.holds.conflicts(ticket, reply.token);
         if (start + reply.lease <= now) {
-            Repair.record(answered, ticket, 0);
-            fail(new NotAcquiredException(name() + ": the grant arrived after its lease had ended", true));
-            Release.decline(core, ticket, reply.token, connection); // only now, when a recovery can no longer repeat the acquire
+            refuse(answered, reply, "its lease had ended");
         } else if (spec.bound && !connection.binding.confirms(answered, now)) {
             uncertain = true;
             retry(answered, false); // without a record for repair, which would release the grant that the repeat gets
+        } else if (!conflicts.isEmpty() && conflicts.stream().anyMatch(old -> old.hasOvertaken(reply.token, start))) {
+            refuse(answered, reply, "the key had been granted again");
         } else {
+            conflicts.forEach(old -> old.lose(LossReason.DENIED));
             Repair.record(answered, ticket, 0);
             Lease lease = new Lease(start, now, reply.lease, leaseAt(connection), now + spec.maxHold());
             Hold hold = new Hold(core, ticket, reply, lease, connection);
-            core.events.observe(Event.Kind.ACQUIRED, ticket.key, now - began, "");
             delivery = () -> {
                 hold.start(answered, reply);
                 succeed(hold.grant);
             };
+            core.holds.add(hold); // first, or repairs would take the key for free
+            conflicts.forEach(Hold::advance); // reports their loss
+            core.events.observe(Event.Kind.ACQUIRED, ticket.key, now - began, "");
             delivery.run();
         }
+    }
+
+    /** Declines a grant that was lost before it arrived. */
+    private void refuse(Request answered, Reply reply, String what) {
+        Repair.record(answered, ticket, 0);
+        fail(new NotAcquiredException(name() + ": the grant arrived after " + what, true));
+        Release.decline(core, ticket, reply.token, answered.connection()); // only now, when a recovery can no longer repeat the acquire
     }
 
     @Override

@@ -32,6 +32,9 @@ final class Hold {
     /** Whether the program has the grant. */
     volatile boolean received;
 
+    /** Whether its release has found that it was lost. */
+    volatile boolean releaseDenied;
+
     /** Its position in {@link Holds}, or -1. */
     int index = -1;
 
@@ -107,6 +110,22 @@ final class Hold {
     /** For any thread. Whether the other ticket has to wait for the end of this hold. */
     boolean excludes(Ticket other) {
         return ticket.key.equals(other.key) && ticket.spec.excludes(other.spec) && isHeld();
+    }
+
+    /** Whether a server can hold this grant together with that one. */
+    boolean canShareKeyWith(Spec other, long otherToken) {
+        boolean sameGrant = other.ticket != null && token == otherToken;
+        return sameGrant || (ticket.spec.shared && other.shared) || (ticket.spec.slots > 1 && other.slots > 1);
+    }
+
+    /** Whether a grant that arrives now is older than this one. A lower token alone may come from another server. */
+    boolean hasOvertaken(long otherToken, long earliest) {
+        return otherToken < token && earliest <= granted;
+    }
+
+    /** For any thread. Whether it was lost, even if only its release has shown that. */
+    boolean wasLost() {
+        return ending.loss() != null || releaseDenied;
     }
 
     /** For any thread. */

@@ -64,6 +64,9 @@ final class HoldRelease extends Release {
 
     @Override
     void fail(HoldfastException error) {
+        if (error instanceof LockLostException) {
+            hold.releaseDenied = true;
+        }
         super.fail(error.ofRelease());
     }
 

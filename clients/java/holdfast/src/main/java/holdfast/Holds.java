@@ -2,7 +2,7 @@ package holdfast;
 
 import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.HashSet;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -13,7 +13,7 @@ final class Holds {
     private static final int MAX_DEFERRED = 4096; // per key
 
     private static final class Entry {
-        final Set<Hold> holds = new HashSet<>(2);
+        final Set<Hold> holds = new LinkedHashSet<>(2);
         final List<Runnable> deferred = new ArrayList<>();
     }
 
@@ -65,6 +65,19 @@ final class Holds {
 
     boolean isHeld(String key) {
         return byKey.containsKey(key);
+    }
+
+    /**
+     * Returns the holds that no server would grant together with a new one. A server that does not know them can do that, for example
+     * after a restart without a journal. Two grants of a semaphore are not compared.
+     */
+    List<Hold> conflicts(Ticket ticket, long token) {
+        Entry entry = byKey.get(ticket.key);
+        if (entry == null) {
+            return List.of();
+        }
+        // Those that are held do not conflict with each other, so a grant that fits one of them fits all.
+        return entry.holds.stream().filter(Hold::isHeld).takeWhile(old -> !old.canShareKeyWith(ticket.spec, token)).toList();
     }
 
     /** Runs a task now, or when the client has stopped holding the key. */

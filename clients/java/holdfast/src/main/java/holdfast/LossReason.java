@@ -8,7 +8,7 @@ public enum LossReason {
     FORCED("an operator released it", false),
     /** Another grant has prevailed after a split brain. */
     SUPERSEDED("it was superseded after a cluster merge", false),
-    /** A node has responded that the token does not hold the key. */
+    /** A node has responded that the token does not hold the key, or has granted the key to this client again. */
     DENIED("the server says that it is not held", false),
     /** It was bound to a connection that failed and was not replaced in time. */
     DISCONNECTED("its connection was lost", true),

@@ -4,7 +4,7 @@ package holdfast;
 public final class NotAcquiredException extends HoldfastException {
     private static final long serialVersionUID = 1;
 
-    /** The key was granted, but its lease had ended by the time the client could run. */
+    /** The key was granted, but the grant had ended by the time the client could run. */
     final boolean late;
 
     /** Creates the exception, for example for a mock. */

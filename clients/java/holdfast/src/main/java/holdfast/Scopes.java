@@ -51,9 +51,11 @@ final class Scopes {
             Grant grant = campaign(core, key, spec);
             try {
                 run(grant, term);
-                return;
-            } catch (LockLostException e) {
-                if (!e.isOf(grant)) {
+                if (!grant.hold.wasLost()) {
+                    return;
+                }
+            } catch (Exception e) {
+                if (!grant.hold.wasLost() || (e instanceof InterruptedException && grant.hold.ending.loss() == null)) {
                     throw e;
                 }
                 // An interrupt from elsewhere may have ended the work just before the loss was found.

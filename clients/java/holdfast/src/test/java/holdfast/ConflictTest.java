@@ -1,0 +1,148 @@
+package holdfast;
+
+import static holdfast.testing.Cluster.await;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import holdfast.testing.Cluster;
+import java.io.IOException;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** A server that does not know a lock grants its key to the same client again, and a leader's work loses a second lock. */
+class ConflictTest extends ServerTestBase {
+    private static final Map<String, LockOptions> OPTIONS = Map.of("exclusive", DEFAULTS, "shared", DEFAULTS.shared(),
+            "slot", DEFAULTS.slots(2), "ticket", DEFAULTS.ticket(Arrays.copyOf(new byte[] {1}, 16)));
+
+    private final List<Event.Kind> events = new CopyOnWriteArrayList<>();
+
+    /** Ends a grant on the server alone. */
+    private static void releaseUnnoticed(Grant grant) throws InterruptedException {
+        new Release(grant.hold.core, grant.hold.ticket, grant.token(), 0).run();
+    }
+
+    private ScriptedNode useScriptedNode() throws IOException {
+        ScriptedNode node = new ScriptedNode("n1", "127.0.0.1", 0, "");
+        client.close();
+        client = Holdfast.builder().addresses("127.0.0.1:" + node.port()).observer(event -> {
+            if (event.kind() == Event.Kind.ACQUIRED || event.kind() == Event.Kind.LOST) {
+                events.add(event.kind());
+            }
+        }).build();
+        return node;
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "exclusive, exclusive, jobs, 9, DENIED", "exclusive, exclusive, jobs, 1, DENIED", "exclusive, exclusive, jobs, 5, DENIED",
+        "shared, exclusive, jobs, 9, DENIED", "exclusive, shared, jobs, 9, DENIED", "exclusive, slot, jobs, 9, DENIED",
+        "slot, shared, jobs, 9, DENIED", "ticket, ticket, jobs, 9, DENIED",
+        "ticket, ticket, jobs, 5,", "shared, shared, jobs, 9,", "slot, slot, jobs, 9,", "exclusive, exclusive, other, 9,",
+    })
+    void grantEndsTheLocksThatItExcludes(String first, String second, String secondKey, long token, LossReason loss) throws Exception {
+        try (ScriptedNode node = useScriptedNode()) {
+            Grant earlier = client.acquire("jobs", OPTIONS.get(first));
+            node.token = token;
+            Grant later = client.acquire(secondKey, OPTIONS.get(second));
+            assertEquals(loss, earlier.hold.ending.loss());
+            assertTrue(later.isHeld());
+            await("the second event", () -> events.size() >= 2);
+            assertEquals(loss == null ? Event.Kind.ACQUIRED : Event.Kind.LOST, events.get(1));
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(longs = {1, 9})
+    void ofTwoGrantsInFlightTheHigherTokenStays(long token) throws Exception {
+        try (ScriptedNode node = useScriptedNode()) {
+            node.withholds = true;
+            node.pongs = false; // a pong would show that the slow grant is the later one
+            CompletableFuture<Grant> slow = client.acquireAsync(key);
+            Callable<Void> grant = node.withheld.take();
+            node.withholds = false;
+            Grant fast = client.acquire(key);
+            node.token = token;
+            grant.call();
+            if (token < fast.token()) {
+                assertTrue(assertFails(NotAcquiredException.class, slow).getMessage().contains("granted again"));
+            } else {
+                assertTrue(slow.get().isHeld());
+            }
+            assertEquals(token < fast.token(), fast.isHeld());
+        }
+    }
+
+    @Test
+    void severalKeysEndAllReaders() throws Exception {
+        try (ScriptedNode node = useScriptedNode()) {
+            Grant reader = client.acquire(key, DEFAULTS.shared());
+            node.token = 6;
+            FencedLock lock = client.readWriteLock(key).readLock();
+            lock.lock();
+            node.token = 7;
+            inThread(() -> client.acquireAll(List.of(key, "other"))).get();
+            assertFalse(reader.isHeld());
+            assertFalse(lock.isHeldByCurrentThread());
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({"off, false", "always, true"})
+    void restartCostsALockOnlyWithoutAJournal(String journal, boolean kept) throws Exception {
+        try (Cluster node = Cluster.single("HOLDFAST_JOURNAL=" + journal); Holdfast own = node.builder().build()) {
+            Grant first = own.acquire(key);
+            node.killAll();
+            node.restartAll();
+            assertEquals(kept, own.tryAcquire(key).isEmpty());
+            assertEquals(kept, first.isHeld());
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "none, throws", "none, releases and throws", "pushed, throws", "pushed, releases and throws", "pushed, releases",
+        "found by the release, throws", "found by the release, releases and throws", "found by the release, releases",
+    })
+    void leadJudgesByItsOwnLock(String ownLoss, String ending) throws Exception {
+        AtomicInteger terms = new AtomicInteger();
+        Holdfast.Task<InterruptedException> work = own -> {
+            if (terms.incrementAndGet() > 1) {
+                return;
+            }
+            Grant job = client.acquire("job");
+            releaseUnnoticed(job);
+            LockLostException jobLoss = assertThrows(LockLostException.class, job::close);
+            if (ownLoss.equals("pushed")) {
+                start(() -> server.forceRelease(key));
+                assertThrows(InterruptedException.class, Thread.currentThread()::join);
+            } else if (!ownLoss.equals("none")) {
+                releaseUnnoticed(own);
+                assertNull(own.hold.ending.loss());
+            }
+            if (ending.startsWith("releases")) {
+                own.releaseAsync().handle((released, error) -> true).join();
+            }
+            if (ending.endsWith("throws")) {
+                throw jobLoss;
+            }
+        };
+        if (ownLoss.equals("none")) {
+            assertEquals("job", assertThrows(LockLostException.class, () -> client.lead(key, work)).key());
+        } else {
+            client.lead(key, work);
+            assertEquals(2, terms.get());
+        }
+    }
+}

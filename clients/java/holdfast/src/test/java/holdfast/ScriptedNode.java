@@ -1,0 +1,134 @@
+package holdfast;
+
+import java.io.ByteArrayOutputStream;
+import java.io.DataInputStream;
+import java.io.DataOutputStream;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.nio.ByteBuffer;
+import java.util.Set;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.atomic.AtomicInteger;
+import javax.net.ssl.SSLContext;
+
+/** A node without a lock table. It grants every acquire with {@link #token}, unless it is a standby. */
+final class ScriptedNode implements AutoCloseable {
+    final String name;
+    final Set<Socket> sockets = ConcurrentHashMap.newKeySet();
+    final AtomicInteger accepted = new AtomicInteger();
+    final AtomicInteger ended = new AtomicInteger();
+    final AtomicInteger hellos = new AtomicInteger();
+    final BlockingQueue<Callable<Void>> withheld = new LinkedBlockingQueue<>(); // each sends a grant
+    volatile boolean withholds;
+    volatile boolean pongs = true;
+    volatile long token = 5;
+    volatile String cluster;
+    volatile String redirect; // null if it is active, and otherwise the address of n2, or empty
+    volatile SSLContext tls;
+
+    private final ServerSocket listener;
+
+    ScriptedNode(String name, String ip, int port, String cluster) throws IOException {
+        this.name = name;
+        this.cluster = cluster;
+        listener = new ServerSocket(port, 50, InetAddress.getByName(ip));
+        ServerTestBase.inThread(() -> {
+            while (true) {
+                Socket socket = listener.accept();
+                sockets.add(socket);
+                accepted.incrementAndGet();
+                ServerTestBase.inThread(() -> serve(socket));
+            }
+        });
+    }
+
+    int port() {
+        return listener.getLocalPort();
+    }
+
+    void cut() throws IOException {
+        for (Socket socket : Set.copyOf(sockets)) {
+            socket.close();
+            sockets.remove(socket);
+        }
+    }
+
+    /** Pushes the list of nodes, with the current cluster ID. */
+    void report(String nodes) throws IOException {
+        for (Socket socket : sockets) {
+            send(socket, "N\0", 0, new byte[0], nodes, cluster);
+        }
+    }
+
+    @Override
+    public void close() throws IOException {
+        listener.close();
+        cut();
+    }
+
+    private Void serve(Socket plain) throws IOException {
+        SSLContext context = tls;
+        try (Socket socket = context == null ? plain : context.getSocketFactory().createSocket(plain, null, true)) {
+            DataInputStream in = new DataInputStream(socket.getInputStream());
+            for (int length = in.readInt(); length < 4096 && !listener.isClosed(); length = in.readInt()) { // a TLS record is longer
+                char op = (char) in.readByte();
+                in.readByte();
+                byte[] key = new byte[in.readShort()];
+                int id = in.readInt();
+                in.readFully(key);
+                in.skipNBytes(length - 8L - key.length);
+                respond(socket, op, id, key);
+            }
+            return null;
+        } finally {
+            sockets.remove(plain);
+            ended.incrementAndGet();
+        }
+    }
+
+    private void respond(Socket socket, char op, int id, byte[] key) throws IOException {
+        String target = redirect;
+        if (op == 'H') {
+            hellos.incrementAndGet();
+            send(socket, "HA", id, key, (short) 1, target == null ? 'A' : 'S', name, "", (short) 1024, 600_000, 86_400_000, "", "",
+                    "host:7621 #" + name, 3, 5000, cluster);
+        } else if (op != 'P' && target != null) {
+            send(socket, op + "M", id, key, target, target.isEmpty() ? "" : "n2");
+        } else if (op == 'A' && withholds) {
+            withheld.add(() -> send(socket, "AA", id, key, token, 600_000));
+        } else if (op == 'A') {
+            send(socket, "AA", id, key, token, 600_000);
+        } else if (op != 'P' || pongs) {
+            send(socket, op == 'P' ? "PP" : op + "N", id, key);
+        }
+    }
+
+    private synchronized Void send(Socket socket, String kind, int id, byte[] key, Object... fields) throws IOException {
+        ByteArrayOutputStream body = new ByteArrayOutputStream();
+        DataOutputStream out = new DataOutputStream(body);
+        out.writeBytes(kind);
+        out.writeShort(key.length);
+        out.writeInt(id);
+        out.write(key);
+        for (Object field : fields) {
+            if (field instanceof String text) {
+                out.writeUTF(text);
+            } else if (field instanceof Character letter) {
+                out.writeByte(letter);
+            } else if (field instanceof Short number) {
+                out.writeShort(number);
+            } else if (field instanceof Integer number) {
+                out.writeInt(number);
+            } else {
+                out.writeLong((Long) field);
+            }
+        }
+        socket.getOutputStream().write(ByteBuffer.allocate(4 + body.size()).putInt(body.size()).put(body.toByteArray()).array());
+        return null;
+    }
+}
