@@ -81,15 +81,16 @@ func nodeIP(i int) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2, byte(i
 
 func nodeIPAddr(i int) string { return nodeIP(i).String() + ":7620" }
 
-// dialByName connects to one name. Each node has its own, and "all" has the addresses of all.
-func (h *harness) dialByName(name, cluster string, opts ...Option) *fakeDNS {
+// dialByName connects to names, separated by spaces. Each node has its own, and "all" has the addresses of all.
+func (h *harness) dialByName(names, cluster string, opts ...Option) *fakeDNS {
 	d := &fakeDNS{net: h.net, records: map[string][]netip.Addr{}}
 	for i, s := range h.nodes {
 		s.Instance, s.Cluster = "i"+s.Node, cluster
 		d.records[s.Node], d.records["all"] = []netip.Addr{nodeIP(i)}, append(d.records["all"], nodeIP(i))
 		h.net.Add(nodeIPAddr(i), s)
 	}
-	h.client = h.newClient([]string{name}, append(opts, func(c *config) { c.dial, c.lookup = d.dial, d.lookup })...)
+	useDNS := func(c *config) { c.dial, c.lookup = d.dial, d.lookup }
+	h.client = h.newClient(strings.Fields(names), append([]Option{useDNS}, opts...)...)
 	time.Sleep(time.Second) // until all initial connections are open
 	return d
 }

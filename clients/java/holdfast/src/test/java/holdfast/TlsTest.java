@@ -1,6 +1,8 @@
 package holdfast;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotSame;
+import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -12,10 +14,12 @@ import java.nio.file.Path;
 import java.security.KeyStore;
 import java.security.cert.CertificateFactory;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
@@ -26,6 +30,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** TLS and mutual TLS, with keys from openssl. */
 @Timeout(value = 90, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
@@ -167,6 +172,78 @@ class TlsTest {
         try (Cluster plain = Cluster.single()) {
             assertRefused("TLS context", plain.builder().tlsContextSupplier(() -> null));
         }
+    }
+
+    @Test
+    void eachSettingAloneTurnsTlsOn() throws Exception {
+        SSLContext context = SSLContext.getDefault();
+        List<HoldfastBuilder> builders = new ArrayList<>(List.of(Holdfast.builder().tls(true), Holdfast.builder().tlsCa(file("ca.pem")),
+                Holdfast.builder().tlsClientCertificate(file("ec.pem"), file("ec.key")), Holdfast.builder().tlsServerName("locks"),
+                Holdfast.builder().tlsContext(context), Holdfast.builder().tlsContextSupplier(() -> context)));
+        builders.forEach(builder -> builder.fromEnv(Map.of("HOLDFAST_TLS", "false")));
+        Stream.of(Map.of("HOLDFAST_TLS", "true"), Map.of("HOLDFAST_TLS_CA", file("ca.pem").toString()),
+                Map.of("HOLDFAST_TLS_SERVER_NAME", "locks"), Map.of("HOLDFAST_TLS_SERVER_NAME", "locks", "HOLDFAST_TLS", "false"),
+                Map.of("HOLDFAST_TLS_CERT", file("ec.pem").toString(), "HOLDFAST_TLS_KEY", file("ec.key").toString()))
+                .forEach(env -> builders.add(Holdfast.builder().fromEnv(env)));
+        for (HoldfastBuilder builder : builders) {
+            try (ScriptedNode plain = new ScriptedNode("n1", "127.0.0.1", 0, "");
+                    Holdfast client = builder.addresses("127.0.0.1:" + plain.port()).build()) {
+                Cluster.await("a dial", () -> plain.ended.get() > 0 || !client.status().active().isEmpty());
+                assertEquals(0, plain.hellos.get(), "hellos in plain text with setting " + builders.indexOf(builder));
+            }
+        }
+    }
+
+    @Test
+    void refusesSettingsThatItWouldIgnore() throws Exception {
+        SSLContext context = SSLContext.getDefault();
+        Map.of(named.builder().tls(false).tlsCa(file("ca.pem")), "is false",
+                named.builder().tls(false).tlsClientCertificate(file("ec.pem"), file("ec.key")), "is false",
+                named.builder().tls(false).tlsServerName("locks"), "is false",
+                named.builder().tls(false).tlsContextSupplier(() -> context), "is false",
+                named.builder().tlsContext(context).tlsCa(file("ca.pem")), "cannot be combined",
+                named.builder().tlsContext(context).tlsClientCertificate(file("ec.pem"), file("ec.key")), "cannot be combined",
+                named.builder().fromEnv(Map.of("HOLDFAST_TLS_CERT", file("ec.pem").toString())), "both or neither",
+                named.builder().fromEnv(Map.of("HOLDFAST_TLS_KEY", file("ec.key").toString())), "both or neither").forEach((builder, reason) -> {
+                    String message = assertThrows(IllegalArgumentException.class, () -> builder.build().close(), reason).getMessage();
+                    assertTrue(message.contains(reason), message);
+                });
+    }
+
+    @Test
+    void asksTheSupplierForEachConnection() throws Exception {
+        AtomicReference<SSLContext> context = new AtomicReference<>(SSLContext.getDefault());
+        try (Holdfast client = named.builder().tlsContextSupplier(context::get).tlsServerName("localhost").build()) {
+            assertThrows(NoActiveException.class, () -> client.acquire("key"));
+            context.set(new PemFiles(new TextFile("ca", file("ca.pem")), null, null).context(warning -> { }));
+            client.awaitReady(Duration.ofSeconds(20));
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {0, 1, 2})
+    void noticesTheRenewalOfEachFileAlone(int renewed) throws Exception {
+        List<TextFile> pem = new ArrayList<>();
+        for (String name : List.of("ca.pem", "ec.pem", "ec.key")) { // links, as in a mounted Kubernetes secret
+            pem.add(new TextFile(name, Files.createSymbolicLink(file("link" + renewed + name), copy(name, renewed + name))));
+        }
+        PemFiles source = new PemFiles(pem.get(0), pem.get(1), pem.get(2));
+        Path path = pem.get(renewed).path();
+        String text = Files.readString(path);
+        List<String> warnings = new ArrayList<>();
+        for (int renewals = 1; renewals <= 2; renewals++) {
+            SSLContext before = source.context(warnings::add);
+            assertSame(before, source.context(warnings::add));
+            Files.writeString(path, "incomplete");
+            assertSame(before, source.context(warnings::add));
+            assertSame(before, source.context(warnings::add));
+            assertEquals(renewals, warnings.size());
+            Files.writeString(path, "renewal " + renewals + "\n" + text);
+            assertNotSame(before, source.context(warnings::add));
+        }
+        SSLContext last = source.context(warnings::add);
+        Files.delete(path);
+        assertSame(last, source.context(warnings::add));
     }
 
     @Test

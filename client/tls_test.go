@@ -1,0 +1,126 @@
+package client
+
+import (
+	"context"
+	"crypto/tls"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"holdfast/internal/certs/certstest"
+	"holdfast/internal/connenv"
+	"holdfast/internal/test/fakeserver"
+	"holdfast/wire"
+)
+
+var validNow = certstest.Period{From: -time.Hour, Until: time.Hour}
+
+func TestEachTLSVariableAloneTurnsVerificationOn(t *testing.T) {
+	ca := certstest.New(t, "ca")
+	pair := ca.Issue(t, validNow, "client")
+	for i, env := range [][]string{{"TLS=true"}, {"TLS_CA=" + ca.File}, {"TLS_CERT=" + pair.Cert, "TLS_KEY=" + pair.Key}, {"TLS_SERVER_NAME=locks"}} {
+		for _, off := range []string{"TLS=", "TLS=false"} {
+			cfg, err := configFromEnv(t, append([]string{off}, env...))
+			if err != nil || cfg.tls == nil {
+				t.Fatalf("%s %q: no TLS, error %v", off, env, err)
+			}
+			got := []bool{cfg.tls.InsecureSkipVerify, cfg.tls.RootCAs != nil, len(cfg.tls.Certificates) == 1, cfg.tls.ServerName == "locks"}
+			if want := []bool{false, i == 1, i == 2, i == 3}; !slices.Equal(got, want) {
+				t.Errorf("%s %q: unverified, CA, certificate and name are %v, want %v", off, env, got, want)
+			}
+		}
+	}
+	if _, err := configFromEnv(t, []string{"TLS_KEY=" + pair.Key}); err == nil {
+		t.Error("a key without a certificate is accepted")
+	}
+}
+
+// terminateTLS returns a connection that leads to nc through a TLS server with that configuration.
+func terminateTLS(nc net.Conn, cfg *tls.Config) net.Conn {
+	near, far := net.Pipe()
+	secure := tls.Server(far, cfg)
+	relay := func(to, from net.Conn) {
+		io.Copy(to, from)
+		far.Close()
+		nc.Close()
+	}
+	go relay(nc, secure)
+	go relay(secure, nc)
+	return connWithRemote{near, nc.RemoteAddr()}
+}
+
+// Lookups outlast every dial by name, so the client dials only IP addresses.
+func TestTLSVerifiesTheNameAtEveryAddress(t *testing.T) {
+	for _, c := range []struct {
+		name, serverName, certified string // an empty certified is a server without TLS
+		accepted                    bool
+	}{
+		{"the name", "", "n1", true},
+		{"only IP addresses", "", "other", false},
+		{"the configured name", "locks", "locks", true},
+		{"not the configured name", "locks", "n1", false},
+		{"no TLS", "", "", false},
+	} {
+		for where, ip := range map[string]int{"last address": 0, "new address": 9} {
+			t.Run(where+"/"+c.name, func(t *testing.T) {
+				inBubble(t, 1, func(h *harness) {
+					ca := certstest.New(h, "ca")
+					trusting, err := connenv.TLSFlags{CA: ca.File}.Config(func(string) string { return "" })
+					if err != nil {
+						h.Fatal(err)
+					}
+					configFor := func(hosts ...string) *tls.Config {
+						files := ca.Issue(h, validNow, hosts...)
+						pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
+						if err != nil {
+							h.Fatal(err)
+						}
+						return &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: trusting.RootCAs, ServerName: c.serverName, ClientAuth: tls.RequireAnyClientCert}
+					}
+					var configs sync.Map // by address
+					configs.Store(nodeIPAddr(0), configFor("n1", "locks"))
+					dns := h.dialByName("n1", "ours", WithTLS(configFor("client")), func(cfg *config) {
+						dial := cfg.dial
+						cfg.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+							nc, err := dial(ctx, network, addr)
+							if err != nil {
+								return nil, err
+							}
+							if server, ok := configs.Load(nc.RemoteAddr().String()); ok {
+								return terminateTLS(nc, server.(*tls.Config)), nil
+							}
+							return nc, nil
+						}
+					})
+					h.acquire("before")
+
+					var hellos atomic.Int32
+					h.addNode(ip, "n9", "ours").SetHook(func(_ *fakeserver.Conn, r *wire.Request) bool {
+						if r.Op == wire.OpHello {
+							hellos.Add(1)
+						}
+						return false
+					})
+					switch {
+					case c.certified == "":
+						configs.Delete(nodeIPAddr(ip))
+					case c.accepted:
+						configs.Store(nodeIPAddr(ip), configFor(c.certified))
+					default:
+						configs.Store(nodeIPAddr(ip), configFor(c.certified, nodeIP(ip).String()))
+					}
+					before := h.countDials(nodeIPAddr(ip))
+					h.repoint(dns, "n1", slowerThanADial, nodeIP(ip))
+					time.Sleep(2 * slowerThanADial)
+					if dials := h.countDials(nodeIPAddr(ip)) - before; dials == 0 || (hellos.Load() > 0) != c.accepted {
+						h.Errorf("%d hellos after %d dials", hellos.Load(), dials)
+					}
+				})
+			})
+		}
+	}
+}
