@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/client"
+	"holdfast/cmd/holdfast/internal/conformance/lines"
 	"holdfast/wire"
 )
 
@@ -15,6 +16,7 @@ var abandonedFaults = map[string]fault{
 		mustFail: []string{
 			"13 a cancelled acquire that outlives its lookup and is dropped", "13 a cancelled acquire that outlives its lookup and is redirected",
 			"13 an unanswered acquire whose repeat is cancelled", "13 an unanswered acquire whose repeat is not granted",
+			"13 an unanswered acquire whose repeat is removed",
 		},
 		onReply:   forgetTicketAt(func(r *wire.Reply) bool { return r.Status == wire.StatusNotGranted || r.Status == wire.StatusCancelled }),
 		onRequest: dropForgottenLookup,
@@ -23,6 +25,24 @@ var abandonedFaults = map[string]fault{
 		mustFail:  []string{"13 a cancel after a redirect"},
 		onReply:   forgetTicketAt(func(r *wire.Reply) bool { return r.Status == wire.StatusMoved && !r.InDoubt }),
 		onRequest: dropForgottenLookup,
+	},
+	"withdraws a try that its repeat has won": {
+		mustFail: []string{"13 an unanswered acquire whose repeat is granted"},
+		onReply: func(p *proxy, r *wire.Reply) bool {
+			lookup := p.sentByID[r.ID].Request
+			if r.Status == wire.StatusGranted && lookup.Flags == wire.FlagTry|wire.FlagRetry && !isUnusedLookup(&lookup) {
+				lookup.Attempt, lookup.Options = wire.AttemptLast, wire.OptionUnused
+				p.forward(&lookup)
+			}
+			return true
+		},
+	},
+	"announces a background release that it lacks": {
+		mustFail: []string{"13 a failed release is completed"},
+		onResponse: func(_ *faultInjector, a *lines.Response) bool {
+			a.Ops = append(a.Ops, lines.CapabilityBackgroundRelease)
+			return true
+		},
 	},
 	"gives up a cancel after two seconds": {
 		mustFail: []string{"13 a cancel during an outage"},

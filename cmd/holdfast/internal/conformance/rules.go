@@ -10,8 +10,9 @@ func Rules() []Rule {
 	required := slices.Concat(
 		driverRules, connectionRules, connSelectionRules, pipeliningRules, redirectRules, dropRules, releaseRules, cancelRules, leaseRules, extendRules, pingRules,
 		extendOrderingRules, boundRules, replacementRules, ticketRules, replayRules, challengeRules, foreignNodeRules, holdersRules, weightRules,
+		repeatedGrantRules,
 	)
-	recommended := slices.Concat(echoRules, attemptRules, inDoubtRules, abandonedRules, nodeListRules, foreignRedirectRules, frozenNodeRules)
+	recommended := slices.Concat(echoRules, attemptRules, inDoubtRules, abandonedRules, unansweredRules, nodeListRules, foreignRedirectRules, frozenNodeRules, conflictRules)
 	var rules []Rule
 	for i, s := range slices.Concat(required, recommended) {
 		rules = append(rules, Rule{Behaviour: s.behaviour, Name: s.name, Limits: s.limits, Recommended: i >= len(required), script: s.script})

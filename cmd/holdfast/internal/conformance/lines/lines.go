@@ -54,6 +54,10 @@ const (
 // slot numbers and weights.
 const CapabilityWeight = "weight"
 
+// CapabilityBackgroundRelease, in Response.Ops, says that the client continues a failed release by
+// itself while the lease lasts.
+const CapabilityBackgroundRelease = "background-release"
+
 // ModeShared is the Command.Mode of a shared lock.
 const ModeShared = "shared"
 

@@ -59,7 +59,7 @@ public final class Driver {
         switch ((String) command.get("op")) {
             case "new" -> {
                 client = build(command);
-                return () -> Map.of("ops", List.of("holders", "follow", "weight"));
+                return () -> Map.of("ops", List.of("holders", "follow", "weight", "background-release"));
             }
             case "acquire" -> {
                 CompletableFuture<Grant> acquire = client.acquireAsync(key, options(command));
