@@ -344,7 +344,11 @@ export class Roster {
   moved(connection, address = "", node = "") {
     if (!connection.ended) { // else it speaks of the past
       if (connection.name === this.active) this.#forgetActive();
-      for (const other of this.connections()) if (other.name === connection.name) other.standby = true;
+      for (const other of this.connections()) {
+        if (other.name !== connection.name) continue;
+        other.standby = true;
+        other.outageReason = connection.outageReason;
+      }
     }
     this.scouts.recordNamedActive(node, this.#configured().every((member) => member.node !== node), this.#lostActiveAt);
     this.#redirect = null;
