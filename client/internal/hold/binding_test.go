@@ -88,3 +88,50 @@ func TestBindingEndsWithinTheGracePeriod(t *testing.T) {
 	explore(world{binding: b, now: tick, due: b.PingAt()})
 	t.Log(len(seen), "states")
 }
+
+func TestBindingLimits(t *testing.T) {
+	for grace, want := range map[time.Duration]time.Duration{0: 800 * time.Millisecond, 10 * time.Second: 8 * time.Second} {
+		if got := Window(grace); got != want {
+			t.Errorf("the window of %v is %v, want %v", grace, got, want)
+		}
+	}
+	open, closed := Binding[instant]{OpenAt: 100, Window: 80}, Binding[instant]{OpenAt: 100, Window: 80, Closed: true}
+	for claim, holds := range map[string]bool{
+		"a closed binding expires with its window":       !closed.Expired(179) && closed.Expired(180),
+		"an open one does not expire":                    !open.Expired(1000),
+		"a response may be a quarter of the window late": open.Replaces(Binding[instant]{OpenAt: 120}) && !open.Replaces(Binding[instant]{OpenAt: 121}),
+		"any response replaces a closed binding":         open.Replaces(Binding[instant]{OpenAt: 1000, Closed: true}),
+	} {
+		if !holds {
+			t.Errorf("not true: %s", claim)
+		}
+	}
+}
+
+func TestWatchAfterAPause(t *testing.T) {
+	type check struct {
+		now, openAt instant
+		closed      bool
+		action      Action
+		again       instant
+	}
+	for name, checks := range map[string][]check{
+		"no pause":                       {{120, 100, false, Ping, 140}, {140, 100, false, Disconnect, 150}, {150, 100, true, Redial, 160}, {175, 100, true, Redial, 180}},
+		"a short delay is no pause":      {{120, 100, false, Ping, 140}, {150, 100, false, Disconnect, 160}},
+		"one more ping":                  {{120, 100, false, Ping, 140}, {151, 100, false, Ping, 171}, {171, 100, false, Disconnect, 180}},
+		"a second pause gains nothing":   {{500, 100, false, Ping, 520}, {900, 100, false, Lose, 0}},
+		"unless the node has responded":  {{500, 100, false, Ping, 520}, {900, 500, false, Ping, 920}},
+		"a closed binding gains nothing": {{180, 100, true, Lose, 0}},
+		"nor one that closes afterwards": {{500, 100, false, Ping, 520}, {501, 100, true, Lose, 0}},
+	} {
+		var w Watch[instant]
+		due := instant(120)
+		for _, c := range checks {
+			var action Action
+			action, due = w.Check(Binding[instant]{OpenAt: c.openAt, Window: 80, Closed: c.closed}, due, c.now)
+			if action != c.action || due != c.again {
+				t.Errorf("%s: at %d got action %d until %d, want %d until %d", name, c.now, action, due, c.action, c.again)
+			}
+		}
+	}
+}

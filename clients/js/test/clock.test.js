@@ -81,6 +81,14 @@ test("an alarm rings once, at the last time that was set", () => withClock((time
   assert.deepEqual([rung, delays(timers)], [[200], []]);
 }));
 
+test("an alarm that was switched off has no timer, and can be set to the same time again", () => withClock((timers) => {
+  const alarm = new Alarm(assert.fail);
+  for (const [at, wanted] of [[100, [100]], [Infinity, []], [100, [100]]]) {
+    alarm.set(at);
+    assert.deepEqual(delays(timers), wanted);
+  }
+}));
+
 test("a binding pings at exactly a quarter of its window, and closes at exactly half", () => withClock((_, fire) => {
   const calls = [];
   const record = (name) => () => calls.push([name, performance.now()]);

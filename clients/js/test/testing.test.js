@@ -58,6 +58,61 @@ test("endOutage gives up on a client that cannot connect", { timeout: 20_000 }, 
   await assert.rejects(server.endOutage(), /not reconnected/);
 });
 
+test("several holders and waiters", async (t) => {
+  const server = await start(t);
+  const acquire = async (owner) => ({ owner, token: (await server.client({ owner }).acquire(KEY, { slots: 3 })).token });
+  const holders = [await acquire("a"), await acquire(""), await acquire("c")];
+  assert.deepEqual(await Promise.all([server.holders(KEY), server.holders("other")]), [holders, []]);
+  const waiters = Promise.all([acquire("next"), acquire("next")]);
+  await server.waitQueued(KEY, 2);
+  await server.waitQueued(KEY, 1, { timeoutMs: 0 });
+  await assert.rejects(server.waitQueued(KEY, 3, { timeoutMs: 0 }), /2 callers wait/);
+  await server.expire(KEY);
+  assert.deepEqual(await server.holders(KEY), (await waiters).sort((a, b) => a.token - b.token));
+});
+
+test("waitQueued keeps its timeout", async (t) => {
+  const server = await start(t);
+  let time = 0;
+  t.mock.method(runtime, "now", () => (time += 1000));
+  await assert.rejects(server.waitQueued(KEY, 1, { timeoutMs: 3000 }), /after 3000 ms/);
+  assert.equal(time, 4000);
+});
+
+test("options replace the defaults", async (t) => {
+  const server = await start(t);
+  assert.throws(() => server.client({ reconnectMs: -1 }), /reconnectMs/);
+});
+
+test("endOutage waits for every open client", async (t) => {
+  const server = await start(t);
+  await server.startOutage();
+  const [closed, ...clients] = [20, 20, 500].map((reconnectMs) => server.client({ reconnectMs }));
+  await closed.close();
+  await assert.rejects(clients[1].tryAcquire(KEY), { code: "NO_ACTIVE" });
+  await server.endOutage();
+  assert.deepEqual(clients.map((client) => client.status().active), ["test", "test"]);
+});
+
+test("close ends the outage, then closes every client, and then stops the server", async (t) => {
+  const server = await startServer();
+  await server.startOutage();
+  const clients = [server.client(), server.client()];
+  const close = clients[0].close.bind(clients[0]);
+  clients[0].close = () => clients[0].ready({ signal: AbortSignal.timeout(20_000) }).finally(close);
+  await server.close();
+  for (const client of clients) await assert.rejects(client.tryAcquire(KEY), { code: "CLOSED" });
+});
+
+test("the program stays alive during each call", async (t) => {
+  const use = `async (server) => {
+    await server.waitQueued("k", 1, { timeoutMs: 100 }).catch(() => {});
+    await server.close();
+    console.log("closed");
+  }`;
+  assert.equal(await run(t, use, { HOLDFASTD }), "closed");
+});
+
 test("servers share nothing", async (t) => {
   const servers = await Promise.all([start(t), start(t), start(t)]);
   for (const server of servers) assert.ok(await server.client().tryAcquire(KEY));

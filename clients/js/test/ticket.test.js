@@ -6,4 +6,6 @@ test("tickets are complete and distinct, also after later batches", () => {
   const tickets = Array.from({ length: 1000 }, newTicket);
   assert.ok(tickets.every(({ length }) => length === 16));
   assert.equal(new Set(tickets.map((ticket) => ticket.join())).size, tickets.length);
+  const halves = tickets.flatMap((ticket) => [ticket.subarray(0, 8).join(), ticket.subarray(8).join()]);
+  assert.equal(new Set(halves).size, halves.length, "tickets share bytes");
 });

@@ -31,7 +31,8 @@ function read(...chunks) {
   return replies;
 }
 
-test("requests are encoded to the byte", () => {
+test("requests are encoded to the byte", (t) => {
+  t.mock.method(Buffer, "allocUnsafe", (size) => Buffer.alloc(size, 0xaa)); // no byte may be left as it was
   const known = vectors("requests").filter(({ trailing }) => !trailing);
   assert.ok(known.length > 20);
   for (const { name, frame, hex } of known) assert.equal(encodeRequest(translate(frame), frame.id ?? 0).toString("hex"), hex, name);

@@ -48,6 +48,62 @@ class ServerTest(unittest.TestCase):
             self.assertTrue(client.lock("other", wait=0).acquire())
         self.assertEqual(self.server.holders(KEY), [])
 
+    def test_several_holders_and_waiters(self) -> None:
+        locks = {owner: self.server.client(owner=owner).lock(KEY, slots=3, wait=PATIENCE) for owner in ("a", "", "c")}
+        for lock in locks.values():
+            lock.acquire()
+        self.assertEqual(self.server.holders(KEY), [(owner, lock.token) for owner, lock in locks.items()])
+        with ThreadPoolExecutor() as pool:
+            for _ in range(2):
+                pool.submit(self.server.client(owner="next").lock(KEY, slots=3, wait=PATIENCE).acquire)
+            self.server.wait_queued(KEY, 2)
+            self.server.wait_queued(KEY, 1, timeout=0)
+            self.assertRaisesRegex(TimeoutError, "2 callers wait", self.server.wait_queued, KEY, 3, timeout=0)
+            self.server.expire(KEY)
+            self.assertEqual([holder.owner for holder in self.server.holders(KEY)], ["next", "next"])
+
+    def test_wait_queued_keeps_its_timeout(self) -> None:
+        with mock.patch("holdfast.testing.now", side_effect=[100, 101, 104, 105]) as clock:
+            self.assertRaises(TimeoutError, self.server.wait_queued, KEY, 1, timeout=5)
+        self.assertEqual(clock.call_count, 4)
+
+    def test_options_replace_the_defaults(self) -> None:
+        for make in self.server.client, self.server.async_client:
+            self.assertEqual([make(owner="a")._config.reconnect, make(reconnect=7)._config.reconnect], [0.02, 7])
+
+    def test_end_outage_waits_for_every_open_client(self) -> None:
+        self.server.start_outage()
+        closed, *clients = (self.server.client() for _ in range(3))
+        closed.close()
+        self.server.end_outage()
+        self.assertEqual([client.status().active for client in clients], ["test", "test"])
+        self.server.client(tls=True)
+        with mock.patch("holdfast.testing._TIMEOUT", 0.01):
+            self.assertRaises(holdfast.NoActiveError, self.server.end_outage)
+
+    def test_threads_get_their_own_responses(self) -> None:
+        keys = [str(n) for n in range(8)]
+        with self.server.client().lock_all(keys) as lock, ThreadPoolExecutor(8) as pool:
+            tokens = [holders[0].token for holders in pool.map(self.server.holders, 100 * keys)]
+            self.assertEqual(tokens, [lock.tokens[key] for key in 100 * keys])
+
+    def test_a_block_ends_the_outage_and_then_closes_every_client(self) -> None:
+        with self.assertRaises(KeyError), self.server:
+            self.server.start_outage()
+            clients = [self.server.client(), self.server.client()]
+            close = clients[0].close
+            with_a_connection = mock.Mock(side_effect=lambda: (clients[0].ready(PATIENCE), close()))
+            self.enterContext(mock.patch.object(clients[0], "close", with_a_connection))
+            raise KeyError("of the test")
+        for client in clients:
+            self.assertRaises(holdfast.ClosedError, client.ready, 1)
+
+    def test_close_does_not_wait_for_a_copy_of_the_pipe(self) -> None:
+        assert self.server._process.stdin is not None
+        with ThreadPoolExecutor() as pool, open(os.dup(self.server._process.stdin.fileno()), "wb"):  # as in a forked child
+            pool.submit(self.server.close).result(PATIENCE)
+        self.assertIsNotNone(self.server._process.returncode)
+
     def test_asyncio(self) -> None:
         async def work() -> None:
             async with self.server.async_client() as client, client.lock(KEY):

@@ -1,0 +1,119 @@
+"""When a client withdraws the ticket of an acquire, and when it must not."""
+
+import asyncio
+import contextlib
+import itertools
+from collections.abc import Callable
+
+import holdfast
+from simulated import NOWHERE, Request, SimulatedNode, WatchedTest
+
+Action = Callable[[Request], object]
+
+TICKET = b"0123456789abcdef"
+FOUND = 7  # the fencing token of the grant that a withdrawal finds
+
+ACTIONS: dict[str, Action] = {
+    "dropped": lambda request: request.link.cut(),
+    "in doubt": lambda request: request.reply("M", NOWHERE + b"\1"),
+    "redirected": lambda request: request.reply("M", NOWHERE),
+    "unavailable": lambda request: request.refuse(6),
+    "replaced": lambda request: request.reply("C", b"\1"),
+    "granted": lambda request: request.grant(1),
+    "taken": lambda request: request.reply("T"),
+    "removed": lambda request: request.reply("C"),
+    "mismatch": lambda request: request.refuse(7),
+    "limit": lambda request: request.refuse(5),
+    "pending": lambda _: None,
+}
+
+# What happens to the first requests, and whether a node may have granted one of them.
+BEGINNINGS: dict[tuple[str, ...], bool] = {
+    (): False, ("unavailable",): False, ("dropped",): True, ("in doubt",): True,
+    ("dropped", "redirected"): True, ("in doubt", "unavailable"): True,
+}
+
+
+def is_withdrawal(request: Request) -> bool:
+    return request.op == "A" and request.fields[26:35] == 8 * b"\xff" + b"\x20"  # the last attempt, and UNUSED
+
+
+def withdrawals(node: SimulatedNode) -> list[Request]:
+    return [request for request in node.requests("A") if is_withdrawal(request)]
+
+
+def script(node: SimulatedNode, *names: str, withdrawal: Action = lambda request: request.grant(FOUND)) -> None:
+    """Passes each acquire to the next of the named actions, except withdrawals."""
+    actions = [ACTIONS[name] for name in names]
+    node.intercept("A", lambda request: (withdrawal if is_withdrawal(request) else actions.pop(0))(request), times=100)
+
+
+class Withdrawals(WatchedTest):
+    async def test_a_decided_acquire(self) -> None:
+        endings = "granted", "taken", "removed", "mismatch", "limit"
+        for beginning, ending, wait, ticket in itertools.product(BEGINNINGS, endings, (0, 30, None), (None, TICKET)):
+            with self.subTest(beginning=beginning, ending=ending, wait=wait, ticket=ticket):
+                node = await self.watch(wait=wait, ticket=ticket)
+                script(node, *beginning, ending)
+                with contextlib.suppress(holdfast.NotAcquiredError, holdfast.ServerError):
+                    await self.lock.acquire()
+                await asyncio.sleep(1)
+                wanted = int(BEGINNINGS[beginning] and ending != "granted" and not ticket)
+                self.assertEqual((len(withdrawals(node)), node.released), (wanted, wanted * [FOUND]))
+                self.assertEqual(self.lock.held, ending == "granted")
+                self.assertEqual(len({request.fields[10:26] for request in node.requests("A")}), 1)
+
+    async def test_a_cancelled_acquire(self) -> None:
+        endings = {"granted": False, "removed": False, "dropped": True, "redirected": True, "replaced": True, "unavailable": True}
+        for beginning, ending, wait, ticket in itertools.product(BEGINNINGS, endings, (0, None), (None, TICKET)):
+            with self.subTest(beginning=beginning, ending=ending, wait=wait, ticket=ticket):
+                node = await self.watch(wait=wait, ticket=ticket)
+                script(node, *beginning, "pending")
+                call = asyncio.create_task(self.lock.acquire())
+                await asyncio.sleep(0.8)
+                call.cancel()
+                await asyncio.sleep(0.01)
+                ACTIONS[ending](node.requests("A")[len(beginning)])
+                await asyncio.sleep(1)
+                wanted = int((BEGINNINGS[beginning] or endings[ending]) and not ticket)
+                self.assertEqual((len(withdrawals(node)), sorted(node.released)), (wanted, (ending == "granted") * [1] + wanted * [FOUND]))
+
+    async def test_a_cancelled_acquire_that_outlives_its_withdrawal(self) -> None:
+        endings = {"granted": [1], "removed": [], "dropped": [FOUND], "in doubt": [FOUND], "redirected": [FOUND], "replaced": [FOUND]}
+        for ending, wait, delay in itertools.product(endings, (0, None), (2, 20)):  # 20 s is past the release retry time
+            with self.subTest(ending=ending, wait=wait, delay=delay):
+                node = await self.watch(wait=wait)
+                script(node, "pending", withdrawal=ACTIONS["taken"])
+                await self.give_up(self.lock.acquire())
+                await asyncio.sleep(delay)
+                self.assertEqual(len(withdrawals(node)), 1)
+                script(node)
+                ACTIONS[ending](node.requests("A")[0])
+                await asyncio.sleep(1)
+                self.assertEqual(node.released, endings[ending])
+
+    async def test_close_starts_no_withdrawal(self) -> None:
+        before = asyncio.all_tasks()
+        node = await self.watch()
+        script(node, "pending", withdrawal=ACTIONS["taken"])
+        await self.give_up(self.lock.acquire())
+        await asyncio.sleep(2)
+        with self.assertNoLogs("holdfast", "WARNING"):
+            await self.client.close()
+            self.assertEqual(asyncio.all_tasks(), before)
+
+    async def test_an_undecided_withdrawal_is_repeated(self) -> None:
+        for ending in "dropped", "in doubt", "redirected", "replaced", "unavailable", "pending":
+            with self.subTest(ending):
+                node = await self.watch(wait=0)
+                script(node, "dropped", "taken", withdrawal=lambda request: (ACTIONS[ending](request), script(node)))
+                self.assertFalse(await self.lock.acquire())
+                await asyncio.sleep(3)
+                self.assertEqual(node.released, [FOUND])
+
+    async def test_several_keys_fail_only_after_the_withdrawal(self) -> None:
+        node = await self.watch()
+        loop = asyncio.get_running_loop()
+        script(node, "granted", "dropped", "taken", withdrawal=lambda request: loop.call_later(0.1, request.grant, FOUND))
+        self.assertFalse(await self.client.lock_all(["a", "b"], wait=0).acquire())
+        self.assertEqual(node.released, [1, FOUND])
