@@ -22,11 +22,13 @@ func TestQuietHidesOnlyATakenKey(t *testing.T) {
 		err  error
 		want string // in stderr; empty = nothing is printed
 	}{
-		"--try":      {explain(0), ""},
-		"--wait":     {explain(time.Second), ""},
-		"outage":     {explain(time.Second, client.ErrNoActive), "no active node"},
-		"late grant": {explain(0, &client.LostError{Key: "job", Reason: client.LostExpired}), "its lease expired"},
-		"late start": {startExitError(child.ErrOverdue), "too little of its lease"},
+		"--try":       {explain(0), ""},
+		"--wait":      {explain(time.Second), ""},
+		"outage":      {explain(time.Second, client.ErrNoActive), "no active node"},
+		"refusal":     {explain(time.Second, &client.ServerError{Code: wire.CodeUnavailable, Message: "n3 is late"}), "within 1s: n3 is late"},
+		"try, outage": {explain(0, client.ErrNoActive), "no active node"},
+		"late grant":  {explain(0, &client.LostError{Key: "job", Reason: client.LostExpired}), "its lease expired"},
+		"late start":  {startExitError(child.ErrOverdue), "too little of its lease"},
 	} {
 		var stderr strings.Builder
 		a := newApp(nil, nil, &stderr)

@@ -221,6 +221,7 @@ func TestInterruptJustAfterTheExitKeepsTheJob(t *testing.T) {
 			r := &runner{flags: &runFlags{releaseOnExit: true}, warnings: &warningPrinter{}, lost: t.Context(), signals: signals, process: job}
 			go r.supervise()
 			job.exited <- child.Status{Code: 1}
+			time.Sleep(detachDelay / 2)
 			if interrupt {
 				signals <- syscall.SIGINT
 			}
