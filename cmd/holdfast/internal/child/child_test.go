@@ -38,6 +38,11 @@ type runningScript struct {
 // startScript runs text in a shell. The test can read the lines that it writes to fd 9.
 func startScript(t *testing.T, text string) *runningScript {
 	t.Helper()
+	return startScriptWith(t, text, Start)
+}
+
+func startScriptWith(t *testing.T, text string, start func(*Command, Deadline) (Process, error)) *runningScript {
+	t.Helper()
 	name := filepath.Join(t.TempDir(), "fifo")
 	if err := unix.Mkfifo(name, 0o600); err != nil {
 		t.Fatal(err)
@@ -51,7 +56,7 @@ func startScript(t *testing.T, text string) *runningScript {
 	if err := fifo.SetReadDeadline(time.Now().Add(testTimeout)); err != nil {
 		t.Fatal(err)
 	}
-	p, err := Start(&Command{
+	p, err := start(&Command{
 		Path: "/bin/sh", Args: []string{"sh", "-c", "exec 9>" + name + "\n" + text}, Env: os.Environ(),
 	}, Deadline{})
 	if err != nil {

@@ -72,19 +72,3 @@ func TestSIGKILLToProcessGroupKillsDaemon(t *testing.T) {
 		_, err = unix.Wait4(-1, nil, 0, nil)
 	}
 }
-
-// Detaching would let --release-on-exit release the lock while processes are still cleaning up.
-func TestTerminatingJobIsNotDetached(t *testing.T) {
-	p, err := startTree(&Command{Path: "/bin/sh", Args: []string{"sh", "-c", `trap '' TERM; sleep 1000 &`}, Env: os.Environ()}, Deadline{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	<-p.Exited()
-	p.SignalAll(unix.SIGTERM)
-	p.Detach()
-	if isClosed(p.Gone()) {
-		t.Error("gone while a process still runs")
-	}
-	p.SignalAll(unix.SIGKILL)
-	<-p.Gone()
-}

@@ -96,3 +96,39 @@ func TestKnownProcessesAreKilledWithoutASearch(t *testing.T) {
 		t.Errorf("the process ended with %+v", status)
 	}
 }
+
+func TestSIGTERMRemembersProcessesForSIGKILL(t *testing.T) {
+	s, job := startTracked(t, bestTracking(), `trap '' TERM; sh -c 'sleep 100 & echo ready >&9; wait' & exec sleep 100`)
+	s.wantLine("ready")
+	job.signalAll(unix.SIGTERM, false)
+	job.(*processTree).known.killAll()
+	s.wantGone()
+}
+
+// The third process moves here when its parent is killed.
+func TestKillSearchFindsDescendantsAndAdoptedOrphans(t *testing.T) {
+	s := startScript(t, `for i in 1 2 3; do sleep 100 & echo $! >&9; done; wait`)
+	child, grandchild := s.readPID(), s.readPID()
+	adopted := s.readPID()
+	children := map[int][]int{os.Getpid(): {child}, child: {grandchild}}
+	killDescendants(func(pid int) []int {
+		if pid == grandchild {
+			children[os.Getpid()] = []int{child, adopted}
+		}
+		return children[pid]
+	}, map[int]bool{})
+	s.wantGone()
+}
+
+func TestKnownProcessesLeaveDescriptorsForTheSearch(t *testing.T) {
+	s := startScript(t, `for i in 1 2 3; do sleep 100 & echo $! >&9; done; wait`)
+	var known knownProcesses
+	defer known.killAll()
+	first := s.readPID()
+	for _, pid := range []int{first, first, s.readPID(), s.readPID()} {
+		known.add(pid, 2)
+	}
+	if len(known.pidfds) != 2 || len(known.pids) != 2 {
+		t.Errorf("%d descriptors for %d processes; want two of each", len(known.pidfds), len(known.pids))
+	}
+}
