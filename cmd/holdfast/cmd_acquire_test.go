@@ -301,7 +301,7 @@ func TestAuthToken(t *testing.T) {
 		"empty file":            {nil, []string{"--auth-token-file", empty}, exitFailure, "is empty"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for _, args := range [][]string{{"acquire", "job", "--lease", "1s", "--wait", "10s"}, {"ping", "-c", "1"}, {"extend", "job", "1"}} {
+			for _, args := range [][]string{{"acquire", name}, {"ping", "-c", "1"}, {"extend", "job", "1"}} {
 				o := runCLI(t.Context(), append(s.env(), c.env...), append(args, c.args...)...)
 				code := c.code
 				switch {

@@ -54,7 +54,7 @@ func TestCanaryWithoutHeldLocks(t *testing.T) {
 func TestCanaryReportsLostLocks(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
-	p := s.startCLI("", "canary", "--hold", "3", "--lease", "1s", "-o", "json")
+	p := s.startCLI("", "canary", "--hold", "3", "--lease", "3s", "-o", "json")
 	awaitMessage := func(message string, times int) {
 		for strings.Count(p.stderr.String(), message) < times {
 			p.awaitStderr()

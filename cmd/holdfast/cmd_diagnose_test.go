@@ -31,7 +31,7 @@ func TestHistoryAndHotKeys(t *testing.T) {
 	token := s.acquireKeys("job")[0]
 	s.runCLI("acquire", "job", "--owner", "late", "--wait", "300ms")
 	s.mustRunCLI("release", "job", token)
-	s.mustRunCLI("acquire", "other", "--lease", "500ms")
+	s.mustRunCLI("acquire", "other", "--lease", "3s")
 	s.awaitOutput(`job +owner-of-job +released .* `+token+`\n.*job +late +timeout .*-$`, "history", "job")
 	s.awaitOutput(`TOKEN\n.*other.*expired.*$`, "history", "--outcome", "expired", "--since", "1h")
 	s.awaitOutput(`TOKEN$`, "history", "--until", "1h")

@@ -66,9 +66,9 @@ func TestSeveralKeysAreTakenInOrderAndExtendedMeanwhile(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
 	h := s.holdLock("b")
-	p := s.startScript("c b a --lease 2s", "true")
+	p := s.startScript("c b a --lease 3s", "true")
 	h.awaitWaiter()
-	s.mustRunCLI("acquire", "c", "--try", "--lease", "3s")
+	s.mustRunCLI("acquire", "c", "--try", "--lease", "3500ms")
 	s.mustRunCLI("release", "c", s.mustRunCLI("acquire", "c", "--wait", "20s")) // outlasts the lease of a
 	s.wantHeld("a")
 	opposite := s.startScript("a b c", "true")
