@@ -1,6 +1,7 @@
 package holdfast.testing;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
@@ -9,9 +10,8 @@ import holdfast.HoldfastBuilder;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.HttpURLConnection;
-import java.net.InetAddress;
+import java.net.InetSocketAddress;
 import java.net.Proxy;
-import java.net.ServerSocket;
 import java.net.Socket;
 import java.net.URI;
 import java.nio.file.Files;
@@ -23,9 +23,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.StringJoiner;
 import java.util.concurrent.Callable;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
@@ -39,13 +37,10 @@ public final class Cluster implements AutoCloseable {
 
     private static final String LOOPBACK = "127.0.0.1";
     private static final long LIMIT = TimeUnit.SECONDS.toNanos(30);
-    private static final int FIRST_PORT = 10_000; // below the ephemeral range, so that no client takes a stopped node's port
-    private static final int PORTS = 20_000;
-    private static final AtomicInteger NEXT_PORT = new AtomicInteger(ThreadLocalRandom.current().nextInt(PORTS));
 
-    private static final class Node {
-        final int nativePort = freePort();
-        final int httpPort = freePort();
+    private final class Node {
+        final int nativePort = reservePort();
+        final int httpPort = reservePort();
         final Map<String, String> env = new HashMap<>();
         Process process;
         boolean frozen;
@@ -58,6 +53,7 @@ public final class Cluster implements AutoCloseable {
     private final Path bin = findBinaries();
     private final Path directory = unchecked(() -> Files.createTempDirectory("holdfast-test"));
     private final List<Node> nodes = new ArrayList<>();
+    private final List<Socket> reservations = new ArrayList<>();
     private final Thread cleanup = new Thread(this::killAll);
 
     private Cluster(int size, String mode, String... settings) {
@@ -82,6 +78,9 @@ public final class Cluster implements AutoCloseable {
                 String[] parts = setting.split("=", 2);
                 env.put(parts[0], parts[1]);
             }
+        }
+        if (!System.getProperty("os.name").equals("Linux")) { // only there can a node listen beside a reservation
+            reservations.forEach(Cluster::release);
         }
         Runtime.getRuntime().addShutdownHook(cleanup);
         try {
@@ -164,6 +163,11 @@ public final class Cluster implements AutoCloseable {
         nodes.get(node).frozen = false;
     }
 
+    /** Has a node read its token files again. It does not wait for that. */
+    public void reload(int node) {
+        signal(nodes.get(node).process, "HUP");
+    }
+
     /** Starts the nodes that have been killed, with their data and ports, and waits until all are ready. */
     public void restartAll() {
         for (int i = 0; i < nodes.size(); i++) {
@@ -199,6 +203,7 @@ public final class Cluster implements AutoCloseable {
     @Override
     public void close() {
         killAll();
+        reservations.forEach(Cluster::release);
         Runtime.getRuntime().removeShutdownHook(cleanup);
         try (Stream<Path> files = unchecked(() -> Files.walk(directory))) {
             files.sorted(Comparator.reverseOrder()).forEach(file -> file.toFile().delete());
@@ -307,16 +312,19 @@ public final class Cluster implements AutoCloseable {
         return server.getParent();
     }
 
-    private static int freePort() {
-        for (int i = 0; i < PORTS; i++) {
-            int port = FIRST_PORT + NEXT_PORT.getAndIncrement() % PORTS;
-            try (ServerSocket socket = new ServerSocket(port, 1, InetAddress.getByName(LOOPBACK))) {
-                return socket.getLocalPort();
-            } catch (IOException ignored) {
-                // It is in use.
-            }
-        }
-        throw new AssertionError("no free port");
+    /** Binds a socket that never listens, so that the kernel gives its port to nobody else, even while the node is down. */
+    private int reservePort() {
+        Socket socket = new Socket();
+        reservations.add(socket);
+        return unchecked(() -> {
+            socket.setReuseAddress(true);
+            socket.bind(new InetSocketAddress(LOOPBACK, 0));
+            return socket.getLocalPort();
+        });
+    }
+
+    private static void release(Socket reservation) {
+        assertDoesNotThrow(reservation::close);
     }
 
     private static <T> T unchecked(Callable<T> action) {
