@@ -2,17 +2,22 @@ package holdfast;
 
 import static holdfast.testing.Cluster.await;
 import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.time.Duration.ofMillis;
 import static java.time.Duration.ofSeconds;
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static java.util.concurrent.TimeUnit.SECONDS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import holdfast.testing.Relay;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeoutException;
 import java.util.logging.Logger;
 import org.junit.jupiter.api.Test;
 
@@ -45,6 +50,67 @@ class CloseTest extends ServerTestBase {
         Process program = Jvm.command(List.of(), Exiting.class, server.address(0), key).start();
         String output = new String(program.getInputStream().readAllBytes(), UTF_8);
         assertEquals(1, output.lines().filter(line -> line.contains("lost the lock \"" + key + "\"")).count(), output);
+    }
+
+    @Test
+    void everyKindOfHoldIsExtendedWhileCloseWaits() throws Exception {
+        LockOptions options = DEFAULTS.delayClose().lease(ofSeconds(3));
+        CompletableFuture<Grant> working = new CompletableFuture<>();
+        client.withLockAsync(key + "/work", options, grant -> {
+            working.complete(grant);
+            return new CompletableFuture<>();
+        });
+        FencedLock lock = client.readWriteLock(key + "/lock", options).readLock();
+        assertTrue(lock.tryLock());
+        List<Grant> grants = List.of(working.get(), lock.grant(), client.acquireAsync(key + "/async", options.autoExtend()).get(),
+                client.tryAcquire(key + "/try", options.autoExtend()).orElseThrow(), client.acquireAll(List.of(key), options.autoExtend()).get(key));
+        Grant unextended = client.acquireAll(List.of(key + "/plain"), options).get(key + "/plain");
+        Future<Grant> waiter = client.acquireAsync(key, options);
+        awaitWaiters(1);
+        Future<Boolean> closing = inThread(() -> {
+            Thread.currentThread().interrupt();
+            client.close();
+            return Thread.interrupted();
+        });
+        assertFails(ClosedException.class, waiter);
+        await("the end of one lease", () -> !unextended.isHeld());
+        assertTrue(assertThrows(LockLostException.class, unextended::close).getMessage().contains("autoExtend()"));
+        assertFalse(closing.isDone());
+        grants.forEach(Grant::close);
+        assertTrue(closing.get(20, SECONDS), "the interrupt is lost");
+    }
+
+    @Test
+    void closeTellsTwoGrantsOfAKeyApartAndEndsAtALoss() throws Exception {
+        Grant plain = client.acquire(key, DEFAULTS.shared());
+        Grant awaited = client.acquire(key, DEFAULTS.shared().delayClose());
+        Future<?> closing = inThread(Executors.callable(client::close));
+        await("the loss of the other grant", () -> !plain.isHeld());
+        awaited.extendAsync(ofMillis(1));
+        closing.get(20, SECONDS);
+        assertEquals(LossReason.EXPIRED, assertThrows(LockLostException.class, awaited::close).reason());
+    }
+
+    @Test
+    void lastReleaseGetsItsWholeRetryTime() throws Exception {
+        try (Relay relay = new Relay(server); Holdfast closed = server.builder().addresses(relay.address()).build()) {
+            Grant grant = closed.acquire(key, DEFAULTS.delayClose());
+            start(closed::close);
+            relay.refuse(key, Reply.UNAVAILABLE, 6); // for longer than a release in the background would get
+            grant.close();
+            assertTrue(isFree());
+        }
+    }
+
+    @Test
+    void timeForTheLastReleaseCountsFromTheEndOfTheWait() throws Exception {
+        try (Holdfast closed = server.builder().releaseRetry(ofSeconds(1)).build()) {
+            Grant grant = closed.acquire(key, DEFAULTS.delayClose());
+            Future<?> closing = inThread(Executors.callable(closed::close));
+            assertThrows(TimeoutException.class, () -> closing.get(1100, MILLISECONDS));
+            grant.close();
+            assertTrue(isFree());
+        }
     }
 
     /** Closes its client after java.util.logging has shut down. Its observer is blocked. */

@@ -29,7 +29,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 @Timeout(value = 90, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 class FailoverTest {
     private static final LockOptions BOUND = LockOptions.defaults().lease(ofSeconds(9)).bound().autoExtend();
-    private static final Duration PAUSE = ofSeconds(2);
+    private static final Duration PAUSE = ofSeconds(3);
 
     @ParameterizedTest
     @CsvSource({"raft, kill", "raft, freeze", "priority, kill", "priority, freeze"})

@@ -3,6 +3,7 @@ package holdfast;
 import static java.time.Duration.ofMillis;
 import static java.time.Duration.ofSeconds;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
+import static java.util.concurrent.TimeUnit.SECONDS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -109,7 +110,7 @@ class FencedLockTest extends ServerTestBase {
 
     @Test
     void maxHoldEndsALockThatHasBeenExtended() throws Exception {
-        FencedLock lock = client.lock(key, DEFAULTS.lease(ofSeconds(2)).maxHold(ofMillis(2100)));
+        FencedLock lock = client.lock(key, DEFAULTS.lease(ofSeconds(3)).maxHold(ofMillis(3100)));
         lock.lock();
         other.acquire(key, DEFAULTS.maxWait(ofSeconds(20))).close();
         assertEquals(LossReason.MAX_HOLD, assertThrows(LockLostException.class, lock::unlock).reason());
@@ -131,7 +132,7 @@ class FencedLockTest extends ServerTestBase {
 
     @Test
     void extensionStopsWhenTheThreadDies() throws Exception {
-        inThread(Executors.callable(client.lock(key, DEFAULTS.lease(ofSeconds(1)))::lock)).get();
+        inThread(Executors.callable(client.lock(key, DEFAULTS.lease(ofSeconds(3)))::lock)).get();
         other.acquire(key).close();
     }
 
@@ -196,6 +197,38 @@ class FencedLockTest extends ServerTestBase {
         }
         threads.shutdown();
         assertEquals(10_000, counter[0]);
+    }
+
+    @Test
+    void unlockThatIsOwedForALostWriteLockLeavesANewReadLock() throws Exception {
+        FencedReadWriteLock lock = client.readWriteLock(key);
+        lock.writeLock().lock();
+        assertFalse(lock.readLock().isHeldByCurrentThread());
+        assertTrue(lock.writeLock().isHeldByCurrentThread() && lock.writeLock().tryLock());
+        lock.writeLock().unlock();
+        revoke(lock.writeLock().grant());
+        assertFalse(lock.writeLock().isHeldByCurrentThread());
+        lock.readLock().lock();
+        assertFalse(lock.writeLock().isHeldByCurrentThread());
+        assertEquals(1, lock.writeLock().getHoldCount());
+        assertThrows(LockLostException.class, lock.writeLock()::unlock);
+        assertTrue(lock.readLock().isHeldByCurrentThread());
+        lock.readLock().unlock();
+        assertTrue(isFree());
+    }
+
+    @Test
+    void tryIgnoresAnInterruptUnlessItWaits() throws Exception {
+        FencedLock lock = client.lock(key);
+        Thread.currentThread().interrupt();
+        assertTrue(lock.tryLock());
+        assertTrue(Thread.interrupted());
+        FutureTask<Boolean> waiter = new FutureTask<>(() -> lock.tryLock(600, SECONDS));
+        Thread thread = start(waiter);
+        awaitWaiters(1);
+        thread.interrupt();
+        assertFails(InterruptedException.class, waiter);
+        awaitWaiters(0);
     }
 
     private static long lockOnce(FencedLock lock) {

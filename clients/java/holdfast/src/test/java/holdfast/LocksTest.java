@@ -9,9 +9,11 @@ import static java.util.concurrent.TimeUnit.SECONDS;
 import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import holdfast.testing.Relay;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -22,8 +24,11 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** The kinds of lock, and the calls of a grant. */
 class LocksTest extends ServerTestBase {
@@ -196,5 +201,32 @@ class LocksTest extends ServerTestBase {
         assertTrue(System.nanoTime() - closed < SECONDS.toNanos(8), "they ended only because they were idle");
         assertTrue(isFree());
         assertEquals(0, count(server, key + "-kept", "waiters_total"));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"0, 0, request, request", "0, 1, request, request", "60, 0, request, request", "60, 1, request, request", "0, 1, '', client"})
+    void acquireHasItsOwnLabelAlsoWhenItIsRepeated(int wait, int drops, String label, String shown) throws Exception {
+        try (Relay relay = new Relay(server); Holdfast relayed = server.builder().addresses(relay.address()).owner("client").build()) {
+            for (LockOptions options : List.of(DEFAULTS, DEFAULTS.slots(2).weight(2).value("v"))) {
+                relay.drop(key, drops);
+                relayed.withLock(key, options.owner(label).maxWait(ofSeconds(wait)), grant -> {
+                    assertEquals(shown, other.holders(key).list().get(0).owner());
+                    Exception busy = assertThrows(NotAcquiredException.class, () -> other.acquire(key, options.maxWait(ofMillis(wait))));
+                    assertTrue(busy.getMessage().endsWith("(holder: \"" + shown + "\")"), busy.getMessage());
+                    assertNull(busy.getCause());
+                });
+            }
+        }
+    }
+
+    @Test
+    void holderLearnsOfWaitersAgainAfterItsCallbackHasThrown() throws Exception {
+        AtomicInteger notices = new AtomicInteger();
+        Hold hold = client.acquire(key, DEFAULTS.onContended((grant, waiters) -> {
+            if (notices.incrementAndGet() == 1) {
+                throw new IllegalStateException("a bug of the program");
+            }
+        })).hold;
+        await("a second notice", () -> hold.core.loop.execute(() -> hold.onContended(1)) && notices.get() >= 2);
     }
 }

@@ -12,6 +12,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.IOException;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.BlockingQueue;
@@ -23,6 +24,8 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** What a program sees when it loses a lock, and what must not make it lose one. */
 class LossTest extends ServerTestBase {
@@ -165,8 +168,8 @@ class LossTest extends ServerTestBase {
             }
             revoke(lost);
             await("the callbacks", () -> gate.getQueueLength() > 256);
-            busy.withLock(key, DEFAULTS.lease(ofSeconds(2)), grant -> {
-                assertThrows(NotAcquiredException.class, () -> other.acquire(key, DEFAULTS.maxWait(ofMillis(2200))));
+            busy.withLock(key, DEFAULTS.lease(ofSeconds(3)), grant -> {
+                assertThrows(NotAcquiredException.class, () -> other.acquire(key, DEFAULTS.maxWait(ofMillis(3200))));
             });
             assertThrows(LockLostException.class, () -> busy.withLock(key, LossTest::loseAndKeepInterrupt));
         } finally {
@@ -191,6 +194,115 @@ class LossTest extends ServerTestBase {
         } finally {
             gate.release(1000);
         }
+    }
+
+    @Test
+    void interruptFromElsewhereOutlastsALoss() {
+        Semaphore gate = new Semaphore(0);
+        assertThrows(LockLostException.class, () -> client.withLock(key, grant -> {
+            exhaust(grant.hold.core.workers.blocking, gate); // so that the loss interrupts at once
+            Thread.currentThread().interrupt();
+            grant.hold.lose(LossReason.FORCED);
+        }));
+        gate.release(1000);
+        assertTrue(Thread.interrupted());
+    }
+
+    @Test
+    void interruptOfALossDoesNotArriveAfterTheCall() throws Exception {
+        Grant grant = client.acquire(key);
+        Semaphore gate = new Semaphore(0);
+        exhaust(grant.hold.core.workers.blocking, gate);
+        new Block(grant.hold).run(Grant::key);
+        grant.hold.lose(LossReason.FORCED);
+        gate.release(1000);
+        assertFalse(Thread.interrupted());
+    }
+
+    @Test
+    void innerCallRestoresOnlyAnInterruptThatItsWorkHasConsumed() {
+        assertThrows(LockLostException.class, () -> client.withLock(key, outer -> {
+            client.withLock(key + "-middle", middle -> other.withLock(key + "-inner", inner -> {
+                loseAndKeepInterrupt(outer);
+                Thread.interrupted();
+            }));
+            assertTrue(Thread.interrupted());
+            client.withLock(key + "-cleanup", cleanup -> { });
+            assertFalse(Thread.interrupted());
+        }));
+    }
+
+    @Test
+    void asynchronousWorkKeepsItsLockThroughACancellation() throws Exception {
+        CompletableFuture<Grant> started = new CompletableFuture<>();
+        CompletableFuture<String> work = new CompletableFuture<>();
+        Future<String> result = client.withLockAsync(key, DEFAULTS.lease(ofSeconds(600)), grant -> {
+            started.complete(grant);
+            return work;
+        });
+        Grant grant = started.get();
+        assertTrue(result.cancel(true));
+        assertFails(NotAcquiredException.class, client.withLockAsync(key, DEFAULTS.maxWait(Duration.ZERO), second -> work));
+        assertTrue(grant.isHeld());
+        assertTrue(work.complete("done"));
+        await("the release", this::isFree);
+    }
+
+    @Test
+    void asynchronousWorkDoesNotStartOnALostLock() throws Exception {
+        Semaphore gate = new Semaphore(0);
+        AtomicBoolean ran = new AtomicBoolean();
+        exhaust(client.acquire(key + "-first").hold.core.workers.callbacks, gate);
+        Future<Boolean> result = client.withLockAsync(key, grant -> CompletableFuture.completedFuture(ran.getAndSet(true)));
+        await("the grant", () -> client.status().held() == 2);
+        server.forceRelease(key);
+        await("the loss", () -> client.status().held() == 1);
+        gate.release(1000);
+        assertFails(LockLostException.class, result);
+        assertFalse(ran.get());
+    }
+
+    @Test
+    void lossReplacesAnExceptionOfAsynchronousWorkButNoError() {
+        LockLostException loss = assertFails(LockLostException.class, client.withLockAsync(key, grant -> {
+            revoke(grant);
+            return CompletableFuture.failedFuture(new IOException());
+        }));
+        assertInstanceOf(IOException.class, loss.getSuppressed()[0]);
+        assertFails(LinkageError.class, client.withLockAsync(key, grant -> {
+            revoke(grant);
+            throw new LinkageError();
+        }));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"EXPIRED, false, true", "EXPIRED, true, false", "FORCED, false, false"})
+    void lossSuggestsAutoExtendOnlyIfThatWouldHaveHelped(LossReason reason, boolean extended, boolean suggests) throws Exception {
+        Grant grant = client.acquire(key, extended ? DEFAULTS.autoExtend() : DEFAULTS);
+        grant.hold.lose(reason);
+        await("the cleanup", () -> client.status().held() == 0);
+        assertEquals(suggests, assertThrows(LockLostException.class, grant::close).getMessage().contains("autoExtend()"));
+    }
+
+    @Test
+    void releasedLockIsNeverLost() {
+        Ending ending = new Ending();
+        AtomicBoolean told = new AtomicBoolean();
+        ending.onLoss(() -> told.set(true));
+        assertTrue(ending.release());
+        assertFalse(ending.lose(LossReason.EXPIRED));
+        ending.onLoss(() -> told.set(true));
+        assertFalse(told.get());
+        assertNull(ending.loss());
+    }
+
+    @Test
+    void releaseFindsALossThatTheIoThreadHasYetToNotice() throws Exception {
+        Grant grant = client.acquire(key);
+        assertFails(LockLostException.class, CompletableFuture.supplyAsync(() -> {
+            grant.hold.lease.onSent(0, 0, true); // ends the lease
+            return grant.releaseAsync();
+        }, grant.hold.core.loop::execute).get());
     }
 
     /** Returns with the thread's interrupt status set. */

@@ -12,6 +12,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -24,6 +25,7 @@ import org.junit.jupiter.api.Timeout;
 abstract class ServerTestBase {
     static final LockOptions DEFAULTS = LockOptions.defaults();
     static Cluster server;
+    private static final AtomicInteger KEYS = new AtomicInteger();
 
     Holdfast client;
     Holdfast other;
@@ -45,7 +47,7 @@ abstract class ServerTestBase {
     void connect(TestInfo test) {
         client = server.builder().owner("client").build();
         other = server.builder().owner("other").build();
-        key = test.getTestMethod().orElseThrow().getName();
+        key = test.getTestMethod().orElseThrow().getName() + KEYS.incrementAndGet(); // each row of a test has its own
     }
 
     @AfterEach

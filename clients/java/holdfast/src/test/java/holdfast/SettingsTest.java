@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_16;
 import static java.time.Duration.ofDays;
 import static java.time.Duration.ofMillis;
 import static java.time.Duration.ofSeconds;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -71,6 +72,7 @@ class SettingsTest {
         assertNames("addresses", builder::addresses, () -> builder.addresses("a:0"), () -> builder.addresses("a:1,b:2"),
                 () -> builder.addresses("http://a/?token=" + SECRET), () -> builder.addresses("user:" + SECRET + "@a"));
         assertNames("owner", () -> builder.owner("a\tb"), () -> builder.owner("o".repeat(256)));
+        assertNames("owner", () -> DEFAULTS.owner("a\tb"), () -> DEFAULTS.owner("o".repeat(256)));
         assertNames("authToken", () -> builder.authToken(null), () -> builder.authToken(SECRET.repeat(1000)));
         assertNames("authTokenFile", () -> builder.authTokenFile(Path.of(SECRET)), () -> builder.authTokenFile(files));
     }
@@ -171,6 +173,15 @@ class SettingsTest {
             await("a warning", () -> logs.text().contains("shown"));
             text += assertThrows(LockLostException.class, grant::close) + logs.text();
             assertFalse(text.contains(Long.toString(grant.token())), text);
+        }
+    }
+
+    @Test
+    void closeWritesEachPendingWarningOnce() throws Exception {
+        try (Logs logs = new Logs(); Cluster node = Cluster.single(); Holdfast client = node.builder().build()) {
+            client.acquire("unreleased").hold.core.workers.log.execute(() -> assertDoesNotThrow(() -> Thread.sleep(100))); // a slow log
+            client.close();
+            assertEquals(1, logs.text().lines().filter(line -> line.contains("unreleased")).count(), logs.text());
         }
     }
 

@@ -3,6 +3,7 @@ package holdfast;
 import static holdfast.testing.Cluster.await;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.time.Duration.ofSeconds;
+import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -11,6 +12,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import holdfast.testing.Cluster;
 import java.io.FileInputStream;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CountDownLatch;
@@ -18,6 +20,7 @@ import java.util.concurrent.Future;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Test;
 
@@ -69,7 +72,7 @@ class ShortageTest extends ServerTestBase {
         Semaphore gate = new Semaphore(0);
         WorkerPool callbacks = client.acquire(key + "-first").hold.core.workers.callbacks;
         exhaust(callbacks, gate);
-        Future<Grant> undelivered = client.acquireAsync(key, DEFAULTS.lease(ofSeconds(1)).autoExtend());
+        Future<Grant> undelivered = client.acquireAsync(key, DEFAULTS.lease(ofSeconds(3)).autoExtend());
         await("the grant", () -> client.status().held() == 2);
         other.acquire(key, DEFAULTS.maxWait(ofSeconds(20))).close();
         callbacks.factory = Workers.daemons("holdfast-callback");
@@ -86,6 +89,83 @@ class ShortageTest extends ServerTestBase {
         });
         assertSame(bug, assertThrows(ClosedException.class, () -> client.acquire(key)).getCause());
         assertSame(bug, assertThrows(LockLostException.class, grant::close).getCause());
+    }
+
+    @Test
+    void lossWhoseNoticeAShortageHasDroppedIsFoundAtOnce() throws Exception {
+        Grant grant = client.acquire(key, DEFAULTS.lease(ofSeconds(600)).autoExtend());
+        runShortAfter(grant.hold.core, () -> server.forceRelease(key));
+        await("the loss", () -> !grant.isHeld());
+    }
+
+    @Test
+    void everyKindOfCallOutlastsAShortage() throws Exception {
+        LockOptions options = DEFAULTS.lease(ofSeconds(600));
+        Grant released = client.acquire(key + "/released", options);
+        Grant extended = client.acquire(key + "/extended", options);
+        Grant blocker = other.acquire(key);
+        Future<Grant> cancelled = client.acquireAsync(key, options);
+        awaitWaiters(1);
+        List<Future<?>> calls = new ArrayList<>();
+        runShortAfter(released.hold.core, () -> {
+            blocker.close(); // the shortage drops the next grant
+            cancelled.cancel(false);
+            calls.addAll(List.of(released.releaseAsync(), extended.extendAsync(ofSeconds(700)), extended.extendAsync(ofSeconds(800)),
+                    client.acquireAsync(key + "/try", options.maxWait(Duration.ZERO))));
+        });
+        for (Future<?> call : calls) {
+            call.get();
+        }
+        assertTrue(extended.remaining().toSeconds() > 700);
+        assertEquals(2, client.status().held());
+        await("the withdrawal", this::isFree);
+        await("both connections", () -> client.status().connections().stream().allMatch(c -> c.state() == ConnectionStatus.State.CONNECTED));
+    }
+
+    @Test
+    void grantThatItsCallerCannotStoreIsReleased() throws Exception {
+        Core core = client.acquire(key + "-first").hold.core;
+        Acquire acquire = new Acquire(core, key, LockOptions.specOf(DEFAULTS.lease(ofSeconds(600))));
+        assertThrows(InternalError.class, () -> acquire.run(grant -> {
+            throw new InternalError(new OutOfMemoryError());
+        }));
+        await("the release", this::isFree);
+    }
+
+    @Test
+    void releaseThatItsThreadCannotStartKeepsItsDelay() throws Exception {
+        Hold hold = client.acquire(key, DEFAULTS.lease(ofSeconds(600))).hold;
+        hold.releases.abandon(hold.core.loop.now() + 100 * Time.SECOND);
+        assertFalse(hold.isHeld());
+        client.close();
+        assertEquals(80, other.holders(key).list().get(0).remaining().toSeconds(), 20);
+    }
+
+    @Test
+    void callbackThatRunsOutOfMemoryIsNotRepeated() throws Exception {
+        Grant grant = client.acquire(key);
+        AtomicInteger calls = new AtomicInteger();
+        try (Logs logs = new Logs()) {
+            grant.onLost(loss -> {
+                calls.incrementAndGet();
+                throw new OutOfMemoryError("in a callback");
+            });
+            revoke(grant);
+            await("the warning", () -> logs.text().contains("in a callback") || calls.get() > 1);
+        }
+        assertEquals(1, calls.get());
+    }
+
+    /** Runs a step on the I/O thread, which then runs out of memory. Returns when the loop has repeated that task. */
+    private static void runShortAfter(Core core, Runnable step) {
+        AtomicInteger runs = new AtomicInteger();
+        core.loop.execute(() -> {
+            if (runs.incrementAndGet() == 1) {
+                step.run();
+                throw new OutOfMemoryError();
+            }
+        });
+        await("the recovery", () -> runs.get() == 2);
     }
 
     /** Logs while it can open no file. */
@@ -121,7 +201,7 @@ class ShortageTest extends ServerTestBase {
             Grant kept = client.acquire("heap/kept", LONG);
             CountDownLatch working = new CountDownLatch(1);
             CountDownLatch told = new CountDownLatch(1);
-            inThread(() -> client.callWithLock("heap/lost", LONG.maxHold(ofSeconds(2)), grant -> {
+            inThread(() -> client.callWithLock("heap/lost", LONG.maxHold(ofSeconds(3)), grant -> {
                 grant.onLost(loss -> told.countDown());
                 working.countDown();
                 while (!Thread.interrupted()) {

@@ -8,12 +8,18 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import holdfast.ConnectionStatus.State;
 import holdfast.testing.Cluster;
+import holdfast.testing.Relay;
 import java.net.InetAddress;
 import java.net.ServerSocket;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Queue;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** What a health check and metrics can learn from the client. */
@@ -80,6 +86,60 @@ class StatusTest extends ServerTestBase {
             node.killAll();
             assertThrows(NoActiveException.class, grant::close);
             await("the event", () -> events.stream().anyMatch(event -> event.kind() == Event.Kind.RELEASE_FAILED));
+        }
+    }
+
+    @Test
+    void repeatedReleaseEndsOneHold() throws Exception {
+        Queue<Event> events = new ConcurrentLinkedQueue<>();
+        try (Relay relay = new Relay(server); Holdfast observed = server.builder().addresses(relay.address()).observer(events::add).build()) {
+            Grant grant = observed.acquire(key);
+            relay.refuse(key, Reply.LIMIT, 1);
+            assertThrows(ServerException.class, grant::close);
+            grant.close();
+            CompletableFuture.runAsync(() -> { }, grant.hold.core.workers.events).get();
+        }
+        assertEquals("[ACQUIRED, RELEASED, RELEASE_FAILED]",
+                events.stream().filter(event -> event.subject().equals(key)).map(Event::kind).toList().toString());
+    }
+
+    @Test
+    void tracksGrantsThatEndInAnyOrder() throws Exception {
+        List<Grant> grants = new ArrayList<>();
+        client.acquireAll(List.of(key + "a", key + "b", key + "c", key + "d")).forEach(grants::add);
+        Holds holds = grants.get(0).hold.core.holds;
+        for (int next : List.of(0, 2, 1, 0)) {
+            grants.remove(next).close();
+            assertEquals(Set.copyOf(grants), Set.copyOf(holds.list().stream().map(hold -> hold.grant).toList()));
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({"1, '', ''", "2, '', n0", "1, v, n0"})
+    void unavailableNodeIsAnOutageOnlyIfAPlainRequestIsRefused(int weight, String value, String active) throws Exception {
+        try (Relay relay = new Relay(server); Holdfast refused = server.builder().addresses(relay.address()).build()) {
+            relay.refuse(key, Reply.UNAVAILABLE, 1);
+            refused.acquire(key, DEFAULTS.slots(2).weight(weight).value(value));
+            assertEquals(active, refused.status().active());
+        }
+    }
+
+    @Test
+    void describesEachConnection() throws Exception {
+        try (Cluster cluster = Cluster.priority("HOLDFAST_NATIVE_STANDBY=redirect")) {
+            int active = cluster.active();
+            int standby = (active + 1) % 3;
+            try (Holdfast redirected = cluster.builder().addresses(cluster.address(standby)).build()) {
+                redirected.acquire(key);
+                redirected.acquireAsync(key);
+                ConnectionStatus configured = new ConnectionStatus(cluster.address(standby), "n" + standby, State.STANDBY, 0, "");
+                ConnectionStatus extra = new ConnectionStatus(cluster.address(active), "n" + active, State.CONNECTED, 1, "");
+                await("the list", () -> redirected.status().connections().stream().limit(2).allMatch(configured::equals)
+                        && redirected.status().connections().contains(extra));
+                cluster.kill(standby);
+                await("the disconnection", () -> redirected.status().connections().get(0).state() == State.DISCONNECTED);
+                assertEquals("n" + standby, redirected.status().connections().get(0).node());
+            }
         }
     }
 }

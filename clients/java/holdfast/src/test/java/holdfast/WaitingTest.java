@@ -1,17 +1,20 @@
 package holdfast;
 
 import static holdfast.testing.Cluster.await;
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static java.time.Duration.ofSeconds;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static java.util.concurrent.TimeUnit.SECONDS;
 import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.testing.Cluster;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ForkJoinPool;
@@ -22,6 +25,9 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.function.Executable;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** A wait runs no other task, and no grant is kept from the code that waits for it. */
 @Timeout(value = 40, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
@@ -94,6 +100,97 @@ class WaitingTest extends ServerTestBase {
             outer.close();
             client.withLock(key, inner -> { });
         });
+    }
+
+    @ParameterizedTest
+    @CsvSource({"plain, plain, true", "plain, shared, true", "shared, plain, true", "one slot, one slot, true", "a, b, true", "a, plain, true",
+        "shared, shared, false", "two slots, two slots, false", "a, a, false"})
+    void nestingIsRefusedOnlyIfItCannotBeGranted(String outer, String inner, boolean refused) throws Exception {
+        Map<String, LockOptions> options = Map.of("plain", DEFAULTS, "shared", DEFAULTS.shared(), "one slot", DEFAULTS.slots(1),
+                "two slots", DEFAULTS.slots(2));
+        LockOptions second = options.getOrDefault(inner, withTicket(inner));
+        client.withLock(key, options.getOrDefault(outer, withTicket(outer)), grant -> {
+            client.withLock(key + "-earlier", earlier -> { });
+            if (refused) {
+                assertThrows(IllegalStateException.class, () -> client.acquire(key, second));
+            } else {
+                assertTrue(client.acquire(key, second).isHeld());
+            }
+        });
+    }
+
+    /** Another thread can release the grant, and another client may use another cluster. */
+    @ParameterizedTest
+    @ValueSource(strings = {"limit", "future", "other client"})
+    void otherWaitsForAnOwnKeyJoinTheQueue(String kind) throws Exception {
+        client.withLock(key, outer -> {
+            start(() -> {
+                awaitWaiters(1);
+                outer.close();
+            });
+            Grant next = switch (kind) {
+                case "limit" -> client.acquire(key, DEFAULTS.maxWait(ofSeconds(600)));
+                case "future" -> client.acquireAsync(key).get();
+                default -> other.acquire(key);
+            };
+            assertTrue(next.token() > outer.token());
+        });
+    }
+
+    @Test
+    void lockViewExcludesOnlyWhatItKeepsFromBeingGranted() throws Exception {
+        FencedLock reader = client.readWriteLock(key).readLock();
+        reader.lock();
+        client.withLock(key, DEFAULTS.shared(), grant -> { });
+        LockOptions limited = DEFAULTS.maxWait(ofSeconds(600));
+        assertThrows(NotAcquiredException.class, () -> client.withLock(key, limited, grant -> { }));
+        assertThrows(NotAcquiredException.class, () -> client.lead(key, limited, grant -> { }));
+        assertThrows(IllegalStateException.class, () -> client.acquireAll(List.of("a/" + key, key)));
+        await("the release of the first key", () -> client.status().held() == 1);
+        revoke(reader.grant());
+        assertEquals(key, client.callWithLock(key, Grant::key));
+    }
+
+    @Test
+    void threadThatHasStartedAsynchronousWorkMayWaitForItsKey() throws Exception {
+        Hold hold = client.acquire(key).hold;
+        assertTrue(new Block(hold).<Boolean>runWithoutInterrupt(grant -> Block.excludes(hold.core, hold.ticket)));
+        assertFalse(Block.excludes(hold.core, hold.ticket));
+    }
+
+    @Test
+    void everyFutureWaitsWithoutRunningOtherTasks() throws Exception {
+        Grant grant = client.acquire(key);
+        for (CompletableFuture<?> future : List.of(grant.extendAsync(ofSeconds(60)), grant.releaseAsync(), client.acquireAsync(key),
+                client.withLockAsync(key, CompletableFuture::completedFuture))) {
+            assertInstanceOf(ExposedFuture.class, future.thenRun(() -> { }));
+        }
+    }
+
+    @Test
+    void acquireInAPoolOutlastsATimeoutAndAnInterruptOfItsFuture() throws Exception {
+        ForkJoinPool pool = new ForkJoinPool(1);
+        Grant first = other.acquire(key, DEFAULTS.autoExtend());
+        CompletableFuture<Grant> future = client.acquireAsync(key);
+        CompletableFuture.runAsync(() -> {
+            int dependents = future.getNumberOfDependents();
+            assertThrows(TimeoutException.class, () -> future.get(1, MILLISECONDS));
+            assertEquals(dependents, future.getNumberOfDependents(), "polling fills the heap");
+            for (Executable wait : List.<Executable>of(future::get, () -> future.get(600, SECONDS))) {
+                Thread.currentThread().interrupt();
+                assertThrows(InterruptedException.class, wait);
+                assertFalse(Thread.interrupted());
+            }
+            pool.execute(first::close); // which needs a spare thread
+            Thread.currentThread().interrupt();
+            assertTrue(future.join().isHeld());
+            assertTrue(Thread.interrupted());
+        }, pool).get();
+        pool.shutdown();
+    }
+
+    private static LockOptions withTicket(String name) {
+        return DEFAULTS.ticket("%16s".formatted(name).getBytes(UTF_8));
     }
 
     /** Makes each kind of wait on a thread of the common pool that has a task in its queue. */
