@@ -1,6 +1,9 @@
 package holdfast.junit;
 
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -16,6 +19,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
@@ -81,6 +85,55 @@ class ExtensionTest {
         assertEquals("nobody holds \"job\"", assertThrows(IllegalStateException.class, () -> server.expire("job")).getMessage());
         AssertionError timeout = assertThrows(AssertionError.class, () -> server.awaitQueued("job", 1, Duration.ofMillis(10)));
         assertEquals("0 callers wait for \"job\" after 10 ms, not 1", timeout.getMessage());
+    }
+
+    @Test
+    void severalHoldersAndWaiters(TestServer server) throws Exception {
+        LockOptions shared = LockOptions.defaults().shared();
+        List<TestServer.Holder> readers = List.of(new TestServer.Holder("a &é", client.acquire(KEY, shared).token()),
+                new TestServer.Holder("token=1", client.acquire(KEY, shared.owner("token=1")).token()));
+        assertEquals(readers, server.holders(KEY));
+        client.acquireAsync(KEY);
+        CompletableFuture.delayedExecutor(50, MILLISECONDS).execute(() -> client.acquireAsync(KEY));
+        server.awaitQueued(KEY, 2);
+        server.awaitQueued(KEY, 2, Duration.ZERO);
+        server.awaitQueued(KEY, 1, Duration.ZERO);
+        assertThrows(AssertionError.class, () -> server.awaitQueued(KEY, 3, Duration.ZERO));
+    }
+
+    @Test
+    void endOutageWaitsForEveryOpenClient(TestServer server) throws Exception {
+        client.close();
+        server.startOutage();
+        List<Holdfast> clients = List.of(server.client(), server.client(builder -> builder.authTokenSupplier(() -> {
+            assertDoesNotThrow(() -> Thread.sleep(300)); // it connects last
+            return "";
+        })));
+        server.endOutage();
+        clients.forEach(each -> assertFalse(each.status().active().isEmpty()));
+    }
+
+    @Test
+    void closeEndsAnOutageForPendingReleases(TestServer server) throws Exception {
+        Grant grant = client.acquire(KEY);
+        server.startOutage();
+        CompletableFuture<Void> release = grant.releaseAsync();
+        server.close();
+        assertDoesNotThrow(() -> release.get());
+    }
+
+    @Test
+    void ownSettingsOverrideTheServers(TestServer server) throws Exception {
+        try (TestServer second = TestServer.start()) {
+            server.client(builder -> builder.addresses(second.address())).acquire(KEY);
+            assertEquals(1, second.holders(KEY).size());
+        }
+    }
+
+    @Test
+    void threadsGetTheirOwnResponses(TestServer server) throws Exception {
+        client.acquire("1");
+        IntStream.range(0, 400).parallel().forEach(i -> assertEquals(i % 2, server.holders(String.valueOf(i % 2)).size()));
     }
 
     @Nested

@@ -4,6 +4,7 @@ import static holdfast.shedlock.CompatibilityTest.config;
 import static java.time.Duration.ZERO;
 import static java.time.Duration.ofMillis;
 import static java.time.Duration.ofMinutes;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -26,9 +27,14 @@ import net.javacrumbs.shedlock.support.KeepAliveLockProvider;
 import net.javacrumbs.shedlock.support.LockException;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Crashes, pauses and outages, which ShedLock's suite does not cover. */
 @Timeout(value = 60, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+@Execution(ExecutionMode.CONCURRENT)
 class FaultTest {
     private static final Duration LONG = ofMinutes(5);
 
@@ -62,7 +68,7 @@ class FaultTest {
     void aPausedHostCannotExtendTheLockOfItsSuccessor() throws Exception {
         try (Cluster cluster = Cluster.single(); Holdfast holdfast = cluster.builder().build()) {
             LockProvider provider = new HoldfastLockProvider(holdfast);
-            Process host = startHost(cluster, Duration.ofSeconds(1));
+            Process host = startHost(cluster, Duration.ofSeconds(3));
             try {
                 Cluster.signal(host, "STOP");
                 Cluster.await("the lease to expire", () -> holdfast.tryAcquire("job").isPresent());
@@ -107,6 +113,36 @@ class FaultTest {
             assertTrue(holdfast.tryAcquire("job").isPresent());
         } finally {
             timer.shutdown();
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {3, 5}) // not allowed; limit reached
+    void extendOutlastsATemporaryRefusalWhileTheLeaseLasts(int code) throws Exception {
+        try (Cluster cluster = Cluster.single(); Relay relay = new Relay(cluster);
+                Holdfast holdfast = cluster.builder().addresses(relay.address()).build()) {
+            SimpleLock lock = new HoldfastLockProvider(holdfast).lock(config("job", LONG)).orElseThrow();
+            relay.refuse("job", code, 5);
+            long began = System.nanoTime();
+            Thread.currentThread().interrupt();
+            lock = lock.extend(Duration.ofSeconds(3), ZERO).orElseThrow();
+            assertTrue(Thread.interrupted());
+            assertTrue(System.nanoTime() - began >= ofMillis(200).toNanos(), "it does not pause between tries");
+
+            relay.refuse("job", code, Integer.MAX_VALUE);
+            assertTrue(lock.extend(LONG, ZERO).isEmpty());
+            assertDoesNotThrow(lock::unlock);
+        }
+    }
+
+    @Test
+    void aRefusedUnlockDoesNotHideTheResultOfTheJob() throws Exception {
+        try (Cluster cluster = Cluster.single(); Relay relay = new Relay(cluster);
+                Holdfast holdfast = cluster.builder().addresses(relay.address()).build()) {
+            SimpleLock lock = new HoldfastLockProvider(holdfast).lock(config("job", LONG)).orElseThrow();
+            relay.refuse("job", 3, 1);
+            assertDoesNotThrow(lock::unlock);
+            Cluster.await("the release", () -> holdfast.tryAcquire("job").isPresent());
         }
     }
 

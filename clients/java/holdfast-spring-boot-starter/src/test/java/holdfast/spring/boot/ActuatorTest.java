@@ -1,17 +1,27 @@
 package holdfast.spring.boot;
 
 import static holdfast.testing.Cluster.await;
+import static java.time.Duration.ofSeconds;
+import static java.util.concurrent.TimeUnit.SECONDS;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import holdfast.Event;
 import holdfast.Grant;
 import holdfast.Holdfast;
 import holdfast.NoActiveException;
 import holdfast.testing.Cluster;
+import holdfast.testing.Relay;
 import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.Semaphore;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.expression.spel.standard.SpelExpressionParser;
 
@@ -64,6 +74,47 @@ class ActuatorTest extends ApplicationTestBase {
             assertEquals(1, registry.get("holdfast.lock.wait").tag("outcome", "not_acquired").timer().count());
             assertEquals(2, registry.get("holdfast.lock.hold").timer().count());
             registry.forEachMeter(meter -> assertFalse(meter.getId().toString().contains("orders")));
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({"ACQUIRED, 7 0 0 0 0", "NOT_ACQUIRED, 0 7 0 0 0", "RELEASED, 0 0 7 0 0", "LOST, 0 0 7 1 0", "RELEASE_FAILED, 0 0 0 0 1",
+        "CONNECTED, 0 0 0 0 0", "DISCONNECTED, 0 0 0 0 0"})
+    void eventChangesOnlyItsOwnMeters(Event.Kind kind, String expected) {
+        MeterRegistry registry = new SimpleMeterRegistry();
+        new HoldfastMetrics(registry).record(new Event(kind, "key", ofSeconds(7), ""));
+        assertEquals(expected, "%.0f %.0f %.0f %.0f %.0f".formatted(
+                registry.get("holdfast.lock.wait").tag("outcome", "acquired").timer().totalTime(SECONDS),
+                registry.get("holdfast.lock.wait").tag("outcome", "not_acquired").timer().totalTime(SECONDS),
+                registry.get("holdfast.lock.hold").timer().totalTime(SECONDS),
+                registry.get("holdfast.lock.losses").counter().count(), registry.get("holdfast.lock.release.failures").counter().count()));
+    }
+
+    @Test
+    void healthDependsOnTheActiveNodeAndNotOnConnections() throws Exception {
+        try (Relay dead = new Relay(server); Relay relay = new Relay(server)) {
+            dead.down();
+            try (Holdfast client = server.builder().addresses(dead.address(), relay.address()).build()) {
+                HealthCheck check = new HealthCheck(client);
+                client.acquire("health");
+                assertEquals(List.of("UP", "n0", 1), check.run((status, details) -> List.of(status, details.get("active"), details.get("held"))));
+                relay.refuse("health", 6, Integer.MAX_VALUE); // unavailable
+                client.acquireAsync("health");
+                await("DOWN", () -> check.run((status, details) -> status.equals("DOWN")));
+            }
+        }
+    }
+
+    @Test
+    void idleClientLooksForTheActiveNodeBeforeTheFirstCheck() throws Exception {
+        Semaphore connections = new Semaphore(0);
+        try (Relay relay = new Relay(server)) {
+            relay.drop(Cluster.TOKEN, 2); // the first hellos
+            try (Holdfast client = server.builder().addresses(relay.address()).reconnect(Duration.ofDays(1))
+                    .observer(event -> connections.release()).build()) {
+                new HealthCheck(client);
+                assertTrue(connections.tryAcquire(20, SECONDS));
+            }
         }
     }
 

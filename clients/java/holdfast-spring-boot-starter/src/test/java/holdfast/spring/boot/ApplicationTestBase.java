@@ -41,13 +41,16 @@ abstract class ApplicationTestBase {
 
     /** The properties rank below the variables, as those in a file do. */
     static ConfigurableApplicationContext start(Class<?> source, Map<String, Object> variables, String... properties) {
-        StandardEnvironment environment = new StandardEnvironment() {
+        return new SpringApplicationBuilder(source).environment(environmentWith(variables)).properties(properties)
+                .properties("spring.main.banner-mode=off", "logging.level.root=off").run();
+    }
+
+    static StandardEnvironment environmentWith(Map<String, Object> variables) {
+        return new StandardEnvironment() {
             @Override
             public Map<String, Object> getSystemEnvironment() {
                 return variables;
             }
         };
-        return new SpringApplicationBuilder(source).environment(environment).properties(properties)
-                .properties("spring.main.banner-mode=off", "logging.level.root=off").run();
     }
 }

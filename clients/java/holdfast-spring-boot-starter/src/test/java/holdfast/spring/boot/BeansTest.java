@@ -1,6 +1,8 @@
 package holdfast.spring.boot;
 
+import static holdfast.testing.Cluster.await;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -36,6 +38,18 @@ class BeansTest extends ApplicationTestBase {
         @Bean
         LockRegistry ownRegistry() {
             return new DefaultLockRegistry();
+        }
+    }
+
+    static class OwnClient extends Plain {
+        @Bean
+        Holdfast ownClient(HoldfastMetrics metrics) {
+            return server.builder().observer(metrics::record).build();
+        }
+
+        @Bean
+        String holdfastHealthContributor() {
+            return "only its name matters";
         }
     }
 
@@ -81,6 +95,17 @@ class BeansTest extends ApplicationTestBase {
     void doesNotChooseBetweenTwoClients() {
         try (var application = start(TwoClients.class)) {
             assertEquals(Map.of(), application.getBeansOfType(LockProvider.class));
+        }
+    }
+
+    @Test
+    void ownClientGetsTheAdaptersAndCanFeedTheMetrics() throws Exception {
+        try (var application = start(OwnClient.class, "holdfast.own-property=1")) {
+            assertEquals(Set.of("holdfastLockProvider"), application.getBeansOfType(LockProvider.class).keySet());
+            assertEquals(Set.of("holdfastLockRegistry"), application.getBeansOfType(LockRegistry.class).keySet());
+            assertFalse(application.containsBean("holdfastHealthIndicator"));
+            application.getBean(Holdfast.class).acquire("own").close();
+            await("the hold", () -> application.getBean(MeterRegistry.class).get("holdfast.lock.hold").timer().count() == 1);
         }
     }
 }

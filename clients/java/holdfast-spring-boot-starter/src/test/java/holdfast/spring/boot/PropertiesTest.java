@@ -76,6 +76,8 @@ class PropertiesTest extends ApplicationTestBase {
         "holdfast.reconnect=0, holdfast.reconnect",
         "holdfast.ping-timeout=soon, holdfast.ping-timeout",
         "holdfast.ssl=true, holdfast.ssl",
+        "holdfast.ssl.enable=true, holdfast.ssl.enable: unknown property",
+        "holdfast.ssl.bundle=b spring.ssl.bundle.pem.b.options.ciphers=TLS_AES_128_GCM_SHA256, ciphers",
         "holdfast.ssl.enabled=, or an empty value",
         "holdfast.ssl.bundle=missing, holdfast.ssl.bundle",
         "holdfast.ssl.bundle=b spring.ssl.bundle.pem.b.options.enabled-protocols=TLSv1.3, enabled-protocols"})

@@ -43,7 +43,7 @@ class HoldfastLockRegistryTest {
     void closingTheClientWaitsForTheUnlock() throws Exception {
         try (Cluster cluster = Cluster.single(); Holdfast holdfast = cluster.builder().build(); Holdfast other = cluster.builder().build()) {
             Grant plain = holdfast.acquire("plain");
-            new HoldfastLockRegistry(holdfast).executeLocked("work", () -> {
+            new HoldfastLockRegistry(holdfast, "", LockOptions.defaults()).executeLocked("work", () -> {
                 new Thread(holdfast::close).start();
                 Cluster.await("the close to begin", () -> !plain.isHeld());
                 assertTrue(other.tryAcquire("work").isEmpty());
@@ -55,11 +55,11 @@ class HoldfastLockRegistryTest {
     @Test
     void aLockOutlivesItsLeaseAndHasNoMaximumHold() throws InterruptedException {
         try (Cluster cluster = Cluster.single(); Holdfast holdfast = cluster.builder().build()) {
-            LockOptions options = LockOptions.defaults().lease(Duration.ofSeconds(1)).maxHold(Duration.ofMillis(100));
+            LockOptions options = LockOptions.defaults().lease(Duration.ofSeconds(3)).maxHold(Duration.ofMillis(100));
             HoldfastLockRegistry registry = new HoldfastLockRegistry(holdfast, "", options);
             registry.executeLocked("long", () -> {
-                assertTrue(registry.obtain("long").grant().remaining().toMillis() <= 1000);
-                Thread.sleep(1200);
+                assertTrue(registry.obtain("long").grant().remaining().toMillis() <= 3000);
+                Thread.sleep(3100);
                 assertTrue(registry.obtain("long").isHeldByCurrentThread());
             });
         }
