@@ -82,10 +82,14 @@ func TestLostLockEndsANestedJob(t *testing.T) {
 
 func TestKilledRunEndsTheWholeJob(t *testing.T) {
 	t.Parallel()
-	s := startSpawner(t, "", self, "job")
-	s.Kill()
-	if !s.daemonExitsWithin(harness.Timeout) {
-		t.Error("the daemon goes on")
+	for policy, limit := range map[string]time.Duration{"term": harness.Timeout, "kill": harness.Timeout, "ignore": time.Second} {
+		s := startSpawner(t, "--on-lost "+policy, self, "job")
+		s.Cmd.Process.Kill()
+		if ended := s.daemonExitsWithin(limit); ended == (policy == "ignore") {
+			t.Errorf("--on-lost %s: the daemon was ended: %t", policy, ended)
+		}
+		fmt.Fprintln(s.input, "exit") // for a command that has survived
+		s.Kill()
 	}
 }
 
@@ -111,12 +115,12 @@ func TestExitLeavesADaemonAndNamesIt(t *testing.T) {
 func TestArgumentsStayArguments(t *testing.T) {
 	t.Parallel()
 	s := harness.StartServer(t, harness.Holdfastd)
-	args := []string{"a=1&hostname", "a|b", "<a>", "a^b", "(a)", "a b", "", "a,b;c", "!PATH!", `C:\a b\`, `C:\a\`}
+	args := []string{"a=1&hostname", "a|b", "<a>", "a^b", "(a)", "a b", "", "a,b;c", "!PATH!", `C:\a b\`, `C:\a\`, "a&b", `a b\\`}
 	for _, job := range [][]string{{self, "job"}, {batchJob(t, "deploy.bat")}, {strings.TrimSuffix(batchJob(t, "a & b.CMD"), ".CMD")}} {
 		expect(t, cli(s, slices.Concat([]string{"run", "k", "--"}, job, []string{"print"}, args)...), 0, fmt.Sprintf("%q\n", args))
 	}
 	harness.Dial(t, s.NativeAddr, "").MustAcquire("k", time.Hour) // a refusal does not wait for the lock
-	for _, arg := range []string{`a"&hostname`, "a\nhostname", "%PATH%"} {
+	for _, arg := range []string{`a"&hostname`, "a\nhostname", "a\rb", "%PATH%"} {
 		expect(t, cli(s, "run", "k", "--", batchJob(t, "deploy.bat"), "print", arg), 125, "argument 2 has")
 	}
 	expect(t, cli(s, "conformance", "--", strings.TrimSuffix(batchJob(t, "driver.bat"), ".bat"), `a"b`), 1, "argument 1 has")
