@@ -92,6 +92,7 @@ func TestDeadlocks(t *testing.T) {
 		{"a heavy holder that waits for a running owner", "D:z A:s/4 C:s/4#2 C:z B:y B:s/4#3 A:y", ""},
 		{"behind a heavy waiter", "A:s/4 B:y C:s/4#4 B:s/4 A:y", "[A B C] [s y] [{A y} {B s} {C s}]"},
 		{"a nested request behind a heavy waiter", "A:s/4#2 B:s/4#4 A:s/4", "[A B] [s] [{A s} {B s}]"},
+		{"a nested request that would fit beside the heavy waiter", "A:s/4#2 B:s/4#3 A:s/4", "[A B] [s] [{A s} {B s}]"},
 		{"a nested request behind a resize", "A:s/4 B:s/1 A:s/4", "[A B] [s] [{A s} {B s}]"},
 		{"a nested request, and a running holder that can make room", "A:s/4 C:s/4#2 B:s/4#3 A:s/4", ""},
 		{"a nested request, and a running holder that cannot", "A:s/4 C:s/4#2 B:s/4#4 A:s/4", "[A B] [s] [{A s} {B s}]"},
