@@ -49,6 +49,7 @@ type claim struct {
 	state         claimState
 	delivery      deliveryState // holders only
 	inSessionList bool          // the claim is in its session's list
+	onTime        bool          // waiter: its wait began in the post-promotion grace period, and ends in it
 }
 
 func (c *claim) setUndelivered(yes bool) {
@@ -61,8 +62,14 @@ func (c *claim) setUndelivered(yes bool) {
 
 func (c *claim) isUndelivered() bool { return c.delivery == undelivered || c.delivery == withheld }
 
-// expiresAt returns the claim's deadline or the end of its grace period, whichever is earlier.
-func (c *claim) expiresAt() Time { return min(c.deadline, c.graceEnd) }
+// expiresAt returns the claim's deadline or the end of its grace period, whichever is earlier, for
+// comparison with Table.expiryCutoff. A wait that must end on time makes up for the lag of that cutoff.
+func (c *claim) expiresAt() Time {
+	if c.onTime {
+		return min(c.deadline-Time(maxPostponement), c.graceEnd)
+	}
+	return min(c.deadline, c.graceEnd)
+}
 
 // canReattach reports whether a waiter's client knows a ticket with which to resume the wait after
 // a disconnect.

@@ -127,6 +127,16 @@ func (t *Table) expiryCutoff(now Time) Time {
 	return now
 }
 
+// setOnTime exempts a waiter's deadline from the post-promotion grace period, or ends the exemption. A
+// wait that begins at the active node has missed nothing, and its client would take a late response
+// for an outage.
+func (t *Table) setOnTime(id uint32, onTime bool) {
+	c := t.claims.at(id)
+	before := c.expiresAt()
+	c.onTime = onTime
+	t.updateDeadline(id, before)
+}
+
 // NextDeadline returns when Advance must next be called, or Never.
 func (t *Table) NextDeadline() Time {
 	if t.handoffs.any() {

@@ -48,6 +48,7 @@ func (m *model) dropLocalState() {
 				c.deadlineSeq = m.lastDeadlineSeq // a tie, which tableEvents breaks later
 			}
 			c.graceEnd, c.boundGraceEnd, c.reschedulePending, c.fallbacks = Never, Never, false, nil
+			c.lead = 0
 		}
 		m.dropIfEmpty(k)
 	}
