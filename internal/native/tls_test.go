@@ -3,6 +3,8 @@ package native
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
+	"io"
 	"net"
 	"runtime"
 	"strings"
@@ -132,5 +134,43 @@ func TestTLSFrameTimeout(t *testing.T) {
 	idle.send(tryRequest(1, "k"))
 	if r := idle.nextReply(); r.Status != wire.StatusGranted {
 		t.Errorf("the idle connection got %v", r)
+	}
+}
+
+// When the server gives up a connection whose socket is full, exactly the grants that the client can
+// still read stay held.
+func TestOnlyGrantsThatReachedTheSocketStay(t *testing.T) {
+	reloadable := func(n *node.Config, c *Config) {
+		withTLS(t)(n, c)
+		current := c.TLS.Clone()
+		c.TLS.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return current, nil }
+	}
+	for name, security := range map[string]func(*node.Config, *Config){
+		"plain": func(*node.Config, *Config) {}, "TLS": withTLS(t), "reloadable TLS": reloadable,
+	} {
+		t.Run(name, func(t *testing.T) {
+			const acquires = 1000
+			f := startFixture(t, smallSendBuffer, security, func(_ *node.Config, c *Config) { c.FlushTimeout = 10 * time.Millisecond })
+			slow := f.connectRaw()
+			slow.nc.SetDeadline(time.Now().Add(time.Minute))
+			for i := range uint32(acquires) {
+				r := acquireRequest(i+1, fmt.Sprintf("%0700d", i))
+				r.LeaseMS = 3_600_000
+				slow.out = wire.AppendRequest(slow.out, &r)
+			}
+			slow.flush(t)
+			slow.nc.(interface{ CloseWrite() error }).CloseWrite()
+			for open := true; open; time.Sleep(time.Millisecond) {
+				open = false
+				f.eachConn(func(*conn) { open = true })
+			}
+			stream, _ := io.ReadAll(slow.nc) // it may end within a record
+			var grant wire.Reply
+			size, _ := grant.Decode(stream)
+			received := len(stream) / size
+			if held := f.node.Status().Stats.Held; held != received || received == acquires {
+				t.Errorf("the client received %d of %d grants, and %d are held", received, acquires, held)
+			}
+		})
 	}
 }

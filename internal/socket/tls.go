@@ -1,6 +1,7 @@
 package socket
 
 import (
+	"bytes"
 	"crypto/tls"
 	"errors"
 	"net"
@@ -9,12 +10,12 @@ import (
 )
 
 const (
-	// maxTLSWrite is the most plaintext that is encrypted at a time: one full record.
-	maxTLSWrite = 16 << 10
+	// MaxTLSWrite is the most plaintext that is encrypted at a time: one full record.
+	MaxTLSWrite = 16 << 10
 
 	// maxOverflow is room for that, encrypted. Only a peer that asks for key updates without reading
 	// can exceed it.
-	maxOverflow = maxTLSWrite + 2<<10
+	maxOverflow = MaxTLSWrite + 2<<10
 )
 
 var errOverflowFull = errors.New("too many unread TLS messages")
@@ -24,11 +25,14 @@ var errOverflowFull = errors.New("too many unread TLS messages")
 type belowTLS struct {
 	*Conn
 
-	nonBlocking   bool         // set by NewTLSWriter
-	overflowBytes atomic.Int64 // len(overflow), for use without the mutex
+	nonBlocking   bool          // set by NewTLSWriter
+	bufferedBytes atomic.Int64  // len(overflow) + len(unsent), for use without the mutex
+	records       atomic.Uint32 // counts the calls of Write, each of which has one record; changed under the mutex
 
-	mu       sync.Mutex // guards overflow; not held while blocking, because the reader writes alerts and key updates
-	overflow []byte
+	mu        sync.Mutex // guards the fields below; not held while blocking, because the reader writes alerts and key updates
+	overflow  []byte
+	unsent    []byte // the plaintext of a record that ends in the overflow
+	unsentEnd int    // where it ends there
 }
 
 // BelowTLS returns the connection to pass to tls.Client or tls.Server, so that NewTLSWriter can be
@@ -46,6 +50,7 @@ func (b *belowTLS) Write(p []byte) (n int, err error) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.records.Add(1)
 	if len(b.overflow)+len(p) > maxOverflow {
 		return 0, errOverflowFull
 	}
@@ -56,8 +61,23 @@ func (b *belowTLS) Write(p []byte) (n int, err error) {
 		}
 	}
 	b.overflow = append(b.overflow, p[n:]...)
-	b.overflowBytes.Store(int64(len(b.overflow)))
+	b.countBufferedLocked()
 	return len(p), nil
+}
+
+func (b *belowTLS) countBufferedLocked() {
+	b.bufferedBytes.Store(int64(len(b.overflow) + len(b.unsent)))
+}
+
+// keepUnsent keeps the plaintext of the write that has just overflowed. If there have been several
+// records since recordsBefore, it keeps nothing, because it cannot tell which have reached the socket.
+func (b *belowTLS) keepUnsent(plaintext []byte, recordsBefore uint32) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.records.Load() == recordsBefore+1 {
+		b.unsent, b.unsentEnd = bytes.Clone(plaintext), len(b.overflow)
+		b.countBufferedLocked()
+	}
 }
 
 // discardOverflow removes the first n bytes of the overflow and returns the rest.
@@ -68,7 +88,11 @@ func (b *belowTLS) discardOverflow(n int) []byte {
 	if len(b.overflow) == 0 {
 		b.overflow = nil
 	}
-	b.overflowBytes.Store(int64(len(b.overflow)))
+	b.unsentEnd = max(b.unsentEnd-n, 0)
+	if b.unsentEnd == 0 {
+		b.unsent = nil
+	}
+	b.countBufferedLocked()
 	return b.overflow
 }
 
@@ -84,8 +108,8 @@ func (b *belowTLS) flush() error {
 	return nil
 }
 
-// TLSWriter is the Writer of a TLS connection. Bytes count as written once they are encrypted, like
-// those in the kernel's buffer, so the peer never receives more than a write has reported.
+// TLSWriter is the Writer of a TLS connection. Bytes count as written once they are encrypted, so
+// the peer never receives more than a write has reported. Unsent tells which of them it cannot receive.
 type TLSWriter struct {
 	conn  *tls.Conn
 	below *belowTLS
@@ -110,19 +134,36 @@ func NewTLSWriter(nc net.Conn) *TLSWriter {
 // may call it.
 func (w *TLSWriter) BeforeReadBlocks(f func()) { w.below.beforeReadBlocks = f }
 
-// Buffered implements Writer. It may be called by any goroutine, and w may be nil.
+// Buffered implements Writer, and counts an unsent record both encrypted and as plaintext.
+// It may be called by any goroutine, and w may be nil.
 func (w *TLSWriter) Buffered() int {
 	if w == nil {
 		return 0
 	}
-	return int(w.below.overflowBytes.Load())
+	return int(w.below.bufferedBytes.Load())
+}
+
+// Unsent returns the last bytes that were reported as written, if their record has not reached the
+// socket whole. They stay unsent unless Write is called again. Without DynamicRecordSizingDisabled in
+// the connection's configuration, it can miss them. w may be nil.
+func (w *TLSWriter) Unsent() []byte {
+	if w == nil {
+		return nil
+	}
+	w.below.mu.Lock()
+	defer w.below.mu.Unlock()
+	return w.below.unsent
 }
 
 // WriteNow implements Writer.
 func (w *TLSWriter) WriteNow(p []byte) (n int, err error) {
 	for n < len(p) && err == nil && w.Buffered() == 0 {
 		var k int
-		k, err = w.conn.Write(p[n:min(n+maxTLSWrite, len(p))])
+		recordsBefore := w.below.records.Load()
+		k, err = w.conn.Write(p[n:min(n+MaxTLSWrite, len(p))])
+		if w.Buffered() > 0 {
+			w.below.keepUnsent(p[n:n+k], recordsBefore)
+		}
 		n += k
 	}
 	return n, err

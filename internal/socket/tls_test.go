@@ -56,6 +56,9 @@ func TestTLSWriterResumes(t *testing.T) {
 	if got, err := io.ReadAll(s.peer); err != nil || !bytes.Equal(got, s.data) {
 		t.Errorf("read %d of %d bytes: %v", len(got), len(s.data), err)
 	}
+	if len(s.Unsent()) > 0 || s.Buffered() > 0 {
+		t.Errorf("%d bytes count as unsent, and %d as buffered", len(s.Unsent()), s.Buffered())
+	}
 }
 
 // The server withdraws a grant that was not reported as written, so its client must not receive it.
@@ -82,7 +85,7 @@ func TestTLSPeerGetsNoMoreThanReported(t *testing.T) {
 // buffers without limit.
 func TestTLSBufferIsLimited(t *testing.T) {
 	s := newStalledTLS(t)
-	for s.Buffered() < 20<<10 {
+	for s.Buffered()-len(s.Unsent()) < 20<<10 {
 		if _, err := s.conn.Write([]byte("update")); err != nil {
 			return
 		}
