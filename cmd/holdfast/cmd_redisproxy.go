@@ -86,10 +86,6 @@ func readPassword(file string) (string, error) {
 	return password, err
 }
 
-// proxyGCPercent is the proxy's default GOGC. Its heap is usually so small that Go's default spends a
-// tenth of the CPU time on collecting it. The memory limit restrains a large heap.
-const proxyGCPercent = 400
-
 func (a *app) runRedisProxy(ctx context.Context, cfg redisproxy.Config, listen string) error {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
@@ -115,9 +111,6 @@ func (a *app) runRedisProxy(ctx context.Context, cfg redisproxy.Config, listen s
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(cfg.MemoryLimit())
-	}
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(proxyGCPercent)
 	}
 	a.warn("serving Redis clients on %s", ln.Addr())
 	cfg.Logf = a.warn

@@ -6,6 +6,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -14,13 +16,18 @@ import (
 
 // startRedisProxy starts a proxy and returns a function that checks the last line of a command's reply.
 func startRedisProxy(t *testing.T, s *testServer, args ...string) (p *cliProcess, want func(command, reply string)) {
-	p = s.startCLI("", append([]string{"redis-proxy", "--listen", "127.0.0.1:0"}, args...)...)
+	return startRedisProxyIn(t, s, "", args...)
+}
+
+// startRedisProxyIn is startRedisProxy with a shell command around the proxy, as for startCLI.
+func startRedisProxyIn(t *testing.T, s *testServer, wrap string, args ...string) (p *cliProcess, want func(command, reply string)) {
+	p = s.startCLI(wrap, append([]string{"redis-proxy", "--listen", "127.0.0.1:0"}, args...)...)
 	const ready = "serving Redis clients on "
 	for !strings.Contains(p.stderr.String(), ready) {
 		p.awaitStderr()
 	}
 	_, addr, _ := strings.Cut(p.stderr.String(), ready)
-	nc, err := net.Dial("tcp", strings.TrimSpace(addr))
+	nc, err := net.Dial("tcp", strings.Fields(addr)[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,6 +104,27 @@ func TestRedisProxyUsage(t *testing.T) {
 	} {
 		if o := runCLI(t.Context(), nil, "redis-proxy", flag, value); o.code != exitFailure || !strings.Contains(o.stderr, flag) {
 			t.Errorf("%s %q: %+v", flag, value, o)
+		}
+	}
+}
+
+// A higher GOGC than Go's lets a burst of scripts outgrow a small memory limit. The user may still set one.
+func TestRedisProxyCollectsAtTheUsualPace(t *testing.T) {
+	t.Parallel()
+	goal := regexp.MustCompile(`(\d+) MB goal`)
+	for setting, isHigh := range map[string]bool{"": false, "400": true} {
+		p, want := startRedisProxyIn(t, startServer(t), "GOGC="+setting+` GODEBUG=gctrace=1 exec "$@"`)
+		start := len(p.stderr.String())
+		var goals [][]string
+		for i := 0; len(goals) < 2 && !t.Failed(); i++ { // the first collection may have begun at the start
+			want(fmt.Sprintf("PING %04000d", i), "0")
+			goals = goal.FindAllStringSubmatch(p.stderr.String()[start:], 2)
+		}
+		if t.Failed() {
+			return
+		}
+		if megabytes, _ := strconv.Atoi(goals[1][1]); (megabytes >= 16) != isHigh {
+			t.Errorf("with GOGC=%s, a small heap may grow to %d MB", setting, megabytes)
 		}
 	}
 }
