@@ -1,6 +1,7 @@
-// Command testrun runs the test suites of the Makefile: testrun SUITE... It prints a line for each
-// stage, continues after a failure, and ends with what failed and how to repeat it. The complete
-// output of a stage is in bin/test/STAGE.log. With NO_SKIP=1, a skipped test is a failure.
+// Command testrun runs the test suites of the Makefile: testrun SUITE... It prints a line when each
+// stage starts and ends, and continues after a failure. It then runs each failed test again, alone, and
+// ends with what failed and how to repeat it. The complete output of a stage is in
+// bin/test/STAGE.log. With NO_SKIP=1, a skipped test is a failure.
 package main
 
 import (
@@ -40,7 +41,7 @@ func run(ctx context.Context, names []string) (passed bool, err error) {
 	}
 	defer os.RemoveAll(binDir)
 	os.Setenv(harness.BinDirEnv, binDir)
-	r := &runner{out: os.Stdout, logDir: "bin/test", noSkip: os.Getenv("NO_SKIP") == "1"}
+	r := &runner{out: os.Stdout, logDir: "bin/test", noSkip: os.Getenv("NO_SKIP") == "1", rerunTime: 5 * time.Minute}
 	return r.run(ctx, phases)
 }
 
@@ -52,9 +53,10 @@ type (
 
 // runner runs phases and collects their results.
 type runner struct {
-	out    io.Writer
-	logDir string
-	noSkip bool
+	out       io.Writer
+	logDir    string
+	noSkip    bool
+	rerunTime time.Duration // for all reruns together
 
 	mu      sync.Mutex // guards results and writes to out
 	results []*result
@@ -72,6 +74,7 @@ func (r *runner) run(ctx context.Context, phases []phase) (passed bool, err erro
 		}
 		lanes.Wait()
 	}
+	r.rerunFailures(ctx)
 	if ctx.Err() != nil {
 		if slices.ContainsFunc(r.results, func(res *result) bool { return !res.passed(r.noSkip) }) {
 			r.summarize(time.Since(began))
@@ -86,6 +89,9 @@ func (r *runner) runLane(ctx context.Context, l lane) {
 		if ctx.Err() != nil {
 			return
 		}
+		if s.leftOut == "" {
+			r.announce(s.name)
+		}
 		res := s.run(ctx, r.logDir, r.timedTests())
 		if ctx.Err() != nil {
 			return
@@ -95,6 +101,12 @@ func (r *runner) runLane(ctx context.Context, l lane) {
 		fmt.Fprintln(r.out, res.line(r.noSkip))
 		r.mu.Unlock()
 	}
+}
+
+func (r *runner) announce(name string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	fmt.Fprintln(r.out, "start", name)
 }
 
 // timedTests returns the tests of the finished stages that have limits on wall-clock time.

@@ -67,6 +67,9 @@ func (r *runner) summarize(elapsed time.Duration) (passed bool) {
 	}
 	fmt.Fprintf(r.out, "\nFAILED after %v; the logs are in %s\n", elapsed.Round(time.Second), r.logDir)
 	for _, f := range failures {
+		if f.alone != "" {
+			f.what += ": " + f.alone
+		}
 		fmt.Fprintf(r.out, "%s\n    %s\n", f.what, f.repeat)
 	}
 	return false

@@ -47,7 +47,12 @@ type result struct {
 }
 
 // failure is one entry of the final report.
-type failure struct{ what, output, repeat string }
+type failure struct {
+	what, output, repeat string
+
+	id    testID // zero unless a Go test or package failed
+	alone string // the outcome of its rerun
+}
 
 // parse reads the output of go test -json. Lines that are not events go to r.other.
 func (r *result) parse(output string) {
@@ -97,11 +102,11 @@ func (r *result) findFailures(exit error) {
 	}
 	whole := cmp.Or(r.stage.shell, r.stage.repeat(testID{pkg: r.stage.packages}))
 	if exit != nil && len(r.failures) == 0 {
-		r.failures = append(r.failures, failure{r.stage.name, r.other + exit.Error(), whole})
+		r.failures = append(r.failures, failure{what: r.stage.name, output: r.other + exit.Error(), repeat: whole})
 	}
 	for _, name := range r.stage.tests {
 		if exit == nil && !slices.ContainsFunc(r.tests, func(t *test) bool { return t.name == name }) {
-			r.failures = append(r.failures, failure{r.stage.name, "the stage lists " + name + ", which does not exist", whole})
+			r.failures = append(r.failures, failure{what: r.stage.name, output: "the stage lists " + name + ", which does not exist", repeat: whole})
 		}
 	}
 }
@@ -124,7 +129,7 @@ func (r *result) addPackageFailure(p *test) {
 		}
 	}
 	if cutShort || !explained {
-		r.failures = append(r.failures, failure{p.String(), r.other + output + p.output.String(), r.stage.repeat(p.testID)})
+		r.addFailure(p.testID, r.other+output+p.output.String())
 	}
 }
 
@@ -148,7 +153,11 @@ func (r *result) addTestFailure(top *test) {
 	if len(leaves) == 1 {
 		id = leaves[0]
 	}
-	r.failures = append(r.failures, failure{id.String(), output, r.stage.repeat(id)})
+	r.addFailure(id, output)
+}
+
+func (r *result) addFailure(id testID, output string) {
+	r.failures = append(r.failures, failure{what: id.String(), output: output, repeat: r.stage.repeat(id), id: id})
 }
 
 func (r *result) count(match func(*test) bool) (n int) {

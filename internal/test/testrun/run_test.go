@@ -43,7 +43,7 @@ func TestVerdicts(t *testing.T) {
 		"build error":          {stages: []stage{{name: "s", packages: "./testdata/broken"}}, want: "undefined: undeclared"},
 		"failure in TestMain":  {stages: []stage{{name: "s", packages: "./testdata/leak"}}, want: "found a goroutine"},
 		"crash":                {stages: []stage{{name: "s", packages: "./testdata/crash"}}, want: ".log)\nTestCrashes did not finish\npanic: in another goroutine"},
-		"stage after failures": {stages: []stage{{name: "first", shell: "false"}, {name: "second", shell: "true", background: true}}, want: "ok    second"},
+		"stage after failures": {stages: []stage{{name: "first", shell: "false"}, {name: "second", shell: "true", background: true}}, want: "start second\nok    second"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			passed, report := runStages(t, c.noSkip, c.stages...)
@@ -75,7 +75,7 @@ func TestReportRepeatsFailures(t *testing.T) {
 		t.Fatalf("passed: %v, with the report:\n%s", passed, report)
 	}
 	end := lines[len(lines)-4:]
-	if !strings.HasSuffix(end[0], "TestOneSubtestFails/it's_(bad)") || !strings.HasSuffix(end[2], "TestManySubtestsFail") {
+	if !strings.Contains(end[0], "TestOneSubtestFails/it's_(bad): ") || !strings.Contains(end[2], "TestManySubtestsFail: ") {
 		t.Fatalf("the report ends with %q", end)
 	}
 	out, _ := exec.Command("sh", "-c", end[1]+" -v").CombinedOutput()

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,15 +51,18 @@ func (s stage) goTest(extraFlags, pattern, packages string) string {
 
 // repeat returns the command that repeats one test, or a package's tests if id has no name.
 func (s stage) repeat(id testID) string {
-	pattern := s.pattern()
-	if id.name != "" {
-		pattern = "^" + strings.ReplaceAll(regexp.QuoteMeta(id.name), "/", "$/^") + "$"
-	}
-	command := s.goTest("", pattern, id.pkg)
+	command := s.goTest("", s.patternFor(id), id.pkg)
 	if seed := os.Getenv("TEST_SEED"); seed != "" {
 		command = fmt.Sprintf("TEST_SEED=%s RAPID_SEED=%[1]s %s", seed, command)
 	}
 	return command
+}
+
+func (s stage) patternFor(id testID) string {
+	if id.name == "" {
+		return s.pattern()
+	}
+	return "^" + strings.ReplaceAll(regexp.QuoteMeta(id.name), "/", "$/^") + "$"
 }
 
 func (s stage) pattern() string {
@@ -87,22 +91,25 @@ func (s stage) run(ctx context.Context, logDir string, timed []testID) *result {
 		return res
 	}
 	if s.timed && len(timed) == 0 {
-		res.failures = []failure{{s.name, "no earlier stage ran a test with a limit on time", "make test-all"}}
+		res.failures = []failure{{what: s.name, output: "no earlier stage ran a test with a limit on time", repeat: "make test-all"}}
 		return res
 	}
-	command := s.shell
-	if command == "" {
-		command = s.goTest("-json -vet=off -timeout=25m", s.pattern(), s.packages) // vet is a stage of its own
-	}
-	began := time.Now()
-	output, err := res.execute(ctx, command)
-	res.elapsed = time.Since(began)
-	res.parse(output)
-	res.findFailures(err)
-	if err := os.WriteFile(res.logFile, []byte("$ "+command+"\n"+res.log()), 0o644); err != nil {
-		res.failures = append(res.failures, failure{what: s.name, output: err.Error(), repeat: command})
-	}
+	res.run(ctx, cmp.Or(s.shell, s.goTest(reportFlags+" -timeout=25m", s.pattern(), s.packages)))
 	return res
+}
+
+const reportFlags = "-json -vet=off" // vet is a stage of its own
+
+// run fills in the result from a command, and writes the log.
+func (r *result) run(ctx context.Context, command string) {
+	began := time.Now()
+	output, err := r.execute(ctx, command)
+	r.elapsed = time.Since(began)
+	r.parse(output)
+	r.findFailures(err)
+	if err := os.WriteFile(r.logFile, []byte("$ "+command+"\n"+r.log()), 0o644); err != nil {
+		r.failures = append(r.failures, failure{what: r.stage.name, output: err.Error(), repeat: command})
+	}
 }
 
 // execute runs the stage's command and returns its output. Meanwhile the log file receives that

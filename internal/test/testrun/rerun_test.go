@@ -1,0 +1,37 @@
+package main
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestFailedTestsRunAgainAlone(t *testing.T) {
+	for name, c := range map[string]struct {
+		limit time.Duration
+		want  map[string]string
+	}{
+		"flaky":   {time.Hour, map[string]string{"TestThenPasses": "passed alone"}},
+		"several": {time.Hour, map[string]string{"TestAlwaysFails": "failed alone too", "TestThenPasses": "passed alone", "TestThenSkips": "did not run alone"}},
+		"timeout": {3 * time.Second, map[string]string{"TestThenHangs": "did not finish", "TestThenPasses": "no time left"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var out strings.Builder
+			r := &runner{out: &out, logDir: t.TempDir(), rerunTime: c.limit}
+			flaky := stage{name: "flaky", env: "RUNS='" + t.TempDir() + "'", packages: "./testdata/flaky", tests: slices.Collect(maps.Keys(c.want))}
+			passed, err := r.run(t.Context(), []phase{{{flaky, {name: "last", shell: "true"}}}})
+			_, report, _ := strings.Cut(out.String(), "ok    last")
+			if passed || err != nil || !strings.Contains(report, "start rerun") {
+				t.Fatalf("passed: %v, %v:\n%s", passed, err, &out)
+			}
+			for test, outcome := range c.want {
+				if !strings.Contains(report, test+": "+outcome) {
+					t.Errorf("want %q for %s in:\n%s", outcome, test, report)
+				}
+			}
+		})
+	}
+}
