@@ -8,7 +8,7 @@ SHELL := /bin/bash -euo pipefail
 VERSION ?= $(shell git describe --tags --match 'v[0-9]*' --dirty 2>/dev/null || \
 	echo "v$$(cat VERSION)-dev$$(git rev-parse --short HEAD 2>/dev/null | sed 's/^/+/')")
 TOOL := go tool -modfile=tools/go.mod
-TESTRUN := go build -o bin/testrun ./internal/test/testrun && exec bin/testrun
+TESTRUN := echo 'start testrun' && go build -o bin/testrun ./internal/test/testrun && exec bin/testrun
 FUZZTIME ?= 5
 MODE ?= priority
 PREFIX ?= /usr/local
@@ -182,6 +182,7 @@ soak: setup ## long runs with a fresh seed, hours: every test, the clients on ev
 	go test ./internal/test/belief -run '^TestBeliefs$$' -from $(TEST_SEED) -for 1h -keep-going -count=1 -v -timeout 2h
 	go test ./internal/test/e2e/cluster -run '^TestOneHolderThroughRelays$$' -relay-for 10m -count=1 -v -timeout 1h
 	go test ./internal/test/belief ./internal/test/e2e/cluster -tags faults -run '^Test(Relay|Linear)?Faults$$' -count=1 -v -timeout 2h
+	go test -race ./internal/test/e2e/compat -all-mixed -parallel 6 -count=1 -timeout 1h
 	go test ./internal/test/e2e/compat -tags faults -run '^TestOversizedEntryFaults$$' -count=1 -v -timeout 30m
 	go test ./cmd/server -run '^TestKilledAgainAndAgain$$' -lives 1000 -lives-for 1h -count=1 -v -timeout 2h
 	go test ./internal/test/e2e/cluster -run '^TestGap' -rounds 50 -strict -count=1 -v -timeout 1h
@@ -194,6 +195,7 @@ soak: setup ## long runs with a fresh seed, hours: every test, the clients on ev
 	go test -race ./internal/test/e2e -run '^TestSixtyFourClientsOnEightKeys$$' -stress 1m -count=1 -v
 	go test ./internal/test/e2e -run '^TestJavaRelease$$/shutdowns' -shutdowns 20 -count=1 -v -timeout 30m
 	go -C deploy/check test -tags release -run '^(TestRelease|TestDemoWithComposeV2)$$' -count=1 -v
+	GOCACHE=$$(go env GOCACHE) XDG_CACHE_HOME=$(CURDIR)/bin/no-runtimes $(MAKE) generated
 	$(MAKE) test-machines TEST_SEED=$(TEST_SEED)
 	$(MAKE) test-kubernetes
 	FUZZTIME=60 tools/fuzz.sh
@@ -209,9 +211,10 @@ clean: ## remove what was built
 setup:
 	@tools/setup.sh
 
-# Builds what make generated runs.
+# Builds what make generated and make release run.
 tools:
-	go -C tools/helm tool -n helm
+	go -C tools/nfpm tool -n nfpm
+	tools/helm.sh
 	$(TOOL) -n templ
 	$(TOOL) -n esbuild
 
@@ -231,10 +234,12 @@ vet:
 	go -C bench/etcd vet ./...
 
 # Type-checks all modules for macOS, except bench, which is only for Linux, and what is released or tested for Windows.
+# vet compiles the dependencies only for their types, so those for macOS are not optimized. The tests reuse those for Windows.
+cross: UNOPTIMIZED := '-gcflags=all=-N -l -dwarf=false'
 cross:
-	GOOS=darwin GOARCH=arm64 go vet -tags faults ./...
+	GOOS=darwin GOARCH=arm64 go vet $(UNOPTIMIZED) -tags faults ./...
 	for module in deploy/check internal/test/e2e/redislocks internal/web/codegen bench/etcd; do \
-		GOOS=darwin GOARCH=arm64 go -C $$module vet ./... || exit; \
+		GOOS=darwin GOARCH=arm64 go -C $$module vet $(UNOPTIMIZED) ./... || exit; \
 	done
 	GOOS=windows GOARCH=amd64 go vet ./cmd/... ./client ./wire ./internal/test/e2e/windows
 	GOOS=windows GOARCH=amd64 go build ./client/... ./examples/...

@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-helm=$(go -C tools/helm tool -n helm)
+helm=$(tools/helm.sh)
 
 generate() {
     local file=$1 mode=$2 title=$3 warning=$4 objects

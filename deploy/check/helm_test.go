@@ -18,7 +18,7 @@ import (
 const chartDir = repoRoot + "/deploy/helm/holdfast"
 
 var helmPath = sync.OnceValues(func() (string, error) {
-	cmd := exec.Command("go", "-C", repoRoot+"/tools/helm", "tool", "-n", "helm")
+	cmd := exec.Command(repoRoot + "/tools/helm.sh")
 	var out strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, os.Stderr
 	err := runWithin(buildTimeout, cmd)

@@ -21,6 +21,8 @@ const (
 	windows     = "holdfast/internal/test/e2e/windows"
 )
 
+const redisLocks = "internal/test/e2e/redislocks" // a module of its own
+
 // core lists the packages whose tests need only CPU time, and no race detector: they start no
 // goroutines, except for belief, which runs in virtual time.
 var core = []string{"holdfast/wire", "holdfast/internal/locks", "holdfast/internal/replica", "holdfast/internal/test/archtest", sim, belief}
@@ -97,33 +99,33 @@ func restSuite(ordinary []string) []phase {
 		{{
 			{name: "setup", shell: "tools/setup.sh"},
 			{name: "build-race", shell: "go list -race -test -export ./... >/dev/null"},
+			{name: "build-wine", shell: "GOOS=windows GOARCH=amd64 CGO_ENABLED=0 go list -export ./cmd/server ./cmd/holdfast >/dev/null"},
+			{name: "build-redis", shell: "go -C " + redisLocks + " list -test -export ./... >/dev/null"},
 		}},
 		{
 			{
 				{name: "race", flags: "-race -p 3 -parallel 4 -skip '" + clients.pattern() + "'", packages: strings.Join(ordinary, " ")},
 				{name: "cluster", flags: "-race -parallel 4", packages: cluster},
 				{name: "compat", flags: "-race -parallel 6", packages: compat},
-				{name: "run-macos", flags: "-tags maclogic -parallel 4", packages: "holdfast/cmd/holdfast"},
-				{name: "wine", packages: windows},
 				{name: "cancels", packages: cluster, tests: []string{"TestCancelsLeaveNothing"}, args: "-cancels 100000"},
-				{name: "redis-locks", module: "internal/test/e2e/redislocks", packages: "./..."},
-				{name: "bench", module: "bench", packages: "./..."},
-			},
-			{clients},
-			{
-				{name: "tools", background: true, shell: "make -s tools"},
-				{name: "check", background: true, shell: "make -sk vet cross lint workflows tidy todo vulnerabilities"},
-				{name: "codegen", background: true, module: "internal/web/codegen", packages: "./..."},
-			},
-		},
-		{ // The first lane mostly waits, but cannot share the CPUs with work of the same priority.
-			{
 				{name: "conformance", flags: "-tags faults -parallel 2", packages: conformance,
 					tests: []string{"TestFaultyClients", "TestEveryRuleIsBrokenByAFault", "TestGoClient", "TestOtherLanguages"}},
 				{name: "deploy", module: "deploy/check", flags: "-parallel 8", packages: "./..."},
 			},
+			{ // These mostly wait. They must not compile much, which would disturb the timing of the first lane.
+				clients,
+				{name: "bench", module: "bench", packages: "./..."},
+				{name: "redis-locks", module: redisLocks, packages: "./..."},
+				{name: "run-macos", flags: "-tags maclogic -parallel 4", packages: "holdfast/cmd/holdfast"},
+				{name: "wine", packages: windows},
+			},
+			{ // This lane and the next use the CPU time that the others leave.
+				{name: "check", background: true, shell: "make -sk vet cross lint workflows tidy todo vulnerabilities"},
+			},
 			{
-				{name: "simulations", background: true, packages: sim, tests: []string{"TestSimulation", "TestRaftSimulation"}, args: "-seeds 5000 -raft-seeds 1000"},
+				{name: "tools", background: true, shell: "make -s tools"},
+				{name: "codegen", background: true, module: "internal/web/codegen", packages: "./..."},
+				{name: "simulations", background: true, flags: "-timeout 1h", packages: sim, tests: []string{"TestSimulation", "TestRaftSimulation"}, args: "-seeds 5000 -raft-seeds 1000"},
 				{name: "belief-race", background: true, flags: "-race", packages: belief, tests: []string{"TestBeliefs"}, args: "-histories 10"},
 			},
 		},

@@ -36,7 +36,7 @@ install_archive() {
 install_go() {
     GOPROXY=file://$(go env GOMODCACHE)/cache/download
     export GOPROXY GOMODCACHE=$PWD/_modules GOBIN=$PWD/bin GOPRIVATE=$REPOSITORY GONOPROXY=$REPOSITORY GOSUMDB=off
-    export CGO_ENABLED=0 GOFLAGS='-trimpath -modcacherw -ldflags=-s'
+    export CGO_ENABLED=0 GOFLAGS="${GOFLAGS:-} -trimpath -modcacherw -ldflags=-s"
     export GIT_CONFIG_COUNT=2 GIT_CONFIG_KEY_0=url.file://$REPO.insteadOf GIT_CONFIG_VALUE_0=https://${REPOSITORY%.git}
     export GIT_CONFIG_KEY_1=$GIT_CONFIG_KEY_0 GIT_CONFIG_VALUE_1=https://$REPOSITORY
     go install "$REPOSITORY/server/cmd/...@latest"
