@@ -124,7 +124,7 @@ final class Acquire extends Call<Grant> {
         } else if (!conflicts.isEmpty() && conflicts.stream().anyMatch(old -> old.hasOvertaken(reply.token, start))) {
             refuse(answered, reply, "the key had been granted again");
         } else {
-            conflicts.forEach(old -> old.lose(LossReason.DENIED));
+            conflicts.forEach(Hold::displace);
             Repair.record(answered, ticket, 0);
             Lease lease = new Lease(start, now, reply.lease, leaseAt(connection), now + spec.maxHold());
             Hold hold = new Hold(core, ticket, reply, lease, connection);

@@ -120,7 +120,14 @@ final class Hold {
 
     /** Whether a grant that arrives now is older than this one. A lower token alone may come from another server. */
     boolean hasOvertaken(long otherToken, long earliest) {
-        return otherToken < token && earliest <= granted;
+        return otherToken < token && earliest <= granted && isHeld();
+    }
+
+    /** Ends the hold because its key was granted again, unless it has expired. It then needs an {@link #advance}. */
+    void displace() {
+        if (!loseIfDue()) {
+            ending.lose(LossReason.DENIED);
+        }
     }
 
     /** For any thread. Whether it was lost, even if only its release has shown that. */

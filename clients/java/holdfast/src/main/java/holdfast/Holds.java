@@ -77,7 +77,8 @@ final class Holds {
             return List.of();
         }
         // Those that are held do not conflict with each other, so a grant that fits one of them fits all.
-        return entry.holds.stream().filter(Hold::isHeld).takeWhile(old -> !old.canShareKeyWith(ticket.spec, token)).toList();
+        return entry.holds.stream().filter(old -> !old.ending.isOver()) // isHeld could remove it from the set
+                .takeWhile(old -> !old.canShareKeyWith(ticket.spec, token)).toList();
     }
 
     /** Runs a task now, or when the client has stopped holding the key. */

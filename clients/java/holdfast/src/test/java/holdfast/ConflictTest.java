@@ -85,6 +85,23 @@ class ConflictTest extends ServerTestBase {
     }
 
     @Test
+    void expiryThatTheNextGrantRevealsKeepsItsReasonAndStartsNoRepair() throws Exception {
+        try (ScriptedNode node = useScriptedNode()) {
+            List<Grant> readers = List.of(client.acquire(key, DEFAULTS.shared()), client.acquire(key, DEFAULTS.shared()));
+            Core core = readers.get(0).hold.core;
+            AtomicInteger repairs = new AtomicInteger();
+            core.loop.execute(() -> {
+                core.holds.whenNotHeld(key, repairs::incrementAndGet);
+                readers.forEach(reader -> reader.hold.lease.onSent(0, 0, true)); // its timer does not know
+            });
+            node.token = 9;
+            assertTrue(client.acquire(key).isHeld());
+            readers.forEach(reader -> assertEquals(LossReason.EXPIRED, reader.hold.ending.loss()));
+            assertEquals(0, repairs.get());
+        }
+    }
+
+    @Test
     void severalKeysEndAllReaders() throws Exception {
         try (ScriptedNode node = useScriptedNode()) {
             Grant reader = client.acquire(key, DEFAULTS.shared());
