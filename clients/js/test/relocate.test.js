@@ -125,6 +125,28 @@ for (const [what, change] of [["a dial by name", { lookupMs: 1 }], ["a failed di
   });
 }
 
+networkTest("a connection that is already at the new address stays", async (network) => {
+  await begin(network);
+  network.servers[N9] = new Server("n9", "c", "theirs");
+  network.names["n2.test"] = N9;
+  for (const [i, lookupMs] of [SLOW_MS, 1].entries()) {
+    network.lookupMs = lookupMs;
+    network.servers[N2].links[i].destroy();
+    await sleep(2000);
+  }
+  await assertConnected(network, "n9");
+  assert.equal(network.servers[N9].links.length, 2);
+});
+
+networkTest("an idle client soon gives up a new address that hangs, so that the process can exit", async (network, t) => {
+  await begin(network);
+  const connect = network.connect.bind(network);
+  const { mock } = t.mock.method(network, "connect", (options) => Object.assign(connect(options), { connecting: options.host === N9 }));
+  move(network, N9);
+  await sleep(SLOW_MS + 3500);
+  assert.deepEqual(mock.calls.filter(({ result }) => result.connecting).map(({ result }) => result.destroyed), [true, true]);
+});
+
 networkTest("a move is retried at the reconnect interval", async (network) => {
   await begin(network);
   move(network, N1);

@@ -109,6 +109,33 @@ class Relocation(RelocationTest):
                 server.cut_all()
             await self.assert_connected(wanted)
 
+    async def test_a_failed_lookup_is_repeated_while_the_last_address_is_down(self) -> None:
+        await self.begin()
+        self.names, self.refusing = {}, {N2}
+        self.servers[N2].cut_all()
+        await self.assert_connected("")
+        self.names["n2.test"], self.servers[N9] = N9, Server("n9", "c", "theirs")
+        await self.assert_connected("n9")
+
+    async def test_a_connection_that_is_already_at_the_new_address_stays(self) -> None:
+        await self.begin()
+        self.names["n2.test"], self.servers[N9] = N9, Server("n9", "c", "theirs")
+        for link, lookup_time in zip(self.servers[N2].links, (SLOW, 0)):
+            self.lookup_time = lookup_time
+            link.cut()
+            await asyncio.sleep(2)
+        await self.assert_connected("n9")
+        self.assertEqual(len(self.servers[N9].links), 2)
+
+    async def test_a_configured_address_that_is_down_stays(self) -> None:
+        await self.begin("n1 n2")
+        self.refusing, self.servers[N9] = {N1}, Server("n9", "c", "theirs")
+        self.servers[N1].cut_all()
+        self.move(N9)
+        await self.assert_connected("n9")
+        self.refusing = set()
+        await self.assert_connected("n1 n9")
+
     async def test_it_retries_at_the_reconnect_interval_until_it_is_closed(self) -> None:
         await self.begin()
         self.move(N1)

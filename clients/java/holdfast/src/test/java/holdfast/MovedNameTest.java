@@ -126,6 +126,23 @@ class MovedNameTest {
     }
 
     @Test
+    void endsAConnectionThatNeverDropped() throws Exception {
+        connect();
+        Connection old = fallBack("localhost", n1);
+        Pool pool = first.hold.core.pool;
+        Connection byName = onLoop(() -> { // as if one endpoint's lookup had succeeded before the outage
+            Endpoint endpoint = new Endpoint(first.hold.core, old.address, 0);
+            endpoint.connection = pool.add(old.address, Expectation.ANY);
+            pool.endpoints.add(endpoint);
+            pool.dialer.dial(endpoint.connection, old.ip);
+            return endpoint.connection;
+        });
+        await("the connection", () -> onLoop(byName::isOpen));
+        moveToN9();
+        assertTrue(onLoop(byName::isClosed));
+    }
+
+    @Test
     void staysAtAnAddressThatTheNameStillHas() throws Exception {
         connect();
         Connection old = fallBack("localhost", n1);
