@@ -387,3 +387,19 @@ func TestReattachmentNeverTakesAFreeKey(t *testing.T) {
 		}
 	})
 }
+
+func TestLongPendingRequestResetsOnlyTheFailureCounts(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		c := h.dial()
+		sent := c.clock.now()
+		time.Sleep(time.Minute)
+		want := c.newUnlimitedRetry(h.Context(), sent.add(time.Hour))
+		want.searchTimeout, want.acquiring = time.Second, true
+		got := want
+		got.drops = 1
+		c.resetIfLongPending(&got, &result{status: wire.StatusMoved}, sent)
+		if got != want {
+			h.Errorf("got %+v, want %+v", got, want)
+		}
+	})
+}

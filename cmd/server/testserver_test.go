@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/internal/test/harness"
+	"holdfast/wire"
 )
 
 // controlledServer is a running "holdfastd test-server".
@@ -56,6 +57,9 @@ func TestTestServerIgnoresSettingsAndEndsWithItsInput(t *testing.T) {
 	s := startTestServer(t, "HOLDFAST_AUTH_TOKEN=the-token-of-the-developer", "HOLDFAST_MAX_LEASE=1s")
 	harness.Dial(t, s.addr, "").MustAcquire("job", time.Minute)
 	harness.AtMost(t, "the start", time.Since(began), 500*time.Millisecond)
+	if !strings.HasPrefix(s.addr, "127.0.0.1:") {
+		t.Errorf("it listens on %s", s.addr)
+	}
 	s.stdin.Close()
 	if code := s.Wait(); code != exitOK {
 		t.Errorf("exit code %d", code)
@@ -72,6 +76,53 @@ func TestTestServerExpiresOnlyTheCurrentHolder(t *testing.T) {
 	s.expect("op=queued&key=a+b", "queued=1")
 	s.expect("op=expire&key=a+b", "")
 	s.expect("op=holders&key=a+b", fmt.Sprint("token=", waiter.ReadResponse().Token))
+}
+
+func TestTestServerListsAndExpiresEveryHolder(t *testing.T) {
+	t.Parallel()
+	const holders = 200
+	s := startTestServer(t)
+	c := harness.Dial(t, s.addr, "")
+	other := c.MustAcquire("other", time.Hour)
+	for i := range holders {
+		r := harness.Try("pool", time.Hour)
+		r.Slots = holders
+		if i%2 == 0 {
+			r.Flags |= wire.FlagBound
+		}
+		c.RoundTrip(r)
+	}
+	if n := strings.Count(s.request("op=holders&key=pool"), "token="); n != holders {
+		t.Errorf("%d of %d holders are listed", n, holders)
+	}
+	s.expect("op=queued&key=pool", "queued=0")
+	s.expect("op=end-outage", "") // without an outage, it drops no connection
+	s.expect("op=expire&key=pool", "")
+	s.expect("op=holders&key=pool", "")
+	for range holders {
+		if push := c.Read(); push.Op != wire.OpLost || push.Reason != wire.ReasonExpired {
+			t.Fatalf("got %v, want an expiry", push)
+		}
+	}
+	s.expect("op=holders&key=other", fmt.Sprint("token=", other))
+}
+
+func TestTestServerRepeatsAnOutageAndExpiresDuringIt(t *testing.T) {
+	t.Parallel()
+	s := startTestServer(t)
+	for range 2 {
+		holder, idle := harness.Dial(t, s.addr, ""), harness.Dial(t, s.addr, "")
+		holder.MustAcquire("job", time.Hour)
+		s.expect("op=start-outage", "")
+		s.expect("op=start-outage", "")
+		late := harness.DialRaw(t, s.addr)
+		late.Send(wire.Request{Op: wire.OpHello, Version: wire.Version})
+		if !holder.AwaitClose() || !idle.AwaitClose() || !late.AwaitClose() {
+			t.Error("a connection stayed open")
+		}
+		s.expect("op=expire&key=job", "")
+		s.expect("op=end-outage", "")
+	}
 }
 
 func TestTestServerKeepsItsPortAndLocksInAnOutage(t *testing.T) {

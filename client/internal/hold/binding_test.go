@@ -135,3 +135,15 @@ func TestWatchAfterAPause(t *testing.T) {
 		}
 	}
 }
+
+// A lock that stays in its old binding must still be reattached when that connection ends.
+func TestOnlyAReplacingMoveForgetsTheOldConnection(t *testing.T) {
+	for _, replaces := range []bool{false, true} {
+		m := AttachedTo("old")
+		m.ConfirmEpoch(1)
+		relies := m.Confirm(m.Begin("new"), "new", replaces)
+		if relies != replaces || m.Detached() || !m.MayBeOn("new") || m.MayBeOn("old") == replaces {
+			t.Errorf("replaces %v: got %v and %+v", replaces, relies, m)
+		}
+	}
+}

@@ -114,3 +114,24 @@ func TestCleanupLeavesNothingInAnyHistory(t *testing.T) {
 	}
 	t.Log(len(seen), "states")
 }
+
+// An older node grants a free key to a lookup, so nothing else ends a cleanup while one is in flight.
+func TestCleanupWaitsForItsLatestLookup(t *testing.T) {
+	for _, firstAnswered := range []bool{false, true} {
+		c := Cleanup[instant]{AcquirePending: true}
+		c.Sent(1)
+		if firstAnswered {
+			c.LookupEnded(Decided, 1)
+		}
+		c.Sent(2)
+		if step := c.AcquireEnded(Decided); step != Wait {
+			t.Errorf("step %d after the acquire", step)
+		}
+		if !firstAnswered && c.LookupEnded(Decided, 1) != Wait {
+			t.Error("it does not wait after the first lookup")
+		}
+		if step := c.LookupEnded(Decided, 2); step != Finish {
+			t.Errorf("step %d after the latest lookup", step)
+		}
+	}
+}

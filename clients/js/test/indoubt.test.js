@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { Client } from "../src/index.js";
 import { until } from "./nodes.js";
 import { ScriptedNode } from "./scripted.js";
-import { simulated } from "./simulated.js";
+import { simulated, sleep } from "./simulated.js";
 
 const MOVED = ["M", Buffer.alloc(4)];
 const IN_DOUBT = ["M", Buffer.from([0, 0, 0, 0, 1])];
@@ -88,4 +88,14 @@ simulated("a wait without a response is an outage", {}, async (client, node) => 
   node.intercept("A");
   const error = await client.acquire("jobs", { waitMs: 1000 }).catch((failure) => failure);
   assert.deepEqual([error.code, error.cause?.code], ["NOT_ACQUIRED", "NO_ACTIVE"]);
+});
+
+simulated("a challenge in the read after the welcome is answered", {}, async (_, node) => {
+  node.intercept("H", (hello) => {
+    node.answer(hello);
+    hello.link.respond("P\0", 0, "", Buffer.alloc(0)); // in the same turn, as a second TLS record would be
+  });
+  node.links[0].destroy();
+  await sleep(2000);
+  assert.equal(node.requests("P").filter(({ flags }) => flags === 1).length, 1);
 });

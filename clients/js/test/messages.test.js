@@ -1,7 +1,8 @@
 // Errors name the holder of a busy key, the cause of an outage, and the option that extends a lease.
 
 import assert from "node:assert/strict";
-import { abort, NOWHERE, pack, simulated, sleep } from "./simulated.js";
+import { networkTest } from "./network.js";
+import { abort, NOWHERE, pack, simulated, SimulatedNode, sleep } from "./simulated.js";
 
 const text = (value) => Buffer.concat([pack([2, Buffer.byteLength(value)]), Buffer.from(value)]);
 const outage = (reason, inDoubt = 0) => Buffer.from([...NOWHERE, inDoubt, ...text(reason)]);
@@ -73,3 +74,20 @@ for (const autoExtend of [false, true]) {
     });
   }
 }
+
+networkTest("a discovered node gives its reason", async (network) => {
+  const [standby, target] = network.cluster("ours", "ours");
+  const lock = await network.start("n1.test").acquire("jobs");
+  standby.redirect = "";
+  target.intercept("R", (request) => request.reply("M", outage("no quorum")), Infinity);
+  await assert.rejects(lock.release(), /n2.test:7620: no quorum/);
+});
+
+networkTest("a standalone node is refused only if a cluster leads to it", async (network) => {
+  const [standby, target] = network.cluster("ours", "");
+  target.intercept("H", (hello) => new SimulatedNode(15, 5000, "n2").answer(hello), Infinity);
+  await assert.rejects(network.start("n1.test").tryAcquire("a"), /standalone/);
+  assert.ok(await network.start("n1.test", "n2.test").tryAcquire("b"));
+  standby.cluster = "";
+  assert.ok(await network.start("n1.test").tryAcquire("c"));
+});

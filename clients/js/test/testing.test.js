@@ -3,10 +3,12 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { rmSync } from "node:fs";
+import net from "node:net";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { runtime } from "../src/runtime.js";
 import { startServer } from "../src/testing.js";
+import { until } from "./nodes.js";
 import { Project, ROOT } from "./project.js";
 
 const KEY = "customers/a+b &é%";
@@ -79,9 +81,13 @@ test("waitQueued keeps its timeout", async (t) => {
   assert.equal(time, 4000);
 });
 
-test("options replace the defaults", async (t) => {
+test("a client reconnects quickly, unless its options say otherwise", async (t) => {
   const server = await start(t);
   assert.throws(() => server.client({ reconnectMs: -1 }), /reconnectMs/);
+  await server.startOutage();
+  const { mock } = t.mock.method(net, "connect");
+  server.client({ owner: "another option" });
+  await until("more dials than the usual interval allows", () => mock.callCount() > 40);
 });
 
 test("endOutage waits for every open client", async (t) => {
@@ -94,7 +100,7 @@ test("endOutage waits for every open client", async (t) => {
   assert.deepEqual(clients.map((client) => client.status().active), ["test", "test"]);
 });
 
-test("close ends the outage, then closes every client, and then stops the server", async (t) => {
+test("close ends the outage, then closes every client, and then stops the server", async () => {
   const server = await startServer();
   await server.startOutage();
   const clients = [server.client(), server.client()];

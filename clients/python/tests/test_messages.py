@@ -4,7 +4,8 @@ import asyncio
 import itertools
 
 import holdfast
-from simulated import NOWHERE, Request, WatchedTest
+from simulated import NOWHERE, Request, SimulatedNode, WatchedTest
+from test_reconnect import NetworkTest, Server
 
 
 def text(value: str) -> bytes:
@@ -39,7 +40,10 @@ class Messages(WatchedTest):
                 request.reply("M", NOWHERE + fields)
             return request.op in "AR"
 
-        reasons = {b"\0" + text("no quorum"): "no quorum", b"\1" + text("a full disk"): "a full disk", b"": "a standby", b"\0\0\x09": "a standby"}
+        reasons = {
+            b"\0" + text("no quorum"): "no quorum", b"\1" + text("a full disk"): "a full disk",
+            b"": "a standby", b"\0\0\x09": "a standby",
+        }
         for wait in 0, 1:
             node = await self.watch(wait=wait)
             node.hook = redirect
@@ -70,3 +74,25 @@ class Messages(WatchedTest):
                     await self.lock.release()
                 self.assertEqual("use auto_extend=True" in str(caught.exception), not auto_extend and push != "F")
                 self.assertNotIn("auto_extend", caught.exception.reason)
+
+
+class Redirects(NetworkTest):
+    async def test_a_discovered_node_gives_its_reason(self) -> None:
+        target = Server("n2", "b", "ours")
+        self.servers = {"10.0.0.1": Server("n1", "a", "ours", "n2.test:7620"), "10.0.0.2": target}
+        lock = self.start("n1.test:7620").lock("jobs")
+        self.assertTrue(await lock.acquire())
+        self.servers["10.0.0.1"].redirect = ""
+        target.intercept("R", lambda request: request.reply("M", NOWHERE + b"\0" + text("no quorum")), times=1000)
+        with self.assertRaisesRegex(holdfast.NoActiveError, "n2.test:7620: no quorum"):
+            await lock.release()
+
+    async def test_a_standalone_node_is_refused_only_if_a_cluster_leads_to_it(self) -> None:
+        target = Server("n2", "b", "")
+        target.intercept("H", SimulatedNode(15, 5000, "n2").answer, times=1000)
+        self.servers = {"10.0.0.1": Server("n1", "a", "ours", "n2.test:7620"), "10.0.0.2": target}
+        with self.assertRaisesRegex(holdfast.NoActiveError, "standalone"):
+            await self.start("n1.test:7620").lock("a").acquire()
+        self.assertTrue(await self.start("n1.test:7620", "n2.test:7620").lock("b").acquire())
+        self.servers["10.0.0.1"].cluster = ""
+        self.assertTrue(await self.start("n1.test:7620").lock("c").acquire())

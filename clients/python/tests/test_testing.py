@@ -1,16 +1,19 @@
 """holdfast.testing. TestServiceTests in internal/test/e2e runs it under pytest."""
 
 import asyncio
+import contextlib
 import os
+import runpy
 import select
 import subprocess
 import sys
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 from unittest import mock
 
-from nodes import PATIENCE, SERVER
+from nodes import PATIENCE, REPOSITORY, SERVER
 
 import holdfast
 from holdfast.testing import Server
@@ -68,7 +71,8 @@ class ServerTest(unittest.TestCase):
         self.assertEqual(clock.call_count, 4)
 
     def test_options_replace_the_defaults(self) -> None:
-        for make in self.server.client, self.server.async_client:
+        makers: list[Any] = [self.server.client, self.server.async_client]
+        for make in makers:
             self.assertEqual([make(owner="a")._config.reconnect, make(reconnect=7)._config.reconnect], [0.02, 7])
 
     def test_end_outage_waits_for_every_open_client(self) -> None:
@@ -88,12 +92,14 @@ class ServerTest(unittest.TestCase):
             self.assertEqual(tokens, [lock.tokens[key] for key in 100 * keys])
 
     def test_a_block_ends_the_outage_and_then_closes_every_client(self) -> None:
+        def close_when_connected() -> None:
+            clients[0].ready(PATIENCE)
+            holdfast.Client.close(clients[0])
+
         with self.assertRaises(KeyError), self.server:
             self.server.start_outage()
             clients = [self.server.client(), self.server.client()]
-            close = clients[0].close
-            with_a_connection = mock.Mock(side_effect=lambda: (clients[0].ready(PATIENCE), close()))
-            self.enterContext(mock.patch.object(clients[0], "close", with_a_connection))
+            self.enterContext(mock.patch.object(clients[0], "close", close_when_connected))
             raise KeyError("of the test")
         for client in clients:
             self.assertRaises(holdfast.ClosedError, client.ready, 1)
@@ -103,6 +109,14 @@ class ServerTest(unittest.TestCase):
         with ThreadPoolExecutor() as pool, open(os.dup(self.server._process.stdin.fileno()), "wb"):  # as in a forked child
             pool.submit(self.server.close).result(PATIENCE)
         self.assertIsNotNone(self.server._process.returncode)
+
+    def test_the_fixture_closes_its_server_after_each_test(self) -> None:
+        with mock.patch.dict(sys.modules, pytest=mock.Mock(fixture=contextlib.contextmanager)):  # it accepts no wider scope
+            fixture = runpy.run_path(str(REPOSITORY / "clients/python/pytest_holdfast.py"))["holdfast_server"]
+        for _ in range(2):
+            with fixture() as server:
+                self.assertTrue(server.client().lock(KEY).acquire(wait=0))
+            self.assertRaisesRegex(RuntimeError, "has stopped", server.holders, KEY)
 
     def test_asyncio(self) -> None:
         async def work() -> None:

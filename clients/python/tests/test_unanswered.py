@@ -76,10 +76,11 @@ class Withdrawals(WatchedTest):
                 ACTIONS[ending](node.requests("A")[len(beginning)])
                 await asyncio.sleep(1)
                 wanted = int((BEGINNINGS[beginning] or endings[ending]) and not ticket)
-                self.assertEqual((len(withdrawals(node)), sorted(node.released)), (wanted, (ending == "granted") * [1] + wanted * [FOUND]))
+                self.assertEqual(len(withdrawals(node)), wanted)
+                self.assertEqual(sorted(node.released), (ending == "granted") * [1] + wanted * [FOUND])
 
     async def test_a_cancelled_acquire_that_outlives_its_withdrawal(self) -> None:
-        endings = {"granted": [1], "removed": [], "dropped": [FOUND], "in doubt": [FOUND], "redirected": [FOUND], "replaced": [FOUND]}
+        endings = {"granted": [1], "removed": []} | dict.fromkeys(("dropped", "in doubt", "redirected", "replaced"), [FOUND])
         for ending, wait, delay in itertools.product(endings, (0, None), (2, 20)):  # 20 s is past the release retry time
             with self.subTest(ending=ending, wait=wait, delay=delay):
                 node = await self.watch(wait=wait)
@@ -106,8 +107,11 @@ class Withdrawals(WatchedTest):
         for ending in "dropped", "in doubt", "redirected", "replaced", "unavailable", "pending":
             with self.subTest(ending):
                 node = await self.watch(wait=0)
-                script(node, "dropped", "taken", withdrawal=lambda request: (ACTIONS[ending](request), script(node)))
+                script(node, "dropped", "taken", withdrawal=ACTIONS["pending"])
                 self.assertFalse(await self.lock.acquire())
+                await asyncio.sleep(0.01)
+                script(node)
+                ACTIONS[ending](withdrawals(node)[0])
                 await asyncio.sleep(3)
                 self.assertEqual(node.released, [FOUND])
 
