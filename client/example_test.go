@@ -148,11 +148,12 @@ func ExampleClient_Lead() {
 
 func ExampleLock_Context() {
 	runExample(func(ctx context.Context, _ string, c *client.Client) error {
-		lock, err := c.Acquire(ctx, "jobs", client.WithLease(300*time.Millisecond))
+		lock, err := c.Acquire(ctx, "jobs")
 		if err != nil {
 			return err
 		}
-		<-lock.Context().Done() // work that takes too long
+		lock.Extend(ctx, time.Millisecond) // shortens the lease, to keep the example quick
+		<-lock.Context().Done()            // work that takes too long
 		fmt.Println(context.Cause(lock.Context()))
 		fmt.Println("not covered:", errors.Is(lock.Release(ctx), client.ErrNotHeld))
 		return nil
@@ -176,11 +177,12 @@ func ExampleLock_Token() {
 			fmt.Println("written:", text)
 		}
 
-		slow, err := c.Acquire(ctx, "report", client.WithLease(300*time.Millisecond))
+		slow, err := c.Acquire(ctx, "report")
 		if err != nil {
 			return err
 		}
-		<-slow.Context().Done() // the holder is paused, and its lease expires
+		slow.Extend(ctx, time.Millisecond) // shortens the lease, to keep the example quick
+		<-slow.Context().Done()            // the holder is paused, and its lease expires
 		quick, err := c.Acquire(ctx, "report")
 		if err != nil {
 			return err

@@ -230,7 +230,7 @@ func TestCallsSurviveDroppedConnections(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, 1, func(h *harness) {
-				h.dial()
+				h.dial(WithReconnect(2 * time.Second)) // by default the second attempt can take 5.1 s, longer than a release is retried
 				other := h.table().Take("jobs", time.Hour)
 				waiting := h.startAcquire(context.Background(), "jobs", WithLease(time.Hour))
 				drop(h)

@@ -318,3 +318,17 @@ test("a plain request sets the renewal margin only if it shortens the lease", ()
     assert.deepEqual([lease.until, lease.lengthMs], wanted);
   }
 });
+
+simulated("acquireAll: leases are extended only while it waits", {}, async (client, node) => {
+  node.intercept("A", (first) => {
+    node.answer(first);
+    node.token++;
+    node.delay("A", 10_000);
+  });
+  const locks = await client.acquireAll(["d", "e"], { leaseMs: 3000 });
+  assert.ok(locks.every(({ held }) => held));
+  const extensions = node.requests("E").length;
+  await sleep(3000);
+  assert.deepEqual([node.requests("A").length, node.requests("E").length], [2, extensions]);
+  await assert.rejects(locks.release(), { code: "LOST" });
+});

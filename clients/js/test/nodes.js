@@ -110,7 +110,10 @@ export async function until(what, isSo) {
   }
 }
 
-let clusters = 0;
+let hostsUsed = 0;
+
+/** A loopback address that no other test has, so that nobody takes the ports of a node while it restarts. */
+export const newHost = () => `127.${1 + ((process.pid >> 8) % 254)}.${process.pid & 0xff}.${++hostsUsed}`;
 
 /** Three nodes in order of priority, each with an address of its own out of a network that belongs to this process. */
 export class Cluster {
@@ -119,9 +122,7 @@ export class Cluster {
    * @param {Record<string, string>} [settings] further settings for each node
    */
   constructor(raftDir, settings) {
-    const network = `127.${1 + ((process.pid >> 8) % 254)}.${process.pid & 0xff}`;
-    const hosts = [1, 2, 3].map((i) => `${network}.${3 * clusters + i}`);
-    clusters++;
+    const hosts = Array.from({ length: 3 }, newHost);
     this.nodes = hosts.map((host, i) => new Node({
       HOLDFAST_NODE: `n${i + 1}`,
       HOLDFAST_PEERS: hosts.map((peer, j) => `n${j + 1}=http://${peer}:7621`).join(","),

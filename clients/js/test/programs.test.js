@@ -5,7 +5,6 @@ import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { after, before, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { Client } from "../src/index.js";
 import { Node, until } from "./nodes.js";
@@ -88,17 +87,6 @@ test("acquireAll: in the order of UTF-8 bytes, and all or none", async () => {
   await assert.rejects(client.acquireAll([last, first], { leaseMs: 600_000, waitMs: 0 }), { code: "NOT_ACQUIRED" });
   await free(first);
   await other.release();
-});
-
-test("acquireAll: leases are extended only while it waits", async () => {
-  const other = await client.acquire("e");
-  const waiting = client.acquireAll(["d", "e"], { leaseMs: 1000 });
-  await sleep(1200);
-  await other.release();
-  const locks = await waiting;
-  assert.ok(locks.every(({ held }) => held));
-  await free("d");
-  await assert.rejects(locks.release(), { code: "LOST" });
 });
 
 test("acquireAll: starts again if a key is lost while it waits", async () => {

@@ -38,6 +38,24 @@ function stopClock(t) {
   return () => mock.restore();
 }
 
+/**
+ * Like `stopClock`, for steps that need timers: the clock advances by at most 10 ms between two readings.
+ *
+ * @param {import("node:test").TestContext} t
+ */
+function skipStalls(t) {
+  const real = performance.now.bind(performance);
+  let last = real();
+  let time = last;
+  const { mock } = t.mock.method(performance, "now", () => {
+    const passed = real() - last;
+    last += passed;
+    time += Math.min(passed, 10);
+    return time;
+  });
+  return () => mock.restore();
+}
+
 async function takeOver(first, second) {
   first.kill();
   await sleep(100);
@@ -82,9 +100,11 @@ test("a response that was delayed does not show that the active node outlived a 
   await until("the repeat", () => keysOf(second.released).includes("earlier"));
 }));
 
-test("those of a key which the client holds anew wait", () => withTwo(async (client, first, second) => {
+test("those of a key which the client holds anew wait", (t) => withTwo(async (client, first, second) => {
+  const goOn = stopClock(t);
   for (const key of ["jobs", "other"]) await client.withLock(key, () => {});
   await client.withLock("jobs", async () => {
+    goOn();
     await takeOver(first, second);
     await until("the repeat", () => second.released.length > 0 && second.withdrawn.length > 0);
     await client.withLock("fresh", () => {});
@@ -119,7 +139,8 @@ test("a lock that is being released is left to that", () => withTwo(async (clien
 
 // Not a ticket from before a switchover, nor a lock with a ticket of the user's: somebody may have taken that up again. Who would not wait
 // has no turn.
-test("nothing else is repeated or withdrawn", () => withTwo(async (client, first, second) => {
+test("nothing else is repeated or withdrawn", (t) => withTwo(async (client, first, second) => {
+  const goOn = skipStalls(t);
   await client.withLock("handed over", () => {});
   first.handOver();
   first.active = true;
@@ -127,6 +148,7 @@ test("nothing else is repeated or withdrawn", () => withTwo(async (client, first
   await client.withLock("last", { waitMs: 0 }, () => {});
   await client.withLock("last", () => {});
   assert.deepEqual(keysOf(first.released), ["handed over", "named", "last", "last"]);
+  goOn();
   await takeOver(first, second);
   await until("the repeats", () => second.released.length > 2 && second.withdrawn.length > 0);
   await client.withLock("fresh", () => {});

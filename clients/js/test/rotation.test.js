@@ -10,7 +10,7 @@ import { test } from "node:test";
 import { withEnv } from "../src/env.js";
 import { Client } from "../src/index.js";
 import { readClientOptions } from "../src/options.js";
-import { Node, until } from "./nodes.js";
+import { newHost, Node, until } from "./nodes.js";
 
 /** @typedef {import("node:test").TestContext} TestContext */
 
@@ -113,7 +113,8 @@ test("a revoked token ends a wait", async (t) => {
 
 test("the single token is replaced before a restart", async (t) => {
   const file = tokenFile(t);
-  const node = await new Node({ HOLDFAST_AUTH_TOKEN_FILE: file }).start();
+  const host = newHost();
+  const node = await new Node({ HOLDFAST_AUTH_TOKEN_FILE: file, HOLDFAST_NATIVE_ADDR: `${host}:7620`, HOLDFAST_HTTP_ADDR: `${host}:7621` }).start();
   t.after(() => node.stop("SIGKILL"));
   const client = connect(t, node, file);
   await client.ready();

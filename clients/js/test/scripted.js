@@ -13,6 +13,8 @@ export class ScriptedNode {
   granted = [];
   /** The same of those who came again and would not wait. */
   withdrawn = [];
+  /** It drops new connections. */
+  down = false;
   /** Whoever acquires has to wait. */
   busy = false;
   /** Ids and keys. */
@@ -32,7 +34,7 @@ export class ScriptedNode {
   unanswered = [];
   #name;
   #sockets = new Set();
-  #server = createServer((socket) => this.#serve(socket));
+  #server = createServer((socket) => (this.down ? socket.destroy() : this.#serve(socket)));
 
   constructor(name, { active }) {
     this.#name = name;
@@ -40,14 +42,20 @@ export class ScriptedNode {
   }
 
   /** Resolves with its address. */
-  async start(port = 0) {
-    this.#server.listen(port, "127.0.0.1");
+  async start() {
+    this.#server.listen(0, "127.0.0.1");
     await once(this.#server, "listening");
     return `127.0.0.1:${this.#server.address().port}`;
   }
 
   kill() {
     this.#server.close();
+    this.goDown();
+  }
+
+  /** Drops all connections, but keeps its port. */
+  goDown() {
+    this.down = true;
     for (const socket of this.#sockets) socket.resetAndDestroy();
   }
 

@@ -41,13 +41,13 @@ test("a process that stands still in a failover goes on", async (t) => {
   const client = new Client(address, { reconnectMs: 100 });
   try {
     await bothConnected(client);
-    node.kill();
+    node.goDown();
     const acquired = client.acquire("jobs");
     acquired.catch(() => {}); // awaited below
     await attempts(client);
     passed += 7000;
     await attempts(client);
-    await node.start(Number(address.split(":")[1]));
+    node.down = false;
     await (await acquired).release();
   } finally {
     await client.close();
@@ -120,14 +120,13 @@ test("a node that is trusted at once is asked at once", async (t) => {
 test("of two actives the first is kept", async () => {
   const first = new ScriptedNode("n1", { active: true });
   const address = await first.start();
-  const reserved = new ScriptedNode("n2", { active: true });
-  const otherAddress = await reserved.start();
-  reserved.kill();
   const other = new ScriptedNode("n2", { active: true });
+  const otherAddress = await other.start();
+  other.goDown();
   const client = new Client([address, otherAddress], { reconnectMs: 100 });
   try {
     const lock = await client.acquire("jobs");
-    await other.start(Number(otherAddress.split(":")[1]));
+    other.down = false;
     await bothConnected(client);
     await lock.release();
     assert.deepEqual([first.released.length, other.released.length], [1, 0]);

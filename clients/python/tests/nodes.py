@@ -148,13 +148,18 @@ def await_that(what: str, is_so: Any) -> None:
 _hosts = itertools.count(1)
 
 
+def new_host() -> str:
+    """Returns a loopback address that no other test has, so that nobody takes the ports of a node while it restarts."""
+    pid = os.getpid()
+    return f"127.{1 + (pid >> 8) % 254}.{pid & 0xFF}.{next(_hosts)}"
+
+
 class Cluster:
     """Three nodes in order of priority, each with an address of its own out of a network that belongs to this process."""
 
     def __init__(self, raft_dir: str = "", **settings: str) -> None:
         """With a directory for their data, the nodes run in Raft mode. Each node also gets the settings."""
-        pid = os.getpid()
-        hosts = [f"127.{1 + (pid >> 8) % 254}.{pid & 0xFF}.{next(_hosts)}" for _ in range(3)]
+        hosts = [new_host() for _ in range(3)]
         peers = ",".join(f"n{i}=http://{host}:7621" for i, host in enumerate(hosts, 1))
         self.nodes: list[Node] = []
         try:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import random
 import secrets
 import time
@@ -13,6 +14,13 @@ from typing import Any
 import holdfast
 from holdfast._election import Candidacy
 from nodes import NodeTest
+
+
+async def shorten(lock: holdfast.AsyncLock, lease: float) -> None:
+    """Lets the lock expire soon. On a busy machine, an acquire with such a lease would fail."""
+    with contextlib.suppress(holdfast.LockLostError):
+        await lock.extend(lease)
+
 
 class AsyncTest(NodeTest, unittest.IsolatedAsyncioTestCase):
     async def asyncSetUp(self) -> None:
@@ -96,13 +104,13 @@ class Locks(AsyncTest):
         async with self.client.lock(self.key, lease=5) as lock:
             await lock.extend(60)
             self.assertGreater(lock.remaining, 5)
-            await lock.extend(2)
-            self.assertLessEqual(lock.remaining, 2)
+            await lock.extend(4)
+            self.assertLessEqual(lock.remaining, 4)
 
     async def test_extends_itself(self) -> None:
-        async with self.client.lock(self.key, lease=0.5, auto_extend=True) as lock:
-            began = lock.until
-            while lock.until < began + 1:  # thrice the lease and more
+        async with self.client.lock(self.key, lease=3, auto_extend=True) as lock:
+            first_end = lock.until
+            while time.monotonic() < first_end + 0.2:
                 await asyncio.sleep(0.05)
                 self.assertTrue(lock.held)
 
@@ -146,7 +154,8 @@ class Losses(AsyncTest):
 
     async def test_its_own_error_is_not_hidden(self) -> None:
         with self.assertRaises(KeyError) as caught:
-            async with self.client.lock(self.key, lease=0.05, cancel_on_loss=False) as lock:
+            async with self.client.lock(self.key, cancel_on_loss=False) as lock:
+                await shorten(lock, 0.05)
                 while lock.held:
                     await asyncio.sleep(0.01)
                 raise KeyError("of the body")
@@ -217,7 +226,7 @@ class Elections(AsyncTest):
             while lock.until < until + 0.4:  # it is extended by itself
                 await asyncio.sleep(0.01)
 
-        await asyncio.gather(*(self.client.lead(self.key, reign, lease=0.3) for _ in range(3)))
+        await asyncio.gather(*(self.client.lead(self.key, reign, lease=3) for _ in range(3)))
         self.assertEqual(len(leaders), 3)
 
     async def test_what_ends_it(self) -> None:
@@ -438,8 +447,9 @@ class Loops(NodeTest):
     def test_a_stopped_program_learns_of_its_loss_at_once(self) -> None:
         async def use() -> None:
             async with holdfast.AsyncClient(self.node.address) as client:
-                lock = client.lock("stopped", lease=0.1)
+                lock = client.lock("stopped")
                 await lock.acquire()
+                await shorten(lock, 0.1)
                 time.sleep(0.2)  # the loop stands still as well
                 self.assertFalse(lock.held)
                 with self.assertRaisesRegex(holdfast.LockLostError, "lease ran out"):

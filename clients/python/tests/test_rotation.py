@@ -14,7 +14,7 @@ from pathlib import Path
 from unittest import mock
 
 import holdfast
-from nodes import PATIENCE, Node, await_that
+from nodes import PATIENCE, Node, await_that, new_host
 
 OLD, NEW = "the-old-token", "the-new-token"
 
@@ -106,7 +106,7 @@ class Rotation(unittest.TestCase):
         self.assertIsInstance(waiter.exception(PATIENCE), holdfast.UnauthorizedError)
 
     def test_single_token_and_restart(self) -> None:
-        self.node = Node(HOLDFAST_AUTH_TOKEN_FILE=str(self.file))
+        self.node = Node(HOLDFAST_AUTH_TOKEN_FILE=str(self.file), HOLDFAST_NATIVE_ADDR=f"{new_host()}:7620")
         self.addCleanup(self.node.kill)
         client = self.connect()
         follower = client.follow("followed")

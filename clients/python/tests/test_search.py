@@ -49,7 +49,7 @@ class Search(unittest.IsolatedAsyncioTestCase):
             self.assertTrue(await acquired)
         await lock.release()
 
-    async def lose(self, node: ScriptedNode) -> tuple[str, _roster.Roster, asyncio.Task[bool]]:
+    async def lose(self, node: ScriptedNode) -> tuple[_roster.Roster, asyncio.Task[bool]]:
         """Kills the only node of a client that then asks for a lock."""
         address = await node.start()
         client = holdfast.AsyncClient(address, reconnect=0.1)
@@ -57,25 +57,25 @@ class Search(unittest.IsolatedAsyncioTestCase):
         # A request that finds one connection lost and the other not yet made has tried both.
         await self.until(lambda: [member.state for member in client.status().connections] == ["connected"] * 2)
         assert client._core is not None
-        node.kill()
-        return address, client._core.roster, asyncio.create_task(client.lock("jobs").acquire())
+        self.addCleanup(node.kill)
+        node.go_down()
+        return client._core.roster, asyncio.create_task(client.lock("jobs").acquire())
 
     async def test_the_process_stands_still(self) -> None:
         """However late it is by the clock, nobody has looked for the next active meanwhile."""
         node = ScriptedNode("n1", active=True)
-        address, roster, acquired = await self.lose(node)
+        roster, acquired = await self.lose(node)
         for passed in (0, 7):
             self.passed += passed
             enough = roster.failures + 5
             await self.until(lambda: roster.failures >= enough or acquired.done())
-        await node.start(int(address.split(":")[1]))
-        self.addCleanup(node.kill)
+        node.down = False
         async with asyncio.timeout(PATIENCE):
             self.assertTrue(await acquired)
 
     async def test_the_process_is_always_late(self) -> None:
         """It gives up nevertheless."""
-        _, roster, acquired = await self.lose(ScriptedNode("n1", active=True))
+        roster, acquired = await self.lose(ScriptedNode("n1", active=True))
         for _ in range(_trip.MAX_EXCUSES + 4):
             enough = roster.failures + 5
             await self.until(lambda: roster.failures >= enough)
@@ -114,13 +114,13 @@ class Search(unittest.IsolatedAsyncioTestCase):
         """While the cluster is split both sides may serve, and a lock is known only where it was taken."""
         first, other = ScriptedNode("n1", active=True), ScriptedNode("n2", active=True)
         addresses = [await first.start(), await other.start()]
-        other.kill()
+        other.go_down()
         client = holdfast.AsyncClient(addresses, reconnect=0.1)
         self.addAsyncCleanup(client.close)
         self.addCleanup(first.kill)
         lock = client.lock("jobs")
         self.assertTrue(await lock.acquire())
-        await other.start(int(addresses[1].split(":")[1]))
+        other.down = False
         self.addCleanup(other.kill)
         await self.until(lambda: [member.state for member in client.status().connections] == ["connected"] * 2)
         await lock.release()

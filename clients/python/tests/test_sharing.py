@@ -6,7 +6,6 @@ import asyncio
 import gc
 import signal
 import threading
-import time
 import unittest
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -14,6 +13,7 @@ from datetime import timedelta
 
 import holdfast
 from nodes import NodeTest, await_that
+from simulated import Request, SimulatedTest
 
 
 class SharingTest(NodeTest):
@@ -185,15 +185,6 @@ class Threads(SharingTest):
             with self.client.lock("j", wait=0):
                 pass
 
-    def test_keys_are_extended_only_during_the_wait(self) -> None:
-        lock = self.client.lock_all(["f", "g"], lease=1)
-        with self.client.lock("g"):
-            acquired = self.other.submit(lambda: lock.acquire() and lock.held)
-            time.sleep(1.2)
-        self.assertTrue(acquired.result())
-        self.node.await_lock("f", state="free")
-        self.assertRaises(holdfast.LockLostError, lock.release)
-
     def test_a_key_that_is_lost_during_the_wait_is_acquired_again(self) -> None:
         lock = self.client.lock_all(["h", "i"])
         with self.client.lock("i"):
@@ -209,6 +200,23 @@ class Threads(SharingTest):
     def test_default_port_and_durations(self) -> None:
         config = holdfast.Client("n1,[::1],n2:1", reconnect=timedelta(seconds=2))._config
         self.assertEqual((config.addresses, config.reconnect), (("n1:7620", "[::1]:7620", "n2:1"), 2))
+
+
+class Leases(SimulatedTest):
+    async def test_keys_are_extended_only_during_the_wait(self) -> None:
+        def grant_and_delay_the_next(request: Request) -> None:
+            request.grant(2)
+            node.delay("A", 10)
+
+        client, node = await self.connect()
+        node.intercept("A", grant_and_delay_the_next)
+        lock = client.lock_all(["f", "g"], lease=3)
+        self.assertTrue(await lock.acquire() and lock.held)
+        extensions = node.requests("E")
+        await asyncio.sleep(3)
+        self.assertEqual((len(node.requests("A")), node.requests("E")), (2, extensions))
+        with self.assertRaises(holdfast.LockLostError):
+            await lock.release()
 
 
 class Tasks(SharingTest, unittest.IsolatedAsyncioTestCase):
