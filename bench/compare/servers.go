@@ -25,6 +25,7 @@ type server struct {
 	cmd            *exec.Cmd   // nil until it is spawned
 	tls            *tls.Config // for its clients; nil without TLS
 	certificateDir string      // empty without TLS
+	reservations   []int       // sockets that hold its ports
 }
 
 // serverStarter starts a server and returns when it is ready.
@@ -32,7 +33,7 @@ type serverStarter func(*server) error
 
 func floorStarter(kind string) serverStarter {
 	return func(s *server) error {
-		s.addr = freeAddrs(1)[0]
+		s.addr = s.reserveAddr()
 		if err := s.spawn([]string{floorServerEnv + "=" + kind + " " + s.addr}, "/proc/self/exe"); err != nil {
 			return err
 		}
@@ -41,7 +42,7 @@ func floorStarter(kind string) serverStarter {
 }
 
 func startRedis(s *server) error {
-	s.addr = freeAddrs(1)[0]
+	s.addr = s.reserveAddr()
 	host, port, _ := net.SplitHostPort(s.addr)
 	if err := s.spawn(nil, "redis-server", "--bind", host, "--port", port, "--save", "", "--appendonly", "no"); err != nil {
 		return err
@@ -56,8 +57,7 @@ func holdfastStarter(program string, settings ...string) serverStarter {
 		if err != nil {
 			return err
 		}
-		addrs := freeAddrs(2)
-		s.addr, s.httpAddr = addrs[0], addrs[1]
+		s.addr, s.httpAddr = s.reserveAddr(), s.reserveAddr()
 		env := []string{"HOLDFAST_NATIVE_ADDR=" + s.addr, "HOLDFAST_HTTP_ADDR=" + s.httpAddr, "HOLDFAST_LOG_LEVEL=error", "HOLDFAST_DATA_DIR=data"}
 		if err := s.spawn(append(env, settings...), program); err != nil {
 			return err
@@ -96,6 +96,10 @@ func (s *server) stop() {
 		}
 		os.RemoveAll(cmd.Dir)
 	}
+	for _, fd := range s.reservations {
+		syscall.Close(fd)
+	}
+	s.reservations = nil
 }
 
 func (s *server) procStat() (procfs.ProcStat, error) {
@@ -147,16 +151,25 @@ func retryUntilReady(ready func() error) error {
 	}
 }
 
-func freeAddrs(n int) (addrs []string) {
-	for range n {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			log.Fatal(err)
-		}
-		defer ln.Close()
-		addrs = append(addrs, ln.Addr().String())
+// reserveAddr returns an address whose port the kernel gives to nobody else until s stops. Its socket
+// never listens, and SO_REUSEADDR lets the server bind beside it.
+func (s *server) reserveAddr() string {
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		log.Fatal(err)
 	}
-	return addrs
+	s.reservations = append(s.reservations, fd)
+	if err := syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1); err != nil {
+		log.Fatal(err)
+	}
+	if err := syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
+		log.Fatal(err)
+	}
+	name, err := syscall.Getsockname(fd)
+	if err != nil {
+		log.Fatal(err)
+	}
+	return fmt.Sprint("127.0.0.1:", name.(*syscall.SockaddrInet4).Port)
 }
 
 // describeMachine describes the hardware and software versions, omitting what it cannot read.

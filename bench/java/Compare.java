@@ -1,7 +1,7 @@
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.net.InetAddress;
-import java.net.ServerSocket;
+import java.net.InetSocketAddress;
 import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -77,11 +77,12 @@ public final class Compare {
     }
 
     private static double[] measure(Subject subject, boolean fsync, String holdfastd, Path data, String seconds) throws Exception {
-        int port = freePort();
+        Socket reservation = reservePort();
+        int port = reservation.getLocalPort();
         Path log = data.resolve("log");
         Process server = server(subject.library, fsync, holdfastd, data, port).directory(data.toFile())
                 .redirectErrorStream(true).redirectOutput(log.toFile()).start();
-        try {
+        try (reservation) {
             awaitPort(server, port, log);
             long began = System.nanoTime();
             Process load = new ProcessBuilder(JAVA, "-cp", subject.classPath, "Load", subject.library, String.valueOf(port), seconds)
@@ -115,15 +116,17 @@ public final class Compare {
         }
         ProcessBuilder node = new ProcessBuilder(holdfastd);
         node.environment().clear();
-        node.environment().putAll(Map.of("HOLDFAST_NATIVE_ADDR", "127.0.0.1:" + port, "HOLDFAST_HTTP_ADDR", "127.0.0.1:" + freePort(),
+        node.environment().putAll(Map.of("HOLDFAST_NATIVE_ADDR", "127.0.0.1:" + port, "HOLDFAST_HTTP_ADDR", "127.0.0.1:0",
                 "HOLDFAST_DATA_DIR", "data", "HOLDFAST_JOURNAL", fsync ? "always" : "off"));
         return node;
     }
 
-    private static int freePort() throws IOException {
-        try (ServerSocket socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            return socket.getLocalPort();
-        }
+    /** Binds a socket that never listens. Linux gives its port to nobody else, but lets the server listen beside it. */
+    private static Socket reservePort() throws IOException {
+        Socket socket = new Socket();
+        socket.setReuseAddress(true);
+        socket.bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
+        return socket;
     }
 
     private static void awaitPort(Process server, int port, Path log) throws IOException, InterruptedException {
