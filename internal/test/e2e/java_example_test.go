@@ -18,8 +18,8 @@ import (
 var exampleShutdowns = flag.Int("shutdowns", 2, "how often TestJavaRelease shuts down an instance of the Spring Boot example")
 
 const (
-	reportPeriod = 2 * time.Second
-	reportLease  = time.Minute // the example's lockAtMostFor
+	reportPeriod = 3400 * time.Millisecond // the example keeps its lock for nine tenths of it
+	reportLease  = time.Minute             // the example's lockAtMostFor
 )
 
 // The job runs once in each period on two instances, and goes on when one is killed.
@@ -36,8 +36,11 @@ func testExamplePeriod(t *testing.T, jar string) {
 
 	// An instance's first run prints late in its period, because it has to connect.
 	warm := time.Now().Add(reportPeriod)
-	awaitExample(t, "four runs", func() bool { return len(reportRuns(instances, warm)) >= 4 })
-	time.Sleep(reportPeriod / 4) // an instance that dies during the job keeps the lock for a minute
+	awaitExample(t, "three runs", func() bool { return len(reportRuns(instances, warm)) >= 3 })
+	awaitExample(t, "the unlock", func() bool { // an instance that dies during the job keeps the lock for a minute
+		shown, _ := exec.Command(harness.Holdfast.Path(), "show", "report", "--http", server.HTTPAddr).Output()
+		return strings.Contains(string(shown), "finished")
+	})
 	runs := reportRuns(instances, warm)
 	instances[runs[len(runs)-1].instance].Kill()
 	killed := time.Now()
