@@ -124,8 +124,9 @@ func TestRetryKeepsOriginalWaitDeadline(t *testing.T) {
 		got := <-waiting
 		h.checkErr(got.err, ErrNotAcquired)
 		h.checkElapsed(began, 10*time.Second, 2*time.Millisecond)
+		synctest.Wait() // for the lookup that follows an unanswered try
 		requests := h.nodes[0].Requests(wire.OpAcquire)
-		if len(requests) != 2 || requests[0].WaitMS != 10_000 || requests[1].WaitMS != 2_980 { // after delayAfterDrop
+		if len(requests) != 3 || h.countUnusedLookups() != 1 || requests[0].WaitMS != 10_000 || requests[1].WaitMS != 2_980 { // after delayAfterDrop
 			h.Errorf("waits sent: %v", requests)
 		}
 	})
