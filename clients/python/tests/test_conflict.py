@@ -121,7 +121,8 @@ class Lead(SimulatedTest):
             return f"lost {error.key}"
 
     async def test_it_judges_by_its_own_lock(self) -> None:
-        for own_loss, releases, swallows in itertools.product(("", "first", "second", "found by the release"), *[(False, True)] * 2):
+        own_losses = ("", "first", "second", "found by the release")
+        for own_loss, releases, swallows in itertools.product(own_losses, (False, True), (False, True)):
             with self.subTest(own_loss=own_loss, releases=releases, swallows=swallows):
                 wanted = "second term" if own_loss else "first term" if swallows else "lost job"
                 self.assertEqual(await self.lead(own_loss, releases, swallows), wanted)

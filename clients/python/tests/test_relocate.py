@@ -23,7 +23,9 @@ SLOW = 6  # a lookup that outlasts every dial by name
 class RelocationTest(NetworkTest):
     """n2 is active, and n1 redirects to it."""
 
-    async def begin(self, configured: str = "n2", cluster: str = "ours", server_tls: ssl.SSLContext | None = None, **options: Any) -> None:
+    async def begin(
+        self, configured: str = "n2", cluster: str = "ours", server_tls: ssl.SSLContext | None = None, **options: Any
+    ) -> None:
         if self._client is not None:
             await self._client.close()
         self.servers = {N1: Server("n1", "a", cluster, "n2.test:7620"), N2: Server("n2", "b", cluster)}
@@ -39,7 +41,7 @@ class RelocationTest(NetworkTest):
 
     async def assert_connected(self, wanted: str) -> None:
         await asyncio.sleep(40)
-        found = [server.name for server in self.servers.values() if any(not link._transport.is_closing() for link in server.links)]
+        found = [node.name for node in self.servers.values() if any(not link._transport.is_closing() for link in node.links)]
         self.assertEqual(" ".join(found), wanted)
 
 
@@ -192,7 +194,9 @@ class TLS(RelocationTest):
 
     async def test_each_variable_alone_keeps_the_hello_from_a_plain_or_unverified_server(self) -> None:
         cert, key = f"{self.folder}/host.crt", f"{self.folder}/host.key"
-        for variables in ({"TLS": "true"}, {"TLS_CA": cert}, {"TLS_CERT": cert, "TLS_KEY": key}, {"TLS_SERVER_NAME": "n2.test"}, {}):
+        cases = [{"TLS": "true"}, {"TLS_CA": cert}, {"TLS_CERT": cert, "TLS_KEY": key}, {"TLS_SERVER_NAME": "n2.test"}]
+        cases.append({})  # without any, the plain server gets the hello
+        for variables in cases:
             for switch in ("", "false"):
                 with self.subTest(variables=variables, switch=switch):
                     plain, unverified = Server("n1", "a", ""), Server("n2", "b", "")
@@ -200,7 +204,8 @@ class TLS(RelocationTest):
                     unverified.tls.verify_mode = ssl.CERT_NONE
                     self.servers = {N1: plain, N2: unverified}
                     settings = {"ADDRS": f"{N1},{N2}", "TLS": switch} | variables
-                    with mock.patch.dict(os.environ, {f"HOLDFAST_{name}": value for name, value in settings.items()}, clear=True):
+                    environment = {f"HOLDFAST_{name}": value for name, value in settings.items()}
+                    with mock.patch.dict(os.environ, environment, clear=True):
                         client = holdfast.AsyncClient.from_env()
                     async with client:
                         await asyncio.sleep(1)

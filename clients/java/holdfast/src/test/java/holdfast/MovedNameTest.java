@@ -52,7 +52,8 @@ class MovedNameTest {
     @BeforeAll
     static void issueCertificates() throws IOException {
         StringBuilder all = new StringBuilder();
-        for (Map.Entry<String, String> entry : Map.of("localhost", "DNS:localhost", "locks", "DNS:locks", "ips", "IP:" + N1 + ",IP:" + N9).entrySet()) {
+        Map<String, String> altNames = Map.of("localhost", "DNS:localhost", "locks", "DNS:locks", "ips", "IP:" + N1 + ",IP:" + N9);
+        for (Map.Entry<String, String> entry : altNames.entrySet()) {
             String name = entry.getKey();
             String command = "openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=" + name
                     + " -addext subjectAltName=" + entry.getValue() + " -keyout " + name + ".key -out " + name + ".pem";
