@@ -13,7 +13,8 @@ type keyIndex map[string]*Lock
 // add registers l, unless it returns conflicts.
 func (x keyIndex) add(l *Lock) (conflicts []*Lock) {
 	if first := x[l.key]; first != nil {
-		if conflicts = x.conflicts(l); conflicts != nil {
+		conflicts = x.conflicts(l)
+		if conflicts != nil {
 			return conflicts
 		}
 		l.nextOfKey, first.prevOfKey = first, l
