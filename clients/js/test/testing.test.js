@@ -75,10 +75,12 @@ test("several holders and waiters", async (t) => {
 
 test("waitQueued keeps its timeout", async (t) => {
   const server = await start(t);
-  let time = 0;
-  t.mock.method(runtime, "now", () => (time += 1000));
+  const began = Math.floor(runtime.now());
+  const { mock } = t.mock.method(runtime, "startTimer");
+  const pauses = () => mock.calls.filter(({ arguments: [, ms, keepsAlive] }) => ms === 5 && keepsAlive).length; // not a client's timers
+  t.mock.method(runtime, "now", () => began + 1000 * pauses());
   await assert.rejects(server.waitQueued(KEY, 1, { timeoutMs: 3000 }), /after 3000 ms/);
-  assert.equal(time, 4000);
+  assert.equal(pauses(), 3);
 });
 
 test("a client reconnects quickly, unless its options say otherwise", async (t) => {
