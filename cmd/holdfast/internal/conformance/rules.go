@@ -10,7 +10,6 @@ func Rules() []Rule {
 	required := slices.Concat(
 		driverRules, connectionRules, connSelectionRules, pipeliningRules, redirectRules, dropRules, releaseRules, cancelRules, leaseRules, extendRules, pingRules,
 		extendOrderingRules, boundRules, replacementRules, ticketRules, replayRules, challengeRules, foreignNodeRules, holdersRules, weightRules,
-		repeatedGrantRules,
 	)
 	recommended := slices.Concat(echoRules, attemptRules, inDoubtRules, abandonedRules, unansweredRules, nodeListRules, foreignRedirectRules, frozenNodeRules, conflictRules)
 	var rules []Rule
