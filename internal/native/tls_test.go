@@ -174,3 +174,21 @@ func TestOnlyGrantsThatReachedTheSocketStay(t *testing.T) {
 		})
 	}
 }
+
+// Package tls begins a connection with small records. The unsent grants of a write that it has split
+// would stay held.
+func TestTLSSendsABufferAsOneRecord(t *testing.T) {
+	fixed := certstest.Loopback(t)
+	reloadable := &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return fixed, nil }}
+	for name, cfg := range map[string]*tls.Config{"fixed": fixed, "reloadable": reloadable} {
+		t.Run(name, func(t *testing.T) {
+			server, client := net.Pipe()
+			defer client.Close()
+			go tls.Server(server, adaptTLSConfig(cfg)).Write(make([]byte, bufferBytes))
+			n, err := tls.Client(client, fixed).Read(make([]byte, bufferBytes))
+			if n != bufferBytes {
+				t.Errorf("the first record has %d of %d bytes: %v", n, bufferBytes, err)
+			}
+		})
+	}
+}
