@@ -107,7 +107,7 @@ func TestEveryKindOfAcquireEndsAllReaders(t *testing.T) {
 
 func TestOfTwoGrantsInFlightTheHigherTokenStays(t *testing.T) {
 	for _, observer := range []func(Event){nil, func(Event) {}} {
-		for _, slowToken := range []uint64{1, 9} {
+		for slowToken, wantReleased := range map[uint64][]uint64{1: {1}, 9: nil} {
 			inBubble(t, 1, func(h *harness) {
 				h.dial(WithObserver(observer))
 				h.grantWith(slowToken, 50*time.Millisecond)
@@ -118,9 +118,42 @@ func TestOfTwoGrantsInFlightTheHigherTokenStays(t *testing.T) {
 				if overtaken := slowToken < 5; isDisplaced(fast) == overtaken || errors.Is(slow.err, ErrNotAcquired) != overtaken {
 					h.Errorf("the lock with token 5: %v; the acquire with token %d: %v", fast.Err(), slowToken, slow.err)
 				}
+				time.Sleep(time.Second)
+				var released []uint64
+				for _, r := range h.nodes[0].Requests(wire.OpRelease) {
+					released = append(released, r.Token)
+				}
+				if !slices.Equal(released, wantReleased) {
+					h.Errorf("released the tokens %v, want %v", released, wantReleased)
+				}
 			})
 		}
 	}
+}
+
+func TestLossInOneReadWithTheNextGrantKeepsItsReason(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial(WithObserver(func(e Event) {
+			if e.Kind == EventLost && e.Key == "other" {
+				time.Sleep(time.Millisecond) // stalls the reader, so that a caller that it has woken runs first
+			}
+		}))
+		other, first := h.acquire("other"), h.acquire("jobs")
+		h.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
+			if r.Op != wire.OpAcquire {
+				return false
+			}
+			var buf []byte
+			for _, l := range []*Lock{other, first} {
+				buf = wire.AppendReply(buf, &wire.Reply{Op: wire.OpLost, Key: []byte(l.Key()), Token: l.Token(), Reason: wire.ReasonForced})
+			}
+			grant := wire.Reply{Op: r.Op, Status: wire.StatusGranted, ID: r.ID, Key: r.Key, Token: first.Token() + 1, LeaseMS: 30_000}
+			c.WriteRaw(wire.AppendReply(buf, &grant))
+			return true
+		})
+		h.checkErr(h.acquire("jobs").Err())
+		h.checkLost(first, LostForced)
+	})
 }
 
 func TestOneOfManyConcurrentGrantsStays(t *testing.T) {
