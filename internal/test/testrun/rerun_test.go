@@ -21,7 +21,7 @@ func TestFailedTestsRunAgainAlone(t *testing.T) {
 			t.Parallel()
 			var out strings.Builder
 			r := &runner{out: &out, logDir: t.TempDir(), rerunTime: c.limit}
-			flaky := stage{name: "flaky", env: "RUNS='" + t.TempDir() + "'", packages: "./testdata/flaky", tests: slices.Collect(maps.Keys(c.want))}
+			flaky := stage{name: "flaky", flags: "-short", env: "RUNS='" + t.TempDir() + "'", packages: "./testdata/flaky", tests: slices.Collect(maps.Keys(c.want))}
 			passed, err := r.run(t.Context(), []phase{{{flaky, {name: "last", shell: "true"}}}})
 			_, report, _ := strings.Cut(out.String(), "ok    last")
 			if passed || err != nil || !strings.Contains(report, "start rerun") {
@@ -33,5 +33,14 @@ func TestFailedTestsRunAgainAlone(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestOnlyGoTestsRunAgain(t *testing.T) {
+	failures := []failure{{what: "lint"}, {id: testID{pkg: "holdfast/wire"}}}
+	r := &runner{results: []*result{{failures: failures}}}
+	r.rerunFailures(t.Context())
+	if failures[0].alone != "" || !strings.Contains(failures[1].alone, "no time left") {
+		t.Errorf("want an outcome only for the second of %+v", failures)
 	}
 }

@@ -20,7 +20,12 @@ func TestThenHangs(t *testing.T) {
 	time.Sleep(time.Hour)
 }
 
-func TestThenPasses(t *testing.T) { failFirstRun(t) }
+func TestThenPasses(t *testing.T) {
+	failFirstRun(t)
+	if !testing.Short() {
+		t.Error("the stage's flags are missing")
+	}
+}
 
 func TestThenSkips(t *testing.T) {
 	failFirstRun(t)
