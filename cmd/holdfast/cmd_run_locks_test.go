@@ -153,6 +153,27 @@ func TestMaxHoldKillsBeforeAnyLeaseEnds(t *testing.T) {
 	})
 }
 
+// The extension came too late for the command, but the lock was never lost.
+func TestLateExtensionDecidesTheExitCode(t *testing.T) {
+	for _, maxHoldReached := range []bool{false, true} {
+		forEachShortKey(t, onLostTerm, func(f *keysFixture) {
+			if maxHoldReached {
+				f.onMaxHold()
+			}
+			time.Sleep(time.Until(f.schedule.deadline(f.short.Until()).Kill))
+			f.onOverdue()
+			if err := f.short.Extend(f.t.Context(), time.Hour); err != nil {
+				f.t.Fatal(err)
+			}
+			err := f.finish(f.t.Context(), child.Status{Code: 1})
+			if exit, _ := errors.AsType[*exitError](err); exit == nil || exit.code != exitLost {
+				f.t.Errorf("error %v; want exit code %d", err, exitLost)
+			}
+			f.wantAllFree()
+		})
+	}
+}
+
 func TestFinishWaitsForAnyLeaseThatIsAboutToEnd(t *testing.T) {
 	forEachShortKey(t, onLostTerm, func(f *keysFixture) {
 		time.Sleep(shortLease - time.Second)
