@@ -205,6 +205,17 @@ func TestNoticesForALaterWaiter(t *testing.T) {
 	}
 }
 
+// A later waiter for which enough have been told is announced only to those.
+func TestNoticesForALaterLightWaiter(t *testing.T) {
+	p := newPool(t, 100, slices.Concat(make([]job, 8), slices.Repeat([]job{{saving: time.Minute}}, 92)))
+	p.enqueue(Command{Slots: 100, Weight: 10})
+	p.runUntil(0)
+	p.enqueue(Command{Slots: 100})
+	if pushes := len(p.fx.Replies) - 1; p.told != maxNotified || pushes != 8 {
+		t.Errorf("%d holders were told, want %d; %d heard of the later waiter, want 8", p.told, maxNotified, pushes)
+	}
+}
+
 // Neither a waiter that has left nor the holders that were told of it count for the next one.
 func TestNoticesAfterAWaiterHasLeft(t *testing.T) {
 	p := newPool(t, 100, slices.Repeat([]job{{saving: stubborn}}, 100))
