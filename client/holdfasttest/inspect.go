@@ -51,30 +51,35 @@ func (s *Server) countQueued(key string) (n int) {
 // Expire ends the leases of all holders of key, and grants it to the next waiters.
 // Right after KillActive it first waits out the two seconds in which no lease expires.
 func (s *Server) Expire(key string) {
-	ended := map[locks.Token]bool{}
-	for _, p := range s.activeNodes() {
-		session := p.node.Open(locks.Origin{Owner: "holdfasttest", Transport: "native"}, discardSink{})
-		for _, h := range p.holders(key) {
-			ended[h.Token] = true
-			session.Do([]locks.Command{{Op: locks.OpExtend, Flags: locks.Stay, Key: []byte(key), Token: h.Token, Lease: time.Nanosecond}})
-		}
-		session.Close()
+	expiring := map[locks.Token]bool{}
+	for _, h := range s.Holders(key) {
+		expiring[locks.Token(h.Token)] = true
 	}
-	if len(ended) == 0 {
+	if len(expiring) == 0 {
 		s.fail("Expire: nobody holds %q", key)
 	}
-	if !s.await(func() bool { return !s.anyHeld(key, ended) }) {
+	if !s.await(func() bool { return s.shortenLeases(key, expiring) == 0 }) {
 		s.fail("Expire: %q is still held", key)
 	}
 }
 
-func (s *Server) anyHeld(key string, tokens map[locks.Token]bool) bool {
-	for _, h := range s.Holders(key) {
-		if tokens[locks.Token(h.Token)] {
-			return true
+// shortenLeases makes the grants with these tokens expire at once, and returns how many are still held.
+// It may have to be repeated, because a holder's extension can still arrive in time.
+func (s *Server) shortenLeases(key string, tokens map[locks.Token]bool) (held int) {
+	for _, p := range s.activeNodes() {
+		for _, h := range p.holders(key) {
+			if !tokens[h.Token] {
+				continue
+			}
+			held++
+			if h.Lease > time.Millisecond { // the shortest lease
+				session := p.node.Open(locks.Origin{Owner: "holdfasttest", Transport: "native"}, discardSink{})
+				session.Do([]locks.Command{{Op: locks.OpExtend, Flags: locks.Stay, Key: []byte(key), Token: h.Token, Lease: time.Millisecond}})
+				session.Close()
+			}
 		}
 	}
-	return false
+	return held
 }
 
 // discardSink is a session sink that drops all replies.

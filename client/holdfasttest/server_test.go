@@ -69,6 +69,23 @@ func TestExpire(t *testing.T) {
 	})
 }
 
+func TestExpireWinsAgainstAnExtension(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := holdfasttest.New(t)
+		lock := acquire(t, s.Client(), "k", client.WithLease(time.Hour))
+		extended := make(chan error, 1)
+		go func() {
+			synctest.Wait() // until Expire has shortened the lease, and waits for its end
+			extended <- lock.Extend(t.Context(), time.Hour)
+		}()
+		s.Expire("k")
+		if err := <-extended; err != nil {
+			t.Fatal(err)
+		}
+		wantLost(t, lock, client.LostExpired)
+	})
+}
+
 func TestAdvance(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		inRealAndVirtualTime(t, func(t *testing.T) {
