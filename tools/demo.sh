@@ -67,6 +67,8 @@ if raft; then failback_timeout=120; fi
 # In Raft mode either standby may win the election.
 failed_over() { role_is n2 active || { raft && role_is n3 active; }; }
 
+canary_is_ready() { [[ $(docker logs "$canary" 2>&1) == *"locks are held"* ]]; }
+
 # felt: what the canary has told since it was asked last.
 lines=0
 felt() {
@@ -91,11 +93,13 @@ picture() {
 say "Building the image and starting three nodes"
 started=$(tools/image.sh 2>&1 && "${compose[@]}" up -d 2>&1) || { tail -n 20 <<<"$started"; fail "see above"; }
 until_true 30 "n1 becomes active" role_is n1 active
+for standby in n2 n3; do until_true 30 "$standby joins" role_is "$standby" standby; done
 echo "    dashboards: http://localhost:7621  http://localhost:7631  http://localhost:7641"
 
 say "A canary takes locks all the time, and holds 100 through all that follows"
 docker run -d --name "$canary" --network "$network" --entrypoint /bin/holdfast holdfast \
     canary --addr n1,n2,n3 --hold 100 >/dev/null
+until_true 60 "the canary takes its locks" canary_is_ready
 sleep 3
 picture 1-before
 
