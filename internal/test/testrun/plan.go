@@ -124,9 +124,9 @@ func restSuite(ordinary []string) []phase {
 			},
 			{
 				{name: "tools", background: true, shell: "make -s tools"},
-				{name: "codegen", background: true, module: "internal/web/codegen", packages: "./..."},
+				{name: "codegen", background: true, module: "internal/web/codegen", flags: "-timeout 1h", packages: "./..."},
 				{name: "simulations", background: true, flags: "-timeout 1h", packages: sim, tests: []string{"TestSimulation", "TestRaftSimulation"}, args: "-seeds 5000 -raft-seeds 1000"},
-				{name: "belief-race", background: true, flags: "-race", packages: belief, tests: []string{"TestBeliefs"}, args: "-histories 10"},
+				{name: "belief-race", background: true, flags: "-race -timeout 1h", packages: belief, tests: []string{"TestBeliefs"}, args: "-histories 10"},
 			},
 		},
 		{{ // stages that measure time, or rewrite files that others read

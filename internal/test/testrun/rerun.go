@@ -13,10 +13,15 @@ import (
 func (r *runner) rerunFailures(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, r.rerunTime)
 	defer cancel()
+	r.rerunEach(ctx, func(id testID) bool { return id.name != "" })
+	r.rerunEach(ctx, func(id testID) bool { return id.name == "" && id.pkg != "" }) // a whole package may use up the time
+}
+
+func (r *runner) rerunEach(ctx context.Context, matches func(testID) bool) {
 	for _, res := range r.results {
 		for i := range res.failures {
 			f := &res.failures[i]
-			if f.id.pkg == "" {
+			if !matches(f.id) {
 				continue
 			}
 			logFile := filepath.Join(r.logDir, fmt.Sprintf("%s-rerun-%d.log", res.stage.name, i+1))

@@ -44,3 +44,13 @@ func TestOnlyGoTestsRunAgain(t *testing.T) {
 		t.Errorf("want an outcome only for the second of %+v", failures)
 	}
 }
+
+func TestFailedPackagesRunAgainLast(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	r := &runner{out: &out, logDir: t.TempDir(), rerunTime: time.Hour}
+	r.run(t.Context(), []phase{{{{name: "leak", packages: "./testdata/leak"}, {name: "flaky", packages: "./testdata/flaky", tests: []string{"TestAlwaysFails"}}}}})
+	if report := out.String(); !strings.Contains(report, "TestAlwaysFails\nstart rerun") || !strings.Contains(report, "leak: failed alone too") {
+		t.Error(report)
+	}
+}
