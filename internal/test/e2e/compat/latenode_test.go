@@ -4,6 +4,7 @@ package compat
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -63,7 +64,8 @@ func (n *node) awaitRefusal(status int, code, reason string) {
 // runLatePrograms checks that the clients keep a lock while they are refused for longer than its lease.
 func runLatePrograms(t *testing.T, n *node) {
 	processes := map[string]*harness.Process{}
-	for _, v := range []version{currentVersion, releases[len(releases)-1]} {
+	withWeights := releases[slices.IndexFunc(releases, version.hasWeights):]
+	for _, v := range append([]version{currentVersion}, withWeights...) {
 		for language, args := range map[string][]string{
 			"python": v.pythonCommand("testdata/late.py", n.nativeAddr),
 			"js":     v.javascriptCommand("testdata/late.mjs", n.nativeAddr),
