@@ -1,6 +1,10 @@
 package client
 
-import "holdfast/wire"
+import (
+	"time"
+
+	"holdfast/wire"
+)
 
 // A server that does not know a lock, such as one that has restarted without a journal, can grant
 // its key to the same client again. That proves the loss of the earlier lock, which is then reported
@@ -58,17 +62,52 @@ func (l *Lock) canShareKeyWith(other *Lock) bool {
 	return sameGrant || l.flags&other.flags&wire.FlagShared != 0 || (l.slots > 1 && other.slots > 1)
 }
 
-// displace ends the locks that conflict with the grant in res. It returns false instead if that grant
+// displace ends the locks that conflict with l, the grant in res. It declines that grant instead if it
 // is the earlier one, and was overtaken on another connection. A lower token alone does not show
 // that, because another server's tokens can be lower.
-func displace(conflicts []*Lock, res *result) bool {
+func (a *acquisition) displace(conflicts []*Lock, l *Lock, res *result) error {
+	if err := a.awaitNotices(conflicts, l, res); err != nil {
+		return err
+	}
 	for _, old := range conflicts {
 		if old.Err() == nil && res.token < old.token && res.notBefore <= old.receivedAt {
-			return false
+			return a.refuseGrant(res, LostDenied)
 		}
 	}
 	for _, old := range conflicts {
 		old.lose(LostDenied)
 	}
-	return true
+	return nil
+}
+
+// noticeTimeout is how long a grant waits for the notice that a conflicting lock was lost. The notice
+// has the reason, and the grant may have overtaken it on another connection.
+const noticeTimeout = 100 * time.Millisecond
+
+// awaitNotices waits for the end of the conflicting locks with lower tokens, but leaves l at least
+// half of its time. It declines the grant if the client is closed meanwhile.
+func (a *acquisition) awaitNotices(conflicts []*Lock, l *Lock, res *result) error {
+	c := a.c
+	if conflicts == nil || !c.delayClose() {
+		return nil
+	}
+	defer c.interruptedCallers.Done()
+	validFor := l.lease.Until().sub(res.notBefore)
+	if l.flags&wire.FlagBound != 0 {
+		validFor = min(validFor, res.conn.welcome.bindingWindow)
+	}
+	until := min(res.receivedAt.add(noticeTimeout), res.notBefore.add(validFor/2))
+	for _, old := range conflicts {
+		for old.token < l.token && old.endErr.Load() == nil && c.clock.now() < until {
+			select {
+			case <-time.After(time.Millisecond): // old's context would also end with its parent
+			case <-a.retry.ctx.Done():
+				return nil
+			case <-c.closed:
+				c.declineGrant(a.key, res, a.spec.othersMayHold())
+				return newOpError("acquire", a.key, "", ErrClosed)
+			}
+		}
+	}
+	return nil
 }

@@ -156,6 +156,70 @@ func TestLossInOneReadWithTheNextGrantKeepsItsReason(t *testing.T) {
 	})
 }
 
+func TestConflictingGrantWaitsForTheNoticeOfTheLoss(t *testing.T) {
+	for _, c := range []struct {
+		name          string
+		lease, delay  time.Duration // in milliseconds
+		pushed        []uint64      // the tokens that are reported as lost after 20 ms
+		first, second Reason
+	}{
+		{"notice", 30_000, 20, []uint64{5}, LostForced, 0},
+		{"both lost", 30_000, 20, []uint64{9, 5}, LostForced, LostForced},
+		{"no notice", 30_000, 100, nil, LostDenied, 0},
+		{"short lease", 60, 30, nil, LostDenied, 0},
+		{"cancel", 30_000, 20, nil, LostDenied, 0},
+		{"close", 30_000, 20, nil, LostClosed, 0},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			inBubble(t, 1, func(h *harness) {
+				h.dial()
+				h.grantWith(5, 0)
+				first := h.acquire("jobs")
+				conns := make(chan *fakeserver.Conn, 1)
+				h.nodes[0].SetHook(func(conn *fakeserver.Conn, r *wire.Request) bool {
+					if r.Op == wire.OpAcquire {
+						conn.Reply(r, wire.Reply{Status: wire.StatusGranted, Token: 9, LeaseMS: uint32(c.lease)})
+						conns <- conn
+					}
+					return r.Op == wire.OpAcquire
+				})
+				ctx, cancel := context.WithCancel(h.Context())
+				defer cancel()
+				began := time.Now()
+				waiting := h.startAcquire(ctx, "jobs", WithWait(time.Millisecond))
+				conn := <-conns
+				time.Sleep(20 * time.Millisecond)
+				for _, token := range c.pushed {
+					conn.WriteRaw(wire.AppendReply(nil, &wire.Reply{Op: wire.OpLost, Key: []byte("jobs"), Token: token, Reason: wire.ReasonForced}))
+				}
+				switch c.name {
+				case "cancel":
+					cancel()
+				case "close":
+					h.client.Close()
+				}
+				second := <-waiting
+				if took := time.Since(began); (took - c.delay*time.Millisecond).Abs() > 5*time.Millisecond {
+					h.Errorf("the acquire took %v", took)
+				}
+				h.checkLost(first, c.first)
+				switch releases := h.nodes[0].Requests(wire.OpRelease); {
+				case c.name == "close":
+					if !errors.Is(second.err, ErrClosed) || len(releases) != 1 || releases[0].Token != 9 {
+						h.Errorf("the acquire: %v; releases: %v", second.err, releases)
+					}
+				case second.err != nil:
+					h.Fatal(second.err)
+				case c.second != 0:
+					h.checkLost(second.lock, c.second)
+				default:
+					h.checkErr(second.lock.Err())
+				}
+			})
+		})
+	}
+}
+
 func TestOneOfManyConcurrentGrantsStays(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {
 		h.dial()
