@@ -1,4 +1,4 @@
-import { runningTime } from "./clock.js";
+import { now, runningTime } from "./clock.js";
 import { closedError, HoldfastError, lostError, serverError } from "./errors.js";
 import { Hold } from "./hold.js";
 import { refuseOldNode } from "./oldnode.js";
@@ -12,6 +12,12 @@ import { BOUND, CONTENDED, RESIZE, RETRY, SHARED, TRY, VALUE, WEIGHT } from "./w
 
 /** How much later than the end of the wait the server's word of it may come. */
 const ANSWER_MS = 1000;
+
+/**
+ * How long a grant waits for the notice that a conflicting lock was lost. The notice has the reason, and the grant may have
+ * overtaken it on another connection.
+ */
+const NOTICE_MS = 100;
 
 const LIMIT = 5;
 
@@ -125,12 +131,18 @@ class Acquisition {
     let call;
     /** @type {Hold | Retry | HoldfastError | undefined} */
     let granted;
+    /** @type {{ answer: Answer, drop: () => void } | undefined} */
+    let postponed;
     const outcome = await this.#trip.wait(this.#until + ANSWER_MS - began, (done) => {
       // A grant becomes a lock at once: the next thing that the node says may be that it is lost.
-      call = connection.send(request, (answer) => {
+      const settle = (/** @type {Answer} */ answer) => {
         if (answer.reply?.status === "A") granted = this.#granted(answer);
         request.repeated = granted instanceof Retry;
         done(granted ?? answer);
+      };
+      call = connection.send(request, (answer) => {
+        if (this.#awaitsNotice(answer)) postponed = { answer, drop: connection.postpone(answer, () => this.#awaitsNotice(answer), settle) };
+        else settle(answer);
       });
       this.#open = connection;
       this.#asked++;
@@ -138,6 +150,10 @@ class Acquisition {
     if (typeof outcome === "symbol") {
       if (granted instanceof Hold) {
         granted.abandon(); // it arrived after the wait had ended, in the same turn
+      } else if (postponed) {
+        postponed.drop();
+        this.#core.refuse(this.#request, postponed.answer);
+        this.#open = null;
       } else if (call) {
         this.#core.abandon(connection, call, this.#request, this.#unanswered !== null);
         this.#open = this.#unanswered = null;
@@ -148,6 +164,18 @@ class Acquisition {
     if (outcome instanceof Hold) return this.#handOver(outcome);
     if (outcome instanceof Error) throw outcome;
     return outcome instanceof Retry ? outcome : this.#conclude(outcome);
+  }
+
+  /**
+   * Whether the response is a grant that has to wait. It keeps at least half of its time.
+   *
+   * @param {Answer} answer
+   * @returns {boolean}
+   */
+  #awaitsNotice({ connection, reply, since, heard }) {
+    if (reply?.status !== "A" || !this.#core.byKey.expectsNotice(this.#order, Number(reply.token))) return false;
+    const validMs = Math.min(reply.leaseMs ?? 0, this.#order.bound ? connection.windowMs : Infinity);
+    return now() < Math.min(heard + NOTICE_MS, since + validMs / 2) && runningTime() < this.#until + ANSWER_MS / 2;
   }
 
   /**

@@ -22,6 +22,17 @@ export class KeyIndex {
   }
 
   /**
+   * Whether a conflicting lock with a lower token is held, so that the notice of its loss may be in flight.
+   *
+   * @param {import("./options.js").Order} order
+   * @param {number} token
+   * @returns {boolean}
+   */
+  expectsNotice(order, token) {
+    return this.#holds.has(order.key) && this.#conflicts(order, token).some((old) => old.token < token);
+  }
+
+  /**
    * Ends the locks that conflict with a new grant, unless that grant is the earlier one, and was overtaken on another
    * connection. A lower token alone does not show that, because another server's can be lower.
    *
@@ -31,13 +42,23 @@ export class KeyIndex {
    * @returns {boolean} whether the grant may be used
    */
   displace(order, token, notBefore) {
+    const conflicts = this.#conflicts(order, token);
+    if (conflicts.some((old) => token < old.token && notBefore <= old.received)) return false;
+    for (const old of conflicts) old.lose("denied");
+    return true;
+  }
+
+  /**
+   * @param {import("./options.js").Order} order
+   * @param {number} token
+   * @returns {Hold[]}
+   */
+  #conflicts(order, token) {
     const conflicts = [];
     for (const old of this.#holds.get(order.key) ?? []) {
       if (old.canShareKeyWith(order, token)) break;
       if (old.held) conflicts.push(old); // an expiry keeps its own reason
     }
-    if (conflicts.some((old) => token < old.token && notBefore <= old.received)) return false;
-    for (const old of conflicts) old.lose("denied");
-    return true;
+    return conflicts;
   }
 }

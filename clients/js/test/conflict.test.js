@@ -27,10 +27,55 @@ for (const [name, first, second, token, lost, key = "jobs"] of [
     await sleep(1000);
     node.token = token;
     const later = await client.acquire(key, second);
-    if (lost) assertLost("denied", 1000);
+    if (lost) assertLost("denied", token > 5 ? 1100 : 1000);
     assert.deepEqual([lock.signal.aborted, lock.held, later.held], [lost, !lost, true]);
     await sleep(1000);
     assert.deepEqual(node.released, []);
+  });
+}
+
+/** Returns 20 ms after the key of a lock with token 1 was granted again, with token 9, on `link`. */
+async function grantAgain(client, node, options) {
+  const { assertLost } = await watched(client);
+  node.token = 9;
+  const later = client.acquire("jobs", options);
+  await sleep(20);
+  return { assertLost, later, link: node.requests("A").at(-1).link };
+}
+
+for (const lostToo of [false, true]) {
+  simulated(`a grant waits for the notice of the loss, and keeps its own ${lostToo ? "loss" : "waiters"}`, {}, async (client, node) => {
+    const told = [];
+    const options = { waitMs: 5, onContended: (_, waiters) => told.push(waiters), onLost: ({ reason }) => told.push(reason) };
+    const { assertLost, later, link } = await grantAgain(client, node, options);
+    if (lostToo) link.pushLoss(9, "S");
+    else link.pushWaiters(9, 2);
+    node.links.find((other) => other !== link).pushLoss(1, "F");
+    await sleep(10);
+    assertLost("forced", 20);
+    assert.deepEqual(told, [lostToo ? "superseded" : 2]);
+    assert.equal((await later).held, !lostToo);
+  });
+}
+
+for (const ending of ["abort", "close"]) {
+  simulated(`${ending} releases a grant that waits for a notice`, {}, async (client, node) => {
+    const controller = new AbortController();
+    const { later } = await grantAgain(client, node, { signal: controller.signal });
+    const rejected = assert.rejects(later, ending === "abort" ? { name: "AbortError" } : { code: "CLOSED" });
+    await Promise.all([rejected, ending === "abort" ? controller.abort() : client.close()]);
+    await sleep(200);
+    assert.deepEqual(node.released, [9]);
+  });
+}
+
+for (const [name, leaseMs] of [["a short lease", 60], ["a disconnect", 30_000]]) {
+  simulated(`${name} ends the wait for a notice`, {}, async (client, node) => {
+    const { assertLost, later, link } = await grantAgain(client, node, { leaseMs });
+    if (name === "a disconnect") link.destroy();
+    await sleep(20);
+    assertLost("denied", 30);
+    assert.deepEqual([(await later).held, node.released], [true, []]);
   });
 }
 
