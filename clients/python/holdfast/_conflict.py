@@ -32,12 +32,19 @@ class KeyIndex:
         if not holds:
             self._holds.pop(hold.key, None)
 
+    def expects_notice(self, wish: Wish, token: int) -> bool:
+        """Whether a conflicting lock with a lower token is held, so that the notice of its loss may be in flight."""
+        return wish.key in self._holds and any(old.held and old.token < token for old in self._conflicts(wish, token))
+
+    def _conflicts(self, wish: Wish, token: int) -> list[Hold]:
+        return list(takewhile(lambda old: not old.can_share_key_with(wish, token), self._holds[wish.key]))
+
     def displace(self, wish: Wish, token: int, not_before: float) -> bool:
         """Ends the locks that conflict with a new grant. Returns False instead if that grant is the earlier one, and was
         overtaken on another connection. A lower token alone does not show that, because another server's can be lower."""
         if wish.key not in self._holds:
             return True
-        conflicts = list(takewhile(lambda old: not old.can_share_key_with(wish, token), self._holds[wish.key]))
+        conflicts = self._conflicts(wish, token)
         if any(old.held and token < old.token and not_before <= old.received for old in conflicts):
             return False
         for old in conflicts:

@@ -11,7 +11,7 @@ from typing import Any
 import holdfast
 from holdfast import _errors
 from nodes import Node
-from simulated import SimulatedTest, WatchedTest
+from simulated import SimulatedNode, SimulatedTest, WatchedTest
 
 SHARED, TICKET = {"shared": True}, {"ticket": b"t" * 16}
 
@@ -49,7 +49,44 @@ class Conflict(WatchedTest):
                 self.assertEqual(node.released, [])
                 if lost:
                     self.assertEqual(self.reported, ["granted", "lost", "granted"])
-                    self.assert_lost(_errors.DENIED, 1)
+                    self.assert_lost(_errors.DENIED, 1.1 if token > 5 else 1)
+
+    async def grant_again(self, **options: Any) -> tuple[SimulatedNode, holdfast.AsyncLock, asyncio.Task[bool]]:
+        """Returns 20 ms after the key of `lock` was granted again, with token 9."""
+        node = await self.hold()
+        node.token = 9
+        later = self.client.lock("jobs", **options)
+        acquire = asyncio.create_task(later.acquire(wait=0.005))
+        await asyncio.sleep(0.02)
+        return node, later, acquire
+
+    async def test_a_grant_waits_for_the_notice_of_the_loss(self) -> None:
+        for tokens in ([1], [9, 1]):
+            with self.subTest(tokens=tokens):
+                node, later, acquire = await self.grant_again()
+                for token in tokens:
+                    node.links[0].push_loss(token, "F")
+                await asyncio.sleep(0.01)
+                self.assertEqual((acquire.result(), later.held), (True, 9 not in tokens))
+                await self.assert_raises_lost(self.lock.release(), "released by an operator")
+
+    async def test_a_short_lease_ends_the_wait_for_a_notice(self) -> None:
+        _, later, _ = await self.grant_again(lease=0.06)
+        await asyncio.sleep(0.02)
+        self.assertTrue(later.held)
+        self.assert_lost(_errors.DENIED, 0.03)
+
+    async def test_an_abandoned_grant_that_waits_for_a_notice_is_released(self) -> None:
+        for error in (asyncio.CancelledError, holdfast.ClosedError):
+            with self.subTest(error=error):
+                node, _, acquire = await self.grant_again()
+                if error is holdfast.ClosedError:
+                    await self.client.close()
+                else:
+                    acquire.cancel()
+                await asyncio.sleep(0.2)
+                self.assertRaises(error, acquire.result)
+                self.assertEqual(node.released, [9])
 
     async def test_several_keys_end_all_readers(self) -> None:
         client, node = await self.connect()
