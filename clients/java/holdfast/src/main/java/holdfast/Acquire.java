@@ -4,6 +4,7 @@ import static holdfast.Time.FOREVER;
 import static holdfast.Time.MILLI;
 import static holdfast.Time.SECOND;
 
+import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -11,13 +12,18 @@ import org.jspecify.annotations.Nullable;
 final class Acquire extends Call<Grant> {
     private static final long WAIT_SLACK = SECOND; // for the node's own timeout to arrive
     private static final long CRASH_LOOP = 250 * MILLI;
+    private static final long NOTICE_TIMEOUT = 100 * MILLI;
     private static final String NOT_REENTRANT = "this thread already holds the key, and only a FencedLock reenters a FencedLock";
+
+    /** A grant whose lease counts from {@code start}, with the notices about it that have arrived since. */
+    private record Postponed(Request answered, Reply reply, long start, List<Reply> pushes) {}
 
     private final Ticket ticket;
     private final Spec spec;
     private final long began;
     private final long deadline;
     private int quickDrops;
+    private @Nullable Postponed postponed;
     private @Nullable Runnable delivery; // of the grant that has arrived
 
     Acquire(Core core, String key, Spec spec) {
@@ -113,8 +119,49 @@ final class Acquire extends Call<Grant> {
 
     private void onGrant(Request answered, Reply reply) {
         Connection connection = answered.connection();
-        long now = core.loop.now();
         long start = connection.answered; // the node buffered the grant after it had read that request
+        if (!expectsNotice(reply)) {
+            accept(answered, reply, start, List.of());
+            return;
+        }
+        long validFor = Math.min(reply.lease, spec.bound ? connection.binding.window() : FOREVER);
+        postponed = new Postponed(answered, reply, start, new ArrayList<>());
+        core.holds.postponed.add(this);
+        awaitNotice(postponed, Math.min(core.loop.now() + NOTICE_TIMEOUT, start + validFor / 2));
+    }
+
+    private boolean expectsNotice(Reply grant) {
+        List<Hold> conflicts = core.holds.conflicts(ticket, grant.token);
+        return !conflicts.isEmpty() && conflicts.stream().anyMatch(old -> old.token < grant.token && core.loop.now() < old.lease.until());
+    }
+
+    /** The notice that a conflicting lock was lost has the reason, and the grant may have overtaken it on another connection. */
+    private void awaitNotice(Postponed grant, long until) {
+        continueAfter(MILLI, () -> {
+            if (core.loop.now() < until && expectsNotice(grant.reply)) {
+                awaitNotice(grant, until);
+            } else {
+                forgetPostponed();
+                accept(grant.answered, grant.reply, grant.start, grant.pushes);
+            }
+        });
+    }
+
+    /** Keeps a notice if it is about the postponed grant. */
+    void keep(Reply push) {
+        if (postponed != null && postponed.reply.token == push.token) {
+            postponed.pushes.add(push);
+        }
+    }
+
+    private void forgetPostponed() {
+        postponed = null;
+        core.holds.postponed.remove(this);
+    }
+
+    private void accept(Request answered, Reply reply, long start, List<Reply> pushes) {
+        Connection connection = answered.connection();
+        long now = core.loop.now();
         List<Hold> conflicts = core.holds.conflicts(ticket, reply.token);
         if (start + reply.lease <= now) {
             refuse(answered, reply, "its lease had ended");
@@ -130,6 +177,7 @@ final class Acquire extends Call<Grant> {
             Hold hold = new Hold(core, ticket, reply, lease, connection);
             delivery = () -> {
                 hold.start(answered, reply);
+                pushes.forEach(core.holds::deliver);
                 succeed(hold.grant);
             };
             core.holds.add(hold); // first, or repairs would take the key for free
@@ -151,6 +199,7 @@ final class Acquire extends Call<Grant> {
         if (delivery != null) { // a repeat would make a second hold of the same grant
             delivery.run();
         } else {
+            forgetPostponed(); // the repeat gets it again
             super.recover();
         }
     }
@@ -192,6 +241,10 @@ final class Acquire extends Call<Grant> {
         if (!succeeded) {
             core.events.observe(Event.Kind.NOT_ACQUIRED, ticket.key, core.loop.now() - began, "");
             Withdrawal.abandon(core, ticket, request, uncertain);
+            if (postponed != null) {
+                Release.decline(core, ticket, postponed.reply.token, postponed.answered.connection());
+                forgetPostponed();
+            }
         }
     }
 

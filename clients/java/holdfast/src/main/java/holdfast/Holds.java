@@ -17,6 +17,9 @@ final class Holds {
         final List<Runnable> deferred = new ArrayList<>();
     }
 
+    /** The acquires whose grants have arrived, but are not holds yet. */
+    final Set<Acquire> postponed = new LinkedHashSet<>();
+
     private final Map<String, Entry> byKey = new HashMap<>();
     private final List<Hold> all = new ArrayList<>(); // which can be walked without allocation
     private volatile int count;
@@ -93,6 +96,12 @@ final class Holds {
 
     /** Handles a notice of a loss, or of waiters. */
     void onPush(Reply push) {
+        postponed.forEach(acquire -> acquire.keep(push));
+        deliver(push);
+    }
+
+    /** Passes a notice to the holds of its grant. */
+    void deliver(Reply push) {
         Entry entry = byKey.get(push.key);
         if (entry == null) {
             return;

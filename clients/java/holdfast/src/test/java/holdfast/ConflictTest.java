@@ -1,6 +1,7 @@
 package holdfast;
 
 import static holdfast.testing.Cluster.await;
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
@@ -9,6 +10,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.testing.Cluster;
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
@@ -31,6 +33,13 @@ class ConflictTest extends ServerTestBase {
     /** Ends a grant on the server alone. */
     private static void releaseUnnoticed(Grant grant) throws InterruptedException {
         new Release(grant.hold.core, grant.hold.ticket, grant.token(), 0).run();
+    }
+
+    private Reply reply(String kind, long token, byte... rest) throws IOException {
+        byte[] name = key.getBytes(UTF_8);
+        int length = 16 + name.length + rest.length;
+        ByteBuffer frame = ByteBuffer.allocate(4 + length).putInt(length).put(kind.getBytes(UTF_8)).putShort((short) name.length);
+        return Reply.decode(frame.putInt(0).put(name).putLong(token).put(rest).flip());
     }
 
     private ScriptedNode useScriptedNode() throws IOException {
@@ -81,6 +90,39 @@ class ConflictTest extends ServerTestBase {
                 assertTrue(slow.get().isHeld());
             }
             assertEquals(token < fast.token(), fast.isHeld());
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({"notice, FORCED", "both lost, FORCED", "cancel,", "close,"})
+    void conflictingGrantWaitsForTheNoticeOfTheLoss(String event, LossReason loss) throws Exception {
+        try (ScriptedNode node = useScriptedNode()) {
+            Grant earlier = client.acquire(key);
+            Core core = earlier.hold.core;
+            node.withholds = true;
+            Acquire later = new Acquire(core, key, earlier.hold.ticket.spec);
+            later.submit();
+            node.withheld.take();
+            Reply grant = reply("AA", 9, ByteBuffer.allocate(4).putInt(600_000).array());
+            Reply earlierLoss = reply("L\0", 5, (byte) Reply.FORCED);
+            Reply laterLoss = reply("L\0", 9, (byte) Reply.SUPERSEDED);
+            core.loop.execute(() -> { // one task, so that no timer can end the wait
+                later.onReply(later.request, grant);
+                if (event.equals("both lost")) {
+                    core.holds.onPush(laterLoss);
+                }
+                switch (event) {
+                    case "cancel" -> later.cancel();
+                    case "close" -> later.fail(core.closed(later.name()));
+                    default -> core.holds.onPush(earlierLoss);
+                }
+            });
+            if (loss == null) {
+                await("the release", () -> node.releases.get() == 1);
+            } else {
+                assertEquals(event.equals("both lost") ? LossReason.SUPERSEDED : null, later.result.get().hold.ending.loss());
+            }
+            assertEquals(loss, earlier.hold.ending.loss());
         }
     }
 

@@ -1,5 +1,7 @@
 package holdfast;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import java.io.ByteArrayOutputStream;
 import java.io.DataInputStream;
 import java.io.DataOutputStream;
@@ -23,6 +25,7 @@ final class ScriptedNode implements AutoCloseable {
     final AtomicInteger accepted = new AtomicInteger();
     final AtomicInteger ended = new AtomicInteger();
     final AtomicInteger hellos = new AtomicInteger();
+    final AtomicInteger releases = new AtomicInteger();
     final BlockingQueue<Callable<Void>> withheld = new LinkedBlockingQueue<>(); // each sends a grant
     volatile boolean withholds;
     volatile boolean pongs = true;
@@ -93,6 +96,9 @@ final class ScriptedNode implements AutoCloseable {
 
     private void respond(Socket socket, char op, int id, byte[] key) throws IOException {
         String target = redirect;
+        if (op == 'R' && !new String(key, UTF_8).equals("holdfast-ready")) {
+            releases.incrementAndGet();
+        }
         if (op == 'H') {
             hellos.incrementAndGet();
             send(socket, "HA", id, key, (short) 1, target == null ? 'A' : 'S', name, "", (short) 1024, 600_000, 86_400_000, "", "",
