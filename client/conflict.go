@@ -88,7 +88,7 @@ const noticeTimeout = 100 * time.Millisecond
 // half of its time. It declines the grant if the client is closed meanwhile.
 func (a *acquisition) awaitNotices(conflicts []*Lock, l *Lock, res *result) error {
 	c := a.c
-	if conflicts == nil || !c.delayClose() {
+	if !c.delayClose() {
 		return nil
 	}
 	defer c.interruptedCallers.Done()

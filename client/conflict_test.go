@@ -220,6 +220,47 @@ func TestConflictingGrantWaitsForTheNoticeOfTheLoss(t *testing.T) {
 	}
 }
 
+func TestCloseFailsABatchThatWaitsForANotice(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial()
+		h.grantWith(5, 0)
+		h.acquire("jobs")
+		h.grantWith(9, 0)
+		time.AfterFunc(20*time.Millisecond, func() { h.client.Close() })
+		_, err := h.client.TryAcquireEach(h.Context(), []string{"jobs"})
+		h.checkErr(err, ErrClosed)
+	})
+}
+
+func TestBareTokenEndsALockThatWasRegisteredDuringItsWait(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial()
+		h.grantWith(5, 0)
+		h.acquire("jobs")
+		h.grantWith(9, 0)
+		waiting := h.startAcquire(h.Context(), "jobs")
+		h.grantWith(12, 20500*time.Microsecond) // so that the two never poll at the same time
+		h.acquireToken("jobs")
+		h.checkLost((<-waiting).lock, LostDenied)
+	})
+}
+
+func TestBoundGrantIsReattachedAfterItsWaitForANotice(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial()
+		h.grantWith(5, 0)
+		h.acquire("jobs")
+		h.grantWith(9, 0)
+		time.AfterFunc(20*time.Millisecond, h.nodes[0].CutAll)
+		l := h.acquire("jobs", BoundToConnection())
+		time.Sleep(6 * time.Second)
+		h.checkErr(l.Err())
+		if sent := h.nodes[0].Requests(wire.OpAcquire); len(sent) != 3 || sent[2].Attempt != wire.AttemptFindOnly {
+			h.Errorf("the acquires: %v", sent)
+		}
+	})
+}
+
 func TestOneOfManyConcurrentGrantsStays(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {
 		h.dial()
