@@ -151,7 +151,9 @@ class Acquisition {
       if (granted instanceof Hold) {
         granted.abandon(); // it arrived after the wait had ended, in the same turn
       } else if (postponed) {
+        const { reply, since } = postponed.answer;
         postponed.drop();
+        if (!this.#core.closing) this.#core.byKey.displace(this.#order, Number(reply?.token), since); // the grant still proves the loss
         this.#core.refuse(this.#request, postponed.answer);
         this.#open = null;
       } else if (call) {

@@ -1,7 +1,7 @@
 // A server that does not know a lock grants its key to the same client again, and a leader's work loses a second lock.
 
 import assert from "node:assert/strict";
-import { simulated, sleep, watched } from "./simulated.js";
+import { NOWHERE, simulated, sleep, watched } from "./simulated.js";
 
 const shared = true;
 const ticket = Buffer.alloc(16, 1);
@@ -61,11 +61,22 @@ for (const lostToo of [false, true]) {
 for (const ending of ["abort", "close"]) {
   simulated(`${ending} releases a grant that waits for a notice`, {}, async (client, node) => {
     const controller = new AbortController();
-    const { later } = await grantAgain(client, node, { signal: controller.signal });
+    const { assertLost, later } = await grantAgain(client, node, { signal: controller.signal });
     const rejected = assert.rejects(later, ending === "abort" ? { name: "AbortError" } : { code: "CLOSED" });
     await Promise.all([rejected, ending === "abort" ? controller.abort() : client.close()]);
     await sleep(200);
     assert.deepEqual(node.released, [9]);
+    assertLost(ending === "abort" ? "denied" : "closed", 20);
+  });
+}
+
+for (const event of ["disconnect", "redirect"]) {
+  simulated(`a bound grant that waits for a notice is reattached after a ${event}`, {}, async (client, node) => {
+    const { later, link } = await grantAgain(client, node, { bound: true });
+    if (event === "disconnect") link.destroy();
+    else link.respond("M\0", 0, "", NOWHERE);
+    await sleep(6000);
+    assert.deepEqual([(await later).held, node.requests("A").length, node.released], [true, 3, []]);
   });
 }
 

@@ -11,7 +11,7 @@ from typing import Any
 import holdfast
 from holdfast import _errors
 from nodes import Node
-from simulated import SimulatedNode, SimulatedTest, WatchedTest
+from simulated import NOWHERE, SimulatedNode, SimulatedTest, WatchedTest
 
 SHARED, TICKET = {"shared": True}, {"ticket": b"t" * 16}
 
@@ -87,6 +87,19 @@ class Conflict(WatchedTest):
                 await asyncio.sleep(0.2)
                 self.assertRaises(error, acquire.result)
                 self.assertEqual(node.released, [9])
+                self.assert_lost(_errors.CLIENT_CLOSED if error is holdfast.ClosedError else _errors.DENIED, 0.02)
+
+    async def test_a_bound_grant_is_reattached_after_its_wait_for_a_notice(self) -> None:
+        for event in ("disconnect", "redirect"):
+            with self.subTest(event=event):
+                node, later, _ = await self.grant_again(bound=True)
+                link = node.requests("A")[-1].link
+                if event == "disconnect":
+                    link.cut()
+                else:
+                    link.write("M\0", 0, b"", NOWHERE)
+                await asyncio.sleep(6)
+                self.assertEqual((later.held, len(node.requests("A")), node.released), (True, 3, []))
 
     async def test_several_keys_end_all_readers(self) -> None:
         client, node = await self.connect()

@@ -242,7 +242,11 @@ final class Acquire extends Call<Grant> {
             core.events.observe(Event.Kind.NOT_ACQUIRED, ticket.key, core.loop.now() - began, "");
             Withdrawal.abandon(core, ticket, request, uncertain);
             if (postponed != null) {
-                Release.decline(core, ticket, postponed.reply.token, postponed.answered.connection());
+                long token = postponed.reply.token;
+                List<Hold> lost = core.holds.conflicts(ticket, token).stream().filter(old -> old.token < token).toList();
+                lost.forEach(Hold::displace); // the grant still proves their loss
+                lost.forEach(Hold::advance);
+                Release.decline(core, ticket, token, postponed.answered.connection());
                 forgetPostponed();
             }
         }

@@ -94,7 +94,7 @@ class ConflictTest extends ServerTestBase {
     }
 
     @ParameterizedTest
-    @CsvSource({"notice, FORCED", "both lost, FORCED", "cancel,", "close,"})
+    @CsvSource({"notice, FORCED", "both lost, FORCED", "cancel, DENIED", "close, DENIED"})
     void conflictingGrantWaitsForTheNoticeOfTheLoss(String event, LossReason loss) throws Exception {
         try (ScriptedNode node = useScriptedNode()) {
             Grant earlier = client.acquire(key);
@@ -117,12 +117,35 @@ class ConflictTest extends ServerTestBase {
                     default -> core.holds.onPush(earlierLoss);
                 }
             });
-            if (loss == null) {
+            if (loss == LossReason.DENIED) {
                 await("the release", () -> node.releases.get() == 1);
             } else {
                 assertEquals(event.equals("both lost") ? LossReason.SUPERSEDED : null, later.result.get().hold.ending.loss());
             }
             assertEquals(loss, earlier.hold.ending.loss());
+        }
+    }
+
+    @Test
+    void boundGrantIsReattachedAfterItsWaitForANotice() throws Exception {
+        try (ScriptedNode node = useScriptedNode()) {
+            Hold earlier = client.acquire(key, DEFAULTS.bound()).hold;
+            node.withholds = true;
+            Acquire later = new Acquire(earlier.core, key, earlier.ticket.spec);
+            later.submit();
+            node.withheld.take();
+            Reply grant = reply("AA", 9, ByteBuffer.allocate(4).putInt(600_000).array());
+            earlier.core.loop.execute(() -> {
+                Request request = later.request;
+                request.connection().redirect(request, Request.IGNORE);
+                later.onReply(request, grant);
+                earlier.lose(LossReason.FORCED);
+                request.connection().close(null);
+            });
+            Hold hold = later.result.get().hold;
+            node.withheld.take().call(); // with another token, so the node has freed the grant
+            await("the loss", () -> !hold.isHeld());
+            assertEquals(LossReason.DENIED, hold.ending.loss());
         }
     }
 
