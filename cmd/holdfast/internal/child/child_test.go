@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"errors"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -22,6 +23,7 @@ func TestMain(m *testing.M) {
 	RunGuardian()
 	runParent()
 	runLargeJob()
+	signal.Notify(make(chan os.Signal, 1), unix.SIGHUP) // under nohup, the scripts could not trap it otherwise
 	goleak.VerifyTestMain(m)
 }
 
