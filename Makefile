@@ -211,7 +211,7 @@ clean: ## remove what was built
 setup:
 	@tools/setup.sh
 
-# Builds what make generated and make release run.
+# Builds the tools that tests run, so that no test spends its timeout on compiling one.
 tools:
 	go -C tools/nfpm tool -n nfpm
 	tools/helm.sh

@@ -99,6 +99,7 @@ func restSuite(ordinary []string) []phase {
 		{{
 			{name: "setup", shell: "tools/setup.sh"},
 			{name: "build-race", shell: "go list -race -test -export ./... >/dev/null"},
+			{name: "tools", shell: "make -s tools"},
 			{name: "build-wine", shell: "GOOS=windows GOARCH=amd64 CGO_ENABLED=0 go list -export ./cmd/server ./cmd/holdfast >/dev/null"},
 			{name: "build-redis", shell: "go -C " + redisLocks + " list -test -export ./... >/dev/null"},
 		}},
@@ -123,7 +124,6 @@ func restSuite(ordinary []string) []phase {
 				{name: "check", background: true, shell: "make -sk vet cross lint workflows tidy todo vulnerabilities"},
 			},
 			{
-				{name: "tools", background: true, shell: "make -s tools"},
 				{name: "codegen", background: true, module: "internal/web/codegen", flags: "-timeout 1h", packages: "./..."},
 				{name: "simulations", background: true, flags: "-timeout 1h", packages: sim, tests: []string{"TestSimulation", "TestRaftSimulation"}, args: "-seeds 5000 -raft-seeds 1000"},
 				{name: "belief-race", background: true, flags: "-race -timeout 1h", packages: belief, tests: []string{"TestBeliefs"}, args: "-histories 10"},
