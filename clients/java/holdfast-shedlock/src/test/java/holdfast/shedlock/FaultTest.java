@@ -127,7 +127,7 @@ class FaultTest {
             Thread.currentThread().interrupt();
             lock = lock.extend(Duration.ofSeconds(3), ZERO).orElseThrow();
             assertTrue(Thread.interrupted());
-            assertTrue(System.nanoTime() - began >= ofMillis(200).toNanos(), "it does not pause between tries");
+            assertTrue(System.nanoTime() - began >= ofMillis(490).toNanos(), "it does not pause between tries");
 
             relay.refuse("job", code, Integer.MAX_VALUE);
             assertTrue(lock.extend(LONG, ZERO).isEmpty());
