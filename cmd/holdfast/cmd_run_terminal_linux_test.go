@@ -97,8 +97,9 @@ func (tty *terminal) wantLine(want string) {
 func TestRunAtATerminal(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
+	// After it has sent the signal, a terminal flushes its output and echoes the key, which can garble the response.
 	x, cmd := startAtTerminal(t, s.env(), holdfast.Path(), "run", "job", "--", "/bin/sh", "-c",
-		`trap 'echo INT' INT; trap 'echo QUIT' QUIT; trap 'echo HUP' HUP; trap 'echo TERM; exit 3' TERM; echo ready; while :; do read line && echo "read $line"; done`)
+		`stty noflsh -echo; trap 'echo INT' INT; trap 'echo QUIT' QUIT; trap 'echo HUP' HUP; trap 'echo TERM; exit 3' TERM; echo ready; while :; do read line && echo "read $line"; done`)
 	x.wantLine("ready")
 	for range 3 {
 		x.typeKeys("\x03")
@@ -107,7 +108,6 @@ func TestRunAtATerminal(t *testing.T) {
 		x.wantLine("QUIT")
 	}
 	x.typeKeys("text\n") // the command reads from the terminal
-	x.wantLine("text")
 	x.wantLine("read text")
 	for _, sig := range []syscall.Signal{unix.SIGHUP, unix.SIGTERM} {
 		cmd.Process.Signal(sig)
