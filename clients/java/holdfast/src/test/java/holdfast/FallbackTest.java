@@ -38,6 +38,7 @@ class FallbackTest extends ServerTestBase {
         client.close();
         client = builder.addresses("localhost:" + old.port()).build();
         try (Grant first = client.acquire("first")) {
+            await("both connections", () -> old.sockets.size() >= 2); // first, or the second one's lookup would block
             first.hold.core.pool.dialer.resolver = host -> {
                 if (!host.equals("localhost")) {
                     return InetAddress.getAllByName(host);
@@ -47,7 +48,6 @@ class FallbackTest extends ServerTestBase {
                 return found;
             };
         }
-        await("both connections", () -> old.sockets.size() >= 2);
         int before = old.accepted.get();
         old.cut();
         grant = client.acquire(key, DEFAULTS.bound());
