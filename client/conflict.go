@@ -65,7 +65,13 @@ func (l *Lock) canShareKeyWith(other *Lock) bool {
 // displace ends the locks that conflict with l, the grant in res. It declines that grant instead if it
 // is the earlier one, and was overtaken on another connection. A lower token alone does not show
 // that, because another server's tokens can be lower.
-func (a *acquisition) displace(conflicts []*Lock, l *Lock, res *result) error {
+func (a *acquisition) displace(conflicts []*Lock, l *Lock, res *result) (err error) {
+	a.c.scheduler.postpone(l)
+	defer func() {
+		if err != nil || a.spec.tokenOnly { // l will not be registered
+			a.c.scheduler.dropPostponed(l)
+		}
+	}()
 	if err := a.awaitNotices(conflicts, l, res); err != nil {
 		return err
 	}

@@ -27,6 +27,14 @@ func (h *harness) grantWith(token uint64, delay time.Duration) {
 	})
 }
 
+// holdForgottenLock holds "jobs" with token 5, and has n1 grant it again with token 9.
+func (h *harness) holdForgottenLock(opts ...Option) {
+	h.dial(opts...)
+	h.grantWith(5, 0)
+	h.acquire("jobs")
+	h.grantWith(9, 0)
+}
+
 func isDisplaced(l *Lock) bool {
 	lost, ok := errors.AsType[*LostError](l.Err())
 	return ok && lost.Reason == LostDenied && l.Context().Err() != nil
@@ -96,8 +104,8 @@ func TestEveryKindOfAcquireEndsAllReaders(t *testing.T) {
 						}
 					}
 					h.client.Close()
-					if n := len(h.client.scheduler.byKey); n > 0 {
-						h.Errorf("%d keys are left in the index", n)
+					if n := len(h.client.scheduler.byKey) + len(h.client.scheduler.postponed); n > 0 {
+						h.Errorf("%d entries are left in the indexes", n)
 					}
 				})
 			})
@@ -119,6 +127,9 @@ func TestOfTwoGrantsInFlightTheHigherTokenStays(t *testing.T) {
 					h.Errorf("the lock with token 5: %v; the acquire with token %d: %v", fast.Err(), slowToken, slow.err)
 				}
 				time.Sleep(time.Second)
+				if len(h.client.scheduler.postponed) > 0 {
+					h.Error("a grant is still postponed")
+				}
 				var released []uint64
 				for _, r := range h.nodes[0].Requests(wire.OpRelease) {
 					released = append(released, r.Token)
@@ -220,12 +231,26 @@ func TestConflictingGrantWaitsForTheNoticeOfTheLoss(t *testing.T) {
 	}
 }
 
+func TestEveryPostponedAcquireLearnsOfItsLoss(t *testing.T) {
+	for _, observer := range []func(Event){nil, func(Event) {}} {
+		for pushed, want := range map[wire.Reason]Reason{wire.ReasonExpired: LostExpired, wire.ReasonForced: LostForced} {
+			inBubble(t, 1, func(h *harness) {
+				h.holdForgottenLock(WithObserver(observer))
+				ticket := WithTicket([16]byte{1})
+				waiting := []chan acquireOutcome{h.startAcquire(h.Context(), "jobs", ticket), h.startAcquire(h.Context(), "jobs", ticket)}
+				time.Sleep(20 * time.Millisecond)
+				h.nodes[0].Conns()[0].WriteRaw(wire.AppendReply(nil, &wire.Reply{Op: wire.OpLost, Key: []byte("jobs"), Token: 9, Reason: pushed}))
+				for _, outcome := range waiting {
+					h.checkLost((<-outcome).lock, want)
+				}
+			})
+		}
+	}
+}
+
 func TestCloseFailsABatchThatWaitsForANotice(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {
-		h.dial()
-		h.grantWith(5, 0)
-		h.acquire("jobs")
-		h.grantWith(9, 0)
+		h.holdForgottenLock()
 		time.AfterFunc(20*time.Millisecond, func() { h.client.Close() })
 		_, err := h.client.TryAcquireEach(h.Context(), []string{"jobs"})
 		h.checkErr(err, ErrClosed)
@@ -234,10 +259,7 @@ func TestCloseFailsABatchThatWaitsForANotice(t *testing.T) {
 
 func TestBareTokenEndsALockThatWasRegisteredDuringItsWait(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {
-		h.dial()
-		h.grantWith(5, 0)
-		h.acquire("jobs")
-		h.grantWith(9, 0)
+		h.holdForgottenLock()
 		waiting := h.startAcquire(h.Context(), "jobs")
 		h.grantWith(12, 20500*time.Microsecond) // so that the two never poll at the same time
 		h.acquireToken("jobs")
@@ -247,10 +269,7 @@ func TestBareTokenEndsALockThatWasRegisteredDuringItsWait(t *testing.T) {
 
 func TestBoundGrantIsReattachedAfterItsWaitForANotice(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {
-		h.dial()
-		h.grantWith(5, 0)
-		h.acquire("jobs")
-		h.grantWith(9, 0)
+		h.holdForgottenLock()
 		time.AfterFunc(20*time.Millisecond, h.nodes[0].CutAll)
 		l := h.acquire("jobs", BoundToConnection())
 		time.Sleep(6 * time.Second)

@@ -141,7 +141,7 @@ class Acquisition {
         done(granted ?? answer);
       };
       call = connection.send(request, (answer) => {
-        if (this.#awaitsNotice(answer)) postponed = { answer, drop: connection.postpone(answer, () => this.#awaitsNotice(answer), settle) };
+        if (this.#awaitsNotice(answer)) postponed = { answer, drop: this.#core.postpone(answer, () => this.#awaitsNotice(answer), settle) };
         else settle(answer);
       });
       this.#open = connection;

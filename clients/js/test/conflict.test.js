@@ -58,6 +58,19 @@ for (const lostToo of [false, true]) {
   });
 }
 
+for (const [pushed, reason] of [["X", "expired"], ["F", "forced"]]) {
+  for (const link of [0, 1]) {
+    simulated(`every postponed acquire learns from connection ${link} that its grant was ${reason}`, {}, async (client, node) => {
+      const { later } = await grantAgain(client, node, { ticket });
+      const again = client.acquire("jobs", { ticket });
+      await sleep(10);
+      node.links[link].pushLoss(9, pushed);
+      await sleep(200);
+      for (const lock of [await later, await again]) assert.equal(lock.signal.reason?.reason, reason);
+    });
+  }
+}
+
 for (const ending of ["abort", "close"]) {
   simulated(`${ending} releases a grant that waits for a notice`, {}, async (client, node) => {
     const controller = new AbortController();

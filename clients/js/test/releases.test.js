@@ -100,7 +100,7 @@ test("a response that was delayed does not show that the active node outlived a 
   await until("the repeat", () => keysOf(second.released).includes("earlier"));
 }));
 
-test("those of a key which the client holds anew wait", (t) => withTwo(async (client, first, second) => {
+test("those of a key which the client holds again wait", (t) => withTwo(async (client, first, second) => {
   const goOn = stopClock(t);
   for (const key of ["jobs", "other"]) await client.withLock(key, () => {});
   await client.withLock("jobs", async () => {

@@ -219,14 +219,14 @@ class Elections(AsyncTest):
     async def test_one_leads(self) -> None:
         leaders = set()
 
-        async def reign(lock: holdfast.AsyncLock) -> None:
+        async def work(lock: holdfast.AsyncLock) -> None:
             leaders.add(lock)
             self.assertLessEqual(sum(leader.held for leader in leaders), 1)  # a slow machine may lose the lock
             until = lock.until
             while lock.until < until + 0.4:  # it is extended by itself
                 await asyncio.sleep(0.01)
 
-        await asyncio.gather(*(self.client.lead(self.key, reign, lease=3) for _ in range(3)))
+        await asyncio.gather(*(self.client.lead(self.key, work, lease=3) for _ in range(3)))
         self.assertEqual(len(leaders), 3)
 
     async def test_what_ends_it(self) -> None:

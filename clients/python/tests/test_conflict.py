@@ -70,6 +70,18 @@ class Conflict(WatchedTest):
                 self.assertEqual((acquire.result(), later.held), (True, 9 not in tokens))
                 await self.assert_raises_lost(self.lock.release(), "released by an operator")
 
+    async def test_every_postponed_acquire_learns_of_its_loss(self) -> None:
+        for reason in "XF":
+            with self.subTest(reason=reason):
+                node, later, _ = await self.grant_again(**TICKET)
+                again = self.client.lock("jobs", **TICKET)
+                asyncio.get_running_loop().call_later(0.01, node.links[0].push_loss, 9, reason)
+                await again.acquire()
+                self.assertFalse(again.held)
+                await self.assert_raises_lost(again.release(), _errors.LOST_REASONS[reason])
+                self.assertFalse(later.held)
+                self.assertEqual(self.client._start().postponed, {})
+
     async def test_a_short_lease_ends_the_wait_for_a_notice(self) -> None:
         _, later, _ = await self.grant_again(lease=0.06)
         await asyncio.sleep(0.02)

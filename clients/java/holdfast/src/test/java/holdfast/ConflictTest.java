@@ -86,6 +86,7 @@ class ConflictTest extends ServerTestBase {
             grant.call();
             if (token < fast.token()) {
                 assertTrue(assertFails(NotAcquiredException.class, slow).getMessage().contains("granted again"));
+                await("its release", () -> node.releases.get() == 1);
             } else {
                 assertTrue(slow.get().isHeld());
             }
