@@ -248,6 +248,19 @@ func TestEveryPostponedAcquireLearnsOfItsLoss(t *testing.T) {
 	}
 }
 
+func TestLossThatOvertakesItsGrantReachesEveryPostponedAcquire(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.holdForgottenLock()
+		h.grantWith(9, 20*time.Millisecond)
+		ticket := WithTicket([16]byte{1})
+		waiting := []chan acquireOutcome{h.startAcquire(h.Context(), "jobs", ticket), h.startAcquire(h.Context(), "jobs", ticket)}
+		h.nodes[0].Conns()[0].WriteRaw(wire.AppendReply(nil, &wire.Reply{Op: wire.OpLost, Key: []byte("jobs"), Token: 9, Reason: wire.ReasonForced}))
+		for _, outcome := range waiting {
+			h.checkLost((<-outcome).lock, LostForced)
+		}
+	})
+}
+
 func TestCloseFailsABatchThatWaitsForANotice(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {
 		h.holdForgottenLock()

@@ -82,6 +82,16 @@ class Conflict(WatchedTest):
                 self.assertFalse(later.held)
                 self.assertEqual(self.client._start().postponed, {})
 
+    async def test_a_loss_that_overtakes_its_grant_reaches_a_postponed_acquire(self) -> None:
+        node = await self.hold()
+        node.token = 9
+        node.delay("A", 0.02)
+        asyncio.get_running_loop().call_later(0.01, node.links[0].push_loss, 9, "F")
+        later = self.client.lock("jobs")
+        await later.acquire()
+        self.assertFalse(later.held)
+        await self.assert_raises_lost(later.release(), "released by an operator")
+
     async def test_a_short_lease_ends_the_wait_for_a_notice(self) -> None:
         _, later, _ = await self.grant_again(lease=0.06)
         await asyncio.sleep(0.02)
