@@ -77,7 +77,7 @@ class Conflict(WatchedTest):
                 again = self.client.lock("jobs", **TICKET)
                 asyncio.get_running_loop().call_later(0.01, node.links[0].push_loss, 9, reason)
                 await again.acquire()
-                self.assertFalse(again.held)
+                self.assertEqual((again.held, again.remaining), (False, 0))
                 await self.assert_raises_lost(again.release(), _errors.LOST_REASONS[reason])
                 self.assertFalse(later.held)
                 self.assertEqual(self.client._start().postponed, {})
