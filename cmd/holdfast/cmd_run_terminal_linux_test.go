@@ -72,6 +72,7 @@ func startAtTerminal(t *testing.T, env []string, argv ...string) (*terminal, *ex
 
 func (tty *terminal) typeKeys(keys string) {
 	tty.t.Helper()
+	tty.master.SetDeadline(time.Now().Add(harness.Timeout)) // for each step, not for the whole test
 	if _, err := tty.master.WriteString(keys); err != nil {
 		tty.t.Fatal(err)
 	}

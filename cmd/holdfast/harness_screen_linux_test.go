@@ -36,7 +36,7 @@ func (tty *terminal) startEmulator() *emulatedScreen {
 	}()
 	go func() {
 		defer close(answered)
-		io.Copy(tty.master, s.emulator)
+		io.Copy(tty.master, s)
 	}()
 	tty.t.Cleanup(func() {
 		s.emulator.Stop()
@@ -54,6 +54,20 @@ func (s *emulatedScreen) Write(b []byte) (int, error) {
 		return n, err
 	}
 	return s.rawOutput.Write(b)
+}
+
+// Read returns whole responses to the program's queries. The emulator emits them byte by byte, and a
+// key that is typed in the middle of one is lost.
+func (s *emulatedScreen) Read(b []byte) (int, error) {
+	n, err := s.emulator.Read(b)
+	if err != nil {
+		return n, err
+	}
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	s.emulator.Drain() // so that the next read does not block
+	rest, err := s.emulator.Read(b[n:])
+	return n + rest, err
 }
 
 // resize changes the terminal's size, as a window manager would.
