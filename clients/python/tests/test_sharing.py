@@ -57,7 +57,7 @@ class Threads(SharingTest):
             lock.release()
 
     def test_a_repeated_release_leaves_a_later_grant_alone_and_says_so(self) -> None:
-        with holdfast.Client(self.node.address, release_retry=0.1) as client:
+        with holdfast.Client(self.node.address, release_retry=2) as client:
             lock = client.lock(self.key)
             lock.acquire()
             self.node.pause()

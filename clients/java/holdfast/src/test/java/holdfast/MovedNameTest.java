@@ -204,6 +204,8 @@ class MovedNameTest {
         }
         connect();
         fallBack("localhost", n1);
+        await("the handshakes with the first certificate", // a slow one is dialled again
+                () -> onLoop(() -> first.hold.core.pool.connections.stream().allMatch(c -> c.isOpen() || c.ip == null)));
         ScriptedNode target = where.equals("last") ? n1 : n9;
         target.tls = presented == null ? null : presenting(presented);
         int hellos = target.hellos.get();

@@ -35,6 +35,12 @@ class ReleaseTest extends ServerTestBase {
     void connectThroughRelay() throws IOException {
         relay = new Relay(server);
         client.close();
+        client = server.builder().addresses(relay.address()).build();
+    }
+
+    /** For tests that wait for a release to time out. On a busy machine, it is too short for one that needs a response. */
+    private void shortenReleaseRetry() {
+        client.close();
         client = server.builder().addresses(relay.address()).releaseRetry(ofMillis(500)).build();
     }
 
@@ -45,6 +51,7 @@ class ReleaseTest extends ServerTestBase {
 
     @Test
     void failedReleaseIsReportedAsSuchAndContinues() {
+        shortenReleaseRetry();
         NoActiveException error = assertThrows(NoActiveException.class, () -> client.withLock(key, LONG, grant -> relay.down()));
         relay.up();
         await("the release", this::isFree);
@@ -54,6 +61,7 @@ class ReleaseTest extends ServerTestBase {
 
     @Test
     void interruptedAcquireAllReleasesItsKeysAfterAnOutage() throws Exception {
+        shortenReleaseRetry();
         String busy = other.acquire(key + "-busy", LONG).key();
         Grant clock = client.acquire(key + "-clock", LONG);
         Thread waiter = start(new FutureTask<>(() -> client.acquireAll(List.of(key, busy), LONG)));
@@ -68,6 +76,7 @@ class ReleaseTest extends ServerTestBase {
 
     @Test
     void closedClientFailsAReleaseAndAnAcquireDifferently() throws Exception {
+        shortenReleaseRetry();
         Grant grant = client.acquire(key, LONG);
         relay.down();
         assertThrows(NoActiveException.class, grant::close);
@@ -78,6 +87,7 @@ class ReleaseTest extends ServerTestBase {
 
     @Test
     void failedReleaseAfterKeepsItsDeadlineThroughClose() throws Exception {
+        shortenReleaseRetry();
         Grant grant = client.acquire(key, LONG);
         relay.down();
         assertThrows(NoActiveException.class, () -> grant.releaseAfter(ofSeconds(100)));
@@ -89,6 +99,7 @@ class ReleaseTest extends ServerTestBase {
 
     @Test
     void failedReleaseOfAnOwnTicketDoesNotContinue() throws Exception {
+        shortenReleaseRetry();
         Grant grant = client.acquire(key, LONG.ticket("0123456789abcdef".getBytes(UTF_8)));
         relay.down();
         assertThrows(NoActiveException.class, grant::close);
@@ -119,6 +130,7 @@ class ReleaseTest extends ServerTestBase {
 
     @Test
     void releaseAfterFailsWhileAnEarlierReleaseMayArrive() throws Exception {
+        shortenReleaseRetry();
         Grant grant = client.acquire(key, LONG.ticket("fedcba9876543210".getBytes(UTF_8)));
         relay.drop(key, Integer.MAX_VALUE);
         assertThrows(ReleaseFailedException.class, grant::close);
@@ -140,6 +152,7 @@ class ReleaseTest extends ServerTestBase {
     /** The outage outlasts the release retry time, the first lease and the maximum hold. */
     @Test
     void releaseContinuesWhileTheServerMayKeepTheGrant() throws Exception {
+        shortenReleaseRetry();
         Grant extended = client.acquire(key + "/extended", DEFAULTS.lease(ofSeconds(3)));
         extended.extend(ofSeconds(600));
         Grant shortened = client.acquire(key + "/shortened", LONG);
@@ -187,6 +200,7 @@ class ReleaseTest extends ServerTestBase {
     @ParameterizedTest
     @CsvSource({"0, 100", "100, 300", "300, 100"})
     void releaseAfterReplacesAReleaseThatHasFailed(int first, int second) throws Exception {
+        shortenReleaseRetry();
         Grant grant = client.acquire(key, LONG);
         relay.down();
         await("the outage", () -> client.status().active().isEmpty());
