@@ -74,6 +74,25 @@ func TestStartLine(t *testing.T) {
 	}
 }
 
+func TestStartLineNamesDashboard(t *testing.T) {
+	const advertise = "HOLDFAST_ADVERTISE_HTTP="
+	for _, c := range []struct {
+		vars []string
+		want any // nil if the field is absent
+	}{
+		{[]string{advertise + "http://n2:7621,http://localhost:7631"}, "http://localhost:7631/"},
+		{[]string{advertise + "https://locks.example,n2:7621", "HOLDFAST_BASE_PATH=/locks"}, "https://locks.example/locks/"},
+		{[]string{advertise + "n2:7621", "HOLDFAST_UI=off"}, nil},
+		{nil, nil}, // port 0 is not advertised
+	} {
+		d := startInProcess(t, c.vars...)
+		line := d.log.AwaitLine(t, "the start", 0, func(l harness.Line) bool { return l.Field("msg") == "started" })
+		if got := line.Fields["dashboard"]; got != c.want {
+			t.Errorf("%q: dashboard is %v, want %v", c.vars, got, c.want)
+		}
+	}
+}
+
 func TestWarningWithoutAuth(t *testing.T) {
 	const warning = "NO AUTH: anyone who can reach these ports can take and release every lock"
 	for _, c := range []struct {

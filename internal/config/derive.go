@@ -66,6 +66,23 @@ func (c *Config) knownHosts() []string {
 	return hosts
 }
 
+// DashboardURL returns the dashboard's address for a browser on the node's machine, or "" if the
+// dashboard is off or no address is advertised. It prefers a loopback address, because that is how
+// a container's host reaches a published port.
+func (c *Config) DashboardURL() string {
+	if c.UI == "off" || len(c.AdvertiseHTTP) == 0 {
+		return ""
+	}
+	chosen := c.AdvertiseHTTP[0]
+	for _, advertised := range c.AdvertiseHTTP {
+		if isLoopbackHost(advertised.parsed().Hostname()) {
+			chosen = advertised
+			break
+		}
+	}
+	return string(chosen) + string(c.BasePath) + "/"
+}
+
 // LocalURL returns the URL at which a process on the same machine reaches the HTTP port.
 func (c *Config) LocalURL() string {
 	host, port := splitAddr(c.HTTPAddr)
