@@ -9,11 +9,7 @@
 
 x-container: &container
   image: holdfast
-  build:
-    context: ..
-    args:
-      GOPROXY: ${GOPROXY:-} # where Go's modules come from; empty: the public proxy
-      VERSION: ${VERSION:-v0.2.4-dev}
+  pull_policy: never # an image of this name in a registry is not ours
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
@@ -44,6 +40,12 @@ services:
   # Generates the cluster secret on the first start. Mounted at /data, the new volume belongs to the image's user.
   init:
     <<: *container
+    # Only this service builds the image, because concurrent builds of one tag can fail. Every node depends on it.
+    build:
+      context: ..
+      args:
+        GOPROXY: ${GOPROXY:-} # where Go's modules come from; empty: the public proxy
+        VERSION: ${VERSION:-v0.2.4-dev}
     command: [init, --config, /data/env]
     volumes: ["config:/data"]
     network_mode: none

@@ -23,6 +23,14 @@ func TestComposeFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	for name, service := range project.Services {
+		if service.Image != imageName || service.PullPolicy != "never" {
+			t.Errorf("%s: image %q, pull_policy %q; want %q, never pulled", name, service.Image, service.PullPolicy, imageName)
+		}
+		if builds := service.Build != nil; builds != (name == "init") {
+			t.Errorf("%s: builds the image: %t; want exactly one build, by init", name, builds)
+		}
+	}
 	published := map[string]bool{}
 	for _, name := range []string{"n1", "n2", "n3"} {
 		node, err := project.GetService(name)
@@ -32,6 +40,9 @@ func TestComposeFile(t *testing.T) {
 		}
 		if !node.ReadOnly || len(node.CapDrop) != 1 || node.StopGracePeriod == nil {
 			t.Errorf("%s: settings are missing: %+v", name, node)
+		}
+		if _, ok := node.DependsOn["init"]; !ok {
+			t.Errorf("%s does not depend on init, so starting it alone would not build the image", name)
 		}
 		for _, port := range node.Ports {
 			if port.HostIP != "127.0.0.1" {
@@ -85,8 +96,14 @@ func TestComposeNeedsNoEnvironment(t *testing.T) {
 				docker(t, "run", "--rm", "--network=host", "--entrypoint=/bin/holdfast", "holdfast", "--addr", addr, "run", "job", "--wait", "10s", "--", "/bin/holdfast", "version")
 			}
 		}
-		if log := compose("logs"); !strings.Contains(log, want) || strings.Count(log, "data_dir=/data") < 3 {
+		log := compose("logs")
+		if !strings.Contains(log, want) || strings.Count(log, "data_dir=/data") < 3 {
 			t.Errorf("want %q and three data directories in:\n%s", want, log)
+		}
+		for _, port := range []string{"7621", "7631", "7641"} { // as published by the original file
+			if field := "dashboard=http://localhost:" + port + "/"; !strings.Contains(log, field) {
+				t.Errorf("want %q in:\n%s", field, log)
+			}
 		}
 		compose("down -t 1")
 	}
