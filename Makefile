@@ -50,7 +50,7 @@ demo: ## three nodes in containers: kill the active, restart it, partition it, a
 	@VERSION='$(VERSION)' MODE='$(MODE)' tools/demo.sh
 
 .PHONY: release
-release: ## archives, .deb, .rpm and client packages in bin/release; REPOSITORY=HOST/OWNER/NAME also tags the Go modules
+release: ## archives, packages, image and chart in bin/release; REPOSITORY=HOST/OWNER/NAME also tags the Go modules
 	@VERSION='$(VERSION)' tools/release.sh
 
 .PHONY: generate
@@ -74,7 +74,7 @@ commonjs:
 		--banner:js='$(NOTICE)'$$'\n''$(IF_BUNDLED)' --footer:js='}' --log-level=warning
 	{ echo '$(NOTICE)'; cat clients/js/index.d.ts; } >clients/js/index.d.cts
 	$(TOOL) esbuild clients/js/src/testing.js --bundle '--external:*/index.js' --format=cjs --platform=node --target=node18 \
-		--banner:js='$(NOTICE)' --log-level=warning | sed 's,"./index.js","./index.cjs",' >clients/js/testing.cjs
+		--define:import.meta.url=__filename --banner:js='$(NOTICE)' --log-level=warning | sed 's,"./index.js","./index.cjs",' >clients/js/testing.cjs
 	{ echo '$(NOTICE)'; sed 's,"./index.js","./index.cjs",' clients/js/testing.d.ts; } >clients/js/testing.d.cts
 
 .PHONY: screenshots
@@ -106,6 +106,12 @@ test-all: ## make test, then the rest of CI: linters, the race detector, all cli
 .PHONY: test-rest
 test-rest:
 	@$(TESTRUN) rest
+
+.PHONY: test-release
+test-release: export TEST_REGISTRIES_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/holdfast/registries
+test-release: ## build all platforms, publish to registries on loopback, and install from them; needs root
+	@tools/setup.sh
+	go -C deploy/check test -tags release -run '^TestRelease$$' -count=1 -v -timeout 1h
 
 .PHONY: test-kubernetes
 test-kubernetes: export TEST_KUBERNETES_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/holdfast/kubernetes-1.34
@@ -194,7 +200,8 @@ soak: setup ## long runs with a fresh seed, hours: every test, the clients on ev
 	TEST_ALONE=1 go test ./internal/test/e2e -run '^TestAttacks$$' -attack 30s -count=1 -v -timeout 1h
 	go test -race ./internal/test/e2e -run '^TestSixtyFourClientsOnEightKeys$$' -stress 1m -count=1 -v
 	go test ./internal/test/e2e -run '^TestJavaRelease$$/shutdowns' -shutdowns 20 -count=1 -v -timeout 30m
-	go -C deploy/check test -tags release -run '^(TestRelease|TestDemoWithComposeV2)$$' -count=1 -v
+	$(MAKE) test-release
+	go -C deploy/check test -tags release -run '^TestDemoWithComposeV2$$' -count=1 -v
 	GOCACHE=$$(go env GOCACHE) XDG_CACHE_HOME=$(CURDIR)/bin/no-runtimes $(MAKE) generated
 	$(MAKE) test-machines TEST_SEED=$(TEST_SEED)
 	$(MAKE) test-kubernetes
@@ -226,7 +233,8 @@ vet:
 	go vet ./...
 	go vet -tags faults,machines ./...
 	$(TOOL) staticcheck ./...
-	go -C deploy/check vet -tags kubernetes ./...
+	go -C deploy/check vet -tags kubernetes,release ./...
+	go vet tools/packages/notices/main.go
 	go vet deploy/check/testdata/kubernetes/observer/main.go
 	go -C internal/test/e2e/redislocks vet ./...
 	go -C internal/web/codegen vet ./...

@@ -35,8 +35,34 @@ __export(testing_exports, {
 module.exports = __toCommonJS(testing_exports);
 var import_node_child_process = require("node:child_process");
 var import_node_readline = require("node:readline");
-var import_node_url = require("node:url");
+var import_node_url2 = require("node:url");
 var import_index = require("./index.cjs");
+
+// clients/js/src/packaged.js
+var import_node_fs = require("node:fs");
+var import_node_path = require("node:path");
+var import_node_url = require("node:url");
+var PUBLIC_SERVER = "";
+var PLATFORM = `${process.platform}-${process.arch}`;
+var SERVER_PACKAGE = PUBLIC_SERVER || `the file holdfastd-${PLATFORM}-VERSION.tgz of a release`;
+function packagedServer() {
+  try {
+    const self = __filename ?? process.cwd();
+    const found = findServerPackage(self.startsWith("file:") ? (0, import_node_url.fileURLToPath)(self) : self) ?? findServerPackage(process.cwd());
+    return found && (0, import_node_path.join)(found, "bin", process.platform === "win32" ? "holdfastd.exe" : "holdfastd");
+  } catch {
+    return void 0;
+  }
+}
+function findServerPackage(from) {
+  const published = PUBLIC_SERVER && findPackage(`${PUBLIC_SERVER}-${PLATFORM}`, findPackage(PUBLIC_SERVER, from) ?? from);
+  return published || findPackage(`holdfastd-${PLATFORM}`, from);
+}
+function findPackage(name, from) {
+  const directory = (0, import_node_path.join)(from, "node_modules", name);
+  if ((0, import_node_fs.existsSync)(directory)) return (0, import_node_fs.realpathSync)(directory);
+  return (0, import_node_path.dirname)(from) === from ? void 0 : findPackage(name, (0, import_node_path.dirname)(from));
+}
 
 // clients/js/src/runtime.js
 var import_node_perf_hooks = require("node:perf_hooks");
@@ -78,12 +104,12 @@ function keepAlive() {
 }
 
 // clients/js/src/testing.js
-var ADVICE = "Install holdfastd 0.2.3 or later, from a release or with `make install` in a clone of Holdfast (docs/running/install.md). Put it in PATH, or set HOLDFASTD to its path";
+var ADVICE = `Install ${SERVER_PACKAGE} with npm (docs/running/install.md). Or put holdfastd 0.2.3 or later in PATH, as \`make install\` does, or set HOLDFASTD to its path`;
 var RECONNECT_MS = 20;
 var POLL_MS = 5;
 var TIMEOUT_MS = 3e4;
 async function startServer() {
-  const program = process.env.HOLDFASTD || "holdfastd";
+  const program = process.env.HOLDFASTD || packagedServer() || "holdfastd";
   let child;
   try {
     child = new ServerProcess(program);
@@ -117,11 +143,11 @@ var ServerProcess = class {
   /** @param {Record<string, string>} fields */
   async request(fields) {
     const line = new Promise((resolve) => this.#pending.push(resolve));
-    this.#child.stdin.write(`${new import_node_url.URLSearchParams(fields)}
+    this.#child.stdin.write(`${new import_node_url2.URLSearchParams(fields)}
 `);
     const result = await Promise.race([line, this.#ended]).finally(keepAlive());
     if (typeof result !== "string") throw result;
-    const response = new import_node_url.URLSearchParams(result);
+    const response = new import_node_url2.URLSearchParams(result);
     const error = response.get("error");
     if (error) throw new Error(error);
     return response;

@@ -2,7 +2,7 @@
 
 import type { Client, ClientOptions } from "./index.js";
 
-/** Runs the `holdfastd` of HOLDFASTD or PATH, in memory and on free ports, until `close` or the end of this process. */
+/** Runs the `holdfastd` of HOLDFASTD, the server's package or PATH, in memory and on free ports, until `close` or the end of this process. */
 export function startServer(): Promise<TestServer>;
 
 export interface TestServer {

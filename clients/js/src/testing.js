@@ -4,17 +4,18 @@ import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { URLSearchParams } from "node:url";
 import { Client } from "./index.js";
+import { packagedServer, SERVER_PACKAGE } from "./packaged.js";
 import { keepAlive, runtime } from "./runtime.js";
 
-const ADVICE = "Install holdfastd 0.2.3 or later, from a release or with `make install` in a clone of Holdfast " +
-  "(docs/running/install.md). Put it in PATH, or set HOLDFASTD to its path";
+const ADVICE = `Install ${SERVER_PACKAGE} with npm (docs/running/install.md). ` +
+  "Or put holdfastd 0.2.3 or later in PATH, as `make install` does, or set HOLDFASTD to its path";
 const RECONNECT_MS = 20;
 const POLL_MS = 5;
 const TIMEOUT_MS = 30_000;
 
 /** @returns {Promise<TestServer>} */
 export async function startServer() {
-  const program = process.env.HOLDFASTD || "holdfastd";
+  const program = process.env.HOLDFASTD || packagedServer() || "holdfastd";
   /** @type {ServerProcess | undefined} */
   let child;
   try {

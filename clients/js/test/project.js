@@ -1,7 +1,7 @@
 // Programs that use the client in a process of their own.
 
 import { execFile } from "node:child_process";
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -26,6 +26,13 @@ export class Project {
       cpSync(join(ROOT, "clients/js", name), join(this.path, "node_modules/holdfast", name), { recursive: true });
     }
     this.write({ "package.json": `{ "dependencies": { "holdfast": "*" } }`, ...files });
+  }
+
+  /** Installs a program as the server's package, in a directory of the project. */
+  addServer(program, directory = "") {
+    const bin = join(this.path, directory, `node_modules/holdfastd-${process.platform}-${process.arch}/bin`);
+    mkdirSync(bin, { recursive: true });
+    symlinkSync(program, join(bin, "holdfastd"));
   }
 
   write(files) {

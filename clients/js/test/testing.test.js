@@ -142,6 +142,19 @@ test("a server from PATH that is never closed ends with the program", async (t) 
   assert.equal(await run(t, use, { HOLDFASTD: "", PATH: dirname(HOLDFASTD) }), "true");
 });
 
+for (const file of ["src/testing.js", "testing.cjs"]) {
+  for (const [where, directory, cwd] of [["beside the client", "", "/"], ["above the working directory", "app", "app/node_modules"]]) {
+    test(`${file} prefers HOLDFASTD, and then a package ${where}, to PATH`, async (t) => {
+      const main = `process.chdir("${cwd}"); import("./node_modules/holdfast/${file}").then((kit) => kit.startServer());`;
+      const project = new Project(t, { "main.cjs": main });
+      project.addServer(process.execPath, directory); // not a server, so the error shows that it was chosen
+      const command = [process.execPath, "main.cjs"];
+      await project.run(command, { HOLDFASTD });
+      await assert.rejects(project.run(command, { HOLDFASTD: "", PATH: dirname(HOLDFASTD) }), /node_modules\S+holdfastd did not start/);
+    });
+  }
+}
+
 test("a killed run leaves no process", { timeout: 30_000 }, async (t) => {
   await assert.rejects(run(t, `() => process.stdout.write("started", () => process.kill(process.pid, "SIGKILL"))`), /started/);
 });

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import importlib.util
 import os
 import subprocess
 import threading
@@ -17,13 +18,28 @@ from ._waiting import now
 
 __all__ = ["Holder", "Server"]
 
+# The copy of this package for a registry has the server's name there.
+_SERVER_PACKAGE = "the file holdfastd-VERSION-py3-none-PLATFORM.whl of a release"
 _ADVICE = (
-    "Install holdfastd 0.2.3 or later, from a release or with `make install` in a clone of Holdfast (docs/running/install.md). "
-    "Put it in PATH, or set HOLDFASTD to its path"
+    f"Install {_SERVER_PACKAGE} with pip (docs/running/install.md). "
+    "Or put holdfastd 0.2.3 or later in PATH, as `make install` does, or set HOLDFASTD to its path"
 )
+# Where installers put a wheel's programs, relative to its modules: with --target, on Unix, on Windows, and there with --user.
+# sysconfig knows only the running interpreter's directory, which is not that of --target or `uv run --with`.
+_PROGRAM_PATHS = ("bin/holdfastd", "../../../bin/holdfastd", "../../Scripts/holdfastd", "../Scripts/holdfastd")
 _CLIENT_OPTIONS: dict[str, Any] = {"reconnect": 0.02}
 _POLL_INTERVAL = 0.005
 _TIMEOUT = 30.0
+
+
+def _packaged_server() -> str | None:
+    """Returns the program of the server's wheel, which has the module _holdfastd whatever the wheel is named."""
+    marker = importlib.util.find_spec("_holdfastd")
+    if marker is None or marker.origin is None:
+        return None
+    suffix = ".exe" if os.name == "nt" else ""
+    candidates = (os.path.join(os.path.dirname(marker.origin), path + suffix) for path in _PROGRAM_PATHS)
+    return next(filter(os.path.isfile, candidates), None)
 
 
 class Holder(NamedTuple):
@@ -34,13 +50,14 @@ class Holder(NamedTuple):
 
 
 class Server:
-    """Runs the `holdfastd` of HOLDFASTD or PATH, in memory and on free ports, until `close` or the end of this process.
+    """Runs the `holdfastd` of HOLDFASTD, the server's wheel or PATH, in memory and on free ports, until `close` or the end of
+    this process.
 
     It is thread-safe. `address` is its native address, for a program that creates its own client.
     """
 
     def __init__(self) -> None:
-        program = os.environ.get("HOLDFASTD") or "holdfastd"
+        program = os.environ.get("HOLDFASTD") or _packaged_server() or "holdfastd"
         self._mutex = threading.Lock()
         self._clients: list[Client] = []
         try:

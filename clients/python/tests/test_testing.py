@@ -7,9 +7,11 @@ import runpy
 import select
 import subprocess
 import sys
+import tempfile
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import Any
 from unittest import mock
 
@@ -140,6 +142,18 @@ class ServerTest(unittest.TestCase):
         os.environ.update(HOLDFASTD="", PATH=os.path.dirname(SERVER))
         with Server() as other, other.client().lock(KEY):
             self.assertEqual(self.server.holders(KEY), [])
+
+    def test_the_wheel_comes_after_the_variable_and_before_path(self) -> None:
+        layouts = [("", "bin"), ("lib/python3/site-packages", "bin"), ("Lib/site-packages", "Scripts"), ("site", "Scripts")]
+        for modules, programs in layouts:
+            root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+            for file in (root / modules / "_holdfastd.py", root / programs / "holdfastd"):
+                file.parent.mkdir(parents=True, exist_ok=True)
+                file.touch()  # not a program, so the error shows that it was chosen
+            with mock.patch("sys.path", [str(root / modules), *sys.path]):
+                Server().close()
+                with mock.patch.dict(os.environ, HOLDFASTD="", PATH=os.path.dirname(SERVER)):
+                    self.assertRaisesRegex(RuntimeError, f"cannot run {root}", Server)
 
     def test_a_missing_or_wrong_program(self) -> None:
         for program in ["", sys.executable]:

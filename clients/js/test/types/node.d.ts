@@ -69,6 +69,7 @@ declare module "node:readline" {
 }
 
 declare module "node:url" {
+  export function fileURLToPath(url: string): string;
   export class URLSearchParams {
     constructor(fields: string | Record<string, string>);
     get(name: string): string | null;
@@ -81,6 +82,8 @@ declare module "node:crypto" {
 }
 
 declare module "node:fs" {
+  export function existsSync(path: string): boolean;
+  export function realpathSync(path: string): string;
   export function readFileSync(path: string): Buffer;
   export function statSync(path: string): { size: number; isFile(): boolean };
 }
@@ -91,6 +94,8 @@ declare module "node:os" {
 
 declare module "node:path" {
   export function basename(path: string): string;
+  export function dirname(path: string): string;
+  export function join(...parts: string[]): string;
   export function resolve(path: string): string;
 }
 
@@ -145,7 +150,11 @@ declare module "node:util" {
   export const types: { isUint8Array(value: unknown): value is Uint8Array };
 }
 
-declare const process: { argv: string[]; env: Record<string, string | undefined>; pid: number; uptime(): number; emitWarning(warning: string, type?: string): void; versions: { bun?: string; deno?: string } };
+interface ImportMeta {
+  url?: string;
+}
+
+declare const process: { arch: string; platform: string; cwd(): string; argv: string[]; env: Record<string, string | undefined>; pid: number; uptime(): number; emitWarning(warning: string, type?: string): void; versions: { bun?: string; deno?: string } };
 
 declare class AbortSignal {
   readonly aborted: boolean;

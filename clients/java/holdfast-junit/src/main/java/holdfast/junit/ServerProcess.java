@@ -8,10 +8,15 @@ import java.net.URLDecoder;
 import java.net.URLEncoder;
 import java.util.Arrays;
 import java.util.List;
+import java.util.concurrent.locks.LockSupport;
+import java.util.regex.Pattern;
 
 /** A running {@code holdfastd test-server}. internal/testserver describes the protocol. */
 final class ServerProcess {
     private static final String STOPPED = "the test server has stopped";
+    private static final Pattern TEXT_FILE_BUSY = Pattern.compile("error(=|: )26\\b");
+    private static final int MAX_STARTS = 100;
+    private static final long START_PAUSE_NANOS = 50_000_000;
 
     private final Process process;
 
@@ -29,7 +34,21 @@ final class ServerProcess {
     }
 
     ServerProcess(String program) throws IOException {
-        process = new ProcessBuilder(program, "test-server").redirectError(ProcessBuilder.Redirect.INHERIT).start();
+        process = start(new ProcessBuilder(program, "test-server").redirectError(ProcessBuilder.Redirect.INHERIT));
+    }
+
+    /** A program that was just unpacked is "busy" while a process that another thread is starting still has its descriptor. */
+    private static Process start(ProcessBuilder builder) throws IOException {
+        for (int attempt = 1; ; attempt++) {
+            try {
+                return builder.start();
+            } catch (IOException e) {
+                if (attempt == MAX_STARTS || !TEXT_FILE_BUSY.matcher(e.toString()).find()) {
+                    throw e;
+                }
+                LockSupport.parkNanos(START_PAUSE_NANOS);
+            }
+        }
     }
 
     Response request(String operation, String key) {

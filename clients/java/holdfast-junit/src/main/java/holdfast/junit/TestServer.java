@@ -4,6 +4,7 @@ import holdfast.ClosedException;
 import holdfast.Holdfast;
 import holdfast.HoldfastBuilder;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -12,8 +13,8 @@ import java.util.stream.IntStream;
 
 /** A real {@code holdfastd}, in memory and on free ports, that runs until {@link #close} or the end of this JVM. It is thread-safe. */
 public final class TestServer implements AutoCloseable {
-    private static final String ADVICE = "Install holdfastd 0.2.3 or later, from a release or with `make install` in a clone of Holdfast "
-        + "(docs/running/install.md). Put it in PATH, or set HOLDFASTD to its path";
+    private static final String ADVICE = "Add the test dependency " + PackagedServer.ARTIFACT + " (docs/running/install.md). "
+        + "Or put holdfastd 0.2.3 or later in PATH, as `make install` does, or set HOLDFASTD to its path";
     private static final Duration RECONNECT = Duration.ofMillis(20);
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
     private static final long POLL_MILLIS = 5;
@@ -35,10 +36,13 @@ public final class TestServer implements AutoCloseable {
         this.address = address;
     }
 
-    /** Starts the program that the variable HOLDFASTD names, or else the one in PATH. {@link HoldfastExtension} calls this for you. */
+    /**
+     * Starts the program that the variable HOLDFASTD names, or else that of the artifact holdfast-server, or else the one in PATH.
+     * {@link HoldfastExtension} calls this for you.
+     */
     public static TestServer start() {
         String variable = System.getenv().getOrDefault("HOLDFASTD", "");
-        String program = variable.isEmpty() ? "holdfastd" : variable;
+        String program = variable.isEmpty() ? PackagedServer.find().map(Path::toString).orElse("holdfastd") : variable;
         ServerProcess process = null;
         try {
             process = new ServerProcess(program);
