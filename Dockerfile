@@ -1,4 +1,4 @@
-# Holdfast's image: the daemon, the command line, and nothing else.
+# Holdfast's image: the daemon, the command line and their licences.
 #
 #   docker build -t holdfast .
 #   docker run --rm -p 127.0.0.1:7620-7621:7620-7621 holdfast
@@ -19,10 +19,13 @@ RUN go mod download && \
         github.com/prometheus/client_golang/prometheus/promhttp github.com/gdamore/tcell/v3 github.com/yuin/gopher-lua
 COPY . .
 ARG VERSION=v0.2.4-dev
-RUN mkdir -p /out/bin /out/data && \
+RUN mkdir -p /out/bin /out/data /out/licenses && \
+    cp LICENSE /out/licenses/ && \
+    CGO_ENABLED=0 go run -trimpath tools/packages/notices/main.go >/out/licenses/THIRD-PARTY-NOTICES && \
     CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/bin/holdfastd ./cmd/server && \
     CGO_ENABLED=0 go build -buildvcs=false -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/bin/holdfast ./cmd/holdfast
 
+# A release builds this stage alone, from its own programs: see tools/packages/image.py.
 FROM scratch
 ARG VERSION=v0.2.4-dev
 LABEL org.opencontainers.image.title="Holdfast" \
@@ -32,6 +35,7 @@ LABEL org.opencontainers.image.title="Holdfast" \
 # Public CA certificates, for TLS to peers and proxies.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build /out/bin/ /bin/
+COPY --from=build /out/licenses/ /licenses/
 # A volume mounted here belongs to the user below: HOLDFAST_DATA_DIR=/data.
 COPY --from=build --chown=65532:65532 /out/data /data
 # Inside a container loopback would reach nobody: -p decides who does.

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Builds a release: an archive of static programs for each system, a .deb and an .rpm for Linux, the Python and JavaScript
-# packages, a Maven repository, a CycloneDX bill of materials for each program, and checksums. The same commit gives the same
-# archives.
+# Builds a release: an archive of static programs for each system, a .deb and an .rpm for Linux, what tools/packages builds,
+# a CycloneDX bill of materials for each program, and checksums. The same commit gives the same archives.
+# docs/internals/releasing.md lists the files, and the variables for public names.
 #
-#   REPOSITORY=HOST/OWNER/NAME   also tag the Go modules (tools/gomodules.sh)
+#   REPOSITORY=HOST/OWNER/NAME   also tag the Go modules (tools/gomodules.sh), and link the packages to it
 #   SYSTEMS="linux/amd64 …"      build only these
 #   SBOM=0                       leave out the bills of materials, whose tool takes minutes to compile
 #   PYTHON=PATH                  a Python with pip, setuptools and wheel, instead of the system's
@@ -19,9 +19,11 @@ if [[ $version != "v$(<VERSION)" && (-n ${REPOSITORY:-} || $version =~ ^v?[0-9.]
     exit 2
 fi
 systems=${SYSTEMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64}
+build_packages=("${PYTHON:-/usr/bin/python3}" -B tools/packages/build.py)
+"${build_packages[@]}" --check
 
 out=$PWD/bin/release
-rm -rf "$out"
+rm -rf "$out" bin/publish
 mkdir -p "$out"
 stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT
@@ -47,8 +49,10 @@ packages() {
 programs "$stage/host"
 tools/manpages.sh "$stage/host" "$stage/common"
 tools/manual.sh "$stage/manual"
+go run tools/packages/notices/main.go >"$stage/manual/THIRD-PARTY-NOTICES"
 cp -r "$stage/manual/." "$stage/common/"
 
+built=()
 for system in $systems; do
     os=${system%/*} arch=${system#*/}
     name=holdfast_${version}_${os}_$arch
@@ -63,12 +67,10 @@ for system in $systems; do
     tar -C "$stage" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=u+rw,go-w -c "$name" |
         gzip -n9 >"$out/$name.tar.gz"
     if [[ $os == linux ]]; then packages "$stage/$name" "$arch"; fi
+    built+=("$system=$stage/$name")
 done
 
-cp -r clients/python "$stage/python" # setuptools builds in place
-"${PYTHON:-/usr/bin/python3}" -m pip wheel --quiet --no-index --no-build-isolation --wheel-dir "$out" "$stage/python"
-npm pack --silent --offline --pack-destination "$out" ./clients/js
-tools/maven.sh "$out/holdfast-maven_$version.tar.gz"
+"${build_packages[@]}" bin "${built[@]}"
 
 if [[ ${SBOM:-1} != 0 ]]; then
     for program in holdfast holdfastd; do

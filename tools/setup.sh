@@ -36,6 +36,9 @@ needed=( # command:package
     dockerd:docker.io # the image, and a cluster of containers
     iptables:iptables # dockerd does not start without it
     docker-compose:docker-compose
+    buildah:buildah # the image of a release
+    gpg:gpg # signs its jars
+    gpg-agent:gpg-agent
     busybox:busybox-static # goes into the image that builds the image, where none can be pulled
 )
 
@@ -58,6 +61,9 @@ if [[ -n ${TEST_KUBERNETES_DIR:-} && -z ${TEST_KUBECONFIG:-} && ! -x $TEST_KUBER
     echo "setup: installing Kubernetes in $TEST_KUBERNETES_DIR"
     micromamba create -y -p "$TEST_KUBERNETES_DIR" -c conda-forge kubernetes-{server,node,client}=1.34 etcd=3.4 cni-plugins=1.3 coredns=1.8 </dev/null >/dev/null
 fi
+
+# Only make test-release sets this variable.
+if [[ -n ${TEST_REGISTRIES_DIR:-} ]]; then extract docker-registry docker-registry; fi
 
 # Unpacks a kernel for a virtual machine. Installing the package would change how this machine boots.
 extract_kernel() (

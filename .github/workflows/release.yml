@@ -23,12 +23,18 @@ jobs:
           go-version: "1.26"
           check-latest: true
           cache: false
-      - run: sudo apt-get update -q && sudo apt-get install -qy python3-pip python3-setuptools python3-wheel maven
+      - run: sudo apt-get update -q && sudo apt-get install -qy python3-pip python3-setuptools python3-wheel maven buildah
       - uses: actions/setup-java@v5
         with:
           distribution: temurin
           java-version: "17"
       - name: Build the packages and the Go modules
+        env:
+          PYPI_CLIENT: ${{ vars.PYPI_CLIENT }}
+          PYPI_SERVER: ${{ vars.PYPI_SERVER }}
+          NPM_SCOPE: ${{ vars.NPM_SCOPE }}
+          MAVEN_GROUP: ${{ vars.MAVEN_GROUP }}
+          IMAGE: ${{ vars.IMAGE }}
         run: |
           git config user.name 'github-actions[bot]'
           git config user.email '41898282+github-actions[bot]@users.noreply.github.com'
@@ -39,6 +45,7 @@ jobs:
           name: release
           path: |
             bin/release
+            bin/publish
             bin/modules.bundle
           if-no-files-found: error
 
@@ -65,3 +72,41 @@ jobs:
           GH_TOKEN: ${{ github.token }}
           PRERELEASE: ${{ contains(github.ref_name, '-rc.') }}
         run: gh release create "$GITHUB_REF_NAME" bin/release/* --verify-tag --prerelease="$PRERELEASE" --notes 'See CHANGELOG.md.'
+
+  # A job of its own, so that it can be run again on the same files. See docs/internals/releasing.md.
+  registries:
+    needs: publish
+    if: vars.PYPI_URL || vars.NPM_URL || vars.MAVEN_URL || vars.IMAGE
+    runs-on: ubuntu-24.04 # it has npm, GnuPG, buildah and Helm
+    timeout-minutes: 90
+    permissions:
+      contents: read
+    env:
+      IMAGE: ${{ vars.IMAGE }}
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v8
+        with:
+          name: release
+          path: bin
+      - run: pipx install uv==0.13.8
+      - name: Log in to the image's registry
+        if: vars.IMAGE
+        env:
+          IMAGE_USER: ${{ vars.IMAGE_USER }}
+          IMAGE_TOKEN: ${{ secrets.IMAGE_TOKEN }}
+        run: docker login --username "$IMAGE_USER" --password-stdin "${IMAGE%%/*}" <<<"$IMAGE_TOKEN"
+      - run: tools/packages/publish.py
+        env:
+          PYPI_URL: ${{ vars.PYPI_URL }}
+          PYPI_INDEX_URL: ${{ vars.PYPI_INDEX_URL }}
+          PYPI_TOKEN: ${{ secrets.PYPI_TOKEN }}
+          NPM_URL: ${{ vars.NPM_URL }}
+          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+          MAVEN_URL: ${{ vars.MAVEN_URL }}
+          MAVEN_TOKEN: ${{ secrets.MAVEN_TOKEN }}
+          MAVEN_KEY: ${{ secrets.MAVEN_KEY }}
+          MAVEN_PASSPHRASE: ${{ secrets.MAVEN_PASSPHRASE }}
+          CHART_URL: ${{ vars.CHART_URL }}

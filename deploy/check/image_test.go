@@ -134,6 +134,16 @@ func TestImage(t *testing.T) {
 	if err := exec.Command("docker", "run", "--rm", "--entrypoint", "/bin/sh", imageName, "-c", "true").Run(); err == nil {
 		t.Error("the image has a shell")
 	}
+	id := docker(t, "create", imageName)
+	t.Cleanup(func() { docker(t, "rm", "-v", id) })
+	for file, want := range map[string]string{
+		"/licenses/LICENSE":             "Apache License",
+		"/licenses/THIRD-PARTY-NOTICES": "go.etcd.io/raft/v3@",
+	} {
+		if archive := docker(t, "cp", id+":"+file, "-"); !strings.Contains(archive, want) {
+			t.Errorf("%s does not contain %q", file, want)
+		}
+	}
 }
 
 // Without any configuration, the image starts, becomes healthy, serves and shuts down cleanly.

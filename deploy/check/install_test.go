@@ -2,21 +2,27 @@ package check
 
 import (
 	"os"
+	"os/exec"
+	"path/filepath"
 	"runtime"
 	"testing"
 )
 
-// TestInstall builds a release from a copy of the work tree, then installs it offline in each way
-// that docs/running/install.md describes, and follows docs/running/production.md with it.
-func TestInstall(t *testing.T) {
-	t.Parallel()
+const releaseVersion = "0.9.9"
+
+// buildRelease runs make release in a copy of the work tree, with the variables in settings. It
+// returns commands that export those, and REPO, REPOSITORY and VERSION.
+func buildRelease(t *testing.T, settings string) (exports string) {
+	t.Helper()
 	if os.Geteuid() != 0 {
 		t.Skip("the namespaces need root")
 	}
 	repo := t.TempDir()
-	exports := "export REPO='" + repo + "' REPOSITORY=git.invalid/holdfast.git VERSION=v0.9.9\n"
+	exports = "unset PYPI_CLIENT PYPI_SERVER NPM_SCOPE MAVEN_GROUP IMAGE\n" +
+		"export REPO='" + repo + "' REPOSITORY=git.invalid/holdfast.git VERSION=v" + releaseVersion + " " + settings + "\n"
 	runShell(t, repoRoot, exports+`git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$REPO"`)
-	runShell(t, repo, exports+`
+	build := exec.Command("bash", "-euc", exports+`
+		cd "$REPO"
 		tools/version.sh "${VERSION#v}"
 		git init -q
 		git config user.name test
@@ -24,12 +30,29 @@ func TestInstall(t *testing.T) {
 		git add .
 		git commit -qm source
 		go mod download
-		SBOM=0 SYSTEMS=linux/`+runtime.GOARCH+` make release
-		test -s bin/release/*.rpm
+		make release
+		for rpm in bin/release/*.rpm; do test -s "$rpm"; done
 		tar -tzf "bin/release/holdfast-maven_$VERSION.tar.gz" "holdfast-maven/holdfast/holdfast/${VERSION#v}/holdfast-${VERSION#v}.jar"`)
+	if out, err := outputWithin(buildTimeout, build); err != nil {
+		t.Fatalf("make release: %v\n%s", err, out)
+	}
 	if state := runShell(t, repo, `git status --porcelain; git log --format=%s`); state != "source" {
 		t.Errorf("the release changed the work tree or the branch:\n%s", state)
 	}
+	for _, pattern := range []string{"holdfast-*.whl", "holdfast-*.tgz", "holdfast-maven_*.tar.gz", "holdfast_*_linux_" + runtime.GOARCH + ".tar.gz"} {
+		if found, _ := filepath.Glob(repo + "/bin/release/" + pattern); len(found) != 1 {
+			t.Errorf("the manual's %s matches %q", pattern, found)
+		}
+	}
+	return exports
+}
+
+// TestInstall builds a release for this platform, then installs it in each way that
+// docs/running/install.md describes, and follows docs/running/production.md with it.
+func TestInstall(t *testing.T) {
+	t.Parallel()
+	exports := buildRelease(t, "SBOM=0 SYSTEMS=linux/"+runtime.GOARCH)
+	testPackages(t, exports)
 	for _, name := range []string{"archive", "deb", "systemd", "source", "go", "python", "javascript"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -4,49 +4,34 @@ package check
 
 import (
 	"encoding/json"
-	"os"
-	"os/exec"
-	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 )
 
-// This tests the release for one platform; "make release" builds the others with the same code. It
-// runs only in "make soak", because the SBOM tool takes minutes to compile.
+// TestRelease builds a whole release with public names, and publishes it to registries on loopback.
 func TestRelease(t *testing.T) {
-	const version = "v9.9.9-test"
-	run := func(dir, name string, args ...string) string {
-		t.Helper()
-		cmd := exec.Command(name, args...)
-		cmd.Dir = dir
-		cmd.Env = append(os.Environ(), "VERSION="+version, "SYSTEMS=linux/amd64")
-		out, err := cmd.CombinedOutput()
-		if err != nil {
-			t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
-		}
-		return string(out)
+	exports := buildRelease(t, "PYPI_CLIENT=owner-client PYPI_SERVER=owner-server NPM_SCOPE=@owner MAVEN_GROUP=invalid.owner IMAGE=127.0.0.1:5000/owner/holdfast")
+	runShell(t, t.TempDir(), exports+`
+		tar -xzf "$REPO"/bin/release/holdfast_*_linux_`+runtime.GOARCH+`.tar.gz --strip-components=1
+		./holdfastd --version | grep -F "$VERSION"
+		./holdfast version | grep -F "$VERSION"
+		tar -xzf "$REPO"/bin/release/holdfast-maven_*
+		[[ $(jar tf holdfast-maven/invalid/owner/holdfast-server/*/*[0-9].jar | grep -c /holdfastd) == 5 ]]
+		cd "$REPO/bin/release"
+		sha256sum -c SHA256SUMS`)
+	materials := runShell(t, repoRoot, exports+`cat "$REPO/bin/release/holdfastd_$VERSION.sbom.json"`)
+	if !json.Valid([]byte(materials)) || !strings.Contains(materials, "go-chi/chi") {
+		t.Errorf("the bill of materials lacks chi:\n%s", materials)
 	}
-	run(repoRoot, "tools/release.sh")
-	release, err := filepath.Abs(repoRoot + "/bin/release")
-	if err != nil {
-		t.Fatal(err)
-	}
-	run(release, "sha256sum", "-c", "SHA256SUMS")
 
-	dir := t.TempDir()
-	run(dir, "tar", "xzf", release+"/holdfast_"+version+"_linux_amd64.tar.gz", "--strip-components=1")
-	if got := run(dir, "./holdfastd", "--version"); !strings.Contains(got, version) {
-		t.Errorf("holdfastd is %s", got)
-	}
-	if got := run(dir, "./holdfast", "version"); !strings.Contains(got, version) {
-		t.Errorf("holdfast is %s", got)
-	}
-	var materials struct{ Components []struct{ Name string } }
-	text, err := os.ReadFile(release + "/holdfastd_" + version + ".sbom.json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := json.Unmarshal(text, &materials); err != nil || !strings.Contains(string(text), "go-chi/chi") {
-		t.Errorf("the bill of materials has %d components, and not chi: %v", len(materials.Components), err)
-	}
+	testPackages(t, exports)
+	t.Run("registries", func(t *testing.T) {
+		t.Parallel()
+		runShell(t, t.TempDir(), exports+exportPytest(t)+`
+			script=$REPO/deploy/check/testdata/install/registries.sh
+			"$script" tools
+			unshare --net --mount --pid --fork --kill-child --mount-proc "$script" rehearse
+			"$script" java`)
+	})
 }

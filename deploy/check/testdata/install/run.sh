@@ -68,7 +68,7 @@ install_go() {
 
 install_python() {
     serve_archive
-    for source in "$release"/*.whl "git+file://$REPO#subdirectory=clients/python"; do
+    for source in "$release"/holdfast-*.whl "git+file://$REPO#subdirectory=clients/python"; do
         rm -rf site
         /usr/bin/python3 -m pip install --no-index --no-build-isolation --no-cache-dir --target site "$source"
         cmp "$REPO/LICENSE" "$(find site -name LICENSE)"
@@ -79,7 +79,7 @@ install_python() {
 
 install_javascript() {
     serve_archive
-    for source in "$release"/*.tgz "git+file://$REPO"; do
+    for source in "$release"/holdfast-*.tgz "git+file://$REPO"; do
         rm -rf node_modules package-lock.json
         echo '{}' >package.json
         npm install --offline --no-audit --cache cache "$source"
@@ -114,7 +114,7 @@ install_deb() {
     dpkg --path-include='*' --no-triggers --install "$release"/*.deb
     systemd-analyze verify --man=no /usr/lib/systemd/system/holdfastd.service
     [[ $(stat -c %U:%G:%a /etc/holdfast/env) == root:holdfast:640 ]]
-    ls /usr/share/man/man1/holdfast{,d,-run}.1.gz /usr/share/doc/holdfast/{docs/reference/configuration.md,examples/README.md,copyright}
+    ls /usr/share/man/man1/holdfast{,d,-run}.1.gz /usr/share/doc/holdfast/{docs/reference/configuration.md,examples/README.md,copyright,THIRD-PARTY-NOTICES}
     for program in holdfast holdfastd; do bash -c ". /usr/share/bash-completion/completions/$program && complete -p $program"; done
     serve setpriv --reuid holdfast --regid holdfast --clear-groups /usr/bin/holdfastd --config /etc/holdfast/env
     use_programs /usr/bin

@@ -1,0 +1,70 @@
+package check
+
+import (
+	"runtime"
+	"strings"
+	"testing"
+)
+
+func TestPackagingTools(t *testing.T) {
+	t.Parallel()
+	runShell(t, repoRoot+"/tools/packages", `
+		mypy --strict --cache-dir=/dev/null --exclude=test_ .
+		/usr/bin/python3 -B -m unittest --buffer`)
+}
+
+// exportPytest returns a command that sets PYTEST_PYTHON to a Python that has pytest.
+func exportPytest(t *testing.T) string {
+	t.Helper()
+	dir := runShell(t, repoRoot, `tools/runtimes.sh list | sed -n 's/^python-newest //p'`)
+	if dir == "" {
+		t.Skip("the runtime python-newest is not installed: see tools/setup.sh")
+	}
+	return "export PYTEST_PYTHON='" + dir + "/bin/python'\n"
+}
+
+// testPackages uses the server's packages of a release, from their files.
+func testPackages(t *testing.T, exports string) {
+	for _, language := range []string{"python", "javascript", "java"} {
+		t.Run("kit-"+language, func(t *testing.T) {
+			t.Parallel()
+			runShell(t, t.TempDir(), exports+exportPytest(t)+`unshare --mount "$REPO/deploy/check/testdata/install/kits.sh" `+language)
+		})
+	}
+	t.Run("notices", func(t *testing.T) {
+		t.Parallel()
+		runShell(t, t.TempDir(), exports+`
+			for archive in "$REPO"/bin/release/holdfast_*.tar.gz; do tar -xzf "$archive"; done
+			for dir in holdfast_*; do
+				grep -x go/LICENSE "$dir/THIRD-PARTY-NOTICES"
+				modules=$(go version -m "$dir"/holdfast* | grep -oP '^\tdep\t\K\S+' | sort -u)
+				go -C "$REPO" list -m -f '{{.Dir}}' $modules | xargs -I{} find {} -maxdepth 1 -name 'LICEN?E*' -o -name 'NOTICE*' >files
+				test -s files
+				if grep -vxFf "$dir/THIRD-PARTY-NOTICES" $(<files); then exit 1; fi
+			done`)
+	})
+	t.Run("chart", func(t *testing.T) {
+		t.Parallel()
+		runShell(t, repoRoot, exports+`"$(tools/helm.sh)" template "$REPO"/bin/release/helm-holdfast-*.tgz | grep -E "image: \"?${IMAGE:-holdfast}:${VERSION#v}"`)
+	})
+	t.Run("image", func(t *testing.T) {
+		t.Parallel()
+		if !ensureDockerRunning() {
+			t.Skip(errNoDocker)
+		}
+		const image = "holdfast:" + releaseVersion
+		runShell(t, repoRoot, exports+`docker load -i "$REPO"/bin/release/holdfast-image_*_`+runtime.GOARCH+`.tar.gz`)
+		t.Cleanup(func() { docker(t, "rmi", image) })
+		id := docker(t, "run", "-d", "--pull=never", "--network=none", "--read-only", "-v", "/data", "-e", "HOLDFAST_DATA_DIR=/data", image)
+		t.Cleanup(func() { docker(t, "rm", "-f", "-v", id) })
+		awaitHealthy(t, id)
+		if got := docker(t, "exec", id, "holdfast", "run", "job", "--", "holdfast", "version"); !strings.Contains(got, releaseVersion) {
+			t.Errorf("the image has %s", got)
+		}
+		for file, want := range map[string]string{"/licenses/THIRD-PARTY-NOTICES": "go-chi/chi", "/etc/ssl/certs/ca-certificates.crt": "BEGIN CERTIFICATE"} {
+			if !strings.Contains(docker(t, "cp", id+":"+file, "-"), want) {
+				t.Errorf("%s lacks %q", file, want)
+			}
+		}
+	})
+}
