@@ -22,6 +22,7 @@ from files import make_tgz, write_tree
 
 IMAGE = "127.0.0.1:1/our/holdfast"
 JAR = "invalid/our/holdfast/1.0.0/holdfast-1.0.0.jar"
+POM = JAR.replace(".jar", ".pom")
 
 
 class Portal(BaseHTTPRequestHandler):
@@ -56,7 +57,7 @@ class Publish(unittest.TestCase):
         self.enterContext(mock.patch.object(central, "_POLL_INTERVAL", 0))
         self.enterContext(mock.patch("sys.argv", ["publish.py"]))
         self.commands = self.enterContext(mock.patch.object(publish, "run")).call_args_list
-        write_tree(self.out, {f"maven/{JAR}": b"jar", "holdfast-image_v1.0.0_amd64.tar.gz": b""})
+        write_tree(self.out, {f"maven/{JAR}": b"jar", f"maven/{POM}": b"pom", "holdfast-image_v1.0.0_amd64.tar.gz": b""})
         self.built("1.0.0")
 
     def built(self, version):
@@ -102,6 +103,8 @@ class Publish(unittest.TestCase):
                 self.publish(code, NPM_URL="http://127.0.0.1:1", NPM_TOKEN="secret")
             uploads = [(call.args[-2], call.args[-1].parent.name) for call in self.commands]
             self.assertEqual(uploads, [(f"--tag={tag}", part) for part in order if tag])
+            for call in self.commands:
+                self.assertIn("--access=public", call.args)  # Verdaccio ignores it, but npm could make the package private
 
     def test_central(self):
         gpg = ["gpg", f"--homedir={self.out}", "--batch", "--pinentry-mode=loopback", "--passphrase="]
@@ -122,4 +125,5 @@ class Publish(unittest.TestCase):
             self.publish(0, **settings)
             self.assertEqual((len(server.bundles), server.states), (2, []))
         server.bundles[1].extractall(self.out)
-        subprocess.run([*gpg, "--verify", self.out / f"{JAR}.asc", self.out / JAR], check=True, capture_output=True)
+        for name in (JAR, POM):
+            subprocess.run([*gpg, "--verify", self.out / f"{name}.asc", self.out / name], check=True, capture_output=True)
