@@ -77,10 +77,11 @@ jobs:
   registries:
     needs: publish
     if: vars.PYPI_URL || vars.NPM_URL || vars.MAVEN_URL || vars.IMAGE
-    runs-on: ubuntu-24.04 # it has npm, GnuPG, buildah and Helm
+    runs-on: ubuntu-24.04 # it has GnuPG, buildah and Helm
     timeout-minutes: 90
     permissions:
       contents: read
+      id-token: write # for npm's trusted publishing
     env:
       IMAGE: ${{ vars.IMAGE }}
     steps:
@@ -91,9 +92,14 @@ jobs:
         with:
           name: release
           path: bin
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "24" # trusted publishing needs npm 11.5.1
+          package-manager-cache: false
       - run: pipx install uv==0.13.8
       - name: Log in to the image's registry
         if: vars.IMAGE
+        continue-on-error: true # the push then fails, and the other registries go on
         env:
           IMAGE_USER: ${{ vars.IMAGE_USER }}
           IMAGE_TOKEN: ${{ secrets.IMAGE_TOKEN }}

@@ -44,7 +44,7 @@ var import_node_path = require("node:path");
 var import_node_url = require("node:url");
 var PUBLIC_SERVER = "";
 var PLATFORM = `${process.platform}-${process.arch}`;
-var SERVER_PACKAGE = PUBLIC_SERVER || `the file holdfastd-${PLATFORM}-VERSION.tgz of a release`;
+var SERVER_PACKAGE = PUBLIC_SERVER ? `${PUBLIC_SERVER} and its optional dependency ${PUBLIC_SERVER}-${PLATFORM}` : `the file holdfastd-${PLATFORM}-VERSION.tgz of a release`;
 function packagedServer() {
   try {
     const self = __filename ?? process.cwd();

@@ -10,6 +10,7 @@ import tempfile
 import time
 import urllib.request
 from pathlib import Path
+from urllib.error import HTTPError
 from urllib.parse import urlencode
 
 _REQUEST_TIMEOUT = 600
@@ -50,7 +51,10 @@ class Portal:
         deployment = self._request("upload", query, form, f"multipart/form-data; boundary={boundary}")
         deadline = time.monotonic() + _PUBLISH_TIMEOUT
         while True:
-            status = json.loads(self._request("status", {"id": deployment}, b""))
+            try:
+                status = json.loads(self._request("status", {"id": deployment}, b""))
+            except OSError as error:  # the deployment goes on
+                status = {"deploymentState": "unknown", "errors": str(error)}
             state = status["deploymentState"]
             if state == "PUBLISHED":
                 return
@@ -61,5 +65,8 @@ class Portal:
     def _request(self, path: str, query: dict[str, str], body: bytes | None = None, kind: str = "application/json") -> str:
         request = urllib.request.Request(f"{self._url}{path}?{urlencode(query)}", body, {"Content-Type": kind})
         request.add_unredirected_header("Authorization", self._authorization)
-        with urllib.request.urlopen(request, timeout=_REQUEST_TIMEOUT) as response:
-            return str(response.read(), "utf-8").strip()
+        try:
+            with urllib.request.urlopen(request, timeout=_REQUEST_TIMEOUT) as response:
+                return str(response.read(), "utf-8").strip()
+        except HTTPError as error:
+            raise OSError(f"{error}: {error.read(1000).decode(errors='replace')}") from None

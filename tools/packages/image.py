@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 from files import compress, stamp, write_tree
@@ -30,9 +31,14 @@ def build(release: Release) -> None:
     if missing():
         print(f"release: left out the image, which needs {missing()}")
         return
-    for platform in release.platforms:
-        if platform.os == "linux":
-            write_tree(release.files, {f"holdfast-image_{release.tag}_{platform.arch}.tar.gz": _image(release, platform)})
+    try:
+        images = {each.arch: _image(release, each) for each in release.platforms if each.os == "linux"}
+    except subprocess.CalledProcessError:
+        if release.names.image:
+            sys.exit("release: IMAGE is set, but buildah failed")
+        print("release: left out the image, because buildah failed")  # as it does for a user without subordinate IDs
+        return
+    write_tree(release.files, {f"holdfast-image_{release.tag}_{arch}.tar.gz": images[arch] for arch in images})
 
 
 def _image(release: Release, platform: Platform) -> bytes:

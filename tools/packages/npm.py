@@ -19,7 +19,10 @@ npm install holdfast@npm:{scope}/holdfast
 npm install --save-dev {scope}/holdfastd   # the server and the CLI, for development and tests
 ```
 
-The alias lets you import it as `holdfast`, as all samples do."""
+The alias lets you import it as `holdfast`, as all samples do.
+
+The commands `holdfastd` and `holdfast` come from a package such as `{scope}/holdfastd-linux-x64`. To get them with pnpm or
+`npm install -g`, name that package too. With npm 10 or older, run `npm rebuild` after each install. Tests need neither step."""
 
 
 def build(release: Release) -> None:

@@ -7,6 +7,7 @@ docs/internals/releasing.md lists the variables.
 from __future__ import annotations
 
 import base64
+import gzip
 import hashlib
 import json
 import os
@@ -52,7 +53,9 @@ def secure(url: str) -> str:
 
 
 def run(*command: str | Path, **env: str) -> None:
-    subprocess.run(command, env=os.environ | env, stdin=subprocess.DEVNULL, timeout=TIMEOUT, check=True)
+    code = subprocess.call(command, env=os.environ | env, timeout=TIMEOUT)
+    if code != 0:
+        raise ValueError(f"{command[0]} exited with {code}")
 
 
 def publish_wheels(url: str) -> None:
@@ -67,9 +70,11 @@ def publish_npm(url: str) -> None:
     registry = secure(url).rstrip("/") + "/"
     tag = "next" if "-rc." in built_with("VERSION") else "latest"
     with tempfile.TemporaryDirectory() as home:
-        Path(home, "npmrc").write_text(f"{registry.partition(':')[2]}:_authToken={variable('NPM_TOKEN')}\n")
-        npm = ["npm", f"--userconfig={home}/npmrc", f"--cache={home}", "--loglevel=warn", f"--registry={registry}",
-               f"--{built_with('NPM_SCOPE')}:registry={registry}"]
+        npm = ["npm", f"--cache={home}", "--loglevel=warn", f"--registry={registry}"]
+        npm.append(f"--{built_with('NPM_SCOPE')}:registry={registry}")
+        if os.environ.get("NPM_TOKEN"):  # otherwise npm uses trusted publishing, or the user's login
+            Path(home, "npmrc").write_text(f"{registry.partition(':')[2]}:_authToken={variable('NPM_TOKEN')}\n")
+            npm.append(f"--userconfig={home}/npmrc")
         for part in ("platforms", "server", "client"):  # a lock file omits the optional dependencies that do not exist yet
             for package in sorted(PUBLIC.glob(f"npm/{part}/*.tgz")):
                 if not npm_has(npm, package):
@@ -100,7 +105,9 @@ def publish_image(image: str) -> None:
         manifest = [*buildah(Path(storage)), "manifest"]
         run(*manifest, "create", "list")
         for archive in archives:
-            run(*manifest, "add", "list", f"docker-archive:{archive}")
+            plain = Path(storage, archive.stem)  # buildah 1.28 cannot add a compressed one
+            plain.write_bytes(gzip.decompress(archive.read_bytes()))
+            run(*manifest, "add", "list", f"docker-archive:{plain}")
         verify = f"--tls-verify={not is_loopback('//' + image)}"
         run(*manifest, "push", "--quiet", "--all", "--format=v2s2", verify, "list", f"docker://{image}:{version}")
     if charts:

@@ -6,6 +6,7 @@ import hashlib
 import io
 import json
 import os
+import subprocess
 import tarfile
 import tempfile
 import unittest
@@ -69,6 +70,16 @@ class Names(unittest.TestCase):
     def test_a_named_image_cannot_be_left_out(self):
         with variables(IMAGE="git.invalid/holdfast"), mock.patch("shutil.which", return_value=None):
             self.assertRaisesRegex(SystemExit, "needs buildah", build.main, ["--check"])
+
+    def test_a_buildah_that_fails_stops_only_a_named_image(self):
+        failure = mock.Mock(side_effect=subprocess.CalledProcessError(1, "buildah"))
+        self.enterContext(mock.patch.multiple(image, _chart=mock.Mock(), missing=lambda: "", _image=failure))
+        release = mock.Mock(platforms=[mock.Mock(os="linux")])
+        self.assertRaisesRegex(SystemExit, "buildah failed", image.build, release)
+        release.names.image = ""
+        with redirect_stdout(io.StringIO()) as printed:
+            image.build(release)
+        self.assertIn("left out the image", printed.getvalue())
 
 
 class WithoutNames(unittest.TestCase):

@@ -33,7 +33,7 @@ class Portal(BaseHTTPRequestHandler):
         request = f"{self.command} {self.path.removeprefix('/api/v1/publisher/')}"
         status, response = 404, ""
         if self.headers["Authorization"] != "Bearer dXNlcjpzZWNyZXQ=":
-            status = 401
+            status, response = 401, "Invalid token"
         elif request == "GET published?namespace=invalid.our&name=holdfast&version=1.0.0":
             status, response = 200, json.dumps({"published": not server.states})
         elif request == "POST upload?name=holdfast-1.0.0&publishingType=AUTOMATIC":
@@ -42,7 +42,8 @@ class Portal(BaseHTTPRequestHandler):
                 server.bundles.append(zipfile.ZipFile(io.BytesIO(part.get_payload(decode=True))))
                 status, response = 201, "d-1"
         elif request == "POST status?id=d-1":
-            status, response = 200, json.dumps(server.states.pop(0))
+            state = server.states.pop(0)
+            status, response = 200 if state else 502, json.dumps(state)
         self.send_response(status)
         self.end_headers()
         self.wfile.write(response.encode())
@@ -76,7 +77,7 @@ class Publish(unittest.TestCase):
     def test_mistakes_upload_nothing(self):
         for message, variables in {
             "built without PYPI_CLIENT": {"PYPI_URL": "http://127.0.0.1:1"},
-            "NPM_TOKEN is not set": {"NPM_URL": "http://127.0.0.1:1"},
+            "MAVEN_KEY is not set": {"MAVEN_URL": "http://127.0.0.1:1"},
             "https://": {"NPM_URL": "http://npm.invalid"},
             "no user or password": {"NPM_URL": "https://user:secret@npm.invalid"},
             "has no image": {"IMAGE": IMAGE + "2"},
@@ -106,6 +107,13 @@ class Publish(unittest.TestCase):
             for call in self.commands:
                 self.assertIn("--access=public", call.args)  # Verdaccio ignores it, but npm could make the package private
 
+    def test_npm_without_a_token_keeps_the_login(self):
+        write_tree(self.out, {"npm/client/a.tgz": b""})
+        for token in ("", "secret"):
+            with mock.patch.object(publish, "npm_has", return_value=False):
+                self.publish(0, NPM_URL="http://127.0.0.1:1", NPM_TOKEN=token)
+            self.assertEqual("--userconfig" in str(self.commands[-1]), bool(token))
+
     def test_central(self):
         gpg = ["gpg", f"--homedir={self.out}", "--batch", "--pinentry-mode=loopback", "--passphrase="]
         subprocess.run([*gpg, "--quick-generate-key", "owner@git.invalid", "ed25519"], check=True, capture_output=True)
@@ -114,11 +122,11 @@ class Publish(unittest.TestCase):
         threading.Thread(target=server.serve_forever).start()
         self.addCleanup(server.shutdown)
         server.bundles = []
-        server.states = [{"deploymentState": "FAILED", "errors": {"pom": ["unknown key"]}}]
+        server.states = [{"deploymentState": "FAILED", "errors": {"pom": ["unknown key"]}}, None]
         server.states += [{"deploymentState": state} for state in ("PENDING", "VALIDATED", "PUBLISHING", "PUBLISHED")]
         settings = {"MAVEN_URL": f"http://127.0.0.1:{server.server_port}/", "MAVEN_KEY": key, "MAVEN_TOKEN": "user:secret"}
 
-        self.assertIn("401", self.publish(1, **settings | {"MAVEN_TOKEN": "user:old"}))
+        self.assertIn("Invalid token", self.publish(1, **settings | {"MAVEN_TOKEN": "user:old"}))
         self.assertIn("unknown key", self.publish(1, **settings))
         for version in ("1.0.0", "1.0.0", "1.1.0-rc.1"):
             self.built(version)

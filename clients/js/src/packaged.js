@@ -9,7 +9,9 @@ const PUBLIC_SERVER = "";
 const PLATFORM = `${process.platform}-${process.arch}`;
 
 /** What to install, for an error message. */
-export const SERVER_PACKAGE = PUBLIC_SERVER || `the file holdfastd-${PLATFORM}-VERSION.tgz of a release`;
+export const SERVER_PACKAGE = PUBLIC_SERVER
+  ? `${PUBLIC_SERVER} and its optional dependency ${PUBLIC_SERVER}-${PLATFORM}`
+  : `the file holdfastd-${PLATFORM}-VERSION.tgz of a release`;
 
 /** @returns {string | undefined} the program, if it is installed beside this package or in the current project */
 export function packagedServer() {

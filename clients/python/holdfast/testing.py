@@ -24,9 +24,9 @@ _ADVICE = (
     f"Install {_SERVER_PACKAGE} with pip (docs/running/install.md). "
     "Or put holdfastd 0.2.3 or later in PATH, as `make install` does, or set HOLDFASTD to its path"
 )
-# Where installers put a wheel's programs, relative to its modules: with --target, on Unix, on Windows, and there with --user.
+# Where installers put a wheel's programs, relative to its modules: with --target, on Windows with and without --user, on Unix.
 # sysconfig knows only the running interpreter's directory, which is not that of --target or `uv run --with`.
-_PROGRAM_PATHS = ("bin/holdfastd", "../../../bin/holdfastd", "../../Scripts/holdfastd", "../Scripts/holdfastd")
+_PROGRAM_PATHS = ("bin/holdfastd", "../Scripts/holdfastd", "../../Scripts/holdfastd", "../../../bin/holdfastd")
 _CLIENT_OPTIONS: dict[str, Any] = {"reconnect": 0.02}
 _POLL_INTERVAL = 0.005
 _TIMEOUT = 30.0

@@ -146,10 +146,11 @@ class ServerTest(unittest.TestCase):
     def test_the_wheel_comes_after_the_variable_and_before_path(self) -> None:
         layouts = [("", "bin"), ("lib/python3/site-packages", "bin"), ("Lib/site-packages", "Scripts"), ("site", "Scripts")]
         for modules, programs in layouts:
-            root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+            root = Path(self.enterContext(tempfile.TemporaryDirectory()), "venv")
             for file in (root / modules / "_holdfastd.py", root / programs / "holdfastd"):
                 file.parent.mkdir(parents=True, exist_ok=True)
                 file.touch()  # not a program, so the error shows that it was chosen
+            (root.parent / "bin").symlink_to(os.path.dirname(SERVER))  # the project's own
             with mock.patch("sys.path", [str(root / modules), *sys.path]):
                 Server().close()
                 with mock.patch.dict(os.environ, HOLDFASTD="", PATH=os.path.dirname(SERVER)):

@@ -43,10 +43,13 @@ kit_javascript() {
     npm uninstall "$server"
     fails_with "$server-VERSION.tgz" javascript_test
 
+    PATH=$("$REPO/tools/runtimes.sh" list | sed -n 's/^node-oldest //p')/bin:$PATH # with npm 10
     cp "$release"/holdfastd-*.tgz .
     documented 'npm install --save-optional'
     npm ci
     javascript_test
+    npm rebuild
+    node_modules/.bin/holdfast version
 }
 
 kit_java() {

@@ -82,12 +82,13 @@ from_npm() (
     if [[ $1 == pnpm ]]; then export npm_config_hoist=false; fi
     javascript_project
     "$1" add "holdfast@npm:$NPM_SCOPE/holdfast"
-    fails_with "Install $NPM_SCOPE/holdfastd with npm" javascript_test
+    fails_with "Install $NPM_SCOPE/holdfastd and its optional dependency $NPM_SCOPE/holdfastd-linux-" javascript_test
     "$1" add --save-dev "$NPM_SCOPE/holdfastd"
     javascript_test
     bare node -e 'require("./node_modules/holdfast/testing.cjs").startServer()'
     if [[ $1 == npm ]]; then
         [[ $(grep -c "node_modules/$NPM_SCOPE/holdfastd-" package-lock.json) == 5 ]]
+        if [[ $(npm --version) =~ ^(9|10)\. ]]; then npm rebuild; fi
     else
         pnpm add --save-optional "$NPM_SCOPE/holdfastd-linux-$(node -p process.arch)"
     fi
