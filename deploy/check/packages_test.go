@@ -1,13 +1,24 @@
 package check
 
 import (
+	"os/exec"
 	"runtime"
 	"strings"
 	"testing"
 )
 
+func requirePrograms(t *testing.T, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		if _, err := exec.LookPath(name); err != nil {
+			t.Skipf("%s is not installed: see tools/setup.sh", name)
+		}
+	}
+}
+
 func TestPackagingTools(t *testing.T) {
 	t.Parallel()
+	requirePrograms(t, "mypy", "npm", "gpg")
 	runShell(t, repoRoot+"/tools/packages", `
 		mypy --strict --cache-dir=/dev/null --exclude=test_ .
 		/usr/bin/python3 -B -m unittest --buffer`)
@@ -49,6 +60,7 @@ func testPackages(t *testing.T, exports string) {
 	})
 	t.Run("image", func(t *testing.T) {
 		t.Parallel()
+		requirePrograms(t, "buildah")
 		if !ensureDockerRunning() {
 			t.Skip(errNoDocker)
 		}

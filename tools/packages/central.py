@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 import time
 import urllib.request
+from http.client import HTTPException
 from pathlib import Path
 from urllib.error import HTTPError
 from urllib.parse import urlencode
@@ -53,8 +54,9 @@ class Portal:
         while True:
             try:
                 status = json.loads(self._request("status", {"id": deployment}, b""))
-            except OSError as error:  # the deployment goes on
-                status = {"deploymentState": "unknown", "errors": str(error)}
+            except (OSError, ValueError, HTTPException) as error:  # the deployment goes on
+                print(f"publish: no status of the deployment {deployment}: {error}", flush=True)
+                status = {"deploymentState": "unknown"}
             state = status["deploymentState"]
             if state == "PUBLISHED":
                 return

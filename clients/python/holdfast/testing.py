@@ -39,7 +39,7 @@ def _packaged_server() -> str | None:
         return None
     suffix = ".exe" if os.name == "nt" else ""
     candidates = (os.path.join(os.path.dirname(marker.origin), path + suffix) for path in _PROGRAM_PATHS)
-    return next(filter(os.path.isfile, candidates), None)
+    return next((path for path in candidates if os.path.isfile(path)), None)
 
 
 class Holder(NamedTuple):

@@ -74,7 +74,7 @@ class Conflict(WatchedTest):
         for reason in "XF":
             with self.subTest(reason=reason):
                 node, later, _ = await self.grant_again(**TICKET)
-                again = self.client.lock("jobs", **TICKET)
+                again = self.client.lock("jobs", ticket=TICKET["ticket"])
                 asyncio.get_running_loop().call_later(0.01, node.links[0].push_loss, 9, reason)
                 await again.acquire()
                 self.assertEqual((again.held, again.remaining), (False, 0))

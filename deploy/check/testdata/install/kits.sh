@@ -32,7 +32,7 @@ kit_python() {
 
 kit_javascript() {
     export npm_config_offline=true npm_config_audit=false npm_config_cache=$PWD/cache npm_config_ignore_scripts=true
-    local server
+    local server oldest
     server=holdfastd-linux-$(node -p process.arch)
     javascript_project
     cp "$release"/holdfast-*.tgz "$release/$server"-*.tgz .
@@ -43,7 +43,8 @@ kit_javascript() {
     npm uninstall "$server"
     fails_with "$server-VERSION.tgz" javascript_test
 
-    PATH=$("$REPO/tools/runtimes.sh" list | sed -n 's/^node-oldest //p')/bin:$PATH # with npm 10
+    oldest=$("$REPO/tools/runtimes.sh" list | sed -n 's/^node-oldest //p')
+    PATH=${oldest:?}/bin:$PATH # with npm 10
     cp "$release"/holdfastd-*.tgz .
     documented 'npm install --save-optional'
     npm ci

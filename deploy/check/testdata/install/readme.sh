@@ -5,7 +5,7 @@
 bare() {
     local path tool
     path=$(mktemp -dp "$PWD" .path.XXXX)
-    for tool in node java mvn sh dirname expr ls tr uname which; do ln -s "$(type -P "$tool")" "$path/"; done
+    for tool in node java mvn sh cat dirname expr ls sed tr uname which; do ln -s "$(type -P "$tool")" "$path/"; done
     env -u HOLDFASTD PATH="$path" "$@"
 }
 
