@@ -381,7 +381,8 @@ func TestReattachmentNeverTakesAFreeKey(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {
 		h.dial()
 		h.acquire("jobs", BoundToConnection())
-		h.nodes[0].CutAll()
+		carrier := h.nodes[0].Requests(wire.OpAcquire)[0].Conn
+		h.nodes[0].Conns()[carrier].Cut() // CutAll could also cut the reattachment, which would then be repeated
 		time.Sleep(3 * time.Second)
 		if sent := h.nodes[0].Requests(wire.OpAcquire); len(sent) != 2 || sent[1].Attempt != wire.AttemptFindOnly {
 			h.Errorf("acquires: %v", sent)

@@ -104,6 +104,25 @@ func (q *longQueue) handleReply(c *harness.Pipeline, r wire.Reply) {
 	}
 }
 
+// awaitGrants returns how many waiters are left when the queue is empty or has stalled. How long it
+// takes to drain depends on the machine's load.
+func (q *longQueue) awaitGrants() int {
+	for before := longQueueWaiters; ; {
+		select {
+		case <-q.allGranted:
+			return 0
+		case <-time.After(harness.Timeout):
+		}
+		q.mu.Lock()
+		left := q.remaining
+		q.mu.Unlock()
+		if before-left < acquireBatchSize {
+			return left
+		}
+		before = left
+	}
+}
+
 // 100,000 clients are waiting for one key when the active node dies. All keep their queue
 // positions.
 func TestLongQueueSurvivesAFailover(t *testing.T) {
@@ -137,14 +156,11 @@ func TestLongQueueSurvivesAFailover(t *testing.T) {
 	for _, r := range holders {
 		n2.expectStatus(c, r, wire.StatusReleased)
 	}
-	select {
-	case <-q.allGranted:
-	case <-time.After(2 * harness.Timeout):
-		q.mu.Lock()
-		t.Errorf("%d were never served", q.remaining)
-		q.mu.Unlock()
+	released := time.Now()
+	if left := q.awaitGrants(); left > 0 {
+		t.Errorf("%d were never served", left)
 	}
-	t.Logf("all were served within %v", time.Since(began))
+	harness.AtMost(t, "draining the queue", time.Since(released), 2*harness.Timeout)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.unexpected) > 0 {
