@@ -109,6 +109,10 @@ final class Reply {
         } else if (status == ERROR) {
             code = u16(in);
             message = text(in);
+            // A node refuses the requests of a revoked token before it closes the connection. A new one may have another token.
+            if (code == FORBIDDEN && message.endsWith("\" is revoked")) {
+                code = UNAUTHENTICATED;
+            }
         } else if (!statusFitsOp()) {
             throw new ProtocolException("a reply has an unknown op or status");
         } else {

@@ -82,6 +82,17 @@ class RevocationTest {
         assertFalse(later.isDone());
     }
 
+    @Test
+    void requestThatCrossesTheRevocationIsRepeated() throws Exception {
+        try (ScriptedNode scripted = new ScriptedNode("n1", "127.0.0.1", 0, "");
+                Holdfast own = Holdfast.builder().addresses("127.0.0.1:" + scripted.port()).build()) {
+            scripted.refusals.add("auth: auth token \"app\" is limited to keys starting with \"it is revoked\"");
+            assertEquals(Reply.FORBIDDEN, assertThrows(UnauthorizedException.class, () -> own.acquire("job")).code());
+            scripted.refusals.add("auth: auth token \"app\" is revoked");
+            assertTrue(own.acquire("job").isHeld());
+        }
+    }
+
     private void revoke() throws Exception {
         allowOnly("holdfast_new");
         node.reload(0);

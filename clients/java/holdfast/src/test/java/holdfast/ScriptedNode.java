@@ -27,6 +27,7 @@ final class ScriptedNode implements AutoCloseable {
     final AtomicInteger hellos = new AtomicInteger();
     final AtomicInteger releases = new AtomicInteger();
     final BlockingQueue<Callable<Void>> withheld = new LinkedBlockingQueue<>(); // each sends a grant
+    final BlockingQueue<String> refusals = new LinkedBlockingQueue<>(); // each is the message of an acquire that is not allowed
     volatile boolean withholds;
     volatile boolean pongs = true;
     volatile long token = 5;
@@ -105,6 +106,8 @@ final class ScriptedNode implements AutoCloseable {
                     "host:7621 #" + name, 3, 5000, cluster);
         } else if (op != 'P' && target != null) {
             send(socket, op + "M", id, key, target, target.isEmpty() ? "" : "n2");
+        } else if (op == 'A' && !refusals.isEmpty()) {
+            send(socket, "AX", id, key, (short) Reply.FORBIDDEN, refusals.remove());
         } else if (op == 'A' && withholds) {
             withheld.add(() -> send(socket, "AA", id, key, token, 600_000));
         } else if (op == 'A') {
