@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -245,6 +246,31 @@ func TestEveryPostponedAcquireLearnsOfItsLoss(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestEveryPostponedAcquireLearnsOfWaitersOnce(t *testing.T) {
+	for name, grantDelay := range map[string]time.Duration{"after the grant": 0, "before the grant": 40 * time.Millisecond} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 1, func(h *harness) {
+				h.holdForgottenLock()
+				h.grantWith(9, grantDelay)
+				var told [2]atomic.Int64
+				for i := range told {
+					count := WithContended(func(_ *Lock, waiters int) { told[i].Add(int64(waiters)) })
+					h.startAcquire(h.Context(), "jobs", WithTicket([16]byte{1}), count)
+				}
+				time.Sleep(20 * time.Millisecond)
+				for token, waiters := range map[uint64]uint32{9: 2, 10: 7} {
+					h.nodes[0].Conns()[0].WriteRaw(wire.AppendReply(nil, &wire.Reply{Op: wire.OpContended, Key: []byte("jobs"), Token: token, Waiters: waiters}))
+					time.Sleep(time.Millisecond)
+				}
+				time.Sleep(time.Second)
+				if first, second := told[0].Load(), told[1].Load(); first != 2 || second != 2 {
+					h.Errorf("the locks were told of %d and %d waiters, want 2 each", first, second)
+				}
+			})
+		})
 	}
 }
 

@@ -178,12 +178,13 @@ export class Hold {
   }
 
   /**
-   * The server said that it took the lock away.
+   * Handles a notice of a loss, or of waiters.
    *
-   * @param {string} letter
+   * @param {import("./wire.js").Reply} push
    */
-  taken(letter) {
-    this.lose(PUSHED_REASONS[letter] ?? "denied");
+  onPush({ op, reason = "", waiters = 0 }) {
+    if (op === "L") this.lose(PUSHED_REASONS[reason] ?? "denied");
+    if (op === "W") this.#hints?.hear(waiters);
   }
 
   /** The server does not know the grant, so all its handles are lost. */
@@ -399,11 +400,6 @@ export class Hold {
   }
 
   // Its connection.
-
-  /** @param {number} waiters */
-  contended(waiters) {
-    this.#hints?.hear(waiters);
-  }
 
   /** Whether it matters on which connection the lock is: it is bound to it, or its holder hears over it that others wait. */
   get #tied() {

@@ -71,6 +71,18 @@ for (const [pushed, reason] of [["X", "expired"], ["F", "forced"]]) {
   }
 }
 
+simulated("every postponed acquire learns of its waiters once", {}, async (client, node) => {
+  const told = [[], []];
+  const [first, second] = told.map((list) => ({ ticket, onContended: (_, waiters) => list.push(waiters) }));
+  const { later, link } = await grantAgain(client, node, first);
+  const again = client.acquire("jobs", second);
+  await sleep(10);
+  link.pushWaiters(9, 2);
+  await sleep(200);
+  await Promise.all([later, again]);
+  assert.deepEqual(told, [[2], [2]]);
+});
+
 for (const ending of ["abort", "close"]) {
   simulated(`${ending} releases a grant that waits for a notice`, {}, async (client, node) => {
     const controller = new AbortController();

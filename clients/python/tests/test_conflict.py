@@ -82,6 +82,15 @@ class Conflict(WatchedTest):
                 self.assertFalse(later.held)
                 self.assertEqual(self.client._start().postponed, {})
 
+    async def test_every_postponed_acquire_learns_of_its_waiters_once(self) -> None:
+        told = []
+        node, later, _ = await self.grant_again(**TICKET, on_contended=told.append)
+        again = self.client.lock("jobs", ticket=TICKET["ticket"], on_contended=told.append)
+        asyncio.get_running_loop().call_later(0.01, node.links[0].push_waiters, 9, 2)
+        await again.acquire()
+        await asyncio.sleep(0.2)
+        self.assertCountEqual(told, [later, again])
+
     async def test_a_loss_that_overtakes_its_grant_reaches_a_postponed_acquire(self) -> None:
         node = await self.hold()
         node.token = 9
