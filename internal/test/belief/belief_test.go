@@ -75,13 +75,11 @@ func TestBeliefs(t *testing.T) {
 
 // checkHistory runs a history, and returns its failure if it has one.
 func checkHistory(t *testing.T, seed uint64, counts *tally, trace io.Writer) string {
-	spin := time.AfterFunc(3*time.Minute, func() {
-		debug.SetTraceback("all")
-		panic(fmt.Sprintf("seed %d (a busy loop or a wait for a mutex keeps virtual time from passing)", seed))
-	})
-	defer spin.Stop()
+	ticks := make(chan struct{}, 1)
+	defer close(ticks)
+	go watch(seed, ticks)
 	var w *world
-	synctest.Test(t, func(*testing.T) { w = runHistory(seed, trace) })
+	synctest.Test(t, func(*testing.T) { w = runHistory(seed, trace, ticks) })
 	if failure := w.judge(counts); failure != "" {
 		return fmt.Sprintf("seed %d (%s): %s", seed, w.setup, failure)
 	}
@@ -142,12 +140,13 @@ func newWorld(s setup, net *lockedRand, trace io.Writer) (w *world, stop func())
 	}
 }
 
-func runHistory(seed uint64, trace io.Writer) *world {
+func runHistory(seed uint64, trace io.Writer, ticks chan<- struct{}) *world {
 	d := newLockedRand(seed)
 	s := randomSetup(d, *fixed)
 	fmt.Fprintf(trace, "seed %d (%s)\n", seed, s)
 	w, stop := newWorld(s, d.fork(), trace)
 	defer stop()
+	w.wg.Go(func() { w.sendTicks(ticks) })
 	if time.Sleep(probesBeginAt - w.now()); !w.isSettled() {
 		w.fail("the cluster has not formed")
 		return w
