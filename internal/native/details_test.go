@@ -13,14 +13,19 @@ import (
 // to nobody.
 func TestNotGrantedNamesTheHolder(t *testing.T) {
 	for _, tt := range []struct {
-		scope   auth.Scope
+		rights  auth.Rights
 		options wire.Options
 		want    string
-	}{{auth.Lock | auth.Read, wire.OptionDetails, "request-7"}, {auth.Lock, wire.OptionDetails, ""}, {auth.Lock | auth.Read, 0, ""}} {
+	}{
+		{auth.Rights{Scope: auth.Lock | auth.Read}, wire.OptionDetails, "request-7"},
+		{auth.Rights{Scope: auth.Lock | auth.Read, Prefixes: []string{"k"}}, wire.OptionDetails, "request-7"},
+		{auth.Rights{Scope: auth.Lock}, wire.OptionDetails, ""},
+		{auth.Rights{Scope: auth.Lock | auth.Read}, 0, ""},
+	} {
 		withFakeClock(t, func(t *testing.T) {
 			secret := []byte("secret")
 			c := startFixture(t, inMemory, func(_ *node.Config, cfg *Config) {
-				cfg.Auth = auth.NewGuard([]auth.Token{{Name: "shop", Hash: auth.HashOf(secret), Rights: auth.Rights{Scope: tt.scope}}})
+				cfg.Auth = auth.NewGuard([]auth.Token{{Name: "shop", Hash: auth.HashOf(secret), Rights: tt.rights}})
 			}).connect("c")
 			holder, waiter := acquireRequest(1, "k"), acquireRequest(0, "k")
 			holder.Owner, holder.Value, holder.Flags = []byte("request-7"), []byte("a value"), wire.FlagValue
