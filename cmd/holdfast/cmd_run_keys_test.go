@@ -133,6 +133,16 @@ func TestSeveralKeysShareOneWait(t *testing.T) {
 	p.wantExit(0)
 }
 
+func TestSeveralKeysExplainTheOneThatIsAwaited(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	b := s.holdLock("b")
+	p := s.startScript("a b c", "true")
+	harness.Poll(t, "the message about b", func() bool { return strings.Contains(p.stderr.String(), `waiting for "b"`) })
+	b.release()
+	p.wantExit(0)
+}
+
 func TestLosingAnyKeyEndsTheCommand(t *testing.T) {
 	t.Parallel()
 	for lost, other := range map[string]string{"a": "b", "b": "a"} {
