@@ -178,13 +178,12 @@ export class Hold {
   }
 
   /**
-   * Handles a notice of a loss, or of waiters.
+   * The server said that it took the lock away.
    *
-   * @param {import("./wire.js").Reply} push
+   * @param {string} letter
    */
-  onPush({ op, reason = "", waiters = 0 }) {
-    if (op === "L") this.lose(PUSHED_REASONS[reason] ?? "denied");
-    if (op === "W") this.#hints?.hear(waiters);
+  taken(letter) {
+    this.lose(PUSHED_REASONS[letter] ?? "denied");
   }
 
   /** The server does not know the grant, so all its handles are lost. */
@@ -400,6 +399,11 @@ export class Hold {
   }
 
   // Its connection.
+
+  /** @param {number} waiters */
+  contended(waiters) {
+    this.#hints?.hear(waiters);
+  }
 
   /** Whether it matters on which connection the lock is: it is bound to it, or its holder hears over it that others wait. */
   get #tied() {

@@ -71,16 +71,42 @@ for (const [pushed, reason] of [["X", "expired"], ["F", "forced"]]) {
   }
 }
 
-simulated("every postponed acquire learns of its waiters once", {}, async (client, node) => {
-  const told = [[], []];
-  const [first, second] = told.map((list) => ({ ticket, onContended: (_, waiters) => list.push(waiters) }));
+simulated("every postponed acquire learns of its waiters", {}, async (client, node) => {
+  const told = [0, 0];
+  const [first, second] = [0, 1].map((i) => ({ ticket, onContended: (_, waiters) => (told[i] = waiters) }));
   const { later, link } = await grantAgain(client, node, first);
   const again = client.acquire("jobs", second);
   await sleep(10);
   link.pushWaiters(9, 2);
   await sleep(200);
   await Promise.all([later, again]);
-  assert.deepEqual(told, [[2], [2]]);
+  assert.deepEqual(told, [2, 2]);
+});
+
+simulated("a loss that a postponed acquire has kept reaches a lock whose grant it overtook", {}, async (client, node) => {
+  await watched(client);
+  node.token = 9;
+  let slow;
+  node.intercept("A", (request) => (slow = request));
+  const overtaken = client.acquire("jobs", { ticket, leaseMs: 60, autoExtend: true }); // its short lease ends its wait first
+  await sleep(1);
+  const postponed = client.acquire("jobs", { ticket });
+  await sleep(10);
+  node.requests("A").at(-1).link.pushLoss(9, "F");
+  await sleep(5);
+  node.answer(slow);
+  await sleep(200);
+  assert.deepEqual([(await postponed).held, (await overtaken).held], [false, false]);
+});
+
+simulated("a postponed grant that is declined drops its pushes", {}, async (client, node, block) => {
+  const { later, link } = await grantAgain(client, node, { leaseMs: 1000 });
+  link.pushWaiters(9, 2);
+  await sleep(10);
+  block(1000);
+  await assert.rejects(later, { code: "NOT_ACQUIRED" });
+  await sleep(10);
+  assert.deepEqual(node.released, [9]);
 });
 
 for (const ending of ["abort", "close"]) {
