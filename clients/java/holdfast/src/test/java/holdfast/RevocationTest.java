@@ -90,6 +90,7 @@ class RevocationTest {
             assertEquals(Reply.FORBIDDEN, assertThrows(UnauthorizedException.class, () -> own.acquire("job")).code());
             scripted.refusals.add("auth: auth token \"app\" is revoked");
             assertTrue(own.acquire("job").isHeld());
+            await("the end of the refused connection", () -> scripted.ended.get() > 0);
         }
     }
 
