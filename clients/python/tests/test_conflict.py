@@ -83,7 +83,7 @@ class Conflict(WatchedTest):
                 self.assertEqual(self.client._start().postponed, {})
 
     async def test_every_postponed_acquire_learns_of_its_waiters_once(self) -> None:
-        told = []
+        told: list[holdfast.AsyncLock] = []
         node, later, _ = await self.grant_again(**TICKET, on_contended=told.append)
         again = self.client.lock("jobs", ticket=TICKET["ticket"], on_contended=told.append)
         asyncio.get_running_loop().call_later(0.01, node.links[0].push_waiters, 9, 2)
