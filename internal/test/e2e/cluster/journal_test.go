@@ -54,25 +54,24 @@ func TestOldJournalIsNotServed(t *testing.T) {
 	enableJournals(t, s)
 	s.start()
 	l := startLoad(t, s, time.Minute)
-	s.nodes[0].kill()
-	old := filepath.Join(t.TempDir(), "journal")
 	journalPath := filepath.Join(s.nodes[0].dataDir(), "journal")
-	if err := os.Link(journalPath, old); err != nil {
+	old, err := os.ReadFile(journalPath)
+	if err != nil {
 		t.Fatal(err)
 	}
-	for range 2 {
+	// A journal with events that no standby has would be merged, which may restore a grant that no client got.
+	s.awaitReplicated(s.nodes[0])
+	s.nodes[0].kill()
+	for range 2 { // in the second round the journal is even more outdated
+		if err := os.WriteFile(journalPath, old, 0o600); err != nil {
+			t.Fatal(err)
+		}
 		s.awaitStable(s.nodes[1])
 		l.awaitGrants(t, 200)
 		s.nodes[0].start()
 		s.awaitStable(s.nodes[0])
 		l.awaitGrants(t, 100)
 		s.nodes[0].kill()
-		if err := os.Rename(old, journalPath); err != nil { // in the second round the journal is even more outdated
-			t.Fatal(err)
-		}
-		if err := os.Link(journalPath, old); err != nil {
-			t.Fatal(err)
-		}
 	}
 	s.awaitStable(s.nodes[1])
 	l.finishAndCheck()
