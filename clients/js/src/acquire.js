@@ -139,6 +139,7 @@ class Acquisition {
         if (answer.reply?.status === "A") granted = this.#granted(answer);
         request.repeated = granted instanceof Retry;
         done(granted ?? answer);
+        return granted instanceof Hold ? granted : undefined;
       };
       call = connection.send(request, (answer) => {
         if (this.#awaitsNotice(answer)) postponed = { answer, drop: this.#core.postpone(answer, () => this.#awaitsNotice(answer), settle) };

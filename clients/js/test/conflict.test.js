@@ -71,16 +71,16 @@ for (const [pushed, reason] of [["X", "expired"], ["F", "forced"]]) {
   }
 }
 
-simulated("every postponed acquire learns of its waiters", {}, async (client, node) => {
-  const told = [0, 0];
-  const [first, second] = [0, 1].map((i) => ({ ticket, onContended: (_, waiters) => (told[i] = waiters) }));
+simulated("every postponed acquire learns of its waiters once", {}, async (client, node) => {
+  const told = [[], []];
+  const [first, second] = [0, 1].map((i) => ({ ticket, onContended: (_, waiters) => told[i].push(waiters) }));
   const { later, link } = await grantAgain(client, node, first);
   const again = client.acquire("jobs", second);
   await sleep(10);
   link.pushWaiters(9, 2);
   await sleep(200);
   await Promise.all([later, again]);
-  assert.deepEqual(told, [2, 2]);
+  assert.deepEqual(told, [[2], [2]]);
 });
 
 simulated("a loss that a postponed acquire has kept reaches a lock whose grant it overtook", {}, async (client, node) => {

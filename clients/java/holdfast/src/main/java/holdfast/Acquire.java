@@ -177,13 +177,22 @@ final class Acquire extends Call<Grant> {
             Hold hold = new Hold(core, ticket, reply, lease, connection);
             delivery = () -> {
                 hold.start(answered, reply);
-                pushes.forEach(core.holds::deliver);
+                pushes.forEach(push -> replay(push, hold));
                 succeed(hold.grant);
             };
             core.holds.add(hold); // first, or repairs would take the key for free
             conflicts.forEach(Hold::advance); // reports their loss
             core.events.observe(Event.Kind.ACQUIRED, ticket.key, now - began, "");
             delivery.run();
+        }
+    }
+
+    /** Other holds of the grant have heard of its waiters themselves, but a loss may have overtaken their responses. */
+    private void replay(Reply push, Hold hold) {
+        if (push.op != Op.CONTENDED) {
+            core.holds.deliver(push);
+        } else if (!hold.ending.isOver()) {
+            hold.onContended(push.waiters);
         }
     }
 

@@ -11,6 +11,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import holdfast.testing.Cluster;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
@@ -18,6 +19,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -124,6 +126,38 @@ class ConflictTest extends ServerTestBase {
                 assertEquals(event.equals("both lost") ? LossReason.SUPERSEDED : null, later.result.get().hold.ending.loss());
             }
             assertEquals(loss, earlier.hold.ending.loss());
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void everyPostponedAcquireLearnsOfItsWaitersOnceUnlessItIsLost(boolean lost) throws Exception {
+        try (ScriptedNode node = useScriptedNode()) {
+            Core core = client.acquire(key).hold.core;
+            node.withholds = true;
+            List<String> told = new CopyOnWriteArrayList<>();
+            List<Acquire> acquires = new ArrayList<>();
+            for (String name : List.of("first", "second")) {
+                LockOptions options = OPTIONS.get("ticket").onContended((grant, waiters) -> told.add(name + " " + waiters));
+                Acquire acquire = new Acquire(core, key, LockOptions.specOf(options).checked());
+                acquire.submit();
+                node.withheld.take();
+                acquire.result.thenRun(() -> LockSupport.parkNanos(200_000_000)); // a running callback would hide a repeated one
+                acquires.add(acquire);
+            }
+            Reply grant = reply("AA", 9, ByteBuffer.allocate(4).putInt(600_000).array());
+            Reply loss = reply("L\0", 9, (byte) Reply.FORCED);
+            Reply waiters = reply("W\0", 9, ByteBuffer.allocate(4).putInt(2).array());
+            core.loop.execute(() -> {
+                acquires.forEach(acquire -> acquire.onReply(acquire.request, grant));
+                (lost ? List.of(loss, waiters) : List.of(waiters)).forEach(core.holds::onPush);
+            });
+            for (Acquire acquire : acquires) {
+                assertEquals(!lost, acquire.result.get().isHeld());
+            }
+            await("the callbacks", () -> lost || told.size() >= 2);
+            Thread.sleep(100);
+            assertEquals(lost ? List.of() : List.of("first 2", "second 2"), told.stream().sorted().toList());
         }
     }
 
