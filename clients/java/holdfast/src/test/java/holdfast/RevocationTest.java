@@ -88,6 +88,8 @@ class RevocationTest {
                 Holdfast own = Holdfast.builder().addresses("127.0.0.1:" + scripted.port()).build()) {
             scripted.refusals.add("auth: auth token \"app\" is limited to keys starting with \"it is revoked\"");
             assertEquals(Reply.FORBIDDEN, assertThrows(UnauthorizedException.class, () -> own.acquire("job")).code());
+            assertTrue(own.acquire("other").isHeld());
+            assertEquals(0, scripted.ended.get());
             scripted.refusals.add("auth: auth token \"app\" is revoked");
             assertTrue(own.acquire("job").isHeld());
             await("the end of the refused connection", () -> scripted.ended.get() > 0);
