@@ -83,6 +83,14 @@ simulated("every postponed acquire learns of its waiters once", {}, async (clien
   assert.deepEqual(told, [[2], [2]]);
 });
 
+simulated("a postponed acquire does not learn of another grant's waiters", {}, async (client, node) => {
+  const told = [];
+  const { later, link } = await grantAgain(client, node, { onContended: (_, waiters) => told.push(waiters) });
+  link.pushWaiters(1, 2);
+  await sleep(200);
+  assert.deepEqual([(await later).held, told], [true, []]);
+});
+
 simulated("a loss that a postponed acquire has kept reaches a lock whose grant it overtook", {}, async (client, node) => {
   await watched(client);
   node.token = 9;

@@ -147,9 +147,10 @@ final class Acquire extends Call<Grant> {
         });
     }
 
-    /** Keeps a notice if it is about the postponed grant. */
+    /** Keeps the latest notice of each kind about the postponed grant. */
     void keep(Reply push) {
         if (postponed != null && postponed.reply.token == push.token) {
+            postponed.pushes.removeIf(kept -> kept.op == push.op);
             postponed.pushes.add(push);
         }
     }

@@ -162,6 +162,52 @@ class ConflictTest extends ServerTestBase {
     }
 
     @Test
+    void postponedAcquireLearnsTheLatestWaitersOfItsOwnGrant() throws Exception {
+        try (ScriptedNode node = useScriptedNode()) {
+            Core core = client.acquire(key).hold.core;
+            node.withholds = true;
+            List<Integer> told = new CopyOnWriteArrayList<>();
+            Acquire later = new Acquire(core, key, LockOptions.specOf(DEFAULTS.onContended((grant, n) -> told.add(n))).checked());
+            later.submit();
+            node.withheld.take();
+            Reply grant = reply("AA", 9, ByteBuffer.allocate(4).putInt(600_000).array());
+            Reply others = reply("W\0", 5, ByteBuffer.allocate(4).putInt(7).array());
+            Reply outdated = reply("W\0", 9, ByteBuffer.allocate(4).putInt(1).array());
+            Reply own = reply("W\0", 9, ByteBuffer.allocate(4).putInt(2).array());
+            core.loop.execute(() -> {
+                later.onReply(later.request, grant);
+                List.of(outdated, own, others).forEach(core.holds::onPush);
+            });
+            await("the callback", () -> !told.isEmpty());
+            assertEquals(List.of(2), told);
+        }
+    }
+
+    @Test
+    void lossThatAPostponedAcquireHasKeptReachesAHoldWhoseGrantItOvertook() throws Exception {
+        try (ScriptedNode node = useScriptedNode()) {
+            Core core = client.acquire(key).hold.core;
+            node.withholds = true;
+            Acquire postponed = new Acquire(core, key, LockOptions.specOf(OPTIONS.get("ticket")).checked());
+            Acquire overtaken = new Acquire(core, key, LockOptions.specOf(OPTIONS.get("ticket")).checked());
+            for (Acquire acquire : List.of(postponed, overtaken)) {
+                acquire.submit();
+                node.withheld.take();
+            }
+            Reply grant = reply("AA", 9, ByteBuffer.allocate(4).putInt(600_000).array());
+            Reply earlierLoss = reply("L\0", 5, (byte) Reply.FORCED);
+            Reply laterLoss = reply("L\0", 9, (byte) Reply.FORCED);
+            core.loop.execute(() -> {
+                postponed.onReply(postponed.request, grant);
+                List.of(earlierLoss, laterLoss).forEach(core.holds::onPush);
+                overtaken.onReply(overtaken.request, grant);
+            });
+            assertFalse(postponed.result.get().isHeld());
+            assertFalse(overtaken.result.get().isHeld());
+        }
+    }
+
+    @Test
     void boundGrantIsReattachedAfterItsWaitForANotice() throws Exception {
         try (ScriptedNode node = useScriptedNode()) {
             Hold earlier = client.acquire(key, DEFAULTS.bound()).hold;
