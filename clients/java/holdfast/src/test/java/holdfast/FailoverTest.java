@@ -102,7 +102,7 @@ class FailoverTest {
                 node.freeze(0);
                 input.println();
                 assertEquals("sent", output.readLine());
-                Cluster.signal(child, "STOP");
+                Cluster.pause(child);
                 Thread.sleep(PAUSE.toMillis() + 200);
                 input.println();
                 Cluster.signal(child, "CONT");

@@ -70,7 +70,7 @@ class FaultTest {
             LockProvider provider = new HoldfastLockProvider(holdfast);
             Process host = startHost(cluster, Duration.ofSeconds(3));
             try {
-                Cluster.signal(host, "STOP");
+                Cluster.pause(host);
                 Cluster.await("the lease to expire", () -> holdfast.tryAcquire("job").isPresent());
                 Cluster.signal(host, "CONT");
                 host.getOutputStream().close();

@@ -153,7 +153,7 @@ public final class Cluster implements AutoCloseable {
 
     /** Stops a node with SIGSTOP, so that its connections stay open. */
     public void freeze(int node) {
-        signal(nodes.get(node).process, "STOP");
+        pause(nodes.get(node).process);
         nodes.get(node).frozen = true;
     }
 
@@ -224,7 +224,16 @@ public final class Cluster implements AutoCloseable {
         });
     }
 
-    /** Sends a signal, such as STOP, to a process. */
+    /** Sends SIGSTOP. On Linux it returns once the process has stopped: for a moment after the signal it may still serve. */
+    public static void pause(Process process) {
+        signal(process, "STOP");
+        Path stat = Path.of("/proc/" + process.pid() + "/stat");
+        if (Files.exists(stat)) {
+            await("the process to stop", () -> Files.readString(stat).contains(") T "));
+        }
+    }
+
+    /** Sends a signal, such as CONT, to a process. */
     public static void signal(Process process, String name) {
         run(new ProcessBuilder("sh", "-c", "kill -" + name + " " + process.pid()));
     }
