@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import inspect
 from collections.abc import AsyncIterator, Callable, Iterator
-from typing import TypeVar
+from typing import NoReturn, TypeVar
 
 T = TypeVar("T")
 
@@ -45,6 +46,26 @@ def finished(function: Callable[..., object], result: T, awaited: bool = False) 
         deferred = inspect.iscoroutinefunction(original) and not awaited and inspect.isawaitable(result)
     if not (deferred or inspect.iscoroutine(result) or isinstance(result, _MANAGERS)):
         return result
+    _refuse(result)
+
+
+def strictly_finished(function: Callable[..., object], result: T, awaited: bool = False) -> T:
+    """Like `finished`, but also refuses a generator or an awaitable from an ordinary function, such as a lambda."""
+    if inspect.isgenerator(result) or inspect.isasyncgen(result) or (not awaited and inspect.isawaitable(result)):
+        _refuse(result)
+    return finished(function, result, awaited)
+
+
+def body_of(work: object) -> object:
+    """Returns the function that a call of `work` runs."""
+    if not callable(work):
+        raise TypeError(f"work: {type(work).__name__}; must be a function that takes the lock")
+    if isinstance(work, functools.partial):
+        return body_of(work.func)
+    return work if inspect.isroutine(work) else type(work).__call__
+
+
+def _refuse(result: object) -> NoReturn:
     if inspect.iscoroutine(result):
         result.close()
     elif asyncio.isfuture(result):

@@ -6,7 +6,7 @@ import os
 import ssl
 from collections.abc import Awaitable, Coroutine
 from datetime import timedelta
-from typing import Any, assert_type
+from typing import Any, Literal, assert_type
 
 import holdfast
 
@@ -41,6 +41,11 @@ def threads(client: holdfast.Client) -> int:
     assert_type(job(1, name="a"), str)
     assert_type(Service().method(1), int)
     assert_type(client.lead("k", lambda lock: lock.token), int)
+    result = client.try_with_lock("k", lambda lock: lock.token, wait=None, hold_at_least=timedelta(minutes=4))
+    assert_type(result, holdfast.TryResult[int])
+    assert_type(result.outcome, Literal["done", "busy", "unavailable", "lost"])
+    assert_type(result.error, holdfast.HoldfastError | None)
+    assert_type(result.get(), int)
     with contextlib.ExitStack() as stack:
         assert_type(stack.enter_context(client.lock_all({"a", "b"})).tokens, dict[str, int])
         for holders in stack.enter_context(contextlib.closing(client.follow("k"))):
@@ -65,6 +70,8 @@ async def tasks(client: holdfast.AsyncClient, plain: Awaitable[int]) -> int:
     assert_type(await asyncio.create_task(call), int)
     assert_type(await asyncio.create_task(client.lock("k").acquire(wait=0)), bool)
     assert_type(await client.lead("k", lambda _: plain), int)
+    assert_type(await client.try_with_lock("k", told, cancel_on_loss=False), holdfast.TryResult[None])
+    assert_type((await client.try_with_lock("k", lambda lock: job(lock.token))).get(), int)
     async with contextlib.AsyncExitStack() as stack:
         assert_type(await stack.enter_async_context(client.lock("k")), holdfast.AsyncLock)
         async for holders in await stack.enter_async_context(contextlib.aclosing(client.follow("k"))):
