@@ -38,6 +38,14 @@ final class Checks {
         return Math.max(-FOREVER, Math.min(TimeUnit.NANOSECONDS.convert(notNull(name, value)), FOREVER));
     }
 
+    static long notNegative(String name, Duration value) {
+        long nanos = nanos(name, value);
+        if (nanos < 0) {
+            throw invalid(name, "is " + value + "; must not be negative");
+        }
+        return nanos;
+    }
+
     static long positive(String name, Duration value) {
         long nanos = nanos(name, value);
         if (nanos <= 0) {

@@ -8,6 +8,7 @@ final class Extension extends HoldCall {
 
     private final long length;
     private final boolean automatic;
+    private long requested; // by the last request: the length, raised to the floor
     private boolean shortens;
     private boolean plain; // whether the last request replaces the lease
 
@@ -30,10 +31,11 @@ final class Extension extends HoldCall {
     @Override
     void sendTo(Connection connection) {
         long now = core.loop.now();
-        shortens |= !automatic && now + length < hold.lease.until();
+        requested = Math.max(length, hold.lease.timeToFloor(now));
+        shortens |= !automatic && now + requested < hold.lease.until();
         plain = shortens || !connection.welcome.has(Welcome.OPTIONS);
-        Frame frame = Frame.extend(hold.ticket.keyBytes, hold.token, length);
-        hold.lease.onSent(now, length, plain);
+        Frame frame = Frame.extend(hold.ticket.keyBytes, hold.token, requested);
+        hold.lease.onSent(now, requested, plain);
         send(connection, plain ? frame : frame.u8(AT_LEAST));
         hold.advance();
     }
@@ -51,7 +53,7 @@ final class Extension extends HoldCall {
         } else if (reply.status == Reply.NOT_HELD) {
             hold.lose(LossReason.DENIED);
         } else if (hold.isHeld()) { // a late reply does not revive it
-            hold.lease.onExtended(answered.sent(), Math.min(length, reply.lease));
+            hold.lease.onExtended(answered.sent(), Math.min(requested, reply.lease));
             hold.confirm(answered, reply);
             if (hold.isHeld()) {
                 succeed(true);
@@ -68,7 +70,7 @@ final class Extension extends HoldCall {
 
     private void noteUnanswered() {
         if (plain && uncertain) {
-            hold.lease.onPlainUnanswered(length);
+            hold.lease.onPlainUnanswered(requested);
         }
         uncertain = false;
     }

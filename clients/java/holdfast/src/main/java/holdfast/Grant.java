@@ -57,7 +57,8 @@ public final class Grant implements AutoCloseable {
     }
 
     /**
-     * Sets the lease to that length from now, which may shorten it. It ignores interrupts, and tries for at most ten seconds.
+     * Sets the lease to that length from now, which may shorten it, but not below {@link LockOptions#holdAtLeast}. It ignores
+     * interrupts, and tries for at most ten seconds.
      *
      * @throws LockLostException if the lock is lost
      * @throws ReleasedException if it has been released

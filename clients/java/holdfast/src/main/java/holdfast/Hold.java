@@ -23,6 +23,7 @@ final class Hold {
     final Core core;
     final Ticket ticket;
     final long token;
+    final long granted; // when the grant arrived
     final List<Integer> slotNumbers;
     final Lease lease;
     final Grant grant;
@@ -39,7 +40,6 @@ final class Hold {
     int index = -1;
 
     private final Runnable advance = this::advance;
-    private final long granted;
     private volatile boolean notifying; // the callback for waiters is running
     private final List<HoldCall> queued = new ArrayList<>(0);
     private volatile @Nullable Binding binding;

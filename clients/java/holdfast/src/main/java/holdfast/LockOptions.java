@@ -4,6 +4,7 @@ import java.time.Duration;
 import java.util.Arrays;
 import java.util.function.Consumer;
 import java.util.function.ObjIntConsumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The options of an acquire. They are immutable: each method returns a changed copy.
@@ -24,7 +25,7 @@ public final class LockOptions {
         this.spec = spec;
     }
 
-    /** Returns the options for an exclusive lock with the server's default lease, and a wait without limit. */
+    /** Returns the options for an exclusive lock with the server's default lease. The wait has no limit, but a try does not wait. */
     public static LockOptions defaults() {
         return DEFAULTS;
     }
@@ -36,10 +37,7 @@ public final class LockOptions {
 
     /** Limits the wait in the queue. Zero means that the key is acquired only if it is free. */
     public LockOptions maxWait(Duration maxWait) {
-        long nanos = Checks.nanos("maxWait", maxWait);
-        if (nanos < 0) {
-            throw Checks.invalid("maxWait", "is " + maxWait + "; must not be negative");
-        }
+        long nanos = Checks.notNegative("maxWait", maxWait);
         return with(s -> s.maxWait = nanos);
     }
 
@@ -54,6 +52,18 @@ public final class LockOptions {
      */
     public LockOptions maxHold(Duration maxHold) {
         return with(s -> s.maxHold = Checks.positive("maxHold", maxHold));
+    }
+
+    /**
+     * Keeps the key held for that long from the grant, even if the work fails or the process crashes, so that no other host repeats
+     * a scheduled job. The call does not wait for that time, and only the work's own release overrides it.
+     *
+     * <p>Only {@code tryWithLock} and {@code tryCallWithLock} accept it. It must be at most {@link #maxHold} and the server's
+     * maximum lease, and the lock must not be {@link #bound}.
+     */
+    public LockOptions holdAtLeast(Duration time) {
+        long nanos = Checks.notNegative("holdAtLeast", time) == 0 ? 0 : Checks.lease("holdAtLeast", time);
+        return with(s -> s.holdAtLeast = nanos);
     }
 
     /** Asks for a read lock, which excludes only exclusive holders. */
@@ -81,9 +91,12 @@ public final class LockOptions {
         return with(s -> s.value = Checks.utf8("value", value, 0, MAX_VALUE));
     }
 
-    /** Sets the label shown with this lock, such as a request ID. The client's applies if it is empty, and at nodes before 0.2.3. */
-    public LockOptions owner(String label) {
-        return with(s -> s.owner = Checks.label("owner", label, 0, Config.MAX_OWNER));
+    /**
+     * Sets the label shown with this lock, such as a request ID. Any text is accepted: each control character or unpaired surrogate
+     * becomes "_", and the label is cut to 255 bytes. The client's applies if it is null or empty, and at nodes before 0.2.3.
+     */
+    public LockOptions owner(@Nullable String label) {
+        return with(s -> s.owner = OwnerLabel.encode(label == null ? "" : label));
     }
 
     /** Has the server free the lock soon after this client's connection has ended, even if more of the lease is left. */
@@ -121,6 +134,15 @@ public final class LockOptions {
 
     /** Returns a copy of the arguments, for the caller to change. */
     static Spec specOf(LockOptions options) {
+        Spec spec = specWithLeastHold(options);
+        if (spec.holdAtLeast != Spec.UNSET) {
+            throw Checks.invalid("holdAtLeast", "is only for tryWithLock and tryCallWithLock");
+        }
+        return spec;
+    }
+
+    /** Like {@link #specOf}, for a call that supports {@link #holdAtLeast}. */
+    static Spec specWithLeastHold(LockOptions options) {
         return Checks.notNull("options", options).spec.copy();
     }
 

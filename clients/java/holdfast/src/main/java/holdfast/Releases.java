@@ -15,6 +15,7 @@ final class Releases {
     private boolean claimed; // guarded by the monitor: a further release does nothing
     private volatile boolean declined;
     private volatile long abandonedUntil = Spec.UNSET; // until when an abandoned grant is to stay held
+    private volatile @Nullable CompletableFuture<Boolean> submitted; // the result of the latest release
     private @Nullable HoldRelease last;
     private boolean settled;
 
@@ -34,11 +35,21 @@ final class Releases {
             return CompletableFuture.completedFuture(false);
         }
         try {
-            return submit(delay, keepUntil);
+            CompletableFuture<Boolean> result = submit(delay, keepUntil);
+            submitted = result;
+            return result;
         } catch (VirtualMachineError e) {
             abandon(keepUntil);
             allowRepeat();
             throw e;
+        }
+    }
+
+    /** For the program's threads. Waits until the latest release, if any, has succeeded or failed. It ignores interrupts. */
+    void awaitLatest() {
+        CompletableFuture<Boolean> result = submitted;
+        if (result != null) {
+            Parking.uninterruptibly(result, Time.FOREVER);
         }
     }
 

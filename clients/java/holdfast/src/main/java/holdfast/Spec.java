@@ -3,6 +3,7 @@ package holdfast;
 import static holdfast.Time.FOREVER;
 import static holdfast.Time.SECOND;
 
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.function.BooleanSupplier;
 import java.util.function.ObjIntConsumer;
@@ -18,6 +19,7 @@ final class Spec {
     long lease; // 0 for the server's default
     long maxWait = UNSET;
     long maxHold = UNSET;
+    long holdAtLeast = UNSET;
     int slots;
     int weight = 1;
     boolean shared;
@@ -36,6 +38,7 @@ final class Spec {
         copy.lease = lease;
         copy.maxWait = maxWait;
         copy.maxHold = maxHold;
+        copy.holdAtLeast = holdAtLeast;
         copy.slots = slots;
         copy.weight = weight;
         copy.shared = shared;
@@ -71,6 +74,12 @@ final class Spec {
         }
         if (maxHold != UNSET && extendWhile == null) {
             throw Checks.invalid("maxHold", "needs autoExtend; without it the lease ends the lock");
+        }
+        if (holdAtLeast != UNSET && bound) {
+            throw Checks.invalid("holdAtLeast", "cannot be combined with bound: a bound lock ends with its connection");
+        }
+        if (holdAtLeast > maxHold()) {
+            throw Checks.invalid("holdAtLeast", "must be at most maxHold, which is " + Duration.ofNanos(maxHold()));
         }
         return this;
     }

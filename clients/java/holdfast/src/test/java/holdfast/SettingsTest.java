@@ -72,7 +72,6 @@ class SettingsTest {
         assertNames("addresses", builder::addresses, () -> builder.addresses("a:0"), () -> builder.addresses("a:1,b:2"),
                 () -> builder.addresses("http://a/?token=" + SECRET), () -> builder.addresses("user:" + SECRET + "@a"));
         assertNames("owner", () -> builder.owner("a\tb"), () -> builder.owner("o".repeat(256)));
-        assertNames("owner", () -> DEFAULTS.owner("a\tb"), () -> DEFAULTS.owner("o".repeat(256)));
         assertNames("authToken", () -> builder.authToken(null), () -> builder.authToken(SECRET.repeat(1000)));
         assertNames("authTokenFile", () -> builder.authTokenFile(Path.of(SECRET)), () -> builder.authTokenFile(files));
     }
