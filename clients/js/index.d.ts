@@ -30,7 +30,7 @@ export class Client {
   /** Takes the lock on `key`, waiting in line for it. Rejects with NOT_ACQUIRED after `waitMs`. */
   acquire(key: string, options?: AcquireOptions): Promise<Lock>;
 
-  /** Takes the lock on `key` if it is free now; else resolves with null. */
+  /** Takes the lock on `key` if it is free now; else resolves with null, as it does if the grant ended before it arrived. */
   tryAcquire(key: string, options?: Omit<AcquireOptions, "waitMs">): Promise<Lock | null>;
 
   /**
@@ -67,6 +67,9 @@ export class Client {
    * `work` returns; rejects with LOST if the lock ended before `work` did. Whatever may only run under the lock should end
    * with `lock.signal`, which also aborts with the signal of the options.
    *
+   * If only the release fails, it still resolves: the client emits "abandoned", and the lease ends the lock. An error of `work`
+   * takes precedence over a loss, but one whose `cause` is the reason of `lock.signal` is replaced by that reason.
+   *
    * A generator function as `work` is a TypeError. An iterator that `work` returns runs without the lock.
    */
   withLock<T>(key: string, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
@@ -74,7 +77,8 @@ export class Client {
 
   /**
    * Leader election: runs `work` whenever this client is the one that holds `key`, which is extended by itself, and stands
-   * again after a loss. Settles as `work` does once that has ended under the lock, or when the signal of the options aborts.
+   * again after a loss. Settles as `work` does once that has ended under the lock. The signal of the options ends the
+   * campaign and aborts `lock.signal`, but running work is awaited.
    */
   lead<T>(key: string, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
   lead<T>(key: string, options: AcquireOptions | undefined, work: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
@@ -128,6 +132,51 @@ interface Events extends ClientEvents, Record<"error" | "newListener" | "removeL
 type Listener<Detail> = (detail: Detail, ...rest: any[]) => void;
 export {}; // keeps those two private
 
+/**
+ * Tries to acquire `key`, runs `work` while it extends the lease, releases the lock, and resolves with what happened. It does
+ * not wait unless `waitMs` is set.
+ *
+ * It rejects with the error of `work` unchanged, also if that is about another lock, or if this lock was lost too. If the error
+ * is only this lock's LOST, or an AbortError caused by that, the outcome is "lost". It also rejects for invalid arguments,
+ * refusals such as UNAUTHORIZED and MISMATCH, and if the client is closed or the signal aborts before `work` starts.
+ *
+ * "unavailable", "lost" and a failed release each emit a process warning named HoldfastWarning.
+ *
+ * @param client may come from another copy of this package, but cannot be a mock
+ */
+export function tryWithLock<T>(client: Client, key: string, work: (lock: Lock) => T | PromiseLike<T>): Promise<TryWithLockResult<T>>;
+export function tryWithLock<T>(
+  client: Client,
+  key: string,
+  options: TryWithLockOptions | undefined,
+  work: (lock: Lock) => T | PromiseLike<T>,
+): Promise<TryWithLockResult<T>>;
+
+export interface TryWithLockOptions extends Omit<AcquireOptions, "autoExtend" | "owner"> {
+  /** The longest wait in the queue; Infinity for no limit. Default: 0. */
+  waitMs?: number | undefined;
+  /** As in `AcquireOptions`. Null counts as none, and a number becomes its string. */
+  owner?: string | number | bigint | null | undefined;
+  /**
+   * The key stays held for this long from the grant, so that no other host repeats a scheduled job, even if the work throws or
+   * the process crashes. The call does not wait for that, and the work's own release overrides it. At most `maxHoldMs` and
+   * the server's maximum lease; not with `bound`. Default: 0.
+   */
+  holdAtLeastMs?: number | undefined;
+}
+
+/**
+ * - done: the work returned under the lock, even if the release then failed
+ * - busy: the work has not run, because a node responded that it did not grant the key
+ * - unavailable: the work has not run, because of an outage or a server limit, or because the grant ended before it could start
+ * - lost: the lock ended before the work did
+ *
+ * `get` returns the value of the work, or throws `error`.
+ */
+export type TryWithLockResult<T> =
+  | { readonly outcome: "done"; readonly error: null; get(): T }
+  | { readonly outcome: "busy" | "unavailable" | "lost"; readonly error: HoldfastError; get(): T };
+
 /** A lock that was granted. */
 export class Lock {
   private constructor();
@@ -149,7 +198,11 @@ export class Lock {
   /** For how long the lock is surely held if nothing is done; 0 once it has ended. */
   get remainingMs(): number;
 
-  /** Aborts when the lock is released or lost; `signal.reason` is the HoldfastError that says which. */
+  /**
+   * Aborts with a HoldfastError as its reason: RELEASED when a release begins, or LOST, also at `maxHoldMs` and when the client
+   * is closed. In `withLock`, `tryWithLock` and `lead` it also aborts with the signal of the options, and has that one's reason.
+   * The lock then stays held until the work ends.
+   */
   get signal(): AbortSignal;
 
   /**
@@ -227,16 +280,19 @@ export interface AcquireOptions {
   resize?: boolean | undefined;
   /** Up to 256 bytes of text that others see with `holders` and `follow`, such as this program's address. Default: none. */
   value?: string | undefined;
-  /** The label shown with this lock, such as a request ID, up to 255 bytes. Default: the client's. */
+  /**
+   * The label shown with this lock, such as a request ID. Control characters and lone surrogates become "_", and it is
+   * truncated to 255 bytes. Default: the client's.
+   */
   owner?: string | undefined;
   /**
    * The server frees the key when its reattach grace has passed after the connection ends, instead of at the end of the
    * lease. The lock is lost when its node has not responded for 4/5 of that grace. Default: false.
    */
   bound?: boolean | undefined;
-  /** Ends the wait; the promise is rejected with its reason. */
+  /** Ends the wait; the promise is rejected with its reason. Once work runs, it only aborts `lock.signal`. */
   signal?: AbortSignal | undefined;
-  /** Called once if the lock ends without having been released. */
+  /** Called once if the lock ends without having been released, but not if only its release finds that out. */
   onLost?: ((error: HoldfastError) => void) | undefined;
   /**
    * Called when others wait for the key, so that a long holder can give way; not again before a promise that it returns has
@@ -309,7 +365,7 @@ export interface ClientEvents {
   disconnect: { address: string; node: string; error: Error };
   /** Another node is the active. */
   active: { node: string };
-  /** A lock was lost. */
+  /** A lock was lost. It is not emitted if only the release finds that out. */
   lost: HoldfastError;
   /** A lock that nobody wants any more could not be given back: its lease will end it. */
   abandoned: Error;
@@ -317,7 +373,10 @@ export interface ClientEvents {
   warning: HoldfastError;
 }
 
-/** Every error that the client reports by itself; wrong arguments are a TypeError or RangeError with INVALID_ARGUMENT. */
+/**
+ * Every error that the client reports by itself; wrong arguments are a TypeError or RangeError with INVALID_ARGUMENT.
+ * `instanceof HoldfastError` also matches the errors of another copy of this package.
+ */
 export class HoldfastError extends Error {
   /** For mocks. */
   constructor(
@@ -327,7 +386,7 @@ export class HoldfastError extends Error {
   );
 
   /**
-   * - NOT_ACQUIRED: a node was asked and did not grant the key in time
+   * - NOT_ACQUIRED: the key was not granted in time; `cause` is set if that was due to an outage, or to a grant that ended early
    * - LOST: the lock ended without its owner's release; `reason` says why
    * - RELEASED: the lock was released before
    * - NO_ACTIVE: no node that serves could be reached; the message lists them

@@ -48,7 +48,8 @@ export async function extend(core, grant, { leaseMs, atLeast, signal }) {
   try {
     const reply = await trip.repeat((connection) => {
       if (atLeast && !connection.hasOptions) throw tooOldError(key, connection.name);
-      return trip.response(connection, connection.send({ op: "E", key, token, leaseMs, options: atLeast ? AT_LEAST : 0 }, () => {}));
+      const request = { op: "E", key, token, leaseMs: core.floors.clamp(token, leaseMs, connection), options: atLeast ? AT_LEAST : 0 };
+      return trip.response(connection, connection.send(request, () => {}));
     });
     if (reply.status !== "E") throw lostError(key, Number(token), "denied");
     return reply.leaseMs ?? 0;

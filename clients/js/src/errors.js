@@ -30,6 +30,21 @@ export class HoldfastError extends Error {
 
 Object.defineProperty(HoldfastError.prototype, "name", { value: "HoldfastError", configurable: true, writable: true });
 
+// A program can have several copies of this package, so `instanceof` looks for a symbol that they all share.
+const BRAND = Symbol.for("holdfast.HoldfastError");
+Object.defineProperty(HoldfastError.prototype, BRAND, { value: true });
+Object.defineProperty(HoldfastError, Symbol.hasInstance, {
+  /**
+   * @this {Function} HoldfastError, or a subclass, which matches only its own instances
+   * @param {unknown} value
+   */
+  value(value) {
+    if (this !== HoldfastError) return Function.prototype[Symbol.hasInstance].call(this, value);
+    return Object.getPrototypeOf(Object(value))?.[BRAND] === true;
+  },
+  configurable: true,
+});
+
 /** Why a lock can be lost, and how that is told. */
 const REASONS = {
   expired: "its lease ran out",

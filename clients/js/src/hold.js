@@ -1,5 +1,5 @@
 import { Binding } from "./binding.js";
-import { after, Alarm, now } from "./clock.js";
+import { after, Alarm, now, runningTime } from "./clock.js";
 import { HoldfastError, lostError, tooOldError } from "./errors.js";
 import { Hints } from "./hints.js";
 import { Lease } from "./lease.js";
@@ -255,7 +255,9 @@ export class Hold {
       outcome = await this.#core.release(this.#request, this.#token, { unsure: this.#unsure, delayMs });
     } catch (error) {
       this.#lease.drop(delayMs);
-      if (/** @type {HoldfastError} */ (error).serverCode === BAD_ARGUMENT) this.#delayMs = 0; // above the maximum lease
+      if (/** @type {HoldfastError} */ (error).serverCode === BAD_ARGUMENT) { // above the maximum lease
+        this.#delayMs = this.#core.floors.remainingMs(this.#token);
+      }
       this.#unsure = true;
       this.#release = null;
       throw error;
@@ -334,6 +336,17 @@ export class Hold {
 
   // Extensions.
 
+  /** Makes the lease cover `holdAtLeastMs`, and keeps later requests from shortening that. */
+  async setFloor() {
+    const { holdAtLeastMs, signal } = this.#order;
+    const request = this.#request;
+    const deadline = runningTime() + this.#core.settings.releaseRetryMs;
+    const leaseMs = Math.max(holdAtLeastMs, this.#lease.lengthMs); // a shorter one could become the renewal margin
+    await this.extend(leaseMs, signal, { atLeast: true, deadline });
+    this.#request = request; // automatic extensions keep the acquire's lease
+    this.#core.floors.raise(this.#token, this.received + holdAtLeastMs);
+  }
+
   /**
    * @param {number} leaseMs
    * @param {AbortSignal | undefined} signal
@@ -370,6 +383,7 @@ export class Hold {
    */
   #sendExtension(connection, leaseMs, shorten) {
     const time = now();
+    leaseMs = this.#core.floors.clamp(this.#token, leaseMs, connection);
     const wantedMs = leaseMs || connection.welcome.defaultLeaseMs || 0;
     const leftMs = Math.max(Math.ceil(this.#lease.maxUntil - time), 1);
     const plain = shorten || !connection.hasOptions;

@@ -17,6 +17,11 @@ export const CLIENT_OPTIONS = [
   "owner", "authToken", "tls", "reconnectMs", "releaseRetryMs", "pingIntervalMs", "pingTimeoutMs", "boundGraceMs",
   "follow", "patience",
 ];
+const ACQUIRE_OPTIONS = [
+  "leaseMs", "waitMs", "shared", "slots", "autoExtend", "maxHoldMs", "bound", "ticket", "signal", "onContended", "onLost",
+  "resize", "value", "weight", "owner",
+];
+const TRY_OPTIONS = [...ACQUIRE_OPTIONS, "holdAtLeastMs"];
 
 /**
  * `ip` is the one of the host's to dial. With `instance`, only that process is accepted there, or another of `cluster`.
@@ -227,6 +232,24 @@ function checkText(what, text, least, most) {
 }
 
 /**
+ * The owner of one acquire often comes from a request header, so it is made valid instead of being refused.
+ *
+ * @param {Record<string, any>} options
+ * @returns {string}
+ */
+function readOwner({ owner }) {
+  if (owner === undefined || owner === null) return "";
+  if (!["string", "number", "bigint"].includes(typeof owner)) {
+    throw invalid("owner", `${show(owner)}; must be a string, a number or null`, TypeError);
+  }
+  const text = String(owner).replace(/[\u0000-\u001F\u007F\p{Surrogate}]/gu, "_");
+  if (Buffer.byteLength(text) <= MAX_OWNER_BYTES) return text;
+  const bytes = Buffer.alloc(MAX_OWNER_BYTES);
+  const length = bytes.write(text, 0); // only whole characters
+  return bytes.toString("utf8", 0, length);
+}
+
+/**
  * Its errors do not quote the value, which must stay out of logs.
  *
  * @param {Record<string, any>} options
@@ -296,6 +319,7 @@ export function readDelay(options) {
  * @property {string} owner empty = the client's
  * @property {boolean} autoExtend
  * @property {number} maxHoldMs Infinity = no bound
+ * @property {number} holdAtLeastMs 0 = none
  * @property {boolean} bound
  * @property {Uint8Array | undefined} ticket
  * @property {AbortSignal | undefined} signal
@@ -306,20 +330,19 @@ export function readDelay(options) {
 /**
  * @param {string} key
  * @param {unknown} given
- * @param {{ leading?: boolean }} how leading: extended by itself, without a longest hold unless one is given
+ * @param {{ leading?: boolean, trying?: boolean }} how leading: extended by itself, without a longest hold unless one is given;
+ * trying: for tryWithLock
  * @returns {Order}
  */
-export function readAcquireOptions(key, given, { leading = false } = {}) {
+export function readAcquireOptions(key, given, { leading = false, trying = false } = {}) {
   readKey(key);
-  const options = checkNames(given, [
-    "leaseMs", "waitMs", "shared", "slots", "autoExtend", "maxHoldMs", "bound", "ticket", "signal", "onContended", "onLost",
-    "resize", "value", "weight", "owner",
-  ]);
+  const options = checkNames(given, trying ? TRY_OPTIONS : ACQUIRE_OPTIONS);
   const shared = readTyped(options, "shared", "boolean", false);
   const slots = readNumber(options, "slots", 1, 65535, 1);
   const weight = readNumber(options, "weight", 1, MAX_WEIGHT, 1);
   const resize = readTyped(options, "resize", "boolean", false);
-  const autoExtend = readTyped(options, "autoExtend", "boolean", leading);
+  const autoExtend = readTyped(options, "autoExtend", "boolean", leading || trying);
+  if (trying && !autoExtend) throw invalid("autoExtend", "false; tryWithLock always extends, until maxHoldMs");
   if (!Number.isInteger(slots)) throw invalid("slots", `${slots}; must be a whole number`);
   if (shared && slots > 1) throw invalid("slots", `${slots} together with shared: a semaphore has no shared mode`);
   if (!Number.isInteger(weight)) throw invalid("weight", `${weight}; must be a whole number`);
@@ -329,13 +352,16 @@ export function readAcquireOptions(key, given, { leading = false } = {}) {
   if (options.maxHoldMs !== undefined && !autoExtend) {
     throw invalid("maxHoldMs", "needs autoExtend; without it the lease ends the lock");
   }
+  const maxHoldMs = readNumber(options, "maxHoldMs", 1, Infinity, autoExtend && !leading ? DAY_MS : Infinity);
+  const holdAtLeastMs = readMs(options, "holdAtLeastMs", 0);
+  if (holdAtLeastMs > Math.ceil(maxHoldMs)) throw invalid("holdAtLeastMs", `${holdAtLeastMs} is more than maxHoldMs, which is ${maxHoldMs}`);
+  if (holdAtLeastMs > 0 && options.bound) throw invalid("holdAtLeastMs", "not together with bound; a bound lock ends with its connection");
   return {
-    key, shared, slots, weight, resize, autoExtend,
+    key, shared, slots, weight, resize, autoExtend, maxHoldMs, holdAtLeastMs,
     value: readValue(options),
-    owner: options.owner === undefined ? "" : checkText("owner", readTyped(options, "owner", "string", ""), 0, MAX_OWNER_BYTES),
+    owner: readOwner(options),
     leaseMs: readMs(options, "leaseMs", 0),
-    waitMs: options.waitMs === Infinity ? Infinity : readMs(options, "waitMs", Infinity),
-    maxHoldMs: readNumber(options, "maxHoldMs", 1, Infinity, autoExtend && !leading ? DAY_MS : Infinity),
+    waitMs: options.waitMs === Infinity ? Infinity : readMs(options, "waitMs", trying ? 0 : Infinity),
     bound: readTyped(options, "bound", "boolean", false),
     ticket: readTicket(options),
     signal: readSignal(options),

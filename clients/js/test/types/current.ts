@@ -1,6 +1,6 @@
 // Working code that must compile under the settings of `tsc --init`, with and without the types of Node.
 
-import { Client, type AcquireOptions, type ClientEvents, type ClientOptions } from "holdfast";
+import { Client, tryWithLock, type AcquireOptions, type ClientEvents, type ClientOptions } from "holdfast";
 
 /** Every option, with the value undefined. */
 type Unset<Options> = Record<keyof Options, undefined>;
@@ -12,6 +12,7 @@ export async function passUnset(acquire: Unset<AcquireOptions>, options: Unset<C
   await client.tryAcquire("jobs", acquire);
   await client.acquireAll(["jobs"], acquire);
   await client.withLock("jobs", acquire, () => {});
+  await tryWithLock(client, "jobs", { ...acquire, holdAtLeastMs: undefined }, () => {});
   await client.lead("jobs", acquire, () => {});
   await lock.extend(undefined, { signal });
   await client.extend("jobs", 1, undefined, { signal });

@@ -1,6 +1,6 @@
 // Compiled without the types of Node: whoever uses the client need not have them.
 
-import { Client, HoldfastError, type AcquireOptions, type Holders, type Lock } from "../../index.js";
+import { Client, HoldfastError, tryWithLock, type AcquireOptions, type Holders, type Lock } from "../../index.js";
 
 const options: AcquireOptions = { leaseMs: 30_000, waitMs: 10_000, onLost: ({ reason }) => reason === "expired" };
 
@@ -41,6 +41,19 @@ export async function weigh(client: Client): Promise<readonly number[]> {
 /** A test double that was written before there were weights. */
 export const fakeHolders: Client["holders"] = async (): Promise<Holders> =>
   Object.assign([{ owner: "me", value: "", slot: 0, token: 1, remainingMs: 1 }], { total: 1, slots: 2, shared: false });
+
+export async function handle(client: Client, headers: { get(name: string): string | null }): Promise<number> {
+  const result = await tryWithLock(client, "jobs", { owner: headers.get("id"), holdAtLeastMs: 1000 }, async ({ token }) => token);
+  // @ts-expect-error: it may be null
+  result.error.message;
+  if (result.outcome !== "done") return result.error.code.length;
+  await tryWithLock(client, "jobs", options, () => {});
+  // @ts-expect-error: it always extends
+  await tryWithLock(client, "jobs", { autoExtend: false }, () => {});
+  // @ts-expect-error: only tryWithLock has that option
+  await client.withLock("jobs", { holdAtLeastMs: 1000 }, () => {});
+  return result.get() + (await tryWithLock(client, "jobs", () => "text")).get().length;
+}
 
 export function explain(error: unknown): string {
   if (!(error instanceof HoldfastError)) return String(error);
