@@ -283,7 +283,7 @@ export interface AcquireOptions {
   value?: string | undefined;
   /**
    * The label shown with this lock, such as a request ID. Control characters and lone surrogates become "_", and it is
-   * truncated to 255 bytes. Default: the client's.
+   * truncated to 255 bytes. At run time, null and numbers are accepted as in `TryWithLockOptions`. Default: the client's.
    */
   owner?: string | undefined;
   /**

@@ -115,7 +115,9 @@ class Acquisition {
     const began = runningTime();
     // It is for the queue: however short it is, a client that has just been made may connect.
     if (this.#until === Infinity && this.#order.waitMs > 0) this.#until = this.#trip.deadline = began + this.#order.waitMs;
-    if (began >= this.#until) throw this.#notGranted();
+    if (began >= this.#until) {
+      throw this.#notGrantedInOutage(new HoldfastError("NO_ACTIVE", "no active node: the wait ended before the request could be retried"));
+    }
     if (!connection.hasHolders && (this.#order.value || this.#order.resize)) {
       return refuseOldNode(this.#trip, connection, this.#order.key, "accept value or resize");
     }
@@ -270,6 +272,11 @@ class Acquisition {
    */
   #explain(error) {
     if (error.code !== "NO_ACTIVE" || !this.#asked || runningTime() < this.#until) return error;
-    return Object.assign(this.#notGranted(undefined, `: ${error.message}`), { cause: error });
+    return this.#notGrantedInOutage(error);
+  }
+
+  /** @param {HoldfastError} cause */
+  #notGrantedInOutage(cause) {
+    return Object.assign(this.#notGranted(undefined, `: ${cause.message}`), { cause });
   }
 }

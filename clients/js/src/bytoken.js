@@ -48,6 +48,7 @@ export async function extend(core, grant, { leaseMs, atLeast, signal }) {
   try {
     const reply = await trip.repeat((connection) => {
       if (atLeast && !connection.hasOptions) throw tooOldError(key, connection.name);
+      /** @type {import("./wire.js").Request} */
       const request = { op: "E", key, token, leaseMs: core.floors.clamp(token, leaseMs, connection), options: atLeast ? AT_LEAST : 0 };
       return trip.response(connection, connection.send(request, () => {}));
     });
