@@ -1,4 +1,4 @@
-import { HoldfastError } from "holdfast";
+import { tryWithLock } from "holdfast";
 
 /** Writes one invoice at a time for each customer. */
 export class Billing {
@@ -18,22 +18,14 @@ export class Billing {
    * @returns {Promise<number>} the HTTP status of the response
    */
   async bill(customer, requestId) {
-    const options = { leaseMs: 15_000, autoExtend: true, maxHoldMs: 60_000, waitMs: this.waitMs, owner: requestId };
-    let written = false;
+    const options = { leaseMs: 15_000, maxHoldMs: 60_000, waitMs: this.waitMs, owner: requestId };
     try {
-      await this.locks.withLock(`customers/${customer}`, options, async (lock) => {
-        await this.writeInvoice(customer, lock.token, lock.signal); // the signal aborts if the lock is lost
-        written = true;
-      });
-      return 200;
-    } catch (error) {
+      const { outcome } = await tryWithLock(this.locks, `customers/${customer}`, options,
+        (lock) => this.writeInvoice(customer, lock.token, lock.signal)); // the signal aborts if the lock is lost
+      return { done: 200, busy: 409, unavailable: 503, lost: 500 }[outcome];
+    } catch (error) { // the work's own error, or a refusal such as a wrong auth token
       console.warn(`request ${requestId}: ${error}`);
-      if (!(error instanceof HoldfastError)) return 500;
-      const { code, cause } = error;
-      if (code === "LOST") return 500;
-      if (written) return 200; // only the release has failed
-      if (code === "NO_ACTIVE" || (cause instanceof HoldfastError && cause.code === "NO_ACTIVE")) return 503;
-      return code === "NOT_ACQUIRED" ? 409 : 500;
+      return 500;
     }
   }
 }

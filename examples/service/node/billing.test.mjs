@@ -20,6 +20,13 @@ test("a busy customer", async () => {
   assert.equal(await billing.bill("42", "request-1"), 409);
 });
 
+test("the work needs a second lock, which is busy", async () => {
+  const locks = server.client();
+  const billing = new Billing(locks, () => locks.withLock("stock", { waitMs: 0 }, () => {}));
+  await server.client().acquire("stock");
+  assert.equal(await billing.bill("42", "request-1"), 500);
+});
+
 test("a request waits for its customer", async () => {
   const billing = new Billing(server.client(), async (customer, token) => {
     assert.deepEqual(await server.holders("customers/42"), [{ owner: "request-1", token }]);

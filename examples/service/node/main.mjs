@@ -22,8 +22,7 @@ const billing = new Billing(Client.fromEnv(), writeInvoice);
 
 const server = createServer(async ({ method, url, headers }, response) => {
   const customer = /^POST \/bill\/([\w-]{1,64})$/.exec(`${method} ${url}`)?.[1];
-  const header = String(headers["x-request-id"] ?? "");
-  const requestId = /^[\w-]{1,64}$/.test(header) ? header : randomUUID();
+  const requestId = String(headers["x-request-id"] || randomUUID());
   response.statusCode = customer ? await billing.bill(customer, requestId) : 404;
   if (!server.listening) response.setHeader("Connection", "close");
   response.end();
