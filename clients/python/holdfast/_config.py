@@ -15,6 +15,7 @@ from datetime import timedelta
 from typing import NamedTuple
 
 from . import _wire
+from ._label import Label, encode_label
 from ._observe import Observer
 from ._version import __version__
 
@@ -213,7 +214,7 @@ def make_wish(
     value: str,
     resize: bool,
     weight: int,
-    owner: str | None,
+    owner: Label | None,
 ) -> Wish:
     """Checks the arguments of a lock. The ValueError says which is wrong."""
     raw_key = _wire.check_text("key", key, _wire.MAX_KEY, least=1)
@@ -247,7 +248,7 @@ def make_wish(
     if raw_value:
         flags |= _wire.VALUE
     lease_ms = 0 if lease is None else milliseconds("lease", lease)
-    raw_owner = b"" if owner is None else _wire.check_text("owner", owner, _wire.MAX_OWNER)
+    raw_owner = encode_label(owner)
     return Wish(key, raw_key, lease_ms, flags, slots, ticket or b"", auto_extend, max_hold, False, raw_value, weight, raw_owner)
 
 

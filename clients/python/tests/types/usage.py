@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import os
 import ssl
+import uuid
 from collections.abc import Awaitable, Coroutine
 from datetime import timedelta
 from typing import Any, Literal, assert_type
@@ -22,6 +23,8 @@ class MyAsync(holdfast.AsyncClient):
 def options(context: ssl.SSLContext, wait: float | None) -> None:
     holdfast.Client(("a", "b"), owner=os.environ.get("OWNER"), tls=context, reconnect=timedelta(seconds=1), observer=print)
     holdfast.Client.from_env(addresses="a").lock("k", lease=1, wait=wait, on_lost=lambda lock: lock.key)
+    for owner in "a", 1, uuid.uuid4(), None:
+        holdfast.Client().lock("k", owner=owner)
     assert_type(holdfast.__version__.upper(), str)
 
 
