@@ -4,7 +4,6 @@ import os
 import re
 import signal
 import urllib.request
-import uuid
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import holdfast
@@ -34,9 +33,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         route = re.fullmatch(f"/bill/({VALID_ID})", self.path)
-        request_id = self.headers.get("X-Request-ID", "")
-        if not re.fullmatch(VALID_ID, request_id):
-            request_id = str(uuid.uuid4())
+        request_id = self.headers.get("X-Request-ID")
         self.send_response(billing.bill(route[1], request_id) if route else 404)
         self.end_headers()
 

@@ -21,6 +21,22 @@ def test_busy_customer(holdfast_server):
         assert billing.bill("42", "request-1") == 409
 
 
+def test_busy_inner_lock(holdfast_server):
+    def reserve_stock(customer, token):
+        with billing.locks.lock("stock", wait=0):
+            pass
+
+    billing = Billing(holdfast_server.client(), reserve_stock)
+    with holdfast_server.client().lock("stock"):
+        assert billing.bill("42", "request-1") == 500  # not 409: the work has begun
+
+
+def test_any_request_id(holdfast_server):
+    billing = Billing(holdfast_server.client(), write_nothing)
+    for request_id in None, "a\tb", "a" * 256:
+        assert billing.bill("42", request_id) == 200
+
+
 def test_request_waits_for_its_customer(holdfast_server):
     def check_holder(customer, token):
         assert holdfast_server.holders("customers/42") == [("request-1", token)]
