@@ -43,7 +43,7 @@ func TestPythonTypes(t *testing.T) {
 	})
 	t.Run("mypy", func(t *testing.T) {
 		mypy := harness.PinnedRuntime(t, "python-newest").Program(t, "mypy")
-		runInPythonClientDir(t, nil, append([]string{mypy, "--strict", "--cache-dir=" + t.TempDir()}, public...)...)
+		runInPythonClientDir(t, nil, append([]string{mypy, "--strict", "--cache-dir=" + t.TempDir(), "../../examples/testing/python"}, public...)...)
 	})
 	t.Run("pyright", func(t *testing.T) {
 		python, node := harness.PinnedRuntime(t, "python-newest").Program(t, "python3"), harness.PinnedRuntime(t, "node-newest")
@@ -66,14 +66,23 @@ func TestPythonClient(t *testing.T) {
 // frameworkTests matches the tests that import the libraries of tools/runtimes/libraries.txt.
 const frameworkTests = "tests/test_frameworks*.py"
 
+// sampleTests also needs tools/runtimes/tools.txt, which only the newest Python has.
+const sampleTests = "tests/test_frameworks_samples.py"
+
+func TestPythonFrameworkSamples(t *testing.T) {
+	t.Parallel()
+	runPythonTests(t, harness.PinnedRuntime(t, "python-newest"), []string{sampleTests})
+}
+
 func TestPythonFrameworks(t *testing.T) {
 	t.Parallel()
 	harness.Need(t, "redis-server")
+	files := slices.DeleteFunc(pythonFiles(t, frameworkTests), func(file string) bool { return file == sampleTests })
 	for _, python := range harness.Runtimes(t, "python") {
 		if python.System() || python.Name == "python-free-threaded" { // gevent needs the GIL
 			continue
 		}
-		t.Run(python.Name, func(t *testing.T) { runPythonTests(t, python, pythonFiles(t, frameworkTests)) })
+		t.Run(python.Name, func(t *testing.T) { runPythonTests(t, python, files) })
 	}
 }
 
