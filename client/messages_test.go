@@ -121,6 +121,32 @@ func TestWaitThatEndsBetweenTriesKeepsTheRefusal(t *testing.T) {
 	})
 }
 
+// No node has said that the key is taken.
+func TestWaitThatEndsBetweenTriesIsAnOutage(t *testing.T) {
+	for name, prepare := range map[string]func(h *harness){
+		"dropped": func(h *harness) {
+			h.nodes[0].SetHook(onFirstRequest(wire.OpAcquire, func(c *fakeserver.Conn, _ *wire.Request) { c.Cut() }))
+		},
+		"redirected": func(h *harness) { h.replyToAll(wire.OpAcquire, wire.Reply{Status: wire.StatusMoved}) },
+		"not sent":   func(h *harness) { h.nodes[0].CutAll() },
+	} {
+		inBubble(t, 1, func(h *harness) {
+			c := h.dial()
+			n := c.pickConn()
+			prepare(h)
+			synctest.Wait()
+			a := acquisition{c: c, key: "jobs", spec: acquireSpec{wait: time.Second}, retry: c.newRetry(h.Context())}
+			a.begin()
+			if res, err := a.try(n, c.clock.now()); err != nil || res.isFinal() {
+				h.Fatalf("%s: the first try gave %+v, %v", name, res, err)
+			}
+			if _, err := a.try(n, a.waitDeadline); !errors.Is(err, ErrNoActive) {
+				h.Errorf("%s: %v", name, err)
+			}
+		})
+	}
+}
+
 func TestEachUnavailableTryIsAnEvent(t *testing.T) {
 	for code, want := range map[wire.Code]int{wire.CodeUnavailable: 2, wire.CodeLimit: 0} {
 		inBubble(t, 1, func(h *harness) {
