@@ -2,12 +2,12 @@
 //
 //	c, err := client.New([]string{"10.0.0.1:7620", "10.0.0.2:7620", "10.0.0.3:7620"})
 //	…
-//	lock, err := c.Acquire(ctx, "reports/daily", client.WithLease(30*time.Second), client.WithAutoExtend())
-//	if err != nil {
-//		return err // nothing is held
-//	}
-//	defer lock.Release(ctx)
-//	return writeReport(lock.Context(), lock.Token())
+//	return c.Do(ctx, "reports/daily", func(ctx context.Context, lock *client.Lock) error {
+//		return writeReport(ctx, lock.Token())
+//	}, client.WithLease(30*time.Second), client.WithAutoExtend())
+//
+// [Client.Do] is for work that must run. For a request or a scheduled job, [Client.TryDo]
+// also says whether the work has run.
 //
 // # Locks
 //

@@ -86,19 +86,23 @@ func defaultOwner() string {
 	if err != nil {
 		host = "unknown"
 	}
-	owner := host + "/" + filepath.Base(os.Args[0])
-	clean := func(r rune) rune {
-		if wire.CheckText([]byte(string(r))) != nil {
+	pid := ":" + strconv.Itoa(os.Getpid())
+	return cleanOwner(host+"/"+filepath.Base(os.Args[0]), wire.MaxOwnerBytes-len(pid)) + pid
+}
+
+// cleanOwner turns text into a valid owner label of at most maxBytes.
+func cleanOwner(text string, maxBytes int) string {
+	replaceControl := func(r rune) rune {
+		if r < ' ' || r == 0x7F {
 			return '_'
 		}
 		return r
 	}
-	owner = strings.ToValidUTF8(strings.Map(clean, owner), "_")
-	pid := ":" + strconv.Itoa(os.Getpid())
-	if room := wire.MaxOwnerBytes - len(pid); len(owner) > room {
-		owner = strings.ToValidUTF8(owner[:room], "")
+	owner := strings.Map(replaceControl, strings.ToValidUTF8(text, "_"))
+	if len(owner) > maxBytes {
+		return strings.ToValidUTF8(owner[:maxBytes], "") // the cut may split a character
 	}
-	return owner + pid
+	return owner
 }
 
 // WithOwner sets the label shown with this client's locks: at most 255 bytes of UTF-8

@@ -37,6 +37,19 @@ func TestBusyCustomer(t *testing.T) {
 	expectStatus(t, b.bill(t.Context(), "42", "request-1"), 409)
 }
 
+func TestSecondLockIsBusy(t *testing.T) {
+	locks := holdfasttest.New(t).Client()
+	if _, err := locks.Acquire(t.Context(), "stock"); err != nil {
+		t.Fatal(err)
+	}
+	halfWritten := func(ctx context.Context, _ string, _ uint64) error {
+		_, err := locks.TryAcquire(ctx, "stock")
+		return err
+	}
+	b := billing{locks, halfWritten, time.Minute}
+	expectStatus(t, b.bill(t.Context(), "42", "request-1"), 500)
+}
+
 func TestRequestWaitsForItsCustomer(t *testing.T) {
 	server := holdfasttest.New(t)
 	b := billing{server.Client(), func(_ context.Context, _ string, token uint64) error {

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"log"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -33,7 +34,7 @@ func main() {
 func run() error {
 	stopping, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	locks, err := client.NewFromEnv()
+	locks, err := client.NewFromEnv(client.WithLogger(slog.Default()))
 	if err != nil {
 		return err
 	}
@@ -58,14 +59,12 @@ func run() error {
 }
 
 func (b billing) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	customer, requestID := r.PathValue("customer"), r.Header.Get("X-Request-ID")
+	customer := r.PathValue("customer")
 	if !validID.MatchString(customer) {
 		http.NotFound(w, r)
 		return
 	}
-	if !validID.MatchString(requestID) {
-		requestID = rand.Text()
-	}
+	requestID := cmp.Or(r.Header.Get("X-Request-ID"), rand.Text())
 	// If the caller hangs up, the ledger goes on writing, so the lock must stay held.
 	w.WriteHeader(b.bill(context.WithoutCancel(r.Context()), customer, requestID))
 }
