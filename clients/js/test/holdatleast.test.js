@@ -68,7 +68,7 @@ simulated("it counts from the grant", {}, async (client, node) => {
 
 for (const holdAtLeastMs of [1, 20_000]) {
   simulated(`after ${holdAtLeastMs} ms, extensions use the lease`, {}, async (client, node) => {
-    node.delay("A", 1100);
+    node.hook = (request) => request.op !== "E" && setTimeout(() => node.answer(request), 1100); // renewal is due at the grant
     const { outcome } = await tryWithLock(client, "jobs", { ...OPTIONS, holdAtLeastMs }, () => sleep(30_000));
     assert.deepEqual([outcome, node.requests("E").at(-1).leaseMs], ["done", 3000]);
   });

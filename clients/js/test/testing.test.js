@@ -168,5 +168,5 @@ test("a missing or wrong program", async (t) => {
 test("the client does not import it", async (t) => {
   const project = new Project(t, { "main.cjs": `import("holdfast").then(() => console.log(Object.keys(require("holdfast")).join()));` });
   for (const file of ["src/testing.js", "testing.cjs"]) rmSync(join(project.path, "node_modules/holdfast", file));
-  assert.equal(await project.run([process.execPath, "main.cjs"]), "Client,HoldfastError,Lock");
+  assert.equal(await project.run([process.execPath, "main.cjs"]), "Client,HoldfastError,Lock,tryWithLock");
 });
