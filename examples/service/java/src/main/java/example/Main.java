@@ -52,7 +52,7 @@ public final class Main {
         try (exchange) {
             String customer = exchange.getRequestURI().getPath().substring(ROUTE.length());
             String header = exchange.getRequestHeaders().getFirst("X-Request-ID");
-            String requestId = header != null && header.matches(VALID_ID) ? header : UUID.randomUUID().toString();
+            String requestId = header == null || header.isEmpty() ? UUID.randomUUID().toString() : header;
             boolean found = exchange.getRequestMethod().equals("POST") && customer.matches(VALID_ID);
             exchange.sendResponseHeaders(found ? billing.bill(customer, requestId) : 404, -1);
         }

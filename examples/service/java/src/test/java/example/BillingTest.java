@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import holdfast.Grant;
 import holdfast.Holdfast;
+import holdfast.LockOptions;
 import holdfast.junit.HoldfastExtension;
 import holdfast.junit.TestServer;
 import java.time.Duration;
@@ -24,6 +25,14 @@ class BillingTest {
     void busyCustomer(TestServer server) throws Exception {
         Billing billing = new Billing(server.client(), (customer, token) -> {}, Duration.ZERO);
         server.client().withLock("customers/42", other -> assertEquals(409, billing.bill("42", "request-1")));
+    }
+
+    @Test
+    void busyInnerLock(TestServer server) throws Exception {
+        Holdfast locks = server.client();
+        LockOptions noWait = LockOptions.defaults().maxWait(Duration.ZERO);
+        Billing billing = new Billing(locks, (customer, token) -> locks.withLock("stock", noWait, grant -> {}), Duration.ZERO);
+        server.client().withLock("stock", other -> assertEquals(500, billing.bill("42", "request-1")));
     }
 
     @Test
