@@ -200,6 +200,7 @@ soak: setup ## long runs with a fresh seed, hours: every test, the clients on ev
 	TEST_ALONE=1 go test ./internal/test/e2e -run '^TestAttacks$$' -attack 30s -count=1 -v -timeout 1h
 	go test -race ./internal/test/e2e -run '^TestSixtyFourClientsOnEightKeys$$' -stress 1m -count=1 -v
 	go test ./internal/test/e2e -run '^TestJavaRelease$$/shutdowns' -shutdowns 20 -count=1 -v -timeout 30m
+	go test ./internal/test/e2e -tags kotlin -run '^TestJavaFromKotlin$$' -count=1 -v -timeout 30m
 	$(MAKE) test-release
 	go -C deploy/check test -tags release -run '^TestDemoWithComposeV2$$' -count=1 -v
 	GOCACHE=$$(go env GOCACHE) XDG_CACHE_HOME=$(CURDIR)/bin/no-runtimes $(MAKE) generated
@@ -231,7 +232,7 @@ format:
 
 vet:
 	go vet ./...
-	go vet -tags faults,machines ./...
+	go vet -tags faults,kotlin,machines ./...
 	$(TOOL) staticcheck ./...
 	go -C deploy/check vet -tags kubernetes,release ./...
 	go vet tools/packages/notices/main.go

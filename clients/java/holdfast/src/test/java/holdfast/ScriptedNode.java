@@ -25,12 +25,16 @@ final class ScriptedNode implements AutoCloseable {
     final AtomicInteger accepted = new AtomicInteger();
     final AtomicInteger ended = new AtomicInteger();
     final AtomicInteger hellos = new AtomicInteger();
+    final AtomicInteger ignored = new AtomicInteger();
     final AtomicInteger releases = new AtomicInteger();
     final BlockingQueue<Callable<Void>> withheld = new LinkedBlockingQueue<>(); // each sends a grant
     final BlockingQueue<String> refusals = new LinkedBlockingQueue<>(); // each is the message of an acquire that is not allowed
     volatile boolean withholds;
     volatile boolean pongs = true;
     volatile long token = 5;
+    volatile int leaseMillis = 600_000;
+    volatile int extendError; // the code with which it refuses extensions, or 0 to respond "not held"
+    volatile boolean ignoresExtensions;
     volatile String cluster;
     volatile String redirect; // null if it is active, and otherwise the address of n2, or empty
     volatile SSLContext tls;
@@ -111,7 +115,11 @@ final class ScriptedNode implements AutoCloseable {
         } else if (op == 'A' && withholds) {
             withheld.add(() -> send(socket, "AA", id, key, token, 600_000));
         } else if (op == 'A') {
-            send(socket, "AA", id, key, token, 600_000);
+            send(socket, "AA", id, key, token, leaseMillis);
+        } else if (op == 'E' && ignoresExtensions) {
+            ignored.incrementAndGet();
+        } else if (op == 'E' && extendError != 0) {
+            send(socket, "EX", id, key, (short) extendError, "refused");
         } else if (op != 'P' || pongs) {
             send(socket, op == 'P' ? "PP" : op + "N", id, key);
         }

@@ -71,6 +71,7 @@ class HoldfastLockRegistryTest {
             assertRefused("lockKey", () -> new HoldfastLockRegistry(holdfast).obtain(7));
             assertRefused("key", () -> new HoldfastLockRegistry(holdfast, "a\n"));
             assertRefused("maxWait", () -> new HoldfastLockRegistry(holdfast, "", LockOptions.defaults().maxWait(Duration.ZERO)));
+            assertRefused("holdAtLeast", () -> new HoldfastLockRegistry(holdfast, "", LockOptions.defaults().holdAtLeast(Duration.ofMinutes(1))));
         }
     }
 
