@@ -20,6 +20,11 @@
       <artifactId>holdfast</artifactId>
       <version>${project.version}</version>
     </dependency>
+    <dependency>
+      <groupId>holdfast</groupId>
+      <artifactId>holdfast</artifactId>
+      <type>test-jar</type>
+    </dependency>
     <!-- This replaces the parent's JUnit 6, with which examples/service/java tests the extension. -->
     <dependency>
       <groupId>org.junit.jupiter</groupId>

@@ -23,7 +23,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 class MockitoTest {
     @ParameterizedTest
-    @ValueSource(classes = {FencedLock.class, FencedReadWriteLock.class, Follower.class, Grants.class, HoldfastBuilder.class})
+    @ValueSource(classes = {FencedLock.class, FencedReadWriteLock.class, Follower.class, Grants.class, Holdfast.Result.class, HoldfastBuilder.class})
     void typeCanBeMocked(Class<?> type) {
         assertTrue(mockingDetails(mock(type)).isMock());
     }
