@@ -86,6 +86,16 @@ class AtANode(NodeTest, unittest.IsolatedAsyncioTestCase):
                 await self.call(client, self.fail, hold_at_least=86_401, max_hold=math.inf)
             self.assertFalse(self.threads.locked(self.key))
 
+    def test_a_close_between_the_grant_and_the_work_is_raised(self) -> None:
+        enter = holdfast.Lock.__enter__
+
+        def enter_and_close(lock: holdfast.Lock) -> None:
+            enter(lock)
+            self.threads.close()
+
+        with mock.patch.object(holdfast.Lock, "__enter__", enter_and_close):
+            self.assertRaises(holdfast.ClosedError, self.threads.try_with_lock, self.key, self.fail)
+
     def test_a_job_that_raises_runs_on_one_of_three_hosts(self) -> None:
         for error in LookupError, KeyboardInterrupt, SystemExit:
             job = mock.Mock(side_effect=error)
