@@ -66,10 +66,16 @@ func runLatePrograms(t *testing.T, n *node) {
 	processes := map[string]*harness.Process{}
 	withWeights := releases[slices.IndexFunc(releases, version.hasWeights):]
 	for _, v := range append([]version{currentVersion}, withWeights...) {
+		// A released client can drop the reason if its wait ends just before a retry. With a long wait,
+		// it gives up after 10 s of refusals instead.
+		wait := "60"
+		if v.name == currentVersion.name {
+			wait = "7"
+		}
 		for language, args := range map[string][]string{
-			"python": v.pythonCommand("testdata/late.py", n.nativeAddr),
-			"js":     v.javascriptCommand("testdata/late.mjs", n.nativeAddr),
-			"java":   v.javaCommand(t, v, "testdata/Late.java", n.nativeAddr),
+			"python": v.pythonCommand("testdata/late.py", n.nativeAddr, wait),
+			"js":     v.javascriptCommand("testdata/late.mjs", n.nativeAddr, wait),
+			"java":   v.javaCommand(t, v, "testdata/Late.java", n.nativeAddr, wait),
 		} {
 			processes[v.name+" "+language] = harness.Start(t, clientCommand(append([]string{"env", "HOLDFAST_AUTH_TOKEN=" + requestToken}, args...)))
 		}

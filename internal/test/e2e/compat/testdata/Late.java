@@ -12,7 +12,7 @@ public final class Late {
         try (Holdfast client = Holdfast.builder().addresses(args[0].split(",")).authToken(token).build();
                 Grant other = client.acquire("other", options.shared().lease(Duration.ofSeconds(6)).autoExtend())) {
             try {
-                client.acquire("leader", options.value("v").maxWait(Duration.ofSeconds(7)));
+                client.acquire("leader", options.value("v").maxWait(Duration.ofSeconds(Long.parseLong(args[1]))));
             } catch (HoldfastException e) {
                 System.out.println(e.getMessage());
             }
