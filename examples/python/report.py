@@ -15,8 +15,7 @@ def write_report(token: int) -> None:
 
 options = {"addresses": sys.argv[1:]} if sys.argv[1:] else {}
 with holdfast.Client.from_env(**options) as client:
-    try:
-        with client.lock("reports/daily", lease=30, wait=10, auto_extend=True) as lock:
-            write_report(lock.token)
-    except holdfast.NotAcquiredError:
+    result = client.try_with_lock("reports/daily", lambda lock: write_report(lock.token), lease=30, wait=10)
+    if result.outcome == "busy":
         sys.exit("another machine is still at it")
+    result.get()  # raises if no node was available, or the lock was lost

@@ -3,21 +3,69 @@
 package docs
 
 import (
+	"fmt"
+	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"holdfast/internal/test/harness"
 )
 
-// The preludes declare what the samples leave to the reader's program. Like a job of installJobs,
-// the work runs until finish is called.
+// The preludes declare what the samples leave to the reader's program. The work prints "working" and
+// reads a line. It fails if that is "fail", and otherwise returns.
 const (
+	goPrelude = `package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"holdfast/client"
+)
+
+var (
+	ctx, _            = signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	c, _              = client.NewFromEnv()
+	samples           = map[string]func() error{}
+	lines             = make(chan string)
+	rebuild, schedule = writeReport, writeReport
+)
+
+func writeReport(ctx context.Context, token uint64) error {
+	fmt.Println("working", token)
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case line := <-lines:
+		return map[string]error{"fail": errors.New("the work failed")}[line]
+	}
+}
+
+func main() {
+	go func() {
+		var line string
+		fmt.Scan(&line)
+		lines <- line
+	}()
+	log.SetFlags(0)
+	if err := samples[os.Args[1]](); err != nil {
+		log.Fatal(err)
+	}
+}
+`
 	pythonPrelude = `
-import asyncio, sys, holdfast
+import asyncio, holdfast
 def write_report(token):
     print("working", token)
-    sys.stdin.read()
+    if (line := input()) == "fail":
+        raise LookupError(f"the work {line}ed")
 rebuild = schedule = sync = write_report
 `
 	pythonClient  = "client = holdfast.Client.from_env()\n"
@@ -27,37 +75,77 @@ async def write_report(token):
 async def main():
 `
 	nodePrelude = `
-import { text } from "node:stream/consumers";
-async function writeReport(token) {
+import { once } from "node:events";
+async function writeReport(token, signal) {
   console.log("working", token);
-  await text(process.stdin);
+  const [line] = await once(process.stdin.ref(), "data", { signal }).finally(() => process.stdin.unref());
+  if (String(line) === "fail\n") throw new Error("the work failed");
 }
 const rebuild = writeReport, schedule = writeReport;
 `
 	nodeClient = `import { Client } from "holdfast"; const client = Client.fromEnv();`
 )
 
+func TestGoSamples(t *testing.T) {
+	t.Parallel()
+	harness.Slow(t)
+	r := newReader(t, repoRoot+"/docs/reference/client-go.md")
+	r.writeFile("main.go", goPrelude)
+	build := exec.Command("go", "build", "-o", r.dir+"/samples", r.dir+"/main.go")
+	program := func(call string, replacements ...string) string {
+		source := r.block("c."+call+"(", replacements...)
+		imports := importsPattern.FindString(source)
+		end := "return nil"
+		if call == "Lead" { // it leaves err to the reader
+			end = "return err"
+		}
+		r.writeFile(call+".go", fmt.Sprintf("package main\n%sfunc init() { samples[%q] = func() error {%s%s } }", imports, call, source[len(imports):], end))
+		build.Args = append(build.Args, r.dir+"/"+call+".go")
+		return "exec " + shellQuote(r.dir+"/samples") + " " + call
+	}
+	samples := []sample{
+		{kind: blockSample, command: program("Do"), handlesSIGTERM: true, reportsRelease: true},
+		{kind: trySample, command: program("TryDo", "10*time", "2*time"), handlesSIGTERM: true},
+		{kind: leadSample, command: program("Lead"), handlesSIGTERM: true},
+	}
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	r.block("holdfasttest.New") // that package's tests run it
+	runUnderFaults(r, samples)
+	r.checkSamplesUsed()
+}
+
 func TestPythonSamples(t *testing.T) {
 	t.Parallel()
 	harness.Slow(t)
 	python := shellQuote(harness.PinnedRuntime(t, "python-newest").Program(t, "python3"))
 	r, cd := newClientReader(t, "clients/python")
-	program := func(source string) string { return cd + python + " -Buc " + shellQuote(pythonPrelude+source) }
+	r.env = append(r.env, "PYTHONPYCACHEPREFIX="+t.TempDir(), "PYTHONDONTWRITEBYTECODE=")
+	program := func(source string) string { return cd + "exec " + python + " -uc " + shellQuote(pythonPrelude+source) }
 	withClient := func(source string) string { return program(pythonClient + source) }
 
-	r.start(program(r.block("holdfast.Client.from_env"))).expect("^working").finish()
-	indented := strings.ReplaceAll("\n"+r.block("AsyncClient"), "\n", "\n    ")
-	r.start(program(pythonAsyncio + indented + "\nasyncio.run(main())")).expect("^working").finish()
-	r.writeFile("test_sample.py", r.block("pytest"))
-	r.start(cd + python + " -Bm pytest -p pytest_holdfast -p no:cacheprovider " + shellQuote(r.dir)).expect("1 passed").expectExit(0)
-
 	shared := newReader(t, repoRoot+"/docs/reference/clients.md")
-	scheduled := withClient(shared.block("release_after"))
-	r.start(scheduled).expect("^working").finish()
-	r.start(scheduled).expectExit(0)
+	job := withClient(shared.block("hold_at_least"))
+	r.start(job).expect("^working").send("fail").expectExit(1)
+	for range 2 { // the other hosts
+		r.start(job).expectExit(0)
+	}
 	r.start(withClient(shared.block("client.holders"))).expect(`:\d+  \d+`).expectExit(0)
+	shared.checkSamplesUsed()
 
-	followClientSamples(r, withClient, "wait=10", "wait=0.01")
+	r.writeFile("test_sample.py", r.block("pytest"))
+	r.start(cd + "PYTHONPYCACHEPREFIX= " + python + " -Bm pytest -p pytest_holdfast -p no:cacheprovider " + shellQuote(r.dir)).expect("1 passed").expectExit(0)
+
+	indented := strings.ReplaceAll("\n"+r.block("AsyncClient"), "\n", "\n    ")
+	runUnderFaults(r, []sample{
+		{kind: blockSample, command: program(r.block("holdfast.Client.from_env")), reportsRelease: true},
+		{kind: blockSample, command: program(pythonAsyncio + indented + "\nasyncio.run(main())"), reportsRelease: true},
+		{kind: trySample, command: withClient(r.block("try_with_lock", "wait=10", "wait=2"))},
+		{kind: jobSample, command: job},
+		{kind: leadSample, command: withClient(r.block("client.lead"))},
+	})
+	r.checkSamplesUsed()
 }
 
 func TestJavaScriptSamples(t *testing.T) {
@@ -65,11 +153,15 @@ func TestJavaScriptSamples(t *testing.T) {
 	harness.Need(t, "node")
 	r, cd := newClientReader(t, "clients/js")
 	program := func(source string) string {
-		return cd + "node --input-type=module -e " + shellQuote(nodePrelude+source)
+		return cd + "exec node --input-type=module -e " + shellQuote(nodePrelude+source)
 	}
-	r.start(program(r.block("fromEnv"))).expect("^working").finish()
 	r.start(program(r.block("startServer"))).expect("a lost lock").expectExit(0)
-	followClientSamples(r, func(source string) string { return program(nodeClient + source) }, "10_000", "10")
+	runUnderFaults(r, []sample{
+		{kind: blockSample, command: program(r.block("fromEnv"))},
+		{kind: trySample, command: program(nodeClient + r.block("tryWithLock", "10_000", "2000"))},
+		{kind: leadSample, command: program(nodeClient + r.block("client.lead"))},
+	})
+	r.checkSamplesUsed()
 }
 
 // newClientReader starts a node for the README in dir. It also returns a command that changes to dir.
@@ -84,25 +176,9 @@ func newClientReader(t *testing.T, dir string) (*reader, string) {
 	return r, "cd " + shellQuote(dir) + "\n"
 }
 
-// followClientSamples runs the samples that try, lead and handle errors. No sample may be left then.
-func followClientSamples(r *reader, program func(string) string, wait, shortWait string) {
-	try := program(r.block("cache/rebuild"))
-	holder := r.start(try).expect("^working")
-	r.start(try).expectExit(0)
-	holder.finish()
-
-	r.start(program(r.block("client.lead"))).expect("^working")
-
-	holder = r.start(program(r.block(wait))).expect("^working")
-	impatient := program(r.block(wait, wait, shortWait))
-	r.start(impatient).expect("^busy").expectExit(0)
-	r.start("holdfast force-release reports/daily --reason test --yes").expectExit(0)
-	holder.finish()
-	holder.expect("^lost")
-	r.start("export HOLDFAST_ADDRS=" + harness.ReserveAddr(r.t) + "\n" + impatient).expect("^unreachable").expectExit(0)
-
+func (r *reader) checkSamplesUsed() {
 	for _, b := range r.blocks {
-		if !r.used[b.line] && (b.language == "python" || b.language == "js") {
+		if !r.used[b.line] && slices.Contains([]string{"go", "python", "js"}, b.language) {
 			r.t.Errorf("the test does not run the block at line %d", b.line)
 		}
 	}

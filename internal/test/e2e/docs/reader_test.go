@@ -128,7 +128,7 @@ func (r *reader) shell(commands string) *exec.Cmd {
 type terminal struct {
 	*harness.Process
 	t     *testing.T
-	stdin io.Closer
+	stdin io.WriteCloser
 }
 
 func (r *reader) start(commands string) *terminal {
@@ -157,6 +157,12 @@ func (p *terminal) expect(pattern string) *terminal {
 	p.t.Helper()
 	re := regexp.MustCompile(pattern)
 	p.Log.Next(p.t, pattern, func(l harness.Line) bool { return re.MatchString(l.Text) })
+	return p
+}
+
+// send types a line. The program may have ended already.
+func (p *terminal) send(line string) *terminal {
+	fmt.Fprintln(p.stdin, line)
 	return p
 }
 

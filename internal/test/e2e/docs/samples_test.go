@@ -29,6 +29,7 @@ var (
 	c           *client.Client
 	err         error
 	writeReport func(context.Context, uint64) error
+	rebuild     func(context.Context, uint64) error
 	schedule    func(context.Context, uint64) error
 	connectTo   func(string)
 	NewReport   func(*client.Client) interface{ Write(context.Context, func(int)) error }

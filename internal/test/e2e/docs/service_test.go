@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"path"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -26,23 +27,25 @@ const (
 	serviceDir   = repoRoot + "/examples/service/"
 )
 
-// serviceFiles has the file that the guide quotes for each language.
-var serviceFiles = map[string]string{
-	"go":     "go/billing.go",
-	"python": "python/billing.py",
-	"js":     "node/billing.mjs",
-	"java":   "java/src/main/java/example/Billing.java",
-}
-
-func TestServiceGuideQuotesTheExamples(t *testing.T) {
-	indentation := regexp.MustCompile(`(?m)^[ \t]+`)
-	for _, b := range codeBlocks(t, serviceGuide) {
-		if b.language == "sh" {
-			continue
+// The examples have tests of their own.
+func TestPagesQuoteTheExamples(t *testing.T) {
+	indentationAndDocComments := regexp.MustCompile(`(?ms)^[ \t]*(/\*\*.*?\*/\n)?`)
+	for page, files := range map[string][]string{
+		serviceGuide: {
+			"service/go/billing.go", "service/python/billing.py", "service/node/billing.mjs", "service/java/src/main/java/example/Billing.java",
+			"service/python/fastapi_app.py", "service/python/django_app.py",
+		},
+		repoRoot + "/docs/reference/testing.md": {"testing/python/conftest.py", "testing/node/setup.mjs"},
+	} {
+		blocks := slices.DeleteFunc(codeBlocks(t, page), func(b codeBlock) bool { return b.language == "sh" })
+		if len(blocks) != len(files) {
+			t.Fatalf("%s has %d samples, want %d", page, len(blocks), len(files))
 		}
-		source := readFile(t, serviceDir+serviceFiles[b.language])
-		if !strings.Contains(indentation.ReplaceAllString(source, ""), indentation.ReplaceAllString(b.text, "")) {
-			t.Errorf("the block at line %d is not in %q", b.line, serviceFiles[b.language])
+		for i, b := range blocks {
+			source := indentationAndDocComments.ReplaceAllString(readFile(t, repoRoot+"/examples/"+files[i]), "")
+			if !strings.Contains(source, indentationAndDocComments.ReplaceAllString(b.text, "")) {
+				t.Errorf("%s: the block at line %d is not in %s", page, b.line, files[i])
+			}
 		}
 	}
 }
@@ -51,9 +54,9 @@ func TestServiceGuideQuotesTheExamples(t *testing.T) {
 func followService(t *testing.T, r *reader) {
 	harness.Need(t, "python3", "node", "curl")
 	for _, b := range r.blocks {
-		r.used[b.line] = b.language != "sh" // TestServiceGuideQuotesTheExamples
+		r.used[b.line] = b.language != "sh" // TestPagesQuoteTheExamples
 	}
-	java := harness.JavaCommand(t, "example.Main", serviceDir+serviceFiles["java"], serviceDir+"java/src/main/java/example/Main.java")
+	java := harness.JavaCommand(t, "example.Main", serviceDir+"java/src/main/java/example/Billing.java", serviceDir+"java/src/main/java/example/Main.java")
 	cd := enterRepository(t, r, "service/ledger")
 	enterRepository(t, r, "service/go")
 	if out, err := r.shell(cd + "go build -buildvcs=false -o " + shellQuote(r.dir+"/billing") + " ./examples/service/go").CombinedOutput(); err != nil {
