@@ -233,7 +233,9 @@ class Conftest(unittest.TestCase):
 
     def test_as_a_plugin_it_precedes_that_import(self) -> None:
         (self.folder / "conftest.py").rename(self.folder / "locks_plugin.py")
-        self.assertIn("= 4 passed", self.pytest("-p", "no:pytest_holdfast", "-p", "locks_plugin", "-p", "app"))
+        page = (REPOSITORY / "docs/reference/testing.md").read_text("utf-8")
+        (self.folder / "pytest.ini").write_text(page.partition("```ini\n")[2].partition("```")[0])
+        self.assertIn("= 4 passed", self.pytest("-p", "app"))
 
     def test_the_plugin_alone_redirects_nothing(self) -> None:
         self.assertIn("= 1 failed", self.pytest("--noconftest", "-k", "keeps_its_key"))

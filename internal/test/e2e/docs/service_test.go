@@ -37,7 +37,7 @@ func TestPagesQuoteTheExamples(t *testing.T) {
 		},
 		repoRoot + "/docs/reference/testing.md": {"testing/python/conftest.py", "testing/node/setup.mjs"},
 	} {
-		blocks := slices.DeleteFunc(codeBlocks(t, page), func(b codeBlock) bool { return b.language == "sh" })
+		blocks := slices.DeleteFunc(codeBlocks(t, page), func(b codeBlock) bool { return b.language == "sh" || b.language == "ini" })
 		if len(blocks) != len(files) {
 			t.Fatalf("%s has %d samples, want %d", page, len(blocks), len(files))
 		}

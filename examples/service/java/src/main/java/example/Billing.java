@@ -23,6 +23,9 @@ record Billing(Holdfast locks, Ledger ledger, Duration maxWait) {
                 grant -> ledger.writeInvoice(customer, grant.token()));
             result.error().ifPresent(error -> LOG.warning("request " + requestId + ": " + error));
             return result.isDone() ? 200 : result.isBusy() ? 409 : result.isUnavailable() ? 503 : 500;
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return 500;
         } catch (Exception e) { // a framework does this for you
             LOG.warning("request " + requestId + ": " + e);
             return 500;
