@@ -147,6 +147,19 @@ func TestWaitThatEndsBetweenTriesIsAnOutage(t *testing.T) {
 	}
 }
 
+func TestWaitThroughOutagesSendsOneRequestHoweverLate(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		c := h.dial()
+		a := acquisition{c: c, key: "jobs", spec: acquireSpec{wait: time.Second, throughOutages: true}, retry: c.newRetry(h.Context())}
+		a.begin()
+		a.tried = true // on a connection that had ended
+		time.Sleep(time.Second)
+		if _, err := a.run(); err != nil {
+			h.Error(err)
+		}
+	})
+}
+
 func TestEachUnavailableTryIsAnEvent(t *testing.T) {
 	for code, want := range map[wire.Code]int{wire.CodeUnavailable: 2, wire.CodeLimit: 0} {
 		inBubble(t, 1, func(h *harness) {

@@ -242,3 +242,61 @@ func TestTryDoRefusesInvalidOptions(t *testing.T) {
 		})
 	}
 }
+
+// Nothing would extend such a lock, or end its context.
+func TestGrantThatCloseOvertakesIsLost(t *testing.T) {
+	closeAtGrant := func(h *harness) *Client {
+		return h.dial(WithObserver(func(e Event) {
+			if e.Kind == EventGranted {
+				h.client.Close()
+			}
+		}))
+	}
+	inBubble(t, 1, func(h *harness) {
+		closeAtGrant(h)
+		h.tryDo(h.Context(), Failed, "jobs", nil)
+	})
+	inBubble(t, 1, func(h *harness) {
+		closeAtGrant(h)
+		h.checkErr(context.Cause(h.acquire("jobs").Context()), ErrNotHeld, ErrClosed)
+	})
+}
+
+func TestTryDoAfterTheWorksOwnReleaseHasFailed(t *testing.T) {
+	for name, tc := range map[string]struct {
+		minHold  time.Duration
+		executed bool
+	}{
+		"it is repeated":                      {},
+		"its success is not taken for a loss": {time.Minute, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 1, func(h *harness) {
+				h.dial()
+				h.tryDo(h.Context(), Done, "jobs", func(ctx context.Context, l *Lock) error {
+					h.ignoreRequests(wire.OpRelease)
+					h.checkErr(l.Release(ctx), ErrNoActive)
+					h.nodes[0].SetHook(nil)
+					if tc.executed {
+						h.table().End(l.Token(), "released")
+					}
+					return nil
+				}, WithHoldAtLeast(tc.minHold))
+				h.checkAllFree()
+			})
+		})
+	}
+}
+
+func TestTryDoNamesALossOnce(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial()
+		err := h.tryDo(h.Context(), Lost, "jobs", func(ctx context.Context, _ *Lock) error {
+			<-ctx.Done()
+			return context.Cause(ctx)
+		}, WithMaxHold(time.Minute))
+		if strings.Count(err.Error(), "lost") != 1 {
+			h.Error(err)
+		}
+	})
+}
