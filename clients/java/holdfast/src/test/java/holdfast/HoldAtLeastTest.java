@@ -53,6 +53,12 @@ class HoldAtLeastTest extends TryTestBase {
     }
 
     @Test
+    void countsFromTheGrantAndNotFromTheFirstExtension() throws Exception {
+        long nanos = client.tryCallWithLock(key, TEN_MINUTES, grant -> grant.hold.lease.timeToFloor(grant.hold.granted)).get();
+        assertEquals(ofMinutes(10), Duration.ofNanos(nanos));
+    }
+
+    @Test
     void survivesClose() throws Exception {
         assertOutcome("lost", client.tryWithLock(key, TEN_MINUTES, grant -> client.close()));
         assertHeldForAbout(10);
