@@ -4,18 +4,21 @@ import static holdfast.Time.FOREVER;
 
 /** Extends or shortens a lease. */
 final class Extension extends HoldCall {
+    /** Only {@code SET} can shorten the lease. */
+    enum Kind { SET, AT_LEAST, AUTOMATIC }
+
     private static final int AT_LEAST = 1;
 
     private final long length;
-    private final boolean automatic;
+    private final Kind kind;
     private long requested; // by the last request: the length, raised to the floor
     private boolean shortens;
     private boolean plain; // whether the last request replaces the lease
 
-    Extension(Hold hold, long length, boolean automatic) {
+    Extension(Hold hold, long length, Kind kind) {
         super(hold);
         this.length = length;
-        this.automatic = automatic;
+        this.kind = kind;
     }
 
     @Override
@@ -25,14 +28,14 @@ final class Extension extends HoldCall {
 
     @Override
     long outageLimit() {
-        return automatic ? FOREVER : OUTAGE_LIMIT; // the end of the lease ends it too
+        return kind == Kind.AUTOMATIC ? FOREVER : OUTAGE_LIMIT; // the end of the lease ends it too
     }
 
     @Override
     void sendTo(Connection connection) {
         long now = core.loop.now();
         requested = Math.max(length, hold.lease.timeToFloor(now));
-        shortens |= !automatic && now + requested < hold.lease.until();
+        shortens |= kind == Kind.SET && now + requested < hold.lease.until();
         plain = shortens || !connection.welcome.has(Welcome.OPTIONS);
         Frame frame = Frame.extend(hold.ticket.keyBytes, hold.token, requested);
         hold.lease.onSent(now, requested, plain);

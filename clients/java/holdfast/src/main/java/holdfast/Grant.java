@@ -73,7 +73,7 @@ public final class Grant implements AutoCloseable {
     }
 
     /**
-     * Like {@link #close}, but the server keeps the key held for that long, so that no other host repeats a finished job. It does
+     * Like {@link #close}, but the server keeps the key held for that long; a scheduled job needs {@link LockOptions#holdAtLeast}. It does
      * not wait for that time, and the process may exit unless the lock is bound. A delay of zero or less releases at once.
      * If it continues in the background, it keeps its deadline, even if {@link #close} follows.
      *

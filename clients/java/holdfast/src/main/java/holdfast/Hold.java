@@ -157,7 +157,12 @@ final class Hold {
 
     /** For any thread. */
     CompletableFuture<Boolean> extend(long length) {
-        Extension extension = new Extension(this, length, false);
+        return extend(length, Extension.Kind.SET);
+    }
+
+    /** For any thread. */
+    CompletableFuture<Boolean> extend(long length, Extension.Kind kind) {
+        Extension extension = new Extension(this, length, kind);
         boolean accepted = core.loop.execute(() -> enqueue(extension));
         return accepted ? extension.result : CompletableFuture.failedFuture(ending.isOver() ? endError() : core.closed(extension.name()));
     }
@@ -235,7 +240,7 @@ final class Hold {
             return null;
         }
         unconfirmed = false;
-        return new Extension(this, lease.length, true);
+        return new Extension(this, lease.length, Extension.Kind.AUTOMATIC);
     }
 
     private long nextAutomaticCall() {

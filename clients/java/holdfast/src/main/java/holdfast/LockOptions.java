@@ -134,7 +134,7 @@ public final class LockOptions {
 
     /** Returns a copy of the arguments, for the caller to change. */
     static Spec specOf(LockOptions options) {
-        Spec spec = specWithLeastHold(options);
+        Spec spec = specWithMinHold(options);
         if (spec.holdAtLeast != Spec.UNSET) {
             throw Checks.invalid("holdAtLeast", "is only for tryWithLock and tryCallWithLock");
         }
@@ -142,7 +142,7 @@ public final class LockOptions {
     }
 
     /** Like {@link #specOf}, for a call that supports {@link #holdAtLeast}. */
-    static Spec specWithLeastHold(LockOptions options) {
+    static Spec specWithMinHold(LockOptions options) {
         return Checks.notNull("options", options).spec.copy();
     }
 

@@ -75,7 +75,7 @@ final class Spec {
         if (maxHold != UNSET && extendWhile == null) {
             throw Checks.invalid("maxHold", "needs autoExtend; without it the lease ends the lock");
         }
-        if (holdAtLeast != UNSET && bound) {
+        if (holdAtLeast > 0 && bound) {
             throw Checks.invalid("holdAtLeast", "cannot be combined with bound: a bound lock ends with its connection");
         }
         if (holdAtLeast > maxHold()) {

@@ -26,12 +26,13 @@ final class TryScope {
         return runWork(hold, work);
     }
 
-    /** Secures the least hold. If the work cannot start, it releases the key and throws. */
-    private static void prepare(Hold hold, long leastHold) throws InterruptedException {
+    /** Secures the minimum hold. If the work cannot start, it releases the key and throws. */
+    private static void prepare(Hold hold, long minHold) throws InterruptedException {
         try {
-            if (leastHold > 0) {
-                Futures.await(hold.extend(Math.max(leastHold, hold.lease.length))); // less would shorten the lease
-                hold.lease.setFloor(hold.granted + leastHold);
+            if (minHold > 0) {
+                long length = Math.max(minHold, hold.lease.length); // at a node of version 0.1, less would shorten the lease
+                Futures.await(hold.extend(length, Extension.Kind.AT_LEAST));
+                hold.lease.setFloor(hold.granted + minHold);
             }
             LockLostException loss = hold.loss();
             if (loss != null) {

@@ -38,7 +38,7 @@ class DeadlineTest extends ServerTestBase {
         try (Cluster node = Cluster.single(); Holdfast holder = node.builder().build()) {
             Grant grant = holder.acquire(key, DEFAULTS.lease(Duration.ofMinutes(10)));
             node.killAll();
-            grant.hold.core.loop.execute(() -> grant.hold.enqueue(new Extension(grant.hold, grant.hold.lease.length, true)));
+            grant.hold.core.loop.execute(() -> grant.hold.enqueue(new Extension(grant.hold, grant.hold.lease.length, Extension.Kind.AUTOMATIC)));
             assertThrows(NoActiveException.class, () -> grant.extend(Duration.ofMinutes(20)));
             assertTrue(grant.isHeld());
         }

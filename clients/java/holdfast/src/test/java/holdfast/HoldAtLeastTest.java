@@ -19,7 +19,7 @@ import org.junit.jupiter.api.function.Executable;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** What keeps a key held for its least hold, and what does not. */
+/** What keeps a key held for its minimum hold, and what does not. */
 class HoldAtLeastTest extends TryTestBase {
     private static final LockOptions TEN_MINUTES = DEFAULTS.holdAtLeast(ofMinutes(10));
 
@@ -40,7 +40,7 @@ class HoldAtLeastTest extends TryTestBase {
         assertOutcome("done", relayed.tryWithLock(key, TEN_MINUTES, grant -> {
             assertHeldForAbout(10);
             for (int i = 0; i < 3; i++) {
-                Extension automatic = new Extension(grant.hold, grant.hold.lease.length, true);
+                Extension automatic = new Extension(grant.hold, grant.hold.lease.length, Extension.Kind.AUTOMATIC);
                 grant.hold.core.loop.execute(() -> grant.hold.enqueue(automatic));
                 automatic.result.get();
                 grant.extend(ofHours(1));
@@ -56,6 +56,19 @@ class HoldAtLeastTest extends TryTestBase {
     void countsFromTheGrantAndNotFromTheFirstExtension() throws Exception {
         long nanos = client.tryCallWithLock(key, TEN_MINUTES, grant -> grant.hold.lease.timeToFloor(grant.hold.granted)).get();
         assertEquals(ofMinutes(10), Duration.ofNanos(nanos));
+    }
+
+    @Test
+    void firstExtensionKeepsTheLongerLeaseOfARepeatedTicket() throws Exception {
+        byte[] ticket = new byte[16];
+        ticket[0] = 1;
+        other.acquire(key, DEFAULTS.ticket(ticket)).extend(ofHours(1));
+        client.tryWithLock(key, TEN_MINUTES.ticket(ticket), grant -> assertHeldForAbout(60)).get();
+    }
+
+    @Test
+    void zeroIsAllowedForABoundLock() throws Exception {
+        assertOutcome("done", client.tryWithLock(key, DEFAULTS.bound().holdAtLeast(Duration.ZERO), Grant::key));
     }
 
     @Test
