@@ -248,7 +248,7 @@ func TestGrantThatCloseOvertakesIsLost(t *testing.T) {
 	closeAtGrant := func(h *harness) *Client {
 		return h.dial(WithObserver(func(e Event) {
 			if e.Kind == EventGranted {
-				h.client.Close()
+				h.client.Close() // not allowed in an observer, but this event comes from the caller's goroutine
 			}
 		}))
 	}
@@ -262,27 +262,22 @@ func TestGrantThatCloseOvertakesIsLost(t *testing.T) {
 	})
 }
 
-func TestTryDoAfterTheWorksOwnReleaseHasFailed(t *testing.T) {
-	for name, tc := range map[string]struct {
-		minHold  time.Duration
-		executed bool
-	}{
-		"it is repeated":                      {},
-		"its success is not taken for a loss": {time.Minute, true},
-	} {
+func TestTryDoLeavesTheWorksOwnReleaseToTheWork(t *testing.T) {
+	for name, goesOn := range map[string]time.Duration{"its delay is not cut short": 5 * time.Second, "the expiry is no loss": time.Hour} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, 1, func(h *harness) {
 				h.dial()
 				h.tryDo(h.Context(), Done, "jobs", func(ctx context.Context, l *Lock) error {
-					h.ignoreRequests(wire.OpRelease)
-					h.checkErr(l.Release(ctx), ErrNoActive)
-					h.nodes[0].SetHook(nil)
-					if tc.executed {
-						h.table().End(l.Token(), "released")
-					}
+					h.stopNode()
+					time.Sleep(time.Second)
+					h.checkErr(l.ReleaseAfter(ctx, time.Minute), ErrNoActive)
+					h.net.SetMode(h.addr(0), fakeserver.Serving)
+					time.Sleep(goesOn)
 					return nil
-				}, WithHoldAtLeast(tc.minHold))
-				h.checkAllFree()
+				})
+				if releases := h.table().History(); len(releases) > 0 && releases[0].How != "expired" {
+					h.Errorf("the grant was %s", releases[0].How)
+				}
 			})
 		})
 	}
