@@ -245,6 +245,11 @@ func TestParseTicket(t *testing.T) {
 // newSelfSignedCert creates a certificate for 127.0.0.1 and writes it and its key to files.
 func newSelfSignedCert(t *testing.T) (cert tls.Certificate, certFile, keyFile string) {
 	t.Helper()
+	// A client that does not trust it would parse the system's CAs during its handshake. With the race
+	// detector on a busy machine, that can outlast the timeout.
+	if _, err := x509.SystemCertPool(); err != nil {
+		t.Fatal(err)
+	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)

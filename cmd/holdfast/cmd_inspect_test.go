@@ -1,7 +1,6 @@
 package main
 
 import (
-	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -184,11 +183,6 @@ func TestNoHTTPServer(t *testing.T) {
 // If only one of client and server uses TLS, the error says which.
 func TestTLSMismatchAdvice(t *testing.T) {
 	t.Parallel()
-	// The first use parses the system's CAs. With the race detector on a busy machine, that can
-	// outlast the timeout of a handshake.
-	if _, err := x509.SystemCertPool(); err != nil {
-		t.Fatal(err)
-	}
 	_, certFile, keyFile := newSelfSignedCert(t)
 	plain, secure := startServer(t), startServer(t, "HOLDFAST_TLS_CERT="+certFile, "HOLDFAST_TLS_KEY="+keyFile)
 	for _, c := range []struct {
