@@ -88,9 +88,8 @@ final class TryScope {
     /** Has the key freed at the floor, or now if that has passed. The work's own release overrides the floor, even while it is retried. */
     private static void finish(Hold hold) {
         hold.releases.awaitLatest(); // the work's own release may yet find a loss
-        long delay = hold.lease.timeToFloor(hold.core.loop.now());
-        if (delay == 0 || hold.isHeld()) {
-            release(hold, delay);
+        if (hold.isHeld()) {
+            release(hold, hold.lease.timeToFloor(hold.core.loop.now()));
         }
     }
 

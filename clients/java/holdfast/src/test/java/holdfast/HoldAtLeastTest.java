@@ -111,6 +111,15 @@ class HoldAtLeastTest extends TryTestBase {
     }
 
     @Test
+    void failedDelayOfTheWorkIsNotTurnedIntoARelease() throws Exception {
+        byte[] ticket = new byte[16];
+        ticket[0] = 2;
+        assertOutcome("done", client.tryWithLock(key, DEFAULTS.lease(ofMinutes(10)).ticket(ticket),
+                grant -> assertThrows(ServerException.class, () -> grant.releaseAfter(ofHours(1000)))));
+        assertHeldForAbout(10);
+    }
+
+    @Test
     void timeAboveTheMaximumLeaseLeavesTheKeyFree() throws Exception {
         LockOptions tooLong = DEFAULTS.maxHold(ofHours(1000)).holdAtLeast(ofHours(1000));
         Exception error = assertThrows(ServerException.class, () -> client.tryWithLock(key, tooLong, MUST_NOT_RUN));
