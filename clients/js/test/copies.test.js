@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { test } from "node:test";
+import { Billing } from "../../../examples/service/node/billing.mjs";
 import * as imported from "../src/index.js";
 import { Node } from "./nodes.js";
 
@@ -35,6 +36,8 @@ test("tryWithLock with a client of the other copy", async (t) => {
     const client = new theirs.Client(node.address);
     const first = await ours.tryWithLock(client, `jobs/${index}`, { holdAtLeastMs: 600_000 }, () => 7);
     const second = await ours.tryWithLock(client, `jobs/${index}`, assert.fail);
+    await client.acquire(`customers/${index}`);
+    assert.equal(await new Billing(client, assert.fail, 0).bill(index, "request"), 409); // the service guide's handler
     await client.close();
     assert.deepEqual([first.get(), second.outcome], [7, "busy"]);
     assert.ok(second.error instanceof ours.HoldfastError);

@@ -27,6 +27,11 @@ test("the work needs a second lock, which is busy", async () => {
   assert.equal(await billing.bill("42", "request-1"), 500);
 });
 
+test("any request ID will do", async () => {
+  const billing = new Billing(server.client(), async () => {});
+  for (const requestId of [null, 7, "a\tb", "a".repeat(256)]) assert.equal(await billing.bill("42", requestId), 200);
+});
+
 test("a request waits for its customer", async () => {
   const billing = new Billing(server.client(), async (customer, token) => {
     assert.deepEqual(await server.holders("customers/42"), [{ owner: "request-1", token }]);
