@@ -73,11 +73,11 @@ func runLatePrograms(t *testing.T, n *node) {
 			wait = "7"
 		}
 		for language, args := range map[string][]string{
-			"python": v.pythonCommand("testdata/late.py", n.nativeAddr, wait),
-			"js":     v.javascriptCommand("testdata/late.mjs", n.nativeAddr, wait),
-			"java":   v.javaCommand(t, v, "testdata/Late.java", n.nativeAddr, wait),
+			"python": v.pythonCommand("testdata/late.py", n.nativeAddr),
+			"js":     v.javascriptCommand("testdata/late.mjs", n.nativeAddr),
+			"java":   v.javaCommand(t, v, "testdata/Late.java", n.nativeAddr),
 		} {
-			processes[v.name+" "+language] = harness.Start(t, clientCommand(append([]string{"env", "HOLDFAST_AUTH_TOKEN=" + requestToken}, args...)))
+			processes[v.name+" "+language] = harness.Start(t, clientCommand(slices.Concat([]string{"env", "HOLDFAST_AUTH_TOKEN=" + requestToken}, args, []string{wait})))
 		}
 	}
 	goLateProgram(t, n.nativeAddr)
