@@ -19,7 +19,7 @@ import (
 func runInPythonClientDir(t *testing.T, env []string, command ...string) string {
 	t.Helper()
 	harness.Need(t, command[0])
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute) // for a hang; on a busy machine the free-threaded suite can take 10
 	defer cancel()
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGABRT) } // makes Python print a traceback
