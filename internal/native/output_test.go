@@ -177,6 +177,7 @@ func TestSlowClientDelaysNobody(t *testing.T) {
 			waiting := acquireRequest(1, "k")
 			waiting.LeaseMS = 1
 			slow.send(waiting)
+			synctest.Wait() // until it is queued, so that the release produces its grant
 			quick.send(releaseRequest(2, "k", token))
 			if r := quick.nextReply(); r.Status != wire.StatusReleased {
 				t.Fatal(r)
