@@ -32,15 +32,15 @@ func TestCancelsLeaveNothing(t *testing.T) {
 	}
 	defer c.Close()
 	r := &cancelLoad{t: t, client: c}
-	stop := make(chan struct{})
+	ctx, stop := context.WithCancel(t.Context())
 	var workers sync.WaitGroup
 	end := sync.OnceFunc(func() {
-		close(stop)
+		stop()
 		workers.Wait()
 	})
 	defer end()
 	for i := range 200 {
-		workers.Go(func() { r.runWorker(rand.New(rand.NewPCG(uint64(i), 0)), stop) })
+		workers.Go(func() { r.runWorker(ctx, rand.New(rand.NewPCG(uint64(i), 0))) })
 	}
 	failovers := 0
 	for ; failovers < 4 || r.cancelled.Load() < int64(*cancelCount); failovers++ {
@@ -89,24 +89,27 @@ func (r *cancelLoad) awaitProgress() {
 	})
 }
 
-func (r *cancelLoad) runWorker(rnd *rand.Rand, stop chan struct{}) {
-	for {
-		select {
-		case <-stop:
-			return
-		default:
-			r.acquireOnce(rnd)
+// runWorker raises its timeout after a cancel and lowers it after a grant, so that cancels race with
+// grants on any machine. With fixed timeouts, the workers would overload a slow cluster: a cancel
+// returns before the server has responded, and every grant would go to a cancelled acquire.
+func (r *cancelLoad) runWorker(ctx context.Context, rnd *rand.Rand) {
+	timeout := time.Millisecond
+	for ctx.Err() == nil {
+		err := r.acquireOnce(ctx, rnd, timeout)
+		if err == nil {
+			timeout = max(timeout/4, time.Millisecond)
+		} else if errors.Is(err, context.Canceled) {
+			timeout *= 2
 		}
 	}
 }
 
-// acquireOnce makes one acquire. One in eight has a lease that expires while the lock is in use, or
-// before the grant arrives.
-func (r *cancelLoad) acquireOnce(rnd *rand.Rand) {
-	ctx, cancel := context.WithCancel(context.Background())
+// acquireOnce makes one acquire, cancels it at a random moment within timeout, and returns its error.
+// One in eight has a lease that expires while the lock is in use, or before the grant arrives.
+func (r *cancelLoad) acquireOnce(ctx context.Context, rnd *rand.Rand, timeout time.Duration) error {
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	longest := int64(time.Millisecond) << rnd.IntN(9) // a wide range, so that some cancels race with a grant on any machine
-	defer time.AfterFunc(time.Duration(rnd.Int64N(longest)), cancel).Stop()
+	defer time.AfterFunc(time.Duration(rnd.Int64N(int64(timeout))), cancel).Stop()
 	lease, hold := 10*time.Minute, time.Duration(rnd.Int64N(int64(2*time.Millisecond)))
 	brief := rnd.IntN(8) == 0
 	if brief {
@@ -135,6 +138,7 @@ func (r *cancelLoad) acquireOnce(rnd *rand.Rand) {
 	default:
 		r.t.Errorf("acquire: %v", err)
 	}
+	return err
 }
 
 // openDescriptors returns the targets of this process's open file descriptors.
