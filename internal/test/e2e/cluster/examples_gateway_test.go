@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -79,7 +80,10 @@ func startExampleProxy(t *testing.T, file, config string) {
 	if err := os.WriteFile(path, []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	harness.Start(t, cmd)
+	p := harness.Start(t, cmd)
+	if file == "haproxy.cfg" { // it starts with every node up, and ends a standby's requests at its first health check
+		p.Log.AwaitLine(t, "the standbys to be marked down", 0, func(l harness.Line) bool { return strings.Contains(l.Text, " 1 active and ") })
+	}
 }
 
 // probeClient has a short timeout, because a node may be frozen.

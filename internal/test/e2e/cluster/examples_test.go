@@ -274,18 +274,22 @@ func TestLocksSurviveBehindOneURL(t *testing.T) {
 func TestHAProxyLeavesAFrozenNode(t *testing.T) {
 	t.Parallel()
 	g := startGateway(t, "haproxy.cfg")
-	acquire := func() error { // its timeout is shorter than any of HAProxy's and the node's
+	acquire := func() (status int, err error) { // its timeout is shorter than any of HAProxy's and the node's
 		r, err := g.httpClient.PostForm(g.url+"/v1/acquire", url.Values{"key": {"job"}, "lease": {"300"}})
-		if err == nil {
-			r.Body.Close()
+		if err != nil {
+			return 0, err
 		}
-		return err
+		r.Body.Close()
+		return r.StatusCode, nil
 	}
-	if err := acquire(); err != nil {
-		t.Fatal(err)
+	if status, err := acquire(); status != http.StatusOK {
+		t.Fatalf("the first acquire: status %d, %v", status, err)
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- acquire() }()
+	go func() {
+		_, err := acquire()
+		ended <- err
+	}()
 	harness.Poll(t, "a waiter", func() bool {
 		k, _ := g.lookUp("job")
 		return len(k.Waiters) == 1
