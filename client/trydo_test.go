@@ -283,6 +283,24 @@ func TestTryDoLeavesTheWorksOwnReleaseToTheWork(t *testing.T) {
 	}
 }
 
+// The server's lease ends later than the client's, so it may still hold the key.
+func TestTryDoReleasesALockThatExpiredByTheClientsClock(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial()
+		other := h.newClient(h.addrs())
+		defer other.Close()
+		h.tryDo(h.Context(), Lost, "jobs", func(ctx context.Context, l *Lock) error {
+			if _, err := other.Extend(ctx, "jobs", l.Token(), time.Hour); err != nil { // like an extension whose response is lost
+				h.Error(err)
+			}
+			h.ignoreRequests(wire.OpExtend)
+			<-ctx.Done()
+			return nil
+		})
+		h.checkAllFree()
+	})
+}
+
 func TestTryDoNamesALossOnce(t *testing.T) {
 	inBubble(t, 1, func(h *harness) {
 		h.dial()
