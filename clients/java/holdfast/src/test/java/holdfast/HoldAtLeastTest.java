@@ -14,6 +14,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -134,6 +135,28 @@ class HoldAtLeastTest extends TryTestBase {
             node.extendError = Reply.LIMIT;
             assertOutcome("unavailable", ServerException.class, caller.tryWithLock(key, TEN_MINUTES, MUST_NOT_RUN));
             assertEquals(1, node.releases.get());
+        }
+    }
+
+    @Test
+    void unansweredFirstExtensionIsUnavailableBeforeTheLeaseEnds() throws Exception {
+        try (ScriptedNode node = forgetfulNode(); Holdfast caller = clientOf(node)) {
+            node.ignoresExtensions = true;
+            Future<Holdfast.Result<Void>> call = inThread(() -> caller.tryWithLock(key, TEN_MINUTES, MUST_NOT_RUN));
+            assertOutcome("unavailable", NoActiveException.class, call.get(3 * Call.OUTAGE_LIMIT, TimeUnit.NANOSECONDS));
+            assertEquals(1, node.releases.get());
+        }
+    }
+
+    /** At a node of version 0.1, every extension replaces the lease. */
+    @Test
+    void firstExtensionAtAnOldNodeAsksForTheWholeLease() throws Exception {
+        try (ScriptedNode node = forgetfulNode()) {
+            node.features = 0;
+            try (Holdfast caller = clientOf(node)) {
+                caller.tryWithLock(key, DEFAULTS.lease(ofMinutes(10)).holdAtLeast(ofMinutes(1)), MUST_NOT_RUN);
+            }
+            assertEquals(ofMinutes(10), ofMillis(node.extensionMillis));
         }
     }
 

@@ -31,8 +31,10 @@ final class ScriptedNode implements AutoCloseable {
     final BlockingQueue<String> refusals = new LinkedBlockingQueue<>(); // each is the message of an acquire that is not allowed
     volatile boolean withholds;
     volatile boolean pongs = true;
+    volatile int features = 3;
     volatile long token = 5;
     volatile int leaseMillis = 600_000;
+    volatile int extensionMillis; // what the latest extension has asked for
     volatile int extendError; // the code with which it refuses extensions, or 0 to respond "not held"
     volatile boolean ignoresExtensions;
     volatile String cluster;
@@ -89,7 +91,10 @@ final class ScriptedNode implements AutoCloseable {
                 byte[] key = new byte[in.readShort()];
                 int id = in.readInt();
                 in.readFully(key);
-                in.skipNBytes(length - 8L - key.length);
+                ByteBuffer body = ByteBuffer.wrap(in.readNBytes(length - 8 - key.length));
+                if (op == 'E') {
+                    extensionMillis = body.getInt(Long.BYTES); // after the token
+                }
                 respond(socket, op, id, key);
             }
             return null;
@@ -107,7 +112,7 @@ final class ScriptedNode implements AutoCloseable {
         if (op == 'H') {
             hellos.incrementAndGet();
             send(socket, "HA", id, key, (short) 1, target == null ? 'A' : 'S', name, "", (short) 1024, 600_000, 86_400_000, "", "",
-                    "host:7621 #" + name, 3, 5000, cluster);
+                    "host:7621 #" + name, features, 5000, cluster);
         } else if (op != 'P' && target != null) {
             send(socket, op + "M", id, key, target, target.isEmpty() ? "" : "n2");
         } else if (op == 'A' && !refusals.isEmpty()) {
