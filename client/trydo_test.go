@@ -260,6 +260,13 @@ func TestGrantThatCloseOvertakesIsLost(t *testing.T) {
 		closeAtGrant(h)
 		h.checkErr(context.Cause(h.acquire("jobs").Context()), ErrNotHeld, ErrClosed)
 	})
+	inBubble(t, 1, func(h *harness) {
+		locks, err := closeAtGrant(h).TryAcquireEach(h.Context(), numberedKeys(3))
+		h.checkErr(err, ErrClosed) // nil locks alone would mean that the keys are taken
+		if locks != nil {
+			h.Errorf("got %v", locks)
+		}
+	})
 }
 
 func TestTryDoLeavesTheWorksOwnReleaseToTheWork(t *testing.T) {
