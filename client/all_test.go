@@ -374,6 +374,56 @@ func TestBatchReturnsNoExpiredLock(t *testing.T) {
 	}
 }
 
+// Close ends the first key's lock. The second key's lease has expired by then.
+func TestClosedBatchFailsDespiteAnotherLoss(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		h.dial(WithObserver(func(e Event) {
+			if e.Kind == EventGranted && e.Key == "a" {
+				h.client.Close() // not allowed in an observer, but Close does not wait for this goroutine
+			}
+		}))
+		delayed := false
+		h.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
+			if string(r.Key) != "a" || delayed {
+				return false
+			}
+			delayed = true
+			time.AfterFunc(500*time.Millisecond, c.Cut) // the retry gets a fresh lease
+			return true
+		})
+		ls, err := h.client.TryAcquireEach(h.Context(), []string{"a", "b"}, WithLease(400*time.Millisecond))
+		if want := "acquire 2 keys: client closed"; ls != nil || err == nil || err.Error() != want {
+			h.Errorf("got %v and %v, want %q", ls, err, want)
+		}
+	})
+}
+
+// The call ends while Close has ended only one of its three locks.
+func TestClosedBatchReleasesItsOtherLocks(t *testing.T) {
+	inBubble(t, 1, func(h *harness) {
+		lost, resume := make(chan string, 3), make(chan struct{})
+		defer close(resume)
+		h.dial(WithObserver(func(e Event) {
+			switch {
+			case e.Kind == EventGranted && e.Key == "c":
+				go h.client.Close()
+				synctest.Wait()
+			case e.Kind == EventLost:
+				lost <- e.Key
+				<-resume
+			}
+		}))
+		_, err := h.client.TryAcquireEach(h.Context(), []string{"a", "b", "c"})
+		h.checkErr(err, ErrClosed)
+		if held := h.client.Status().Held; held != 0 {
+			h.Errorf("%d locks are held", held)
+		}
+		if busy, want := h.table().BusyKeys(), []string{<-lost}; !slices.Equal(busy, want) {
+			h.Errorf("not free: %q, want only %q", busy, want)
+		}
+	})
+}
+
 func TestFailedBatchHasReleasedItsKeys(t *testing.T) {
 	const latency = 10 * time.Millisecond
 	keys := []string{"a", "b", "c"}
