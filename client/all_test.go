@@ -347,6 +347,20 @@ func TestUnsentBatchAcquiresHaveOwnTickets(t *testing.T) {
 	})
 }
 
+// dropFirstRequest ignores the first request for key, and closes its connection after delay. The
+// retry of an acquire gets a fresh lease.
+func (h *harness) dropFirstRequest(key string, delay time.Duration) {
+	dropped := false
+	h.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
+		if string(r.Key) != key || dropped {
+			return false
+		}
+		dropped = true
+		time.AfterFunc(delay, c.Cut)
+		return true
+	})
+}
+
 // The first key's lease expires while the response for the second is pending.
 func TestBatchReturnsNoExpiredLock(t *testing.T) {
 	for name, acquire := range map[string]func(c *Client, ctx context.Context, keys []string, opts ...AcquireOption) (Locks, error){
@@ -354,15 +368,7 @@ func TestBatchReturnsNoExpiredLock(t *testing.T) {
 	} {
 		inBubble(t, 1, func(h *harness) {
 			h.dial()
-			delayed := false
-			h.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
-				if string(r.Key) != "b" || delayed {
-					return false
-				}
-				delayed = true
-				time.AfterFunc(500*time.Millisecond, c.Cut) // the retry gets a fresh lease
-				return true
-			})
+			h.dropFirstRequest("b", 500*time.Millisecond)
 			ls, err := acquire(h.client, h.Context(), []string{"a", "b"}, WithLease(400*time.Millisecond))
 			h.checkErr(err)
 			for i, l := range ls {
@@ -382,15 +388,7 @@ func TestClosedBatchFailsDespiteAnotherLoss(t *testing.T) {
 				h.client.Close() // not allowed in an observer, but Close does not wait for this goroutine
 			}
 		}))
-		delayed := false
-		h.nodes[0].SetHook(func(c *fakeserver.Conn, r *wire.Request) bool {
-			if string(r.Key) != "a" || delayed {
-				return false
-			}
-			delayed = true
-			time.AfterFunc(500*time.Millisecond, c.Cut) // the retry gets a fresh lease
-			return true
-		})
+		h.dropFirstRequest("a", 500*time.Millisecond)
 		ls, err := h.client.TryAcquireEach(h.Context(), []string{"a", "b"}, WithLease(400*time.Millisecond))
 		if want := "acquire 2 keys: client closed"; ls != nil || err == nil || err.Error() != want {
 			h.Errorf("got %v and %v, want %q", ls, err, want)
