@@ -118,19 +118,21 @@ func (c *fixture) holdKeys(n int, lease time.Duration) (keys [][]byte, tokens []
 	return keys, tokens
 }
 
+// liveHeap returns the bytes of the reachable objects.
+func liveHeap() float64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return float64(m.HeapAlloc)
+}
+
 // bytesPerKey measures the heap memory per held 16-byte key.
 func bytesPerKey(t testing.TB, n int) float64 {
 	c := newFixture(t, DefaultConfig(), 2)
-	heap := func() float64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return float64(m.HeapAlloc)
-	}
-	before := heap()
+	before := liveHeap()
 	c.holdKeys(n, time.Hour)
-	used := heap() - before
+	used := liveHeap() - before
 	runtime.KeepAlive(c)
 	return used / float64(n)
 }
@@ -139,5 +141,36 @@ func bytesPerKey(t testing.TB, n int) float64 {
 func TestBytesPerKey(t *testing.T) {
 	if got := bytesPerKey(t, 200_000); got > 200 {
 		t.Errorf("%.0f bytes", got)
+	}
+}
+
+// bytesAfterBurst measures the heap memory that n locks leave behind when all but the last have been
+// released. owner returns the label of the i-th.
+func bytesAfterBurst(t *testing.T, n int, owner func(i int) string) float64 {
+	c := newFixture(t, DefaultConfig(), 2)
+	key := func(i int) []byte { return fmt.Append(nil, "job/", i) }
+	before := liveHeap()
+	var tokens []Token
+	for i := range n {
+		acquire := Command{Op: OpAcquire, Session: clientSession(1), Key: key(i), Origin: &Origin{Owner: owner(i)}}
+		tokens = append(tokens, c.expectCode(Granted, acquire).Token)
+	}
+	for i, token := range tokens[:n-1] {
+		c.expectCode(Released, Command{Op: OpRelease, Session: clientSession(1), Key: key(i), Token: token})
+	}
+	left := liveHeap() - before
+	if r := c.expectCode(NotGranted, Command{Op: OpAcquire, Session: clientSession(0), Key: key(n - 1), Flags: Try}); r.Holder.Owner != owner(n-1) {
+		t.Errorf("the remaining holder is %q, want %q", r.Holder.Owner, owner(n-1))
+	}
+	return left
+}
+
+// A burst of distinct owner labels leaves no memory behind, even while its last label is in use.
+func TestOwnerLabelsAreFreedAfterABurst(t *testing.T) {
+	const n = 100_000
+	shared := bytesAfterBurst(t, n, func(int) string { return "pod" })
+	distinct := bytesAfterBurst(t, n, func(i int) string { return fmt.Sprint("pod-", i) })
+	if perLabel := (distinct - shared) / n; perLabel > 2 {
+		t.Errorf("%.0f bytes remain for each label", perLabel)
 	}
 }

@@ -1,18 +1,17 @@
 package locks
 
 // originPool interns origins, with a reference count of the sessions and claims that use each. ID 0
-// is the empty origin.
+// is the empty origin. Its slab and index free their memory as origins are released; a map would not.
 type originPool struct {
-	byID    []internedOrigin
-	freeIDs []uint32
-	byValue map[Origin]uint32
+	byID    slab[internedOrigin]
+	byValue hashIndex
+	seed    uint64
 	bytes   int64 // estimated memory of all interned origins
 
-	// A one-entry cache for Apply: the last event's Origin pointer, its interned copy and its ID.
-	// Consecutive events usually share the pointer, and the map lookup would take a tenth of the
-	// time to apply them.
-	lastEventOrigin, lastInterned *Origin
-	lastID                        uint32
+	// A one-entry cache for Apply: the last event's Origin pointer and its ID. Consecutive events
+	// usually share the pointer, and the lookup would take a tenth of the time to apply them.
+	lastEventOrigin *Origin
+	lastID          uint32
 }
 
 type internedOrigin struct {
@@ -32,8 +31,15 @@ func (o *Origin) size() int64 {
 
 var emptyOrigin = &Origin{}
 
-func newOriginPool() originPool {
-	return originPool{byID: []internedOrigin{{origin: emptyOrigin}}, byValue: map[Origin]uint32{}}
+func newOriginPool(seed uint64) originPool {
+	return originPool{byID: newSlab[internedOrigin](), byValue: newIndex(), seed: seed}
+}
+
+func (p *originPool) hash(o *Origin) (hash uint32) {
+	for _, field := range [...]string{o.Owner, o.Remote, o.Transport, o.Identity, o.Value} {
+		hash = hashBytes(p.seed+uint64(hash), []byte(field))
+	}
+	return hash
 }
 
 // intern returns the ID of o, adding a copy if necessary, and increments its reference count.
@@ -41,21 +47,16 @@ func (p *originPool) intern(o *Origin) uint32 {
 	if o == nil || *o == *emptyOrigin {
 		return 0
 	}
-	if id, ok := p.byValue[*o]; ok {
-		p.byID[id].refCount++
-		return id
+	hash := p.hash(o)
+	for id := p.byValue.first(hash); id != 0; id = p.byValue.next(id) {
+		if *p.at(id) == *o {
+			return p.retain(id)
+		}
 	}
 	copied := *o
-	var id uint32
-	if n := len(p.freeIDs); n > 0 {
-		id = p.freeIDs[n-1]
-		p.freeIDs = p.freeIDs[:n-1]
-	} else {
-		id = uint32(len(p.byID))
-		p.byID = append(p.byID, internedOrigin{})
-	}
-	p.byID[id] = internedOrigin{&copied, 1}
-	p.byValue[copied] = id
+	id := p.byID.alloc()
+	*p.byID.at(id) = internedOrigin{&copied, 1}
+	p.byValue.insert(id, hash)
 	p.bytes += copied.size()
 	return id
 }
@@ -63,7 +64,7 @@ func (p *originPool) intern(o *Origin) uint32 {
 // cachedID returns the ID of an event's origin if the previous event had the same pointer, or 0.
 // Comparing pointers is safe because an event's origin is immutable.
 func (p *originPool) cachedID(o *Origin) uint32 {
-	if o != nil && o == p.lastEventOrigin && p.byID[p.lastID].origin == p.lastInterned {
+	if o != nil && o == p.lastEventOrigin {
 		return p.lastID
 	}
 	return 0
@@ -72,14 +73,13 @@ func (p *originPool) cachedID(o *Origin) uint32 {
 // cacheID remembers the ID of an event's origin for cachedID.
 func (p *originPool) cacheID(o *Origin, id uint32) {
 	p.lastEventOrigin = o
-	p.lastInterned = p.byID[id].origin
 	p.lastID = id
 }
 
 // retain increments the reference count of origin id, and returns id.
 func (p *originPool) retain(id uint32) uint32 {
 	if id != 0 {
-		p.byID[id].refCount++
+		p.byID.at(id).refCount++
 	}
 	return id
 }
@@ -88,14 +88,23 @@ func (p *originPool) release(id uint32) {
 	if id == 0 {
 		return
 	}
-	u := &p.byID[id]
+	u := p.byID.at(id)
 	u.refCount--
-	if u.refCount == 0 {
-		delete(p.byValue, *u.origin)
-		p.bytes -= u.origin.size()
-		*u = internedOrigin{}
-		p.freeIDs = append(p.freeIDs, id)
+	if u.refCount > 0 {
+		return
+	}
+	p.bytes -= u.origin.size()
+	*u = internedOrigin{}
+	p.byValue.remove(id)
+	p.byID.release(id)
+	if id == p.lastID {
+		p.cacheID(nil, 0)
 	}
 }
 
-func (p *originPool) at(id uint32) *Origin { return p.byID[id].origin }
+func (p *originPool) at(id uint32) *Origin {
+	if id == 0 {
+		return emptyOrigin
+	}
+	return p.byID.at(id).origin
+}
