@@ -4,6 +4,8 @@ package compat
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -84,6 +86,44 @@ func TestProcedureAddAndRemoveANode(t *testing.T) {
 			s.expectLocksKept()
 		})
 	}
+}
+
+func TestProcedureTurnASingleNodeIntoACluster(t *testing.T) {
+	t.Parallel()
+	p := readProcedure(t, "raft.md", "## Turn a single node into a cluster", "")
+	p.says("1. Check that the node has a [journal]", "as it does under the systemd service")
+	s := newSite(t, 1, currentVersion)
+	existing := s.machines[0]
+	existing.unset("HOLDFAST_NODE") // a single node needs no name
+	s.startWithLocks()
+
+	p.says("2. Install the same release on two more machines, with empty data directories",
+		"3. Give all three nodes the settings", "List the existing node first in `HOLDFAST_PEERS`**, and keep its data directory")
+	added := []*machine{s.addMachine(), s.addMachine()}
+	existing.set("HOLDFAST_NODE=n1", "HOLDFAST_CLUSTER_SECRET_FILE=/etc/holdfast/secret")
+	s.setEverywhere(append(raftSettings(t), s.peers())...)
+
+	p.says("4. Start the new nodes with `systemctl restart holdfastd`", "which still serves alone")
+	for _, m := range added {
+		m.startService() // a restart of a stopped service
+	}
+	existing.populateLocks(s.locks, "meanwhile/")
+
+	p.says("5. On the existing node, run", "check-env", "systemctl restart", "renames it to `journal.old`", "6. Wait", "can-stop")
+	existing.checkEnv(p)
+	existing.run(p.code("systemctl restart"))
+	existing.run(p.code("can-stop"))
+	s.awaitVoters()
+	if _, err := os.Stat(filepath.Join(existing.dataDir, p.code("journal.old"))); err != nil {
+		t.Error(err)
+	}
+
+	existing.stopService()
+	harness.Poll(t, "a new node is active", func() bool {
+		_, err := added[0].shell("holdfast status")
+		return err == nil
+	})
+	added[0].expectLocks(s.locks)
 }
 
 func TestProcedureChangeTheMembers(t *testing.T) {
