@@ -4,4 +4,7 @@
 //
 // If the new files are unusable, the node logs an error and keeps the old certificates: one that is
 // about to expire is better than none.
+//
+// Open connections also hide a certificate that peers would refuse. So the node checks its own as a
+// peer would, and warns.
 package certs

@@ -17,6 +17,9 @@ type Files struct {
 	// Peers means that the node also presents its certificate to other nodes, so ClientCA must
 	// accept it as a client certificate.
 	Peers bool
+
+	// Host is the name or IP address at which other nodes dial this one. It is empty if none does.
+	Host string
 }
 
 // Part identifies one of the files in Files.

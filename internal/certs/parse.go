@@ -16,9 +16,10 @@ import (
 
 // parsedFiles holds the certificates and CA pools parsed from the files.
 type parsedFiles struct {
-	cert      *tls.Certificate // the node's certificate; nil if it has none
-	issued    time.Time        // when cert became valid
-	expires   time.Time        // the earliest expiry in cert's chain
+	cert      *tls.Certificate    // the node's certificate; nil if it has none
+	sent      []*x509.Certificate // cert, followed by any intermediates
+	expires   time.Time           // the earliest expiry in cert's chain, up to its root
+	expiring  string              // the subject of the certificate that expires then
 	subject   string
 	issuer    string
 	peerCAs   *x509.CertPool // nil means the system's CAs
@@ -28,17 +29,18 @@ type parsedFiles struct {
 // parse validates the files. It accepts an expired certificate: some clients may still accept it,
 // whereas without one the node could serve nobody.
 func (f *Files) parse(c *fileContents) (m *parsedFiles, err error) {
-	m = &parsedFiles{}
+	var peerCAs, clientCAs []*x509.Certificate
 	if f.CA != "" {
-		if m.peerCAs, err = parseCertPool(f.CA, c[CA]); err != nil {
+		if peerCAs, err = parseCertificates(f.CA, c[CA]); err != nil {
 			return nil, &FileError{CA, err}
 		}
 	}
 	if f.ClientCA != "" {
-		if m.clientCAs, err = parseCertPool(f.ClientCA, c[ClientCA]); err != nil {
+		if clientCAs, err = parseCertificates(f.ClientCA, c[ClientCA]); err != nil {
 			return nil, &FileError{ClientCA, err}
 		}
 	}
+	m = &parsedFiles{peerCAs: newCertPool(peerCAs), clientCAs: newCertPool(clientCAs)}
 	if f.Cert == "" {
 		return m, nil
 	}
@@ -46,21 +48,15 @@ func (f *Files) parse(c *fileContents) (m *parsedFiles, err error) {
 	if err != nil {
 		return nil, f.explainKeyPairError(c, err)
 	}
-	chain, err := parseCertificates(f.Cert, c[Cert])
-	if err != nil {
+	if m.sent, err = parseCertificates(f.Cert, c[Cert]); err != nil {
 		return nil, &FileError{Cert, err}
 	}
 	m.cert = &own
-	m.issued = chain[0].NotBefore
-	m.expires = chain[0].NotAfter
-	m.subject, m.issuer = subjectOf(chain[0]), chain[0].Issuer.String()
-	for _, cert := range chain[1:] {
-		if cert.NotAfter.Before(m.expires) {
-			m.expires = cert.NotAfter
-		}
-	}
+	m.subject, m.issuer = subjectOf(m.sent[0]), m.sent[0].Issuer.String()
+	first := firstToExpire(m.sent, peerCAs, clientCAs)
+	m.expires, m.expiring = first.NotAfter, subjectOf(first)
 	if f.Peers && m.clientCAs != nil {
-		if err := verifyAsClient(chain, m.clientCAs); err != nil {
+		if err := m.verifyAsClient(); err != nil && !isOutsideValidity(err) {
 			return nil, &FileError{ClientCA, fmt.Errorf("%s does not accept the node's own certificate (%s), which it shows to its peers: %w", f.ClientCA, f.Cert, err)}
 		}
 	}
@@ -130,30 +126,14 @@ func parseCertificates(name string, text []byte) (all []*x509.Certificate, err e
 	return all, nil
 }
 
-func parseCertPool(name string, text []byte) (*x509.CertPool, error) {
-	all, err := parseCertificates(name, text)
-	if err != nil {
-		return nil, err
-	}
-	p := x509.NewCertPool()
-	for _, cert := range all {
-		p.AddCert(cert)
-	}
-	return p, nil
+// verifyAsClient checks that peers which require client certificates would accept the node's.
+func (m *parsedFiles) verifyAsClient() error {
+	_, err := verify(m.sent, x509.VerifyOptions{Roots: m.clientCAs, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
+	return err
 }
 
-// verifyAsClient checks that peers which require client certificates would accept this chain,
-// ignoring its validity period.
-func verifyAsClient(chain []*x509.Certificate, clients *x509.CertPool) error {
-	intermediates := x509.NewCertPool()
-	for _, cert := range chain[1:] {
-		intermediates.AddCert(cert)
-	}
-	_, err := chain[0].Verify(x509.VerifyOptions{
-		Roots: clients, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-	})
-	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
-		return nil
-	}
-	return err
+// isOutsideValidity reports whether err says that a certificate has expired or is not yet valid.
+func isOutsideValidity(err error) bool {
+	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
+	return ok && invalid.Reason == x509.Expired
 }

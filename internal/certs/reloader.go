@@ -16,11 +16,13 @@ type Reloader struct {
 	log   *slog.Logger
 
 	current atomic.Pointer[tlsConfigs]
+	warning atomic.Pointer[string] // see Warning
 
 	mu              sync.Mutex    // guards the fields below
 	loaded          fileContents  // the contents that current was built from
 	rejected        *fileContents // the unusable contents last read; nil if the last read was good
 	rejectionLogged bool          // the error about rejected has been reported
+	refused         *parsedFiles  // the files that a peer would refuse, as logged; nil if it would accept the current ones
 	lastWarning     time.Time     // time of the last expiry warning; zero if there was none
 	warnedExpired   bool          // that warning said that the certificate had already expired
 }
@@ -32,7 +34,7 @@ type tlsConfigs struct {
 }
 
 // Open loads the files. An error is a *FileError. log receives reloads at info level, approaching
-// expiry at warn, and unusable files at error.
+// expiry and a certificate that peers may refuse at warn, and unusable files at error.
 func Open(files Files, log *slog.Logger) (*Reloader, error) {
 	r := &Reloader{files: files, log: log}
 	read, err := files.read()
@@ -45,6 +47,7 @@ func Open(files Files, log *slog.Logger) (*Reloader, error) {
 	}
 	r.loaded = read
 	r.current.Store(newTLSConfigs(m))
+	r.updateWarningLocked() // r is not shared yet
 	return r, nil
 }
 
@@ -97,8 +100,8 @@ func dynamicConfig(current func() *tls.Config) *tls.Config {
 // Client returns the current configuration for dialing peers. The caller must not modify it.
 func (r *Reloader) Client() *tls.Config { return r.current.Load().client }
 
-// Expires returns the earliest expiry in the node's certificate chain, or zero if it has no
-// certificate.
+// Expires returns the earliest expiry in the node's certificate chain, up to its root, or zero if
+// it has no certificate.
 func (r *Reloader) Expires() time.Time { return r.current.Load().expires }
 
 // Names returns the subject and issuer of the node's certificate. Both are empty if it has none.
@@ -115,6 +118,7 @@ func (r *Reloader) Reload() (changed bool, err error) {
 	if err != nil {
 		r.rejected, r.rejectionLogged = &read, true // the caller reports the error
 	}
+	r.updateWarningLocked()
 	return changed, err
 }
 
@@ -175,6 +179,7 @@ func (r *Reloader) poll() {
 		r.rejectionLogged = true
 		r.log.Error("the certificate files can't be used: keeping the previous certificates", "event", "certificate", "err", err)
 	}
+	r.updateWarningLocked() // also without a change, because validity depends on the time
 }
 
 const (
@@ -182,13 +187,13 @@ const (
 	warningInterval  = 24 * time.Hour
 )
 
-// warningPeriod returns how long before expiry to start warning: a fifth of the certificate's
-// lifetime at most, because short-lived certificates are renewed late.
+// warningPeriod returns how long before expiry to start warning: a fifth of the lifetime of the
+// node's certificate at most, because short-lived certificates are renewed late.
 func (p *parsedFiles) warningPeriod() time.Duration {
-	return min(maxWarningPeriod, p.expires.Sub(p.issued)/5)
+	return min(maxWarningPeriod, p.sent[0].NotAfter.Sub(p.sent[0].NotBefore)/5)
 }
 
-// WarnOfExpiry logs, once a day, that the certificate will expire soon or has expired.
+// WarnOfExpiry logs, once a day, that a certificate of the chain will expire soon or has expired.
 func (r *Reloader) WarnOfExpiry(now time.Time) {
 	m := r.current.Load().parsedFiles
 	left := m.expires.Sub(now)
@@ -200,8 +205,8 @@ func (r *Reloader) WarnOfExpiry(now time.Time) {
 	}
 	r.lastWarning, r.warnedExpired = now, left <= 0
 	if r.warnedExpired {
-		r.log.Error("the certificate has expired: clients refuse it", "event", "certificate", "file", r.files.Cert, "expired", m.expires.UTC())
+		r.log.Error("the certificate has expired: clients refuse it", "event", "certificate", "file", r.files.Cert, "expired", m.expires.UTC(), "subject", m.expiring)
 		return
 	}
-	r.log.Warn("the certificate expires soon: renew it", "event", "certificate", "file", r.files.Cert, "expires", m.expires.UTC())
+	r.log.Warn("the certificate expires soon: renew it", "event", "certificate", "file", r.files.Cert, "expires", m.expires.UTC(), "subject", m.expiring)
 }

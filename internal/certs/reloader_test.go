@@ -206,7 +206,6 @@ func TestChangedFilesAreReloaded(t *testing.T) {
 }
 
 func TestWarnsOfExpiry(t *testing.T) {
-	const day = 24 * time.Hour
 	ca, l := certstest.New(t, "ca"), new(logBuffer)
 	open := func(valid certstest.Period) *certs.Reloader {
 		n1 := ca.Issue(t, valid, "n1")
@@ -234,7 +233,6 @@ func TestWarnsOfExpiry(t *testing.T) {
 // An expiry is warned of from the first moment of the warning period, and reported from the moment
 // at which it happens.
 func TestExpiryBoundaries(t *testing.T) {
-	const day = 24 * time.Hour
 	n1, l := certstest.New(t, "ca").Issue(t, certstest.Period{Until: 100 * day}, "n1"), new(logBuffer)
 	k := mustOpen(t, certs.Files{Cert: n1.Cert, Key: n1.Key}, l)
 	for _, c := range []struct {

@@ -22,10 +22,14 @@ func (c *Config) scheme() string {
 
 // CertificateFiles returns the paths of the TLS settings.
 func (c *Config) CertificateFiles() certs.Files {
-	return certs.Files{
+	files := certs.Files{
 		Cert: string(c.TLSCert), Key: string(c.TLSKey), CA: string(c.TLSCa), ClientCA: string(c.TLSClientCa),
 		Peers: len(c.Peers) > 0,
 	}
+	if self, listed := c.selfPeer(); listed && len(c.Peers) > 1 {
+		files.Host = self.url.parsed().Hostname()
+	}
+	return files
 }
 
 var certificateSettings = map[certs.Part]string{

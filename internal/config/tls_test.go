@@ -36,6 +36,19 @@ func TestTLSRelations(t *testing.T) {
 	}
 }
 
+// A certificate is checked for the host that peers dial, so only if there are any.
+func TestCertificateHost(t *testing.T) {
+	for peers, want := range map[string]string{
+		"": "", "n2=https://b.example:7621": "",
+		"n1=https://a.example:7621,n2=https://b.example:7621": "b.example",
+		"n1=https://[fd00::1]:7621,n2=https://[fd00::2]:7621": "fd00::2",
+	} {
+		if got := loadEnv(t, "HOLDFAST_PEERS="+peers, "HOLDFAST_NODE=n2").CertificateFiles().Host; got != want {
+			t.Errorf("peers %q: host %q, want %q", peers, got, want)
+		}
+	}
+}
+
 func tlsEnv(p certstest.Pair) []string {
 	return []string{"HOLDFAST_TLS_CERT=" + p.Cert, "HOLDFAST_TLS_KEY=" + p.Key}
 }

@@ -26,17 +26,26 @@ type Authority struct {
 	key  *ecdsa.PrivateKey
 }
 
-// New returns a CA whose files are in a temporary directory.
+// New returns a CA for ten years, whose files are in a temporary directory.
 func New(t testing.TB, name string) *Authority {
 	t.Helper()
-	dir := t.TempDir()
-	a := &Authority{File: filepath.Join(dir, name+".pem"), dir: dir, key: newKey(t)}
-	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
-	}
-	a.cert = signCertificate(t, template, template, a.key, a.key, Valid)
-	writePEM(t, a.File, "CERTIFICATE", a.cert.Raw)
-	return a
+	self := &Authority{cert: caTemplate(name), key: newKey(t)}
+	return self.Certify(t, self, Period{Valid.From, 10 * Valid.Until})
+}
+
+// Certify returns a CA with the name and key of other, and a new certificate that a has signed. That
+// is an intermediate or, if other is a itself, a renewed root.
+func (a *Authority) Certify(t testing.TB, other *Authority, valid Period) *Authority {
+	t.Helper()
+	dir, name := t.TempDir(), other.cert.Subject.CommonName
+	cert := signCertificate(t, caTemplate(name), a.cert, other.key, a.key, valid)
+	signed := &Authority{File: filepath.Join(dir, name+".pem"), dir: dir, cert: cert, key: other.key}
+	writePEM(t, signed.File, "CERTIFICATE", cert.Raw)
+	return signed
+}
+
+func caTemplate(name string) *x509.Certificate {
+	return &x509.Certificate{Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
 }
 
 // Pair holds the paths of a certificate and its key, in PEM.
@@ -56,10 +65,13 @@ var (
 // are named after the first host, and replace earlier ones.
 func (a *Authority) Issue(t testing.TB, valid Period, hosts ...string) Pair {
 	t.Helper()
-	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: hosts[0]}, KeyUsage: x509.KeyUsageDigitalSignature,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}
+	return a.IssueFor(t, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}, valid, hosts...)
+}
+
+// IssueFor is Issue with other extended key usages.
+func (a *Authority) IssueFor(t testing.TB, usages []x509.ExtKeyUsage, valid Period, hosts ...string) Pair {
+	t.Helper()
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: hosts[0]}, KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: usages}
 	for _, host := range hosts {
 		if ip := net.ParseIP(host); ip != nil {
 			template.IPAddresses = append(template.IPAddresses, ip)
