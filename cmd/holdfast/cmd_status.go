@@ -43,6 +43,7 @@ nodes respond; 125 no node responds, or refused.`,
 				return explainHTTPError(err)
 			}
 			s := newClusterStatus(cmd.Context(), c, survey)
+			s.fetchCertificateWarnings(cmd.Context(), c, survey)
 			if output == outputJSON {
 				err = writeJSON(a.stdout, s)
 			} else {
@@ -87,6 +88,8 @@ type activeLoad struct {
 type nodeStatus struct {
 	httpapi.Member
 	Answers bool `json:"answers"` // the node responded to this command
+
+	CertificateWarning string `json:"certificate_warning,omitempty"`
 
 	reportsActive bool // by its own account, which includes a drain
 	cutOff        bool // it responds, but the most authoritative node does not reach it
@@ -144,7 +147,7 @@ func (s *clusterStatus) fetchLoad(ctx context.Context, c *httpapi.Client, at *ht
 }
 
 func (a *app) writeStatus(s *clusterStatus) error {
-	fmt.Fprintf(a.stdout, "%s\n\n", escapeUnprintable([]byte(strings.Join(s.healthLines(), "\n"))))
+	fmt.Fprintf(a.stdout, "%s\n\n", escapeUnprintable([]byte(strings.Join(append(s.healthLines(), s.certificateLines()...), "\n"))))
 	if s.activeLoad != nil && !s.noService {
 		fmt.Fprintf(a.stdout, "%s is active: %s held, %s, %s\n\n", displayText(s.Active), pluralize(s.Held, "lock"), pluralize(s.Waiters, "waiter"), pluralize(s.Sessions, "connection"))
 	}

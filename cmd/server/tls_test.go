@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -298,6 +299,25 @@ func TestCertificateRenewal(t *testing.T) {
 	d.awaitLog(t, "reload failed: keeping the previous configuration")
 	if refusal := tryHTTP(t, d, clientTLSConfig(t, ca), ""); refusal != "" {
 		t.Errorf("after a broken file: %s", refusal)
+	}
+}
+
+// Without a CA file, the expiry covers a root among the system's CAs. A single node has no peers that
+// could refuse its certificate.
+func TestExpiryOfASystemRoot(t *testing.T) {
+	t.Parallel()
+	harness.NeedLinux(t, "SSL_CERT_FILE")
+	ca := certstest.New(t, "ca")
+	expiring := ca.Certify(t, ca, certstest.Period{From: -time.Hour, Until: 72 * time.Hour})
+	d := startProcess(t, append(tlsEnv(ca.Issue(t, certstest.Valid, "127.0.0.1")), "SSL_CERT_FILE="+expiring.File)...)
+	page, refusal := getPage(t, d, "/metrics", clientTLSConfig(t, ca), "")
+	found := regexp.MustCompile(`(?ms)^holdfast_certificate_expiry_timestamp_seconds (\S+)$.*^holdfast_certificate_warning 0$`).FindStringSubmatch(page)
+	if found == nil {
+		t.Fatalf("no expiry, or a warning: %s%s", refusal, page)
+	}
+	seconds, _ := strconv.ParseFloat(found[1], 64)
+	if left := time.Until(time.Unix(int64(seconds), 0)); left.Round(time.Hour) != 72*time.Hour {
+		t.Errorf("the certificate expires in %v, want 72 h", left)
 	}
 }
 

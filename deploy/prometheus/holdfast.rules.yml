@@ -76,7 +76,15 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
+          summary: The certificate of {{ $labels.instance }}, or a CA in its chain, expires in {{ $value | humanizeDuration }}.
+
+      - alert: HoldfastCertificateWarning
+        expr: holdfast_certificate_warning == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: Peers may refuse the certificate of {{ $labels.instance }}, or its files can't be used.
 
   - name: holdfast-replication
     rules:

@@ -253,3 +253,30 @@ tests:
           - exp_labels: {severity: warning, job: holdfast, instance: n1}
             exp_annotations:
               summary: n1 has dropped audit lines.
+
+  - name: a renewal goes wrong and is fixed, and a chain nears its end
+    interval: 1m
+    input_series:
+      - series: holdfast_certificate_warning{job="holdfast", instance="n1"}
+        values: 0x4 1x9 0x70
+      - series: holdfast_certificate_warning{job="holdfast", instance="n2"}
+        values: 0x80
+      - series: holdfast_certificate_expiry_timestamp_seconds{job="holdfast", instance="n1"}
+        values: 2592000x80
+      - series: holdfast_certificate_expiry_timestamp_seconds{job="holdfast", instance="n2"}
+        values: 436200x80
+    alert_rule_test:
+      - {alertname: HoldfastCertificateWarning, eval_time: 5m}
+      - alertname: HoldfastCertificateWarning
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: holdfast, instance: n1}
+            exp_annotations:
+              summary: Peers may refuse the certificate of n1, or its files can't be used.
+      - {alertname: HoldfastCertificateWarning, eval_time: 16m}
+      - alertname: HoldfastCertificateEnds
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: holdfast, instance: n2}
+            exp_annotations:
+              summary: The certificate of n2, or a CA in its chain, expires in 5d 0h 0m 0s.

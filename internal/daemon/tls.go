@@ -2,10 +2,10 @@ package daemon
 
 import (
 	"fmt"
-	"time"
 
 	"holdfast/internal/certs"
 	"holdfast/internal/config"
+	"holdfast/internal/metrics"
 	"holdfast/internal/web/ui"
 )
 
@@ -32,13 +32,15 @@ func (d *Daemon) reloadCertificates() (changed bool) {
 	return changed
 }
 
-// certExpiryFunc returns a function that reports when the server certificate expires, or nil if TLS
-// is off.
-func (d *Daemon) certExpiryFunc() func() time.Time {
+// certMetricsFunc returns a function that describes the server certificate for the metrics, or nil
+// if TLS is off.
+func (d *Daemon) certMetricsFunc() func() metrics.Certificate {
 	if !d.cfg.TLSEnabled() {
 		return nil
 	}
-	return d.certs.Expires
+	return func() metrics.Certificate {
+		return metrics.Certificate{Expires: d.certs.Expires(), HasWarning: d.certs.Warning() != ""}
+	}
 }
 
 // certInfoFunc returns a function that describes the server certificate for the dashboard, or nil

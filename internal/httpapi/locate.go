@@ -110,6 +110,18 @@ func (c *Client) fetchViewOf(ctx context.Context, base url.URL, name string) (*N
 	return nv, nil
 }
 
+// FetchCertificateWarning returns a node's warning about its certificate. It returns "" if there is
+// none or the request fails, as it does at a release without such warnings.
+func (c *Client) FetchCertificateWarning(ctx context.Context, at *NodeView) string {
+	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
+	defer cancel()
+	var node Node
+	if c.GetFrom(ctx, at, "/v1/node?certificate_warning=1", &node) != nil || node.Name != at.Name { // a proxy may choose another node
+		return ""
+	}
+	return node.CertificateWarning
+}
+
 // FetchVersion returns a node's program version, or "" if the request fails.
 func (c *Client) FetchVersion(ctx context.Context, at *NodeView) string {
 	ctx, cancel := context.WithTimeout(ctx, viewTimeout)

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/url"
@@ -14,8 +15,9 @@ type Survey struct {
 	Best     *NodeView // the active node's view or, without one, the most up-to-date node's
 	Failures []error   // errors of the addresses that were tried first or lead to another cluster, except for nodes known to be down
 
-	views   []*NodeView
-	timeout time.Duration // of each round of requests
+	views           []*NodeView
+	certificateErrs map[url.URL]error // why the certificate at an address was refused
+	timeout         time.Duration     // of each round of requests
 }
 
 // ViewOf returns the view of the named node, or nil if it did not respond.
@@ -23,6 +25,16 @@ func (s *Survey) ViewOf(name string) *NodeView {
 	for _, nv := range s.views {
 		if nv.Name == name {
 			return nv
+		}
+	}
+	return nil
+}
+
+// CertificateErrorOf returns why the certificate at an address of node was refused, or nil.
+func (s *Survey) CertificateErrorOf(node *Member) error {
+	for _, base := range node.Addresses.baseURLs() {
+		if err := s.certificateErrs[base]; err != nil {
+			return err
 		}
 	}
 	return nil
@@ -46,7 +58,7 @@ func (c *Client) Survey(ctx context.Context) (*Survey, error) {
 
 // SurveyWithin is Survey with a shorter timeout for each node's response.
 func (c *Client) SurveyWithin(ctx context.Context, timeout time.Duration) (*Survey, error) {
-	s := &Survey{timeout: timeout}
+	s := &Survey{timeout: timeout, certificateErrs: map[url.URL]error{}}
 	failed := s.fetchViews(ctx, c, c.basesInOrder())
 	if len(s.views) == 0 {
 		noActive := &NoActiveError{}
@@ -90,6 +102,9 @@ func (s *Survey) fetchViews(ctx context.Context, c *Client, bases []url.URL) map
 	wg.Wait()
 	failed := map[url.URL]error{}
 	for i, base := range bases {
+		if refused, ok := errors.AsType[*tls.CertificateVerificationError](errs[i]); ok {
+			s.certificateErrs[base] = refused.Err
+		}
 		if errs[i] != nil {
 			failed[base] = errs[i]
 		} else if s.ViewOf(found[i].Name) == nil {

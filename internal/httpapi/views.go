@@ -99,6 +99,8 @@ type Node struct {
 	Keys     int               `json:"keys"`
 	Sessions int               `json:"sessions"`
 	Replies  map[string]uint64 `json:"replies"` // totals since the node started, by outcome
+
+	CertificateWarning string `json:"certificate_warning"` // only on request
 }
 
 // Lock is the response of GET /v1/lock. Durations are in seconds.

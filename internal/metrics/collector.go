@@ -53,7 +53,8 @@ var (
 	journalSyncsDesc    = newDesc("journal_syncs_total", "Journal fsync calls.")
 	journalSyncTimeDesc = newDesc("journal_sync_seconds_total", "Total time spent in journal fsync calls.")
 	journalFailuresDesc = newDesc("journal_failures_total", "Failed or stalled journal writes.")
-	certExpiryDesc      = newDesc("certificate_expiry_timestamp_seconds", "Expiry of the TLS certificate in Unix time; absent without TLS.")
+	certExpiryDesc      = newDesc("certificate_expiry_timestamp_seconds", "Earliest expiry in the TLS certificate's chain, up to its root, in Unix time; absent without TLS.")
+	certWarningDesc     = newDesc("certificate_warning", "1 if peers may refuse the TLS certificate, or its files can't be used; absent without TLS.")
 	tokenAheadDesc      = newDesc("token_ahead_seconds", "By how much the fencing tokens are ahead of the clock that they follow.")
 )
 
@@ -78,16 +79,16 @@ var transports = []string{"native", "http", "ws"}
 
 // collector reads a node's state and counters at each scrape.
 type collector struct {
-	node       *node.Node
-	certExpiry func() time.Time // returns the certificate's expiry; nil without TLS
-	journal    *journal.Log     // nil without a journal
+	node        *node.Node
+	certificate func() Certificate // nil without TLS
+	journal     *journal.Log       // nil without a journal
 }
 
 // Describe implements prometheus.Collector.
 func (c *collector) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range slices.Concat(raftDescs, []*prometheus.Desc{
 		buildInfoDesc, roleDesc, epochDesc, seqDesc, clusterVersionDesc, peerUpDesc, clockSkewDesc, lagSecondsDesc, lagEventsDesc, divergenceDesc, roleChangesDesc, keysDesc, heldDesc, waitersDesc, connectionsDesc,
-		requestsDesc, requestDurationDesc, acquireWaitDesc, holdTimeDesc, redirectsDesc, snapshotsDesc, switchoversDesc, slowConsumersDesc, expiredDesc, forcedDesc, supersededDesc, authFailuresDesc, limitRejectionsDesc, certExpiryDesc, tokenAheadDesc,
+		requestsDesc, requestDurationDesc, acquireWaitDesc, holdTimeDesc, redirectsDesc, snapshotsDesc, switchoversDesc, slowConsumersDesc, expiredDesc, forcedDesc, supersededDesc, authFailuresDesc, limitRejectionsDesc, certExpiryDesc, certWarningDesc, tokenAheadDesc,
 		journalSizeDesc, journalSyncsDesc, journalSyncTimeDesc, journalFailuresDesc, longestWaitDesc, deadlocksDesc, historySizeDesc, auditDropsDesc,
 	}) {
 		to <- d
@@ -112,8 +113,10 @@ func (c *collector) Collect(to chan<- prometheus.Metric) {
 	out.emitRaft(f)
 	out.emitPeers(c.node.Members())
 	out.emitJournal(c.journal)
-	if c.certExpiry != nil {
-		out.gauge(certExpiryDesc, float64(c.certExpiry().Unix()))
+	if c.certificate != nil {
+		cert := c.certificate()
+		out.gauge(certExpiryDesc, float64(cert.Expires.Unix()))
+		out.gauge(certWarningDesc, oneIf(cert.HasWarning))
 	}
 	by := c.node.SessionsByTransport()
 	for _, t := range transports {

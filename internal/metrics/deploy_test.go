@@ -47,7 +47,7 @@ func liveMetrics(t *testing.T) map[string]labelValues {
 	live := map[string]labelValues{"up": {"job": nil, "instance": nil}}
 	for _, n := range p.nodes {
 		rec := httptest.NewRecorder()
-		metrics.Handler(n.Node, func() time.Time { return time.Unix(1e9, 0) }, nil).ServeHTTP(rec, httptest.NewRequest("GET", "/metrics", nil))
+		metrics.Handler(n.Node, someCertificate, nil).ServeHTTP(rec, httptest.NewRequest("GET", "/metrics", nil))
 		for _, series := range seriesPattern.FindAllStringSubmatch(rec.Body.String(), -1) {
 			if live[series[1]] == nil {
 				live[series[1]] = labelValues{"job": nil, "instance": nil}

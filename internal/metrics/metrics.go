@@ -16,15 +16,21 @@ import (
 	"holdfast/internal/node"
 )
 
+// Certificate is the state of a node's TLS certificate.
+type Certificate struct {
+	Expires    time.Time // the earliest expiry in its chain
+	HasWarning bool
+}
+
 // Handler serves the metrics of n, of the process and of the Go runtime. It uses its own registry,
-// so metrics that libraries register globally do not appear. certExpiry returns the TLS
-// certificate's expiry, and is nil without TLS. j is nil if the node has no journal.
-func Handler(n *node.Node, certExpiry func() time.Time, j *journal.Log) http.Handler {
+// so metrics that libraries register globally do not appear. certificate is nil without TLS, and j
+// is nil if the node has no journal.
+func Handler(n *node.Node, certificate func() Certificate, j *journal.Log) http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		&collector{n, certExpiry, j},
+		&collector{n, certificate, j},
 	)
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{MaxRequestsInFlight: maxScrapes})
 }

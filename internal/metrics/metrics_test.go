@@ -35,8 +35,10 @@ type testNode struct {
 	session   *node.Session
 	sink      lastReplySink
 
-	certExpiry func() time.Time
+	certificate func() metrics.Certificate
 }
+
+func someCertificate() metrics.Certificate { return metrics.Certificate{Expires: time.Unix(1e9, 0)} }
 
 func newTestNode(t *testing.T, change func(*node.Config)) *testNode {
 	t.Helper()
@@ -68,7 +70,7 @@ func (n *testNode) acquire(key string) locks.Token {
 func (n *testNode) scrape(t *testing.T) map[string]float64 {
 	t.Helper()
 	rec := httptest.NewRecorder()
-	metrics.Handler(n.Node, n.certExpiry, nil).ServeHTTP(rec, httptest.NewRequest("GET", "/metrics", nil))
+	metrics.Handler(n.Node, n.certificate, nil).ServeHTTP(rec, httptest.NewRequest("GET", "/metrics", nil))
 	if rec.Code != 200 {
 		t.Fatalf("status %d: %s", rec.Code, rec.Body)
 	}
@@ -242,7 +244,7 @@ func TestDocumented(t *testing.T) {
 	}
 	b := newTestNode(t, withSilentPeer)
 	b.Connect(droppingLinks{})
-	b.certExpiry = time.Now
+	b.certificate = someCertificate
 	b.advance(10 * time.Second)
 	var live []string
 	for series := range b.scrape(t) {
@@ -259,7 +261,7 @@ func TestDocumented(t *testing.T) {
 func TestConcurrentScrapesAreLimited(t *testing.T) {
 	b := newTestNode(t, nil)
 	entered, proceed := make(chan struct{}, 5), make(chan struct{})
-	handler := metrics.Handler(b.Node, func() time.Time { entered <- struct{}{}; <-proceed; return time.Time{} }, nil)
+	handler := metrics.Handler(b.Node, func() metrics.Certificate { entered <- struct{}{}; <-proceed; return someCertificate() }, nil)
 	statuses := make(chan int, 5)
 	for i := range 5 {
 		go func() {

@@ -6,8 +6,15 @@ import (
 	"time"
 
 	"holdfast/internal/locks"
+	"holdfast/internal/web/params"
 	"holdfast/internal/web/reply"
 )
+
+type nodeInput struct{ certificateWarning bool }
+
+var nodeSchema = params.Schema[nodeInput]{
+	params.Optional("certificate_warning", func(in *nodeInput) *bool { return &in.certificateWarning }, params.Bool),
+}
 
 type nodeBody struct {
 	Name         string            `json:"name"`
@@ -29,6 +36,8 @@ type nodeBody struct {
 	MaxLease     reply.Seconds     `json:"max_lease"`
 	RepeatWithin reply.Seconds     `json:"repeat_within"`
 	Replies      map[string]uint64 `json:"replies"` // reply counts since startup, by outcome
+
+	CertificateWarning string `json:"certificate_warning,omitempty"` // only on request
 }
 
 type addressesBody struct {
@@ -41,7 +50,7 @@ type activeNodeBody struct {
 	Addresses addressesBody `json:"addresses"`
 }
 
-func (s *Server) nodeView(*http.Request, struct{}) *reply.Response {
+func (s *Server) nodeView(_ *http.Request, in nodeInput) *reply.Response {
 	st := s.node.Status()
 	body := nodeBody{
 		Name: st.Name, Version: st.Version,
@@ -51,6 +60,9 @@ func (s *Server) nodeView(*http.Request, struct{}) *reply.Response {
 		Sessions: st.Sessions, DefaultLease: reply.Seconds(st.DefaultLease), MaxLease: reply.Seconds(st.MaxLease),
 		RepeatWithin: reply.Seconds(st.ReattachGrace), Replies: st.Counts,
 		Active: s.newActiveNodeBody(s.activeNode()),
+	}
+	if in.certificateWarning && s.cfg.CertificateWarning != nil {
+		body.CertificateWarning = s.cfg.CertificateWarning()
 	}
 	return reply.OK(body, body.Role)
 }

@@ -90,7 +90,7 @@ func TestInputsAreDocumented(t *testing.T) {
 		"active": paramNamesOf(healthSchema), "standby": paramNamesOf(healthSchema),
 		"removeMember": paramNamesOf(memberSchema), "handoff": paramNamesOf(handoffSchema), "cluster": {}, "webSocket": {}, "nativeTunnel": {},
 		"forceRelease": paramNamesOf(params.ForceRelease), "removeWaiter": paramNamesOf(params.RemoveWaiter),
-		"node": {}, "discovery": {}, "metrics": {}, "version": {}, "openapi": {}, "problem": {},
+		"node": paramNamesOf(nodeSchema), "discovery": {}, "metrics": {}, "version": {}, "openapi": {}, "problem": {},
 	}
 	for _, item := range openAPIContract.Document().Paths.Map() {
 		for _, op := range item.Operations() {
@@ -170,7 +170,7 @@ func TestHTTPDocsAreComplete(t *testing.T) {
 	}
 	page := string(text)
 	words := slices.Concat(acquireSchema.Names(), params.Release.Names(), params.Extend.Names(), params.Cancel.Names(),
-		historySchema.Names(), ownerSchema.Names(), params.Holders.Names(),
+		historySchema.Names(), ownerSchema.Names(), nodeSchema.Names(), params.Holders.Names(),
 		lockSchema.Names(), listSchema.Names(), handoffSchema.Names(), params.ForceRelease.Names(), params.RemoveWaiter.Names(), healthSchema.Names(), columnNames(), slices.Collect(maps.Keys(reply.Kinds)))
 	for _, word := range words {
 		if !strings.Contains(page, "`"+word+"`") {

@@ -30,7 +30,7 @@ func (s *Server) newRouter() http.Handler {
 		routeGet(r.With(s.requireActive), holdersPath, s.handleHolders)
 		r.Group(func(r chi.Router) {
 			r.Use(s.requireScope(auth.Read))
-			routeGet(r.With(s.forwardToNamedNode), "/v1/node", jsonHandler(params.None, s.nodeView))
+			routeGet(r.With(s.forwardToNamedNode), "/v1/node", jsonHandler(nodeSchema, s.nodeView))
 			routeGet(r.With(s.forwardToNamedNode), "/v1/cluster", jsonHandler(params.None, s.clusterView))
 			routeGet(r, "/metrics", rejectInput(s.serveMetrics))
 		})
