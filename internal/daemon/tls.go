@@ -51,6 +51,6 @@ func (d *Daemon) certInfoFunc() func() ui.Certificate {
 	}
 	return func() ui.Certificate {
 		subject, issuer := d.certs.Names()
-		return ui.Certificate{Subject: subject, Issuer: issuer, NotAfter: d.certs.Expires()}
+		return ui.Certificate{Subject: subject, Issuer: issuer, NotAfter: d.certs.Expires(), Warning: d.certs.Warning()}
 	}
 }

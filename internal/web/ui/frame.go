@@ -32,6 +32,8 @@ type layout struct {
 	OtherNodes    []navLink // links to this page on other nodes, shown if this one becomes unreachable
 	Flash         *flash
 
+	CertificateWarning string // about this node; "" if there is none
+
 	Deadlocks int // suspected deadlocks among the keys that the viewer may read
 
 	now time.Time
@@ -82,6 +84,9 @@ func (u *UI) newLayout(r *http.Request, page, title string) layout {
 	members, active := u.membersForBrowser(r), u.cfg.Active()
 	f.Health = observeCluster(members, st.Quorum, active).Health()
 	f.HealthyDetail = membership.DescribeHealthy(len(members))
+	if u.cfg.Certificate != nil {
+		f.CertificateWarning = u.cfg.Certificate().Warning
+	}
 	f.OtherNodes = linksToOtherNodes(members, f.ReturnURL)
 	if !active.Here {
 		f.Replica = u.newReplicaNote(r)

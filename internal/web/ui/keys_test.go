@@ -90,8 +90,8 @@ func TestCertificateDetails(t *testing.T) {
 	now := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	for want, c := range map[string]*Certificate{
 		"[{Certificate none: TLS is off}]": nil,
-		"[{Certificate CN=n1} {Issued by CN=ca} {Valid until 2026-03-03 12:00:00 UTC, for another 2 days}]": {"CN=n1", "CN=ca", now.AddDate(0, 0, 2)},
-		"[{Certificate n1} {Issued by itself} {Valid expired on 2026-02-28 12:00:00 UTC}]":                  {"n1", "n1", now.AddDate(0, 0, -1)},
+		"[{Certificate CN=n1} {Issued by CN=ca} {Valid until 2026-03-03 12:00:00 UTC, for another 2 days}]": {"CN=n1", "CN=ca", now.AddDate(0, 0, 2), ""},
+		"[{Certificate n1} {Issued by itself} {Valid expired on 2026-02-28 12:00:00 UTC}]":                  {"n1", "n1", now.AddDate(0, 0, -1), ""},
 	} {
 		var tell func() Certificate
 		if c != nil {

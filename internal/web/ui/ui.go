@@ -86,6 +86,7 @@ type Config struct {
 type Certificate struct {
 	Subject, Issuer string
 	NotAfter        time.Time
+	Warning         string // what is wrong with it; "" if nothing is
 }
 
 // Setting is one line of the effective configuration.

@@ -114,9 +114,10 @@ func (c *renewalCluster) expectHealthy(reason string) {
 	for i, n := range c.servers {
 		warns := i == 1 && reason != ""
 		for where, shown := range map[string]bool{
-			"JSON":    status.Nodes[i].Warning != "",
-			"API":     strings.Contains(c.get(n, "/v1/node?certificate_warning=1"), `"certificate_warning":"peers may refuse`),
-			"metrics": !strings.Contains(c.get(n, "/metrics"), "\nholdfast_certificate_warning 0\n"),
+			"JSON":      status.Nodes[i].Warning != "",
+			"API":       strings.Contains(c.get(n, "/v1/node?certificate_warning=1"), `"certificate_warning":"peers may refuse`),
+			"dashboard": strings.Contains(c.get(n, "/"), "peers may refuse"),
+			"metrics":   !strings.Contains(c.get(n, "/metrics"), "\nholdfast_certificate_warning 0\n"),
 		} {
 			if shown != warns {
 				c.t.Errorf("n%d, %s: warns %v, want %v", i+1, where, shown, warns)
