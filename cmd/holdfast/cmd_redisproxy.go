@@ -89,6 +89,7 @@ func readPassword(file string) (string, error) {
 func (a *app) runRedisProxy(ctx context.Context, cfg redisproxy.Config, listen string) error {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
+	catchSIGPIPE()
 	if strings.Contains(listen, "@") {
 		return fmt.Errorf("--listen: the address %w: give the password with --password-file", parse.ErrLogin)
 	}

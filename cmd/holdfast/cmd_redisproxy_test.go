@@ -128,3 +128,15 @@ func TestRedisProxyCollectsAtTheUsualPace(t *testing.T) {
 		}
 	}
 }
+
+func TestRedisProxyOutlivesItsLogReader(t *testing.T) {
+	t.Parallel()
+	s := startServer(t)
+	// The reader passes on the first line only after it has closed the pipe.
+	const wrap = `mkfifo "$FIFO"; (read -r line <"$FIFO"; echo "$line" >&2) & exec "$@" 2>"$FIFO"`
+	p, want := startRedisProxyIn(t, s, "FIFO='"+filepath.Join(t.TempDir(), "log")+"'; "+wrap)
+	want("SETNX k v", "-") // a refusal is logged
+	want("SET k v NX PX 60000", "+OK")
+	p.signal(syscall.SIGTERM)
+	p.wantExit(exitOK)
+}

@@ -68,5 +68,5 @@ func endedBySignal(ctx context.Context) bool {
 }
 
 // catchSIGPIPE makes writes to a closed stdout or stderr fail instead of killing a process that
-// holds a lock. Unlike an ignored signal, a caught one is not inherited by the command.
+// holds or serves locks. Unlike an ignored signal, a caught one is not inherited by the command.
 func catchSIGPIPE() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }

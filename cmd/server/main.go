@@ -52,6 +52,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case "check-env":
 		return checkEnv(sources.File(), stderr)
 	case "test-server":
+		ignoreSIGPIPE()
 		if err := testserver.Run(version, os.Stdin, stdout, stderr); err != nil {
 			fmt.Fprintf(stderr, "holdfastd: %v\n", err)
 			return exitFailed
@@ -80,6 +81,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 // serve runs a node until it is stopped or fails, and returns the exit code.
 func serve(ctx context.Context, s *config.Settings, stderr io.Writer) int {
 	ensureTwoThreads()
+	ignoreSIGPIPE()
 	// Subscribe before opening anything, so that a signal during startup is handled.
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
@@ -113,6 +115,10 @@ func serve(ctx context.Context, s *config.Settings, stderr io.Writer) int {
 	log.Info("stopped")
 	return exitOK
 }
+
+// ignoreSIGPIPE makes a log line fail instead of killing the node once the log's reader has exited.
+// Go would kill it even if it was started with the signal ignored.
+func ignoreSIGPIPE() { signal.Ignore(syscall.SIGPIPE) }
 
 // notifySystemd reports the service's state if NOTIFY_SOCKET is set; see sd_notify(3). Errors are
 // ignored, because the daemon does not depend on the notification.

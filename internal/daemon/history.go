@@ -19,11 +19,10 @@ func (d *Daemon) newBackfillService() *backfill.Service {
 }
 
 // startObservers starts the goroutines that observe the node without changing its state: sampling,
-// deadlock detection, the audit log and history backfill.
+// deadlock detection and history backfill.
 func (d *Daemon) startObservers(ctx context.Context) {
 	d.goroutines.Go(func() { d.sampler.Run(ctx) })
 	d.goroutines.Go(func() { d.node.WatchQueues(ctx) })
-	d.goroutines.Go(func() { d.node.Audit().Run(ctx, d.rootLogger.Unthrottled("audit")) })
 	if d.links != nil {
 		d.goroutines.Go(func() { d.newBackfillService().Run(ctx) })
 	}

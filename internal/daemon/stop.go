@@ -141,9 +141,15 @@ func (d *Daemon) shutdown(ctx context.Context) error {
 	d.stopBackground()
 	d.goroutines.Wait()
 
-	// Unlock the data directory last: another process may then read the high-water mark and
+	// Unlock the data directory only now: another process may then read the high-water mark and
 	// continue above it.
-	return errors.Join(leaveErr, nativeErr, webErr, d.closeDataDir())
+	closeErr := d.closeDataDir()
+
+	// Write the queued log lines last, so that a stalled reader delays only the exit. It must not
+	// make the shutdown time out.
+	deadline, _ := ctx.Deadline()
+	d.stopLogs(min(logDrainTimeout, time.Until(deadline)/2))
+	return errors.Join(leaveErr, nativeErr, webErr, closeErr)
 }
 
 // sleep waits for d, or until ctx is canceled.

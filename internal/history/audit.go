@@ -12,8 +12,8 @@ import (
 // auditQueueBytes limits the records waiting to be logged, to about 40,000.
 const auditQueueBytes = 4 << 20
 
-// Audit writes the records of selected keys as log lines. When the log is too slow, it
-// drops and counts them.
+// Audit writes the records of selected keys as log lines. They wait in a queue while the log is
+// slow, and are dropped and counted if that is full.
 type Audit struct {
 	// Immutable after construction.
 	prefixes  []string
@@ -61,8 +61,8 @@ func (a *Audit) Add(b Batch) {
 	}
 }
 
-// Run writes queued records to log, ignoring its level, until ctx has ended and the queue is empty.
-func (a *Audit) Run(ctx context.Context, log slog.Handler) {
+// Run passes queued records to write, which may block, until ctx has ended and the queue is empty.
+func (a *Audit) Run(ctx context.Context, write func(slog.Record) error) {
 	var batch Batch
 	for done := false; !done; {
 		select {
@@ -74,7 +74,7 @@ func (a *Audit) Run(ctx context.Context, log slog.Handler) {
 		batch, a.queue = a.queue, batch[:0]
 		a.mu.Unlock()
 		for e := range batch.records() {
-			if log.Handle(ctx, auditLine(e.unpack(a.wallClock))) != nil {
+			if write(auditLine(e.unpack(a.wallClock))) != nil {
 				a.dropped.Add(1)
 			}
 		}

@@ -128,7 +128,8 @@ func TestAuditWritesOrCountsEveryRecord(t *testing.T) {
 	var out bytes.Buffer
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	a.Run(ctx, slog.NewJSONHandler(&out, &slog.HandlerOptions{Level: slog.LevelError}))
+	log := slog.NewJSONHandler(&out, nil)
+	a.Run(ctx, func(r slog.Record) error { return log.Handle(ctx, r) })
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	if a.Dropped() == 0 || len(lines)+int(a.Dropped()) != records {
 		t.Errorf("%d written and %d dropped of %d", len(lines), a.Dropped(), records)

@@ -3,9 +3,10 @@
 package logging
 
 import (
+	"bytes"
+	"context"
 	"io"
 	"log/slog"
-	"os"
 
 	"holdfast/internal/escape"
 	"holdfast/internal/locks"
@@ -16,6 +17,8 @@ import (
 // Logger is the root of the daemon's loggers.
 type Logger struct {
 	root   *slog.Logger
+	audit  *slog.Logger // leaves its lines in the backlog instead of dropping them
+	output *output
 	level  slog.LevelVar
 	shared handlerState
 }
@@ -23,29 +26,54 @@ type Logger struct {
 // New returns a Logger at level info. The format is "text" or "json".
 func New(w io.Writer, format, nodeName string) *Logger {
 	l := &Logger{}
-	handler := func(w io.Writer) slog.Handler {
-		w = escape.Writer{To: w}
+	newLogger := func(w io.Writer) *slog.Logger {
+		w, options := escape.Writer{To: w}, &slog.HandlerOptions{Level: &l.level}
 		if format == "json" {
-			return slog.NewJSONHandler(w, &slog.HandlerOptions{Level: &l.level})
+			return slog.New(slog.NewJSONHandler(w, options)).With("node", nodeName)
 		}
-		return slog.NewTextHandler(w, &slog.HandlerOptions{Level: &l.level})
+		return slog.New(slog.NewTextHandler(w, options)).With("node", nodeName)
 	}
-	if f, ok := w.(*os.File); ok {
-		w = &nonblockingWriter{Writer: w, fd: f.Fd(), directLog: slog.New(handler(w)).With("node", nodeName, "component", "server")}
-	}
+	l.output = newOutput(w, func(lines int) []byte {
+		var text bytes.Buffer
+		newLogger(&text).Warn("log lines were dropped because the reader stalled or exited", "component", "server", "event", "log", "lost", lines)
+		return text.Bytes()
+	})
 	l.shared.limiter = throttle.Limiter{Limit: linesPerWindow, Window: throttleWindow}
-	l.root = slog.New(&throttlingHandler{handler(w), &l.shared}).With("node", nodeName)
+	l.root = slog.New(&throttlingHandler{newLogger(writerFunc(l.output.writeOrDrop)).Handler(), &l.shared})
+	l.audit = newLogger(writerFunc(l.output.writeOrQueue))
 	return l
 }
 
 // Component returns the logger for one part of the daemon.
 func (l *Logger) Component(name string) *slog.Logger { return l.root.With("component", name) }
 
-// Unthrottled returns a component's handler that bypasses throttling. Its Handle returns an error
-// if a line is dropped because the reader has stalled.
-func (l *Logger) Unthrottled(name string) slog.Handler {
-	return l.Component(name).Handler().(*throttlingHandler).Handler
+// AuditWriter returns a function that logs a component's records at any level and without
+// throttling. It waits until the line is written or ctx ends, and returns an error unless it was
+// written. A line that a stalled reader has not taken by then is left to Run.
+func (l *Logger) AuditWriter(component string) func(ctx context.Context, r slog.Record) error {
+	handler := l.audit.With("component", component).Handler()
+	return func(ctx context.Context, r slog.Record) error {
+		if err := handler.Handle(ctx, r); err != nil {
+			return err
+		}
+		return l.output.flush(ctx)
+	}
 }
+
+// Run writes the lines that wait for a stalled reader once it resumes, until ctx ends.
+func (l *Logger) Run(ctx context.Context) {
+	for {
+		select {
+		case <-l.output.wake:
+			_ = l.output.flush(ctx) // the output counts a line that it cannot write
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Flush waits until no line waits for the reader, or ctx ends.
+func (l *Logger) Flush(ctx context.Context) { _ = l.output.flush(ctx) }
 
 // SetLevel sets the level of all components to debug, info, warn or error. Any other name changes nothing.
 func (l *Logger) SetLevel(name string) { _ = l.level.UnmarshalText([]byte(name)) }

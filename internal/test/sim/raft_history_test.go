@@ -45,7 +45,8 @@ func auditedTokens(n *node.Node) (tokens []locks.Token) {
 	var log bytes.Buffer
 	ended, cancel := context.WithCancel(context.Background())
 	cancel()
-	n.Audit().Run(ended, slog.NewJSONHandler(&log, nil))
+	handler := slog.NewJSONHandler(&log, nil)
+	n.Audit().Run(ended, func(r slog.Record) error { return handler.Handle(ended, r) })
 	for text := range bytes.Lines(log.Bytes()) {
 		var line struct{ Token locks.Token }
 		if json.Unmarshal(text, &line) == nil && line.Token != 0 {

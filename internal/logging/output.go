@@ -1,0 +1,149 @@
+package logging
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// writeTimeout is how long an ordinary line waits for the log's reader.
+	writeTimeout = 100 * time.Millisecond
+
+	// maxWriteBytes is the room that a writable pipe guarantees. A larger write could block.
+	maxWriteBytes = 4096
+
+	// maxBacklogBytes limits the lines that wait for the reader, to a few thousand operator actions.
+	maxBacklogBytes = 1 << 20
+)
+
+var errStalled = errors.New("the log's reader is stalled")
+
+// output writes lines without blocking on a stalled reader, such as a collector with a full disk.
+// Otherwise a full pipe would block every goroutine that logs, including the node's timer and the
+// shutdown. It counts the lines that it drops or fails to write, and reports them before the next one.
+type output struct {
+	// Immutable after construction.
+	dst           io.Writer
+	awaitWritable func(timeout time.Duration) bool
+	formatLoss    func(lines int) []byte
+	wake          chan struct{} // capacity 1: signals that the backlog has lines
+
+	mu           sync.Mutex // guards the fields below; held for at most writeTimeout
+	backlog      []pendingLine
+	backlogBytes int
+	lostLines    int
+	stalled      bool  // a line has waited in vain, and nothing was written since
+	writeErr     error // of the last write to dst
+}
+
+// pendingLine is the unwritten part of a line.
+type pendingLine struct {
+	text   []byte
+	counts int // the lines that are lost with it: more than 1 for a report of lost lines
+}
+
+func newOutput(dst io.Writer, formatLoss func(lines int) []byte) *output {
+	o := &output{dst: dst, awaitWritable: func(time.Duration) bool { return true }, formatLoss: formatLoss, wake: make(chan struct{}, 1)}
+	if f, ok := dst.(*os.File); ok {
+		fd := f.Fd()
+		o.awaitWritable = func(timeout time.Duration) bool { return awaitWritable(fd, timeout) }
+	}
+	return o
+}
+
+// writeOrDrop writes a line, or drops it if the reader is stalled. Only the first line of a stall
+// waits.
+func (o *output) writeOrDrop(line []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	deadline := time.Now()
+	if !o.stalled {
+		deadline = deadline.Add(writeTimeout)
+	}
+	if !o.drainLocked(deadline) || !o.awaitWritable(time.Until(deadline)) {
+		o.stalled = true
+		o.lostLines++
+		return 0, errStalled
+	}
+	return o.submitLocked(line)
+}
+
+// writeOrQueue writes a line, or leaves it in the backlog if the reader is stalled. It never waits
+// for the reader.
+func (o *output) writeOrQueue(line []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.backlogBytes+len(line) > maxBacklogBytes {
+		o.lostLines++
+		return 0, errStalled
+	}
+	return o.submitLocked(line)
+}
+
+func (o *output) submitLocked(line []byte) (int, error) {
+	if o.lostLines > 0 {
+		o.appendLocked(pendingLine{o.formatLoss(o.lostLines), o.lostLines})
+		o.lostLines = 0
+	}
+	o.appendLocked(pendingLine{slices.Clone(line), 1})
+	if o.drainLocked(time.Now()) {
+		return len(line), o.writeErr
+	}
+	select {
+	case o.wake <- struct{}{}:
+	default:
+	}
+	return len(line), nil
+}
+
+func (o *output) appendLocked(line pendingLine) {
+	o.backlog = append(o.backlog, line)
+	o.backlogBytes += len(line.text)
+}
+
+// drainLocked writes the backlog, waiting for the reader until the deadline, and reports whether it
+// is empty.
+func (o *output) drainLocked(deadline time.Time) bool {
+	for len(o.backlog) > 0 && o.awaitWritable(time.Until(deadline)) {
+		o.stalled = false
+		line := &o.backlog[0]
+		size := min(len(line.text), maxWriteBytes)
+		if _, o.writeErr = o.dst.Write(line.text[:size]); o.writeErr != nil {
+			o.lostLines += line.counts
+			size = len(line.text)
+		}
+		line.text = line.text[size:]
+		o.backlogBytes -= size
+		if len(line.text) == 0 {
+			o.backlog = o.backlog[1:]
+		}
+	}
+	return len(o.backlog) == 0
+}
+
+// flush waits until the backlog is empty or ctx ends. It fails if the last line was not written.
+func (o *output) flush(ctx context.Context) error {
+	for {
+		o.mu.Lock()
+		empty := o.drainLocked(time.Now())
+		err := o.writeErr
+		o.mu.Unlock()
+		switch {
+		case empty:
+			return err
+		case ctx.Err() != nil:
+			return errStalled
+		}
+		o.awaitWritable(writeTimeout)
+	}
+}
+
+// writerFunc is an io.Writer.
+type writerFunc func(line []byte) (int, error)
+
+func (f writerFunc) Write(line []byte) (int, error) { return f(line) }

@@ -1,0 +1,186 @@
+package logging
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// fakeReader is a pipe whose reader the test controls, in virtual time.
+type fakeReader struct {
+	t *testing.T
+
+	mu   sync.Mutex
+	room int // writes that it still takes
+	err  error
+	text strings.Builder
+}
+
+func newFakeReader(t *testing.T) (*fakeReader, *Logger) {
+	r := &fakeReader{t: t}
+	logs := New(r, "text", "n1")
+	logs.output.awaitWritable = r.awaitWritable
+	return r, logs
+}
+
+func (r *fakeReader) set(room int, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.room, r.err = room, err
+}
+
+func (r *fakeReader) awaitWritable(timeout time.Duration) bool {
+	for end := time.Now().Add(timeout); ; time.Sleep(10 * time.Millisecond) {
+		r.mu.Lock()
+		writable := r.room > 0
+		r.mu.Unlock()
+		if writable || !time.Now().Before(end) {
+			return writable
+		}
+	}
+}
+
+func (r *fakeReader) Write(p []byte) (int, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.room == 0 || len(p) > 4096 {
+		r.t.Errorf("a write of %d bytes would block", len(p))
+	}
+	if r.err != nil {
+		return 0, r.err
+	}
+	r.room--
+	return r.text.Write(p)
+}
+
+func (r *fakeReader) String() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.text.String()
+}
+
+func infoRecord(msg string) slog.Record { return slog.NewRecord(time.Time{}, slog.LevelInfo, msg, 0) }
+
+func endedContext() context.Context {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	return ctx
+}
+
+func TestAuditLineWaitsForTheReader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, logs := newFakeReader(t)
+		logs.SetLevel("error")
+		time.AfterFunc(time.Minute, func() { r.set(1, nil) })
+		err := logs.AuditWriter("audit")(t.Context(), infoRecord("kept"))
+		if want := "level=INFO msg=kept node=n1 component=audit\n"; err != nil || r.String() != want {
+			t.Errorf("got %q, %v; want %q", r, err, want)
+		}
+	})
+}
+
+// Lines that nobody waits for any more are written in order, without a later line to push them.
+func TestRunWritesTheBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, logs := newFakeReader(t)
+		go logs.Run(t.Context())
+		var want strings.Builder
+		for i := range 100 {
+			if logs.AuditWriter("web")(endedContext(), infoRecord(fmt.Sprint(i))) == nil {
+				t.Error("an unwritten line is reported as written")
+			}
+			fmt.Fprintf(&want, "level=INFO msg=%d node=n1 component=web\n", i)
+		}
+		time.Sleep(time.Minute)
+		r.set(1000, nil)
+		time.Sleep(time.Second)
+		if r.String() != want.String() {
+			t.Errorf("got\n%s", r)
+		}
+	})
+}
+
+func TestFullBacklogDropsAndCounts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, logs := newFakeReader(t)
+		const lines = 2000
+		for round := 1; round <= 2; round++ { // the second finds the backlog's room again
+			r.set(0, nil)
+			r.text.Reset()
+			for range lines {
+				logs.AuditWriter("web")(endedContext(), infoRecord(strings.Repeat("x", 1000)))
+			}
+			r.set(2*lines, nil)
+			logs.root.Info("resumed")
+			kept := strings.Count(r.String(), "msg=x")
+			if kept < 1000 || kept > 1050 || !strings.Contains(r.String(), fmt.Sprintf("lost=%d\n", lines-kept)) {
+				t.Errorf("round %d: %d lines were kept, and the log ends with %q", round, kept, r.String()[r.text.Len()-300:])
+			}
+		}
+	})
+}
+
+// Queued lines must not make ordinary ones, which lock requests write, wait again.
+func TestOnlyTheFirstLineOfAStallWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, logs := newFakeReader(t)
+		for range 2 {
+			began := time.Now()
+			for range 5 {
+				logs.root.Info("ordinary")
+				logs.AuditWriter("web")(endedContext(), infoRecord("action"))
+			}
+			if waited := time.Since(began); waited != writeTimeout {
+				t.Errorf("waited %v, want %v", waited, writeTimeout)
+			}
+			r.set(100, nil)
+			logs.Flush(t.Context())
+			r.set(0, nil)
+		}
+		if got := strings.Count(r.String(), "msg=action"); got != 10 {
+			t.Errorf("%d actions in\n%s", got, r)
+		}
+	})
+}
+
+// A line that is longer than the pipe's room neither blocks nor gets another line in its middle.
+func TestLongLineIsWrittenInParts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, logs := newFakeReader(t)
+		long := strings.Repeat("x", 10_000)
+		r.set(1, nil)
+		logs.root.Info(long)
+		logs.root.Info("dropped")
+		r.set(100, nil)
+		logs.root.Info("next")
+		lines := strings.Split(r.String(), "\n")
+		if len(lines) != 4 || !strings.HasSuffix(lines[0], "msg="+long+" node=n1") || !strings.HasSuffix(lines[1], "lost=1") {
+			t.Errorf("got %q", strings.ReplaceAll(r.String(), long, "LONG"))
+		}
+	})
+}
+
+// A named pipe can get a new reader.
+func TestFailedWritesAreCounted(t *testing.T) {
+	r, logs := newFakeReader(t)
+	r.set(100, syscall.EPIPE)
+	logs.root.Info("first")
+	logs.root.Info("second")
+	if err := logs.AuditWriter("audit")(t.Context(), infoRecord("third")); !errors.Is(err, syscall.EPIPE) {
+		t.Errorf("got %v, want EPIPE", err)
+	}
+	r.set(100, nil)
+	if err := logs.AuditWriter("audit")(t.Context(), infoRecord("fourth")); err != nil {
+		t.Error(err)
+	}
+	if got := r.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, "lost=3\nlevel=INFO msg=fourth") {
+		t.Errorf("got %q", got)
+	}
+}
