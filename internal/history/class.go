@@ -6,8 +6,7 @@ import (
 	"holdfast/internal/locks"
 )
 
-// Class is a kind of record. Each class has its own share of the memory, so a flood of
-// one kind cannot evict another.
+// Class is a kind of record, as the API and an export name it.
 type Class uint8
 
 const (
@@ -25,15 +24,37 @@ const (
 	mediumThreshold = 100 * time.Millisecond
 )
 
-var classInfo = [numClasses]struct {
-	name    string
-	eighths int64 // the class's share of the memory limit, in eighths
-}{
-	Long: {"long", 2}, Medium: {"medium", 2}, Abnormal: {"abnormal", 1},
-	Ungranted: {"ungranted", 1}, Contended: {"contended", 1}, Short: {"short", 1},
+var classNames = [numClasses]string{
+	Long: "long", Medium: "medium", Abnormal: "abnormal", Ungranted: "ungranted", Contended: "contended", Short: "short",
 }
 
-func (c Class) String() string { return classInfo[c].name }
+func (c Class) String() string { return classNames[c] }
+
+// poolID names a share of the memory. A pool evicts only its own records, so a flood of one kind
+// cannot evict another. Each class has the pool with its number, and Abnormal has a second one.
+type poolID uint8
+
+const (
+	longAbnormal = poolID(numClasses) // of class Abnormal; wait plus hold took at least longThreshold
+	numPools     = longAbnormal + 1
+)
+
+// poolEighths is each pool's share of the memory limit, in eighths.
+var poolEighths = [numPools]int64{Long: 2, Medium: 1, Abnormal: 1, Ungranted: 1, Contended: 1, Short: 1, longAbnormal: 1}
+
+func (p poolID) class() Class {
+	if p == longAbnormal {
+		return Abnormal
+	}
+	return Class(p)
+}
+
+func (e packedRecord) pool() poolID {
+	if e.class() == Abnormal && e.waited()+e.held() >= longThreshold {
+		return longAbnormal
+	}
+	return poolID(e.class())
+}
 
 func classOf(end *locks.Ending) Class {
 	switch total := end.Waited + end.Held; {

@@ -22,12 +22,12 @@ type Query struct {
 // Find returns the matching records that ended last, newest first, and whether there are more.
 func (s *Store) Find(q Query) (records []Record, more bool) {
 	s.mu.Lock()
-	before := min(s.toNodeTime(q.Before, locks.Never), s.lastEndTime+1) // one upper bound for all classes, or concurrent additions could leave gaps in the page
+	before := min(s.toNodeTime(q.Before, locks.Never), s.lastEndTime+1) // one upper bound for all pools, or concurrent additions could leave gaps in the page
 	s.mu.Unlock()
 	since := s.toNodeTime(q.Since, minTime)
-	for c := range numClasses {
+	for p := range numPools {
 		enough := len(records) + q.Limit + 1
-		for e := range s.scan(c, since, before) {
+		for e := range s.scan(p, since, before) {
 			if !q.matches(e) || !q.overlaps(e, s.wallClock) {
 				continue
 			}
@@ -46,7 +46,7 @@ func (s *Store) Find(q Query) (records []Record, more bool) {
 func (s *Store) Owners() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, owner []byte) bool) {
 		for c := range numClasses {
-			for e := range s.scan(c, minTime, locks.Never) {
+			for e := range s.scanClass(c, minTime, locks.Never) {
 				if !yield(e.key(), e.textField(textOwner)) {
 					return
 				}

@@ -16,7 +16,7 @@ const (
 	// while holding the mutex.
 	segmentBytes = 16 << 10
 
-	// MinBytes is the smallest limit that gives every class two segments.
+	// MinBytes is the smallest limit that gives every pool two segments.
 	MinBytes = 8 * 2 * segmentBytes
 
 	minTime = locks.Time(math.MinInt64)
@@ -32,11 +32,11 @@ type Store struct {
 
 	mu          sync.Mutex // guards the fields below; taken while serving lock requests
 	lastEndTime locks.Time // end time of the newest record
-	pools       [numClasses]classPool
+	pools       [numPools]recordPool
 }
 
-// classPool holds the records of one class, oldest first.
-type classPool struct {
+// recordPool holds the records of one poolID, oldest first.
+type recordPool struct {
 	segments    []Batch // each holds at least one record
 	maxSegments int
 	// completeSince is the time since which no record has been evicted.
@@ -46,8 +46,8 @@ type classPool struct {
 // New returns a store that grows up to limit bytes. Below MinBytes it keeps nothing.
 func New(limit int64, wall WallClock, now locks.Time) *Store {
 	s := &Store{wallClock: wall, enabled: limit >= MinBytes, lastEndTime: minTime}
-	for c := range s.pools {
-		s.pools[c] = classPool{maxSegments: int(limit / 8 * classInfo[c].eighths / segmentBytes), completeSince: now}
+	for p := range s.pools {
+		s.pools[p] = recordPool{maxSegments: int(limit / 8 * poolEighths[p] / segmentBytes), completeSince: now}
 	}
 	return s
 }
@@ -66,17 +66,17 @@ func (s *Store) Add(b Batch) {
 	defer s.mu.Unlock()
 	for e := range b.records() {
 		if s.lastEndTime == minTime { // a replayed journal has records from before the process started
-			for c := range s.pools {
-				s.pools[c].completeSince = min(s.pools[c].completeSince, e.endTime())
+			for p := range s.pools {
+				s.pools[p].completeSince = min(s.pools[p].completeSince, e.endTime())
 			}
 		}
 		s.lastEndTime = max(e.endTime(), s.lastEndTime+1)
 		e.setEndTime(s.lastEndTime)
-		s.pools[e.class()].add(e)
+		s.pools[e.pool()].add(e)
 	}
 }
 
-func (p *classPool) add(e packedRecord) {
+func (p *recordPool) add(e packedRecord) {
 	if n := len(p.segments); n == 0 || len(p.segments[n-1])+len(e) > segmentBytes {
 		p.beginSegment()
 	}
@@ -84,7 +84,7 @@ func (p *classPool) add(e packedRecord) {
 	*newest = append(*newest, e...)
 }
 
-func (p *classPool) beginSegment() {
+func (p *recordPool) beginSegment() {
 	if len(p.segments) < p.maxSegments {
 		p.segments = append(p.segments, make(Batch, 0, segmentBytes))
 		return
@@ -94,26 +94,26 @@ func (p *classPool) beginSegment() {
 }
 
 // segmentsBefore counts the segments that begin before t.
-func (p *classPool) segmentsBefore(t locks.Time) int {
+func (p *recordPool) segmentsBefore(t locks.Time) int {
 	return sort.Search(len(p.segments), func(i int) bool { return packedRecord(p.segments[i]).endTime() >= t })
 }
 
-// copySegment appends to buf the newest segment of a class that begins before t, if there is one.
-func (s *Store) copySegment(buf Batch, c Class, t locks.Time) Batch {
+// copySegment appends to buf the newest segment of a pool that begins before t, if there is one.
+func (s *Store) copySegment(buf Batch, p poolID, t locks.Time) Batch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if n := s.pools[c].segmentsBefore(t); n > 0 {
-		return append(buf, s.pools[c].segments[n-1]...)
+	if n := s.pools[p].segmentsBefore(t); n > 0 {
+		return append(buf, s.pools[p].segments[n-1]...)
 	}
 	return buf
 }
 
-// scan yields the records of a class that ended in [since, before), newest first. Each is valid
+// scan yields the records of a pool that ended in [since, before), newest first. Each is valid
 // until the next is yielded.
-func (s *Store) scan(c Class, since, before locks.Time) iter.Seq[packedRecord] {
+func (s *Store) scan(p poolID, since, before locks.Time) iter.Seq[packedRecord] {
 	return func(yield func(packedRecord) bool) {
 		var entries []packedRecord
-		for buf := s.copySegment(nil, c, before); len(buf) > 0; buf = s.copySegment(buf[:0], c, packedRecord(buf).endTime()) {
+		for buf := s.copySegment(nil, p, before); len(buf) > 0; buf = s.copySegment(buf[:0], p, packedRecord(buf).endTime()) {
 			entries = slices.AppendSeq(entries[:0], buf.records())
 			for _, e := range slices.Backward(entries) {
 				if e.endTime() < since || (e.endTime() < before && !yield(e)) {
@@ -124,7 +124,35 @@ func (s *Store) scan(c Class, since, before locks.Time) iter.Seq[packedRecord] {
 	}
 }
 
-// Retention holds, for each class, the time since which its records are complete.
+// scanClass is scan for all pools of a class.
+func (s *Store) scanClass(c Class, since, before locks.Time) iter.Seq[packedRecord] {
+	if c != Abnormal {
+		return s.scan(poolID(c), since, before)
+	}
+	return func(yield func(packedRecord) bool) {
+		nextLong, stop := iter.Pull(s.scan(longAbnormal, since, before))
+		defer stop()
+		long, more := nextLong()
+		yieldLongFrom := func(t locks.Time) bool {
+			for more && long.endTime() >= t {
+				if !yield(long) {
+					return false
+				}
+				long, more = nextLong()
+			}
+			return true
+		}
+		for e := range s.scan(poolID(c), since, before) {
+			if !yieldLongFrom(e.endTime()) || !yield(e) {
+				return
+			}
+		}
+		yieldLongFrom(minTime)
+	}
+}
+
+// Retention holds, for each class, the time since which its records are complete. That of Long
+// also covers the long holds of class Abnormal.
 type Retention [numClasses]time.Time
 
 // Complete returns the time since which no record of any class has been evicted.
@@ -132,17 +160,21 @@ func (r Retention) Complete() time.Time { return slices.MaxFunc(r[:], time.Time.
 
 // Retention returns how far back the store reaches.
 func (s *Store) Retention() (r Retention) {
-	for c, since := range s.completeSince() {
-		r[c] = s.wallClock(since)
+	since := s.completeSince()
+	for c := range numClasses {
+		r[c] = s.wallClock(since[c])
+	}
+	for _, c := range []Class{Long, Abnormal} {
+		r[c] = s.wallClock(max(since[c], since[longAbnormal]))
 	}
 	return r
 }
 
-func (s *Store) completeSince() (since [numClasses]locks.Time) {
+func (s *Store) completeSince() (since [numPools]locks.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for c := range s.pools {
-		since[c] = s.pools[c].completeSince
+	for p := range s.pools {
+		since[p] = s.pools[p].completeSince
 	}
 	return since
 }
@@ -151,8 +183,8 @@ func (s *Store) completeSince() (since [numClasses]locks.Time) {
 func (s *Store) Bytes() (n int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for c := range s.pools {
-		n += int64(len(s.pools[c].segments)) * segmentBytes
+	for p := range s.pools {
+		n += int64(len(s.pools[p].segments)) * segmentBytes
 	}
 	return n
 }

@@ -42,16 +42,18 @@ var errCorrupt = errors.New("malformed history record")
 // Export writes all records for Import.
 func (s *Store) Export(to io.Writer, now locks.Time, format Format) error {
 	header := exportHeader{Format: format, Now: now}
-	for c, since := range s.completeSince() {
+	since := s.completeSince()
+	since[Abnormal] = max(since[Abnormal], since[longAbnormal])
+	for c := range numClasses {
 		header.Since[c] = now
 		if s.enabled {
-			header.Since[c] = since
+			header.Since[c] = since[c]
 		}
 	}
 	w := bufio.NewWriterSize(to, segmentBytes) // keeps its first error for Flush
 	_ = binary.Write(w, littleEndian, header)
 	for c := range numClasses {
-		for e := range s.scan(c, minTime, now) {
+		for e := range s.scanClass(c, minTime, now) {
 			if format == WithoutSlots {
 				e = e.withSlots(nil) // scan yields copies
 			}
@@ -80,8 +82,8 @@ func (s *Store) Import(from io.Reader, now locks.Time) error {
 			return fmt.Errorf("read %s records: %w", c, err)
 		}
 	}
-	for c := range numClasses {
-		s.replacePool(c, m.rebuildPool(c, header.Since[c]+m.clockShift), m.cutoff)
+	for p := range numPools {
+		s.replacePool(p, m.rebuildPool(p, header.Since[p.class()]+m.clockShift), m.cutoff)
 	}
 	return nil
 }
@@ -91,23 +93,23 @@ func (s *Store) Import(from io.Reader, now locks.Time) error {
 type importMerge struct {
 	store              *Store
 	clockShift, cutoff locks.Time
-	maxSegments        [numClasses]int
+	maxSegments        [numPools]int
 	localEndTimes      map[uint64]locks.Time // end times of the local records, by ID
 	localSlots         map[uint64][]byte     // slot numbers of the local records that have any, by ID
 	replacedIDs        map[uint64]bool       // IDs of local records that the peer's versions replace
-	imported           [numClasses]Batch
+	imported           [numPools]Batch
 }
 
 func (s *Store) beginMerge(shift, cutoff locks.Time) *importMerge {
 	m := &importMerge{store: s, clockShift: shift, cutoff: cutoff, localEndTimes: map[uint64]locks.Time{}, localSlots: map[uint64][]byte{}, replacedIDs: map[uint64]bool{}}
 	s.mu.Lock()
 	s.lastEndTime = max(s.lastEndTime, cutoff) // from now on, Add dates no record before the cutoff
-	for c := range numClasses {
-		m.maxSegments[c] = s.pools[c].maxSegments
+	for p := range numPools {
+		m.maxSegments[p] = s.pools[p].maxSegments
 	}
 	s.mu.Unlock()
-	for c := range numClasses { // all classes, because nodes that time a hold differently may classify it differently
-		for e := range s.scan(c, minTime, locks.Never) {
+	for p := range numPools { // all pools, because nodes that time a hold differently may classify it differently
+		for e := range s.scan(p, minTime, locks.Never) {
 			m.localEndTimes[e.id()] = e.endTime()
 			if e.hasSlots() {
 				m.localSlots[e.id()] = slices.Clone(e.slots())
@@ -136,10 +138,11 @@ func (m *importMerge) readClass(r io.Reader, c Class) error {
 		} else if late && !e.hasSlots() {
 			e = e.withSlots(m.localSlots[e.id()])
 		}
-		if (known && !late && !addsSlots) || e.endTime() >= m.cutoff || len(m.imported[c]) > m.maxSegments[c]*segmentBytes {
+		p := e.pool()
+		if (known && !late && !addsSlots) || e.endTime() >= m.cutoff || len(m.imported[p]) > m.maxSegments[p]*segmentBytes {
 			continue
 		}
-		m.imported[c] = append(m.imported[c], e...)
+		m.imported[p] = append(m.imported[p], e...)
 		if known {
 			m.replacedIDs[e.id()] = true
 		}
@@ -162,16 +165,16 @@ func readPackedRecord(r io.Reader, buf packedRecord, c Class) (packedRecord, err
 	return buf[:buf.size()], nil
 }
 
-// rebuildPool returns the merged pool of a class. since is how far back the peer's records reach.
-func (m *importMerge) rebuildPool(c Class, since locks.Time) classPool {
-	s, both := m.store, m.imported[c]
-	m.imported[c] = nil
-	for e := range s.scan(c, minTime, m.cutoff) {
+// rebuildPool returns a merged pool. since is how far back the peer's records reach.
+func (m *importMerge) rebuildPool(p poolID, since locks.Time) recordPool {
+	s, both := m.store, m.imported[p]
+	m.imported[p] = nil
+	for e := range s.scan(p, minTime, m.cutoff) {
 		if !m.replacedIDs[e.id()] {
 			both = append(both, e...)
 		}
 	}
-	merged := classPool{maxSegments: m.maxSegments[c], completeSince: min(since, s.completeSince()[c])}
+	merged := recordPool{maxSegments: m.maxSegments[p], completeSince: min(since, s.completeSince()[p])}
 	for _, e := range slices.SortedFunc(both.records(), func(a, b packedRecord) int { return cmp.Compare(a.endTime(), b.endTime()) }) {
 		merged.add(e)
 	}
@@ -179,20 +182,20 @@ func (m *importMerge) rebuildPool(c Class, since locks.Time) classPool {
 }
 
 // replacePool installs a merged pool, after appending the local records from cutoff on.
-func (s *Store) replacePool(c Class, merged classPool, cutoff locks.Time) {
+func (s *Store) replacePool(p poolID, merged recordPool, cutoff locks.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p := &s.pools[c]
-	older := p.segmentsBefore(cutoff)
-	if len(p.segments) == p.maxSegments && older == 0 {
+	pool := &s.pools[p]
+	older := pool.segmentsBefore(cutoff)
+	if len(pool.segments) == pool.maxSegments && older == 0 {
 		return // records after the cutoff already fill the pool
 	}
-	for _, segment := range p.segments[max(older-1, 0):] {
+	for _, segment := range pool.segments[max(older-1, 0):] {
 		for e := range segment.records() {
 			if e.endTime() >= cutoff {
 				merged.add(e)
 			}
 		}
 	}
-	*p = merged
+	*pool = merged
 }

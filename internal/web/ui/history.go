@@ -52,8 +52,8 @@ type historyRow struct {
 }
 
 var classTitles = [...]string{
-	history.Long: "Locks of 10 s or more", history.Medium: "Locks of 100 ms to 10 s", history.Abnormal: "Locks not released",
-	history.Ungranted: "Waits without a grant", history.Contended: "Short contended locks", history.Short: "Short uncontended locks",
+	history.Long: "Locks of 10 s or more", history.Medium: "Released locks of 100 ms to 10 s", history.Abnormal: "Locks not released",
+	history.Ungranted: "Waits without a grant", history.Contended: "Short released locks, contended", history.Short: "Short released locks, uncontended",
 }
 
 func (u *UI) serveHistory(w http.ResponseWriter, r *http.Request) {
